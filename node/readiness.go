@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"headcount/cluster"
@@ -37,6 +38,12 @@ func (n *Node) Ready() (ready bool, reasons []string) {
 	for _, r := range c.replicas {
 		if why := r.unready(); why != "" {
 			reasons = append(reasons, fmt.Sprintf("shard %d %s", r.shard, why))
+		}
+	}
+	// Operators take the next node down when this one is ready, so the majority must be able to count on it.
+	for _, g := range n.groups() {
+		if len(reasons) == 0 && !slices.Contains(g.Voters(), n.options.Self.ID) {
+			reasons = append(reasons, "this node has no vote yet in group "+g.Name())
 		}
 	}
 	return len(reasons) == 0, reasons
