@@ -137,7 +137,7 @@ func (st *state) applyBatch(b Batch, index uint64, news *outboxEntry) Verdict {
 	if verdict := st.seen(b); verdict != Applied {
 		return verdict
 	}
-	if st.outboxIsFull() {
+	if st.outboxIsFull() && !b.IsReplacement() {
 		return Refused
 	}
 	statuses := slices.Grow(st.statuses[:0], b.Count)

@@ -12,6 +12,10 @@ import "bytes"
 // bucket, as its memberships do not give it. It is in emptied for the leaves that this replica has
 // freed, and [snapshot.writeMembers] adds the others.
 
+// IsReplacement reports whether the batch replaces a segment. A full outbox does not refuse it: other
+// shards may have applied it, and readers wait until all have.
+func (b Batch) IsReplacement() bool { return len(b.Records) > 0 && Op(b.Records[0]) == OpReplace }
+
 // empty ends every membership of a segment.
 func (st *state) empty(title []byte) Status {
 	s := st.segments[string(title)]

@@ -49,6 +49,7 @@ type batch struct {
 	records []byte
 	count   int
 	alone   bool      // its record takes no others beside it
+	ordered bool      // it is sent when all before it are settled
 	due     time.Time // it fails then
 
 	callbacks []callback    // of writers that do not wait
@@ -85,8 +86,8 @@ func (t ticket) result() (fsm.Status, ShardIndex, error) {
 }
 
 // add queues a write. If then is not nil, it is called when the batch is done, unless add
-// returns an error.
-func (q *batcher) add(r fsm.Record, then Then) (ticket, error) {
+// returns an error. If ordered, the write is applied after those that were added before it.
+func (q *batcher) add(r fsm.Record, then Then, ordered bool) (ticket, error) {
 	size := recordSize(r)
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -98,6 +99,7 @@ func (q *batcher) add(r fsm.Record, then Then) (ticket, error) {
 	}
 	first := len(q.mu.queue) == 0
 	b := q.filling(size, r.Op.IsWholeSegment())
+	b.ordered = b.ordered || ordered
 	t := ticket{b, b.count}
 	if then != nil {
 		b.callbacks = append(b.callbacks, callback{b.count, then})
@@ -135,7 +137,7 @@ func (q *batcher) filling(size int, alone bool) *batch {
 func (q *batcher) next() (ready bool, in time.Duration) {
 	switch n := len(q.mu.queue); {
 	case n > 1: // the first one takes no more
-		return true, 0
+		return q.mu.inFlight == 0 || !q.mu.queue[0].ordered, 0
 	case n == 0 || q.mu.inFlight > 0:
 		return false, 0
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,7 +37,7 @@ func startBatcher(t *testing.T, timeout time.Duration, attempt func(context.Cont
 
 func write(t *testing.T, q *batcher, id string) error {
 	t.Helper()
-	place, err := q.add(put(id, "s", nextWeek), nil)
+	place, err := q.add(put(id, "s", nextWeek), nil, false)
 	if err != nil {
 		return err
 	}
@@ -95,7 +96,7 @@ func TestAFullBatchDoesNotWaitForTheOneBefore(t *testing.T) {
 		return applied(b)
 	})
 	defer close(release)
-	if _, err := q.add(put("early", "s", nextWeek), nil); err != nil {
+	if _, err := q.add(put("early", "s", nextWeek), nil, false); err != nil {
 		t.Fatal(err)
 	}
 	<-sending
@@ -113,7 +114,7 @@ func TestAFullBatchDoesNotWaitForTheOneBefore(t *testing.T) {
 		if time.Now().After(late) {
 			t.Fatal("a full batch waits for the one before it")
 		}
-		if _, err := q.add(put(fmt.Sprint(i), "s", nextWeek), nil); err != nil {
+		if _, err := q.add(put(fmt.Sprint(i), "s", nextWeek), nil, false); err != nil {
 			time.Sleep(time.Millisecond) // the queue is full: the sender has not come to it yet
 		}
 	}
@@ -226,7 +227,7 @@ func TestAFullQueueRefusesAtOnce(t *testing.T) {
 	})
 	defer close(release)
 	for i := 0; ; i++ {
-		_, err := q.add(put(fmt.Sprint(i), "s", nextWeek), nil)
+		_, err := q.add(put(fmt.Sprint(i), "s", nextWeek), nil, false)
 		var not *NotApplied
 		if errors.As(err, &not) {
 			if q.queuedBytes() > q.bytesMax {
@@ -261,7 +262,7 @@ func TestEachWriteIsToldWhatBecameOfIt(t *testing.T) {
 	submit := func(write int) {
 		if _, err := q.add(put(fmt.Sprint(write), "s", nextWeek), func(status fsm.Status, at ShardIndex, err error) {
 			answers <- answer{write, status, at, err}
-		}); err != nil {
+		}, false); err != nil {
 			t.Error(err)
 		}
 	}
@@ -289,12 +290,34 @@ func TestEachWriteIsToldWhatBecameOfIt(t *testing.T) {
 func TestWritesAreToldThatTheNodeStops(t *testing.T) {
 	q := &batcher{timeout: time.Minute, bytesMax: 1 << 20, wake: newWakeup()}
 	told := make(chan error, 1)
-	if _, err := q.add(put("u", "s", nextWeek), func(_ fsm.Status, _ ShardIndex, err error) { told <- err }); err != nil {
+	if _, err := q.add(put("u", "s", nextWeek), func(_ fsm.Status, _ ShardIndex, err error) { told <- err }, false); err != nil {
 		t.Fatal(err)
 	}
 	q.close()
 	var refusal *NotApplied
 	if err := <-told; !errors.As(err, &refusal) {
 		t.Error(err)
+	}
+}
+
+func TestOrderedBatchesWaitForEachOther(t *testing.T) {
+	var inFlight, batches atomic.Int32
+	q := startBatcher(t, time.Minute, func(_ context.Context, b fsm.Batch) (delivery, error) {
+		defer inFlight.Add(-1)
+		if batches.Add(1); inFlight.Add(1) > 1 {
+			t.Error("two batches are in flight")
+		}
+		time.Sleep(20 * time.Millisecond) // the round trip
+		return applied(b)
+	})
+	var last ticket
+	for i := range 40_000 {
+		var err error
+		if last, err = q.add(put(fmt.Sprint(i), "s", nextWeek), nil, true); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if <-last.batch.done; batches.Load() < 3 {
+		t.Errorf("only %d batches", batches.Load())
 	}
 }

@@ -28,7 +28,7 @@ type SegmentCount struct {
 // of each shard. It is immutable.
 type CountsView struct {
 	Segments []SegmentCount // largest first, ties by title
-	Body     []byte         // the same as a JSON array
+	Body     []byte         // the same as a JSON array, and a newline
 
 	indexes []uint64 // by shard: the entries that the counts include
 	changes uint64   // Σ of the machines' changes
@@ -53,12 +53,16 @@ func (c *counts) get(floor []uint64) (*CountsView, error) {
 	if v := c.view.Load(); c.serves(v, floor) {
 		return v, nil
 	}
+	// Readers wait for a replacement together, not one after the other with the lock.
+	if _, err := unmixed(c.machines, func() (any, error) { return nil, nil }); err != nil {
+		return nil, err
+	}
 	c.building.Lock()
 	defer c.building.Unlock()
 	if v := c.view.Load(); c.serves(v, floor) {
 		return v, nil
 	}
-	v, err := c.build()
+	v, err := unmixed(c.machines, c.build)
 	if err != nil {
 		return nil, err
 	}
@@ -130,6 +134,6 @@ func (v *CountsView) fill(machines []*fsm.Machine, read func(m *fsm.Machine, vis
 	if err := e.Encode(v.Segments); err != nil {
 		return fmt.Errorf("encoding the counts: %w", err)
 	}
-	v.Body = bytes.TrimSuffix(body.Bytes(), []byte("\n"))
+	v.Body = body.Bytes()
 	return nil
 }

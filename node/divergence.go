@@ -155,10 +155,10 @@ func (r *replica) judgeDigests() {
 const disputedReason = "has replicas that differ, and no majority that agrees: it takes no writes. Start the nodes that are missing; " +
 	"if none is, let those with wrong counts leave, remove their data directories, and let them join anew"
 
-// refusal says why this replica, which leads, takes no writes now; nil if it does.
-func (r *replica) refusal() error {
+// refusal says why this replica, which leads, does not take a batch now; nil if it does.
+func (r *replica) refusal(b fsm.Batch) error {
 	switch {
-	case r.machine.OutboxIsFull():
+	case r.machine.OutboxIsFull() && !b.IsReplacement():
 		return outboxFull()
 	case r.disputed.Load():
 		return &NotApplied{Reason: fmt.Sprintf("shard %d %s", r.shard, disputedReason), RetryAfter: time.Second}

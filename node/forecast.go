@@ -14,7 +14,7 @@ func (n *Node) CountsAt(r Read, at int64) (*CountsView, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.counts.ahead(at)
+	return unmixed(c.counts.machines, func() (*CountsView, error) { return c.counts.ahead(at) })
 }
 
 // Forecast returns how many of a segment's live memberships will still be live now,
@@ -32,6 +32,10 @@ func (n *Node) Forecast(r Read, title []byte, until, step int64) ([]Point, error
 		at += step
 		instants = append(instants, at)
 	}
+	return unmixed(c.counts.machines, func() ([]Point, error) { return c.forecast(now, title, instants), nil })
+}
+
+func (c *core) forecast(now int64, title []byte, instants []int64) []Point {
 	counts := make([]int64, len(instants))
 	for _, replica := range c.replicas {
 		replica.machine.Forecast(now, title, instants, counts)
@@ -40,5 +44,5 @@ func (n *Node) Forecast(r Read, title []byte, until, step int64) ([]Point, error
 	for i, at := range instants {
 		points[i] = Point{At: at, UsersCount: counts[i]}
 	}
-	return points, nil
+	return points
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"headcount/cluster"
@@ -29,7 +30,7 @@ func (c *core) writeEverywhere(ctx context.Context, r fsm.Record) (status fsm.St
 	tickets := make([]ticket, len(c.replicas))
 	errs := make([]error, len(c.replicas))
 	for i, replica := range c.replicas {
-		tickets[i], errs[i] = replica.add(r, nil)
+		tickets[i], errs[i] = replica.add(r, nil, false)
 	}
 	status = fsm.Absent
 	for i, t := range tickets {
@@ -189,4 +190,23 @@ func (n *Node) carryOut(ctx context.Context, r cluster.Replacement) error {
 		return err
 	}
 	return n.command(ctx, cluster.Command{EndReplacement: r.Number})
+}
+
+// unmixed returns what read adds up from the machines while all have applied the same replacements, so
+// that no sum has the old list of one shard and the new list of another.
+func unmixed[T any](machines []*fsm.Machine, read func() (T, error)) (sum T, err error) {
+	if len(machines) == 1 {
+		return read()
+	}
+	for began := time.Now(); time.Since(began) < readTimeout; time.Sleep(retryPause) {
+		number := machines[0].LastReplacement()
+		differs := func(m *fsm.Machine) bool { return m.LastReplacement() != number }
+		if slices.ContainsFunc(machines, differs) {
+			continue
+		}
+		if sum, err := read(); err != nil || !slices.ContainsFunc(machines, differs) {
+			return sum, err
+		}
+	}
+	return sum, &Behind{"a segment is being replaced, and some shards of this node do not have that yet: ask another node"}
 }

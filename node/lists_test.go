@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -74,6 +75,11 @@ func TestListIsReplacedOnce(t *testing.T) {
 			})
 		}
 		asking.Wait()
+		for _, n := range c.nodes { // until then, a request would join it
+			eventually(t, "the replacement's end", func() bool {
+				return n.cluster.State().Replacement == nil && n.group.Status().Applied == n.group.LastIndex()
+			}, func() any { return n.cluster.State() })
+		}
 		_, err := c.nodes["n2"].Replace([]byte("sports"), []byte("sports-new"))
 		var gone *NotFound
 		if !errors.As(err, &gone) {
@@ -182,5 +188,31 @@ func TestListsWaitForAllNodesOnce(t *testing.T) {
 	eventually(t, "n3 is missed", func() bool { return n.lowestVersion() == 1 }, func() any { return n.lowestVersion() })
 	if _, _, err := n.Empty([]byte("sports")); err != nil {
 		t.Errorf("emptying a segment while a node is away: %v", err)
+	}
+}
+
+func TestReadersSeeTheOldListOrTheNew(t *testing.T) {
+	c := newTestCluster(t, 3, 4)
+	c.startAll()
+	c.awaitLists()
+	ctx, stop := context.WithCancel(t.Context())
+	var readers sync.WaitGroup
+	defer readers.Wait()
+	defer stop()
+	for _, n := range c.nodes {
+		readers.Go(func() {
+			every(ctx, time.Millisecond, func() {
+				if count, _ := n.Count(Read{}, []byte("sports")); count%1000 != 0 {
+					t.Errorf("a reader counts %d users", count)
+					stop()
+				}
+			})
+		})
+	}
+	for round := range 6 {
+		c.upload(c.nodes["n1"], "sports-new", 1000*(1+round%2))
+		if _, err := c.nodes["n2"].Replace([]byte("sports"), []byte("sports-new")); err != nil {
+			t.Fatal(err)
+		}
 	}
 }

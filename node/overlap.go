@@ -44,12 +44,13 @@ func (n *Node) Overlap(ctx context.Context, r Read, titles []string) (Overlap, e
 	ctx, cancel := context.WithTimeout(ctx, overlapTimeout)
 	defer cancel()
 	defer context.AfterFunc(n.ctx, cancel)()
-	var o Overlap
-	err = n.overlaps.run(func() (err error) {
-		o, err = c.overlap(ctx, n.clock.now(), titles)
-		return err
+	return unmixed(c.counts.machines, func() (o Overlap, err error) {
+		err = n.overlaps.run(func() (err error) {
+			o, err = c.overlap(ctx, n.clock.now(), titles)
+			return err
+		})
+		return o, err
 	})
-	return o, err
 }
 
 func (c *core) overlap(ctx context.Context, now int64, titles []string) (Overlap, error) {

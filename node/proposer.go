@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -28,8 +29,8 @@ const (
 type proposer struct {
 	group   *raftgroup.Group
 	machine *fsm.Machine
-	stamp   func() int64 // the cluster's time in Unix seconds, 0 if it is in doubt
-	refusal func() error // why no write is taken now, or nil
+	stamp   func() int64          // the cluster's time in Unix seconds, 0 if it is in doubt
+	refusal func(fsm.Batch) error // why a batch is not taken now, or nil
 	wake    wakeup
 
 	mu struct {
@@ -50,7 +51,7 @@ type submission struct {
 	err error
 }
 
-func newProposer(g *raftgroup.Group, m *fsm.Machine, stamp func() int64, refusal func() error) *proposer {
+func newProposer(g *raftgroup.Group, m *fsm.Machine, stamp func() int64, refusal func(fsm.Batch) error) *proposer {
 	return &proposer{group: g, machine: m, stamp: stamp, refusal: refusal, wake: newWakeup()}
 }
 
@@ -115,13 +116,12 @@ func (p *proposer) run(ctx context.Context) {
 			continue
 		}
 		began := time.Now()
-		if why := p.refusal(); why != nil {
-			p.turnAway(group, why)
-		} else {
+		batches := len(group)
+		if group = slices.DeleteFunc(group, p.turnedAway); len(group) > 0 {
 			result, err := p.group.Apply(ctx, p.entry(group))
 			p.settle(group, result, err)
 		}
-		p.landed(len(group), time.Since(began))
+		p.landed(batches, time.Since(began))
 	}
 }
 
@@ -226,15 +226,18 @@ func (p *proposer) settle(group []*submission, applied any, err error) {
 	}
 }
 
-// turnAway refuses batches. Those that are applied already it answers: the leader before may have
-// ended between the two.
-func (p *proposer) turnAway(group []*submission, why error) {
-	for _, s := range group {
-		if !p.answer(s, p.machine.Index()) {
-			s.err = why
-		}
-		close(s.done)
+// turnedAway refuses a batch that is not taken now. One that is applied already it answers: the leader
+// before may have ended between the two.
+func (p *proposer) turnedAway(s *submission) bool {
+	why := p.refusal(s.batch)
+	if why == nil {
+		return false
 	}
+	if !p.answer(s, p.machine.Index()) {
+		s.err = why
+	}
+	close(s.done)
+	return true
 }
 
 // answer tells what became of a batch, if it was applied, and is the last of its origin.

@@ -52,12 +52,13 @@ func (n *Node) Count(r Read, title []byte) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	var sum int64
-	for _, replica := range c.replicas {
-		count, _ := replica.machine.Count(n.clock.now(), title)
-		sum += count
-	}
-	return sum, nil
+	return unmixed(c.counts.machines, func() (sum int64, _ error) {
+		for _, replica := range c.replicas {
+			count, _ := replica.machine.Count(n.clock.now(), title)
+			sum += count
+		}
+		return sum, nil
+	})
 }
 
 // User returns the live memberships of a user, sorted by segment.

@@ -51,11 +51,11 @@ type replica struct {
 }
 
 // add queues a write for the shard's leader, see [batcher.add].
-func (r *replica) add(record fsm.Record, then Then) (ticket, error) {
+func (r *replica) add(record fsm.Record, then Then, ordered bool) (ticket, error) {
 	if r.damaged.Load() != nil {
 		return ticket{}, &NotApplied{Reason: fmt.Sprintf("shard %d is damaged on this node, see /readyz: ask another node", r.shard), RetryAfter: time.Second}
 	}
-	return r.writes.add(record, then)
+	return r.writes.add(record, then, ordered)
 }
 
 // attempt delivers a batch of this node to the shard's leader once.

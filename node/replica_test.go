@@ -144,7 +144,9 @@ func TestRepeatIsAnsweredThoughTheOutboxIsFull(t *testing.T) {
 		t.Fatal(err)
 	}
 	repeat, other := &submission{batch: batch(1), done: make(chan struct{})}, &submission{batch: batch(2), done: make(chan struct{})}
-	p.turnAway([]*submission{repeat, other}, outboxFull())
+	full := &proposer{machine: p.machine, refusal: func(fsm.Batch) error { return outboxFull() }}
+	full.turnedAway(repeat)
+	full.turnedAway(other)
 	<-repeat.done
 	<-other.done
 	if repeat.err != nil || !slices.Equal(repeat.statuses, first.statuses) || repeat.index < first.index {

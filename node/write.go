@@ -3,6 +3,7 @@ package node
 import (
 	"encoding/binary"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/dchest/siphash"
@@ -53,11 +54,12 @@ func (n *Node) add(r fsm.Record, then Then) (ticket, error) {
 	if err != nil {
 		return ticket{}, err
 	}
-	return c.replicaOf(r.ID).add(r, then)
+	return c.replicaOf(r.ID).add(r, then, false)
 }
 
-// WriteAll makes many changes and waits for all of them. They may be applied in any order:
-// for puts that is the same, as the later expiry wins. It sets statuses[i] for each record,
+// WriteAll makes many changes and waits for all of them. The result is that of their order:
+// only changes of one kind, where it makes no difference, may overtake each other.
+// It sets statuses[i] for each record,
 // and returns the highest index of each shard, shards ascending. The error is the first
 // failure, a *NotApplied or an *Unknown: the statuses say which records it concerns.
 func (n *Node) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]ShardIndex, error) {
@@ -68,10 +70,11 @@ func (n *Node) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]ShardInd
 		}
 		return nil, err
 	}
+	mixed := slices.ContainsFunc(records, func(r fsm.Record) bool { return r.Op != records[0].Op })
 	tickets := make([]ticket, 0, len(records))
 	var first error
 	for i, r := range records {
-		t, err := c.replicaOf(r.ID).add(r, nil)
+		t, err := c.replicaOf(r.ID).add(r, nil, mixed)
 		if err != nil {
 			statuses[i] = statusOf(err)
 			first = firstOf(first, err)
