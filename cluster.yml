@@ -66,10 +66,11 @@ http:
   bulk_body_bytes_max: 8MiB
 
   # A connection is closed when reading a request or writing a reply takes longer, or
-  # when it is idle between two requests for longer.
+  # when it is idle between two requests for longer. Keep idle_timeout above the load
+  # balancer's, often 60s, or it may send a request on a connection that is being closed.
   read_timeout: 15s
   write_timeout: 15s
-  idle_timeout: 1m
+  idle_timeout: 75s
 
   # On SIGTERM or SIGHUP a node keeps serving for this time while /readyz fails and each reply
   # closes its connection, so that load balancers stop using it before its port closes.
@@ -93,7 +94,8 @@ write:
   queue_bytes_max: 8MiB
 
   # How long a membership lasts that is written without an expiry, and how far in the
-  # future an expiry may be: later ones are refused. At most 400d.
+  # future an expiry may be: later ones are refused. At most ten years (3653d), and at
+  # most 400d for each second of cluster.bucket_width.
   default_lifetime: 14d
   lifetime_max: 400d
 

@@ -10,8 +10,6 @@ const (
 	headerAge = "Headcount-Age"
 	// ageUntold is up to what age a local read has no Headcount-Age.
 	ageUntold = time.Second
-
-	reasonMaxAge = "max_age must be a length of time from one second up, such as 2s or 1m"
 )
 
 // checkAge says in the reply to a local read how old it may be, if that is much. It refuses the read if the

@@ -14,33 +14,33 @@ import (
 	"headcount/node"
 )
 
-// instant is a service that answers at once, so that only the API is measured.
-type instant struct {
+// immediate is a service that answers at once, so that only the API is measured.
+type immediate struct {
 	*town
 	counts *node.CountsView
 }
 
-func (instant) Write(fsm.Record) (fsm.Status, node.ShardIndex, error) {
+func (immediate) Write(fsm.Record) (fsm.Status, node.ShardIndex, error) {
 	return fsm.Created, node.ShardIndex{Shard: 3, Index: 123_456_789}, nil
 }
 
-func (s instant) Submit(r fsm.Record, then node.Then) { then(s.Write(r)) }
+func (s immediate) Submit(r fsm.Record, then node.Then) { then(s.Write(r)) }
 
-func (instant) WriteAll(_ []fsm.Record, statuses []fsm.Status) ([]node.ShardIndex, error) {
+func (immediate) WriteAll(_ []fsm.Record, statuses []fsm.Status) ([]node.ShardIndex, error) {
 	for i := range statuses {
 		statuses[i] = fsm.Created
 	}
 	return nil, nil
 }
 
-func (s instant) Counts(node.Read) (*node.CountsView, error) { return s.counts, nil }
-func (instant) Age(time.Time) time.Duration                  { return 0 }
-func (s instant) ReadyCounts() (*node.CountsView, bool)      { return s.counts, true }
+func (s immediate) Counts(node.Read) (*node.CountsView, error) { return s.counts, nil }
+func (immediate) Age(time.Time) time.Duration                  { return 0 }
+func (s immediate) ReadyCounts() (*node.CountsView, bool)      { return s.counts, true }
 
 // newInstantServer is at the time at which the benchmarks' records are good.
 func newInstantServer() *Server {
 	town := newTown()
-	return New(instant{town, &node.CountsView{Body: bytes.Repeat([]byte(`{"title":"RU","usersCount":50052132},`), 1000)}}, town, Options{Now: town.clock}.withDefaults())
+	return New(immediate{town, &node.CountsView{Body: bytes.Repeat([]byte(`{"title":"RU","usersCount":50052132},`), 1000)}}, town, Options{Now: town.clock}.withDefaults())
 }
 
 const benchRecord = `{"ID":"fsas42aa3af","segment":"1aa1x","expiredSegment":1760086400}`

@@ -24,6 +24,7 @@ type body struct {
 	limit    int    // bytes; the first byte beyond is [bodyTooLarge]
 	read     int    // bytes so far
 	again    []byte // already taken from stream, to be read again
+	held     []byte // all of it, after [exchange.hold]
 	whole    bytes.Reader
 }
 
@@ -39,9 +40,15 @@ func (b *body) open(request *fasthttp.Request, stream io.Reader, limit int) {
 	}
 }
 
+// rewind has a body that is held read from its beginning.
+func (b *body) rewind() {
+	b.whole.Reset(b.held)
+	b.stream, b.declared, b.read, b.again = &b.whole, len(b.held), 0, nil
+}
+
 // close lets go of the request's memory.
 func (b *body) close() {
-	b.stream, b.again = nil, nil
+	b.stream, b.again, b.held = nil, nil, nil
 	b.whole.Reset(nil)
 }
 

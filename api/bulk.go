@@ -19,7 +19,7 @@ const (
 // It stops at the first chunk that was not applied in full. Waiting for the rest to
 // fail too would take long and help nobody: the client repeats the whole.
 type bulk struct {
-	service     Service
+	service     Service         // nil: records are only checked
 	expiries    func() expiries // called once for each chunk
 	beforeChunk func()          // called before a chunk is read; grants it its time
 	tally       tally
@@ -80,17 +80,15 @@ func (b *bulk) begin() {
 // add takes one record into the chunk, or rejects it.
 func (b *bulk) add(text []byte) {
 	b.tally.number++
-	r, f := decodeRecord(text)
+	change, f := b.bounds.decode(text)
 	if f.found() {
 		b.tally.rejectFault(b.tally.number, f)
 		return
 	}
-	put, f := b.bounds.put(r)
-	if f.found() {
-		b.tally.rejectFault(b.tally.number, f)
+	if b.service == nil {
 		return
 	}
-	b.records = append(b.records, put)
+	b.records = append(b.records, change)
 	b.numbers = append(b.numbers, b.tally.number)
 }
 

@@ -33,7 +33,7 @@ func TestNDJSONCountsEachRecord(t *testing.T) {
 		"  \t",
 		`{"ID":"u1","segment":"sports"}` + "\r",
 		fmt.Sprintf(`{"ID":"u1","segment":"sports","expiredSegment":%d}`, now+30*24*3600),
-		`{"ID":"u2","segment":"sports","expiredSegment":7}`,
+		`{"ID":"u2","segment":"sports","expiredSegment":1700000000}`,
 		`{"ID":"u3","segment":`,
 		`[{"ID":"u3","segment":"sports"}]`,
 		`{"ID":"` + strings.Repeat("x", 5000) + `","segment":"sports"}`,
@@ -44,7 +44,7 @@ func TestNDJSONCountsEachRecord(t *testing.T) {
 	const want = `{"created":2,"renewed":1,"unchanged":1,"expired":1,"rejected":4,"rejections":[` +
 		`{"record":5,"reason":"segment must be a string in double quotes (at byte 22)"},` +
 		`{"record":6,"reason":"this is not a JSON object: send one in braces (at byte 1)"},` +
-		`{"record":7,"reason":"the record is longer than 4096 bytes: shorten it"},` +
+		`{"record":7,"reason":"` + reasonRecordLong + `"},` +
 		`{"record":8,"reason":"expiredSegment is too far ahead: give Unix seconds, not milliseconds, within the longest lifetime (400 days unless set otherwise) (at byte 48)"}]}`
 	if got.status != 200 || got.body != want {
 		t.Errorf("%v\nwant %s", got, want)

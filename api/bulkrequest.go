@@ -7,40 +7,55 @@ import (
 	"headcount/fsm"
 )
 
-// postMany puts the memberships of a bulk body.
-func (x *exchange) postMany(next framer) {
+// postMany writes the records of a bulk body, whose beginning is in x.text.
+func (x *exchange) postMany(newFramer func() framer) {
 	s := x.server
-	if !s.takeBulkSlot() {
+	if !s.bulkSlots.take() {
 		x.problem(problemNotApplied, "too many bulk requests are being read at once: repeat it")
 		return
 	}
-	defer func() { <-s.bulkSlots }()
+	defer s.bulkSlots.release()
+	x.body.again = x.text
 	b := s.bulks.Get().(*bulk)
-	b.reset(s.service, &x.body, x.body.declared)
 	b.expiries = s.expiries
 	b.beforeChunk = func() {
 		// Committing the chunk before took time that the client is not to blame
 		// for. Without a connection there is no deadline, and nothing to set.
 		_ = x.ctx.SetReadDeadline(time.Now().Add(s.options.ReadTimeout))
 	}
-	b.run(next)
+	valid := true
+	if x.asked.strict {
+		b.reset(nil, &x.body, x.body.declared)
+		b.run(newFramer())
+		valid = b.tally.rejected == 0 && !b.tally.stopped()
+		x.body.rewind()
+	}
+	if valid {
+		b.reset(s.service, &x.body, x.body.declared)
+		b.run(newFramer())
+	}
 	x.replyTally(&b.tally)
 	// Only a bulk that did not panic is used again.
 	b.service, b.window.source, b.expiries, b.beforeChunk = nil, nil, nil, nil
 	s.bulks.Put(b)
 }
 
-// takeBulkSlot waits for its turn, and gives up after a while.
-func (s *Server) takeBulkSlot() bool {
+// slots bound how many requests do something at once. They hold one element for each.
+type slots chan struct{}
+
+func (s slots) release() { <-s }
+
+// take waits for its turn, and gives up after a while.
+func (s slots) take() bool {
 	select {
-	case s.bulkSlots <- struct{}{}:
+	case s <- struct{}{}:
 		return true
 	default:
 	}
 	timer := time.NewTimer(bulkWaitMax)
 	defer timer.Stop()
 	select {
-	case s.bulkSlots <- struct{}{}:
+	case s <- struct{}{}:
 		return true
 	case <-timer.C:
 		return false
@@ -48,11 +63,9 @@ func (s *Server) takeBulkSlot() bool {
 }
 
 func (x *exchange) replyTally(t *tally) {
-	if len(t.token) > 0 {
-		x.scratch = t.token.append(x.scratch[:0])
-		x.ctx.Response.Header.SetCanonical(headerVersion, x.scratch)
-	}
-	if !t.stopped() {
+	x.setVersion(t.token)
+	refused := t.rejected > 0 && (x.asked.strict || t.rejected == t.number)
+	if !t.stopped() && !refused {
 		x.scratch = t.appendCounts(append(x.scratch[:0], '{'))
 		x.scratch = append(x.scratch, '}')
 		x.replyScratch(200)
@@ -66,9 +79,13 @@ func (x *exchange) replyTally(t *tally) {
 	x.problemWith(kind, detail, t.retryAfter, members)
 }
 
-// problem says which problem a body that was not read to its end is.
+// problem says which problem a body is that is refused, or was not read to its end.
 func (t *tally) problem() (problemKind, string) {
 	switch {
+	case !t.stopped() && t.applied() > 0: // what a strict request cannot be checked for beforehand
+		return problemSegmentsFull, fmt.Sprintf("record %d: %s; the records that are not rejected were applied", t.rejections[0].record, t.rejections[0].reason)
+	case !t.stopped():
+		return problemBadRequest, fmt.Sprintf("record %d: %s; nothing was applied (rejected: %d of %d)", t.rejections[0].record, t.rejections[0].reason, t.rejected, t.number)
 	case t.incomplete() > 0:
 		return t.shortfall()
 	case t.odd != nil:

@@ -65,7 +65,7 @@ func (t *tally) applied() (sum uint64) {
 	for status := fsm.Created; status <= fsm.Erased; status++ {
 		sum += t.counts[status]
 	}
-	return sum
+	return sum + t.counts[fsm.Suppressed]
 }
 
 // stopped reports whether there is no point in reading on.
@@ -123,13 +123,20 @@ func (t *tally) appendCounts(dst []byte) []byte {
 	for _, member := range [...]struct {
 		name  string
 		value uint64
+		rare  bool // left out while it is 0
 	}{
-		{`"created":`, t.counts[fsm.Created]},
-		{`,"renewed":`, t.counts[fsm.Renewed]},
-		{`,"unchanged":`, t.counts[fsm.Unchanged]},
-		{`,"expired":`, t.counts[fsm.Expired]},
-		{`,"rejected":`, t.rejected},
+		{`"created":`, t.counts[fsm.Created], false},
+		{`,"renewed":`, t.counts[fsm.Renewed], false},
+		{`,"unchanged":`, t.counts[fsm.Unchanged], false},
+		{`,"expired":`, t.counts[fsm.Expired], false},
+		{`,"deleted":`, t.counts[fsm.Deleted], true},
+		{`,"absent":`, t.counts[fsm.Absent], true},
+		{`,"suppressed":`, t.counts[fsm.Suppressed], true},
+		{`,"rejected":`, t.rejected, false},
 	} {
+		if member.rare && member.value == 0 {
+			continue
+		}
 		dst = append(dst, member.name...)
 		dst = strconv.AppendUint(dst, member.value, 10)
 	}

@@ -21,8 +21,8 @@ const (
 )
 
 var (
-	replyJoined = []byte(`{"status":"joined"}`)
-	replyLeft   = []byte(`{"status":"left"}`)
+	replyJoined = statusBody("joined")
+	replyLeft   = statusBody("left")
 )
 
 // nodeRequest is a node as a client names it.
@@ -35,7 +35,7 @@ func (x *exchange) getCluster() {
 		x.failure(err, problemInternal)
 		return
 	}
-	x.reply(200, body)
+	x.reply(200, append(body, '\n'))
 }
 
 func (x *exchange) postJoin() {
@@ -64,7 +64,7 @@ func (x *exchange) postLeave() {
 
 // readNode reads the body of a request, or refuses it.
 func (x *exchange) readNode(withAddress bool) (nodeRequest, bool) {
-	if _, ok := x.openBody(x.server.options.BodyBytesMax, mediaJSON); !ok || !x.readText() {
+	if !x.openBody(x.server.options.BodyBytesMax) || !x.readText() {
 		return nodeRequest{}, false
 	}
 	n, f := decodeNode(x.text, withAddress)

@@ -17,7 +17,8 @@ type exchange struct {
 	server *Server
 	ctx    *fasthttp.RequestCtx
 	target
-	body body
+	body    body
+	holding bool // it has one of the server's heldSlots
 
 	read  node.Read
 	asked asked
@@ -58,6 +59,12 @@ func (x *exchange) dispatch() {
 // what to delete must not delete more than that.
 func (x *exchange) refuseBody() bool {
 	length := x.ctx.Request.Header.ContentLength()
+	if length == -1 { // some clients and proxies send even nothing in chunks
+		x.body.open(&x.ctx.Request, x.ctx.RequestBodyStream(), 0)
+		if _, err := x.body.readAll(x.text); err == nil {
+			return true
+		}
+	}
 	if length > 0 || length == -1 {
 		x.problem(problemBadRequest, "this request takes no body: leave it out")
 		return false
@@ -70,6 +77,10 @@ func (x *exchange) refuseBody() bool {
 func (s *Server) finish(x *exchange, started time.Time) {
 	cause := recover()
 	ctx := x.ctx
+	if x.holding {
+		x.holding = false
+		s.heldSlots.release()
+	}
 	if cause != nil {
 		s.metrics.panics.Inc()
 		s.logger.Error("a handler panicked",
@@ -96,7 +107,7 @@ func (s *Server) finish(x *exchange, started time.Time) {
 func (s *Server) release(x *exchange) {
 	x.ctx, x.target = nil, target{}
 	x.body.close()
-	x.read, x.asked = node.Read{}, asked{titles: x.asked.titles[:0]}
+	x.read, x.asked = node.Read{}, asked{}
 	for _, buffer := range [...]*[]byte{&x.text, &x.names, &x.scratch} {
 		if *buffer = (*buffer)[:0]; cap(*buffer) > scratchKeptMax {
 			*buffer = nil

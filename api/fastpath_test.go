@@ -44,7 +44,7 @@ func TestTheFastPathAnswersAsTheRoutesDo(t *testing.T) {
 		"plain without a type":     {requestText("POST", "/users", record), true},
 		"lower-case names":         {head("host: h", "content-type: application/json; charset=utf-8", strings.ToLower(length)) + record, true},
 		"behind a proxy":           {head("Host: h", "X-Forwarded-For: 10.0.0.1", "Via: 1.1 lb", "Connection: keep-alive", length) + record, true},
-		"with an expiry":           {requestText("POST", "/users", `{"ID":"u1","segment":"s","expiredSegment":1}`), true},
+		"with an expiry":           {requestText("POST", "/users", `{"ID":"u1","segment":"s","expiredSegment":1700000000}`), true},
 		"space around":             {requestText("POST", "/users", " \r\n"+record), false},
 		"escapes":                  {requestText("POST", "/users", `{"ID":"\u0041","segment":"s"}`), false},
 		"raw UTF-8":                {requestText("POST", "/users", `{"ID":"Łódź","segment":"s"}`), true},
@@ -53,7 +53,7 @@ func TestTheFastPathAnswersAsTheRoutesDo(t *testing.T) {
 		"bytes after it":           {requestText("POST", "/users", record+"x"), false},
 		"an array":                 {requestText("POST", "/users", "["+record+"]"), false},
 		"NDJSON":                   {requestText("POST", "/users", record, asNDJSON), false},
-		"another type":             {requestText("POST", "/users", record, "Content-Type: text/plain"), false},
+		"another type":             {requestText("POST", "/users", record, "Content-Type: text/plain"), true},
 		"compressed":               {requestText("POST", "/users", record, "Content-Encoding: gzip"), false},
 		"too far ahead":            {requestText("POST", "/users", `{"ID":"u1","segment":"s","expiredSegment":99999999999}`), false},
 		"too large":                {requestText("POST", "/users", `{"ID":"u1","segment":"s"`+strings.Repeat(" ", 70<<10)+"}"), false},
@@ -207,7 +207,7 @@ func TestABodyIsNotTakenForARequest(t *testing.T) {
 				requestText("POST", "/users", `{"ID":"u1","segment":"s"}`),
 				fmt.Sprintf("POST /users HTTP/1.1\r\nHost: h\r\nContent-Type: text/plain\r\nContent-Length: %d\r\n\r\n", len(inner)), inner,
 			},
-			[]int{201, 415},
+			[]int{201, 400},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

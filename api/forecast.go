@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"headcount/internal/instant"
 	"headcount/node"
 )
 
@@ -43,13 +44,14 @@ func (a *asked) forecast(now int64) (until, step int64, reason string) {
 	if a.given&queryStep != 0 {
 		step = a.step
 	}
-	if until < now {
+	if until < now-justPassed {
 		return 0, 0, reasonUntilPast
 	}
+	until = max(until, now)
 	// One point is now.
 	if points := (until-now)/step + 1; points > forecastPointsMax {
 		return 0, 0, fmt.Sprintf("the forecast would have %d points, and may have %d: use a step of at least %s, or an earlier until",
-			points, forecastPointsMax, stepText((until-now)/forecastPointsMax+1))
+			points, forecastPointsMax, instant.FormatLength((until-now)/forecastPointsMax+1))
 	}
 	return until, step, ""
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"headcount/fsm"
+	"headcount/internal/instant"
 )
 
 // townNow is the town's fixed clock: 2025-10-09T08:53:20Z.
@@ -69,7 +70,7 @@ func TestForecast(t *testing.T) {
 		}
 	}
 	for target, want := range map[string]string{
-		"until=1759999999":                   "until is in the past: GET /segments/{title}/history",
+		"until=1759999994":                   "until is in the past: GET /segments/{title}/history",
 		"until=1760001000&step=1":            "would have 1001 points, and may have 1000: use a step of at least 2s",
 		"until=1762592000&step=1m":           "would have 43201 points, and may have 1000: use a step of at least 2593s",
 		"until=9999-12-31T23:59:59Z":         "use a step of at least",
@@ -81,13 +82,13 @@ func TestForecast(t *testing.T) {
 		}
 	}
 	// The step that a refusal names fits.
-	for _, ahead := range []int64{1000, 1001, 1999, 2000, 86400, 1_000_000, 123_456_789, instantMax - townNow} {
+	for _, ahead := range []int64{1000, 1001, 1999, 2000, 86400, 1_000_000, 123_456_789, instant.Max - townNow} {
 		a := asked{given: queryUntil | queryStep, until: townNow + ahead, step: 1}
 		_, _, reason := a.forecast(townNow)
 		_, rest, _ := strings.Cut(reason, "at least ")
 		named, _, _ := strings.Cut(rest, ",")
 		var bad string
-		if a.step, bad = queryStepSeconds([]byte(named)); bad != "" {
+		if a.step, bad = queryLength("step", []byte(named)); bad != "" {
 			t.Fatalf("%s: %q does not read: %s", reason, named, bad)
 		}
 		if _, _, reason := a.forecast(townNow); reason != "" {
@@ -120,7 +121,7 @@ func TestCountsAt(t *testing.T) {
 			t.Errorf("GET %s: %v, want %s", target, got, want)
 		}
 	}
-	for _, at := range []string{"1759999999", "0", "2025-10-09T08:53:19Z", "2025-10-09T08:53:19.999Z"} {
+	for _, at := range []string{"1759999994", "0", "2025-10-09T08:53:14Z", "2025-10-09T08:53:14.999Z"} {
 		got := s.do(t, "GET", "/segments/count?at="+at, "")
 		if p := got.problem(t, 400); !strings.Contains(p.Detail, "at is in the past: GET /segments/{title}/history") {
 			t.Errorf("%s: %v", at, got)
@@ -161,6 +162,7 @@ func TestOverlap(t *testing.T) {
 	s := serve(t, aheadTown(), Options{})
 	const odd = `{"segments":[{"title":"New York","usersCount":5},{"title":"x,y","usersCount":5}],"intersection":3,"union":7}`
 	for target, want := range map[string]string{
+		"titles=New+York&titles=x,y":                            odd,
 		"titles=New+York,x%2Cy":                                 odd,
 		"titles=New%20York,x%2cy":                               odd,
 		"titles=New+York&titles=x%2Cy":                          odd,
@@ -179,7 +181,6 @@ func TestOverlap(t *testing.T) {
 	for target, want := range map[string]string{
 		"":                                      "2 to 8 segments",
 		"?titles=a":                             "2 to 8 segments",
-		"?titles=a%2Cb":                         "a comma in a title is %2C",
 		"?titles=":                              "a title in titles is empty",
 		"?titles=a,":                            "a title in titles is empty",
 		"?titles=a,,b":                          "a title in titles is empty",
@@ -215,7 +216,7 @@ func TestSegmentsNamedLikePaths(t *testing.T) {
 	}
 	for path, want := range map[string]string{
 		"/segments/count": "/segments/count", "/segments/overlap": "/segments/overlap",
-		"/segments/forecast": "unknown-path", "/segments/history": "unknown-path", "/segments/count/overlap": "unknown-path",
+		"/segments/forecast": "unknown-method", "/segments/history": "unknown-method", "/segments/count/overlap": "unknown-path",
 	} {
 		if got := routes.find([]byte("GET"), []byte(path)); got.route.pattern != want {
 			t.Errorf("%s is %s", path, got.route.pattern)

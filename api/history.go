@@ -1,5 +1,7 @@
 package api
 
+import "headcount/internal/instant"
+
 const reasonHistoryRange = "from is after to: exchange them"
 
 // getHistory answers with what a segment counted at the ticks kept: of all of them,
@@ -9,7 +11,7 @@ func (x *exchange) getHistory() {
 	if !ok {
 		return
 	}
-	from, to := x.asked.from, int64(instantMax)
+	from, to := x.asked.from, int64(instant.Max)
 	if x.asked.given&queryTo != 0 {
 		to = x.asked.to
 	}

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"math"
 	"strconv"
 	"strings"
 )
@@ -39,16 +40,16 @@ const (
 	reasonKey          = "a key in double quotes must stand here"
 	reasonColon        = "a colon must follow the key"
 	reasonComma        = "a comma or a closing brace must follow the value"
-	reasonTrailing     = "there are bytes after the object: send one object, or many as application/x-ndjson or in a JSON array"
+	reasonTrailing     = "there are bytes after the object: send one object, a JSON array, or one object on each line as application/x-ndjson (with curl, use --data-binary: -d removes the line ends)"
 	reasonString       = "must be a string in double quotes"
 	reasonUnterminated = "the string does not end: close it with a double quote"
 	reasonRawControl   = "there is a raw control character in a string: remove or escape it"
 	reasonEscape       = `there is an unknown escape: use \" \\ \/ \b \f \n \r \t or \uXXXX`
 	reasonSurrogate    = "there is half a surrogate pair: escape a character beyond U+FFFF as two halves"
 	reasonUTF8         = "there is invalid UTF-8: send UTF-8"
-	reasonInteger      = "must be a whole number of Unix seconds"
+	reasonSeconds      = "must be a number of seconds, or a string"
+	reasonTruth        = "must be true or false"
 	reasonNull         = "must not be null: leave the key out"
-	reasonFraction     = "must be a whole number: no fraction and no exponent"
 	reasonLeadingZero  = "must not begin with a zero"
 	reasonNegative     = "must not be negative"
 	reasonRange        = "does not fit 64 bits: Unix seconds have 10 digits"
@@ -69,9 +70,11 @@ type scanner struct {
 	fault fault
 }
 
-func (s *scanner) fail(field, reason string) {
+func (s *scanner) fail(field, reason string) { s.failAt(s.at, field, reason) }
+
+func (s *scanner) failAt(at int, field, reason string) {
 	if !s.fault.found() {
-		s.fault = fault{field: field, reason: reason, at: s.at}
+		s.fault = fault{field: field, reason: reason, at: at}
 	}
 }
 
@@ -175,44 +178,48 @@ func (s *scanner) name(field string) []byte {
 	return value
 }
 
-// seconds reads a whole number that is not negative.
-func (s *scanner) seconds(field string) int64 {
-	if s.failed() {
-		return 0
+// truth reads true or false.
+func (s *scanner) truth(field string) bool {
+	first := s.peek()
+	if first != 't' && first != 'f' {
+		s.fail(field, reasonTruth)
 	}
-	start := s.at
-	negative := s.take('-')
-	digits := s.at
-	value, overflow := uint64(0), false
-	for ; isDigit(s.peek()); s.at++ {
-		digit := uint64(s.peek() - '0')
-		overflow = overflow || value > (1<<63-1-digit)/10
-		value = value*10 + digit
-	}
-	if reason := s.checkNumber(start, digits, negative, overflow); reason != "" {
-		s.at = start
-		s.fail(field, reason)
-		return 0
-	}
-	return int64(value)
+	s.skipValue(0)
+	return first == 't'
 }
 
-func (s *scanner) checkNumber(start, digits int, negative, overflow bool) string {
-	next := s.peek()
-	switch {
-	case s.at == digits && bytes.HasPrefix(s.data[start:], []byte("null")):
-		return reasonNull
-	case s.at == digits:
-		return reasonInteger
-	case next == '.' || next == 'e' || next == 'E':
-		return reasonFraction
-	case s.data[digits] == '0' && s.at > digits+1:
-		return reasonLeadingZero
-	case negative:
-		return reasonNegative
-	case overflow:
-		return reasonRange
+// numberOrText reads a string, or a number of seconds, which it rounds up. text is nil for a number.
+func (s *scanner) numberOrText(field string) (seconds int64, text []byte) {
+	start := s.at
+	switch first := s.peek(); {
+	case first == '"':
+		return 0, s.text(field)
+	case isDigit(first):
+	case first == '-':
+		s.fail(field, reasonNegative)
+	case bytes.HasPrefix(s.data[start:], []byte("null")):
+		s.fail(field, reasonNull)
 	default:
-		return ""
+		s.fail(field, reasonSeconds)
 	}
+	for ; isDigit(s.peek()); s.at++ {
+		seconds = seconds*10 + int64(s.peek()-'0')
+	}
+	digits, next := s.at-start, s.peek()
+	if digits > 1 && s.data[start] == '0' {
+		s.failAt(start, field, reasonLeadingZero)
+	}
+	if digits <= exactDigits && next != '.' && next != 'e' && next != 'E' {
+		return seconds, nil
+	}
+	s.at = start
+	s.skipNumber()
+	value, err := strconv.ParseFloat(string(s.data[start:s.at]), 64)
+	if err != nil || value >= math.MaxInt64 {
+		s.failAt(start, field, reasonRange)
+	}
+	return int64(math.Ceil(value)), nil
 }
+
+// exactDigits is how many decimal digits always fit an int64.
+const exactDigits = 18

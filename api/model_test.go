@@ -101,6 +101,28 @@ func (t *town) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]node.Sha
 	return reached, first
 }
 
+func (t *town) Empty(title []byte) (fsm.Status, []node.ShardIndex, error) {
+	status := fsm.Absent
+	for key := range t.snapshot() {
+		if key.segment == string(title) {
+			t.Write(fsm.Record{Op: fsm.OpDelete, ID: []byte(key.id), Segment: title})
+			status = fsm.Emptied
+		}
+	}
+	return status, nil, nil
+}
+
+func (t *town) Replace(title, with []byte) ([]node.ShardIndex, error) {
+	t.Empty(title)
+	for key, expiry := range t.snapshot() {
+		if key.segment == string(with) {
+			t.Write(fsm.Record{Op: fsm.OpPut, ID: []byte(key.id), Segment: title, Expiry: expiry})
+		}
+	}
+	_, reached, err := t.Empty(with)
+	return reached, err
+}
+
 func (t *town) shardIndex(r fsm.Record, status fsm.Status, err error) node.ShardIndex {
 	if err != nil || !isDone(status) {
 		return node.ShardIndex{}
@@ -277,7 +299,7 @@ func (t *town) listed(r node.Read, counts map[string]int64) (*node.CountsView, e
 		return cmp.Or(cmp.Compare(b.UsersCount, a.UsersCount), cmp.Compare(a.Title, b.Title))
 	})
 	body, err := json.Marshal(segments)
-	return &node.CountsView{Body: body, Segments: segments}, cmp.Or(t.read(r), err)
+	return &node.CountsView{Body: append(body, '\n'), Segments: segments}, cmp.Or(t.read(r), err)
 }
 
 func (t *town) Count(r node.Read, title []byte) (int64, error) {

@@ -11,6 +11,7 @@ const (
 	reasonNameLong    = "is longer than 128 bytes: use a shorter one"
 	reasonNameUTF8    = "is not valid UTF-8: send UTF-8"
 	reasonNameControl = "holds a control character: remove it"
+	reasonNameDots    = "must not be . or .., which clients remove from paths: use another name"
 	reasonNamePercent = "has a % that two hexadecimal digits do not follow: write a percent sign as %25"
 )
 
@@ -32,6 +33,10 @@ func checkName(name []byte) string {
 	}
 	return ""
 }
+
+// isDots reports whether clients would tidy a name away, so that DELETE /users/u1/segments/.. erased the
+// user. Such names cannot be written, but those that exist can be read and removed.
+func isDots(name []byte) bool { return string(name) == "." || string(name) == ".." }
 
 // checkWideName checks the rest of a name from its first byte outside ASCII.
 func checkWideName(name []byte) string {

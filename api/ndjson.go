@@ -25,7 +25,7 @@ const (
 	frameBroken                  // a fault after which no record can be found
 )
 
-const reasonRecordLong = "the record is longer than 4096 bytes: shorten it"
+const reasonRecordLong = "the record is longer than 4096 bytes: shorten it, or keep the line ends between records (with curl, use --data-binary)"
 
 // lines frames NDJSON: one record a line, blank lines skipped. The last line needs
 // no newline. A carriage return is whitespace of JSON.

@@ -72,6 +72,8 @@ func TestOpenAPIDescribesWhatEachRouteReads(t *testing.T) {
 			queryStep:        strings.Contains(text, `"name": "step"`),
 			queryFrom:        strings.Contains(text, `"name": "from"`),
 			queryTo:          strings.Contains(text, `"name": "to"`),
+			queryStrict:      strings.Contains(text, `"name": "strict"`),
+			querySuppress:    strings.Contains(text, `"name": "suppress"`),
 			queryTitles:      strings.Contains(text, `"name": "titles"`),
 		} {
 			if (r.query&param != 0) != described {
@@ -177,7 +179,7 @@ func TestProblemTypesAreDescribed(t *testing.T) {
 
 func TestOpenAPIIsServed(t *testing.T) {
 	s := serve(t, newTown(), Options{})
-	if got := s.do(t, "GET", "/openapi.json", ""); got.status != 200 || got.body != string(openAPI) {
+	if got := s.do(t, "GET", "/openapi.json", ""); got.status != 200 || got.body+"\n" != string(openAPI) {
 		t.Errorf("%.200v", got)
 	}
 }

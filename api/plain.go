@@ -40,18 +40,15 @@ func (x *plainExchange) Accept(r fastpath.Request) bool {
 		return x.server.service.Age(x.began) <= ageUntold // otherwise the reply has to tell it
 	}
 	x.route = x.server.routes.write
-	if len(r.Body) > x.server.options.BodyBytesMax || mediaOf(r.ContentType) != mediaJSON {
+	if len(r.Body) > x.server.options.BodyBytesMax || isNDJSON(r.ContentType) {
 		return false
 	}
 	// An escape would be decoded in place; anything but an object is for postMany.
 	if r.Body[0] != '{' || bytes.IndexByte(r.Body, '\\') >= 0 {
 		return false
 	}
-	membership, f := decodeRecord(r.Body)
-	if f.found() {
-		return false
-	}
-	x.put, f = x.server.expiries().put(membership)
+	var f fault
+	x.put, f = x.server.expiries().decode(r.Body)
 	return !f.found()
 }
 

@@ -12,7 +12,7 @@ import (
 var openAPI []byte
 
 var (
-	replyAlive  = []byte(`{"status":"alive"}`)
+	replyAlive  = statusBody("alive")
 	metricsType = []byte("text/plain; version=0.0.4; charset=utf-8")
 )
 

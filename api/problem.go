@@ -28,7 +28,7 @@ var (
 	problemTimeout        = problemKind{"request-timeout", "The request did not arrive in time", 408, ""}
 	problemRefused        = problemKind{"refused", "The cluster cannot do that now", 409, ""}
 	problemTooLarge       = problemKind{"body-too-large", "The body is too large", 413, ""}
-	problemMediaType      = problemKind{"unsupported-media-type", "The body is of a type this path does not read", 415, ""}
+	problemMediaType      = problemKind{"unsupported-media-type", "The body is in an encoding that is not read here", 415, ""}
 	problemSegmentsFull   = problemKind{"segments-full", "There are as many segments as may be", 422, reasonSegmentsFull}
 	problemHeaderTooLarge = problemKind{"header-too-large", "The header is too large", 431, ""}
 	problemInternal       = problemKind{"internal", "There is a bug in this node", 500, detailInternal}
@@ -67,6 +67,7 @@ func (x *exchange) reply(status int, body []byte) {
 func (x *exchange) replyScratch(status int) {
 	x.ctx.SetStatusCode(status)
 	x.ctx.Response.Header.SetContentTypeBytes(jsonType)
+	x.scratch = append(x.scratch, '\n')
 	x.ctx.Response.SetBody(x.scratch)
 }
 
@@ -101,7 +102,7 @@ func appendProblem(dst []byte, kind problemKind, detail string, members []byte) 
 	dst = append(dst, `,"detail":`...)
 	dst = appendText(dst, detail)
 	dst = append(dst, members...)
-	return append(dst, '}')
+	return append(dst, "}\n"...)
 }
 
 // retrySeconds is what Retry-After says, 0 for no such header.

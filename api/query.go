@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"strconv"
 	"strings"
 )
 
@@ -18,6 +19,8 @@ const (
 	queryTo                                  // to=<instant>
 	queryTitles                              // titles=a,b; may be given several times
 	queryMaxAge                              // max_age=<length of time>
+	queryStrict                              // strict=true
+	querySuppress                            // suppress=<length of time>
 	queryVersion                             // no parameter, but the header Headcount-Min-Version
 	queryAny                                 // whatever: there is nothing to read
 
@@ -38,6 +41,8 @@ var queryNames = [...]struct {
 	{queryConsistency, "consistency"},
 	{queryMaxAge, "max_age"},
 	{queryLimit, "limit"},
+	{queryStrict, "strict"},
+	{querySuppress, "suppress"},
 }
 
 // limitMax bounds ?limit=.
@@ -53,6 +58,8 @@ type asked struct {
 	until    int64
 	step     int64 // seconds, >= 1
 	maxAge   int64 // seconds, >= 1
+	suppress int64 // seconds, >= 1
+	strict   bool
 	from, to int64
 	titles   [][]byte // distinct names, at most overlapTitlesMax
 }
@@ -80,7 +87,14 @@ func (x *exchange) parseQuery() bool {
 		}
 		x.asked.given |= param
 	}
-	return known&queryVersion == 0 || x.parseMinVersion()
+	if known&queryVersion != 0 && !x.parseMinVersion() {
+		return false
+	}
+	if reason := x.decodeTitles(); reason != "" {
+		x.problem(problemBadRequest, reason)
+		return false
+	}
+	return true
 }
 
 func (x *exchange) parseParam(key string, value []byte) (param queryParams, reason string) {
@@ -114,16 +128,23 @@ func (x *exchange) parseParam(key string, value []byte) (param queryParams, reas
 		x.asked.to, reason = queryInstant(key, value, roundDown)
 		return queryTo, reason
 	case "step":
-		x.asked.step, reason = queryStepSeconds(unescaped(value))
+		x.asked.step, reason = queryLength(key, value)
 		return queryStep, reason
 	case "max_age":
-		x.asked.maxAge, reason = queryStepSeconds(unescaped(value))
-		if reason != "" {
-			reason = reasonMaxAge
-		}
+		x.asked.maxAge, reason = queryLength(key, value)
 		return queryMaxAge, reason
-	case "titles":
-		return queryTitles, x.parseTitles(value)
+	case "suppress":
+		x.asked.suppress, reason = queryLength(key, value)
+		return querySuppress, reason
+	case "strict":
+		var err error
+		if x.asked.strict, err = strconv.ParseBool(string(value)); err != nil {
+			reason = "strict must be true or false"
+		}
+		return queryStrict, reason
+	case "titles", "titles[]":
+		x.asked.titles = append(x.asked.titles, value)
+		return queryTitles, ""
 	default:
 		return 0, ""
 	}

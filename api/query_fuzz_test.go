@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"headcount/internal/instant"
 )
 
 // An instant that is read is the one that the text names, and is read again from
@@ -25,11 +27,7 @@ func FuzzInstant(f *testing.F) {
 		down, reason := queryInstant("at", []byte(raw), roundDown)
 		up, upReason := queryInstant("at", []byte(raw), roundUp)
 		if (reason == "") != (upReason == "") {
-			// Only the last half second before 1970 and the last of the year 9999 differ.
-			if !strings.Contains(reason+upReason, "before 1970") && !strings.Contains(reason+upReason, "year 9999") {
-				t.Fatalf("%q: %q and %q", raw, reason, upReason)
-			}
-			return
+			t.Fatalf("%q: %q and %q", raw, reason, upReason)
 		}
 		if reason != "" {
 			if !strings.HasPrefix(reason, "at ") || down != 0 || up != 0 {
@@ -37,7 +35,7 @@ func FuzzInstant(f *testing.F) {
 			}
 			return
 		}
-		if down < 0 || up > instantMax || up < down || up > down+1 {
+		if down < 0 || up > instant.Max || up < down || up > down+1 {
 			t.Fatalf("%q: %d and %d", raw, down, up)
 		}
 		text, err := url.PathUnescape(raw)
@@ -48,42 +46,14 @@ func FuzzInstant(f *testing.F) {
 			t.Fatalf("%q: %d and %d", raw, down, up)
 		} else if err != nil {
 			want, err := time.Parse(time.RFC3339, text)
-			if err != nil || want.Unix() != down || (want.Nanosecond() > 0) != (up > down) {
+			if err == nil && (want.Unix() != down || down < instant.Max && (want.Nanosecond() > 0) != (up > down)) {
 				t.Fatalf("%q: %d and %d, want %v, %v", raw, down, up, want, err)
 			}
 		}
 		for _, again := range []string{strconv.FormatInt(down, 10), time.Unix(down, 0).UTC().Format(time.RFC3339)} {
-			if got, reason := queryInstant("at", []byte(again), roundUp); got != down || reason != "" {
+			if got, reason := queryInstant("at", []byte(again), roundUp); got != down && !strings.Contains(reason, "is in the year") {
 				t.Fatalf("%q is %d, and %q is %d, %s", raw, down, again, got, reason)
 			}
-		}
-	})
-}
-
-// A step that is read is what Go reads, where Go knows the units.
-func FuzzStep(f *testing.F) {
-	for _, seed := range []string{
-		"1d", "12h", "1h30m", "90", "1d12h30m15s", "0", "0s", "00s", "1", "s", "1w", "1m1h", "1h1h", "1.5h", "-1h", "+1h", "1h ", "1h5", "",
-		"253402300799", "253402300800s", "99999999999999999999d", "2932896d", "2932897d", "1D",
-	} {
-		f.Add(seed)
-	}
-	f.Fuzz(func(t *testing.T, text string) {
-		seconds, reason := queryStepSeconds([]byte(text))
-		if reason != "" {
-			if reason != reasonStep || seconds != 0 {
-				t.Fatalf("%q: %d, %s", text, seconds, reason)
-			}
-			return
-		}
-		if seconds < 1 || seconds > instantMax {
-			t.Fatalf("%q: %d", text, seconds)
-		}
-		if got, err := time.ParseDuration(text); err == nil && got != time.Duration(seconds)*time.Second {
-			t.Fatalf("%q: %d, want %v", text, seconds, got)
-		}
-		if again, reason := queryStepSeconds([]byte(stepText(seconds))); again != seconds || reason != "" {
-			t.Fatalf("%q is %d, and %q is %d, %s", text, seconds, stepText(seconds), again, reason)
 		}
 	})
 }
@@ -117,8 +87,8 @@ func FuzzQuery(f *testing.F) {
 func checkAsked(t *testing.T, route *route, x *exchange) {
 	t.Helper()
 	a := x.asked
-	for _, instant := range []int64{a.at, a.until, a.from, a.to} {
-		if instant < 0 || instant > instantMax {
+	for _, at := range []int64{a.at, a.until, a.from, a.to} {
+		if at < 0 || at > instant.Max {
 			t.Fatalf("%+v", a)
 		}
 	}

@@ -1,28 +1,16 @@
 package api
 
 import (
-	"strconv"
+	"bytes"
+	"errors"
 	"time"
+
+	"headcount/internal/instant"
 )
 
-const (
-	// instantMax is the last second of the year 9999, the last that RFC 3339 can
-	// write: a number beyond it is not in seconds.
-	instantMax = 253402300799
-
-	// instantBytesMax is longer than any instant with its escapes: 35 characters of
-	// RFC 3339 with nanoseconds and an offset, 3 bytes each.
-	instantBytesMax = 105
-)
-
-// The reasons for which an instant or a step is refused; the parameter's name comes
-// before them.
-const (
-	reasonInstant     = " must be Unix seconds or RFC 3339, such as 1796551200 or 2026-12-06T10:00:00Z"
-	reasonInstantFar  = " is after the year 9999: give Unix seconds, not milliseconds"
-	reasonInstantPast = " is before 1970: give a later one"
-	reasonStep        = "step must be a length of time from one second up, such as 1d, 12h, 1h30m or 90 (seconds)"
-)
+// justPassed is for how many seconds an instant that has passed still means now: the client's clock
+// differs, and its request took a while.
+const justPassed = 5
 
 // rounding says which whole second stands for an instant with a fraction. Nothing
 // changes within a second, so rounding the right way is exact.
@@ -33,95 +21,42 @@ const (
 	roundUp   rounding = true  // the beginning of a range
 )
 
-// queryInstant reads the value of a parameter that is an instant. In it, a plus sign
-// is a plus sign: it leads the offset of RFC 3339.
+// queryInstant reads the value of a parameter that is an instant.
 func queryInstant(name string, raw []byte, r rounding) (seconds int64, reason string) {
-	var buffer [instantBytesMax]byte
-	text, ok := unescapePath(buffer[:0], raw[:min(len(raw), instantBytesMax)])
-	if !ok || len(raw) > instantBytesMax {
-		return 0, name + reasonInstant
-	}
-	if seconds, reason = parseInstant(text, r); reason != "" {
-		reason = name + reason
-	}
-	return seconds, reason
-}
-
-// parseInstant reads Unix seconds or RFC 3339, from 1970 to the year 9999.
-func parseInstant(text []byte, r rounding) (seconds int64, reason string) {
-	if n, rest, ok := cutNumber(text, instantMax); ok && len(rest) == 0 {
-		return int64(n), ""
-	}
-	if isDigits(text) && text[0] != '0' {
-		return 0, reasonInstantFar
-	}
-	var t time.Time
-	// Stricter than time.Parse, which takes hours of one digit and commas.
-	if err := t.UnmarshalText(text); err != nil {
-		return 0, reasonInstant
-	}
-	seconds = t.Unix() // rounds down
-	if r == roundUp && t.Nanosecond() > 0 {
-		seconds++
+	text := unescaped(plusAsMeant(raw))
+	at, err := instant.Parser{}.Parse(string(text))
+	if errors.Is(err, instant.ErrLength) { // as the bound of a range, 1970 does no harm
+		if n, rest, ok := cutNumber(text, instant.Earliest); ok && len(rest) == 0 {
+			return int64(n), ""
+		}
 	}
 	switch {
-	case seconds < 0:
-		return 0, reasonInstantPast
-	case seconds > instantMax:
-		return 0, reasonInstantFar
+	case err != nil:
+		return 0, name + " " + err.Error()
+	case r == roundUp:
+		return min(instant.RoundUp(at), instant.Max), ""
+	default:
+		return at.Unix(), ""
+	}
+}
+
+// plusAsMeant returns an instant of a query in which plus signs are spaces, as encoders write these,
+// but for one that leads an offset, as people type it.
+func plusAsMeant(raw []byte) []byte {
+	text := bytes.Clone(raw)
+	for i, b := range text {
+		if b == '+' && (i == len(time.DateOnly) || i+1 == len(text) || !isDigit(text[i+1])) {
+			text[i] = ' '
+		}
+	}
+	return text
+}
+
+// queryLength reads the value of a parameter that is a length of time.
+func queryLength(name string, raw []byte) (seconds int64, reason string) {
+	seconds, ok := instant.ParseLength(string(unescaped(raw)))
+	if !ok {
+		return 0, name + " must be a length of time from one second up, such as 1d, 12h, 1h30m or 90 (seconds)"
 	}
 	return seconds, ""
-}
-
-func isDigits(text []byte) bool {
-	for _, b := range text {
-		if !isDigit(b) {
-			return false
-		}
-	}
-	return len(text) > 0
-}
-
-// stepUnits are the units of a step in seconds, in the order in which they may come.
-var stepUnits = [...]struct {
-	letter  byte
-	seconds uint64
-}{{'d', 24 * 60 * 60}, {'h', 60 * 60}, {'m', 60}, {'s', 1}}
-
-// queryStepSeconds reads a length of time: seconds, or numbers with units, the
-// largest first and each once. The result is from 1 to instantMax.
-func queryStepSeconds(text []byte) (seconds int64, reason string) {
-	n, rest, ok := cutNumber(text, instantMax)
-	if ok && len(rest) == 0 && n > 0 {
-		return int64(n), ""
-	}
-	total, next := uint64(0), 0
-	for ok && len(rest) > 0 {
-		for next < len(stepUnits) && stepUnits[next].letter != rest[0] {
-			next++
-		}
-		if next == len(stepUnits) || n > instantMax/stepUnits[next].seconds {
-			return 0, reasonStep
-		}
-		total += n * stepUnits[next].seconds
-		next++
-		if rest = rest[1:]; len(rest) == 0 {
-			if total == 0 || total > instantMax {
-				break
-			}
-			return int64(total), ""
-		}
-		n, rest, ok = cutNumber(rest, instantMax)
-	}
-	return 0, reasonStep
-}
-
-// stepText writes a step in its largest unit, so that it reads back the same.
-func stepText(seconds int64) string {
-	for _, unit := range stepUnits {
-		if seconds%int64(unit.seconds) == 0 {
-			return strconv.FormatInt(seconds/int64(unit.seconds), 10) + string(unit.letter)
-		}
-	}
-	return strconv.FormatInt(seconds, 10)
 }

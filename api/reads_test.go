@@ -51,7 +51,7 @@ func TestCounts(t *testing.T) {
 			t.Errorf("GET %s: %v, want %s", target, got, want)
 		}
 		head := s.do(t, "HEAD", target, "")
-		if head.status != 200 || head.body != "" || head.header.Get("Content-Length") != fmt.Sprint(len(want)) {
+		if head.status != 200 || head.body != "" || head.header.Get("Content-Length") != fmt.Sprint(len(want+"\n")) {
 			t.Errorf("HEAD %s: %v, want the header of GET", target, head)
 		}
 	}

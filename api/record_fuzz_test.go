@@ -2,8 +2,9 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
-	"io"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -11,38 +12,14 @@ import (
 	"unicode/utf8"
 )
 
-// oracle is a membership as encoding/json reads it.
-type oracle struct {
-	ID      *string `json:"ID"`
-	Segment *string `json:"segment"`
-	Expiry  *int64  `json:"expiredSegment"`
-}
-
-// decodeWithOracle reads exactly one object.
-func decodeWithOracle(data []byte) (o oracle, err error) {
-	decoder := json.NewDecoder(bytes.NewReader(data))
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(&o); err != nil {
-		return o, err
-	}
-	if _, err := decoder.Token(); err != io.EOF {
-		return o, io.ErrUnexpectedEOF
-	}
-	return o, nil
-}
-
-// stricter are the reasons for which this package refuses what encoding/json takes.
-var stricter = []string{
-	reasonRecordKey, // a key in another case
-	reasonRepeated,
-	reasonNull, reasonString, reasonObject, // null for a number, a name, the whole
-	reasonUTF8, reasonSurrogate, // which encoding/json replaces
-	reasonNegative,
-	reasonNameEmpty, reasonNameLong, reasonNameControl, reasonMissing,
+// malformed are the reasons that are never given for valid JSON.
+var malformed = []string{
+	reasonNoBody, reasonKey, reasonColon, reasonComma, reasonTrailing, reasonUnterminated, reasonRawControl, reasonEscape,
+	reasonLeadingZero, reasonValue, reasonLiteral, reasonNumber,
 }
 
 // Whatever is accepted, encoding/json accepts with equal values. Whatever only it
-// accepts is refused for a documented reason.
+// accepts is refused for what it means.
 func FuzzRecord(f *testing.F) {
 	for _, bad := range readBadRequests(f) {
 		f.Add([]byte(expand(bad.Body)))
@@ -53,23 +30,28 @@ func FuzzRecord(f *testing.F) {
 		`{"\u0049D":"é\n","segment":"日本","expiredSegment":0}`,
 		`{"id":"u1","Segment":"s","expiredsegment":null}`,
 		`null`,
+		`{"date":1.5,"ID":"u1","segment":"s","expiredSegment":1.83E9,"tags":[{}]}`,
+		`{"ID":"u1","segment":"s","expiresIn":"30d","remove":false}`,
 	} {
 		f.Add([]byte(good))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		want, err := decodeWithOracle(data)
+		var want map[string]any
+		decoder := json.NewDecoder(bytes.NewReader(data))
+		decoder.UseNumber()
+		err := cmp.Or(json.Unmarshal(data, new(json.RawMessage)), decoder.Decode(&want))
 		got, fault := decodeRecord(slices.Clone(data))
 		switch {
 		case !fault.found() && err != nil:
 			t.Fatalf("%q is accepted as %+v, but encoding/json says: %v", data, got, err)
 		case !fault.found():
-			if string(got.id) != *want.ID || string(got.segment) != *want.Segment {
-				t.Fatalf("%q: names %q and %q, want %q and %q", data, got.id, got.segment, *want.ID, *want.Segment)
+			number, isNumber := want[keyExpiry].(json.Number)
+			expiry, _ := number.Float64()
+			if string(got.id) != want[keyID] || string(got.segment) != want[keySegment] || got.remove != (want[keyRemove] == true) ||
+				(got.expiry == 0) != (want[keyExpiry] == nil) || isNumber && float64(got.expiry) != math.Ceil(expiry) {
+				t.Fatalf("%q: %+v, want %v", data, got, want)
 			}
-			if got.expiryGiven != (want.Expiry != nil) || (got.expiryGiven && got.expiry != *want.Expiry) {
-				t.Fatalf("%q: expiry %d, %v, want %v", data, got.expiry, got.expiryGiven, want.Expiry)
-			}
-		case err == nil && !slices.Contains(stricter, fault.reason):
+		case err == nil && slices.Contains(malformed, fault.reason):
 			t.Fatalf("%q is refused: %s", data, fault.text())
 		}
 		if fault.found() && (fault.at < 0 || fault.at > len(data)) {

@@ -3,7 +3,6 @@ package api
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -69,7 +68,7 @@ func (x *exchange) replyRepresentation(r *representation) {
 		tag = r.zippedTag
 	}
 	header.Set(fasthttp.HeaderETag, tag)
-	if has := asked.Peek(fasthttp.HeaderIfNoneMatch); len(has) > 0 && namesTag(string(has), r.tag, r.zippedTag) {
+	if has := asked.Peek(fasthttp.HeaderIfNoneMatch); len(has) > 0 && namesTag(string(has), tag) {
 		x.ctx.SetStatusCode(fasthttp.StatusNotModified)
 		return
 	}
@@ -80,12 +79,12 @@ func (x *exchange) replyRepresentation(r *representation) {
 	x.reply(fasthttp.StatusOK, body)
 }
 
-// namesTag reports whether If-None-Match names one of the tags. A weak tag matches the
+// namesTag reports whether If-None-Match names the tag. A weak tag matches the
 // strong one with the same text.
-func namesTag(header string, tags ...string) bool {
+func namesTag(header, tag string) bool {
 	for listed := range strings.SplitSeq(header, ",") {
 		listed = strings.TrimPrefix(strings.TrimSpace(listed), "W/")
-		if listed == "*" || slices.Contains(tags, listed) {
+		if listed == "*" || listed == tag {
 			return true
 		}
 	}

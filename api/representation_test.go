@@ -28,7 +28,7 @@ func gunzip(t *testing.T, body string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return string(text)
+	return strings.TrimSuffix(string(text), "\n")
 }
 
 func TestCountsAreCompressedWhereThatIsAskedFor(t *testing.T) {
@@ -76,7 +76,10 @@ func TestCountsAreNotSentToWhoHasThem(t *testing.T) {
 		t.Errorf("another node's tag for the same counts is %s, not %s", got, tag)
 	}
 	zipped := s.do(t, "GET", "/segments/count", "", "Accept-Encoding: gzip").header.Get("ETag")
-	for _, has := range []string{tag, "W/" + tag, `"x", ` + tag, "*", zipped} {
+	if got := s.do(t, "GET", "/segments/count", "", "If-None-Match: "+zipped); got.status != 200 {
+		t.Errorf("who has the compressed body only: %v", got)
+	}
+	for _, has := range []string{tag, "W/" + tag, `"x", ` + tag, "*"} {
 		for _, method := range []string{"GET", "HEAD"} {
 			got := s.do(t, method, "/segments/count", "", "If-None-Match: "+has)
 			if got.status != 304 || got.body != "" || got.header.Get("ETag") != tag {

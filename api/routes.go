@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -38,14 +39,16 @@ type routeTable struct {
 
 func newRouteTable() *routeTable {
 	all := []route{
-		{method: "POST", pattern: "/users", serve: (*exchange).postUsers, body: true},
+		{method: "POST", pattern: "/users", serve: (*exchange).postUsers, body: true, query: queryStrict},
 		{method: "GET", pattern: "/segments/count", serve: (*exchange).getCounts, query: queryRead | queryLimit | queryAt},
 		{method: "GET", pattern: "/segments/overlap", serve: (*exchange).getOverlap, query: queryRead | queryTitles},
 		{method: "GET", pattern: "/segments/{title}/count", serve: (*exchange).getCount, query: queryRead},
 		{method: "GET", pattern: "/segments/{title}/forecast", serve: (*exchange).getForecast, query: queryRead | queryUntil | queryStep},
 		{method: "GET", pattern: "/segments/{title}/history", serve: (*exchange).getHistory, query: queryRead | queryFrom | queryTo},
+		{method: "DELETE", pattern: "/segments/{title}", serve: (*exchange).deleteSegment},
+		{method: "POST", pattern: "/segments/{title}/replace", serve: (*exchange).postReplace, body: true},
 		{method: "GET", pattern: "/users/{ID}", serve: (*exchange).getUser, query: queryRead},
-		{method: "DELETE", pattern: "/users/{ID}", serve: (*exchange).deleteUser},
+		{method: "DELETE", pattern: "/users/{ID}", serve: (*exchange).deleteUser, query: querySuppress},
 		{method: "DELETE", pattern: "/users/{ID}/segments/{title}", serve: (*exchange).deleteMembership},
 		{method: "GET", pattern: "/cluster", serve: (*exchange).getCluster},
 		{method: "POST", pattern: "/cluster/join", serve: (*exchange).postJoin, body: true},
@@ -106,7 +109,7 @@ func (t *routeTable) find(method, uri []byte) target {
 		if !r.match(parts[:n], &found.params) {
 			continue
 		}
-		found.route, found.allow = t.unknownMethod, r.allow
+		found.route, found.allow = t.unknownMethod, cmp.Or(found.allow, r.allow)
 		if r.method == string(method) || (r.method == "GET" && string(method) == "HEAD") {
 			found.route = r
 			return found
@@ -171,7 +174,7 @@ func (r *route) match(parts [][]byte, params *[routeParamsMax][]byte) bool {
 }
 
 func (x *exchange) replyUnknownPath() {
-	x.problem(problemNotFound, "there is no such path: GET /openapi.json lists them")
+	x.problem(problemNotFound, "there is no such path: GET /openapi.json lists them. None ends with a slash, and a slash in a name is written %2F")
 }
 
 func (x *exchange) replyUnknownMethod() {

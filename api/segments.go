@@ -12,7 +12,7 @@ const reasonAtPast = "at is in the past: GET /segments/{title}/history has the c
 // as they will be at an instant if nobody renews.
 func (x *exchange) getCounts() {
 	ahead := x.asked.given&queryAt != 0
-	if ahead && x.asked.at < x.server.options.Now().Unix() {
+	if ahead && x.asked.at < x.server.options.Now().Unix()-justPassed {
 		x.problem(problemBadRequest, reasonAtPast)
 		return
 	}

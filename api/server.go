@@ -39,6 +39,7 @@ type Options struct {
 const (
 	headerBytesMax  = 8 << 10 // also the buffer of each connection
 	bulkRequestsMax = 128     // bulk bodies being read at once; each holds up to a chunk
+	heldBodiesMax   = 16      // compressed or strict ones, which are in memory as a whole
 )
 
 const serverName = "headcount"
@@ -59,8 +60,9 @@ type Server struct {
 
 	exchanges sync.Pool // of *exchange
 	counts    lastRepresentation
-	bulks     sync.Pool     // of *bulk
-	bulkSlots chan struct{} // holds one element for each bulk body being read
+	bulks     sync.Pool // of *bulk
+	bulkSlots slots     // for bulk bodies being read
+	heldSlots slots     // for bodies that are in memory as a whole
 
 	retiring atomic.Bool // replies end their connections
 }
@@ -71,7 +73,7 @@ func New(service Service, reporter Reporter, options Options) *Server {
 	s.logger = s.options.Logger
 	s.exchanges.New = func() any { return &exchange{server: s} }
 	s.bulks.New = func() any { return new(bulk) }
-	s.bulkSlots = make(chan struct{}, bulkRequestsMax)
+	s.bulkSlots, s.heldSlots = make(slots, bulkRequestsMax), make(slots, heldBodiesMax)
 	s.http = &fasthttp.Server{
 		Handler:               s.serve,
 		ErrorHandler:          s.refuseMalformed,

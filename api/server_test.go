@@ -128,12 +128,11 @@ func TestARefusalReachesAClientThatGoesOnSending(t *testing.T) {
 		head    string
 		status  int
 	}{
-		"a body too large":       {Options{}, head, 413},
-		"a type that is unknown": {Options{}, strings.Replace(head, asNDJSON, "Content-Type: image/png", 1), 415},
-		"another path":           {Options{}, strings.Replace(head, "/users", "/nothing", 1), 404},
-		"a header too large":     {Options{}, strings.Replace(head, "Host: h", "Host: h\r\nX: "+strings.Repeat("x", 10<<10), 1), 431},
-		"chunks":                 {Options{}, fmt.Sprintf("POST /users HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n", len(body)), 413},
-		"a limit for each IP":    {Options{ConnectionsPerIPMax: 10}, head, 413},
+		"a body too large":    {Options{}, head, 413},
+		"another path":        {Options{}, strings.Replace(head, "/users", "/nothing", 1), 404},
+		"a header too large":  {Options{}, strings.Replace(head, "Host: h", "Host: h\r\nX: "+strings.Repeat("x", 10<<10), 1), 431},
+		"chunks":              {Options{}, fmt.Sprintf("POST /users HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n%x\r\n", len(body)), 413},
+		"a limit for each IP": {Options{ConnectionsPerIPMax: 10}, head, 413},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := serve(t, newTown(), c.options)

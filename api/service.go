@@ -20,6 +20,8 @@ type Service interface {
 	Write(r fsm.Record) (fsm.Status, node.ShardIndex, error)
 	Submit(r fsm.Record, then node.Then)
 	WriteAll(records []fsm.Record, statuses []fsm.Status) ([]node.ShardIndex, error)
+	Empty(title []byte) (fsm.Status, []node.ShardIndex, error)
+	Replace(title, with []byte) ([]node.ShardIndex, error)
 
 	Counts(r node.Read) (*node.CountsView, error)
 	ReadyCounts() (view *node.CountsView, ready bool)

@@ -116,8 +116,8 @@ func (s *served) dial(t testing.TB) net.Conn {
 type reply struct {
 	status int
 	header http.Header
-	body   string
-	closes bool // the server ends the connection
+	body   string // JSON without its last newline
+	closes bool   // the server ends the connection
 }
 
 func (r reply) String() string { return fmt.Sprintf("%d %v %s", r.status, r.header, r.body) }
@@ -200,6 +200,12 @@ func readReply(t testing.TB, r *bufio.Reader, method string) reply {
 	body, err := io.ReadAll(response.Body)
 	if err != nil {
 		t.Fatalf("reading a reply: %v", err)
+	}
+	if strings.HasSuffix(response.Header.Get("Content-Type"), "json") && len(body) > 0 && response.Header.Get("Content-Encoding") == "" {
+		var ends bool
+		if body, ends = bytes.CutSuffix(body, []byte("\n")); !ends {
+			t.Errorf("no newline ends %.200s", body)
+		}
 	}
 	return reply{response.StatusCode, response.Header, string(body), response.Close}
 }

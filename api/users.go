@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/instant"
 )
 
 // headerVersion is in the form that fasthttp keeps header names in.
@@ -20,26 +21,28 @@ type writeReply struct {
 
 // writeReplies are by [fsm.Status]; the other statuses are problems.
 var writeReplies = [...]writeReply{
-	fsm.Created:   {201, []byte(`{"status":"created"}`)},
-	fsm.Renewed:   {200, []byte(`{"status":"renewed"}`)},
-	fsm.Unchanged: {200, []byte(`{"status":"unchanged"}`)},
-	fsm.Expired:   {200, []byte(`{"status":"expired"}`)},
-	fsm.Deleted:   {200, []byte(`{"status":"deleted"}`)},
-	fsm.Absent:    {200, []byte(`{"status":"absent"}`)},
-	fsm.Erased:    {200, []byte(`{"status":"erased"}`)},
+	fsm.Created:    {201, statusBody("created")},
+	fsm.Renewed:    {200, statusBody("renewed")},
+	fsm.Unchanged:  {200, statusBody("unchanged")},
+	fsm.Expired:    {200, statusBody("expired")},
+	fsm.Deleted:    {200, statusBody("deleted")},
+	fsm.Absent:     {200, statusBody("absent")},
+	fsm.Erased:     {200, statusBody("erased")},
+	fsm.Suppressed: {200, statusBody("suppressed")},
+	fsm.Emptied:    {200, statusBody("emptied")},
+	fsm.Replaced:   {200, statusBody("replaced")},
 }
 
+func statusBody(status string) []byte { return []byte(`{"status":"` + status + "\"}\n") }
+
 // isDone reports whether a write without an error was done: there is a reply for it.
-func isDone(status fsm.Status) bool { return status >= fsm.Created && status <= fsm.Erased }
+func isDone(status fsm.Status) bool {
+	return int(status) < len(writeReplies) && writeReplies[status].body != nil
+}
 
 // postUsers puts one membership, or many.
 func (x *exchange) postUsers() {
-	media, ok := x.openBody(x.server.options.BulkBodyBytesMax, mediaJSON|mediaNDJSON)
-	if !ok {
-		return
-	}
-	if media == mediaNDJSON {
-		x.postMany(&lines{})
+	if !x.openBody(x.server.options.BulkBodyBytesMax) {
 		return
 	}
 	first, err := x.firstByte()
@@ -47,8 +50,9 @@ func (x *exchange) postUsers() {
 	case err != nil:
 		x.problem(bodyProblem(err))
 	case first == '[':
-		x.body.again = x.text
-		x.postMany(&array{})
+		x.postMany(func() framer { return &array{} })
+	case isNDJSON(x.ctx.Request.Header.ContentType()):
+		x.postMany(func() framer { return &lines{} })
 	default:
 		x.postOne()
 	}
@@ -81,17 +85,12 @@ func (x *exchange) postOne() {
 	if !x.readText() {
 		return
 	}
-	r, f := decodeRecord(x.text)
+	change, f := x.server.expiries().decode(x.text)
 	if f.found() {
 		x.problem(problemBadRequest, f.text())
 		return
 	}
-	put, f := x.server.expiries().put(r)
-	if f.found() {
-		x.problem(problemBadRequest, f.text())
-		return
-	}
-	x.write(put)
+	x.write(change)
 }
 
 // readText brings the rest of the body into x.text, or refuses the request.
@@ -116,6 +115,18 @@ func (x *exchange) write(r fsm.Record) {
 		x.scratch = appendShardIndex(x.scratch[:0], at)
 		x.ctx.Response.Header.SetCanonical(headerVersion, x.scratch)
 	}
+	x.replyWritten(status, err)
+}
+
+// setVersion tells how far a write to several shards reached.
+func (x *exchange) setVersion(reached consistencyToken) {
+	if len(reached) > 0 {
+		x.scratch = reached.append(x.scratch[:0])
+		x.ctx.Response.Header.SetCanonical(headerVersion, x.scratch)
+	}
+}
+
+func (x *exchange) replyWritten(status fsm.Status, err error) {
 	if err == nil && isDone(status) {
 		reply := writeReplies[status]
 		x.reply(reply.status, reply.body)
@@ -132,6 +143,8 @@ func (s *Server) writeProblem(status fsm.Status, err error) (kind problemKind, d
 		return s.problemOf(err, problemUnknown, s.routes.write)
 	case status == fsm.SegmentsFull:
 		kind = problemSegmentsFull
+	case status == fsm.SuppressionsFull:
+		return problemRefused, "as many users are suppressed as may be, and this one was not erased: erase it without suppress, or wait until suppressions end", 0
 	case status == fsm.OutOfRange: // not with a lifetime that the configuration allows
 		kind = problemNotApplied
 	default:
@@ -169,8 +182,17 @@ func (x *exchange) getUser() {
 }
 
 func (x *exchange) deleteUser() {
-	if id, ok := x.name(0, "user ID"); ok {
+	id, ok := x.name(0, "user ID")
+	if !ok {
+		return
+	}
+	switch bounds := x.server.expiries(); {
+	case x.asked.suppress == 0:
 		x.write(fsm.Record{Op: fsm.OpErase, ID: id})
+	case x.asked.suppress > bounds.latest-bounds.now:
+		x.problem(problemBadRequest, "suppress is longer than write.lifetime_max, and nobody was erased: give at most "+instant.FormatLength(bounds.latest-bounds.now))
+	default:
+		x.write(fsm.Record{Op: fsm.OpSuppress, ID: id, Expiry: bounds.now + x.asked.suppress})
 	}
 }
 

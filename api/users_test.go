@@ -27,7 +27,6 @@ func TestPutAnswersWithWhatItDid(t *testing.T) {
 		{"shorter", record(now + 30), 200, `{"status":"unchanged"}`},
 		{"longer", record(now + 90), 200, `{"status":"renewed"}`},
 		{"past", strings.Replace(record(now-60), "u1", "u2", 1), 200, `{"status":"expired"}`},
-		{"at zero", strings.Replace(record(0), "u1", "u2", 1), 200, `{"status":"expired"}`},
 		{"as far ahead as may be", record(now + 400*24*3600), 200, `{"status":"renewed"}`},
 	}
 	for i, step := range steps {

@@ -100,7 +100,8 @@ const (
 	mib = 1 << 20
 	gib = 1 << 30
 
-	day = 24 * time.Hour
+	day      = 24 * time.Hour
+	tenYears = 3653 * day
 )
 
 // Default returns the values of all keys that a file leaves out. It has no nodes.
@@ -119,7 +120,7 @@ func Default() *Config {
 			BulkBodyBytesMax:    8 * mib,
 			ReadTimeout:         15 * time.Second,
 			WriteTimeout:        15 * time.Second,
-			IdleTimeout:         time.Minute,
+			IdleTimeout:         75 * time.Second,
 			StopDelay:           3 * time.Second,
 			ConnectionsMax:      20_000,
 			ConnectionsPerIPMax: 20_000,

@@ -18,7 +18,16 @@ func (r *reader) rules(c *Config) {
 	r.ordered(heartbeat, length("raft.election_timeout", c.Raft.ElectionTimeout))
 	r.ordered(length("write.default_lifetime", c.Write.DefaultLifetime), length("write.lifetime_max", c.Write.LifetimeMax))
 	r.ordered(volume("http.body_bytes_max", c.HTTP.BodyBytesMax), volume("http.bulk_body_bytes_max", c.HTTP.BulkBodyBytesMax))
+
+	if most := lifetimePerBucketSecond * min(c.Cluster.BucketWidth/time.Second, 60); c.Write.LifetimeMax > most && !r.refused["cluster.bucket_width"] {
+		r.refuse(r.lines["write.lifetime_max"], "write.lifetime_max", "is too long for a cluster.bucket_width of %s: write at most %s",
+			formatSpan(c.Cluster.BucketWidth), formatSpan(most))
+	}
 }
+
+// lifetimePerBucketSecond: memory holds expiries up to 2²⁶ buckets after the last tick, 776 days for each
+// second of their width. The rest is left for the time between ticks.
+const lifetimePerBucketSecond = 400 * day
 
 // operand is one side of a rule: a key with its value, in numbers and in words.
 type operand struct {

@@ -73,8 +73,8 @@ func TestStrict(t *testing.T) {
 			`cluster.yml:7: write.timeout: is the number 5: write a number with ms, s, m, h or d, from 10ms to 1m`,
 		},
 		"time out of bounds": {
-			"write:\n  lifetime_max: 401d\n",
-			`cluster.yml:7: write.lifetime_max: is the text "401d": write a number with ms, s, m, h or d, from 1s to 400d`,
+			"write:\n  lifetime_max: 3654d\n",
+			`cluster.yml:7: write.lifetime_max: is the text "3654d": write a number with ms, s, m, h or d, from 1s to 3653d`,
 		},
 		"broken second": {
 			"cluster:\n  bucket_width: 1500ms\n",
@@ -126,7 +126,7 @@ func TestStrict(t *testing.T) {
 		},
 		"a rule between values that are wrong already says nothing": {
 			"write:\n  lifetime_max: 0s\n  default_lifetime: 7d\n",
-			`cluster.yml:7: write.lifetime_max: is the text "0s": write a number with ms, s, m, h or d, from 1s to 400d`,
+			`cluster.yml:7: write.lifetime_max: is the text "0s": write a number with ms, s, m, h or d, from 1s to 3653d`,
 		},
 		"alias": {
 			"log:\n  level: &a info\n  format: *a\n",
