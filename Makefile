@@ -40,7 +40,7 @@ build: ## build ./headcount
 	$(GO) build -o headcount .
 
 test: deps ## vet, unit tests, model tests and system tests with real processes
-	-@scripts/deps.sh pgbouncer
+	-@scripts/deps.sh pgbouncer nginx haproxy
 	-@scripts/deps.sh redis
 	-@scripts/deps.sh etcd
 	$(GO) vet ./...

@@ -43,6 +43,9 @@ func (c *loadCommand) define(flags *flag.FlagSet) {
 
 func (c *loadCommand) validate() error {
 	c.alone = c.alone || c.against != ""
+	if c.cluster.urls != "" {
+		c.load.prefix = "bench-" // so that nobody else's segments are removed
+	}
 	switch {
 	case c.against != "" && c.cluster.urls != "":
 		return errors.New("--against compares clusters that are started: leave out --url")
@@ -61,6 +64,9 @@ func (c *loadCommand) validate() error {
 func (c *loadCommand) starts() *local.Options { return c.cluster.starts() }
 
 func (c *loadCommand) run(ctx context.Context, errs io.Writer) (report, error) {
+	if !c.load.counts || c.beside > 0 {
+		defer c.cluster.tidy(ctx, c.load, errs)
+	}
 	found := &loadReport{About: c.about(), compared: [2]string{"cluster", "empty"}}
 	programs, names := []string{c.cluster.nodes.Program}, []string{"cluster"}
 	if c.against != "" {

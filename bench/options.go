@@ -86,11 +86,13 @@ func definePostgres(flags *flag.FlagSet, o *local.Options) {
 type clusterOptions struct {
 	urls      string
 	addresses []string // host:port, as in the URLs; none: it is started
+	keep      bool     // what was written to the cluster at the URLs
 	nodes     local.Options
 }
 
 func (c *clusterOptions) define(flags *flag.FlagSet) {
 	flags.StringVar(&c.urls, "url", "", "base `URLs` of the nodes, separated by commas, like http://127.0.0.1:8000; a cluster is started if none is given")
+	flags.BoolVar(&c.keep, "keep", false, "with --url: do not remove the segments that were written at the end")
 	defineNodes(flags, &c.nodes)
 	definePostgres(flags, &c.nodes)
 }

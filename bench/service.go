@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,6 +12,8 @@ import (
 	"time"
 
 	"headcount/bench/local"
+	"headcount/client"
+	"headcount/tools"
 )
 
 const (
@@ -48,6 +51,24 @@ func (c *clusterOptions) start(ctx context.Context) (s *service, addresses []str
 	}
 	addresses = started.Addresses()
 	return &service{pids: started.Pids(), postgres: started.PostgresURL(), open: openHTTP(addresses), stop: started.Stop}, addresses, nil
+}
+
+// tidy removes the segments of a workload from a cluster that stays, also after an interruption. The
+// measurement holds whether that works or not.
+func (c *clusterOptions) tidy(ctx context.Context, w workload, errs io.Writer) {
+	if c.urls == "" || c.keep {
+		return
+	}
+	headcount, err := tools.Dial(c.urls, client.Options{RetriesMax: 3})
+	if err == nil {
+		defer headcount.Close()
+	}
+	for segment := 0; err == nil && segment < w.segments; segment++ {
+		_, err = headcount.Empty(context.WithoutCancel(ctx), fmt.Sprintf("%ss%d", w.prefix, segment))
+	}
+	if err != nil {
+		fmt.Fprintf(errs, "segments whose titles begin with %q may be left: %v\n", w.prefix, err)
+	}
 }
 
 // startPrograms starts a service of one process for each command line, and returns when each has

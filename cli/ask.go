@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"math"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -91,8 +92,7 @@ func putCommand() *cobra.Command {
 			if err != nil {
 				return nil, err
 			}
-			put, err := headcount.Put(ctx, client.Membership{ID: args[0], Segment: args[1], Expiry: expiry})
-			return put.Status, err
+			return statusOf(headcount.Put(ctx, client.Membership{ID: args[0], Segment: args[1], Expiry: expiry}))
 		})
 	c.Flags().StringVar(&in, "expires-in", "", "`length` of the membership, such as 30d or 1h30m (default: the cluster's write.default_lifetime)")
 	c.Flags().StringVar(&at, "expires-at", "", "`instant` when it ends, such as 2027-12-28T13:20:00Z, or in Unix seconds")
@@ -121,14 +121,39 @@ func expiryOf(in, at string) (client.UnixSeconds, error) {
 }
 
 func rmCommand() *cobra.Command {
-	return ask("rm ID [SEGMENT]", "remove a user from a segment, or from everywhere, PostgreSQL included", client.Options{},
+	var suppress string
+	c := ask("rm ID [SEGMENT]", "remove a user from a segment, or from everywhere, PostgreSQL included", client.Options{},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
-			if len(args) > 1 {
-				deleted, err := headcount.Delete(ctx, args[0], args[1])
-				return deleted.Status, err
+			switch seconds, ok := instant.ParseLength(suppress); {
+			case suppress == "" && len(args) > 1:
+				return statusOf(headcount.Delete(ctx, args[0], args[1]))
+			case suppress == "":
+				return statusOf(headcount.Erase(ctx, args[0]))
+			case len(args) > 1:
+				return nil, wrongUsage("--suppress is for the whole user: leave out the segment")
+			case !ok || seconds > int64(math.MaxInt64/time.Second):
+				return nil, wrongUsage("--suppress %q: write a length of time like 90d", suppress)
+			default:
+				return statusOf(headcount.Suppress(ctx, args[0], time.Duration(seconds)*time.Second))
 			}
-			erased, err := headcount.Erase(ctx, args[0])
-			return erased.Status, err
+		})
+	c.Flags().StringVar(&suppress, "suppress", "", "`length` of time, such as 90d, for which new memberships of this user are ignored")
+	return c
+}
+
+func statusOf(w client.Written, err error) (any, error) { return w.Status, err }
+
+func emptyCommand() *cobra.Command {
+	return ask("empty SEGMENT", "remove all users from a segment", client.Options{},
+		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
+			return statusOf(headcount.Empty(ctx, args[0]))
+		})
+}
+
+func replaceCommand() *cobra.Command {
+	return ask("replace SEGMENT WITH", "replace a segment at once with another, which takes its title", client.Options{},
+		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
+			return statusOf(headcount.Replace(ctx, args[0], args[1]))
 		})
 }
 

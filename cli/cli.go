@@ -60,7 +60,7 @@ func headcount() *cobra.Command {
 		commands []*cobra.Command
 	}{
 		{"Nodes:", []*cobra.Command{serveCommand(), devCommand(), statusCommand(), joinCommand(), leaveCommand(), healthcheckCommand()}},
-		{"Users and segments:", []*cobra.Command{countCommand(), getCommand(), putCommand(), rmCommand(), seedCommand()}},
+		{"Users and segments:", []*cobra.Command{countCommand(), getCommand(), putCommand(), rmCommand(), emptyCommand(), replaceCommand(), seedCommand()}},
 		{"PostgreSQL and files:", []*cobra.Command{importCommand(), exportCommand(), verifyCommand(), migrateCommand()}},
 		{"This program:", []*cobra.Command{versionCommand()}},
 	} {

@@ -38,6 +38,7 @@ func importCommand() *cobra.Command {
 	f.StringVar(&o.Refused, "refused", "", "`file` that takes the records that were refused, and why")
 	dsnFlag(c, &flags.dsn, "with --from postgres: PostgreSQL's `URL`")
 	f.StringVar(&flags.query, "query", "", "with --from postgres: `SQL` that gives ID, segment and expiry (default: the table users, by ID)")
+	f.BoolVar(&o.Replace, "replace", false, "each segment that is imported gets these users in place of its own, at once, when all are read")
 	f.BoolVar(&o.DryRun, "dry-run", false, "show how the first records are read, and post nothing")
 	flags.file.define(f)
 	flags.zone = zoneFlag(c)
@@ -48,6 +49,9 @@ func importUsers(ctx context.Context, o tools.ImportOptions, flags importFlags, 
 	at, err := flags.zone()
 	if err != nil {
 		return err
+	}
+	if o.Replace && o.State != "" {
+		return wrongUsage("--replace starts from the beginning after an interruption: leave out --state")
 	}
 	if flags.from == "postgres" {
 		if len(path) > 0 {

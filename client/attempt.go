@@ -131,16 +131,21 @@ func problemOf(status int, header http.Header, body []byte) *Problem {
 	var document struct {
 		Type   string `json:"type"`
 		Detail string `json:"detail"`
+		BulkResult
 	}
 	if err := json.Unmarshal(body, &document); err != nil || document.Detail == "" {
 		document.Detail = string(body[:min(len(body), detailBytesMax)])
 	}
-	return &Problem{
+	problem := &Problem{
 		Status:     status,
 		Detail:     strings.Join(strings.Fields(document.Detail), " "),
 		RetryAfter: retryAfter(header.Get("Retry-After"), time.Now()),
 		foreign:    !strings.HasPrefix(document.Type, problemURN),
 	}
+	if document.Rejected > 0 {
+		problem.bulk = &document.BulkResult
+	}
+	return problem
 }
 
 // retryAfter reads the header's two forms: seconds, and a date. 0 for any other.

@@ -20,11 +20,14 @@ var newline = []byte("\n")
 
 // BulkResult says what became of the memberships of a stream.
 type BulkResult struct {
-	Created   int64 `json:"created"`
-	Renewed   int64 `json:"renewed"`
-	Unchanged int64 `json:"unchanged"`
-	Expired   int64 `json:"expired"`
-	Rejected  int64 `json:"rejected"` // not applied; the same record would be rejected again
+	Created    int64 `json:"created"`
+	Renewed    int64 `json:"renewed"`
+	Unchanged  int64 `json:"unchanged"`
+	Expired    int64 `json:"expired"`
+	Deleted    int64 `json:"deleted"`
+	Absent     int64 `json:"absent"`
+	Suppressed int64 `json:"suppressed"`
+	Rejected   int64 `json:"rejected"` // not applied; the same record would be rejected again
 
 	Rejections []Rejection `json:"rejections"` // the first 100
 	Version    Version     `json:"-"`          // for [AtLeast]; covers the whole stream
@@ -43,12 +46,19 @@ type Rejection struct {
 //
 // A request that is too large for a node or a proxy (413) is sent again in smaller ones.
 func (c *Client) PutAll(ctx context.Context, memberships iter.Seq[Membership]) (BulkResult, error) {
+	return c.WriteAll(ctx, func(yield func(Change) bool) {
+		memberships(func(m Membership) bool { return yield(Change{Membership: m}) })
+	})
+}
+
+// WriteAll is [Client.PutAll] for a stream that may end memberships too. Its order is kept.
+func (c *Client) WriteAll(ctx context.Context, changes iter.Seq[Change]) (BulkResult, error) {
 	s := stream{client: c, bytesMax: bulkBytesMax}
 	var (
 		body    []byte
 		records int64 // in body
 	)
-	for m := range memberships {
+	for m := range changes {
 		line, err := m.encode()
 		if err != nil {
 			err = fmt.Errorf("record %d: %w", s.sent+records+1, err)
@@ -114,6 +124,10 @@ func (c *Client) putRecords(ctx context.Context, sent, records int64, body []byt
 	}
 	var result BulkResult
 	header, err := c.do(ctx, r, &result)
+	var problem *Problem
+	if errors.As(err, &problem) && problem.Status == http.StatusBadRequest && problem.bulk != nil && problem.bulk.Rejected == records {
+		return *problem.bulk, nil // all of this request, which does not end the stream
+	}
 	if err != nil {
 		return BulkResult{}, err
 	}
@@ -130,6 +144,9 @@ func (b *BulkResult) add(result BulkResult, sent int64) {
 	b.Renewed += result.Renewed
 	b.Unchanged += result.Unchanged
 	b.Expired += result.Expired
+	b.Deleted += result.Deleted
+	b.Absent += result.Absent
+	b.Suppressed += result.Suppressed
 	b.Rejected += result.Rejected
 	b.Version = b.Version.Merge(result.Version)
 	for _, rejection := range result.Rejections {

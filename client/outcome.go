@@ -24,7 +24,8 @@ type Problem struct {
 	Detail     string        // says what to change; one line
 	RetryAfter time.Duration // 0 where the node named no time
 
-	foreign bool // it is not a node's, but that of a proxy, which may have sent the request on
+	bulk    *BulkResult // of a bulk request with rejected records
+	foreign bool        // it is not a node's, but that of a proxy, which may have sent the request on
 }
 
 // Error gives the status and the detail in one line.

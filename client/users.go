@@ -23,7 +23,13 @@ func (s UnixSeconds) Time() time.Time { return time.Unix(int64(s), 0).UTC() }
 type Membership struct {
 	ID      string      `json:"ID"`                       // 1 to 128 bytes of UTF-8 without control characters
 	Segment string      `json:"segment"`                  // the same
-	Expiry  UnixSeconds `json:"expiredSegment,omitempty"` // at most 400 days ahead; 0: 14 days from now
+	Expiry  UnixSeconds `json:"expiredSegment,omitempty"` // by default at most 400 days ahead; 0: in 14 days
+}
+
+// Change puts a membership, or ends it.
+type Change struct {
+	Membership
+	Remove bool `json:"remove,omitempty"`
 }
 
 // Status says what a write did.
@@ -31,16 +37,19 @@ type Status string
 
 // The statuses.
 const (
-	Created   Status = "created"   // of Put: the membership is new
-	Renewed   Status = "renewed"   // of Put: it was there, and now lasts longer
-	Unchanged Status = "unchanged" // of Put: it was there, and lasts as long or longer
-	Expired   Status = "expired"   // of Put: its expiry has passed; never counted
-	Deleted   Status = "deleted"   // of Delete: the membership has ended
-	Absent    Status = "absent"    // of Delete: there was none
-	Erased    Status = "erased"    // of Erase
+	Created    Status = "created"    // of Put: the membership is new
+	Renewed    Status = "renewed"    // of Put: it was there, and now lasts longer
+	Unchanged  Status = "unchanged"  // of Put: it was there, and lasts as long or longer
+	Expired    Status = "expired"    // of Put: its expiry has passed; never counted
+	Deleted    Status = "deleted"    // of Delete: the membership has ended
+	Absent     Status = "absent"     // of Delete and Empty: there was nobody
+	Erased     Status = "erased"     // of Erase and Suppress
+	Suppressed Status = "suppressed" // of Put: the user is suppressed, and nothing was recorded
+	Emptied    Status = "emptied"    // of Empty
+	Replaced   Status = "replaced"   // of Replace
 )
 
-// Written is the reply to a write of one membership or user.
+// Written is the reply to a write of one membership, user or segment.
 type Written struct {
 	Status  Status  `json:"status"`
 	Version Version `json:"-"` // for [AtLeast]
@@ -61,7 +70,7 @@ type UserSegment struct {
 // Put records the membership, or renews it: the later expiry wins.
 func (c *Client) Put(ctx context.Context, m Membership) (Written, error) {
 	doing := fmt.Sprintf("put %q into %q", m.ID, m.Segment)
-	body, err := m.encode()
+	body, err := Change{Membership: m}.encode()
 	if err != nil {
 		return Written{}, notSent(doing, err)
 	}
@@ -86,6 +95,12 @@ func (c *Client) Erase(ctx context.Context, id string) (Written, error) {
 	})
 }
 
+// Suppress erases the user, and has new memberships of that ID ignored for a time, of whole seconds.
+func (c *Client) Suppress(ctx context.Context, id string, d time.Duration) (Written, error) {
+	r := request{doing: fmt.Sprintf("erase and suppress user %q", id), method: http.MethodDelete, path: "/users/" + escape(id)}
+	return c.write(ctx, r.with([]ReadOption{length("suppress", d)}))
+}
+
 // Delete ends one membership before its expiry.
 func (c *Client) Delete(ctx context.Context, id, segment string) (Written, error) {
 	return c.write(ctx, request{
@@ -108,9 +123,9 @@ func (c *Client) write(ctx context.Context, r request) (Written, error) {
 	return written, nil
 }
 
-// encode returns the membership as JSON. It refuses invalid UTF-8, which encoding/json would
+// encode returns the change as JSON. It refuses invalid UTF-8, which encoding/json would
 // replace, so that it would name another user.
-func (m Membership) encode() ([]byte, error) {
+func (m Change) encode() ([]byte, error) {
 	if !utf8.ValidString(m.ID) || !utf8.ValidString(m.Segment) {
 		return nil, fmt.Errorf("ID %q or segment %q is not valid UTF-8", m.ID, m.Segment)
 	}

@@ -1,13 +1,14 @@
 #!/usr/bin/env bash
 # Installs what the Go toolchain cannot bring itself, where it is missing.
 #
-#   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer]
+#   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy]
 #
 #   postgresql  PostgreSQL's server programs: for `headcount dev` and the tests
 #   compiler    a C compiler: for the race detector
 #   redis       redis-server: to measure beside it
 #   etcd        etcd: to measure the cluster beside it
 #   pgbouncer   PgBouncer: to test the copy through a pooler
+#   nginx, haproxy  to test clients through proxies
 #
 # Without arguments: postgresql. Touches nothing that is already there. Needs
 # apt-get, and root or sudo; ends with status 1 and a word on what to install
@@ -117,6 +118,8 @@ for wanted in "$@"; do
     redis) install_program Redis redis-server redis-server ;;
     etcd) install_program etcd etcd etcd-server ;;
     pgbouncer) install_program PgBouncer pgbouncer pgbouncer ;;
-    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd or pgbouncer" ;;
+    nginx) install_program nginx nginx nginx ;;
+    haproxy) install_program HAProxy haproxy haproxy ;;
+    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx or haproxy" ;;
   esac
 done

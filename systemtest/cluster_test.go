@@ -24,6 +24,7 @@ type settings struct {
 	postgres     map[string]string // further keys of its section
 	raft         map[string]string // further keys of the raft section
 	logLevel     string
+	more         string // further sections
 }
 
 // node is one member of a cluster file, and the process that runs it, if any.
@@ -131,6 +132,7 @@ func (c *cluster) writeFile(nodes []*node) string {
 	if c.settings.logLevel != "" {
 		fmt.Fprintf(&y, "log:\n  level: %s\n", c.settings.logLevel)
 	}
+	y.WriteString(c.settings.more)
 	path := filepath.Join(c.dir, fmt.Sprintf("cluster-of-%d.yml", len(nodes)))
 	// As a whole: a node that was started a moment ago may be reading it.
 	written := path + ".new"

@@ -26,6 +26,7 @@ type ImportOptions struct {
 	File    string    // what the messages call the source; "": nothing
 	State   string    // path of the state file, for this source and cluster alone; "": none
 	Refused string    // path of a file that takes all records that were refused, an object a line; "": none
+	Replace bool      // each segment of the source has its users afterwards, and no others; not with State
 	DryRun  bool      // reads all, and posts nothing
 	Out     io.Writer // takes the report, and the progress bar if it is a terminal
 }
@@ -69,7 +70,7 @@ func Import(ctx context.Context, o ImportOptions) (err error) {
 	} else {
 		fmt.Fprintf(o.Out, "going on after %s, as %s says\n", counted(state.Records, "record"), o.State)
 	}
-	m := &importer{o: o, headcount: headcount, waiting: &waiting, file: file, state: state, refused: state.Refused}
+	m := &importer{o: o, headcount: headcount, waiting: &waiting, file: file, state: state, refused: state.Refused, drafts: drafts{}}
 	if o.Refused != "" {
 		if m.refusals, err = openRefusals(o.Refused, state.Mark != ""); err != nil {
 			return err
@@ -92,6 +93,9 @@ func Import(ctx context.Context, o ImportOptions) (err error) {
 		return err // nothing has happened
 	}
 	m.report(time.Since(began))
+	if o.Replace {
+		return m.replace(ctx, err)
+	}
 	if err != nil {
 		err = errors.Join(err, m.file.save(m.state))
 		return fmt.Errorf("%w (start the import again: nothing is counted twice)", err)
@@ -146,8 +150,7 @@ type importer struct {
 	sent     bool // a part of the source, whether it was applied or not
 	trimmed  int  // names that had spaces around them
 	noExpiry int  // records that the cluster gives one
-	ended    int  // memberships
-	absent   int  // those that were to be ended
+	drafts   drafts
 }
 
 // check finds the problem that any source may have.
@@ -177,28 +180,19 @@ func (m *importer) take(ctx context.Context, f Found) error {
 		m.bar.add(1)
 		return m.refuse(f, f.Problem)
 	}
-	if len(m.batch) > 0 && m.batch[0].Remove != f.Remove {
-		if err := m.flush(ctx); err != nil {
-			return err
-		}
-	}
 	if m.batch = append(m.batch, f); len(m.batch) < importRecordsMax {
 		return nil
 	}
 	return m.flush(ctx)
 }
 
-// flush writes the batch, which either adds memberships or ends them.
+// flush writes the batch.
 func (m *importer) flush(ctx context.Context) error {
 	if len(m.batch) == 0 {
 		return nil
 	}
 	m.sent = true
-	write := m.addAll
-	if m.batch[0].Remove {
-		write = m.endAll
-	}
-	if err := write(ctx, m.batch); err != nil {
+	if err := m.write(ctx, m.batch); err != nil {
 		return err
 	}
 	n := int64(len(m.batch))
@@ -228,8 +222,8 @@ func (m *importer) refuse(f Found, why string) error {
 	line, err := json.Marshal(struct {
 		Place  string `json:"place"`
 		Reason string `json:"reason"`
-		client.Membership
-	}{f.Place, why, f.Membership})
+		client.Change
+	}{f.Place, why, client.Change{Membership: f.Membership, Remove: f.Remove}})
 	if err == nil {
 		_, err = m.refusals.Write(append(line, '\n'))
 	}

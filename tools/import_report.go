@@ -15,8 +15,11 @@ func (m *importer) report(took time.Duration) {
 }
 
 func (m *importer) remarks() {
-	if m.ended+m.absent > 0 {
-		fmt.Fprintf(m.o.Out, "ended %s; %d more were not there\n", counted(m.ended, "membership"), m.absent)
+	if m.total.Deleted+m.total.Absent > 0 {
+		fmt.Fprintf(m.o.Out, "ended %s; %d more were not there\n", counted(m.total.Deleted, "membership"), m.total.Absent)
+	}
+	if m.total.Suppressed > 0 {
+		fmt.Fprintf(m.o.Out, "left out %s of suppressed users\n", counted(m.total.Suppressed, "record"))
 	}
 	if m.trimmed > 0 {
 		fmt.Fprintf(m.o.Out, "cut the spaces around %s: --verbatim keeps them\n", counted(m.trimmed, "name"))

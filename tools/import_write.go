@@ -2,16 +2,14 @@ package tools
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"iter"
-	"net/http"
 	"slices"
 
 	"headcount/client"
 )
 
-func (m *importer) addAll(ctx context.Context, batch []Found) error {
+func (m *importer) write(ctx context.Context, batch []Found) error {
 	result, err := m.put(ctx, batch)
 	if err != nil {
 		return err
@@ -20,31 +18,14 @@ func (m *importer) addAll(ctx context.Context, batch []Found) error {
 	m.total.Renewed += result.Renewed
 	m.total.Unchanged += result.Unchanged
 	m.total.Expired += result.Expired
+	m.total.Deleted += result.Deleted
+	m.total.Absent += result.Absent
+	m.total.Suppressed += result.Suppressed
 	return m.refuseAll(ctx, batch, result)
 }
 
-func (m *importer) endAll(ctx context.Context, batch []Found) error {
-	for _, f := range batch {
-		written, err := m.headcount.Delete(ctx, f.ID, f.Segment)
-		var problem *client.Problem
-		switch {
-		case errors.As(err, &problem) && problem.Status == http.StatusBadRequest:
-			err = m.refuse(f, problem.Detail)
-		case err == nil && written.Status == client.Deleted:
-			m.ended++
-		case err == nil:
-			m.absent++
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", f.Place, err)
-		}
-	}
-	m.waiting.over()
-	return nil
-}
-
 func (m *importer) put(ctx context.Context, batch []Found) (client.BulkResult, error) {
-	result, err := m.headcount.PutAll(ctx, memberships(batch))
+	result, err := m.headcount.WriteAll(ctx, m.changes(batch))
 	if err != nil {
 		return result, fmt.Errorf("%s to %s: %w", batch[0].Place, batch[len(batch)-1].Place, err)
 	}
@@ -52,10 +33,13 @@ func (m *importer) put(ctx context.Context, batch []Found) (client.BulkResult, e
 	return result, nil
 }
 
-func memberships(batch []Found) iter.Seq[client.Membership] {
-	return func(yield func(client.Membership) bool) {
+func (m *importer) changes(batch []Found) iter.Seq[client.Change] {
+	return func(yield func(client.Change) bool) {
 		for _, f := range batch {
-			if !yield(f.Membership) {
+			if m.o.Replace {
+				f.Segment = m.drafts.of(f.Segment)
+			}
+			if !yield(client.Change{Membership: f.Membership, Remove: f.Remove}) {
 				return
 			}
 		}

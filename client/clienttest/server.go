@@ -46,6 +46,7 @@ func New(t testing.TB) *Server {
 	mux.HandleFunc("GET /users/{id}", s.getUser)
 	mux.HandleFunc("DELETE /users/{id}", s.eraseUser)
 	mux.HandleFunc("DELETE /users/{id}/segments/{title}", s.deleteMembership)
+	mux.HandleFunc("DELETE /segments/{title}", s.emptySegment)
 	mux.HandleFunc("GET /segments/count", s.counts)
 	mux.HandleFunc("GET /segments/{title}/count", s.count)
 	mux.HandleFunc("GET /segments/{title}/forecast", s.forecast)

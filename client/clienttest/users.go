@@ -4,6 +4,8 @@ import (
 	"bufio"
 	"encoding/json"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -11,6 +13,7 @@ type record struct {
 	ID      string `json:"ID"`
 	Segment string `json:"segment"`
 	Expiry  int64  `json:"expiredSegment"`
+	Remove  bool   `json:"remove"`
 }
 
 func (s *Server) putUsers(w http.ResponseWriter, r *http.Request) {
@@ -42,7 +45,8 @@ func (s *Server) putLines(w http.ResponseWriter, r *http.Request) {
 	totals := map[string]int{"created": 0, "renewed": 0, "unchanged": 0, "expired": 0, "rejected": 0}
 	rejections := []map[string]any{}
 	lines := bufio.NewScanner(r.Body)
-	for n := 1; lines.Scan(); n++ {
+	n := 1
+	for ; lines.Scan(); n++ {
 		var one record
 		status := "rejected"
 		if err := json.Unmarshal(lines.Bytes(), &one); err == nil {
@@ -57,6 +61,10 @@ func (s *Server) putLines(w http.ResponseWriter, r *http.Request) {
 	for status, n := range totals {
 		document[status] = n
 	}
+	if totals["rejected"] > 0 && totals["rejected"] == n-1 {
+		reply(w, 400, document)
+		return
+	}
 	s.written(w)
 	reply(w, 200, document)
 }
@@ -66,6 +74,9 @@ func (s *Server) put(one record) string {
 	now := time.Now().Unix()
 	if one.ID == "" || one.Segment == "" || len(one.ID) > 128 || len(one.Segment) > 128 {
 		return "rejected"
+	}
+	if one.Remove {
+		return s.remove(membership{one.ID, one.Segment})
 	}
 	if one.Expiry == 0 {
 		one.Expiry = now + 14*24*3600
@@ -96,6 +107,7 @@ func (s *Server) getUser(w http.ResponseWriter, r *http.Request) {
 			segments = append(segments, map[string]any{"title": key.segment, "expiredSegment": expiry})
 		}
 	}
+	slices.SortFunc(segments, func(a, b map[string]any) int { return strings.Compare(a["title"].(string), b["title"].(string)) })
 	reply(w, 200, map[string]any{"ID": id, "segments": segments})
 }
 
@@ -114,12 +126,28 @@ func (s *Server) eraseUser(w http.ResponseWriter, r *http.Request) {
 func (s *Server) deleteMembership(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	key := membership{r.PathValue("id"), r.PathValue("title")}
-	status := "absent"
+	status := s.remove(membership{r.PathValue("id"), r.PathValue("title")})
+	s.written(w)
+	reply(w, 200, map[string]string{"status": status})
+}
+
+func (s *Server) remove(key membership) (status string) {
+	defer delete(s.mu.memberships, key)
 	if s.mu.memberships[key] > time.Now().Unix() {
-		status = "deleted"
+		return "deleted"
 	}
-	delete(s.mu.memberships, key)
+	return "absent"
+}
+
+func (s *Server) emptySegment(w http.ResponseWriter, r *http.Request) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	status := "absent"
+	for key := range s.mu.memberships {
+		if key.segment == r.PathValue("title") && s.remove(key) == "deleted" {
+			status = "emptied"
+		}
+	}
 	s.written(w)
 	reply(w, 200, map[string]string{"status": status})
 }

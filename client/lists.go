@@ -1,0 +1,32 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"unicode/utf8"
+)
+
+// Empty ends every membership of a segment.
+func (c *Client) Empty(ctx context.Context, title string) (Written, error) {
+	return c.write(ctx, request{doing: fmt.Sprintf("empty %q", title), method: http.MethodDelete, path: "/segments/" + escape(title)})
+}
+
+// Replace has the segment with take the place of the segment title, like a file that is renamed.
+// If nobody is in with, nothing changes, and the error has a [*Problem] with status 404. So has the
+// repetition of a replacement that was done.
+func (c *Client) Replace(ctx context.Context, title, with string) (Written, error) {
+	doing := fmt.Sprintf("replace %q with %q", title, with)
+	if !utf8.ValidString(with) {
+		return Written{}, notSent(doing, errors.New("the title is not valid UTF-8"))
+	}
+	body, err := json.Marshal(map[string]string{"with": with})
+	if err != nil {
+		return Written{}, notSent(doing, err)
+	}
+	return c.write(ctx, request{
+		doing: doing, method: http.MethodPost, path: "/segments/" + escape(title) + "/replace", contentType: "application/json", body: body,
+	})
+}

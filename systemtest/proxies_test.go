@@ -1,0 +1,90 @@
+package systemtest
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// startProxy runs a program with a configuration until the test ends, and waits until it forwards.
+func startProxy(t *testing.T, program, address, config string, args ...string) (base string) {
+	t.Helper()
+	path, err := exec.LookPath(program)
+	if err != nil {
+		if path, err = exec.LookPath("/usr/sbin/" + program); err != nil {
+			t.Skipf("%v: scripts/deps.sh %s installs it", err, program)
+		}
+	}
+	log := filepath.Join(t.ArtifactDir(), program+".log")
+	p := startProgram(t, path, program, log, log, append(args, writeInput(t, program+".conf", config))...)
+	t.Cleanup(func() {
+		p.kill()
+		reportLog(t, program, log)
+	})
+	base = "http://" + address
+	eventually(t, 10*time.Second, program+" forwarding", func() error { return ready(&node{base: base}) })
+	return base
+}
+
+// startNginx runs nginx with its defaults, but for where its files are.
+func startNginx(t *testing.T, nodes []*node) string {
+	dir, address := t.TempDir(), loopback(freePorts(t, 1))
+	config := "daemon off; master_process off; pid nginx.pid; events {} http { access_log off;\n"
+	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
+		config += fmt.Sprintf("%s_temp_path %s/%[1]s;\n", kind, dir)
+	}
+	config += fmt.Sprintf("upstream nodes { server %s; server %s; server %s; }\n", nodes[0].http, nodes[1].http, nodes[2].http)
+	config += fmt.Sprintf("server { listen %s; location / { proxy_pass http://nodes; } } }\n", address)
+	return startProxy(t, "nginx", address, config, "-p", dir, "-e", "stderr", "-c")
+}
+
+// startHAProxy runs deploy/haproxy.cfg with the addresses of these nodes.
+func startHAProxy(t *testing.T, nodes []*node) string {
+	file, err := os.ReadFile("../deploy/haproxy.cfg")
+	if err != nil {
+		t.Fatal(err)
+	}
+	address := loopback(freePorts(t, 1))
+	config := strings.NewReplacer("bind :8000", "bind "+address, "n1:8000", nodes[0].http, "n2:8000", nodes[1].http, "n3:8000", nodes[2].http,
+		"maxconn 16000", "maxconn 200", " resolvers docker resolve-prefer ipv4", "").Replace(string(file))
+	return startProxy(t, "haproxy", address, config, "-db", "-f")
+}
+
+// An import reads its users from a pipe, and each node is killed in turn while it sends them.
+func TestImportThroughProxies(t *testing.T) {
+	t.Parallel()
+	for name, start := range map[string]func(*testing.T, []*node) string{"nginx": startNginx, "HAProxy": startHAProxy} {
+		t.Run(name, func(t *testing.T) {
+			c := startCluster(t, settings{})
+			command := exec.CommandContext(t.Context(), headcountPath, "import", "-", "--url", start(t, c.nodes), "--segment", "vip", "--expires-in", "30d")
+			var said strings.Builder
+			command.Stdout, command.Stderr = &said, &said
+			input, err := command.StdinPipe()
+			if err = errors.Join(err, command.Start()); err != nil {
+				t.Fatal(err)
+			}
+			fmt.Fprintln(input, "id")
+			for i := 1; i <= 100_000; i++ {
+				fmt.Fprintf(input, "%060d\n", i)
+				switch n := c.nodes[i/30_000%3]; i % 30_000 {
+				case 20_500: // a request of 10,000 has just begun
+					c.kill(n)
+				case 29_000:
+					c.start(n)
+				}
+			}
+			if err := errors.Join(input.Close(), command.Wait()); err != nil {
+				t.Fatalf("%v: %s", err, &said)
+			}
+			c.waitReady(c.nodes...)
+			for _, n := range c.nodes {
+				runTool(t, "count", "vip", "--url", n.base).want(t, 0, "100000\n")
+			}
+		})
+	}
+}
