@@ -1,16 +1,22 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log"
 	"log/slog"
 	"maps"
 	"net"
+	"reflect"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"headcount/internal/seldom"
 
 	"github.com/hashicorp/memberlist"
 )
@@ -18,42 +24,85 @@ import (
 // Gossip spreads which nodes are alive. That is a hint, for people and for choosing whom to ask
 // first: nothing about data depends on it.
 type Gossip struct {
+	config GossipConfig
+	run    atomic.Pointer[gossipRun]
+}
+
+// gossipRun is gossip with one encryption: memberlist cannot change all of that while it runs.
+type gossipRun struct {
 	list  *memberlist.Memberlist
 	nodes *aliveNodes
+	ended bool // belongs to who calls Encrypt and Close
 }
 
 // GossipConfig says where to gossip.
 type GossipConfig struct {
-	Bind    string // host:port, for TCP and UDP
-	Cluster string // gossip of other clusters is ignored
-	ID      string // of this node
-	Logger  *slog.Logger
+	Bind       string // host:port, for TCP and UDP
+	Advertise  string // where others reach that; "": Bind
+	Cluster    string // gossip of other clusters is ignored
+	ID         string // of this node
+	Encryption Encryption
+	Logger     *slog.Logger
+}
+
+// Encryption says how gossip is encrypted. The zero value: not at all.
+type Encryption struct {
+	Keys    [][]byte // all decrypt
+	Send    bool     // the first encrypts
+	Require bool     // plain gossip is refused
 }
 
 // StartGossip binds the gossip port.
 func StartGossip(c GossipConfig) (*Gossip, error) {
-	host, port, err := resolve(c.Bind)
+	g := &Gossip{config: c}
+	if err := g.start(); err != nil {
+		return nil, err
+	}
+	return g, nil
+}
+
+func (g *Gossip) start() (err error) {
+	c, m := g.config, memberlist.DefaultLANConfig()
+	if m.BindAddr, m.BindPort, err = resolve(c.Bind); err == nil {
+		m.AdvertiseAddr, m.AdvertisePort, err = resolve(cmp.Or(c.Advertise, c.Bind))
+	}
 	if err != nil {
-		return nil, fmt.Errorf("gossip address: %w", err)
+		return fmt.Errorf("gossip address: %w", err)
 	}
 	meta, err := json.Marshal(map[string]string{"id": c.ID})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	m := memberlist.DefaultLANConfig()
+	if e := c.Encryption; len(e.Keys) > 0 {
+		if m.Keyring, err = memberlist.NewKeyring(e.Keys, e.Keys[0]); err != nil {
+			return err
+		}
+		m.GossipVerifyOutgoing, m.GossipVerifyIncoming = e.Send, e.Require
+	}
 	m.Name = c.ID
-	m.BindAddr, m.BindPort, m.AdvertisePort = host, port, port
 	m.Label = c.Cluster
 	m.TCPTimeout = time.Second // a node that joins or stops waits so long for each dead one
 	m.Delegate = metadata(meta)
 	nodes := &aliveNodes{alive: make(map[string]bool)}
 	m.Events = nodes
-	m.Logger = log.New(debugWriter{c.Logger}, "", 0)
+	m.Logger = log.New(gossipLog{c.Logger, seldom.New(c.Logger)}, "", 0)
 	list, err := memberlist.Create(m)
 	if err != nil {
-		return nil, fmt.Errorf("starting gossip on %s: %w", c.Bind, err)
+		return fmt.Errorf("starting gossip on %s: %w", c.Bind, err)
 	}
-	return &Gossip{list, nodes}, nil
+	g.run.Store(&gossipRun{list: list, nodes: nodes})
+	return nil
+}
+
+// Encrypt starts gossip again with another encryption; [Gossip.Join] finds the others. It must not be called
+// beside itself or [Gossip.Close].
+func (g *Gossip) Encrypt(e Encryption) error {
+	run := g.run.Load()
+	if reflect.DeepEqual(e, g.config.Encryption) && !run.ended {
+		return nil
+	}
+	g.config.Encryption, run.ended = e, true
+	return errors.Join(run.list.Shutdown(), g.start())
 }
 
 // Join contacts the nodes at these addresses, by ID, that gossip does not know yet. It skips those
@@ -62,16 +111,17 @@ func (g *Gossip) Join(ctx context.Context, addresses map[string]string) {
 	alive := g.Alive()
 	for id, address := range addresses {
 		if !alive[id] && ctx.Err() == nil {
-			_, _ = g.list.Join([]string{address})
+			_, _ = g.run.Load().list.Join([]string{address})
 		}
 	}
 }
 
 // Alive returns the IDs of the nodes that gossip believes to be alive.
 func (g *Gossip) Alive() map[string]bool {
-	g.nodes.mu.Lock()
-	defer g.nodes.mu.Unlock()
-	return maps.Clone(g.nodes.alive)
+	nodes := g.run.Load().nodes
+	nodes.mu.Lock()
+	defer nodes.mu.Unlock()
+	return maps.Clone(nodes.alive)
 }
 
 // aliveNodes keeps the nodes that memberlist reports: its own list changes while one reads it. It
@@ -100,9 +150,13 @@ func (a *aliveNodes) NotifyLeave(n *memberlist.Node) {
 
 // Close tells the others that this node leaves, and stops.
 func (g *Gossip) Close() error {
+	run := g.run.Load()
+	if run.ended {
+		return nil
+	}
 	// Those that do not hear it notice that this node no longer answers.
-	_ = g.list.Leave(200 * time.Millisecond)
-	return g.list.Shutdown()
+	_ = run.list.Leave(200 * time.Millisecond)
+	return run.list.Shutdown()
 }
 
 // resolve returns the IP address and port of host:port: memberlist binds to
@@ -128,10 +182,20 @@ func (metadata) GetBroadcasts(int, int) [][]byte   { return nil }
 func (metadata) LocalState(join bool) []byte       { return nil }
 func (metadata) MergeRemoteState(_ []byte, _ bool) {}
 
-// debugWriter logs what memberlist logs, for debugging the network.
-type debugWriter struct{ logger *slog.Logger }
+// gossipLog takes what memberlist logs. Operators need to hear of keys that do not fit; the rest is for
+// debugging the network.
+type gossipLog struct {
+	logger   *slog.Logger
+	refusals *seldom.Logger
+}
 
-func (w debugWriter) Write(p []byte) (int, error) {
-	w.logger.Debug("gossip", "text", strings.TrimSpace(string(p)))
+func (w gossipLog) Write(p []byte) (int, error) {
+	text := strings.TrimSpace(string(p))
+	if reason, isError := strings.CutPrefix(text, "[ERR] memberlist: "); isError && strings.Contains(reason, "crypt") {
+		reason, address, _ := strings.Cut(reason, " from=")
+		w.refusals.Warn("refused gossip", reason, "address", address)
+	} else {
+		w.logger.Debug("gossip", "text", text)
+	}
 	return len(p), nil
 }

@@ -149,7 +149,7 @@ func (n *Node) askToJoin(ctx context.Context) {
 // brief drops from an error what a reader of a status page need not see.
 func brief(err error) error {
 	switch {
-	case errors.Is(err, transport.ErrRefused): // the peer's own words
+	case errors.Is(err, transport.ErrRefused), errors.Is(err, transport.ErrTLS): // they say what to correct
 		return err
 	case errors.Is(err, context.DeadlineExceeded):
 		return errors.New("no answer in time")

@@ -81,6 +81,7 @@ func Open(o Options) (_ *Node, err error) {
 		Node:              o.Self.ID,
 		Instance:          n.who.instance(),
 		Listener:          o.Listener,
+		Secure:            o.Secure,
 		InstanceOf:        func(id string) transport.Instance { return n.peers.instanceOf(id) },
 		AcceptUnaddressed: n.hasData,
 		BeforeStream:      n.introduceStream,
@@ -150,6 +151,12 @@ func (n *Node) healClusterGroup() {
 // document is the cluster's, as new as this node knows it. What Raft has applied may be older,
 // after a start: [cluster.Machine.State].
 func (n *Node) document() *cluster.State { return n.who.newest(n.cluster.State()) }
+
+// Knows reports whether a node is in the cluster, as far as this one knows.
+func (n *Node) Knows(id string) bool {
+	_, ok := n.document().Nodes[id]
+	return ok
+}
 
 // spoolDir is where outboxes go that memory has no room for.
 func (n *Node) spoolDir() string { return filepath.Join(n.options.DataDir, "spool") }

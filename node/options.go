@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"log/slog"
 	"net"
 	"time"
@@ -12,6 +13,13 @@ import (
 // Addresses are where a node is reached.
 type Addresses struct{ ID, HTTP, Peer, Gossip string }
 
+// Notices are what operators should know of a node's process.
+type Notices struct {
+	CertificateExpires int64    `json:"certificateExpires,omitempty"` // Unix seconds: the first that it uses does
+	PeerTLS            string   `json:"peerTLS,omitempty"`            // security.peer_tls, as it is in force
+	Warnings           []string `json:"warnings,omitempty"`
+}
+
 // Options are what a node needs to run.
 type Options struct {
 	Self     Addresses
@@ -19,6 +27,10 @@ type Options struct {
 	DataDir  string
 	Listener net.Listener // bound to Self.Peer
 	Gossip   *cluster.Gossip
+	// Secure is [transport.Config.Secure].
+	Secure func(ctx context.Context, conn net.Conn, node string) (net.Conn, error)
+	// Notices returns what the node is to tell of its process. nil: nothing.
+	Notices func() Notices
 
 	// Cluster is the cluster's name; the rest of this block is for creating the cluster, if there
 	// is none yet and this node is the first of Founders.

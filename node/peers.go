@@ -24,6 +24,7 @@ const (
 // rests on it alone.
 type report struct {
 	clockReport
+	Notices
 	Node     string                 `json:"node"`
 	Instance string                 `json:"instance"`
 	Version  int                    `json:"version,omitempty"` // see [report.version]

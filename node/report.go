@@ -7,6 +7,9 @@ func (n *Node) report() report {
 	r := report{clockReport: n.clock.report(), Node: n.options.Self.ID, Instance: n.who.Instance, Groups: make(map[string]groupReport)}
 	r.Version, r.Process, r.Peer = version, n.process, n.options.Self.Peer
 	r.Release = n.options.Release
+	if n.options.Notices != nil {
+		r.Notices = n.options.Notices()
+	}
 	r.Stopping = n.stopping.Load()
 	_, r.NotReady = n.Ready()
 	r.Groups[n.group.Name()] = reportGroup(n.group)

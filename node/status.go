@@ -44,6 +44,7 @@ type NodeStatus struct {
 	Gossips       bool              `json:"gossips"`            // gossip believes it alive
 	ClockOffsetMs int64             `json:"clockOffsetMs"`      // ahead of the cluster's time
 	NotReady      []string          `json:"notReady,omitempty"` // why it cannot serve
+	Notices
 }
 
 // ShardStatus is one shard.
@@ -131,7 +132,7 @@ func (n *Node) Status() Status {
 		}
 		s.Nodes = append(s.Nodes, NodeStatus{
 			ID: id, HTTP: known.HTTP, Peer: known.Peer, Gossip: known.Gossip, State: known.State,
-			Release: reports[id].Release, Version: heardVersion,
+			Release: reports[id].Release, Version: heardVersion, Notices: reports[id].Notices,
 			Alive: n.peers.alive(id), Gossips: gossiping[id], ClockOffsetMs: clocks.ahead[id].Milliseconds(), NotReady: reports[id].NotReady,
 		})
 	}

@@ -46,6 +46,14 @@ func (n *Node) writable() (*core, error) {
 	return c, err
 }
 
+// CheckTime returns a *NotApplied while [Node.Now] is only this machine's clock, and not the cluster's time.
+func (n *Node) CheckTime() (err error) {
+	if !n.clock.isKnown() {
+		_, err = n.writable()
+	}
+	return err
+}
+
 func (n *Node) add(r fsm.Record, then Then) (ticket, error) {
 	c, err := n.writable()
 	if err == nil && r.Op == fsm.OpSuppress {

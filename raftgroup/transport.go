@@ -132,11 +132,19 @@ func (l streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (ne
 	if err != nil {
 		return nil, err
 	}
-	if tcp, ok := conn.(*net.TCPConn); ok { // probes, for when a reply is awaited and nothing is on its way there
+	if tcp, ok := socketOf(conn).(*net.TCPConn); ok { // probes, for when a reply is awaited and nothing is on its way there
 		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: silenceMax, Interval: silenceMax})
 	}
 	setSilenceMax(conn, silenceMax)
 	return stream{conn, context.AfterFunc(l.stopped, func() { _ = conn.Close() })}, nil
+}
+
+// socketOf returns what is below TLS.
+func socketOf(conn net.Conn) net.Conn {
+	if secured, ok := conn.(interface{ NetConn() net.Conn }); ok {
+		return secured.NetConn()
+	}
+	return conn
 }
 
 type stream struct {

@@ -20,9 +20,7 @@
 //
 // # Security
 //
-// Connections are neither encrypted nor authenticated yet: bind to loopback or to
-// a network you trust. TLS would go into [Config.Listener] and [Config.Dial]: everything
-// else works on net.Conn.
+// TLS comes from [Config.Listener] and [Config.Secure]: everything else works on net.Conn.
 //
 // # Concurrency
 //

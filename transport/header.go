@@ -45,6 +45,9 @@ type header struct {
 // ErrRefused is wrapped by the error of a dial that the peer refused.
 var ErrRefused = errors.New("peer refused the connection")
 
+// ErrTLS is wrapped by the error of a dial whose TLS failed.
+var ErrTLS = errors.New("TLS failed")
+
 func (h header) append(b []byte) []byte {
 	b = append(b, magic[:]...)
 	b = append(b, h.carries)
@@ -89,6 +92,9 @@ func introduce(conn net.Conn, h header) error {
 	}
 	var length [1]byte
 	if _, err := io.ReadFull(conn, length[:]); err != nil {
+		if alert, ok := errors.AsType[*net.OpError](err); ok && alert.Op == "remote error" { // in TLS 1.3 it comes after the handshake
+			return fmt.Errorf("%w: %w: the peer's log says why", ErrTLS, err)
+		}
 		return fmt.Errorf("waiting for the peer to accept: %w", err)
 	}
 	if length[0] != 0 {

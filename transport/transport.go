@@ -19,6 +19,8 @@ type Config struct {
 	Listener net.Listener
 	// Dial connects to a peer's address. nil means plain TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// Secure puts TLS on a connection that was dialled to a node, or to any if node is "". nil: none.
+	Secure func(ctx context.Context, conn net.Conn, node string) (net.Conn, error)
 	// InstanceOf says which instance a node must have, or zero when that is not
 	// known (yet).
 	InstanceOf func(node string) Instance
@@ -224,6 +226,12 @@ func (t *Transport) dial(ctx context.Context, to string, h header, timeout time.
 	conn, err := t.config.Dial(ctx, address)
 	if err != nil {
 		return nil, err
+	}
+	if socket := conn; t.config.Secure != nil {
+		if conn, err = t.config.Secure(ctx, socket, node); err != nil {
+			_ = socket.Close()
+			return nil, fmt.Errorf("peer %s: %w: %w", address, ErrTLS, err)
+		}
 	}
 	h.cluster, h.node = t.config.Cluster, node
 	if h.carries == carriesRaft {
