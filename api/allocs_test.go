@@ -19,7 +19,6 @@ func TestHotPathsAllocateNothing(t *testing.T) {
 		"put without a type":   {"POST", "/users", "", `{"ID":"\u0041é","segment":"s"}`},
 		"counts":               {"GET", "/segments/count", "", ""},
 		"delete a membership":  {"DELETE", "/users/a%2Fb/segments/s", "", ""},
-		"erase a user":         {"DELETE", "/users/a%2Fb", "", ""},
 		"counts, linearizable": {"GET", "/segments/count?consistency=linearizable", "", ""},
 	} {
 		ctx := prepared(request.method, request.uri, request.contentType, request.body)

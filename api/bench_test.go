@@ -189,3 +189,5 @@ func BenchmarkPostOnePlain(b *testing.B) {
 		}
 	}
 }
+
+func (immediate) CheckTime() error { return nil }

@@ -3,6 +3,7 @@ package api
 import (
 	"io"
 
+	"headcount/access"
 	"headcount/fsm"
 )
 
@@ -22,6 +23,7 @@ type bulk struct {
 	service     Service         // nil: records are only checked
 	expiries    func() expiries // called once for each chunk
 	beforeChunk func()          // called before a chunk is read; grants it its time
+	who         *access.Token
 	tally       tally
 
 	window   window
@@ -83,6 +85,11 @@ func (b *bulk) add(text []byte) {
 	change, f := b.bounds.decode(text)
 	if f.found() {
 		b.tally.rejectFault(b.tally.number, f)
+		return
+	}
+	if !b.who.Covers(change.Segment) {
+		b.tally.forbidden = true
+		b.tally.reject(b.tally.number, reasonPrefix(b.who))
 		return
 	}
 	if b.service == nil {

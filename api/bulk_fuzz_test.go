@@ -7,12 +7,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"headcount/access"
 )
 
 // readBulk reads a body that arrives in pieces of the given size, through the
 // smallest window or the largest.
 func readBulk(body []byte, piece int, small bool, next framer) (*town, *tally) {
-	town, b := newTown(), new(bulk)
+	town, b := newTown(), &bulk{who: access.Anybody}
 	declared := -1
 	if small {
 		declared = 0

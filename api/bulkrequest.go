@@ -17,7 +17,7 @@ func (x *exchange) postMany(newFramer func() framer) {
 	defer s.bulkSlots.release()
 	x.body.again = x.text
 	b := s.bulks.Get().(*bulk)
-	b.expiries = s.expiries
+	b.expiries, b.who = s.expiries, x.who
 	b.beforeChunk = func() {
 		// Committing the chunk before took time that the client is not to blame
 		// for. Without a connection there is no deadline, and nothing to set.
@@ -64,6 +64,7 @@ func (s slots) take() bool {
 
 func (x *exchange) replyTally(t *tally) {
 	x.setVersion(t.token)
+	x.overstepped = t.forbidden
 	refused := t.rejected > 0 && (x.asked.strict || t.rejected == t.number)
 	if !t.stopped() && !refused {
 		x.scratch = t.appendCounts(append(x.scratch[:0], '{'))
@@ -85,7 +86,11 @@ func (t *tally) problem() (problemKind, string) {
 	case !t.stopped() && t.applied() > 0: // what a strict request cannot be checked for beforehand
 		return problemSegmentsFull, fmt.Sprintf("record %d: %s; the records that are not rejected were applied", t.rejections[0].record, t.rejections[0].reason)
 	case !t.stopped():
-		return problemBadRequest, fmt.Sprintf("record %d: %s; nothing was applied (rejected: %d of %d)", t.rejections[0].record, t.rejections[0].reason, t.rejected, t.number)
+		kind := problemBadRequest
+		if t.forbidden {
+			kind = problemForbidden
+		}
+		return kind, fmt.Sprintf("record %d: %s; nothing was applied (rejected: %d of %d)", t.rejections[0].record, t.rejections[0].reason, t.rejected, t.number)
 	case t.incomplete() > 0:
 		return t.shortfall()
 	case t.odd != nil:

@@ -25,6 +25,7 @@ type tally struct {
 	number     uint64                     // of the last record read
 	counts     [fsm.OutboxFull + 1]uint64 // by status
 	rejected   uint64
+	forbidden  bool        // some of them, for their titles
 	rejections []rejection // the first of them, in order of their records
 	token      consistencyToken
 

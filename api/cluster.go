@@ -72,6 +72,7 @@ func (x *exchange) readNode(withAddress bool) (nodeRequest, bool) {
 		x.problem(problemBadRequest, f.text())
 		return nodeRequest{}, false
 	}
+	x.subject = string(n.id)
 	return n, true
 }
 

@@ -31,6 +31,7 @@
 //	name (user ID, segment title)   128 bytes
 //	record of a bulk body           4,096 bytes
 //	bulk body in memory             512 KiB and 4,096 records, for each of at most 128 requests
+//	compressed or strict body       whole, for each of at most 16 requests
 //	nesting inside a JSON array     16
 //	request header                  8 KiB
 //	consistency token               64 shards
@@ -46,8 +47,8 @@
 //	4xx  refused. The records of a bulk body before the fault were applied, and
 //	     the problem document counts them
 //
-// # Authentication
+// # Access
 //
-// There is none yet. Its place is before the routes, where no byte of the body is read yet. Package
-// fastpath says where it would check bearer tokens.
+// [exchange.admit] checks TLS, browsers and the token's role before a route runs; a route that names no role is
+// closed. Routes check titles where they read them. [plainExchange.Accept] takes only what all this would allow.
 package api

@@ -7,6 +7,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"headcount/access"
 	"headcount/api/fastpath"
 	"headcount/node"
 )
@@ -19,6 +20,10 @@ type exchange struct {
 	target
 	body    body
 	holding bool // it has one of the server's heldSlots
+
+	who         *access.Token // nil: not known, or not asked for
+	subject     string        // for the audit log: a node, a segment or a setting, never a user
+	overstepped bool          // records were beyond the token
 
 	read  node.Read
 	asked asked
@@ -46,11 +51,17 @@ func (s *Server) serve(ctx *fasthttp.RequestCtx) {
 
 // dispatch runs the route, unless the request has what no route of its kind takes.
 func (x *exchange) dispatch() {
-	if !x.route.body && !x.refuseBody() {
+	if !x.admit() || !x.route.body && !x.refuseBody() {
 		return
 	}
 	if !x.parseQuery() || !x.checkAge() {
 		return
+	}
+	if x.route.role == access.Write || x.route.query&queryUntil != 0 || x.asked.given&queryAt != 0 {
+		if err := x.server.service.CheckTime(); err != nil {
+			x.failure(err, problemInternal)
+			return
+		}
 	}
 	x.route.serve(x)
 }
@@ -92,6 +103,7 @@ func (s *Server) finish(x *exchange, started time.Time) {
 		ctx.SetConnectionClose()
 	}
 	status := ctx.Response.StatusCode()
+	x.audit(status)
 	hasBody := ctx.Request.Header.ContentLength() > 0 || ctx.Request.Header.ContentLength() == -1
 	if hasBody && status >= http.StatusBadRequest && status != http.StatusRequestTimeout {
 		fastpath.Linger(ctx.Conn())
@@ -106,6 +118,7 @@ func (s *Server) finish(x *exchange, started time.Time) {
 
 func (s *Server) release(x *exchange) {
 	x.ctx, x.target = nil, target{}
+	x.who, x.subject, x.overstepped = nil, "", false
 	x.body.close()
 	x.read, x.asked = node.Read{}, asked{}
 	for _, buffer := range [...]*[]byte{&x.text, &x.names, &x.scratch} {

@@ -22,7 +22,7 @@ const reasonUntilPast = "until is in the past: GET /segments/{title}/history has
 // getForecast answers with how many of today's users will still be in a segment, step
 // by step, if nobody renews.
 func (x *exchange) getForecast() {
-	title, ok := x.name(0, "segment")
+	title, ok := x.title(0)
 	if !ok {
 		return
 	}

@@ -7,7 +7,7 @@ const reasonHistoryRange = "from is after to: exchange them"
 // getHistory answers with what a segment counted at the ticks kept: of all of them,
 // where the client names no bounds.
 func (x *exchange) getHistory() {
-	title, ok := x.name(0, "segment")
+	title, ok := x.title(0)
 	if !ok {
 		return
 	}

@@ -10,10 +10,11 @@ const keyWith = "with"
 
 // deleteSegment ends every membership of a segment.
 func (x *exchange) deleteSegment() {
-	title, ok := x.name(0, "segment")
+	title, ok := x.title(0)
 	if !ok {
 		return
 	}
+	x.subject = string(title)
 	status, reached, err := x.server.service.Empty(title)
 	x.setVersion(reached)
 	x.replyWritten(status, err)
@@ -21,7 +22,7 @@ func (x *exchange) deleteSegment() {
 
 // postReplace has another segment take the place of this one.
 func (x *exchange) postReplace() {
-	title, ok := x.name(0, "segment")
+	title, ok := x.title(0)
 	if !ok || !x.openBody(x.server.options.BodyBytesMax) || !x.readText() {
 		return
 	}
@@ -32,7 +33,8 @@ func (x *exchange) postReplace() {
 		x.problem(problemBadRequest, "the segment in the path "+reasonNameDots)
 	case bytes.Equal(with, title):
 		x.problem(problemBadRequest, "with is the segment itself: write the new list under another title first")
-	default:
+	case x.covers(with):
+		x.subject = string(title)
 		reached, err := x.server.service.Replace(title, with)
 		x.setVersion(reached)
 		x.replyWritten(fsm.Replaced, err)

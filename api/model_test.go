@@ -26,6 +26,8 @@ type town struct {
 	refuse func(r fsm.Record) (fsm.Status, error)
 	// readErr is returned by every read.
 	readErr error
+	// timeErr is returned by CheckTime.
+	timeErr error
 	// age is how old local reads may be.
 	age time.Duration
 	// nodesErr is returned by Join and Leave.
@@ -208,6 +210,8 @@ func (t *town) Counts(r node.Read) (*node.CountsView, error) {
 	defer t.mu.Unlock()
 	return t.listed(r, t.mu.counts)
 }
+
+func (t *town) CheckTime() error { return t.timeErr }
 
 func (t *town) Age(time.Time) time.Duration { return t.age }
 

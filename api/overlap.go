@@ -13,6 +13,9 @@ func (x *exchange) getOverlap() {
 		x.problem(problemBadRequest, reasonTitlesFew)
 		return
 	}
+	if !x.covers(x.asked.titles...) {
+		return
+	}
 	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())
 	defer stop()
 	titles := make([]string, len(x.asked.titles))

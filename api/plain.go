@@ -35,12 +35,18 @@ func (s *Server) newPlainExchange(reply func(fastpath.Response)) fastpath.Handle
 // there is in a body, the routes judge, and find the words for.
 func (x *plainExchange) Accept(r fastpath.Request) bool {
 	x.began = time.Now()
+	policy := x.server.policy.Load()
+	who := policy.Tokens.Find(r.Authorization)
+	if who == nil || policy.RequireTLS {
+		return false
+	}
 	if r.Target == fastpath.GetCounts {
 		x.route = x.server.routes.counts
-		return x.server.service.Age(x.began) <= ageUntold // otherwise the reply has to tell it
+		return who.Roles&x.route.role != 0 && who.Prefix == "" &&
+			x.server.service.Age(x.began) <= ageUntold // otherwise the reply has to tell it
 	}
 	x.route = x.server.routes.write
-	if len(r.Body) > x.server.options.BodyBytesMax || isNDJSON(r.ContentType) {
+	if len(r.Body) > x.server.options.BodyBytesMax || isNDJSON(r.ContentType) || x.server.service.CheckTime() != nil {
 		return false
 	}
 	// An escape would be decoded in place; anything but an object is for postMany.
@@ -49,7 +55,7 @@ func (x *plainExchange) Accept(r fastpath.Request) bool {
 	}
 	var f fault
 	x.put, f = x.server.expiries().decode(r.Body)
-	return !f.found()
+	return !f.found() && who.Roles&x.route.role != 0 && who.Covers(x.put.Segment)
 }
 
 // Serve implements [fastpath.Handler].

@@ -23,6 +23,8 @@ const problemURN = "urn:headcount:problem:"
 // The kinds of problem.
 var (
 	problemBadRequest     = problemKind{"bad-request", "The request is malformed", 400, ""}
+	problemUnauthorized   = problemKind{"unauthorized", "A valid token is needed", 401, ""}
+	problemForbidden      = problemKind{"forbidden", "The sender may not do that", 403, ""}
 	problemNotFound       = problemKind{"not-found", "There is no such thing", 404, ""}
 	problemMethod         = problemKind{"method-not-allowed", "The path does not know the method", 405, ""}
 	problemTimeout        = problemKind{"request-timeout", "The request did not arrive in time", 408, ""}

@@ -59,7 +59,7 @@ func (l *lastRepresentation) of(body []byte) *representation {
 // replyRepresentation answers with a body, or that the client has it.
 func (x *exchange) replyRepresentation(r *representation) {
 	header := &x.ctx.Response.Header
-	header.Set(fasthttp.HeaderVary, fasthttp.HeaderAcceptEncoding)
+	header.Add(fasthttp.HeaderVary, fasthttp.HeaderAcceptEncoding)
 	header.Set(fasthttp.HeaderCacheControl, "no-cache") // a cache may keep it, and asks each time
 	asked := &x.ctx.Request.Header
 	body, tag := r.body, r.tag

@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"strings"
 
+	"headcount/access"
+
 	"github.com/valyala/fasthttp"
 )
 
@@ -17,6 +19,11 @@ type route struct {
 	body    bool        // reads a body
 	query   queryParams // the parameters it knows
 	number  int         // in the order of [routes]; for the metrics
+
+	role   access.Roles // a token needs one of them
+	open   bool         // needs no token
+	global bool         // concerns all segments: not for a token with a prefix
+	audit  string       // what the audit log calls it; "": it is not logged
 
 	parts []string // of the pattern
 	allow string   // the methods of the pattern, for 405
@@ -39,27 +46,27 @@ type routeTable struct {
 
 func newRouteTable() *routeTable {
 	all := []route{
-		{method: "POST", pattern: "/users", serve: (*exchange).postUsers, body: true, query: queryStrict},
-		{method: "GET", pattern: "/segments/count", serve: (*exchange).getCounts, query: queryRead | queryLimit | queryAt},
-		{method: "GET", pattern: "/segments/overlap", serve: (*exchange).getOverlap, query: queryRead | queryTitles},
-		{method: "GET", pattern: "/segments/{title}/count", serve: (*exchange).getCount, query: queryRead},
-		{method: "GET", pattern: "/segments/{title}/forecast", serve: (*exchange).getForecast, query: queryRead | queryUntil | queryStep},
-		{method: "GET", pattern: "/segments/{title}/history", serve: (*exchange).getHistory, query: queryRead | queryFrom | queryTo},
-		{method: "DELETE", pattern: "/segments/{title}", serve: (*exchange).deleteSegment},
-		{method: "POST", pattern: "/segments/{title}/replace", serve: (*exchange).postReplace, body: true},
-		{method: "GET", pattern: "/users/{ID}", serve: (*exchange).getUser, query: queryRead},
-		{method: "DELETE", pattern: "/users/{ID}", serve: (*exchange).deleteUser, query: querySuppress},
-		{method: "DELETE", pattern: "/users/{ID}/segments/{title}", serve: (*exchange).deleteMembership},
-		{method: "GET", pattern: "/cluster", serve: (*exchange).getCluster},
-		{method: "POST", pattern: "/cluster/join", serve: (*exchange).postJoin, body: true},
-		{method: "POST", pattern: "/cluster/leave", serve: (*exchange).postLeave, body: true},
-		{method: "GET", pattern: "/healthz", serve: (*exchange).getHealth},
-		{method: "GET", pattern: "/readyz", serve: (*exchange).getReadiness},
-		{method: "GET", pattern: "/metrics", serve: (*exchange).getMetrics},
-		{method: "GET", pattern: "/openapi.json", serve: (*exchange).getOpenAPI},
+		{method: "POST", pattern: "/users", serve: (*exchange).postUsers, role: access.Write, body: true, query: queryStrict},
+		{method: "GET", pattern: "/segments/count", serve: (*exchange).getCounts, role: access.Read, query: queryRead | queryLimit | queryAt},
+		{method: "GET", pattern: "/segments/overlap", serve: (*exchange).getOverlap, role: access.Read, query: queryRead | queryTitles},
+		{method: "GET", pattern: "/segments/{title}/count", serve: (*exchange).getCount, role: access.Read, query: queryRead},
+		{method: "GET", pattern: "/segments/{title}/forecast", serve: (*exchange).getForecast, role: access.Read, query: queryRead | queryUntil | queryStep},
+		{method: "GET", pattern: "/segments/{title}/history", serve: (*exchange).getHistory, role: access.Read, query: queryRead | queryFrom | queryTo},
+		{method: "DELETE", pattern: "/segments/{title}", serve: (*exchange).deleteSegment, role: access.Write, audit: "empty"},
+		{method: "POST", pattern: "/segments/{title}/replace", serve: (*exchange).postReplace, role: access.Write, audit: "replace", body: true},
+		{method: "GET", pattern: "/users/{ID}", serve: (*exchange).getUser, role: access.Read, query: queryRead},
+		{method: "DELETE", pattern: "/users/{ID}", serve: (*exchange).deleteUser, role: access.Write, global: true, audit: "erase", query: querySuppress},
+		{method: "DELETE", pattern: "/users/{ID}/segments/{title}", serve: (*exchange).deleteMembership, role: access.Write},
+		{method: "GET", pattern: "/cluster", serve: (*exchange).getCluster, role: access.Operate},
+		{method: "POST", pattern: "/cluster/join", serve: (*exchange).postJoin, role: access.Operate, global: true, audit: "join", body: true},
+		{method: "POST", pattern: "/cluster/leave", serve: (*exchange).postLeave, role: access.Operate, global: true, audit: "leave", body: true},
+		{method: "GET", pattern: "/healthz", serve: (*exchange).getHealth, open: true},
+		{method: "GET", pattern: "/readyz", serve: (*exchange).getReadiness, open: true},
+		{method: "GET", pattern: "/metrics", serve: (*exchange).getMetrics, role: access.Operate},
+		{method: "GET", pattern: "/openapi.json", serve: (*exchange).getOpenAPI, role: access.All},
 
-		{pattern: "unknown-path", serve: (*exchange).replyUnknownPath, body: true, query: queryAny},
-		{pattern: "unknown-method", serve: (*exchange).replyUnknownMethod, body: true, query: queryAny},
+		{pattern: "unknown-path", serve: (*exchange).replyUnknownPath, role: access.All, body: true, query: queryAny},
+		{pattern: "unknown-method", serve: (*exchange).replyUnknownMethod, role: access.All, body: true, query: queryAny},
 		{pattern: "malformed"},
 	}
 	for i := range all {

@@ -1,7 +1,9 @@
 package api
 
 import (
+	"cmp"
 	"strconv"
+	"strings"
 
 	"headcount/node"
 )
@@ -21,8 +23,8 @@ func (x *exchange) getCounts() {
 		x.failure(err, problemInternal)
 		return
 	}
-	limit := x.asked.limit
-	if limit == 0 || limit >= len(counts.Segments) {
+	limit := cmp.Or(x.asked.limit, len(counts.Segments))
+	if limit >= len(counts.Segments) && x.who.Prefix == "" {
 		if ahead {
 			x.reply(200, counts.Body)
 		} else {
@@ -31,8 +33,14 @@ func (x *exchange) getCounts() {
 		return
 	}
 	reply := append(x.scratch[:0], '[')
-	for i, segment := range counts.Segments[:limit] {
-		if i > 0 {
+	for _, segment := range counts.Segments {
+		if !strings.HasPrefix(segment.Title, x.who.Prefix) {
+			continue
+		}
+		if limit--; limit < 0 {
+			break
+		}
+		if len(reply) > 1 {
 			reply = append(reply, ',')
 		}
 		reply = appendSegment(reply, segment)
@@ -50,7 +58,7 @@ func (x *exchange) counts(ahead bool) (*node.CountsView, error) {
 
 // getCount answers with one segment, which need not exist.
 func (x *exchange) getCount() {
-	title, ok := x.name(0, "segment")
+	title, ok := x.title(0)
 	if !ok {
 		return
 	}

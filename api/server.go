@@ -64,6 +64,7 @@ type Server struct {
 	bulkSlots slots     // for bulk bodies being read
 	heldSlots slots     // for bodies that are in memory as a whole
 
+	policy   atomic.Pointer[Policy]
 	retiring atomic.Bool // replies end their connections
 }
 
@@ -71,6 +72,7 @@ type Server struct {
 func New(service Service, reporter Reporter, options Options) *Server {
 	s := &Server{service: service, reporter: reporter, options: options, routes: newRouteTable()}
 	s.logger = s.options.Logger
+	s.SetPolicy(Policy{})
 	s.exchanges.New = func() any { return &exchange{server: s} }
 	s.bulks.New = func() any { return new(bulk) }
 	s.bulkSlots, s.heldSlots = make(slots, bulkRequestsMax), make(slots, heldBodiesMax)

@@ -31,6 +31,8 @@ type Service interface {
 	History(r node.Read, title []byte, from, to int64) ([]node.Point, error)
 	Overlap(ctx context.Context, r node.Read, titles []string) (node.Overlap, error)
 	User(r node.Read, id []byte) ([]fsm.Membership, error)
+	// CheckTime fails while no instant may be judged by [Options.Now].
+	CheckTime() error
 	// Age is how old a local read may be now.
 	Age(now time.Time) time.Duration
 

@@ -3,7 +3,9 @@ package api
 import (
 	"bytes"
 	"io"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"headcount/fsm"
@@ -90,7 +92,9 @@ func (x *exchange) postOne() {
 		x.problem(problemBadRequest, f.text())
 		return
 	}
-	x.write(change)
+	if x.covers(change.Segment) {
+		x.write(change)
+	}
 }
 
 // readText brings the rest of the body into x.text, or refuses the request.
@@ -164,6 +168,7 @@ func (x *exchange) getUser() {
 		x.failure(err, problemInternal)
 		return
 	}
+	memberships = slices.DeleteFunc(memberships, func(m fsm.Membership) bool { return !strings.HasPrefix(m.Segment, x.who.Prefix) })
 	reply := append(x.scratch[:0], `{"ID":`...)
 	reply = appendText(reply, string(id))
 	reply = append(reply, `,"segments":[`...)
@@ -201,7 +206,7 @@ func (x *exchange) deleteMembership() {
 	if !ok {
 		return
 	}
-	if segment, ok := x.name(1, "segment"); ok {
+	if segment, ok := x.title(1); ok {
 		x.write(fsm.Record{Op: fsm.OpDelete, ID: id, Segment: segment})
 	}
 }

@@ -180,3 +180,14 @@ func TestWritesThatWereNotDoneSaySo(t *testing.T) {
 		})
 	}
 }
+
+// A node whose clock may be wrong neither refuses an expiry for good, nor makes one up.
+func TestNoExpiryIsJudgedWithoutTheTime(t *testing.T) {
+	town := newTown()
+	town.timeErr = &node.NotApplied{Reason: "the time is not known"}
+	s := serve(t, town, Options{})
+	for _, body := range []string{`{"ID":"u1","segment":"s","expiredSegment":2000000000}`, `{"ID":"u1","segment":"s"}`, `[{"ID":"u1","segment":"s"}]`} {
+		s.post(t, asJSON, body).problem(t, 503)
+	}
+	s.do(t, "GET", "/segments/count?at=1700000000", "").problem(t, 503)
+}

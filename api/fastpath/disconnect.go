@@ -2,6 +2,7 @@ package fastpath
 
 import (
 	"context"
+	"crypto/tls"
 	"net"
 	"reflect"
 	"syscall"
@@ -53,6 +54,17 @@ func socketOf(c net.Conn) (syscall.Conn, bool) {
 		c = embedded(c)
 	}
 	return nil, false
+}
+
+// TLS returns the TLS of a connection that fasthttp has, nil if there is none. The listener's connections
+// tell it by a method of this name.
+func TLS(c net.Conn) *tls.Conn {
+	if c, ok := connOf(c); ok {
+		if secured, ok := c.Conn.(interface{ TLS() *tls.Conn }); ok {
+			return secured.TLS()
+		}
+	}
+	return nil
 }
 
 // connOf returns the [conn] that fasthttp has. fasthttp hides it: a connection that is counted by

@@ -42,9 +42,8 @@
 //	the server shuts down                                a reply under way leaves, then the connection ends
 //	epoll fails later                                    the process panics: nobody would read the connections
 //
-// # Tokens
+// # Tokens and TLS
 //
-// Requests with an Authorization header are not plain. To check bearer tokens here, [header.field]
-// has to take the header into [Request], and [Handler.Accept] to judge it: what it does not accept,
-// fasthttp gets, and the routes refuse.
+// [Handler.Accept] judges the Authorization header: what it does not accept, fasthttp gets, and the routes
+// refuse. A connection that may speak TLS is no plain socket, so fasthttp answers all its requests.
 package fastpath

@@ -7,6 +7,8 @@ type Request struct {
 	Target      Target
 	ContentType []byte // of a PostUsers; empty if it is not given
 	Body        []byte // of a PostUsers; not empty
+
+	Authorization []byte
 }
 
 // Target is what a plain request is for.
@@ -27,10 +29,10 @@ const (
 // fasthttp would read alike. It does not change data.
 func parse(data []byte) (Request, bool) {
 	if h, body, ok := parseHead(data, postUsersLine); ok {
-		return Request{PostUsers, h.contentType, body}, h.length > 0 && h.length == len(body)
+		return Request{PostUsers, h.contentType, body, h.authorization}, h.length > 0 && h.length == len(body)
 	}
 	h, rest, ok := parseHead(data, getCountsLine)
-	return Request{Target: GetCounts}, ok && len(rest) == 0 && h.length == 0 && !h.typed && !h.coded
+	return Request{Target: GetCounts, Authorization: h.authorization}, ok && len(rest) == 0 && h.length == 0 && !h.typed && !h.coded
 }
 
 // parseHead reads the head of a request that begins with a line, and returns what comes after it.
@@ -61,6 +63,8 @@ type header struct {
 	contentType []byte
 	coded       bool // asks for another coding than the plain one, or says that it may be
 	length      int  // 0: not given
+
+	authorization []byte
 }
 
 // field reads one line, and reports whether a plain request may have it.
@@ -88,8 +92,13 @@ func (h *header) field(line []byte) bool {
 	case "Accept-Encoding", "accept-encoding":
 		h.coded = true
 		return true
-	case "User-Agent", "user-agent", "Accept", "accept",
-		"Forwarded", "forwarded", "Via", "via", "traceparent", "tracestate":
+	case "Authorization", "authorization":
+		known := h.authorization != nil
+		h.authorization = value
+		return !known && len(value) > 0
+	case "User-Agent", "user-agent":
+		return !bytes.HasPrefix(value, []byte("Mozilla/")) // the routes judge what browsers send
+	case "Accept", "accept", "Forwarded", "forwarded", "Via", "via", "traceparent", "tracestate":
 		return true
 	default:
 		// X-Forwarded-For and the like: nothing here reads them.

@@ -15,7 +15,7 @@ func FuzzPlainRequest(f *testing.F) {
 	f.Add([]byte("POST /users HTTP/1.1\r\nHost: h\r\nContent-Type: application/json\r\nUser-Agent: x\r\nX-Request-Id: 7\r\nContent-Length: 2\r\n\r\n{}"))
 	f.Add([]byte("POST /users HTTP/1.1\r\nhost: h\r\nconnection: Keep-Alive\r\ncontent-length: 2\r\n\r\n{}"))
 	f.Add([]byte("POST /users HTTP/1.1\r\nHost: h\r\nContent-Length: 2\r\nX-A: \r\n\r\n{}"))
-	f.Add([]byte("GET /segments/count HTTP/1.1\r\nHost: h\r\nAccept: */*\r\n\r\n"))
+	f.Add([]byte("GET /segments/count HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer x\r\nAccept: */*\r\n\r\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		before := bytes.Clone(data)
 		got, ok := parse(data)
@@ -38,7 +38,7 @@ func FuzzPlainRequest(f *testing.F) {
 			t.Fatalf("fasthttp refuses its address: %v", err)
 		}
 		if !bytes.Equal(r.Body(), got.Body) || !bytes.Equal(h.ContentType(), got.ContentType) || h.ConnectionClose() || r.MayContinue() ||
-			len(h.Peek("Content-Encoding")) > 0 || len(h.Peek("Authorization")) > 0 {
+			len(h.Peek("Content-Encoding")) > 0 || !bytes.Equal(h.Peek("Authorization"), got.Authorization) {
 			t.Errorf("fasthttp reads %v", &r)
 		}
 		switch got.Target {

@@ -1,0 +1,125 @@
+// Package access says who may do what through the HTTP API: tokens, their roles, and the titles that they
+// are limited to.
+//
+// A token has 128 random bits, so a plain SHA-256 is enough to store it, and the time that it takes to
+// look one up by its hash tells nothing about it.
+package access
+
+import (
+	"bytes"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Roles is a set of roles. None includes another.
+type Roles uint8
+
+// The roles.
+const (
+	Read    Roles = 1 << iota // counts and users
+	Write                     // memberships
+	Operate                   // the cluster
+
+	All = Read | Write | Operate
+)
+
+var roleNames = []string{"read", "write", "operate"}
+
+// ParseRoles reads the names of at least one role.
+func ParseRoles(names []string) (roles Roles, err error) {
+	for _, name := range names {
+		i := slices.Index(roleNames, name)
+		if i < 0 {
+			return 0, fmt.Errorf("%.40q is no role: write read, write or operate", name)
+		}
+		roles |= 1 << i
+	}
+	if roles == 0 {
+		return 0, errors.New("there is no role: write read, write or operate")
+	}
+	return roles, nil
+}
+
+// String lists the roles, separated by commas.
+func (r Roles) String() string {
+	var names []string
+	for i, name := range roleNames {
+		if r&(1<<i) != 0 {
+			names = append(names, name)
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+// Hash is what is stored of a token.
+type Hash [sha256.Size]byte
+
+// ParseHash reads a hash as [Token.Entry] writes it. Its error repeats nothing of the text, which may be a secret.
+func ParseHash(text string) (Hash, error) {
+	digits, ok := strings.CutPrefix(text, "sha256:")
+	hash, err := hex.DecodeString(digits)
+	if !ok || err != nil || len(hash) != sha256.Size {
+		return Hash{}, errors.New("is not sha256: and 64 hexadecimal digits: take the line that headcount token new prints, not the token")
+	}
+	return Hash(hash), nil
+}
+
+// Token is what the holder of a secret may do.
+type Token struct {
+	Name   string // for the log
+	Hash   Hash
+	Roles  Roles
+	Prefix string // of all titles that it may see or change
+}
+
+// NewToken draws a secret.
+func NewToken(name string, roles Roles, prefix string) (t Token, secret string) {
+	secret = "hc_" + rand.Text()
+	return Token{name, sha256.Sum256([]byte(secret)), roles, prefix}, secret
+}
+
+// Entry returns the token as an entry of a list in YAML.
+func (t Token) Entry() string {
+	prefix := ""
+	if t.Prefix != "" {
+		prefix = fmt.Sprintf(" prefix: %q,", t.Prefix)
+	}
+	return fmt.Sprintf(`{name: %q, roles: [%s],%s hash: "sha256:%x"}`, t.Name, t.Roles, prefix, t.Hash)
+}
+
+// Covers reports whether a title is within the token's prefix.
+func (t *Token) Covers(title []byte) bool {
+	return len(title) >= len(t.Prefix) && string(title[:len(t.Prefix)]) == t.Prefix
+}
+
+// Anybody stands for every client where there are no tokens.
+var Anybody = &Token{Roles: All}
+
+// Tokens are those that are valid. nil lets anybody do everything; an empty set lets nobody in.
+type Tokens map[Hash]*Token
+
+// NewTokens returns a set that is not nil.
+func NewTokens(list ...Token) Tokens {
+	tokens := Tokens{}
+	for _, t := range list {
+		tokens[t.Hash] = &t
+	}
+	return tokens
+}
+
+// Find returns the token of an Authorization header, nil if there is none. It allocates nothing.
+func (tokens Tokens) Find(authorization []byte) *Token {
+	if tokens == nil {
+		return Anybody
+	}
+	scheme, secret, _ := bytes.Cut(authorization, []byte(" "))
+	if secret = bytes.TrimSpace(secret); len(secret) == 0 || !bytes.EqualFold(scheme, []byte("Bearer")) {
+		return nil
+	}
+	return tokens[sha256.Sum256(secret)]
+}

@@ -1,0 +1,111 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"headcount/access"
+	"headcount/api/fastpath"
+)
+
+// Policy says who is let in. The zero value: everybody but the pages of other sites.
+type Policy struct {
+	Tokens      access.Tokens
+	OpenMetrics bool     // they need no token
+	Origins     []string // of pages that may call the API, such as https://dash.example.com
+
+	RequireTLS         bool
+	RequireCertificate bool // of the client, verified by the listener
+}
+
+// SetPolicy puts a policy in force, from the next request on.
+func (s *Server) SetPolicy(p Policy) { s.policy.Store(&p) }
+
+// admit finds out whose the request is, and refuses it if the route is not for them. No byte of the
+// body has been read.
+func (x *exchange) admit() bool {
+	policy, route := x.server.policy.Load(), x.route
+	certified := false
+	if policy.RequireTLS {
+		conn := fastpath.TLS(x.ctx.Conn())
+		if conn == nil {
+			x.ctx.SetConnectionClose()
+			x.problem(problemBadRequest, "this node requires TLS: use https://")
+			return false
+		}
+		certified = policy.RequireCertificate && len(conn.ConnectionState().VerifiedChains) > 0
+	}
+	if !x.admitBrowser(policy) {
+		return false
+	}
+	if route.open || route.pattern == "/metrics" && policy.OpenMetrics {
+		return true
+	}
+	authorization := x.ctx.Request.Header.Peek(fasthttp.HeaderAuthorization)
+	switch x.who = policy.Tokens.Find(authorization); {
+	case policy.RequireCertificate && !certified:
+		x.problem(problemForbidden, "this node requires a client certificate: headcount cert client makes one")
+	case x.who == nil && len(authorization) == 0:
+		x.ctx.Response.Header.Set(fasthttp.HeaderWWWAuthenticate, `Bearer realm="headcount"`)
+		x.problem(problemUnauthorized, "there is no token: send Authorization: Bearer and a token, or set HEADCOUNT_TOKEN for commands")
+	case x.who == nil:
+		x.ctx.Response.Header.Set(fasthttp.HeaderWWWAuthenticate, `Bearer realm="headcount", error="invalid_token"`)
+		x.problem(problemUnauthorized, "this node does not know the token: send Authorization: Bearer and one whose hash is in its files")
+	case x.who.Roles&route.role == 0:
+		x.problem(problemForbidden, fmt.Sprintf("the token %q lacks the role %s: use another", x.who.Name, route.role))
+	case route.global && x.who.Prefix != "":
+		x.problem(problemForbidden, reasonPrefix(x.who)+", and this concerns all segments: use a token without a prefix")
+	default:
+		return true
+	}
+	return false
+}
+
+func reasonPrefix(t *access.Token) string {
+	return fmt.Sprintf("the token %q is limited to titles that begin with %q", t.Name, t.Prefix)
+}
+
+// covers refuses the request if a title is beyond its token.
+func (x *exchange) covers(titles ...[]byte) bool {
+	for _, title := range titles {
+		if !x.who.Covers(title) {
+			x.problem(problemForbidden, reasonPrefix(x.who))
+			return false
+		}
+	}
+	return true
+}
+
+// title returns a title of the path, if the token covers it.
+func (x *exchange) title(param int) ([]byte, bool) {
+	title, ok := x.name(param, "segment")
+	return title, ok && x.covers(title)
+}
+
+// audit logs a request that changes the cluster or erases, or that was refused for who sent it, whatever
+// the log's level. The route stands for the path, which may have a user's ID.
+func (x *exchange) audit(status int) {
+	action := x.route.audit
+	if status == http.StatusUnauthorized || status == http.StatusForbidden || x.overstepped {
+		action = "refused"
+	}
+	if action == "" {
+		return
+	}
+	line := slog.NewRecord(time.Now(), slog.LevelInfo, "audit", 0)
+	line.Add("action", action, "token", cmp.Or(x.who, access.Anybody).Name, "address", x.ctx.RemoteAddr().String(),
+		"route", x.route.method+" "+x.route.pattern, "status", status)
+	if x.subject != "" {
+		line.Add("subject", x.subject)
+	}
+	if claimed := x.ctx.Request.Header.PeekAll(fasthttp.HeaderXForwardedFor); len(claimed) > 0 {
+		line.Add("forwardedFor", fmt.Sprintf("%.200s", claimed[len(claimed)-1]))
+	}
+	_ = x.server.logger.Handler().Handle(context.Background(), line) // there is nowhere else to tell
+}

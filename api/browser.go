@@ -1,0 +1,75 @@
+package api
+
+import (
+	"bytes"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/valyala/fasthttp"
+)
+
+// admitBrowser refuses what a page of another site has a browser send, reads included. To the pages of
+// [Policy.Origins] it answers by CORS. It reports whether the request goes on to its route.
+func (x *exchange) admitBrowser(policy *Policy) bool {
+	header := &x.ctx.Request.Header
+	origin, site := header.Peek(fasthttp.HeaderOrigin), header.Peek("Sec-Fetch-Site")
+	if len(origin) > 0 && slices.Contains(policy.Origins, string(origin)) {
+		return x.shareWith(origin)
+	}
+	foreign := len(origin) > 0 && !isOriginOf(string(origin), string(header.Host()))
+	if len(site) > 0 { // it is right behind a proxy that changes Host too
+		isLink := header.IsGet() && string(header.Peek("Sec-Fetch-Dest")) == "document"
+		foreign = string(site) != "same-origin" && string(site) != "none" && !isLink
+	}
+	switch {
+	case foreign:
+		x.problem(problemForbidden, "the request comes from a page of another site: to allow that, add its origin to http.origins")
+	case policy.Tokens == nil && isBrowser(header) && x.isRebound(policy):
+		x.problem(problemForbidden, "a browser asks this node on loopback under another name: use localhost, or add that origin to http.origins")
+	default:
+		return true
+	}
+	return false
+}
+
+func isOriginOf(origin, host string) bool {
+	_, its, _ := strings.Cut(origin, "://")
+	return its != "" && strings.EqualFold(its, host)
+}
+
+// isBrowser tells browsers from programs, which reach loopback through proxies under any name. Over
+// plain HTTP a browser sends neither Origin nor Sec-Fetch-* with a read of the page's own site, but a
+// page cannot remove Accept-Language. Node.js sends that too, and Sec-Fetch-Mode alone.
+func isBrowser(header *fasthttp.RequestHeader) bool {
+	has := func(name string) bool { return len(header.PeekAll(name)) > 0 }
+	agent := header.UserAgent()
+	return has(fasthttp.HeaderOrigin) || has("Sec-Fetch-Site") || has(fasthttp.HeaderAcceptLanguage) && !has("Sec-Fetch-Mode") ||
+		bytes.HasPrefix(agent, []byte("Mozilla/")) && !bytes.Contains(agent, []byte("PowerShell"))
+}
+
+// isRebound reports whether the request has come to loopback under a name that another site may have
+// pointed there (DNS rebinding). To the browser, the node is a part of that site then.
+func (x *exchange) isRebound(policy *Policy) bool {
+	host := strings.ToLower(string(x.ctx.Request.Header.Host()))
+	name := (&url.URL{Host: host}).Hostname()
+	return x.ctx.LocalIP().IsLoopback() && net.ParseIP(name) == nil && !strings.HasSuffix("."+name, ".localhost") &&
+		!slices.ContainsFunc(policy.Origins, func(origin string) bool { return isOriginOf(origin, host) })
+}
+
+// shareWith lets a page read the reply, and answers its preflight request, which has no token.
+func (x *exchange) shareWith(origin []byte) (goesOn bool) {
+	header := &x.ctx.Response.Header
+	header.SetBytesV(fasthttp.HeaderAccessControlAllowOrigin, origin)
+	header.Add(fasthttp.HeaderVary, fasthttp.HeaderOrigin)
+	if !x.ctx.IsOptions() {
+		header.Set(fasthttp.HeaderAccessControlExposeHeaders, "ETag, Headcount-Age, Headcount-Version, Retry-After")
+		return true
+	}
+	header.Set(fasthttp.HeaderAccessControlAllowMethods, "GET, POST, DELETE")
+	header.Set(fasthttp.HeaderAccessControlAllowHeaders, "Authorization, Content-Encoding, Content-Type, Headcount-Min-Version, If-None-Match")
+	header.Set(fasthttp.HeaderAccessControlMaxAge, "600")
+	x.ctx.SetStatusCode(fasthttp.StatusNoContent)
+	return false
+}
