@@ -8,7 +8,8 @@
 # Unknown keys and invalid values are refused, with their line. Durations are written
 # 500ms, 5s, 1h30m or 14d; sizes in bytes, or as 64KiB, 8MiB, 1GiB.
 #
-# All nodes must have the same file. After a change, restart them one by one.
+# All nodes must have the same file. Nodes take up changes to security, and to http.tls and the
+# keys below it, within three seconds. After other changes, restart them one by one.
 
 cluster:
   # Nodes refuse connections from a cluster with another name, so that a wrong address
@@ -40,13 +41,14 @@ cluster:
   voters_max: 7
 
 # One entry per node. A node listens on these addresses, and the others connect to
-# them, so each must name one host: 0.0.0.0 is refused. Traffic between nodes is not
-# encrypted: keep peer and gossip on a private network.
+# them, so each must name one host: 0.0.0.0 is refused. Without security.peer_tls, keep
+# peer and gossip on a private network.
 nodes:
   - id: n1                  # 1 to 64 of a-z A-Z 0-9 . _ -
     http: 127.0.0.1:8000    # clients
     peer: 127.0.0.1:8010    # Raft and forwarded writes (TCP)
     gossip: 127.0.0.1:8020  # liveness hints (TCP and UDP)
+    listen: ""              # IP address to bind these ports to instead, such as 0.0.0.0
     data: ./data/n1         # logs and snapshots; relative to the working directory
   - id: n2
     http: 127.0.0.1:8001
@@ -72,7 +74,7 @@ http:
   write_timeout: 15s
   idle_timeout: 75s
 
-  # On SIGTERM or SIGHUP a node keeps serving for this time while /readyz fails and each reply
+  # On SIGTERM a node keeps serving for this time while /readyz fails and each reply
   # closes its connection, so that load balancers stop using it before its port closes.
   # Make it longer than they take to notice, and the time that the node is given to stop
   # (docker stop --time, systemd's TimeoutStopSec) at least 10s longer still. SIGINT
@@ -83,6 +85,35 @@ http:
   # balancer all clients have the same address.
   connections_max: 20000
   connections_per_ip_max: 20000
+
+  # off: plain HTTP. accept: HTTPS too, on the same port. require: HTTPS only. mutual:
+  # clients need a certificate of ca.crt as well.
+  tls: off
+
+  # A certificate for clients, such as one of a public authority. If empty, the node's own
+  # in security.certs is used.
+  cert_file: ""
+  key_file: ""
+
+  # Pages that may call the API from a browser, such as [https://dash.example.com].
+  origins: []
+
+# See docs/SECURITY.md. Paths are relative to the working directory.
+security:
+  # Directory with ca.crt, node-ID.crt, node-ID.key and gossip.keys, which headcount cert makes.
+  certs: certs
+
+  # Mutual TLS between nodes, and encrypted gossip: off, accept, dial or require. A running
+  # cluster takes these steps one after the other, each on all nodes.
+  peer_tls: off
+
+  # Lines that headcount token new prints, here or in a file of their own. With either,
+  # every request but /healthz and /readyz needs a token.
+  tokens: []
+  tokens_file: ""
+
+  # token: /metrics needs the role operate. open: it needs no token.
+  metrics: token
 
 write:
   # A write that takes longer is answered with 503 (not applied) or 504 (outcome

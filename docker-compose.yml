@@ -1,10 +1,11 @@
 # Three nodes, the PostgreSQL they copy users to, and a load balancer:
 #
 #   docker compose up --build --detach --wait
-#   curl http://127.0.0.1:8000/cluster
+#   curl http://127.0.0.1:8000/segments/count
+#   docker compose exec n1 headcount status --url http://n1:8000
 #
-# Only the load balancer is published, on this machine alone. Traffic between
-# nodes is not encrypted yet: it stays on the network of this file.
+# Only the load balancer is published, on this machine alone. There is neither TLS nor
+# a token: deploy/secure/compose.yml adds both.
 
 name: headcount
 
@@ -94,6 +95,9 @@ services:
       n1: {condition: service_started}
       n2: {condition: service_started}
       n3: {condition: service_started}
+    environment:  # "yes" lets clients manage the cluster, and erase
+      HEADCOUNT_FORWARD_CLUSTER: ${HEADCOUNT_FORWARD_CLUSTER:-no}
+      HEADCOUNT_FORWARD_ERASING: ${HEADCOUNT_FORWARD_ERASING:-no}
     ports:
       - "127.0.0.1:8000:8000"
     ulimits:

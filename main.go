@@ -15,12 +15,13 @@ import (
 func init() { runtime.LockOSThread() }
 
 func main() {
-	if len(os.Args) > 1 && os.Args[1] == "serve" {
+	serves := len(os.Args) > 1 && os.Args[1] == "serve"
+	if serves {
 		slackenTimers()
 		signal.Ignore(syscall.SIGPIPE) // or a node would end with whoever reads its log
 	}
 	runtime.UnlockOSThread()
-	ctx, stop := signal.NotifyContext(context.Background(), stopSignals()...)
+	ctx, stop := signal.NotifyContext(context.Background(), stopSignals(serves)...)
 	defer stop()
 	if len(os.Args) > 1 && os.Args[1] != "serve" && os.Args[1] != "dev" {
 		context.AfterFunc(ctx, stop) // a second signal ends what waits for a pipe that nobody opens
@@ -28,10 +29,10 @@ func main() {
 	os.Exit(cli.Main(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }
 
-// stopSignals are the signals that ask a command to end in order.
-func stopSignals() []os.Signal {
+// stopSignals are the signals that ask a command to end in order. A node decides for itself what SIGHUP means.
+func stopSignals(serves bool) []os.Signal {
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
-	if !signal.Ignored(syscall.SIGHUP) { // nohup has it ignored
+	if !serves && !signal.Ignored(syscall.SIGHUP) { // nohup has it ignored
 		signals = append(signals, syscall.SIGHUP)
 	}
 	return signals

@@ -13,6 +13,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"headcount/bench/local"
 	"headcount/client"
 )
 
@@ -47,7 +48,7 @@ type auditor struct {
 func newAuditor(c *checkCommand, addresses []string, all map[key]owed) (*auditor, error) {
 	a := &auditor{checkCommand: c, owed: all}
 	for _, address := range addresses {
-		node, err := client.New(client.Options{RetriesMax: auditRetriesMax}, "http://"+address)
+		node, err := c.load.as.Dial(local.URL(address), client.Options{RetriesMax: auditRetriesMax})
 		if err != nil {
 			return nil, err
 		}

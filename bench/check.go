@@ -63,6 +63,9 @@ func (c *checkCommand) run(ctx context.Context, errs io.Writer) (_ report, err e
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, cluster.stop()) }()
+	if err := c.load.sendAs(cluster.as); err != nil {
+		return nil, err
+	}
 	defer c.cluster.tidy(ctx, c.load, errs)
 	c.dsn = cmp.Or(c.dsn, cluster.postgres)
 	fmt.Fprintf(errs, "writing for %s; all names begin with %q\n", c.duration, c.load.prefix)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -28,12 +29,17 @@ type connection struct {
 }
 
 func newConnection(address string, w workload, timeout time.Duration) *connection {
+	address, isTLS := strings.CutPrefix(address, "https://")
 	c := &connection{load: w, client: fasthttp.HostClient{
-		Addr: address, MaxConns: 1, MaxIdemponentCallAttempts: 1,
+		Addr: address, IsTLS: isTLS, TLSConfig: w.tls, MaxConns: 1, MaxIdemponentCallAttempts: 1,
 		ReadTimeout: timeout, WriteTimeout: timeout, MaxResponseBodySize: replyBytesMax,
 	}}
-	c.read.Header.SetHost(address)
-	c.add.Header.SetHost(address)
+	for _, r := range []*fasthttp.Request{&c.read, &c.add} {
+		r.Header.SetHost(address)
+		if w.as.Token != "" {
+			r.Header.Set(fasthttp.HeaderAuthorization, "Bearer "+w.as.Token)
+		}
+	}
 	c.add.Header.SetMethod(fasthttp.MethodPost)
 	c.add.Header.SetContentType("application/json")
 	if w.bulk > 0 {
@@ -46,7 +52,14 @@ func newConnection(address string, w workload, timeout time.Duration) *connectio
 // get reads a path.
 func (c *connection) get(path string) error {
 	c.read.SetRequestURI(path)
-	return c.client.Do(&c.read, &c.reply)
+	return c.do(&c.read)
+}
+
+func (c *connection) do(r *fasthttp.Request) error {
+	if c.client.IsTLS {
+		r.URI().SetScheme("https")
+	}
+	return c.client.Do(r, &c.reply)
 }
 
 // ready returns nil if the node is.
@@ -72,7 +85,7 @@ func (c *connection) post(batch []membership) error {
 		c.body = append(c.body, "}\n"...)
 	}
 	c.add.SetBodyRaw(c.body)
-	return c.client.Do(&c.add, &c.reply)
+	return c.do(&c.add)
 }
 
 // write posts memberships, counts what comes of them, and says how long to pause then.

@@ -16,6 +16,7 @@ import (
 type loadCommand struct {
 	cluster     clusterOptions
 	against     string // another program, measured by turns with the first; "": none
+	secure      string // the same for the first program with tokens, or tls
 	load        workload
 	connections int           // in all, spread over the nodes
 	duration    time.Duration // of each run
@@ -30,6 +31,7 @@ func (c *loadCommand) define(flags *flag.FlagSet) {
 	c.cluster.define(flags)
 	c.load.define(flags, 1_000_000)
 	flags.StringVar(&c.against, "against", "", "another headcount `program`: each run measures a cluster of --headcount and one of this, one after the other")
+	flags.StringVar(&c.secure, "secure", "", "`locks`: each run measures a cluster without any, and one with tokens, or with tls on all ports as well")
 	flags.IntVar(&c.connections, "connections", 256, "connections in all, spread over the nodes")
 	flags.DurationVar(&c.duration, "duration", 10*time.Second, "how long the cluster is driven in each run; the baseline takes about as long again")
 	flags.BoolVar(&c.load.counts, "counts", false, "read the counts of all segments instead of writing; the handler that does nothing sends as many bytes")
@@ -42,13 +44,15 @@ func (c *loadCommand) define(flags *flag.FlagSet) {
 }
 
 func (c *loadCommand) validate() error {
-	c.alone = c.alone || c.against != ""
+	c.alone = c.alone || c.against != "" || c.secure != ""
 	if c.cluster.urls != "" {
 		c.load.prefix = "bench-" // so that nobody else's segments are removed
 	}
 	switch {
 	case c.against != "" && c.cluster.urls != "":
 		return errors.New("--against compares clusters that are started: leave out --url")
+	case c.secure != "" && (c.secure != "tokens" && c.secure != "tls" || c.against != "" || c.cluster.urls != ""):
+		return errors.New("--secure is tokens or tls, and goes without --against and --url")
 	case c.beside > 0 && !c.load.counts:
 		return errors.New("--beside writes while --counts reads: give both of them")
 	case c.load.counts && (c.load.reads > 0 || c.load.bulk > 0):
@@ -74,13 +78,17 @@ func (c *loadCommand) run(ctx context.Context, errs io.Writer) (report, error) {
 		names = []string{"--headcount " + programs[0], "--against " + programs[1]}
 		found.compared = [2]string{names[1], names[0]}
 	}
+	if c.secure != "" {
+		programs, names = append(programs, programs[0]), []string{"plain", c.secure}
+		found.compared = [2]string{names[1], names[0]}
+	}
 	for number := range c.runs {
 		for i := range programs {
 			if number%2 == 1 { // or a machine that gets slower or faster would favour one of two
 				i = len(programs) - 1 - i
 			}
 			fmt.Fprintf(errs, "run %d of %d: %s\n", number+1, c.runs, names[i])
-			c.cluster.nodes.Program = programs[i]
+			c.cluster.nodes.Program, c.cluster.nodes.Secure = programs[i], []string{"", c.secure}[i]
 			if err := c.measure(ctx, names[i], number, found); err != nil {
 				return nil, err
 			}
@@ -119,6 +127,9 @@ func (c *loadCommand) measure(ctx context.Context, name string, number int, foun
 	}
 	defer func() { err = errors.Join(err, service.stop()) }()
 	load := c.load
+	if err := load.sendAs(service.as); err != nil {
+		return err
+	}
 	load.seed += uint64(number) // or a cluster that stays would get the same again
 	if load.counts && c.cluster.urls == "" {
 		counted := load

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+	"crypto/tls"
 	"errors"
 	"flag"
 	"fmt"
@@ -11,6 +13,7 @@ import (
 	"time"
 
 	"headcount/bench/local"
+	"headcount/tools"
 )
 
 // The bounds of the options.
@@ -38,6 +41,16 @@ type workload struct {
 	prefix   string  // of all names
 	seed     uint64  // of what is drawn; the same seed sends the same memberships
 	inOrder  bool    // users are not drawn: each comes once
+
+	as  tools.Credentials
+	tls *tls.Config // made of them
+}
+
+// sendAs has the requests sent with credentials.
+func (w *workload) sendAs(as tools.Credentials) (err error) {
+	w.as = as
+	w.tls, err = as.TLS()
+	return err
 }
 
 // define adds the flags that say what is written.
@@ -91,7 +104,7 @@ type clusterOptions struct {
 }
 
 func (c *clusterOptions) define(flags *flag.FlagSet) {
-	flags.StringVar(&c.urls, "url", "", "base `URLs` of the nodes, separated by commas, like http://127.0.0.1:8000; a cluster is started if none is given")
+	flags.StringVar(&c.urls, "url", "", "base `URLs` of the nodes, separated by commas, like http://127.0.0.1:8000; a cluster is started if none is given. $HEADCOUNT_TOKEN, $HEADCOUNT_CA and $HEADCOUNT_CERT are used")
 	flags.BoolVar(&c.keep, "keep", false, "with --url: do not remove the segments that were written at the end")
 	defineNodes(flags, &c.nodes)
 	definePostgres(flags, &c.nodes)
@@ -118,11 +131,14 @@ func (c *clusterOptions) starts() *local.Options {
 	return &c.nodes
 }
 
-// addressOf returns host:port of a base URL.
+// addressOf returns host:port of a base URL, behind https:// if it has that.
 func addressOf(base string) (string, error) {
 	u, err := url.Parse(strings.TrimSpace(base))
-	if err != nil || u.Scheme != "http" || u.Hostname() == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {
 		return "", fmt.Errorf("--url: %q is no base URL: write it like http://127.0.0.1:8000", base)
+	}
+	if u.Scheme == "https" {
+		return "https://" + net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443")), nil
 	}
 	if u.Port() == "" {
 		return net.JoinHostPort(u.Hostname(), "80"), nil

@@ -14,7 +14,7 @@ func TestOptionsOutOfBoundsAreRefused(t *testing.T) {
 		{"--against", "headcount", "--url", "http://a"},
 		{"--set", "snapshot_bytes"},
 		{"--url", "127.0.0.1:8000"},
-		{"--url", "https://127.0.0.1:8000"},
+		{"--url", "ftp://127.0.0.1:8000"},
 		{"--url", "http://127.0.0.1:8000/api"},
 		{"--url", "http://127.0.0.1:8000,"},
 		{"--url", "http://a,http://b", "--connections", "1"},

@@ -25,6 +25,7 @@ const (
 type service struct {
 	pids     []int  // of its processes, where they are known; those that they started belong to it too
 	postgres string // URL of the PostgreSQL that it copies users to, where it is known
+	as       tools.Credentials
 
 	// open makes a sender; number tells the senders apart. Nothing that it sends outlasts ctx,
 	// which has a deadline, for long.
@@ -43,14 +44,14 @@ type sender interface {
 // start returns the cluster at the URLs, or starts one.
 func (c *clusterOptions) start(ctx context.Context) (s *service, addresses []string, err error) {
 	if len(c.addresses) > 0 {
-		return &service{open: openHTTP(c.addresses), stop: func() error { return nil }}, c.addresses, nil
+		return &service{as: tools.EnvironmentCredentials(), open: openHTTP(c.addresses), stop: func() error { return nil }}, c.addresses, nil
 	}
 	started, err := local.Start(ctx, c.nodes)
 	if err != nil {
 		return nil, nil, err
 	}
 	addresses = started.Addresses()
-	return &service{pids: started.Pids(), postgres: started.PostgresURL(), open: openHTTP(addresses), stop: started.Stop}, addresses, nil
+	return &service{as: started.As, pids: started.Pids(), postgres: started.PostgresURL(), open: openHTTP(addresses), stop: started.Stop}, addresses, nil
 }
 
 // tidy removes the segments of a workload from a cluster that stays, also after an interruption. The
@@ -59,7 +60,7 @@ func (c *clusterOptions) tidy(ctx context.Context, w workload, errs io.Writer) {
 	if c.urls == "" || c.keep {
 		return
 	}
-	headcount, err := tools.Dial(c.urls, client.Options{RetriesMax: 3})
+	headcount, err := tools.EnvironmentCredentials().Dial(c.urls, client.Options{RetriesMax: 3})
 	if err == nil {
 		defer headcount.Close()
 	}

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"math"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -21,12 +20,13 @@ const changeTimeout = time.Minute
 // ask returns a command that sends one request to the cluster and prints what do returns.
 func ask(use, short string, o client.Options, do func(ctx context.Context, headcount *client.Client, args []string) (any, error)) *cobra.Command {
 	var url string
+	var as tools.Credentials
 	c := &cobra.Command{
 		Use: use, Short: short,
 		RunE: func(c *cobra.Command, args []string) error {
-			headcount, err := tools.Dial(url, o)
+			headcount, err := as.Dial(url, o)
 			if err != nil {
-				return wrongUsage("--url: %v", err)
+				return wrongUsage("%v", err)
 			}
 			defer headcount.Close()
 			reply, err := do(c.Context(), headcount, args)
@@ -37,7 +37,7 @@ func ask(use, short string, o client.Options, do func(ctx context.Context, headc
 			return err
 		},
 	}
-	urlFlag(c, &url)
+	urlFlag(c, &url, &as)
 	return c
 }
 
@@ -124,17 +124,17 @@ func rmCommand() *cobra.Command {
 	var suppress string
 	c := ask("rm ID [SEGMENT]", "remove a user from a segment, or from everywhere, PostgreSQL included", client.Options{},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
-			switch seconds, ok := instant.ParseLength(suppress); {
+			switch length, err := lengthOf("--suppress", suppress); {
 			case suppress == "" && len(args) > 1:
 				return statusOf(headcount.Delete(ctx, args[0], args[1]))
 			case suppress == "":
 				return statusOf(headcount.Erase(ctx, args[0]))
 			case len(args) > 1:
 				return nil, wrongUsage("--suppress is for the whole user: leave out the segment")
-			case !ok || seconds > int64(math.MaxInt64/time.Second):
-				return nil, wrongUsage("--suppress %q: write a length of time like 90d", suppress)
+			case err != nil:
+				return nil, err
 			default:
-				return statusOf(headcount.Suppress(ctx, args[0], time.Duration(seconds)*time.Second))
+				return statusOf(headcount.Suppress(ctx, args[0], length))
 			}
 		})
 	c.Flags().StringVar(&suppress, "suppress", "", "`length` of time, such as 90d, for which new memberships of this user are ignored")

@@ -62,6 +62,7 @@ func headcount() *cobra.Command {
 		{"Nodes:", []*cobra.Command{serveCommand(), devCommand(), statusCommand(), joinCommand(), leaveCommand(), healthcheckCommand()}},
 		{"Users and segments:", []*cobra.Command{countCommand(), getCommand(), putCommand(), rmCommand(), emptyCommand(), replaceCommand(), seedCommand()}},
 		{"PostgreSQL and files:", []*cobra.Command{importCommand(), exportCommand(), verifyCommand(), migrateCommand()}},
+		{"Security:", []*cobra.Command{certCommand(), tokenCommand()}},
 		{"This program:", []*cobra.Command{versionCommand()}},
 	} {
 		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
@@ -78,12 +79,22 @@ func headcount() *cobra.Command {
 	return root
 }
 
+// parent returns a command that only has others.
+func parent(use, short string, commands ...*cobra.Command) *cobra.Command {
+	c := &cobra.Command{Use: use, Short: short, RunE: func(c *cobra.Command, _ []string) error { return c.Help() }}
+	for _, command := range commands {
+		command.Args = asInUse
+		c.AddCommand(command)
+	}
+	return c
+}
+
 // asInUse checks the arguments against those that the command's line of use names. Optional ones are
 // in brackets.
 func asInUse(c *cobra.Command, args []string) error {
 	names := strings.Fields(c.Use)[1:]
 	switch {
-	case len(args) > len(names):
+	case len(args) > len(names) && !strings.Contains(c.Use, "..."):
 		return wrongUsage("unexpected %q", strings.Join(args[len(names):], " "))
 	case len(args) < len(names) && names[len(args)][0] != '[':
 		return wrongUsage("%s is missing", names[len(args)])

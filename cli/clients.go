@@ -24,7 +24,7 @@ func seedCommand() *cobra.Command {
 			return tools.Seed(c.Context(), o)
 		},
 	}
-	urlFlag(c, &o.URL)
+	urlFlag(c, &o.URL, &o.As)
 	c.Flags().IntVar(&o.Users, "users", 0, "how many users to post; 0: a random number up to 1,000")
 	return c
 }
@@ -32,18 +32,19 @@ func seedCommand() *cobra.Command {
 func statusCommand() *cobra.Command {
 	var (
 		url    string
+		as     tools.Credentials
 		asJSON bool
 	)
 	c := &cobra.Command{
 		Use: "status", Short: "print the cluster as a table",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if asJSON {
-				return tools.StatusJSON(c.Context(), url, c.OutOrStdout())
+				return as.StatusJSON(c.Context(), url, c.OutOrStdout())
 			}
-			return tools.Status(c.Context(), url, c.OutOrStdout())
+			return as.Status(c.Context(), url, c.OutOrStdout())
 		},
 	}
-	urlFlag(c, &url)
+	urlFlag(c, &url, &as)
 	c.Flags().BoolVar(&asJSON, "json", false, "what GET /cluster replies, which has more")
 	return c
 }
@@ -93,27 +94,34 @@ func migrate(ctx context.Context, up bool, dsn string, steps int, out io.Writer)
 
 func healthcheckCommand() *cobra.Command {
 	var url string
+	var as tools.Credentials
 	c := &cobra.Command{
 		Use: "healthcheck [URL]", Short: "ask a URL and exit 0 if it answers 200",
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				url = args[0]
 			}
-			return healthcheck(c.Context(), url, c.OutOrStdout())
+			return healthcheck(c.Context(), url, as, c.OutOrStdout())
 		},
 	}
 	c.Flags().StringVar(&url, "url", "http://127.0.0.1:8000/readyz", "the `URL` to ask, if no argument gives it")
+	credentialFlags(c, &as)
 	return c
 }
 
-func healthcheck(ctx context.Context, url string, out io.Writer) error {
+func healthcheck(ctx context.Context, url string, as tools.Credentials, out io.Writer) error {
 	ctx, cancel := context.WithTimeout(ctx, healthcheckTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return wrongUsage("%v", err)
 	}
-	reply, err := http.DefaultClient.Do(request)
+	trust, err := as.TLS()
+	if err != nil {
+		return err
+	}
+	// Not through a proxy of the environment, which containers inherit.
+	reply, err := (&http.Client{Transport: &http.Transport{TLSClientConfig: trust, DisableKeepAlives: true}}).Do(request)
 	if err != nil {
 		return err
 	}

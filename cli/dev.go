@@ -16,10 +16,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"headcount/access"
 	"headcount/client"
 	"headcount/config"
 	"headcount/internal/lockfile"
 	"headcount/pglocal"
+	"headcount/secure"
+	"headcount/tools"
 )
 
 const (
@@ -41,6 +44,7 @@ const (
 type devFlags struct {
 	port, shards         int
 	data, postgres, tick string
+	secure               bool
 }
 
 func devCommand() *cobra.Command {
@@ -55,6 +59,7 @@ func devCommand() *cobra.Command {
 	f.StringVar(&o.postgres, "postgres", "auto", "auto: $"+config.PostgresURLEnv+" if set, else a private server if its programs are installed; none; or a `URL`")
 	f.StringVar(&o.tick, "tick", "0 0 * * *", "the tick's `schedule`, cron syntax or \"@every 30s\"")
 	f.IntVar(&o.shards, "shards", config.Default().Cluster.Shards, "`shards` of a cluster that is born now: 1 to 64")
+	f.BoolVar(&o.secure, "secure", false, "with TLS on all ports, and a new token that is printed")
 	return c
 }
 
@@ -85,7 +90,15 @@ func dev(ctx context.Context, o devFlags, out io.Writer) error {
 	if _, err := config.ParseSchedule(o.tick, "UTC"); err != nil {
 		return wrongUsage("--tick: %v", err)
 	}
-	if err := os.WriteFile(d.configPath(), d.config(o.tick, o.shards), 0o644); err != nil {
+	file := d.config(o.tick, o.shards)
+	if o.secure {
+		sections, err := d.secure()
+		if err != nil {
+			return err
+		}
+		file = append(file, sections...)
+	}
+	if err := os.WriteFile(d.configPath(), file, 0o644); err != nil {
 		return fmt.Errorf("the cluster's configuration: %w", err)
 	}
 	stop, err := d.startPostgres(ctx, o.postgres)
@@ -100,7 +113,8 @@ func dev(ctx context.Context, o devFlags, out io.Writer) error {
 type devCluster struct {
 	port     int
 	dir      string
-	postgres string // URL, "" for none
+	postgres string            // URL, "" for none
+	as       tools.Credentials // of a secure one
 	out      *lineWriter
 }
 
@@ -118,7 +132,24 @@ func (l *lineWriter) printf(format string, args ...any) {
 
 func (d *devCluster) configPath() string      { return filepath.Join(d.dir, "cluster.yml") }
 func (d *devCluster) address(port int) string { return fmt.Sprintf("127.0.0.1:%d", d.port+port) }
-func (d *devCluster) url(i int) string        { return "http://" + d.address(i) }
+func (d *devCluster) url(i int) string {
+	if d.as.CA != "" {
+		return "https://" + d.address(i)
+	}
+	return "http://" + d.address(i)
+}
+
+// secure makes certificates and a token, and returns their sections of the configuration.
+func (d *devCluster) secure() (sections string, _ error) {
+	certs := secure.Dir(filepath.Join(d.dir, "certs"))
+	if err := certs.MakeLocal("n1", "n2", "n3"); err != nil {
+		return "", fmt.Errorf("the certificates: %w", err)
+	}
+	token, secret := access.NewToken("dev", access.All, "")
+	d.as = tools.Credentials{Token: secret, CA: certs.Authority().Cert}
+	d.out.printf("export HEADCOUNT_URL=%s HEADCOUNT_CA=%q HEADCOUNT_TOKEN=%s", d.url(0), d.as.CA, secret)
+	return fmt.Sprintf("http:\n  tls: require\nsecurity:\n  certs: %q\n  peer_tls: require\n  tokens:\n    - %s\n", certs, token.Entry()), nil
+}
 
 // config writes a configuration for the ports and the directory of this cluster.
 // Everything else is at its default.
@@ -213,9 +244,10 @@ func (d *devCluster) run(ctx context.Context) error {
 func (d *devCluster) awaitReady(ctx context.Context) bool {
 	late, told := time.Now().Add(readySoon), ""
 	for i := range devNodes {
-		node, err := client.New(client.Options{AttemptTimeout: time.Second}, d.url(i))
+		node, err := d.as.Dial(d.url(i), client.Options{AttemptTimeout: time.Second})
 		if err != nil {
-			panic(fmt.Sprintf("cli: the URL of a node: %v", err)) // it is ours
+			d.out.printf("not known to be ready: %v", err)
+			return false
 		}
 		defer node.Close()
 		for {

@@ -1,12 +1,15 @@
 package cli
 
 import (
+	"math"
 	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"headcount/config"
+	"headcount/internal/instant"
+	"headcount/tools"
 )
 
 const (
@@ -14,8 +17,25 @@ const (
 	nodeURLDefault = "http://127.0.0.1:8000"
 )
 
-// urlFlag defines --url.
-func urlFlag(c *cobra.Command, url *string) {
+// credentialFlags defines --ca and --cert. The token comes from the environment alone: others can see arguments.
+func credentialFlags(c *cobra.Command, as *tools.Credentials) {
+	*as = tools.EnvironmentCredentials()
+	c.Flags().StringVar(&as.CA, "ca", as.CA, "`file` with the authority of the nodes' certificates, or $HEADCOUNT_CA; a token is taken from $HEADCOUNT_TOKEN")
+	c.Flags().StringVar(&as.Cert, "cert", as.Cert, "`file` NAME.crt with a client's certificate, beside NAME.key, or $HEADCOUNT_CERT")
+}
+
+// lengthOf reads the value of a flag that is a length of time.
+func lengthOf(flag, text string) (time.Duration, error) {
+	seconds, ok := instant.ParseLength(text)
+	if !ok || seconds > int64(math.MaxInt64/time.Second) {
+		return 0, wrongUsage("%s %q: write a length of time like 90d", flag, text)
+	}
+	return time.Duration(seconds) * time.Second, nil
+}
+
+// urlFlag defines --url, and the flags that go with it.
+func urlFlag(c *cobra.Command, url *string, as *tools.Credentials) {
+	credentialFlags(c, as)
 	value := os.Getenv(urlVariable)
 	if value == "" {
 		value = nodeURLDefault

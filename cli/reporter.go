@@ -3,6 +3,9 @@ package cli
 import (
 	"fmt"
 	"io"
+	"time"
+
+	"github.com/VictoriaMetrics/metrics"
 
 	"headcount/api"
 	"headcount/node"
@@ -11,8 +14,9 @@ import (
 
 // reporter joins the state of a node with that of its copying to PostgreSQL.
 type reporter struct {
-	node *node.Node
-	sink *pgsink.Sink // nil: users are not copied
+	node  *node.Node
+	sink  *pgsink.Sink // nil: users are not copied
+	files *files
 }
 
 // postgresStatus is what /cluster shows of PostgreSQL.
@@ -52,6 +56,9 @@ func (r reporter) Ready() api.Readiness {
 // WriteMetrics implements [api.Reporter].
 func (r reporter) WriteMetrics(w io.Writer) {
 	r.node.WriteMetrics(w)
+	if end := r.files.current.Load().expires; !end.IsZero() {
+		metrics.WriteGaugeFloat64(w, "headcount_certificate_remaining_seconds", time.Until(end).Seconds())
+	}
 	if r.sink != nil {
 		r.sink.WriteMetrics(w)
 	}

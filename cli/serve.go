@@ -10,6 +10,9 @@ import (
 	"os"
 	"os/signal"
 	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,6 +23,7 @@ import (
 	"headcount/node"
 	"headcount/pgsink"
 	"headcount/raftgroup"
+	"headcount/secure"
 )
 
 // drainTimeout bounds how long a stopping node waits for requests in progress.
@@ -42,20 +46,16 @@ func serveCommand() *cobra.Command {
 func serve(ctx context.Context, path, id, join string, log io.Writer) (err error) {
 	interrupted, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	c, err := config.Load(path)
+	f, err := openFiles(path, id)
 	if err != nil {
 		return err
 	}
-	self, ok := c.Node(id)
-	if !ok {
-		return wrongUsage("--node %q is not in %s: it has %s", id, path, strings.Join(nodeIDs(c), ", "))
-	}
-	stopProfile, err := startProfile(os.Getenv(profileVariable), self.ID)
+	stopProfile, err := startProfile(os.Getenv(profileVariable), id)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, stopProfile()) }()
-	return runNode(ctx, interrupted, c, self, join, newLogger(c.Log, log).With("node", id))
+	return runNode(ctx, interrupted, f, join, newLogger(f.current.Load().config.Log, log).With("node", id))
 }
 
 func nodeIDs(c *config.Config) (ids []string) {
@@ -78,22 +78,32 @@ func newLogger(c config.Log, w io.Writer) *slog.Logger {
 }
 
 // runNode runs one node until ctx ends, and then for http.stop_delay unless it is interrupted.
-func runNode(ctx, interrupted context.Context, c *config.Config, self config.Node, join string, logger *slog.Logger) (err error) {
+func runNode(ctx, interrupted context.Context, f *files, join string, logger *slog.Logger) (err error) {
+	first := f.current.Load()
+	c, self := first.config, f.self
+	hangups := make(chan os.Signal, 1)                  // one says as much as many
+	if first.any() || !signal.Ignored(syscall.SIGHUP) { // nohup has it ignored
+		signal.Notify(hangups, syscall.SIGHUP)
+		defer signal.Stop(hangups)
+	}
+	for _, warning := range first.warnings(self) {
+		logger.Warn("this node is at risk: " + warning)
+	}
 	if len(c.Retired) > 0 {
 		logger.Warn("the configuration has keys that no longer do anything: they can be removed", "keys", strings.Join(c.Retired, ", "))
 	}
-	web, err := net.Listen("tcp", self.HTTP)
+	web, err := net.Listen("tcp", self.Bind(self.HTTP))
 	if err != nil {
 		return fmt.Errorf("the HTTP port: %w", err)
 	}
 	defer web.Close() // the server closes it earlier, when there is one
-	peer, err := net.Listen("tcp", self.Peer)
+	peer, err := net.Listen("tcp", self.Bind(self.Peer))
 	if err != nil {
 		return fmt.Errorf("the peer port: %w", err)
 	}
 	gossip, err := cluster.StartGossip(cluster.GossipConfig{
-		Bind: self.Gossip, Cluster: c.Cluster.Name,
-		ID: self.ID, Logger: logger,
+		Bind: self.Bind(self.Gossip), Advertise: self.Gossip, Cluster: c.Cluster.Name,
+		ID: self.ID, Encryption: first.gossip, Logger: logger,
 	})
 	if err != nil {
 		return errors.Join(err, peer.Close())
@@ -107,20 +117,45 @@ func runNode(ctx, interrupted context.Context, c *config.Config, self config.Nod
 	if sink != nil {
 		defer sink.Close()
 	}
-	n, err := node.Open(nodeOptions(c, self, join, peer, gossip, sink, logger))
+	var opened atomic.Pointer[node.Node]
+	ports := secure.NewPorts(func(id string) bool {
+		_, listed := f.current.Load().config.Node(id)
+		return listed || opened.Load() != nil && opened.Load().Knows(id)
+	}, logger)
+	ports.Update(first.tls)
+	options := nodeOptions(c, self, join, ports.Peers(peer), gossip, sink, logger)
+	options.Secure, options.Notices = ports.Dialled, f.notices
+	n, err := node.Open(options)
 	if err != nil {
 		return err
 	}
+	opened.Store(n)
 	defer func() { err = errors.Join(err, n.Close()) }()
 
-	server := api.New(n, reporter{n, sink}, api.Options{
+	server := api.New(n, reporter{n, sink, f}, api.Options{
 		BodyBytesMax: c.HTTP.BodyBytesMax, BulkBodyBytesMax: c.HTTP.BulkBodyBytesMax,
 		ReadTimeout: c.HTTP.ReadTimeout, WriteTimeout: c.HTTP.WriteTimeout, IdleTimeout: c.HTTP.IdleTimeout,
 		ConnectionsMax: c.HTTP.ConnectionsMax, ConnectionsPerIPMax: c.HTTP.ConnectionsPerIPMax,
 		DefaultLifetime: c.Write.DefaultLifetime, LifetimeMax: c.Write.LifetimeMax, Now: n.Now, Logger: logger,
 	})
+	server.SetPolicy(first.policy)
+
+	var following sync.WaitGroup
+	defer following.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	following.Go(func() {
+		defer stop()
+		f.follow(ctx, hangups, logger, func(now *inForce) {
+			ports.Update(now.tls)
+			server.SetPolicy(now.policy)
+			if err := gossip.Encrypt(now.gossip); err != nil {
+				logger.Error("this node does not gossip: restart it", "err", err)
+			}
+		})
+	})
 	logger.Info("serving", "http", self.HTTP, "peer", self.Peer, "gossip", self.Gossip, "data", self.Data, "pid", os.Getpid())
-	return serveHTTP(ctx, interrupted, server, web, c.HTTP.StopDelay, logger)
+	return serveHTTP(ctx, interrupted, server, ports.HTTP(web), c.HTTP.StopDelay, logger)
 }
 
 // serveHTTP serves until ctx ends, then for the delay in which load balancers stop using this node,

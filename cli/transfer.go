@@ -33,7 +33,7 @@ func importCommand() *cobra.Command {
 	}
 	f := c.Flags()
 	f.StringVar(&flags.from, "from", "", "`what` to read: postgres, or a FILE (- for standard input) with csv, ndjson or COPY's text (copy) (default: csv or ndjson, as the file is)")
-	urlFlag(c, &o.URL)
+	urlFlag(c, &o.URL, &o.As)
 	f.StringVar(&o.State, "state", "", "`file` that keeps how far the import is, so that it goes on there when it is begun again")
 	f.StringVar(&o.Refused, "refused", "", "`file` that takes the records that were refused, and why")
 	dsnFlag(c, &flags.dsn, "with --from postgres: PostgreSQL's `URL`")
@@ -133,7 +133,7 @@ func verifyCommand() *cobra.Command {
 			return err
 		},
 	}
-	urlFlag(c, &o.URL)
+	urlFlag(c, &o.URL, &o.As)
 	dsnFlag(c, &o.DSN, "`URL` of the PostgreSQL with the table users: the cluster's copy, or what was imported")
 	c.Flags().DurationVar(&o.Wait, "wait", time.Minute, "how long PostgreSQL may take to catch up, and segments to stand still")
 	zone = zoneFlag(c)

@@ -59,6 +59,9 @@ func (c *Client) attempt(ctx context.Context, base string, r request, value any)
 	if err != nil {
 		return nil, &transportError{sent: false, err: err}
 	}
+	if c.options.Token != "" {
+		message.Header.Set("Authorization", "Bearer "+c.options.Token)
+	}
 
 	status, header, body, err := c.exchange(message)
 	switch {

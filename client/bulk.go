@@ -125,7 +125,8 @@ func (c *Client) putRecords(ctx context.Context, sent, records int64, body []byt
 	var result BulkResult
 	header, err := c.do(ctx, r, &result)
 	var problem *Problem
-	if errors.As(err, &problem) && problem.Status == http.StatusBadRequest && problem.bulk != nil && problem.bulk.Rejected == records {
+	if errors.As(err, &problem) && (problem.Status == http.StatusBadRequest || problem.Status == http.StatusForbidden) &&
+		problem.bulk != nil && problem.bulk.Rejected == records {
 		return *problem.bulk, nil // all of this request, which does not end the stream
 	}
 	if err != nil {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"crypto/tls"
 	"fmt"
 	"net"
 	"net/http"
@@ -36,6 +37,12 @@ type Options struct {
 
 	// AttemptTimeout bounds one attempt at one URL, reply included. 0: 15 seconds.
 	AttemptTimeout time.Duration
+
+	// Token is sent with every request, if it is not empty.
+	Token string
+
+	// TLS is for https URLs, unless there is a Transport. nil: the system's authorities are trusted.
+	TLS *tls.Config
 
 	// Transport carries the requests. nil: one of the client's own, which keeps up
 	// to 256 idle connections per URL. It is a *http.Transport and not an interface
@@ -91,6 +98,7 @@ func (o Options) withDefaults() Options {
 		o.Transport = &http.Transport{
 			Proxy:               http.ProxyFromEnvironment,
 			DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
+			TLSClientConfig:     o.TLS,
 			TLSHandshakeTimeout: dialTimeout,
 			MaxIdleConns:        0, // no bound beside the one per URL
 			MaxIdleConnsPerHost: idleConnsPerURLMax,

@@ -41,6 +41,10 @@ type NodeStatus struct {
 	Alive         bool     `json:"alive"`   // as far as gossip knows
 	ClockOffsetMs float64  `json:"clockOffsetMs"`
 	NotReady      []string `json:"notReady"` // why it cannot serve; empty while it is ready or does not answer
+
+	CertificateExpires UnixSeconds `json:"certificateExpires"` // 0: it uses none
+	PeerTLS            string      `json:"peerTLS"`            // security.peer_tls, as it is in force
+	Warnings           []string    `json:"warnings"`
 }
 
 // ShardStatus is one shard. Its index and outbox are those of its leader.
@@ -120,6 +124,12 @@ func (c *Client) change(ctx context.Context, doing, path string, document map[st
 	_, err = c.do(ctx, request{
 		doing: doing, method: http.MethodPost, path: path, contentType: "application/json", body: body,
 	}, nil)
+	return err
+}
+
+// Alive returns nil when a node answers, be it ready or not. It needs no token.
+func (c *Client) Alive(ctx context.Context) error {
+	_, err := c.do(ctx, request{doing: "ask whether a node is alive", method: http.MethodGet, path: "/healthz"}, nil)
 	return err
 }
 

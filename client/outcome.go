@@ -58,7 +58,7 @@ func outcomeOf(r request, err error) error {
 		return ErrUnknown
 	case problem.Status == http.StatusServiceUnavailable && !problem.foreign:
 		return ErrNotApplied
-	case problem.Status < 500 && !r.bulk:
+	case problem.Status < 500 && !r.bulk, problem.Status == http.StatusUnauthorized, problem.Status == http.StatusForbidden:
 		return ErrNotApplied
 	default:
 		return ErrUnknown

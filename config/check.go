@@ -62,6 +62,15 @@ func checkAddress(s string) error {
 	return nil
 }
 
+func checkListen(s string) error {
+	if _, err := netip.ParseAddr(s); err != nil && s != "" {
+		return fmt.Errorf("is %q: write an IP address without a port, such as 0.0.0.0", shown(s))
+	}
+	return nil
+}
+
+func anyText(string) error { return nil }
+
 // sameListener returns address in a form that is equal for the same listener,
 // as far as that can be told without asking DNS.
 func sameListener(address string) string {

@@ -1,6 +1,10 @@
 package config
 
-import "time"
+import (
+	"cmp"
+	"net"
+	"time"
+)
 
 // Config is a whole cluster file. Everything but Nodes has a default, see
 // [Default]. It must not be changed once it was returned.
@@ -8,6 +12,7 @@ type Config struct {
 	Cluster  Cluster
 	Nodes    []Node // at least one; in the order of the file
 	HTTP     HTTP
+	Security Security
 	Write    Write
 	Tick     Tick
 	Postgres Postgres
@@ -34,7 +39,14 @@ type Node struct {
 	HTTP   string // clients
 	Peer   string // Raft and forwarded batches, TCP
 	Gossip string // liveness hints, TCP and UDP
+	Listen string // IP address that the three ports are bound to; "": the hosts of their addresses
 	Data   string // directory; data/<id> under the working directory unless given
+}
+
+// Bind returns where the node listens for one of its addresses.
+func (n Node) Bind(address string) string {
+	host, port, _ := net.SplitHostPort(address) // it was checked
+	return net.JoinHostPort(cmp.Or(n.Listen, host), port)
 }
 
 // HTTP bounds what one client may ask of a node.
@@ -47,6 +59,10 @@ type HTTP struct {
 	StopDelay           time.Duration // between the failing of /readyz and the closing of the port
 	ConnectionsMax      int           // per node
 	ConnectionsPerIPMax int           // per node; a load balancer is one IP
+
+	TLS               Mode     // off, accept, require or mutual
+	CertFile, KeyFile string   // "": the node's own in Security.Certs
+	Origins           []string // of pages that may call the API
 }
 
 // Write bounds one write and what it may carry.
@@ -125,6 +141,7 @@ func Default() *Config {
 			ConnectionsMax:      20_000,
 			ConnectionsPerIPMax: 20_000,
 		},
+		Security: Security{Certs: "certs", Metrics: "token"},
 		Write: Write{
 			Timeout:         5 * time.Second,
 			QueueBytesMax:   8 * mib,

@@ -12,17 +12,15 @@
 //   - schedules whose instants depend on the expression and its time zone alone,
 //     not on when or where they are asked for (see [Schedule]).
 //
-// It needs nothing of ours. Load and Parse keep nothing between calls and may be
+// Load and Parse keep nothing between calls and may be
 // called from any goroutine; a Config must not be changed once it was returned,
 // and may then be read by all.
 //
 // Bounds: a file of at most 1 MiB, the first 100 problems. YAML anchors, aliases
 // and tags are refused, so a small file cannot describe a large document.
 //
-// An address is both where a node listens and where the others dial it. So it
-// names one host: a wildcard such as 0.0.0.0 is refused. Hosts other than
-// loopback are allowed, but traffic between nodes is not encrypted yet: keep peer
-// and gossip addresses on a network that only the nodes share.
+// An address is where others dial a node, so it names one host: a wildcard such as 0.0.0.0 is refused.
+// The node listens there too, unless it has the key listen.
 //
 // The whole table of keys, with their bounds, is in keys.go; the rules between
 // keys are in rules.go.

@@ -28,6 +28,17 @@ func keys(c *Config) []key {
 			span("stop_delay", &c.HTTP.StopDelay, 0, 10*time.Minute),
 			number("connections_max", &c.HTTP.ConnectionsMax, 1, 1_000_000),
 			number("connections_per_ip_max", &c.HTTP.ConnectionsPerIPMax, 1, 1_000_000),
+			mode("tls", &c.HTTP.TLS, "off", "accept", "require", "mutual"),
+			text("cert_file", &c.HTTP.CertFile, anyText),
+			text("key_file", &c.HTTP.KeyFile, anyText),
+			words("origins", &c.HTTP.Origins, parseOrigins),
+		),
+		section("security",
+			text("certs", &c.Security.Certs, anyText),
+			mode("peer_tls", &c.Security.PeerTLS, "off", "accept", "dial", "require"),
+			tokens(&c.Security.Tokens),
+			text("tokens_file", &c.Security.TokensFile, anyText),
+			text("metrics", &c.Security.Metrics, oneOf("token", "open")),
 		),
 		section("write",
 			span("timeout", &c.Write.Timeout, 10*time.Millisecond, time.Minute),
@@ -67,13 +78,14 @@ func keys(c *Config) []key {
 	}
 }
 
-// nodeKeys are the keys of one entry of nodes. All but data must be given.
+// nodeKeys are the keys of one entry of nodes. All but listen and data must be given.
 func nodeKeys(n *Node) []key {
 	return []key{
 		text("id", &n.ID, checkNodeID).required("a name of its own, such as n1"),
 		text("http", &n.HTTP, checkAddress).required("where clients reach it, such as 127.0.0.1:8000"),
 		text("peer", &n.Peer, checkAddress).required("where other nodes reach it, such as 127.0.0.1:8010"),
 		text("gossip", &n.Gossip, checkAddress).required("where gossip reaches it, such as 127.0.0.1:8020"),
+		text("listen", &n.Listen, checkListen),
 		text("data", &n.Data, checkDirectory),
 	}
 }

@@ -52,7 +52,7 @@ func list[T any](name string, target *[]T, keysOf func(*T) []key, finish func(*T
 			r.mapping(fmt.Sprintf("%s[%d]", path, i), node, keysOf(&entries[i]))
 			finish(&entries[i])
 		}
-		*target = entries
+		*target = append([]T(nil), entries...)
 	}}
 }
 

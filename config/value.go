@@ -37,6 +37,17 @@ func text(name string, target *string, check func(string) error) key {
 	})
 }
 
+// words is a list of texts.
+func words[T any](name string, target *T, parse func([]string) (T, error)) key {
+	return value(name, target, func(node *yaml.Node) (none T, _ error) {
+		var list []string
+		if node.Decode(&list) != nil {
+			return none, fmt.Errorf("is %s, not a list of words: write them in brackets, separated by commas", kindOf(node))
+		}
+		return parse(list)
+	})
+}
+
 // number is a whole decimal number.
 func number(name string, target *int, least, most int) key {
 	return value(name, target, func(node *yaml.Node) (int, error) {

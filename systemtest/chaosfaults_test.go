@@ -67,6 +67,9 @@ func (c *chaos) done(nodes []*node) {
 
 func (c *chaos) pauseSome() func() {
 	nodes := c.some()
+	if len(nodes) == 0 {
+		return nil
+	}
 	for _, n := range nodes {
 		c.pause(n)
 	}
@@ -90,6 +93,9 @@ func (c *chaos) restart(nodes []*node) func() {
 // killSome ends nodes without a word, and a single one sometimes in order.
 func (c *chaos) killSome() func() {
 	nodes := c.some()
+	if len(nodes) == 0 {
+		return nil
+	}
 	if len(nodes) == 1 && c.rng.IntN(2) == 0 && ready(nodes[0]) == nil {
 		c.t.Logf("%s is stopped", nodes[0].id)
 		if err := nodes[0].stop(); err != nil {
@@ -170,6 +176,9 @@ func (c *chaos) spoil(side int, state func() link) func() {
 
 func (c *chaos) fillSome() func() {
 	nodes := c.some()
+	if len(nodes) == 0 {
+		return nil
+	}
 	var free []func() error
 	for _, n := range nodes {
 		c.t.Logf("%s: the disk is full", n.id)
@@ -193,6 +202,9 @@ func (c *chaos) fillSome() func() {
 // powerOffSome cuts the power of some nodes at the same moment.
 func (c *chaos) powerOffSome() func() {
 	nodes := c.some()
+	if len(nodes) == 0 {
+		return nil
+	}
 	for _, n := range nodes {
 		c.pause(n) // it must not see its disk fail first
 	}

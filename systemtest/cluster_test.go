@@ -32,6 +32,7 @@ type node struct {
 	id, peer, gossip string
 	base             string // http://host:port
 	http             string // host:port
+	listen           string // "": at its addresses
 	data, log        string // paths
 	program          string // another build of the command; "": the one under test
 	host             *host  // where it runs; nil: on loopback, like this process
@@ -113,6 +114,9 @@ func (c *cluster) writeFile(nodes []*node) string {
 	fmt.Fprintf(&y, "nodes:\n")
 	for _, n := range nodes {
 		fmt.Fprintf(&y, "  - id: %s\n    http: %q\n    peer: %q\n    gossip: %q\n    data: %q\n", n.id, n.http, n.peer, n.gossip, n.data)
+		if n.listen != "" {
+			fmt.Fprintf(&y, "    listen: %s\n", n.listen)
+		}
 	}
 	if c.settings.tickSchedule != "" {
 		fmt.Fprintf(&y, "tick:\n  schedule: %q\n", c.settings.tickSchedule)

@@ -33,10 +33,16 @@ type tool struct {
 // runTool runs a command until it ends.
 func runTool(t testing.TB, args ...string) tool {
 	t.Helper()
+	return runToolWith(t, nil, args...)
+}
+
+// runToolWith does the same with more in its environment.
+func runToolWith(t testing.TB, environment []string, args ...string) tool {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), scaled(2*time.Minute))
 	defer cancel()
 	cmd := exec.CommandContext(ctx, headcountPath, args...)
-	cmd.Env = environWithoutSettings()
+	cmd.Env = append(environWithoutSettings(), environment...)
 	var stdout, stderr strings.Builder
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	err := cmd.Run()

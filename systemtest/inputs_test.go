@@ -130,6 +130,7 @@ func testRequests(t *testing.T, base string) {
 	)
 	want(post, one, 201, `{"status":"created"}`+"\n", "Content-Type: application/x-www-form-urlencoded")
 	want(post, one, 200, "status", "Content-Type: application/json; charset=utf8")
+	want(post, one, 403, "another site", "Origin: https://other.example")
 	want(post, shipped, 200, `"created":2`, ndjson)
 	want(post, gzipped(strings.ReplaceAll(shipped, "logs", "zipped")), 200, `"created":2`, ndjson, "Content-Encoding: gzip")
 	want(post, strings.ReplaceAll(shipped, "\n", ""), 400, "--data-binary", ndjson)

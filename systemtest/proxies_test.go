@@ -88,3 +88,14 @@ func TestImportThroughProxies(t *testing.T) {
 		})
 	}
 }
+
+func TestHAProxyForwardsNoErasing(t *testing.T) {
+	t.Parallel()
+	base := startHAProxy(t, startCluster(t, settings{}).nodes)
+	for _, line := range []string{"GET /cluster", "POST /cluster/leave", "DELETE /users/u1", "DELETE /segments/vip", "POST /segments/vip/replace?"} {
+		method, path, _ := strings.Cut(line, " ")
+		if err := wantReply(method, base+path, "", 403, "HEADCOUNT_FORWARD_"); err != nil {
+			t.Error(err)
+		}
+	}
+}

@@ -1,11 +1,13 @@
 package tools
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"time"
 	"unicode/utf8"
@@ -22,6 +24,7 @@ const (
 // ImportOptions says what [Import] reads, and where it posts it.
 type ImportOptions struct {
 	URL     string // of a node, or of several, separated by commas
+	As      Credentials
 	From    Source
 	File    string    // what the messages call the source; "": nothing
 	State   string    // path of the state file, for this source and cluster alone; "": none
@@ -44,7 +47,7 @@ func Import(ctx context.Context, o ImportOptions) (err error) {
 		return dryRun(ctx, o)
 	}
 	waiting := waiting{out: o.Out}
-	headcount, err := Dial(o.URL, client.Options{RetriesMax: importRetriesMax, Waiting: waiting.tell})
+	headcount, err := o.As.Dial(o.URL, client.Options{RetriesMax: importRetriesMax, Waiting: waiting.tell})
 	if err != nil {
 		return err
 	}
@@ -56,10 +59,10 @@ func Import(ctx context.Context, o ImportOptions) (err error) {
 			return err
 		}
 		status, err := headcount.Cluster(ctx)
-		if err != nil {
+		if problem, ok := errors.AsType[*client.Problem](err); err != nil && (!ok || problem.Status != http.StatusForbidden) {
 			return err
 		}
-		cluster = status.Cluster.Incarnation
+		cluster = cmp.Or(status.Cluster.Incarnation, o.URL) // only operators may be told which it is
 	}
 	state, err := file.read(o.From.Name(), cluster)
 	if err != nil {

@@ -27,7 +27,8 @@ const (
 
 // SeedOptions says what [Seed] posts, and where.
 type SeedOptions struct {
-	URL   string    // of a node, or of several, separated by commas
+	URL   string // of a node, or of several, separated by commas
+	As    Credentials
 	Users int       // 0: a random number from 1 to 1,000
 	Out   io.Writer // takes the report, and the progress bar if it is a terminal
 }
@@ -49,7 +50,7 @@ func Seed(ctx context.Context, o SeedOptions) error {
 	if o.Users == 0 {
 		o.Users = 1 + rand.IntN(seedUsersRandomMax)
 	}
-	headcount, err := Dial(o.URL, client.Options{RetriesMax: seedRetriesMax})
+	headcount, err := o.As.Dial(o.URL, client.Options{RetriesMax: seedRetriesMax})
 	if err != nil {
 		return err
 	}

@@ -17,12 +17,17 @@ import (
 
 const statusTimeout = 10 * time.Second
 
+// Status is [Credentials.Status] without any.
+func Status(ctx context.Context, url string, out io.Writer) error {
+	return Credentials{}.Status(ctx, url, out)
+}
+
 // Status writes what the first node that answers reports: nodes, shards, the schedule of the
 // ticks, and PostgreSQL.
-func Status(ctx context.Context, url string, out io.Writer) error {
+func (as Credentials) Status(ctx context.Context, url string, out io.Writer) error {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	headcount, err := Dial(url, client.Options{})
+	headcount, err := as.Dial(url, client.Options{})
 	if err != nil {
 		return err
 	}
@@ -55,10 +60,10 @@ func Status(ctx context.Context, url string, out io.Writer) error {
 }
 
 // StatusJSON writes the reply to GET /cluster.
-func StatusJSON(ctx context.Context, url string, out io.Writer) error {
+func (as Credentials) StatusJSON(ctx context.Context, url string, out io.Writer) error {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	headcount, err := Dial(url, client.Options{})
+	headcount, err := as.Dial(url, client.Options{})
 	if err != nil {
 		return err
 	}
@@ -95,6 +100,12 @@ func writeNodes(out io.Writer, nodes []client.NodeStatus) {
 	for _, n := range nodes {
 		for _, reason := range n.NotReady {
 			fmt.Fprintf(out, "%s is not ready: %s\n", n.ID, reason)
+		}
+		for _, warning := range n.Warnings {
+			fmt.Fprintf(out, "%s: warning: %s\n", n.ID, warning)
+		}
+		if n.CertificateExpires != 0 {
+			fmt.Fprintf(out, "%s: peer_tls is %s; its certificate expires in %s\n", n.ID, n.PeerTLS, counted(int(time.Until(n.CertificateExpires.Time()).Hours()/24), "day"))
 		}
 	}
 }

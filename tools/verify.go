@@ -39,6 +39,7 @@ FROM headcount_cursor WHERE incarnation = $1`
 // VerifyOptions says what [Verify] compares.
 type VerifyOptions struct {
 	URL  string // of a node, or of several, separated by commas
+	As   Credentials
 	DSN  string // of the database with the table users
 	Zone *time.Location
 	Wait time.Duration // for PostgreSQL to catch up, and for segments to stop changing
@@ -62,7 +63,7 @@ type VerifyOptions struct {
 //
 // The error matches [ErrDifferent] or [ErrUndecided], or says why it could not compare.
 func Verify(ctx context.Context, o VerifyOptions) error {
-	headcount, err := Dial(o.URL, client.Options{RetriesMax: seedRetriesMax})
+	headcount, err := o.As.Dial(o.URL, client.Options{RetriesMax: seedRetriesMax})
 	if err != nil {
 		return err
 	}

@@ -47,7 +47,7 @@ const firstAnswerMax = 8 * time.Second
 func firstAnswer(ctx context.Context, headcount *client.Client, wait time.Duration) error {
 	asking, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	_, err := headcount.Cluster(asking)
+	err := headcount.Alive(asking)
 	var problem *client.Problem
 	if err == nil || errors.As(err, &problem) && problem.Status < http.StatusInternalServerError {
 		return nil

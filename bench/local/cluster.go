@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"headcount/pglocal"
+	"headcount/tools"
 )
 
 // Nodes is how many a cluster has.
@@ -36,10 +37,13 @@ type Options struct {
 	Port     int      // of the first node; up to Port+30 are used
 	Postgres string   // where users are copied to: none, auto (a private server, where its programs are installed) or a URL
 	Settings Settings // of cluster.yml
+	Secure   string   // tokens, or tls: tokens, and TLS on all ports; "": neither
 }
 
 // Cluster is a running cluster. One goroutine uses it.
 type Cluster struct {
+	As tools.Credentials // of its clients
+
 	options  Options
 	dir      string
 	postgres *pglocal.Server     // nil: none of its own
@@ -77,7 +81,11 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	if c.dir, err = tempDir(c.options.Dir); err != nil {
 		return err
 	}
-	file := configuration(c.dir, c.options.Port, c.options.Settings)
+	settings, err := c.secured()
+	if err != nil {
+		return err
+	}
+	file := configuration(c.dir, c.options.Port, settings)
 	if err := os.WriteFile(c.configPath(), []byte(file), 0o644); err != nil {
 		return err
 	}
@@ -149,18 +157,30 @@ func (c *Cluster) Pids() (list []int) {
 // PostgresURL is where users are copied to; "": nowhere.
 func (c *Cluster) PostgresURL() string { return c.options.Postgres }
 
-// Addresses are where the nodes take requests: host:port.
+// Addresses are where the nodes take requests: host:port, behind https:// with TLS.
 func (c *Cluster) Addresses() (list []string) {
+	host := "127.0.0.1:"
+	if c.As.CA != "" {
+		host = "https://" + host
+	}
 	for i := range Nodes {
-		list = append(list, "127.0.0.1:"+strconv.Itoa(c.options.Port+i))
+		list = append(list, host+strconv.Itoa(c.options.Port+i))
 	}
 	return list
+}
+
+// URL returns the base URL of one of [Cluster.Addresses].
+func URL(address string) string {
+	if strings.HasPrefix(address, "https://") {
+		return address
+	}
+	return "http://" + address
 }
 
 // URLs of the nodes.
 func (c *Cluster) URLs() (list []string) {
 	for _, address := range c.Addresses() {
-		list = append(list, "http://"+address)
+		list = append(list, URL(address))
 	}
 	return list
 }

@@ -2,8 +2,12 @@ package local
 
 import (
 	"fmt"
+	"maps"
 	"path/filepath"
 	"strings"
+
+	"headcount/access"
+	"headcount/secure"
 )
 
 // Settings are keys of cluster.yml with values other than the defaults, by section. It is a
@@ -39,4 +43,24 @@ func configuration(dir string, port int, settings Settings) string {
 		fmt.Fprintf(&b, "%s:\n  %s\n", section, strings.Join(lines, "\n  "))
 	}
 	return b.String()
+}
+
+// secured makes the token and the certificates that the cluster is to have, and returns its settings with them.
+func (c *Cluster) secured() (Settings, error) {
+	s := Settings{}
+	maps.Copy(s, c.options.Settings)
+	if c.options.Secure == "" {
+		return s, nil
+	}
+	token, secret := access.NewToken("bench", access.All, "")
+	c.As.Token = secret
+	s["security"] = append(s["security"], "tokens: ["+token.Entry()+"]")
+	if c.options.Secure != "tls" {
+		return s, nil
+	}
+	certs := secure.Dir(filepath.Join(c.dir, "certs"))
+	c.As.CA = certs.Authority().Cert
+	s["security"] = append(s["security"], "peer_tls: require", fmt.Sprintf("certs: %q", certs))
+	s["http"] = append(s["http"], "tls: require")
+	return s, certs.MakeLocal("n1", "n2", "n3")
 }

@@ -14,7 +14,7 @@ import (
 func (c *Cluster) AwaitSteady(ctx context.Context, while time.Duration) (leader string, err error) {
 	clients := make([]*client.Client, Nodes)
 	for i, url := range c.URLs() {
-		if clients[i], err = client.New(client.Options{AttemptTimeout: statusTimeout}, url); err != nil {
+		if clients[i], err = c.As.Dial(url, client.Options{AttemptTimeout: statusTimeout}); err != nil {
 			return "", err
 		}
 		defer clients[i].Close()

@@ -1,0 +1,96 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"headcount/config"
+	"headcount/internal/instant"
+	"headcount/secure"
+)
+
+func certCommand() *cobra.Command {
+	var path string
+	node := issueCommand("node ID [HOST...]", "make or renew a node's certificate, for its hosts in cluster.yml, localhost, and those given", secure.Lifetime,
+		func(dir secure.Dir, lifetime time.Duration, args []string) (secure.Pair, error) {
+			hosts, err := hostsOf(path, args[0], args[1:])
+			if err != nil {
+				return secure.Pair{}, err
+			}
+			return dir.Node(args[0]), dir.MakeNode(args[0], hosts, lifetime)
+		})
+	node.Flags().StringVar(&path, "config", "cluster.yml", "the cluster's configuration `file`; not needed if hosts are given")
+	return parent("cert", "make certificates and keys",
+		issueCommand("ca", "make a certificate authority, and gossip.keys", secure.AuthorityLifetime,
+			func(dir secure.Dir, lifetime time.Duration, _ []string) (secure.Pair, error) {
+				err := dir.MakeAuthority(lifetime)
+				if errors.Is(err, fs.ErrExist) {
+					err = fmt.Errorf("%w, and stays: a new authority needs another --certs", err)
+				}
+				return dir.Authority(), err
+			}),
+		node,
+		issueCommand("client NAME", "make a client's certificate, for http.tls: mutual", secure.Lifetime,
+			func(dir secure.Dir, lifetime time.Duration, name []string) (secure.Pair, error) {
+				return dir.Client(name[0]), dir.MakeClient(name[0], lifetime)
+			}),
+		&cobra.Command{
+			Use: "gossip", Short: "print a new line for gossip.keys",
+			Run: func(c *cobra.Command, _ []string) { fmt.Fprintln(c.OutOrStdout(), secure.NewGossipKey()) },
+		})
+}
+
+// issueCommand returns a command that makes a certificate. Its first argument, if any, is a name.
+func issueCommand(use, short string, usual time.Duration, issue func(secure.Dir, time.Duration, []string) (secure.Pair, error)) *cobra.Command {
+	var dir, length string
+	c := &cobra.Command{
+		Use: use, Short: short,
+		RunE: func(c *cobra.Command, args []string) error {
+			lifetime, err := lengthOf("--lifetime", length)
+			if err != nil {
+				return err
+			}
+			if len(args) > 0 {
+				if err := config.CheckName(args[0]); err != nil {
+					return wrongUsage("the name %v", err)
+				}
+			}
+			made, err := issue(secure.Dir(dir), lifetime, args)
+			if err == nil {
+				fmt.Fprintf(c.OutOrStdout(), "wrote %s and %s, valid until %s\n", made.Cert, made.Key, time.Now().Add(lifetime).Format(time.DateOnly))
+			}
+			return err
+		},
+	}
+	c.Flags().StringVar(&dir, "certs", config.Default().Security.Certs, "`directory` of the files")
+	c.Flags().StringVar(&length, "lifetime", instant.FormatLength(int64(usual/time.Second)), "`length` of time for which it is valid")
+	return c
+}
+
+// hostsOf returns the names under which clients may reach a node.
+func hostsOf(path, id string, given []string) ([]string, error) {
+	hosts := append([]string{"localhost", "127.0.0.1", "::1"}, given...)
+	for _, host := range given {
+		if strings.ContainsAny(host, ":/, ") && net.ParseIP(host) == nil {
+			return nil, wrongUsage("%q is no host: give names or IP addresses, without ports", host)
+		}
+	}
+	c, err := config.Load(path)
+	if err == nil {
+		if n, ok := c.Node(id); ok {
+			host, _, _ := net.SplitHostPort(n.HTTP) // config has checked it
+			return append(hosts, host), nil
+		}
+		err = fmt.Errorf("node %s is not in %s", id, path)
+	}
+	if len(given) == 0 {
+		return nil, fmt.Errorf("%w: give --config, or the node's hosts after its ID", err)
+	}
+	return hosts, nil
+}

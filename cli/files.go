@@ -1,0 +1,117 @@
+package cli
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"headcount/config"
+	"headcount/node"
+)
+
+// filesEvery is how often a node looks at its files. It compares their content, which works alike for
+// editors, symbolic links and mounted secrets.
+const filesEvery = time.Second
+
+// files are cluster.yml and those that it names, as a running node follows them.
+type files struct {
+	path    string
+	self    config.Node
+	current atomic.Pointer[inForce]
+	loaded  digest // of the files before they were last read; belongs to who calls reload
+}
+
+type digest [sha256.Size]byte
+
+// inForce is what a node has taken from its files. It is immutable.
+type inForce struct {
+	locks
+	config  *config.Config
+	failure error // why it is not all that they say
+}
+
+// openFiles reads the files of a node that starts.
+func openFiles(path, id string) (*files, error) {
+	c, err := config.Load(path)
+	if err != nil {
+		return nil, err
+	}
+	self, ok := c.Node(id)
+	if !ok {
+		return nil, wrongUsage("--node %q is not in %s: it has %s", id, path, strings.Join(nodeIDs(c), ", "))
+	}
+	f := &files{path: path, self: self}
+	f.current.Store(&inForce{config: c})
+	return f, f.reload().failure
+}
+
+func (f *files) reload() *inForce {
+	f.loaded = f.digest()
+	next := *f.current.Load()
+	if info, err := os.Stat(f.path); err == nil && !info.Mode().IsRegular() {
+		next.failure = nil // a pipe can be read only once
+	} else if c, err := config.Load(f.path); err != nil {
+		next.failure = err
+	} else {
+		next.config, next.failure = c, nil
+	}
+	next.failure = errors.Join(next.failure, next.load(next.config, f.self.ID))
+	f.current.Store(&next)
+	return &next
+}
+
+func (f *files) digest() digest {
+	sum := sha256.New()
+	for _, path := range append(securityFiles(f.current.Load().config, f.self.ID), f.path) {
+		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
+			content, err := os.ReadFile(path)
+			fmt.Fprintf(sum, "%s %v %s", path, err, content)
+		}
+	}
+	return digest(sum.Sum(nil))
+}
+
+// follow calls apply whenever the files have changed, and at a hangup, until ctx ends. A hangup of a node
+// without certificates and tokens asks it to stop: follow returns then.
+func (f *files) follow(ctx context.Context, hangups <-chan os.Signal, logger *slog.Logger, apply func(*inForce)) {
+	for seen := f.loaded; ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-hangups:
+			if !f.current.Load().any() {
+				return
+			}
+		case <-time.After(filesEvery):
+			before := seen
+			if seen = f.digest(); seen == f.loaded || seen != before { // they may be half written
+				continue
+			}
+		}
+		now := f.reload()
+		apply(now)
+		if now.failure != nil {
+			logger.Error("not all of the files is in force", "err", now.failure)
+		} else {
+			logger.Info("the files were read again")
+		}
+	}
+}
+
+func (f *files) notices() node.Notices {
+	now := f.current.Load()
+	n := node.Notices{PeerTLS: now.peerTLS().String(), Warnings: now.warnings(f.self)}
+	if now.failure != nil {
+		n.Warnings = append(n.Warnings, "not all of its files is in force: "+now.failure.Error())
+	}
+	if !now.expires.IsZero() {
+		n.CertificateExpires = now.expires.Unix()
+	}
+	return n
+}

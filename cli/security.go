@@ -1,0 +1,132 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	"headcount/access"
+	"headcount/api"
+	"headcount/cluster"
+	"headcount/config"
+	"headcount/secure"
+)
+
+// expiryNotice is how long before its end a certificate is warned of.
+const expiryNotice = 30 * 24 * time.Hour
+
+// encryption is what a node's files say about TLS and gossip's keys.
+type encryption struct {
+	tls     secure.Settings
+	gossip  cluster.Encryption
+	expires time.Time // the first certificate in use; zero: there is none
+}
+
+func loadEncryption(c *config.Config, id string) (e encryption, err error) {
+	dir, peers, http := secure.Dir(c.Security.Certs), c.Security.PeerTLS, c.HTTP.TLS
+	e.tls = secure.Settings{
+		PeersAccept: peers >= config.Accept, PeersDial: peers >= config.Dial, PeersRequire: peers >= config.Require, AskClients: http == config.Mutual,
+	}
+	if peers != config.Off || http == config.Mutual || http != config.Off && c.HTTP.CertFile == "" {
+		if e.tls.Identity, err = dir.LoadIdentity(id); err != nil {
+			return e, fmt.Errorf("security.certs: %w", err)
+		}
+		e.expires = e.tls.Expires
+	}
+	if peers != config.Off {
+		e.gossip = cluster.Encryption{Send: e.tls.PeersDial, Require: e.tls.PeersRequire}
+		if e.gossip.Keys, err = dir.LoadGossipKeys(); err != nil {
+			return e, fmt.Errorf("security.certs: %w", err)
+		}
+	}
+	switch {
+	case http == config.Off:
+	case c.HTTP.CertFile == "":
+		e.tls.HTTP = e.tls.Certificate
+	default:
+		if e.tls.HTTP, err = (secure.Pair{Cert: c.HTTP.CertFile, Key: c.HTTP.KeyFile}).Load(); err != nil {
+			return e, fmt.Errorf("http.cert_file: %w", err)
+		}
+		if end := e.tls.HTTP.Leaf.NotAfter; e.expires.IsZero() || end.Before(e.expires) {
+			e.expires = end
+		}
+	}
+	return e, nil
+}
+
+// securityFiles lists the files that a node may read beside cluster.yml.
+func securityFiles(c *config.Config, id string) []string {
+	dir := secure.Dir(c.Security.Certs)
+	return []string{dir.Authority().Cert, dir.Node(id).Cert, dir.Node(id).Key, dir.GossipKeys(), c.HTTP.CertFile, c.HTTP.KeyFile, c.Security.TokensFile}
+}
+
+// locks are what guards a node at one moment.
+type locks struct {
+	encryption
+	policy api.Policy
+}
+
+// load takes what the files say. Tokens and encryption each stay as they are if their files are wrong: a bad
+// certificate must not keep a token from being revoked. No lock is opened, since a file that was cut short
+// or replaced by mistake would ask for just that.
+func (l *locks) load(c *config.Config, id string) error {
+	l.policy.Origins, l.policy.OpenMetrics = c.HTTP.Origins, c.Security.Metrics == "open"
+	tokens, tokensErr := c.Security.LoadTokens()
+	if tokensErr == nil && (c.Security.HasTokens() || l.policy.Tokens != nil) {
+		l.policy.Tokens = access.NewTokens(tokens...)
+		if !c.Security.HasTokens() {
+			tokensErr = errors.New("there are no tokens any more, so nobody is let in: to let everybody in, restart this node")
+		}
+	}
+	e, err := loadEncryption(c, id)
+	if l.tls.PeersRequire && !e.tls.PeersRequire || l.policy.RequireTLS && c.HTTP.TLS < config.Require || l.tls.AskClients && !e.tls.AskClients {
+		err = errors.New("security.peer_tls or http.tls requires less than before: that takes a restart")
+	}
+	if err == nil {
+		l.encryption, l.policy.RequireTLS, l.policy.RequireCertificate = e, c.HTTP.TLS >= config.Require, e.tls.AskClients
+	}
+	return errors.Join(tokensErr, err)
+}
+
+func (l *locks) any() bool { return l.policy.Tokens != nil || !l.expires.IsZero() }
+
+// warnings say which doors of a node are open to other machines, and what expires.
+func (l *locks) warnings(self config.Node) (all []string) {
+	var lacks []string
+	if !l.tls.PeersRequire && !(isLoopback(self.Bind(self.Peer)) && isLoopback(self.Bind(self.Gossip))) {
+		lacks = append(lacks, "TLS between nodes")
+	}
+	if !l.policy.RequireTLS && !isLoopback(self.Bind(self.HTTP)) {
+		lacks = append(lacks, "TLS of clients")
+	}
+	if l.policy.Tokens == nil && !l.policy.RequireCertificate && !isLoopback(self.Bind(self.HTTP)) {
+		lacks = append(lacks, "tokens")
+	}
+	if len(lacks) > 0 {
+		all = append(all, "it listens beyond loopback, and does not require "+strings.Join(lacks, " or ")+": see docs/SECURITY.md")
+	}
+	if !l.expires.IsZero() && time.Until(l.expires) < expiryNotice {
+		all = append(all, "its certificate ends on "+l.expires.Format(time.DateOnly)+": renew it")
+	}
+	return all
+}
+
+func isLoopback(address string) bool {
+	host, _, _ := net.SplitHostPort(address) // config has checked it
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
+}
+
+// peerTLS returns the mode that is in force, for operators who take a cluster through the steps.
+func (l *locks) peerTLS() config.Mode {
+	switch {
+	case l.tls.PeersRequire:
+		return config.Require
+	case l.tls.PeersDial:
+		return config.Dial
+	case l.tls.PeersAccept:
+		return config.Accept
+	}
+	return config.Off
+}

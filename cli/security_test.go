@@ -1,0 +1,35 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"headcount/access"
+	"headcount/api"
+	"headcount/config"
+)
+
+func TestOpenDoorsAreWarnedOf(t *testing.T) {
+	self := config.Node{HTTP: "localhost:8000", Peer: "127.0.0.1:8010", Gossip: "[::1]:8020"}
+	var l locks
+	if got := l.warnings(self); got != nil {
+		t.Errorf("on loopback: %q", got)
+	}
+	self.Listen = "0.0.0.0"
+	if got := fmt.Sprint(l.warnings(self)); !strings.Contains(got, "TLS between nodes or TLS of clients or tokens") {
+		t.Errorf("beyond it: %s", got)
+	}
+	l.tls.PeersRequire, l.policy, l.expires = true, api.Policy{RequireTLS: true, Tokens: access.NewTokens()}, time.Now().Add(time.Hour)
+	if got := l.warnings(self); len(got) != 1 || !strings.Contains(got[0], "renew it") {
+		t.Errorf("with all locks, and a certificate that ends: %q", got)
+	}
+}
+
+func TestAFileWithoutTokensOpensNothing(t *testing.T) {
+	l := locks{policy: api.Policy{Tokens: access.NewTokens()}}
+	if err := l.load(config.Default(), "n1"); err == nil || l.policy.Tokens.Find(nil) != nil {
+		t.Errorf("anybody is let in: %v", err)
+	}
+}

@@ -1,0 +1,59 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"headcount/access"
+	"headcount/config"
+)
+
+func tokenCommand() *cobra.Command {
+	var (
+		name, prefix, path string
+		roleNames          []string
+	)
+	c := &cobra.Command{
+		Use: "new", Short: "print a new token, once, and its line for security.tokens or the tokens' file",
+		RunE: func(c *cobra.Command, _ []string) error {
+			roles, err := access.ParseRoles(roleNames)
+			if err != nil {
+				return wrongUsage("--role: %v", err)
+			}
+			token, secret := access.NewToken(name, roles, prefix)
+			token.Name = cmp.Or(name, fmt.Sprintf("%s-%x", roleNames[0], token.Hash[:3]))
+			if err := config.CheckName(token.Name); err != nil {
+				return wrongUsage("--name %v", err)
+			}
+			line := "- " + token.Entry() + "\n"
+			if path == "" {
+				_, err = fmt.Fprintf(c.OutOrStdout(), "The token, which is stored nowhere:\n%s\n\nIts line, for security.tokens or the file security.tokens_file of every node:\n%s", secret, line)
+			} else if err = appendLine(path, line); err == nil {
+				_, err = fmt.Fprintln(c.OutOrStdout(), secret)
+			}
+			return err
+		},
+	}
+	f := c.Flags()
+	f.StringSliceVar(&roleNames, "role", nil, "`roles`, separated by commas: read, write, operate")
+	f.StringVar(&prefix, "prefix", "", "limit it to titles that begin with this `text`")
+	f.StringVar(&name, "name", "", "`name` by which the log knows it (default: its first role and some digits)")
+	f.StringVar(&path, "add-to", "", "add the line to this `file` of tokens, and print only the token")
+	return parent("token", "make tokens for clients", c)
+}
+
+func appendLine(path, line string) error {
+	if before, _ := os.ReadFile(path); len(before) > 0 && before[len(before)-1] != '\n' { // OpenFile tells of errors
+		line = "\n" + line
+	}
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = file.WriteString(line)
+	return errors.Join(err, file.Close())
+}

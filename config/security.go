@@ -1,0 +1,90 @@
+package config
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"headcount/access"
+)
+
+// Security says how nodes know each other, and their clients.
+type Security struct {
+	Certs      string // directory
+	PeerTLS    Mode   // off, accept, dial or require; of gossip's encryption too
+	Tokens     []access.Token
+	TokensFile string // has more of them
+	Metrics    string // token or open
+}
+
+// Mode is how far a port has gone over to TLS. Each includes those before it.
+type Mode int
+
+// The modes.
+const (
+	Off     Mode = iota
+	Accept       // TLS beside plain text
+	Dial         // others with TLS
+	Require      // plain text is refused
+	Mutual       // and so are clients without a certificate
+)
+
+var modeNames = []string{"off", "accept", "dial", "require", "mutual"}
+
+func (m Mode) String() string { return modeNames[m] }
+
+func mode(name string, target *Mode, allowed ...string) key {
+	return value(name, target, func(node *yaml.Node) (Mode, error) {
+		return Mode(slices.Index(modeNames, node.Value)), oneOf(allowed...)(node.Value)
+	})
+}
+
+// HasTokens reports whether clients need one. With a file they do even if it is empty.
+func (s Security) HasTokens() bool { return len(s.Tokens) > 0 || s.TokensFile != "" }
+
+// LoadTokens returns the tokens of both places.
+func (s Security) LoadTokens() ([]access.Token, error) {
+	if s.TokensFile == "" {
+		return s.Tokens, nil
+	}
+	data, err := readFile(s.TokensFile)
+	if err != nil {
+		return nil, fmt.Errorf("security.tokens_file: %w", err)
+	}
+	var more []access.Token
+	r := newReader(s.TokensFile)
+	if root := r.document(data); root != nil && (len(root.Content) > 0 || root.Value != "") {
+		tokens(&more).read(r, "tokens", root)
+	}
+	return slices.Concat(s.Tokens, more), r.err()
+}
+
+func tokens(target *[]access.Token) key {
+	return list("tokens", target, func(t *access.Token) []key {
+		return []key{
+			text("name", &t.Name, checkName).required("what the log is to call it"),
+			words("roles", &t.Roles, access.ParseRoles).required("some of [read, write, operate]"),
+			text("prefix", &t.Prefix, anyText),
+			value("hash", &t.Hash, func(node *yaml.Node) (access.Hash, error) { return access.ParseHash(node.Value) }).required("what headcount token new prints"),
+		}
+	}, func(*access.Token) {})
+}
+
+// CheckName says what is wrong with the name of a node, a token or a client.
+func CheckName(s string) error { return checkName(s) }
+
+// parseOrigins returns origins as browsers write them.
+func parseOrigins(list []string) (origins []string, _ error) {
+	for _, origin := range list {
+		origin = strings.ToLower(strings.TrimSuffix(origin, "/"))
+		u, err := url.Parse(origin)
+		if err != nil || u.Host == "" || origin != u.Scheme+"://"+u.Host || strings.Contains(origin, "*") {
+			return nil, fmt.Errorf("%q is no origin: write one such as https://dash.example.com, without a path or a wildcard", shown(origin))
+		}
+		origins = append(origins, strings.TrimSuffix(origin, map[string]string{"http": ":80", "https": ":443"}[u.Scheme]))
+	}
+	return origins, nil
+}

@@ -1,0 +1,28 @@
+# Adds TLS and tokens to docker-compose.yml. In the repository's root, after make build:
+#
+#   ./headcount cert ca
+#   for n in n1 n2 n3; do ./headcount cert node $n $n; done
+#   ./headcount token new --role read,write,operate --add-to certs/tokens.yml
+#   sudo chown 65532 certs/node-*.key certs/gossip.keys    # the user of the image; not ca.key
+#   docker compose -f docker-compose.yml -f deploy/secure/compose.yml up --build --detach --wait
+#   curl --cacert certs/ca.crt -H "Authorization: Bearer …" https://127.0.0.1:8000/cluster
+
+x-node: &node
+  environment:
+    HEADCOUNT_CA: /etc/headcount/certs/ca.crt
+  volumes:
+    - ./deploy/secure/cluster.yml:/etc/headcount/cluster.yml:ro
+    - ./certs:/etc/headcount/certs:ro
+  healthcheck:
+    test: [CMD, /usr/local/bin/headcount, healthcheck, "https://127.0.0.1:8000/readyz"]
+
+services:
+  n1: *node
+  n2: *node
+  n3: *node
+  haproxy:
+    volumes:
+      - ./deploy/secure/haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro
+      - ./certs/ca.crt:/etc/headcount/certs/ca.crt:ro
+    healthcheck:
+      test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:8001/readyz"]
