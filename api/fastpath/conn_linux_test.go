@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -99,35 +100,16 @@ func TestAConnectionClosesAfterItsReply(t *testing.T) {
 // Whoever replies to many clients goes on to the next when one does not read.
 func TestAClientThatDoesNotReadHoldsNobodyUp(t *testing.T) {
 	ours, theirs := sockets(t)
-	ours.(*net.TCPConn).SetWriteBuffer(1) // as little as the system allows
-	theirs.(*net.TCPConn).SetReadBuffer(1)
 	arrived := make(chan func(Response), 1)
 	c := newConn(ours, newServer(func(reply func(Response)) { arrived <- reply }))
 	go c.Read(make([]byte, pollerBytes))
-
-	asked := 0
-	for full := false; !full; asked++ {
-		io.WriteString(theirs, post)
-		select {
-		case reply := <-arrived:
-			began := time.Now()
-			reply(ok("done"))
-			if took := time.Since(began); took > testTimeout/2 {
-				t.Fatalf("reply %d held its sender up for %v", asked, took)
-			}
-		case <-time.After(time.Second): // the reply before it has not left
-			full = true
-		}
-		if asked > 100_000 {
-			t.Fatal("a client may leave as many replies unread as it likes")
-		}
+	io.WriteString(theirs, post)
+	(<-arrived)(ok(strings.Repeat("x", 64<<20))) // more than sockets hold: if it waited, the reply would time out
+	if c.busy.TryLock() {
+		t.Fatal("the connection is free before its reply has left")
 	}
-	go func() { (<-arrived)(ok("done")) }()
-	replies := bufio.NewReader(theirs)
-	for i := range asked {
-		if status := readStatus(t, replies); status != 200 {
-			t.Fatalf("reply %d of %d: status %d", i, asked, status)
-		}
+	if status := readStatus(t, bufio.NewReader(theirs)); status != 200 {
+		t.Errorf("status %d", status)
 	}
 }
 
