@@ -123,3 +123,10 @@ func TestAnotherIsolationIsRefused(t *testing.T) {
 		t.Errorf("%v: want what to set", err)
 	}
 }
+
+func TestAPoolersRefusalNamesTheOption(t *testing.T) {
+	const option = "default_query_exec_mode=exec"
+	s := mustOpen(t, strings.TrimSuffix(throughBouncer(t, newDatabase(t)), "&"+option), testOptions(t))
+	defer lead(t, s, Stream{"pooled", 0}, newLog(2))()
+	eventually(t, "the failure names the option", func() bool { return strings.Contains(s.Failure(0), option) })
+}

@@ -9,7 +9,7 @@ import (
 // waits for the outcome of a transaction that is about to move it: a COMMIT of ours that
 // got no answer, or a flush of a leader before us.
 const sqlCursor = `
-INSERT INTO headcount_cursor AS c (incarnation, shard, index) VALUES ($1, $2, 0)
+INSERT INTO headcount_cursor AS c (incarnation, shard, index) VALUES ($1, $2, $3)
 ON CONFLICT (incarnation, shard) DO UPDATE SET index = c.index
 RETURNING index`
 
@@ -25,7 +25,7 @@ func (r *run) recoverCursor(ctx context.Context) (cursor place, err error) {
 	if cursor, err = r.readCursor(ctx); err != nil {
 		return 0, err
 	}
-	if cursor == 0 && acked == 0 && r.stream.Shard == 0 {
+	if cursor == 0 && acked == 0 && r.stream.Shard == 0 && len(r.forks) == 0 {
 		if err := r.lookForOthers(ctx); err != nil {
 			return 0, err
 		}
@@ -90,12 +90,7 @@ func (r *run) recoverAhead(ctx context.Context, cursor place, acked uint64) (pla
 		r.shared = true // also when the log has grown beyond the cursor
 		return 0, errSetBackAgain
 	}
-	if ahead := (Gap{From: reach, To: cursor.index()}); ahead != r.ahead {
-		r.ahead = ahead
-		r.sink.stats.ahead(r.stream, ahead)
-		r.logger.Error("the cluster lacks writes that PostgreSQL has: the nodes of this shard were restored from older disks. "+
-			"What PostgreSQL alone has does not count; see docs/POSTGRES.md", "from", reach, "to", cursor.index())
-	}
+	r.reportAhead(Gap{From: reach, To: cursor.index()})
 	if _, err := r.sink.write(ctx, flush{stream: r.stream, from: cursor, to: place(acked)}); err != nil {
 		return 0, fmt.Errorf("take the cursor back: %w", err)
 	}
@@ -103,11 +98,24 @@ func (r *run) recoverAhead(ctx context.Context, cursor place, acked uint64) (pla
 	return place(acked), nil
 }
 
+func (r *run) reportAhead(ahead Gap) {
+	if ahead != r.ahead {
+		r.ahead = ahead
+		r.sink.stats.ahead(r.stream, ahead)
+		r.logger.Error("the cluster lacks writes that PostgreSQL has: the nodes of this shard were restored to an earlier state. "+
+			"What PostgreSQL alone has does not count; see docs/POSTGRES.md", "from", ahead.From, "to", ahead.To)
+	}
+}
+
 func (r *run) readCursor(ctx context.Context) (place, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.sink.roundTripMax())
 	defer cancel()
+	first, err := r.inheritCursor(ctx)
+	if err != nil {
+		return 0, err
+	}
 	var index int64
-	err := r.sink.pool.QueryRow(ctx, sqlCursor, r.stream.Incarnation, int32(r.stream.Shard)).Scan(&index)
+	err = r.sink.pool.QueryRow(ctx, sqlCursor, r.stream.Incarnation, int32(r.stream.Shard), int64(first)).Scan(&index)
 	if err != nil {
 		return 0, fmt.Errorf("read the cursor: %w", err)
 	}

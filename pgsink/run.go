@@ -29,6 +29,7 @@ type run struct {
 	sink     *Sink
 	stream   Stream
 	outbox   Outbox
+	forks    []Fork
 	logger   *slog.Logger
 	pause    backoff
 	failures failureLog
@@ -46,14 +47,15 @@ type run struct {
 // Run copies the outbox to PostgreSQL until ctx ends, which is when this node stops leading
 // the shard. It then returns nil, after its goroutines; a flush in flight is cut off, and
 // the next leader finds out what became of it. No failure of PostgreSQL or of the outbox
-// makes it return; it returns an error for a Stream that cannot have a cursor.
-func (s *Sink) Run(ctx context.Context, st Stream, ob Outbox) error {
+// makes it return; it returns an error for a Stream that cannot have a cursor. forks are those of a
+// cluster that was restored, the latest first.
+func (s *Sink) Run(ctx context.Context, st Stream, ob Outbox, forks ...Fork) error {
 	if err := st.check(); err != nil {
 		return fmt.Errorf("copy to PostgreSQL: %w", err)
 	}
 	logger := s.o.Logger.With("shard", st.Shard)
 	r := &run{
-		sink: s, stream: st, outbox: ob, logger: logger,
+		sink: s, stream: st, outbox: ob, forks: forks, logger: logger,
 		pause:    backoff{min: s.o.BackoffMin, max: s.o.BackoffMax},
 		failures: failureLog{logger: logger},
 		rowsMax:  s.o.FlushRowsMax,
@@ -70,7 +72,7 @@ func (s *Sink) Run(ctx context.Context, st Stream, ob Outbox) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		r.fail(err)
+		r.fail(Explain(err))
 		r.pause.wait(ctx)
 	}
 }

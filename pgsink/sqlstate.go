@@ -3,6 +3,8 @@ package pgsink
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
 )
@@ -88,3 +90,12 @@ func timedOut(err error) bool {
 
 // tooSlow: the statement or the round trip exceeded its time limit.
 func tooSlow(err error) bool { return timedOut(err) || errors.Is(err, context.DeadlineExceeded) }
+
+// Explain adds the remedy to an error that a pooler in transaction mode causes.
+func Explain(err error) error {
+	said, ok := errors.AsType[*pgconn.PgError](err)
+	if ok && (said.Code == "42P05" || said.Code == "26000" || strings.HasPrefix(said.Message, "unsupported startup parameter")) { // a prepared statement is there, or is not
+		return fmt.Errorf("%w: behind a pooler such as PgBouncer, add default_query_exec_mode=exec to the URL", err)
+	}
+	return err
+}

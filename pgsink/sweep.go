@@ -110,10 +110,15 @@ func (s *sweep) members(ctx context.Context, done int, title string, effect func
 	if err := list.rewind(); err != nil {
 		return fmt.Errorf("%w: list a segment's members: %w", errOutbox, err)
 	}
-	for {
+	connections := s.sink.pool.Stat().NewConnsCount()
+	for first := true; ; first = false {
 		m, err := list.next(min(s.rowsMax, sweepRows))
 		if err != nil {
 			return fmt.Errorf("%w: read the list of a segment's members: %w", errOutbox, err)
+		}
+		if list.left == 0 && !first && s.sink.pool.Stat().NewConnsCount() != connections {
+			// A standby may have taken over that lacks earlier pieces. They do not move the cursor, so it cannot tell.
+			return s.members(ctx, done, title, effect, quarantine)
 		}
 		if list.left == 0 {
 			return s.write(ctx, done, flush{work: effect(m), quarantine: quarantine})

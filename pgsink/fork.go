@@ -1,0 +1,37 @@
+package pgsink
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// Fork is where a shard's log parts from that of a cluster which it was restored or recovered from.
+type Fork struct {
+	Incarnation string // of that cluster
+	Index       uint64 // of the last entry that both have
+}
+
+// inheritCursor returns where the stream's cursor begins if the database has none: as far as the latest
+// ancestor has come, up to the fork. So nothing is copied twice. A database that is set back to before the
+// restore has lost the stream's cursor, and gets it anew from here.
+func (r *run) inheritCursor(ctx context.Context) (place, error) {
+	const sql = `SELECT index FROM headcount_cursor WHERE shard = $1 AND incarnation = $2
+		AND NOT EXISTS (SELECT FROM headcount_cursor WHERE shard = $1 AND incarnation = $3)`
+	for _, fork := range r.forks {
+		var theirs place
+		switch err := r.sink.pool.QueryRow(ctx, sql, int32(r.stream.Shard), fork.Incarnation, r.stream.Incarnation).Scan(&theirs); {
+		case errors.Is(err, pgx.ErrNoRows):
+		case err != nil:
+			return 0, fmt.Errorf("read the cursor from before the restore: %w", err)
+		case theirs.index() < fork.Index || theirs == place(fork.Index):
+			return theirs, nil
+		default:
+			r.reportAhead(Gap{From: fork.Index, To: theirs.index()})
+			return place(fork.Index), nil
+		}
+	}
+	return 0, nil
+}
