@@ -8,8 +8,8 @@
 # Unknown keys and invalid values are refused, with their line. Durations are written
 # 500ms, 5s, 1h30m or 14d; sizes in bytes, or as 64KiB, 8MiB, 1GiB.
 #
-# All nodes must have the same file. Nodes take up changes to security, and to http.tls and the
-# keys below it, within three seconds. After other changes, restart them one by one.
+# All nodes must have the same file. headcount serve --check tests it. Nodes take up some
+# changes while they run (docs/OPERATIONS.md, "Settings"); after others, restart them one by one.
 
 cluster:
   # Nodes refuse connections from a cluster with another name, so that a wrong address
@@ -174,6 +174,13 @@ postgres:
   # Rows of memberships that expired longer ago than this, such as 90d, are deleted from
   # PostgreSQL. 0s: never.
   retention: 0s
+
+backup:
+  # A directory that one node writes backups to: the first by ID that is ready. If empty,
+  # none are written. They are due at the multiples of every, in UTC; the newest keep stay.
+  to: ""
+  every: 6h
+  keep: 28
 
 raft:
   # Followers that hear nothing from the leader for heartbeat_timeout elect another; an

@@ -2,11 +2,9 @@ package api
 
 import (
 	"cmp"
-	"context"
+	"crypto/x509"
 	"fmt"
-	"log/slog"
 	"net/http"
-	"time"
 
 	"github.com/valyala/fasthttp"
 
@@ -20,8 +18,8 @@ type Policy struct {
 	OpenMetrics bool     // they need no token
 	Origins     []string // of pages that may call the API, such as https://dash.example.com
 
-	RequireTLS         bool
-	RequireCertificate bool // of the client, verified by the listener
+	RequireTLS bool
+	ClientCAs  *x509.CertPool // clients need a certificate that the listener has verified by these; nil: none
 }
 
 // SetPolicy puts a policy in force, from the next request on.
@@ -33,13 +31,18 @@ func (x *exchange) admit() bool {
 	policy, route := x.server.policy.Load(), x.route
 	certified := false
 	if policy.RequireTLS {
-		conn := fastpath.TLS(x.ctx.Conn())
+		conn, then := fastpath.TLS(x.ctx.Conn())
 		if conn == nil {
 			x.ctx.SetConnectionClose()
 			x.problem(problemBadRequest, "this node requires TLS: use https://")
 			return false
 		}
-		certified = policy.RequireCertificate && len(conn.ConnectionState().VerifiedChains) > 0
+		if policy.ClientCAs != nil && !policy.ClientCAs.Equal(then.ClientCAs) && !route.open {
+			x.ctx.SetConnectionClose()
+			x.problem(problemNotApplied, "the authorities of clients have changed since this connection was made: repeat the request on a new one")
+			return false
+		}
+		certified = policy.ClientCAs != nil && len(conn.ConnectionState().VerifiedChains) > 0
 	}
 	if !x.admitBrowser(policy) {
 		return false
@@ -49,7 +52,7 @@ func (x *exchange) admit() bool {
 	}
 	authorization := x.ctx.Request.Header.Peek(fasthttp.HeaderAuthorization)
 	switch x.who = policy.Tokens.Find(authorization); {
-	case policy.RequireCertificate && !certified:
+	case policy.ClientCAs != nil && !certified:
 		x.problem(problemForbidden, "this node requires a client certificate: headcount cert client makes one")
 	case x.who == nil && len(authorization) == 0:
 		x.ctx.Response.Header.Set(fasthttp.HeaderWWWAuthenticate, `Bearer realm="headcount"`)
@@ -88,8 +91,8 @@ func (x *exchange) title(param int) ([]byte, bool) {
 	return title, ok && x.covers(title)
 }
 
-// audit logs a request that changes the cluster or erases, or that was refused for who sent it, whatever
-// the log's level. The route stands for the path, which may have a user's ID.
+// audit logs a request that changes the cluster or erases, or that was refused for who sent it.
+// The route stands for the path, which may have a user's ID.
 func (x *exchange) audit(status int) {
 	action := x.route.audit
 	if status == http.StatusUnauthorized || status == http.StatusForbidden || x.overstepped {
@@ -98,14 +101,14 @@ func (x *exchange) audit(status int) {
 	if action == "" {
 		return
 	}
-	line := slog.NewRecord(time.Now(), slog.LevelInfo, "audit", 0)
-	line.Add("action", action, "token", cmp.Or(x.who, access.Anybody).Name, "address", x.ctx.RemoteAddr().String(),
-		"route", x.route.method+" "+x.route.pattern, "status", status)
+	args := []any{
+		"token", cmp.Or(x.who, access.Anybody).Name, "address", x.ctx.RemoteAddr().String(), "route", x.route.method + " " + x.route.pattern, "status", status,
+	}
 	if x.subject != "" {
-		line.Add("subject", x.subject)
+		args = append(args, "subject", x.subject)
 	}
 	if claimed := x.ctx.Request.Header.PeekAll(fasthttp.HeaderXForwardedFor); len(claimed) > 0 {
-		line.Add("forwardedFor", fmt.Sprintf("%.200s", claimed[len(claimed)-1]))
+		args = append(args, "forwardedFor", fmt.Sprintf("%.200s", claimed[len(claimed)-1]))
 	}
-	_ = x.server.logger.Handler().Handle(context.Background(), line) // there is nowhere else to tell
+	access.Audit(x.server.logger, action, args...)
 }

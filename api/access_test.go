@@ -50,6 +50,8 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		{"GET /cluster", "", "operate ads"},
 		{"POST /cluster/join", `{"id":"n4","address":"n4:8010"}`, "operate"},
 		{"POST /cluster/leave", `{"id":"n4"}`, "operate"},
+		{"POST /cluster/settings", `{"key":"tick.schedule","value":"@daily"}`, "operate"},
+		{"GET /cluster/backup", "", "operate"},
 		{"GET /metrics", "", "operate ads"},
 		{"GET /openapi.json", "", "read write operate ads"},
 		{"GET /healthz", "", "none wrong read write operate ads"},
@@ -87,7 +89,7 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		t.Errorf("%d of %d routes were tried", len(tried), len(s.routes.served))
 	}
 	log := s.log.String()
-	for _, line := range []string{"erase token=write address=127.0.0.1:", "empty token=ads", "replace token=write", "join token=operate", "leave token=operate"} {
+	for _, line := range []string{"erase token=write address=127.0.0.1:", "empty token=ads", "replace token=write", "join token=operate", "leave token=operate", "set token=operate", "backup token=operate"} {
 		if !strings.Contains(log, "msg=audit action="+line) {
 			t.Errorf("the log lacks %q", line)
 		}

@@ -68,7 +68,7 @@ func (x *exchange) shareWith(origin []byte) (goesOn bool) {
 		return true
 	}
 	header.Set(fasthttp.HeaderAccessControlAllowMethods, "GET, POST, DELETE")
-	header.Set(fasthttp.HeaderAccessControlAllowHeaders, "Authorization, Content-Encoding, Content-Type, Headcount-Min-Version, If-None-Match")
+	header.Set(fasthttp.HeaderAccessControlAllowHeaders, "Authorization, Content-Encoding, Content-Type, Headcount-Min-Version, Idempotency-Key, If-None-Match")
 	header.Set(fasthttp.HeaderAccessControlMaxAge, "600")
 	x.ctx.SetStatusCode(fasthttp.StatusNoContent)
 	return false

@@ -3,7 +3,10 @@ package api
 import (
 	"encoding/json"
 	"net"
+	"slices"
 	"strconv"
+
+	"headcount/cluster"
 )
 
 // The keys of a request to change the nodes, and why their values are refused.
@@ -60,6 +63,26 @@ func (x *exchange) postLeave() {
 		return
 	}
 	x.reply(200, replyLeft)
+}
+
+func (x *exchange) postSetting() {
+	if !x.openBody(x.server.options.BodyBytesMax) || !x.readText() {
+		return
+	}
+	given, f := decodeNames(x.text, "key", "value")
+	if f.found() {
+		x.problem(problemBadRequest, f.text())
+		return
+	}
+	key, value := string(given[0]), string(given[1])
+	if x.subject = key; slices.Contains(cluster.SettingKeys(), key) { // another may be a password
+		x.subject += "=" + value
+	}
+	if err := x.server.service.Set(key, value); err != nil {
+		x.failure(err, problemUnknown)
+		return
+	}
+	x.reply(200, statusBody("set"))
 }
 
 // readNode reads the body of a request, or refuses it.

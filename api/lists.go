@@ -6,8 +6,6 @@ import (
 	"headcount/fsm"
 )
 
-const keyWith = "with"
-
 // deleteSegment ends every membership of a segment.
 func (x *exchange) deleteSegment() {
 	title, ok := x.title(0)
@@ -26,7 +24,8 @@ func (x *exchange) postReplace() {
 	if !ok || !x.openBody(x.server.options.BodyBytesMax) || !x.readText() {
 		return
 	}
-	switch with, f := decodeReplacement(x.text); {
+	given, f := decodeNames(x.text, "with")
+	switch with := given[0]; {
 	case f.found():
 		x.problem(problemBadRequest, f.text())
 	case isDots(title):
@@ -35,23 +34,8 @@ func (x *exchange) postReplace() {
 		x.problem(problemBadRequest, "with is the segment itself: write the new list under another title first")
 	case x.covers(with):
 		x.subject = string(title)
-		reached, err := x.server.service.Replace(title, with)
+		reached, err := x.server.service.Replace(title, with, x.ctx.Request.Header.Peek("Idempotency-Key"))
 		x.setVersion(reached)
 		x.replyWritten(fsm.Replaced, err)
 	}
-}
-
-func decodeReplacement(data []byte) (with []byte, f fault) {
-	s := scanner{data: data}
-	s.object(func(key []byte) {
-		if string(key) != keyWith {
-			s.fail("", "there is an unknown key: the only key is with, written exactly so")
-		}
-		s.once(keyWith, with != nil)
-		with = s.name(keyWith)
-	})
-	if with == nil {
-		s.fail(keyWith, reasonMissing)
-	}
-	return with, s.fault
 }

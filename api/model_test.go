@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -114,7 +115,7 @@ func (t *town) Empty(title []byte) (fsm.Status, []node.ShardIndex, error) {
 	return status, nil, nil
 }
 
-func (t *town) Replace(title, with []byte) ([]node.ShardIndex, error) {
+func (t *town) Replace(title, with, _ []byte) ([]node.ShardIndex, error) {
 	t.Empty(title)
 	for key, expiry := range t.snapshot() {
 		if key.segment == string(with) {
@@ -344,6 +345,12 @@ func (t *town) Leave(id string) error {
 	}
 	delete(t.mu.nodes, id)
 	return t.nodesErr
+}
+
+func (t *town) Set(_, _ string) error { return t.nodesErr }
+
+func (t *town) Backup(node.Read) (io.ReadCloser, error) {
+	return io.NopCloser(strings.NewReader(fmt.Sprint(t.snapshot()))), t.readErr
 }
 
 func (t *town) Ready() Readiness {

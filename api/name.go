@@ -1,6 +1,10 @@
 package api
 
-import "unicode/utf8"
+import (
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
 
 // nameBytesMax bounds a user ID and a segment title.
 const nameBytesMax = 128
@@ -32,6 +36,26 @@ func checkName(name []byte) string {
 		}
 	}
 	return ""
+}
+
+// decodeNames reads an object that has a name for each of these keys, and no more.
+func decodeNames(data []byte, keys ...string) ([][]byte, fault) {
+	names := make([][]byte, len(keys))
+	s := scanner{data: data}
+	s.object(func(key []byte) {
+		if i := slices.Index(keys, string(key)); i < 0 {
+			s.fail("", "there is an unknown key: give "+strings.Join(keys, " and ")+", written exactly so")
+		} else {
+			s.once(keys[i], names[i] != nil)
+			names[i] = s.name(keys[i])
+		}
+	})
+	for i, name := range names {
+		if name == nil {
+			s.fail(keys[i], reasonMissing)
+		}
+	}
+	return names, s.fault
 }
 
 // isDots reports whether clients would tidy a name away, so that DELETE /users/u1/segments/.. erased the

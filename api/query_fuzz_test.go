@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"headcount/access"
 	"headcount/internal/instant"
 )
 
@@ -70,7 +71,7 @@ func FuzzQuery(f *testing.F) {
 	f.Fuzz(func(t *testing.T, query string) {
 		for i := range server.routes.served {
 			route := &server.routes.served[i]
-			x := &exchange{server: server, ctx: prepared("GET", "/", "", "")}
+			x := &exchange{who: access.Anybody, server: server, ctx: prepared("GET", "/", "", "")}
 			x.route, x.query = route, []byte(query)
 			ok := x.parseQuery()
 			status := x.ctx.Response.StatusCode()

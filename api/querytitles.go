@@ -57,7 +57,7 @@ func (x *exchange) decodeTitles() (reason string) {
 // titles=a,b&titles=c may also name three segments.
 func (x *exchange) isOneTitle(value []byte) bool {
 	title, err := url.QueryUnescape(string(value))
-	if err != nil || !bytes.Contains(value, comma) || strings.Contains(title, ", ") {
+	if err != nil || !bytes.Contains(value, comma) || strings.Contains(title, ", ") || !x.who.Covers([]byte(title)) {
 		return true
 	}
 	users, err := x.server.service.Count(x.read, []byte(title))

@@ -21,7 +21,7 @@ type Service interface {
 	Submit(r fsm.Record, then node.Then)
 	WriteAll(records []fsm.Record, statuses []fsm.Status) ([]node.ShardIndex, error)
 	Empty(title []byte) (fsm.Status, []node.ShardIndex, error)
-	Replace(title, with []byte) ([]node.ShardIndex, error)
+	Replace(title, with, key []byte) ([]node.ShardIndex, error)
 
 	Counts(r node.Read) (*node.CountsView, error)
 	ReadyCounts() (view *node.CountsView, ready bool)
@@ -38,6 +38,8 @@ type Service interface {
 
 	Join(id, address string) error
 	Leave(id string) error
+	Set(key, value string) error
+	Backup(r node.Read) (io.ReadCloser, error)
 }
 
 var _ Service = (*node.Node)(nil)

@@ -30,7 +30,7 @@ func ask(use, short string, o client.Options, do func(ctx context.Context, headc
 			}
 			defer headcount.Close()
 			reply, err := do(c.Context(), headcount, args)
-			if err != nil {
+			if err != nil || reply == nil {
 				return err
 			}
 			_, err = fmt.Fprintln(c.OutOrStdout(), reply)
@@ -45,10 +45,7 @@ func countCommand() *cobra.Command {
 	var local bool
 	c := ask("count [SEGMENT]", "print how many users are in a segment, or in each", client.Options{},
 		func(ctx context.Context, headcount *client.Client, segment []string) (any, error) {
-			options := []client.ReadOption{client.Linearizable()}
-			if local {
-				options = nil
-			}
+			options := freshness(local)
 			if len(segment) > 0 {
 				return headcount.Count(ctx, segment[0], options...)
 			}
@@ -61,6 +58,13 @@ func countCommand() *cobra.Command {
 		})
 	c.Flags().BoolVar(&local, "local", false, "from the memory of the node asked: without a majority too, but up to a tenth of a second behind")
 	return c
+}
+
+func freshness(local bool) []client.ReadOption {
+	if local {
+		return nil
+	}
+	return []client.ReadOption{client.Linearizable()}
 }
 
 func getCommand() *cobra.Command {
@@ -157,16 +161,19 @@ func replaceCommand() *cobra.Command {
 		})
 }
 
-func joinCommand() *cobra.Command {
-	return ask("join NODE ADDRESS", "add a node to the cluster, by its ID and peer address", client.Options{AttemptTimeout: changeTimeout},
+func joinCommand() (c *cobra.Command) {
+	return ask("join NODE ADDRESS", "add a node to the cluster, by its ID and peer address, and wait until it votes", client.Options{AttemptTimeout: changeTimeout},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
-			return "joined", headcount.Join(ctx, args[0], args[1])
+			return "joined", tools.Join(ctx, headcount, args[0], args[1], c.ErrOrStderr())
 		})
 }
 
-func leaveCommand() *cobra.Command {
-	return ask("leave NODE", "remove a node from the cluster, by its ID", client.Options{AttemptTimeout: changeTimeout},
+func leaveCommand() (c *cobra.Command) {
+	var force bool
+	c = ask("leave NODE", "remove a node from the cluster, by its ID, and wait until it is out", client.Options{AttemptTimeout: changeTimeout},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
-			return "left", headcount.Leave(ctx, args[0])
+			return "left", tools.Leave(ctx, headcount, args[0], force, c.ErrOrStderr())
 		})
+	c.Flags().BoolVar(&force, "force", false, "the node does not answer, and will never come back with its data")
+	return c
 }

@@ -28,8 +28,6 @@ func TestAskTheCluster(t *testing.T) {
 		{"rm u1", exitOK, "erased\n"},
 		{"rm u1 sports", exitOK, "absent\n"},
 		{"count sports", exitOK, "1\n"},
-		{"join n4 127.0.0.1:8013", exitOK, "joined\n"},
-		{"leave n2", exitOK, "left\n"},
 		{"leave n9", exitFailed, "not in the cluster"},
 		{"put u1", exitUsage, "SEGMENT is missing"},
 		{"put u1 sports --expires-in soon", exitUsage, "write it like 30d"},

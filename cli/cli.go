@@ -8,6 +8,8 @@ import (
 	"runtime/debug"
 	"strings"
 
+	"headcount/pgsink"
+
 	"github.com/spf13/cobra"
 )
 
@@ -33,7 +35,7 @@ func Main(ctx context.Context, args []string, out, errs io.Writer) int {
 	if err == nil {
 		return exitOK
 	}
-	complain(errs, command.CommandPath(), err)
+	complain(errs, command.CommandPath(), pgsink.Explain(err))
 	var wrong *usageError
 	var unknown *undecided
 	switch {
@@ -59,9 +61,10 @@ func headcount() *cobra.Command {
 		title    string
 		commands []*cobra.Command
 	}{
-		{"Nodes:", []*cobra.Command{serveCommand(), devCommand(), statusCommand(), joinCommand(), leaveCommand(), healthcheckCommand()}},
+		{"Nodes:", []*cobra.Command{serveCommand(), devCommand(), statusCommand(), joinCommand(), leaveCommand(), setCommand(), healthcheckCommand()}},
 		{"Users and segments:", []*cobra.Command{countCommand(), getCommand(), putCommand(), rmCommand(), emptyCommand(), replaceCommand(), seedCommand()}},
 		{"PostgreSQL and files:", []*cobra.Command{importCommand(), exportCommand(), verifyCommand(), migrateCommand()}},
+		{"Backup and recovery:", []*cobra.Command{backupCommand(), restoreCommand(), recoverCommand()}},
 		{"Security:", []*cobra.Command{certCommand(), tokenCommand()}},
 		{"This program:", []*cobra.Command{versionCommand()}},
 	} {

@@ -5,12 +5,14 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"headcount/access"
 	"headcount/config"
 	"headcount/node"
 )
@@ -36,15 +38,22 @@ type inForce struct {
 	failure error // why it is not all that they say
 }
 
-// openFiles reads the files of a node that starts.
-func openFiles(path, id string) (*files, error) {
-	c, err := config.Load(path)
-	if err != nil {
-		return nil, err
+func loadNode(path, id string) (c *config.Config, self config.Node, err error) {
+	if c, err = config.Load(path); err != nil {
+		return nil, self, err
 	}
 	self, ok := c.Node(id)
 	if !ok {
-		return nil, wrongUsage("--node %q is not in %s: it has %s", id, path, strings.Join(nodeIDs(c), ", "))
+		return nil, self, wrongUsage("--node %q is not in %s: it has %s", id, path, strings.Join(nodeIDs(c), ", "))
+	}
+	return c, self, nil
+}
+
+// openFiles reads the files of a node that starts.
+func openFiles(path, id string) (*files, error) {
+	c, self, err := loadNode(path, id)
+	if err != nil {
+		return nil, err
 	}
 	f := &files{path: path, self: self}
 	f.current.Store(&inForce{config: c})
@@ -94,13 +103,14 @@ func (f *files) follow(ctx context.Context, hangups <-chan os.Signal, logger *sl
 				continue
 			}
 		}
+		before := f.current.Load()
 		now := f.reload()
 		apply(now)
 		if now.failure != nil {
 			logger.Error("not all of the files is in force", "err", now.failure)
-		} else {
-			logger.Info("the files were read again")
 		}
+		access.Audit(logger, "reload", "complete", now.failure == nil, "tokens", len(now.policy.Tokens),
+			"settings", fileSettings(before.config, true).Differences(fileSettings(now.config, true)))
 	}
 }
 
@@ -114,4 +124,19 @@ func (f *files) notices() node.Notices {
 		n.CertificateExpires = now.expires.Unix()
 	}
 	return n
+}
+
+// checkFiles reads what a node would at its start, or what all nodes share if id is "".
+func checkFiles(path, id string, out io.Writer) error {
+	c, err := config.Load(path)
+	if err == nil {
+		_, err = c.Security.LoadTokens()
+	}
+	if err == nil && id != "" {
+		_, err = openFiles(path, id)
+	}
+	if err == nil {
+		_, err = fmt.Fprintln(out, path, "is valid")
+	}
+	return err
 }

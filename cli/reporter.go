@@ -14,15 +14,33 @@ import (
 
 // reporter joins the state of a node with that of its copying to PostgreSQL.
 type reporter struct {
-	node  *node.Node
-	sink  *pgsink.Sink // nil: users are not copied
-	files *files
+	node    *node.Node
+	sink    *pgsink.Sink // nil: users are not copied
+	files   *files
+	backups *scheduledBackups
 }
 
 // postgresStatus is what /cluster shows of PostgreSQL.
 type postgresStatus struct {
 	Configured bool `json:"configured"`
 	*pgsink.Status
+}
+
+// notices is [node.Options.Notices], so it does without the node.
+func (r reporter) notices() node.Notices {
+	n, backups := r.files.notices(), r.backups.state()
+	if n.Backup = backups.last; backups.failure != nil {
+		n.Warnings = append(n.Warnings, "its last backup failed: "+backups.failure.Error())
+	}
+	if r.sink == nil {
+		return n
+	}
+	for _, stream := range r.sink.Status().Streams {
+		if stream.Ahead != nil {
+			n.Warnings = append(n.Warnings, fmt.Sprintf("it found writes of shard %d in PostgreSQL that the cluster lacked: see docs/RECOVERY.md, unless headcount verify finds no difference", stream.Shard))
+		}
+	}
+	return n
 }
 
 // Cluster implements [api.Reporter].
@@ -33,7 +51,7 @@ func (r reporter) Cluster() any {
 		now := r.sink.Status()
 		postgres = postgresStatus{true, &now}
 	}
-	status.Postgres = postgres
+	status.Postgres, status.Settings = postgres, showSettings(r.node.Settings())
 	return status
 }
 
@@ -56,6 +74,9 @@ func (r reporter) Ready() api.Readiness {
 // WriteMetrics implements [api.Reporter].
 func (r reporter) WriteMetrics(w io.Writer) {
 	r.node.WriteMetrics(w)
+	if r.files.current.Load().config.Backup.To != "" {
+		metrics.WriteGaugeUint64(w, "headcount_backup_timestamp_seconds", uint64(r.backups.state().last.At))
+	}
 	if end := r.files.current.Load().expires; !end.IsZero() {
 		metrics.WriteGaugeFloat64(w, "headcount_certificate_remaining_seconds", time.Until(end).Seconds())
 	}

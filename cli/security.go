@@ -77,7 +77,7 @@ func (l *locks) load(c *config.Config, id string) error {
 	if tokensErr == nil && (c.Security.HasTokens() || l.policy.Tokens != nil) {
 		l.policy.Tokens = access.NewTokens(tokens...)
 		if !c.Security.HasTokens() {
-			tokensErr = errors.New("there are no tokens any more, so nobody is let in: to let everybody in, restart this node")
+			tokensErr = errors.New("there are no tokens any more, so nobody is let in now, and everybody after the next restart")
 		}
 	}
 	e, err := loadEncryption(c, id)
@@ -85,7 +85,10 @@ func (l *locks) load(c *config.Config, id string) error {
 		err = errors.New("security.peer_tls or http.tls requires less than before: that takes a restart")
 	}
 	if err == nil {
-		l.encryption, l.policy.RequireTLS, l.policy.RequireCertificate = e, c.HTTP.TLS >= config.Require, e.tls.AskClients
+		l.encryption, l.policy.RequireTLS = e, c.HTTP.TLS >= config.Require
+		if e.tls.AskClients {
+			l.policy.ClientCAs = e.tls.Authorities
+		}
 	}
 	return errors.Join(tokensErr, err)
 }
@@ -101,7 +104,7 @@ func (l *locks) warnings(self config.Node) (all []string) {
 	if !l.policy.RequireTLS && !isLoopback(self.Bind(self.HTTP)) {
 		lacks = append(lacks, "TLS of clients")
 	}
-	if l.policy.Tokens == nil && !l.policy.RequireCertificate && !isLoopback(self.Bind(self.HTTP)) {
+	if l.policy.Tokens == nil && !l.tls.AskClients && !isLoopback(self.Bind(self.HTTP)) {
 		lacks = append(lacks, "tokens")
 	}
 	if len(lacks) > 0 {

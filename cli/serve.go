@@ -21,8 +21,6 @@ import (
 	"headcount/cluster"
 	"headcount/config"
 	"headcount/node"
-	"headcount/pgsink"
-	"headcount/raftgroup"
 	"headcount/secure"
 )
 
@@ -31,15 +29,20 @@ const drainTimeout = 5 * time.Second
 
 func serveCommand() *cobra.Command {
 	var path, id, join string
+	var check bool
 	c := &cobra.Command{
 		Use: "serve", Short: "run one node of a cluster",
 		RunE: func(c *cobra.Command, _ []string) error {
+			if check {
+				return checkFiles(path, id, c.OutOrStdout())
+			}
 			return serve(c.Context(), path, id, join, c.ErrOrStderr())
 		},
 	}
 	c.Flags().StringVar(&path, "config", "cluster.yml", "the cluster's configuration `file`")
 	c.Flags().StringVar(&id, "node", "", "which of the file's nodes to run")
 	c.Flags().StringVar(&join, "join", "", "peer `address` of a member: ask it to admit this node to its cluster")
+	c.Flags().BoolVar(&check, "check", false, "only test the file and its tokens, and with --node that node's certificates")
 	return c
 }
 
@@ -124,15 +127,17 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 	}, logger)
 	ports.Update(first.tls)
 	options := nodeOptions(c, self, join, ports.Peers(peer), gossip, sink, logger)
-	options.Secure, options.Notices = ports.Dialled, f.notices
+	state := reporter{sink: sink, files: f, backups: new(scheduledBackups)}
+	options.Secure, options.Notices = ports.Dialled, state.notices
 	n, err := node.Open(options)
 	if err != nil {
 		return err
 	}
 	opened.Store(n)
+	state.node = n
 	defer func() { err = errors.Join(err, n.Close()) }()
 
-	server := api.New(n, reporter{n, sink, f}, api.Options{
+	server := api.New(n, state, api.Options{
 		BodyBytesMax: c.HTTP.BodyBytesMax, BulkBodyBytesMax: c.HTTP.BulkBodyBytesMax,
 		ReadTimeout: c.HTTP.ReadTimeout, WriteTimeout: c.HTTP.WriteTimeout, IdleTimeout: c.HTTP.IdleTimeout,
 		ConnectionsMax: c.HTTP.ConnectionsMax, ConnectionsPerIPMax: c.HTTP.ConnectionsPerIPMax,
@@ -144,11 +149,13 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 	defer following.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+	following.Go(func() { state.backups.run(ctx, n, f, logger) })
 	following.Go(func() {
 		defer stop()
 		f.follow(ctx, hangups, logger, func(now *inForce) {
 			ports.Update(now.tls)
 			server.SetPolicy(now.policy)
+			n.TakeFile(fileSettings(now.config, sink != nil))
 			if err := gossip.Encrypt(now.gossip); err != nil {
 				logger.Error("this node does not gossip: restart it", "err", err)
 			}
@@ -180,66 +187,4 @@ func serveHTTP(ctx, interrupted context.Context, server *api.Server, ln net.List
 		logger.Warn("requests were cut off", "err", err)
 	}
 	return <-served
-}
-
-func openSink(c config.Postgres, shards int, dir string, logger *slog.Logger) (*pgsink.Sink, error) {
-	if c.URL == "" {
-		logger.Warn("users are not copied to PostgreSQL: set postgres.url or " + config.PostgresURLEnv + " to change that")
-		return nil, nil
-	}
-	return pgsink.Open(c.URL, pgsink.Options{Shards: shards, FlushRowsMax: c.FlushRowsMax, Retention: c.Retention, Dir: dir, Logger: logger})
-}
-
-func nodeOptions(c *config.Config, self config.Node, join string, peer net.Listener, gossip *cluster.Gossip, sink *pgsink.Sink, logger *slog.Logger) node.Options {
-	o := node.Options{
-		Release: version(),
-		Self:    addresses(self), DataDir: self.Data, Listener: peer, Gossip: gossip,
-		Cluster: c.Cluster.Name, Shards: c.Cluster.Shards, BucketSeconds: int64(c.Cluster.BucketWidth / time.Second),
-		Settings: cluster.Settings{
-			SegmentsMax:   uint64(c.Cluster.SegmentsMax),
-			HistoryPoints: uint64(c.Cluster.HistoryPoints),
-			TickSchedule:  c.Tick.Schedule, TickTimeZone: c.Tick.TimeZone,
-		},
-		Join: join, VotersMax: c.Cluster.VotersMax,
-		WriteTimeout: c.Write.Timeout, QueueBytesMax: c.Write.QueueBytesMax, SkewMax: c.Tick.SkewMax,
-		Raft: raftgroup.Config{
-			HeartbeatTimeout: c.Raft.HeartbeatTimeout, ElectionTimeout: c.Raft.ElectionTimeout,
-			LeaderLeaseTimeout: c.Raft.LeaderLeaseTimeout, SnapshotBytes: c.Raft.SnapshotBytes,
-			TrailingBytes: c.Raft.TrailingBytes, DiskStallMax: c.Raft.DiskStallMax, LogStore: raftgroup.LogStoreKind(c.Raft.LogStore),
-		},
-		Schedule: func(expression, timeZone string) (node.Schedule, error) {
-			return config.ParseSchedule(expression, timeZone)
-		},
-		OutboxMemoryBytes: c.Postgres.OutboxMemoryBytes,
-		Fatal:             fatal(logger),
-		Logger:            logger,
-	}
-	for _, n := range c.Nodes {
-		o.Founders = append(o.Founders, addresses(n))
-	}
-	if sink != nil {
-		o.Settings.OutboxBytesMax = uint64(c.Postgres.OutboxBytesMax)
-		o.Settings.OutboxWindowBytesMax = uint64(c.Postgres.WindowBytesMax)
-		o.Settings.OutboxWindowSeconds = uint64(c.Postgres.WindowMax / time.Second)
-		o.Copy = func(ctx context.Context, incarnation string, shard uint32, outbox *node.Outbox) {
-			if err := sink.Run(ctx, pgsink.Stream{Incarnation: incarnation, Shard: shard}, outbox); err != nil {
-				logger.Error("copying to PostgreSQL ended: users of this shard wait in the outbox", "shard", shard, "err", err)
-			}
-		}
-		o.CopyFailure = sink.Failure
-	}
-	return o
-}
-
-func addresses(n config.Node) node.Addresses {
-	return node.Addresses{ID: n.ID, HTTP: n.HTTP, Peer: n.Peer, Gossip: n.Gossip}
-}
-
-// fatal ends the process at once. Nothing is closed or flushed: what is on disk is
-// not to be trusted further, and the other nodes take over sooner.
-func fatal(logger *slog.Logger) func(error) {
-	return func(err error) {
-		logger.Error("this node cannot go on", "err", err)
-		os.Exit(exitFailed)
-	}
 }

@@ -24,6 +24,9 @@ func tokenCommand() *cobra.Command {
 			if err != nil {
 				return wrongUsage("--role: %v", err)
 			}
+			if prefix == "" && c.Flags().Changed("prefix") {
+				return wrongUsage("--prefix is empty: leave it out for a token of all titles")
+			}
 			token, secret := access.NewToken(name, roles, prefix)
 			token.Name = cmp.Or(name, fmt.Sprintf("%s-%x", roleNames[0], token.Hash[:3]))
 			if err := config.CheckName(token.Name); err != nil {

@@ -40,8 +40,9 @@ type request struct {
 	minVersion  string         // for a read: wait until the node has it
 	age         *time.Duration // of a read: see Age
 	body        []byte
-	idempotent  bool // a repetition changes nothing
-	bulk        bool // the records before a refused one may have been applied
+	idempotent  bool   // a repetition changes nothing
+	key         string // by which the node knows a repetition
+	bulk        bool   // the records before a refused one may have been applied
 }
 
 func (r request) isRead() bool { return r.method == http.MethodGet }
@@ -49,18 +50,18 @@ func (r request) isRead() bool { return r.method == http.MethodGet }
 // attempt sends the request to one URL and decodes the reply into value, if any.
 // Its error is a *Problem or a *transportError, or says why the reply made no sense.
 func (c *Client) attempt(ctx context.Context, base string, r request, value any) (http.Header, error) {
+	if stream, ok := value.(*io.ReadCloser); ok {
+		return nil, c.open(ctx, base, r, stream)
+	}
 	attemptCtx, cancel := context.WithTimeout(ctx, c.options.AttemptTimeout)
 	defer cancel()
 	var connected atomic.Bool
 	attemptCtx = httptrace.WithClientTrace(attemptCtx, &httptrace.ClientTrace{
 		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
 	})
-	message, err := r.message(attemptCtx, base)
+	message, err := r.message(attemptCtx, base, c.options.Token)
 	if err != nil {
 		return nil, &transportError{sent: false, err: err}
-	}
-	if c.options.Token != "" {
-		message.Header.Set("Authorization", "Bearer "+c.options.Token)
 	}
 
 	status, header, body, err := c.exchange(message)
@@ -86,7 +87,7 @@ func (c *Client) attempt(ctx context.Context, base string, r request, value any)
 }
 
 // message builds the HTTP request.
-func (r request) message(ctx context.Context, base string) (*http.Request, error) {
+func (r request) message(ctx context.Context, base, token string) (*http.Request, error) {
 	target := base + r.path
 	if len(r.query) > 0 {
 		target += "?" + r.query.Encode()
@@ -95,11 +96,17 @@ func (r request) message(ctx context.Context, base string) (*http.Request, error
 	if err != nil {
 		return nil, err
 	}
+	if token != "" {
+		m.Header.Set("Authorization", "Bearer "+token)
+	}
 	if r.contentType != "" {
 		m.Header.Set("Content-Type", r.contentType)
 	}
 	if r.minVersion != "" {
 		m.Header.Set(headerMinVersion, r.minVersion)
+	}
+	if r.key != "" {
+		m.Header.Set("Idempotency-Key", r.key)
 	}
 	if r.idempotent {
 		// Sends no header. It lets net/http send the request once more when a

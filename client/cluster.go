@@ -17,6 +17,8 @@ type ClusterStatus struct {
 	Tick       TickStatus      `json:"tick"`
 	Postgres   PostgresStatus  `json:"postgres"`
 	Warnings   []string        `json:"warnings"` // what is wrong with the nodes' clocks
+
+	Settings map[string]string `json:"settings"` // the replicated ones, by their keys in cluster.yml
 }
 
 // ClusterSettings is what is fixed when the cluster is created, and its leader.
@@ -38,13 +40,20 @@ type NodeStatus struct {
 	State         string   `json:"state"`   // member, joining or leaving
 	Release       string   `json:"release"` // of its program, such as v1.2.0; "": not known
 	Version       int      `json:"version"` // of its messages and log entries; 0: not known
-	Alive         bool     `json:"alive"`   // as far as gossip knows
+	Alive         bool     `json:"alive"`   // it has reported lately
 	ClockOffsetMs float64  `json:"clockOffsetMs"`
 	NotReady      []string `json:"notReady"` // why it cannot serve; empty while it is ready or does not answer
 
-	CertificateExpires UnixSeconds `json:"certificateExpires"` // 0: it uses none
-	PeerTLS            string      `json:"peerTLS"`            // security.peer_tls, as it is in force
-	Warnings           []string    `json:"warnings"`
+	CertificateExpires UnixSeconds  `json:"certificateExpires"` // 0: it uses none
+	Backup             BackupStatus `json:"backup"`
+	PeerTLS            string       `json:"peerTLS"` // security.peer_tls, as it is in force
+	Warnings           []string     `json:"warnings"`
+}
+
+// BackupStatus is the last backup that a node has written by the schedule.
+type BackupStatus struct {
+	Path string      `json:"path"` // on that node
+	At   UnixSeconds `json:"at"`   // 0: none
 }
 
 // ShardStatus is one shard. Its index and outbox are those of its leader.
@@ -114,6 +123,11 @@ func (c *Client) Join(ctx context.Context, id, address string) error {
 // Leave removes the node from the cluster, once its shards are elsewhere.
 func (c *Client) Leave(ctx context.Context, id string) error {
 	return c.change(ctx, fmt.Sprintf("remove node %q", id), "/cluster/leave", map[string]string{"id": id})
+}
+
+// Set changes a replicated setting. Key and value are as in cluster.yml.
+func (c *Client) Set(ctx context.Context, key, value string) error {
+	return c.change(ctx, "set "+key, "/cluster/settings", map[string]string{"key": key, "value": value})
 }
 
 func (c *Client) change(ctx context.Context, doing, path string, document map[string]string) error {

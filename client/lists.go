@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,8 +16,8 @@ func (c *Client) Empty(ctx context.Context, title string) (Written, error) {
 }
 
 // Replace has the segment with take the place of the segment title, like a file that is renamed.
-// If nobody is in with, nothing changes, and the error has a [*Problem] with status 404. So has the
-// repetition of a replacement that was done.
+// If nobody is in with, nothing changes, and the error has a [*Problem] with status 404. The client's own
+// retries replace at most once.
 func (c *Client) Replace(ctx context.Context, title, with string) (Written, error) {
 	doing := fmt.Sprintf("replace %q with %q", title, with)
 	if !utf8.ValidString(with) {
@@ -27,6 +28,6 @@ func (c *Client) Replace(ctx context.Context, title, with string) (Written, erro
 		return Written{}, notSent(doing, err)
 	}
 	return c.write(ctx, request{
-		doing: doing, method: http.MethodPost, path: "/segments/" + escape(title) + "/replace", contentType: "application/json", body: body,
+		doing: doing, method: http.MethodPost, path: "/segments/" + escape(title) + "/replace", contentType: "application/json", body: body, key: rand.Text(),
 	})
 }

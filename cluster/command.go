@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"slices"
 )
 
 // commandVersion is raised when a command changes meaning.
@@ -19,11 +20,12 @@ type Command struct {
 	MarkMember  string    `json:"markMember,omitempty"`
 	MarkLeaving string    `json:"markLeaving,omitempty"`
 	RemoveNode  string    `json:"removeNode,omitempty"`
-	Settings    *Settings `json:"settings,omitempty"`
+	Settings    *Settings `json:"settings,omitempty"` // of cluster.yml
 
 	// Older programs refuse these.
 	BeginReplacement *Replacement `json:"beginReplacement,omitempty"` // its number is the next revision, or it is refused
 	EndReplacement   uint64       `json:"endReplacement,omitempty"`   // by number: all shards have it
+	Set              *Setting     `json:"set,omitempty"`
 }
 
 // Begin creates the cluster.
@@ -84,7 +86,9 @@ func (s *State) apply(c Command) (*State, error) {
 	case c.RemoveNode != "":
 		err = n.removeNode(c.RemoveNode)
 	case c.Settings != nil:
-		n.Settings = *c.Settings
+		n.takeFile(*c.Settings)
+	case c.Set != nil:
+		err = n.set(*c.Set)
 	case c.BeginReplacement != nil:
 		err = n.beginReplacement(*c.BeginReplacement)
 	case c.EndReplacement != 0:
@@ -169,6 +173,9 @@ func (s *State) removeNode(id string) error {
 	return nil
 }
 
+// replacedMax bounds the replacements that are remembered.
+const replacedMax = 256
+
 // beginReplacement refuses a request that was made for another document: meanwhile the segment With
 // may have taken the place of Title, and a second time would empty it.
 func (s *State) beginReplacement(r Replacement) error {
@@ -179,6 +186,7 @@ func (s *State) beginReplacement(r Replacement) error {
 		return refuse("segment %q is being replaced: wait until that is done", s.Replacement.Title)
 	}
 	s.Replacement = &r
+	s.Replaced = slices.Concat(s.Replaced[max(len(s.Replaced)+1-replacedMax, 0):], []string{r.Key})
 	return nil
 }
 

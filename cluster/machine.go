@@ -22,9 +22,12 @@ type Machine struct {
 }
 
 // NewMachine returns the machine of a cluster that is not created yet.
-func NewMachine() *Machine {
+func NewMachine() *Machine { return MachineOf(&State{Nodes: map[string]Node{}}) }
+
+// MachineOf returns a machine with this document.
+func MachineOf(s *State) *Machine {
 	m := &Machine{}
-	m.state.Store(&State{Nodes: map[string]Node{}})
+	m.state.Store(s)
 	m.mu.changed = make(chan struct{})
 	return m
 }

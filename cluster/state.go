@@ -15,6 +15,10 @@ type State struct {
 
 	// Replacement is one that is not done in all shards yet. Older programs refuse a document that has it.
 	Replacement *Replacement `json:"replacement,omitempty"`
+	// Replaced has the keys of the last replacements that have begun, the oldest first.
+	Replaced []string `json:"replaced,omitempty"`
+	// FromFile is what cluster.yml said last, once Settings may differ from that. Older programs refuse it too.
+	FromFile *Settings `json:"fromFile,omitempty"`
 }
 
 // Replacement gives the segment Title the memberships of the segment With.
@@ -22,6 +26,7 @@ type Replacement struct {
 	Title  string `json:"title"`
 	With   string `json:"with"`
 	Number uint64 `json:"number"` // the revision in which it began, so it grows
+	Key    string `json:"key"`    // of the request, so that its repetition is known
 }
 
 // Birth is what is fixed for the life of a cluster.
@@ -35,6 +40,14 @@ type Birth struct {
 	// group with all founders as voters: that data directory, once, and no later one
 	// under the same ID.
 	Founders []Founder `json:"founders"`
+	// Ancestors are the clusters that this one was restored or recovered from, the latest first.
+	Ancestors []Ancestor `json:"ancestors,omitempty"`
+}
+
+// Ancestor is a cluster whose state another one began with.
+type Ancestor struct {
+	Incarnation string   `json:"incarnation"`
+	Indexes     []uint64 `json:"indexes"` // by shard: the last entry that both have
 }
 
 // Founder is one of the first nodes, as it was then.
@@ -42,19 +55,6 @@ type Founder struct {
 	ID       string `json:"id"`
 	Instance string `json:"instance"`
 	Peer     string `json:"peer,omitempty"` // in logs of former versions: [State.Nodes] knows better
-}
-
-// Settings are the limits and schedules that all nodes must agree on.
-type Settings struct {
-	SegmentsMax    uint64 `json:"segmentsMax"`    // per shard
-	OutboxBytesMax uint64 `json:"outboxBytesMax"` // per shard; 0: nothing is copied to PostgreSQL
-	HistoryPoints  uint64 `json:"historyPoints"`
-
-	OutboxWindowBytesMax uint64 `json:"outboxWindowBytesMax"`          // per shard, of what PostgreSQL has
-	OutboxWindowSeconds  uint64 `json:"outboxWindowSeconds,omitempty"` // the same by age; 0: however old
-
-	TickSchedule string `json:"tickSchedule"`
-	TickTimeZone string `json:"tickTimeZone"`
 }
 
 // NodeState is where a node is in its life.

@@ -191,12 +191,12 @@ func TestReplacementsComeOneByOne(t *testing.T) {
 	}{
 		{"one", Command{BeginReplacement: &first}, ""},
 		{"the same again", Command{BeginReplacement: &first}, "has changed"},
-		{"another beside it", Command{BeginReplacement: &Replacement{"news", "news-new", at + 2}}, "is being replaced"},
+		{"another beside it", Command{BeginReplacement: &Replacement{Title: "news", With: "news-new", Number: at + 2}}, "is being replaced"},
 		{"the end of another", Command{EndReplacement: at}, "ended already"},
 		{"its end", Command{EndReplacement: at + 1}, ""},
 		{"its end again", Command{EndReplacement: at + 1}, "ended already"},
 		{"the first again", Command{BeginReplacement: &first}, "has changed"},
-		{"the next", Command{BeginReplacement: &Replacement{"sports", "sports-new", at + 3}}, ""},
+		{"the next", Command{BeginReplacement: &Replacement{Title: "sports", With: "sports-new", Number: at + 3}}, ""},
 	} {
 		err := apply(m, c.command)
 		if c.refusal == "" && err != nil || c.refusal != "" && (err == nil || !strings.Contains(err.Error(), c.refusal)) {

@@ -16,6 +16,7 @@ type Config struct {
 	Write    Write
 	Tick     Tick
 	Postgres Postgres
+	Backup   Backup
 	Raft     Raft
 	Log      Log
 
@@ -94,6 +95,13 @@ type Postgres struct {
 	Retention time.Duration // rows that expired longer ago are deleted; 0: they stay
 }
 
+// Backup says when one of the nodes writes a backup.
+type Backup struct {
+	To    string // directory; empty: never
+	Every time.Duration
+	Keep  int // files
+}
+
 // Raft holds the timings and thresholds of every Raft group of a node.
 type Raft struct {
 	HeartbeatTimeout   time.Duration // without word from a leader a follower asks for votes
@@ -156,6 +164,7 @@ func Default() *Config {
 			WindowMax:         day,
 			OutboxMemoryBytes: 4 * mib,
 		},
+		Backup: Backup{Every: 6 * time.Hour, Keep: 28},
 		Raft: Raft{
 			HeartbeatTimeout:   time.Second,
 			ElectionTimeout:    time.Second,

@@ -135,12 +135,12 @@ func TestEveryKeyReachesItsField(t *testing.T) {
 			continue
 		}
 		for j := range v.Field(i).NumField() {
-			if v.Field(i).Field(j).Equal(d.Field(i).Field(j)) {
+			if reflect.DeepEqual(v.Field(i).Field(j).Interface(), d.Field(i).Field(j).Interface()) {
 				t.Errorf("%s.%s kept its default", name, v.Field(i).Type().Field(j).Name)
 			}
 		}
 	}
-	if got.Write.DefaultLifetime.String() != "36h0m0s" || got.Raft.SnapshotBytes != 2<<30 || got.Cluster.Shards != 8 || got.Raft.LogStore != "bolt" {
+	if got.HTTP.Origins[0] != "https://dash.example" || got.Write.DefaultLifetime.String() != "36h0m0s" || got.Raft.SnapshotBytes != 2<<30 || got.Cluster.Shards != 8 || got.Raft.LogStore != "bolt" {
 		t.Errorf("values went astray: %+v", got)
 	}
 }
@@ -156,6 +156,17 @@ http:
   stop_delay: 4s
   connections_max: 5
   connections_per_ip_max: 4
+  tls: mutual
+  cert_file: a.crt
+  key_file: a.key
+  origins: ["https://Dash.example:443/"]
+security:
+  certs: /etc/a
+  peer_tls: dial
+  tokens: [{name: a, roles: [read], prefix: a-, hash: "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"}]
+  tokens_file: a.yml
+  metrics: open
+backup: {to: /var/a, every: 1d, keep: 3}
 write: {timeout: 250ms, queue_bytes_max: 1MiB, default_lifetime: 1d12h, lifetime_max: 30d}
 tick: {schedule: "@every 30s", time_zone: Europe/Berlin, skew_max: 1s}
 postgres: {url: "postgres://u:p@h/d", flush_rows_max: 10, outbox_bytes_max: 1GiB, window_bytes_max: 0, window_max: 1h, outbox_memory_bytes: 1MiB, retention: 90d}

@@ -5,6 +5,10 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
 )
 
 // PostgresURLEnv names the environment variable that fills postgres.url where
@@ -63,3 +67,19 @@ func Parse(name string, data []byte) (*Config, error) {
 	}
 	return c, nil
 }
+
+// DefaultWith returns the defaults, but for one key of a section, such as tick.schedule.
+func DefaultWith(key, value string) (*Config, error) {
+	c, r := Default(), newReader("")
+	node := &yaml.Node{Kind: yaml.ScalarNode, Value: value}
+	for _, name := range slices.Backward(strings.Split(key, ".")) {
+		node = &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{{Kind: yaml.ScalarNode, Value: name}, node}}
+	}
+	if r.mapping("", node, keys(c)); len(r.problems) > 0 {
+		return nil, fmt.Errorf("%s: %s", key, r.problems[0].What)
+	}
+	return c, nil
+}
+
+// FormatBytes writes a size as the file takes it.
+func FormatBytes(n uint64) string { return formatBytes(int64(n)) }

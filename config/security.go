@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"net/url"
 	"slices"
@@ -67,10 +68,17 @@ func tokens(target *[]access.Token) key {
 		return []key{
 			text("name", &t.Name, checkName).required("what the log is to call it"),
 			words("roles", &t.Roles, access.ParseRoles).required("some of [read, write, operate]"),
-			text("prefix", &t.Prefix, anyText),
+			text("prefix", &t.Prefix, checkPrefix),
 			value("hash", &t.Hash, func(node *yaml.Node) (access.Hash, error) { return access.ParseHash(node.Value) }).required("what headcount token new prints"),
 		}
 	}, func(*access.Token) {})
+}
+
+func checkPrefix(s string) error {
+	if s == "" {
+		return errors.New("is empty: leave it out for a token of all titles")
+	}
+	return nil
 }
 
 // CheckName says what is wrong with the name of a node, a token or a client.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 
@@ -70,7 +71,9 @@ type heldSegment struct {
 // Snapshot takes a snapshot without copying memberships: Apply copies a part of a table when
 // it first writes to it, unless that part has been persisted.
 // It implements [raft.FSM].
-func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
+func (m *Machine) Snapshot() (raft.FSMSnapshot, error) { return m.snapshot(), nil }
+
+func (m *Machine) snapshot() *snapshot {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	st := m.mu.state
@@ -106,7 +109,7 @@ func (m *Machine) Snapshot() (raft.FSMSnapshot, error) {
 		c.statuses = slices.Clone(o.statuses)
 		s.origins[name] = c
 	}
-	return s, nil
+	return s
 }
 
 func (s *snapshot) hold(seg *segment) {
@@ -143,11 +146,7 @@ func (c Config) append(b []byte) []byte {
 
 // Persist writes the snapshot. It implements [raft.FSMSnapshot].
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
-	f := newFrameWriter(sink)
-	err := s.write(f)
-	if err == nil {
-		err = f.w.Flush()
-	}
+	err := s.writeTo(sink)
 	if err != nil {
 		_ = sink.Cancel() // if it fails too, that came of err
 	} else {
@@ -157,6 +156,14 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 		return fmt.Errorf("writing the snapshot of shard %d: %w", s.machine.config.Shard, err)
 	}
 	return nil
+}
+
+func (s *snapshot) writeTo(w io.Writer) error {
+	f := newFrameWriter(w)
+	if err := s.write(f); err != nil {
+		return err
+	}
+	return f.w.Flush()
 }
 
 func (s *snapshot) write(f *frameWriter) error {

@@ -22,7 +22,7 @@ func (n *Node) leadCluster(ctx context.Context) {
 		if state.Birth == nil {
 			return // bootstrap is creating it
 		}
-		if want := n.wantedSettings(state.Settings); want != state.Settings {
+		if want := n.wantedSettings(state.FileSettings()); want != state.FileSettings() {
 			n.try(ctx, cluster.Command{Settings: &want}, "settings replicated", "settings", want)
 		}
 		n.advanceNodes(ctx, state)
@@ -31,18 +31,6 @@ func (n *Node) leadCluster(ctx context.Context) {
 			logger: n.logger.With("group", "cluster"),
 		}.reconcile(ctx)
 	})
-}
-
-// wantedSettings returns what this node's configuration asks for. A configuration without
-// PostgreSQL does not end the copying that other nodes do: on one node out of several it is a
-// mistake, and PostgreSQL would never get what is acknowledged meanwhile.
-func (n *Node) wantedSettings(have cluster.Settings) cluster.Settings {
-	want := n.options.Settings
-	if want.OutboxBytesMax == 0 {
-		want.OutboxBytesMax = have.OutboxBytesMax
-		want.OutboxWindowBytesMax, want.OutboxWindowSeconds = have.OutboxWindowBytesMax, have.OutboxWindowSeconds
-	}
-	return want
 }
 
 // try proposes a command, and logs a failure: the next round tries again.

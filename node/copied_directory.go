@@ -93,6 +93,7 @@ func (n *Node) introduce(ctx context.Context, to string) error {
 	if err != nil {
 		return err
 	}
+	n.yieldTo(h.ID, h.ancestry)
 	if h.Other != "" {
 		return n.secondTo(h.Other)
 	}

@@ -22,6 +22,7 @@ const (
 // hello is what a node answers to whoever asks who it is.
 type hello struct {
 	clockReport
+	ancestry
 	ID          string `json:"id"`
 	Instance    string `json:"instance"`
 	HTTP        string `json:"http"`
@@ -31,6 +32,7 @@ type hello struct {
 	// Known is the instance that its cluster has for the asking node's ID.
 	Known   string `json:"known,omitempty"`
 	Process string `json:"process,omitempty"` // see [process]
+	Version int    `json:"version,omitempty"` // 0: before 3
 	Running bool   `json:"running,omitempty"`
 	Other   string `json:"other,omitempty"` // where another process runs with the data of the one to be registered
 }
@@ -52,9 +54,9 @@ func (n *Node) answerHello(ctx context.Context, payload []byte) ([]byte, error) 
 	}
 	self := n.options.Self
 	h := hello{
-		clockReport: n.clock.report(),
-		ID:          self.ID, Instance: n.who.Instance, HTTP: self.HTTP, Peer: self.Peer, Gossip: self.Gossip,
-		Process: n.process, Running: n.running.Load(),
+		clockReport: n.clock.report(), ancestry: n.ancestry(),
+		ID: self.ID, Instance: n.who.Instance, HTTP: self.HTTP, Peer: self.Peer, Gossip: self.Gossip,
+		Process: n.process, Running: n.running.Load(), Version: version,
 	}
 	if asking.Register != nil {
 		h.Other = n.register(ctx, asking.ID, *asking.Register)
@@ -139,6 +141,9 @@ func (n *Node) askToJoin(ctx context.Context) {
 	err := n.sendMembership(ctx, func(ctx context.Context, payload []byte) ([]byte, error) {
 		return n.transport.Call(ctx, n.options.Join, kindJoin, payload)
 	}, membershipRequest{ID: self.ID, Address: self.Peer})
+	if errors.Is(err, transport.ErrNotSent) && speaksHTTP(ctx, n.options.Join) {
+		err = errors.New(isHTTPPort)
+	}
 	if err != nil {
 		n.setOutside(fmt.Sprintf("%s did not admit it: %v", n.options.Join, err))
 		return

@@ -56,7 +56,7 @@ func (d *damage) String() string {
 	text := "is damaged here (" + d.what + "): this node neither votes nor answers for it until the others have sent it anew"
 	if why := d.waits.Load(); why != nil {
 		text += ". They cannot yet (" + *why + "): start those that are missing, and upgrade those that are older, " +
-			"or let this node leave, remove its data directory, and let it join anew. If a majority is lost for good, see docs/OPERATIONS.md"
+			"or let this node leave, remove its data directory, and let it join anew. If a majority is lost for good, see docs/RECOVERY.md"
 	}
 	return text
 }

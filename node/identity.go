@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"sync/atomic"
 
 	"headcount/cluster"
+	"headcount/internal/durable"
 	"headcount/internal/lockfile"
 	"headcount/transport"
 )
@@ -31,10 +33,12 @@ type identity struct {
 	// the cluster group has a leader, and to find that one the nodes need each other's addresses. nil
 	// before this node is in a cluster.
 	Document *cluster.State `json:"document,omitempty"`
+	// Invited are nodes that this one, which was restored or recovered, takes in once they answer.
+	Invited []string `json:"invited,omitempty"`
 
 	dir    string
 	lock   *os.File
-	mu     sync.Mutex                    // guards Groups, Document, and the file
+	mu     sync.Mutex                    // guards Groups, Document, Invited, and the file
 	latest atomic.Pointer[cluster.State] // Document, for readers that must not wait for the disk
 }
 
@@ -64,6 +68,9 @@ func lockDir(dir string) (*os.File, error) {
 }
 
 func (w *identity) load() error {
+	if err := finishRebuild(w.dir); err != nil {
+		return err
+	}
 	old, err := w.read()
 	switch {
 	case err != nil:
@@ -80,6 +87,7 @@ func (w *identity) load() error {
 		return fmt.Errorf("data directory %s belongs to cluster %q, not %q: give this node another one, or correct cluster.name", w.dir, old.Cluster, w.Cluster)
 	default:
 		w.Instance, w.Epoch, w.Groups, w.Document = old.Instance, old.Epoch, old.Groups, old.Document
+		w.Invited = old.Invited
 		w.latest.Store(old.Document)
 	}
 	w.Epoch++
@@ -152,6 +160,12 @@ func (w *identity) knows(group string) bool {
 	return slices.Contains(w.Groups, group)
 }
 
+func (w *identity) invites(id string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Contains(w.Invited, id)
+}
+
 // keep stores the cluster's document if it is newer than the stored one: after a start the log
 // yields all older ones again.
 func (w *identity) keep(s *cluster.State) error {
@@ -161,6 +175,7 @@ func (w *identity) keep(s *cluster.State) error {
 		return nil
 	}
 	w.Document = s
+	w.Invited = slices.DeleteFunc(w.Invited, func(id string) bool { return s.Nodes[id].ID != "" })
 	w.latest.Store(s)
 	return w.save()
 }
@@ -190,27 +205,11 @@ func (w *identity) save() error {
 	return nil
 }
 
-// writeFileSync replaces a file so that after a crash either the old or the new
-// content is there, and the new one once it has returned.
 func writeFileSync(path string, data []byte) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".new-*")
-	if err != nil {
+	return durable.Replace(path, 0o600, func(w io.Writer) error {
+		_, err := w.Write(data)
 		return err
-	}
-	defer func() { _ = os.Remove(f.Name()) }()
-	_, err = f.Write(data)
-	err = errors.Join(err, f.Sync(), f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return err
-	}
-	d, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	})
 }
 
 func (w *identity) close() error { return w.lock.Close() }

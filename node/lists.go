@@ -1,7 +1,11 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
@@ -16,7 +20,7 @@ import (
 func (n *Node) Empty(title []byte) (fsm.Status, []ShardIndex, error) {
 	c, err := n.writable()
 	if err == nil {
-		err = n.knowsLists(c)
+		err = n.allHaveVersion3()
 	}
 	if err != nil {
 		return 0, nil, err
@@ -61,23 +65,28 @@ func (c *core) writeEverywhere(ctx context.Context, r fsm.Record) (status fsm.St
 }
 
 // Replace gives the segment title the memberships of the segment with, which is gone then. The error
-// is a *NotFound if there is no such segment, a *NotApplied or an *Unknown.
+// is a *NotFound if there is no such segment, a *NotApplied or an *Unknown. A repetition with the same key, unless
+// that is empty, changes nothing, even if a late write has made the segment with again.
 //
 // It must be neither half done nor done twice: in the shards that have it, with is absent, and a
 // second time would empty the title. So it is written to the cluster's document first, one at a time,
 // and under a number that makes a shard apply it once. The cluster group's leader carries it out,
 // whoever that is by then, and takes it out of the document when all shards have it.
-func (n *Node) Replace(title, with []byte) ([]ShardIndex, error) {
+func (n *Node) Replace(title, with, key []byte) ([]ShardIndex, error) {
 	c, err := n.writable()
 	if err == nil {
-		err = n.knowsLists(c)
+		err = n.allHaveVersion3()
 	}
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(n.ctx, n.options.WriteTimeout)
 	defer cancel()
-	if err := n.replaceSegment(ctx, cluster.Replacement{Title: string(title), With: string(with)}); err != nil {
+	if i := slices.IndexFunc(c.replicas, func(r *replica) bool { return r.disputed.Load() }); i >= 0 { // readers would wait for it
+		return nil, &NotApplied{Reason: fmt.Sprintf("shard %d %s", i, disputedReason), RetryAfter: time.Second}
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %s", title, with, cmp.Or(string(key), rand.Text())))
+	if err := n.replaceSegment(ctx, cluster.Replacement{Title: string(title), With: string(with), Key: hex.EncodeToString(sum[:12])}); err != nil {
 		return nil, err
 	}
 	// Every shard has applied it, so what their leaders have now includes it.
@@ -100,7 +109,9 @@ func (n *Node) replaceSegment(ctx context.Context, r cluster.Replacement) error 
 	for {
 		changed := n.cluster.Changed()
 		state := n.cluster.State()
-		if p := state.Replacement; p != nil {
+		if p := state.Replacement; slices.Contains(state.Replaced, r.Key) && (p == nil || p.Key != r.Key) {
+			return nil
+		} else if p != nil {
 			same := p.Title == r.Title && p.With == r.With
 			if err := n.awaitReplacement(ctx, p.Number, same); err != nil {
 				return err

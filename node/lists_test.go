@@ -60,7 +60,7 @@ func TestListIsReplacedOnce(t *testing.T) {
 		var asking sync.WaitGroup
 		for id, n := range c.nodes {
 			asking.Go(func() {
-				at, err := n.Replace([]byte("sports"), []byte("sports-new"))
+				at, err := n.Replace([]byte("sports"), []byte("sports-new"), nil)
 				var gone *NotFound
 				var open *Unknown
 				if errors.As(err, &gone) || errors.As(err, &open) {
@@ -80,7 +80,7 @@ func TestListIsReplacedOnce(t *testing.T) {
 				return n.cluster.State().Replacement == nil && n.group.Status().Applied == n.group.LastIndex()
 			}, func() any { return n.cluster.State() })
 		}
-		_, err := c.nodes["n2"].Replace([]byte("sports"), []byte("sports-new"))
+		_, err := c.nodes["n2"].Replace([]byte("sports"), []byte("sports-new"), nil)
 		var gone *NotFound
 		if !errors.As(err, &gone) {
 			t.Errorf("a replacement with what is gone: %v", err)
@@ -149,7 +149,7 @@ func TestListsAreReplacedWhileLeadershipsMove(t *testing.T) {
 		c.upload(c.nodes["n1"], "sports-new", size)
 		n := c.nodes[fmt.Sprintf("n%d", 1+round%3)]
 		for {
-			_, err := n.Replace([]byte("sports"), []byte("sports-new"))
+			_, err := n.Replace([]byte("sports"), []byte("sports-new"), nil)
 			var gone *NotFound
 			if err == nil || errors.As(err, &gone) { // an attempt before it has done it
 				break
@@ -211,8 +211,21 @@ func TestReadersSeeTheOldListOrTheNew(t *testing.T) {
 	}
 	for round := range 6 {
 		c.upload(c.nodes["n1"], "sports-new", 1000*(1+round%2))
-		if _, err := c.nodes["n2"].Replace([]byte("sports"), []byte("sports-new")); err != nil {
+		if _, err := c.nodes["n2"].Replace([]byte("sports"), []byte("sports-new"), nil); err != nil {
 			t.Fatal(err)
+		}
+	}
+}
+
+func TestRepeatedReplacementIgnoresALateWrite(t *testing.T) {
+	c := newTestCluster(t, 3, 2)
+	c.startAll()
+	c.awaitLists()
+	for i, users := range []int{100, 1} {
+		n := c.nodes[fmt.Sprint("n", i+1)]
+		c.upload(n, "sports-new", users)
+		if _, err := n.Replace([]byte("sports"), []byte("sports-new"), []byte("key")); err != nil || c.count("n3", "sports") != 100 {
+			t.Fatalf("%d users, %v", c.count("n3", "sports"), err)
 		}
 	}
 }

@@ -5,10 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"headcount/cluster"
@@ -26,6 +22,7 @@ type membershipRequest struct {
 	Address string               `json:"address,omitempty"`
 	Node    *cluster.Node        `json:"node,omitempty"`
 	Replace *cluster.Replacement `json:"replace,omitempty"`
+	Set     *cluster.Setting     `json:"set,omitempty"`
 	// Incarnation is that of the sender's cluster, if it is in one: the address may be of
 	// another cluster by now.
 	Incarnation string `json:"incarnation,omitempty"`
@@ -59,7 +56,7 @@ func (m membershipReply) refusal() error {
 // has registered it; the node then catches up and votes by itself. The error is a
 // *Refused, a *NotApplied or an *Unknown.
 func (n *Node) Join(id, address string) error {
-	if _, err := n.born(); err != nil {
+	if err := n.checkMajority(n.ctx); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
@@ -71,7 +68,7 @@ func (n *Node) Join(id, address string) error {
 // It returns when the node is out. The error is a *Refused, a *NotFound, a *NotApplied, or an
 // *Unknown, also when the node is still on its way out.
 func (n *Node) Leave(id string) error {
-	if _, err := n.born(); err != nil {
+	if err := n.checkMajority(n.ctx); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(n.ctx, leaveTimeout)
@@ -203,6 +200,8 @@ func (n *Node) changeMembership(ctx context.Context, kind transport.Kind, r memb
 		return n.join(ctx, r.ID, r.Address)
 	case kindLeave:
 		return n.leave(ctx, r.ID)
+	case kindSet:
+		return n.command(ctx, cluster.Command{Set: r.Set})
 	case kindReplace:
 		if r.Replace == nil {
 			return errors.New("replacement without segments")
@@ -236,75 +235,4 @@ func (n *Node) command(ctx context.Context, c cluster.Command) error {
 		return refusal
 	}
 	return nil
-}
-
-// join checks the node that is to be added, and registers it.
-func (n *Node) join(ctx context.Context, id, address string) error {
-	state := n.cluster.State()
-	h, err := n.identify(ctx, address)
-	switch {
-	case err != nil:
-		return refused("no Headcount node of this cluster's name answers at %s (%v): start it there first, and give its peer address, not its HTTP address", address, brief(err))
-	case h.ID != id:
-		return refused("the node at %s is %s, not %s: correct one of the two", address, h.ID, id)
-	case state.Birth == nil:
-		return errors.New("the cluster is not created yet")
-	}
-	if known, ok := state.Nodes[id]; ok && known.Instance == h.Instance && known.State != cluster.Leaving {
-		return nil // asked before
-	}
-	if h.Incarnation != "" {
-		return refused("node %s has the data of a cluster, be it this one, which it has left: stop it, remove its data directory, and start it again", id)
-	}
-	if len(state.Nodes) >= n.options.VotersMax {
-		return refused("the cluster has %d nodes, and every node votes in every shard: no more than %d are allowed (cluster.voters_max)", len(state.Nodes), n.options.VotersMax)
-	}
-	return n.command(ctx, cluster.Command{AddNode: &cluster.Node{
-		ID: id, Instance: h.Instance, HTTP: h.HTTP, Peer: address, Gossip: h.Gossip,
-	}})
-}
-
-// leave checks that the cluster works without a node, and begins its removal.
-func (n *Node) leave(ctx context.Context, id string) error {
-	state := n.cluster.State()
-	leaver, ok := state.Nodes[id]
-	if !ok {
-		return &NotFound{fmt.Sprintf("there is no node %s: the nodes are %s", id, strings.Join(state.NodeIDs(), ", "))}
-	}
-	if leaver.State == cluster.Leaving {
-		return nil // asked before
-	}
-	// A joining node may vote in a shard already, so it counts too.
-	voters := state.Holders(0)
-	rest := slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return v == id })
-	alive := n.countAnswering(ctx, state, rest)
-	if len(rest) == 0 {
-		return refused("node %s is the last one that votes: without it the cluster is no more", id)
-	}
-	if alive < len(rest)/2+1 {
-		return refused("without node %s only %d of %d voters would be alive, which is no majority: bring the others back first", id, alive, len(rest))
-	}
-	return n.command(ctx, cluster.Command{MarkLeaving: id})
-}
-
-// countAnswering counts the nodes that answer now: a report may be seconds old.
-func (n *Node) countAnswering(ctx context.Context, state *cluster.State, ids []string) int {
-	var answers atomic.Int32
-	var asking sync.WaitGroup
-	for _, id := range ids {
-		asking.Go(func() {
-			if id != n.options.Self.ID {
-				address, err := n.peers.address(id)
-				if err != nil {
-					return
-				}
-				if h, err := n.identify(ctx, address); err != nil || h.Instance != state.Nodes[id].Instance {
-					return
-				}
-			}
-			answers.Add(1)
-		})
-	}
-	asking.Wait()
-	return int(answers.Load())
 }

@@ -48,6 +48,9 @@ type Node struct {
 	stopping atomic.Bool
 	overlaps overlaps
 
+	file      atomic.Pointer[cluster.Settings] // what cluster.yml says now
+	backingUp atomic.Bool
+
 	process    string      // the name of this process: see newProcess
 	running    atomic.Bool // it is registered: see introduceToAll
 	introduced sync.Map    // the addresses of nodes that have registered it
@@ -66,6 +69,7 @@ func Open(o Options) (_ *Node, err error) {
 	o.Founders = slices.Clone(o.Founders)
 	slices.SortFunc(o.Founders, func(a, b Addresses) int { return strings.Compare(a.ID, b.ID) })
 	n := &Node{options: o, clock: newClock(o.Self.ID, o.SkewMax, o.Logger), cluster: cluster.NewMachine(), overlaps: newOverlaps(), logger: o.Logger}
+	n.TakeFile(o.Settings)
 	n.process, n.started = newProcess(), time.Now()
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	if n.who, err = openIdentity(o.DataDir, o.Self.ID, o.Cluster); err != nil {
@@ -90,7 +94,7 @@ func Open(o Options) (_ *Node, err error) {
 	n.peers = &peers{
 		self: o.Self.ID, transport: n.transport, machine: n.cluster, clock: n.clock, founders: o.Founders, logger: n.logger,
 		document: n.document, own: n.report, commits: n.commits, heard: n.compareDigests,
-		register: n.register, refused: func(other string) { o.Fatal(n.secondTo(other)) },
+		yieldTo: n.yieldTo, register: n.register, refused: func(other string) { o.Fatal(n.secondTo(other)) },
 	}
 	n.peers.mu.reports = make(map[string]heardReport)
 	n.peers.mu.moved = make(map[string]movedNode)
@@ -125,6 +129,7 @@ func (n *Node) run() {
 	n.done.Go(func() { n.keepClock(n.ctx) })
 	n.done.Go(func() { n.keepCore(n.ctx) })
 	n.done.Go(func() { n.enterCluster(n.ctx) })
+	n.done.Go(func() { n.admitInvited(n.ctx) })
 	n.done.Go(func() { n.keepGossip(n.ctx) })
 	n.done.Go(func() { n.rememberGroups(n.ctx, n.group) })
 	n.done.Go(func() { raftgroup.TakeSnapshots(n.ctx, n.groups) })

@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"headcount/backup"
 	"headcount/cluster"
 	"headcount/raftgroup"
 )
@@ -15,9 +16,10 @@ type Addresses struct{ ID, HTTP, Peer, Gossip string }
 
 // Notices are what operators should know of a node's process.
 type Notices struct {
-	CertificateExpires int64    `json:"certificateExpires,omitempty"` // Unix seconds: the first that it uses does
-	PeerTLS            string   `json:"peerTLS,omitempty"`            // security.peer_tls, as it is in force
-	Warnings           []string `json:"warnings,omitempty"`
+	CertificateExpires int64       `json:"certificateExpires,omitempty"` // Unix seconds: the first that it uses does
+	PeerTLS            string      `json:"peerTLS,omitempty"`            // security.peer_tls, as it is in force
+	Backup             backup.File `json:"backup,omitzero"`              // the last that it has written by the schedule
+	Warnings           []string    `json:"warnings,omitempty"`
 }
 
 // Options are what a node needs to run.
@@ -41,6 +43,8 @@ type Options struct {
 	// Settings are what this node's configuration says. The cluster group's
 	// leader replicates its own.
 	Settings cluster.Settings
+	// ParseSetting returns settings in which a key of cluster.yml has a value.
+	ParseSetting func(key, value string) (cluster.Settings, error)
 	// Join is the peer address of a member to ask for admission, "" to wait.
 	Join      string
 	VotersMax int // nodes that a cluster may have, since every node votes in every shard

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"headcount/cluster"
 	"headcount/fsm"
 )
 
@@ -82,6 +83,9 @@ func (o *Outbox) Reach(ctx context.Context) (uint64, error) {
 // Dropped returns the index up to which entries have left the outbox; all later ones are
 // there.
 func (o *Outbox) Dropped() uint64 { return o.replica.machine.OutboxDropped() }
+
+// Ancestors returns the clusters whose logs this one continues, the latest first.
+func (o *Outbox) Ancestors() []cluster.Ancestor { return o.replica.cluster.State().Birth.Ancestors }
 
 // Owns reports whether a user belongs to this shard.
 func (o *Outbox) Owns(id []byte) bool {

@@ -3,9 +3,11 @@ package node
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
+	"syscall"
 	"time"
 
 	"headcount/cluster"
@@ -24,6 +26,7 @@ const (
 // rests on it alone.
 type report struct {
 	clockReport
+	ancestry
 	Notices
 	Node     string                 `json:"node"`
 	Instance string                 `json:"instance"`
@@ -64,6 +67,7 @@ type peers struct {
 	heard     func(report)             // another's has arrived
 	register  func(ctx context.Context, id string, p process) (other string)
 	refused   func(other string) // another process runs with this node's data
+	yieldTo   func(id string, theirs ancestry)
 	mu        struct {
 		sync.Mutex
 		reports   map[string]heardReport
@@ -166,6 +170,9 @@ func (p *peers) exchange(ctx context.Context, id string, mine []byte) {
 	defer cancel()
 	sent := p.clock.read()
 	reply, err := p.call(ctx, id, kindReport, mine)
+	if errors.Is(err, syscall.ECONNREFUSED) { // its process has ended
+		p.forget(id)
+	}
 	if err != nil {
 		p.logger.Debug("no report", "node", id, "err", err)
 		return
@@ -175,6 +182,7 @@ func (p *peers) exchange(ctx context.Context, id string, mine []byte) {
 		p.logger.Warn("a report that cannot be read", "from", id, "err", err)
 		return
 	}
+	p.yieldTo(id, theirs.ancestry)
 	if theirs.Other != "" {
 		p.refused(theirs.Other)
 		return

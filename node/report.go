@@ -1,6 +1,10 @@
 package node
 
-import "headcount/raftgroup"
+import (
+	"strings"
+
+	"headcount/raftgroup"
+)
 
 // report says what this node is and has.
 func (n *Node) report() report {
@@ -10,6 +14,13 @@ func (n *Node) report() report {
 	if n.options.Notices != nil {
 		r.Notices = n.options.Notices()
 	}
+	if keys := n.settingsNotInForce(); len(keys) > 0 {
+		r.Warnings = append(r.Warnings, "its cluster.yml has other values than the cluster for "+strings.Join(keys, ", "))
+	}
+	for _, f := range n.invited() {
+		r.Warnings = append(r.Warnings, f.ID+" of its cluster.yml has not joined yet: start it with an empty data directory")
+	}
+	r.ancestry = n.ancestry()
 	r.Stopping = n.stopping.Load()
 	_, r.NotReady = n.Ready()
 	r.Groups[n.group.Name()] = reportGroup(n.group)

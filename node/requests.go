@@ -21,6 +21,7 @@ const (
 	kindTerm      transport.Kind = 8  // a shard's latest term that you know of
 	kindDemote    transport.Kind = 9  // my replica of a group is damaged: take its vote away
 	kindReplace   transport.Kind = 10 // begin a replacement; to the cluster group's leader
+	kindSet       transport.Kind = 11 // a setting; to the same
 )
 
 // handleRequests registers what this node answers on the peer port.
@@ -33,7 +34,7 @@ func (n *Node) handleRequests() {
 		return r.group.Term(), nil
 	}))
 	n.handle(kindDemote, n.answerDemotion)
-	for _, kind := range []transport.Kind{kindJoin, kindLeave, kindUpdate, kindReplace} {
+	for _, kind := range []transport.Kind{kindJoin, kindLeave, kindUpdate, kindReplace, kindSet} {
 		n.handle(kind, n.answerMembership(kind))
 	}
 }

@@ -105,9 +105,8 @@ func (n *Node) openCore(state *cluster.State) (*core, error) {
 
 func shardName(shard uint32) string { return fmt.Sprintf("shard-%d", shard) }
 
-// openReplica opens this node's replica of a shard, which may be damaged. One that takes the place of a
-// damaged replica begins with nothing.
-func (n *Node) openReplica(birth cluster.Birth, shard uint32, inPlaceOf *replica) (*replica, error) {
+// newMachine returns an empty machine that keeps so many bytes of its outbox in memory; 0: all.
+func newMachine(birth cluster.Birth, shard uint32, spoolDir string, bytes int64) (*fsm.Machine, error) {
 	config := fsm.Config{
 		Shard: shard, HashKey: [16]byte(birth.HashKey), BucketSeconds: birth.BucketSeconds, Born: birth.At,
 		BlockBytes: outboxBlockBytes,
@@ -116,8 +115,18 @@ func (n *Node) openReplica(birth cluster.Birth, shard uint32, inPlaceOf *replica
 		return nil, fmt.Errorf("incarnation: %w", err)
 	}
 	machine := fsm.New(config)
-	if bytes := n.options.OutboxMemoryBytes; bytes > 0 {
-		machine.UseSpool(fsm.Spool{Dir: n.spoolDir(), MemoryBytes: bytes, FloodBytes: max(floodFactor*bytes, floodBytesMin)})
+	if bytes > 0 {
+		machine.UseSpool(fsm.Spool{Dir: spoolDir, MemoryBytes: bytes, FloodBytes: max(floodFactor*bytes, floodBytesMin)})
+	}
+	return machine, nil
+}
+
+// openReplica opens this node's replica of a shard, which may be damaged. One that takes the place of a
+// damaged replica begins with nothing.
+func (n *Node) openReplica(birth cluster.Birth, shard uint32, inPlaceOf *replica) (*replica, error) {
+	machine, err := newMachine(birth, shard, n.spoolDir(), n.options.OutboxMemoryBytes)
+	if err != nil {
+		return nil, err
 	}
 	name := shardName(shard)
 	self := n.options.Self.ID

@@ -11,13 +11,14 @@ import (
 // nodes is as old as their last report, reportEvery as a rule; what it says of the
 // answering node's own replicas is exact, index and digest taken together.
 type Status struct {
-	Cluster    ClusterStatus `json:"cluster"`
-	AnsweredBy string        `json:"answeredBy"`
-	Nodes      []NodeStatus  `json:"nodes"`
-	Shards     []ShardStatus `json:"shards"`
-	Tick       TickStatus    `json:"tick"`
-	Postgres   any           `json:"postgres,omitempty"` // filled in by who knows
-	Warnings   []string      `json:"warnings,omitempty"` // what is wrong with the clocks
+	Cluster    ClusterStatus     `json:"cluster"`
+	AnsweredBy string            `json:"answeredBy"`
+	Nodes      []NodeStatus      `json:"nodes"`
+	Shards     []ShardStatus     `json:"shards"`
+	Tick       TickStatus        `json:"tick"`
+	Postgres   any               `json:"postgres,omitempty"` // filled in by who knows
+	Settings   map[string]string `json:"settings,omitempty"` // the same; by their keys in cluster.yml
+	Warnings   []string          `json:"warnings,omitempty"` // what is wrong with the clocks
 }
 
 // ClusterStatus is the cluster as a whole.

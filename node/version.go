@@ -1,13 +1,18 @@
 package node
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+
+	"headcount/fsm"
+)
 
 // version is the newest set of messages between nodes and of log entries that this node understands.
 // Raise it with each new kind of either, and use what is new only while [Node.lowestVersion] allows it.
 //
 //	1  commit 700991f, whose reports have no version
 //	2  kindDemote
-//	3  kindReplace, and the records that empty and replace segments and suppress users
+//	3  kindSet, kindReplace, and the records that empty and replace segments and suppress users
 const version = 3
 
 // versionLists is the first one whose nodes empty and replace segments, and suppress users.
@@ -34,13 +39,11 @@ func (n *Node) lowestVersion() int {
 	return lowest
 }
 
-// knowsLists returns a *NotApplied unless every node understands the records that empty and replace
-// segments, and suppress users. Once one was applied, older programs cannot come back.
-func (n *Node) knowsLists(c *core) error {
-	for _, r := range c.replicas {
-		if r.machine.HasListOps() {
-			return nil
-		}
+// allHaveVersion3 returns a *NotApplied unless every node understands what came with version 3.
+// Once any of it was applied, older programs cannot come back.
+func (n *Node) allHaveVersion3() error {
+	if n.usesVersion3() {
+		return nil
 	}
 	for _, id := range n.document().NodeIDs() {
 		if id == n.options.Self.ID {
@@ -54,6 +57,11 @@ func (n *Node) knowsLists(c *core) error {
 		}
 	}
 	return nil
+}
+
+func (n *Node) usesVersion3() bool {
+	c, s := n.core.Load(), n.cluster.State()
+	return s.FromFile != nil || len(s.Replaced) > 0 || c != nil && slices.ContainsFunc(c.counts.machines, (*fsm.Machine).HasListOps)
 }
 
 func (r report) version() int { return max(r.Version, 1) }

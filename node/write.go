@@ -57,7 +57,7 @@ func (n *Node) CheckTime() (err error) {
 func (n *Node) add(r fsm.Record, then Then) (ticket, error) {
 	c, err := n.writable()
 	if err == nil && r.Op == fsm.OpSuppress {
-		err = n.knowsLists(c)
+		err = n.allHaveVersion3()
 	}
 	if err != nil {
 		return ticket{}, err

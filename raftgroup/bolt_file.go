@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"headcount/internal/durable"
+
 	"go.etcd.io/bbolt"
 )
 
@@ -266,5 +268,5 @@ func replaceBolt(path string, values boltValues) error {
 	if err := putBolt(unfinished, values); err != nil {
 		return err
 	}
-	return errors.Join(os.Rename(unfinished, path), syncDir(filepath.Dir(path)))
+	return errors.Join(os.Rename(unfinished, path), durable.SyncDir(filepath.Dir(path)))
 }

@@ -120,3 +120,10 @@ func (g *Group) changeServers(ctx context.Context, begin func() raft.Future) err
 	defer g.configChanges.Add(-1) // it is committed, or this leadership is over
 	return wait(ctx, begin())
 }
+
+func configurationOf(voters ...string) (c raft.Configuration) {
+	for _, id := range voters {
+		c.Servers = append(c.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id), Suffrage: raft.Voter})
+	}
+	return c
+}

@@ -11,6 +11,8 @@ import (
 	"reflect"
 	"sync"
 
+	"headcount/internal/durable"
+
 	"github.com/hashicorp/go-hclog"
 )
 
@@ -66,7 +68,7 @@ func openControl(dir string) (*control, error) {
 	if slots < 2 {
 		c.state.Files = nil // the other slot may have had newer ones
 	}
-	return c, errors.Join(syncDir(dir), syncDir(filepath.Dir(dir)))
+	return c, errors.Join(durable.SyncDir(dir), durable.SyncDir(filepath.Dir(dir)))
 }
 
 // read returns what is intact at an offset, nil if nothing is.

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"headcount/internal/durable"
+
 	wal "github.com/hashicorp/raft-wal"
 	bbolterrors "go.etcd.io/bbolt/errors"
 )
@@ -52,7 +54,7 @@ func SetAside(dir, name string) error {
 	if _, err := os.Stat(from); errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	if err := errors.Join(os.RemoveAll(to), os.Rename(from, to), syncDir(dir)); err != nil {
+	if err := errors.Join(os.RemoveAll(to), os.Rename(from, to), durable.SyncDir(dir)); err != nil {
 		return fmt.Errorf("setting aside the damaged data of group %s: %w", name, err)
 	}
 	return nil

@@ -185,11 +185,7 @@ func (g *Group) WasEmpty() bool { return g.wasEmpty }
 // Bootstrap begins an empty group with these nodes as its voters. One node may do so, once in
 // the life of a group. On a group that has begun it does nothing.
 func (g *Group) Bootstrap(voters ...string) error {
-	var servers []raft.Server
-	for _, id := range voters {
-		servers = append(servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id), Suffrage: raft.Voter})
-	}
-	err := g.raft.BootstrapCluster(raft.Configuration{Servers: servers}).Error()
+	err := g.raft.BootstrapCluster(configurationOf(voters...)).Error()
 	if err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
 		return fmt.Errorf("group %s: bootstrapping: %w", g.Name(), err)
 	}

@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"headcount/internal/durable"
+
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
@@ -107,7 +109,7 @@ func moveToWAL(o walOptions, stable *stableStore) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(copyLog(w, stable), w.close(), syncDir(filepath.Dir(o.dir))); err != nil {
+	if err := errors.Join(copyLog(w, stable), w.close(), durable.SyncDir(filepath.Dir(o.dir))); err != nil {
 		return fmt.Errorf("moving the log to %s: %w", o.dir, err)
 	}
 	if err := stable.Set(logPlaceKey, []byte(LogInWAL)); err != nil {
@@ -178,13 +180,4 @@ func clearLog(s raft.LogStore) error {
 		return err
 	}
 	return s.DeleteRange(first, last)
-}
-
-// syncDir makes the names in a directory durable.
-func syncDir(path string) error {
-	d, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
+	"headcount/internal/durable"
+
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/segment"
@@ -126,7 +128,7 @@ func (f *segmentFile) Sync() error {
 	if f.synced.Load() {
 		return fdatasync(f.data)
 	}
-	if err := errors.Join(f.data.Sync(), syncDir(f.dir)); err != nil {
+	if err := errors.Join(f.data.Sync(), durable.SyncDir(f.dir)); err != nil {
 		return err
 	}
 	f.synced.Store(true)

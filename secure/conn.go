@@ -83,8 +83,8 @@ func (c *conn) CloseWrite() error {
 // NetConn returns the socket, as [tls.Conn.NetConn] does.
 func (c *conn) NetConn() net.Conn { return c.Conn }
 
-// TLS returns nil for plain text.
-func (c *conn) TLS() *tls.Conn { return c.tls.Load() }
+// TLS returns nil for plain text, and the settings with which it was accepted.
+func (c *conn) TLS() (*tls.Conn, *tls.Config) { return c.tls.Load(), c.config }
 
 // socket is the bytes of a conn as they travel, from the first on.
 type socket struct{ *conn }

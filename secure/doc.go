@@ -19,5 +19,5 @@
 //
 // [Ports.Update] takes other files and modes while the node runs. Both ports tell TLS from plain text
 // by a connection's first byte, so that they can accept both while a cluster and its clients change
-// over. An update ends the connections from other nodes that would not be accepted any more.
+// over. An update ends the connections with other nodes that would not be accepted any more.
 package secure

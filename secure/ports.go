@@ -33,7 +33,7 @@ type Ports struct {
 	refusals *seldom.Logger
 	settings atomic.Pointer[Settings]
 	http     atomic.Pointer[tls.Config] // shared by connections, so that they can resume sessions
-	peers    sync.Map                   // of *conn: from other nodes, and accepted
+	peers    sync.Map                   // of *conn: with other nodes
 }
 
 // NewPorts returns ports without TLS. known says whether a node belongs to the cluster, or may join it.
@@ -54,8 +54,8 @@ func (p *Ports) Update(s Settings) {
 	}
 	p.http.Store(http)
 	p.settings.Store(&s)
-	for accepted := range p.peers.Range {
-		if c := accepted.(*conn); p.admit(c) != nil {
+	for open := range p.peers.Range {
+		if c := open.(*conn); p.admit(c) != nil {
 			_ = c.Close()
 		}
 	}
@@ -99,7 +99,9 @@ func (p *Ports) Dialled(ctx context.Context, socket net.Conn, id string) (net.Co
 		return nil, err
 	}
 	c := &conn{Conn: socket}
+	c.closed = func() { p.peers.Delete(c) }
 	c.tls.Store(t)
+	p.peers.Store(c, nil)
 	return c, nil
 }
 
@@ -136,9 +138,9 @@ func (p *Ports) verifyPeer(state tls.ConnectionState, id string) error {
 	return err
 }
 
-// admit judges a connection to the peer port by the present settings.
+// admit judges a connection with a node by the present settings.
 func (p *Ports) admit(c *conn) error {
-	if t := c.TLS(); t != nil {
+	if t := c.tls.Load(); t != nil {
 		return p.verifyPeer(t.ConnectionState(), "")
 	}
 	if p.settings.Load().PeersRequire {

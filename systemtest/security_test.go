@@ -62,7 +62,7 @@ func waitLogged(t *testing.T, nodes []*node, words string, do func()) {
 	}
 }
 
-const filesRead = "the files were read again"
+const filesRead = "action=reload complete=true"
 
 // A cluster goes from plain text to TLS, and then to another authority and other keys, under load and without
 // a restart. Afterwards nobody else gets in.
@@ -229,4 +229,18 @@ func TestClientsOfASecuredNode(t *testing.T) {
 			t.Errorf("%s: %v", tls.VersionName(version), err)
 		}
 	}
+
+	// A connection does not outlast the authority of its certificate.
+	kept := &http.Client{Transport: &http.Transport{TLSClientConfig: showing(t, certs, "client-app")}}
+	ask := func(want int) {
+		t.Helper()
+		got, err := kept.Head("https://" + n.http + "/segments/count")
+		if err != nil || got.StatusCode != want || got.Close != (want == 503) {
+			t.Fatalf("%v, %v, want %d", got, err, want)
+		}
+	}
+	ask(401)
+	certs = makeCerts(t)
+	configure("mutual", filesRead)
+	ask(503)
 }

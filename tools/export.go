@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"headcount/internal/durable"
 )
 
 // The queries of [Export].
@@ -48,7 +50,7 @@ func Export(ctx context.Context, o ExportOptions) error {
 	if o.Path == "" {
 		err = write(o.To)
 	} else {
-		err = replaceFile(o.Path, 0o666, write)
+		err = durable.Replace(o.Path, 0o666, write)
 	}
 	if err != nil {
 		return fmt.Errorf("exporting: %w", err)

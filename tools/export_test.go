@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"headcount/client"
+	"headcount/internal/durable"
 )
 
 // An export without memberships can be imported.
@@ -70,7 +71,7 @@ func TestExportReplacesAFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, to := range []string{"tomorrow", "today"} {
-		err := replaceFile(link, 0o666, func(w io.Writer) error {
+		err := durable.Replace(link, 0o666, func(w io.Writer) error {
 			_, err := io.WriteString(w, to)
 			return err
 		})

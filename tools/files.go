@@ -2,45 +2,8 @@ package tools
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"io"
-	"math/rand/v2"
-	"os"
-	"path/filepath"
 )
-
-// replaceFile replaces the file at path by one that write fills, once that is complete and on
-// disk. The new file has a temporary name until then, and the permissions of the old one, or else
-// those given. What is not a regular file, such as a pipe, is written to directly.
-func replaceFile(path string, permissions os.FileMode, write func(io.Writer) error) error {
-	if target, err := filepath.EvalSymlinks(path); err == nil {
-		path = target
-	}
-	info, err := os.Stat(path)
-	if err == nil && !info.Mode().IsRegular() {
-		file, err := os.OpenFile(path, os.O_WRONLY, 0)
-		if err != nil {
-			return err
-		}
-		return errors.Join(write(file), file.Close())
-	}
-	if err == nil {
-		permissions = info.Mode().Perm()
-	}
-	part := fmt.Sprintf("%s.%08x.part", path, rand.Uint32())
-	file, err := os.OpenFile(part, os.O_CREATE|os.O_EXCL|os.O_WRONLY, permissions)
-	if err != nil {
-		return err
-	}
-	if err = write(file); err == nil {
-		err = file.Sync()
-	}
-	if err = errors.Join(err, file.Close()); err != nil {
-		return errors.Join(err, os.Remove(part))
-	}
-	return os.Rename(part, path) // the error names both files, and the new one is complete
-}
 
 // reader is a function that reads.
 type reader func(p []byte) (int, error)

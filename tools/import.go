@@ -73,7 +73,7 @@ func Import(ctx context.Context, o ImportOptions) (err error) {
 	} else {
 		fmt.Fprintf(o.Out, "going on after %s, as %s says\n", counted(state.Records, "record"), o.State)
 	}
-	m := &importer{o: o, headcount: headcount, waiting: &waiting, file: file, state: state, refused: state.Refused, drafts: drafts{}}
+	m := &importer{o: o, headcount: headcount, waiting: &waiting, file: file, state: state, refused: state.Refused, drafts: drafts{}, peopled: map[string]bool{}}
 	if o.Refused != "" {
 		if m.refusals, err = openRefusals(o.Refused, state.Mark != ""); err != nil {
 			return err
@@ -153,7 +153,9 @@ type importer struct {
 	sent     bool // a part of the source, whether it was applied or not
 	trimmed  int  // names that had spaces around them
 	noExpiry int  // records that the cluster gives one
-	drafts   drafts
+
+	drafts  drafts
+	peopled map[string]bool // by title: its draft has got a membership that lasts
 }
 
 // check finds the problem that any source may have.

@@ -48,7 +48,7 @@ func (m *importer) replace(ctx context.Context, failed error) (err error) {
 		var problem *client.Problem
 		doneBefore := errors.Is(err, client.ErrUnknown) && errors.As(err, &problem) && problem.Status == http.StatusNotFound
 		if err != nil && !doneBefore {
-			return err
+			return fmt.Errorf("%w; what is listed above was replaced", err)
 		}
 		fmt.Fprintf(m.o.Out, "replaced %q\n", title)
 	}
@@ -59,6 +59,11 @@ func (m *importer) replace(ctx context.Context, failed error) (err error) {
 func (m *importer) checkDrafts() error {
 	if m.refused > 0 {
 		return fmt.Errorf("refused records: %d", m.refused)
+	}
+	for title := range m.drafts {
+		if !m.peopled[title] {
+			return fmt.Errorf("nobody would be left in %q: headcount empty is for that", title)
+		}
 	}
 	if m.total.Created+m.total.Renewed+m.total.Unchanged == 0 {
 		return errors.New("nobody would be left: headcount empty SEGMENT is for that")

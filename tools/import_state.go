@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"os"
 	"time"
+
+	"headcount/internal/durable"
 )
 
 // stateEvery is how often the state file is written, at most.
@@ -73,7 +75,7 @@ func (f *stateFile) save(state importState) error {
 	if err != nil {
 		return fmt.Errorf("encoding the state: %w", err)
 	}
-	err = replaceFile(f.path, 0o600, func(to io.Writer) error {
+	err = durable.Replace(f.path, 0o600, func(to io.Writer) error {
 		_, err := to.Write(append(data, '\n'))
 		return err
 	})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"time"
 
 	"headcount/client"
 )
@@ -37,6 +38,7 @@ func (m *importer) changes(batch []Found) iter.Seq[client.Change] {
 	return func(yield func(client.Change) bool) {
 		for _, f := range batch {
 			if m.o.Replace {
+				m.peopled[f.Segment] = m.peopled[f.Segment] || !f.Remove && (f.Expiry == 0 || f.Expiry.Time().After(time.Now()))
 				f.Segment = m.drafts.of(f.Segment)
 			}
 			if !yield(client.Change{Membership: f.Membership, Remove: f.Remove}) {

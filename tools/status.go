@@ -104,6 +104,9 @@ func writeNodes(out io.Writer, nodes []client.NodeStatus) {
 		for _, warning := range n.Warnings {
 			fmt.Fprintf(out, "%s: warning: %s\n", n.ID, warning)
 		}
+		if n.Backup.At != 0 {
+			fmt.Fprintf(out, "%s: last backup %s, %s\n", n.ID, timeOrNever(n.Backup.At), n.Backup.Path)
+		}
 		if n.CertificateExpires != 0 {
 			fmt.Fprintf(out, "%s: peer_tls is %s; its certificate expires in %s\n", n.ID, n.PeerTLS, counted(int(time.Until(n.CertificateExpires.Time()).Hours()/24), "day"))
 		}

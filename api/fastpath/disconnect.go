@@ -58,13 +58,15 @@ func socketOf(c net.Conn) (syscall.Conn, bool) {
 
 // TLS returns the TLS of a connection that fasthttp has, nil if there is none. The listener's connections
 // tell it by a method of this name.
-func TLS(c net.Conn) *tls.Conn {
+func TLS(c net.Conn) (*tls.Conn, *tls.Config) {
 	if c, ok := connOf(c); ok {
-		if secured, ok := c.Conn.(interface{ TLS() *tls.Conn }); ok {
+		if secured, ok := c.Conn.(interface {
+			TLS() (*tls.Conn, *tls.Config)
+		}); ok {
 			return secured.TLS()
 		}
 	}
-	return nil
+	return nil, nil
 }
 
 // connOf returns the [conn] that fasthttp has. fasthttp hides it: a connection that is counted by

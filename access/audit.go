@@ -1,0 +1,15 @@
+package access
+
+import (
+	"context"
+	"log/slog"
+	"time"
+)
+
+// Audit writes a line of the audit log, whatever the logger's level.
+func Audit(logger *slog.Logger, action string, args ...any) {
+	line := slog.NewRecord(time.Now(), slog.LevelInfo, "audit", 0)
+	line.Add("action", action)
+	line.Add(args...)
+	_ = logger.Handler().Handle(context.Background(), line) // there is nowhere else to tell
+}

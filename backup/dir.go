@@ -1,0 +1,69 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"headcount/internal/durable"
+)
+
+const timeInName = "20060102T150405Z.backup"
+
+// Dir is the backups of one cluster in a directory. It never touches those of another, so that a new and empty
+// cluster cannot push out what it is to be restored from.
+type Dir struct {
+	Path        string
+	Incarnation string
+}
+
+// File is a backup that was written.
+type File struct {
+	Path string `json:"path"`
+	At   int64  `json:"at"` // Unix seconds
+}
+
+func (d Dir) prefix() string { return fmt.Sprintf("headcount-%.8s-", d.Incarnation) }
+
+// List returns the backups, the oldest first.
+func (d Dir) List() []File {
+	files, _ := d.list()
+	return files
+}
+
+func (d Dir) list() (whole []File, unfinished []string) {
+	entries, _ := os.ReadDir(d.Path) // Add tells what is wrong with it
+	for _, entry := range entries {
+		rest, ours := strings.CutPrefix(entry.Name(), d.prefix())
+		path := filepath.Join(d.Path, entry.Name())
+		if at, err := time.Parse(timeInName, rest); ours && err == nil {
+			whole = append(whole, File{path, at.Unix()})
+		} else if ours && strings.HasSuffix(rest, ".part") {
+			unfinished = append(unfinished, path)
+		}
+	}
+	return whole, unfinished
+}
+
+// Add writes a backup, and then removes the oldest until so many are left.
+func (d Dir) Add(at time.Time, keep int, write func(io.Writer) error) error {
+	if err := os.MkdirAll(d.Path, 0o700); err != nil {
+		return err
+	}
+	older, unfinished := d.list()
+	var errs []error
+	for _, path := range unfinished {
+		errs = append(errs, os.Remove(path))
+	}
+	if err := durable.Replace(filepath.Join(d.Path, d.prefix()+at.UTC().Format(timeInName)), 0o600, write); err != nil {
+		return err
+	}
+	for _, file := range older[:max(len(older)+1-keep, 0)] {
+		errs = append(errs, os.Remove(file.Path))
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,94 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"headcount/backup"
+	"headcount/client"
+	"headcount/fsm"
+	"headcount/internal/durable"
+	"headcount/internal/instant"
+	"headcount/node"
+)
+
+func backupCommand() *cobra.Command {
+	var (
+		c     *cobra.Command
+		to    string
+		local bool
+	)
+	c = ask("backup", "write a backup of a running cluster", client.Options{RetriesMax: 3},
+		func(ctx context.Context, headcount *client.Client, _ []string) (any, error) {
+			if to == "" || to == "-" && term.IsTerminal(int(os.Stdout.Fd())) {
+				return nil, wrongUsage("say where to: --to FILE, or --to - and a pipe")
+			}
+			stream, err := headcount.Backup(ctx, freshness(local)...)
+			if err != nil {
+				return nil, err
+			}
+			defer stream.Close()
+			if to == "-" {
+				return nil, copyBackup(c.OutOrStdout(), stream)
+			}
+			return "wrote " + to, durable.Replace(to, 0o600, func(file io.Writer) error { return copyBackup(file, stream) })
+		})
+	c.Flags().StringVar(&to, "to", "", "`file` to write, or to replace once all is written; - for standard output")
+	c.Flags().BoolVar(&local, "local", false, "what the node asked has: without a majority too")
+	c.AddCommand(&cobra.Command{
+		Use: "verify FILE", Short: "load a backup (- for standard input) as restore would, and say what it has", Args: asInUse,
+		RunE: func(c *cobra.Command, path []string) error {
+			out := c.OutOrStdout()
+			err := readBackup(c.Context(), path[0], out, func(r *backup.Reader) error { return node.VerifyBackup(r, tellShards(out)) })
+			if err == nil {
+				fmt.Fprintln(out, "the backup is intact")
+			}
+			return err
+		},
+	})
+	return c
+}
+
+// copyBackup compares the checksum on the way.
+func copyBackup(to io.Writer, from io.Reader) error {
+	r, err := backup.NewReader(io.TeeReader(from, to))
+	if err != nil {
+		return err
+	}
+	return r.End()
+}
+
+// readBackup opens a backup for a call, and says which it is.
+func readBackup(ctx context.Context, path string, out io.Writer, use func(*backup.Reader) error) error {
+	file, err := openInput("", []string{path})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }()
+	defer context.AfterFunc(ctx, func() { _ = file.Close() })()
+	r, err := backup.NewReader(file)
+	if err == nil {
+		birth := r.Document.Birth
+		fmt.Fprintf(out, "cluster %s (incarnation %s) at %s; shards: %d, bucket_width: %s\n",
+			r.Cluster, birth.Incarnation, r.At.Format(time.RFC3339), birth.Shards, instant.FormatLength(birth.BucketSeconds))
+		err = use(r)
+	}
+	if err != nil && ctx.Err() != nil {
+		return errors.New("interrupted")
+	}
+	return err
+}
+
+func tellShards(out io.Writer) node.Survey {
+	return func(shard int, s fsm.Stats) {
+		fmt.Fprintf(out, "shard %d: up to entry %d of %s; memberships: %d, segments: %d, rows in the outbox: %d\n",
+			shard, s.Index, time.Unix(s.Time, 0).UTC().Format(time.RFC3339), s.Memberships, s.Segments, s.OutboxRows)
+	}
+}

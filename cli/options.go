@@ -1,0 +1,74 @@
+package cli
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"os"
+	"time"
+
+	"headcount/cluster"
+	"headcount/config"
+	"headcount/node"
+	"headcount/pgsink"
+	"headcount/raftgroup"
+)
+
+func openSink(c config.Postgres, shards int, dir string, logger *slog.Logger) (*pgsink.Sink, error) {
+	if c.URL == "" {
+		logger.Warn("users are not copied to PostgreSQL: set postgres.url or " + config.PostgresURLEnv + " to change that")
+		return nil, nil
+	}
+	return pgsink.Open(c.URL, pgsink.Options{Shards: shards, FlushRowsMax: c.FlushRowsMax, Retention: c.Retention, Dir: dir, Logger: logger})
+}
+
+func nodeOptions(c *config.Config, self config.Node, join string, peer net.Listener, gossip *cluster.Gossip, sink *pgsink.Sink, logger *slog.Logger) node.Options {
+	o := node.Options{
+		Release: version(),
+		Self:    addresses(self), DataDir: self.Data, Listener: peer, Gossip: gossip,
+		Cluster: c.Cluster.Name, Shards: c.Cluster.Shards, BucketSeconds: int64(c.Cluster.BucketWidth / time.Second),
+		Settings: fileSettings(c, sink != nil), ParseSetting: parseSetting,
+		Join: join, VotersMax: c.Cluster.VotersMax,
+		WriteTimeout: c.Write.Timeout, QueueBytesMax: c.Write.QueueBytesMax, SkewMax: c.Tick.SkewMax,
+		Raft: raftgroup.Config{
+			HeartbeatTimeout: c.Raft.HeartbeatTimeout, ElectionTimeout: c.Raft.ElectionTimeout,
+			LeaderLeaseTimeout: c.Raft.LeaderLeaseTimeout, SnapshotBytes: c.Raft.SnapshotBytes,
+			TrailingBytes: c.Raft.TrailingBytes, DiskStallMax: c.Raft.DiskStallMax, LogStore: raftgroup.LogStoreKind(c.Raft.LogStore),
+		},
+		Schedule: func(expression, timeZone string) (node.Schedule, error) {
+			return config.ParseSchedule(expression, timeZone)
+		},
+		OutboxMemoryBytes: c.Postgres.OutboxMemoryBytes,
+		Fatal:             fatal(logger),
+		Logger:            logger,
+	}
+	for _, n := range c.Nodes {
+		o.Founders = append(o.Founders, addresses(n))
+	}
+	if sink != nil {
+		o.Copy = func(ctx context.Context, incarnation string, shard uint32, outbox *node.Outbox) {
+			var forks []pgsink.Fork
+			for _, a := range outbox.Ancestors() {
+				forks = append(forks, pgsink.Fork{Incarnation: a.Incarnation, Index: a.Indexes[shard]})
+			}
+			if err := sink.Run(ctx, pgsink.Stream{Incarnation: incarnation, Shard: shard}, outbox, forks...); err != nil {
+				logger.Error("copying to PostgreSQL ended: users of this shard wait in the outbox", "shard", shard, "err", err)
+			}
+		}
+		o.CopyFailure = sink.Failure
+	}
+	return o
+}
+
+func addresses(n config.Node) node.Addresses {
+	return node.Addresses{ID: n.ID, HTTP: n.HTTP, Peer: n.Peer, Gossip: n.Gossip}
+}
+
+// fatal ends the process at once. Nothing is closed or flushed: what is on disk is
+// not to be trusted further, and the other nodes take over sooner.
+func fatal(logger *slog.Logger) func(error) {
+	return func(err error) {
+		logger.Error("this node cannot go on", "err", err)
+		os.Exit(exitFailed)
+	}
+}

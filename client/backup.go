@@ -1,0 +1,63 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+)
+
+// Backup returns a backup of the cluster as it arrives, for `headcount restore`. The caller closes it.
+// [Options.AttemptTimeout] bounds each wait for more, not the whole.
+func (c *Client) Backup(ctx context.Context, options ...ReadOption) (stream io.ReadCloser, err error) {
+	r := request{doing: "read a backup", method: http.MethodGet, path: "/cluster/backup"}
+	_, err = c.do(ctx, r.with(options), &stream)
+	return stream, err
+}
+
+// open is an attempt at a request whose reply is streamed.
+func (c *Client) open(ctx context.Context, base string, r request, stream *io.ReadCloser) (err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	limit := c.options.AttemptTimeout
+	silence := time.AfterFunc(limit, func() { cancel(fmt.Errorf("nothing has come for %s", limit)) })
+	defer func() {
+		if silence.Stop(); err != nil {
+			cancel(nil)
+		}
+	}()
+	message, err := r.message(ctx, base, c.options.Token)
+	if err != nil {
+		return err
+	}
+	reply, err := c.http.Do(message)
+	if err != nil {
+		return &transportError{err: errors.Unwrap(err)}
+	}
+	if reply.StatusCode != http.StatusOK {
+		defer reply.Body.Close()
+		body, _ := io.ReadAll(io.LimitReader(reply.Body, replyBytesMax)) // the status says enough
+		return problemOf(reply.StatusCode, reply.Header, body)
+	}
+	*stream = watchedBody{reply.Body, silence, limit, cancel}
+	return nil
+}
+
+type watchedBody struct {
+	body    io.ReadCloser
+	silence *time.Timer
+	limit   time.Duration
+	cancel  context.CancelCauseFunc
+}
+
+func (b watchedBody) Read(p []byte) (int, error) {
+	b.silence.Reset(b.limit)
+	defer b.silence.Stop()
+	return b.body.Read(p)
+}
+
+func (b watchedBody) Close() error {
+	defer b.cancel(nil)
+	return b.body.Close()
+}

@@ -1,0 +1,82 @@
+package cluster
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Settings are the limits and schedules that all nodes must agree on.
+type Settings struct {
+	SegmentsMax    uint64 `json:"segmentsMax"`    // per shard
+	OutboxBytesMax uint64 `json:"outboxBytesMax"` // per shard; 0: nothing is copied to PostgreSQL
+	HistoryPoints  uint64 `json:"historyPoints"`
+
+	OutboxWindowBytesMax uint64 `json:"outboxWindowBytesMax"`          // per shard, of what PostgreSQL has
+	OutboxWindowSeconds  uint64 `json:"outboxWindowSeconds,omitempty"` // the same by age; 0: however old
+
+	TickSchedule string `json:"tickSchedule"`
+	TickTimeZone string `json:"tickTimeZone"`
+}
+
+// Setting is a change of one of them by an operator. It holds until the next, or until that key changes in
+// cluster.yml.
+type Setting struct {
+	Key string   `json:"key"` // as in cluster.yml
+	In  Settings `json:"in"`  // has its value; the others mean nothing
+}
+
+// copySetting has, for each key of cluster.yml, what copies its value.
+var copySetting = map[string]func(to *Settings, from Settings){
+	"cluster.segments_max":      func(to *Settings, from Settings) { to.SegmentsMax = from.SegmentsMax },
+	"cluster.history_points":    func(to *Settings, from Settings) { to.HistoryPoints = from.HistoryPoints },
+	"postgres.outbox_bytes_max": func(to *Settings, from Settings) { to.OutboxBytesMax = from.OutboxBytesMax },
+	"postgres.window_bytes_max": func(to *Settings, from Settings) { to.OutboxWindowBytesMax = from.OutboxWindowBytesMax },
+	"postgres.window_max":       func(to *Settings, from Settings) { to.OutboxWindowSeconds = from.OutboxWindowSeconds },
+	"tick.schedule":             func(to *Settings, from Settings) { to.TickSchedule = from.TickSchedule },
+	"tick.time_zone":            func(to *Settings, from Settings) { to.TickTimeZone = from.TickTimeZone },
+}
+
+// SettingKeys lists the keys of cluster.yml that are replicated, sorted.
+func SettingKeys() []string { return slices.Sorted(maps.Keys(copySetting)) }
+
+// Differences lists the keys that have other values there.
+func (s Settings) Differences(other Settings) []string {
+	return slices.DeleteFunc(SettingKeys(), func(key string) bool {
+		changed := s
+		copySetting[key](&changed, other)
+		return changed == s
+	})
+}
+
+// WithOutboxOf returns the settings with those of the copy to PostgreSQL taken from others.
+func (s Settings) WithOutboxOf(other Settings) Settings {
+	s.OutboxBytesMax, s.OutboxWindowBytesMax, s.OutboxWindowSeconds = other.OutboxBytesMax, other.OutboxWindowBytesMax, other.OutboxWindowSeconds
+	return s
+}
+
+// FileSettings returns what cluster.yml said last.
+func (s *State) FileSettings() Settings { return *cmp.Or(s.FromFile, &s.Settings) }
+
+// takeFile takes the keys that have changed in cluster.yml.
+func (s *State) takeFile(file Settings) {
+	for _, key := range s.FileSettings().Differences(file) {
+		copySetting[key](&s.Settings, file)
+	}
+	if s.FromFile != nil {
+		s.FromFile = &file
+	}
+}
+
+func (s *State) set(one Setting) error {
+	switch {
+	case copySetting[one.Key] == nil:
+		return refuse("there is no setting %q", one.Key)
+	case strings.HasPrefix(one.Key, "postgres.") && s.Settings.OutboxBytesMax == 0:
+		return refuse("this cluster copies nothing to PostgreSQL: give the nodes postgres.url first")
+	}
+	s.FromFile = new(s.FileSettings())
+	copySetting[one.Key](&s.Settings, one.In)
+	return nil
+}

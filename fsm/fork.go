@@ -1,0 +1,26 @@
+package fsm
+
+import "io"
+
+// Freeze takes a snapshot for others than Raft. write, which may be called once, writes what [Machine.Restore]
+// reads. release must be called afterwards.
+func (m *Machine) Freeze() (write func(io.Writer) error, release func()) {
+	s := m.snapshot()
+	return s.writeTo, s.Release
+}
+
+// Fork makes this the first state of another cluster, whose log goes on after index. The shards may have come
+// differently far, so it forgets its last replacement, unless that is the pending one. Nobody else may use
+// the machine.
+func (m *Machine) Fork(incarnation [16]byte, index, pendingReplacement uint64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	st := m.mu.state
+	m.config.Incarnation = incarnation
+	st.outbox.reach, st.outbox.copying = st.index, 0 // PostgreSQL may have all of the old log, whose terms are over
+	st.index = index
+	if st.replaced != pendingReplacement {
+		st.replaced = 0
+	}
+	m.publish()
+}

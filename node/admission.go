@@ -1,0 +1,118 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"headcount/cluster"
+)
+
+// join checks the node that is to be added, and registers it.
+func (n *Node) join(ctx context.Context, id, address string) error {
+	state := n.cluster.State()
+	h, err := n.identify(ctx, address)
+	switch {
+	case err != nil && speaksHTTP(ctx, address):
+		return refused("%s: %s", address, isHTTPPort)
+	case err != nil:
+		return refused("no Headcount node of this cluster's name answers at %s (%v): start it there first", address, brief(err))
+	case h.ID != id:
+		return refused("the node at %s is %s, not %s: correct one of the two", address, h.ID, id)
+	case state.Birth == nil:
+		return errors.New("the cluster is not created yet")
+	}
+	if known, ok := state.Nodes[id]; ok && known.Instance == h.Instance && known.State != cluster.Leaving {
+		return nil // asked before
+	}
+	if h.Incarnation != "" {
+		return refused("node %s has the data of a cluster, be it this one, which it has left: stop it, remove its data directory, and start it again", id)
+	}
+	if h.Version < versionLists && n.usesVersion3() {
+		return refused("node %s runs an older program, which cannot read this cluster's data: upgrade it first", id)
+	}
+	if len(state.Nodes) >= n.options.VotersMax {
+		return refused("the cluster has %d nodes, and every node votes in every shard: no more than %d are allowed (cluster.voters_max)", len(state.Nodes), n.options.VotersMax)
+	}
+	return n.command(ctx, cluster.Command{AddNode: &cluster.Node{
+		ID: id, Instance: h.Instance, HTTP: h.HTTP, Peer: address, Gossip: h.Gossip,
+	}})
+}
+
+// leave checks that the cluster works without a node, and begins its removal.
+func (n *Node) leave(ctx context.Context, id string) error {
+	state := n.cluster.State()
+	leaver, ok := state.Nodes[id]
+	if !ok {
+		return &NotFound{fmt.Sprintf("there is no node %s: the nodes are %s", id, strings.Join(state.NodeIDs(), ", "))}
+	}
+	if leaver.State == cluster.Leaving {
+		return nil // asked before
+	}
+	// A joining node may vote in a shard already, so it counts too.
+	voters := state.Holders(0)
+	rest := slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return v == id })
+	silent := n.silent(ctx, voters)
+	if len(rest) == 0 {
+		return refused("node %s is the last one that votes: without it the cluster is no more", id)
+	}
+	// To remove one that is silent costs no vote.
+	if alive := len(rest) - len(silent); alive < len(rest)/2+1 && !slices.Contains(silent, id) {
+		return refused("without node %s only %d of %d voters would be alive, which is no majority: bring the others back first", id, alive, len(rest))
+	}
+	return n.command(ctx, cluster.Command{MarkLeaving: id})
+}
+
+// checkMajority returns a *NotApplied, within helloTimeout, unless a majority of the nodes answers.
+func (n *Node) checkMajority(ctx context.Context) error {
+	if _, err := n.born(); err != nil {
+		return err
+	}
+	voters := n.group.Voters()
+	if silent := n.silent(ctx, voters); 2*len(silent) >= len(voters) {
+		return &NotApplied{RetryAfter: time.Second, Reason: fmt.Sprintf("there is no majority: no answer from %s. "+
+			"Start what is missing; if it is lost for good, see headcount recover", strings.Join(silent, ", "))}
+	}
+	return nil
+}
+
+// silent lists the nodes that do not answer now with their data: a report may be seconds old.
+func (n *Node) silent(ctx context.Context, ids []string) []string {
+	silent := make([]string, len(ids))
+	var asking sync.WaitGroup
+	for i, id := range ids {
+		if id == n.options.Self.ID {
+			continue
+		}
+		asking.Go(func() {
+			address, _ := n.peers.address(id) // without one it does not answer
+			if h, err := n.identify(ctx, address); err != nil || h.Instance != n.document().Nodes[id].Instance {
+				silent[i] = id
+			}
+		})
+	}
+	asking.Wait()
+	return slices.DeleteFunc(silent, func(id string) bool { return id == "" })
+}
+
+const isHTTPPort = "it is an HTTP port: give the node's peer address, as cluster.yml has it"
+
+// speaksHTTP tells why an address does not answer as a peer port.
+func speaksHTTP(ctx context.Context, address string) bool {
+	ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
+	defer cancel()
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return false
+	}
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
+	fmt.Fprint(conn, "GET /healthz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
+	reply, _ := io.ReadAll(io.LimitReader(conn, int64(len("HTTP/"))))
+	return string(reply) == "HTTP/"
+}

@@ -1,0 +1,193 @@
+package node
+
+import (
+	"cmp"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/hashicorp/raft"
+
+	"headcount/backup"
+	"headcount/cluster"
+	"headcount/fsm"
+	"headcount/internal/durable"
+	"headcount/raftgroup"
+)
+
+// Restoring and recovering are one thing with two sources: a stopped node gets the data directory of a new
+// cluster of one, which begins with the shards of an old cluster. Others join it as they would join any.
+//
+// The cluster has a new incarnation, and the directory a new instance. So no node of the old cluster can
+// exchange a Raft message with it, and PostgreSQL gives it cursors of its own, which begin where the two logs
+// part ([cluster.Ancestor]).
+//
+// The new data is written to rebuiltDir, its identity last. From then on [finishRebuild] puts it in place,
+// whichever process opens the directory next. Before that, the old data is as it was.
+const (
+	rebuiltDir  = "rebuilt"
+	replacedDir = "replaced" // keeps what was there before
+
+	// forkGap is added to indexes and the revision. It is more than the old cluster can have gone on for, so
+	// the versions that clients hold do not lie in the future.
+	forkGap = 1 << 32
+
+	rebuildOutboxBytes = 64 << 20 // in memory
+)
+
+// Survey is told of each shard that was read.
+type Survey func(shard int, s fsm.Stats)
+
+// origin is an old cluster.
+type origin struct {
+	document *cluster.State
+	load     func(shard int, into *fsm.Machine) error // in the order of the shards
+	end      func() error                             // says whether all that was loaded holds
+}
+
+func backupOrigin(from *backup.Reader) origin {
+	return origin{from.Document, func(_ int, m *fsm.Machine) error { return from.Shard(m.Restore) }, from.End}
+}
+
+// each loads one shard after the other, and has it used if there is a function for that.
+func (from origin) each(spoolDir string, tell Survey, use func(shard int, m *fsm.Machine) error) error {
+	for shard := range from.document.Birth.Shards {
+		m, err := newMachine(*from.document.Birth, uint32(shard), spoolDir, rebuildOutboxBytes)
+		if err == nil {
+			err = from.load(shard, m)
+		}
+		if err != nil {
+			return err
+		}
+		if tell(shard, m.Stats()); use != nil {
+			if err := use(shard, m); err != nil {
+				return err
+			}
+		}
+	}
+	return from.end()
+}
+
+// VerifyBackup loads a backup as [Restore] does, and writes no data directory.
+func VerifyBackup(from *backup.Reader, tell Survey) error {
+	return backupOrigin(from).each(os.TempDir(), tell, nil)
+}
+
+// Restore makes a node without data a cluster of one that has what a backup has. Of the options it needs those
+// that come from cluster.yml, and Logger.
+func Restore(o Options, from *backup.Reader, tell Survey) (err error) {
+	who, err := openIdentity(o.DataDir, o.Self.ID, o.Cluster)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, who.close()) }()
+	if who.Document != nil || len(who.Groups) > 0 {
+		return fmt.Errorf("%s has the data of a cluster: move the data directories of all nodes away first", o.DataDir)
+	}
+	return rebuild(o, backupOrigin(from), tell)
+}
+
+// Recover makes a stopped node a cluster of one with all that it has. Unless that is confirmed, it only tells
+// what it has.
+func Recover(o Options, confirmed bool, tell Survey) (err error) {
+	if _, err := os.Stat(o.DataDir); err != nil {
+		return err
+	}
+	who, err := openIdentity(o.DataDir, o.Self.ID, o.Cluster)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, who.close()) }()
+	if who.Document == nil {
+		return fmt.Errorf("%s has no data of a cluster: take another node, or restore a backup", o.DataDir)
+	}
+	from := origin{document: who.Document, end: func() error { return nil }, load: func(shard int, m *fsm.Machine) error {
+		if err := raftgroup.Replay(offlineGroup(o, o.DataDir, shardName(uint32(shard)), m)); err != nil {
+			return fmt.Errorf("%w: take another node, or restore a backup", err)
+		}
+		return nil
+	}}
+	if !confirmed {
+		return from.each(o.DataDir, tell, nil)
+	}
+	return rebuild(o, from, tell)
+}
+
+func offlineGroup(o Options, dataDir, name string, machine raft.FSM) raftgroup.Options {
+	return raftgroup.Options{Config: o.Raft, Dir: filepath.Join(dataDir, "groups"), Name: name, Node: o.Self.ID, Machine: machine, Logger: o.Logger}
+}
+
+func rebuild(o Options, from origin, tell Survey) error {
+	var incarnation, instance [16]byte
+	_, _ = rand.Read(incarnation[:]) // never fails
+	_, _ = rand.Read(instance[:])
+	who := &identity{
+		ID: o.Self.ID, Cluster: o.Cluster, Instance: hex.EncodeToString(instance[:]), Groups: []string{"cluster"}, dir: filepath.Join(o.DataDir, rebuiltDir),
+	}
+	who.Document = successor(o, *from.document, hex.EncodeToString(incarnation[:]), who.Instance)
+	for _, f := range o.Founders {
+		if f.ID != o.Self.ID {
+			who.Invited = append(who.Invited, f.ID)
+		}
+	}
+	parent, pending := &who.Document.Birth.Ancestors[0], cmp.Or(from.document.Replacement, new(cluster.Replacement))
+	err := from.each(o.DataDir, tell, func(shard int, m *fsm.Machine) error {
+		name := shardName(uint32(shard))
+		parent.Indexes, who.Groups = append(parent.Indexes, m.Index()), append(who.Groups, name)
+		m.Fork(incarnation, m.Index()+forkGap, pending.Number)
+		return raftgroup.Seed(offlineGroup(o, who.dir, name, m), m.Index())
+	})
+	if err == nil {
+		err = raftgroup.Seed(offlineGroup(o, who.dir, "cluster", cluster.MachineOf(who.Document)), 1)
+	}
+	if err == nil {
+		err = os.RemoveAll(filepath.Join(o.DataDir, replacedDir))
+	}
+	if err == nil {
+		err = who.save()
+	}
+	return errors.Join(err, finishRebuild(o.DataDir))
+}
+
+// successor returns the document of a cluster of this node alone. It keeps the old cluster's settings until
+// they change in cluster.yml.
+func successor(o Options, s cluster.State, incarnation, instance string) *cluster.State {
+	birth, self, file := *s.Birth, o.Self, o.Settings
+	birth.Ancestors = append([]cluster.Ancestor{{Incarnation: birth.Incarnation}}, birth.Ancestors...)
+	birth.Incarnation, birth.Founders = incarnation, []cluster.Founder{{ID: self.ID, Instance: instance}}
+	if s.Settings.OutboxBytesMax == 0 { // so that it is a change, if the new one has PostgreSQL
+		file = file.WithOutboxOf(s.Settings)
+	}
+	s.Birth, s.Revision, s.FromFile = &birth, s.Revision+forkGap, &file
+	s.Nodes = map[string]cluster.Node{
+		self.ID: {ID: self.ID, Instance: instance, HTTP: self.HTTP, Peer: self.Peer, Gossip: self.Gossip, State: cluster.Member},
+	}
+	return &s
+}
+
+// finishRebuild puts rebuilt data in place if it is complete, and removes it otherwise. It may be interrupted
+// anywhere and called again.
+func finishRebuild(dir string) error {
+	rebuilt, replaced := filepath.Join(dir, rebuiltDir), filepath.Join(dir, replacedDir)
+	if _, err := os.Stat(filepath.Join(rebuilt, "identity.json")); errors.Is(err, os.ErrNotExist) {
+		return os.RemoveAll(rebuilt)
+	}
+	if err := errors.Join(os.MkdirAll(replaced, 0o700), durable.SyncDir(dir)); err != nil {
+		return err
+	}
+	for _, name := range []string{"groups", "identity-copy.json", "identity.json"} {
+		if _, err := os.Stat(filepath.Join(rebuilt, name)); errors.Is(err, os.ErrNotExist) {
+			continue
+		}
+		if err := durable.Rename(filepath.Join(dir, name), filepath.Join(replaced, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+		if err := durable.Rename(filepath.Join(rebuilt, name), filepath.Join(dir, name)); err != nil {
+			return err
+		}
+	}
+	return os.RemoveAll(rebuilt)
+}

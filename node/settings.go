@@ -1,0 +1,56 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"headcount/cluster"
+)
+
+// TakeFile tells the node what its cluster.yml says now. The cluster group's leader replicates what changes in
+// its own.
+func (n *Node) TakeFile(s cluster.Settings) { n.file.Store(&s) }
+
+// Settings returns those that are in force.
+func (n *Node) Settings() cluster.Settings { return n.cluster.State().Settings }
+
+// wantedSettings returns what this node's configuration asks for. A configuration without
+// PostgreSQL does not end the copying that other nodes do: on one node out of several it is a
+// mistake, and PostgreSQL would never get what is acknowledged meanwhile.
+func (n *Node) wantedSettings(have cluster.Settings) cluster.Settings {
+	want := *n.file.Load()
+	if want.OutboxBytesMax == 0 {
+		return want.WithOutboxOf(have)
+	}
+	return want
+}
+
+func (n *Node) settingsNotInForce() (keys []string) {
+	if s := n.cluster.State(); s.Birth != nil {
+		return s.Settings.Differences(n.wantedSettings(s.Settings))
+	}
+	return nil
+}
+
+// Set changes a replicated setting, given as in cluster.yml. The error is an *Invalid, a *Refused, a *NotApplied
+// or an *Unknown.
+func (n *Node) Set(key, value string) error {
+	if keys := cluster.SettingKeys(); !slices.Contains(keys, key) {
+		return &Invalid{fmt.Sprintf("%.80q cannot be set: those that can are %s; the others are in cluster.yml", key, strings.Join(keys, ", "))}
+	}
+	in, err := n.options.ParseSetting(key, value)
+	if err != nil {
+		return &Invalid{err.Error()}
+	}
+	ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
+	defer cancel()
+	if err := n.checkMajority(ctx); err != nil {
+		return err
+	}
+	if err := n.allHaveVersion3(); err != nil {
+		return err
+	}
+	return n.toLeader(ctx, kindSet, membershipRequest{Set: &cluster.Setting{Key: key, In: in}})
+}

@@ -1,0 +1,77 @@
+package raftgroup
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/hashicorp/raft"
+
+	"headcount/internal/durable"
+)
+
+// offline opens a group's files without Raft, for a call. Of the options it needs Config, Dir, Name and Logger.
+func offline(o Options, use func(*Group) error) error {
+	o.Fatal = func(error) {} // the errors are returned too
+	g, dir := &Group{options: o}, filepath.Join(o.Dir, o.Name)
+	err := os.MkdirAll(dir, 0o700)
+	if err == nil {
+		err = g.openFiles(dir, raftLogger(o.Logger))
+	}
+	if err == nil {
+		err = use(g)
+	}
+	if damage, ok := errors.AsType[*Damage](err); ok {
+		err = fmt.Errorf("it is damaged: %s", damage.What) // without the advice for a cluster that runs
+	}
+	if err = errors.Join(err, g.closeFiles()); err != nil {
+		return fmt.Errorf("group %s: %w", o.Name, err)
+	}
+	return nil
+}
+
+// Replay gives o.Machine all that a group which is not open has on disk: the last entries too, of which nobody
+// here knows whether they were committed.
+func Replay(o Options) error {
+	return offline(o, func(g *Group) error {
+		covered := g.snapshots.covered()
+		if snapshot := g.snapshots.takeIntact(""); snapshot != nil {
+			if err := o.Machine.Restore(snapshot.data); err != nil {
+				return err
+			}
+		}
+		last, err := g.store.LastIndex()
+		if err == nil && max(last, covered) == 0 {
+			return errors.New("it has no data here")
+		}
+		for index := covered + 1; index <= last && err == nil; index++ {
+			var entry raft.Log
+			if err = g.store.GetLog(index, &entry); err == nil && entry.Type == raft.LogCommand {
+				o.Machine.Apply(&entry)
+			}
+		}
+		return err
+	})
+}
+
+// Seed writes a new group whose only voter is o.Node, and which begins with the state of o.Machine as a snapshot
+// at an index.
+func Seed(o Options, index uint64) error {
+	const term = 1
+	return offline(o, func(g *Group) error {
+		if err := g.store.SetUint64([]byte("CurrentTerm"), term); err != nil {
+			return err
+		}
+		state, err := o.Machine.Snapshot()
+		if err != nil {
+			return err
+		}
+		defer state.Release()
+		sink, err := g.snapshots.Create(raft.SnapshotVersionMax, index, term, configurationOf(o.Node), index, new(raftTransport))
+		if err != nil {
+			return err
+		}
+		return errors.Join(state.Persist(sink), durable.SyncDir(filepath.Join(o.Dir, o.Name)), durable.SyncDir(o.Dir))
+	})
+}
