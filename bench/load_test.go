@@ -25,7 +25,7 @@ import (
 // benchLoad runs a load for 300 ms over 8 connections.
 func benchLoad(t *testing.T, args ...string) (exit int, printed string, found loadReport) {
 	t.Helper()
-	exit, printed = bench(t, &found, append([]string{"load", "--duration", "300ms", "--connections", "8"}, args...)...)
+	exit, printed = bench(t, &found, append([]string{"load", "--keep", "--duration", "300ms", "--connections", "8"}, args...)...)
 	return exit, printed, found
 }
 
@@ -65,6 +65,16 @@ func TestLoadMeasuresTheClusterBesideTheEmptyHandler(t *testing.T) {
 		if !strings.Contains(printed, sign) {
 			t.Errorf("%q is missing in:\n%s", sign, printed)
 		}
+	}
+}
+
+func TestLoadRemovesItsOwnSegments(t *testing.T) {
+	server := clienttest.New(t)
+	if _, err := http.Post(server.URL+"/users", "", strings.NewReader(`{"ID":"u1","segment":"s1"}`)); err != nil {
+		t.Fatal(err)
+	}
+	if exit, printed, _ := benchLoad(t, "--url", server.URL, "--no-baseline", "--keep=false"); exit != exitGood || server.Memberships() != 1 {
+		t.Errorf("exit status %d, %d memberships are left:\n%s", exit, server.Memberships(), printed)
 	}
 }
 

@@ -74,6 +74,7 @@ func testFiles(t *testing.T, base string) {
 		{name: "spaces.csv", text: "id, segment, expired_segment\nu1, sports ,1830000000\nu2,sports,1830000000\n", says: "cut the spaces around 1 name", user: "u1"},
 		{name: "array.json", text: "[\n" + `{"ID":"u1","segment":"sports","expiredSegment":1830000000},{"ID":"u2","segment":"sports"}]`, options: "--from ndjson", says: " 2 created", user: "u1"},
 		{name: "ids-only.csv", text: "distinct_id\nu1\nu2\nu2\n", options: "--segment sports --expires-in 30d", says: " 2 created, 0 renewed, 1 unchanged"},
+		{name: "bare-ids.txt", text: "u104010\nu2\n", options: "--segment sports --expires-in 30d", says: " 2 created"},
 		{name: "no-header.csv", text: "u1,sports,1830000000\nu2,sports,1830000000\n", says: "--header", refused: true},
 		{name: "id-twice.csv", text: "id," + head + "7,u7,sports,1830000000\n", says: "twice", refused: true},
 		{name: "spoiled-ids.csv", text: head + "9.91214E+15,sports,1830000000\n", says: "9.91214E+15 is a number that a spreadsheet", refused: true},

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -46,6 +47,9 @@ func (f *File) findHeader(from rows) (best header, err error) {
 			continue
 		}
 		h := header{names: trimmed(r.fields), skip: skip, line: r.line}
+		if ids, _ := findColumns([]string{"id"}, nil); skip == 1 && len(h.names) == 1 && f.Columns == nil && len(f.needed(ids)) == 0 && surelyAnID.MatchString(h.names[0]) {
+			return header{names: []string{"id"}, at: ids}, nil
+		}
 		var twice error
 		if h.at, twice = findColumns(h.names, f.Columns); len(f.needed(h.at)) == 0 {
 			if twice != nil {
@@ -65,6 +69,9 @@ func (f *File) findHeader(from rows) (best header, err error) {
 	}
 	return best, f.noHeader(best)
 }
+
+// surelyAnID matches what no column is called: a number, a hash or UUID, an e-mail address, or the like of u104010.
+var surelyAnID = regexp.MustCompile(`^([1-9]\d*|[[:xdigit:]-]{16,}|[\w.+-]+@[\w.-]+|[\w-]*\d{5}[\w-]*)$`)
 
 // noHeader says why a row does not name the columns, and what to do.
 func (f *File) noHeader(h header) error {

@@ -45,7 +45,7 @@ func Leave(ctx context.Context, headcount *client.Client, id string, force bool,
 	alive := slices.DeleteFunc(slices.Clone(status.Nodes), func(n client.NodeStatus) bool { return !n.Alive })
 	hasMajority := 2*len(alive) > len(status.Nodes) // without one, the cluster's refusal says more
 	if n := nodeOf(status, id); n.ID != "" && n.State != "leaving" && !n.Alive && hasMajority && !force {
-		return fmt.Errorf("%s does not answer, or has lost its data, and was not removed: if that is for good, say --force", id)
+		return fmt.Errorf("%s does not answer, or has lost its data, and was not removed: if that is for good, say --force, which needs a majority of the nodes too", id)
 	}
 	var watching sync.WaitGroup
 	defer watching.Wait()

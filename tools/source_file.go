@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -97,7 +98,9 @@ func (f *File) open(text io.Reader, head []byte) (records, error) {
 	}
 	switch {
 	case len(begin) == 0 && format != JSON && f.Header == nil:
-		return nil, errors.New("the file is empty: its first line must name the columns")
+		return nil, errors.New("the file is empty")
+	case f.Format == AnyFormat && format == CSV && arrayBelow.Match(begin):
+		return nil, errors.New("line 1 stands above a JSON array, and is no JSON: remove what is around the array")
 	case format == JSON && inOneDocument(begin):
 		return newDocument(text, begin[0] == '[', f.Columns)
 	case format == JSON:
@@ -105,6 +108,9 @@ func (f *File) open(text io.Reader, head []byte) (records, error) {
 	}
 	return f.table(text, head, format)
 }
+
+// arrayBelow matches an array of objects below a comment or the like.
+var arrayBelow = regexp.MustCompile(`^(.*\n){1,5}\[\s*\{\s*"`)
 
 // hasObjects reports whether a file begins with JSON, or has an object soon below what is none.
 func hasObjects(begin []byte) bool {

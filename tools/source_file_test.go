@@ -209,3 +209,10 @@ func TestRecordsCanEndMemberships(t *testing.T) {
 		}
 	}
 }
+
+func TestTextAboveAnArrayIsNamed(t *testing.T) {
+	err := file(tools.AnyFormat, "// exported\n[\n {\"ID\": \"u1\"}]", time.UTC).Read(t.Context(), "", nil)
+	if err == nil || !strings.Contains(err.Error(), "above a JSON array") {
+		t.Error(err)
+	}
+}

@@ -69,7 +69,7 @@ func (f *File) givenHeader(from rows) (header, error) {
 		return h, err
 	}
 	if len(f.needed(h.at)) > 0 {
-		return h, fmt.Errorf("--header %s names no column for the %s", strings.Join(f.Header, ","), f.needed(h.at)[0])
+		return h, fmt.Errorf("--header %s names no column for the %s: name it, or say --segment and --expires-in for all records", strings.Join(f.Header, ","), f.needed(h.at)[0])
 	}
 	for {
 		r, err := from.next()
