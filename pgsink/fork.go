@@ -18,15 +18,19 @@ type Fork struct {
 // ancestor has come, up to the fork. So nothing is copied twice. A database that is set back to before the
 // restore has lost the stream's cursor, and gets it anew from here.
 func (r *run) inheritCursor(ctx context.Context) (place, error) {
-	const sql = `SELECT index FROM headcount_cursor WHERE shard = $1 AND incarnation = $2
+	const sql = `SELECT index, (SELECT coalesce(max(index), 0) FROM headcount_cursor WHERE shard = $1 AND updated_at > c.updated_at)
+		FROM headcount_cursor c WHERE shard = $1 AND incarnation = $2
 		AND NOT EXISTS (SELECT FROM headcount_cursor WHERE shard = $1 AND incarnation = $3)`
 	for _, fork := range r.forks {
-		var theirs place
-		switch err := r.sink.pool.QueryRow(ctx, sql, int32(r.stream.Shard), fork.Incarnation, r.stream.Incarnation).Scan(&theirs); {
+		var theirs, later place // the second is that of a cluster which has copied since, such as an earlier restore
+		switch err := r.sink.pool.QueryRow(ctx, sql, int32(r.stream.Shard), fork.Incarnation, r.stream.Incarnation).Scan(&theirs, &later); {
 		case errors.Is(err, pgx.ErrNoRows):
 		case err != nil:
 			return 0, fmt.Errorf("read the cursor from before the restore: %w", err)
 		case theirs.index() < fork.Index || theirs == place(fork.Index):
+			if later.index() > fork.Index {
+				r.reportAhead(Gap{From: fork.Index, To: later.index()})
+			}
 			return theirs, nil
 		default:
 			r.reportAhead(Gap{From: fork.Index, To: theirs.index()})

@@ -149,15 +149,19 @@ func (s *sweep) write(ctx context.Context, done int, f flush) error {
 // deletion that PostgreSQL refused stays there: the row does too.
 const (
 	sqlQuarantineEmpty = `
-DELETE FROM quarantine WHERE incarnation = $1 AND shard = $2 AND segment = $3 AND op = 'put'`
+DELETE FROM quarantine WHERE incarnation = ANY($1::text[]) AND shard = $2 AND segment = $3 AND op = 'put'`
 
 	sqlQuarantineReplace = `
-WITH ended AS (DELETE FROM quarantine WHERE incarnation = $1 AND shard = $2 AND segment = $3 AND op = 'put')
-UPDATE quarantine SET segment = $3 WHERE incarnation = $1 AND shard = $2 AND segment = $4`
+WITH ended AS (DELETE FROM quarantine WHERE incarnation = ANY($1::text[]) AND shard = $2 AND segment = $3 AND op = 'put')
+UPDATE quarantine SET segment = $3 WHERE incarnation = ANY($1::text[]) AND shard = $2 AND segment = $4`
 )
 
 func (s *sweep) quarantine(change fsm.Record) statement {
-	arguments := []any{s.stream.Incarnation, int32(s.stream.Shard), change.Segment}
+	incarnations := []string{s.stream.Incarnation}
+	for _, fork := range s.forks {
+		incarnations = append(incarnations, fork.Incarnation)
+	}
+	arguments := []any{incarnations, int32(s.stream.Shard), change.Segment}
 	if change.Op == fsm.OpReplace {
 		return statement{sqlQuarantineReplace, append(arguments, change.With)}
 	}
