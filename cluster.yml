@@ -108,7 +108,7 @@ security:
   peer_tls: off
 
   # Lines that headcount token new prints, here or in a file of their own. With either,
-  # every request but /healthz and /readyz needs a token.
+  # every request but /healthz, /readyz and the console's files needs a token.
   tokens: []
   tokens_file: ""
 
@@ -123,6 +123,10 @@ write:
   # Writes that wait to be sent to the leader, per shard and node. More are answered
   # with 503 and Retry-After.
   queue_bytes_max: 8MiB
+
+  # The memory of a node. Memberships may take a little less than half; then new and
+  # renewed ones get 503. 0: the limit of its container or service, if there is one.
+  memory_bytes_max: 0
 
   # How long a membership lasts that is written without an expiry, and how far in the
   # future an expiry may be: later ones are refused. At most ten years (3653d), and at

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -25,12 +26,15 @@ func backupCommand() *cobra.Command {
 		to    string
 		local bool
 	)
-	c = ask("backup", "write a backup of a running cluster", client.Options{RetriesMax: 3},
+	c = ask("backup", "write a backup of a running cluster", client.Options{},
 		func(ctx context.Context, headcount *client.Client, _ []string) (any, error) {
 			if to == "" || to == "-" && term.IsTerminal(int(os.Stdout.Fd())) {
 				return nil, wrongUsage("say where to: --to FILE, or --to - and a pipe")
 			}
 			stream, err := headcount.Backup(ctx, freshness(local)...)
+			if err != nil && strings.Contains(err.Error(), "no linearizable read") {
+				err = fmt.Errorf("%w; without a majority, --local takes what this node has", err)
+			}
 			if err != nil {
 				return nil, err
 			}

@@ -59,7 +59,11 @@ func (s *scheduledBackups) run(ctx context.Context, n *node.Node, f *files, logg
 				writer = cmp.Or(writer, other.ID)
 			}
 		}
-		if writer != f.self.ID || latest >= now.Truncate(schedule.Every).Unix() || now.Before(retryAt) {
+		due := latest < now.Truncate(schedule.Every).Unix()
+		if !due && writer != f.self.ID && s.state().failure != nil { // another node has made up for it
+			s.look(dir, nil)
+		}
+		if writer != f.self.ID || !due || now.Before(retryAt) {
 			continue
 		}
 		err := dir.Add(now, schedule.Keep, func(file io.Writer) error { return writeBackup(ctx, n, file) })

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -34,6 +35,9 @@ func Main(ctx context.Context, args []string, out, errs io.Writer) int {
 	command, err := root.ExecuteContextC(ctx)
 	if err == nil {
 		return exitOK
+	}
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok && strings.Contains(err.Error(), "https://") {
+		err = fmt.Errorf("%w: give --ca, or set HEADCOUNT_CA", err)
 	}
 	complain(errs, command.CommandPath(), pgsink.Explain(err))
 	var wrong *usageError

@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"reflect"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -25,6 +26,7 @@ const filesEvery = time.Second
 type files struct {
 	path    string
 	self    config.Node
+	first   *config.Config // that the node has started with
 	current atomic.Pointer[inForce]
 	loaded  digest // of the files before they were last read; belongs to who calls reload
 }
@@ -55,7 +57,7 @@ func openFiles(path, id string) (*files, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &files{path: path, self: self}
+	f := &files{path: path, self: self, first: c}
 	f.current.Store(&inForce{config: c})
 	return f, f.reload().failure
 }
@@ -107,7 +109,7 @@ func (f *files) follow(ctx context.Context, hangups <-chan os.Signal, logger *sl
 		now := f.reload()
 		apply(now)
 		if now.failure != nil {
-			logger.Error("not all of the files is in force", "err", now.failure)
+			logger.Error("a change to the files was not applied", "err", now.failure)
 		}
 		access.Audit(logger, "reload", "complete", now.failure == nil, "tokens", len(now.policy.Tokens),
 			"settings", fileSettings(before.config, true).Differences(fileSettings(now.config, true)))
@@ -118,12 +120,25 @@ func (f *files) notices() node.Notices {
 	now := f.current.Load()
 	n := node.Notices{PeerTLS: now.peerTLS().String(), Warnings: now.warnings(f.self)}
 	if now.failure != nil {
-		n.Warnings = append(n.Warnings, "not all of its files is in force: "+now.failure.Error())
+		n.Warnings = append(n.Warnings, "a change to its files was not applied: "+now.failure.Error())
+	}
+	if !reflect.DeepEqual(fixedPart(*f.first, f.self.ID), fixedPart(*now.config, f.self.ID)) {
+		n.Warnings = append(n.Warnings, "its cluster.yml has changes that take a restart")
 	}
 	if !now.expires.IsZero() {
 		n.CertificateExpires = now.expires.Unix()
 	}
 	return n
+}
+
+// fixedPart returns a configuration without what a running node follows.
+func fixedPart(c config.Config, id string) config.Config {
+	self, _ := c.Node(id)
+	c.Nodes, c.Retired, c.Security, c.Backup = []config.Node{self}, nil, config.Security{}, config.Backup{}
+	c.HTTP.TLS, c.HTTP.CertFile, c.HTTP.KeyFile, c.HTTP.Origins = config.Off, "", "", nil
+	c.Cluster.SegmentsMax, c.Cluster.HistoryPoints, c.Tick.Schedule, c.Tick.TimeZone = 0, 0, "", ""
+	c.Postgres.OutboxBytesMax, c.Postgres.WindowBytesMax, c.Postgres.WindowMax = 0, 0, 0
+	return c
 }
 
 // checkFiles reads what a node would at its start, or what all nodes share if id is "".

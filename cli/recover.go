@@ -35,7 +35,7 @@ func recoverCommand() *cobra.Command {
 	c := rebuildCommand("recover", "make a stopped node a cluster of one, when a majority is lost for good",
 		func(c *cobra.Command, o node.Options, _ []string) error {
 			fmt.Fprint(c.OutOrStdout(), mayBeMissing)
-			if err := node.Recover(o, yes, tellShards(c.OutOrStdout())); err != nil || yes {
+			if err := node.Recover(c.Context(), o, yes, tellShards(c.OutOrStdout())); err != nil || yes {
 				return err
 			}
 			return errors.New("nothing was changed: to recover, run it again with --yes")
@@ -62,7 +62,7 @@ func rebuildCommand(use, short string, rebuild func(c *cobra.Command, o node.Opt
 			if err := rebuild(command, o, args); err != nil {
 				return err
 			}
-			fmt.Fprintf(command.OutOrStdout(), "done: start %s, and the other nodes of %s with empty data directories; they join by themselves\n", id, path)
+			fmt.Fprintf(command.OutOrStdout(), "done. Do not repeat this on other nodes: start %s, and the other nodes of %s with empty data directories; they join by themselves\n", id, path)
 			return nil
 		},
 	}

@@ -37,7 +37,7 @@ func (r reporter) notices() node.Notices {
 	}
 	for _, stream := range r.sink.Status().Streams {
 		if stream.Ahead != nil {
-			n.Warnings = append(n.Warnings, fmt.Sprintf("it found writes of shard %d in PostgreSQL that the cluster lacked: see docs/RECOVERY.md, unless headcount verify finds no difference", stream.Shard))
+			n.Warnings = append(n.Warnings, fmt.Sprintf("it found writes of shard %d in PostgreSQL that the cluster lacked: see docs/RECOVERY.md. Once headcount verify finds no difference, a restart of this node ends the warning", stream.Shard))
 		}
 	}
 	return n

@@ -128,7 +128,7 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 	ports.Update(first.tls)
 	options := nodeOptions(c, self, join, ports.Peers(peer), gossip, sink, logger)
 	state := reporter{sink: sink, files: f, backups: new(scheduledBackups)}
-	options.Secure, options.Notices = ports.Dialled, state.notices
+	options.Secure, options.Notices, options.MemoryLimit = ports.Dialled, state.notices, limitMemory(c)
 	n, err := node.Open(options)
 	if err != nil {
 		return err

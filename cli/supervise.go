@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -27,6 +28,9 @@ func (d *devCluster) supervise(ctx context.Context, i int) error {
 		d.out.printf("node %s pid %d %s", id, node.Process.Pid, d.url(i))
 		select {
 		case <-ended:
+			if refusal := d.refusal(id); refusal != "" && node.ProcessState.Exited() {
+				return fmt.Errorf("node %s cannot start (--data gives dev another directory): %s", id, refusal)
+			}
 			d.out.printf("node %s ended (%s): it starts again in %v, see %s", id, node.ProcessState, restartAfter, d.logPath(id))
 		case <-ctx.Done():
 			d.stop(id, node, ended)
@@ -80,6 +84,16 @@ func (d *devCluster) keepPostgres(server *pglocal.Server, o pglocal.Options) (st
 }
 
 func (d *devCluster) logPath(id string) string { return filepath.Join(d.dir, id, "node.log") }
+
+// refusal returns why a node did not take its data directory, if its log ends with that.
+func (d *devCluster) refusal(id string) string {
+	log, _ := os.ReadFile(d.logPath(id)) // then there is nothing to tell
+	log = bytes.TrimSpace(log)
+	if last, ok := bytes.CutPrefix(log[bytes.LastIndexByte(log, '\n')+1:], []byte("headcount serve: ")); ok && bytes.Contains(last, []byte(" belongs to ")) {
+		return string(last)
+	}
+	return ""
+}
 
 // start runs headcount serve as a process. Its log goes to a file.
 func (d *devCluster) start(id string) (node *exec.Cmd, ended <-chan struct{}, err error) {

@@ -63,12 +63,11 @@ func StartGossip(c GossipConfig) (*Gossip, error) {
 
 func (g *Gossip) start() (err error) {
 	c, m := g.config, memberlist.DefaultLANConfig()
-	if m.BindAddr, m.BindPort, err = resolve(c.Bind); err == nil {
-		m.AdvertiseAddr, m.AdvertisePort, err = resolve(cmp.Or(c.Advertise, c.Bind))
-	}
-	if err != nil {
+	if m.BindAddr, m.BindPort, err = resolve(c.Bind); err != nil {
 		return fmt.Errorf("gossip address: %w", err)
 	}
+	// A new pod's name may not resolve yet: memberlist then takes an address of the machine.
+	m.AdvertiseAddr, m.AdvertisePort, _ = resolve(cmp.Or(c.Advertise, c.Bind))
 	meta, err := json.Marshal(map[string]string{"id": c.ID})
 	if err != nil {
 		return err

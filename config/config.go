@@ -70,6 +70,7 @@ type HTTP struct {
 type Write struct {
 	Timeout         time.Duration // until a write is answered with 503 or 504
 	QueueBytesMax   int           // waiting per shard and node; more gets 503
+	MemoryBytesMax  int64         // of a node; 0: its container's limit, if it has one
 	DefaultLifetime time.Duration // of a membership written without an expiry
 	LifetimeMax     time.Duration // the furthest expiry that is accepted
 }

@@ -43,6 +43,7 @@ func keys(c *Config) []key {
 		section("write",
 			span("timeout", &c.Write.Timeout, 10*time.Millisecond, time.Minute),
 			size("queue_bytes_max", &c.Write.QueueBytesMax, 4*kib, 1*gib),
+			size("memory_bytes_max", &c.Write.MemoryBytesMax, 0, 65536*gib),
 			span("default_lifetime", &c.Write.DefaultLifetime, time.Second, tenYears),
 			span("lifetime_max", &c.Write.LifetimeMax, time.Second, tenYears),
 		),

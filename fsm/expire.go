@@ -119,6 +119,14 @@ func (st *state) reclaim() {
 	}
 }
 
+// IsReclaiming reports whether the next entry would free memory.
+func (m *Machine) IsReclaiming() bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	st := m.mu.state
+	return len(st.reclaims.dropped)+len(st.reclaims.sweeps) > 0 && !st.tables.Viewed()
+}
+
 // freeDropped frees a leaf of a segment that is gone.
 func (st *state) freeDropped() (visited int) {
 	r := &st.reclaims

@@ -10,7 +10,7 @@ func (m *Machine) Freeze() (write func(io.Writer) error, release func()) {
 }
 
 // Fork makes this the first state of another cluster, whose log goes on after index. The shards may have come
-// differently far, so it forgets its last replacement, unless that is the pending one. Nobody else may use
+// differently far, so of the replacements it remembers only whether it has the pending one. Nobody else may use
 // the machine.
 func (m *Machine) Fork(incarnation [16]byte, index, pendingReplacement uint64) {
 	m.mu.Lock()
@@ -19,7 +19,7 @@ func (m *Machine) Fork(incarnation [16]byte, index, pendingReplacement uint64) {
 	m.config.Incarnation = incarnation
 	st.outbox.reach, st.outbox.copying = st.index, 0 // PostgreSQL may have all of the old log, whose terms are over
 	st.index = index
-	if st.replaced != pendingReplacement {
+	if st.replaced = min(st.replaced, pendingReplacement); st.replaced < pendingReplacement {
 		st.replaced = 0
 	}
 	m.publish()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/metric"
 )
 
 const (
@@ -32,6 +33,7 @@ type batcher struct {
 	timeout  time.Duration // from a batch's first write until it fails
 	bytesMax int           // of all that is queued
 	wake     wakeup        // of a sender
+	sizes    metric.Sizes  // of the batches that were sent
 
 	mu struct {
 		sync.Mutex
@@ -158,6 +160,7 @@ func (q *batcher) take() (*batch, time.Duration) {
 	q.mu.queue = q.mu.queue[1:]
 	q.mu.bytes -= len(b.records)
 	q.mu.inFlight++
+	q.sizes.Observe(b.count)
 	if another, _ := q.next(); another {
 		q.wake.notify()
 	}

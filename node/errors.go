@@ -11,6 +11,7 @@ type NotApplied struct {
 	Reason     string
 	RetryAfter time.Duration
 	OutboxFull bool // PostgreSQL is too far behind
+	MemoryFull bool
 }
 
 func (e *NotApplied) Error() string { return "not applied: " + e.Reason }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -45,7 +46,7 @@ func TestEveryNodeLooksAhead(t *testing.T) {
 			}
 		}
 		view, err := n.CountsAt(at, now.Unix()+(days-1)*day)
-		if err != nil || string(view.Body) != `[{"title":"RU","usersCount":6},{"title":"c","usersCount":2}]` {
+		if err != nil || string(bytes.TrimSpace(view.Body)) != `[{"title":"RU","usersCount":6},{"title":"c","usersCount":2}]` {
 			t.Errorf("%s: %s, %v", id, view.Body, err)
 		}
 		overlap, err := n.Overlap(t.Context(), at, []string{"c", "a,b"})

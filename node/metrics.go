@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"runtime"
+	"syscall"
 
 	"github.com/VictoriaMetrics/metrics"
 )
@@ -16,6 +17,13 @@ func (n *Node) WriteMetrics(w io.Writer) {
 	n.overlaps.writeMetrics(w)
 	metrics.WriteGaugeUint64(w, "headcount_version", version)
 	metrics.WriteGaugeUint64(w, fmt.Sprintf("headcount_build_info{version=%q,goversion=%q}", n.options.Release, runtime.Version()), 1)
+	if disk := new(syscall.Statfs_t); syscall.Statfs(n.options.DataDir, disk) == nil {
+		metrics.WriteGaugeUint64(w, "headcount_disk_free_bytes", disk.Bavail*uint64(disk.Bsize))
+		metrics.WriteGaugeUint64(w, "headcount_disk_size_bytes", disk.Blocks*uint64(disk.Bsize))
+	}
+	if budget := n.memory.budget.Load(); budget > 0 {
+		metrics.WriteGaugeUint64(w, "headcount_memory_budget_bytes", uint64(budget))
+	}
 	c := n.core.Load()
 	if c == nil {
 		return
@@ -25,6 +33,9 @@ func (n *Node) WriteMetrics(w io.Writer) {
 		if r.damaged.Load() != nil {
 			continue
 		}
+		labels := fmt.Sprintf(`shard="%d"`, r.shard)
+		r.group.WriteMetrics(w, "headcount_shard_", labels)
+		r.writes.sizes.Write(w, "headcount_shard_batch_records", labels)
 		s := r.machine.Stats()
 		for _, m := range [...]struct {
 			name  string
@@ -46,7 +57,7 @@ func (n *Node) WriteMetrics(w io.Writer) {
 			{"queue_bytes", uint64(r.writes.queuedBytes())},
 			{"log_bytes_since_snapshot", uint64(r.group.LogBytesSinceSnapshot())},
 		} {
-			metrics.WriteGaugeUint64(w, fmt.Sprintf("headcount_shard_%s{shard=\"%d\"}", m.name, r.shard), m.value)
+			metrics.WriteGaugeUint64(w, fmt.Sprintf("headcount_shard_%s{%s}", m.name, labels), m.value)
 		}
 	}
 	metrics.WriteProcessMetrics(w)

@@ -47,6 +47,7 @@ type Node struct {
 	removed  atomic.Bool            // the others said so; this node's own log may never tell
 	stopping atomic.Bool
 	overlaps overlaps
+	memory   memory
 
 	file      atomic.Pointer[cluster.Settings] // what cluster.yml says now
 	backingUp atomic.Bool
@@ -100,6 +101,9 @@ func Open(o Options) (_ *Node, err error) {
 	n.peers.mu.moved = make(map[string]movedNode)
 	n.peers.mu.processes = make(map[string]process)
 	n.handleRequests()
+	if err := n.checkRivals(n.ctx); err != nil {
+		return nil, err
+	}
 	if err := n.introduceToAll(); err != nil {
 		return nil, err
 	}
@@ -130,6 +134,7 @@ func (n *Node) run() {
 	n.done.Go(func() { n.keepCore(n.ctx) })
 	n.done.Go(func() { n.enterCluster(n.ctx) })
 	n.done.Go(func() { n.admitInvited(n.ctx) })
+	n.done.Go(func() { n.watchMemory(n.ctx) })
 	n.done.Go(func() { n.keepGossip(n.ctx) })
 	n.done.Go(func() { n.rememberGroups(n.ctx, n.group) })
 	n.done.Go(func() { raftgroup.TakeSnapshots(n.ctx, n.groups) })

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -32,7 +33,7 @@ func TestAnyNodeTakesWritesAndAllNodesCountThem(t *testing.T) {
 			t.Errorf("node %s counts %d, not 150", id, n)
 		}
 		view, err := c.nodes[id].Counts(Read{Linearizable: true})
-		if err != nil || string(view.Body) != `[{"title":"sports","usersCount":150}]` {
+		if err != nil || string(bytes.TrimSpace(view.Body)) != `[{"title":"sports","usersCount":150}]` {
 			t.Errorf("node %s: %s, %v", id, view.Body, err)
 		}
 	}

@@ -51,6 +51,7 @@ type Options struct {
 
 	WriteTimeout  time.Duration
 	QueueBytesMax int
+	MemoryLimit   int64 // bytes of this process; 0: none
 	SkewMax       time.Duration
 	Raft          raftgroup.Config
 	// Schedule parses a schedule in a time zone.

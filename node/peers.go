@@ -38,6 +38,8 @@ type report struct {
 	Stopping bool                   `json:"stopping,omitempty"` // take it for dead: it is handing over what it leads
 	NotReady []string               `json:"notReady,omitempty"` // why it cannot serve
 	Groups   map[string]groupReport `json:"groups"`             // by name
+
+	MemoryLimit int64 `json:"memoryLimit,omitempty"`
 }
 
 type groupReport struct {

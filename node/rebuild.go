@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
@@ -92,7 +93,7 @@ func Restore(o Options, from *backup.Reader, tell Survey) (err error) {
 
 // Recover makes a stopped node a cluster of one with all that it has. Unless that is confirmed, it only tells
 // what it has.
-func Recover(o Options, confirmed bool, tell Survey) (err error) {
+func Recover(ctx context.Context, o Options, confirmed bool, tell Survey) (err error) {
 	if _, err := os.Stat(o.DataDir); err != nil {
 		return err
 	}
@@ -104,8 +105,15 @@ func Recover(o Options, confirmed bool, tell Survey) (err error) {
 	if who.Document == nil {
 		return fmt.Errorf("%s has no data of a cluster: take another node, or restore a backup", o.DataDir)
 	}
-	from := origin{document: who.Document, end: func() error { return nil }, load: func(shard int, m *fsm.Machine) error {
-		if err := raftgroup.Replay(offlineGroup(o, o.DataDir, shardName(uint32(shard)), m)); err != nil {
+	if _, err := os.Stat(filepath.Join(o.DataDir, replacedDir, "groups")); err == nil {
+		return fmt.Errorf("%s has what an earlier recovery set aside: to recover again, move that away", filepath.Join(o.DataDir, replacedDir))
+	}
+	logged := cluster.NewMachine()
+	if err := raftgroup.Replay(offlineGroup(o, o.DataDir, "cluster", logged)); err != nil {
+		o.Logger.Warn("the latest changes to settings may be missing", "err", err)
+	}
+	from := origin{document: who.newest(logged.State()), end: ctx.Err, load: func(shard int, m *fsm.Machine) error {
+		if err := raftgroup.Replay(offlineGroup(o, o.DataDir, shardName(uint32(shard)), spooling{m})); err != nil {
 			return fmt.Errorf("%w: take another node, or restore a backup", err)
 		}
 		return nil
@@ -114,6 +122,15 @@ func Recover(o Options, confirmed bool, tell Survey) (err error) {
 		return from.each(o.DataDir, tell, nil)
 	}
 	return rebuild(o, from, tell)
+}
+
+// spooling is a machine that keeps its outbox within its memory without a goroutine for that.
+type spooling struct{ *fsm.Machine }
+
+// Apply implements [raft.FSM].
+func (m spooling) Apply(l *raft.Log) any {
+	_ = m.SpoolOutbox() // memory keeps what the disk does not take
+	return m.Machine.Apply(l)
 }
 
 func offlineGroup(o Options, dataDir, name string, machine raft.FSM) raftgroup.Options {

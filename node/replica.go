@@ -111,6 +111,7 @@ func (r *replica) lead(ctx context.Context) {
 	parts.Go(func() { r.propose.run(ctx) })
 	parts.Go(func() { r.keepSettings(ctx) })
 	parts.Go(func() { r.tick(ctx) })
+	parts.Go(func() { r.reclaim(ctx) })
 	parts.Go(func() { r.keepServers(ctx) })
 	if r.copyOut == nil && r.machine.Stats().Settings.OutboxBytesMax > 0 {
 		r.logger.Error("this node has no PostgreSQL (postgres.url, HEADCOUNT_POSTGRES_URL), but the cluster copies to one: users of this shard wait in the outbox while this node leads it")

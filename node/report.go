@@ -20,7 +20,10 @@ func (n *Node) report() report {
 	for _, f := range n.invited() {
 		r.Warnings = append(r.Warnings, f.ID+" of its cluster.yml has not joined yet: start it with an empty data directory")
 	}
-	r.ancestry = n.ancestry()
+	if full := n.memory.full.Load(); full != nil {
+		r.Warnings = append(r.Warnings, full.Reason)
+	}
+	r.ancestry, r.MemoryLimit = n.ancestry(), n.options.MemoryLimit
 	r.Stopping = n.stopping.Load()
 	_, r.NotReady = n.Ready()
 	r.Groups[n.group.Name()] = reportGroup(n.group)

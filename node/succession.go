@@ -5,17 +5,20 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // ancestry is the incarnations that a node's cluster was restored or recovered from.
 type ancestry struct {
 	Ancestors []string `json:"ancestors,omitempty"`
+	Heir      string   `json:"heir,omitempty"` // its own, if there are any
 }
 
 func (n *Node) ancestry() (a ancestry) {
 	if birth := n.document().Birth; birth != nil {
 		for _, ancestor := range birth.Ancestors {
-			a.Ancestors = append(a.Ancestors, ancestor.Incarnation)
+			a.Heir, a.Ancestors = birth.Incarnation, append(a.Ancestors, ancestor.Incarnation)
 		}
 	}
 	return a
@@ -35,9 +38,35 @@ func (n *Node) invited() []Addresses {
 	return slices.DeleteFunc(slices.Clone(n.options.Founders), func(f Addresses) bool { return !n.who.invites(f.ID) })
 }
 
+// checkRivals fails if an invited node is in another cluster that was made from the same one as this node's.
+// Both would take writes, and only an operator knows which is wanted.
+func (n *Node) checkRivals(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
+	defer cancel()
+	mine := n.ancestry()
+	isMine := func(incarnation string) bool {
+		return incarnation == mine.Heir || slices.Contains(mine.Ancestors, incarnation)
+	}
+	var asking errgroup.Group
+	for _, f := range n.invited() {
+		asking.Go(func() error {
+			h, err := n.sayHello(ctx, f.Peer, helloRequest{ID: n.options.Self.ID})
+			if err != nil || isMine(h.Heir) || !slices.ContainsFunc(h.Ancestors, isMine) {
+				return nil
+			}
+			return fmt.Errorf("refused: node %s has the data of another restore or recovery of this cluster, and there must be only one. "+
+				"Keep the one that clients have written to, and start the other's nodes with empty data directories", f.ID)
+		})
+	}
+	return asking.Wait()
+}
+
 // admitInvited takes them in as they come, until all are there or ctx ends.
 func (n *Node) admitInvited(ctx context.Context) {
 	for ; len(n.invited()) > 0 && ctx.Err() == nil; pause(ctx, time.Second) {
+		if err := n.checkRivals(ctx); err != nil {
+			n.options.Fatal(err)
+		}
 		for _, f := range n.invited() {
 			if err := n.Join(f.ID, f.Peer); err != nil {
 				n.logger.Debug("a node has not joined yet", "id", f.ID, "err", err)

@@ -56,6 +56,9 @@ func (n *Node) CheckTime() (err error) {
 
 func (n *Node) add(r fsm.Record, then Then) (ticket, error) {
 	c, err := n.writable()
+	if err == nil {
+		err = n.memory.admit(r)
+	}
 	if err == nil && r.Op == fsm.OpSuppress {
 		err = n.allHaveVersion3()
 	}
@@ -72,6 +75,9 @@ func (n *Node) add(r fsm.Record, then Then) (ticket, error) {
 // failure, a *NotApplied or an *Unknown: the statuses say which records it concerns.
 func (n *Node) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]ShardIndex, error) {
 	c, err := n.writable()
+	for i := 0; err == nil && i < len(records); i++ {
+		err = n.memory.admit(records[i])
+	}
 	if err != nil {
 		for i := range records {
 			statuses[i] = fsm.NotApplied

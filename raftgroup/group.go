@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"headcount/internal/metric"
 	"headcount/transport"
 )
 
@@ -78,6 +79,7 @@ type Group struct {
 	configChanges atomic.Int32 // that may not be committed yet
 	configMu      sync.Mutex   // held while Raft's timeouts or trailing logs are changed
 	snapshotDelay float64      // see snapshotDelayMax; belongs to the goroutine that takes snapshots
+	commits       metric.Durations
 
 	stop context.CancelFunc
 	done sync.WaitGroup
@@ -196,6 +198,7 @@ func (g *Group) Bootstrap(voters ...string) error {
 // answered. The entry is kept. [NotProposed] tells the errors after which it is never applied;
 // after any other it may yet be.
 func (g *Group) Apply(ctx context.Context, entry []byte) (any, error) {
+	defer g.commits.Since(time.Now())
 	f := g.raft.Apply(entry, proposeTimeout)
 	if err := wait(ctx, f); err != nil {
 		return nil, err

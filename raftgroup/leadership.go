@@ -3,6 +3,7 @@ package raftgroup
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -13,6 +14,7 @@ type leadership struct {
 	notify   chan bool             // Raft says when this node begins or ceases to lead
 	changes  chan raft.Observation // another node leads, or none
 	observer *raft.Observer
+	elected  atomic.Uint64 // leaders so far
 
 	mu struct {
 		sync.Mutex
@@ -101,7 +103,9 @@ func (g *Group) updateLeader() {
 	if l.mu.leader != "" {
 		l.mu.lost = time.Now()
 	}
-	l.mu.leader = string(id)
+	if l.mu.leader = string(id); id != "" {
+		l.elected.Add(1)
+	}
 	l.mu.current, l.mu.end = context.WithCancel(context.Background())
 }
 

@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"headcount/internal/metric"
 )
 
 // logStore is what a group has on disk beside its snapshots: the log, and Raft's term and vote.
@@ -34,6 +36,8 @@ type logStore struct {
 
 	inProgress [writeKinds]atomic.Uint64 // how many writes have begun and ended: odd while one is in progress
 	applied    appliedLog
+
+	syncs, applies metric.Durations
 }
 
 // writeKind is a kind of write. Writes of one kind come one after the other; those of two kinds
@@ -171,6 +175,7 @@ func areCommands(logs []*raft.Log) bool {
 }
 
 func (s *logStore) write(logs []*raft.Log) error {
+	defer s.syncs.Since(time.Now())
 	return s.mustWrite(writesLog, "writing the log", func() error {
 		if err := s.LogStore.StoreLogs(logs); err != nil {
 			return err

@@ -133,6 +133,7 @@ type durableMachine struct {
 func (m durableMachine) Apply(l *raft.Log) any {
 	m.store.writes.wait(l.Index)
 	m.store.applied.add(l)
+	defer m.store.applies.Since(time.Now())
 	return m.FSM.Apply(l)
 }
 

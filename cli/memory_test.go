@@ -1,0 +1,28 @@
+package cli
+
+import (
+	"testing"
+	"testing/fstest"
+)
+
+func TestCgroupLimit(t *testing.T) {
+	for _, c := range []struct {
+		groups string
+		files  map[string]string
+		want   int64
+	}{
+		{"0::/", map[string]string{"memory.max": "256"}, 256},
+		{"0::/", map[string]string{"memory.max": "max"}, 0},
+		{"0::/pod/container", map[string]string{"pod/memory.max": "100", "pod/container/memory.max": "200"}, 100},
+		{"4:memory:/docker/1\n0::/", map[string]string{"memory/memory.limit_in_bytes": "256"}, 256},
+		{"4:memory:/", map[string]string{"memory/memory.limit_in_bytes": "9223372036854771712"}, 0},
+	} {
+		root := fstest.MapFS{"proc/self/cgroup": {Data: []byte(c.groups + "\n")}}
+		for name, text := range c.files {
+			root["sys/fs/cgroup/"+name] = &fstest.MapFile{Data: []byte(text + "\n")}
+		}
+		if got := cgroupLimit(root); got != c.want {
+			t.Errorf("%+v: %d", c, got)
+		}
+	}
+}
