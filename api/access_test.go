@@ -54,6 +54,8 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		{"GET /cluster/backup", "", "operate"},
 		{"GET /metrics", "", "operate ads"},
 		{"GET /openapi.json", "", "read write operate ads"},
+		{"GET /console", "", "none wrong read write operate ads"},
+		{"GET /console/main.js", "", "none wrong read write operate ads"},
 		{"GET /healthz", "", "none wrong read write operate ads"},
 		{"GET /readyz", "", "none wrong read write operate ads"},
 	} {

@@ -116,6 +116,8 @@ func (t *tally) shortfall() (problemKind, string) {
 		kind = problemPartly
 	case t.counts[fsm.OutboxFull] > 0:
 		kind = problemOutboxFull
+	case t.memoryFull:
+		kind = problemMemoryFull
 	}
 	if t.reason != "" {
 		cause = t.reason + "; "

@@ -32,6 +32,7 @@ type tally struct {
 	// Why records were not applied, or may not have been.
 	reason     string
 	retryAfter time.Duration
+	memoryFull bool
 
 	// At most one of these stops the reading.
 	odd    error // the service broke its contract
@@ -113,7 +114,7 @@ func (t *tally) finish(reached []node.ShardIndex, err error) {
 		return
 	}
 	if f, ok := failureOf(err); ok && t.incomplete() > 0 {
-		t.reason, t.retryAfter = f.reason, f.retryAfter
+		t.reason, t.retryAfter, t.memoryFull = f.reason, f.retryAfter, f.kind == problemMemoryFull
 	} else {
 		t.odd = err
 	}

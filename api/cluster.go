@@ -20,7 +20,7 @@ const (
 	reasonJoinKey  = "there is an unknown key: the keys are id and address, written exactly so"
 	reasonLeaveKey = "there is an unknown key: the only key is id, written exactly so"
 	reasonNodeID   = "must be 1 to 64 of a-z A-Z 0-9 . _ - and neither . nor .. : give the id of the node's own configuration"
-	reasonAddress  = "must be host:port, with a port from 1 to 65535"
+	reasonAddress  = "must be host:port, with a port from 1 to 65535: give the node's peer address"
 )
 
 var (

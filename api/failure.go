@@ -43,6 +43,8 @@ func failureOf(err error) (failure, bool) {
 	switch {
 	case errors.As(err, &notApplied) && notApplied.OutboxFull:
 		return failure{problemOutboxFull, notApplied.Reason, notApplied.RetryAfter}, true
+	case errors.As(err, &notApplied) && notApplied.MemoryFull:
+		return failure{problemMemoryFull, notApplied.Reason, notApplied.RetryAfter}, true
 	case errors.As(err, &notApplied):
 		return failure{problemNotApplied, notApplied.Reason, notApplied.RetryAfter}, true
 	case errors.As(err, &unknown):

@@ -161,7 +161,7 @@ func TestProblemTypesAreDescribed(t *testing.T) {
 	for _, kind := range []problemKind{
 		problemBadRequest, problemNotFound, problemMethod, problemTimeout, problemRefused, problemTooLarge, problemMediaType,
 		problemSegmentsFull, problemHeaderTooLarge, problemInternal, problemNotApplied, problemOutboxFull, problemStale, problemBusy,
-		problemUnknown, problemPartly, problemUnauthorized, problemForbidden,
+		problemUnknown, problemPartly, problemUnauthorized, problemForbidden, problemMemoryFull,
 	} {
 		if !strings.Contains(string(openAPI), `"`+problemURN+kind.name+`"`) {
 			t.Errorf("openapi.json lacks %s", kind.name)

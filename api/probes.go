@@ -2,8 +2,11 @@ package api
 
 import (
 	_ "embed"
+	"strings"
 
 	"github.com/valyala/fasthttp"
+
+	"headcount/internal/metric"
 )
 
 // openAPI describes the API for programs. A test compares it with the routes.
@@ -53,11 +56,13 @@ func appendTexts(dst []byte, texts []string) []byte {
 	return append(dst, ']')
 }
 
-// getMetrics answers with the metrics of the API, then with those of the node.
+// getMetrics answers with the metrics of the API and of the node.
 func (x *exchange) getMetrics() {
 	x.ctx.Response.Header.SetContentTypeBytes(metricsType)
-	x.server.metrics.write(x.ctx)
-	x.server.reporter.WriteMetrics(x.ctx)
+	var samples strings.Builder
+	x.server.metrics.write(&samples)
+	x.server.reporter.WriteMetrics(&samples)
+	metric.Describe(x.ctx, samples.String())
 }
 
 func (x *exchange) getOpenAPI() { x.reply(200, openAPI) }

@@ -36,6 +36,7 @@ var (
 	problemInternal       = problemKind{"internal", "There is a bug in this node", 500, detailInternal}
 	problemNotApplied     = problemKind{"not-applied", "Not applied", 503, detailNotApplied}
 	problemOutboxFull     = problemKind{"outbox-full", "Not applied: PostgreSQL is too far behind", 503, detailOutboxFull}
+	problemMemoryFull     = problemKind{"memory-full", "Not applied: the nodes have no memory for it", 503, ""}
 	problemStale          = problemKind{"stale", "The node is not as fresh as asked", 503, ""}
 	problemBusy           = problemKind{"busy", "Not done: the node has too much to do", 503, ""}
 	problemUnknown        = problemKind{"outcome-unknown", "Outcome unknown", 504, detailUnknown}

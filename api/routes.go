@@ -66,6 +66,8 @@ func newRouteTable() *routeTable {
 		{method: "GET", pattern: "/readyz", serve: (*exchange).getReadiness, open: true},
 		{method: "GET", pattern: "/metrics", serve: (*exchange).getMetrics, role: access.Operate},
 		{method: "GET", pattern: "/openapi.json", serve: (*exchange).getOpenAPI, role: access.All},
+		{method: "GET", pattern: "/console", serve: (*exchange).getConsole, open: true},
+		{method: "GET", pattern: "/console/{file}", serve: (*exchange).getConsole, open: true},
 
 		{pattern: "unknown-path", serve: (*exchange).replyUnknownPath, role: access.All, body: true, query: queryAny},
 		{pattern: "unknown-method", serve: (*exchange).replyUnknownMethod, role: access.All, body: true, query: queryAny},

@@ -1,0 +1,27 @@
+// Package console is the page that every node serves at /console: plain JavaScript modules without a build
+// step, and uPlot 1.6.32 for the chart. It asks the HTTP API as any client does, by relative URLs, so it works
+// behind a proxy's path prefix and sees only what its token may.
+//
+// Text from the cluster reaches the page as text nodes alone (dom.js), and [Policy] allows no inline script.
+package console
+
+import (
+	"cmp"
+	"embed"
+	"path"
+)
+
+// Policy is the page's Content-Security-Policy.
+const Policy = "default-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+
+//go:embed page
+var page embed.FS
+
+var types = map[string]string{".html": "text/html", ".js": "text/javascript", ".css": "text/css", ".txt": "text/plain"}
+
+// File returns a file by its name; "" is the page itself.
+func File(name string) (content []byte, contentType string, ok bool) {
+	name = cmp.Or(name, "index.html")
+	content, err := page.ReadFile("page/" + name)
+	return content, types[path.Ext(name)] + "; charset=utf-8", err == nil
+}
