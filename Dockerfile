@@ -3,7 +3,7 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN --mount=type=cache,target=/go/pkg/mod go mod download
 COPY . .
-# What `headcount version` says: docker build --build-arg VERSION=$(git describe --tags --always)
+# What `headcount version` says: docker build --build-arg VERSION=$(scripts/version.sh)
 ARG VERSION=unknown
 RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache/go-build \
     CGO_ENABLED=0 go build -trimpath -ldflags="-s -w -X headcount/cli.release=$VERSION" -o /out/headcount .

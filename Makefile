@@ -11,6 +11,9 @@ RACE ?= full
 DURATION ?= 10m
 SEED ?=
 PLANTED ?= 1
+PROGRAM = headcount
+VERSION = $(shell scripts/version.sh)
+SYSTEMS = linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 # The system tests run by themselves, because they measure time, and never from
 # the test cache, because go cannot see that they depend on the built command.
@@ -23,7 +26,7 @@ RACE_WRITES_full = 20000
 RACE_WRITES_short = 8000
 RACE_FLAGS_short = -short
 
-.PHONY: help run seed build test race chaos planted lint fuzz bench profile migrate-up migrate-down deps clean
+.PHONY: help run seed build dist test race chaos planted lint fuzz bench profile migrate-up migrate-down deps clean
 .DEFAULT_GOAL := help
 
 help:
@@ -36,16 +39,19 @@ run: ## run a local cluster on ports 8000, 8001 and 8002, data under ./data (ARG
 seed: ## post random users to the cluster at URL
 	$(GO) run . seed --url $(URL) $(ARGS)
 
-build: ## build ./headcount
-	$(GO) build -o headcount .
+build: ## build ./headcount, one static file
+	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w -X headcount/cli.release=$(VERSION)' -o $(PROGRAM) .
+
+dist: ## archives, .deb and .rpm packages and checksums, into dist (SYSTEMS=linux/amd64: only that)
+	@scripts/dist.sh $(VERSION) $(SYSTEMS)
 
 test: deps ## vet, unit tests, model tests and system tests with real processes
-	-@scripts/deps.sh pgbouncer nginx haproxy
+	-@scripts/deps.sh pgbouncer nginx haproxy prometheus chromium
 	-@scripts/deps.sh redis
 	-@scripts/deps.sh etcd
 	$(GO) vet ./...
 	$(GO) test -timeout 20m $(UNIT)
-	$(GO) test -count=1 -timeout 20m ./systemtest
+	$(GO) test -count=1 -timeout 40m ./systemtest
 
 race: deps ## the tests under the race detector (RACE=short: fewer faults)
 	@scripts/deps.sh compiler
@@ -87,4 +93,4 @@ deps:
 	@scripts/deps.sh postgresql
 
 clean: ## remove what build and bench left behind; the data of `make run` stays
-	rm -rf headcount bench/results
+	rm -rf headcount dist bench/results

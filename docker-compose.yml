@@ -2,16 +2,22 @@
 #
 #   docker compose up --build --detach --wait
 #   curl http://127.0.0.1:8000/segments/count
-#   docker compose exec n1 headcount status --url http://n1:8000
+#   docker compose exec n1 headcount status
 #
 # Only the load balancer is published, on this machine alone. There is neither TLS nor
 # a token: deploy/secure/compose.yml adds both.
 
 name: headcount
 
+x-healthcheck: &healthcheck
+  interval: 5s
+  timeout: 3s
+  retries: 3
+  start_period: 60s
+
 x-node: &node
-  build: .
   image: headcount
+  pull_policy: never
   restart: unless-stopped
   environment:
     HEADCOUNT_POSTGRES_URL: postgres://headcount:headcount@postgres:5432/headcount?sslmode=disable
@@ -24,15 +30,10 @@ x-node: &node
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  ulimits:
-    nofile: 65536  # http.connections_max and the files of the logs
   stop_grace_period: 30s
-
-x-healthcheck: &healthcheck
-  interval: 5s
-  timeout: 3s
-  retries: 3
-  start_period: 60s
+  healthcheck:
+    <<: *healthcheck
+    test: [CMD, /usr/local/bin/headcount, healthcheck]
 
 services:
   postgres:
@@ -52,17 +53,14 @@ services:
       # Over TCP: while the database is being created the server has a socket only.
       test: [CMD, pg_isready, --host=127.0.0.1, --username=headcount, --dbname=headcount]
 
-  # The health checks name the host: a node listens on that address alone.
   n1:
     <<: *node
+    build: .  # here alone: three builds of one tag would have every `up` restart the nodes
     hostname: n1
     command: [serve, --config, /etc/headcount/cluster.yml, --node, n1]
     volumes:
       - ./deploy/cluster.yml:/etc/headcount/cluster.yml:ro
       - n1:/var/lib/headcount
-    healthcheck:
-      <<: *healthcheck
-      test: [CMD, /usr/local/bin/headcount, healthcheck, --url, "http://n1:8000/readyz"]
 
   n2:
     <<: *node
@@ -71,9 +69,6 @@ services:
     volumes:
       - ./deploy/cluster.yml:/etc/headcount/cluster.yml:ro
       - n2:/var/lib/headcount
-    healthcheck:
-      <<: *healthcheck
-      test: [CMD, /usr/local/bin/headcount, healthcheck, --url, "http://n2:8000/readyz"]
 
   n3:
     <<: *node
@@ -82,9 +77,6 @@ services:
     volumes:
       - ./deploy/cluster.yml:/etc/headcount/cluster.yml:ro
       - n3:/var/lib/headcount
-    healthcheck:
-      <<: *healthcheck
-      test: [CMD, /usr/local/bin/headcount, healthcheck, --url, "http://n3:8000/readyz"]
 
   haproxy:
     image: haproxy:3.2-alpine
@@ -100,13 +92,11 @@ services:
       HEADCOUNT_FORWARD_ERASING: ${HEADCOUNT_FORWARD_ERASING:-no}
     ports:
       - "127.0.0.1:8000:8000"
-    ulimits:
-      nofile: 65536
     volumes:
       - ./deploy/haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro
     healthcheck:
       <<: *healthcheck
-      test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:8000/readyz"]
+      test: [CMD, wget, -Y, "off", -q, -O, /dev/null, "http://127.0.0.1:8000/readyz"]
 
 volumes:
   postgres:

@@ -39,9 +39,9 @@ type service struct {
 	ReadOnly                        bool     `yaml:"read_only"`
 	CapDrop                         []string `yaml:"cap_drop"`
 	SecurityOpt                     []string `yaml:"security_opt"`
-	Ulimits                         map[string]int
-	StopGracePeriod                 string `yaml:"stop_grace_period"`
-	ShmSize                         string `yaml:"shm_size"`
+	PullPolicy                      string   `yaml:"pull_policy"`
+	StopGracePeriod                 string   `yaml:"stop_grace_period"`
+	ShmSize                         string   `yaml:"shm_size"`
 	Healthcheck                     struct {
 		Test              []string
 		Interval, Timeout string
@@ -128,7 +128,7 @@ func TestServices(t *testing.T) {
 func TestNodeServices(t *testing.T) {
 	c, cluster := readCompose(t), readCluster(t)
 	const file = "/etc/headcount/cluster.yml"
-	for _, n := range cluster.Nodes {
+	for i, n := range cluster.Nodes {
 		s, ok := c.Services[n.ID]
 		if !ok {
 			t.Errorf("%s is no service", n.ID)
@@ -141,15 +141,12 @@ func TestNodeServices(t *testing.T) {
 		}
 		wantEqual(t, n.ID+": command", s.Command, []string{"serve", "--config", file, "--node", n.ID})
 		wantEqual(t, n.ID+": volumes", s.Volumes, []string{"./deploy/cluster.yml:" + file + ":ro", n.ID + ":" + n.Data})
-		wantEqual(t, n.ID+": health check", s.Healthcheck.Test, []string{"CMD", binary, "healthcheck", "--url", "http://" + n.HTTP + "/readyz"})
-		if s.Build != "." {
-			t.Errorf("%s: built from %q", n.ID, s.Build)
+		wantEqual(t, n.ID+": health check", s.Healthcheck.Test, []string{"CMD", binary, "healthcheck"})
+		if (s.Build == ".") != (i == 0) || s.PullPolicy != "never" {
+			t.Errorf("%s: built from %q, pulled %q: only the first builds, and none pulls", n.ID, s.Build, s.PullPolicy)
 		}
 		if len(s.DependsOn) != 1 || s.DependsOn["postgres"].Condition != "service_healthy" {
 			t.Errorf("%s: waits for %v, want a healthy postgres and nothing else", n.ID, s.DependsOn)
-		}
-		if s.Ulimits["nofile"] < 2*cluster.HTTP.ConnectionsMax {
-			t.Errorf("%s: %d open files for %d connections", n.ID, s.Ulimits["nofile"], cluster.HTTP.ConnectionsMax)
 		}
 	}
 }
@@ -212,7 +209,7 @@ func TestLoadBalancer(t *testing.T) {
 	if !slices.Contains(backend["option"], "httpchk") || !slices.Contains(strings.Fields(strings.Join(backend["default-server"], " ")), "check") {
 		t.Error("servers are not checked")
 	}
-	wantEqual(t, "retries of sent requests", backend["retry-on"], []string{"conn-failure"})
+	wantEqual(t, "retries of sent requests", backend["retry-on"], []string{"conn-failure 503"})
 
 	maxconn, err := strconv.Atoi(strings.Join(sections["global"]["maxconn"], " "))
 	if err != nil || maxconn < 1 || maxconn > cluster.HTTP.ConnectionsPerIPMax {
@@ -279,5 +276,29 @@ func wantEqual(t *testing.T, what string, got, want []string) {
 	t.Helper()
 	if !slices.Equal(got, want) {
 		t.Errorf("%s:\n got %q\nwant %q", what, got, want)
+	}
+}
+
+func TestOtherClusterFilesAreValid(t *testing.T) {
+	var configMap struct{ Data map[string]string }
+	if err := yaml.Unmarshal(read(t, "kubernetes.yaml"), &configMap); err != nil {
+		t.Fatal(err)
+	}
+	for name, file := range map[string][]byte{
+		"kubernetes": []byte(configMap.Data["cluster.yml"]), "secure": read(t, "secure/cluster.yml"), "package": read(t, "package/cluster.yml"),
+	} {
+		if _, err := config.Parse(name, file); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestAlertsNameTheirPlaceInTheManual(t *testing.T) {
+	rules, manual := string(read(t, "alerts.yml")), string(read(t, "../docs/OPERATIONS.md"))
+	for _, rule := range strings.Split(rules, "- alert: Headcount")[1:] {
+		name := strings.ToLower(strings.Fields(rule)[0])
+		if !strings.Contains(rule, `docs/OPERATIONS.md#`+name+`"`) || !strings.Contains(manual, `id="`+name+`"`) {
+			t.Errorf("%s has none", name)
+		}
 	}
 }

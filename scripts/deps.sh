@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what the Go toolchain cannot bring itself, where it is missing.
 #
-#   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy]
+#   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy] [prometheus] [chromium]
 #
 #   postgresql  PostgreSQL's server programs: for `headcount dev` and the tests
 #   compiler    a C compiler: for the race detector
@@ -9,6 +9,8 @@
 #   etcd        etcd: to measure the cluster beside it
 #   pgbouncer   PgBouncer: to test the copy through a pooler
 #   nginx, haproxy  to test clients through proxies
+#   prometheus  Prometheus and promtool: to test the metrics, alerts and dashboard
+#   chromium    to test the console
 #
 # Without arguments: postgresql. Touches nothing that is already there. Needs
 # apt-get, and root or sudo; ends with status 1 and a word on what to install
@@ -120,6 +122,8 @@ for wanted in "$@"; do
     pgbouncer) install_program PgBouncer pgbouncer pgbouncer ;;
     nginx) install_program nginx nginx nginx ;;
     haproxy) install_program HAProxy haproxy haproxy ;;
-    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx or haproxy" ;;
+    prometheus) install_program Prometheus prometheus prometheus ;;
+    chromium) command -v chromium >/dev/null || apt_install Chromium chromium ;;
+    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx, haproxy, prometheus or chromium" ;;
   esac
 done

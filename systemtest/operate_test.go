@@ -3,7 +3,9 @@ package systemtest
 import (
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
+	"time"
 )
 
 func TestScheduledBackups(t *testing.T) {
@@ -48,6 +50,9 @@ func TestSettingsByCommandAndFile(t *testing.T) {
 	runTool(t, "put", "u1", "first", "--url", base).want(t, 0, "created")
 	runTool(t, "put", "u1", "second", "--url", base).want(t, 1, "422")
 	runTool(t, "status", "--url", base).want(t, 0, "other values than the cluster for cluster.segments_max\n")
+	c.settings.more = "write: {timeout: 4s}\n"
+	c.writeFile(c.nodes)
+	waitSaying(t, "changes that take a restart", "status", "--url", base)
 	runTool(t, "serve", "--check", "--config", writeInput(t, "cluster.yml", "tik: {}")).want(t, 1, "cluster.yml:1: tik")
 }
 
@@ -67,4 +72,30 @@ func TestJoinAndLeaveExplainThemselves(t *testing.T) {
 	runTool(t, "leave", n.id, "--url", base).want(t, 1, "--force")
 	runTool(t, "leave", n.id, "--force", "--url", base).want(t, 0, "left")
 	runTool(t, "leave", "n1", "--url", base).want(t, 0, "n1 (leaving)")
+}
+
+// One node has little memory. Another refuses for it, until a segment is emptied.
+func TestMemoryFull(t *testing.T) {
+	c := newCluster(t, 3, settings{})
+	c.startAll()
+	c.waitReady(c.nodes...)
+	c.kill(c.nodes[2])
+	c.settings.more = "write: {memory_bytes_max: 16MiB}\n"
+	c.start(c.nodes[2])
+	c.waitReady(c.nodes...)
+	base, user := c.nodes[0].base, 0
+	eventually(t, time.Minute, "a refusal", func() error {
+		var body strings.Builder
+		for end := user + 20_000; user < end; user++ {
+			fmt.Fprintf(&body, `{"ID":"u%d","segment":"large"}`+"\n", user)
+		}
+		return wantReply("POST", base+"/users", body.String(), 503, "memory-full", "Content-Type: application/x-ndjson")
+	})
+	if user < 100_000 || user > 400_000 {
+		t.Errorf("%d users were sent until 2 MiB were full", user)
+	}
+	runTool(t, "put", "u1", "small", "--url", base).want(t, 1, "2 MiB of the 16 MiB that node n3 has")
+	runTool(t, "rm", "u1", "--url", base).want(t, 0, "erased")
+	runTool(t, "empty", "large", "--url", base).want(t, 0, "emptied")
+	waitSaying(t, "created", "put", "u1", "small", "--url", base)
 }

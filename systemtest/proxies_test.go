@@ -11,17 +11,23 @@ import (
 	"time"
 )
 
-// startProxy runs a program with a configuration until the test ends, and waits until it forwards.
-func startProxy(t *testing.T, program, address, config string, args ...string) (base string) {
+// installed returns the path of a program, or skips the test.
+func installed(t *testing.T, program string) string {
 	t.Helper()
 	path, err := exec.LookPath(program)
 	if err != nil {
 		if path, err = exec.LookPath("/usr/sbin/" + program); err != nil {
-			t.Skipf("%v: scripts/deps.sh %s installs it", err, program)
+			t.Skipf("%v: make test installs it", err)
 		}
 	}
+	return path
+}
+
+// startProxy runs a program with a configuration until the test ends, and waits until it forwards.
+func startProxy(t *testing.T, program, address, config string, args ...string) (base string) {
+	t.Helper()
 	log := filepath.Join(t.ArtifactDir(), program+".log")
-	p := startProgram(t, path, program, log, log, append(args, writeInput(t, program+".conf", config))...)
+	p := startProgram(t, installed(t, program), program, log, log, append(args, writeInput(t, program+".conf", config))...)
 	t.Cleanup(func() {
 		p.kill()
 		reportLog(t, program, log)

@@ -73,7 +73,14 @@ func TestBackupAndRestore(t *testing.T) {
 	writeText(t, whole, file)
 	old.offline(old.nodes[0], "restore", file).want(t, 1, "has the data of a cluster")
 	c.offline(c.nodes[1], "restore", file).want(t, 0, "done")
-	c.startAll()
+	c.offline(c.nodes[0], "restore", file).want(t, 0, "done") // by mistake
+	for _, n := range c.nodes[1:] {
+		c.start(n)
+	}
+	c.waitReady(c.nodes[1:]...)
+	c.offline(c.nodes[0], "serve").want(t, 1, "another restore")
+	c.nodes[0].data = t.TempDir()
+	c.start(c.nodes[0])
 	c.waitReady(c.nodes...)
 	last := c.nodes[4]
 	if after := pastAndFuture(t, last, now); after != before {
@@ -98,8 +105,8 @@ func TestWhatOnlyPostgresHas(t *testing.T) {
 	c.start(n)
 	writeMany(t, n, "before", 100, want)
 	runTool(t, "backup", "--url", n.base, "--to", file).want(t, 0, "wrote")
-	writeMany(t, n, "after", 100, want)
-	for _, restores := range []bool{true, false} {
+	for i, restores := range []bool{true, true, false} {
+		writeMany(t, n, fmt.Sprint("after", i), 100, want)
 		verifySettled(t, c.nodes, true)
 		c.kill(n)
 		if n.data = t.TempDir(); restores {
@@ -109,7 +116,7 @@ func TestWhatOnlyPostgresHas(t *testing.T) {
 		if c.waitReady(n); restores {
 			waitSaying(t, "that the cluster lacked", "status", "--url", n.base)
 		}
-		runTool(t, "import", "--from", "postgres", "--dsn", database, "--url", n.base).want(t, 0, "read 200 records")
+		runTool(t, "import", "--from", "postgres", "--dsn", database, "--url", n.base).want(t, 0, fmt.Sprintf("read %d records", len(want)))
 		verify(t, c.nodes, want, 60, database)
 	}
 }

@@ -97,7 +97,7 @@ func TestUpgrade(t *testing.T) {
 	for _, n := range c.nodes {
 		replace(n, headcountPath)
 	}
-	wantVersion(2)
+	wantVersion(3)
 	result := load.finish()
 	result.mustNotWait(t, 10*time.Second)
 	verify(t, c.nodes, result.model, 60, database)

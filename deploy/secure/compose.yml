@@ -25,4 +25,4 @@ services:
       - ./deploy/secure/haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro
       - ./certs/ca.crt:/etc/headcount/certs/ca.crt:ro
     healthcheck:
-      test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:8001/readyz"]
+      test: [CMD, wget, -Y, "off", -q, -O, /dev/null, "http://127.0.0.1:8001/readyz"]

@@ -1,0 +1,131 @@
+# Three nodes. Build the Dockerfile, push the image where the cluster finds it, name it below, and:
+#
+#   kubectl create secret generic headcount --from-literal=HEADCOUNT_POSTGRES_URL=postgres://…
+#   kubectl apply -f deploy/kubernetes.yaml
+#
+# Clients ask http://headcount:8000. docs/OPERATIONS.md, "Kubernetes", says how to add nodes.
+
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: headcount
+data:
+  cluster.yml: |
+    nodes:
+      - id: headcount-0
+        http: headcount-0.headcount-nodes:8000
+        peer: headcount-0.headcount-nodes:8010
+        gossip: headcount-0.headcount-nodes:8020
+        listen: 0.0.0.0
+        data: /var/lib/headcount
+      - id: headcount-1
+        http: headcount-1.headcount-nodes:8000
+        peer: headcount-1.headcount-nodes:8010
+        gossip: headcount-1.headcount-nodes:8020
+        listen: 0.0.0.0
+        data: /var/lib/headcount
+      - id: headcount-2
+        http: headcount-2.headcount-nodes:8000
+        peer: headcount-2.headcount-nodes:8010
+        gossip: headcount-2.headcount-nodes:8020
+        listen: 0.0.0.0
+        data: /var/lib/headcount
+    log:
+      format: json
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: headcount-nodes
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true  # none is ready before they have found each other
+  selector: {app: headcount}
+  ports:
+    - {name: peer, port: 8010}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: headcount
+spec:
+  selector: {app: headcount}
+  ports:
+    - {name: http, port: 8000}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: headcount
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: headcount}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: headcount
+spec:
+  serviceName: headcount-nodes
+  replicas: 3
+  podManagementPolicy: Parallel  # a new cluster needs all its nodes; updates still go one by one
+  selector:
+    matchLabels: {app: headcount}
+  template:
+    metadata:
+      labels: {app: headcount}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app: headcount}
+      containers:
+        - name: headcount
+          image: headcount
+          imagePullPolicy: IfNotPresent
+          args: [serve, --config, /etc/headcount/cluster.yml, --node, $(POD_NAME)]
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+          envFrom:
+            - secretRef: {name: headcount, optional: true}
+          ports:
+            - {name: http, containerPort: 8000}
+          readinessProbe:
+            httpGet: {path: /readyz, port: http}
+            periodSeconds: 2
+          livenessProbe:
+            httpGet: {path: /healthz, port: http}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          resources:
+            requests: {cpu: "1", memory: 2Gi}
+            limits: {memory: 2Gi}
+          securityContext:
+            readOnlyRootFilesystem: true
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/headcount}
+            - {name: config, mountPath: /etc/headcount, readOnly: true}
+      volumes:
+        - name: config
+          configMap: {name: headcount}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 32Gi}

@@ -1,0 +1,23 @@
+# For scripts/dist.sh.
+name: headcount
+arch: ${ARCH}
+version: ${VERSION}
+version_schema: none
+section: database
+maintainer: The Headcount authors
+description: Counts the users in each segment, from replicated memory
+license: MIT
+contents:
+  - {src: "${PROGRAM}", dst: /usr/bin/headcount, expand: true}
+  - {src: deploy/package/headcount.service, dst: /usr/lib/systemd/system/headcount.service}
+  - {src: deploy/package/cluster.yml, dst: /etc/headcount/cluster.yml, type: config|noreplace}
+  - {src: deploy/package/environment, dst: /etc/headcount/environment, type: config|noreplace, file_info: {mode: 0600}}
+  - {src: docs, dst: /usr/share/doc/headcount/docs}
+  - {src: cluster.yml, dst: /usr/share/doc/headcount/cluster.yml}
+  - {src: LICENSE, dst: /usr/share/doc/headcount/copyright}
+scripts:
+  postinstall: deploy/package/postinstall.sh
+  preremove: deploy/package/preremove.sh
+overrides:
+  deb: {depends: [passwd]}
+  rpm: {depends: [/usr/sbin/useradd]}
