@@ -124,7 +124,7 @@ write:
   # with 503 and Retry-After.
   queue_bytes_max: 8MiB
 
-  # The memory of a node. Memberships may take a little less than half; then new and
+  # The memory of a node. Memberships may take about a third; then new and
   # renewed ones get 503. 0: the limit of its container or service, if there is one.
   memory_bytes_max: 0
 

@@ -18,8 +18,9 @@ import (
 
 // Options are the limits of a server. Package config has their defaults.
 type Options struct {
-	BodyBytesMax     int // a request with one record
-	BulkBodyBytesMax int // an NDJSON or JSON array request
+	BodyBytesMax     int   // a request with one record
+	BulkBodyBytesMax int   // an NDJSON or JSON array request
+	BulkMemoryBytes  int64 // for those that are read at once, and again for those that are held whole; 0: no limit
 
 	ReadTimeout  time.Duration // the header and the body, and each chunk of a bulk body
 	WriteTimeout time.Duration // the reply
@@ -75,7 +76,7 @@ func New(service Service, reporter Reporter, options Options) *Server {
 	s.SetPolicy(Policy{})
 	s.exchanges.New = func() any { return &exchange{server: s} }
 	s.bulks.New = func() any { return new(bulk) }
-	s.bulkSlots, s.heldSlots = make(slots, bulkRequestsMax), make(slots, heldBodiesMax)
+	s.bulkSlots, s.heldSlots = options.slots(bulkRequestsMax, 2*chunkBytesMax), options.slots(heldBodiesMax, 3*options.BulkBodyBytesMax)
 	s.http = &fasthttp.Server{
 		Handler:               s.serve,
 		ErrorHandler:          s.refuseMalformed,
@@ -108,6 +109,14 @@ func New(service Service, reporter Reporter, options Options) *Server {
 		func() float64 { return float64(s.http.GetOpenConnectionsCount()) },
 		func() float64 { return float64(s.http.GetRejectedConnectionsCount()) })
 	return s
+}
+
+// slots returns at most so many, for requests of which each takes so many bytes.
+func (o Options) slots(most, bytes int) slots {
+	if o.BulkMemoryBytes > 0 {
+		most = min(most, max(int(o.BulkMemoryBytes)/bytes, 1))
+	}
+	return make(slots, most)
 }
 
 // expiries returns the bounds of an expiry now.

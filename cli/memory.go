@@ -9,19 +9,18 @@ import (
 	"strconv"
 	"strings"
 
-	"headcount/config"
 	"headcount/node"
 )
 
-// limitMemory returns the memory that a node has, 0 if there is no limit. It tells the garbage collector what is
-// left beside the memberships, which that does not see.
-func limitMemory(c *config.Config) int64 {
-	limit := cmp.Or(c.Write.MemoryBytesMax, cgroupLimit(os.DirFS("/")))
-	if limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
-		beside := limit - 2*node.MemoryBudget(limit, c.Cluster.Shards)
-		debug.SetMemoryLimit(max(beside*3/4, limit/4, 64<<20))
+// limitMemory gives a node its limit, if it has one. It returns what is left beside the memberships, 0 for no
+// limit, and tells the garbage collector, which does not see them.
+func limitMemory(o *node.Options, configured int64) (beside int64) {
+	o.MemoryLimit = cmp.Or(configured, cgroupLimit(os.DirFS("/")))
+	beside = o.MemoryLimit - 2*o.MemoryBudget(o.MemoryLimit)
+	if beside > 0 && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(max(beside*3/4, 64<<20))
 	}
-	return limit
+	return beside
 }
 
 // cgroupLimit returns the lowest limit of memory of this process's control group and those above it, in either

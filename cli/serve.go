@@ -128,7 +128,8 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 	ports.Update(first.tls)
 	options := nodeOptions(c, self, join, ports.Peers(peer), gossip, sink, logger)
 	state := reporter{sink: sink, files: f, backups: new(scheduledBackups)}
-	options.Secure, options.Notices, options.MemoryLimit = ports.Dialled, state.notices, limitMemory(c)
+	options.Secure, options.Notices = ports.Dialled, state.notices
+	spare := limitMemory(&options, c.Write.MemoryBytesMax)
 	n, err := node.Open(options)
 	if err != nil {
 		return err
@@ -138,7 +139,7 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 	defer func() { err = errors.Join(err, n.Close()) }()
 
 	server := api.New(n, state, api.Options{
-		BodyBytesMax: c.HTTP.BodyBytesMax, BulkBodyBytesMax: c.HTTP.BulkBodyBytesMax,
+		BodyBytesMax: c.HTTP.BodyBytesMax, BulkBodyBytesMax: c.HTTP.BulkBodyBytesMax, BulkMemoryBytes: spare / 4,
 		ReadTimeout: c.HTTP.ReadTimeout, WriteTimeout: c.HTTP.WriteTimeout, IdleTimeout: c.HTTP.IdleTimeout,
 		ConnectionsMax: c.HTTP.ConnectionsMax, ConnectionsPerIPMax: c.HTTP.ConnectionsPerIPMax,
 		DefaultLifetime: c.Write.DefaultLifetime, LifetimeMax: c.Write.LifetimeMax, Now: n.Now, Logger: logger,

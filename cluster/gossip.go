@@ -67,7 +67,9 @@ func (g *Gossip) start() (err error) {
 		return fmt.Errorf("gossip address: %w", err)
 	}
 	// A new pod's name may not resolve yet: memberlist then takes an address of the machine.
-	m.AdvertiseAddr, m.AdvertisePort, _ = resolve(cmp.Or(c.Advertise, c.Bind))
+	if m.AdvertiseAddr, m.AdvertisePort, err = resolve(cmp.Or(c.Advertise, c.Bind)); err != nil {
+		c.Logger.Warn("the gossip address of this node does not resolve", "err", err)
+	}
 	meta, err := json.Marshal(map[string]string{"id": c.ID})
 	if err != nil {
 		return err

@@ -5,7 +5,7 @@ groups:
   - name: headcount
     rules:
       - alert: HeadcountNodeDown
-        expr: up{job="headcount"} == 0 or headcount_ready == 0
+        expr: up{job="headcount"} == 0 or headcount_ready == 0 or absent(headcount_ready)
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "A node is down or not ready", runbook: "docs/OPERATIONS.md#nodedown"}
@@ -32,7 +32,7 @@ groups:
       - alert: HeadcountMemoryFilling
         expr: sum without (shard) (headcount_shard_used_bytes) / headcount_memory_budget_bytes > 0.85
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: critical}
         annotations: {summary: "Memory is nearly full", runbook: "docs/OPERATIONS.md#memoryfilling"}
       - alert: HeadcountDiskFilling
         expr: headcount_disk_free_bytes / headcount_disk_size_bytes < 0.15

@@ -179,7 +179,7 @@ func TestLoadBalancerService(t *testing.T) {
 	s := readCompose(t).Services["haproxy"]
 	wantEqual(t, "ports", s.Ports, []string{"127.0.0.1:8000:8000"})
 	wantEqual(t, "volumes", s.Volumes, []string{"./deploy/haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro"})
-	wantEqual(t, "health check", s.Healthcheck.Test, []string{"CMD", "wget", "-q", "-O", "/dev/null", "http://127.0.0.1:8000/readyz"})
+	wantEqual(t, "health check", s.Healthcheck.Test, []string{"CMD", "wget", "-Y", "off", "-q", "-O", "/dev/null", "http://127.0.0.1:8000/readyz"})
 	nodes := readCluster(t).Nodes
 	for _, n := range nodes {
 		if s.DependsOn[n.ID].Condition != "service_started" {

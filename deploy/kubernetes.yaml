@@ -99,7 +99,7 @@ spec:
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
           envFrom:
-            - secretRef: {name: headcount, optional: true}
+            - secretRef: {name: headcount}  # an empty one for no PostgreSQL
           ports:
             - {name: http, containerPort: 8000}
           readinessProbe:

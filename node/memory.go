@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	// What a node needs beside its memberships: for the program, requests and Go's heap, and for the entries and
-	// the outbox of each shard.
+	// What a node needs beside its memberships: for the program, requests and Go's heap, and for the last
+	// entries of each shard.
 	memoryBase     = 80 << 20
-	memoryPerShard = 32 << 20
+	memoryPerShard = 20 << 20
 
 	// memoryEvery bounds by how much bulk writes overrun the budget: about a megabyte.
 	memoryEvery = 50 * time.Millisecond
@@ -23,8 +23,9 @@ const (
 
 // MemoryBudget returns what memberships may take of a node's limit. They are there twice while a snapshot from
 // another node is installed, and up to twice while one is written.
-func MemoryBudget(limit int64, shards int) int64 {
-	return max(limit-memoryBase-int64(shards)*memoryPerShard, limit/4) / 2
+func (o *Options) MemoryBudget(limit int64) int64 {
+	beside := memoryBase + int64(o.Shards)*(memoryPerShard+int64(o.QueueBytesMax)+o.OutboxMemoryBytes)
+	return max(limit-max(beside, limit/4), limit/4) / 2
 }
 
 // memory keeps the memberships within what the smallest node can restart with. A follower cannot refuse what
@@ -56,7 +57,7 @@ func (n *Node) watchMemory(ctx context.Context) {
 		}
 		var used, budget int64
 		if c != nil && smallest != "" {
-			budget = MemoryBudget(limits[smallest], len(c.replicas))
+			budget = n.options.MemoryBudget(limits[smallest])
 			for _, r := range c.replicas {
 				used += r.machine.UsedBytes()
 			}
@@ -73,16 +74,14 @@ func (n *Node) watchMemory(ctx context.Context) {
 	})
 }
 
-// reclaim proposes empty entries while they free memory and nobody else writes, as when memory is full.
+// reclaim proposes empty entries while these free memory, and that is full: there are no writes to do it then.
 func (r *replica) reclaim(ctx context.Context) {
-	var seen uint64
 	every(ctx, time.Second, func() {
-		for idle := r.machine.Index()-seen < 10; idle && r.machine.IsReclaiming(); pause(ctx, time.Millisecond) {
+		for full := r.memory.full.Load() != nil; full && r.machine.IsReclaiming(); pause(ctx, time.Millisecond) {
 			if _, err := r.group.Apply(ctx, fsm.AppendBatchHeader(nil, r.stamp())); err != nil {
 				break // the next round, or the next leader, goes on
 			}
 		}
-		seen = r.machine.Index()
 	})
 }
 

@@ -27,6 +27,7 @@ type replica struct {
 	propose *proposer
 
 	clock    *clock
+	memory   *memory
 	peers    *peers
 	cluster  *cluster.Machine
 	schedule func() Schedule

@@ -138,7 +138,7 @@ func (n *Node) openReplica(birth cluster.Birth, shard uint32, inPlaceOf *replica
 	}
 	r := &replica{
 		shard: shard, self: self, group: g, machine: machine, digests: seen,
-		clock: n.clock, peers: n.peers, cluster: n.cluster, schedule: n.currentSchedule,
+		clock: n.clock, memory: &n.memory, peers: n.peers, cluster: n.cluster, schedule: n.currentSchedule,
 		copyOut: n.options.Copy, reads: newReadRounds(), logger: n.logger.With("shard", shard),
 	}
 	r.damaged.Store(damaged)

@@ -14,6 +14,9 @@ export function* attention({ cluster, nodes, shards, warnings = [] }) {
     yield ["bad", `${n.id} does not answer`, `Start it, or read its log. If it is gone for good: headcount leave --force ${n.id}`];
   }
   for (const n of nodes.filter((n) => n.notReady)) yield ["bad", `${n.id} is not ready`, n.notReady.join("; ")];
+  const isFull = (text) => text.startsWith("memory is full");
+  const full = nodes.flatMap((n) => n.warnings ?? []).find(isFull);
+  if (full) yield ["bad", "No memberships are taken", full];
   for (const s of shards) {
     if (s.postgresFailure) {
       yield ["warn", `PostgreSQL takes nothing of shard ${s.shard}`, `Mend this before the outbox is full: ${s.postgresFailure}`];
@@ -26,7 +29,7 @@ export function* attention({ cluster, nodes, shards, warnings = [] }) {
   }
   if (cluster.diverged) yield ["warn", "Replicas have differed", "They heal by themselves. Test the node's memory, or report a bug."];
   for (const text of warnings) yield ["warn", "Clocks", text];
-  for (const n of nodes) for (const text of n.warnings ?? []) yield ["warn", n.id, text];
+  for (const n of nodes) for (const text of n.warnings ?? []) if (!isFull(text)) yield ["warn", n.id, text];
   if (new Set(nodes.filter((n) => n.alive).map((n) => n.release)).size > 1) {
     yield ["warn", "The nodes run different releases", "Finish the upgrade, one node after the other."];
   }

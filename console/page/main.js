@@ -54,7 +54,7 @@ function tokenView() {
 // start finds out what the token may see.
 async function start() {
   const [read, operate] = await Promise.all(["segments/count?limit=1", "cluster"].map((path) => get(path).then(() => 200, (e) => e.status)));
-  for (const a of links) a.hidden = [401, 403].includes(a.hash === "#cluster" ? operate : read);
+  for (const a of links) a.hidden = read === 401 || (!!token.get() && (a.hash === "#cluster" ? operate : read) === 403);
   signOut.hidden = !token.get();
   if (read === 401) open(tokenView());
   else route();

@@ -1,4 +1,4 @@
-import { get } from "./api.js";
+import { get, live } from "./api.js";
 import { counted, h, instant, question, segmentLink, table } from "./dom.js";
 
 export const userView = () => ({ title: "Look up a user", content: [userQuestion()] });
@@ -7,7 +7,7 @@ export const userView = () => ({ title: "Look up a user", content: [userQuestion
 // address bar and the browser's history.
 export function userQuestion(title) {
   return question("User ID", "Look up", { id: "user-id" }, async (id) => {
-    const { segments } = await get("users/" + encodeURIComponent(id));
+    const { segments } = await get("users/" + encodeURIComponent(id) + live);
     const here = !title ? "" : segments.some((s) => s.title === title) ? ", this one included" : ", and not in this one";
     const summary = h("p", {}, `${id} is in ${counted(segments.length, "segment")}${here}.`);
     if (segments.length === 0) return summary;

@@ -13,6 +13,11 @@ contents:
   - {src: deploy/package/cluster.yml, dst: /etc/headcount/cluster.yml, type: config|noreplace}
   - {src: deploy/package/environment, dst: /etc/headcount/environment, type: config|noreplace, file_info: {mode: 0600}}
   - {src: docs, dst: /usr/share/doc/headcount/docs}
+  - {src: README.md, dst: /usr/share/doc/headcount/README.md}
+  - {src: CHANGELOG.md, dst: /usr/share/doc/headcount/CHANGELOG.md}
+  - {src: deploy/alerts.yml, dst: /usr/share/doc/headcount/deploy/alerts.yml}
+  - {src: deploy/grafana.json, dst: /usr/share/doc/headcount/deploy/grafana.json}
+  - {src: deploy/haproxy.cfg, dst: /usr/share/doc/headcount/deploy/haproxy.cfg}
   - {src: cluster.yml, dst: /usr/share/doc/headcount/cluster.yml}
   - {src: LICENSE, dst: /usr/share/doc/headcount/copyright}
 scripts:
