@@ -116,7 +116,7 @@ func (b plantedBug) wantCaught(t *testing.T, source string) {
 		command := exec.CommandContext(ctx, "go", args...)
 		command.Dir = dir
 		command.WaitDelay = 10 * time.Second
-		command.Env = append(environWithoutSettings(), "GOFLAGS=-trimpath -buildvcs=false", // so that one copy finds in the cache what another has built
+		command.Env = append(environWithoutSettings(), "GOFLAGS=-trimpath -buildvcs=false -pgo=off", // so that one copy finds in the cache what another has built
 			"HEADCOUNT_SYSTEMTEST_CHAOS=9m", "HEADCOUNT_SYSTEMTEST_CHAOS_KINDS="+b.chaos)
 		return command.CombinedOutput()
 	}
