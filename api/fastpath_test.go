@@ -346,7 +346,7 @@ func TestAResetIsNoRequest(t *testing.T) {
 	for s.http.GetOpenConnectionsCount() > 0 {
 		time.Sleep(time.Millisecond)
 	}
-	if got := s.do(t, "GET", "/metrics", ""); strings.Contains(got.body, "malformed") {
+	if got := s.do(t, "GET", "/metrics", ""); strings.Contains(got.body, `route="malformed"`) {
 		t.Errorf("%v", got)
 	}
 }

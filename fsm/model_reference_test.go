@@ -128,7 +128,7 @@ func (m *model) applyBatch(b batch, full bool, heard *news) fsm.Verdict {
 		return fsm.Repeated
 	case known && (b.epoch < last.epoch || b.epoch == last.epoch && b.sequence < last.sequence):
 		return fsm.Stale
-	case full:
+	case full && (len(b.records) == 0 || b.records[0].Op != fsm.OpReplace):
 		return fsm.Refused
 	}
 	var statuses []fsm.Status
