@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -51,6 +52,19 @@ func TestLinearizable(t *testing.T) {
 		if want := fmt.Sprintf(`[{"title":"own","usersCount":%d}]`, i+1); got.status != http.StatusOK || string(bytes.TrimSpace(got.body)) != want {
 			t.Fatalf("GET %s after %d acknowledged writes: %v, want %s", listed.url, i+1, got, want)
 		}
+	}
+}
+
+// For half a second, a leader that hears nobody believes that it leads. The others may have another by then.
+func TestALeaderAloneAnswersNoLinearizableRead(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, settings{shards: 1})
+	leader := c.leaderOf(0)
+	read := request{method: http.MethodGet, url: leader.base + "/segments/own/count?consistency=linearizable"}
+	wantExactly(t, read, 0)
+	c.kill(slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return n == leader })...)
+	if got, err := sendWithin(t.Context(), 30*time.Second, read); err != nil || got.status != http.StatusServiceUnavailable {
+		t.Errorf("%v, %v, want 503", got, err)
 	}
 }
 

@@ -65,7 +65,7 @@ var plantedBugs = []plantedBug{
 	{
 		name: "a leader that was deposed answers linearizable reads",
 		file: "node/readindex.go", old: "if err := r.confirmTerm(ctx, term); err != nil {", new: "if err := ctx.Err(); err != nil {",
-		test: "./systemtest -run TestChaos$", chaos: "pause,cut",
+		test: "./systemtest -run TestALeaderAlone",
 	},
 	{
 		name: "an empty replica votes before the others can do without it",
@@ -124,7 +124,7 @@ func (b plantedBug) wantCaught(t *testing.T, source string) {
 		t.Fatalf("the bug does not compile: %v\n%s", err, said)
 	}
 	began := time.Now()
-	said, err := run(append([]string{"test", "-count=1", "-timeout=590s"}, strings.Fields(b.test)...)...)
+	said, err := run(append([]string{"test", "-count=1", "-failfast", "-timeout=590s"}, strings.Fields(b.test)...)...)
 	took := time.Since(began).Round(time.Second)
 	if err == nil || !strings.Contains(string(said), "--- FAIL") {
 		t.Errorf("not caught by go test %s within %v: %v\n%s", b.test, took, err, lastLines(said, 30))
