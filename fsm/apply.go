@@ -32,6 +32,8 @@ const (
 	Replaced   Status = 12 // the segment has the memberships of another now
 
 	SuppressionsFull Status = 13 // refused: one suppressed user too many; nobody was erased
+
+	Moved Status = 14 // not applied: a split has given the user to another shard
 )
 
 // The statuses that only a node gives, to a record whose batch failed. No machine ever does, and

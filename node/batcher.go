@@ -29,10 +29,11 @@ const (
 // write on an idle node is sent at once. A full batch does not wait for the one in flight.
 type batcher struct {
 	shard    uint32
-	shards   int           // that this node's writes spread over
+	shards   func() int    // that this node's writes spread over
 	timeout  time.Duration // from a batch's first write until it fails
 	bytesMax int           // of all that is queued
 	wake     wakeup        // of a sender
+	sendOn   func(*batch)  // sets moved, and waits for those tickets
 	sizes    metric.Sizes  // of the batches that were sent
 
 	mu struct {
@@ -57,7 +58,8 @@ type batch struct {
 	callbacks []callback    // of writers that do not wait
 	done      chan struct{} // closed when what follows is set
 	delivery
-	err error // *NotApplied or *Unknown
+	err   error          // *NotApplied or *Unknown
+	moved map[int]ticket // by position: where the writes with status [fsm.Moved] went
 }
 
 // delivery is what became of a batch that was applied.
@@ -83,6 +85,9 @@ func (t ticket) result() (fsm.Status, ShardIndex, error) {
 	b := t.batch
 	if b.err != nil {
 		return 0, ShardIndex{}, b.err
+	}
+	if b.statuses[t.position] == fsm.Moved {
+		return b.moved[t.position].result()
 	}
 	return b.statuses[t.position], ShardIndex{b.shard, b.index}, nil
 }
@@ -169,6 +174,9 @@ func (q *batcher) take() (*batch, time.Duration) {
 
 // settle finishes a batch that was in flight for as long as given, and starts the next one's delay.
 func (q *batcher) settle(b *batch, roundTrip time.Duration) {
+	if slices.Contains(b.statuses, fsm.Moved) {
+		q.sendOn(b) // while it counts as in flight, so that ordered batches stay behind it
+	}
 	b.finish()
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -178,7 +186,8 @@ func (q *batcher) settle(b *batch, roundTrip time.Duration) {
 	}
 	q.mu.inFlight--
 	// The next writes of those acknowledged spread over all shards.
-	q.mu.delay.acknowledged((b.count+q.shards-1)/q.shards, queued, 2*roundTrip)
+	shards := q.shards()
+	q.mu.delay.acknowledged((b.count+shards-1)/shards, queued, 2*roundTrip)
 }
 
 // finish wakes the batch's writers and begins to call those that do not wait.

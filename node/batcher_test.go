@@ -17,7 +17,7 @@ import (
 // startBatcher runs a batcher whose senders' attempts are the test's.
 func startBatcher(t *testing.T, timeout time.Duration, attempt func(context.Context, fsm.Batch) (delivery, error)) *batcher {
 	ctx, stop := context.WithCancel(context.Background())
-	q := &batcher{shards: 1, timeout: timeout, bytesMax: 1 << 20, wake: newWakeup()}
+	q := &batcher{shards: func() int { return 1 }, timeout: timeout, bytesMax: 1 << 20, wake: newWakeup()}
 	var senders []*sender
 	for i := range sendersPerShard {
 		senders = append(senders, &sender{

@@ -33,6 +33,7 @@ type Node struct {
 	clock     *clock
 	transport *transport.Transport
 	peers     *peers
+	host      *raftgroup.Host
 	cluster   *cluster.Machine
 	group     *raftgroup.Group // the cluster group; not to be used before open is set
 	logger    *slog.Logger
@@ -101,6 +102,11 @@ func Open(o Options) (_ *Node, err error) {
 	n.peers.mu.moved = make(map[string]movedNode)
 	n.peers.mu.processes = make(map[string]process)
 	n.handleRequests()
+	if n.host, err = raftgroup.OpenHost(raftgroup.HostOptions{
+		Dir: n.groupsDir(), Transport: n.transport, Address: n.peers.address, Shares: n.isPlaced, SnapshotRate: o.MoveRate, Fatal: o.Fatal, Logger: n.logger,
+	}); err != nil {
+		return nil, err
+	}
 	if err := n.checkRivals(n.ctx); err != nil {
 		return nil, err
 	}
@@ -162,6 +168,8 @@ func (n *Node) healClusterGroup() {
 // after a start: [cluster.Machine.State].
 func (n *Node) document() *cluster.State { return n.who.newest(n.cluster.State()) }
 
+func (n *Node) isPlaced() bool { return n.lowestVersion() == version }
+
 // Knows reports whether a node is in the cluster, as far as this one knows.
 func (n *Node) Knows(id string) bool {
 	_, ok := n.document().Nodes[id]
@@ -188,7 +196,7 @@ func (n *Node) openClusterGroup(healed bool) (err error) {
 func (n *Node) openGroup(number uint32, name string, machine raft.FSM, healed bool) (*raftgroup.Group, error) {
 	return raftgroup.Open(raftgroup.Options{
 		Config: n.options.Raft, Number: number, Name: name, Dir: n.groupsDir(), HadData: n.who.knows(name) && !healed,
-		Node: n.options.Self.ID, Machine: machine, Transport: n.transport, Address: n.peers.address, Fatal: n.options.Fatal, Logger: n.logger,
+		Node: n.options.Self.ID, Machine: machine, Host: n.host, Transport: n.transport, Address: n.peers.address, Fatal: n.options.Fatal, Logger: n.logger,
 	})
 }
 
@@ -277,6 +285,9 @@ func (n *Node) Close() error {
 	}
 	if n.group != nil {
 		errs = append(errs, n.group.Close())
+	}
+	if n.host != nil {
+		errs = append(errs, n.host.Close())
 	}
 	if n.transport != nil {
 		errs = append(errs, n.transport.Close())

@@ -52,6 +52,7 @@ type Options struct {
 	WriteTimeout  time.Duration
 	QueueBytesMax int
 	MemoryLimit   int64 // bytes of this process; 0: none
+	MoveRate      int64 // bytes per second of the snapshots that this node sends; 0: any
 	SkewMax       time.Duration
 	Raft          raftgroup.Config
 	// Schedule parses a schedule in a time zone.

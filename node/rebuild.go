@@ -155,10 +155,10 @@ func rebuild(o Options, from origin, tell Survey) error {
 		name := shardName(uint32(shard))
 		parent.Indexes, who.Groups = append(parent.Indexes, m.Index()), append(who.Groups, name)
 		m.Fork(incarnation, m.Index()+forkGap, pending.Number)
-		return raftgroup.Seed(offlineGroup(o, who.dir, name, m), m.Index())
+		return raftgroup.Seed(offlineGroup(o, who.dir, name, m), m.Index(), o.Self.ID)
 	})
 	if err == nil {
-		err = raftgroup.Seed(offlineGroup(o, who.dir, "cluster", cluster.MachineOf(who.Document)), 1)
+		err = raftgroup.Seed(offlineGroup(o, who.dir, "cluster", cluster.MachineOf(who.Document)), 1, o.Self.ID)
 	}
 	if err == nil {
 		err = os.RemoveAll(filepath.Join(o.DataDir, replacedDir))

@@ -145,7 +145,7 @@ func (n *Node) openReplica(birth cluster.Birth, shard uint32, inPlaceOf *replica
 	r.ctx, r.stop = context.WithCancel(n.ctx)
 	r.propose = newProposer(g, machine, r.stamp, r.refusal)
 	r.writes = &batcher{
-		shard: shard, shards: birth.Shards, timeout: n.options.WriteTimeout, bytesMax: n.options.QueueBytesMax, wake: newWakeup(),
+		shard: shard, shards: func() int { return birth.Shards }, timeout: n.options.WriteTimeout, bytesMax: n.options.QueueBytesMax, wake: newWakeup(),
 	}
 	for i := range sendersPerShard {
 		r.senders = append(r.senders, &sender{

@@ -20,6 +20,10 @@ import (
 // last to ask lacks an entry that another one has.
 func (g *Group) watchLeader(ctx context.Context) {
 	timeout := g.options.HeartbeatTimeout
+	if g.options.Seeded { // writes wait for its first leader
+		pause(ctx, time.Duration(1+electionRank(g.Servers(), "", raft.ServerID(g.options.Node)))*timeout/10)
+		g.checkLeader()
+	}
 	for ctx.Err() == nil {
 		_, leader := g.raft.LeaderWithID()
 		rank := electionRank(g.Servers(), leader, raft.ServerID(g.options.Node))

@@ -57,6 +57,9 @@ type Options struct {
 	HadData   bool   // the node has had data of the group: without any, it is damaged
 	Node      string // this node's ID
 	Machine   raft.FSM
+	Seeded    bool // just now, from Machine: that is not restored, and the first election does not wait
+	Fence     Fence
+	Host      *Host // nil: the group shares nothing
 	Transport *transport.Transport
 	Address   func(node string) (string, error) // of a node's peer port, if it is known
 	Fatal     func(error)                       // ends the process, and does not return
@@ -75,11 +78,12 @@ type Group struct {
 	transport *raftTransport
 	wasEmpty  bool
 
-	leadership    leadership
-	configChanges atomic.Int32 // that may not be committed yet
-	configMu      sync.Mutex   // held while Raft's timeouts or trailing logs are changed
-	snapshotDelay float64      // see snapshotDelayMax; belongs to the goroutine that takes snapshots
-	commits       metric.Durations
+	leadership     leadership
+	configChanges  atomic.Int32 // that may not be committed yet
+	configMu       sync.Mutex   // held while Raft's timeouts or trailing logs are changed
+	snapshotDelay  float64      // see snapshotDelayMax; belongs to the goroutine that takes snapshots
+	snapshotWanted atomic.Bool
+	commits        metric.Durations
 
 	stop context.CancelFunc
 	done sync.WaitGroup
@@ -127,9 +131,13 @@ func Open(o Options) (_ *Group, err error) {
 		return nil, err
 	}
 	g.transport = newTransport(stopped, streams, o.Address, g.store, logger)
+	g.transport.host, g.transport.fence = o.Host, o.Fence
 	g.raft, err = raft.NewRaft(g.raftConfig(logger), durableMachine{o.Machine, g.store}, g.log, g.store, g.snapshots, g.transport)
 	if err != nil {
 		return nil, err
+	}
+	if unread := g.snapshots.takeIntact(""); unread != nil {
+		_ = unread.data.Close()
 	}
 	g.store.raft.Store(g.raft)
 	g.leadership.observe(g.raft)
@@ -171,6 +179,7 @@ func (g *Group) raftConfig(logger hclog.Logger) *raft.Config {
 	c.NotifyCh = g.leadership.notify
 	c.Logger = logger
 	c.NoLegacyTelemetry = true
+	c.NoSnapshotRestoreOnStart = g.options.Seeded
 	c.ShutdownOnRemove = false // a node that left goes on answering that it has
 	// [TakeSnapshots] does that, by bytes: entries differ a thousandfold in size.
 	c.SnapshotThreshold = 1 << 62

@@ -1,6 +1,7 @@
 package raftgroup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -29,6 +30,7 @@ func (t *raftTransport) answerHeartbeat(rpc raft.RPC) {
 		return
 	}
 	heartbeat, term := rpc.Command.(*raft.AppendEntriesRequest), r.CurrentTerm()
+	term = max(term, t.fence.Term)
 	if term <= heartbeat.Term {
 		t.noteHeartbeat()
 	}
@@ -53,7 +55,7 @@ func (t *raftTransport) forward(stopped context.Context) {
 		var rpc raft.RPC
 		select {
 		case rpc = <-t.NetworkTransport.Consumer():
-			if err := verifyRequest(rpc.Command); err != nil {
+			if err := cmp.Or(t.fence.check(rpc.Command), verifyRequest(rpc.Command)); err != nil {
 				rpc.Respond(nil, err) // the leader sends it again
 				continue
 			}

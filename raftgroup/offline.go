@@ -55,11 +55,35 @@ func Replay(o Options) error {
 	})
 }
 
-// Seed writes a new group whose only voter is o.Node, and which begins with the state of o.Machine as a snapshot
-// at an index.
-func Seed(o Options, index uint64) error {
+// Exists reports whether a group has a directory in dir.
+func Exists(dir, name string) bool {
+	_, err := os.Stat(filepath.Join(dir, name))
+	return !errors.Is(err, os.ErrNotExist)
+}
+
+// partial begins the name of a group's directory while that is written or deleted.
+const partial = "partial-"
+
+// Remove deletes all that dir has of a group which is not open. A crash leaves the whole group, or none.
+func Remove(dir, name string) error {
+	aside := filepath.Join(dir, partial+name)
+	if err := os.RemoveAll(aside); err != nil || !Exists(dir, name) {
+		return err
+	}
+	return errors.Join(durable.Rename(filepath.Join(dir, name), aside), os.RemoveAll(aside))
+}
+
+// Seed writes a new group that begins with the state of o.Machine, as a snapshot at an index. A crash leaves the
+// whole group, or none.
+func Seed(o Options, index uint64, voters ...string) error {
 	const term = 1
-	return offline(o, func(g *Group) error {
+	final := filepath.Join(o.Dir, o.Name)
+	o.Name = partial + o.Name
+	dir := filepath.Join(o.Dir, o.Name)
+	if err := os.RemoveAll(dir); err != nil {
+		return err
+	}
+	err := offline(o, func(g *Group) error {
 		if err := g.store.SetUint64([]byte("CurrentTerm"), term); err != nil {
 			return err
 		}
@@ -68,10 +92,14 @@ func Seed(o Options, index uint64) error {
 			return err
 		}
 		defer state.Release()
-		sink, err := g.snapshots.Create(raft.SnapshotVersionMax, index, term, configurationOf(o.Node), index, new(raftTransport))
+		sink, err := g.snapshots.Create(raft.SnapshotVersionMax, index, term, configurationOf(voters...), index, new(raftTransport))
 		if err != nil {
 			return err
 		}
-		return errors.Join(state.Persist(sink), durable.SyncDir(filepath.Join(o.Dir, o.Name)), durable.SyncDir(o.Dir))
+		return errors.Join(state.Persist(sink), durable.SyncDir(dir))
 	})
+	if err != nil {
+		return err
+	}
+	return durable.Rename(dir, final)
 }

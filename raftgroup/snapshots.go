@@ -31,13 +31,16 @@ const (
 func TakeSnapshots(ctx context.Context, groups func() []*Group) {
 	for ctx.Err() == nil {
 		for _, g := range groups() {
-			if g.snapshotDue(g.options.SnapshotBytes) && ctx.Err() == nil {
+			if (g.snapshotWanted.Swap(false) || g.snapshotDue(g.options.SnapshotBytes)) && ctx.Err() == nil {
 				g.snapshot(ctx)
 			}
 		}
 		pause(ctx, snapshotCheckEvery)
 	}
 }
+
+// WantSnapshot has [TakeSnapshots] take one although none is due.
+func (g *Group) WantSnapshot() { g.snapshotWanted.Store(true) }
 
 // snapshotDue reports whether the log has grown by so many bytes since the last snapshot,
 // and by as many as that has: so however much a group holds, its snapshots write no more

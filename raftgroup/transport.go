@@ -49,6 +49,8 @@ const (
 type raftTransport struct {
 	*raft.NetworkTransport
 	store   *logStore
+	host    *Host // may be nil
+	fence   Fence
 	stopped context.Context // ends before Raft is shut down
 
 	requests      chan raft.RPC             // to Raft's main loop
