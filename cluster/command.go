@@ -16,7 +16,7 @@ type Command struct {
 	Version     int       `json:"version"`
 	BeginLife   *Begin    `json:"begin,omitempty"`
 	AddNode     *Node     `json:"addNode,omitempty"`
-	UpdateNode  *Node     `json:"updateNode,omitempty"` // addresses only
+	UpdateNode  *Node     `json:"updateNode,omitempty"` // addresses and zone only
 	MarkMember  string    `json:"markMember,omitempty"`
 	MarkLeaving string    `json:"markLeaving,omitempty"`
 	RemoveNode  string    `json:"removeNode,omitempty"`
@@ -26,13 +26,22 @@ type Command struct {
 	BeginReplacement *Replacement `json:"beginReplacement,omitempty"` // its number is the next revision, or it is refused
 	EndReplacement   uint64       `json:"endReplacement,omitempty"`   // by number: all shards have it
 	Set              *Setting     `json:"set,omitempty"`
+
+	// These need a placement.
+	Move       *Move    `json:"move,omitempty"`
+	Settled    *Settled `json:"settled,omitempty"`
+	Split      *Split   `json:"split,omitempty"`
+	ShardsMin  int      `json:"shardsMin,omitempty"`
+	MarkSilent string   `json:"markSilent,omitempty"`
+	MarkHeard  string   `json:"markHeard,omitempty"`
 }
 
 // Begin creates the cluster.
 type Begin struct {
-	Birth    Birth    `json:"birth"`
-	Settings Settings `json:"settings"`
-	Nodes    []Node   `json:"nodes"`
+	Birth    Birth      `json:"birth"`
+	Settings Settings   `json:"settings"`
+	Nodes    []Node     `json:"nodes"`
+	Voters   [][]string `json:"voters,omitempty"` // by shard, see [FirstVoters]; nil without Settings.Replicas
 }
 
 // Encode returns the command as an entry.
@@ -93,11 +102,26 @@ func (s *State) apply(c Command) (*State, error) {
 		err = n.beginReplacement(*c.BeginReplacement)
 	case c.EndReplacement != 0:
 		err = n.endReplacement(c.EndReplacement)
+	case c.Move != nil:
+		err = n.move(*c.Move)
+	case c.Settled != nil:
+		err = n.settle(*c.Settled)
+	case c.Split != nil:
+		err = n.split(*c.Split)
+	case c.ShardsMin != 0:
+		n.ShardsMin = max(n.ShardsMin, c.ShardsMin)
+	case c.MarkSilent != "":
+		err = n.markSilent(c.MarkSilent, true)
+	case c.MarkHeard != "":
+		err = n.markSilent(c.MarkHeard, false)
 	default:
 		err = refuse("empty command")
 	}
 	if err != nil {
 		return nil, err
+	}
+	if n.Settings.Replicas > 0 && !n.IsPlaced() {
+		n.adoptPlacement()
 	}
 	n.Revision++
 	return n, nil
@@ -111,6 +135,9 @@ func (s *State) begin(b Begin) error {
 	s.Nodes = make(map[string]Node, len(b.Nodes))
 	for _, n := range b.Nodes {
 		s.Nodes[n.ID] = n
+	}
+	for _, voters := range b.Voters {
+		s.Shards = append(s.Shards, Shard{Voters: voters, New: true})
 	}
 	return nil
 }
@@ -140,7 +167,7 @@ func (s *State) updateNode(n Node) error {
 	if !ok || known.Instance != n.Instance {
 		return refuse("node %s with this data directory is not known", n.ID)
 	}
-	known.HTTP, known.Peer, known.Gossip = n.HTTP, n.Peer, n.Gossip
+	known.HTTP, known.Peer, known.Gossip, known.Zone = n.HTTP, n.Peer, n.Gossip, n.Zone
 	s.Nodes[n.ID] = known
 	return nil
 }
@@ -161,6 +188,16 @@ func (s *State) mark(id string, to NodeState) error {
 	return nil
 }
 
+func (s *State) markSilent(id string, silent bool) error {
+	n, ok := s.Nodes[id]
+	if !ok {
+		return refuse("node %s is not known", id)
+	}
+	n.Silent = silent
+	s.Nodes[id] = n
+	return nil
+}
+
 func (s *State) removeNode(id string) error {
 	n, ok := s.Nodes[id]
 	if !ok {
@@ -168,6 +205,9 @@ func (s *State) removeNode(id string) error {
 	}
 	if n.State != Leaving {
 		return refuse("node %s is not leaving", id)
+	}
+	if i := slices.IndexFunc(s.Shards, func(shard Shard) bool { return shard.IsOn(id) }); i >= 0 {
+		return refuse("node %s still holds shard %d", id, i)
 	}
 	delete(s.Nodes, id)
 	return nil

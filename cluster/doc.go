@@ -5,8 +5,8 @@
 //
 // [Machine] is the state machine of the cluster group, the one extra Raft group
 // beside the shards. Its [State] is the only truth about settings, nodes and
-// placement; every node of the cluster holds it. [Place] computes a placement
-// from the nodes alone, so every replica computes the same. [Gossip] hints at who
+// placement; every node of the cluster holds it. [Plan] computes the next moves
+// of replicas; docs/SHARDING.md has their steps. [Gossip] hints at who
 // is alive; nothing here or elsewhere changes a Raft configuration or a
 // placement because of it.
 //
@@ -20,14 +20,15 @@
 //	                                              └──────────────────> (unknown)
 //	                                                RemoveNode
 //
-// A joining node holds shards, first as a nonvoter. A leaving node is in no
-// placement any more: each shard's leader moves its leadership and removes it.
+// A joining node gets replicas, first as a nonvoter. A leaving node gives its
+// replicas to others.
 //
 // # Invariants
 //
 //	a node ID stands for one instance (one data directory) as long as it is known
 //	Revision grows by one with every command that changed anything
-//	incarnation, hash key, shard count and bucket width never change
+//	incarnation, hash key, first shards and bucket width never change
+//	shards are only added, a child after its parent, and only the last child may be new
 //
 // # Concurrency
 //

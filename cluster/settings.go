@@ -18,6 +18,21 @@ type Settings struct {
 
 	TickSchedule string `json:"tickSchedule"`
 	TickTimeZone string `json:"tickTimeZone"`
+
+	Growth
+}
+
+// Growth is the settings of placement and splitting. They are zero in a cluster without [State.Shards].
+type Growth struct {
+	Replicas            int   `json:"replicas,omitempty"`            // of each shard
+	ReplaceAfterSeconds int64 `json:"replaceAfterSeconds,omitempty"` // 0: never
+	SplitBytes          int64 `json:"splitBytes,omitempty"`          // of a shard's memberships; 0: at no size
+	SplitRate           int64 `json:"splitRate,omitempty"`           // a shard's writes per second; 0: at no rate
+}
+
+// IsGrowthKey reports whether a key of cluster.yml is one of [Growth].
+func IsGrowthKey(key string) bool {
+	return key == "cluster.replicas" || key == "cluster.replace_after" || key == "cluster.split_at"
 }
 
 // Setting is a change of one of them by an operator. It holds until the next, or until that key changes in
@@ -29,6 +44,9 @@ type Setting struct {
 
 // copySetting has, for each key of cluster.yml, what copies its value.
 var copySetting = map[string]func(to *Settings, from Settings){
+	"cluster.replicas":          func(to *Settings, from Settings) { to.Replicas = cmp.Or(from.Replicas, to.Replicas) }, // 0 asks for no change
+	"cluster.replace_after":     func(to *Settings, from Settings) { to.ReplaceAfterSeconds = from.ReplaceAfterSeconds },
+	"cluster.split_at":          func(to *Settings, from Settings) { to.SplitBytes, to.SplitRate = from.SplitBytes, from.SplitRate },
 	"cluster.segments_max":      func(to *Settings, from Settings) { to.SegmentsMax = from.SegmentsMax },
 	"cluster.history_points":    func(to *Settings, from Settings) { to.HistoryPoints = from.HistoryPoints },
 	"postgres.outbox_bytes_max": func(to *Settings, from Settings) { to.OutboxBytesMax = from.OutboxBytesMax },

@@ -19,6 +19,12 @@ type State struct {
 	Replaced []string `json:"replaced,omitempty"`
 	// FromFile is what cluster.yml said last, once Settings may differ from that. Older programs refuse it too.
 	FromFile *Settings `json:"fromFile,omitempty"`
+
+	// Shards is the placement. It is nil until Settings.Replicas is set: every node holds every shard then, and
+	// older programs may take part. Read it by [State.Shard].
+	Shards []Shard `json:"shards,omitempty"`
+	// ShardsMin is how many shards an operator has asked for.
+	ShardsMin int `json:"shardsMin,omitempty"`
 }
 
 // Replacement gives the segment Title the memberships of the segment With.
@@ -36,7 +42,7 @@ type Birth struct {
 	Shards        int    `json:"shards"`
 	BucketSeconds int64  `json:"bucketSeconds"`
 	At            int64  `json:"at"` // Unix seconds
-	// Founders are the first nodes, sorted by ID. Founder i%len begins shard i's
+	// Founders are the first nodes, sorted by ID. Without a placement, founder i%len begins shard i's
 	// group with all founders as voters: that data directory, once, and no later one
 	// under the same ID.
 	Founders []Founder `json:"founders"`
@@ -75,20 +81,22 @@ type Node struct {
 	Peer     string    `json:"peer"`
 	Gossip   string    `json:"gossip"`
 	State    NodeState `json:"state"`
+	Zone     string    `json:"zone,omitempty"`
+	Silent   bool      `json:"silent,omitempty"` // for Settings.ReplaceAfterSeconds
 }
 
 // NodeIDs lists the nodes, sorted.
 func (s *State) NodeIDs() []string { return slices.Sorted(maps.Keys(s.Nodes)) }
 
-// Holders lists the nodes that hold a shard, the preferred leader first.
+// Holders lists the nodes that shall hold a shard, the preferred leader first.
 func (s *State) Holders(shard int) []string {
 	if s.Birth == nil {
 		return nil
 	}
-	return Place(s.Nodes, s.Birth.Shards)[shard]
+	return s.Shard(shard).Voters
 }
 
-// Place computes the placement: for each shard the nodes that hold it, the
+// Place computes the placement of a cluster without [State.Shards]: for each shard the nodes that hold it, the
 // preferred leader first. Every node that is not leaving holds every shard, and
 // leaders are dealt in turn. It is a pure function of its arguments.
 func Place(nodes map[string]Node, shards int) [][]string {
@@ -112,6 +120,6 @@ func Place(nodes map[string]Node, shards int) [][]string {
 
 func (s *State) clone() *State {
 	c := *s
-	c.Nodes = maps.Clone(s.Nodes)
+	c.Nodes, c.Shards = maps.Clone(s.Nodes), slices.Clone(s.Shards)
 	return &c
 }
