@@ -58,8 +58,13 @@ type Result struct {
 // this program is older than the one that wrote it, or the log is damaged. To continue would make
 // the replicas differ.
 func (m *Machine) Apply(l *raft.Log) any {
+	half := m.halve(l.Index, l.Data)
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if half != nil {
+		half.inherit(m.mu.state)
+		m.mu.state = half
+	}
 	result, err := m.mu.state.apply(l.Index, l.Term, l.Data)
 	if err != nil {
 		panic(fmt.Sprintf("fsm: shard %d cannot apply entry %d: %v (was it written by a newer version?)", m.config.Shard, l.Index, err))
@@ -91,6 +96,8 @@ func (st *state) apply(index, term uint64, entry []byte) (*Result, error) {
 			st.outbox.acknowledge(min(ack, index))
 			st.narrowWindow()
 		}
+	case kindSplit:
+		d.shard() // Machine.halve has done the work
 	case kindSettings:
 		if s := d.settings(); d.err == nil {
 			st.applySettings(s)
@@ -170,6 +177,9 @@ func (st *state) applyBatch(b Batch, index uint64, news *outboxEntry) Verdict {
 
 // applyRecord applies one record and says whether PostgreSQL must hear of it.
 func (st *state) applyRecord(u *upcoming) (s Status, isNews bool) {
+	if !st.lineage.had(u.key, len(st.lineage.cuts)) && u.record.Op.hasUser() {
+		return Moved, false
+	}
 	switch u.record.Op {
 	case OpPut:
 		return st.put(u)

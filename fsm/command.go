@@ -16,6 +16,7 @@ const (
 	kindTick     = 2
 	kindAck      = 3
 	kindSettings = 4
+	kindSplit    = 5
 )
 
 // OriginBytesMax bounds the name of an origin: whose it is, and the number of the sender.

@@ -75,6 +75,9 @@ func (st *state) digest() uint64 {
 	if st.extended {
 		digest = mixAll(digest, st.seedSum, st.replaced)
 	}
+	if len(st.lineage.cuts) > 0 {
+		digest = mixAll(digest, bytesDigest(st.lineage.append(nil)))
+	}
 	return digest
 }
 

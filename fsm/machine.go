@@ -26,7 +26,8 @@ type Config struct {
 type Machine struct {
 	config  Config
 	spool   Spool
-	crowded chan struct{} // see OutboxCrowded
+	crowded chan struct{}                             // see OutboxCrowded
+	adopt   func(child uint32, build func() *Machine) // see OnSplit
 
 	mu struct {
 		sync.RWMutex
@@ -59,7 +60,8 @@ type state struct {
 	origins   map[string]*origin
 	originSum uint64
 
-	outbox outbox
+	outbox  *outbox
+	lineage lineage
 
 	history    []keptPoint // oldest first
 	historySum uint64
@@ -104,7 +106,7 @@ func newState(c Config, s Spool) *state {
 		origins:    make(map[string]*origin),
 		tables:     table.NewMemory(),
 		histograms: histogram.NewMemory(),
-		outbox:     outbox{blockBytes: int(c.BlockBytes), spool: spool{Spool: s}},
+		outbox:     &outbox{blockBytes: int(c.BlockBytes), spool: spool{Spool: s}},
 	}
 	st.setTime(c.Born)
 	st.watermark = st.current

@@ -148,6 +148,14 @@ func (o *outbox) narrow(bytesMax, secondsMax uint64) {
 	}
 }
 
+// last returns the index of the last entry that had rows, 0 if none had.
+func (o *outbox) last() uint64 {
+	if n := len(o.sealed); n > 0 {
+		return max(o.open.last, o.sealed[n-1].last)
+	}
+	return max(o.open.last, o.dropped)
+}
+
 // rows counts what PostgreSQL does not have.
 func (o *outbox) rows() int64 { return o.owed.rows + o.open.rows - o.openAcked.rows }
 

@@ -103,13 +103,6 @@ func (m *Machine) HasListOps() bool {
 	return m.mu.state.extended
 }
 
-// LastReplacement returns the number of the last replacement that was applied.
-func (m *Machine) LastReplacement() uint64 {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.mu.state.replaced
-}
-
 // Stats is a consistent look at the machine.
 type Stats struct {
 	Index       uint64

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 
-	"headcount/fsm/internal/histogram"
 	"headcount/fsm/internal/table"
 )
 
@@ -46,7 +45,7 @@ type restorer struct {
 	config   Config
 	state    *state
 	byNumber map[uint64]restoredSegment
-	extended bool               // the snapshot is of version 6
+	extended bool               // the snapshot is of version 6 or later
 	run      []table.Membership // that is being added; kept to be used again
 	reserve  int                // leaves that may still be made before their members have come
 	seen     [5]uint64          // segments, members, origins, outbox blocks, history points
@@ -98,8 +97,8 @@ func (x *restorer) frame(kind byte, payload []byte) error {
 
 func (x *restorer) header(d *decoder) error {
 	v := d.byte()
-	if v != snapshotVersion && v != snapshotExtended {
-		return fmt.Errorf("version %d: this program reads versions %d and %d", v, snapshotVersion, snapshotExtended)
+	if v < snapshotVersion || v > snapshotSplit {
+		return fmt.Errorf("version %d: this program reads versions %d to %d", v, snapshotVersion, snapshotSplit)
 	}
 	want := x.config.append(nil)
 	if got := d.bytes(len(want), len(want)); !bytes.Equal(got, want) {
@@ -112,8 +111,11 @@ func (x *restorer) header(d *decoder) error {
 	st.lastTick = d.seconds()
 	st.outbox.acked, st.outbox.dropped = d.uvarint(), d.uvarint()
 	st.outbox.copying, st.outbox.reach = d.uvarint(), d.uvarint()
-	if x.extended = v == snapshotExtended; x.extended {
+	if x.extended = v >= snapshotExtended; x.extended {
 		st.extended, st.replaced = true, d.uvarint()
+	}
+	if v == snapshotSplit {
+		st.lineage = d.lineage(x.config.Shard)
 	}
 	st.settings = d.settings()
 	if st.outbox.dropped > st.outbox.acked {
@@ -206,11 +208,8 @@ func (x *restorer) addRun(seg *segment, run []byte) error {
 		}
 		x.run = append(x.run, table.Membership{Key: k, Bucket: bucket})
 	}
-	if !seg.table.Fill(st.tables, x.run, st.watermark) {
+	if !st.fill(seg, x.run) {
 		return errors.New("members are not spread as hashes are")
-	}
-	for _, member := range x.run {
-		st.count(seg, member.Key, member.Bucket, 1, &histogram.Probe{})
 	}
 	x.seen[1] += uint64(len(x.run))
 	return nil
@@ -253,14 +252,11 @@ func (x *restorer) addOrigin(d *decoder) error {
 }
 
 func (x *restorer) addOutboxBlock(d *decoder) error {
-	o := &x.state.outbox
+	o := x.state.outbox
 	if x.seen[3]++; o.open.bytes > 0 {
 		return errors.New("outbox block after the open one")
 	}
-	last := o.dropped
-	if n := len(o.sealed); n > 0 {
-		last = o.sealed[n-1].last
-	}
+	last := o.last()
 	for len(d.data) > 0 {
 		e := d.outboxEntry()
 		if d.err != nil {

@@ -32,6 +32,17 @@ func (st *state) hold(s *segment, u *upcoming) bool {
 	return true
 }
 
+// fill records memberships of s that were not stored. It fails only if their keys are no hashes.
+func (st *state) fill(s *segment, members []table.Membership) bool {
+	if !s.table.Fill(st.tables, members, st.watermark) {
+		return false
+	}
+	for _, x := range members {
+		st.count(s, x.Key, x.Bucket, 1, &histogram.Probe{})
+	}
+	return true
+}
+
 // move records that a stored membership of s now ends in another bucket.
 func (st *state) move(s *segment, u *upcoming, stored uint32) {
 	st.count(s, u.key, stored, -1, &u.from)

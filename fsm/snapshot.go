@@ -18,6 +18,7 @@ import (
 const (
 	snapshotVersion  = 5
 	snapshotExtended = 6 // adds the number of the last replacement, seeds, suppressed users and frameEmptied
+	snapshotSplit    = 7 // adds the lineage, once there was a split
 )
 
 // The kinds of frame, in the order in which they come.
@@ -131,6 +132,10 @@ func (m *Machine) header() []byte {
 	}
 	if st.extended {
 		b = binary.AppendUvarint(b, st.replaced)
+	}
+	if len(st.lineage.cuts) > 0 {
+		b[0] = snapshotSplit
+		b = st.lineage.append(b)
 	}
 	return st.settings.append(b)
 }

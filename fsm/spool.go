@@ -93,7 +93,7 @@ func (m *Machine) OutboxCrowded() <-chan struct{} { return m.crowded }
 func (m *Machine) SpoolOutbox() error {
 	for {
 		m.mu.RLock()
-		o := &m.mu.state.outbox
+		o := m.mu.state.outbox
 		if !o.crowded() || o.spooled == len(o.sealed) {
 			m.mu.RUnlock()
 			return nil

@@ -210,8 +210,8 @@ func unmixed[T any](machines []*fsm.Machine, read func() (T, error)) (sum T, err
 		return read()
 	}
 	for began := time.Now(); time.Since(began) < readTimeout; time.Sleep(retryPause) {
-		number := machines[0].LastReplacement()
-		differs := func(m *fsm.Machine) bool { return m.LastReplacement() != number }
+		number := machines[0].Shape().Replaced
+		differs := func(m *fsm.Machine) bool { return m.Shape().Replaced != number }
 		if slices.ContainsFunc(machines, differs) {
 			continue
 		}

@@ -1,6 +1,10 @@
 package table
 
-import "headcount/fsm/internal/prefetch"
+import (
+	"iter"
+
+	"headcount/fsm/internal/prefetch"
+)
 
 // depthMax bounds the directory: 2²⁶ leaves are ten billion memberships. Only keys
 // that are no hashes get there sooner.
@@ -189,3 +193,18 @@ func (t *Table) Reserve(m *Memory, memberships int64, leavesMax int) int {
 
 // Settled ends what Reserve began: from now on the table grows as it must.
 func (t *Table) Settled() { t.hint = 0 }
+
+// All returns the memberships above the watermark, a leaf at a time in the order of the keys, each with the first
+// bits of the key at which the next leaf begins; 0 after the last. They are valid until the next come.
+func (t *Table) All(m *Memory, watermark uint32) iter.Seq2[uint64, []Membership] {
+	return func(yield func(uint64, []Membership) bool) {
+		var members []Membership
+		for i := 0; i < len(t.directory); {
+			p := m.leaves.At(t.directory[i])
+			i += 1 << (t.depth - p.depth())
+			if members = m.collect(members[:0], p, watermark); !yield(uint64(i)<<(64-t.depth), members) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,105 @@
+package fsm
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+	"sync"
+
+	"headcount/fsm/internal/table"
+)
+
+// AppendSplit appends the entry that gives half of the shard's users to a new one. A second such entry changes nothing.
+func AppendSplit(dst []byte, child uint32) []byte {
+	return binary.AppendUvarint(append(dst, commandVersion, kindSplit), uint64(child))
+}
+
+// OnSplit has Apply call adopt at each split, before this machine gives up the child's users. adopt may call build
+// once, for the child's machine. OnSplit is called before the first Apply.
+func (m *Machine) OnSplit(adopt func(child uint32, build func() *Machine)) { m.adopt = adopt }
+
+// halve prepares an entry, if it is a new split: it hands out the child, and returns the memberships that stay.
+// Only Apply changes what it reads, so it takes no lock for long, and reads go on meanwhile.
+func (m *Machine) halve(index uint64, entry []byte) *state {
+	d := decoder{data: entry}
+	if d.byte() != commandVersion || d.byte() != kindSplit {
+		return nil
+	}
+	child := d.shard()
+	if d.end() != nil || child <= m.config.Shard || m.Shape().HasChild(int(child)) {
+		return nil
+	}
+	m.mu.RLock()
+	st := m.mu.state
+	cuts := append(slices.Clip(st.lineage.cuts), cut{m.config.Shard, child, index, st.outbox.last()})
+	m.mu.RUnlock()
+
+	var adopting sync.WaitGroup
+	defer adopting.Wait()
+	if m.adopt != nil {
+		adopting.Go(func() { m.adopt(child, func() *Machine { return m.child(st, cuts) }) })
+	}
+	return st.half(m.config, m.spool, cuts)
+}
+
+// child returns the machine that the last cut makes. It has the parent's ticks without their counts, so that the
+// sums of the two histories are the old ones.
+func (m *Machine) child(st *state, cuts []cut) *Machine {
+	config, last := m.config, cuts[len(cuts)-1]
+	config.Shard = last.child
+	half := st.half(config, m.spool, cuts)
+	half.index = last.index
+	for _, p := range st.history {
+		half.addHistory(HistoryPoint{At: p.At})
+	}
+	child := New(config)
+	child.spool, child.mu.state = m.spool, half
+	child.publish()
+	return child
+}
+
+// half returns a state with the memberships that these cuts leave to a shard.
+func (st *state) half(c Config, s Spool, cuts []cut) *state {
+	h := newState(c, s)
+	h.setTime(st.time)
+	h.watermark, h.readWatermark, h.lastTick, h.settings = st.watermark, st.watermark, st.lastTick, st.settings
+	h.lineage, h.extended, h.replaced = newLineage(c.Shard, cuts), true, st.replaced
+	for title, from := range st.segments {
+		h.copyHalf(h.addSegment(title, from.seed), st, from)
+	}
+	if from := st.suppressed; from != nil {
+		h.suppressed = h.newSegment("", from.seed)
+		h.copyHalf(h.suppressed, st, from)
+	}
+	return h
+}
+
+// copyHalf fills a segment with those members of another state's that are of this lineage. It collects all that
+// belong to one of its leaves first, which is then filled at once.
+func (st *state) copyHalf(to *segment, whole *state, from *segment) {
+	leaves := uint64(max(to.table.Reserve(st.tables, from.stored/2, math.MaxInt), 1))
+	var run []table.Membership
+	for next, members := range from.table.All(whole.tables, whole.watermark) {
+		for _, x := range members {
+			if st.lineage.had(x.Key, len(st.lineage.cuts)) {
+				run = append(run, x)
+			}
+		}
+		if next&(math.MaxUint64/leaves) == 0 {
+			if !st.fill(to, run) {
+				panic("fsm: a table has no place for a key")
+			}
+			run = run[:0]
+		}
+	}
+	if to.table.Settled(); to.stored == 0 {
+		st.dropSegment(to)
+	}
+}
+
+// inherit gives a parent's half what is not divided.
+func (st *state) inherit(whole *state) {
+	st.origins, st.originSum, st.outbox = whole.origins, whole.originSum, whole.outbox
+	st.history, st.historySum = whole.history, whole.historySum
+	st.moveReadWatermark(whole.readWatermark)
+}
