@@ -19,8 +19,8 @@ cluster:
   # Users are divided into so many shards by their IDs. Each shard is a Raft group with
   # its own leader, so more shards use more cores, nodes and disks. With fewer, each log
   # entry carries more writes: one shard is fastest until its leader needs more than a
-  # core. On nodes with many cores, take one shard for every four. Cannot be changed
-  # after the first start. 1 to 64.
+  # core. On nodes with many cores, take one shard for every four. This is the number at
+  # the first start: later ones come from splits. 1 to 64.
   shards: 1
 
   # A membership stops counting within this time of its expiry. A shorter one takes
@@ -35,10 +35,30 @@ cluster:
   # shard, and 24 or more where segments come and go. 400 to 10000.
   history_points: 400
 
-  # Nodes that the cluster may have. Every node holds every shard and votes on its
-  # writes: more nodes survive more failures, and a write waits for a larger majority.
+  # Nodes that hold each shard and vote on its writes: 3 survive one failure, 5 two. Further
+  # nodes add capacity. 0: 3 in a new cluster, and no change in an existing one. In a cluster
+  # of an earlier version, every node holds every shard and none splits until this is set.
+  replicas: 0
+
+  # The most that replicas may be, and so the most nodes while each holds every shard.
   # 1 to 15.
   voters_max: 7
+
+  # A node that is not heard for this long loses its replicas to nodes that have room.
+  # 0s: never.
+  replace_after: 10m
+
+  # A shard splits in two at this size, counted as 13 bytes per membership, or at a rate of
+  # writes over ten seconds: 128MiB, 200000/s, both with a comma, or off. Its writes wait
+  # meanwhile, the longer the larger it is. There are at most 64 shards, and they never merge.
+  split_at: 128MiB
+
+  # What one node sends of snapshots, to replicas that move or have fallen behind.
+  move_bytes_per_second: 64MiB
+
+  # A node answers counts with 503 when no replica of a shard that it does not hold has
+  # answered for this long.
+  mirror_age_max: 1m
 
 # One entry per node. A node listens on these addresses, and the others connect to
 # them, so each must name one host: 0.0.0.0 is refused. Without security.peer_tls, keep
@@ -49,6 +69,7 @@ nodes:
     peer: 127.0.0.1:8010    # Raft and forwarded writes (TCP)
     gossip: 127.0.0.1:8020  # liveness hints (TCP and UDP)
     listen: ""              # IP address to bind these ports to instead, such as 0.0.0.0
+    zone: ""                # rack or data centre; a shard's replicas go to different ones
     data: ./data/n1         # logs and snapshots; relative to the working directory
   - id: n2
     http: 127.0.0.1:8001

@@ -50,6 +50,7 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		{"GET /cluster", "", "operate ads"},
 		{"POST /cluster/join", `{"id":"n4","address":"n4:8010"}`, "operate"},
 		{"POST /cluster/leave", `{"id":"n4"}`, "operate"},
+		{"POST /cluster/split", `{"shards":2}`, "operate"},
 		{"POST /cluster/settings", `{"key":"tick.schedule","value":"@daily"}`, "operate"},
 		{"GET /cluster/backup", "", "operate"},
 		{"GET /metrics", "", "operate ads"},

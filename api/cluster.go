@@ -85,6 +85,23 @@ func (x *exchange) postSetting() {
 	x.reply(200, statusBody("set"))
 }
 
+func (x *exchange) postSplit() {
+	if !x.openBody(x.server.options.BodyBytesMax) || !x.readText() {
+		return
+	}
+	var given map[string]int
+	if json.Unmarshal(x.text, &given) != nil || len(given) != 1 || given["shards"] == 0 {
+		x.problem(problemBadRequest, `say how many shards the cluster is to have, like {"shards":4}: nothing was split`)
+		return
+	}
+	x.subject = strconv.Itoa(given["shards"])
+	if err := x.server.service.Split(given["shards"]); err != nil {
+		x.failure(err, problemUnknown)
+		return
+	}
+	x.reply(200, statusBody("splitting"))
+}
+
 // readNode reads the body of a request, or refuses it.
 func (x *exchange) readNode(withAddress bool) (nodeRequest, bool) {
 	if !x.openBody(x.server.options.BodyBytesMax) || !x.readText() {

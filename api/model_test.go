@@ -347,6 +347,8 @@ func (t *town) Leave(id string) error {
 	return t.nodesErr
 }
 
+func (t *town) Split(int) error { return t.nodesErr }
+
 func (t *town) Set(_, _ string) error { return t.nodesErr }
 
 func (t *town) Backup(node.Read) (io.ReadCloser, error) {

@@ -60,6 +60,7 @@ func newRouteTable() *routeTable {
 		{method: "GET", pattern: "/cluster", serve: (*exchange).getCluster, role: access.Operate},
 		{method: "POST", pattern: "/cluster/join", serve: (*exchange).postJoin, role: access.Operate, global: true, audit: "join", body: true},
 		{method: "POST", pattern: "/cluster/leave", serve: (*exchange).postLeave, role: access.Operate, global: true, audit: "leave", body: true},
+		{method: "POST", pattern: "/cluster/split", serve: (*exchange).postSplit, role: access.Operate, global: true, audit: "split", body: true},
 		{method: "POST", pattern: "/cluster/settings", serve: (*exchange).postSetting, role: access.Operate, global: true, audit: "set", body: true},
 		{method: "GET", pattern: "/cluster/backup", serve: (*exchange).getBackup, role: access.Operate, global: true, audit: "backup", query: queryRead},
 		{method: "GET", pattern: "/healthz", serve: (*exchange).getHealth, open: true},

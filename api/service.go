@@ -38,6 +38,7 @@ type Service interface {
 
 	Join(id, address string) error
 	Leave(id string) error
+	Split(shards int) error
 	Set(key, value string) error
 	Backup(r node.Read) (io.ReadCloser, error)
 }

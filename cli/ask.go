@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -162,7 +163,7 @@ func replaceCommand() *cobra.Command {
 }
 
 func joinCommand() (c *cobra.Command) {
-	return ask("join NODE ADDRESS", "add a node to the cluster, by its ID and peer address, and wait until it votes", client.Options{AttemptTimeout: changeTimeout},
+	return ask("join NODE ADDRESS", "add a node to the cluster, by its ID and peer address, and wait until it has its shards", client.Options{AttemptTimeout: changeTimeout},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
 			return "joined", tools.Join(ctx, headcount, args[0], args[1], c.ErrOrStderr())
 		})
@@ -176,4 +177,17 @@ func leaveCommand() (c *cobra.Command) {
 		})
 	c.Flags().BoolVar(&force, "force", false, "the node does not answer, and will never come back with its data")
 	return c
+}
+
+func splitCommand() (c *cobra.Command) {
+	return ask("split [TOTAL]", "split shards until there are TOTAL, or one more than now, and wait for that", client.Options{AttemptTimeout: changeTimeout},
+		func(ctx context.Context, headcount *client.Client, args []string) (_ any, err error) {
+			total := 0
+			if len(args) > 0 {
+				if total, err = strconv.Atoi(args[0]); err != nil || total < 1 {
+					return nil, wrongUsage("TOTAL is %q: write how many shards the cluster is to have", args[0])
+				}
+			}
+			return tools.Split(ctx, headcount, total, c.ErrOrStderr())
+		})
 }

@@ -65,7 +65,7 @@ func headcount() *cobra.Command {
 		title    string
 		commands []*cobra.Command
 	}{
-		{"Nodes:", []*cobra.Command{serveCommand(), devCommand(), statusCommand(), joinCommand(), leaveCommand(), setCommand(), healthcheckCommand()}},
+		{"Nodes:", []*cobra.Command{serveCommand(), devCommand(), statusCommand(), joinCommand(), leaveCommand(), splitCommand(), setCommand(), healthcheckCommand()}},
 		{"Users and segments:", []*cobra.Command{countCommand(), getCommand(), putCommand(), rmCommand(), emptyCommand(), replaceCommand(), seedCommand()}},
 		{"PostgreSQL and files:", []*cobra.Command{importCommand(), exportCommand(), verifyCommand(), migrateCommand()}},
 		{"Backup and recovery:", []*cobra.Command{backupCommand(), restoreCommand(), recoverCommand()}},

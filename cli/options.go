@@ -14,12 +14,12 @@ import (
 	"headcount/raftgroup"
 )
 
-func openSink(c config.Postgres, shards int, dir string, logger *slog.Logger) (*pgsink.Sink, error) {
+func openSink(c config.Postgres, dir string, logger *slog.Logger) (*pgsink.Sink, error) {
 	if c.URL == "" {
 		logger.Warn("users are not copied to PostgreSQL: set postgres.url or " + config.PostgresURLEnv + " to change that")
 		return nil, nil
 	}
-	return pgsink.Open(c.URL, pgsink.Options{Shards: shards, FlushRowsMax: c.FlushRowsMax, Retention: c.Retention, Dir: dir, Logger: logger})
+	return pgsink.Open(c.URL, pgsink.Options{Shards: cluster.ShardsMax, FlushRowsMax: c.FlushRowsMax, Retention: c.Retention, Dir: dir, Logger: logger})
 }
 
 func nodeOptions(c *config.Config, self config.Node, join string, peer net.Listener, gossip *cluster.Gossip, sink *pgsink.Sink, logger *slog.Logger) node.Options {
@@ -28,7 +28,7 @@ func nodeOptions(c *config.Config, self config.Node, join string, peer net.Liste
 		Self:    addresses(self), DataDir: self.Data, Listener: peer, Gossip: gossip,
 		Cluster: c.Cluster.Name, Shards: c.Cluster.Shards, BucketSeconds: int64(c.Cluster.BucketWidth / time.Second),
 		Settings: fileSettings(c, sink != nil), ParseSetting: parseSetting,
-		Join: join, VotersMax: c.Cluster.VotersMax,
+		Join: join, VotersMax: c.Cluster.VotersMax, Zone: self.Zone, MoveRate: c.Cluster.MoveBytesPerSecond, MirrorAgeMax: c.Cluster.MirrorAgeMax,
 		WriteTimeout: c.Write.Timeout, QueueBytesMax: c.Write.QueueBytesMax, SkewMax: c.Tick.SkewMax,
 		Raft: raftgroup.Config{
 			HeartbeatTimeout: c.Raft.HeartbeatTimeout, ElectionTimeout: c.Raft.ElectionTimeout,
@@ -49,7 +49,9 @@ func nodeOptions(c *config.Config, self config.Node, join string, peer net.Liste
 		o.Copy = func(ctx context.Context, incarnation string, shard uint32, outbox *node.Outbox) {
 			var forks []pgsink.Fork
 			for _, a := range outbox.Ancestors() {
-				forks = append(forks, pgsink.Fork{Incarnation: a.Incarnation, Index: a.Indexes[shard]})
+				if int(shard) < len(a.Indexes) { // else it was split off later
+					forks = append(forks, pgsink.Fork{Incarnation: a.Incarnation, Index: a.Indexes[shard]})
+				}
 			}
 			if err := sink.Run(ctx, pgsink.Stream{Incarnation: incarnation, Shard: shard}, outbox, forks...); err != nil {
 				logger.Error("copying to PostgreSQL ended: users of this shard wait in the outbox", "shard", shard, "err", err)

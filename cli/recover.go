@@ -32,14 +32,16 @@ func restoreCommand() *cobra.Command {
 
 func recoverCommand() *cobra.Command {
 	var yes bool
+	var others []string
 	c := rebuildCommand("recover", "make a stopped node a cluster of one, when a majority is lost for good",
 		func(c *cobra.Command, o node.Options, _ []string) error {
 			fmt.Fprint(c.OutOrStdout(), mayBeMissing)
-			if err := node.Recover(c.Context(), o, yes, tellShards(c.OutOrStdout())); err != nil || yes {
+			if err := node.Recover(c.Context(), o, others, yes, tellShards(c.OutOrStdout())); err != nil || yes {
 				return err
 			}
 			return errors.New("nothing was changed: to recover, run it again with --yes")
 		})
+	c.Flags().StringArrayVar(&others, "with", nil, "a copy of another survivor's data `directory`, for shards that this node lacks; may be repeated")
 	c.Flags().BoolVar(&yes, "yes", false, "do it; without this, only say what the node has and what may be missing")
 	return c
 }

@@ -113,7 +113,7 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 	}
 	defer func() { err = errors.Join(err, gossip.Close()) }()
 
-	sink, err := openSink(c.Postgres, c.Cluster.Shards, self.Data, logger)
+	sink, err := openSink(c.Postgres, self.Data, logger)
 	if err != nil {
 		return errors.Join(err, peer.Close())
 	}

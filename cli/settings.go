@@ -38,6 +38,10 @@ func fileSettings(c *config.Config, copies bool) cluster.Settings {
 	s := cluster.Settings{
 		SegmentsMax: uint64(c.Cluster.SegmentsMax), HistoryPoints: uint64(c.Cluster.HistoryPoints),
 		TickSchedule: c.Tick.Schedule, TickTimeZone: c.Tick.TimeZone,
+		Growth: cluster.Growth{
+			Replicas: c.Cluster.Replicas, ReplaceAfterSeconds: int64(c.Cluster.ReplaceAfter / time.Second),
+			SplitBytes: c.Cluster.SplitAt.Bytes, SplitRate: c.Cluster.SplitAt.Rate,
+		},
 	}
 	if copies {
 		s.OutboxBytesMax = uint64(c.Postgres.OutboxBytesMax)
@@ -63,6 +67,11 @@ func showSettings(s cluster.Settings) map[string]string {
 	shown := map[string]string{
 		"cluster.segments_max": fmt.Sprint(s.SegmentsMax), "cluster.history_points": fmt.Sprint(s.HistoryPoints),
 		"tick.schedule": s.TickSchedule, "tick.time_zone": s.TickTimeZone,
+	}
+	if s.Replicas > 0 {
+		shown["cluster.replicas"] = fmt.Sprint(s.Replicas)
+		shown["cluster.replace_after"] = instant.FormatLength(s.ReplaceAfterSeconds)
+		shown["cluster.split_at"] = config.SplitAt{Bytes: s.SplitBytes, Rate: s.SplitRate}.String()
 	}
 	if s.OutboxBytesMax > 0 {
 		shown["postgres.outbox_bytes_max"] = config.FormatBytes(s.OutboxBytesMax)

@@ -21,7 +21,7 @@ type ClusterStatus struct {
 	Settings map[string]string `json:"settings"` // the replicated ones, by their keys in cluster.yml
 }
 
-// ClusterSettings is what is fixed when the cluster is created, and its leader.
+// ClusterSettings is the cluster as a whole.
 type ClusterSettings struct {
 	Name               string `json:"name"`
 	Incarnation        string `json:"incarnation"`
@@ -44,6 +44,8 @@ type NodeStatus struct {
 	ClockOffsetMs float64  `json:"clockOffsetMs"`
 	NotReady      []string `json:"notReady"` // why it cannot serve; empty while it is ready or does not answer
 
+	Zone               string       `json:"zone"`
+	Silent             bool         `json:"silent"`             // for cluster.replace_after
 	CertificateExpires UnixSeconds  `json:"certificateExpires"` // 0: it uses none
 	Backup             BackupStatus `json:"backup"`
 	PeerTLS            string       `json:"peerTLS"` // security.peer_tls, as it is in force
@@ -69,6 +71,11 @@ type ShardStatus struct {
 	Watermark           UnixSeconds     `json:"watermark"`           // what expired by then has been removed
 	LastTick            UnixSeconds     `json:"lastTick"`
 	Replicas            []ReplicaStatus `json:"replicas"`
+
+	Voters    []string `json:"voters"`    // the nodes that shall hold it, the preferred leader first
+	Arriving  []string `json:"arriving"`  // those of them to which it is being copied
+	Departing []string `json:"departing"` // others, which it leaves
+	New       bool     `json:"new"`       // it is being made
 }
 
 // ReplicaStatus is one shard's copy. Replicas at the same index have the same digest.
@@ -130,7 +137,12 @@ func (c *Client) Set(ctx context.Context, key, value string) error {
 	return c.change(ctx, "set "+key, "/cluster/settings", map[string]string{"key": key, "value": value})
 }
 
-func (c *Client) change(ctx context.Context, doing, path string, document map[string]string) error {
+// Split has shards split until there are so many. It returns when the cluster has begun; repeating it is safe.
+func (c *Client) Split(ctx context.Context, shards int) error {
+	return c.change(ctx, "split shards", "/cluster/split", map[string]int{"shards": shards})
+}
+
+func (c *Client) change(ctx context.Context, doing, path string, document any) error {
 	body, err := json.Marshal(document)
 	if err != nil {
 		return notSent(doing, err)

@@ -29,6 +29,13 @@ func checkName(s string) error {
 	return nil
 }
 
+func checkZone(s string) error {
+	if s == "" {
+		return nil
+	}
+	return checkName(s)
+}
+
 // checkNodeID also keeps out the two names that lead out of a directory.
 func checkNodeID(s string) error {
 	if s == "." || s == ".." {

@@ -27,11 +27,17 @@ type Config struct {
 // cluster is born; those called replicated live in the cluster group.
 type Cluster struct {
 	Name          string        // named in every peer connection; a mismatch is refused
-	Shards        int           // parts of the user-ID space; fixed at birth; 1 to 64
+	Shards        int           // parts of the user-ID space at birth; 1 to 64
 	BucketWidth   time.Duration // how late an expiry may count; whole seconds; fixed at birth; 1s to 1h
 	SegmentsMax   int           // per shard; replicated setting
 	HistoryPoints int           // counts kept at ticks; replicated setting; 400 to 10,000
-	VotersMax     int           // nodes that vote; in this version every node holds every shard
+	VotersMax     int           // of a shard
+
+	Replicas           int           // of each shard; replicated setting; 0: 3 in a new cluster, unchanged in another
+	ReplaceAfter       time.Duration // a node that is silent for so long loses its replicas; replicated setting; 0: never
+	SplitAt            SplitAt       // replicated setting
+	MoveBytesPerSecond int64         // of the snapshots that one node sends
+	MirrorAgeMax       time.Duration // counts are refused when no replica of a shard has answered for so long
 }
 
 // Node is one process of the cluster. Addresses are host:port, all distinct.
@@ -41,6 +47,7 @@ type Node struct {
 	Peer   string // Raft and forwarded batches, TCP
 	Gossip string // liveness hints, TCP and UDP
 	Listen string // IP address that the three ports are bound to; "": the hosts of their addresses
+	Zone   string // that fails together; "": none
 	Data   string // directory; data/<id> under the working directory unless given
 }
 
@@ -139,6 +146,11 @@ func Default() *Config {
 			SegmentsMax:   10_000,
 			HistoryPoints: 400,
 			VotersMax:     7,
+
+			ReplaceAfter:       10 * time.Minute,
+			SplitAt:            SplitAt{Bytes: 128 * mib},
+			MoveBytesPerSecond: 64 * mib,
+			MirrorAgeMax:       time.Minute,
 		},
 		HTTP: HTTP{
 			BodyBytesMax:        64 * kib,

@@ -17,6 +17,11 @@ func keys(c *Config) []key {
 			number("segments_max", &c.Cluster.SegmentsMax, 1, 100_000),
 			number("history_points", &c.Cluster.HistoryPoints, 400, 10_000),
 			number("voters_max", &c.Cluster.VotersMax, 1, 15),
+			number("replicas", &c.Cluster.Replicas, 0, 15),
+			value("replace_after", &c.Cluster.ReplaceAfter, wholeSeconds(0, 400*day)),
+			value("split_at", &c.Cluster.SplitAt, parseSplitAt),
+			size("move_bytes_per_second", &c.Cluster.MoveBytesPerSecond, 1*mib, 64*gib),
+			span("mirror_age_max", &c.Cluster.MirrorAgeMax, time.Second, 400*day),
 		),
 		list("nodes", &c.Nodes, nodeKeys, finishNode),
 		section("http",
@@ -84,7 +89,7 @@ func keys(c *Config) []key {
 	}
 }
 
-// nodeKeys are the keys of one entry of nodes. All but listen and data must be given.
+// nodeKeys are the keys of one entry of nodes. All but listen, zone and data must be given.
 func nodeKeys(n *Node) []key {
 	return []key{
 		text("id", &n.ID, checkNodeID).required("a name of its own, such as n1"),
@@ -92,6 +97,7 @@ func nodeKeys(n *Node) []key {
 		text("peer", &n.Peer, checkAddress).required("where other nodes reach it, such as 127.0.0.1:8010"),
 		text("gossip", &n.Gossip, checkAddress).required("where gossip reaches it, such as 127.0.0.1:8020"),
 		text("listen", &n.Listen, checkListen),
+		text("zone", &n.Zone, checkZone),
 		text("data", &n.Data, checkDirectory),
 	}
 }

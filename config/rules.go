@@ -16,6 +16,7 @@ func (r *reader) rules(c *Config) {
 		r.refuse(r.lines["http"], "http", "has one of cert_file and key_file: give both, or neither")
 	}
 
+	r.ordered(amount("cluster.replicas", c.Cluster.Replicas), amount("cluster.voters_max", c.Cluster.VotersMax))
 	heartbeat := length("raft.heartbeat_timeout", c.Raft.HeartbeatTimeout)
 	r.ordered(length("raft.leader_lease_timeout", c.Raft.LeaderLeaseTimeout), heartbeat)
 	r.ordered(heartbeat, length("raft.election_timeout", c.Raft.ElectionTimeout))
@@ -42,6 +43,8 @@ type operand struct {
 func length(key string, d time.Duration) operand {
 	return operand{key, int64(d), formatSpan(d)}
 }
+
+func amount(key string, n int) operand { return operand{key, int64(n), fmt.Sprint(n)} }
 
 func volume(key string, n int) operand {
 	return operand{key, int64(n), formatBytes(int64(n))}

@@ -34,14 +34,17 @@ func (n *Node) join(ctx context.Context, id, address string) error {
 	if h.Incarnation != "" {
 		return refused("node %s has the data of a cluster, be it this one, which it has left: stop it, remove its data directory, and start it again", id)
 	}
-	if h.Version < versionLists && n.usesVersion3() {
+	if h.Version < versionLists && n.usesVersion3() || h.Version < versionPlacement && state.IsPlaced() {
 		return refused("node %s runs an older program, which cannot read this cluster's data: upgrade it first", id)
 	}
-	if len(state.Nodes) >= n.options.VotersMax {
-		return refused("the cluster has %d nodes, and every node votes in every shard: no more than %d are allowed (cluster.voters_max)", len(state.Nodes), n.options.VotersMax)
+	if len(state.Nodes) >= cluster.NodesMax {
+		return refused("the cluster has %d nodes: no more are allowed", len(state.Nodes))
+	}
+	if len(state.Nodes) >= n.options.VotersMax && !state.IsPlaced() {
+		return refused("the cluster has %d nodes, and every node votes in every shard: no more than %d are allowed (cluster.voters_max) until cluster.replicas is set", len(state.Nodes), n.options.VotersMax)
 	}
 	return n.command(ctx, cluster.Command{AddNode: &cluster.Node{
-		ID: id, Instance: h.Instance, HTTP: h.HTTP, Peer: address, Gossip: h.Gossip,
+		ID: id, Instance: h.Instance, HTTP: h.HTTP, Peer: address, Gossip: h.Gossip, Zone: n.zoneToTell(h.Zone),
 	}})
 }
 
@@ -55,8 +58,8 @@ func (n *Node) leave(ctx context.Context, id string) error {
 	if leaver.State == cluster.Leaving {
 		return nil // asked before
 	}
-	// A joining node may vote in a shard already, so it counts too.
-	voters := state.Holders(0)
+	// A joining node may vote already, so it counts too.
+	voters := cluster.Place(state.Nodes, 1)[0]
 	rest := slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return v == id })
 	silent := n.silent(ctx, voters)
 	if len(rest) == 0 {

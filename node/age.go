@@ -16,11 +16,18 @@ func (n *Node) Age(now time.Time) time.Duration {
 		return 0 // it answers no reads
 	}
 	heard := at
-	for _, r := range c.replicas {
-		if r.damaged.Load() == nil && r.settled.Load() == 0 {
-			heard = min(heard, max(r.group.LastContact().Sub(n.started), 0))
-		}
+	for _, s := range c.established() {
+		heard = min(heard, at-s.silence())
 	}
 	n.heard.Store(int64(heard))
 	return at - heard
+}
+
+// silence says for how long neither this node's replica nor its mirror has had word from a leader.
+func (s *shard) silence() time.Duration {
+	silence := time.Since(s.node.started) - time.Duration(s.mirror.heard.Load())
+	if r := s.serving(); r != nil {
+		return min(silence, r.silence())
+	}
+	return silence
 }

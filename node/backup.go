@@ -1,67 +1,117 @@
 package node
 
 import (
+	"context"
+	"crypto/rand"
+	"fmt"
 	"io"
 	"sync"
 	"time"
 
 	"headcount/backup"
-	"headcount/fsm"
+	"headcount/cluster"
 )
 
 // backupRest is how many times as long as it has worked a backup pauses, to leave the processor to writes.
 const backupRest = 3
 
-// Backup returns a backup of this node's replicas as they are now, while writes go on. It must be closed: until
-// then the node keeps what writes overwrite, so it makes one at a time, and refuses more with a *Busy.
+// Backup returns a backup of a replica of each shard as it is now, while writes go on. It must be closed: until
+// then the replicas keep what writes overwrite, so a node makes one at a time, and refuses more with a *Busy.
 func (n *Node) Backup(r Read) (io.ReadCloser, error) {
-	c, _, err := n.await(r)
-	if err != nil {
+	if _, err := n.born(); err != nil {
 		return nil, err
 	}
-	if !n.backingUp.CompareAndSwap(false, true) {
-		return nil, &Busy{"this node is writing a backup already: ask again, or another node", 5 * time.Second}
+	if r.Linearizable {
+		if err := n.syncDocument(n.ctx); err != nil {
+			return nil, &Behind{"no linearizable read now: " + err.Error()}
+		}
 	}
-	var shards frozenShards
+	if !n.backingUp.CompareAndSwap(false, true) {
+		return nil, errBackingUp
+	}
+	shards := &frozenShards{node: n, backup: rand.Text()}
 	end := func() {
-		shards.release()
+		shards.tell(frozenRelease)
 		n.backingUp.Store(false)
 	}
-	if _, err := unmixed(c.counts.machines, func() (any, error) { shards.take(c.counts.machines); return nil, nil }); err != nil {
+	document, err := fresh(n, r, shards.take)
+	if err != nil {
 		end()
 		return nil, err
 	}
-	document := *n.cluster.State()
 	document.Replacement, document.Replaced = nil, nil // all of these shards have it, or none
 	header := backup.Header{Cluster: n.options.Cluster, At: n.Now().UTC().Truncate(time.Second), Document: &document}
+
 	from, to := io.Pipe()
 	stream := &backupStream{PipeReader: from}
+	writing, done := context.WithCancel(n.ctx)
+	stream.writing.Go(func() { every(writing, frozenFor/6, func() { shards.tell(frozenKeep) }) })
 	stream.writing.Go(func() {
-		err := backup.Write(&resting{to, time.Now()}, header, shards.writes)
+		err := backup.Write(&resting{to, time.Now()}, header, shards.writes())
+		done()
 		end()
 		to.CloseWithError(err)
 	})
 	return stream, nil
 }
 
+var errBackingUp = &Busy{"this node is writing a backup already: ask again, or another node", 5 * time.Second}
+
+// frozenShards are the shards of one backup.
 type frozenShards struct {
-	writes   []func(io.Writer) error
-	releases []func()
+	node   *Node
+	backup string   // its name
+	at     []string // by shard: the node that has it frozen
 }
 
-func (f *frozenShards) take(machines []*fsm.Machine) {
-	f.release()
-	for _, m := range machines {
-		write, release := m.Freeze()
-		f.writes, f.releases = append(f.writes, write), append(f.releases, release)
+// take freezes a replica of each shard, and returns the document that has these shards.
+func (f *frozenShards) take(c *core, least floor) (cluster.State, error) {
+	f.tell(frozenRelease)
+	f.at = nil
+	if _, splitting := c.document.Splitting(); splitting {
+		return cluster.State{}, errInFlux
 	}
+	err := freezeQuery.askAll(context.Background(), c, least, f.backup, func(node string) { f.at = append(f.at, node) })
+	if err == nil && len(f.at) < len(c.shards) {
+		err = errInFlux
+	}
+	return *c.document, err
 }
 
-func (f *frozenShards) release() {
-	for _, release := range f.releases {
-		release()
+func (f *frozenShards) call(shard int, what uint64) ([]byte, error) {
+	n, request := f.node, appendText(appendNumbers(nil, uint64(shard), what), f.backup)
+	ctx, cancel := context.WithTimeout(n.ctx, readTimeout)
+	defer cancel()
+	if f.at[shard] == n.options.Self.ID {
+		return n.answerFrozen(ctx, request)
 	}
-	*f = frozenShards{}
+	return n.peers.call(ctx, f.at[shard], kindFrozen, request)
+}
+
+// tell tells all shards. One that does not hear it is released in time, or fails when it is read.
+func (f *frozenShards) tell(what uint64) {
+	var telling sync.WaitGroup
+	for shard := range f.at {
+		telling.Go(func() { _, _ = f.call(shard, what) })
+	}
+	telling.Wait()
+}
+
+func (f *frozenShards) writes() (all []func(io.Writer) error) {
+	for shard, node := range f.at {
+		all = append(all, func(w io.Writer) error {
+			for {
+				piece, err := f.call(shard, frozenRead)
+				if err != nil {
+					return fmt.Errorf("shard %d on node %s: %w", shard, node, err)
+				}
+				if _, err := w.Write(piece); err != nil || len(piece) < frozenPieceBytes {
+					return err
+				}
+			}
+		})
+	}
+	return all
 }
 
 type backupStream struct {

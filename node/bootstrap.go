@@ -1,10 +1,12 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -116,15 +118,21 @@ func (n *Node) firstDocument(hellos []hello, now int64) (*cluster.Begin, error) 
 		Incarnation: hex.EncodeToString(drawn[:16]), HashKey: drawn[16:],
 		Shards: n.options.Shards, BucketSeconds: n.options.BucketSeconds, At: now,
 	}}
+	hellos[0] = hello{Instance: n.who.Instance, Version: version, Zone: n.options.Zone} // this node is the first
 	for i, f := range n.options.Founders {
-		instance := hellos[i].Instance
-		if f.ID == n.options.Self.ID {
-			instance = n.who.Instance
-		}
-		b.Birth.Founders = append(b.Birth.Founders, cluster.Founder{ID: f.ID, Instance: instance})
+		b.Birth.Founders = append(b.Birth.Founders, cluster.Founder{ID: f.ID, Instance: hellos[i].Instance})
 		b.Nodes = append(b.Nodes, cluster.Node{
-			ID: f.ID, Instance: instance, HTTP: f.HTTP, Peer: f.Peer, Gossip: f.Gossip, State: cluster.Joining,
+			ID: f.ID, Instance: hellos[i].Instance, HTTP: f.HTTP, Peer: f.Peer, Gossip: f.Gossip, State: cluster.Joining,
 		})
 	}
+	if slices.ContainsFunc(hellos, func(h hello) bool { return h.Version < versionPlacement }) {
+		b.Settings.Growth = cluster.Growth{}
+		return b, nil
+	}
+	for i, h := range hellos {
+		b.Nodes[i].Zone = h.Zone
+	}
+	b.Settings.Replicas = cmp.Or(b.Settings.Replicas, min(replicasDefault, n.options.VotersMax))
+	b.Voters = cluster.FirstVoters(b.Nodes, b.Birth.Shards, b.Settings.Replicas)
 	return b, nil
 }

@@ -200,14 +200,24 @@ func (n *Node) keepClock(ctx context.Context) {
 	})
 }
 
-// logTime returns the latest time in the shards' logs, since 1970; 0 until this node has caught up.
+// logTime returns the latest time in the logs of this node's shards and in the others' reports, since 1970; 0
+// until it has caught up.
 func (n *Node) logTime() (latest time.Duration) {
 	c := n.core.Load()
-	if c == nil || n.clock.isCertain() || c.damaged() != nil || c.catchingUp() != nil {
+	if c == nil || n.clock.isCertain() {
 		return 0
 	}
-	for _, r := range c.replicas {
-		latest = max(latest, time.Duration(r.machine.Stats().Time)*time.Second)
+	for _, s := range c.established() {
+		if r := s.serving(); r != nil {
+			latest = max(latest, time.Duration(r.machine.Stats().Time)*time.Second)
+		} else if c.placed[s.number].StaysOn(n.options.Self.ID) {
+			return 0
+		}
+	}
+	for id := range c.document.Nodes {
+		if r, heard := n.peers.latest(id); heard {
+			latest = max(latest, r.LogTime)
+		}
 	}
 	return latest
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"headcount/cluster"
 	"headcount/raftgroup"
@@ -17,6 +18,7 @@ func (n *Node) leadCluster(ctx context.Context) {
 	var replacing sync.WaitGroup
 	defer replacing.Wait()
 	replacing.Go(func() { n.finishReplacements(ctx) })
+	heard := make(map[string]time.Time)
 	every(ctx, reconcileEvery, func() {
 		state := n.cluster.State()
 		if state.Birth == nil {
@@ -25,7 +27,11 @@ func (n *Node) leadCluster(ctx context.Context) {
 		if want := n.wantedSettings(state.FileSettings()); want != state.FileSettings() {
 			n.try(ctx, cluster.Command{Settings: &want}, "settings replicated", "settings", want)
 		}
-		n.advanceNodes(ctx, state)
+		if n.isPlaced() {
+			n.place(ctx, heard)
+		} else {
+			n.advanceNodes(ctx, state)
+		}
 		reconciler{
 			group: n.group, self: n.options.Self.ID, want: n.clusterVoters(), peers: n.peers,
 			logger: n.logger.With("group", "cluster"),
@@ -42,22 +48,25 @@ func (n *Node) try(ctx context.Context, c cluster.Command, what, key string, val
 	n.logger.Info(what, key, value)
 }
 
-// advanceNodes makes joining nodes members once they vote in every group, and removes leaving ones
-// once they are in no shard.
+// advanceNode makes a joining node a member once it has its shards and votes, and removes a leaving one once it
+// has none. If that is this node, reconcile hands the leadership over, and the next leader removes it.
+func (n *Node) advanceNode(ctx context.Context, node cluster.Node, hasAll, hasNone bool) {
+	switch id := node.ID; {
+	case node.State == cluster.Joining && hasAll && slices.Contains(n.group.Voters(), id):
+		n.try(ctx, cluster.Command{MarkMember: id}, "node is a member", "member", id)
+	case node.State == cluster.Leaving && hasNone && id != n.options.Self.ID:
+		n.try(ctx, cluster.Command{RemoveNode: id}, "node has left", "left", id)
+	}
+}
+
+// advanceNodes does that in a cluster without a placement, by what the shards' leaders report.
 func (n *Node) advanceNodes(ctx context.Context, state *cluster.State) {
-	for _, id := range state.NodeIDs() {
-		in, sure := n.shardsWith(state, id)
-		if !sure {
+	for id, node := range state.Nodes {
+		if node.State == cluster.Member {
 			continue
 		}
-		switch s := state.Nodes[id].State; {
-		case s == cluster.Joining && in == state.Birth.Shards && slices.Contains(n.group.Voters(), id):
-			n.try(ctx, cluster.Command{MarkMember: id}, "node is a member", "member", id)
-		case s == cluster.Leaving && in == 0:
-			if id == n.options.Self.ID {
-				continue // reconcile hands the leadership over, and the next leader removes this node
-			}
-			n.try(ctx, cluster.Command{RemoveNode: id}, "node has left", "left", id)
+		if in, sure := n.shardsWith(state, id); sure {
+			n.advanceNode(ctx, node, in == state.Birth.Shards, in == 0)
 		}
 	}
 }

@@ -25,6 +25,7 @@ type testCluster struct {
 	shards    int
 	election  time.Duration // without a word from a leader; who hears from no majority steps down after half of it
 	founders  int
+	growth    cluster.Growth
 	addresses []Addresses // of the founders first
 	nodes     map[string]*Node
 	gossips   map[string]*cluster.Gossip
@@ -41,7 +42,7 @@ const steady = time.Second
 
 func newTestCluster(t testing.TB, founders, shards int) *testCluster {
 	c := &testCluster{
-		t: t, dir: t.TempDir(), shards: shards, founders: founders, election: 300 * time.Millisecond,
+		t: t, dir: t.TempDir(), shards: shards, founders: founders, election: 300 * time.Millisecond, growth: cluster.Growth{Replicas: 7},
 		nodes: make(map[string]*Node), gossips: make(map[string]*cluster.Gossip),
 	}
 	for i := range founders {
@@ -120,8 +121,8 @@ func (c *testCluster) open(a Addresses, join, data string, fatal func(error)) (*
 		Release: "v1.2-" + a.ID,
 		Self:    a, DataDir: data, Listener: ln, Gossip: gossip,
 		Cluster: "test", Founders: c.addresses[:c.founders], Shards: c.shards, BucketSeconds: 60,
-		Settings: cluster.Settings{SegmentsMax: 1000, HistoryPoints: 400, OutboxBytesMax: 1 << 30, TickSchedule: "every minute", TickTimeZone: "UTC"},
-		Join:     join, VotersMax: 7, WriteTimeout: 5 * time.Second, QueueBytesMax: 8 << 20, SkewMax: time.Second,
+		Settings: cluster.Settings{SegmentsMax: 1000, HistoryPoints: 400, OutboxBytesMax: 1 << 30, TickSchedule: "every minute", TickTimeZone: "UTC", Growth: c.growth},
+		Join:     join, VotersMax: 7, WriteTimeout: 5 * time.Second, QueueBytesMax: 8 << 20, SkewMax: time.Second, MirrorAgeMax: time.Minute,
 		Raft: raftgroup.Config{
 			HeartbeatTimeout: c.election, ElectionTimeout: c.election, LeaderLeaseTimeout: c.election / 2,
 			SnapshotBytes: 64 << 20, TrailingBytes: 1 << 20, DiskStallMax: time.Minute, LogStore: raftgroup.LogInWAL,
@@ -200,7 +201,7 @@ func (c *testCluster) sameEverywhere() {
 			indexes := make(map[uint64]bool)
 			digests := make(map[string]bool)
 			for id, n := range c.nodes {
-				status, _, _ := n.core.Load().replicas[shard].status("")
+				status, _, _ := n.core.Load().shards[shard].replica.Load().status("")
 				indexes[status.Index], digests[status.Digest] = true, true
 				seen = append(seen, fmt.Sprintf("%s: %d %s", id, status.Index, status.Digest))
 			}
@@ -221,10 +222,10 @@ func startShard(t *testing.T) (leader *Node, replicas []*replica) {
 	c.startAll()
 	preferred := c.nodes["n1"].cluster.State().Holders(0)[0]
 	leader = c.nodes[preferred]
-	replicas = []*replica{leader.core.Load().replicas[0]}
+	replicas = []*replica{leader.core.Load().shards[0].replica.Load()}
 	for id, n := range c.nodes {
 		if id != preferred {
-			replicas = append(replicas, n.core.Load().replicas[0])
+			replicas = append(replicas, n.core.Load().shards[0].replica.Load())
 		}
 	}
 	eventually(t, "the preferred leader leads", func() bool { return replicas[0].settled.Load() != 0 }, func() any { return preferred })

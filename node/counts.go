@@ -7,11 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
-
-	"headcount/fsm"
 )
 
 // countsMaxAge bounds how long a view is served while counts change: a view is
@@ -31,54 +27,41 @@ type CountsView struct {
 	Body     []byte         // the same as a JSON array, and a newline
 
 	indexes []uint64 // by shard: the entries that the counts include
-	changes uint64   // Σ of the machines' changes
+	changes uint64   // Σ of those of machines and mirrors
 	at      int64    // Unix seconds: the now that it was built for
 	until   int64    // Unix seconds: the next bucket ends
 	built   time.Time
 }
 
-// counts builds views, and keeps the last one while it is true.
-type counts struct {
-	machines      []*fsm.Machine
-	bucketSeconds int64
-	clock         *clock
-
-	view     atomic.Pointer[CountsView]
-	building sync.Mutex
-}
-
-// get returns a view that includes at least the entries in floor, which the
-// machines have applied already.
-func (c *counts) get(floor []uint64) (*CountsView, error) {
-	if v := c.view.Load(); c.serves(v, floor) {
+// counts returns a view that includes at least some entries. It keeps the last one while that is true.
+func (c *core) counts(least floor) (*CountsView, error) {
+	if v := c.view.Load(); c.serves(v, least) {
 		return v, nil
 	}
-	// Readers wait for a replacement together, not one after the other with the lock.
-	if _, err := unmixed(c.machines, func() (any, error) { return nil, nil }); err != nil {
+	if err := c.inFlux(least); err != nil {
 		return nil, err
 	}
 	c.building.Lock()
 	defer c.building.Unlock()
-	if v := c.view.Load(); c.serves(v, floor) {
+	if v := c.view.Load(); c.serves(v, least) {
 		return v, nil
 	}
-	v, err := unmixed(c.machines, c.build)
-	if err != nil {
-		return nil, err
+	v, err := c.build(least)
+	if err == nil {
+		c.view.Store(v)
 	}
-	c.view.Store(v)
-	return v, nil
+	return v, err
 }
 
 // serves reports whether a view may be served now.
-func (c *counts) serves(v *CountsView, floor []uint64) bool {
+func (c *core) serves(v *CountsView, least floor) bool {
 	if v == nil {
 		return false
 	}
 	if now := c.clock.now(); now < v.at || now >= v.until { // < when the clock was set back
 		return false
 	}
-	for shard, index := range floor {
+	for shard, index := range least {
 		if v.indexes[shard] < index {
 			return false
 		}
@@ -86,41 +69,38 @@ func (c *counts) serves(v *CountsView, floor []uint64) bool {
 	return c.changes() == v.changes || time.Since(v.built) < countsMaxAge
 }
 
-func (c *counts) changes() (n uint64) {
-	for _, m := range c.machines {
-		n += m.Changes()
+func (c *core) changes() (n uint64) {
+	for _, s := range c.shards {
+		n += s.mirror.changes.Load()
+		if r := s.replica.Load(); r != nil {
+			n += r.machine.Changes()
+		}
 	}
 	return n
 }
 
-func (c *counts) build() (*CountsView, error) {
-	now := c.clock.now()
+func (c *core) build(least floor) (*CountsView, error) {
+	now, width := c.clock.now(), c.document.Birth.BucketSeconds
 	v := &CountsView{
+		indexes: make([]uint64, len(c.shards)),
 		changes: c.changes(), // before the counts: a change in between is seen next time
 		at:      now,
-		until:   (now/c.bucketSeconds + 1) * c.bucketSeconds,
+		until:   (now/width + 1) * width,
 		built:   time.Now(),
 	}
-	err := v.fill(c.machines, func(m *fsm.Machine, visit func(string, int64)) uint64 { return m.Counts(now, visit) })
-	return v, err
-}
-
-// ahead builds the view that the instant at will have if nobody renews. It is not
-// kept: another reader means another instant.
-func (c *counts) ahead(at int64) (*CountsView, error) {
-	now := c.clock.now()
-	v := new(CountsView)
-	err := v.fill(c.machines, func(m *fsm.Machine, visit func(string, int64)) uint64 { return m.CountsAt(now, at, visit) })
-	return v, err
-}
-
-// fill adds up what read finds in each machine.
-func (v *CountsView) fill(machines []*fsm.Machine, read func(m *fsm.Machine, visit func(title string, count int64)) uint64) error {
-	v.indexes = make([]uint64, len(machines))
 	sums := make(map[string]int64)
-	for shard, m := range machines {
-		v.indexes[shard] = read(m, func(title string, count int64) { sums[title] += count })
+	add := func(title string, count int64) { sums[title] += count }
+	err := c.cover(least, func(s *shard) (stamp, error) {
+		return stamped(s.counts(), func(of counted) { v.indexes[s.number] = of.Counts(now, add) })
+	})
+	if err != nil {
+		return nil, err
 	}
+	return v, v.fill(sums)
+}
+
+// fill gives the view its counts.
+func (v *CountsView) fill(sums map[string]int64) error {
 	v.Segments = make([]SegmentCount, 0, len(sums))
 	for title, n := range sums {
 		v.Segments = append(v.Segments, SegmentCount{title, n})

@@ -33,6 +33,7 @@ type hello struct {
 	Known   string `json:"known,omitempty"`
 	Process string `json:"process,omitempty"` // see [process]
 	Version int    `json:"version,omitempty"` // 0: before 3
+	Zone    string `json:"zone,omitempty"`
 	Running bool   `json:"running,omitempty"`
 	Other   string `json:"other,omitempty"` // where another process runs with the data of the one to be registered
 }
@@ -56,7 +57,7 @@ func (n *Node) answerHello(ctx context.Context, payload []byte) ([]byte, error) 
 	h := hello{
 		clockReport: n.clock.report(), ancestry: n.ancestry(),
 		ID: self.ID, Instance: n.who.Instance, HTTP: self.HTTP, Peer: self.Peer, Gossip: self.Gossip,
-		Process: n.process, Running: n.running.Load(), Version: version,
+		Process: n.process, Running: n.running.Load(), Version: version, Zone: n.options.Zone,
 	}
 	if asking.Register != nil {
 		h.Other = n.register(ctx, asking.ID, *asking.Register)
@@ -174,7 +175,7 @@ func (n *Node) keepAddresses(ctx context.Context) {
 		if !ok {
 			return // the log says that it has left
 		}
-		moved := known.HTTP != self.HTTP || known.Peer != self.Peer || known.Gossip != self.Gossip
+		moved := known.HTTP != self.HTTP || known.Peer != self.Peer || known.Gossip != self.Gossip || known.Zone != n.zoneToTell(n.options.Zone)
 		leader, _ := n.group.Leader()
 		if (moved || leader == "") && n.announce(ctx) {
 			n.removed.Store(true)
@@ -193,7 +194,7 @@ func (n *Node) keepAddresses(ctx context.Context) {
 func (n *Node) announce(ctx context.Context) (removed bool) {
 	self := n.options.Self
 	request := membershipRequest{Process: n.process, Node: &cluster.Node{
-		ID: self.ID, Instance: n.who.Instance, HTTP: self.HTTP, Peer: self.Peer, Gossip: self.Gossip,
+		ID: self.ID, Instance: n.who.Instance, HTTP: self.HTTP, Peer: self.Peer, Gossip: self.Gossip, Zone: n.zoneToTell(n.options.Zone),
 	}}
 	document := n.document()
 	if document.Birth != nil {

@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"headcount/fsm"
 )
 
@@ -86,25 +84,6 @@ func (d *digests) judge(self string, voters []string) (verdict, uint64) {
 	return undisputed, 0
 }
 
-// digestingMachine notes the digest of every replica at the same indexes.
-type digestingMachine struct {
-	*fsm.Machine
-
-	self    string
-	digests *digests
-}
-
-// Apply implements [raft.FSM].
-func (m digestingMachine) Apply(l *raft.Log) any {
-	result := m.Machine.Apply(l)
-	if l.Index%digestEvery == 0 {
-		at := digestOf(m.Machine)
-		m.digests.note(m.self, at)
-		m.digests.shared.Store(&at)
-	}
-	return result
-}
-
 func digestOf(m *fsm.Machine) digestAt {
 	s := m.Stats()
 	return digestAt{s.Index, fmt.Sprintf("%016x", s.Digest)}
@@ -116,9 +95,9 @@ func (n *Node) compareDigests(r report) {
 	if c == nil {
 		return
 	}
-	for _, replica := range c.replicas {
+	for _, replica := range c.replicas() {
 		theirs, ok := r.Groups[shardName(replica.shard)]
-		if !ok || theirs.Replica == nil || replica.damaged.Load() != nil {
+		if !ok || theirs.Replica == nil {
 			continue
 		}
 		ours := digestOf(replica.machine)

@@ -27,7 +27,7 @@ func TestReplicaThatDiffersFromAMajorityHeals(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.sameEverywhere()
-		altered := c.nodes[id].core.Load().replicas[0]
+		altered := c.nodes[id].core.Load().shards[0].replica.Load()
 		alter(altered)
 		eventually(t, id+" is found to differ", func() bool { return altered.damaged.Load() != nil }, func() any { return c.nodes[id].Status().Shards })
 		c.awaitReady()
@@ -50,7 +50,7 @@ func TestNoWritesWhileReplicasDifferWithoutAMajority(t *testing.T) {
 	}
 	c.stop("n3")
 	c.awaitReady()
-	alter(c.nodes["n1"].core.Load().replicas[0])
+	alter(c.nodes["n1"].core.Load().shards[0].replica.Load())
 	for _, n := range c.nodes {
 		wantReason(t, n, "no majority that agrees")
 	}
@@ -103,7 +103,7 @@ func TestDigestsJudge(t *testing.T) {
 
 // Under load, replicas are never at the same index when they report.
 func TestReplicasNoteDigestsAtTheSameIndexes(t *testing.T) {
-	m := digestingMachine{fsm.New(fsm.Config{BucketSeconds: 60, BlockBytes: 1 << 10}), "a", &digests{byIndex: make(map[uint64]map[string]string)}}
+	m := replicaMachine{&replica{machine: fsm.New(fsm.Config{BucketSeconds: 60, BlockBytes: 1 << 10}), digests: &digests{byIndex: make(map[uint64]map[string]string)}}}
 	for index := uint64(1); index <= 2*digestEvery+5; index++ {
 		m.Apply(&raft.Log{Index: index, Data: fsm.AppendAck(nil, 0)})
 	}

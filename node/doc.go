@@ -1,4 +1,4 @@
-// Package node is one running node of a cluster: its replicas of the shards, the
+// Package node is one running node of a cluster: its replicas and mirrors of the shards, the
 // write path, the reads, and its part in joining, leaving and ticking.
 //
 // # How a write becomes a count
@@ -19,6 +19,12 @@
 //
 // The epoch is the number of times that the node has started, kept on disk, so a
 // restarted node is never taken for its former self.
+//
+// # Shards
+//
+// A node has a [shard] for each one of the cluster, and in it a [replica], a [mirror], or for a
+// while both. [core.cover] chooses the shards of a sum. docs/SHARDING.md says how replicas move and
+// shards split.
 //
 // # Time
 //

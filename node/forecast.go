@@ -1,5 +1,7 @@
 package node
 
+import "context"
+
 // Point is what a segment counts at one instant.
 type Point struct {
 	At         int64 // Unix seconds
@@ -7,14 +9,39 @@ type Point struct {
 	CountedAt  int64 // Unix seconds: when a tick that was late was counted, otherwise 0
 }
 
+// outlook asks what will be left at some instants, in Unix seconds, of what counts now.
+type outlook struct {
+	Title    []byte
+	Now      int64
+	Instants []int64
+}
+
+var countsAtQuery = query[[2]int64, []SegmentCount]{kindCountsAt, attemptTimeout, func(_ context.Context, r *replica, nowAndThen [2]int64) (all []SegmentCount, _ error) {
+	r.machine.CountsAt(nowAndThen[0], nowAndThen[1], func(title string, count int64) { all = append(all, SegmentCount{title, count}) })
+	return all, nil
+}}
+
+var forecastQuery = query[outlook, []int64]{kindForecast, attemptTimeout, func(_ context.Context, r *replica, q outlook) ([]int64, error) {
+	counts := make([]int64, len(q.Instants))
+	r.machine.Forecast(q.Now, q.Title, q.Instants, counts)
+	return counts, nil
+}}
+
 // CountsAt returns the memberships of every segment that will still be live at the
 // instant at (Unix seconds) if nobody renews. One before now reads as now.
 func (n *Node) CountsAt(r Read, at int64) (*CountsView, error) {
-	c, _, err := n.await(r)
-	if err != nil {
-		return nil, err
-	}
-	return unmixed(c.counts.machines, func() (*CountsView, error) { return c.counts.ahead(at) })
+	return fresh(n, r, func(c *core, least floor) (*CountsView, error) {
+		v, sums := new(CountsView), make(map[string]int64)
+		err := countsAtQuery.askAll(context.Background(), c, least, [2]int64{n.clock.now(), at}, func(all []SegmentCount) {
+			for _, s := range all {
+				sums[s.Title] += s.UsersCount
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+		return v, v.fill(sums)
+	})
 }
 
 // Forecast returns how many of a segment's live memberships will still be live now,
@@ -22,27 +49,18 @@ func (n *Node) CountsAt(r Read, at int64) (*CountsView, error) {
 // if nobody renews. now is when the node has become as fresh as asked. The caller
 // bounds the number of points.
 func (n *Node) Forecast(r Read, title []byte, until, step int64) ([]Point, error) {
-	c, _, err := n.await(r)
-	if err != nil {
-		return nil, err
-	}
-	now := n.clock.now()
-	instants := []int64{now}
-	for at := now; step <= until-at; {
-		at += step
-		instants = append(instants, at)
-	}
-	return unmixed(c.counts.machines, func() ([]Point, error) { return c.forecast(now, title, instants), nil })
-}
-
-func (c *core) forecast(now int64, title []byte, instants []int64) []Point {
-	counts := make([]int64, len(instants))
-	for _, replica := range c.replicas {
-		replica.machine.Forecast(now, title, instants, counts)
-	}
-	points := make([]Point, len(instants))
-	for i, at := range instants {
-		points[i] = Point{At: at, UsersCount: counts[i]}
-	}
-	return points
+	return fresh(n, r, func(c *core, least floor) ([]Point, error) {
+		now := n.clock.now()
+		instants := []int64{now}
+		for at := now; step <= until-at; {
+			at += step
+			instants = append(instants, at)
+		}
+		points := make([]Point, len(instants))
+		return points, forecastQuery.askAll(context.Background(), c, least, outlook{title, now, instants}, func(counts []int64) {
+			for i := range min(len(counts), len(points)) {
+				points[i] = Point{At: instants[i], UsersCount: points[i].UsersCount + counts[i]}
+			}
+		})
+	})
 }

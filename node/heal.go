@@ -69,49 +69,6 @@ func damageOf(err error) *damage {
 	return nil
 }
 
-// keepReplica runs this node's replica of a shard until the node stops. When it is damaged, another
-// takes its place once the others can do without it.
-func (n *Node) keepReplica(r *replica) {
-	for {
-		if r.damaged.Load() == nil {
-			r.run()
-		}
-		d := r.damaged.Load()
-		if d == nil || n.ctx.Err() != nil {
-			return
-		}
-		if r.group != nil {
-			n.handOver(r.group)
-		}
-		err := errors.Join(r.close(), n.heal(n.ctx, d))
-		if n.ctx.Err() != nil {
-			return
-		}
-		var next *replica
-		if err == nil {
-			next, err = n.openReplica(n.core.Load().birth, r.shard, r)
-		}
-		if err != nil {
-			n.options.Fatal(fmt.Errorf("healing shard %d: %w", r.shard, err))
-			return
-		}
-		n.replace(next)
-		r = next
-	}
-}
-
-// replace puts a replica in the place of another.
-func (n *Node) replace(r *replica) {
-	for {
-		c := n.core.Load()
-		replicas := slices.Clone(c.replicas)
-		replicas[r.shard] = r
-		if n.core.CompareAndSwap(c, newCore(c.birth, n.clock, replicas)) {
-			return
-		}
-	}
-}
-
 // heal returns once a damaged replica may be opened with nothing, or ctx has ended.
 func (n *Node) heal(ctx context.Context, d *damage) error {
 	n.logger.Error("a replica is damaged: the others are asked for its data", "group", d.group, "damage", d.what)

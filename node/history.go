@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"headcount/fsm"
@@ -14,16 +15,24 @@ import (
 // tick that one of them has not applied here yet, or does not keep any more, is left
 // out: a sum over the others would be a count that never was.
 func (n *Node) History(r Read, title []byte, from, to int64) ([]Point, error) {
-	c, _, err := n.await(r)
-	if err != nil {
-		return nil, err
-	}
-	shards := make([][]fsm.HistoryCount, len(c.replicas))
-	for i, replica := range c.replicas {
-		shards[i] = replica.machine.SegmentHistory(title, from, to)
-	}
-	return sumHistory(shards), nil
+	return fresh(n, r, func(c *core, least floor) ([]Point, error) {
+		var shards [][]fsm.HistoryCount
+		err := historyQuery.askAll(context.Background(), c, least, period{title, from, to}, func(counts []fsm.HistoryCount) { shards = append(shards, counts) })
+		if err != nil {
+			return nil, err
+		}
+		return sumHistory(shards), nil
+	})
 }
+
+type period struct {
+	Title    []byte
+	From, To int64
+}
+
+var historyQuery = query[period, []fsm.HistoryCount]{kindHistory, attemptTimeout, func(_ context.Context, r *replica, q period) ([]fsm.HistoryCount, error) {
+	return r.machine.SegmentHistory(q.Title, q.From, q.To), nil
+}}
 
 // sumHistory adds up the ticks that all shards have. Each shard's ascend.
 func sumHistory(shards [][]fsm.HistoryCount) []Point {

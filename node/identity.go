@@ -154,6 +154,18 @@ func (w *identity) remember(group string) error {
 	return w.save()
 }
 
+// forget notes that a group's data is about to be deleted.
+func (w *identity) forget(group string) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	i := slices.Index(w.Groups, group)
+	if i < 0 {
+		return nil
+	}
+	w.Groups = slices.Delete(w.Groups, i, i+1)
+	return w.save()
+}
+
 func (w *identity) knows(group string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

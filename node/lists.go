@@ -18,48 +18,47 @@ import (
 // Empty ends every membership of a segment. The status is [fsm.Emptied], or [fsm.Absent] if there was
 // none. The error is a *NotApplied or an *Unknown, also when only some shards have done it.
 func (n *Node) Empty(title []byte) (fsm.Status, []ShardIndex, error) {
-	c, err := n.writable()
+	_, err := n.writable()
 	if err == nil {
 		err = n.allHaveVersion3()
 	}
 	if err != nil {
 		return 0, nil, err
 	}
-	return c.writeEverywhere(n.ctx, fsm.Record{Op: fsm.OpEmpty, Segment: title})
+	return n.writeEverywhere(n.ctx, fsm.Record{Op: fsm.OpEmpty, Segment: title})
 }
 
-// writeEverywhere writes a record to all shards at once, and waits for them until ctx ends. The status
-// is [fsm.Absent] if it is that in all of them.
-func (c *core) writeEverywhere(ctx context.Context, r fsm.Record) (status fsm.Status, version []ShardIndex, err error) {
-	tickets := make([]ticket, len(c.replicas))
-	errs := make([]error, len(c.replicas))
-	for i, replica := range c.replicas {
-		tickets[i], errs[i] = replica.add(r, nil, false)
-	}
+// writeEverywhere writes a record to all shards, and waits for them until ctx ends. The status is [fsm.Absent] if
+// it is that in all of them.
+func (n *Node) writeEverywhere(ctx context.Context, r fsm.Record) (status fsm.Status, version []ShardIndex, err error) {
 	status = fsm.Absent
-	for i, t := range tickets {
-		if errs[i] != nil {
-			err = firstOf(err, errs[i])
-			continue
+	for shards := n.core.Load().shards; err == nil && len(version) < len(shards); shards = n.core.Load().shards {
+		var tickets []ticket
+		for _, s := range shards[len(version):] {
+			if t, failure := s.add(r, nil, false); failure != nil {
+				err = firstOf(err, failure)
+			} else {
+				tickets = append(tickets, t)
+			}
 		}
-		select {
-		case <-t.batch.done:
-		case <-ctx.Done():
-			return 0, version, &Unknown{"this node stopped waiting for the shards"}
+		for _, t := range tickets {
+			select {
+			case <-t.batch.done:
+			case <-ctx.Done():
+				return 0, version, &Unknown{"this node stopped waiting for the shards"}
+			}
+			if in, at, failure := t.result(); failure != nil {
+				err = firstOf(err, failure)
+			} else if version = append(version, at); in != fsm.Absent {
+				status = in
+			}
 		}
-		in, at, failure := t.result()
-		if failure != nil {
-			err = firstOf(err, failure)
-			continue
-		}
-		version = append(version, at)
-		if in != fsm.Absent {
-			status = in
+		if err == nil { // a shard may have split before it got the record
+			err = n.syncDocument(ctx)
 		}
 	}
-	var refusal *NotApplied
-	if errors.As(err, &refusal) && len(version) > 0 {
-		err = &Unknown{fmt.Sprintf("%d of %d shards have done it: %s", len(version), len(c.replicas), refusal.Reason)}
+	if refusal, ok := errors.AsType[*NotApplied](err); ok && len(version) > 0 {
+		err = &Unknown{fmt.Sprintf("%d of %d shards have done it: %s", len(version), len(n.core.Load().shards), refusal.Reason)}
 	}
 	return status, version, err
 }
@@ -82,22 +81,22 @@ func (n *Node) Replace(title, with, key []byte) ([]ShardIndex, error) {
 	}
 	ctx, cancel := context.WithTimeout(n.ctx, n.options.WriteTimeout)
 	defer cancel()
-	if i := slices.IndexFunc(c.replicas, func(r *replica) bool { return r.disputed.Load() }); i >= 0 { // readers would wait for it
-		return nil, &NotApplied{Reason: fmt.Sprintf("shard %d %s", i, disputedReason), RetryAfter: time.Second}
+	for _, r := range c.replicas() {
+		if r.disputed.Load() { // readers would wait for it
+			return nil, &NotApplied{Reason: fmt.Sprintf("shard %d %s", r.shard, disputedReason), RetryAfter: time.Second}
+		}
 	}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %s", title, with, cmp.Or(string(key), rand.Text())))
 	if err := n.replaceSegment(ctx, cluster.Replacement{Title: string(title), With: string(with), Key: hex.EncodeToString(sum[:12])}); err != nil {
 		return nil, err
 	}
 	// Every shard has applied it, so what their leaders have now includes it.
-	floor := make([]uint64, len(c.replicas))
-	reading, stop := context.WithTimeout(n.ctx, readTimeout)
-	defer stop()
-	if err := n.raise(reading, c, floor); err != nil {
+	least, err := n.await(Read{Linearizable: true})
+	if err != nil {
 		return nil, &Unknown{"the segment was replaced, but the version to read is not known: " + err.Error()}
 	}
-	version := make([]ShardIndex, len(floor))
-	for shard, index := range floor {
+	version := make([]ShardIndex, len(least))
+	for shard, index := range least {
 		version[shard] = ShardIndex{uint32(shard), index}
 	}
 	return version, nil
@@ -191,33 +190,14 @@ func (n *Node) finishReplacements(ctx context.Context) {
 }
 
 func (n *Node) carryOut(ctx context.Context, r cluster.Replacement) error {
-	c, err := n.writable()
+	_, err := n.writable()
 	if err != nil {
 		return err
 	}
 	// Shards that have it already ignore it.
-	_, _, err = c.writeEverywhere(ctx, fsm.Record{Op: fsm.OpReplace, Segment: []byte(r.Title), With: []byte(r.With), Number: r.Number})
+	_, _, err = n.writeEverywhere(ctx, fsm.Record{Op: fsm.OpReplace, Segment: []byte(r.Title), With: []byte(r.With), Number: r.Number})
 	if err != nil {
 		return err
 	}
 	return n.command(ctx, cluster.Command{EndReplacement: r.Number})
-}
-
-// unmixed returns what read adds up from the machines while all have applied the same replacements, so
-// that no sum has the old list of one shard and the new list of another.
-func unmixed[T any](machines []*fsm.Machine, read func() (T, error)) (sum T, err error) {
-	if len(machines) == 1 {
-		return read()
-	}
-	for began := time.Now(); time.Since(began) < readTimeout; time.Sleep(retryPause) {
-		number := machines[0].Shape().Replaced
-		differs := func(m *fsm.Machine) bool { return m.Shape().Replaced != number }
-		if slices.ContainsFunc(machines, differs) {
-			continue
-		}
-		if sum, err := read(); err != nil || !slices.ContainsFunc(machines, differs) {
-			return sum, err
-		}
-	}
-	return sum, &Behind{"a segment is being replaced, and some shards of this node do not have that yet: ask another node"}
 }

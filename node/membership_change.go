@@ -23,6 +23,7 @@ type membershipRequest struct {
 	Node    *cluster.Node        `json:"node,omitempty"`
 	Replace *cluster.Replacement `json:"replace,omitempty"`
 	Set     *cluster.Setting     `json:"set,omitempty"`
+	Command *cluster.Command     `json:"command,omitempty"`
 	// Incarnation is that of the sender's cluster, if it is in one: the address may be of
 	// another cluster by now.
 	Incarnation string `json:"incarnation,omitempty"`
@@ -38,6 +39,8 @@ type membershipReply struct {
 	Refused string `json:"refused,omitempty"`
 	// NotFound says that it was refused because there is no such node.
 	NotFound bool `json:"notFound,omitempty"`
+	// Revision is one that the sender waits for: its next read of the document is to see what it has asked.
+	Revision uint64 `json:"revision,omitempty"`
 }
 
 // refusal returns the error that the reply tells, or nil.
@@ -89,6 +92,24 @@ func (n *Node) Leave(id string) error {
 	}
 }
 
+// propose has the cluster group's leader commit a command, and waits until this node has it.
+func (n *Node) propose(ctx context.Context, c cluster.Command) error {
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	defer cancel()
+	return n.toLeader(ctx, kindCommand, membershipRequest{Command: &c})
+}
+
+// syncDocument waits until this node's core has all that the cluster group has committed. It does nothing while
+// older programs may lead that.
+func (n *Node) syncDocument(ctx context.Context) error {
+	if n.lowestVersion() < versionPlacement {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	return n.toLeader(ctx, kindCommand, membershipRequest{})
+}
+
 // toLeader has the cluster group's leader handle a request, this node if it leads.
 // While there is no leader it tries again, until ctx ends. The error then says whether
 // anybody may have made the change.
@@ -134,6 +155,9 @@ func (n *Node) sendMembership(ctx context.Context, send func(context.Context, []
 	if err := json.Unmarshal(reply, &m); err != nil {
 		return fmt.Errorf("the leader's answer is damaged: %w", err)
 	}
+	if m.Revision > 0 && n.core.Load() != nil && n.awaitCore(ctx, func(c *core) bool { return c.document.Revision >= m.Revision }) == nil {
+		return errors.New("this node does not have the latest document yet")
+	}
 	return m.refusal()
 }
 
@@ -174,6 +198,8 @@ func (n *Node) answerMembership(kind transport.Kind) transport.Handler {
 			return json.Marshal(membershipReply{Refused: notFound.Reason, NotFound: true})
 		case err != nil:
 			return nil, err
+		case kind == kindSet || kind == kindCommand:
+			return json.Marshal(membershipReply{Revision: n.cluster.State().Revision})
 		}
 		return json.Marshal(membershipReply{})
 	}
@@ -200,6 +226,12 @@ func (n *Node) changeMembership(ctx context.Context, kind transport.Kind, r memb
 		return n.join(ctx, r.ID, r.Address)
 	case kindLeave:
 		return n.leave(ctx, r.ID)
+	case kindCommand:
+		if r.Command == nil {
+			_, err := n.group.CommitFence(ctx)
+			return err
+		}
+		return n.command(ctx, *r.Command)
 	case kindSet:
 		return n.command(ctx, cluster.Command{Set: r.Set})
 	case kindReplace:
@@ -212,7 +244,7 @@ func (n *Node) changeMembership(ctx context.Context, kind transport.Kind, r memb
 			return errors.New("update without a node")
 		}
 		known := n.cluster.State().Nodes[r.Node.ID]
-		if known.Instance == r.Node.Instance && known.HTTP == r.Node.HTTP && known.Peer == r.Node.Peer && known.Gossip == r.Node.Gossip {
+		if known.Instance == r.Node.Instance && known.HTTP == r.Node.HTTP && known.Peer == r.Node.Peer && known.Gossip == r.Node.Gossip && known.Zone == r.Node.Zone {
 			return nil
 		}
 		err := n.command(ctx, cluster.Command{UpdateNode: r.Node})

@@ -3,8 +3,8 @@ package node
 import (
 	"context"
 	"fmt"
-	"io"
-	"runtime"
+	"runtime/debug"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -23,16 +23,19 @@ const (
 
 // MemoryBudget returns what memberships may take of a node's limit. They are there twice while a snapshot from
 // another node is installed, and up to twice while one is written.
-func (o *Options) MemoryBudget(limit int64) int64 {
-	beside := memoryBase + int64(o.Shards)*(memoryPerShard+int64(o.QueueBytesMax)+o.OutboxMemoryBytes)
+func (o *Options) MemoryBudget(limit int64) int64 { return o.budgetFor(limit, o.Shards) }
+
+func (o *Options) budgetFor(limit int64, shards int) int64 {
+	beside := memoryBase + int64(shards)*(memoryPerShard+int64(o.QueueBytesMax)+o.OutboxMemoryBytes)
 	return max(limit-max(beside, limit/4), limit/4) / 2
 }
 
-// memory keeps the memberships within what the smallest node can restart with. A follower cannot refuse what
-// is committed, so the node that a client asks refuses for all: every node holds the same.
+// memory keeps the memberships within what each node can restart with. A follower cannot refuse what
+// is committed, so the node that a client asks refuses for all: every shard has users of every segment.
 type memory struct {
-	budget atomic.Int64               // 0: no node has a limit
-	full   atomic.Pointer[NotApplied] // nil: puts are taken
+	budget  atomic.Int64               // of this node; 0: it has no limit
+	full    atomic.Pointer[NotApplied] // nil: puts are taken
+	garbage wakeup                     // the state of a shard is no longer used
 }
 
 // admit refuses what may need more memory while that is full.
@@ -46,38 +49,62 @@ func (m *memory) admit(r fsm.Record) error {
 func (n *Node) watchMemory(ctx context.Context) {
 	limits := map[string]int64{n.options.Self.ID: n.options.MemoryLimit} // of nodes that are down too
 	every(ctx, memoryEvery, func() {
-		c, smallest := n.core.Load(), ""
-		for _, id := range n.document().NodeIDs() {
-			if r, heard := n.peers.latest(id); heard {
-				limits[id] = r.MemoryLimit
+		if c := n.core.Load(); c != nil {
+			if full := n.whoIsFull(c, limits); n.memory.full.Swap(full) == nil && full != nil {
+				n.logger.Error(full.Reason)
 			}
-			if limits[id] > 0 && (smallest == "" || limits[id] < limits[smallest]) {
-				smallest = id
-			}
-		}
-		var used, budget int64
-		if c != nil && smallest != "" {
-			budget = n.options.MemoryBudget(limits[smallest])
-			for _, r := range c.replicas {
-				used += r.machine.UsedBytes()
-			}
-		}
-		if n.memory.budget.Store(budget); used <= budget {
-			n.memory.full.Store(nil)
-			return
-		}
-		full := &NotApplied{MemoryFull: true, RetryAfter: 5 * time.Second, Reason: fmt.Sprintf("memory is full: memberships may take %d MiB of the %d MiB "+
-			"that node %s has. Give the nodes more, empty segments, or wait for a tick to remove what has expired", budget>>20, limits[smallest]>>20, smallest)}
-		if n.memory.full.Swap(full) == nil {
-			n.logger.Error(full.Reason)
 		}
 	})
+}
+
+// whoIsFull names the first node whose shards exceed its budget, if there is one.
+func (n *Node) whoIsFull(c *core, limits map[string]int64) (full *NotApplied) {
+	bytes := sync.OnceValue(c.usedBytes)
+	for _, id := range c.document.NodeIDs() {
+		if r, heard := n.peers.latest(id); heard {
+			limits[id] = r.MemoryLimit
+		}
+		if limits[id] == 0 {
+			continue
+		}
+		used, shards := c.usedBy(id, bytes())
+		budget := n.options.budgetFor(limits[id], shards)
+		if id == n.options.Self.ID {
+			n.memory.budget.Store(budget)
+		}
+		if used > budget && full == nil {
+			full = &NotApplied{MemoryFull: true, RetryAfter: 5 * time.Second, Reason: fmt.Sprintf("memory is full: memberships may take %d MiB of the %d MiB "+
+				"that node %s has. Give the nodes more, add nodes and split, empty segments, or wait for a tick to remove what has expired", budget>>20, limits[id]>>20, id)}
+		}
+	}
+	return full
+}
+
+// usedBytes returns the memory of a replica of each shard, as far as that is known.
+func (c *core) usedBytes() map[int]int64 {
+	bytes := make(map[int]int64)
+	for number, s := range c.established() {
+		if of := s.counts(); of != nil {
+			bytes[number] = of.UsedBytes()
+		}
+	}
+	return bytes
+}
+
+// usedBy adds up the shards of a node.
+func (c *core) usedBy(id string, bytes map[int]int64) (used int64, shards int) {
+	for number, placed := range c.placed {
+		if placed.IsOn(id) {
+			used, shards = used+bytes[number], shards+1
+		}
+	}
+	return used, shards
 }
 
 // reclaim proposes empty entries while these free memory, and that is full: there are no writes to do it then.
 func (r *replica) reclaim(ctx context.Context) {
 	every(ctx, time.Second, func() {
-		for full := r.memory.full.Load() != nil; full && r.machine.IsReclaiming(); pause(ctx, time.Millisecond) {
+		for full := r.node.memory.full.Load() != nil; full && r.machine.IsReclaiming(); pause(ctx, time.Millisecond) {
 			if _, err := r.group.Apply(ctx, fsm.AppendBatchHeader(nil, r.stamp())); err != nil {
 				break // the next round, or the next leader, goes on
 			}
@@ -85,8 +112,14 @@ func (r *replica) reclaim(ctx context.Context) {
 	})
 }
 
-// Restore implements [raft.FSM]. It frees the old state at once: the garbage collector does not know its size.
-func (m digestingMachine) Restore(snapshot io.ReadCloser) error {
-	defer runtime.GC()
-	return m.Machine.Restore(snapshot)
+// freeGarbage frees the states that splits and moves leave, until ctx ends: the garbage collector does not know
+// their size.
+func (m *memory) freeGarbage(ctx context.Context) {
+	for {
+		m.garbage.await(ctx.Done(), 0)
+		if pause(ctx, time.Second); ctx.Err() != nil { // for their last readers
+			return
+		}
+		debug.FreeOSMemory()
+	}
 }

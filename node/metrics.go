@@ -29,13 +29,17 @@ func (n *Node) WriteMetrics(w io.Writer) {
 		return
 	}
 	metrics.WriteGaugeUint64(w, "headcount_cluster_version", uint64(n.lowestVersion()))
-	for _, r := range c.replicas {
-		if r.damaged.Load() != nil {
+	metrics.WriteGaugeUint64(w, "headcount_shards", uint64(len(c.shards)))
+	for i, shard := range c.shards {
+		labels := fmt.Sprintf(`shard="%d"`, i)
+		shard.writes.sizes.Write(w, "headcount_shard_batch_records", labels)
+		metrics.WriteGaugeUint64(w, "headcount_shard_queue_bytes{"+labels+"}", uint64(shard.writes.queuedBytes()))
+		metrics.WriteGaugeUint64(w, "headcount_shard_moving{"+labels+"}", flag(c.placed[i].IsMoving() || c.placed[i].New))
+		r := shard.whole()
+		if r == nil {
 			continue
 		}
-		labels := fmt.Sprintf(`shard="%d"`, r.shard)
 		r.group.WriteMetrics(w, "headcount_shard_", labels)
-		r.writes.sizes.Write(w, "headcount_shard_batch_records", labels)
 		s := r.machine.Stats()
 		for _, m := range [...]struct {
 			name  string
@@ -54,7 +58,6 @@ func (n *Node) WriteMetrics(w io.Writer) {
 			{"outbox_window_bytes", uint64(s.OutboxWindowBytes)},
 			{"outbox_memory_bytes", uint64(s.OutboxMemoryBytes)},
 			{"outbox_since_seconds", uint64(s.OutboxSince)},
-			{"queue_bytes", uint64(r.writes.queuedBytes())},
 			{"log_bytes_since_snapshot", uint64(r.group.LogBytesSinceSnapshot())},
 		} {
 			metrics.WriteGaugeUint64(w, fmt.Sprintf("headcount_shard_%s{%s}", m.name, labels), m.value)

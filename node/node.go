@@ -42,6 +42,8 @@ type Node struct {
 	damaged atomic.Pointer[damage] // why it is not, if it has to heal first
 
 	core     atomic.Pointer[core] // nil until the cluster is created
+	renewing sync.Mutex           // of core
+	caughtUp atomic.Bool          // it has had the counts of all shards
 	schedule atomic.Pointer[Schedule]
 	diverged atomic.Int64           // replicas seen with another digest at the same index
 	outside  atomic.Pointer[string] // why this node is in no cluster yet
@@ -72,6 +74,7 @@ func Open(o Options) (_ *Node, err error) {
 	slices.SortFunc(o.Founders, func(a, b Addresses) int { return strings.Compare(a.ID, b.ID) })
 	n := &Node{options: o, clock: newClock(o.Self.ID, o.SkewMax, o.Logger), cluster: cluster.NewMachine(), overlaps: newOverlaps(), logger: o.Logger}
 	n.TakeFile(o.Settings)
+	n.memory.garbage = newWakeup()
 	n.process, n.started = newProcess(), time.Now()
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	if n.who, err = openIdentity(o.DataDir, o.Self.ID, o.Cluster); err != nil {
@@ -142,7 +145,8 @@ func (n *Node) run() {
 	n.done.Go(func() { n.admitInvited(n.ctx) })
 	n.done.Go(func() { n.watchMemory(n.ctx) })
 	n.done.Go(func() { n.keepGossip(n.ctx) })
-	n.done.Go(func() { n.rememberGroups(n.ctx, n.group) })
+	n.done.Go(func() { n.rememberGroup(n.ctx, n.group) })
+	n.done.Go(func() { n.memory.freeGarbage(n.ctx) })
 	n.done.Go(func() { raftgroup.TakeSnapshots(n.ctx, n.groups) })
 }
 
@@ -168,8 +172,6 @@ func (n *Node) healClusterGroup() {
 // after a start: [cluster.Machine.State].
 func (n *Node) document() *cluster.State { return n.who.newest(n.cluster.State()) }
 
-func (n *Node) isPlaced() bool { return n.lowestVersion() == version }
-
 // Knows reports whether a node is in the cluster, as far as this one knows.
 func (n *Node) Knows(id string) bool {
 	_, ok := n.document().Nodes[id]
@@ -188,16 +190,16 @@ func (n *Node) clearSpool() error {
 }
 
 func (n *Node) openClusterGroup(healed bool) (err error) {
-	n.group, err = n.openGroup(clusterGroup, "cluster", n.cluster, healed)
+	n.group, err = raftgroup.Open(n.groupOptions(clusterGroup, "cluster", n.cluster, healed))
 	return err
 }
 
-// openGroup opens a group, which must have its data if it was open before, unless [Node.heal] has set that aside.
-func (n *Node) openGroup(number uint32, name string, machine raft.FSM, healed bool) (*raftgroup.Group, error) {
-	return raftgroup.Open(raftgroup.Options{
+// groupOptions are those of a group, which must have its data if it was open before, unless [Node.heal] has set that aside.
+func (n *Node) groupOptions(number uint32, name string, machine raft.FSM, healed bool) raftgroup.Options {
+	return raftgroup.Options{
 		Config: n.options.Raft, Number: number, Name: name, Dir: n.groupsDir(), HadData: n.who.knows(name) && !healed,
 		Node: n.options.Self.ID, Machine: machine, Host: n.host, Transport: n.transport, Address: n.peers.address, Fatal: n.options.Fatal, Logger: n.logger,
-	})
+	}
 }
 
 // hasData reports whether this node has anything of a cluster, so that it is who its peers
@@ -213,23 +215,23 @@ func (n *Node) groups() []*raftgroup.Group {
 	}
 	all := []*raftgroup.Group{n.group}
 	if c := n.core.Load(); c != nil {
-		all = append(all, c.groups()...)
+		for _, r := range c.replicas() {
+			all = append(all, r.group)
+		}
 	}
 	return all
 }
 
-// rememberGroups notes each group in the identity once it has data: from then on
+// rememberGroup notes a group in the identity once it has data: from then on
 // an empty one means that data was lost.
-func (n *Node) rememberGroups(ctx context.Context, groups ...*raftgroup.Group) {
-	for _, g := range groups {
-		for g.LastIndex() == 0 {
-			if pause(ctx, 100*time.Millisecond); ctx.Err() != nil {
-				return
-			}
+func (n *Node) rememberGroup(ctx context.Context, g *raftgroup.Group) {
+	for g.LastIndex() == 0 {
+		if pause(ctx, 100*time.Millisecond); ctx.Err() != nil {
+			return
 		}
-		if err := n.who.remember(g.Name()); err != nil {
-			n.options.Fatal(err)
-		}
+	}
+	if err := n.who.remember(g.Name()); err != nil {
+		n.options.Fatal(err)
 	}
 }
 
@@ -279,8 +281,11 @@ func (n *Node) Close() error {
 	n.done.Wait()
 	var errs []error
 	if c := n.core.Load(); c != nil {
-		for _, r := range c.replicas {
-			errs = append(errs, r.close())
+		for _, s := range c.shards { // parents first: one that splits opens its child
+			s.frozen.close()
+			if r := s.replica.Load(); r != nil {
+				errs = append(errs, r.close())
+			}
 		}
 	}
 	if n.group != nil {

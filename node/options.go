@@ -25,6 +25,7 @@ type Notices struct {
 // Options are what a node needs to run.
 type Options struct {
 	Self     Addresses
+	Zone     string // of this node; "": none
 	Release  string // of this program, to show
 	DataDir  string
 	Listener net.Listener // bound to Self.Peer
@@ -47,12 +48,13 @@ type Options struct {
 	ParseSetting func(key, value string) (cluster.Settings, error)
 	// Join is the peer address of a member to ask for admission, "" to wait.
 	Join      string
-	VotersMax int // nodes that a cluster may have, since every node votes in every shard
+	VotersMax int // of a shard
 
 	WriteTimeout  time.Duration
 	QueueBytesMax int
-	MemoryLimit   int64 // bytes of this process; 0: none
-	MoveRate      int64 // bytes per second of the snapshots that this node sends; 0: any
+	MemoryLimit   int64         // bytes of this process; 0: none
+	MoveRate      int64         // bytes per second of the snapshots that this node sends; 0: any
+	MirrorAgeMax  time.Duration // after which counts are refused if no replica of a shard answers
 	SkewMax       time.Duration
 	Raft          raftgroup.Config
 	// Schedule parses a schedule in a time zone.

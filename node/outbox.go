@@ -85,12 +85,21 @@ func (o *Outbox) Reach(ctx context.Context) (uint64, error) {
 func (o *Outbox) Dropped() uint64 { return o.replica.machine.OutboxDropped() }
 
 // Ancestors returns the clusters whose logs this one continues, the latest first.
-func (o *Outbox) Ancestors() []cluster.Ancestor { return o.replica.cluster.State().Birth.Ancestors }
-
-// Owns reports whether a user belongs to this shard.
-func (o *Outbox) Owns(id []byte) bool {
-	return shardOf(o.replica.cluster.State().Birth, id) == o.replica.shard
+func (o *Outbox) Ancestors() []cluster.Ancestor {
+	return o.replica.node.cluster.State().Birth.Ancestors
 }
+
+// Owns reports whether a user belonged to this shard at an entry.
+func (o *Outbox) Owns(entry uint64, id []byte) bool {
+	c, first := o.replica.node.core.Load(), int(o.replica.shard)
+	for first >= c.document.Birth.Shards {
+		first = c.placed[first].Parent
+	}
+	return c.firstShardOf(id) == first && o.replica.machine.Owned(entry, id)
+}
+
+// After is [fsm.Machine.OutboxAfter].
+func (o *Outbox) After() map[uint32]uint64 { return o.replica.machine.OutboxAfter() }
 
 // Ack replicates that PostgreSQL has everything up to index.
 func (o *Outbox) Ack(ctx context.Context, index uint64) error {

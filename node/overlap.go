@@ -37,39 +37,45 @@ type Overlap struct {
 // It is given up when ctx ends. The error is then, and when the node has no room for
 // it now, a *Busy.
 func (n *Node) Overlap(ctx context.Context, r Read, titles []string) (Overlap, error) {
-	c, _, err := n.await(r)
-	if err != nil {
-		return Overlap{}, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, overlapTimeout)
-	defer cancel()
-	defer context.AfterFunc(n.ctx, cancel)()
-	return unmixed(c.counts.machines, func() (o Overlap, err error) {
-		err = n.overlaps.run(func() (err error) {
-			o, err = c.overlap(ctx, n.clock.now(), titles)
-			return err
-		})
-		return o, err
+	return fresh(n, r, func(c *core, least floor) (sum Overlap, err error) {
+		if err := c.inFlux(least); err != nil {
+			return sum, err
+		}
+		ctx, cancel := context.WithTimeout(ctx, overlapTimeout)
+		defer cancel()
+		defer context.AfterFunc(n.ctx, cancel)()
+		for _, title := range titles {
+			sum.Segments = append(sum.Segments, SegmentCount{Title: title})
+		}
+		err = n.overlaps.run(func() error { return overlapQuery.askAll(ctx, c, least, overlapOf{titles, n.clock.now()}, sum.add) })
+		return sum, err
 	})
 }
 
-func (c *core) overlap(ctx context.Context, now int64, titles []string) (Overlap, error) {
-	sum := Overlap{Segments: make([]SegmentCount, len(titles))}
-	for i, title := range titles {
-		sum.Segments[i].Title = title
+func (sum *Overlap) add(o fsm.Overlap) {
+	for i := range min(len(o.Segments), len(sum.Segments)) {
+		sum.Segments[i].UsersCount += o.Segments[i]
 	}
-	for _, r := range c.replicas {
-		o, err := r.machine.Overlap(ctx, now, titles)
-		if err != nil {
-			return Overlap{}, fmt.Errorf("shard %d: %w", r.shard, err)
-		}
-		for i, count := range o.Segments {
-			sum.Segments[i].UsersCount += count
-		}
-		sum.Intersection += o.Intersection
-		sum.Union += o.Union
-	}
-	return sum, nil
+	sum.Intersection += o.Intersection
+	sum.Union += o.Union
+}
+
+type overlapOf struct {
+	Titles []string
+	Now    int64
+}
+
+var overlapQuery = query[overlapOf, fsm.Overlap]{kindOverlap, overlapTimeout, func(ctx context.Context, r *replica, q overlapOf) (fsm.Overlap, error) {
+	return r.machine.Overlap(ctx, q.Now, q.Titles)
+}}
+
+// answerOverlap counts for another node, within this one's bound.
+func (n *Node) answerOverlap(ctx context.Context, payload []byte) (reply []byte, err error) {
+	err = n.overlaps.run(func() (err error) {
+		reply, err = overlapQuery.handler(n)(ctx, payload)
+		return err
+	})
+	return reply, err
 }
 
 // overlapOutcome is how an overlap that was asked for ended.
@@ -78,7 +84,7 @@ type overlapOutcome int
 const (
 	overlapDone      overlapOutcome = iota
 	overlapFull                     // overlapsMax others were being counted
-	overlapDisturbed                // too much was written meanwhile
+	overlapDisturbed                // too much was written meanwhile, or a shard did not answer
 	overlapTimedOut
 	overlapGivenUp // the client has gone, or this node stops
 	overlapFailed  // a bug
@@ -117,6 +123,8 @@ func judgeOverlap(err error) (overlapOutcome, error) {
 	switch {
 	case err == nil:
 		return overlapDone, nil
+	case errors.As(err, new(*Behind)):
+		return overlapDisturbed, err
 	case errors.Is(err, fsm.ErrOverlapBusy):
 		return overlapDisturbed, &Busy{fmt.Sprintf("%v: ask again, or another node", err), overlapRetryAfter}
 	case errors.Is(err, context.DeadlineExceeded):

@@ -39,7 +39,8 @@ type report struct {
 	NotReady []string               `json:"notReady,omitempty"` // why it cannot serve
 	Groups   map[string]groupReport `json:"groups"`             // by name
 
-	MemoryLimit int64 `json:"memoryLimit,omitempty"`
+	MemoryLimit int64         `json:"memoryLimit,omitempty"`
+	LogTime     time.Duration `json:"logTime,omitempty"` // see [Node.logTime]
 }
 
 type groupReport struct {

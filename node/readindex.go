@@ -86,18 +86,18 @@ func (r *readRounds) run(ctx context.Context, ask func(context.Context) (uint64,
 }
 
 // askReadIndex asks the shard's leader, whoever it is, as long as it leads.
-func (r *replica) askReadIndex(ctx context.Context) (uint64, error) {
-	leader, until := r.group.Leader()
+func (s *shard) askReadIndex(ctx context.Context) (uint64, error) {
+	leader, until := s.leader()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(until, cancel)()
-	switch leader {
-	case "":
+	switch r := s.whole(); {
+	case leader == "":
 		return 0, errors.New("no leader is known")
-	case r.self:
+	case r != nil && leader == r.self:
 		return r.readIndex(ctx)
 	default:
-		return r.askNumber(ctx, leader, kindReadIndex)
+		return s.node.askNumber(ctx, leader, kindReadIndex, s.number)
 	}
 }
 
@@ -159,12 +159,12 @@ func (r *replica) askTerm(ctx context.Context, id string) (uint64, error) {
 	if id == r.self {
 		return r.group.Term(), nil
 	}
-	return r.askNumber(ctx, id, kindTerm)
+	return r.node.askNumber(ctx, id, kindTerm, r.shard)
 }
 
-// askNumber sends a request about the shard that is answered with a number.
-func (r *replica) askNumber(ctx context.Context, id string, kind transport.Kind) (uint64, error) {
-	reply, err := r.peers.call(ctx, id, kind, binary.AppendUvarint(nil, uint64(r.shard)))
+// askNumber sends a request about a shard that is answered with a number.
+func (n *Node) askNumber(ctx context.Context, id string, kind transport.Kind, shard uint32) (uint64, error) {
+	reply, err := n.peers.call(ctx, id, kind, binary.AppendUvarint(nil, uint64(shard)))
 	if err != nil {
 		return 0, fmt.Errorf("node %s: %w", id, err)
 	}

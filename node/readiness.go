@@ -35,16 +35,29 @@ func (n *Node) Ready() (ready bool, reasons []string) {
 	if problems := n.clock.problems(n.cluster.State()); problems.unready != "" {
 		reasons = append(reasons, problems.unready)
 	}
-	for _, r := range c.replicas {
-		if why := r.unready(); why != "" {
-			reasons = append(reasons, fmt.Sprintf("shard %d %s", r.shard, why))
+	voting := []*raftgroup.Group{n.group}
+	for _, s := range c.established() {
+		why, stays := "", c.placed[s.number].StaysOn(n.options.Self.ID)
+		switch r := s.replica.Load(); {
+		case r != nil && (stays || r.damaged.Load() != nil):
+			why, voting = r.unready(), append(voting, r.group)
+		case stays:
+			why = "is catching up"
+		case s.silence() > contactMax || s.mirror.tooOld.Load():
+			why = "has not heard from its leader lately"
+		}
+		if why != "" {
+			reasons = append(reasons, fmt.Sprintf("shard %d %s", s.number, why))
 		}
 	}
 	// Operators take the next node down when this one is ready, so the majority must be able to count on it.
-	for _, g := range n.groups() {
+	for _, g := range voting {
 		if len(reasons) == 0 && !slices.Contains(g.Voters(), n.options.Self.ID) {
 			reasons = append(reasons, "this node has no vote yet in group "+g.Name())
 		}
+	}
+	if err := n.behind(); err != nil && len(reasons) == 0 {
+		reasons = append(reasons, err.Error())
 	}
 	return len(reasons) == 0, reasons
 }
@@ -83,6 +96,8 @@ func (r *replica) unready() string {
 	return ""
 }
 
+func (r *replica) serves() bool { return r.answers.Load() || r.hasCaughtUp() }
+
 // hasCaughtUp reports whether this replica has applied what its leader had, at some moment since it
 // was opened or last lost contact.
 func (r *replica) hasCaughtUp() bool {
@@ -105,7 +120,7 @@ func (r *replica) hasWhatLeaderHad(leader string) bool {
 	if leader == r.self {
 		return true // and has settled
 	}
-	report, ok := r.peers.latest(leader)
+	report, ok := r.node.peers.latest(leader)
 	theirs := report.Groups[r.group.Name()]
 	return ok && theirs.Role == raftgroup.Leader && theirs.Settled && theirs.Replica != nil && r.machine.Index() >= theirs.Replica.Index
 }

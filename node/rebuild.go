@@ -2,7 +2,6 @@ package node
 
 import (
 	"cmp"
-	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
@@ -45,21 +44,24 @@ type Survey func(shard int, s fsm.Stats)
 // origin is an old cluster.
 type origin struct {
 	document *cluster.State
-	load     func(shard int, into *fsm.Machine) error // in the order of the shards
-	end      func() error                             // says whether all that was loaded holds
+	load     func(shard int) (*fsm.Machine, error) // in the order of the shards
+	end      func() error                          // says whether all that was loaded holds
 }
 
-func backupOrigin(from *backup.Reader) origin {
-	return origin{from.Document, func(_ int, m *fsm.Machine) error { return from.Shard(m.Restore) }, from.End}
+func backupOrigin(from *backup.Reader, spoolDir string) origin {
+	return origin{document: from.Document, end: from.End, load: func(shard int) (*fsm.Machine, error) {
+		m, err := newMachine(*from.Document.Birth, uint32(shard), spoolDir, rebuildOutboxBytes)
+		if err != nil {
+			return nil, err
+		}
+		return m, from.Shard(m.Restore)
+	}}
 }
 
 // each loads one shard after the other, and has it used if there is a function for that.
-func (from origin) each(spoolDir string, tell Survey, use func(shard int, m *fsm.Machine) error) error {
-	for shard := range from.document.Birth.Shards {
-		m, err := newMachine(*from.document.Birth, uint32(shard), spoolDir, rebuildOutboxBytes)
-		if err == nil {
-			err = from.load(shard, m)
-		}
+func (from origin) each(tell Survey, use func(shard int, m *fsm.Machine) error) error {
+	for shard := 0; shard < from.document.ShardCount(); shard++ {
+		m, err := from.load(shard)
 		if err != nil {
 			return err
 		}
@@ -74,7 +76,7 @@ func (from origin) each(spoolDir string, tell Survey, use func(shard int, m *fsm
 
 // VerifyBackup loads a backup as [Restore] does, and writes no data directory.
 func VerifyBackup(from *backup.Reader, tell Survey) error {
-	return backupOrigin(from).each(os.TempDir(), tell, nil)
+	return backupOrigin(from, os.TempDir()).each(tell, nil)
 }
 
 // Restore makes a node without data a cluster of one that has what a backup has. Of the options it needs those
@@ -88,49 +90,7 @@ func Restore(o Options, from *backup.Reader, tell Survey) (err error) {
 	if who.Document != nil || len(who.Groups) > 0 {
 		return fmt.Errorf("%s has the data of a cluster: move the data directories of all nodes away first", o.DataDir)
 	}
-	return rebuild(o, backupOrigin(from), tell)
-}
-
-// Recover makes a stopped node a cluster of one with all that it has. Unless that is confirmed, it only tells
-// what it has.
-func Recover(ctx context.Context, o Options, confirmed bool, tell Survey) (err error) {
-	if _, err := os.Stat(o.DataDir); err != nil {
-		return err
-	}
-	who, err := openIdentity(o.DataDir, o.Self.ID, o.Cluster)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, who.close()) }()
-	if who.Document == nil {
-		return fmt.Errorf("%s has no data of a cluster: take another node, or restore a backup", o.DataDir)
-	}
-	if _, err := os.Stat(filepath.Join(o.DataDir, replacedDir, "groups")); err == nil {
-		return fmt.Errorf("%s has what an earlier recovery set aside: to recover again, move that away", filepath.Join(o.DataDir, replacedDir))
-	}
-	logged := cluster.NewMachine()
-	if err := raftgroup.Replay(offlineGroup(o, o.DataDir, "cluster", logged)); err != nil {
-		o.Logger.Warn("the latest changes to settings may be missing", "err", err)
-	}
-	from := origin{document: who.newest(logged.State()), end: ctx.Err, load: func(shard int, m *fsm.Machine) error {
-		if err := raftgroup.Replay(offlineGroup(o, o.DataDir, shardName(uint32(shard)), spooling{m})); err != nil {
-			return fmt.Errorf("%w: take another node, or restore a backup", err)
-		}
-		return nil
-	}}
-	if !confirmed {
-		return from.each(o.DataDir, tell, nil)
-	}
-	return rebuild(o, from, tell)
-}
-
-// spooling is a machine that keeps its outbox within its memory without a goroutine for that.
-type spooling struct{ *fsm.Machine }
-
-// Apply implements [raft.FSM].
-func (m spooling) Apply(l *raft.Log) any {
-	_ = m.SpoolOutbox() // memory keeps what the disk does not take
-	return m.Machine.Apply(l)
+	return rebuild(o, backupOrigin(from, o.DataDir), tell)
 }
 
 func offlineGroup(o Options, dataDir, name string, machine raft.FSM) raftgroup.Options {
@@ -151,12 +111,15 @@ func rebuild(o Options, from origin, tell Survey) error {
 		}
 	}
 	parent, pending := &who.Document.Birth.Ancestors[0], cmp.Or(from.document.Replacement, new(cluster.Replacement))
-	err := from.each(o.DataDir, tell, func(shard int, m *fsm.Machine) error {
+	err := from.each(tell, func(shard int, m *fsm.Machine) error {
 		name := shardName(uint32(shard))
 		parent.Indexes, who.Groups = append(parent.Indexes, m.Index()), append(who.Groups, name)
 		m.Fork(incarnation, m.Index()+forkGap, pending.Number)
 		return raftgroup.Seed(offlineGroup(o, who.dir, name, m), m.Index(), o.Self.ID)
 	})
+	for _, old := range from.document.Shards { // now: loading may have found one more
+		who.Document.Shards = append(who.Document.Shards, cluster.Shard{Voters: []string{o.Self.ID}, Parent: old.Parent})
+	}
 	if err == nil {
 		err = raftgroup.Seed(offlineGroup(o, who.dir, "cluster", cluster.MachineOf(who.Document)), 1, o.Self.ID)
 	}
@@ -169,7 +132,7 @@ func rebuild(o Options, from origin, tell Survey) error {
 	return errors.Join(err, finishRebuild(o.DataDir))
 }
 
-// successor returns the document of a cluster of this node alone. It keeps the old cluster's settings until
+// successor returns the document of a cluster of this node alone, without a placement. It keeps the old cluster's settings until
 // they change in cluster.yml.
 func successor(o Options, s cluster.State, incarnation, instance string) *cluster.State {
 	birth, self, file := *s.Birth, o.Self, o.Settings
@@ -178,7 +141,10 @@ func successor(o Options, s cluster.State, incarnation, instance string) *cluste
 	if s.Settings.OutboxBytesMax == 0 { // so that it is a change, if the new one has PostgreSQL
 		file = file.WithOutboxOf(s.Settings)
 	}
-	s.Birth, s.Revision, s.FromFile = &birth, s.Revision+forkGap, &file
+	if !s.IsPlaced() { // the same
+		file.Growth = cluster.Growth{}
+	}
+	s.Birth, s.Revision, s.FromFile, s.Shards = &birth, s.Revision+forkGap, &file, nil
 	s.Nodes = map[string]cluster.Node{
 		self.ID: {ID: self.ID, Instance: instance, HTTP: self.HTTP, Peer: self.Peer, Gossip: self.Gossip, State: cluster.Member},
 	}

@@ -23,12 +23,13 @@ const (
 
 // reconciler brings one group's configuration to the cluster's placement.
 type reconciler struct {
-	group     *raftgroup.Group
-	self      string
-	want      []string // the nodes that shall vote
-	preferred string   // the node that shall lead, "" for any
-	peers     *peers
-	logger    *slog.Logger
+	group      *raftgroup.Group
+	self       string
+	want       []string // the nodes that shall vote
+	preferred  string   // the node that shall lead, "" for any
+	keepsCount bool     // no voter is removed while that would leave fewer than are wanted
+	peers      *peers
+	logger     *slog.Logger
 }
 
 // reconcile makes at most one change towards the placement; the group's leader calls it
@@ -53,6 +54,9 @@ func (r reconciler) reconcile(ctx context.Context) {
 	}
 	for _, s := range servers {
 		if !slices.Contains(r.want, string(s.ID)) {
+			if r.keepsCount && s.Suffrage == raft.Voter && len(r.group.Voters()) <= len(r.want) {
+				continue
+			}
 			if !r.canLose(servers, s.ID) {
 				return // until the others are back
 			}
@@ -61,6 +65,14 @@ func (r reconciler) reconcile(ctx context.Context) {
 		}
 	}
 	r.prefer(ctx, servers)
+}
+
+// isDone reports whether those that shall vote do, and the group has no others.
+func (r reconciler) isDone() bool {
+	servers := r.group.Servers()
+	return len(servers) == len(r.want) && !slices.ContainsFunc(servers, func(s raft.Server) bool {
+		return s.Suffrage != raft.Voter || !slices.Contains(r.want, string(s.ID))
+	})
 }
 
 // admit adds a node as a nonvoter, or lets it vote if it has caught up. It reports whether it

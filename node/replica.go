@@ -2,37 +2,29 @@ package node
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/raftgroup"
-	"headcount/transport"
 )
 
 // replica is one shard's copy on this node.
 type replica struct {
 	shard   uint32
+	node    *Node
 	self    string
 	group   *raftgroup.Group
 	machine *fsm.Machine
-	writes  *batcher
-	senders []*sender
-	reads   *readRounds
 	propose *proposer
+	logger  *slog.Logger
 
-	clock    *clock
-	memory   *memory
-	peers    *peers
-	cluster  *cluster.Machine
-	schedule func() Schedule
-	copyOut  Copier
-	logger   *slog.Logger
+	told      lastTally
+	submitted atomic.Int64 // writes, since askForSplits last looked
+	halving   bool         // the entry that is being applied is a split; belongs to Apply
+	halved    wakeup
 
 	// settled is the term in which this node leads and its machine has applied everything that
 	// was committed in earlier terms. Only then may the node answer for the shard. 0: it may not.
@@ -46,45 +38,26 @@ type replica struct {
 	disputed atomic.Bool // replicas differ, and no majority agrees
 
 	damaged atomic.Pointer[damage] // nil: this replica is whole. A damaged one may have no group
-	ctx     context.Context        // ends with the node, or when the replica is found to be damaged
+	ctx     context.Context        // ends with the node, or when the replica is damaged or has moved away
 	stop    context.CancelFunc
 	closed  sync.Once
 }
 
-// add queues a write for the shard's leader, see [batcher.add].
-func (r *replica) add(record fsm.Record, then Then, ordered bool) (ticket, error) {
-	if r.damaged.Load() != nil {
-		return ticket{}, &NotApplied{Reason: fmt.Sprintf("shard %d is damaged on this node, see /readyz: ask another node", r.shard), RetryAfter: time.Second}
-	}
-	return r.writes.add(record, then, ordered)
+// submit gives a batch to the proposer, see [proposer.submit].
+func (r *replica) submit(ctx context.Context, b fsm.Batch) (delivery, error) {
+	r.submitted.Add(int64(b.Count))
+	return r.propose.submit(ctx, b)
 }
 
-// attempt delivers a batch of this node to the shard's leader once.
-func (r *replica) attempt(ctx context.Context, leader string, b fsm.Batch) (delivery, error) {
-	if leader == r.self {
-		return r.propose.submit(ctx, b)
-	}
-	payload := appendForward(make([]byte, 0, len(b.Records)+128), r.shard, b)
-	reply, err := r.peers.call(ctx, leader, kindForward, payload)
-	var remote *transport.RemoteError
-	switch {
-	case errors.Is(err, transport.ErrNotSent), errors.As(err, &remote):
-		// A handler fails before it submits: what it submitted it reports in words
-		// of its own.
-		return delivery{}, notProposed("node %s: %w", leader, err)
-	case err != nil:
-		return delivery{}, fmt.Errorf("node %s: %w", leader, err)
-	}
-	return parseOutcome(reply, b.Count)
-}
-
-// run takes part in the shard until the replica stops.
-func (r *replica) run() {
+// run takes part in the shard until ctx ends, or the replica stops.
+func (r *replica) run(ctx context.Context) {
+	defer context.AfterFunc(ctx, r.stop)()
 	var parts sync.WaitGroup
 	defer parts.Wait()
-	parts.Go(func() { r.writes.run(r.ctx, r.senders) })
-	parts.Go(func() { r.reads.run(r.ctx, r.askReadIndex) })
+	parts.Go(r.spoolOutbox)
 	parts.Go(r.judgeDigests)
+	parts.Go(r.tidyAfterSplits)
+	parts.Go(func() { r.node.rememberGroup(r.ctx, r.group) })
 	r.group.Run(r.ctx, r.lead)
 }
 
@@ -114,32 +87,29 @@ func (r *replica) lead(ctx context.Context) {
 	parts.Go(func() { r.tick(ctx) })
 	parts.Go(func() { r.reclaim(ctx) })
 	parts.Go(func() { r.keepServers(ctx) })
-	if r.copyOut == nil && r.machine.Stats().Settings.OutboxBytesMax > 0 {
+	parts.Go(func() { r.askForSplits(ctx) })
+	parts.Go(func() { r.proposeSplits(ctx) })
+	if r.node.options.Copy == nil && r.machine.Stats().Settings.OutboxBytesMax > 0 {
 		r.logger.Error("this node has no PostgreSQL (postgres.url, HEADCOUNT_POSTGRES_URL), but the cluster copies to one: users of this shard wait in the outbox while this node leads it")
 	}
-	if r.copyOut != nil {
-		parts.Go(func() { r.copyOut(ctx, r.cluster.State().Birth.Incarnation, r.shard, &Outbox{r}) })
+	if r.node.options.Copy != nil {
+		parts.Go(func() { r.node.options.Copy(ctx, r.node.cluster.State().Birth.Incarnation, r.shard, &Outbox{r}) })
 	}
 	<-ctx.Done()
 	r.settled.Store(0) // now, not when all parts have returned
 }
 
-// keepServers keeps the group's configuration, and its leader, as the cluster's placement says.
-func (r *replica) keepServers(ctx context.Context) {
-	every(ctx, reconcileEvery, func() {
-		holders := r.cluster.State().Holders(int(r.shard))
-		if len(holders) == 0 {
-			return
-		}
-		reconciler{
-			group: r.group, self: r.self, want: holders, preferred: holders[0], peers: r.peers, logger: r.logger,
-		}.reconcile(ctx)
-	})
+// silence says for how long this replica has not heard from a leader.
+func (r *replica) silence() time.Duration {
+	if r.settled.Load() != 0 {
+		return 0
+	}
+	return min(time.Since(r.group.LastContact()), time.Since(r.node.started))
 }
 
 // stamp returns the time for an entry, 0 if it is in doubt.
 func (r *replica) stamp() int64 {
-	if now, ok := r.clock.certain(); ok {
+	if now, ok := r.node.clock.certain(); ok {
 		return now
 	}
 	return 0
@@ -147,21 +117,3 @@ func (r *replica) stamp() int64 {
 
 // voters lists the IDs of the group's servers that vote.
 func (r *replica) voters() []string { return r.group.Voters() }
-
-// pause waits for d or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
-}
-
-// every calls f at once and then at every interval until ctx ends.
-func every(ctx context.Context, interval time.Duration, f func()) {
-	for ctx.Err() == nil {
-		f()
-		pause(ctx, interval)
-	}
-}

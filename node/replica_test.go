@@ -24,7 +24,7 @@ func TestOnlyAMajorityConfirmsATerm(t *testing.T) {
 	c.election = steady
 	c.startAll()
 	preferred := c.nodes["n1"].cluster.State().Holders(0)[0]
-	leader := c.nodes[preferred].core.Load().replicas[0]
+	leader := c.nodes[preferred].core.Load().shards[0].replica.Load()
 	eventually(t, "the preferred leader leads", func() bool { return leader.settled.Load() != 0 }, func() any { return preferred })
 	term := leader.settled.Load()
 	confirm := func(term uint64) error {
@@ -55,7 +55,7 @@ func TestOnlyAMajorityConfirmsATerm(t *testing.T) {
 	}
 	follower := c.nodes[others[1]]
 	sendHeartbeat(t, follower, term+1)
-	eventually(t, "the follower knows of the later term", func() bool { return follower.core.Load().replicas[0].group.Term() > term }, func() any { return nil })
+	eventually(t, "the follower knows of the later term", func() bool { return follower.core.Load().shards[0].replica.Load().group.Term() > term }, func() any { return nil })
 	wantRefused(confirm(term), "no majority")
 }
 
@@ -135,7 +135,7 @@ func TestRepeatIsAnsweredThoughTheOutboxIsFull(t *testing.T) {
 	if _, _, err := c.nodes["n1"].Write(put("bob", "s", nextWeek)); err != nil { // from now on it proposes
 		t.Fatal(err)
 	}
-	p := c.nodes["n1"].core.Load().replicas[0].propose
+	p := c.nodes["n1"].core.Load().shards[0].replica.Load().propose
 	batch := func(sequence uint64) fsm.Batch {
 		return fsm.Batch{Origin: "n2/0", Epoch: 1, Sequence: sequence, Count: 1, Records: fsm.AppendRecord(nil, put("ann", "s", nextWeek))}
 	}

@@ -24,14 +24,11 @@ func (n *Node) report() report {
 		r.Warnings = append(r.Warnings, full.Reason)
 	}
 	r.ancestry, r.MemoryLimit = n.ancestry(), n.options.MemoryLimit
-	r.Stopping = n.stopping.Load()
+	r.Stopping, r.LogTime = n.stopping.Load(), n.logTime()
 	_, r.NotReady = n.Ready()
 	r.Groups[n.group.Name()] = reportGroup(n.group)
 	if c := n.core.Load(); c != nil {
-		for _, replica := range c.replicas {
-			if replica.damaged.Load() != nil {
-				continue
-			}
+		for _, replica := range c.replicas() {
 			settled := replica.settled.Load() != 0 // before its status is taken
 			g := reportGroup(replica.group)
 			g.Settled, g.Shared = settled, replica.digests.shared.Load()

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -22,6 +23,19 @@ const (
 	kindDemote    transport.Kind = 9  // my replica of a group is damaged: take its vote away
 	kindReplace   transport.Kind = 10 // begin a replacement; to the cluster group's leader
 	kindSet       transport.Kind = 11 // a setting; to the same
+	kindCommand   transport.Kind = 12 // any command, or none to learn the revision; to the same
+	kindMirror    transport.Kind = 13 // a shard's counts, once they change
+	kindFrozen    transport.Kind = 14 // about a shard that kindFreeze has frozen
+
+	// Each of these is a [query].
+	kindUser     transport.Kind = 15
+	kindCountsAt transport.Kind = 16
+	kindForecast transport.Kind = 17
+	kindHistory  transport.Kind = 18
+	kindOverlap  transport.Kind = 19
+	kindFreeze   transport.Kind = 20
+
+// Those from 32 on belong to package raftgroup.
 )
 
 // handleRequests registers what this node answers on the peer port.
@@ -34,7 +48,15 @@ func (n *Node) handleRequests() {
 		return r.group.Term(), nil
 	}))
 	n.handle(kindDemote, n.answerDemotion)
-	for _, kind := range []transport.Kind{kindJoin, kindLeave, kindUpdate, kindReplace, kindSet} {
+	n.handle(kindMirror, n.answerMirror)
+	n.handle(kindFrozen, n.answerFrozen)
+	n.handle(kindUser, userQuery.handler(n))
+	n.handle(kindCountsAt, countsAtQuery.handler(n))
+	n.handle(kindForecast, forecastQuery.handler(n))
+	n.handle(kindHistory, historyQuery.handler(n))
+	n.handle(kindOverlap, n.answerOverlap)
+	n.handle(kindFreeze, freezeQuery.handler(n))
+	for _, kind := range []transport.Kind{kindJoin, kindLeave, kindUpdate, kindReplace, kindSet, kindCommand} {
 		n.handle(kind, n.answerMembership(kind))
 	}
 }
@@ -62,7 +84,7 @@ func (n *Node) answerForward(ctx context.Context, payload []byte) ([]byte, error
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.options.WriteTimeout)
 	defer cancel()
-	d, err := r.propose.submit(ctx, b)
+	d, err := r.submit(ctx, b)
 	return appendOutcome(make([]byte, 0, 16+b.Count), d, err), nil
 }
 
@@ -87,13 +109,30 @@ func (n *Node) answerNumber(of func(*replica, context.Context) (uint64, error)) 
 	}
 }
 
-func (n *Node) replica(shard uint32) (*replica, error) {
-	c := n.core.Load()
-	if c == nil || int(shard) >= len(c.replicas) {
-		return nil, fmt.Errorf("shard %d is not open on this node", shard)
+func (n *Node) shard(number uint32) (*shard, error) {
+	if c := n.core.Load(); c != nil && int(number) < len(c.shards) {
+		return c.shards[number], nil
 	}
-	if r := c.replicas[shard]; r.damaged.Load() == nil {
+	return nil, fmt.Errorf("shard %d is not known to this node", number)
+}
+
+// replica returns this node's replica of a shard, if it has a whole one.
+func (n *Node) replica(shard uint32) (*replica, error) {
+	s, err := n.shard(shard)
+	if err != nil {
+		return nil, err
+	}
+	if r := s.whole(); r != nil {
 		return r, nil
 	}
-	return nil, fmt.Errorf("shard %d is damaged on this node", shard)
+	return nil, errors.New(cmp.Or(s.whyDamaged(), fmt.Sprintf("shard %d is not open on this node", shard)))
+}
+
+// servingReplica returns it if it answers reads.
+func (n *Node) servingReplica(shard uint32) (*replica, error) {
+	r, err := n.replica(shard)
+	if err == nil && !(r.serves() && n.clock.isKnown()) {
+		return nil, fmt.Errorf("shard %d is catching up on this node", shard)
+	}
+	return r, err
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -21,6 +22,9 @@ func (n *Node) Settings() cluster.Settings { return n.cluster.State().Settings }
 // mistake, and PostgreSQL would never get what is acknowledged meanwhile.
 func (n *Node) wantedSettings(have cluster.Settings) cluster.Settings {
 	want := *n.file.Load()
+	if want.Replicas = cmp.Or(want.Replicas, have.Replicas); !n.isPlaced() && (want.Replicas == 0 || n.lowestVersion() < versionPlacement) {
+		want.Growth = cluster.Growth{}
+	}
 	if want.OutboxBytesMax == 0 {
 		return want.WithOutboxOf(have)
 	}
@@ -49,8 +53,23 @@ func (n *Node) Set(key, value string) error {
 	if err := n.checkMajority(ctx); err != nil {
 		return err
 	}
-	if err := n.allHaveVersion3(); err != nil {
+	if err := n.checkSetting(key, in); err != nil {
 		return err
 	}
 	return n.toLeader(ctx, kindSet, membershipRequest{Set: &cluster.Setting{Key: key, In: in}})
+}
+
+// checkSetting says why this cluster cannot take a setting.
+func (n *Node) checkSetting(key string, in cluster.Settings) error {
+	switch replicas := key == "cluster.replicas"; {
+	case replicas && (in.Replicas < 1 || in.Replicas > n.options.VotersMax):
+		return &Invalid{fmt.Sprintf("cluster.replicas: write 1 to %d (cluster.voters_max)", n.options.VotersMax)}
+	case n.isPlaced():
+		return nil
+	case replicas:
+		return n.allHave(versionPlacement)
+	case cluster.IsGrowthKey(key):
+		return errNotPlaced
+	}
+	return n.allHaveVersion3()
 }

@@ -22,7 +22,7 @@ func (r *replica) firstSettings(ctx context.Context) bool {
 // replicateSettings proposes the cluster's settings to the shard if its machine has others. It reports
 // whether the machine has them now.
 func (r *replica) replicateSettings(ctx context.Context) bool {
-	state := r.cluster.State()
+	state := r.node.cluster.State()
 	want := fsm.Settings{
 		Revision:       state.Revision,
 		SegmentsMax:    state.Settings.SegmentsMax,
@@ -50,7 +50,7 @@ func (r *replica) replicateSettings(ctx context.Context) bool {
 // keepSettings replicates the cluster's settings to the shard whenever they change, until ctx ends.
 func (r *replica) keepSettings(ctx context.Context) {
 	for ctx.Err() == nil {
-		changed := r.cluster.Changed()
+		changed := r.node.cluster.Changed()
 		if !r.replicateSettings(ctx) {
 			continue
 		}

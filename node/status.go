@@ -39,6 +39,8 @@ type NodeStatus struct {
 	Peer          string            `json:"peer"`
 	Gossip        string            `json:"gossip"`
 	State         cluster.NodeState `json:"state"`
+	Zone          string            `json:"zone,omitempty"`
+	Silent        bool              `json:"silent,omitempty"`   // for cluster.replace_after
 	Release       string            `json:"release,omitempty"`  // of its program
 	Version       int               `json:"version,omitempty"`  // of its messages and log entries; 0: it was not heard lately
 	Alive         bool              `json:"alive"`              // it reported lately
@@ -57,6 +59,11 @@ type ShardStatus struct {
 	Watermark int64     `json:"watermark"`
 	LastTick  int64     `json:"lastTick"`
 	Replicas  []Replica `json:"replicas"`
+
+	Voters    []string `json:"voters"` // see [cluster.Shard]
+	Arriving  []string `json:"arriving,omitempty"`
+	Departing []string `json:"departing,omitempty"`
+	New       bool     `json:"new,omitempty"`
 }
 
 // Copied is how far PostgreSQL has a shard, as its leader knows.
@@ -97,7 +104,7 @@ func (r *replica) status(role raftgroup.Role) (Replica, Copied, int64) {
 	}
 	copied := Copied{OutboxRows: s.OutboxRows, OutboxBytes: s.OutboxBytes, PostgresIndex: s.OutboxAcked}
 	if s.OutboxSince > 0 {
-		copied.OutboxOldestSeconds = max(r.clock.now()-s.OutboxSince, 0)
+		copied.OutboxOldestSeconds = max(r.node.clock.now()-s.OutboxSince, 0)
 	}
 	return status, copied, s.LastTick
 }
@@ -117,7 +124,7 @@ func (n *Node) Status() Status {
 	}
 	s.Cluster.Leader, _ = n.group.Leader()
 	s.Cluster.Incarnation = state.Birth.Incarnation
-	s.Cluster.Shards = state.Birth.Shards
+	s.Cluster.Shards = state.ShardCount()
 	s.Cluster.BucketWidthSeconds = state.Birth.BucketSeconds
 	s.Cluster.Version = n.lowestVersion()
 	gossiping := n.options.Gossip.Alive()
@@ -132,12 +139,12 @@ func (n *Node) Status() Status {
 			heardVersion = r.version()
 		}
 		s.Nodes = append(s.Nodes, NodeStatus{
-			ID: id, HTTP: known.HTTP, Peer: known.Peer, Gossip: known.Gossip, State: known.State,
+			ID: id, HTTP: known.HTTP, Peer: known.Peer, Gossip: known.Gossip, State: known.State, Zone: known.Zone, Silent: known.Silent,
 			Release: reports[id].Release, Version: heardVersion, Notices: reports[id].Notices,
 			Alive: n.peers.alive(id), Gossips: gossiping[id], ClockOffsetMs: clocks.ahead[id].Milliseconds(), NotReady: reports[id].NotReady,
 		})
 	}
-	for shard := range state.Birth.Shards {
+	for shard := range state.ShardCount() {
 		one := n.shardStatus(state, shard, reports)
 		s.Shards = append(s.Shards, one)
 		if shard == 0 || one.LastTick < s.Tick.Last {
@@ -154,7 +161,8 @@ func (n *Node) Status() Status {
 }
 
 func (n *Node) shardStatus(state *cluster.State, shard int, reports map[string]report) ShardStatus {
-	s := ShardStatus{Shard: shard, Replicas: []Replica{}}
+	placed := state.Shard(shard)
+	s := ShardStatus{Shard: shard, Replicas: []Replica{}, Voters: placed.Voters, Arriving: placed.Arriving, Departing: placed.Departing, New: placed.New}
 	name := shardName(uint32(shard))
 	var furthest uint64
 	for _, id := range state.NodeIDs() {

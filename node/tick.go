@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"headcount/cluster"
 	"headcount/fsm"
 )
 
@@ -22,7 +23,7 @@ const tickEvery = 200 * time.Millisecond
 func (r *replica) tick(ctx context.Context) {
 	every(ctx, tickEvery, func() {
 		for ctx.Err() == nil {
-			now, certain := r.clock.certain()
+			now, certain := r.node.clock.certain()
 			if !certain {
 				return
 			}
@@ -43,7 +44,7 @@ func (r *replica) tick(ctx context.Context) {
 
 // dueTick returns the earliest tick that is owed. All times are Unix seconds.
 func (r *replica) dueTick(now int64) (due int64, ok bool) {
-	schedule := r.schedule()
+	schedule := r.node.currentSchedule()
 	if schedule == nil {
 		return 0, false
 	}
@@ -64,7 +65,7 @@ func (r *replica) dueTick(now int64) (due int64, ok bool) {
 // markLate marks a tick that is more than a bucket's width late, and those after it that are, unless
 // that was done just now. Without the mark, which a full outbox refuses, the tick takes place too.
 func (r *replica) markLate(ctx context.Context, due, now int64) {
-	width := r.cluster.State().Birth.BucketSeconds
+	width := r.node.cluster.State().Birth.BucketSeconds
 	if now-due <= width || now-r.machine.TickCountedAt(due) <= width {
 		return
 	}
@@ -82,4 +83,22 @@ func (r *replica) stampLog(ctx context.Context, now int64) {
 	if _, err := r.group.Apply(ctx, fsm.AppendBatchHeader(nil, now)); err != nil {
 		r.logger.Warn("the time is not in the log yet", "err", err)
 	}
+}
+
+// followSchedule has ticks follow the schedule in these settings.
+func (n *Node) followSchedule(s cluster.Settings) {
+	schedule, err := n.options.Schedule(s.TickSchedule, s.TickTimeZone)
+	if err != nil {
+		// It was checked by the node that replicated it: a difference of versions.
+		n.logger.Error("the cluster's schedule cannot be read: no ticks from this node", "schedule", s.TickSchedule, "err", err)
+		return
+	}
+	n.schedule.Store(&schedule)
+}
+
+func (n *Node) currentSchedule() Schedule {
+	if s := n.schedule.Load(); s != nil {
+		return *s
+	}
+	return nil
 }

@@ -3,8 +3,6 @@ package node
 import (
 	"fmt"
 	"slices"
-
-	"headcount/fsm"
 )
 
 // version is the newest set of messages between nodes and of log entries that this node understands.
@@ -13,10 +11,14 @@ import (
 //	1  commit 700991f, whose reports have no version
 //	2  kindDemote
 //	3  kindSet, kindReplace, and the records that empty and replace segments and suppress users
-const version = 3
+//	4  kindCommand and all later kinds; placement and splits
+const version = 4
 
 // versionLists is the first one whose nodes empty and replace segments, and suppress users.
 const versionLists = 3
+
+// versionPlacement is the first one whose nodes may hold only some shards.
+const versionPlacement = 4
 
 // lowestVersion returns the version that all nodes of the cluster have.
 //
@@ -36,6 +38,9 @@ func (n *Node) lowestVersion() int {
 			lowest = min(lowest, r.version())
 		}
 	}
+	if n.isPlaced() {
+		return max(lowest, versionPlacement)
+	}
 	return lowest
 }
 
@@ -45,6 +50,11 @@ func (n *Node) allHaveVersion3() error {
 	if n.usesVersion3() {
 		return nil
 	}
+	return n.allHave(versionLists)
+}
+
+// allHave returns a *NotApplied unless every node says that it has a version.
+func (n *Node) allHave(version int) error {
 	for _, id := range n.document().NodeIDs() {
 		if id == n.options.Self.ID {
 			continue
@@ -52,7 +62,7 @@ func (n *Node) allHaveVersion3() error {
 		switch r, heard := n.peers.latest(id); {
 		case !heard:
 			return &NotApplied{Reason: fmt.Sprintf("node %s does not answer, and may run an older program that does not know this: bring it back first", id), RetryAfter: reportFreshFor}
-		case r.version() < versionLists:
+		case r.version() < version:
 			return &NotApplied{Reason: fmt.Sprintf("node %s runs an older program that does not know this: upgrade it first", id), RetryAfter: reportFreshFor}
 		}
 	}
@@ -61,7 +71,8 @@ func (n *Node) allHaveVersion3() error {
 
 func (n *Node) usesVersion3() bool {
 	c, s := n.core.Load(), n.cluster.State()
-	return s.FromFile != nil || len(s.Replaced) > 0 || c != nil && slices.ContainsFunc(c.counts.machines, (*fsm.Machine).HasListOps)
+	return s.IsPlaced() || s.FromFile != nil || len(s.Replaced) > 0 ||
+		c != nil && slices.ContainsFunc(c.replicas(), func(r *replica) bool { return r.machine.HasListOps() })
 }
 
 func (r report) version() int { return max(r.Version, 1) }

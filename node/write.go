@@ -1,12 +1,9 @@
 package node
 
 import (
-	"encoding/binary"
 	"errors"
 	"slices"
 	"time"
-
-	"github.com/dchest/siphash"
 
 	"headcount/cluster"
 	"headcount/fsm"
@@ -65,7 +62,7 @@ func (n *Node) add(r fsm.Record, then Then) (ticket, error) {
 	if err != nil {
 		return ticket{}, err
 	}
-	return c.replicaOf(r.ID).add(r, then, false)
+	return c.shardOf(r.ID).add(r, then, false)
 }
 
 // WriteAll makes many changes and waits for all of them. The result is that of their order:
@@ -88,14 +85,14 @@ func (n *Node) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]ShardInd
 	tickets := make([]ticket, 0, len(records))
 	var first error
 	for i, r := range records {
-		t, err := c.replicaOf(r.ID).add(r, nil, mixed)
+		t, err := c.shardOf(r.ID).add(r, nil, mixed)
 		if err != nil {
 			statuses[i] = statusOf(err)
 			first = firstOf(first, err)
 		}
 		tickets = append(tickets, t)
 	}
-	highest := make([]uint64, len(c.replicas))
+	var highest [cluster.ShardsMax]uint64 // a write may be sent on to a shard that c lacks
 	for i, t := range tickets {
 		if t.batch == nil {
 			continue
@@ -142,15 +139,3 @@ func statusOf(err error) fsm.Status {
 		return fsm.NotApplied
 	}
 }
-
-func (c *core) shardOf(id []byte) uint32 { return shardOf(&c.birth, id) }
-
-// shardOf says which shard a user belongs to. It hashes with the cluster's key, its
-// halves exchanged, so that the shard says nothing about the hash that the shard's
-// machine uses.
-func shardOf(birth *cluster.Birth, id []byte) uint32 {
-	first, second := binary.LittleEndian.Uint64(birth.HashKey), binary.LittleEndian.Uint64(birth.HashKey[8:])
-	return uint32(siphash.Hash(second, first, id) % uint64(birth.Shards))
-}
-
-func (c *core) replicaOf(id []byte) *replica { return c.replicas[c.shardOf(id)] }

@@ -84,7 +84,9 @@ func (l *log) Acked() uint64 {
 	return l.acked
 }
 
-func (l *log) Owns(id []byte) bool { return l.owns == nil || l.owns(id) }
+func (l *log) After() map[uint32]uint64 { return nil }
+
+func (l *log) Owns(_ uint64, id []byte) bool { return l.owns == nil || l.owns(id) }
 
 // Reach is of a log whose leaders have all acknowledged something.
 func (l *log) Reach(context.Context) (uint64, error) {

@@ -113,10 +113,10 @@ FROM users WHERE segment = $1`
 )
 
 // readMembers adds the members that belong to this shard to the list.
-func (r *run) readMembers(ctx context.Context, segment string, to *memberList) error {
+func (s *sweep) readMembers(ctx context.Context, segment string, to *memberList) error {
 	var tx pgx.Tx
 	declare := func(ctx context.Context) (err error) {
-		if tx, err = r.sink.pool.Begin(ctx); err != nil {
+		if tx, err = s.sink.pool.Begin(ctx); err != nil {
 			return err
 		}
 		// Right after millions of rows were deleted, PostgreSQL takes the segment for larger than it is.
@@ -131,18 +131,18 @@ func (r *run) readMembers(ctx context.Context, segment string, to *memberList) e
 			rollback(tx)
 		}
 	}()
-	if err := r.sink.roundTrip(ctx, declare); err != nil {
+	if err := s.sink.roundTrip(ctx, declare); err != nil {
 		return err
 	}
 	for fetched := int64(1); fetched > 0; {
-		err := r.sink.roundTrip(ctx, func(ctx context.Context) error {
+		err := s.sink.roundTrip(ctx, func(ctx context.Context) error {
 			rows, err := tx.Query(ctx, sqlNextMembers)
 			if err != nil {
 				return err
 			}
 			var m member
 			said, err := pgx.ForEachRow(rows, []any{&m.id, &m.expiry}, func() error {
-				if r.outbox.Owns([]byte(m.id)) {
+				if s.outbox.Owns(s.entry, []byte(m.id)) {
 					to.add(m)
 				}
 				return nil

@@ -32,9 +32,13 @@ type Outbox interface {
 	// there. It is at most Acked and never decreases.
 	Dropped() uint64
 
-	// Owns reports whether a user belongs to the shard. Whoever changes a whole segment leaves the
+	// Owns reports whether a user belonged to the shard at an entry. Whoever changes a whole segment leaves the
 	// rows of others alone: their shards have changes of their own for them.
-	Owns(id []byte) bool
+	Owns(entry uint64, id []byte) bool
+
+	// After returns, by shard, the indexes that PostgreSQL must have before anything of this outbox: this
+	// shard was split from those.
+	After() map[uint32]uint64
 
 	// Ack replicates the acknowledgement of everything up to index: one Raft entry. After
 	// an error the outcome is unknown; repeating is harmless.

@@ -108,6 +108,9 @@ func (r *run) reportAhead(ahead Gap) {
 }
 
 func (r *run) readCursor(ctx context.Context) (place, error) {
+	if err := r.awaitParents(ctx); err != nil {
+		return 0, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, r.sink.roundTripMax())
 	defer cancel()
 	first, err := r.inheritCursor(ctx)

@@ -33,7 +33,7 @@ func TestShardsChangeTheirOwnUsersOnly(t *testing.T) {
 		lead(t, s, Stream{"2f6c", shard}, outbox)
 		for round := range 3 {
 			for i := range 200 {
-				if id := fmt.Sprint("user-", i); outbox.Owns([]byte(id)) {
+				if id := fmt.Sprint("user-", i); outbox.Owns(0, []byte(id)) {
 					write(put(id, "a", int64(round+1)), put(id, "b", int64(round+10)))
 				}
 			}

@@ -121,6 +121,9 @@ type shardView struct {
 	Failure     string          `json:"postgresFailure"`
 	Watermark   json.RawMessage `json:"watermark"`
 	Replicas    []replicaView   `json:"replicas"` // of the answering node
+
+	Voters, Arriving, Departing []string
+	New                         bool
 }
 
 // replicaView is one shard's copy; index and digest were taken together.

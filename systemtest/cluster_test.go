@@ -17,8 +17,9 @@ import (
 // settings are what a test may want different in cluster.yml; the zero value is
 // the command's own defaults, without PostgreSQL.
 type settings struct {
-	shards       int    // 0: two, so that leaders are spread and bodies are split
-	bucketWidth  string // Go duration
+	shards       int               // 0: two, so that leaders are spread and bodies are split
+	bucketWidth  string            // Go duration
+	cluster      map[string]string // further keys of its section
 	tickSchedule string
 	postgresURL  string
 	postgres     map[string]string // further keys of its section
@@ -33,6 +34,7 @@ type node struct {
 	base             string // http://host:port
 	http             string // host:port
 	listen           string // "": at its addresses
+	zone             string
 	data, log        string // paths
 	program          string // another build of the command; "": the one under test
 	host             *host  // where it runs; nil: on loopback, like this process
@@ -111,9 +113,15 @@ func (c *cluster) writeFile(nodes []*node) string {
 	if c.settings.bucketWidth != "" {
 		fmt.Fprintf(&y, "  bucket_width: %s\n", c.settings.bucketWidth)
 	}
+	for key, value := range c.settings.cluster {
+		fmt.Fprintf(&y, "  %s: %s\n", key, value)
+	}
 	fmt.Fprintf(&y, "nodes:\n")
 	for _, n := range nodes {
 		fmt.Fprintf(&y, "  - id: %s\n    http: %q\n    peer: %q\n    gossip: %q\n    data: %q\n", n.id, n.http, n.peer, n.gossip, n.data)
+		if n.zone != "" {
+			fmt.Fprintf(&y, "    zone: %s\n", n.zone)
+		}
 		if n.listen != "" {
 			fmt.Fprintf(&y, "    listen: %s\n", n.listen)
 		}

@@ -33,6 +33,8 @@
 //	HEADCOUNT_SYSTEMTEST_CHAOS_SEED, _KINDS  which faults (1), and of which kinds, such as cut,power (all)
 //	HEADCOUNT_SYSTEMTEST_DAMAGES damages to files in TestRandomDamage (4); an hour for 500
 //	HEADCOUNT_SYSTEMTEST_MEMBERS members of the segment that TestWholeLists empties (60000)
+//	HEADCOUNT_SYSTEMTEST_NODES   to which TestGrowAndShrink grows (5)
+//	HEADCOUNT_SYSTEMTEST_ROUNDS  of TestSplitsMovesAndKills (3), which takes _CHAOS_SEED too
 //	HEADCOUNT_SYSTEMTEST_PLANTED 1, or a part of a bug's name: TestPlantedBugs plants it
 //	HEADCOUNT_RACE               1: build the command with the race detector
 //

@@ -19,6 +19,7 @@ type loadOptions struct {
 	writers       int   // goroutines
 	writes        int   // acknowledged writes after which the load idles along
 	perSecond     int   // writes a second over all writers, until then
+	steady        bool  // it keeps that rate until it is finished
 	bucketSeconds int64 // the cluster's bucket width
 	seed          uint64
 
@@ -101,7 +102,7 @@ func (l *load) run(ctx context.Context, w *writer) {
 		}
 		writes := max(len(op.writes), len(op.deletes))
 		due = due.Add(time.Duration(writes) * perWrite)
-		if l.acked.Add(int64(writes)) >= int64(l.options.writes) {
+		if l.acked.Add(int64(writes)) >= int64(l.options.writes) && !l.options.steady {
 			due = time.Now().Add(time.Duration(writes) * 10 * perWrite)
 		}
 	}

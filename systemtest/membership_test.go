@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -86,7 +87,7 @@ func change(t testing.TB, at *node, what string, body map[string]string) reply {
 	return got
 }
 
-// waitFullReplica waits until a node votes in every shard, by its own account.
+// waitFullReplica waits until a node is a member and votes in the shards that it was given, by its own account.
 func waitFullReplica(t *testing.T, n *node) {
 	t.Helper()
 	eventually(t, 40*time.Second, n.id+" becoming a full replica", func() error {
@@ -97,9 +98,14 @@ func waitFullReplica(t *testing.T, n *node) {
 		if len(view.Shards) == 0 {
 			return errors.New("it lists no shard")
 		}
+		for _, listed := range view.Nodes {
+			if listed.ID == n.id && listed.State != "member" {
+				return errors.New("it is " + listed.State)
+			}
+		}
 		for i, shard := range view.Shards {
-			replica, ok := view.own(i)
-			if !ok || (replica.Role != "follower" && replica.Role != "leader") {
+			replica, _ := view.own(i)
+			if slices.Contains(shard.Voters, n.id) && replica.Role != "follower" && replica.Role != "leader" {
 				return fmt.Errorf("in shard %d it is %q", shard.Shard, replica.Role)
 			}
 		}

@@ -55,7 +55,7 @@ func releasedProgram(t testing.TB) string {
 }
 
 // A cluster of the released version is upgraded node by node under load, and one node goes
-// back once. Nothing is lost, in memory or in PostgreSQL.
+// back. Then it gets a placement, a split and a fourth node. Nothing is lost, in memory or in PostgreSQL.
 func TestUpgrade(t *testing.T) {
 	database := newDatabase(t)
 	c := newCluster(t, 3, settings{
@@ -92,12 +92,20 @@ func TestUpgrade(t *testing.T) {
 	}
 	load.reach(load.share(35))
 	wantVersion(1)
+	runTool(t, "split", "--url", c.nodes[0].base).want(t, 1, "set cluster.replicas first")
 	replace(c.nodes[0], old)
 	load.reach(load.share(50))
 	for _, n := range c.nodes {
 		replace(n, headcountPath)
 	}
-	wantVersion(3)
+	wantVersion(4)
+	replace(c.nodes[1], old) // still possible
+	c.settings.cluster = map[string]string{"replicas": "3"}
+	replace(c.nodes[1], headcountPath)
+	waitSaying(t, "cluster.split_at", "set", "--url", c.nodes[0].base)
+	runTool(t, "split", "--url", c.nodes[0].base).want(t, 0, "3 shards")
+	c.start(c.addNode(), "--join", c.nodes[0].peer)
+	waitPlaced(t, c.nodes, 3)
 	result := load.finish()
 	result.mustNotWait(t, 10*time.Second)
 	verify(t, c.nodes, result.model, 60, database)

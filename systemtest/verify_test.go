@@ -24,6 +24,11 @@ func verify(t testing.TB, nodes []*node, want model, bucketSeconds int64, databa
 	}
 	verifySettled(t, nodes, databaseURL != "")
 	for _, n := range nodes {
+		if len(nodes) > 3 { // for its mirrors
+			eventually(t, 20*time.Second, "a linearizable read", func() error {
+				return get(t.Context(), n.base+"/segments/count?consistency=linearizable", new(any))
+			})
+		}
 		if err := compareCounts(n, want); err != nil {
 			t.Errorf("%s: %v", n.id, err)
 		}
@@ -72,12 +77,15 @@ func compareReplicas(views []clusterView, withOutbox bool) (unsettled, broken er
 	}
 	for i, shard := range shards {
 		var first replicaView
-		for j, view := range views {
+		for _, view := range views {
 			if len(view.Shards) != len(shards) || view.Shards[i].Shard != shard.Shard {
 				return fmt.Errorf("%s lists other shards than %s", view.AnsweredBy, views[0].AnsweredBy), nil
 			}
 			if withOutbox && view.Shards[i].OutboxRows != 0 {
 				unsettled = fmt.Errorf("%s has %d rows of shard %d in the outbox", view.AnsweredBy, view.Shards[i].OutboxRows, shard.Shard)
+			}
+			if shard.Voters != nil && !slices.Contains(shard.Voters, view.AnsweredBy) {
+				continue
 			}
 			replica, ok := view.own(i)
 			if !ok {
@@ -86,7 +94,7 @@ func compareReplicas(views []clusterView, withOutbox bool) (unsettled, broken er
 			switch {
 			case replica.Index == 0 || replica.Digest == "":
 				unsettled = fmt.Errorf("%s names no index or digest of shard %d", view.AnsweredBy, shard.Shard)
-			case j == 0:
+			case first.Index == 0:
 				first = replica
 			case replica.Index != first.Index:
 				unsettled = fmt.Errorf("shard %d is at index %d on %s and %d on %s",

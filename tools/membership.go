@@ -19,7 +19,7 @@ const (
 	changeSilentMax = 30 * time.Second // for which a node that joins may not answer
 )
 
-// Join adds a node, and tells how far it is until it votes everywhere.
+// Join adds a node, and tells how far it is until it has its shards.
 func Join(ctx context.Context, headcount *client.Client, id, address string, progress io.Writer) error {
 	if err := headcount.Join(ctx, id, address); err != nil {
 		return err

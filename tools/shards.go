@@ -18,6 +18,29 @@ func writeShards(out io.Writer, shards []client.ShardStatus) {
 				lags(s.Replicas), digests(s.Replicas), timeOrNever(s.Watermark), s.OutboxRows)
 		}
 	})
+	for _, line := range changes(shards) {
+		fmt.Fprintln(out, line)
+	}
+}
+
+// changes describes the moves and splits that are under way.
+func changes(shards []client.ShardStatus) (lines []string) {
+	for _, s := range shards {
+		var steps []string
+		if s.New {
+			steps = append(steps, "is being made")
+		}
+		if len(s.Arriving) > 0 {
+			steps = append(steps, "is being copied to "+strings.Join(s.Arriving, ", "))
+		}
+		if len(s.Departing) > 0 {
+			steps = append(steps, "leaves "+strings.Join(s.Departing, ", "))
+		}
+		if steps != nil {
+			lines = append(lines, fmt.Sprintf("shard %d %s", s.Shard, strings.Join(steps, " and ")))
+		}
+	}
+	return lines
 }
 
 // leaderOf returns the leader's replica, or the one with the highest index while there is no leader.

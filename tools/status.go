@@ -94,10 +94,16 @@ func writeNodes(out io.Writer, nodes []client.NodeStatus) {
 			if n.Version > 0 {
 				version = strconv.Itoa(n.Version)
 			}
+			if n.Zone != "" {
+				n.ID += " (" + n.Zone + ")"
+			}
 			row(n.ID, n.State, yesNo(n.Alive), cmp.Or(n.Release, "-"), version, n.HTTP, n.Peer, n.Gossip, fmt.Sprintf("%+.0f ms", n.ClockOffsetMs))
 		}
 	})
 	for _, n := range nodes {
+		if n.Silent {
+			fmt.Fprintf(out, "%s was not heard for cluster.replace_after: other nodes get its replicas if they have room\n", n.ID)
+		}
 		for _, reason := range n.NotReady {
 			fmt.Fprintf(out, "%s is not ready: %s\n", n.ID, reason)
 		}

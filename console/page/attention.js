@@ -8,7 +8,7 @@ export function* attention({ cluster, nodes, shards, warnings = [] }) {
     yield ["bad", "This node hears no majority", "Start the missing nodes, or mend the network. If their data is lost, see headcount recover."];
   }
   for (const s of shards.filter((s) => !s.leader)) {
-    yield ["bad", `Shard ${s.shard} has no leader and takes no writes`, "An election takes seconds, and a majority of the nodes."];
+    yield ["bad", `Shard ${s.shard} has no leader and takes no writes`, "An election takes seconds, and a majority of its replicas."];
   }
   for (const n of silent) {
     yield ["bad", `${n.id} does not answer`, `Start it, or read its log. If it is gone for good: headcount leave --force ${n.id}`];

@@ -25,7 +25,7 @@ function describe({ cluster, answeredBy, nodes, shards, tick, postgres }) {
     h("h2", {}, "Nodes"),
     table("Nodes", ["Node", "Health", "State", "Address", "Clock", "Release", "Version"], nodes.map(nodeRow)),
     h("h2", {}, "Shards"),
-    table("Shards", ["Shard", "Leader", "Entries behind", "Memberships"], shards.map(shardRow)),
+    table("Shards", ["Shard", "Leader", "Replicas", "Entries behind", "Memberships"], shards.map(shardRow)),
     h("h2", {}, "PostgreSQL"),
     postgres.configured ? table("Outbox", ["Shard", "Copy", "Oldest row", "Rows waiting"], shards.map(outboxRow)) : h("p", {}, "Not configured: users are not copied."),
     h("h2", {}, "Schedules"),
@@ -42,8 +42,9 @@ function nodeRow(n) {
 }
 
 function shardRow(s) {
+  const nodes = [...s.voters.map((id) => (s.arriving?.includes(id) ? `${id} (arriving)` : id)), ...(s.departing ?? []).map((id) => `${id} (departing)`)];
   const behind = s.replicas.filter((r) => r.lag > 0).map((r) => `${r.node}: ${r.lag.toLocaleString()}`);
-  return [`${s.shard}`, s.leader || marked("bad", "none"), behind.join(", ") || "none", s.replicas.find((r) => r.lag === 0)?.memberships ?? 0];
+  return [`${s.shard}`, s.leader || marked("bad", "none"), nodes.join(", "), behind.join(", ") || "none", s.replicas.find((r) => r.lag === 0)?.memberships ?? 0];
 }
 
 function outboxRow(s) {

@@ -1,0 +1,101 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"sync"
+	"time"
+
+	"headcount/fsm"
+)
+
+const (
+	// frozenFor is how long a shard stays frozen without a word from the node that makes the backup.
+	frozenFor        = 30 * time.Second
+	frozenPieceBytes = 256 << 10
+)
+
+// What a request of kindFrozen asks for.
+const (
+	frozenRead = iota // the next piece; a shorter one is the last
+	frozenKeep
+	frozenRelease
+)
+
+// frozen is the snapshot of this node's replica that a backup reads. There is one at a time.
+type frozen struct {
+	mu      sync.Mutex
+	backup  string // its name; "": there is none
+	content *io.PipeReader
+	expiry  *time.Timer
+	writing sync.WaitGroup
+}
+
+// freezeQuery takes the name of a backup, and returns the node that has frozen the shard for it.
+var freezeQuery = query[string, string]{kindFreeze, attemptTimeout, func(_ context.Context, r *replica, backup string) (string, error) {
+	return r.self, r.node.core.Load().shards[r.shard].frozen.take(r.machine, backup)
+}}
+
+func (f *frozen) take(m *fsm.Machine, backup string) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.backup != "" && f.backup != backup {
+		return errBackingUp
+	}
+	f.release()
+	write, release := m.Freeze()
+	from, to := io.Pipe()
+	f.backup, f.content = backup, from
+	f.expiry = time.AfterFunc(frozenFor, func() { _, _ = f.do(frozenRelease, backup) })
+	f.writing.Go(func() {
+		defer release()
+		to.CloseWithError(write(to))
+	})
+	return nil
+}
+
+// release ends the snapshot, if there is one. The caller holds mu.
+func (f *frozen) release() {
+	if f.backup != "" {
+		f.backup = ""
+		f.expiry.Stop()
+		_ = f.content.Close() // never fails
+		f.writing.Wait()
+	}
+}
+
+func (f *frozen) close() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.release()
+}
+
+func (f *frozen) do(what uint64, backup string) ([]byte, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.backup != backup || backup == "" {
+		return nil, errors.New("the backup was given up here: make another")
+	}
+	f.expiry.Reset(frozenFor)
+	switch what {
+	case frozenRead:
+		piece := bytes.NewBuffer(make([]byte, 0, frozenPieceBytes+bytes.MinRead))
+		_, err := piece.ReadFrom(io.LimitReader(f.content, frozenPieceBytes))
+		return piece.Bytes(), err
+	case frozenRelease:
+		f.release()
+	}
+	return nil, nil
+}
+
+// answerFrozen handles kindFrozen.
+func (n *Node) answerFrozen(_ context.Context, payload []byte) ([]byte, error) {
+	f := fields{rest: payload}
+	s, err := n.shard(uint32(f.number()))
+	if err != nil {
+		return nil, err
+	}
+	return s.frozen.do(f.number(), f.text())
+}

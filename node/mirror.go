@@ -1,0 +1,172 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// mirrorEvery is how often a replica tells mirrors of changes.
+	mirrorEvery = 50 * time.Millisecond
+	// mirrorQuietMax is after how long it tells them that there are none.
+	mirrorQuietMax = 400 * time.Millisecond
+)
+
+// mirror is what the replicas of a shard tell a node that has none which serves. It is empty while there is one.
+// [shard.keepMirror] alone writes it.
+//
+// The mirror asks, and the replica holds the reply back until it has news. So a replica keeps no list of
+// mirrors, and a slow one gets fewer replies, not a queue.
+//
+//	request  shard; index, bucket and name of the titles of the mirror's tally; the leader that it knows
+//	reply    the leader; milliseconds since that was heard; a [tally], if there is a later one
+type mirror struct {
+	tally   atomic.Pointer[tally]
+	leader  atomic.Pointer[toldLeader]
+	changes atomic.Uint64 // of tally
+	heard   atomic.Int64  // when its source last heard from a leader, in nanoseconds after [Node.started]
+	tooOld  atomic.Bool   // no replica has answered for [Options.MirrorAgeMax]
+}
+
+type toldLeader struct {
+	id    string
+	until context.Context // another is told
+	end   context.CancelFunc
+}
+
+func (m *mirror) setLeader(id string) {
+	old := m.leader.Load()
+	if old != nil && old.id == id {
+		return
+	}
+	until, end := context.WithCancel(context.Background())
+	if m.leader.Store(&toldLeader{id, until, end}); old != nil {
+		old.end()
+	}
+}
+
+func (m *mirror) set(t *tally) {
+	m.tally.Store(t)
+	m.changes.Add(1)
+}
+
+// keepMirror keeps the mirror fresh whenever it is needed, until ctx ends.
+func (s *shard) keepMirror(ctx context.Context) {
+	n, m := s.node, &s.mirror
+	stays := func(c *core) bool { return c.placed[s.number].StaysOn(n.options.Self.ID) }
+	n.awaitCore(ctx, func(c *core) bool { return c.document.IsPlaced() })
+	for answered := time.Now(); ctx.Err() == nil; {
+		r := s.serving()
+		if r != nil && stays(n.core.Load()) && s.overtakesMirror(r) {
+			m.set(nil)
+			m.setLeader("")
+			m.tooOld.Store(false)
+			n.awaitCore(r.ctx, func(c *core) bool { return !stays(c) })
+			answered = time.Now()
+		}
+		round := time.Now()
+		for _, id := range s.others() {
+			if !s.refreshMirror(ctx, id) {
+				continue
+			}
+			if answered = time.Now(); m.leader.Load().id != "" { // else that node may be cut off from the others
+				break
+			}
+		}
+		if answered.Before(round) {
+			pause(ctx, mirrorEvery)
+		}
+		m.tooOld.Store(r == nil && time.Since(answered) > n.options.MirrorAgeMax)
+	}
+}
+
+// overtakesMirror gives a replica a moment to get as far as the mirror, and reports whether it has.
+func (s *shard) overtakesMirror(r *replica) bool {
+	ctx, cancel := context.WithTimeout(r.ctx, 2*mirrorEvery)
+	defer cancel()
+	t := s.mirror.tally.Load()
+	return t == nil || r.machine.WaitIndex(ctx, t.index) == nil
+}
+
+// refreshMirror asks a node for news, and reports whether it answered.
+func (s *shard) refreshMirror(ctx context.Context, id string) bool {
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	n, m := s.node, &s.mirror
+	have := cmp.Or(m.tally.Load(), &tally{titles: new(titles)})
+	request := appendText(appendNumbers(nil, uint64(s.number), have.index, uint64(have.bucket), have.titles.name), m.leader.Load().id)
+	reply, err := n.peers.call(ctx, id, kindMirror, request)
+	f := fields{rest: reply}
+	leader, silence, t := f.text(), time.Duration(f.number())*time.Millisecond, have
+	if len(f.rest) > 0 {
+		t = f.tally(have.titles)
+	}
+	if err != nil || f.damaged {
+		return false
+	}
+	if t != have {
+		m.set(t)
+	}
+	m.setLeader(leader)
+	m.heard.Store(max(m.heard.Load(), int64(time.Since(n.started)-silence)))
+	return true
+}
+
+// answerMirror handles kindMirror.
+func (n *Node) answerMirror(ctx context.Context, payload []byte) ([]byte, error) {
+	f := fields{rest: payload}
+	shard, index, bucket, titlesName, theirLeader := uint32(f.number()), f.number(), int64(f.number()), f.number(), f.text()
+	if f.damaged {
+		return nil, errors.New("a damaged request for counts")
+	}
+	for began := time.Now(); ctx.Err() == nil; {
+		r, err := n.servingReplica(shard)
+		if err != nil {
+			return nil, err
+		}
+		pause(ctx, untilNext(mirrorEvery))
+		t := r.tally()
+		if t.index < index {
+			return nil, errors.New("this replica is behind the mirror")
+		}
+		leader, _ := r.group.Leader()
+		reply := appendNumbers(appendText(nil, leader), uint64(r.silence().Milliseconds()))
+		switch {
+		case t.index > index || t.bucket != bucket:
+			return t.append(reply, titlesName), nil
+		case leader != theirLeader || time.Since(began) >= mirrorQuietMax:
+			return reply, nil
+		}
+	}
+	return nil, ctx.Err()
+}
+
+// lastTally is what a replica has told mirrors last.
+type lastTally struct {
+	sync.Mutex
+	*tally
+	at time.Time
+}
+
+// tally returns the replica's counts. The mirrors that wake together share them.
+func (r *replica) tally() *tally {
+	last := &r.told
+	last.Lock()
+	defer last.Unlock()
+	now := r.node.clock.now()
+	bucket, known := now/r.node.core.Load().document.Birth.BucketSeconds, new(titles)
+	if last.tally != nil {
+		if last.bucket == bucket && (last.index == r.machine.Index() || time.Since(last.at) < mirrorEvery/2) {
+			return last.tally
+		}
+		known = last.titles
+	}
+	for last.tally, last.at = nil, time.Now(); last.tally == nil; {
+		last.tally = takeTally(r.machine, now, bucket, known)
+	}
+	return last.tally
+}

@@ -1,0 +1,122 @@
+package node
+
+import (
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"headcount/cluster"
+)
+
+// replicasDefault is what a new cluster takes if its file says nothing.
+const replicasDefault = 3
+
+var errNotPlaced = &Refused{"every node of this cluster holds every shard, and nothing was changed: set cluster.replicas first"}
+
+func (n *Node) isPlaced() bool { return n.document().IsPlaced() }
+
+// place takes the next steps towards where the shards should be. This node leads the cluster group. heard has when
+// it last heard each node, or began to listen for it.
+func (n *Node) place(ctx context.Context, heard map[string]time.Time) {
+	n.markSilent(ctx, heard)
+	if s := n.cluster.State(); len(s.Shards) < s.ShardsMin && s.CanSplit(s.Widest()) {
+		n.try(ctx, cluster.Command{Split: &cluster.Split{Parent: s.Widest(), Child: len(s.Shards)}}, "a shard is to split", "shard", s.Widest())
+	}
+	load, known := n.load()
+	if !known {
+		return
+	}
+	for _, m := range cluster.Plan(n.cluster.State(), load) {
+		n.try(ctx, cluster.Command{Move: &m}, "a shard is to move", "move", m)
+	}
+	s := n.cluster.State()
+	for id, node := range s.Nodes {
+		_, up := load.Free[id]
+		receives := slices.ContainsFunc(s.Shards, func(shard cluster.Shard) bool { return slices.Contains(shard.Arriving, id) })
+		holds := slices.ContainsFunc(s.Shards, func(shard cluster.Shard) bool { return shard.IsOn(id) })
+		n.advanceNode(ctx, node, up && !receives, !holds)
+	}
+}
+
+func (n *Node) markSilent(ctx context.Context, heard map[string]time.Time) {
+	s := n.cluster.State()
+	after := time.Duration(s.Settings.ReplaceAfterSeconds) * time.Second
+	maps.DeleteFunc(heard, func(id string, _ time.Time) bool { return s.Nodes[id].ID == "" })
+	for id, node := range s.Nodes {
+		alive := n.peers.alive(id)
+		if alive || heard[id].IsZero() {
+			heard[id] = time.Now()
+		}
+		switch {
+		case node.Silent && alive:
+			n.try(ctx, cluster.Command{MarkHeard: id}, "a silent node is back", "heard", id)
+		case !node.Silent && after > 0 && time.Since(heard[id]) > after:
+			n.try(ctx, cluster.Command{MarkSilent: id}, "a node is silent: others get its replicas if they have room", "silent", id)
+		}
+	}
+}
+
+// load returns the size of each shard, and the room of the nodes that follow the cluster's document.
+func (n *Node) load() (load cluster.Load, known bool) {
+	c := n.core.Load()
+	if c == nil {
+		return load, false
+	}
+	load = cluster.Load{Free: make(map[string]int64), Bytes: c.usedBytes()}
+	limits := map[string]int64{n.options.Self.ID: n.options.MemoryLimit}
+	for id := range c.document.Nodes {
+		if r, heard := n.peers.latest(id); heard && r.Groups[n.group.Name()].Applied > 0 {
+			limits[id] = r.MemoryLimit
+		}
+	}
+	for id, limit := range limits {
+		if load.Free[id] = math.MaxInt64; limit > 0 {
+			used, shards := c.usedBy(id, load.Bytes)
+			load.Free[id] = n.options.budgetFor(limit, shards+1) - used
+		}
+	}
+	return load, true
+}
+
+// keepServers keeps the group's configuration, and its leader, as the document says, and tells the cluster when a
+// move is over. This node leads the shard.
+func (r *replica) keepServers(ctx context.Context) {
+	n, synced := r.node, false
+	every(ctx, reconcileEvery, func() {
+		c := n.core.Load()
+		placed := c.placed[r.shard]
+		servers := reconciler{
+			group: r.group, self: r.self, want: placed.Voters, preferred: placed.Voters[0], keepsCount: c.document.IsPlaced(), peers: n.peers, logger: r.logger,
+		}
+		switch done := servers.isDone(); {
+		case placed.New || done && placed.IsMoving() && c.document.IsPlaced():
+			if err := r.settle(ctx, placed.Revision); err != nil && ctx.Err() == nil {
+				r.logger.Warn("the cluster has not noted where the shard is yet", "err", err)
+			}
+		case !done && !synced: // by an old document, it would undo what earlier leaders have done
+			synced = n.syncDocument(ctx) == nil
+		default:
+			servers.reconcile(ctx)
+		}
+	})
+}
+
+// settle tells the cluster that the group is as a revision has asked. That the fence is committed also shows that
+// no other leader has changed it since.
+func (r *replica) settle(ctx context.Context, revision uint64) error {
+	fence, err := r.group.CommitFence(ctx)
+	if err != nil {
+		return err
+	}
+	return r.node.propose(ctx, cluster.Command{Settled: &cluster.Settled{Shard: int(r.shard), Revision: revision, Fence: cluster.Fence(fence)}})
+}
+
+// zoneToTell returns a zone if the document may have it: older programs refuse one that does.
+func (n *Node) zoneToTell(zone string) string {
+	if n.isPlaced() {
+		return zone
+	}
+	return ""
+}

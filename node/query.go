@@ -1,0 +1,105 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"headcount/transport"
+)
+
+// query is a read that takes a replica: this node's, or else another's. Q and A travel as JSON.
+type query[Q, A any] struct {
+	kind    transport.Kind
+	timeout time.Duration // for one other node
+	answer  func(ctx context.Context, r *replica, q Q) (A, error)
+}
+
+type queryRequest[Q any] struct {
+	Shard    uint32
+	Index    uint64 // that the answer must include
+	Question Q
+}
+
+type queryReply[A any] struct {
+	Stamp  stamp
+	Answer A
+}
+
+// askAll asks shards that hold every user once, one after the other.
+func (k query[Q, A]) askAll(ctx context.Context, c *core, least floor, q Q, add func(A)) error {
+	if err := c.inFlux(least); err != nil {
+		return err
+	}
+	return c.cover(least, func(s *shard) (stamp, error) {
+		reply, err := k.ask(ctx, s, least.of(s), q)
+		if err == nil {
+			add(reply.Answer)
+		}
+		return reply.Stamp, err
+	})
+}
+
+// ask asks one replica after the other until one answers.
+func (k query[Q, A]) ask(ctx context.Context, s *shard, index uint64, q Q) (reply queryReply[A], err error) {
+	if mirrored := s.mirror.tally.Load(); mirrored != nil {
+		index = max(index, mirrored.index)
+	}
+	if r := s.serving(); r != nil && r.machine.Index() >= index {
+		return k.askReplica(ctx, r, q)
+	}
+	request, err := json.Marshal(queryRequest[Q]{s.number, index, q})
+	if err != nil {
+		return reply, err
+	}
+	var failures []string
+	for _, id := range s.others() {
+		asking, cancel := context.WithTimeout(ctx, k.timeout)
+		answer, err := s.node.peers.call(asking, id, k.kind, request)
+		cancel()
+		switch {
+		case err == nil:
+			err = json.Unmarshal(answer, &reply)
+			return reply, err
+		case ctx.Err() != nil:
+			return reply, ctx.Err()
+		case err.Error() == errInFlux.Reason:
+			return reply, errInFlux
+		}
+		failures = append(failures, fmt.Sprintf("%s: %v", id, brief(err)))
+	}
+	return reply, &Behind{fmt.Sprintf("no replica of shard %d answers (%s): ask again, and see /cluster", s.number, strings.Join(failures, "; "))}
+}
+
+func (k query[Q, A]) askReplica(ctx context.Context, r *replica, q Q) (reply queryReply[A], err error) {
+	at, changed := stamped(r.machine, func(counted) { reply.Answer, err = k.answer(ctx, r, q) })
+	reply.Stamp = at
+	return reply, cmp.Or(err, changed)
+}
+
+// handler answers other nodes.
+func (k query[Q, A]) handler(n *Node) transport.Handler {
+	return func(ctx context.Context, payload []byte) ([]byte, error) {
+		var request queryRequest[Q]
+		if err := json.Unmarshal(payload, &request); err != nil {
+			return nil, err
+		}
+		ctx, cancel := context.WithTimeout(ctx, k.timeout)
+		defer cancel()
+		r, err := n.servingReplica(request.Shard)
+		if err != nil {
+			return nil, err
+		}
+		if err := r.machine.WaitIndex(ctx, request.Index); err != nil {
+			return nil, err
+		}
+		reply, err := k.askReplica(ctx, r, request.Question)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(reply)
+	}
+}

@@ -1,0 +1,131 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/raft"
+
+	"headcount/cluster"
+	"headcount/fsm"
+	"headcount/raftgroup"
+)
+
+// Recover makes a stopped node a cluster of one with all that it has, and that the data directories of other nodes
+// have: of each shard the replica that is furthest. Unless that is confirmed, it only tells what they have.
+func Recover(ctx context.Context, o Options, others []string, confirmed bool, tell Survey) (err error) {
+	if _, err := os.Stat(o.DataDir); err != nil {
+		return err
+	}
+	who, err := openIdentity(o.DataDir, o.Self.ID, o.Cluster)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, who.close()) }()
+	if who.Document == nil {
+		return fmt.Errorf("%s has no data of a cluster: take another node, or restore a backup", o.DataDir)
+	}
+	if _, err := os.Stat(filepath.Join(o.DataDir, replacedDir, "groups")); err == nil {
+		return fmt.Errorf("%s has what an earlier recovery set aside: to recover again, move that away", filepath.Join(o.DataDir, replacedDir))
+	}
+	s := &survivors{options: o, document: *who.Document}
+	s.add(who)
+	for _, dir := range others {
+		other, err := (&identity{dir: dir}).read()
+		if other == nil || other.Document == nil || other.Document.Birth.Incarnation != s.document.Birth.Incarnation {
+			return errors.Join(fmt.Errorf("%s is no data directory of this cluster", dir), err)
+		}
+		if other.lock, err = lockDir(dir); err != nil {
+			return err
+		}
+		defer func() { _ = other.close() }() // only its lock
+		other.dir = dir
+		s.add(other)
+	}
+	from := origin{document: &s.document, load: s.load, end: ctx.Err}
+	if !confirmed {
+		return from.each(tell, nil)
+	}
+	return rebuild(o, from, tell)
+}
+
+// survivors are the data directories that are left of a cluster.
+type survivors struct {
+	options  Options
+	nodes    []*identity
+	document cluster.State // the newest of theirs
+	half     *fsm.Machine  // the child of a split that was under way, as its parent makes it
+}
+
+func (s *survivors) add(who *identity) {
+	logged := cluster.NewMachine()
+	if err := raftgroup.Replay(offlineGroup(s.options, who.dir, "cluster", logged)); err != nil {
+		s.options.Logger.Warn("the latest changes to settings may be missing", "err", err)
+	}
+	for _, document := range []*cluster.State{who.Document, logged.State()} {
+		if document.Revision > s.document.Revision {
+			s.document = *document
+		}
+	}
+	s.nodes = append(s.nodes, who)
+}
+
+// load returns the furthest replica of a shard, without the users of its children.
+func (s *survivors) load(shard int) (furthest *fsm.Machine, err error) {
+	placed, name := s.document.Shard(shard), shardName(uint32(shard))
+	if split, ok := s.document.Splitting(); ok && split.Child == shard {
+		furthest = s.half
+	}
+	failure := fmt.Errorf("shard %d is not here", shard)
+	for _, who := range s.nodes {
+		if !raftgroup.Exists(filepath.Join(who.dir, "groups"), name) {
+			continue
+		}
+		m, err := newMachine(*s.document.Birth, uint32(shard), s.options.DataDir, rebuildOutboxBytes)
+		if err != nil {
+			return nil, err
+		}
+		m.OnSplit(func(child uint32, build func() *fsm.Machine) { s.adopt(shard, int(child), build) })
+		if err := raftgroup.Replay(offlineGroup(s.options, who.dir, name, spooling{m})); err != nil {
+			failure = err
+		} else if furthest == nil || m.Index() > furthest.Index() {
+			furthest = m
+		}
+	}
+	if furthest == nil {
+		return nil, fmt.Errorf("%w: take another node, add a copy of the data directory of one of %s with --with, or restore a backup", failure, strings.Join(placed.Nodes(), ", "))
+	}
+	for _, child := range s.document.Children()[shard] {
+		if !furthest.Shape().HasChild(child) {
+			furthest.Apply(&raft.Log{Index: furthest.Index() + 1, Data: fsm.AppendSplit(nil, uint32(child))})
+		}
+	}
+	if furthest.Shape().Children>>s.document.ShardCount() != 0 {
+		return nil, fmt.Errorf("shard %d has split more often than these nodes have noted: add another one's data directory with --with, or restore a backup", shard)
+	}
+	return furthest, nil
+}
+
+// adopt keeps the child of a split that was under way, even if that had not reached the document yet.
+func (s *survivors) adopt(parent, child int, build func() *fsm.Machine) {
+	if _, splitting := s.document.Splitting(); !splitting && child == len(s.document.Shards) {
+		s.document.Shards = append(slices.Clip(s.document.Shards), cluster.Shard{Parent: parent, New: true})
+	}
+	if split, ok := s.document.Splitting(); ok && split.Child == child {
+		s.half = build()
+	}
+}
+
+// spooling is a machine that keeps its outbox within its memory without a goroutine for that.
+type spooling struct{ *fsm.Machine }
+
+// Apply implements [raft.FSM].
+func (m spooling) Apply(l *raft.Log) any {
+	_ = m.SpoolOutbox() // memory keeps what the disk does not take
+	return m.Machine.Apply(l)
+}

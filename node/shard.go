@@ -1,0 +1,164 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"headcount/fsm"
+	"headcount/transport"
+)
+
+// shard is what every node has of a shard: the way of its writes to the leader, and its counts, from a replica
+// or from a mirror.
+type shard struct {
+	number uint32
+	node   *Node
+	writes *batcher
+	reads  *readRounds
+	mirror mirror
+	frozen frozen
+
+	replica atomic.Pointer[replica] // nil: this node has none open
+	opening sync.Mutex              // held while one is made or opened
+}
+
+func newShard(n *Node, number uint32) *shard {
+	s := &shard{number: number, node: n, reads: newReadRounds()}
+	s.mirror.setLeader("")
+	s.mirror.heard.Store(int64(time.Since(n.started))) // a child begins with what its parent has
+	s.writes = &batcher{
+		shard: number, shards: func() int { return len(n.core.Load().shards) }, sendOn: s.sendOn,
+		timeout: n.options.WriteTimeout, bytesMax: n.options.QueueBytesMax, wake: newWakeup(),
+	}
+	return s
+}
+
+func shardName(shard uint32) string { return fmt.Sprintf("shard-%d", shard) }
+
+// run serves the shard until the node stops.
+func (s *shard) run() {
+	n := s.node
+	var senders []*sender
+	for i := range sendersPerShard {
+		senders = append(senders, &sender{origin: fmt.Sprintf("%s/%d", n.who.Instance, i), epoch: n.who.Epoch, attempt: s.attempt, leader: s.leader})
+	}
+	n.done.Go(func() { s.writes.run(n.ctx, senders) })
+	n.done.Go(func() { s.reads.run(n.ctx, s.askReadIndex) })
+	n.done.Go(func() { s.keepMirror(n.ctx) })
+	if err := s.keepReplica(n.ctx); err != nil {
+		n.options.Fatal(fmt.Errorf("shard %d: %w", s.number, err))
+	}
+}
+
+// whole returns this node's replica, nil if it has none or a damaged one.
+func (s *shard) whole() *replica {
+	if r := s.replica.Load(); r != nil && r.damaged.Load() == nil {
+		return r
+	}
+	return nil
+}
+
+// serving returns this node's replica if that answers reads.
+func (s *shard) serving() *replica {
+	if r := s.whole(); r != nil && r.serves() {
+		return r
+	}
+	return nil
+}
+
+// whyDamaged says that this node's replica is damaged, "" unless it is.
+func (s *shard) whyDamaged() string {
+	if r := s.replica.Load(); r != nil && r.damaged.Load() != nil {
+		return fmt.Sprintf("shard %d is damaged on this node, see /readyz: ask another node", s.number)
+	}
+	return ""
+}
+
+// counted is a shard's counts: an [*fsm.Machine], or a [*tally] of one.
+type counted interface {
+	Index() uint64
+	Shape() fsm.Shape
+	Count(now int64, title []byte) (count int64, index uint64)
+	Counts(now int64, visit func(title string, count int64)) (index uint64)
+	UsedBytes() int64
+}
+
+// counts returns the replica's or the mirror's, whichever is further; nil if neither has any yet.
+func (s *shard) counts() counted {
+	mirrored := s.mirror.tally.Load()
+	if r := s.serving(); r != nil && (mirrored == nil || r.machine.Index() >= mirrored.index) {
+		return r.machine
+	}
+	if mirrored == nil {
+		return nil
+	}
+	return mirrored
+}
+
+// waitIndex waits until [shard.counts] include an entry, or ctx ends.
+func (s *shard) waitIndex(ctx context.Context, index uint64) error {
+	for c := s.counts(); c == nil || c.Index() < index; c = s.counts() {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		moment, cancel := context.WithTimeout(ctx, retryPause) // the mirror may come first
+		if r := s.serving(); r == nil || r.machine.WaitIndex(moment, index) != nil {
+			<-moment.Done()
+		}
+		cancel()
+	}
+	return nil
+}
+
+// leader returns the node that leads, "" if none is known, and a context that ends when that changes. While
+// there is a mirror, the replica may not be in the group.
+func (s *shard) leader() (id string, until context.Context) {
+	told := s.mirror.leader.Load()
+	if r := s.whole(); r != nil && (told.id == "" || r.group.IsLeader()) {
+		return r.group.Leader()
+	}
+	return told.id, told.until
+}
+
+// others lists the other nodes that have a replica: the leader first, those that were not heard lately last.
+func (s *shard) others() []string {
+	n := s.node
+	leader, _ := s.leader()
+	rank := func(id string) uint64 { return 2*flag(!n.peers.alive(id)) + flag(id != leader) }
+	ids := slices.DeleteFunc(n.core.Load().placed[s.number].Nodes(), func(id string) bool { return id == n.options.Self.ID })
+	slices.SortStableFunc(ids, func(a, b string) int { return cmp.Compare(rank(a), rank(b)) })
+	return ids
+}
+
+// add queues a write for the shard's leader, see [batcher.add].
+func (s *shard) add(record fsm.Record, then Then, ordered bool) (ticket, error) {
+	if why := s.whyDamaged(); why != "" {
+		return ticket{}, &NotApplied{Reason: why, RetryAfter: time.Second}
+	}
+	return s.writes.add(record, then, ordered)
+}
+
+// attempt delivers a batch of this node to the shard's leader once.
+func (s *shard) attempt(ctx context.Context, leader string, b fsm.Batch) (delivery, error) {
+	if r := s.whole(); r != nil && leader == r.self {
+		return r.submit(ctx, b)
+	}
+	payload := appendForward(make([]byte, 0, len(b.Records)+128), s.number, b)
+	reply, err := s.node.peers.call(ctx, leader, kindForward, payload)
+	var remote *transport.RemoteError
+	switch {
+	case errors.Is(err, transport.ErrNotSent), errors.As(err, &remote):
+		// A handler fails before it submits: what it submitted it reports in words
+		// of its own.
+		return delivery{}, notProposed("node %s: %w", leader, err)
+	case err != nil:
+		return delivery{}, fmt.Errorf("node %s: %w", leader, err)
+	}
+	return parseOutcome(reply, b.Count)
+}

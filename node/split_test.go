@@ -1,0 +1,132 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"headcount/cluster"
+	"headcount/fsm"
+)
+
+// While shards split and move, no node ever counts a user twice or not at all, and all reads see the versions that
+// they carry. With one replica of each shard, most reads go to other nodes.
+func TestReadsStayExactThroughSplits(t *testing.T) {
+	const users, shards = 300, 6
+	c := newTestCluster(t, 3, 1)
+	c.growth.Replicas, c.election = 1, steady
+	c.startAll()
+	writeList := func(n *Node, title string) ([]ShardIndex, error) {
+		var records []fsm.Record
+		for i := range users { // only in this order do they leave the user there
+			r := put(fmt.Sprint("u", i), title, nextWeek)
+			records = append(records, fsm.Record{Op: fsm.OpDelete, ID: r.ID, Segment: r.Segment}, r)
+		}
+		return n.WriteAll(records, make([]fsm.Status, len(records)))
+	}
+	first, err := writeList(c.nodes["n2"], "all")
+	if err = errors.Join(err, c.nodes["n3"].Split(shards)); err != nil {
+		t.Fatal(err)
+	}
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	for id, n := range c.nodes {
+		clients.Go(func() {
+			for ; ctx.Err() == nil && !t.Failed(); pause(ctx, 5*time.Millisecond) {
+				wantEveryRead(t, n, Read{Min: first}, "all", users)
+			}
+		})
+		clients.Go(func() {
+			for ctx.Err() == nil && !t.Failed() {
+				version, err := writeList(n, id)
+				wantEveryRead(t, c.nodes["n2"], Read{Min: version}, id, users)
+				_, _, emptyErr := n.Empty([]byte(id))
+				wantEveryRead(t, c.nodes["n3"], Read{Linearizable: true}, id, 0)
+				if err := errors.Join(err, emptyErr); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	for id, n := range c.nodes {
+		eventually(t, id+" holds its share", func() bool {
+			core := n.core.Load()
+			return len(core.established()) == shards && len(core.replicas()) == shards/3 && !slices.ContainsFunc(core.placed, cluster.Shard.IsMoving)
+		}, func() any { return n.document().Shards })
+	}
+}
+
+// wantEveryRead wants a segment to have so many users, all of whom are in the segment "all".
+func wantEveryRead(t *testing.T, n *Node, r Read, title string, want int64) {
+	count, countErr := n.Count(r, []byte(title))
+	now, nowErr := n.Counts(r)
+	later, laterErr := n.CountsAt(r, time.Now().Unix()+3600)
+	points, forecastErr := n.Forecast(r, []byte(title), 0, 1)
+	user, userErr := n.User(r, fmt.Append(nil, "u", rand.IntN(100)))
+	if err := errors.Join(countErr, nowErr, laterErr, forecastErr, userErr); err != nil {
+		t.Errorf("%s: %v", n.options.Self.ID, err)
+		return
+	}
+	listed := func(v *CountsView) bool { return slices.Contains(v.Segments, SegmentCount{title, want}) || want == 0 }
+	isIn := slices.ContainsFunc(user, func(m fsm.Membership) bool { return m.Segment == title })
+	if count != want || !listed(now) || !listed(later) || points[0].UsersCount != want || isIn != (want > 0) {
+		t.Errorf("%s of %s: %d, %v, %v, %v, a user in %v; want %d", n.options.Self.ID, title, count, now.Segments, later.Segments, points, user, want)
+	}
+	if title == "n1" { // one client only: a node counts few at once
+		if o, err := n.Overlap(t.Context(), r, []string{title, "all"}); err != nil || o.Intersection != want {
+			t.Errorf("the overlap is %+v (%v), want %d", o, err, want)
+		}
+	}
+}
+
+// A write that is queued for the parent arrives at the shard that has the user now, once.
+func TestMovedWritesAreSentOn(t *testing.T) {
+	c := newTestCluster(t, 1, 1)
+	c.startAll()
+	n := c.nodes["n1"]
+	if err := n.Split(4); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "four shards", func() bool { return len(n.core.Load().established()) == 4 }, func() any { return n.document().Shards })
+	core := n.core.Load()
+	var writing sync.WaitGroup
+	for i := range 100 {
+		r := put(fmt.Sprint("u", i), "s", nextWeek)
+		writing.Add(1)
+		if _, err := core.shards[0].add(r, func(status fsm.Status, at ShardIndex, err error) {
+			defer writing.Done()
+			if err != nil || status != fsm.Created || at.Shard != core.shardOf(r.ID).number {
+				t.Errorf("%s: %v at %v, %v", r.ID, status, at, err)
+			}
+		}, false); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if writing.Wait(); c.count("n1", "s") != 100 {
+		t.Errorf("%d users, want 100", c.count("n1", "s"))
+	}
+}
+
+func FuzzTally(f *testing.F) {
+	known := newTitles(1, []string{"a", "b"})
+	f.Add((&tally{index: 7, titles: known, counts: []int64{3, 400}}).append(nil, 1))
+	f.Add((&tally{titles: newTitles(2, []string{"c"}), counts: []int64{1}}).append(nil, 1))
+	f.Add((&tally{titles: known, counts: []int64{1}}).append(nil, 1))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		given := fields{rest: data}
+		if got := given.tally(known); !given.damaged {
+			got.Counts(0, func(string, int64) {})
+			if again := (&fields{rest: got.append(nil, 1)}).tally(known); !reflect.DeepEqual(got, again) {
+				t.Errorf("%+v is read back as %+v", got, again)
+			}
+		}
+	})
+}

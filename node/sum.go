@@ -1,0 +1,83 @@
+package node
+
+import (
+	"errors"
+	"time"
+
+	"headcount/fsm"
+)
+
+// floor is, by shard, an entry that a read must include. It may be shorter than there are shards.
+type floor []uint64
+
+func (f floor) of(s *shard) uint64 {
+	if int(s.number) < len(f) {
+		return f[s.number]
+	}
+	return 0
+}
+
+// stamp says of which state of a shard an answer is.
+type stamp struct {
+	Index uint64 // at least
+	fsm.Shape
+}
+
+// errInFlux says that what was read of the shards does not add up, and will in a moment.
+var errInFlux = &Behind{"a segment is being replaced or a shard splits, and not all of that has reached this node: ask another node"}
+
+// stamped calls read, which reads of these counts, and says of which state.
+func stamped(of counted, read func(counted)) (stamp, error) {
+	if of == nil {
+		return stamp{}, errInFlux
+	}
+	at := stamp{of.Index(), of.Shape()}
+	if read(of); of.Shape() != at.Shape {
+		return at, errInFlux
+	}
+	return at, nil
+}
+
+// cover has shards read that hold every user once: those that the cluster began with, and the children of what was
+// read. All must have the same replacements, so that no sum has the old list of one and the new list of another.
+func (c *core) cover(least floor, read func(*shard) (stamp, error)) error {
+	all := fsm.Shape{Children: 1<<c.document.Birth.Shards - 1}
+	for number, s := range c.shards {
+		if !all.HasChild(number) {
+			if least.of(s) > 0 {
+				return errInFlux
+			}
+			continue
+		}
+		at, err := read(s)
+		if err != nil {
+			return err
+		}
+		if at.Index < least.of(s) || number > 0 && at.Replaced != all.Replaced || at.Children>>len(c.shards) != 0 {
+			return errInFlux
+		}
+		all = fsm.Shape{Replaced: at.Replaced, Children: all.Children | at.Children}
+	}
+	return nil
+}
+
+// coverCounts does that with what this node has in memory.
+func (c *core) coverCounts(least floor, read func(counted)) error {
+	return c.cover(least, func(s *shard) (stamp, error) { return stamped(s.counts(), read) })
+}
+
+// inFlux tells cheaply whether a sum would fail now.
+func (c *core) inFlux(least floor) error { return c.coverCounts(least, func(counted) {}) }
+
+// fresh waits until this node is as fresh as asked, and then reads, again and again while the shards are in flux.
+func fresh[T any](n *Node, r Read, read func(*core, floor) (T, error)) (result T, err error) {
+	least, err := n.await(r)
+	if err != nil {
+		return result, err
+	}
+	for began := time.Now(); ; time.Sleep(retryPause) {
+		if result, err = read(n.core.Load(), least); !errors.Is(err, errInFlux) || time.Since(began) > readTimeout {
+			return result, err
+		}
+	}
+}

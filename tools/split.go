@@ -1,0 +1,41 @@
+package tools
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"headcount/client"
+)
+
+// Split has shards split until there are so many, or one more if that is 0. It tells how far that is, and returns
+// how many there are in the end, in words.
+func Split(ctx context.Context, headcount *client.Client, total int, progress io.Writer) (string, error) {
+	status, err := headcount.Cluster(ctx)
+	if err != nil {
+		return "", err
+	}
+	if total = cmp.Or(total, len(status.Shards)+1); total < len(status.Shards) {
+		return "", fmt.Errorf("the cluster has %d shards already, and they never merge: nothing was changed", len(status.Shards))
+	}
+	if err := headcount.Split(ctx, total); err != nil {
+		return "", err
+	}
+	for told := ""; ; time.Sleep(changeLookEvery) {
+		if status, err = headcount.Cluster(ctx); err != nil {
+			return "", fmt.Errorf("the splits go on, see headcount status: %w", err)
+		}
+		done := slices.DeleteFunc(status.Shards, func(s client.ShardStatus) bool { return s.New })
+		if len(done) >= total {
+			return counted(len(done), "shard"), nil
+		}
+		if line := strings.Join(append([]string{fmt.Sprintf("%d of %d shards", len(done), total)}, changes(done)...), "; "); line != told {
+			fmt.Fprintln(progress, line)
+			told = line
+		}
+	}
+}
