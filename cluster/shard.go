@@ -102,13 +102,19 @@ func (s *State) Children() [][]int {
 	return children
 }
 
-// Widest returns the first of the shards with the largest share of the users.
-func (s *State) Widest() int {
+// Halvings returns, by shard, how many splits its users have gone through.
+func (s *State) Halvings() []int {
 	halved := make([]int, s.ShardCount())
 	for child := s.Birth.Shards; child < len(s.Shards); child++ {
 		halved[s.Shards[child].Parent]++
 		halved[child] = halved[s.Shards[child].Parent]
 	}
+	return halved
+}
+
+// Widest returns the first of the shards with the largest share of the users.
+func (s *State) Widest() int {
+	halved := s.Halvings()
 	return slices.Index(halved, slices.Min(halved))
 }
 

@@ -22,14 +22,15 @@ func (r *replica) firstSettings(ctx context.Context) bool {
 // replicateSettings proposes the cluster's settings to the shard if its machine has others. It reports
 // whether the machine has them now.
 func (r *replica) replicateSettings(ctx context.Context) bool {
-	state := r.node.cluster.State()
+	state := r.node.document()
+	halvings := state.Halvings()[r.shard] // so that splits do not multiply what outboxes may take of a disk
 	want := fsm.Settings{
 		Revision:       state.Revision,
 		SegmentsMax:    state.Settings.SegmentsMax,
-		OutboxBytesMax: state.Settings.OutboxBytesMax,
+		OutboxBytesMax: (state.Settings.OutboxBytesMax + 1<<halvings - 1) >> halvings, // rounded up: 0 would end the copy
 		HistoryPoints:  state.Settings.HistoryPoints,
 
-		OutboxWindowBytesMax: state.Settings.OutboxWindowBytesMax,
+		OutboxWindowBytesMax: state.Settings.OutboxWindowBytesMax >> halvings,
 		OutboxWindowSeconds:  state.Settings.OutboxWindowSeconds,
 	}
 	have := r.machine.Stats().Settings

@@ -97,6 +97,8 @@ func TestMovedWritesAreSentOn(t *testing.T) {
 	}
 	eventually(t, "four shards", func() bool { return len(n.core.Load().established()) == 4 }, func() any { return n.document().Shards })
 	core := n.core.Load()
+	settings := func() fsm.Settings { return core.shards[3].replica.Load().machine.Stats().Settings }
+	eventually(t, "each has a quarter of the outbox", func() bool { return settings().OutboxBytesMax == 1<<28 }, func() any { return settings() })
 	var writing sync.WaitGroup
 	for i := range 100 {
 		r := put(fmt.Sprint("u", i), "s", nextWeek)
