@@ -14,6 +14,9 @@ import (
 	"headcount/raftgroup"
 )
 
+// replicasDefault is what a new cluster takes if its file says nothing.
+const replicasDefault = 3
+
 func openSink(c config.Postgres, dir string, logger *slog.Logger) (*pgsink.Sink, error) {
 	if c.URL == "" {
 		logger.Warn("users are not copied to PostgreSQL: set postgres.url or " + config.PostgresURLEnv + " to change that")
@@ -27,6 +30,7 @@ func nodeOptions(c *config.Config, self config.Node, join string, peer net.Liste
 		Release: version(),
 		Self:    addresses(self), DataDir: self.Data, Listener: peer, Gossip: gossip,
 		Cluster: c.Cluster.Name, Shards: c.Cluster.Shards, BucketSeconds: int64(c.Cluster.BucketWidth / time.Second),
+		Replicas: min(replicasDefault, c.Cluster.VotersMax),
 		Settings: fileSettings(c, sink != nil), ParseSetting: parseSetting,
 		Join: join, VotersMax: c.Cluster.VotersMax, Zone: self.Zone, MoveRate: c.Cluster.MoveBytesPerSecond, MirrorAgeMax: c.Cluster.MirrorAgeMax,
 		WriteTimeout: c.Write.Timeout, QueueBytesMax: c.Write.QueueBytesMax, SkewMax: c.Tick.SkewMax,

@@ -125,14 +125,14 @@ func (n *Node) firstDocument(hellos []hello, now int64) (*cluster.Begin, error) 
 			ID: f.ID, Instance: hellos[i].Instance, HTTP: f.HTTP, Peer: f.Peer, Gossip: f.Gossip, State: cluster.Joining,
 		})
 	}
-	if slices.ContainsFunc(hellos, func(h hello) bool { return h.Version < versionPlacement }) {
+	b.Settings.Replicas = cmp.Or(b.Settings.Replicas, n.options.Replicas)
+	if b.Settings.Replicas == 0 || slices.ContainsFunc(hellos, func(h hello) bool { return h.Version < versionPlacement }) {
 		b.Settings.Growth = cluster.Growth{}
 		return b, nil
 	}
 	for i, h := range hellos {
 		b.Nodes[i].Zone = h.Zone
 	}
-	b.Settings.Replicas = cmp.Or(b.Settings.Replicas, min(replicasDefault, n.options.VotersMax))
 	b.Voters = cluster.FirstVoters(b.Nodes, b.Birth.Shards, b.Settings.Replicas)
 	return b, nil
 }

@@ -25,7 +25,7 @@ type testCluster struct {
 	shards    int
 	election  time.Duration // without a word from a leader; who hears from no majority steps down after half of it
 	founders  int
-	growth    cluster.Growth
+	replicas  int         // 0: there is no placement, as in clusters of earlier versions
 	addresses []Addresses // of the founders first
 	nodes     map[string]*Node
 	gossips   map[string]*cluster.Gossip
@@ -42,7 +42,7 @@ const steady = time.Second
 
 func newTestCluster(t testing.TB, founders, shards int) *testCluster {
 	c := &testCluster{
-		t: t, dir: t.TempDir(), shards: shards, founders: founders, election: 300 * time.Millisecond, growth: cluster.Growth{Replicas: 7},
+		t: t, dir: t.TempDir(), shards: shards, founders: founders, election: 300 * time.Millisecond,
 		nodes: make(map[string]*Node), gossips: make(map[string]*cluster.Gossip),
 	}
 	for i := range founders {
@@ -120,9 +120,9 @@ func (c *testCluster) open(a Addresses, join, data string, fatal func(error)) (*
 	n, err := Open(Options{
 		Release: "v1.2-" + a.ID,
 		Self:    a, DataDir: data, Listener: ln, Gossip: gossip,
-		Cluster: "test", Founders: c.addresses[:c.founders], Shards: c.shards, BucketSeconds: 60,
-		Settings: cluster.Settings{SegmentsMax: 1000, HistoryPoints: 400, OutboxBytesMax: 1 << 30, TickSchedule: "every minute", TickTimeZone: "UTC", Growth: c.growth},
-		Join:     join, VotersMax: 7, WriteTimeout: 5 * time.Second, QueueBytesMax: 8 << 20, SkewMax: time.Second, MirrorAgeMax: time.Minute,
+		Cluster: "test", Founders: c.addresses[:c.founders], Shards: c.shards, Replicas: c.replicas, BucketSeconds: 60,
+		Settings: cluster.Settings{SegmentsMax: 1000, HistoryPoints: 400, OutboxBytesMax: 1 << 30, TickSchedule: "every minute", TickTimeZone: "UTC"},
+		Join:     join, VotersMax: 7, WriteTimeout: 5 * time.Second, QueueBytesMax: 8 << 20, SkewMax: time.Second,
 		Raft: raftgroup.Config{
 			HeartbeatTimeout: c.election, ElectionTimeout: c.election, LeaderLeaseTimeout: c.election / 2,
 			SnapshotBytes: 64 << 20, TrailingBytes: 1 << 20, DiskStallMax: time.Minute, LogStore: raftgroup.LogInWAL,

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -80,7 +81,7 @@ func (s *shard) keepMirror(ctx context.Context) {
 		if answered.Before(round) {
 			pause(ctx, mirrorEvery)
 		}
-		m.tooOld.Store(r == nil && time.Since(answered) > n.options.MirrorAgeMax)
+		m.tooOld.Store(r == nil && time.Since(answered) > cmp.Or(n.options.MirrorAgeMax, math.MaxInt64))
 	}
 }
 

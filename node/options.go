@@ -41,6 +41,7 @@ type Options struct {
 	Founders      []Addresses
 	Shards        int
 	BucketSeconds int64
+	Replicas      int // unless Settings say; 0: every node holds every shard
 	// Settings are what this node's configuration says. The cluster group's
 	// leader replicates its own.
 	Settings cluster.Settings
@@ -54,7 +55,7 @@ type Options struct {
 	QueueBytesMax int
 	MemoryLimit   int64         // bytes of this process; 0: none
 	MoveRate      int64         // bytes per second of the snapshots that this node sends; 0: any
-	MirrorAgeMax  time.Duration // after which counts are refused if no replica of a shard answers
+	MirrorAgeMax  time.Duration // after which counts are refused if no replica of a shard answers; 0: never
 	SkewMax       time.Duration
 	Raft          raftgroup.Config
 	// Schedule parses a schedule in a time zone.

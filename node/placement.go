@@ -10,9 +10,6 @@ import (
 	"headcount/cluster"
 )
 
-// replicasDefault is what a new cluster takes if its file says nothing.
-const replicasDefault = 3
-
 var errNotPlaced = &Refused{"every node of this cluster holds every shard, and nothing was changed: set cluster.replicas first"}
 
 func (n *Node) isPlaced() bool { return n.document().IsPlaced() }

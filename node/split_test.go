@@ -20,7 +20,7 @@ import (
 func TestReadsStayExactThroughSplits(t *testing.T) {
 	const users, shards = 300, 6
 	c := newTestCluster(t, 3, 1)
-	c.growth.Replicas, c.election = 1, steady
+	c.replicas, c.election = 1, steady
 	c.startAll()
 	writeList := func(n *Node, title string) ([]ShardIndex, error) {
 		var records []fsm.Record
@@ -90,6 +90,7 @@ func wantEveryRead(t *testing.T, n *Node, r Read, title string, want int64) {
 // A write that is queued for the parent arrives at the shard that has the user now, once.
 func TestMovedWritesAreSentOn(t *testing.T) {
 	c := newTestCluster(t, 1, 1)
+	c.replicas = 1
 	c.startAll()
 	n := c.nodes["n1"]
 	if err := n.Split(4); err != nil {
@@ -131,4 +132,26 @@ func FuzzTally(f *testing.F) {
 			}
 		}
 	})
+}
+
+// Four nodes that hold everything keep two replicas of each shard from some moment on.
+func TestAnExistingClusterGetsAPlacement(t *testing.T) {
+	c := newTestCluster(t, 4, 2)
+	c.startAll()
+	for i := range 20 {
+		if _, _, err := c.nodes["n1"].Write(put(fmt.Sprint("u", i), "s", nextWeek)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, n := range c.nodes {
+		file := n.options.Settings
+		file.Replicas = 2
+		n.TakeFile(file)
+	}
+	for id, n := range c.nodes {
+		eventually(t, id+" holds one shard", func() bool { return len(n.core.Load().replicas()) == 1 }, func() any { return n.document().Shards })
+		if got := c.count(id, "s"); got != 20 {
+			t.Errorf("%s counts %d users, want 20", id, got)
+		}
+	}
 }
