@@ -8,8 +8,9 @@ import (
 
 // Load is what placement knows beside the document.
 type Load struct {
-	Free  map[string]int64 // bytes of memory, of the nodes that can take a replica now
-	Bytes map[int]int64    // by shard
+	Free       map[string]int64 // bytes of memory, of the nodes that can take a replica now
+	Bytes      map[int]int64    // by shard
+	Leaderless map[int]bool     // shards, which cannot move
 }
 
 // Plan returns the next moves: at most one for each shard, and one replica for each node to receive, those under
@@ -47,6 +48,23 @@ func FirstVoters(nodes []Node, shards, replicas int) (voters [][]string) {
 	return voters
 }
 
+// Stranded returns a shard of a node that no other could take if that one left.
+func Stranded(s *State, load Load, id string) (shard int, ok bool) {
+	s = s.clone()
+	_ = s.mark(id, Leaving) // whoever cannot leave is told so then
+	p := newPlanner(s, load)
+	for _, held := range p.shards {
+		if i := slices.Index(s.Shards[held.number].Voters, id); i >= 0 && len(held.voters) <= p.replicas {
+			to := p.best(held, held.voters[i])
+			if to == nil {
+				return held.number, true
+			}
+			to.free -= held.bytes
+		}
+	}
+	return 0, false
+}
+
 // planner has the placement as it will be when all moves are over.
 type planner struct {
 	nodes    []*plannedNode // by ID
@@ -62,6 +80,7 @@ type plannedNode struct {
 	gone      bool // leaving or silent
 	leaving   bool
 	up        bool // and not gone
+	answers   bool
 	receiving bool
 	free      int64
 	shards    []*plannedShard
@@ -81,22 +100,23 @@ func newPlanner(s *State, load Load) *planner {
 		n := s.Nodes[id]
 		free, up := load.Free[id]
 		gone := n.State == Leaving || n.Silent
-		byID[id] = &plannedNode{id: id, zone: n.Zone, gone: gone, leaving: n.State == Leaving, up: up && !gone, free: free}
+		byID[id] = &plannedNode{id: id, zone: n.Zone, gone: gone, leaving: n.State == Leaving, up: up && !gone, answers: up, free: free}
 		p.nodes = append(p.nodes, byID[id])
 		if n.State != Leaving {
 			p.replicas = min(p.replicas+1, s.Settings.Replicas)
 		}
 	}
 	for number, placed := range s.Shards {
-		shard := &plannedShard{number: number, bytes: load.Bytes[number], busy: placed.IsMoving() || s.isPinned(number)}
+		shard := &plannedShard{number: number, bytes: load.Bytes[number]}
+		stuck := false // its move would never end
 		for _, id := range placed.Voters {
 			n := byID[id]
 			shard.voters, n.shards = append(shard.voters, n), append(n.shards, shard)
+			arrives := slices.Contains(placed.Arriving, id)
+			n.receiving = n.receiving || arrives && !load.Leaderless[number]
+			stuck = stuck || n.gone && (arrives || !n.answers)
 		}
-		for _, id := range placed.Arriving {
-			byID[id].receiving = true
-			shard.busy = shard.busy && !byID[id].gone // that move would never end
-		}
+		shard.busy = placed.IsMoving() && !stuck || s.isPinned(number) || load.Leaderless[number]
 		shard.voters[0].leads++
 		p.shards = append(p.shards, shard)
 	}
@@ -121,7 +141,8 @@ func (s *plannedShard) fits(n *plannedNode) bool {
 func (s *plannedShard) worst() *plannedNode {
 	return slices.MaxFunc(s.voters, func(a, b *plannedNode) int {
 		return cmp.Or(
-			compareBool(a.gone && a.receiving, b.gone && b.receiving), compareBool(a.leaving, b.leaving), compareBool(a.gone, b.gone),
+			compareBool(a.gone && a.receiving, b.gone && b.receiving), compareBool(a.gone && !a.answers, b.gone && !b.answers),
+			compareBool(a.leaving, b.leaving), compareBool(a.gone, b.gone),
 			s.crowd(a, a)-s.crowd(b, b), compareBool(b.up, a.up), len(a.shards)-len(b.shards), compareBool(b == s.voters[0], a == s.voters[0]))
 	})
 }
@@ -161,6 +182,8 @@ func (p *planner) repair() {
 		case from.gone || s.crowd(from, from) > 0:
 			if to := p.best(s, from); to != nil && (from.gone || s.crowd(to, from) < s.crowd(from, from)) {
 				p.move(s, from, to)
+			} else if from.leaving && !from.answers && len(s.voters) > 1 { // its vote is lost anyway
+				p.move(s, from, nil)
 			}
 		}
 	}

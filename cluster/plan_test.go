@@ -137,7 +137,13 @@ func TestAThousandNodesComeAndGo(t *testing.T) {
 		for range 5 {
 			for range s.random.IntN(20) {
 				up := slices.Sorted(maps.Keys(s.load.Free))
-				s.lose(up[s.random.IntN(len(up))])
+				id := up[s.random.IntN(len(up))]
+				losesMajority := func(shard Shard) bool {
+					return shard.IsOn(id) && slices.ContainsFunc(shard.Voters, func(v string) bool { return s.Nodes[v].Silent })
+				}
+				if !slices.ContainsFunc(s.Shards, losesMajority) {
+					s.lose(id)
+				}
 			}
 			for range s.random.IntN(20) {
 				s.add(zones[s.random.IntN(len(zones))])
@@ -231,4 +237,44 @@ func TestASplitPinsParentAndChild(t *testing.T) {
 			t.Fatal("a repeated split was taken")
 		}
 	}
+}
+
+// It may have lost its vote to heal, and the move would wait for that.
+func TestAMoveDoesNotWaitForASilentVoter(t *testing.T) {
+	s := simulate(t, 3, 1, "")
+	s.must(s.move(Move{0, []string{"n0001", "n0003", s.add("")}}))
+	s.lose("n0003")
+	if moves := Plan(s.State, s.load); len(moves) != 1 || !slices.Equal(moves[0].Voters, []string{"n0001", "n0004", "n0002"}) {
+		t.Errorf("%+v", moves)
+	}
+}
+
+func TestAShardWithoutALeaderHoldsUpNoOther(t *testing.T) {
+	s := simulate(t, 3, 2, "")
+	s.must(s.move(Move{0, []string{"n0001", "n0002", s.add("")}}))
+	s.load.Leaderless = map[int]bool{0: true}
+	s.lose("n0002")
+	if moves := Plan(s.State, s.load); len(moves) != 1 || moves[0].Shard != 1 {
+		t.Errorf("%+v", moves)
+	}
+}
+
+func TestLeavingWithoutRoom(t *testing.T) {
+	s := simulate(t, 3, 2, "")
+	s.load.Bytes = map[int]int64{0: 60, 1: 60}
+	if _, stranded := Stranded(s.State, s.load, "n0001"); stranded {
+		t.Error("two nodes need no third replica")
+	}
+	spare := s.add("")
+	if shard, stranded := Stranded(s.State, s.load, "n0001"); !stranded || shard != 1 {
+		t.Error("the fourth node has room for one shard only")
+	}
+	s.load.Free[spare] = 0
+	s.lose("n0001")
+	s.must(s.mark("n0001", Leaving))
+	for _, m := range Plan(s.State, s.load) {
+		s.must(s.move(m))
+	}
+	s.run()
+	s.must(s.removeNode("n0001"))
 }

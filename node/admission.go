@@ -69,6 +69,9 @@ func (n *Node) leave(ctx context.Context, id string) error {
 	if alive := len(rest) - len(silent); alive < len(rest)/2+1 && !slices.Contains(silent, id) {
 		return refused("without node %s only %d of %d voters would be alive, which is no majority: bring the others back first", id, alive, len(rest))
 	}
+	if err := n.checkWayOut(state, id, silent); err != nil {
+		return err
+	}
 	return n.command(ctx, cluster.Command{MarkLeaving: id})
 }
 

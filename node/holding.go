@@ -75,7 +75,12 @@ func (s *shard) hold(ctx context.Context, r *replica) (err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	n.done.Go(func() {
-		n.awaitCore(ctx, func(c *core) bool { return !s.isHere(c) })
+		n.awaitCore(ctx, func(c *core) bool {
+			if s.isHere(c) {
+				s.replica.Load().kept.Store(c.document.Revision)
+			}
+			return !s.isHere(c)
+		})
 		cancel()
 	})
 	for {

@@ -39,6 +39,7 @@ type report struct {
 	NotReady []string               `json:"notReady,omitempty"` // why it cannot serve
 	Groups   map[string]groupReport `json:"groups"`             // by name
 
+	Zone        string        `json:"zone,omitempty"`
 	MemoryLimit int64         `json:"memoryLimit,omitempty"`
 	LogTime     time.Duration `json:"logTime,omitempty"` // see [Node.logTime]
 }
@@ -53,6 +54,7 @@ type groupReport struct {
 	Replica  *Replica       `json:"replica,omitempty"`
 	Shared   *digestAt      `json:"shared,omitempty"` // see [digests]
 	Copied   *Copied        `json:"copied,omitempty"` // from shard leaders
+	Kept     uint64         `json:"kept,omitempty"`   // see [replica.kept]
 	LastTick int64          `json:"lastTick,omitempty"`
 }
 

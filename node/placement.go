@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"headcount/cluster"
@@ -29,11 +30,12 @@ func (n *Node) place(ctx context.Context, heard map[string]time.Time) {
 		n.try(ctx, cluster.Command{Move: &m}, "a shard is to move", "move", m)
 	}
 	s := n.cluster.State()
+	_, splitting := s.Splitting() // then more may come
 	for id, node := range s.Nodes {
 		_, up := load.Free[id]
 		receives := slices.ContainsFunc(s.Shards, func(shard cluster.Shard) bool { return slices.Contains(shard.Arriving, id) })
 		holds := slices.ContainsFunc(s.Shards, func(shard cluster.Shard) bool { return shard.IsOn(id) })
-		n.advanceNode(ctx, node, up && !receives, !holds)
+		n.advanceNode(ctx, node, up && !receives && !splitting, !holds)
 	}
 }
 
@@ -55,17 +57,21 @@ func (n *Node) markSilent(ctx context.Context, heard map[string]time.Time) {
 	}
 }
 
-// load returns the size of each shard, and the room of the nodes that follow the cluster's document.
+// load returns what [cluster.Plan] needs. It is not known while a node's zone is on its way into the document.
 func (n *Node) load() (load cluster.Load, known bool) {
 	c := n.core.Load()
 	if c == nil {
 		return load, false
 	}
-	load = cluster.Load{Free: make(map[string]int64), Bytes: c.usedBytes()}
+	load = cluster.Load{Free: make(map[string]int64), Bytes: c.usedBytes(), Leaderless: make(map[int]bool)}
+	for number, s := range c.shards {
+		load.Leaderless[number] = s.silence() > reportFreshFor
+	}
 	limits := map[string]int64{n.options.Self.ID: n.options.MemoryLimit}
-	for id := range c.document.Nodes {
+	known = c.document.Nodes[n.options.Self.ID].Zone == n.options.Zone
+	for id, node := range c.document.Nodes {
 		if r, heard := n.peers.latest(id); heard && r.Groups[n.group.Name()].Applied > 0 {
-			limits[id] = r.MemoryLimit
+			limits[id], known = r.MemoryLimit, known && r.Zone == node.Zone
 		}
 	}
 	for id, limit := range limits {
@@ -74,7 +80,22 @@ func (n *Node) load() (load cluster.Load, known bool) {
 			load.Free[id] = n.options.budgetFor(limit, shards+1) - used
 		}
 	}
-	return load, true
+	return load, known
+}
+
+// checkWayOut refuses that a node leaves whose replicas could not move: leaving cannot be taken back.
+func (n *Node) checkWayOut(s *cluster.State, id string, silent []string) error {
+	for number, shard := range s.Shards {
+		missing := slices.DeleteFunc(slices.Clone(shard.Voters), func(v string) bool { return !slices.Contains(silent, v) })
+		if shard.IsOn(id) && !shard.IsMoving() && 2*len(missing) >= len(shard.Voters) {
+			return refused("shard %d has no majority without %s: start what is missing; if it is lost for good, see headcount recover", number, strings.Join(missing, ", "))
+		}
+	}
+	load, _ := n.load()
+	if shard, stranded := cluster.Stranded(s, load, id); stranded && !slices.Contains(silent, id) {
+		return refused("no other node that answers has room for shard %d: start or add one first, or lower cluster.replicas", shard)
+	}
+	return nil
 }
 
 // keepServers keeps the group's configuration, and its leader, as the document says, and tells the cluster when a
@@ -85,7 +106,8 @@ func (r *replica) keepServers(ctx context.Context) {
 		c := n.core.Load()
 		placed := c.placed[r.shard]
 		servers := reconciler{
-			group: r.group, self: r.self, want: placed.Voters, preferred: placed.Voters[0], keepsCount: c.document.IsPlaced(), peers: n.peers, logger: r.logger,
+			group: r.group, self: r.self, want: placed.Voters, preferred: placed.Voters[0], revision: placed.Revision,
+			keepsCount: c.document.IsPlaced(), peers: n.peers, logger: r.logger,
 		}
 		switch done := servers.isDone(); {
 		case placed.New || done && placed.IsMoving() && c.document.IsPlaced():

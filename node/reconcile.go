@@ -27,6 +27,7 @@ type reconciler struct {
 	self       string
 	want       []string // the nodes that shall vote
 	preferred  string   // the node that shall lead, "" for any
+	revision   uint64   // of the document that asks for them
 	keepsCount bool     // no voter is removed while that would leave fewer than are wanted
 	peers      *peers
 	logger     *slog.Logger
@@ -79,10 +80,11 @@ func (r reconciler) isDone() bool {
 // changed anything.
 func (r reconciler) admit(ctx context.Context, id string, servers []raft.Server) bool {
 	s, present := server(servers, id)
+	theirs, _ := r.peers.latest(id)
 	switch {
 	case !present:
 		return r.change(ctx, "added as nonvoter", id, r.group.AddNonvoter)
-	case s.Suffrage != raft.Voter && r.caughtUp(id):
+	case s.Suffrage != raft.Voter && theirs.Groups[r.group.Name()].Kept >= r.revision && r.caughtUp(id):
 		return r.change(ctx, "made voter", id, r.group.AddVoter)
 	}
 	return false

@@ -81,7 +81,7 @@ func (s *survivors) load(shard int) (furthest *fsm.Machine, err error) {
 	if split, ok := s.document.Splitting(); ok && split.Child == shard {
 		furthest = s.half
 	}
-	failure := fmt.Errorf("shard %d is not here", shard)
+	failure, partly := fmt.Errorf("shard %d is not here", shard), false
 	for _, who := range s.nodes {
 		if !raftgroup.Exists(filepath.Join(who.dir, "groups"), name) {
 			continue
@@ -94,11 +94,14 @@ func (s *survivors) load(shard int) (furthest *fsm.Machine, err error) {
 		if err := raftgroup.Replay(offlineGroup(s.options, who.dir, name, spooling{m})); err != nil {
 			failure = err
 		} else if furthest == nil || m.Index() > furthest.Index() {
-			furthest = m
+			furthest, partly = m, slices.Contains(placed.Arriving, who.ID)
 		}
 	}
 	if furthest == nil {
 		return nil, fmt.Errorf("%w: take another node, add a copy of the data directory of one of %s with --with, or restore a backup", failure, strings.Join(placed.Nodes(), ", "))
+	}
+	if partly {
+		s.options.Logger.Warn("this replica was still being copied, and may lack most of the shard: add another's data directory with --with", "shard", shard, "nodes", placed.Nodes())
 	}
 	for _, child := range s.document.Children()[shard] {
 		if !furthest.Shape().HasChild(child) {

@@ -21,8 +21,12 @@ type replica struct {
 	propose *proposer
 	logger  *slog.Logger
 
+	// kept is a revision of the document such that no earlier one will have this replica deleted. A node whose
+	// document lags may still have the replica from before a shard moved away and back: that one must not vote.
+	kept atomic.Uint64
+
 	told      lastTally
-	submitted atomic.Int64 // writes, since askForSplits last looked
+	submitted atomic.Int64 // writes that were applied since askForSplits last looked
 	halving   bool         // the entry that is being applied is a split; belongs to Apply
 	halved    wakeup
 
@@ -45,8 +49,9 @@ type replica struct {
 
 // submit gives a batch to the proposer, see [proposer.submit].
 func (r *replica) submit(ctx context.Context, b fsm.Batch) (delivery, error) {
-	r.submitted.Add(int64(b.Count))
-	return r.propose.submit(ctx, b)
+	d, err := r.propose.submit(ctx, b)
+	r.submitted.Add(int64(len(d.statuses)))
+	return d, err
 }
 
 // run takes part in the shard until ctx ends, or the replica stops.

@@ -10,7 +10,7 @@ import (
 func (n *Node) report() report {
 	r := report{clockReport: n.clock.report(), Node: n.options.Self.ID, Instance: n.who.Instance, Groups: make(map[string]groupReport)}
 	r.Version, r.Process, r.Peer = version, n.process, n.options.Self.Peer
-	r.Release = n.options.Release
+	r.Release, r.Zone = n.options.Release, n.options.Zone
 	if n.options.Notices != nil {
 		r.Notices = n.options.Notices()
 	}
@@ -33,7 +33,7 @@ func (n *Node) report() report {
 			g := reportGroup(replica.group)
 			g.Settled, g.Shared = settled, replica.digests.shared.Load()
 			status, copied, lastTick := replica.status(g.Role)
-			g.Replica, g.LastTick = &status, lastTick
+			g.Replica, g.LastTick, g.Kept = &status, lastTick, replica.kept.Load()
 			if g.Role == raftgroup.Leader {
 				switch {
 				case n.options.CopyFailure != nil:

@@ -48,6 +48,9 @@ func (n *Node) Set(key, value string) error {
 	if err != nil {
 		return &Invalid{err.Error()}
 	}
+	if !cluster.IsGrowthKey(key) {
+		in.Growth = cluster.Growth{} // nodes of version 3 refuse a command that has it
+	}
 	ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
 	defer cancel()
 	if err := n.checkMajority(ctx); err != nil {

@@ -17,6 +17,8 @@ const (
 	membershipBytes = 13
 	// splitRateOver is for how long a rate is measured: a burst splits no shard.
 	splitRateOver = 10 * time.Second
+	// splitRateBytesMin keeps a few busy users, whose rate no split halves, from splitting a shard again and again.
+	splitRateBytesMin = 512 << 10
 )
 
 // Split has the shards with the most users split until there are so many. It returns when the cluster has noted
@@ -33,7 +35,26 @@ func (n *Node) Split(shards int) error {
 	if !n.isPlaced() {
 		return errNotPlaced
 	}
+	if err := n.checkRoomFor(shards); err != nil {
+		return err
+	}
 	return n.propose(ctx, cluster.Command{ShardsMin: shards})
+}
+
+// checkRoomFor refuses a number of shards that would make the memory of nodes like this one full: each needs some of
+// its own.
+func (n *Node) checkRoomFor(shards int) error {
+	c, all := n.core.Load(), int64(0)
+	for _, bytes := range c.usedBytes() {
+		all += bytes
+	}
+	nodes := len(c.document.Nodes)
+	held := (shards*min(c.document.Settings.Replicas, nodes) + nodes - 1) / nodes
+	used, budget := all*int64(held)/int64(shards), n.options.budgetFor(n.options.MemoryLimit, held)
+	if n.options.MemoryLimit > 0 && shards > len(c.shards) && used > budget {
+		return refused("with %d shards a node would have %d MiB of memberships, and room for %d: nothing was split. Add nodes or memory first", shards, used>>20, budget>>20)
+	}
+	return nil
 }
 
 // askForSplits has the shard split when it is too large or too busy, until ctx ends. This node leads it.
@@ -46,9 +67,12 @@ func (r *replica) askForSplits(ctx context.Context) {
 			rate, since = int64(float64(r.submitted.Swap(0))/passed.Seconds()), time.Now()
 		}
 		c := r.node.core.Load()
+		if len(c.children[r.shard]) != bits.OnesCount64(r.machine.Shape().Children) {
+			return // it is about to be half as large
+		}
 		at, bytes := c.document.Settings, r.machine.Stats().Memberships*membershipBytes
-		due := at.SplitBytes > 0 && bytes >= at.SplitBytes || at.SplitRate > 0 && rate >= at.SplitRate
-		if !due || !c.document.CanSplit(int(r.shard)) || len(c.children[r.shard]) != bits.OnesCount64(r.machine.Shape().Children) {
+		due := at.SplitBytes > 0 && bytes >= at.SplitBytes || at.SplitRate > 0 && rate >= at.SplitRate && bytes >= splitRateBytesMin
+		if !due || !c.document.CanSplit(int(r.shard)) || r.node.checkRoomFor(len(c.shards)+1) != nil {
 			return
 		}
 		if err := r.node.propose(ctx, cluster.Command{Split: &cluster.Split{Parent: int(r.shard), Child: len(c.shards)}}); err != nil {
@@ -126,7 +150,7 @@ func (r *replica) tidyAfterSplits() {
 
 // sendOn sends the writes of a batch whose users have moved to the shards that have them now, and waits for them.
 func (s *shard) sendOn(b *batch) {
-	ctx, cancel := context.WithTimeout(s.node.ctx, s.node.options.WriteTimeout)
+	ctx, cancel := context.WithDeadline(s.node.ctx, b.due)
 	defer cancel()
 	var records []fsm.Record
 	var positions []int

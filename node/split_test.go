@@ -155,3 +155,28 @@ func TestAnExistingClusterGetsAPlacement(t *testing.T) {
 		}
 	}
 }
+
+// A shard moves away from a node and back while that node does not follow the document. It would delete its replica
+// when it does.
+func TestAReplicaThatMayBeDeletedGetsNoVote(t *testing.T) {
+	c := newTestCluster(t, 3, 1)
+	c.replicas, c.election = 3, steady
+	c.startAll()
+	n, late := c.nodes["n1"], c.nodes["n3"]
+	placed := func() cluster.Shard { return n.document().Shard(0) }
+	await := func(what string, f func() bool) { eventually(t, what, f, func() any { return placed() }) }
+	group := n.core.Load().shards[0].replica.Load().group
+	await("n1 leads", func() bool { return !placed().New && group.IsLeader() })
+	late.renewing.Lock()
+	follow := sync.OnceFunc(late.renewing.Unlock)
+	defer follow()
+	if err := n.propose(t.Context(), cluster.Command{Move: &cluster.Move{Voters: []string{"n1", "n2"}}}); err != nil {
+		t.Fatal(err)
+	}
+	await("n3 is added again", func() bool { return len(placed().Arriving) == 1 && len(group.Servers()) == 3 })
+	if time.Sleep(4 * reconcileEvery); len(group.Voters()) != 2 {
+		t.Error("n3 votes")
+	}
+	follow()
+	await("n3 votes", func() bool { return placed().StaysOn("n3") })
+}

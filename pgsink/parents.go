@@ -18,12 +18,15 @@ func (r *run) awaitParents(ctx context.Context) error {
 		read := func(ctx context.Context) error {
 			return r.sink.pool.QueryRow(ctx, sql, r.stream.Incarnation, int32(shard)).Scan(&theirs)
 		}
-		for {
+		for looks := 1; ; looks++ {
 			if err := r.sink.roundTrip(ctx, read); err != nil {
 				return fmt.Errorf("read the cursor of shard %d, which this one was split from: %w", shard, err)
 			}
 			if theirs.index() >= index {
 				break
+			}
+			if looks%int(time.Minute/parentsEvery) == 0 {
+				r.logger.Warn("the copy waits for that of the shard which this one was split from", "parent", shard, "cursor", theirs.index(), "until", index)
 			}
 			sleep(ctx, parentsEvery)
 		}
