@@ -32,9 +32,12 @@ func (n *Node) place(ctx context.Context, heard map[string]time.Time) {
 	s := n.cluster.State()
 	_, splitting := s.Splitting() // then more may come
 	for id, node := range s.Nodes {
-		_, up := load.Free[id]
-		receives := slices.ContainsFunc(s.Shards, func(shard cluster.Shard) bool { return slices.Contains(shard.Arriving, id) })
-		holds := slices.ContainsFunc(s.Shards, func(shard cluster.Shard) bool { return shard.IsOn(id) })
+		free, up := load.Free[id]
+		receives, holds := false, false
+		for number, shard := range s.Shards {
+			needsIt := len(shard.Voters) < s.Settings.Replicas && !shard.IsOn(id) && load.Bytes[number] <= free
+			receives, holds = receives || needsIt || slices.Contains(shard.Arriving, id), holds || shard.IsOn(id)
+		}
 		n.advanceNode(ctx, node, up && !receives && !splitting, !holds)
 	}
 }

@@ -31,6 +31,8 @@ func (n *Node) Ready() (ready bool, reasons []string) {
 		reasons = append(reasons, "this node has left the cluster")
 	case state.State == cluster.Leaving:
 		reasons = append(reasons, "this node is leaving the cluster")
+	case state.State == cluster.Joining && c.document.IsPlaced() && !slices.Contains(c.document.Birth.Founders, cluster.Founder{ID: state.ID, Instance: state.Instance}):
+		reasons = append(reasons, "this node is joining, and does not have its shards yet")
 	}
 	if problems := n.clock.problems(n.cluster.State()); problems.unready != "" {
 		reasons = append(reasons, problems.unready)

@@ -89,11 +89,11 @@ func TestOutage(t *testing.T) {
 	c.start(joined, "--join", c.nodes[0].peer)
 	c.waitReady(joined)
 	waitFullReplica(t, joined)
-	wantInstalled(t, joined, c.shards())
 	r.use(c.nodes[0], c.nodes[1], joined)
 	change(t, c.nodes[0], "leave", map[string]string{"id": gone.id})
 	remaining := []*node{c.nodes[0], c.nodes[1], joined}
 	waitGone(t, remaining, gone.id)
+	wantInstalled(t, joined, c.shards())
 	c.endNode(gone)
 	at(100)
 	writes, slowest := r.stop()

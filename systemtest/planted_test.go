@@ -77,6 +77,21 @@ var plantedBugs = []plantedBug{
 		file: "pgsink/flush.go", old: "int64(f.from), int64(f.to)}", new: "int64(f.from), int64(f.from)}",
 		test: "./pgsink",
 	},
+	{
+		name: "after a split, the child copies before its parent",
+		file: "pgsink/parents.go", old: "if theirs.index() >= index {", new: "if theirs.index() >= index*0 {",
+		test: "./systemtest -run TestPostgresFollowsSplitsInOrder",
+	},
+	{
+		name: "during a split, the child's users count twice",
+		file: "node/sum.go", old: "Children: 1<<c.document.Birth.Shards - 1", new: "Children: 1<<len(c.shards) - 1",
+		test: "./node -run TestASumHasEveryUserOnce",
+	},
+	{
+		name: "after a split, the parent takes the child's writes",
+		file: "fsm/apply.go", old: "&& u.record.Op.hasUser() {", new: "&& u.record.Op == OpErase {",
+		test: "./fsm -run TestSplitShardsAddUp",
+	},
 }
 
 // TestPlantedBugs plants each bug in a copy of the source, and wants the test that is named there
