@@ -97,3 +97,15 @@ func TestBadRequestsAreRefused(t *testing.T) {
 		t.Errorf("a handler panicked: %s", log)
 	}
 }
+
+func TestSplitTakesOneNumber(t *testing.T) {
+	s := serve(t, newTown(), Options{})
+	for body, want := range map[string]int{
+		`{"shards":4}`: 200, ` { "shards" : 4 } `: 200,
+		`{}`: 400, `{"shards":`: 400, `{"shards":"4`: 400, `{"shards":"4"}`: 400, `{"shards":1.5}`: 400, `{"shard":4}`: 400, `{"shards":4,"shards":4}`: 400,
+	} {
+		if got := s.do(t, "POST", "/cluster/split", body); got.status != want {
+			t.Errorf("%s: %v, want %d", body, got, want)
+		}
+	}
+}

@@ -13,6 +13,7 @@ import (
 const (
 	keyNodeID  = "id"
 	keyAddress = "address"
+	keyShards  = "shards"
 
 	nodeIDBytesMax  = 64
 	addressBytesMax = 300 // a host name of 253 bytes, a colon and a port
@@ -20,6 +21,7 @@ const (
 	reasonJoinKey  = "there is an unknown key: the keys are id and address, written exactly so"
 	reasonLeaveKey = "there is an unknown key: the only key is id, written exactly so"
 	reasonNodeID   = "must be 1 to 64 of a-z A-Z 0-9 . _ - and neither . nor .. : give the id of the node's own configuration"
+	reasonShards   = `say how many shards the cluster is to have, like {"shards":4}`
 	reasonAddress  = "must be host:port, with a port from 1 to 65535: give the node's peer address"
 )
 
@@ -89,13 +91,24 @@ func (x *exchange) postSplit() {
 	if !x.openBody(x.server.options.BodyBytesMax) || !x.readText() {
 		return
 	}
-	var given map[string]int
-	if json.Unmarshal(x.text, &given) != nil || len(given) != 1 || given["shards"] == 0 {
-		x.problem(problemBadRequest, `say how many shards the cluster is to have, like {"shards":4}: nothing was split`)
+	shards, s := 0, scanner{data: x.text}
+	s.object(func(key []byte) {
+		start := s.at
+		s.once(keyShards, shards != 0)
+		s.skipValue(0)
+		if shards, _ = strconv.Atoi(string(s.data[start:s.at])); string(key) != keyShards || shards == 0 {
+			s.failAt(start, "", reasonShards)
+		}
+	})
+	if shards == 0 {
+		s.fail("", reasonShards)
+	}
+	if s.failed() {
+		x.problem(problemBadRequest, s.fault.text())
 		return
 	}
-	x.subject = strconv.Itoa(given["shards"])
-	if err := x.server.service.Split(given["shards"]); err != nil {
+	x.subject = strconv.Itoa(shards)
+	if err := x.server.service.Split(shards); err != nil {
 		x.failure(err, problemUnknown)
 		return
 	}

@@ -16,7 +16,8 @@ type ClusterStatus struct {
 	Shards     []ShardStatus   `json:"shards"`
 	Tick       TickStatus      `json:"tick"`
 	Postgres   PostgresStatus  `json:"postgres"`
-	Warnings   []string        `json:"warnings"` // what is wrong with the nodes' clocks
+	Warnings   []string        `json:"warnings"`  // what is wrong with the nodes' clocks
+	Placement  []string        `json:"placement"` // and with where the shards are
 
 	Settings map[string]string `json:"settings"` // the replicated ones, by their keys in cluster.yml
 }

@@ -68,14 +68,17 @@ type frozenShards struct {
 func (f *frozenShards) take(c *core, least floor) (cluster.State, error) {
 	f.tell(frozenRelease)
 	f.at = nil
-	if _, splitting := c.document.Splitting(); splitting {
-		return cluster.State{}, errInFlux
+	needed := make(floor, len(c.shards))
+	copy(needed, least)
+	for number := range c.established() {
+		needed[number] = max(needed[number], 1)
 	}
-	err := freezeQuery.askAll(context.Background(), c, least, f.backup, func(node string) { f.at = append(f.at, node) })
-	if err == nil && len(f.at) < len(c.shards) {
-		err = errInFlux
+	err := freezeQuery.askAll(context.Background(), c, needed, f.backup, func(node string) { f.at = append(f.at, node) })
+	document := *c.document
+	if document.IsPlaced() {
+		document.Shards = document.Shards[:len(f.at)] // without a child that its parent has not made yet
 	}
-	return *c.document, err
+	return document, err
 }
 
 func (f *frozenShards) call(shard int, what uint64) ([]byte, error) {

@@ -60,7 +60,7 @@ func (n *Node) waitsForFounders(hellos []hello, errs []error) (why string) {
 			return fmt.Sprintf("node %s is in a cluster that it has not loaded yet", h.ID)
 		case h.Known != "" && h.Known != n.who.Instance:
 			return fmt.Sprintf("refused: node %s is in a cluster that knows this node's id with another data directory. "+
-				"Was the disk lost? Let %s leave the cluster (POST /cluster/leave), then start it with --join", h.ID, n.options.Self.ID)
+				"Was the disk lost? Let %s leave the cluster (headcount leave --force), then join", h.ID, n.options.Self.ID)
 		case h.Known == "":
 			return fmt.Sprintf("node %s is in a cluster that does not know this node: start it with --join %s, or POST /cluster/join there", h.ID, h.Peer)
 		default:

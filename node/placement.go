@@ -5,13 +5,13 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"headcount/cluster"
 )
 
-var errNotPlaced = &Refused{"every node of this cluster holds every shard, and nothing was changed: set cluster.replicas first"}
+var errNotPlaced = &Refused{"every node of this cluster holds every shard, and nothing was changed: set cluster.replicas first. " +
+	"The split_at and replace_after of cluster.yml take effect with it"}
 
 func (n *Node) isPlaced() bool { return n.document().IsPlaced() }
 
@@ -19,12 +19,12 @@ func (n *Node) isPlaced() bool { return n.document().IsPlaced() }
 // it last heard each node, or began to listen for it.
 func (n *Node) place(ctx context.Context, heard map[string]time.Time) {
 	n.markSilent(ctx, heard)
-	if s := n.cluster.State(); len(s.Shards) < s.ShardsMin && s.CanSplit(s.Widest()) {
-		n.try(ctx, cluster.Command{Split: &cluster.Split{Parent: s.Widest(), Child: len(s.Shards)}}, "a shard is to split", "shard", s.Widest())
-	}
 	load, known := n.load()
 	if !known {
 		return
+	}
+	if s := n.cluster.State(); len(s.Shards) < s.ShardsMin && s.CanSplit(s.Widest()) && !load.Leaderless[s.Widest()] {
+		n.try(ctx, cluster.Command{Split: &cluster.Split{Parent: s.Widest(), Child: len(s.Shards)}}, "a shard is to split", "shard", s.Widest())
 	}
 	for _, m := range cluster.Plan(n.cluster.State(), load) {
 		n.try(ctx, cluster.Command{Move: &m}, "a shard is to move", "move", m)
@@ -89,9 +89,8 @@ func (n *Node) load() (load cluster.Load, known bool) {
 // checkWayOut refuses that a node leaves whose replicas could not move: leaving cannot be taken back.
 func (n *Node) checkWayOut(s *cluster.State, id string, silent []string) error {
 	for number, shard := range s.Shards {
-		missing := slices.DeleteFunc(slices.Clone(shard.Voters), func(v string) bool { return !slices.Contains(silent, v) })
-		if shard.IsOn(id) && !shard.IsMoving() && 2*len(missing) >= len(shard.Voters) {
-			return refused("shard %d has no majority without %s: start what is missing; if it is lost for good, see headcount recover", number, strings.Join(missing, ", "))
+		if why := lostMajority(number, shard, silent); why != "" && shard.IsOn(id) && !shard.IsMoving() {
+			return &Refused{why}
 		}
 	}
 	load, _ := n.load()

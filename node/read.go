@@ -61,6 +61,9 @@ var userQuery = query[[]byte, []fsm.Membership]{kindUser, attemptTimeout, func(_
 func (n *Node) User(r Read, id []byte) ([]fsm.Membership, error) {
 	return fresh(n, r, func(c *core, least floor) ([]fsm.Membership, error) {
 		s := c.shardOf(id)
+		if split, ok := c.document.Splitting(); ok && split.Child == int(s.number) && s.counts() == nil && least.of(s) == 0 {
+			s = c.shards[split.Parent]
+		}
 		if s.counts() == nil {
 			return nil, errInFlux
 		}

@@ -36,6 +36,9 @@ func Recover(ctx context.Context, o Options, others []string, confirmed bool, te
 	s := &survivors{options: o, document: *who.Document}
 	s.add(who)
 	for _, dir := range others {
+		if filepath.Clean(dir) == o.DataDir {
+			continue
+		}
 		other, err := (&identity{dir: dir}).read()
 		if other == nil || other.Document == nil || other.Document.Birth.Incarnation != s.document.Birth.Incarnation {
 			return errors.Join(fmt.Errorf("%s is no data directory of this cluster", dir), err)

@@ -35,6 +35,16 @@ func (n *Node) Split(shards int) error {
 	if !n.isPlaced() {
 		return errNotPlaced
 	}
+	document := n.document()
+	if shards < len(document.Shards) {
+		return refused("the cluster has %d shards already, and they never merge: nothing was changed", len(document.Shards))
+	}
+	silent := n.silent(ctx, document.NodeIDs())
+	for number, shard := range document.Shards {
+		if why := lostMajority(number, shard, silent); why != "" {
+			return &Refused{why}
+		}
+	}
 	if err := n.checkRoomFor(shards); err != nil {
 		return err
 	}
@@ -143,7 +153,7 @@ func (r *replica) tidyAfterSplits() {
 			return
 		}
 		r.node.memory.garbage.notify()
-		r.node.awaitCore(r.ctx, func(c *core) bool { return !r.hasNewChild(c) })
+		r.node.awaitCore(r.ctx, func(c *core) bool { return !r.hasNewChild(c) && !c.placed[r.shard].IsMoving() })
 		r.group.WantSnapshot()
 	}
 }

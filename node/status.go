@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"slices"
 
 	"headcount/cluster"
 	"headcount/raftgroup"
@@ -16,9 +17,10 @@ type Status struct {
 	Nodes      []NodeStatus      `json:"nodes"`
 	Shards     []ShardStatus     `json:"shards"`
 	Tick       TickStatus        `json:"tick"`
-	Postgres   any               `json:"postgres,omitempty"` // filled in by who knows
-	Settings   map[string]string `json:"settings,omitempty"` // the same; by their keys in cluster.yml
-	Warnings   []string          `json:"warnings,omitempty"` // what is wrong with the clocks
+	Postgres   any               `json:"postgres,omitempty"`  // filled in by who knows
+	Settings   map[string]string `json:"settings,omitempty"`  // the same; by their keys in cluster.yml
+	Warnings   []string          `json:"warnings,omitempty"`  // what is wrong with the clocks
+	Placement  []string          `json:"placement,omitempty"` // and with where the shards are
 }
 
 // ClusterStatus is the cluster as a whole.
@@ -130,6 +132,7 @@ func (n *Node) Status() Status {
 	gossiping := n.options.Gossip.Alive()
 	clocks := n.clock.problems(state)
 	s.Warnings = clocks.all()
+	s.Placement = placementProblems(state, slices.DeleteFunc(state.NodeIDs(), n.peers.alive))
 	reports := make(map[string]report)
 	for _, id := range state.NodeIDs() {
 		known := state.Nodes[id]

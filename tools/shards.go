@@ -3,6 +3,7 @@ package tools
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"headcount/client"
@@ -15,7 +16,7 @@ func writeShards(out io.Writer, shards []client.ShardStatus) {
 		for _, s := range shards {
 			leader := leaderOf(s)
 			row(s.Shard, orNone(s.Leader), s.Term, leader.Index, leader.Memberships, leader.Segments,
-				lags(s.Replicas), digests(s.Replicas), timeOrNever(s.Watermark), s.OutboxRows)
+				lags(s), digests(s.Replicas), timeOrNever(s.Watermark), s.OutboxRows)
 		}
 	})
 	for _, line := range changes(shards) {
@@ -58,13 +59,18 @@ func leaderOf(s client.ShardStatus) client.ReplicaStatus {
 }
 
 // lags lists the replicas with the number of entries that each is behind: "n1 (0) n2 (12, nonvoter)".
-func lags(replicas []client.ReplicaStatus) string {
+func lags(s client.ShardStatus) string {
 	var list []string
-	for _, r := range replicas {
+	for _, r := range s.Replicas {
 		if r.Role == "nonvoter" {
 			list = append(list, fmt.Sprintf("%s (%d, nonvoter)", r.Node, r.Lag))
 		} else {
 			list = append(list, fmt.Sprintf("%s (%d)", r.Node, r.Lag))
+		}
+	}
+	for _, id := range s.Voters {
+		if !slices.ContainsFunc(s.Replicas, func(r client.ReplicaStatus) bool { return r.Node == id }) {
+			list = append(list, id+" (not heard)")
 		}
 	}
 	return strings.Join(list, " ")

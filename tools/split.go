@@ -19,9 +19,7 @@ func Split(ctx context.Context, headcount *client.Client, total int, progress io
 	if err != nil {
 		return "", err
 	}
-	if total = cmp.Or(total, len(status.Shards)+1); total < len(status.Shards) {
-		return "", fmt.Errorf("the cluster has %d shards already, and they never merge: nothing was changed", len(status.Shards))
-	}
+	total = cmp.Or(total, len(status.Shards)+1)
 	if err := headcount.Split(ctx, total); err != nil {
 		return "", err
 	}

@@ -48,6 +48,9 @@ func (as Credentials) Status(ctx context.Context, url string, out io.Writer) err
 	writeCluster(&page, status)
 	writeNodes(&page, status.Nodes)
 	writeShards(&page, status.Shards)
+	for _, problem := range status.Placement {
+		fmt.Fprintln(&page, "placement:", problem)
+	}
 	writeTick(&page, status.Tick)
 	writePostgres(&page, status)
 	for _, warning := range status.Warnings {
@@ -102,7 +105,7 @@ func writeNodes(out io.Writer, nodes []client.NodeStatus) {
 	})
 	for _, n := range nodes {
 		if n.Silent {
-			fmt.Fprintf(out, "%s was not heard for cluster.replace_after: other nodes get its replicas if they have room\n", n.ID)
+			fmt.Fprintf(out, "%s was not heard for cluster.replace_after: its replicas move where they can. If it is gone for good: headcount leave --force %[1]s\n", n.ID)
 		}
 		for _, reason := range n.NotReady {
 			fmt.Fprintf(out, "%s is not ready: %s\n", n.ID, reason)

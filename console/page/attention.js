@@ -2,7 +2,7 @@ const lagMax = 10000; // entries
 const outboxAgeMax = 60; // seconds
 
 // attention lists what is wrong in a reply to GET /cluster, the worst first: how bad, what, and what to do.
-export function* attention({ cluster, nodes, shards, warnings = [] }) {
+export function* attention({ cluster, nodes, shards, warnings = [], placement = [] }) {
   const silent = nodes.filter((n) => !n.alive);
   if (2 * silent.length >= nodes.length) {
     yield ["bad", "This node hears no majority", "Start the missing nodes, or mend the network. If their data is lost, see headcount recover."];
@@ -27,6 +27,7 @@ export function* attention({ cluster, nodes, shards, warnings = [] }) {
       yield ["warn", `${r.node} is behind with shard ${s.shard}`, "Look at its disk and processors."];
     }
   }
+  for (const text of placement) yield ["warn", "Placement", text];
   if (cluster.diverged) yield ["warn", "Replicas have differed", "They heal by themselves. Test the node's memory, or report a bug."];
   for (const text of warnings) yield ["warn", "Clocks", text];
   for (const n of nodes) for (const text of n.warnings ?? []) if (!isFull(text)) yield ["warn", n.id, text];

@@ -1,0 +1,25 @@
+package node
+
+import (
+	"strings"
+	"testing"
+
+	"headcount/cluster"
+)
+
+func TestPlacementProblems(t *testing.T) {
+	s := &cluster.State{Nodes: map[string]cluster.Node{"a1": {Zone: "a"}, "a2": {Zone: "a"}, "b": {Zone: "b"}, "c": {Zone: "c"}}}
+	s.Settings.Replicas = 3
+	for _, test := range []struct{ voters, missing, want string }{
+		{"a1 b c", "a1", ""},
+		{"a1 b c", "a1 c", "shard 1 has no majority without a1, c"},
+		{"a1 b c", "a1 a2", "nothing moves or splits: start a1, a2"},
+		{"a1 a2 c", "", "shards [1] would stop with one zone"},
+		{"a1", "", "shards [1] have fewer than 3"},
+	} {
+		s.Shards = []cluster.Shard{{Voters: []string{"a2", "b", "c"}}, {Voters: strings.Fields(test.voters)}}
+		if got := strings.Join(placementProblems(s, strings.Fields(test.missing)), "; "); !strings.Contains(got, test.want) || test.want == "" && got != "" {
+			t.Errorf("%+v: %q", test, got)
+		}
+	}
+}
