@@ -2,6 +2,7 @@
 //
 //	go run ./bench load                 writes to a cluster, by turns with a handler that does nothing
 //	go run ./bench load --headcount OLD --against NEW --runs 5
+//	go run ./bench load --against-set cluster.shards=16 --idle 10s
 //	go run ./bench check                writes, and compares what is there with what was acknowledged
 //	go run ./bench compare              the same job, with Redis, PostgreSQL and etcd
 //	go run ./bench failover --times 20  kills, pauses and stops leaders

@@ -15,8 +15,9 @@ type figures struct {
 	ProcessorMicroseconds float64             `json:"processorMicroseconds,omitempty"` // of all processes together, for a write; 0: not known
 	NotSent               uint64              `json:"notSent"`                         // requests that were due at a fixed rate, and found no connection free until the end
 	Latency               latency             `json:"latencyMilliseconds"`
-	Replies               map[string]uint64   `json:"replies"` // by status
-	Trouble               map[string]*trouble `json:"trouble"` // by kind
+	Idle                  rest                `json:"idle,omitzero"` // before the load
+	Replies               map[string]uint64   `json:"replies"`       // by status
+	Trouble               map[string]*trouble `json:"trouble"`       // by kind
 }
 
 // latency of the requests done, in milliseconds, each to within 1 %.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -15,8 +16,9 @@ import (
 // loadCommand measures a cluster, beside handlers that do nothing or by turns with another.
 type loadCommand struct {
 	cluster     clusterOptions
-	against     string // another program, measured by turns with the first; "": none
-	secure      string // the same for the first program with tokens, or tls
+	against     local.Options // what differs in a second cluster, which is measured by turns with the first
+	fill        int           // memberships that are written first
+	idle        time.Duration // for which the cluster is measured at rest; 0: it is not
 	load        workload
 	connections int           // in all, spread over the nodes
 	duration    time.Duration // of each run
@@ -30,8 +32,13 @@ type loadCommand struct {
 func (c *loadCommand) define(flags *flag.FlagSet) {
 	c.cluster.define(flags)
 	c.load.define(flags, 1_000_000)
-	flags.StringVar(&c.against, "against", "", "another headcount `program`: each run measures a cluster of --headcount and one of this, one after the other")
-	flags.StringVar(&c.secure, "secure", "", "`locks`: each run measures a cluster without any, and one with tokens, or with tls on all ports as well")
+	flags.StringVar(&c.against.Program, "against", "", "another headcount `program`: each run measures a cluster of --headcount and one of this, one after the other")
+	flags.StringVar(&c.against.Secure, "secure", "", "`locks`: each run measures a cluster without any, and one with tokens, or with tls on all ports as well")
+	flags.IntVar(&c.cluster.nodes.Nodes, "nodes", local.Nodes, "nodes of the cluster that is started")
+	flags.IntVar(&c.against.Nodes, "against-nodes", 0, "each run also measures a cluster of so many `nodes`, with connections in proportion")
+	flags.Var(&c.against.Settings, "against-set", "each run also measures a cluster in which this `key` differs, like cluster.shards=16; may be repeated")
+	flags.IntVar(&c.fill, "fill", 0, "`memberships` that are written before anything is measured, in whole thousands")
+	flags.DurationVar(&c.idle, "idle", 0, "before the load, let the cluster settle for so `long`, then measure its processor time for as long again, and its memory")
 	flags.IntVar(&c.connections, "connections", 256, "connections in all, spread over the nodes")
 	flags.DurationVar(&c.duration, "duration", 10*time.Second, "how long the cluster is driven in each run; the baseline takes about as long again")
 	flags.BoolVar(&c.load.counts, "counts", false, "read the counts of all segments instead of writing; the handler that does nothing sends as many bytes")
@@ -44,22 +51,29 @@ func (c *loadCommand) define(flags *flag.FlagSet) {
 }
 
 func (c *loadCommand) validate() error {
-	c.alone = c.alone || c.against != "" || c.secure != ""
+	c.alone = c.alone || c.against.Program != "" || c.against.Secure != "" || c.reshapes()
 	if c.cluster.urls != "" {
 		c.load.prefix = "bench-" // so that nobody else's segments are removed
 	}
 	switch {
-	case c.against != "" && c.cluster.urls != "":
+	case c.against.Program != "" && c.cluster.urls != "":
 		return errors.New("--against compares clusters that are started: leave out --url")
-	case c.secure != "" && (c.secure != "tokens" && c.secure != "tls" || c.against != "" || c.cluster.urls != ""):
+	case c.against.Secure != "" && (c.against.Secure != "tokens" && c.against.Secure != "tls" || c.against.Program != "" || c.cluster.urls != ""):
 		return errors.New("--secure is tokens or tls, and goes without --against and --url")
+	case c.cluster.urls != "" && (c.reshapes() || c.idle > 0 || c.fill > 0 || c.cluster.nodes.Nodes != local.Nodes):
+		return errors.New("--nodes, --against-nodes, --against-set, --fill and --idle are for clusters that are started: leave out --url")
 	case c.beside > 0 && !c.load.counts:
 		return errors.New("--beside writes while --counts reads: give both of them")
 	case c.load.counts && (c.load.reads > 0 || c.load.bulk > 0):
 		return errors.New("--counts reads nothing else, and writes nothing: leave out --reads and --bulk")
 	}
+	if err := errors.Join(within("nodes", c.cluster.nodes.Nodes, 1, local.NodesMax), within("against-nodes", c.against.Nodes, 0, local.NodesMax)); err != nil {
+		return err
+	}
+	most := max(c.connections, c.connections*c.against.Nodes/c.cluster.nodes.Nodes)
 	return errors.Join(
-		c.cluster.validate(c.connections), c.load.validate(c.connections),
+		within("fill", c.fill, 0, usersMax), within("idle", c.idle, 0, durationMax),
+		c.cluster.validate(most), c.load.validate(most),
 		within("duration", c.duration, durationMin, durationMax), within("runs", c.runs, 1, runsMax),
 		within("rate", c.rate, 0, rateMax), within("beside", c.beside, 0, rateMax), within("reads", c.load.reads, 0, 0.99),
 	)
@@ -72,24 +86,18 @@ func (c *loadCommand) run(ctx context.Context, errs io.Writer) (report, error) {
 		defer c.cluster.tidy(ctx, c.load, errs)
 	}
 	found := &loadReport{About: c.about(), compared: [2]string{"cluster", "empty"}}
-	programs, names := []string{c.cluster.nodes.Program}, []string{"cluster"}
-	if c.against != "" {
-		programs = append(programs, c.against)
-		names = []string{"--headcount " + programs[0], "--against " + programs[1]}
-		found.compared = [2]string{names[1], names[0]}
-	}
-	if c.secure != "" {
-		programs, names = append(programs, programs[0]), []string{"plain", c.secure}
-		found.compared = [2]string{names[1], names[0]}
+	all := c.contenders()
+	if len(all) > 1 {
+		found.compared = [2]string{all[1].name, all[0].name}
 	}
 	for number := range c.runs {
-		for i := range programs {
+		for i := range all {
 			if number%2 == 1 { // or a machine that gets slower or faster would favour one of two
-				i = len(programs) - 1 - i
+				i = len(all) - 1 - i
 			}
-			fmt.Fprintf(errs, "run %d of %d: %s\n", number+1, c.runs, names[i])
-			c.cluster.nodes.Program, c.cluster.nodes.Secure = programs[i], []string{"", c.secure}[i]
-			if err := c.measure(ctx, names[i], number, found); err != nil {
+			fmt.Fprintf(errs, "run %d of %d: %s\n", number+1, c.runs, all[i].name)
+			c.cluster.nodes, c.connections = all[i].nodes, all[i].connections
+			if err := c.measure(ctx, all[i].name, number, found); err != nil {
 				return nil, err
 			}
 		}
@@ -131,14 +139,10 @@ func (c *loadCommand) measure(ctx context.Context, name string, number int, foun
 		return err
 	}
 	load.seed += uint64(number) // or a cluster that stays would get the same again
-	if load.counts && c.cluster.urls == "" {
-		counted := load
-		counted.bulk = 1000
-		if _, err := fill(ctx, service, counted, load.users); err != nil {
-			return fmt.Errorf("writing what is to be counted: %w", err)
-		}
-	}
 	cluster, empty := &side{name: name, service: service}, (*side)(nil)
+	if cluster.idle, err = c.prepare(ctx, service, load); err != nil {
+		return err
+	}
 	if !c.alone {
 		replyBytes, err := replyBytes(addresses[0], load)
 		if err != nil {
@@ -163,4 +167,20 @@ func (c *loadCommand) measure(ctx context.Context, name string, number int, foun
 	}
 	found.addRun(fmt.Sprintf("run %d, %s", number+1, name), cluster, empty)
 	return nil
+}
+
+// prepare writes what the cluster is to have before the load, and measures it at rest.
+func (c *loadCommand) prepare(ctx context.Context, cluster *service, load workload) (rest, error) {
+	memberships := c.fill
+	if load.counts && c.cluster.urls == "" {
+		memberships = cmp.Or(memberships, load.users)
+	}
+	load.bulk, load.reads, load.users = 1000, 0, max(load.users, memberships)
+	if _, err := fill(ctx, cluster, load, memberships); err != nil {
+		return rest{}, fmt.Errorf("filling the cluster: %w", err)
+	}
+	if c.idle == 0 {
+		return rest{}, nil
+	}
+	return measureRest(ctx, cluster, c.cluster.nodes.Nodes, c.idle)
 }

@@ -21,6 +21,7 @@ func (r *loadReport) addRun(name string, cluster, empty *side) {
 			continue
 		}
 		writes, reads := s.workers.figures()
+		writes.Idle = s.idle
 		r.Results.add(s.name, writes)
 		if reads != nil {
 			r.Results.add(s.name+", reads", *reads)
@@ -58,5 +59,6 @@ func (r *loadReport) print(out io.Writer) {
 		rows = append(rows, one.ratios(*other))
 	}
 	printTable(out, rows)
+	r.printRest(out)
 	r.Results.printTrouble(out)
 }

@@ -84,12 +84,13 @@ func TestTwoBuildsAreCompared(t *testing.T) {
 	if said, err := exec.Command("go", "build", "-o", program, "headcount").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, said)
 	}
-	exit, printed, found := benchLoad(t, "--headcount", program, "--against", program, "--data", t.TempDir(), "--set", "raft.snapshot_bytes=2MiB", "--duration", "1s")
+	exit, printed, found := benchLoad(t, "--headcount", program, "--against", program, "--data", t.TempDir(), "--set", "raft.snapshot_bytes=2MiB", "--duration", "300ms",
+		"--nodes", "1", "--against-nodes", "2", "--against-set", "cluster.shards=2", "--fill", "1000", "--idle", "50ms")
 	if exit != exitGood || len(found.Results) != 2 {
 		t.Fatalf("exit status %d, %d results:\n%s", exit, len(found.Results), printed)
 	}
 	for _, m := range found.Results {
-		if f := m.Runs[0]; f.Acknowledged == 0 || runtime.GOOS == "linux" && f.ProcessorMicroseconds <= 0 {
+		if f := m.Runs[0]; f.Acknowledged == 0 || runtime.GOOS == "linux" && (f.ProcessorMicroseconds <= 0 || f.Idle.NodeMebibytes <= 0) {
 			t.Errorf("%s: %+v", m.Name, f)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"flag"
+	"fmt"
 	"io"
 	"slices"
 	"testing"
@@ -12,6 +13,10 @@ import (
 func TestOptionsOutOfBoundsAreRefused(t *testing.T) {
 	for _, args := range [][]string{
 		{"--against", "headcount", "--url", "http://a"},
+		{"--nodes", "0"},
+		{"--against-nodes", "11"},
+		{"--against-nodes", "9", "--connections", "10000"},
+		{"--idle", "1s", "--url", "http://a"},
 		{"--set", "snapshot_bytes"},
 		{"--url", "127.0.0.1:8000"},
 		{"--url", "ftp://127.0.0.1:8000"},
@@ -66,5 +71,21 @@ func TestUnknownCommandsAreRefused(t *testing.T) {
 	}
 	if exit := run(context.Background(), []string{"load", "--help"}, io.Discard, io.Discard); exit != exitGood {
 		t.Errorf("load --help: exit status %d", exit)
+	}
+}
+
+func TestTheSecondClusterDiffersInWhatIsGiven(t *testing.T) {
+	var c loadCommand
+	flags := flag.NewFlagSet("load", flag.ContinueOnError)
+	c.define(flags)
+	args := []string{"--set", "cluster.shards=3", "--set", "raft.log_store=bolt", "--against-nodes", "9", "--against-set", "cluster.shards=9"}
+	if err := parse(flags, args, &c); err != nil {
+		t.Fatal(err)
+	}
+	for i, want := range []string{"3 256 cluster.shards=3 raft.log_store=bolt", "9 768 cluster.shards=9 raft.log_store=bolt"} {
+		one := c.contenders()[i]
+		if got := fmt.Sprint(one.nodes.Nodes, one.connections, &one.nodes.Settings); got != want {
+			t.Errorf("cluster %d is %q, want %q", i, got, want)
+		}
 	}
 }

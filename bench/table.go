@@ -49,15 +49,19 @@ func (m measured) row() []string {
 func (m measured) ratios(to measured) []string {
 	row := []string{m.Name + " / " + to.Name}
 	for _, c := range columns {
-		var all []float64
-		for i := range min(len(m.Runs), len(to.Runs)) {
-			if divisor := c.of(to.Runs[i]); divisor > 0 {
-				all = append(all, c.of(m.Runs[i])/divisor)
-			}
-		}
-		row = append(row, fmt.Sprintf("%.3f", median(all)))
+		row = append(row, m.ratio(to, c.of))
 	}
 	return row
+}
+
+func (m measured) ratio(to measured, of func(figures) float64) string {
+	var all []float64
+	for i := range min(len(m.Runs), len(to.Runs)) {
+		if divisor := of(to.Runs[i]); divisor > 0 {
+			all = append(all, of(m.Runs[i])/divisor)
+		}
+	}
+	return fmt.Sprintf("%.3f", median(all))
 }
 
 // printTable writes rows as a table in Markdown; the first is its heading, and the first

@@ -19,7 +19,8 @@ type side struct {
 	name    string
 	service *service
 	workers *workers // nil until its first turn
-	series  *series  // nil: not kept
+	idle    rest
+	series  *series // nil: not kept
 }
 
 // plan cuts the duration into slices and lists whose turn each is. The empty handler has the

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,8 +19,11 @@ import (
 	"headcount/tools"
 )
 
-// Nodes is how many a cluster has.
-const Nodes = 3
+// How many nodes a cluster has.
+const (
+	Nodes    = 3  // by default
+	NodesMax = 10 // the three ports of a node are so far apart
+)
 
 const (
 	startTimeout  = time.Minute
@@ -33,6 +37,7 @@ const (
 // Options of a cluster.
 type Options struct {
 	Program  string   // headcount
+	Nodes    int      // all of them founders; 0: [Nodes]
 	Dir      string   // where its data lies, in a directory that goes with the cluster
 	Port     int      // of the first node; up to Port+30 are used
 	Postgres string   // where users are copied to: none, auto (a private server, where its programs are installed) or a URL
@@ -70,6 +75,7 @@ func (o *Options) Prepare(ctx context.Context) (remove func() error, err error) 
 
 // Start starts a cluster and returns when its nodes are ready.
 func Start(ctx context.Context, o Options) (*Cluster, error) {
+	o.Nodes = cmp.Or(o.Nodes, Nodes)
 	c := &Cluster{options: o, nodes: map[string]*Process{}}
 	if err := c.start(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("starting a cluster: %w", err), c.Stop())
@@ -85,7 +91,7 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	file := configuration(c.dir, c.options.Port, settings)
+	file := c.configuration(settings)
 	if err := os.WriteFile(c.configPath(), []byte(file), 0o644); err != nil {
 		return err
 	}
@@ -103,8 +109,8 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 		}
 		c.options.Postgres = c.postgres.URL()
 	}
-	for i := range Nodes {
-		if err := c.startNode(fmt.Sprintf("n%d", i+1)); err != nil {
+	for _, id := range c.ids() {
+		if err := c.startNode(id); err != nil {
 			return err
 		}
 	}
@@ -128,6 +134,13 @@ func tempDir(parent string) (string, error) {
 	return dir, os.Chmod(dir, 0o755)
 }
 
+func (c *Cluster) ids() (list []string) {
+	for i := range c.options.Nodes {
+		list = append(list, fmt.Sprintf("n%d", i+1))
+	}
+	return list
+}
+
 func (c *Cluster) configPath() string { return filepath.Join(c.dir, "cluster.yml") }
 
 func (c *Cluster) startNode(id string) error {
@@ -143,7 +156,7 @@ func (c *Cluster) startNode(id string) error {
 	return err
 }
 
-// Pids are those of the nodes, and of PostgreSQL if the cluster has its own.
+// Pids are those of the nodes, and then of PostgreSQL if the cluster has its own.
 func (c *Cluster) Pids() (list []int) {
 	for _, node := range c.nodes {
 		list = append(list, node.Pid())
@@ -163,7 +176,7 @@ func (c *Cluster) Addresses() (list []string) {
 	if c.As.CA != "" {
 		host = "https://" + host
 	}
-	for i := range Nodes {
+	for i := range c.options.Nodes {
 		list = append(list, host+strconv.Itoa(c.options.Port+i))
 	}
 	return list

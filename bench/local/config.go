@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"headcount/access"
@@ -28,16 +29,39 @@ func (s *Settings) Set(text string) error {
 	return nil
 }
 
-func (s *Settings) String() string { return "" }
+func (s *Settings) String() string {
+	var all []string
+	for _, section := range slices.Sorted(maps.Keys(*s)) {
+		for _, line := range (*s)[section] {
+			all = append(all, section+"."+strings.Replace(line, ": ", "=", 1))
+		}
+	}
+	return strings.Join(all, " ")
+}
+
+// With returns a copy in which other's keys have other's values.
+func (s Settings) With(other Settings) Settings {
+	all := Settings{}
+	for _, settings := range []Settings{s, other} {
+		for section, lines := range settings {
+			for _, line := range lines {
+				key, _, _ := strings.Cut(line, ":")
+				all[section] = append(slices.DeleteFunc(all[section], func(l string) bool { return strings.HasPrefix(l, key+":") }), line)
+			}
+		}
+	}
+	return all
+}
 
 // configuration is a cluster.yml of these nodes and settings. It has no other key, so that
 // programs of different versions can read it.
-func configuration(dir string, port int, settings Settings) string {
+func (c *Cluster) configuration(settings Settings) string {
 	var b strings.Builder
 	b.WriteString("nodes:\n")
-	for i := range Nodes {
-		fmt.Fprintf(&b, "  - {id: n%d, http: 127.0.0.1:%d, peer: 127.0.0.1:%d, gossip: 127.0.0.1:%d, data: %q}\n",
-			i+1, port+i, port+10+i, port+20+i, filepath.Join(dir, fmt.Sprintf("n%d", i+1)))
+	for i, id := range c.ids() {
+		port := c.options.Port + i
+		fmt.Fprintf(&b, "  - {id: %s, http: 127.0.0.1:%d, peer: 127.0.0.1:%d, gossip: 127.0.0.1:%d, data: %q}\n",
+			id, port, port+NodesMax, port+2*NodesMax, filepath.Join(c.dir, id))
 	}
 	for section, lines := range settings {
 		fmt.Fprintf(&b, "%s:\n  %s\n", section, strings.Join(lines, "\n  "))
@@ -47,8 +71,7 @@ func configuration(dir string, port int, settings Settings) string {
 
 // secured makes the token and the certificates that the cluster is to have, and returns its settings with them.
 func (c *Cluster) secured() (Settings, error) {
-	s := Settings{}
-	maps.Copy(s, c.options.Settings)
+	s := c.options.Settings.With(nil)
 	if c.options.Secure == "" {
 		return s, nil
 	}
@@ -62,5 +85,5 @@ func (c *Cluster) secured() (Settings, error) {
 	c.As.CA = certs.Authority().Cert
 	s["security"] = append(s["security"], "peer_tls: require", fmt.Sprintf("certs: %q", certs))
 	s["http"] = append(s["http"], "tls: require")
-	return s, certs.MakeLocal("n1", "n2", "n3")
+	return s, certs.MakeLocal(c.ids()...)
 }

@@ -12,7 +12,7 @@ import (
 // AwaitSteady waits until all nodes are ready and agree on who leads the first shard, and have
 // done so for a while. It returns the leader.
 func (c *Cluster) AwaitSteady(ctx context.Context, while time.Duration) (leader string, err error) {
-	clients := make([]*client.Client, Nodes)
+	clients := make([]*client.Client, c.options.Nodes)
 	for i, url := range c.URLs() {
 		if clients[i], err = c.As.Dial(url, client.Options{AttemptTimeout: statusTimeout}); err != nil {
 			return "", err
@@ -41,9 +41,9 @@ func (c *Cluster) AwaitSteady(ctx context.Context, while time.Duration) (leader 
 	}
 }
 
-// agreedLeader is the leader on which all nodes agree, if all are ready.
+// agreedLeader is the first shard's leader by all nodes that list that shard, if all are ready.
 func agreedLeader(ctx context.Context, clients []*client.Client) (leader string, err error) {
-	for i, node := range clients {
+	for _, node := range clients {
 		if err := node.Ready(ctx); err != nil {
 			return "", err
 		}
@@ -51,10 +51,14 @@ func agreedLeader(ctx context.Context, clients []*client.Client) (leader string,
 		if err != nil {
 			return "", err
 		}
-		if len(status.Shards) == 0 || i > 0 && status.Shards[0].Leader != leader {
+		if len(status.Shards) == 0 || status.Shards[0].Shard != 0 {
+			continue
+		}
+		named := status.Shards[0].Leader
+		if named == "" || leader != "" && named != leader {
 			return "", errors.New("the nodes do not agree on the leader")
 		}
-		leader = status.Shards[0].Leader
+		leader = named
 	}
 	return leader, nil
 }
