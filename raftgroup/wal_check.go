@@ -33,15 +33,22 @@ func checkSegment(path string, info types.SegmentInfo, synced uint64) error {
 	}
 	entries, end := intactEntries(data)
 	last := info.BaseIndex + entries - 1
+	torn := trimZeros(data[end:])
 	switch {
-	case !isLast && last < info.MaxIndex, isLast && last < synced, isLast && hasBatch(data[end:]):
+	case !isLast && last < info.MaxIndex, isLast && last < synced, isLast && len(torn) > 0 && hasBatch(data[end:]):
 		return fmt.Errorf("entry %d is damaged", last+1)
-	case isLast:
-		if torn := bytes.TrimRight(data[end:], "\x00"); len(torn) > 0 {
-			return clearFile(path, int64(end), len(torn))
-		}
+	case isLast && len(torn) > 0:
+		return clearFile(path, int64(end), len(torn))
 	}
 	return nil
+}
+
+// trimZeros cuts the zeros off the end, a page at a time: a new segment has megabytes of them.
+func trimZeros(data []byte) []byte {
+	for more := true; more; {
+		data, more = bytes.CutSuffix(data, zeros[:4<<10])
+	}
+	return bytes.TrimRight(data, "\x00")
 }
 
 func clearFile(path string, offset int64, size int) error {
