@@ -23,8 +23,9 @@ import (
 var magic = [4]byte{'H', 'C', 'P', 2}
 
 const (
-	carriesRequests = 1
-	carriesRaft     = 2
+	carriesRequests     = 1
+	carriesRaft         = 2
+	carriesRaftRequests = 3 // of [KindRaft] and above
 
 	handshakeTimeout = 5 * time.Second
 	headerFixedBytes = 4 + 1 + 4 + 16
@@ -47,6 +48,8 @@ var ErrRefused = errors.New("peer refused the connection")
 
 // ErrTLS is wrapped by the error of a dial whose TLS failed.
 var ErrTLS = errors.New("TLS failed")
+
+func (h header) isRaft() bool { return h.carries == carriesRaft || h.carries == carriesRaftRequests }
 
 func (h header) append(b []byte) []byte {
 	b = append(b, magic[:]...)

@@ -15,6 +15,23 @@ import (
 // Kind says what a request asks for.
 type Kind uint8
 
+// KindRaft is the first of the kinds that carry Raft's messages. They have a connection of their
+// own, which is checked like a Raft stream.
+const KindRaft Kind = 32
+
+func (k Kind) carriedBy() byte {
+	if k >= KindRaft {
+		return carriesRaftRequests
+	}
+	return carriesRequests
+}
+
+// route names a kept connection.
+type route struct {
+	address string
+	carries byte
+}
+
 // Handler answers the requests of one kind. payload is the handler's to keep. ctx
 // ends with the connection or the transport.
 type Handler func(ctx context.Context, payload []byte) (reply []byte, err error)
@@ -60,7 +77,7 @@ func (t *Transport) Handle(kind Kind, h Handler) {
 // Call sends a request to the node at address, which may be one of [To], and waits for its
 // reply, until ctx ends. payload is not kept.
 func (t *Transport) Call(ctx context.Context, address string, kind Kind, payload []byte) ([]byte, error) {
-	c, err := t.caller(ctx, address)
+	c, err := t.caller(ctx, route{address, kind.carriedBy()})
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNotSent, err)
 	}
@@ -76,9 +93,9 @@ type callerDial struct {
 
 // caller returns the kept connection to a peer. If there is none, it waits for one until ctx
 // ends.
-func (t *Transport) caller(ctx context.Context, address string) (*caller, error) {
+func (t *Transport) caller(ctx context.Context, to route) (*caller, error) {
 	t.mu.Lock()
-	if c := t.mu.callers[address]; c != nil && !c.ended() {
+	if c := t.mu.callers[to]; c != nil && !c.ended() {
 		t.mu.Unlock()
 		return c, nil
 	}
@@ -86,11 +103,11 @@ func (t *Transport) caller(ctx context.Context, address string) (*caller, error)
 		t.mu.Unlock()
 		return nil, net.ErrClosed
 	}
-	d := t.mu.dials[address]
+	d := t.mu.dials[to]
 	if d == nil {
 		d = &callerDial{done: make(chan struct{})}
-		t.mu.dials[address] = d
-		t.done.Go(func() { t.keepCaller(address, d) })
+		t.mu.dials[to] = d
+		t.done.Go(func() { t.keepCaller(to, d) })
 	}
 	t.mu.Unlock()
 	select {
@@ -102,17 +119,17 @@ func (t *Transport) caller(ctx context.Context, address string) (*caller, error)
 }
 
 // keepCaller connects to a peer, and reads its replies until the connection ends.
-func (t *Transport) keepCaller(address string, d *callerDial) {
-	conn, err := t.dial(t.ctx, address, header{carries: carriesRequests}, dialTimeout)
+func (t *Transport) keepCaller(to route, d *callerDial) {
+	conn, err := t.dial(t.ctx, to.address, header{carries: to.carries}, dialTimeout)
 	t.mu.Lock()
-	delete(t.mu.dials, address)
+	delete(t.mu.dials, to)
 	if err == nil && t.mu.closed {
 		_ = conn.Close()
 		err = net.ErrClosed
 	}
 	if err == nil {
 		d.caller = newCaller(conn)
-		t.mu.callers[address] = d.caller
+		t.mu.callers[to] = d.caller
 	}
 	t.mu.Unlock()
 	d.err = err
@@ -122,8 +139,8 @@ func (t *Transport) keepCaller(address string, d *callerDial) {
 	}
 	d.caller.readLoop()
 	t.mu.Lock()
-	if t.mu.callers[address] == d.caller {
-		delete(t.mu.callers, address)
+	if t.mu.callers[to] == d.caller {
+		delete(t.mu.callers, to)
 	}
 	t.mu.Unlock()
 }
@@ -263,7 +280,7 @@ func (c *caller) ended() bool {
 }
 
 // serveRequests answers the requests of one connection until it ends.
-func (t *Transport) serveRequests(conn net.Conn) {
+func (t *Transport) serveRequests(conn net.Conn, carries byte) {
 	ctx, cancel := context.WithCancel(t.ctx)
 	var handlers sync.WaitGroup
 	defer handlers.Wait()
@@ -284,7 +301,7 @@ func (t *Transport) serveRequests(conn net.Conn) {
 		slots <- struct{}{}
 		handlers.Go(func() {
 			defer func() { <-slots }()
-			outcome, answer := t.handle(ctx, Kind(kind), payload)
+			outcome, answer := t.handle(ctx, carries, Kind(kind), payload)
 			write.Lock()
 			defer write.Unlock()
 			if conn.SetWriteDeadline(time.Now().Add(writeTimeout)) != nil ||
@@ -295,11 +312,11 @@ func (t *Transport) serveRequests(conn net.Conn) {
 	}
 }
 
-func (t *Transport) handle(ctx context.Context, kind Kind, payload []byte) (outcome byte, answer []byte) {
+func (t *Transport) handle(ctx context.Context, carries byte, kind Kind, payload []byte) (outcome byte, answer []byte) {
 	t.mu.Lock()
 	h := t.mu.handlers[kind]
 	t.mu.Unlock()
-	if h == nil {
+	if h == nil || kind.carriedBy() != carries {
 		return outcomeError, fmt.Appendf(nil, "request of unknown kind %d", kind)
 	}
 	answer, err := h(ctx, payload)

@@ -95,12 +95,5 @@ func (s *StreamLayer) DialContext(ctx context.Context, to raft.ServerAddress, ti
 		return nil, errors.New("group is closed")
 	default:
 	}
-	if before := s.transport.config.BeforeStream; before != nil {
-		limited, cancel := context.WithTimeout(ctx, timeout)
-		defer cancel()
-		if err := before(limited, string(to)); err != nil {
-			return nil, err
-		}
-	}
 	return s.transport.dial(ctx, string(to), header{carries: carriesRaft, group: s.group}, timeout)
 }

@@ -48,9 +48,9 @@ type Transport struct {
 		sync.Mutex
 		groups   map[uint32]*StreamLayer
 		handlers map[Kind]Handler
-		callers  map[string]*caller
-		dials    map[string]*callerDial // under way
-		conns    map[net.Conn]struct{}  // accepted
+		callers  map[route]*caller
+		dials    map[route]*callerDial // under way
+		conns    map[net.Conn]struct{} // accepted
 		closed   bool
 	}
 }
@@ -67,8 +67,8 @@ func New(c Config) *Transport {
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.mu.groups = make(map[uint32]*StreamLayer)
 	t.mu.handlers = make(map[Kind]Handler)
-	t.mu.callers = make(map[string]*caller)
-	t.mu.dials = make(map[string]*callerDial)
+	t.mu.callers = make(map[route]*caller)
+	t.mu.dials = make(map[route]*callerDial)
 	t.mu.conns = make(map[net.Conn]struct{})
 	return t
 }
@@ -155,8 +155,8 @@ func (t *Transport) serveConn(conn net.Conn) {
 		err = t.check(h)
 	}
 	var group *StreamLayer
-	if err == nil && h.carries == carriesRaft {
-		if err = t.awaitRaft(); err == nil {
+	if err == nil && h.isRaft() {
+		if err = t.awaitRaft(); err == nil && h.carries == carriesRaft {
 			group, err = t.openGroup(h.group)
 		}
 	}
@@ -177,7 +177,7 @@ func (t *Transport) serveConn(conn net.Conn) {
 		group.deliver(conn)
 		return
 	}
-	t.serveRequests(conn)
+	t.serveRequests(conn, h.carries)
 	t.untrack(conn)
 	_ = conn.Close()
 }
@@ -198,13 +198,13 @@ func (t *Transport) check(h header) error {
 	switch {
 	case h.cluster != t.config.Cluster:
 		return fmt.Errorf("this is cluster %q, not %q", t.config.Cluster, h.cluster)
-	case h.node != t.config.Node && (h.node != "" || h.carries == carriesRaft):
+	case h.node != t.config.Node && (h.node != "" || h.isRaft()):
 		return fmt.Errorf("this is node %q, not %q", t.config.Node, h.node)
 	case h.instance != Instance{} && h.instance != t.config.Instance:
 		return errors.New("this node has another data directory than the cluster knows")
-	case h.carries == carriesRaft && h.instance == Instance{} && !t.config.AcceptUnaddressed():
+	case h.isRaft() && h.instance == Instance{} && !t.config.AcceptUnaddressed():
 		return errors.New("this node has no data yet and waits to be admitted")
-	case h.carries != carriesRaft && h.carries != carriesRequests:
+	case !h.isRaft() && h.carries != carriesRequests:
 		return fmt.Errorf("unknown use %d of a connection", h.carries)
 	}
 	return nil
@@ -217,6 +217,13 @@ func To(node, address string) string { return node + "@" + address }
 // dial connects to a peer, whose address may be one of [To], and introduces itself, until ctx
 // ends or timeout has passed.
 func (t *Transport) dial(ctx context.Context, to string, h header, timeout time.Duration) (net.Conn, error) {
+	if before := t.config.BeforeStream; before != nil && h.isRaft() {
+		limited, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		if err := before(limited, to); err != nil {
+			return nil, err
+		}
+	}
 	node, address, named := strings.Cut(to, "@")
 	if !named {
 		node, address = "", to
@@ -234,7 +241,7 @@ func (t *Transport) dial(ctx context.Context, to string, h header, timeout time.
 		}
 	}
 	h.cluster, h.node = t.config.Cluster, node
-	if h.carries == carriesRaft {
+	if h.isRaft() {
 		h.instance = t.config.InstanceOf(node)
 	}
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
