@@ -132,6 +132,7 @@ func Open(o Options) (_ *Group, err error) {
 	}
 	g.transport = newTransport(stopped, streams, o.Address, g.store, logger)
 	g.transport.host, g.transport.fence = o.Host, o.Fence
+	g.transport.number, g.transport.heartbeatTimeout = o.Number, o.HeartbeatTimeout
 	g.raft, err = raft.NewRaft(g.raftConfig(logger), durableMachine{o.Machine, g.store}, g.log, g.store, g.snapshots, g.transport)
 	if err != nil {
 		return nil, err
@@ -144,6 +145,9 @@ func Open(o Options) (_ *Group, err error) {
 	g.done.Go(func() { g.transport.forward(stopped) })
 	g.done.Go(func() { g.watchLeader(stopped) })
 	g.done.Go(func() { g.watchDisk(stopped) })
+	if o.Host != nil {
+		g.done.Go(func() { o.Host.serve(g.transport) })
+	}
 	return g, nil
 }
 
@@ -174,6 +178,9 @@ func (g *Group) raftConfig(logger hclog.Logger) *raft.Config {
 	c.HeartbeatTimeout = g.options.HeartbeatTimeout
 	c.ElectionTimeout = g.options.ElectionTimeout
 	c.LeaderLeaseTimeout = g.options.LeaderLeaseTimeout
+	if g.options.Host != nil { // an idle follower's silence begins only when the next pulse is due
+		c.LeaderLeaseTimeout = min(c.LeaderLeaseTimeout+pulseEvery(c.HeartbeatTimeout), c.HeartbeatTimeout)
+	}
 	c.CommitTimeout = commitTimeout
 	c.MaxAppendEntries = appendEntriesMax
 	c.NotifyCh = g.leadership.notify

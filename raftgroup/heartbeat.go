@@ -24,21 +24,40 @@ func (t *raftTransport) SetHeartbeatHandler(func(raft.RPC)) {
 }
 
 func (t *raftTransport) answerHeartbeat(rpc raft.RPC) {
-	r := t.store.raft.Load()
-	if r == nil {
+	if t.store.raft.Load() == nil {
 		rpc.Respond(nil, errors.New("this node is only starting"))
 		return
 	}
-	heartbeat, term := rpc.Command.(*raft.AppendEntriesRequest), r.CurrentTerm()
-	term = max(term, t.fence.Term)
-	if term <= heartbeat.Term {
-		t.noteHeartbeat()
+	heartbeat := rpc.Command.(*raft.AppendEntriesRequest)
+	term := t.hear(heartbeat)
+	rpc.Respond(&raft.AppendEntriesResponse{Term: term, Success: term == heartbeat.Term}, nil)
+}
+
+// hear takes a heartbeat, and returns the latest term: its own, unless it is refused.
+func (t *raftTransport) hear(heartbeat *raft.AppendEntriesRequest) (term uint64) {
+	if term = max(t.store.raft.Load().CurrentTerm(), t.fence.Term); term > heartbeat.Term {
+		return term
 	}
-	rpc.Respond(&raft.AppendEntriesResponse{Term: max(term, heartbeat.Term), Success: term <= heartbeat.Term}, nil)
+	t.noteHeartbeat()
 	select {
 	case t.heartbeats <- raft.RPC{Command: heartbeat, RespChan: make(chan raft.RPCResponse, 1)}: // nobody waits for that
 	default:
 	}
+	return heartbeat.Term
+}
+
+// sendHeartbeat sends one with the next [pulse], or alone while older programs may get it.
+func (t *raftTransport) sendHeartbeat(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if !t.host.shares() {
+		return t.NetworkTransport.AppendEntries(id, target, args, resp)
+	}
+	term, commit, err := t.beat(id, args)
+	*resp = raft.AppendEntriesResponse{Term: term, Success: term == args.Term}
+	if !resp.Success {
+		commit = 0 // Raft learns of a newer term only from the reply to replication
+	}
+	t.store.quiet.heard(id, commit)
+	return err
 }
 
 func (t *raftTransport) noteHeartbeat() {

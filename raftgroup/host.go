@@ -1,7 +1,10 @@
 package raftgroup
 
 import (
+	"context"
 	"log/slog"
+	"sync"
+	"time"
 
 	"headcount/transport"
 )
@@ -23,12 +26,54 @@ type HostOptions struct {
 type Host struct {
 	options HostOptions
 	sending throttle
+	opened  time.Time
+
+	stopped context.Context
+	stop    context.CancelFunc
+	done    sync.WaitGroup
+
+	mu struct {
+		sync.Mutex
+		groups map[uint32]*raftTransport // of those that are open
+		pulses map[pulseKey]*pulse       // that have not left
+	}
 }
 
 // OpenHost is called before any group is opened.
 func OpenHost(o HostOptions) (*Host, error) {
-	return &Host{options: o, sending: throttle{rate: o.SnapshotRate}}, nil
+	h := &Host{options: o, sending: throttle{rate: o.SnapshotRate}, opened: time.Now()}
+	h.stopped, h.stop = context.WithCancel(context.Background())
+	h.mu.groups = make(map[uint32]*raftTransport)
+	h.mu.pulses = make(map[pulseKey]*pulse)
+	o.Transport.Handle(kindPulse, h.answerPulse)
+	return h, nil
 }
 
 // Close is called when all groups are closed.
-func (h *Host) Close() error { return nil }
+func (h *Host) Close() error {
+	h.stop()
+	h.done.Wait()
+	return nil
+}
+
+func (h *Host) shares() bool { return h != nil && h.options.Shares() }
+
+func (h *Host) age() time.Duration { return time.Since(h.opened) }
+
+// serve passes on what comes for a group, until that stops.
+func (h *Host) serve(t *raftTransport) {
+	h.mu.Lock()
+	h.mu.groups[t.number] = t
+	h.mu.Unlock()
+	<-t.stopped.Done()
+	h.mu.Lock()
+	delete(h.mu.groups, t.number)
+	h.mu.Unlock()
+}
+
+// group returns nil for one that is not open.
+func (h *Host) group(number uint32) *raftTransport {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.mu.groups[number]
+}

@@ -32,6 +32,7 @@ type logStore struct {
 	fatal         func(error)
 
 	writes *writeBehind
+	quiet  quiescence
 	raft   atomic.Pointer[raft.Raft] // whose log it is, once that runs
 
 	inProgress [writeKinds]atomic.Uint64 // how many writes have begun and ended: odd while one is in progress
@@ -157,6 +158,7 @@ func (s *logStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{
 // StoreLogs implements [raft.LogStore]. A leader's commands are written later, see [writeBehind].
 func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	addChecksums(logs)
+	s.quiet.appended(logs[len(logs)-1].Index)
 	if r := s.raft.Load(); r != nil && r.State() == raft.Leader && areCommands(logs) {
 		s.writes.accept(logs)
 		return nil
@@ -275,7 +277,7 @@ func (g *Group) watchDisk(ctx context.Context) {
 		if d := time.Duration(checks.check(g.store)) * diskCheckEvery; d > g.options.DiskStallMax {
 			g.options.Fatal(fmt.Errorf("group %s: a log write has not ended for %v: the disk stalls (raft.disk_stall_max)", g.Name(), d))
 		}
-		pause(ctx, diskCheckEvery)
+		pause(ctx, time.Until(time.Now().Round(diskCheckEvery).Add(diskCheckEvery))) // one wakeup for all groups
 	}
 }
 

@@ -45,13 +45,16 @@ const (
 // wakes it when the follower is back (raft v1.8.0, replicateTo). Raft's followers take the same
 // request twice like once. Heartbeats fail at once: by them Raft knows whom it has lost.
 //
-// Heartbeats are answered here: see heartbeat.go.
+// Heartbeats are answered here: see heartbeat.go. An idle group sends nothing else: see [quiescence].
 type raftTransport struct {
 	*raft.NetworkTransport
 	store   *logStore
 	host    *Host // may be nil
 	fence   Fence
 	stopped context.Context // ends before Raft is shut down
+
+	number           uint32 // of the group
+	heartbeatTimeout time.Duration
 
 	requests      chan raft.RPC             // to Raft's main loop
 	heartbeats    chan raft.RPC             // on their way there; capacity 1: one says as much as many
@@ -80,12 +83,19 @@ func newTransport(stopped context.Context, streams *transport.StreamLayer, addre
 // AppendEntries implements [raft.Transport].
 func (t *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if isHeartbeat(args) {
-		return t.NetworkTransport.AppendEntries(id, target, args, resp)
+		return t.sendHeartbeat(id, target, args, resp)
 	}
 	args.LeaderCommitIndex = t.store.writes.durable(min(args.LeaderCommitIndex, args.PrevLogEntry+uint64(len(args.Entries))))
+	if t.store.quiet.hold(t.stopped, id, args, pulseEvery(t.heartbeatTimeout)) {
+		*resp = raft.AppendEntriesResponse{Term: args.Term, LastLog: args.PrevLogEntry, Success: true}
+		return nil
+	}
 	deadline := time.Now().Add(replicateTimeout)
 	for {
 		err := t.NetworkTransport.AppendEntries(id, target, args, resp)
+		if err == nil && resp.Success && len(args.Entries) == 0 && t.host.shares() {
+			t.store.quiet.confirmed(id, args)
+		}
 		if err == nil || t.stopped.Err() != nil || time.Now().After(deadline) {
 			return err
 		}

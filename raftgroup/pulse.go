@@ -1,0 +1,140 @@
+package raftgroup
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"headcount/transport"
+)
+
+// A pulse carries the heartbeats of all groups from one node to another.
+//
+// Raft asks for a heartbeat one to two tenths of the heartbeat timeout after the reply to the last.
+// It waits here for the next pulse, and so does Raft: every reply comes from the follower. Pulses
+// leave for all nodes at the same instants, so followers time out in the order of [electionRank].
+//
+//	request   length of the leader's ID, 1 byte; the ID; for each group its number and the term
+//	reply     for each group the follower's term, 0 if it is not open, and its commit index
+//
+// Numbers have 8 bytes, little endian.
+type pulse struct {
+	request []byte
+	beats   int
+
+	done  chan struct{} // closed when what follows is set
+	reply []byte
+	err   error
+}
+
+// pulseKey says where a pulse goes and when, by [Host.age].
+type pulseKey struct {
+	to string
+	at time.Duration
+}
+
+const (
+	kindPulse = transport.KindRaft
+	beatBytes = 16
+)
+
+var (
+	errNotOpen   = errors.New("the group is not open on that node")
+	errMalformed = errors.New("a malformed message of Raft")
+)
+
+// pulseEvery is Raft's longest pause between heartbeats, and some time for the round trip.
+func pulseEvery(heartbeatTimeout time.Duration) time.Duration { return heartbeatTimeout * 22 / 100 }
+
+// nextPulse says when a heartbeat leaves. One that has just missed a pulse does not wait for the next.
+func nextPulse(now, heartbeatTimeout time.Duration) time.Duration {
+	every := pulseEvery(heartbeatTimeout)
+	if now%every < heartbeatTimeout/10 {
+		return now
+	}
+	return now.Truncate(every) + every
+}
+
+func appendBeat(b []byte, first, second uint64) []byte {
+	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, first), second)
+}
+
+func parseBeat(b []byte) (first, second uint64) {
+	return binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])
+}
+
+// beat sends a heartbeat with the next pulse, and returns the follower's term and commit index.
+func (t *raftTransport) beat(id raft.ServerID, args *raft.AppendEntriesRequest) (term, commit uint64, err error) {
+	h := t.host
+	address, err := h.options.Address(string(id))
+	if err != nil {
+		return 0, 0, err
+	}
+	key := pulseKey{transport.To(string(id), address), nextPulse(h.age(), t.heartbeatTimeout)}
+	h.mu.Lock()
+	p := h.mu.pulses[key]
+	if p == nil {
+		p = &pulse{request: append([]byte{byte(len(args.ID))}, args.ID...), done: make(chan struct{})}
+		h.mu.pulses[key] = p
+		h.done.Go(func() { h.sendPulse(key, p, max(t.heartbeatTimeout, silenceMax)) })
+	}
+	position := p.beats
+	p.request = appendBeat(p.request, uint64(t.number), args.Term)
+	p.beats++
+	h.mu.Unlock()
+
+	select {
+	case <-p.done:
+	case <-t.stopped.Done():
+		return 0, 0, raft.ErrTransportShutdown
+	}
+	if p.err != nil {
+		return 0, 0, p.err
+	}
+	if term, commit = parseBeat(p.reply[position*beatBytes:]); term == 0 {
+		return 0, 0, errNotOpen
+	}
+	return term, commit, nil
+}
+
+func (h *Host) sendPulse(key pulseKey, p *pulse, timeout time.Duration) {
+	defer close(p.done)
+	pause(h.stopped, key.at-h.age())
+	h.mu.Lock()
+	delete(h.mu.pulses, key)
+	h.mu.Unlock()
+	ctx, cancel := context.WithTimeout(h.stopped, timeout)
+	defer cancel()
+	p.reply, p.err = h.options.Transport.Call(ctx, key.to, kindPulse, p.request)
+	if p.err == nil && len(p.reply) != p.beats*beatBytes {
+		p.err = errMalformed
+	}
+}
+
+func (h *Host) answerPulse(_ context.Context, request []byte) (reply []byte, err error) {
+	leader, beats, ok := cutLeader(request)
+	if !ok || len(beats)%beatBytes != 0 {
+		return nil, errMalformed
+	}
+	for ; len(beats) > 0; beats = beats[beatBytes:] {
+		number, term := parseBeat(beats)
+		if t := h.group(uint32(number)); t == nil {
+			reply = appendBeat(reply, 0, 0)
+		} else {
+			reply = appendBeat(reply, t.hear(&raft.AppendEntriesRequest{RPCHeader: leader, Term: term}), t.store.raft.Load().CommitIndex())
+		}
+	}
+	return reply, nil
+}
+
+// cutLeader takes the sender off the front of a request.
+func cutLeader(request []byte) (leader raft.RPCHeader, rest []byte, ok bool) {
+	if len(request) == 0 || len(request) <= int(request[0]) {
+		return leader, nil, false
+	}
+	id := request[1:][:request[0]]
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: id, Addr: id}, request[1+len(id):], true
+}
