@@ -24,6 +24,11 @@
 // waits for it before this node's next term begins. [Group.Barrier] comes first there: a new
 // leader may not have applied what earlier ones committed.
 //
+// # Many groups
+//
+// The groups of a node have one [Host]. Their heartbeats to another node travel in one request
+// ([pulse]), and an idle group sends nothing else ([quiescence]). Each group syncs its own log.
+//
 // # Failures
 //
 //	a write to the log fails, or does not end    the process ends: what is on disk is not known
@@ -56,6 +61,7 @@
 //	  a heartbeat changes the term beside the main loop    heartbeat.go
 //	  a silent leader is noticed up to two timeouts late   election_timeout.go
 //	  replication backs off for up to ten seconds          transport.go
+//	  an idle leader repeats what is committed for ever    quiescence.go
 //	  a commit index beyond what the follower has          transport.go
 //	  a snapshot is synced at its end, in one go           snapshot_store.go
 //	  the checksum of a snapshot leaves out its meta.json  snapshot_check.go

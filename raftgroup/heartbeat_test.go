@@ -74,6 +74,12 @@ func TestHeartbeatsAreAnsweredAtOnce(t *testing.T) {
 				t.Errorf("in term %d a heartbeat of term %d is answered with %+v", term, c.term, got)
 			}
 		}
+		if !c.success {
+			if len(transport.heartbeats) > 0 { // Raft knows nothing of a fence
+				t.Error("Raft hears of a heartbeat that was refused")
+			}
+			continue
+		}
 		go transport.forward(t.Context())
 		if rpc := <-transport.Consumer(); rpc.Command != heartbeat {
 			t.Errorf("Raft hears %+v", rpc.Command)

@@ -182,6 +182,9 @@ func (r *replica) close(t *testing.T) {
 	if err := errors.Join(r.Close(), r.transport.Close()); err != nil {
 		t.Errorf("closing %s: %v", r.options.Node, err)
 	}
+	if host := r.options.Host; host != nil {
+		_ = host.Close()
+	}
 }
 
 func (g *replicas) address(id string) (string, error) {

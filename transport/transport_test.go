@@ -90,7 +90,7 @@ func TestFailuresSayWhetherThePeerSawTheRequest(t *testing.T) {
 	if _, err := a.Call(t.Context(), address, kindEcho, []byte("fail")); !errors.As(err, &remote) || remote.Text != "it would not do" {
 		t.Errorf("a handler's failure: %v", err)
 	}
-	if _, err := a.Call(t.Context(), address, 77, nil); !errors.As(err, &remote) {
+	if _, err := a.Call(t.Context(), address, KindRaft-1, nil); !errors.As(err, &remote) {
 		t.Errorf("a request of no known kind: %v", err)
 	}
 	brief, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
@@ -178,7 +178,7 @@ func TestOnlyASilentPeerLosesItsConnection(t *testing.T) {
 			t.Errorf("after %v: %v, want %v", d, err, ErrNoReply)
 		}
 	}
-	kept, err := a.caller(t.Context(), address)
+	kept, err := a.caller(t.Context(), route{address, carriesRequests})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -373,4 +373,27 @@ func FuzzReadFrame(f *testing.F) {
 			t.Errorf("payload %x of %x", payload, data)
 		}
 	})
+}
+
+func TestRequestsOfRaftAreCheckedLikeStreams(t *testing.T) {
+	b, address := startPeer(t, peerOptions{instance: Instance{1}})
+	b.Handle(KindRaft, echo)
+	second := errors.New("a second process")
+	for name, c := range map[string]struct {
+		to           string
+		expects      Instance
+		before, want error
+	}{
+		"the right instance": {To("b", address), Instance{1}, nil, nil},
+		"another instance":   {To("b", address), Instance{2}, nil, ErrRefused},
+		"no instance":        {To("b", address), Instance{}, nil, ErrRefused},
+		"no node":            {address, Instance{1}, nil, ErrRefused},
+		"BeforeStream fails": {To("b", address), Instance{1}, second, second},
+	} {
+		a, _ := startPeer(t, peerOptions{expects: c.expects})
+		a.config.BeforeStream = func(context.Context, string) error { return c.before }
+		if _, err := a.Call(t.Context(), c.to, KindRaft, nil); !errors.Is(err, c.want) {
+			t.Errorf("%s: %v, want %v", name, err, c.want)
+		}
+	}
 }
