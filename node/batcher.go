@@ -25,13 +25,14 @@ const (
 // shard's leader in batches.
 //
 // A write is added to the last batch of the queue. While a batch is in flight the next one
-// fills, and for a moment after that ([fillDelay]). So batches are large under load, and a
+// fills, and for a moment after that ([rounds]). So batches are large under load, and a
 // write on an idle node is sent at once. A full batch does not wait for the one in flight.
 type batcher struct {
 	shard    uint32
 	shards   func() int    // that this node's writes spread over
 	timeout  time.Duration // from a batch's first write until it fails
 	bytesMax int           // of all that is queued
+	rounds   *rounds       // of the node; nil: this shard has its own
 	wake     wakeup        // of a sender
 	sendOn   func(*batch)  // sets moved, and waits for those tickets
 	sizes    metric.Sizes  // of the batches that were sent
@@ -41,7 +42,6 @@ type batcher struct {
 		queue    []*batch // the last one fills
 		bytes    int
 		inFlight int
-		delay    fillDelay
 		closed   bool
 	}
 }
@@ -49,6 +49,7 @@ type batcher struct {
 // batch is a number of writes that are sent together.
 type batch struct {
 	shard   uint32
+	round   *round
 	records []byte
 	count   int
 	alone   bool      // its record takes no others beside it
@@ -104,7 +105,6 @@ func (q *batcher) add(r fsm.Record, then Then, ordered bool) (ticket, error) {
 	if q.mu.bytes+size > q.bytesMax {
 		return ticket{}, &NotApplied{Reason: fmt.Sprintf("more writes wait for shard %d than this node may hold (write.queue_bytes_max)", q.shard), RetryAfter: time.Second}
 	}
-	first := len(q.mu.queue) == 0
 	b := q.filling(size, r.Op.IsWholeSegment())
 	b.ordered = b.ordered || ordered
 	t := ticket{b, b.count}
@@ -115,8 +115,8 @@ func (q *batcher) add(r fsm.Record, then Then, ordered bool) (ticket, error) {
 	b.records = fsm.AppendRecord(b.records, r)
 	b.count++
 	q.mu.bytes += len(b.records) - before
-	// A sender is woken for the first write too: it has to wait for the delay.
-	if ready, _ := q.next(); ready || first {
+	q.rounds.added(b.count == 1)
+	if b.count == 1 && q.ready() { // the batch before it is full
 		q.wake.notify()
 	}
 	return t, nil
@@ -134,31 +134,28 @@ func (q *batcher) filling(size int, alone bool) *batch {
 	if n := len(q.mu.queue); n > 0 && !alone && !q.mu.queue[n-1].alone && len(q.mu.queue[n-1].records)+size <= batchBytesMax {
 		return q.mu.queue[n-1]
 	}
-	b := &batch{shard: q.shard, alone: alone, due: time.Now().Add(q.timeout), done: make(chan struct{})}
+	if q.rounds == nil {
+		q.rounds = new(rounds)
+	}
+	b := &batch{shard: q.shard, round: q.rounds.join(q.wake, q.shards()), alone: alone, due: time.Now().Add(q.timeout), done: make(chan struct{})}
 	q.mu.queue = append(q.mu.queue, b)
 	return b
 }
 
-// next reports whether the first batch may be sent now, or in how long; 0: once something
-// changes. The caller holds mu.
-func (q *batcher) next() (ready bool, in time.Duration) {
-	switch n := len(q.mu.queue); {
-	case n > 1: // the first one takes no more
-		return q.mu.inFlight == 0 || !q.mu.queue[0].ordered, 0
-	case n == 0 || q.mu.inFlight > 0:
-		return false, 0
+// ready reports whether the first batch may be sent now. The caller holds mu.
+func (q *batcher) ready() bool {
+	if len(q.mu.queue) > 1 { // the first one takes no more
+		return q.mu.inFlight == 0 || !q.mu.queue[0].ordered
 	}
-	in = q.mu.delay.left(q.mu.queue[0].count)
-	return in == 0, in
+	return len(q.mu.queue) == 1 && q.mu.inFlight == 0 && q.mu.queue[0].round.left.Load()
 }
 
-// take returns the first batch if it may be sent, or says when to ask again as [batcher.next] does.
-func (q *batcher) take() (*batch, time.Duration) {
+// take returns the first batch if it may be sent, or nil.
+func (q *batcher) take() *batch {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	ready, in := q.next()
-	if !ready {
-		return nil, in
+	if !q.ready() {
+		return nil
 	}
 	b := q.mu.queue[0]
 	q.mu.queue[0] = nil
@@ -166,28 +163,22 @@ func (q *batcher) take() (*batch, time.Duration) {
 	q.mu.bytes -= len(b.records)
 	q.mu.inFlight++
 	q.sizes.Observe(b.count)
-	if another, _ := q.next(); another {
+	if q.ready() {
 		q.wake.notify()
 	}
-	return b, 0
+	return b
 }
 
-// settle finishes a batch that was in flight for as long as given, and starts the next one's delay.
-func (q *batcher) settle(b *batch, roundTrip time.Duration) {
+// settle finishes a batch that was in flight.
+func (q *batcher) settle(b *batch) {
+	q.rounds.settled(b) // first: writes that are sent on need the next round
 	if slices.Contains(b.statuses, fsm.Moved) {
 		q.sendOn(b) // while it counts as in flight, so that ordered batches stay behind it
 	}
-	b.finish()
 	q.mu.Lock()
-	defer q.mu.Unlock()
-	queued := 0
-	for _, waiting := range q.mu.queue {
-		queued += waiting.count
-	}
 	q.mu.inFlight--
-	// The next writes of those acknowledged spread over all shards.
-	shards := q.shards()
-	q.mu.delay.acknowledged((b.count+shards-1)/shards, queued, 2*roundTrip)
+	q.mu.Unlock()
+	b.finish()
 }
 
 // finish wakes the batch's writers and begins to call those that do not wait.
@@ -226,6 +217,7 @@ func (q *batcher) close() {
 	q.mu.Unlock()
 	for _, b := range queue {
 		b.err = stopping()
+		q.rounds.settled(b)
 		b.finish()
 	}
 }

@@ -156,9 +156,8 @@ func TestAnsweredWritersAreWaitedFor(t *testing.T) {
 func TestNobodyWaitsForThoseWhoDoNotCome(t *testing.T) {
 	q := startBatcher(t, time.Minute, func(_ context.Context, b fsm.Batch) (delivery, error) { return applied(b) })
 	began := time.Now()
-	q.mu.Lock()
-	q.mu.delay.acknowledged(1000, 0, time.Minute)
-	q.mu.Unlock()
+	q.rounds = new(rounds)
+	q.rounds.mu.delay.start(1000, time.Minute, 1)
 	for range 3 {
 		if err := write(t, q, "u"); err != nil {
 			t.Fatal(err)
@@ -248,7 +247,7 @@ func TestEachWriteIsToldWhatBecameOfIt(t *testing.T) {
 		<-release
 		d := delivery{index: 7}
 		for i := range b.Count {
-			d.statuses = append(d.statuses, fsm.Status(i))
+			d.statuses = append(d.statuses, fsm.Status(i)%fsm.Moved)
 		}
 		return d, nil
 	})
@@ -281,14 +280,14 @@ func TestEachWriteIsToldWhatBecameOfIt(t *testing.T) {
 		if i == 0 {
 			want = 2 // also the one that went ahead
 		}
-		if n := told[answer{i, fsm.Status(i), ShardIndex{Index: 7}, nil}]; n != want {
+		if n := told[answer{i, fsm.Status(i) % fsm.Moved, ShardIndex{Index: 7}, nil}]; n != want {
 			t.Errorf("write %d was told so %d times", i, n)
 		}
 	}
 }
 
 func TestWritesAreToldThatTheNodeStops(t *testing.T) {
-	q := &batcher{timeout: time.Minute, bytesMax: 1 << 20, wake: newWakeup()}
+	q := &batcher{shards: func() int { return 1 }, timeout: time.Minute, bytesMax: 1 << 20, wake: newWakeup()}
 	told := make(chan error, 1)
 	if _, err := q.add(put("u", "s", nextWeek), func(_ fsm.Status, _ ShardIndex, err error) { told <- err }, false); err != nil {
 		t.Fatal(err)

@@ -2,11 +2,14 @@ package node
 
 import "time"
 
-// fillDelayMax bounds how long a batch that could be sent waits to fill.
-const fillDelayMax = 5 * time.Millisecond
+// How long a batch that could be sent waits to fill, at most.
+const (
+	fillDelayMax   = 5 * time.Millisecond  // for each shard: a round costs a batch of each
+	fillDelayLimit = 50 * time.Millisecond // with any number of shards
+)
 
 // fillDelay decides how long a batch waits for more, once nothing else keeps it from being
-// sent. It is used twice: for the batches of a node, and for the leader's log entries.
+// sent. It is used twice: for the [rounds] of a node, and for the leader's log entries.
 //
 // A batch costs about the same whatever its size: three syncs and a dozen context switches.
 // When one is acknowledged, its writers send their next writes within moments. A batch sent at
@@ -19,9 +22,9 @@ type fillDelay struct {
 	until time.Time // at the latest
 }
 
-// acknowledged starts the delay of the next batch. So many were acknowledged, others are queued.
-func (d *fillDelay) acknowledged(done, queued int, latest time.Duration) {
-	d.want, d.until = done+queued, time.Now().Add(min(latest, fillDelayMax))
+// start begins the delay of the next batch, in a cluster of so many shards.
+func (d *fillDelay) start(want int, latest time.Duration, shards int) {
+	d.want, d.until = want, time.Now().Add(min(latest, time.Duration(shards)*fillDelayMax, fillDelayLimit))
 }
 
 // left returns how much longer a batch of n waits, 0 if it is to be sent now.

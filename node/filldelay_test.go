@@ -10,14 +10,14 @@ func TestABatchWaitsForTheWritersThatWereAcknowledged(t *testing.T) {
 	if d.left(1) != 0 {
 		t.Error("the first batch of all waits")
 	}
-	d.acknowledged(5, 3, time.Hour)
+	d.start(8, time.Hour, 1)
 	if left := d.left(7); left <= 0 || left > fillDelayMax {
 		t.Errorf("with 7 of 8 it waits for %v, want at most %v", left, fillDelayMax)
 	}
 	if d.left(8) != 0 {
 		t.Error("all are there, and it waits")
 	}
-	d.acknowledged(5, 3, 0)
+	d.start(8, 0, 1)
 	if d.left(1) != 0 {
 		t.Error("it waits although its time is over")
 	}
@@ -26,7 +26,7 @@ func TestABatchWaitsForTheWritersThatWereAcknowledged(t *testing.T) {
 func TestASingleWriterNeverWaits(t *testing.T) {
 	var d fillDelay
 	for range 100 {
-		d.acknowledged(1, 0, time.Hour)
+		d.start(1, time.Hour, 1)
 		if d.left(1) != 0 {
 			t.Fatal("one was acknowledged, one is there, and it waits")
 		}

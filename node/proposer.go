@@ -18,6 +18,9 @@ const (
 	// submittedBytesMax bounds the batches that are queued at a leader. A node has sendersPerShard
 	// at a time, so this is a bound on the number of nodes as well.
 	submittedBytesMax = 16 << 20
+	// steadyWrites in a batch make it likely that its node has one for the shard in the next round
+	// too: where so many come on average, 2 % of the rounds have none.
+	steadyWrites = 4
 )
 
 // proposer puts the batches that arrive at a shard's leader into log entries (group commit).
@@ -31,6 +34,7 @@ type proposer struct {
 	machine *fsm.Machine
 	stamp   func() int64          // the cluster's time in Unix seconds, 0 if it is in doubt
 	refusal func(fsm.Batch) error // why a batch is not taken now, or nil
+	shards  func() int            // of the cluster
 	wake    wakeup
 
 	mu struct {
@@ -39,6 +43,8 @@ type proposer struct {
 		bytes    int
 		inFlight bool
 		delay    fillDelay
+		recent   [4]int        // steady batches at the last entries: a node that was late once is still waited for
+		patience time.Duration // of the delay, from when the first batch comes; 0: it runs already
 		open     bool
 	}
 }
@@ -52,7 +58,7 @@ type submission struct {
 }
 
 func newProposer(g *raftgroup.Group, m *fsm.Machine, stamp func() int64, refusal func(fsm.Batch) error) *proposer {
-	return &proposer{group: g, machine: m, stamp: stamp, refusal: refusal, wake: newWakeup()}
+	return &proposer{group: g, machine: m, stamp: stamp, refusal: refusal, shards: func() int { return 1 }, wake: newWakeup()}
 }
 
 // submit waits until the batch is applied. An error that is not errNotProposed and
@@ -84,6 +90,9 @@ func (p *proposer) enqueue(s *submission) error {
 	}
 	p.mu.queue = append(p.mu.queue, s)
 	p.mu.bytes += len(s.batch.Records)
+	if len(p.mu.queue) == 1 && p.mu.patience > 0 {
+		p.mu.delay.start(p.mu.delay.want, p.mu.patience, p.shards())
+	}
 	// run is woken for the first batch too: it has to wait for the delay.
 	if !p.mu.inFlight && (p.delay() == 0 || len(p.mu.queue) == 1) {
 		p.wake.notify()
@@ -116,12 +125,13 @@ func (p *proposer) run(ctx context.Context) {
 			continue
 		}
 		began := time.Now()
-		batches := len(group)
-		if group = slices.DeleteFunc(group, p.turnedAway); len(group) > 0 {
-			result, err := p.group.Apply(ctx, p.entry(group))
-			p.settle(group, result, err)
+		if group = slices.DeleteFunc(group, p.turnedAway); len(group) == 0 {
+			p.landed(nil, 0)
+			continue
 		}
-		p.landed(batches, time.Since(began))
+		result, err := p.group.Apply(ctx, p.entry(group))
+		p.landed(group, time.Since(began))
+		p.settle(group, result, err)
 	}
 }
 
@@ -141,11 +151,33 @@ func (p *proposer) setOpen(open bool) {
 
 // landed starts the delay of the next entry: it waits for as many batches as were answered and
 // are queued, and for longer than the nodes' batches, which wait to fill as well.
-func (p *proposer) landed(batches int, roundTrip time.Duration) {
+//
+// With several shards a node's next batch comes with its next round ([rounds]), which may take as
+// long as an entry of every shard. So the delay is longer, begins with the first batch, and is only
+// for nodes that write steadily. Nodes that are answered together then stay in step.
+func (p *proposer) landed(answered []*submission, roundTrip time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.mu.inFlight = false
-	p.mu.delay.acknowledged(batches, len(p.mu.queue), 3*roundTrip)
+	shards := p.shards()
+	if shards == 1 {
+		p.mu.delay.start(len(answered)+len(p.mu.queue), 3*roundTrip, shards)
+		return
+	}
+	copy(p.mu.recent[1:], p.mu.recent[:])
+	p.mu.recent[0] = steadyBatches(answered) + steadyBatches(p.mu.queue)
+	p.mu.patience += (time.Duration(2+shards)*min(roundTrip, fillDelayLimit) - p.mu.patience) / 4 // a moving average
+	p.mu.delay.start(slices.Max(p.mu.recent[:]), p.mu.patience, shards)
+}
+
+// steadyBatches counts those of at least [steadyWrites].
+func steadyBatches(group []*submission) (n int) {
+	for _, s := range group {
+		if s.batch.Count >= steadyWrites {
+			n++
+		}
+	}
+	return n
 }
 
 // delay returns how much longer the queued batches wait for others. The caller holds mu.

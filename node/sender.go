@@ -37,14 +37,13 @@ type sender struct {
 
 func (s *sender) run(ctx context.Context, q *batcher) {
 	for ctx.Err() == nil {
-		b, in := q.take()
+		b := q.take()
 		if b == nil {
-			q.wake.await(ctx.Done(), in)
+			q.wake.await(ctx.Done(), 0)
 			continue
 		}
-		began := time.Now()
 		b.delivery, b.err = s.deliver(ctx, b)
-		q.settle(b, time.Since(began))
+		q.settle(b)
 	}
 }
 
