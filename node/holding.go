@@ -173,6 +173,7 @@ func (s *shard) openReplica(seed *fsm.Machine, healed bool) (_ *replica, err err
 		}
 	}
 	r.propose = newProposer(r.group, r.machine, r.stamp, r.refusal)
+	r.propose.shards = s.writes.shards
 	s.replica.Store(r)
 	n.renewCore()
 	return r, nil

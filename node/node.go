@@ -49,6 +49,7 @@ type Node struct {
 	outside  atomic.Pointer[string] // why this node is in no cluster yet
 	removed  atomic.Bool            // the others said so; this node's own log may never tell
 	stopping atomic.Bool
+	rounds   rounds
 	overlaps overlaps
 	memory   memory
 

@@ -33,7 +33,7 @@ func newShard(n *Node, number uint32) *shard {
 	s.mirror.setLeader("")
 	s.mirror.heard.Store(int64(time.Since(n.started))) // a child begins with what its parent has
 	s.writes = &batcher{
-		shard: number, shards: func() int { return len(n.core.Load().shards) }, sendOn: s.sendOn,
+		shard: number, shards: func() int { return len(n.core.Load().shards) }, sendOn: s.sendOn, rounds: &n.rounds,
 		timeout: n.options.WriteTimeout, bytesMax: n.options.QueueBytesMax, wake: newWakeup(),
 	}
 	return s
