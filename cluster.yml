@@ -215,8 +215,8 @@ raft:
   heartbeat_timeout: 1s
   election_timeout: 1s
 
-  # A leader that has had no contact with a majority for this long steps down. At most
-  # heartbeat_timeout.
+  # A leader that has had no contact with a majority for this long, beyond the pause between
+  # heartbeats (0.22 heartbeat timeouts), steps down. At most heartbeat_timeout.
   leader_lease_timeout: 500ms
 
   # A snapshot is taken when the log has grown by snapshot_bytes, or by the size of the

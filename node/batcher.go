@@ -32,7 +32,7 @@ type batcher struct {
 	shards   func() int    // that this node's writes spread over
 	timeout  time.Duration // from a batch's first write until it fails
 	bytesMax int           // of all that is queued
-	rounds   *rounds       // of the node; nil: this shard has its own
+	rounds   *rounds       // of the node
 	wake     wakeup        // of a sender
 	sendOn   func(*batch)  // sets moved, and waits for those tickets
 	sizes    metric.Sizes  // of the batches that were sent
@@ -133,9 +133,6 @@ func stopping() error {
 func (q *batcher) filling(size int, alone bool) *batch {
 	if n := len(q.mu.queue); n > 0 && !alone && !q.mu.queue[n-1].alone && len(q.mu.queue[n-1].records)+size <= batchBytesMax {
 		return q.mu.queue[n-1]
-	}
-	if q.rounds == nil {
-		q.rounds = new(rounds)
 	}
 	b := &batch{shard: q.shard, round: q.rounds.join(q.wake, q.shards()), alone: alone, due: time.Now().Add(q.timeout), done: make(chan struct{})}
 	q.mu.queue = append(q.mu.queue, b)

@@ -17,7 +17,7 @@ import (
 // startBatcher runs a batcher whose senders' attempts are the test's.
 func startBatcher(t *testing.T, timeout time.Duration, attempt func(context.Context, fsm.Batch) (delivery, error)) *batcher {
 	ctx, stop := context.WithCancel(context.Background())
-	q := &batcher{shards: func() int { return 1 }, timeout: timeout, bytesMax: 1 << 20, wake: newWakeup()}
+	q := &batcher{rounds: new(rounds), shards: func() int { return 1 }, timeout: timeout, bytesMax: 1 << 20, wake: newWakeup()}
 	var senders []*sender
 	for i := range sendersPerShard {
 		senders = append(senders, &sender{
@@ -287,7 +287,7 @@ func TestEachWriteIsToldWhatBecameOfIt(t *testing.T) {
 }
 
 func TestWritesAreToldThatTheNodeStops(t *testing.T) {
-	q := &batcher{shards: func() int { return 1 }, timeout: time.Minute, bytesMax: 1 << 20, wake: newWakeup()}
+	q := &batcher{rounds: new(rounds), shards: func() int { return 1 }, timeout: time.Minute, bytesMax: 1 << 20, wake: newWakeup()}
 	told := make(chan error, 1)
 	if _, err := q.add(put("u", "s", nextWeek), func(_ fsm.Status, _ ShardIndex, err error) { told <- err }, false); err != nil {
 		t.Fatal(err)

@@ -5,25 +5,25 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 )
 
 const (
-	// mirrorEvery is how often a replica tells mirrors of changes.
-	mirrorEvery = 50 * time.Millisecond
+	// mirrorEvery is how often a replica tells mirrors of changes. Readers who need more do not wait for it.
+	mirrorEvery = 100 * time.Millisecond
 	// mirrorQuietMax is after how long it tells them that there are none.
 	mirrorQuietMax = 400 * time.Millisecond
 )
 
 // mirror is what the replicas of a shard tell a node that has none which serves. It is empty while there is one.
-// [shard.keepMirror] alone writes it.
 //
 // The mirror asks, and the replica holds the reply back until it has news. So a replica keeps no list of
 // mirrors, and a slow one gets fewer replies, not a queue.
 //
-//	request  shard; index, bucket and name of the titles of the mirror's tally; the leader that it knows
+//	request  shard; index, bucket and name of the titles of the mirror's tally; whether a reader waits; the leader that it knows
 //	reply    the leader; milliseconds since that was heard; a [tally], if there is a later one
 type mirror struct {
 	tally   atomic.Pointer[tally]
@@ -50,9 +50,14 @@ func (m *mirror) setLeader(id string) {
 	}
 }
 
-func (m *mirror) set(t *tally) {
-	m.tally.Store(t)
-	m.changes.Add(1)
+// advance takes a tally, unless the mirror has a later one, or is empty and not to begin.
+func (m *mirror) advance(t *tally, begin bool) {
+	for old := m.tally.Load(); old == nil && begin || old != nil && old.index <= t.index; old = m.tally.Load() {
+		if m.tally.CompareAndSwap(old, t) {
+			m.changes.Add(1)
+			return
+		}
+	}
 }
 
 // keepMirror keeps the mirror fresh whenever it is needed, until ctx ends.
@@ -63,7 +68,8 @@ func (s *shard) keepMirror(ctx context.Context) {
 	for answered := time.Now(); ctx.Err() == nil; {
 		r := s.serving()
 		if r != nil && stays(n.core.Load()) && s.overtakesMirror(r) {
-			m.set(nil)
+			m.tally.Store(nil)
+			m.changes.Add(1)
 			m.setLeader("")
 			m.tooOld.Store(false)
 			n.awaitCore(r.ctx, func(c *core) bool { return !stays(c) })
@@ -71,7 +77,7 @@ func (s *shard) keepMirror(ctx context.Context) {
 		}
 		round := time.Now()
 		for _, id := range s.others() {
-			if !s.refreshMirror(ctx, id) {
+			if !s.refreshMirror(ctx, id, false) {
 				continue
 			}
 			if answered = time.Now(); m.leader.Load().id != "" { // else that node may be cut off from the others
@@ -93,13 +99,21 @@ func (s *shard) overtakesMirror(r *replica) bool {
 	return t == nil || r.machine.WaitIndex(ctx, t.index) == nil
 }
 
+// hurryMirror is a round of [shard.hurries].
+func (s *shard) hurryMirror(ctx context.Context) (uint64, error) {
+	if !slices.ContainsFunc(s.others(), func(id string) bool { return s.refreshMirror(ctx, id, true) }) {
+		pause(ctx, retryPause)
+	}
+	return 0, nil // its readers look for themselves
+}
+
 // refreshMirror asks a node for news, and reports whether it answered.
-func (s *shard) refreshMirror(ctx context.Context, id string) bool {
+func (s *shard) refreshMirror(ctx context.Context, id string, atOnce bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	n, m := s.node, &s.mirror
 	have := cmp.Or(m.tally.Load(), &tally{titles: new(titles)})
-	request := appendText(appendNumbers(nil, uint64(s.number), have.index, uint64(have.bucket), have.titles.name), m.leader.Load().id)
+	request := appendText(appendNumbers(nil, uint64(s.number), have.index, uint64(have.bucket), have.titles.name, flag(atOnce)), m.leader.Load().id)
 	reply, err := n.peers.call(ctx, id, kindMirror, request)
 	f := fields{rest: reply}
 	leader, silence, t := f.text(), time.Duration(f.number())*time.Millisecond, have
@@ -110,7 +124,10 @@ func (s *shard) refreshMirror(ctx context.Context, id string) bool {
 		return false
 	}
 	if t != have {
-		m.set(t)
+		m.advance(t, !atOnce)
+	}
+	if atOnce {
+		return true // the rest belongs to keepMirror
 	}
 	m.setLeader(leader)
 	m.heard.Store(max(m.heard.Load(), int64(time.Since(n.started)-silence)))
@@ -120,7 +137,7 @@ func (s *shard) refreshMirror(ctx context.Context, id string) bool {
 // answerMirror handles kindMirror.
 func (n *Node) answerMirror(ctx context.Context, payload []byte) ([]byte, error) {
 	f := fields{rest: payload}
-	shard, index, bucket, titlesName, theirLeader := uint32(f.number()), f.number(), int64(f.number()), f.number(), f.text()
+	shard, index, bucket, titlesName, atOnce, theirLeader := uint32(f.number()), f.number(), int64(f.number()), f.number(), f.number() == 1, f.text()
 	if f.damaged {
 		return nil, errors.New("a damaged request for counts")
 	}
@@ -129,8 +146,12 @@ func (n *Node) answerMirror(ctx context.Context, payload []byte) ([]byte, error)
 		if err != nil {
 			return nil, err
 		}
-		pause(ctx, untilNext(mirrorEvery))
-		t := r.tally()
+		ageMax := time.Duration(0)
+		if !atOnce {
+			pause(ctx, untilNext(mirrorEvery))
+			ageMax = mirrorEvery / 10 // the mirrors that wake together share one
+		}
+		t := r.tally(ageMax)
 		if t.index < index {
 			return nil, errors.New("this replica is behind the mirror")
 		}
@@ -139,7 +160,7 @@ func (n *Node) answerMirror(ctx context.Context, payload []byte) ([]byte, error)
 		switch {
 		case t.index > index || t.bucket != bucket:
 			return t.append(reply, titlesName), nil
-		case leader != theirLeader || time.Since(began) >= mirrorQuietMax:
+		case atOnce || leader != theirLeader || time.Since(began) >= mirrorQuietMax:
 			return reply, nil
 		}
 	}
@@ -153,15 +174,15 @@ type lastTally struct {
 	at time.Time
 }
 
-// tally returns the replica's counts. The mirrors that wake together share them.
-func (r *replica) tally() *tally {
+// tally returns the replica's counts, or those that it had up to ageMax ago.
+func (r *replica) tally(ageMax time.Duration) *tally {
 	last := &r.told
 	last.Lock()
 	defer last.Unlock()
 	now := r.node.clock.now()
 	bucket, known := now/r.node.core.Load().document.Birth.BucketSeconds, new(titles)
 	if last.tally != nil {
-		if last.bucket == bucket && (last.index == r.machine.Index() || time.Since(last.at) < mirrorEvery/2) {
+		if last.bucket == bucket && (last.index == r.machine.Index() || time.Since(last.at) < ageMax) {
 			return last.tally
 		}
 		known = last.titles

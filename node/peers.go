@@ -5,13 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"log/slog"
 	"sync"
 	"syscall"
 	"time"
 
 	"headcount/cluster"
-	"headcount/raftgroup"
 	"headcount/transport"
 )
 
@@ -20,43 +20,6 @@ const (
 	reportTimeout  = time.Second
 	reportFreshFor = 3 * time.Second // a node counts as dead when its last report is older
 )
-
-// report is what a node says of itself to the others, twice a second. It is for
-// status pages and for knowing who is alive and caught up; no decision about data
-// rests on it alone.
-type report struct {
-	clockReport
-	ancestry
-	Notices
-	Node     string                 `json:"node"`
-	Instance string                 `json:"instance"`
-	Version  int                    `json:"version,omitempty"` // see [report.version]
-	Release  string                 `json:"release,omitempty"` // of the program
-	Process  string                 `json:"process,omitempty"` // see [process]
-	Peer     string                 `json:"peer,omitempty"`
-	Other    string                 `json:"other,omitempty"`    // in a reply: where another process runs with the data of the one that asks
-	Stopping bool                   `json:"stopping,omitempty"` // take it for dead: it is handing over what it leads
-	NotReady []string               `json:"notReady,omitempty"` // why it cannot serve
-	Groups   map[string]groupReport `json:"groups"`             // by name
-
-	Zone        string        `json:"zone,omitempty"`
-	MemoryLimit int64         `json:"memoryLimit,omitempty"`
-	LogTime     time.Duration `json:"logTime,omitempty"` // see [Node.logTime]
-}
-
-type groupReport struct {
-	Role     raftgroup.Role `json:"role"`
-	Term     uint64         `json:"term"`
-	Applied  uint64         `json:"applied"` // Raft's applied index
-	Commit   uint64         `json:"commit"`
-	Servers  []string       `json:"servers,omitempty"` // of the configuration; from leaders, while it is not being changed
-	Settled  bool           `json:"settled,omitempty"` // the replica has all that was committed before it led; from shard leaders
-	Replica  *Replica       `json:"replica,omitempty"`
-	Shared   *digestAt      `json:"shared,omitempty"` // see [digests]
-	Copied   *Copied        `json:"copied,omitempty"` // from shard leaders
-	Kept     uint64         `json:"kept,omitempty"`   // see [replica.kept]
-	LastTick int64          `json:"lastTick,omitempty"`
-}
 
 // peers knows the other nodes: their addresses, what they last reported.
 type peers struct {
@@ -150,31 +113,35 @@ func (p *peers) call(ctx context.Context, id string, kind transport.Kind, payloa
 func (p *peers) run(ctx context.Context) {
 	var exchanges sync.WaitGroup
 	defer exchanges.Wait()
-	ticker := time.NewTicker(reportEvery)
-	defer ticker.Stop()
-	for {
-		mine, err := json.Marshal(p.own())
-		if err != nil {
-			panic(fmt.Sprintf("node: a report that is not JSON: %v", err)) // only plain types in it
-		}
+	every(ctx, reportEvery, func() {
+		mine := p.own()
 		for _, id := range p.document().NodeIDs() {
 			if id != p.self {
 				exchanges.Go(func() { p.exchange(ctx, id, mine) })
 			}
 		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return
-		}
-	}
+	})
 }
 
-func (p *peers) exchange(ctx context.Context, id string, mine []byte) {
+var groupsSeed = maphash.MakeSeed()
+
+func mustJSON(v any) []byte {
+	b, err := json.Marshal(v)
+	if err != nil {
+		panic(fmt.Sprintf("node: a report that is not JSON: %v", err)) // only plain types in it
+	}
+	return b
+}
+
+func (p *peers) exchange(ctx context.Context, id string, mine report) {
+	had, heard := p.latest(id)
+	if heard && p.document().IsPlaced() && !mine.Stopping {
+		mine = report{Node: mine.Node, Instance: mine.Instance, Process: mine.Process, Peer: mine.Peer, GroupsSum: max(had.GroupsSum, 1)}
+	}
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	sent := p.clock.read()
-	reply, err := p.call(ctx, id, kindReport, mine)
+	reply, err := p.call(ctx, id, kindReport, mustJSON(mine))
 	if errors.Is(err, syscall.ECONNREFUSED) { // its process has ended
 		p.forget(id)
 	}
@@ -192,6 +159,9 @@ func (p *peers) exchange(ctx context.Context, id string, mine []byte) {
 		p.refused(theirs.Other)
 		return
 	}
+	if theirs.Groups == nil {
+		theirs.Groups = had.Groups
+	}
 	p.clock.heard(id, theirs.clockReport, sent, p.clock.read())
 	p.note(theirs)
 }
@@ -206,11 +176,16 @@ func (p *peers) answer(ctx context.Context, payload []byte) ([]byte, error) {
 	if theirs.Process != "" {
 		other = p.register(ctx, theirs.Node, process{theirs.Process, true, theirs.Instance, theirs.Peer})
 	}
-	if other == "" {
+	if other == "" && theirs.GroupsSum == 0 {
 		p.note(theirs)
 	}
 	mine := p.own()
 	mine.Other = other
+	if theirs.GroupsSum != 0 {
+		if mine.GroupsSum = maphash.Bytes(groupsSeed, mustJSON(mine.Groups)); mine.GroupsSum == theirs.GroupsSum {
+			mine.Groups = nil
+		}
+	}
 	return json.Marshal(mine)
 }
 

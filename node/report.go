@@ -2,9 +2,51 @@ package node
 
 import (
 	"strings"
+	"time"
 
 	"headcount/raftgroup"
 )
+
+// report is what a node says of itself to the others, twice a second. It is for
+// status pages and for knowing who is alive and caught up; no decision about data
+// rests on it alone.
+type report struct {
+	clockReport
+	ancestry
+	Notices
+	Node     string                 `json:"node"`
+	Instance string                 `json:"instance"`
+	Version  int                    `json:"version,omitempty"` // see [report.version]
+	Release  string                 `json:"release,omitempty"` // of the program
+	Process  string                 `json:"process,omitempty"` // see [process]
+	Peer     string                 `json:"peer,omitempty"`
+	Other    string                 `json:"other,omitempty"`    // in a reply: where another process runs with the data of the one that asks
+	Stopping bool                   `json:"stopping,omitempty"` // take it for dead: it is handing over what it leads
+	NotReady []string               `json:"notReady,omitempty"` // why it cannot serve
+	Groups   map[string]groupReport `json:"groups,omitempty"`   // by name
+
+	// GroupsSum stands for Groups. A request that has it is no report, and only says who asks and which groups it has
+	// of the other node. The reply leaves them out if they are the same: that is most of what idle shards cost.
+	GroupsSum uint64 `json:"groupsSum,omitempty"`
+
+	Zone        string        `json:"zone,omitempty"`
+	MemoryLimit int64         `json:"memoryLimit,omitempty"`
+	LogTime     time.Duration `json:"logTime,omitempty"` // see [Node.logTime]
+}
+
+type groupReport struct {
+	Role     raftgroup.Role `json:"role"`
+	Term     uint64         `json:"term"`
+	Applied  uint64         `json:"applied"` // Raft's applied index
+	Commit   uint64         `json:"commit"`
+	Servers  []string       `json:"servers,omitempty"` // of the configuration; from leaders, while it is not being changed
+	Settled  bool           `json:"settled,omitempty"` // the replica has all that was committed before it led; from shard leaders
+	Replica  *Replica       `json:"replica,omitempty"`
+	Shared   *digestAt      `json:"shared,omitempty"` // see [digests]
+	Copied   *Copied        `json:"copied,omitempty"` // from shard leaders
+	Kept     uint64         `json:"kept,omitempty"`   // see [replica.kept]
+	LastTick int64          `json:"lastTick,omitempty"`
+}
 
 // report says what this node is and has.
 func (n *Node) report() report {

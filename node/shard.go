@@ -17,19 +17,20 @@ import (
 // shard is what every node has of a shard: the way of its writes to the leader, and its counts, from a replica
 // or from a mirror.
 type shard struct {
-	number uint32
-	node   *Node
-	writes *batcher
-	reads  *readRounds
-	mirror mirror
-	frozen frozen
+	number  uint32
+	node    *Node
+	writes  *batcher
+	reads   *readRounds
+	mirror  mirror
+	hurries *readRounds // of readers who wait for the mirror
+	frozen  frozen
 
 	replica atomic.Pointer[replica] // nil: this node has none open
 	opening sync.Mutex              // held while one is made or opened
 }
 
 func newShard(n *Node, number uint32) *shard {
-	s := &shard{number: number, node: n, reads: newReadRounds()}
+	s := &shard{number: number, node: n, reads: newReadRounds(), hurries: newReadRounds()}
 	s.mirror.setLeader("")
 	s.mirror.heard.Store(int64(time.Since(n.started))) // a child begins with what its parent has
 	s.writes = &batcher{
@@ -50,6 +51,7 @@ func (s *shard) run() {
 	}
 	n.done.Go(func() { s.writes.run(n.ctx, senders) })
 	n.done.Go(func() { s.reads.run(n.ctx, s.askReadIndex) })
+	n.done.Go(func() { s.hurries.run(n.ctx, s.hurryMirror) })
 	n.done.Go(func() { s.keepMirror(n.ctx) })
 	if err := s.keepReplica(n.ctx); err != nil {
 		n.options.Fatal(fmt.Errorf("shard %d: %w", s.number, err))
@@ -103,6 +105,9 @@ func (s *shard) counts() counted {
 
 // waitIndex waits until [shard.counts] include an entry, or ctx ends.
 func (s *shard) waitIndex(ctx context.Context, index uint64) error {
+	if t, mirrored := s.counts().(*tally); mirrored && t.index < index {
+		_, _ = s.hurries.join(ctx) // fails when ctx ends
+	}
 	for c := s.counts(); c == nil || c.Index() < index; c = s.counts() {
 		if ctx.Err() != nil {
 			return ctx.Err()
