@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"headcount/internal/fields"
+
 	"headcount/backup"
 	"headcount/cluster"
 )
@@ -82,7 +84,7 @@ func (f *frozenShards) take(c *core, least floor) (cluster.State, error) {
 }
 
 func (f *frozenShards) call(shard int, what uint64) ([]byte, error) {
-	n, request := f.node, appendText(appendNumbers(nil, uint64(shard), what), f.backup)
+	n, request := f.node, fields.AppendText(fields.Append(nil, uint64(shard), what), f.backup)
 	ctx, cancel := context.WithTimeout(n.ctx, readTimeout)
 	defer cancel()
 	if f.at[shard] == n.options.Self.ID {

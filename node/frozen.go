@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"headcount/internal/fields"
+
 	"headcount/fsm"
 )
 
@@ -92,10 +94,10 @@ func (f *frozen) do(what uint64, backup string) ([]byte, error) {
 
 // answerFrozen handles kindFrozen.
 func (n *Node) answerFrozen(_ context.Context, payload []byte) ([]byte, error) {
-	f := fields{rest: payload}
-	s, err := n.shard(uint32(f.number()))
+	f := fields.Reader{Rest: payload}
+	s, err := n.shard(uint32(f.Number()))
 	if err != nil {
 		return nil, err
 	}
-	return s.frozen.do(f.number(), f.text())
+	return s.frozen.do(f.Number(), f.Text())
 }

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"headcount/internal/fields"
 )
 
 const (
@@ -113,14 +115,14 @@ func (s *shard) refreshMirror(ctx context.Context, id string, atOnce bool) bool 
 	defer cancel()
 	n, m := s.node, &s.mirror
 	have := cmp.Or(m.tally.Load(), &tally{titles: new(titles)})
-	request := appendText(appendNumbers(nil, uint64(s.number), have.index, uint64(have.bucket), have.titles.name, flag(atOnce)), m.leader.Load().id)
+	request := fields.AppendText(fields.Append(nil, uint64(s.number), have.index, uint64(have.bucket), have.titles.name, flag(atOnce)), m.leader.Load().id)
 	reply, err := n.peers.call(ctx, id, kindMirror, request)
-	f := fields{rest: reply}
-	leader, silence, t := f.text(), time.Duration(f.number())*time.Millisecond, have
-	if len(f.rest) > 0 {
-		t = f.tally(have.titles)
+	f := fields.Reader{Rest: reply}
+	leader, silence, t := f.Text(), time.Duration(f.Number())*time.Millisecond, have
+	if len(f.Rest) > 0 {
+		t = readTally(&f, have.titles)
 	}
-	if err != nil || f.damaged {
+	if err != nil || f.Damaged {
 		return false
 	}
 	if t != have {
@@ -136,9 +138,9 @@ func (s *shard) refreshMirror(ctx context.Context, id string, atOnce bool) bool 
 
 // answerMirror handles kindMirror.
 func (n *Node) answerMirror(ctx context.Context, payload []byte) ([]byte, error) {
-	f := fields{rest: payload}
-	shard, index, bucket, titlesName, atOnce, theirLeader := uint32(f.number()), f.number(), int64(f.number()), f.number(), f.number() == 1, f.text()
-	if f.damaged {
+	f := fields.Reader{Rest: payload}
+	shard, index, bucket, titlesName, atOnce, theirLeader := uint32(f.Number()), f.Number(), int64(f.Number()), f.Number(), f.Number() == 1, f.Text()
+	if f.Damaged {
 		return nil, errors.New("a damaged request for counts")
 	}
 	for began := time.Now(); ctx.Err() == nil; {
@@ -156,7 +158,7 @@ func (n *Node) answerMirror(ctx context.Context, payload []byte) ([]byte, error)
 			return nil, errors.New("this replica is behind the mirror")
 		}
 		leader, _ := r.group.Leader()
-		reply := appendNumbers(appendText(nil, leader), uint64(r.silence().Milliseconds()))
+		reply := fields.Append(fields.AppendText(nil, leader), uint64(r.silence().Milliseconds()))
 		switch {
 		case t.index > index || t.bucket != bucket:
 			return t.append(reply, titlesName), nil

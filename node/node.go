@@ -107,7 +107,7 @@ func Open(o Options) (_ *Node, err error) {
 	n.peers.mu.processes = make(map[string]process)
 	n.handleRequests()
 	if n.host, err = raftgroup.OpenHost(raftgroup.HostOptions{
-		Dir: n.groupsDir(), Transport: n.transport, Address: n.peers.address, Shares: n.isPlaced, SnapshotRate: o.MoveRate, Fatal: o.Fatal, Logger: n.logger,
+		Dir: n.groupsDir(), Transport: n.transport, Address: n.peers.address, Shares: n.isPlaced, SnapshotRate: o.MoveRate,
 	}); err != nil {
 		return nil, err
 	}

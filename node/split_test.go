@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"headcount/internal/fields"
+
 	"headcount/cluster"
 	"headcount/fsm"
 )
@@ -124,10 +126,10 @@ func FuzzTally(f *testing.F) {
 	f.Add((&tally{titles: newTitles(2, []string{"c"}), counts: []int64{1}}).append(nil, 1))
 	f.Add((&tally{titles: known, counts: []int64{1}}).append(nil, 1))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		given := fields{rest: data}
-		if got := given.tally(known); !given.damaged {
+		given := fields.Reader{Rest: data}
+		if got := readTally(&given, known); !given.Damaged {
 			got.Counts(0, func(string, int64) {})
-			if again := (&fields{rest: got.append(nil, 1)}).tally(known); !reflect.DeepEqual(got, again) {
+			if again := readTally(&fields.Reader{Rest: got.append(nil, 1)}, known); !reflect.DeepEqual(got, again) {
 				t.Errorf("%+v is read back as %+v", got, again)
 			}
 		}

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"math/rand/v2"
 
+	"headcount/internal/fields"
+
 	"headcount/fsm"
 )
 
@@ -77,67 +79,29 @@ func (t *tally) Counts(_ int64, visit func(title string, count int64)) (index ui
 
 // append encodes the tally for who has the titles of this name.
 func (t *tally) append(b []byte, titlesName uint64) []byte {
-	b = appendNumbers(b, t.index, uint64(t.bucket), t.shape.Replaced, t.shape.Children, uint64(t.used), t.titles.name, uint64(len(t.counts)))
+	b = fields.Append(b, t.index, uint64(t.bucket), t.shape.Replaced, t.shape.Children, uint64(t.used), t.titles.name, uint64(len(t.counts)))
 	for i, count := range t.counts {
 		if b = binary.AppendUvarint(b, uint64(count)); t.titles.name != titlesName {
-			b = appendText(b, t.titles.list[i])
+			b = fields.AppendText(b, t.titles.list[i])
 		}
 	}
 	return b
 }
 
-// tally reads what [tally.append] wrote for these titles.
-func (f *fields) tally(known *titles) *tally {
-	t := &tally{index: f.number(), bucket: int64(f.number()), shape: fsm.Shape{Replaced: f.number(), Children: f.number()}, used: int64(f.number()), titles: known}
-	name := f.number()
-	t.counts = make([]int64, f.length())
+// readTally reads what [tally.append] wrote for these titles.
+func readTally(f *fields.Reader, known *titles) *tally {
+	t := &tally{index: f.Number(), bucket: int64(f.Number()), shape: fsm.Shape{Replaced: f.Number(), Children: f.Number()}, used: int64(f.Number()), titles: known}
+	name := f.Number()
+	t.counts = make([]int64, f.Length())
 	var list []string
 	for i := range t.counts {
-		if t.counts[i] = int64(f.number()); name != known.name {
-			list = append(list, f.text())
+		if t.counts[i] = int64(f.Number()); name != known.name {
+			list = append(list, f.Text())
 		}
 	}
 	if name != known.name {
 		t.titles = newTitles(name, list)
 	}
-	f.damaged = f.damaged || len(t.counts) != len(t.titles.list)
+	f.Damaged = f.Damaged || len(t.counts) != len(t.titles.list)
 	return t
-}
-
-func appendNumbers(b []byte, numbers ...uint64) []byte {
-	for _, n := range numbers {
-		b = binary.AppendUvarint(b, n)
-	}
-	return b
-}
-
-func appendText(b []byte, text string) []byte {
-	return append(appendNumbers(b, uint64(len(text))), text...)
-}
-
-// fields reads a message of numbers and texts.
-type fields struct {
-	rest    []byte
-	damaged bool
-}
-
-func (f *fields) number() uint64 {
-	n, size := binary.Uvarint(f.rest)
-	f.rest, f.damaged = f.rest[max(size, 0):], f.damaged || size <= 0
-	return n
-}
-
-// length reads the number of things that follow, each of a byte or more.
-func (f *fields) length() int {
-	if n := f.number(); n <= uint64(len(f.rest)) {
-		return int(n)
-	}
-	f.damaged = true
-	return 0
-}
-
-func (f *fields) text() (text string) {
-	n := f.length()
-	text, f.rest = string(f.rest[:n]), f.rest[n:]
-	return text
 }

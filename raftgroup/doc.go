@@ -51,6 +51,8 @@
 //	retired-snapshots/  older ones, while they are deleted
 //	  control           up to where the log is synced, and copies of the bbolt files
 //
+// Beside the groups is the [journal], by which those of a node with many share their syncs.
+//
 // Each entry carries a checksum in its extensions, and each meta.json one behind its end. Earlier
 // versions ignore both, and delete the control file when they start; so they can go on with the same
 // directory, and this version with what they leave.

@@ -159,6 +159,7 @@ func (g *Group) openFiles(dir string, logger hclog.Logger) (err error) {
 	covered := g.snapshots.covered()
 	if g.store, err = openLogStore(logOptions{
 		dir: dir, kind: g.options.LogStore, segmentBytes: cmp.Or(g.options.segmentBytes, walSegmentBytes), covered: covered, logger: logger, fatal: g.options.Fatal,
+		host: g.options.Host,
 	}); err != nil {
 		return err
 	}

@@ -68,13 +68,18 @@ func (t *raftTransport) noteHeartbeat() {
 // Consumer implements [raft.Transport].
 func (t *raftTransport) Consumer() <-chan raft.RPC { return t.requests }
 
+// admit says why Raft must not get a request.
+func (t *raftTransport) admit(command any) error {
+	return cmp.Or(t.fence.check(command), verifyRequest(command))
+}
+
 // forward hands requests and heartbeats to Raft's main loop until stopped ends.
 func (t *raftTransport) forward(stopped context.Context) {
 	for {
 		var rpc raft.RPC
 		select {
 		case rpc = <-t.NetworkTransport.Consumer():
-			if err := cmp.Or(t.fence.check(rpc.Command), verifyRequest(rpc.Command)); err != nil {
+			if err := t.admit(rpc.Command); err != nil {
 				rpc.Respond(nil, err) // the leader sends it again
 				continue
 			}

@@ -2,7 +2,6 @@ package raftgroup
 
 import (
 	"context"
-	"log/slog"
 	"sync"
 	"time"
 
@@ -18,14 +17,13 @@ type HostOptions struct {
 	Shares func() bool
 	// SnapshotRate bounds the bytes per second of all snapshots that are sent; 0: nothing does.
 	SnapshotRate int64
-	Fatal        func(error)
-	Logger       *slog.Logger
 }
 
 // Host is what the groups of one node share.
 type Host struct {
 	options HostOptions
 	sending throttle
+	journal journal
 	opened  time.Time
 
 	stopped context.Context
@@ -41,11 +39,15 @@ type Host struct {
 
 // OpenHost is called before any group is opened.
 func OpenHost(o HostOptions) (*Host, error) {
-	h := &Host{options: o, sending: throttle{rate: o.SnapshotRate}, opened: time.Now()}
+	if err := replayJournal(o.Dir); err != nil {
+		return nil, err
+	}
+	h := &Host{journal: journal{dir: o.Dir}, options: o, sending: throttle{rate: o.SnapshotRate}, opened: time.Now()}
 	h.stopped, h.stop = context.WithCancel(context.Background())
 	h.mu.groups = make(map[uint32]*raftTransport)
 	h.mu.pulses = make(map[pulseKey]*pulse)
 	o.Transport.Handle(kindPulse, h.answerPulse)
+	o.Transport.Handle(kindAppend, h.answerAppend)
 	return h, nil
 }
 
@@ -53,10 +55,26 @@ func OpenHost(o HostOptions) (*Host, error) {
 func (h *Host) Close() error {
 	h.stop()
 	h.done.Wait()
-	return nil
+	return h.journal.close()
 }
 
 func (h *Host) shares() bool { return h != nil && h.options.Shares() }
+
+// Fewer groups seldom write at the same moment, and a larger append costs more than its system calls.
+const (
+	pooledGroupsMin = 5 // the cluster group and four shards
+	pooledBytesMax  = 32 << 10
+)
+
+// pools reports whether an append of this size is to share its way to the disk or to a follower with other groups'.
+func (h *Host) pools(bytes int) bool {
+	if bytes > pooledBytesMax || !h.shares() {
+		return false
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.mu.groups) >= pooledGroupsMin
+}
 
 func (h *Host) age() time.Duration { return time.Since(h.opened) }
 

@@ -17,7 +17,7 @@ import (
 func (g *replicas) hosted(id string) Options {
 	o := g.options(id)
 	var err error
-	if o.Host, err = OpenHost(HostOptions{Transport: o.Transport, Address: o.Address, Shares: func() bool { return true }}); err != nil {
+	if o.Host, err = OpenHost(HostOptions{Dir: o.Dir, Transport: o.Transport, Address: o.Address, Shares: func() bool { return true }}); err != nil {
 		g.t.Fatal(err)
 	}
 	return o

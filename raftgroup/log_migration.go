@@ -43,7 +43,7 @@ func openLog(o logOptions, stable *stableStore) (*walLog, error) {
 	if err != nil {
 		return nil, err
 	}
-	options := walOptions{dir: filepath.Join(o.dir, "wal"), segmentBytes: o.segmentBytes, control: stable.control, covered: o.covered, logger: o.logger}
+	options := walOptions{dir: filepath.Join(o.dir, "wal"), segmentBytes: o.segmentBytes, control: stable.control, covered: o.covered, host: o.host, logger: o.logger}
 	switch {
 	case place == LogInBolt && kind == LogInWAL:
 		err = moveToWAL(options, stable)
@@ -83,6 +83,9 @@ func openExistingWAL(o walOptions) (*walLog, error) {
 	}
 	if _, err := os.Stat(needed); errors.Is(err, os.ErrNotExist) {
 		return nil, damaged("%s is gone", needed)
+	}
+	if err := checkUnmarked(o.dir); err != nil {
+		return nil, err
 	}
 	return openWAL(o)
 }

@@ -58,6 +58,7 @@ type logOptions struct {
 	kind         LogStoreKind // a log in the other kind is moved
 	segmentBytes int
 	covered      uint64 // index up to which an intact snapshot has everything
+	host         *Host  // may be nil
 	logger       hclog.Logger
 	fatal        func(error)
 }

@@ -31,9 +31,12 @@ func offline(o Options, use func(*Group) error) error {
 	return nil
 }
 
-// Replay gives o.Machine all that a group which is not open has on disk: the last entries too, of which nobody
+// Replay gives o.Machine all that a group of a stopped node has on disk: the last entries too, of which nobody
 // here knows whether they were committed.
 func Replay(o Options) error {
+	if err := replayJournal(o.Dir); err != nil {
+		return err
+	}
 	return offline(o, func(g *Group) error {
 		covered := g.snapshots.covered()
 		if snapshot := g.snapshots.takeIntact(""); snapshot != nil {

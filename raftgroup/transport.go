@@ -92,7 +92,7 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 	}
 	deadline := time.Now().Add(replicateTimeout)
 	for {
-		err := t.NetworkTransport.AppendEntries(id, target, args, resp)
+		err := t.send(id, target, args, resp)
 		if err == nil && resp.Success && len(args.Entries) == 0 && t.host.shares() {
 			t.store.quiet.confirmed(id, args)
 		}

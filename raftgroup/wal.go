@@ -36,6 +36,7 @@ type walOptions struct {
 	segmentBytes int
 	control      *control
 	covered      uint64 // by a snapshot that is intact: the log's front up to here may go
+	host         *Host  // may be nil
 	logger       hclog.Logger
 }
 
@@ -44,7 +45,7 @@ func (o walOptions) metaPath() string { return filepath.Join(o.dir, metadb.FileN
 
 func openWAL(o walOptions) (*walLog, error) {
 	o.logger = o.logger.Named("wal")
-	files := newSegmentFiler(o.dir, o.logger)
+	files := newSegmentFiler(o.dir, o.host, o.logger)
 	w := &walLog{meta: segmentMeta{files: files, options: o}, files: files}
 	var err error
 	w.WAL, err = wal.Open(o.dir,
@@ -59,8 +60,11 @@ func openWAL(o walOptions) (*walLog, error) {
 	return w, nil
 }
 
-func (w *walLog) close() error {
-	err := errors.Join(w.WAL.Close(), w.meta.Close())
+func (w *walLog) close() (err error) {
+	if o := w.meta.options; o.host != nil {
+		err = o.host.journal.release(o.dir)
+	}
+	err = errors.Join(err, w.WAL.Close(), w.meta.Close())
 	w.files.deleting.end()
 	return err
 }

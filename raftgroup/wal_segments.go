@@ -26,8 +26,8 @@ type segmentFiler struct {
 	deleting *deletions
 }
 
-func newSegmentFiler(dir string, logger hclog.Logger) segmentFiler {
-	return segmentFiler{segment.NewFiler(dir, segmentFiles{fs.New()}), dir, logger, newDeletions()}
+func newSegmentFiler(dir string, host *Host, logger hclog.Logger) segmentFiler {
+	return segmentFiler{segment.NewFiler(dir, segmentFiles{fs.New(), host}), dir, logger, newDeletions()}
 }
 
 // Delete implements [types.SegmentFiler], in the background: raft-wal holds the log's lock until all
@@ -56,7 +56,10 @@ func (f segmentFiler) Open(info types.SegmentInfo) (types.SegmentReader, error) 
 // A segment is allocated in full when it is made, so an append changes no size: fdatasync makes it
 // durable without writing the file's times, as fsync would. The first sync is an fsync, and syncs
 // the directory too: also for a file that existed, as the process may have ended before that.
-type segmentFiles struct{ *fs.FS }
+type segmentFiles struct {
+	*fs.FS
+	host *Host // may be nil
+}
 
 // Create implements [types.VFS].
 func (s segmentFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
@@ -64,7 +67,7 @@ func (s segmentFiles) Create(dir, name string, size uint64) (types.WritableFile,
 	if err != nil {
 		return nil, err
 	}
-	return newSegmentFile(f, &f.(*fs.File).File, dir)
+	return s.open(f, &f.(*fs.File).File, dir)
 }
 
 // OpenWriter implements [types.VFS].
@@ -73,7 +76,7 @@ func (s segmentFiles) OpenWriter(dir, name string) (types.WritableFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	return newSegmentFile(f, f.(*os.File), dir)
+	return s.open(f, f.(*os.File), dir)
 }
 
 type segmentFile struct {
@@ -84,14 +87,18 @@ type segmentFile struct {
 	synced atomic.Bool
 
 	zeroed int64 // up to here, at least, the blocks have been written
+
+	host   *Host
+	writes int             // since the last sync
+	pooled journaledAppend // the last of them, if it is for the journal
 }
 
-func newSegmentFile(f types.WritableFile, data *os.File, dir string) (types.WritableFile, error) {
+func (s segmentFiles) open(f types.WritableFile, data *os.File, dir string) (types.WritableFile, error) {
 	info, err := data.Stat()
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return &segmentFile{WritableFile: f, data: data, dir: dir, size: info.Size()}, nil
+	return &segmentFile{WritableFile: f, data: data, dir: dir, size: info.Size(), host: s.host}, nil
 }
 
 const (
@@ -113,6 +120,11 @@ var zeros [zeroAheadBytes]byte
 func (f *segmentFile) WriteAt(p []byte, offset int64) (int, error) {
 	n, err := f.WritableFile.WriteAt(p, offset)
 	end := offset + int64(n)
+	f.writes, f.pooled = f.writes+1, journaledAppend{offset, f.pooled.data[:0]}
+	if f.host.pools(len(p)) {
+		f.pooled.data = append(f.pooled.data, p...)
+		return n, err
+	}
 	if err != nil || len(p) > zeroAppendMax || end <= f.zeroed {
 		return n, err
 	}
@@ -125,6 +137,10 @@ func (f *segmentFile) WriteAt(p []byte, offset int64) (int, error) {
 
 // Sync implements [types.WritableFile].
 func (f *segmentFile) Sync() error {
+	writes := f.writes
+	if f.writes = 0; f.synced.Load() && writes == 1 && len(f.pooled.data) > 0 {
+		return f.host.journal.commit(f.data, f.pooled.offset, f.pooled.data)
+	}
 	if f.synced.Load() {
 		return fdatasync(f.data)
 	}
@@ -133,4 +149,12 @@ func (f *segmentFile) Sync() error {
 	}
 	f.synced.Store(true)
 	return nil
+}
+
+// Close implements [types.WritableFile].
+func (f *segmentFile) Close() (err error) {
+	if f.host != nil {
+		err = f.host.journal.forget(f.data)
+	}
+	return errors.Join(err, f.WritableFile.Close())
 }

@@ -17,7 +17,7 @@ func TestSegmentIsItsAppendsAndZeros(t *testing.T) {
 	const size = 2 << 20
 	random := rand.New(rand.NewPCG(1, 2))
 	for round := range 20 {
-		dir, files := t.TempDir(), segmentFiles{fs.New()}
+		dir, files := t.TempDir(), segmentFiles{FS: fs.New()}
 		f, err := files.Create(dir, "s", size)
 		if err != nil {
 			t.Fatal(err)

@@ -105,6 +105,9 @@ func chaosSeed(t *testing.T) uint64 {
 	return seed
 }
 
+// chaosShards has odd seeds take enough shards for the nodes to use their journals.
+func chaosShards(seed uint64) int { return 2 + 2*int(seed%2) }
+
 func environment(name, otherwise string) string {
 	if value := os.Getenv(name); value != "" {
 		return value
@@ -128,12 +131,13 @@ func newChaos(t *testing.T, seed uint64, inside bool) *chaos {
 		database = c.reachFromHosts(database)
 	}
 	c.cluster = newCluster(t, 0, settings{
-		postgresURL: database, raft: map[string]string{"snapshot_bytes": "256KiB", "trailing_bytes": "64KiB"},
+		shards: chaosShards(seed), postgresURL: database, raft: map[string]string{"snapshot_bytes": "256KiB", "trailing_bytes": "64KiB"},
 	})
 	c.program = buildWithClock(t)
 	for range 3 + 2*c.rng.IntN(2) {
 		c.addNode()
 	}
+	c.settings.cluster = map[string]string{"replicas": fmt.Sprint(len(c.nodes))} // faults may take any minority of them
 	c.startAll()
 	c.waitReady(c.nodes...)
 	c.load = startLoad(t, bases(c.nodes), loadOptions{

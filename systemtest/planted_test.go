@@ -27,6 +27,11 @@ var plantedBugs = []plantedBug{
 		test: "./systemtest -run TestChaos$", chaos: "power",
 	},
 	{
+		name: "the journal is not synced",
+		file: "raftgroup/journal.go", old: "errors.Join(err, fdatasync(j.file))", new: "err",
+		test: "./systemtest -run TestChaos$", chaos: "power",
+	},
+	{
 		name: "a leader answers before its own disk has the write",
 		file: "raftgroup/write_behind.go", old: "first != 0 && index >= first {", new: "first != 0 && index > first+1<<20 {",
 		test: "./raftgroup -run TestNothingIsApplied",

@@ -3,7 +3,6 @@ package transport
 import (
 	"bufio"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -149,10 +148,8 @@ func (t *Transport) keepCaller(to route, d *callerDial) {
 type caller struct {
 	conn net.Conn
 
-	write struct {
-		sync.Mutex
-		buf *bufio.Writer
-	}
+	frames *frameWriter
+
 	mu struct {
 		sync.Mutex
 		last     uint64
@@ -168,8 +165,7 @@ type reply struct {
 }
 
 func newCaller(conn net.Conn) *caller {
-	c := &caller{conn: conn}
-	c.write.buf = bufio.NewWriterSize(conn, 64<<10)
+	c := &caller{conn: conn, frames: newFrameWriter(conn)}
 	c.mu.pending = make(map[uint64]chan reply)
 	return c
 }
@@ -187,10 +183,11 @@ func (c *caller) call(ctx context.Context, kind Kind, payload []byte) ([]byte, e
 	c.mu.last++
 	id, received := c.mu.last, c.mu.received
 	c.mu.pending[id] = answer
+	busy := len(c.mu.pending) >= busyRequests
 	c.mu.Unlock()
 	sent := time.Now()
 
-	if err := c.send(ctx, id, byte(kind), payload); err != nil {
+	if err := c.send(ctx, busy, id, byte(kind), payload); err != nil {
 		c.close(err)
 	}
 	select {
@@ -216,17 +213,12 @@ func (c *caller) forget(id, received uint64, ago time.Duration) {
 
 // send writes a frame, but not for longer than ctx lasts: a frame cut off ends the
 // connection.
-func (c *caller) send(ctx context.Context, id uint64, kind byte, payload []byte) error {
-	c.write.Lock()
-	defer c.write.Unlock()
+func (c *caller) send(ctx context.Context, busy bool, id uint64, kind byte, payload []byte) error {
 	until := time.Now().Add(writeTimeout)
 	if due, ok := ctx.Deadline(); ok && due.Before(until) {
 		until = due
 	}
-	if err := c.conn.SetWriteDeadline(until); err != nil {
-		return err
-	}
-	return writeFrame(c.write.buf, id, kind, payload)
+	return c.frames.write(until, busy, id, kind, payload)
 }
 
 func (c *caller) readLoop() {
@@ -287,8 +279,7 @@ func (t *Transport) serveRequests(conn net.Conn, carries byte) {
 	defer cancel()
 
 	slots := make(chan struct{}, requestsPerConn)
-	var write sync.Mutex
-	w := bufio.NewWriterSize(conn, 64<<10)
+	w := newFrameWriter(conn)
 	r := bufio.NewReaderSize(conn, 64<<10)
 	for {
 		id, kind, payload, err := readFrame(r)
@@ -302,10 +293,7 @@ func (t *Transport) serveRequests(conn net.Conn, carries byte) {
 		handlers.Go(func() {
 			defer func() { <-slots }()
 			outcome, answer := t.handle(ctx, carries, Kind(kind), payload)
-			write.Lock()
-			defer write.Unlock()
-			if conn.SetWriteDeadline(time.Now().Add(writeTimeout)) != nil ||
-				writeFrame(w, id, outcome, answer) != nil {
+			if w.write(time.Now().Add(writeTimeout), len(slots) >= busyRequests, id, outcome, answer) != nil {
 				_ = conn.Close() // the peer will send what matters again
 			}
 		})
@@ -324,32 +312,4 @@ func (t *Transport) handle(ctx context.Context, carries byte, kind Kind, payload
 		return outcomeError, []byte(err.Error())
 	}
 	return outcomeOK, answer
-}
-
-func writeFrame(w *bufio.Writer, id uint64, kind byte, payload []byte) error {
-	var head [frameHeaderBytes]byte
-	binary.LittleEndian.PutUint64(head[:], id)
-	head[8] = kind
-	binary.LittleEndian.PutUint32(head[9:], uint32(len(payload)))
-	if _, err := w.Write(head[:]); err != nil {
-		return err
-	}
-	if _, err := w.Write(payload); err != nil {
-		return err
-	}
-	return w.Flush()
-}
-
-func readFrame(r io.Reader) (id uint64, kind byte, payload []byte, err error) {
-	var head [frameHeaderBytes]byte
-	if _, err = io.ReadFull(r, head[:]); err != nil {
-		return 0, 0, nil, err
-	}
-	n := binary.LittleEndian.Uint32(head[9:])
-	if n > RequestBytesMax {
-		return 0, 0, nil, fmt.Errorf("a frame of %d bytes: more than %d", n, RequestBytesMax)
-	}
-	payload = make([]byte, n)
-	_, err = io.ReadFull(r, payload)
-	return binary.LittleEndian.Uint64(head[:]), head[8], payload, err
 }

@@ -1,0 +1,83 @@
+package raftgroup
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/hashicorp/raft"
+
+	"headcount/internal/fields"
+	"headcount/transport"
+)
+
+// On a node with many groups, small AppendEntries go over the connection of the pulses, where those of several
+// groups share a system call, and arrive together for the [journal].
+//
+//	request   the leader's ID as in a [pulse]; group, term, previous index and term, commit index;
+//	          for each entry its index, term, type, extensions and data
+//	reply     term, last index, success, whether to retry at once
+const kindAppend = transport.KindRaft + 1
+
+// send sends a request that is no heartbeat, once.
+func (t *raftTransport) send(id raft.ServerID, target raft.ServerAddress, a *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	size := entryOverheadBytes
+	for _, l := range a.Entries {
+		size += entryOverheadBytes + len(l.Data)
+	}
+	if !t.host.pools(size) {
+		return t.NetworkTransport.AppendEntries(id, target, a, resp)
+	}
+	address, err := t.host.options.Address(string(id))
+	if err != nil {
+		return err
+	}
+	request := append(append(make([]byte, 0, size), byte(len(a.ID))), a.ID...)
+	request = fields.Append(request, uint64(t.number), a.Term, a.PrevLogEntry, a.PrevLogTerm, a.LeaderCommitIndex)
+	for _, l := range a.Entries {
+		request = fields.AppendText(fields.AppendText(fields.Append(request, l.Index, l.Term, uint64(l.Type)), l.Extensions), l.Data)
+	}
+	ctx, cancel := context.WithTimeout(t.stopped, rpcTimeout)
+	defer cancel()
+	reply, err := t.host.options.Transport.Call(ctx, transport.To(string(id), address), kindAppend, request)
+	f := fields.Reader{Rest: reply}
+	*resp = raft.AppendEntriesResponse{Term: f.Number(), LastLog: f.Number(), Success: f.Number() == 1, NoRetryBackoff: f.Number() == 1}
+	if f.Damaged {
+		return cmp.Or(err, errMalformed)
+	}
+	return nil
+}
+
+func (h *Host) answerAppend(ctx context.Context, request []byte) ([]byte, error) {
+	leader, rest, _ := cutLeader(request) // without one, nothing is left
+	f := fields.Reader{Rest: rest}
+	t := h.group(uint32(f.Number()))
+	a := &raft.AppendEntriesRequest{RPCHeader: leader, Term: f.Number(), PrevLogEntry: f.Number(), PrevLogTerm: f.Number(), LeaderCommitIndex: f.Number()}
+	for len(f.Rest) > 0 {
+		a.Entries = append(a.Entries, &raft.Log{Index: f.Number(), Term: f.Number(), Type: raft.LogType(f.Number()), Extensions: f.Bytes(), Data: f.Bytes()})
+	}
+	switch {
+	case f.Damaged:
+		return nil, errMalformed
+	case t == nil:
+		return nil, errNotOpen
+	}
+	if err := t.admit(a); err != nil {
+		return nil, err
+	}
+	answered := make(chan raft.RPCResponse, 1) // so that a late answer finds room
+	for toRaft := t.requests; ; toRaft = nil {
+		select {
+		case toRaft <- raft.RPC{Command: a, RespChan: answered}:
+		case answer := <-answered:
+			if answer.Error != nil {
+				return nil, answer.Error
+			}
+			r := answer.Response.(*raft.AppendEntriesResponse)
+			return fields.Append(nil, r.Term, r.LastLog, fields.Flag(r.Success), fields.Flag(r.NoRetryBackoff)), nil
+		case <-t.stopped.Done():
+			return nil, errNotOpen
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}

@@ -1,0 +1,65 @@
+package transport
+
+import (
+	"bufio"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+	"runtime"
+	"sync"
+	"time"
+)
+
+// busyRequests is with how many open requests a connection counts as busy.
+const busyRequests = 3
+
+// frameWriter writes the frames of many goroutines to a connection. Whoever gets an error closes that.
+type frameWriter struct {
+	conn net.Conn
+
+	mu       sync.Mutex
+	buf      *bufio.Writer
+	flushing bool // somebody is about to
+}
+
+func newFrameWriter(conn net.Conn) *frameWriter {
+	return &frameWriter{conn: conn, buf: bufio.NewWriterSize(conn, 64<<10)}
+}
+
+// write sends a frame, until a deadline. On a busy connection it yields first, and the frames that come meanwhile
+// share its system call.
+func (w *frameWriter) write(until time.Time, busy bool, id uint64, kind byte, payload []byte) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if err := w.conn.SetWriteDeadline(until); err != nil {
+		return err
+	}
+	head := append(binary.LittleEndian.AppendUint64(w.buf.AvailableBuffer(), id), kind)
+	_, _ = w.buf.Write(binary.LittleEndian.AppendUint32(head, uint32(len(payload)))) // it keeps an error
+	if _, err := w.buf.Write(payload); err != nil || w.flushing {
+		return err
+	}
+	if busy {
+		w.flushing = true
+		w.mu.Unlock()
+		runtime.Gosched()
+		w.mu.Lock()
+		w.flushing = false
+	}
+	return w.buf.Flush()
+}
+
+func readFrame(r io.Reader) (id uint64, kind byte, payload []byte, err error) {
+	var head [frameHeaderBytes]byte
+	if _, err = io.ReadFull(r, head[:]); err != nil {
+		return 0, 0, nil, err
+	}
+	n := binary.LittleEndian.Uint32(head[9:])
+	if n > RequestBytesMax {
+		return 0, 0, nil, fmt.Errorf("a frame of %d bytes: more than %d", n, RequestBytesMax)
+	}
+	payload = make([]byte, n)
+	_, err = io.ReadFull(r, payload)
+	return binary.LittleEndian.Uint64(head[:]), head[8], payload, err
+}
