@@ -52,9 +52,9 @@ func (m *mirror) setLeader(id string) {
 	}
 }
 
-// advance takes a tally, unless the mirror has a later one, or is empty and not to begin.
-func (m *mirror) advance(t *tally, begin bool) {
-	for old := m.tally.Load(); old == nil && begin || old != nil && old.index <= t.index; old = m.tally.Load() {
+// advance takes the tally that came for another, unless the mirror has got a later one meanwhile, or is empty and not to begin.
+func (m *mirror) advance(from, t *tally, begin bool) {
+	for old := m.tally.Load(); old == nil && begin || old != nil && cmp.Or(cmp.Compare(old.index, t.index), cmp.Compare(old.bucket, t.bucket)) < 0 || old == from; old = m.tally.Load() {
 		if m.tally.CompareAndSwap(old, t) {
 			m.changes.Add(1)
 			return
@@ -70,7 +70,6 @@ func (s *shard) keepMirror(ctx context.Context) {
 	for answered := time.Now(); ctx.Err() == nil; {
 		r := s.serving()
 		if r != nil && stays(n.core.Load()) && s.overtakesMirror(r) {
-			m.tally.Store(nil)
 			m.changes.Add(1)
 			m.setLeader("")
 			m.tooOld.Store(false)
@@ -93,12 +92,12 @@ func (s *shard) keepMirror(ctx context.Context) {
 	}
 }
 
-// overtakesMirror gives a replica a moment to get as far as the mirror, and reports whether it has.
+// overtakesMirror gives a replica a moment to get as far as the mirror, and empties the mirror if it does.
 func (s *shard) overtakesMirror(r *replica) bool {
 	ctx, cancel := context.WithTimeout(r.ctx, 2*mirrorEvery)
 	defer cancel()
 	t := s.mirror.tally.Load()
-	return t == nil || r.machine.WaitIndex(ctx, t.index) == nil
+	return t == nil || r.machine.WaitIndex(ctx, t.index) == nil && s.mirror.tally.CompareAndSwap(t, nil)
 }
 
 // hurryMirror is a round of [shard.hurries].
@@ -126,7 +125,7 @@ func (s *shard) refreshMirror(ctx context.Context, id string, atOnce bool) bool 
 		return false
 	}
 	if t != have {
-		m.advance(t, !atOnce)
+		m.advance(have, t, !atOnce)
 	}
 	if atOnce {
 		return true // the rest belongs to keepMirror

@@ -91,6 +91,10 @@ func (p *proposer) enqueue(s *submission) error {
 	p.mu.queue = append(p.mu.queue, s)
 	p.mu.bytes += len(s.batch.Records)
 	if len(p.mu.queue) == 1 && p.mu.patience > 0 {
+		if time.Since(p.mu.delay.until) > 10*roundMax { // nobody writes steadily any more
+			clear(p.mu.recent[:])
+			p.mu.delay.want = 0
+		}
 		p.mu.delay.start(p.mu.delay.want, p.mu.patience, p.shards())
 	}
 	// run is woken for the first batch too: it has to wait for the delay.

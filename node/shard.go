@@ -106,7 +106,7 @@ func (s *shard) counts() counted {
 // waitIndex waits until [shard.counts] include an entry, or ctx ends.
 func (s *shard) waitIndex(ctx context.Context, index uint64) error {
 	if t, mirrored := s.counts().(*tally); mirrored && t.index < index {
-		_, _ = s.hurries.join(ctx) // fails when ctx ends
+		s.hurries.nextRound()
 	}
 	for c := s.counts(); c == nil || c.Index() < index; c = s.counts() {
 		if ctx.Err() != nil {

@@ -139,6 +139,7 @@ func FuzzTally(f *testing.F) {
 // Four nodes that hold everything keep two replicas of each shard from some moment on.
 func TestAnExistingClusterGetsAPlacement(t *testing.T) {
 	c := newTestCluster(t, 4, 2)
+	c.election = steady
 	c.startAll()
 	for i := range 20 {
 		if _, _, err := c.nodes["n1"].Write(put(fmt.Sprint("u", i), "s", nextWeek)); err != nil {

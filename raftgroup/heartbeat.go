@@ -51,6 +51,10 @@ func (t *raftTransport) sendHeartbeat(id raft.ServerID, target raft.ServerAddres
 	if !t.host.shares() {
 		return t.NetworkTransport.AppendEntries(id, target, args, resp)
 	}
+	if r := t.store.raft.Load(); r != nil && (r.State() != raft.Leader || r.CurrentTerm() != args.Term) {
+		t.store.quiet.heard(id, 0) // Raft ends its heartbeats only once the request that is held has returned
+		return raft.ErrNotLeader
+	}
 	term, commit, err := t.beat(id, args)
 	*resp = raft.AppendEntriesResponse{Term: term, Success: term == args.Term}
 	if !resp.Success {

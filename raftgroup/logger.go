@@ -34,6 +34,8 @@ var levels = []struct {
 	// This node is stopping.
 	{"failed to", net.ErrClosed.Error(), slog.LevelDebug},
 	{"failed to decode incoming command", raft.ErrTransportShutdown.Error(), slog.LevelDebug},
+	// It leads no more.
+	{"failed to heartbeat to", raft.ErrNotLeader.Error(), slog.LevelDebug},
 	// A peer does not answer.
 	{"failed to heartbeat to", "", slog.LevelWarn},
 	{"failed to appendEntries to", "", slog.LevelWarn},
