@@ -27,7 +27,8 @@
 // # Many groups
 //
 // The groups of a node have one [Host]. Their heartbeats to another node travel in one request
-// ([pulse]), and an idle group sends nothing else ([quiescence]). Each group syncs its own log.
+// ([pulse]), and an idle group sends nothing else ([quiescence]). Small appends share that connection
+// ([kindAppend]), and their syncs ([journal]).
 //
 // # Failures
 //
@@ -51,7 +52,8 @@
 //	retired-snapshots/  older ones, while they are deleted
 //	  control           up to where the log is synced, and copies of the bbolt files
 //
-// Beside the groups is the [journal], by which those of a node with many share their syncs.
+// Beside the groups is the [journal], by which those of a node with many share their syncs. It is
+// used only once no earlier version can come back.
 //
 // Each entry carries a checksum in its extensions, and each meta.json one behind its end. Earlier
 // versions ignore both, and delete the control file when they start; so they can go on with the same

@@ -64,7 +64,7 @@ func TestAQuietGroupWakes(t *testing.T) {
 	g.all[2].close(t)
 	g.all = g.all[:1]
 	eventually(t, "a leader without followers to step down", func() bool { return !g.all[0].IsLeader() })
-	if err := g.all[0].transport.sendHeartbeat("n2", "n2", new(raft.AppendEntriesRequest), new(raft.AppendEntriesResponse)); !errors.Is(err, raft.ErrNotLeader) {
+	if err := g.all[0].Group.transport.sendHeartbeat("n2", "n2", &raft.AppendEntriesRequest{Term: g.all[0].Term()}, new(raft.AppendEntriesResponse)); !errors.Is(err, raft.ErrNotLeader) {
 		t.Errorf("it goes on with its heartbeats: %v", err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,7 +17,8 @@ import (
 )
 
 // replayJournal repeats the appends of the journal in a directory, none of whose groups is open, and removes it.
-// One that is damaged it only removes: the logs that need it keep their marks. It may be interrupted and called again.
+// Of a damaged one it repeats what it can, and sets it aside: the logs that need it keep their marks. It may be
+// interrupted and called again.
 func replayJournal(dir string) error {
 	path := filepath.Join(dir, journalFile)
 	data, err := os.ReadFile(path)
@@ -25,32 +27,34 @@ func replayJournal(dir string) error {
 	} else if err != nil && !isDamage(err) {
 		return err
 	}
-	if frames := intactFrames(data); err == nil && len(frames) > 0 {
-		if err := replayFrames(dir, string(frames[0]), frames[1:]); err != nil {
+	frames, whole := intactFrames(data)
+	if len(frames) > 0 {
+		if err := replayFrames(dir, string(frames[0]), frames[1:], whole); err != nil {
 			return fmt.Errorf("replaying %s: %w", path, err)
 		}
+	}
+	if !whole {
+		return durable.Rename(path, filepath.Join(dir, "damaged-"+journalFile))
 	}
 	return errors.Join(os.Remove(path), durable.SyncDir(dir))
 }
 
-// intactFrames returns the contents of a journal's frames, or nil if it is damaged. Only its last frame may be torn:
-// the next is written after that was synced.
-func intactFrames(data []byte) (contents [][]byte) {
-	if len(data) != journalBytes {
-		return nil
+// intactFrames returns the contents of a journal's frames up to the first that is not intact. Only its last frame may
+// be torn: the next is written after that was synced. The first is within a sector; if it is torn, that is damage.
+func intactFrames(data []byte) (contents [][]byte, whole bool) {
+	whole = len(data) == journalBytes
+	if len(data) < journalHeaderBytes {
+		return nil, false
 	}
 	generation := data[8:journalHeaderBytes]
 	for len(data) >= journalHeaderBytes {
 		end := journalHeaderBytes + int64(binary.LittleEndian.Uint32(data[4:]))
 		if end > int64(len(data)) || !bytes.HasPrefix(data[8:], generation) || crc32.Checksum(data[4:end], castagnoli) != binary.LittleEndian.Uint32(data) {
-			if bytes.Contains(data[journalHeaderBytes:], generation) {
-				return nil
-			}
-			break
+			return contents, whole && len(contents) > 0 && !bytes.Contains(data[journalHeaderBytes:], generation)
 		}
 		contents, data = append(contents, data[journalHeaderBytes:end]), data[end:]
 	}
-	return contents
+	return contents, whole
 }
 
 type journaledAppend struct {
@@ -58,7 +62,8 @@ type journaledAppend struct {
 	data   []byte
 }
 
-func replayFrames(dir, name string, frames [][]byte) error {
+// replayFrames repeats appends. If they are all, it unmarks the logs that have taken theirs.
+func replayFrames(dir, name string, frames [][]byte, whole bool) error {
 	appends := make(map[string][]journaledAppend) // by segment
 	for _, content := range frames {
 		for f := (fields.Reader{Rest: content}); len(f.Rest) > 0; {
@@ -66,15 +71,19 @@ func replayFrames(dir, name string, frames [][]byte) error {
 			appends[segment] = append(appends[segment], journaledAppend{int64(f.Number()), f.Bytes()})
 		}
 	}
+	failed := make(map[string]bool) // directories of logs
 	for segment, all := range appends {
-		if err := repeatAppends(filepath.Join(dir, segment), all); err != nil && !errors.Is(err, os.ErrNotExist) { // its group will miss it
+		path := filepath.Join(dir, segment)
+		if err := repeatAppends(path, all); isDamage(err) {
+			failed[filepath.Dir(path)] = true
+		} else if err != nil {
 			return err
 		}
 	}
-	groups, err := os.ReadDir(dir)
-	for _, group := range groups {
-		if group.IsDir() {
-			err = errors.Join(err, unmark(filepath.Join(dir, group.Name(), "wal"), name))
+	marks, err := fs.Glob(os.DirFS(dir), "*/wal/"+journalMark+name)
+	for _, mark := range marks {
+		if log := filepath.Join(dir, filepath.Dir(mark)); whole && !failed[log] {
+			err = errors.Join(err, unmark(log, name))
 		}
 	}
 	return err

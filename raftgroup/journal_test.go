@@ -53,7 +53,7 @@ func writeJournaled(t *testing.T, entries uint64) (closed, crashed string) {
 	}
 	err := errors.Join(writing.Wait(), os.CopyFS(crashed, os.DirFS(closed)))
 	data, _ := os.ReadFile(filepath.Join(crashed, journalFile))
-	frames := intactFrames(data)
+	frames, _ := intactFrames(data)
 	if len(frames) < 3 {
 		t.Fatalf("the journal has %d frames: %v", len(frames), err)
 	}
@@ -73,7 +73,7 @@ func wholeAfterReplay(t *testing.T, dir string, entries uint64) (whole int) {
 		t.Fatal(err)
 	}
 	for group := range journaledGroups {
-		s, err := openJournaled(dir, group, nil)
+		s, err := openJournaled(dir, group, new(Host))
 		if errors.As(err, new(*Damage)) {
 			continue
 		} else if err != nil {
@@ -107,7 +107,7 @@ func TestADamagedJournalIsToldFromATornOne(t *testing.T) {
 	const entries = 8
 	_, crashed := writeJournaled(t, entries)
 	intact, _ := os.ReadFile(filepath.Join(crashed, journalFile))
-	frames := intactFrames(intact)
+	frames, _ := intactFrames(intact)
 	end := len(slices.Concat(frames...)) + len(frames)*journalHeaderBytes
 	wholeWith := func(journal []byte) int {
 		dir := t.TempDir()
@@ -134,5 +134,21 @@ func TestADamagedJournalIsToldFromATornOne(t *testing.T) {
 		if flipped[at] ^= 1 << random.IntN(8); wholeWith(flipped) > 0 {
 			t.Errorf("a flipped bit at %d is not noticed", at)
 		}
+	}
+}
+
+func TestACheckpointKeepsTheJournalUnlessTheLogsAreSynced(t *testing.T) {
+	j := &journal{dir: t.TempDir()}
+	defer j.close()
+	segment, err := os.Create(filepath.Join(j.dir, "segment"))
+	if err = errors.Join(err, j.commit(segment, 0, []byte("entry")), segment.Close()); err != nil { // so its sync fails
+		t.Fatal(err)
+	}
+	if j.forget(segment) == nil || j.commit(segment, 5, []byte("more")) == nil {
+		t.Error("the journal goes on after a sync has failed")
+	}
+	err = replayJournal(j.dir)
+	if got, _ := os.ReadFile(segment.Name()); err != nil || string(got) != "entry" {
+		t.Errorf("after the replay the segment has %q: %v", got, err)
 	}
 }

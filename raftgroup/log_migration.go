@@ -84,8 +84,10 @@ func openExistingWAL(o walOptions) (*walLog, error) {
 	if _, err := os.Stat(needed); errors.Is(err, os.ErrNotExist) {
 		return nil, damaged("%s is gone", needed)
 	}
-	if err := checkUnmarked(o.dir); err != nil {
+	if err := checkUnmarked(o.dir); err != nil && o.host != nil {
 		return nil, err
+	} else if err != nil { // [Replay] takes what there is
+		o.logger.Warn("the journal is damaged or gone: after a loss of power, the last entries may be missing", "dir", o.dir)
 	}
 	return openWAL(o)
 }

@@ -64,6 +64,8 @@ func (h *Host) answerAppend(ctx context.Context, request []byte) ([]byte, error)
 	if err := t.admit(a); err != nil {
 		return nil, err
 	}
+	ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
+	defer cancel()
 	answered := make(chan raft.RPCResponse, 1) // so that a late answer finds room
 	for toRaft := t.requests; ; toRaft = nil {
 		select {

@@ -55,7 +55,7 @@ func (f segmentFiler) Open(info types.SegmentInfo) (types.SegmentReader, error) 
 //
 // A segment is allocated in full when it is made, so an append changes no size: fdatasync makes it
 // durable without writing the file's times, as fsync would. The first sync is an fsync, and syncs
-// the directory too: also for a file that existed, as the process may have ended before that.
+// the directory too.
 type segmentFiles struct {
 	*fs.FS
 	host *Host // may be nil
@@ -75,6 +75,10 @@ func (s segmentFiles) OpenWriter(dir, name string) (types.WritableFile, error) {
 	f, err := s.FS.OpenWriter(dir, name)
 	if err != nil {
 		return nil, err
+	}
+	// A process that was killed may have left an append without its sync, and this one will confirm it.
+	if err := errors.Join(f.Sync(), durable.SyncDir(dir)); err != nil {
+		return nil, errors.Join(err, f.Close())
 	}
 	return s.open(f, f.(*os.File), dir)
 }

@@ -32,6 +32,11 @@ var plantedBugs = []plantedBug{
 		test: "./systemtest -run TestChaos$", chaos: "power",
 	},
 	{
+		name: "the journal begins anew before the logs are synced",
+		file: "raftgroup/journal.go", old: "return fdatasync(segment) })", new: "_ = segment; return nil })",
+		test: "./raftgroup -run TestACheckpoint",
+	},
+	{
 		name: "a leader answers before its own disk has the write",
 		file: "raftgroup/write_behind.go", old: "first != 0 && index >= first {", new: "first != 0 && index > first+1<<20 {",
 		test: "./raftgroup -run TestNothingIsApplied",

@@ -14,6 +14,9 @@ import (
 // busyRequests is with how many open requests a connection counts as busy.
 const busyRequests = 3
 
+// writeTimeMin is what a write gets although its request is due: if it fails, so do all on the connection.
+const writeTimeMin = 250 * time.Millisecond
+
 // frameWriter writes the frames of many goroutines to a connection. Whoever gets an error closes that.
 type frameWriter struct {
 	conn net.Conn
@@ -32,7 +35,7 @@ func newFrameWriter(conn net.Conn) *frameWriter {
 func (w *frameWriter) write(until time.Time, busy bool, id uint64, kind byte, payload []byte) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if err := w.conn.SetWriteDeadline(until); err != nil {
+	if err := w.conn.SetWriteDeadline(time.Now().Add(max(time.Until(until), writeTimeMin))); err != nil {
 		return err
 	}
 	head := append(binary.LittleEndian.AppendUint64(w.buf.AvailableBuffer(), id), kind)

@@ -76,7 +76,7 @@ func (t *Transport) Handle(kind Kind, h Handler) {
 // Call sends a request to the node at address, which may be one of [To], and waits for its
 // reply, until ctx ends. payload is not kept.
 func (t *Transport) Call(ctx context.Context, address string, kind Kind, payload []byte) ([]byte, error) {
-	if due, ok := ctx.Deadline(); ok && time.Until(due) <= 0 { // the write would fail, and end the connection for all
+	if due, ok := ctx.Deadline(); ok && time.Until(due) <= 0 {
 		return nil, fmt.Errorf("%w: %w", ErrNotSent, context.DeadlineExceeded)
 	}
 	c, err := t.caller(ctx, route{address, kind.carriedBy()})
