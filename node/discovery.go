@@ -210,6 +210,9 @@ func (n *Node) announce(ctx context.Context) (removed bool) {
 	delete(addresses, self.Peer)
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
+	if n.group.IsLeader() && n.changeMembership(ctx, kindUpdate, request) == nil { // there may be no other node
+		return false
+	}
 	var telling sync.WaitGroup
 	var unknown atomic.Bool
 	for address := range addresses {
