@@ -11,7 +11,7 @@ import (
 	"headcount/tools"
 )
 
-var lastLine = regexp.MustCompile(`^posted (\d+) users in \S+ \(\d+/s\): (\d+) created, (\d+) renewed, (\d+) unchanged, (\d+) expired\n$`)
+var lastLine = regexp.MustCompile(`^posted (\d+) users? in \S+ \(\d+/s\): (\d+) created, (\d+) renewed, (\d+) unchanged, (\d+) expired\n$`)
 
 // figures returns the numbers of the line: users, then created, renewed, unchanged
 // and expired.

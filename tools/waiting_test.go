@@ -39,8 +39,9 @@ func TestAnImportEndsIfNobodyHasEverAnswered(t *testing.T) {
 		t.Fatal(err)
 	}
 	url := "http://" + listener.Addr().String()
+	retries := importRetriesMax
 	ask := func(wait time.Duration) error {
-		headcount, err := client.New(client.Options{RetriesMax: importRetriesMax}, url)
+		headcount, err := client.New(client.Options{RetriesMax: retries}, url)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -51,6 +52,11 @@ func TestAnImportEndsIfNobodyHasEverAnswered(t *testing.T) {
 		t.Errorf("a node that says nothing: %v", err)
 	}
 
+	listener.Close() // with the request that was given up, which would take a reply
+	if listener, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
+		t.Fatal(err)
+	}
+	url = "http://" + listener.Addr().String()
 	replies := make(chan int, 3)
 	replies <- http.StatusBadGateway         // of nginx, whose nodes are still starting
 	replies <- http.StatusServiceUnavailable // of HAProxy
@@ -62,7 +68,8 @@ func TestAnImportEndsIfNobodyHasEverAnswered(t *testing.T) {
 		t.Errorf("a proxy that keeps the cluster from clients: %v, %d replies are left", err, len(replies))
 	}
 	server.Close()
-	if err := ask(50 * time.Millisecond); err == nil || !strings.Contains(err.Error(), "refused") {
+	retries = 1 // an attempt that the deadline cuts off would name that instead
+	if err := ask(time.Minute); err == nil || !strings.Contains(err.Error(), "refused") {
 		t.Errorf("nobody listens: %v", err)
 	}
 }
