@@ -81,7 +81,7 @@ func TestGrowAndShrink(t *testing.T) {
 	c.startAll()
 	c.waitReady(c.nodes...)
 	began := time.Now()
-	load := startLoad(t, bases(all[1:]), loadOptions{writers: 64, perSecond: 5000, steady: true, bucketSeconds: 60, seed: 1})
+	load := startLoad(t, bases(all[1:]), loadOptions{writers: 64 * max(most-4, 1), perSecond: 5000, steady: true, bucketSeconds: 60, seed: 1})
 	load.reach(5000)
 	runTool(t, "split", "--url", all[1].base).want(t, 0, fmt.Sprint(shards, " shards"))
 	c.nodes = all
