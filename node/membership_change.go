@@ -81,11 +81,12 @@ func (n *Node) Leave(id string) error {
 	}
 	for {
 		changed := n.cluster.Changed()
-		if _, known := n.cluster.State().Nodes[id]; !known {
+		if _, known := n.cluster.State().Nodes[id]; !known || id == n.options.Self.ID && n.removed.Load() {
 			return nil
 		}
 		select {
 		case <-changed:
+		case <-time.After(reportEvery): // Raft may never tell a node that its own removal is committed: see keepAddresses
 		case <-ctx.Done():
 			return &Unknown{fmt.Sprintf("node %s is leaving, but is not out after %v: see /cluster", id, leaveTimeout)}
 		}
