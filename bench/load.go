@@ -16,7 +16,7 @@ import (
 // loadCommand measures a cluster, beside handlers that do nothing or by turns with another.
 type loadCommand struct {
 	cluster     clusterOptions
-	against     local.Options // what differs in a second cluster, which is measured by turns with the first
+	against     local.Options // what differs in the second cluster of a comparison
 	fill        int           // memberships that are written first
 	idle        time.Duration // for which the cluster is measured at rest; 0: it is not
 	load        workload

@@ -68,7 +68,7 @@ func (s *shard) open(c *core) (*replica, error) {
 	return s.openReplica(nil, false)
 }
 
-// hold runs a replica until it is no longer wanted here, or ctx ends. When it is damaged, an empty one takes its
+// hold runs a replica until the shard moves away, or ctx ends. When it is damaged, an empty one takes its
 // place once the others can do without it.
 func (s *shard) hold(ctx context.Context, r *replica) (err error) {
 	n := s.node

@@ -35,7 +35,7 @@ func (o *Options) budgetFor(limit int64, shards int) int64 {
 type memory struct {
 	budget  atomic.Int64               // of this node; 0: it has no limit
 	full    atomic.Pointer[NotApplied] // nil: puts are taken
-	garbage wakeup                     // the state of a shard is no longer used
+	garbage wakeup                     // of freeGarbage
 }
 
 // admit refuses what may need more memory while that is full.
