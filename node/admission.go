@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/failpoint"
 )
 
 // join checks the node that is to be added, and registers it.
@@ -43,9 +44,12 @@ func (n *Node) join(ctx context.Context, id, address string) error {
 	if len(state.Nodes) >= n.options.VotersMax && !state.IsPlaced() {
 		return refused("the cluster has %d nodes, and every node votes in every shard: no more than %d are allowed (cluster.voters_max) until cluster.replicas is set", len(state.Nodes), n.options.VotersMax)
 	}
-	return n.command(ctx, cluster.Command{AddNode: &cluster.Node{
+	failpoint.Reach(failpoint.JoinChecked, n.group.Name())
+	err = n.command(ctx, cluster.Command{AddNode: &cluster.Node{
 		ID: id, Instance: h.Instance, HTTP: h.HTTP, Peer: address, Gossip: h.Gossip, Zone: n.zoneToTell(h.Zone),
 	}})
+	failpoint.Reach(failpoint.JoinAdmitted, n.group.Name())
+	return err
 }
 
 // leave checks that the cluster works without a node, and begins its removal.

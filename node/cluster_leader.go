@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/failpoint"
 	"headcount/raftgroup"
 )
 
@@ -53,6 +54,7 @@ func (n *Node) try(ctx context.Context, c cluster.Command, what, key string, val
 func (n *Node) advanceNode(ctx context.Context, node cluster.Node, hasAll, hasNone bool) {
 	switch id := node.ID; {
 	case node.State == cluster.Joining && hasAll && slices.Contains(n.group.Voters(), id):
+		failpoint.Reach(failpoint.JoinFilled, n.group.Name())
 		n.try(ctx, cluster.Command{MarkMember: id}, "node is a member", "member", id)
 	case node.State == cluster.Leaving && hasNone && id != n.options.Self.ID:
 		n.try(ctx, cluster.Command{RemoveNode: id}, "node has left", "left", id)

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"headcount/internal/failpoint"
 	"headcount/raftgroup"
 	"headcount/transport"
 )
@@ -76,6 +77,7 @@ func (n *Node) heal(ctx context.Context, d *damage) error {
 	if err := n.who.remember(d.group); err != nil {
 		return err
 	}
+	failpoint.Reach(failpoint.HealFound, d.group)
 	for {
 		err := n.demote(ctx, d.group)
 		if err == nil {
@@ -91,7 +93,9 @@ func (n *Node) heal(ctx context.Context, d *damage) error {
 	}
 	d.waits.Store(nil)
 	n.logger.Info("a damaged replica has no vote now: it begins anew, and its data is set aside", "group", d.group)
-	return raftgroup.SetAside(n.groupsDir(), d.group)
+	err := raftgroup.SetAside(n.groupsDir(), d.group)
+	failpoint.Reach(failpoint.HealSetAside, d.group)
+	return err
 }
 
 func (n *Node) groupsDir() string { return filepath.Join(n.options.DataDir, "groups") }
@@ -157,6 +161,7 @@ func (n *Node) answerDemotion(ctx context.Context, payload []byte) ([]byte, erro
 		if err := groups[i].Demote(ctx, d.Node); err != nil {
 			return nil, err
 		}
+		failpoint.Reach(failpoint.HealDemoted, d.Group)
 		n.peers.forget(d.Node) // what it reported before does not make it a voter again
 		n.logger.Warn("a node's replica is damaged: its vote is taken away until it has caught up", "group", d.Group, "node", d.Node)
 		return nil, nil

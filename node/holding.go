@@ -8,6 +8,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/failpoint"
 	"headcount/raftgroup"
 )
 
@@ -120,6 +121,7 @@ func (s *shard) drop() error {
 		if err := r.close(); err != nil {
 			return err
 		}
+		failpoint.Reach(failpoint.MoveClosed, name)
 		r.logger.Info("the replica has moved away, and is deleted")
 		n.memory.garbage.notify()
 	}

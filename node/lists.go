@@ -13,6 +13,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/failpoint"
 )
 
 // Empty ends every membership of a segment. The status is [fsm.Emptied], or [fsm.Absent] if there was
@@ -194,10 +195,12 @@ func (n *Node) carryOut(ctx context.Context, r cluster.Replacement) error {
 	if err != nil {
 		return err
 	}
+	failpoint.Reach(failpoint.ReplacementNoted, n.group.Name())
 	// Shards that have it already ignore it.
 	_, _, err = n.writeEverywhere(ctx, fsm.Record{Op: fsm.OpReplace, Segment: []byte(r.Title), With: []byte(r.With), Number: r.Number})
 	if err != nil {
 		return err
 	}
+	failpoint.Reach(failpoint.ReplacementWritten, n.group.Name())
 	return n.command(ctx, cluster.Command{EndReplacement: r.Number})
 }

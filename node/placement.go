@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/failpoint"
 )
 
 var errNotPlaced = &Refused{"every node of this cluster holds every shard, and nothing was changed: set cluster.replicas first. " +
@@ -23,11 +24,10 @@ func (n *Node) place(ctx context.Context, heard map[string]time.Time) {
 	if !known {
 		return
 	}
-	if s := n.cluster.State(); len(s.Shards) < s.ShardsMin && s.CanSplit(s.Widest()) && !load.Leaderless[s.Widest()] {
-		n.try(ctx, cluster.Command{Split: &cluster.Split{Parent: s.Widest(), Child: len(s.Shards)}}, "a shard is to split", "shard", s.Widest())
-	}
+	n.splitAsAsked(ctx, load)
 	for _, m := range cluster.Plan(n.cluster.State(), load) {
 		n.try(ctx, cluster.Command{Move: &m}, "a shard is to move", "move", m)
+		failpoint.Reach(failpoint.MovePlanned, n.group.Name())
 	}
 	s := n.cluster.State()
 	_, splitting := s.Splitting() // then more may come
@@ -113,7 +113,7 @@ func (r *replica) keepServers(ctx context.Context) {
 		}
 		switch done := servers.isDone(); {
 		case placed.New || done && placed.IsMoving() && c.document.IsPlaced():
-			if err := r.settle(ctx, placed.Revision); err != nil && ctx.Err() == nil {
+			if err := r.settle(ctx, placed); err != nil && ctx.Err() == nil {
 				r.logger.Warn("the cluster has not noted where the shard is yet", "err", err)
 			}
 		case !done && !synced: // by an old document, it would undo what earlier leaders have done
@@ -126,12 +126,18 @@ func (r *replica) keepServers(ctx context.Context) {
 
 // settle tells the cluster that the group is as a revision has asked. That the fence is committed also shows that
 // no other leader has changed it since.
-func (r *replica) settle(ctx context.Context, revision uint64) error {
+func (r *replica) settle(ctx context.Context, placed cluster.Shard) error {
+	fenced := failpoint.MoveFenced
+	if placed.New {
+		fenced = failpoint.SplitFenced
+		failpoint.Reach(failpoint.SplitElected, r.group.Name())
+	}
 	fence, err := r.group.CommitFence(ctx)
 	if err != nil {
 		return err
 	}
-	return r.node.propose(ctx, cluster.Command{Settled: &cluster.Settled{Shard: int(r.shard), Revision: revision, Fence: cluster.Fence(fence)}})
+	failpoint.Reach(fenced, r.group.Name())
+	return r.node.propose(ctx, cluster.Command{Settled: &cluster.Settled{Shard: int(r.shard), Revision: placed.Revision, Fence: cluster.Fence(fence)}})
 }
 
 // zoneToTell returns a zone if the document may have it: older programs refuse one that does.

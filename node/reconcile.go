@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"headcount/internal/failpoint"
 	"headcount/raftgroup"
 )
 
@@ -46,7 +47,7 @@ func (r reconciler) reconcile(ctx context.Context) {
 	if _, known := r.peers.document().Nodes[r.self]; !known {
 		// This node has left the cluster, but leads: the others no longer know its address, and
 		// may need its vote. So it removes itself.
-		r.change(ctx, "removed", r.self, r.group.RemoveServer)
+		r.change(ctx, failpoint.ServerRemoved, "removed", r.self, r.group.RemoveServer)
 		return
 	}
 	if !slices.Contains(r.want, r.self) {
@@ -61,7 +62,7 @@ func (r reconciler) reconcile(ctx context.Context) {
 			if !r.canLose(servers, s.ID) {
 				return // until the others are back
 			}
-			r.change(ctx, "removed", string(s.ID), r.group.RemoveServer)
+			r.change(ctx, failpoint.ServerRemoved, "removed", string(s.ID), r.group.RemoveServer)
 			return
 		}
 	}
@@ -83,9 +84,9 @@ func (r reconciler) admit(ctx context.Context, id string, servers []raft.Server)
 	theirs, _ := r.peers.latest(id)
 	switch {
 	case !present:
-		return r.change(ctx, "added as nonvoter", id, r.group.AddNonvoter)
+		return r.change(ctx, failpoint.ServerAdded, "added as nonvoter", id, r.group.AddNonvoter)
 	case s.Suffrage != raft.Voter && theirs.Groups[r.group.Name()].Kept >= r.revision && r.caughtUp(id):
-		return r.change(ctx, "made voter", id, r.group.AddVoter)
+		return r.change(ctx, failpoint.ServerPromoted, "made voter", id, r.group.AddVoter)
 	}
 	return false
 }
@@ -113,12 +114,13 @@ func (r reconciler) canLose(servers []raft.Server, id raft.ServerID) bool {
 	return fit >= stay/2+1
 }
 
-func (r reconciler) change(ctx context.Context, what, id string, begin func(ctx context.Context, id string) error) bool {
+func (r reconciler) change(ctx context.Context, step failpoint.Step, what, id string, begin func(ctx context.Context, id string) error) bool {
 	if err := begin(ctx, id); err != nil {
 		r.logger.Warn("server not "+what+" yet", "node", id, "err", err)
 		return false
 	}
 	r.logger.Info("server "+what, "node", id)
+	failpoint.Reach(step, r.group.Name())
 	return true
 }
 
@@ -146,6 +148,7 @@ func (r reconciler) transfer(ctx context.Context, id string) {
 	if id == "" {
 		return
 	}
+	failpoint.Reach(failpoint.ServerChosen, r.group.Name())
 	if err := r.group.TransferLeadership(ctx, id); err != nil {
 		r.logger.Warn("leadership not transferred", "to", id, "err", err)
 		return

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/failpoint"
 	"headcount/raftgroup"
 )
 
@@ -49,6 +50,9 @@ type replica struct {
 
 // submit gives a batch to the proposer, see [proposer.submit].
 func (r *replica) submit(ctx context.Context, b fsm.Batch) (delivery, error) {
+	if b.IsReplacement() {
+		failpoint.Reach(failpoint.ReplacementArrived, r.group.Name())
+	}
 	d, err := r.propose.submit(ctx, b)
 	r.submitted.Add(int64(len(d.statuses)))
 	return d, err

@@ -1,0 +1,6 @@
+//go:build !failpoints
+
+package failpoint
+
+// Reach says that this node has taken a step in the Raft group of that name.
+func Reach(Step, string) {}

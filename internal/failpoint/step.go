@@ -1,0 +1,43 @@
+// Package failpoint names the steps of what a cluster does in several, so that a test can hold a node at one
+// and cause a fault there. Without the build tag "failpoints", [Reach] is empty and the compiler drops it.
+package failpoint
+
+// Step is the moment after one step of an operation, and before the next.
+type Step string
+
+// The steps, by operation and in their order.
+const (
+	SplitNoted   Step = "split/noted"   // the parent's leader has the document with the child
+	SplitBuilt   Step = "split/built"   // a replica has the child in memory
+	SplitSeeded  Step = "split/seeded"  // and on disk
+	SplitApplied Step = "split/applied" // the parent's leader has applied the split
+	SplitElected Step = "split/elected" // the child has a leader
+	SplitFenced  Step = "split/fenced"  // which has committed an entry, and not told the cluster
+
+	MovePlanned Step = "move/planned" // the cluster group has committed it
+	MoveFenced  Step = "move/fenced"  // the shard's leader has committed the fence, and not told the cluster
+	MoveClosed  Step = "move/closed"  // the departing replica is closed, and still on disk
+
+	// A group's leader takes these in a move, in a join and in healing.
+	ServerAdded    Step = "server/added"    // as a nonvoter
+	ServerPromoted Step = "server/promoted" // to a voter
+	ServerChosen   Step = "server/chosen"   // to take over the leadership
+	ServerRemoved  Step = "server/removed"
+
+	ReplacementNoted   Step = "replacement/noted"   // the cluster group has committed it
+	ReplacementArrived Step = "replacement/arrived" // at the leader of a shard
+	ReplacementWritten Step = "replacement/written" // all shards have it, and the document does not say so
+
+	HealFound    Step = "heal/found"     // a node knows that its replica is damaged
+	HealDemoted  Step = "heal/demoted"   // the leader has taken its vote, and not replied
+	HealSetAside Step = "heal/set-aside" // the data is gone, and no empty replica is open
+
+	JoinChecked  Step = "join/checked"  // the cluster group's leader has heard the new node
+	JoinAdmitted Step = "join/admitted" // the document has it
+	JoinFilled   Step = "join/filled"   // it has its shards, and is no member yet
+
+	SnapshotOpened   Step = "snapshot/opened"    // the leader is about to send one
+	SnapshotHalfSent Step = "snapshot/half-sent" // a part of it is on its way
+	SnapshotStored   Step = "snapshot/stored"    // the follower has it on disk, and its old state in memory
+	SnapshotRestored Step = "snapshot/restored"  // its machine has it, and its log is the old one
+)
