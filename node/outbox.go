@@ -86,7 +86,7 @@ func (o *Outbox) Dropped() uint64 { return o.replica.machine.OutboxDropped() }
 
 // Ancestors returns the clusters whose logs this one continues, the latest first.
 func (o *Outbox) Ancestors() []cluster.Ancestor {
-	return o.replica.node.cluster.State().Birth.Ancestors
+	return o.replica.node.document().Birth.Ancestors
 }
 
 // Owns reports whether a user belonged to this shard at an entry.

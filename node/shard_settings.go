@@ -51,12 +51,12 @@ func (r *replica) replicateSettings(ctx context.Context) bool {
 // keepSettings replicates the cluster's settings to the shard whenever they change, until ctx ends.
 func (r *replica) keepSettings(ctx context.Context) {
 	for ctx.Err() == nil {
-		changed := r.node.cluster.Changed()
+		c := r.node.core.Load()
 		if !r.replicateSettings(ctx) {
 			continue
 		}
 		select {
-		case <-changed:
+		case <-c.outdated:
 		case <-ctx.Done():
 		}
 	}
