@@ -132,8 +132,8 @@ func Open(o Options) (_ *Group, err error) {
 	}
 	g.transport = newTransport(stopped, streams, o.Address, g.store, logger)
 	g.transport.host, g.transport.fence = o.Host, o.Fence
-	g.transport.number, g.transport.heartbeatTimeout = o.Number, o.HeartbeatTimeout
-	g.raft, err = raft.NewRaft(g.raftConfig(logger), durableMachine{o.Machine, g.store}, g.log, g.store, g.snapshots, g.transport)
+	g.transport.name, g.transport.number, g.transport.heartbeatTimeout = o.Name, o.Number, o.HeartbeatTimeout
+	g.raft, err = raft.NewRaft(g.raftConfig(logger), durableMachine{o.Machine, g.store, o.Name}, g.log, g.store, g.snapshots, g.transport)
 	if err != nil {
 		return nil, err
 	}

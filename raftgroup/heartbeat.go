@@ -87,6 +87,10 @@ func (t *raftTransport) forward(stopped context.Context) {
 				rpc.Respond(nil, err) // the leader sends it again
 				continue
 			}
+			if request, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
+				rpc.Respond(t.install(request, rpc.Reader))
+				continue
+			}
 		case rpc = <-t.heartbeats:
 		case <-stopped.Done():
 			return

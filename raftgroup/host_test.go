@@ -2,7 +2,6 @@ package raftgroup
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"math/rand/v2"
 	"sync"
@@ -198,7 +197,7 @@ func TestReadersShareTheRate(t *testing.T) {
 			var reading sync.WaitGroup
 			for range 3 {
 				reading.Go(func() {
-					_, _ = new(bytes.Buffer).ReadFrom(throttledReader{context.Background(), bytes.NewReader(make([]byte, 1000)), shared})
+					time.Sleep(shared.charge(1000, time.Now()))
 				})
 			}
 			reading.Wait()

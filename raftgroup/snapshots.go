@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"headcount/internal/failpoint"
 )
 
 const (
@@ -130,6 +132,7 @@ func (a *appliedLog) sinceSnapshot() (total, uncovered logSize) {
 type durableMachine struct {
 	raft.FSM
 	store *logStore
+	group string
 }
 
 // Apply implements [raft.FSM].
@@ -142,6 +145,10 @@ func (m durableMachine) Apply(l *raft.Log) any {
 
 // Restore implements [raft.FSM].
 func (m durableMachine) Restore(snapshot io.ReadCloser) error {
+	if m.store.raft.Load() != nil { // Raft runs, so it is a leader's
+		failpoint.Reach(failpoint.SnapshotStored, m.group)
+		defer failpoint.Reach(failpoint.SnapshotRestored, m.group)
+	}
 	err := m.FSM.Restore(snapshot)
 	if err == nil {
 		total, _ := m.store.applied.sinceSnapshot()

@@ -1,12 +1,8 @@
 package raftgroup
 
 import (
-	"context"
-	"io"
 	"sync"
 	"time"
-
-	"github.com/hashicorp/raft"
 )
 
 // throttle bounds what several readers get together.
@@ -30,24 +26,4 @@ func (t *throttle) charge(bytes int, now time.Time) time.Duration {
 	wait := max(t.paid.Sub(now), -throttleBurst) + time.Duration(int64(bytes)*int64(time.Second)/t.rate)
 	t.paid = now.Add(wait)
 	return wait
-}
-
-type throttledReader struct {
-	ctx  context.Context
-	from io.Reader
-	by   *throttle
-}
-
-func (r throttledReader) Read(p []byte) (int, error) {
-	n, err := r.from.Read(p)
-	pause(r.ctx, r.by.charge(n, time.Now()))
-	return n, err
-}
-
-// InstallSnapshot implements [raft.Transport], within [HostOptions.SnapshotRate].
-func (t *raftTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	if t.host != nil {
-		data = throttledReader{t.stopped, data, &t.host.sending}
-	}
-	return t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
 }

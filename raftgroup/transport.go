@@ -53,12 +53,14 @@ type raftTransport struct {
 	fence   Fence
 	stopped context.Context // ends before Raft is shut down
 
-	number           uint32 // of the group
+	name             string // of the group
+	number           uint32
 	heartbeatTimeout time.Duration
 
 	requests      chan raft.RPC             // to Raft's main loop
 	heartbeats    chan raft.RPC             // on their way there; capacity 1: one says as much as many
 	lastHeartbeat atomic.Pointer[time.Time] // Raft may learn of it later, when the disk lets it
+	installing    atomic.Uint64             // see [Group.Installing]
 }
 
 // newTransport returns a transport that works until stopped ends, and from when
