@@ -19,6 +19,9 @@ SYSTEMS = linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 # the test cache, because go cannot see that they depend on the built command.
 UNIT = $$($(GO) list ./... | grep -v '/systemtest$$')
 
+# Tests skip what needs a program that could not be installed, unless CI is set.
+OPTIONAL = $(if $(CI),,-)
+
 # The race detector makes a node several times slower: a few faults, fewer writes.
 RACE_FAULTS_full = TestLeaderKilled|TestNodePaused|TestWholeClusterKilled|TestJoin|TestSnapshotRestore|TestReady|TestReadYourWrites|TestLinearizable
 RACE_FAULTS_short = TestSnapshotRestore
@@ -46,9 +49,9 @@ dist: ## archives, .deb and .rpm packages and checksums, into dist (SYSTEMS=linu
 	@scripts/dist.sh $(VERSION) $(SYSTEMS)
 
 test: deps ## vet, unit tests, model tests and system tests with real processes
-	-@scripts/deps.sh pgbouncer nginx haproxy prometheus chromium
-	-@scripts/deps.sh redis
-	-@scripts/deps.sh etcd
+	$(OPTIONAL)@scripts/deps.sh pgbouncer nginx haproxy prometheus chromium ext4
+	$(OPTIONAL)@scripts/deps.sh redis
+	$(OPTIONAL)@scripts/deps.sh etcd
 	$(GO) vet ./...
 	$(GO) test -timeout 20m $(UNIT)
 	$(GO) test -count=1 -timeout 40m ./systemtest

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -14,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"headcount/internal/testenv"
 )
 
 // Every peer whose program is on this machine, really started, filled and measured.
@@ -37,7 +40,7 @@ func TestCompare(t *testing.T) {
 			t.Errorf("%s: missing %q, figures %v, left out %q", p.name, missing, single, found.LeftOut)
 		}
 		if single == nil {
-			t.Logf("%s is not measured: it needs %s", p.name, missing)
+			testenv.LeaveOut(t, p.name, errors.New("it needs "+missing))
 			continue
 		}
 		if len(single.Runs) != 1 || !single.Runs[0].good() || !bulk.Runs[0].good() || bulk.Runs[0].Acknowledged < 100 {

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"headcount/internal/testenv"
 )
 
 func TestDirectoryHasOneOwner(t *testing.T) {
@@ -82,7 +84,7 @@ func TestServerLeftBehindIsStopped(t *testing.T) {
 
 func TestUnreachableDirectory(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("only root runs PostgreSQL as another user")
+		testenv.Unavailable(t, errors.New("only root runs PostgreSQL as another user"))
 	}
 	dir := filepath.Join(t.TempDir(), "postgres") // below a directory closed to others
 	elsewhere := filepath.Join(os.TempDir(), "headcount-postgres", nameOf(dir))

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"headcount/internal/testenv"
+
 	"github.com/jackc/pgx/v5"
 )
 
@@ -23,7 +25,7 @@ func throughBouncer(t *testing.T, database string) string {
 	program, err := exec.LookPath("pgbouncer")
 	if err != nil {
 		if program, err = exec.LookPath("/usr/sbin/pgbouncer"); err != nil {
-			t.Skip("pgbouncer is not installed: scripts/deps.sh pgbouncer")
+			testenv.Unavailable(t, fmt.Errorf("%w: make test installs it", err))
 		}
 	}
 	config, err := pgx.ParseConfig(database)

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what the Go toolchain cannot bring itself, where it is missing.
 #
-#   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy] [prometheus] [chromium]
+#   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy] [prometheus] [chromium] [ext4]
 #
 #   postgresql  PostgreSQL's server programs: for `headcount dev` and the tests
 #   compiler    a C compiler: for the race detector
@@ -11,6 +11,7 @@
 #   nginx, haproxy  to test clients through proxies
 #   prometheus  Prometheus and promtool: to test the metrics, alerts and dashboard
 #   chromium    to test the console
+#   ext4        mkfs.ext4: to test full disks and power loss
 #
 # Without arguments: postgresql. Touches nothing that is already there. Needs
 # apt-get, and root or sudo; ends with status 1 and a word on what to install
@@ -124,6 +125,7 @@ for wanted in "$@"; do
     haproxy) install_program HAProxy haproxy haproxy ;;
     prometheus) install_program Prometheus prometheus prometheus ;;
     chromium) command -v chromium >/dev/null || apt_install Chromium chromium ;;
-    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx, haproxy, prometheus or chromium" ;;
+    ext4) command -v mkfs.ext4 >/dev/null || [[ -x /usr/sbin/mkfs.ext4 ]] || apt_install mkfs.ext4 e2fsprogs ;;
+    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx, haproxy, prometheus, chromium or ext4" ;;
   esac
 done

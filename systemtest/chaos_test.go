@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"headcount/internal/testenv"
 	"headcount/pglocal/pgproxy"
 )
 
@@ -40,7 +41,7 @@ func TestChaos(t *testing.T) {
 	}
 	inside, err := inNamespaces(t)
 	if err != nil {
-		t.Logf("left out: cuts, loss and delay, full disks, power loss: %v", err)
+		testenv.LeaveOut(t, "cuts, loss and delay, full disks and power loss", err)
 	} else if !inside {
 		return
 	}
@@ -178,7 +179,7 @@ func (c *chaos) addNode() *node {
 		n = c.addNodeAt(host.address, 8000)
 		n.host = host
 		if err != nil {
-			c.t.Logf("left out for %s: a full disk and power loss: %v", n.id, err)
+			testenv.LeaveOut(c.t, "full disks and power loss", err)
 		} else {
 			c.disks[n] = d
 			n.data = filepath.Join(d.dir, "data") // beside lost+found

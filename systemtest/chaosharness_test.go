@@ -17,7 +17,7 @@ import (
 func TestHarnessFaultsHappen(t *testing.T) {
 	inside, err := inNamespaces(t)
 	if err != nil {
-		t.Skip(err)
+		unavailable(t, err)
 	} else if !inside {
 		return
 	}
@@ -83,7 +83,7 @@ func TestHarnessFaultsHappen(t *testing.T) {
 func testDisk(t *testing.T) {
 	d, err := newDisk(t, filepath.Join(t.TempDir(), "disk"))
 	if err != nil {
-		t.Skip(err)
+		unavailable(t, err)
 	}
 	path := filepath.Join(d.dir, "file")
 	file, err := os.Create(path)

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"headcount/internal/testenv"
 )
 
 // headcountPath is the command under test, built once by TestMain.
@@ -42,6 +44,12 @@ func run(m *testing.M) int {
 		return 1
 	}
 	return m.Run()
+}
+
+// unavailable skips a test that lacks its namespaces or programs, and fails it where CI is set.
+func unavailable(t testing.TB, err error) {
+	t.Helper()
+	testenv.Unavailable(t, err)
 }
 
 // writesPerLoad is how many acknowledged writes a load with a fault must reach.

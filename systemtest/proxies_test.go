@@ -17,7 +17,7 @@ func installed(t *testing.T, program string) string {
 	path, err := exec.LookPath(program)
 	if err != nil {
 		if path, err = exec.LookPath("/usr/sbin/" + program); err != nil {
-			t.Skipf("%v: make test installs it", err)
+			unavailable(t, fmt.Errorf("%w: make test installs it", err))
 		}
 	}
 	return path

@@ -11,6 +11,7 @@ import (
 
 	"headcount/client"
 	"headcount/internal/instant"
+	"headcount/internal/testenv"
 	"headcount/tools"
 )
 
@@ -61,7 +62,7 @@ func berlin(t *testing.T) *time.Location {
 	t.Helper()
 	zone, err := time.LoadLocation("Europe/Berlin")
 	if err != nil {
-		t.Skipf("no time zones here: %v", err)
+		testenv.Unavailable(t, err)
 	}
 	return zone
 }
@@ -203,7 +204,7 @@ func TestAClockIsReadAsPostgreSQLDoes(t *testing.T) {
 	} {
 		zone, err := time.LoadLocation(test[0])
 		if err != nil {
-			t.Skipf("no time zones here: %v", err)
+			testenv.Unavailable(t, err)
 		}
 		c := file(tools.CSV, "id,segment,expired_segment\na,s,"+test[1]+"\n", zone)
 		if got := readAll(t, c, ""); len(got) != 1 || got[0].Expiry != at(test[2]) {

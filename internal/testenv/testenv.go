@@ -1,0 +1,24 @@
+// Package testenv decides what becomes of a test on a machine that lacks a program or a privilege.
+// A developer may do without it. Where CI is set the test fails, so a pass there means that all of it ran.
+package testenv
+
+import (
+	"os"
+	"testing"
+)
+
+// Unavailable ends a test that cannot run on this machine.
+func Unavailable(t testing.TB, why error) {
+	t.Helper()
+	LeaveOut(t, "this test", why)
+	t.SkipNow()
+}
+
+// LeaveOut notes that a test goes on without one of its parts.
+func LeaveOut(t testing.TB, part string, why error) {
+	t.Helper()
+	if os.Getenv("CI") != "" {
+		t.Fatalf("CI is set, so %s may not be left out: %v", part, why)
+	}
+	t.Logf("left out: %s: %v", part, why)
+}
