@@ -36,6 +36,9 @@ type Command struct {
 	MarkHeard  string   `json:"markHeard,omitempty"`
 }
 
+// NextRevision returns a command whose only effect is a new revision. Every program that knows placement takes it.
+func NextRevision() Command { return Command{ShardsMin: 1} }
+
 // Begin creates the cluster.
 type Begin struct {
 	Birth    Birth      `json:"birth"`

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"headcount/cluster"
 	"headcount/fsm"
 )
 
@@ -19,21 +20,48 @@ func (r *replica) firstSettings(ctx context.Context) bool {
 	return false
 }
 
-// replicateSettings proposes the cluster's settings to the shard if its machine has others. It reports
-// whether the machine has them now.
-func (r *replica) replicateSettings(ctx context.Context) bool {
-	state := r.node.document()
-	halvings := state.Halvings()[r.shard] // so that splits do not multiply what outboxes may take of a disk
-	want := fsm.Settings{
-		Revision:       state.Revision,
-		SegmentsMax:    state.Settings.SegmentsMax,
-		OutboxBytesMax: (state.Settings.OutboxBytesMax + 1<<halvings - 1) >> halvings, // rounded up: 0 would end the copy
-		HistoryPoints:  state.Settings.HistoryPoints,
-
-		OutboxWindowBytesMax: state.Settings.OutboxWindowBytesMax >> halvings,
-		OutboxWindowSeconds:  state.Settings.OutboxWindowSeconds,
+// shardSettings returns the settings that a document asks of a shard.
+//
+// Each split halves a shard's share of the outbox and of the window, so that splits do not multiply what these take
+// of a disk. But the parent keeps all entries from before the split. So it gets room for them on top of its share,
+// for as long as it has them, and up to the limit that it began with.
+func shardSettings(document *cluster.State, share fsm.OutboxShare) fsm.Settings {
+	limit := func(whole uint64, held int64) uint64 {
+		halved := func(times int) uint64 { return (whole + 1<<times - 1) >> times } // rounded up: 0 would end the copy
+		return min(halved(share.Halvings)+uint64(held), halved(share.Halvings-share.OwnHalvings))
 	}
-	have := r.machine.Stats().Settings
+	s := document.Settings
+	return fsm.Settings{
+		Revision:       document.Revision,
+		SegmentsMax:    s.SegmentsMax,
+		OutboxBytesMax: limit(s.OutboxBytesMax, share.OwedBytes),
+		HistoryPoints:  s.HistoryPoints,
+
+		OutboxWindowBytesMax: limit(s.OutboxWindowBytesMax, share.HeldBytes),
+		OutboxWindowSeconds:  s.OutboxWindowSeconds,
+	}
+}
+
+// needsRevision reports whether the limits of a shard that has split must change although the document has not. A
+// machine takes settings once per revision. So room for old entries is not given back as they leave, but after the last.
+func needsRevision(have, want fsm.Settings, share fsm.OutboxShare) bool {
+	isWrong := func(have, want uint64, held int64) bool { return have < want || have > want && held == 0 }
+	return share.Halvings > 0 && have.Revision == want.Revision &&
+		(isWrong(have.OutboxBytesMax, want.OutboxBytesMax, share.OwedBytes) ||
+			isWrong(have.OutboxWindowBytesMax, want.OutboxWindowBytesMax, share.HeldBytes))
+}
+
+// replicateSettings proposes the cluster's settings to the shard if its machine has others. It reports
+// whether there is nothing left to propose.
+func (r *replica) replicateSettings(ctx context.Context) bool {
+	share := r.machine.OutboxShare()
+	have, want := r.machine.Stats().Settings, shardSettings(r.node.document(), share)
+	if needsRevision(have, want, share) {
+		if err := r.node.propose(ctx, cluster.NextRevision()); err != nil {
+			r.logger.Debug("the outbox keeps its limits for now", "err", err)
+		}
+		return true // until the next document
+	}
 	same := have
 	same.Revision = want.Revision
 	if want.Revision <= have.Revision || want == same {
@@ -57,6 +85,7 @@ func (r *replica) keepSettings(ctx context.Context) {
 		}
 		select {
 		case <-c.outdated:
+		case <-time.After(untilNext(time.Second)): // entries from before a split may have left
 		case <-ctx.Done():
 		}
 	}
