@@ -1,6 +1,9 @@
 package fsm
 
-import "io"
+import (
+	"io"
+	"slices"
+)
 
 // Freeze takes a snapshot for others than Raft. write, which may be called once, writes what [Machine.Restore]
 // reads. release must be called afterwards.
@@ -23,4 +26,26 @@ func (m *Machine) Fork(incarnation [16]byte, index, pendingReplacement uint64) {
 		st.replaced = 0
 	}
 	m.publish()
+}
+
+// OutboxLast returns the index of the last entry that had rows for PostgreSQL, 0 if none had.
+func (m *Machine) OutboxLast() uint64 {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.mu.state.outbox.last()
+}
+
+// LimitOutboxAfter lowers [Machine.OutboxAfter] to what the parents can still deliver: last has the
+// [Machine.OutboxLast] of all shards with lower numbers. A parent that is recovered from a lagging replica has lost
+// the rest. It changes the digest, so it is only for the state that [Machine.Fork] is called on next.
+func (m *Machine) LimitOutboxAfter(last []uint64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	l := &m.mu.state.lineage
+	l.cuts = slices.Clone(l.cuts)
+	for i, c := range l.cuts[:l.inherited] {
+		if int(c.parent) < len(last) {
+			l.cuts[i].owed = min(c.owed, last[c.parent])
+		}
+	}
 }

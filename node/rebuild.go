@@ -111,9 +111,12 @@ func rebuild(o Options, from origin, tell Survey) error {
 		}
 	}
 	parent, pending := &who.Document.Birth.Ancestors[0], cmp.Or(from.document.Replacement, new(cluster.Replacement))
+	var lastRows []uint64 // by shard
 	err := from.each(tell, func(shard int, m *fsm.Machine) error {
 		name := shardName(uint32(shard))
 		parent.Indexes, who.Groups = append(parent.Indexes, m.Index()), append(who.Groups, name)
+		m.LimitOutboxAfter(lastRows)
+		lastRows = append(lastRows, m.OutboxLast())
 		m.Fork(incarnation, m.Index()+forkGap, pending.Number)
 		return raftgroup.Seed(offlineGroup(o, who.dir, name, m), m.Index(), o.Self.ID)
 	})

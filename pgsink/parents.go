@@ -12,14 +12,10 @@ const parentsEvery = 250 * time.Millisecond
 // stream gets its cursor only then. So a database that is set back to before that lacks the cursor, the next flush
 // is fenced, and the stream waits here again.
 func (r *run) awaitParents(ctx context.Context) error {
-	const sql = `SELECT coalesce(max(index), 0) FROM headcount_cursor WHERE incarnation = $1 AND shard = $2`
 	for shard, index := range r.outbox.After() {
-		var theirs place
-		read := func(ctx context.Context) error {
-			return r.sink.pool.QueryRow(ctx, sql, r.stream.Incarnation, int32(shard)).Scan(&theirs)
-		}
 		for looks := 1; ; looks++ {
-			if err := r.sink.roundTrip(ctx, read); err != nil {
+			theirs, err := r.peekCursor(ctx, shard)
+			if err != nil {
 				return fmt.Errorf("read the cursor of shard %d, which this one was split from: %w", shard, err)
 			}
 			if theirs.index() >= index {
@@ -32,4 +28,13 @@ func (r *run) awaitParents(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// peekCursor reads a shard's cursor without locking or writing anything; 0 if there is none.
+func (r *run) peekCursor(ctx context.Context, shard uint32) (cursor place, err error) {
+	const sql = `SELECT coalesce(max(index), 0) FROM headcount_cursor WHERE incarnation = $1 AND shard = $2`
+	err = r.sink.roundTrip(ctx, func(ctx context.Context) error {
+		return r.sink.pool.QueryRow(ctx, sql, r.stream.Incarnation, int32(shard)).Scan(&cursor)
+	})
+	return cursor, err
 }

@@ -23,6 +23,10 @@ var errIdle = errors.New("nothing to flush")
 // nothing is left to flush, that PostgreSQL works again.
 const firstIdleCheck = time.Second
 
+// idlePeek is how often an idle stream looks whether PostgreSQL was set back. The shards that were split from it may
+// be busy, and copy nothing until it has noticed.
+const idlePeek = 5 * time.Second
+
 // run copies one outbox for as long as one leadership lasts. It is a series of sessions:
 // a session begins by reading the cursor and ends with the first failure of any kind.
 type run struct {
@@ -35,6 +39,8 @@ type run struct {
 	failures failureLog
 	gap      Gap // reported, while the cursor is still before it
 	ahead    Gap // reported, while the cursor is still beyond the log
+
+	checkDue time.Time // see checkCursor
 
 	tookBack bool // the cursor, from beyond the log
 	shared   bool // it was beyond the log again: somebody else moves the cursor too
@@ -98,13 +104,15 @@ func (r *run) session(ctx context.Context) error {
 	defer preparing.Wait()
 	defer cancel()
 
-	work, err := r.prepare(ctx, cursor.index(), r.rowsMax, min(firstIdleCheck, r.sink.o.IdleCheck))
+	r.checkDue = time.Now()
+	idle := min(idlePeek, r.sink.o.IdleCheck)
+	work, err := r.prepare(ctx, cursor.index(), r.rowsMax, min(firstIdleCheck, idle))
 	for {
 		if err == errIdle {
 			if err := r.checkCursor(ctx, cursor); err != nil {
 				return err
 			}
-			work, err = r.prepare(ctx, cursor.index(), r.rowsMax, r.sink.o.IdleCheck)
+			work, err = r.prepare(ctx, cursor.index(), r.rowsMax, idle)
 			continue
 		}
 		if err != nil {
@@ -114,7 +122,7 @@ func (r *run) session(ctx context.Context) error {
 		// one there is no hurry: the next grows meanwhile, in the outbox.
 		var next prepared
 		after, rowsMax := work.index, r.rowsMax
-		prepare := func() { next, err = r.prepare(ctx, after, rowsMax, r.sink.o.IdleCheck) }
+		prepare := func() { next, err = r.prepare(ctx, after, rowsMax, idle) }
 		early := work.rows >= rowsMax/2
 		if early {
 			preparing.Go(prepare)
@@ -182,8 +190,16 @@ func (r *run) next(ctx context.Context, cursor uint64, rowsMax int, idle time.Du
 }
 
 // checkCursor makes sure, while there is nothing to flush, that PostgreSQL works and has not
-// been set back.
+// been set back. It only reads, but for one write every [Options.IdleCheck].
 func (r *run) checkCursor(ctx context.Context, cursor place) error {
+	if time.Now().Before(r.checkDue) {
+		if found, err := r.peekCursor(ctx, r.stream.Shard); err != nil {
+			return fmt.Errorf("read the cursor: %w", err)
+		} else if found == cursor {
+			return nil
+		}
+	}
+	r.checkDue = time.Now().Add(r.sink.o.IdleCheck)
 	found, err := r.readCursor(ctx)
 	switch {
 	case err != nil:

@@ -38,7 +38,7 @@ type Options struct {
 	Retention                      time.Duration
 	RetentionEvery, RetentionPause time.Duration
 
-	// How often PostgreSQL is asked for the cursor while there is nothing to flush. Default 1 min.
+	// How often the cursor is written while there is nothing to flush, to see that PostgreSQL works. Default 1 min.
 	IdleCheck time.Duration
 
 	// Limits. connect_timeout, lock_timeout and statement_timeout in the URL override them.
