@@ -13,14 +13,16 @@ import (
 )
 
 // limitMemory gives a node its limit, if it has one. It returns what is left beside the memberships, 0 for no
-// limit, and tells the garbage collector, which does not see them.
+// limit, and tells the garbage collector, which does not see them. It tells it again when shards come or go: each
+// has entries on the heap, and the collector never rests while those exceed its limit.
 func limitMemory(o *node.Options, configured int64) (beside int64) {
-	o.MemoryLimit = cmp.Or(configured, cgroupLimit(os.DirFS("/")))
-	beside = o.MemoryLimit - 2*o.MemoryBudget(o.MemoryLimit)
-	if beside > 0 && os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(max(beside*3/4, 64<<20))
+	limit := cmp.Or(configured, cgroupLimit(os.DirFS("/")))
+	o.MemoryLimit = limit
+	if limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
+		o.MemoryBudgetChanged = func(budget int64) { debug.SetMemoryLimit(max((limit-2*budget)*3/4, 64<<20)) }
+		o.MemoryBudgetChanged(o.MemoryBudget(limit))
 	}
-	return beside
+	return limit - 2*o.MemoryBudget(limit)
 }
 
 // cgroupLimit returns the lowest limit of memory of this process's control group and those above it, in either

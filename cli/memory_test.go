@@ -1,8 +1,11 @@
 package cli
 
 import (
+	"runtime/debug"
 	"testing"
 	"testing/fstest"
+
+	"headcount/node"
 )
 
 func TestCgroupLimit(t *testing.T) {
@@ -24,5 +27,18 @@ func TestCgroupLimit(t *testing.T) {
 		if got := cgroupLimit(root); got != c.want {
 			t.Errorf("%+v: %d", c, got)
 		}
+	}
+}
+
+func TestTheHeapsLimitFollowsTheBudget(t *testing.T) {
+	t.Setenv("GOMEMLIMIT", "")
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
+	o := node.Options{Shards: 1}
+	limitMemory(&o, 1<<30)
+	first := debug.SetMemoryLimit(-1)
+	o.Shards = 16
+	o.MemoryBudgetChanged(o.MemoryBudget(o.MemoryLimit))
+	if later := debug.SetMemoryLimit(-1); first != 192<<20 || later != 300<<20 {
+		t.Errorf("%d MiB with one shard and %d with 16, want 192 and 300", first>>20, later>>20)
 	}
 }

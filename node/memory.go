@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"headcount/cluster"
 	"headcount/fsm"
 )
 
@@ -30,12 +31,19 @@ func (o *Options) budgetFor(limit int64, shards int) int64 {
 	return max(limit-max(beside, limit/4), limit/4) / 2
 }
 
+// ceilingFor returns what memberships may take for the moment of a split, which borrows the room of the queues.
+func (o *Options) ceilingFor(limit int64, shards int) int64 {
+	return max(limit-memoryBase-int64(shards)*memoryPerShard, 2*o.budgetFor(limit, shards))
+}
+
 // memory keeps the memberships within what each node can restart with. A follower cannot refuse what
 // is committed, so the node that a client asks refuses for all: every shard has users of every segment.
 type memory struct {
 	budget  atomic.Int64               // of this node; 0: it has no limit
 	full    atomic.Pointer[NotApplied] // nil: puts are taken
 	garbage wakeup                     // of freeGarbage
+
+	busy [cluster.ShardsMax]atomic.Bool // the shards that this node leads, and whose rate asks for the memory of a split
 }
 
 // admit refuses what may need more memory while that is full.
@@ -69,8 +77,8 @@ func (n *Node) whoIsFull(c *core, limits map[string]int64) (full *NotApplied) {
 		}
 		used, shards := c.usedBy(id, bytes())
 		budget := n.options.budgetFor(limits[id], shards)
-		if id == n.options.Self.ID {
-			n.memory.budget.Store(budget)
+		if id == n.options.Self.ID && n.memory.budget.Swap(budget) != budget && n.options.MemoryBudgetChanged != nil {
+			n.options.MemoryBudgetChanged(budget)
 		}
 		if used > budget && full == nil {
 			full = &NotApplied{MemoryFull: true, RetryAfter: 5 * time.Second, Reason: fmt.Sprintf("memory is full: memberships may take %d MiB of the %d MiB "+

@@ -58,6 +58,8 @@ type Options struct {
 	MirrorAgeMax  time.Duration // after which counts are refused if no replica of a shard answers; 0: never
 	SkewMax       time.Duration
 	Raft          raftgroup.Config
+	// MemoryBudgetChanged, if set, is told what memberships may take of MemoryLimit, which depends on the shards held.
+	MemoryBudgetChanged func(budget int64)
 	// Schedule parses a schedule in a time zone.
 	Schedule func(expression, timeZone string) (Schedule, error)
 	Copy     Copier // nil: nothing is copied to PostgreSQL

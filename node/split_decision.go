@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/bits"
+	"sync"
 	"time"
 
 	"headcount/cluster"
@@ -42,44 +43,56 @@ func (n *Node) Split(shards int) error {
 			return &Refused{why}
 		}
 	}
-	if err := n.checkRoomFor(shards); err != nil {
+	c, err := n.born()
+	if err != nil {
 		return err
+	}
+	if err := n.room(c).ForShards(document, shards); err != nil {
+		return refused("%v: nothing was split. Add nodes or memory first", err)
 	}
 	return n.propose(ctx, cluster.Command{ShardsMin: shards})
 }
 
-// checkRoomFor refuses a number of shards that would make the memory of nodes like this one full: each needs some of
-// its own.
-func (n *Node) checkRoomFor(shards int) error {
-	c, all := n.core.Load(), int64(0)
-	for _, bytes := range c.usedBytes() {
-		all += bytes
+// room returns what this node knows of the memory of all. One that is down has the limit that it last reported; one
+// that was never heard is taken to be like this one.
+func (n *Node) room(c *core) cluster.Room {
+	room := cluster.Room{Limits: make(map[string]int64), Budget: n.options.budgetFor, Ceiling: n.options.ceilingFor}
+	room.Load, _ = n.load()
+	for id := range c.document.Nodes {
+		room.Limits[id] = n.options.MemoryLimit
+		if r, _ := n.peers.latest(id); r.Node != "" {
+			room.Limits[id] = r.MemoryLimit
+		}
 	}
-	nodes := len(c.document.Nodes)
-	held := (shards*min(c.document.Settings.Replicas, nodes) + nodes - 1) / nodes
-	used, budget := all*int64(held)/int64(shards), n.options.budgetFor(n.options.MemoryLimit, held)
-	if n.options.MemoryLimit > 0 && shards > len(c.shards) && used > budget {
-		return refused("with %d shards a node would have %d MiB of memberships, and room for %d: nothing was split. Add nodes or memory first", shards, used>>20, budget>>20)
+	room.Segments, _ = c.sizeOf(c.document.Widest())
+	return room
+}
+
+// sizeOf counts the segments and the live memberships of a shard, as far as they are known.
+func (c *core) sizeOf(shard int) (segments int, memberships int64) {
+	if of := c.shards[shard].counts(); of != nil {
+		of.Counts(c.clock.now(), func(_ string, count int64) { segments, memberships = segments+1, memberships+count })
 	}
-	return nil
+	return segments, memberships
 }
 
 // askForSplits has the shard split when it is too large or too busy, until ctx ends. This node leads it.
 func (r *replica) askForSplits(ctx context.Context) {
 	r.submitted.Store(0)
+	busy := &r.node.memory.busy[r.shard]
+	defer busy.Store(false)
 	since := time.Now()
 	every(ctx, time.Second, func() {
-		rate := int64(0)
-		if passed := time.Since(since); passed >= splitRateOver {
-			rate, since = int64(float64(r.submitted.Swap(0))/passed.Seconds()), time.Now()
-		}
 		c := r.node.core.Load()
-		if len(c.children[r.shard]) != bits.OnesCount64(r.machine.Shape().Children) {
-			return // it is about to be half as large
-		}
+		halving := len(c.children[r.shard]) != bits.OnesCount64(r.machine.Shape().Children) // it is about to be half as large
 		at, bytes := c.document.Settings, r.machine.Stats().Memberships*membershipBytes
-		due := at.SplitBytes > 0 && bytes >= at.SplitBytes || at.SplitRate > 0 && rate >= at.SplitRate && bytes >= splitRateBytesMin
-		if !due || !c.document.CanSplit(int(r.shard)) || r.node.checkRoomFor(len(c.shards)+1) != nil {
+		due := at.SplitBytes > 0 && bytes >= at.SplitBytes
+		if passed := time.Since(since); passed >= splitRateOver {
+			rate := int64(float64(r.submitted.Swap(0)) / passed.Seconds())
+			busy.Store(at.SplitRate > 0 && rate >= at.SplitRate && bytes >= splitRateBytesMin)
+			due, since = due || busy.Load(), time.Now()
+		}
+		if !due || halving || !c.document.CanSplit(int(r.shard)) || r.node.room(c).ForSplit(c.document, int(r.shard)) != nil {
 			return
 		}
 		if err := r.node.propose(ctx, cluster.Command{Split: &cluster.Split{Parent: int(r.shard), Child: len(c.shards)}}); err != nil {
@@ -90,7 +103,45 @@ func (r *replica) askForSplits(ctx context.Context) {
 
 // splitAsAsked begins the next of the splits that an operator has asked for. This node leads the cluster group.
 func (n *Node) splitAsAsked(ctx context.Context, load cluster.Load) {
-	if s := n.cluster.State(); len(s.Shards) < s.ShardsMin && s.CanSplit(s.Widest()) && !load.Leaderless[s.Widest()] {
+	s := n.cluster.State()
+	if len(s.Shards) >= s.ShardsMin || !s.CanSplit(s.Widest()) || load.Leaderless[s.Widest()] {
+		return
+	}
+	if n.room(n.core.Load()).ForNextOf(s, s.ShardsMin) == nil {
 		n.try(ctx, cluster.Command{Split: &cluster.Split{Parent: s.Widest(), Child: len(s.Shards)}}, "a shard is to split", "shard", s.Widest())
 	}
+}
+
+// splitProblems names the splits that are held back for lack of memory. That a shard is too busy is known only to
+// its leader.
+func (n *Node) splitProblems() (problems []string) {
+	c := n.core.Load()
+	if c == nil {
+		return nil
+	}
+	s, room := c.document, sync.OnceValue(func() cluster.Room { return n.room(c) })
+	if len(s.Shards) < s.ShardsMin && s.CanSplit(s.Widest()) {
+		if err := room().ForNextOf(s, s.ShardsMin); err != nil {
+			problems = append(problems, fmt.Sprintf("the split to %d shards is held back: %v. Add nodes or memory", s.ShardsMin, err))
+		}
+	}
+	for shard := range s.Shards {
+		if !s.CanSplit(shard) || !n.memory.busy[shard].Load() && !c.isTooLarge(shard) {
+			continue
+		}
+		if err := room().ForSplit(s, shard); err != nil { // the first stands for all: shards grow alike
+			return append(problems, fmt.Sprintf("the split of shard %d (cluster.split_at) is held back: %v. Add nodes or memory", shard, err))
+		}
+	}
+	return problems
+}
+
+// isTooLarge reports whether a shard's live memberships alone have reached cluster.split_at.
+func (c *core) isTooLarge(shard int) bool {
+	at := c.document.Settings.SplitBytes
+	if at == 0 {
+		return false
+	}
+	_, memberships := c.sizeOf(shard)
+	return memberships*membershipBytes >= at
 }

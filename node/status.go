@@ -133,6 +133,7 @@ func (n *Node) Status() Status {
 	clocks := n.clock.problems(state)
 	s.Warnings = clocks.all()
 	s.Placement = placementProblems(state, slices.DeleteFunc(state.NodeIDs(), n.peers.alive))
+	s.Placement = append(s.Placement, n.splitProblems()...)
 	reports := make(map[string]report)
 	for _, id := range state.NodeIDs() {
 		known := state.Nodes[id]

@@ -31,7 +31,8 @@ func Split(ctx context.Context, headcount *client.Client, total int, progress io
 		if len(done) >= total {
 			return counted(len(done), "shard"), nil
 		}
-		if line := strings.Join(append([]string{fmt.Sprintf("%d of %d shards", len(done), total)}, changes(done)...), "; "); line != told {
+		heldBack := slices.DeleteFunc(status.Placement, func(problem string) bool { return !strings.Contains(problem, "is held back") })
+		if line := strings.Join(slices.Concat([]string{fmt.Sprintf("%d of %d shards", len(done), total)}, changes(done), heldBack), "; "); line != told {
 			fmt.Fprintln(progress, line)
 			told = line
 		}
