@@ -40,6 +40,7 @@
 //	the newest snapshot is damaged               the one before serves if the log reaches back to it
 //	a snapshot fails                             the log grows until one succeeds
 //	a follower is down                           it is tried ten times a second
+//	a peer freezes within a request or snapshot  the stream ends after five seconds
 //	the network was cut                          a follower has everything again within two seconds
 //	[Group.Apply] fails with [NotProposed]       the entry is never applied
 //	[Group.Apply] fails otherwise                the entry may yet be applied
@@ -69,6 +70,18 @@
 //	  a commit index beyond what the follower has          transport.go
 //	  a snapshot is synced at its end, in one go           snapshot_store.go
 //	  the checksum of a snapshot leaves out its meta.json  snapshot_check.go
+//	  an append that overlaps the snapshot is rejected     log_boundary.go
+//	  the log's old end outlives an installed snapshot     log_boundary.go
+//	  so do its entries, in bbolt or after a crash         log_boundary.go
+//	  an empty log is compacted                            log_store.go
+//	  a late snapshot deletes confirmed entries            snapshot_receive.go
+//	  a snapshot is taken while another is installed       snapshots.go
+//	  snapshots back off, and outlast the leadership       snapshot_send.go
+//	  a stream waits for a frozen peer for hours or more   stream.go
+//	  a dead stream in the pool costs a request            stream.go
+//	  a voter refuses a candidate that it does not know    votes.go
+//	  a transfer to a silent voter holds up writes         transfer.go
+//	  a late TimeoutNow deposes the leader                 transfer.go
 //	hashicorp/raft-wal v0.4.2
 //	  a kill while the segment changes ends all writes     wal_meta.go
 //	  the first unreadable frame is taken for the end      wal_check.go

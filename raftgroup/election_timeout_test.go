@@ -1,7 +1,9 @@
 package raftgroup
 
 import (
+	"fmt"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -32,5 +34,29 @@ func TestCheckLeaderKeepsTheTimeouts(t *testing.T) {
 	}
 	if after := g.raft.ReloadableConfig(); after != before {
 		t.Errorf("the timeouts were %+v and are %+v", before, after)
+	}
+}
+
+// By itself Raft checks after one to two timeouts, at random: hardly ever in time on all six replicas.
+func TestASilentLeaderIsNoticedWhenTheTimeoutIsOver(t *testing.T) {
+	t.Parallel()
+	const timeout = 4 * time.Second
+	g := noReplicas(t, testLogger(t))
+	for i := range 6 {
+		o := g.options(fmt.Sprint("n", i))
+		o.HeartbeatTimeout, o.ElectionTimeout = timeout, timeout
+		g.all = append(g.all, g.run(o))
+	}
+	for _, r := range g.all {
+		r.Group.transport.hear(newHeartbeat(1))
+	}
+	for _, r := range g.all {
+		eventually(t, "the heartbeat", func() bool { return !r.LastContact().IsZero() })
+	}
+	for _, r := range g.all {
+		eventually(t, "the leader to be given up", func() bool { id, _ := r.raft.LeaderWithID(); return id == "" })
+		if silence := time.Since(r.LastContact()); silence > timeout+timeout/3 {
+			t.Errorf("%s has noticed after %v", r.options.Node, silence)
+		}
 	}
 }

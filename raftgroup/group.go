@@ -132,8 +132,9 @@ func Open(o Options) (_ *Group, err error) {
 	}
 	g.transport = newTransport(stopped, streams, o.Address, g.store, logger)
 	g.transport.host, g.transport.fence = o.Host, o.Fence
+	g.transport.node, g.transport.snapshots = raft.ServerID(o.Node), g.snapshots
 	g.transport.name, g.transport.number, g.transport.heartbeatTimeout = o.Name, o.Number, o.HeartbeatTimeout
-	g.raft, err = raft.NewRaft(g.raftConfig(logger), durableMachine{o.Machine, g.store, o.Name}, g.log, g.store, g.snapshots, g.transport)
+	g.raft, err = raft.NewRaft(g.raftConfig(logger), durableMachine{o.Machine, g.store, o.Name}, raftLog{g.log}, g.store, g.snapshots, g.transport)
 	if err != nil {
 		return nil, err
 	}
@@ -169,6 +170,11 @@ func (g *Group) openFiles(dir string, logger hclog.Logger) (err error) {
 	}
 	if err != nil {
 		return err
+	}
+	if intact := g.snapshots.intact; intact != nil {
+		if err := g.store.dropSuperseded(intact.meta); err != nil {
+			return err
+		}
 	}
 	return g.snapshots.removeDamaged()
 }

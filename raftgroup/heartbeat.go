@@ -1,8 +1,6 @@
 package raftgroup
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"time"
 
@@ -51,7 +49,7 @@ func (t *raftTransport) sendHeartbeat(id raft.ServerID, target raft.ServerAddres
 	if !t.host.shares() {
 		return t.NetworkTransport.AppendEntries(id, target, args, resp)
 	}
-	if r := t.store.raft.Load(); r != nil && (r.State() != raft.Leader || r.CurrentTerm() != args.Term) {
+	if !t.leads(args.Term) {
 		t.store.quiet.heard(id, 0) // Raft ends its heartbeats only once the request that is held has returned
 		return raft.ErrNotLeader
 	}
@@ -67,38 +65,4 @@ func (t *raftTransport) sendHeartbeat(id raft.ServerID, target raft.ServerAddres
 func (t *raftTransport) noteHeartbeat() {
 	now := time.Now()
 	t.lastHeartbeat.Store(&now)
-}
-
-// Consumer implements [raft.Transport].
-func (t *raftTransport) Consumer() <-chan raft.RPC { return t.requests }
-
-// admit says why Raft must not get a request.
-func (t *raftTransport) admit(command any) error {
-	return cmp.Or(t.fence.check(command), verifyRequest(command))
-}
-
-// forward hands requests and heartbeats to Raft's main loop until stopped ends.
-func (t *raftTransport) forward(stopped context.Context) {
-	for {
-		var rpc raft.RPC
-		select {
-		case rpc = <-t.NetworkTransport.Consumer():
-			if err := t.admit(rpc.Command); err != nil {
-				rpc.Respond(nil, err) // the leader sends it again
-				continue
-			}
-			if request, ok := rpc.Command.(*raft.InstallSnapshotRequest); ok {
-				rpc.Respond(t.install(request, rpc.Reader))
-				continue
-			}
-		case rpc = <-t.heartbeats:
-		case <-stopped.Done():
-			return
-		}
-		select {
-		case t.requests <- rpc:
-		case <-stopped.Done():
-			return
-		}
-	}
 }

@@ -134,12 +134,3 @@ func (g *Group) LeaderFor() time.Duration {
 	defer g.leadership.mu.Unlock()
 	return time.Since(g.leadership.mu.began)
 }
-
-// TransferLeadership asks a voter to lead in this node's place, "" for any that has caught up,
-// and waits until it does.
-func (g *Group) TransferLeadership(ctx context.Context, to string) error {
-	if to == "" {
-		return wait(ctx, g.raft.LeadershipTransfer())
-	}
-	return wait(ctx, g.raft.LeadershipTransferToServer(raft.ServerID(to), raft.ServerAddress(to)))
-}

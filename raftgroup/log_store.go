@@ -149,10 +149,6 @@ func (s *logStore) checkEntries(first, last, covered uint64) error {
 	return nil
 }
 
-// IsMonotonic implements [raft.MonotonicLogStore]: whether the log is one run of
-// indexes, so that Raft empties it before it goes on behind a snapshot.
-func (s *logStore) IsMonotonic() bool { return s.wal != nil }
-
 // StoreLog implements [raft.LogStore].
 func (s *logStore) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
@@ -231,6 +227,9 @@ func (s *logStore) DeleteRange(low, high uint64) error {
 	s.writes.wait(high)
 	return s.mustWrite(truncatesLog, "truncating the log", func() error {
 		last, err := s.LogStore.LastIndex()
+		if last == 0 {
+			return err // Raft compacts an empty log too, from index 0 on
+		}
 		if err == nil && high >= last {
 			err = s.control.truncate(low - 1)
 		}

@@ -75,9 +75,6 @@ func TestLogMovesWhenTheSettingChanges(t *testing.T) {
 		if err := s.SetUint64([]byte("CurrentTerm"), at); err != nil {
 			t.Fatal(err)
 		}
-		if _, monotonic := any(s).(raft.MonotonicLogStore); !monotonic || s.IsMonotonic() != (kind == LogInWAL) {
-			t.Errorf("%s: monotonic %v", kind, s.IsMonotonic())
-		}
 		closeStore(t, s)
 	}
 }

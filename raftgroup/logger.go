@@ -35,8 +35,13 @@ var levels = []struct {
 	{"failed to", net.ErrClosed.Error(), slog.LevelDebug},
 	{"failed to decode incoming command", raft.ErrTransportShutdown.Error(), slog.LevelDebug},
 	// It leads no more.
-	{"failed to heartbeat to", raft.ErrNotLeader.Error(), slog.LevelDebug},
+	{"failed to", raft.ErrNotLeader.Error(), slog.LevelDebug},
 	// A peer does not answer.
+	{"failed to install snapshot", "i/o timeout", slog.LevelWarn},
+	{"failed to send snapshot to", "i/o timeout", slog.LevelWarn},
+	{"failed to copy snapshot", "i/o timeout", slog.LevelWarn},
+	{"failed to receive whole snapshot", "", slog.LevelWarn},
+	{"failed to decode incoming command", "i/o timeout", slog.LevelWarn},
 	{"failed to heartbeat to", "", slog.LevelWarn},
 	{"failed to appendEntries to", "", slog.LevelWarn},
 	{"failed to make requestVote RPC", "", slog.LevelWarn},

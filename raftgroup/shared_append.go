@@ -25,7 +25,7 @@ func (t *raftTransport) send(id raft.ServerID, target raft.ServerAddress, a *raf
 		size += entryOverheadBytes + len(l.Data)
 	}
 	if !t.host.pools(size) {
-		return t.NetworkTransport.AppendEntries(id, target, a, resp)
+		return redial(func() error { return t.NetworkTransport.AppendEntries(id, target, a, resp) })
 	}
 	address, err := t.host.options.Address(string(id))
 	if err != nil {
@@ -61,25 +61,11 @@ func (h *Host) answerAppend(ctx context.Context, request []byte) ([]byte, error)
 	case t == nil:
 		return nil, errNotOpen
 	}
-	if err := t.admit(a); err != nil {
-		return nil, err
-	}
 	ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
 	defer cancel()
-	answered := make(chan raft.RPCResponse, 1) // so that a late answer finds room
-	for toRaft := t.requests; ; toRaft = nil {
-		select {
-		case toRaft <- raft.RPC{Command: a, RespChan: answered}:
-		case answer := <-answered:
-			if answer.Error != nil {
-				return nil, answer.Error
-			}
-			r := answer.Response.(*raft.AppendEntriesResponse)
-			return fields.Append(nil, r.Term, r.LastLog, fields.Flag(r.Success), fields.Flag(r.NoRetryBackoff)), nil
-		case <-t.stopped.Done():
-			return nil, errNotOpen
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
+	r, err := ask[raft.AppendEntriesResponse](ctx, t.deliver, raft.RPC{Command: a})
+	if err != nil {
+		return nil, err
 	}
+	return fields.Append(nil, r.Term, r.LastLog, fields.Flag(r.Success), fields.Flag(r.NoRetryBackoff)), nil
 }

@@ -51,6 +51,7 @@ func (s *snapshotStore) openIntact(id string) error {
 	meta, data, err := s.FileSnapshotStore.Open(id) // it reads all, and compares the checksum
 	if err == nil {
 		s.intact = &openSnapshot{meta, data}
+		s.newest.Store(meta.Index)
 	}
 	return err
 }

@@ -1,6 +1,8 @@
 package raftgroup
 
 import (
+	"context"
+	"fmt"
 	"io"
 
 	"github.com/hashicorp/raft"
@@ -10,18 +12,55 @@ import (
 // restoring, or 0.
 func (g *Group) Installing() (index uint64) { return g.transport.installing.Load() }
 
-// install has Raft install a leader's snapshot.
-func (t *raftTransport) install(request *raft.InstallSnapshotRequest, data io.Reader) (any, error) {
+// receiveSnapshot answers a leader that sends a snapshot.
+func (t *raftTransport) receiveSnapshot(rpc raft.RPC, request *raft.InstallSnapshotRequest) {
+	response, err := t.install(request, rpc.Reader)
+	if t.stopped.Err() != nil {
+		return // the stream ends, and Raft may still be reading it
+	}
+	_, _ = io.Copy(io.Discard, rpc.Reader) // what is left would be taken for requests; an error ends the stream
+	rpc.Respond(response, err)
+}
+
+// install has Raft install a snapshot, unless this replica has its last entry already.
+//
+// Raft installs any snapshot, however late or often it comes (raft v1.8.0, installSnapshot). That takes
+// the machine back, and deletes later entries which the leader counts as confirmed. A replica that has
+// the last entry has all before it (Log Matching), which is all that success tells the leader.
+func (t *raftTransport) install(request *raft.InstallSnapshotRequest, data io.Reader) (*raft.InstallSnapshotResponse, error) {
+	if err := t.admit(request); err != nil {
+		return nil, err
+	}
+	senderWaits, cancel := context.WithTimeout(t.stopped, stallMax)
+	defer cancel()
+	for _, l := range []lock{t.snapshotting, t.turn} {
+		if err := l.lock(senderWaits); err != nil {
+			return nil, fmt.Errorf("the replica is busy: %w", err)
+		}
+		defer l.unlock()
+	}
+	has, err := ask[raft.AppendEntriesResponse](t.stopped, t.handOver, raft.RPC{Command: probeFor(request)})
+	if err != nil {
+		return nil, err
+	}
+	if has.Success || has.Term > request.Term {
+		return &raft.InstallSnapshotResponse{Term: has.Term, Success: has.Success}, nil
+	}
+	if has.LastLog >= request.LastLogIndex {
+		if err := t.truncateFor(request); err != nil {
+			return nil, fmt.Errorf("dropping entries that conflict with a snapshot: %w", err)
+		}
+	}
 	t.installing.Store(request.LastLogIndex)
 	defer t.installing.Store(0)
-	answered := make(chan raft.RPCResponse, 1) // so that a late answer finds room
-	for toRaft := t.requests; ; toRaft = nil {
-		select {
-		case toRaft <- raft.RPC{Command: request, Reader: data, RespChan: answered}:
-		case answer := <-answered:
-			return answer.Response, answer.Error
-		case <-t.stopped.Done():
-			return nil, errNotOpen
-		}
+	return ask[raft.InstallSnapshotResponse](t.stopped, t.handOver, raft.RPC{Command: request, Reader: data})
+}
+
+// probeFor returns an empty append that succeeds on a replica which has a snapshot's last entry, and
+// tells it that this entry is committed.
+func probeFor(s *raft.InstallSnapshotRequest) *raft.AppendEntriesRequest {
+	return &raft.AppendEntriesRequest{
+		RPCHeader: s.RPCHeader, Term: s.Term,
+		PrevLogEntry: s.LastLogIndex, PrevLogTerm: s.LastLogTerm, LeaderCommitIndex: s.LastLogIndex,
 	}
 }

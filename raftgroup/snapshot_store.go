@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -32,7 +33,8 @@ type snapshotStore struct {
 	deleting *deletions
 	logger   hclog.Logger
 
-	damaged []string // IDs of those that are newer than the intact one
+	damaged []string      // IDs of those that are newer than the intact one
+	newest  atomic.Uint64 // the highest index of a finished one
 
 	mu      sync.Mutex
 	readers map[string]int // by the snapshot's ID
@@ -107,7 +109,7 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 	if err != nil {
 		return nil, errors.Join(err, sink.Cancel())
 	}
-	return &snapshotSink{SnapshotSink: sink, store: s, file: file}, nil
+	return &snapshotSink{SnapshotSink: sink, store: s, file: file, index: index}, nil
 }
 
 // Open implements [raft.SnapshotStore].
@@ -145,7 +147,7 @@ func (r snapshotReader) Close() error {
 }
 
 // retire moves the snapshots beyond the last ones out of the store, and deletes them in the
-// background. Several may be due: one may be taken while another is received.
+// background.
 func (s *snapshotStore) retire() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -187,6 +189,7 @@ type snapshotSink struct {
 
 	store    *snapshotStore
 	file     *os.File // a second descriptor of the sink's file
+	index    uint64
 	unsynced int
 	closed   bool
 }
@@ -211,6 +214,7 @@ func (s *snapshotSink) Close() error {
 	if err := s.SnapshotSink.Close(); err != nil {
 		return err
 	}
+	s.store.newest.Store(max(s.store.newest.Load(), s.index)) // one is written at a time
 	return errors.Join(s.store.sealMeta(s.ID()), s.store.retire())
 }
 

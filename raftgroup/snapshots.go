@@ -64,7 +64,15 @@ func (g *Group) snapshotDue(bytesMin int64) bool {
 }
 
 // snapshot takes a snapshot and cuts the log behind it, keeping about TrailingBytes.
+//
+// It is put off while one is installed. Raft takes the one that ends last for the newest (raft v1.8.0,
+// takeSnapshot), and the other groups' snapshots would wait for the transfer.
 func (g *Group) snapshot(ctx context.Context) {
+	if !g.transport.snapshotting.tryLock() {
+		g.WantSnapshot()
+		return
+	}
+	defer g.transport.snapshotting.unlock()
 	applied, log := g.store.applied.sinceSnapshot()
 	trailing := uint64(trailingEntriesMin)
 	if log.bytes > 0 {

@@ -2,8 +2,6 @@ package raftgroup
 
 import (
 	"context"
-	"io"
-	"net"
 	"sync/atomic"
 	"time"
 
@@ -24,8 +22,8 @@ const (
 	// pooledStreams is how many idle streams are kept to each peer.
 	pooledStreams = 3
 
-	// replicateTimeout bounds how long one AppendEntries is tried. A removed node, or a
-	// leadership that is over, keeps a goroutine for that long.
+	// replicateTimeout bounds how long one AppendEntries is tried. A removed node
+	// keeps a goroutine for that long.
 	replicateTimeout = time.Minute
 	replicateRetry   = 100 * time.Millisecond
 )
@@ -48,19 +46,24 @@ const (
 // Heartbeats are answered here: see heartbeat.go. An idle group sends nothing else: see [quiescence].
 type raftTransport struct {
 	*raft.NetworkTransport
-	store   *logStore
-	host    *Host // may be nil
-	fence   Fence
-	stopped context.Context // ends before Raft is shut down
+	store     *logStore
+	snapshots *snapshotStore
+	host      *Host // may be nil
+	fence     Fence
+	stopped   context.Context // ends before Raft is shut down
 
-	name             string // of the group
+	node             raft.ServerID // this one
+	name             string        // of the group
 	number           uint32
 	heartbeatTimeout time.Duration
 
 	requests      chan raft.RPC             // to Raft's main loop
+	turn          lock                      // held while a request is fitted to the replica's state and put into requests
 	heartbeats    chan raft.RPC             // on their way there; capacity 1: one says as much as many
 	lastHeartbeat atomic.Pointer[time.Time] // Raft may learn of it later, when the disk lets it
 	installing    atomic.Uint64             // see [Group.Installing]
+	snapshotting  lock                      // held while a snapshot is taken or installed; before turn
+	transfer      atomic.Pointer[transfer]  // of the leadership; nil: none
 }
 
 // newTransport returns a transport that works until stopped ends, and from when
@@ -77,6 +80,7 @@ func newTransport(stopped context.Context, streams *transport.StreamLayer, addre
 		}),
 		store: store, stopped: stopped,
 		requests: make(chan raft.RPC), heartbeats: make(chan raft.RPC, 1),
+		turn: newLock(), snapshotting: newLock(),
 	}
 	t.noteHeartbeat()
 	return t
@@ -92,13 +96,28 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 		*resp = raft.AppendEntriesResponse{Term: args.Term, LastLog: args.PrevLogEntry, Success: true}
 		return nil
 	}
+	if err := t.sendUntilAnswered(id, target, args, resp); err != nil || !resp.Success {
+		return err
+	}
+	if len(args.Entries) == 0 && t.host.shares() {
+		t.store.quiet.confirmed(id, args)
+	}
+	t.transfer.Load().confirmed(id, args)
+	return nil
+}
+
+// leads reports whether this node still leads in a term in which it did.
+func (t *raftTransport) leads(term uint64) bool {
+	r := t.store.raft.Load()
+	return r == nil || r.State() == raft.Leader && r.CurrentTerm() == term
+}
+
+// sendUntilAnswered repeats a request while this node leads, for replicateTimeout at most.
+func (t *raftTransport) sendUntilAnswered(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	deadline := time.Now().Add(replicateTimeout)
 	for {
 		err := t.send(id, target, args, resp)
-		if err == nil && resp.Success && len(args.Entries) == 0 && t.host.shares() {
-			t.store.quiet.confirmed(id, args)
-		}
-		if err == nil || t.stopped.Err() != nil || time.Now().After(deadline) {
+		if err == nil || t.stopped.Err() != nil || !t.leads(args.Term) || time.Now().After(deadline) {
 			return err
 		}
 		pause(t.stopped, replicateRetry)
@@ -127,53 +146,4 @@ func (a peerAddress) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
 		address = "unknown" // dialling it fails
 	}
 	return raft.ServerAddress(transport.To(string(id), address)), nil
-}
-
-// streamLayer makes streams that notice a cut in the network. When the group stops it ends them, and
-// attempts to open one: Raft would wait for them first, for rpcTimeout where a peer is silent.
-//
-// During a cut TCP waits twice as long after each attempt to send, and goes on waiting when the
-// network is back. So a stream ends after silenceMax without an acknowledgement, and so does an
-// attempt to connect; the next attempt then finds the network back.
-type streamLayer struct {
-	*transport.StreamLayer
-	stopped context.Context
-}
-
-// Dial implements [raft.StreamLayer].
-func (l streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	conn, err := l.DialContext(l.stopped, address, min(timeout, silenceMax))
-	if err != nil {
-		return nil, err
-	}
-	if tcp, ok := socketOf(conn).(*net.TCPConn); ok { // probes, for when a reply is awaited and nothing is on its way there
-		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: silenceMax, Interval: silenceMax})
-	}
-	setSilenceMax(conn, silenceMax)
-	return stream{conn, context.AfterFunc(l.stopped, func() { _ = conn.Close() })}, nil
-}
-
-// socketOf returns what is below TLS.
-func socketOf(conn net.Conn) net.Conn {
-	if secured, ok := conn.(interface{ NetConn() net.Conn }); ok {
-		return secured.NetConn()
-	}
-	return conn
-}
-
-type stream struct {
-	net.Conn
-	forget func() bool
-}
-
-// ReadFrom implements [io.ReaderFrom]. Raft sends only snapshots by it. A follower whose disk is slow
-// may take nothing for a while, which looks like silence.
-func (s stream) ReadFrom(snapshot io.Reader) (int64, error) {
-	setSilenceMax(s.Conn, 0)
-	return io.Copy(s.Conn, snapshot)
-}
-
-func (s stream) Close() error {
-	s.forget()
-	return s.Conn.Close()
 }

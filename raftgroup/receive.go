@@ -1,0 +1,99 @@
+package raftgroup
+
+import (
+	"cmp"
+	"context"
+	"sync"
+
+	"github.com/hashicorp/raft"
+)
+
+// Consumer implements [raft.Transport].
+func (t *raftTransport) Consumer() <-chan raft.RPC { return t.requests }
+
+// admit says why Raft must not get a request.
+func (t *raftTransport) admit(command any) error {
+	return cmp.Or(t.fence.check(command), verifyRequest(command))
+}
+
+// forward takes heartbeats and the requests of all streams until stopped ends. Those that wait for
+// their sender get a goroutine: at most one for each stream.
+func (t *raftTransport) forward(stopped context.Context) {
+	var waiting sync.WaitGroup
+	defer waiting.Wait()
+	for {
+		var rpc raft.RPC
+		select {
+		case rpc = <-t.NetworkTransport.Consumer():
+		case rpc = <-t.heartbeats:
+		case <-stopped.Done():
+			return
+		}
+		switch request := rpc.Command.(type) {
+		case *raft.InstallSnapshotRequest:
+			waiting.Go(func() { t.receiveSnapshot(rpc, request) })
+			continue
+		case *raft.TimeoutNowRequest:
+			waiting.Go(func() { rpc.Respond(new(raft.TimeoutNowResponse), t.takeOver(request)) })
+			continue
+		case *raft.RequestPreVoteRequest:
+			if request.Term == transferQueryTerm {
+				rpc.Respond(new(raft.RequestPreVoteResponse), t.transfer.Load().awaits(raft.ServerID(request.ID)))
+				continue
+			}
+		}
+		if err := t.deliver(stopped, rpc); err != nil {
+			rpc.Respond(nil, err)
+		}
+	}
+}
+
+// deliver hands a request to Raft's main loop, which answers it unless there is an error.
+func (t *raftTransport) deliver(ctx context.Context, rpc raft.RPC) error {
+	if err := t.admit(rpc.Command); err != nil {
+		return err
+	}
+	if err := t.turn.lock(ctx); err != nil {
+		return err
+	}
+	defer t.turn.unlock()
+	return t.handOver(ctx, rpc)
+}
+
+// handOver fits a request to the replica's state, and waits until Raft takes it. The caller holds turn.
+func (t *raftTransport) handOver(ctx context.Context, rpc raft.RPC) error {
+	switch request := rpc.Command.(type) {
+	case *raft.AppendEntriesRequest:
+		if !isHeartbeat(request) {
+			skipCovered(request, t.covered())
+		}
+	case *raft.RequestVoteRequest:
+		t.vouchFor(&request.RPCHeader, request.LastLogTerm, request.LastLogIndex)
+	case *raft.RequestPreVoteRequest:
+		t.vouchFor(&request.RPCHeader, request.LastLogTerm, request.LastLogIndex)
+	}
+	select {
+	case t.requests <- rpc:
+		return nil
+	case <-t.stopped.Done():
+		return errNotOpen
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// ask gives Raft a request by way of deliver or handOver, and waits for the response, which is an R.
+func ask[R any](ctx context.Context, by func(context.Context, raft.RPC) error, rpc raft.RPC) (*R, error) {
+	answered := make(chan raft.RPCResponse, 1) // so that a late answer finds room
+	rpc.RespChan = answered
+	if err := by(ctx, rpc); err != nil {
+		return nil, err
+	}
+	select {
+	case answer := <-answered:
+		response, _ := answer.Response.(*R) // there may be none beside an error
+		return response, answer.Error
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}

@@ -1,0 +1,181 @@
+package raftgroup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+)
+
+// scripted is a real replica, n2, whose leader n1 is played by the test. Both begin with a snapshot at
+// seedIndex, of term 1. The replica never asks for votes by itself.
+type scripted struct {
+	*replica
+	t      *testing.T
+	group  *replicas
+	kind   LogStoreKind
+	leader *raftTransport // without a Raft
+}
+
+const seedIndex = 7
+
+func startScripted(t *testing.T, kind LogStoreKind) *scripted {
+	s := &scripted{t: t, group: noReplicas(t, testLogger(t)), kind: kind}
+	o := s.group.hosted("n1")
+	streams, err := o.Transport.Group(o.Number)
+	must(t, err)
+	o.Transport.Serve()
+	s.leader = newTransport(t.Context(), streams, o.Address, new(logStore), hclog.NewNullLogger())
+	s.leader.host, s.leader.number = o.Host, o.Number
+	t.Cleanup(func() { must(t, errors.Join(s.leader.Close(), o.Transport.Close(), o.Host.Close())) })
+	seed := o
+	seed.Dir, seed.LogStore, seed.Host, seed.Machine = filepath.Join(s.group.dir, "n2"), kind, nil, &testMachine{index: seedIndex}
+	must(t, Seed(seed, seedIndex, "n1", "n2", "n3"))
+	s.start()
+	return s
+}
+
+// eachWay runs a test with both kinds of log, and with appends on streams and on the shared connection.
+func eachWay(t *testing.T, test func(*testing.T, *scripted)) {
+	for _, kind := range []LogStoreKind{LogInWAL, LogInBolt} {
+		for way, groups := range map[string]uint32{"streams": 0, "shared": pooledGroupsMin} {
+			t.Run(fmt.Sprint(kind, "/", way), func(t *testing.T) {
+				s := startScripted(t, kind)
+				for number := range groups {
+					s.leader.host.mu.groups[number] = nil
+				}
+				test(t, s)
+			})
+		}
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// within returns what a call returns, unless that takes longer than a limit.
+func within(t *testing.T, limit time.Duration, what string, f func() error) error {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	defer cancel()
+	err := wait(ctx, call(f))
+	if ctx.Err() != nil {
+		t.Fatalf("%s takes more than %v", what, limit)
+	}
+	return err
+}
+
+func (s *scripted) start() {
+	o := s.group.hosted("n2")
+	o.LogStore, o.HeartbeatTimeout, o.ElectionTimeout, o.TrailingBytes = s.kind, time.Hour, time.Hour, 0
+	o.segmentBytes = 64 << 10
+	s.replica = s.group.run(o)
+	s.group.all = []*replica{s.replica}
+	eventually(s.t, "the group to be served", func() bool { return o.Host.group(o.Number) != nil })
+}
+
+func (s *scripted) restart() {
+	s.close(s.t)
+	s.group.all = nil
+	s.start()
+}
+
+func headerOf(id string) raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(id)}
+}
+
+// history is a leader's log: the term of each entry, by its index. The last is the leader's own.
+type history []uint64
+
+func seeded() history { return append(history{0}, slices.Repeat(history{1}, seedIndex)...) }
+
+// then returns the log of the next leader, which has this one up to an index and goes on to another.
+func (h history) then(common, last uint64) history {
+	return slices.Concat(h[:common+1], slices.Repeat(history{h.term() + 1}, int(last-common)))
+}
+
+func (h history) last() uint64 { return uint64(len(h) - 1) }
+func (h history) term() uint64 { return h[h.last()] }
+
+func (h history) entries(after, last uint64) (logs []*raft.Log) {
+	for i := after + 1; i <= last; i++ {
+		logs = append(logs, &raft.Log{Index: i, Term: h[i], Data: fmt.Appendf(nil, "%d@%d ", i, h[i])})
+	}
+	return logs
+}
+
+func (h history) state(index uint64) []byte {
+	m := &testMachine{index: seedIndex}
+	for _, l := range h.entries(seedIndex, index) {
+		m.Apply(l)
+	}
+	return m.state()
+}
+
+func (h history) snapshot(index uint64) (*raft.InstallSnapshotRequest, io.Reader) {
+	data := bytes.NewReader(h.state(index))
+	return &raft.InstallSnapshotRequest{
+		RPCHeader: headerOf("n1"), SnapshotVersion: raft.SnapshotVersionMax, Term: h.term(),
+		LastLogIndex: index, LastLogTerm: h[index], Size: data.Size(),
+		Configuration: raft.EncodeConfiguration(configurationOf("n1", "n2", "n3")), ConfigurationIndex: seedIndex,
+	}, data
+}
+
+func (s *scripted) append(h history, after, last, commit uint64) (accepted bool) {
+	s.t.Helper()
+	var response raft.AppendEntriesResponse
+	must(s.t, s.leader.send("n2", "n2", &raft.AppendEntriesRequest{
+		RPCHeader: headerOf("n1"), Term: h.term(), PrevLogEntry: after, PrevLogTerm: h[after],
+		Entries: h.entries(after, last), LeaderCommitIndex: min(commit, last),
+	}, &response))
+	return response.Success
+}
+
+func (s *scripted) mustAppend(h history, after, last, commit uint64) {
+	s.t.Helper()
+	if !s.append(h, after, last, commit) {
+		s.t.Fatalf("entries %d to %d are rejected", after+1, last)
+	}
+}
+
+// sendSnapshot sends one without asking whether it is needed.
+func (s *scripted) sendSnapshot(request *raft.InstallSnapshotRequest, data io.Reader) error {
+	var response raft.InstallSnapshotResponse
+	if err := s.leader.NetworkTransport.InstallSnapshot("n2", "n2", request, &response, data); err != nil || response.Success {
+		return err
+	}
+	return errSnapshotRejected
+}
+
+var errSnapshotRejected = errors.New("the snapshot is rejected")
+
+func (s *scripted) awaitState(h history, index uint64) {
+	s.t.Helper()
+	eventually(s.t, fmt.Sprint("entry ", index, " to be applied"), func() bool { return s.machine.Index() >= index })
+	if got, want := s.machine.state(), h.state(index); !bytes.Equal(got, want) {
+		s.t.Fatalf("the machine has %s, want %s", got, want)
+	}
+}
+
+// wantLogOf wants the log to have no entry that the leader's lacks.
+func (s *scripted) wantLogOf(h history) {
+	s.t.Helper()
+	for index, term := range h {
+		var l raft.Log
+		if s.log.GetLog(uint64(index), &l) == nil && (l.Term != term || l.Type != raft.LogCommand) {
+			s.t.Fatalf("the log has %+v, and the leader's an entry of term %d", l, term)
+		}
+	}
+}

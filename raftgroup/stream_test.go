@@ -1,0 +1,152 @@
+package raftgroup
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"testing/iotest"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// freezeSnapshot begins to send a snapshot, and sends none of its data.
+func (s *scripted) freezeSnapshot(h history) {
+	request, _ := h.snapshot(h.last())
+	data, sender := io.Pipe()
+	var sending sync.WaitGroup
+	sending.Go(func() { _ = s.sendSnapshot(request, data) })
+	s.t.Cleanup(func() { sender.CloseWithError(io.ErrClosedPipe); sending.Wait() })
+	eventually(s.t, "the snapshot to begin", func() bool {
+		files, _ := filepath.Glob(s.snapshots.unfinished("*"))
+		return len(files) > 0 && s.Installing() == h.last()
+	})
+}
+
+func TestAFrozenSenderDoesNotHoldItsReceiver(t *testing.T) {
+	t.Parallel()
+	s, h := startScripted(t, LogInWAL), seeded().then(seedIndex, 20)
+	s.mustAppend(h, seedIndex, 10, 10)
+	s.awaitState(h, 10)
+	s.freezeSnapshot(h)
+	began := time.Now()
+	if s.snapshot(t.Context()); s.snapshots.newest.Load() != seedIndex || !s.snapshotWanted.Load() {
+		t.Error("the replica's own snapshot was not put off")
+	}
+	s.mustAppend(h, 10, 20, 20)
+	if took := time.Since(began); took > 2*stallMax-time.Second || s.Installing() != 0 {
+		t.Errorf("it goes on after %v, and is installing snapshot %d", took, s.Installing())
+	}
+}
+
+func TestCloseDoesNotWaitForAFrozenSender(t *testing.T) {
+	s := startScripted(t, LogInWAL)
+	s.freezeSnapshot(seeded().then(seedIndex, 20))
+	s.group.all = nil
+	_ = within(t, stallMax-time.Second, "closing", func() error { s.close(t); return nil })
+}
+
+func TestHalfARequestEndsItsStream(t *testing.T) {
+	t.Parallel()
+	s := startScripted(t, LogInWAL)
+	o := s.group.options("n3")
+	defer o.Transport.Close()
+	streams, err := o.Transport.Group(o.Number)
+	must(t, err)
+	address, _ := peerAddress(o.Address).ServerAddr("n2")
+	conn, err := streams.Dial(address, rpcTimeout)
+	must(t, err)
+	defer conn.Close()
+	_, err = conn.Write([]byte{0}) // the type of an append
+	must(t, errors.Join(err, conn.SetDeadline(time.Now().Add(4*stallMax))))
+	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
+		t.Errorf("the stream has not ended: %v", err)
+	}
+}
+
+// largeSnapshot is more than sockets hold.
+func largeSnapshot(h history) (*raft.InstallSnapshotRequest, io.Reader) {
+	request, _ := h.snapshot(h.last())
+	request.Size = 64 << 20
+	return request, io.LimitReader(bytes.NewReader(make([]byte, request.Size)), request.Size) // no io.WriterTo, like an outgoingSnapshot
+}
+
+func TestAFrozenReceiverDoesNotHoldItsSender(t *testing.T) {
+	t.Parallel()
+	ln := listen(t)
+	newStandaloneTransportAt(t, t.Context(), ln, "n2", nil, nil) // nobody takes its requests
+	s := scripted{leader: newStandaloneTransport(t, "n1", nil, ln.Addr())}
+	err := within(t, 4*stallMax, "giving up", func() error { return s.sendSnapshot(largeSnapshot(seeded())) })
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Error(err)
+	}
+}
+
+func TestARejectedSnapshotIsReadToItsEnd(t *testing.T) {
+	s := startScripted(t, LogInWAL)
+	s.mustAppend(seeded().then(seedIndex, 10), seedIndex, 10, 0)
+	if err := s.sendSnapshot(largeSnapshot(seeded())); !errors.Is(err, errSnapshotRejected) {
+		t.Errorf("the sender does not learn of the newer term: %v", err)
+	}
+}
+
+func TestASnapshotWaitsForItsReceiverAndIsSentOnlyIfNeeded(t *testing.T) {
+	s, h := startScripted(t, LogInWAL), seeded().then(seedIndex, 20)
+	s.mustAppend(h, seedIndex, 20, 0)
+	s.close(t)
+	request, _ := h.snapshot(15)
+	var response raft.InstallSnapshotResponse
+	sent := make(chan error, 1)
+	go func() {
+		sent <- s.leader.InstallSnapshot("n2", "n2", request, &response, iotest.ErrReader(errors.New("it is read")))
+	}()
+	s.start()
+	if err := <-sent; err != nil || !response.Success {
+		t.Errorf("%+v, %v", response, err)
+	}
+}
+
+func TestARestoreMayOutlastTheStream(t *testing.T) {
+	t.Parallel()
+	s := startScripted(t, LogInWAL)
+	s.machine.mu.Lock()
+	time.AfterFunc(stallMax+time.Second, s.machine.mu.Unlock)
+	request, data := seeded().then(seedIndex, 20).snapshot(20)
+	var response raft.InstallSnapshotResponse
+	if err := s.leader.InstallSnapshot("n2", "n2", request, &response, data); err != nil || !response.Success {
+		t.Errorf("%+v, %v", response, err)
+	}
+}
+
+func TestADeposedLeaderEndsItsSnapshot(t *testing.T) {
+	t.Parallel()
+	g := startSeeded(t, "n1", "n2")
+	leader := g.all[0]
+	leader.mustApply(t, strings.Repeat("x", 4<<20))
+	leader.snapshot(t.Context())
+	leader.options.Host.sending.rate = 32 << 10 // two minutes
+	receiver := g.run(g.hosted("n3"))
+	g.all = append(g.all, receiver)
+	must(t, leader.AddNonvoter(t.Context(), "n3"))
+	eventually(t, "the snapshot to begin", func() bool { return receiver.Installing() > 0 })
+	eventually(t, "another leader", func() bool { return leader.TransferLeadership(t.Context(), "") == nil || !leader.IsLeader() })
+	eventually(t, "the receiver to follow it", func() bool { return receiver.machine.Index() > seedIndex })
+}
+
+func TestAVoteIsNotLostOnADeadStream(t *testing.T) {
+	s := startScripted(t, LogInWAL)
+	for range 2 {
+		must(t, s.leader.RequestVote("n2", "n2", &raft.RequestVoteRequest{RPCHeader: headerOf("n1")}, new(raft.RequestVoteResponse)))
+		s.end()
+		<-s.ended
+		must(t, s.Close())
+		var err error
+		s.Group, err = Open(s.options) // on the same port
+		must(t, err)
+	}
+}

@@ -1,0 +1,63 @@
+package raftgroup
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/hashicorp/raft"
+)
+
+// vouchFor has Raft judge a candidate by its log, if that is ahead of this replica's.
+//
+// The library refuses a candidate that is no voter in the replica's own configuration (raft v1.8.0,
+// requestVote and requestPreVote). A replica that has missed the candidate's promotion can learn of it
+// only from a leader, so the two never elect one. The library uses the header's ID for that check alone,
+// and records the vote under the header's address. So the ID becomes that of a voter which it knows.
+//
+// Raft's safety does not rest on the check: a server votes without consulting its configuration (Ongaro,
+// "Consensus: Bridging Theory and Practice", 2014, section 4.1). One vote per term, the comparison of
+// logs, loyalty to a live leader and the [Fence] all still apply. A removed server is not ahead of a
+// replica that has its committed removal, so it still cannot raise that replica's term.
+func (t *raftTransport) vouchFor(candidate *raft.RPCHeader, lastTerm, lastIndex uint64) {
+	voters := t.voters()
+	if len(voters) == 0 || slices.Contains(voters, raft.ServerID(candidate.ID)) {
+		return
+	}
+	if term, index, ok := t.lastEntry(); ok && cmp.Or(cmp.Compare(lastTerm, term), cmp.Compare(lastIndex, index)) > 0 {
+		candidate.ID = []byte(voters[0])
+	}
+}
+
+// voters returns those of the latest configuration.
+func (t *raftTransport) voters() (ids []raft.ServerID) {
+	for _, s := range t.store.raft.Load().GetConfiguration().Configuration().Servers {
+		if s.Suffrage == raft.Voter {
+			ids = append(ids, s.ID)
+		}
+	}
+	return ids
+}
+
+// lastEntry returns where the log ends, or else the snapshot. It may fail while they change.
+func (t *raftTransport) lastEntry() (term, index uint64, ok bool) {
+	index = t.store.raft.Load().LastIndex()
+	var entry raft.Log
+	if t.store.GetLog(index, &entry) == nil {
+		return entry.Term, index, true
+	}
+	snapshots, err := t.snapshots.List() // newest first
+	if err != nil || len(snapshots) == 0 {
+		return 0, 0, false
+	}
+	return snapshots[0].Term, index, snapshots[0].Index == index
+}
+
+// RequestVote implements [raft.Transport].
+func (t *raftTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	return redial(func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
+}
+
+// RequestPreVote implements [raft.WithPreVote].
+func (t *raftTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	return redial(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
+}
