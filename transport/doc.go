@@ -19,9 +19,20 @@
 //	no reply, for whatever reason          [ErrNoReply]: the peer may have done it
 //	the peer's handler failed              [RemoteError], with its words
 //
+// # Cut links
+//
+// When a dial to a member fails or goes unanswered, up to three other members are asked for a
+// tunnel to it. If it answers through one and still not directly, new connections take that
+// detour. Both ways are probed every second or so, until the direct one has answered three times in
+// a row. Requests under way then finish where they are. The transport never sends a request twice.
+//
+// A kept connection notices a cut by a request that times out in silence. The dial that follows finds
+// the detour, which ends the other kept connection to that peer too.
+//
 // # Security
 //
 // TLS comes from [Config.Listener] and [Config.Secure]: everything else works on net.Conn.
+// A relay only copies bytes, and only to a member: TLS and the header are checked end to end.
 //
 // # Concurrency
 //

@@ -53,6 +53,46 @@ func (w *frameWriter) write(until time.Time, busy bool, id uint64, kind byte, pa
 	return w.buf.Flush()
 }
 
+// How long a read from a peer waits.
+const (
+	stallMax = 5 * time.Second // within a frame, whose writer gives up after writeTimeout
+	idleMax  = 5 * time.Minute // between frames, and in a tunnel
+)
+
+// frameReader reads the frames of a connection, with a deadline.
+type frameReader struct {
+	source timedReader
+	buf    *bufio.Reader
+}
+
+func newFrameReader(conn net.Conn) *frameReader {
+	r := &frameReader{source: timedReader{conn: conn}}
+	r.buf = bufio.NewReaderSize(&r.source, 64<<10)
+	return r
+}
+
+func (r *frameReader) read() (id uint64, kind byte, payload []byte, err error) {
+	r.source.wait = idleMax
+	if _, err := r.buf.Peek(1); err != nil {
+		return 0, 0, nil, err
+	}
+	r.source.wait = stallMax
+	return readFrame(r.buf)
+}
+
+// timedReader fails when no byte arrives in time.
+type timedReader struct {
+	conn net.Conn
+	wait time.Duration
+}
+
+func (r *timedReader) Read(p []byte) (int, error) {
+	if err := r.conn.SetReadDeadline(time.Now().Add(r.wait)); err != nil {
+		return 0, err
+	}
+	return r.conn.Read(p)
+}
+
 func readFrame(r io.Reader) (id uint64, kind byte, payload []byte, err error) {
 	var head [frameHeaderBytes]byte
 	if _, err = io.ReadFull(r, head[:]); err != nil {

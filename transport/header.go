@@ -17,8 +17,10 @@ import (
 //	instance  16 bytes: the node instance meant, zero when the dialler does not know
 //	cluster   1 byte length, then the name
 //	node      1 byte length, then the ID of the node meant; empty when any will do
+//	target    of a tunnel only: the ID and the address of the node at its far end, each like node
 //
-// and the answer to it: 1 byte length of a refusal, 0 to go on, then its text.
+// and the answer to it: 1 byte length of a refusal, 0 to go on, then its text. In a tunnel,
+// a whole connection to the target follows, with its own TLS and header.
 
 var magic = [4]byte{'H', 'C', 'P', 2}
 
@@ -26,6 +28,7 @@ const (
 	carriesRequests     = 1
 	carriesRaft         = 2
 	carriesRaftRequests = 3 // of [KindRaft] and above
+	carriesTunnel       = 4 // a connection to another node
 
 	handshakeTimeout = 5 * time.Second
 	headerFixedBytes = 4 + 1 + 4 + 16
@@ -41,6 +44,8 @@ type header struct {
 	instance Instance
 	cluster  string
 	node     string
+
+	target, targetAddress string // of a tunnel
 }
 
 // ErrRefused is wrapped by the error of a dial that the peer refused.
@@ -56,8 +61,16 @@ func (h header) append(b []byte) []byte {
 	b = append(b, h.carries)
 	b = binary.LittleEndian.AppendUint32(b, h.group)
 	b = append(b, h.instance[:]...)
-	b = append(append(b, byte(len(h.cluster))), h.cluster...)
-	return append(append(b, byte(len(h.node))), h.node...)
+	b = appendName(appendName(b, h.cluster), h.node)
+	if h.carries == carriesTunnel {
+		b = appendName(appendName(b, h.target), h.targetAddress)
+	}
+	return b
+}
+
+func appendName(b []byte, name string) []byte {
+	name = name[:min(len(name), 255)]
+	return append(append(b, byte(len(name))), name...)
 }
 
 func readHeader(r io.Reader) (h header, err error) {
@@ -74,7 +87,13 @@ func readHeader(r io.Reader) (h header, err error) {
 	if h.cluster, err = readName(r); err != nil {
 		return h, err
 	}
-	h.node, err = readName(r)
+	if h.node, err = readName(r); err != nil || h.carries != carriesTunnel {
+		return h, err
+	}
+	if h.target, err = readName(r); err != nil {
+		return h, err
+	}
+	h.targetAddress, err = readName(r)
 	return h, err
 }
 
@@ -118,8 +137,7 @@ func accept(conn net.Conn) error {
 }
 
 func refuse(conn net.Conn, reason string) {
-	reason = reason[:min(len(reason), 255)]
 	// The connection is given up in any case: an error here changes nothing.
-	_, _ = conn.Write(append([]byte{byte(len(reason))}, reason...))
+	_, _ = conn.Write(appendName(nil, reason))
 	_ = conn.Close()
 }

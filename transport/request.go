@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -86,67 +85,6 @@ func (t *Transport) Call(ctx context.Context, address string, kind Kind, payload
 	return c.call(ctx, kind, payload)
 }
 
-// callerDial is a connection being made, for everyone who waits for one to that peer.
-type callerDial struct {
-	done   chan struct{} // closed when what follows is set
-	caller *caller
-	err    error
-}
-
-// caller returns the kept connection to a peer. If there is none, it waits for one until ctx
-// ends.
-func (t *Transport) caller(ctx context.Context, to route) (*caller, error) {
-	t.mu.Lock()
-	if c := t.mu.callers[to]; c != nil && !c.ended() {
-		t.mu.Unlock()
-		return c, nil
-	}
-	if t.mu.closed {
-		t.mu.Unlock()
-		return nil, net.ErrClosed
-	}
-	d := t.mu.dials[to]
-	if d == nil {
-		d = &callerDial{done: make(chan struct{})}
-		t.mu.dials[to] = d
-		t.done.Go(func() { t.keepCaller(to, d) })
-	}
-	t.mu.Unlock()
-	select {
-	case <-d.done:
-		return d.caller, d.err
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
-}
-
-// keepCaller connects to a peer, and reads its replies until the connection ends.
-func (t *Transport) keepCaller(to route, d *callerDial) {
-	conn, err := t.dial(t.ctx, to.address, header{carries: to.carries}, dialTimeout)
-	t.mu.Lock()
-	delete(t.mu.dials, to)
-	if err == nil && t.mu.closed {
-		_ = conn.Close()
-		err = net.ErrClosed
-	}
-	if err == nil {
-		d.caller = newCaller(conn)
-		t.mu.callers[to] = d.caller
-	}
-	t.mu.Unlock()
-	d.err = err
-	close(d.done)
-	if err != nil {
-		return
-	}
-	d.caller.readLoop()
-	t.mu.Lock()
-	if t.mu.callers[to] == d.caller {
-		delete(t.mu.callers, to)
-	}
-	t.mu.Unlock()
-}
-
 // caller is the dialling side of a kept connection for requests.
 type caller struct {
 	conn net.Conn
@@ -225,9 +163,9 @@ func (c *caller) send(ctx context.Context, busy bool, id uint64, kind byte, payl
 }
 
 func (c *caller) readLoop() {
-	r := bufio.NewReaderSize(c.conn, 64<<10)
+	r := newFrameReader(c.conn)
 	for {
-		id, outcome, payload, err := readFrame(r)
+		id, outcome, payload, err := r.read()
 		if err != nil {
 			c.close(err)
 			return
@@ -248,13 +186,9 @@ func (c *caller) readLoop() {
 	}
 }
 
-// close ends the connection; what was sent on it stays without a reply. It discards what the kernel
-// has not sent yet: a peer that is reachable again later would carry out what was given up long ago.
+// close aborts the connection; what was sent on it stays without a reply.
 func (c *caller) close(err error) {
-	if tcp, ok := c.conn.(interface{ SetLinger(sec int) error }); ok {
-		_ = tcp.SetLinger(0)
-	}
-	defer c.conn.Close() // after err is set, or its reader would set it to the closed connection
+	defer abort(c.conn) // after err is set, or its reader would set it to the closed connection
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.mu.err == nil {
@@ -283,9 +217,10 @@ func (t *Transport) serveRequests(conn net.Conn, carries byte) {
 
 	slots := make(chan struct{}, requestsPerConn)
 	w := newFrameWriter(conn)
-	r := bufio.NewReaderSize(conn, 64<<10)
+	r := newFrameReader(conn)
+	keepAlive(conn)
 	for {
-		id, kind, payload, err := readFrame(r)
+		id, kind, payload, err := r.read()
 		if err != nil {
 			if err != io.EOF && t.ctx.Err() == nil {
 				t.config.Logger.Debug("peer connection ended", "from", conn.RemoteAddr(), "err", err)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -95,5 +96,47 @@ func (s *StreamLayer) DialContext(ctx context.Context, to raft.ServerAddress, ti
 		return nil, errors.New("group is closed")
 	default:
 	}
-	return s.transport.dial(ctx, string(to), header{carries: carriesRaft, group: s.group}, timeout)
+	conn, w, err := s.transport.dial(ctx, string(to), header{carries: carriesRaft, group: s.group}, timeout)
+	if err != nil || w.relay == "" {
+		return conn, err
+	}
+	return &relayedStream{Conn: conn, way: w, forget: context.AfterFunc(w.inUse, func() {
+		if context.Cause(w.inUse) != errLinkBack {
+			abort(conn)
+		}
+	})}, nil
 }
+
+// relayedStream is a Raft stream in a tunnel. It is aborted when its way fails, since the kernel
+// notices neither a frozen relay nor a cut behind it. When the direct link is back, it finishes the
+// exchange under way, which may be a snapshot, and refuses the next: Raft then dials again.
+type relayedStream struct {
+	net.Conn
+	way      *way
+	forget   func() bool
+	answered atomic.Bool // the next Write begins an exchange
+}
+
+func (s *relayedStream) Read(p []byte) (int, error) {
+	n, err := s.Conn.Read(p)
+	if n > 0 {
+		s.answered.Store(true)
+	}
+	return n, err
+}
+
+func (s *relayedStream) Write(p []byte) (int, error) {
+	if s.answered.Swap(false) && s.way.inUse.Err() != nil {
+		_ = s.Close()
+		return 0, context.Cause(s.way.inUse)
+	}
+	return s.Conn.Write(p)
+}
+
+func (s *relayedStream) Close() error {
+	s.forget()
+	return s.Conn.Close()
+}
+
+// NetConn returns the socket to the relay.
+func (s *relayedStream) NetConn() net.Conn { return socketOf(s.Conn) }

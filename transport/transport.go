@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"strings"
 	"sync"
 	"time"
 )
@@ -31,7 +30,12 @@ type Config struct {
 	// BeforeStream is called before a Raft stream to an address of [To] is opened, which its error
 	// prevents. nil: nothing is.
 	BeforeStream func(ctx context.Context, to string) error
-	Logger       *slog.Logger
+	// AddressOf returns the peer address of a member of the cluster. Only connections to members are
+	// relayed, by this node or for it. nil: none is.
+	AddressOf func(node string) (address string, ok bool)
+	// Relays lists, in a new slice, the members that may be asked to relay. nil: this node takes no detours.
+	Relays func() []string
+	Logger *slog.Logger
 }
 
 // Transport is a node's peer port.
@@ -44,13 +48,16 @@ type Transport struct {
 	accept sync.Once
 	raft   chan struct{} // closed when Raft streams are taken
 
+	tunnels chan struct{} // a slot for each connection that this node relays
+
 	mu struct {
 		sync.Mutex
 		groups   map[uint32]*StreamLayer
 		handlers map[Kind]Handler
 		callers  map[route]*caller
 		dials    map[route]*callerDial // under way
-		conns    map[net.Conn]struct{} // accepted
+		conns    map[net.Conn]struct{} // accepted, or dialled for a tunnel
+		links    map[string]*link      // by node
 		closed   bool
 	}
 }
@@ -63,13 +70,17 @@ func New(c Config) *Transport {
 			return d.DialContext(ctx, "tcp", address)
 		}
 	}
-	t := &Transport{config: c, raft: make(chan struct{})}
+	if c.AddressOf == nil {
+		c.AddressOf = func(string) (string, bool) { return "", false }
+	}
+	t := &Transport{config: c, raft: make(chan struct{}), tunnels: make(chan struct{}, tunnelsMax)}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.mu.groups = make(map[uint32]*StreamLayer)
 	t.mu.handlers = make(map[Kind]Handler)
 	t.mu.callers = make(map[route]*caller)
 	t.mu.dials = make(map[route]*callerDial)
 	t.mu.conns = make(map[net.Conn]struct{})
+	t.mu.links = make(map[string]*link)
 	return t
 }
 
@@ -143,7 +154,7 @@ func (t *Transport) untrack(conn net.Conn) {
 	t.mu.Unlock()
 }
 
-// serveConn reads the header, and hands the connection to Raft or serves its requests.
+// serveConn reads the header, and hands the connection to Raft, relays it or serves its requests.
 func (t *Transport) serveConn(conn net.Conn) {
 	if err := conn.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		t.untrack(conn)
@@ -164,6 +175,11 @@ func (t *Transport) serveConn(conn net.Conn) {
 		t.config.Logger.Debug("refused a peer connection", "from", conn.RemoteAddr(), "reason", err)
 		t.untrack(conn)
 		refuse(conn, err.Error())
+		return
+	}
+	if h.carries == carriesTunnel {
+		t.serveTunnel(conn, h)
+		t.untrack(conn)
 		return
 	}
 	if err := accept(conn); err != nil {
@@ -204,54 +220,8 @@ func (t *Transport) check(h header) error {
 		return errors.New("this node has another data directory than the cluster knows")
 	case h.isRaft() && h.instance == Instance{} && !t.config.AcceptUnaddressed():
 		return errors.New("this node has no data yet and waits to be admitted")
-	case !h.isRaft() && h.carries != carriesRequests:
+	case !h.isRaft() && h.carries != carriesRequests && h.carries != carriesTunnel:
 		return fmt.Errorf("unknown use %d of a connection", h.carries)
 	}
 	return nil
-}
-
-// To returns an address at which only this node answers. Another node may get a node's old address,
-// and must not vote for both.
-func To(node, address string) string { return node + "@" + address }
-
-// dial connects to a peer, whose address may be one of [To], and introduces itself, until ctx
-// ends or timeout has passed.
-func (t *Transport) dial(ctx context.Context, to string, h header, timeout time.Duration) (net.Conn, error) {
-	if before := t.config.BeforeStream; before != nil && h.isRaft() {
-		limited, cancel := context.WithTimeout(ctx, timeout)
-		defer cancel()
-		if err := before(limited, to); err != nil {
-			return nil, err
-		}
-	}
-	node, address, named := strings.Cut(to, "@")
-	if !named {
-		node, address = "", to
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	conn, err := t.config.Dial(ctx, address)
-	if err != nil {
-		return nil, err
-	}
-	if socket := conn; t.config.Secure != nil {
-		if conn, err = t.config.Secure(ctx, socket, node); err != nil {
-			_ = socket.Close()
-			return nil, fmt.Errorf("peer %s: %w: %w", address, ErrTLS, err)
-		}
-	}
-	h.cluster, h.node = t.config.Cluster, node
-	if h.isRaft() {
-		h.instance = t.config.InstanceOf(node)
-	}
-	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
-	err = introduce(conn, h)
-	if !stop() {
-		err = context.Cause(ctx) // the deadline is set, or will be
-	}
-	if err != nil {
-		_ = conn.Close()
-		return nil, fmt.Errorf("peer %s: %w", address, err)
-	}
-	return conn, nil
 }

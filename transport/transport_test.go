@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -349,6 +350,7 @@ func TestGarbageOnThePortHarmsNobody(t *testing.T) {
 
 func FuzzReadHeader(f *testing.F) {
 	f.Add(header{carries: carriesRaft, group: 7, instance: Instance{9}, cluster: "test", node: "n1"}.append(nil))
+	f.Add(header{carries: carriesTunnel, cluster: "test", node: "n1", target: "n2", targetAddress: "n2:8001"}.append(nil))
 	f.Add([]byte("GET / HTTP/1.1"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		h, err := readHeader(bytes.NewReader(data))
@@ -394,6 +396,30 @@ func TestRequestsOfRaftAreCheckedLikeStreams(t *testing.T) {
 		a.config.BeforeStream = func(context.Context, string) error { return c.before }
 		if _, err := a.Call(t.Context(), c.to, KindRaft, nil); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
+		}
+	}
+}
+
+func TestHalfAFrameEndsItsConnection(t *testing.T) {
+	t.Parallel()
+	_, address := startPeer(t, peerOptions{})
+	request, err := net.Dial("tcp", address)
+	must(t, err)
+	defer request.Close()
+	must(t, introduce(request, header{carries: carriesRequests, cluster: "test"}))
+	dialled, reply, err := socketPair()
+	must(t, err)
+	defer reply.Close()
+	go newCaller(dialled).readLoop()
+
+	halves := map[string]net.Conn{"request": request, "reply": reply}
+	for _, conn := range halves {
+		_, err := conn.Write(make([]byte, frameHeaderBytes/2))
+		must(t, errors.Join(err, conn.SetDeadline(time.Now().Add(patience))))
+	}
+	for name, conn := range halves {
+		if _, err := io.ReadAll(conn); os.IsTimeout(err) {
+			t.Errorf("the peer still waits for the rest of a %s", name)
 		}
 	}
 }
