@@ -13,12 +13,13 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/failpoint"
+	"headcount/transport"
 )
 
 // join checks the node that is to be added, and registers it.
 func (n *Node) join(ctx context.Context, id, address string) error {
 	state := n.cluster.State()
-	h, err := n.identify(ctx, address)
+	h, err := n.identifyJoiner(ctx, address)
 	switch {
 	case err != nil && speaksHTTP(ctx, address):
 		return refused("%s: %s", address, isHTTPPort)
@@ -102,7 +103,7 @@ func (n *Node) silent(ctx context.Context, ids []string) []string {
 		}
 		asking.Go(func() {
 			address, _ := n.peers.address(id) // without one it does not answer
-			if h, err := n.identify(ctx, address); err != nil || h.Instance != n.document().Nodes[id].Instance {
+			if h, err := n.identify(ctx, transport.To(id, address)); err != nil || h.Instance != n.document().Nodes[id].Instance {
 				silent[i] = id
 			}
 		})

@@ -95,6 +95,8 @@ func Open(o Options) (_ *Node, err error) {
 		InstanceOf:        func(id string) transport.Instance { return n.peers.instanceOf(id) },
 		AcceptUnaddressed: n.hasData,
 		BeforeStream:      n.introduceStream,
+		AddressOf:         n.memberAddress,
+		Relays:            n.relays,
 		Logger:            n.logger,
 	})
 	n.peers = &peers{

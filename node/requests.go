@@ -35,12 +35,15 @@ const (
 	kindOverlap  transport.Kind = 19
 	kindFreeze   transport.Kind = 20
 
+	kindIdentify transport.Kind = 21 // say hello for me to a node that wants to join
+
 // Those from 32 on belong to package raftgroup.
 )
 
 // handleRequests registers what this node answers on the peer port.
 func (n *Node) handleRequests() {
 	n.transport.Handle(kindHello, n.answerHello)
+	n.handle(kindIdentify, n.answerIdentify)
 	n.handle(kindReport, n.peers.answer)
 	n.handle(kindForward, n.answerForward)
 	n.handle(kindReadIndex, n.answerNumber((*replica).readIndex))

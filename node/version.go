@@ -11,7 +11,9 @@ import (
 //	1  commit 700991f, whose reports have no version
 //	2  kindDemote
 //	3  kindSet, kindReplace, and the records that empty and replace segments and suppress users
-//	4  kindCommand and all later kinds; placement and splits
+//	4  kindCommand to kindFreeze; placement and splits
+//
+// kindIdentify and tunnels need no version: a node that lacks them refuses, and the asker does without.
 const version = 4
 
 // versionLists is the first one whose nodes empty and replace segments, and suppress users.
