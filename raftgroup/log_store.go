@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"headcount/internal/failpoint"
 	"headcount/internal/metric"
 )
 
@@ -26,6 +27,7 @@ type logStore struct {
 	raft.LogStore // the log: stable, or wal
 	stable        *stableStore
 	wal           *walLog // nil: the log is in stable
+	group         string  // its name
 	dir           string
 	control       *control
 	checksumsFrom uint64 // index from which on all entries have a checksum; 0: not known
@@ -65,7 +67,7 @@ type logOptions struct {
 
 // openLogStore opens a group's log, term and vote.
 func openLogStore(o logOptions) (_ *logStore, err error) {
-	s := &logStore{dir: o.dir, fatal: o.fatal}
+	s := &logStore{group: filepath.Base(o.dir), dir: o.dir, fatal: o.fatal}
 	defer func() {
 		if err != nil {
 			err = errors.Join(fmt.Errorf("opening the log in %s: %w", o.dir, err), s.closeFiles())
@@ -161,7 +163,9 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 		return nil
 	}
 	s.writes.waitAll()
-	return s.write(logs)
+	err := s.write(logs)
+	failpoint.Reach(failpoint.LogAppended, s.group)
+	return err
 }
 
 func areCommands(logs []*raft.Log) bool {

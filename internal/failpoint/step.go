@@ -36,6 +36,9 @@ const (
 	JoinAdmitted Step = "join/admitted" // the document has it
 	JoinFilled   Step = "join/filled"   // it has its shards, and is no member yet
 
+	// A replica has entries on disk, and has told nobody. What matters is the first time after a snapshot.
+	LogAppended Step = "log/appended"
+
 	SnapshotOpened   Step = "snapshot/opened"    // the leader is about to send one
 	SnapshotHalfSent Step = "snapshot/half-sent" // a part of it is on its way
 	SnapshotStored   Step = "snapshot/stored"    // the follower has it on disk, and its old state in memory
