@@ -55,7 +55,7 @@ func (n *Node) join(ctx context.Context, id, address string) error {
 
 // leave checks that the cluster works without a node, and begins its removal.
 func (n *Node) leave(ctx context.Context, id string) error {
-	state := n.cluster.State()
+	state := n.document()
 	leaver, ok := state.Nodes[id]
 	if !ok {
 		return &NotFound{fmt.Sprintf("there is no node %s: the nodes are %s", id, strings.Join(state.NodeIDs(), ", "))}

@@ -2,32 +2,47 @@ package node
 
 import "time"
 
-// Age returns how old a local read may be now: how long ago this node last heard from the leader of a
-// shard, of that shard for which it is longest. Below a second it is an upper bound.
+// Age returns how old a local read may be now: it includes every write that was committed so long ago, in all
+// shards. Below a second it is only an upper bound.
 //
-// It costs little then: one look at each shard's leader serves all reads of the next second.
+// It costs little then: one look at each shard serves all reads until the second is over.
 func (n *Node) Age(now time.Time) time.Duration {
 	at := now.Sub(n.started)
-	if age := at - time.Duration(n.heard.Load()); age < time.Second {
+	if age := at - time.Duration(n.asOf.Load()); age < time.Second {
 		return age
 	}
 	c := n.core.Load()
 	if c == nil {
 		return 0 // it answers no reads
 	}
-	heard := at
-	for _, s := range c.established() {
-		heard = min(heard, at-s.silence())
+	var age time.Duration
+	for _, s := range c.shards {
+		if c.answerer(s) == s {
+			age = max(age, s.age())
+		}
 	}
-	n.heard.Store(int64(heard))
-	return at - heard
+	n.asOf.Store(int64(at - age))
+	return age
 }
 
-// silence says for how long neither this node's replica nor its mirror has had word from a leader.
-func (s *shard) silence() time.Duration {
-	silence := time.Since(s.node.started) - time.Duration(s.mirror.heard.Load())
-	if r := s.serving(); r != nil {
-		return min(silence, r.silence())
+// UserAge is [Node.Age] for a read of one user, which only that user's shard answers.
+func (n *Node) UserAge(id []byte) time.Duration {
+	c := n.core.Load()
+	if c == nil {
+		return 0
 	}
-	return silence
+	return c.answerer(c.shardOf(id)).age()
+}
+
+// age returns that of [shard.counts]; if there are none, for how long this node has been without.
+func (s *shard) age() time.Duration {
+	mirrored := time.Since(s.node.started) - time.Duration(s.mirror.asOf.Load())
+	switch r := s.serving(); {
+	case r == nil:
+		return mirrored
+	case s.mirror.tally.Load() == nil:
+		return r.age()
+	default:
+		return min(mirrored, r.age())
+	}
 }

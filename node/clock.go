@@ -26,9 +26,9 @@ import (
 // A process starts without the time, and is then in one of three states:
 //
 //	timeUnknown   The node takes no writes and answers no reads.
-//	timeDoubtful  By their clocks, all nodes were down for longer than downtimeMax. The time is that
-//	              of the earliest clock which is not before the log. Counts and new memberships
-//	              follow it, but entries carry no time, and ticks wait.
+//	timeDoubtful  By their clocks, all nodes were down for longer than downtimeMax, or no majority
+//	              of them is back. The time is that of the earliest clock which is not before the
+//	              log. Counts and new memberships follow it, but entries carry no time, and ticks wait.
 //	timeCertain   Another node has told the time, the downtime was shorter, or the clocks are
 //	              believed. It stays so until the process ends.
 //
@@ -78,6 +78,8 @@ const (
 	downtimeMax = 25 * time.Minute
 	// stampEvery is how old the time in a log gets while nobody writes. It adds to the downtime.
 	stampEvery = 10 * time.Minute
+	// clocksAwaitedFor is how long a node that starts waits for a majority of the clocks, before it goes on in doubt.
+	clocksAwaitedFor = 5 * time.Second
 	// followEvery is how soon a node notices that its clock was set.
 	followEvery = 100 * time.Millisecond
 )
@@ -146,6 +148,8 @@ func (c *clock) follow(now reading, s *cluster.State, logTime time.Duration) {
 		}
 	case heard && logTime != 0:
 		zero, state = c.begin(clocks, shown, logTime-now.monotonic)
+	case logTime != 0 && now.monotonic > clocksAwaitedFor:
+		zero, state = clocks.earliestSince(logTime-now.monotonic), timeDoubtful
 	}
 	c.zero.Store(int64(zero))
 	c.state.Store(int32(state))
@@ -194,14 +198,14 @@ func (c *clock) believes(clocks survey, zero time.Duration, state timeState) boo
 // keepClock has the cluster's time follow the nodes' clocks until ctx ends.
 func (n *Node) keepClock(ctx context.Context) {
 	every(ctx, followEvery, func() {
-		if s := n.cluster.State(); s.Birth != nil {
+		if s := n.document(); s.Birth != nil {
 			n.clock.follow(n.clock.read(), s, n.logTime())
 		}
 	})
 }
 
 // logTime returns the latest time in the logs of this node's shards and in the others' reports, since 1970; 0
-// until it has caught up.
+// until it has caught up with those that are not down.
 func (n *Node) logTime() (latest time.Duration) {
 	c := n.core.Load()
 	if c == nil || n.clock.isCertain() {
@@ -210,7 +214,7 @@ func (n *Node) logTime() (latest time.Duration) {
 	for _, s := range c.established() {
 		if r := s.serving(); r != nil {
 			latest = max(latest, time.Duration(r.machine.Stats().Time)*time.Second)
-		} else if c.placed[s.number].StaysOn(n.options.Self.ID) {
+		} else if c.placed[s.number].StaysOn(n.options.Self.ID) && s.health.leaderlessFor() <= ageMax {
 			return 0
 		}
 	}

@@ -39,7 +39,11 @@ func (c *clock) problems(s *cluster.State) clockProblems {
 		p.unready = "this node " + noTime
 		return p
 	case timeDoubtful:
-		p.warnings = append(p.warnings, "the time is in doubt: "+inDoubt)
+		why := inDoubt
+		if _, heard := clocks.common(); !heard {
+			why = "all nodes were down, and no majority is back. Nothing expires for good until it is"
+		}
+		p.warnings = append(p.warnings, "the time is in doubt: "+why)
 	}
 	for _, shown := range clocks.clocks {
 		ahead := shown.wall - zero

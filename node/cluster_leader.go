@@ -19,6 +19,7 @@ func (n *Node) leadCluster(ctx context.Context) {
 	var replacing sync.WaitGroup
 	defer replacing.Wait()
 	replacing.Go(func() { n.finishReplacements(ctx) })
+	servers := n.newReconciler(n.group, n.logger.With("group", "cluster"))
 	heard := make(map[string]time.Time)
 	every(ctx, reconcileEvery, func() {
 		state := n.cluster.State()
@@ -33,10 +34,8 @@ func (n *Node) leadCluster(ctx context.Context) {
 		} else {
 			n.advanceNodes(ctx, state)
 		}
-		reconciler{
-			group: n.group, self: n.options.Self.ID, want: n.clusterVoters(), peers: n.peers,
-			logger: n.logger.With("group", "cluster"),
-		}.reconcile(ctx)
+		servers.want = n.clusterVoters()
+		servers.reconcile(ctx)
 	})
 }
 

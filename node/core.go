@@ -16,22 +16,26 @@ import (
 // core is a node's shards by one document of its cluster. It is immutable: another takes its place when the
 // document changes, or a replica comes or goes.
 type core struct {
-	document *cluster.State
-	shards   []*shard
-	placed   []cluster.Shard // by shard
-	children [][]int         // by shard
-	clock    *clock
-	outdated chan struct{} // closed then
+	document     *cluster.State
+	shards       []*shard
+	placed       []cluster.Shard // by shard
+	children     [][]int         // by shard
+	clock        *clock
+	replacements *replacements
+	outdated     chan struct{} // closed then
 
 	view     atomic.Pointer[CountsView] // the last one
 	building sync.Mutex
 }
 
-// keepCore follows the cluster's document until ctx ends.
+// keepCore follows the cluster's document until ctx ends. Any document that was committed will do, be it from the
+// log, from the disk or from another node: so shards open and splits go on while the cluster group has no majority.
 func (n *Node) keepCore(ctx context.Context) {
+	var revision uint64
 	for ctx.Err() == nil {
 		changed := n.cluster.Changed()
-		if state := n.cluster.State(); state.Birth != nil {
+		if state := n.document(); state.Birth != nil && state.Revision > revision {
+			revision = state.Revision
 			if err := n.who.keep(state); err != nil {
 				n.options.Fatal(err)
 				return
@@ -43,9 +47,21 @@ func (n *Node) keepCore(ctx context.Context) {
 		}
 		select {
 		case <-changed:
+		case <-n.told:
 		case <-ctx.Done():
 		}
 	}
+}
+
+// takeDocument keeps another node's document, if it is a later one of this node's cluster.
+func (n *Node) takeDocument(theirs *cluster.State) {
+	if birth := n.document().Birth; birth == nil || theirs.Birth == nil || theirs.Birth.Incarnation != birth.Incarnation {
+		return
+	}
+	if err := n.who.keep(theirs); err != nil {
+		n.options.Fatal(err)
+	}
+	n.told.notify()
 }
 
 // renewCore makes a core of the stored document, so that no restart goes back behind what was done by it. It
@@ -54,7 +70,7 @@ func (n *Node) renewCore() {
 	n.renewing.Lock()
 	defer n.renewing.Unlock()
 	document := n.who.latest.Load()
-	c := &core{document: document, children: document.Children(), clock: n.clock, outdated: make(chan struct{})}
+	c := &core{document: document, children: document.Children(), clock: n.clock, replacements: &n.replacements, outdated: make(chan struct{})}
 	if old := n.core.Load(); old != nil {
 		c.shards = slices.Clone(old.shards)
 		defer close(old.outdated)
@@ -119,6 +135,14 @@ func (c *core) established() []*shard {
 		return c.shards[:split.Child]
 	}
 	return c.shards
+}
+
+// answerer returns the shard that answers for the users of this one: its parent, until this node has its counts.
+func (c *core) answerer(s *shard) *shard {
+	if split, ok := c.document.Splitting(); ok && split.Child == int(s.number) && s.counts() == nil {
+		return c.shards[split.Parent]
+	}
+	return s
 }
 
 // replicas lists those of this node that are whole.

@@ -114,6 +114,7 @@ func (n *Node) enterCluster(ctx context.Context) {
 			if n.cluster.State().Birth != nil {
 				n.setOutside(left)
 			} else if removed := n.announce(ctx); removed {
+				n.removed.Store(n.core.Load() != nil)
 				n.setOutside(left)
 				pause(ctx, time.Minute) // each question is an entry in the cluster's log
 			} else {
@@ -239,7 +240,7 @@ func (n *Node) keepGossip(ctx context.Context) {
 		for _, f := range n.options.Founders {
 			addresses[f.ID] = f.Gossip
 		}
-		for id, known := range n.cluster.State().Nodes {
+		for id, known := range n.document().Nodes {
 			addresses[id] = known.Gossip
 		}
 		delete(addresses, n.options.Self.ID)

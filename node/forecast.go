@@ -61,6 +61,6 @@ func (n *Node) Forecast(r Read, title []byte, until, step int64) ([]Point, error
 			for i := range min(len(counts), len(points)) {
 				points[i] = Point{At: instants[i], UsersCount: points[i].UsersCount + counts[i]}
 			}
-		})
+		}, string(title))
 	})
 }

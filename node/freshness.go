@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,7 +18,7 @@ func (n *Node) await(r Read) (floor, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !r.Linearizable && len(r.Min) == 0 {
+	if r.isLocal() {
 		return nil, n.behind()
 	}
 	if err := c.damaged(); err != nil {
@@ -25,17 +26,39 @@ func (n *Node) await(r Read) (floor, error) {
 	}
 	ctx, cancel := context.WithTimeout(n.ctx, readTimeout)
 	defer cancel()
-	for _, m := range r.Min {
-		if err := n.awaitShard(ctx, m.Shard); err != nil {
-			return nil, err
-		}
+	named, err := n.floorOf(ctx, r.Min)
+	if err != nil {
+		return nil, err
 	}
 	for ; ctx.Err() == nil; pause(ctx, retryPause) {
-		if least, err := n.reach(ctx, n.core.Load(), r); !errors.Is(err, errInFlux) {
+		if least, err := n.reach(ctx, n.core.Load(), r, named); !errors.Is(err, errInFlux) {
 			return least, err
 		}
 	}
 	return nil, errInFlux
+}
+
+// floorOf returns what a version asks of each shard, once this node knows them all.
+func (n *Node) floorOf(ctx context.Context, version []ShardIndex) (least floor, _ error) {
+	for _, m := range version {
+		if isOfAncestor(n.document().Birth, m) {
+			continue
+		}
+		if err := n.awaitShard(ctx, m.Shard); err != nil {
+			return nil, err
+		}
+		for len(least) <= int(m.Shard) {
+			least = append(least, 0)
+		}
+		least[m.Shard] = max(least[m.Shard], m.Index)
+	}
+	return least, nil
+}
+
+// isOfAncestor reports whether an entry is from before this cluster was restored or recovered. Every state is later
+// than that, also if the old cluster had split off shards that this one lacks.
+func isOfAncestor(birth *cluster.Birth, m ShardIndex) bool {
+	return len(birth.Ancestors) > 0 && m.Shard < cluster.ShardsMax && m.Index < slices.Min(birth.Ancestors[0].Indexes)+forkGap
 }
 
 // awaitShard waits for a shard that a version names, which may have been split off a moment ago.
@@ -58,11 +81,9 @@ func (n *Node) awaitShard(ctx context.Context, shard uint32) error {
 }
 
 // reach does what [Node.await] does with the shards of one core. It fails with errInFlux if they turn out to be too few.
-func (n *Node) reach(ctx context.Context, c *core, r Read) (floor, error) {
+func (n *Node) reach(ctx context.Context, c *core, r Read, named floor) (floor, error) {
 	least := make(floor, len(c.shards))
-	for _, m := range r.Min {
-		least[m.Shard] = max(least[m.Shard], m.Index)
-	}
+	copy(least, named)
 	if r.Linearizable {
 		if err := c.raise(ctx, least); err != nil {
 			return nil, err
@@ -74,14 +95,22 @@ func (n *Node) reach(ctx context.Context, c *core, r Read) (floor, error) {
 		}
 	}
 	for _, s := range c.shards {
-		if index := least.of(s); index > 0 && s.waitIndex(ctx, index) != nil {
-			return nil, &Behind{fmt.Sprintf("this node has not reached index %d of shard %d within %v", index, s.number, readTimeout)}
+		if err := s.reach(ctx, least.of(s)); err != nil {
+			return nil, err
 		}
 		if of := s.counts(); r.Linearizable && (of == nil || of.Shape().Children>>len(c.shards) != 0) {
 			return nil, errInFlux
 		}
 	}
 	return least, nil
+}
+
+// reach waits until the shard's counts include an entry; 0 is none.
+func (s *shard) reach(ctx context.Context, index uint64) error {
+	if index > 0 && s.waitIndex(ctx, index) != nil {
+		return &Behind{fmt.Sprintf("this node has not reached index %d of shard %d within %v", index, s.number, readTimeout)}
+	}
+	return nil
 }
 
 // damaged says which replica is damaged, nil if all are whole.
@@ -94,27 +123,34 @@ func (c *core) damaged() error {
 	return nil
 }
 
-// behind says what this node lacks, nil if it may answer.
+// behind says what this node lacks, nil if it may answer for all shards.
 func (n *Node) behind() error {
 	c := n.core.Load()
 	if err := c.damaged(); err != nil {
 		return err
 	}
-	if !n.clock.isKnown() {
-		return &Behind{"this node has just started and " + noTime}
-	}
-	// Once it has had all counts, a read waits for those that a split or a move has left it without for a moment.
-	waits := c.document.IsPlaced() && n.caughtUp.Load()
 	for _, s := range c.established() {
-		if s.mirror.tooOld.Load() {
-			return &Behind{fmt.Sprintf("no replica of shard %d has answered for %v (cluster.mirror_age_max): ask another node, and see /cluster", s.number, n.options.MirrorAgeMax)}
-		}
-		if !waits && s.counts() == nil {
-			return &Behind{fmt.Sprintf("this node has just started and is catching up with shard %d", s.number)}
+		if err := s.behind(); err != nil {
+			return err
 		}
 	}
 	if !n.caughtUp.Load() {
 		n.caughtUp.Store(true)
+	}
+	return nil
+}
+
+// behind says what this node lacks, nil if it may answer for this shard.
+func (s *shard) behind() error {
+	switch n := s.node; {
+	case !n.clock.isKnown():
+		return &Behind{"this node has just started and " + noTime}
+	case s.mirror.tooOld.Load():
+		return &Behind{fmt.Sprintf("no replica of shard %d has answered for %v (cluster.mirror_age_max): ask another node, and see /cluster", s.number, n.options.MirrorAgeMax)}
+	case n.caughtUp.Load() && n.isPlaced():
+		return nil // a read waits for counts that a split or a move has left this node without for a moment
+	case s.counts() == nil:
+		return &Behind{fmt.Sprintf("this node is catching up with shard %d, or that has no leader: ask another node, and see /cluster", s.number)}
 	}
 	return nil
 }

@@ -24,11 +24,11 @@ const (
 // damage says why this node's replica of a group is closed. A replica is in one of three states:
 //
 //	whole     it is open
-//	damaged   it is closed: what is on disk is not what was synced there, or its state is not that
-//	          of a majority
+//	damaged   it is closed: what is on disk is not what was synced there, its state is not that
+//	          of a majority, or it does not follow its log
 //	demoted   it is closed, and has no vote: a majority of the others has committed that
 //
-//	whole ── found by raftgroup.Open or replica.judgeDigests ──> damaged
+//	whole ── found by raftgroup.Open, replica.judgeDigests or replica.watchProgress ──> damaged
 //	damaged ── Node.demote ──> demoted
 //	demoted ── its data is set aside, and it opens with nothing ──> whole
 //

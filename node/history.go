@@ -17,7 +17,7 @@ import (
 func (n *Node) History(r Read, title []byte, from, to int64) ([]Point, error) {
 	return fresh(n, r, func(c *core, least floor) ([]Point, error) {
 		var shards [][]fsm.HistoryCount
-		err := historyQuery.askAll(context.Background(), c, least, period{title, from, to}, func(counts []fsm.HistoryCount) { shards = append(shards, counts) })
+		err := historyQuery.askAll(context.Background(), c, least, period{title, from, to}, func(counts []fsm.HistoryCount) { shards = append(shards, counts) }, string(title))
 		if err != nil {
 			return nil, err
 		}

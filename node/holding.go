@@ -25,6 +25,9 @@ const (
 
 // keepReplica opens, runs, heals and deletes this node's replica as the document says, until ctx ends.
 func (s *shard) keepReplica(ctx context.Context) error {
+	if err := s.seedEarlyHalf(); err != nil {
+		return err
+	}
 	n := s.node
 	for ctx.Err() == nil {
 		if !s.isHere(n.core.Load()) {
@@ -95,7 +98,7 @@ func (s *shard) hold(ctx context.Context, r *replica) (err error) {
 		if r.group != nil {
 			n.handOver(r.group)
 		}
-		if err = errors.Join(r.close(), n.heal(ctx, d)); ctx.Err() != nil {
+		if err = errors.Join(r.closeDamaged(), n.heal(ctx, d)); ctx.Err() != nil {
 			break
 		}
 		if err == nil {

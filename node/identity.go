@@ -188,8 +188,11 @@ func (w *identity) keep(s *cluster.State) error {
 	}
 	w.Document = s
 	w.Invited = slices.DeleteFunc(w.Invited, func(id string) bool { return s.Nodes[id].ID != "" })
+	if err := w.save(); err != nil {
+		return err
+	}
 	w.latest.Store(s)
-	return w.save()
+	return nil
 }
 
 // newest returns this document, or the stored one if that is newer.

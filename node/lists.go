@@ -107,8 +107,8 @@ func (n *Node) Replace(title, with, key []byte) ([]ShardIndex, error) {
 func (n *Node) replaceSegment(ctx context.Context, r cluster.Replacement) error {
 	joined, refusals := false, 0
 	for {
-		changed := n.cluster.Changed()
-		state := n.cluster.State()
+		changed := n.core.Load().outdated
+		state := n.document()
 		if p := state.Replacement; slices.Contains(state.Replaced, r.Key) && (p == nil || p.Key != r.Key) {
 			return nil
 		} else if p != nil {
@@ -154,8 +154,8 @@ func (n *Node) replaceSegment(ctx context.Context, r cluster.Replacement) error 
 // have on this node.
 func (n *Node) awaitReplacement(ctx context.Context, number uint64, mine bool) error {
 	for {
-		changed := n.cluster.Changed()
-		state := n.cluster.State()
+		changed := n.core.Load().outdated
+		state := n.document()
 		if state.Revision >= number && (state.Replacement == nil || state.Replacement.Number != number) {
 			return nil
 		}

@@ -81,7 +81,7 @@ func (n *Node) Leave(id string) error {
 	}
 	for {
 		changed := n.cluster.Changed()
-		if _, known := n.cluster.State().Nodes[id]; !known || id == n.options.Self.ID && n.removed.Load() {
+		if _, known := n.document().Nodes[id]; !known || id == n.options.Self.ID && n.removed.Load() {
 			return nil
 		}
 		select {

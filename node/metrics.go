@@ -13,6 +13,7 @@ import (
 func (n *Node) WriteMetrics(w io.Writer) {
 	ready, _ := n.Ready()
 	metrics.WriteGaugeUint64(w, "headcount_ready", flag(ready))
+	metrics.WriteGaugeUint64(w, "headcount_full_strength", flag(len(n.Weaknesses()) == 0))
 	metrics.WriteCounterUint64(w, "headcount_diverged_total", uint64(n.diverged.Load()))
 	n.overlaps.writeMetrics(w)
 	metrics.WriteGaugeUint64(w, "headcount_version", version)
@@ -35,6 +36,7 @@ func (n *Node) WriteMetrics(w io.Writer) {
 		shard.writes.sizes.Write(w, "headcount_shard_batch_records", labels)
 		metrics.WriteGaugeUint64(w, "headcount_shard_queue_bytes{"+labels+"}", uint64(shard.writes.queuedBytes()))
 		metrics.WriteGaugeUint64(w, "headcount_shard_moving{"+labels+"}", flag(c.placed[i].IsMoving() || c.placed[i].New))
+		metrics.WriteGaugeFloat64(w, "headcount_shard_age_seconds{"+labels+"}", shard.age().Seconds())
 		r := shard.whole()
 		if r == nil {
 			continue

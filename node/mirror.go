@@ -26,12 +26,12 @@ const (
 // mirrors, and a slow one gets fewer replies, not a queue.
 //
 //	request  shard; index, bucket and name of the titles of the mirror's tally; whether a reader waits; the leader that it knows
-//	reply    the leader; milliseconds since that was heard; a [tally], if there is a later one
+//	reply    the leader; the replica's age in milliseconds; a [tally], if there is a later one
 type mirror struct {
 	tally   atomic.Pointer[tally]
 	leader  atomic.Pointer[toldLeader]
 	changes atomic.Uint64 // of tally
-	heard   atomic.Int64  // when its source last heard from a leader, in nanoseconds after [Node.started]
+	asOf    atomic.Int64  // a moment before which tally has all writes, in nanoseconds after [Node.started]
 	tooOld  atomic.Bool   // no replica has answered for [Options.MirrorAgeMax]
 }
 
@@ -73,7 +73,7 @@ func (s *shard) keepMirror(ctx context.Context) {
 			m.changes.Add(1)
 			m.setLeader("")
 			m.tooOld.Store(false)
-			n.awaitCore(r.ctx, func(c *core) bool { return !stays(c) })
+			n.awaitCore(r.ctx, func(c *core) bool { return !stays(c) || !r.serves() })
 			answered = time.Now()
 		}
 		round := time.Now()
@@ -115,14 +115,18 @@ func (s *shard) refreshMirror(ctx context.Context, id string, atOnce bool) bool 
 	n, m := s.node, &s.mirror
 	have := cmp.Or(m.tally.Load(), &tally{titles: new(titles)})
 	request := fields.AppendText(fields.Append(nil, uint64(s.number), have.index, uint64(have.bucket), have.titles.name, flag(atOnce)), m.leader.Load().id)
+	asked := time.Since(n.started)
 	reply, err := n.peers.call(ctx, id, kindMirror, request)
 	f := fields.Reader{Rest: reply}
-	leader, silence, t := f.Text(), time.Duration(f.Number())*time.Millisecond, have
+	leader, age, t := f.Text(), time.Duration(f.Number())*time.Millisecond, have
 	if len(f.Rest) > 0 {
 		t = readTally(&f, have.titles)
 	}
 	if err != nil || f.Damaged {
 		return false
+	}
+	if !atOnce && have.index == 0 {
+		m.asOf.Store(int64(asked - age)) // what it said before was of no tally
 	}
 	if t != have {
 		m.advance(have, t, !atOnce)
@@ -131,7 +135,8 @@ func (s *shard) refreshMirror(ctx context.Context, id string, atOnce bool) bool 
 		return true // the rest belongs to keepMirror
 	}
 	m.setLeader(leader)
-	m.heard.Store(max(m.heard.Load(), int64(time.Since(n.started)-silence)))
+	answered := min(time.Since(n.started), asked+mirrorQuietMax+mirrorEvery) // this process may have been paused since
+	m.asOf.Store(max(m.asOf.Load(), int64(answered-age)))
 	return true
 }
 
@@ -147,17 +152,17 @@ func (n *Node) answerMirror(ctx context.Context, payload []byte) ([]byte, error)
 		if err != nil {
 			return nil, err
 		}
-		ageMax := time.Duration(0)
+		reuseFor := time.Duration(0)
 		if !atOnce {
 			pause(ctx, untilNext(mirrorEvery))
-			ageMax = mirrorEvery / 10 // the mirrors that wake together share one
+			reuseFor = mirrorEvery / 10 // the mirrors that wake together share one
 		}
-		t := r.tally(ageMax)
+		age, t := r.age(), r.tally(reuseFor)
 		if t.index < index {
 			return nil, errors.New("this replica is behind the mirror")
 		}
 		leader, _ := r.group.Leader()
-		reply := fields.Append(fields.AppendText(nil, leader), uint64(r.silence().Milliseconds()))
+		reply := fields.Append(fields.AppendText(nil, leader), uint64(age.Milliseconds()))
 		switch {
 		case t.index > index || t.bucket != bucket:
 			return t.append(reply, titlesName), nil
@@ -175,15 +180,15 @@ type lastTally struct {
 	at time.Time
 }
 
-// tally returns the replica's counts, or those that it had up to ageMax ago.
-func (r *replica) tally(ageMax time.Duration) *tally {
+// tally returns the replica's counts, or those that it had up to reuseFor ago.
+func (r *replica) tally(reuseFor time.Duration) *tally {
 	last := &r.told
 	last.Lock()
 	defer last.Unlock()
 	now := r.node.clock.now()
 	bucket, known := now/r.node.core.Load().document.Birth.BucketSeconds, new(titles)
 	if last.tally != nil {
-		if last.bucket == bucket && (last.index == r.machine.Index() || time.Since(last.at) < ageMax) {
+		if last.bucket == bucket && (last.index == r.machine.Index() || time.Since(last.at) < reuseFor) {
 			return last.tally
 		}
 		known = last.titles

@@ -41,17 +41,21 @@ type Node struct {
 	open    atomic.Bool            // the cluster group is
 	damaged atomic.Pointer[damage] // why it is not, if it has to heal first
 
-	core     atomic.Pointer[core] // nil until the cluster is created
-	renewing sync.Mutex           // of core
-	caughtUp atomic.Bool          // it has had the counts of all shards
-	schedule atomic.Pointer[Schedule]
-	diverged atomic.Int64           // replicas seen with another digest at the same index
-	outside  atomic.Pointer[string] // why this node is in no cluster yet
-	removed  atomic.Bool            // the others said so; this node's own log may never tell
-	stopping atomic.Bool
-	rounds   rounds
-	overlaps overlaps
-	memory   memory
+	core         atomic.Pointer[core] // nil until the cluster is created
+	renewing     sync.Mutex           // of core
+	told         wakeup               // another node has sent a later document
+	wasReady     atomic.Bool          // when it was last assessed
+	caughtUp     atomic.Bool          // it has had the counts of all shards
+	schedule     atomic.Pointer[Schedule]
+	diverged     atomic.Int64           // replicas seen with another digest at the same index
+	outside      atomic.Pointer[string] // why this node is in no cluster yet
+	removed      atomic.Bool            // the others said so; this node's own log may never tell
+	stopping     atomic.Bool
+	rounds       rounds
+	overlaps     overlaps
+	memory       memory
+	replacements replacements
+	halves       [cluster.ShardsMax]atomic.Pointer[half] // by child: see [replica.adopt]
 
 	file      atomic.Pointer[cluster.Settings] // what cluster.yml says now
 	backingUp atomic.Bool
@@ -61,7 +65,7 @@ type Node struct {
 	introduced sync.Map    // the addresses of nodes that have registered it
 
 	started time.Time
-	heard   atomic.Int64 // a moment since when all leaders were heard, in nanoseconds after started: see Age
+	asOf    atomic.Int64 // a moment before which this node has all writes, in nanoseconds after started: see Age
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -75,7 +79,7 @@ func Open(o Options) (_ *Node, err error) {
 	slices.SortFunc(o.Founders, func(a, b Addresses) int { return strings.Compare(a.ID, b.ID) })
 	n := &Node{options: o, clock: newClock(o.Self.ID, o.SkewMax, o.Logger), cluster: cluster.NewMachine(), overlaps: newOverlaps(), logger: o.Logger}
 	n.TakeFile(o.Settings)
-	n.memory.garbage = newWakeup()
+	n.memory.garbage, n.told, n.replacements.Machine = newWakeup(), newWakeup(), n.cluster
 	n.process, n.started = newProcess(), time.Now()
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	if n.who, err = openIdentity(o.DataDir, o.Self.ID, o.Cluster); err != nil {
@@ -100,8 +104,8 @@ func Open(o Options) (_ *Node, err error) {
 		Logger:            n.logger,
 	})
 	n.peers = &peers{
-		self: o.Self.ID, transport: n.transport, machine: n.cluster, clock: n.clock, founders: o.Founders, logger: n.logger,
-		document: n.document, own: n.report, commits: n.commits, heard: n.compareDigests,
+		self: o.Self.ID, transport: n.transport, clock: n.clock, founders: o.Founders, logger: n.logger,
+		document: n.document, own: n.report, commits: n.commits, heard: n.compareDigests, told: n.takeDocument,
 		yieldTo: n.yieldTo, register: n.register, refused: func(other string) { o.Fatal(n.secondTo(other)) },
 	}
 	n.peers.mu.reports = make(map[string]heardReport)
@@ -146,6 +150,7 @@ func (n *Node) run() {
 	n.done.Go(func() { n.keepCore(n.ctx) })
 	n.done.Go(func() { n.enterCluster(n.ctx) })
 	n.done.Go(func() { n.admitInvited(n.ctx) })
+	n.done.Go(func() { n.watchShards(n.ctx) })
 	n.done.Go(func() { n.watchMemory(n.ctx) })
 	n.done.Go(func() { n.keepGossip(n.ctx) })
 	n.done.Go(func() { n.rememberGroup(n.ctx, n.group) })
@@ -193,7 +198,7 @@ func (n *Node) clearSpool() error {
 }
 
 func (n *Node) openClusterGroup(healed bool) (err error) {
-	n.group, err = raftgroup.Open(n.groupOptions(clusterGroup, "cluster", n.cluster, healed))
+	n.group, err = raftgroup.Open(n.groupOptions(clusterGroup, "cluster", &n.replacements, healed))
 	return err
 }
 
@@ -245,7 +250,7 @@ func (n *Node) born() (*core, error) {
 	if c == nil {
 		return nil, &NotApplied{Reason: "this node serves no cluster yet: " + n.whyNot(), RetryAfter: time.Second}
 	}
-	if _, known := n.cluster.State().Nodes[n.options.Self.ID]; !known || n.removed.Load() {
+	if _, known := n.document().Nodes[n.options.Self.ID]; !known || n.removed.Load() {
 		return nil, &NotApplied{Reason: "this node has left the cluster: ask another", RetryAfter: time.Minute}
 	}
 	return c, nil

@@ -38,7 +38,7 @@ type Overlap struct {
 // it now, a *Busy.
 func (n *Node) Overlap(ctx context.Context, r Read, titles []string) (Overlap, error) {
 	return fresh(n, r, func(c *core, least floor) (sum Overlap, err error) {
-		if err := c.inFlux(least); err != nil {
+		if err := c.inFlux(least, titles...); err != nil {
 			return sum, err
 		}
 		ctx, cancel := context.WithTimeout(ctx, overlapTimeout)
@@ -47,7 +47,9 @@ func (n *Node) Overlap(ctx context.Context, r Read, titles []string) (Overlap, e
 		for _, title := range titles {
 			sum.Segments = append(sum.Segments, SegmentCount{Title: title})
 		}
-		err = n.overlaps.run(func() error { return overlapQuery.askAll(ctx, c, least, overlapOf{titles, n.clock.now()}, sum.add) })
+		err = n.overlaps.run(func() error {
+			return overlapQuery.askAll(ctx, c, least, overlapOf{titles, n.clock.now()}, sum.add, titles...)
+		})
 		return sum, err
 	})
 }

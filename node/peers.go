@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,13 +20,13 @@ const (
 	reportEvery    = 500 * time.Millisecond
 	reportTimeout  = time.Second
 	reportFreshFor = 3 * time.Second // a node counts as dead when its last report is older
+	followsFor     = 2 * reportEvery // and is given no vote or leadership when it is older than this
 )
 
 // peers knows the other nodes: their addresses, what they last reported.
 type peers struct {
 	self      string
 	transport *transport.Transport
-	machine   *cluster.Machine
 	clock     *clock
 	logger    *slog.Logger
 	founders  []Addresses              // as this node's file has them
@@ -33,6 +34,7 @@ type peers struct {
 	own       func() report            // this node's
 	commits   func() map[string]uint64 // this node's commit indexes, by group
 	heard     func(report)             // another's has arrived
+	told      func(*cluster.State)     // and with it a later document
 	register  func(ctx context.Context, id string, p process) (other string)
 	refused   func(other string) // another process runs with this node's data
 	yieldTo   func(id string, theirs ancestry)
@@ -47,7 +49,9 @@ type peers struct {
 type heardReport struct {
 	report
 	at      time.Time
-	commits map[string]uint64 // by group: this node's commit index when the report came
+	asked   time.Time              // it was made after this
+	before  map[string]groupReport // of the report before it
+	commits map[string]uint64      // by group: this node's commit index when the report came
 }
 
 // movedNode is a node that told this one directly that it has another address. The cluster's
@@ -138,9 +142,10 @@ func (p *peers) exchange(ctx context.Context, id string, mine report) {
 	if heard && p.document().IsPlaced() && !mine.Stopping {
 		mine = report{Node: mine.Node, Instance: mine.Instance, Process: mine.Process, Peer: mine.Peer, GroupsSum: max(had.GroupsSum, 1)}
 	}
+	mine.Revision = p.document().Revision
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	sent := p.clock.read()
+	asked, sent := time.Now(), p.clock.read()
 	reply, err := p.call(ctx, id, kindReport, mustJSON(mine))
 	if errors.Is(err, syscall.ECONNREFUSED) { // its process has ended
 		p.forget(id)
@@ -163,7 +168,10 @@ func (p *peers) exchange(ctx context.Context, id string, mine report) {
 		theirs.Groups = had.Groups
 	}
 	p.clock.heard(id, theirs.clockReport, sent, p.clock.read())
-	p.note(theirs)
+	if theirs.Document != nil {
+		p.told(theirs.Document)
+	}
+	p.note(theirs, asked)
 }
 
 // answer serves kindReport.
@@ -177,10 +185,13 @@ func (p *peers) answer(ctx context.Context, payload []byte) ([]byte, error) {
 		other = p.register(ctx, theirs.Node, process{theirs.Process, true, theirs.Instance, theirs.Peer})
 	}
 	if other == "" && theirs.GroupsSum == 0 {
-		p.note(theirs)
+		p.note(theirs, time.Time{})
 	}
 	mine := p.own()
 	mine.Other = other
+	if document := p.document(); theirs.Revision != 0 && theirs.Revision < document.Revision {
+		mine.Document = document
+	}
 	if theirs.GroupsSum != 0 {
 		if mine.GroupsSum = maphash.Bytes(groupsSeed, mustJSON(mine.Groups)); mine.GroupsSum == theirs.GroupsSum {
 			mine.Groups = nil
@@ -207,16 +218,18 @@ func (p *peers) setProcess(id string, old, now process) bool {
 	return true
 }
 
-func (p *peers) note(r report) {
-	if known := p.machine.State().Nodes[r.Node]; known.Instance != r.Instance {
+// note keeps a report. asked is zero for one that came unasked.
+func (p *peers) note(r report, asked time.Time) {
+	if known := p.document().Nodes[r.Node]; known.Instance != r.Instance {
 		return // it is not in the cluster, or had another data directory when it was
 	}
-	h := heardReport{r, time.Now(), p.commits()}
-	if r.Stopping {
-		h = heardReport{}
-	}
+	commits := p.commits()
 	p.mu.Lock()
-	p.mu.reports[r.Node] = h
+	if last := p.mu.reports[r.Node]; r.Stopping {
+		delete(p.mu.reports, r.Node)
+	} else {
+		p.mu.reports[r.Node] = heardReport{report: r, at: time.Now(), asked: cmp.Or(asked, last.asked), before: last.Groups, commits: commits}
+	}
 	p.mu.Unlock()
 	p.heard(r)
 }
@@ -236,17 +249,27 @@ func (p *peers) latest(id string) (report, bool) {
 	return r.report, ok && time.Since(r.at) < reportFreshFor
 }
 
-// lag says how many entries of a group a node had yet to apply when it last reported,
-// by what was committed here at that moment. ok is false when it has nothing of the
-// group, or was not heard lately.
-func (p *peers) lag(id, group string) (entries uint64, ok bool) {
+// group returns what a node has reported of a group lately, and when it was asked.
+func (p *peers) group(id, name string) (_ groupReport, asked time.Time, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r, ok := p.mu.reports[id]
-	if !ok || time.Since(r.at) >= reportFreshFor || r.Groups[group].Applied == 0 {
-		return 0, false
+	r := p.mu.reports[id]
+	if time.Since(r.at) >= reportFreshFor {
+		return groupReport{}, asked, false
 	}
-	return r.commits[group] - min(r.commits[group], r.Groups[group].Applied), true
+	g, ok := r.Groups[name]
+	return g, r.asked, ok
+}
+
+// follows reports whether a node's replica follows the log of a group that this node leads: it has applied an entry,
+// and either all that was committed when it reported, or nearly all and more than the time before.
+func (p *peers) follows(id, group string, entry uint64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r := p.mu.reports[id]
+	applied, committed := r.Groups[group].Applied, r.commits[group]
+	return time.Since(r.at) < followsFor && applied >= max(entry, 1) &&
+		(applied >= committed || applied+caughtUpEntries >= committed && applied > r.before[group].Applied)
 }
 
 // alive reports whether a node was heard lately. A node always hears itself.

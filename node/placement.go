@@ -68,7 +68,7 @@ func (n *Node) load() (load cluster.Load, known bool) {
 	}
 	load = cluster.Load{Free: make(map[string]int64), Bytes: c.usedBytes(), Leaderless: make(map[int]bool)}
 	for number, s := range c.shards {
-		load.Leaderless[number] = s.silence() > reportFreshFor
+		load.Leaderless[number] = s.age() > reportFreshFor
 	}
 	limits := map[string]int64{n.options.Self.ID: n.options.MemoryLimit}
 	known = c.document.Nodes[n.options.Self.ID].Zone == n.options.Zone
@@ -104,15 +104,14 @@ func (n *Node) checkWayOut(s *cluster.State, id string, silent []string) error {
 // move is over. This node leads the shard.
 func (r *replica) keepServers(ctx context.Context) {
 	n, synced := r.node, false
+	servers := n.newReconciler(r.group, r.logger)
 	every(ctx, reconcileEvery, func() {
 		c := n.core.Load()
 		placed := c.placed[r.shard]
-		servers := reconciler{
-			group: r.group, self: r.self, want: placed.Voters, preferred: placed.Voters[0], revision: placed.Revision,
-			keepsCount: c.document.IsPlaced(), peers: n.peers, logger: r.logger,
-		}
+		servers.want, servers.arriving, servers.preferred = placed.Voters, placed.Arriving, placed.Voters[0]
+		servers.revision, servers.keepsCount = placed.Revision, c.document.IsPlaced()
 		switch done := servers.isDone(); {
-		case placed.New || done && placed.IsMoving() && c.document.IsPlaced():
+		case placed.New || done && placed.IsMoving() && c.document.IsPlaced() && servers.successorsFollow():
 			if err := r.settle(ctx, placed); err != nil && ctx.Err() == nil {
 				r.logger.Warn("the cluster has not noted where the shard is yet", "err", err)
 			}

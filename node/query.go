@@ -29,9 +29,9 @@ type queryReply[A any] struct {
 	Answer A
 }
 
-// askAll asks shards that hold every user once, one after the other.
-func (k query[Q, A]) askAll(ctx context.Context, c *core, least floor, q Q, add func(A)) error {
-	if err := c.inFlux(least); err != nil {
+// askAll asks shards that hold every user once, one after the other. titles are those of [core.cover].
+func (k query[Q, A]) askAll(ctx context.Context, c *core, least floor, q Q, add func(A), titles ...string) error {
+	if err := c.inFlux(least, titles...); err != nil {
 		return err
 	}
 	return c.cover(least, func(s *shard) (stamp, error) {
@@ -40,7 +40,7 @@ func (k query[Q, A]) askAll(ctx context.Context, c *core, least floor, q Q, add 
 			add(reply.Answer)
 		}
 		return reply.Stamp, err
-	})
+	}, titles...)
 }
 
 // ask asks one replica after the other until one answers.

@@ -1,11 +1,7 @@
 package node
 
 import (
-	"context"
-	"math"
 	"time"
-
-	"headcount/fsm"
 )
 
 // readTimeout bounds how long a read waits for a leader and for this node to catch up: a little
@@ -23,6 +19,9 @@ type Read struct {
 	Linearizable bool         // as of this moment, by any node
 	Min          []ShardIndex // at least these: what a write returned
 }
+
+// isLocal reports whether the read takes what this node has.
+func (r Read) isLocal() bool { return !r.Linearizable && len(r.Min) == 0 }
 
 // Counts returns the live memberships of every segment.
 func (n *Node) Counts(r Read) (*CountsView, error) { return fresh(n, r, (*core).counts) }
@@ -45,29 +44,7 @@ func (n *Node) Count(r Read, title []byte) (int64, error) {
 		err = c.coverCounts(least, func(of counted) {
 			count, _ := of.Count(now, title)
 			sum += count
-		})
+		}, string(title))
 		return sum, err
-	})
-}
-
-var userQuery = query[[]byte, []fsm.Membership]{kindUser, attemptTimeout, func(_ context.Context, r *replica, id []byte) ([]fsm.Membership, error) {
-	if !r.machine.Owned(math.MaxUint64, id) {
-		return nil, errInFlux
-	}
-	return r.machine.User(r.node.clock.now(), id), nil
-}}
-
-// User returns the live memberships of a user, sorted by segment.
-func (n *Node) User(r Read, id []byte) ([]fsm.Membership, error) {
-	return fresh(n, r, func(c *core, least floor) ([]fsm.Membership, error) {
-		s := c.shardOf(id)
-		if split, ok := c.document.Splitting(); ok && split.Child == int(s.number) && s.counts() == nil && least.of(s) == 0 {
-			s = c.shards[split.Parent]
-		}
-		if s.counts() == nil {
-			return nil, errInFlux
-		}
-		reply, err := userQuery.ask(context.Background(), s, least.of(s), id)
-		return reply.Answer, err
 	})
 }

@@ -6,123 +6,146 @@ import (
 	"time"
 
 	"headcount/cluster"
-	"headcount/raftgroup"
 )
 
-// contactMax is how long a follower may go without hearing from its leader before
-// its node is not ready: its counts would be that old.
-const contactMax = 5 * time.Second
+const (
+	// ageMax is how old a node's counts of a shard that works may be before the node is not ready.
+	ageMax = 5 * time.Second
+	// leaderlessMax is how long a change of leader goes unnoticed. Writes wait longer than that.
+	leaderlessMax = time.Second
+	// loadingMax is how long a node that is not ready waits for a shard whose nodes run, and may be loading it.
+	loadingMax = 30 * time.Second
+)
 
-// leaderlessMax is how long a shard may be without a leader before its nodes are not ready. Writes
-// wait longer than that, and the other nodes have no leader either.
-const leaderlessMax = time.Second
-
-// Ready reports whether this node can serve reads and writes, and why not.
+// Ready reports whether clients should ask this node, and why not.
+//
+// They should unless another node may serve them better. So a shard that is down, which costs all nodes the same,
+// is only one of [Node.Warnings]. To become ready takes more than to stay so: the node's own replicas must have
+// caught up, and vote. [Node.Weaknesses] answers the stricter question whether a node may be stopped.
 func (n *Node) Ready() (ready bool, reasons []string) {
-	if d := n.damaged.Load(); d != nil {
-		return false, []string{fmt.Sprintf("the cluster group %v", d)}
-	}
-	c := n.core.Load()
-	if c == nil {
-		return false, []string{"not in a cluster yet: " + n.whyNot()}
-	}
-	switch state, known := n.cluster.State().Nodes[n.options.Self.ID]; {
-	case !known || n.removed.Load():
-		reasons = append(reasons, "this node has left the cluster")
-	case state.State == cluster.Leaving:
-		reasons = append(reasons, "this node is leaving the cluster")
-	case state.State == cluster.Joining && c.document.IsPlaced() && !slices.Contains(c.document.Birth.Founders, cluster.Founder{ID: state.ID, Instance: state.Instance}):
-		reasons = append(reasons, "this node is joining, and does not have its shards yet")
-	}
-	if problems := n.clock.problems(n.cluster.State()); problems.unready != "" {
-		reasons = append(reasons, problems.unready)
-	}
-	voting := []*raftgroup.Group{n.group}
-	for _, s := range c.established() {
-		why, stays := "", c.placed[s.number].StaysOn(n.options.Self.ID)
-		switch r := s.replica.Load(); {
-		case r != nil && (stays || r.damaged.Load() != nil):
-			why, voting = r.unready(), append(voting, r.group)
-		case stays:
-			why = "is catching up"
-		case s.silence() > contactMax || s.mirror.tooOld.Load():
-			why = "has not heard from its leader lately"
-		}
-		if why != "" {
-			reasons = append(reasons, fmt.Sprintf("shard %d %s", s.number, why))
-		}
-	}
-	// Operators take the next node down when this one is ready, so the majority must be able to count on it.
-	for _, g := range voting {
-		if len(reasons) == 0 && !slices.Contains(g.Voters(), n.options.Self.ID) {
-			reasons = append(reasons, "this node has no vote yet in group "+g.Name())
-		}
-	}
-	if err := n.behind(); err != nil && len(reasons) == 0 {
-		reasons = append(reasons, err.Error())
-	}
+	reasons, _ = n.assess()
 	return len(reasons) == 0, reasons
 }
 
-// Warnings say what an operator should look at although this node may be ready: the clocks.
+// Warnings say what an operator should look at although this node may be ready.
 func (n *Node) Warnings() []string {
-	if s := n.cluster.State(); s.Birth != nil {
-		return n.clock.problems(s).warnings
+	_, warnings := n.assess()
+	if s := n.document(); s.Birth != nil {
+		warnings = append(warnings, n.clock.problems(s).warnings...)
 	}
-	return nil
+	return warnings
 }
 
-// unready says why this replica cannot serve, "" if it can.
-func (r *replica) unready() string {
-	if d := r.damaged.Load(); d != nil {
-		return d.String()
+// assess says why this node is not ready, and what else is wrong with its shards.
+func (n *Node) assess() (reasons, warnings []string) {
+	if d := n.damaged.Load(); d != nil {
+		return []string{fmt.Sprintf("the cluster group %v", d)}, nil
 	}
-	if r.disputed.Load() {
-		return disputedReason
+	c := n.core.Load()
+	if c == nil {
+		return []string{"not in a cluster yet: " + n.whyNot()}, nil
 	}
-	leader, _ := r.group.Leader()
-	switch {
-	case leader == "" || leader == r.self && r.settled.Load() == 0:
-		if r.caughtUp.Load() && r.group.SinceLeaderLost() < leaderlessMax { // checked last: the loss is noted before settled is reset
-			return ""
+	missing := slices.DeleteFunc(c.document.NodeIDs(), n.peers.alive)
+	view := readinessView{wasReady: n.wasReady.Load(), inMinority: 2*len(missing) > len(c.document.Nodes)}
+	for _, s := range c.established() {
+		view.shards = append(view.shards, s.view(c.placed[s.number], missing))
+	}
+	reasons, warnings = view.judge()
+	reasons = append(n.ownReasons(), reasons...)
+	if len(reasons) == 0 && !slices.Contains(n.group.Voters(), n.options.Self.ID) {
+		reasons = append(reasons, "this node has no vote yet in group "+n.group.Name())
+	}
+	if err := n.behind(); err != nil && len(reasons)+len(warnings) == 0 {
+		reasons = append(reasons, err.Error())
+	}
+	n.wasReady.Store(len(reasons) == 0)
+	return reasons, warnings
+}
+
+// ownReasons are those that concern no shard.
+func (n *Node) ownReasons() (reasons []string) {
+	document := n.document()
+	switch self, known := document.Nodes[n.options.Self.ID]; {
+	case !known || n.removed.Load():
+		reasons = append(reasons, "this node has left the cluster")
+	case self.State == cluster.Leaving:
+		reasons = append(reasons, "this node is leaving the cluster")
+	case self.State == cluster.Joining && document.IsPlaced() && !slices.Contains(document.Birth.Founders, cluster.Founder{ID: self.ID, Instance: self.Instance}):
+		reasons = append(reasons, "this node is joining, and does not have its shards yet")
+	}
+	if problems := n.clock.problems(document); problems.unready != "" {
+		reasons = append(reasons, problems.unready)
+	}
+	return reasons
+}
+
+// readinessView is what a node knows of its shards at one moment.
+type readinessView struct {
+	wasReady   bool
+	inMinority bool // the nodes that it does not hear may be a working cluster
+	shards     []shardView
+}
+
+// shardView is that of one shard. Its texts complete "shard 0 …", and are empty if all is well.
+type shardView struct {
+	wrong      string // why this node's counts may be wrong
+	unfit      string // why the group cannot count on this node's replica
+	stale      bool   // this node's counts are older than ageMax, or it has none
+	led        bool   // see [shardHealth.isLed]
+	leaderless bool   // for more than leaderlessMax
+	down       bool   // for so long that it is not worth waiting for
+}
+
+func (s *shard) view(placed cluster.Shard, missing []string) shardView {
+	without := s.health.leaderlessFor()
+	v := shardView{
+		stale: s.age() > ageMax || s.mirror.tooOld.Load() || !s.node.caughtUp.Load() && s.counts() == nil,
+		led:   s.health.isLed(),
+		down:  without > loadingMax || without > ageMax && lostMajority(int(s.number), placed, missing) != "",
+	}
+	v.leaderless = v.stale && without > leaderlessMax
+	switch r := s.replica.Load(); {
+	case r != nil && r.damaged.Load() != nil:
+		v.wrong = r.damaged.Load().String()
+	case !placed.StaysOn(s.node.options.Self.ID):
+	case r != nil && r.disputed.Load():
+		v.wrong = disputedReason
+	case r == nil || !r.serves():
+		v.unfit = "is catching up on this node"
+	case !slices.Contains(r.voters(), r.self):
+		v.unfit = "has no vote yet on this node"
+	default:
+		leader, _ := r.group.Leader()
+		v.leaderless = v.leaderless || leader == "" && r.group.SinceLeaderLost() > leaderlessMax
+	}
+	return v
+}
+
+// judge divides what is wrong into reasons to ask another node, and warnings.
+func (v readinessView) judge() (reasons, warnings []string) {
+	isUseful := !v.inMinority && slices.ContainsFunc(v.shards, func(s shardView) bool { return !s.leaderless })
+	for number, s := range v.shards {
+		var problem string
+		var tolerated bool
+		switch {
+		case s.wrong != "":
+			problem = s.wrong
+		case s.stale && s.led:
+			problem = "is catching up on this node"
+		case s.leaderless:
+			problem, tolerated = "has no leader: it takes no writes, and its counts stand still", isUseful && (v.wasReady || s.down)
+		case s.stale:
+			problem, tolerated = "has no leader that has settled, or is catching up", isUseful && v.wasReady
+		case s.unfit != "":
+			problem, tolerated = s.unfit, v.wasReady
+		default:
+			continue
 		}
-		r.caughtUp.Store(false) // once there is a leader again, it has to catch up
-		return "has no leader that has settled"
-	case leader != r.self && time.Since(r.group.LastContact()) > contactMax:
-		r.caughtUp.Store(false)
-		return "has not heard from its leader lately"
+		if text := fmt.Sprintf("shard %d %s", number, problem); tolerated {
+			warnings = append(warnings, text)
+		} else {
+			reasons = append(reasons, text)
+		}
 	}
-	if !r.hasCaughtUp() {
-		return "is catching up"
-	}
-	return ""
-}
-
-func (r *replica) serves() bool { return r.answers.Load() || r.hasCaughtUp() }
-
-// hasCaughtUp reports whether this replica has applied what its leader had, at some moment since it
-// was opened or last lost contact.
-func (r *replica) hasCaughtUp() bool {
-	if r.caughtUp.Load() {
-		return true
-	}
-	leader, _ := r.group.Leader()
-	if leader == "" || leader == r.self && r.settled.Load() == 0 || !r.hasWhatLeaderHad(leader) {
-		return false
-	}
-	r.caughtUp.Store(true)
-	r.answers.Store(true)
-	return true
-}
-
-// hasWhatLeaderHad reports whether this machine has reached the index that the leader's had when it
-// last reported. Raft's commit index would not do: after a start it is too low until the leader
-// has sent a newer one.
-func (r *replica) hasWhatLeaderHad(leader string) bool {
-	if leader == r.self {
-		return true // and has settled
-	}
-	report, ok := r.node.peers.latest(leader)
-	theirs := report.Groups[r.group.Name()]
-	return ok && theirs.Role == raftgroup.Leader && theirs.Settled && theirs.Replica != nil && r.machine.Index() >= theirs.Replica.Index
+	return reasons, warnings
 }

@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"headcount/fsm"
 	"headcount/internal/failpoint"
@@ -28,16 +27,14 @@ type replica struct {
 
 	told      lastTally
 	submitted atomic.Int64 // writes that were applied since askForSplits last looked
-	halving   bool         // the entry that is being applied is a split; belongs to Apply
+	halving   atomic.Bool  // the entry that is being applied is a split
 	halved    wakeup
 
 	// settled is the term in which this node leads and its machine has applied everything that
 	// was committed in earlier terms. Only then may the node answer for the shard. 0: it may not.
-	settled atomic.Uint64
-	// caughtUp is set when this replica has applied what its leader had, and reset when it loses
-	// contact: see hasCaughtUp. answers is set the first time, and stays: then it serves reads.
-	caughtUp atomic.Bool
-	answers  atomic.Bool
+	settled  atomic.Uint64
+	progress progress
+	answers  atomic.Bool // see [replica.serves]
 
 	digests  *digests
 	disputed atomic.Bool // replicas differ, and no majority agrees
@@ -65,6 +62,7 @@ func (r *replica) run(ctx context.Context) {
 	defer parts.Wait()
 	parts.Go(r.spoolOutbox)
 	parts.Go(r.judgeDigests)
+	parts.Go(r.watchProgress)
 	parts.Go(r.tidyAfterSplits)
 	parts.Go(func() { r.node.rememberGroup(r.ctx, r.group) })
 	r.group.Run(r.ctx, r.lead)
@@ -102,18 +100,10 @@ func (r *replica) lead(ctx context.Context) {
 		r.logger.Error("this node has no PostgreSQL (postgres.url, HEADCOUNT_POSTGRES_URL), but the cluster copies to one: users of this shard wait in the outbox while this node leads it")
 	}
 	if r.node.options.Copy != nil {
-		parts.Go(func() { r.node.options.Copy(ctx, r.node.cluster.State().Birth.Incarnation, r.shard, &Outbox{r}) })
+		parts.Go(func() { r.node.options.Copy(ctx, r.node.document().Birth.Incarnation, r.shard, &Outbox{r}) })
 	}
 	<-ctx.Done()
 	r.settled.Store(0) // now, not when all parts have returned
-}
-
-// silence says for how long this replica has not heard from a leader.
-func (r *replica) silence() time.Duration {
-	if r.settled.Load() != 0 {
-		return 0
-	}
-	return min(time.Since(r.group.LastContact()), time.Since(r.node.started))
 }
 
 // stamp returns the time for an entry, 0 if it is in doubt.

@@ -13,8 +13,8 @@ type replicaMachine struct{ *replica }
 // Apply implements [raft.FSM]. Every replica notes its digest at the same indexes.
 func (m replicaMachine) Apply(l *raft.Log) any {
 	result := m.machine.Apply(l)
-	if m.halving {
-		m.halving = false
+	if m.halving.Load() {
+		m.halving.Store(false)
 		m.halved.notify()
 	}
 	if l.Index%digestEvery == 0 {

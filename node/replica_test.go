@@ -101,8 +101,8 @@ func TestNodesStayReadyWhileALeadershipMoves(t *testing.T) {
 		default:
 		}
 		for _, r := range replicas {
-			if why := r.unready(); why != "" {
-				t.Fatalf("node %s: the shard %s", r.self, why)
+			if ready, why := r.node.Ready(); !ready {
+				t.Fatalf("node %s: %s", r.self, why)
 			}
 		}
 	}

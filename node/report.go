@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"headcount/cluster"
 	"headcount/raftgroup"
 )
 
@@ -29,6 +30,10 @@ type report struct {
 	// of the other node. The reply leaves them out if they are the same: that is most of what idle shards cost.
 	GroupsSum uint64 `json:"groupsSum,omitempty"`
 
+	// A request has the Revision of the sender's document. If that is outdated, the reply has the Document.
+	Revision uint64         `json:"revision,omitempty"`
+	Document *cluster.State `json:"document,omitempty"`
+
 	Zone        string        `json:"zone,omitempty"`
 	MemoryLimit int64         `json:"memoryLimit,omitempty"`
 	LogTime     time.Duration `json:"logTime,omitempty"` // see [Node.logTime]
@@ -37,7 +42,7 @@ type report struct {
 type groupReport struct {
 	Role     raftgroup.Role `json:"role"`
 	Term     uint64         `json:"term"`
-	Applied  uint64         `json:"applied"` // Raft's applied index
+	Applied  uint64         `json:"applied"` // of any kind of entry
 	Commit   uint64         `json:"commit"`
 	Servers  []string       `json:"servers,omitempty"` // of the configuration; from leaders, while it is not being changed
 	Settled  bool           `json:"settled,omitempty"` // the replica has all that was committed before it led; from shard leaders
@@ -46,6 +51,18 @@ type groupReport struct {
 	Copied   *Copied        `json:"copied,omitempty"` // from shard leaders
 	Kept     uint64         `json:"kept,omitempty"`   // see [replica.kept]
 	LastTick int64          `json:"lastTick,omitempty"`
+	Command  uint64         `json:"command,omitempty"` // the last that is committed
+	Behind   bool           `json:"behind,omitempty"`  // the replica is older than behindMax
+}
+
+// isCurrent reports whether this is of a shard's leader that others may measure themselves against.
+func (g groupReport) isCurrent() bool {
+	return g.Role == raftgroup.Leader && g.Settled && g.Replica != nil && !g.Behind
+}
+
+// isFitVoter reports whether this is of a replica that votes and has caught up.
+func (g groupReport) isFitVoter() bool {
+	return (g.Role == raftgroup.Leader || g.Role == raftgroup.Follower) && !g.Behind
 }
 
 // report says what this node is and has.
@@ -67,14 +84,19 @@ func (n *Node) report() report {
 	}
 	r.ancestry, r.MemoryLimit = n.ancestry(), n.options.MemoryLimit
 	r.Stopping, r.LogTime = n.stopping.Load(), n.logTime()
-	_, r.NotReady = n.Ready()
+	reasons, warnings := n.assess()
+	r.NotReady, r.Warnings = reasons, append(r.Warnings, warnings...)
 	r.Groups[n.group.Name()] = reportGroup(n.group)
 	if c := n.core.Load(); c != nil {
 		for _, replica := range c.replicas() {
 			settled := replica.settled.Load() != 0 // before its status is taken
 			g := reportGroup(replica.group)
 			g.Settled, g.Shared = settled, replica.digests.shared.Load()
+			g.Command, g.Behind = replica.lastCommand(), replica.age() > behindMax
 			status, copied, lastTick := replica.status(g.Role)
+			if status.Index < g.Command { // Raft counts what it has queued for the machine
+				g.Applied = status.Index
+			}
 			g.Replica, g.LastTick, g.Kept = &status, lastTick, replica.kept.Load()
 			if g.Role == raftgroup.Leader {
 				switch {

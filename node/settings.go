@@ -15,7 +15,7 @@ import (
 func (n *Node) TakeFile(s cluster.Settings) { n.file.Store(&s) }
 
 // Settings returns those that are in force.
-func (n *Node) Settings() cluster.Settings { return n.cluster.State().Settings }
+func (n *Node) Settings() cluster.Settings { return n.document().Settings }
 
 // wantedSettings returns what this node's configuration asks for. A configuration without
 // PostgreSQL does not end the copying that other nodes do: on one node out of several it is a
@@ -32,7 +32,7 @@ func (n *Node) wantedSettings(have cluster.Settings) cluster.Settings {
 }
 
 func (n *Node) settingsNotInForce() (keys []string) {
-	if s := n.cluster.State(); s.Birth != nil {
+	if s := n.document(); s.Birth != nil {
 		return s.Settings.Differences(n.wantedSettings(s.Settings))
 	}
 	return nil

@@ -24,6 +24,7 @@ type shard struct {
 	mirror  mirror
 	hurries *readRounds // of readers who wait for the mirror
 	frozen  frozen
+	health  shardHealth
 
 	replica atomic.Pointer[replica] // nil: this node has none open
 	opening sync.Mutex              // held while one is made or opened
@@ -32,7 +33,7 @@ type shard struct {
 func newShard(n *Node, number uint32) *shard {
 	s := &shard{number: number, node: n, reads: newReadRounds(), hurries: newReadRounds()}
 	s.mirror.setLeader("")
-	s.mirror.heard.Store(int64(time.Since(n.started))) // a child begins with what its parent has
+	s.mirror.asOf.Store(int64(time.Since(n.started)))
 	s.writes = &batcher{
 		shard: number, shards: func() int { return len(n.core.Load().shards) }, sendOn: s.sendOn, rounds: &n.rounds,
 		timeout: n.options.WriteTimeout, bytesMax: n.options.QueueBytesMax, wake: newWakeup(),
@@ -145,6 +146,9 @@ func (s *shard) others() []string {
 func (s *shard) add(record fsm.Record, then Then, ordered bool) (ticket, error) {
 	if why := s.whyDamaged(); why != "" {
 		return ticket{}, &NotApplied{Reason: why, RetryAfter: time.Second}
+	}
+	if err := s.checkUp(); err != nil {
+		return ticket{}, err
 	}
 	return s.writes.add(record, then, ordered)
 }

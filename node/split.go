@@ -32,38 +32,72 @@ func (r *replica) proposeSplits(ctx context.Context) {
 	}
 }
 
-// adopt makes this node's replica of a child, while the parent applies the split. It does not if there is one, or
-// if the child has begun without it: then this node may have had one and deleted it.
+// half is the state of a child, between its parent's split and its own first snapshot.
+type half struct {
+	build func() *fsm.Machine
+	asOf  time.Time // of the parent before the split; zero if that answered no reads
+}
+
+// adopt makes this node's replica of a child, while the parent applies the split. If the document that has the
+// child is not here yet, the parent does not wait for it: it leaves the half in memory, for the child. A crash
+// loses nothing then, since the parent takes no snapshot until a majority has the child.
 func (r *replica) adopt(child uint32, build func() *fsm.Machine) {
-	n := r.node
-	r.halving = true
-	c := n.awaitCore(r.ctx, func(c *core) bool { return int(child) < len(c.shards) })
-	if c == nil {
-		return // the next start applies the split again
+	n, h := r.node, &half{build: build}
+	r.halving.Store(true)
+	if r.answers.Load() {
+		h.asOf, _ = r.progress.asOf(r.machine.Index())
 	}
-	s := c.shards[child]
+	switch c := n.core.Load(); {
+	case int(child) >= len(c.shards):
+		machine := build()
+		h.build = func() *fsm.Machine { return machine }
+		n.halves[child].Store(h)
+		// If the document has come meanwhile, the child may have looked for its half already.
+		if int(child) >= len(n.core.Load().shards) || n.halves[child].Swap(nil) == nil {
+			return
+		}
+	case !c.placed[child].New:
+		return
+	}
+	if err := n.core.Load().shards[child].seed(h); err != nil {
+		n.options.Fatal(err)
+	}
+}
+
+// seedEarlyHalf makes the replica of a half that was there before the document.
+func (s *shard) seedEarlyHalf() error {
+	if h := s.node.halves[s.number].Swap(nil); h != nil {
+		defer s.node.memory.garbage.notify()
+		return s.seed(h)
+	}
+	return nil
+}
+
+// seed writes and opens this node's replica of a child. It does not if there is one, or if the child has begun without
+// it: then this node may have had one and deleted it.
+func (s *shard) seed(h *half) error {
 	s.opening.Lock()
 	defer s.opening.Unlock()
-	placed := n.core.Load().placed[child]
-	if !placed.New || !placed.IsOn(r.self) || s.hasData() {
-		return
+	n := s.node
+	placed := n.core.Load().placed[s.number]
+	if !placed.New || !placed.IsOn(n.options.Self.ID) || s.hasData() {
+		return nil
 	}
-	machine := build()
-	failpoint.Reach(failpoint.SplitBuilt, shardName(r.shard))
-	var made *replica
-	err := raftgroup.Seed(offlineGroup(n.options, n.options.DataDir, shardName(child), machine), machine.Index(), placed.Voters...)
-	if err == nil {
-		failpoint.Reach(failpoint.SplitSeeded, shardName(r.shard))
-		made, err = s.openReplica(machine, false)
+	machine, parent := h.build(), shardName(uint32(placed.Parent))
+	failpoint.Reach(failpoint.SplitBuilt, parent)
+	if err := raftgroup.Seed(offlineGroup(n.options, n.options.DataDir, shardName(s.number), machine), machine.Index(), placed.Voters...); err != nil {
+		return fmt.Errorf("splitting shard %d: %w", placed.Parent, err)
 	}
+	failpoint.Reach(failpoint.SplitSeeded, parent)
+	made, err := s.openReplica(machine, false)
 	if err != nil {
-		n.options.Fatal(fmt.Errorf("splitting shard %d: %w", r.shard, err))
-		return
+		return fmt.Errorf("splitting shard %d: %w", placed.Parent, err)
 	}
-	if r.caughtUp.Load() {
-		made.caughtUp.Store(true)
+	if !h.asOf.IsZero() {
+		made.progress.expect(mark{at: h.asOf})
 		made.answers.Store(true)
 	}
+	return nil
 }
 
 func (r *replica) hasNewChild(c *core) bool {

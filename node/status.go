@@ -113,7 +113,7 @@ func (r *replica) status(role raftgroup.Role) (Replica, Copied, int64) {
 
 // Status describes the cluster as this node sees it.
 func (n *Node) Status() Status {
-	state := n.cluster.State()
+	state := n.document()
 	s := Status{
 		Cluster:    ClusterStatus{Name: n.options.Cluster, Diverged: n.diverged.Load()},
 		AnsweredBy: n.options.Self.ID,

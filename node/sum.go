@@ -39,8 +39,9 @@ func stamped(of counted, read func(counted)) (stamp, error) {
 }
 
 // cover has shards read that hold every user once: those that the cluster began with, and the children of what was
-// read. All must have the same replacements, so that no sum has the old list of one and the new list of another.
-func (c *core) cover(least floor, read func(*shard) (stamp, error)) error {
+// read. All must have the same replacements of the titles that are read, or of all segments if none is given, so
+// that no sum has the old list of one shard and the new list of another.
+func (c *core) cover(least floor, read func(*shard) (stamp, error), titles ...string) error {
 	all := fsm.Shape{Children: 1<<c.document.Birth.Shards - 1}
 	for number, s := range c.shards {
 		if !all.HasChild(number) {
@@ -53,7 +54,7 @@ func (c *core) cover(least floor, read func(*shard) (stamp, error)) error {
 		if err != nil {
 			return err
 		}
-		if at.Index < least.of(s) || number > 0 && at.Replaced != all.Replaced || at.Children>>len(c.shards) != 0 {
+		if at.Index < least.of(s) || number > 0 && !c.agree(at.Replaced, all.Replaced, titles) || at.Children>>len(c.shards) != 0 {
 			return errInFlux
 		}
 		all = fsm.Shape{Replaced: at.Replaced, Children: all.Children | at.Children}
@@ -61,13 +62,20 @@ func (c *core) cover(least floor, read func(*shard) (stamp, error)) error {
 	return nil
 }
 
-// coverCounts does that with what this node has in memory.
-func (c *core) coverCounts(least floor, read func(counted)) error {
-	return c.cover(least, func(s *shard) (stamp, error) { return stamped(s.counts(), read) })
+// agree reports whether two shards whose last replacements have these numbers have the same lists of some titles.
+func (c *core) agree(one, other uint64, titles []string) bool {
+	return one == other || len(titles) > 0 && c.replacements.spare(min(one, other), max(one, other), titles)
+}
+
+// coverCounts does what [core.cover] does with what this node has in memory.
+func (c *core) coverCounts(least floor, read func(counted), titles ...string) error {
+	return c.cover(least, func(s *shard) (stamp, error) { return stamped(s.counts(), read) }, titles...)
 }
 
 // inFlux tells cheaply whether a sum would fail now.
-func (c *core) inFlux(least floor) error { return c.coverCounts(least, func(counted) {}) }
+func (c *core) inFlux(least floor, titles ...string) error {
+	return c.coverCounts(least, func(counted) {}, titles...)
+}
 
 // fresh waits until this node is as fresh as asked, and then reads, again and again while the shards are in flux.
 func fresh[T any](n *Node, r Read, read func(*core, floor) (T, error)) (result T, err error) {

@@ -72,7 +72,7 @@ func (n *Node) allHave(version int) error {
 }
 
 func (n *Node) usesVersion3() bool {
-	c, s := n.core.Load(), n.cluster.State()
+	c, s := n.core.Load(), n.document()
 	return s.IsPlaced() || s.FromFile != nil || len(s.Replaced) > 0 ||
 		c != nil && slices.ContainsFunc(c.replicas(), func(r *replica) bool { return r.machine.HasListOps() })
 }

@@ -69,7 +69,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "a node is ready before it has caught up",
-		file: "node/readiness.go", old: "|| !r.hasWhatLeaderHad(leader) {", new: "{",
+		file: "node/progress.go", old: "&& r.age() <= behindMax {", new: "{",
 		test: "./systemtest -run TestReadyMeansCaughtUp",
 	},
 	{

@@ -1,0 +1,216 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"headcount/cluster"
+	"headcount/fsm"
+)
+
+// startPlaced starts a cluster with three replicas of each shard, and waits until the preferred leaders lead.
+func startPlaced(t *testing.T, nodes, shards int) *testCluster {
+	t.Parallel()
+	c := newTestCluster(t, nodes, shards)
+	c.replicas, c.election = 3, 700*time.Millisecond
+	c.startAll()
+	c.awaitStrength()
+	n := c.nodes["n1"]
+	eventually(t, "all are members, and the preferred ones lead", func() bool {
+		s := n.Status()
+		return !slices.ContainsFunc(s.Shards, func(s ShardStatus) bool { return s.Leader != s.Voters[0] }) &&
+			!slices.ContainsFunc(s.Nodes, func(s NodeStatus) bool { return s.State != cluster.Member })
+	}, func() any { return n.Status() })
+	return c
+}
+
+func (c *testCluster) awaitStrength() {
+	c.t.Helper()
+	for id, n := range c.nodes {
+		eventually(c.t, id+" finds the cluster at full strength", func() bool { return len(n.Weaknesses()) == 0 }, func() any { return n.Weaknesses() })
+	}
+}
+
+func (c *testCluster) startAgain(id string) *Node {
+	return c.start(c.addresses[slices.IndexFunc(c.addresses, func(a Addresses) bool { return a.ID == id })], "")
+}
+
+// stopShard stops two nodes that hold shard 0, and that shard 1 can do without.
+func (c *testCluster) stopShard() (stopped []string) {
+	shards := c.nodes["n1"].document().Shards
+	stopped = slices.DeleteFunc(slices.Clone(shards[0].Voters), shards[1].IsOn)[:2]
+	for _, id := range stopped {
+		c.stop(id)
+	}
+	return stopped
+}
+
+// userOf returns one that belongs to a shard.
+func userOf(n *Node, shard uint32) string {
+	for i := 0; ; i++ {
+		if id := fmt.Sprint("user", i); n.core.Load().shardOf([]byte(id)).number == shard {
+			return id
+		}
+	}
+}
+
+func TestOneShardDownCostsThatShard(t *testing.T) {
+	c := startPlaced(t, 5, 2)
+	lost, kept := userOf(c.nodes["n1"], 0), userOf(c.nodes["n1"], 1)
+	version, err := c.nodes["n1"].WriteAll([]fsm.Record{put(lost, "s", nextWeek), put(kept, "s", nextWeek)}, make([]fsm.Status, 2))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for id := range c.nodes {
+		c.count(id, "s")
+	}
+	survivors := c.nodes["n1"].document().Shards[1].Voters
+	stopped := c.stopShard()
+	check := func() {
+		t.Helper()
+		for id, n := range c.nodes {
+			eventually(t, id+" refuses the shard's writes at once", func() bool { return n.core.Load().shards[0].checkUp() != nil }, func() any { return n.Warnings() })
+		}
+		c.awaitReady()
+		for id, n := range c.nodes {
+			if warnings := fmt.Sprint(n.Warnings()); !strings.Contains(warnings, "shard 0 has no leader") || len(n.Weaknesses()) == 0 {
+				t.Errorf("%s: warnings %s, weaknesses %q", id, warnings, n.Weaknesses())
+			}
+			if _, _, err := n.Write(put(lost, "s", nextWeek)); !errors.As(err, new(*NotApplied)) {
+				t.Errorf("%s: a write to the shard that is down: %v", id, err)
+			}
+			if _, _, err := n.Write(put(kept, "s", nextWeek)); err != nil {
+				t.Errorf("%s: a write to the other shard: %v", id, err)
+			}
+			for _, r := range []Read{{}, {Linearizable: true}, {Min: version}} {
+				if got, err := n.User(r, []byte(kept)); err != nil || len(got) != 1 {
+					t.Errorf("%s: %+v of the other shard: %v, %v", id, r, got, err)
+				}
+			}
+			if count, err := n.Count(Read{}, []byte("s")); err == nil && count != 2 {
+				t.Errorf("%s counts %d of 2", id, count)
+			}
+			if all, one := n.Age(time.Now()), n.UserAge([]byte(kept)); all < ageMax-time.Second || one >= all {
+				t.Errorf("%s: counts are %v old, and the other shard's users %v", id, all, one)
+			}
+		}
+	}
+	check()
+	for _, id := range survivors {
+		c.stop(id)
+	}
+	for _, id := range survivors {
+		c.startAgain(id)
+	}
+	eventually(t, "they have opened their shards", func() bool {
+		return !slices.ContainsFunc(survivors, func(id string) bool { return c.nodes[id].core.Load() == nil })
+	}, func() any { return nil })
+	check()
+	for _, id := range stopped {
+		c.startAgain(id)
+	}
+	c.awaitStrength()
+}
+
+func TestShardsOpenWithoutTheClusterGroup(t *testing.T) {
+	c := startPlaced(t, 6, 1)
+	holders := c.nodes["n1"].document().Shards[0].Voters
+	for id := range c.nodes {
+		if !slices.Contains(holders, id) {
+			c.stop(id)
+		}
+	}
+	for round, restarted := range [][]string{holders[:1], holders} { // all: then nobody can tell them the time
+		for _, id := range restarted {
+			c.stop(id)
+		}
+		for _, id := range restarted {
+			c.startAgain(id)
+		}
+		c.awaitReady()
+		if _, _, err := c.nodes[holders[0]].Write(put(fmt.Sprint(round), "s", nextWeek)); err != nil {
+			t.Fatal(err)
+		}
+		if got := c.count(holders[1], "s"); got != int64(round+1) {
+			t.Errorf("%d users, want %d", got, round+1)
+		}
+	}
+}
+
+// A node has missed a split, and the cluster group cannot tell it.
+func TestTheDocumentSpreadsWithoutTheClusterGroup(t *testing.T) {
+	c := startPlaced(t, 4, 1)
+	n := c.nodes["n1"]
+	c.stop("n3")
+	if err := n.Split(2); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "two shards", func() bool { return len(n.core.Load().established()) == 2 }, func() any { return n.document().Shards })
+	c.stop("n4")
+	c.stop("n2")
+	eventually(t, "the cluster group has no leader", func() bool { return !n.group.IsLeader() }, func() any { return nil })
+	late := c.startAgain("n3")
+	eventually(t, "it knows the child", func() bool {
+		core := late.core.Load()
+		return core != nil && len(core.established()) == 2
+	}, func() any { return late.document().Shards })
+}
+
+func TestApplyingASplitDoesNotWaitForTheDocument(t *testing.T) {
+	c := startPlaced(t, 3, 1)
+	n, late := c.nodes["n1"], c.nodes["n3"]
+	c.upload(n, "s", 100)
+	c.stop("n2") // so the child needs the half of the late one
+	parent := late.core.Load().shards[0].replica.Load()
+	late.renewing.Lock()
+	follow := sync.OnceFunc(late.renewing.Unlock)
+	defer follow()
+	if err := n.propose(t.Context(), cluster.Command{Split: &cluster.Split{Child: 1}}); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the parent has split", func() bool { return parent.machine.Shape().HasChild(1) }, func() any { return parent.machine.Index() })
+	if late.core.Load().inFlux(nil) == nil {
+		t.Error("it takes the parent for the whole")
+	}
+	follow()
+	if got := c.count("n3", "s"); got != 100 || late.core.Load().shards[1].replica.Load().group.WasEmpty() {
+		t.Errorf("%d of 100 users, or the child began empty", got)
+	}
+}
+
+func TestAStuckReplacementCostsItsTwoTitles(t *testing.T) {
+	c := startPlaced(t, 5, 2)
+	for title, size := range map[string]int{"list": 30, "new": 40, "other": 50} {
+		c.upload(c.nodes["n1"], title, size)
+	}
+	for id := range c.nodes {
+		c.count(id, "other")
+	}
+	n := c.nodes[c.nodes["n1"].document().Shards[1].Voters[0]]
+	stopped := c.stopShard()
+	eventually(t, "one shard has the replacement", func() bool {
+		_ = n.propose(t.Context(), cluster.Command{BeginReplacement: &cluster.Replacement{Title: "list", With: "new", Number: n.document().Revision + 1}})
+		return n.core.Load().inFlux(nil) != nil
+	}, func() any { return n.document() })
+	count, countErr := n.Count(Read{}, []byte("other"))
+	_, forecastErr := n.Forecast(Read{}, []byte("other"), 0, 1)
+	_, historyErr := n.History(Read{}, []byte("other"), 0, 1)
+	_, overlapErr := n.Overlap(t.Context(), Read{}, []string{"other", "none"})
+	if err := errors.Join(countErr, forecastErr, historyErr, overlapErr); count != 50 || err != nil {
+		t.Errorf("another segment: %d of 50, %v", count, err)
+	}
+	for _, titles := range [][]string{{"list"}, {"other", "new"}} {
+		if n.core.Load().inFlux(nil, titles...) == nil {
+			t.Errorf("%q would be read half replaced", titles)
+		}
+	}
+	c.startAgain(stopped[0])
+	if got := c.count(n.options.Self.ID, "list"); got != 40 {
+		t.Errorf("%d users once the shard is back, want 40", got)
+	}
+}

@@ -1,0 +1,107 @@
+package node
+
+import (
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// behindMax is up to what age a replica counts as caught up: four rounds of reports.
+	behindMax = 2 * time.Second
+	// marksMax bounds the marks that a replica has yet to reach. Beyond it, its age is known less finely.
+	marksMax = 64
+)
+
+// progress says how fresh a replica is. Heartbeats have no part in that: a replica may hear its leader
+// and apply nothing.
+//
+// A mark says that at some moment no command beyond an index was committed. Once the machine has applied that
+// index, it shows every write from before that moment. The zero value has reached no mark.
+type progress struct {
+	mu      sync.Mutex
+	reached time.Time
+	ahead   []mark // ascending, in time and index
+}
+
+type mark struct {
+	at    time.Time
+	index uint64
+}
+
+// expect notes a mark, unless there is a later one.
+func (p *progress) expect(m mark) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	last := len(p.ahead) - 1
+	switch {
+	case !m.at.After(p.reached) || last >= 0 && !m.at.After(p.ahead[last].at):
+	case last >= 0 && (m.index <= p.ahead[last].index || len(p.ahead) == marksMax):
+		p.ahead[last] = mark{m.at, max(m.index, p.ahead[last].index)}
+	default:
+		p.ahead = append(p.ahead, m)
+	}
+}
+
+// asOf returns the time of the last mark that a machine at this index has reached, and whether any is left.
+func (p *progress) asOf(applied uint64) (at time.Time, lacks bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for len(p.ahead) > 0 && p.ahead[0].index <= applied {
+		p.reached = p.ahead[0].at
+		p.ahead = slices.Delete(p.ahead, 0, 1)
+	}
+	return p.reached, len(p.ahead) > 0
+}
+
+// age returns how long ago this replica last had all that was committed, at most.
+func (r *replica) age() time.Duration {
+	at, _ := r.asOf()
+	return time.Since(at)
+}
+
+// asOf takes the latest mark, its own or that of its leader's report, and returns [progress.asOf].
+func (r *replica) asOf() (at time.Time, lacks bool) {
+	if term := r.settled.Load(); term != 0 {
+		r.progress.expect(mark{r.ledAloneAt(term), r.lastCommand()})
+	} else if leader, asked, ok := r.node.leaderReport(r.shard); ok && leader.isCurrent() {
+		r.progress.expect(mark{asked, max(leader.Command, leader.Replica.Index)})
+	}
+	return r.progress.asOf(r.machine.Index())
+}
+
+// lastCommand returns the index of the last command that this replica knows to be committed.
+func (r *replica) lastCommand() uint64 {
+	index, err := r.group.LastCommand(r.machine.Index)
+	if err != nil { // the group is closing
+		return r.group.CommitIndex()
+	}
+	return index
+}
+
+// ledAloneAt returns the latest moment at which no later term had a leader. A leader that was paused still believes
+// that it leads, so this goes by when a majority last reported no later term. An election takes a timeout more.
+func (r *replica) ledAloneAt(term uint64) time.Time {
+	now, voters := time.Now(), r.voters()
+	agreed := []time.Time{now}
+	for _, id := range voters {
+		if theirs, asked, ok := r.node.peers.group(id, r.group.Name()); ok && theirs.Term <= term {
+			agreed = append(agreed, asked)
+		}
+	}
+	slices.SortFunc(agreed, func(a, b time.Time) int { return b.Compare(a) })
+	since := r.group.LeaderFor()
+	if majority := len(voters)/2 + 1; len(agreed) >= majority {
+		since = min(since, now.Sub(agreed[majority-1]))
+	}
+	return now.Add(-max(since-r.node.options.Raft.HeartbeatTimeout, 0))
+}
+
+// serves reports whether this replica answers reads. It begins when it has caught up, and goes on while the shard
+// has no leader: only [replica.watchProgress] ends it.
+func (r *replica) serves() bool {
+	if !r.answers.Load() && r.age() <= behindMax {
+		r.answers.Store(true)
+	}
+	return r.answers.Load()
+}

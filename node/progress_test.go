@@ -1,0 +1,96 @@
+package node
+
+import (
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"headcount/fsm"
+)
+
+// A plain list of all marks says how fresh a machine is. progress may forget some, but never claims more.
+func TestProgressNeverClaimsWhatIsNotApplied(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 0))
+	var p progress
+	var all []mark
+	now, committed, applied := time.Now(), uint64(0), uint64(0)
+	for range 5000 {
+		now, committed = now.Add(time.Second), committed+r.Uint64N(3)
+		all = append(all, mark{now, committed})
+		p.expect(all[len(all)-1])
+		p.expect(all[r.IntN(len(all))]) // an old report
+		if r.IntN(80) == 0 {
+			applied = min(applied+r.Uint64N(250), committed)
+		}
+		var want time.Time
+		for _, m := range all {
+			if m.index <= applied {
+				want = m.at
+			}
+		}
+		got, lacks := p.asOf(applied)
+		if got.After(want) || lacks != (applied < committed) || !lacks && got != now || len(p.ahead) > marksMax {
+			t.Fatalf("at %d of %d: as of %v with %d marks ahead, want %v", applied, committed, got, len(p.ahead), want)
+		}
+	}
+}
+
+// hold keeps a replica from applying anything until release is called. It goes on hearing its leader.
+func hold(t *testing.T, r *replica) (release func()) {
+	held, released := make(chan struct{}), make(chan struct{})
+	r.machine.OnSplit(func(child uint32, build func() *fsm.Machine) {
+		close(held)
+		<-released
+		r.adopt(child, build)
+	})
+	release = sync.OnceFunc(func() { close(released) })
+	t.Cleanup(release)
+	if err := r.node.Split(2); err != nil {
+		t.Fatal(err)
+	}
+	<-held
+	return release
+}
+
+func TestAStalledReplicaIsNamedStopsAnsweringAndIsReplaced(t *testing.T) {
+	c := startPlaced(t, 3, 1)
+	n, leader := c.nodes["n3"], c.nodes["n1"]
+	stalled := n.core.Load().shards[0].replica.Load()
+	release := hold(t, stalled)
+	c.upload(leader, "s", 100)
+	written := time.Now()
+	eventually(t, "a mirror answers in its place", func() bool {
+		now := time.Now()
+		age := n.Age(now)
+		count, err := n.Count(Read{}, []byte("s"))
+		if err == nil && count != 100 && age < now.Sub(written) {
+			t.Fatalf("it counts %d of 100 at an age of %v, %v after the write", count, age, now.Sub(written))
+		}
+		return count == 100
+	}, func() any { return n.Warnings() })
+	if got := leader.Weaknesses(); !slices.ContainsFunc(got, func(w string) bool { return strings.Contains(w, "shard 0") && strings.Contains(w, "n3") }) {
+		t.Errorf("the others do not name it: %q", got)
+	}
+	eventually(t, "it is given up", func() bool { return stalled.damaged.Load() != nil }, func() any { return n.Warnings() })
+	release()
+	c.awaitStrength()
+	if _, err := os.Stat(filepath.Join(n.groupsDir(), "damaged-shard-0")); err != nil || c.count("n3", "s") != 100 {
+		t.Errorf("it counts %d of 100; its old data: %v", c.count("n3", "s"), err)
+	}
+}
+
+func TestAStalledLeaderHandsOver(t *testing.T) {
+	c := startPlaced(t, 3, 1)
+	stalled := c.nodes["n1"].core.Load().shards[0].replica.Load()
+	hold(t, stalled)
+	eventually(t, "another leads", func() bool { return !stalled.group.IsLeader() }, func() any { return nil })
+	if stalled.damaged.Load() != nil {
+		t.Error("it led until it was given up")
+	}
+	c.upload(c.nodes["n2"], "s", 100)
+}

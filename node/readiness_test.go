@@ -1,0 +1,30 @@
+package node
+
+import "testing"
+
+func TestANodeIsReadyUnlessAnotherMayServeBetter(t *testing.T) {
+	well, lost := shardView{led: true}, shardView{stale: true, leaderless: true}
+	long := shardView{stale: true, leaderless: true, down: true}
+	for name, test := range map[string]struct {
+		view              readinessView
+		reasons, warnings int
+	}{
+		"all is well":                          {readinessView{shards: []shardView{well}}, 0, 0},
+		"a shard goes down":                    {readinessView{wasReady: true, shards: []shardView{well, lost}}, 0, 1},
+		"it has just come back":                {readinessView{wasReady: true, shards: []shardView{well, {stale: true}}}, 0, 1},
+		"it works, but not here":               {readinessView{wasReady: true, shards: []shardView{well, {stale: true, led: true}}}, 1, 0},
+		"all shards are down":                  {readinessView{wasReady: true, shards: []shardView{long, long}}, 2, 0},
+		"this node may be cut off":             {readinessView{wasReady: true, inMinority: true, shards: []shardView{well, long}}, 1, 0},
+		"a minority holds everything":          {readinessView{inMinority: true, shards: []shardView{well}}, 0, 0},
+		"it starts together with a shard":      {readinessView{shards: []shardView{well, lost}}, 1, 0},
+		"it starts while a shard is down":      {readinessView{shards: []shardView{well, long}}, 0, 1},
+		"it starts, and its replica is behind": {readinessView{shards: []shardView{{led: true, unfit: "lags"}}}, 1, 0},
+		"a mirror answers for a replica":       {readinessView{wasReady: true, shards: []shardView{{led: true, unfit: "lags"}}}, 0, 1},
+		"the only shard takes long to split":   {readinessView{wasReady: true, shards: []shardView{{stale: true}}}, 0, 1},
+		"its counts may be wrong":              {readinessView{wasReady: true, shards: []shardView{well, {wrong: "differs"}}}, 1, 0},
+	} {
+		if reasons, warnings := test.view.judge(); len(reasons) != test.reasons || len(warnings) != test.warnings {
+			t.Errorf("%s: reasons %q, warnings %q; want %d and %d", name, reasons, warnings, test.reasons, test.warnings)
+		}
+	}
+}

@@ -1,0 +1,83 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"headcount/raftgroup"
+)
+
+// shardHealth is how a shard as a whole fares, by what all nodes report. It tells a shard that is down from a node
+// that is behind. It counts checks, one per reportEvery, so that a pause of this process adds nothing.
+type shardHealth struct {
+	led        atomic.Int64 // checks in a row that found a leader which is caught up
+	leaderless atomic.Int64 // that found no leader at all
+}
+
+// isLed reports whether the shard has worked for long enough that a healthy node has caught up.
+func (h *shardHealth) isLed() bool { return time.Duration(h.led.Load())*reportEvery > behindMax }
+
+func (h *shardHealth) leaderlessFor() time.Duration {
+	return time.Duration(h.leaderless.Load()) * reportEvery
+}
+
+// watchShards keeps the health of all shards until ctx ends.
+func (n *Node) watchShards(ctx context.Context) {
+	count := func(inARow *atomic.Int64, holds bool) {
+		if holds {
+			inARow.Add(1)
+		} else {
+			inARow.Store(0)
+		}
+	}
+	every(ctx, reportEvery, func() {
+		c := n.core.Load()
+		if c == nil {
+			return
+		}
+		for number, s := range c.shards {
+			exists, current := s.leadership()
+			count(&s.health.led, current)
+			count(&s.health.leaderless, !exists && number < len(c.established()))
+		}
+	})
+}
+
+// leadership says whether any node leads the shard, and whether that one has applied what it has committed.
+func (s *shard) leadership() (exists, current bool) {
+	leader, _, exists := s.node.leaderReport(s.number)
+	if r := s.whole(); r != nil {
+		if r.settled.Load() != 0 {
+			return true, r.age() <= behindMax
+		}
+		id, _ := r.group.Leader()
+		exists = exists || id != ""
+	}
+	return exists, leader.isCurrent()
+}
+
+// leaderReport returns what another node that leads a shard has reported lately, and when it was asked.
+func (n *Node) leaderReport(shard uint32) (leader groupReport, asked time.Time, ok bool) {
+	name := shardName(shard)
+	for _, id := range n.core.Load().placed[shard].Nodes() {
+		if g, at, heard := n.peers.group(id, name); heard && g.Role == raftgroup.Leader && g.Term >= leader.Term {
+			leader, asked, ok = g, at, true
+		}
+	}
+	return leader, asked, ok
+}
+
+// checkUp refuses a write at once if others have waited in vain for a leader. Writes that wait take up the
+// connections of clients, which have writes for other shards too.
+func (s *shard) checkUp() error {
+	down := s.health.leaderlessFor()
+	if down <= max(s.node.options.WriteTimeout, ageMax) {
+		return nil
+	}
+	if exists, _ := s.leadership(); exists {
+		return nil
+	}
+	return &NotApplied{Reason: fmt.Sprintf("shard %d has had no leader for %v: /cluster says which nodes to start", s.number, down), RetryAfter: time.Second}
+}

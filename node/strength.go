@@ -1,0 +1,53 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"headcount/cluster"
+)
+
+// Weaknesses say why the cluster is not at full strength, by this node's knowledge. Without any, every node is
+// ready, nothing moves or splits, and every replica votes and has caught up: a rollout may stop the next node.
+func (n *Node) Weaknesses() []string {
+	if ready, reasons := n.Ready(); !ready {
+		return reasons
+	}
+	document, reports := n.document(), make(map[string]report)
+	for id := range document.Nodes {
+		if r, heard := n.reportOf(id); heard {
+			reports[id] = r
+		}
+	}
+	found := weaknesses(document, reports)
+	if leader, _ := n.group.Leader(); leader == "" {
+		found = append(found, "the cluster group has no leader")
+	}
+	return found
+}
+
+func weaknesses(document *cluster.State, reports map[string]report) (found []string) {
+	for _, id := range document.NodeIDs() {
+		if r, heard := reports[id]; !heard {
+			found = append(found, fmt.Sprintf("node %s does not answer: start it, or let it leave", id))
+		} else if len(r.NotReady) > 0 {
+			found = append(found, fmt.Sprintf("node %s is not ready: %s", id, r.NotReady[0]))
+		}
+	}
+	for number := range document.ShardCount() {
+		placed, name := document.Shard(number), shardName(uint32(number))
+		unfit := slices.DeleteFunc(slices.Clone(placed.Voters), func(id string) bool { return reports[id].Groups[name].isFitVoter() })
+		switch {
+		case placed.New || placed.IsMoving():
+			found = append(found, fmt.Sprintf("shard %d is being made or moved", number))
+		case len(placed.Voters) < min(document.Settings.Replicas, len(document.Nodes)):
+			found = append(found, fmt.Sprintf("shard %d has only %d of %d replicas", number, len(placed.Voters), document.Settings.Replicas))
+		case !slices.ContainsFunc(placed.Voters, func(id string) bool { return reports[id].Groups[name].isCurrent() }):
+			found = append(found, fmt.Sprintf("shard %d has no leader", number))
+		case len(unfit) > 0:
+			found = append(found, fmt.Sprintf("shard %d has no replica that votes and has caught up on %s", number, strings.Join(unfit, ", ")))
+		}
+	}
+	return found
+}
