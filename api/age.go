@@ -13,12 +13,15 @@ const (
 )
 
 // checkAge says in the reply to a local read how old it may be, if that is much. It refuses the read if the
-// client accepts less.
-func (x *exchange) checkAge() bool {
+// client accepts less. user is the one that is read, or nil.
+func (x *exchange) checkAge(user []byte) bool {
 	if x.route.query&queryMaxAge == 0 || x.read.Linearizable {
 		return true
 	}
 	age := x.server.service.Age(time.Now())
+	if s, ok := x.server.service.(sharded); ok && user != nil && age > ageUntold {
+		age = s.UserAge(user)
+	}
 	if age <= ageUntold {
 		return true
 	}
@@ -27,6 +30,6 @@ func (x *exchange) checkAge() bool {
 	if x.asked.given&queryMaxAge == 0 || seconds <= x.asked.maxAge {
 		return true
 	}
-	x.problem(problemStale, fmt.Sprintf("this node last heard from the leader of a shard %d s ago: ask another one", seconds))
+	x.problem(problemStale, fmt.Sprintf("this node may lack the writes of the last %d s: ask another one", seconds))
 	return false
 }

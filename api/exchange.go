@@ -54,7 +54,7 @@ func (x *exchange) dispatch() {
 	if !x.admit() || !x.route.body && !x.refuseBody() {
 		return
 	}
-	if !x.parseQuery() || !x.checkAge() {
+	if !x.parseQuery() || !x.route.oneUser && !x.checkAge(nil) {
 		return
 	}
 	if x.route.role == access.Write || x.route.query&queryUntil != 0 || x.asked.given&queryAt != 0 {

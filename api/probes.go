@@ -23,8 +23,19 @@ var (
 func (x *exchange) getHealth() { x.reply(200, replyAlive) }
 
 // getReadiness says whether requests should be sent here, and if not, why.
-func (x *exchange) getReadiness() {
+func (x *exchange) getReadiness() { x.replyReadiness(x.server.reporter.Ready()) }
+
+// getStrength says whether every shard is at full strength, so that a node may be stopped, and if not, why.
+func (x *exchange) getStrength() {
 	readiness := x.server.reporter.Ready()
+	if s, ok := x.server.service.(sharded); ok && readiness.Ready {
+		readiness.Reasons = s.Weaknesses()
+		readiness.Ready = len(readiness.Reasons) == 0
+	}
+	x.replyReadiness(readiness)
+}
+
+func (x *exchange) replyReadiness(readiness Readiness) {
 	if x.server.retiring.Load() {
 		readiness.Ready, readiness.Reasons = false, append(readiness.Reasons, "this node is stopping")
 	}

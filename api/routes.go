@@ -18,6 +18,7 @@ type route struct {
 	serve   func(x *exchange)
 	body    bool        // reads a body
 	query   queryParams // the parameters it knows
+	oneUser bool        // it reads only the shard of one user, and checks the age of that itself
 	number  int         // in the order of [routes]; for the metrics
 
 	role   access.Roles // a token needs one of them
@@ -54,7 +55,7 @@ func newRouteTable() *routeTable {
 		{method: "GET", pattern: "/segments/{title}/history", serve: (*exchange).getHistory, role: access.Read, query: queryRead | queryFrom | queryTo},
 		{method: "DELETE", pattern: "/segments/{title}", serve: (*exchange).deleteSegment, role: access.Write, audit: "empty"},
 		{method: "POST", pattern: "/segments/{title}/replace", serve: (*exchange).postReplace, role: access.Write, audit: "replace", body: true},
-		{method: "GET", pattern: "/users/{ID}", serve: (*exchange).getUser, role: access.Read, query: queryRead},
+		{method: "GET", pattern: "/users/{ID}", serve: (*exchange).getUser, role: access.Read, query: queryRead, oneUser: true},
 		{method: "DELETE", pattern: "/users/{ID}", serve: (*exchange).deleteUser, role: access.Write, global: true, audit: "erase", query: querySuppress},
 		{method: "DELETE", pattern: "/users/{ID}/segments/{title}", serve: (*exchange).deleteMembership, role: access.Write},
 		{method: "GET", pattern: "/cluster", serve: (*exchange).getCluster, role: access.Operate},
@@ -65,6 +66,7 @@ func newRouteTable() *routeTable {
 		{method: "GET", pattern: "/cluster/backup", serve: (*exchange).getBackup, role: access.Operate, global: true, audit: "backup", query: queryRead},
 		{method: "GET", pattern: "/healthz", serve: (*exchange).getHealth, open: true},
 		{method: "GET", pattern: "/readyz", serve: (*exchange).getReadiness, open: true},
+		{method: "GET", pattern: "/readyz/full", serve: (*exchange).getStrength, open: true},
 		{method: "GET", pattern: "/metrics", serve: (*exchange).getMetrics, role: access.Operate},
 		{method: "GET", pattern: "/openapi.json", serve: (*exchange).getOpenAPI, role: access.All},
 		{method: "GET", pattern: "/console", serve: (*exchange).getConsole, open: true},

@@ -43,7 +43,14 @@ type Service interface {
 	Backup(r node.Read) (io.ReadCloser, error)
 }
 
-var _ Service = (*node.Node)(nil)
+// sharded is a [Service] whose parts may fail one by one. Any other is as old, and as ready, as its whole.
+type sharded interface {
+	Service
+	UserAge(id []byte) time.Duration
+	Weaknesses() []string
+}
+
+var _ sharded = (*node.Node)(nil)
 
 // Reporter tells operators how the node and its copying to PostgreSQL fare.
 type Reporter interface {

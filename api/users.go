@@ -160,7 +160,7 @@ func (s *Server) writeProblem(status fsm.Status, err error) (kind problemKind, d
 
 func (x *exchange) getUser() {
 	id, ok := x.name(0, "user ID")
-	if !ok {
+	if !ok || !x.checkAge(id) {
 		return
 	}
 	memberships, err := x.server.service.User(x.read, id)

@@ -92,8 +92,11 @@ func migrate(ctx context.Context, up bool, dsn string, steps int, out io.Writer)
 	return err
 }
 
+const healthcheckEvery = 500 * time.Millisecond
+
 func healthcheckCommand() *cobra.Command {
 	var url string
+	var wait time.Duration
 	var as tools.Credentials
 	c := &cobra.Command{
 		Use: "healthcheck [URL]", Short: "ask a URL and exit 0 if it answers 200",
@@ -101,10 +104,16 @@ func healthcheckCommand() *cobra.Command {
 			if len(args) > 0 {
 				url = args[0]
 			}
-			return healthcheck(c.Context(), url, as, c.OutOrStdout())
+			for end := time.Now().Add(wait); ; time.Sleep(healthcheckEvery) {
+				err := healthcheck(c.Context(), url, as, c.OutOrStdout())
+				if err == nil || c.Context().Err() != nil || !time.Now().Before(end) {
+					return err
+				}
+			}
 		},
 	}
 	c.Flags().StringVar(&url, "url", "http://127.0.0.1:8000/readyz", "the `URL` to ask, if no argument gives it")
+	c.Flags().DurationVar(&wait, "wait", 0, "ask again for so long, such as 10m, until it answers 200")
 	credentialFlags(c, &as)
 	return c
 }

@@ -69,13 +69,14 @@ metadata:
 spec:
   serviceName: headcount-nodes
   replicas: 3
-  podManagementPolicy: Parallel  # a new cluster needs all its nodes; updates still go one by one
+  podManagementPolicy: Parallel  # a new cluster needs all its nodes; preStop keeps updates safe
   selector:
     matchLabels: {app: headcount}
   template:
     metadata:
       labels: {app: headcount}
     spec:
+      terminationGracePeriodSeconds: 3660  # preStop's wait, and a minute to stop
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -105,10 +106,17 @@ spec:
           readinessProbe:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 2
+          # Kubernetes may take this pod while another is not back. It then gets no more requests,
+          # but keeps its votes until every shard is at full strength.
+          lifecycle:
+            preStop:
+              exec:
+                command: [/usr/local/bin/headcount, healthcheck, --wait, 1h, "http://127.0.0.1:8000/readyz/full"]
           livenessProbe:
             httpGet: {path: /healthz, port: http}
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 30  # a node that hangs has no vote to keep
           resources:
             requests: {cpu: "1", memory: 2Gi}
             limits: {memory: 2Gi}
