@@ -59,6 +59,7 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		{"GET /console/main.js", "", "none wrong read write operate ads"},
 		{"GET /healthz", "", "none wrong read write operate ads"},
 		{"GET /readyz", "", "none wrong read write operate ads"},
+		{"GET /readyz/full", "", "none wrong read write operate ads"},
 	} {
 		method, target, _ := strings.Cut(c.request, " ")
 		tried[s.routes.find([]byte(method), []byte(target)).route] = true

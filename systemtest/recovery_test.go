@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -151,4 +152,33 @@ func TestRecoverFromOneSurvivor(t *testing.T) {
 	c.start(survivor)
 	c.waitReady(survivor)
 	verify(t, c.nodes, want, 60, database)
+}
+
+// The version names a shard that the backup does not have.
+func TestVersionsOutliveTheRestoreOfABackupFromBeforeASplit(t *testing.T) {
+	t.Parallel()
+	c, file := newCluster(t, 1, settings{shards: 1}), filepath.Join(t.TempDir(), "backup")
+	n := c.nodes[0]
+	c.start(n)
+	writeMany(t, n, "before", 10, model{})
+	runTool(t, "backup", "--url", n.base, "--to", file).want(t, 0, "wrote")
+	beginSplit(t, n, 2)
+	emptied, err := send(t.Context(), request{method: http.MethodDelete, url: n.base + "/segments/none"})
+	held := emptied.header.Get("Headcount-Version")
+	if err != nil || !strings.Contains(held, ",1:") {
+		t.Fatalf("%v with the version %q, %v", emptied, held, err)
+	}
+	c.kill(n)
+	n.data = t.TempDir()
+	c.offline(n, "restore", file).want(t, 0, "done")
+	c.start(n)
+	c.waitReady(n)
+	for version, want := range map[string]int{held: http.StatusOK, "1:99999999999": http.StatusBadRequest} {
+		for _, path := range []string{"/segments/count", "/users/before-1"} {
+			got, err := send(t.Context(), request{method: http.MethodGet, url: n.base + path, header: map[string]string{"Headcount-Min-Version": version}})
+			if err != nil || got.status != want {
+				t.Errorf("%s at %s: %v, %v; want %d", path, version, got, err, want)
+			}
+		}
+	}
 }

@@ -15,21 +15,21 @@ import (
 // released is the first version whose data, protocols and Go client every later one keeps.
 const released = "700991f"
 
-// releasedSource returns a directory with the released version's source, from the
+// sourceOf returns a directory with the source of a commit, from the
 // repository's own history.
-func releasedSource(t testing.TB) string {
+func sourceOf(t testing.TB, commit string) string {
 	t.Helper()
 	dir := t.TempDir()
-	archive := exec.Command("git", "archive", released)
+	archive := exec.Command("git", "archive", commit)
 	archive.Dir = ".."
 	source, err := archive.Output()
 	if err != nil {
-		t.Fatalf("commit %s is not in this repository's history (a shallow clone lacks it: git fetch --unshallow): %v", released, err)
+		t.Fatalf("commit %s is not in this repository's history (a shallow clone lacks it: git fetch --unshallow): %v", commit, err)
 	}
 	unpack := exec.Command("tar", "-x", "-C", dir)
 	unpack.Stdin = bytes.NewReader(source)
 	if output, err := unpack.CombinedOutput(); err != nil {
-		t.Fatalf("unpacking commit %s: %v\n%s", released, err, output)
+		t.Fatalf("unpacking commit %s: %v\n%s", commit, err, output)
 	}
 	return dir
 }
@@ -49,7 +49,7 @@ var releasedPath = sync.OnceValue(func() string { return filepath.Join(filepath.
 func releasedProgram(t testing.TB) string {
 	t.Helper()
 	if _, err := os.Stat(releasedPath()); err != nil {
-		buildIn(t, releasedSource(t), releasedPath())
+		buildIn(t, sourceOf(t, released), releasedPath())
 	}
 	return releasedPath()
 }
@@ -120,7 +120,7 @@ func TestUpgrade(t *testing.T) {
 // the released version's own commands.
 func TestReleasedClientProgram(t *testing.T) {
 	t.Parallel()
-	source := releasedSource(t)
+	source := sourceOf(t, released)
 	if err := os.RemoveAll(filepath.Join(source, "client")); err != nil {
 		t.Fatal(err)
 	}
