@@ -129,7 +129,8 @@ security:
   peer_tls: off
 
   # Lines that headcount token new prints, here or in a file of their own. With either,
-  # every request but /healthz, /readyz and the console's files needs a token.
+  # every request but /healthz, /readyz, /readyz/full and the console's files
+  # needs a token.
   tokens: []
   tokens_file: ""
 

@@ -30,12 +30,12 @@ func AtLeast(v Version) ReadOption {
 	return func(r *request) { r.minVersion = v.String() }
 }
 
-// MaxAge asks for an answer by a node that has heard from all leaders within a time, of whole seconds.
-// Others are skipped, like those that do not answer.
+// MaxAge asks for an answer that is no older than a time, of whole seconds.
+// Nodes that are further behind are skipped, like those that do not answer.
 func MaxAge(d time.Duration) ReadOption { return length("max_age", d) }
 
-// Age has the read set *age to how old its answer may be: how long ago the node last heard from the
-// leaders. It is 0 up to a second, and for linearizable reads.
+// Age has the read set *age to how old its answer may be: it includes every write from before
+// that. It is 0 up to a second, and for linearizable reads.
 func Age(age *time.Duration) ReadOption {
 	return func(r *request) { r.age = age }
 }

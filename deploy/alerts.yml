@@ -14,6 +14,11 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "A shard has no leader", runbook: "docs/OPERATIONS.md#noleader"}
+      - alert: HeadcountStaleCounts
+        expr: headcount_shard_age_seconds > 10
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "A node's counts of a shard stand still", runbook: "docs/OPERATIONS.md#stalecounts"}
       - alert: HeadcountSlowWrites
         expr: histogram_quantile(0.99, sum by (le) (rate(headcount_shard_commit_duration_seconds_bucket[5m]))) > 0.25
         for: 5m

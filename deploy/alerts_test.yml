@@ -152,3 +152,12 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="HeadcountCopyDiffers"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'headcount_ready', values: '1x70'}
+      - {series: 'headcount_shard_age_seconds{shard="0"}', values: '0.5x9 60+60x60'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 9m}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="HeadcountStaleCounts"}', value: 1}]
