@@ -10,6 +10,8 @@ LONG ?=
 RACE ?= full
 DURATION ?= 10m
 SEED ?=
+CASE ?= .
+CLUSTERS ?= 6
 PLANTED ?= 1
 PROGRAM = headcount
 VERSION = $(shell scripts/version.sh)
@@ -29,7 +31,7 @@ RACE_WRITES_full = 20000
 RACE_WRITES_short = 8000
 RACE_FLAGS_short = -short
 
-.PHONY: help run seed build dist test race chaos planted lint fuzz bench profile migrate-up migrate-down deps clean
+.PHONY: help run seed build dist test race matrix chaos planted lint fuzz bench profile migrate-up migrate-down deps clean
 .DEFAULT_GOAL := help
 
 help:
@@ -62,7 +64,11 @@ race: deps ## the tests under the race detector (RACE=short: fewer faults)
 	CGO_ENABLED=1 HEADCOUNT_RACE=1 HEADCOUNT_SYSTEMTEST_WRITES=$(RACE_WRITES_$(RACE)) \
 		$(GO) test -race -count=1 -timeout 20m -run '$(RACE_FAULTS_$(RACE))' ./systemtest
 
-chaos: deps ## a cluster under faults of networks, disks, clocks and processes (DURATION=1h, SEED=7: the same faults again)
+matrix: ## every fault at every step of splits, moves and the like (CASE=split-built: by name, CLUSTERS=2: fewer at once)
+	HEADCOUNT_SYSTEMTEST_MATRIX='$(value CASE)' HEADCOUNT_SYSTEMTEST_CLUSTERS=$(CLUSTERS) \
+		$(GO) test -count=1 -timeout 0 -v -run 'TestMatrix$$' ./systemtest
+
+chaos: deps ## a cluster that splits and moves shards under faults of networks, disks, clocks and processes (DURATION=1h, SEED=7: the same faults again)
 	HEADCOUNT_SYSTEMTEST_CHAOS=$(DURATION) HEADCOUNT_SYSTEMTEST_CHAOS_SEED=$(or $(SEED),$(shell date +%s)) \
 		$(GO) test -count=1 -timeout 0 -v -run 'TestChaos$$' ./systemtest
 

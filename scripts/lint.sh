@@ -12,6 +12,9 @@ go mod tidy -diff
 go vet ./...
 go tool staticcheck ./...
 go tool errcheck -ignoretests -exclude scripts/errcheck.txt ./...
+go vet -tags failpoints ./internal/failpoint
+go tool staticcheck -tags failpoints ./internal/failpoint
+go tool errcheck -tags failpoints -exclude scripts/errcheck.txt ./internal/failpoint
 for system in linux/arm64 darwin/arm64; do
   echo "lint: building for $system"
   CGO_ENABLED=0 GOOS=${system%/*} GOARCH=${system#*/} go build -pgo=off -o /dev/null .

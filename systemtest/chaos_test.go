@@ -17,8 +17,8 @@ import (
 )
 
 // chaos is a cluster to which everything happens that networks, disks, clocks and operators do,
-// one after the other and at the same time. Nothing may get lost, and no reader may see what was
-// never true.
+// one after the other and at the same time. Nothing may get lost, no reader may see what was
+// never true, and a broken minority may not stop the others.
 type chaos struct {
 	*cluster
 	program   string // with a clock that can be wrong
@@ -27,10 +27,17 @@ type chaos struct {
 	disks     map[*node]*disk
 	load      *load
 	histories *histories
+	counts    *countWatch
+	began     time.Time
+	length    time.Duration
 
-	busy  map[*node]bool // something happens to it, or it is down
-	guest *node          // joins and leaves
-	made  map[string]int
+	busy    map[*node]bool // something happens to it, or it is down
+	guest   *node          // joins and leaves
+	leaving bool           // the guest was asked to
+
+	made                   map[string]int
+	splits, progressChecks int
+	slowestRecovery        time.Duration
 }
 
 // TestChaos makes rounds of faults for HEADCOUNT_SYSTEMTEST_CHAOS, and one at least.
@@ -47,18 +54,18 @@ func TestChaos(t *testing.T) {
 	}
 	c := newChaos(t, chaosSeed(t), inside)
 	kinds := c.kinds(environment("HEADCOUNT_SYSTEMTEST_CHAOS_KINDS", ""))
-	for began := time.Now(); ; {
+	c.began, c.length = time.Now(), length
+	defer c.logTotals()
+	for {
 		c.rng.Shuffle(len(kinds), func(a, b int) { kinds[a], kinds[b] = kinds[b], kinds[a] })
 		c.round(kinds)
-		if time.Since(began) >= length {
+		if time.Since(c.began) >= length {
 			break
 		}
 		c.check("")
 	}
 	c.check(c.settings.postgresURL)
-	c.histories.stop()
 	c.load.finish()
-	t.Logf("%d histories are linearizable; faults: %v", c.histories.checked, c.made)
 }
 
 // calm is how long the clients have the cluster for themselves after each round of faults.
@@ -78,13 +85,16 @@ func (c *chaos) round(kinds []chaosKind) {
 		if kind.alone {
 			end(0)
 		}
-		c.t.Logf("%s begins", kind.name)
+		c.t.Logf("%s: %s begins", time.Now().Format(timeOfDay), kind.name)
 		stop := kind.begin()
 		if stop == nil {
 			continue
 		}
 		c.made[kind.name]++
-		underWay = append(underWay, func() { c.t.Logf("%s ends", kind.name); stop() })
+		underWay = append(underWay, func() {
+			c.t.Logf("%s: %s ends", time.Now().Format(timeOfDay), kind.name)
+			stop()
+		})
 		c.moment(4 * time.Second)
 		if kind.alone {
 			end(0)
@@ -106,8 +116,13 @@ func chaosSeed(t *testing.T) uint64 {
 	return seed
 }
 
-// chaosShards has odd seeds take enough shards for the nodes to use their journals.
-func chaosShards(seed uint64) int { return 2 + 2*int(seed%2) }
+// chaosShards has odd seeds take enough shards for the nodes to use their journals: four replicas on each.
+func chaosShards(seed uint64, nodes int) int {
+	if seed%2 == 0 {
+		return 2
+	}
+	return (4*nodes + 2) / 3
+}
 
 func environment(name, otherwise string) string {
 	if value := os.Getenv(name); value != "" {
@@ -131,20 +146,25 @@ func newChaos(t *testing.T, seed uint64, inside bool) *chaos {
 	if inside {
 		database = c.reachFromHosts(database)
 	}
+	const nodes = 5
 	c.cluster = newCluster(t, 0, settings{
-		shards: chaosShards(seed), postgresURL: database, raft: map[string]string{"snapshot_bytes": "256KiB", "trailing_bytes": "64KiB"},
+		shards: chaosShards(seed, nodes), postgresURL: database,
+		postgres: map[string]string{"window_bytes_max": "1MiB"}, // or snapshots would grow with the length of the run
+		raft:     map[string]string{"snapshot_bytes": "256KiB", "trailing_bytes": "64KiB"},
 	})
+	c.keepLogs("chaos")
 	c.program = buildWithClock(t)
-	for range 3 + 2*c.rng.IntN(2) {
+	for range nodes {
 		c.addNode()
 	}
-	c.settings.cluster = map[string]string{"replicas": fmt.Sprint(len(c.nodes))} // faults may take any minority of them
 	c.startAll()
 	c.waitReady(c.nodes...)
 	c.load = startLoad(t, bases(c.nodes), loadOptions{
-		writers: 16, writes: 1000, perSecond: 20_000, bucketSeconds: 60, seed: seed, acknowledgeMax: 5 * time.Minute,
+		writers: 8, writes: 1000, perSecond: 4000, bucketSeconds: 60, seed: seed, acknowledgeMax: 5 * time.Minute,
 	})
 	c.histories = startHistories(c.load, seed)
+	t.Cleanup(c.histories.stop)
+	c.counts = watchCounts(c.load, c.nodes)
 	return c
 }
 
@@ -205,6 +225,9 @@ func (c *chaos) revive() {
 	for _, n := range c.members() {
 		if !n.process.running() && !c.busy[n] {
 			log, _ := os.ReadFile(n.log)
+			if err := complaint(log); err != nil {
+				c.t.Fatalf("%s: %v", n.id, err)
+			}
 			c.t.Logf("%s had ended by itself: %s", n.id, lastLines(log, 1))
 			time.Sleep(500 * time.Millisecond)
 			c.run(n)
@@ -224,10 +247,7 @@ func (c *chaos) run(n *node) {
 // the model, and all histories with what may be.
 func (c *chaos) check(databaseURL string) {
 	c.t.Helper()
-	c.waitWell()
-	if c.guest != nil && c.guest.process != nil {
-		eventually(c.t, time.Minute, c.guest.id+" leaving", c.leave)
-	}
+	c.settle()
 	c.load.calm.Lock()
 	defer c.load.calm.Unlock()
 	if err := c.load.failure(); err != nil {
@@ -243,14 +263,31 @@ func (c *chaos) check(databaseURL string) {
 	c.t.Logf("all is well after %d acknowledged writes", c.load.acked.Load())
 }
 
-// waitWell waits until all members are ready, and starts those that end by themselves.
+// settle waits until the guest has left, splits and moves are over, and every replica is whole.
+func (c *chaos) settle() {
+	c.t.Helper()
+	c.waitWell()
+	wait := func(what string, check func() error) {
+		c.t.Helper()
+		waitConverging(c.t, what, func() error { c.revive(); return check() })
+	}
+	if c.guest != nil && c.guest.process != nil {
+		wait(c.guest.id+" leaving", c.leave)
+	}
+	if c.shards() < c.shardsWanted() {
+		wait("a split being accepted", c.askForShards)
+	}
+	wait("the replicas converging", func() error { return converged(c.t, c.members(), c.shardsWanted()) })
+}
+
+// waitWell waits until all members that stay are ready, and starts those that end by themselves.
 func (c *chaos) waitWell() {
 	c.t.Helper()
 	eventually(c.t, 90*time.Second, "all nodes being ready", func() error {
 		c.revive()
 		var err error
 		for _, n := range c.members() {
-			if why := ready(n); why != nil {
+			if why := ready(n); why != nil && (n != c.guest || !c.leaving) {
 				err = errors.Join(err, fmt.Errorf("%s: %w", n.id, why))
 			}
 		}

@@ -17,7 +17,7 @@ func TestRandomDamage(t *testing.T) {
 	}
 	seed := chaosSeed(t)
 	c := &chaos{
-		cluster: startCluster(t, settings{shards: chaosShards(seed), raft: map[string]string{"snapshot_bytes": "256KiB", "trailing_bytes": "64KiB"}}),
+		cluster: startCluster(t, settings{shards: chaosShards(seed, 3), raft: map[string]string{"snapshot_bytes": "256KiB", "trailing_bytes": "64KiB"}}),
 		rng:     rand.New(rand.NewPCG(seed, 0)), busy: map[*node]bool{},
 	}
 	c.load = startLoad(t, bases(c.nodes), loadOptions{

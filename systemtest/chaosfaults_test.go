@@ -25,9 +25,13 @@ func (c *chaos) kinds(wanted string) []chaosKind {
 		{name: "clock of a minority", begin: func() func() { return c.wrongClocks((len(c.members()) - 1) / 2) }},
 		{name: "clock of a majority", begin: func() func() { return c.wrongClocks(len(c.members())/2 + 1) }, alone: true},
 		{name: "join and leave", begin: c.joinOne},
+		{name: "split", begin: c.splitOne},
+		{name: "broken minority", begin: c.breakMinority, alone: true},
+		{name: "lost node", begin: c.loseOne, alone: true},
 	}
 	if c.network != nil {
-		kinds = append(kinds, chaosKind{name: "cut", begin: c.cutSome}, chaosKind{name: "loss and delay", begin: c.loseSome})
+		kinds = append(kinds, chaosKind{name: "cut", begin: c.cutSome}, chaosKind{name: "loss and delay", begin: c.loseSome},
+			chaosKind{name: "one link", begin: c.cutOneLink, alone: true})
 	}
 	if len(c.disks) > 0 {
 		kinds = append(kinds, chaosKind{name: "full disk", begin: c.fillSome}, chaosKind{name: "power loss", begin: c.powerOffSome})
@@ -70,6 +74,10 @@ func (c *chaos) pauseSome() func() {
 	if len(nodes) == 0 {
 		return nil
 	}
+	return c.pauseAll(nodes)
+}
+
+func (c *chaos) pauseAll(nodes []*node) (resume func()) {
 	for _, n := range nodes {
 		c.pause(n)
 	}
@@ -108,15 +116,16 @@ func (c *chaos) killSome() func() {
 }
 
 // damageOne harms one file of a node that is down. The check after each round waits until it has
-// healed, so a majority is whole.
+// healed, so the other two replicas, which it needs for that, are whole.
 func (c *chaos) damageOne() func() {
 	nodes := c.pick(1)
 	if len(nodes) == 0 {
 		return nil
 	}
 	n := nodes[0]
-	c.kill(n)
-	c.damage(n)
+	if c.kill(n); last(n.data, "groups", "*") != "" { // a guest may have no files yet
+		c.damage(n)
+	}
 	return c.restart(nodes)
 }
 
@@ -221,6 +230,7 @@ func (c *chaos) powerOffSome() func() {
 func (c *chaos) joinOne() func() {
 	if c.guest == nil {
 		c.guest = c.addNode()
+		c.counts.watch(c.guest)
 	}
 	c.run(c.guest)
 	return func() {
@@ -233,8 +243,14 @@ func (c *chaos) joinOne() func() {
 // leave takes the guest out of the cluster, and empties its disk.
 func (c *chaos) leave() error {
 	n := c.guest
-	if err := ready(n); err != nil { // it may not have joined yet
-		return err
+	if c.busy[n] {
+		return errors.New("a fault of it lasts")
+	}
+	if !c.leaving {
+		if err := ready(n); err != nil { // it may not have joined yet
+			return err
+		}
+		c.leaving = true
 	}
 	got, err := sendWithin(c.t.Context(), 10*time.Second, request{
 		method: http.MethodPost, url: c.nodes[c.rng.IntN(3)].base + "/cluster/leave", contentType: "application/json",
@@ -247,6 +263,6 @@ func (c *chaos) leave() error {
 		return errors.New(got.String())
 	}
 	n.process.kill()
-	n.process = nil
+	n.process, c.leaving = nil, false
 	return os.RemoveAll(n.data)
 }

@@ -45,6 +45,7 @@ type node struct {
 type cluster struct {
 	t        testing.TB
 	dir      string
+	logs     string // directory
 	settings settings
 	nodes    []*node
 }
@@ -52,11 +53,27 @@ type cluster struct {
 // newCluster lays out n nodes, n1 and so on, and starts none.
 func newCluster(t testing.TB, n int, s settings) *cluster {
 	t.Helper()
-	c := &cluster{t: t, dir: t.TempDir(), settings: s}
+	c := &cluster{t: t, dir: t.TempDir(), logs: t.ArtifactDir(), settings: s}
 	for range n {
 		c.addNode()
 	}
 	return c
+}
+
+// keepLogs has the logs of nodes that are added from now on outlive a test that fails.
+func (c *cluster) keepLogs(name string) {
+	c.t.Helper()
+	var err error
+	if c.logs, err = os.MkdirTemp("", "headcount-"+name+"-"); err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(func() {
+		if c.t.Failed() {
+			c.t.Logf("the logs are kept in %s", c.logs)
+		} else {
+			os.RemoveAll(c.logs)
+		}
+	})
 }
 
 // startCluster starts three nodes and waits until all are ready.
@@ -81,7 +98,7 @@ func (c *cluster) addNodeAt(host string, first int) *node {
 	n := &node{
 		id: id, http: address(first), base: "http://" + address(first),
 		peer: address(first + 1), gossip: address(first + 2),
-		data: filepath.Join(c.dir, id), log: filepath.Join(c.t.ArtifactDir(), fmt.Sprintf("%s-%d.log", id, first)),
+		data: filepath.Join(c.dir, id), log: filepath.Join(c.logs, fmt.Sprintf("%s-%d.log", id, first)),
 	}
 	c.nodes = append(c.nodes, n)
 	c.t.Cleanup(func() { c.endNode(n) })

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// nodeDiskBytes leaves room for some minutes of a light load. The file takes what is written.
-const nodeDiskBytes = 1 << 30
+// nodeDiskBytes leaves room for the logs and snapshots of all shards. The file takes what is written.
+const nodeDiskBytes = 2 << 30
 
 // disk is a file system of its own for one node, in a file.
 type disk struct{ image, dir string }

@@ -2,8 +2,8 @@
 // this tree, real files, real sockets, a real PostgreSQL, and real faults
 // (SIGKILL, SIGSTOP, a database that goes away, a wiped disk).
 //
-// It knows the command and the HTTP API only. There is nothing to import: all of
-// it is test code.
+// It knows the command, the HTTP API and the failpoints. There is nothing to import:
+// all of it is test code.
 //
 // # How a test decides
 //
@@ -24,6 +24,8 @@
 // operation once. Their histories must be linearizable; an operation of unknown outcome may
 // take effect at any time after its call, or never.
 //
+// TestMatrix and TestChaos also check progress while a fault lasts: see docs/TESTING.md.
+//
 // # Settings
 //
 //	HEADCOUNT_SYSTEMTEST_WRITES  writes in each load with a fault (50000)
@@ -31,12 +33,15 @@
 //	HEADCOUNT_SYSTEMTEST_OUTAGE  how long PostgreSQL is away under 20,000 writes/s; without it 15s under fewer
 //	HEADCOUNT_SYSTEMTEST_CHAOS   how long TestChaos makes faults; without it, one of each kind
 //	HEADCOUNT_SYSTEMTEST_CHAOS_SEED, _KINDS  which faults (1), and of which kinds, such as cut,power (all)
+//	HEADCOUNT_SYSTEMTEST_MATRIX  a regular expression for cases of TestMatrix; without it, six by _CHAOS_SEED
+//	HEADCOUNT_SYSTEMTEST_CLUSTERS how many of them run side by side (3)
 //	HEADCOUNT_SYSTEMTEST_DAMAGES damages to files in TestRandomDamage (4); an hour for 500
 //	HEADCOUNT_SYSTEMTEST_MEMBERS members of the segment that TestWholeLists empties (60000)
 //	HEADCOUNT_SYSTEMTEST_NODES   to which TestGrowAndShrink grows (5)
 //	HEADCOUNT_SYSTEMTEST_ROUNDS  of TestSplitsMovesAndKills (3), which takes _CHAOS_SEED too
 //	HEADCOUNT_SYSTEMTEST_PLANTED 1, or a part of a bug's name: TestPlantedBugs plants it
 //	HEADCOUNT_RACE               1: build the command with the race detector
+//	CI                           if set, a test that lacks namespaces or programs fails
 //
 // Each test has its own cluster on its own loopback ports. Tests with a heavy load
 // run one after the other, since they measure time; those that mostly wait run in

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -30,7 +31,7 @@ func inNamespaces(t *testing.T) (inside bool, err error) {
 	if err := unix.Access("/dev/net/tun", unix.R_OK|unix.W_OK); err != nil {
 		return false, fmt.Errorf("using /dev/net/tun: %w", err)
 	}
-	args := append(slices.Clone(os.Args[1:]), "-test.run=^"+t.Name()+"$", "-test.v=true", "-test.count=1")
+	args := append(slices.Clone(os.Args[1:]), "-test.run=^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$", "-test.v=true", "-test.count=1")
 	again := exec.CommandContext(t.Context(), "/proc/self/exe", args...)
 	again.Env = append(os.Environ(), insideName+"="+headcountPath)
 	again.Stdout, again.Stderr = t.Output(), t.Output()

@@ -2,6 +2,9 @@
 // and cause a fault there. Without the build tag "failpoints", [Reach] is empty and the compiler drops it.
 package failpoint
 
+// SocketVariable names the environment variable with the path of the Unix socket at which a test hears of steps.
+const SocketVariable = "FAILPOINT_SOCKET"
+
 // Step is the moment after one step of an operation, and before the next.
 type Step string
 
