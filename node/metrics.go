@@ -15,6 +15,7 @@ func (n *Node) WriteMetrics(w io.Writer) {
 	metrics.WriteGaugeUint64(w, "headcount_ready", flag(ready))
 	metrics.WriteGaugeUint64(w, "headcount_full_strength", flag(len(n.Weaknesses()) == 0))
 	metrics.WriteCounterUint64(w, "headcount_diverged_total", uint64(n.diverged.Load()))
+	metrics.WriteGaugeUint64(w, "headcount_peer_detours", uint64(len(n.transport.Detours())))
 	n.overlaps.writeMetrics(w)
 	metrics.WriteGaugeUint64(w, "headcount_version", version)
 	metrics.WriteGaugeUint64(w, fmt.Sprintf("headcount_build_info{version=%q,goversion=%q}", n.options.Release, runtime.Version()), 1)

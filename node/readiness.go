@@ -33,7 +33,7 @@ func (n *Node) Warnings() []string {
 	if s := n.document(); s.Birth != nil {
 		warnings = append(warnings, n.clock.problems(s).warnings...)
 	}
-	return warnings
+	return append(warnings, n.detourWarnings()...)
 }
 
 // assess says why this node is not ready, and what else is wrong with its shards.

@@ -34,7 +34,7 @@ func (n *Node) relays() []string {
 func (n *Node) detourWarnings() []string {
 	var warnings []string
 	for id, relay := range n.transport.Detours() {
-		warnings = append(warnings, fmt.Sprintf("node %s reaches node %s only through node %s: check the network between %[1]s and %[2]s", n.options.Self.ID, id, relay))
+		warnings = append(warnings, fmt.Sprintf("it reaches node %s only through node %s: check the network between %s and %[1]s", id, relay, n.options.Self.ID))
 	}
 	slices.Sort(warnings)
 	return warnings

@@ -82,6 +82,7 @@ func (n *Node) report() report {
 	if full := n.memory.full.Load(); full != nil {
 		r.Warnings = append(r.Warnings, full.Reason)
 	}
+	r.Warnings = append(r.Warnings, n.detourWarnings()...)
 	r.ancestry, r.MemoryLimit = n.ancestry(), n.options.MemoryLimit
 	r.Stopping, r.LogTime = n.stopping.Load(), n.logTime()
 	reasons, warnings := n.assess()
