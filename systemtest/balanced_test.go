@@ -1,0 +1,165 @@
+package systemtest
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+const balancedShards = 8
+
+// Five nodes and eight shards are behind deploy/haproxy.cfg. HEADCOUNT_SYSTEMTEST_LINKS says how many
+// of the ten links are cut in turn, those of the cluster group's leader first. Then two nodes are killed.
+func TestBalancedClusterServesThroughFaults(t *testing.T) {
+	installed(t, "haproxy")
+	c := startWired(t, balancedShards)
+	if c == nil {
+		return
+	}
+	base := startBalancer(t, c.nodes)
+	users := usersByShard(t, base)
+
+	links := linksFrom(c.byID(c.waitLed(balancedShards).Cluster.Leader), c.nodes)
+	for _, ends := range links[:min(len(links), numberFrom(t, "HEADCOUNT_SYSTEMTEST_LINKS", 2))] {
+		requests := append(userRequests(base, slices.Concat(users...)), countRequest(base, "local"), countRequest(base, "linearizable"))
+		// Past the balancer too, whose retries would hide that these two fail.
+		for _, n := range ends {
+			requests = append(requests, userRequests(n.base, slices.Concat(users...))...)
+		}
+		wantServed(t, requests, 5*time.Second, func() { c.cutLink(ends[0], ends[1]) }, func() {
+			c.waitDetour(ends[0], ends[1])
+			c.repair()
+		})
+	}
+
+	shards := c.waitLed(balancedShards).Shards
+	a, b := shards[0].Voters[0], shards[0].Voters[1]
+	var spared []string
+	for _, s := range shards {
+		if !slices.Contains(s.Voters, a) || !slices.Contains(s.Voters, b) {
+			spared = append(spared, users[s.Shard]...)
+		}
+	}
+	wantServed(t, userRequests(base, spared), 10*time.Second, func() { c.kill(c.byID(a), c.byID(b)) }, func() {})
+}
+
+// startBalancer runs deploy/haproxy.cfg with a server line for each node.
+func startBalancer(t *testing.T, nodes []*node) string {
+	file, err := os.ReadFile("../deploy/haproxy.cfg")
+	if err != nil {
+		t.Fatal(err)
+	}
+	address := loopback(freePorts(t, 1))
+	config, _, _ := strings.Cut(string(file), "    server n1 ")
+	config = strings.NewReplacer("bind :8000", "bind "+address, "maxconn 16000", "maxconn 200", " resolvers docker resolve-prefer ipv4", "").Replace(config)
+	for _, n := range nodes {
+		config += fmt.Sprintf("    server %s %s\n", n.id, n.http)
+	}
+	return startProxy(t, "haproxy", address, config, "-db", "-f")
+}
+
+// linksFrom lists all pairs of nodes, beginning with those that include first.
+func linksFrom(first *node, nodes []*node) (links [][2]*node) {
+	at := slices.Index(nodes, first)
+	nodes = slices.Concat(nodes[at:], nodes[:at])
+	for i, a := range nodes {
+		for _, b := range nodes[i+1:] {
+			links = append(links, [2]*node{a, b})
+		}
+	}
+	return links
+}
+
+// usersByShard writes users until every shard has some. A write's version names its shard.
+func usersByShard(t *testing.T, base string) [][]string {
+	users := make([][]string, balancedShards)
+	for i := 0; slices.ContainsFunc(users, func(of []string) bool { return len(of) < 4 }); i++ {
+		id, shard := fmt.Sprint("u", i), 0
+		got, err := send(t.Context(), writeRequest(base, id))
+		if err == nil {
+			_, err = fmt.Sscanf(got.header.Get("Headcount-Version"), "%d:", &shard)
+		}
+		if err != nil {
+			t.Fatalf("writing %s: %v, %v", id, got, err)
+		}
+		users[shard] = append(users[shard], id)
+	}
+	return users
+}
+
+func writeRequest(base, id string) request {
+	return request{method: http.MethodPost, url: base + "/users", body: fmt.Appendf(nil, `{"ID":%q,"segment":"s%d"}`, id, rand.IntN(100))}
+}
+
+// userRequests makes writes and both kinds of lookup, each for any of the users.
+func userRequests(base string, users []string) []func() request {
+	user := func() string { return users[rand.IntN(len(users))] }
+	return []func() request{
+		func() request { return writeRequest(base, user()) },
+		func() request { return request{method: http.MethodGet, url: userURL(base, user())} },
+		func() request {
+			return request{method: http.MethodGet, url: userURL(base, user()) + "?consistency=linearizable"}
+		},
+	}
+}
+
+func countRequest(base, consistency string) func() request {
+	return func() request {
+		return request{method: http.MethodGet, url: base + "/segments/count?consistency=" + consistency}
+	}
+}
+
+// wantServed causes a fault under load. No request may fail that is sent from grace after it until
+// finish has returned, which is called five seconds later at the earliest.
+func wantServed(t *testing.T, requests []func() request, grace time.Duration, fault, finish func()) {
+	t.Helper()
+	var strict atomic.Bool
+	var early, excused, served atomic.Int64
+	var clients sync.WaitGroup
+	running, stop := context.WithCancel(t.Context())
+	defer clients.Wait()
+	defer stop()
+	for _, next := range slices.Repeat(requests, 2) {
+		clients.Go(func() {
+			for ; running.Err() == nil; time.Sleep(20 * time.Millisecond) {
+				r, counts := next(), strict.Load()
+				got, err := send(t.Context(), r)
+				switch failed := err != nil || got.status >= 300; {
+				case failed && counts:
+					t.Errorf("%s %s: %v, %v", r.method, r.url, got, err)
+					return
+				case failed:
+					excused.Add(1)
+				case counts:
+					served.Add(1)
+				default:
+					early.Add(1)
+				}
+			}
+		})
+	}
+	awaitSome := func(replies *atomic.Int64) {
+		eventually(t, 20*time.Second, "requests being served", func() error {
+			if n := replies.Load(); n < 200 {
+				return fmt.Errorf("only %d were", n)
+			}
+			return nil
+		})
+	}
+	awaitSome(&early)
+	fault()
+	time.Sleep(scaled(grace))
+	strict.Store(true)
+	time.Sleep(5 * time.Second)
+	awaitSome(&served)
+	finish()
+	t.Logf("%d requests failed in the first %v, and %d were served after that", excused.Load(), grace, served.Load())
+}
