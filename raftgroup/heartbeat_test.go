@@ -95,3 +95,18 @@ func newHeartbeat(term uint64) *raft.AppendEntriesRequest {
 		Term:      term,
 	}
 }
+
+func TestHeartbeatsChangeTheTermOnlyInTheMainLoop(t *testing.T) {
+	s, h := startScripted(t, LogInWAL), seeded().then(seedIndex, 20)
+	s.machine.mu.Lock() // the main loop waits for the restore
+	sent := make(chan error, 1)
+	go func() { sent <- s.sendSnapshot(h.snapshot(20)) }()
+	eventually(t, "the snapshot to be stored", func() bool { return s.snapshots.newest.Load() == 20 })
+	err := s.leader.NetworkTransport.AppendEntries("n2", "n2", newHeartbeat(9), new(raft.AppendEntriesResponse))
+	if err != nil || s.Term() != h.term() {
+		t.Errorf("the term is %d while the main loop is busy: %v", s.Term(), err)
+	}
+	s.machine.mu.Unlock()
+	must(t, <-sent)
+	eventually(t, "the new term", func() bool { return s.Term() == 9 })
+}

@@ -207,3 +207,19 @@ func TestReadersShareTheRate(t *testing.T) {
 		})
 	}
 }
+
+func TestAQuietGroupSendsNoAppends(t *testing.T) {
+	t.Parallel()
+	g := startSeeded(t, "n1", "n2")
+	lastConfirmed := func() *quietFollower {
+		q := &g.awaitLeader().store.quiet
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		return q.followers[raft.ServerID(g.all[1].options.Node)]
+	}
+	eventually(t, "a second without appends", func() bool {
+		before := lastConfirmed()
+		time.Sleep(time.Second)
+		return before != nil && before == lastConfirmed()
+	})
+}

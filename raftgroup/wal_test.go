@@ -189,3 +189,39 @@ func TestATornAppendTakesNothingAlong(t *testing.T) {
 		}
 	}
 }
+
+func TestWhatIsCutOffTheLastSegmentIsGone(t *testing.T) {
+	s := openTestStore(t, t.TempDir(), LogInWAL)
+	defer closeStore(t, s)
+	appendEntries(t, s, 1, 5)
+	must(t, s.DeleteRange(1, 3))
+	if err := s.GetLog(3, new(raft.Log)); !errors.Is(err, raft.ErrLogNotFound) {
+		t.Errorf("entry 3: %v", err)
+	}
+}
+
+func TestWALGoesOnAfterAKillBetweenTwoSegments(t *testing.T) {
+	const size = 8 << 10
+	dir, killed := t.TempDir(), t.TempDir()
+	w := openTestWAL(t, dir, dir, size)
+	must(t, os.CopyFS(killed, os.DirFS(dir))) // its notes know of one segment, which is not sealed
+	must(t, errors.Join(w.StoreLogs([]*raft.Log{{Index: 1, Data: make([]byte, size)}}), w.StoreLogs(commands(2, 2)), w.close()))
+	must(t, os.Rename(segmentsIn(dir)[0], segmentsIn(killed)[0]))
+	w = openTestWAL(t, killed, killed, size)
+	must(t, errors.Join(w.StoreLogs(commands(2, 2)), w.GetLog(1, new(raft.Log)), w.close()))
+}
+
+func TestSegmentsAreDeletedInTheBackground(t *testing.T) {
+	const size = 8 << 10
+	dir := t.TempDir()
+	w := openTestWAL(t, dir, dir, size)
+	must(t, errors.Join(w.StoreLogs([]*raft.Log{{Index: 1, Data: make([]byte, size)}}), w.StoreLogs(commands(2, 2))))
+	w.files.deleting.turn.Lock() // as an earlier deletion does
+	must(t, errors.Join(w.DeleteRange(1, 1), w.StoreLogs(commands(3, 3))))
+	during := len(segmentsIn(dir))
+	w.files.deleting.turn.Unlock()
+	must(t, w.close())
+	if after := len(segmentsIn(dir)); during != 2 || after != 1 {
+		t.Errorf("%d segments while deletions wait, and %d afterwards", during, after)
+	}
+}
