@@ -185,7 +185,8 @@ postgres:
   # Memberships that wait for PostgreSQL, per shard: some 30 bytes each. When an outage
   # has filled this, writes are answered with 503 and Retry-After. Each node needs
   # 5 × (outbox_bytes_max + window_bytes_max) of disk for each of cluster.shards, as both
-  # are also in snapshots and in the log. The halves of a split share both limits.
+  # are also in snapshots and in the log. The halves of a split share both limits,
+  # and the parent keeps room for what it held.
   outbox_bytes_max: 4GiB
 
   # Memberships that are kept although PostgreSQL has them, per shard: up to this size

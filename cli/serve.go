@@ -163,6 +163,7 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 		})
 	})
 	logger.Info("serving", "http", self.HTTP, "peer", self.Peer, "gossip", self.Gossip, "data", self.Data, "pid", os.Getpid())
+	context.AfterFunc(ctx, n.Retire)
 	return serveHTTP(ctx, interrupted, server, ports.HTTP(web), c.HTTP.StopDelay, logger)
 }
 

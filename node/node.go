@@ -44,12 +44,14 @@ type Node struct {
 	core         atomic.Pointer[core] // nil until the cluster is created
 	renewing     sync.Mutex           // of core
 	told         wakeup               // another node has sent a later document
-	wasReady     atomic.Bool          // when it was last assessed
-	caughtUp     atomic.Bool          // it has had the counts of all shards
+	wasReady     atomic.Bool          // see [readinessView]
+	hasServed    atomic.Bool
+	caughtUp     atomic.Bool // it has had the counts of all shards
 	schedule     atomic.Pointer[Schedule]
 	diverged     atomic.Int64           // replicas seen with another digest at the same index
 	outside      atomic.Pointer[string] // why this node is in no cluster yet
 	removed      atomic.Bool            // the others said so; this node's own log may never tell
+	retiring     atomic.Bool
 	stopping     atomic.Bool
 	rounds       rounds
 	overlaps     overlaps
@@ -280,6 +282,9 @@ func (n *Node) handOver(groups ...*raftgroup.Group) {
 		}
 	}
 }
+
+// Retire tells the other nodes that this one is about to stop, so that they do not count on it: see [Node.Weaknesses].
+func (n *Node) Retire() { n.retiring.Store(true) }
 
 // Close stops the node and waits for everything it started.
 func (n *Node) Close() error {

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -49,9 +48,15 @@ type peers struct {
 type heardReport struct {
 	report
 	at      time.Time
-	asked   time.Time              // it was made after this
+	reply   askedGroups
 	before  map[string]groupReport // of the report before it
 	commits map[string]uint64      // by group: this node's commit index when the report came
+}
+
+// askedGroups are those of the last report that this node has asked for. Of any other it cannot tell the age.
+type askedGroups struct {
+	asked  time.Time
+	groups map[string]groupReport
 }
 
 // movedNode is a node that told this one directly that it has another address. The cluster's
@@ -225,10 +230,14 @@ func (p *peers) note(r report, asked time.Time) {
 	}
 	commits := p.commits()
 	p.mu.Lock()
-	if last := p.mu.reports[r.Node]; r.Stopping {
+	last := p.mu.reports[r.Node]
+	if asked.After(last.reply.asked) {
+		last.reply = askedGroups{asked, r.Groups}
+	}
+	if r.Stopping {
 		delete(p.mu.reports, r.Node)
 	} else {
-		p.mu.reports[r.Node] = heardReport{report: r, at: time.Now(), asked: cmp.Or(asked, last.asked), before: last.Groups, commits: commits}
+		p.mu.reports[r.Node] = heardReport{report: r, at: time.Now(), reply: last.reply, before: last.Groups, commits: commits}
 	}
 	p.mu.Unlock()
 	p.heard(r)
@@ -253,11 +262,11 @@ func (p *peers) latest(id string) (report, bool) {
 func (p *peers) group(id, name string) (_ groupReport, asked time.Time, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r := p.mu.reports[id]
-	if time.Since(r.at) >= reportFreshFor {
+	r := p.mu.reports[id].reply
+	if time.Since(r.asked) >= reportFreshFor {
 		return groupReport{}, asked, false
 	}
-	g, ok := r.Groups[name]
+	g, ok := r.groups[name]
 	return g, r.asked, ok
 }
 

@@ -44,13 +44,14 @@ func TestProgressNeverClaimsWhatIsNotApplied(t *testing.T) {
 func hold(t *testing.T, r *replica) (release func()) {
 	held, released := make(chan struct{}), make(chan struct{})
 	r.machine.OnSplit(func(child uint32, build func() *fsm.Machine) {
+		r.halving.Store(r.group.IsLeader()) // even a split does not excuse a leader
 		close(held)
 		<-released
 		r.adopt(child, build)
 	})
 	release = sync.OnceFunc(func() { close(released) })
 	t.Cleanup(release)
-	if err := r.node.Split(2); err != nil {
+	if err := r.node.Split(4); err != nil { // from three, which moves no preferred leader
 		t.Fatal(err)
 	}
 	<-held
@@ -58,7 +59,7 @@ func hold(t *testing.T, r *replica) (release func()) {
 }
 
 func TestAStalledReplicaIsNamedStopsAnsweringAndIsReplaced(t *testing.T) {
-	c := startPlaced(t, 3, 1)
+	c := startPlaced(t, 3, 3)
 	n, leader := c.nodes["n3"], c.nodes["n1"]
 	stalled := n.core.Load().shards[0].replica.Load()
 	release := hold(t, stalled)
@@ -73,6 +74,9 @@ func TestAStalledReplicaIsNamedStopsAnsweringAndIsReplaced(t *testing.T) {
 		}
 		return count == 100
 	}, func() any { return n.Warnings() })
+	if ready, why := n.Ready(); !ready {
+		t.Errorf("it counts right, and is not ready: %q", why)
+	}
 	if got := leader.Weaknesses(); !slices.ContainsFunc(got, func(w string) bool { return strings.Contains(w, "shard 0") && strings.Contains(w, "n3") }) {
 		t.Errorf("the others do not name it: %q", got)
 	}
@@ -85,7 +89,7 @@ func TestAStalledReplicaIsNamedStopsAnsweringAndIsReplaced(t *testing.T) {
 }
 
 func TestAStalledLeaderHandsOver(t *testing.T) {
-	c := startPlaced(t, 3, 1)
+	c := startPlaced(t, 3, 3)
 	stalled := c.nodes["n1"].core.Load().shards[0].replica.Load()
 	hold(t, stalled)
 	eventually(t, "another leads", func() bool { return !stalled.group.IsLeader() }, func() any { return nil })
@@ -93,4 +97,23 @@ func TestAStalledLeaderHandsOver(t *testing.T) {
 		t.Error("it led until it was given up")
 	}
 	c.upload(c.nodes["n2"], "s", 100)
+}
+
+func TestAMachineThatStaysLockedEndsTheProcess(t *testing.T) {
+	t.Parallel()
+	c, ended := newTestCluster(t, 1, 1), make(chan error, 1)
+	n, gossip, err := c.open(c.addresses[0], "", c.dir, func(err error) { ended <- err })
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.nodes["n1"], c.gossips["n1"] = n, gossip
+	c.awaitReady()
+	c.upload(n, "s", 1)
+	n.core.Load().shards[0].replica.Load().machine.Counts(0, func(string, int64) {
+		n.Submit(put("ann", "s", nextWeek), func(fsm.Status, ShardIndex, error) {}) // waits for this reader, and all others for it
+		eventually(t, "the process ends", func() bool { return len(ended) > 0 }, func() any { return nil })
+	})
+	if err := <-ended; !strings.Contains(err.Error(), "shard 0: its replica hangs") {
+		t.Error(err)
+	}
 }

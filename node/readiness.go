@@ -46,7 +46,7 @@ func (n *Node) assess() (reasons, warnings []string) {
 		return []string{"not in a cluster yet: " + n.whyNot()}, nil
 	}
 	missing := slices.DeleteFunc(c.document.NodeIDs(), n.peers.alive)
-	view := readinessView{wasReady: n.wasReady.Load(), inMinority: 2*len(missing) > len(c.document.Nodes)}
+	view := readinessView{wasReady: n.wasReady.Load(), hasServed: n.hasServed.Load(), inMinority: 2*len(missing) > len(c.document.Nodes)}
 	for _, s := range c.established() {
 		view.shards = append(view.shards, s.view(c.placed[s.number], missing))
 	}
@@ -59,6 +59,7 @@ func (n *Node) assess() (reasons, warnings []string) {
 		reasons = append(reasons, err.Error())
 	}
 	n.wasReady.Store(len(reasons) == 0)
+	n.hasServed.Store(len(reasons) == 0 || view.hasServed && c.damaged() == nil)
 	return reasons, warnings
 }
 
@@ -81,7 +82,8 @@ func (n *Node) ownReasons() (reasons []string) {
 
 // readinessView is what a node knows of its shards at one moment.
 type readinessView struct {
-	wasReady   bool
+	wasReady   bool // when it was last assessed
+	hasServed  bool // it has been ready since it started, and since its last damage
 	inMinority bool // the nodes that it does not hear may be a working cluster
 	shards     []shardView
 }
@@ -101,7 +103,7 @@ func (s *shard) view(placed cluster.Shard, missing []string) shardView {
 	v := shardView{
 		stale: s.age() > ageMax || s.mirror.tooOld.Load() || !s.node.caughtUp.Load() && s.counts() == nil,
 		led:   s.health.isLed(),
-		down:  without > loadingMax || without > ageMax && lostMajority(int(s.number), placed, missing) != "",
+		down:  s.health.unledFor() > loadingMax || without > ageMax && lostMajority(int(s.number), placed, missing) != "",
 	}
 	v.leaderless = v.stale && without > leaderlessMax
 	switch r := s.replica.Load(); {
@@ -135,9 +137,9 @@ func (v readinessView) judge() (reasons, warnings []string) {
 		case s.leaderless:
 			problem, tolerated = "has no leader: it takes no writes, and its counts stand still", isUseful && (v.wasReady || s.down)
 		case s.stale:
-			problem, tolerated = "has no leader that has settled, or is catching up", isUseful && v.wasReady
+			problem, tolerated = "has no leader that has settled, or is catching up", isUseful && (v.wasReady || s.down)
 		case s.unfit != "":
-			problem, tolerated = s.unfit, v.wasReady
+			problem, tolerated = s.unfit, v.hasServed
 		default:
 			continue
 		}

@@ -1,6 +1,9 @@
 package node
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 func TestANodeIsReadyUnlessAnotherMayServeBetter(t *testing.T) {
 	well, lost := shardView{led: true}, shardView{stale: true, leaderless: true}
@@ -19,7 +22,7 @@ func TestANodeIsReadyUnlessAnotherMayServeBetter(t *testing.T) {
 		"it starts together with a shard":      {readinessView{shards: []shardView{well, lost}}, 1, 0},
 		"it starts while a shard is down":      {readinessView{shards: []shardView{well, long}}, 0, 1},
 		"it starts, and its replica is behind": {readinessView{shards: []shardView{{led: true, unfit: "lags"}}}, 1, 0},
-		"a mirror answers for a replica":       {readinessView{wasReady: true, shards: []shardView{{led: true, unfit: "lags"}}}, 0, 1},
+		"a mirror answers for a replica":       {readinessView{hasServed: true, shards: []shardView{{led: true, unfit: "lags"}}}, 0, 1},
 		"the only shard takes long to split":   {readinessView{wasReady: true, shards: []shardView{{stale: true}}}, 0, 1},
 		"its counts may be wrong":              {readinessView{wasReady: true, shards: []shardView{well, {wrong: "differs"}}}, 1, 0},
 	} {
@@ -27,4 +30,11 @@ func TestANodeIsReadyUnlessAnotherMayServeBetter(t *testing.T) {
 			t.Errorf("%s: reasons %q, warnings %q; want %d and %d", name, reasons, warnings, test.reasons, test.warnings)
 		}
 	}
+}
+
+func TestANodeThatIsAboutToStopIsAWeakness(t *testing.T) {
+	c := startPlaced(t, 3, 1)
+	c.nodes["n2"].Retire()
+	n := c.nodes["n1"]
+	eventually(t, "the others know", func() bool { return slices.Contains(n.Weaknesses(), "node n2 is not ready: it is stopping") }, func() any { return n.Weaknesses() })
 }

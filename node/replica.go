@@ -63,6 +63,7 @@ func (r *replica) run(ctx context.Context) {
 	parts.Go(r.spoolOutbox)
 	parts.Go(r.judgeDigests)
 	parts.Go(r.watchProgress)
+	parts.Go(r.watchLock)
 	parts.Go(r.tidyAfterSplits)
 	parts.Go(func() { r.node.rememberGroup(r.ctx, r.group) })
 	r.group.Run(r.ctx, r.lead)

@@ -9,8 +9,8 @@ import (
 )
 
 // report is what a node says of itself to the others, twice a second. It is for
-// status pages and for knowing who is alive and caught up; no decision about data
-// rests on it alone.
+// status pages, for knowing who is alive and caught up ([progress]), and for spreading the document.
+// What is committed never rests on it.
 type report struct {
 	clockReport
 	ancestry
@@ -87,6 +87,9 @@ func (n *Node) report() report {
 	r.Stopping, r.LogTime = n.stopping.Load(), n.logTime()
 	reasons, warnings := n.assess()
 	r.NotReady, r.Warnings = reasons, append(r.Warnings, warnings...)
+	if n.retiring.Load() {
+		r.NotReady = append(r.NotReady, "it is stopping")
+	}
 	r.Groups[n.group.Name()] = reportGroup(n.group)
 	if c := n.core.Load(); c != nil {
 		for _, replica := range c.replicas() {

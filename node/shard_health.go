@@ -13,11 +13,14 @@ import (
 // that is behind. It counts checks, one per reportEvery, so that a pause of this process adds nothing.
 type shardHealth struct {
 	led        atomic.Int64 // checks in a row that found a leader which is caught up
+	unled      atomic.Int64 // that did not
 	leaderless atomic.Int64 // that found no leader at all
 }
 
 // isLed reports whether the shard has worked for long enough that a healthy node has caught up.
 func (h *shardHealth) isLed() bool { return time.Duration(h.led.Load())*reportEvery > behindMax }
+
+func (h *shardHealth) unledFor() time.Duration { return time.Duration(h.unled.Load()) * reportEvery }
 
 func (h *shardHealth) leaderlessFor() time.Duration {
 	return time.Duration(h.leaderless.Load()) * reportEvery
@@ -40,6 +43,7 @@ func (n *Node) watchShards(ctx context.Context) {
 		for number, s := range c.shards {
 			exists, current := s.leadership()
 			count(&s.health.led, current)
+			count(&s.health.unled, !current)
 			count(&s.health.leaderless, !exists && number < len(c.established()))
 		}
 	})
@@ -55,7 +59,7 @@ func (s *shard) leadership() (exists, current bool) {
 		id, _ := r.group.Leader()
 		exists = exists || id != ""
 	}
-	return exists, leader.isCurrent()
+	return exists || s.mirror.leader.Load().id != "" && s.age() <= behindMax, leader.isCurrent()
 }
 
 // leaderReport returns what another node that leads a shard has reported lately, and when it was asked.

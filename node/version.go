@@ -16,6 +16,9 @@ import (
 // kindIdentify and tunnels need no version: a node that lacks them refuses, and the asker does without.
 const version = 4
 
+// versionHealing is the first one whose leaders take the vote of a damaged replica.
+const versionHealing = 2
+
 // versionLists is the first one whose nodes empty and replace segments, and suppress users.
 const versionLists = 3
 
