@@ -121,7 +121,13 @@ func (r *trial) fill(segment string, users int) {
 		r.t.Fatal(err)
 	}
 	eventually(r.t, time.Minute, "filling "+segment, func() error {
-		return wantReply(http.MethodPost, r.nodes[0].base+"/users", string(body), http.StatusOK, "", "Content-Type: application/json")
+		got, err := sendWithin(r.t.Context(), time.Minute, request{
+			method: http.MethodPost, url: r.nodes[0].base + "/users", contentType: "application/json", body: body,
+		})
+		if err == nil && got.status != http.StatusOK {
+			err = errors.New(got.String())
+		}
+		return err
 	})
 }
 
