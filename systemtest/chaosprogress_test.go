@@ -104,7 +104,7 @@ func (c *chaos) loseOne() func() {
 	replaceAfter("2s")
 	c.kill(lost...)
 	c.wantProgress(healthy, nil)
-	waitConverging(c.t, "the replicas of "+lost[0].id+" moving", func() error { return converged(c.t, healthy, c.shardsWanted()) })
+	waitPlaced(c.t, healthy, c.shardsWanted())
 	replaceAfter("10m")
 	return c.restart(lost)
 }
