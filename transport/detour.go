@@ -19,6 +19,7 @@ const (
 	probeTimeout    = time.Second
 	surveyPause     = time.Second
 	relaysPerSurvey = 3
+	probesToLeave   = 2 // missed in a row, since leaving a relay aborts the snapshots that it carries
 	probesToReturn  = 3 // direct ones in a row, so that a flapping link stays unused
 )
 
@@ -117,7 +118,7 @@ func (t *Transport) watch(node string, l *link) {
 // started or resumed would be taken for one behind a cut link.
 func (t *Transport) survey(node, current string) (relay string, direct bool) {
 	var took time.Duration
-	if current != "" {
+	for missed := 0; current != "" && relay == "" && missed < probesToLeave; missed++ {
 		relay, took = t.quickest(node, []string{current})
 	}
 	if relay == "" {
