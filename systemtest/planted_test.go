@@ -102,6 +102,36 @@ var plantedBugs = []plantedBug{
 		file: "fsm/apply.go", old: "&& u.record.Op.hasUser() {", new: "&& u.record.Op == OpErase {",
 		test: "./fsm -run TestSplitShardsAddUp",
 	},
+	{
+		name: "a stalled replica looks fresh",
+		file: "node/progress.go", old: "p.ahead[0].index <= applied {", new: "p.ahead[0].index <= applied+1<<20 {",
+		test: "./node -run TestAStalledReplica",
+	},
+	{
+		name: "a stalled leader keeps leading",
+		file: "node/stall.go", old: "n.handOver(r.group)", new: "n.handOver()",
+		test: "./node -run TestAStalledLeader",
+	},
+	{
+		name: "a replica goes although its successor is dead",
+		file: "node/reconcile.go", old: " || !r.successorsFollow()", new: "",
+		test: "./node -run TestAReplicaStaysUntil",
+	},
+	{
+		name: "shards wait for the cluster group",
+		file: "node/core.go", old: "state := n.document();", new: "state := n.cluster.State();",
+		test: "./node -run TestShardsOpenWithout",
+	},
+	{
+		name: "the document does not spread",
+		file: "node/peers.go", old: "mine.Document = document", new: "",
+		test: "./node -run TestTheDocumentSpreads",
+	},
+	{
+		name: "a half replaced segment is counted",
+		file: "node/sum.go", old: "max(one, other), titles)", new: "max(one, other), nil)",
+		test: "./node -run TestAStuckReplacement",
+	},
 }
 
 // TestPlantedBugs plants each bug in a copy of the source, and wants the test that is named there
