@@ -56,7 +56,7 @@ test: deps ## vet, unit tests, model tests and system tests with real processes
 	$(OPTIONAL)@scripts/deps.sh etcd
 	$(GO) vet ./...
 	$(GO) test -timeout 20m $(UNIT)
-	$(GO) test -count=1 -timeout 40m ./systemtest
+	$(GO) test -count=1 -timeout 60m ./systemtest
 
 race: deps ## the tests under the race detector (RACE=short: fewer faults)
 	@scripts/deps.sh compiler

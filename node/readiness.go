@@ -51,6 +51,9 @@ func (n *Node) assess() (reasons, warnings []string) {
 		view.shards = append(view.shards, s.view(c.placed[s.number], missing))
 	}
 	reasons, warnings = view.judge()
+	if nodes := len(c.document.Nodes); view.inMinority && len(reasons) > 0 {
+		reasons = append(reasons, fmt.Sprintf("this node hears only %d of %d nodes, itself included, and may be cut off", nodes-len(missing), nodes))
+	}
 	reasons = append(n.ownReasons(), reasons...)
 	if len(reasons) == 0 && !slices.Contains(n.group.Voters(), n.options.Self.ID) {
 		reasons = append(reasons, "this node has no vote yet in group "+n.group.Name())

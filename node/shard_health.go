@@ -83,5 +83,5 @@ func (s *shard) checkUp() error {
 	if exists, _ := s.leadership(); exists {
 		return nil
 	}
-	return &NotApplied{Reason: fmt.Sprintf("shard %d has had no leader for %v: /cluster says which nodes to start", s.number, down), RetryAfter: time.Second}
+	return &NotApplied{Reason: fmt.Sprintf("shard %d has had no leader for at least %v: /cluster says which nodes to start", s.number, down), RetryAfter: time.Second}
 }

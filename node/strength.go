@@ -30,7 +30,7 @@ func (n *Node) Weaknesses() []string {
 func weaknesses(document *cluster.State, reports map[string]report) (found []string) {
 	for _, id := range document.NodeIDs() {
 		if r, heard := reports[id]; !heard {
-			found = append(found, fmt.Sprintf("node %s does not answer: start it, or let it leave", id))
+			found = append(found, fmt.Sprintf("node %s does not answer", id))
 		} else if len(r.NotReady) > 0 {
 			found = append(found, fmt.Sprintf("node %s is not ready: %s", id, r.NotReady[0]))
 		}

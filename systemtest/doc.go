@@ -37,6 +37,7 @@
 //	HEADCOUNT_SYSTEMTEST_CLUSTERS how many of them run side by side (3)
 //	HEADCOUNT_SYSTEMTEST_DAMAGES damages to files in TestRandomDamage (4); an hour for 500
 //	HEADCOUNT_SYSTEMTEST_MEMBERS members of the segment that TestWholeLists empties (60000)
+//	HEADCOUNT_SYSTEMTEST_LINKS   how many of the ten links are cut in turn behind HAProxy (2)
 //	HEADCOUNT_SYSTEMTEST_NODES   to which TestGrowAndShrink grows (5)
 //	HEADCOUNT_SYSTEMTEST_ROUNDS  of TestSplitsMovesAndKills (3), which takes _CHAOS_SEED too
 //	HEADCOUNT_SYSTEMTEST_PLANTED 1, or a part of a bug's name: TestPlantedBugs plants it

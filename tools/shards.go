@@ -15,6 +15,10 @@ func writeShards(out io.Writer, shards []client.ShardStatus) {
 	table(out, head, func(row func(...any)) {
 		for _, s := range shards {
 			leader := leaderOf(s)
+			if s.Leader == "" && leader.Index == 0 { // zeros would look like lost data
+				row(s.Shard, orNone(s.Leader), "-", "-", "-", "-", lags(s), digests(s.Replicas), "-", "-")
+				continue
+			}
 			row(s.Shard, orNone(s.Leader), s.Term, leader.Index, leader.Memberships, leader.Segments,
 				lags(s), digests(s.Replicas), timeOrNever(s.Watermark), s.OutboxRows)
 		}

@@ -104,3 +104,12 @@ func TestStatusEndsInTime(t *testing.T) {
 		t.Error("a node that says nothing has a status")
 	}
 }
+
+// A replica that has restarted applies nothing until its shard has a leader.
+func TestStatusShowsNoZerosForWhatIsNotKnown(t *testing.T) {
+	server := clienttest.New(t)
+	server.SetCluster(client.ClusterStatus{Cluster: client.ClusterSettings{Shards: 1}, Shards: []client.ShardStatus{{Replicas: []client.ReplicaStatus{{Node: "n3", Role: "candidate"}}}}})
+	if got := strings.Join(strings.Fields(status(t, server)), " "); !strings.Contains(got, "NOBODY - - - - n3") {
+		t.Error(got)
+	}
+}
