@@ -80,6 +80,7 @@
 //	  a stream waits for a frozen peer for hours or more   stream.go
 //	  a dead stream in the pool costs a request            stream.go
 //	  a voter refuses a candidate that it does not know    votes.go
+//	  a voter that is being removed blocks elections       removal.go
 //	  a transfer to a silent voter holds up writes         transfer.go
 //	  a late TimeoutNow deposes the leader                 transfer.go
 //	hashicorp/raft-wal v0.4.2

@@ -1,6 +1,7 @@
 package raftgroup
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -64,6 +65,18 @@ func TestAFailedSnapshotLeavesATrueLog(t *testing.T) {
 	eventually(t, "the conflicting entries to go", func() bool { return s.LastIndex() == 14 })
 	s.mustAppend(h, 14, 30, 30)
 	s.awaitState(h, 30)
+}
+
+// The snapshot is on disk then, but the machine does not have its entries.
+func TestASnapshotThatIsNotRestoredCoversNothing(t *testing.T) {
+	s, h := startScripted(t, LogInWAL), seeded().then(seedIndex, 20)
+	request, _ := h.snapshot(15)
+	if s.sendSnapshot(request, bytes.NewReader(bytes.Repeat([]byte{'x'}, int(request.Size)))) == nil {
+		t.Fatal("a snapshot that the machine cannot read is accepted")
+	}
+	if s.append(h, 15, 15, 15) {
+		t.Error("the replica confirms an entry that it lacks")
+	}
 }
 
 func TestARestartDropsTheLogThatASnapshotReplaced(t *testing.T) {

@@ -140,8 +140,14 @@ func TestADeposedLeaderEndsItsSnapshot(t *testing.T) {
 
 func TestAVoteIsNotLostOnADeadStream(t *testing.T) {
 	s := startScripted(t, LogInWAL)
-	for range 2 {
-		must(t, s.leader.RequestVote("n2", "n2", &raft.RequestVoteRequest{RPCHeader: headerOf("n1")}, new(raft.RequestVoteResponse)))
+	vote := func() error {
+		return s.leader.RequestVote("n2", "n2", &raft.RequestVoteRequest{RPCHeader: headerOf("n1")}, new(raft.RequestVoteResponse))
+	}
+	preVote := func() error {
+		return s.leader.RequestPreVote("n2", "n2", &raft.RequestPreVoteRequest{RPCHeader: headerOf("n1"), Term: 1}, new(raft.RequestPreVoteResponse))
+	}
+	for _, request := range []func() error{vote, vote, preVote} {
+		must(t, request())
 		s.end()
 		<-s.ended
 		must(t, s.Close())

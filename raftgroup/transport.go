@@ -91,6 +91,9 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 	if isHeartbeat(args) {
 		return t.sendHeartbeat(id, target, args, resp)
 	}
+	if err := t.awaitRemoval(id, args); err != nil {
+		return err
+	}
 	args.LeaderCommitIndex = t.store.writes.durable(min(args.LeaderCommitIndex, args.PrevLogEntry+uint64(len(args.Entries))))
 	if t.store.quiet.hold(t.stopped, id, args, pulseEvery(t.heartbeatTimeout)) {
 		*resp = raft.AppendEntriesResponse{Term: args.Term, LastLog: args.PrevLogEntry, Success: true}

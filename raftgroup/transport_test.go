@@ -73,6 +73,17 @@ func TestReplicationWaitsForFollowerThatIsDown(t *testing.T) {
 	}
 }
 
+func TestADeposedLeaderStopsRepeatingItsRequests(t *testing.T) {
+	g := startSeeded(t, "n1")
+	leader := g.all[0]
+	outdated := &raft.AppendEntriesRequest{Term: leader.Term() - 1, PrevLogEntry: 1}
+	if within(t, replicateTimeout/4, "giving up", func() error {
+		return leader.Group.transport.sendUntilAnswered("n2", "n2", outdated, new(raft.AppendEntriesResponse))
+	}) == nil {
+		t.Error("replicated to nobody")
+	}
+}
+
 // A follower may be paused: its port takes requests, and nothing answers them.
 func TestStopDoesNotWaitForASilentFollower(t *testing.T) {
 	stopped, stop := context.WithCancel(t.Context())

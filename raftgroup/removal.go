@@ -1,0 +1,33 @@
+package raftgroup
+
+import (
+	"slices"
+
+	"github.com/hashicorp/raft"
+)
+
+// awaitRemoval holds back a request that takes its receiver's vote away, until the others have committed that.
+//
+// A server that has no vote in its latest configuration never campaigns, even if that configuration is not
+// committed (raft v1.8.0, runFollower). If the leader fails when only this server has the entry, the others still
+// need its vote, and it refuses them because its log is longer. Then nobody is elected.
+//
+// Holding a request back is a delay of the network, and so is safe. The commit does not wait for it: an uncommitted
+// configuration of the leader's own term is its latest, in which the receiver does not count.
+func (t *raftTransport) awaitRemoval(id raft.ServerID, a *raft.AppendEntriesRequest) error {
+	for _, entry := range a.Entries {
+		if entry.Type != raft.LogConfiguration || entry.Term != a.Term || hasVote(raft.DecodeConfiguration(entry.Data), id) {
+			continue
+		}
+		for t.store.raft.Load().CommitIndex() < entry.Index {
+			if pause(t.stopped, commitTimeout); t.stopped.Err() != nil || !t.leads(a.Term) {
+				return raft.ErrLeadershipLost
+			}
+		}
+	}
+	return nil
+}
+
+func hasVote(c raft.Configuration, id raft.ServerID) bool {
+	return slices.ContainsFunc(c.Servers, func(s raft.Server) bool { return s.ID == id && s.Suffrage == raft.Voter })
+}

@@ -1,0 +1,45 @@
+package raftgroup
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// The last step of a move: of four voters one is removed, and the leader fails before those that stay have the entry.
+func TestARemovalThatIsNotCommittedLeavesAMajorityThatElects(t *testing.T) {
+	g := startSeeded(t, "n1", "n2", "n3", "n4")
+	leader, departing, staying := g.all[0], g.all[1], g.all[2:]
+	index := leader.mustApply(t, "before")
+	g.awaitSame(index - 1)
+	g.all = []*replica{leader, departing}
+	for _, r := range staying {
+		r.close(t)
+	}
+	if err := leader.RemoveServer(t.Context(), departing.options.Node); err == nil || len(leader.Voters()) != 3 {
+		t.Fatalf("the leader has the voters %v, with the error %v: want a removal that is appended and not committed", leader.Voters(), err)
+	}
+	leader.close(t)
+	g.all = []*replica{departing, g.run(g.hosted(staying[0].options.Node)), g.run(g.hosted(staying[1].options.Node))}
+	g.awaitLeader().mustApply(t, "after")
+	g.awaitSame(index)
+}
+
+func TestARemovedVoterIsToldOnceThatIsCommitted(t *testing.T) {
+	g := startSeeded(t, "n1", "n2", "n3", "n4")
+	leader, departing := g.all[0], g.all[1]
+	g.awaitSame(leader.mustApply(t, "before") - 1)
+	must(t, leader.RemoveServer(t.Context(), departing.options.Node))
+	eventually(t, "the removal to arrive", func() bool { return !slices.Contains(departing.Voters(), departing.options.Node) })
+}
+
+// A leader that has restarted does not know what is committed, and the receiver may have become a voter since.
+func TestAConfigurationOfAnEarlierTermIsNotHeldBack(t *testing.T) {
+	leader := startSeeded(t, "n1").all[0]
+	old := &raft.Log{Type: raft.LogConfiguration, Index: leader.CommitIndex() + 100, Term: leader.Term() - 1, Data: raft.EncodeConfiguration(configurationOf("n1"))}
+	must(t, within(t, 5*time.Second, "sending an old configuration", func() error {
+		return leader.Group.transport.awaitRemoval("n2", &raft.AppendEntriesRequest{Term: leader.Term(), Entries: []*raft.Log{old}})
+	}))
+}
