@@ -2,13 +2,16 @@ package node
 
 import "time"
 
+// ageReuse is for how long one look at all shards serves while some shard is old.
+const ageReuse = 100 * time.Millisecond
+
 // Age returns how old a local read may be now: it includes every write that was committed so long ago, in all
-// shards. Below a second it is only an upper bound.
+// shards. It is an upper bound.
 //
-// It costs little then: one look at each shard serves all reads until the second is over.
+// It costs little: one look at each shard serves all reads until the age is a second, and at least for ageReuse.
 func (n *Node) Age(now time.Time) time.Duration {
 	at := now.Sub(n.started)
-	if age := at - time.Duration(n.asOf.Load()); age < time.Second {
+	if age := at - time.Duration(n.asOf.Load()); age < time.Second || at < time.Duration(n.askAgeAt.Load()) {
 		return age
 	}
 	c := n.core.Load()
@@ -22,6 +25,9 @@ func (n *Node) Age(now time.Time) time.Duration {
 		}
 	}
 	n.asOf.Store(int64(at - age))
+	if age >= time.Second {
+		n.askAgeAt.Store(int64(at + ageReuse))
+	}
 	return age
 }
 

@@ -149,7 +149,7 @@ func (s *shard) behind() error {
 		return &Behind{fmt.Sprintf("no replica of shard %d has answered for %v (cluster.mirror_age_max): ask another node, and see /cluster", s.number, n.options.MirrorAgeMax)}
 	case n.caughtUp.Load() && n.isPlaced():
 		return nil // a read waits for counts that a split or a move has left this node without for a moment
-	case s.counts() == nil && s.health.leaderlessFor() > ageMax:
+	case s.counts() == nil && s.health.isDown():
 		return &Behind{fmt.Sprintf("shard %d has no leader, and this node has no earlier counts of it: see /cluster", s.number)}
 	case s.counts() == nil:
 		return &Behind{fmt.Sprintf("this node is catching up with shard %d: ask another node", s.number)}

@@ -117,6 +117,20 @@ func TestOneShardDownCostsThatShard(t *testing.T) {
 	c.awaitStrength()
 }
 
+func TestTheChildOfAShardThatIsDownRefusesWritesAtOnce(t *testing.T) {
+	c := startPlaced(t, 5, 2)
+	n := c.nodes[c.nodes["n1"].document().Shards[1].Voters[0]]
+	c.stopShard()
+	eventually(t, "the document has a split", func() bool {
+		_ = n.propose(t.Context(), cluster.Command{Split: &cluster.Split{Parent: 0, Child: 2}}) // the cluster group may be electing
+		return len(n.core.Load().shards) == 3
+	}, func() any { return n.document().Shards })
+	eventually(t, "a write to the child is refused unsent", func() bool {
+		_, err := n.core.Load().shards[2].add(put(userOf(n, 2), "s", nextWeek), nil, false)
+		return err != nil && strings.Contains(err.Error(), "shard 2 has had no leader")
+	}, func() any { return n.Warnings() })
+}
+
 func TestShardsOpenWithoutTheClusterGroup(t *testing.T) {
 	c := startPlaced(t, 6, 1)
 	holders := c.nodes["n1"].document().Shards[0].Voters
@@ -209,6 +223,10 @@ func TestAStuckReplacementCostsItsTwoTitles(t *testing.T) {
 			t.Errorf("%q would be read half replaced", titles)
 		}
 	}
+	eventually(t, "a read of the list fails without waiting", func() bool {
+		_, err := n.Count(Read{}, []byte("list"))
+		return err != nil && strings.Contains(err.Error(), "shard 0 went down")
+	}, func() any { return n.Warnings() })
 	c.startAgain(stopped[0])
 	if got := c.count(n.options.Self.ID, "list"); got != 40 {
 		t.Errorf("%d users once the shard is back, want 40", got)

@@ -66,8 +66,9 @@ type Node struct {
 	running    atomic.Bool // it is registered: see introduceToAll
 	introduced sync.Map    // the addresses of nodes that have registered it
 
-	started time.Time
-	asOf    atomic.Int64 // a moment before which this node has all writes, in nanoseconds after started: see Age
+	started  time.Time
+	asOf     atomic.Int64 // a moment before which this node has all writes, in nanoseconds after started: see Age
+	askAgeAt atomic.Int64 // until when an old asOf is reused, likewise
 
 	ctx    context.Context
 	cancel context.CancelFunc

@@ -102,13 +102,12 @@ type shardView struct {
 }
 
 func (s *shard) view(placed cluster.Shard, missing []string) shardView {
-	without := s.health.leaderlessFor()
 	v := shardView{
 		stale: s.age() > ageMax || s.mirror.tooOld.Load() || !s.node.caughtUp.Load() && s.counts() == nil,
 		led:   s.health.isLed(),
-		down:  s.health.unledFor() > loadingMax || without > ageMax && lostMajority(int(s.number), placed, missing) != "",
+		down:  s.health.unledFor() > loadingMax || s.health.isDown() && lostMajority(int(s.number), placed, missing) != "",
 	}
-	v.leaderless = v.stale && without > leaderlessMax
+	v.leaderless = v.stale && s.health.leaderlessFor() > leaderlessMax
 	switch r := s.replica.Load(); {
 	case r != nil && r.damaged.Load() != nil:
 		v.wrong = r.damaged.Load().String()

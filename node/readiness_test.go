@@ -38,3 +38,16 @@ func TestANodeThatIsAboutToStopIsAWeakness(t *testing.T) {
 	n := c.nodes["n1"]
 	eventually(t, "the others know", func() bool { return slices.Contains(n.Weaknesses(), "node n2 is not ready: it is stopping") }, func() any { return n.Weaknesses() })
 }
+
+func TestANodeThatLagsInTheClusterGroupIsAWeakness(t *testing.T) {
+	at := func(applied uint64) report {
+		return report{Groups: map[string]groupReport{"cluster": {Applied: applied, Commit: applied}}}
+	}
+	reports := map[string]report{"n1": at(9), "n2": at(8), "n3": at(10)}
+	if got := groupWeaknesses("cluster", "n1", reports); !slices.Equal(got, []string{"node n2 has not caught up with the cluster group"}) {
+		t.Errorf("%q", got)
+	}
+	if got := groupWeaknesses("cluster", "", reports); !slices.Equal(got, []string{"the cluster group has no leader"}) {
+		t.Errorf("without a leader: %q", got)
+	}
+}

@@ -26,6 +26,9 @@ func (h *shardHealth) leaderlessFor() time.Duration {
 	return time.Duration(h.leaderless.Load()) * reportEvery
 }
 
+// isDown reports whether the shard has been without a leader for longer than any election takes.
+func (h *shardHealth) isDown() bool { return h.leaderlessFor() > ageMax }
+
 // watchShards keeps the health of all shards until ctx ends.
 func (n *Node) watchShards(ctx context.Context) {
 	count := func(inARow *atomic.Int64, holds bool) {
@@ -44,7 +47,9 @@ func (n *Node) watchShards(ctx context.Context) {
 			exists, current := s.leadership()
 			count(&s.health.led, current)
 			count(&s.health.unled, !current)
-			count(&s.health.leaderless, !exists && number < len(c.established()))
+			// A child has no leader before its parent has split, which is no fault while the parent has one.
+			isAwaited := number >= len(c.established()) && c.shards[c.placed[number].Parent].health.leaderlessFor() == 0
+			count(&s.health.leaderless, !exists && !isAwaited)
 		}
 	})
 }
@@ -62,6 +67,12 @@ func (s *shard) leadership() (exists, current bool) {
 	return exists || s.mirror.leader.Load().id != "" && s.age() <= behindMax, leader.isCurrent()
 }
 
+// hasLeader looks now, where [shardHealth] may be half a second old.
+func (s *shard) hasLeader() bool {
+	exists, _ := s.leadership()
+	return exists
+}
+
 // leaderReport returns what another node that leads a shard has reported lately, and when it was asked.
 func (n *Node) leaderReport(shard uint32) (leader groupReport, asked time.Time, ok bool) {
 	name := shardName(shard)
@@ -77,10 +88,7 @@ func (n *Node) leaderReport(shard uint32) (leader groupReport, asked time.Time, 
 // connections of clients, which have writes for other shards too.
 func (s *shard) checkUp() error {
 	down := s.health.leaderlessFor()
-	if down <= max(s.node.options.WriteTimeout, ageMax) {
-		return nil
-	}
-	if exists, _ := s.leadership(); exists {
+	if down <= max(s.node.options.WriteTimeout, ageMax) || s.hasLeader() {
 		return nil
 	}
 	return &NotApplied{Reason: fmt.Sprintf("shard %d has had no leader for at least %v: /cluster says which nodes to start", s.number, down), RetryAfter: time.Second}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"sync"
@@ -12,47 +13,113 @@ import (
 const lagMax = ageMax - 3*reportEvery
 
 // After how many heartbeat timeouts in which it applied nothing of what is committed a replica gives up its
-// leadership, and its data.
+// leadership, and its data. One that is inside a split cannot be closed, and may only be slow: it has longer,
+// counted from when another replica has finished.
 const (
 	stalledLeaderTimeouts  = 5
 	stalledReplicaTimeouts = 30
+	stalledSplitTimeouts   = 600
 )
+
+// activity is what one check finds a replica doing.
+type activity struct {
+	lacks     bool // something that is committed
+	advances  bool // it has applied an entry since the last check, or installs a snapshot
+	splits    bool
+	overtaken bool // another voter has applied more. A split may take long, but not only here
+}
+
+// remedy is what a replica does about a stall.
+type remedy int
+
+const (
+	noRemedy      remedy = iota
+	resign               // if it leads. It takes no writes anyway, so repeated attempts need no backoff
+	replaceMyself        // if the others can do without it
+	endProcess
+)
+
+// stall counts the checks in a row that have found a replica stalled. Checks are counted, and not time: a process
+// that was paused has not stalled.
+type stall struct {
+	checksIn func(timeouts int) int
+	checks   int
+}
+
+func (s *stall) note(a activity) remedy {
+	if !a.lacks || a.advances || a.splits && !a.overtaken {
+		s.checks = 0
+		return noRemedy
+	}
+	switch s.checks++; {
+	case a.splits && s.checks == s.checksIn(stalledSplitTimeouts):
+		return endProcess
+	case s.checks%s.checksIn(stalledLeaderTimeouts) == 0:
+		return resign
+	case !a.splits && s.checks >= s.checksIn(stalledReplicaTimeouts):
+		return replaceMyself
+	}
+	return noRemedy
+}
 
 // watchProgress acts when this replica does not follow its log, until it stops:
 //
 //	older than lagMax, under a leader that is not    it stops answering, and a mirror does
+//	it was elected while it replays its log          it hands the leadership to a voter that has finished
 //	it leads, and applies nothing                    it hands the leadership over
 //	it applies nothing for long                      it counts as damaged, and is replaced
-//
-// Checks are counted, and not time: a process that was paused has not stalled.
+//	it does not finish a split that others have      the process ends
 func (r *replica) watchProgress() {
-	n, s := r.node, r.node.core.Load().shards[r.shard]
-	applied, stalled := r.machine.Index(), 0
+	s := r.node.core.Load().shards[r.shard]
+	applied, stalled := r.machine.Index(), stall{checksIn: r.node.checksIn}
 	every(r.ctx, reportEvery, func() {
 		at, lacks := r.asOf()
-		if lacks && time.Since(at) > lagMax && s.health.isLed() && r.answers.Load() {
-			if s.mirror.tally.Load() == nil {
-				s.mirror.asOf.Store(int64(at.Sub(n.started)))
-			}
-			r.answers.Store(false)
-			r.logger.Warn("the replica is behind its leader, and answers no reads until it has caught up", "index", r.machine.Index())
-			n.renewCore() // for the mirror
+		if lacks = lacks && s.health.isLed(); lacks && time.Since(at) > lagMax && r.answers.Load() {
+			r.stopAnswering(s, at)
 		}
+		r.yieldWhileReplaying()
 		index := r.machine.Index()
-		isBusy := index > applied || r.halving.Load() && !r.isOvertaken() || r.group.Installing() > index
-		isOwed := r.lastCommand() > index || lacks && s.health.isLed()
-		if applied = index; isBusy || !isOwed {
-			stalled = 0
-			return
+		found := activity{
+			lacks: lacks || r.lastCommand() > index, advances: index > applied || r.group.Installing() > index,
+			splits: r.halving.Load(), overtaken: r.voterWith(index+1) != "",
 		}
-		if stalled++; stalled%n.checksIn(stalledLeaderTimeouts) == 0 {
-			n.handOver(r.group)
-		}
-		if stalled >= n.checksIn(stalledReplicaTimeouts) && !r.halving.Load() && r.isDispensable() {
-			r.damaged.Store(&damage{group: r.group.Name(), what: fmt.Sprintf("it stopped following its log at index %d", index)})
-			r.stop()
+		applied = index
+		switch stalled.note(found) {
+		case resign:
+			r.node.handOver(r.group)
+		case replaceMyself:
+			if r.isDispensable() {
+				r.damaged.Store(&damage{group: r.group.Name(), what: fmt.Sprintf("it stopped following its log at index %d", index)})
+				r.stop()
+			}
+		case endProcess:
+			r.endHanging()
 		}
 	})
+}
+
+// stopAnswering leaves reads to the mirror. The replica has every write from before asOf.
+func (r *replica) stopAnswering(s *shard, asOf time.Time) {
+	if s.mirror.tally.Load() == nil {
+		s.mirror.asOf.Store(int64(asOf.Sub(r.node.started)))
+	}
+	r.answers.Store(false)
+	r.logger.Warn("the replica is behind its leader, and answers no reads until it has caught up", "index", r.machine.Index())
+	r.node.renewCore() // for the mirror
+}
+
+// yieldWhileReplaying keeps a long replay from holding up the shard's writes. Elections compare logs, not what is
+// applied, so a replica may win just after a restart; and it takes no writes before it has applied everything.
+func (r *replica) yieldWhileReplaying() {
+	if !r.group.IsLeader() || r.settled.Load() != 0 || r.group.LeaderFor() < r.node.options.Raft.HeartbeatTimeout {
+		return
+	}
+	last := r.lastCommand()
+	if id := r.voterWith(last); id != "" && r.machine.Index() < last {
+		ctx, cancel := context.WithTimeout(r.ctx, handOverTimeout)
+		defer cancel()
+		r.logger.Info("the replica is still applying its log, and hands the leadership over", "to", id, "err", r.group.TransferLeadership(ctx, id))
+	}
 }
 
 // checksIn returns how many checks take so many heartbeat timeouts.
@@ -60,12 +127,14 @@ func (n *Node) checksIn(timeouts int) int {
 	return max(int(time.Duration(timeouts)*n.options.Raft.HeartbeatTimeout/reportEvery), timeouts)
 }
 
-// isOvertaken reports whether another voter has applied more. A split may take long, but not only here.
-func (r *replica) isOvertaken() bool {
-	return slices.ContainsFunc(r.voters(), func(id string) bool {
-		theirs, _, _ := r.node.peers.group(id, r.group.Name())
-		return theirs.Replica != nil && theirs.Replica.Index > r.machine.Index()
-	})
+// voterWith returns another voter that has applied an entry, "" if none has said so.
+func (r *replica) voterWith(index uint64) string {
+	for _, id := range r.voters() {
+		if theirs, _, _ := r.node.peers.group(id, r.group.Name()); theirs.Replica != nil && theirs.Replica.Index >= index {
+			return id
+		}
+	}
+	return ""
 }
 
 // isDispensable reports whether this replica is in the group, and the other voters are a majority that has

@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -21,8 +22,19 @@ func (n *Node) Weaknesses() []string {
 		}
 	}
 	found := weaknesses(document, reports)
-	if leader, _ := n.group.Leader(); leader == "" {
-		found = append(found, "the cluster group has no leader")
+	leader, _ := n.group.Leader()
+	return append(found, groupWeaknesses(n.group.Name(), leader, reports)...)
+}
+
+// groupWeaknesses names the nodes that have not applied what the leader of the cluster group has committed.
+func groupWeaknesses(name, leader string, reports map[string]report) (found []string) {
+	if leader == "" {
+		return []string{"the cluster group has no leader"}
+	}
+	for _, id := range slices.Sorted(maps.Keys(reports)) {
+		if reports[id].Groups[name].Applied < reports[leader].Groups[name].Commit {
+			found = append(found, fmt.Sprintf("node %s has not caught up with the cluster group", id))
+		}
 	}
 	return found
 }

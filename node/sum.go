@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"headcount/fsm"
@@ -43,6 +44,7 @@ func stamped(of counted, read func(counted)) (stamp, error) {
 // that no sum has the old list of one shard and the new list of another.
 func (c *core) cover(least floor, read func(*shard) (stamp, error), titles ...string) error {
 	all := fsm.Shape{Children: 1<<c.document.Birth.Shards - 1}
+	var previous *shard
 	for number, s := range c.shards {
 		if !all.HasChild(number) {
 			if least.of(s) > 0 {
@@ -51,15 +53,31 @@ func (c *core) cover(least floor, read func(*shard) (stamp, error), titles ...st
 			continue
 		}
 		at, err := read(s)
-		if err != nil {
+		switch {
+		case errors.Is(err, errInFlux):
+			return s.awaited()
+		case err != nil:
 			return err
-		}
-		if at.Index < least.of(s) || number > 0 && !c.agree(at.Replaced, all.Replaced, titles) || at.Children>>len(c.shards) != 0 {
+		case at.Index < least.of(s) || at.Children>>len(c.shards) != 0:
 			return errInFlux
+		case previous == nil || c.agree(at.Replaced, all.Replaced, titles):
+		case at.Replaced < all.Replaced:
+			return s.awaited()
+		default:
+			return previous.awaited()
 		}
-		all = fsm.Shape{Replaced: at.Replaced, Children: all.Children | at.Children}
+		previous, all = s, fsm.Shape{Replaced: at.Replaced, Children: all.Children | at.Children}
 	}
 	return nil
+}
+
+// awaited returns the error of a sum that lacks a change of this shard. It is errInFlux unless the shard is down:
+// reads that wait in vain take up connections which clients need for the other shards.
+func (s *shard) awaited() error {
+	if !s.health.isDown() || s.hasLeader() {
+		return errInFlux
+	}
+	return &Behind{fmt.Sprintf("shard %d went down during a split or the replacement of a segment, and this read needs it: /cluster says which nodes to start", s.number)}
 }
 
 // agree reports whether two shards whose last replacements have these numbers have the same lists of some titles.
