@@ -293,6 +293,38 @@ func TestOtherClusterFilesAreValid(t *testing.T) {
 	}
 }
 
+// Kubernetes kills a pod when its grace period is over, also while preStop still waits.
+func TestAPodStopsOnlyAtFullStrength(t *testing.T) {
+	var set struct {
+		Kind string
+		Spec struct {
+			Template struct {
+				Spec struct {
+					GraceSeconds int `yaml:"terminationGracePeriodSeconds"`
+					Containers   []struct {
+						Lifecycle struct {
+							PreStop struct{ Exec struct{ Command []string } } `yaml:"preStop"`
+						}
+					}
+				}
+			}
+		}
+	}
+	for documents := yaml.NewDecoder(bytes.NewReader(read(t, "kubernetes.yaml"))); set.Kind != "StatefulSet"; {
+		if err := documents.Decode(&set); err != nil {
+			t.Fatal(err)
+		}
+	}
+	pod := set.Spec.Template.Spec
+	command := pod.Containers[0].Lifecycle.PreStop.Exec.Command
+	if len(command) != 5 || !slices.Equal(command[:3], []string{binary, "healthcheck", "--wait"}) || !strings.HasSuffix(command[4], "/readyz/full") {
+		t.Fatalf("preStop does not wait for /readyz/full: %q", command)
+	}
+	if wait, err := time.ParseDuration(command[3]); err != nil || wait >= time.Duration(pod.GraceSeconds)*time.Second {
+		t.Errorf("preStop waits for %v, and the grace period is %d s: %v", wait, pod.GraceSeconds, err)
+	}
+}
+
 func TestAlertsNameTheirPlaceInTheManual(t *testing.T) {
 	rules, manual := string(read(t, "alerts.yml")), string(read(t, "../docs/OPERATIONS.md"))
 	for _, rule := range strings.Split(rules, "- alert: Headcount")[1:] {

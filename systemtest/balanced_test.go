@@ -48,7 +48,10 @@ func TestBalancedClusterServesThroughFaults(t *testing.T) {
 			spared = append(spared, users[s.Shard]...)
 		}
 	}
-	wantServed(t, userRequests(base, spared), 10*time.Second, func() { c.kill(c.byID(a), c.byID(b)) }, func() {})
+	freshLookup := func() request { // counts are older by then
+		return request{method: http.MethodGet, url: userURL(base, spared[rand.IntN(len(spared))]) + "?max_age=5s"}
+	}
+	wantServed(t, append(userRequests(base, spared), freshLookup), 10*time.Second, func() { c.kill(c.byID(a), c.byID(b)) }, func() {})
 }
 
 // startBalancer runs deploy/haproxy.cfg with a server line for each node.
