@@ -30,6 +30,6 @@ func (x *exchange) checkAge(user []byte) bool {
 	if x.asked.given&queryMaxAge == 0 || seconds <= x.asked.maxAge {
 		return true
 	}
-	x.problem(problemStale, fmt.Sprintf("this node may lack the writes of the last %d s: ask another one", seconds))
+	x.problem(problemStale, fmt.Sprintf("this node may lack the writes of the last %d s: ask another one, or allow a larger max_age while a shard is down", seconds))
 	return false
 }

@@ -57,7 +57,7 @@ func countCommand() *cobra.Command {
 			}
 			return aligned(rows), err
 		})
-	c.Flags().BoolVar(&local, "local", false, "from the memory of the node asked: without a majority too, but up to a tenth of a second behind")
+	c.Flags().BoolVar(&local, "local", false, "from the memory of the node asked: usually a tenth of a second behind; without a majority, the last counts that it knows")
 	return c
 }
 

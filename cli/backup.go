@@ -33,7 +33,7 @@ func backupCommand() *cobra.Command {
 			}
 			stream, err := headcount.Backup(ctx, freshness(local)...)
 			if err != nil && strings.Contains(err.Error(), "no linearizable read") {
-				err = fmt.Errorf("%w; without a majority, --local takes what this node has", err)
+				err = fmt.Errorf("%w; without a majority, --local works if a replica of every shard answers", err)
 			}
 			if err != nil {
 				return nil, err

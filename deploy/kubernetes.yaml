@@ -106,7 +106,7 @@ spec:
           readinessProbe:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 2
-          # Kubernetes may take this pod while another is not back. It then gets no more requests,
+          # Kubernetes may stop this pod before another is ready again. It then gets no more requests,
           # but keeps its votes until every shard is at full strength.
           lifecycle:
             preStop:

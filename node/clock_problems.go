@@ -41,7 +41,7 @@ func (c *clock) problems(s *cluster.State) clockProblems {
 	case timeDoubtful:
 		why := inDoubt
 		if _, heard := clocks.common(); !heard {
-			why = "all nodes were down, and no majority is back. Nothing expires for good until it is"
+			why = "all nodes were down, and no majority is back. Nothing expires for good until a majority is"
 		}
 		p.warnings = append(p.warnings, "the time is in doubt: "+why)
 	}

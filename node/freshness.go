@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -146,11 +147,11 @@ func (s *shard) behind() error {
 	case !n.clock.isKnown():
 		return &Behind{"this node has just started and " + noTime}
 	case s.mirror.tooOld.Load():
-		return &Behind{fmt.Sprintf("no replica of shard %d has answered for %v (cluster.mirror_age_max): ask another node, and see /cluster", s.number, n.options.MirrorAgeMax)}
+		return &Behind{fmt.Sprintf("no replica of shard %d has answered for %v (cluster.mirror_age_max): %s", s.number, n.options.MirrorAgeMax, s.advice())}
 	case n.caughtUp.Load() && n.isPlaced():
 		return nil // a read waits for counts that a split or a move has left this node without for a moment
 	case s.counts() == nil && s.health.isDown():
-		return &Behind{fmt.Sprintf("shard %d has no leader, and this node has no earlier counts of it: see /cluster", s.number)}
+		return &Behind{fmt.Sprintf("shard %d has no leader, and this node has no earlier state of it: %s", s.number, s.advice())}
 	case s.counts() == nil:
 		return &Behind{fmt.Sprintf("this node is catching up with shard %d: ask another node", s.number)}
 	}
@@ -159,20 +160,25 @@ func (s *shard) behind() error {
 
 // raise asks every shard's leader for the index that this moment stands for.
 func (c *core) raise(ctx context.Context, least floor) error {
-	errs := make([]error, len(least))
+	failures := make([]string, len(least))
 	var asking sync.WaitGroup
 	for shard, s := range c.shards {
 		asking.Go(func() {
 			index, err := s.reads.join(ctx)
 			least[shard] = max(least[shard], index)
 			if err != nil {
-				errs[shard] = fmt.Errorf("shard %d: %w", shard, err)
+				failures[shard] = s.noReadIndex(err)
 			}
 		})
 	}
 	asking.Wait()
-	if err := errors.Join(errs...); err != nil {
-		return &Behind{fmt.Sprintf("no linearizable read now: %v", err)}
+	if failures = slices.DeleteFunc(failures, func(f string) bool { return f == "" }); len(failures) > 0 {
+		return &Behind{"no linearizable read now: " + strings.Join(failures, "; ")}
 	}
 	return nil
+}
+
+// noReadIndex says why a linearizable read of this shard has failed, and what to do.
+func (s *shard) noReadIndex(err error) string {
+	return fmt.Sprintf("shard %d: %v (%s)", s.number, err, s.advice())
 }

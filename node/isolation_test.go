@@ -81,8 +81,11 @@ func TestOneShardDownCostsThatShard(t *testing.T) {
 			if warnings := fmt.Sprint(n.Warnings()); !strings.Contains(warnings, "shard 0 has no leader") || len(n.Weaknesses()) == 0 {
 				t.Errorf("%s: warnings %s, weaknesses %q", id, warnings, n.Weaknesses())
 			}
-			if _, _, err := n.Write(put(lost, "s", nextWeek)); !errors.As(err, new(*NotApplied)) {
+			if _, _, err := n.Write(put(lost, "s", nextWeek)); !errors.As(err, new(*NotApplied)) || !strings.Contains(err.Error(), stopped[0]) {
 				t.Errorf("%s: a write to the shard that is down: %v", id, err)
+			}
+			if _, _, err := n.Empty([]byte("s")); !errors.As(err, new(*NotApplied)) {
+				t.Errorf("%s: emptying a segment in some shards only: %v", id, err)
 			}
 			if _, _, err := n.Write(put(kept, "s", nextWeek)); err != nil {
 				t.Errorf("%s: a write to the other shard: %v", id, err)
@@ -227,6 +230,9 @@ func TestAStuckReplacementCostsItsTwoTitles(t *testing.T) {
 		_, err := n.Count(Read{}, []byte("list"))
 		return err != nil && strings.Contains(err.Error(), "shard 0 went down")
 	}, func() any { return n.Warnings() })
+	if problems := fmt.Sprint(n.Status().Placement); !strings.Contains(problems, `"list" by "new" waits for shards [0]`) {
+		t.Errorf("the status does not name the replacement: %s", problems)
+	}
 	c.startAgain(stopped[0])
 	if got := c.count(n.options.Self.ID, "list"); got != 40 {
 		t.Errorf("%d users once the shard is back, want 40", got)

@@ -17,14 +17,20 @@ import (
 )
 
 // Empty ends every membership of a segment. The status is [fsm.Emptied], or [fsm.Absent] if there was
-// none. The error is a *NotApplied or an *Unknown, also when only some shards have done it.
+// none. The error is a *NotApplied or an *Unknown, also when only some shards have done it. Nobody finishes it
+// then, so it is not begun while a shard is known to be down.
 func (n *Node) Empty(title []byte) (fsm.Status, []ShardIndex, error) {
-	_, err := n.writable()
+	c, err := n.writable()
 	if err == nil {
 		err = n.allHaveVersion3()
 	}
 	if err != nil {
 		return 0, nil, err
+	}
+	for _, s := range c.shards {
+		if err := s.checkUp(); err != nil {
+			return 0, nil, err
+		}
 	}
 	return n.writeEverywhere(n.ctx, fsm.Record{Op: fsm.OpEmpty, Segment: title})
 }
@@ -59,7 +65,7 @@ func (n *Node) writeEverywhere(ctx context.Context, r fsm.Record) (status fsm.St
 		}
 	}
 	if refusal, ok := errors.AsType[*NotApplied](err); ok && len(version) > 0 {
-		err = &Unknown{fmt.Sprintf("%d of %d shards have done it: %s", len(version), len(n.core.Load().shards), refusal.Reason)}
+		err = &Unknown{fmt.Sprintf("%d of %d shards have done it, and the others will not unless it is repeated: %s", len(version), len(n.core.Load().shards), refusal.Reason)}
 	}
 	return status, version, err
 }
@@ -123,7 +129,7 @@ func (n *Node) replaceSegment(ctx context.Context, r cluster.Replacement) error 
 		case err != nil && refusals > 0:
 			return &Unknown{err.Error()}
 		case err != nil:
-			return &NotApplied{Reason: err.Error(), RetryAfter: time.Second}
+			return &NotApplied{Reason: "nothing was replaced: " + err.Error(), RetryAfter: time.Second}
 		case count == 0 && joined:
 			return nil
 		case count == 0 && refusals > 0:

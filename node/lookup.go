@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
 
 	"headcount/fsm"
@@ -49,7 +48,7 @@ func (s *shard) user(ctx context.Context, r Read, index uint64, id []byte) ([]fs
 	if r.Linearizable {
 		now, err := s.reads.join(ctx)
 		if err != nil {
-			return nil, &Behind{fmt.Sprintf("no linearizable read now: shard %d: %v", s.number, err)}
+			return nil, &Behind{"no linearizable read now: " + s.noReadIndex(err)}
 		}
 		index = max(index, now)
 	}

@@ -14,10 +14,10 @@ func placementProblems(s *cluster.State, missing []string) (problems []string) {
 	if 2*len(missing) >= len(s.Nodes) && s.IsPlaced() {
 		problems = append(problems, "without a majority of the nodes, nothing moves or splits: start "+strings.Join(missing, ", "))
 	}
-	var few, crowded []int
+	var few, crowded, down []int
 	for number, shard := range s.Shards {
 		if why := lostMajority(number, shard, missing); why != "" {
-			problems = append(problems, why)
+			problems, down = append(problems, why), append(down, number)
 		}
 		if len(shard.Voters) < s.Settings.Replicas {
 			few = append(few, number)
@@ -29,6 +29,9 @@ func placementProblems(s *cluster.State, missing []string) (problems []string) {
 		if len(inZone) > 1 && 2*slices.Max(slices.Collect(maps.Values(inZone))) >= len(shard.Voters) {
 			crowded = append(crowded, number)
 		}
+	}
+	if r := s.Replacement; r != nil && down != nil {
+		problems = append(problems, fmt.Sprintf("the replacement of segment %q by %q waits for shards %v: counts that include either fail until then", r.Title, r.With, down))
 	}
 	if few != nil {
 		problems = append(problems, fmt.Sprintf("shards %v have fewer than %d replicas (cluster.replicas): add nodes", few, s.Settings.Replicas))
@@ -44,9 +47,22 @@ func placementProblems(s *cluster.State, missing []string) (problems []string) {
 
 // lostMajority says that a shard has no majority without some nodes, "" if it has.
 func lostMajority(number int, shard cluster.Shard, missing []string) string {
-	lost := slices.DeleteFunc(slices.Clone(shard.Voters), func(id string) bool { return !slices.Contains(missing, id) })
-	if 2*len(lost) < len(shard.Voters) {
+	whom := whomToStart(shard, missing)
+	if whom == "" {
 		return ""
 	}
-	return fmt.Sprintf("shard %d has no majority without %s: start what is missing; if it is lost for good, see headcount recover", number, strings.Join(lost, ", "))
+	return fmt.Sprintf("shard %d has no majority: %s; if their data is lost, see headcount recover", number, whom)
+}
+
+// whomToStart says which of the missing nodes a shard needs for a majority, "" if it has one.
+func whomToStart(shard cluster.Shard, missing []string) string {
+	lost := slices.DeleteFunc(slices.Sorted(slices.Values(shard.Voters)), func(id string) bool { return !slices.Contains(missing, id) })
+	switch needed := len(lost) - (len(shard.Voters)-1)/2; {
+	case needed <= 0:
+		return ""
+	case needed == len(lost):
+		return "start " + strings.Join(lost, " and ")
+	default:
+		return fmt.Sprintf("start at least %d of %s", needed, strings.Join(lost, ", "))
+	}
 }

@@ -12,7 +12,7 @@ func TestPlacementProblems(t *testing.T) {
 	s.Settings.Replicas = 3
 	for _, test := range []struct{ voters, missing, want string }{
 		{"a1 b c", "a1", ""},
-		{"a1 b c", "a1 c", "shard 1 has no majority without a1, c"},
+		{"a1 b c", "a1 c", "shard 1 has no majority: start at least 1 of a1, c;"},
 		{"a1 b c", "a1 a2", "nothing moves or splits: start a1, a2"},
 		{"a1 a2 c", "", "shards [1] would stop with one zone"},
 		{"a1", "", "shards [1] have fewer than 3"},

@@ -139,7 +139,7 @@ func (v readinessView) judge() (reasons, warnings []string) {
 		case s.leaderless:
 			problem, tolerated = "has no leader: it takes no writes, and its counts stand still", isUseful && (v.wasReady || s.down)
 		case s.stale:
-			problem, tolerated = "has no leader that has settled, or is catching up", isUseful && (v.wasReady || s.down)
+			problem, tolerated = "has old counts on this node: it or its leader is catching up", isUseful && (v.wasReady || s.down)
 		case s.unfit != "":
 			problem, tolerated = s.unfit, v.hasServed
 		default:

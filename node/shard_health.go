@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -91,5 +92,14 @@ func (s *shard) checkUp() error {
 	if down <= max(s.node.options.WriteTimeout, ageMax) || s.hasLeader() {
 		return nil
 	}
-	return &NotApplied{Reason: fmt.Sprintf("shard %d has had no leader for at least %v: /cluster says which nodes to start", s.number, down), RetryAfter: time.Second}
+	return &NotApplied{Reason: fmt.Sprintf("shard %d has had no leader for at least %v: %s", s.number, down, s.advice()), RetryAfter: time.Second}
+}
+
+// advice says what to do about a shard that does not answer.
+func (s *shard) advice() string {
+	placed := s.node.core.Load().placed[s.number]
+	if why := whomToStart(placed, slices.DeleteFunc(slices.Clone(placed.Voters), s.node.peers.alive)); why != "" {
+		return why
+	}
+	return "ask again, and see headcount status"
 }

@@ -58,7 +58,7 @@ func weaknesses(document *cluster.State, reports map[string]report) (found []str
 		case !slices.ContainsFunc(placed.Voters, func(id string) bool { return reports[id].Groups[name].isCurrent() }):
 			found = append(found, fmt.Sprintf("shard %d has no leader", number))
 		case len(unfit) > 0:
-			found = append(found, fmt.Sprintf("shard %d has no replica that votes and has caught up on %s", number, strings.Join(unfit, ", ")))
+			found = append(found, fmt.Sprintf("shard %d is behind, missing or without a vote on %s", number, strings.Join(unfit, ", ")))
 		}
 	}
 	return found

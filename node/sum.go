@@ -77,7 +77,7 @@ func (s *shard) awaited() error {
 	if !s.health.isDown() || s.hasLeader() {
 		return errInFlux
 	}
-	return &Behind{fmt.Sprintf("shard %d went down during a split or the replacement of a segment, and this read needs it: /cluster says which nodes to start", s.number)}
+	return &Behind{fmt.Sprintf("shard %d went down during a split or the replacement of a segment, and this read needs it: %s", s.number, s.advice())}
 }
 
 // agree reports whether two shards whose last replacements have these numbers have the same lists of some titles.
