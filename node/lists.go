@@ -65,7 +65,7 @@ func (n *Node) writeEverywhere(ctx context.Context, r fsm.Record) (status fsm.St
 		}
 	}
 	if refusal, ok := errors.AsType[*NotApplied](err); ok && len(version) > 0 {
-		err = &Unknown{fmt.Sprintf("%d of %d shards have done it, and the others will not unless it is repeated: %s", len(version), len(n.core.Load().shards), refusal.Reason)}
+		err = &Unknown{fmt.Sprintf("%d of %d shards have done it; repeat it to be sure of all: %s", len(version), len(n.core.Load().shards), refusal.Reason)}
 	}
 	return status, version, err
 }

@@ -64,10 +64,12 @@ func TestALeaderThatReplaysItsLogHandsOver(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	replayed, term := first.machine.Index(), first.group.Term()
+	replayed := first.machine.Index()
 	eventually(t, "the slow one is elected", func() bool {
-		_ = first.group.TransferLeadership(t.Context(), "n3") // it may fail on a busy machine
-		return first.group.Term() > term
+		for _, id := range []string{"n1", "n2"} { // whichever leads
+			_ = c.nodes[id].core.Load().shards[0].replica.Load().group.TransferLeadership(t.Context(), "n3")
+		}
+		return slow.group.IsLeader()
 	}, func() any { return first.group.Status() })
 	eventually(t, "the shard takes a write", func() bool {
 		_, _, err := n.Write(put("ann", "s", nextWeek))

@@ -16,12 +16,15 @@ func TestARemovalThatIsNotCommittedLeavesAMajorityThatElects(t *testing.T) {
 	g.awaitSame(index - 1)
 	g.all = []*replica{leader, departing}
 	for _, r := range staying {
-		r.close(t)
+		r.stop() // closing it could outlast the leader's lease
+		r.done.Wait()
 	}
 	if err := leader.RemoveServer(t.Context(), departing.options.Node); err == nil || len(leader.Voters()) != 3 {
 		t.Fatalf("the leader has the voters %v, with the error %v: want a removal that is appended and not committed", leader.Voters(), err)
 	}
-	leader.close(t)
+	for _, r := range []*replica{leader, staying[0], staying[1]} {
+		r.close(t)
+	}
 	g.all = []*replica{departing, g.run(g.hosted(staying[0].options.Node)), g.run(g.hosted(staying[1].options.Node))}
 	g.awaitLeader().mustApply(t, "after")
 	g.awaitSame(index)
