@@ -109,7 +109,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "a stalled leader keeps leading",
-		file: "node/stall.go", old: "n.handOver(r.group)", new: "n.handOver()",
+		file: "node/stall.go", old: "r.node.handOver(r.group)", new: "r.node.handOver()",
 		test: "./node -run TestAStalledLeader",
 	},
 	{
