@@ -1,6 +1,7 @@
 package systemtest
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -69,6 +70,17 @@ func TestHarnessMixHoldsEveryOperation(t *testing.T) {
 		if met[kind] == 0 {
 			t.Errorf("6000 writes hold no %s", kind)
 		}
+	}
+}
+
+func TestHarnessMixOutlastsALongRun(t *testing.T) {
+	w := newWriter(&load{nodes: []string{"unused"}, options: loadOptions{seed: 1}}, 0)
+	began := time.Now()
+	for range 2000 {
+		w.model.write(w.record())
+	}
+	if now, later := w.model.counts(began), w.model.counts(began.AddDate(0, 0, 7)); !slices.Equal(now, later) {
+		t.Errorf("the counts are %v, and a week later %v", now, later)
 	}
 }
 

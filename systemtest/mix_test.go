@@ -13,6 +13,10 @@ import (
 const (
 	bulkRecords = 50
 	usersMax    = 4000 // per writer; then only known users are written
+
+	// lifetimeMin, in seconds, outlasts any run. The model ends a membership at its second, and a node at the end
+	// of its bucket, so they differ while one expires.
+	lifetimeMin = 30 * 86400
 )
 
 // segments holds titles that need care in paths, JSON and SQL.
@@ -70,11 +74,11 @@ func (w *writer) bulk() operation {
 }
 
 // record chooses a write: of a new user, or one more, later, earlier, equal or
-// past expiry for a known one. Expiries keep an hour's distance from now, so that
-// nothing expires while a test looks.
+// past expiry for a known one. Expiries are an hour or more in the past, or at
+// least lifetimeMin ahead, so that nothing expires while a test looks.
 func (w *writer) record() record {
 	now := time.Now().Unix()
-	ahead := now + 3600 + w.rng.Int64N(300*86400)
+	ahead := now + lifetimeMin + w.rng.Int64N(300*86400)
 	if len(w.users) < 10 || (len(w.users) < usersMax && w.rng.IntN(100) < 45) {
 		id := w.newUser()
 		key := membership{id, w.segment()}
@@ -92,13 +96,13 @@ func (w *writer) record() record {
 	case 0:
 		return record{key, held} // a duplicate
 	case 1:
-		return record{key, max(held-1-w.rng.Int64N(86400), now+3600)} // earlier, most often
+		return record{key, max(held-1-w.rng.Int64N(86400), now+lifetimeMin)} // earlier, most often
 	case 2:
 		return record{key, now - 3600 - w.rng.Int64N(86400)} // past
 	case 3:
 		return record{key, held + 1 + w.rng.Int64N(20)} // later, often in the same bucket
 	default:
-		return record{key, max(min(held+w.rng.Int64N(86400), now+390*86400), now+3600)}
+		return record{key, max(min(held+w.rng.Int64N(86400), now+390*86400), now+lifetimeMin)}
 	}
 }
 
