@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # What can be found without running anything. scripts/errcheck.txt lists calls whose errors may be ignored.
+# scripts/api has a file for each release whose exported Go API must keep working.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -15,6 +16,7 @@ go tool errcheck -ignoretests -exclude scripts/errcheck.txt ./...
 go vet -tags failpoints ./internal/failpoint
 go tool staticcheck -tags failpoints ./internal/failpoint
 go tool errcheck -tags failpoints -exclude scripts/errcheck.txt ./internal/failpoint
+go run ./internal/apicheck scripts/api/*.txt
 for system in linux/arm64 darwin/arm64; do
   echo "lint: building for $system"
   CGO_ENABLED=0 GOOS=${system%/*} GOARCH=${system#*/} go build -pgo=off -o /dev/null .
