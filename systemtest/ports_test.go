@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"sync/atomic"
+	"sync"
+	"syscall"
 	"testing"
 )
 
@@ -15,18 +16,25 @@ const (
 	portLast  = 31_000
 )
 
-// portNext starts at a place of its own for each test process.
-var portNext atomic.Int32
-
-func init() { portNext.Store(int32(os.Getpid()%100) * 120) }
+// ports are handed out in order, so that no test gets those of another test's node that is down.
+// Each test process starts at a place of its own.
+var ports = struct {
+	sync.Mutex
+	next int
+}{next: portFirst + os.Getpid()%100*120}
 
 // freePorts returns the first of n consecutive loopback ports on which nothing
 // listens, TCP or UDP.
 func freePorts(t testing.TB, n int) int {
 	t.Helper()
+	ports.Lock()
+	defer ports.Unlock()
 	for range (portLast - portFirst) / n {
-		offset := int(portNext.Add(int32(n))) - n
-		first := portFirst + offset%(portLast-portFirst-n)
+		if ports.next+n > portLast {
+			ports.next = portFirst
+		}
+		first := ports.next
+		ports.next += n
 		if portsFree(first, n) {
 			return first
 		}
@@ -36,6 +44,9 @@ func freePorts(t testing.TB, n int) int {
 }
 
 func portsFree(first, n int) bool {
+	// A process that another test forks now would keep these sockets open until its exec.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	for port := first; port < first+n; port++ {
 		tcp, err := net.Listen("tcp", loopback(port))
 		if err != nil {
