@@ -48,9 +48,9 @@ type aheadCheck struct {
 // The reads of the future, of the past and across, on every node: with users posted
 // over three nodes, after some have expired, after ticks, and with a node restarted.
 func TestReadsAheadBackAndAcross(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	c := startCluster(t, settings{bucketWidth: "1s", tickSchedule: "@every 2s"})
-	soon := scaled(12 * time.Second)
+	soon := scaled(24 * time.Second)
 	began := time.Now()
 	check, version := aheadCheck{t: t, model: model{}, kept: map[int64]int64{}}, newestVersion{}
 	write := func(records []record) {

@@ -205,10 +205,7 @@ func (c *chaos) addNode() *node {
 			n.data = filepath.Join(d.dir, "data") // beside lost+found
 		}
 	}
-	n.program = filepath.Join(c.dir, n.id+"-headcount")
-	if err := os.Link(c.program, n.program); err != nil {
-		c.t.Fatal(err)
-	}
+	c.giveClock(n, c.program)
 	return n
 }
 

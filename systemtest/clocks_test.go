@@ -2,113 +2,22 @@ package systemtest
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 )
 
-// clockSource reads again and again by how many seconds the wall clock of the process shall be ahead.
-// The process is run by [cluster.start]: serve --config FILE --node ID.
-const clockSource = `package main
-
-import (
-	"os"
-	"path/filepath"
-	"strconv"
-	"time"
-)
-
-func init() {
-	path := filepath.Join(filepath.Dir(os.Args[3]), os.Args[5]+".clock")
-	read := func() {
-		if text, err := os.ReadFile(path); err == nil {
-			ahead, _ := strconv.ParseInt(string(text), 10, 64)
-			time.WallClockAhead.Store(ahead)
-		}
-	}
-	read()
-	go func() {
-		for range time.Tick(20 * time.Millisecond) {
-			read()
-		}
-	}()
-}
-`
-
-// buildWithClocks builds the command so that its wall clock can be set, but not its monotonic clock.
-// Go reads the time without libc, so the build gets another time.Now.
-func buildWithClocks(t *testing.T) (path string) {
-	t.Helper()
-	output, err := exec.Command("go", "env", "GOROOT").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	original := filepath.Join(strings.TrimSpace(string(output)), "src", "time", "time.go")
-	source, err := os.ReadFile(original)
-	if err != nil {
-		t.Fatal(err)
-	}
-	const reads = "	sec, nsec, mono := runtimeNow()\n"
-	if strings.Count(string(source), reads) != 1 {
-		t.Fatalf("%s reads the clock in another way than this test knows", original)
-	}
-	changed := strings.Replace(string(source), reads, reads+"	sec += WallClockAhead.Load()\n", 1)
-	changed = strings.Replace(changed, "import (\n", "import (\n	\"sync/atomic\"\n", 1)
-	changed += "\n// WallClockAhead is by how many seconds Now is ahead.\nvar WallClockAhead atomic.Int64\n"
-
-	dir := t.TempDir()
-	root, err := filepath.Abs("..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	replace := map[string]string{original: filepath.Join(dir, "time.go"), filepath.Join(root, "clock_of_systemtest.go"): filepath.Join(dir, "clock.go")}
-	overlay, err := json.Marshal(map[string]any{"Replace": replace})
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = errors.Join(os.WriteFile(filepath.Join(dir, "time.go"), []byte(changed), 0o600),
-		os.WriteFile(filepath.Join(dir, "clock.go"), []byte(clockSource), 0o600),
-		os.WriteFile(filepath.Join(dir, "overlay.json"), overlay, 0o600))
-	if err != nil {
-		t.Fatal(err)
-	}
-	path = filepath.Join(dir, "headcount")
-	build := exec.Command("go", "build", "-pgo=off", "-overlay", filepath.Join(dir, "overlay.json"), "-o", path, ".")
-	build.Dir = root
-	if output, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building headcount with other clocks: %v\n%s", err, output)
-	}
-	return path
-}
-
-// setClock sets how far a node's wall clock is ahead.
-func (c *cluster) setClock(n *node, ahead time.Duration) {
-	c.t.Helper()
-	c.t.Logf("the clock of %s is %v ahead", n.id, ahead)
-	path := filepath.Join(c.dir, n.id+".clock")
-	text := strconv.FormatInt(int64(ahead/time.Second), 10)
-	if err := errors.Join(os.WriteFile(path+".new", []byte(text), 0o600), os.Rename(path+".new", path)); err != nil {
-		c.t.Fatal(err)
-	}
-}
-
 // Two of three clocks are a year ahead for a while, and a node restarts meanwhile: no count changes,
 // nothing is drained, and the nodes say whose clocks are wrong.
 func TestClocksAhead(t *testing.T) {
-	t.Parallel()
+	program := buildWithClock(t)
+	parallelLight(t)
 	const year = 365 * 24 * time.Hour
 	c := newCluster(t, 3, settings{bucketWidth: "2s", tickSchedule: "@every 2s"})
-	program := buildWithClocks(t)
 	for _, n := range c.nodes {
-		n.program = program
+		c.giveClock(n, program)
 	}
 	c.startAll()
 	c.waitReady(c.nodes...)
@@ -117,7 +26,7 @@ func TestClocksAhead(t *testing.T) {
 	}
 	wrong, right := c.nodes[:2], c.nodes[2]
 	for _, n := range wrong {
-		c.setClock(n, year)
+		setClock(t, n, year)
 	}
 	for _, n := range wrong {
 		eventually(t, 5*time.Second, n.id+" telling that its clock is wrong", func() error {
@@ -146,7 +55,7 @@ func TestClocksAhead(t *testing.T) {
 	wantCount(t, c, "news", 1)
 
 	for _, n := range wrong {
-		c.setClock(n, 0)
+		setClock(t, n, 0)
 	}
 	c.waitReady(c.nodes...)
 	joinForDefault(t, right, "new", "sports")

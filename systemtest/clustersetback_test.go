@@ -16,7 +16,7 @@ import (
 // log, and another node comes to lead. Even so PostgreSQL gets every write that the cluster
 // has, and keeps what it alone has.
 func TestClusterSetBack(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	database := newDatabase(t)
 	c := startCluster(t, settings{shards: 1, postgresURL: database})
 	want := model{}

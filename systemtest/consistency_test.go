@@ -16,7 +16,7 @@ import (
 const rounds = 300
 
 func TestReadYourWrites(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	c := startCluster(t, settings{})
 	expiry := time.Now().Add(time.Hour).Unix()
 	for i := range rounds {
@@ -37,7 +37,7 @@ func TestReadYourWrites(t *testing.T) {
 }
 
 func TestLinearizable(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	c := startCluster(t, settings{})
 	expiry := time.Now().Add(time.Hour).Unix()
 	for i := range rounds {
@@ -57,7 +57,7 @@ func TestLinearizable(t *testing.T) {
 
 // For half a second, a leader that hears nobody believes that it leads. The others may have another by then.
 func TestALeaderAloneAnswersNoLinearizableRead(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	c := startCluster(t, settings{shards: 1})
 	leader := c.leaderOf(0)
 	read := request{method: http.MethodGet, url: leader.base + "/segments/own/count?consistency=linearizable"}
@@ -87,7 +87,7 @@ func wantExactly(t *testing.T, read request, want int) {
 // A node that no longer hears from the leaders answers, says how old its counts may be, and refuses a
 // client that accepts less.
 func TestOldReadsAreRecognised(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	c := startCluster(t, settings{})
 	last := c.nodes[2]
 	counts := func(query string) reply {

@@ -15,6 +15,7 @@ import (
 
 // The console is opened behind a proxy's path prefix, on an empty cluster that fills and then falls apart.
 func TestConsole(t *testing.T) {
+	parallelHeavy(t)
 	c := startCluster(t, settings{postgresURL: newDatabase(t), tickSchedule: "@every 5s"})
 	proxy := httptest.NewServer(http.StripPrefix("/tools", httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.nodes[0].http})))
 	t.Cleanup(proxy.Close)
@@ -75,6 +76,7 @@ func TestConsole(t *testing.T) {
 }
 
 func TestBrowsersAndTokens(t *testing.T) {
+	parallelHeavy(t)
 	c := newCluster(t, 1, settings{})
 	n := c.nodes[0]
 	c.start(n)

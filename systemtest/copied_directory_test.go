@@ -11,7 +11,7 @@ import (
 // A copy of a data directory is started with its original: one of the two processes ends, and says
 // why. So does whichever comes second later.
 func TestCopiedDirectory(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	c := startCluster(t, settings{})
 	original := c.nodes[2]
 	if err := original.stop(); err != nil {

@@ -103,6 +103,7 @@ func (c *wiredCluster) waitCount(segment string, users int) {
 // The cluster group's leader drives replacements and joins. It cannot reach the leader of a shard
 // that it does not hold, and later a new node.
 func TestCutLinkStopsNoReplacementOrJoin(t *testing.T) {
+	parallelLight(t)
 	c := startWired(t, 4)
 	if c == nil {
 		return
@@ -135,6 +136,7 @@ func TestCutLinkStopsNoReplacementOrJoin(t *testing.T) {
 
 // A shard splits while one of its followers cannot reach the cluster group's leader.
 func TestCutLinkStopsNoSplit(t *testing.T) {
+	parallelLight(t)
 	c := startWired(t, 1)
 	if c == nil {
 		return

@@ -39,6 +39,7 @@ var damages = []struct {
 // starts with the one that lacks them. They lose nothing and show no wrong count, and once the other is
 // back, it heals.
 func TestDamagedDisk(t *testing.T) {
+	parallelLight(t)
 	c := startCluster(t, settings{shards: 1, raft: map[string]string{"snapshot_bytes": "64KiB", "trailing_bytes": "64KiB"}})
 	defer func() { c.t = t }() // for the cluster's end
 	intact, damaged, away := c.nodes[0], c.nodes[1], c.nodes[2]

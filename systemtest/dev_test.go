@@ -124,6 +124,7 @@ func (d *dev) database() string {
 
 // The README's first minute, and what may happen in it.
 func TestReadmeExample(t *testing.T) {
+	parallelLight(t)
 	dir, port := postgresDir(t), freePorts(t, 40)
 	d := startDev(t, port, dir, "first")
 	wantNodeLines(t, d)
@@ -243,6 +244,7 @@ func isClosed(base string) bool {
 
 // dev without PostgreSQL says so, and how to change that, in one line.
 func TestDevWithoutPostgres(t *testing.T) {
+	parallelLight(t)
 	dir, port := t.TempDir(), freePorts(t, 40)
 	out := filepath.Join(dir, "out")
 	p := startProcess(t, "dev", out, out, "dev", "--port", strconv.Itoa(port), "--data", filepath.Join(dir, "data"), "--postgres", "none")
@@ -271,6 +273,7 @@ func TestDevWithoutPostgres(t *testing.T) {
 
 // Nothing of dev outlives it, even when it is killed.
 func TestDevKilled(t *testing.T) {
+	parallelLight(t)
 	dir := postgresDir(t)
 	d := startDev(t, freePorts(t, 40), dir, "killed")
 	pids := append(d.pids(), postmaster(t, filepath.Join(dir, "data", "postgres")))

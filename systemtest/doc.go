@@ -26,9 +26,23 @@
 //
 // TestMatrix and TestChaos also check progress while a fault lasts: see docs/TESTING.md.
 //
+// # Quick and long tests
+//
+// With -short (make test), only the tests in quickTests run, with shorter loads. They need
+// PostgreSQL and nothing else. Without it (make test-all), all tests run. A test that lacks a
+// program, namespaces or loop devices is skipped, unless CI is set. A new test is a long one
+// until it is added to that list.
+//
+// # Tests side by side
+//
+// Each test has its own cluster, ports and database. A test runs alone unless it calls
+// parallelLight (it mostly waits) or parallelHeavy (it keeps up to a processor busy), of which
+// two each run at once. Those that run alone come first: they need both processors, have tight
+// time limits, or allow no request to fail. With -parallel 1, all run one after the other.
+//
 // # Settings
 //
-//	HEADCOUNT_SYSTEMTEST_WRITES  writes in each load with a fault (50000)
+//	HEADCOUNT_SYSTEMTEST_WRITES  writes in each load with a fault (50000; with -short 20000)
 //	HEADCOUNT_SYSTEMTEST_FAULTS  faults on the way to PostgreSQL (21); half an hour for 200
 //	HEADCOUNT_SYSTEMTEST_OUTAGE  how long PostgreSQL is away under 20,000 writes/s; without it 15s under fewer
 //	HEADCOUNT_SYSTEMTEST_CHAOS   how long TestChaos makes faults; without it, one of each kind
@@ -44,9 +58,8 @@
 //	HEADCOUNT_RACE               1: build the command with the race detector
 //	CI                           if set, a test that lacks namespaces or programs fails
 //
-// Each test has its own cluster on its own loopback ports. Tests with a heavy load
-// run one after the other, since they measure time; those that mostly wait run in
-// parallel. What a node logged is printed (its last lines) when its test fails, and
-// kept whole with go test -artifacts; a node that logs a panic or a data race fails
-// its test.
+// # Logs
+//
+// What a node logged is printed (its last lines) when its test fails, and kept whole with
+// go test -artifacts. A node that logs a panic or a data race fails its test.
 package systemtest

@@ -56,6 +56,7 @@ func waitUsers(t *testing.T, n *node, segment string, want int64) {
 
 // The two voters that are left have never been in one configuration, as far as one of them knows.
 func TestAVoterThatMissedAMoveElectsALeader(t *testing.T) {
+	parallelLight(t)
 	c := newCluster(t, 6, settings{shards: 4})
 	c.startAll()
 	leader, away, leaving := votersOfFirstShard(t, c)
@@ -79,6 +80,7 @@ func TestAVoterThatMissedAMoveElectsALeader(t *testing.T) {
 }
 
 func TestAFrozenSnapshotSenderIsSucceeded(t *testing.T) {
+	parallelHeavy(t)
 	const requests, users = 200, 500 // more entries than a log keeps, and a snapshot that takes seconds
 	c := startCluster(t, settings{
 		shards: 1, cluster: map[string]string{"move_bytes_per_second": "1MiB"},

@@ -9,7 +9,7 @@ import (
 
 // A program of another module uses the client of a clone, by the line that the README has.
 func TestProgramBesideAClone(t *testing.T) {
-	t.Parallel()
+	parallelHeavy(t)
 	c, dir := newCluster(t, 1, settings{}), t.TempDir()
 	c.startAll()
 	c.waitReady(c.nodes...)

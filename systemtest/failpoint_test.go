@@ -3,8 +3,6 @@ package systemtest
 import (
 	"fmt"
 	"net"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -12,21 +10,10 @@ import (
 	"headcount/internal/failpoint"
 )
 
-// buildWithFailpoints builds the command so that it can be held at its steps. Test processes that this one starts
-// use the same build.
+// buildWithFailpoints builds the command so that it can be held at its steps.
 func buildWithFailpoints(t *testing.T) string {
 	t.Helper()
-	const name = "HEADCOUNT_SYSTEMTEST_FAILPOINTS_PROGRAM"
-	if program := os.Getenv(name); program != "" {
-		return program
-	}
-	program := filepath.Join(t.TempDir(), "headcount")
-	build := exec.Command("go", "build", "-pgo=off", "-tags=failpoints", fmt.Sprint("-race=", raceBuild), "-o", program, "..")
-	if output, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building headcount with failpoints: %v\n%s", err, output)
-	}
-	t.Setenv(name, program)
-	return program
+	return buildVariant(t, "headcount-failpoints", "-tags=failpoints", fmt.Sprint("-race=", raceBuild))
 }
 
 // trap holds a node at a step.

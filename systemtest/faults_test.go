@@ -49,6 +49,7 @@ func anotherLeader(c *cluster, other *node) *node {
 }
 
 func TestNodePaused(t *testing.T) {
+	parallelHeavy(t)
 	database := newDatabase(t)
 	c := startCluster(t, settings{postgresURL: database})
 	load := startLoad(t, bases(c.nodes), usualLoad(t))
@@ -71,6 +72,7 @@ func TestNodePaused(t *testing.T) {
 }
 
 func TestPostgresDown(t *testing.T) {
+	parallelHeavy(t)
 	const outage = 20 * time.Second
 	dir, port := filepath.Join(postgresDir(t), "postgres"), freePorts(t, 1)
 	server := startPostgres(t, dir, port)
@@ -115,6 +117,7 @@ func tellFailures(c *cluster, want bool) error {
 // PostgreSQL loses what it had committed last, as by failing over to a standby that was
 // behind, while writes go on: it gets all of it again.
 func TestPostgresSetBack(t *testing.T) {
+	parallelLight(t)
 	database := newDatabase(t)
 	c := startCluster(t, settings{postgresURL: database})
 	load := startLoad(t, bases(c.nodes), lightLoad(t))
@@ -169,6 +172,7 @@ func outboxGrew(c *cluster) error {
 }
 
 func TestWholeClusterKilled(t *testing.T) {
+	parallelHeavy(t)
 	database := newDatabase(t)
 	c := startCluster(t, settings{postgresURL: database})
 	load := startLoad(t, bases(c.nodes), usualLoad(t))

@@ -3,6 +3,7 @@ package systemtest
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"net/http"
@@ -12,6 +13,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/jackc/pgx/v5"
 )
 
 func numberFrom(t testing.TB, name string, otherwise int) int {
@@ -109,6 +112,7 @@ func TestGrowAndShrink(t *testing.T) {
 
 // Nodes are killed at random moments of splits and moves, and some stay away until their replicas are elsewhere.
 func TestSplitsMovesAndKills(t *testing.T) {
+	parallelHeavy(t)
 	database, seed := newDatabase(t), chaosSeed(t)
 	c := newCluster(t, 5, settings{
 		shards: 1, postgresURL: database, tickSchedule: "@every 1s", cluster: map[string]string{"replace_after": "2s"},
@@ -157,7 +161,7 @@ func beginSplit(t *testing.T, at *node, shards int) {
 // PostgreSQL takes nothing of the parent for a while, and is set back later. If a child's deletions came before the
 // parent's rows, or the parent emptied only its own half, rows would stay.
 func TestPostgresFollowsSplitsInOrder(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	database, want := newDatabase(t), model{}
 	c := newCluster(t, 1, settings{shards: 1, postgresURL: database})
 	n := c.nodes[0]
@@ -179,7 +183,7 @@ func TestPostgresFollowsSplitsInOrder(t *testing.T) {
 		remove(userURL(n.base, fmt.Sprint("deleted-", i)))
 	}
 	writeMany(t, n, "kept", 100, want)
-	time.Sleep(time.Second) // for children that do not wait
+	wantChildrenWaiting(t, database)
 	execute(t, database, `drop trigger refuse on headcount_cursor`)
 	verify(t, c.nodes, want, 60, database)
 
@@ -188,8 +192,38 @@ func TestPostgresFollowsSplitsInOrder(t *testing.T) {
 	verify(t, c.nodes, want, 60, database)
 }
 
+// wantChildrenWaiting waits until PostgreSQL has been asked for a parent's cursor again and again, as
+// children do while they wait. None of them may have a cursor of its own by then.
+func wantChildrenWaiting(t *testing.T, database string) {
+	t.Helper()
+	connection, err := pgx.Connect(t.Context(), database)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer connection.Close(t.Context())
+	const sql = `select
+		(select count(*) from headcount_cursor where shard > 0),
+		(select coalesce(max(query_start)::text, '') from pg_stat_activity
+			where datname = current_database() and query like 'SELECT coalesce(max(index), 0) FROM headcount_cursor%')`
+	asked := map[string]bool{} // by when
+	eventually(t, 30*time.Second, "the children asking for their parent's cursor", func() error {
+		var cursors int
+		var latest string
+		if err := connection.QueryRow(t.Context(), sql).Scan(&cursors, &latest); err != nil {
+			t.Fatal(err)
+		}
+		if cursors > 0 {
+			t.Fatalf("%d children copy before their parent", cursors)
+		}
+		if asked[latest] = true; len(asked) < 6 {
+			return fmt.Errorf("they were seen asking at %v", slices.Sorted(maps.Keys(asked)))
+		}
+		return nil
+	})
+}
+
 func TestAShardSplitsByItself(t *testing.T) {
-	t.Parallel()
+	parallelHeavy(t)
 	c, want := newCluster(t, 1, settings{shards: 1, cluster: map[string]string{"split_at": "1MiB"}}), model{}
 	n := c.nodes[0]
 	c.start(n)
@@ -209,7 +243,7 @@ func TestAShardSplitsByItself(t *testing.T) {
 
 // No node holds all shards. A backup has them all, and so have the two nodes of a zone.
 func TestBackupAndRecoveryOfDividedData(t *testing.T) {
-	t.Parallel()
+	parallelHeavy(t)
 	database, file, want := newDatabase(t), filepath.Join(t.TempDir(), "backup"), model{}
 	c := newCluster(t, 4, settings{shards: 1, postgresURL: database})
 	for i, zone := range []string{"a", "a", "b", "c"} {

@@ -19,7 +19,7 @@ import (
 
 // TestOrdinaryInputs gives a cluster the files and requests that people and their programs make.
 func TestOrdinaryInputs(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	c := startCluster(t, settings{more: "write: {lifetime_max: 3653d}\n"})
 	t.Run("files", func(t *testing.T) { testFiles(t, c.nodes[0].base) })
 	t.Run("requests", func(t *testing.T) { testRequests(t, c.nodes[1].base) })

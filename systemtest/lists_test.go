@@ -39,6 +39,7 @@ func waitCopied(t *testing.T, n *node) {
 // TestWholeLists empties a segment of HEADCOUNT_SYSTEMTEST_MEMBERS under load, and replaces another. A leader is
 // killed after each, while PostgreSQL follows.
 func TestWholeLists(t *testing.T) {
+	parallelHeavy(t)
 	members, err := strconv.Atoi(environment("HEADCOUNT_SYSTEMTEST_MEMBERS", "60000"))
 	if err != nil {
 		t.Fatal(err)
@@ -82,7 +83,7 @@ func TestWholeLists(t *testing.T) {
 }
 
 func TestListsByCommands(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	database := newDatabase(t)
 	c := startCluster(t, settings{postgresURL: database})
 	base := c.nodes[0].base

@@ -3,7 +3,6 @@ package systemtest
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"testing"
@@ -12,15 +11,13 @@ import (
 	"headcount/internal/testenv"
 )
 
-// headcountPath is the command under test, built once by TestMain.
-var headcountPath string
-
-// raceBuild says that the command was built with the race detector.
-var raceBuild = os.Getenv("HEADCOUNT_RACE") == "1"
-
 func TestMain(m *testing.M) { os.Exit(run(m)) }
 
 func run(m *testing.M) int {
+	if err := parseFlags(); err != nil {
+		fmt.Fprintln(os.Stderr, "setting the flags of go test:", err)
+		return 1
+	}
 	defer stopSharedPostgres()
 	if headcountPath = os.Getenv(insideName); headcountPath != "" {
 		return m.Run()
@@ -33,14 +30,8 @@ func run(m *testing.M) int {
 	defer os.RemoveAll(dir)
 
 	headcountPath = filepath.Join(dir, "headcount")
-	args := []string{"build", "-o", headcountPath}
-	if raceBuild {
-		args = append(args, "-race")
-	}
-	build := exec.Command("go", append(args, ".")...)
-	build.Dir = ".."
-	if output, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "building headcount: %v\n%s", err, output)
+	if err := buildHeadcount(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
 	return m.Run()
@@ -56,7 +47,10 @@ func unavailable(t testing.TB, err error) {
 func writesPerLoad(t testing.TB) int {
 	const name = "HEADCOUNT_SYSTEMTEST_WRITES"
 	given := os.Getenv(name)
-	if given == "" {
+	switch {
+	case given == "" && testing.Short():
+		return 20_000
+	case given == "":
 		return 50_000
 	}
 	writes, err := strconv.Atoi(given)

@@ -14,12 +14,14 @@ import (
 )
 
 func TestJoinByFlag(t *testing.T) {
+	parallelLight(t)
 	testJoinAndLeave(t, func(c *cluster, fourth *node) {
 		c.start(fourth, "--join", c.nodes[1].peer)
 	})
 }
 
 func TestJoinByRequest(t *testing.T) {
+	parallelLight(t)
 	testJoinAndLeave(t, func(c *cluster, fourth *node) {
 		c.start(fourth)
 		eventually(t, 20*time.Second, "the join of n4", func() error {
@@ -159,7 +161,7 @@ func waitServesNothing(t *testing.T, n *node) {
 }
 
 func TestJoinAndLeaveRefused(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	c := startCluster(t, settings{})
 	nobody := loopback(freePorts(t, 1))
 
@@ -274,7 +276,7 @@ func mustWriteEventually(t *testing.T, n *node, r record) {
 // A node that lost its disk has forgotten its votes: under its old ID it could
 // help elect a leader that misses acknowledged writes. It must stay out.
 func TestWipedNodeStaysOut(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	c := startCluster(t, settings{})
 	load := startLoad(t, bases(c.nodes[:2]), lightLoad(t))
 	load.reach(load.share(30))
@@ -315,7 +317,7 @@ func TestWipedNodeStaysOut(t *testing.T) {
 // A node that was removed while it hung is told by nobody's log: it must find out, and serve no
 // counts of long ago. Nor may it come back with them.
 func TestRemovedWhilePaused(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	c := startCluster(t, settings{})
 	hung, others := c.nodes[2], c.nodes[:2]
 	c.pause(hung)

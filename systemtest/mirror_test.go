@@ -22,7 +22,7 @@ func startWithMirror(t testing.TB) (c *cluster, empty *node) {
 }
 
 func TestANodeThatHoldsNothing(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	c, empty := startWithMirror(t)
 	want := startLoad(t, []string{empty.base}, loadOptions{writers: 4, writes: 2000, perSecond: 500, bucketSeconds: 1, seed: 1}).finish().model
 	verify(t, c.nodes, want, 1, "")

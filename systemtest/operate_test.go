@@ -9,7 +9,7 @@ import (
 )
 
 func TestScheduledBackups(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	dir := t.TempDir()
 	const another = "headcount-00000000-20000101T000000Z.backup"
 	writeText(t, "of another cluster", dir, another)
@@ -30,7 +30,7 @@ func TestScheduledBackups(t *testing.T) {
 }
 
 func TestSettingsByCommandAndFile(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	c := startCluster(t, settings{shards: 1})
 	base := c.nodes[1].base
 	runTool(t, "set", "cluster.shards", "2", "--url", base).want(t, 1, "those that can are")
@@ -57,7 +57,7 @@ func TestSettingsByCommandAndFile(t *testing.T) {
 }
 
 func TestJoinAndLeaveExplainThemselves(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	c := startCluster(t, settings{})
 	base, n := c.nodes[0].base, c.addNode()
 	c.start(n)

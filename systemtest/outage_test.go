@@ -54,6 +54,7 @@ const (
 // is replaced by another, which gets everything that waits for PostgreSQL in a snapshot.
 // When PostgreSQL is back, its table has every acknowledged membership, row for row.
 func TestOutage(t *testing.T) {
+	parallelHeavy(t)
 	o := outageWanted(t)
 	dir, port := filepath.Join(postgresDir(t), "postgres"), freePorts(t, 1)
 	server := startPostgres(t, dir, port)

@@ -16,7 +16,7 @@ import (
 // once, with a word on when to come again, and not applied; reads go on; and when it is
 // back, so are writes, and everything acknowledged is there, and nothing that was refused.
 func TestOutboxFull(t *testing.T) {
-	t.Parallel()
+	parallelHeavy(t)
 	const (
 		outboxBytesMax = 256 << 10
 		entryCostMax   = 1 << 20 // of the last entry, which may pass the limit: what 256 KiB of log cost in memory

@@ -18,6 +18,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"headcount/internal/testenv"
 	"headcount/pglocal"
 	"headcount/pglocal/pgproxy"
 )
@@ -46,7 +47,7 @@ const flushBytesMin = 600
 // every acknowledged membership, row for row, and the cursor never went over the same
 // entries twice.
 func TestPostgresFaults(t *testing.T) {
-	t.Parallel()
+	parallelLongest(t)
 	wanted := faultsWanted(t)
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("%d faults, seed %d", wanted, seed)
@@ -106,7 +107,7 @@ func newFaulty(t *testing.T, rng *rand.Rand) *faulty {
 			}
 		})
 	} else {
-		t.Logf("no disk will be full: mounting one: %v", err)
+		testenv.LeaveOut(t, "a full disk", fmt.Errorf("mounting one: %w", err))
 	}
 	f.startPostgres()
 	t.Cleanup(func() { f.server.Stop() }) // the last one started

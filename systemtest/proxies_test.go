@@ -17,7 +17,7 @@ func installed(t *testing.T, program string) string {
 	path, err := exec.LookPath(program)
 	if err != nil {
 		if path, err = exec.LookPath("/usr/sbin/" + program); err != nil {
-			unavailable(t, fmt.Errorf("%w: make test installs it", err))
+			unavailable(t, fmt.Errorf("%w: make test-all installs it", err))
 		}
 	}
 	return path
@@ -63,7 +63,7 @@ func startHAProxy(t *testing.T, nodes []*node) string {
 
 // An import reads its users from a pipe, and each node is killed in turn while it sends them.
 func TestImportThroughProxies(t *testing.T) {
-	t.Parallel()
+	parallelHeavy(t)
 	for name, start := range map[string]func(*testing.T, []*node) string{"nginx": startNginx, "HAProxy": startHAProxy} {
 		t.Run(name, func(t *testing.T) {
 			c := startCluster(t, settings{})
@@ -96,7 +96,7 @@ func TestImportThroughProxies(t *testing.T) {
 }
 
 func TestHAProxyForwardsNoErasing(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	base := startHAProxy(t, startCluster(t, settings{}).nodes)
 	for _, line := range []string{"GET /cluster", "POST /cluster/leave", "DELETE /users/u1", "DELETE /segments/vip", "POST /segments/vip/replace?"} {
 		method, path, _ := strings.Cut(line, " ")

@@ -49,6 +49,7 @@ func pastAndFuture(t *testing.T, n *node, now int64) (all string) {
 
 // A backup is taken while PostgreSQL lags, and five other nodes go on from it. Then PostgreSQL is set back.
 func TestBackupAndRestore(t *testing.T) {
+	parallelHeavy(t)
 	database := newDatabase(t)
 	old := startCluster(t, settings{postgresURL: database, tickSchedule: "@every 1s"})
 	base, file := old.nodes[1].base, filepath.Join(t.TempDir(), "backup")
@@ -99,7 +100,7 @@ func TestBackupAndRestore(t *testing.T) {
 
 // What was written after a backup is reported and comes back from PostgreSQL. So does everything, without one.
 func TestWhatOnlyPostgresHas(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	database, file, want := newDatabase(t), filepath.Join(t.TempDir(), "backup"), model{}
 	c := newCluster(t, 1, settings{postgresURL: database})
 	n := c.nodes[0]
@@ -123,6 +124,7 @@ func TestWhatOnlyPostgresHas(t *testing.T) {
 }
 
 func TestRecoverFromOneSurvivor(t *testing.T) {
+	parallelHeavy(t)
 	database := newDatabase(t)
 	c := startCluster(t, settings{postgresURL: database, raft: map[string]string{"snapshot_bytes": "64KiB", "trailing_bytes": "64KiB"}})
 	want := startLoad(t, bases(c.nodes), loadOptions{writers: 8, writes: 8000, perSecond: 4000, bucketSeconds: 60, seed: 1}).finish().model
@@ -156,7 +158,7 @@ func TestRecoverFromOneSurvivor(t *testing.T) {
 
 // The version names a shard that the backup does not have.
 func TestVersionsOutliveTheRestoreOfABackupFromBeforeASplit(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	c, file := newCluster(t, 1, settings{shards: 1}), filepath.Join(t.TempDir(), "backup")
 	n := c.nodes[0]
 	c.start(n)

@@ -13,6 +13,7 @@ const releasedWithPlacement = "9df4fd8"
 func TestRolloutWaitsForFullStrength(t *testing.T) {
 	old := filepath.Join(t.TempDir(), "headcount")
 	buildIn(t, sourceOf(t, releasedWithPlacement), old)
+	parallelLight(t)
 	c := newCluster(t, 4, settings{shards: 2, raft: map[string]string{"snapshot_bytes": "256KiB", "trailing_bytes": "64KiB"}})
 	for _, n := range c.nodes {
 		n.program = old

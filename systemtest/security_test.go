@@ -67,6 +67,7 @@ const filesRead = "action=reload complete=true"
 // A cluster goes from plain text to TLS, and then to another authority and other keys, under load and without
 // a restart. Afterwards nobody else gets in.
 func TestSecuringARunningCluster(t *testing.T) {
+	parallelHeavy(t)
 	c, wire := newCluster(t, 3, settings{}), new(wiretap)
 	for _, n := range c.nodes {
 		wire.tap(t, n)
@@ -185,7 +186,7 @@ func testStrangersAreRefused(t *testing.T, c *cluster, foreign, certs string) {
 }
 
 func TestClientsOfASecuredNode(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	c, certs := newCluster(t, 1, settings{}), makeCerts(t)
 	n, tokens := c.nodes[0], filepath.Join(certs, "tokens.yml")
 	c.startAll()

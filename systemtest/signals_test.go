@@ -10,7 +10,7 @@ import (
 
 // A node goes on when whoever reads its log ends, and SIGHUP stops it in order.
 func TestLogReaderEndsThenHangup(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	c := newCluster(t, 1, settings{})
 	n := c.nodes[0]
 	reader, writer, err := os.Pipe()

@@ -14,6 +14,7 @@ import (
 // A node that was away for longer than the others kept their logs catches up
 // through a snapshot, and holds the same state.
 func TestSnapshotRestore(t *testing.T) {
+	parallelHeavy(t)
 	database := newDatabase(t)
 	c := startCluster(t, settings{
 		postgresURL: database,

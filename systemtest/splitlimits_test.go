@@ -73,7 +73,7 @@ func awaitRow(t *testing.T, database string, r record) {
 }
 
 func TestASplitKeepsTheWindow(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	database := newDatabase(t)
 	c, n, want := startToSplit(t, settings{postgresURL: database, postgres: map[string]string{"window_bytes_max": "512KiB"}})
 	execute(t, database, sqlKeepTables)
@@ -86,7 +86,7 @@ func TestASplitKeepsTheWindow(t *testing.T) {
 }
 
 func TestASplitDuringAnOutageKeepsRoomInTheOutbox(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	dir, port := filepath.Join(postgresDir(t), "postgres"), freePorts(t, 1)
 	server := startPostgres(t, dir, port)
 	t.Cleanup(func() { server.Stop() }) // the last one started
@@ -104,7 +104,7 @@ func TestASplitDuringAnOutageKeepsRoomInTheOutbox(t *testing.T) {
 
 // Only the child gets writes: after PostgreSQL is set back, after a restore, and after both.
 func TestAChildCopiesWhileItsParentIsIdle(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	database, file := newDatabase(t), filepath.Join(t.TempDir(), "backup")
 	c, n, want := startToSplit(t, settings{postgresURL: database})
 	execute(t, database, sqlKeepTables)
@@ -130,7 +130,7 @@ func TestAChildCopiesWhileItsParentIsIdle(t *testing.T) {
 
 // The surviving replica of the parent lacks its last writes before the split, which the child waits for.
 func TestAChildCopiesAfterRecoveryFromALaggingParent(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	database, lagging := newDatabase(t), filepath.Join(t.TempDir(), "lagging")
 	c, n, want := startToSplit(t, settings{postgresURL: database})
 	c.kill(n)
@@ -155,7 +155,7 @@ func TestAChildCopiesAfterRecoveryFromALaggingParent(t *testing.T) {
 // One node of three has a limit, with a budget of 2 MiB. Its shard has thousands of segments, which each half
 // would have again. The node that is asked has no limit.
 func TestNoSplitFillsTheMemoryOfAnyNode(t *testing.T) {
-	t.Parallel()
+	parallelHeavy(t)
 	c := newCluster(t, 3, settings{shards: 1})
 	asked, small := c.nodes[0], c.nodes[2]
 	c.startAll()

@@ -10,7 +10,7 @@ import (
 
 // The drain by ticks: counted until it expires, gone soon after, on every node.
 func TestTickEveryTwoSeconds(t *testing.T) {
-	t.Parallel()
+	parallelLight(t)
 	c := startCluster(t, settings{bucketWidth: "1s", tickSchedule: "@every 2s"})
 	before := watermarks(t, c)
 	posted := time.Now()
@@ -35,12 +35,9 @@ func TestTickEveryTwoSeconds(t *testing.T) {
 
 // Without a tick near, a membership stops counting within a bucket width.
 func TestTickDaily(t *testing.T) {
-	t.Parallel()
-	c := startCluster(t, settings{bucketWidth: "1s", tickSchedule: "0 0 * * *"})
-	// A tick at midnight would make this the other test.
-	if now := time.Now().UTC(); now.Add(time.Minute).YearDay() != now.YearDay() {
-		time.Sleep(2 * time.Minute)
-	}
+	parallelLight(t)
+	farHour := (time.Now().UTC().Hour() + 12) % 24
+	c := startCluster(t, settings{bucketWidth: "1s", tickSchedule: fmt.Sprintf("0 %d * * *", farHour)})
 	before := watermarks(t, c)
 	expiry := time.Now().Unix() + 8
 	mustWrite(t, c.nodes[1], record{membership{"u104010", "sports"}, expiry})
@@ -52,7 +49,7 @@ func TestTickDaily(t *testing.T) {
 	wantCount(t, c, "sports", 0)
 	for id, now := range watermarks(t, c) {
 		if now != before[id] {
-			t.Errorf("the watermark of %s moved from %s to %s with the next tick at midnight", id, before[id], now)
+			t.Errorf("the watermark of %s moved from %s to %s with the next tick hours away", id, before[id], now)
 		}
 	}
 }

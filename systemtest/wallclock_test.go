@@ -71,17 +71,19 @@ func buildWithClock(t testing.TB) string {
 			t.Fatal(err)
 		}
 	}
-	program := filepath.Join(dir, "headcount")
-	build := exec.Command("go", "build", "-pgo=off", "-overlay", filepath.Join(dir, "overlay.json"), "-o", program, ".")
-	build.Dir = root
-	if output, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building headcount with a clock that can be wrong: %v\n%s", err, output)
-	}
-	return program
+	return buildVariant(t, "headcount-clock", "-overlay", filepath.Join(dir, "overlay.json"))
 }
 
-// setClock puts a node's wall clock off by so much. Its program is one of its own, linked to that
-// of buildWithClock.
+// giveClock has a node run the program of buildWithClock, by a link of its own beside which its clock's file lies.
+func (c *cluster) giveClock(n *node, program string) {
+	c.t.Helper()
+	n.program = filepath.Join(c.dir, n.id+"-headcount")
+	if err := os.Link(program, n.program); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// setClock puts the wall clock of a node off by so much. The node has had giveClock.
 func setClock(t testing.TB, n *node, offset time.Duration) {
 	t.Helper()
 	path := n.program + ".clock"
