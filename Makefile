@@ -21,6 +21,9 @@ SYSTEMS = linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 # the test cache, because go cannot see that they depend on the built command.
 UNIT = $$($(GO) list ./... | grep -v '/systemtest$$')
 
+# default.pgo has every package compiled a second time, which takes minutes. Only test-all pays for that.
+NO_PGO = -pgo=off
+
 # Tests skip what needs a program that could not be installed, unless CI is set.
 OPTIONAL = $(if $(CI),,-)
 
@@ -31,7 +34,7 @@ RACE_WRITES_full = 20000
 RACE_WRITES_short = 8000
 RACE_FLAGS_short = -short
 
-.PHONY: help run seed build dist test race matrix chaos planted lint fuzz bench profile migrate-up migrate-down deps clean
+.PHONY: help run seed build dist test test-all race matrix chaos planted lint fuzz bench profile migrate-up migrate-down deps clean
 .DEFAULT_GOAL := help
 
 help:
@@ -50,17 +53,20 @@ build: ## build ./headcount, one static file
 dist: ## archives, .deb and .rpm packages and checksums, into dist (SYSTEMS=linux/amd64: only that)
 	@scripts/dist.sh $(VERSION) $(SYSTEMS)
 
-test: deps ## vet, unit tests, model tests and system tests with real processes
+test: deps ## the quick tests, with real processes, kills and PostgreSQL (about five minutes)
+	$(GO) test -short $(NO_PGO) -timeout 15m $(UNIT)
+	$(GO) test -short -count=1 -timeout 15m ./systemtest
+
+test-all: deps ## all tests, also those with proxies, a browser, older releases, and faults of networks and disks
 	$(OPTIONAL)@scripts/deps.sh pgbouncer nginx haproxy prometheus chromium ext4
 	$(OPTIONAL)@scripts/deps.sh redis
 	$(OPTIONAL)@scripts/deps.sh etcd
-	$(GO) vet ./...
 	$(GO) test -timeout 20m $(UNIT)
-	$(GO) test -count=1 -timeout 60m ./systemtest
+	$(GO) test -count=1 -timeout 45m ./systemtest
 
 race: deps ## the tests under the race detector (RACE=short: fewer faults)
 	@scripts/deps.sh compiler
-	CGO_ENABLED=1 $(GO) test -race $(RACE_FLAGS_$(RACE)) -timeout 20m $(UNIT)
+	CGO_ENABLED=1 $(GO) test -race $(NO_PGO) $(RACE_FLAGS_$(RACE)) -timeout 20m $(UNIT)
 	CGO_ENABLED=1 HEADCOUNT_RACE=1 HEADCOUNT_SYSTEMTEST_WRITES=$(RACE_WRITES_$(RACE)) \
 		$(GO) test -race -count=1 -timeout 20m -run '$(RACE_FAULTS_$(RACE))' ./systemtest
 
