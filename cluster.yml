@@ -1,76 +1,83 @@
-# Three nodes on this machine. Each is a process:
+# The configuration of a Headcount cluster. This example runs three nodes on one machine,
+# each as a separate process:
 #
-#   headcount serve --config cluster.yml --node n1    # and n2, and n3
+#   headcount serve --config cluster.yml --node n1    # likewise for n2 and n3
 #
-# (headcount dev starts all three at once, with a file of its own.)
+# ("headcount dev" starts all three at once, with a file that it generates.)
 #
-# Every key is listed with its default, which also applies to a key that is left out.
-# Unknown keys and invalid values are refused, with their line. Durations are written
-# 500ms, 5s, 1h30m or 14d; sizes in bytes, or as 64KiB, 8MiB, 1GiB.
+# Every key is shown with its default value, which also applies if you leave the key out.
+# Unknown keys and invalid values are reported with their line number. Write durations as
+# 500ms, 5s, 1h30m or 14d, and sizes in bytes or as 64KiB, 8MiB or 1GiB.
 #
-# All nodes must have the same file. headcount serve --check tests it. Nodes take up some
-# changes while they run (docs/OPERATIONS.md, "Settings"); after others, restart them one by one.
+# All nodes must have the same file. To validate it, run "headcount serve --check". Some
+# changes take effect while the nodes run; see "Settings" in docs/OPERATIONS.md. For all
+# others, restart the nodes one at a time.
 
 cluster:
-  # Nodes refuse connections from a cluster with another name, so that a wrong address
-  # cannot mix two clusters. 1 to 64 of a-z A-Z 0-9 . _ -
+  # The name of the cluster. Nodes refuse connections from a cluster with a different name,
+  # so a wrong address cannot mix up two clusters. 1 to 64 characters from a-z A-Z 0-9 . _ -
   name: headcount
 
-  # Users are divided into so many shards by their IDs. Each shard is a Raft group with
-  # its own leader, so more shards use more cores, nodes and disks. With fewer, each log
-  # entry carries more writes: one shard is fastest until its leader needs more than a
-  # core. On nodes with many cores, take one shard for every four. This is the number at
-  # the first start: later ones come from splits. 1 to 64.
+  # The number of shards that the cluster is created with; splits add more later. Users are
+  # divided among the shards by a hash of their ID. Each shard is a Raft group with its own
+  # leader, so more shards can use more cores, nodes and disks. Fewer shards put more writes
+  # into each log entry, so a single shard is fastest until its leader needs more than one
+  # core. On nodes with many cores, use one shard for every four cores. 1 to 64.
   shards: 1
 
-  # A membership stops counting within this time of its expiry. A shorter one takes
-  # more memory, as counts are kept per segment and bucket. Cannot be changed after the
-  # first start. Whole seconds, 1s to 1h.
+  # The precision of expiry: a membership stops counting at most this long after it expires.
+  # A smaller width uses more memory, because counts are kept per segment and bucket. It
+  # cannot be changed after the cluster is created. Whole seconds, 1s to 1h.
   bucket_width: 1m
 
-  # Segments per shard. A write that would create one more is refused. 1 to 100000.
+  # The maximum number of segments in a shard. A write that would create another segment is
+  # refused. 1 to 100000.
   segments_max: 10000
 
-  # Past ticks whose counts are kept. Each takes 8 bytes of memory per segment and
-  # shard, and 24 or more where segments come and go. 400 to 10000.
+  # The number of past ticks for which the counts are kept. Each tick takes 8 bytes of
+  # memory per segment and shard, or 24 and more if segments are often created and removed.
+  # 400 to 10000.
   history_points: 400
 
-  # Nodes that hold each shard and vote on its writes: 3 survive one failure, 5 two. Further
-  # nodes add capacity. 0: 3 in a new cluster, and no change in an existing one. In a cluster
-  # of an earlier version, every node holds every shard and none splits until this is set.
+  # The number of nodes that hold each shard and vote on its writes. 3 tolerates one
+  # failure, and 5 tolerates two. Additional nodes add only capacity. 0 means 3 for a new
+  # cluster, and leaves an existing cluster unchanged. A cluster that was created by the
+  # first version keeps every shard on every node, and splits none, until this is set.
   replicas: 0
 
-  # The most that replicas may be, and so the most nodes while each holds every shard.
-  # 1 to 15.
+  # The upper limit for replicas. In a cluster that keeps every shard on every node, it also
+  # limits the number of nodes. 1 to 15.
   voters_max: 7
 
-  # A node that is not heard for this long loses its replicas to nodes that have room.
-  # 0s: never.
+  # If a node has not been heard from for this long, its replicas move to nodes that have
+  # room. 0s disables this.
   replace_after: 10m
 
-  # A shard splits in two at this size, counted as 13 bytes per membership, or at a rate of
-  # writes over ten seconds: 128MiB, 200000/s, both with a comma, or off. Its writes wait
-  # meanwhile, the longer the larger it is. There are at most 64 shards, and they never merge.
+  # When a shard splits in two. Give a size (128MiB), a rate of writes (200000/s), both
+  # separated by a comma, or off. The size is computed as 13 bytes per membership, and the
+  # rate is measured over ten seconds. A shard's writes wait while it splits, and a larger
+  # shard takes longer. A cluster has at most 64 shards, and they never merge.
   split_at: 128MiB
 
-  # What one node sends of snapshots, to replicas that move or have fallen behind.
+  # The maximum rate at which a node sends snapshots to replicas that are moving or have
+  # fallen behind.
   move_bytes_per_second: 64MiB
 
-  # A node answers counts with 503 when no replica of a shard that it does not hold has
-  # answered for this long.
+  # How long a node keeps serving its last known counts of a shard that it does not hold,
+  # when none of that shard's replicas answers. After that, it answers counts with 503.
   mirror_age_max: 1m
 
-# One entry per node. A node listens on these addresses, and the others connect to
-# them, so each must name one host: 0.0.0.0 is refused. Without security.peer_tls, keep
-# peer and gossip on a private network.
+# One entry for each node. A node listens on these addresses and the other nodes connect to
+# them, so each must name a specific host; 0.0.0.0 is refused. Unless security.peer_tls is
+# on, keep the peer and gossip ports on a private network.
 nodes:
-  - id: n1                  # 1 to 64 of a-z A-Z 0-9 . _ -
-    http: 127.0.0.1:8000    # clients
+  - id: n1                  # 1 to 64 characters from a-z A-Z 0-9 . _ -
+    http: 127.0.0.1:8000    # requests from clients
     peer: 127.0.0.1:8010    # Raft and forwarded writes (TCP)
     gossip: 127.0.0.1:8020  # liveness hints (TCP and UDP)
-    listen: ""              # IP address to bind these ports to instead, such as 0.0.0.0
-    zone: ""                # rack or data centre; a shard's replicas go to different ones
-    data: ./data/n1         # logs and snapshots; relative to the working directory
+    listen: ""              # a different IP address to bind the ports to, such as 0.0.0.0
+    zone: ""                # rack or data center; a shard's replicas go to different zones
+    data: ./data/n1         # Raft logs and snapshots; relative to the working directory
   - id: n2
     http: 127.0.0.1:8001
     peer: 127.0.0.1:8011
@@ -83,158 +90,180 @@ nodes:
     data: ./data/n3
 
 http:
-  # Largest request with a single membership, and with many (NDJSON or a JSON array).
-  # A larger one is answered with 413.
+  # The maximum size of a request body with a single membership, and of one with many
+  # (NDJSON or a JSON array). A larger body is refused with 413.
   body_bytes_max: 64KiB
   bulk_body_bytes_max: 8MiB
 
-  # A connection is closed when reading a request or writing a reply takes longer, or
-  # when it is idle between two requests for longer. Keep idle_timeout above the load
-  # balancer's, often 60s, or it may send a request on a connection that is being closed.
+  # A connection is closed if reading a request, writing a reply, or waiting for the next
+  # request takes longer than these limits. Keep idle_timeout above the load balancer's idle
+  # timeout, which is often 60s. Otherwise the load balancer may send a request on a
+  # connection that the node is closing.
   read_timeout: 15s
   write_timeout: 15s
   idle_timeout: 75s
 
-  # On SIGTERM a node keeps serving for this time while /readyz fails and each reply
-  # closes its connection, so that load balancers stop using it before its port closes.
-  # Make it longer than they take to notice, and the time that the node is given to stop
-  # (docker stop --time, systemd's TimeoutStopSec) at least 10s longer still. SIGINT
-  # (Ctrl-C) skips the delay, or ends it.
+  # How long a node keeps serving after SIGTERM. During this time /readyz fails and every
+  # reply closes its connection, so that load balancers stop using the node before its port
+  # closes. Make it longer than they take to notice, and allow the node at least 10s more
+  # than this to stop (docker stop --time, systemd's TimeoutStopSec). SIGINT (Ctrl-C) skips
+  # the delay or cuts it short.
   stop_delay: 3s
 
-  # Connections of all clients, and from one IP address; more are refused. Behind a load
-  # balancer all clients have the same address.
+  # The maximum number of client connections, in total and from one IP address. Further
+  # connections are refused. Behind a load balancer, all clients have the same address.
   connections_max: 20000
   connections_per_ip_max: 20000
 
-  # off: plain HTTP. accept: HTTPS too, on the same port. require: HTTPS only. mutual:
-  # clients need a certificate of ca.crt as well.
+  # TLS on the HTTP port:
+  #   off      plain HTTP only
+  #   accept   both HTTP and HTTPS, on the same port
+  #   require  HTTPS only
+  #   mutual   HTTPS only, and clients need a certificate signed by ca.crt
   tls: off
 
-  # A certificate for clients, such as one of a public authority. If empty, the node's own
-  # in security.certs is used.
+  # The certificate and key that the node presents to clients, for example from a public
+  # certificate authority. If they are empty, the node uses its own certificate from
+  # security.certs.
   cert_file: ""
   key_file: ""
 
-  # Pages that may call the API from a browser, such as [https://dash.example.com].
+  # The origins of web pages that may call the API from a browser, for example
+  # [https://dash.example.com].
   origins: []
 
 # See docs/SECURITY.md. Paths are relative to the working directory.
 security:
-  # Directory with ca.crt, node-ID.crt, node-ID.key and gossip.keys, which headcount cert makes.
+  # The directory that holds ca.crt, node-ID.crt, node-ID.key and gossip.keys. The command
+  # "headcount cert" creates these files.
   certs: certs
 
-  # Mutual TLS between nodes, and encrypted gossip: off, accept, dial or require. A running
-  # cluster takes these steps one after the other, each on all nodes.
+  # Mutual TLS between nodes, and encryption of gossip: off, accept, dial or require. To
+  # enable it in a running cluster, go through these values in order, and set each on all
+  # nodes before you go on to the next.
   peer_tls: off
 
-  # Lines that headcount token new prints, here or in a file of their own. With either,
-  # every request but /healthz, /readyz, /readyz/full and the console's files
-  # needs a token.
+  # Access tokens, as the lines that "headcount token new" prints. List them here or in a
+  # separate file. If either key is set, every request needs a token, except for /healthz,
+  # /readyz, /readyz/full and the console's files.
   tokens: []
   tokens_file: ""
 
-  # token: /metrics needs the role operate. open: it needs no token.
+  # Access to /metrics:
+  #   token  it requires a token with the role operate
+  #   open   it requires no token
   metrics: token
 
 write:
-  # A write that takes longer is answered with 503 (not applied) or 504 (outcome
+  # A write that takes longer than this is answered with 503 (not applied) or 504 (outcome
   # unknown, safe to repeat).
   timeout: 5s
 
-  # Writes that wait to be sent to the leader, per shard and node. More are answered
-  # with 503 and Retry-After.
+  # The maximum size of the writes that wait on a node to be sent to one shard's leader.
+  # Further writes are refused with 503 and Retry-After.
   queue_bytes_max: 8MiB
 
-  # The memory of a node. Memberships may take about a third; then new and
-  # renewed ones get 503. 0: the limit of its container or service, if there is one.
+  # The memory available to a node. Memberships may take about a third of it; beyond that,
+  # new and renewed memberships are refused with 503. 0 uses the memory limit of the node's
+  # container or service, if there is one.
   memory_bytes_max: 0
 
-  # How long a membership lasts that is written without an expiry, and how far in the
-  # future an expiry may be: later ones are refused. At most ten years (3653d), and at
-  # most 400d for each second of cluster.bucket_width.
+  # default_lifetime is how long a membership lasts if it is written without an expiry.
+  # lifetime_max is how far in the future an expiry may be; a later one is refused. The
+  # upper limit is ten years (3653d), or 400d for each second of cluster.bucket_width if
+  # that is less.
   default_lifetime: 14d
   lifetime_max: 400d
 
 tick:
-  # When expired memberships are removed from memory. Counts are right at any time.
-  # Five cron fields (minute, hour, day of month, month, day of week), or @hourly,
-  # @daily, @weekly, @monthly, or "@every 30s": the multiples of 30s since 1970.
-  # Write it in quotes, as * and @ have a meaning in YAML.
+  # When expired memberships are removed from memory. Counts are correct regardless of this
+  # schedule. Give five cron fields (minute, hour, day of month, month, day of week), or
+  # @hourly, @daily, @weekly or @monthly, or an interval such as "@every 30s", which ticks
+  # at every multiple of 30s since 1970. Quote the value, because * and @ are special
+  # characters in YAML.
   schedule: "0 0 * * *"
 
-  # An IANA name such as Europe/Berlin. When clocks go forward, a tick in the skipped
-  # hour happens at the change; when they go back, a tick in the repeated hour happens
-  # once.
+  # The time zone of the schedule, as an IANA name such as Europe/Berlin. When the clocks go
+  # forward, a tick in the skipped hour happens at the moment of the change. When they go
+  # back, a tick in the repeated hour happens only once.
   time_zone: UTC
 
-  # How far a node's clock may be from the cluster's time, if that is more than
-  # cluster.bucket_width. A node whose clock is further off is not ready.
+  # A node is not ready if its clock differs from the cluster's time by more than this value
+  # or cluster.bucket_width, whichever is greater.
   skew_max: 500ms
 
 postgres:
-  # Where users are copied to: postgres://user:password@host:5432/database. If empty,
-  # the environment variable HEADCOUNT_POSTGRES_URL is used; without either, no copy is
-  # made.
+  # The database that memberships are copied to, in the form
+  # postgres://user:password@host:5432/database. If it is empty, the environment variable
+  # HEADCOUNT_POSTGRES_URL is used. If both are empty, nothing is copied.
   url: ""
 
-  # Rows of one transaction while PostgreSQL is behind. Otherwise a transaction has what
-  # arrives within a second, at most 10,000 rows. 1 to 500000.
+  # The maximum number of rows in one transaction while PostgreSQL is catching up. At other
+  # times, a transaction holds the writes of one second, up to 10,000 rows. 1 to 500000.
   flush_rows_max: 100000
 
-  # Memberships that wait for PostgreSQL, per shard: some 30 bytes each. When an outage
-  # has filled this, writes are answered with 503 and Retry-After. Each node needs
-  # 5 × (outbox_bytes_max + window_bytes_max) of disk for each of cluster.shards, as both
-  # are also in snapshots and in the log. The halves of a split share both limits,
-  # and the parent keeps room for what it held.
+  # The maximum size of the outbox, which holds the writes that PostgreSQL does not have
+  # yet, at about 30 bytes each. When an outage has filled it, writes are refused with 503
+  # and Retry-After.
+  #
+  # This limit and window_bytes_max apply to each of the initial cluster.shards. A split
+  # divides both limits between its two halves, and gives the parent extra room for what it
+  # already held. The outbox and the window are also stored in the log and in snapshots, so
+  # each node needs 5 × (outbox_bytes_max + window_bytes_max) × cluster.shards of disk.
   outbox_bytes_max: 4GiB
 
-  # Memberships that are kept although PostgreSQL has them, per shard: up to this size
-  # and age, whichever is reached first. If PostgreSQL is restored from a backup, or fails
-  # over to a standby that lacked the last writes, it gets these again. 0: none.
+  # The window holds recent writes that PostgreSQL already has, up to this size or this age,
+  # whichever is reached first. They are copied again if PostgreSQL is restored from a
+  # backup, or fails over to a standby that lacks them. A size of 0 disables the window.
   window_bytes_max: 1GiB
   window_max: 24h
 
-  # How much of both is kept in memory, per shard. The rest is on disk only.
+  # How much of each shard's outbox and window is kept in memory. The rest is only on disk.
   outbox_memory_bytes: 4MiB
 
-  # Rows of memberships that expired longer ago than this, such as 90d, are deleted from
-  # PostgreSQL. 0s: never.
+  # Rows are deleted from PostgreSQL when their membership has been expired for this long,
+  # for example 90d. 0s keeps them forever.
   retention: 0s
 
 backup:
-  # A directory that one node writes backups to: the first by ID that is ready. If empty,
-  # none are written. They are due at the multiples of every, in UTC; the newest keep stay.
+  # Scheduled backups. "to" is the directory that they are written to; if it is empty, there
+  # are none. A backup is due at each multiple of "every" in UTC, and is written by the
+  # first node, in order of ID, that is ready. "keep" is the number of backups to retain.
   to: ""
   every: 6h
   keep: 28
 
 raft:
-  # Followers that hear nothing from the leader for heartbeat_timeout elect another; an
-  # election without a majority is repeated after election_timeout. Shorter timeouts
-  # replace a failed leader sooner, and a healthy one more often when the network is
-  # slow. heartbeat_timeout is at most election_timeout.
+  # Followers start an election when they have heard nothing from the leader for
+  # heartbeat_timeout. An election that finds no majority is repeated after
+  # election_timeout. Shorter timeouts replace a failed leader sooner, but also depose a
+  # healthy one more often on a slow network. heartbeat_timeout must not exceed
+  # election_timeout.
   heartbeat_timeout: 1s
   election_timeout: 1s
 
-  # A leader that has had no contact with a majority for this long, beyond the pause between
-  # heartbeats (0.22 heartbeat timeouts), steps down. At most heartbeat_timeout.
+  # A leader steps down when it has had no contact with a majority for this long, not
+  # counting the interval between heartbeats (0.22 × heartbeat_timeout). It must not exceed
+  # heartbeat_timeout.
   leader_lease_timeout: 500ms
 
-  # A snapshot is taken when the log has grown by snapshot_bytes, or by the size of the
-  # last snapshot if that is larger; up to a quarter later, so that nodes do not all do it
-  # at once. trailing_bytes of the log are kept behind it, so that followers that were
-  # briefly away need no snapshot. More means fewer snapshots and longer restarts.
+  # A snapshot is taken when the log has grown by snapshot_bytes, or by the size of the last
+  # snapshot if that is larger. Each node adds a random margin of up to a quarter, so that
+  # the nodes do not all take theirs at once. Larger values mean fewer snapshots and slower
+  # restarts. trailing_bytes of the log are kept after a snapshot, so that a follower that
+  # was briefly down can catch up without one.
   snapshot_bytes: 64MiB
   trailing_bytes: 16MiB
 
-  # A write to the log that takes longer ends the process, so that a node with a
-  # working disk can become leader.
+  # If a write to the log takes longer than this, the process exits, so that a node with a
+  # working disk can become the leader.
   disk_stall_max: 20s
 
-  # How the log is stored. wal: append-only files, allocated 16MiB at a time. bolt: one
-  # bbolt file, smaller on an idle node and a fifth slower under load. A node converts
-  # its log when it starts with the other one; nodes may differ in this.
+  # How the Raft log is stored:
+  #   wal   append-only files, allocated 16MiB at a time
+  #   bolt  one bbolt file, which is smaller on an idle node but a fifth slower under load
+  # A node converts its log when it starts with a different value. Nodes may use different
+  # values.
   log_store: wal
 
 log:
