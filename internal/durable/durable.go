@@ -18,20 +18,24 @@ func Replace(path string, permissions os.FileMode, write func(io.Writer) error) 
 		path = target
 	}
 	info, err := os.Stat(path)
-	if err == nil && !info.Mode().IsRegular() {
+	exists := err == nil
+	if exists && !info.Mode().IsRegular() {
 		file, err := os.OpenFile(path, os.O_WRONLY, 0)
 		if err != nil {
 			return err
 		}
 		return errors.Join(write(file), file.Close())
 	}
-	if err == nil {
+	if exists {
 		permissions = info.Mode().Perm()
 	}
 	part := fmt.Sprintf("%s.%08x.part", path, rand.Uint32())
 	file, err := os.OpenFile(part, os.O_CREATE|os.O_EXCL|os.O_WRONLY, permissions)
 	if err != nil {
 		return err
+	}
+	if exists {
+		_ = file.Chmod(permissions) // undoes the umask; a file system without permissions may refuse
 	}
 	if err = write(&syncing{file: file}); err == nil {
 		err = file.Sync()
