@@ -1,0 +1,33 @@
+package lockfile_test
+
+import (
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"testing"
+
+	"headcount/internal/lockfile"
+)
+
+func TestALockHasOneHolderAtATime(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "lock")
+	for range 2 { // the second time, the file exists
+		held, err := lockfile.Take(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := lockfile.Take(path); !errors.Is(err, lockfile.ErrTaken) {
+			t.Errorf("taking a lock that is held: %v, want %v", err, lockfile.ErrTaken)
+		}
+		if err := held.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestAMissingDirectoryIsNoTakenLock(t *testing.T) {
+	_, err := lockfile.Take(filepath.Join(t.TempDir(), "missing", "lock"))
+	if !errors.Is(err, fs.ErrNotExist) || errors.Is(err, lockfile.ErrTaken) {
+		t.Errorf("%v, want %v", err, fs.ErrNotExist)
+	}
+}
