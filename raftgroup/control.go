@@ -11,9 +11,10 @@ import (
 	"reflect"
 	"sync"
 
-	"headcount/internal/durable"
-
 	"github.com/hashicorp/go-hclog"
+
+	"headcount/internal/durable"
+	"headcount/raftgroup/internal/disk"
 )
 
 // control is a small file that says what a group's other files hold, so that damage to them shows,
@@ -39,17 +40,16 @@ type controlState struct {
 }
 
 const (
-	controlFile  = "control" // in retiredDir
 	controlSlots = 4 << 10   // offset of the first
 	controlSlot  = 256 << 10 // size: enough for the names of 800 segments
 )
 
 func openControl(dir string) (*control, error) {
-	dir = filepath.Join(dir, retiredDir)
+	dir = filepath.Join(dir, disk.RetiredDir)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
-	file, err := os.OpenFile(filepath.Join(dir, controlFile), os.O_RDWR|os.O_CREATE, 0o600)
+	file, err := os.OpenFile(filepath.Join(dir, disk.ControlFile), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +111,7 @@ func (c *control) setSynced(index uint64) error {
 
 // truncate notes that the log is about to end with an index.
 func (c *control) truncate(index uint64) error {
-	return errors.Join(c.setSynced(index), fdatasync(c.file))
+	return errors.Join(c.setSynced(index), disk.Fdatasync(c.file))
 }
 
 // set notes what a bbolt file is about to hold; nil: that is not known.
@@ -138,7 +138,7 @@ func (c *control) save() error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(c.write(payload, controlSlots+int64(c.state.Writes%2)*controlSlot), fdatasync(c.file))
+	return errors.Join(c.write(payload, controlSlots+int64(c.state.Writes%2)*controlSlot), disk.Fdatasync(c.file))
 }
 
 // checksumsFrom returns the index from which on all entries have a checksum, 0 if it is not known.
@@ -164,10 +164,10 @@ func (c *control) mend(path string, logger hclog.Logger) error {
 	want := c.copy(path)
 	got, err := readBolt(path)
 	switch {
-	case err != nil && !isDamage(err):
+	case err != nil && !disk.IsDamage(err):
 		return err
 	case err != nil && (want == nil || holdsLog(want)):
-		return damaged("%v", err)
+		return disk.Damagef("%v", err)
 	case err != nil:
 		logger.Warn("a damaged file is made anew from its copy", "error", err)
 		return replaceBolt(path, want)

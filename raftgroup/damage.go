@@ -3,49 +3,20 @@ package raftgroup
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"headcount/internal/durable"
-
-	wal "github.com/hashicorp/raft-wal"
-	bbolterrors "go.etcd.io/bbolt/errors"
+	"headcount/raftgroup/internal/disk"
 )
 
 // Damage says that a group's data on this disk is not what was synced there. [Open] returns it, and
 // then nothing of the group runs: a replica that has forgotten entries or its vote must not vote.
 // The node may have the group's leader take its vote away ([Group.Demote]), set the data aside
 // ([SetAside]), and open an empty replica.
-type Damage struct {
-	Group string
-	What  string // is damaged, for an operator: a file, and what is wrong with it
-}
-
-// Error implements error.
-func (d *Damage) Error() string {
-	return fmt.Sprintf("the data of group %s is damaged: %s: "+
-		"let the node leave the cluster, remove its data directory, and let it join anew", d.Group, d.What)
-}
-
-// damaged returns a Damage whose group [Open] fills in.
-func damaged(format string, args ...any) error {
-	return &Damage{What: fmt.Sprintf(format, args...)}
-}
-
-// isDamage tells data that is missing or not what was written from a system that cannot read it now.
-func isDamage(err error) bool {
-	for _, other := range []error{
-		fs.ErrPermission, fs.ErrClosed, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS,
-		bbolterrors.ErrTimeout, bbolterrors.ErrDatabaseNotOpen, wal.ErrClosed,
-	} {
-		if errors.Is(err, other) {
-			return false
-		}
-	}
-	return err != nil
-}
+//
+// Its field Group is the group's name, and What tells the operator which file is damaged, and how.
+type Damage = disk.Damage
 
 // SetAside renames a group's directory in dir to damaged-NAME, in place of an earlier one, so that
 // [Open] creates an empty replica. The group must not be open, and the node must have no vote in it.

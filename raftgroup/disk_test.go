@@ -18,12 +18,14 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"headcount/raftgroup/internal/disk"
 )
 
 const testSegmentBytes = 32 << 10 // so that the log has many segments
 
-// disk is what a replica had synced when it ended, and where.
-type disk struct {
+// savedDisk is what a replica had synced when it ended, and where.
+type savedDisk struct {
 	dir     string
 	kind    LogStoreKind
 	covered uint64 // by its newest snapshot
@@ -35,7 +37,7 @@ type disk struct {
 }
 
 // writeDisk has a replica write a log over many segments, snapshots, terms and votes.
-func writeDisk(t *testing.T, kind LogStoreKind, snapshots int) *disk {
+func writeDisk(t *testing.T, kind LogStoreKind, snapshots int) *savedDisk {
 	t.Helper()
 	g := noReplicas(t, slog.New(slog.DiscardHandler))
 	o := g.options("n1")
@@ -54,7 +56,7 @@ func writeDisk(t *testing.T, kind LogStoreKind, snapshots int) *disk {
 	}
 	r.close(t)
 	g.all = nil
-	d := &disk{dir: filepath.Join(o.Dir, o.Name), kind: kind}
+	d := &savedDisk{dir: filepath.Join(o.Dir, o.Name), kind: kind}
 	if err := d.open(d.copy(t), func(opened *Group) { d.read(t, opened) }); err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +66,7 @@ func writeDisk(t *testing.T, kind LogStoreKind, snapshots int) *disk {
 	return d
 }
 
-func (d *disk) copy(t *testing.T) (dir string) {
+func (d *savedDisk) copy(t *testing.T) (dir string) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "copy")
 	if err := os.CopyFS(dir, os.DirFS(d.dir)); err != nil {
@@ -74,7 +76,7 @@ func (d *disk) copy(t *testing.T) (dir string) {
 }
 
 // open opens a copy as a group does before Raft runs.
-func (d *disk) open(dir string, use func(*Group)) error {
+func (d *savedDisk) open(dir string, use func(*Group)) error {
 	g := &Group{options: Options{Config: Config{LogStore: d.kind, segmentBytes: testSegmentBytes}, Fatal: func(err error) { panic(err) }}}
 	err := g.openFiles(dir, hclog.NewNullLogger())
 	if err == nil {
@@ -83,7 +85,7 @@ func (d *disk) open(dir string, use func(*Group)) error {
 	return errors.Join(err, g.closeFiles())
 }
 
-func (d *disk) read(t *testing.T, g *Group) {
+func (d *savedDisk) read(t *testing.T, g *Group) {
 	d.entries, d.stable, d.covered = map[uint64]raft.Log{}, g.store.stable.values, g.snapshots.covered()
 	first, last, err := bounds(g.store)
 	if err != nil {
@@ -115,7 +117,7 @@ func snapshotState(t *testing.T, g *Group) []byte {
 }
 
 // compare checks that a group has everything that was synced.
-func (d *disk) compare(t *testing.T, g *Group) {
+func (d *savedDisk) compare(t *testing.T, g *Group) {
 	t.Helper()
 	covered := g.snapshots.covered()
 	if covered > 0 && covered == d.covered && !reflect.DeepEqual(g.snapshots.intact.meta, d.meta) {
@@ -147,7 +149,7 @@ func (d *disk) compare(t *testing.T, g *Group) {
 }
 
 // files lists all files, which a damage may hit.
-func (d *disk) files(t *testing.T) (paths []string) {
+func (d *savedDisk) files(t *testing.T) (paths []string) {
 	err := filepath.WalkDir(d.dir, func(path string, e fs.DirEntry, err error) error {
 		if err == nil && e.Type().IsRegular() {
 			path, err = filepath.Rel(d.dir, path)
@@ -340,7 +342,7 @@ func TestDamageBeforeIntactAppendsIsNoTornEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	data[segmentHeaderSize] ^= 4 // the kind of the first frame
-	if err := errors.Join(os.WriteFile(tail, data, 0o600), os.Remove(filepath.Join(d.dir, retiredDir, controlFile))); err != nil {
+	if err := errors.Join(os.WriteFile(tail, data, 0o600), os.Remove(filepath.Join(d.dir, disk.RetiredDir, disk.ControlFile))); err != nil {
 		t.Fatal(err)
 	}
 	err = d.open(d.dir, func(*Group) {})
@@ -381,7 +383,7 @@ func TestVoteOutlivesDamageToTheControlFile(t *testing.T) {
 	}
 	for slot := range int64(2) {
 		dir := d.copy(t)
-		file, err := os.OpenFile(filepath.Join(dir, retiredDir, controlFile), os.O_WRONLY, 0)
+		file, err := os.OpenFile(filepath.Join(dir, disk.RetiredDir, disk.ControlFile), os.O_WRONLY, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

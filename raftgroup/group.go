@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"headcount/internal/metric"
+	"headcount/raftgroup/internal/disk"
 	"headcount/transport"
 )
 
@@ -121,7 +122,7 @@ func Open(o Options) (_ *Group, err error) {
 	}
 	g.wasEmpty = !hasState
 	if g.wasEmpty && o.HadData {
-		return nil, damaged("it is gone from %s", dir)
+		return nil, disk.Damagef("it is gone from %s", dir)
 	}
 	if g.log, err = raft.NewLogCache(logCacheEntries, g.store); err != nil {
 		return nil, err

@@ -15,6 +15,7 @@ import (
 
 	"headcount/internal/durable"
 	"headcount/internal/fields"
+	"headcount/raftgroup/internal/disk"
 )
 
 // journal makes the appends of many groups durable with one sync (group commit).
@@ -153,13 +154,13 @@ func (j *journal) append(content []byte) error {
 	binary.LittleEndian.PutUint32(frame, crc32.Checksum(frame[4:], castagnoli))
 	_, err := j.file.WriteAt(frame, j.end)
 	j.end += int64(len(frame))
-	return errors.Join(err, fdatasync(j.file))
+	return errors.Join(err, disk.Fdatasync(j.file))
 }
 
 func (j *journal) checkpoint() error {
 	var syncs errgroup.Group
 	for segment := range j.unsynced {
-		syncs.Go(func() error { return fdatasync(segment) })
+		syncs.Go(func() error { return disk.Fdatasync(segment) })
 	}
 	if err := syncs.Wait(); err != nil {
 		return err

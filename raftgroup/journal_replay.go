@@ -14,6 +14,7 @@ import (
 
 	"headcount/internal/durable"
 	"headcount/internal/fields"
+	"headcount/raftgroup/internal/disk"
 )
 
 // replayJournal repeats the appends of the journal in a directory, none of whose groups is open, and removes it.
@@ -24,7 +25,7 @@ func replayJournal(dir string) error {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
-	} else if err != nil && !isDamage(err) {
+	} else if err != nil && !disk.IsDamage(err) {
 		return err
 	}
 	frames, whole := intactFrames(data)
@@ -74,7 +75,7 @@ func replayFrames(dir, name string, frames [][]byte, whole bool) error {
 	failed := make(map[string]bool) // directories of logs
 	for segment, all := range appends {
 		path := filepath.Join(dir, segment)
-		if err := repeatAppends(path, all); isDamage(err) {
+		if err := repeatAppends(path, all); disk.IsDamage(err) {
 			failed[filepath.Dir(path)] = true
 		} else if err != nil {
 			return err
@@ -97,7 +98,7 @@ func repeatAppends(path string, appends []journaledAppend) error {
 	for i := 0; i < len(appends) && err == nil; i++ {
 		_, err = file.WriteAt(appends[i].data, appends[i].offset)
 	}
-	return errors.Join(err, fdatasync(file), file.Close())
+	return errors.Join(err, disk.Fdatasync(file), file.Close())
 }
 
 func unmark(dir, name string) error {
@@ -112,7 +113,7 @@ func unmark(dir, name string) error {
 func checkUnmarked(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return strings.HasPrefix(e.Name(), journalMark) }) {
-		return damaged("%s may lack its last entries: the file %s beside the groups is damaged or gone", dir, journalFile)
+		return disk.Damagef("%s may lack its last entries: the file %s beside the groups is damaged or gone", dir, journalFile)
 	}
 	return err
 }

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"headcount/internal/fields"
+	"headcount/raftgroup/internal/disk"
 )
 
 const journaledGroups = 3
@@ -113,7 +114,7 @@ func TestADamagedJournalIsToldFromATornOne(t *testing.T) {
 		dir := t.TempDir()
 		err := errors.Join(os.CopyFS(dir, os.DirFS(crashed)), os.WriteFile(filepath.Join(dir, journalFile), journal, 0o600))
 		for group := range journaledGroups { // what it says of the last syncs is not synced itself
-			err = errors.Join(err, clearFile(filepath.Join(dir, fmt.Sprint(group), retiredDir, controlFile), 0, controlSlots))
+			err = errors.Join(err, clearFile(filepath.Join(dir, fmt.Sprint(group), disk.RetiredDir, disk.ControlFile), 0, controlSlots))
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -6,10 +6,11 @@ import (
 	"os"
 	"path/filepath"
 
-	"headcount/internal/durable"
-
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"headcount/internal/durable"
+	"headcount/raftgroup/internal/disk"
 )
 
 // LogStoreKind says what kind of store a group's log is in.
@@ -82,7 +83,7 @@ func openExistingWAL(o walOptions) (*walLog, error) {
 		needed = o.metaPath()
 	}
 	if _, err := os.Stat(needed); errors.Is(err, os.ErrNotExist) {
-		return nil, damaged("%s is gone", needed)
+		return nil, disk.Damagef("%s is gone", needed)
 	}
 	if err := checkUnmarked(o.dir); err != nil && o.host != nil {
 		return nil, err

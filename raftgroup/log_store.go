@@ -15,6 +15,7 @@ import (
 
 	"headcount/internal/failpoint"
 	"headcount/internal/metric"
+	"headcount/raftgroup/internal/disk"
 )
 
 // logStore is what a group has on disk beside its snapshots: the log, and Raft's term and vote.
@@ -93,7 +94,7 @@ func openLogStore(o logOptions) (_ *logStore, err error) {
 // hasData reports whether a group has a log or a snapshot: then it had a log.db first.
 func hasData(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, "wal"))
-	snapshots, _ := filepath.Glob(filepath.Join(dir, snapshotsDir, "*-*")) // fails for a bad pattern only
+	snapshots, _ := filepath.Glob(filepath.Join(dir, disk.SnapshotsDir, "*-*")) // fails for a bad pattern only
 	return err == nil || len(snapshots) > 0
 }
 
@@ -130,10 +131,10 @@ func (s *logStore) check(covered, reached uint64) error {
 		}
 	}
 	if last > covered && first > covered+1 {
-		return damaged("%s: the log begins with entry %d, and the newest snapshot that is intact ends with %d", s.dir, first, covered)
+		return disk.Damagef("%s: the log begins with entry %d, and the newest snapshot that is intact ends with %d", s.dir, first, covered)
 	}
 	if reached = max(reached, s.control.synced()); max(last, covered) < reached {
-		return damaged("%s: the log and the snapshots end with entry %d, and this node has had entry %d", s.dir, max(last, covered), reached)
+		return disk.Damagef("%s: the log and the snapshots end with entry %d, and this node has had entry %d", s.dir, max(last, covered), reached)
 	}
 	err = s.control.begin(last)
 	s.checksumsFrom = s.control.checksumsFrom()
@@ -145,7 +146,7 @@ func (s *logStore) checkEntries(first, last, covered uint64) error {
 	from := s.control.checksumsFrom()
 	for index := first; index <= last; index++ {
 		if err := readEntry(s.LogStore, index, new(raft.Log), from); err != nil && index > covered {
-			return damaged("%s: entry %d: %v", s.stable.path, index, err)
+			return disk.Damagef("%s: entry %d: %v", s.stable.path, index, err)
 		}
 	}
 	return nil
@@ -191,7 +192,7 @@ func (s *logStore) write(logs []*raft.Log) error {
 func (s *logStore) GetLog(index uint64, l *raft.Log) error {
 	s.writes.wait(index)
 	err := readEntry(s.LogStore, index, l, s.checksumsFrom)
-	if err != nil && !errors.Is(err, raft.ErrLogNotFound) && isDamage(err) {
+	if err != nil && !errors.Is(err, raft.ErrLogNotFound) && disk.IsDamage(err) {
 		s.fatal(fmt.Errorf("the log is damaged: entry %d: %w", index, err))
 	}
 	return err

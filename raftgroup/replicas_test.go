@@ -238,9 +238,9 @@ func (r *replica) applyAside(data string) (applied chan error) {
 
 // blockDisk has whoever writes the log of a replica wait, until release is called.
 func (r *replica) blockDisk(t *testing.T) (release func()) {
-	disk := &r.store.wal.mu // whoever writes the log takes it
-	disk.Lock()
-	release = sync.OnceFunc(disk.Unlock)
+	writing := &r.store.wal.mu // whoever writes the log takes it
+	writing.Lock()
+	release = sync.OnceFunc(writing.Unlock)
 	t.Cleanup(release) // before the group is closed, which would wait for it
 	return release
 }

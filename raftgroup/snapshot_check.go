@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"headcount/raftgroup/internal/disk"
 )
 
 // findIntact finds the newest snapshot that is intact, and what is damaged among the others: those
@@ -29,7 +31,7 @@ func (s *snapshotStore) findIntact() error {
 		}
 		switch {
 		case err == nil:
-		case isDamage(err):
+		case disk.IsDamage(err):
 			s.damaged = append(s.damaged, meta.ID)
 		default:
 			return err
@@ -121,7 +123,7 @@ func (s *snapshotStore) sealMeta(id string) error {
 		return err
 	}
 	_, err = file.Write(metaSum(meta))
-	return errors.Join(err, fdatasync(file), file.Close())
+	return errors.Join(err, disk.Fdatasync(file), file.Close())
 }
 
 func (s *snapshotStore) checkMeta(id string, index, term uint64) error {

@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"headcount/raftgroup/internal/disk"
 )
 
 // snapshotsRetained is how many snapshots a group keeps: the last, and the one before it.
@@ -22,7 +24,7 @@ const snapshotSyncBytes = 4 << 20
 
 // snapshotStore is Raft's file store, but for three things. A snapshot, taken or received, is
 // synced as it is written: Raft's own store syncs it once, at its end, and the log on the same disk
-// waits meanwhile. For the same reason old snapshots are deleted slowly, see [deletions]. And what a
+// waits meanwhile. For the same reason old snapshots are deleted slowly, see [disk.Deleter]. And what a
 // process that ended left unfinished is removed.
 type snapshotStore struct {
 	*raft.FileSnapshotStore
@@ -30,7 +32,7 @@ type snapshotStore struct {
 	dir      string // of the store's files
 	retired  string // where those are that are being deleted
 	sync     func(*os.File) error
-	deleting *deletions
+	deleting *disk.Deleter
 	logger   hclog.Logger
 
 	damaged []string      // IDs of those that are newer than the intact one
@@ -47,11 +49,8 @@ type openSnapshot struct {
 	data io.ReadCloser
 }
 
-const retiredDir = "retired-snapshots" // Raft would warn of what else lies beside its own
-
 // Raft's names.
 const (
-	snapshotsDir       = "snapshots"
 	snapshotStateFile  = "state.bin"
 	snapshotMetaFile   = "meta.json"
 	unfinishedSnapshot = ".tmp"
@@ -65,8 +64,8 @@ func openSnapshotStore(dir string, logger hclog.Logger) (*snapshotStore, error) 
 		return nil, err
 	}
 	s := &snapshotStore{
-		FileSnapshotStore: files, dir: filepath.Join(dir, snapshotsDir), retired: filepath.Join(dir, retiredDir),
-		sync: fdatasync, deleting: newDeletions(), logger: logger, readers: map[string]int{},
+		FileSnapshotStore: files, dir: filepath.Join(dir, disk.SnapshotsDir), retired: filepath.Join(dir, disk.RetiredDir),
+		sync: disk.Fdatasync, deleting: disk.NewDeleter(), logger: logger, readers: map[string]int{},
 	}
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
@@ -84,7 +83,7 @@ func openSnapshotStore(dir string, logger hclog.Logger) (*snapshotStore, error) 
 		return nil, err
 	}
 	for _, e := range left {
-		if e.Name() != controlFile {
+		if e.Name() != disk.ControlFile {
 			s.remove(filepath.Join(s.retired, e.Name()))
 		}
 	}
@@ -171,12 +170,12 @@ func (s *snapshotStore) retire() error {
 
 // remove deletes a retired snapshot. What is left when the process ends, the next one deletes.
 func (s *snapshotStore) remove(dir string) {
-	s.deleting.add(filepath.Join(dir, snapshotStateFile), func() { _ = os.RemoveAll(dir) })
+	s.deleting.Add(filepath.Join(dir, snapshotStateFile), func() { _ = os.RemoveAll(dir) })
 }
 
 // Close finishes the deletions. Nothing may be written any more.
 func (s *snapshotStore) Close() error {
-	s.deleting.end()
+	s.deleting.Close()
 	if intact := s.takeIntact(""); intact != nil {
 		return intact.data.Close()
 	}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"headcount/raftgroup/internal/disk"
 )
 
 // A snapshot has snapshotSyncBytes and one write at most that are not synced.
@@ -33,7 +35,7 @@ func TestSnapshotIsSyncedAsItIsWritten(t *testing.T) {
 			t.Errorf("sync %d after %d bytes", syncs, more)
 		}
 		synced = info.Size()
-		return fdatasync(f)
+		return disk.Fdatasync(f)
 	}
 	sink := createSnapshot(t, store)
 	want := make([]byte, 5*snapshotSyncBytes+snapshotSyncBytes/2)
@@ -180,7 +182,7 @@ func TestOldSnapshotsGo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	data := make([]byte, 3*truncateBytes)
+	data := make([]byte, 12<<20) // large enough to be deleted piece by piece
 	_, _ = rand.NewChaCha8([32]byte{}).Read(data)
 	var ids []string
 	finish := func() {
@@ -223,23 +225,5 @@ func TestOldSnapshotsGo(t *testing.T) {
 	if err := store.Close(); err != nil {
 		t.Fatal(err)
 	}
-	requireNoFiles(t, filepath.Join(dir, retiredDir))
-}
-
-// A file is nearly empty when it is removed.
-func TestFilesAreCutBeforeTheyGo(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "large")
-	if err := os.WriteFile(path, make([]byte, 3*truncateBytes), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	deleting, left := newDeletions(), int64(-1)
-	deleting.add(path, func() {
-		if info, err := os.Stat(path); err == nil {
-			left = info.Size()
-		}
-	})
-	deleting.Wait()
-	if left != truncateBytes {
-		t.Errorf("it had %d bytes left, want %d", left, truncateBytes)
-	}
+	requireNoFiles(t, filepath.Join(dir, disk.RetiredDir))
 }

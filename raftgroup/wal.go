@@ -65,7 +65,7 @@ func (w *walLog) close() (err error) {
 		err = o.host.journal.release(o.dir)
 	}
 	err = errors.Join(err, w.WAL.Close(), w.meta.Close())
-	w.files.deleting.end()
+	w.files.deleting.Close()
 	return err
 }
 

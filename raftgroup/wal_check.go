@@ -10,6 +10,8 @@ import (
 
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
+
+	"headcount/raftgroup/internal/disk"
 )
 
 // A segment file of raft-wal is a header and then frames. Each append is a batch: its entries, the
@@ -57,7 +59,7 @@ func clearFile(path string, offset int64, size int) error {
 		return err
 	}
 	_, err = file.WriteAt(make([]byte, size), offset)
-	return errors.Join(err, fdatasync(file), file.Close())
+	return errors.Join(err, disk.Fdatasync(file), file.Close())
 }
 
 // intactEntries counts the entries before the first damage, and says where their last batch ends.

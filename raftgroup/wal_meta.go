@@ -10,6 +10,8 @@ import (
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
+
+	"headcount/raftgroup/internal/disk"
 )
 
 // segmentMeta is where raft-wal notes which segments there are. The last one takes appends.
@@ -67,10 +69,10 @@ func (m *segmentMeta) withoutDamage(state types.PersistentState) (types.Persiste
 		err := checkSegment(path, s, synced)
 		switch {
 		case err == nil:
-		case !isDamage(err):
+		case !disk.IsDamage(err):
 			return state, err
 		case s.SealTime.IsZero() || s.MaxIndex > m.options.covered:
-			return state, damaged("%s: %v", path, err)
+			return state, disk.Damagef("%s: %v", path, err)
 		default:
 			m.options.logger.Warn("the log's front is damaged and goes: a snapshot covers it", "path", path, "error", err)
 			keep = i + 1

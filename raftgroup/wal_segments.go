@@ -6,12 +6,13 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
-	"headcount/internal/durable"
-
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
+
+	"headcount/internal/durable"
+	"headcount/raftgroup/internal/disk"
 )
 
 // segmentFiler is raft-wal's, and also reads sealed segments whose index is missing or damaged:
@@ -23,11 +24,11 @@ type segmentFiler struct {
 	*segment.Filer
 	dir      string
 	logger   hclog.Logger
-	deleting *deletions
+	deleting *disk.Deleter
 }
 
 func newSegmentFiler(dir string, host *Host, logger hclog.Logger) segmentFiler {
-	return segmentFiler{segment.NewFiler(dir, segmentFiles{fs.New(), host}), dir, logger, newDeletions()}
+	return segmentFiler{segment.NewFiler(dir, segmentFiles{fs.New(), host}), dir, logger, disk.NewDeleter()}
 }
 
 // Delete implements [types.SegmentFiler], in the background: raft-wal holds the log's lock until all
@@ -35,7 +36,7 @@ func newSegmentFiler(dir string, host *Host, logger hclog.Logger) segmentFiler {
 // the log is opened again.
 func (f segmentFiler) Delete(baseIndex, id uint64) error {
 	name := segment.FileName(types.SegmentInfo{BaseIndex: baseIndex, ID: id})
-	f.deleting.add(filepath.Join(f.dir, name), func() {
+	f.deleting.Add(filepath.Join(f.dir, name), func() {
 		if err := f.Filer.Delete(baseIndex, id); err != nil && !errors.Is(err, os.ErrNotExist) {
 			f.logger.Error("an old segment of the log is left until the next start", "err", err)
 		}
@@ -146,7 +147,7 @@ func (f *segmentFile) Sync() error {
 		return f.host.journal.commit(f.data, f.pooled.offset, f.pooled.data)
 	}
 	if f.synced.Load() {
-		return fdatasync(f.data)
+		return disk.Fdatasync(f.data)
 	}
 	if err := errors.Join(f.data.Sync(), durable.SyncDir(f.dir)); err != nil {
 		return err

@@ -216,10 +216,12 @@ func TestSegmentsAreDeletedInTheBackground(t *testing.T) {
 	dir := t.TempDir()
 	w := openTestWAL(t, dir, dir, size)
 	must(t, errors.Join(w.StoreLogs([]*raft.Log{{Index: 1, Data: make([]byte, size)}}), w.StoreLogs(commands(2, 2))))
-	w.files.deleting.turn.Lock() // as an earlier deletion does
+	earlier := make(chan struct{}) // a deletion that is still in progress
+	w.files.deleting.Add(filepath.Join(dir, "earlier"), func() { earlier <- struct{}{}; <-earlier })
+	<-earlier
 	must(t, errors.Join(w.DeleteRange(1, 1), w.StoreLogs(commands(3, 3))))
 	during := len(segmentsIn(dir))
-	w.files.deleting.turn.Unlock()
+	close(earlier)
 	must(t, w.close())
 	if after := len(segmentsIn(dir)); during != 2 || after != 1 {
 		t.Errorf("%d segments while deletions wait, and %d afterwards", during, after)

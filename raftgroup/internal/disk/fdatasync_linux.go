@@ -1,4 +1,4 @@
-package raftgroup
+package disk
 
 import (
 	"errors"
@@ -6,9 +6,8 @@ import (
 	"syscall"
 )
 
-// fdatasync makes the data of a file durable, and of its metadata what is needed to
-// read it again.
-func fdatasync(f *os.File) error {
+// Fdatasync makes a file's data durable, and as much of its metadata as is needed to read the data.
+func Fdatasync(f *os.File) error {
 	for {
 		err := syscall.Fdatasync(int(f.Fd()))
 		if !errors.Is(err, syscall.EINTR) {
