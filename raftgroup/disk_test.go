@@ -86,15 +86,13 @@ func (d *savedDisk) open(dir string, use func(*Group)) error {
 }
 
 func (d *savedDisk) read(t *testing.T, g *Group) {
-	d.entries, d.stable, d.covered = map[uint64]raft.Log{}, g.store.stable.values, g.snapshots.covered()
+	d.entries, d.stable, d.covered = map[uint64]raft.Log{}, g.store.stable.values, g.snapshots.Covered()
 	first, last, err := bounds(g.store)
 	if err != nil {
 		t.Fatal(err)
 	}
 	d.last = last
-	if g.snapshots.intact != nil {
-		d.meta = g.snapshots.intact.meta
-	}
+	d.meta = g.snapshots.Intact()
 	for i := first; i <= last; i++ {
 		var l raft.Log
 		if err := g.store.GetLog(i, &l); err != nil {
@@ -106,10 +104,14 @@ func (d *savedDisk) read(t *testing.T, g *Group) {
 }
 
 func snapshotState(t *testing.T, g *Group) []byte {
-	if g.snapshots.intact == nil {
+	intact := g.snapshots.Intact()
+	if intact == nil {
 		return nil
 	}
-	state, err := io.ReadAll(g.snapshots.intact.data)
+	_, data, err := g.snapshots.Open(intact.ID)
+	must(t, err)
+	defer data.Close()
+	state, err := io.ReadAll(data)
 	if err != nil {
 		t.Error(err)
 	}
@@ -119,9 +121,9 @@ func snapshotState(t *testing.T, g *Group) []byte {
 // compare checks that a group has everything that was synced.
 func (d *savedDisk) compare(t *testing.T, g *Group) {
 	t.Helper()
-	covered := g.snapshots.covered()
-	if covered > 0 && covered == d.covered && !reflect.DeepEqual(g.snapshots.intact.meta, d.meta) {
-		t.Errorf("the snapshot is %+v, not %+v", g.snapshots.intact.meta, d.meta)
+	covered := g.snapshots.Covered()
+	if covered > 0 && covered == d.covered && !reflect.DeepEqual(g.snapshots.Intact(), d.meta) {
+		t.Errorf("the snapshot is %+v, not %+v", g.snapshots.Intact(), d.meta)
 	}
 	if covered == d.covered && !bytes.Equal(snapshotState(t, g), d.state) {
 		t.Error("the snapshot is not what it was")

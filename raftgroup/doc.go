@@ -68,8 +68,6 @@
 //	  replication backs off for up to ten seconds          transport.go
 //	  an idle leader repeats what is committed for ever    quiescence.go
 //	  a commit index beyond what the follower has          transport.go
-//	  a snapshot is synced at its end, in one go           snapshot_store.go
-//	  the checksum of a snapshot leaves out its meta.json  snapshot_check.go
 //	  an append that overlaps the snapshot is rejected     log_boundary.go
 //	  the log's old end outlives an installed snapshot     log_boundary.go
 //	  so do its entries, in bbolt or after a crash         log_boundary.go

@@ -17,6 +17,7 @@ import (
 
 	"headcount/internal/metric"
 	"headcount/raftgroup/internal/disk"
+	"headcount/raftgroup/internal/snapstore"
 	"headcount/transport"
 )
 
@@ -75,7 +76,7 @@ type Group struct {
 	raft      *raft.Raft
 	store     *logStore
 	log       raft.LogStore // store, with the last entries in memory
-	snapshots *snapshotStore
+	snapshots *snapstore.Store
 	transport *raftTransport
 	wasEmpty  bool
 
@@ -139,9 +140,7 @@ func Open(o Options) (_ *Group, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if unread := g.snapshots.takeIntact(""); unread != nil {
-		_ = unread.data.Close()
-	}
+	_ = g.snapshots.Release() // Raft has restored it, or will not; it was only read
 	g.store.raft.Store(g.raft)
 	g.leadership.observe(g.raft)
 	g.done.Go(func() { g.transport.forward(stopped) })
@@ -155,29 +154,30 @@ func Open(o Options) (_ *Group, err error) {
 
 // openFiles opens what is on disk, and makes sure that Raft finds all there that it ever had.
 func (g *Group) openFiles(dir string, logger hclog.Logger) (err error) {
-	if g.snapshots, err = openSnapshotStore(dir, logger); err != nil {
+	if g.snapshots, err = snapstore.Open(dir, logger); err != nil {
 		return err
 	}
-	covered := g.snapshots.covered()
+	covered := g.snapshots.Covered()
 	if g.store, err = openLogStore(logOptions{
 		dir: dir, kind: g.options.LogStore, segmentBytes: cmp.Or(g.options.segmentBytes, walSegmentBytes), covered: covered, logger: logger, fatal: g.options.Fatal,
 		host: g.options.Host,
 	}); err != nil {
 		return err
 	}
-	err = g.store.check(covered, g.snapshots.reached())
-	if damage := new(Damage); errors.As(err, &damage) && len(g.snapshots.damaged) > 0 {
-		damage.What = fmt.Sprintf("snapshot %s is damaged, and the log does not reach back to an older one: %s", g.snapshots.damaged[0], damage.What)
+	damaged, reached := g.snapshots.Damaged()
+	err = g.store.check(covered, reached)
+	if damage := new(Damage); errors.As(err, &damage) && damaged != "" {
+		damage.What = fmt.Sprintf("snapshot %s is damaged, and the log does not reach back to an older one: %s", damaged, damage.What)
 	}
 	if err != nil {
 		return err
 	}
-	if intact := g.snapshots.intact; intact != nil {
-		if err := g.store.dropSuperseded(intact.meta); err != nil {
+	if intact := g.snapshots.Intact(); intact != nil {
+		if err := g.store.dropSuperseded(intact); err != nil {
 			return err
 		}
 	}
-	return g.snapshots.removeDamaged()
+	return g.snapshots.RemoveDamaged()
 }
 
 func (g *Group) raftConfig(logger hclog.Logger) *raft.Config {

@@ -101,7 +101,7 @@ func TestHeartbeatsChangeTheTermOnlyInTheMainLoop(t *testing.T) {
 	s.machine.mu.Lock() // the main loop waits for the restore
 	sent := make(chan error, 1)
 	go func() { sent <- s.sendSnapshot(h.snapshot(20)) }()
-	eventually(t, "the snapshot to be stored", func() bool { return s.snapshots.newest.Load() == 20 })
+	eventually(t, "the snapshot to be stored", func() bool { return s.snapshots.Covered() == 20 })
 	err := s.leader.NetworkTransport.AppendEntries("n2", "n2", newHeartbeat(9), new(raft.AppendEntriesResponse))
 	if err != nil || s.Term() != h.term() {
 		t.Errorf("the term is %d while the main loop is busy: %v", s.Term(), err)

@@ -13,7 +13,7 @@ import (
 
 // covered returns the index up to which the log may lack entries. All of those are committed.
 func (t *raftTransport) covered() uint64 {
-	return min(t.snapshots.newest.Load(), t.store.raft.Load().AppliedIndex()) // it may be stored and not restored
+	return min(t.snapshots.Covered(), t.store.raft.Load().AppliedIndex()) // it may be stored and not restored
 }
 
 // skipCovered takes out of a request what it says about entries up to an index that is committed here.

@@ -38,9 +38,13 @@ func Replay(o Options) error {
 		return err
 	}
 	return offline(o, func(g *Group) error {
-		covered := g.snapshots.covered()
-		if snapshot := g.snapshots.takeIntact(""); snapshot != nil {
-			if err := o.Machine.Restore(snapshot.data); err != nil {
+		covered := g.snapshots.Covered()
+		if intact := g.snapshots.Intact(); intact != nil {
+			_, snapshot, err := g.snapshots.Open(intact.ID)
+			if err != nil {
+				return err
+			}
+			if err := o.Machine.Restore(snapshot); err != nil {
 				return err
 			}
 		}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"headcount/raftgroup/internal/disk"
 )
 
 // freezeSnapshot begins to send a snapshot, and sends none of its data.
@@ -23,7 +25,7 @@ func (s *scripted) freezeSnapshot(h history) {
 	sending.Go(func() { _ = s.sendSnapshot(request, data) })
 	s.t.Cleanup(func() { sender.CloseWithError(io.ErrClosedPipe); sending.Wait() })
 	eventually(s.t, "the snapshot to begin", func() bool {
-		files, _ := filepath.Glob(s.snapshots.unfinished("*"))
+		files, _ := filepath.Glob(filepath.Join(s.options.Dir, s.options.Name, disk.SnapshotsDir, "*.tmp"))
 		return len(files) > 0 && s.Installing() == h.last()
 	})
 }
@@ -35,7 +37,7 @@ func TestAFrozenSenderDoesNotHoldItsReceiver(t *testing.T) {
 	s.awaitState(h, 10)
 	s.freezeSnapshot(h)
 	began := time.Now()
-	if s.snapshot(t.Context()); s.snapshots.newest.Load() != seedIndex || !s.snapshotWanted.Load() {
+	if s.snapshot(t.Context()); s.snapshots.Covered() != seedIndex || !s.snapshotWanted.Load() {
 		t.Error("the replica's own snapshot was not put off")
 	}
 	s.mustAppend(h, 10, 20, 20)

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"headcount/raftgroup/internal/snapstore"
 	"headcount/transport"
 )
 
@@ -47,7 +48,7 @@ const (
 type raftTransport struct {
 	*raft.NetworkTransport
 	store     *logStore
-	snapshots *snapshotStore
+	snapshots *snapstore.Store
 	host      *Host // may be nil
 	fence     Fence
 	stopped   context.Context // ends before Raft is shut down

@@ -1,4 +1,4 @@
-package raftgroup
+package snapstore
 
 import (
 	"bytes"
@@ -16,9 +16,9 @@ import (
 	"headcount/raftgroup/internal/disk"
 )
 
-// A snapshot has snapshotSyncBytes and one write at most that are not synced.
+// A snapshot has syncBytes and one write at most that are not synced.
 func TestSnapshotIsSyncedAsItIsWritten(t *testing.T) {
-	store, err := openSnapshotStore(t.TempDir(), hclog.NewNullLogger())
+	store, err := Open(t.TempDir(), hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,14 +31,14 @@ func TestSnapshotIsSyncedAsItIsWritten(t *testing.T) {
 		}
 		syncs++
 		// Raft's buffer has up to 4 KiB more, or had.
-		if more := info.Size() - synced; more < snapshotSyncBytes-4096 || more > snapshotSyncBytes+writeMax+4096 {
+		if more := info.Size() - synced; more < syncBytes-4096 || more > syncBytes+writeMax+4096 {
 			t.Errorf("sync %d after %d bytes", syncs, more)
 		}
 		synced = info.Size()
 		return disk.Fdatasync(f)
 	}
 	sink := createSnapshot(t, store)
-	want := make([]byte, 5*snapshotSyncBytes+snapshotSyncBytes/2)
+	want := make([]byte, 5*syncBytes+syncBytes/2)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(want)
 	for rest := want; len(rest) > 0; {
 		size := min(rand.IntN(writeMax), len(rest))
@@ -72,14 +72,14 @@ func TestSnapshotIsSyncedAsItIsWritten(t *testing.T) {
 // A sync that fails fails the snapshot: nothing of it is kept.
 func TestSnapshotThatCannotBeSynced(t *testing.T) {
 	dir := t.TempDir()
-	store, err := openSnapshotStore(dir, hclog.NewNullLogger())
+	store, err := Open(dir, hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
 	}
 	broken := errors.New("the disk is broken")
 	store.sync = func(*os.File) error { return broken }
 	sink := createSnapshot(t, store)
-	if n, err := sink.Write(make([]byte, 3*snapshotSyncBytes)); n != 3*snapshotSyncBytes || !errors.Is(err, broken) {
+	if n, err := sink.Write(make([]byte, 3*syncBytes)); n != 3*syncBytes || !errors.Is(err, broken) {
 		t.Errorf("Write: %d, %v, want all and %q", n, err, broken)
 	}
 	if err := sink.Cancel(); err != nil {
@@ -91,7 +91,7 @@ func TestSnapshotThatCannotBeSynced(t *testing.T) {
 // A snapshot is removed also where Raft's sink fails to.
 func TestSnapshotThatCannotBeCancelled(t *testing.T) {
 	dir := t.TempDir()
-	store, err := openSnapshotStore(dir, hclog.NewNullLogger())
+	store, err := Open(dir, hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,15 +118,15 @@ func (s stubborn) Cancel() error { return s.err }
 // finished is not.
 func TestUnfinishedSnapshotsAreRemoved(t *testing.T) {
 	dir := t.TempDir()
-	open := func() *snapshotStore {
-		store, err := openSnapshotStore(dir, hclog.NewNullLogger())
+	open := func() *Store {
+		store, err := Open(dir, hclog.NewNullLogger())
 		if err != nil {
 			t.Fatal(err)
 		}
 		return store
 	}
 	killed := createSnapshot(t, open())
-	if _, err := killed.Write(make([]byte, snapshotSyncBytes)); err != nil {
+	if _, err := killed.Write(make([]byte, syncBytes)); err != nil {
 		t.Fatal(err)
 	}
 	finished := createSnapshot(t, open())
@@ -175,10 +175,10 @@ func createSnapshot(t *testing.T, store raft.SnapshotStore) raft.SnapshotSink {
 	return sink
 }
 
-// Of three finished snapshots the first goes, but who reads it still can.
+// The first of three finished snapshots is deleted, but its readers can read on.
 func TestOldSnapshotsGo(t *testing.T) {
 	dir := t.TempDir()
-	store, err := openSnapshotStore(dir, hclog.NewNullLogger())
+	store, err := Open(dir, hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,19 @@
+// Package snapstore keeps the snapshots of one Raft group. [Store] is hashicorp/raft's file store,
+// with what that lacks.
+//
+// # Guarantees
+//
+//   - The snapshot that [Open] offers has been read in full and matches its checksums. Newer ones that
+//     do not are reported by [Store.Damaged], and stay on disk until the caller has made sure that the
+//     log can replace them.
+//   - The last two snapshots are kept. A reader of an older one can still read it to its end.
+//   - Writing or deleting a snapshot does not hold up the log's syncs on the same disk for long.
+//   - [Open] removes what an earlier process left unfinished.
+//
+// # Workarounds for hashicorp/raft v1.8.0
+//
+//	a snapshot is synced only once, at its end          sink.go
+//	a sink that fails to cancel leaves its files        sink.go
+//	an old snapshot is deleted all at once              store.go
+//	a snapshot's checksum leaves out its meta.json      check.go
+package snapstore

@@ -1,0 +1,161 @@
+package snapstore
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"headcount/raftgroup/internal/disk"
+)
+
+// retained is how many snapshots a group keeps: the last, and the one before it.
+const retained = 2
+
+// Store is a [raft.SnapshotStore] in a group's directory.
+type Store struct {
+	files    *raft.FileSnapshotStore
+	dir      string // has the snapshots
+	retired  string // has those that are being deleted
+	sync     func(*os.File) error
+	deleting *disk.Deleter
+	logger   hclog.Logger
+
+	damaged []string      // IDs of the damaged snapshots that Open found
+	covered atomic.Uint64 // see [Store.Covered]
+
+	mu      sync.Mutex
+	readers map[string]int // how many have a snapshot open, by its ID
+	intact  *openSnapshot  // the newest intact one that Open found; nil once it is handed out
+}
+
+// openSnapshot is a snapshot that was read as a whole and matches its checksum.
+type openSnapshot struct {
+	meta *raft.SnapshotMeta
+	data io.ReadCloser
+}
+
+// The names that Raft's file store uses.
+const (
+	stateFile        = "state.bin"
+	metaFile         = "meta.json"
+	unfinishedSuffix = ".tmp"
+)
+
+// Open opens the store in a group's directory. It removes the snapshots that an earlier process did not
+// finish, and checks the others.
+func Open(dir string, logger hclog.Logger) (*Store, error) {
+	files, err := raft.NewFileSnapshotStoreWithLogger(dir, retained+1, logger) // so that it never deletes one itself: retire does
+	if err != nil {
+		return nil, err
+	}
+	s := &Store{
+		files: files, dir: filepath.Join(dir, disk.SnapshotsDir), retired: filepath.Join(dir, disk.RetiredDir),
+		sync: disk.Fdatasync, deleting: disk.NewDeleter(), logger: logger, readers: map[string]int{},
+	}
+	entries, err := os.ReadDir(s.dir)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		if e.IsDir() && strings.HasSuffix(e.Name(), unfinishedSuffix) {
+			if err := os.RemoveAll(filepath.Join(s.dir, e.Name())); err != nil {
+				return nil, err
+			}
+		}
+	}
+	left, err := os.ReadDir(s.retired)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	for _, e := range left {
+		if e.Name() != disk.ControlFile {
+			s.remove(filepath.Join(s.retired, e.Name()))
+		}
+	}
+	return s, errors.Join(s.retire(), s.findIntact())
+}
+
+// unfinished returns the directory that a snapshot has until it is finished.
+func (s *Store) unfinished(id string) string {
+	return filepath.Join(s.dir, id+unfinishedSuffix)
+}
+
+// List implements [raft.SnapshotStore]. The newest snapshot comes first.
+func (s *Store) List() ([]*raft.SnapshotMeta, error) { return s.files.List() }
+
+// Covered returns the last index of the newest intact snapshot, or 0 if there is none.
+func (s *Store) Covered() uint64 { return s.covered.Load() }
+
+// Open implements [raft.SnapshotStore].
+func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	s.reads(id, 1) // before the file is open: see retire
+	done := sync.OnceFunc(func() { s.reads(id, -1) })
+	if intact := s.takeIntact(id); intact != nil {
+		return intact.meta, snapshotReader{intact.data, done}, nil
+	}
+	meta, data, err := s.files.Open(id) // it verifies the checksum first
+	if err != nil {
+		done()
+		return nil, nil, err
+	}
+	return meta, snapshotReader{data, done}, nil
+}
+
+func (s *Store) reads(id string, more int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.readers[id] += more; s.readers[id] == 0 {
+		delete(s.readers, id)
+	}
+}
+
+type snapshotReader struct {
+	io.ReadCloser
+
+	done func()
+}
+
+func (r snapshotReader) Close() error {
+	defer r.done()
+	return r.ReadCloser.Close()
+}
+
+// retire moves all snapshots but the last two out of the store, and deletes them in the background.
+func (s *Store) retire() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	all, err := s.List()
+	if err != nil {
+		return err
+	}
+	for _, old := range all[min(retained, len(all)):] {
+		dir := filepath.Join(s.retired, old.ID)
+		if err := errors.Join(os.MkdirAll(s.retired, 0o755), os.Rename(filepath.Join(s.dir, old.ID), dir)); err != nil {
+			return err
+		}
+		if s.readers[old.ID] > 0 {
+			_ = os.RemoveAll(dir) // not truncated: its readers have the file open
+			continue
+		}
+		s.remove(dir)
+	}
+	return nil
+}
+
+// remove deletes a retired snapshot. If the process ends first, the next [Open] deletes the rest.
+func (s *Store) remove(dir string) {
+	s.deleting.Add(filepath.Join(dir, stateFile), func() { _ = os.RemoveAll(dir) })
+}
+
+// Close finishes the deletions. Nothing may be written any more.
+func (s *Store) Close() error {
+	s.deleting.Close()
+	return s.Release()
+}
