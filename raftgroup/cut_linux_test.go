@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"headcount/raftgroup/internal/rafttest"
 )
 
 // cable is what a node's sockets hang on. While it is cut, the kernel drops whatever arrives at them,
@@ -117,7 +119,7 @@ func TestFollowerCatchesUpSoonAfterACut(t *testing.T) {
 	}
 	cable.set(false)
 	joined := time.Now()
-	eventually(t, "the follower to catch up", func() bool { return follower.machine.Index() >= last })
+	rafttest.Eventually(t, "the follower to catch up", func() bool { return follower.machine.Index() >= last })
 	if took := time.Since(joined); took > 2*time.Second {
 		t.Errorf("it took %v", took)
 	}

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"headcount/raftgroup/internal/rafttest"
 )
 
 // A replica whose data is gone, in whole or in part, does not open. Once its vote is taken away and
@@ -52,5 +54,5 @@ func TestDamagedReplicaDoesNotOpenUntilItIsSetAside(t *testing.T) {
 	}
 	g.all = append(g.all, g.start(id))
 	g.awaitSame(0)
-	eventually(t, "it to know that it has no vote", func() bool { return g.all[2].Status().Role == Nonvoter })
+	rafttest.Eventually(t, "it to know that it has no vote", func() bool { return g.all[2].Status().Role == Nonvoter })
 }

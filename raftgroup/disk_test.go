@@ -18,8 +18,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-
-	"headcount/raftgroup/internal/disk"
 )
 
 const testSegmentBytes = 32 << 10 // so that the log has many segments
@@ -86,7 +84,16 @@ func (d *savedDisk) open(dir string, use func(*Group)) error {
 }
 
 func (d *savedDisk) read(t *testing.T, g *Group) {
-	d.entries, d.stable, d.covered = map[uint64]raft.Log{}, g.store.stable.values, g.snapshots.Covered()
+	d.entries, d.stable, d.covered = map[uint64]raft.Log{}, map[string][]byte{}, g.snapshots.Covered()
+	keys := []string{"CurrentTerm", "LastVoteTerm", "LastVoteCand"}
+	if d.kind == LogInWAL {
+		keys = append(keys, "HeadcountLogStore")
+	}
+	for _, key := range keys {
+		value, err := g.store.Get([]byte(key))
+		must(t, err)
+		d.stable[key] = value
+	}
 	first, last, err := bounds(g.store)
 	if err != nil {
 		t.Fatal(err)
@@ -242,163 +249,6 @@ func TestDamageToOneFileLosesNothingSilently(t *testing.T) {
 				}
 				t.Logf("%d of %d were refused", refused, rounds)
 			})
-		}
-	}
-}
-
-// After a power loss, of an append that was not synced any sectors may be on disk, and the control
-// file may be as old as its last sync. That is no damage: the log goes on behind what was synced.
-func TestTornAppendIsNoDamage(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 0))
-	d := writeDisk(t, LogInWAL, 0)
-	last := d.last
-	batch := func() (logs []*raft.Log) {
-		for i := range 1 + random.IntN(5) {
-			data := make([]byte, random.IntN(2000))
-			for i := range data {
-				data[i] = byte(random.IntN(4)) // so that some look like frames
-			}
-			logs = append(logs, &raft.Log{Index: last + 1 + uint64(i), Term: 9, Data: data})
-		}
-		return logs
-	}
-	keep := func(logs []*raft.Log) {
-		for _, l := range logs {
-			d.entries[l.Index], d.last = *l, l.Index
-		}
-		last = d.last
-	}
-	for round := range 150 {
-		if err := d.open(d.dir, func(g *Group) {
-			for range random.IntN(3) {
-				logs := batch()
-				if err := g.store.StoreLogs(logs); err != nil {
-					t.Fatal(err)
-				}
-				keep(logs)
-			}
-		}); err != nil {
-			t.Fatal(err)
-		}
-		segments := segmentsIn(filepath.Join(d.dir, "wal"))
-		tail := segments[len(segments)-1]
-		before, err := os.ReadFile(tail)
-		if err != nil {
-			t.Fatal(err)
-		}
-		lost := d.copy(t)
-		logs := batch()
-		if err := d.open(lost, func(g *Group) {
-			if err := g.store.StoreLogs(logs); err != nil {
-				t.Fatal(err)
-			}
-		}); err != nil {
-			t.Fatal(err)
-		}
-		after, err := os.ReadFile(filepath.Join(lost, "wal", filepath.Base(tail)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		before = append(before, make([]byte, max(0, len(after)-len(before)))...)
-		share := random.IntN(101)
-		for at := 0; at < len(after); at += 512 {
-			if random.IntN(100) < share {
-				copy(before[at:min(at+512, len(before))], after[at:])
-			}
-		}
-		if err := os.WriteFile(tail, before, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if err := d.open(d.dir, func(g *Group) {
-			kept, err := g.store.LastIndex()
-			if err != nil {
-				t.Fatal(err)
-			}
-			if kept > d.last {
-				keep(logs)
-			}
-			d.compare(t, g)
-			if random.IntN(3) == 0 {
-				err = g.store.control.setSynced(d.last / 2)
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
-		}); err != nil {
-			t.Fatalf("round %d: %v", round, err)
-		}
-		_ = os.RemoveAll(lost)
-	}
-}
-
-// Where nothing says up to where the log was synced, as after an earlier version, intact appends
-// behind a damaged one do.
-func TestDamageBeforeIntactAppendsIsNoTornEnd(t *testing.T) {
-	d := writeDisk(t, LogInWAL, 0)
-	segments := segmentsIn(filepath.Join(d.dir, "wal"))
-	tail := segments[len(segments)-1]
-	data, err := os.ReadFile(tail)
-	if err != nil {
-		t.Fatal(err)
-	}
-	data[segmentHeaderSize] ^= 4 // the kind of the first frame
-	if err := errors.Join(os.WriteFile(tail, data, 0o600), os.Remove(filepath.Join(d.dir, disk.RetiredDir, disk.ControlFile))); err != nil {
-		t.Fatal(err)
-	}
-	err = d.open(d.dir, func(*Group) {})
-	if damage := new(Damage); !errors.As(err, &damage) {
-		t.Errorf("it opens: %v", err)
-	}
-}
-
-// A follower drops entries that no majority has. Then the log ends earlier than it was synced.
-func TestTruncatedLogIsNoDamage(t *testing.T) {
-	for _, kind := range []LogStoreKind{LogInWAL, LogInBolt} {
-		d := writeDisk(t, kind, 0)
-		if err := d.open(d.dir, func(g *Group) {
-			if err := g.store.DeleteRange(d.last-9, d.last); err != nil {
-				t.Error(err)
-			}
-		}); err != nil {
-			t.Fatal(err)
-		}
-		d.last -= 10
-		if err := d.open(d.dir, func(g *Group) { d.compare(t, g) }); err != nil {
-			t.Error(err)
-		}
-	}
-}
-
-// The control file has a vote before log.db does, and one of its slots may be damaged.
-func TestVoteOutlivesDamageToTheControlFile(t *testing.T) {
-	d := writeDisk(t, LogInWAL, 0)
-	if err := d.open(d.dir, func(g *Group) {
-		for term := range uint64(2) {
-			if err := g.store.SetUint64([]byte("CurrentTerm"), 100+term); err != nil {
-				t.Error(err)
-			}
-		}
-	}); err != nil {
-		t.Fatal(err)
-	}
-	for slot := range int64(2) {
-		dir := d.copy(t)
-		file, err := os.OpenFile(filepath.Join(dir, disk.RetiredDir, disk.ControlFile), os.O_WRONLY, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, err = file.WriteAt(make([]byte, 4096), controlSlots+slot*controlSlot)
-		if err := errors.Join(err, file.Close()); err != nil {
-			t.Fatal(err)
-		}
-		if err := d.open(dir, func(g *Group) {
-			if term, err := g.store.GetUint64([]byte("CurrentTerm")); term != 101 || err != nil {
-				t.Errorf("without slot %d the term is %d (%v), not 101", slot, term, err)
-			}
-		}); err != nil {
-			t.Error(err)
 		}
 	}
 }

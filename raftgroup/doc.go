@@ -6,7 +6,7 @@
 //	Group.Apply ─> leader's log ─┬─> leader's disk ────┐
 //	                             └─> followers' disks ─┴─> committed ─> machines
 //
-// The leader's disk writes an entry while the followers write it ([writeBehind]), so a round takes
+// The leader's disk writes an entry while the followers write it ([writeBehindLog]), so a round takes
 // one sync and not two. Raft may therefore take an entry for committed that the leader has not
 // written yet. Two places hold it back until it is written: the leader's machine
 // ([durableMachine]), and what followers are told ([raftTransport]).
@@ -28,7 +28,7 @@
 //
 // The groups of a node have one [Host]. Their heartbeats to another node travel in one request
 // ([pulse]), and an idle group sends nothing else ([quiescence]). Small appends share that connection
-// ([kindAppend]), and their syncs ([journal]).
+// ([kindAppend]), and their syncs ([logstore.Journal]).
 //
 // # Failures
 //
@@ -53,7 +53,7 @@
 //	retired-snapshots/  older ones, while they are deleted
 //	  control           up to where the log is synced, and copies of the bbolt files
 //
-// Beside the groups is the [journal], by which those of a node with many share their syncs. It is
+// Beside the groups is the [logstore.Journal], by which those of a node with many share their syncs. It is
 // used only once no earlier version can come back.
 //
 // Each entry carries a checksum in its extensions, and each meta.json one behind its end. Earlier
@@ -70,8 +70,6 @@
 //	  a commit index beyond what the follower has          transport.go
 //	  an append that overlaps the snapshot is rejected     log_boundary.go
 //	  the log's old end outlives an installed snapshot     log_boundary.go
-//	  so do its entries, in bbolt or after a crash         log_boundary.go
-//	  an empty log is compacted                            log_store.go
 //	  a late snapshot deletes confirmed entries            snapshot_receive.go
 //	  a snapshot is taken while another is installed       snapshots.go
 //	  snapshots back off, and outlast the leadership       snapshot_send.go
@@ -81,15 +79,6 @@
 //	  a voter that is being removed blocks elections       removal.go
 //	  a transfer to a silent voter holds up writes         transfer.go
 //	  a late TimeoutNow deposes the leader                 transfer.go
-//	hashicorp/raft-wal v0.4.2
-//	  a kill while the segment changes ends all writes     wal_meta.go
-//	  the first unreadable frame is taken for the end      wal_check.go
-//	  what a torn append leaves is read on                 wal_check.go
-//	  a gap in the log is refused                          wal.go
-//	  entries cut off the front are still found            wal.go
-//	  old segments are deleted while the log is locked     wal_segments.go
-//	go.etcd.io/bbolt v1.5.0
-//	  a damaged page panics, faults or is given out anew   bolt_file.go
 //
 // # Concurrency
 //

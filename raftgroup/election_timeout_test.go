@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"headcount/raftgroup/internal/rafttest"
 )
 
 // No two voters may have the same rank: they would ask for votes at the same moment.
@@ -51,10 +53,10 @@ func TestASilentLeaderIsNoticedWhenTheTimeoutIsOver(t *testing.T) {
 		r.Group.transport.hear(newHeartbeat(1))
 	}
 	for _, r := range g.all {
-		eventually(t, "the heartbeat", func() bool { return !r.LastContact().IsZero() })
+		rafttest.Eventually(t, "the heartbeat", func() bool { return !r.LastContact().IsZero() })
 	}
 	for _, r := range g.all {
-		eventually(t, "the leader to be given up", func() bool { id, _ := r.raft.LeaderWithID(); return id == "" })
+		rafttest.Eventually(t, "the leader to be given up", func() bool { id, _ := r.raft.LeaderWithID(); return id == "" })
 		if silence := time.Since(r.LastContact()); silence > timeout+timeout/3 {
 			t.Errorf("%s has noticed after %v", r.options.Node, silence)
 		}

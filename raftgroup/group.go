@@ -1,7 +1,6 @@
 package raftgroup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 
 	"headcount/internal/metric"
 	"headcount/raftgroup/internal/disk"
+	"headcount/raftgroup/internal/logstore"
 	"headcount/raftgroup/internal/snapstore"
 	"headcount/transport"
 )
@@ -47,7 +47,7 @@ type Config struct {
 	DiskStallMax       time.Duration // a write that takes longer ends the process
 	LogStore           LogStoreKind
 
-	segmentBytes int // of the log; 0: walSegmentBytes
+	segmentBytes int // of the log; 0: the default
 }
 
 // Options are what [Open] needs.
@@ -74,7 +74,8 @@ type Group struct {
 	logger  *slog.Logger
 
 	raft      *raft.Raft
-	store     *logStore
+	running   atomic.Pointer[raft.Raft] // the same, for what Raft calls: it may do so before Open has set raft
+	store     *logstore.Store
 	log       raft.LogStore // store, with the last entries in memory
 	snapshots *snapstore.Store
 	transport *raftTransport
@@ -85,7 +86,9 @@ type Group struct {
 	configMu       sync.Mutex   // held while Raft's timeouts or trailing logs are changed
 	snapshotDelay  float64      // see snapshotDelayMax; belongs to the goroutine that takes snapshots
 	snapshotWanted atomic.Bool
-	commits        metric.Durations
+	applied        appliedLog
+
+	commits, applies metric.Durations
 
 	stop context.CancelFunc
 	done sync.WaitGroup
@@ -125,7 +128,7 @@ func Open(o Options) (_ *Group, err error) {
 	if g.wasEmpty && o.HadData {
 		return nil, disk.Damagef("it is gone from %s", dir)
 	}
-	if g.log, err = raft.NewLogCache(logCacheEntries, g.store); err != nil {
+	if g.log, err = raft.NewLogCache(logCacheEntries, writeBehindLog{g.store, g}); err != nil {
 		return nil, err
 	}
 	streams, err := o.Transport.Group(o.Number)
@@ -136,16 +139,17 @@ func Open(o Options) (_ *Group, err error) {
 	g.transport.host, g.transport.fence = o.Host, o.Fence
 	g.transport.node, g.transport.snapshots = raft.ServerID(o.Node), g.snapshots
 	g.transport.name, g.transport.number, g.transport.heartbeatTimeout = o.Name, o.Number, o.HeartbeatTimeout
-	g.raft, err = raft.NewRaft(g.raftConfig(logger), durableMachine{o.Machine, g.store, o.Name}, raftLog{g.log}, g.store, g.snapshots, g.transport)
+	g.raft, err = raft.NewRaft(g.raftConfig(logger), durableMachine{o.Machine, g}, raftLog{g.log, g.transport}, g.store, g.snapshots, g.transport)
 	if err != nil {
 		return nil, err
 	}
 	_ = g.snapshots.Release() // Raft has restored it, or will not; it was only read
-	g.store.raft.Store(g.raft)
+	g.running.Store(g.raft)
+	g.transport.raft.Store(g.raft)
 	g.leadership.observe(g.raft)
 	g.done.Go(func() { g.transport.forward(stopped) })
 	g.done.Go(func() { g.watchLeader(stopped) })
-	g.done.Go(func() { g.watchDisk(stopped) })
+	g.done.Go(func() { g.store.WatchWrites(stopped, o.DiskStallMax) })
 	if o.Host != nil {
 		g.done.Go(func() { o.Host.serve(g.transport) })
 	}
@@ -157,25 +161,23 @@ func (g *Group) openFiles(dir string, logger hclog.Logger) (err error) {
 	if g.snapshots, err = snapstore.Open(dir, logger); err != nil {
 		return err
 	}
-	covered := g.snapshots.Covered()
-	if g.store, err = openLogStore(logOptions{
-		dir: dir, kind: g.options.LogStore, segmentBytes: cmp.Or(g.options.segmentBytes, walSegmentBytes), covered: covered, logger: logger, fatal: g.options.Fatal,
-		host: g.options.Host,
-	}); err != nil {
+	o := logstore.Options{
+		Dir: dir, Kind: logstore.Kind(g.options.LogStore), SegmentBytes: g.options.segmentBytes,
+		Covered: g.snapshots.Covered(), Logger: logger, Fatal: g.options.Fatal,
+	}
+	if host := g.options.Host; host != nil {
+		o.Journal = host.journal
+	}
+	if g.store, err = logstore.Open(o); err != nil {
 		return err
 	}
 	damaged, reached := g.snapshots.Damaged()
-	err = g.store.check(covered, reached)
+	err = g.store.Recover(g.snapshots.Intact(), reached)
 	if damage := new(Damage); errors.As(err, &damage) && damaged != "" {
 		damage.What = fmt.Sprintf("snapshot %s is damaged, and the log does not reach back to an older one: %s", damaged, damage.What)
 	}
 	if err != nil {
 		return err
-	}
-	if intact := g.snapshots.Intact(); intact != nil {
-		if err := g.store.dropSuperseded(intact); err != nil {
-			return err
-		}
 	}
 	return g.snapshots.RemoveDamaged()
 }
@@ -250,7 +252,7 @@ func (g *Group) Barrier(ctx context.Context) error {
 // follower's machine may be ahead of the leader's own, whose index applied returns.
 func (g *Group) LastCommand(applied func() uint64) (uint64, error) {
 	from := applied()
-	for index := g.store.writes.durable(g.raft.CommitIndex()); index > from; index-- {
+	for index := g.store.Durable(g.raft.CommitIndex()); index > from; index-- {
 		var entry raft.Log
 		err := g.log.GetLog(index, &entry)
 		if errors.Is(err, raft.ErrLogNotFound) {

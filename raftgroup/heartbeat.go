@@ -22,7 +22,7 @@ func (t *raftTransport) SetHeartbeatHandler(func(raft.RPC)) {
 }
 
 func (t *raftTransport) answerHeartbeat(rpc raft.RPC) {
-	if t.store.raft.Load() == nil {
+	if t.raft.Load() == nil {
 		rpc.Respond(nil, errors.New("this node is only starting"))
 		return
 	}
@@ -33,7 +33,7 @@ func (t *raftTransport) answerHeartbeat(rpc raft.RPC) {
 
 // hear takes a heartbeat, and returns the latest term: its own, unless it is refused.
 func (t *raftTransport) hear(heartbeat *raft.AppendEntriesRequest) (term uint64) {
-	if term = max(t.store.raft.Load().CurrentTerm(), t.fence.Term); term > heartbeat.Term {
+	if term = max(t.raft.Load().CurrentTerm(), t.fence.Term); term > heartbeat.Term {
 		return term
 	}
 	t.noteHeartbeat()
@@ -50,7 +50,7 @@ func (t *raftTransport) sendHeartbeat(id raft.ServerID, target raft.ServerAddres
 		return t.NetworkTransport.AppendEntries(id, target, args, resp)
 	}
 	if !t.leads(args.Term) {
-		t.store.quiet.heard(id, 0) // Raft ends its heartbeats only once the request that is held has returned
+		t.quiet.heard(id, 0) // Raft ends its heartbeats only once the request that is held has returned
 		return raft.ErrNotLeader
 	}
 	term, commit, err := t.beat(id, args)
@@ -58,7 +58,7 @@ func (t *raftTransport) sendHeartbeat(id raft.ServerID, target raft.ServerAddres
 	if !resp.Success {
 		commit = 0 // Raft learns of a newer term only from the reply to replication
 	}
-	t.store.quiet.heard(id, commit)
+	t.quiet.heard(id, commit)
 	return err
 }
 

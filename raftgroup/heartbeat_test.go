@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"headcount/raftgroup/internal/rafttest"
 )
 
 // A term's first entry is Raft's own. Whoever is told of a newer term while it puts commands into
@@ -65,6 +67,7 @@ func TestHeartbeatsAreAnsweredAtOnce(t *testing.T) {
 		success bool
 	}{{term - 1, false}, {term, true}, {term + 1, true}} {
 		transport := newStandaloneTransport(t, "n9", leader.store, nil)
+		transport.raft.Store(leader.raft)
 		answered := make(chan raft.RPCResponse, 1)
 		heartbeat := newHeartbeat(c.term)
 		for range 3 { // more than there is room for
@@ -101,12 +104,12 @@ func TestHeartbeatsChangeTheTermOnlyInTheMainLoop(t *testing.T) {
 	s.machine.mu.Lock() // the main loop waits for the restore
 	sent := make(chan error, 1)
 	go func() { sent <- s.sendSnapshot(h.snapshot(20)) }()
-	eventually(t, "the snapshot to be stored", func() bool { return s.snapshots.Covered() == 20 })
+	rafttest.Eventually(t, "the snapshot to be stored", func() bool { return s.snapshots.Covered() == 20 })
 	err := s.leader.NetworkTransport.AppendEntries("n2", "n2", newHeartbeat(9), new(raft.AppendEntriesResponse))
 	if err != nil || s.Term() != h.term() {
 		t.Errorf("the term is %d while the main loop is busy: %v", s.Term(), err)
 	}
 	s.machine.mu.Unlock()
 	must(t, <-sent)
-	eventually(t, "the new term", func() bool { return s.Term() == 9 })
+	rafttest.Eventually(t, "the new term", func() bool { return s.Term() == 9 })
 }

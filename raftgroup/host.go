@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"headcount/raftgroup/internal/logstore"
 	"headcount/transport"
 )
 
@@ -23,7 +24,7 @@ type HostOptions struct {
 type Host struct {
 	options HostOptions
 	sending throttle
-	journal journal
+	journal *logstore.Journal
 	opened  time.Time
 
 	stopped context.Context
@@ -39,10 +40,11 @@ type Host struct {
 
 // OpenHost is called before any group is opened.
 func OpenHost(o HostOptions) (*Host, error) {
-	if err := replayJournal(o.Dir); err != nil {
+	h := &Host{options: o, sending: throttle{rate: o.SnapshotRate}, opened: time.Now()}
+	var err error
+	if h.journal, err = logstore.OpenJournal(o.Dir, h.pools); err != nil {
 		return nil, err
 	}
-	h := &Host{journal: journal{dir: o.Dir}, options: o, sending: throttle{rate: o.SnapshotRate}, opened: time.Now()}
 	h.stopped, h.stop = context.WithCancel(context.Background())
 	h.mu.groups = make(map[uint32]*raftTransport)
 	h.mu.pulses = make(map[pulseKey]*pulse)
@@ -55,7 +57,7 @@ func OpenHost(o HostOptions) (*Host, error) {
 func (h *Host) Close() error {
 	h.stop()
 	h.done.Wait()
-	return h.journal.close()
+	return h.journal.Close()
 }
 
 func (h *Host) shares() bool { return h != nil && h.options.Shares() }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"headcount/raftgroup/internal/rafttest"
 )
 
 // hosted are the options of a replica on a node that shares.
@@ -38,8 +40,8 @@ func startSeeded(t *testing.T, ids ...string) *replicas {
 }
 
 func (g *replicas) awaitQuiet() {
-	eventually(g.t, "quiescence", func() bool {
-		q := &g.awaitLeader().store.quiet
+	rafttest.Eventually(g.t, "quiescence", func() bool {
+		q := &g.awaitLeader().Group.transport.quiet
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		return len(q.followers) == len(g.all)-1
@@ -62,7 +64,7 @@ func TestAQuietGroupWakes(t *testing.T) {
 	g.all[1].close(t)
 	g.all[2].close(t)
 	g.all = g.all[:1]
-	eventually(t, "a leader without followers to step down", func() bool { return !g.all[0].IsLeader() })
+	rafttest.Eventually(t, "a leader without followers to step down", func() bool { return !g.all[0].IsLeader() })
 	if err := g.all[0].Group.transport.sendHeartbeat("n2", "n2", &raft.AppendEntriesRequest{Term: g.all[0].Term()}, new(raft.AppendEntriesResponse)); !errors.Is(err, raft.ErrNotLeader) {
 		t.Errorf("it goes on with its heartbeats: %v", err)
 	}
@@ -115,7 +117,7 @@ func TestAPulseAnswersEachGroup(t *testing.T) {
 	follower := g.hosted("b")
 	follower.Fence = Fence{Term: 5}
 	g.all = append(g.all, g.run(g.hosted("a")), g.run(follower))
-	eventually(t, "the group to be served", func() bool { return follower.Host.group(1) != nil })
+	rafttest.Eventually(t, "the group to be served", func() bool { return follower.Host.group(1) != nil })
 	var beating sync.WaitGroup
 	for _, c := range []struct {
 		group      uint32
@@ -212,12 +214,12 @@ func TestAQuietGroupSendsNoAppends(t *testing.T) {
 	t.Parallel()
 	g := startSeeded(t, "n1", "n2")
 	lastConfirmed := func() *quietFollower {
-		q := &g.awaitLeader().store.quiet
+		q := &g.awaitLeader().Group.transport.quiet
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		return q.followers[raft.ServerID(g.all[1].options.Node)]
 	}
-	eventually(t, "a second without appends", func() bool {
+	rafttest.Eventually(t, "a second without appends", func() bool {
 		before := lastConfirmed()
 		time.Sleep(time.Second)
 		return before != nil && before == lastConfirmed()

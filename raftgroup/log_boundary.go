@@ -13,7 +13,7 @@ import (
 
 // covered returns the index up to which the log may lack entries. All of those are committed.
 func (t *raftTransport) covered() uint64 {
-	return min(t.snapshots.Covered(), t.store.raft.Load().AppliedIndex()) // it may be stored and not restored
+	return min(t.snapshots.Covered(), t.raft.Load().AppliedIndex()) // it may be stored and not restored
 }
 
 // skipCovered takes out of a request what it says about entries up to an index that is committed here.
@@ -62,36 +62,23 @@ func (t *raftTransport) truncateFor(s *raft.InstallSnapshotRequest) error {
 }
 
 // raftLog is the log as Raft gets it.
-type raftLog struct{ raft.LogStore }
+type raftLog struct {
+	raft.LogStore
+	transport *raftTransport
+}
+
+// StoreLog implements [raft.LogStore].
+func (l raftLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
 
 // StoreLogs implements [raft.LogStore].
 func (l raftLog) StoreLogs(logs []*raft.Log) error {
 	if logs[0].Type == logMarker {
 		return nil
 	}
+	l.transport.quiet.appended(logs[len(logs)-1].Index)
 	return l.LogStore.StoreLogs(logs)
 }
 
 // IsMonotonic implements [raft.MonotonicLogStore], so that Raft empties the log when it installs a
 // snapshot. Otherwise it keeps entries that were never committed, and as a leader sends them on.
 func (raftLog) IsMonotonic() bool { return true }
-
-// dropSuperseded deletes the entries that were in the log before a snapshot was installed. They are left
-// if the process ended during the installation, and earlier versions left them in bbolt, before a gap.
-// Each is either in the snapshot or in conflict with it.
-func (s *logStore) dropSuperseded(snapshot *raft.SnapshotMeta) error {
-	first, last, err := bounds(s)
-	if err != nil || last == 0 || first > snapshot.Index {
-		return err
-	}
-	var entry raft.Log
-	if last < snapshot.Index || readEntry(s.LogStore, snapshot.Index, &entry, s.checksumsFrom) == nil && entry.Term != snapshot.Term {
-		return s.DeleteRange(first, last)
-	}
-	for index := snapshot.Index; s.wal == nil && index > first; index-- {
-		if errors.Is(readEntry(s.LogStore, index, &entry, s.checksumsFrom), raft.ErrLogNotFound) {
-			return s.DeleteRange(first, index)
-		}
-	}
-	return nil
-}

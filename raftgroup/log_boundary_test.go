@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"headcount/raftgroup/internal/rafttest"
 )
 
 // A follower that is paused just after a split gets the first append twice.
@@ -62,7 +64,7 @@ func TestAFailedSnapshotLeavesATrueLog(t *testing.T) {
 	h := old.then(14, 30)
 	request, _ := h.snapshot(15)
 	_ = s.sendSnapshot(request, iotest.ErrReader(io.ErrUnexpectedEOF))
-	eventually(t, "the conflicting entries to go", func() bool { return s.LastIndex() == 14 })
+	rafttest.Eventually(t, "the conflicting entries to go", func() bool { return s.LastIndex() == 14 })
 	s.mustAppend(h, 14, 30, 30)
 	s.awaitState(h, 30)
 }

@@ -7,8 +7,8 @@ import (
 
 // WriteMetrics writes the group's samples in Prometheus' text format, with a prefix to their names.
 func (g *Group) WriteMetrics(w io.Writer, prefix, labels string) {
-	g.store.syncs.Write(w, prefix+"log_sync_duration_seconds", labels)
-	g.store.applies.Write(w, prefix+"apply_duration_seconds", labels)
+	g.store.Syncs().Write(w, prefix+"log_sync_duration_seconds", labels)
+	g.applies.Write(w, prefix+"apply_duration_seconds", labels)
 	g.commits.Write(w, prefix+"commit_duration_seconds", labels)
 	fmt.Fprintf(w, "%sleader_changes_total{%s} %d\n", prefix, labels, g.leadership.elected.Load())
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"headcount/internal/durable"
+	"headcount/raftgroup/internal/logstore"
 )
 
 // offline opens a group's files without Raft, for a call. Of the options it needs Config, Dir, Name and Logger.
@@ -34,7 +35,7 @@ func offline(o Options, use func(*Group) error) error {
 // Replay gives o.Machine all that a group of a stopped node has on disk: the last entries too, of which nobody
 // here knows whether they were committed.
 func Replay(o Options) error {
-	if err := replayJournal(o.Dir); err != nil {
+	if err := logstore.ReplayJournal(o.Dir); err != nil {
 		return err
 	}
 	return offline(o, func(g *Group) error {

@@ -124,7 +124,7 @@ func (h *Host) answerPulse(_ context.Context, request []byte) (reply []byte, err
 		if t := h.group(uint32(number)); t == nil {
 			reply = appendBeat(reply, 0, 0)
 		} else {
-			reply = appendBeat(reply, t.hear(&raft.AppendEntriesRequest{RPCHeader: leader, Term: term}), t.store.raft.Load().CommitIndex())
+			reply = appendBeat(reply, t.hear(&raft.AppendEntriesRequest{RPCHeader: leader, Term: term}), t.raft.Load().CommitIndex())
 		}
 	}
 	return reply, nil

@@ -3,9 +3,12 @@ package raftgroup
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"headcount/raftgroup/internal/logstore"
 )
 
 // Consumer implements [raft.Transport].
@@ -96,4 +99,18 @@ func ask[R any](ctx context.Context, by func(context.Context, raft.RPC) error, r
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+}
+
+// verifyRequest checks the entries that a leader sends.
+func verifyRequest(command any) error {
+	request, ok := command.(*raft.AppendEntriesRequest)
+	if !ok {
+		return nil
+	}
+	for _, l := range request.Entries {
+		if err := logstore.Verify(l); err != nil {
+			return fmt.Errorf("on its way here it was damaged: %w", err)
+		}
+	}
+	return nil
 }

@@ -19,7 +19,7 @@ func (t *raftTransport) awaitRemoval(id raft.ServerID, a *raft.AppendEntriesRequ
 		if entry.Type != raft.LogConfiguration || entry.Term != a.Term || hasVote(raft.DecodeConfiguration(entry.Data), id) {
 			continue
 		}
-		for t.store.raft.Load().CommitIndex() < entry.Index {
+		for t.raft.Load().CommitIndex() < entry.Index {
 			if pause(t.stopped, commitTimeout); t.stopped.Err() != nil || !t.leads(a.Term) {
 				return raft.ErrLeadershipLost
 			}

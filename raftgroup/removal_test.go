@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"headcount/raftgroup/internal/rafttest"
 )
 
 // The last step of a move: of four voters one is removed, and the leader fails before those that stay have the entry.
@@ -35,7 +37,7 @@ func TestARemovedVoterIsToldOnceThatIsCommitted(t *testing.T) {
 	leader, departing := g.all[0], g.all[1]
 	g.awaitSame(leader.mustApply(t, "before") - 1)
 	must(t, leader.RemoveServer(t.Context(), departing.options.Node))
-	eventually(t, "the removal to arrive", func() bool { return !slices.Contains(departing.Voters(), departing.options.Node) })
+	rafttest.Eventually(t, "the removal to arrive", func() bool { return !slices.Contains(departing.Voters(), departing.options.Node) })
 }
 
 // A leader that has restarted does not know what is committed, and the receiver may have become a voter since.

@@ -18,6 +18,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"headcount/raftgroup/internal/rafttest"
 	"headcount/transport"
 )
 
@@ -77,6 +78,7 @@ type replica struct {
 	transport *transport.Transport
 	leads     atomic.Bool                     // and has applied everything of earlier terms
 	leading   atomic.Pointer[context.Context] // ends with its leadership
+	disk      *sync.Mutex                     // see startWithDisks
 	end       context.CancelFunc
 	ended     chan struct{}
 }
@@ -118,16 +120,22 @@ func noReplicas(t *testing.T, logger *slog.Logger) *replicas {
 func startReplicasLogging(t *testing.T, n int, logger *slog.Logger) *replicas {
 	t.Helper()
 	g := noReplicas(t, logger)
-	var ids []string
 	for i := range n {
-		ids = append(ids, fmt.Sprintf("n%d", i+1))
-		g.all = append(g.all, g.start(ids[i]))
+		g.all = append(g.all, g.start(fmt.Sprint("n", i+1)))
 	}
-	if err := g.all[0].Bootstrap(ids...); err != nil {
-		t.Fatal(err)
-	}
-	g.awaitLeader()
+	g.bootstrap()
 	return g
+}
+
+// bootstrap makes all replicas voters, and waits for a leader.
+func (g *replicas) bootstrap() {
+	g.t.Helper()
+	var ids []string
+	for _, r := range g.all {
+		ids = append(ids, r.options.Node)
+	}
+	must(g.t, g.all[0].Bootstrap(ids...))
+	g.awaitLeader()
 }
 
 func (g *replicas) start(id string) *replica {
@@ -200,7 +208,7 @@ func (g *replicas) address(id string) (string, error) {
 func (g *replicas) awaitLeader() *replica {
 	g.t.Helper()
 	leader := -1
-	eventually(g.t, "a leader", func() bool {
+	rafttest.Eventually(g.t, "a leader", func() bool {
 		leader = slices.IndexFunc(g.all, func(r *replica) bool { return r.leads.Load() })
 		return leader >= 0
 	})
@@ -211,7 +219,7 @@ func (g *replicas) awaitLeader() *replica {
 // awaitSame waits until all have applied the same, and more than up to an index.
 func (g *replicas) awaitSame(after uint64) {
 	g.t.Helper()
-	eventually(g.t, "all replicas to have applied the same", func() bool {
+	rafttest.Eventually(g.t, "all replicas to have applied the same", func() bool {
 		want := g.all[0].machine.state()
 		return g.all[0].machine.Index() > after && !slices.ContainsFunc(g.all, func(r *replica) bool { return !bytes.Equal(r.machine.state(), want) })
 	})
@@ -234,15 +242,6 @@ func (r *replica) applyAside(data string) (applied chan error) {
 		applied <- err
 	}()
 	return applied
-}
-
-// blockDisk has whoever writes the log of a replica wait, until release is called.
-func (r *replica) blockDisk(t *testing.T) (release func()) {
-	writing := &r.store.wal.mu // whoever writes the log takes it
-	writing.Lock()
-	release = sync.OnceFunc(writing.Unlock)
-	t.Cleanup(release) // before the group is closed, which would wait for it
-	return release
 }
 
 func newTestTransport(node string, ln net.Listener) *transport.Transport {
@@ -276,13 +275,4 @@ func listen(t testing.TB) net.Listener {
 	}
 	t.Fatal("no port is free")
 	return nil
-}
-
-func eventually(t testing.TB, what string, f func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); !f(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited in vain for %s", what)
-		}
-	}
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"headcount/raftgroup/internal/rafttest"
 )
 
 // scripted is a real replica, n2, whose leader n1 is played by the test. Both begin with a snapshot at
@@ -33,7 +35,7 @@ func startScripted(t *testing.T, kind LogStoreKind) *scripted {
 	streams, err := o.Transport.Group(o.Number)
 	must(t, err)
 	o.Transport.Serve()
-	s.leader = newTransport(t.Context(), streams, o.Address, new(logStore), hclog.NewNullLogger())
+	s.leader = newTransport(t.Context(), streams, o.Address, nil, hclog.NewNullLogger())
 	s.leader.host, s.leader.number = o.Host, o.Number
 	t.Cleanup(func() { must(t, errors.Join(s.leader.Close(), o.Transport.Close(), o.Host.Close())) })
 	seed := o
@@ -83,7 +85,7 @@ func (s *scripted) start() {
 	o.segmentBytes = 64 << 10
 	s.replica = s.group.run(o)
 	s.group.all = []*replica{s.replica}
-	eventually(s.t, "the group to be served", func() bool { return o.Host.group(o.Number) != nil })
+	rafttest.Eventually(s.t, "the group to be served", func() bool { return o.Host.group(o.Number) != nil })
 }
 
 func (s *scripted) restart() {
@@ -163,7 +165,7 @@ var errSnapshotRejected = errors.New("the snapshot is rejected")
 
 func (s *scripted) awaitState(h history, index uint64) {
 	s.t.Helper()
-	eventually(s.t, fmt.Sprint("entry ", index, " to be applied"), func() bool { return s.machine.Index() >= index })
+	rafttest.Eventually(s.t, fmt.Sprint("entry ", index, " to be applied"), func() bool { return s.machine.Index() >= index })
 	if got, want := s.machine.state(), h.state(index); !bytes.Equal(got, want) {
 		s.t.Fatalf("the machine has %s, want %s", got, want)
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // On a node with many groups, small AppendEntries go over the connection of the pulses, where those of several
-// groups share a system call, and arrive together for the [journal].
+// groups share a system call, and arrive together for the [logstore.Journal].
 //
 //	request   the leader's ID as in a [pulse]; group, term, previous index and term, commit index;
 //	          for each entry its index, term, type, extensions and data

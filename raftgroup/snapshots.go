@@ -3,14 +3,11 @@ package raftgroup
 import (
 	"context"
 	"errors"
-	"io"
 	"math/rand/v2"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"headcount/internal/failpoint"
 )
 
 const (
@@ -48,7 +45,7 @@ func (g *Group) WantSnapshot() { g.snapshotWanted.Store(true) }
 // and by as many as that has: so however much a group holds, its snapshots write no more
 // than its log does. It waits for up to snapshotDelayMax more, each time another share.
 func (g *Group) snapshotDue(bytesMin int64) bool {
-	_, log := g.store.applied.sinceSnapshot()
+	_, log := g.applied.sinceSnapshot()
 	if log.bytes < bytesMin {
 		return false
 	}
@@ -73,7 +70,7 @@ func (g *Group) snapshot(ctx context.Context) {
 		return
 	}
 	defer g.transport.snapshotting.unlock()
-	applied, log := g.store.applied.sinceSnapshot()
+	applied, log := g.applied.sinceSnapshot()
 	trailing := uint64(trailingEntriesMin)
 	if log.bytes > 0 {
 		trailing = uint64(min(max(g.options.TrailingBytes*log.entries/log.bytes, trailingEntriesMin), trailingEntriesMax))
@@ -85,7 +82,7 @@ func (g *Group) snapshot(ctx context.Context) {
 	}
 	switch {
 	case err == nil:
-		g.store.applied.cover(applied)
+		g.applied.cover(applied)
 		g.snapshotDelay = drawSnapshotDelay()
 		g.logger.Info("snapshot taken", "logBytes", log.bytes, "took", time.Since(began).Round(time.Millisecond))
 	case errors.Is(err, raft.ErrNothingNewToSnapshot) || ctx.Err() != nil:
@@ -99,7 +96,7 @@ func drawSnapshotDelay() float64 { return snapshotDelayMax * rand.Float64() }
 
 // LogBytesSinceSnapshot returns how much log no snapshot covers.
 func (g *Group) LogBytesSinceSnapshot() int64 {
-	_, log := g.store.applied.sinceSnapshot()
+	_, log := g.applied.sinceSnapshot()
 	return log.bytes
 }
 
@@ -134,33 +131,4 @@ func (a *appliedLog) sinceSnapshot() (total, uncovered logSize) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.total, logSize{a.total.bytes - a.covered.bytes, a.total.entries - a.covered.entries}
-}
-
-// durableMachine is a machine that applies nothing before it is durable here, see [writeBehind].
-type durableMachine struct {
-	raft.FSM
-	store *logStore
-	group string
-}
-
-// Apply implements [raft.FSM].
-func (m durableMachine) Apply(l *raft.Log) any {
-	m.store.writes.wait(l.Index)
-	m.store.applied.add(l)
-	defer m.store.applies.Since(time.Now())
-	return m.FSM.Apply(l)
-}
-
-// Restore implements [raft.FSM].
-func (m durableMachine) Restore(snapshot io.ReadCloser) error {
-	if m.store.raft.Load() != nil { // Raft runs, so it is a leader's
-		failpoint.Reach(failpoint.SnapshotStored, m.group)
-		defer failpoint.Reach(failpoint.SnapshotRestored, m.group)
-	}
-	err := m.FSM.Restore(snapshot)
-	if err == nil {
-		total, _ := m.store.applied.sinceSnapshot()
-		m.store.applied.cover(total)
-	}
-	return err
 }

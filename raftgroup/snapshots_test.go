@@ -1,8 +1,6 @@
 package raftgroup
 
-import (
-	"testing"
-)
+import "testing"
 
 // The next snapshot waits until the log has grown by as much as the last one has, and by
 // a share that differs from node to node.
@@ -45,7 +43,7 @@ func TestSnapshotsWriteNoMoreThanTheLog(t *testing.T) {
 func TestRestartKnowsHowMuchLogNoSnapshotCovers(t *testing.T) {
 	g := startReplicas(t, 1)
 	uncovered := func() int64 {
-		_, log := g.all[0].store.applied.sinceSnapshot()
+		_, log := g.all[0].applied.sinceSnapshot()
 		return log.entries
 	}
 	restart := func() {

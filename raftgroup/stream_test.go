@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"headcount/raftgroup/internal/disk"
+	"headcount/raftgroup/internal/rafttest"
 )
 
 // freezeSnapshot begins to send a snapshot, and sends none of its data.
@@ -24,7 +25,7 @@ func (s *scripted) freezeSnapshot(h history) {
 	var sending sync.WaitGroup
 	sending.Go(func() { _ = s.sendSnapshot(request, data) })
 	s.t.Cleanup(func() { sender.CloseWithError(io.ErrClosedPipe); sending.Wait() })
-	eventually(s.t, "the snapshot to begin", func() bool {
+	rafttest.Eventually(s.t, "the snapshot to begin", func() bool {
 		files, _ := filepath.Glob(filepath.Join(s.options.Dir, s.options.Name, disk.SnapshotsDir, "*.tmp"))
 		return len(files) > 0 && s.Installing() == h.last()
 	})
@@ -135,9 +136,9 @@ func TestADeposedLeaderEndsItsSnapshot(t *testing.T) {
 	receiver := g.run(g.hosted("n3"))
 	g.all = append(g.all, receiver)
 	must(t, leader.AddNonvoter(t.Context(), "n3"))
-	eventually(t, "the snapshot to begin", func() bool { return receiver.Installing() > 0 })
-	eventually(t, "another leader", func() bool { return leader.TransferLeadership(t.Context(), "") == nil || !leader.IsLeader() })
-	eventually(t, "the receiver to follow it", func() bool { return receiver.machine.Index() > seedIndex })
+	rafttest.Eventually(t, "the snapshot to begin", func() bool { return receiver.Installing() > 0 })
+	rafttest.Eventually(t, "another leader", func() bool { return leader.TransferLeadership(t.Context(), "") == nil || !leader.IsLeader() })
+	rafttest.Eventually(t, "the receiver to follow it", func() bool { return receiver.machine.Index() > seedIndex })
 }
 
 func TestAVoteIsNotLostOnADeadStream(t *testing.T) {

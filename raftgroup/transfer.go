@@ -55,7 +55,7 @@ func (g *Group) TransferLeadership(ctx context.Context, to string) error {
 	}
 	defer g.transport.transfer.Store(nil)
 	for _, id := range targets {
-		g.store.quiet.heard(id, 0) // so that an idle one is asked too
+		g.transport.quiet.heard(id, 0) // so that an idle one is asked too
 	}
 	select {
 	case id := <-x.ready:
@@ -104,7 +104,7 @@ func (t *raftTransport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, 
 
 // takeOver has Raft obey a TimeoutNow, unless that is out of date.
 func (t *raftTransport) takeOver(request *raft.TimeoutNowRequest) error {
-	address, leader := t.store.raft.Load().LeaderWithID()
+	address, leader := t.raft.Load().LeaderWithID()
 	if leader != raft.ServerID(request.ID) || !slices.Contains(t.voters(), t.node) {
 		return errNoTransfer
 	}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"headcount/raftgroup/internal/rafttest"
 )
 
 func TestTransfersToADeadVoterHoldUpNoWrite(t *testing.T) {
@@ -32,7 +34,7 @@ func TestAQuietGroupTransfersItsLeadership(t *testing.T) {
 	g := startSeeded(t, "n1", "n2", "n3")
 	g.awaitQuiet()
 	must(t, g.all[0].TransferLeadership(t.Context(), g.all[2].options.Node))
-	eventually(t, "the target to lead", g.all[2].IsLeader)
+	rafttest.Eventually(t, "the target to lead", g.all[2].IsLeader)
 }
 
 // Raft takes no writes until TimeoutNow returns.

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"headcount/raftgroup/internal/logstore"
 	"headcount/raftgroup/internal/snapstore"
 	"headcount/transport"
 )
@@ -33,7 +34,7 @@ const (
 // for what follows.
 //
 // Followers are told of no entry that it is committed before it is durable here, see
-// [writeBehind], nor before it is known that they have the same entry. Raft's library reads how
+// [writeBehindLog], nor before it is known that they have the same entry. Raft's library reads how
 // far the log goes before it reads what is committed (raft v1.8.0, replicate), so it may send the
 // latter without the former; and a follower takes it for all that its log has, also for what an
 // earlier leader left there and nobody else has: it would apply that. Every AppendEntries passes
@@ -47,7 +48,8 @@ const (
 // Heartbeats are answered here: see heartbeat.go. An idle group sends nothing else: see [quiescence].
 type raftTransport struct {
 	*raft.NetworkTransport
-	store     *logStore
+	raft      atomic.Pointer[raft.Raft] // nil until it runs
+	store     *logstore.Store
 	snapshots *snapstore.Store
 	host      *Host // may be nil
 	fence     Fence
@@ -58,6 +60,7 @@ type raftTransport struct {
 	number           uint32
 	heartbeatTimeout time.Duration
 
+	quiet         quiescence
 	requests      chan raft.RPC             // to Raft's main loop
 	turn          lock                      // held while a request is fitted to the replica's state and put into requests
 	heartbeats    chan raft.RPC             // on their way there; capacity 1: one says as much as many
@@ -69,7 +72,7 @@ type raftTransport struct {
 
 // newTransport returns a transport that works until stopped ends, and from when
 // [raftTransport.forward] is called.
-func newTransport(stopped context.Context, streams *transport.StreamLayer, address func(node string) (string, error), store *logStore, logger hclog.Logger) *raftTransport {
+func newTransport(stopped context.Context, streams *transport.StreamLayer, address func(node string) (string, error), store *logstore.Store, logger hclog.Logger) *raftTransport {
 	t := &raftTransport{
 		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Logger:                logger,
@@ -95,8 +98,8 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 	if err := t.awaitRemoval(id, args); err != nil {
 		return err
 	}
-	args.LeaderCommitIndex = t.store.writes.durable(min(args.LeaderCommitIndex, args.PrevLogEntry+uint64(len(args.Entries))))
-	if t.store.quiet.hold(t.stopped, id, args, pulseEvery(t.heartbeatTimeout)) {
+	args.LeaderCommitIndex = t.store.Durable(min(args.LeaderCommitIndex, args.PrevLogEntry+uint64(len(args.Entries))))
+	if t.quiet.hold(t.stopped, id, args, pulseEvery(t.heartbeatTimeout)) {
 		*resp = raft.AppendEntriesResponse{Term: args.Term, LastLog: args.PrevLogEntry, Success: true}
 		return nil
 	}
@@ -104,7 +107,7 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 		return err
 	}
 	if len(args.Entries) == 0 && t.host.shares() {
-		t.store.quiet.confirmed(id, args)
+		t.quiet.confirmed(id, args)
 	}
 	t.transfer.Load().confirmed(id, args)
 	return nil
@@ -112,7 +115,7 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 
 // leads reports whether this node still leads in a term in which it did.
 func (t *raftTransport) leads(term uint64) bool {
-	r := t.store.raft.Load()
+	r := t.raft.Load()
 	return r == nil || r.State() == raft.Leader && r.CurrentTerm() == term
 }
 

@@ -13,15 +13,17 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"headcount/raftgroup/internal/logstore"
 )
 
 // newStandaloneTransport returns a transport without a Raft. It finds all others at peer.
-func newStandaloneTransport(t *testing.T, node string, store *logStore, peer net.Addr) *raftTransport {
+func newStandaloneTransport(t *testing.T, node string, store *logstore.Store, peer net.Addr) *raftTransport {
 	t.Helper()
 	return newStandaloneTransportAt(t, t.Context(), listen(t), node, store, peer)
 }
 
-func newStandaloneTransportAt(t *testing.T, stopped context.Context, ln net.Listener, node string, store *logStore, peer net.Addr) *raftTransport {
+func newStandaloneTransportAt(t *testing.T, stopped context.Context, ln net.Listener, node string, store *logstore.Store, peer net.Addr) *raftTransport {
 	t.Helper()
 	port := newTestTransport(node, ln)
 	streams, err := port.Group(1)
@@ -34,6 +36,14 @@ func newStandaloneTransportAt(t *testing.T, stopped context.Context, ln net.List
 	return transport
 }
 
+func openTestStore(t *testing.T, journal *logstore.Journal) *logstore.Store {
+	t.Helper()
+	s, err := logstore.Open(logstore.Options{Dir: t.TempDir(), Kind: logstore.WAL, Journal: journal, Logger: hclog.NewNullLogger(), Fatal: func(err error) { panic(err) }})
+	must(t, err)
+	t.Cleanup(func() { must(t, s.Close()) })
+	return s
+}
+
 func replicate(leader *raftTransport) error {
 	entries := []*raft.Log{{Index: 1, Term: 3, Data: []byte("x")}}
 	return leader.AppendEntries("n2", "", &raft.AppendEntriesRequest{Term: 3, Entries: entries}, new(raft.AppendEntriesResponse))
@@ -44,8 +54,7 @@ func TestReplicationWaitsForFollowerThatIsDown(t *testing.T) {
 	defer stop()
 	away := listen(t)
 	_ = away.Close()
-	store := openTestStore(t, t.TempDir(), LogInWAL)
-	defer closeStore(t, store)
+	store := openTestStore(t, nil)
 	leader := newStandaloneTransportAt(t, stopped, listen(t), "n1", store, away.Addr())
 	if err := leader.AppendEntries("n2", "", &raft.AppendEntriesRequest{Term: 3}, new(raft.AppendEntriesResponse)); err == nil {
 		t.Error("a heartbeat reached nobody, and did not fail")
@@ -87,8 +96,7 @@ func TestADeposedLeaderStopsRepeatingItsRequests(t *testing.T) {
 // A follower may be paused: its port takes requests, and nothing answers them.
 func TestStopDoesNotWaitForASilentFollower(t *testing.T) {
 	stopped, stop := context.WithCancel(t.Context())
-	store := openTestStore(t, t.TempDir(), LogInWAL)
-	defer closeStore(t, store)
+	store := openTestStore(t, nil)
 	ln := listen(t)
 	follower := newStandaloneTransportAt(t, t.Context(), ln, "n2", store, nil)
 	leader := newStandaloneTransportAt(t, stopped, listen(t), "n1", store, ln.Addr())
@@ -109,8 +117,7 @@ func TestStopDoesNotWaitForASilentFollower(t *testing.T) {
 // A host may be gone without a word: connecting to it takes as long as it may.
 func TestStopDoesNotWaitForAConnection(t *testing.T) {
 	stopped, stop := context.WithCancel(t.Context())
-	store := openTestStore(t, t.TempDir(), LogInWAL)
-	defer closeStore(t, store)
+	store := openTestStore(t, nil)
 	ln := listen(t)
 	candidate := newStandaloneTransportAt(t, stopped, listen(t), "n1", store, ln.Addr())
 	asked := make(chan error, 1)
@@ -135,8 +142,10 @@ func TestStopDoesNotWaitForAConnection(t *testing.T) {
 
 func TestFollowersHearOnlyOfWhatIsDurableAndTheyHave(t *testing.T) {
 	release := make(chan struct{})
-	store := &logStore{writes: newWriteBehind(func([]*raft.Log) error { <-release; return nil })}
-	store.writes.accept(commands(5, 5))
+	journal, err := logstore.OpenJournal(t.TempDir(), func(int) bool { <-release; return false }) // it is asked before the sync
+	must(t, err)
+	store := openTestStore(t, journal)
+	store.StoreBehind([]*raft.Log{{Index: 5}})
 	ln := listen(t)
 	follower := newStandaloneTransportAt(t, t.Context(), ln, "n2", store, nil)
 	leader := newStandaloneTransport(t, "n1", store, ln.Addr())
@@ -160,12 +169,12 @@ func TestFollowersHearOnlyOfWhatIsDurableAndTheyHave(t *testing.T) {
 		{9, nil, 4}, // what follows is after the release
 		{9, nil, 9},
 		{7, nil, 7},
-		{7, commands(8, 8), 8},
+		{7, []*raft.Log{{Index: 8}}, 8},
 		{10, nil, 9},
 	} {
 		if i == 1 {
 			close(release)
-			store.writes.waitAll()
+			store.Wait(5)
 		}
 		request := &raft.AppendEntriesRequest{Term: 3, PrevLogEntry: c.previous, PrevLogTerm: 3, Entries: c.entries, LeaderCommitIndex: 9}
 		if err := leader.AppendEntries("n2", "", request, new(raft.AppendEntriesResponse)); err != nil {

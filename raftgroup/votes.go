@@ -30,7 +30,7 @@ func (t *raftTransport) vouchFor(candidate *raft.RPCHeader, lastTerm, lastIndex 
 
 // voters returns those of the latest configuration.
 func (t *raftTransport) voters() (ids []raft.ServerID) {
-	for _, s := range t.store.raft.Load().GetConfiguration().Configuration().Servers {
+	for _, s := range t.raft.Load().GetConfiguration().Configuration().Servers {
 		if s.Suffrage == raft.Voter {
 			ids = append(ids, s.ID)
 		}
@@ -40,7 +40,7 @@ func (t *raftTransport) voters() (ids []raft.ServerID) {
 
 // lastEntry returns where the log ends, or else the snapshot. It may fail while they change.
 func (t *raftTransport) lastEntry() (term, index uint64, ok bool) {
-	index = t.store.raft.Load().LastIndex()
+	index = t.raft.Load().LastIndex()
 	var entry raft.Log
 	if t.store.GetLog(index, &entry) == nil {
 		return entry.Term, index, true

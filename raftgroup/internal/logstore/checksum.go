@@ -1,4 +1,4 @@
-package raftgroup
+package logstore
 
 import (
 	"bytes"
@@ -24,8 +24,8 @@ func checksum(l *raft.Log) []byte {
 	return b[:size:size]
 }
 
-// addChecksums gives entries their checksums. Those from a leader have them already, unless that is
-// of a version without.
+// addChecksums gives entries their checksums. Entries from a leader have them already, unless it runs
+// a version that writes none.
 func addChecksums(logs []*raft.Log) {
 	for _, l := range logs {
 		if len(l.Extensions) == 0 {
@@ -34,7 +34,7 @@ func addChecksums(logs []*raft.Log) {
 	}
 }
 
-// verify checks an entry. Versions without checksums left some that have none.
+// verify checks an entry against its checksum, which may be absent unless needsChecksum is set.
 func verify(l *raft.Log, needsChecksum bool) error {
 	if len(l.Extensions) == 0 && !needsChecksum {
 		return nil
@@ -45,16 +45,6 @@ func verify(l *raft.Log, needsChecksum bool) error {
 	return nil
 }
 
-// verifyRequest checks the entries that a leader sends.
-func verifyRequest(command any) error {
-	request, ok := command.(*raft.AppendEntriesRequest)
-	if !ok {
-		return nil
-	}
-	for _, l := range request.Entries {
-		if err := verify(l, false); err != nil {
-			return fmt.Errorf("on its way here it was damaged: %w", err)
-		}
-	}
-	return nil
-}
+// Verify checks an entry that came from another node. It accepts one without a checksum, as earlier
+// versions send them.
+func Verify(l *raft.Log) error { return verify(l, false) }

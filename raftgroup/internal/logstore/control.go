@@ -1,4 +1,4 @@
-package raftgroup
+package logstore
 
 import (
 	"encoding/binary"
@@ -17,15 +17,13 @@ import (
 	"headcount/raftgroup/internal/disk"
 )
 
-// control is a small file that says what a group's other files hold, so that damage to them shows,
-// and those in bbolt can be mended. (PostgreSQL has pg_control for this.)
+// control is a small file that says what a group's other files hold, like PostgreSQL's pg_control. It
+// reveals damage to them, and has copies from which the bbolt files can be repaired. It is never stale:
+// see [disk.ControlFile].
 //
-// Versions of this program that do not know it delete it when they start, because of where it is:
-// they delete everything in that directory. So where it exists, nobody has written without it.
-//
-//	0        the index up to which the log is synced: written after each sync, and not synced itself
-//	4 KiB    two slots for a [controlState]. They are written in turn and synced, each before the
-//	         change that it notes: so a write that is torn leaves the other one
+//	offset 0   the index up to which the log is synced; written after each sync, and not synced itself
+//	4 KiB      two slots for a [controlState], written in turn so that a torn write leaves the other
+//	           one; each is synced before the change that it describes
 type control struct {
 	file *os.File
 
@@ -34,8 +32,8 @@ type control struct {
 }
 
 type controlState struct {
-	Writes        uint64                // of states: the slot with more is newer
-	ChecksumsFrom uint64                // index from which on all entries have a checksum; 0: not known
+	Writes        uint64                // counts the states written: the slot with more is newer
+	ChecksumsFrom uint64                // all entries from this index on have a checksum; 0: unknown
 	Files         map[string]boltValues // what the bbolt files hold, or are about to
 }
 
@@ -66,12 +64,12 @@ func openControl(dir string) (*control, error) {
 		}
 	}
 	if slots < 2 {
-		c.state.Files = nil // the other slot may have had newer ones
+		c.state.Files = nil // the damaged slot may have had newer copies
 	}
 	return c, errors.Join(durable.SyncDir(dir), durable.SyncDir(filepath.Dir(dir)))
 }
 
-// read returns what is intact at an offset, nil if nothing is.
+// read returns the record at an offset, or nil if it is not intact.
 func (c *control) read(offset, size int64) []byte {
 	header := make([]byte, 8)
 	if _, err := c.file.ReadAt(header, offset); err != nil {
@@ -96,7 +94,7 @@ func (c *control) write(payload []byte, offset int64) error {
 	return err
 }
 
-// synced returns the index up to which the log was synced, at least.
+// synced returns an index up to which the log is known to be synced.
 func (c *control) synced() uint64 {
 	if payload := c.read(0, controlSlots); len(payload) == 8 {
 		return binary.LittleEndian.Uint64(payload)
@@ -109,12 +107,12 @@ func (c *control) setSynced(index uint64) error {
 	return c.write(binary.LittleEndian.AppendUint64(nil, index), 0)
 }
 
-// truncate notes that the log is about to end with an index.
+// truncate notes, durably, that the log is about to be cut back to an index.
 func (c *control) truncate(index uint64) error {
 	return errors.Join(c.setSynced(index), disk.Fdatasync(c.file))
 }
 
-// set notes what a bbolt file is about to hold; nil: that is not known.
+// set notes what a bbolt file is about to hold. nil means that this is unknown.
 func (c *control) set(path string, values boltValues) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -141,14 +139,14 @@ func (c *control) save() error {
 	return errors.Join(c.write(payload, controlSlots+int64(c.state.Writes%2)*controlSlot), disk.Fdatasync(c.file))
 }
 
-// checksumsFrom returns the index from which on all entries have a checksum, 0 if it is not known.
+// checksumsFrom returns the index from which all entries have a checksum, or 0 if that is unknown.
 func (c *control) checksumsFrom() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.state.ChecksumsFrom
 }
 
-// begin makes both slots whole. The log is intact and ends with this index.
+// begin rewrites both slots, once the log is known to be intact and to end at last.
 func (c *control) begin(last uint64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -158,8 +156,8 @@ func (c *control) begin(last uint64) error {
 	return errors.Join(c.setSynced(last), c.save(), c.save())
 }
 
-// mend gives a bbolt file what it should hold, if it does not. One that is damaged can be made anew
-// unless it holds the log too. The error is a [Damage] if the file cannot be mended.
+// mend makes a bbolt file agree with its copy. A damaged file is rebuilt, unless it also holds the log.
+// The error is a [disk.Damage] if the file cannot be repaired.
 func (c *control) mend(path string, logger hclog.Logger) error {
 	want := c.copy(path)
 	got, err := readBolt(path)

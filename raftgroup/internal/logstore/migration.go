@@ -1,6 +1,7 @@
-package raftgroup
+package logstore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -13,21 +14,26 @@ import (
 	"headcount/raftgroup/internal/disk"
 )
 
-// LogStoreKind says what kind of store a group's log is in.
-type LogStoreKind string
+// Kind says where a log is kept. Its values are written to disk.
+type Kind string
 
 // The kinds.
 const (
-	LogInBolt LogStoreKind = "bolt" // in the file that has Raft's term and vote too
-	LogInWAL  LogStoreKind = "wal"  // in segment files beside it
+	Bolt Kind = "bolt" // in the file that also has Raft's term and vote
+	WAL  Kind = "wal"  // in segment files beside it
 )
 
-// moveBytes bounds the entries that are moved from one store to another at once.
-const moveBytes = 4 << 20
+const (
+	// moveBytes bounds the entries that are moved from one store to the other in one write.
+	moveBytes = 4 << 20
 
-// logPlaceKey is the key in the bbolt file that says which store has the log. Its value is
-// written in one transaction, so at every instant exactly one store is the log, however a process
-// ended, and what is in the other may be deleted:
+	// entryOverheadBytes is what an entry counts beyond its data, so that small ones are bounded too.
+	entryOverheadBytes = 128
+)
+
+// logPlaceKey is the key in the bbolt file that says which store has the log. Its value changes in one
+// transaction. So however a process ends, exactly one store is the log, and what the other has may be
+// deleted:
 //
 //	absent, "bolt"   the bbolt file; a directory wal is an unfinished copy
 //	"wal"            the directory wal; entries in the bbolt file were copied to it
@@ -35,48 +41,51 @@ var logPlaceKey = []byte("HeadcountLogStore")
 
 // openLog opens a group's log, moving it first if it is not in the kind of store asked for. It
 // returns nil for a log that is in stable.
-func openLog(o logOptions, stable *stableStore) (*walLog, error) {
-	kind := o.kind
-	if kind != LogInBolt && kind != LogInWAL {
+func openLog(o Options, stable *stableStore) (*walLog, error) {
+	kind := o.Kind
+	if kind != Bolt && kind != WAL {
 		return nil, fmt.Errorf("there is no kind of store %q", kind)
 	}
 	place, err := logPlace(stable)
 	if err != nil {
 		return nil, err
 	}
-	options := walOptions{dir: filepath.Join(o.dir, "wal"), segmentBytes: o.segmentBytes, control: stable.control, covered: o.covered, host: o.host, logger: o.logger}
+	options := walOptions{
+		dir: filepath.Join(o.Dir, "wal"), segmentBytes: cmp.Or(o.SegmentBytes, walSegmentBytes),
+		control: stable.control, covered: o.Covered, journal: o.Journal, logger: o.Logger,
+	}
 	switch {
-	case place == LogInBolt && kind == LogInWAL:
+	case place == Bolt && kind == WAL:
 		err = moveToWAL(options, stable)
-	case place == LogInWAL && kind == LogInBolt:
+	case place == WAL && kind == Bolt:
 		err = moveToBolt(options, stable)
-	case place == LogInBolt:
+	case place == Bolt:
 		err = removeWAL(options)
 	default:
 		err = clearLog(stable)
 	}
-	if err != nil || kind == LogInBolt {
+	if err != nil || kind == Bolt {
 		return nil, err
 	}
 	return openExistingWAL(options)
 }
 
-func logPlace(stable *stableStore) (LogStoreKind, error) {
+func logPlace(stable *stableStore) (Kind, error) {
 	place, err := stable.Get(logPlaceKey)
 	switch {
 	case errors.Is(err, raftboltdb.ErrKeyNotFound):
-		return LogInBolt, nil
+		return Bolt, nil
 	case err != nil:
 		return "", fmt.Errorf("reading where the log is: %w", err)
-	case string(place) == string(LogInBolt), string(place) == string(LogInWAL):
-		return LogStoreKind(place), nil
+	case string(place) == string(Bolt), string(place) == string(WAL):
+		return Kind(place), nil
 	default:
 		return "", fmt.Errorf("the log is in a store of kind %q: a newer version wrote it", place)
 	}
 }
 
-// openExistingWAL opens a log that must be there: a lost one must not be taken for an
-// empty one, because this node has voted for what was in it.
+// openExistingWAL opens a log that must exist. A lost log must not be taken for an empty one, because
+// this node has confirmed the entries that were in it.
 func openExistingWAL(o walOptions) (*walLog, error) {
 	needed := o.dir
 	if o.control.copy(o.metaPath()) == nil {
@@ -85,15 +94,15 @@ func openExistingWAL(o walOptions) (*walLog, error) {
 	if _, err := os.Stat(needed); errors.Is(err, os.ErrNotExist) {
 		return nil, disk.Damagef("%s is gone", needed)
 	}
-	if err := checkUnmarked(o.dir); err != nil && o.host != nil {
+	if err := checkUnmarked(o.dir); err != nil && o.journal != nil {
 		return nil, err
-	} else if err != nil { // [Replay] takes what there is
+	} else if err != nil { // a tool that reads a stopped node takes what is left
 		o.logger.Warn("the journal is damaged or gone: after a loss of power, the last entries may be missing", "dir", o.dir)
 	}
 	return openWAL(o)
 }
 
-// removeWAL removes a directory that is not the log.
+// removeWAL removes the directory wal, which is not the log at that moment.
 func removeWAL(o walOptions) error {
 	if o.control.copy(o.metaPath()) != nil {
 		if err := o.control.set(o.metaPath(), nil); err != nil {
@@ -103,7 +112,7 @@ func removeWAL(o walOptions) error {
 	return os.RemoveAll(o.dir)
 }
 
-// moveToWAL makes the directory the log.
+// moveToWAL copies the log from the bbolt file to the directory wal, and switches to that.
 func moveToWAL(o walOptions, stable *stableStore) error {
 	if err := removeWAL(o); err != nil {
 		return err
@@ -118,13 +127,13 @@ func moveToWAL(o walOptions, stable *stableStore) error {
 	if err := errors.Join(copyLog(w, stable), w.close(), durable.SyncDir(filepath.Dir(o.dir))); err != nil {
 		return fmt.Errorf("moving the log to %s: %w", o.dir, err)
 	}
-	if err := stable.Set(logPlaceKey, []byte(LogInWAL)); err != nil {
+	if err := stable.Set(logPlaceKey, []byte(WAL)); err != nil {
 		return err
 	}
 	return clearLog(stable)
 }
 
-// moveToBolt makes the bbolt file the log.
+// moveToBolt copies the log from the directory wal to the bbolt file, and switches to that.
 func moveToBolt(o walOptions, stable *stableStore) error {
 	w, err := openExistingWAL(o)
 	if err != nil {
@@ -133,7 +142,7 @@ func moveToBolt(o walOptions, stable *stableStore) error {
 	if err := errors.Join(clearLog(stable), copyLog(stable, w), w.close()); err != nil {
 		return fmt.Errorf("moving the log out of %s: %w", o.dir, err)
 	}
-	if err := stable.Set(logPlaceKey, []byte(LogInBolt)); err != nil {
+	if err := stable.Set(logPlaceKey, []byte(Bolt)); err != nil {
 		return err
 	}
 	return removeWAL(o)

@@ -1,4 +1,4 @@
-package raftgroup
+package logstore
 
 import (
 	"bytes"
@@ -21,16 +21,16 @@ const (
 	frameHeaderSize   = 8 // kind, three zeros, and the length or the checksum
 )
 
-// checkSegment reads a segment. One that is sealed must have all its entries. The last one may end
-// with a batch that was not synced. It was, and is damaged, if it has an entry that is known to be
-// synced, or if an intact batch follows.
+// checkSegment verifies a segment. A sealed one must have all its entries. The last one may end in a torn
+// batch that was never synced. A bad batch is damage instead if it has an entry that is known to be
+// synced, or if an intact batch follows it.
 //
-// A batch that was not synced is overwritten with zeros. raft-wal (v0.4.2) would read on in what is
-// left of it behind the next, shorter one, and there take for a batch what is none.
+// A torn batch is overwritten with zeros. Otherwise its remains would lie behind the next, shorter batch,
+// and raft-wal (v0.4.2) could mistake them for another one.
 func checkSegment(path string, info types.SegmentInfo, synced uint64) error {
 	isLast := info.SealTime.IsZero()
 	data, err := os.ReadFile(path)
-	if err != nil && !(isLast && errors.Is(err, os.ErrNotExist) && info.BaseIndex > synced) { // else it was noted, and not made
+	if err != nil && !(isLast && errors.Is(err, os.ErrNotExist) && info.BaseIndex > synced) { // a new segment may be listed before its file exists
 		return err
 	}
 	entries, end := intactEntries(data)

@@ -1,11 +1,11 @@
-package raftgroup
+package logstore
 
 import "testing"
 
 // A node that forgets its vote gives another one in the same term, and two leaders follow.
 func TestVoteOutlivesARestart(t *testing.T) {
 	dir := t.TempDir()
-	s := openTestStore(t, dir, LogInWAL)
+	s := openTestStore(t, dir, WAL)
 	for term, candidate := range []string{"n1", "n3"} {
 		if err := s.stable.SetUint64([]byte("LastVoteTerm"), uint64(term)); err != nil {
 			t.Fatal(err)
@@ -16,7 +16,7 @@ func TestVoteOutlivesARestart(t *testing.T) {
 	}
 	closeStore(t, s)
 
-	s = openTestStore(t, dir, LogInWAL)
+	s = openTestStore(t, dir, WAL)
 	defer closeStore(t, s)
 	term, err := s.stable.GetUint64([]byte("LastVoteTerm"))
 	if err != nil || term != 1 {

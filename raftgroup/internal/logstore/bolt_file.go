@@ -1,4 +1,4 @@
-package raftgroup
+package logstore
 
 import (
 	"bytes"
@@ -11,9 +11,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"headcount/internal/durable"
-
 	"go.etcd.io/bbolt"
+
+	"headcount/internal/durable"
 )
 
 // boltValues are what a bbolt file holds beside the log, by bucket and key.
@@ -25,12 +25,12 @@ const (
 	boltConfBucket = "conf" // Raft's term and vote, and our logPlaceKey
 )
 
-// boltLockTimeout bounds how long a file may be locked: another process has it.
+// boltLockTimeout bounds the wait for a file that another process has locked.
 const boltLockTimeout = 5 * time.Second
 
-// readBolt reads a bbolt file without bbolt, which (v1.5.0) checks only the two meta pages: others
-// that are damaged make it panic, fault, or give out pages that are in use. What this accepts, bbolt
-// can open. The log's entries are not among the values.
+// readBolt reads and checks a bbolt file without using bbolt, which (v1.5.0) checks only the two meta
+// pages. Damage to other pages makes it panic, fault, or allocate pages that are in use. bbolt can open
+// any file that readBolt accepts. The result leaves out the log's entries.
 func readBolt(path string) (boltValues, error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -47,13 +47,13 @@ func readBolt(path string) (boltValues, error) {
 type boltReader struct {
 	file     io.ReaderAt
 	pageSize uint64
-	pages    uint64          // in use or free
-	used     map[uint64]bool // found so far
+	pages    uint64          // how many the file has, in use or free
+	used     map[uint64]bool // the pages reached so far
 	values   boltValues
 }
 
 const (
-	boltPageHeader   = 16 // id (8 bytes), flags (2), count (2), pages that belong to it beside the first (4)
+	boltPageHeader   = 16 // id (8 bytes), flags (2), count (2), overflow pages (4)
 	boltMetaSize     = 64
 	boltElement      = 16
 	boltMagicVersion = 2<<32 | 0xED0CDAED
@@ -100,7 +100,7 @@ func (r *boltReader) meta() (newest []byte) {
 	return newest
 }
 
-// bucket reads a bucket of the file. A small one is inside of its parent's page.
+// bucket reads one bucket. A small bucket is stored inline, in its parent's page.
 func (r *boltReader) bucket(flags uint32, name string, value []byte) error {
 	if flags != 1 || len(value) < 16 {
 		return fmt.Errorf("%q is no bucket", name)
@@ -128,8 +128,7 @@ func (r *boltReader) bucket(flags uint32, name string, value []byte) error {
 
 type boltVisitor func(flags uint32, key, value []byte) error
 
-// subtree goes through the leaves below a page. The first key there is no lower than from; the last
-// is returned.
+// subtree visits the leaves below a page, and returns their last key. No key may be lower than from.
 func (r *boltReader) subtree(id uint64, from []byte, visit boltVisitor) (last []byte, err error) {
 	page, err := r.page(id)
 	if err != nil {
@@ -138,7 +137,7 @@ func (r *boltReader) subtree(id uint64, from []byte, visit boltVisitor) (last []
 	return r.elements(page, from, visit)
 }
 
-// page reads a page, which nothing else may refer to.
+// page reads a page, and fails if it was reached before.
 func (r *boltReader) page(id uint64) ([]byte, error) {
 	var header [boltPageHeader]byte
 	if id < 2 || id >= r.pages {
@@ -199,7 +198,7 @@ func (r *boltReader) elements(page, from []byte, visit boltVisitor) (last []byte
 	return last, nil
 }
 
-// boltSlices returns the key and the value of an element, by where it says that they are.
+// boltSlices returns an element's key and value, from the position and the sizes in its header.
 func boltSlices(element, position, keySize, valueSize []byte) (key, value []byte, err error) {
 	from := uint64(binary.LittleEndian.Uint32(position))
 	middle := from + uint64(binary.LittleEndian.Uint32(keySize))
@@ -213,7 +212,7 @@ func boltSlices(element, position, keySize, valueSize []byte) (key, value []byte
 	return element[from:middle], element[middle:to], nil
 }
 
-// free checks the list of the pages that bbolt may use: none of them may be in use.
+// free checks the freelist: none of its pages may be in use.
 func (r *boltReader) free(id uint64) error {
 	page, err := r.page(id)
 	if err != nil {
@@ -259,7 +258,7 @@ func putBolt(path string, values boltValues) error {
 	return errors.Join(err, db.Close())
 }
 
-// replaceBolt makes a bbolt file anew, with these values.
+// replaceBolt atomically replaces a bbolt file by one that has only these values.
 func replaceBolt(path string, values boltValues) error {
 	unfinished := path + ".new"
 	if err := os.RemoveAll(unfinished); err != nil {

@@ -1,4 +1,4 @@
-package raftgroup
+package logstore
 
 import (
 	"bytes"
@@ -18,16 +18,19 @@ import (
 	"headcount/raftgroup/internal/disk"
 )
 
-const journaledGroups = 3
+const (
+	journaledGroups = 3
+	pooledBytesMax  = 32 << 10
+)
 
 func journaledEntry(group int, index uint64) *raft.Log {
 	size := 1 + index*7919%(pooledBytesMax+4096) // some are too large for the journal
 	return &raft.Log{Index: index, Term: 1, Data: bytes.Repeat([]byte{byte(1 + group)}, int(size))}
 }
 
-func openJournaled(dir string, group int, host *Host) (*logStore, error) {
-	return openLogStore(logOptions{
-		dir: filepath.Join(dir, fmt.Sprint(group)), kind: LogInWAL, segmentBytes: 1 << 20, host: host, logger: hclog.NewNullLogger(), fatal: func(error) {},
+func openJournaled(dir string, group int, journal *Journal) (*Store, error) {
+	return Open(Options{
+		Dir: filepath.Join(dir, fmt.Sprint(group)), Kind: WAL, SegmentBytes: 1 << 20, Journal: journal, Logger: hclog.NewNullLogger(), Fatal: func(error) {},
 	})
 }
 
@@ -35,12 +38,12 @@ func openJournaled(dir string, group int, host *Host) (*logStore, error) {
 // from before, whose segments have lost what only the journal has synced.
 func writeJournaled(t *testing.T, entries uint64) (closed, crashed string) {
 	closed, crashed = t.TempDir(), t.TempDir()
-	host := &Host{options: HostOptions{Shares: func() bool { return true }}, journal: journal{dir: closed}}
-	host.mu.groups = map[uint32]*raftTransport{0: nil, 1: nil, 2: nil, 3: nil, 4: nil}
-	defer host.journal.close()
+	journal, err := OpenJournal(closed, func(bytes int) bool { return bytes <= pooledBytesMax })
+	must(t, err)
+	defer journal.Close()
 	var writing errgroup.Group
 	for group := range journaledGroups {
-		s, err := openJournaled(closed, group, host)
+		s, err := openJournaled(closed, group, journal)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -52,7 +55,7 @@ func writeJournaled(t *testing.T, entries uint64) (closed, crashed string) {
 			return err
 		})
 	}
-	err := errors.Join(writing.Wait(), os.CopyFS(crashed, os.DirFS(closed)))
+	err = errors.Join(writing.Wait(), os.CopyFS(crashed, os.DirFS(closed)))
 	data, _ := os.ReadFile(filepath.Join(crashed, journalFile))
 	frames, _ := intactFrames(data)
 	if len(frames) < 3 {
@@ -70,12 +73,11 @@ func writeJournaled(t *testing.T, entries uint64) (closed, crashed string) {
 // wholeAfterReplay counts the groups that have all their entries. The others must say that they are damaged.
 func wholeAfterReplay(t *testing.T, dir string, entries uint64) (whole int) {
 	t.Helper()
-	if err := replayJournal(dir); err != nil {
-		t.Fatal(err)
-	}
+	journal, err := OpenJournal(dir, func(int) bool { return false })
+	must(t, err)
 	for group := range journaledGroups {
-		s, err := openJournaled(dir, group, new(Host))
-		if errors.As(err, new(*Damage)) {
+		s, err := openJournaled(dir, group, journal)
+		if errors.As(err, new(*disk.Damage)) {
 			continue
 		} else if err != nil {
 			t.Fatal(err)
@@ -139,8 +141,8 @@ func TestADamagedJournalIsToldFromATornOne(t *testing.T) {
 }
 
 func TestACheckpointKeepsTheJournalUnlessTheLogsAreSynced(t *testing.T) {
-	j := &journal{dir: t.TempDir()}
-	defer j.close()
+	j := &Journal{dir: t.TempDir()}
+	defer j.Close()
 	segment, err := os.Create(filepath.Join(j.dir, "segment"))
 	if err = errors.Join(err, j.commit(segment, 0, []byte("entry")), segment.Close()); err != nil { // so its sync fails
 		t.Fatal(err)
@@ -148,7 +150,7 @@ func TestACheckpointKeepsTheJournalUnlessTheLogsAreSynced(t *testing.T) {
 	if j.forget(segment) == nil || j.commit(segment, 5, []byte("more")) == nil {
 		t.Error("the journal goes on after a sync has failed")
 	}
-	err = replayJournal(j.dir)
+	err = ReplayJournal(j.dir)
 	if got, _ := os.ReadFile(segment.Name()); err != nil || string(got) != "entry" {
 		t.Errorf("after the replay the segment has %q: %v", got, err)
 	}

@@ -1,4 +1,4 @@
-package raftgroup
+package logstore
 
 import (
 	"runtime"
@@ -8,33 +8,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// writeBehind writes a leader's commands to disk while the followers write them too, so that a
-// round of Raft takes one write to disk and not two (Ongaro, "Consensus: Bridging Theory and
-// Practice", 2014, section 10.2.1).
-//
-// Raft's library writes an entry, counts the leader as one that has it, and only then sends it
-// on. So a leader's log accepts entries at once and writes them in the background. Raft may then
-// take an entry for committed that the leader would lose if it ended now, and that no other
-// majority has. Nobody acts on such an entry before it is durable here:
-//
-//   - the leader's machine does not apply it, so no write is acknowledged and no snapshot has
-//     it ([durableMachine]);
-//   - followers are not told that it is committed ([raftTransport]), so they do not apply it
-//     either.
-//
-// So what is applied anywhere is on the disks of a majority, the leader among them. Everything
-// else is written before the store returns, and whatever was accepted earlier is written first:
-// what a follower stores, since it confirms it, and Raft's own entries, since a new leader's first one
-// commits those of earlier terms, and a configuration is in force from when it is stored.
-//
-// A leader that has stepped down may confirm an entry that is still waiting: the next leader sends
-// it again, and Raft finds it in its cache. That commits nothing: a leader commits only by an entry
-// of its own term, and storing that one waits for those before it.
+// writeBehind writes entries in the background, in the order in which they were accepted. Entries that
+// arrive during a write share the next one (group commit).
 //
 // Invariant: the entries that are not durable are the end of the log.
 type writeBehind struct {
 	store func([]*raft.Log) error // makes entries durable; one call at a time. An error ends the process
-	wake  chan struct{}           // capacity 1: one note that there is work is enough
+	wake  chan struct{}           // says that there is work; capacity 1
 	done  chan struct{}           // closed when run has returned
 
 	first atomic.Uint64 // index of the first entry that is not durable; 0: all are
@@ -67,11 +47,11 @@ func (w *writeBehind) accept(logs []*raft.Log) {
 	}
 }
 
-// run writes what was accepted, until close. Entries that arrive during a write share the next.
+// run writes what was accepted, until close.
 func (w *writeBehind) run() {
 	defer close(w.done)
 	for range w.wake {
-		runtime.Gosched() // so that they are sent first: a write to disk may hold up the processor that sends
+		runtime.Gosched() // let the entries be sent first: a write to disk may block the processor that would send them
 		w.mu.Lock()
 		logs := w.mu.waiting
 		w.mu.waiting = nil
@@ -80,7 +60,7 @@ func (w *writeBehind) run() {
 			continue
 		}
 		if w.store(logs) != nil {
-			return // the process is ending: whoever waits for these entries waits for that
+			return // the process is ending, and these entries must never count as durable
 		}
 		w.mu.Lock()
 		if len(w.mu.waiting) == 0 {
@@ -121,7 +101,7 @@ func (w *writeBehind) waitAll() {
 	w.wait(last)
 }
 
-// close writes what waits, and ends. Nothing is accepted any more.
+// close writes the entries that are waiting, and stops. Nothing may be accepted afterwards.
 func (w *writeBehind) close() {
 	w.waitAll()
 	close(w.wake)

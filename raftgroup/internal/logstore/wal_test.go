@@ -1,4 +1,4 @@
-package raftgroup
+package logstore
 
 import (
 	"bytes"
@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"headcount/raftgroup/internal/rafttest"
 )
 
 // walModel is a log in raft-wal beside a plain slice.
@@ -153,7 +155,7 @@ func TestATornAppendTakesNothingAlong(t *testing.T) {
 				before := filepath.Join(t.TempDir(), "before")
 				for i, size := range sizes {
 					if i == len(sizes)-1 {
-						eventually(t, "the segment to be there", func() bool { return len(segmentsIn(m.dir)) == segments })
+						rafttest.Eventually(t, "the segment to be there", func() bool { return len(segmentsIn(m.dir)) == segments })
 						if err := os.CopyFS(before, os.DirFS(m.dir)); err != nil {
 							t.Fatal(err)
 						}
@@ -191,7 +193,7 @@ func TestATornAppendTakesNothingAlong(t *testing.T) {
 }
 
 func TestWhatIsCutOffTheLastSegmentIsGone(t *testing.T) {
-	s := openTestStore(t, t.TempDir(), LogInWAL)
+	s := openTestStore(t, t.TempDir(), WAL)
 	defer closeStore(t, s)
 	appendEntries(t, s, 1, 5)
 	must(t, s.DeleteRange(1, 3))

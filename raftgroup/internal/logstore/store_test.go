@@ -1,4 +1,4 @@
-package raftgroup
+package logstore
 
 import (
 	"bytes"
@@ -11,31 +11,38 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"headcount/raftgroup/internal/rafttest"
 )
 
-func testLogOptions(dir string, kind LogStoreKind) logOptions {
-	return logOptions{
-		dir: dir, kind: kind, segmentBytes: walSegmentBytes, logger: hclog.NewNullLogger(), fatal: func(err error) { panic(err) },
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 
-func openTestStore(t *testing.T, dir string, kind LogStoreKind) *logStore {
+func testLogOptions(dir string, kind Kind) Options {
+	return Options{Dir: dir, Kind: kind, Logger: hclog.NewNullLogger(), Fatal: func(err error) { panic(err) }}
+}
+
+func openTestStore(t *testing.T, dir string, kind Kind) *Store {
 	t.Helper()
-	s, err := openLogStore(testLogOptions(dir, kind))
+	s, err := Open(testLogOptions(dir, kind))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return s
 }
 
-func closeStore(t *testing.T, s *logStore) {
+func closeStore(t *testing.T, s *Store) {
 	t.Helper()
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func appendEntries(t *testing.T, s *logStore, from, to uint64) {
+func appendEntries(t *testing.T, s *Store, from, to uint64) {
 	t.Helper()
 	for i := from; i <= to; i++ {
 		l := &raft.Log{Index: i, Term: 1 + i/10, Type: raft.LogCommand, Data: fmt.Appendf(nil, "entry %d", i)}
@@ -45,7 +52,7 @@ func appendEntries(t *testing.T, s *logStore, from, to uint64) {
 	}
 }
 
-func wantEntries(t *testing.T, s *logStore, from, to uint64) {
+func wantEntries(t *testing.T, s *Store, from, to uint64) {
 	t.Helper()
 	first, last, err := bounds(s)
 	if err != nil || first != from || last != to {
@@ -62,7 +69,7 @@ func wantEntries(t *testing.T, s *logStore, from, to uint64) {
 func TestLogMovesWhenTheSettingChanges(t *testing.T) {
 	dir := t.TempDir()
 	at := uint64(0)
-	for _, kind := range []LogStoreKind{LogInBolt, LogInWAL, LogInWAL, LogInBolt, LogInBolt, LogInWAL} {
+	for _, kind := range []Kind{Bolt, WAL, WAL, Bolt, Bolt, WAL} {
 		s := openTestStore(t, dir, kind)
 		if at > 0 {
 			wantEntries(t, s, 1, at)
@@ -82,7 +89,7 @@ func TestLogMovesWhenTheSettingChanges(t *testing.T) {
 // A process may end at any step of a move: what decides is the word in the bbolt file.
 func TestUnfinishedMoveOfTheLogBeginsAnew(t *testing.T) {
 	dir := t.TempDir()
-	s := openTestStore(t, dir, LogInBolt)
+	s := openTestStore(t, dir, Bolt)
 	appendEntries(t, s, 1, 30)
 	closeStore(t, s)
 
@@ -94,7 +101,7 @@ func TestUnfinishedMoveOfTheLogBeginsAnew(t *testing.T) {
 	if err := errors.Join(w.StoreLogs([]*raft.Log{{Index: 1, Data: []byte("half")}}), w.close()); err != nil {
 		t.Fatal(err)
 	}
-	s = openTestStore(t, dir, LogInWAL)
+	s = openTestStore(t, dir, WAL)
 	wantEntries(t, s, 1, 30)
 	appendEntries(t, s, 31, 40)
 
@@ -103,7 +110,7 @@ func TestUnfinishedMoveOfTheLogBeginsAnew(t *testing.T) {
 		t.Fatal(err)
 	}
 	closeStore(t, s)
-	s = openTestStore(t, dir, LogInBolt)
+	s = openTestStore(t, dir, Bolt)
 	wantEntries(t, s, 1, 40)
 	closeStore(t, s)
 	if _, err := os.Stat(filepath.Join(dir, "wal")); !os.IsNotExist(err) {
@@ -113,14 +120,14 @@ func TestUnfinishedMoveOfTheLogBeginsAnew(t *testing.T) {
 
 func TestLostLogIsNotTakenForAnEmptyOne(t *testing.T) {
 	dir := t.TempDir()
-	s := openTestStore(t, dir, LogInWAL)
+	s := openTestStore(t, dir, WAL)
 	appendEntries(t, s, 1, 3)
 	closeStore(t, s)
 	if err := os.RemoveAll(filepath.Join(dir, "wal")); err != nil {
 		t.Fatal(err)
 	}
-	for _, kind := range []LogStoreKind{LogInWAL, LogInBolt} {
-		_, err := openLogStore(testLogOptions(dir, kind))
+	for _, kind := range []Kind{WAL, Bolt} {
+		_, err := Open(testLogOptions(dir, kind))
 		if err == nil || !strings.Contains(err.Error(), "is gone") {
 			t.Errorf("as %s it opens: %v", kind, err)
 		}
@@ -131,12 +138,12 @@ func TestLostLogIsNotTakenForAnEmptyOne(t *testing.T) {
 // gap, with a wal what lies before it goes.
 func TestLogGoesOnBehindASnapshot(t *testing.T) {
 	dir := t.TempDir()
-	s := openTestStore(t, dir, LogInBolt)
+	s := openTestStore(t, dir, Bolt)
 	appendEntries(t, s, 1, 5)
 	appendEntries(t, s, 100, 120)
 	closeStore(t, s)
 
-	s = openTestStore(t, dir, LogInWAL)
+	s = openTestStore(t, dir, WAL)
 	wantEntries(t, s, 100, 120)
 	appendEntries(t, s, 500, 510)
 	wantEntries(t, s, 500, 510)
@@ -153,14 +160,14 @@ func TestLogGoesOnBehindASnapshot(t *testing.T) {
 		}
 	}
 	closeStore(t, s)
-	s = openTestStore(t, dir, LogInWAL)
+	s = openTestStore(t, dir, WAL)
 	wantEntries(t, s, 504, 509)
 	closeStore(t, s)
 }
 
 func TestLogKeepsItsSegmentsFew(t *testing.T) {
 	dir := t.TempDir()
-	s := openTestStore(t, dir, LogInWAL)
+	s := openTestStore(t, dir, WAL)
 	defer closeStore(t, s)
 	data := make([]byte, 256<<10)
 	const entries = 4 * walSegmentBytes / (256 << 10)
@@ -173,7 +180,7 @@ func TestLogKeepsItsSegmentsFew(t *testing.T) {
 		t.Fatal(err)
 	}
 	var files []string
-	eventually(t, "two segments at most are left", func() bool {
+	rafttest.Eventually(t, "two segments at most are left", func() bool {
 		files, _ = filepath.Glob(filepath.Join(dir, "wal", "*.wal")) // fails for a bad pattern only
 		return len(files) <= 2
 	})
@@ -181,7 +188,7 @@ func TestLogKeepsItsSegmentsFew(t *testing.T) {
 
 // Requests may still read a log while its node stops. That ends no process.
 func TestReadOfAClosedLogIsNoDamage(t *testing.T) {
-	for _, kind := range []LogStoreKind{LogInBolt, LogInWAL} {
+	for _, kind := range []Kind{Bolt, WAL} {
 		s := openTestStore(t, t.TempDir(), kind)
 		appendEntries(t, s, 1, 3)
 		closeStore(t, s)
@@ -193,9 +200,9 @@ func TestReadOfAClosedLogIsNoDamage(t *testing.T) {
 
 // BenchmarkStoreLogs appends entries of 16 KiB, about what 200 memberships take.
 func BenchmarkStoreLogs(b *testing.B) {
-	for _, kind := range []LogStoreKind{LogInBolt, LogInWAL} {
+	for _, kind := range []Kind{Bolt, WAL} {
 		b.Run(string(kind), func(b *testing.B) {
-			s, err := openLogStore(testLogOptions(b.TempDir(), kind))
+			s, err := Open(testLogOptions(b.TempDir(), kind))
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -213,16 +220,16 @@ func BenchmarkStoreLogs(b *testing.B) {
 
 // An entry may be damaged after it was read for the first time: it is never given out.
 func TestDamagedEntryEndsTheProcess(t *testing.T) {
-	o := testLogOptions(t.TempDir(), LogInWAL)
+	o := testLogOptions(t.TempDir(), WAL)
 	var reason error
-	o.fatal = func(err error) { reason = err }
-	s, err := openLogStore(o)
+	o.Fatal = func(err error) { reason = err }
+	s, err := Open(o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer closeStore(t, s)
 	appendEntries(t, s, 1, 20)
-	segment := segmentsIn(filepath.Join(o.dir, "wal"))[0]
+	segment := segmentsIn(filepath.Join(o.Dir, "wal"))[0]
 	data, err := os.ReadFile(segment)
 	if err != nil {
 		t.Fatal(err)

@@ -1,4 +1,4 @@
-package raftgroup
+package logstore
 
 import (
 	"bytes"
@@ -15,8 +15,8 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// stableStore is log.db: Raft's term and vote, where the log is, and with [LogInBolt] the log. All
-// but the log is in [control] too, before it is here, and is read from memory.
+// stableStore is log.db. It has Raft's term and vote, says where the log is, and with [Bolt] has the log
+// too. Everything but the log is written to [control] first, and is read from memory.
 type stableStore struct {
 	*raftboltdb.BoltStore
 
@@ -50,10 +50,10 @@ func openStable(dir string, c *control, hasData bool, logger hclog.Logger) (*sta
 	return s, err
 }
 
-// holdsLog reports whether log.db, by what else it holds, has the log.
+// holdsLog reports whether the bbolt file with these values is log.db and has the log in it.
 func holdsLog(values boltValues) bool {
 	conf, isLogDB := values[boltConfBucket]
-	return isLogDB && string(conf[string(logPlaceKey)]) != string(LogInWAL)
+	return isLogDB && string(conf[string(logPlaceKey)]) != string(WAL)
 }
 
 // Set implements [raft.StableStore].

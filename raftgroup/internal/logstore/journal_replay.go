@@ -1,4 +1,4 @@
-package raftgroup
+package logstore
 
 import (
 	"bytes"
@@ -17,10 +17,10 @@ import (
 	"headcount/raftgroup/internal/disk"
 )
 
-// replayJournal repeats the appends of the journal in a directory, none of whose groups is open, and removes it.
-// Of a damaged one it repeats what it can, and sets it aside: the logs that need it keep their marks. It may be
-// interrupted and called again.
-func replayJournal(dir string) error {
+// ReplayJournal repeats the appends of the journal in a directory, and removes it. No group there may be
+// open. If the journal is damaged, it repeats what it can and sets the file aside; the logs that needed it
+// keep their marks. It may be interrupted and called again.
+func ReplayJournal(dir string) error {
 	path := filepath.Join(dir, journalFile)
 	data, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -40,8 +40,9 @@ func replayJournal(dir string) error {
 	return errors.Join(os.Remove(path), durable.SyncDir(dir))
 }
 
-// intactFrames returns the contents of a journal's frames up to the first that is not intact. Only its last frame may
-// be torn: the next is written after that was synced. The first is within a sector; if it is torn, that is damage.
+// intactFrames returns the contents of a journal's frames, up to the first that is not intact, and whether
+// the journal is undamaged. Only the last frame can be torn, because each is synced before the next is
+// written. The first frame fits in one sector and cannot be torn, so a bad one is damage.
 func intactFrames(data []byte) (contents [][]byte, whole bool) {
 	whole = len(data) == journalBytes
 	if len(data) < journalHeaderBytes {
@@ -63,7 +64,8 @@ type journaledAppend struct {
 	data   []byte
 }
 
-// replayFrames repeats appends. If they are all, it unmarks the logs that have taken theirs.
+// replayFrames repeats the appends in frames. If the journal is whole, it removes the marks of the logs
+// that have received all of theirs.
 func replayFrames(dir, name string, frames [][]byte, whole bool) error {
 	appends := make(map[string][]journaledAppend) // by segment
 	for _, content := range frames {
@@ -109,7 +111,7 @@ func unmark(dir, name string) error {
 	return errors.Join(err, durable.SyncDir(dir))
 }
 
-// checkUnmarked fails with a [Damage] if the log in a directory needs a journal that was not replayed.
+// checkUnmarked fails with a [disk.Damage] if the log in a directory needs a journal that was not replayed.
 func checkUnmarked(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return strings.HasPrefix(e.Name(), journalMark) }) {

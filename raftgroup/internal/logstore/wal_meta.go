@@ -1,4 +1,4 @@
-package raftgroup
+package logstore
 
 import (
 	"encoding/json"
@@ -14,13 +14,13 @@ import (
 	"headcount/raftgroup/internal/disk"
 )
 
-// segmentMeta is where raft-wal notes which segments there are. The last one takes appends.
+// segmentMeta is raft-wal's list of the segments. The last one takes the appends.
 //
-// An append that fills it, or a truncation, seals it in its file; then raft-wal notes that here and
-// begins the next one. If the process ended between the two, raft-wal (v0.4.2) would go on with a
-// segment that takes no appends, and the node could never write again. So Load finishes the change.
+// An append that fills that segment, or a truncation, seals it in its file. Then raft-wal updates the list
+// and begins the next segment. If the process ended between the two steps, raft-wal (v0.4.2) would go on
+// with a sealed segment, and the node could never write again. So Load finishes the change.
 //
-// It also checks all segments: raft-wal takes the first unreadable frame for the end of the log.
+// Load also checks all segments, because raft-wal takes the first unreadable frame for the end of the log.
 type segmentMeta struct {
 	metadb.BoltMetaDB
 	files   types.SegmentFiler
@@ -58,7 +58,7 @@ func (m *segmentMeta) CommitState(state types.PersistentState) error {
 	return m.BoltMetaDB.CommitState(state)
 }
 
-// withoutDamage reads all segments. Damaged ones that a snapshot covers go, with those before them.
+// withoutDamage checks all segments. A damaged one that a snapshot covers is dropped, with all before it.
 func (m *segmentMeta) withoutDamage(state types.PersistentState) (types.PersistentState, error) {
 	keep, synced := 0, m.options.control.synced()
 	if synced <= m.options.covered {
@@ -93,7 +93,7 @@ func (m *segmentMeta) finishSealing(state types.PersistentState) (types.Persiste
 	tail := &state.Segments[len(state.Segments)-1]
 	w, err := m.files.RecoverTail(*tail)
 	if errors.Is(err, os.ErrNotExist) {
-		return state, nil // it was noted, and its file not made: raft-wal does that
+		return state, nil // it is listed and has no file yet, which raft-wal creates
 	}
 	if err != nil {
 		return state, err

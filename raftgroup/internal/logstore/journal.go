@@ -1,4 +1,4 @@
-package raftgroup
+package logstore
 
 import (
 	"crypto/rand"
@@ -18,37 +18,41 @@ import (
 	"headcount/raftgroup/internal/disk"
 )
 
-// journal makes the appends of many groups durable with one sync (group commit).
+// Journal makes the appends of many groups durable with one sync (group commit).
 //
-// Each group's own segments stay its log. An append is written there without a sync, and again to the journal,
-// which is synced. A checkpoint syncs those segments, and begins the journal anew. After a crash, [replayJournal]
-// repeats the appends since the last one, before any group is opened.
+// Each group's own segments remain its log. An append is written there without a sync, and also to the
+// journal, which is synced. A checkpoint syncs those segments and starts the journal over. After a crash,
+// [ReplayJournal] repeats the appends since the last checkpoint, before any group is opened.
 //
-// A log is marked, by a file with the journal's name, before it relies on the journal. The mark goes when the log
-// is closed, or the journal was replayed. So a log that is found with one is damaged: its journal is, or is gone.
+// Before a log relies on the journal, it gets a mark: a file with the journal's name. The mark is removed
+// when the log is closed or the journal has been replayed. So a log that is opened with a mark is damaged,
+// because its journal is damaged or gone.
 //
-// The file is frames. The first has the journal's name, each later one the appends of one sync:
+// The file is a series of frames. The first has the journal's name, and each later one the appends of
+// one sync:
 //
 //	checksum    4 bytes, CRC-32C of what follows
 //	length      4 bytes, of the content
-//	generation  16 bytes, drawn at each checkpoint: frames of another one are no part of the journal
+//	generation  16 random bytes, new at each checkpoint; frames of another generation do not count
 //	content     for each append the segment's path, the offset and the bytes
 //
-// Invariant: a segment that the journal names is open. So no replay writes to a later file of the same name.
-type journal struct {
-	dir string
+// Invariant: every segment that the journal names is open. So a replay never writes to a later file of
+// the same name.
+type Journal struct {
+	dir   string
+	pools func(bytes int) bool
 
 	mu   sync.Mutex
-	next *journalFrame // that fills; nil: none
+	next *journalFrame // the frame that is being filled, or nil
 
 	turn       sync.Mutex // held while files are written; guards what follows
 	file       *os.File   // nil until it is needed
 	name       string
 	generation [generationBytes]byte
 	end        int64
-	unsynced   map[*os.File]bool // segments
+	unsynced   map[*os.File]bool // the segments that rely on the journal
 	marked     map[string]bool   // their directories
-	err        error             // after one, what is on disk is not known
+	err        error             // the first failure; after it, what is on disk is unknown
 }
 
 type journalFrame struct {
@@ -61,14 +65,25 @@ type journalFrame struct {
 const (
 	journalFile = "journal"
 	journalMark = "journal-" // and its name
-	// journalBytes holds a frame with an append of every group, and bounds what a checkpoint syncs while all wait.
+	// journalBytes is the file's size. It has room for a frame with an append of every group, and it
+	// bounds how much a checkpoint syncs while all groups wait.
 	journalBytes       = 4 << 20
 	generationBytes    = 16
 	journalHeaderBytes = generationBytes + 8
 )
 
+// OpenJournal replays the journal that an earlier process left in the directory of the groups, and
+// returns a new one. No group may be open yet. pools is asked at each append whether one of that size
+// should go through the journal. The file is created when the first one does.
+func OpenJournal(dir string, pools func(bytes int) bool) (*Journal, error) {
+	if err := ReplayJournal(dir); err != nil {
+		return nil, err
+	}
+	return &Journal{dir: dir, pools: pools}, nil
+}
+
 // commit returns when what was written to a segment at an offset is durable.
-func (j *journal) commit(segment *os.File, offset int64, data []byte) error {
+func (j *Journal) commit(segment *os.File, offset int64, data []byte) error {
 	path, err := filepath.Rel(j.dir, segment.Name())
 	if err != nil {
 		return err
@@ -89,8 +104,9 @@ func (j *journal) commit(segment *os.File, offset int64, data []byte) error {
 	return f.err
 }
 
-// take ends the frame that fills, after the groups that are about to append have done so.
-func (j *journal) take() (f *journalFrame) {
+// take closes the frame that is being filled. It yields first, so that groups which are about to append
+// can join it.
+func (j *Journal) take() (f *journalFrame) {
 	runtime.Gosched()
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -98,7 +114,7 @@ func (j *journal) take() (f *journalFrame) {
 	return f
 }
 
-func (j *journal) inTurn(write func() error) error {
+func (j *Journal) inTurn(write func() error) error {
 	j.turn.Lock()
 	defer j.turn.Unlock()
 	if j.err == nil {
@@ -107,7 +123,7 @@ func (j *journal) inTurn(write func() error) error {
 	return j.err
 }
 
-func (j *journal) write(f *journalFrame) error {
+func (j *Journal) write(f *journalFrame) error {
 	if j.file == nil {
 		if err := j.create(); err != nil {
 			return err
@@ -128,10 +144,10 @@ func (j *journal) write(f *journalFrame) error {
 }
 
 // create writes all blocks of the file, so that later syncs have no metadata to write.
-func (j *journal) create() (err error) {
+func (j *Journal) create() (err error) {
 	j.name, j.unsynced, j.marked = rand.Text(), make(map[*os.File]bool), make(map[string]bool)
 	j.file, err = os.OpenFile(filepath.Join(j.dir, journalFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	for at := int64(0); at < journalBytes && err == nil; at += 4096 { // by pages: the kernel may write back as much as it got at once
+	for at := int64(0); at < journalBytes && err == nil; at += 4096 { // page by page: the kernel may later write back in units as large as this write
 		_, err = j.file.Write(zeros[:4096])
 	}
 	if err != nil {
@@ -140,7 +156,7 @@ func (j *journal) create() (err error) {
 	return errors.Join(j.checkpoint(), durable.SyncDir(j.dir))
 }
 
-func (j *journal) mark(dir string) error {
+func (j *Journal) mark(dir string) error {
 	if j.marked[dir] {
 		return nil
 	}
@@ -148,7 +164,7 @@ func (j *journal) mark(dir string) error {
 	return errors.Join(os.WriteFile(filepath.Join(dir, journalMark+j.name), nil, 0o600), durable.SyncDir(dir))
 }
 
-func (j *journal) append(content []byte) error {
+func (j *Journal) append(content []byte) error {
 	frame := slices.Concat(make([]byte, 8), j.generation[:], content)
 	binary.LittleEndian.PutUint32(frame[4:], uint32(len(content)))
 	binary.LittleEndian.PutUint32(frame, crc32.Checksum(frame[4:], castagnoli))
@@ -157,7 +173,7 @@ func (j *journal) append(content []byte) error {
 	return errors.Join(err, disk.Fdatasync(j.file))
 }
 
-func (j *journal) checkpoint() error {
+func (j *Journal) checkpoint() error {
 	var syncs errgroup.Group
 	for segment := range j.unsynced {
 		syncs.Go(func() error { return disk.Fdatasync(segment) })
@@ -171,8 +187,8 @@ func (j *journal) checkpoint() error {
 	return j.append([]byte(j.name))
 }
 
-// forget is called before a segment is closed.
-func (j *journal) forget(segment *os.File) error {
+// forget makes a segment independent of the journal. It is called before the segment is closed.
+func (j *Journal) forget(segment *os.File) error {
 	return j.inTurn(func() error {
 		if !j.unsynced[segment] {
 			return nil
@@ -182,7 +198,7 @@ func (j *journal) forget(segment *os.File) error {
 }
 
 // release makes the log in a directory, which takes no more appends, independent of the journal.
-func (j *journal) release(dir string) error {
+func (j *Journal) release(dir string) error {
 	return j.inTurn(func() error {
 		if !j.marked[dir] {
 			return nil
@@ -195,7 +211,8 @@ func (j *journal) release(dir string) error {
 	})
 }
 
-func (j *journal) close() error {
+// Close is called after all stores that use the journal are closed.
+func (j *Journal) Close() error {
 	if j.file == nil {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package raftgroup
+package logstore
 
 import (
 	"errors"
@@ -15,11 +15,10 @@ import (
 	"headcount/raftgroup/internal/disk"
 )
 
-// segmentFiler is raft-wal's, and also reads sealed segments whose index is missing or damaged:
-// those that a kill has ended, see [segmentMeta], and those in which raft-wal v0.4.0 truncated the
-// end of the log (hashicorp/raft-wal issue 31), in older data directories. They are read like one
-// that is not sealed: by going through the file. What was truncated is still in it, and is not
-// reached, as the next segment begins there.
+// segmentFiler extends raft-wal's to sealed segments whose index is missing or damaged. A kill can leave
+// those (see [segmentMeta]), and so did a truncation of the log's end in raft-wal v0.4.0 (hashicorp/raft-wal
+// issue 31). They are read like an unsealed segment, by scanning the file. Truncated entries are still in
+// it, but are never reached, because the next segment begins at their index.
 type segmentFiler struct {
 	*segment.Filer
 	dir      string
@@ -27,13 +26,13 @@ type segmentFiler struct {
 	deleting *disk.Deleter
 }
 
-func newSegmentFiler(dir string, host *Host, logger hclog.Logger) segmentFiler {
-	return segmentFiler{segment.NewFiler(dir, segmentFiles{fs.New(), host}), dir, logger, disk.NewDeleter()}
+func newSegmentFiler(dir string, journal *Journal, logger hclog.Logger) segmentFiler {
+	return segmentFiler{segment.NewFiler(dir, segmentFiles{fs.New(), journal}), dir, logger, disk.NewDeleter()}
 }
 
-// Delete implements [types.SegmentFiler], in the background: raft-wal holds the log's lock until all
-// segments that a snapshot covers are deleted. What is left when the process ends is deleted when
-// the log is opened again.
+// Delete implements [types.SegmentFiler]. It works in the background, because raft-wal holds the log's
+// lock until all segments that a snapshot covers are deleted. If the process ends first, the rest is
+// deleted when the log is opened again.
 func (f segmentFiler) Delete(baseIndex, id uint64) error {
 	name := segment.FileName(types.SegmentInfo{BaseIndex: baseIndex, ID: id})
 	f.deleting.Add(filepath.Join(f.dir, name), func() {
@@ -59,7 +58,7 @@ func (f segmentFiler) Open(info types.SegmentInfo) (types.SegmentReader, error) 
 // the directory too.
 type segmentFiles struct {
 	*fs.FS
-	host *Host // may be nil
+	journal *Journal // may be nil
 }
 
 // Create implements [types.VFS].
@@ -77,7 +76,7 @@ func (s segmentFiles) OpenWriter(dir, name string) (types.WritableFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A process that was killed may have left an append without its sync, and this one will confirm it.
+	// A killed process may have left an append that is not synced, and this process will confirm it.
 	if err := errors.Join(f.Sync(), durable.SyncDir(dir)); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
@@ -93,9 +92,9 @@ type segmentFile struct {
 
 	zeroed int64 // up to here, at least, the blocks have been written
 
-	host   *Host
-	writes int             // since the last sync
-	pooled journaledAppend // the last of them, if it is for the journal
+	journal *Journal
+	writes  int             // since the last sync
+	pooled  journaledAppend // the last write, if it goes through the journal
 }
 
 func (s segmentFiles) open(f types.WritableFile, data *os.File, dir string) (types.WritableFile, error) {
@@ -103,7 +102,7 @@ func (s segmentFiles) open(f types.WritableFile, data *os.File, dir string) (typ
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return &segmentFile{WritableFile: f, data: data, dir: dir, size: info.Size(), host: s.host}, nil
+	return &segmentFile{WritableFile: f, data: data, dir: dir, size: info.Size(), journal: s.journal}, nil
 }
 
 const (
@@ -118,15 +117,15 @@ var zeros [zeroAheadBytes]byte
 
 // WriteAt implements [types.WritableFile]. Appends come one at a time.
 //
-// The blocks of an allocated file count as unwritten. The first sync of each also waits for the
-// file system's journal to note that it is written now. So a small append writes zeros ahead of
-// itself, once for many that follow, whose syncs then take 0.7 of the time. What follows the last
-// append reads as zeros either way.
+// The file system marks the blocks of an allocated file as unwritten, and the first sync of each block
+// also waits until the file system has journaled the change. So a small append writes zeros ahead of
+// itself, once for many appends, whose syncs then take 0.7 of the time. What follows the last append
+// reads as zeros either way.
 func (f *segmentFile) WriteAt(p []byte, offset int64) (int, error) {
 	n, err := f.WritableFile.WriteAt(p, offset)
 	end := offset + int64(n)
 	f.writes, f.pooled = f.writes+1, journaledAppend{offset, f.pooled.data[:0]}
-	if f.host.pools(len(p)) {
+	if f.journal != nil && f.journal.pools(len(p)) {
 		f.pooled.data = append(f.pooled.data, p...)
 		return n, err
 	}
@@ -144,7 +143,7 @@ func (f *segmentFile) WriteAt(p []byte, offset int64) (int, error) {
 func (f *segmentFile) Sync() error {
 	writes := f.writes
 	if f.writes = 0; f.synced.Load() && writes == 1 && len(f.pooled.data) > 0 {
-		return f.host.journal.commit(f.data, f.pooled.offset, f.pooled.data)
+		return f.journal.commit(f.data, f.pooled.offset, f.pooled.data)
 	}
 	if f.synced.Load() {
 		return disk.Fdatasync(f.data)
@@ -158,8 +157,8 @@ func (f *segmentFile) Sync() error {
 
 // Close implements [types.WritableFile].
 func (f *segmentFile) Close() (err error) {
-	if f.host != nil {
-		err = f.host.journal.forget(f.data)
+	if f.journal != nil {
+		err = f.journal.forget(f.data)
 	}
 	return errors.Join(err, f.WritableFile.Close())
 }

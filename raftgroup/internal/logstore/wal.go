@@ -1,4 +1,4 @@
-package raftgroup
+package logstore
 
 import (
 	"errors"
@@ -12,17 +12,15 @@ import (
 	"github.com/hashicorp/raft-wal/metadb"
 )
 
-// walSegmentBytes is the size of a segment file. It is allocated when the segment is begun, and
-// given back only whole: so it is a few times smaller than what a group keeps of its log
-// (raft.trailing_bytes), and far larger than an entry.
+// walSegmentBytes is the size of a segment file, which is allocated and freed as a whole. It is a few
+// times smaller than what a group keeps of its log (raft.trailing_bytes), and far larger than an entry.
 const walSegmentBytes = 16 << 20
 
-// walLog is a group's log in hashicorp/raft-wal: segment files that are only appended
-// to, one sync an append, where a commit of bbolt takes two and rewrites pages.
+// walLog is a group's log in hashicorp/raft-wal: append-only segment files. An append takes one sync,
+// where a commit in bbolt takes two and rewrites pages.
 //
-// An append that fails, or that cannot be made durable, is an error here and so ends the process.
-// raft-wal only logs when it cannot begin the next segment, but the next append then finds its
-// segment sealed and fails.
+// An append that fails or cannot be synced returns an error, which ends the process. If raft-wal cannot
+// begin the next segment it only logs that, but the next append then finds its segment sealed and fails.
 type walLog struct {
 	*wal.WAL
 	meta  segmentMeta
@@ -35,8 +33,8 @@ type walOptions struct {
 	dir          string
 	segmentBytes int
 	control      *control
-	covered      uint64 // by a snapshot that is intact: the log's front up to here may go
-	host         *Host  // may be nil
+	covered      uint64   // an intact snapshot has the entries up to here, so the log may lose them
+	journal      *Journal // may be nil
 	logger       hclog.Logger
 }
 
@@ -45,7 +43,7 @@ func (o walOptions) metaPath() string { return filepath.Join(o.dir, metadb.FileN
 
 func openWAL(o walOptions) (*walLog, error) {
 	o.logger = o.logger.Named("wal")
-	files := newSegmentFiler(o.dir, o.host, o.logger)
+	files := newSegmentFiler(o.dir, o.journal, o.logger)
 	w := &walLog{meta: segmentMeta{files: files, options: o}, files: files}
 	var err error
 	w.WAL, err = wal.Open(o.dir,
@@ -61,18 +59,17 @@ func openWAL(o walOptions) (*walLog, error) {
 }
 
 func (w *walLog) close() (err error) {
-	if o := w.meta.options; o.host != nil {
-		err = o.host.journal.release(o.dir)
+	if o := w.meta.options; o.journal != nil {
+		err = o.journal.release(o.dir)
 	}
 	err = errors.Join(err, w.WAL.Close(), w.meta.Close())
 	w.files.deleting.Close()
 	return err
 }
 
-// StoreLogs implements [raft.LogStore]. Entries that do not follow the last one come
-// after a snapshot that this node got from its leader. Raft has then emptied the log,
-// unless the process ended between the two; and what lies before the gap is covered
-// by the snapshot.
+// StoreLogs implements [raft.LogStore]. Entries that leave a gap come after a snapshot from the leader.
+// Raft empties the log when it installs one, unless the process ends first. The snapshot covers
+// everything before the gap, so that is deleted here.
 func (w *walLog) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
