@@ -118,7 +118,7 @@ func (g *Group) RemoveServer(ctx context.Context, id string) error {
 func (g *Group) changeServers(ctx context.Context, begin func() raft.Future) error {
 	g.configChanges.Add(1)
 	defer g.configChanges.Add(-1) // it is committed, or this leadership is over
-	return wait(ctx, begin())
+	return await(ctx, begin())
 }
 
 func configurationOf(voters ...string) (c raft.Configuration) {

@@ -27,7 +27,7 @@ type cable struct {
 
 func newCable(t *testing.T) *cable {
 	t.Helper()
-	free := listen(t)
+	free := rafttest.Listen(t)
 	_ = free.Close()
 	var plain net.ListenConfig
 	plain.SetMultipathTCP(false) // such sockets take no filter

@@ -1,15 +1,23 @@
 // Package raftgroup is one Raft group on this node: hashicorp/raft with everything that it needs
 // around it, on disk and on the network.
 //
+// A [Group] runs Raft, follows the leadership and decides when to take snapshots. The rest is in four
+// inner packages. None of them knows a Group or a [Host], and each states its own guarantees.
+//
+//	internal/logstore   the log, the term and the vote; the journal that the logs of a node share
+//	internal/snapstore  the snapshots
+//	internal/link       requests between replicas; the hub that the groups of a node share
+//	internal/disk       what both stores need: syncs, slow deletion, [Damage]
+//
 // # How an entry becomes durable and applied
 //
 //	Group.Apply ─> leader's log ─┬─> leader's disk ────┐
 //	                             └─> followers' disks ─┴─> committed ─> machines
 //
-// The leader's disk writes an entry while the followers write it ([writeBehindLog]), so a round takes
-// one sync and not two. Raft may therefore take an entry for committed that the leader has not
-// written yet. Two places hold it back until it is written: the leader's machine
-// ([durableMachine]), and what followers are told ([raftTransport]).
+// The leader writes an entry while the followers write it ([writeBehindLog]), so a round takes one
+// sync and not two. Raft may therefore consider an entry committed that the leader has not written
+// yet. Two places hold it back until it is written: the leader's machine ([durableMachine]), and the
+// commit index that followers are told ([link.Transport.AppendEntries]).
 //
 // # Invariants
 //
@@ -26,9 +34,9 @@
 //
 // # Many groups
 //
-// The groups of a node have one [Host]. Their heartbeats to another node travel in one request
-// ([pulse]), and an idle group sends nothing else ([quiescence]). Small appends share that connection
-// ([kindAppend]), and their syncs ([logstore.Journal]).
+// The groups of a node have one [Host]. Their heartbeats to another node travel in one request, and
+// an idle group sends nothing else. Small appends share that connection ([link.Hub]) and their syncs
+// ([logstore.Journal]). All this is used only once no node of an earlier version can come back.
 //
 // # Failures
 //
@@ -53,32 +61,19 @@
 //	retired-snapshots/  older ones, while they are deleted
 //	  control           up to where the log is synced, and copies of the bbolt files
 //
-// Beside the groups is the [logstore.Journal], by which those of a node with many share their syncs. It is
-// used only once no earlier version can come back.
+// The journal is beside the groups' directories.
 //
-// Each entry carries a checksum in its extensions, and each meta.json one behind its end. Earlier
-// versions ignore both, and delete the control file when they start; so they can go on with the same
-// directory, and this version with what they leave.
+// Each entry has a checksum in its extensions, and each meta.json has one after its JSON. Earlier
+// versions ignore both, and delete the control file when they start. So they can use a directory that
+// this version has written, and the other way round.
 //
-// # What the libraries need
+// # Workarounds for hashicorp/raft v1.8.0
 //
-//	hashicorp/raft v1.8.0
-//	  a heartbeat changes the term beside the main loop    heartbeat.go
-//	  a silent leader is noticed up to two timeouts late   election_timeout.go
-//	  replication backs off for up to ten seconds          transport.go
-//	  an idle leader repeats what is committed for ever    quiescence.go
-//	  a commit index beyond what the follower has          transport.go
-//	  an append that overlaps the snapshot is rejected     log_boundary.go
-//	  the log's old end outlives an installed snapshot     log_boundary.go
-//	  a late snapshot deletes confirmed entries            snapshot_receive.go
-//	  a snapshot is taken while another is installed       snapshots.go
-//	  snapshots back off, and outlast the leadership       snapshot_send.go
-//	  a stream waits for a frozen peer for hours or more   stream.go
-//	  a dead stream in the pool costs a request            stream.go
-//	  a voter refuses a candidate that it does not know    votes.go
-//	  a voter that is being removed blocks elections       removal.go
-//	  a transfer to a silent voter holds up writes         transfer.go
-//	  a late TimeoutNow deposes the leader                 transfer.go
+//	a leader writes an entry before it sends it           log.go
+//	a silent leader is noticed up to two timeouts late    election_timeout.go
+//
+// The others are listed where they are made: in [link] for requests between replicas, in [snapstore]
+// for snapshot files, and in [logstore] for the log, with those for raft-wal and bbolt.
 //
 // # Concurrency
 //

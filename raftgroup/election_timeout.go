@@ -40,7 +40,7 @@ func (g *Group) watchLeader(ctx context.Context) {
 
 // leaderSilence says for how long nothing has come from a leader, also by Raft's own reckoning.
 func (g *Group) leaderSilence() time.Duration {
-	return min(time.Since(g.raft.LastContact()), time.Since(*g.transport.lastHeartbeat.Load()))
+	return min(time.Since(g.raft.LastContact()), time.Since(g.transport.LastHeartbeat()))
 }
 
 // electionRank is a follower's place, from 0 on, in the order in which voters ask for votes. A

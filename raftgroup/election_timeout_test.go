@@ -50,7 +50,7 @@ func TestASilentLeaderIsNoticedWhenTheTimeoutIsOver(t *testing.T) {
 		g.all = append(g.all, g.run(o))
 	}
 	for _, r := range g.all {
-		r.Group.transport.hear(newHeartbeat(1))
+		must(t, r.Group.transport.AppendEntries(raft.ServerID(r.options.Node), "", rafttest.Heartbeat(1), new(raft.AppendEntriesResponse)))
 	}
 	for _, r := range g.all {
 		rafttest.Eventually(t, "the heartbeat", func() bool { return !r.LastContact().IsZero() })

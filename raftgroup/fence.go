@@ -2,46 +2,25 @@ package raftgroup
 
 import (
 	"context"
-	"errors"
 
 	"github.com/hashicorp/raft"
+
+	"headcount/raftgroup/internal/link"
 )
 
-// Fence is an entry that was committed after the last removal of a server.
-//
-// A node that is removed deletes its replica, and may get an empty one later. To a node that has missed all
-// that, it is still a voter, and the two may be a majority of the old configuration. So a replica refuses
-// candidates that lack the fence, and leaders of earlier terms. No rightful leader is among them.
-type Fence struct{ Term, Index uint64 }
-
-var errFenced = errors.New("the sender has an outdated configuration of the group")
-
-func (f Fence) check(command any) error {
-	sender := f
-	switch c := command.(type) {
-	case *raft.AppendEntriesRequest:
-		sender.Term = c.Term
-	case *raft.InstallSnapshotRequest:
-		sender.Term = c.Term
-	case *raft.RequestVoteRequest:
-		sender = Fence{c.LastLogTerm, c.LastLogIndex}
-	case *raft.RequestPreVoteRequest:
-		sender = Fence{c.LastLogTerm, c.LastLogIndex}
-	}
-	if sender.Term < f.Term || sender.Term == f.Term && sender.Index < f.Index {
-		return errFenced
-	}
-	return nil
-}
+// Fence is an entry, by its fields Term and Index, that was committed after the last removal of a server.
+// A replica refuses candidates that lack it, and leaders of earlier terms, so that nodes which have missed
+// the removal cannot form a majority of the old configuration.
+type Fence = link.Fence
 
 // CommitFence commits an entry and returns it. This node must lead.
 func (g *Group) CommitFence(ctx context.Context) (Fence, error) {
 	term, barrier := g.Term(), g.raft.Barrier(proposeTimeout)
-	if err := wait(ctx, barrier); err != nil {
+	if err := await(ctx, barrier); err != nil {
 		return Fence{}, err
 	}
 	if g.Term() != term {
 		return Fence{}, raft.ErrLeadershipLost
 	}
-	return Fence{term, barrier.(raft.IndexFuture).Index()}, nil
+	return Fence{Term: term, Index: barrier.(raft.IndexFuture).Index()}, nil
 }

@@ -16,6 +16,7 @@ import (
 
 	"headcount/internal/metric"
 	"headcount/raftgroup/internal/disk"
+	"headcount/raftgroup/internal/link"
 	"headcount/raftgroup/internal/logstore"
 	"headcount/raftgroup/internal/snapstore"
 	"headcount/transport"
@@ -78,7 +79,7 @@ type Group struct {
 	store     *logstore.Store
 	log       raft.LogStore // store, with the last entries in memory
 	snapshots *snapstore.Store
-	transport *raftTransport
+	transport *link.Transport
 	wasEmpty  bool
 
 	leadership     leadership
@@ -131,28 +132,20 @@ func Open(o Options) (_ *Group, err error) {
 	if g.log, err = raft.NewLogCache(logCacheEntries, writeBehindLog{g.store, g}); err != nil {
 		return nil, err
 	}
-	streams, err := o.Transport.Group(o.Number)
-	if err != nil {
+	if g.transport, err = link.New(stopped, g.linkOptions(logger)); err != nil {
 		return nil, err
 	}
-	g.transport = newTransport(stopped, streams, o.Address, g.store, logger)
-	g.transport.host, g.transport.fence = o.Host, o.Fence
-	g.transport.node, g.transport.snapshots = raft.ServerID(o.Node), g.snapshots
-	g.transport.name, g.transport.number, g.transport.heartbeatTimeout = o.Name, o.Number, o.HeartbeatTimeout
-	g.raft, err = raft.NewRaft(g.raftConfig(logger), durableMachine{o.Machine, g}, raftLog{g.log, g.transport}, g.store, g.snapshots, g.transport)
+	g.raft, err = raft.NewRaft(g.raftConfig(logger), durableMachine{o.Machine, g}, g.transport.WrapLog(g.log), g.store, g.snapshots, g.transport)
 	if err != nil {
 		return nil, err
 	}
 	_ = g.snapshots.Release() // Raft has restored it, or will not; it was only read
 	g.running.Store(g.raft)
-	g.transport.raft.Store(g.raft)
+	g.transport.Attach(g.raft)
 	g.leadership.observe(g.raft)
-	g.done.Go(func() { g.transport.forward(stopped) })
+	g.done.Go(g.transport.Serve)
 	g.done.Go(func() { g.watchLeader(stopped) })
 	g.done.Go(func() { g.store.WatchWrites(stopped, o.DiskStallMax) })
-	if o.Host != nil {
-		g.done.Go(func() { o.Host.serve(g.transport) })
-	}
 	return g, nil
 }
 
@@ -182,6 +175,19 @@ func (g *Group) openFiles(dir string, logger hclog.Logger) (err error) {
 	return g.snapshots.RemoveDamaged()
 }
 
+func (g *Group) linkOptions(logger hclog.Logger) link.Options {
+	o := link.Options{
+		Node: raft.ServerID(g.options.Node), Name: g.options.Name, Number: g.options.Number,
+		Port: g.options.Transport, Address: g.options.Address,
+		Log: g.store, Snapshots: g.snapshots, Verify: logstore.Verify, Fence: g.options.Fence,
+		HeartbeatTimeout: g.options.HeartbeatTimeout, Logger: logger,
+	}
+	if host := g.options.Host; host != nil {
+		o.Hub = host.hub
+	}
+	return o
+}
+
 func (g *Group) raftConfig(logger hclog.Logger) *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(g.options.Node)
@@ -189,7 +195,7 @@ func (g *Group) raftConfig(logger hclog.Logger) *raft.Config {
 	c.ElectionTimeout = g.options.ElectionTimeout
 	c.LeaderLeaseTimeout = g.options.LeaderLeaseTimeout
 	if g.options.Host != nil { // an idle follower's silence begins only when the next pulse is due
-		c.LeaderLeaseTimeout = min(c.LeaderLeaseTimeout+pulseEvery(c.HeartbeatTimeout), c.HeartbeatTimeout)
+		c.LeaderLeaseTimeout = min(c.LeaderLeaseTimeout+link.PulseEvery(c.HeartbeatTimeout), c.HeartbeatTimeout)
 	}
 	c.CommitTimeout = commitTimeout
 	c.MaxAppendEntries = appendEntriesMax
@@ -226,7 +232,7 @@ func (g *Group) Bootstrap(voters ...string) error {
 func (g *Group) Apply(ctx context.Context, entry []byte) (any, error) {
 	defer g.commits.Since(time.Now())
 	f := g.raft.Apply(entry, proposeTimeout)
-	if err := wait(ctx, f); err != nil {
+	if err := await(ctx, f); err != nil {
 		return nil, err
 	}
 	return f.Response(), nil
@@ -241,7 +247,7 @@ func NotProposed(err error) bool {
 // earlier terms. It tries again until ctx ends.
 func (g *Group) Barrier(ctx context.Context) error {
 	for {
-		if err := wait(ctx, g.raft.Barrier(proposeTimeout)); err == nil || ctx.Err() != nil {
+		if err := await(ctx, g.raft.Barrier(proposeTimeout)); err == nil || ctx.Err() != nil {
 			return err
 		}
 		pause(ctx, 20*time.Millisecond)
@@ -292,8 +298,8 @@ func (g *Group) closeFiles() error {
 	return errors.Join(errs...)
 }
 
-// wait waits for a future, but not beyond ctx: Raft may keep it for long.
-func wait(ctx context.Context, f raft.Future) error {
+// await waits for a future, but not beyond ctx: Raft may keep it for long.
+func await(ctx context.Context, f raft.Future) error {
 	done := make(chan error, 1) // so that a late answer finds room
 	go func() { done <- f.Error() }()
 	select {

@@ -34,7 +34,7 @@ func TestNobodyWritesUnderATermThatItDoesNotLead(t *testing.T) {
 	for range 12 {
 		leader, other := g.awaitLeader(), g.all[1]
 		// Whether it is heeded is not the point.
-		_ = other.Group.transport.AppendEntries(raft.ServerID(leader.options.Node), "", newHeartbeat(leader.Term()+1), new(raft.AppendEntriesResponse))
+		_ = other.Group.transport.AppendEntries(raft.ServerID(leader.options.Node), "", rafttest.Heartbeat(leader.Term()+1), new(raft.AppendEntriesResponse))
 	}
 	g.awaitLeader()
 	close(stop)
@@ -58,54 +58,13 @@ func TestNobodyWritesUnderATermThatItDoesNotLead(t *testing.T) {
 	}
 }
 
-// A heartbeat is answered whatever Raft is doing, and Raft hears of it in its own time.
-func TestHeartbeatsAreAnsweredAtOnce(t *testing.T) {
-	leader := startReplicas(t, 1).all[0]
-	term := leader.Term()
-	for _, c := range []struct {
-		term    uint64
-		success bool
-	}{{term - 1, false}, {term, true}, {term + 1, true}} {
-		transport := newStandaloneTransport(t, "n9", leader.store, nil)
-		transport.raft.Store(leader.raft)
-		answered := make(chan raft.RPCResponse, 1)
-		heartbeat := newHeartbeat(c.term)
-		for range 3 { // more than there is room for
-			transport.answerHeartbeat(raft.RPC{Command: heartbeat, RespChan: answered})
-			got := <-answered
-			if r, ok := got.Response.(*raft.AppendEntriesResponse); !ok || got.Error != nil || r.Success != c.success || r.Term != max(term, c.term) {
-				t.Errorf("in term %d a heartbeat of term %d is answered with %+v", term, c.term, got)
-			}
-		}
-		if !c.success {
-			if len(transport.heartbeats) > 0 { // Raft knows nothing of a fence
-				t.Error("Raft hears of a heartbeat that was refused")
-			}
-			continue
-		}
-		go transport.forward(t.Context())
-		if rpc := <-transport.Consumer(); rpc.Command != heartbeat {
-			t.Errorf("Raft hears %+v", rpc.Command)
-		}
-	}
-	leader.mustApply(t, "x")
-}
-
-// newHeartbeat returns one of a leader that nobody knows.
-func newHeartbeat(term uint64) *raft.AppendEntriesRequest {
-	return &raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("n9"), Addr: []byte("n9")},
-		Term:      term,
-	}
-}
-
 func TestHeartbeatsChangeTheTermOnlyInTheMainLoop(t *testing.T) {
 	s, h := startScripted(t, LogInWAL), seeded().then(seedIndex, 20)
 	s.machine.mu.Lock() // the main loop waits for the restore
 	sent := make(chan error, 1)
 	go func() { sent <- s.sendSnapshot(h.snapshot(20)) }()
 	rafttest.Eventually(t, "the snapshot to be stored", func() bool { return s.snapshots.Covered() == 20 })
-	err := s.leader.NetworkTransport.AppendEntries("n2", "n2", newHeartbeat(9), new(raft.AppendEntriesResponse))
+	err := s.leader.NetworkTransport.AppendEntries("n2", "n2", rafttest.Heartbeat(9), new(raft.AppendEntriesResponse))
 	if err != nil || s.Term() != h.term() {
 		t.Errorf("the term is %d while the main loop is busy: %v", s.Term(), err)
 	}

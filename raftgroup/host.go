@@ -1,10 +1,7 @@
 package raftgroup
 
 import (
-	"context"
-	"sync"
-	"time"
-
+	"headcount/raftgroup/internal/link"
 	"headcount/raftgroup/internal/logstore"
 	"headcount/transport"
 )
@@ -14,86 +11,45 @@ type HostOptions struct {
 	Dir       string // of the groups' directories
 	Transport *transport.Transport
 	Address   func(node string) (string, error)
-	// Shares reports whether no program of an earlier version is in the cluster, or can come back.
+	// Shares reports whether no node of an earlier version is in the cluster, and none can come back.
 	Shares func() bool
-	// SnapshotRate bounds the bytes per second of all snapshots that are sent; 0: nothing does.
+	// SnapshotRate bounds the bytes per second of all snapshots that are sent; 0: no bound.
 	SnapshotRate int64
 }
 
-// Host is what the groups of one node share.
+// Host is what the groups of one node share: syncs on the disk, and requests on the network.
 type Host struct {
-	options HostOptions
-	sending throttle
+	shares  func() bool
 	journal *logstore.Journal
-	opened  time.Time
-
-	stopped context.Context
-	stop    context.CancelFunc
-	done    sync.WaitGroup
-
-	mu struct {
-		sync.Mutex
-		groups map[uint32]*raftTransport // of those that are open
-		pulses map[pulseKey]*pulse       // that have not left
-	}
+	hub     *link.Hub
 }
 
 // OpenHost is called before any group is opened.
-func OpenHost(o HostOptions) (*Host, error) {
-	h := &Host{options: o, sending: throttle{rate: o.SnapshotRate}, opened: time.Now()}
-	var err error
+func OpenHost(o HostOptions) (_ *Host, err error) {
+	h := &Host{shares: o.Shares}
 	if h.journal, err = logstore.OpenJournal(o.Dir, h.pools); err != nil {
 		return nil, err
 	}
-	h.stopped, h.stop = context.WithCancel(context.Background())
-	h.mu.groups = make(map[uint32]*raftTransport)
-	h.mu.pulses = make(map[pulseKey]*pulse)
-	o.Transport.Handle(kindPulse, h.answerPulse)
-	o.Transport.Handle(kindAppend, h.answerAppend)
+	h.hub = link.NewHub(link.HubOptions{Port: o.Transport, Address: o.Address, Shares: o.Shares, Pools: h.pools, SnapshotRate: o.SnapshotRate})
 	return h, nil
 }
 
 // Close is called when all groups are closed.
 func (h *Host) Close() error {
-	h.stop()
-	h.done.Wait()
+	h.hub.Close()
 	return h.journal.Close()
 }
 
-func (h *Host) shares() bool { return h != nil && h.options.Shares() }
-
-// Fewer groups seldom write at the same moment, and a larger append costs more than its system calls.
 const (
-	pooledGroupsMin = 5 // the cluster group and four shards
-	pooledBytesMax  = 32 << 10
+	// pooledGroupsMin is the cluster group and four shards. Fewer groups seldom write at the same moment.
+	pooledGroupsMin = 5
+
+	// pooledBytesMax is the size above which an append costs more than its system calls do.
+	pooledBytesMax = 32 << 10
 )
 
-// pools reports whether an append of this size is to share its way to the disk or to a follower with other groups'.
+// pools reports whether an append of this size should share its sync, and its way to a follower, with
+// those of other groups.
 func (h *Host) pools(bytes int) bool {
-	if bytes > pooledBytesMax || !h.shares() {
-		return false
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return len(h.mu.groups) >= pooledGroupsMin
-}
-
-func (h *Host) age() time.Duration { return time.Since(h.opened) }
-
-// serve passes on what comes for a group, until that stops.
-func (h *Host) serve(t *raftTransport) {
-	h.mu.Lock()
-	h.mu.groups[t.number] = t
-	h.mu.Unlock()
-	<-t.stopped.Done()
-	h.mu.Lock()
-	delete(h.mu.groups, t.number)
-	h.mu.Unlock()
-}
-
-// group returns nil for one that is not open.
-func (h *Host) group(number uint32) *raftTransport {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.mu.groups[number]
+	return bytes <= pooledBytesMax && h.shares() && h.hub.Groups() >= pooledGroupsMin
 }

@@ -128,6 +128,13 @@ func (g *Group) SinceLeaderLost() time.Duration {
 // has all that was committed before.
 func (g *Group) IsLeader() bool { return g.raft.State() == raft.Leader }
 
+// TransferLeadership asks a voter to lead in this node's place, "" for any that has caught up,
+// and waits until it does. A voter that is down or far behind holds up no write; one that fails
+// during the transfer does so for about an election timeout.
+func (g *Group) TransferLeadership(ctx context.Context, to string) error {
+	return g.transport.TransferLeadership(ctx, to, g.options.ElectionTimeout)
+}
+
 // LeaderFor says for how long this node has led. It is meaningful while it does.
 func (g *Group) LeaderFor() time.Duration {
 	g.leadership.mu.Lock()

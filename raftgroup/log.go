@@ -30,7 +30,7 @@ const (
 //
 //   - The leader's machine does not apply it, so no write is acknowledged and no snapshot has it
 //     ([durableMachine]).
-//   - Followers are not told that it is committed, so they do not apply it either ([raftTransport]).
+//   - Followers are not told that it is committed, so they do not apply it either ([link.Transport]).
 //
 // So whatever is applied anywhere is on the disks of a majority that includes the leader.
 //

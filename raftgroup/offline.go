@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"headcount/internal/durable"
+	"headcount/raftgroup/internal/link"
 	"headcount/raftgroup/internal/logstore"
 )
 
@@ -100,7 +101,7 @@ func Seed(o Options, index uint64, voters ...string) error {
 			return err
 		}
 		defer state.Release()
-		sink, err := g.snapshots.Create(raft.SnapshotVersionMax, index, term, configurationOf(voters...), index, new(raftTransport))
+		sink, err := g.snapshots.Create(raft.SnapshotVersionMax, index, term, configurationOf(voters...), index, new(link.Transport))
 		if err != nil {
 			return err
 		}

@@ -3,9 +3,6 @@ package raftgroup
 import (
 	"slices"
 	"testing"
-	"time"
-
-	"github.com/hashicorp/raft"
 
 	"headcount/raftgroup/internal/rafttest"
 )
@@ -38,13 +35,4 @@ func TestARemovedVoterIsToldOnceThatIsCommitted(t *testing.T) {
 	g.awaitSame(leader.mustApply(t, "before") - 1)
 	must(t, leader.RemoveServer(t.Context(), departing.options.Node))
 	rafttest.Eventually(t, "the removal to arrive", func() bool { return !slices.Contains(departing.Voters(), departing.options.Node) })
-}
-
-// A leader that has restarted does not know what is committed, and the receiver may have become a voter since.
-func TestAConfigurationOfAnEarlierTermIsNotHeldBack(t *testing.T) {
-	leader := startSeeded(t, "n1").all[0]
-	old := &raft.Log{Type: raft.LogConfiguration, Index: leader.CommitIndex() + 100, Term: leader.Term() - 1, Data: raft.EncodeConfiguration(configurationOf("n1"))}
-	must(t, within(t, 5*time.Second, "sending an old configuration", func() error {
-		return leader.Group.transport.awaitRemoval("n2", &raft.AppendEntriesRequest{Term: leader.Term(), Entries: []*raft.Log{old}})
-	}))
 }

@@ -91,6 +91,8 @@ type replicas struct {
 	mu        sync.Mutex
 	addresses map[string]string
 	all       []*replica
+
+	snapshotRate int64 // of the hosts
 }
 
 // startReplicas starts a group, and returns it when it has a leader, which is the first of all.
@@ -166,7 +168,7 @@ func (g *replicas) run(o Options) *replica {
 }
 
 // options are those of a replica that listens on a new port.
-func (g *replicas) options(id string) Options { return g.optionsAt(id, listen(g.t), nil) }
+func (g *replicas) options(id string) Options { return g.optionsAt(id, rafttest.Listen(g.t), nil) }
 
 func (g *replicas) optionsAt(id string, ln net.Listener, dial func(ctx context.Context, address string) (net.Conn, error)) Options {
 	g.mu.Lock()
@@ -179,7 +181,7 @@ func (g *replicas) optionsAt(id string, ln net.Listener, dial func(ctx context.C
 			SnapshotBytes: 1 << 40, TrailingBytes: 1 << 20, DiskStallMax: time.Minute, LogStore: LogInWAL,
 		},
 		Number: 1, Name: "test", Dir: filepath.Join(g.dir, id), Node: id,
-		Machine: &testMachine{}, Transport: newTestTransportDialling(id, ln, dial), Address: g.address,
+		Machine: &testMachine{}, Transport: rafttest.NewPort(id, ln, dial), Address: g.address,
 		Fatal: func(err error) { panic(err) }, Logger: g.logger.With("node", id),
 	}
 }
@@ -242,37 +244,4 @@ func (r *replica) applyAside(data string) (applied chan error) {
 		applied <- err
 	}()
 	return applied
-}
-
-func newTestTransport(node string, ln net.Listener) *transport.Transport {
-	return newTestTransportDialling(node, ln, nil)
-}
-
-func newTestTransportDialling(node string, ln net.Listener, dial func(ctx context.Context, address string) (net.Conn, error)) *transport.Transport {
-	return transport.New(transport.Config{
-		Cluster: "test", Node: node, Listener: ln, Dial: dial, Logger: slog.New(slog.DiscardHandler),
-		InstanceOf:        func(string) transport.Instance { return transport.Instance{} },
-		AcceptUnaddressed: func() bool { return true },
-	})
-}
-
-// The ports of these tests lie below those that the system gives to outgoing connections, or one
-// of these might take a port before a node listens on it.
-const portFirst, portLast = 17_000, 18_000
-
-var portNext atomic.Int32
-
-func init() { portNext.Store(int32(os.Getpid()) % (portLast - portFirst)) }
-
-// listen listens on a free loopback port.
-func listen(t testing.TB) net.Listener {
-	t.Helper()
-	for range portLast - portFirst {
-		ln, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", portFirst+portNext.Add(1)%(portLast-portFirst)))
-		if err == nil {
-			return ln
-		}
-	}
-	t.Fatal("no port is free")
-	return nil
 }

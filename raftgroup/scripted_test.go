@@ -2,18 +2,19 @@ package raftgroup
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"headcount/raftgroup/internal/link"
 	"headcount/raftgroup/internal/rafttest"
 )
 
@@ -21,25 +22,40 @@ import (
 // seedIndex, of term 1. The replica never asks for votes by itself.
 type scripted struct {
 	*replica
-	t      *testing.T
-	group  *replicas
-	kind   LogStoreKind
-	leader *raftTransport // without a Raft
+	t        *testing.T
+	group    *replicas
+	kind     LogStoreKind
+	leader   *link.Transport // without a Raft
+	shared   bool            // the leader's appends go through its hub
+	attempts atomic.Int32    // to send an append
 }
 
 const seedIndex = 7
 
+// scriptedLog is the log of the leader that the test plays, in which everything is durable.
+type scriptedLog struct{ raft.LogStore }
+
+func (scriptedLog) Durable(index uint64) uint64 { return index }
+
 func startScripted(t *testing.T, kind LogStoreKind) *scripted {
 	s := &scripted{t: t, group: noReplicas(t, testLogger(t)), kind: kind}
-	o := s.group.hosted("n1")
-	streams, err := o.Transport.Group(o.Number)
+	o := s.group.options("n1")
+	hub := link.NewHub(link.HubOptions{
+		Port: o.Transport, Address: o.Address, Shares: func() bool { return false },
+		Pools: func(int) bool { s.attempts.Add(1); return s.shared },
+	})
+	var err error
+	s.leader, err = link.New(t.Context(), link.Options{
+		Number: o.Number, Port: o.Transport, Address: o.Address, Hub: hub, Log: scriptedLog{}, Logger: hclog.NewNullLogger(),
+	})
 	must(t, err)
 	o.Transport.Serve()
-	s.leader = newTransport(t.Context(), streams, o.Address, nil, hclog.NewNullLogger())
-	s.leader.host, s.leader.number = o.Host, o.Number
-	t.Cleanup(func() { must(t, errors.Join(s.leader.Close(), o.Transport.Close(), o.Host.Close())) })
+	t.Cleanup(func() {
+		hub.Close()
+		must(t, errors.Join(s.leader.Close(), o.Transport.Close()))
+	})
 	seed := o
-	seed.Dir, seed.LogStore, seed.Host, seed.Machine = filepath.Join(s.group.dir, "n2"), kind, nil, &testMachine{index: seedIndex}
+	seed.Dir, seed.LogStore, seed.Machine = filepath.Join(s.group.dir, "n2"), kind, &testMachine{index: seedIndex}
 	must(t, Seed(seed, seedIndex, "n1", "n2", "n3"))
 	s.start()
 	return s
@@ -48,12 +64,10 @@ func startScripted(t *testing.T, kind LogStoreKind) *scripted {
 // eachWay runs a test with both kinds of log, and with appends on streams and on the shared connection.
 func eachWay(t *testing.T, test func(*testing.T, *scripted)) {
 	for _, kind := range []LogStoreKind{LogInWAL, LogInBolt} {
-		for way, groups := range map[string]uint32{"streams": 0, "shared": pooledGroupsMin} {
+		for way, shared := range map[string]bool{"streams": false, "shared": true} {
 			t.Run(fmt.Sprint(kind, "/", way), func(t *testing.T) {
 				s := startScripted(t, kind)
-				for number := range groups {
-					s.leader.host.mu.groups[number] = nil
-				}
+				s.shared = shared
 				test(t, s)
 			})
 		}
@@ -67,35 +81,18 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// within returns what a call returns, unless that takes longer than a limit.
-func within(t *testing.T, limit time.Duration, what string, f func() error) error {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
-	defer cancel()
-	err := wait(ctx, call(f))
-	if ctx.Err() != nil {
-		t.Fatalf("%s takes more than %v", what, limit)
-	}
-	return err
-}
-
 func (s *scripted) start() {
 	o := s.group.hosted("n2")
 	o.LogStore, o.HeartbeatTimeout, o.ElectionTimeout, o.TrailingBytes = s.kind, time.Hour, time.Hour, 0
 	o.segmentBytes = 64 << 10
 	s.replica = s.group.run(o)
 	s.group.all = []*replica{s.replica}
-	rafttest.Eventually(s.t, "the group to be served", func() bool { return o.Host.group(o.Number) != nil })
 }
 
 func (s *scripted) restart() {
 	s.close(s.t)
 	s.group.all = nil
 	s.start()
-}
-
-func headerOf(id string) raft.RPCHeader {
-	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(id)}
 }
 
 // history is a leader's log: the term of each entry, by its index. The last is the leader's own.
@@ -129,7 +126,7 @@ func (h history) state(index uint64) []byte {
 func (h history) snapshot(index uint64) (*raft.InstallSnapshotRequest, io.Reader) {
 	data := bytes.NewReader(h.state(index))
 	return &raft.InstallSnapshotRequest{
-		RPCHeader: headerOf("n1"), SnapshotVersion: raft.SnapshotVersionMax, Term: h.term(),
+		RPCHeader: rafttest.Header("n1"), SnapshotVersion: raft.SnapshotVersionMax, Term: h.term(),
 		LastLogIndex: index, LastLogTerm: h[index], Size: data.Size(),
 		Configuration: raft.EncodeConfiguration(configurationOf("n1", "n2", "n3")), ConfigurationIndex: seedIndex,
 	}, data
@@ -138,10 +135,14 @@ func (h history) snapshot(index uint64) (*raft.InstallSnapshotRequest, io.Reader
 func (s *scripted) append(h history, after, last, commit uint64) (accepted bool) {
 	s.t.Helper()
 	var response raft.AppendEntriesResponse
-	must(s.t, s.leader.send("n2", "n2", &raft.AppendEntriesRequest{
-		RPCHeader: headerOf("n1"), Term: h.term(), PrevLogEntry: after, PrevLogTerm: h[after],
+	s.attempts.Store(0)
+	must(s.t, s.leader.AppendEntries("n2", "n2", &raft.AppendEntriesRequest{
+		RPCHeader: rafttest.Header("n1"), Term: h.term(), PrevLogEntry: after, PrevLogTerm: h[after],
 		Entries: h.entries(after, last), LeaderCommitIndex: min(commit, last),
 	}, &response))
+	if n := s.attempts.Load(); n > 1 {
+		s.t.Fatalf("entries %d to %d were answered only at attempt %d", after+1, last, n)
+	}
 	return response.Success
 }
 

@@ -60,16 +60,16 @@ func (g *Group) snapshotDue(bytesMin int64) bool {
 	return float64(log.bytes) >= float64(due)*(1+g.snapshotDelay)
 }
 
-// snapshot takes a snapshot and cuts the log behind it, keeping about TrailingBytes.
-//
-// It is put off while one is installed. Raft takes the one that ends last for the newest (raft v1.8.0,
-// takeSnapshot), and the other groups' snapshots would wait for the transfer.
+// snapshot takes a snapshot, or puts it off while one from the leader is installed. It does not wait
+// for that, because the other groups' snapshots would wait too.
 func (g *Group) snapshot(ctx context.Context) {
-	if !g.transport.snapshotting.tryLock() {
+	if !g.transport.UnlessInstalling(func() { g.takeSnapshot(ctx) }) {
 		g.WantSnapshot()
-		return
 	}
-	defer g.transport.snapshotting.unlock()
+}
+
+// takeSnapshot takes a snapshot and cuts the log behind it, keeping about TrailingBytes.
+func (g *Group) takeSnapshot(ctx context.Context) {
 	applied, log := g.applied.sinceSnapshot()
 	trailing := uint64(trailingEntriesMin)
 	if log.bytes > 0 {
@@ -78,7 +78,7 @@ func (g *Group) snapshot(ctx context.Context) {
 	began := time.Now()
 	err := g.reloadConfig(func(c *raft.ReloadableConfig) { c.TrailingLogs = trailing })
 	if err == nil {
-		err = wait(ctx, g.raft.Snapshot())
+		err = await(ctx, g.raft.Snapshot())
 	}
 	switch {
 	case err == nil:
@@ -93,6 +93,10 @@ func (g *Group) snapshot(ctx context.Context) {
 }
 
 func drawSnapshotDelay() float64 { return snapshotDelayMax * rand.Float64() }
+
+// Installing returns the index of the snapshot that this replica is receiving from a leader or
+// restoring, or 0.
+func (g *Group) Installing() (index uint64) { return g.transport.Installing() }
 
 // LogBytesSinceSnapshot returns how much log no snapshot covers.
 func (g *Group) LogBytesSinceSnapshot() int64 {

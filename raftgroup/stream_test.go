@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -17,6 +16,9 @@ import (
 	"headcount/raftgroup/internal/disk"
 	"headcount/raftgroup/internal/rafttest"
 )
+
+// stallMax is how long a peer may freeze before its stream ends, as the package promises.
+const stallMax = 5 * time.Second
 
 // freezeSnapshot begins to send a snapshot, and sends none of its data.
 func (s *scripted) freezeSnapshot(h history) {
@@ -51,43 +53,14 @@ func TestCloseDoesNotWaitForAFrozenSender(t *testing.T) {
 	s := startScripted(t, LogInWAL)
 	s.freezeSnapshot(seeded().then(seedIndex, 20))
 	s.group.all = nil
-	_ = within(t, stallMax-time.Second, "closing", func() error { s.close(t); return nil })
-}
-
-func TestHalfARequestEndsItsStream(t *testing.T) {
-	t.Parallel()
-	s := startScripted(t, LogInWAL)
-	o := s.group.options("n3")
-	defer o.Transport.Close()
-	streams, err := o.Transport.Group(o.Number)
-	must(t, err)
-	address, _ := peerAddress(o.Address).ServerAddr("n2")
-	conn, err := streams.Dial(address, rpcTimeout)
-	must(t, err)
-	defer conn.Close()
-	_, err = conn.Write([]byte{0}) // the type of an append
-	must(t, errors.Join(err, conn.SetDeadline(time.Now().Add(4*stallMax))))
-	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
-		t.Errorf("the stream has not ended: %v", err)
-	}
+	_ = rafttest.Within(t, stallMax-time.Second, "closing", func() error { s.close(t); return nil })
 }
 
 // largeSnapshot is more than sockets hold.
 func largeSnapshot(h history) (*raft.InstallSnapshotRequest, io.Reader) {
 	request, _ := h.snapshot(h.last())
 	request.Size = 64 << 20
-	return request, io.LimitReader(bytes.NewReader(make([]byte, request.Size)), request.Size) // no io.WriterTo, like an outgoingSnapshot
-}
-
-func TestAFrozenReceiverDoesNotHoldItsSender(t *testing.T) {
-	t.Parallel()
-	ln := listen(t)
-	newStandaloneTransportAt(t, t.Context(), ln, "n2", nil, nil) // nobody takes its requests
-	s := scripted{leader: newStandaloneTransport(t, "n1", nil, ln.Addr())}
-	err := within(t, 4*stallMax, "giving up", func() error { return s.sendSnapshot(largeSnapshot(seeded())) })
-	if !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Error(err)
-	}
+	return request, io.LimitReader(bytes.NewReader(make([]byte, request.Size)), request.Size) // no io.WriterTo, like what a leader sends
 }
 
 func TestARejectedSnapshotIsReadToItsEnd(t *testing.T) {
@@ -128,11 +101,11 @@ func TestARestoreMayOutlastTheStream(t *testing.T) {
 
 func TestADeposedLeaderEndsItsSnapshot(t *testing.T) {
 	t.Parallel()
-	g := startSeeded(t, "n1", "n2")
-	leader := g.all[0]
+	g := noReplicas(t, testLogger(t))
+	g.snapshotRate = 32 << 10 // two minutes for this one
+	leader := g.seed("n1", "n2").all[0]
 	leader.mustApply(t, strings.Repeat("x", 4<<20))
 	leader.snapshot(t.Context())
-	leader.options.Host.sending.rate = 32 << 10 // two minutes
 	receiver := g.run(g.hosted("n3"))
 	g.all = append(g.all, receiver)
 	must(t, leader.AddNonvoter(t.Context(), "n3"))
@@ -144,10 +117,10 @@ func TestADeposedLeaderEndsItsSnapshot(t *testing.T) {
 func TestAVoteIsNotLostOnADeadStream(t *testing.T) {
 	s := startScripted(t, LogInWAL)
 	vote := func() error {
-		return s.leader.RequestVote("n2", "n2", &raft.RequestVoteRequest{RPCHeader: headerOf("n1")}, new(raft.RequestVoteResponse))
+		return s.leader.RequestVote("n2", "n2", &raft.RequestVoteRequest{RPCHeader: rafttest.Header("n1")}, new(raft.RequestVoteResponse))
 	}
 	preVote := func() error {
-		return s.leader.RequestPreVote("n2", "n2", &raft.RequestPreVoteRequest{RPCHeader: headerOf("n1"), Term: 1}, new(raft.RequestPreVoteResponse))
+		return s.leader.RequestPreVote("n2", "n2", &raft.RequestPreVoteRequest{RPCHeader: rafttest.Header("n1"), Term: 1}, new(raft.RequestPreVoteResponse))
 	}
 	for _, request := range []func() error{vote, vote, preVote} {
 		must(t, request())

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"headcount/raftgroup/internal/rafttest"
 )
 
 func TestAVoterThatMissedAPromotionElectsTheNewVoter(t *testing.T) {
@@ -46,7 +48,7 @@ func TestAnUnknownCandidateNeedsALogThatIsAhead(t *testing.T) {
 		{"new", seedIndex + 1, true, 5},
 	} {
 		var got raft.RequestVoteResponse
-		must(t, s.leader.RequestVote("n2", "n2", &raft.RequestVoteRequest{RPCHeader: headerOf(c.candidate), Term: 5, LastLogTerm: 1, LastLogIndex: c.lastIndex}, &got))
+		must(t, s.leader.RequestVote("n2", "n2", &raft.RequestVoteRequest{RPCHeader: rafttest.Header(c.candidate), Term: 5, LastLogTerm: 1, LastLogIndex: c.lastIndex}, &got))
 		if got.Granted != c.granted || s.Term() != c.term {
 			t.Errorf("%+v: granted %v in term %d", c, got.Granted, s.Term())
 		}

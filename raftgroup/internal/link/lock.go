@@ -1,10 +1,8 @@
-package raftgroup
+package link
 
-import (
-	"context"
-)
+import "context"
 
-// lock is a mutex for which nobody waits beyond a context.
+// lock is a mutex whose waiters give up when their context ends.
 type lock chan struct{}
 
 func newLock() lock { return make(lock, 1) }

@@ -1,4 +1,4 @@
-package raftgroup
+package link
 
 import (
 	"net"
@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// setSilenceMax has the kernel end a connection whose peer acknowledges nothing for so long; 0: when
-// it gives up by itself.
+// setSilenceMax has the kernel end a connection whose peer acknowledges nothing for d. 0 restores the
+// kernel's default.
 func setSilenceMax(conn net.Conn, d time.Duration) {
 	if socket, ok := socketOf(conn).(syscall.Conn); ok {
 		if raw, err := socket.SyscallConn(); err == nil {

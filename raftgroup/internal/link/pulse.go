@@ -1,4 +1,4 @@
-package raftgroup
+package link
 
 import (
 	"context"
@@ -13,24 +13,24 @@ import (
 
 // A pulse carries the heartbeats of all groups from one node to another.
 //
-// Raft asks for a heartbeat one to two tenths of the heartbeat timeout after the reply to the last.
-// It waits here for the next pulse, and so does Raft: every reply comes from the follower. Pulses
-// leave for all nodes at the same instants, so followers time out in the order of [electionRank].
+// Raft sends a heartbeat one to two tenths of the heartbeat timeout after the reply to the last one. The
+// call waits here for the next pulse and returns the follower's real reply. Pulses leave for all nodes at
+// the same instants, so the followers of a failed leader all measure its silence from the same moment.
 //
 //	request   length of the leader's ID, 1 byte; the ID; for each group its number and the term
-//	reply     for each group the follower's term, 0 if it is not open, and its commit index
+//	reply     for each group the follower's term (0 if the group is not open) and its commit index
 //
 // Numbers have 8 bytes, little endian.
 type pulse struct {
 	request []byte
 	beats   int
 
-	done  chan struct{} // closed when what follows is set
+	done  chan struct{} // closed when reply and err are set
 	reply []byte
 	err   error
 }
 
-// pulseKey says where a pulse goes and when, by [Host.age].
+// pulseKey says where a pulse goes and when, by [Hub.age].
 type pulseKey struct {
 	to string
 	at time.Duration
@@ -46,12 +46,13 @@ var (
 	errMalformed = errors.New("a malformed message of Raft")
 )
 
-// pulseEvery is Raft's longest pause between heartbeats, and some time for the round trip.
-func pulseEvery(heartbeatTimeout time.Duration) time.Duration { return heartbeatTimeout * 22 / 100 }
+// PulseEvery returns the time between pulses: Raft's longest pause between heartbeats, and some time for
+// the round trip.
+func PulseEvery(heartbeatTimeout time.Duration) time.Duration { return heartbeatTimeout * 22 / 100 }
 
-// nextPulse says when a heartbeat leaves. One that has just missed a pulse does not wait for the next.
+// nextPulse returns when a heartbeat is sent. One that has only just missed a pulse is sent at once.
 func nextPulse(now, heartbeatTimeout time.Duration) time.Duration {
-	every := pulseEvery(heartbeatTimeout)
+	every := PulseEvery(heartbeatTimeout)
 	if now%every < heartbeatTimeout/10 {
 		return now
 	}
@@ -67,22 +68,22 @@ func parseBeat(b []byte) (first, second uint64) {
 }
 
 // beat sends a heartbeat with the next pulse, and returns the follower's term and commit index.
-func (t *raftTransport) beat(id raft.ServerID, args *raft.AppendEntriesRequest) (term, commit uint64, err error) {
-	h := t.host
+func (t *Transport) beat(id raft.ServerID, args *raft.AppendEntriesRequest) (term, commit uint64, err error) {
+	h := t.options.Hub
 	address, err := h.options.Address(string(id))
 	if err != nil {
 		return 0, 0, err
 	}
-	key := pulseKey{transport.To(string(id), address), nextPulse(h.age(), t.heartbeatTimeout)}
+	key := pulseKey{transport.To(string(id), address), nextPulse(h.age(), t.options.HeartbeatTimeout)}
 	h.mu.Lock()
 	p := h.mu.pulses[key]
 	if p == nil {
 		p = &pulse{request: append([]byte{byte(len(args.ID))}, args.ID...), done: make(chan struct{})}
 		h.mu.pulses[key] = p
-		h.done.Go(func() { h.sendPulse(key, p, max(t.heartbeatTimeout, silenceMax)) })
+		h.done.Go(func() { h.sendPulse(key, p, max(t.options.HeartbeatTimeout, silenceMax)) })
 	}
 	position := p.beats
-	p.request = appendBeat(p.request, uint64(t.number), args.Term)
+	p.request = appendBeat(p.request, uint64(t.options.Number), args.Term)
 	p.beats++
 	h.mu.Unlock()
 
@@ -100,7 +101,7 @@ func (t *raftTransport) beat(id raft.ServerID, args *raft.AppendEntriesRequest) 
 	return term, commit, nil
 }
 
-func (h *Host) sendPulse(key pulseKey, p *pulse, timeout time.Duration) {
+func (h *Hub) sendPulse(key pulseKey, p *pulse, timeout time.Duration) {
 	defer close(p.done)
 	pause(h.stopped, key.at-h.age())
 	h.mu.Lock()
@@ -108,13 +109,13 @@ func (h *Host) sendPulse(key pulseKey, p *pulse, timeout time.Duration) {
 	h.mu.Unlock()
 	ctx, cancel := context.WithTimeout(h.stopped, timeout)
 	defer cancel()
-	p.reply, p.err = h.options.Transport.Call(ctx, key.to, kindPulse, p.request)
+	p.reply, p.err = h.options.Port.Call(ctx, key.to, kindPulse, p.request)
 	if p.err == nil && len(p.reply) != p.beats*beatBytes {
 		p.err = errMalformed
 	}
 }
 
-func (h *Host) answerPulse(_ context.Context, request []byte) (reply []byte, err error) {
+func (h *Hub) answerPulse(_ context.Context, request []byte) (reply []byte, err error) {
 	leader, beats, ok := cutLeader(request)
 	if !ok || len(beats)%beatBytes != 0 {
 		return nil, errMalformed
@@ -130,7 +131,7 @@ func (h *Host) answerPulse(_ context.Context, request []byte) (reply []byte, err
 	return reply, nil
 }
 
-// cutLeader takes the sender off the front of a request.
+// cutLeader splits a request into its sender and the rest.
 func cutLeader(request []byte) (leader raft.RPCHeader, rest []byte, ok bool) {
 	if len(request) == 0 || len(request) <= int(request[0]) {
 		return leader, nil, false

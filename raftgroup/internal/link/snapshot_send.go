@@ -1,4 +1,4 @@
-package raftgroup
+package link
 
 import (
 	"io"
@@ -9,12 +9,13 @@ import (
 	"headcount/internal/failpoint"
 )
 
-// InstallSnapshot implements [raft.Transport], within [HostOptions.SnapshotRate].
+// InstallSnapshot implements [raft.Transport], within [HubOptions.SnapshotRate].
 //
-// It first asks whether the follower needs the snapshot ([probeFor]). That waits for a follower which is
-// down, where Raft would read the whole snapshot for each attempt and back off for up to ten seconds.
-// It asks again if the reply is late: a large snapshot takes longer to restore than a stream waits.
-func (t *raftTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+// It first asks whether the follower needs the snapshot ([probeFor]). The question waits for a follower
+// that is down, where Raft would read the whole snapshot for each attempt and back off for up to ten
+// seconds. It asks again if the reply to the snapshot is late, because restoring a large one takes longer
+// than a stream waits.
+func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	probe := func() (settled bool, err error) {
 		var has raft.AppendEntriesResponse
 		err = t.sendUntilAnswered(id, target, probeFor(args), &has)
@@ -24,7 +25,7 @@ func (t *raftTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddr
 	if settled, err := probe(); settled || err != nil {
 		return err
 	}
-	failpoint.Reach(failpoint.SnapshotOpened, t.name)
+	failpoint.Reach(failpoint.SnapshotOpened, t.options.Name)
 	snapshot := &outgoingSnapshot{transport: t, request: args, data: data}
 	err := t.NetworkTransport.InstallSnapshot(id, target, args, resp, snapshot)
 	if err != nil && snapshot.sent == args.Size {
@@ -37,7 +38,7 @@ func (t *raftTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddr
 
 // outgoingSnapshot is the data of a snapshot that is being sent.
 type outgoingSnapshot struct {
-	transport *raftTransport
+	transport *Transport
 	request   *raft.InstallSnapshotRequest
 	data      io.Reader
 	sent      int64
@@ -51,12 +52,12 @@ func (s *outgoingSnapshot) Read(p []byte) (int, error) {
 	if toHalf := s.request.Size/2 - s.sent; toHalf > 0 {
 		p = p[:min(int64(len(p)), toHalf)]
 	} else if toHalf == 0 {
-		failpoint.Reach(failpoint.SnapshotHalfSent, t.name)
+		failpoint.Reach(failpoint.SnapshotHalfSent, t.options.Name)
 	}
 	n, err := s.data.Read(p)
 	s.sent += int64(n)
-	if t.host != nil {
-		pause(t.stopped, t.host.sending.charge(n, time.Now()))
+	if t.options.Hub != nil {
+		pause(t.stopped, t.options.Hub.sending.charge(n, time.Now()))
 	}
 	return n, err
 }

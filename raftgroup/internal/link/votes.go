@@ -1,4 +1,4 @@
-package raftgroup
+package link
 
 import (
 	"cmp"
@@ -7,18 +7,18 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// vouchFor has Raft judge a candidate by its log, if that is ahead of this replica's.
+// vouchFor has Raft judge an unknown candidate by its log, if that log is ahead of this replica's.
 //
-// The library refuses a candidate that is no voter in the replica's own configuration (raft v1.8.0,
+// The library refuses a candidate that is not a voter in the replica's own configuration (raft v1.8.0,
 // requestVote and requestPreVote). A replica that has missed the candidate's promotion can learn of it
-// only from a leader, so the two never elect one. The library uses the header's ID for that check alone,
-// and records the vote under the header's address. So the ID becomes that of a voter which it knows.
+// only from a leader, so the two of them never elect one. The library uses the header's ID only for that
+// check, and records the vote under the header's address. So the ID is replaced by a known voter's.
 //
 // Raft's safety does not rest on the check: a server votes without consulting its configuration (Ongaro,
 // "Consensus: Bridging Theory and Practice", 2014, section 4.1). One vote per term, the comparison of
 // logs, loyalty to a live leader and the [Fence] all still apply. A removed server is not ahead of a
 // replica that has its committed removal, so it still cannot raise that replica's term.
-func (t *raftTransport) vouchFor(candidate *raft.RPCHeader, lastTerm, lastIndex uint64) {
+func (t *Transport) vouchFor(candidate *raft.RPCHeader, lastTerm, lastIndex uint64) {
 	voters := t.voters()
 	if len(voters) == 0 || slices.Contains(voters, raft.ServerID(candidate.ID)) {
 		return
@@ -28,8 +28,8 @@ func (t *raftTransport) vouchFor(candidate *raft.RPCHeader, lastTerm, lastIndex 
 	}
 }
 
-// voters returns those of the latest configuration.
-func (t *raftTransport) voters() (ids []raft.ServerID) {
+// voters returns the voters of the latest configuration.
+func (t *Transport) voters() (ids []raft.ServerID) {
 	for _, s := range t.raft.Load().GetConfiguration().Configuration().Servers {
 		if s.Suffrage == raft.Voter {
 			ids = append(ids, s.ID)
@@ -38,14 +38,14 @@ func (t *raftTransport) voters() (ids []raft.ServerID) {
 	return ids
 }
 
-// lastEntry returns where the log ends, or else the snapshot. It may fail while they change.
-func (t *raftTransport) lastEntry() (term, index uint64, ok bool) {
+// lastEntry returns the last entry of the log, or else of the snapshot. It may fail while they change.
+func (t *Transport) lastEntry() (term, index uint64, ok bool) {
 	index = t.raft.Load().LastIndex()
 	var entry raft.Log
-	if t.store.GetLog(index, &entry) == nil {
+	if t.options.Log.GetLog(index, &entry) == nil {
 		return entry.Term, index, true
 	}
-	snapshots, err := t.snapshots.List() // newest first
+	snapshots, err := t.options.Snapshots.List() // newest first
 	if err != nil || len(snapshots) == 0 {
 		return 0, 0, false
 	}
@@ -53,11 +53,11 @@ func (t *raftTransport) lastEntry() (term, index uint64, ok bool) {
 }
 
 // RequestVote implements [raft.Transport].
-func (t *raftTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	return redial(func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
 }
 
 // RequestPreVote implements [raft.WithPreVote].
-func (t *raftTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	return redial(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
 }

@@ -1,4 +1,4 @@
-package raftgroup
+package link
 
 import (
 	"context"
@@ -8,23 +8,27 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// quietMax bounds how long a request is held, and so a goroutine of a leadership that is over.
+// quietMax bounds how long a request is held, and so how long a goroutine outlives its leadership.
 const quietMax = 10 * time.Second
 
-// quiescence holds back the empty AppendEntries that Raft sends every [commitTimeout], once a
+// quiescence holds back the empty AppendEntries that Raft sends after every commit timeout, once a
 // follower knows that the whole log is committed. Raft waits for the reply, so its timer rests too.
 //
-// The request is sent after all when a heartbeat fails or finds the follower at another commit
-// index: it has started again. When the log grows, the request gets the reply that the last one got,
-// so that the new entry need not wait for a round trip. Any reply renews the leader's lease, so
-// this is done only for a follower that has answered within the last pulse. The zero value is ready.
+// A held request is sent after all if a heartbeat fails, or finds the follower at another commit index,
+// which means that it has restarted.
+//
+// If the log grows, the held request is answered here as the last one was, so that the new entry need not
+// wait for a round trip. Any reply renews the leader's lease, so this is done only for a follower that
+// has answered within the last pulse.
+//
+// The zero value is ready.
 type quiescence struct {
 	mu        sync.Mutex
 	last      uint64 // index of the last entry that was given to the log
 	followers map[raft.ServerID]*quietFollower
 }
 
-// quietFollower has confirmed, in a term, that the log is committed up to its end.
+// quietFollower is a follower that has confirmed, in a term, that the whole log is committed.
 type quietFollower struct {
 	term  uint64
 	heard time.Time
@@ -68,7 +72,8 @@ func (q *quiescence) hold(stopped context.Context, id raft.ServerID, a *raft.App
 	return !q.isIdle(a) && time.Since(f.heard) < heardWithin
 }
 
-// heard notes the commit index in a follower's reply to a heartbeat; 0: it failed.
+// heard notes the commit index in a follower's reply to a heartbeat. 0 stands for a failed heartbeat,
+// and ends the follower's quiescence.
 func (q *quiescence) heard(id raft.ServerID, commit uint64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

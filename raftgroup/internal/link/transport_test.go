@@ -1,50 +1,18 @@
-package raftgroup
+package link
 
 import (
-	"bytes"
 	"context"
-	"errors"
-	"log/slog"
 	"net"
-	"strings"
-	"sync"
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"headcount/raftgroup/internal/logstore"
+	"headcount/raftgroup/internal/rafttest"
 )
 
-// newStandaloneTransport returns a transport without a Raft. It finds all others at peer.
-func newStandaloneTransport(t *testing.T, node string, store *logstore.Store, peer net.Addr) *raftTransport {
-	t.Helper()
-	return newStandaloneTransportAt(t, t.Context(), listen(t), node, store, peer)
-}
-
-func newStandaloneTransportAt(t *testing.T, stopped context.Context, ln net.Listener, node string, store *logstore.Store, peer net.Addr) *raftTransport {
-	t.Helper()
-	port := newTestTransport(node, ln)
-	streams, err := port.Group(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	port.Serve()
-	transport := newTransport(stopped, streams, func(string) (string, error) { return peer.String(), nil }, store, hclog.NewNullLogger())
-	t.Cleanup(func() { _ = transport.Close(); _ = port.Close() })
-	return transport
-}
-
-func openTestStore(t *testing.T, journal *logstore.Journal) *logstore.Store {
-	t.Helper()
-	s, err := logstore.Open(logstore.Options{Dir: t.TempDir(), Kind: logstore.WAL, Journal: journal, Logger: hclog.NewNullLogger(), Fatal: func(err error) { panic(err) }})
-	must(t, err)
-	t.Cleanup(func() { must(t, s.Close()) })
-	return s
-}
-
-func replicate(leader *raftTransport) error {
+func replicate(leader *Transport) error {
 	entries := []*raft.Log{{Index: 1, Term: 3, Data: []byte("x")}}
 	return leader.AppendEntries("n2", "", &raft.AppendEntriesRequest{Term: 3, Entries: entries}, new(raft.AppendEntriesResponse))
 }
@@ -52,10 +20,9 @@ func replicate(leader *raftTransport) error {
 func TestReplicationWaitsForFollowerThatIsDown(t *testing.T) {
 	stopped, stop := context.WithCancel(t.Context())
 	defer stop()
-	away := listen(t)
+	away := rafttest.Listen(t)
 	_ = away.Close()
-	store := openTestStore(t, nil)
-	leader := newStandaloneTransportAt(t, stopped, listen(t), "n1", store, away.Addr())
+	leader := standalone(t, stopped, rafttest.Listen(t), "n1", away.Addr())
 	if err := leader.AppendEntries("n2", "", &raft.AppendEntriesRequest{Term: 3}, new(raft.AppendEntriesResponse)); err == nil {
 		t.Error("a heartbeat reached nobody, and did not fail")
 	}
@@ -71,7 +38,7 @@ func TestReplicationWaitsForFollowerThatIsDown(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	follower := newStandaloneTransportAt(t, t.Context(), back, "n2", store, nil)
+	follower := standalone(t, t.Context(), back, "n2", nil)
 	rpc := <-follower.NetworkTransport.Consumer()
 	if got := rpc.Command.(*raft.AppendEntriesRequest); len(got.Entries) != 1 || string(got.Entries[0].Data) != "x" {
 		t.Errorf("the follower got %+v", got)
@@ -83,11 +50,11 @@ func TestReplicationWaitsForFollowerThatIsDown(t *testing.T) {
 }
 
 func TestADeposedLeaderStopsRepeatingItsRequests(t *testing.T) {
-	g := startSeeded(t, "n1")
+	g := startReplicas(t, "n1")
 	leader := g.all[0]
-	outdated := &raft.AppendEntriesRequest{Term: leader.Term() - 1, PrevLogEntry: 1}
-	if within(t, replicateTimeout/4, "giving up", func() error {
-		return leader.Group.transport.sendUntilAnswered("n2", "n2", outdated, new(raft.AppendEntriesResponse))
+	outdated := &raft.AppendEntriesRequest{Term: leader.CurrentTerm() - 1, PrevLogEntry: 1}
+	if rafttest.Within(t, replicateTimeout/4, "giving up", func() error {
+		return leader.transport.sendUntilAnswered("n2", "n2", outdated, new(raft.AppendEntriesResponse))
 	}) == nil {
 		t.Error("replicated to nobody")
 	}
@@ -96,10 +63,9 @@ func TestADeposedLeaderStopsRepeatingItsRequests(t *testing.T) {
 // A follower may be paused: its port takes requests, and nothing answers them.
 func TestStopDoesNotWaitForASilentFollower(t *testing.T) {
 	stopped, stop := context.WithCancel(t.Context())
-	store := openTestStore(t, nil)
-	ln := listen(t)
-	follower := newStandaloneTransportAt(t, t.Context(), ln, "n2", store, nil)
-	leader := newStandaloneTransportAt(t, stopped, listen(t), "n1", store, ln.Addr())
+	ln := rafttest.Listen(t)
+	follower := standalone(t, t.Context(), ln, "n2", nil)
+	leader := standalone(t, stopped, rafttest.Listen(t), "n1", ln.Addr())
 	replicated := make(chan error, 1)
 	go func() { replicated <- replicate(leader) }()
 	<-follower.NetworkTransport.Consumer() // never answered
@@ -117,9 +83,8 @@ func TestStopDoesNotWaitForASilentFollower(t *testing.T) {
 // A host may be gone without a word: connecting to it takes as long as it may.
 func TestStopDoesNotWaitForAConnection(t *testing.T) {
 	stopped, stop := context.WithCancel(t.Context())
-	store := openTestStore(t, nil)
-	ln := listen(t)
-	candidate := newStandaloneTransportAt(t, stopped, listen(t), "n1", store, ln.Addr())
+	ln := rafttest.Listen(t)
+	candidate := standalone(t, stopped, rafttest.Listen(t), "n1", ln.Addr())
 	asked := make(chan error, 1)
 	go func() {
 		asked <- candidate.RequestVote("n2", "", new(raft.RequestVoteRequest), new(raft.RequestVoteResponse))
@@ -142,13 +107,18 @@ func TestStopDoesNotWaitForAConnection(t *testing.T) {
 
 func TestFollowersHearOnlyOfWhatIsDurableAndTheyHave(t *testing.T) {
 	release := make(chan struct{})
-	journal, err := logstore.OpenJournal(t.TempDir(), func(int) bool { <-release; return false }) // it is asked before the sync
+	o := logOptions(t.TempDir())
+	var err error
+	o.Journal, err = logstore.OpenJournal(o.Dir, func(int) bool { <-release; return false }) // it is asked before the sync
 	must(t, err)
-	store := openTestStore(t, journal)
+	store, err := logstore.Open(o)
+	must(t, err)
+	defer store.Close()
 	store.StoreBehind([]*raft.Log{{Index: 5}})
-	ln := listen(t)
-	follower := newStandaloneTransportAt(t, t.Context(), ln, "n2", store, nil)
-	leader := newStandaloneTransport(t, "n1", store, ln.Addr())
+	ln := rafttest.Listen(t)
+	follower := standalone(t, t.Context(), ln, "n2", nil)
+	leader := standalone(t, t.Context(), rafttest.Listen(t), "n1", ln.Addr())
+	leader.options.Log = store
 	heard := make(chan uint64, 1)
 	go func() {
 		for {
@@ -184,37 +154,4 @@ func TestFollowersHearOnlyOfWhatIsDurableAndTheyHave(t *testing.T) {
 			t.Errorf("%d: a follower heard that entries up to %d are committed, want %d", i, index, c.want)
 		}
 	}
-}
-
-// What followers are told passes through AppendEntries, which a pipeline would go around.
-func TestRaftUsesNoPipeline(t *testing.T) {
-	var log syncBuffer
-	g := startReplicasLogging(t, 3, slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})))
-	for range 10 {
-		g.all[0].mustApply(t, "x")
-	}
-	g.awaitSame(0)
-	if text := log.String(); !strings.Contains(text, "entering leader state") || strings.Contains(text, "pipelin") {
-		t.Errorf("Raft's log tells of a pipeline, or of no leader:\n%s", text)
-	}
-	if _, err := g.all[0].Group.transport.AppendEntriesPipeline("n2", ""); !errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
-		t.Errorf("a pipeline: %v", err)
-	}
-}
-
-type syncBuffer struct {
-	mu sync.Mutex
-	bytes.Buffer
-}
-
-func (b *syncBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.Buffer.Write(p)
-}
-
-func (b *syncBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.Buffer.String()
 }

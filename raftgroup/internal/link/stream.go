@@ -1,4 +1,4 @@
-package raftgroup
+package link
 
 import (
 	"cmp"
@@ -17,19 +17,19 @@ import (
 
 const (
 	// stallMax bounds how long a peer may pause within a request or a snapshot. The [throttle] pauses a
-	// sender for two seconds at most: at the lowest rate, with 64 snapshots on their way.
+	// sender for at most two seconds, which takes the lowest rate and 64 snapshots at once.
 	stallMax = 5 * time.Second
 
 	// idleMax bounds how long a stream waits for the next request. Its other end then has to [redial].
 	idleMax = 10 * time.Minute
 )
 
-// streamLayer makes streams that notice a cut in the network. When the group stops it ends them, and
-// attempts to open one: Raft would wait for them first, for rpcTimeout where a peer is silent.
+// streamLayer makes streams that notice a cut in the network. When the group stops, it ends all streams
+// and all attempts to open one. Raft would wait for them, for rpcTimeout if a peer is silent.
 //
-// During a cut TCP waits twice as long after each attempt to send, and goes on waiting when the
-// network is back. So a stream ends after silenceMax without an acknowledgement, and so does an
-// attempt to connect; the next attempt then finds the network back.
+// During a cut, TCP doubles its wait after each retransmission, and may still be waiting long after the
+// network is back. So a stream ends after silenceMax without an acknowledgement, and so does an attempt
+// to connect. The next attempt then finds the network back.
 type streamLayer struct {
 	*transport.StreamLayer
 	stopped context.Context
@@ -41,7 +41,7 @@ func (l streamLayer) Dial(address raft.ServerAddress, timeout time.Duration) (ne
 	if err != nil {
 		return nil, err
 	}
-	if tcp, ok := socketOf(conn).(*net.TCPConn); ok { // probes, for when a reply is awaited and nothing is on its way there
+	if tcp, ok := socketOf(conn).(*net.TCPConn); ok { // probes notice a cut while a reply is awaited and nothing is sent
 		_ = tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: silenceMax, Interval: silenceMax})
 	}
 	setSilenceMax(conn, silenceMax)
@@ -52,7 +52,7 @@ func (l streamLayer) untilStopped(conn net.Conn) stream {
 	return stream{conn, context.AfterFunc(l.stopped, func() { _ = conn.Close() })}
 }
 
-// socketOf returns what is below TLS.
+// socketOf returns the connection below TLS, if there is TLS.
 func socketOf(conn net.Conn) net.Conn {
 	if secured, ok := conn.(interface{ NetConn() net.Conn }); ok {
 		return secured.NetConn()
@@ -70,7 +70,7 @@ var errDeadStream = errors.New("the stream has ended")
 func (s stream) Read(p []byte) (int, error)  { return markDead(s.Conn.Read(p)) }
 func (s stream) Write(p []byte) (int, error) { return markDead(s.Conn.Write(p)) }
 
-// markDead tells the errors of a stream from a peer's being late, for [redial].
+// markDead marks every error but a timeout as the end of the stream, for [redial].
 func markDead(n int, err error) (int, error) {
 	if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 		err = fmt.Errorf("%w: %w", errDeadStream, err)
@@ -83,10 +83,10 @@ func (s stream) Close() error {
 	return s.Conn.Close()
 }
 
-// ReadFrom implements [io.ReaderFrom]. Raft sends only snapshots by it, under one deadline of eleven
-// hours per GiB. Here each write gets stallMax, and so does the reply.
+// ReadFrom implements [io.ReaderFrom]. Raft uses it only to send snapshots, under a single deadline of
+// eleven hours per GiB. Here each write gets stallMax, and so does the reply.
 func (s stream) ReadFrom(snapshot io.Reader) (int64, error) {
-	setSilenceMax(s.Conn, 0) // a follower whose disk is slow may take nothing for longer than that
+	setSilenceMax(s.Conn, 0) // a follower whose disk is slow may read nothing for longer than silenceMax
 	n, err := io.Copy(deadlineWriter{s.Conn}, snapshot)
 	return n, cmp.Or(err, s.SetReadDeadline(time.Now().Add(stallMax)))
 }
@@ -108,9 +108,9 @@ func (l streamLayer) Accept() (net.Conn, error) {
 	return &acceptedStream{stream: l.untilStopped(conn)}, nil
 }
 
-// acceptedStream is the end of a stream that answers. Raft sets no deadline there, and reads a snapshot
-// in its main loop, which meanwhile does not vote (raft v1.8.0, installSnapshot). Ending a stream is
-// always safe: to Raft it is a lost message. Reads and writes take turns, as there is no pipeline.
+// acceptedStream is the answering end of a stream. Raft sets no deadline there, and it reads a snapshot
+// in its main loop, which meanwhile cannot vote (raft v1.8.0, installSnapshot). Ending a stream is always
+// safe, because to Raft it is a lost message. Reads and writes alternate, as there is no pipeline.
 type acceptedStream struct {
 	stream
 	inRequest bool // something was read since the last reply
@@ -139,8 +139,8 @@ func (s *acceptedStream) Write(p []byte) (int, error) {
 }
 
 // redial makes a call, and repeats it while it fails on a dead stream. Raft notices that a pooled stream
-// has ended only when it uses it, and each would cost a candidate an election timeout. All requests of
-// Raft may be delivered twice.
+// has ended only when it uses it, and each such stream would cost a candidate an election timeout. Every
+// request of Raft may safely be delivered twice.
 func redial(call func() error) error {
 	err := call()
 	for i := 0; i < pooledStreams && isDeadStream(err); i++ {

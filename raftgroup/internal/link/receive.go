@@ -1,4 +1,4 @@
-package raftgroup
+package link
 
 import (
 	"cmp"
@@ -7,29 +7,28 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
-
-	"headcount/raftgroup/internal/logstore"
 )
 
 // Consumer implements [raft.Transport].
-func (t *raftTransport) Consumer() <-chan raft.RPC { return t.requests }
+func (t *Transport) Consumer() <-chan raft.RPC { return t.requests }
 
-// admit says why Raft must not get a request.
-func (t *raftTransport) admit(command any) error {
-	return cmp.Or(t.fence.check(command), verifyRequest(command))
+// admit returns an error for a request that Raft must not get.
+func (t *Transport) admit(command any) error {
+	return cmp.Or(t.options.Fence.check(command), t.verify(command))
 }
 
-// forward takes heartbeats and the requests of all streams until stopped ends. Those that wait for
-// their sender get a goroutine: at most one for each stream.
-func (t *raftTransport) forward(stopped context.Context) {
+// Serve passes heartbeats and the requests of all streams to Raft, until the transport stops. A request
+// that has to wait for its sender gets a goroutine, so there is at most one for each stream.
+func (t *Transport) Serve() {
 	var waiting sync.WaitGroup
 	defer waiting.Wait()
+	defer t.options.Hub.leave(t)
 	for {
 		var rpc raft.RPC
 		select {
 		case rpc = <-t.NetworkTransport.Consumer():
 		case rpc = <-t.heartbeats:
-		case <-stopped.Done():
+		case <-t.stopped.Done():
 			return
 		}
 		switch request := rpc.Command.(type) {
@@ -45,14 +44,14 @@ func (t *raftTransport) forward(stopped context.Context) {
 				continue
 			}
 		}
-		if err := t.deliver(stopped, rpc); err != nil {
+		if err := t.deliver(t.stopped, rpc); err != nil {
 			rpc.Respond(nil, err)
 		}
 	}
 }
 
 // deliver hands a request to Raft's main loop, which answers it unless there is an error.
-func (t *raftTransport) deliver(ctx context.Context, rpc raft.RPC) error {
+func (t *Transport) deliver(ctx context.Context, rpc raft.RPC) error {
 	if err := t.admit(rpc.Command); err != nil {
 		return err
 	}
@@ -63,8 +62,8 @@ func (t *raftTransport) deliver(ctx context.Context, rpc raft.RPC) error {
 	return t.handOver(ctx, rpc)
 }
 
-// handOver fits a request to the replica's state, and waits until Raft takes it. The caller holds turn.
-func (t *raftTransport) handOver(ctx context.Context, rpc raft.RPC) error {
+// handOver adapts a request to the replica's state, and waits until Raft takes it. The caller holds turn.
+func (t *Transport) handOver(ctx context.Context, rpc raft.RPC) error {
 	switch request := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
 		if !isHeartbeat(request) {
@@ -101,14 +100,14 @@ func ask[R any](ctx context.Context, by func(context.Context, raft.RPC) error, r
 	}
 }
 
-// verifyRequest checks the entries that a leader sends.
-func verifyRequest(command any) error {
+// verify checks the entries that a leader sends.
+func (t *Transport) verify(command any) error {
 	request, ok := command.(*raft.AppendEntriesRequest)
 	if !ok {
 		return nil
 	}
 	for _, l := range request.Entries {
-		if err := logstore.Verify(l); err != nil {
+		if err := t.options.Verify(l); err != nil {
 			return fmt.Errorf("on its way here it was damaged: %w", err)
 		}
 	}

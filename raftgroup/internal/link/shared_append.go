@@ -1,4 +1,4 @@
-package raftgroup
+package link
 
 import (
 	"cmp"
@@ -10,35 +10,39 @@ import (
 	"headcount/transport"
 )
 
-// On a node with many groups, small AppendEntries go over the connection of the pulses, where those of several
-// groups share a system call, and arrive together for the [logstore.Journal].
+// On a node with many groups, small AppendEntries use the same connection as the pulses. There the requests
+// of several groups share a system call, and arrive together, so that they can share a sync too.
 //
 //	request   the leader's ID as in a [pulse]; group, term, previous index and term, commit index;
 //	          for each entry its index, term, type, extensions and data
 //	reply     term, last index, success, whether to retry at once
 const kindAppend = transport.KindRaft + 1
 
-// send sends a request that is no heartbeat, once.
-func (t *raftTransport) send(id raft.ServerID, target raft.ServerAddress, a *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	size := entryOverheadBytes
+// overheadBytes is an estimate of what a request, and each of its entries, takes beyond the data.
+const overheadBytes = 128
+
+// send makes one attempt to send a request that is not a heartbeat.
+func (t *Transport) send(id raft.ServerID, target raft.ServerAddress, a *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	size := overheadBytes
 	for _, l := range a.Entries {
-		size += entryOverheadBytes + len(l.Data)
+		size += overheadBytes + len(l.Data)
 	}
-	if !t.host.pools(size) {
+	hub := t.options.Hub
+	if !hub.pools(size) {
 		return redial(func() error { return t.NetworkTransport.AppendEntries(id, target, a, resp) })
 	}
-	address, err := t.host.options.Address(string(id))
+	address, err := hub.options.Address(string(id))
 	if err != nil {
 		return err
 	}
 	request := append(append(make([]byte, 0, size), byte(len(a.ID))), a.ID...)
-	request = fields.Append(request, uint64(t.number), a.Term, a.PrevLogEntry, a.PrevLogTerm, a.LeaderCommitIndex)
+	request = fields.Append(request, uint64(t.options.Number), a.Term, a.PrevLogEntry, a.PrevLogTerm, a.LeaderCommitIndex)
 	for _, l := range a.Entries {
 		request = fields.AppendText(fields.AppendText(fields.Append(request, l.Index, l.Term, uint64(l.Type)), l.Extensions), l.Data)
 	}
 	ctx, cancel := context.WithTimeout(t.stopped, rpcTimeout)
 	defer cancel()
-	reply, err := t.host.options.Transport.Call(ctx, transport.To(string(id), address), kindAppend, request)
+	reply, err := hub.options.Port.Call(ctx, transport.To(string(id), address), kindAppend, request)
 	f := fields.Reader{Rest: reply}
 	*resp = raft.AppendEntriesResponse{Term: f.Number(), LastLog: f.Number(), Success: f.Number() == 1, NoRetryBackoff: f.Number() == 1}
 	if f.Damaged {
@@ -47,8 +51,8 @@ func (t *raftTransport) send(id raft.ServerID, target raft.ServerAddress, a *raf
 	return nil
 }
 
-func (h *Host) answerAppend(ctx context.Context, request []byte) ([]byte, error) {
-	leader, rest, _ := cutLeader(request) // without one, nothing is left
+func (h *Hub) answerAppend(ctx context.Context, request []byte) ([]byte, error) {
+	leader, rest, _ := cutLeader(request) // if that fails, rest is empty and f finds it damaged
 	f := fields.Reader{Rest: rest}
 	t := h.group(uint32(f.Number()))
 	a := &raft.AppendEntriesRequest{RPCHeader: leader, Term: f.Number(), PrevLogEntry: f.Number(), PrevLogTerm: f.Number(), LeaderCommitIndex: f.Number()}

@@ -1,10 +1,14 @@
-package raftgroup
+package link
 
 import (
 	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
+
+// commitCheckEvery is how often awaitRemoval reads the commit index. Raft announces no change of it.
+const commitCheckEvery = 20 * time.Millisecond
 
 // awaitRemoval holds back a request that takes its receiver's vote away, until the others have committed that.
 //
@@ -14,13 +18,13 @@ import (
 //
 // Holding a request back is a delay of the network, and so is safe. The commit does not wait for it: an uncommitted
 // configuration of the leader's own term is its latest, in which the receiver does not count.
-func (t *raftTransport) awaitRemoval(id raft.ServerID, a *raft.AppendEntriesRequest) error {
+func (t *Transport) awaitRemoval(id raft.ServerID, a *raft.AppendEntriesRequest) error {
 	for _, entry := range a.Entries {
 		if entry.Type != raft.LogConfiguration || entry.Term != a.Term || hasVote(raft.DecodeConfiguration(entry.Data), id) {
 			continue
 		}
 		for t.raft.Load().CommitIndex() < entry.Index {
-			if pause(t.stopped, commitTimeout); t.stopped.Err() != nil || !t.leads(a.Term) {
+			if pause(t.stopped, commitCheckEvery); t.stopped.Err() != nil || !t.leads(a.Term) {
 				return raft.ErrLeadershipLost
 			}
 		}

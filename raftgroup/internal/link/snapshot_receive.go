@@ -1,4 +1,4 @@
-package raftgroup
+package link
 
 import (
 	"context"
@@ -8,26 +8,39 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Installing returns the index of the snapshot that this replica is receiving from a leader or
-// restoring, or 0.
-func (g *Group) Installing() (index uint64) { return g.transport.installing.Load() }
+// Installing returns the index of the snapshot that is being received or restored, or 0.
+func (t *Transport) Installing() (index uint64) { return t.installing.Load() }
+
+// UnlessInstalling calls take and returns true, unless a snapshot is being installed. No installation
+// begins before take has returned.
+//
+// A replica must not take a snapshot during one: Raft treats whichever ends last as the newest
+// (raft v1.8.0, takeSnapshot).
+func (t *Transport) UnlessInstalling(take func()) bool {
+	if !t.snapshotting.tryLock() {
+		return false
+	}
+	defer t.snapshotting.unlock()
+	take()
+	return true
+}
 
 // receiveSnapshot answers a leader that sends a snapshot.
-func (t *raftTransport) receiveSnapshot(rpc raft.RPC, request *raft.InstallSnapshotRequest) {
+func (t *Transport) receiveSnapshot(rpc raft.RPC, request *raft.InstallSnapshotRequest) {
 	response, err := t.install(request, rpc.Reader)
 	if t.stopped.Err() != nil {
 		return // the stream ends, and Raft may still be reading it
 	}
-	_, _ = io.Copy(io.Discard, rpc.Reader) // what is left would be taken for requests; an error ends the stream
+	_, _ = io.Copy(io.Discard, rpc.Reader) // or the rest would be read as requests; an error ends the stream
 	rpc.Respond(response, err)
 }
 
-// install has Raft install a snapshot, unless this replica has its last entry already.
+// install has Raft install a snapshot, unless this replica already has the snapshot's last entry.
 //
-// Raft installs any snapshot, however late or often it comes (raft v1.8.0, installSnapshot). That takes
-// the machine back, and deletes later entries which the leader counts as confirmed. A replica that has
-// the last entry has all before it (Log Matching), which is all that success tells the leader.
-func (t *raftTransport) install(request *raft.InstallSnapshotRequest, data io.Reader) (*raft.InstallSnapshotResponse, error) {
+// Raft installs every snapshot, however late or often it comes (raft v1.8.0, installSnapshot). That rolls
+// the machine back, and deletes later entries that the leader counts as confirmed. A replica that has the
+// last entry has all before it (Log Matching), and success tells the leader no more than that.
+func (t *Transport) install(request *raft.InstallSnapshotRequest, data io.Reader) (*raft.InstallSnapshotResponse, error) {
 	if err := t.admit(request); err != nil {
 		return nil, err
 	}
