@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"headcount/access"
+	"headcount/internal/corpus"
 )
 
 // readBulk reads a body that arrives in pieces of the given size, through the
@@ -58,6 +59,7 @@ func FuzzLines(f *testing.F) {
 	} {
 		f.Add([]byte(seed))
 	}
+	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, body []byte) {
 		if len(body) > fuzzBytesMax {
 			t.Skip()
@@ -92,6 +94,7 @@ func FuzzArray(f *testing.F) {
 	} {
 		f.Add([]byte(seed))
 	}
+	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, body []byte) {
 		if len(body) > fuzzBytesMax || !bytes.HasPrefix(bytes.TrimLeft(body, " \t\r\n"), []byte("[")) {
 			t.Skip()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headcount/access"
+	"headcount/internal/corpus"
 	"headcount/internal/instant"
 )
 
@@ -24,6 +25,7 @@ func FuzzInstant(f *testing.F) {
 	} {
 		f.Add(seed)
 	}
+	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, raw string) {
 		down, reason := queryInstant("at", []byte(raw), roundDown)
 		up, upReason := queryInstant("at", []byte(raw), roundUp)
@@ -68,6 +70,7 @@ func FuzzQuery(f *testing.F) {
 		f.Add(seed)
 	}
 	server := newTown().server()
+	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, query string) {
 		for i := range server.routes.served {
 			route := &server.routes.served[i]
@@ -108,6 +111,7 @@ func FuzzTitles(f *testing.F) {
 	f.Add("a", "b", "c")
 	f.Add("New York", "a,b", "1+1=2&c")
 	f.Add("100%", "é", "%2C")
+	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, first, second, third string) {
 		titles := []string{first, second, third}
 		slices.Sort(titles)

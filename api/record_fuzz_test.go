@@ -10,6 +10,8 @@ import (
 	"testing"
 	"unicode"
 	"unicode/utf8"
+
+	"headcount/internal/corpus"
 )
 
 // malformed are the reasons that are never given for valid JSON.
@@ -35,6 +37,7 @@ func FuzzRecord(f *testing.F) {
 	} {
 		f.Add([]byte(good))
 	}
+	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var want map[string]any
 		decoder := json.NewDecoder(bytes.NewReader(data))
@@ -61,7 +64,7 @@ func FuzzRecord(f *testing.F) {
 }
 
 func FuzzName(f *testing.F) {
-	for _, name := range []string{"", "u1", "é\u0085", "\x7f", "\xff", "a\x00", strings.Repeat("é", 65)} {
+	for _, name := range []string{"", "u1", "é", "é\u0085", "\x7f", "\xff", "a\x00", strings.Repeat("é", 65)} {
 		f.Add([]byte(name))
 	}
 	f.Fuzz(func(t *testing.T, name []byte) {

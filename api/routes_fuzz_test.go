@@ -3,6 +3,8 @@ package api
 import (
 	"net/url"
 	"testing"
+
+	"headcount/internal/corpus"
 )
 
 func FuzzUnescapePath(f *testing.F) {
@@ -49,6 +51,7 @@ func FuzzTarget(f *testing.F) {
 		f.Add("GET", seed)
 	}
 	routes := newRouteTable()
+	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, method, uri string) {
 		got := routes.find([]byte(method), []byte(uri))
 		if got.route == nil || got.route == routes.malformed {

@@ -167,6 +167,7 @@ func FuzzDecodeCommand(f *testing.F) {
 	f.Add(Command{MarkLeaving: "n1"}.Encode())
 	f.Add(Command{AddNode: &Node{ID: "n4"}}.Encode())
 	f.Add([]byte(`{"version":2}`))
+	f.Add([]byte(`{"version":`))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		c, err := decodeCommand(data)
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headcount/config"
+	"headcount/internal/corpus"
 )
 
 func schedule(t testing.TB, expr, timeZone string) config.Schedule {
@@ -201,6 +202,7 @@ func FuzzSchedule(f *testing.F) {
 		f.Add(expr, "Europe/Berlin", int64(1_774_746_000), uint8(100))
 		f.Add(expr, "Antarctica/Troll", int64(1_792_890_000), uint8(200))
 	}
+	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, expr, timeZone string, unix int64, part uint8) {
 		s, err := config.ParseSchedule(expr, timeZone)
 		if err != nil {

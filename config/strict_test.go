@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"headcount/config"
+	"headcount/internal/corpus"
 )
 
 // Each case is a file of one node in lines 1 to 5, and what follows from line 6
@@ -254,6 +255,7 @@ func FuzzParse(f *testing.F) {
 	} {
 		f.Add(seed)
 	}
+	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, text string) {
 		for _, p := range problems(t, text) {
 			if p.File != "cluster.yml" || p.Line < 1 || p.Line > strings.Count(text, "\n")+strings.Count(text, "\r")+2 ||

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"headcount/fsm"
+	"headcount/internal/corpus"
 )
 
 // What a peer sends is refused, or it is a batch that can be applied, logged and
@@ -26,6 +27,7 @@ func FuzzCheckBatch(f *testing.F) {
 	}
 	f.Add(fsm.AppendBatch(nil, fsm.Batch{Origin: "node-1", Count: 2, Records: encodeRecords([]fsm.Record{erase("a")})}))
 	f.Add([]byte{})
+	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		given := slices.Clone(data)
 		b, err := fsm.CheckBatch(data)
@@ -59,6 +61,7 @@ func FuzzNextRecord(f *testing.F) {
 	f.Add(encodeRecords([]fsm.Record{put("ann", "RU", 1<<62), put("ann", "RU", 0)}))
 	f.Add(encodeRecords([]fsm.Record{suppress("ann", noon), empty("RU"), replace("RU", "sports", 1<<40)}))
 	f.Add([]byte{1, 0x80, 0, 1, 'a', 1, 'b'}) // a zero of two bytes
+	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for len(data) > 0 {
 			r, rest, err := fsm.NextRecord(data)
@@ -92,6 +95,7 @@ func FuzzRestore(f *testing.F) {
 		f.Add(data[:len(data)/2])
 	}
 	f.Add([]byte("E\xff\xff\xff\x03"))
+	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		sealed := splitFrames(data)
 		seal(sealed)
@@ -135,6 +139,7 @@ func FuzzOperations(f *testing.F) {
 		}
 		f.Add(data)
 	}
+	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		const bytesMax = 2_000 // a few hundred steps
 		draw := &byteDraws{data[:min(len(data), bytesMax)]}

@@ -2,6 +2,9 @@
 # Runs every fuzz target of the module, one after the other.
 #
 #   scripts/fuzz.sh [TIME]      TIME per target, Go syntax; 30s by default
+#
+# Inputs that reach new code stay in Go's cache; internal/corpus says how to keep them in the repository.
+# Only an input that fails is written to the tree.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -10,7 +13,10 @@ targets=0
 for package in $(go list ./...); do
   for target in $(go test -list '^Fuzz' "$package" | grep '^Fuzz' || true); do
     echo "fuzz: $package $target for $time_each"
-    go test -run '^$' -fuzz "^$target\$" -fuzztime "$time_each" "$package"
+    if ! go test -run '^$' -fuzz "^$target\$" -fuzztime "$time_each" "$package"; then
+      echo "fuzz: commit the failing input in testdata/fuzz/$target with its fix, under a name that says what it is" >&2
+      exit 1
+    fi
     targets=$((targets + 1))
   done
 done

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"headcount/internal/corpus"
 )
 
 const kindEcho Kind = 1
@@ -352,6 +354,7 @@ func FuzzReadHeader(f *testing.F) {
 	f.Add(header{carries: carriesRaft, group: 7, instance: Instance{9}, cluster: "test", node: "n1"}.append(nil))
 	f.Add(header{carries: carriesTunnel, cluster: "test", node: "n1", target: "n2", targetAddress: "n2:8001"}.append(nil))
 	f.Add([]byte("GET / HTTP/1.1"))
+	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		h, err := readHeader(bytes.NewReader(data))
 		if err != nil {
@@ -369,6 +372,7 @@ func FuzzReadFrame(f *testing.F) {
 		binary.LittleEndian.PutUint32(head[9:], uint32(size))
 		f.Add(fmt.Appendf(head[:], "%0*d", size, 0))
 	}
+	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		_, _, payload, err := readFrame(bytes.NewReader(data))
 		if err == nil && !bytes.HasPrefix(data[frameHeaderBytes:], payload) {

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/valyala/fasthttp"
+
+	"headcount/internal/corpus"
 )
 
 // FuzzPlainRequest compares what is taken for a plain request with fasthttp's reading of the same
@@ -16,6 +18,7 @@ func FuzzPlainRequest(f *testing.F) {
 	f.Add([]byte("POST /users HTTP/1.1\r\nhost: h\r\nconnection: Keep-Alive\r\ncontent-length: 2\r\n\r\n{}"))
 	f.Add([]byte("POST /users HTTP/1.1\r\nHost: h\r\nContent-Length: 2\r\nX-A: \r\n\r\n{}"))
 	f.Add([]byte("GET /segments/count HTTP/1.1\r\nHost: h\r\nAuthorization: Bearer x\r\nAccept: */*\r\n\r\n"))
+	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		before := bytes.Clone(data)
 		got, ok := parse(data)
