@@ -57,7 +57,7 @@ func countCommand() *cobra.Command {
 			}
 			return aligned(rows), err
 		})
-	c.Flags().BoolVar(&local, "local", false, "from the memory of the node asked: usually a tenth of a second behind; without a majority, the last counts that it knows")
+	c.Flags().BoolVar(&local, "local", false, "answer from the node's own memory: works without a majority, but the counts may be stale")
 	return c
 }
 
@@ -156,7 +156,7 @@ func emptyCommand() *cobra.Command {
 }
 
 func replaceCommand() *cobra.Command {
-	return ask("replace SEGMENT WITH", "replace a segment at once with another, which takes its title", client.Options{},
+	return ask("replace SEGMENT WITH", "atomically replace SEGMENT with the segment WITH, which is renamed to SEGMENT", client.Options{},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
 			return statusOf(headcount.Replace(ctx, args[0], args[1]))
 		})
@@ -180,7 +180,7 @@ func leaveCommand() (c *cobra.Command) {
 }
 
 func splitCommand() (c *cobra.Command) {
-	return ask("split [TOTAL]", "split shards until there are TOTAL, or one more than now, and wait for that", client.Options{AttemptTimeout: changeTimeout},
+	return ask("split [TOTAL]", "split shards until there are TOTAL (default: one more than now), and wait until done", client.Options{AttemptTimeout: changeTimeout},
 		func(ctx context.Context, headcount *client.Client, args []string) (_ any, err error) {
 			total := 0
 			if len(args) > 0 {

@@ -45,9 +45,9 @@ func backupCommand() *cobra.Command {
 			return "wrote " + to, durable.Replace(to, 0o600, func(file io.Writer) error { return copyBackup(file, stream) })
 		})
 	c.Flags().StringVar(&to, "to", "", "`file` to write, or to replace once all is written; - for standard output")
-	c.Flags().BoolVar(&local, "local", false, "what the node asked has: without a majority too")
+	c.Flags().BoolVar(&local, "local", false, "back up the replicas as they are: works without a majority, but may lack the latest writes")
 	c.AddCommand(&cobra.Command{
-		Use: "verify FILE", Short: "load a backup (- for standard input) as restore would, and say what it has", Args: asInUse,
+		Use: "verify FILE", Short: "load a backup (- for standard input) as restore would, and print a summary", Args: asInUse,
 		RunE: func(c *cobra.Command, path []string) error {
 			out := c.OutOrStdout()
 			err := readBackup(c.Context(), path[0], out, func(r *backup.Reader) error { return node.VerifyBackup(r, tellShards(out)) })

@@ -45,7 +45,7 @@ func statusCommand() *cobra.Command {
 		},
 	}
 	urlFlag(c, &url, &as)
-	c.Flags().BoolVar(&asJSON, "json", false, "what GET /cluster replies, which has more")
+	c.Flags().BoolVar(&asJSON, "json", false, "print the full response of GET /cluster instead of the table")
 	return c
 }
 
@@ -113,7 +113,7 @@ func healthcheckCommand() *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&url, "url", "http://127.0.0.1:8000/readyz", "the `URL` to ask, if no argument gives it")
-	c.Flags().DurationVar(&wait, "wait", 0, "ask again for so long, such as 10m, until it answers 200")
+	c.Flags().DurationVar(&wait, "wait", 0, "retry for up to this long, such as 10m, until the URL answers 200")
 	credentialFlags(c, &as)
 	return c
 }

@@ -58,7 +58,7 @@ func devCommand() *cobra.Command {
 	f.StringVar(&o.data, "data", "./data", "`directory` for everything the cluster keeps")
 	f.StringVar(&o.postgres, "postgres", "auto", "auto: $"+config.PostgresURLEnv+" if set, else a private server if its programs are installed; none; or a `URL`")
 	f.StringVar(&o.tick, "tick", "0 0 * * *", "the tick's `schedule`, cron syntax or \"@every 30s\"")
-	f.IntVar(&o.shards, "shards", config.Default().Cluster.Shards, "`shards` of a cluster that is born now: 1 to 64")
+	f.IntVar(&o.shards, "shards", config.Default().Cluster.Shards, "number of `shards` if the cluster is new: 1 to 64")
 	f.BoolVar(&o.secure, "secure", false, "with TLS on all ports, and a new token that is printed")
 	return c
 }

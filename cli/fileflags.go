@@ -22,14 +22,14 @@ type fileFlags struct {
 }
 
 func (r *fileFlags) define(f *pflag.FlagSet) {
-	f.StringVar(&r.columns, "columns", "", "`names` of the columns with ID, segment and expiry, if they are unusual; - for one that is not to be read")
+	f.StringVar(&r.columns, "columns", "", "`names` of the columns with ID, segment and expiry, if they are not recognized; - skips one")
 	f.StringVar(&r.header, "header", "", "`names` of all columns in their order, if the file does not name them: id,segment,expired_segment")
-	f.StringVar(&r.delimiter, "delimiter", "", "`character` between two fields of a CSV, or tab (default: found out)")
+	f.StringVar(&r.delimiter, "delimiter", "", "`character` between two fields of a CSV, or tab (default: detected)")
 	f.StringVar(&r.segment, "segment", "", "`title` of the segment, for records that name none")
-	f.StringVar(&r.expiresIn, "expires-in", "", "`time` from now, such as 30d, after which memberships end whose records have no expiry")
+	f.StringVar(&r.expiresIn, "expires-in", "", "`lifetime`, such as 30d, of the memberships whose records have no expiry")
 	f.StringVar(&r.dateOrder, "date-order", "", "`order` of dates like 01/02/2028: dmy or mdy")
-	f.BoolVar(&r.lowerCase, "lower-case", false, "IDs in lower case, for e-mail addresses")
-	f.BoolVar(&r.verbatim, "verbatim", false, "IDs and titles as they are, with surrounding spaces, and although a spreadsheet seems to have changed them")
+	f.BoolVar(&r.lowerCase, "lower-case", false, "convert IDs to lower case, as for email addresses")
+	f.BoolVar(&r.verbatim, "verbatim", false, "take IDs and titles as they are: keep surrounding spaces, and accept names such as 17.0 or NULL")
 }
 
 // source returns what reads the file.

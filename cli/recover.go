@@ -42,7 +42,7 @@ func recoverCommand() *cobra.Command {
 			return errors.New("nothing was changed: to recover, run it again with --yes")
 		})
 	c.Flags().StringArrayVar(&others, "with", nil, "a copy of another survivor's data `directory`, for shards that this node lacks; may be repeated")
-	c.Flags().BoolVar(&yes, "yes", false, "do it; without this, only say what the node has and what may be missing")
+	c.Flags().BoolVar(&yes, "yes", false, "perform the recovery; without this flag, only report what the node has and what may be missing")
 	return c
 }
 

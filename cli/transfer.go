@@ -34,11 +34,11 @@ func importCommand() *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&flags.from, "from", "", "`what` to read: postgres, or a FILE (- for standard input) with csv, ndjson or COPY's text (copy) (default: csv or ndjson, as the file is)")
 	urlFlag(c, &o.URL, &o.As)
-	f.StringVar(&o.State, "state", "", "`file` that keeps how far the import is, so that it goes on there when it is begun again")
-	f.StringVar(&o.Refused, "refused", "", "`file` that takes the records that were refused, and why")
+	f.StringVar(&o.State, "state", "", "record progress in this `file`, so that an interrupted import can resume")
+	f.StringVar(&o.Refused, "refused", "", "write the refused records to this `file`, with the reasons")
 	dsnFlag(c, &flags.dsn, "with --from postgres: PostgreSQL's `URL`")
 	f.StringVar(&flags.query, "query", "", "with --from postgres: `SQL` that gives ID, segment and expiry (default: the table users, by ID)")
-	f.BoolVar(&o.Replace, "replace", false, "each segment that is imported gets these users in place of its own, at once, when all are read")
+	f.BoolVar(&o.Replace, "replace", false, "replace the members of each imported segment atomically, after all input is read")
 	f.BoolVar(&o.DryRun, "dry-run", false, "show how the first records are read, and post nothing")
 	flags.file.define(f)
 	flags.zone = zoneFlag(c)
@@ -106,9 +106,9 @@ func exportCommand() *cobra.Command {
 	}
 	dsnFlag(c, &o.DSN, "`URL` of the PostgreSQL that the cluster copies its users to")
 	c.Flags().StringVar(&format, "format", "ndjson", "ndjson or csv")
-	c.Flags().BoolVar(&o.ForSpreadsheets, "for-spreadsheets", false, "with --format csv: keep names text that a spreadsheet would calculate or round")
+	c.Flags().BoolVar(&o.ForSpreadsheets, "for-spreadsheets", false, "with --format csv: put an apostrophe before names that a spreadsheet would evaluate or round")
 	c.Flags().StringVar(&o.Path, "to", "", "`file` to write, or to replace once all is written (default: standard output)")
-	c.Flags().BoolVar(&o.All, "all", false, "memberships that have expired too")
+	c.Flags().BoolVar(&o.All, "all", false, "include expired memberships")
 	return c
 }
 
@@ -135,7 +135,7 @@ func verifyCommand() *cobra.Command {
 	}
 	urlFlag(c, &o.URL, &o.As)
 	dsnFlag(c, &o.DSN, "`URL` of the PostgreSQL with the table users: the cluster's copy, or what was imported")
-	c.Flags().DurationVar(&o.Wait, "wait", time.Minute, "how long PostgreSQL may take to catch up, and segments to stand still")
+	c.Flags().DurationVar(&o.Wait, "wait", time.Minute, "how long to wait for PostgreSQL to catch up and for segments to stop changing")
 	zone = zoneFlag(c)
 	return c
 }
