@@ -26,21 +26,24 @@ func limitMemory(o *node.Options, configured int64) (beside int64) {
 }
 
 // cgroupLimit returns the lowest limit of memory of this process's control group and those above it, in either
-// version of them; 0 if there is none.
+// version of them; 0 if there is none. memory.high counts as a limit: above it the kernel slows the process
+// down until it misses its heartbeats.
 func cgroupLimit(root fs.FS) (lowest int64) {
 	const none = 1 << 60                               // version 1 writes a number above this
 	groups, _ := fs.ReadFile(root, "proc/self/cgroup") // other systems have none
 	for line := range strings.Lines(string(groups)) {
-		mount, file := "sys/fs/cgroup", "memory.max"
+		mount, files := "sys/fs/cgroup", []string{"memory.max", "memory.high"}
 		group, found := strings.CutPrefix(line, "0::")
 		if !found {
-			mount, file = "sys/fs/cgroup/memory", "memory.limit_in_bytes"
+			mount, files = "sys/fs/cgroup/memory", []string{"memory.limit_in_bytes"}
 			_, group, found = strings.Cut(line, ":memory:")
 		}
 		for dir := path.Join(mount, strings.TrimSpace(group)); found && strings.HasPrefix(dir, mount); dir = path.Dir(dir) {
-			text, _ := fs.ReadFile(root, path.Join(dir, file)) // a container sees its own group at the top
-			if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && limit < cmp.Or(lowest, none) {
-				lowest = limit
+			for _, file := range files {
+				text, _ := fs.ReadFile(root, path.Join(dir, file)) // a container sees its own group at the top
+				if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && limit < cmp.Or(lowest, none) {
+					lowest = limit
+				}
 			}
 		}
 	}

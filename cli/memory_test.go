@@ -17,6 +17,9 @@ func TestCgroupLimit(t *testing.T) {
 		{"0::/", map[string]string{"memory.max": "256"}, 256},
 		{"0::/", map[string]string{"memory.max": "max"}, 0},
 		{"0::/pod/container", map[string]string{"pod/memory.max": "100", "pod/container/memory.max": "200"}, 100},
+		{"0::/", map[string]string{"memory.max": "max", "memory.high": "200"}, 200},
+		{"0::/", map[string]string{"memory.max": "100", "memory.high": "200"}, 100},
+		{"0::/slice/service", map[string]string{"slice/memory.high": "100", "slice/service/memory.max": "200"}, 100},
 		{"4:memory:/docker/1\n0::/", map[string]string{"memory/memory.limit_in_bytes": "256"}, 256},
 		{"4:memory:/", map[string]string{"memory/memory.limit_in_bytes": "9223372036854771712"}, 0},
 	} {
