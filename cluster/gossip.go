@@ -43,6 +43,11 @@ type GossipConfig struct {
 	ID         string // of this node
 	Encryption Encryption
 	Logger     *slog.Logger
+
+	// Deprecated: Set ID.
+	Self Hint
+	// Deprecated: Set Encryption.
+	SecretKey []byte
 }
 
 // Encryption says how gossip is encrypted. The zero value: not at all.
@@ -54,7 +59,7 @@ type Encryption struct {
 
 // StartGossip binds the gossip port.
 func StartGossip(c GossipConfig) (*Gossip, error) {
-	g := &Gossip{config: c}
+	g := &Gossip{config: c.withDeprecatedFields()}
 	if err := g.start(); err != nil {
 		return nil, err
 	}

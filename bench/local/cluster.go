@@ -43,6 +43,9 @@ type Options struct {
 	Postgres string   // where users are copied to: none, auto (a private server, where its programs are installed) or a URL
 	Settings Settings // of cluster.yml
 	Secure   string   // tokens, or tls: tokens, and TLS on all ports; "": neither
+
+	// Deprecated: Set Program.
+	Headcount string
 }
 
 // Cluster is a running cluster. One goroutine uses it.
@@ -63,19 +66,26 @@ func (o *Options) Prepare(ctx context.Context) (remove func() error, err error) 
 	}
 	dir := o.Dir
 	remove = func() error { return os.RemoveAll(dir) }
-	if o.Program != "" {
+	if o.Program = cmp.Or(o.Program, o.Headcount); o.Program != "" {
 		return remove, nil
 	}
 	o.Program = filepath.Join(dir, "headcount")
-	if said, err := exec.CommandContext(ctx, "go", "build", "-o", o.Program, "headcount").CombinedOutput(); err != nil {
-		return nil, errors.Join(fmt.Errorf("building headcount (--headcount names a built one): %w: %s", err, said), remove())
+	if err := build(ctx, o.Program); err != nil {
+		return nil, errors.Join(err, remove())
 	}
 	return remove, nil
 }
 
+func build(ctx context.Context, file string) error {
+	if said, err := exec.CommandContext(ctx, "go", "build", "-o", file, "headcount").CombinedOutput(); err != nil {
+		return fmt.Errorf("building headcount (--headcount names a built one): %w: %s", err, said)
+	}
+	return nil
+}
+
 // Start starts a cluster and returns when its nodes are ready.
 func Start(ctx context.Context, o Options) (*Cluster, error) {
-	o.Nodes = cmp.Or(o.Nodes, Nodes)
+	o.Program, o.Nodes = cmp.Or(o.Program, o.Headcount), cmp.Or(o.Nodes, Nodes)
 	c := &Cluster{options: o, nodes: map[string]*Process{}}
 	if err := c.start(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("starting a cluster: %w", err), c.Stop())

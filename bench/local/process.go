@@ -62,13 +62,15 @@ func (p *Process) Signal(signal syscall.Signal) error {
 }
 
 // Stop ends the processes in order, all at once, and waits for them.
-func Stop(processes ...*Process) error {
+func Stop(processes ...*Process) error { return stop(syscall.SIGINT, stopTimeout, processes...) }
+
+func stop(signal syscall.Signal, patience time.Duration, processes ...*Process) error {
 	for _, p := range processes {
 		_ = p.Signal(syscall.SIGCONT) // it may be paused, or have ended
-		_ = p.Signal(syscall.SIGINT)
+		_ = p.Signal(signal)
 	}
 	var errs []error
-	late := time.After(stopTimeout)
+	late := time.After(patience)
 	for _, p := range processes {
 		select {
 		case <-p.ended:
@@ -78,7 +80,7 @@ func Stop(processes ...*Process) error {
 		}
 		_ = p.Signal(syscall.SIGKILL)
 		<-p.ended
-		errs = append(errs, fmt.Errorf("%s (pid %d) did not stop within %s, and was killed", filepath.Base(p.command.Path), p.Pid(), stopTimeout))
+		errs = append(errs, fmt.Errorf("%s (pid %d) did not stop within %s, and was killed", filepath.Base(p.command.Path), p.Pid(), patience))
 	}
 	return errors.Join(errs...)
 }

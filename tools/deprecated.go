@@ -1,0 +1,34 @@
+package tools
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"headcount/internal/instant"
+)
+
+// Lines is a [Source] of memberships as the API takes them in bulk: one JSON object a line.
+//
+// Deprecated: Use a [File] with the format [JSON].
+type Lines struct {
+	From io.Reader
+	Path string         // for Name
+	Zone *time.Location // of expiries without an offset
+}
+
+// Name implements [Source].
+func (l *Lines) Name() string { return fmt.Sprintf("ndjson %s in %s", l.Path, l.Zone) }
+
+// Estimate implements [Source].
+func (l *Lines) Estimate(ctx context.Context) int64 { return l.file().Estimate(ctx) }
+
+// Read implements [Source]. A mark is the number of a line.
+func (l *Lines) Read(ctx context.Context, mark string, take func(Found) error) error {
+	return l.file().Read(ctx, mark, take)
+}
+
+func (l *Lines) file() *File {
+	return &File{From: l.From, Format: JSON, Values: Values{Instants: instant.Parser{Zone: l.Zone}, Verbatim: true}}
+}
