@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -91,6 +92,7 @@ func (b *bystanders) repeat(read func() error) {
 			b.t.Error(err)
 			return
 		}
+		runtime.Gosched() // or the writer waits until each reader is preempted
 	}
 }
 

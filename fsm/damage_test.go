@@ -145,7 +145,9 @@ func repeatFrame(r *rand.Rand, frames []frame) []frame {
 // Whatever is done to a snapshot, it is refused, nothing panics, and the machine
 // is as it was.
 func TestDamagedSnapshotIsRefused(t *testing.T) {
-	const seed, tries = 1, 10_000
+	t.Parallel()
+	const seed = 1
+	tries := rounds(10_000, 10_000, 2_000)
 	r := rand.New(rand.NewPCG(seed, 0))
 	small := newShard(t)
 	small.write(noon, put("ann", "RU", noon+minute))

@@ -69,6 +69,7 @@ func TestSuppressedUserStaysAway(t *testing.T) {
 }
 
 func TestSuppressionsAreBounded(t *testing.T) {
+	t.Parallel()
 	const most = 1_000_000
 	s := newShard(t)
 	s.propose(settings{Revision: 2, SegmentsMax: 100})

@@ -258,14 +258,12 @@ func (c *largeModel) persist(i int) {
 // Tens of thousands of users come, go and are drained; what is persisted meanwhile is
 // what was there when it was taken.
 func TestLargeMachineBehavesLikeMap(t *testing.T) {
+	t.Parallel()
 	for seed, users := range []int{40_000, 3_000, 30} {
 		t.Run(numbered("users", users), func(t *testing.T) {
-			steps := 150
-			if raceDetector {
-				steps = 40
-			}
+			t.Parallel()
 			c := newLargeModel(t, uint64(seed), users, 9)
-			for range steps {
+			for range rounds(150, 40, 40) {
 				c.clock += int64(c.r.IntN(20 * minute))
 				c.write(1 + c.r.IntN(3_000))
 				switch c.r.IntN(10) {

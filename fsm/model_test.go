@@ -7,17 +7,22 @@ import (
 	"testing"
 )
 
+// rounds chooses how long a random test goes on: in the full run, under the race detector, and under -short.
+func rounds(full, race, short int) int {
+	switch {
+	case testing.Short():
+		return short
+	case raceDetector:
+		return race
+	}
+	return full
+}
+
 // How many sequences of steps to try, and the seed of the first. Sequence i has
 // seed first+i, so that HEADCOUNT_FSM_SEED=<seed> HEADCOUNT_FSM_SEQUENCES=1 runs
 // one that failed again.
 func sequences(t *testing.T) (first uint64, count int) {
-	first, count = 1, 2000
-	switch {
-	case raceDetector:
-		count = 300
-	case testing.Short():
-		count = 500
-	}
+	first, count = 1, rounds(2000, 300, 150)
 	if s := os.Getenv("HEADCOUNT_FSM_SEED"); s != "" {
 		n, err := strconv.ParseUint(s, 10, 64)
 		if err != nil {
@@ -36,6 +41,7 @@ func sequences(t *testing.T) (first uint64, count int) {
 }
 
 func TestMachineBehavesLikeModel(t *testing.T) {
+	t.Parallel()
 	const stepsEach = 60
 	first, count := sequences(t)
 	tally := map[string]int{}

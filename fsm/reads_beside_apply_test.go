@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -40,10 +41,7 @@ type readersAhead struct {
 // all the time, and each answer must be the model's at the index that it names. Run
 // with -race.
 func TestReadsAheadAreExactBesideApply(t *testing.T) {
-	entries := 3_000
-	if raceDetector {
-		entries = 1_000
-	}
+	entries := rounds(3_000, 1_000, 500)
 	s, m := newShard(t), newModel(shardConfig)
 	m.apply(s.index, 0, shardSettings)
 	r := &readersAhead{
@@ -62,6 +60,7 @@ func TestReadsAheadAreExactBesideApply(t *testing.T) {
 						t.Error(err)
 						return
 					}
+					runtime.Gosched() // or the writer waits until each reader is preempted
 				}
 			})
 		}

@@ -38,6 +38,7 @@ func (s *shard) restored(number uint32) *shard {
 
 // A family of shards that split at random gets all that one whole shard gets, and must add up to it.
 func TestSplitShardsAddUp(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(4) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		whole, family, now := newShard(t), []*shard{newShard(t)}, int64(noon)

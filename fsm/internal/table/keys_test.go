@@ -13,7 +13,8 @@ import (
 func TestTablesOfKeysWithFewLines(t *testing.T) {
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			w := newWorld(t, seed, []int{200, 1_000, 4_000}[seed%3])
+			t.Parallel()
+			w := newWorld(t, seed, []int{200, many(1_000), many(4_000)}[seed%3])
 			lines := make([]uint64, []int{4, 12, 60, 300}[seed%4])
 			for i := range lines {
 				lines[i] = w.r.Uint64() & math.MaxUint32

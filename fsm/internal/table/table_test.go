@@ -12,6 +12,14 @@ import (
 // randomKey returns a key that is as random as a hash.
 func randomKey(r *rand.Rand) Key { return Key{r.Uint64(), uint16(r.Uint64() & (1<<headBits - 1))} }
 
+// many returns a number of keys, of which -short takes an eighth.
+func many(keys int) int {
+	if testing.Short() {
+		return keys / 8
+	}
+	return keys
+}
+
 // world is two tables in one memory beside plain maps of what they hold.
 type world struct {
 	t         *testing.T
@@ -328,7 +336,8 @@ func (w *world) run() {
 func TestTablesBehaveLikeMaps(t *testing.T) {
 	for seed := range uint64(16) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			newWorld(t, seed, []int{3, 100, 3_000, 20_000}[seed%4]).run()
+			t.Parallel()
+			newWorld(t, seed, []int{3, 100, many(3_000), many(20_000)}[seed%4]).run()
 		})
 	}
 }

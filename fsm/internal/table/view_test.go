@@ -18,7 +18,8 @@ type tableAt struct {
 func TestTableViews(t *testing.T) {
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			keys := []int{3, 300, 5_000}[seed%3]
+			t.Parallel()
+			keys := []int{3, 300, many(5_000)}[seed%3]
 			w := newWorld(t, seed, keys)
 			w.memory.epoch = math.MaxUint16 - uint16(seed)
 			var views [][2]tableAt
@@ -117,7 +118,8 @@ func (s *tableAt) check(w *world) {
 func TestViewsWhenEpochsBeginAnew(t *testing.T) {
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			w := newWorld(t, seed, []int{100, 5_000}[seed%2])
+			t.Parallel()
+			w := newWorld(t, seed, []int{100, many(5_000)}[seed%2])
 			w.memory.epoch = math.MaxUint16 - 1 - uint16(seed)
 			w.run()
 			if w.memory.epoch > 1000 {
