@@ -12,6 +12,7 @@ import (
 
 // TestAcknowledgementsAreFewAndOneAtATime: each is a Raft entry.
 func TestAcknowledgementsAreFewAndOneAtATime(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	o := testOptions(t)
 	o.AckInterval = 100 * time.Millisecond
@@ -42,6 +43,7 @@ func TestAcknowledgementsAreFewAndOneAtATime(t *testing.T) {
 
 // TestManyRowsAreAcknowledgedEarly: the outbox must not fill up while the interval passes.
 func TestManyRowsAreAcknowledgedEarly(t *testing.T) {
+	t.Parallel()
 	o := testOptions(t)
 	o.AckInterval, o.AckRows = time.Hour, 100
 	s, outbox := mustOpen(t, newDatabase(t), o), newLog(1)
@@ -60,6 +62,7 @@ func TestManyRowsAreAcknowledgedEarly(t *testing.T) {
 
 // TestRunWaitsForItsAcknowledgement: nothing of a leadership outlives it.
 func TestRunWaitsForItsAcknowledgement(t *testing.T) {
+	t.Parallel()
 	s, outbox := mustOpen(t, newDatabase(t), testOptions(t)), newLog(1)
 	outbox.ackHook = func(ctx context.Context, _ uint64) error {
 		<-ctx.Done()
@@ -82,6 +85,7 @@ func TestRunWaitsForItsAcknowledgement(t *testing.T) {
 
 // TestFailedAcknowledgementDoesNotStopFlushing, after the first, and is repeated.
 func TestFailedAcknowledgementDoesNotStopFlushing(t *testing.T) {
+	t.Parallel()
 	s, outbox := mustOpen(t, newDatabase(t), testOptions(t)), newLog(1)
 	var healthy atomic.Bool
 	outbox.ackHook = func(_ context.Context, index uint64) error {

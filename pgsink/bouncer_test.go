@@ -22,10 +22,13 @@ import (
 // transaction mode and with fewer connections than clients.
 func throughBouncer(t *testing.T, database string) string {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("needs PgBouncer")
+	}
 	program, err := exec.LookPath("pgbouncer")
 	if err != nil {
 		if program, err = exec.LookPath("/usr/sbin/pgbouncer"); err != nil {
-			testenv.Unavailable(t, fmt.Errorf("%w: make test installs it", err))
+			testenv.Unavailable(t, fmt.Errorf("%w: make test-all installs it", err))
 		}
 	}
 	config, err := pgx.ParseConfig(database)
@@ -120,6 +123,7 @@ func TestThroughAPoolerInTransactionMode(t *testing.T) {
 
 // Another isolation than the one that the upsert is written for is refused at the start.
 func TestAnotherIsolationIsRefused(t *testing.T) {
+	t.Parallel()
 	s := mustOpen(t, newDatabase(t)+"&default_transaction_isolation=serializable", testOptions(t))
 	if err := s.ensureSchema(soon(t)); err == nil || !strings.Contains(err.Error(), "read committed") {
 		t.Errorf("%v: want what to set", err)

@@ -32,6 +32,7 @@ CREATE TRIGGER audit AFTER INSERT OR UPDATE OR DELETE ON users FOR EACH ROW EXEC
 
 // TestConnectionCutAtCommit: the flush has an unknown outcome, and takes effect once.
 func TestConnectionCutAtCommit(t *testing.T) {
+	t.Parallel()
 	for name, harm := range map[string]*pgproxy.Harm{
 		"before the commit":                    {},
 		"after the commit":                     {Answered: true},
@@ -203,6 +204,7 @@ func TestPostgresDownAtTheStart(t *testing.T) {
 
 // TestDatabaseSetBack: PostgreSQL is behind what was acknowledged.
 func TestDatabaseSetBack(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	s, outbox := mustOpen(t, url, testOptions(t)), newLog(1)
 	stop := lead(t, s, testStream, outbox)
@@ -230,6 +232,7 @@ func TestDatabaseSetBack(t *testing.T) {
 // TestGapIsToldOfWhateverBecomesOfItsCommit: the cursor is over the gap then, and nothing
 // else knows of it. Set back to the same place again, PostgreSQL has a gap again.
 func TestGapIsToldOfWhateverBecomesOfItsCommit(t *testing.T) {
+	t.Parallel()
 	direct := newDatabase(t)
 	p, through := newProxy(t, direct)
 	outbox := newLog(1)
@@ -271,6 +274,7 @@ func TestGapIsToldOfWhateverBecomesOfItsCommit(t *testing.T) {
 // TestDatabaseSetBackIsFilledAgain from what the outbox has kept: all that was lost, and
 // deletions in their place; and where that does not reach back, the gap is what is missing.
 func TestDatabaseSetBackIsFilledAgain(t *testing.T) {
+	t.Parallel()
 	for _, window := range []int{1000, 4, 0} {
 		t.Run(fmt.Sprintf("%d entries kept", window), func(t *testing.T) {
 			url := newDatabase(t)
@@ -326,6 +330,7 @@ func TestDatabaseSetBackIsFilledAgain(t *testing.T) {
 
 // TestDatabaseSetBackWhileIdle: nobody writes, and what was lost is there again all the same.
 func TestDatabaseSetBackWhileIdle(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	o := testOptions(t)
 	o.IdleCheck = 20 * time.Millisecond
@@ -345,6 +350,7 @@ func TestDatabaseSetBackWhileIdle(t *testing.T) {
 
 // TestDatabaseReplacedUnderWay: tables and cursor vanish while the leader flushes.
 func TestDatabaseReplacedUnderWay(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	s, outbox := mustOpen(t, url, testOptions(t)), newLog(1)
 	lead(t, s, testStream, outbox)
@@ -364,6 +370,7 @@ func TestDatabaseReplacedUnderWay(t *testing.T) {
 
 // TestCursorAhead: PostgreSQL committed what the last leader could not acknowledge.
 func TestCursorAhead(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	outbox := newLog(1)
 	first := mustOpen(t, url, testOptions(t))
@@ -409,6 +416,7 @@ func (s setBack) Reach(ctx context.Context) (uint64, error) {
 // TestClusterSetBack: PostgreSQL has entries of which the shard's log knows nothing. What the
 // log has in their place goes there, and what PostgreSQL alone has stays.
 func TestClusterSetBack(t *testing.T) {
+	t.Parallel()
 	for name, newer := range map[string]int{"behind the cursor": 0, "that has grown beyond the cursor": 20} {
 		t.Run("a log "+name, func(t *testing.T) {
 			url := newDatabase(t)
@@ -465,6 +473,7 @@ func TestClusterSetBack(t *testing.T) {
 
 // TestALateFlushIsOurs: its COMMIT came after a shorter flush was tried in its place.
 func TestALateFlushIsOurs(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	mustMigrate(t, url)
 	s := mustOpen(t, url, testOptions(t))
@@ -496,6 +505,7 @@ func TestALateFlushIsOurs(t *testing.T) {
 // TestTheCursorIsTakenBackOnce: what moves it again is another cluster, whose rows would
 // otherwise be overwritten for ever.
 func TestTheCursorIsTakenBackOnce(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	o := testOptions(t)
 	o.IdleCheck = 20 * time.Millisecond
@@ -528,6 +538,7 @@ func TestTheCursorIsTakenBackOnce(t *testing.T) {
 // TestDeposedLeaderLeavesTheCursor where its successor has put it: it cannot tell that it is
 // ahead of the log.
 func TestDeposedLeaderLeavesTheCursor(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	s, outbox := mustOpen(t, url, testOptions(t)), newLog(1)
 	stop := lead(t, s, testStream, outbox)

@@ -9,6 +9,7 @@ import (
 
 // What fails in the last piece of a flush leaves nothing of the others, nor moves the cursor.
 func TestPiecesAreOneTransaction(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	mustMigrate(t, url)
 	execute(t, url, `

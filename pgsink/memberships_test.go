@@ -49,7 +49,9 @@ func (m memberships) apply(rows []fsm.Record) {
 // usersTable reads what PostgreSQL holds, to the second; a fraction fails the test.
 func usersTable(t *testing.T, url string) memberships {
 	t.Helper()
-	rows, err := connect(t, url).Query(soon(t), `SELECT id, segment, extract(epoch FROM expired_segment)::text FROM users`)
+	conn := connect(t, url)
+	defer func() { _ = conn.Close(t.Context()) }()
+	rows, err := conn.Query(soon(t), `SELECT id, segment, extract(epoch FROM expired_segment)::text FROM users`)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -38,6 +38,7 @@ func countTables(t *testing.T, url string) int64 {
 }
 
 func TestMigrateUpDownUp(t *testing.T) {
+	t.Parallel()
 	url, newest := newDatabase(t), newest(t)
 	requireVersion(t, url, 0)
 	mustMigrate(t, url)
@@ -70,6 +71,7 @@ func TestMigrateUpDownUp(t *testing.T) {
 // Whoever asks for the users of a segment, as docs/POSTGRES.md says, does not read those who
 // expired long ago.
 func TestIndexKnowsTheDayOfExpiry(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	mustMigrate(t, url)
 	if err := MigrateDown(soon(t), url, newest(t)-3); err != nil {
@@ -97,6 +99,7 @@ func TestIndexKnowsTheDayOfExpiry(t *testing.T) {
 // Whoever builds the index before the update, as docs/POSTGRES.md says, and is cut off, leaves one
 // that PostgreSQL does not use.
 func TestBrokenIndexIsBuiltAgain(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	mustMigrate(t, url)
 	if err := MigrateDown(soon(t), url, newest(t)-3); err != nil {
@@ -117,6 +120,7 @@ func TestBrokenIndexIsBuiltAgain(t *testing.T) {
 }
 
 func TestMigrateConcurrently(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	var group sync.WaitGroup
 	for range 3 {
@@ -131,6 +135,7 @@ func TestMigrateConcurrently(t *testing.T) {
 }
 
 func TestNewerSchemaIsRefused(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	mustMigrate(t, url)
 	execute(t, url, `INSERT INTO headcount_schema (version, name) VALUES (1000, 'from the future')`)
@@ -154,6 +159,7 @@ func TestNewerSchemaIsRefused(t *testing.T) {
 }
 
 func TestFailedMigrationLeavesNothing(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	execute(t, url, `CREATE TABLE quarantine (somebody_elses int)`)
 	if err := MigrateUp(soon(t), url); err == nil || !strings.Contains(err.Error(), "quarantine") || !strings.Contains(err.Error(), "rename") {

@@ -16,8 +16,14 @@ import (
 // TestModel: random entries flow while leaders come, go and overlap. At any time an
 // acknowledgement is covered by PostgreSQL's cursor; in the end the rows are the model's.
 func TestModel(t *testing.T) {
-	for seed := uint64(1); seed <= 3; seed++ {
+	t.Parallel()
+	seeds := uint64(3)
+	if testing.Short() {
+		seeds = 1
+	}
+	for seed := uint64(1); seed <= seeds; seed++ {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
+			t.Parallel()
 			url := newDatabase(t)
 			runModel(t, seed, url, url)
 		})
@@ -110,6 +116,7 @@ func ackedAtMostCursor(t *testing.T, url string, st Stream) func(context.Context
 }
 
 func TestStreamsDoNotMeet(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	o := testOptions(t)
 	o.Shards = 4

@@ -54,6 +54,7 @@ func requireQuarantine(t *testing.T, url, want string) {
 
 // TestRefusedRowsDoNotBlockTheRest: one flush with bad rows of every kind among good ones.
 func TestRefusedRowsDoNotBlockTheRest(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	mustMigrate(t, url)
 	execute(t, url, hostile)
@@ -101,6 +102,7 @@ put raise-1 s 7 P0001`)
 
 // TestErasedUserLeavesTheQuarantine, by bytes, and an ended membership does too.
 func TestErasedUserLeavesTheQuarantine(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	mustMigrate(t, url)
 	execute(t, url, hostile)
@@ -151,6 +153,7 @@ ON CONFLICT (id, segment) DO UPDATE
 SET expired_segment = GREATEST(u.expired_segment, excluded.expired_segment), updated_at = now()`
 
 func TestQuarantinedRowsCanBePutBack(t *testing.T) {
+	t.Parallel()
 	manual, err := os.ReadFile("../docs/POSTGRES.md")
 	if err != nil {
 		t.Fatal(err)
@@ -175,6 +178,7 @@ func TestQuarantinedRowsCanBePutBack(t *testing.T) {
 
 // TestEverythingRefused: even that gets through.
 func TestEverythingRefused(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	mustMigrate(t, url)
 	execute(t, url, hostile)
@@ -194,6 +198,7 @@ func TestEverythingRefused(t *testing.T) {
 
 // TestTroubleIsNotRefusal: what is not about the data is tried again, never quarantined.
 func TestTroubleIsNotRefusal(t *testing.T) {
+	t.Parallel()
 	lock := func(t *testing.T, url string) (release func()) {
 		conn := connect(t, url)
 		if _, err := conn.Exec(soon(t), `BEGIN; LOCK TABLE users`); err != nil {

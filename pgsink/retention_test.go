@@ -11,6 +11,7 @@ import (
 // Of twelve thousand rows, all that expired longer ago than is kept are deleted, over
 // several pages, and no other.
 func TestRetentionDeletesWhatExpiredLongAgo(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	mustMigrate(t, url)
 	execute(t, url, `
@@ -43,6 +44,7 @@ func TestRetentionDeletesWhatExpiredLongAgo(t *testing.T) {
 }
 
 func TestRetentionTakesSmallerPagesWhereDeletingIsSlow(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	mustMigrate(t, url)
 	execute(t, url, `
@@ -67,6 +69,7 @@ func TestRetentionTakesSmallerPagesWhereDeletingIsSlow(t *testing.T) {
 
 // A row that another table needs stays, and keeps no other.
 func TestRetentionLeavesWhatIsRefused(t *testing.T) {
+	t.Parallel()
 	for _, checked := range []string{"NOT DEFERRABLE", "DEFERRABLE INITIALLY DEFERRED"} {
 		t.Run(checked, func(t *testing.T) {
 			url := newDatabase(t)
@@ -92,6 +95,7 @@ func TestRetentionLeavesWhatIsRefused(t *testing.T) {
 // Retention runs on the leader of one shard, beside its flushes, and never takes what is
 // renewed.
 func TestRetentionBesideFlushes(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	o := testOptions(t)
 	o.Retention, o.RetentionPause, o.RetentionEvery = time.Second, time.Microsecond, time.Microsecond

@@ -51,6 +51,7 @@ func TestConnectionsAreBoundAndLimited(t *testing.T) {
 }
 
 func TestStatusAndMetrics(t *testing.T) {
+	t.Parallel()
 	o := testOptions(t)
 	o.Shards = 1
 	s, outbox := mustOpen(t, newDatabase(t), o), newLog(1)
@@ -96,10 +97,11 @@ func requireMetrics(t *testing.T, s *Sink, lines ...string) {
 
 // TestRoleThatMayNotMigrate needs no more than docs/POSTGRES.md says.
 func TestRoleThatMayNotMigrate(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	mustMigrate(t, url)
 	as := mustParseURL(t, url)
-	role := "copier_to_" + as.Path[1:]
+	role := uniqueName("copier_")
 	execute(t, url, strings.ReplaceAll(`
 CREATE ROLE copier LOGIN PASSWORD 'p';
 GRANT SELECT, INSERT, UPDATE, DELETE ON users, headcount_cursor, quarantine TO copier;
@@ -133,6 +135,7 @@ func (w *warnings) contain(part string) bool {
 }
 
 func TestLooseCommitIsWarnedOf(t *testing.T) {
+	t.Parallel()
 	logged, o := &warnings{}, testOptions(t)
 	o.Logger = slog.New(slog.NewTextHandler(logged, nil))
 	s := mustOpen(t, newDatabase(t)+"&synchronous_commit=off", o)
@@ -141,6 +144,7 @@ func TestLooseCommitIsWarnedOf(t *testing.T) {
 }
 
 func TestOtherClustersRowsAreWarnedOf(t *testing.T) {
+	t.Parallel()
 	logged, o, url := &warnings{}, testOptions(t), newDatabase(t)
 	o.Logger = slog.New(slog.NewTextHandler(logged, nil))
 	s, first := mustOpen(t, url, o), newLog(1)
@@ -157,6 +161,7 @@ func TestOtherClustersRowsAreWarnedOf(t *testing.T) {
 
 // Whoever gives statements more time, in the URL or for the role, gives it to round trips too.
 func TestStatementTimeoutIsPostgreSQLs(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	for setting, want := range map[string]time.Duration{"": 60 * time.Second, "&statement_timeout=2min": 4 * time.Minute, "&statement_timeout=0": 2 * time.Hour} {
 		s, outbox := mustOpen(t, url+setting, testOptions(t)), newLog(1)
@@ -169,6 +174,7 @@ func TestStatementTimeoutIsPostgreSQLs(t *testing.T) {
 // TestTooSlowForLargeBatches: PostgreSQL takes smaller ones, and an entry that is too large by
 // itself in several statements.
 func TestTooSlowForLargeBatches(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	mustMigrate(t, url)
 	execute(t, url, `
@@ -213,6 +219,7 @@ func (a *asked) Next(ctx context.Context, after uint64, rowsMax int) (fsm.Outbox
 
 // TestTheNextBatchIsMadeReadyMeanwhile: while PostgreSQL works on a large one, and only then.
 func TestTheNextBatchIsMadeReadyMeanwhile(t *testing.T) {
+	t.Parallel()
 	for _, rowsMax := range []int{4, 100} {
 		url := newDatabase(t)
 		mustMigrate(t, url)

@@ -4,11 +4,9 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net/url"
 	"os"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,7 +15,8 @@ import (
 	"headcount/pglocal"
 )
 
-// shared is the PostgreSQL of all tests that do not kill theirs.
+// shared is the PostgreSQL of all tests that do not kill theirs. They run in parallel, but for those that
+// let go of a port and need it again: another test's connection could take it.
 var shared *pglocal.Server
 
 func TestMain(m *testing.M) {
@@ -68,21 +67,6 @@ func eventually(t testing.TB, what string, condition func() bool) {
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-}
-
-var databases atomic.Int64
-
-// newDatabase makes an empty database on the shared server and returns its URL.
-func newDatabase(t testing.TB) string {
-	t.Helper()
-	name := fmt.Sprintf("test_%d", databases.Add(1))
-	execute(t, shared.URL(), "CREATE DATABASE "+name)
-	u, err := url.Parse(shared.URL())
-	if err != nil {
-		t.Fatal(err)
-	}
-	u.Path = name
-	return u.String()
 }
 
 func connect(t testing.TB, url string) *pgx.Conn {

@@ -13,6 +13,7 @@ import (
 // TestShardsChangeTheirOwnUsersOnly: each shard empties and replaces segments at a time of its own,
 // while the others' users are in them.
 func TestShardsChangeTheirOwnUsersOnly(t *testing.T) {
+	t.Parallel()
 	const shards = 3
 	url := newDatabase(t)
 	o := testOptions(t)
@@ -53,6 +54,7 @@ func TestShardsChangeTheirOwnUsersOnly(t *testing.T) {
 // TestQuarantineFollowsItsSegment: what was refused of an emptied segment is not there to be put back,
 // and what was refused of one that takes another's place has that title.
 func TestQuarantineFollowsItsSegment(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	mustMigrate(t, url)
 	execute(t, url, hostile)
@@ -92,6 +94,7 @@ put raise-2 other 3 P0001`)
 
 // TestExpiriesBySomebodyElse are replaced with the rest: those with a fraction, and infinite ones.
 func TestExpiriesBySomebodyElse(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	mustMigrate(t, url)
 	execute(t, url, `INSERT INTO users (id, segment, expired_segment)
@@ -109,6 +112,7 @@ func TestExpiriesBySomebodyElse(t *testing.T) {
 // TestSegmentsChangeOnceThroughFailures: a third of all transactions fails, and what is done of an
 // entry is not done again.
 func TestSegmentsChangeOnceThroughFailures(t *testing.T) {
+	t.Parallel()
 	url := newDatabase(t)
 	mustMigrate(t, url)
 	execute(t, url, `
