@@ -18,12 +18,16 @@ import (
 
 // A real cluster with a real PostgreSQL, whose leader is killed meanwhile.
 func TestCheckFindsEverythingAcknowledged(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds the program and waits for elections")
+	}
+	t.Parallel()
 	database, err := pglocal.Start(t.Context(), pglocal.Options{Dir: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer database.Stop()
-	nodes := local.Options{Dir: t.TempDir(), Port: testPort, Postgres: database.URL()}
+	nodes := local.Options{Dir: t.TempDir(), Port: secondPort, Postgres: database.URL()}
 	if _, err := nodes.Prepare(t.Context()); err != nil {
 		t.Fatal(err)
 	}

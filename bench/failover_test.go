@@ -15,6 +15,10 @@ import (
 
 // Real nodes, really killed and stopped, and not one write lost.
 func TestNothingIsLostWhenALeaderEnds(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds the program and waits for elections")
+	}
+	t.Parallel()
 	var found failoverReport
 	exit, printed := bench(t, &found, "failover", "--kind", "kill,stop", "--times", "1", "--rate", "200", "--connections", "8", "--data", t.TempDir())
 	if exit != exitGood || len(found.Kinds) != 2 {

@@ -80,6 +80,9 @@ func TestLoadRemovesItsOwnSegments(t *testing.T) {
 
 // Two real clusters, by turns.
 func TestTwoBuildsAreCompared(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds the program and starts clusters")
+	}
 	program := filepath.Join(t.TempDir(), "headcount")
 	if said, err := exec.Command("go", "build", "-o", program, "headcount").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, said)

@@ -16,13 +16,20 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == emptyCommand {
 		main()
 	}
+	// With the profile, building headcount would compile every package a second time.
+	if err := os.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -pgo=off"); err != nil {
+		panic(err)
+	}
 	os.Exit(m.Run())
 }
 
 // testPort is the first port of what these tests start, one after the other: above those of other
 // packages' tests, below those that the system gives to outgoing connections, and mostly another
 // one for each test process.
-var testPort = 31_100 + os.Getpid()%25*60
+var testPort = 31_100 + os.Getpid()%13*120
+
+// secondPort is the first port of a cluster that runs beside the one at testPort.
+var secondPort = testPort + 60
 
 // bench runs a command and returns its exit status and what it printed. The figures that it wrote
 // are read into the report; nil: none are to be.
