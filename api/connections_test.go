@@ -74,8 +74,9 @@ func TestPolledConnectionsMixRequests(t *testing.T) {
 			if _, err := replies.ReadByte(); err != io.EOF {
 				t.Errorf("client %d: after its last reply: %v, want the end", client, err)
 			}
+			held := s.town.snapshot()
 			for i := range user {
-				if key := (membershipKey{fmt.Sprintf("%d-%d", client, i+1), "s"}); s.town.snapshot()[key] == 0 {
+				if key := (membershipKey{fmt.Sprintf("%d-%d", client, i+1), "s"}); held[key] == 0 {
 					t.Errorf("%v is not held", key)
 				}
 			}

@@ -14,6 +14,7 @@ import (
 // The work for a client ends when the client disconnects, also where fasthttp counts
 // the connections of an IP address and so wraps them.
 func TestOverlapEndsWhenTheClientDisconnects(t *testing.T) {
+	t.Parallel()
 	for _, perIP := range []int{0, 100} {
 		town := newTown()
 		began, ended := make(chan struct{}, 1), make(chan error, 1) // one overlap each
@@ -44,6 +45,7 @@ func TestOverlapEndsWhenTheClientDisconnects(t *testing.T) {
 }
 
 func TestOverlapAnswersAClientThatWaits(t *testing.T) {
+	t.Parallel()
 	town := newTown()
 	town.overlapping = func(ctx context.Context) error {
 		select {

@@ -234,6 +234,7 @@ func TestABodyIsNotTakenForARequest(t *testing.T) {
 }
 
 func TestTimesAreKeptAfterPlainRequests(t *testing.T) {
+	t.Parallel()
 	s := serve(t, newTown(), Options{ReadTimeout: 500 * time.Millisecond, IdleTimeout: time.Second})
 	write := requestText("POST", "/users", `{"ID":"u1","segment":"s"}`)
 
@@ -265,6 +266,7 @@ func TestTimesAreKeptAfterPlainRequests(t *testing.T) {
 
 // The idle time begins with the reply, though the connection is read meanwhile.
 func TestASlowWriteLeavesTheIdleTime(t *testing.T) {
+	t.Parallel()
 	const idle = 200 * time.Millisecond
 	town := newTown()
 	written := make(chan time.Time, 1)
@@ -321,6 +323,7 @@ func TestNothingIsDoneAfterTheLastReply(t *testing.T) {
 
 // fasthttp's write deadline of long ago does not cut the reply to a plain request.
 func TestTheFastPathHeedsNoDeadlineButItsOwn(t *testing.T) {
+	t.Parallel()
 	const timeout = 500 * time.Millisecond
 	s := serve(t, newTown(), Options{WriteTimeout: timeout})
 	conn := s.dial(t)
@@ -353,6 +356,7 @@ func TestAResetIsNoRequest(t *testing.T) {
 
 // fasthttp sends these under the write deadline of the last reply, unless it is renewed.
 func TestWhatComesLateIsAnswered(t *testing.T) {
+	t.Parallel()
 	const timeout = 500 * time.Millisecond
 	for request, want := range map[string]string{
 		"what?\r\n\r\n": "HTTP/1.1 400 ",

@@ -152,6 +152,7 @@ func TestARefusalReachesAClientThatGoesOnSending(t *testing.T) {
 
 // One that never ends does not keep its connection.
 func TestLingeringEnds(t *testing.T) {
+	t.Parallel()
 	s := serve(t, newTown(), Options{})
 	conn := s.dial(t)
 	defer conn.Close()
@@ -172,6 +173,7 @@ func TestLingeringEnds(t *testing.T) {
 }
 
 func TestSlowAndCutRequests(t *testing.T) {
+	t.Parallel()
 	s := serve(t, newTown(), Options{ReadTimeout: 500 * time.Millisecond})
 	first := many(1, "u")[0] + "\n"
 	cases := []struct {
@@ -213,6 +215,7 @@ func TestSlowAndCutRequests(t *testing.T) {
 
 // A bulk body may take longer than ReadTimeout if each of its chunks does not.
 func TestSlowCommitsDoNotTimeOutTheBody(t *testing.T) {
+	t.Parallel()
 	const readTimeout = 500 * time.Millisecond
 	town := newTown()
 	writes := 0

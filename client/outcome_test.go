@@ -93,6 +93,7 @@ func TestTheErrorOfAReadHasNoOutcome(t *testing.T) {
 }
 
 func TestRetryAfterIsHonoured(t *testing.T) {
+	t.Parallel()
 	server := clienttest.New(t)
 	server.FailNext(clienttest.Fault{Status: 503, RetryAfter: "1"})
 	began := time.Now()
@@ -160,6 +161,7 @@ func TestNobodyAnswers(t *testing.T) {
 }
 
 func TestANodeThatNeverReplies(t *testing.T) {
+	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts in the kernel, and that is all
 	if err != nil {
 		t.Fatal(err)

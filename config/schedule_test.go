@@ -92,7 +92,11 @@ func TestNextMatchesAWallClock(t *testing.T) {
 	}
 	seed := rand.Uint64()
 	random := rand.New(rand.NewPCG(seed, 0))
-	for _, timeZone := range []string{"UTC", "Europe/Berlin", "Africa/Cairo", "America/Santiago", "Australia/Lord_Howe", "Asia/Kathmandu"} {
+	timeZones := []string{"Europe/Berlin", "America/Santiago", "UTC", "Africa/Cairo", "Australia/Lord_Howe", "Asia/Kathmandu"}
+	if testing.Short() {
+		timeZones = timeZones[:2]
+	}
+	for _, timeZone := range timeZones {
 		for i, e := range expressions {
 			year := []int{2025, 2040}[i%2] // both sides of 2037, where some tables of changes end
 			start := time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC)

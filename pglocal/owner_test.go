@@ -83,6 +83,9 @@ func TestServerLeftBehindIsStopped(t *testing.T) {
 }
 
 func TestUnreachableDirectory(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs initdb twice")
+	}
 	if os.Geteuid() != 0 {
 		testenv.Unavailable(t, errors.New("only root runs PostgreSQL as another user"))
 	}

@@ -174,6 +174,9 @@ func TestForeignDirectoryIsLeftAlone(t *testing.T) {
 }
 
 func TestTakenPort(t *testing.T) {
+	if testing.Short() {
+		t.Skip("runs initdb twice")
+	}
 	first := mustStart(t, Options{Dir: reachable(t)})
 	u, err := url.Parse(first.URL())
 	if err != nil {

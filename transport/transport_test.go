@@ -169,6 +169,7 @@ func TestFrozenPeerHoldsUpNobody(t *testing.T) {
 
 // Who gives a request up at once has not learnt that the peer is silent; who waited long has.
 func TestOnlyASilentPeerLosesItsConnection(t *testing.T) {
+	t.Parallel()
 	_, address := startPeer(t, peerOptions{handle: func(ctx context.Context, _ []byte) ([]byte, error) {
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -206,6 +207,7 @@ func TestOnlyASilentPeerLosesItsConnection(t *testing.T) {
 // What waits in this machine's buffers when a peer is given up must not reach it later: whoever
 // asked may have asked others for the opposite since.
 func TestNothingIsSentAfterItIsGivenUp(t *testing.T) {
+	t.Parallel()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
