@@ -42,9 +42,9 @@
 //
 //	a write to the log fails, or does not end    the process ends: what is on disk is not known
 //	what was synced is damaged or gone           [Open] fails with a [Damage]: the replica must not vote
-//	an entry turns out damaged when it is read   the process ends, and the next [Open] fails so
+//	an entry turns out damaged when it is read   the process ends, and the next [Open] reports it
 //	an append was not synced when power failed   it is cleared: nobody was told that it is there
-//	log.db or wal-meta.db is damaged             it is made anew from its copy, if the log is not in it
+//	log.db or wal-meta.db is damaged             it is rebuilt from its copy, unless it holds the log
 //	the newest snapshot is damaged               the one before serves if the log reaches back to it
 //	a snapshot fails                             the log grows until one succeeds
 //	a follower is down                           it is tried ten times a second
@@ -55,11 +55,11 @@
 //
 // # On disk
 //
-//	log.db              Raft's term and vote; and the log, with [LogInBolt]
+//	log.db              Raft's term and vote; with [LogInBolt], the log too
 //	wal/                the log, with [LogInWAL]
-//	snapshots/          the last two
+//	snapshots/          the last two snapshots
 //	retired-snapshots/  older ones, while they are deleted
-//	  control           up to where the log is synced, and copies of the bbolt files
+//	  control           how far the log is synced, and copies of the bbolt files
 //
 // The journal is beside the groups' directories.
 //
