@@ -100,6 +100,7 @@ func setDropping(socket syscall.RawConn, drop bool) (err error) {
 // A follower that was cut off has everything again within two seconds, however long TCP would wait
 // until it sends again.
 func TestFollowerCatchesUpSoonAfterACut(t *testing.T) {
+	t.Parallel()
 	g := startReplicas(t, 2)
 	leader, cable := g.all[0], newCable(t)
 	follower := g.run(g.optionsAt("n3", cable, cable.dial))

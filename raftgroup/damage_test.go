@@ -13,6 +13,7 @@ import (
 // A replica whose data is gone, in whole or in part, does not open. Once its vote is taken away and
 // the data set aside, it gets everything from the others.
 func TestDamagedReplicaDoesNotOpenUntilItIsSetAside(t *testing.T) {
+	t.Parallel()
 	g := startReplicas(t, 3)
 	leader := g.all[0]
 	for range 20 {

@@ -18,6 +18,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"headcount/raftgroup/internal/rafttest"
 )
 
 const testSegmentBytes = 32 << 10 // so that the log has many segments
@@ -42,10 +44,7 @@ func writeDisk(t *testing.T, kind LogStoreKind, snapshots int) *savedDisk {
 	o.TrailingBytes, o.LogStore, o.segmentBytes = 1, kind, testSegmentBytes
 	r := g.run(o)
 	g.all = []*replica{r}
-	if err := r.Bootstrap("n1"); err != nil {
-		t.Fatal(err)
-	}
-	g.awaitLeader()
+	g.bootstrap()
 	for i := range 200 * (1 + snapshots) {
 		r.mustApply(t, strings.Repeat(strconv.Itoa(i), 1+i%500))
 		if i%200 == 199 && i/200 < snapshots {
@@ -202,9 +201,10 @@ func damage(random *rand.Rand, path string) (what string, err error) {
 }
 
 // Whatever happens to one file, either everything that was synced is still there, or the group does
-// not open, however often that is tried.
+// not open, however often that is tried. It keeps the disk busy, so it does not run beside the tests
+// that have timeouts.
 func TestDamageToOneFileLosesNothingSilently(t *testing.T) {
-	seed, rounds := uint64(time.Now().UnixNano()), 50
+	seed, rounds := uint64(time.Now().UnixNano()), rafttest.Rounds(50, 10)
 	if n, err := strconv.Atoi(os.Getenv("HEADCOUNT_TEST_DAMAGES")); err == nil {
 		rounds = n
 	}
@@ -215,6 +215,7 @@ func TestDamageToOneFileLosesNothingSilently(t *testing.T) {
 	for _, kind := range []LogStoreKind{LogInWAL, LogInBolt} {
 		for snapshots := range 3 {
 			t.Run(fmt.Sprint(kind, " ", snapshots, " snapshots"), func(t *testing.T) {
+				t.Parallel()
 				d := writeDisk(t, kind, snapshots)
 				t.Log(d.files(t))
 				files, random, refused := d.files(t), rand.New(rand.NewPCG(seed, 0)), 0

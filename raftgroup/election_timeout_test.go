@@ -29,6 +29,7 @@ func TestFollowersAskForVotesOneAfterTheOther(t *testing.T) {
 
 // To have Raft check its leader, its timeouts change for a moment.
 func TestCheckLeaderKeepsTheTimeouts(t *testing.T) {
+	t.Parallel()
 	g := startReplicas(t, 1).all[0]
 	before := g.raft.ReloadableConfig()
 	for range 3 {

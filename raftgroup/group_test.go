@@ -15,6 +15,7 @@ import (
 // What one machine shows, the next linearizable read shows too, whichever node is asked: a
 // follower may have applied what the leader has not.
 func TestLastCommandIsNoLowerThanWhatAnyMachineHas(t *testing.T) {
+	t.Parallel()
 	g := startReplicas(t, 3).all[0]
 	want := g.mustApply(t, "x")
 	if err := g.raft.Barrier(time.Second).Error(); err != nil { // an entry that reaches no machine
@@ -35,6 +36,7 @@ func TestLastCommandIsNoLowerThanWhatAnyMachineHas(t *testing.T) {
 
 // What followers are told passes through AppendEntries, which a pipeline would go around.
 func TestRaftUsesNoPipeline(t *testing.T) {
+	t.Parallel()
 	var log syncBuffer
 	g := startReplicasLogging(t, 3, slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})))
 	for range 10 {

@@ -59,6 +59,7 @@ func TestNobodyWritesUnderATermThatItDoesNotLead(t *testing.T) {
 }
 
 func TestHeartbeatsChangeTheTermOnlyInTheMainLoop(t *testing.T) {
+	t.Parallel()
 	s, h := startScripted(t, LogInWAL), seeded().then(seedIndex, 20)
 	s.machine.mu.Lock() // the main loop waits for the restore
 	sent := make(chan error, 1)

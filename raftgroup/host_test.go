@@ -3,6 +3,9 @@ package raftgroup
 import (
 	"bytes"
 	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -86,5 +89,33 @@ func TestAGroupIsSeededRemovedAndSeededAgain(t *testing.T) {
 		if err := errors.Join(Remove(o.Dir, o.Name), Remove(o.Dir, o.Name)); err != nil || Exists(o.Dir, o.Name) || Exists(o.Dir, partial+o.Name) {
 			t.Fatalf("something is left: %v", err)
 		}
+	}
+}
+
+func TestAppendsArePooledOnlyOnANodeWithManyGroups(t *testing.T) {
+	t.Parallel()
+	g := noReplicas(t, testLogger(t))
+	o := g.hosted("n1")
+	g.all = []*replica{g.run(o)}
+	g.bootstrap()
+	usesJournal := func() bool {
+		g.all[0].mustApply(t, "x")
+		_, err := os.Stat(filepath.Join(o.Dir, "journal"))
+		return err == nil
+	}
+	for number := range uint32(pooledGroupsMin - 1) {
+		if usesJournal() {
+			t.Fatalf("%d groups use the journal", 1+number)
+		}
+		o.Number, o.Name, o.Machine = 2+number, fmt.Sprint("other-", number), new(testMachine)
+		other, err := Open(o)
+		must(t, err)
+		defer func() { must(t, other.Close()) }()
+	}
+	if !usesJournal() {
+		t.Errorf("%d groups do not use the journal", pooledGroupsMin)
+	}
+	if !o.Host.pools(pooledBytesMax) || o.Host.pools(pooledBytesMax+1) {
+		t.Errorf("the largest append that is pooled is not one of %d bytes", pooledBytesMax)
 	}
 }

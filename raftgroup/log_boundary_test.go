@@ -16,6 +16,7 @@ import (
 
 // A follower that is paused just after a split gets the first append twice.
 func TestAppendsMayOverlapTheSnapshot(t *testing.T) {
+	t.Parallel()
 	eachWay(t, func(t *testing.T, s *scripted) {
 		h := seeded().then(seedIndex, 20)
 		for i, after := range []uint64{seedIndex, seedIndex, seedIndex - 2, 0} {
@@ -30,6 +31,7 @@ func TestAppendsMayOverlapTheSnapshot(t *testing.T) {
 }
 
 func TestALateSnapshotTakesNothingAway(t *testing.T) {
+	t.Parallel()
 	eachWay(t, func(t *testing.T, s *scripted) {
 		h := seeded().then(seedIndex, 20)
 		s.mustAppend(h, seedIndex, 20, 12)
@@ -44,6 +46,7 @@ func TestALateSnapshotTakesNothingAway(t *testing.T) {
 }
 
 func TestASnapshotReplacesAConflictingLog(t *testing.T) {
+	t.Parallel()
 	for _, index := range []uint64{seedIndex + 1, 15, 20, 25} {
 		eachWay(t, func(t *testing.T, s *scripted) {
 			old := seeded().then(seedIndex, 20)
@@ -58,6 +61,7 @@ func TestASnapshotReplacesAConflictingLog(t *testing.T) {
 }
 
 func TestAFailedSnapshotLeavesATrueLog(t *testing.T) {
+	t.Parallel()
 	s := startScripted(t, LogInWAL)
 	old := seeded().then(seedIndex, 20)
 	s.mustAppend(old, seedIndex, 20, 0)
@@ -71,6 +75,7 @@ func TestAFailedSnapshotLeavesATrueLog(t *testing.T) {
 
 // The snapshot is on disk then, but the machine does not have its entries.
 func TestASnapshotThatIsNotRestoredCoversNothing(t *testing.T) {
+	t.Parallel()
 	s, h := startScripted(t, LogInWAL), seeded().then(seedIndex, 20)
 	request, _ := h.snapshot(15)
 	if s.sendSnapshot(request, bytes.NewReader(bytes.Repeat([]byte{'x'}, int(request.Size)))) == nil {
@@ -82,11 +87,13 @@ func TestASnapshotThatIsNotRestoredCoversNothing(t *testing.T) {
 }
 
 func TestARestartDropsTheLogThatASnapshotReplaced(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct{ snapshot, last uint64 }{
 		"longer": {15, 15}, "shorter": {25, 25}, "before a gap": {25, 28},
 	} {
 		for _, kind := range []LogStoreKind{LogInWAL, LogInBolt} {
 			t.Run(fmt.Sprint(name, "/", kind), func(t *testing.T) {
+				t.Parallel()
 				s, old := startScripted(t, kind), seeded().then(seedIndex, 20)
 				s.mustAppend(old, seedIndex, 20, 0)
 				h := old.then(seedIndex, 30)
@@ -107,6 +114,7 @@ func TestARestartDropsTheLogThatASnapshotReplaced(t *testing.T) {
 }
 
 func TestCompactingAnEmptyLogIsNoDamage(t *testing.T) {
+	t.Parallel()
 	s, h := startScripted(t, LogInWAL), seeded().then(seedIndex, 200)
 	s.mustAppend(h, seedIndex, 2*trailingEntriesMin, 0)
 	must(t, s.sendSnapshot(h.snapshot(200)))
@@ -118,6 +126,7 @@ func TestCompactingAnEmptyLogIsNoDamage(t *testing.T) {
 // Requests of a series of leaders come in any order, twice or never, between restarts and the replica's
 // own snapshots. It keeps what it has confirmed, and ends with the last leader's state.
 func TestAFollowerConvergesWhateverOrderRequestsComeIn(t *testing.T) {
+	t.Parallel()
 	eachWay(t, func(t *testing.T, s *scripted) {
 		seed := uint64(time.Now().UnixNano())
 		t.Logf("seed %d", seed)

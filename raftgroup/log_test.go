@@ -64,6 +64,7 @@ func blockedApply(t *testing.T, leader *replica) (release func(), applied chan e
 // A leader whose disk is slow has its followers write an entry, and Raft believes that it is
 // committed. Nobody may act on that: were the leader to end now, no majority would have it.
 func TestNothingIsAppliedBeforeTheLeaderHasWrittenIt(t *testing.T) {
+	t.Parallel()
 	g := startWithDisks(t, 3)
 	g.all[0].mustApply(t, "ann")
 	release, applied, before := blockedApply(t, g.all[0])
@@ -85,6 +86,7 @@ func TestNothingIsAppliedBeforeTheLeaderHasWrittenIt(t *testing.T) {
 
 // A follower has an entry when it has written it, not before.
 func TestFollowersWriteAtOnce(t *testing.T) {
+	t.Parallel()
 	g := startWithDisks(t, 3)
 	before := g.all[0].LastIndex()
 	releases := []func(){g.all[1].blockDisk(t), g.all[2].blockDisk(t)}
@@ -106,6 +108,7 @@ func TestFollowersWriteAtOnce(t *testing.T) {
 // the next leader sends, the log has no gap, and who waits for them learns meanwhile that this
 // node leads no more.
 func TestLeaderStepsDownBeforeItHasWritten(t *testing.T) {
+	t.Parallel()
 	g := startWithDisks(t, 3)
 	old := g.all[0]
 	release, applied, before := blockedApply(t, old)

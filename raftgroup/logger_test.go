@@ -41,6 +41,7 @@ func TestRaftsErrorsGetTheLevelOfTheirMeaning(t *testing.T) {
 
 // Whoever watches the log for errors sees none when a leader stops and comes back.
 func TestAStopAndANewLeaderAreNoErrors(t *testing.T) {
+	t.Parallel()
 	var log syncBuffer
 	g := startReplicasLogging(t, 3, slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelError})))
 	for range 2 {

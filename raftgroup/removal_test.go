@@ -9,6 +9,7 @@ import (
 
 // The last step of a move: of four voters one is removed, and the leader fails before those that stay have the entry.
 func TestARemovalThatIsNotCommittedLeavesAMajorityThatElects(t *testing.T) {
+	t.Parallel()
 	g := startSeeded(t, "n1", "n2", "n3", "n4")
 	leader, departing, staying := g.all[0], g.all[1], g.all[2:]
 	index := leader.mustApply(t, "before")
@@ -30,6 +31,7 @@ func TestARemovalThatIsNotCommittedLeavesAMajorityThatElects(t *testing.T) {
 }
 
 func TestARemovedVoterIsToldOnceThatIsCommitted(t *testing.T) {
+	t.Parallel()
 	g := startSeeded(t, "n1", "n2", "n3", "n4")
 	leader, departing := g.all[0], g.all[1]
 	g.awaitSame(leader.mustApply(t, "before") - 1)

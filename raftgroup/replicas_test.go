@@ -22,6 +22,11 @@ import (
 	"headcount/transport"
 )
 
+func TestMain(m *testing.M) {
+	rafttest.UsePorts(17_000, 17_800)
+	rafttest.Run(m)
+}
+
 // testMachine keeps all commands that it applied, one after the other.
 type testMachine struct {
 	mu    sync.Mutex
@@ -137,6 +142,7 @@ func (g *replicas) bootstrap() {
 		ids = append(ids, r.options.Node)
 	}
 	must(g.t, g.all[0].Bootstrap(ids...))
+	g.all[0].checkLeader() // so that it campaigns now, and not after a timeout
 	g.awaitLeader()
 }
 

@@ -66,6 +66,7 @@ func eachWay(t *testing.T, test func(*testing.T, *scripted)) {
 	for _, kind := range []LogStoreKind{LogInWAL, LogInBolt} {
 		for way, shared := range map[string]bool{"streams": false, "shared": true} {
 			t.Run(fmt.Sprint(kind, "/", way), func(t *testing.T) {
+				t.Parallel()
 				s := startScripted(t, kind)
 				s.shared = shared
 				test(t, s)

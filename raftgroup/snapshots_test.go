@@ -5,6 +5,7 @@ import "testing"
 // The next snapshot waits until the log has grown by as much as the last one has, and by
 // a share that differs from node to node.
 func TestSnapshotsWriteNoMoreThanTheLog(t *testing.T) {
+	t.Parallel()
 	r := startReplicas(t, 1).all[0]
 	for range 300 {
 		r.mustApply(t, "some words")
@@ -41,6 +42,7 @@ func TestSnapshotsWriteNoMoreThanTheLog(t *testing.T) {
 // What a restart finds in the log and applies again counts for the next snapshot: a node that is
 // restarted often would otherwise never take one.
 func TestRestartKnowsHowMuchLogNoSnapshotCovers(t *testing.T) {
+	t.Parallel()
 	g := startReplicas(t, 1)
 	uncovered := func() int64 {
 		_, log := g.all[0].applied.sinceSnapshot()

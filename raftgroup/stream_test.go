@@ -50,6 +50,7 @@ func TestAFrozenSenderDoesNotHoldItsReceiver(t *testing.T) {
 }
 
 func TestCloseDoesNotWaitForAFrozenSender(t *testing.T) {
+	t.Parallel()
 	s := startScripted(t, LogInWAL)
 	s.freezeSnapshot(seeded().then(seedIndex, 20))
 	s.group.all = nil
@@ -64,6 +65,7 @@ func largeSnapshot(h history) (*raft.InstallSnapshotRequest, io.Reader) {
 }
 
 func TestARejectedSnapshotIsReadToItsEnd(t *testing.T) {
+	t.Parallel()
 	s := startScripted(t, LogInWAL)
 	s.mustAppend(seeded().then(seedIndex, 10), seedIndex, 10, 0)
 	if err := s.sendSnapshot(largeSnapshot(seeded())); !errors.Is(err, errSnapshotRejected) {
@@ -72,6 +74,7 @@ func TestARejectedSnapshotIsReadToItsEnd(t *testing.T) {
 }
 
 func TestASnapshotWaitsForItsReceiverAndIsSentOnlyIfNeeded(t *testing.T) {
+	t.Parallel()
 	s, h := startScripted(t, LogInWAL), seeded().then(seedIndex, 20)
 	s.mustAppend(h, seedIndex, 20, 0)
 	s.close(t)
@@ -115,6 +118,7 @@ func TestADeposedLeaderEndsItsSnapshot(t *testing.T) {
 }
 
 func TestAVoteIsNotLostOnADeadStream(t *testing.T) {
+	t.Parallel()
 	s := startScripted(t, LogInWAL)
 	vote := func() error {
 		return s.leader.RequestVote("n2", "n2", &raft.RequestVoteRequest{RPCHeader: rafttest.Header("n1")}, new(raft.RequestVoteResponse))

@@ -9,6 +9,7 @@ import (
 )
 
 func TestAVoterThatMissedAPromotionElectsTheNewVoter(t *testing.T) {
+	t.Parallel()
 	for name, knows := range map[string]bool{"unknown": false, "known as a nonvoter": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -33,6 +34,7 @@ func TestAVoterThatMissedAPromotionElectsTheNewVoter(t *testing.T) {
 }
 
 func TestAnUnknownCandidateNeedsALogThatIsAhead(t *testing.T) {
+	t.Parallel()
 	s := startScripted(t, LogInWAL)
 	for _, c := range []struct {
 		candidate string

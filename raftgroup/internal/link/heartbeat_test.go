@@ -14,6 +14,7 @@ import (
 
 // A heartbeat is answered whatever Raft is doing, and Raft hears of it in its own time.
 func TestHeartbeatsAreAnsweredAtOnce(t *testing.T) {
+	t.Parallel()
 	g := startReplicas(t, "n1")
 	leader := g.all[0]
 	term := leader.CurrentTerm()

@@ -20,6 +20,11 @@ import (
 	"headcount/raftgroup/internal/snapstore"
 )
 
+func TestMain(m *testing.M) {
+	rafttest.UsePorts(17_800, 18_000)
+	rafttest.Run(m)
+}
+
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {

@@ -20,6 +20,7 @@ func TestAQuietGroupTransfersItsLeadership(t *testing.T) {
 
 // Raft takes no writes until TimeoutNow returns.
 func TestTimeoutNowDoesNotWaitForAPausedTarget(t *testing.T) {
+	t.Parallel()
 	ln := rafttest.Listen(t)
 	standalone(t, t.Context(), ln, "n2", nil) // nobody takes its requests
 	leader, x := standalone(t, t.Context(), rafttest.Listen(t), "n1", ln.Addr()), new(transfer)
@@ -54,6 +55,7 @@ func TestALateTimeoutNowDeposesNobody(t *testing.T) {
 
 // Earlier versions hand the target's question to Raft.
 func TestRaftItselfDoesNotDenyATransfer(t *testing.T) {
+	t.Parallel()
 	g := startReplicas(t, "n1")
 	query := &raft.RequestPreVoteRequest{RPCHeader: rafttest.Header("n2"), Term: transferQueryTerm, LastLogTerm: math.MaxUint64}
 	_, err := ask[raft.RequestPreVoteResponse](t.Context(), g.all[0].transport.deliver, raft.RPC{Command: query})

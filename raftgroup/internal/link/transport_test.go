@@ -18,6 +18,7 @@ func replicate(leader *Transport) error {
 }
 
 func TestReplicationWaitsForFollowerThatIsDown(t *testing.T) {
+	t.Parallel()
 	stopped, stop := context.WithCancel(t.Context())
 	defer stop()
 	away := rafttest.Listen(t)
@@ -50,6 +51,7 @@ func TestReplicationWaitsForFollowerThatIsDown(t *testing.T) {
 }
 
 func TestADeposedLeaderStopsRepeatingItsRequests(t *testing.T) {
+	t.Parallel()
 	g := startReplicas(t, "n1")
 	leader := g.all[0]
 	outdated := &raft.AppendEntriesRequest{Term: leader.CurrentTerm() - 1, PrevLogEntry: 1}
@@ -62,6 +64,7 @@ func TestADeposedLeaderStopsRepeatingItsRequests(t *testing.T) {
 
 // A follower may be paused: its port takes requests, and nothing answers them.
 func TestStopDoesNotWaitForASilentFollower(t *testing.T) {
+	t.Parallel()
 	stopped, stop := context.WithCancel(t.Context())
 	ln := rafttest.Listen(t)
 	follower := standalone(t, t.Context(), ln, "n2", nil)
@@ -106,6 +109,7 @@ func TestStopDoesNotWaitForAConnection(t *testing.T) {
 }
 
 func TestFollowersHearOnlyOfWhatIsDurableAndTheyHave(t *testing.T) {
+	t.Parallel()
 	release := make(chan struct{})
 	o := logOptions(t.TempDir())
 	var err error

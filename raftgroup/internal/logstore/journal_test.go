@@ -141,6 +141,7 @@ func TestADamagedJournalIsToldFromATornOne(t *testing.T) {
 }
 
 func TestACheckpointKeepsTheJournalUnlessTheLogsAreSynced(t *testing.T) {
+	t.Parallel()
 	j := &Journal{dir: t.TempDir()}
 	defer j.Close()
 	segment, err := os.Create(filepath.Join(j.dir, "segment"))

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"headcount/raftgroup/internal/disk"
+	"headcount/raftgroup/internal/rafttest"
 )
 
 // savedLog is a closed log over many segments, and what was synced to it.
@@ -85,6 +86,7 @@ func (d *savedLog) compare(t *testing.T, s *Store) {
 // After a power loss, of an append that was not synced any sectors may be on disk, and the control
 // file may be as old as its last sync. That is no damage: the log goes on behind what was synced.
 func TestTornAppendIsNoDamage(t *testing.T) {
+	t.Parallel()
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
@@ -106,7 +108,7 @@ func TestTornAppendIsNoDamage(t *testing.T) {
 		}
 		last = d.last
 	}
-	for round := range 150 {
+	for round := range rafttest.Rounds(150, 25) {
 		if err := d.open(d.dir, func(s *Store) {
 			for range random.IntN(3) {
 				logs := batch()
@@ -172,6 +174,7 @@ func TestTornAppendIsNoDamage(t *testing.T) {
 // Where nothing says up to where the log was synced, as after an earlier version, intact appends
 // behind a damaged one do.
 func TestDamageBeforeIntactAppendsIsNoTornEnd(t *testing.T) {
+	t.Parallel()
 	d := writeLog(t, WAL)
 	segments := segmentsIn(filepath.Join(d.dir, "wal"))
 	tail := segments[len(segments)-1]
@@ -191,6 +194,7 @@ func TestDamageBeforeIntactAppendsIsNoTornEnd(t *testing.T) {
 
 // A follower drops entries that no majority has. Then the log ends earlier than it was synced.
 func TestTruncatedLogIsNoDamage(t *testing.T) {
+	t.Parallel()
 	for _, kind := range []Kind{WAL, Bolt} {
 		d := writeLog(t, kind)
 		if err := d.open(d.dir, func(s *Store) {
@@ -209,6 +213,7 @@ func TestTruncatedLogIsNoDamage(t *testing.T) {
 
 // The control file has a vote before log.db does, and one of its slots may be damaged.
 func TestVoteOutlivesDamageToTheControlFile(t *testing.T) {
+	t.Parallel()
 	d := writeLog(t, WAL)
 	if err := d.open(d.dir, func(s *Store) {
 		for term := range uint64(2) {

@@ -4,6 +4,7 @@ import "testing"
 
 // A node that forgets its vote gives another one in the same term, and two leaders follow.
 func TestVoteOutlivesARestart(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	s := openTestStore(t, dir, WAL)
 	for term, candidate := range []string{"n1", "n3"} {

@@ -15,6 +15,8 @@ import (
 	"headcount/raftgroup/internal/rafttest"
 )
 
+func TestMain(m *testing.M) { rafttest.Run(m) }
+
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
@@ -67,6 +69,7 @@ func wantEntries(t *testing.T, s *Store, from, to uint64) {
 }
 
 func TestLogMovesWhenTheSettingChanges(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	at := uint64(0)
 	for _, kind := range []Kind{Bolt, WAL, WAL, Bolt, Bolt, WAL} {
@@ -88,6 +91,7 @@ func TestLogMovesWhenTheSettingChanges(t *testing.T) {
 
 // A process may end at any step of a move: what decides is the word in the bbolt file.
 func TestUnfinishedMoveOfTheLogBeginsAnew(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	s := openTestStore(t, dir, Bolt)
 	appendEntries(t, s, 1, 30)
@@ -119,6 +123,7 @@ func TestUnfinishedMoveOfTheLogBeginsAnew(t *testing.T) {
 }
 
 func TestLostLogIsNotTakenForAnEmptyOne(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	s := openTestStore(t, dir, WAL)
 	appendEntries(t, s, 1, 3)
@@ -137,6 +142,7 @@ func TestLostLogIsNotTakenForAnEmptyOne(t *testing.T) {
 // Raft goes on behind a snapshot that it installed: with a bbolt log there is then a
 // gap, with a wal what lies before it goes.
 func TestLogGoesOnBehindASnapshot(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	s := openTestStore(t, dir, Bolt)
 	appendEntries(t, s, 1, 5)
@@ -166,6 +172,7 @@ func TestLogGoesOnBehindASnapshot(t *testing.T) {
 }
 
 func TestLogKeepsItsSegmentsFew(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	s := openTestStore(t, dir, WAL)
 	defer closeStore(t, s)
@@ -188,6 +195,7 @@ func TestLogKeepsItsSegmentsFew(t *testing.T) {
 
 // Requests may still read a log while its node stops. That ends no process.
 func TestReadOfAClosedLogIsNoDamage(t *testing.T) {
+	t.Parallel()
 	for _, kind := range []Kind{Bolt, WAL} {
 		s := openTestStore(t, t.TempDir(), kind)
 		appendEntries(t, s, 1, 3)
@@ -220,6 +228,7 @@ func BenchmarkStoreLogs(b *testing.B) {
 
 // An entry may be damaged after it was read for the first time: it is never given out.
 func TestDamagedEntryEndsTheProcess(t *testing.T) {
+	t.Parallel()
 	o := testLogOptions(t.TempDir(), WAL)
 	var reason error
 	o.Fatal = func(err error) { reason = err }

@@ -9,14 +9,17 @@ import (
 
 	"github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/types"
+
+	"headcount/raftgroup/internal/rafttest"
 )
 
 // A segment reads as what was appended, and zeros to its end, whatever the sizes, and
 // also when it is opened again.
 func TestSegmentIsItsAppendsAndZeros(t *testing.T) {
+	t.Parallel()
 	const size = 2 << 20
 	random := rand.New(rand.NewPCG(1, 2))
-	for round := range 20 {
+	for round := range rafttest.Rounds(20, 4) {
 		dir, files := t.TempDir(), segmentFiles{FS: fs.New()}
 		f, err := files.Create(dir, "s", size)
 		if err != nil {

@@ -107,12 +107,13 @@ func (m *walModel) check() {
 // The log is what was stored and not cut off, also after restarts, and while raft-wal changes
 // from one segment to the next beside all that.
 func TestWALIsWhatWasStored(t *testing.T) {
+	t.Parallel()
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	m := &walModel{t: t, random: rand.New(rand.NewPCG(seed, 0)), first: 1}
 	m.open(t.TempDir())
 	restarts := t.TempDir()
-	for step := range 1000 {
+	for step := range rafttest.Rounds(1000, 250) {
 		switch n := m.random.IntN(20); {
 		case n < 12 || len(m.entries) < 2:
 			m.append()
@@ -139,6 +140,7 @@ func segmentsIn(dir string) []string {
 
 // An append that fills a segment, and is not whole on disk, takes none before it along.
 func TestATornAppendTakesNothingAlong(t *testing.T) {
+	t.Parallel()
 	const small, large = 1000, 9000 // of the latter each fills a segment
 	for name, sizes := range map[string][]int{
 		"the last of many": {small, small, small, small, small, small, small, large},
@@ -193,6 +195,7 @@ func TestATornAppendTakesNothingAlong(t *testing.T) {
 }
 
 func TestWhatIsCutOffTheLastSegmentIsGone(t *testing.T) {
+	t.Parallel()
 	s := openTestStore(t, t.TempDir(), WAL)
 	defer closeStore(t, s)
 	appendEntries(t, s, 1, 5)
@@ -203,6 +206,7 @@ func TestWhatIsCutOffTheLastSegmentIsGone(t *testing.T) {
 }
 
 func TestWALGoesOnAfterAKillBetweenTwoSegments(t *testing.T) {
+	t.Parallel()
 	const size = 8 << 10
 	dir, killed := t.TempDir(), t.TempDir()
 	w := openTestWAL(t, dir, dir, size)
@@ -214,6 +218,7 @@ func TestWALGoesOnAfterAKillBetweenTwoSegments(t *testing.T) {
 }
 
 func TestSegmentsAreDeletedInTheBackground(t *testing.T) {
+	t.Parallel()
 	const size = 8 << 10
 	dir := t.TempDir()
 	w := openTestWAL(t, dir, dir, size)

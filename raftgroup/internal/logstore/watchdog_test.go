@@ -10,6 +10,7 @@ import (
 )
 
 func TestChecksCountAWriteThatHangs(t *testing.T) {
+	t.Parallel()
 	s := openTestStore(t, t.TempDir(), WAL)
 	defer closeStore(t, s)
 	s.wal.mu.Lock() // every append takes it

@@ -78,6 +78,7 @@ func TestWriteBehindKeepsOrderAndSaysWhatIsDurable(t *testing.T) {
 // What is written at once comes after all that was accepted before it, also what the disk has not
 // begun to write.
 func TestLogWritesWhatWaitsFirst(t *testing.T) {
+	t.Parallel()
 	s := openTestStore(t, t.TempDir(), WAL)
 	const rounds = 20 // who gets in line first is not always the same
 	for i := range uint64(rounds) {

@@ -21,13 +21,18 @@ func NewPort(node string, ln net.Listener, dial func(ctx context.Context, addres
 	})
 }
 
-// The ports of these tests lie below those that the system gives to outgoing connections, or one
-// of these might take a port before a node listens on it.
-const portFirst, portLast = 17_000, 18_000
+var (
+	portFirst, portLast int32
+	portNext            atomic.Int32
+)
 
-var portNext atomic.Int32
-
-func init() { portNext.Store(int32(os.Getpid()) % (portLast - portFirst)) }
+// UsePorts gives a package's tests the ports from first up to last. Each package needs its own, because
+// tests go on sending to the ports of nodes that they have stopped. The ports must lie below those that
+// the system gives to outgoing connections, or one of these might take a port before a node listens on it.
+func UsePorts(first, last int32) {
+	portFirst, portLast = first, last
+	portNext.Store(int32(os.Getpid()) % (last - first))
+}
 
 // Listen listens on a free loopback port.
 func Listen(t testing.TB) net.Listener {
