@@ -7,16 +7,22 @@ import (
 	"path/filepath"
 
 	"headcount/internal/durable"
-	"headcount/raftgroup/internal/disk"
 )
 
 // Damage says that a group's data on this disk is not what was synced there. [Open] returns it, and
 // then nothing of the group runs: a replica that has forgotten entries or its vote must not vote.
 // The node may have the group's leader take its vote away ([Group.Demote]), set the data aside
 // ([SetAside]), and open an empty replica.
-//
-// Its field Group is the group's name, and What tells the operator which file is damaged, and how.
-type Damage = disk.Damage
+type Damage struct {
+	Group string
+	What  string // for the operator: which file is damaged, and how
+}
+
+// Error implements error.
+func (d *Damage) Error() string {
+	return fmt.Sprintf("the data of group %s is damaged: %s: "+
+		"let the node leave the cluster, remove its data directory, and let it join anew", d.Group, d.What)
+}
 
 // SetAside renames a group's directory in dir to damaged-NAME, in place of an earlier one, so that
 // [Open] creates an empty replica. The group must not be open, and the node must have no vote in it.

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"headcount/raftgroup/internal/rafttest"
@@ -31,7 +32,7 @@ func TestDamagedReplicaDoesNotOpenUntilItIsSetAside(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err := Open(o)
-		if damage := new(Damage); !errors.As(err, &damage) || damage.Group != "test" {
+		if damage := new(Damage); !errors.As(err, &damage) || damage.Group != "test" || !strings.Contains(err.Error(), "group test is damaged") {
 			t.Errorf("without %s: %v, want a Damage", gone, err)
 		}
 		if err := errors.Join(os.RemoveAll(filepath.Join(dir, gone)), os.Rename(out, filepath.Join(dir, gone))); err != nil {

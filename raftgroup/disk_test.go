@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"headcount/raftgroup/internal/disk"
 	"headcount/raftgroup/internal/rafttest"
 )
 
@@ -229,7 +230,7 @@ func TestDamageToOneFileLosesNothingSilently(t *testing.T) {
 					var before error
 					for try := range 2 {
 						err := d.open(dir, func(g *Group) { d.compare(t, g) })
-						if damage := new(Damage); err != nil && !errors.As(err, &damage) {
+						if damage := new(disk.Damage); err != nil && !errors.As(err, &damage) {
 							t.Errorf("%s %s: %v, which is no Damage", file, what, err)
 						}
 						if try > 0 && (err == nil) != (before == nil) {

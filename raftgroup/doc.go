@@ -7,7 +7,7 @@
 //	internal/logstore   the log, the term and the vote; the journal that the logs of a node share
 //	internal/snapstore  the snapshots
 //	internal/link       requests between replicas; the hub that the groups of a node share
-//	internal/disk       what both stores need: syncs, slow deletion, [Damage]
+//	internal/disk       what both stores need: syncs, slow deletion, the error for damaged data
 //
 // # How an entry becomes durable and applied
 //

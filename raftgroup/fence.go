@@ -4,14 +4,14 @@ import (
 	"context"
 
 	"github.com/hashicorp/raft"
-
-	"headcount/raftgroup/internal/link"
 )
 
-// Fence is an entry, by its fields Term and Index, that was committed after the last removal of a server.
-// A replica refuses candidates that lack it, and leaders of earlier terms, so that nodes which have missed
-// the removal cannot form a majority of the old configuration.
-type Fence = link.Fence
+// Fence is an entry that was committed after the last removal of a server.
+//
+// A node that is removed deletes its replica, and may get an empty one later. A node that has missed all
+// this still counts it as a voter, and the two may be a majority of the old configuration. So a replica
+// refuses candidates that lack the fence, and leaders of earlier terms. No rightful leader is among them.
+type Fence struct{ Term, Index uint64 }
 
 // CommitFence commits an entry and returns it. This node must lead.
 func (g *Group) CommitFence(ctx context.Context) (Fence, error) {

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"headcount/internal/durable"
+	"headcount/raftgroup/internal/disk"
 	"headcount/raftgroup/internal/link"
 	"headcount/raftgroup/internal/logstore"
 )
@@ -24,8 +25,8 @@ func offline(o Options, use func(*Group) error) error {
 	if err == nil {
 		err = use(g)
 	}
-	if damage, ok := errors.AsType[*Damage](err); ok {
-		err = fmt.Errorf("it is damaged: %s", damage.What) // without the advice for a cluster that runs
+	if damage, ok := errors.AsType[*disk.Damage](err); ok {
+		err = damage // not this package's [Damage], whose advice is for a running cluster
 	}
 	if err = errors.Join(err, g.closeFiles()); err != nil {
 		return fmt.Errorf("group %s: %w", o.Name, err)

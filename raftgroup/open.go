@@ -28,8 +28,8 @@ func Open(o Options) (_ *Group, err error) {
 	defer func() {
 		if err != nil {
 			stop()
-			if damage := new(Damage); errors.As(err, &damage) {
-				damage.Group = o.Name
+			if damage, ok := errors.AsType[*disk.Damage](err); ok {
+				err = &Damage{Group: o.Name, What: damage.What}
 			} else {
 				err = fmt.Errorf("group %s: %w", o.Name, err)
 			}
@@ -88,7 +88,7 @@ func (g *Group) openFiles(dir string, logger hclog.Logger) (err error) {
 	}
 	damaged, reached := g.snapshots.Damaged()
 	err = g.store.Recover(g.snapshots.Intact(), reached)
-	if damage := new(Damage); errors.As(err, &damage) && damaged != "" {
+	if damage, ok := errors.AsType[*disk.Damage](err); ok && damaged != "" {
 		damage.What = fmt.Sprintf("snapshot %s is damaged, and the log does not reach back to an older one: %s", damaged, damage.What)
 	}
 	if err != nil {
@@ -101,7 +101,7 @@ func (g *Group) linkOptions(logger hclog.Logger) link.Options {
 	o := link.Options{
 		Node: raft.ServerID(g.options.Node), Name: g.options.Name, Number: g.options.Number,
 		Port: g.options.Transport, Address: g.options.Address,
-		Log: g.store, Snapshots: g.snapshots, Verify: logstore.Verify, Fence: g.options.Fence,
+		Log: g.store, Snapshots: g.snapshots, Verify: logstore.Verify, Fence: link.Fence(g.options.Fence),
 		HeartbeatTimeout: g.options.HeartbeatTimeout, Logger: logger,
 	}
 	if host := g.options.Host; host != nil {

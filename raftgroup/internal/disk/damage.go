@@ -12,17 +12,13 @@ import (
 
 // Damage is the error for data on disk that is not what was synced there.
 type Damage struct {
-	Group string
-	What  string // for the operator: which file is damaged, and how
+	What string // for the operator: which file is damaged, and how
 }
 
 // Error implements error.
-func (d *Damage) Error() string {
-	return fmt.Sprintf("the data of group %s is damaged: %s: "+
-		"let the node leave the cluster, remove its data directory, and let it join anew", d.Group, d.What)
-}
+func (d *Damage) Error() string { return "it is damaged: " + d.What }
 
-// Damagef returns a [*Damage]. Whoever opens the group fills in its name.
+// Damagef returns a [*Damage].
 func Damagef(format string, args ...any) error {
 	return &Damage{What: fmt.Sprintf(format, args...)}
 }

@@ -6,11 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Fence is an entry that was committed after the last removal of a server.
-//
-// A node that is removed deletes its replica, and may get an empty one later. A node that has missed all
-// this still counts it as a voter, and the two may be a majority of the old configuration. So a replica
-// refuses candidates that lack the fence, and leaders of earlier terms. No rightful leader is among them.
+// Fence is a committed entry that every rightful leader has. A replica refuses candidates that lack it, and
+// leaders of earlier terms. raftgroup.Fence says why.
 type Fence struct{ Term, Index uint64 }
 
 var errFenced = errors.New("the sender has an outdated configuration of the group")
