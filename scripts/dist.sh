@@ -6,12 +6,13 @@ cd "$(dirname "$0")/.."
 export VERSION=$1
 shift
 rm -rf dist
+scripts/manual.sh dist/manual
 for system in "$@"; do
   name=headcount_${VERSION}_${system/\//_}
   export ARCH=${system#*/} PROGRAM=dist/$name/headcount
   GOOS=${system%/*} GOARCH=$ARCH make --no-print-directory build PROGRAM="$PROGRAM" VERSION="$VERSION"
-  cp -r README.md CHANGELOG.md LICENSE cluster.yml docs deploy "dist/$name"
-  tar -C dist --owner 0 --group 0 --exclude '*_test.*' -czf "dist/$name.tar.gz" "$name"
+  cp -R dist/manual/. "dist/$name"
+  tar -C dist --owner 0 --group 0 -czf "dist/$name.tar.gz" "$name"
   if [[ $system == linux/* ]]; then
     for packager in deb rpm; do
       go run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2 package --config deploy/package/nfpm.yml --packager $packager --target dist
@@ -19,5 +20,6 @@ for system in "$@"; do
   fi
   rm -r "dist/$name"
 done
+rm -r dist/manual
 cd dist
 sha256sum headcount* >SHA256SUMS

@@ -12,13 +12,7 @@ contents:
   - {src: deploy/package/headcount.service, dst: /usr/lib/systemd/system/headcount.service}
   - {src: deploy/package/cluster.yml, dst: /etc/headcount/cluster.yml, type: config|noreplace}
   - {src: deploy/package/environment, dst: /etc/headcount/environment, type: config|noreplace, file_info: {mode: 0600}}
-  - {src: docs, dst: /usr/share/doc/headcount/docs}
-  - {src: README.md, dst: /usr/share/doc/headcount/README.md}
-  - {src: CHANGELOG.md, dst: /usr/share/doc/headcount/CHANGELOG.md}
-  - {src: deploy/alerts.yml, dst: /usr/share/doc/headcount/deploy/alerts.yml}
-  - {src: deploy/grafana.json, dst: /usr/share/doc/headcount/deploy/grafana.json}
-  - {src: deploy/haproxy.cfg, dst: /usr/share/doc/headcount/deploy/haproxy.cfg}
-  - {src: cluster.yml, dst: /usr/share/doc/headcount/cluster.yml}
+  - {src: dist/manual, dst: /usr/share/doc/headcount, type: tree}
   - {src: LICENSE, dst: /usr/share/doc/headcount/copyright}
 scripts:
   postinstall: deploy/package/postinstall.sh
