@@ -32,7 +32,7 @@ func importCommand() *cobra.Command {
 		},
 	}
 	f := c.Flags()
-	f.StringVar(&flags.from, "from", "", "`what` to read: postgres, or a FILE (- for standard input) with csv, ndjson or COPY's text (copy) (default: csv or ndjson, as the file is)")
+	f.StringVar(&flags.from, "from", "", "`source`: postgres, or the format of FILE (- for standard input): csv, ndjson or copy (default: csv or ndjson, detected)")
 	urlFlag(c, &o.URL, &o.As)
 	f.StringVar(&o.State, "state", "", "record progress in this `file`, so that an interrupted import can resume")
 	f.StringVar(&o.Refused, "refused", "", "write the refused records to this `file`, with the reasons")
