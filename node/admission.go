@@ -13,6 +13,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/failpoint"
+	"headcount/node/internal/fault"
 	"headcount/transport"
 )
 
@@ -22,11 +23,11 @@ func (n *Node) join(ctx context.Context, id, address string) error {
 	h, err := n.identifyJoiner(ctx, address)
 	switch {
 	case err != nil && speaksHTTP(ctx, address):
-		return refused("%s: %s", address, isHTTPPort)
+		return fault.Refusedf("%s: %s", address, isHTTPPort)
 	case err != nil:
-		return refused("no Headcount node of this cluster's name answers at %s (%v): start it there first", address, brief(err))
+		return fault.Refusedf("no Headcount node of this cluster's name answers at %s (%v): start it there first", address, fault.Brief(err))
 	case h.ID != id:
-		return refused("the node at %s is %s, not %s: correct one of the two", address, h.ID, id)
+		return fault.Refusedf("the node at %s is %s, not %s: correct one of the two", address, h.ID, id)
 	case state.Birth == nil:
 		return errors.New("the cluster is not created yet")
 	}
@@ -34,16 +35,16 @@ func (n *Node) join(ctx context.Context, id, address string) error {
 		return nil // asked before
 	}
 	if h.Incarnation != "" {
-		return refused("node %s has the data of a cluster, be it this one, which it has left: stop it, remove its data directory, and start it again", id)
+		return fault.Refusedf("node %s has the data of a cluster, be it this one, which it has left: stop it, remove its data directory, and start it again", id)
 	}
 	if h.Version < versionLists && n.usesVersion3() || h.Version < versionPlacement && state.IsPlaced() {
-		return refused("node %s runs an older program, which cannot read this cluster's data: upgrade it first", id)
+		return fault.Refusedf("node %s runs an older program, which cannot read this cluster's data: upgrade it first", id)
 	}
 	if len(state.Nodes) >= cluster.NodesMax {
-		return refused("the cluster has %d nodes: no more are allowed", len(state.Nodes))
+		return fault.Refusedf("the cluster has %d nodes: no more are allowed", len(state.Nodes))
 	}
 	if len(state.Nodes) >= n.options.VotersMax && !state.IsPlaced() {
-		return refused("the cluster has %d nodes, and every node votes in every shard: no more than %d are allowed (cluster.voters_max) until cluster.replicas is set", len(state.Nodes), n.options.VotersMax)
+		return fault.Refusedf("the cluster has %d nodes, and every node votes in every shard: no more than %d are allowed (cluster.voters_max) until cluster.replicas is set", len(state.Nodes), n.options.VotersMax)
 	}
 	failpoint.Reach(failpoint.JoinChecked, n.group.Name())
 	err = n.command(ctx, cluster.Command{AddNode: &cluster.Node{
@@ -58,7 +59,7 @@ func (n *Node) leave(ctx context.Context, id string) error {
 	state := n.document()
 	leaver, ok := state.Nodes[id]
 	if !ok {
-		return &NotFound{fmt.Sprintf("there is no node %s: the nodes are %s", id, strings.Join(state.NodeIDs(), ", "))}
+		return &NotFound{Reason: fmt.Sprintf("there is no node %s: the nodes are %s", id, strings.Join(state.NodeIDs(), ", "))}
 	}
 	if leaver.State == cluster.Leaving {
 		return nil // asked before
@@ -68,11 +69,11 @@ func (n *Node) leave(ctx context.Context, id string) error {
 	rest := slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return v == id })
 	silent := n.silent(ctx, voters)
 	if len(rest) == 0 {
-		return refused("node %s is the last one that votes: without it the cluster is no more", id)
+		return fault.Refusedf("node %s is the last one that votes: without it the cluster is no more", id)
 	}
 	// To remove one that is silent costs no vote.
 	if alive := len(rest) - len(silent); alive < len(rest)/2+1 && !slices.Contains(silent, id) {
-		return refused("without node %s only %d of %d voters would be alive, which is no majority: bring the others back first", id, alive, len(rest))
+		return fault.Refusedf("without node %s only %d of %d voters would be alive, which is no majority: bring the others back first", id, alive, len(rest))
 	}
 	if err := n.checkWayOut(state, id, silent); err != nil {
 		return err

@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"headcount/internal/fields"
-
 	"headcount/backup"
 	"headcount/cluster"
+	"headcount/internal/fields"
+	"headcount/internal/wait"
 )
 
 // backupRest is how many times as long as it has worked a backup pauses, to leave the processor to writes.
@@ -25,7 +25,7 @@ func (n *Node) Backup(r Read) (io.ReadCloser, error) {
 	}
 	if r.Linearizable {
 		if err := n.syncDocument(n.ctx); err != nil {
-			return nil, &Behind{"no linearizable read now: " + err.Error()}
+			return nil, &Behind{Reason: "no linearizable read now: " + err.Error()}
 		}
 	}
 	if !n.backingUp.CompareAndSwap(false, true) {
@@ -47,7 +47,7 @@ func (n *Node) Backup(r Read) (io.ReadCloser, error) {
 	from, to := io.Pipe()
 	stream := &backupStream{PipeReader: from}
 	writing, done := context.WithCancel(n.ctx)
-	stream.writing.Go(func() { every(writing, frozenFor/6, func() { shards.tell(frozenKeep) }) })
+	stream.writing.Go(func() { wait.Every(writing, frozenFor/6, func() { shards.tell(frozenKeep) }) })
 	stream.writing.Go(func() {
 		err := backup.Write(&resting{to, time.Now()}, header, shards.writes())
 		done()
@@ -57,7 +57,7 @@ func (n *Node) Backup(r Read) (io.ReadCloser, error) {
 	return stream, nil
 }
 
-var errBackingUp = &Busy{"this node is writing a backup already: ask again, or another node", 5 * time.Second}
+var errBackingUp = &Busy{Reason: "this node is writing a backup already: ask again, or another node", RetryAfter: 5 * time.Second}
 
 // frozenShards are the shards of one backup.
 type frozenShards struct {

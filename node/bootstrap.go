@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/wait"
+	"headcount/node/internal/fault"
 )
 
 // tryBootstrap asks the other founders who they are and, if this node is the first founder and
@@ -40,7 +42,7 @@ func (n *Node) tryBootstrap(ctx context.Context) {
 		n.setOutside("the first founder begins the cluster")
 		return
 	}
-	now, agreed := n.clock.firstTime(ids, n.options.BucketSeconds)
+	now, agreed := n.clock.FirstTime(ids, n.options.BucketSeconds)
 	if !agreed {
 		n.setOutside("no majority of the founders' clocks agree: set them right, because the cluster's time begins with them")
 		return
@@ -69,7 +71,7 @@ func (n *Node) waitsForFounders(hellos []hello, errs []error) (why string) {
 	}
 	for i, f := range n.options.Founders {
 		if err := errs[i]; err != nil {
-			return fmt.Sprintf("a new cluster needs all its founders, and %s (%s) does not answer: %v", f.ID, f.Peer, brief(err))
+			return fmt.Sprintf("a new cluster needs all its founders, and %s (%s) does not answer: %v", f.ID, f.Peer, fault.Brief(err))
 		}
 		if h := hellos[i]; f.ID != n.options.Self.ID && h.ID != f.ID {
 			return fmt.Sprintf("at %s is node %s, not %s: correct the addresses", f.Peer, h.ID, f.ID)
@@ -98,7 +100,7 @@ func (n *Node) bootstrap(ctx context.Context, hellos []hello, now int64) error {
 	for n.cluster.State().Birth == nil {
 		if _, err := n.group.Apply(ctx, entry); err != nil {
 			n.logger.Debug("cluster not created yet", "err", err)
-			pause(ctx, 100*time.Millisecond)
+			wait.Pause(ctx, 100*time.Millisecond)
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()

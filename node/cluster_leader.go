@@ -8,6 +8,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/failpoint"
+	"headcount/internal/wait"
 	"headcount/raftgroup"
 )
 
@@ -21,7 +22,7 @@ func (n *Node) leadCluster(ctx context.Context) {
 	replacing.Go(func() { n.finishReplacements(ctx) })
 	servers := n.newReconciler(n.group, n.logger.With("group", "cluster"))
 	heard := make(map[string]time.Time)
-	every(ctx, reconcileEvery, func() {
+	wait.Every(ctx, reconcileEvery, func() {
 		state := n.cluster.State()
 		if state.Birth == nil {
 			return // bootstrap is creating it

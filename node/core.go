@@ -11,6 +11,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/node/internal/clock"
 )
 
 // core is a node's shards by one document of its cluster. It is immutable: another takes its place when the
@@ -20,7 +21,7 @@ type core struct {
 	shards       []*shard
 	placed       []cluster.Shard // by shard
 	children     [][]int         // by shard
-	clock        *clock
+	clock        *clock.Clock
 	replacements *replacements
 	outdated     chan struct{} // closed then
 
@@ -61,7 +62,7 @@ func (n *Node) takeDocument(theirs *cluster.State) {
 	if err := n.who.keep(theirs); err != nil {
 		n.options.Fatal(err)
 	}
-	n.told.notify()
+	n.told.Notify()
 }
 
 // renewCore makes a core of the stored document, so that no restart goes back behind what was done by it. It

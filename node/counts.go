@@ -58,7 +58,7 @@ func (c *core) serves(v *CountsView, least floor) bool {
 	if v == nil {
 		return false
 	}
-	if now := c.clock.now(); now < v.at || now >= v.until { // < when the clock was set back
+	if now := c.clock.Now(); now < v.at || now >= v.until { // < when the clock was set back
 		return false
 	}
 	for shard, index := range least {
@@ -80,7 +80,7 @@ func (c *core) changes() (n uint64) {
 }
 
 func (c *core) build(least floor) (*CountsView, error) {
-	now, width := c.clock.now(), c.document.Birth.BucketSeconds
+	now, width := c.clock.Now(), c.document.Birth.BucketSeconds
 	v := &CountsView{
 		indexes: make([]uint64, len(c.shards)),
 		changes: c.changes(), // before the counts: a change in between is seen next time

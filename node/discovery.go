@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/wait"
+	"headcount/node/internal/clock"
 	"headcount/transport"
 )
 
@@ -21,7 +23,7 @@ const (
 
 // hello is what a node answers to whoever asks who it is.
 type hello struct {
-	clockReport
+	clock.Report
 	ancestry
 	ID          string `json:"id"`
 	Instance    string `json:"instance"`
@@ -55,7 +57,7 @@ func (n *Node) answerHello(ctx context.Context, payload []byte) ([]byte, error) 
 	}
 	self := n.options.Self
 	h := hello{
-		clockReport: n.clock.report(), ancestry: n.ancestry(),
+		Report: n.clock.Report(), ancestry: n.ancestry(),
 		ID: self.ID, Instance: n.who.Instance, HTTP: self.HTTP, Peer: self.Peer, Gossip: self.Gossip,
 		Process: n.process, Running: n.running.Load(), Version: version, Zone: n.options.Zone,
 	}
@@ -75,12 +77,12 @@ func (n *Node) answerHello(ctx context.Context, payload []byte) ([]byte, error) 
 func (n *Node) identify(ctx context.Context, address string) (h hello, err error) {
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
-	sent := n.clock.read()
+	sent := n.clock.Read()
 	h, err = n.sayHello(ctx, address, helloRequest{ID: n.options.Self.ID})
 	if err != nil {
 		return h, err
 	}
-	n.clock.heard(h.ID, h.clockReport, sent, n.clock.read())
+	n.clock.Heard(h.ID, h.Report, sent, n.clock.Read())
 	return h, nil
 }
 
@@ -116,7 +118,7 @@ func (n *Node) enterCluster(ctx context.Context) {
 			} else if removed := n.announce(ctx); removed {
 				n.removed.Store(n.core.Load() != nil)
 				n.setOutside(left)
-				pause(ctx, time.Minute) // each question is an entry in the cluster's log
+				wait.Pause(ctx, time.Minute) // each question is an entry in the cluster's log
 			} else {
 				n.setOutside("it waits for the cluster group's leader")
 			}
@@ -125,7 +127,7 @@ func (n *Node) enterCluster(ctx context.Context) {
 		default:
 			n.tryBootstrap(ctx)
 		}
-		pause(ctx, discoverEvery)
+		wait.Pause(ctx, discoverEvery)
 	}
 }
 
@@ -153,19 +155,6 @@ func (n *Node) askToJoin(ctx context.Context) {
 	n.setOutside("it was admitted and waits for the cluster group's log")
 }
 
-// brief drops from an error what a reader of a status page need not see.
-func brief(err error) error {
-	switch {
-	case errors.Is(err, transport.ErrRefused), errors.Is(err, transport.ErrTLS): // they say what to correct
-		return err
-	case errors.Is(err, context.DeadlineExceeded):
-		return errors.New("no answer in time")
-	case errors.Is(err, transport.ErrNotSent):
-		return errors.New("cannot connect")
-	}
-	return err
-}
-
 // keepAddresses tells the cluster when this node's own addresses have changed. While no leader is
 // known it also asks whether this node is still in the cluster: a node that is removed while it is
 // cut off is never told, and would serve its old data for ever.
@@ -183,7 +172,7 @@ func (n *Node) keepAddresses(ctx context.Context) {
 			n.logger.Warn("this node was removed from the cluster while it was cut off: stop it")
 			return
 		}
-		if pause(ctx, time.Second); ctx.Err() != nil {
+		if wait.Pause(ctx, time.Second); ctx.Err() != nil {
 			return
 		}
 	}
@@ -235,7 +224,7 @@ func (n *Node) announce(ctx context.Context) (removed bool) {
 
 // keepGossip has gossip contact the nodes that it does not hear.
 func (n *Node) keepGossip(ctx context.Context) {
-	every(ctx, gossipEvery, func() {
+	wait.Every(ctx, gossipEvery, func() {
 		addresses := make(map[string]string)
 		for _, f := range n.options.Founders {
 			addresses[f.ID] = f.Gossip

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/wait"
+	"headcount/node/internal/write"
 )
 
 const (
@@ -115,7 +117,7 @@ func (n *Node) compareDigests(r report) {
 
 // judgeDigests acts on what the digests say, until the replica stops.
 func (r *replica) judgeDigests() {
-	every(r.ctx, reportEvery, func() {
+	wait.Every(r.ctx, reportEvery, func() {
 		v, index := r.digests.judge(r.self, r.voters())
 		if v == wrong {
 			r.damaged.Store(&damage{group: r.group.Name(), what: fmt.Sprintf("its state at index %d was not that of a majority", index)})
@@ -138,7 +140,7 @@ const disputedReason = "has replicas that differ, and no majority that agrees: i
 func (r *replica) refusal(b fsm.Batch) error {
 	switch {
 	case r.machine.OutboxIsFull() && !b.IsReplacement():
-		return outboxFull()
+		return write.OutboxFull()
 	case r.disputed.Load():
 		return &NotApplied{Reason: fmt.Sprintf("shard %d %s", r.shard, disputedReason), RetryAfter: time.Second}
 	}

@@ -1,62 +1,23 @@
 package node
 
-import (
-	"errors"
-	"fmt"
-	"time"
+import "headcount/node/internal/fault"
+
+// The ways in which a request fails. Each has a Reason for the client.
+type (
+	// NotApplied is the failure of a write that had no effect and never will have. RetryAfter says when to try
+	// again. OutboxFull and MemoryFull name the two causes that need an operator.
+	NotApplied = fault.NotApplied
+	// Unknown is the failure of a write that may or may not have had its effect. Repeating it is safe: it cannot
+	// count twice.
+	Unknown = fault.Unknown
+	// Behind is the failure of a read that asked for more than this node could learn in time.
+	Behind = fault.Behind
+	// Invalid is the failure of a request that can never succeed here.
+	Invalid = fault.Invalid
+	// Refused is the failure of a change of the cluster that would be wrong. Nothing changed.
+	Refused = fault.Refused
+	// NotFound is the failure of a request about something that does not exist.
+	NotFound = fault.NotFound
+	// Busy is the failure of a read that this node has no room for now. Another node may, or this one after RetryAfter.
+	Busy = fault.Busy
 )
-
-// NotApplied is the failure of a write that had no effect and never will have.
-type NotApplied struct {
-	Reason     string
-	RetryAfter time.Duration
-	OutboxFull bool // PostgreSQL is too far behind
-	MemoryFull bool
-}
-
-func (e *NotApplied) Error() string { return "not applied: " + e.Reason }
-
-// Unknown is the failure of a write that may or may not have had its effect.
-// Repeating it is safe: it cannot count twice.
-type Unknown struct{ Reason string }
-
-func (e *Unknown) Error() string { return "outcome unknown, safe to repeat: " + e.Reason }
-
-// Behind is the failure of a read that asked for more than this node could learn
-// in time.
-type Behind struct{ Reason string }
-
-func (e *Behind) Error() string { return e.Reason }
-
-// Invalid is the failure of a request that can never succeed here.
-type Invalid struct{ Reason string }
-
-func (e *Invalid) Error() string { return e.Reason }
-
-// Refused is the failure of a join or leave that would be wrong. Nothing changed.
-type Refused struct{ Reason string }
-
-func (e *Refused) Error() string { return e.Reason }
-
-func refused(format string, args ...any) error { return &Refused{fmt.Sprintf(format, args...)} }
-
-// NotFound is the failure of a request about something that there is not.
-type NotFound struct{ Reason string }
-
-func (e *NotFound) Error() string { return e.Reason }
-
-// Busy is the failure of a read that this node has no room for now. Another node may.
-type Busy struct {
-	Reason     string
-	RetryAfter time.Duration
-}
-
-func (e *Busy) Error() string { return e.Reason }
-
-// errNotProposed says of an attempt at a batch that it never entered the log and
-// never will. Any other error of an attempt leaves that open.
-var errNotProposed = errors.New("not proposed")
-
-func notProposed(format string, args ...any) error {
-	return fmt.Errorf("%w: "+format, append([]any{errNotProposed}, args...)...)
-}

@@ -32,7 +32,7 @@ var forecastQuery = query[outlook, []int64]{kindForecast, attemptTimeout, func(_
 func (n *Node) CountsAt(r Read, at int64) (*CountsView, error) {
 	return fresh(n, r, func(c *core, least floor) (*CountsView, error) {
 		v, sums := new(CountsView), make(map[string]int64)
-		err := countsAtQuery.askAll(context.Background(), c, least, [2]int64{n.clock.now(), at}, func(all []SegmentCount) {
+		err := countsAtQuery.askAll(context.Background(), c, least, [2]int64{n.clock.Now(), at}, func(all []SegmentCount) {
 			for _, s := range all {
 				sums[s.Title] += s.UsersCount
 			}
@@ -50,7 +50,7 @@ func (n *Node) CountsAt(r Read, at int64) (*CountsView, error) {
 // bounds the number of points.
 func (n *Node) Forecast(r Read, title []byte, until, step int64) ([]Point, error) {
 	return fresh(n, r, func(c *core, least floor) ([]Point, error) {
-		now := n.clock.now()
+		now := n.clock.Now()
 		instants := []int64{now}
 		for at := now; step <= until-at; {
 			at += step

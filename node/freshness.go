@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/wait"
+	"headcount/node/internal/clock"
 )
 
 // await waits until this node's counts are as fresh as asked. It returns which entries they include at least; nil
@@ -31,7 +33,7 @@ func (n *Node) await(r Read) (floor, error) {
 	if err != nil {
 		return nil, err
 	}
-	for ; ctx.Err() == nil; pause(ctx, retryPause) {
+	for ; ctx.Err() == nil; wait.Pause(ctx, retryPause) {
 		if least, err := n.reach(ctx, n.core.Load(), r, named); !errors.Is(err, errInFlux) {
 			return least, err
 		}
@@ -75,10 +77,10 @@ func (n *Node) awaitShard(ctx context.Context, shard uint32) error {
 			return nil
 		}
 		if !n.group.IsLeader() && time.Since(n.group.LastContact()) > attemptTimeout/2 {
-			return &Behind{fmt.Sprintf("this node knows no shard %d, and has not heard from the cluster lately: ask another node", shard)}
+			return &Behind{Reason: fmt.Sprintf("this node knows no shard %d, and has not heard from the cluster lately: ask another node", shard)}
 		}
 	}
-	return &Invalid{fmt.Sprintf("there is no shard %d here: the version is of another cluster, leave it out", shard)}
+	return &Invalid{Reason: fmt.Sprintf("there is no shard %d here: the version is of another cluster, leave it out", shard)}
 }
 
 // reach does what [Node.await] does with the shards of one core. It fails with errInFlux if they turn out to be too few.
@@ -91,7 +93,7 @@ func (n *Node) reach(ctx context.Context, c *core, r Read, named floor) (floor, 
 		}
 	}
 	for err := n.behind(); err != nil; err = n.behind() {
-		if pause(ctx, retryPause); ctx.Err() != nil {
+		if wait.Pause(ctx, retryPause); ctx.Err() != nil {
 			return nil, err
 		}
 	}
@@ -109,7 +111,7 @@ func (n *Node) reach(ctx context.Context, c *core, r Read, named floor) (floor, 
 // reach waits until the shard's counts include an entry; 0 is none.
 func (s *shard) reach(ctx context.Context, index uint64) error {
 	if index > 0 && s.waitIndex(ctx, index) != nil {
-		return &Behind{fmt.Sprintf("this node has not reached index %d of shard %d within %v", index, s.number, readTimeout)}
+		return &Behind{Reason: fmt.Sprintf("this node has not reached index %d of shard %d within %v", index, s.number, readTimeout)}
 	}
 	return nil
 }
@@ -118,7 +120,7 @@ func (s *shard) reach(ctx context.Context, index uint64) error {
 func (c *core) damaged() error {
 	for _, s := range c.shards {
 		if why := s.whyDamaged(); why != "" {
-			return &Behind{why}
+			return &Behind{Reason: why}
 		}
 	}
 	return nil
@@ -144,16 +146,16 @@ func (n *Node) behind() error {
 // behind says what this node lacks, nil if it may answer for this shard.
 func (s *shard) behind() error {
 	switch n := s.node; {
-	case !n.clock.isKnown():
-		return &Behind{"this node has just started and " + noTime}
+	case !n.clock.IsKnown():
+		return &Behind{Reason: "this node has just started and " + clock.NoTime}
 	case s.mirror.tooOld.Load():
-		return &Behind{fmt.Sprintf("no replica of shard %d has answered for %v (cluster.mirror_age_max): %s", s.number, n.options.MirrorAgeMax, s.advice())}
+		return &Behind{Reason: fmt.Sprintf("no replica of shard %d has answered for %v (cluster.mirror_age_max): %s", s.number, n.options.MirrorAgeMax, s.advice())}
 	case n.caughtUp.Load() && n.isPlaced():
 		return nil // a read waits for counts that a split or a move has left this node without for a moment
 	case s.counts() == nil && s.health.isDown():
-		return &Behind{fmt.Sprintf("shard %d has no leader, and this node has no earlier state of it: %s", s.number, s.advice())}
+		return &Behind{Reason: fmt.Sprintf("shard %d has no leader, and this node has no earlier state of it: %s", s.number, s.advice())}
 	case s.counts() == nil:
-		return &Behind{fmt.Sprintf("this node is catching up with shard %d: ask another node", s.number)}
+		return &Behind{Reason: fmt.Sprintf("this node is catching up with shard %d: ask another node", s.number)}
 	}
 	return nil
 }
@@ -173,7 +175,7 @@ func (c *core) raise(ctx context.Context, least floor) error {
 	}
 	asking.Wait()
 	if failures = slices.DeleteFunc(failures, func(f string) bool { return f == "" }); len(failures) > 0 {
-		return &Behind{"no linearizable read now: " + strings.Join(failures, "; ")}
+		return &Behind{Reason: "no linearizable read now: " + strings.Join(failures, "; ")}
 	}
 	return nil
 }

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"headcount/internal/failpoint"
+	"headcount/internal/wait"
+	"headcount/node/internal/fault"
 	"headcount/raftgroup"
 	"headcount/transport"
 )
@@ -87,7 +89,7 @@ func (n *Node) heal(ctx context.Context, d *damage) error {
 		if old := d.waits.Swap(&why); old == nil || *old != why {
 			n.logger.Warn("a damaged replica cannot heal yet", "group", d.group, "reason", why)
 		}
-		if pause(ctx, healEvery); ctx.Err() != nil {
+		if wait.Pause(ctx, healEvery); ctx.Err() != nil {
 			return ctx.Err()
 		}
 	}
@@ -124,7 +126,7 @@ func (n *Node) demote(ctx context.Context, group string) error {
 		if err == nil {
 			return nil
 		}
-		failures = append(failures, fmt.Sprintf("%s: %v", id, brief(err)))
+		failures = append(failures, fmt.Sprintf("%s: %v", id, fault.Brief(err)))
 	}
 	return errors.New(strings.Join(failures, "; "))
 }
@@ -174,7 +176,7 @@ func (n *Node) answerDemotion(ctx context.Context, payload []byte) ([]byte, erro
 		return nil, err
 	}
 	if err := n.askToDemote(ctx, leader, request); err != nil {
-		return nil, fmt.Errorf("%s leads the group: %w", leader, brief(err))
+		return nil, fmt.Errorf("%s leads the group: %w", leader, fault.Brief(err))
 	}
 	return nil, nil
 }

@@ -9,6 +9,8 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/failpoint"
+	"headcount/internal/wait"
+	"headcount/node/internal/write"
 	"headcount/raftgroup"
 )
 
@@ -126,7 +128,7 @@ func (s *shard) drop() error {
 		}
 		failpoint.Reach(failpoint.MoveClosed, name)
 		r.logger.Info("the replica has moved away, and is deleted")
-		n.memory.garbage.notify()
+		n.memory.garbage.Notify()
 	}
 	if err := n.who.forget(name); err != nil {
 		return err
@@ -156,7 +158,7 @@ func (s *shard) openReplica(seed *fsm.Machine, healed bool) (_ *replica, err err
 	n, c := s.node, s.node.core.Load()
 	r := &replica{
 		shard: s.number, node: n, self: n.options.Self.ID, machine: seed, digests: &digests{byIndex: make(map[uint64]map[string]string)},
-		halved: newWakeup(), logger: n.logger.With("shard", s.number),
+		halved: wait.NewWakeup(), logger: n.logger.With("shard", s.number),
 	}
 	if seed == nil {
 		if r.machine, err = newMachine(*c.document.Birth, s.number, n.spoolDir(), n.options.OutboxMemoryBytes); err != nil {
@@ -177,8 +179,7 @@ func (s *shard) openReplica(seed *fsm.Machine, healed bool) (_ *replica, err err
 			return nil, errors.Join(err, r.close())
 		}
 	}
-	r.propose = newProposer(r.group, r.machine, r.stamp, r.refusal)
-	r.propose.shards = s.writes.shards
+	r.propose = write.NewProposer(write.ProposerOptions{Log: r.group, Machine: r.machine, Stamp: r.stamp, Refusal: r.refusal, Shards: s.writes.Shards})
 	s.replica.Store(r)
 	n.renewCore()
 	return r, nil

@@ -14,6 +14,8 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/failpoint"
+	"headcount/internal/wait"
+	"headcount/node/internal/write"
 )
 
 // Empty ends every membership of a segment. The status is [fsm.Emptied], or [fsm.Absent] if there was
@@ -40,7 +42,7 @@ func (n *Node) Empty(title []byte) (fsm.Status, []ShardIndex, error) {
 func (n *Node) writeEverywhere(ctx context.Context, r fsm.Record) (status fsm.Status, version []ShardIndex, err error) {
 	status = fsm.Absent
 	for shards := n.core.Load().shards; err == nil && len(version) < len(shards); shards = n.core.Load().shards {
-		var tickets []ticket
+		var tickets []write.Ticket
 		for _, s := range shards[len(version):] {
 			if t, failure := s.add(r, nil, false); failure != nil {
 				err = firstOf(err, failure)
@@ -50,11 +52,11 @@ func (n *Node) writeEverywhere(ctx context.Context, r fsm.Record) (status fsm.St
 		}
 		for _, t := range tickets {
 			select {
-			case <-t.batch.done:
+			case <-t.Done():
 			case <-ctx.Done():
-				return 0, version, &Unknown{"this node stopped waiting for the shards"}
+				return 0, version, &Unknown{Reason: "this node stopped waiting for the shards"}
 			}
-			if in, at, failure := t.result(); failure != nil {
+			if in, at, failure := t.Wait(); failure != nil {
 				err = firstOf(err, failure)
 			} else if version = append(version, at); in != fsm.Absent {
 				status = in
@@ -65,7 +67,7 @@ func (n *Node) writeEverywhere(ctx context.Context, r fsm.Record) (status fsm.St
 		}
 	}
 	if refusal, ok := errors.AsType[*NotApplied](err); ok && len(version) > 0 {
-		err = &Unknown{fmt.Sprintf("%d of %d shards have done it; repeat it to be sure of all: %s", len(version), len(n.core.Load().shards), refusal.Reason)}
+		err = &Unknown{Reason: fmt.Sprintf("%d of %d shards have done it; repeat it to be sure of all: %s", len(version), len(n.core.Load().shards), refusal.Reason)}
 	}
 	return status, version, err
 }
@@ -100,11 +102,11 @@ func (n *Node) Replace(title, with, key []byte) ([]ShardIndex, error) {
 	// Every shard has applied it, so what their leaders have now includes it.
 	least, err := n.await(Read{Linearizable: true})
 	if err != nil {
-		return nil, &Unknown{"the segment was replaced, but the version to read is not known: " + err.Error()}
+		return nil, &Unknown{Reason: "the segment was replaced, but the version to read is not known: " + err.Error()}
 	}
 	version := make([]ShardIndex, len(least))
 	for shard, index := range least {
-		version[shard] = ShardIndex{uint32(shard), index}
+		version[shard] = ShardIndex{Shard: uint32(shard), Index: index}
 	}
 	return version, nil
 }
@@ -127,15 +129,15 @@ func (n *Node) replaceSegment(ctx context.Context, r cluster.Replacement) error 
 		}
 		switch count, err := n.Count(Read{Linearizable: true}, []byte(r.With)); {
 		case err != nil && refusals > 0:
-			return &Unknown{err.Error()}
+			return &Unknown{Reason: err.Error()}
 		case err != nil:
 			return &NotApplied{Reason: "nothing was replaced: " + err.Error(), RetryAfter: time.Second}
 		case count == 0 && joined:
 			return nil
 		case count == 0 && refusals > 0:
-			return &Unknown{fmt.Sprintf("there is no segment %q any more: another request has used it, or an earlier attempt at this one", r.With)}
+			return &Unknown{Reason: fmt.Sprintf("there is no segment %q any more: another request has used it, or an earlier attempt at this one", r.With)}
 		case count == 0:
-			return &NotFound{fmt.Sprintf("there is no segment %q, or nobody is in it: nothing was replaced", r.With)}
+			return &NotFound{Reason: fmt.Sprintf("there is no segment %q, or nobody is in it: nothing was replaced", r.With)}
 		}
 		r.Number = state.Revision + 1
 		err := n.toLeader(ctx, kindReplace, membershipRequest{Replace: &r})
@@ -151,7 +153,7 @@ func (n *Node) replaceSegment(ctx context.Context, r cluster.Replacement) error 
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return &Unknown{"the cluster's document has changed meanwhile: " + refusal.Reason}
+			return &Unknown{Reason: "the cluster's document has changed meanwhile: " + refusal.Reason}
 		}
 	}
 }
@@ -169,7 +171,7 @@ func (n *Node) awaitReplacement(ctx context.Context, number uint64, mine bool) e
 		case <-changed:
 		case <-ctx.Done():
 			if mine {
-				return &Unknown{"the replacement is under way, and will be finished as soon as every shard takes writes"}
+				return &Unknown{Reason: "the replacement is under way, and will be finished as soon as every shard takes writes"}
 			}
 			return &NotApplied{Reason: "another replacement is not done in all shards yet: see whether each has a leader", RetryAfter: time.Second}
 		}
@@ -184,7 +186,7 @@ func (n *Node) finishReplacements(ctx context.Context) {
 		if r != nil {
 			if err := n.carryOut(ctx, *r); err != nil {
 				n.logger.Warn("segment not replaced in all shards yet", "segment", r.Title, "with", r.With, "err", err)
-				pause(ctx, retryPauseMax)
+				wait.Pause(ctx, retryPauseMax)
 				continue
 			}
 			n.logger.Info("segment replaced", "segment", r.Title, "with", r.With)

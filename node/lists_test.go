@@ -10,6 +10,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/wait"
 )
 
 // upload puts so many new users into a segment.
@@ -201,7 +202,7 @@ func TestReadersSeeTheOldListOrTheNew(t *testing.T) {
 	defer stop()
 	for _, n := range c.nodes {
 		readers.Go(func() {
-			every(ctx, time.Millisecond, func() {
+			wait.Every(ctx, time.Millisecond, func() {
 				if count, _ := n.Count(Read{}, []byte("sports")); count%1000 != 0 {
 					t.Errorf("a reader counts %d users", count)
 					stop()

@@ -6,13 +6,14 @@ import (
 	"math"
 
 	"headcount/fsm"
+	"headcount/internal/wait"
 )
 
 var userQuery = query[[]byte, []fsm.Membership]{kindUser, attemptTimeout, func(_ context.Context, r *replica, id []byte) ([]fsm.Membership, error) {
 	if !r.machine.Owned(math.MaxUint64, id) {
 		return nil, errInFlux
 	}
-	return r.machine.User(r.node.clock.now(), id), nil
+	return r.machine.User(r.node.clock.Now(), id), nil
 }}
 
 // User returns the live memberships of a user, sorted by segment. It needs only the user's shard, however fresh
@@ -27,7 +28,7 @@ func (n *Node) User(r Read, id []byte) ([]fsm.Membership, error) {
 	if err != nil {
 		return nil, err
 	}
-	for ; ctx.Err() == nil; pause(ctx, retryPause) {
+	for ; ctx.Err() == nil; wait.Pause(ctx, retryPause) {
 		c := n.core.Load()
 		s := c.shardOf(id)
 		if least.of(s) == 0 {
@@ -43,12 +44,12 @@ func (n *Node) User(r Read, id []byte) ([]fsm.Membership, error) {
 // user reads a user at an index or later. It fails with errInFlux if the shard has given the user away by then.
 func (s *shard) user(ctx context.Context, r Read, index uint64, id []byte) ([]fsm.Membership, error) {
 	if why := s.whyDamaged(); why != "" {
-		return nil, &Behind{why}
+		return nil, &Behind{Reason: why}
 	}
 	if r.Linearizable {
 		now, err := s.reads.join(ctx)
 		if err != nil {
-			return nil, &Behind{"no linearizable read now: " + s.noReadIndex(err)}
+			return nil, &Behind{Reason: "no linearizable read now: " + s.noReadIndex(err)}
 		}
 		index = max(index, now)
 	}
@@ -56,7 +57,7 @@ func (s *shard) user(ctx context.Context, r Read, index uint64, id []byte) ([]fs
 		if r.isLocal() || ctx.Err() != nil {
 			return nil, err
 		}
-		pause(ctx, retryPause)
+		wait.Pause(ctx, retryPause)
 	}
 	if err := s.reach(ctx, index); err != nil {
 		return nil, err

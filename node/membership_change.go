@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/wait"
 	"headcount/transport"
 )
 
@@ -47,9 +48,9 @@ type membershipReply struct {
 func (m membershipReply) refusal() error {
 	switch {
 	case m.NotFound:
-		return &NotFound{m.Refused}
+		return &NotFound{Reason: m.Refused}
 	case m.Refused != "":
-		return &Refused{m.Refused}
+		return &Refused{Reason: m.Refused}
 	default:
 		return nil
 	}
@@ -88,7 +89,7 @@ func (n *Node) Leave(id string) error {
 		case <-changed:
 		case <-time.After(reportEvery): // Raft may never tell a node that its own removal is committed: see keepAddresses
 		case <-ctx.Done():
-			return &Unknown{fmt.Sprintf("node %s is leaving, but is not out after %v: see /cluster", id, leaveTimeout)}
+			return &Unknown{Reason: fmt.Sprintf("node %s is leaving, but is not out after %v: see /cluster", id, leaveTimeout)}
 		}
 	}
 }
@@ -134,11 +135,11 @@ func (n *Node) toLeader(ctx context.Context, kind transport.Kind, r membershipRe
 				last = err
 			}
 		}
-		if pause(ctx, 50*time.Millisecond); ctx.Err() != nil {
+		if wait.Pause(ctx, 50*time.Millisecond); ctx.Err() != nil {
 			if last == nil {
 				return &NotApplied{Reason: "no leader of the cluster group answers: a majority of the nodes must be alive", RetryAfter: time.Second}
 			}
-			return &Unknown{fmt.Sprintf("whoever leads the cluster group did not say whether the change was made: %v", last)}
+			return &Unknown{Reason: fmt.Sprintf("whoever leads the cluster group did not say whether the change was made: %v", last)}
 		}
 	}
 }
@@ -252,7 +253,7 @@ func (n *Node) changeMembership(ctx context.Context, kind transport.Kind, r memb
 		var refusal *cluster.Refusal
 		// All of the log before the command is applied by now: who is not there is out.
 		if state := n.cluster.State(); errors.As(err, &refusal) && state.Birth != nil && state.Nodes[r.Node.ID].Instance != r.Node.Instance {
-			return &NotFound{refusal.Reason}
+			return &NotFound{Reason: refusal.Reason}
 		}
 		return err
 	}

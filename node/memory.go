@@ -10,6 +10,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/wait"
 )
 
 const (
@@ -41,7 +42,7 @@ func (o *Options) ceilingFor(limit int64, shards int) int64 {
 type memory struct {
 	budget  atomic.Int64               // of this node; 0: it has no limit
 	full    atomic.Pointer[NotApplied] // nil: puts are taken
-	garbage wakeup                     // of freeGarbage
+	garbage wait.Wakeup                // of freeGarbage
 
 	busy [cluster.ShardsMax]atomic.Bool // the shards that this node leads, and whose rate asks for the memory of a split
 }
@@ -56,7 +57,7 @@ func (m *memory) admit(r fsm.Record) error {
 
 func (n *Node) watchMemory(ctx context.Context) {
 	limits := map[string]int64{n.options.Self.ID: n.options.MemoryLimit} // of nodes that are down too
-	every(ctx, memoryEvery, func() {
+	wait.Every(ctx, memoryEvery, func() {
 		if c := n.core.Load(); c != nil {
 			if full := n.whoIsFull(c, limits); n.memory.full.Swap(full) == nil && full != nil {
 				n.logger.Error(full.Reason)
@@ -111,8 +112,8 @@ func (c *core) usedBy(id string, bytes map[int]int64) (used int64, shards int) {
 
 // reclaim proposes empty entries while these free memory, and that is full: there are no writes to do it then.
 func (r *replica) reclaim(ctx context.Context) {
-	every(ctx, time.Second, func() {
-		for full := r.node.memory.full.Load() != nil; full && r.machine.IsReclaiming(); pause(ctx, time.Millisecond) {
+	wait.Every(ctx, time.Second, func() {
+		for full := r.node.memory.full.Load() != nil; full && r.machine.IsReclaiming(); wait.Pause(ctx, time.Millisecond) {
 			if _, err := r.group.Apply(ctx, fsm.AppendBatchHeader(nil, r.stamp())); err != nil {
 				break // the next round, or the next leader, goes on
 			}
@@ -124,8 +125,8 @@ func (r *replica) reclaim(ctx context.Context) {
 // their size.
 func (m *memory) freeGarbage(ctx context.Context) {
 	for {
-		m.garbage.await(ctx.Done(), 0)
-		if pause(ctx, time.Second); ctx.Err() != nil { // for their last readers
+		m.garbage.Await(ctx.Done(), 0)
+		if wait.Pause(ctx, time.Second); ctx.Err() != nil { // for their last readers
 			return
 		}
 		debug.FreeOSMemory()

@@ -34,8 +34,8 @@ func (n *Node) WriteMetrics(w io.Writer) {
 	metrics.WriteGaugeUint64(w, "headcount_shards", uint64(len(c.shards)))
 	for i, shard := range c.shards {
 		labels := fmt.Sprintf(`shard="%d"`, i)
-		shard.writes.sizes.Write(w, "headcount_shard_batch_records", labels)
-		metrics.WriteGaugeUint64(w, "headcount_shard_queue_bytes{"+labels+"}", uint64(shard.writes.queuedBytes()))
+		shard.writes.Sizes.Write(w, "headcount_shard_batch_records", labels)
+		metrics.WriteGaugeUint64(w, "headcount_shard_queue_bytes{"+labels+"}", uint64(shard.writes.QueuedBytes()))
 		metrics.WriteGaugeUint64(w, "headcount_shard_moving{"+labels+"}", flag(c.placed[i].IsMoving() || c.placed[i].New))
 		metrics.WriteGaugeFloat64(w, "headcount_shard_age_seconds{"+labels+"}", shard.age().Seconds())
 		r := shard.whole()

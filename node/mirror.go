@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"headcount/internal/fields"
+	"headcount/internal/wait"
 )
 
 const (
@@ -86,7 +87,7 @@ func (s *shard) keepMirror(ctx context.Context) {
 			}
 		}
 		if answered.Before(round) {
-			pause(ctx, mirrorEvery)
+			wait.Pause(ctx, mirrorEvery)
 		}
 		m.tooOld.Store(r == nil && time.Since(answered) > cmp.Or(n.options.MirrorAgeMax, math.MaxInt64))
 	}
@@ -103,7 +104,7 @@ func (s *shard) overtakesMirror(r *replica) bool {
 // hurryMirror is a round of [shard.hurries].
 func (s *shard) hurryMirror(ctx context.Context) (uint64, error) {
 	if !slices.ContainsFunc(s.others(), func(id string) bool { return s.refreshMirror(ctx, id, true) }) {
-		pause(ctx, retryPause)
+		wait.Pause(ctx, retryPause)
 	}
 	return 0, nil // its readers look for themselves
 }
@@ -154,7 +155,7 @@ func (n *Node) answerMirror(ctx context.Context, payload []byte) ([]byte, error)
 		}
 		reuseFor := time.Duration(0)
 		if !atOnce {
-			pause(ctx, untilNext(mirrorEvery))
+			wait.Pause(ctx, wait.UntilNext(mirrorEvery))
 			reuseFor = mirrorEvery / 10 // the mirrors that wake together share one
 		}
 		age, t := r.age(), r.tally(reuseFor)
@@ -185,7 +186,7 @@ func (r *replica) tally(reuseFor time.Duration) *tally {
 	last := &r.told
 	last.Lock()
 	defer last.Unlock()
-	now := r.node.clock.now()
+	now := r.node.clock.Now()
 	bucket, known := now/r.node.core.Load().document.Birth.BucketSeconds, new(titles)
 	if last.tally != nil {
 		if last.bucket == bucket && (last.index == r.machine.Index() || time.Since(last.at) < reuseFor) {

@@ -15,6 +15,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"headcount/cluster"
+	"headcount/internal/wait"
+	"headcount/node/internal/clock"
+	"headcount/node/internal/write"
 	"headcount/raftgroup"
 	"headcount/transport"
 )
@@ -30,7 +33,7 @@ const handOverTimeout = time.Second
 type Node struct {
 	options   Options
 	who       *identity
-	clock     *clock
+	clock     *clock.Clock
 	transport *transport.Transport
 	peers     *peers
 	host      *raftgroup.Host
@@ -43,7 +46,7 @@ type Node struct {
 
 	core         atomic.Pointer[core] // nil until the cluster is created
 	renewing     sync.Mutex           // of core
-	told         wakeup               // another node has sent a later document
+	told         wait.Wakeup          // another node has sent a later document
 	wasReady     atomic.Bool          // see [readinessView]
 	hasServed    atomic.Bool
 	caughtUp     atomic.Bool // it has had the counts of all shards
@@ -53,7 +56,7 @@ type Node struct {
 	removed      atomic.Bool            // the others said so; this node's own log may never tell
 	retiring     atomic.Bool
 	stopping     atomic.Bool
-	rounds       rounds
+	rounds       write.Rounds
 	overlaps     overlaps
 	memory       memory
 	replacements replacements
@@ -80,9 +83,9 @@ type Node struct {
 func Open(o Options) (_ *Node, err error) {
 	o.Founders = slices.Clone(o.Founders)
 	slices.SortFunc(o.Founders, func(a, b Addresses) int { return strings.Compare(a.ID, b.ID) })
-	n := &Node{options: o, clock: newClock(o.Self.ID, o.SkewMax, o.Logger), cluster: cluster.NewMachine(), overlaps: newOverlaps(), logger: o.Logger}
+	n := &Node{options: o, clock: clock.New(o.Self.ID, o.SkewMax, reportFreshFor, o.Logger), cluster: cluster.NewMachine(), overlaps: newOverlaps(), logger: o.Logger}
 	n.TakeFile(o.Settings)
-	n.memory.garbage, n.told, n.replacements.Machine = newWakeup(), newWakeup(), n.cluster
+	n.memory.garbage, n.told, n.replacements.Machine = wait.NewWakeup(), wait.NewWakeup(), n.cluster
 	n.process, n.started = newProcess(), time.Now()
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	if n.who, err = openIdentity(o.DataDir, o.Self.ID, o.Cluster); err != nil {
@@ -237,7 +240,7 @@ func (n *Node) groups() []*raftgroup.Group {
 // an empty one means that data was lost.
 func (n *Node) rememberGroup(ctx context.Context, g *raftgroup.Group) {
 	for g.LastIndex() == 0 {
-		if pause(ctx, 100*time.Millisecond); ctx.Err() != nil {
+		if wait.Pause(ctx, 100*time.Millisecond); ctx.Err() != nil {
 			return
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/wait"
 )
 
 // Copier copies a shard's outbox to PostgreSQL. It is called when this node
@@ -50,7 +51,7 @@ func (o *Outbox) fill(ctx context.Context, b fsm.OutboxBatch, index uint64, rows
 		if b.Rows >= min(rowsMax/2, batchFullRows) {
 			break
 		}
-		pause(ctx, batchDelay)
+		wait.Pause(ctx, batchDelay)
 		more, ok := o.replica.machine.OutboxNext(index, rowsMax)
 		if !ok {
 			break // trimmed meanwhile: the flush finds out

@@ -48,7 +48,7 @@ func (n *Node) Overlap(ctx context.Context, r Read, titles []string) (Overlap, e
 			sum.Segments = append(sum.Segments, SegmentCount{Title: title})
 		}
 		err = n.overlaps.run(func() error {
-			return overlapQuery.askAll(ctx, c, least, overlapOf{titles, n.clock.now()}, sum.add, titles...)
+			return overlapQuery.askAll(ctx, c, least, overlapOf{titles, n.clock.Now()}, sum.add, titles...)
 		})
 		return sum, err
 	})
@@ -112,7 +112,7 @@ func (o *overlaps) run(count func() error) error {
 	case o.places <- struct{}{}:
 	default:
 		o.ended[overlapFull].Add(1)
-		return &Busy{fmt.Sprintf("this node counts %d overlaps already, and no more at once: ask again, or another node", overlapsMax), overlapRetryAfter}
+		return &Busy{Reason: fmt.Sprintf("this node counts %d overlaps already, and no more at once: ask again, or another node", overlapsMax), RetryAfter: overlapRetryAfter}
 	}
 	defer func() { <-o.places }()
 	err := count()
@@ -128,11 +128,11 @@ func judgeOverlap(err error) (overlapOutcome, error) {
 	case errors.As(err, new(*Behind)):
 		return overlapDisturbed, err
 	case errors.Is(err, fsm.ErrOverlapBusy):
-		return overlapDisturbed, &Busy{fmt.Sprintf("%v: ask again, or another node", err), overlapRetryAfter}
+		return overlapDisturbed, &Busy{Reason: fmt.Sprintf("%v: ask again, or another node", err), RetryAfter: overlapRetryAfter}
 	case errors.Is(err, context.DeadlineExceeded):
-		return overlapTimedOut, &Busy{fmt.Sprintf("the overlap was not counted within %v: ask for fewer or smaller segments, or when the node has less to do", overlapTimeout), overlapRetryAfter}
+		return overlapTimedOut, &Busy{Reason: fmt.Sprintf("the overlap was not counted within %v: ask for fewer or smaller segments, or when the node has less to do", overlapTimeout), RetryAfter: overlapRetryAfter}
 	case errors.Is(err, context.Canceled):
-		return overlapGivenUp, &Busy{"the overlap was given up, because the client has gone or this node stops: ask again, or another node", overlapRetryAfter}
+		return overlapGivenUp, &Busy{Reason: "the overlap was given up, because the client has gone or this node stops: ask again, or another node", RetryAfter: overlapRetryAfter}
 	default:
 		return overlapFailed, err
 	}

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/wait"
+	"headcount/node/internal/clock"
 	"headcount/transport"
 )
 
@@ -26,7 +28,7 @@ const (
 type peers struct {
 	self      string
 	transport *transport.Transport
-	clock     *clock
+	clock     *clock.Clock
 	logger    *slog.Logger
 	founders  []Addresses              // as this node's file has them
 	document  func() *cluster.State    // as new as this node knows it
@@ -122,7 +124,7 @@ func (p *peers) call(ctx context.Context, id string, kind transport.Kind, payloa
 func (p *peers) run(ctx context.Context) {
 	var exchanges sync.WaitGroup
 	defer exchanges.Wait()
-	every(ctx, reportEvery, func() {
+	wait.Every(ctx, reportEvery, func() {
 		mine := p.own()
 		for _, id := range p.document().NodeIDs() {
 			if id != p.self {
@@ -150,7 +152,7 @@ func (p *peers) exchange(ctx context.Context, id string, mine report) {
 	mine.Revision = p.document().Revision
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	asked, sent := time.Now(), p.clock.read()
+	asked, sent := time.Now(), p.clock.Read()
 	reply, err := p.call(ctx, id, kindReport, mustJSON(mine))
 	if errors.Is(err, syscall.ECONNREFUSED) { // its process has ended
 		p.forget(id)
@@ -172,7 +174,7 @@ func (p *peers) exchange(ctx context.Context, id string, mine report) {
 	if theirs.Groups == nil {
 		theirs.Groups = had.Groups
 	}
-	p.clock.heard(id, theirs.clockReport, sent, p.clock.read())
+	p.clock.Heard(id, theirs.Report, sent, p.clock.Read())
 	if theirs.Document != nil {
 		p.told(theirs.Document)
 	}

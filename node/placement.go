@@ -9,9 +9,11 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/failpoint"
+	"headcount/internal/wait"
+	"headcount/node/internal/fault"
 )
 
-var errNotPlaced = &Refused{"every node of this cluster holds every shard, and nothing was changed: set cluster.replicas first. " +
+var errNotPlaced = &Refused{Reason: "every node of this cluster holds every shard, and nothing was changed: set cluster.replicas first. " +
 	"The split_at and replace_after of cluster.yml take effect with it"}
 
 func (n *Node) isPlaced() bool { return n.document().IsPlaced() }
@@ -90,12 +92,12 @@ func (n *Node) load() (load cluster.Load, known bool) {
 func (n *Node) checkWayOut(s *cluster.State, id string, silent []string) error {
 	for number, shard := range s.Shards {
 		if why := lostMajority(number, shard, silent); why != "" && shard.IsOn(id) && !shard.IsMoving() {
-			return &Refused{why}
+			return &Refused{Reason: why}
 		}
 	}
 	load, _ := n.load()
 	if shard, stranded := cluster.Stranded(s, load, id); stranded && !slices.Contains(silent, id) {
-		return refused("no other node that answers has room for shard %d: start or add one first, or lower cluster.replicas", shard)
+		return fault.Refusedf("no other node that answers has room for shard %d: start or add one first, or lower cluster.replicas", shard)
 	}
 	return nil
 }
@@ -105,7 +107,7 @@ func (n *Node) checkWayOut(s *cluster.State, id string, silent []string) error {
 func (r *replica) keepServers(ctx context.Context) {
 	n, synced := r.node, false
 	servers := n.newReconciler(r.group, r.logger)
-	every(ctx, reconcileEvery, func() {
+	wait.Every(ctx, reconcileEvery, func() {
 		c := n.core.Load()
 		placed := c.placed[r.shard]
 		servers.want, servers.arriving, servers.preferred = placed.Voters, placed.Arriving, placed.Voters[0]

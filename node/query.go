@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"headcount/node/internal/fault"
 	"headcount/transport"
 )
 
@@ -69,9 +70,9 @@ func (k query[Q, A]) ask(ctx context.Context, s *shard, index uint64, q Q) (repl
 		case err.Error() == errInFlux.Reason:
 			return reply, errInFlux
 		}
-		failures = append(failures, fmt.Sprintf("%s: %v", id, brief(err)))
+		failures = append(failures, fmt.Sprintf("%s: %v", id, fault.Brief(err)))
 	}
-	return reply, &Behind{fmt.Sprintf("no replica of shard %d answers (%s): ask again, and see /cluster", s.number, strings.Join(failures, "; "))}
+	return reply, &Behind{Reason: fmt.Sprintf("no replica of shard %d answers (%s): ask again, and see /cluster", s.number, strings.Join(failures, "; "))}
 }
 
 func (k query[Q, A]) askReplica(ctx context.Context, r *replica, q Q) (reply queryReply[A], err error) {

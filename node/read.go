@@ -2,17 +2,22 @@ package node
 
 import (
 	"time"
+
+	"headcount/node/internal/write"
 )
 
 // readTimeout bounds how long a read waits for a leader and for this node to catch up: a little
 // longer than a change of leader takes.
 const readTimeout = 5 * time.Second
 
-// ShardIndex says that a shard's entry has been applied.
-type ShardIndex struct {
-	Shard uint32
-	Index uint64
-}
+// What has failed is tried again after retryPause if somebody waits for it, and otherwise after retryPauseMax.
+const (
+	retryPause    = 5 * time.Millisecond
+	retryPauseMax = 100 * time.Millisecond
+)
+
+// ShardIndex says that a shard's entry has been applied. It has the fields Shard and Index.
+type ShardIndex = write.ShardIndex
 
 // Read says how fresh a read must be.
 type Read struct {
@@ -40,7 +45,7 @@ func (n *Node) ReadyCounts() (view *CountsView, ready bool) {
 // segment.
 func (n *Node) Count(r Read, title []byte) (int64, error) {
 	return fresh(n, r, func(c *core, least floor) (sum int64, err error) {
-		now := n.clock.now()
+		now := n.clock.Now()
 		err = c.coverCounts(least, func(of counted) {
 			count, _ := of.Count(now, title)
 			sum += count

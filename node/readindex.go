@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"headcount/internal/wait"
 	"headcount/transport"
 )
 
@@ -80,14 +81,14 @@ func (r *readRounds) run(ctx context.Context, ask func(context.Context) (uint64,
 		cancel()
 		close(round.done)
 		if round.err != nil {
-			pause(ctx, retryPause)
+			wait.Pause(ctx, retryPause)
 		}
 	}
 }
 
 // askReadIndex asks the shard's leader, whoever it is, as long as it leads.
 func (s *shard) askReadIndex(ctx context.Context) (uint64, error) {
-	leader, until := s.leader()
+	leader, until := s.Leader()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(until, cancel)()

@@ -31,7 +31,7 @@ func (n *Node) Ready() (ready bool, reasons []string) {
 func (n *Node) Warnings() []string {
 	_, warnings := n.assess()
 	if s := n.document(); s.Birth != nil {
-		warnings = append(warnings, n.clock.problems(s).warnings...)
+		warnings = append(warnings, n.clock.Problems(s).Warnings...)
 	}
 	return append(warnings, n.detourWarnings()...)
 }
@@ -77,8 +77,8 @@ func (n *Node) ownReasons() (reasons []string) {
 	case self.State == cluster.Joining && document.IsPlaced() && !slices.Contains(document.Birth.Founders, cluster.Founder{ID: self.ID, Instance: self.Instance}):
 		reasons = append(reasons, "this node is joining, and does not have its shards yet")
 	}
-	if problems := n.clock.problems(document); problems.unready != "" {
-		reasons = append(reasons, problems.unready)
+	if problems := n.clock.Problems(document); problems.Unready != "" {
+		reasons = append(reasons, problems.Unready)
 	}
 	return reasons
 }

@@ -178,9 +178,9 @@ func (r *reconciler) transfer(ctx context.Context, id string) {
 	}
 	failpoint.Reach(failpoint.ServerChosen, r.group.Name())
 	if err := r.group.TransferLeadership(ctx, id); err != nil && ctx.Err() == nil { // success ends ctx
-		wait := min(max(2*r.transfers[id].pause, transferPauseMin), transferPauseMax)
-		r.transfers[id] = backoff{wait, time.Now().Add(wait)}
-		r.logger.Warn("leadership not transferred", "to", id, "err", err, "nextAttemptIn", wait)
+		pause := min(max(2*r.transfers[id].pause, transferPauseMin), transferPauseMax)
+		r.transfers[id] = backoff{pause, time.Now().Add(pause)}
+		r.logger.Warn("leadership not transferred", "to", id, "err", err, "nextAttemptIn", pause)
 		return
 	}
 	r.logger.Info("leadership transferred", "to", id)

@@ -8,6 +8,8 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/failpoint"
+	"headcount/internal/wait"
+	"headcount/node/internal/write"
 	"headcount/raftgroup"
 )
 
@@ -18,7 +20,7 @@ type replica struct {
 	self    string
 	group   *raftgroup.Group
 	machine *fsm.Machine
-	propose *proposer
+	propose *write.Proposer
 	logger  *slog.Logger
 
 	// kept is a revision of the document such that no earlier one will have this replica deleted. A node whose
@@ -28,7 +30,7 @@ type replica struct {
 	told      lastTally
 	submitted atomic.Int64 // writes that were applied since askForSplits last looked
 	halving   atomic.Bool  // the entry that is being applied is a split
-	halved    wakeup
+	halved    wait.Wakeup
 
 	// settled is the term in which this node leads and its machine has applied everything that
 	// was committed in earlier terms. Only then may the node answer for the shard. 0: it may not.
@@ -46,12 +48,12 @@ type replica struct {
 }
 
 // submit gives a batch to the proposer, see [proposer.submit].
-func (r *replica) submit(ctx context.Context, b fsm.Batch) (delivery, error) {
+func (r *replica) Submit(ctx context.Context, b fsm.Batch) (write.Delivery, error) {
 	if b.IsReplacement() {
 		failpoint.Reach(failpoint.ReplacementArrived, r.group.Name())
 	}
-	d, err := r.propose.submit(ctx, b)
-	r.submitted.Add(int64(len(d.statuses)))
+	d, err := r.propose.Submit(ctx, b)
+	r.submitted.Add(int64(len(d.Statuses)))
 	return d, err
 }
 
@@ -90,7 +92,7 @@ func (r *replica) lead(ctx context.Context) {
 	var parts sync.WaitGroup
 	defer parts.Wait()
 	r.settled.Store(term)
-	parts.Go(func() { r.propose.run(ctx) })
+	parts.Go(func() { r.propose.Run(ctx) })
 	parts.Go(func() { r.keepSettings(ctx) })
 	parts.Go(func() { r.tick(ctx) })
 	parts.Go(func() { r.reclaim(ctx) })
@@ -109,7 +111,7 @@ func (r *replica) lead(ctx context.Context) {
 
 // stamp returns the time for an entry, 0 if it is in doubt.
 func (r *replica) stamp() int64 {
-	if now, ok := r.node.clock.certain(); ok {
+	if now, ok := r.node.clock.Certain(); ok {
 		return now
 	}
 	return 0

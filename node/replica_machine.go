@@ -15,7 +15,7 @@ func (m replicaMachine) Apply(l *raft.Log) any {
 	result := m.machine.Apply(l)
 	if m.halving.Load() {
 		m.halving.Store(false)
-		m.halved.notify()
+		m.halved.Notify()
 	}
 	if l.Index%digestEvery == 0 {
 		at := digestOf(m.machine)

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"io"
 	"log/slog"
 	"net"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"headcount/fsm"
 	"headcount/transport"
 )
 
@@ -124,36 +122,5 @@ func TestANodeAloneAnswersCounts(t *testing.T) {
 	}, func() any { return nil })
 	if got, err := c.nodes["n1"].Count(Read{}, []byte("s")); got != 1 || err != nil {
 		t.Errorf("it counts %d, %v", got, err)
-	}
-}
-
-// The leader before may have ended between applying a batch and its answer. The next one answers
-// the repeat, although the outbox has no room for anything new by then.
-func TestRepeatIsAnsweredThoughTheOutboxIsFull(t *testing.T) {
-	c := newTestCluster(t, 1, 1)
-	c.startAll()
-	if _, _, err := c.nodes["n1"].Write(put("bob", "s", nextWeek)); err != nil { // from now on it proposes
-		t.Fatal(err)
-	}
-	p := c.nodes["n1"].core.Load().shards[0].replica.Load().propose
-	batch := func(sequence uint64) fsm.Batch {
-		return fsm.Batch{Origin: "n2/0", Epoch: 1, Sequence: sequence, Count: 1, Records: fsm.AppendRecord(nil, put("ann", "s", nextWeek))}
-	}
-	first, err := p.submit(t.Context(), batch(1))
-	if err != nil {
-		t.Fatal(err)
-	}
-	repeat, other := &submission{batch: batch(1), done: make(chan struct{})}, &submission{batch: batch(2), done: make(chan struct{})}
-	full := &proposer{machine: p.machine, refusal: func(fsm.Batch) error { return outboxFull() }}
-	full.turnedAway(repeat)
-	full.turnedAway(other)
-	<-repeat.done
-	<-other.done
-	if repeat.err != nil || !slices.Equal(repeat.statuses, first.statuses) || repeat.index < first.index {
-		t.Errorf("the repeat was answered %v (%v), the first %v", repeat.delivery, repeat.err, first)
-	}
-	var refusal *NotApplied
-	if !errors.As(other.err, &refusal) || !refusal.OutboxFull {
-		t.Errorf("another batch: %v", other.err)
 	}
 }

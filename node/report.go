@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/node/internal/clock"
 	"headcount/raftgroup"
 )
 
@@ -12,7 +13,7 @@ import (
 // status pages, for knowing who is alive and caught up ([progress]), and for spreading the document.
 // What is committed never rests on it.
 type report struct {
-	clockReport
+	clock.Report
 	ancestry
 	Notices
 	Node     string                 `json:"node"`
@@ -67,7 +68,7 @@ func (g groupReport) isFitVoter() bool {
 
 // report says what this node is and has.
 func (n *Node) report() report {
-	r := report{clockReport: n.clock.report(), Node: n.options.Self.ID, Instance: n.who.Instance, Groups: make(map[string]groupReport)}
+	r := report{Report: n.clock.Report(), Node: n.options.Self.ID, Instance: n.who.Instance, Groups: make(map[string]groupReport)}
 	r.Version, r.Process, r.Peer = version, n.process, n.options.Self.Peer
 	r.Release, r.Zone = n.options.Release, n.options.Zone
 	if n.options.Notices != nil {

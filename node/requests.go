@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 
+	"headcount/node/internal/write"
 	"headcount/transport"
 )
 
@@ -77,18 +78,9 @@ func (n *Node) handle(kind transport.Kind, h transport.Handler) {
 // answerForward submits a batch that another node sends. What it returns as
 // an error means that nothing was submitted.
 func (n *Node) answerForward(ctx context.Context, payload []byte) ([]byte, error) {
-	shard, b, err := parseForward(payload)
-	if err != nil {
-		return nil, err
-	}
-	r, err := n.replica(shard)
-	if err != nil {
-		return nil, err
-	}
 	ctx, cancel := context.WithTimeout(ctx, n.options.WriteTimeout)
 	defer cancel()
-	d, err := r.submit(ctx, b)
-	return appendOutcome(make([]byte, 0, 16+b.Count), d, err), nil
+	return write.Answer(ctx, payload, n.replica)
 }
 
 // answerNumber returns a handler of requests about a shard that are answered with a number.
@@ -134,7 +126,7 @@ func (n *Node) replica(shard uint32) (*replica, error) {
 // servingReplica returns it if it answers reads.
 func (n *Node) servingReplica(shard uint32) (*replica, error) {
 	r, err := n.replica(shard)
-	if err == nil && !(r.serves() && n.clock.isKnown()) {
+	if err == nil && !(r.serves() && n.clock.IsKnown()) {
 		return nil, fmt.Errorf("shard %d is catching up on this node", shard)
 	}
 	return r, err

@@ -42,11 +42,11 @@ func (n *Node) settingsNotInForce() (keys []string) {
 // or an *Unknown.
 func (n *Node) Set(key, value string) error {
 	if keys := cluster.SettingKeys(); !slices.Contains(keys, key) {
-		return &Invalid{fmt.Sprintf("%.80q cannot be set: those that can are %s; the others are in cluster.yml", key, strings.Join(keys, ", "))}
+		return &Invalid{Reason: fmt.Sprintf("%.80q cannot be set: those that can are %s; the others are in cluster.yml", key, strings.Join(keys, ", "))}
 	}
 	in, err := n.options.ParseSetting(key, value)
 	if err != nil {
-		return &Invalid{err.Error()}
+		return &Invalid{Reason: err.Error()}
 	}
 	if !cluster.IsGrowthKey(key) {
 		in.Growth = cluster.Growth{} // nodes of version 3 refuse a command that has it
@@ -66,7 +66,7 @@ func (n *Node) Set(key, value string) error {
 func (n *Node) checkSetting(key string, in cluster.Settings) error {
 	switch replicas := key == "cluster.replicas"; {
 	case replicas && (in.Replicas < 1 || in.Replicas > n.options.VotersMax):
-		return &Invalid{fmt.Sprintf("cluster.replicas: write 1 to %d (cluster.voters_max)", n.options.VotersMax)}
+		return &Invalid{Reason: fmt.Sprintf("cluster.replicas: write 1 to %d (cluster.voters_max)", n.options.VotersMax)}
 	case n.isPlaced():
 		return nil
 	case replicas:

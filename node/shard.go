@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -11,7 +10,7 @@ import (
 	"time"
 
 	"headcount/fsm"
-	"headcount/transport"
+	"headcount/node/internal/write"
 )
 
 // shard is what every node has of a shard: the way of its writes to the leader, and its counts, from a replica
@@ -19,7 +18,7 @@ import (
 type shard struct {
 	number  uint32
 	node    *Node
-	writes  *batcher
+	writes  *write.Batcher
 	reads   *readRounds
 	mirror  mirror
 	hurries *readRounds // of readers who wait for the mirror
@@ -34,10 +33,10 @@ func newShard(n *Node, number uint32) *shard {
 	s := &shard{number: number, node: n, reads: newReadRounds(), hurries: newReadRounds()}
 	s.mirror.setLeader("")
 	s.mirror.asOf.Store(int64(time.Since(n.started)))
-	s.writes = &batcher{
-		shard: number, shards: func() int { return len(n.core.Load().shards) }, sendOn: s.sendOn, rounds: &n.rounds,
-		timeout: n.options.WriteTimeout, bytesMax: n.options.QueueBytesMax, wake: newWakeup(),
-	}
+	s.writes = write.NewBatcher(write.BatcherOptions{
+		Shard: number, Route: s, Rounds: &n.rounds, Shards: func() int { return len(n.core.Load().shards) },
+		Timeout: n.options.WriteTimeout, BytesMax: n.options.QueueBytesMax,
+	})
 	return s
 }
 
@@ -46,11 +45,7 @@ func shardName(shard uint32) string { return fmt.Sprintf("shard-%d", shard) }
 // run serves the shard until the node stops.
 func (s *shard) run() {
 	n := s.node
-	var senders []*sender
-	for i := range sendersPerShard {
-		senders = append(senders, &sender{origin: fmt.Sprintf("%s/%d", n.who.Instance, i), epoch: n.who.Epoch, attempt: s.attempt, leader: s.leader})
-	}
-	n.done.Go(func() { s.writes.run(n.ctx, senders) })
+	n.done.Go(func() { s.writes.Run(n.ctx, n.who.Instance, n.who.Epoch) })
 	n.done.Go(func() { s.reads.run(n.ctx, s.askReadIndex) })
 	n.done.Go(func() { s.hurries.run(n.ctx, s.hurryMirror) })
 	n.done.Go(func() { s.keepMirror(n.ctx) })
@@ -122,9 +117,9 @@ func (s *shard) waitIndex(ctx context.Context, index uint64) error {
 	return nil
 }
 
-// leader returns the node that leads, "" if none is known, and a context that ends when that changes. While
+// Leader returns the node that leads, "" if none is known, and a context that ends when that changes. While
 // there is a mirror, the replica may not be in the group.
-func (s *shard) leader() (id string, until context.Context) {
+func (s *shard) Leader() (id string, until context.Context) {
 	told := s.mirror.leader.Load()
 	if r := s.whole(); r != nil && (told.id == "" || r.group.IsLeader()) {
 		return r.group.Leader()
@@ -135,39 +130,50 @@ func (s *shard) leader() (id string, until context.Context) {
 // others lists the other nodes that have a replica: the leader first, those that were not heard lately last.
 func (s *shard) others() []string {
 	n := s.node
-	leader, _ := s.leader()
+	leader, _ := s.Leader()
 	rank := func(id string) uint64 { return 2*flag(!n.peers.alive(id)) + flag(id != leader) }
 	ids := slices.DeleteFunc(n.core.Load().placed[s.number].Nodes(), func(id string) bool { return id == n.options.Self.ID })
 	slices.SortStableFunc(ids, func(a, b string) int { return cmp.Compare(rank(a), rank(b)) })
 	return ids
 }
 
-// add queues a write for the shard's leader, see [batcher.add].
-func (s *shard) add(record fsm.Record, then Then, ordered bool) (ticket, error) {
+// add queues a write for the shard's leader, see [write.Batcher.Add].
+func (s *shard) add(record fsm.Record, then Then, ordered bool) (write.Ticket, error) {
 	if why := s.whyDamaged(); why != "" {
-		return ticket{}, &NotApplied{Reason: why, RetryAfter: time.Second}
+		return write.Ticket{}, &NotApplied{Reason: why, RetryAfter: time.Second}
 	}
 	if err := s.checkUp(); err != nil {
-		return ticket{}, err
+		return write.Ticket{}, err
 	}
-	return s.writes.add(record, then, ordered)
+	return s.writes.Add(record, then, ordered)
 }
 
-// attempt delivers a batch of this node to the shard's leader once.
-func (s *shard) attempt(ctx context.Context, leader string, b fsm.Batch) (delivery, error) {
+// Attempt delivers a batch of this node to the shard's leader once.
+func (s *shard) Attempt(ctx context.Context, leader string, b fsm.Batch) (write.Delivery, error) {
 	if r := s.whole(); r != nil && leader == r.self {
-		return r.submit(ctx, b)
+		return r.Submit(ctx, b)
 	}
-	payload := appendForward(make([]byte, 0, len(b.Records)+128), s.number, b)
-	reply, err := s.node.peers.call(ctx, leader, kindForward, payload)
-	var remote *transport.RemoteError
-	switch {
-	case errors.Is(err, transport.ErrNotSent), errors.As(err, &remote):
-		// A handler fails before it submits: what it submitted it reports in words
-		// of its own.
-		return delivery{}, notProposed("node %s: %w", leader, err)
-	case err != nil:
-		return delivery{}, fmt.Errorf("node %s: %w", leader, err)
+	return write.Forward(s.number, leader, b, func(payload []byte) ([]byte, error) {
+		return s.node.peers.call(ctx, leader, kindForward, payload)
+	})
+}
+
+// Requeue queues records whose users this shard has given to its children.
+func (s *shard) Requeue(ctx context.Context, records []fsm.Record) []write.Ticket {
+	// One core for all, so that the writes of a user take one way, in order.
+	c := s.node.awaitCore(ctx, func(c *core) bool {
+		return !slices.ContainsFunc(records, func(r fsm.Record) bool { return c.shardOf(r.ID) == s })
+	})
+	if c == nil {
+		unheard := &NotApplied{Reason: fmt.Sprintf("shard %d has split, and this node has not heard how: ask another node", s.number), RetryAfter: time.Second}
+		return slices.Repeat([]write.Ticket{write.Failed(unheard)}, len(records))
 	}
-	return parseOutcome(reply, b.Count)
+	tickets := make([]write.Ticket, len(records))
+	for i, r := range records {
+		var err error
+		if tickets[i], err = c.shardOf(r.ID).add(r, nil, true); err != nil {
+			tickets[i] = write.Failed(err)
+		}
+	}
+	return tickets
 }

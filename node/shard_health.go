@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"headcount/internal/wait"
 	"headcount/raftgroup"
 )
 
@@ -39,7 +40,7 @@ func (n *Node) watchShards(ctx context.Context) {
 			inARow.Store(0)
 		}
 	}
-	every(ctx, reportEvery, func() {
+	wait.Every(ctx, reportEvery, func() {
 		c := n.core.Load()
 		if c == nil {
 			return

@@ -6,6 +6,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/wait"
 )
 
 // firstSettings waits until the shard has settings: a machine without any takes no segment and
@@ -69,7 +70,7 @@ func (r *replica) replicateSettings(ctx context.Context) bool {
 	}
 	if _, err := r.group.Apply(ctx, fsm.AppendSettings(nil, want)); err != nil {
 		r.logger.Warn("settings not replicated yet", "err", err)
-		pause(ctx, 100*time.Millisecond)
+		wait.Pause(ctx, 100*time.Millisecond)
 		return false
 	}
 	r.logger.Info("settings replicated", "settings", want)
@@ -85,7 +86,7 @@ func (r *replica) keepSettings(ctx context.Context) {
 		}
 		select {
 		case <-c.outdated:
-		case <-time.After(untilNext(time.Second)): // entries from before a split may have left
+		case <-time.After(wait.UntilNext(time.Second)): // entries from before a split may have left
 		case <-ctx.Done():
 		}
 	}

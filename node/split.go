@@ -3,12 +3,12 @@ package node
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/failpoint"
+	"headcount/internal/wait"
 	"headcount/raftgroup"
 )
 
@@ -23,7 +23,7 @@ func (r *replica) proposeSplits(ctx context.Context) {
 		failpoint.Reach(failpoint.SplitNoted, r.group.Name())
 		began := time.Now()
 		if _, err := r.group.Apply(ctx, fsm.AppendSplit(nil, uint32(split.Child))); err != nil {
-			pause(ctx, retryPauseMax)
+			wait.Pause(ctx, retryPauseMax)
 			continue
 		}
 		failpoint.Reach(failpoint.SplitApplied, r.group.Name())
@@ -67,7 +67,7 @@ func (r *replica) adopt(child uint32, build func() *fsm.Machine) {
 // seedEarlyHalf makes the replica of a half that was there before the document.
 func (s *shard) seedEarlyHalf() error {
 	if h := s.node.halves[s.number].Swap(nil); h != nil {
-		defer s.node.memory.garbage.notify()
+		defer s.node.memory.garbage.Notify()
 		return s.seed(h)
 	}
 	return nil
@@ -108,47 +108,11 @@ func (r *replica) hasNewChild(c *core) bool {
 // move needs the whole of it again.
 func (r *replica) tidyAfterSplits() {
 	for {
-		if r.halved.await(r.ctx.Done(), 0); r.ctx.Err() != nil {
+		if r.halved.Await(r.ctx.Done(), 0); r.ctx.Err() != nil {
 			return
 		}
-		r.node.memory.garbage.notify()
+		r.node.memory.garbage.Notify()
 		r.node.awaitCore(r.ctx, func(c *core) bool { return !r.hasNewChild(c) && !c.placed[r.shard].IsMoving() })
 		r.group.WantSnapshot()
-	}
-}
-
-// sendOn sends the writes of a batch whose users have moved to the shards that have them now, and waits for them.
-func (s *shard) sendOn(b *batch) {
-	ctx, cancel := context.WithDeadline(s.node.ctx, b.due)
-	defer cancel()
-	var records []fsm.Record
-	var positions []int
-	rest := b.records
-	for i, status := range b.statuses {
-		var r fsm.Record
-		if r, rest, _ = fsm.NextRecord(rest); status == fsm.Moved { // this node has encoded them
-			records, positions = append(records, r), append(positions, i)
-		}
-	}
-	// One core for all, so that the writes of a user take one way, in order.
-	c := s.node.awaitCore(ctx, func(c *core) bool {
-		return !slices.ContainsFunc(records, func(r fsm.Record) bool { return c.shardOf(r.ID) == s })
-	})
-	b.moved = make(map[int]ticket, len(records))
-	unheard := &NotApplied{Reason: fmt.Sprintf("shard %d has split, and this node has not heard how: ask another node", s.number), RetryAfter: time.Second}
-	for i, r := range records {
-		t, err := ticket{}, error(unheard)
-		if c != nil {
-			t, err = c.shardOf(r.ID).add(r, nil, true)
-		}
-		if err != nil {
-			t.batch = &batch{err: err}
-		}
-		b.moved[positions[i]] = t
-	}
-	for _, t := range b.moved {
-		if t.batch.done != nil {
-			<-t.batch.done
-		}
 	}
 }

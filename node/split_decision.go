@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/wait"
+	"headcount/node/internal/fault"
 )
 
 const (
@@ -23,7 +25,7 @@ const (
 // that. The error is an *Invalid, a *Refused, a *NotApplied or an *Unknown.
 func (n *Node) Split(shards int) error {
 	if shards < 1 || shards > cluster.ShardsMax {
-		return &Invalid{fmt.Sprintf("a cluster has 1 to %d shards: nothing was split", cluster.ShardsMax)}
+		return &Invalid{Reason: fmt.Sprintf("a cluster has 1 to %d shards: nothing was split", cluster.ShardsMax)}
 	}
 	ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
 	defer cancel()
@@ -35,12 +37,12 @@ func (n *Node) Split(shards int) error {
 	}
 	document := n.document()
 	if shards < len(document.Shards) {
-		return refused("the cluster has %d shards already, and they never merge: nothing was changed", len(document.Shards))
+		return fault.Refusedf("the cluster has %d shards already, and they never merge: nothing was changed", len(document.Shards))
 	}
 	silent := n.silent(ctx, document.NodeIDs())
 	for number, shard := range document.Shards {
 		if why := lostMajority(number, shard, silent); why != "" {
-			return &Refused{why}
+			return &Refused{Reason: why}
 		}
 	}
 	c, err := n.born()
@@ -48,7 +50,7 @@ func (n *Node) Split(shards int) error {
 		return err
 	}
 	if err := n.room(c).ForShards(document, shards); err != nil {
-		return refused("%v: nothing was split. Add nodes or memory first", err)
+		return fault.Refusedf("%v: nothing was split. Add nodes or memory first", err)
 	}
 	return n.propose(ctx, cluster.Command{ShardsMin: shards})
 }
@@ -71,7 +73,7 @@ func (n *Node) room(c *core) cluster.Room {
 // sizeOf counts the segments and the live memberships of a shard, as far as they are known.
 func (c *core) sizeOf(shard int) (segments int, memberships int64) {
 	if of := c.shards[shard].counts(); of != nil {
-		of.Counts(c.clock.now(), func(_ string, count int64) { segments, memberships = segments+1, memberships+count })
+		of.Counts(c.clock.Now(), func(_ string, count int64) { segments, memberships = segments+1, memberships+count })
 	}
 	return segments, memberships
 }
@@ -82,7 +84,7 @@ func (r *replica) askForSplits(ctx context.Context) {
 	busy := &r.node.memory.busy[r.shard]
 	defer busy.Store(false)
 	since := time.Now()
-	every(ctx, time.Second, func() {
+	wait.Every(ctx, time.Second, func() {
 		c := r.node.core.Load()
 		halving := len(c.children[r.shard]) != bits.OnesCount64(r.machine.Shape().Children) // it is about to be half as large
 		at, bytes := c.document.Settings, r.machine.Stats().Memberships*membershipBytes

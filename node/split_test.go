@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"headcount/internal/fields"
-
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/fields"
+	"headcount/internal/wait"
 )
 
 // While shards split and move, no node ever counts a user twice or not at all, and all reads see the versions that
@@ -42,7 +42,7 @@ func TestReadsStayExactThroughSplits(t *testing.T) {
 	defer stop()
 	for id, n := range c.nodes {
 		clients.Go(func() {
-			for ; ctx.Err() == nil && !t.Failed(); pause(ctx, 5*time.Millisecond) {
+			for ; ctx.Err() == nil && !t.Failed(); wait.Pause(ctx, 5*time.Millisecond) {
 				wantEveryRead(t, n, Read{Min: first}, "all", users)
 			}
 		})

@@ -1,6 +1,10 @@
 package node
 
-import "time"
+import (
+	"time"
+
+	"headcount/internal/wait"
+)
 
 const (
 	spoolRetry          = time.Second
@@ -28,7 +32,7 @@ func (r *replica) spoolOutbox() {
 			if failures%spoolFailuresLogged == 0 {
 				r.logger.Error("memory keeps more of the outbox than it should", "err", err, "failures", failures+1)
 			}
-			pause(ctx, spoolRetry)
+			wait.Pause(ctx, spoolRetry)
 		}
 	}
 }

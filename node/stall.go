@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"headcount/internal/wait"
 )
 
 // lagMax is the age at which a replica stops answering. It leaves a mirror time to take over before the node is unready.
@@ -72,7 +74,7 @@ func (s *stall) note(a activity) remedy {
 func (r *replica) watchProgress() {
 	s := r.node.core.Load().shards[r.shard]
 	applied, stalled := r.machine.Index(), stall{checksIn: r.node.checksIn}
-	every(r.ctx, reportEvery, func() {
+	wait.Every(r.ctx, reportEvery, func() {
 		at, lacks := r.asOf()
 		if lacks = lacks && s.health.isLed(); lacks && time.Since(at) > lagMax && r.answers.Load() {
 			r.stopAnswering(s, at)
@@ -158,12 +160,12 @@ func (r *replica) watchLock() {
 	var reading sync.WaitGroup
 	defer reading.Wait()
 	reading.Go(func() {
-		every(r.ctx, reportEvery, func() {
+		wait.Every(r.ctx, reportEvery, func() {
 			r.machine.Shape()
 			waited.Store(0)
 		})
 	})
-	every(r.ctx, reportEvery, func() {
+	wait.Every(r.ctx, reportEvery, func() {
 		if waited.Add(1) == int64(r.node.checksIn(stalledReplicaTimeouts)) {
 			r.endHanging()
 		}

@@ -106,7 +106,7 @@ func (r *replica) status(role raftgroup.Role) (Replica, Copied, int64) {
 	}
 	copied := Copied{OutboxRows: s.OutboxRows, OutboxBytes: s.OutboxBytes, PostgresIndex: s.OutboxAcked}
 	if s.OutboxSince > 0 {
-		copied.OutboxOldestSeconds = max(r.node.clock.now()-s.OutboxSince, 0)
+		copied.OutboxOldestSeconds = max(r.node.clock.Now()-s.OutboxSince, 0)
 	}
 	return status, copied, s.LastTick
 }
@@ -130,8 +130,8 @@ func (n *Node) Status() Status {
 	s.Cluster.BucketWidthSeconds = state.Birth.BucketSeconds
 	s.Cluster.Version = n.lowestVersion()
 	gossiping := n.options.Gossip.Alive()
-	clocks := n.clock.problems(state)
-	s.Warnings = clocks.all()
+	clocks := n.clock.Problems(state)
+	s.Warnings = clocks.All()
 	s.Placement = placementProblems(state, slices.DeleteFunc(state.NodeIDs(), n.peers.alive))
 	s.Placement = append(s.Placement, n.splitProblems()...)
 	reports := make(map[string]report)
@@ -145,7 +145,7 @@ func (n *Node) Status() Status {
 		s.Nodes = append(s.Nodes, NodeStatus{
 			ID: id, HTTP: known.HTTP, Peer: known.Peer, Gossip: known.Gossip, State: known.State, Zone: known.Zone, Silent: known.Silent,
 			Release: reports[id].Release, Version: heardVersion, Notices: reports[id].Notices,
-			Alive: n.peers.alive(id), Gossips: gossiping[id], ClockOffsetMs: clocks.ahead[id].Milliseconds(), NotReady: reports[id].NotReady,
+			Alive: n.peers.alive(id), Gossips: gossiping[id], ClockOffsetMs: clocks.Ahead[id].Milliseconds(), NotReady: reports[id].NotReady,
 		})
 	}
 	for shard := range state.ShardCount() {
@@ -159,7 +159,7 @@ func (n *Node) Status() Status {
 		s.Tick.Last = 0
 	}
 	if schedule := n.currentSchedule(); schedule != nil {
-		s.Tick.Next = schedule.Next(n.clock.time()).Unix()
+		s.Tick.Next = schedule.Next(n.clock.Time()).Unix()
 	}
 	return s
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"headcount/internal/wait"
 )
 
 // ancestry is the incarnations that a node's cluster was restored or recovered from.
@@ -63,7 +65,7 @@ func (n *Node) checkRivals(ctx context.Context) error {
 
 // admitInvited takes them in as they come, until all are there or ctx ends.
 func (n *Node) admitInvited(ctx context.Context) {
-	for ; len(n.invited()) > 0 && ctx.Err() == nil; pause(ctx, time.Second) {
+	for ; len(n.invited()) > 0 && ctx.Err() == nil; wait.Pause(ctx, time.Second) {
 		if err := n.checkRivals(ctx); err != nil {
 			n.options.Fatal(err)
 		}

@@ -25,7 +25,7 @@ type stamp struct {
 }
 
 // errInFlux says that what was read of the shards does not add up, and will in a moment.
-var errInFlux = &Behind{"a segment is being replaced or a shard splits, and not all of that has reached this node: ask another node"}
+var errInFlux = &Behind{Reason: "a segment is being replaced or a shard splits, and not all of that has reached this node: ask another node"}
 
 // stamped calls read, which reads of these counts, and says of which state.
 func stamped(of counted, read func(counted)) (stamp, error) {
@@ -77,7 +77,7 @@ func (s *shard) awaited() error {
 	if !s.health.isDown() || s.hasLeader() {
 		return errInFlux
 	}
-	return &Behind{fmt.Sprintf("shard %d went down during a split or the replacement of a segment, and this read needs it: %s", s.number, s.advice())}
+	return &Behind{Reason: fmt.Sprintf("shard %d went down during a split or the replacement of a segment, and this read needs it: %s", s.number, s.advice())}
 }
 
 // agree reports whether two shards whose last replacements have these numbers have the same lists of some titles.

@@ -6,6 +6,8 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/wait"
+	"headcount/node/internal/clock"
 )
 
 // Schedule says when ticks are due.
@@ -21,9 +23,9 @@ const tickEvery = 200 * time.Millisecond
 // tick proposes the ticks that are due, each for its scheduled instant, until ctx ends. After
 // downtime the missed ones come first, in order. While the time is in doubt none is due.
 func (r *replica) tick(ctx context.Context) {
-	every(ctx, tickEvery, func() {
+	wait.Every(ctx, tickEvery, func() {
 		for ctx.Err() == nil {
-			now, certain := r.node.clock.certain()
+			now, certain := r.node.clock.Certain()
 			if !certain {
 				return
 			}
@@ -77,7 +79,7 @@ func (r *replica) markLate(ctx context.Context, due, now int64) {
 // stampLog keeps the time in the log fresh while nobody writes: if all nodes go down, it tells for
 // how long.
 func (r *replica) stampLog(ctx context.Context, now int64) {
-	if time.Duration(now-r.machine.Stats().Time)*time.Second < stampEvery {
+	if time.Duration(now-r.machine.Stats().Time)*time.Second < clock.StampEvery {
 		return
 	}
 	if _, err := r.group.Apply(ctx, fsm.AppendBatchHeader(nil, now)); err != nil {

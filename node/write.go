@@ -7,10 +7,12 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/node/internal/clock"
+	"headcount/node/internal/write"
 )
 
 // Then is told what became of a write: what [Node.Write] returns.
-type Then func(fsm.Status, ShardIndex, error)
+type Then = write.Then
 
 // Write makes one change and waits until it is committed and applied by its
 // shard's leader. The error is nil, a *NotApplied or an *Unknown. The record's
@@ -20,8 +22,7 @@ func (n *Node) Write(r fsm.Record) (fsm.Status, ShardIndex, error) {
 	if err != nil {
 		return 0, ShardIndex{}, err
 	}
-	<-t.batch.done
-	return t.result()
+	return t.Wait()
 }
 
 // Submit begins what [Node.Write] does, and does not wait. It has then called once: from
@@ -37,21 +38,21 @@ func (n *Node) Submit(r fsm.Record, then Then) {
 // membership without an expiry ends.
 func (n *Node) writable() (*core, error) {
 	c, err := n.born()
-	if err == nil && !n.clock.isKnown() {
-		return nil, &NotApplied{Reason: "this node " + noTime, RetryAfter: time.Second}
+	if err == nil && !n.clock.IsKnown() {
+		return nil, &NotApplied{Reason: "this node " + clock.NoTime, RetryAfter: time.Second}
 	}
 	return c, err
 }
 
 // CheckTime returns a *NotApplied while [Node.Now] is only this machine's clock, and not the cluster's time.
 func (n *Node) CheckTime() (err error) {
-	if !n.clock.isKnown() {
+	if !n.clock.IsKnown() {
 		_, err = n.writable()
 	}
 	return err
 }
 
-func (n *Node) add(r fsm.Record, then Then) (ticket, error) {
+func (n *Node) add(r fsm.Record, then Then) (write.Ticket, error) {
 	c, err := n.writable()
 	if err == nil {
 		err = n.memory.admit(r)
@@ -60,7 +61,7 @@ func (n *Node) add(r fsm.Record, then Then) (ticket, error) {
 		err = n.allHaveVersion3()
 	}
 	if err != nil {
-		return ticket{}, err
+		return write.Ticket{}, err
 	}
 	return c.shardOf(r.ID).add(r, then, false)
 }
@@ -82,23 +83,20 @@ func (n *Node) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]ShardInd
 		return nil, err
 	}
 	mixed := slices.ContainsFunc(records, func(r fsm.Record) bool { return r.Op != records[0].Op })
-	tickets := make([]ticket, 0, len(records))
+	tickets := make([]write.Ticket, len(records))
 	var first error
 	for i, r := range records {
-		t, err := c.shardOf(r.ID).add(r, nil, mixed)
-		if err != nil {
+		if tickets[i], err = c.shardOf(r.ID).add(r, nil, mixed); err != nil {
 			statuses[i] = statusOf(err)
 			first = firstOf(first, err)
 		}
-		tickets = append(tickets, t)
 	}
 	var highest [cluster.ShardsMax]uint64 // a write may be sent on to a shard that c lacks
 	for i, t := range tickets {
-		if t.batch == nil {
+		if t == (write.Ticket{}) {
 			continue
 		}
-		<-t.batch.done
-		status, at, err := t.result()
+		status, at, err := t.Wait()
 		if err != nil {
 			statuses[i] = statusOf(err)
 			first = firstOf(first, err)
@@ -110,7 +108,7 @@ func (n *Node) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]ShardInd
 	var version []ShardIndex
 	for shard, index := range highest {
 		if index > 0 {
-			version = append(version, ShardIndex{uint32(shard), index})
+			version = append(version, ShardIndex{Shard: uint32(shard), Index: index})
 		}
 	}
 	return version, first

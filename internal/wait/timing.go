@@ -1,0 +1,33 @@
+// Package wait has the ways in which a goroutine waits: for a time, for work, or for a change. Each ends with a context.
+package wait
+
+import (
+	"context"
+	"time"
+)
+
+// Pause waits for d, or until ctx ends.
+func Pause(ctx context.Context, d time.Duration) {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+	case <-ctx.Done():
+	}
+}
+
+// Every calls f at once, and then at every multiple of the interval until ctx ends.
+func Every(ctx context.Context, interval time.Duration, f func()) {
+	for ctx.Err() == nil {
+		f()
+		Pause(ctx, UntilNext(interval))
+	}
+}
+
+var processBegan = time.Now()
+
+// UntilNext returns the time until the next multiple of an interval. Goroutines that wait for that wake the process
+// once, however many they are.
+func UntilNext(interval time.Duration) time.Duration {
+	return interval - time.Since(processBegan)%interval
+}

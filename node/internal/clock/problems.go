@@ -1,0 +1,88 @@
+package clock
+
+import (
+	"fmt"
+	"time"
+
+	"headcount/cluster"
+)
+
+// NoTime completes "this node …" while the time is not known.
+const NoTime = "has not learned the cluster's time yet"
+
+var inDoubt = fmt.Sprintf("all nodes were down, and their clocks are far from the end of the log. Nothing expires for good "+
+	"until all clocks have agreed for %v, or a majority's for %v", allAgreeFor, mostAgreeFor)
+
+// Problems are what people should know of the clocks.
+type Problems struct {
+	Unready  string // why this node is not ready, "" if it is
+	Warnings []string
+	Ahead    map[string]time.Duration // of the cluster's time, by node; without those not heard lately
+}
+
+// All lists the warnings, and why this node is not ready.
+func (p Problems) All() []string {
+	if p.Unready == "" {
+		return p.Warnings
+	}
+	return append([]string{p.Unready}, p.Warnings...)
+}
+
+// Problems looks at the clocks of the nodes in a document.
+func (c *Clock) Problems(s *cluster.State) Problems {
+	now := c.Read()
+	c.mu.Lock()
+	clocks := c.survey(now, s.NodeIDs(), s.Birth.BucketSeconds)
+	c.mu.Unlock()
+	zero, state := time.Duration(c.zero.Load()), timeState(c.state.Load())
+	p := Problems{Ahead: make(map[string]time.Duration)}
+	switch state {
+	case timeUnknown:
+		p.Unready = "this node " + NoTime
+		return p
+	case timeDoubtful:
+		why := inDoubt
+		if _, heard := clocks.common(); !heard {
+			why = "all nodes were down, and no majority is back. Nothing expires for good until a majority is"
+		}
+		p.Warnings = append(p.Warnings, "the time is in doubt: "+why)
+	}
+	for _, shown := range clocks.clocks {
+		ahead := shown.wall - zero
+		p.Ahead[shown.node] = ahead
+		if clocks.near(shown.wall, zero) {
+			continue
+		}
+		problem := fmt.Sprintf("the clock of %s is %s the cluster's time, which goes on without it: set it right", shown.node, aheadOrBehind(ahead))
+		// If no clock supports the cluster's time, no node is better than the others.
+		if shown.node == c.self && state == timeCertain && clocks.showing(zero) > 0 {
+			p.Unready = problem
+		} else {
+			p.Warnings = append(p.Warnings, problem)
+		}
+	}
+	return p
+}
+
+func aheadOrBehind(ahead time.Duration) string {
+	if ahead < 0 {
+		return fmt.Sprintf("%v behind", -ahead.Round(time.Second))
+	}
+	return fmt.Sprintf("%v ahead of", ahead.Round(time.Second))
+}
+
+// logWrong logs when a clock leaves the cluster's time, and when it is back. The caller holds mu.
+func (c *Clock) logWrong(clocks survey, zero time.Duration) {
+	for _, shown := range clocks.clocks {
+		wrong := !clocks.near(shown.wall, zero)
+		if wrong == c.mu.wrong[shown.node] {
+			continue
+		}
+		c.mu.wrong[shown.node] = wrong
+		if wrong {
+			c.logger.Warn("a clock is wrong: the cluster's time goes on without it", "clockOf", shown.node, "ahead", (shown.wall - zero).Round(time.Second))
+		} else {
+			c.logger.Info("a clock is right again", "clockOf", shown.node)
+		}
+	}
+}

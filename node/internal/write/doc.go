@@ -1,0 +1,23 @@
+// Package write carries writes from the node that a client asks to the log of their shard.
+//
+//	Batcher.Add ─> sender ─> Forward, unless this node leads ─> Proposer.Submit ─> Raft ─> every fsm.Machine
+//
+// A [Batcher] collects the writes that arrive at this node for one shard. While a batch is in flight the next one
+// fills, and for a moment after that; [Rounds] has the batches of all shards leave together. The leader's [Proposer]
+// puts the batches that have arrived from all nodes into one log entry, in the same way. A write is acknowledged when
+// its entry is committed, and applied on the leader.
+//
+// # At most once
+//
+// A Batcher has two senders. Each has one batch in flight, named by (instance and sender, epoch, sequence). When the
+// leader changes or a reply is lost, the sender sends the same batch again to whoever leads now, and the state machine
+// answers a repeat from memory. A batch that has failed is fenced by the next one, whose sequence is higher.
+//
+// The epoch is the number of times that the node has started. It is kept on disk, so a restarted node is never taken
+// for its former self.
+//
+// # Failures
+//
+//	no leader, queue full, outbox full    fault.NotApplied: the write had no effect and never will
+//	leadership or reply lost, time over   fault.Unknown: it may have had its effect; repeating is safe
+package write

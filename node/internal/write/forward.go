@@ -1,0 +1,130 @@
+package write
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"time"
+
+	"headcount/fsm"
+	"headcount/node/internal/fault"
+	"headcount/transport"
+)
+
+// A batch travels to the leader as
+//
+//	shard  uvarint
+//	batch  as in an entry, see fsm.AppendBatch
+//
+// and its outcome comes back as one byte and what belongs to it.
+const (
+	forwardApplied     = 1 // index uvarint, then one status a byte
+	forwardNotProposed = 2 // the reason as text
+	forwardNotApplied  = 3 // retry-after in milliseconds uvarint, then the reason
+	forwardOpen        = 4 // the reason: it may take effect yet
+	forwardOutboxFull  = 5 // nothing
+)
+
+// Forward sends a batch to the node that leads a shard, where [Answer] handles it. An error that is no
+// *fault.NotApplied, and does not say "not proposed", leaves open whether the batch takes effect.
+func Forward(shard uint32, leader string, b fsm.Batch, call func(payload []byte) ([]byte, error)) (Delivery, error) {
+	reply, err := call(appendForward(make([]byte, 0, len(b.Records)+128), shard, b))
+	switch {
+	case err == nil:
+		return parseOutcome(reply, b.Count)
+	case errors.Is(err, transport.ErrNotSent), errors.As(err, new(*transport.RemoteError)): // Answer fails only before it submits
+		return Delivery{}, notProposed("node %s: %w", leader, err)
+	default:
+		return Delivery{}, fmt.Errorf("node %s: %w", leader, err)
+	}
+}
+
+// Submitter takes the batches of a shard that this node may lead: see [Proposer.Submit].
+type Submitter interface {
+	Submit(ctx context.Context, b fsm.Batch) (Delivery, error)
+}
+
+// Answer submits a batch that another node has forwarded, and encodes the outcome. An error means that nothing was submitted.
+func Answer[S Submitter](ctx context.Context, payload []byte, of func(shard uint32) (S, error)) ([]byte, error) {
+	shard, b, err := parseForward(payload)
+	if err != nil {
+		return nil, err
+	}
+	to, err := of(shard)
+	if err != nil {
+		return nil, err
+	}
+	d, err := to.Submit(ctx, b)
+	return appendOutcome(make([]byte, 0, 16+b.Count), d, err), nil
+}
+
+func appendForward(dst []byte, shard uint32, b fsm.Batch) []byte {
+	dst = binary.AppendUvarint(dst, uint64(shard))
+	return fsm.AppendBatch(dst, b)
+}
+
+func parseForward(payload []byte) (shard uint32, b fsm.Batch, err error) {
+	n, size := binary.Uvarint(payload)
+	if size <= 0 || n > 1<<31 {
+		return 0, b, errors.New("forwarded batch: no shard number")
+	}
+	b, err = fsm.CheckBatch(payload[size:])
+	return uint32(n), b, err
+}
+
+func appendOutcome(dst []byte, d Delivery, err error) []byte {
+	var refusal *fault.NotApplied
+	switch {
+	case err == nil:
+		dst = append(dst, forwardApplied)
+		dst = binary.AppendUvarint(dst, d.Index)
+		for _, s := range d.Statuses {
+			dst = append(dst, byte(s))
+		}
+		return dst
+	case errors.Is(err, errNotProposed):
+		return append(append(dst, forwardNotProposed), err.Error()...)
+	case errors.As(err, &refusal) && refusal.OutboxFull:
+		return append(dst, forwardOutboxFull)
+	case errors.As(err, &refusal):
+		dst = append(dst, forwardNotApplied)
+		dst = binary.AppendUvarint(dst, uint64(refusal.RetryAfter.Milliseconds()))
+		return append(dst, refusal.Reason...)
+	default:
+		return append(append(dst, forwardOpen), err.Error()...)
+	}
+}
+
+// parseOutcome decodes a leader's answer for a batch of count records.
+func parseOutcome(reply []byte, count int) (Delivery, error) {
+	if len(reply) == 0 {
+		return Delivery{}, errors.New("the leader's answer is empty")
+	}
+	code, body := reply[0], reply[1:]
+	switch code {
+	case forwardNotProposed:
+		return Delivery{}, fmt.Errorf("%w: leader: %s", errNotProposed, body)
+	case forwardOutboxFull:
+		return Delivery{}, OutboxFull()
+	case forwardOpen:
+		return Delivery{}, fmt.Errorf("leader: %s", body)
+	}
+	n, size := binary.Uvarint(body)
+	if size <= 0 {
+		return Delivery{}, errors.New("the leader's answer is damaged")
+	}
+	body = body[size:]
+	switch {
+	case code == forwardNotApplied:
+		return Delivery{}, &fault.NotApplied{Reason: string(body), RetryAfter: time.Duration(min(n, 60_000)) * time.Millisecond}
+	case code == forwardApplied && len(body) == count:
+		d := Delivery{Index: n, Statuses: make([]fsm.Status, count)}
+		for i, s := range body {
+			d.Statuses[i] = fsm.Status(s)
+		}
+		return d, nil
+	default:
+		return Delivery{}, errors.New("the leader's answer is damaged")
+	}
+}

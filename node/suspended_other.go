@@ -1,8 +1,0 @@
-//go:build !linux
-
-package node
-
-import "time"
-
-// suspended is not known here: after a suspension the cluster's time lags until the clocks are believed.
-func suspended() time.Duration { return 0 }
