@@ -8,19 +8,18 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"headcount/cluster"
 	"headcount/internal/failpoint"
 	"headcount/node/internal/fault"
-	"headcount/transport"
+	"headcount/node/internal/peers"
 )
 
 // join checks the node that is to be added, and registers it.
 func (n *Node) join(ctx context.Context, id, address string) error {
-	state := n.cluster.State()
-	h, err := n.identifyJoiner(ctx, address)
+	state := n.document.Applied()
+	h, err := n.peers.IdentifyJoiner(ctx, address)
 	switch {
 	case err != nil && speaksHTTP(ctx, address):
 		return fault.Refusedf("%s: %s", address, isHTTPPort)
@@ -37,7 +36,7 @@ func (n *Node) join(ctx context.Context, id, address string) error {
 	if h.Incarnation != "" {
 		return fault.Refusedf("node %s has the data of a cluster, be it this one, which it has left: stop it, remove its data directory, and start it again", id)
 	}
-	if h.Version < versionLists && n.usesVersion3() || h.Version < versionPlacement && state.IsPlaced() {
+	if h.Version < peers.VersionLists && n.usesVersion3() || h.Version < peers.VersionPlacement && state.IsPlaced() {
 		return fault.Refusedf("node %s runs an older program, which cannot read this cluster's data: upgrade it first", id)
 	}
 	if len(state.Nodes) >= cluster.NodesMax {
@@ -56,7 +55,7 @@ func (n *Node) join(ctx context.Context, id, address string) error {
 
 // leave checks that the cluster works without a node, and begins its removal.
 func (n *Node) leave(ctx context.Context, id string) error {
-	state := n.document()
+	state := n.document.Newest()
 	leaver, ok := state.Nodes[id]
 	if !ok {
 		return &NotFound{Reason: fmt.Sprintf("there is no node %s: the nodes are %s", id, strings.Join(state.NodeIDs(), ", "))}
@@ -67,7 +66,7 @@ func (n *Node) leave(ctx context.Context, id string) error {
 	// A joining node may vote already, so it counts too.
 	voters := cluster.Place(state.Nodes, 1)[0]
 	rest := slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return v == id })
-	silent := n.silent(ctx, voters)
+	silent := n.peers.Silent(ctx, voters)
 	if len(rest) == 0 {
 		return fault.Refusedf("node %s is the last one that votes: without it the cluster is no more", id)
 	}
@@ -87,30 +86,11 @@ func (n *Node) checkMajority(ctx context.Context) error {
 		return err
 	}
 	voters := n.group.Voters()
-	if silent := n.silent(ctx, voters); 2*len(silent) >= len(voters) {
+	if silent := n.peers.Silent(ctx, voters); 2*len(silent) >= len(voters) {
 		return &NotApplied{RetryAfter: time.Second, Reason: fmt.Sprintf("there is no majority: no answer from %s. "+
 			"Start what is missing; if it is lost for good, see headcount recover", strings.Join(silent, ", "))}
 	}
 	return nil
-}
-
-// silent lists the nodes that do not answer now with their data: a report may be seconds old.
-func (n *Node) silent(ctx context.Context, ids []string) []string {
-	silent := make([]string, len(ids))
-	var asking sync.WaitGroup
-	for i, id := range ids {
-		if id == n.options.Self.ID {
-			continue
-		}
-		asking.Go(func() {
-			address, _ := n.peers.address(id) // without one it does not answer
-			if h, err := n.identify(ctx, transport.To(id, address)); err != nil || h.Instance != n.document().Nodes[id].Instance {
-				silent[i] = id
-			}
-		})
-	}
-	asking.Wait()
-	return slices.DeleteFunc(silent, func(id string) bool { return id == "" })
 }
 
 const isHTTPPort = "it is an HTTP port: give the node's peer address, as cluster.yml has it"

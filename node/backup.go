@@ -12,6 +12,7 @@ import (
 	"headcount/cluster"
 	"headcount/internal/fields"
 	"headcount/internal/wait"
+	"headcount/node/internal/peers"
 )
 
 // backupRest is how many times as long as it has worked a backup pauses, to leave the processor to writes.
@@ -90,7 +91,7 @@ func (f *frozenShards) call(shard int, what uint64) ([]byte, error) {
 	if f.at[shard] == n.options.Self.ID {
 		return n.answerFrozen(ctx, request)
 	}
-	return n.peers.call(ctx, f.at[shard], kindFrozen, request)
+	return n.peers.Call(ctx, f.at[shard], peers.KindFrozen, request)
 }
 
 // tell tells all shards. One that does not hear it is released in time, or fails when it is read.

@@ -13,6 +13,7 @@ import (
 	"headcount/cluster"
 	"headcount/internal/wait"
 	"headcount/node/internal/fault"
+	"headcount/node/internal/peers"
 )
 
 // tryBootstrap asks the other founders who they are and, if this node is the first founder and
@@ -24,13 +25,13 @@ import (
 func (n *Node) tryBootstrap(ctx context.Context) {
 	founders := n.options.Founders
 	ids := make([]string, len(founders))
-	hellos := make([]hello, len(founders))
+	hellos := make([]peers.Hello, len(founders))
 	errs := make([]error, len(founders))
 	var asking sync.WaitGroup
 	for i, f := range founders {
 		ids[i] = f.ID
 		if f.ID != n.options.Self.ID {
-			asking.Go(func() { hellos[i], errs[i] = n.identify(ctx, f.Peer) })
+			asking.Go(func() { hellos[i], errs[i] = n.peers.Identify(ctx, f.Peer) })
 		}
 	}
 	asking.Wait()
@@ -54,13 +55,13 @@ func (n *Node) tryBootstrap(ctx context.Context) {
 
 // waitsForFounders says why there cannot be a new cluster, by what its founders answered; "" if
 // there can.
-func (n *Node) waitsForFounders(hellos []hello, errs []error) (why string) {
+func (n *Node) waitsForFounders(hellos []peers.Hello, errs []error) (why string) {
 	for i, h := range hellos {
 		switch {
 		case errs[i] != nil || h.Incarnation == "":
-		case h.Incarnation == notLoaded:
+		case h.Incarnation == peers.NotLoaded:
 			return fmt.Sprintf("node %s is in a cluster that it has not loaded yet", h.ID)
-		case h.Known != "" && h.Known != n.who.Instance:
+		case h.Known != "" && h.Known != n.dir.Instance:
 			return fmt.Sprintf("refused: node %s is in a cluster that knows this node's id with another data directory. "+
 				"Was the disk lost? Let %s leave the cluster (headcount leave --force), then join", h.ID, n.options.Self.ID)
 		case h.Known == "":
@@ -83,12 +84,12 @@ func (n *Node) waitsForFounders(hellos []hello, errs []error) (why string) {
 // bootstrapUnfinished reports whether this node created the cluster group, but ended before the
 // cluster had its first document: then it goes on with that.
 func (n *Node) bootstrapUnfinished() bool {
-	return n.cluster.State().Birth == nil && n.group.IsLeader() && len(n.group.Voters()) == 1
+	return n.document.Applied().Birth == nil && n.group.IsLeader() && len(n.group.Voters()) == 1
 }
 
 // bootstrap creates the cluster group with this node alone and gives it its first document. The
 // other founders join as any node does, first without a vote.
-func (n *Node) bootstrap(ctx context.Context, hellos []hello, now int64) error {
+func (n *Node) bootstrap(ctx context.Context, hellos []peers.Hello, now int64) error {
 	if err := n.group.Bootstrap(n.options.Self.ID); err != nil {
 		return err
 	}
@@ -97,7 +98,7 @@ func (n *Node) bootstrap(ctx context.Context, hellos []hello, now int64) error {
 		return err
 	}
 	entry := cluster.Command{BeginLife: begin}.Encode()
-	for n.cluster.State().Birth == nil {
+	for n.document.Applied().Birth == nil {
 		if _, err := n.group.Apply(ctx, entry); err != nil {
 			n.logger.Debug("cluster not created yet", "err", err)
 			wait.Pause(ctx, 100*time.Millisecond)
@@ -111,7 +112,7 @@ func (n *Node) bootstrap(ctx context.Context, hellos []hello, now int64) error {
 }
 
 // firstDocument draws what makes this cluster different from any other, and lists its founders.
-func (n *Node) firstDocument(hellos []hello, now int64) (*cluster.Begin, error) {
+func (n *Node) firstDocument(hellos []peers.Hello, now int64) (*cluster.Begin, error) {
 	var drawn [32]byte
 	if _, err := rand.Read(drawn[:]); err != nil {
 		return nil, err
@@ -120,7 +121,7 @@ func (n *Node) firstDocument(hellos []hello, now int64) (*cluster.Begin, error) 
 		Incarnation: hex.EncodeToString(drawn[:16]), HashKey: drawn[16:],
 		Shards: n.options.Shards, BucketSeconds: n.options.BucketSeconds, At: now,
 	}}
-	hellos[0] = hello{Instance: n.who.Instance, Version: version, Zone: n.options.Zone} // this node is the first
+	hellos[0] = peers.Hello{Instance: n.dir.Instance, Version: peers.Version, Zone: n.options.Zone} // this node is the first
 	for i, f := range n.options.Founders {
 		b.Birth.Founders = append(b.Birth.Founders, cluster.Founder{ID: f.ID, Instance: hellos[i].Instance})
 		b.Nodes = append(b.Nodes, cluster.Node{
@@ -128,7 +129,7 @@ func (n *Node) firstDocument(hellos []hello, now int64) (*cluster.Begin, error) 
 		})
 	}
 	b.Settings.Replicas = cmp.Or(b.Settings.Replicas, n.options.Replicas)
-	if b.Settings.Replicas == 0 || slices.ContainsFunc(hellos, func(h hello) bool { return h.Version < versionPlacement }) {
+	if b.Settings.Replicas == 0 || slices.ContainsFunc(hellos, func(h peers.Hello) bool { return h.Version < peers.VersionPlacement }) {
 		b.Settings.Growth = cluster.Growth{}
 		return b, nil
 	}

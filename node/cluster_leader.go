@@ -23,7 +23,7 @@ func (n *Node) leadCluster(ctx context.Context) {
 	servers := n.newReconciler(n.group, n.logger.With("group", "cluster"))
 	heard := make(map[string]time.Time)
 	wait.Every(ctx, reconcileEvery, func() {
-		state := n.cluster.State()
+		state := n.document.Applied()
 		if state.Birth == nil {
 			return // bootstrap is creating it
 		}
@@ -95,7 +95,7 @@ func (n *Node) shardServers(state *cluster.State, shard int) []string {
 	var servers []string
 	var term uint64
 	for _, id := range state.NodeIDs() {
-		r, ok := n.reportOf(id)
+		r, ok := n.peers.ReportOf(id)
 		if !ok {
 			continue
 		}
@@ -109,18 +109,10 @@ func (n *Node) shardServers(state *cluster.State, shard int) []string {
 	return servers
 }
 
-// reportOf returns the latest report of any node, this one included.
-func (n *Node) reportOf(id string) (report, bool) {
-	if id == n.options.Self.ID {
-		return n.report(), true
-	}
-	return n.peers.latest(id)
-}
-
 // clusterVoters lists the nodes that shall vote in the cluster group. A leaving node stays until it
 // is out of the shards: it needs the cluster's document until then.
 func (n *Node) clusterVoters() []string {
-	state := n.cluster.State()
+	state := n.document.Applied()
 	var want []string
 	for _, id := range state.NodeIDs() {
 		if id == n.options.Self.ID && state.Nodes[id].State == cluster.Leaving {

@@ -220,7 +220,7 @@ func startShard(t *testing.T) (leader *Node, replicas []*replica) {
 	c := newTestCluster(t, 3, 1)
 	c.election = steady
 	c.startAll()
-	preferred := c.nodes["n1"].cluster.State().Holders(0)[0]
+	preferred := c.nodes["n1"].document.Applied().Holders(0)[0]
 	leader = c.nodes[preferred]
 	replicas = []*replica{leader.core.Load().shards[0].replica.Load()}
 	for id, n := range c.nodes {
@@ -286,8 +286,8 @@ func TestAllNodesMoveAtOnce(t *testing.T) {
 		}
 		for _, n := range c.nodes {
 			eventually(t, "all know who has moved "+move.name, func() bool {
-				return !slices.ContainsFunc(c.addresses, func(now Addresses) bool { return n.cluster.State().Nodes[now.ID].Peer != now.Peer })
-			}, func() any { return n.cluster.State().Nodes })
+				return !slices.ContainsFunc(c.addresses, func(now Addresses) bool { return n.document.Applied().Nodes[now.ID].Peer != now.Peer })
+			}, func() any { return n.document.Applied().Nodes })
 		}
 	}
 }

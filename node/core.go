@@ -2,67 +2,42 @@ package node
 
 import (
 	"context"
-	"encoding/binary"
 	"slices"
 	"sync"
 	"sync/atomic"
 
-	"github.com/dchest/siphash"
-
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/node/internal/clock"
+	"headcount/node/internal/document"
 )
 
 // core is a node's shards by one document of its cluster. It is immutable: another takes its place when the
 // document changes, or a replica comes or goes.
 type core struct {
-	document     *cluster.State
-	shards       []*shard
-	placed       []cluster.Shard // by shard
-	children     [][]int         // by shard
-	clock        *clock.Clock
-	replacements *replacements
-	outdated     chan struct{} // closed then
+	document *cluster.State
+	shards   []*shard
+	placed   []cluster.Shard // by shard
+	children [][]int         // by shard
+	clock    *clock.Clock
+	keeper   *document.Keeper
+	outdated chan struct{} // closed then
 
 	view     atomic.Pointer[CountsView] // the last one
 	building sync.Mutex
 }
 
-// keepCore follows the cluster's document until ctx ends. Any document that was committed will do, be it from the
-// log, from the disk or from another node: so shards open and splits go on while the cluster group has no majority.
+// keepCore follows the cluster's document until ctx ends.
 func (n *Node) keepCore(ctx context.Context) {
-	var revision uint64
-	for ctx.Err() == nil {
-		changed := n.cluster.Changed()
-		if state := n.document(); state.Birth != nil && state.Revision > revision {
-			revision = state.Revision
-			if err := n.who.keep(state); err != nil {
-				n.options.Fatal(err)
-				return
-			}
-			n.followSchedule(state.Settings)
-			if state.Nodes[n.options.Self.ID].Instance == n.who.Instance || n.core.Load() != nil {
-				n.renewCore()
-			}
+	err := n.document.Follow(ctx, func(s *cluster.State) {
+		n.followSchedule(s.Settings)
+		if s.Nodes[n.options.Self.ID].Instance == n.dir.Instance || n.core.Load() != nil {
+			n.renewCore()
 		}
-		select {
-		case <-changed:
-		case <-n.told:
-		case <-ctx.Done():
-		}
-	}
-}
-
-// takeDocument keeps another node's document, if it is a later one of this node's cluster.
-func (n *Node) takeDocument(theirs *cluster.State) {
-	if birth := n.document().Birth; birth == nil || theirs.Birth == nil || theirs.Birth.Incarnation != birth.Incarnation {
-		return
-	}
-	if err := n.who.keep(theirs); err != nil {
+	})
+	if err != nil {
 		n.options.Fatal(err)
 	}
-	n.told.Notify()
 }
 
 // renewCore makes a core of the stored document, so that no restart goes back behind what was done by it. It
@@ -70,8 +45,8 @@ func (n *Node) takeDocument(theirs *cluster.State) {
 func (n *Node) renewCore() {
 	n.renewing.Lock()
 	defer n.renewing.Unlock()
-	document := n.who.latest.Load()
-	c := &core{document: document, children: document.Children(), clock: n.clock, replacements: &n.replacements, outdated: make(chan struct{})}
+	document := n.document.Stored()
+	c := &core{document: document, children: document.Children(), clock: n.clock, keeper: n.document, outdated: make(chan struct{})}
 	if old := n.core.Load(); old != nil {
 		c.shards = slices.Clone(old.shards)
 		defer close(old.outdated)
@@ -106,11 +81,9 @@ func (n *Node) awaitCore(ctx context.Context, holds func(*core) bool) *core {
 	}
 }
 
-// shardOf says which shard a user belongs to, or will when the split that is under way is done. The first one
-// is by a hash with the cluster's key, its halves exchanged, so that it says nothing about the hash that the
-// shard's machine uses.
+// shardOf says which shard a user belongs to, or will when the split that is under way is done.
 func (c *core) shardOf(id []byte) *shard {
-	number := c.firstShardOf(id)
+	number := document.FirstShardOf(c.document.Birth, id)
 	if later := c.children[number]; len(later) > 0 {
 		position := fsm.PositionOf([16]byte(c.document.Birth.HashKey), id)
 		for depth := 0; len(later) > 0; depth++ {
@@ -124,19 +97,8 @@ func (c *core) shardOf(id []byte) *shard {
 	return c.shards[number]
 }
 
-func (c *core) firstShardOf(id []byte) int {
-	birth := c.document.Birth
-	first, second := binary.LittleEndian.Uint64(birth.HashKey), binary.LittleEndian.Uint64(birth.HashKey[8:])
-	return int(siphash.Hash(second, first, id) % uint64(birth.Shards))
-}
-
 // established lists the shards but for a child whose split is under way.
-func (c *core) established() []*shard {
-	if split, ok := c.document.Splitting(); ok {
-		return c.shards[:split.Child]
-	}
-	return c.shards
-}
+func (c *core) established() []*shard { return c.shards[:document.Established(c.document)] }
 
 // answerer returns the shard that answers for the users of this one: its parent, until this node has its counts.
 func (c *core) answerer(s *shard) *shard {

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"sync"
@@ -11,114 +10,38 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/wait"
-	"headcount/node/internal/clock"
+	"headcount/node/internal/life"
+	"headcount/node/internal/peers"
 	"headcount/transport"
 )
 
 const (
 	discoverEvery = 300 * time.Millisecond
-	helloTimeout  = 2 * time.Second
 	gossipEvery   = 2 * time.Second
 )
 
-// hello is what a node answers to whoever asks who it is.
-type hello struct {
-	clock.Report
-	ancestry
-	ID          string `json:"id"`
-	Instance    string `json:"instance"`
-	HTTP        string `json:"http"`
-	Peer        string `json:"peer"`
-	Gossip      string `json:"gossip"`
-	Incarnation string `json:"incarnation,omitempty"` // of its cluster, if it is in one
-	// Known is the instance that its cluster has for the asking node's ID.
-	Known   string `json:"known,omitempty"`
-	Process string `json:"process,omitempty"` // see [process]
-	Version int    `json:"version,omitempty"` // 0: before 3
-	Zone    string `json:"zone,omitempty"`
-	Running bool   `json:"running,omitempty"`
-	Other   string `json:"other,omitempty"` // where another process runs with the data of the one to be registered
-}
-
-// notLoaded stands for the incarnation of a node that has data of a cluster, but has not read
-// yet of which.
-const notLoaded = "not loaded yet"
-
-type helloRequest struct {
-	ID string `json:"id"` // who asks
-	// Register is the asking process, before it sends Raft messages.
-	Register *process `json:"register,omitempty"`
-}
-
-func (n *Node) answerHello(ctx context.Context, payload []byte) ([]byte, error) {
-	var asking helloRequest
-	if err := json.Unmarshal(payload, &asking); err != nil {
-		return nil, fmt.Errorf("hello: %w", err)
-	}
-	self := n.options.Self
-	h := hello{
-		Report: n.clock.Report(), ancestry: n.ancestry(),
-		ID: self.ID, Instance: n.who.Instance, HTTP: self.HTTP, Peer: self.Peer, Gossip: self.Gossip,
-		Process: n.process, Running: n.running.Load(), Version: version, Zone: n.options.Zone,
-	}
-	if asking.Register != nil {
-		h.Other = n.register(ctx, asking.ID, *asking.Register)
-	}
-	if state := n.cluster.State(); state.Birth != nil {
-		h.Incarnation = state.Birth.Incarnation
-		h.Known = state.Nodes[asking.ID].Instance
-	} else if n.hasData() {
-		h.Incarnation = notLoaded
-	}
-	return json.Marshal(h)
-}
-
-// identify asks the node at an address who it is.
-func (n *Node) identify(ctx context.Context, address string) (h hello, err error) {
-	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
-	defer cancel()
-	sent := n.clock.Read()
-	h, err = n.sayHello(ctx, address, helloRequest{ID: n.options.Self.ID})
-	if err != nil {
-		return h, err
-	}
-	n.clock.Heard(h.ID, h.Report, sent, n.clock.Read())
-	return h, nil
-}
-
-func (n *Node) sayHello(ctx context.Context, address string, request helloRequest) (h hello, err error) {
-	payload, err := json.Marshal(request)
-	if err != nil {
-		return h, err
-	}
-	reply, err := n.transport.Call(ctx, address, kindHello, payload)
-	if err != nil {
-		return h, err
-	}
-	return h, json.Unmarshal(reply, &h)
-}
+const hasLeft = "it has left the cluster: to join again, remove its data directory"
 
 // enterCluster brings this node into its cluster: a node with data waits for the cluster group's
 // log; one without asks for admission, or takes part in the bootstrap of a new cluster. Then it
 // keeps the cluster informed of its addresses.
 func (n *Node) enterCluster(ctx context.Context) {
 	for ctx.Err() == nil {
-		if _, known := n.cluster.State().Nodes[n.options.Self.ID]; known {
-			n.setOutside("")
-			n.logger.Info("in the cluster", "incarnation", n.cluster.State().Birth.Incarnation)
+		if _, known := n.document.Applied().Nodes[n.options.Self.ID]; known {
+			n.life.Enter(life.Member, nil)
+			n.logger.Info("in the cluster", "incarnation", n.document.Applied().Birth.Incarnation)
 			n.keepAddresses(ctx)
 			return
 		}
 		switch {
 		case n.hasData() && !n.bootstrapUnfinished():
 			// A cluster's data, so what is needed comes from its log; but not to a node that was removed.
-			const left = "it has left the cluster: to join again, remove its data directory"
-			if n.cluster.State().Birth != nil {
-				n.setOutside(left)
+			if n.document.Applied().Birth != nil {
+				n.setOutside(hasLeft)
 			} else if removed := n.announce(ctx); removed {
-				n.removed.Store(n.core.Load() != nil)
-				n.setOutside(left)
-				wait.Pause(ctx, time.Minute) // each question is an entry in the cluster's log
+				n.life.Enter(life.Removed, life.Because(hasLeft))
+				n.logger.Info("not in a cluster yet", "reason", hasLeft)
+				return
 			} else {
 				n.setOutside("it waits for the cluster group's leader")
 			}
@@ -133,7 +56,7 @@ func (n *Node) enterCluster(ctx context.Context) {
 
 // setOutside notes why this node is in no cluster yet, and logs that once.
 func (n *Node) setOutside(why string) {
-	if old := n.outside.Swap(&why); why != "" && (old == nil || *old != why) {
+	if n.life.Enter(life.Seeking, life.Because(why)) {
 		n.logger.Info("not in a cluster yet", "reason", why)
 	}
 }
@@ -143,7 +66,7 @@ func (n *Node) askToJoin(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
 	err := n.sendMembership(ctx, func(ctx context.Context, payload []byte) ([]byte, error) {
-		return n.transport.Call(ctx, n.options.Join, kindJoin, payload)
+		return n.peers.Transport.Call(ctx, n.options.Join, peers.KindJoin, payload)
 	}, membershipRequest{ID: self.ID, Address: self.Peer})
 	if errors.Is(err, transport.ErrNotSent) && speaksHTTP(ctx, n.options.Join) {
 		err = errors.New(isHTTPPort)
@@ -161,14 +84,14 @@ func (n *Node) askToJoin(ctx context.Context) {
 func (n *Node) keepAddresses(ctx context.Context) {
 	self := n.options.Self
 	for {
-		known, ok := n.cluster.State().Nodes[self.ID]
+		known, ok := n.document.Applied().Nodes[self.ID]
 		if !ok {
 			return // the log says that it has left
 		}
 		moved := known.HTTP != self.HTTP || known.Peer != self.Peer || known.Gossip != self.Gossip || known.Zone != n.zoneToTell(n.options.Zone)
 		leader, _ := n.group.Leader()
 		if (moved || leader == "") && n.announce(ctx) {
-			n.removed.Store(true)
+			n.life.Enter(life.Removed, life.Because(hasLeft))
 			n.logger.Warn("this node was removed from the cluster while it was cut off: stop it")
 			return
 		}
@@ -183,10 +106,10 @@ func (n *Node) keepAddresses(ctx context.Context) {
 // reports whether the leader answered that this node is not in the cluster.
 func (n *Node) announce(ctx context.Context) (removed bool) {
 	self := n.options.Self
-	request := membershipRequest{Process: n.process, Node: &cluster.Node{
-		ID: self.ID, Instance: n.who.Instance, HTTP: self.HTTP, Peer: self.Peer, Gossip: self.Gossip, Zone: n.zoneToTell(n.options.Zone),
+	request := membershipRequest{Process: n.peers.Process, Node: &cluster.Node{
+		ID: self.ID, Instance: n.dir.Instance, HTTP: self.HTTP, Peer: self.Peer, Gossip: self.Gossip, Zone: n.zoneToTell(n.options.Zone),
 	}}
-	document := n.document()
+	document := n.document.Newest()
 	if document.Birth != nil {
 		request.Incarnation = document.Birth.Incarnation
 	}
@@ -198,9 +121,9 @@ func (n *Node) announce(ctx context.Context) (removed bool) {
 		addresses[known.Peer] = true
 	}
 	delete(addresses, self.Peer)
-	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peers.HelloTimeout)
 	defer cancel()
-	if n.group.IsLeader() && n.changeMembership(ctx, kindUpdate, request) == nil { // there may be no other node
+	if n.group.IsLeader() && n.changeMembership(ctx, peers.KindUpdate, request) == nil { // there may be no other node
 		return false
 	}
 	var telling sync.WaitGroup
@@ -208,7 +131,7 @@ func (n *Node) announce(ctx context.Context) (removed bool) {
 	for address := range addresses {
 		telling.Go(func() {
 			err := n.sendMembership(ctx, func(ctx context.Context, payload []byte) ([]byte, error) {
-				return n.transport.Call(ctx, address, kindUpdate, payload)
+				return n.peers.Transport.Call(ctx, address, peers.KindUpdate, payload)
 			}, request)
 			var notFound *NotFound
 			if errors.As(err, &notFound) {
@@ -229,7 +152,7 @@ func (n *Node) keepGossip(ctx context.Context) {
 		for _, f := range n.options.Founders {
 			addresses[f.ID] = f.Gossip
 		}
-		for id, known := range n.document().Nodes {
+		for id, known := range n.document.Newest().Nodes {
 			addresses[id] = known.Gossip
 		}
 		delete(addresses, n.options.Self.ID)

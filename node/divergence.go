@@ -10,6 +10,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/wait"
+	"headcount/node/internal/peers"
 	"headcount/node/internal/write"
 )
 
@@ -27,13 +28,8 @@ const (
 // leader then refuses writes, and its nodes are not ready.
 type digests struct {
 	mu      sync.Mutex
-	byIndex map[uint64]map[string]string // by node ID
-	shared  atomic.Pointer[digestAt]     // this replica's last one that all note
-}
-
-type digestAt struct {
-	Index  uint64 `json:"index"`
-	Digest string `json:"digest"`
+	byIndex map[uint64]map[string]string   // by node ID
+	shared  atomic.Pointer[peers.DigestAt] // this replica's last one that all note
 }
 
 // verdict is what the digests say of this replica.
@@ -45,7 +41,7 @@ const (
 	wrong                     // a majority agrees on another state
 )
 
-func (d *digests) note(node string, at digestAt) {
+func (d *digests) note(node string, at peers.DigestAt) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.byIndex[at.Index] == nil {
@@ -86,13 +82,13 @@ func (d *digests) judge(self string, voters []string) (verdict, uint64) {
 	return undisputed, 0
 }
 
-func digestOf(m *fsm.Machine) digestAt {
+func digestOf(m *fsm.Machine) peers.DigestAt {
 	s := m.Stats()
-	return digestAt{s.Index, fmt.Sprintf("%016x", s.Digest)}
+	return peers.DigestAt{Index: s.Index, Digest: fmt.Sprintf("%016x", s.Digest)}
 }
 
 // compareDigests notes another node's digests beside ours.
-func (n *Node) compareDigests(r report) {
+func (n *Node) compareDigests(r peers.Report) {
 	c := n.core.Load()
 	if c == nil {
 		return
@@ -104,7 +100,7 @@ func (n *Node) compareDigests(r report) {
 		}
 		ours := digestOf(replica.machine)
 		replica.digests.note(replica.self, ours)
-		replica.digests.note(r.Node, digestAt{theirs.Replica.Index, theirs.Replica.Digest})
+		replica.digests.note(r.Node, peers.DigestAt{Index: theirs.Replica.Index, Digest: theirs.Replica.Digest})
 		if theirs.Shared != nil {
 			replica.digests.note(r.Node, *theirs.Shared)
 		}
@@ -117,7 +113,7 @@ func (n *Node) compareDigests(r report) {
 
 // judgeDigests acts on what the digests say, until the replica stops.
 func (r *replica) judgeDigests() {
-	wait.Every(r.ctx, reportEvery, func() {
+	wait.Every(r.ctx, peers.ReportEvery, func() {
 		v, index := r.digests.judge(r.self, r.voters())
 		if v == wrong {
 			r.damaged.Store(&damage{group: r.group.Name(), what: fmt.Sprintf("its state at index %d was not that of a majority", index)})

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"headcount/fsm"
+	"headcount/node/internal/peers"
 )
 
 // alter gives one replica alone another state at the index that it has. Nothing may be written meanwhile.
@@ -22,7 +23,7 @@ func TestReplicaThatDiffersFromAMajorityHeals(t *testing.T) {
 	c := newTestCluster(t, 3, 1)
 	c.election = steady
 	c.startAll()
-	for i, id := range c.nodes["n1"].cluster.State().Holders(0)[:2] { // the preferred leader first
+	for i, id := range c.nodes["n1"].document.Applied().Holders(0)[:2] { // the preferred leader first
 		if _, _, err := c.nodes[id].Write(put(fmt.Sprint(i), "s", nextWeek)); err != nil {
 			t.Fatal(err)
 		}
@@ -93,7 +94,7 @@ func TestDigestsJudge(t *testing.T) {
 	} {
 		d := &digests{byIndex: make(map[uint64]map[string]string)}
 		for _, n := range strings.Fields(test.noted) {
-			d.note(n[:1], digestAt{uint64(n[1] - '0'), n[2:]})
+			d.note(n[:1], peers.DigestAt{Index: uint64(n[1] - '0'), Digest: n[2:]})
 		}
 		if got, _ := d.judge("a", test.voters); got != test.want {
 			t.Errorf("%s: %d, want %d", test.name, got, test.want)

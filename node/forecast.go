@@ -1,6 +1,10 @@
 package node
 
-import "context"
+import (
+	"context"
+
+	"headcount/node/internal/peers"
+)
 
 // Point is what a segment counts at one instant.
 type Point struct {
@@ -16,12 +20,12 @@ type outlook struct {
 	Instants []int64
 }
 
-var countsAtQuery = query[[2]int64, []SegmentCount]{kindCountsAt, attemptTimeout, func(_ context.Context, r *replica, nowAndThen [2]int64) (all []SegmentCount, _ error) {
+var countsAtQuery = query[[2]int64, []SegmentCount]{peers.KindCountsAt, attemptTimeout, func(_ context.Context, r *replica, nowAndThen [2]int64) (all []SegmentCount, _ error) {
 	r.machine.CountsAt(nowAndThen[0], nowAndThen[1], func(title string, count int64) { all = append(all, SegmentCount{title, count}) })
 	return all, nil
 }}
 
-var forecastQuery = query[outlook, []int64]{kindForecast, attemptTimeout, func(_ context.Context, r *replica, q outlook) ([]int64, error) {
+var forecastQuery = query[outlook, []int64]{peers.KindForecast, attemptTimeout, func(_ context.Context, r *replica, q outlook) ([]int64, error) {
 	counts := make([]int64, len(q.Instants))
 	r.machine.Forecast(q.Now, q.Title, q.Instants, counts)
 	return counts, nil

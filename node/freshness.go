@@ -44,7 +44,7 @@ func (n *Node) await(r Read) (floor, error) {
 // floorOf returns what a version asks of each shard, once this node knows them all.
 func (n *Node) floorOf(ctx context.Context, version []ShardIndex) (least floor, _ error) {
 	for _, m := range version {
-		if isOfAncestor(n.document().Birth, m) {
+		if isOfAncestor(n.document.Newest().Birth, m) {
 			continue
 		}
 		if err := n.awaitShard(ctx, m.Shard); err != nil {

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"headcount/internal/fields"
-
 	"headcount/fsm"
+	"headcount/internal/fields"
+	"headcount/node/internal/peers"
 )
 
 const (
@@ -36,7 +36,7 @@ type frozen struct {
 }
 
 // freezeQuery takes the name of a backup, and returns the node that has frozen the shard for it.
-var freezeQuery = query[string, string]{kindFreeze, attemptTimeout, func(_ context.Context, r *replica, backup string) (string, error) {
+var freezeQuery = query[string, string]{peers.KindFreeze, attemptTimeout, func(_ context.Context, r *replica, backup string) (string, error) {
 	return r.self, r.node.core.Load().shards[r.shard].frozen.take(r.machine, backup)
 }}
 

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 	"headcount/internal/failpoint"
 	"headcount/internal/wait"
 	"headcount/node/internal/fault"
+	"headcount/node/internal/peers"
 	"headcount/raftgroup"
 	"headcount/transport"
 )
@@ -76,7 +76,7 @@ func damageOf(err error) *damage {
 func (n *Node) heal(ctx context.Context, d *damage) error {
 	n.logger.Error("a replica is damaged: the others are asked for its data", "group", d.group, "damage", d.what)
 	// From now on an empty replica is a damaged one, and never one that begins.
-	if err := n.who.remember(d.group); err != nil {
+	if err := n.dir.Remember(d.group); err != nil {
 		return err
 	}
 	failpoint.Reach(failpoint.HealFound, d.group)
@@ -95,12 +95,10 @@ func (n *Node) heal(ctx context.Context, d *damage) error {
 	}
 	d.waits.Store(nil)
 	n.logger.Info("a damaged replica has no vote now: it begins anew, and its data is set aside", "group", d.group)
-	err := raftgroup.SetAside(n.groupsDir(), d.group)
+	err := raftgroup.SetAside(n.dir.Groups(), d.group)
 	failpoint.Reach(failpoint.HealSetAside, d.group)
 	return err
 }
-
-func (n *Node) groupsDir() string { return filepath.Join(n.options.DataDir, "groups") }
 
 // demotion asks a group's leader to take the sender's vote away.
 type demotion struct {
@@ -112,11 +110,11 @@ type demotion struct {
 
 // demote asks one node after the other until the group's leader has committed that this node has no vote.
 func (n *Node) demote(ctx context.Context, group string) error {
-	request, err := json.Marshal(demotion{Group: group, Node: n.options.Self.ID, Instance: n.who.Instance})
+	request, err := json.Marshal(demotion{Group: group, Node: n.options.Self.ID, Instance: n.dir.Instance})
 	if err != nil {
 		return err
 	}
-	others := slices.DeleteFunc(n.document().NodeIDs(), func(id string) bool { return id == n.options.Self.ID })
+	others := slices.DeleteFunc(n.document.Newest().NodeIDs(), func(id string) bool { return id == n.options.Self.ID })
 	if len(others) == 0 {
 		return errors.New("there is no other node")
 	}
@@ -134,7 +132,7 @@ func (n *Node) demote(ctx context.Context, group string) error {
 func (n *Node) askToDemote(ctx context.Context, id string, request []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, demoteTimeout)
 	defer cancel()
-	_, err := n.peers.call(ctx, id, kindDemote, request)
+	_, err := n.peers.Call(ctx, id, peers.KindDemote, request)
 	if remote := new(transport.RemoteError); errors.As(err, &remote) && strings.HasPrefix(remote.Text, "request of unknown kind") {
 		return errors.New("its version is older")
 	}
@@ -147,7 +145,7 @@ func (n *Node) answerDemotion(ctx context.Context, payload []byte) ([]byte, erro
 	if err := json.Unmarshal(payload, &d); err != nil {
 		return nil, fmt.Errorf("demotion: %w", err)
 	}
-	if n.document().Nodes[d.Node].Instance != d.Instance {
+	if n.document.Newest().Nodes[d.Node].Instance != d.Instance {
 		return nil, fmt.Errorf("node %s is not in the cluster with this data directory", d.Node)
 	}
 	groups := n.groups()
@@ -164,7 +162,7 @@ func (n *Node) answerDemotion(ctx context.Context, payload []byte) ([]byte, erro
 			return nil, err
 		}
 		failpoint.Reach(failpoint.HealDemoted, d.Group)
-		n.peers.forget(d.Node) // what it reported before does not make it a voter again
+		n.peers.Forget(d.Node) // what it reported before does not make it a voter again
 		n.logger.Warn("a node's replica is damaged: its vote is taken away until it has caught up", "group", d.Group, "node", d.Node)
 		return nil, nil
 	case leader == "" || leader == d.Node || d.PassedOn:

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"headcount/node/internal/peers"
 )
 
 // A node whose data is damaged has all acknowledged writes again once a majority of the others
@@ -77,12 +79,12 @@ func TestDamagedReplicaWaitsForAnUpgrade(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, n := range c.nodes {
-		n.transport.Handle(kindDemote, nil)
+		n.peers.Transport.Handle(peers.KindDemote, nil)
 	}
 	n3 := c.start(c.addresses[2], "")
 	wantReason(t, n3, "n1: its version is older; n2: its version is older")
 	for _, n := range c.nodes {
-		n.transport.Handle(kindDemote, n.answerDemotion)
+		n.peers.Transport.Handle(peers.KindDemote, n.answerDemotion)
 	}
 	c.awaitReady()
 	if got := c.count("n3", "s"); got != 1 {
@@ -95,7 +97,7 @@ func (c *testCluster) awaitVoters() {
 	c.t.Helper()
 	for _, n := range c.nodes {
 		for _, g := range n.groups() {
-			eventually(c.t, "all vote in "+g.Name(), func() bool { return len(g.Voters()) == len(c.nodes) && n.who.knows(g.Name()) }, func() any { return g.Voters() })
+			eventually(c.t, "all vote in "+g.Name(), func() bool { return len(g.Voters()) == len(c.nodes) && n.dir.Knows(g.Name()) }, func() any { return g.Voters() })
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"headcount/fsm"
+	"headcount/node/internal/peers"
 )
 
 // History returns what a segment counted at the ticks kept whose scheduled instants
@@ -30,7 +31,7 @@ type period struct {
 	From, To int64
 }
 
-var historyQuery = query[period, []fsm.HistoryCount]{kindHistory, attemptTimeout, func(_ context.Context, r *replica, q period) ([]fsm.HistoryCount, error) {
+var historyQuery = query[period, []fsm.HistoryCount]{peers.KindHistory, attemptTimeout, func(_ context.Context, r *replica, q period) ([]fsm.HistoryCount, error) {
 	return r.machine.SegmentHistory(q.Title, q.From, q.To), nil
 }}
 

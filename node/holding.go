@@ -61,7 +61,7 @@ func (s *shard) isHere(c *core) bool {
 // hasData reports whether this node has a replica on disk, or should have.
 func (s *shard) hasData() bool {
 	name := shardName(s.number)
-	return s.node.who.knows(name) || raftgroup.Exists(s.node.groupsDir(), name)
+	return s.node.dir.Knows(name) || raftgroup.Exists(s.node.dir.Groups(), name)
 }
 
 // open returns this node's replica, and opens it if need be. It returns nil for one that [replica.adopt] is to make.
@@ -130,10 +130,10 @@ func (s *shard) drop() error {
 		r.logger.Info("the replica has moved away, and is deleted")
 		n.memory.garbage.Notify()
 	}
-	if err := n.who.forget(name); err != nil {
+	if err := n.dir.Forget(name); err != nil {
 		return err
 	}
-	return raftgroup.Remove(n.groupsDir(), name)
+	return raftgroup.Remove(n.dir.Groups(), name)
 }
 
 // newMachine returns an empty machine that keeps so many bytes of its outbox in memory; 0: all.
@@ -161,7 +161,7 @@ func (s *shard) openReplica(seed *fsm.Machine, healed bool) (_ *replica, err err
 		halved: wait.NewWakeup(), logger: n.logger.With("shard", s.number),
 	}
 	if seed == nil {
-		if r.machine, err = newMachine(*c.document.Birth, s.number, n.spoolDir(), n.options.OutboxMemoryBytes); err != nil {
+		if r.machine, err = newMachine(*c.document.Birth, s.number, n.dir.Spool(), n.options.OutboxMemoryBytes); err != nil {
 			return nil, err
 		}
 	}
@@ -192,7 +192,7 @@ func (s *shard) firstVoters(c *core) (ids []string) {
 		if placed.New && int(s.number) < birth.Shards && placed.Voters[0] == s.node.options.Self.ID {
 			return placed.Voters
 		}
-	} else if birth.Founders[int(s.number)%len(birth.Founders)].Instance == s.node.who.Instance {
+	} else if birth.Founders[int(s.number)%len(birth.Founders)].Instance == s.node.dir.Instance {
 		for _, f := range birth.Founders {
 			ids = append(ids, f.ID)
 		}

@@ -42,7 +42,7 @@ func (c *testCluster) startAgain(id string) *Node {
 
 // stopShard stops two nodes that hold shard 0, and that shard 1 can do without.
 func (c *testCluster) stopShard() (stopped []string) {
-	shards := c.nodes["n1"].document().Shards
+	shards := c.nodes["n1"].document.Newest().Shards
 	stopped = slices.DeleteFunc(slices.Clone(shards[0].Voters), shards[1].IsOn)[:2]
 	for _, id := range stopped {
 		c.stop(id)
@@ -69,7 +69,7 @@ func TestOneShardDownCostsThatShard(t *testing.T) {
 	for id := range c.nodes {
 		c.count(id, "s")
 	}
-	survivors := c.nodes["n1"].document().Shards[1].Voters
+	survivors := c.nodes["n1"].document.Newest().Shards[1].Voters
 	stopped := c.stopShard()
 	check := func() {
 		t.Helper()
@@ -122,12 +122,12 @@ func TestOneShardDownCostsThatShard(t *testing.T) {
 
 func TestTheChildOfAShardThatIsDownRefusesWritesAtOnce(t *testing.T) {
 	c := startPlaced(t, 5, 2)
-	n := c.nodes[c.nodes["n1"].document().Shards[1].Voters[0]]
+	n := c.nodes[c.nodes["n1"].document.Newest().Shards[1].Voters[0]]
 	c.stopShard()
 	eventually(t, "the document has a split", func() bool {
 		_ = n.propose(t.Context(), cluster.Command{Split: &cluster.Split{Parent: 0, Child: 2}}) // the cluster group may be electing
 		return len(n.core.Load().shards) == 3
-	}, func() any { return n.document().Shards })
+	}, func() any { return n.document.Newest().Shards })
 	eventually(t, "a write to the child is refused unsent", func() bool {
 		_, err := n.core.Load().shards[2].add(put(userOf(n, 2), "s", nextWeek), nil, false)
 		return err != nil && strings.Contains(err.Error(), "shard 2 has had no leader")
@@ -136,7 +136,7 @@ func TestTheChildOfAShardThatIsDownRefusesWritesAtOnce(t *testing.T) {
 
 func TestShardsOpenWithoutTheClusterGroup(t *testing.T) {
 	c := startPlaced(t, 6, 1)
-	holders := c.nodes["n1"].document().Shards[0].Voters
+	holders := c.nodes["n1"].document.Newest().Shards[0].Voters
 	for id := range c.nodes {
 		if !slices.Contains(holders, id) {
 			c.stop(id)
@@ -167,7 +167,7 @@ func TestTheDocumentSpreadsWithoutTheClusterGroup(t *testing.T) {
 	if err := n.Split(2); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "two shards", func() bool { return len(n.core.Load().established()) == 2 }, func() any { return n.document().Shards })
+	eventually(t, "two shards", func() bool { return len(n.core.Load().established()) == 2 }, func() any { return n.document.Newest().Shards })
 	c.stop("n4")
 	c.stop("n2")
 	eventually(t, "the cluster group has no leader", func() bool { return !n.group.IsLeader() }, func() any { return nil })
@@ -175,7 +175,7 @@ func TestTheDocumentSpreadsWithoutTheClusterGroup(t *testing.T) {
 	eventually(t, "it knows the child", func() bool {
 		core := late.core.Load()
 		return core != nil && len(core.established()) == 2
-	}, func() any { return late.document().Shards })
+	}, func() any { return late.document.Newest().Shards })
 }
 
 func TestApplyingASplitDoesNotWaitForTheDocument(t *testing.T) {
@@ -208,12 +208,12 @@ func TestAStuckReplacementCostsItsTwoTitles(t *testing.T) {
 	for id := range c.nodes {
 		c.count(id, "other")
 	}
-	n := c.nodes[c.nodes["n1"].document().Shards[1].Voters[0]]
+	n := c.nodes[c.nodes["n1"].document.Newest().Shards[1].Voters[0]]
 	stopped := c.stopShard()
 	eventually(t, "one shard has the replacement", func() bool {
-		_ = n.propose(t.Context(), cluster.Command{BeginReplacement: &cluster.Replacement{Title: "list", With: "new", Number: n.document().Revision + 1}})
+		_ = n.propose(t.Context(), cluster.Command{BeginReplacement: &cluster.Replacement{Title: "list", With: "new", Number: n.document.Newest().Revision + 1}})
 		return n.core.Load().inFlux(nil) != nil
-	}, func() any { return n.document() })
+	}, func() any { return n.document.Newest() })
 	count, countErr := n.Count(Read{}, []byte("other"))
 	_, forecastErr := n.Forecast(Read{}, []byte("other"), 0, 1)
 	_, historyErr := n.History(Read{}, []byte("other"), 0, 1)

@@ -15,6 +15,7 @@ import (
 	"headcount/fsm"
 	"headcount/internal/failpoint"
 	"headcount/internal/wait"
+	"headcount/node/internal/peers"
 	"headcount/node/internal/write"
 )
 
@@ -116,7 +117,7 @@ func (n *Node) replaceSegment(ctx context.Context, r cluster.Replacement) error 
 	joined, refusals := false, 0
 	for {
 		changed := n.core.Load().outdated
-		state := n.document()
+		state := n.document.Newest()
 		if p := state.Replacement; slices.Contains(state.Replaced, r.Key) && (p == nil || p.Key != r.Key) {
 			return nil
 		} else if p != nil {
@@ -140,7 +141,7 @@ func (n *Node) replaceSegment(ctx context.Context, r cluster.Replacement) error 
 			return &NotFound{Reason: fmt.Sprintf("there is no segment %q, or nobody is in it: nothing was replaced", r.With)}
 		}
 		r.Number = state.Revision + 1
-		err := n.toLeader(ctx, kindReplace, membershipRequest{Replace: &r})
+		err := n.toLeader(ctx, peers.KindReplace, membershipRequest{Replace: &r})
 		var refusal *Refused
 		if !errors.As(err, &refusal) {
 			if err != nil {
@@ -163,7 +164,7 @@ func (n *Node) replaceSegment(ctx context.Context, r cluster.Replacement) error 
 func (n *Node) awaitReplacement(ctx context.Context, number uint64, mine bool) error {
 	for {
 		changed := n.core.Load().outdated
-		state := n.document()
+		state := n.document.Newest()
 		if state.Revision >= number && (state.Replacement == nil || state.Replacement.Number != number) {
 			return nil
 		}
@@ -181,8 +182,8 @@ func (n *Node) awaitReplacement(ctx context.Context, number uint64, mine bool) e
 // finishReplacements carries out what the document asks for, until ctx ends.
 func (n *Node) finishReplacements(ctx context.Context) {
 	for ctx.Err() == nil {
-		changed := n.cluster.Changed()
-		r := n.cluster.State().Replacement
+		changed := n.document.Changed()
+		r := n.document.Applied().Replacement
 		if r != nil {
 			if err := n.carryOut(ctx, *r); err != nil {
 				n.logger.Warn("segment not replaced in all shards yet", "segment", r.Title, "with", r.With, "err", err)

@@ -11,6 +11,7 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/wait"
+	"headcount/node/internal/peers"
 )
 
 // upload puts so many new users into a segment.
@@ -29,7 +30,7 @@ func (c *testCluster) upload(on *Node, segment string, users int) {
 func (c *testCluster) awaitLists() {
 	c.t.Helper()
 	for _, n := range c.nodes {
-		eventually(c.t, "the version of all nodes", func() bool { return n.lowestVersion() == version }, func() any { return n.lowestVersion() })
+		eventually(c.t, "the version of all nodes", func() bool { return n.peers.LowestVersion() == peers.Version }, func() any { return n.peers.LowestVersion() })
 	}
 }
 
@@ -78,8 +79,8 @@ func TestListIsReplacedOnce(t *testing.T) {
 		asking.Wait()
 		for _, n := range c.nodes { // until then, a request would join it
 			eventually(t, "the replacement's end", func() bool {
-				return n.cluster.State().Replacement == nil && n.group.Status().Applied == n.group.LastIndex()
-			}, func() any { return n.cluster.State() })
+				return n.document.Applied().Replacement == nil && n.group.Status().Applied == n.group.LastIndex()
+			}, func() any { return n.document.Applied() })
 		}
 		_, err := c.nodes["n2"].Replace([]byte("sports"), []byte("sports-new"), nil)
 		var gone *NotFound
@@ -106,16 +107,16 @@ func TestReplacementIsFinishedByNextLeader(t *testing.T) {
 	begin := cluster.Replacement{Title: "sports", With: "sports-new"}
 	var err error
 	eventually(t, "the replacement is in the document", func() bool { // which changes as nodes become members
-		begin.Number = n.cluster.State().Revision + 1
+		begin.Number = n.document.Applied().Revision + 1
 		err = n.command(t.Context(), cluster.Command{BeginReplacement: &begin})
 		return err == nil
 	}, func() any { return err })
 	c.stop(leader)
 	for id, n := range c.nodes {
 		eventually(t, "the replacement has left the document", func() bool {
-			state := n.cluster.State()
+			state := n.document.Applied()
 			return state.Revision >= begin.Number && state.Replacement == nil
-		}, func() any { return n.cluster.State() })
+		}, func() any { return n.document.Applied() })
 		if got := c.count(id, "sports"); got != 40 {
 			t.Errorf("%d users on %s, want 40", got, id)
 		}
@@ -170,7 +171,7 @@ func TestListsWaitForAllNodesOnce(t *testing.T) {
 	c.awaitLists()
 	n := c.nodes["n1"]
 	c.stop("n3")
-	eventually(t, "n3 is missed", func() bool { return n.lowestVersion() == 1 }, func() any { return n.lowestVersion() })
+	eventually(t, "n3 is missed", func() bool { return n.peers.LowestVersion() == 1 }, func() any { return n.peers.LowestVersion() })
 	suppress := fsm.Record{Op: fsm.OpSuppress, ID: []byte("ann"), Expiry: nextWeek.Unix()}
 	var refusal *NotApplied
 	if _, _, err := n.Write(suppress); !errors.As(err, &refusal) {
@@ -186,7 +187,7 @@ func TestListsWaitForAllNodesOnce(t *testing.T) {
 		t.Errorf("putting a suppressed user: %v, %v", status, err)
 	}
 	c.stop("n3")
-	eventually(t, "n3 is missed", func() bool { return n.lowestVersion() == 1 }, func() any { return n.lowestVersion() })
+	eventually(t, "n3 is missed", func() bool { return n.peers.LowestVersion() == 1 }, func() any { return n.peers.LowestVersion() })
 	if _, _, err := n.Empty([]byte("sports")); err != nil {
 		t.Errorf("emptying a segment while a node is away: %v", err)
 	}

@@ -7,9 +7,10 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/wait"
+	"headcount/node/internal/peers"
 )
 
-var userQuery = query[[]byte, []fsm.Membership]{kindUser, attemptTimeout, func(_ context.Context, r *replica, id []byte) ([]fsm.Membership, error) {
+var userQuery = query[[]byte, []fsm.Membership]{peers.KindUser, attemptTimeout, func(_ context.Context, r *replica, id []byte) ([]fsm.Membership, error) {
 	if !r.machine.Owned(math.MaxUint64, id) {
 		return nil, errInFlux
 	}

@@ -9,6 +9,8 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/wait"
+	"headcount/node/internal/life"
+	"headcount/node/internal/peers"
 	"headcount/transport"
 )
 
@@ -65,7 +67,7 @@ func (n *Node) Join(id, address string) error {
 	}
 	ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
 	defer cancel()
-	return n.toLeader(ctx, kindJoin, membershipRequest{ID: id, Address: address})
+	return n.toLeader(ctx, peers.KindJoin, membershipRequest{ID: id, Address: address})
 }
 
 // Leave removes a node: its leaderships move, then it is taken out of every group.
@@ -77,17 +79,17 @@ func (n *Node) Leave(id string) error {
 	}
 	ctx, cancel := context.WithTimeout(n.ctx, leaveTimeout)
 	defer cancel()
-	if err := n.toLeader(ctx, kindLeave, membershipRequest{ID: id}); err != nil {
+	if err := n.toLeader(ctx, peers.KindLeave, membershipRequest{ID: id}); err != nil {
 		return err
 	}
 	for {
-		changed := n.cluster.Changed()
-		if _, known := n.document().Nodes[id]; !known || id == n.options.Self.ID && n.removed.Load() {
+		changed := n.document.Changed()
+		if _, known := n.document.Newest().Nodes[id]; !known || id == n.options.Self.ID && n.life.State().Phase == life.Removed {
 			return nil
 		}
 		select {
 		case <-changed:
-		case <-time.After(reportEvery): // Raft may never tell a node that its own removal is committed: see keepAddresses
+		case <-time.After(peers.ReportEvery): // Raft may never tell a node that its own removal is committed: see keepAddresses
 		case <-ctx.Done():
 			return &Unknown{Reason: fmt.Sprintf("node %s is leaving, but is not out after %v: see /cluster", id, leaveTimeout)}
 		}
@@ -98,18 +100,18 @@ func (n *Node) Leave(id string) error {
 func (n *Node) propose(ctx context.Context, c cluster.Command) error {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
-	return n.toLeader(ctx, kindCommand, membershipRequest{Command: &c})
+	return n.toLeader(ctx, peers.KindCommand, membershipRequest{Command: &c})
 }
 
 // syncDocument waits until this node's core has all that the cluster group has committed. It does nothing while
 // older programs may lead that.
 func (n *Node) syncDocument(ctx context.Context) error {
-	if n.lowestVersion() < versionPlacement {
+	if n.peers.LowestVersion() < peers.VersionPlacement {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	return n.toLeader(ctx, kindCommand, membershipRequest{})
+	return n.toLeader(ctx, peers.KindCommand, membershipRequest{})
 }
 
 // toLeader has the cluster group's leader handle a request, this node if it leads.
@@ -124,7 +126,7 @@ func (n *Node) toLeader(ctx context.Context, kind transport.Kind, r membershipRe
 				if leader == n.options.Self.ID {
 					return n.answerMembership(kind)(ctx, payload)
 				}
-				return n.peers.call(ctx, leader, kind, payload)
+				return n.peers.Call(ctx, leader, kind, payload)
 			}, r)
 			var refusal *Refused
 			var notFound *NotFound
@@ -173,16 +175,16 @@ func (n *Node) answerMembership(kind transport.Kind) transport.Handler {
 		if err := json.Unmarshal(payload, &r); err != nil {
 			return nil, fmt.Errorf("membership request: %w", err)
 		}
-		if birth := n.document().Birth; birth != nil && r.Incarnation != "" && r.Incarnation != birth.Incarnation {
+		if birth := n.document.Newest().Birth; birth != nil && r.Incarnation != "" && r.Incarnation != birth.Incarnation {
 			return nil, errors.New("this node is in another cluster of that name")
 		}
-		if kind == kindUpdate && r.Node != nil && r.Process != "" && !r.PassedOn {
-			if at := n.register(ctx, r.Node.ID, process{r.Process, true, r.Node.Instance, r.Node.Peer}); at != "" {
-				return nil, fmt.Errorf("node %s has not moved: it answers at %s", r.Node.ID, at)
+		if kind == peers.KindUpdate && r.Node != nil && r.Process != "" && !r.PassedOn {
+			if err := n.peers.CheckMoved(ctx, *r.Node, r.Process); err != nil {
+				return nil, err
 			}
 		}
-		if kind == kindUpdate && r.Node != nil {
-			n.peers.noteAddress(*r.Node) // the leader may not be found without it
+		if kind == peers.KindUpdate && r.Node != nil {
+			n.peers.NoteAddress(*r.Node) // the leader may not be found without it
 		}
 		if !n.group.IsLeader() {
 			return n.passOn(ctx, kind, r)
@@ -200,8 +202,8 @@ func (n *Node) answerMembership(kind transport.Kind) transport.Handler {
 			return json.Marshal(membershipReply{Refused: notFound.Reason, NotFound: true})
 		case err != nil:
 			return nil, err
-		case kind == kindSet || kind == kindCommand:
-			return json.Marshal(membershipReply{Revision: n.cluster.State().Revision})
+		case kind == peers.KindSet || kind == peers.KindCommand:
+			return json.Marshal(membershipReply{Revision: n.document.Applied().Revision})
 		}
 		return json.Marshal(membershipReply{})
 	}
@@ -219,24 +221,24 @@ func (n *Node) passOn(ctx context.Context, kind transport.Kind, r membershipRequ
 	if err != nil {
 		return nil, err
 	}
-	return n.peers.call(ctx, leader, kind, payload)
+	return n.peers.Call(ctx, leader, kind, payload)
 }
 
 func (n *Node) changeMembership(ctx context.Context, kind transport.Kind, r membershipRequest) error {
 	switch kind {
-	case kindJoin:
+	case peers.KindJoin:
 		return n.join(ctx, r.ID, r.Address)
-	case kindLeave:
+	case peers.KindLeave:
 		return n.leave(ctx, r.ID)
-	case kindCommand:
+	case peers.KindCommand:
 		if r.Command == nil {
 			_, err := n.group.CommitFence(ctx)
 			return err
 		}
 		return n.command(ctx, *r.Command)
-	case kindSet:
+	case peers.KindSet:
 		return n.command(ctx, cluster.Command{Set: r.Set})
-	case kindReplace:
+	case peers.KindReplace:
 		if r.Replace == nil {
 			return errors.New("replacement without segments")
 		}
@@ -245,14 +247,14 @@ func (n *Node) changeMembership(ctx context.Context, kind transport.Kind, r memb
 		if r.Node == nil {
 			return errors.New("update without a node")
 		}
-		known := n.cluster.State().Nodes[r.Node.ID]
+		known := n.document.Applied().Nodes[r.Node.ID]
 		if known.Instance == r.Node.Instance && known.HTTP == r.Node.HTTP && known.Peer == r.Node.Peer && known.Gossip == r.Node.Gossip && known.Zone == r.Node.Zone {
 			return nil
 		}
 		err := n.command(ctx, cluster.Command{UpdateNode: r.Node})
 		var refusal *cluster.Refusal
 		// All of the log before the command is applied by now: who is not there is out.
-		if state := n.cluster.State(); errors.As(err, &refusal) && state.Birth != nil && state.Nodes[r.Node.ID].Instance != r.Node.Instance {
+		if state := n.document.Applied(); errors.As(err, &refusal) && state.Birth != nil && state.Nodes[r.Node.ID].Instance != r.Node.Instance {
 			return &NotFound{Reason: refusal.Reason}
 		}
 		return err

@@ -70,7 +70,7 @@ func (n *Node) watchMemory(ctx context.Context) {
 func (n *Node) whoIsFull(c *core, limits map[string]int64) (full *NotApplied) {
 	bytes := sync.OnceValue(c.usedBytes)
 	for _, id := range c.document.NodeIDs() {
-		if r, heard := n.peers.latest(id); heard {
+		if r, heard := n.peers.Latest(id); heard {
 			limits[id] = r.MemoryLimit
 		}
 		if limits[id] == 0 {

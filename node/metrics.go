@@ -7,6 +7,8 @@ import (
 	"syscall"
 
 	"github.com/VictoriaMetrics/metrics"
+
+	"headcount/node/internal/peers"
 )
 
 // WriteMetrics appends this node's metrics in the Prometheus text format.
@@ -15,9 +17,9 @@ func (n *Node) WriteMetrics(w io.Writer) {
 	metrics.WriteGaugeUint64(w, "headcount_ready", flag(ready))
 	metrics.WriteGaugeUint64(w, "headcount_full_strength", flag(len(n.Weaknesses()) == 0))
 	metrics.WriteCounterUint64(w, "headcount_diverged_total", uint64(n.diverged.Load()))
-	metrics.WriteGaugeUint64(w, "headcount_peer_detours", uint64(len(n.transport.Detours())))
+	metrics.WriteGaugeUint64(w, "headcount_peer_detours", uint64(len(n.peers.Transport.Detours())))
 	n.overlaps.writeMetrics(w)
-	metrics.WriteGaugeUint64(w, "headcount_version", version)
+	metrics.WriteGaugeUint64(w, "headcount_version", peers.Version)
 	metrics.WriteGaugeUint64(w, fmt.Sprintf("headcount_build_info{version=%q,goversion=%q}", n.options.Release, runtime.Version()), 1)
 	if disk := new(syscall.Statfs_t); syscall.Statfs(n.options.DataDir, disk) == nil {
 		metrics.WriteGaugeUint64(w, "headcount_disk_free_bytes", disk.Bavail*uint64(disk.Bsize))
@@ -30,7 +32,7 @@ func (n *Node) WriteMetrics(w io.Writer) {
 	if c == nil {
 		return
 	}
-	metrics.WriteGaugeUint64(w, "headcount_cluster_version", uint64(n.lowestVersion()))
+	metrics.WriteGaugeUint64(w, "headcount_cluster_version", uint64(n.peers.LowestVersion()))
 	metrics.WriteGaugeUint64(w, "headcount_shards", uint64(len(c.shards)))
 	for i, shard := range c.shards {
 		labels := fmt.Sprintf(`shard="%d"`, i)

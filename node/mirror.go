@@ -12,6 +12,7 @@ import (
 
 	"headcount/internal/fields"
 	"headcount/internal/wait"
+	"headcount/node/internal/peers"
 )
 
 const (
@@ -117,7 +118,7 @@ func (s *shard) refreshMirror(ctx context.Context, id string, atOnce bool) bool 
 	have := cmp.Or(m.tally.Load(), &tally{titles: new(titles)})
 	request := fields.AppendText(fields.Append(nil, uint64(s.number), have.index, uint64(have.bucket), have.titles.name, flag(atOnce)), m.leader.Load().id)
 	asked := time.Since(n.started)
-	reply, err := n.peers.call(ctx, id, kindMirror, request)
+	reply, err := n.peers.Call(ctx, id, peers.KindMirror, request)
 	f := fields.Reader{Rest: reply}
 	leader, age, t := f.Text(), time.Duration(f.Number())*time.Millisecond, have
 	if len(f.Rest) > 0 {

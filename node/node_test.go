@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/node/internal/peers"
 )
 
 var nextWeek = time.Now().Add(7 * 24 * time.Hour)
@@ -207,7 +208,7 @@ func TestNoChangeWithoutAMajority(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	var notApplied *NotApplied
-	if err := n.toLeader(ctx, kindLeave, membershipRequest{ID: "n1"}); !errors.As(err, &notApplied) {
+	if err := n.toLeader(ctx, peers.KindLeave, membershipRequest{ID: "n1"}); !errors.As(err, &notApplied) {
 		t.Errorf("n1 left, or not: %v", err)
 	}
 }
@@ -233,7 +234,7 @@ func TestNodeJoinsServesAndLeaves(t *testing.T) {
 		t.Fatalf("joining: %v", err)
 	}
 	c.awaitReady()
-	eventually(t, "n4 is a member", func() bool { return n4.cluster.State().Nodes["n4"].State == "member" }, func() any { return n4.Status() })
+	eventually(t, "n4 is a member", func() bool { return n4.document.Applied().Nodes["n4"].State == "member" }, func() any { return n4.Status() })
 	// What the leaders committed may reach n4 after it knows from the cluster group that it
 	// is a member: a majority is enough for that.
 	for _, r := range n4.core.Load().replicas() {

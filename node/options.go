@@ -6,21 +6,16 @@ import (
 	"net"
 	"time"
 
-	"headcount/backup"
 	"headcount/cluster"
+	"headcount/node/internal/peers"
 	"headcount/raftgroup"
 )
 
-// Addresses are where a node is reached.
-type Addresses struct{ ID, HTTP, Peer, Gossip string }
+// Addresses are where a node is reached. They have the fields ID, HTTP, Peer and Gossip.
+type Addresses = peers.Addresses
 
-// Notices are what operators should know of a node's process.
-type Notices struct {
-	CertificateExpires int64       `json:"certificateExpires,omitempty"` // Unix seconds: the first that it uses does
-	PeerTLS            string      `json:"peerTLS,omitempty"`            // security.peer_tls, as it is in force
-	Backup             backup.File `json:"backup,omitzero"`              // the last that it has written by the schedule
-	Warnings           []string    `json:"warnings,omitempty"`
-}
+// Notices are what operators should know of a node's process: its certificate, its last backup, and warnings.
+type Notices = peers.Notices
 
 // Options are what a node needs to run.
 type Options struct {

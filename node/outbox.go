@@ -8,6 +8,7 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/wait"
+	"headcount/node/internal/document"
 )
 
 // Copier copies a shard's outbox to PostgreSQL. It is called when this node
@@ -87,7 +88,7 @@ func (o *Outbox) Dropped() uint64 { return o.replica.machine.OutboxDropped() }
 
 // Ancestors returns the clusters whose logs this one continues, the latest first.
 func (o *Outbox) Ancestors() []cluster.Ancestor {
-	return o.replica.node.document().Birth.Ancestors
+	return o.replica.node.document.Newest().Birth.Ancestors
 }
 
 // Owns reports whether a user belonged to this shard at an entry.
@@ -96,7 +97,7 @@ func (o *Outbox) Owns(entry uint64, id []byte) bool {
 	for first >= c.document.Birth.Shards {
 		first = c.placed[first].Parent
 	}
-	return c.firstShardOf(id) == first && o.replica.machine.Owned(entry, id)
+	return document.FirstShardOf(c.document.Birth, id) == first && o.replica.machine.Owned(entry, id)
 }
 
 // After is [fsm.Machine.OutboxAfter].

@@ -11,6 +11,7 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 
 	"headcount/fsm"
+	"headcount/node/internal/peers"
 )
 
 const (
@@ -67,7 +68,7 @@ type overlapOf struct {
 	Now    int64
 }
 
-var overlapQuery = query[overlapOf, fsm.Overlap]{kindOverlap, overlapTimeout, func(ctx context.Context, r *replica, q overlapOf) (fsm.Overlap, error) {
+var overlapQuery = query[overlapOf, fsm.Overlap]{peers.KindOverlap, overlapTimeout, func(ctx context.Context, r *replica, q overlapOf) (fsm.Overlap, error) {
 	return r.machine.Overlap(ctx, q.Now, q.Titles)
 }}
 

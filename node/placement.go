@@ -11,12 +11,13 @@ import (
 	"headcount/internal/failpoint"
 	"headcount/internal/wait"
 	"headcount/node/internal/fault"
+	"headcount/node/internal/peers"
 )
 
 var errNotPlaced = &Refused{Reason: "every node of this cluster holds every shard, and nothing was changed: set cluster.replicas first. " +
 	"The split_at and replace_after of cluster.yml take effect with it"}
 
-func (n *Node) isPlaced() bool { return n.document().IsPlaced() }
+func (n *Node) isPlaced() bool { return n.document.Newest().IsPlaced() }
 
 // place takes the next steps towards where the shards should be. This node leads the cluster group. heard has when
 // it last heard each node, or began to listen for it.
@@ -27,11 +28,11 @@ func (n *Node) place(ctx context.Context, heard map[string]time.Time) {
 		return
 	}
 	n.splitAsAsked(ctx, load)
-	for _, m := range cluster.Plan(n.cluster.State(), load) {
+	for _, m := range cluster.Plan(n.document.Applied(), load) {
 		n.try(ctx, cluster.Command{Move: &m}, "a shard is to move", "move", m)
 		failpoint.Reach(failpoint.MovePlanned, n.group.Name())
 	}
-	s := n.cluster.State()
+	s := n.document.Applied()
 	_, splitting := s.Splitting() // then more may come
 	for id, node := range s.Nodes {
 		free, up := load.Free[id]
@@ -45,11 +46,11 @@ func (n *Node) place(ctx context.Context, heard map[string]time.Time) {
 }
 
 func (n *Node) markSilent(ctx context.Context, heard map[string]time.Time) {
-	s := n.cluster.State()
+	s := n.document.Applied()
 	after := time.Duration(s.Settings.ReplaceAfterSeconds) * time.Second
 	maps.DeleteFunc(heard, func(id string, _ time.Time) bool { return s.Nodes[id].ID == "" })
 	for id, node := range s.Nodes {
-		alive := n.peers.alive(id)
+		alive := n.peers.Alive(id)
 		if alive || heard[id].IsZero() {
 			heard[id] = time.Now()
 		}
@@ -70,12 +71,12 @@ func (n *Node) load() (load cluster.Load, known bool) {
 	}
 	load = cluster.Load{Free: make(map[string]int64), Bytes: c.usedBytes(), Leaderless: make(map[int]bool)}
 	for number, s := range c.shards {
-		load.Leaderless[number] = s.age() > reportFreshFor
+		load.Leaderless[number] = s.age() > peers.ReportFreshFor
 	}
 	limits := map[string]int64{n.options.Self.ID: n.options.MemoryLimit}
 	known = c.document.Nodes[n.options.Self.ID].Zone == n.options.Zone
 	for id, node := range c.document.Nodes {
-		if r, heard := n.peers.latest(id); heard && r.Groups[n.group.Name()].Applied > 0 {
+		if r, heard := n.peers.Latest(id); heard && r.Groups[n.group.Name()].Applied > 0 {
 			limits[id], known = r.MemoryLimit, known && r.Zone == node.Zone
 		}
 	}

@@ -64,7 +64,7 @@ func (r *replica) age() time.Duration {
 func (r *replica) asOf() (at time.Time, lacks bool) {
 	if term := r.settled.Load(); term != 0 {
 		r.progress.expect(mark{r.ledAloneAt(term), r.lastCommand()})
-	} else if leader, asked, ok := r.node.leaderReport(r.shard); ok && leader.isCurrent() {
+	} else if leader, asked, ok := r.node.leaderReport(r.shard); ok && leader.IsCurrent() {
 		r.progress.expect(mark{asked, max(leader.Command, leader.Replica.Index)})
 	}
 	return r.progress.asOf(r.machine.Index())
@@ -85,7 +85,7 @@ func (r *replica) ledAloneAt(term uint64) time.Time {
 	now, voters := time.Now(), r.voters()
 	agreed := []time.Time{now}
 	for _, id := range voters {
-		if theirs, asked, ok := r.node.peers.group(id, r.group.Name()); ok && theirs.Term <= term {
+		if theirs, asked, ok := r.node.peers.Group(id, r.group.Name()); ok && theirs.Term <= term {
 			agreed = append(agreed, asked)
 		}
 	}

@@ -83,7 +83,7 @@ func TestAStalledReplicaIsNamedStopsAnsweringAndIsReplaced(t *testing.T) {
 	eventually(t, "it is given up", func() bool { return stalled.damaged.Load() != nil }, func() any { return n.Warnings() })
 	release()
 	c.awaitStrength()
-	if _, err := os.Stat(filepath.Join(n.groupsDir(), "damaged-shard-0")); err != nil || c.count("n3", "s") != 100 {
+	if _, err := os.Stat(filepath.Join(n.dir.Groups(), "damaged-shard-0")); err != nil || c.count("n3", "s") != 100 {
 		t.Errorf("it counts %d of 100; its old data: %v", c.count("n3", "s"), err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"headcount/internal/wait"
+	"headcount/node/internal/peers"
 	"headcount/transport"
 )
 
@@ -98,7 +99,7 @@ func (s *shard) askReadIndex(ctx context.Context) (uint64, error) {
 	case r != nil && leader == r.self:
 		return r.readIndex(ctx)
 	default:
-		return s.node.askNumber(ctx, leader, kindReadIndex, s.number)
+		return s.node.askNumber(ctx, leader, peers.KindReadIndex, s.number)
 	}
 }
 
@@ -160,12 +161,12 @@ func (r *replica) askTerm(ctx context.Context, id string) (uint64, error) {
 	if id == r.self {
 		return r.group.Term(), nil
 	}
-	return r.node.askNumber(ctx, id, kindTerm, r.shard)
+	return r.node.askNumber(ctx, id, peers.KindTerm, r.shard)
 }
 
 // askNumber sends a request about a shard that is answered with a number.
 func (n *Node) askNumber(ctx context.Context, id string, kind transport.Kind, shard uint32) (uint64, error) {
-	reply, err := n.peers.call(ctx, id, kind, binary.AppendUvarint(nil, uint64(shard)))
+	reply, err := n.peers.Call(ctx, id, kind, binary.AppendUvarint(nil, uint64(shard)))
 	if err != nil {
 		return 0, fmt.Errorf("node %s: %w", id, err)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/node/internal/life"
 )
 
 const (
@@ -30,22 +31,22 @@ func (n *Node) Ready() (ready bool, reasons []string) {
 // Warnings say what an operator should look at although this node may be ready.
 func (n *Node) Warnings() []string {
 	_, warnings := n.assess()
-	if s := n.document(); s.Birth != nil {
+	if s := n.document.Newest(); s.Birth != nil {
 		warnings = append(warnings, n.clock.Problems(s).Warnings...)
 	}
-	return append(warnings, n.detourWarnings()...)
+	return append(warnings, n.peers.DetourWarnings()...)
 }
 
 // assess says why this node is not ready, and what else is wrong with its shards.
 func (n *Node) assess() (reasons, warnings []string) {
-	if d := n.damaged.Load(); d != nil {
-		return []string{fmt.Sprintf("the cluster group %v", d)}, nil
+	if s := n.life.State(); s.Phase == life.Healing {
+		return []string{"the cluster group " + s.Reason()}, nil
 	}
 	c := n.core.Load()
 	if c == nil {
-		return []string{"not in a cluster yet: " + n.whyNot()}, nil
+		return []string{"not in a cluster yet: " + n.life.State().Reason()}, nil
 	}
-	missing := slices.DeleteFunc(c.document.NodeIDs(), n.peers.alive)
+	missing := n.peers.Missing(c.document.NodeIDs())
 	view := readinessView{wasReady: n.wasReady.Load(), hasServed: n.hasServed.Load(), inMinority: 2*len(missing) > len(c.document.Nodes)}
 	for _, s := range c.established() {
 		view.shards = append(view.shards, s.view(c.placed[s.number], missing))
@@ -68,9 +69,9 @@ func (n *Node) assess() (reasons, warnings []string) {
 
 // ownReasons are those that concern no shard.
 func (n *Node) ownReasons() (reasons []string) {
-	document := n.document()
+	document := n.document.Newest()
 	switch self, known := document.Nodes[n.options.Self.ID]; {
-	case !known || n.removed.Load():
+	case !known || n.life.State().Phase == life.Removed:
 		reasons = append(reasons, "this node has left the cluster")
 	case self.State == cluster.Leaving:
 		reasons = append(reasons, "this node is leaving the cluster")

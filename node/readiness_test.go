@@ -3,6 +3,8 @@ package node
 import (
 	"slices"
 	"testing"
+
+	"headcount/node/internal/peers"
 )
 
 func TestANodeIsReadyUnlessAnotherMayServeBetter(t *testing.T) {
@@ -40,10 +42,10 @@ func TestANodeThatIsAboutToStopIsAWeakness(t *testing.T) {
 }
 
 func TestANodeThatLagsInTheClusterGroupIsAWeakness(t *testing.T) {
-	at := func(applied uint64) report {
-		return report{Groups: map[string]groupReport{"cluster": {Applied: applied, Commit: applied}}}
+	at := func(applied uint64) peers.Report {
+		return peers.Report{Groups: map[string]peers.GroupReport{"cluster": {Applied: applied, Commit: applied}}}
 	}
-	reports := map[string]report{"n1": at(9), "n2": at(8), "n3": at(10)}
+	reports := map[string]peers.Report{"n1": at(9), "n2": at(8), "n3": at(10)}
 	if got := groupWeaknesses("cluster", "n1", reports); !slices.Equal(got, []string{"node n2 has not caught up with the cluster group"}) {
 		t.Errorf("%q", got)
 	}

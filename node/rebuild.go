@@ -7,14 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 
 	"github.com/hashicorp/raft"
 
 	"headcount/backup"
 	"headcount/cluster"
 	"headcount/fsm"
-	"headcount/internal/durable"
+	"headcount/node/internal/datadir"
 	"headcount/raftgroup"
 )
 
@@ -24,13 +23,7 @@ import (
 // The cluster has a new incarnation, and the directory a new instance. So no node of the old cluster can
 // exchange a Raft message with it, and PostgreSQL gives it cursors of its own, which begin where the two logs
 // part ([cluster.Ancestor]).
-//
-// The new data is written to rebuiltDir, its identity last. From then on [finishRebuild] puts it in place,
-// whichever process opens the directory next. Before that, the old data is as it was.
 const (
-	rebuiltDir  = "rebuilt"
-	replacedDir = "replaced" // keeps what was there before
-
 	// forkGap is added to indexes and the revision. It is more than the old cluster can have gone on for, so
 	// the versions that clients hold do not lie in the future.
 	forkGap = 1 << 32
@@ -82,28 +75,30 @@ func VerifyBackup(from *backup.Reader, tell Survey) error {
 // Restore makes a node without data a cluster of one that has what a backup has. Of the options it needs those
 // that come from cluster.yml, and Logger.
 func Restore(o Options, from *backup.Reader, tell Survey) (err error) {
-	who, err := openIdentity(o.DataDir, o.Self.ID, o.Cluster)
+	dir, err := datadir.Open(o.DataDir, o.Self.ID, o.Cluster)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, who.close()) }()
-	if who.Document != nil || len(who.Groups) > 0 {
+	defer func() { err = errors.Join(err, dir.Close()) }()
+	if dir.IsUsed() {
 		return fmt.Errorf("%s has the data of a cluster: move the data directories of all nodes away first", o.DataDir)
 	}
-	return rebuild(o, backupOrigin(from, o.DataDir), tell)
+	return rebuild(o, dir, backupOrigin(from, o.DataDir), tell)
 }
 
-func offlineGroup(o Options, dataDir, name string, machine raft.FSM) raftgroup.Options {
-	return raftgroup.Options{Config: o.Raft, Dir: filepath.Join(dataDir, "groups"), Name: name, Node: o.Self.ID, Machine: machine, Logger: o.Logger}
+func offlineGroup(o Options, groupsDir, name string, machine raft.FSM) raftgroup.Options {
+	return raftgroup.Options{Config: o.Raft, Dir: groupsDir, Name: name, Node: o.Self.ID, Machine: machine, Logger: o.Logger}
 }
 
-func rebuild(o Options, from origin, tell Survey) error {
-	var incarnation, instance [16]byte
+func rebuild(o Options, dir *datadir.Dir, from origin, tell Survey) error {
+	return dir.Rebuild(func(groupsDir string) (*datadir.Identity, error) { return seedSuccessor(o, groupsDir, from, tell) })
+}
+
+// seedSuccessor writes the groups of the new cluster, and returns the identity of its only node.
+func seedSuccessor(o Options, groupsDir string, from origin, tell Survey) (*datadir.Identity, error) {
+	var incarnation [16]byte
 	_, _ = rand.Read(incarnation[:]) // never fails
-	_, _ = rand.Read(instance[:])
-	who := &identity{
-		ID: o.Self.ID, Cluster: o.Cluster, Instance: hex.EncodeToString(instance[:]), Groups: []string{"cluster"}, dir: filepath.Join(o.DataDir, rebuiltDir),
-	}
+	who := &datadir.Identity{ID: o.Self.ID, Cluster: o.Cluster, Instance: datadir.NewInstance(), Groups: []string{"cluster"}}
 	who.Document = successor(o, *from.document, hex.EncodeToString(incarnation[:]), who.Instance)
 	for _, f := range o.Founders {
 		if f.ID != o.Self.ID {
@@ -118,21 +113,15 @@ func rebuild(o Options, from origin, tell Survey) error {
 		m.LimitOutboxAfter(lastRows)
 		lastRows = append(lastRows, m.OutboxLast())
 		m.Fork(incarnation, m.Index()+forkGap, pending.Number)
-		return raftgroup.Seed(offlineGroup(o, who.dir, name, m), m.Index(), o.Self.ID)
+		return raftgroup.Seed(offlineGroup(o, groupsDir, name, m), m.Index(), o.Self.ID)
 	})
 	for _, old := range from.document.Shards { // now: loading may have found one more
 		who.Document.Shards = append(who.Document.Shards, cluster.Shard{Voters: []string{o.Self.ID}, Parent: old.Parent})
 	}
 	if err == nil {
-		err = raftgroup.Seed(offlineGroup(o, who.dir, "cluster", cluster.MachineOf(who.Document)), 1, o.Self.ID)
+		err = raftgroup.Seed(offlineGroup(o, groupsDir, "cluster", cluster.MachineOf(who.Document)), 1, o.Self.ID)
 	}
-	if err == nil {
-		err = os.RemoveAll(filepath.Join(o.DataDir, replacedDir))
-	}
-	if err == nil {
-		err = who.save()
-	}
-	return errors.Join(err, finishRebuild(o.DataDir))
+	return who, err
 }
 
 // successor returns the document of a cluster of this node alone, without a placement. It keeps the old cluster's settings until
@@ -152,28 +141,4 @@ func successor(o Options, s cluster.State, incarnation, instance string) *cluste
 		self.ID: {ID: self.ID, Instance: instance, HTTP: self.HTTP, Peer: self.Peer, Gossip: self.Gossip, State: cluster.Member},
 	}
 	return &s
-}
-
-// finishRebuild puts rebuilt data in place if it is complete, and removes it otherwise. It may be interrupted
-// anywhere and called again.
-func finishRebuild(dir string) error {
-	rebuilt, replaced := filepath.Join(dir, rebuiltDir), filepath.Join(dir, replacedDir)
-	if _, err := os.Stat(filepath.Join(rebuilt, "identity.json")); errors.Is(err, os.ErrNotExist) {
-		return os.RemoveAll(rebuilt)
-	}
-	if err := errors.Join(os.MkdirAll(replaced, 0o700), durable.SyncDir(dir)); err != nil {
-		return err
-	}
-	for _, name := range []string{"groups", "identity-copy.json", "identity.json"} {
-		if _, err := os.Stat(filepath.Join(rebuilt, name)); errors.Is(err, os.ErrNotExist) {
-			continue
-		}
-		if err := durable.Rename(filepath.Join(dir, name), filepath.Join(replaced, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return err
-		}
-		if err := durable.Rename(filepath.Join(rebuilt, name), filepath.Join(dir, name)); err != nil {
-			return err
-		}
-	}
-	return os.RemoveAll(rebuilt)
 }

@@ -9,14 +9,12 @@ import (
 	"github.com/hashicorp/raft"
 
 	"headcount/internal/failpoint"
+	"headcount/node/internal/peers"
 	"headcount/raftgroup"
 )
 
 const (
 	reconcileEvery = 500 * time.Millisecond
-	// caughtUpEntries is how far a nonvoter may lag when it becomes a voter: the
-	// entries it lacks then delay a commit that needs it by no more than a moment.
-	caughtUpEntries = 64
 	// preferenceAfter is how long a term lasts before the leadership is handed to
 	// the preferred leader: leaderships should not move while a cluster settles.
 	preferenceAfter = 5 * time.Second
@@ -35,7 +33,7 @@ type reconciler struct {
 	preferred  string   // the node that shall lead, "" for any
 	revision   uint64   // of the document that asks for them
 	keepsCount bool     // no voter is removed while that would leave fewer than are wanted
-	peers      *peers
+	peers      *peers.Peers
 	logger     *slog.Logger
 
 	changed   uint64             // an index that includes the last change of the configuration, and an entry of this term
@@ -63,7 +61,7 @@ func (r *reconciler) reconcile(ctx context.Context) {
 			return
 		}
 	}
-	if _, known := r.peers.document().Nodes[r.self]; !known {
+	if _, known := r.peers.Document.Newest().Nodes[r.self]; !known {
 		// This node has left the cluster, but leads: the others no longer know its address, and
 		// may need its vote. So it removes itself.
 		r.change(ctx, failpoint.ServerRemoved, "removed", r.self, r.group.RemoveServer)
@@ -100,7 +98,7 @@ func (r *reconciler) isDone() bool {
 // changed anything.
 func (r *reconciler) admit(ctx context.Context, id string, servers []raft.Server) bool {
 	s, present := server(servers, id)
-	theirs, _ := r.peers.latest(id)
+	theirs, _ := r.peers.Latest(id)
 	switch {
 	case !present:
 		return r.change(ctx, failpoint.ServerAdded, "added as nonvoter", id, r.group.AddNonvoter)
@@ -113,7 +111,7 @@ func (r *reconciler) admit(ctx context.Context, id string, servers []raft.Server
 // caughtUp reports whether a node's replica has shown that it follows the log. It must have applied the last change
 // of the configuration: in an idle group, one that is stuck is never far behind.
 func (r *reconciler) caughtUp(id string) bool {
-	return id == r.self || r.peers.follows(id, r.group.Name(), r.changed)
+	return id == r.self || r.peers.Follows(id, r.group.Name(), r.changed)
 }
 
 // successorsFollow reports whether all arriving replicas have caught up. Until then no other loses its vote or its data.

@@ -8,30 +8,6 @@ import (
 	"headcount/cluster"
 )
 
-func TestOnlyAReplicaThatAdvancesHasCaughtUp(t *testing.T) {
-	const changed, committed = 90, 100
-	for name, test := range map[string]struct {
-		before, applied uint64
-		ago             time.Duration
-		want            bool
-	}{
-		"it has everything":               {100, 100, 0, true},
-		"it keeps up with writes":         {80, 95, 0, true},
-		"it is stuck close to the end":    {95, 95, 0, false},
-		"it lacks the last configuration": {80, 89, 0, false},
-		"it has fallen silent":            {100, 100, followsFor, false},
-	} {
-		var p peers
-		p.mu.reports = map[string]heardReport{"n2": {
-			report: report{Groups: map[string]groupReport{"g": {Applied: test.applied}}}, before: map[string]groupReport{"g": {Applied: test.before}},
-			at: time.Now().Add(-test.ago), commits: map[string]uint64{"g": committed},
-		}}
-		if got := p.follows("n2", "g", changed); got != test.want {
-			t.Errorf("%s: %v", name, got)
-		}
-	}
-}
-
 func TestFailedTransfersBackOff(t *testing.T) {
 	n, replicas := startShard(t)
 	servers, to := n.newReconciler(replicas[0].group, n.logger), replicas[1].self
@@ -56,9 +32,9 @@ func TestAReplicaStaysUntilItsSuccessorFollows(t *testing.T) {
 	if err := group.AddVoter(t.Context(), "n4"); err != nil {
 		t.Fatal(err)
 	}
-	if time.Sleep(6 * reconcileEvery); !slices.Contains(group.Voters(), "n3") || !n.document().Shards[0].IsOn("n3") {
+	if time.Sleep(6 * reconcileEvery); !slices.Contains(group.Voters(), "n3") || !n.document.Newest().Shards[0].IsOn("n3") {
 		t.Errorf("n3 is given up: the voters are %v", group.Voters())
 	}
 	c.startAgain("n4")
-	eventually(t, "the move ends", func() bool { return !n.document().Shards[0].IsOn("n3") }, func() any { return group.Servers() })
+	eventually(t, "the move ends", func() bool { return !n.document.Newest().Shards[0].IsOn("n3") }, func() any { return group.Servers() })
 }

@@ -13,6 +13,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/node/internal/datadir"
 	"headcount/raftgroup"
 )
 
@@ -22,60 +23,56 @@ func Recover(ctx context.Context, o Options, others []string, confirmed bool, te
 	if _, err := os.Stat(o.DataDir); err != nil {
 		return err
 	}
-	who, err := openIdentity(o.DataDir, o.Self.ID, o.Cluster)
+	own, err := datadir.Open(o.DataDir, o.Self.ID, o.Cluster)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, who.close()) }()
-	if who.Document == nil {
+	defer func() { err = errors.Join(err, own.Close()) }()
+	if own.Document() == nil {
 		return fmt.Errorf("%s has no data of a cluster: take another node, or restore a backup", o.DataDir)
 	}
-	if _, err := os.Stat(filepath.Join(o.DataDir, replacedDir, "groups")); err == nil {
-		return fmt.Errorf("%s has what an earlier recovery set aside: to recover again, move that away", filepath.Join(o.DataDir, replacedDir))
+	if replaced, hasGroups := own.Replaced(); hasGroups {
+		return fmt.Errorf("%s has what an earlier recovery set aside: to recover again, move that away", replaced)
 	}
-	s := &survivors{options: o, document: *who.Document}
-	s.add(who)
+	s := &survivors{options: o, document: *own.Document()}
+	s.add(own)
 	for _, dir := range others {
 		if filepath.Clean(dir) == o.DataDir {
 			continue
 		}
-		other, err := (&identity{dir: dir}).read()
-		if other == nil || other.Document == nil || other.Document.Birth.Incarnation != s.document.Birth.Incarnation {
-			return errors.Join(fmt.Errorf("%s is no data directory of this cluster", dir), err)
-		}
-		if other.lock, err = lockDir(dir); err != nil {
+		other, err := datadir.Inspect(dir, s.document.Birth.Incarnation)
+		if err != nil {
 			return err
 		}
-		defer func() { _ = other.close() }() // only its lock
-		other.dir = dir
+		defer func() { _ = other.Close() }() // only its lock
 		s.add(other)
 	}
 	from := origin{document: &s.document, load: s.load, end: ctx.Err}
 	if !confirmed {
 		return from.each(tell, nil)
 	}
-	return rebuild(o, from, tell)
+	return rebuild(o, own, from, tell)
 }
 
 // survivors are the data directories that are left of a cluster.
 type survivors struct {
 	options  Options
-	nodes    []*identity
+	nodes    []*datadir.Dir
 	document cluster.State // the newest of theirs
 	half     *fsm.Machine  // the child of a split that was under way, as its parent makes it
 }
 
-func (s *survivors) add(who *identity) {
+func (s *survivors) add(dir *datadir.Dir) {
 	logged := cluster.NewMachine()
-	if err := raftgroup.Replay(offlineGroup(s.options, who.dir, "cluster", logged)); err != nil {
+	if err := raftgroup.Replay(offlineGroup(s.options, dir.Groups(), "cluster", logged)); err != nil {
 		s.options.Logger.Warn("the latest changes to settings may be missing", "err", err)
 	}
-	for _, document := range []*cluster.State{who.Document, logged.State()} {
+	for _, document := range []*cluster.State{dir.Document(), logged.State()} {
 		if document.Revision > s.document.Revision {
 			s.document = *document
 		}
 	}
-	s.nodes = append(s.nodes, who)
+	s.nodes = append(s.nodes, dir)
 }
 
 // load returns the furthest replica of a shard, without the users of its children.
@@ -85,8 +82,8 @@ func (s *survivors) load(shard int) (furthest *fsm.Machine, err error) {
 		furthest = s.half
 	}
 	failure, partly := fmt.Errorf("shard %d is not here", shard), false
-	for _, who := range s.nodes {
-		if !raftgroup.Exists(filepath.Join(who.dir, "groups"), name) {
+	for _, dir := range s.nodes {
+		if !raftgroup.Exists(dir.Groups(), name) {
 			continue
 		}
 		m, err := newMachine(*s.document.Birth, uint32(shard), s.options.DataDir, rebuildOutboxBytes)
@@ -94,10 +91,10 @@ func (s *survivors) load(shard int) (furthest *fsm.Machine, err error) {
 			return nil, err
 		}
 		m.OnSplit(func(child uint32, build func() *fsm.Machine) { s.adopt(shard, int(child), build) })
-		if err := raftgroup.Replay(offlineGroup(s.options, who.dir, name, spooling{m})); err != nil {
+		if err := raftgroup.Replay(offlineGroup(s.options, dir.Groups(), name, spooling{m})); err != nil {
 			failure = err
 		} else if furthest == nil || m.Index() > furthest.Index() {
-			furthest, partly = m, slices.Contains(placed.Arriving, who.ID)
+			furthest, partly = m, slices.Contains(placed.Arriving, dir.ID)
 		}
 	}
 	if furthest == nil {

@@ -103,7 +103,7 @@ func (r *replica) lead(ctx context.Context) {
 		r.logger.Error("this node has no PostgreSQL (postgres.url, HEADCOUNT_POSTGRES_URL), but the cluster copies to one: users of this shard wait in the outbox while this node leads it")
 	}
 	if r.node.options.Copy != nil {
-		parts.Go(func() { r.node.options.Copy(ctx, r.node.document().Birth.Incarnation, r.shard, &Outbox{r}) })
+		parts.Go(func() { r.node.options.Copy(ctx, r.node.document.Newest().Birth.Incarnation, r.shard, &Outbox{r}) })
 	}
 	<-ctx.Done()
 	r.settled.Store(0) // now, not when all parts have returned

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"headcount/node/internal/datadir"
 	"headcount/transport"
 )
 
@@ -21,7 +22,7 @@ func TestOnlyAMajorityConfirmsATerm(t *testing.T) {
 	c := newTestCluster(t, 3, 1)
 	c.election = steady
 	c.startAll()
-	preferred := c.nodes["n1"].cluster.State().Holders(0)[0]
+	preferred := c.nodes["n1"].document.Applied().Holders(0)[0]
 	leader := c.nodes[preferred].core.Load().shards[0].replica.Load()
 	eventually(t, "the preferred leader leads", func() bool { return leader.settled.Load() != 0 }, func() any { return preferred })
 	term := leader.settled.Load()
@@ -64,7 +65,11 @@ func sendHeartbeat(t *testing.T, to *Node, term uint64) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	port := transport.New(transport.Config{Cluster: "test", Node: "n9", Listener: ln, Logger: slog.New(slog.DiscardHandler), InstanceOf: to.peers.instanceOf})
+	instanceOf := func(string) transport.Instance {
+		instance, _ := datadir.ParseInstance(to.dir.Instance)
+		return instance
+	}
+	port := transport.New(transport.Config{Cluster: "test", Node: "n9", Listener: ln, Logger: slog.New(slog.DiscardHandler), InstanceOf: instanceOf})
 	defer port.Close()
 	streams, err := port.Group(1)
 	if err != nil {

@@ -2,75 +2,18 @@ package node
 
 import (
 	"strings"
-	"time"
 
-	"headcount/cluster"
-	"headcount/node/internal/clock"
+	"headcount/node/internal/life"
+	"headcount/node/internal/peers"
 	"headcount/raftgroup"
 )
 
-// report is what a node says of itself to the others, twice a second. It is for
-// status pages, for knowing who is alive and caught up ([progress]), and for spreading the document.
-// What is committed never rests on it.
-type report struct {
-	clock.Report
-	ancestry
-	Notices
-	Node     string                 `json:"node"`
-	Instance string                 `json:"instance"`
-	Version  int                    `json:"version,omitempty"` // see [report.version]
-	Release  string                 `json:"release,omitempty"` // of the program
-	Process  string                 `json:"process,omitempty"` // see [process]
-	Peer     string                 `json:"peer,omitempty"`
-	Other    string                 `json:"other,omitempty"`    // in a reply: where another process runs with the data of the one that asks
-	Stopping bool                   `json:"stopping,omitempty"` // take it for dead: it is handing over what it leads
-	NotReady []string               `json:"notReady,omitempty"` // why it cannot serve
-	Groups   map[string]groupReport `json:"groups,omitempty"`   // by name
+// local is the node as package peers sees it. It keeps these methods out of the API of Node.
+type local struct{ *Node }
 
-	// GroupsSum stands for Groups. A request that has it is no report, and only says who asks and which groups it has
-	// of the other node. The reply leaves them out if they are the same: that is most of what idle shards cost.
-	GroupsSum uint64 `json:"groupsSum,omitempty"`
-
-	// A request has the Revision of the sender's document. If that is outdated, the reply has the Document.
-	Revision uint64         `json:"revision,omitempty"`
-	Document *cluster.State `json:"document,omitempty"`
-
-	Zone        string        `json:"zone,omitempty"`
-	MemoryLimit int64         `json:"memoryLimit,omitempty"`
-	LogTime     time.Duration `json:"logTime,omitempty"` // see [Node.logTime]
-}
-
-type groupReport struct {
-	Role     raftgroup.Role `json:"role"`
-	Term     uint64         `json:"term"`
-	Applied  uint64         `json:"applied"` // of any kind of entry
-	Commit   uint64         `json:"commit"`
-	Servers  []string       `json:"servers,omitempty"` // of the configuration; from leaders, while it is not being changed
-	Settled  bool           `json:"settled,omitempty"` // the replica has all that was committed before it led; from shard leaders
-	Replica  *Replica       `json:"replica,omitempty"`
-	Shared   *digestAt      `json:"shared,omitempty"` // see [digests]
-	Copied   *Copied        `json:"copied,omitempty"` // from shard leaders
-	Kept     uint64         `json:"kept,omitempty"`   // see [replica.kept]
-	LastTick int64          `json:"lastTick,omitempty"`
-	Command  uint64         `json:"command,omitempty"` // the last that is committed
-	Behind   bool           `json:"behind,omitempty"`  // the replica is older than behindMax
-}
-
-// isCurrent reports whether this is of a shard's leader that others may measure themselves against.
-func (g groupReport) isCurrent() bool {
-	return g.Role == raftgroup.Leader && g.Settled && g.Replica != nil && !g.Behind
-}
-
-// isFitVoter reports whether this is of a replica that votes and has caught up.
-func (g groupReport) isFitVoter() bool {
-	return (g.Role == raftgroup.Leader || g.Role == raftgroup.Follower) && !g.Behind
-}
-
-// report says what this node is and has.
-func (n *Node) report() report {
-	r := report{Report: n.clock.Report(), Node: n.options.Self.ID, Instance: n.who.Instance, Groups: make(map[string]groupReport)}
-	r.Version, r.Process, r.Peer = version, n.process, n.options.Self.Peer
-	r.Release, r.Zone = n.options.Release, n.options.Zone
+// Report implements [peers.Local].
+func (n local) Report() peers.Report {
+	r := peers.Report{Groups: make(map[string]peers.GroupReport), MemoryLimit: n.options.MemoryLimit, LogTime: n.logTime()}
 	if n.options.Notices != nil {
 		r.Notices = n.options.Notices()
 	}
@@ -83,12 +26,10 @@ func (n *Node) report() report {
 	if full := n.memory.full.Load(); full != nil {
 		r.Warnings = append(r.Warnings, full.Reason)
 	}
-	r.Warnings = append(r.Warnings, n.detourWarnings()...)
-	r.ancestry, r.MemoryLimit = n.ancestry(), n.options.MemoryLimit
-	r.Stopping, r.LogTime = n.stopping.Load(), n.logTime()
+	r.Warnings = append(r.Warnings, n.peers.DetourWarnings()...)
 	reasons, warnings := n.assess()
 	r.NotReady, r.Warnings = reasons, append(r.Warnings, warnings...)
-	if n.retiring.Load() {
+	if n.life.State().Exit >= life.Retiring {
 		r.NotReady = append(r.NotReady, "it is stopping")
 	}
 	r.Groups[n.group.Name()] = reportGroup(n.group)
@@ -108,7 +49,7 @@ func (n *Node) report() report {
 				case n.options.CopyFailure != nil:
 					copied.PostgresFailure = n.options.CopyFailure(replica.shard)
 				case copied.OutboxRows > 0:
-					copied.PostgresFailure = "node " + r.Node + " leads the shard and has no PostgreSQL URL"
+					copied.PostgresFailure = "node " + n.options.Self.ID + " leads the shard and has no PostgreSQL URL"
 				}
 				g.Copied = &copied
 			}
@@ -118,8 +59,14 @@ func (n *Node) report() report {
 	return r
 }
 
-// commits returns the commit index of each group.
-func (n *Node) commits() map[string]uint64 {
+// Heard implements [peers.Local].
+func (n local) Heard(r peers.Report) { n.compareDigests(r) }
+
+// HasData implements [peers.Local].
+func (n local) HasData() bool { return n.hasData() }
+
+// Commits implements [peers.Local].
+func (n local) Commits() map[string]uint64 {
 	commits := make(map[string]uint64)
 	for _, g := range n.groups() {
 		commits[g.Name()] = g.CommitIndex()
@@ -127,9 +74,9 @@ func (n *Node) commits() map[string]uint64 {
 	return commits
 }
 
-func reportGroup(g *raftgroup.Group) groupReport {
+func reportGroup(g *raftgroup.Group) peers.GroupReport {
 	s := g.Status()
-	r := groupReport{Role: s.Role, Term: s.Term, Applied: s.Applied, Commit: s.Committed}
+	r := peers.GroupReport{Role: s.Role, Term: s.Term, Applied: s.Applied, Commit: s.Committed}
 	if s.ServersCommitted {
 		r.Servers = []string{}
 		for _, server := range s.Servers {

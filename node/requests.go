@@ -7,72 +7,30 @@ import (
 	"errors"
 	"fmt"
 
+	"headcount/node/internal/peers"
 	"headcount/node/internal/write"
 	"headcount/transport"
 )
 
-// The kinds of request on the peer port.
-const (
-	kindHello     transport.Kind = 1 // who are you?
-	kindReport    transport.Kind = 2 // here is my report, give me yours
-	kindForward   transport.Kind = 3 // a batch, to the shard's leader
-	kindReadIndex transport.Kind = 4 // the index that a linearizable read must reach
-	kindJoin      transport.Kind = 5 // to the cluster group's leader
-	kindLeave     transport.Kind = 6
-	kindUpdate    transport.Kind = 7  // a node's own addresses have changed
-	kindTerm      transport.Kind = 8  // a shard's latest term that you know of
-	kindDemote    transport.Kind = 9  // my replica of a group is damaged: take its vote away
-	kindReplace   transport.Kind = 10 // begin a replacement; to the cluster group's leader
-	kindSet       transport.Kind = 11 // a setting; to the same
-	kindCommand   transport.Kind = 12 // any command, or none to learn the revision; to the same
-	kindMirror    transport.Kind = 13 // a shard's counts, once they change
-	kindFrozen    transport.Kind = 14 // about a shard that kindFreeze has frozen
-
-	// Each of these is a [query].
-	kindUser     transport.Kind = 15
-	kindCountsAt transport.Kind = 16
-	kindForecast transport.Kind = 17
-	kindHistory  transport.Kind = 18
-	kindOverlap  transport.Kind = 19
-	kindFreeze   transport.Kind = 20
-
-	kindIdentify transport.Kind = 21 // say hello for me to a node that wants to join
-
-// Those from 32 on belong to package raftgroup.
-)
-
 // handleRequests registers what this node answers on the peer port.
 func (n *Node) handleRequests() {
-	n.transport.Handle(kindHello, n.answerHello)
-	n.handle(kindIdentify, n.answerIdentify)
-	n.handle(kindReport, n.peers.answer)
-	n.handle(kindForward, n.answerForward)
-	n.handle(kindReadIndex, n.answerNumber((*replica).readIndex))
-	n.handle(kindTerm, n.answerNumber(func(r *replica, _ context.Context) (uint64, error) {
+	n.peers.Handle(peers.KindForward, n.answerForward)
+	n.peers.Handle(peers.KindReadIndex, n.answerNumber((*replica).readIndex))
+	n.peers.Handle(peers.KindTerm, n.answerNumber(func(r *replica, _ context.Context) (uint64, error) {
 		return r.group.Term(), nil
 	}))
-	n.handle(kindDemote, n.answerDemotion)
-	n.handle(kindMirror, n.answerMirror)
-	n.handle(kindFrozen, n.answerFrozen)
-	n.handle(kindUser, userQuery.handler(n))
-	n.handle(kindCountsAt, countsAtQuery.handler(n))
-	n.handle(kindForecast, forecastQuery.handler(n))
-	n.handle(kindHistory, historyQuery.handler(n))
-	n.handle(kindOverlap, n.answerOverlap)
-	n.handle(kindFreeze, freezeQuery.handler(n))
-	for _, kind := range []transport.Kind{kindJoin, kindLeave, kindUpdate, kindReplace, kindSet, kindCommand} {
-		n.handle(kind, n.answerMembership(kind))
+	n.peers.Handle(peers.KindDemote, n.answerDemotion)
+	n.peers.Handle(peers.KindMirror, n.answerMirror)
+	n.peers.Handle(peers.KindFrozen, n.answerFrozen)
+	n.peers.Handle(peers.KindUser, userQuery.handler(n))
+	n.peers.Handle(peers.KindCountsAt, countsAtQuery.handler(n))
+	n.peers.Handle(peers.KindForecast, forecastQuery.handler(n))
+	n.peers.Handle(peers.KindHistory, historyQuery.handler(n))
+	n.peers.Handle(peers.KindOverlap, n.answerOverlap)
+	n.peers.Handle(peers.KindFreeze, freezeQuery.handler(n))
+	for _, kind := range []transport.Kind{peers.KindJoin, peers.KindLeave, peers.KindUpdate, peers.KindReplace, peers.KindSet, peers.KindCommand} {
+		n.peers.Handle(kind, n.answerMembership(kind))
 	}
-}
-
-// handle registers what is answered once the cluster group is open.
-func (n *Node) handle(kind transport.Kind, h transport.Handler) {
-	n.transport.Handle(kind, func(ctx context.Context, payload []byte) ([]byte, error) {
-		if !n.open.Load() {
-			return nil, errors.New("this node is starting")
-		}
-		return h(ctx, payload)
-	})
 }
 
 // answerForward submits a batch that another node sends. What it returns as

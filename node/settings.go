@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"headcount/cluster"
+	"headcount/node/internal/peers"
 )
 
 // TakeFile tells the node what its cluster.yml says now. The cluster group's leader replicates what changes in
@@ -15,14 +16,14 @@ import (
 func (n *Node) TakeFile(s cluster.Settings) { n.file.Store(&s) }
 
 // Settings returns those that are in force.
-func (n *Node) Settings() cluster.Settings { return n.document().Settings }
+func (n *Node) Settings() cluster.Settings { return n.document.Newest().Settings }
 
 // wantedSettings returns what this node's configuration asks for. A configuration without
 // PostgreSQL does not end the copying that other nodes do: on one node out of several it is a
 // mistake, and PostgreSQL would never get what is acknowledged meanwhile.
 func (n *Node) wantedSettings(have cluster.Settings) cluster.Settings {
 	want := *n.file.Load()
-	if want.Replicas = cmp.Or(want.Replicas, have.Replicas); !n.isPlaced() && (want.Replicas == 0 || n.lowestVersion() < versionPlacement) {
+	if want.Replicas = cmp.Or(want.Replicas, have.Replicas); !n.isPlaced() && (want.Replicas == 0 || n.peers.LowestVersion() < peers.VersionPlacement) {
 		want.Growth = cluster.Growth{}
 	}
 	if want.OutboxBytesMax == 0 {
@@ -32,7 +33,7 @@ func (n *Node) wantedSettings(have cluster.Settings) cluster.Settings {
 }
 
 func (n *Node) settingsNotInForce() (keys []string) {
-	if s := n.document(); s.Birth != nil {
+	if s := n.document.Newest(); s.Birth != nil {
 		return s.Settings.Differences(n.wantedSettings(s.Settings))
 	}
 	return nil
@@ -59,7 +60,7 @@ func (n *Node) Set(key, value string) error {
 	if err := n.checkSetting(key, in); err != nil {
 		return err
 	}
-	return n.toLeader(ctx, kindSet, membershipRequest{Set: &cluster.Setting{Key: key, In: in}})
+	return n.toLeader(ctx, peers.KindSet, membershipRequest{Set: &cluster.Setting{Key: key, In: in}})
 }
 
 // checkSetting says why this cluster cannot take a setting.
@@ -70,7 +71,7 @@ func (n *Node) checkSetting(key string, in cluster.Settings) error {
 	case n.isPlaced():
 		return nil
 	case replicas:
-		return n.allHave(versionPlacement)
+		return n.peers.AllHave(peers.VersionPlacement)
 	case cluster.IsGrowthKey(key):
 		return errNotPlaced
 	}

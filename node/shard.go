@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/node/internal/peers"
 	"headcount/node/internal/write"
 )
 
@@ -45,7 +46,7 @@ func shardName(shard uint32) string { return fmt.Sprintf("shard-%d", shard) }
 // run serves the shard until the node stops.
 func (s *shard) run() {
 	n := s.node
-	n.done.Go(func() { s.writes.Run(n.ctx, n.who.Instance, n.who.Epoch) })
+	n.done.Go(func() { s.writes.Run(n.ctx, n.dir.Instance, n.dir.Epoch) })
 	n.done.Go(func() { s.reads.run(n.ctx, s.askReadIndex) })
 	n.done.Go(func() { s.hurries.run(n.ctx, s.hurryMirror) })
 	n.done.Go(func() { s.keepMirror(n.ctx) })
@@ -131,7 +132,7 @@ func (s *shard) Leader() (id string, until context.Context) {
 func (s *shard) others() []string {
 	n := s.node
 	leader, _ := s.Leader()
-	rank := func(id string) uint64 { return 2*flag(!n.peers.alive(id)) + flag(id != leader) }
+	rank := func(id string) uint64 { return 2*flag(!n.peers.Alive(id)) + flag(id != leader) }
 	ids := slices.DeleteFunc(n.core.Load().placed[s.number].Nodes(), func(id string) bool { return id == n.options.Self.ID })
 	slices.SortStableFunc(ids, func(a, b string) int { return cmp.Compare(rank(a), rank(b)) })
 	return ids
@@ -154,7 +155,7 @@ func (s *shard) Attempt(ctx context.Context, leader string, b fsm.Batch) (write.
 		return r.Submit(ctx, b)
 	}
 	return write.Forward(s.number, leader, b, func(payload []byte) ([]byte, error) {
-		return s.node.peers.call(ctx, leader, kindForward, payload)
+		return s.node.peers.Call(ctx, leader, peers.KindForward, payload)
 	})
 }
 

@@ -3,12 +3,11 @@ package node
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"headcount/internal/wait"
-	"headcount/raftgroup"
+	"headcount/node/internal/peers"
 )
 
 // shardHealth is how a shard as a whole fares, by what all nodes report. It tells a shard that is down from a node
@@ -20,12 +19,14 @@ type shardHealth struct {
 }
 
 // isLed reports whether the shard has worked for long enough that a healthy node has caught up.
-func (h *shardHealth) isLed() bool { return time.Duration(h.led.Load())*reportEvery > behindMax }
+func (h *shardHealth) isLed() bool { return time.Duration(h.led.Load())*peers.ReportEvery > behindMax }
 
-func (h *shardHealth) unledFor() time.Duration { return time.Duration(h.unled.Load()) * reportEvery }
+func (h *shardHealth) unledFor() time.Duration {
+	return time.Duration(h.unled.Load()) * peers.ReportEvery
+}
 
 func (h *shardHealth) leaderlessFor() time.Duration {
-	return time.Duration(h.leaderless.Load()) * reportEvery
+	return time.Duration(h.leaderless.Load()) * peers.ReportEvery
 }
 
 // isDown reports whether the shard has been without a leader for longer than any election takes.
@@ -40,7 +41,7 @@ func (n *Node) watchShards(ctx context.Context) {
 			inARow.Store(0)
 		}
 	}
-	wait.Every(ctx, reportEvery, func() {
+	wait.Every(ctx, peers.ReportEvery, func() {
 		c := n.core.Load()
 		if c == nil {
 			return
@@ -66,7 +67,7 @@ func (s *shard) leadership() (exists, current bool) {
 		id, _ := r.group.Leader()
 		exists = exists || id != ""
 	}
-	return exists || s.mirror.leader.Load().id != "" && s.age() <= behindMax, leader.isCurrent()
+	return exists || s.mirror.leader.Load().id != "" && s.age() <= behindMax, leader.IsCurrent()
 }
 
 // hasLeader looks now, where [shardHealth] may be half a second old.
@@ -76,14 +77,8 @@ func (s *shard) hasLeader() bool {
 }
 
 // leaderReport returns what another node that leads a shard has reported lately, and when it was asked.
-func (n *Node) leaderReport(shard uint32) (leader groupReport, asked time.Time, ok bool) {
-	name := shardName(shard)
-	for _, id := range n.core.Load().placed[shard].Nodes() {
-		if g, at, heard := n.peers.group(id, name); heard && g.Role == raftgroup.Leader && g.Term >= leader.Term {
-			leader, asked, ok = g, at, true
-		}
-	}
-	return leader, asked, ok
+func (n *Node) leaderReport(shard uint32) (leader peers.GroupReport, asked time.Time, ok bool) {
+	return n.peers.Leader(shardName(shard), n.core.Load().placed[shard].Nodes())
 }
 
 // checkUp refuses a write at once if others have waited in vain for a leader. Writes that wait take up the
@@ -99,7 +94,7 @@ func (s *shard) checkUp() error {
 // advice says what to do about a shard that does not answer.
 func (s *shard) advice() string {
 	placed := s.node.core.Load().placed[s.number]
-	if why := whomToStart(placed, slices.DeleteFunc(slices.Clone(placed.Voters), s.node.peers.alive)); why != "" {
+	if why := whomToStart(placed, s.node.peers.Missing(placed.Voters)); why != "" {
 		return why
 	}
 	return "ask again, and see headcount status"

@@ -56,7 +56,7 @@ func needsRevision(have, want fsm.Settings, share fsm.OutboxShare) bool {
 // whether there is nothing left to propose.
 func (r *replica) replicateSettings(ctx context.Context) bool {
 	share := r.machine.OutboxShare()
-	have, want := r.machine.Stats().Settings, shardSettings(r.node.document(), share)
+	have, want := r.machine.Stats().Settings, shardSettings(r.node.document.Newest(), share)
 	if needsRevision(have, want, share) {
 		if err := r.node.propose(ctx, cluster.NextRevision()); err != nil {
 			r.logger.Debug("the outbox keeps its limits for now", "err", err)

@@ -42,7 +42,7 @@ func TestAParentGivesBackTheRoomOfOldEntries(t *testing.T) {
 	if err := n.Split(2); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "two shards", func() bool { return len(n.core.Load().established()) == 2 }, func() any { return n.document().Shards })
+	eventually(t, "two shards", func() bool { return len(n.core.Load().established()) == 2 }, func() any { return n.document.Newest().Shards })
 	parent := n.core.Load().shards[0].replica.Load()
 	awaitLimit := func() {
 		t.Helper()

@@ -85,7 +85,7 @@ func (s *shard) seed(h *half) error {
 	}
 	machine, parent := h.build(), shardName(uint32(placed.Parent))
 	failpoint.Reach(failpoint.SplitBuilt, parent)
-	if err := raftgroup.Seed(offlineGroup(n.options, n.options.DataDir, shardName(s.number), machine), machine.Index(), placed.Voters...); err != nil {
+	if err := raftgroup.Seed(offlineGroup(n.options, n.dir.Groups(), shardName(s.number), machine), machine.Index(), placed.Voters...); err != nil {
 		return fmt.Errorf("splitting shard %d: %w", placed.Parent, err)
 	}
 	failpoint.Reach(failpoint.SplitSeeded, parent)

@@ -35,11 +35,11 @@ func (n *Node) Split(shards int) error {
 	if !n.isPlaced() {
 		return errNotPlaced
 	}
-	document := n.document()
+	document := n.document.Newest()
 	if shards < len(document.Shards) {
 		return fault.Refusedf("the cluster has %d shards already, and they never merge: nothing was changed", len(document.Shards))
 	}
-	silent := n.silent(ctx, document.NodeIDs())
+	silent := n.peers.Silent(ctx, document.NodeIDs())
 	for number, shard := range document.Shards {
 		if why := lostMajority(number, shard, silent); why != "" {
 			return &Refused{Reason: why}
@@ -62,7 +62,7 @@ func (n *Node) room(c *core) cluster.Room {
 	room.Load, _ = n.load()
 	for id := range c.document.Nodes {
 		room.Limits[id] = n.options.MemoryLimit
-		if r, _ := n.peers.latest(id); r.Node != "" {
+		if r, _ := n.peers.Latest(id); r.Node != "" {
 			room.Limits[id] = r.MemoryLimit
 		}
 	}
@@ -105,7 +105,7 @@ func (r *replica) askForSplits(ctx context.Context) {
 
 // splitAsAsked begins the next of the splits that an operator has asked for. This node leads the cluster group.
 func (n *Node) splitAsAsked(ctx context.Context, load cluster.Load) {
-	s := n.cluster.State()
+	s := n.document.Applied()
 	if len(s.Shards) >= s.ShardsMin || !s.CanSplit(s.Widest()) || load.Leaderless[s.Widest()] {
 		return
 	}

@@ -62,7 +62,7 @@ func TestReadsStayExactThroughSplits(t *testing.T) {
 		eventually(t, id+" holds its share", func() bool {
 			core := n.core.Load()
 			return len(core.established()) == shards && len(core.replicas()) == shards/3 && !slices.ContainsFunc(core.placed, cluster.Shard.IsMoving)
-		}, func() any { return n.document().Shards })
+		}, func() any { return n.document.Newest().Shards })
 	}
 }
 
@@ -98,7 +98,7 @@ func TestMovedWritesAreSentOn(t *testing.T) {
 	if err := n.Split(4); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "four shards", func() bool { return len(n.core.Load().established()) == 4 }, func() any { return n.document().Shards })
+	eventually(t, "four shards", func() bool { return len(n.core.Load().established()) == 4 }, func() any { return n.document.Newest().Shards })
 	core := n.core.Load()
 	settings := func() fsm.Settings { return core.shards[3].replica.Load().machine.Stats().Settings }
 	eventually(t, "each has a quarter of the outbox", func() bool { return settings().OutboxBytesMax == 1<<28 }, func() any { return settings() })
@@ -152,7 +152,7 @@ func TestAnExistingClusterGetsAPlacement(t *testing.T) {
 		n.TakeFile(file)
 	}
 	for id, n := range c.nodes {
-		eventually(t, id+" holds one shard", func() bool { return len(n.core.Load().replicas()) == 1 }, func() any { return n.document().Shards })
+		eventually(t, id+" holds one shard", func() bool { return len(n.core.Load().replicas()) == 1 }, func() any { return n.document.Newest().Shards })
 		if got := c.count(id, "s"); got != 20 {
 			t.Errorf("%s counts %d users, want 20", id, got)
 		}
@@ -166,7 +166,7 @@ func TestAReplicaThatMayBeDeletedGetsNoVote(t *testing.T) {
 	c.replicas, c.election = 3, steady
 	c.startAll()
 	n, late := c.nodes["n1"], c.nodes["n3"]
-	placed := func() cluster.Shard { return n.document().Shard(0) }
+	placed := func() cluster.Shard { return n.document.Newest().Shard(0) }
 	await := func(what string, f func() bool) { eventually(t, what, f, func() any { return placed() }) }
 	group := n.core.Load().shards[0].replica.Load().group
 	await("n1 leads", func() bool { return !placed().New && group.IsLeader() })

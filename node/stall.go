@@ -9,10 +9,11 @@ import (
 	"time"
 
 	"headcount/internal/wait"
+	"headcount/node/internal/peers"
 )
 
 // lagMax is the age at which a replica stops answering. It leaves a mirror time to take over before the node is unready.
-const lagMax = ageMax - 3*reportEvery
+const lagMax = ageMax - 3*peers.ReportEvery
 
 // After how many heartbeat timeouts in which it applied nothing of what is committed a replica gives up its
 // leadership, and its data. One that is inside a split cannot be closed, and may only be slow: it has longer,
@@ -74,7 +75,7 @@ func (s *stall) note(a activity) remedy {
 func (r *replica) watchProgress() {
 	s := r.node.core.Load().shards[r.shard]
 	applied, stalled := r.machine.Index(), stall{checksIn: r.node.checksIn}
-	wait.Every(r.ctx, reportEvery, func() {
+	wait.Every(r.ctx, peers.ReportEvery, func() {
 		at, lacks := r.asOf()
 		if lacks = lacks && s.health.isLed(); lacks && time.Since(at) > lagMax && r.answers.Load() {
 			r.stopAnswering(s, at)
@@ -126,13 +127,13 @@ func (r *replica) yieldWhileReplaying() {
 
 // checksIn returns how many checks take so many heartbeat timeouts.
 func (n *Node) checksIn(timeouts int) int {
-	return max(int(time.Duration(timeouts)*n.options.Raft.HeartbeatTimeout/reportEvery), timeouts)
+	return max(int(time.Duration(timeouts)*n.options.Raft.HeartbeatTimeout/peers.ReportEvery), timeouts)
 }
 
 // voterWith returns another voter that has applied an entry, "" if none has said so.
 func (r *replica) voterWith(index uint64) string {
 	for _, id := range r.voters() {
-		if theirs, _, _ := r.node.peers.group(id, r.group.Name()); theirs.Replica != nil && theirs.Replica.Index >= index {
+		if theirs, _, _ := r.node.peers.Group(id, r.group.Name()); theirs.Replica != nil && theirs.Replica.Index >= index {
 			return id
 		}
 	}
@@ -143,13 +144,13 @@ func (r *replica) voterWith(index uint64) string {
 // caught up. Otherwise its vote or its log may be needed, whatever its machine does.
 func (r *replica) isDispensable() bool {
 	voters := r.node.core.Load().placed[r.shard].Voters
-	if len(voters) < 3 || r.node.lowestVersion() < versionHealing || r.machine.Index() == 0 { // an empty one would come back the same
+	if len(voters) < 3 || r.node.peers.LowestVersion() < peers.VersionHealing || r.machine.Index() == 0 { // an empty one would come back the same
 		return false
 	}
 	leader, _, _ := r.node.leaderReport(r.shard)
 	return slices.Contains(leader.Servers, r.self) && !slices.ContainsFunc(voters, func(id string) bool {
-		theirs, _, _ := r.node.peers.group(id, r.group.Name())
-		return id != r.self && !theirs.isFitVoter()
+		theirs, _, _ := r.node.peers.Group(id, r.group.Name())
+		return id != r.self && !theirs.IsFitVoter()
 	})
 }
 
@@ -160,12 +161,12 @@ func (r *replica) watchLock() {
 	var reading sync.WaitGroup
 	defer reading.Wait()
 	reading.Go(func() {
-		wait.Every(r.ctx, reportEvery, func() {
+		wait.Every(r.ctx, peers.ReportEvery, func() {
 			r.machine.Shape()
 			waited.Store(0)
 		})
 	})
-	wait.Every(r.ctx, reportEvery, func() {
+	wait.Every(r.ctx, peers.ReportEvery, func() {
 		if waited.Add(1) == int64(r.node.checksIn(stalledReplicaTimeouts)) {
 			r.endHanging()
 		}

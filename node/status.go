@@ -2,9 +2,9 @@ package node
 
 import (
 	"fmt"
-	"slices"
 
 	"headcount/cluster"
+	"headcount/node/internal/peers"
 	"headcount/raftgroup"
 )
 
@@ -69,25 +69,10 @@ type ShardStatus struct {
 }
 
 // Copied is how far PostgreSQL has a shard, as its leader knows.
-type Copied struct {
-	OutboxRows          int64  `json:"outboxRows"`
-	OutboxBytes         int64  `json:"outboxBytes"`
-	OutboxOldestSeconds int64  `json:"outboxOldestSeconds"`
-	PostgresIndex       uint64 `json:"postgresIndex"`
-	PostgresFailure     string `json:"postgresFailure,omitempty"` // why PostgreSQL takes nothing of it now
-}
+type Copied = peers.Copied
 
 // Replica is one shard's copy on one node.
-type Replica struct {
-	Node        string         `json:"node"`
-	Role        raftgroup.Role `json:"role"`
-	Index       uint64         `json:"index"`
-	Lag         uint64         `json:"lag"` // entries behind the furthest replica
-	Digest      string         `json:"digest"`
-	Memberships int64          `json:"memberships"`
-	Segments    int            `json:"segments"`
-	Watermark   int64          `json:"watermark"`
-}
+type Replica = peers.Replica
 
 // TickStatus is the schedule.
 type TickStatus struct {
@@ -113,7 +98,7 @@ func (r *replica) status(role raftgroup.Role) (Replica, Copied, int64) {
 
 // Status describes the cluster as this node sees it.
 func (n *Node) Status() Status {
-	state := n.document()
+	state := n.document.Newest()
 	s := Status{
 		Cluster:    ClusterStatus{Name: n.options.Cluster, Diverged: n.diverged.Load()},
 		AnsweredBy: n.options.Self.ID,
@@ -121,31 +106,31 @@ func (n *Node) Status() Status {
 		Shards:     []ShardStatus{},
 		Tick:       TickStatus{Schedule: state.Settings.TickSchedule, TimeZone: state.Settings.TickTimeZone},
 	}
-	if state.Birth == nil || !n.open.Load() {
+	if state.Birth == nil || !n.life.State().IsOpen() {
 		return s
 	}
 	s.Cluster.Leader, _ = n.group.Leader()
 	s.Cluster.Incarnation = state.Birth.Incarnation
 	s.Cluster.Shards = state.ShardCount()
 	s.Cluster.BucketWidthSeconds = state.Birth.BucketSeconds
-	s.Cluster.Version = n.lowestVersion()
+	s.Cluster.Version = n.peers.LowestVersion()
 	gossiping := n.options.Gossip.Alive()
 	clocks := n.clock.Problems(state)
 	s.Warnings = clocks.All()
-	s.Placement = placementProblems(state, slices.DeleteFunc(state.NodeIDs(), n.peers.alive))
+	s.Placement = placementProblems(state, n.peers.Missing(state.NodeIDs()))
 	s.Placement = append(s.Placement, n.splitProblems()...)
-	reports := make(map[string]report)
+	reports := make(map[string]peers.Report)
 	for _, id := range state.NodeIDs() {
 		known := state.Nodes[id]
 		heardVersion := 0
-		if r, ok := n.reportOf(id); ok {
+		if r, ok := n.peers.ReportOf(id); ok {
 			reports[id] = r
-			heardVersion = r.version()
+			heardVersion = r.Understands()
 		}
 		s.Nodes = append(s.Nodes, NodeStatus{
 			ID: id, HTTP: known.HTTP, Peer: known.Peer, Gossip: known.Gossip, State: known.State, Zone: known.Zone, Silent: known.Silent,
 			Release: reports[id].Release, Version: heardVersion, Notices: reports[id].Notices,
-			Alive: n.peers.alive(id), Gossips: gossiping[id], ClockOffsetMs: clocks.Ahead[id].Milliseconds(), NotReady: reports[id].NotReady,
+			Alive: n.peers.Alive(id), Gossips: gossiping[id], ClockOffsetMs: clocks.Ahead[id].Milliseconds(), NotReady: reports[id].NotReady,
 		})
 	}
 	for shard := range state.ShardCount() {
@@ -164,7 +149,7 @@ func (n *Node) Status() Status {
 	return s
 }
 
-func (n *Node) shardStatus(state *cluster.State, shard int, reports map[string]report) ShardStatus {
+func (n *Node) shardStatus(state *cluster.State, shard int, reports map[string]peers.Report) ShardStatus {
 	placed := state.Shard(shard)
 	s := ShardStatus{Shard: shard, Replicas: []Replica{}, Voters: placed.Voters, Arriving: placed.Arriving, Departing: placed.Departing, New: placed.New}
 	name := shardName(uint32(shard))

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"headcount/cluster"
+	"headcount/node/internal/peers"
 )
 
 // Weaknesses say why the cluster is not at full strength, by this node's knowledge. Without any, every node is
@@ -15,9 +16,9 @@ func (n *Node) Weaknesses() []string {
 	if ready, reasons := n.Ready(); !ready {
 		return reasons
 	}
-	document, reports := n.document(), make(map[string]report)
+	document, reports := n.document.Newest(), make(map[string]peers.Report)
 	for id := range document.Nodes {
-		if r, heard := n.reportOf(id); heard {
+		if r, heard := n.peers.ReportOf(id); heard {
 			reports[id] = r
 		}
 	}
@@ -27,7 +28,7 @@ func (n *Node) Weaknesses() []string {
 }
 
 // groupWeaknesses names the nodes that have not applied what the leader of the cluster group has committed.
-func groupWeaknesses(name, leader string, reports map[string]report) (found []string) {
+func groupWeaknesses(name, leader string, reports map[string]peers.Report) (found []string) {
 	if leader == "" {
 		return []string{"the cluster group has no leader"}
 	}
@@ -39,7 +40,7 @@ func groupWeaknesses(name, leader string, reports map[string]report) (found []st
 	return found
 }
 
-func weaknesses(document *cluster.State, reports map[string]report) (found []string) {
+func weaknesses(document *cluster.State, reports map[string]peers.Report) (found []string) {
 	for _, id := range document.NodeIDs() {
 		if r, heard := reports[id]; !heard {
 			found = append(found, fmt.Sprintf("node %s does not answer", id))
@@ -49,13 +50,13 @@ func weaknesses(document *cluster.State, reports map[string]report) (found []str
 	}
 	for number := range document.ShardCount() {
 		placed, name := document.Shard(number), shardName(uint32(number))
-		unfit := slices.DeleteFunc(slices.Clone(placed.Voters), func(id string) bool { return reports[id].Groups[name].isFitVoter() })
+		unfit := slices.DeleteFunc(slices.Clone(placed.Voters), func(id string) bool { return reports[id].Groups[name].IsFitVoter() })
 		switch {
 		case placed.New || placed.IsMoving():
 			found = append(found, fmt.Sprintf("shard %d is being made or moved", number))
 		case len(placed.Voters) < min(document.Settings.Replicas, len(document.Nodes)):
 			found = append(found, fmt.Sprintf("shard %d has only %d of %d replicas", number, len(placed.Voters), document.Settings.Replicas))
-		case !slices.ContainsFunc(placed.Voters, func(id string) bool { return reports[id].Groups[name].isCurrent() }):
+		case !slices.ContainsFunc(placed.Voters, func(id string) bool { return reports[id].Groups[name].IsCurrent() }):
 			found = append(found, fmt.Sprintf("shard %d has no leader", number))
 		case len(unfit) > 0:
 			found = append(found, fmt.Sprintf("shard %d is behind, missing or without a vote on %s", number, strings.Join(unfit, ", ")))

@@ -9,50 +9,27 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"headcount/internal/wait"
+	"headcount/node/internal/peers"
 )
-
-// ancestry is the incarnations that a node's cluster was restored or recovered from.
-type ancestry struct {
-	Ancestors []string `json:"ancestors,omitempty"`
-	Heir      string   `json:"heir,omitempty"` // its own, if there are any
-}
-
-func (n *Node) ancestry() (a ancestry) {
-	if birth := n.document().Birth; birth != nil {
-		for _, ancestor := range birth.Ancestors {
-			a.Heir, a.Ancestors = birth.Incarnation, append(a.Ancestors, ancestor.Incarnation)
-		}
-	}
-	return a
-}
-
-// yieldTo ends this process if a node at the address of one of its peers has succeeded its cluster: with other
-// old nodes it would take writes that the new cluster never gets.
-func (n *Node) yieldTo(id string, theirs ancestry) {
-	if birth := n.document().Birth; birth != nil && slices.Contains(theirs.Ancestors, birth.Incarnation) {
-		n.options.Fatal(fmt.Errorf("refused: node %s was recovered or restored, and its cluster has taken the place of this node's. "+
-			"Move %s away, and let this node join anew", id, n.options.DataDir))
-	}
-}
 
 // invited lists the nodes of cluster.yml that have not joined since this one was restored or recovered.
 func (n *Node) invited() []Addresses {
-	return slices.DeleteFunc(slices.Clone(n.options.Founders), func(f Addresses) bool { return !n.who.invites(f.ID) })
+	return slices.DeleteFunc(slices.Clone(n.options.Founders), func(f Addresses) bool { return !n.dir.Invites(f.ID) })
 }
 
 // checkRivals fails if an invited node is in another cluster that was made from the same one as this node's.
 // Both would take writes, and only an operator knows which is wanted.
 func (n *Node) checkRivals(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peers.HelloTimeout)
 	defer cancel()
-	mine := n.ancestry()
+	mine := n.peers.Ancestry()
 	isMine := func(incarnation string) bool {
 		return incarnation == mine.Heir || slices.Contains(mine.Ancestors, incarnation)
 	}
 	var asking errgroup.Group
 	for _, f := range n.invited() {
 		asking.Go(func() error {
-			h, err := n.sayHello(ctx, f.Peer, helloRequest{ID: n.options.Self.ID})
+			h, err := n.peers.Greet(ctx, f.Peer)
 			if err != nil || isMine(h.Heir) || !slices.ContainsFunc(h.Ancestors, isMine) {
 				return nil
 			}

@@ -82,7 +82,7 @@ func (s *shard) awaited() error {
 
 // agree reports whether two shards whose last replacements have these numbers have the same lists of some titles.
 func (c *core) agree(one, other uint64, titles []string) bool {
-	return one == other || len(titles) > 0 && c.replacements.spare(min(one, other), max(one, other), titles)
+	return one == other || len(titles) > 0 && c.keeper.Spares(min(one, other), max(one, other), titles)
 }
 
 // coverCounts does what [core.cover] does with what this node has in memory.

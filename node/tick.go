@@ -67,7 +67,7 @@ func (r *replica) dueTick(now int64) (due int64, ok bool) {
 // markLate marks a tick that is more than a bucket's width late, and those after it that are, unless
 // that was done just now. Without the mark, which a full outbox refuses, the tick takes place too.
 func (r *replica) markLate(ctx context.Context, due, now int64) {
-	width := r.node.document().Birth.BucketSeconds
+	width := r.node.document.Newest().Birth.BucketSeconds
 	if now-due <= width || now-r.machine.TickCountedAt(due) <= width {
 		return
 	}

@@ -11,7 +11,7 @@ import (
 // keepClock has the cluster's time follow the nodes' clocks until ctx ends.
 func (n *Node) keepClock(ctx context.Context) {
 	wait.Every(ctx, clock.FollowEvery, func() {
-		if s := n.document(); s.Birth != nil {
+		if s := n.document.Newest(); s.Birth != nil {
 			n.clock.Follow(n.clock.Read(), s, n.logTime())
 		}
 	})
@@ -32,7 +32,7 @@ func (n *Node) logTime() (latest time.Duration) {
 		}
 	}
 	for id := range c.document.Nodes {
-		if r, heard := n.peers.latest(id); heard {
+		if r, heard := n.peers.Latest(id); heard {
 			latest = max(latest, r.LogTime)
 		}
 	}

@@ -3,6 +3,8 @@ package node
 import (
 	"strings"
 	"testing"
+
+	"headcount/node/internal/peers"
 )
 
 // A node that is away may come back as an older program.
@@ -11,8 +13,8 @@ func TestClusterHasTheVersionOfItsOldestNode(t *testing.T) {
 	c.startAll()
 	c.awaitReady()
 	n := c.nodes["n1"]
-	lowest := func() any { return n.lowestVersion() }
-	eventually(t, "the version of all nodes", func() bool { return n.lowestVersion() == version }, lowest)
+	lowest := func() any { return n.peers.LowestVersion() }
+	eventually(t, "the version of all nodes", func() bool { return n.peers.LowestVersion() == peers.Version }, lowest)
 
 	for _, s := range n.Status().Nodes {
 		if s.Release != "v1.2-"+s.ID {
@@ -25,9 +27,9 @@ func TestClusterHasTheVersionOfItsOldestNode(t *testing.T) {
 	}
 
 	c.stop("n2")
-	eventually(t, "version 1 while a node is away", func() bool { return n.lowestVersion() == 1 }, lowest)
+	eventually(t, "version 1 while a node is away", func() bool { return n.peers.LowestVersion() == 1 }, lowest)
 	for _, s := range n.Status().Nodes {
-		if want := map[string]int{"n1": version, "n2": 0}[s.ID]; s.Version != want {
+		if want := map[string]int{"n1": peers.Version, "n2": 0}[s.ID]; s.Version != want {
 			t.Errorf("node %s has version %d, want %d", s.ID, s.Version, want)
 		}
 	}

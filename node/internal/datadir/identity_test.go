@@ -1,4 +1,4 @@
-package node
+package datadir
 
 import (
 	"encoding/json"
@@ -11,11 +11,11 @@ import (
 	"headcount/cluster"
 )
 
-func reopenIdentity(t *testing.T, dir string) (*identity, error) {
+func reopenIdentity(t *testing.T, dir string) (*Dir, error) {
 	t.Helper()
-	who, err := openIdentity(dir, "n1", "test")
+	who, err := Open(dir, "n1", "test")
 	if err == nil {
-		err = who.close()
+		err = who.Close()
 	}
 	return who, err
 }
@@ -30,15 +30,15 @@ func TestIdentityOutlivesDamage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := want.remember("cluster"); err != nil {
+	if err := want.Remember("cluster"); err != nil {
 		t.Fatal(err)
 	}
-	if err := want.keep(&cluster.State{Revision: 7, Birth: &cluster.Birth{Incarnation: "x"}}); err != nil {
+	if err := want.Store(&cluster.State{Revision: 7, Birth: &cluster.Birth{Incarnation: "x"}}); err != nil {
 		t.Fatal(err)
 	}
 	epoch := want.Epoch
 	for round := range 300 {
-		path := []string{want.path(), want.copyPath()}[random.IntN(2)]
+		path := []string{filepath.Join(dir, identityFile), filepath.Join(dir, copyFile)}[random.IntN(2)]
 		data, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
@@ -62,7 +62,7 @@ func TestIdentityOutlivesDamage(t *testing.T) {
 		if err != nil {
 			t.Fatalf("round %d, %s: %v\n%s", round, path, err, data)
 		}
-		if got.Instance != want.Instance || !got.knows("cluster") || got.Document.Revision != 7 || got.Epoch <= epoch {
+		if got.Instance != want.Instance || !got.Knows("cluster") || got.Document().Revision != 7 || got.Epoch <= epoch {
 			t.Fatalf("round %d, %s: it is %+v\n%s", round, path, got, data)
 		}
 		epoch = got.Epoch
@@ -72,14 +72,13 @@ func TestIdentityOutlivesDamage(t *testing.T) {
 // A node that has data and has lost who it is must not take part as a new one.
 func TestLostIdentityIsNotReplaced(t *testing.T) {
 	dir := t.TempDir()
-	who, err := reopenIdentity(t, dir)
-	if err != nil {
+	if _, err := reopenIdentity(t, dir); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Mkdir(filepath.Join(dir, "groups"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for _, path := range []string{who.path(), who.copyPath()} {
+	for _, path := range []string{filepath.Join(dir, identityFile), filepath.Join(dir, copyFile)} {
 		if err := os.Remove(path); err != nil {
 			t.Fatal(err)
 		}
@@ -96,16 +95,16 @@ func TestIdentityOfAnEarlierVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	who.Epoch += 10
-	data, err := json.MarshalIndent(who, "", "  ")
+	who.identity.Epoch += 10
+	data, err := json.MarshalIndent(who.identity, "", "  ")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := writeFileSync(who.path(), data); err != nil {
+	if err := writeFileSync(filepath.Join(dir, identityFile), data); err != nil {
 		t.Fatal(err)
 	}
 	got, err := reopenIdentity(t, dir)
-	if err != nil || got.Epoch != who.Epoch+1 {
-		t.Errorf("its epoch is %d (%v), not %d", got.Epoch, err, who.Epoch+1)
+	if err != nil || got.Epoch != who.identity.Epoch+1 {
+		t.Errorf("its epoch is %d (%v), not %d", got.Epoch, err, who.identity.Epoch+1)
 	}
 }

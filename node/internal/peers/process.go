@@ -1,4 +1,4 @@
-package node
+package peers
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"headcount/cluster"
 	"headcount/transport"
 )
 
@@ -16,7 +17,7 @@ import (
 // vote, and confirm writes, as one: what only one of them has confirmed could be lost.
 //
 // So each process has a name, and registers with every node before it sends that a Raft message: with all
-// that answer before it opens its groups, and with the others later ([Node.introduce]). A node that is
+// that answer before it opens its groups, and with the others later ([Peers.introduce]). A node that is
 // asked to register a process looks for another one with the same data: at the address that it knows, and
 // at that of the process that it has registered. If it finds one, one of the two ends, be it the copy or
 // the original: see [process.yieldsTo].
@@ -52,74 +53,82 @@ func (p process) yieldsTo(other process) bool {
 	return other.Process == "" || other.Running || !p.Running && other.Process < p.Process
 }
 
-func (n *Node) ownProcess() *process {
-	return &process{n.process, n.running.Load(), n.who.Instance, n.options.Self.Peer}
+func (p *Peers) ownProcess() *process {
+	return &process{p.Process, p.Life.State().IsRegistered(), p.Dir.Instance, p.Self.Peer}
 }
 
 // register notes which process runs as a node. If another one with the same data stays in its place,
 // register changes nothing, and returns where that one answers.
-func (n *Node) register(ctx context.Context, id string, p process) (other string) {
+func (p *Peers) register(ctx context.Context, id string, asker process) (other string) {
 	for {
-		registered := n.peers.processOf(id)
-		if registered.Process == p.Process {
+		registered := p.processOf(id)
+		if registered.Process == asker.Process {
 			return ""
 		}
-		known, _ := n.peers.address(id)
+		known, _ := p.Address(id)
 		for _, address := range [...]string{registered.Peer, known} {
-			if address != "" && n.findsOther(ctx, id, address, p) {
+			if address != "" && p.findsOther(ctx, id, address, asker) {
 				return address
 			}
 		}
-		if n.peers.setProcess(id, registered, p) {
+		if p.setProcess(id, registered, asker) {
 			return ""
 		}
 	}
 }
 
-// findsOther reports whether a process answers at an address to which p yields.
-func (n *Node) findsOther(ctx context.Context, id, address string, p process) bool {
-	ctx, cancel := context.WithTimeout(ctx, otherProcessTimeout)
-	defer cancel()
-	h, err := n.sayHello(ctx, transport.To(id, address), helloRequest{ID: n.options.Self.ID})
-	return err == nil && h.Instance == p.Instance && h.Process != p.Process && p.yieldsTo(process{Process: h.Process, Running: h.Running})
-}
-
-// introduce registers this process with the node at an address of [transport.To], unless it has done so.
-func (n *Node) introduce(ctx context.Context, to string) error {
-	if _, done := n.introduced.Load(to); done {
-		return nil
+// CheckMoved fails if a process says that its node has moved, while another one with the same data answers at the old address.
+func (p *Peers) CheckMoved(ctx context.Context, moved cluster.Node, name string) error {
+	if at := p.register(ctx, moved.ID, process{name, true, moved.Instance, moved.Peer}); at != "" {
+		return fmt.Errorf("node %s has not moved: it answers at %s", moved.ID, at)
 	}
-	h, err := n.sayHello(ctx, to, helloRequest{ID: n.options.Self.ID, Register: n.ownProcess()})
-	if err != nil {
-		return err
-	}
-	n.yieldTo(h.ID, h.ancestry)
-	if h.Other != "" {
-		return n.secondTo(h.Other)
-	}
-	n.introduced.Store(to, true)
 	return nil
 }
 
-// introduceToAll registers this process with all nodes that answer. It returns an error if another process
+// findsOther reports whether a process answers at an address to which the asker yields.
+func (p *Peers) findsOther(ctx context.Context, id, address string, asker process) bool {
+	ctx, cancel := context.WithTimeout(ctx, otherProcessTimeout)
+	defer cancel()
+	h, err := p.Greet(ctx, transport.To(id, address))
+	return err == nil && h.Instance == asker.Instance && h.Process != asker.Process && asker.yieldsTo(process{Process: h.Process, Running: h.Running})
+}
+
+// introduce registers this process with the node at an address of [transport.To], unless it has done so.
+func (p *Peers) introduce(ctx context.Context, to string) error {
+	if _, done := p.introduced.Load(to); done {
+		return nil
+	}
+	h, err := p.sayHello(ctx, to, helloRequest{ID: p.Self.ID, Register: p.ownProcess()})
+	if err != nil {
+		return err
+	}
+	p.yieldTo(h.ID, h.Ancestry)
+	if h.Other != "" {
+		return p.secondTo(h.Other)
+	}
+	p.introduced.Store(to, true)
+	return nil
+}
+
+// IntroduceToAll registers this process with all nodes that answer. It returns an error if another process
 // runs with this node's data.
-func (n *Node) introduceToAll() error {
-	nodes := n.document().Nodes
-	if nodes[n.options.Self.ID].Instance != n.who.Instance {
+func (p *Peers) IntroduceToAll(ctx context.Context) error {
+	nodes := p.Document.Newest().Nodes
+	if nodes[p.Self.ID].Instance != p.Dir.Instance {
 		return nil // in no cluster yet
 	}
-	n.transport.ServeRequests() // the others look for this process too
-	if at := n.register(n.ctx, n.options.Self.ID, *n.ownProcess()); at != "" {
-		return n.secondTo(at)
+	p.Transport.ServeRequests() // the others look for this process too
+	if at := p.register(ctx, p.Self.ID, *p.ownProcess()); at != "" {
+		return p.secondTo(at)
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, introduceTimeout)
+	ctx, cancel := context.WithTimeout(ctx, introduceTimeout)
 	defer cancel()
 	var asking sync.WaitGroup
 	var second atomic.Pointer[secondProcess]
 	for id, known := range nodes {
-		if id != n.options.Self.ID {
+		if id != p.Self.ID {
 			asking.Go(func() {
-				if refused := new(secondProcess); errors.As(n.introduce(ctx, transport.To(id, known.Peer)), &refused) {
+				if refused := new(secondProcess); errors.As(p.introduce(ctx, transport.To(id, known.Peer)), &refused) {
 					second.Store(refused)
 				}
 			})
@@ -133,10 +142,10 @@ func (n *Node) introduceToAll() error {
 }
 
 // introduceStream does the same before a Raft stream is opened. A second process ends.
-func (n *Node) introduceStream(ctx context.Context, to string) error {
-	err := n.introduce(ctx, to)
+func (p *Peers) introduceStream(ctx context.Context, to string) error {
+	err := p.introduce(ctx, to)
 	if second := new(secondProcess); errors.As(err, &second) {
-		n.options.Fatal(err)
+		p.Fatal(err)
 	}
 	return err
 }
@@ -144,12 +153,30 @@ func (n *Node) introduceStream(ctx context.Context, to string) error {
 // secondProcess is why a process ends when another one runs with its data.
 type secondProcess struct{ id, data, at string } // the last is where the other one answers
 
-func (n *Node) secondTo(other string) *secondProcess {
-	return &secondProcess{n.options.Self.ID, n.options.DataDir, other}
+func (p *Peers) secondTo(other string) *secondProcess {
+	return &secondProcess{p.Self.ID, p.Dir.Path, other}
 }
 
 func (e *secondProcess) Error() string {
 	return fmt.Sprintf("another process runs as node %s at %s, with this data directory (%s) or a copy of it: only one of them may run. "+
 		"Stop the one that is not wanted, and remove its directory: a new node begins with an empty one, and an id of its own",
 		e.id, e.at, e.data)
+}
+
+// processOf returns the process that is registered as a node.
+func (p *Peers) processOf(id string) process {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.processes[id]
+}
+
+// setProcess registers a process in the place of another, if that is still registered.
+func (p *Peers) setProcess(id string, old, now process) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.mu.processes[id] != old {
+		return false
+	}
+	p.mu.processes[id] = now
+	return true
 }

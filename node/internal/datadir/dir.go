@@ -1,0 +1,182 @@
+// Package datadir owns a node's data directory: its lock, its layout, and the identity that says whose it is.
+//
+//	LOCK                  held while a process uses the directory
+//	identity.json         an [Identity], with a checksum
+//	identity-copy.json    the same, in case that is damaged
+//	groups/               the logs and snapshots of the Raft groups: see package raftgroup
+//	spool/                outboxes that memory has no room for; emptied at each start
+//	rebuilt/, replaced/   the new and the old data of a restore or a recovery: see [Dir.Rebuild]
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"headcount/cluster"
+	"headcount/internal/lockfile"
+)
+
+const groupsDir = "groups"
+
+// Dir is a data directory that this process has locked. Its methods may be called from any goroutine.
+type Dir struct {
+	Path     string
+	ID       string // of its node
+	Instance string // see [Identity]
+	Epoch    uint64
+
+	lock     *os.File
+	document atomic.Pointer[cluster.State] // that of the identity, for readers that must not wait for the disk
+
+	mu       sync.Mutex // guards identity and its files
+	identity Identity
+}
+
+// Open locks the data directory of a node, makes it if it is new, and counts this start.
+func Open(path, id, cluster string) (_ *Dir, err error) {
+	if err := os.MkdirAll(path, 0o700); err != nil {
+		return nil, fmt.Errorf("data directory: %w", err)
+	}
+	lock, err := lockDir(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			_ = lock.Close()
+		}
+	}()
+	if err := finishRebuild(path); err != nil {
+		return nil, err
+	}
+	who, err := loadIdentity(path)
+	switch {
+	case err != nil:
+		return nil, err
+	case who == nil:
+		who = &Identity{ID: id, Cluster: cluster, Instance: NewInstance()}
+	case who.ID != id:
+		return nil, fmt.Errorf("data directory %s belongs to node %s, not %s: give each node its own", path, who.ID, id)
+	case who.Cluster != cluster:
+		return nil, fmt.Errorf("data directory %s belongs to cluster %q, not %q: give this node another one, or correct cluster.name", path, who.Cluster, cluster)
+	}
+	who.Epoch++
+	if err := who.save(path); err != nil {
+		return nil, err
+	}
+	return newDir(path, lock, who), nil
+}
+
+// Inspect locks the data directory of another node of a cluster, to read it.
+func Inspect(path, incarnation string) (*Dir, error) {
+	who, err := loadIdentity(path)
+	if who == nil || who.Document == nil || who.Document.Birth.Incarnation != incarnation {
+		return nil, errors.Join(fmt.Errorf("%s is no data directory of this cluster", path), err)
+	}
+	lock, err := lockDir(path)
+	if err != nil {
+		return nil, err
+	}
+	return newDir(path, lock, who), nil
+}
+
+func newDir(path string, lock *os.File, who *Identity) *Dir {
+	d := &Dir{Path: path, ID: who.ID, Instance: who.Instance, Epoch: who.Epoch, lock: lock, identity: *who}
+	d.document.Store(who.Document)
+	return d
+}
+
+func lockDir(dir string) (*os.File, error) {
+	f, err := lockfile.Take(filepath.Join(dir, "LOCK"))
+	if err != nil {
+		return nil, fmt.Errorf("data directory %s: %w: stop it first", dir, err)
+	}
+	return f, nil
+}
+
+// Close gives up the lock.
+func (d *Dir) Close() error { return d.lock.Close() }
+
+// Groups returns the directory of the Raft groups.
+func (d *Dir) Groups() string { return filepath.Join(d.Path, groupsDir) }
+
+// Spool returns the directory for outboxes that memory has no room for.
+func (d *Dir) Spool() string { return filepath.Join(d.Path, "spool") }
+
+// ClearSpool makes that directory, without what an earlier process may have left there.
+func (d *Dir) ClearSpool() error {
+	if err := os.RemoveAll(d.Spool()); err != nil {
+		return err
+	}
+	return os.MkdirAll(d.Spool(), 0o700)
+}
+
+// Remember notes that a group has data here from now on.
+func (d *Dir) Remember(group string) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if slices.Contains(d.identity.Groups, group) {
+		return nil
+	}
+	d.identity.Groups = append(d.identity.Groups, group)
+	return d.identity.save(d.Path)
+}
+
+// Forget notes that a group's data is about to be deleted.
+func (d *Dir) Forget(group string) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	i := slices.Index(d.identity.Groups, group)
+	if i < 0 {
+		return nil
+	}
+	d.identity.Groups = slices.Delete(d.identity.Groups, i, i+1)
+	return d.identity.save(d.Path)
+}
+
+// Knows reports whether a group must have data here.
+func (d *Dir) Knows(group string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.Contains(d.identity.Groups, group)
+}
+
+// IsUsed reports whether the directory has anything of a cluster.
+func (d *Dir) IsUsed() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.identity.Document != nil || len(d.identity.Groups) > 0
+}
+
+// Invites reports whether a node is one of [Identity.Invited].
+func (d *Dir) Invites(id string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.Contains(d.identity.Invited, id)
+}
+
+// Document returns the cluster's document that is on disk, or nil.
+func (d *Dir) Document() *cluster.State { return d.document.Load() }
+
+// Store writes the cluster's document to disk if it is newer than the one there: after a start the log yields all
+// older ones again.
+func (d *Dir) Store(s *cluster.State) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	who := &d.identity
+	if s.Birth == nil || who.Document != nil && s.Revision <= who.Document.Revision {
+		return nil
+	}
+	who.Document = s
+	who.Invited = slices.DeleteFunc(who.Invited, func(id string) bool { return s.Nodes[id].ID != "" })
+	if err := who.save(d.Path); err != nil {
+		return err
+	}
+	d.document.Store(s)
+	return nil
+}

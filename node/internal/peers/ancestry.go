@@ -1,0 +1,31 @@
+package peers
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Ancestry is the incarnations that a node's cluster was restored or recovered from.
+type Ancestry struct {
+	Ancestors []string `json:"ancestors,omitempty"`
+	Heir      string   `json:"heir,omitempty"` // its own, if there are any
+}
+
+// Ancestry returns that of this node.
+func (p *Peers) Ancestry() (a Ancestry) {
+	if birth := p.Document.Newest().Birth; birth != nil {
+		for _, ancestor := range birth.Ancestors {
+			a.Heir, a.Ancestors = birth.Incarnation, append(a.Ancestors, ancestor.Incarnation)
+		}
+	}
+	return a
+}
+
+// yieldTo ends this process if a node at the address of one of its peers has succeeded its cluster: with other
+// old nodes it would take writes that the new cluster never gets.
+func (p *Peers) yieldTo(id string, theirs Ancestry) {
+	if birth := p.Document.Newest().Birth; birth != nil && slices.Contains(theirs.Ancestors, birth.Incarnation) {
+		p.Fatal(fmt.Errorf("refused: node %s was recovered or restored, and its cluster has taken the place of this node's. "+
+			"Move %s away, and let this node join anew", id, p.Dir.Path))
+	}
+}

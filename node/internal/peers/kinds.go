@@ -1,0 +1,58 @@
+package peers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"headcount/transport"
+)
+
+// The kinds of request on the peer port.
+const (
+	KindHello     transport.Kind = 1 // who are you?
+	KindReport    transport.Kind = 2 // here is my report, give me yours
+	KindForward   transport.Kind = 3 // a batch, to the shard's leader
+	KindReadIndex transport.Kind = 4 // the index that a linearizable read must reach
+	KindJoin      transport.Kind = 5 // to the cluster group's leader
+	KindLeave     transport.Kind = 6
+	KindUpdate    transport.Kind = 7  // a node's own addresses have changed
+	KindTerm      transport.Kind = 8  // a shard's latest term that you know of
+	KindDemote    transport.Kind = 9  // my replica of a group is damaged: take its vote away
+	KindReplace   transport.Kind = 10 // begin a replacement; to the cluster group's leader
+	KindSet       transport.Kind = 11 // a setting; to the same
+	KindCommand   transport.Kind = 12 // any command, or none to learn the revision; to the same
+	KindMirror    transport.Kind = 13 // a shard's counts, once they change
+	KindFrozen    transport.Kind = 14 // about a shard that KindFreeze has frozen
+
+	// Each of these is a query of package node.
+	KindUser     transport.Kind = 15
+	KindCountsAt transport.Kind = 16
+	KindForecast transport.Kind = 17
+	KindHistory  transport.Kind = 18
+	KindOverlap  transport.Kind = 19
+	KindFreeze   transport.Kind = 20
+
+	KindIdentify transport.Kind = 21 // say hello for me to a node that wants to join
+
+	// Those from 32 on belong to package raftgroup.
+)
+
+// Handle registers what is answered once the cluster group is open.
+func (p *Peers) Handle(kind transport.Kind, h transport.Handler) {
+	p.Transport.Handle(kind, func(ctx context.Context, payload []byte) ([]byte, error) {
+		if !p.Life.State().IsOpen() {
+			return nil, errors.New("this node is starting")
+		}
+		return h(ctx, payload)
+	})
+}
+
+// Call sends a request to a node by its ID.
+func (p *Peers) Call(ctx context.Context, id string, kind transport.Kind, payload []byte) ([]byte, error) {
+	address, err := p.Address(id)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", transport.ErrNotSent, err)
+	}
+	return p.Transport.Call(ctx, transport.To(id, address), kind, payload)
+}

@@ -1,0 +1,103 @@
+package peers
+
+import (
+	"time"
+
+	"headcount/backup"
+	"headcount/cluster"
+	"headcount/node/internal/clock"
+	"headcount/raftgroup"
+)
+
+// Report is what a node says of itself to the others, twice a second. It is for
+// status pages, for knowing who is alive and caught up, and for spreading the document.
+// What is committed never rests on it.
+type Report struct {
+	clock.Report
+	Ancestry
+	Notices
+	Node     string                 `json:"node"`
+	Instance string                 `json:"instance"`
+	Version  int                    `json:"version,omitempty"` // see [Report.Understands]
+	Release  string                 `json:"release,omitempty"` // of the program
+	Process  string                 `json:"process,omitempty"` // see [process]
+	Peer     string                 `json:"peer,omitempty"`
+	Other    string                 `json:"other,omitempty"`    // in a reply: where another process runs with the data of the one that asks
+	Stopping bool                   `json:"stopping,omitempty"` // take it for dead: it is handing over what it leads
+	NotReady []string               `json:"notReady,omitempty"` // why it cannot serve
+	Groups   map[string]GroupReport `json:"groups,omitempty"`   // by name
+
+	// GroupsSum stands for Groups. A request that has it is no report, and only says who asks and which groups it has
+	// of the other node. The reply leaves them out if they are the same: that is most of what idle shards cost.
+	GroupsSum uint64 `json:"groupsSum,omitempty"`
+
+	// A request has the Revision of the sender's document. If that is outdated, the reply has the Document.
+	Revision uint64         `json:"revision,omitempty"`
+	Document *cluster.State `json:"document,omitempty"`
+
+	Zone        string        `json:"zone,omitempty"`
+	MemoryLimit int64         `json:"memoryLimit,omitempty"`
+	LogTime     time.Duration `json:"logTime,omitempty"` // the latest time in its logs, while it is not certain of the time
+}
+
+// GroupReport is what a node says of its replica of one Raft group.
+type GroupReport struct {
+	Role     raftgroup.Role `json:"role"`
+	Term     uint64         `json:"term"`
+	Applied  uint64         `json:"applied"` // of any kind of entry
+	Commit   uint64         `json:"commit"`
+	Servers  []string       `json:"servers,omitempty"` // of the configuration; from leaders, while it is not being changed
+	Settled  bool           `json:"settled,omitempty"` // the replica has all that was committed before it led; from shard leaders
+	Replica  *Replica       `json:"replica,omitempty"`
+	Shared   *DigestAt      `json:"shared,omitempty"` // the last digest that all replicas note
+	Copied   *Copied        `json:"copied,omitempty"` // from shard leaders
+	Kept     uint64         `json:"kept,omitempty"`   // the latest revision seen that places the replica there
+	LastTick int64          `json:"lastTick,omitempty"`
+	Command  uint64         `json:"command,omitempty"` // the last that is committed
+	Behind   bool           `json:"behind,omitempty"`  // the replica is not caught up
+}
+
+// IsCurrent reports whether this is of a shard's leader that others may measure themselves against.
+func (g GroupReport) IsCurrent() bool {
+	return g.Role == raftgroup.Leader && g.Settled && g.Replica != nil && !g.Behind
+}
+
+// IsFitVoter reports whether this is of a replica that votes and has caught up.
+func (g GroupReport) IsFitVoter() bool {
+	return (g.Role == raftgroup.Leader || g.Role == raftgroup.Follower) && !g.Behind
+}
+
+// Notices are what operators should know of a node's process.
+type Notices struct {
+	CertificateExpires int64       `json:"certificateExpires,omitempty"` // Unix seconds: the first that it uses does
+	PeerTLS            string      `json:"peerTLS,omitempty"`            // security.peer_tls, as it is in force
+	Backup             backup.File `json:"backup,omitzero"`              // the last that it has written by the schedule
+	Warnings           []string    `json:"warnings,omitempty"`
+}
+
+// Copied is how far PostgreSQL has a shard, as its leader knows.
+type Copied struct {
+	OutboxRows          int64  `json:"outboxRows"`
+	OutboxBytes         int64  `json:"outboxBytes"`
+	OutboxOldestSeconds int64  `json:"outboxOldestSeconds"`
+	PostgresIndex       uint64 `json:"postgresIndex"`
+	PostgresFailure     string `json:"postgresFailure,omitempty"` // why PostgreSQL takes nothing of it now
+}
+
+// Replica is one shard's copy on one node.
+type Replica struct {
+	Node        string         `json:"node"`
+	Role        raftgroup.Role `json:"role"`
+	Index       uint64         `json:"index"`
+	Lag         uint64         `json:"lag"` // entries behind the furthest replica
+	Digest      string         `json:"digest"`
+	Memberships int64          `json:"memberships"`
+	Segments    int            `json:"segments"`
+	Watermark   int64          `json:"watermark"`
+}
+
+// DigestAt is the digest of a replica at an index.
+type DigestAt struct {
+	Index  uint64 `json:"index"`
+	Digest string `json:"digest"`
+}

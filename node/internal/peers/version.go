@@ -1,0 +1,70 @@
+package peers
+
+import (
+	"fmt"
+
+	"headcount/node/internal/fault"
+)
+
+// Version is the newest set of messages between nodes and of log entries that this node understands.
+// Raise it with each new kind of either, and use what is new only while [Peers.LowestVersion] allows it.
+//
+//	1  commit 700991f, whose reports have no version
+//	2  KindDemote
+//	3  KindSet, KindReplace, and the records that empty and replace segments and suppress users
+//	4  KindCommand to KindFreeze; placement and splits
+//
+// KindIdentify and tunnels need no version: a node that lacks them refuses, and the asker does without.
+const Version = 4
+
+// VersionHealing is the first one whose leaders take the vote of a damaged replica.
+const VersionHealing = 2
+
+// VersionLists is the first one whose nodes empty and replace segments, and suppress users.
+const VersionLists = 3
+
+// VersionPlacement is the first one whose nodes may hold only some shards.
+const VersionPlacement = 4
+
+// LowestVersion returns the version that all nodes of the cluster have.
+//
+// It comes from the reports that nodes exchange. The cluster's document could not keep it, since nodes
+// of version 1 refuse a document with a new field. Reports are enough: a node that is not heard counts
+// as version 1, so an entry of a new kind is written only while every node says that it can read it.
+// Going back to an older program is possible until then, and no longer.
+func (p *Peers) LowestVersion() int {
+	lowest := Version
+	for _, id := range p.Document.Newest().NodeIDs() {
+		if id == p.Self.ID {
+			continue
+		}
+		if r, heard := p.Latest(id); !heard {
+			lowest = 1
+		} else {
+			lowest = min(lowest, r.Understands())
+		}
+	}
+	if p.Document.Newest().IsPlaced() {
+		return max(lowest, VersionPlacement)
+	}
+	return lowest
+}
+
+// AllHave returns a *NotApplied unless every node says that it has a version.
+func (p *Peers) AllHave(version int) error {
+	for _, id := range p.Document.Newest().NodeIDs() {
+		if id == p.Self.ID {
+			continue
+		}
+		switch r, heard := p.Latest(id); {
+		case !heard:
+			return &fault.NotApplied{Reason: fmt.Sprintf("node %s does not answer, and may run an older program that does not know this: bring it back first", id), RetryAfter: ReportFreshFor}
+		case r.Understands() < version:
+			return &fault.NotApplied{Reason: fmt.Sprintf("node %s runs an older program that does not know this: upgrade it first", id), RetryAfter: ReportFreshFor}
+		}
+	}
+	return nil
+}
+
+// Understands returns the [Version] of the node that reports.
+func (r Report) Understands() int { return max(r.Version, 1) }
