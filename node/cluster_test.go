@@ -248,7 +248,7 @@ func TestAllNodesMoveAtOnce(t *testing.T) {
 	c.start(c.addresses[3], c.addresses[0].Peer)
 	eventually(t, "n4 votes everywhere", func() bool {
 		for _, n := range c.nodes {
-			for _, g := range n.groups() {
+			for _, g := range n.groups.All() {
 				if len(g.Voters()) < 4 {
 					return false
 				}
@@ -295,7 +295,7 @@ func TestAllNodesMoveAtOnce(t *testing.T) {
 // Leaderships lists the groups that this node leads.
 func (n *Node) Leaderships() string {
 	var names []string
-	for _, g := range n.groups() {
+	for _, g := range n.groups.All() {
 		if g.IsLeader() {
 			names = append(names, g.Name())
 		}

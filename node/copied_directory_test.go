@@ -74,7 +74,7 @@ func TestSecondProcessEndsWhenOthersReachBoth(t *testing.T) {
 	if err := <-ended; !strings.Contains(err.Error(), "at "+c.addresses[2].Peer) {
 		t.Error(err)
 	}
-	for _, g := range n.groups() {
+	for _, g := range n.groups.All() {
 		if leader, _ := g.Leader(); leader != "" {
 			t.Errorf("the copy takes part in %s, led by %s", g.Name(), leader)
 		}

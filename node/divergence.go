@@ -10,6 +10,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/wait"
+	"headcount/node/internal/groups"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/write"
 )
@@ -94,7 +95,7 @@ func (n *Node) compareDigests(r peers.Report) {
 		return
 	}
 	for _, replica := range c.replicas() {
-		theirs, ok := r.Groups[shardName(replica.shard)]
+		theirs, ok := r.Groups[groups.ShardName(replica.shard)]
 		if !ok || theirs.Replica == nil {
 			continue
 		}
@@ -116,7 +117,7 @@ func (r *replica) judgeDigests() {
 	wait.Every(r.ctx, peers.ReportEvery, func() {
 		v, index := r.digests.judge(r.self, r.voters())
 		if v == wrong {
-			r.damaged.Store(&damage{group: r.group.Name(), what: fmt.Sprintf("its state at index %d was not that of a majority", index)})
+			r.damaged.Store(&groups.Damage{Group: r.group.Name(), What: fmt.Sprintf("its state at index %d was not that of a majority", index)})
 			r.stop()
 			return
 		}

@@ -76,7 +76,7 @@ func (n *Node) awaitShard(ctx context.Context, shard uint32) error {
 		if n.awaitCore(ctx, has) != nil {
 			return nil
 		}
-		if !n.group.IsLeader() && time.Since(n.group.LastContact()) > attemptTimeout/2 {
+		if !n.groups.Cluster().IsLeader() && time.Since(n.groups.Cluster().LastContact()) > attemptTimeout/2 {
 			return &Behind{Reason: fmt.Sprintf("this node knows no shard %d, and has not heard from the cluster lately: ask another node", shard)}
 		}
 	}

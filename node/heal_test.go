@@ -84,7 +84,7 @@ func TestDamagedReplicaWaitsForAnUpgrade(t *testing.T) {
 	n3 := c.start(c.addresses[2], "")
 	wantReason(t, n3, "n1: its version is older; n2: its version is older")
 	for _, n := range c.nodes {
-		n.peers.Transport.Handle(peers.KindDemote, n.answerDemotion)
+		n.peers.Transport.Handle(peers.KindDemote, n.groups.AnswerDemotion)
 	}
 	c.awaitReady()
 	if got := c.count("n3", "s"); got != 1 {
@@ -96,7 +96,7 @@ func TestDamagedReplicaWaitsForAnUpgrade(t *testing.T) {
 func (c *testCluster) awaitVoters() {
 	c.t.Helper()
 	for _, n := range c.nodes {
-		for _, g := range n.groups() {
+		for _, g := range n.groups.All() {
 			eventually(c.t, "all vote in "+g.Name(), func() bool { return len(g.Voters()) == len(c.nodes) && n.dir.Knows(g.Name()) }, func() any { return g.Voters() })
 		}
 	}

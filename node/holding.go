@@ -10,8 +10,8 @@ import (
 	"headcount/fsm"
 	"headcount/internal/failpoint"
 	"headcount/internal/wait"
+	"headcount/node/internal/groups"
 	"headcount/node/internal/write"
-	"headcount/raftgroup"
 )
 
 // outboxBlockBytes is what the outbox of a shard charges, drops and spools at once, some
@@ -58,17 +58,11 @@ func (s *shard) isHere(c *core) bool {
 	return !c.document.IsPlaced() || c.placed[s.number].IsOn(s.node.options.Self.ID)
 }
 
-// hasData reports whether this node has a replica on disk, or should have.
-func (s *shard) hasData() bool {
-	name := shardName(s.number)
-	return s.node.dir.Knows(name) || raftgroup.Exists(s.node.dir.Groups(), name)
-}
-
 // open returns this node's replica, and opens it if need be. It returns nil for one that [replica.adopt] is to make.
 func (s *shard) open(c *core) (*replica, error) {
 	s.opening.Lock()
 	defer s.opening.Unlock()
-	if r := s.replica.Load(); r != nil || int(s.number) >= len(c.established()) && !s.hasData() {
+	if r := s.replica.Load(); r != nil || int(s.number) >= len(c.established()) && !s.node.groups.HasShard(s.number) {
 		return r, nil
 	}
 	return s.openReplica(nil, false)
@@ -98,9 +92,9 @@ func (s *shard) hold(ctx context.Context, r *replica) (err error) {
 			break
 		}
 		if r.group != nil {
-			n.handOver(r.group)
+			groups.HandOver(n.ctx, r.group)
 		}
-		if err = errors.Join(r.closeDamaged(), n.heal(ctx, d)); ctx.Err() != nil {
+		if err = errors.Join(r.closeDamaged(), n.groups.Heal(ctx, d)); ctx.Err() != nil {
 			break
 		}
 		if err == nil {
@@ -120,7 +114,7 @@ func (s *shard) hold(ctx context.Context, r *replica) (err error) {
 func (s *shard) drop() error {
 	s.opening.Lock()
 	defer s.opening.Unlock()
-	n, name := s.node, shardName(s.number)
+	n, name := s.node, groups.ShardName(s.number)
 	if r := s.replica.Swap(nil); r != nil {
 		n.renewCore()
 		if err := r.close(); err != nil {
@@ -130,10 +124,7 @@ func (s *shard) drop() error {
 		r.logger.Info("the replica has moved away, and is deleted")
 		n.memory.garbage.Notify()
 	}
-	if err := n.dir.Forget(name); err != nil {
-		return err
-	}
-	return raftgroup.Remove(n.dir.Groups(), name)
+	return n.groups.RemoveShard(s.number)
 }
 
 // newMachine returns an empty machine that keeps so many bytes of its outbox in memory; 0: all.
@@ -167,10 +158,8 @@ func (s *shard) openReplica(seed *fsm.Machine, healed bool) (_ *replica, err err
 	}
 	r.ctx, r.stop = context.WithCancel(n.ctx)
 	r.machine.OnSplit(r.adopt)
-	o := n.groupOptions(s.number+1, shardName(s.number), replicaMachine{r}, healed)
-	o.Seeded, o.Fence = seed != nil, raftgroup.Fence(c.placed[s.number].Fence)
-	r.group, err = raftgroup.Open(o)
-	if d := damageOf(err); d != nil {
+	r.group, err = n.groups.OpenShard(s.number, replicaMachine{r}, seed != nil, healed)
+	if d := groups.DamageOf(err); d != nil {
 		r.damaged.Store(d)
 	} else if err != nil {
 		return nil, err

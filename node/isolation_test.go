@@ -125,7 +125,7 @@ func TestTheChildOfAShardThatIsDownRefusesWritesAtOnce(t *testing.T) {
 	n := c.nodes[c.nodes["n1"].document.Newest().Shards[1].Voters[0]]
 	c.stopShard()
 	eventually(t, "the document has a split", func() bool {
-		_ = n.propose(t.Context(), cluster.Command{Split: &cluster.Split{Parent: 0, Child: 2}}) // the cluster group may be electing
+		_ = n.members.Propose(t.Context(), cluster.Command{Split: &cluster.Split{Parent: 0, Child: 2}}) // the cluster group may be electing
 		return len(n.core.Load().shards) == 3
 	}, func() any { return n.document.Newest().Shards })
 	eventually(t, "a write to the child is refused unsent", func() bool {
@@ -170,7 +170,7 @@ func TestTheDocumentSpreadsWithoutTheClusterGroup(t *testing.T) {
 	eventually(t, "two shards", func() bool { return len(n.core.Load().established()) == 2 }, func() any { return n.document.Newest().Shards })
 	c.stop("n4")
 	c.stop("n2")
-	eventually(t, "the cluster group has no leader", func() bool { return !n.group.IsLeader() }, func() any { return nil })
+	eventually(t, "the cluster group has no leader", func() bool { return !n.groups.Cluster().IsLeader() }, func() any { return nil })
 	late := c.startAgain("n3")
 	eventually(t, "it knows the child", func() bool {
 		core := late.core.Load()
@@ -187,7 +187,7 @@ func TestApplyingASplitDoesNotWaitForTheDocument(t *testing.T) {
 	late.renewing.Lock()
 	follow := sync.OnceFunc(late.renewing.Unlock)
 	defer follow()
-	if err := n.propose(t.Context(), cluster.Command{Split: &cluster.Split{Child: 1}}); err != nil {
+	if err := n.members.Propose(t.Context(), cluster.Command{Split: &cluster.Split{Child: 1}}); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the parent has split", func() bool { return parent.machine.Shape().HasChild(1) }, func() any { return parent.machine.Index() })
@@ -211,7 +211,7 @@ func TestAStuckReplacementCostsItsTwoTitles(t *testing.T) {
 	n := c.nodes[c.nodes["n1"].document.Newest().Shards[1].Voters[0]]
 	stopped := c.stopShard()
 	eventually(t, "one shard has the replacement", func() bool {
-		_ = n.propose(t.Context(), cluster.Command{BeginReplacement: &cluster.Replacement{Title: "list", With: "new", Number: n.document.Newest().Revision + 1}})
+		_ = n.members.Propose(t.Context(), cluster.Command{BeginReplacement: &cluster.Replacement{Title: "list", With: "new", Number: n.document.Newest().Revision + 1}})
 		return n.core.Load().inFlux(nil) != nil
 	}, func() any { return n.document.Newest() })
 	count, countErr := n.Count(Read{}, []byte("other"))

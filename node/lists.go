@@ -15,7 +15,7 @@ import (
 	"headcount/fsm"
 	"headcount/internal/failpoint"
 	"headcount/internal/wait"
-	"headcount/node/internal/peers"
+	"headcount/node/internal/groups"
 	"headcount/node/internal/write"
 )
 
@@ -141,7 +141,7 @@ func (n *Node) replaceSegment(ctx context.Context, r cluster.Replacement) error 
 			return &NotFound{Reason: fmt.Sprintf("there is no segment %q, or nobody is in it: nothing was replaced", r.With)}
 		}
 		r.Number = state.Revision + 1
-		err := n.toLeader(ctx, peers.KindReplace, membershipRequest{Replace: &r})
+		err := n.members.BeginReplacement(ctx, r)
 		var refusal *Refused
 		if !errors.As(err, &refusal) {
 			if err != nil {
@@ -204,12 +204,12 @@ func (n *Node) carryOut(ctx context.Context, r cluster.Replacement) error {
 	if err != nil {
 		return err
 	}
-	failpoint.Reach(failpoint.ReplacementNoted, n.group.Name())
+	failpoint.Reach(failpoint.ReplacementNoted, groups.ClusterName)
 	// Shards that have it already ignore it.
 	_, _, err = n.writeEverywhere(ctx, fsm.Record{Op: fsm.OpReplace, Segment: []byte(r.Title), With: []byte(r.With), Number: r.Number})
 	if err != nil {
 		return err
 	}
-	failpoint.Reach(failpoint.ReplacementWritten, n.group.Name())
-	return n.command(ctx, cluster.Command{EndReplacement: r.Number})
+	failpoint.Reach(failpoint.ReplacementWritten, groups.ClusterName)
+	return n.members.Apply(ctx, cluster.Command{EndReplacement: r.Number})
 }

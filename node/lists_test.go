@@ -11,6 +11,7 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/wait"
+	"headcount/node/internal/groups"
 	"headcount/node/internal/peers"
 )
 
@@ -79,7 +80,7 @@ func TestListIsReplacedOnce(t *testing.T) {
 		asking.Wait()
 		for _, n := range c.nodes { // until then, a request would join it
 			eventually(t, "the replacement's end", func() bool {
-				return n.document.Applied().Replacement == nil && n.group.Status().Applied == n.group.LastIndex()
+				return n.document.Applied().Replacement == nil && n.groups.Cluster().Status().Applied == n.groups.Cluster().LastIndex()
 			}, func() any { return n.document.Applied() })
 		}
 		_, err := c.nodes["n2"].Replace([]byte("sports"), []byte("sports-new"), nil)
@@ -102,13 +103,13 @@ func TestReplacementIsFinishedByNextLeader(t *testing.T) {
 	c.upload(c.nodes["n1"], "sports", 30)
 	c.upload(c.nodes["n1"], "sports-new", 40)
 	leader := ""
-	eventually(t, "a leader of the cluster group", func() bool { leader, _ = c.nodes["n1"].group.Leader(); return leader != "" }, func() any { return leader })
+	eventually(t, "a leader of the cluster group", func() bool { leader, _ = c.nodes["n1"].groups.Cluster().Leader(); return leader != "" }, func() any { return leader })
 	n := c.nodes[leader]
 	begin := cluster.Replacement{Title: "sports", With: "sports-new"}
 	var err error
 	eventually(t, "the replacement is in the document", func() bool { // which changes as nodes become members
 		begin.Number = n.document.Applied().Revision + 1
-		err = n.command(t.Context(), cluster.Command{BeginReplacement: &begin})
+		err = n.members.Apply(t.Context(), cluster.Command{BeginReplacement: &begin})
 		return err == nil
 	}, func() any { return err })
 	c.stop(leader)
@@ -140,8 +141,8 @@ func TestListsAreReplacedWhileLeadershipsMove(t *testing.T) {
 			case <-time.After(50 * time.Millisecond):
 			}
 			for _, n := range c.nodes {
-				if groups := n.groups(); groups[i%len(groups)].IsLeader() {
-					n.handOver(groups[i%len(groups)])
+				if all := n.groups.All(); all[i%len(all)].IsLeader() {
+					groups.HandOver(t.Context(), all[i%len(all)])
 				}
 			}
 		}

@@ -10,25 +10,18 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"headcount/cluster"
 	"headcount/internal/wait"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/datadir"
 	"headcount/node/internal/document"
+	"headcount/node/internal/groups"
 	"headcount/node/internal/life"
+	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/write"
 	"headcount/raftgroup"
 )
-
-// clusterGroup is the number of the cluster group on the peer port. Shard s is
-// group s+1.
-const clusterGroup = 0
-
-// handOverTimeout bounds how long a planned stop waits for other leaders.
-const handOverTimeout = time.Second
 
 // Node is a running node.
 type Node struct {
@@ -39,8 +32,8 @@ type Node struct {
 	document *document.Keeper
 	clock    *clock.Clock
 	peers    *peers.Peers
-	host     *raftgroup.Host
-	group    *raftgroup.Group // the cluster group, once the life cycle says that it is open
+	groups   *groups.Groups
+	members  *members.Members
 
 	core      atomic.Pointer[core] // nil until the cluster is created
 	renewing  sync.Mutex           // of core
@@ -54,7 +47,6 @@ type Node struct {
 	memory    memory
 	halves    [cluster.ShardsMax]atomic.Pointer[half] // by child: see [replica.adopt]
 
-	file      atomic.Pointer[cluster.Settings] // what cluster.yml says now
 	backingUp atomic.Bool
 
 	started  time.Time
@@ -72,7 +64,6 @@ func Open(o Options) (_ *Node, err error) {
 	o.Founders = slices.Clone(o.Founders)
 	slices.SortFunc(o.Founders, func(a, b Addresses) int { return strings.Compare(a.ID, b.ID) })
 	n := &Node{options: o, clock: clock.New(o.Self.ID, o.SkewMax, peers.ReportFreshFor, o.Logger), overlaps: newOverlaps(), logger: o.Logger}
-	n.TakeFile(o.Settings)
 	n.memory.garbage, n.started = wait.NewWakeup(), time.Now()
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	if n.dir, err = datadir.Open(o.DataDir, o.Self.ID, o.Cluster); err != nil {
@@ -89,12 +80,17 @@ func Open(o Options) (_ *Node, err error) {
 		Fatal: o.Fatal, Logger: o.Logger, Dir: n.dir, Document: n.document, Life: &n.life, Clock: n.clock, Local: local{n},
 	})
 	n.handleRequests()
-	if n.host, err = raftgroup.OpenHost(raftgroup.HostOptions{
-		Dir: n.dir.Groups(), Transport: n.peers.Transport, Address: n.peers.Address, Shares: n.isPlaced, SnapshotRate: o.MoveRate,
+	if n.groups, err = groups.Open(groups.Options{
+		Raft: o.Raft, MoveRate: o.MoveRate, Shards: n.shardGroups, Dir: n.dir, Document: n.document, Peers: n.peers, Fatal: o.Fatal, Logger: o.Logger,
 	}); err != nil {
 		return nil, err
 	}
-	if err := n.checkRivals(n.ctx); err != nil {
+	n.members = members.New(members.Options{
+		Self: o.Self, Zone: o.Zone, Founders: o.Founders, JoinAt: o.Join, VotersMax: o.VotersMax, Gossip: o.Gossip, Fatal: o.Fatal, Logger: o.Logger,
+		First: members.First{Shards: o.Shards, Replicas: o.Replicas, BucketSeconds: o.BucketSeconds, Settings: o.Settings},
+		Dir:   n.dir, Document: n.document, Life: &n.life, Clock: n.clock, Peers: n.peers, Groups: n.groups, Shards: local{n},
+	})
+	if err := n.members.CheckRivals(n.ctx); err != nil {
 		return nil, err
 	}
 	if err := n.peers.IntroduceToAll(n.ctx); err != nil {
@@ -104,8 +100,8 @@ func Open(o Options) (_ *Node, err error) {
 	if err := n.dir.ClearSpool(); err != nil {
 		return nil, err
 	}
-	err = n.openClusterGroup(false)
-	if d := damageOf(err); d != nil {
+	err = n.groups.OpenCluster(false)
+	if d := groups.DamageOf(err); d != nil {
 		n.life.Enter(life.Healing, d)
 		n.done.Go(func() { n.healClusterGroup(d) })
 		return n, nil
@@ -121,29 +117,29 @@ func Open(o Options) (_ *Node, err error) {
 func (n *Node) run() {
 	n.life.Enter(life.Seeking, nil)
 	n.peers.Transport.Serve()
-	n.done.Go(func() { n.group.Run(n.ctx, n.leadCluster) })
+	n.done.Go(func() {
+		n.groups.Cluster().Run(n.ctx, func(ctx context.Context) { n.members.Lead(ctx, n.finishReplacements) })
+	})
 	n.done.Go(func() { n.peers.Run(n.ctx) })
 	n.done.Go(func() { n.keepClock(n.ctx) })
 	n.done.Go(func() { n.keepCore(n.ctx) })
-	n.done.Go(func() { n.enterCluster(n.ctx) })
-	n.done.Go(func() { n.admitInvited(n.ctx) })
+	n.done.Go(func() { n.members.Run(n.ctx) })
 	n.done.Go(func() { n.watchShards(n.ctx) })
 	n.done.Go(func() { n.watchMemory(n.ctx) })
-	n.done.Go(func() { n.keepGossip(n.ctx) })
-	n.done.Go(func() { n.rememberGroup(n.ctx, n.group) })
+	n.done.Go(func() { n.groups.Remember(n.ctx, n.groups.Cluster()) })
 	n.done.Go(func() { n.memory.freeGarbage(n.ctx) })
-	n.done.Go(func() { raftgroup.TakeSnapshots(n.ctx, n.groups) })
+	n.done.Go(func() { raftgroup.TakeSnapshots(n.ctx, n.groups.All) })
 }
 
 // healClusterGroup brings the cluster group back. Until then this node takes part in nothing: what it
 // knows of the shards comes from there.
-func (n *Node) healClusterGroup(d *damage) {
-	err := n.heal(n.ctx, d)
+func (n *Node) healClusterGroup(d *groups.Damage) {
+	err := n.groups.Heal(n.ctx, d)
 	if n.ctx.Err() != nil {
 		return
 	}
 	if err == nil {
-		err = n.openClusterGroup(true)
+		err = n.groups.OpenCluster(true)
 	}
 	if err != nil {
 		n.options.Fatal(err)
@@ -152,56 +148,14 @@ func (n *Node) healClusterGroup(d *damage) {
 	n.run()
 }
 
-// Knows reports whether a node is in the cluster, as far as this one knows.
-func (n *Node) Knows(id string) bool {
-	_, ok := n.document.Newest().Nodes[id]
-	return ok
-}
-
-func (n *Node) openClusterGroup(healed bool) (err error) {
-	n.group, err = raftgroup.Open(n.groupOptions(clusterGroup, "cluster", n.document, healed))
-	return err
-}
-
-// groupOptions are those of a group, which must have its data if it was open before, unless [Node.heal] has set that aside.
-func (n *Node) groupOptions(number uint32, name string, machine raft.FSM, healed bool) raftgroup.Options {
-	return raftgroup.Options{
-		Config: n.options.Raft, Number: number, Name: name, Dir: n.dir.Groups(), HadData: n.dir.Knows(name) && !healed,
-		Node: n.options.Self.ID, Machine: machine, Host: n.host, Transport: n.peers.Transport, Address: n.peers.Address, Fatal: n.options.Fatal, Logger: n.logger,
-	}
-}
-
-// hasData reports whether this node has anything of a cluster, so that it is who its peers
-// remember. The cluster group is empty while it heals.
-func (n *Node) hasData() bool {
-	return n.document.Newest().Birth != nil || !n.group.WasEmpty() || n.group.LastIndex() > 0
-}
-
-// groups lists the groups that are open.
-func (n *Node) groups() []*raftgroup.Group {
-	if !n.life.State().IsOpen() {
-		return nil
-	}
-	all := []*raftgroup.Group{n.group}
+// shardGroups lists the groups of the replicas that are whole.
+func (n *Node) shardGroups() (all []*raftgroup.Group) {
 	if c := n.core.Load(); c != nil {
 		for _, r := range c.replicas() {
 			all = append(all, r.group)
 		}
 	}
 	return all
-}
-
-// rememberGroup notes a group in the identity once it has data: from then on
-// an empty one means that data was lost.
-func (n *Node) rememberGroup(ctx context.Context, g *raftgroup.Group) {
-	for g.LastIndex() == 0 {
-		if wait.Pause(ctx, 100*time.Millisecond); ctx.Err() != nil {
-			return
-		}
-	}
-	if err := n.dir.Remember(g.Name()); err != nil {
-		n.options.Fatal(err)
-	}
 }
 
 // born returns the core, or why there is none that may serve: what a node that has
@@ -211,24 +165,10 @@ func (n *Node) born() (*core, error) {
 	if c == nil {
 		return nil, &NotApplied{Reason: "this node serves no cluster yet: " + n.life.State().Reason(), RetryAfter: time.Second}
 	}
-	if _, known := n.document.Newest().Nodes[n.options.Self.ID]; !known || n.life.State().Phase == life.Removed {
+	if !n.Knows(n.options.Self.ID) || n.life.State().Phase == life.Removed {
 		return nil, &NotApplied{Reason: "this node has left the cluster: ask another", RetryAfter: time.Minute}
 	}
 	return c, nil
-}
-
-// handOver transfers the leaderships that this node has of groups, so that a planned stop costs no
-// election timeout. It tries for handOverTimeout.
-func (n *Node) handOver(groups ...*raftgroup.Group) {
-	ctx, cancel := context.WithTimeout(n.ctx, handOverTimeout)
-	defer cancel()
-	var moving sync.WaitGroup
-	defer moving.Wait()
-	for _, g := range groups {
-		if g.IsLeader() && len(g.Voters()) > 1 {
-			moving.Go(func() { _ = g.TransferLeadership(ctx, "") })
-		}
-	}
 }
 
 // Retire tells the other nodes that this one is about to stop, so that they do not count on it: see [Node.Weaknesses].
@@ -237,7 +177,9 @@ func (n *Node) Retire() { n.life.Approach(life.Retiring) }
 // Close stops the node and waits for everything it started.
 func (n *Node) Close() error {
 	n.life.Approach(life.Stopping)
-	n.handOver(n.groups()...)
+	if n.groups != nil {
+		groups.HandOver(n.ctx, n.groups.All()...)
+	}
 	n.cancel()
 	n.done.Wait()
 	var errs []error
@@ -249,11 +191,8 @@ func (n *Node) Close() error {
 			}
 		}
 	}
-	if n.group != nil {
-		errs = append(errs, n.group.Close())
-	}
-	if n.host != nil {
-		errs = append(errs, n.host.Close())
+	if n.groups != nil {
+		errs = append(errs, n.groups.Close())
 	}
 	errs = append(errs, n.peers.Transport.Close())
 	return errors.Join(append(errs, n.dir.Close())...)

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"headcount/cluster"
 	"headcount/fsm"
-	"headcount/node/internal/peers"
 )
 
 var nextWeek = time.Now().Add(7 * 24 * time.Hour)
@@ -156,7 +156,7 @@ func TestWipedNodeIsRefused(t *testing.T) {
 		_, reasons = n.Ready()
 		return strings.Contains(strings.Join(reasons, " "), "refused")
 	}, func() any { return reasons })
-	if n.hasData() {
+	if n.groups.HasData() {
 		t.Error("the wiped node was given data under its old ID")
 	}
 	if _, _, err := c.nodes["n1"].Write(put("u", "s", nextWeek)); err != nil {
@@ -204,11 +204,11 @@ func TestNoChangeWithoutAMajority(t *testing.T) {
 	c.stop("n1")
 	c.stop("n2")
 	n := c.nodes["n3"]
-	eventually(t, "n3 knows of no leader", func() bool { id, _ := n.group.Leader(); return id == "" }, func() any { return n.Status().Cluster })
+	eventually(t, "n3 knows of no leader", func() bool { id, _ := n.groups.Cluster().Leader(); return id == "" }, func() any { return n.Status().Cluster })
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	var notApplied *NotApplied
-	if err := n.toLeader(ctx, peers.KindLeave, membershipRequest{ID: "n1"}); !errors.As(err, &notApplied) {
+	if err := n.members.Propose(ctx, cluster.Command{MarkLeaving: "n1"}); !errors.As(err, &notApplied) {
 		t.Errorf("n1 left, or not: %v", err)
 	}
 }

@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/node/internal/groups"
 	"headcount/node/internal/life"
+	"headcount/node/internal/members"
 )
 
 const (
@@ -56,8 +58,8 @@ func (n *Node) assess() (reasons, warnings []string) {
 		reasons = append(reasons, fmt.Sprintf("this node hears only %d of %d nodes, itself included, and may be cut off", nodes-len(missing), nodes))
 	}
 	reasons = append(n.ownReasons(), reasons...)
-	if len(reasons) == 0 && !slices.Contains(n.group.Voters(), n.options.Self.ID) {
-		reasons = append(reasons, "this node has no vote yet in group "+n.group.Name())
+	if len(reasons) == 0 && !slices.Contains(n.groups.Cluster().Voters(), n.options.Self.ID) {
+		reasons = append(reasons, "this node has no vote yet in group "+groups.ClusterName)
 	}
 	if err := n.behind(); err != nil && len(reasons)+len(warnings) == 0 {
 		reasons = append(reasons, err.Error())
@@ -106,7 +108,7 @@ func (s *shard) view(placed cluster.Shard, missing []string) shardView {
 	v := shardView{
 		stale: s.age() > ageMax || s.mirror.tooOld.Load() || !s.node.caughtUp.Load() && s.counts() == nil,
 		led:   s.health.isLed(),
-		down:  s.health.unledFor() > loadingMax || s.health.isDown() && lostMajority(int(s.number), placed, missing) != "",
+		down:  s.health.unledFor() > loadingMax || s.health.isDown() && members.LostMajority(int(s.number), placed, missing) != "",
 	}
 	v.leaderless = v.stale && s.health.leaderlessFor() > leaderlessMax
 	switch r := s.replica.Load(); {

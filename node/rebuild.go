@@ -14,6 +14,7 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/node/internal/datadir"
+	"headcount/node/internal/groups"
 	"headcount/raftgroup"
 )
 
@@ -98,7 +99,7 @@ func rebuild(o Options, dir *datadir.Dir, from origin, tell Survey) error {
 func seedSuccessor(o Options, groupsDir string, from origin, tell Survey) (*datadir.Identity, error) {
 	var incarnation [16]byte
 	_, _ = rand.Read(incarnation[:]) // never fails
-	who := &datadir.Identity{ID: o.Self.ID, Cluster: o.Cluster, Instance: datadir.NewInstance(), Groups: []string{"cluster"}}
+	who := &datadir.Identity{ID: o.Self.ID, Cluster: o.Cluster, Instance: datadir.NewInstance(), Groups: []string{groups.ClusterName}}
 	who.Document = successor(o, *from.document, hex.EncodeToString(incarnation[:]), who.Instance)
 	for _, f := range o.Founders {
 		if f.ID != o.Self.ID {
@@ -108,7 +109,7 @@ func seedSuccessor(o Options, groupsDir string, from origin, tell Survey) (*data
 	parent, pending := &who.Document.Birth.Ancestors[0], cmp.Or(from.document.Replacement, new(cluster.Replacement))
 	var lastRows []uint64 // by shard
 	err := from.each(tell, func(shard int, m *fsm.Machine) error {
-		name := shardName(uint32(shard))
+		name := groups.ShardName(uint32(shard))
 		parent.Indexes, who.Groups = append(parent.Indexes, m.Index()), append(who.Groups, name)
 		m.LimitOutboxAfter(lastRows)
 		lastRows = append(lastRows, m.OutboxLast())
@@ -119,7 +120,7 @@ func seedSuccessor(o Options, groupsDir string, from origin, tell Survey) (*data
 		who.Document.Shards = append(who.Document.Shards, cluster.Shard{Voters: []string{o.Self.ID}, Parent: old.Parent})
 	}
 	if err == nil {
-		err = raftgroup.Seed(offlineGroup(o, groupsDir, "cluster", cluster.MachineOf(who.Document)), 1, o.Self.ID)
+		err = raftgroup.Seed(offlineGroup(o, groupsDir, groups.ClusterName, cluster.MachineOf(who.Document)), 1, o.Self.ID)
 	}
 	return who, err
 }

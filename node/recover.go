@@ -14,6 +14,7 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/node/internal/datadir"
+	"headcount/node/internal/groups"
 	"headcount/raftgroup"
 )
 
@@ -64,7 +65,7 @@ type survivors struct {
 
 func (s *survivors) add(dir *datadir.Dir) {
 	logged := cluster.NewMachine()
-	if err := raftgroup.Replay(offlineGroup(s.options, dir.Groups(), "cluster", logged)); err != nil {
+	if err := raftgroup.Replay(offlineGroup(s.options, dir.Groups(), groups.ClusterName, logged)); err != nil {
 		s.options.Logger.Warn("the latest changes to settings may be missing", "err", err)
 	}
 	for _, document := range []*cluster.State{dir.Document(), logged.State()} {
@@ -77,7 +78,7 @@ func (s *survivors) add(dir *datadir.Dir) {
 
 // load returns the furthest replica of a shard, without the users of its children.
 func (s *survivors) load(shard int) (furthest *fsm.Machine, err error) {
-	placed, name := s.document.Shard(shard), shardName(uint32(shard))
+	placed, name := s.document.Shard(shard), groups.ShardName(uint32(shard))
 	if split, ok := s.document.Splitting(); ok && split.Child == shard {
 		furthest = s.half
 	}

@@ -9,6 +9,7 @@ import (
 	"headcount/fsm"
 	"headcount/internal/failpoint"
 	"headcount/internal/wait"
+	"headcount/node/internal/groups"
 	"headcount/node/internal/write"
 	"headcount/raftgroup"
 )
@@ -41,8 +42,8 @@ type replica struct {
 	digests  *digests
 	disputed atomic.Bool // replicas differ, and no majority agrees
 
-	damaged atomic.Pointer[damage] // nil: this replica is whole. A damaged one may have no group
-	ctx     context.Context        // ends with the node, or when the replica is damaged or has moved away
+	damaged atomic.Pointer[groups.Damage] // nil: this replica is whole. A damaged one may have no group
+	ctx     context.Context               // ends with the node, or when the replica is damaged or has moved away
 	stop    context.CancelFunc
 	closed  sync.Once
 }
@@ -67,7 +68,7 @@ func (r *replica) run(ctx context.Context) {
 	parts.Go(r.watchProgress)
 	parts.Go(r.watchLock)
 	parts.Go(r.tidyAfterSplits)
-	parts.Go(func() { r.node.rememberGroup(r.ctx, r.group) })
+	parts.Go(func() { r.node.groups.Remember(r.ctx, r.group) })
 	r.group.Run(r.ctx, r.lead)
 }
 

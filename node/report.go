@@ -1,28 +1,19 @@
 package node
 
 import (
-	"strings"
-
+	"headcount/node/internal/groups"
 	"headcount/node/internal/life"
 	"headcount/node/internal/peers"
 	"headcount/raftgroup"
 )
 
-// local is the node as package peers sees it. It keeps these methods out of the API of Node.
-type local struct{ *Node }
-
-// Report implements [peers.Local].
-func (n local) Report() peers.Report {
+// report says how this node fares, and what its groups have.
+func (n *Node) report() peers.Report {
 	r := peers.Report{Groups: make(map[string]peers.GroupReport), MemoryLimit: n.options.MemoryLimit, LogTime: n.logTime()}
 	if n.options.Notices != nil {
 		r.Notices = n.options.Notices()
 	}
-	if keys := n.settingsNotInForce(); len(keys) > 0 {
-		r.Warnings = append(r.Warnings, "its cluster.yml has other values than the cluster for "+strings.Join(keys, ", "))
-	}
-	for _, f := range n.invited() {
-		r.Warnings = append(r.Warnings, f.ID+" of its cluster.yml has not joined yet: start it with an empty data directory")
-	}
+	r.Warnings = append(r.Warnings, n.members.Warnings()...)
 	if full := n.memory.full.Load(); full != nil {
 		r.Warnings = append(r.Warnings, full.Reason)
 	}
@@ -32,7 +23,7 @@ func (n local) Report() peers.Report {
 	if n.life.State().Exit >= life.Retiring {
 		r.NotReady = append(r.NotReady, "it is stopping")
 	}
-	r.Groups[n.group.Name()] = reportGroup(n.group)
+	r.Groups[groups.ClusterName] = reportGroup(n.groups.Cluster())
 	if c := n.core.Load(); c != nil {
 		for _, replica := range c.replicas() {
 			settled := replica.settled.Load() != 0 // before its status is taken
@@ -57,21 +48,6 @@ func (n local) Report() peers.Report {
 		}
 	}
 	return r
-}
-
-// Heard implements [peers.Local].
-func (n local) Heard(r peers.Report) { n.compareDigests(r) }
-
-// HasData implements [peers.Local].
-func (n local) HasData() bool { return n.hasData() }
-
-// Commits implements [peers.Local].
-func (n local) Commits() map[string]uint64 {
-	commits := make(map[string]uint64)
-	for _, g := range n.groups() {
-		commits[g.Name()] = g.CommitIndex()
-	}
-	return commits
 }
 
 func reportGroup(g *raftgroup.Group) peers.GroupReport {

@@ -19,7 +19,6 @@ func (n *Node) handleRequests() {
 	n.peers.Handle(peers.KindTerm, n.answerNumber(func(r *replica, _ context.Context) (uint64, error) {
 		return r.group.Term(), nil
 	}))
-	n.peers.Handle(peers.KindDemote, n.answerDemotion)
 	n.peers.Handle(peers.KindMirror, n.answerMirror)
 	n.peers.Handle(peers.KindFrozen, n.answerFrozen)
 	n.peers.Handle(peers.KindUser, userQuery.handler(n))
@@ -28,9 +27,6 @@ func (n *Node) handleRequests() {
 	n.peers.Handle(peers.KindHistory, historyQuery.handler(n))
 	n.peers.Handle(peers.KindOverlap, n.answerOverlap)
 	n.peers.Handle(peers.KindFreeze, freezeQuery.handler(n))
-	for _, kind := range []transport.Kind{peers.KindJoin, peers.KindLeave, peers.KindUpdate, peers.KindReplace, peers.KindSet, peers.KindCommand} {
-		n.peers.Handle(kind, n.answerMembership(kind))
-	}
 }
 
 // answerForward submits a batch that another node sends. What it returns as

@@ -1,43 +1,22 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"headcount/cluster"
+	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
 )
 
 // TakeFile tells the node what its cluster.yml says now. The cluster group's leader replicates what changes in
 // its own.
-func (n *Node) TakeFile(s cluster.Settings) { n.file.Store(&s) }
+func (n *Node) TakeFile(s cluster.Settings) { n.members.TakeFile(s) }
 
 // Settings returns those that are in force.
 func (n *Node) Settings() cluster.Settings { return n.document.Newest().Settings }
-
-// wantedSettings returns what this node's configuration asks for. A configuration without
-// PostgreSQL does not end the copying that other nodes do: on one node out of several it is a
-// mistake, and PostgreSQL would never get what is acknowledged meanwhile.
-func (n *Node) wantedSettings(have cluster.Settings) cluster.Settings {
-	want := *n.file.Load()
-	if want.Replicas = cmp.Or(want.Replicas, have.Replicas); !n.isPlaced() && (want.Replicas == 0 || n.peers.LowestVersion() < peers.VersionPlacement) {
-		want.Growth = cluster.Growth{}
-	}
-	if want.OutboxBytesMax == 0 {
-		return want.WithOutboxOf(have)
-	}
-	return want
-}
-
-func (n *Node) settingsNotInForce() (keys []string) {
-	if s := n.document.Newest(); s.Birth != nil {
-		return s.Settings.Differences(n.wantedSettings(s.Settings))
-	}
-	return nil
-}
 
 // Set changes a replicated setting, given as in cluster.yml. The error is an *Invalid, a *Refused, a *NotApplied
 // or an *Unknown.
@@ -52,7 +31,7 @@ func (n *Node) Set(key, value string) error {
 	if !cluster.IsGrowthKey(key) {
 		in.Growth = cluster.Growth{} // nodes of version 3 refuse a command that has it
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
+	ctx, cancel := context.WithTimeout(n.ctx, members.ChangeTimeout)
 	defer cancel()
 	if err := n.checkMajority(ctx); err != nil {
 		return err
@@ -60,7 +39,10 @@ func (n *Node) Set(key, value string) error {
 	if err := n.checkSetting(key, in); err != nil {
 		return err
 	}
-	return n.toLeader(ctx, peers.KindSet, membershipRequest{Set: &cluster.Setting{Key: key, In: in}})
+	if err := n.members.Set(ctx, cluster.Setting{Key: key, In: in}); err != nil {
+		return err
+	}
+	return n.awaitRouting(ctx)
 }
 
 // checkSetting says why this cluster cannot take a setting.
@@ -73,7 +55,7 @@ func (n *Node) checkSetting(key string, in cluster.Settings) error {
 	case replicas:
 		return n.peers.AllHave(peers.VersionPlacement)
 	case cluster.IsGrowthKey(key):
-		return errNotPlaced
+		return members.ErrNotPlaced
 	}
 	return n.allHaveVersion3()
 }

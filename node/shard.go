@@ -41,8 +41,6 @@ func newShard(n *Node, number uint32) *shard {
 	return s
 }
 
-func shardName(shard uint32) string { return fmt.Sprintf("shard-%d", shard) }
-
 // run serves the shard until the node stops.
 func (s *shard) run() {
 	n := s.node

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"headcount/internal/wait"
+	"headcount/node/internal/groups"
+	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
 )
 
@@ -78,7 +80,7 @@ func (s *shard) hasLeader() bool {
 
 // leaderReport returns what another node that leads a shard has reported lately, and when it was asked.
 func (n *Node) leaderReport(shard uint32) (leader peers.GroupReport, asked time.Time, ok bool) {
-	return n.peers.Leader(shardName(shard), n.core.Load().placed[shard].Nodes())
+	return n.peers.Leader(groups.ShardName(shard), n.core.Load().placed[shard].Nodes())
 }
 
 // checkUp refuses a write at once if others have waited in vain for a leader. Writes that wait take up the
@@ -94,7 +96,7 @@ func (s *shard) checkUp() error {
 // advice says what to do about a shard that does not answer.
 func (s *shard) advice() string {
 	placed := s.node.core.Load().placed[s.number]
-	if why := whomToStart(placed, s.node.peers.Missing(placed.Voters)); why != "" {
+	if why := members.WhomToStart(placed, s.node.peers.Missing(placed.Voters)); why != "" {
 		return why
 	}
 	return "ask again, and see headcount status"

@@ -58,7 +58,7 @@ func (r *replica) replicateSettings(ctx context.Context) bool {
 	share := r.machine.OutboxShare()
 	have, want := r.machine.Stats().Settings, shardSettings(r.node.document.Newest(), share)
 	if needsRevision(have, want, share) {
-		if err := r.node.propose(ctx, cluster.NextRevision()); err != nil {
+		if err := r.node.members.Propose(ctx, cluster.NextRevision()); err != nil {
 			r.logger.Debug("the outbox keeps its limits for now", "err", err)
 		}
 		return true // until the next document

@@ -56,7 +56,7 @@ func TestAParentGivesBackTheRoomOfOldEntries(t *testing.T) {
 			t.Fatal(err)
 		}
 		if i == 0 { // so that the settings have the latest revision
-			if err := n.propose(t.Context(), cluster.NextRevision()); err != nil {
+			if err := n.members.Propose(t.Context(), cluster.NextRevision()); err != nil {
 				t.Fatal(err)
 			}
 		}

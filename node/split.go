@@ -9,7 +9,7 @@ import (
 	"headcount/fsm"
 	"headcount/internal/failpoint"
 	"headcount/internal/wait"
-	"headcount/raftgroup"
+	"headcount/node/internal/groups"
 )
 
 // proposeSplits writes the splits of the document to the shard's log, until ctx ends.
@@ -80,12 +80,12 @@ func (s *shard) seed(h *half) error {
 	defer s.opening.Unlock()
 	n := s.node
 	placed := n.core.Load().placed[s.number]
-	if !placed.New || !placed.IsOn(n.options.Self.ID) || s.hasData() {
+	if !placed.New || !placed.IsOn(n.options.Self.ID) || s.node.groups.HasShard(s.number) {
 		return nil
 	}
-	machine, parent := h.build(), shardName(uint32(placed.Parent))
+	machine, parent := h.build(), groups.ShardName(uint32(placed.Parent))
 	failpoint.Reach(failpoint.SplitBuilt, parent)
-	if err := raftgroup.Seed(offlineGroup(n.options, n.dir.Groups(), shardName(s.number), machine), machine.Index(), placed.Voters...); err != nil {
+	if err := n.groups.SeedShard(s.number, machine, placed.Voters); err != nil {
 		return fmt.Errorf("splitting shard %d: %w", placed.Parent, err)
 	}
 	failpoint.Reach(failpoint.SplitSeeded, parent)

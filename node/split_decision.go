@@ -10,6 +10,7 @@ import (
 	"headcount/cluster"
 	"headcount/internal/wait"
 	"headcount/node/internal/fault"
+	"headcount/node/internal/members"
 )
 
 const (
@@ -27,13 +28,13 @@ func (n *Node) Split(shards int) error {
 	if shards < 1 || shards > cluster.ShardsMax {
 		return &Invalid{Reason: fmt.Sprintf("a cluster has 1 to %d shards: nothing was split", cluster.ShardsMax)}
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, joinTimeout)
+	ctx, cancel := context.WithTimeout(n.ctx, members.ChangeTimeout)
 	defer cancel()
 	if err := n.checkMajority(ctx); err != nil {
 		return err
 	}
 	if !n.isPlaced() {
-		return errNotPlaced
+		return members.ErrNotPlaced
 	}
 	document := n.document.Newest()
 	if shards < len(document.Shards) {
@@ -41,7 +42,7 @@ func (n *Node) Split(shards int) error {
 	}
 	silent := n.peers.Silent(ctx, document.NodeIDs())
 	for number, shard := range document.Shards {
-		if why := lostMajority(number, shard, silent); why != "" {
+		if why := members.LostMajority(number, shard, silent); why != "" {
 			return &Refused{Reason: why}
 		}
 	}
@@ -52,30 +53,7 @@ func (n *Node) Split(shards int) error {
 	if err := n.room(c).ForShards(document, shards); err != nil {
 		return fault.Refusedf("%v: nothing was split. Add nodes or memory first", err)
 	}
-	return n.propose(ctx, cluster.Command{ShardsMin: shards})
-}
-
-// room returns what this node knows of the memory of all. One that is down has the limit that it last reported; one
-// that was never heard is taken to be like this one.
-func (n *Node) room(c *core) cluster.Room {
-	room := cluster.Room{Limits: make(map[string]int64), Budget: n.options.budgetFor, Ceiling: n.options.ceilingFor}
-	room.Load, _ = n.load()
-	for id := range c.document.Nodes {
-		room.Limits[id] = n.options.MemoryLimit
-		if r, _ := n.peers.Latest(id); r.Node != "" {
-			room.Limits[id] = r.MemoryLimit
-		}
-	}
-	room.Segments, _ = c.sizeOf(c.document.Widest())
-	return room
-}
-
-// sizeOf counts the segments and the live memberships of a shard, as far as they are known.
-func (c *core) sizeOf(shard int) (segments int, memberships int64) {
-	if of := c.shards[shard].counts(); of != nil {
-		of.Counts(c.clock.Now(), func(_ string, count int64) { segments, memberships = segments+1, memberships+count })
-	}
-	return segments, memberships
+	return n.members.Propose(ctx, cluster.Command{ShardsMin: shards})
 }
 
 // askForSplits has the shard split when it is too large or too busy, until ctx ends. This node leads it.
@@ -97,21 +75,10 @@ func (r *replica) askForSplits(ctx context.Context) {
 		if !due || halving || !c.document.CanSplit(int(r.shard)) || r.node.room(c).ForSplit(c.document, int(r.shard)) != nil {
 			return
 		}
-		if err := r.node.propose(ctx, cluster.Command{Split: &cluster.Split{Parent: int(r.shard), Child: len(c.shards)}}); err != nil {
+		if err := r.node.members.Propose(ctx, cluster.Command{Split: &cluster.Split{Parent: int(r.shard), Child: len(c.shards)}}); err != nil {
 			r.logger.Debug("no split yet", "err", err)
 		}
 	})
-}
-
-// splitAsAsked begins the next of the splits that an operator has asked for. This node leads the cluster group.
-func (n *Node) splitAsAsked(ctx context.Context, load cluster.Load) {
-	s := n.document.Applied()
-	if len(s.Shards) >= s.ShardsMin || !s.CanSplit(s.Widest()) || load.Leaderless[s.Widest()] {
-		return
-	}
-	if n.room(n.core.Load()).ForNextOf(s, s.ShardsMin) == nil {
-		n.try(ctx, cluster.Command{Split: &cluster.Split{Parent: s.Widest(), Child: len(s.Shards)}}, "a shard is to split", "shard", s.Widest())
-	}
 }
 
 // splitProblems names the splits that are held back for lack of memory. That a shard is too busy is known only to

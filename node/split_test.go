@@ -15,6 +15,7 @@ import (
 	"headcount/fsm"
 	"headcount/internal/fields"
 	"headcount/internal/wait"
+	"headcount/node/internal/reconcile"
 )
 
 // While shards split and move, no node ever counts a user twice or not at all, and all reads see the versions that
@@ -173,11 +174,11 @@ func TestAReplicaThatMayBeDeletedGetsNoVote(t *testing.T) {
 	late.renewing.Lock()
 	follow := sync.OnceFunc(late.renewing.Unlock)
 	defer follow()
-	if err := n.propose(t.Context(), cluster.Command{Move: &cluster.Move{Voters: []string{"n1", "n2"}}}); err != nil {
+	if err := n.members.Propose(t.Context(), cluster.Command{Move: &cluster.Move{Voters: []string{"n1", "n2"}}}); err != nil {
 		t.Fatal(err)
 	}
 	await("n3 is added again", func() bool { return len(placed().Arriving) == 1 && len(group.Servers()) == 3 })
-	if time.Sleep(4 * reconcileEvery); len(group.Voters()) != 2 {
+	if time.Sleep(4 * reconcile.Every); len(group.Voters()) != 2 {
 		t.Error("n3 votes")
 	}
 	follow()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"headcount/internal/wait"
+	"headcount/node/internal/groups"
 	"headcount/node/internal/peers"
 )
 
@@ -89,10 +90,10 @@ func (r *replica) watchProgress() {
 		applied = index
 		switch stalled.note(found) {
 		case resign:
-			r.node.handOver(r.group)
+			groups.HandOver(r.node.ctx, r.group)
 		case replaceMyself:
 			if r.isDispensable() {
-				r.damaged.Store(&damage{group: r.group.Name(), what: fmt.Sprintf("it stopped following its log at index %d", index)})
+				r.damaged.Store(&groups.Damage{Group: r.group.Name(), What: fmt.Sprintf("it stopped following its log at index %d", index)})
 				r.stop()
 			}
 		case endProcess:
@@ -119,7 +120,7 @@ func (r *replica) yieldWhileReplaying() {
 	}
 	last := r.lastCommand()
 	if id := r.voterWith(last); id != "" && r.machine.Index() < last {
-		ctx, cancel := context.WithTimeout(r.ctx, handOverTimeout)
+		ctx, cancel := context.WithTimeout(r.ctx, groups.HandOverTimeout)
 		defer cancel()
 		r.logger.Info("the replica is still applying its log, and hands the leadership over", "to", id, "err", r.group.TransferLeadership(ctx, id))
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"headcount/cluster"
+	"headcount/node/internal/groups"
+	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
 	"headcount/raftgroup"
 )
@@ -109,7 +111,7 @@ func (n *Node) Status() Status {
 	if state.Birth == nil || !n.life.State().IsOpen() {
 		return s
 	}
-	s.Cluster.Leader, _ = n.group.Leader()
+	s.Cluster.Leader, _ = n.groups.Cluster().Leader()
 	s.Cluster.Incarnation = state.Birth.Incarnation
 	s.Cluster.Shards = state.ShardCount()
 	s.Cluster.BucketWidthSeconds = state.Birth.BucketSeconds
@@ -117,7 +119,7 @@ func (n *Node) Status() Status {
 	gossiping := n.options.Gossip.Alive()
 	clocks := n.clock.Problems(state)
 	s.Warnings = clocks.All()
-	s.Placement = placementProblems(state, n.peers.Missing(state.NodeIDs()))
+	s.Placement = members.PlacementProblems(state, n.peers.Missing(state.NodeIDs()))
 	s.Placement = append(s.Placement, n.splitProblems()...)
 	reports := make(map[string]peers.Report)
 	for _, id := range state.NodeIDs() {
@@ -152,7 +154,7 @@ func (n *Node) Status() Status {
 func (n *Node) shardStatus(state *cluster.State, shard int, reports map[string]peers.Report) ShardStatus {
 	placed := state.Shard(shard)
 	s := ShardStatus{Shard: shard, Replicas: []Replica{}, Voters: placed.Voters, Arriving: placed.Arriving, Departing: placed.Departing, New: placed.New}
-	name := shardName(uint32(shard))
+	name := groups.ShardName(uint32(shard))
 	var furthest uint64
 	for _, id := range state.NodeIDs() {
 		g, ok := reports[id].Groups[name]

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"headcount/cluster"
+	"headcount/node/internal/groups"
 	"headcount/node/internal/peers"
 )
 
@@ -23,8 +24,8 @@ func (n *Node) Weaknesses() []string {
 		}
 	}
 	found := weaknesses(document, reports)
-	leader, _ := n.group.Leader()
-	return append(found, groupWeaknesses(n.group.Name(), leader, reports)...)
+	leader, _ := n.groups.Cluster().Leader()
+	return append(found, groupWeaknesses(groups.ClusterName, leader, reports)...)
 }
 
 // groupWeaknesses names the nodes that have not applied what the leader of the cluster group has committed.
@@ -49,7 +50,7 @@ func weaknesses(document *cluster.State, reports map[string]peers.Report) (found
 		}
 	}
 	for number := range document.ShardCount() {
-		placed, name := document.Shard(number), shardName(uint32(number))
+		placed, name := document.Shard(number), groups.ShardName(uint32(number))
 		unfit := slices.DeleteFunc(slices.Clone(placed.Voters), func(id string) bool { return reports[id].Groups[name].IsFitVoter() })
 		switch {
 		case placed.New || placed.IsMoving():

@@ -60,9 +60,15 @@ func (p *Peers) instanceOf(id string) transport.Instance {
 
 // memberAddress returns the peer address of a node in the cluster's document.
 func (p *Peers) memberAddress(id string) (string, bool) {
-	if _, ok := p.Document.Newest().Nodes[id]; !ok {
+	if !p.IsMember(id) {
 		return "", false
 	}
 	address, err := p.Address(id)
 	return address, err == nil
+}
+
+// IsMember reports whether a node is in the cluster, as far as this one knows.
+func (p *Peers) IsMember(id string) bool {
+	_, ok := p.Document.Newest().Nodes[id]
+	return ok
 }

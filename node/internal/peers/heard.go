@@ -75,3 +75,9 @@ func (p *Peers) Leader(group string, among []string) (leader GroupReport, asked 
 	}
 	return leader, asked, ok
 }
+
+// Kept returns the [GroupReport.Kept] of a node's last report.
+func (p *Peers) Kept(id, group string) uint64 {
+	r, _ := p.Latest(id)
+	return r.Groups[group].Kept
+}

@@ -1,4 +1,4 @@
-package node
+package members
 
 import (
 	"fmt"
@@ -9,14 +9,14 @@ import (
 	"headcount/cluster"
 )
 
-// placementProblems says what operators should know of where the shards are, while some nodes do not answer.
-func placementProblems(s *cluster.State, missing []string) (problems []string) {
+// PlacementProblems says what operators should know of where the shards are, while some nodes do not answer.
+func PlacementProblems(s *cluster.State, missing []string) (problems []string) {
 	if 2*len(missing) >= len(s.Nodes) && s.IsPlaced() {
 		problems = append(problems, "without a majority of the nodes, nothing moves or splits: start "+strings.Join(missing, ", "))
 	}
 	var few, crowded, down []int
 	for number, shard := range s.Shards {
-		if why := lostMajority(number, shard, missing); why != "" {
+		if why := LostMajority(number, shard, missing); why != "" {
 			problems, down = append(problems, why), append(down, number)
 		}
 		if len(shard.Voters) < s.Settings.Replicas {
@@ -45,17 +45,17 @@ func placementProblems(s *cluster.State, missing []string) (problems []string) {
 	return problems
 }
 
-// lostMajority says that a shard has no majority without some nodes, "" if it has.
-func lostMajority(number int, shard cluster.Shard, missing []string) string {
-	whom := whomToStart(shard, missing)
+// LostMajority says that a shard has no majority without some nodes, "" if it has.
+func LostMajority(number int, shard cluster.Shard, missing []string) string {
+	whom := WhomToStart(shard, missing)
 	if whom == "" {
 		return ""
 	}
 	return fmt.Sprintf("shard %d has no majority: %s; if their data is lost, see headcount recover", number, whom)
 }
 
-// whomToStart says which of the missing nodes a shard needs for a majority, "" if it has one.
-func whomToStart(shard cluster.Shard, missing []string) string {
+// WhomToStart says which of the missing nodes a shard needs for a majority, "" if it has one.
+func WhomToStart(shard cluster.Shard, missing []string) string {
 	lost := slices.DeleteFunc(slices.Sorted(slices.Values(shard.Voters)), func(id string) bool { return !slices.Contains(missing, id) })
 	switch needed := len(lost) - (len(shard.Voters)-1)/2; {
 	case needed <= 0:

@@ -1,4 +1,4 @@
-package node
+package groups
 
 import (
 	"context"
@@ -23,19 +23,19 @@ const (
 	demoteTimeout = 3 * time.Second // of each node that is asked
 )
 
-// damage says why this node's replica of a group is closed. A replica is in one of three states:
+// Damage says why this node's replica of a group is closed. A replica is in one of three states:
 //
 //	whole     it is open
 //	damaged   it is closed: what is on disk is not what was synced there, its state is not that
 //	          of a majority, or it does not follow its log
 //	demoted   it is closed, and has no vote: a majority of the others has committed that
 //
-//	whole ── found by raftgroup.Open, replica.judgeDigests or replica.watchProgress ──> damaged
-//	damaged ── Node.demote ──> demoted
+//	whole ── found by raftgroup.Open, or by package replica ──> damaged
+//	damaged ── Groups.demote ──> demoted
 //	demoted ── its data is set aside, and it opens with nothing ──> whole
 //
 // Then it is like that of a node that joins: it gets a snapshot and the log, and votes again once it has
-// caught up ([reconciler]). Wherever the process ends on the way, the next one finds the data damaged or
+// caught up (package reconcile). Wherever the process ends on the way, the next one finds the data damaged or
 // gone, and takes all steps again.
 //
 // # Why no acknowledged write is lost
@@ -48,15 +48,15 @@ const (
 // entry must not win with that vote. It lacks the demotion too, which is later in the log. Of n voters,
 // more than (n-1)/2 of the others have the demotion, and refuse such a candidate. The rest and this
 // node are at most n/2, no majority.
-type damage struct {
-	group string
-	what  string                 // is damaged, for an operator
+type Damage struct {
+	Group string
+	What  string                 // is damaged, for an operator
 	waits atomic.Pointer[string] // why the others have not taken its vote away; nil: they are being asked
 }
 
 // String completes "shard 0 …".
-func (d *damage) String() string {
-	text := "is damaged here (" + d.what + "): this node neither votes nor answers for it until the others have sent it anew"
+func (d *Damage) String() string {
+	text := "is damaged here (" + d.What + "): this node neither votes nor answers for it until the others have sent it anew"
 	if why := d.waits.Load(); why != nil {
 		text += ". They cannot yet (" + *why + "): start those that are missing, and upgrade those that are older, " +
 			"or let this node leave, remove its data directory, and let it join anew. If a majority is lost for good, see docs/RECOVERY.md"
@@ -64,39 +64,39 @@ func (d *damage) String() string {
 	return text
 }
 
-// damageOf returns the damage that an error of [raftgroup.Open] tells of, nil for any other.
-func damageOf(err error) *damage {
+// DamageOf returns the damage that an error of [raftgroup.Open] tells of, nil for any other.
+func DamageOf(err error) *Damage {
 	if found := new(raftgroup.Damage); errors.As(err, &found) {
-		return &damage{group: found.Group, what: found.What}
+		return &Damage{Group: found.Group, What: found.What}
 	}
 	return nil
 }
 
-// heal returns once a damaged replica may be opened with nothing, or ctx has ended.
-func (n *Node) heal(ctx context.Context, d *damage) error {
-	n.logger.Error("a replica is damaged: the others are asked for its data", "group", d.group, "damage", d.what)
+// Heal returns once a damaged replica may be opened with nothing, or ctx has ended.
+func (g *Groups) Heal(ctx context.Context, d *Damage) error {
+	g.Logger.Error("a replica is damaged: the others are asked for its data", "group", d.Group, "damage", d.What)
 	// From now on an empty replica is a damaged one, and never one that begins.
-	if err := n.dir.Remember(d.group); err != nil {
+	if err := g.Dir.Remember(d.Group); err != nil {
 		return err
 	}
-	failpoint.Reach(failpoint.HealFound, d.group)
+	failpoint.Reach(failpoint.HealFound, d.Group)
 	for {
-		err := n.demote(ctx, d.group)
+		err := g.demote(ctx, d.Group)
 		if err == nil {
 			break
 		}
 		why := err.Error()
 		if old := d.waits.Swap(&why); old == nil || *old != why {
-			n.logger.Warn("a damaged replica cannot heal yet", "group", d.group, "reason", why)
+			g.Logger.Warn("a damaged replica cannot heal yet", "group", d.Group, "reason", why)
 		}
 		if wait.Pause(ctx, healEvery); ctx.Err() != nil {
 			return ctx.Err()
 		}
 	}
 	d.waits.Store(nil)
-	n.logger.Info("a damaged replica has no vote now: it begins anew, and its data is set aside", "group", d.group)
-	err := raftgroup.SetAside(n.dir.Groups(), d.group)
-	failpoint.Reach(failpoint.HealSetAside, d.group)
+	g.Logger.Info("a damaged replica has no vote now: it begins anew, and its data is set aside", "group", d.Group)
+	err := raftgroup.SetAside(g.Dir.Groups(), d.Group)
+	failpoint.Reach(failpoint.HealSetAside, d.Group)
 	return err
 }
 
@@ -109,18 +109,18 @@ type demotion struct {
 }
 
 // demote asks one node after the other until the group's leader has committed that this node has no vote.
-func (n *Node) demote(ctx context.Context, group string) error {
-	request, err := json.Marshal(demotion{Group: group, Node: n.options.Self.ID, Instance: n.dir.Instance})
+func (g *Groups) demote(ctx context.Context, group string) error {
+	request, err := json.Marshal(demotion{Group: group, Node: g.Dir.ID, Instance: g.Dir.Instance})
 	if err != nil {
 		return err
 	}
-	others := slices.DeleteFunc(n.document.Newest().NodeIDs(), func(id string) bool { return id == n.options.Self.ID })
+	others := slices.DeleteFunc(g.Document.Newest().NodeIDs(), func(id string) bool { return id == g.Dir.ID })
 	if len(others) == 0 {
 		return errors.New("there is no other node")
 	}
 	var failures []string
 	for _, id := range others {
-		err := n.askToDemote(ctx, id, request)
+		err := g.askToDemote(ctx, id, request)
 		if err == nil {
 			return nil
 		}
@@ -129,41 +129,41 @@ func (n *Node) demote(ctx context.Context, group string) error {
 	return errors.New(strings.Join(failures, "; "))
 }
 
-func (n *Node) askToDemote(ctx context.Context, id string, request []byte) error {
+func (g *Groups) askToDemote(ctx context.Context, id string, request []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, demoteTimeout)
 	defer cancel()
-	_, err := n.peers.Call(ctx, id, peers.KindDemote, request)
+	_, err := g.Peers.Call(ctx, id, peers.KindDemote, request)
 	if remote := new(transport.RemoteError); errors.As(err, &remote) && strings.HasPrefix(remote.Text, "request of unknown kind") {
 		return errors.New("its version is older")
 	}
 	return err
 }
 
-// answerDemotion handles kindDemote: here if this node leads the group, otherwise by passing it on once.
-func (n *Node) answerDemotion(ctx context.Context, payload []byte) ([]byte, error) {
+// AnswerDemotion handles peers.KindDemote: here if this node leads the group, otherwise by passing it on once.
+func (g *Groups) AnswerDemotion(ctx context.Context, payload []byte) ([]byte, error) {
 	var d demotion
 	if err := json.Unmarshal(payload, &d); err != nil {
 		return nil, fmt.Errorf("demotion: %w", err)
 	}
-	if n.document.Newest().Nodes[d.Node].Instance != d.Instance {
+	if g.Document.Newest().Nodes[d.Node].Instance != d.Instance {
 		return nil, fmt.Errorf("node %s is not in the cluster with this data directory", d.Node)
 	}
-	groups := n.groups()
-	i := slices.IndexFunc(groups, func(g *raftgroup.Group) bool { return g.Name() == d.Group })
+	open := g.All()
+	i := slices.IndexFunc(open, func(group *raftgroup.Group) bool { return group.Name() == d.Group })
 	if i < 0 {
 		return nil, errors.New("the group is not open here")
 	}
-	leader, _ := groups[i].Leader()
+	leader, _ := open[i].Leader()
 	switch {
-	case groups[i].IsLeader():
+	case open[i].IsLeader():
 		ctx, cancel := context.WithTimeout(ctx, demoteTimeout)
 		defer cancel()
-		if err := groups[i].Demote(ctx, d.Node); err != nil {
+		if err := open[i].Demote(ctx, d.Node); err != nil {
 			return nil, err
 		}
 		failpoint.Reach(failpoint.HealDemoted, d.Group)
-		n.peers.Forget(d.Node) // what it reported before does not make it a voter again
-		n.logger.Warn("a node's replica is damaged: its vote is taken away until it has caught up", "group", d.Group, "node", d.Node)
+		g.Peers.Forget(d.Node) // what it reported before does not make it a voter again
+		g.Logger.Warn("a node's replica is damaged: its vote is taken away until it has caught up", "group", d.Group, "node", d.Node)
 		return nil, nil
 	case leader == "" || leader == d.Node || d.PassedOn:
 		return nil, errors.New("it knows no leader")
@@ -173,7 +173,7 @@ func (n *Node) answerDemotion(ctx context.Context, payload []byte) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
-	if err := n.askToDemote(ctx, leader, request); err != nil {
+	if err := g.askToDemote(ctx, leader, request); err != nil {
 		return nil, fmt.Errorf("%s leads the group: %w", leader, fault.Brief(err))
 	}
 	return nil, nil

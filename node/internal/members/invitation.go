@@ -1,4 +1,4 @@
-package node
+package members
 
 import (
 	"context"
@@ -13,23 +13,23 @@ import (
 )
 
 // invited lists the nodes of cluster.yml that have not joined since this one was restored or recovered.
-func (n *Node) invited() []Addresses {
-	return slices.DeleteFunc(slices.Clone(n.options.Founders), func(f Addresses) bool { return !n.dir.Invites(f.ID) })
+func (m *Members) invited() []peers.Addresses {
+	return slices.DeleteFunc(slices.Clone(m.Founders), func(f peers.Addresses) bool { return !m.Dir.Invites(f.ID) })
 }
 
-// checkRivals fails if an invited node is in another cluster that was made from the same one as this node's.
+// CheckRivals fails if an invited node is in another cluster that was made from the same one as this node's.
 // Both would take writes, and only an operator knows which is wanted.
-func (n *Node) checkRivals(ctx context.Context) error {
+func (m *Members) CheckRivals(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, peers.HelloTimeout)
 	defer cancel()
-	mine := n.peers.Ancestry()
+	mine := m.Peers.Ancestry()
 	isMine := func(incarnation string) bool {
 		return incarnation == mine.Heir || slices.Contains(mine.Ancestors, incarnation)
 	}
 	var asking errgroup.Group
-	for _, f := range n.invited() {
+	for _, f := range m.invited() {
 		asking.Go(func() error {
-			h, err := n.peers.Greet(ctx, f.Peer)
+			h, err := m.Peers.Greet(ctx, f.Peer)
 			if err != nil || isMine(h.Heir) || !slices.ContainsFunc(h.Ancestors, isMine) {
 				return nil
 			}
@@ -41,14 +41,14 @@ func (n *Node) checkRivals(ctx context.Context) error {
 }
 
 // admitInvited takes them in as they come, until all are there or ctx ends.
-func (n *Node) admitInvited(ctx context.Context) {
-	for ; len(n.invited()) > 0 && ctx.Err() == nil; wait.Pause(ctx, time.Second) {
-		if err := n.checkRivals(ctx); err != nil {
-			n.options.Fatal(err)
+func (m *Members) admitInvited(ctx context.Context) {
+	for ; len(m.invited()) > 0 && ctx.Err() == nil; wait.Pause(ctx, time.Second) {
+		if err := m.CheckRivals(ctx); err != nil {
+			m.Fatal(err)
 		}
-		for _, f := range n.invited() {
-			if err := n.Join(f.ID, f.Peer); err != nil {
-				n.logger.Debug("a node has not joined yet", "id", f.ID, "err", err)
+		for _, f := range m.invited() {
+			if err := m.Join(ctx, f.ID, f.Peer); err != nil {
+				m.Logger.Debug("a node has not joined yet", "id", f.ID, "err", err)
 			}
 		}
 	}

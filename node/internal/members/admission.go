@@ -1,4 +1,4 @@
-package node
+package members
 
 import (
 	"context"
@@ -13,13 +13,14 @@ import (
 	"headcount/cluster"
 	"headcount/internal/failpoint"
 	"headcount/node/internal/fault"
+	"headcount/node/internal/groups"
 	"headcount/node/internal/peers"
 )
 
 // join checks the node that is to be added, and registers it.
-func (n *Node) join(ctx context.Context, id, address string) error {
-	state := n.document.Applied()
-	h, err := n.peers.IdentifyJoiner(ctx, address)
+func (m *Members) join(ctx context.Context, id, address string) error {
+	state := m.Document.Applied()
+	h, err := m.Peers.IdentifyJoiner(ctx, address)
 	switch {
 	case err != nil && speaksHTTP(ctx, address):
 		return fault.Refusedf("%s: %s", address, isHTTPPort)
@@ -36,29 +37,29 @@ func (n *Node) join(ctx context.Context, id, address string) error {
 	if h.Incarnation != "" {
 		return fault.Refusedf("node %s has the data of a cluster, be it this one, which it has left: stop it, remove its data directory, and start it again", id)
 	}
-	if h.Version < peers.VersionLists && n.usesVersion3() || h.Version < peers.VersionPlacement && state.IsPlaced() {
+	if h.Version < peers.VersionLists && m.Shards.UsesVersion3() || h.Version < peers.VersionPlacement && state.IsPlaced() {
 		return fault.Refusedf("node %s runs an older program, which cannot read this cluster's data: upgrade it first", id)
 	}
 	if len(state.Nodes) >= cluster.NodesMax {
 		return fault.Refusedf("the cluster has %d nodes: no more are allowed", len(state.Nodes))
 	}
-	if len(state.Nodes) >= n.options.VotersMax && !state.IsPlaced() {
-		return fault.Refusedf("the cluster has %d nodes, and every node votes in every shard: no more than %d are allowed (cluster.voters_max) until cluster.replicas is set", len(state.Nodes), n.options.VotersMax)
+	if len(state.Nodes) >= m.VotersMax && !state.IsPlaced() {
+		return fault.Refusedf("the cluster has %d nodes, and every node votes in every shard: no more than %d are allowed (cluster.voters_max) until cluster.replicas is set", len(state.Nodes), m.VotersMax)
 	}
-	failpoint.Reach(failpoint.JoinChecked, n.group.Name())
-	err = n.command(ctx, cluster.Command{AddNode: &cluster.Node{
-		ID: id, Instance: h.Instance, HTTP: h.HTTP, Peer: address, Gossip: h.Gossip, Zone: n.zoneToTell(h.Zone),
+	failpoint.Reach(failpoint.JoinChecked, groups.ClusterName)
+	err = m.Apply(ctx, cluster.Command{AddNode: &cluster.Node{
+		ID: id, Instance: h.Instance, HTTP: h.HTTP, Peer: address, Gossip: h.Gossip, Zone: m.zoneToTell(h.Zone),
 	}})
-	failpoint.Reach(failpoint.JoinAdmitted, n.group.Name())
+	failpoint.Reach(failpoint.JoinAdmitted, groups.ClusterName)
 	return err
 }
 
 // leave checks that the cluster works without a node, and begins its removal.
-func (n *Node) leave(ctx context.Context, id string) error {
-	state := n.document.Newest()
+func (m *Members) leave(ctx context.Context, id string) error {
+	state := m.Document.Newest()
 	leaver, ok := state.Nodes[id]
 	if !ok {
-		return &NotFound{Reason: fmt.Sprintf("there is no node %s: the nodes are %s", id, strings.Join(state.NodeIDs(), ", "))}
+		return &fault.NotFound{Reason: fmt.Sprintf("there is no node %s: the nodes are %s", id, strings.Join(state.NodeIDs(), ", "))}
 	}
 	if leaver.State == cluster.Leaving {
 		return nil // asked before
@@ -66,7 +67,7 @@ func (n *Node) leave(ctx context.Context, id string) error {
 	// A joining node may vote already, so it counts too.
 	voters := cluster.Place(state.Nodes, 1)[0]
 	rest := slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return v == id })
-	silent := n.peers.Silent(ctx, voters)
+	silent := m.Peers.Silent(ctx, voters)
 	if len(rest) == 0 {
 		return fault.Refusedf("node %s is the last one that votes: without it the cluster is no more", id)
 	}
@@ -74,20 +75,17 @@ func (n *Node) leave(ctx context.Context, id string) error {
 	if alive := len(rest) - len(silent); alive < len(rest)/2+1 && !slices.Contains(silent, id) {
 		return fault.Refusedf("without node %s only %d of %d voters would be alive, which is no majority: bring the others back first", id, alive, len(rest))
 	}
-	if err := n.checkWayOut(state, id, silent); err != nil {
+	if err := m.checkWayOut(state, id, silent); err != nil {
 		return err
 	}
-	return n.command(ctx, cluster.Command{MarkLeaving: id})
+	return m.Apply(ctx, cluster.Command{MarkLeaving: id})
 }
 
-// checkMajority returns a *NotApplied, within helloTimeout, unless a majority of the nodes answers.
-func (n *Node) checkMajority(ctx context.Context) error {
-	if _, err := n.born(); err != nil {
-		return err
-	}
-	voters := n.group.Voters()
-	if silent := n.peers.Silent(ctx, voters); 2*len(silent) >= len(voters) {
-		return &NotApplied{RetryAfter: time.Second, Reason: fmt.Sprintf("there is no majority: no answer from %s. "+
+// CheckMajority returns a *NotApplied, within helloTimeout, unless a majority of the nodes answers.
+func (m *Members) CheckMajority(ctx context.Context) error {
+	voters := m.group().Voters()
+	if silent := m.Peers.Silent(ctx, voters); 2*len(silent) >= len(voters) {
+		return &fault.NotApplied{RetryAfter: time.Second, Reason: fmt.Sprintf("there is no majority: no answer from %s. "+
 			"Start what is missing; if it is lost for good, see headcount recover", strings.Join(silent, ", "))}
 	}
 	return nil

@@ -1,4 +1,4 @@
-package node
+package members
 
 import (
 	"strings"
@@ -18,7 +18,7 @@ func TestPlacementProblems(t *testing.T) {
 		{"a1", "", "shards [1] have fewer than 3"},
 	} {
 		s.Shards = []cluster.Shard{{Voters: []string{"a2", "b", "c"}}, {Voters: strings.Fields(test.voters)}}
-		if got := strings.Join(placementProblems(s, strings.Fields(test.missing)), "; "); !strings.Contains(got, test.want) || test.want == "" && got != "" {
+		if got := strings.Join(PlacementProblems(s, strings.Fields(test.missing)), "; "); !strings.Contains(got, test.want) || test.want == "" && got != "" {
 			t.Errorf("%+v: %q", test, got)
 		}
 	}

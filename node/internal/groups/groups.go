@@ -1,0 +1,145 @@
+// Package groups opens a node's Raft groups on its data directory, and heals those whose data is damaged. A node has
+// the cluster group, which replicates the document, and one group for each shard that it holds.
+package groups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"headcount/fsm"
+	"headcount/internal/wait"
+	"headcount/node/internal/datadir"
+	"headcount/node/internal/document"
+	"headcount/node/internal/peers"
+	"headcount/raftgroup"
+)
+
+// ClusterName is the name of the cluster group: on disk, in reports and in logs.
+const ClusterName = "cluster"
+
+// ShardName returns that of a shard's group.
+func ShardName(shard uint32) string { return fmt.Sprintf("shard-%d", shard) }
+
+// Options are what [Groups] is given.
+type Options struct {
+	Raft     raftgroup.Config
+	MoveRate int64                     // bytes per second of the snapshots that this node sends; 0: any
+	Shards   func() []*raftgroup.Group // those that are open and whole
+	Dir      *datadir.Dir
+	Document *document.Keeper
+	Peers    *peers.Peers
+	Fatal    func(error)
+	Logger   *slog.Logger
+}
+
+// Groups are the Raft groups of one node. Its methods may be called from any goroutine.
+type Groups struct {
+	Options
+	host    *raftgroup.Host
+	cluster atomic.Pointer[raftgroup.Group]
+}
+
+// Open opens what all groups share, and none of them.
+func Open(o Options) (*Groups, error) {
+	host, err := raftgroup.OpenHost(raftgroup.HostOptions{
+		Dir: o.Dir.Groups(), Transport: o.Peers.Transport, Address: o.Peers.Address, SnapshotRate: o.MoveRate,
+		Shares: func() bool { return o.Document.Newest().IsPlaced() },
+	})
+	if err != nil {
+		return nil, err
+	}
+	g := &Groups{Options: o, host: host}
+	o.Peers.Handle(peers.KindDemote, g.AnswerDemotion)
+	return g, nil
+}
+
+// Close closes the cluster group and what all share. The shards' groups must be closed.
+func (g *Groups) Close() (err error) {
+	if cluster := g.Cluster(); cluster != nil {
+		err = cluster.Close()
+	}
+	return errors.Join(err, g.host.Close())
+}
+
+// OpenCluster opens the cluster group. [DamageOf] tells whether an error can be healed; healed says that it was.
+func (g *Groups) OpenCluster(healed bool) error {
+	cluster, err := raftgroup.Open(g.options(0, ClusterName, g.Document, healed))
+	if err == nil {
+		g.cluster.Store(cluster)
+	}
+	return err
+}
+
+// Cluster returns the cluster group, nil until it is open.
+func (g *Groups) Cluster() *raftgroup.Group { return g.cluster.Load() }
+
+// OpenShard opens the group of a shard, like [Groups.OpenCluster]. seeded says that the machine has what
+// [Groups.SeedShard] has just written.
+func (g *Groups) OpenShard(shard uint32, machine raft.FSM, seeded, healed bool) (*raftgroup.Group, error) {
+	o := g.options(shard+1, ShardName(shard), machine, healed)
+	o.Seeded, o.Fence = seeded, raftgroup.Fence(g.Document.Stored().Shard(int(shard)).Fence)
+	return raftgroup.Open(o)
+}
+
+// options are those of a group with a number on the peer port. It must have its data if it was open before, unless
+// [Groups.Heal] has set that aside.
+func (g *Groups) options(number uint32, name string, machine raft.FSM, healed bool) raftgroup.Options {
+	return raftgroup.Options{
+		Config: g.Raft, Number: number, Name: name, Dir: g.Dir.Groups(), HadData: g.Dir.Knows(name) && !healed, Node: g.Dir.ID,
+		Machine: machine, Host: g.host, Transport: g.Peers.Transport, Address: g.Peers.Address, Fatal: g.Fatal, Logger: g.Logger,
+	}
+}
+
+// SeedShard writes the first snapshot of a shard that begins with the state of a machine.
+func (g *Groups) SeedShard(shard uint32, m *fsm.Machine, voters []string) error {
+	o := raftgroup.Options{Config: g.Raft, Name: ShardName(shard), Dir: g.Dir.Groups(), Node: g.Dir.ID, Machine: m, Logger: g.Logger}
+	return raftgroup.Seed(o, m.Index(), voters...)
+}
+
+// HasShard reports whether this node has a replica of a shard on disk, or should have.
+func (g *Groups) HasShard(shard uint32) bool {
+	name := ShardName(shard)
+	return g.Dir.Knows(name) || raftgroup.Exists(g.Dir.Groups(), name)
+}
+
+// RemoveShard deletes what this node has of a shard, whose group must be closed.
+func (g *Groups) RemoveShard(shard uint32) error {
+	name := ShardName(shard)
+	if err := g.Dir.Forget(name); err != nil {
+		return err
+	}
+	return raftgroup.Remove(g.Dir.Groups(), name)
+}
+
+// All lists the groups that are open.
+func (g *Groups) All() []*raftgroup.Group {
+	cluster := g.Cluster()
+	if cluster == nil {
+		return nil
+	}
+	return append([]*raftgroup.Group{cluster}, g.Shards()...)
+}
+
+// HasData reports whether this node has anything of a cluster. The cluster group is empty while it heals.
+func (g *Groups) HasData() bool {
+	cluster := g.Cluster()
+	return g.Document.Newest().Birth != nil || cluster != nil && (!cluster.WasEmpty() || cluster.LastIndex() > 0)
+}
+
+// Remember notes a group in the data directory once it has data: from then on an empty one means that data was lost.
+func (g *Groups) Remember(ctx context.Context, group *raftgroup.Group) {
+	for group.LastIndex() == 0 {
+		if wait.Pause(ctx, 100*time.Millisecond); ctx.Err() != nil {
+			return
+		}
+	}
+	if err := g.Dir.Remember(group.Name()); err != nil {
+		g.Fatal(err)
+	}
+}

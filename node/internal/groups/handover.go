@@ -1,0 +1,26 @@
+package groups
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"headcount/raftgroup"
+)
+
+// HandOverTimeout bounds how long a node waits for another to take a leadership.
+const HandOverTimeout = time.Second
+
+// HandOver transfers the leaderships that this node has of groups, so that a planned stop costs no election timeout.
+// It tries for HandOverTimeout.
+func HandOver(ctx context.Context, groups ...*raftgroup.Group) {
+	ctx, cancel := context.WithTimeout(ctx, HandOverTimeout)
+	defer cancel()
+	var moving sync.WaitGroup
+	defer moving.Wait()
+	for _, g := range groups {
+		if g.IsLeader() && len(g.Voters()) > 1 {
+			moving.Go(func() { _ = g.TransferLeadership(ctx, "") })
+		}
+	}
+}

@@ -1,0 +1,121 @@
+package members
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"headcount/cluster"
+	"headcount/node/internal/fault"
+	"headcount/node/internal/peers"
+	"headcount/transport"
+)
+
+// answer handles a request of one kind: here if this node leads the
+// cluster group, otherwise by passing it on once.
+func (m *Members) answer(kind transport.Kind) transport.Handler {
+	return func(ctx context.Context, payload []byte) ([]byte, error) {
+		ctx, cancel := context.WithTimeout(ctx, ChangeTimeout)
+		defer cancel()
+		var r request
+		if err := json.Unmarshal(payload, &r); err != nil {
+			return nil, fmt.Errorf("membership request: %w", err)
+		}
+		if birth := m.Document.Newest().Birth; birth != nil && r.Incarnation != "" && r.Incarnation != birth.Incarnation {
+			return nil, errors.New("this node is in another cluster of that name")
+		}
+		if kind == peers.KindUpdate && r.Node != nil && r.Process != "" && !r.PassedOn {
+			if err := m.Peers.CheckMoved(ctx, *r.Node, r.Process); err != nil {
+				return nil, err
+			}
+		}
+		if kind == peers.KindUpdate && r.Node != nil {
+			m.Peers.NoteAddress(*r.Node) // the leader may not be found without it
+		}
+		if !m.group().IsLeader() {
+			return m.passOn(ctx, kind, r)
+		}
+		err := m.change(ctx, kind, r)
+		var mine *fault.Refused
+		var theirs *cluster.Refusal
+		var notFound *fault.NotFound
+		switch {
+		case errors.As(err, &mine):
+			return json.Marshal(reply{Refused: mine.Reason})
+		case errors.As(err, &theirs):
+			return json.Marshal(reply{Refused: theirs.Reason})
+		case errors.As(err, &notFound):
+			return json.Marshal(reply{Refused: notFound.Reason, NotFound: true})
+		case err != nil:
+			return nil, err
+		case kind == peers.KindSet || kind == peers.KindCommand:
+			return json.Marshal(reply{Revision: m.Document.Applied().Revision})
+		}
+		return json.Marshal(reply{})
+	}
+}
+
+// passOn forwards a request to the leader that this node knows. A request is forwarded once: two
+// nodes that each take the other for the leader would send it back and forth.
+func (m *Members) passOn(ctx context.Context, kind transport.Kind, r request) ([]byte, error) {
+	leader, _ := m.group().Leader()
+	if leader == "" || leader == m.Self.ID || r.PassedOn {
+		return nil, errors.New("the cluster group has no leader that is known here")
+	}
+	r.PassedOn = true
+	payload, err := json.Marshal(r)
+	if err != nil {
+		return nil, err
+	}
+	return m.Peers.Call(ctx, leader, kind, payload)
+}
+
+func (m *Members) change(ctx context.Context, kind transport.Kind, r request) error {
+	switch kind {
+	case peers.KindJoin:
+		return m.join(ctx, r.ID, r.Address)
+	case peers.KindLeave:
+		return m.leave(ctx, r.ID)
+	case peers.KindCommand:
+		if r.Command == nil {
+			_, err := m.group().CommitFence(ctx)
+			return err
+		}
+		return m.Apply(ctx, *r.Command)
+	case peers.KindSet:
+		return m.Apply(ctx, cluster.Command{Set: r.Set})
+	case peers.KindReplace:
+		if r.Replace == nil {
+			return errors.New("replacement without segments")
+		}
+		return m.Apply(ctx, cluster.Command{BeginReplacement: r.Replace})
+	default:
+		if r.Node == nil {
+			return errors.New("update without a node")
+		}
+		known := m.Document.Applied().Nodes[r.Node.ID]
+		if known.Instance == r.Node.Instance && known.HTTP == r.Node.HTTP && known.Peer == r.Node.Peer && known.Gossip == r.Node.Gossip && known.Zone == r.Node.Zone {
+			return nil
+		}
+		err := m.Apply(ctx, cluster.Command{UpdateNode: r.Node})
+		var refusal *cluster.Refusal
+		// All of the log before the command is applied by now: who is not there is out.
+		if state := m.Document.Applied(); errors.As(err, &refusal) && state.Birth != nil && state.Nodes[r.Node.ID].Instance != r.Node.Instance {
+			return &fault.NotFound{Reason: refusal.Reason}
+		}
+		return err
+	}
+}
+
+// Apply commits a command. This node must lead the cluster group.
+func (m *Members) Apply(ctx context.Context, c cluster.Command) error {
+	response, err := m.group().Apply(ctx, c.Encode())
+	if err != nil {
+		return err
+	}
+	if refusal, ok := response.(error); ok {
+		return refusal
+	}
+	return nil
+}

@@ -1,0 +1,103 @@
+// Package members makes every change to the cluster's document: who the nodes are, the settings, and where the
+// shards should be.
+//
+// On every node:
+//
+//	discovery.go, bootstrap.go   finding the cluster, or creating it
+//	announce.go, invitation.go   telling it of new addresses; taking nodes in after a restore
+//	change.go, request.go        asking the cluster group's leader for a change
+//
+// On the leader of the cluster group:
+//
+//	answer.go, admission.go      checking and committing what is asked for
+//	leader.go, placement.go      twice a second: settings, silent nodes, moves and splits, and the group's own voters
+//
+// The leader only writes down what shall be. The leader of each shard carries that out, and says when it is done:
+// see packages replica and reconcile.
+package members
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"headcount/cluster"
+	"headcount/node/internal/clock"
+	"headcount/node/internal/datadir"
+	"headcount/node/internal/document"
+	"headcount/node/internal/groups"
+	"headcount/node/internal/life"
+	"headcount/node/internal/peers"
+	"headcount/raftgroup"
+	"headcount/transport"
+)
+
+// First is what a new cluster begins with, if this node creates it.
+type First struct {
+	Shards        int
+	Replicas      int // unless Settings say; 0: every node holds every shard
+	BucketSeconds int64
+	Settings      cluster.Settings
+}
+
+// Shards is what the rest of the node knows of the shards' data.
+type Shards interface {
+	// Load returns what [cluster.Plan] needs, if that is known.
+	Load() (load cluster.Load, known bool)
+	// Room returns what is known of the nodes' memory. Load must have been known.
+	Room() cluster.Room
+	// UsesVersion3 reports whether the cluster has data that nodes before [peers.VersionLists] cannot read.
+	UsesVersion3() bool
+}
+
+// Options are what [Members] is given. Those without a comment are the node's options of the same name.
+type Options struct {
+	Self      peers.Addresses
+	Zone      string
+	Founders  []peers.Addresses // sorted by ID
+	First     First
+	JoinAt    string // the peer address of a member to ask for admission, "" to wait
+	VotersMax int
+	Gossip    *cluster.Gossip
+	Fatal     func(error)
+	Logger    *slog.Logger
+
+	Dir      *datadir.Dir
+	Document *document.Keeper
+	Life     *life.Cycle
+	Clock    *clock.Clock
+	Peers    *peers.Peers
+	Groups   *groups.Groups
+	Shards   Shards
+}
+
+// Members is a node's part in changing the cluster's document. Its methods may be called from any goroutine; all but
+// TakeFile, Warnings and CheckRivals need the cluster group to be open.
+type Members struct {
+	Options
+	file atomic.Pointer[cluster.Settings] // what cluster.yml says now
+}
+
+// New returns Members that answer the requests of other nodes.
+func New(o Options) *Members {
+	m := &Members{Options: o}
+	m.TakeFile(o.First.Settings)
+	for _, kind := range []transport.Kind{peers.KindJoin, peers.KindLeave, peers.KindUpdate, peers.KindReplace, peers.KindSet, peers.KindCommand} {
+		o.Peers.Handle(kind, m.answer(kind))
+	}
+	return m
+}
+
+// Run brings this node into its cluster and keeps it known there, until ctx ends.
+func (m *Members) Run(ctx context.Context) {
+	var parts sync.WaitGroup
+	defer parts.Wait()
+	parts.Go(func() { m.admitInvited(ctx) })
+	parts.Go(func() { m.keepGossip(ctx) })
+	m.enterCluster(ctx)
+}
+
+func (m *Members) group() *raftgroup.Group { return m.Groups.Cluster() }
+
+func (m *Members) isPlaced() bool { return m.Document.Newest().IsPlaced() }

@@ -1,0 +1,94 @@
+package members
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"headcount/cluster"
+	"headcount/internal/failpoint"
+	"headcount/node/internal/fault"
+	"headcount/node/internal/groups"
+)
+
+// ErrNotPlaced refuses what needs a placement in a cluster without one.
+var ErrNotPlaced = &fault.Refused{Reason: "every node of this cluster holds every shard, and nothing was changed: set cluster.replicas first. " +
+	"The split_at and replace_after of cluster.yml take effect with it"}
+
+// place takes the next steps towards where the shards should be. This node leads the cluster group. heard has when
+// it last heard each node, or began to listen for it.
+func (m *Members) place(ctx context.Context, heard map[string]time.Time) {
+	m.markSilent(ctx, heard)
+	load, known := m.Shards.Load()
+	if !known {
+		return
+	}
+	m.splitAsAsked(ctx, load)
+	for _, move := range cluster.Plan(m.Document.Applied(), load) {
+		m.try(ctx, cluster.Command{Move: &move}, "a shard is to move", "move", move)
+		failpoint.Reach(failpoint.MovePlanned, groups.ClusterName)
+	}
+	s := m.Document.Applied()
+	_, splitting := s.Splitting() // then more may come
+	for id, node := range s.Nodes {
+		free, up := load.Free[id]
+		receives, holds := false, false
+		for number, shard := range s.Shards {
+			needsIt := len(shard.Voters) < s.Settings.Replicas && !shard.IsOn(id) && load.Bytes[number] <= free
+			receives, holds = receives || needsIt || slices.Contains(shard.Arriving, id), holds || shard.IsOn(id)
+		}
+		m.advanceNode(ctx, node, up && !receives && !splitting, !holds)
+	}
+}
+
+func (m *Members) markSilent(ctx context.Context, heard map[string]time.Time) {
+	s := m.Document.Applied()
+	after := time.Duration(s.Settings.ReplaceAfterSeconds) * time.Second
+	maps.DeleteFunc(heard, func(id string, _ time.Time) bool { return s.Nodes[id].ID == "" })
+	for id, node := range s.Nodes {
+		alive := m.Peers.Alive(id)
+		if alive || heard[id].IsZero() {
+			heard[id] = time.Now()
+		}
+		switch {
+		case node.Silent && alive:
+			m.try(ctx, cluster.Command{MarkHeard: id}, "a silent node is back", "heard", id)
+		case !node.Silent && after > 0 && time.Since(heard[id]) > after:
+			m.try(ctx, cluster.Command{MarkSilent: id}, "a node is silent: others get its replicas if they have room", "silent", id)
+		}
+	}
+}
+
+// checkWayOut refuses that a node leaves whose replicas could not move: leaving cannot be taken back.
+func (m *Members) checkWayOut(s *cluster.State, id string, silent []string) error {
+	for number, shard := range s.Shards {
+		if why := LostMajority(number, shard, silent); why != "" && shard.IsOn(id) && !shard.IsMoving() {
+			return &fault.Refused{Reason: why}
+		}
+	}
+	load, _ := m.Shards.Load()
+	if shard, stranded := cluster.Stranded(s, load, id); stranded && !slices.Contains(silent, id) {
+		return fault.Refusedf("no other node that answers has room for shard %d: start or add one first, or lower cluster.replicas", shard)
+	}
+	return nil
+}
+
+// zoneToTell returns a zone if the document may have it: older programs refuse one that does.
+func (m *Members) zoneToTell(zone string) string {
+	if m.isPlaced() {
+		return zone
+	}
+	return ""
+}
+
+// splitAsAsked begins the next of the splits that an operator has asked for. This node leads the cluster group.
+func (m *Members) splitAsAsked(ctx context.Context, load cluster.Load) {
+	s := m.Document.Applied()
+	if len(s.Shards) >= s.ShardsMin || !s.CanSplit(s.Widest()) || load.Leaderless[s.Widest()] {
+		return
+	}
+	if m.Shards.Room().ForNextOf(s, s.ShardsMin) == nil {
+		m.try(ctx, cluster.Command{Split: &cluster.Split{Parent: s.Widest(), Child: len(s.Shards)}}, "a shard is to split", "shard", s.Widest())
+	}
+}

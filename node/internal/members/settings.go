@@ -1,0 +1,44 @@
+package members
+
+import (
+	"cmp"
+	"strings"
+
+	"headcount/cluster"
+	"headcount/node/internal/peers"
+)
+
+// TakeFile notes what this node's cluster.yml says now.
+func (m *Members) TakeFile(s cluster.Settings) { m.file.Store(&s) }
+
+// wantedSettings returns what this node's configuration asks for. A configuration without
+// PostgreSQL does not end the copying that other nodes do: on one node out of several it is a
+// mistake, and PostgreSQL would never get what is acknowledged meanwhile.
+func (m *Members) wantedSettings(have cluster.Settings) cluster.Settings {
+	want := *m.file.Load()
+	if want.Replicas = cmp.Or(want.Replicas, have.Replicas); !m.isPlaced() && (want.Replicas == 0 || m.Peers.LowestVersion() < peers.VersionPlacement) {
+		want.Growth = cluster.Growth{}
+	}
+	if want.OutboxBytesMax == 0 {
+		return want.WithOutboxOf(have)
+	}
+	return want
+}
+
+func (m *Members) settingsNotInForce() (keys []string) {
+	if s := m.Document.Newest(); s.Birth != nil {
+		return s.Settings.Differences(m.wantedSettings(s.Settings))
+	}
+	return nil
+}
+
+// Warnings say where this node's cluster.yml and the cluster differ.
+func (m *Members) Warnings() (warnings []string) {
+	if keys := m.settingsNotInForce(); len(keys) > 0 {
+		warnings = append(warnings, "its cluster.yml has other values than the cluster for "+strings.Join(keys, ", "))
+	}
+	for _, f := range m.invited() {
+		warnings = append(warnings, f.ID+" of its cluster.yml has not joined yet: start it with an empty data directory")
+	}
+	return warnings
+}

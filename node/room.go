@@ -1,0 +1,58 @@
+package node
+
+import (
+	"math"
+
+	"headcount/cluster"
+	"headcount/node/internal/groups"
+	"headcount/node/internal/peers"
+)
+
+// load returns what [cluster.Plan] needs. It is not known while a node's zone is on its way into the document.
+func (n *Node) load() (load cluster.Load, known bool) {
+	c := n.core.Load()
+	if c == nil {
+		return load, false
+	}
+	load = cluster.Load{Free: make(map[string]int64), Bytes: c.usedBytes(), Leaderless: make(map[int]bool)}
+	for number, s := range c.shards {
+		load.Leaderless[number] = s.age() > peers.ReportFreshFor
+	}
+	limits := map[string]int64{n.options.Self.ID: n.options.MemoryLimit}
+	known = c.document.Nodes[n.options.Self.ID].Zone == n.options.Zone
+	for id, node := range c.document.Nodes {
+		if r, heard := n.peers.Latest(id); heard && r.Groups[groups.ClusterName].Applied > 0 {
+			limits[id], known = r.MemoryLimit, known && r.Zone == node.Zone
+		}
+	}
+	for id, limit := range limits {
+		if load.Free[id] = math.MaxInt64; limit > 0 {
+			used, shards := c.usedBy(id, load.Bytes)
+			load.Free[id] = n.options.budgetFor(limit, shards+1) - used
+		}
+	}
+	return load, known
+}
+
+// room returns what this node knows of the memory of all. One that is down has the limit that it last reported; one
+// that was never heard is taken to be like this one.
+func (n *Node) room(c *core) cluster.Room {
+	room := cluster.Room{Limits: make(map[string]int64), Budget: n.options.budgetFor, Ceiling: n.options.ceilingFor}
+	room.Load, _ = n.load()
+	for id := range c.document.Nodes {
+		room.Limits[id] = n.options.MemoryLimit
+		if r, _ := n.peers.Latest(id); r.Node != "" {
+			room.Limits[id] = r.MemoryLimit
+		}
+	}
+	room.Segments, _ = c.sizeOf(c.document.Widest())
+	return room
+}
+
+// sizeOf counts the segments and the live memberships of a shard, as far as they are known.
+func (c *core) sizeOf(shard int) (segments int, memberships int64) {
+	if of := c.shards[shard].counts(); of != nil {
+		of.Counts(c.clock.Now(), func(_ string, count int64) { segments, memberships = segments+1, memberships+count })
+	}
+	return segments, memberships
+}
