@@ -14,6 +14,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/node/internal/replica"
 	"headcount/raftgroup"
 )
 
@@ -201,7 +202,7 @@ func (c *testCluster) sameEverywhere() {
 			indexes := make(map[uint64]bool)
 			digests := make(map[string]bool)
 			for id, n := range c.nodes {
-				status, _, _ := n.core.Load().shards[shard].replica.Load().status("")
+				status := n.core.Load().shards[shard].replica.Load().Report().Replica
 				indexes[status.Index], digests[status.Digest] = true, true
 				seen = append(seen, fmt.Sprintf("%s: %d %s", id, status.Index, status.Digest))
 			}
@@ -215,24 +216,24 @@ func (c *testCluster) sameEverywhere() {
 
 // startShard starts three nodes, and returns their replicas of the only shard, the leader's first,
 // after a write. The leader is the preferred one, so that it does not hand over by itself.
-func startShard(t *testing.T) (leader *Node, replicas []*replica) {
+func startShard(t *testing.T) (c *testCluster, replicas []*replica.Replica) {
 	t.Helper()
-	c := newTestCluster(t, 3, 1)
+	c = newTestCluster(t, 3, 1)
 	c.election = steady
 	c.startAll()
 	preferred := c.nodes["n1"].document.Applied().Holders(0)[0]
-	leader = c.nodes[preferred]
-	replicas = []*replica{leader.core.Load().shards[0].replica.Load()}
+	leader := c.nodes[preferred]
+	replicas = []*replica.Replica{leader.core.Load().shards[0].replica.Load()}
 	for id, n := range c.nodes {
 		if id != preferred {
 			replicas = append(replicas, n.core.Load().shards[0].replica.Load())
 		}
 	}
-	eventually(t, "the preferred leader leads", func() bool { return replicas[0].settled.Load() != 0 }, func() any { return preferred })
+	eventually(t, "the preferred leader leads", func() bool { return replicas[0].SettledTerm() != 0 }, func() any { return preferred })
 	if _, _, err := leader.Write(put("ann", "s", nextWeek)); err != nil {
 		t.Fatal(err)
 	}
-	return leader, replicas
+	return c, replicas
 }
 
 func put(id, segment string, expiry time.Time) fsm.Record {

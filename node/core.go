@@ -10,10 +10,12 @@ import (
 	"headcount/fsm"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/document"
+	"headcount/node/internal/replica"
+	"headcount/raftgroup"
 )
 
-// core is a node's shards by one document of its cluster. It is immutable: another takes its place when the
-// document changes, or a replica comes or goes.
+// core is a node's shards by one stored document: what requests are routed by. It is immutable. Another takes its
+// place when the document changes, or a replica comes or goes.
 type core struct {
 	document *cluster.State
 	shards   []*shard
@@ -21,7 +23,7 @@ type core struct {
 	children [][]int         // by shard
 	clock    *clock.Clock
 	keeper   *document.Keeper
-	outdated chan struct{} // closed then
+	outdated chan struct{} // closed when another has taken its place
 
 	view     atomic.Pointer[CountsView] // the last one
 	building sync.Mutex
@@ -61,6 +63,9 @@ func (n *Node) renewCore() {
 		}
 	}
 	n.core.Store(c)
+	for _, s := range c.shards {
+		s.Changed()
+	}
 	for _, s := range c.shards[running:] {
 		n.done.Go(s.run)
 	}
@@ -109,11 +114,21 @@ func (c *core) answerer(s *shard) *shard {
 }
 
 // replicas lists those of this node that are whole.
-func (c *core) replicas() (whole []*replica) {
+func (c *core) replicas() (whole []*replica.Replica) {
 	for _, s := range c.shards {
 		if r := s.whole(); r != nil {
 			whole = append(whole, r)
 		}
 	}
 	return whole
+}
+
+// shardGroups lists the groups of the replicas that are whole.
+func (n *Node) shardGroups() (all []*raftgroup.Group) {
+	if c := n.core.Load(); c != nil {
+		for _, r := range c.replicas() {
+			all = append(all, r.Group)
+		}
+	}
+	return all
 }

@@ -71,9 +71,9 @@ func (c *core) serves(v *CountsView, least floor) bool {
 
 func (c *core) changes() (n uint64) {
 	for _, s := range c.shards {
-		n += s.mirror.changes.Load()
+		n += s.mirror.Changes()
 		if r := s.replica.Load(); r != nil {
-			n += r.machine.Changes()
+			n += r.Machine.Changes()
 		}
 	}
 	return n

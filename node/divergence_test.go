@@ -9,13 +9,13 @@ import (
 	"github.com/hashicorp/raft"
 
 	"headcount/fsm"
-	"headcount/node/internal/peers"
+	"headcount/node/internal/replica"
 )
 
 // alter gives one replica alone another state at the index that it has. Nothing may be written meanwhile.
-func alter(r *replica) {
+func alter(r *replica.Replica) {
 	batch := fsm.Batch{Origin: "nobody", Epoch: 1, Sequence: 1, Count: 1, Records: fsm.AppendRecord(nil, put("nobody", "s", nextWeek))}
-	r.machine.Apply(&raft.Log{Index: r.machine.Index(), Data: fsm.AppendBatch(fsm.AppendBatchHeader(nil, 0), batch)})
+	r.Machine.Apply(&raft.Log{Index: r.Machine.Index(), Data: fsm.AppendBatch(fsm.AppendBatchHeader(nil, 0), batch)})
 }
 
 // A replica with another state than a majority's stops answering and gets theirs, be it the leader or not.
@@ -30,7 +30,7 @@ func TestReplicaThatDiffersFromAMajorityHeals(t *testing.T) {
 		c.sameEverywhere()
 		altered := c.nodes[id].core.Load().shards[0].replica.Load()
 		alter(altered)
-		eventually(t, id+" is found to differ", func() bool { return altered.damaged.Load() != nil }, func() any { return c.nodes[id].Status().Shards })
+		eventually(t, id+" is found to differ", func() bool { return altered.Damage() != nil }, func() any { return c.nodes[id].Status().Shards })
 		c.awaitReady()
 		for id := range c.nodes {
 			if got := c.count(id, "s"); got != int64(i+1) {
@@ -69,46 +69,4 @@ func TestNoWritesWhileReplicasDifferWithoutAMajority(t *testing.T) {
 		}
 	}
 	c.sameEverywhere()
-}
-
-func TestDigestsJudge(t *testing.T) {
-	three := []string{"a", "b", "c"}
-	for _, test := range []struct {
-		name   string
-		noted  string // node, index, digest
-		voters []string
-		want   verdict
-	}{
-		{"nothing known", "", three, undisputed},
-		{"all the same", "a1x b1x c1x", three, undisputed},
-		{"another is wrong", "a1x b1y c1x", three, undisputed},
-		{"this one is wrong", "a1x b1y c1y", three, wrong},
-		{"as a nonvoter", "a1x b1y c1y", []string{"b", "c"}, wrong},
-		{"two differ", "a1x b1y", three, disputed},
-		{"all differ", "a1x b1y c1z", three, disputed},
-		{"two and two", "a1x b1x c1y d1y", []string{"a", "b", "c", "d"}, disputed},
-		{"newer ones tell nothing", "a1x b1y a2x b3y", three, disputed},
-		{"a newer majority", "a1x b1y a2x c2x", three, undisputed},
-		{"an older majority", "a1x b1x c1x a2x b2y", three, disputed},
-		{"the other has left", "a1x b1y", []string{"a"}, undisputed},
-	} {
-		d := &digests{byIndex: make(map[uint64]map[string]string)}
-		for _, n := range strings.Fields(test.noted) {
-			d.note(n[:1], peers.DigestAt{Index: uint64(n[1] - '0'), Digest: n[2:]})
-		}
-		if got, _ := d.judge("a", test.voters); got != test.want {
-			t.Errorf("%s: %d, want %d", test.name, got, test.want)
-		}
-	}
-}
-
-// Under load, replicas are never at the same index when they report.
-func TestReplicasNoteDigestsAtTheSameIndexes(t *testing.T) {
-	m := replicaMachine{&replica{machine: fsm.New(fsm.Config{BucketSeconds: 60, BlockBytes: 1 << 10}), digests: &digests{byIndex: make(map[uint64]map[string]string)}}}
-	for index := uint64(1); index <= 2*digestEvery+5; index++ {
-		m.Apply(&raft.Log{Index: index, Data: fsm.AppendAck(nil, 0)})
-	}
-	if at := m.digests.shared.Load(); at == nil || at.Index != 2*digestEvery || at.Digest == "" || len(m.digests.byIndex) != 2 {
-		t.Errorf("noted %v, the last is %v", m.digests.byIndex, at)
-	}
 }

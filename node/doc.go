@@ -1,40 +1,43 @@
-// Package node is one running node of a cluster: its replicas and mirrors of the shards, the
-// write path, the reads, and its part in joining, leaving and ticking.
+// Package node is one running node of a cluster. It wires the parts under node/internal together, routes writes to
+// their shards, and answers reads, readiness, status and backups from them.
 //
-// # How a write becomes a count
+// # Parts
 //
-//	Node.Write ─> batcher ─> sender ─> proposer of the shard's leader ─> Raft ─> every fsm.Machine
+// No part knows the [Node]. Each imports only parts above it, and its package comment has its guarantees.
 //
-// A [batcher] collects the writes that arrive at this node for one shard. While a batch is in
-// flight the next one fills, and for a moment after that. The leader's [proposer] puts the
-// batches that have arrived from all nodes into one log entry, in the same way. A write is
-// acknowledged when its entry is committed and applied on the leader.
-//
-// # At most once
-//
-// A node has two [sender]s for each shard. Each has one batch in flight, under (instance and
-// sender, epoch, sequence). When the leader changes or a reply is lost it sends the same batch
-// again, to whoever leads now, and the state machine answers a repeat from memory. A batch that
-// has failed is fenced by the next one, whose sequence is higher.
-//
-// The epoch is the number of times that the node has started, kept on disk, so a
-// restarted node is never taken for its former self.
+//	fault       the ways in which a request fails
+//	life        the node's life cycle
+//	clock       the cluster's time, which a wrong clock does not change
+//	datadir     the data directory and its identity
+//	document    the cluster's document, and which view of it a decision may use
+//	write       batching, forwarding and proposing writes, each at most once
+//	mirror      the counts of shards that other nodes hold
+//	reconcile   the next change to the voters of a Raft group
+//	peers       the other nodes: addresses, reports, versions
+//	groups      opening the node's Raft groups, and healing damaged ones
+//	members     changes to the document: creating the cluster, joins, leaves, settings, moves
+//	replica     one shard's copy, and what its leader does
 //
 // # Shards
 //
-// A node has a [shard] for each one of the cluster, and in it a [replica], a [mirror], or for a
-// while both. [core.cover] chooses the shards of a sum. docs/SHARDING.md says how replicas move and
-// shards split.
+// A node has a [shard] for each one of the cluster, and in it a replica, a mirror, or for a while both. The [core] is
+// the list of them by one document.
 //
-// # Time
+//	holding.go, split.go    open, heal and delete the replica as the document says; make a child's at a split
+//	mirror.go               keeps the mirror whenever the replica does not serve
 //
-// Memberships expire by the cluster's time, which a wrong clock does not change: see [clock].
+// docs/SHARDING.md says how replicas move and shards split.
 //
-// # Leadership
+// # Writes
 //
-// What only a leader does (proposing, ticking, copying to PostgreSQL, changing
-// the group's configuration) runs under a context that ends with the leadership,
-// and is waited for before the next term's work begins.
+//	Node.Write ─> core.shardOf ─> the shard's write.Batcher ─> its leader's write.Proposer ─> Raft ─> every fsm.Machine
+//
+// # Reads
+//
+//	freshness.go, readindex.go   wait until the node is as fresh as a [Read] asks; waiting.go says for what
+//	sum.go                       chooses shards that hold every user once, also during a split
+//	counts.go, read.go           counts, from memory
+//	query.go                     all that needs the users themselves, from this node's replica or another's
 //
 // # Failures
 //
@@ -42,11 +45,11 @@
 //	leadership or reply lost, time over   [Unknown]: it may have had its effect; repeating is safe
 //	a log write fails or stalls           the process ends: what is on disk is no longer known
 //	a replica falls behind                reads that ask for more wait, then fail with [Behind]
-//	another process has the same data     one of the two ends: see process
-//	a replica's data is damaged           it has no vote until the others have sent it anew: see damage
+//	another process has the same data     one of the two ends: see package peers
+//	a replica's data is damaged           it has no vote until the others have sent it anew: see package groups
 //
 // # Concurrency
 //
-// Every method of [Node] may be called from any goroutine. [Node.Close] stops and
-// waits for everything that [Open] started.
+// Every method of [Node] may be called from any goroutine. [Node.Close] stops and waits for everything that [Open]
+// started.
 package node

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"headcount/node/internal/peers"
+	"headcount/node/internal/replica"
 )
 
 // Point is what a segment counts at one instant.
@@ -20,14 +21,14 @@ type outlook struct {
 	Instants []int64
 }
 
-var countsAtQuery = query[[2]int64, []SegmentCount]{peers.KindCountsAt, attemptTimeout, func(_ context.Context, r *replica, nowAndThen [2]int64) (all []SegmentCount, _ error) {
-	r.machine.CountsAt(nowAndThen[0], nowAndThen[1], func(title string, count int64) { all = append(all, SegmentCount{title, count}) })
+var countsAtQuery = query[[2]int64, []SegmentCount]{peers.KindCountsAt, peers.AttemptTimeout, func(_ context.Context, _ *Node, r *replica.Replica, nowAndThen [2]int64) (all []SegmentCount, _ error) {
+	r.Machine.CountsAt(nowAndThen[0], nowAndThen[1], func(title string, count int64) { all = append(all, SegmentCount{title, count}) })
 	return all, nil
 }}
 
-var forecastQuery = query[outlook, []int64]{peers.KindForecast, attemptTimeout, func(_ context.Context, r *replica, q outlook) ([]int64, error) {
+var forecastQuery = query[outlook, []int64]{peers.KindForecast, peers.AttemptTimeout, func(_ context.Context, _ *Node, r *replica.Replica, q outlook) ([]int64, error) {
 	counts := make([]int64, len(q.Instants))
-	r.machine.Forecast(q.Now, q.Title, q.Instants, counts)
+	r.Machine.Forecast(q.Now, q.Title, q.Instants, counts)
 	return counts, nil
 }}
 

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,8 +9,8 @@ import (
 	"time"
 
 	"headcount/cluster"
-	"headcount/internal/wait"
 	"headcount/node/internal/clock"
+	"headcount/node/internal/peers"
 )
 
 // await waits until this node's counts are as fresh as asked. It returns which entries they include at least; nil
@@ -33,12 +32,7 @@ func (n *Node) await(r Read) (floor, error) {
 	if err != nil {
 		return nil, err
 	}
-	for ; ctx.Err() == nil; wait.Pause(ctx, retryPause) {
-		if least, err := n.reach(ctx, n.core.Load(), r, named); !errors.Is(err, errInFlux) {
-			return least, err
-		}
-	}
-	return nil, errInFlux
+	return outOfFlux(ctx, n, func() (floor, error) { return n.reach(ctx, n.core.Load(), r, named) })
 }
 
 // floorOf returns what a version asks of each shard, once this node knows them all.
@@ -71,12 +65,12 @@ func (n *Node) awaitShard(ctx context.Context, shard uint32) error {
 		return nil
 	}
 	if n.isPlaced() && shard < cluster.ShardsMax {
-		ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+		ctx, cancel := context.WithTimeout(ctx, peers.AttemptTimeout)
 		defer cancel()
 		if n.awaitCore(ctx, has) != nil {
 			return nil
 		}
-		if !n.groups.Cluster().IsLeader() && time.Since(n.groups.Cluster().LastContact()) > attemptTimeout/2 {
+		if !n.groups.Cluster().IsLeader() && time.Since(n.groups.Cluster().LastContact()) > peers.AttemptTimeout/2 {
 			return &Behind{Reason: fmt.Sprintf("this node knows no shard %d, and has not heard from the cluster lately: ask another node", shard)}
 		}
 	}
@@ -92,10 +86,8 @@ func (n *Node) reach(ctx context.Context, c *core, r Read, named floor) (floor, 
 			return nil, err
 		}
 	}
-	for err := n.behind(); err != nil; err = n.behind() {
-		if wait.Pause(ctx, retryPause); ctx.Err() != nil {
-			return nil, err
-		}
+	if err := n.awaitNoError(ctx, n.behind); err != nil {
+		return nil, err
 	}
 	for _, s := range c.shards {
 		if err := s.reach(ctx, least.of(s)); err != nil {
@@ -110,7 +102,7 @@ func (n *Node) reach(ctx context.Context, c *core, r Read, named floor) (floor, 
 
 // reach waits until the shard's counts include an entry; 0 is none.
 func (s *shard) reach(ctx context.Context, index uint64) error {
-	if index > 0 && s.waitIndex(ctx, index) != nil {
+	if index > 0 && !s.waitIndex(ctx, index) {
 		return &Behind{Reason: fmt.Sprintf("this node has not reached index %d of shard %d within %v", index, s.number, readTimeout)}
 	}
 	return nil
@@ -148,7 +140,7 @@ func (s *shard) behind() error {
 	switch n := s.node; {
 	case !n.clock.IsKnown():
 		return &Behind{Reason: "this node has just started and " + clock.NoTime}
-	case s.mirror.tooOld.Load():
+	case s.unanswered.Load():
 		return &Behind{Reason: fmt.Sprintf("no replica of shard %d has answered for %v (cluster.mirror_age_max): %s", s.number, n.options.MirrorAgeMax, s.advice())}
 	case n.caughtUp.Load() && n.isPlaced():
 		return nil // a read waits for counts that a split or a move has left this node without for a moment

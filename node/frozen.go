@@ -11,6 +11,7 @@ import (
 	"headcount/fsm"
 	"headcount/internal/fields"
 	"headcount/node/internal/peers"
+	"headcount/node/internal/replica"
 )
 
 const (
@@ -36,8 +37,8 @@ type frozen struct {
 }
 
 // freezeQuery takes the name of a backup, and returns the node that has frozen the shard for it.
-var freezeQuery = query[string, string]{peers.KindFreeze, attemptTimeout, func(_ context.Context, r *replica, backup string) (string, error) {
-	return r.self, r.node.core.Load().shards[r.shard].frozen.take(r.machine, backup)
+var freezeQuery = query[string, string]{peers.KindFreeze, peers.AttemptTimeout, func(_ context.Context, n *Node, r *replica.Replica, backup string) (string, error) {
+	return r.Self, n.core.Load().shards[r.Shard].frozen.take(r.Machine, backup)
 }}
 
 func (f *frozen) take(m *fsm.Machine, backup string) error {

@@ -7,6 +7,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/node/internal/peers"
+	"headcount/node/internal/replica"
 )
 
 // History returns what a segment counted at the ticks kept whose scheduled instants
@@ -31,8 +32,8 @@ type period struct {
 	From, To int64
 }
 
-var historyQuery = query[period, []fsm.HistoryCount]{peers.KindHistory, attemptTimeout, func(_ context.Context, r *replica, q period) ([]fsm.HistoryCount, error) {
-	return r.machine.SegmentHistory(q.Title, q.From, q.To), nil
+var historyQuery = query[period, []fsm.HistoryCount]{peers.KindHistory, peers.AttemptTimeout, func(_ context.Context, _ *Node, r *replica.Replica, q period) ([]fsm.HistoryCount, error) {
+	return r.Machine.SegmentHistory(q.Title, q.From, q.To), nil
 }}
 
 // sumHistory adds up the ticks that all shards have. Each shard's ascend.

@@ -11,6 +11,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/node/internal/replica"
 )
 
 // startPlaced starts a cluster with three replicas of each shard, and waits until the preferred leaders lead.
@@ -98,7 +99,7 @@ func TestOneShardDownCostsThatShard(t *testing.T) {
 			if count, err := n.Count(Read{}, []byte("s")); err == nil && count != 2 {
 				t.Errorf("%s counts %d of 2", id, count)
 			}
-			if all, one := n.Age(time.Now()), n.UserAge([]byte(kept)); all < ageMax-time.Second || one >= all {
+			if all, one := n.Age(time.Now()), n.UserAge([]byte(kept)); all < replica.AgeMax-time.Second || one >= all {
 				t.Errorf("%s: counts are %v old, and the other shard's users %v", id, all, one)
 			}
 		}
@@ -190,12 +191,12 @@ func TestApplyingASplitDoesNotWaitForTheDocument(t *testing.T) {
 	if err := n.members.Propose(t.Context(), cluster.Command{Split: &cluster.Split{Child: 1}}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the parent has split", func() bool { return parent.machine.Shape().HasChild(1) }, func() any { return parent.machine.Index() })
+	eventually(t, "the parent has split", func() bool { return parent.Machine.Shape().HasChild(1) }, func() any { return parent.Machine.Index() })
 	if late.core.Load().inFlux(nil) == nil {
 		t.Error("it takes the parent for the whole")
 	}
 	follow()
-	if got := c.count("n3", "s"); got != 100 || late.core.Load().shards[1].replica.Load().group.WasEmpty() {
+	if got := c.count("n3", "s"); got != 100 || late.core.Load().shards[1].replica.Load().Group.WasEmpty() {
 		t.Errorf("%d of 100 users, or the child began empty", got)
 	}
 }

@@ -92,8 +92,8 @@ func (n *Node) Replace(title, with, key []byte) ([]ShardIndex, error) {
 	ctx, cancel := context.WithTimeout(n.ctx, n.options.WriteTimeout)
 	defer cancel()
 	for _, r := range c.replicas() {
-		if r.disputed.Load() { // readers would wait for it
-			return nil, &NotApplied{Reason: fmt.Sprintf("shard %d %s", r.shard, disputedReason), RetryAfter: time.Second}
+		if err := r.CheckUndisputed(); err != nil { // readers would wait for it
+			return nil, err
 		}
 	}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %s", title, with, cmp.Or(string(key), rand.Text())))

@@ -9,7 +9,7 @@ import (
 type local struct{ *Node }
 
 // Heard implements [peers.Local].
-func (n local) Heard(r peers.Report) { n.compareDigests(r) }
+func (n local) Heard(r peers.Report) { n.heard(r) }
 
 // HasData implements [peers.Local].
 func (n local) HasData() bool { return n.groups.HasData() }

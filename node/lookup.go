@@ -2,19 +2,18 @@ package node
 
 import (
 	"context"
-	"errors"
 	"math"
 
 	"headcount/fsm"
-	"headcount/internal/wait"
 	"headcount/node/internal/peers"
+	"headcount/node/internal/replica"
 )
 
-var userQuery = query[[]byte, []fsm.Membership]{peers.KindUser, attemptTimeout, func(_ context.Context, r *replica, id []byte) ([]fsm.Membership, error) {
-	if !r.machine.Owned(math.MaxUint64, id) {
+var userQuery = query[[]byte, []fsm.Membership]{peers.KindUser, peers.AttemptTimeout, func(_ context.Context, n *Node, r *replica.Replica, id []byte) ([]fsm.Membership, error) {
+	if !r.Machine.Owned(math.MaxUint64, id) {
 		return nil, errInFlux
 	}
-	return r.machine.User(r.node.clock.Now(), id), nil
+	return r.Machine.User(n.clock.Now(), id), nil
 }}
 
 // User returns the live memberships of a user, sorted by segment. It needs only the user's shard, however fresh
@@ -29,17 +28,14 @@ func (n *Node) User(r Read, id []byte) ([]fsm.Membership, error) {
 	if err != nil {
 		return nil, err
 	}
-	for ; ctx.Err() == nil; wait.Pause(ctx, retryPause) {
+	return outOfFlux(ctx, n, func() ([]fsm.Membership, error) {
 		c := n.core.Load()
 		s := c.shardOf(id)
 		if least.of(s) == 0 {
 			s = c.answerer(s)
 		}
-		if found, err := s.user(ctx, r, least.of(s), id); !errors.Is(err, errInFlux) {
-			return found, err
-		}
-	}
-	return nil, errInFlux
+		return s.user(ctx, r, least.of(s), id)
+	})
 }
 
 // user reads a user at an index or later. It fails with errInFlux if the shard has given the user away by then.
@@ -54,11 +50,12 @@ func (s *shard) user(ctx context.Context, r Read, index uint64, id []byte) ([]fs
 		}
 		index = max(index, now)
 	}
-	for err := s.behind(); err != nil; err = s.behind() {
-		if r.isLocal() || ctx.Err() != nil {
-			return nil, err
-		}
-		wait.Pause(ctx, retryPause)
+	err := s.behind()
+	if err != nil && !r.isLocal() {
+		err = s.node.awaitNoError(ctx, s.behind)
+	}
+	if err != nil {
+		return nil, err
 	}
 	if err := s.reach(ctx, index); err != nil {
 		return nil, err

@@ -1,6 +1,24 @@
 package node
 
-import "context"
+import (
+	"context"
+	"time"
+
+	"headcount/node/internal/life"
+)
+
+// born returns the core, or why there is none that may serve: what a node that has
+// left the cluster holds grows old.
+func (n *Node) born() (*core, error) {
+	c := n.core.Load()
+	if c == nil {
+		return nil, &NotApplied{Reason: "this node serves no cluster yet: " + n.life.State().Reason(), RetryAfter: time.Second}
+	}
+	if !n.Knows(n.options.Self.ID) || n.life.State().Phase == life.Removed {
+		return nil, &NotApplied{Reason: "this node has left the cluster: ask another", RetryAfter: time.Minute}
+	}
+	return c, nil
+}
 
 // Join adds the node at a peer address to the cluster. It returns when the cluster
 // has registered it; the node then catches up and votes by itself. The error is a

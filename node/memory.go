@@ -11,6 +11,7 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/wait"
+	"headcount/node/internal/replica"
 )
 
 const (
@@ -110,13 +111,11 @@ func (c *core) usedBy(id string, bytes map[int]int64) (used int64, shards int) {
 	return used, shards
 }
 
-// reclaim proposes empty entries while these free memory, and that is full: there are no writes to do it then.
-func (r *replica) reclaim(ctx context.Context) {
+// reclaim is a duty of a shard's leader: while memory is full, there are no writes whose entries would free it.
+func (n *Node) reclaim(ctx context.Context, r *replica.Replica) {
 	wait.Every(ctx, time.Second, func() {
-		for full := r.node.memory.full.Load() != nil; full && r.machine.IsReclaiming(); wait.Pause(ctx, time.Millisecond) {
-			if _, err := r.group.Apply(ctx, fsm.AppendBatchHeader(nil, r.stamp())); err != nil {
-				break // the next round, or the next leader, goes on
-			}
+		if n.memory.full.Load() != nil {
+			r.Reclaim(ctx)
 		}
 	})
 }

@@ -44,18 +44,18 @@ func (n *Node) WriteMetrics(w io.Writer) {
 		if r == nil {
 			continue
 		}
-		r.group.WriteMetrics(w, "headcount_shard_", labels)
-		s := r.machine.Stats()
+		r.Group.WriteMetrics(w, "headcount_shard_", labels)
+		s := r.Machine.Stats()
 		for _, m := range [...]struct {
 			name  string
 			value uint64
 		}{
-			{"leader", flag(r.group.IsLeader())},
+			{"leader", flag(r.Group.IsLeader())},
 			{"index", s.Index},
 			{"memberships", uint64(s.Memberships)},
 			{"segments", uint64(s.Segments)},
-			{"mapped_bytes", uint64(r.machine.MappedBytes())},
-			{"used_bytes", uint64(r.machine.UsedBytes())},
+			{"mapped_bytes", uint64(r.Machine.MappedBytes())},
+			{"used_bytes", uint64(r.Machine.UsedBytes())},
 			{"watermark_seconds", uint64(s.Watermark)},
 			{"last_tick_seconds", uint64(s.LastTick)},
 			{"outbox_rows", uint64(s.OutboxRows)},
@@ -63,7 +63,7 @@ func (n *Node) WriteMetrics(w io.Writer) {
 			{"outbox_window_bytes", uint64(s.OutboxWindowBytes)},
 			{"outbox_memory_bytes", uint64(s.OutboxMemoryBytes)},
 			{"outbox_since_seconds", uint64(s.OutboxSince)},
-			{"log_bytes_since_snapshot", uint64(r.group.LogBytesSinceSnapshot())},
+			{"log_bytes_since_snapshot", uint64(r.Group.LogBytesSinceSnapshot())},
 		} {
 			metrics.WriteGaugeUint64(w, fmt.Sprintf("headcount_shard_%s{%s}", m.name, labels), m.value)
 		}

@@ -19,116 +19,122 @@ import (
 	"headcount/node/internal/life"
 	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
+	"headcount/node/internal/replica"
 	"headcount/node/internal/write"
 	"headcount/raftgroup"
 )
 
 // Node is a running node.
 type Node struct {
-	options  Options
-	logger   *slog.Logger
-	life     life.Cycle
-	dir      *datadir.Dir
-	document *document.Keeper
-	clock    *clock.Clock
-	peers    *peers.Peers
-	groups   *groups.Groups
-	members  *members.Members
+	options Options
+	logger  *slog.Logger
 
-	core      atomic.Pointer[core] // nil until the cluster is created
-	renewing  sync.Mutex           // of core
-	wasReady  atomic.Bool          // see [readinessView]
-	hasServed atomic.Bool
-	caughtUp  atomic.Bool // it has had the counts of all shards
-	schedule  atomic.Pointer[Schedule]
-	diverged  atomic.Int64 // replicas seen with another digest at the same index
-	rounds    write.Rounds
+	// Its parts, none of which knows the Node. Each may use those above it.
+	life       life.Cycle
+	clock      *clock.Clock
+	dir        *datadir.Dir
+	document   *document.Keeper
+	peers      *peers.Peers
+	groups     *groups.Groups
+	members    *members.Members
+	replicaEnv replica.Env
+
+	core     atomic.Pointer[core]                    // the shards; nil until this node is in a cluster
+	renewing sync.Mutex                              // held while a core is made
+	halves   [cluster.ShardsMax]atomic.Pointer[half] // by child: see [shard.Adopt]
+	schedule atomic.Pointer[Schedule]
+	rounds   write.Rounds
+	memory   memory
+
+	changed   wait.Signal // wakes reads that wait: see waiting.go
+	age       ageCache
 	overlaps  overlaps
-	memory    memory
-	halves    [cluster.ShardsMax]atomic.Pointer[half] // by child: see [replica.adopt]
-
 	backingUp atomic.Bool
 
-	started  time.Time
-	asOf     atomic.Int64 // a moment before which this node has all writes, in nanoseconds after started: see Age
-	askAgeAt atomic.Int64 // until when an old asOf is reused, likewise
+	caughtUp  atomic.Bool // it has had the counts of all shards
+	wasReady  atomic.Bool // see [readinessView]
+	hasServed atomic.Bool
+	diverged  atomic.Int64 // replicas seen with another digest at the same index
 
-	ctx    context.Context
+	ctx    context.Context // ends with [Node.Close]
 	cancel context.CancelFunc
 	done   sync.WaitGroup
 }
 
-// Open starts a node. It returns while the node still looks for its cluster: see
-// [Node.Ready].
-func Open(o Options) (_ *Node, err error) {
+// Open starts a node. It returns while the node still looks for its cluster: see [Node.Ready].
+func Open(o Options) (*Node, error) {
 	o.Founders = slices.Clone(o.Founders)
 	slices.SortFunc(o.Founders, func(a, b Addresses) int { return strings.Compare(a.ID, b.ID) })
-	n := &Node{options: o, clock: clock.New(o.Self.ID, o.SkewMax, peers.ReportFreshFor, o.Logger), overlaps: newOverlaps(), logger: o.Logger}
-	n.memory.garbage, n.started = wait.NewWakeup(), time.Now()
-	n.ctx, n.cancel = context.WithCancel(context.Background())
-	if n.dir, err = datadir.Open(o.DataDir, o.Self.ID, o.Cluster); err != nil {
+	dir, err := datadir.Open(o.DataDir, o.Self.ID, o.Cluster)
+	if err != nil {
 		return nil, errors.Join(err, o.Listener.Close())
 	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, n.Close())
-		}
-	}()
-	n.document = document.NewKeeper(n.dir)
-	n.peers = peers.New(peers.Options{
-		Self: o.Self, Cluster: o.Cluster, Zone: o.Zone, Release: o.Release, Founders: o.Founders, Listener: o.Listener, Secure: o.Secure,
-		Fatal: o.Fatal, Logger: o.Logger, Dir: n.dir, Document: n.document, Life: &n.life, Clock: n.clock, Local: local{n},
-	})
-	n.handleRequests()
-	if n.groups, err = groups.Open(groups.Options{
-		Raft: o.Raft, MoveRate: o.MoveRate, Shards: n.shardGroups, Dir: n.dir, Document: n.document, Peers: n.peers, Fatal: o.Fatal, Logger: o.Logger,
-	}); err != nil {
-		return nil, err
-	}
-	n.members = members.New(members.Options{
-		Self: o.Self, Zone: o.Zone, Founders: o.Founders, JoinAt: o.Join, VotersMax: o.VotersMax, Gossip: o.Gossip, Fatal: o.Fatal, Logger: o.Logger,
-		First: members.First{Shards: o.Shards, Replicas: o.Replicas, BucketSeconds: o.BucketSeconds, Settings: o.Settings},
-		Dir:   n.dir, Document: n.document, Life: &n.life, Clock: n.clock, Peers: n.peers, Groups: n.groups, Shards: local{n},
-	})
-	if err := n.members.CheckRivals(n.ctx); err != nil {
-		return nil, err
-	}
-	if err := n.peers.IntroduceToAll(n.ctx); err != nil {
-		return nil, err
-	}
-	n.life.Enter(life.Opening, nil)
-	if err := n.dir.ClearSpool(); err != nil {
-		return nil, err
-	}
-	err = n.groups.OpenCluster(false)
-	if d := groups.DamageOf(err); d != nil {
-		n.life.Enter(life.Healing, d)
-		n.done.Go(func() { n.healClusterGroup(d) })
-		return n, nil
+	n := &Node{options: o, logger: o.Logger, dir: dir, overlaps: newOverlaps()}
+	n.memory.garbage, n.age.since = wait.NewWakeup(), time.Now()
+	n.ctx, n.cancel = context.WithCancel(context.Background())
+	if err = n.assemble(); err == nil {
+		err = n.start()
 	}
 	if err != nil {
-		return nil, err
+		return nil, errors.Join(err, n.Close())
 	}
-	n.run()
 	return n, nil
 }
 
-// run takes part in the cluster, once the cluster group is open.
-func (n *Node) run() {
-	n.life.Enter(life.Seeking, nil)
-	n.peers.Transport.Serve()
-	n.done.Go(func() {
-		n.groups.Cluster().Run(n.ctx, func(ctx context.Context) { n.members.Lead(ctx, n.finishReplacements) })
+// assemble makes the node's parts. None of them runs yet.
+func (n *Node) assemble() (err error) {
+	o := &n.options
+	n.clock = clock.New(o.Self.ID, o.SkewMax, peers.ReportFreshFor, o.Logger)
+	n.document = document.NewKeeper(n.dir)
+	n.peers = peers.New(peers.Options{
+		Self: o.Self, Cluster: o.Cluster, Zone: o.Zone, Release: o.Release, Founders: o.Founders, Listener: o.Listener, Secure: o.Secure,
+		Dir: n.dir, Document: n.document, Life: &n.life, Clock: n.clock, Local: local{n}, Fatal: o.Fatal, Logger: o.Logger,
 	})
-	n.done.Go(func() { n.peers.Run(n.ctx) })
-	n.done.Go(func() { n.keepClock(n.ctx) })
-	n.done.Go(func() { n.keepCore(n.ctx) })
-	n.done.Go(func() { n.members.Run(n.ctx) })
-	n.done.Go(func() { n.watchShards(n.ctx) })
-	n.done.Go(func() { n.watchMemory(n.ctx) })
-	n.done.Go(func() { n.groups.Remember(n.ctx, n.groups.Cluster()) })
-	n.done.Go(func() { n.memory.freeGarbage(n.ctx) })
-	n.done.Go(func() { raftgroup.TakeSnapshots(n.ctx, n.groups.All) })
+	n.groups, err = groups.Open(groups.Options{
+		Raft: o.Raft, MoveRate: o.MoveRate, Shards: n.shardGroups,
+		Dir: n.dir, Document: n.document, Peers: n.peers, Fatal: o.Fatal, Logger: o.Logger,
+	})
+	if err != nil {
+		return err
+	}
+	first := members.First{Shards: o.Shards, Replicas: o.Replicas, BucketSeconds: o.BucketSeconds, Settings: o.Settings}
+	n.members = members.New(members.Options{
+		Self: o.Self, Zone: o.Zone, Founders: o.Founders, First: first, JoinAt: o.Join, VotersMax: o.VotersMax, Gossip: o.Gossip,
+		Dir: n.dir, Document: n.document, Life: &n.life, Clock: n.clock, Peers: n.peers, Groups: n.groups, Shards: local{n},
+		Fatal: o.Fatal, Logger: o.Logger,
+	})
+	n.replicaEnv = replica.Env{
+		Self: o.Self.ID, Raft: o.Raft, OutboxMemoryBytes: o.OutboxMemoryBytes, Schedule: n.currentSchedule,
+		Duties: []func(context.Context, *replica.Replica){n.copyOutbox, n.askForSplits, n.reclaim},
+		Dir:    n.dir, Document: n.document, Clock: n.clock, Peers: n.peers, Groups: n.groups, Cluster: n.members,
+		Fatal: o.Fatal, Logger: o.Logger,
+	}
+	n.handleRequests()
+	return nil
+}
+
+// start makes sure that this process may run as its node, and opens the cluster group.
+func (n *Node) start() error {
+	if err := n.members.CheckRivals(n.ctx); err != nil {
+		return err
+	}
+	if err := n.peers.IntroduceToAll(n.ctx); err != nil {
+		return err
+	}
+	n.life.Enter(life.Opening, nil)
+	if err := n.dir.ClearSpool(); err != nil {
+		return err
+	}
+	err := n.groups.OpenCluster(false)
+	if d := groups.DamageOf(err); d != nil {
+		n.life.Enter(life.Healing, d)
+		n.done.Go(func() { n.healClusterGroup(d) })
+		return nil
+	}
+	if err == nil {
+		n.run()
+	}
+	return err
 }
 
 // healClusterGroup brings the cluster group back. Until then this node takes part in nothing: what it
@@ -148,27 +154,20 @@ func (n *Node) healClusterGroup(d *groups.Damage) {
 	n.run()
 }
 
-// shardGroups lists the groups of the replicas that are whole.
-func (n *Node) shardGroups() (all []*raftgroup.Group) {
-	if c := n.core.Load(); c != nil {
-		for _, r := range c.replicas() {
-			all = append(all, r.group)
-		}
+// run takes part in the cluster, once the cluster group is open.
+func (n *Node) run() {
+	n.life.Enter(life.Seeking, nil)
+	n.peers.Transport.Serve()
+	group := n.groups.Cluster()
+	lead := func(ctx context.Context) { n.members.Lead(ctx, n.finishReplacements) }
+	n.done.Go(func() { group.Run(n.ctx, lead) })
+	n.done.Go(func() { n.groups.Remember(n.ctx, group) })
+	n.done.Go(func() { raftgroup.TakeSnapshots(n.ctx, n.groups.All) })
+	for _, part := range []func(context.Context){
+		n.peers.Run, n.members.Run, n.keepClock, n.keepCore, n.watchShards, n.watchMemory, n.memory.freeGarbage,
+	} {
+		n.done.Go(func() { part(n.ctx) })
 	}
-	return all
-}
-
-// born returns the core, or why there is none that may serve: what a node that has
-// left the cluster holds grows old.
-func (n *Node) born() (*core, error) {
-	c := n.core.Load()
-	if c == nil {
-		return nil, &NotApplied{Reason: "this node serves no cluster yet: " + n.life.State().Reason(), RetryAfter: time.Second}
-	}
-	if !n.Knows(n.options.Self.ID) || n.life.State().Phase == life.Removed {
-		return nil, &NotApplied{Reason: "this node has left the cluster: ask another", RetryAfter: time.Minute}
-	}
-	return c, nil
 }
 
 // Retire tells the other nodes that this one is about to stop, so that they do not count on it: see [Node.Weaknesses].
@@ -187,7 +186,7 @@ func (n *Node) Close() error {
 		for _, s := range c.shards { // parents first: one that splits opens its child
 			s.frozen.close()
 			if r := s.replica.Load(); r != nil {
-				errs = append(errs, r.close())
+				errs = append(errs, r.Close())
 			}
 		}
 	}

@@ -74,8 +74,8 @@ func TestBatchesTakeEffectOnceWhileLeadershipsMove(t *testing.T) {
 			}
 			for _, n := range c.nodes {
 				for _, r := range n.core.Load().replicas() {
-					if r.group.IsLeader() {
-						_ = r.group.TransferLeadership(t.Context(), "") // some fail: that is the point
+					if r.Group.IsLeader() {
+						_ = r.Group.TransferLeadership(t.Context(), "") // some fail: that is the point
 					}
 				}
 			}
@@ -238,7 +238,7 @@ func TestNodeJoinsServesAndLeaves(t *testing.T) {
 	// What the leaders committed may reach n4 after it knows from the cluster group that it
 	// is a member: a majority is enough for that.
 	for _, r := range n4.core.Load().replicas() {
-		eventually(t, "n4 knows that it is a voter", func() bool { return len(r.voters()) == 4 }, func() any { return r.voters() })
+		eventually(t, "n4 knows that it is a voter", func() bool { return len(r.Group.Voters()) == 4 }, func() any { return r.Group.Voters() })
 	}
 	if n := c.count("n4", "s"); n != 500 {
 		t.Errorf("n4 counts %d", n)

@@ -8,6 +8,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/node/internal/peers"
+	"headcount/node/internal/replica"
 	"headcount/raftgroup"
 )
 
@@ -68,3 +69,6 @@ type Options struct {
 	Fatal  func(error)
 	Logger *slog.Logger
 }
+
+// Schedule says when ticks are due: its method Next returns the first instant after a time.
+type Schedule = replica.Schedule

@@ -12,6 +12,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/node/internal/peers"
+	"headcount/node/internal/replica"
 )
 
 const (
@@ -68,8 +69,8 @@ type overlapOf struct {
 	Now    int64
 }
 
-var overlapQuery = query[overlapOf, fsm.Overlap]{peers.KindOverlap, overlapTimeout, func(ctx context.Context, r *replica, q overlapOf) (fsm.Overlap, error) {
-	return r.machine.Overlap(ctx, q.Now, q.Titles)
+var overlapQuery = query[overlapOf, fsm.Overlap]{peers.KindOverlap, overlapTimeout, func(ctx context.Context, _ *Node, r *replica.Replica, q overlapOf) (fsm.Overlap, error) {
+	return r.Machine.Overlap(ctx, q.Now, q.Titles)
 }}
 
 // answerOverlap counts for another node, within this one's bound.

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,47 +10,23 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/node/internal/replica"
 )
 
-// A plain list of all marks says how fresh a machine is. progress may forget some, but never claims more.
-func TestProgressNeverClaimsWhatIsNotApplied(t *testing.T) {
-	r := rand.New(rand.NewPCG(1, 0))
-	var p progress
-	var all []mark
-	now, committed, applied := time.Now(), uint64(0), uint64(0)
-	for range 5000 {
-		now, committed = now.Add(time.Second), committed+r.Uint64N(3)
-		all = append(all, mark{now, committed})
-		p.expect(all[len(all)-1])
-		p.expect(all[r.IntN(len(all))]) // an old report
-		if r.IntN(80) == 0 {
-			applied = min(applied+r.Uint64N(250), committed)
-		}
-		var want time.Time
-		for _, m := range all {
-			if m.index <= applied {
-				want = m.at
-			}
-		}
-		got, lacks := p.asOf(applied)
-		if got.After(want) || lacks != (applied < committed) || !lacks && got != now || len(p.ahead) > marksMax {
-			t.Fatalf("at %d of %d: as of %v with %d marks ahead, want %v", applied, committed, got, len(p.ahead), want)
-		}
-	}
-}
-
 // hold keeps a replica from applying anything until release is called. It goes on hearing its leader.
-func hold(t *testing.T, r *replica) (release func()) {
+func hold(t *testing.T, n *Node, r *replica.Replica) (release func()) {
 	held, released := make(chan struct{}), make(chan struct{})
-	r.machine.OnSplit(func(child uint32, build func() *fsm.Machine) {
-		r.halving.Store(r.group.IsLeader()) // even a split does not excuse a leader
+	r.Machine.OnSplit(func(child uint32, build func() *fsm.Machine) {
+		if r.Group.IsLeader() { // even a split does not excuse a leader
+			r.BeginSplit()
+		}
 		close(held)
 		<-released
-		r.adopt(child, build)
+		n.core.Load().shards[r.Shard].Adopt(r, child, build)
 	})
 	release = sync.OnceFunc(func() { close(released) })
 	t.Cleanup(release)
-	if err := r.node.Split(4); err != nil { // from three, which moves no preferred leader
+	if err := n.Split(4); err != nil { // from three, which moves no preferred leader
 		t.Fatal(err)
 	}
 	<-held
@@ -62,7 +37,7 @@ func TestAStalledReplicaIsNamedStopsAnsweringAndIsReplaced(t *testing.T) {
 	c := startPlaced(t, 3, 3)
 	n, leader := c.nodes["n3"], c.nodes["n1"]
 	stalled := n.core.Load().shards[0].replica.Load()
-	release := hold(t, stalled)
+	release := hold(t, n, stalled)
 	c.upload(leader, "s", 100)
 	written := time.Now()
 	eventually(t, "a mirror answers in its place", func() bool {
@@ -80,7 +55,7 @@ func TestAStalledReplicaIsNamedStopsAnsweringAndIsReplaced(t *testing.T) {
 	if got := leader.Weaknesses(); !slices.ContainsFunc(got, func(w string) bool { return strings.Contains(w, "shard 0") && strings.Contains(w, "n3") }) {
 		t.Errorf("the others do not name it: %q", got)
 	}
-	eventually(t, "it is given up", func() bool { return stalled.damaged.Load() != nil }, func() any { return n.Warnings() })
+	eventually(t, "it is given up", func() bool { return stalled.Damage() != nil }, func() any { return n.Warnings() })
 	release()
 	c.awaitStrength()
 	if _, err := os.Stat(filepath.Join(n.dir.Groups(), "damaged-shard-0")); err != nil || c.count("n3", "s") != 100 {
@@ -91,9 +66,9 @@ func TestAStalledReplicaIsNamedStopsAnsweringAndIsReplaced(t *testing.T) {
 func TestAStalledLeaderHandsOver(t *testing.T) {
 	c := startPlaced(t, 3, 3)
 	stalled := c.nodes["n1"].core.Load().shards[0].replica.Load()
-	hold(t, stalled)
-	eventually(t, "another leads", func() bool { return !stalled.group.IsLeader() }, func() any { return nil })
-	if stalled.damaged.Load() != nil {
+	hold(t, c.nodes["n1"], stalled)
+	eventually(t, "another leads", func() bool { return !stalled.Group.IsLeader() }, func() any { return nil })
+	if stalled.Damage() != nil {
 		t.Error("it led until it was given up")
 	}
 	c.upload(c.nodes["n2"], "s", 100)
@@ -109,7 +84,7 @@ func TestAMachineThatStaysLockedEndsTheProcess(t *testing.T) {
 	c.nodes["n1"], c.gossips["n1"] = n, gossip
 	c.awaitReady()
 	c.upload(n, "s", 1)
-	n.core.Load().shards[0].replica.Load().machine.Counts(0, func(string, int64) {
+	n.core.Load().shards[0].replica.Load().Machine.Counts(0, func(string, int64) {
 		n.Submit(put("ann", "s", nextWeek), func(fsm.Status, ShardIndex, error) {}) // waits for this reader, and all others for it
 		eventually(t, "the process ends", func() bool { return len(ended) > 0 }, func() any { return nil })
 	})

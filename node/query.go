@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"headcount/node/internal/fault"
+	"headcount/node/internal/replica"
 	"headcount/transport"
 )
 
@@ -16,7 +17,7 @@ import (
 type query[Q, A any] struct {
 	kind    transport.Kind
 	timeout time.Duration // for one other node
-	answer  func(ctx context.Context, r *replica, q Q) (A, error)
+	answer  func(ctx context.Context, n *Node, r *replica.Replica, q Q) (A, error)
 }
 
 type queryRequest[Q any] struct {
@@ -46,11 +47,11 @@ func (k query[Q, A]) askAll(ctx context.Context, c *core, least floor, q Q, add 
 
 // ask asks one replica after the other until one answers.
 func (k query[Q, A]) ask(ctx context.Context, s *shard, index uint64, q Q) (reply queryReply[A], err error) {
-	if mirrored := s.mirror.tally.Load(); mirrored != nil {
-		index = max(index, mirrored.index)
+	if mirrored := s.mirror.Tally(); mirrored != nil {
+		index = max(index, mirrored.Index())
 	}
-	if r := s.serving(); r != nil && r.machine.Index() >= index {
-		return k.askReplica(ctx, r, q)
+	if r := s.serving(); r != nil && r.Machine.Index() >= index {
+		return k.askReplica(ctx, s.node, r, q)
 	}
 	request, err := json.Marshal(queryRequest[Q]{s.number, index, q})
 	if err != nil {
@@ -75,8 +76,8 @@ func (k query[Q, A]) ask(ctx context.Context, s *shard, index uint64, q Q) (repl
 	return reply, &Behind{Reason: fmt.Sprintf("no replica of shard %d answers (%s): ask again, and see /cluster", s.number, strings.Join(failures, "; "))}
 }
 
-func (k query[Q, A]) askReplica(ctx context.Context, r *replica, q Q) (reply queryReply[A], err error) {
-	at, changed := stamped(r.machine, func(counted) { reply.Answer, err = k.answer(ctx, r, q) })
+func (k query[Q, A]) askReplica(ctx context.Context, n *Node, r *replica.Replica, q Q) (reply queryReply[A], err error) {
+	at, changed := stamped(r.Machine, func(counted) { reply.Answer, err = k.answer(ctx, n, r, q) })
 	reply.Stamp = at
 	return reply, cmp.Or(err, changed)
 }
@@ -94,10 +95,10 @@ func (k query[Q, A]) handler(n *Node) transport.Handler {
 		if err != nil {
 			return nil, err
 		}
-		if err := r.machine.WaitIndex(ctx, request.Index); err != nil {
+		if err := r.Machine.WaitIndex(ctx, request.Index); err != nil {
 			return nil, err
 		}
-		reply, err := k.askReplica(ctx, r, request.Question)
+		reply, err := k.askReplica(ctx, n, r, request.Question)
 		if err != nil {
 			return nil, err
 		}

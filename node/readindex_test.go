@@ -57,10 +57,10 @@ func TestReadsShareTheNextRound(t *testing.T) {
 
 func TestLeaderAnswersWithWhatItsMachineHas(t *testing.T) {
 	_, replicas := startShard(t)
-	if index, err := replicas[0].readIndex(t.Context()); err != nil || index != replicas[0].machine.Index() {
-		t.Errorf("the leader answers %d (%v), want %d", index, err, replicas[0].machine.Index())
+	if index, err := replicas[0].ReadIndex(t.Context()); err != nil || index != replicas[0].Machine.Index() {
+		t.Errorf("the leader answers %d (%v), want %d", index, err, replicas[0].Machine.Index())
 	}
-	if _, err := replicas[1].readIndex(t.Context()); err == nil {
+	if _, err := replicas[1].ReadIndex(t.Context()); err == nil {
 		t.Error("a follower answers for the shard")
 	}
 }

@@ -9,11 +9,10 @@ import (
 	"headcount/node/internal/groups"
 	"headcount/node/internal/life"
 	"headcount/node/internal/members"
+	"headcount/node/internal/replica"
 )
 
 const (
-	// ageMax is how old a node's counts of a shard that works may be before the node is not ready.
-	ageMax = 5 * time.Second
 	// leaderlessMax is how long a change of leader goes unnoticed. Writes wait longer than that.
 	leaderlessMax = time.Second
 	// loadingMax is how long a node that is not ready waits for a shard whose nodes run, and may be loading it.
@@ -98,7 +97,7 @@ type readinessView struct {
 type shardView struct {
 	wrong      string // why this node's counts may be wrong
 	unfit      string // why the group cannot count on this node's replica
-	stale      bool   // this node's counts are older than ageMax, or it has none
+	stale      bool   // this node's counts are older than [replica.AgeMax], or it has none
 	led        bool   // see [shardHealth.isLed]
 	leaderless bool   // for more than leaderlessMax
 	down       bool   // for so long that it is not worth waiting for
@@ -106,24 +105,24 @@ type shardView struct {
 
 func (s *shard) view(placed cluster.Shard, missing []string) shardView {
 	v := shardView{
-		stale: s.age() > ageMax || s.mirror.tooOld.Load() || !s.node.caughtUp.Load() && s.counts() == nil,
+		stale: s.age() > replica.AgeMax || s.unanswered.Load() || !s.node.caughtUp.Load() && s.counts() == nil,
 		led:   s.health.isLed(),
 		down:  s.health.unledFor() > loadingMax || s.health.isDown() && members.LostMajority(int(s.number), placed, missing) != "",
 	}
 	v.leaderless = v.stale && s.health.leaderlessFor() > leaderlessMax
 	switch r := s.replica.Load(); {
-	case r != nil && r.damaged.Load() != nil:
-		v.wrong = r.damaged.Load().String()
+	case r != nil && r.Damage() != nil:
+		v.wrong = r.Damage().String()
 	case !placed.StaysOn(s.node.options.Self.ID):
-	case r != nil && r.disputed.Load():
-		v.wrong = disputedReason
-	case r == nil || !r.serves():
+	case r != nil && r.CheckUndisputed() != nil:
+		v.wrong = replica.DisputedReason
+	case r == nil || !r.Serves():
 		v.unfit = "is catching up on this node"
-	case !slices.Contains(r.voters(), r.self):
+	case !slices.Contains(r.Group.Voters(), r.Self):
 		v.unfit = "has no vote yet on this node"
 	default:
-		leader, _ := r.group.Leader()
-		v.leaderless = v.leaderless || leader == "" && r.group.SinceLeaderLost() > leaderlessMax
+		leader, _ := r.Group.Leader()
+		v.leaderless = v.leaderless || leader == "" && r.Group.SinceLeaderLost() > leaderlessMax
 	}
 	return v
 }

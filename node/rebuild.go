@@ -15,6 +15,7 @@ import (
 	"headcount/fsm"
 	"headcount/node/internal/datadir"
 	"headcount/node/internal/groups"
+	"headcount/node/internal/replica"
 	"headcount/raftgroup"
 )
 
@@ -44,7 +45,7 @@ type origin struct {
 
 func backupOrigin(from *backup.Reader, spoolDir string) origin {
 	return origin{document: from.Document, end: from.End, load: func(shard int) (*fsm.Machine, error) {
-		m, err := newMachine(*from.Document.Birth, uint32(shard), spoolDir, rebuildOutboxBytes)
+		m, err := replica.NewMachine(*from.Document.Birth, uint32(shard), spoolDir, rebuildOutboxBytes)
 		if err != nil {
 			return nil, err
 		}

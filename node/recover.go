@@ -15,6 +15,7 @@ import (
 	"headcount/fsm"
 	"headcount/node/internal/datadir"
 	"headcount/node/internal/groups"
+	"headcount/node/internal/replica"
 	"headcount/raftgroup"
 )
 
@@ -87,7 +88,7 @@ func (s *survivors) load(shard int) (furthest *fsm.Machine, err error) {
 		if !raftgroup.Exists(dir.Groups(), name) {
 			continue
 		}
-		m, err := newMachine(*s.document.Birth, uint32(shard), s.options.DataDir, rebuildOutboxBytes)
+		m, err := replica.NewMachine(*s.document.Birth, uint32(shard), s.options.DataDir, rebuildOutboxBytes)
 		if err != nil {
 			return nil, err
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"headcount/node/internal/datadir"
+	"headcount/node/internal/replica"
 	"headcount/transport"
 )
 
@@ -24,12 +25,12 @@ func TestOnlyAMajorityConfirmsATerm(t *testing.T) {
 	c.startAll()
 	preferred := c.nodes["n1"].document.Applied().Holders(0)[0]
 	leader := c.nodes[preferred].core.Load().shards[0].replica.Load()
-	eventually(t, "the preferred leader leads", func() bool { return leader.settled.Load() != 0 }, func() any { return preferred })
-	term := leader.settled.Load()
+	eventually(t, "the preferred leader leads", func() bool { return leader.SettledTerm() != 0 }, func() any { return preferred })
+	term := leader.SettledTerm()
 	confirm := func(term uint64) error {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		return leader.confirmTerm(ctx, term)
+		return leader.ConfirmTerm(ctx, term)
 	}
 	wantRefused := func(err error, words string) {
 		t.Helper()
@@ -44,7 +45,7 @@ func TestOnlyAMajorityConfirmsATerm(t *testing.T) {
 
 	var others []string
 	for id := range c.nodes {
-		if id != leader.self {
+		if id != leader.Self {
 			others = append(others, id)
 		}
 	}
@@ -54,7 +55,7 @@ func TestOnlyAMajorityConfirmsATerm(t *testing.T) {
 	}
 	follower := c.nodes[others[1]]
 	sendHeartbeat(t, follower, term+1)
-	eventually(t, "the follower knows of the later term", func() bool { return follower.core.Load().shards[0].replica.Load().group.Term() > term }, func() any { return nil })
+	eventually(t, "the follower knows of the later term", func() bool { return follower.core.Load().shards[0].replica.Load().Group.Term() > term }, func() any { return nil })
 	wantRefused(confirm(term), "no majority")
 }
 
@@ -87,12 +88,12 @@ func sendHeartbeat(t *testing.T, to *Node, term uint64) {
 // Whoever asks the nodes whether they are ready must not turn away from all of them because a
 // leadership moves: writes wait for that.
 func TestNodesStayReadyWhileALeadershipMoves(t *testing.T) {
-	_, replicas := startShard(t)
-	before := replicas[0].settled.Load()
+	c, replicas := startShard(t)
+	before := replicas[0].SettledTerm()
 	moved := make(chan error)
-	go func() { moved <- replicas[0].group.TransferLeadership(t.Context(), "") }()
+	go func() { moved <- replicas[0].Group.TransferLeadership(t.Context(), "") }()
 	settled := func() bool {
-		return slices.ContainsFunc(replicas, func(r *replica) bool { return r.settled.Load() > before })
+		return slices.ContainsFunc(replicas, func(r *replica.Replica) bool { return r.SettledTerm() > before })
 	}
 	for moving := true; moving || !settled(); {
 		select {
@@ -104,8 +105,8 @@ func TestNodesStayReadyWhileALeadershipMoves(t *testing.T) {
 		default:
 		}
 		for _, r := range replicas {
-			if ready, why := r.node.Ready(); !ready {
-				t.Fatalf("node %s: %s", r.self, why)
+			if ready, why := c.nodes[r.Self].Ready(); !ready {
+				t.Fatalf("node %s: %s", r.Self, why)
 			}
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"headcount/node/internal/groups"
 	"headcount/node/internal/life"
 	"headcount/node/internal/peers"
-	"headcount/raftgroup"
 )
 
 // report says how this node fares, and what its groups have.
@@ -23,41 +22,27 @@ func (n *Node) report() peers.Report {
 	if n.life.State().Exit >= life.Retiring {
 		r.NotReady = append(r.NotReady, "it is stopping")
 	}
-	r.Groups[groups.ClusterName] = reportGroup(n.groups.Cluster())
+	r.Groups[groups.ClusterName] = peers.ReportGroup(n.groups.Cluster())
 	if c := n.core.Load(); c != nil {
-		for _, replica := range c.replicas() {
-			settled := replica.settled.Load() != 0 // before its status is taken
-			g := reportGroup(replica.group)
-			g.Settled, g.Shared = settled, replica.digests.shared.Load()
-			g.Command, g.Behind = replica.lastCommand(), replica.age() > behindMax
-			status, copied, lastTick := replica.status(g.Role)
-			if status.Index < g.Command { // Raft counts what it has queued for the machine
-				g.Applied = status.Index
+		for _, held := range c.replicas() {
+			g := held.Report()
+			if g.Copied != nil {
+				g.Copied.PostgresFailure = n.copyFailure(held.Shard, g.Copied.OutboxRows)
 			}
-			g.Replica, g.LastTick, g.Kept = &status, lastTick, replica.kept.Load()
-			if g.Role == raftgroup.Leader {
-				switch {
-				case n.options.CopyFailure != nil:
-					copied.PostgresFailure = n.options.CopyFailure(replica.shard)
-				case copied.OutboxRows > 0:
-					copied.PostgresFailure = "node " + n.options.Self.ID + " leads the shard and has no PostgreSQL URL"
-				}
-				g.Copied = &copied
-			}
-			r.Groups[replica.group.Name()] = g
+			r.Groups[held.Group.Name()] = g
 		}
 	}
 	return r
 }
 
-func reportGroup(g *raftgroup.Group) peers.GroupReport {
-	s := g.Status()
-	r := peers.GroupReport{Role: s.Role, Term: s.Term, Applied: s.Applied, Commit: s.Committed}
-	if s.ServersCommitted {
-		r.Servers = []string{}
-		for _, server := range s.Servers {
-			r.Servers = append(r.Servers, string(server.ID))
+// heard acts on another node's report.
+func (n *Node) heard(theirs peers.Report) {
+	if c := n.core.Load(); c != nil {
+		for _, r := range c.replicas() {
+			if r.Differs(theirs) {
+				n.diverged.Add(1)
+			}
 		}
 	}
-	return r
+	n.changed.Notify() // a replica may know by now that it has caught up
 }

@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 
+	"headcount/node/internal/mirror"
 	"headcount/node/internal/peers"
+	"headcount/node/internal/replica"
 	"headcount/node/internal/write"
 	"headcount/transport"
 )
@@ -15,11 +17,13 @@ import (
 // handleRequests registers what this node answers on the peer port.
 func (n *Node) handleRequests() {
 	n.peers.Handle(peers.KindForward, n.answerForward)
-	n.peers.Handle(peers.KindReadIndex, n.answerNumber((*replica).readIndex))
-	n.peers.Handle(peers.KindTerm, n.answerNumber(func(r *replica, _ context.Context) (uint64, error) {
-		return r.group.Term(), nil
+	n.peers.Handle(peers.KindReadIndex, n.answerNumber((*replica.Replica).ReadIndex))
+	n.peers.Handle(peers.KindTerm, n.answerNumber(func(r *replica.Replica, _ context.Context) (uint64, error) {
+		return r.Group.Term(), nil
 	}))
-	n.peers.Handle(peers.KindMirror, n.answerMirror)
+	n.peers.Handle(peers.KindMirror, func(ctx context.Context, payload []byte) ([]byte, error) {
+		return mirror.Answer(ctx, payload, n.servingReplica)
+	})
 	n.peers.Handle(peers.KindFrozen, n.answerFrozen)
 	n.peers.Handle(peers.KindUser, userQuery.handler(n))
 	n.peers.Handle(peers.KindCountsAt, countsAtQuery.handler(n))
@@ -38,7 +42,7 @@ func (n *Node) answerForward(ctx context.Context, payload []byte) ([]byte, error
 }
 
 // answerNumber returns a handler of requests about a shard that are answered with a number.
-func (n *Node) answerNumber(of func(*replica, context.Context) (uint64, error)) transport.Handler {
+func (n *Node) answerNumber(of func(*replica.Replica, context.Context) (uint64, error)) transport.Handler {
 	return func(ctx context.Context, payload []byte) ([]byte, error) {
 		shard, size := binary.Uvarint(payload)
 		if size <= 0 {
@@ -48,7 +52,7 @@ func (n *Node) answerNumber(of func(*replica, context.Context) (uint64, error)) 
 		if err != nil {
 			return nil, err
 		}
-		ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+		ctx, cancel := context.WithTimeout(ctx, peers.AttemptTimeout)
 		defer cancel()
 		number, err := of(r, ctx)
 		if err != nil {
@@ -66,7 +70,7 @@ func (n *Node) shard(number uint32) (*shard, error) {
 }
 
 // replica returns this node's replica of a shard, if it has a whole one.
-func (n *Node) replica(shard uint32) (*replica, error) {
+func (n *Node) replica(shard uint32) (*replica.Replica, error) {
 	s, err := n.shard(shard)
 	if err != nil {
 		return nil, err
@@ -78,9 +82,9 @@ func (n *Node) replica(shard uint32) (*replica, error) {
 }
 
 // servingReplica returns it if it answers reads.
-func (n *Node) servingReplica(shard uint32) (*replica, error) {
+func (n *Node) servingReplica(shard uint32) (*replica.Replica, error) {
 	r, err := n.replica(shard)
-	if err == nil && !(r.serves() && n.clock.IsKnown()) {
+	if err == nil && !(r.Serves() && n.clock.IsKnown()) {
 		return nil, fmt.Errorf("shard %d is catching up on this node", shard)
 	}
 	return r, err

@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"headcount/fsm"
-	"headcount/node/internal/peers"
+	"headcount/internal/wait"
+	"headcount/node/internal/mirror"
+	"headcount/node/internal/replica"
 	"headcount/node/internal/write"
 )
 
@@ -21,19 +23,21 @@ type shard struct {
 	node    *Node
 	writes  *write.Batcher
 	reads   *readRounds
-	mirror  mirror
+	mirror  *mirror.Mirror
 	hurries *readRounds // of readers who wait for the mirror
 	frozen  frozen
 	health  shardHealth
 
-	replica atomic.Pointer[replica] // nil: this node has none open
-	opening sync.Mutex              // held while one is made or opened
+	unanswered atomic.Bool // no replica has answered the mirror for [Options.MirrorAgeMax]
+	advanced   wait.Signal // [shard.counts] may include a later entry
+	recheck    wait.Wakeup // of keepMirror: the replica may no longer do without it
+
+	replica atomic.Pointer[replica.Replica] // nil: this node has none open
+	opening sync.Mutex                      // held while one is made or opened
 }
 
 func newShard(n *Node, number uint32) *shard {
-	s := &shard{number: number, node: n, reads: newReadRounds(), hurries: newReadRounds()}
-	s.mirror.setLeader("")
-	s.mirror.asOf.Store(int64(time.Since(n.started)))
+	s := &shard{number: number, node: n, mirror: mirror.New(number), recheck: wait.NewWakeup(), reads: newReadRounds(), hurries: newReadRounds()}
 	s.writes = write.NewBatcher(write.BatcherOptions{
 		Shard: number, Route: s, Rounds: &n.rounds, Shards: func() int { return len(n.core.Load().shards) },
 		Timeout: n.options.WriteTimeout, BytesMax: n.options.QueueBytesMax,
@@ -54,16 +58,16 @@ func (s *shard) run() {
 }
 
 // whole returns this node's replica, nil if it has none or a damaged one.
-func (s *shard) whole() *replica {
-	if r := s.replica.Load(); r != nil && r.damaged.Load() == nil {
+func (s *shard) whole() *replica.Replica {
+	if r := s.replica.Load(); r != nil && r.Damage() == nil {
 		return r
 	}
 	return nil
 }
 
 // serving returns this node's replica if that answers reads.
-func (s *shard) serving() *replica {
-	if r := s.whole(); r != nil && r.serves() {
+func (s *shard) serving() *replica.Replica {
+	if r := s.whole(); r != nil && r.Serves() {
 		return r
 	}
 	return nil
@@ -71,13 +75,13 @@ func (s *shard) serving() *replica {
 
 // whyDamaged says that this node's replica is damaged, "" unless it is.
 func (s *shard) whyDamaged() string {
-	if r := s.replica.Load(); r != nil && r.damaged.Load() != nil {
+	if r := s.replica.Load(); r != nil && r.Damage() != nil {
 		return fmt.Sprintf("shard %d is damaged on this node, see /readyz: ask another node", s.number)
 	}
 	return ""
 }
 
-// counted is a shard's counts: an [*fsm.Machine], or a [*tally] of one.
+// counted is a shard's counts: an [*fsm.Machine], or a [*mirror.Tally] of one.
 type counted interface {
 	Index() uint64
 	Shape() fsm.Shape
@@ -88,9 +92,9 @@ type counted interface {
 
 // counts returns the replica's or the mirror's, whichever is further; nil if neither has any yet.
 func (s *shard) counts() counted {
-	mirrored := s.mirror.tally.Load()
-	if r := s.serving(); r != nil && (mirrored == nil || r.machine.Index() >= mirrored.index) {
-		return r.machine
+	mirrored := s.mirror.Tally()
+	if r := s.serving(); r != nil && (mirrored == nil || r.Machine.Index() >= mirrored.Index()) {
+		return r.Machine
 	}
 	if mirrored == nil {
 		return nil
@@ -98,32 +102,15 @@ func (s *shard) counts() counted {
 	return mirrored
 }
 
-// waitIndex waits until [shard.counts] include an entry, or ctx ends.
-func (s *shard) waitIndex(ctx context.Context, index uint64) error {
-	if t, mirrored := s.counts().(*tally); mirrored && t.index < index {
+// waitIndex waits until [shard.counts] include an entry. It returns false if ctx ends before.
+func (s *shard) waitIndex(ctx context.Context, index uint64) bool {
+	if t, mirrored := s.counts().(*mirror.Tally); mirrored && t.Index() < index {
 		s.hurries.nextRound()
 	}
-	for c := s.counts(); c == nil || c.Index() < index; c = s.counts() {
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		moment, cancel := context.WithTimeout(ctx, retryPause) // the mirror may come first
-		if r := s.serving(); r == nil || r.machine.WaitIndex(moment, index) != nil {
-			<-moment.Done()
-		}
-		cancel()
-	}
-	return nil
-}
-
-// Leader returns the node that leads, "" if none is known, and a context that ends when that changes. While
-// there is a mirror, the replica may not be in the group.
-func (s *shard) Leader() (id string, until context.Context) {
-	told := s.mirror.leader.Load()
-	if r := s.whole(); r != nil && (told.id == "" || r.group.IsLeader()) {
-		return r.group.Leader()
-	}
-	return told.id, told.until
+	return s.advanced.Until(ctx, func() bool {
+		c := s.counts()
+		return c != nil && c.Index() >= index
+	})
 }
 
 // others lists the other nodes that have a replica: the leader first, those that were not heard lately last.
@@ -145,34 +132,4 @@ func (s *shard) add(record fsm.Record, then Then, ordered bool) (write.Ticket, e
 		return write.Ticket{}, err
 	}
 	return s.writes.Add(record, then, ordered)
-}
-
-// Attempt delivers a batch of this node to the shard's leader once.
-func (s *shard) Attempt(ctx context.Context, leader string, b fsm.Batch) (write.Delivery, error) {
-	if r := s.whole(); r != nil && leader == r.self {
-		return r.Submit(ctx, b)
-	}
-	return write.Forward(s.number, leader, b, func(payload []byte) ([]byte, error) {
-		return s.node.peers.Call(ctx, leader, peers.KindForward, payload)
-	})
-}
-
-// Requeue queues records whose users this shard has given to its children.
-func (s *shard) Requeue(ctx context.Context, records []fsm.Record) []write.Ticket {
-	// One core for all, so that the writes of a user take one way, in order.
-	c := s.node.awaitCore(ctx, func(c *core) bool {
-		return !slices.ContainsFunc(records, func(r fsm.Record) bool { return c.shardOf(r.ID) == s })
-	})
-	if c == nil {
-		unheard := &NotApplied{Reason: fmt.Sprintf("shard %d has split, and this node has not heard how: ask another node", s.number), RetryAfter: time.Second}
-		return slices.Repeat([]write.Ticket{write.Failed(unheard)}, len(records))
-	}
-	tickets := make([]write.Ticket, len(records))
-	for i, r := range records {
-		var err error
-		if tickets[i], err = c.shardOf(r.ID).add(r, nil, true); err != nil {
-			tickets[i] = write.Failed(err)
-		}
-	}
-	return tickets
 }

@@ -10,6 +10,7 @@ import (
 	"headcount/node/internal/groups"
 	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
+	"headcount/node/internal/replica"
 )
 
 // shardHealth is how a shard as a whole fares, by what all nodes report. It tells a shard that is down from a node
@@ -21,7 +22,9 @@ type shardHealth struct {
 }
 
 // isLed reports whether the shard has worked for long enough that a healthy node has caught up.
-func (h *shardHealth) isLed() bool { return time.Duration(h.led.Load())*peers.ReportEvery > behindMax }
+func (h *shardHealth) isLed() bool {
+	return time.Duration(h.led.Load())*peers.ReportEvery > replica.BehindMax
+}
 
 func (h *shardHealth) unledFor() time.Duration {
 	return time.Duration(h.unled.Load()) * peers.ReportEvery
@@ -32,7 +35,7 @@ func (h *shardHealth) leaderlessFor() time.Duration {
 }
 
 // isDown reports whether the shard has been without a leader for longer than any election takes.
-func (h *shardHealth) isDown() bool { return h.leaderlessFor() > ageMax }
+func (h *shardHealth) isDown() bool { return h.leaderlessFor() > replica.AgeMax }
 
 // watchShards keeps the health of all shards until ctx ends.
 func (n *Node) watchShards(ctx context.Context) {
@@ -56,20 +59,22 @@ func (n *Node) watchShards(ctx context.Context) {
 			isAwaited := number >= len(c.established()) && c.shards[c.placed[number].Parent].health.leaderlessFor() == 0
 			count(&s.health.leaderless, !exists && !isAwaited)
 		}
+		n.changed.Notify()
 	})
 }
 
 // leadership says whether any node leads the shard, and whether that one has applied what it has committed.
 func (s *shard) leadership() (exists, current bool) {
-	leader, _, exists := s.node.leaderReport(s.number)
+	leader, _, exists := s.node.peers.Leader(groups.ShardName(s.number), s.node.core.Load().placed[s.number].Nodes())
 	if r := s.whole(); r != nil {
-		if r.settled.Load() != 0 {
-			return true, r.age() <= behindMax
+		if r.SettledTerm() != 0 {
+			return true, r.Age() <= replica.BehindMax
 		}
-		id, _ := r.group.Leader()
+		id, _ := r.Group.Leader()
 		exists = exists || id != ""
 	}
-	return exists || s.mirror.leader.Load().id != "" && s.age() <= behindMax, leader.IsCurrent()
+	told, _ := s.mirror.Leader()
+	return exists || told != "" && s.age() <= replica.BehindMax, leader.IsCurrent()
 }
 
 // hasLeader looks now, where [shardHealth] may be half a second old.
@@ -78,16 +83,11 @@ func (s *shard) hasLeader() bool {
 	return exists
 }
 
-// leaderReport returns what another node that leads a shard has reported lately, and when it was asked.
-func (n *Node) leaderReport(shard uint32) (leader peers.GroupReport, asked time.Time, ok bool) {
-	return n.peers.Leader(groups.ShardName(shard), n.core.Load().placed[shard].Nodes())
-}
-
 // checkUp refuses a write at once if others have waited in vain for a leader. Writes that wait take up the
 // connections of clients, which have writes for other shards too.
 func (s *shard) checkUp() error {
 	down := s.health.leaderlessFor()
-	if down <= max(s.node.options.WriteTimeout, ageMax) || s.hasLeader() {
+	if down <= max(s.node.options.WriteTimeout, replica.AgeMax) || s.hasLeader() {
 		return nil
 	}
 	return &NotApplied{Reason: fmt.Sprintf("shard %d has had no leader for at least %v: %s", s.number, down, s.advice()), RetryAfter: time.Second}

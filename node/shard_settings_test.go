@@ -5,24 +5,7 @@ import (
 	"testing"
 
 	"headcount/cluster"
-	"headcount/fsm"
 )
-
-func TestLimitsOfAShardThatHasSplit(t *testing.T) {
-	document := &cluster.State{Settings: cluster.Settings{OutboxBytesMax: 4000, OutboxWindowBytesMax: 1000}}
-	for share, want := range map[fsm.OutboxShare][2]uint64{
-		{}:             {4000, 1000},
-		{Halvings: 2}:  {1000, 250},
-		{Halvings: 20}: {1, 1},
-		{Halvings: 2, OwnHalvings: 2, HeldBytes: 300, OwedBytes: 100}:   {1100, 550},
-		{Halvings: 2, OwnHalvings: 2, HeldBytes: 5000, OwedBytes: 4000}: {4000, 1000},
-		{Halvings: 2, OwnHalvings: 1, HeldBytes: 2500, OwedBytes: 2000}: {2000, 500},
-	} {
-		if got := shardSettings(document, share); [2]uint64{got.OutboxBytesMax, got.OutboxWindowBytesMax} != want {
-			t.Errorf("%+v: %+v, want %v", share, got, want)
-		}
-	}
-}
 
 // Nothing else changes the cluster's document meanwhile.
 func TestAParentGivesBackTheRoomOfOldEntries(t *testing.T) {
@@ -47,12 +30,12 @@ func TestAParentGivesBackTheRoomOfOldEntries(t *testing.T) {
 	awaitLimit := func() {
 		t.Helper()
 		eventually(t, "half the limit, and room for what is owed", func() bool {
-			s := parent.machine.Stats()
+			s := parent.Machine.Stats()
 			return s.Settings.OutboxBytesMax == half+uint64(s.OutboxBytes)
-		}, func() any { return parent.machine.Stats() })
+		}, func() any { return parent.Machine.Stats() })
 	}
 	for i, index := range indexes {
-		if err := (&Outbox{parent}).Ack(t.Context(), index); err != nil {
+		if err := parent.Outbox().Ack(t.Context(), index); err != nil {
 			t.Fatal(err)
 		}
 		if i == 0 { // so that the settings have the latest revision

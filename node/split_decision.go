@@ -11,6 +11,7 @@ import (
 	"headcount/internal/wait"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/members"
+	"headcount/node/internal/replica"
 )
 
 const (
@@ -57,26 +58,26 @@ func (n *Node) Split(shards int) error {
 }
 
 // askForSplits has the shard split when it is too large or too busy, until ctx ends. This node leads it.
-func (r *replica) askForSplits(ctx context.Context) {
-	r.submitted.Store(0)
-	busy := &r.node.memory.busy[r.shard]
+func (n *Node) askForSplits(ctx context.Context, r *replica.Replica) {
+	r.TakeSubmitted()
+	busy := &n.memory.busy[r.Shard]
 	defer busy.Store(false)
 	since := time.Now()
 	wait.Every(ctx, time.Second, func() {
-		c := r.node.core.Load()
-		halving := len(c.children[r.shard]) != bits.OnesCount64(r.machine.Shape().Children) // it is about to be half as large
-		at, bytes := c.document.Settings, r.machine.Stats().Memberships*membershipBytes
+		c := n.core.Load()
+		halving := len(c.children[r.Shard]) != bits.OnesCount64(r.Machine.Shape().Children) // it is about to be half as large
+		at, bytes := c.document.Settings, r.Machine.Stats().Memberships*membershipBytes
 		due := at.SplitBytes > 0 && bytes >= at.SplitBytes
 		if passed := time.Since(since); passed >= splitRateOver {
-			rate := int64(float64(r.submitted.Swap(0)) / passed.Seconds())
+			rate := int64(float64(r.TakeSubmitted()) / passed.Seconds())
 			busy.Store(at.SplitRate > 0 && rate >= at.SplitRate && bytes >= splitRateBytesMin)
 			due, since = due || busy.Load(), time.Now()
 		}
-		if !due || halving || !c.document.CanSplit(int(r.shard)) || r.node.room(c).ForSplit(c.document, int(r.shard)) != nil {
+		if !due || halving || !c.document.CanSplit(int(r.Shard)) || n.room(c).ForSplit(c.document, int(r.Shard)) != nil {
 			return
 		}
-		if err := r.node.members.Propose(ctx, cluster.Command{Split: &cluster.Split{Parent: int(r.shard), Child: len(c.shards)}}); err != nil {
-			r.logger.Debug("no split yet", "err", err)
+		if err := n.members.Propose(ctx, cluster.Command{Split: &cluster.Split{Parent: int(r.Shard), Child: len(c.shards)}}); err != nil {
+			n.logger.Debug("no split yet", "shard", r.Shard, "err", err)
 		}
 	})
 }

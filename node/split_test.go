@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"reflect"
 	"slices"
 	"sync"
 	"testing"
@@ -13,7 +12,6 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
-	"headcount/internal/fields"
 	"headcount/internal/wait"
 	"headcount/node/internal/reconcile"
 )
@@ -101,7 +99,7 @@ func TestMovedWritesAreSentOn(t *testing.T) {
 	}
 	eventually(t, "four shards", func() bool { return len(n.core.Load().established()) == 4 }, func() any { return n.document.Newest().Shards })
 	core := n.core.Load()
-	settings := func() fsm.Settings { return core.shards[3].replica.Load().machine.Stats().Settings }
+	settings := func() fsm.Settings { return core.shards[3].replica.Load().Machine.Stats().Settings }
 	eventually(t, "each has a quarter of the outbox", func() bool { return settings().OutboxBytesMax == 1<<28 }, func() any { return settings() })
 	var writing sync.WaitGroup
 	for i := range 100 {
@@ -119,22 +117,6 @@ func TestMovedWritesAreSentOn(t *testing.T) {
 	if writing.Wait(); c.count("n1", "s") != 100 {
 		t.Errorf("%d users, want 100", c.count("n1", "s"))
 	}
-}
-
-func FuzzTally(f *testing.F) {
-	known := newTitles(1, []string{"a", "b"})
-	f.Add((&tally{index: 7, titles: known, counts: []int64{3, 400}}).append(nil, 1))
-	f.Add((&tally{titles: newTitles(2, []string{"c"}), counts: []int64{1}}).append(nil, 1))
-	f.Add((&tally{titles: known, counts: []int64{1}}).append(nil, 1))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		given := fields.Reader{Rest: data}
-		if got := readTally(&given, known); !given.Damaged {
-			got.Counts(0, func(string, int64) {})
-			if again := readTally(&fields.Reader{Rest: got.append(nil, 1)}, known); !reflect.DeepEqual(got, again) {
-				t.Errorf("%+v is read back as %+v", got, again)
-			}
-		}
-	})
 }
 
 // Four nodes that hold everything keep two replicas of each shard from some moment on.
@@ -169,7 +151,7 @@ func TestAReplicaThatMayBeDeletedGetsNoVote(t *testing.T) {
 	n, late := c.nodes["n1"], c.nodes["n3"]
 	placed := func() cluster.Shard { return n.document.Newest().Shard(0) }
 	await := func(what string, f func() bool) { eventually(t, what, f, func() any { return placed() }) }
-	group := n.core.Load().shards[0].replica.Load().group
+	group := n.core.Load().shards[0].replica.Load().Group
 	await("n1 leads", func() bool { return !placed().New && group.IsLeader() })
 	late.renewing.Lock()
 	follow := sync.OnceFunc(late.renewing.Unlock)

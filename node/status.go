@@ -1,8 +1,6 @@
 package node
 
 import (
-	"fmt"
-
 	"headcount/cluster"
 	"headcount/node/internal/groups"
 	"headcount/node/internal/members"
@@ -82,20 +80,6 @@ type TickStatus struct {
 	TimeZone string `json:"timeZone"`
 	Last     int64  `json:"last"` // of the shard that is furthest behind; 0 before the first
 	Next     int64  `json:"next"`
-}
-
-// status returns what this replica has, all at one index.
-func (r *replica) status(role raftgroup.Role) (Replica, Copied, int64) {
-	s := r.machine.Stats()
-	status := Replica{
-		Node: r.self, Role: role, Index: s.Index, Digest: fmt.Sprintf("%016x", s.Digest),
-		Memberships: s.Memberships, Segments: s.Segments, Watermark: s.Watermark,
-	}
-	copied := Copied{OutboxRows: s.OutboxRows, OutboxBytes: s.OutboxBytes, PostgresIndex: s.OutboxAcked}
-	if s.OutboxSince > 0 {
-		copied.OutboxOldestSeconds = max(r.node.clock.Now()-s.OutboxSince, 0)
-	}
-	return status, copied, s.LastTick
 }
 
 // Status describes the cluster as this node sees it.

@@ -3,7 +3,6 @@ package node
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"headcount/fsm"
 )
@@ -93,17 +92,4 @@ func (c *core) coverCounts(least floor, read func(counted), titles ...string) er
 // inFlux tells cheaply whether a sum would fail now.
 func (c *core) inFlux(least floor, titles ...string) error {
 	return c.coverCounts(least, func(counted) {}, titles...)
-}
-
-// fresh waits until this node is as fresh as asked, and then reads, again and again while the shards are in flux.
-func fresh[T any](n *Node, r Read, read func(*core, floor) (T, error)) (result T, err error) {
-	least, err := n.await(r)
-	if err != nil {
-		return result, err
-	}
-	for began := time.Now(); ; time.Sleep(retryPause) {
-		if result, err = read(n.core.Load(), least); !errors.Is(err, errInFlux) || time.Since(began) > readTimeout {
-			return result, err
-		}
-	}
 }

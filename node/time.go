@@ -4,15 +4,21 @@ import (
 	"context"
 	"time"
 
+	"headcount/cluster"
 	"headcount/internal/wait"
 	"headcount/node/internal/clock"
+	"headcount/node/internal/replica"
 )
 
 // keepClock has the cluster's time follow the nodes' clocks until ctx ends.
 func (n *Node) keepClock(ctx context.Context) {
 	wait.Every(ctx, clock.FollowEvery, func() {
 		if s := n.document.Newest(); s.Birth != nil {
+			wasKnown := n.clock.IsKnown()
 			n.clock.Follow(n.clock.Read(), s, n.logTime())
+			if !wasKnown && n.clock.IsKnown() {
+				n.changed.Notify()
+			}
 		}
 	})
 }
@@ -26,8 +32,8 @@ func (n *Node) logTime() (latest time.Duration) {
 	}
 	for _, s := range c.established() {
 		if r := s.serving(); r != nil {
-			latest = max(latest, time.Duration(r.machine.Stats().Time)*time.Second)
-		} else if c.placed[s.number].StaysOn(n.options.Self.ID) && s.health.leaderlessFor() <= ageMax {
+			latest = max(latest, time.Duration(r.Machine.Stats().Time)*time.Second)
+		} else if c.placed[s.number].StaysOn(n.options.Self.ID) && s.health.leaderlessFor() <= replica.AgeMax {
 			return 0
 		}
 	}
@@ -41,3 +47,21 @@ func (n *Node) logTime() (latest time.Duration) {
 
 // Now returns the cluster's time.
 func (n *Node) Now() time.Time { return n.clock.Time() }
+
+// followSchedule has ticks follow the schedule in these settings.
+func (n *Node) followSchedule(s cluster.Settings) {
+	schedule, err := n.options.Schedule(s.TickSchedule, s.TickTimeZone)
+	if err != nil {
+		// It was checked by the node that replicated it: a difference of versions.
+		n.logger.Error("the cluster's schedule cannot be read: no ticks from this node", "schedule", s.TickSchedule, "err", err)
+		return
+	}
+	n.schedule.Store(&schedule)
+}
+
+func (n *Node) currentSchedule() Schedule {
+	if s := n.schedule.Load(); s != nil {
+		return *s
+	}
+	return nil
+}

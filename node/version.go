@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"headcount/node/internal/peers"
+	"headcount/node/internal/replica"
 )
 
 // allHaveVersion3 returns a *NotApplied unless every node understands what came with version 3.
@@ -18,5 +19,5 @@ func (n *Node) allHaveVersion3() error {
 func (n *Node) usesVersion3() bool {
 	c, s := n.core.Load(), n.document.Newest()
 	return s.IsPlaced() || s.FromFile != nil || len(s.Replaced) > 0 ||
-		c != nil && slices.ContainsFunc(c.replicas(), func(r *replica) bool { return r.machine.HasListOps() })
+		c != nil && slices.ContainsFunc(c.replicas(), func(r *replica.Replica) bool { return r.Machine.HasListOps() })
 }

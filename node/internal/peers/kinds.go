@@ -2,8 +2,10 @@ package peers
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"time"
 
 	"headcount/transport"
 )
@@ -55,4 +57,20 @@ func (p *Peers) Call(ctx context.Context, id string, kind transport.Kind, payloa
 		return nil, fmt.Errorf("%w: %w", transport.ErrNotSent, err)
 	}
 	return p.Transport.Call(ctx, transport.To(id, address), kind, payload)
+}
+
+// AttemptTimeout bounds one request about a shard, on both sides: a node has only so many places for requests.
+const AttemptTimeout = time.Second
+
+// AskNumber sends a request about a shard that is answered with a number.
+func (p *Peers) AskNumber(ctx context.Context, id string, kind transport.Kind, shard uint32) (uint64, error) {
+	reply, err := p.Call(ctx, id, kind, binary.AppendUvarint(nil, uint64(shard)))
+	if err != nil {
+		return 0, fmt.Errorf("node %s: %w", id, err)
+	}
+	number, size := binary.Uvarint(reply)
+	if size <= 0 {
+		return 0, fmt.Errorf("node %s: a damaged answer", id)
+	}
+	return number, nil
 }

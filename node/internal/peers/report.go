@@ -101,3 +101,16 @@ type DigestAt struct {
 	Index  uint64 `json:"index"`
 	Digest string `json:"digest"`
 }
+
+// ReportGroup returns what Raft knows of a group.
+func ReportGroup(g *raftgroup.Group) GroupReport {
+	s := g.Status()
+	r := GroupReport{Role: s.Role, Term: s.Term, Applied: s.Applied, Commit: s.Committed}
+	if s.ServersCommitted {
+		r.Servers = []string{}
+		for _, server := range s.Servers {
+			r.Servers = append(r.Servers, string(server.ID))
+		}
+	}
+	return r
+}

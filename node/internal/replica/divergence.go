@@ -1,4 +1,4 @@
-package node
+package replica
 
 import (
 	"fmt"
@@ -10,9 +10,8 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/wait"
-	"headcount/node/internal/groups"
+	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
-	"headcount/node/internal/write"
 )
 
 const (
@@ -25,7 +24,7 @@ const (
 
 // digests are what replicas of a shard, this one among them, had at the same indexes. Equal replicas
 // have equal digests there. Who has another than a majority of the voters is wrong, and heals
-// ([damage]). While replicas differ and no majority agrees, nobody knows who is wrong: the shard's
+// ([groups.Damage]). While replicas differ and no majority agrees, nobody knows who is wrong: the shard's
 // leader then refuses writes, and its nodes are not ready.
 type digests struct {
 	mu      sync.Mutex
@@ -45,6 +44,9 @@ const (
 func (d *digests) note(node string, at peers.DigestAt) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if d.byIndex == nil {
+		d.byIndex = make(map[uint64]map[string]string)
+	}
 	if d.byIndex[at.Index] == nil {
 		d.byIndex[at.Index] = make(map[string]string)
 	}
@@ -83,42 +85,35 @@ func (d *digests) judge(self string, voters []string) (verdict, uint64) {
 	return undisputed, 0
 }
 
-func digestOf(m *fsm.Machine) peers.DigestAt {
-	s := m.Stats()
+func digestOf(s fsm.Stats) peers.DigestAt {
 	return peers.DigestAt{Index: s.Index, Digest: fmt.Sprintf("%016x", s.Digest)}
 }
 
-// compareDigests notes another node's digests beside ours.
-func (n *Node) compareDigests(r peers.Report) {
-	c := n.core.Load()
-	if c == nil {
-		return
+// Differs notes the digests of another node's replica beside this one's, and reports whether the two differ at the same index.
+func (r *Replica) Differs(report peers.Report) bool {
+	theirs := report.Groups[r.Group.Name()]
+	if theirs.Replica == nil {
+		return false
 	}
-	for _, replica := range c.replicas() {
-		theirs, ok := r.Groups[groups.ShardName(replica.shard)]
-		if !ok || theirs.Replica == nil {
-			continue
-		}
-		ours := digestOf(replica.machine)
-		replica.digests.note(replica.self, ours)
-		replica.digests.note(r.Node, peers.DigestAt{Index: theirs.Replica.Index, Digest: theirs.Replica.Digest})
-		if theirs.Shared != nil {
-			replica.digests.note(r.Node, *theirs.Shared)
-		}
-		if theirs.Replica.Index == ours.Index && theirs.Replica.Digest != ours.Digest {
-			n.diverged.Add(1)
-			n.logger.Error("replicas differ", "shard", replica.shard, "index", ours.Index, "digest", ours.Digest, "node", r.Node, "theirs", theirs.Replica.Digest)
-		}
+	ours, at := digestOf(r.Machine.Stats()), peers.DigestAt{Index: theirs.Replica.Index, Digest: theirs.Replica.Digest}
+	r.digests.note(r.Self, ours)
+	r.digests.note(report.Node, at)
+	if theirs.Shared != nil {
+		r.digests.note(report.Node, *theirs.Shared)
 	}
+	if at.Index != ours.Index || at == ours {
+		return false
+	}
+	r.logger.Error("replicas differ", "index", ours.Index, "digest", ours.Digest, "node", report.Node, "theirs", at.Digest)
+	return true
 }
 
 // judgeDigests acts on what the digests say, until the replica stops.
-func (r *replica) judgeDigests() {
+func (r *Replica) judgeDigests() {
 	wait.Every(r.ctx, peers.ReportEvery, func() {
-		v, index := r.digests.judge(r.self, r.voters())
+		v, index := r.digests.judge(r.Self, r.Group.Voters())
 		if v == wrong {
-			r.damaged.Store(&groups.Damage{Group: r.group.Name(), What: fmt.Sprintf("its state at index %d was not that of a majority", index)})
-			r.stop()
+			r.giveUp("its state at index %d was not that of a majority", index)
 			return
 		}
 		switch was := r.disputed.Swap(v == disputed); {
@@ -130,16 +125,14 @@ func (r *replica) judgeDigests() {
 	})
 }
 
-const disputedReason = "has replicas that differ, and no majority that agrees: it takes no writes. Start the nodes that are missing; " +
+// DisputedReason completes "shard 0 …" while [Replica.CheckUndisputed] fails.
+const DisputedReason = "has replicas that differ, and no majority that agrees: it takes no writes. Start the nodes that are missing; " +
 	"if none is, let those with wrong counts leave, remove their data directories, and let them join anew"
 
-// refusal says why this replica, which leads, does not take a batch now; nil if it does.
-func (r *replica) refusal(b fsm.Batch) error {
-	switch {
-	case r.machine.OutboxIsFull() && !b.IsReplacement():
-		return write.OutboxFull()
-	case r.disputed.Load():
-		return &NotApplied{Reason: fmt.Sprintf("shard %d %s", r.shard, disputedReason), RetryAfter: time.Second}
+// CheckUndisputed returns a *fault.NotApplied while the shard's replicas differ, and no majority agrees.
+func (r *Replica) CheckUndisputed() error {
+	if !r.disputed.Load() {
+		return nil
 	}
-	return nil
+	return &fault.NotApplied{Reason: fmt.Sprintf("shard %d %s", r.Shard, DisputedReason), RetryAfter: time.Second}
 }

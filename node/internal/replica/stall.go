@@ -1,11 +1,8 @@
-package node
+package replica
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"headcount/internal/wait"
@@ -13,8 +10,12 @@ import (
 	"headcount/node/internal/peers"
 )
 
-// lagMax is the age at which a replica stops answering. It leaves a mirror time to take over before the node is unready.
-const lagMax = ageMax - 3*peers.ReportEvery
+const (
+	// AgeMax is how old a node's counts of a shard that works may be before the node is not ready.
+	AgeMax = 5 * time.Second
+	// lagMax is the age at which a replica stops answering. It leaves a mirror time to take over before the node is unready.
+	lagMax = AgeMax - 3*peers.ReportEvery
+)
 
 // After how many heartbeat timeouts in which it applied nothing of what is committed a replica gives up its
 // leadership, and its data. One that is inside a split cannot be closed, and may only be slow: it has longer,
@@ -73,28 +74,26 @@ func (s *stall) note(a activity) remedy {
 //	it leads, and applies nothing                    it hands the leadership over
 //	it applies nothing for long                      it counts as damaged, and is replaced
 //	it does not finish a split that others have      the process ends
-func (r *replica) watchProgress() {
-	s := r.node.core.Load().shards[r.shard]
-	applied, stalled := r.machine.Index(), stall{checksIn: r.node.checksIn}
+func (r *Replica) watchProgress() {
+	applied, stalled := r.Machine.Index(), stall{checksIn: r.checksIn}
 	wait.Every(r.ctx, peers.ReportEvery, func() {
 		at, lacks := r.asOf()
-		if lacks = lacks && s.health.isLed(); lacks && time.Since(at) > lagMax && r.answers.Load() {
-			r.stopAnswering(s, at)
+		if lacks = lacks && r.owner.IsLed(); lacks && time.Since(at) > lagMax && r.answers.Load() {
+			r.stopAnswering(at)
 		}
 		r.yieldWhileReplaying()
-		index := r.machine.Index()
+		index := r.Machine.Index()
 		found := activity{
-			lacks: lacks || r.lastCommand() > index, advances: index > applied || r.group.Installing() > index,
+			lacks: lacks || r.lastCommand() > index, advances: index > applied || r.Group.Installing() > index,
 			splits: r.halving.Load(), overtaken: r.voterWith(index+1) != "",
 		}
 		applied = index
 		switch stalled.note(found) {
 		case resign:
-			groups.HandOver(r.node.ctx, r.group)
+			groups.HandOver(r.ctx, r.Group)
 		case replaceMyself:
 			if r.isDispensable() {
-				r.damaged.Store(&groups.Damage{Group: r.group.Name(), What: fmt.Sprintf("it stopped following its log at index %d", index)})
-				r.stop()
+				r.giveUp("it stopped following its log at index %d", index)
 			}
 		case endProcess:
 			r.endHanging()
@@ -103,38 +102,36 @@ func (r *replica) watchProgress() {
 }
 
 // stopAnswering leaves reads to the mirror. The replica has every write from before asOf.
-func (r *replica) stopAnswering(s *shard, asOf time.Time) {
-	if s.mirror.tally.Load() == nil {
-		s.mirror.asOf.Store(int64(asOf.Sub(r.node.started)))
-	}
+func (r *Replica) stopAnswering(asOf time.Time) {
+	r.owner.StopsAnswering(asOf)
 	r.answers.Store(false)
-	r.logger.Warn("the replica is behind its leader, and answers no reads until it has caught up", "index", r.machine.Index())
-	r.node.renewCore() // for the mirror
+	r.logger.Warn("the replica is behind its leader, and answers no reads until it has caught up", "index", r.Machine.Index())
+	r.owner.Changed()
 }
 
 // yieldWhileReplaying keeps a long replay from holding up the shard's writes. Elections compare logs, not what is
 // applied, so a replica may win just after a restart; and it takes no writes before it has applied everything.
-func (r *replica) yieldWhileReplaying() {
-	if !r.group.IsLeader() || r.settled.Load() != 0 || r.group.LeaderFor() < r.node.options.Raft.HeartbeatTimeout {
+func (r *Replica) yieldWhileReplaying() {
+	if !r.Group.IsLeader() || r.settled.Load() != 0 || r.Group.LeaderFor() < r.Raft.HeartbeatTimeout {
 		return
 	}
 	last := r.lastCommand()
-	if id := r.voterWith(last); id != "" && r.machine.Index() < last {
+	if id := r.voterWith(last); id != "" && r.Machine.Index() < last {
 		ctx, cancel := context.WithTimeout(r.ctx, groups.HandOverTimeout)
 		defer cancel()
-		r.logger.Info("the replica is still applying its log, and hands the leadership over", "to", id, "err", r.group.TransferLeadership(ctx, id))
+		r.logger.Info("the replica is still applying its log, and hands the leadership over", "to", id, "err", r.Group.TransferLeadership(ctx, id))
 	}
 }
 
 // checksIn returns how many checks take so many heartbeat timeouts.
-func (n *Node) checksIn(timeouts int) int {
-	return max(int(time.Duration(timeouts)*n.options.Raft.HeartbeatTimeout/peers.ReportEvery), timeouts)
+func (r *Replica) checksIn(timeouts int) int {
+	return max(int(time.Duration(timeouts)*r.Raft.HeartbeatTimeout/peers.ReportEvery), timeouts)
 }
 
 // voterWith returns another voter that has applied an entry, "" if none has said so.
-func (r *replica) voterWith(index uint64) string {
-	for _, id := range r.voters() {
-		if theirs, _, _ := r.node.peers.Group(id, r.group.Name()); theirs.Replica != nil && theirs.Replica.Index >= index {
+func (r *Replica) voterWith(index uint64) string {
+	for _, id := range r.Group.Voters() {
+		if theirs, _, _ := r.Peers.Group(id, r.Group.Name()); theirs.Replica != nil && theirs.Replica.Index >= index {
 			return id
 		}
 	}
@@ -143,45 +140,14 @@ func (r *replica) voterWith(index uint64) string {
 
 // isDispensable reports whether this replica is in the group, and the other voters are a majority that has
 // caught up. Otherwise its vote or its log may be needed, whatever its machine does.
-func (r *replica) isDispensable() bool {
-	voters := r.node.core.Load().placed[r.shard].Voters
-	if len(voters) < 3 || r.node.peers.LowestVersion() < peers.VersionHealing || r.machine.Index() == 0 { // an empty one would come back the same
+func (r *Replica) isDispensable() bool {
+	voters := r.placed().Voters
+	if len(voters) < 3 || r.Peers.LowestVersion() < peers.VersionHealing || r.Machine.Index() == 0 { // an empty one would come back the same
 		return false
 	}
-	leader, _, _ := r.node.leaderReport(r.shard)
-	return slices.Contains(leader.Servers, r.self) && !slices.ContainsFunc(voters, func(id string) bool {
-		theirs, _, _ := r.node.peers.Group(id, r.group.Name())
-		return id != r.self && !theirs.IsFitVoter()
+	leader, _, _ := r.leaderReport()
+	return slices.Contains(leader.Servers, r.Self) && !slices.ContainsFunc(voters, func(id string) bool {
+		theirs, _, _ := r.Peers.Group(id, r.Group.Name())
+		return id != r.Self && !theirs.IsFitVoter()
 	})
-}
-
-// watchLock ends the process if the machine stays locked, which is a bug. The node's reports and counts wait for
-// that lock too, so it could neither serve its other shards nor replace this replica.
-func (r *replica) watchLock() {
-	var waited atomic.Int64 // checks
-	var reading sync.WaitGroup
-	defer reading.Wait()
-	reading.Go(func() {
-		wait.Every(r.ctx, peers.ReportEvery, func() {
-			r.machine.Shape()
-			waited.Store(0)
-		})
-	})
-	wait.Every(r.ctx, peers.ReportEvery, func() {
-		if waited.Add(1) == int64(r.node.checksIn(stalledReplicaTimeouts)) {
-			r.endHanging()
-		}
-	})
-}
-
-func (r *replica) endHanging() {
-	r.node.options.Fatal(fmt.Errorf("shard %d: its replica hangs at index %d, and cannot be closed: start the node again", r.shard, r.machine.Index()))
-}
-
-// closeDamaged closes a replica that is to be replaced. Raft waits for an entry that is being applied, and if that
-// never ends, only a restart helps.
-func (r *replica) closeDamaged() error {
-	hangs := time.AfterFunc(max(r.node.options.Raft.DiskStallMax, time.Minute), r.endHanging)
-	defer hangs.Stop()
-	return r.close()
 }

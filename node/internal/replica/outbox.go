@@ -1,4 +1,4 @@
-package node
+package replica
 
 import (
 	"context"
@@ -11,11 +11,6 @@ import (
 	"headcount/node/internal/document"
 )
 
-// Copier copies a shard's outbox to PostgreSQL. It is called when this node
-// becomes the shard's leader and must return soon after ctx ends, which is when
-// it no longer is.
-type Copier func(ctx context.Context, incarnation string, shard uint32, outbox *Outbox)
-
 // Each flush costs PostgreSQL a transaction and a write to disk, whatever its size, and the
 // sorted rows of a large one are near each other in the index. So a small batch is delayed to
 // fill: by batchDelay, and again while rows come fast, at most batchDelaysMax times.
@@ -27,15 +22,18 @@ const (
 )
 
 // Outbox is a shard leader's view of its outbox, for one leadership.
-type Outbox struct{ replica *replica }
+type Outbox struct{ of *Replica }
+
+// Outbox returns it to a duty of the leader.
+func (r *Replica) Outbox() *Outbox { return &Outbox{r} }
 
 // Next waits until there are entries above index and returns some of them, whole:
 // as many as fit into rowsMax rows, at least one. A small batch is delayed to fill. There
 // are no entries before this leadership has acknowledged something.
 func (o *Outbox) Next(ctx context.Context, index uint64, rowsMax int) (fsm.OutboxBatch, error) {
 	for {
-		changed := o.replica.machine.Changed()
-		if b, ok := o.replica.machine.OutboxNext(index, rowsMax); ok {
+		changed := o.of.Machine.Changed()
+		if b, ok := o.of.Machine.OutboxNext(index, rowsMax); ok {
 			return o.fill(ctx, b, index, rowsMax), nil
 		}
 		select {
@@ -53,7 +51,7 @@ func (o *Outbox) fill(ctx context.Context, b fsm.OutboxBatch, index uint64, rows
 			break
 		}
 		wait.Pause(ctx, batchDelay)
-		more, ok := o.replica.machine.OutboxNext(index, rowsMax)
+		more, ok := o.of.Machine.OutboxNext(index, rowsMax)
 		if !ok {
 			break // trimmed meanwhile: the flush finds out
 		}
@@ -67,44 +65,44 @@ func (o *Outbox) fill(ctx context.Context, b fsm.OutboxBatch, index uint64, rows
 
 // Acked returns the index up to which the cluster knows PostgreSQL to have
 // everything.
-func (o *Outbox) Acked() uint64 { return o.replica.machine.OutboxAcked() }
+func (o *Outbox) Acked() uint64 { return o.of.Machine.OutboxAcked() }
 
 // Reach returns the index that PostgreSQL's cursor cannot be beyond, if it is from this log.
 // It fails once another node leads.
 func (o *Outbox) Reach(ctx context.Context) (uint64, error) {
-	index, err := o.replica.readIndex(ctx)
+	index, err := o.of.ReadIndex(ctx)
 	if err == nil {
-		err = o.replica.machine.WaitIndex(ctx, index)
+		err = o.of.Machine.WaitIndex(ctx, index)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("shard %d: %w", o.replica.shard, err)
+		return 0, fmt.Errorf("shard %d: %w", o.of.Shard, err)
 	}
-	return o.replica.machine.OutboxReach(), nil
+	return o.of.Machine.OutboxReach(), nil
 }
 
 // Dropped returns the index up to which entries have left the outbox; all later ones are
 // there.
-func (o *Outbox) Dropped() uint64 { return o.replica.machine.OutboxDropped() }
+func (o *Outbox) Dropped() uint64 { return o.of.Machine.OutboxDropped() }
 
 // Ancestors returns the clusters whose logs this one continues, the latest first.
 func (o *Outbox) Ancestors() []cluster.Ancestor {
-	return o.replica.node.document.Newest().Birth.Ancestors
+	return o.of.birth().Ancestors
 }
 
 // Owns reports whether a user belonged to this shard at an entry.
 func (o *Outbox) Owns(entry uint64, id []byte) bool {
-	c, first := o.replica.node.core.Load(), int(o.replica.shard)
-	for first >= c.document.Birth.Shards {
-		first = c.placed[first].Parent
+	s, first := o.of.Document.Stored(), int(o.of.Shard)
+	for first >= s.Birth.Shards {
+		first = s.Shards[first].Parent
 	}
-	return document.FirstShardOf(c.document.Birth, id) == first && o.replica.machine.Owned(entry, id)
+	return document.FirstShardOf(s.Birth, id) == first && o.of.Machine.Owned(entry, id)
 }
 
 // After is [fsm.Machine.OutboxAfter].
-func (o *Outbox) After() map[uint32]uint64 { return o.replica.machine.OutboxAfter() }
+func (o *Outbox) After() map[uint32]uint64 { return o.of.Machine.OutboxAfter() }
 
 // Ack replicates that PostgreSQL has everything up to index.
 func (o *Outbox) Ack(ctx context.Context, index uint64) error {
-	_, err := o.replica.group.Apply(ctx, fsm.AppendAck(nil, index))
+	_, err := o.of.Group.Apply(ctx, fsm.AppendAck(nil, index))
 	return err
 }

@@ -1,16 +1,15 @@
-package node
+package mirror
 
 import (
 	"encoding/binary"
 	"math/rand/v2"
 
-	"headcount/internal/fields"
-
 	"headcount/fsm"
+	"headcount/internal/fields"
 )
 
-// tally is the counts of a shard at one index and instant, as mirrors get them. It is immutable.
-type tally struct {
+// Tally is the counts of a shard at one index and instant, as mirrors get them. It is immutable.
+type Tally struct {
 	index  uint64
 	bucket int64 // the last that had ended
 	shape  fsm.Shape
@@ -36,41 +35,52 @@ func newTitles(name uint64, list []string) *titles {
 
 // takeTally counts a machine, by these titles if they still fit. It returns nil if the machine changes its shape
 // meanwhile.
-func takeTally(m *fsm.Machine, now, bucket int64, known *titles) *tally {
-	t := &tally{bucket: bucket, shape: m.Shape(), used: m.UsedBytes(), titles: known, counts: make([]int64, len(known.list))}
-	found := make([]SegmentCount, 0, len(known.list))
-	if t.index = m.Counts(now, func(title string, count int64) { found = append(found, SegmentCount{title, count}) }); m.Shape() != t.shape {
+func takeTally(m *fsm.Machine, now, bucket int64, known *titles) *Tally {
+	type segment struct {
+		title string
+		count int64
+	}
+	t := &Tally{bucket: bucket, shape: m.Shape(), used: m.UsedBytes(), titles: known, counts: make([]int64, len(known.list))}
+	found := make([]segment, 0, len(known.list))
+	if t.index = m.Counts(now, func(title string, count int64) { found = append(found, segment{title, count}) }); m.Shape() != t.shape {
 		return nil
 	}
 	fit := len(found) == len(known.list)
 	for i := 0; fit && i < len(found); i++ {
 		var place int
-		place, fit = known.place[found[i].Title]
-		t.counts[place] = found[i].UsersCount
+		place, fit = known.place[found[i].title]
+		t.counts[place] = found[i].count
 	}
 	if !fit {
 		list := make([]string, len(found))
 		t.counts = make([]int64, len(found))
 		for i, s := range found {
-			list[i], t.counts[i] = s.Title, s.UsersCount
+			list[i], t.counts[i] = s.title, s.count
 		}
 		t.titles = newTitles(rand.Uint64(), list)
 	}
 	return t
 }
 
-func (t *tally) Index() uint64    { return t.index }
-func (t *tally) Shape() fsm.Shape { return t.shape }
-func (t *tally) UsedBytes() int64 { return t.used }
+// Index returns that of the last entry which the counts include.
+func (t *Tally) Index() uint64 { return t.index }
 
-func (t *tally) Count(_ int64, title []byte) (count int64, index uint64) {
+// Shape is [fsm.Machine.Shape].
+func (t *Tally) Shape() fsm.Shape { return t.shape }
+
+// UsedBytes is [fsm.Machine.UsedBytes].
+func (t *Tally) UsedBytes() int64 { return t.used }
+
+// Count is [fsm.Machine.Count], at the instant of the tally.
+func (t *Tally) Count(_ int64, title []byte) (count int64, index uint64) {
 	if place, ok := t.titles.place[string(title)]; ok {
 		count = t.counts[place]
 	}
 	return count, t.index
 }
 
-func (t *tally) Counts(_ int64, visit func(title string, count int64)) (index uint64) {
+// Counts is [fsm.Machine.Counts], likewise.
+func (t *Tally) Counts(_ int64, visit func(title string, count int64)) (index uint64) {
 	for i, title := range t.titles.list {
 		visit(title, t.counts[i])
 	}
@@ -78,7 +88,7 @@ func (t *tally) Counts(_ int64, visit func(title string, count int64)) (index ui
 }
 
 // append encodes the tally for who has the titles of this name.
-func (t *tally) append(b []byte, titlesName uint64) []byte {
+func (t *Tally) append(b []byte, titlesName uint64) []byte {
 	b = fields.Append(b, t.index, uint64(t.bucket), t.shape.Replaced, t.shape.Children, uint64(t.used), t.titles.name, uint64(len(t.counts)))
 	for i, count := range t.counts {
 		if b = binary.AppendUvarint(b, uint64(count)); t.titles.name != titlesName {
@@ -88,9 +98,9 @@ func (t *tally) append(b []byte, titlesName uint64) []byte {
 	return b
 }
 
-// readTally reads what [tally.append] wrote for these titles.
-func readTally(f *fields.Reader, known *titles) *tally {
-	t := &tally{index: f.Number(), bucket: int64(f.Number()), shape: fsm.Shape{Replaced: f.Number(), Children: f.Number()}, used: int64(f.Number()), titles: known}
+// readTally reads what [Tally.append] wrote for these titles.
+func readTally(f *fields.Reader, known *titles) *Tally {
+	t := &Tally{index: f.Number(), bucket: int64(f.Number()), shape: fsm.Shape{Replaced: f.Number(), Children: f.Number()}, used: int64(f.Number()), titles: known}
 	name := f.Number()
 	t.counts = make([]int64, f.Length())
 	var list []string

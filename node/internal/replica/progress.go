@@ -1,4 +1,4 @@
-package node
+package replica
 
 import (
 	"slices"
@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// behindMax is up to what age a replica counts as caught up: four rounds of reports.
-	behindMax = 2 * time.Second
+	// BehindMax is up to what age a replica counts as caught up: four rounds of reports.
+	BehindMax = 2 * time.Second
 	// marksMax bounds the marks that a replica has yet to reach. Beyond it, its age is known less finely.
 	marksMax = 64
 )
@@ -54,54 +54,61 @@ func (p *progress) asOf(applied uint64) (at time.Time, lacks bool) {
 	return p.reached, len(p.ahead) > 0
 }
 
-// age returns how long ago this replica last had all that was committed, at most.
-func (r *replica) age() time.Duration {
+// Age returns how long ago this replica last had all that was committed, at most.
+func (r *Replica) Age() time.Duration {
 	at, _ := r.asOf()
 	return time.Since(at)
 }
 
 // asOf takes the latest mark, its own or that of its leader's report, and returns [progress.asOf].
-func (r *replica) asOf() (at time.Time, lacks bool) {
+func (r *Replica) asOf() (at time.Time, lacks bool) {
 	if term := r.settled.Load(); term != 0 {
 		r.progress.expect(mark{r.ledAloneAt(term), r.lastCommand()})
-	} else if leader, asked, ok := r.node.leaderReport(r.shard); ok && leader.IsCurrent() {
+	} else if leader, asked, ok := r.leaderReport(); ok && leader.IsCurrent() {
 		r.progress.expect(mark{asked, max(leader.Command, leader.Replica.Index)})
 	}
-	return r.progress.asOf(r.machine.Index())
+	return r.progress.asOf(r.Machine.Index())
 }
 
 // lastCommand returns the index of the last command that this replica knows to be committed.
-func (r *replica) lastCommand() uint64 {
-	index, err := r.group.LastCommand(r.machine.Index)
+func (r *Replica) lastCommand() uint64 {
+	index, err := r.Group.LastCommand(r.Machine.Index)
 	if err != nil { // the group is closing
-		return r.group.CommitIndex()
+		return r.Group.CommitIndex()
 	}
 	return index
 }
 
 // ledAloneAt returns the latest moment at which no later term had a leader. A leader that was paused still believes
 // that it leads, so this goes by when a majority last reported no later term. An election takes a timeout more.
-func (r *replica) ledAloneAt(term uint64) time.Time {
-	now, voters := time.Now(), r.voters()
+func (r *Replica) ledAloneAt(term uint64) time.Time {
+	now, voters := time.Now(), r.Group.Voters()
 	agreed := []time.Time{now}
 	for _, id := range voters {
-		if theirs, asked, ok := r.node.peers.Group(id, r.group.Name()); ok && theirs.Term <= term {
+		if theirs, asked, ok := r.Peers.Group(id, r.Group.Name()); ok && theirs.Term <= term {
 			agreed = append(agreed, asked)
 		}
 	}
 	slices.SortFunc(agreed, func(a, b time.Time) int { return b.Compare(a) })
-	since := r.group.LeaderFor()
+	since := r.Group.LeaderFor()
 	if majority := len(voters)/2 + 1; len(agreed) >= majority {
 		since = min(since, now.Sub(agreed[majority-1]))
 	}
-	return now.Add(-max(since-r.node.options.Raft.HeartbeatTimeout, 0))
+	return now.Add(-max(since-r.Raft.HeartbeatTimeout, 0))
 }
 
-// serves reports whether this replica answers reads. It begins when it has caught up, and goes on while the shard
-// has no leader: only [replica.watchProgress] ends it.
-func (r *replica) serves() bool {
-	if !r.answers.Load() && r.age() <= behindMax {
+// hasReachedFreshMark reports whether the replica would begin to serve, by the marks that it has. It asks nobody else.
+func (r *Replica) hasReachedFreshMark() bool {
+	at, _ := r.progress.asOf(r.Machine.Index())
+	return time.Since(at) <= BehindMax
+}
+
+// Serves reports whether this replica answers reads. It begins when it has caught up, and goes on while the shard
+// has no leader: only [Replica.watchProgress] ends it.
+func (r *Replica) Serves() bool {
+	if !r.answers.Load() && r.Age() <= BehindMax {
 		r.answers.Store(true)
+		r.owner.Changed()
 	}
 	return r.answers.Load()
 }

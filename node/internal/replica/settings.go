@@ -1,4 +1,4 @@
-package node
+package replica
 
 import (
 	"context"
@@ -11,9 +11,9 @@ import (
 
 // firstSettings waits until the shard has settings: a machine without any takes no segment and
 // copies nothing.
-func (r *replica) firstSettings(ctx context.Context) bool {
+func (r *Replica) firstSettings(ctx context.Context) bool {
 	for ctx.Err() == nil {
-		if r.machine.Stats().Settings.Revision > 0 {
+		if r.Machine.Stats().Settings.Revision > 0 {
 			return true
 		}
 		r.replicateSettings(ctx)
@@ -54,11 +54,11 @@ func needsRevision(have, want fsm.Settings, share fsm.OutboxShare) bool {
 
 // replicateSettings proposes the cluster's settings to the shard if its machine has others. It reports
 // whether there is nothing left to propose.
-func (r *replica) replicateSettings(ctx context.Context) bool {
-	share := r.machine.OutboxShare()
-	have, want := r.machine.Stats().Settings, shardSettings(r.node.document.Newest(), share)
+func (r *Replica) replicateSettings(ctx context.Context) bool {
+	share := r.Machine.OutboxShare()
+	have, want := r.Machine.Stats().Settings, shardSettings(r.Document.Newest(), share)
 	if needsRevision(have, want, share) {
-		if err := r.node.members.Propose(ctx, cluster.NextRevision()); err != nil {
+		if err := r.Cluster.Propose(ctx, cluster.NextRevision()); err != nil {
 			r.logger.Debug("the outbox keeps its limits for now", "err", err)
 		}
 		return true // until the next document
@@ -68,7 +68,7 @@ func (r *replica) replicateSettings(ctx context.Context) bool {
 	if want.Revision <= have.Revision || want == same {
 		return true
 	}
-	if _, err := r.group.Apply(ctx, fsm.AppendSettings(nil, want)); err != nil {
+	if _, err := r.Group.Apply(ctx, fsm.AppendSettings(nil, want)); err != nil {
 		r.logger.Warn("settings not replicated yet", "err", err)
 		wait.Pause(ctx, 100*time.Millisecond)
 		return false
@@ -78,14 +78,14 @@ func (r *replica) replicateSettings(ctx context.Context) bool {
 }
 
 // keepSettings replicates the cluster's settings to the shard whenever they change, until ctx ends.
-func (r *replica) keepSettings(ctx context.Context) {
+func (r *Replica) keepSettings(ctx context.Context) {
 	for ctx.Err() == nil {
-		c := r.node.core.Load()
+		changed := r.Document.Changed()
 		if !r.replicateSettings(ctx) {
 			continue
 		}
 		select {
-		case <-c.outdated:
+		case <-changed:
 		case <-time.After(wait.UntilNext(time.Second)): // entries from before a split may have left
 		case <-ctx.Done():
 		}

@@ -1,10 +1,9 @@
-package node
+package replica
 
 import (
 	"context"
 	"time"
 
-	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/wait"
 	"headcount/node/internal/clock"
@@ -22,10 +21,10 @@ const tickEvery = 200 * time.Millisecond
 
 // tick proposes the ticks that are due, each for its scheduled instant, until ctx ends. After
 // downtime the missed ones come first, in order. While the time is in doubt none is due.
-func (r *replica) tick(ctx context.Context) {
+func (r *Replica) tick(ctx context.Context) {
 	wait.Every(ctx, tickEvery, func() {
 		for ctx.Err() == nil {
-			now, certain := r.node.clock.Certain()
+			now, certain := r.Clock.Certain()
 			if !certain {
 				return
 			}
@@ -35,7 +34,7 @@ func (r *replica) tick(ctx context.Context) {
 				return
 			}
 			r.markLate(ctx, due, now)
-			if _, err := r.group.Apply(ctx, fsm.AppendTick(nil, fsm.Tick{Now: now, Scheduled: due})); err != nil {
+			if _, err := r.Group.Apply(ctx, fsm.AppendTick(nil, fsm.Tick{Now: now, Scheduled: due})); err != nil {
 				// It may yet be applied; proposed again it changes nothing.
 				r.logger.Warn("tick not applied yet", "scheduled", time.Unix(due, 0), "err", err)
 				return
@@ -45,13 +44,13 @@ func (r *replica) tick(ctx context.Context) {
 }
 
 // dueTick returns the earliest tick that is owed. All times are Unix seconds.
-func (r *replica) dueTick(now int64) (due int64, ok bool) {
-	schedule := r.node.currentSchedule()
+func (r *Replica) dueTick(now int64) (due int64, ok bool) {
+	schedule := r.Schedule()
 	if schedule == nil {
 		return 0, false
 	}
 	next := func(t int64) int64 { return schedule.Next(time.Unix(t, 0)).Unix() }
-	stats := r.machine.Stats()
+	stats := r.Machine.Stats()
 	due = next(stats.LastTick)
 	if due > now {
 		return due, false
@@ -66,41 +65,23 @@ func (r *replica) dueTick(now int64) (due int64, ok bool) {
 
 // markLate marks a tick that is more than a bucket's width late, and those after it that are, unless
 // that was done just now. Without the mark, which a full outbox refuses, the tick takes place too.
-func (r *replica) markLate(ctx context.Context, due, now int64) {
-	width := r.node.document.Newest().Birth.BucketSeconds
-	if now-due <= width || now-r.machine.TickCountedAt(due) <= width {
+func (r *Replica) markLate(ctx context.Context, due, now int64) {
+	width := r.birth().BucketSeconds
+	if now-due <= width || now-r.Machine.TickCountedAt(due) <= width {
 		return
 	}
-	if _, err := r.group.Apply(ctx, fsm.AppendLateTicks(nil, due, now)); err != nil {
+	if _, err := r.Group.Apply(ctx, fsm.AppendLateTicks(nil, due, now)); err != nil {
 		r.logger.Warn("late ticks not marked", "since", time.Unix(due, 0), "err", err)
 	}
 }
 
 // stampLog keeps the time in the log fresh while nobody writes: if all nodes go down, it tells for
 // how long.
-func (r *replica) stampLog(ctx context.Context, now int64) {
-	if time.Duration(now-r.machine.Stats().Time)*time.Second < clock.StampEvery {
+func (r *Replica) stampLog(ctx context.Context, now int64) {
+	if time.Duration(now-r.Machine.Stats().Time)*time.Second < clock.StampEvery {
 		return
 	}
-	if _, err := r.group.Apply(ctx, fsm.AppendBatchHeader(nil, now)); err != nil {
+	if _, err := r.Group.Apply(ctx, fsm.AppendBatchHeader(nil, now)); err != nil {
 		r.logger.Warn("the time is not in the log yet", "err", err)
 	}
-}
-
-// followSchedule has ticks follow the schedule in these settings.
-func (n *Node) followSchedule(s cluster.Settings) {
-	schedule, err := n.options.Schedule(s.TickSchedule, s.TickTimeZone)
-	if err != nil {
-		// It was checked by the node that replicated it: a difference of versions.
-		n.logger.Error("the cluster's schedule cannot be read: no ticks from this node", "schedule", s.TickSchedule, "err", err)
-		return
-	}
-	n.schedule.Store(&schedule)
-}
-
-func (n *Node) currentSchedule() Schedule {
-	if s := n.schedule.Load(); s != nil {
-		return *s
-	}
-	return nil
 }

@@ -1,4 +1,4 @@
-package node
+package replica
 
 import (
 	"time"
@@ -13,16 +13,16 @@ const (
 
 // spoolOutbox moves the outbox to disk when it exceeds its memory, until the replica stops. While the disk
 // fails, memory keeps everything; a leader refuses writes once that is too much (floodFactor).
-func (r *replica) spoolOutbox() {
+func (r *Replica) spoolOutbox() {
 	ctx := r.ctx
 	for {
 		select {
-		case <-r.machine.OutboxCrowded():
+		case <-r.Machine.OutboxCrowded():
 		case <-ctx.Done():
 			return
 		}
 		for failures := 0; ctx.Err() == nil; failures++ {
-			err := r.machine.SpoolOutbox()
+			err := r.Machine.SpoolOutbox()
 			if err == nil && failures > 0 {
 				r.logger.Info("the disk takes the outbox again", "failures", failures)
 			}

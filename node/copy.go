@@ -1,0 +1,37 @@
+package node
+
+import (
+	"context"
+
+	"headcount/node/internal/replica"
+)
+
+// Copier copies a shard's outbox to PostgreSQL. It is called when this node
+// becomes the shard's leader and must return soon after ctx ends, which is when
+// it no longer is.
+type Copier func(ctx context.Context, incarnation string, shard uint32, outbox *Outbox)
+
+// Outbox is a shard leader's view of its outbox, for one leadership: what PostgreSQL has yet to get.
+type Outbox = replica.Outbox
+
+// copyOutbox is a duty of a shard's leader.
+func (n *Node) copyOutbox(ctx context.Context, r *replica.Replica) {
+	switch {
+	case n.options.Copy != nil:
+		n.options.Copy(ctx, n.document.Newest().Birth.Incarnation, r.Shard, r.Outbox())
+	case r.Machine.Stats().Settings.OutboxBytesMax > 0:
+		n.logger.Error("this node has no PostgreSQL (postgres.url, HEADCOUNT_POSTGRES_URL), but the cluster copies to one: "+
+			"users of this shard wait in the outbox while this node leads it", "shard", r.Shard)
+	}
+}
+
+// copyFailure says why a shard that this node leads is not being copied, "" if it is.
+func (n *Node) copyFailure(shard uint32, outboxRows int64) string {
+	switch {
+	case n.options.CopyFailure != nil:
+		return n.options.CopyFailure(shard)
+	case outboxRows > 0:
+		return "node " + n.options.Self.ID + " leads the shard and has no PostgreSQL URL"
+	}
+	return ""
+}

@@ -1,0 +1,102 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"headcount/fsm"
+	"headcount/internal/fields"
+	"headcount/internal/wait"
+)
+
+const (
+	// Every is how often a replica tells mirrors of changes. Readers who need more do not wait for it.
+	Every = 100 * time.Millisecond
+	// quietMax is after how long it tells them that there are none.
+	quietMax = 400 * time.Millisecond
+)
+
+type request struct {
+	shard  uint32
+	index  uint64
+	bucket int64
+	titles uint64 // their name
+	atOnce bool
+	leader string
+}
+
+func (r request) encode() []byte {
+	var atOnce uint64
+	if r.atOnce {
+		atOnce = 1
+	}
+	return fields.AppendText(fields.Append(nil, uint64(r.shard), r.index, uint64(r.bucket), r.titles, atOnce), r.leader)
+}
+
+// Source is a replica that serves.
+type Source interface {
+	Age() time.Duration
+	Leader() string
+	// Tally returns its counts, or those that it had up to reuseFor ago.
+	Tally(reuseFor time.Duration) *Tally
+}
+
+// Answer answers a mirror once there is news, or at once if it says so.
+func Answer[S Source](ctx context.Context, payload []byte, of func(shard uint32) (S, error)) ([]byte, error) {
+	f := fields.Reader{Rest: payload}
+	theirs := request{uint32(f.Number()), f.Number(), int64(f.Number()), f.Number(), f.Number() == 1, f.Text()}
+	if f.Damaged {
+		return nil, errors.New("a damaged request for counts")
+	}
+	for began := time.Now(); ctx.Err() == nil; {
+		source, err := of(theirs.shard)
+		if err != nil {
+			return nil, err
+		}
+		reuseFor := time.Duration(0)
+		if !theirs.atOnce {
+			wait.Pause(ctx, wait.UntilNext(Every))
+			reuseFor = Every / 10 // the mirrors that wake together share one
+		}
+		age, t := source.Age(), source.Tally(reuseFor)
+		if t.index < theirs.index {
+			return nil, errors.New("this replica is behind the mirror")
+		}
+		leader := source.Leader()
+		reply := fields.Append(fields.AppendText(nil, leader), uint64(age.Milliseconds()))
+		switch {
+		case t.index > theirs.index || t.bucket != theirs.bucket:
+			return t.append(reply, theirs.titles), nil
+		case theirs.atOnce || leader != theirs.leader || time.Since(began) >= quietMax:
+			return reply, nil
+		}
+	}
+	return nil, ctx.Err()
+}
+
+// Cache keeps the last tally of one machine. The zero value is ready.
+type Cache struct {
+	mu    sync.Mutex
+	tally *Tally
+	at    time.Time
+}
+
+// Take returns the machine's counts, or those that it had up to reuseFor ago. now returns the cluster's time.
+func (c *Cache) Take(m *fsm.Machine, now func() int64, bucketSeconds int64, reuseFor time.Duration) *Tally {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	instant := now()
+	bucket, known := instant/bucketSeconds, new(titles)
+	if c.tally != nil {
+		if c.tally.bucket == bucket && (c.tally.index == m.Index() || time.Since(c.at) < reuseFor) {
+			return c.tally
+		}
+		known = c.tally.titles
+	}
+	for c.tally, c.at = nil, time.Now(); c.tally == nil; {
+		c.tally = takeTally(m, instant, bucket, known)
+	}
+	return c.tally
+}

@@ -1,0 +1,149 @@
+// Package mirror lets a node count a shard that it does not hold. A [Mirror] has the shard's count of each segment, a
+// [Tally], and no users. It is empty while the node has a replica that serves.
+//
+// The mirror asks, and the replica holds the reply back until it has news. So a replica keeps no list of
+// mirrors, and a slow one gets fewer replies, not a queue.
+//
+//	request  shard; index, bucket and name of the titles of the mirror's tally; whether a reader waits; the leader that it knows
+//	reply    the leader; the replica's age in milliseconds; a tally, if there is a later one
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"sync/atomic"
+	"time"
+
+	"headcount/internal/fields"
+)
+
+// Mirror is what a node knows of one shard from the replicas of other nodes. Its methods may be called from any goroutine.
+type Mirror struct {
+	shard   uint32
+	began   time.Time
+	tally   atomic.Pointer[Tally]
+	leader  atomic.Pointer[toldLeader]
+	changes atomic.Uint64 // of tally
+	asOf    atomic.Int64  // a moment before which tally has all writes, in nanoseconds after began
+}
+
+type toldLeader struct {
+	id    string
+	until context.Context // another is told
+	end   context.CancelFunc
+}
+
+// New returns an empty mirror.
+func New(shard uint32) *Mirror {
+	m := &Mirror{shard: shard, began: time.Now()}
+	m.setLeader("")
+	return m
+}
+
+// Tally returns the shard's counts, nil while the mirror is empty.
+func (m *Mirror) Tally() *Tally { return m.tally.Load() }
+
+// Changes returns a number that grows whenever the tally changes.
+func (m *Mirror) Changes() uint64 { return m.changes.Load() }
+
+// Age returns how long ago the tally last had all that was committed, at most. Without one, it returns for how long
+// the node has been without counts.
+func (m *Mirror) Age() time.Duration { return time.Since(m.began) - time.Duration(m.asOf.Load()) }
+
+// Leader returns the node that was last said to lead, or "", and a context that ends when that changes.
+func (m *Mirror) Leader() (id string, until context.Context) {
+	told := m.leader.Load()
+	return told.id, told.until
+}
+
+// TakeOver notes that this node's replica has stopped answering, and had every write from before a moment.
+func (m *Mirror) TakeOver(asOf time.Time) {
+	if m.Tally() == nil {
+		m.asOf.Store(int64(asOf.Sub(m.began)))
+	}
+}
+
+// Empty gives up a tally, which may be nil, because this node's replica has got as far. It reports false, and does
+// nothing, if the mirror has another by now.
+func (m *Mirror) Empty(t *Tally) bool {
+	if t != nil && !m.tally.CompareAndSwap(t, nil) {
+		return false
+	}
+	m.changes.Add(1)
+	m.setLeader("")
+	return true
+}
+
+// Call sends a request to [Answer] on another node.
+type Call func(request []byte) (reply []byte, err error)
+
+// Refresh asks for news, which may take quietMax, and reports whether there was an answer. Only one goroutine may call it.
+func (m *Mirror) Refresh(call Call) bool {
+	asked := time.Since(m.began)
+	have, r, ok := m.ask(call, false)
+	if !ok {
+		return false
+	}
+	if have.index == 0 {
+		m.asOf.Store(int64(asked - r.age)) // what it said before was of no tally
+	}
+	m.advance(have, r.tally, true)
+	m.setLeader(r.leader)
+	answered := min(time.Since(m.began), asked+quietMax+Every) // this process may have been paused since
+	m.asOf.Store(max(m.asOf.Load(), int64(answered-r.age)))
+	return true
+}
+
+// Hurry asks for the counts as they are now, for a reader who waits. It leaves an empty mirror empty.
+func (m *Mirror) Hurry(call Call) bool {
+	have, r, ok := m.ask(call, true)
+	if ok {
+		m.advance(have, r.tally, false)
+	}
+	return ok
+}
+
+type reply struct {
+	leader string
+	age    time.Duration
+	tally  *Tally // the one that was asked with, if there is no news
+}
+
+func (m *Mirror) ask(call Call, atOnce bool) (have *Tally, r reply, ok bool) {
+	have = cmp.Or(m.Tally(), &Tally{titles: new(titles)})
+	leader, _ := m.Leader()
+	encoded, err := call(request{m.shard, have.index, have.bucket, have.titles.name, atOnce, leader}.encode())
+	f := fields.Reader{Rest: encoded}
+	r = reply{f.Text(), time.Duration(f.Number()) * time.Millisecond, have}
+	if len(f.Rest) > 0 {
+		r.tally = readTally(&f, have.titles)
+	}
+	return have, r, err == nil && !f.Damaged
+}
+
+// advance takes the tally that came for another, unless the mirror has got a later one meanwhile, or is empty and not to begin.
+func (m *Mirror) advance(from, t *Tally, begin bool) {
+	for t != from {
+		old := m.Tally()
+		isWanted := old == from || old == nil && begin ||
+			old != nil && cmp.Or(cmp.Compare(old.index, t.index), cmp.Compare(old.bucket, t.bucket)) < 0
+		if !isWanted {
+			return
+		}
+		if m.tally.CompareAndSwap(old, t) {
+			m.changes.Add(1)
+			return
+		}
+	}
+}
+
+func (m *Mirror) setLeader(id string) {
+	old := m.leader.Load()
+	if old != nil && old.id == id {
+		return
+	}
+	until, end := context.WithCancel(context.Background())
+	if m.leader.Store(&toldLeader{id, until, end}); old != nil {
+		old.end()
+	}
+}

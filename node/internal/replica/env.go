@@ -1,0 +1,61 @@
+package replica
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"headcount/cluster"
+	"headcount/fsm"
+	"headcount/node/internal/clock"
+	"headcount/node/internal/datadir"
+	"headcount/node/internal/document"
+	"headcount/node/internal/groups"
+	"headcount/node/internal/peers"
+	"headcount/raftgroup"
+)
+
+// Env is what all replicas of a node are given.
+type Env struct {
+	Self              string // the node's ID
+	Raft              raftgroup.Config
+	OutboxMemoryBytes int64 // 0: memory keeps all of the outbox
+
+	Dir      *datadir.Dir
+	Document *document.Keeper
+	Clock    *clock.Clock
+	Peers    *peers.Peers
+	Groups   *groups.Groups
+	Cluster  Cluster
+
+	// Schedule returns that of the ticks, nil if there is none.
+	Schedule func() Schedule
+	// Duties run on a shard's leader beside its own, each until its context ends with the leadership.
+	Duties []func(context.Context, *Replica)
+	Fatal  func(error)
+	Logger *slog.Logger
+}
+
+// Cluster is the way to the cluster group's leader: a *members.Members.
+type Cluster interface {
+	// Propose has a command committed, and waits until this node has stored the document with it.
+	Propose(context.Context, cluster.Command) error
+	// Sync waits until this node has stored all that is committed.
+	Sync(context.Context) error
+}
+
+// Owner is the node's part of the shard that a replica belongs to. It outlives the replica.
+type Owner interface {
+	// IsLed reports whether the shard has had a leader for so long that a healthy replica has caught up.
+	IsLed() bool
+	// Advanced is called after each entry. It must be cheap.
+	Advanced()
+	// Changed is called instead when more has changed for readers: the machine's shape, or whether the replica serves.
+	Changed()
+	// StopsAnswering is called just before the replica does, because it is behind. It has every write from before asOf.
+	StopsAnswering(asOf time.Time)
+	// Adopt is called while the replica applies a split: see [fsm.Machine.OnSplit]. It must call [Replica.BeginSplit] first.
+	Adopt(parent *Replica, child uint32, build func() *fsm.Machine)
+	// Halved is called after a split, when the state from before it is garbage.
+	Halved()
+}

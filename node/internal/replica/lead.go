@@ -1,0 +1,78 @@
+package replica
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"headcount/fsm"
+	"headcount/internal/failpoint"
+	"headcount/internal/wait"
+	"headcount/node/internal/write"
+)
+
+// lead does what only the shard's leader does, until ctx ends, which is when the leadership does.
+func (r *Replica) lead(ctx context.Context) {
+	term := r.Group.Term()
+	if r.Group.Barrier(ctx) != nil || !r.firstSettings(ctx) {
+		return
+	}
+	r.logger.Info("leads", "term", term)
+	var parts sync.WaitGroup
+	defer parts.Wait()
+	r.settled.Store(term)
+	r.owner.Changed()
+	parts.Go(func() { r.proposer.Run(ctx) })
+	parts.Go(func() { r.keepSettings(ctx) })
+	parts.Go(func() { r.tick(ctx) })
+	parts.Go(func() { r.keepServers(ctx) })
+	parts.Go(func() { r.proposeSplits(ctx) })
+	for _, duty := range r.Duties {
+		parts.Go(func() { duty(ctx, r) })
+	}
+	<-ctx.Done()
+	r.settled.Store(0) // now, not when all parts have returned
+}
+
+// SettledTerm returns the term in which this node leads and has applied all that was committed in earlier terms, or 0.
+// Only then may it answer for the shard.
+func (r *Replica) SettledTerm() uint64 { return r.settled.Load() }
+
+// Submit gives a batch to the proposer: see [write.Proposer.Submit].
+func (r *Replica) Submit(ctx context.Context, b fsm.Batch) (write.Delivery, error) {
+	if b.IsReplacement() {
+		failpoint.Reach(failpoint.ReplacementArrived, r.Group.Name())
+	}
+	d, err := r.proposer.Submit(ctx, b)
+	r.submitted.Add(int64(len(d.Statuses)))
+	return d, err
+}
+
+// TakeSubmitted returns how many writes were applied since the last call, or the last split.
+func (r *Replica) TakeSubmitted() int64 { return r.submitted.Swap(0) }
+
+// refusal says why this replica, which leads, does not take a batch now; nil if it does.
+func (r *Replica) refusal(b fsm.Batch) error {
+	if r.Machine.OutboxIsFull() && !b.IsReplacement() {
+		return write.OutboxFull()
+	}
+	return r.CheckUndisputed()
+}
+
+// stamp returns the time for an entry, 0 if it is in doubt.
+func (r *Replica) stamp() int64 {
+	if now, ok := r.Clock.Certain(); ok {
+		return now
+	}
+	return 0
+}
+
+// Reclaim proposes empty entries for as long as they free memory. A machine frees it bit by bit as it applies entries,
+// and there are no others while memory is full.
+func (r *Replica) Reclaim(ctx context.Context) {
+	for ; r.Machine.IsReclaiming(); wait.Pause(ctx, time.Millisecond) {
+		if _, err := r.Group.Apply(ctx, fsm.AppendBatchHeader(nil, r.stamp())); err != nil {
+			return // the next call, or the next leader, goes on
+		}
+	}
+}

@@ -1,0 +1,171 @@
+// Package replica is one shard's copy on one node: a state machine, the Raft group that feeds it, and what watches both.
+//
+// Every replica:
+//
+//	progress.go            knows how fresh it is, and so whether it answers reads
+//	stall.go, hang.go      acts when it does not follow its log
+//	divergence.go          compares its state with the others', and gives up if a majority has another
+//	spool.go               keeps its outbox within memory
+//
+// The leader, under a context that ends with the leadership, and is waited for before the next term's work begins:
+//
+//	lead.go                takes batches of writes
+//	readindex.go           confirms linearizable reads
+//	tick.go, settings.go   writes ticks and the cluster's settings to the log
+//	split.go, servers.go   carries out the splits and moves that the document asks for
+//	outbox.go              offers its outbox to the copy in PostgreSQL
+//
+// A replica does not decide whether it exists. Its [Owner] opens it, replaces it when it is damaged, and deletes it
+// when the shard has moved away.
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"headcount/cluster"
+	"headcount/fsm"
+	"headcount/internal/wait"
+	"headcount/node/internal/groups"
+	"headcount/node/internal/mirror"
+	"headcount/node/internal/peers"
+	"headcount/node/internal/write"
+	"headcount/raftgroup"
+)
+
+// Replica is one shard's copy on this node. Its methods may be called from any goroutine.
+type Replica struct {
+	*Env
+	Shard   uint32
+	Machine *fsm.Machine
+	Group   *raftgroup.Group // nil if the replica was damaged when it was opened
+
+	owner    Owner
+	proposer *write.Proposer
+	logger   *slog.Logger
+
+	kept      atomic.Uint64 // see [Replica.Keep]
+	told      mirror.Cache
+	submitted atomic.Int64 // see [Replica.TakeSubmitted]
+	shape     fsm.Shape    // that the owner was last told of; only for the goroutine that applies
+	halving   atomic.Bool  // the entry that is being applied is a split
+	halved    wait.Wakeup
+
+	settled  atomic.Uint64 // see [Replica.SettledTerm]
+	progress progress
+	answers  atomic.Bool // see [Replica.Serves]
+
+	digests  digests
+	disputed atomic.Bool // replicas differ, and no majority agrees
+
+	damaged atomic.Pointer[groups.Damage] // nil: this replica is whole
+	ctx     context.Context
+	stop    context.CancelFunc
+	closed  sync.Once
+}
+
+// Start says with what a replica begins. The zero value is what the disk has.
+type Start struct {
+	Seed   *fsm.Machine // it was seeded from this just now
+	AsOf   time.Time    // the seed has every write from before then, so the replica serves at once; zero: not known
+	Healed bool         // its data was set aside, and it begins with nothing
+}
+
+// Open opens this node's replica of a shard that the stored document has. It may be damaged. It stops when ctx ends.
+func Open(ctx context.Context, env *Env, owner Owner, shard uint32, start Start) (_ *Replica, err error) {
+	r := &Replica{Env: env, Shard: shard, Machine: start.Seed, owner: owner, halved: wait.NewWakeup(), logger: env.Logger.With("shard", shard)}
+	if start.Seed == nil {
+		if r.Machine, err = NewMachine(*r.birth(), shard, env.Dir.Spool(), env.OutboxMemoryBytes); err != nil {
+			return nil, err
+		}
+	}
+	if !start.AsOf.IsZero() {
+		r.progress.expect(mark{at: start.AsOf})
+		r.answers.Store(true)
+	}
+	r.ctx, r.stop = context.WithCancel(ctx)
+	r.Machine.OnSplit(func(child uint32, build func() *fsm.Machine) { owner.Adopt(r, child, build) })
+	r.Group, err = env.Groups.OpenShard(shard, replicaMachine{r}, start.Seed != nil, start.Healed)
+	if d := groups.DamageOf(err); d != nil {
+		r.damaged.Store(d)
+	} else if err != nil {
+		return nil, errors.Join(err, r.Close())
+	} else if voters := r.firstVoters(); voters != nil && r.Group.WasEmpty() && !start.Healed {
+		if err := r.Group.Bootstrap(voters...); err != nil {
+			return nil, errors.Join(err, r.Close())
+		}
+	}
+	r.proposer = write.NewProposer(write.ProposerOptions{
+		Log: r.Group, Machine: r.Machine, Stamp: r.stamp, Refusal: r.refusal, Shards: func() int { return env.Document.Stored().ShardCount() },
+	})
+	return r, nil
+}
+
+// firstVoters returns those that the shard begins with if it is for this node to begin it, otherwise nil.
+func (r *Replica) firstVoters() (ids []string) {
+	birth, placed := r.birth(), r.placed()
+	if r.Document.Stored().IsPlaced() {
+		if placed.New && int(r.Shard) < birth.Shards && placed.Voters[0] == r.Self {
+			return placed.Voters
+		}
+	} else if birth.Founders[int(r.Shard)%len(birth.Founders)].Instance == r.Dir.Instance {
+		for _, f := range birth.Founders {
+			ids = append(ids, f.ID)
+		}
+	}
+	return ids
+}
+
+// Run takes part in the shard until ctx ends, or the replica stops. It must be whole.
+func (r *Replica) Run(ctx context.Context) {
+	defer context.AfterFunc(ctx, r.stop)()
+	var parts sync.WaitGroup
+	defer parts.Wait()
+	parts.Go(r.spoolOutbox)
+	parts.Go(r.judgeDigests)
+	parts.Go(r.watchProgress)
+	parts.Go(r.watchLock)
+	parts.Go(r.tidyAfterSplits)
+	parts.Go(func() { r.Groups.Remember(r.ctx, r.Group) })
+	r.Group.Run(r.ctx, r.lead)
+}
+
+// Context ends when the replica stops: with the node, when it is found damaged, or when it has moved away.
+func (r *Replica) Context() context.Context { return r.ctx }
+
+// Close closes the group, once [Replica.Run] has returned. It may be called again.
+func (r *Replica) Close() (err error) {
+	r.closed.Do(func() {
+		r.stop()
+		if r.Group != nil {
+			err = r.Group.Close()
+		}
+	})
+	return err
+}
+
+// Damage says why the replica has to be replaced, nil if it is whole.
+func (r *Replica) Damage() *groups.Damage { return r.damaged.Load() }
+
+// giveUp stops the replica as a damaged one.
+func (r *Replica) giveUp(format string, args ...any) {
+	r.damaged.Store(&groups.Damage{Group: r.Group.Name(), What: fmt.Sprintf(format, args...)})
+	r.stop()
+}
+
+// Keep notes the latest revision seen that places this replica here. Its leader gives it a vote only when that
+// includes the move: see [reconcile.Server].
+func (r *Replica) Keep(revision uint64) { r.kept.Store(revision) }
+
+func (r *Replica) birth() *cluster.Birth { return r.Document.Stored().Birth }
+func (r *Replica) placed() cluster.Shard { return r.Document.Stored().Shard(int(r.Shard)) }
+
+// leaderReport returns what another node that leads the shard has reported lately, and when it was asked.
+func (r *Replica) leaderReport() (leader peers.GroupReport, asked time.Time, ok bool) {
+	return r.Peers.Leader(r.Group.Name(), r.placed().Nodes())
+}

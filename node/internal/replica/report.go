@@ -1,0 +1,43 @@
+package replica
+
+import (
+	"time"
+
+	"headcount/node/internal/mirror"
+	"headcount/node/internal/peers"
+	"headcount/raftgroup"
+)
+
+// Report returns what this node says of the replica to the others. If it leads, that has [peers.GroupReport.Copied].
+func (r *Replica) Report() peers.GroupReport {
+	settled := r.settled.Load() != 0 // before its status is taken
+	g := peers.ReportGroup(r.Group)
+	g.Settled, g.Shared, g.Kept = settled, r.digests.shared.Load(), r.kept.Load()
+	g.Command, g.Behind = r.lastCommand(), r.Age() > BehindMax
+	s := r.Machine.Stats()
+	if s.Index < g.Command { // Raft counts what it has queued for the machine
+		g.Applied = s.Index
+	}
+	g.LastTick, g.Replica = s.LastTick, &peers.Replica{
+		Node: r.Self, Role: g.Role, Index: s.Index, Digest: digestOf(s).Digest,
+		Memberships: s.Memberships, Segments: s.Segments, Watermark: s.Watermark,
+	}
+	if g.Role == raftgroup.Leader {
+		g.Copied = &peers.Copied{OutboxRows: s.OutboxRows, OutboxBytes: s.OutboxBytes, PostgresIndex: s.OutboxAcked}
+		if s.OutboxSince > 0 {
+			g.Copied.OutboxOldestSeconds = max(r.Clock.Now()-s.OutboxSince, 0)
+		}
+	}
+	return g
+}
+
+// Leader returns the node that leads as far as this replica knows, or "".
+func (r *Replica) Leader() string {
+	id, _ := r.Group.Leader()
+	return id
+}
+
+// Tally returns the replica's counts for mirrors, or those that it had up to reuseFor ago.
+func (r *Replica) Tally(reuseFor time.Duration) *mirror.Tally {
+	return r.told.Take(r.Machine, r.Clock.Now, r.birth().BucketSeconds, reuseFor)
+}

@@ -1,0 +1,60 @@
+package replica
+
+import (
+	"context"
+	"time"
+
+	"headcount/cluster"
+	"headcount/fsm"
+	"headcount/internal/failpoint"
+	"headcount/internal/wait"
+	"headcount/node/internal/document"
+)
+
+// proposeSplits writes the splits of the document to the shard's log, until ctx ends.
+func (r *Replica) proposeSplits(ctx context.Context) {
+	var split cluster.Split
+	isOwed := func() (splitting bool) {
+		split, splitting = r.Document.Stored().Splitting()
+		return splitting && split.Parent == int(r.Shard) && !r.Machine.Shape().HasChild(split.Child)
+	}
+	for ctx.Err() == nil && r.Document.Until(ctx, isOwed) {
+		failpoint.Reach(failpoint.SplitNoted, r.Group.Name())
+		began := time.Now()
+		if _, err := r.Group.Apply(ctx, fsm.AppendSplit(nil, uint32(split.Child))); err != nil {
+			wait.Pause(ctx, 100*time.Millisecond)
+			continue
+		}
+		failpoint.Reach(failpoint.SplitApplied, r.Group.Name())
+		r.submitted.Store(0)
+		r.logger.Info("shard split", "child", split.Child, "took", time.Since(began).Round(time.Millisecond))
+	}
+}
+
+// BeginSplit notes that the entry which is being applied is a split. It returns a moment before which the replica has
+// every write, or zero if it answers no reads.
+func (r *Replica) BeginSplit() (asOf time.Time) {
+	r.halving.Store(true)
+	if r.answers.Load() {
+		asOf, _ = r.progress.asOf(r.Machine.Index())
+	}
+	return asOf
+}
+
+// hasNewChild reports whether the machine has split off a child that a majority may not have yet.
+func (r *Replica) hasNewChild(s *cluster.State) bool {
+	return r.Machine.Shape().Children>>document.Established(s) != 0
+}
+
+// tidyAfterSplits frees the state from before a split, and has a snapshot taken, so that neither a restart nor a
+// move needs the whole of it again.
+func (r *Replica) tidyAfterSplits() {
+	for {
+		if r.halved.Await(r.ctx.Done(), 0); r.ctx.Err() != nil {
+			return
+		}
+		r.owner.Halved()
+		r.Document.Until(r.ctx, func() bool { return !r.hasNewChild(r.Document.Stored()) && !r.placed().IsMoving() })
+		r.Group.WantSnapshot()
+	}
+}

@@ -1,0 +1,48 @@
+package node
+
+import (
+	"context"
+	"errors"
+)
+
+// A read that cannot be answered yet waits for one of two signals, and then looks again:
+//
+//	shard.advanced   the shard's replica has applied an entry, or its mirror has a later one
+//	Node.changed     anything rarer: a new core; a shard has split or replaced a segment; a replica begins or ceases
+//	                 to serve; a mirror or another node has answered; the time has become known; the shards' health
+//	                 was checked
+//
+// Whoever makes such a change notifies after it. The last of them comes twice a second, so no read waits much longer
+// than it has to for something that only time changes.
+
+// fresh waits until this node is as fresh as asked, and then reads, again while the shards are in flux.
+func fresh[T any](n *Node, r Read, read func(*core, floor) (T, error)) (result T, err error) {
+	least, err := n.await(r)
+	if err != nil {
+		return result, err
+	}
+	if result, err = read(n.core.Load(), least); !errors.Is(err, errInFlux) {
+		return result, err // nearly always, and without a timer
+	}
+	ctx, cancel := context.WithTimeout(n.ctx, readTimeout)
+	defer cancel()
+	return outOfFlux(ctx, n, func() (T, error) { return read(n.core.Load(), least) })
+}
+
+// outOfFlux calls try until it returns anything but errInFlux, or ctx ends.
+func outOfFlux[T any](ctx context.Context, n *Node, try func() (T, error)) (result T, err error) {
+	n.changed.Until(ctx, func() bool {
+		result, err = try()
+		return !errors.Is(err, errInFlux)
+	})
+	return result, err
+}
+
+// awaitNoError waits until a check passes, and returns its last error if ctx ends before.
+func (n *Node) awaitNoError(ctx context.Context, check func() error) (err error) {
+	n.changed.Until(ctx, func() bool {
+		err = check()
+		return err == nil
+	})
+	return err
+}
