@@ -1,0 +1,48 @@
+package systemtest
+
+import (
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// The command in README.md leads from a git URL to an installed program that names its commit. A clone has only
+// what is committed, so changes in the work tree are not tested.
+func TestInstallFromAGitURL(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds the program from a clone")
+	}
+	const install = "git clone <url> headcount && cd headcount && go install ."
+	if readme, err := os.ReadFile("../README.md"); err != nil || !strings.Contains(string(readme), install) {
+		t.Errorf("README.md lacks %q: %v", install, err)
+	}
+	repository, err := filepath.Abs("..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	shell := func(script string) string {
+		t.Helper()
+		command := exec.CommandContext(t.Context(), "sh", "-c", script)
+		command.Dir = dir
+		command.Env = append(environWithoutSettings(),
+			"URL="+(&url.URL{Scheme: "file", Path: repository}).String(),
+			"GOBIN="+filepath.Join(dir, "bin"),
+			"GOFLAGS="+os.Getenv("GOFLAGS")+" -buildvcs=auto") // Go's default, which some build machines turn off
+		output, err := command.CombinedOutput()
+		if err != nil {
+			t.Fatalf("%s: %v\n%s", script, err, output)
+		}
+		return strings.TrimSpace(string(output))
+	}
+	shell(strings.Replace(install, "<url>", `"$URL"`, 1))
+
+	// Go takes the commit's tag for the version, or makes one up that ends with the commit.
+	want := shell(`cd headcount && { git describe --tags --exact-match --match 'v[0-9]*' 2>/dev/null || git rev-parse --short=12 HEAD; }`)
+	if got := shell("bin/headcount version"); !strings.HasPrefix(got, "headcount v") || !strings.HasSuffix(got, want) {
+		t.Errorf("the installed program says %q, want a version that ends with %s", got, want)
+	}
+}
