@@ -1,126 +1,175 @@
 package systemtest
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 )
 
-// released is the first version whose data, protocols and Go client every later one keeps.
-const released = "700991f"
-
-// sourceOf returns a directory with the source of a commit, from the
-// repository's own history.
-func sourceOf(t testing.TB, commit string) string {
+// startReleased starts three nodes of a released program, which take snapshots often.
+func startReleased(t *testing.T, program string, s settings) *cluster {
 	t.Helper()
-	dir := t.TempDir()
-	archive := exec.Command("git", "archive", commit)
-	archive.Dir = ".."
-	source, err := archive.Output()
-	if err != nil {
-		t.Fatalf("commit %s is not in this repository's history (a shallow clone lacks it: git fetch --unshallow): %v", commit, err)
-	}
-	unpack := exec.Command("tar", "-x", "-C", dir)
-	unpack.Stdin = bytes.NewReader(source)
-	if output, err := unpack.CombinedOutput(); err != nil {
-		t.Fatalf("unpacking commit %s: %v\n%s", commit, err, output)
-	}
-	return dir
-}
-
-func buildIn(t testing.TB, source, program string) {
-	t.Helper()
-	build := exec.Command("go", "build", "-pgo=off", "-o", program, ".")
-	build.Dir = source
-	if output, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building in %s: %v\n%s", source, err, output)
-	}
-}
-
-// releasedPath returns the released command, built once.
-var releasedPath = sync.OnceValue(func() string { return filepath.Join(filepath.Dir(headcountPath), "released") })
-
-func releasedProgram(t testing.TB) string {
-	t.Helper()
-	if _, err := os.Stat(releasedPath()); err != nil {
-		buildIn(t, sourceOf(t, released), releasedPath())
-	}
-	return releasedPath()
-}
-
-// A cluster of the released version is upgraded node by node under load, and one node goes
-// back. Then it gets a placement, a split and a fourth node. Nothing is lost, in memory or in PostgreSQL.
-func TestUpgrade(t *testing.T) {
-	database := newDatabase(t)
-	c := newCluster(t, 3, settings{
-		postgresURL: database,
-		raft:        map[string]string{"snapshot_bytes": "256KiB", "trailing_bytes": "64KiB"},
-	})
-	old := releasedProgram(t)
+	s.raft = map[string]string{"snapshot_bytes": "64KiB", "trailing_bytes": "64KiB"}
+	c := newCluster(t, 3, s)
 	for _, n := range c.nodes {
-		n.program = old
-	}
-	c.startAll()
-	c.waitReady(c.nodes...)
-	load := startLoad(t, bases(c.nodes), usualLoad(t))
-	replace := func(n *node, program string) {
-		t.Helper()
-		if err := n.stop(); err != nil {
-			t.Fatal(err)
-		}
 		n.program = program
-		c.start(n)
-		c.waitReady(n)
 	}
-	load.reach(load.share(20))
-	replace(c.nodes[0], headcountPath)
-	wantVersion := func(want int) {
-		t.Helper()
-		eventually(t, 5*time.Second, "the version of the cluster", func() error {
-			view, err := getCluster(t.Context(), c.nodes[0].base)
-			if err == nil && view.Cluster.Version != want {
-				err = fmt.Errorf("%d, want %d", view.Cluster.Version, want)
-			}
-			return err
-		})
-	}
-	load.reach(load.share(35))
-	wantVersion(1)
-	runTool(t, "split", "--url", c.nodes[0].base).want(t, 1, "set cluster.replicas first")
-	replace(c.nodes[0], old)
-	load.reach(load.share(50))
-	for _, n := range c.nodes {
-		replace(n, headcountPath)
-	}
-	wantVersion(4)
-	replace(c.nodes[1], old) // still possible
-	c.settings.cluster = map[string]string{"replicas": "3"}
-	replace(c.nodes[1], headcountPath)
-	waitSaying(t, "cluster.split_at", "set", "--url", c.nodes[0].base)
-	runTool(t, "split", "--url", c.nodes[0].base).want(t, 0, "3 shards")
-	c.start(c.addNode(), "--join", c.nodes[0].peer)
-	waitPlaced(t, c.nodes, 3)
-	result := load.finish()
-	result.mustNotWait(t, 10*time.Second)
-	verify(t, c.nodes, result.model, 60, database)
-
-	c.kill(c.nodes...)
 	c.startAll()
 	c.waitReady(c.nodes...)
-	verify(t, c.nodes, result.model, 60, database)
+	return c
 }
 
-// A program written against the released Go client compiles with today's, and works: here,
-// the released version's own commands.
+// A cluster of a release is upgraded node by node under load, and one node goes back. Then it gets a
+// placement if it has none, a split and a fourth node. Nothing is lost, in memory or in PostgreSQL.
+func TestUpgrade(t *testing.T) {
+	forEachRelease(t, func(t *testing.T, release, old string) {
+		database := newDatabase(t)
+		c := startReleased(t, old, settings{postgresURL: database})
+		load := startLoad(t, bases(c.nodes), usualLoad(t))
+		replace := func(n *node, program string) {
+			t.Helper()
+			if err := n.stop(); err != nil {
+				t.Fatal(err)
+			}
+			n.program = program
+			c.start(n)
+			c.waitReady(n)
+		}
+		wantVersion := func(want int) {
+			t.Helper()
+			eventually(t, 5*time.Second, "the version of the cluster", func() error {
+				view, err := getCluster(t.Context(), c.nodes[0].base)
+				if err == nil && view.Cluster.Version != want {
+					err = fmt.Errorf("%d, want %d", view.Cluster.Version, want)
+				}
+				return err
+			})
+		}
+		load.reach(load.share(20))
+		replace(c.nodes[0], headcountPath)
+		load.reach(load.share(35))
+		if release == firstRelease {
+			wantVersion(1)
+			runTool(t, "split", "--url", c.nodes[0].base).want(t, 1, "set cluster.replicas first")
+		} else {
+			wantVersion(4)
+		}
+		replace(c.nodes[0], old)
+		load.reach(load.share(50))
+		for _, n := range c.nodes {
+			replace(n, headcountPath)
+		}
+		wantVersion(4)
+		replace(c.nodes[1], old) // still possible
+		c.settings.cluster = map[string]string{"replicas": "3"}
+		replace(c.nodes[1], headcountPath)
+		waitSaying(t, "cluster.split_at", "set", "--url", c.nodes[0].base)
+		runTool(t, "split", "--url", c.nodes[0].base).want(t, 0, "3 shards")
+		c.start(c.addNode(), "--join", c.nodes[0].peer)
+		waitPlaced(t, c.nodes, 3)
+		result := load.finish()
+		result.mustNotWait(t, 10*time.Second)
+		verify(t, c.nodes, result.model, 60, database)
+
+		c.kill(c.nodes...)
+		c.startAll()
+		c.waitReady(c.nodes...)
+		verify(t, c.nodes, result.model, 60, database)
+	})
+}
+
+// All nodes of a release are killed, and today's program opens their directories.
+func TestUpgradeOfDirectories(t *testing.T) {
+	forEachRelease(t, func(t *testing.T, release, old string) {
+		c, data := fillReleased(t, release, old)
+		c.kill(c.nodes...)
+		for _, n := range c.nodes {
+			n.program = headcountPath
+		}
+		data.startAndVerify(t, c)
+	})
+}
+
+// A backup that a release has written is restored into a new cluster of today's program.
+func TestUpgradeFromABackup(t *testing.T) {
+	old := releasedProgram(t, secondRelease)
+	parallelHeavy(t)
+	released, data := fillReleased(t, secondRelease, old)
+	file := filepath.Join(t.TempDir(), "backup")
+	runReleased(t, old, "backup", "--url", released.nodes[0].base, "--to", file)
+	released.kill(released.nodes...)
+
+	runTool(t, "backup", "verify", file).want(t, 0, "intact")
+	c := newCluster(t, 3, settings{postgresURL: data.database})
+	c.offline(c.nodes[0], "restore", file).want(t, 0, "done")
+	data.startAndVerify(t, c)
+}
+
+// releasedData is what a cluster of a release holds.
+type releasedData struct {
+	release, database string
+	memberships       model
+	at                int64  // Unix seconds
+	pastAndFuture     string // its history and forecasts at that instant
+}
+
+// fillReleased returns a running cluster of a release that has snapshots, log entries after them, a history,
+// and rows that PostgreSQL still lacks. That of the second release also has a split, a suppressed user and a
+// changed setting.
+func fillReleased(t *testing.T, release, program string) (*cluster, releasedData) {
+	t.Helper()
+	d := releasedData{release: release, database: newDatabase(t)}
+	c := startReleased(t, program, settings{postgresURL: d.database, tickSchedule: "@every 1s"})
+	first := c.nodes[0]
+	d.memberships = startLoad(t, bases(c.nodes), loadOptions{writers: 8, writes: 3000, perSecond: 2000, bucketSeconds: 60, seed: 1}).finish().model
+	writeMany(t, first, "many", 10_000, d.memberships) // several times snapshot_bytes in each shard
+	eventually(t, time.Minute, "a snapshot of a shard", func() error {
+		if last(first.data, "groups", "shard-*", "snapshots", "*") == "" {
+			return os.ErrNotExist
+		}
+		return nil
+	})
+	if release != firstRelease {
+		runReleased(t, program, "split", "--url", first.base)
+		waitPlaced(t, c.nodes, 3)
+		runReleased(t, program, "rm", "gone", "--suppress", "1d", "--url", first.base)
+		runReleased(t, program, "set", "cluster.history_points", "777", "--url", first.base)
+	}
+	verifySettled(t, c.nodes, true)
+	execute(t, d.database, `create function refuse() returns trigger language plpgsql as 'begin raise disk_full; end';
+		create trigger refuse before insert or update on headcount_cursor execute function refuse()`)
+	writeMany(t, first, "waits", 100, d.memberships)
+	d.at = time.Now().Unix() - 2
+	d.pastAndFuture = pastAndFuture(t, first, d.at)
+	return c, d
+}
+
+// startAndVerify starts a cluster, which must have all of d, take writes, and complete the copy in PostgreSQL.
+func (d releasedData) startAndVerify(t *testing.T, c *cluster) {
+	t.Helper()
+	execute(t, d.database, `drop trigger refuse on headcount_cursor`)
+	c.startAll()
+	c.waitReady(c.nodes...)
+	n := c.nodes[len(c.nodes)-1]
+	if got := pastAndFuture(t, n, d.at); got != d.pastAndFuture {
+		t.Errorf("history and forecasts are now:\n%s\nthey were:\n%s", got, d.pastAndFuture)
+	}
+	if d.release != firstRelease {
+		runTool(t, "put", "gone", "vip", "--url", n.base).want(t, 0, "suppressed")
+		runTool(t, "set", "--url", n.base).want(t, 0, " 777\n")
+	}
+	writeMany(t, n, "new", 100, d.memberships)
+	verify(t, c.nodes, d.memberships, 60, d.database)
+}
+
+// A program written against the first release's Go client compiles with today's, and works: here,
+// that release's own commands.
 func TestReleasedClientProgram(t *testing.T) {
-	t.Parallel()
-	source := sourceOf(t, released)
+	source := sourceOf(t, firstRelease)
 	if err := os.RemoveAll(filepath.Join(source, "client")); err != nil {
 		t.Fatal(err)
 	}
@@ -129,6 +178,7 @@ func TestReleasedClientProgram(t *testing.T) {
 	}
 	program := filepath.Join(t.TempDir(), "program")
 	buildIn(t, source, program)
+	parallelLight(t)
 
 	c := startCluster(t, settings{})
 	urls := strings.Join(bases(c.nodes), ",")
