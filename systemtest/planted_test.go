@@ -23,34 +23,34 @@ type plantedBug struct {
 var plantedBugs = []plantedBug{
 	{
 		name: "writes are acknowledged before they are synced",
-		file: "raftgroup/fdatasync_linux.go", old: "err := syscall.Fdatasync(int(f.Fd()))", new: "err := error(nil)",
+		file: "raftgroup/internal/disk/fdatasync_linux.go", old: "err := syscall.Fdatasync(int(f.Fd()))", new: "err := error(nil)",
 		test: "./systemtest -run TestChaos$", chaos: "power",
 	},
 	{
 		name: "the journal is not synced",
-		file: "raftgroup/journal.go", old: "errors.Join(err, fdatasync(j.file))", new: "err",
+		file: "raftgroup/internal/logstore/journal.go", old: "errors.Join(err, disk.Fdatasync(j.file))", new: "err",
 		test: "./systemtest -run TestChaos$", chaos: "power",
 	},
 	{
 		name: "the journal begins anew before the logs are synced",
-		file: "raftgroup/journal.go", old: "return fdatasync(segment) })", new: "_ = segment; return nil })",
-		test: "./raftgroup -run TestACheckpoint",
+		file: "raftgroup/internal/logstore/journal.go", old: "return disk.Fdatasync(segment) })", new: "_ = segment; return nil })",
+		test: "./raftgroup/internal/logstore -run TestACheckpoint",
 	},
 	{
 		name: "a leader answers before its own disk has the write",
-		file: "raftgroup/write_behind.go", old: "first != 0 && index >= first {", new: "first != 0 && index > first+1<<20 {",
+		file: "raftgroup/internal/logstore/write_behind.go", old: "first != 0 && index >= first {", new: "first != 0 && index > first+1<<20 {",
 		test: "./raftgroup -run TestNothingIsApplied",
 	},
 	{
 		name: "a damaged entry is read as if it were whole",
-		file: "raftgroup/checksum.go", old: "if !bytes.Equal(l.Extensions, checksum(l)) {", new: "if !bytes.Equal(l.Extensions, l.Extensions) {",
+		file: "raftgroup/internal/logstore/checksum.go", old: "if !bytes.Equal(l.Extensions, checksum(l)) {", new: "if !bytes.Equal(l.Extensions, l.Extensions) {",
 		test: "./raftgroup -run TestDamageTo",
 	},
 	{
 		name: "a vote is forgotten at a restart",
-		file: "raftgroup/stable_store.go", old: "values[string(key)] = bytes.Clone(value)",
+		file: "raftgroup/internal/logstore/stable_store.go", old: "values[string(key)] = bytes.Clone(value)",
 		new:  "values[string(key)] = bytes.Clone(value); if string(key) == \"LastVoteCand\" { s.values = values; return nil }",
-		test: "./raftgroup -run TestVoteOutlives",
+		test: "./raftgroup/internal/logstore -run TestVoteOutlives",
 	},
 	{
 		name: "a renewal counts twice",
@@ -69,17 +69,17 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "a node is ready before it has caught up",
-		file: "node/progress.go", old: "&& r.age() <= behindMax {", new: "{",
+		file: "node/internal/replica/progress.go", old: "&& r.Age() <= BehindMax {", new: "{",
 		test: "./systemtest -run TestReadyMeansCaughtUp",
 	},
 	{
 		name: "a leader that was deposed answers linearizable reads",
-		file: "node/readindex.go", old: "if err := r.confirmTerm(ctx, term); err != nil {", new: "if err := ctx.Err(); err != nil {",
+		file: "node/internal/replica/readindex.go", old: "if err := r.ConfirmTerm(ctx, term); err != nil {", new: "if err := ctx.Err(); err != nil {",
 		test: "./systemtest -run TestALeaderAlone",
 	},
 	{
 		name: "an empty replica votes before the others can do without it",
-		file: "node/heal.go", old: "err := n.demote(ctx, d.group)", new: "err := ctx.Err()",
+		file: "node/internal/groups/heal.go", old: "err := g.demote(ctx, d.Group)", new: "err := ctx.Err()",
 		test: "./node -run TestDamagedReplicasHeal",
 	},
 	{
@@ -104,27 +104,27 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "a stalled replica looks fresh",
-		file: "node/progress.go", old: "p.ahead[0].index <= applied {", new: "p.ahead[0].index <= applied+1<<20 {",
+		file: "node/internal/replica/progress.go", old: "p.ahead[0].index <= applied {", new: "p.ahead[0].index <= applied+1<<20 {",
 		test: "./node -run TestAStalledReplica",
 	},
 	{
 		name: "a stalled leader keeps leading",
-		file: "node/stall.go", old: "r.node.handOver(r.group)", new: "r.node.handOver()",
+		file: "node/internal/replica/stall.go", old: "groups.HandOver(r.ctx, r.Group)", new: "groups.HandOver(r.ctx)",
 		test: "./node -run TestAStalledLeader",
 	},
 	{
 		name: "a replica goes although its successor is dead",
-		file: "node/reconcile.go", old: " || !r.successorsFollow()", new: "",
+		file: "node/internal/reconcile/next.go", old: " || !v.SuccessorsFollow(want)", new: "",
 		test: "./node -run TestAReplicaStaysUntil",
 	},
 	{
 		name: "shards wait for the cluster group",
-		file: "node/core.go", old: "state := n.document();", new: "state := n.cluster.State();",
+		file: "node/internal/document/keeper.go", old: "s := k.Newest();", new: "s := k.Applied();",
 		test: "./node -run TestShardsOpenWithout",
 	},
 	{
 		name: "the document does not spread",
-		file: "node/peers.go", old: "mine.Document = document", new: "",
+		file: "node/internal/peers/exchange.go", old: "mine.Document = document", new: "",
 		test: "./node -run TestTheDocumentSpreads",
 	},
 	{

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/corpus"
 	"headcount/node/internal/fault"
 )
 
@@ -43,6 +44,7 @@ func TestOutcomesTravelWithTheirMeaning(t *testing.T) {
 func FuzzForward(f *testing.F) {
 	b := fsm.Batch{Origin: "n1", Epoch: 1, Sequence: 2, Count: 1, Records: fsm.AppendRecord(nil, put("u", "s", nextWeek))}
 	f.Add(appendForward(nil, 3, b))
+	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
 		shard, b, err := parseForward(data)
 		if err != nil {
@@ -58,6 +60,7 @@ func FuzzForward(f *testing.F) {
 func FuzzOutcome(f *testing.F) {
 	f.Add(appendOutcome(nil, Delivery{Index: 9, Statuses: []fsm.Status{1}}, nil), 1)
 	f.Add(appendOutcome(nil, Delivery{}, OutboxFull()), 1)
+	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, data []byte, count int) {
 		d, err := parseOutcome(data, count)
 		if err == nil && len(d.Statuses) != count {
