@@ -41,7 +41,11 @@ func (everyMinute) Next(t time.Time) time.Time { return t.Truncate(time.Minute).
 // machine holds all nodes up at times.
 const steady = time.Second
 
+// newTestCluster makes a test a parallel one: clusters mostly wait.
 func newTestCluster(t testing.TB, founders, shards int) *testCluster {
+	if t, ok := t.(*testing.T); ok {
+		t.Parallel()
+	}
 	c := &testCluster{
 		t: t, dir: t.TempDir(), shards: shards, founders: founders, election: 300 * time.Millisecond,
 		nodes: make(map[string]*Node), gossips: make(map[string]*cluster.Gossip),
@@ -243,6 +247,7 @@ func put(id, segment string, expiry time.Time) fsm.Record {
 // All nodes may move while they are stopped: nobody is then where the cluster's document
 // has them, and each may be where another one was. Nobody's file knows the fourth.
 func TestAllNodesMoveAtOnce(t *testing.T) {
+	long(t)
 	c := newTestCluster(t, 3, 2)
 	c.startAll()
 	c.addresses = append(c.addresses, c.newAddresses("n4"))

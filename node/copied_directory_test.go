@@ -57,6 +57,7 @@ func TestSecondProcessWithTheSameDataIsRefused(t *testing.T) {
 
 // Two that start while nobody else is there learn of each other from the first node that comes.
 func TestSecondProcessEndsWhenOthersReachBoth(t *testing.T) {
+	long(t)
 	c := newTestCluster(t, 3, 1)
 	c.startAll()
 	for _, a := range c.addresses {

@@ -15,6 +15,7 @@ import (
 // is there. Until then it says why it is not ready, and has no vote: the one of the others that
 // lacks writes cannot lead with it.
 func TestDamagedReplicasHeal(t *testing.T) {
+	t.Parallel()
 	for _, damaged := range [][]string{
 		{"groups/shard-0/wal"},
 		{"groups/shard-0", "groups/shard-1"},
@@ -22,7 +23,6 @@ func TestDamagedReplicasHeal(t *testing.T) {
 		{"groups"},
 	} {
 		t.Run(strings.Join(damaged, ","), func(t *testing.T) {
-			t.Parallel()
 			c := newTestCluster(t, 3, 2)
 			c.startAll()
 			c.awaitVoters()

@@ -16,7 +16,6 @@ import (
 
 // startPlaced starts a cluster with three replicas of each shard, and waits until the preferred leaders lead.
 func startPlaced(t *testing.T, nodes, shards int) *testCluster {
-	t.Parallel()
 	c := newTestCluster(t, nodes, shards)
 	c.replicas, c.election = 3, 700*time.Millisecond
 	c.startAll()
@@ -61,6 +60,7 @@ func userOf(n *Node, shard uint32) string {
 }
 
 func TestOneShardDownCostsThatShard(t *testing.T) {
+	long(t)
 	c := startPlaced(t, 5, 2)
 	lost, kept := userOf(c.nodes["n1"], 0), userOf(c.nodes["n1"], 1)
 	version, err := c.nodes["n1"].WriteAll([]fsm.Record{put(lost, "s", nextWeek), put(kept, "s", nextWeek)}, make([]fsm.Status, 2))
@@ -122,6 +122,7 @@ func TestOneShardDownCostsThatShard(t *testing.T) {
 }
 
 func TestTheChildOfAShardThatIsDownRefusesWritesAtOnce(t *testing.T) {
+	long(t)
 	c := startPlaced(t, 5, 2)
 	n := c.nodes[c.nodes["n1"].document.Newest().Shards[1].Voters[0]]
 	c.stopShard()
@@ -136,6 +137,7 @@ func TestTheChildOfAShardThatIsDownRefusesWritesAtOnce(t *testing.T) {
 }
 
 func TestShardsOpenWithoutTheClusterGroup(t *testing.T) {
+	long(t)
 	c := startPlaced(t, 6, 1)
 	holders := c.nodes["n1"].document.Newest().Shards[0].Voters
 	for id := range c.nodes {
@@ -202,6 +204,7 @@ func TestApplyingASplitDoesNotWaitForTheDocument(t *testing.T) {
 }
 
 func TestAStuckReplacementCostsItsTwoTitles(t *testing.T) {
+	long(t)
 	c := startPlaced(t, 5, 2)
 	for title, size := range map[string]int{"list": 30, "new": 40, "other": 50} {
 		c.upload(c.nodes["n1"], title, size)

@@ -55,6 +55,7 @@ func TestListIsEmptiedInAllShards(t *testing.T) {
 
 // Requests for the same replacement come from all nodes at once, and again when it is done.
 func TestListIsReplacedOnce(t *testing.T) {
+	long(t)
 	c := newTestCluster(t, 3, 4)
 	c.startAll()
 	c.awaitLists()
@@ -126,6 +127,7 @@ func TestReplacementIsFinishedByNextLeader(t *testing.T) {
 
 // Leaderships of all groups move while lists are replaced again and again.
 func TestListsAreReplacedWhileLeadershipsMove(t *testing.T) {
+	long(t)
 	c := newTestCluster(t, 3, 2)
 	c.startAll()
 	c.awaitLists()

@@ -44,7 +44,7 @@ func TestAnyNodeTakesWritesAndAllNodesCountThem(t *testing.T) {
 func TestWriteReturnsAVersionThatOtherNodesWaitFor(t *testing.T) {
 	c := newTestCluster(t, 3, 2)
 	c.startAll()
-	for i := range 200 {
+	for i := range repeats(200) {
 		_, at, err := c.nodes["n1"].Write(put(fmt.Sprintf("u%d", i), "s", nextWeek))
 		if err != nil {
 			t.Fatal(err)
@@ -62,7 +62,8 @@ func TestWriteReturnsAVersionThatOtherNodesWaitFor(t *testing.T) {
 func TestBatchesTakeEffectOnceWhileLeadershipsMove(t *testing.T) {
 	c := newTestCluster(t, 3, 2)
 	c.startAll()
-	const writers, each = 16, 400
+	const writers = 16
+	each := repeats(400)
 	stop := make(chan struct{})
 	var moving, writing sync.WaitGroup
 	moving.Go(func() {
@@ -105,7 +106,7 @@ func TestBatchesTakeEffectOnceWhileLeadershipsMove(t *testing.T) {
 	close(stop)
 	moving.Wait()
 	for id := range c.nodes {
-		if n := c.count(id, "s"); n != writers*each {
+		if n := c.count(id, "s"); n != int64(writers*each) {
 			t.Errorf("node %s counts %d of %d", id, n, writers*each)
 		}
 	}

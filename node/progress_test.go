@@ -34,6 +34,7 @@ func hold(t *testing.T, n *Node, r *replica.Replica) (release func()) {
 }
 
 func TestAStalledReplicaIsNamedStopsAnsweringAndIsReplaced(t *testing.T) {
+	long(t)
 	c := startPlaced(t, 3, 3)
 	n, leader := c.nodes["n3"], c.nodes["n1"]
 	stalled := n.core.Load().shards[0].replica.Load()
@@ -64,6 +65,7 @@ func TestAStalledReplicaIsNamedStopsAnsweringAndIsReplaced(t *testing.T) {
 }
 
 func TestAStalledLeaderHandsOver(t *testing.T) {
+	long(t)
 	c := startPlaced(t, 3, 3)
 	stalled := c.nodes["n1"].core.Load().shards[0].replica.Load()
 	hold(t, c.nodes["n1"], stalled)
@@ -75,7 +77,7 @@ func TestAStalledLeaderHandsOver(t *testing.T) {
 }
 
 func TestAMachineThatStaysLockedEndsTheProcess(t *testing.T) {
-	t.Parallel()
+	long(t)
 	c, ended := newTestCluster(t, 1, 1), make(chan error, 1)
 	n, gossip, err := c.open(c.addresses[0], "", c.dir, func(err error) { ended <- err })
 	if err != nil {

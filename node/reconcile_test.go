@@ -11,6 +11,7 @@ import (
 
 // The successor votes, and then dies.
 func TestAReplicaStaysUntilItsSuccessorFollows(t *testing.T) {
+	long(t)
 	c := startPlaced(t, 4, 1)
 	n := c.nodes["n1"]
 	c.stop("n4")

@@ -121,6 +121,7 @@ func TestMovedWritesAreSentOn(t *testing.T) {
 
 // Four nodes that hold everything keep two replicas of each shard from some moment on.
 func TestAnExistingClusterGetsAPlacement(t *testing.T) {
+	long(t)
 	c := newTestCluster(t, 4, 2)
 	c.election = steady
 	c.startAll()
@@ -145,6 +146,7 @@ func TestAnExistingClusterGetsAPlacement(t *testing.T) {
 // A shard moves away from a node and back while that node does not follow the document. It would delete its replica
 // when it does.
 func TestAReplicaThatMayBeDeletedGetsNoVote(t *testing.T) {
+	long(t)
 	c := newTestCluster(t, 3, 1)
 	c.replicas, c.election = 3, steady
 	c.startAll()

@@ -3,7 +3,9 @@
 package testenv
 
 import (
+	"flag"
 	"os"
+	"strconv"
 	"testing"
 )
 
@@ -21,4 +23,13 @@ func LeaveOut(t testing.TB, part string, why error) {
 		t.Fatalf("CI is set, so %s may not be left out: %v", part, why)
 	}
 	t.Logf("left out: %s: %v", part, why)
+}
+
+// SideBySide runs the tests of a package, so many parallel ones at once unless -parallel says otherwise. It is for
+// the TestMain of tests that mostly wait: the default is one for each processor.
+func SideBySide(m *testing.M, tests int) {
+	if err := flag.Set("test.parallel", strconv.Itoa(tests)); err != nil { // the command line is read after this
+		panic(err)
+	}
+	m.Run()
 }

@@ -43,7 +43,7 @@ func TestDigestsJudge(t *testing.T) {
 
 // Under load, replicas are never at the same index when they report.
 func TestReplicasNoteDigestsAtTheSameIndexes(t *testing.T) {
-	m := replicaMachine{&Replica{owner: nobody{}, Env: new(Env), Machine: fsm.New(fsm.Config{BucketSeconds: 60, BlockBytes: 1 << 10})}}
+	m := newTestMachine(new(listener))
 	for index := uint64(1); index <= 2*digestEvery+5; index++ {
 		m.Apply(&raft.Log{Index: index, Data: fsm.AppendAck(nil, 0)})
 	}
@@ -51,8 +51,3 @@ func TestReplicasNoteDigestsAtTheSameIndexes(t *testing.T) {
 		t.Errorf("noted %v, the last is %v", m.digests.byIndex, at)
 	}
 }
-
-// nobody is an owner without readers.
-type nobody struct{ Owner }
-
-func (nobody) Advanced() {}
