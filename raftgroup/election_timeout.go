@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"headcount/internal/wait"
 )
 
 // watchLeader has Raft notice a silent leader as soon as the election timeout is over, until
@@ -21,20 +23,20 @@ import (
 func (g *Group) watchLeader(ctx context.Context) {
 	timeout := g.options.HeartbeatTimeout
 	if g.options.Seeded { // writes wait for its first leader
-		pause(ctx, time.Duration(1+electionRank(g.Servers(), "", raft.ServerID(g.options.Node)))*timeout/10)
+		wait.Pause(ctx, time.Duration(1+electionRank(g.Servers(), "", raft.ServerID(g.options.Node)))*timeout/10)
 		g.checkLeader()
 	}
 	for ctx.Err() == nil {
 		_, leader := g.raft.LeaderWithID()
 		rank := electionRank(g.Servers(), leader, raft.ServerID(g.options.Node))
 		if left := timeout + time.Duration(rank)*timeout/10 - g.leaderSilence(); left > 0 {
-			pause(ctx, left)
+			wait.Pause(ctx, left)
 			continue
 		}
 		if g.raft.State() == raft.Follower {
 			g.checkLeader()
 		}
-		pause(ctx, timeout)
+		wait.Pause(ctx, timeout)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"headcount/internal/metric"
+	"headcount/internal/wait"
 	"headcount/raftgroup/internal/link"
 	"headcount/raftgroup/internal/logstore"
 	"headcount/raftgroup/internal/snapstore"
@@ -131,7 +132,7 @@ func (g *Group) Barrier(ctx context.Context) error {
 		if err := await(ctx, g.raft.Barrier(proposeTimeout)); err == nil || ctx.Err() != nil {
 			return err
 		}
-		pause(ctx, 20*time.Millisecond)
+		wait.Pause(ctx, 20*time.Millisecond)
 	}
 }
 
@@ -164,15 +165,5 @@ func await(ctx context.Context, f raft.Future) error {
 		return err
 	case <-ctx.Done():
 		return fmt.Errorf("waiting for Raft: %w", context.Cause(ctx))
-	}
-}
-
-// pause waits for d or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
 	}
 }

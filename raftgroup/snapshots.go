@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"headcount/internal/wait"
 )
 
 const (
@@ -34,7 +36,7 @@ func TakeSnapshots(ctx context.Context, groups func() []*Group) {
 				g.snapshot(ctx)
 			}
 		}
-		pause(ctx, snapshotCheckEvery)
+		wait.Pause(ctx, snapshotCheckEvery)
 	}
 }
 

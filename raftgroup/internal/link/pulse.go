@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"headcount/internal/wait"
 	"headcount/transport"
 )
 
@@ -103,7 +104,7 @@ func (t *Transport) beat(id raft.ServerID, args *raft.AppendEntriesRequest) (ter
 
 func (h *Hub) sendPulse(key pulseKey, p *pulse, timeout time.Duration) {
 	defer close(p.done)
-	pause(h.stopped, key.at-h.age())
+	wait.Pause(h.stopped, key.at-h.age())
 	h.mu.Lock()
 	delete(h.mu.pulses, key)
 	h.mu.Unlock()

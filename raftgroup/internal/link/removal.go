@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"headcount/internal/wait"
 )
 
 // commitCheckEvery is how often awaitRemoval reads the commit index. Raft announces no change of it.
@@ -24,7 +26,7 @@ func (t *Transport) awaitRemoval(id raft.ServerID, a *raft.AppendEntriesRequest)
 			continue
 		}
 		for t.raft.Load().CommitIndex() < entry.Index {
-			if pause(t.stopped, commitCheckEvery); t.stopped.Err() != nil || !t.leads(a.Term) {
+			if wait.Pause(t.stopped, commitCheckEvery); t.stopped.Err() != nil || !t.leads(a.Term) {
 				return raft.ErrLeadershipLost
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"headcount/internal/failpoint"
+	"headcount/internal/wait"
 )
 
 // InstallSnapshot implements [raft.Transport], within [HubOptions.SnapshotRate].
@@ -57,7 +58,7 @@ func (s *outgoingSnapshot) Read(p []byte) (int, error) {
 	n, err := s.data.Read(p)
 	s.sent += int64(n)
 	if t.options.Hub != nil {
-		pause(t.stopped, t.options.Hub.sending.charge(n, time.Now()))
+		wait.Pause(t.stopped, t.options.Hub.sending.charge(n, time.Now()))
 	}
 	return n, err
 }

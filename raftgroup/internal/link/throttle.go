@@ -1,7 +1,6 @@
 package link
 
 import (
-	"context"
 	"sync"
 	"time"
 )
@@ -27,14 +26,4 @@ func (t *throttle) charge(bytes int, now time.Time) time.Duration {
 	wait := max(t.paid.Sub(now), -throttleBurst) + time.Duration(int64(bytes)*int64(time.Second)/t.rate)
 	t.paid = now.Add(wait)
 	return wait
-}
-
-// pause waits for d or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
 }

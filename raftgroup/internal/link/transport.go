@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"headcount/internal/wait"
 	"headcount/transport"
 )
 
@@ -158,7 +159,7 @@ func (t *Transport) sendUntilAnswered(id raft.ServerID, target raft.ServerAddres
 		if err == nil || t.stopped.Err() != nil || !t.leads(args.Term) || time.Now().After(deadline) {
 			return err
 		}
-		pause(t.stopped, replicateRetry)
+		wait.Pause(t.stopped, replicateRetry)
 		*resp = raft.AppendEntriesResponse{} // the failed attempt may have filled it in part
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"headcount/internal/wait"
 )
 
 // writeKind is a kind of write. Writes of one kind come one after the other; those of two kinds
@@ -37,16 +39,11 @@ const diskCheckEvery = time.Second
 // (hashicorp/raft issue 503).
 func (s *Store) WatchWrites(ctx context.Context, limit time.Duration) {
 	var checks stallChecks
-	for {
+	wait.Every(ctx, diskCheckEvery, func() {
 		if d := time.Duration(checks.check(s)) * diskCheckEvery; d > limit {
 			s.fatal(fmt.Errorf("group %s: a log write has not ended for %v: the disk stalls (raft.disk_stall_max)", s.group, d))
 		}
-		select {
-		case <-time.After(time.Until(time.Now().Round(diskCheckEvery).Add(diskCheckEvery))): // one wakeup for all groups
-		case <-ctx.Done():
-			return
-		}
-	}
+	})
 }
 
 // stallChecks remembers, for each kind of write, which one was in progress at the last check, and how
