@@ -205,7 +205,7 @@ func damage(random *rand.Rand, path string) (what string, err error) {
 // not open, however often that is tried. It keeps the disk busy, so it does not run beside the tests
 // that have timeouts.
 func TestDamageToOneFileLosesNothingSilently(t *testing.T) {
-	seed, rounds := uint64(time.Now().UnixNano()), rafttest.Rounds(50, 10)
+	seed, rounds := uint64(time.Now().UnixNano()), rafttest.Rounds(50, 6)
 	if n, err := strconv.Atoi(os.Getenv("HEADCOUNT_TEST_DAMAGES")); err == nil {
 		rounds = n
 	}

@@ -3,8 +3,7 @@ package raftgroup
 import (
 	"slices"
 	"testing"
-
-	"headcount/raftgroup/internal/rafttest"
+	"time"
 )
 
 // The last step of a move: of four voters one is removed, and the leader fails before those that stay have the entry.
@@ -30,11 +29,22 @@ func TestARemovalThatIsNotCommittedLeavesAMajorityThatElects(t *testing.T) {
 	g.awaitSame(index)
 }
 
+// Raft sends a server its removal only if no other request to it is under way at that moment (raft v1.8.0,
+// replicateTo). So the test may need another attempt, but a removal that is held back for good fails them all.
 func TestARemovedVoterIsToldOnceThatIsCommitted(t *testing.T) {
 	t.Parallel()
 	g := startSeeded(t, "n1", "n2", "n3", "n4")
 	leader, departing := g.all[0], g.all[1]
-	g.awaitSame(leader.mustApply(t, "before") - 1)
-	must(t, leader.RemoveServer(t.Context(), departing.options.Node))
-	rafttest.Eventually(t, "the removal to arrive", func() bool { return !slices.Contains(departing.Voters(), departing.options.Node) })
+	id := departing.options.Node
+	for range 6 {
+		g.awaitSame(leader.mustApply(t, "before") - 1)
+		must(t, leader.RemoveServer(t.Context(), id))
+		for end := time.Now().Add(3 * time.Second); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+			if !slices.Contains(departing.Voters(), id) {
+				return
+			}
+		}
+		must(t, leader.AddVoter(t.Context(), id))
+	}
+	t.Error("the removal never arrives")
 }
