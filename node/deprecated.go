@@ -1,8 +1,6 @@
 package node
 
 import (
-	"errors"
-
 	"headcount/fsm"
 	"headcount/raftgroup"
 )
@@ -42,12 +40,4 @@ const (
 // FailureOutcome returns the outcome that the error of a write stands for.
 //
 // Deprecated: Use [errors.As] with [*Unknown] and [*NotApplied].
-func FailureOutcome(err error) Outcome {
-	if _, ok := errors.AsType[*Unknown](err); ok {
-		return OutcomeUnknown
-	}
-	if refusal, ok := errors.AsType[*NotApplied](err); ok && refusal.OutboxFull {
-		return OutcomeOutboxFull
-	}
-	return OutcomeNotApplied
-}
+func FailureOutcome(err error) Outcome { return statusOf(err) }

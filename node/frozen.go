@@ -20,7 +20,7 @@ const (
 	frozenPieceBytes = 256 << 10
 )
 
-// What a request of kindFrozen asks for.
+// What a request of peers.KindFrozen asks for.
 const (
 	frozenRead = iota // the next piece; a shorter one is the last
 	frozenKeep
@@ -93,7 +93,7 @@ func (f *frozen) do(what uint64, backup string) ([]byte, error) {
 	return nil, nil
 }
 
-// answerFrozen handles kindFrozen.
+// answerFrozen handles peers.KindFrozen.
 func (n *Node) answerFrozen(_ context.Context, payload []byte) ([]byte, error) {
 	f := fields.Reader{Rest: payload}
 	s, err := n.shard(uint32(f.Number()))

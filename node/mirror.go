@@ -63,10 +63,15 @@ func (s *shard) refreshMirror(ctx context.Context) (answered bool) {
 
 // hurryMirror is a round of [shard.hurries].
 func (s *shard) hurryMirror(ctx context.Context) (uint64, error) {
+	before := s.mirror.Tally()
 	if !slices.ContainsFunc(s.others(), func(id string) bool { return s.mirror.Hurry(s.callMirror(ctx, id)) }) {
 		wait.Pause(ctx, retryPause)
 	}
-	s.Advanced()
+	if after := s.mirror.Tally(); before != nil && after != nil && after.Shape() != before.Shape() {
+		s.Changed()
+	} else {
+		s.Advanced()
+	}
 	return 0, nil // its readers look for themselves
 }
 

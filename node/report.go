@@ -39,10 +39,10 @@ func (n *Node) report() peers.Report {
 func (n *Node) heard(theirs peers.Report) {
 	if c := n.core.Load(); c != nil {
 		for _, r := range c.replicas() {
+			r.Serves() // it may know by now that it has caught up, and then wakes its readers
 			if r.Differs(theirs) {
 				n.diverged.Add(1)
 			}
 		}
 	}
-	n.changed.Notify() // a replica may know by now that it has caught up
 }

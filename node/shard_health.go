@@ -14,7 +14,7 @@ import (
 )
 
 // shardHealth is how a shard as a whole fares, by what all nodes report. It tells a shard that is down from a node
-// that is behind. It counts checks, one per reportEvery, so that a pause of this process adds nothing.
+// that is behind. It counts checks, one per peers.ReportEvery, so that a pause of this process adds nothing.
 type shardHealth struct {
 	led        atomic.Int64 // checks in a row that found a leader which is caught up
 	unled      atomic.Int64 // that did not

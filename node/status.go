@@ -9,7 +9,7 @@ import (
 )
 
 // Status is what GET /cluster shows. Times are Unix seconds. What it says of other
-// nodes is as old as their last report, reportEvery as a rule; what it says of the
+// nodes is as old as their last report, peers.ReportEvery as a rule; what it says of the
 // answering node's own replicas is exact, index and digest taken together.
 type Status struct {
 	Cluster    ClusterStatus     `json:"cluster"`

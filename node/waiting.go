@@ -9,11 +9,11 @@ import (
 //
 //	shard.advanced   the shard's replica has applied an entry, or its mirror has a later one
 //	Node.changed     anything rarer: a new core; a shard has split or replaced a segment; a replica begins or ceases
-//	                 to serve; a mirror or another node has answered; the time has become known; the shards' health
+//	                 to serve; a mirror was refreshed; the time has become known; the shards' health
 //	                 was checked
 //
 // Whoever makes such a change notifies after it. The last of them comes twice a second, so no read waits much longer
-// than it has to for something that only time changes.
+// than it has to for something that only time changes, or for the cluster group's log.
 
 // fresh waits until this node is as fresh as asked, and then reads, again while the shards are in flux.
 func fresh[T any](n *Node, r Read, read func(*core, floor) (T, error)) (result T, err error) {

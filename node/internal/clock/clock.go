@@ -50,7 +50,7 @@ type Clock struct {
 	mu struct {
 		sync.Mutex
 		others   map[string]otherClock
-		followed time.Duration // when follow was last called, by the monotonic clock
+		followed time.Duration // when Follow was last called, by the monotonic clock
 		slept    time.Duration // what the time has of the system's suspensions, see [suspended]
 		agreed   agreement
 		wrong    map[string]bool // nodes whose clocks are not near the cluster's time

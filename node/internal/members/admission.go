@@ -81,7 +81,7 @@ func (m *Members) leave(ctx context.Context, id string) error {
 	return m.Apply(ctx, cluster.Command{MarkLeaving: id})
 }
 
-// CheckMajority returns a *NotApplied, within helloTimeout, unless a majority of the nodes answers.
+// CheckMajority returns a *NotApplied, within peers.HelloTimeout, unless a majority of the nodes answers.
 func (m *Members) CheckMajority(ctx context.Context) error {
 	voters := m.group().Voters()
 	if silent := m.Peers.Silent(ctx, voters); 2*len(silent) >= len(voters) {

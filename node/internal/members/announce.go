@@ -10,7 +10,6 @@ import (
 	"headcount/cluster"
 	"headcount/internal/wait"
 	"headcount/node/internal/fault"
-	"headcount/node/internal/life"
 	"headcount/node/internal/peers"
 )
 
@@ -24,8 +23,7 @@ func (m *Members) keepAddresses(ctx context.Context) {
 		moved := known.HTTP != self.HTTP || known.Peer != self.Peer || known.Gossip != self.Gossip || known.Zone != m.zoneToTell(m.Zone)
 		leader, _ := m.group().Leader()
 		if ok && (moved || leader == "") && m.announce(ctx) {
-			m.Life.Enter(life.Removed, life.Because(hasLeft))
-			m.Logger.Warn("this node was removed from the cluster while it was cut off: stop it")
+			m.noteRemoval()
 			return
 		}
 		if wait.Pause(ctx, time.Second); ctx.Err() != nil {

@@ -35,12 +35,14 @@ func (m *Members) enterCluster(ctx context.Context) {
 			// A cluster's data, so what is needed comes from its log; but not to a node that was removed.
 			if m.Document.Applied().Birth != nil {
 				m.setOutside(hasLeft)
-			} else if removed := m.announce(ctx); removed {
-				m.Life.Enter(life.Removed, life.Because(hasLeft))
-				m.Logger.Info("not in a cluster yet", "reason", hasLeft)
-				return
-			} else {
+			} else if !m.announce(ctx) {
 				m.setOutside("it waits for the cluster group's leader")
+			} else if m.Document.Stored() == nil { // so it has named no incarnation, and another cluster may have answered
+				m.setOutside(hasLeft)
+				wait.Pause(ctx, time.Minute) // each question is an entry in the cluster's log
+			} else {
+				m.noteRemoval()
+				return
 			}
 		case m.JoinAt != "":
 			m.askToJoin(ctx)
@@ -49,6 +51,12 @@ func (m *Members) enterCluster(ctx context.Context) {
 		}
 		wait.Pause(ctx, discoverEvery)
 	}
+}
+
+// noteRemoval ends this node's service: the cluster has said that it is no member.
+func (m *Members) noteRemoval() {
+	m.Life.Enter(life.Removed, life.Because(hasLeft))
+	m.Logger.Warn("this node was removed from the cluster while it was cut off: stop it")
 }
 
 // setOutside notes why this node is in no cluster yet, and logs that once.

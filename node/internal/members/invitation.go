@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"headcount/internal/wait"
+	"headcount/node/internal/life"
 	"headcount/node/internal/peers"
 )
 
@@ -45,6 +46,9 @@ func (m *Members) admitInvited(ctx context.Context) {
 	for ; len(m.invited()) > 0 && ctx.Err() == nil; wait.Pause(ctx, time.Second) {
 		if err := m.CheckRivals(ctx); err != nil {
 			m.Fatal(err)
+		}
+		if m.Life.State().Phase != life.Member || !m.Peers.IsMember(m.Self.ID) {
+			continue
 		}
 		for _, f := range m.invited() {
 			if err := m.Join(ctx, f.ID, f.Peer); err != nil {

@@ -23,8 +23,8 @@ type Mirror struct {
 	began   time.Time
 	tally   atomic.Pointer[Tally]
 	leader  atomic.Pointer[toldLeader]
-	changes atomic.Uint64 // of tally
-	asOf    atomic.Int64  // a moment before which tally has all writes, in nanoseconds after began
+	changes atomic.Uint64
+	asOf    atomic.Int64 // a moment before which tally has all writes, in nanoseconds after began
 }
 
 type toldLeader struct {
@@ -43,7 +43,7 @@ func New(shard uint32) *Mirror {
 // Tally returns the shard's counts, nil while the mirror is empty.
 func (m *Mirror) Tally() *Tally { return m.tally.Load() }
 
-// Changes returns a number that grows whenever the tally changes.
+// Changes returns a number that grows whenever the tally changes, or the mirror takes over.
 func (m *Mirror) Changes() uint64 { return m.changes.Load() }
 
 // Age returns how long ago the tally last had all that was committed, at most. Without one, it returns for how long
@@ -61,6 +61,7 @@ func (m *Mirror) TakeOver(asOf time.Time) {
 	if m.Tally() == nil {
 		m.asOf.Store(int64(asOf.Sub(m.began)))
 	}
+	m.changes.Add(1)
 }
 
 // Empty gives up a tally, which may be nil, because this node's replica has got as far. It reports false, and does

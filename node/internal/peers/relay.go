@@ -31,7 +31,7 @@ func (p *Peers) DetourWarnings() []string {
 	return warnings
 }
 
-// IdentifyJoiner is [Peers.identify] for a node that wants to join. No tunnel leads to it before it is
+// IdentifyJoiner is [Peers.Identify] for a node that wants to join. No tunnel leads to it before it is
 // a member, so if it cannot be reached from here, another node asks it who it is.
 func (p *Peers) IdentifyJoiner(ctx context.Context, address string) (Hello, error) {
 	h, err := p.Identify(ctx, address)

@@ -49,7 +49,8 @@ type Replica struct {
 	proposer *write.Proposer
 	logger   *slog.Logger
 
-	kept      atomic.Uint64 // see [Replica.Keep]
+	placement atomic.Pointer[placement] // the last that was looked up
+	kept      atomic.Uint64             // see [Replica.Keep]
 	told      mirror.Cache
 	submitted atomic.Int64 // see [Replica.TakeSubmitted]
 	shape     fsm.Shape    // that the owner was last told of; only for the goroutine that applies
@@ -163,7 +164,22 @@ func (r *Replica) giveUp(format string, args ...any) {
 func (r *Replica) Keep(revision uint64) { r.kept.Store(revision) }
 
 func (r *Replica) birth() *cluster.Birth { return r.Document.Stored().Birth }
-func (r *Replica) placed() cluster.Shard { return r.Document.Stored().Shard(int(r.Shard)) }
+
+// placement is where one document has a shard. In a cluster without a stored placement, that takes computing.
+type placement struct {
+	by *cluster.State
+	cluster.Shard
+}
+
+// placed returns where the stored document has this shard.
+func (r *Replica) placed() cluster.Shard {
+	p := r.placement.Load()
+	if stored := r.Document.Stored(); p == nil || p.by != stored {
+		p = &placement{stored, stored.Shard(int(r.Shard))}
+		r.placement.Store(p)
+	}
+	return p.Shard
+}
 
 // leaderReport returns what another node that leads the shard has reported lately, and when it was asked.
 func (r *Replica) leaderReport() (leader peers.GroupReport, asked time.Time, ok bool) {
