@@ -103,7 +103,8 @@ func TestPostmasterKilled(t *testing.T) {
 	lead(t, s, testStream, outbox)
 	model, stopLoad := steadyLoad(outbox)
 	defer stopLoad()
-	for range 3 {
+	kills := rounds(3, 1)
+	for range kills {
 		before := s.Status().Flushes
 		eventually(t, "flushes are under way", func() bool { return s.Status().Flushes >= before+5 })
 		server.Kill()
@@ -114,7 +115,7 @@ func TestPostmasterKilled(t *testing.T) {
 	eventually(t, "the outbox drained", outbox.isDrained)
 	requireEqual(t, usersTable(t, url), model)
 	status := s.Status()
-	if !status.Reachable || status.Errors < 3 || status.Streams[0].Gap != nil {
+	if !status.Reachable || status.Errors < kills || status.Streams[0].Gap != nil {
 		t.Fatalf("status: %+v", status)
 	}
 }

@@ -17,11 +17,7 @@ import (
 // acknowledgement is covered by PostgreSQL's cursor; in the end the rows are the model's.
 func TestModel(t *testing.T) {
 	t.Parallel()
-	seeds := uint64(3)
-	if testing.Short() {
-		seeds = 1
-	}
-	for seed := uint64(1); seed <= seeds; seed++ {
+	for seed := uint64(1); seed <= rounds(3, 1); seed++ {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
 			t.Parallel()
 			url := newDatabase(t)
@@ -42,13 +38,14 @@ func runModel(t *testing.T, seed uint64, url, sinkURL string) {
 	}
 
 	draw := rand.New(rand.NewPCG(seed, 7))
-	ctx, cancel := context.WithTimeout(t.Context(), testMax)
-	defer cancel()
+	ctx, cancel := context.WithCancel(t.Context())
 	var leaders sync.WaitGroup
+	defer leaders.Wait()
+	defer cancel()
 	for i, node := range nodes {
 		leaders.Go(func() { comeAndGo(ctx, t, node, outbox, rand.New(rand.NewPCG(seed, uint64(i)))) })
 	}
-	for range 600 {
+	for range rounds(600, 200) {
 		rows := randomEntry(draw, 1+draw.IntN(12))
 		model.apply(rows)
 		outbox.append(rows...)
@@ -56,7 +53,9 @@ func runModel(t *testing.T, seed uint64, url, sinkURL string) {
 			time.Sleep(time.Duration(draw.IntN(10)) * time.Millisecond) // so that leaders catch up now and then
 		}
 	}
-	eventually(t, "everything is acknowledged", outbox.isDrained)
+	for acked := outbox.Acked(); acked < outbox.last; acked = outbox.Acked() {
+		eventually(t, "more is acknowledged", func() bool { return outbox.Acked() > acked })
+	}
 	cancel()
 	leaders.Wait()
 
@@ -80,11 +79,11 @@ func runModel(t *testing.T, seed uint64, url, sinkURL string) {
 	}
 }
 
-// comeAndGo leads again and again, mostly for a moment, sometimes long enough to get far
-// even on a busy machine.
+// comeAndGo leads again and again, mostly for a moment, sometimes long enough to get far. The terms
+// grow with time, because on a busy machine a short one ends before it has a connection.
 func comeAndGo(ctx context.Context, t *testing.T, s *Sink, ob Outbox, draw *rand.Rand) {
-	for ctx.Err() == nil {
-		length := time.Duration(5+draw.IntN(80)) * time.Millisecond
+	for began := time.Now(); ctx.Err() == nil; {
+		length := time.Duration(5+draw.IntN(80)) * (time.Millisecond + time.Since(began)/2000)
 		if draw.IntN(4) == 0 {
 			length *= 8
 		}

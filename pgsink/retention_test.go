@@ -70,7 +70,7 @@ func TestRetentionTakesSmallerPagesWhereDeletingIsSlow(t *testing.T) {
 // A row that another table needs stays, and keeps no other.
 func TestRetentionLeavesWhatIsRefused(t *testing.T) {
 	t.Parallel()
-	for _, checked := range []string{"NOT DEFERRABLE", "DEFERRABLE INITIALLY DEFERRED"} {
+	for _, checked := range []string{"NOT DEFERRABLE", "DEFERRABLE INITIALLY DEFERRED"}[:rounds(2, 1)] {
 		t.Run(checked, func(t *testing.T) {
 			url := newDatabase(t)
 			mustMigrate(t, url)
