@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -296,15 +295,4 @@ func TestAllNodesMoveAtOnce(t *testing.T) {
 			}, func() any { return n.document.Applied().Nodes })
 		}
 	}
-}
-
-// Leaderships lists the groups that this node leads.
-func (n *Node) Leaderships() string {
-	var names []string
-	for _, g := range n.groups.All() {
-		if g.IsLeader() {
-			names = append(names, g.Name())
-		}
-	}
-	return strings.Join(names, ",")
 }

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"strings"
+
 	"headcount/fsm"
 	"headcount/raftgroup"
 )
@@ -41,3 +43,16 @@ const (
 //
 // Deprecated: Use [errors.As] with [*Unknown] and [*NotApplied].
 func FailureOutcome(err error) Outcome { return statusOf(err) }
+
+// Leaderships lists the groups that this node leads, separated by commas.
+//
+// Deprecated: Compare the Leader fields of [Node.Status] with its AnsweredBy.
+func (n *Node) Leaderships() string {
+	var names []string
+	for _, g := range n.groups.All() {
+		if g.IsLeader() {
+			names = append(names, g.Name())
+		}
+	}
+	return strings.Join(names, ",")
+}

@@ -29,3 +29,10 @@ func TestDeprecatedRaftOptions(t *testing.T) {
 		}
 	}
 }
+
+func TestDeprecatedLeaderships(t *testing.T) {
+	c := newTestCluster(t, 1, 2)
+	c.startAll()
+	n := c.nodes["n1"]
+	eventually(t, "it leads all", func() bool { return n.Leaderships() == "cluster,shard-0,shard-1" }, func() any { return n.Leaderships() })
+}

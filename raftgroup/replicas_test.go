@@ -18,13 +18,14 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"headcount/internal/testenv"
 	"headcount/raftgroup/internal/rafttest"
 	"headcount/transport"
 )
 
 func TestMain(m *testing.M) {
 	rafttest.UsePorts(17_000, 17_800)
-	rafttest.Run(m)
+	testenv.SideBySide(m, 8)
 }
 
 // testMachine keeps all commands that it applied, one after the other.

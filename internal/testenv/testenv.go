@@ -5,7 +5,9 @@ package testenv
 import (
 	"flag"
 	"os"
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -28,8 +30,11 @@ func LeaveOut(t testing.TB, part string, why error) {
 // SideBySide runs the tests of a package, so many parallel ones at once unless -parallel says otherwise. It is for
 // the TestMain of tests that mostly wait: the default is one for each processor.
 func SideBySide(m *testing.M, tests int) {
-	if err := flag.Set("test.parallel", strconv.Itoa(tests)); err != nil { // the command line is read after this
-		panic(err)
+	// The same flag counts the fuzzer's workers, which do not wait.
+	if !slices.ContainsFunc(os.Args, func(arg string) bool { return strings.HasPrefix(arg, "-test.fuzz=") }) {
+		if err := flag.Set("test.parallel", strconv.Itoa(tests)); err != nil { // the command line is read after this
+			panic(err)
+		}
 	}
 	m.Run()
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"headcount/internal/testenv"
 	"headcount/raftgroup/internal/logstore"
 	"headcount/raftgroup/internal/rafttest"
 	"headcount/raftgroup/internal/snapstore"
@@ -22,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) {
 	rafttest.UsePorts(17_800, 18_000)
-	rafttest.Run(m)
+	testenv.SideBySide(m, 8)
 }
 
 func must(t *testing.T, err error) {

@@ -12,10 +12,11 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"headcount/internal/testenv"
 	"headcount/raftgroup/internal/rafttest"
 )
 
-func TestMain(m *testing.M) { rafttest.Run(m) }
+func TestMain(m *testing.M) { testenv.SideBySide(m, 8) }
 
 func must(t *testing.T, err error) {
 	t.Helper()

@@ -2,21 +2,11 @@
 package rafttest
 
 import (
-	"flag"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 )
-
-// Run runs a package's tests, eight at a time unless -parallel says otherwise. They mostly wait, for
-// timeouts and for the disk, so the default of one for each processor would leave the machine idle.
-func Run(m *testing.M) {
-	if err := flag.Set("test.parallel", "8"); err != nil {
-		panic(err)
-	}
-	m.Run()
-}
 
 // Rounds returns how often a randomized test repeats: full times, or short times under -short.
 func Rounds(full, short int) int {
