@@ -15,7 +15,7 @@ import (
 // Deprecated: Use [Server.Serve], which has the fast path and limits connections.
 func (s *Server) Handler() fasthttp.RequestHandler { return s.serve }
 
-// ErrServerClosed is what [Server.Serve] returns after [Server.Shutdown].
+// ErrServerClosed is what [Server.Serve] returns if [Server.Shutdown] came first.
 //
 // Deprecated: Use [fastpath.ErrServerClosed].
 var ErrServerClosed = fastpath.ErrServerClosed

@@ -41,7 +41,7 @@ func cgroupLimit(root fs.FS) (lowest int64) {
 		for dir := path.Join(mount, strings.TrimSpace(group)); found && strings.HasPrefix(dir, mount); dir = path.Dir(dir) {
 			for _, file := range files {
 				text, _ := fs.ReadFile(root, path.Join(dir, file)) // a container sees its own group at the top
-				if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && limit < cmp.Or(lowest, none) {
+				if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && limit > 0 && limit < cmp.Or(lowest, none) {
 					lowest = limit
 				}
 			}

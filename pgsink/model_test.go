@@ -80,10 +80,10 @@ func runModel(t *testing.T, seed uint64, url, sinkURL string) {
 }
 
 // comeAndGo leads again and again, mostly for a moment, sometimes long enough to get far. The terms
-// grow with time, because on a busy machine a short one ends before it has a connection.
+// grow with time, up to twentyfold, because on a busy machine a short one ends before it has a connection.
 func comeAndGo(ctx context.Context, t *testing.T, s *Sink, ob Outbox, draw *rand.Rand) {
 	for began := time.Now(); ctx.Err() == nil; {
-		length := time.Duration(5+draw.IntN(80)) * (time.Millisecond + time.Since(began)/2000)
+		length := time.Duration(5+draw.IntN(80)) * min(time.Millisecond+time.Since(began)/2000, 20*time.Millisecond)
 		if draw.IntN(4) == 0 {
 			length *= 8
 		}

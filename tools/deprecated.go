@@ -9,7 +9,8 @@ import (
 	"headcount/internal/instant"
 )
 
-// Lines is a [Source] of memberships as the API takes them in bulk: one JSON object a line.
+// Lines is a [Source] of memberships as the API takes them in bulk: one JSON object a line. Each needs an
+// expiry, and none may be a removal. Fields that it does not know are ignored.
 //
 // Deprecated: Use a [File] with the format [JSON].
 type Lines struct {
@@ -26,7 +27,16 @@ func (l *Lines) Estimate(ctx context.Context) int64 { return l.file().Estimate(c
 
 // Read implements [Source]. A mark is the number of a line.
 func (l *Lines) Read(ctx context.Context, mark string, take func(Found) error) error {
-	return l.file().Read(ctx, mark, take)
+	return l.file().Read(ctx, mark, func(f Found) error {
+		switch {
+		case f.Problem != "":
+		case f.Remove:
+			f.Remove, f.Problem = false, "it asks for a removal, which this source does not do"
+		case f.Expiry == 0:
+			f.Problem = "it has no expiry"
+		}
+		return take(f)
+	})
 }
 
 func (l *Lines) file() *File {

@@ -32,3 +32,20 @@ func TestDeprecatedLines(t *testing.T) {
 		}
 	}
 }
+
+func TestDeprecatedLinesRefuseWhatTheyNeverTook(t *testing.T) {
+	for line, want := range map[string]string{
+		`{"ID":"u","segment":"s"}`:                            "no expiry",
+		`{"ID":"u","segment":"s","expiredSegmnt":1796551200}`: "no expiry",
+		`{"ID":"u","segment":"s","remove":true}`:              "removal",
+	} {
+		var got Found
+		err := (&Lines{From: strings.NewReader(line), Zone: time.UTC}).Read(t.Context(), "", func(f Found) error {
+			got = f
+			return nil
+		})
+		if err != nil || got.Remove || !strings.Contains(got.Problem, want) {
+			t.Errorf("%s: %+v, %v; want the problem %q", line, got, err, want)
+		}
+	}
+}

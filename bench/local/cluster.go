@@ -44,7 +44,7 @@ type Options struct {
 	Settings Settings // of cluster.yml
 	Secure   string   // tokens, or tls: tokens, and TLS on all ports; "": neither
 
-	// Deprecated: Set Program.
+	// Deprecated: Set Program. If neither is set, [Options.Prepare] builds one; [Start] does not.
 	Headcount string
 }
 
@@ -86,6 +86,9 @@ func build(ctx context.Context, file string) error {
 // Start starts a cluster and returns when its nodes are ready.
 func Start(ctx context.Context, o Options) (*Cluster, error) {
 	o.Program, o.Nodes = cmp.Or(o.Program, o.Headcount), cmp.Or(o.Nodes, Nodes)
+	if o.Program == "" {
+		return nil, errors.New("starting a cluster: no program is given: set Options.Program, or call Options.Prepare, which builds one")
+	}
 	c := &Cluster{options: o, nodes: map[string]*Process{}}
 	if err := c.start(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("starting a cluster: %w", err), c.Stop())
