@@ -90,7 +90,7 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		}
 	}
 	if len(tried) != len(s.routes.served) {
-		t.Errorf("%d of %d routes were tried", len(tried), len(s.routes.served))
+		t.Errorf("%d of %d routes were tried: add a request for each new route to the table of this test", len(tried), len(s.routes.served))
 	}
 	log := s.log.String()
 	for _, line := range []string{"erase token=write address=127.0.0.1:", "empty token=ads", "replace token=write", "join token=operate", "leave token=operate", "set token=operate", "backup token=operate"} {
