@@ -11,7 +11,7 @@ import (
 // second time that node and one that was away have to do without the third: it alone has all that
 // was acknowledged, so whatever the two of them answer must be that, or nothing.
 func TestRandomDamage(t *testing.T) {
-	parallelHeavy(t)
+	parallelLight(t)
 	times, err := strconv.Atoi(environment("HEADCOUNT_SYSTEMTEST_DAMAGES", "4"))
 	if err != nil {
 		t.Fatal(err)

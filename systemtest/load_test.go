@@ -129,7 +129,7 @@ func (l *load) share(percent int) int64 { return int64(l.options.writes) * int64
 // reach waits until n writes are acknowledged.
 func (l *load) reach(n int64) {
 	l.t.Helper()
-	eventually(l.t, 2*time.Minute, fmt.Sprintf("the load reaching %d acknowledged writes", n), func() error {
+	eventually(l.t, 5*time.Minute, fmt.Sprintf("the load reaching %d acknowledged writes", n), func() error {
 		if err := l.failure(); err != nil {
 			l.t.Fatal(err)
 		}

@@ -25,7 +25,7 @@ func promtool(t *testing.T, input []byte, args ...string) {
 // Prometheus scrapes a cluster under load: every query of the dashboard has data, and the alerts ask for
 // metrics that there are.
 func TestPrometheus(t *testing.T) {
-	parallelHeavy(t)
+	parallelLight(t)
 	promtool(t, nil, "test", "rules", "../deploy/alerts_test.yml")
 	c := startCluster(t, settings{
 		postgresURL: newDatabase(t),

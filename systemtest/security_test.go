@@ -67,7 +67,7 @@ const filesRead = "action=reload complete=true"
 // A cluster goes from plain text to TLS, and then to another authority and other keys, under load and without
 // a restart. Afterwards nobody else gets in.
 func TestSecuringARunningCluster(t *testing.T) {
-	parallelHeavy(t)
+	parallelLight(t)
 	c, wire := newCluster(t, 3, settings{}), new(wiretap)
 	for _, n := range c.nodes {
 		wire.tap(t, n)
