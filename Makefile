@@ -68,7 +68,7 @@ race: deps ## the tests under the race detector (RACE=short: fewer faults)
 	@scripts/deps.sh compiler
 	CGO_ENABLED=1 $(GO) test -race $(NO_PGO) $(RACE_FLAGS_$(RACE)) -timeout 20m $(UNIT)
 	CGO_ENABLED=1 HEADCOUNT_RACE=1 HEADCOUNT_SYSTEMTEST_WRITES=$(RACE_WRITES_$(RACE)) \
-		$(GO) test -race -count=1 -timeout 20m -run '$(RACE_FAULTS_$(RACE))' ./systemtest
+		$(GO) test -race -count=1 -parallel 1 -timeout 20m -run '$(RACE_FAULTS_$(RACE))' ./systemtest
 
 matrix: ## every fault at every step of splits, moves and the like (CASE=split-built: by name, CLUSTERS=2: fewer at once)
 	HEADCOUNT_SYSTEMTEST_MATRIX='$(value CASE)' HEADCOUNT_SYSTEMTEST_CLUSTERS=$(CLUSTERS) \

@@ -6,7 +6,7 @@ import (
 	"headcount/internal/testenv"
 )
 
-func TestMain(m *testing.M) { testenv.SideBySide(m, 6) }
+func TestMain(m *testing.M) { testenv.SideBySide(m, 5) }
 
 // long skips a test under -short.
 func long(t *testing.T) {
