@@ -27,7 +27,7 @@ NO_PGO = -pgo=off
 # Tests skip what needs a program that could not be installed, unless CI is set.
 OPTIONAL = $(if $(CI),,-)
 
-# The race detector makes a node several times slower: a few faults, fewer writes.
+# The race detector makes a node several times slower: a few faults, fewer writes, fewer tests at once.
 RACE_FAULTS_full = TestLeaderKilled|TestNodePaused|TestWholeClusterKilled|TestJoin|TestSnapshotRestore|TestReady|TestReadYourWrites|TestLinearizable
 RACE_FAULTS_short = TestSnapshotRestore
 RACE_WRITES_full = 20000
@@ -66,7 +66,7 @@ test-all: deps ## all tests, also those with proxies, a browser, older releases,
 
 race: deps ## the tests under the race detector (RACE=short: fewer faults)
 	@scripts/deps.sh compiler
-	CGO_ENABLED=1 $(GO) test -race $(NO_PGO) $(RACE_FLAGS_$(RACE)) -timeout 20m $(UNIT)
+	CGO_ENABLED=1 $(GO) test -race $(NO_PGO) $(RACE_FLAGS_$(RACE)) -parallel 2 -timeout 20m $(UNIT)
 	CGO_ENABLED=1 HEADCOUNT_RACE=1 HEADCOUNT_SYSTEMTEST_WRITES=$(RACE_WRITES_$(RACE)) \
 		$(GO) test -race -count=1 -parallel 1 -timeout 20m -run '$(RACE_FAULTS_$(RACE))' ./systemtest
 
