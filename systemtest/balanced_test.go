@@ -121,7 +121,8 @@ func countRequest(base, consistency string) func() request {
 }
 
 // wantServed causes a fault under load. No request may fail that is sent from grace after it until
-// finish has returned, which is called five seconds later at the earliest.
+// finish has returned, which is called five seconds later at the earliest. The balancer must find a node
+// for every request, also before that.
 func wantServed(t *testing.T, requests []func() request, grace time.Duration, fault, finish func()) {
 	t.Helper()
 	var strict atomic.Bool
@@ -136,7 +137,7 @@ func wantServed(t *testing.T, requests []func() request, grace time.Duration, fa
 				r, counts := next(), strict.Load()
 				got, err := send(t.Context(), r)
 				switch failed := err != nil || got.status >= 300; {
-				case failed && counts:
+				case failed && (counts || strings.Contains(fmt.Sprint(got), "No server is available")):
 					t.Errorf("%s %s: %v, %v", r.method, r.url, got, err)
 					return
 				case failed:
