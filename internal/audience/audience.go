@@ -1,0 +1,48 @@
+// Package audience describes a set of users by the segments that they are in, such as
+//
+//	(sports OR "New York") AND NOT optout
+//
+// It has the language and the types that the API, the nodes and the state machine share. Package fsm does the
+// counting.
+package audience
+
+// Op says what a [Term] is.
+type Op uint8
+
+// The kinds of term.
+const (
+	Member Op = iota // the users of one segment
+	And              // the users who are in all of two or more terms
+	Or               // the users who are in any of two or more terms
+	Not              // the users who are not in one term
+)
+
+// Term is a node of an expression's tree.
+type Term struct {
+	Op    Op
+	Title int    // of a Member: an index into [Expr.Titles]
+	Args  []Term // of the others
+}
+
+// Expr is an audience. A user who is in none of its segments is never part of it.
+type Expr struct {
+	Titles []string // distinct, in the order in which they first appear
+	Root   Term
+}
+
+// Query asks one shard about an audience.
+type Query struct {
+	Expr Expr
+	Now  int64 // the reader's time, in Unix seconds
+	At   int64 // count the memberships that last beyond this instant; one before Now means Now
+	Rank bool  // also count the audience's users in every segment
+}
+
+// Result answers a [Query]. Shards have disjoint users, so their results add up.
+type Result struct {
+	Users int64   // in the audience
+	Sizes []int64 // of each segment of [Expr.Titles], at the same instant
+
+	// Segments is set for [Query.Rank]: how many users of the audience are in each segment that has any.
+	Segments map[string]int64
+}
