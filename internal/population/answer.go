@@ -1,0 +1,100 @@
+package population
+
+import (
+	"slices"
+
+	"headcount/internal/audience"
+)
+
+// Answers returns the right results of queries, for a population whose lifetimes count from the instant filled, in Unix
+// seconds. Expiries are exact here, so an instant after the first expiry must be a multiple of the cluster's bucket width.
+// It visits every user once, which takes some seconds at full size.
+func (p *Population) Answers(filled int64, queries ...audience.Query) []audience.Result {
+	counters := make([]*counter, len(queries))
+	for i, q := range queries {
+		counters[i] = p.newCounter(q, filled)
+	}
+	var memberships []Membership
+	for user := range p.Users {
+		memberships = p.AppendOf(memberships[:0], user)
+		for _, c := range counters {
+			c.add(memberships)
+		}
+	}
+	results := make([]audience.Result, len(queries))
+	for i, c := range counters {
+		results[i] = c.result(p.Titles)
+	}
+	return results
+}
+
+// counter answers one query, user by user.
+type counter struct {
+	root    audience.Term
+	elapsed int64 // a membership counts if its lifetime is longer
+	places  []int // by segment: its index in the expression's titles, or -1
+
+	in    []bool // by title of the expression: whether the present user is in it
+	users int64
+	sizes []int64 // by title of the expression
+	ranks []int64 // by segment; nil: not asked for
+}
+
+func (p *Population) newCounter(q audience.Query, filled int64) *counter {
+	titles := q.Expr.Titles
+	c := &counter{root: q.Expr.Root, elapsed: max(q.Now, q.At) - filled, in: make([]bool, len(titles)), sizes: make([]int64, len(titles))}
+	for _, title := range p.Titles {
+		c.places = append(c.places, slices.Index(titles, title))
+	}
+	if q.Rank {
+		c.ranks = make([]int64, len(p.Titles))
+	}
+	return c
+}
+
+// add counts the user who has these memberships.
+func (c *counter) add(memberships []Membership) {
+	clear(c.in)
+	for _, m := range memberships {
+		if place := c.places[m.Segment]; place >= 0 && m.Lifetime > c.elapsed {
+			c.in[place] = true
+			c.sizes[place]++
+		}
+	}
+	if !slices.Contains(c.in, true) || !c.holds(c.root) {
+		return
+	}
+	c.users++
+	for _, m := range memberships {
+		if c.ranks != nil && m.Lifetime > c.elapsed {
+			c.ranks[m.Segment]++
+		}
+	}
+}
+
+// holds reports whether the present user is in a term.
+func (c *counter) holds(t audience.Term) bool {
+	switch t.Op {
+	case audience.Member:
+		return c.in[t.Title]
+	case audience.Not:
+		return !c.holds(t.Args[0])
+	case audience.Or:
+		return slices.ContainsFunc(t.Args, c.holds)
+	default:
+		return !slices.ContainsFunc(t.Args, func(arg audience.Term) bool { return !c.holds(arg) })
+	}
+}
+
+func (c *counter) result(titles []string) audience.Result {
+	r := audience.Result{Users: c.users, Sizes: c.sizes}
+	if c.ranks != nil {
+		r.Segments = map[string]int64{}
+	}
+	for segment, users := range c.ranks {
+		if users > 0 {
+			r.Segments[titles[segment]] = users
+		}
+	}
+	return r
+}
