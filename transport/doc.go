@@ -19,6 +19,8 @@
 //	no reply, for whatever reason          [ErrNoReply]: the peer may have done it
 //	the peer's handler failed              [RemoteError], with its words
 //
+// A request that its caller gives up is still carried out, unless it was made with [Transport.CallCancelable].
+//
 // # Cut links
 //
 // When a dial to a member fails or goes unanswered, up to three other members are asked for a

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Kind says what a request asks for.
+// Kind says what a request asks for. The transport keeps 0 for itself.
 type Kind uint8
 
 // KindRaft is the first of the kinds that carry Raft's messages. They have a connection of their
@@ -31,7 +31,7 @@ type route struct {
 }
 
 // Handler answers the requests of one kind. payload is the handler's to keep. ctx
-// ends with the connection or the transport.
+// ends with the connection or the transport, when the handler returns, and see [Transport.CallCancelable].
 type Handler func(ctx context.Context, payload []byte) (reply []byte, err error)
 
 // Bounds of requests.
@@ -75,6 +75,10 @@ func (t *Transport) Handle(kind Kind, h Handler) {
 // Call sends a request to the node at address, which may be one of [To], and waits for its
 // reply, until ctx ends. payload is not kept.
 func (t *Transport) Call(ctx context.Context, address string, kind Kind, payload []byte) ([]byte, error) {
+	return t.call(ctx, address, kind, payload, false)
+}
+
+func (t *Transport) call(ctx context.Context, address string, kind Kind, payload []byte, cancelable bool) ([]byte, error) {
 	if due, ok := ctx.Deadline(); ok && time.Until(due) <= 0 {
 		return nil, fmt.Errorf("%w: %w", ErrNotSent, context.DeadlineExceeded)
 	}
@@ -82,7 +86,7 @@ func (t *Transport) Call(ctx context.Context, address string, kind Kind, payload
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNotSent, err)
 	}
-	return c.call(ctx, kind, payload)
+	return c.call(ctx, kind, payload, cancelable)
 }
 
 // caller is the dialling side of a kept connection for requests.
@@ -111,7 +115,7 @@ func newCaller(conn net.Conn) *caller {
 	return c
 }
 
-func (c *caller) call(ctx context.Context, kind Kind, payload []byte) ([]byte, error) {
+func (c *caller) call(ctx context.Context, kind Kind, payload []byte, cancelable bool) ([]byte, error) {
 	if len(payload) > RequestBytesMax {
 		return nil, fmt.Errorf("%w: %d bytes is more than a request may have", ErrNotSent, len(payload))
 	}
@@ -136,6 +140,11 @@ func (c *caller) call(ctx context.Context, kind Kind, payload []byte) ([]byte, e
 		return r.payload, r.err
 	case <-ctx.Done():
 		c.forget(id, received, time.Since(sent))
+		if cancelable {
+			if err := c.send(ctx, false, id, byte(kindCancel), nil); err != nil {
+				c.close(err)
+			}
+		}
 		return nil, fmt.Errorf("%w: %w", ErrNoReply, context.Cause(ctx))
 	}
 }
@@ -216,6 +225,7 @@ func (t *Transport) serveRequests(conn net.Conn, carries byte) {
 	defer cancel()
 
 	slots := make(chan struct{}, requestsPerConn)
+	requests := openRequests{cancels: make(map[uint64]context.CancelFunc)}
 	w := newFrameWriter(conn)
 	r := newFrameReader(conn)
 	keepAlive(conn)
@@ -227,10 +237,16 @@ func (t *Transport) serveRequests(conn net.Conn, carries byte) {
 			}
 			return
 		}
+		if Kind(kind) == kindCancel {
+			requests.end(id)
+			continue
+		}
 		slots <- struct{}{}
+		ctx := requests.open(ctx, id)
 		handlers.Go(func() {
 			defer func() { <-slots }()
 			outcome, answer := t.handle(ctx, carries, Kind(kind), payload)
+			requests.end(id)
 			if w.write(time.Now().Add(writeTimeout), len(slots) >= busyRequests, id, outcome, answer) != nil {
 				_ = conn.Close() // the peer will send what matters again
 			}
@@ -248,6 +264,9 @@ func (t *Transport) handle(ctx context.Context, carries byte, kind Kind, payload
 	answer, err := h(ctx, payload)
 	if err != nil {
 		return outcomeError, []byte(err.Error())
+	}
+	if len(answer) > RequestBytesMax { // the peer would end the connection, and all other requests with it
+		return outcomeError, fmt.Appendf(nil, "%d bytes is more than a reply may have", len(answer))
 	}
 	return outcomeOK, answer
 }

@@ -230,7 +230,7 @@ func TestNothingIsSentAfterItIsGivenUp(t *testing.T) {
 		calls.Go(func() {
 			ctx, cancel := context.WithTimeout(t.Context(), silenceMax+100*time.Millisecond)
 			defer cancel()
-			if _, err := c.call(ctx, kindEcho, payload); err == nil {
+			if _, err := c.call(ctx, kindEcho, payload, false); err == nil {
 				t.Error("a reply from nobody")
 			}
 		})

@@ -1,0 +1,41 @@
+package transport
+
+import (
+	"context"
+	"sync"
+)
+
+// kindCancel marks a frame that says that nobody waits for the request with its ID any more. It gets no reply.
+// An older peer refuses it as an unknown kind, under that ID, and finishes the request.
+const kindCancel Kind = 0
+
+// CallCancelable is [Transport.Call] for a request that may be stopped at any point: if ctx ends
+// before the reply comes, so does the context of the peer's handler.
+func (t *Transport) CallCancelable(ctx context.Context, address string, kind Kind, payload []byte) ([]byte, error) {
+	return t.call(ctx, address, kind, payload, true)
+}
+
+// openRequests are the requests of one connection that are being handled.
+type openRequests struct {
+	mu      sync.Mutex
+	cancels map[uint64]context.CancelFunc // by ID
+}
+
+// open returns the context of a request, which lasts until [openRequests.end].
+func (o *openRequests) open(ctx context.Context, id uint64) context.Context {
+	ctx, cancel := context.WithCancel(ctx)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.cancels[id] = cancel
+	return ctx
+}
+
+// end ends the context of a request, if it is open.
+func (o *openRequests) end(id uint64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if cancel := o.cancels[id]; cancel != nil {
+		delete(o.cancels, id)
+		cancel()
+	}
+}
