@@ -99,15 +99,21 @@ func (c *core) build(least floor) (*CountsView, error) {
 	return v, v.fill(sums)
 }
 
-// fill gives the view its counts.
-func (v *CountsView) fill(sums map[string]int64) error {
-	v.Segments = make([]SegmentCount, 0, len(sums))
+// largestFirst lists counts, ties by title.
+func largestFirst(sums map[string]int64) []SegmentCount {
+	segments := make([]SegmentCount, 0, len(sums))
 	for title, n := range sums {
-		v.Segments = append(v.Segments, SegmentCount{title, n})
+		segments = append(segments, SegmentCount{title, n})
 	}
-	slices.SortFunc(v.Segments, func(a, b SegmentCount) int {
+	slices.SortFunc(segments, func(a, b SegmentCount) int {
 		return cmp.Or(cmp.Compare(b.UsersCount, a.UsersCount), strings.Compare(a.Title, b.Title))
 	})
+	return segments
+}
+
+// fill gives the view its counts.
+func (v *CountsView) fill(sums map[string]int64) error {
+	v.Segments = largestFirst(sums)
 	var body bytes.Buffer
 	e := json.NewEncoder(&body)
 	e.SetEscapeHTML(false)

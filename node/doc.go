@@ -38,6 +38,7 @@
 //	sum.go                       chooses shards that hold every user once, also during a split
 //	counts.go, read.go           counts, from memory
 //	query.go                     all that needs the users themselves, from this node's replica or another's
+//	scans.go                     the queue of the heavy ones among them: overlaps and audiences
 //
 // # Failures
 //

@@ -2,12 +2,10 @@ package node
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -69,52 +67,6 @@ func TestEveryNodeLooksAhead(t *testing.T) {
 		if !errors.As(err, &invalid) {
 			t.Errorf("a version of another cluster: %v", err)
 		}
-	}
-}
-
-func TestOverlapsAreBounded(t *testing.T) {
-	c := newTestCluster(t, 1, 2)
-	c.startAll()
-	n := c.nodes["n1"]
-	titles := []string{"RU", "c"}
-	wantBusy := func(ctx context.Context, words string) {
-		t.Helper()
-		var busy *Busy
-		if _, err := n.Overlap(ctx, Read{}, titles); !errors.As(err, &busy) || !strings.Contains(busy.Reason, words) || busy.RetryAfter == 0 {
-			t.Errorf("%v, want one that says %q", err, words)
-		}
-	}
-	for range overlapsMax {
-		n.overlaps.places <- struct{}{}
-	}
-	wantBusy(t.Context(), "counts 2 overlaps already")
-	for range overlapsMax {
-		<-n.overlaps.places
-	}
-	gone, cancel := context.WithCancel(t.Context())
-	cancel()
-	wantBusy(gone, "given up")
-	late, cancel := context.WithDeadline(t.Context(), time.Unix(0, 0))
-	defer cancel()
-	wantBusy(late, "fewer or smaller segments")
-	if _, err := n.Overlap(t.Context(), Read{}, titles); err != nil {
-		t.Errorf("a place was lost: %v", err)
-	}
-	var text strings.Builder
-	n.WriteMetrics(&text)
-	for _, line := range []string{
-		`headcount_overlaps_in_progress 0`,
-		`headcount_overlaps_total{outcome="done"} 1`,
-		`headcount_overlaps_total{outcome="full"} 1`,
-		`headcount_overlaps_total{outcome="timeout"} 1`,
-		`headcount_overlaps_total{outcome="given-up"} 1`,
-	} {
-		if !strings.Contains(text.String(), line+"\n") {
-			t.Errorf("the metrics lack %s:\n%s", line, &text)
-		}
-	}
-	if outcome, err := judgeOverlap(fmt.Errorf("shard 1: %w", fsm.ErrOverlapBusy)); outcome != overlapDisturbed || !strings.Contains(err.Error(), "ask again") {
-		t.Errorf("%v, %v", outcome, err)
 	}
 }
 

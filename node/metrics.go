@@ -18,7 +18,7 @@ func (n *Node) WriteMetrics(w io.Writer) {
 	metrics.WriteGaugeUint64(w, "headcount_full_strength", flag(len(n.Weaknesses()) == 0))
 	metrics.WriteCounterUint64(w, "headcount_diverged_total", uint64(n.diverged.Load()))
 	metrics.WriteGaugeUint64(w, "headcount_peer_detours", uint64(len(n.peers.Transport.Detours())))
-	n.overlaps.writeMetrics(w)
+	n.scans.writeMetrics(w)
 	metrics.WriteGaugeUint64(w, "headcount_version", peers.Version)
 	metrics.WriteGaugeUint64(w, fmt.Sprintf("headcount_build_info{version=%q,goversion=%q}", n.options.Release, runtime.Version()), 1)
 	if disk := new(syscall.Statfs_t); syscall.Statfs(n.options.DataDir, disk) == nil {

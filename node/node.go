@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -48,7 +49,7 @@ type Node struct {
 
 	changed   wait.Signal // wakes reads that wait: see waiting.go
 	age       ageCache
-	overlaps  overlaps
+	scans     *scanQueue
 	backingUp atomic.Bool
 
 	caughtUp  atomic.Bool // it has had the counts of all shards
@@ -69,7 +70,7 @@ func Open(o Options) (*Node, error) {
 	if err != nil {
 		return nil, errors.Join(err, o.Listener.Close())
 	}
-	n := &Node{options: o, logger: o.Logger, dir: dir, overlaps: newOverlaps()}
+	n := &Node{options: o, logger: o.Logger, dir: dir, scans: newScanQueue(runtime.GOMAXPROCS(0))}
 	n.memory.garbage, n.age.since = wait.NewWakeup(), time.Now()
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	if err = n.assemble(); err == nil {

@@ -1,23 +1,32 @@
 package node
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/gob"
 	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
 
 	"headcount/node/internal/fault"
+	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
 	"headcount/transport"
 )
 
-// query is a read that takes a replica: this node's, or else another's. Q and A travel as JSON.
+// query is a read that takes a replica: this node's, or else another's. Q travels as JSON, and A as JSON or gob.
 type query[Q, A any] struct {
 	kind    transport.Kind
 	timeout time.Duration // for one other node
 	answer  func(ctx context.Context, n *Node, r *replica.Replica, q Q) (A, error)
+}
+
+// scan is a question that visits the users of segments. It needs a place in the [scanQueue].
+type scan interface {
+	// scanned returns the titles of those segments, or none for all.
+	scanned() []string
 }
 
 type queryRequest[Q any] struct {
@@ -60,12 +69,11 @@ func (k query[Q, A]) ask(ctx context.Context, s *shard, index uint64, q Q) (repl
 	var failures []string
 	for _, id := range s.others() {
 		asking, cancel := context.WithTimeout(ctx, k.timeout)
-		answer, err := s.node.peers.Call(asking, id, k.kind, request)
+		answer, err := s.node.peers.CallCancelable(asking, id, k.kind, request)
 		cancel()
 		switch {
 		case err == nil:
-			err = json.Unmarshal(answer, &reply)
-			return reply, err
+			return k.decode(answer)
 		case ctx.Err() != nil:
 			return reply, ctx.Err()
 		case err.Error() == errInFlux.Reason:
@@ -77,7 +85,20 @@ func (k query[Q, A]) ask(ctx context.Context, s *shard, index uint64, q Q) (repl
 }
 
 func (k query[Q, A]) askReplica(ctx context.Context, n *Node, r *replica.Replica, q Q) (reply queryReply[A], err error) {
+	heavy, isScan := any(q).(scan)
+	if isScan {
+		if err := n.scans.enter(ctx); err != nil {
+			return reply, err
+		}
+		defer n.scans.leave()
+	}
 	at, changed := stamped(r.Machine, func(counted) { reply.Answer, err = k.answer(ctx, n, r, q) })
+	if isScan && changed != nil {
+		// Scans take so long that a series of replacements of other segments could keep them from ever finishing.
+		if now := r.Machine.Shape(); now.Children == at.Children && n.core.Load().agree(at.Replaced, now.Replaced, heavy.scanned()) {
+			changed = nil
+		}
+	}
 	reply.Stamp = at
 	return reply, cmp.Or(err, changed)
 }
@@ -95,13 +116,37 @@ func (k query[Q, A]) handler(n *Node) transport.Handler {
 		if err != nil {
 			return nil, err
 		}
-		if err := r.Machine.WaitIndex(ctx, request.Index); err != nil {
-			return nil, err
+		reaching, stop := context.WithTimeout(ctx, readTimeout) // then another replica has a chance
+		defer stop()
+		if err := r.Machine.WaitIndex(reaching, request.Index); err != nil {
+			return nil, cmp.Or[error](ctx.Err(), &Behind{Reason: fmt.Sprintf("it has not reached index %d within %v", request.Index, readTimeout)})
 		}
 		reply, err := k.askReplica(ctx, n, r, request.Question)
 		if err != nil {
 			return nil, err
 		}
+		return k.encode(reply)
+	}
+}
+
+// repliesInGob reports whether replies travel as gob. In JSON, the titles of all segments of a shard may take
+// several times [transport.RequestBytesMax], but older nodes expect it for the kinds that they know.
+func (k query[Q, A]) repliesInGob() bool { return k.kind >= peers.KindAudience }
+
+func (k query[Q, A]) encode(reply queryReply[A]) ([]byte, error) {
+	if !k.repliesInGob() {
 		return json.Marshal(reply)
 	}
+	var encoded bytes.Buffer
+	err := gob.NewEncoder(&encoded).Encode(reply)
+	return encoded.Bytes(), err
+}
+
+func (k query[Q, A]) decode(encoded []byte) (reply queryReply[A], err error) {
+	if k.repliesInGob() {
+		err = gob.NewDecoder(bytes.NewReader(encoded)).Decode(&reply)
+	} else {
+		err = json.Unmarshal(encoded, &reply)
+	}
+	return reply, err
 }

@@ -26,10 +26,12 @@ func (n *Node) handleRequests() {
 	})
 	n.peers.Handle(peers.KindFrozen, n.answerFrozen)
 	n.peers.Handle(peers.KindUser, userQuery.handler(n))
+	n.peers.Handle(peers.KindUsers, usersQuery.handler(n))
 	n.peers.Handle(peers.KindCountsAt, countsAtQuery.handler(n))
 	n.peers.Handle(peers.KindForecast, forecastQuery.handler(n))
 	n.peers.Handle(peers.KindHistory, historyQuery.handler(n))
-	n.peers.Handle(peers.KindOverlap, n.answerOverlap)
+	n.peers.Handle(peers.KindOverlap, n.scans.handler(&n.scans.overlaps, overlapQuery.handler(n)))
+	n.peers.Handle(peers.KindAudience, n.scans.handler(&n.scans.audiences, audienceQuery.handler(n)))
 	n.peers.Handle(peers.KindFreeze, freezeQuery.handler(n))
 }
 

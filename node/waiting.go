@@ -21,12 +21,17 @@ func fresh[T any](n *Node, r Read, read func(*core, floor) (T, error)) (result T
 	if err != nil {
 		return result, err
 	}
-	if result, err = read(n.core.Load(), least); !errors.Is(err, errInFlux) {
+	return steadily(n, func() (T, error) { return read(n.core.Load(), least) })
+}
+
+// steadily calls try, and again for readTimeout while it returns errInFlux.
+func steadily[T any](n *Node, try func() (T, error)) (T, error) {
+	if result, err := try(); !errors.Is(err, errInFlux) {
 		return result, err // nearly always, and without a timer
 	}
 	ctx, cancel := context.WithTimeout(n.ctx, readTimeout)
 	defer cancel()
-	return outOfFlux(ctx, n, func() (T, error) { return read(n.core.Load(), least) })
+	return outOfFlux(ctx, n, try)
 }
 
 // outOfFlux calls try until it returns anything but errInFlux, or ctx ends.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"headcount/transport"
@@ -61,6 +62,7 @@ func (e *Busy) Error() string { return e.Reason }
 
 // Brief drops from an error what a reader of a status page need not see.
 func Brief(err error) error {
+	var remote *transport.RemoteError
 	switch {
 	case errors.Is(err, transport.ErrRefused), errors.Is(err, transport.ErrTLS): // they say what to correct
 		return err
@@ -68,6 +70,8 @@ func Brief(err error) error {
 		return errors.New("no answer in time")
 	case errors.Is(err, transport.ErrNotSent):
 		return errors.New("cannot connect")
+	case errors.As(err, &remote) && strings.HasPrefix(remote.Text, "request of unknown kind"):
+		return errors.New("it runs an older program that does not know this request, and must be upgraded")
 	}
 	return err
 }

@@ -14,7 +14,8 @@ import (
 //	3  KindSet, KindReplace, and the records that empty and replace segments and suppress users
 //	4  KindCommand to KindFreeze; placement and splits
 //
-// KindIdentify and tunnels need no version: a node that lacks them refuses, and the asker does without.
+// KindIdentify, KindAudience, KindUsers and tunnels need no version: a node that lacks them refuses, and the asker
+// turns to another or does without.
 const Version = 4
 
 // VersionHealing is the first one whose leaders take the vote of a damaged replica.
