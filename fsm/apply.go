@@ -6,7 +6,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"headcount/fsm/internal/histogram"
 	"headcount/fsm/internal/table"
 )
 
@@ -82,9 +81,12 @@ func (st *state) apply(index, term uint64, entry []byte) (*Result, error) {
 		return nil, fmt.Errorf("%w: version %d", errCommand, v)
 	}
 	var result *Result
+	toSweep := sweepMembers
 	switch kind := d.byte(); kind {
 	case kindBatch:
-		result = st.applyBatches(index, &d)
+		if result = st.applyBatches(index, &d); len(result.Verdicts) == 0 {
+			toSweep = sweepMembersIdle
+		}
 	case kindTick:
 		now, scheduled := d.seconds(), d.seconds()
 		if d.err == nil {
@@ -107,7 +109,7 @@ func (st *state) apply(index, term uint64, entry []byte) (*Result, error) {
 	}
 	st.index = index
 	st.outbox.applied(index, term)
-	st.reclaim()
+	st.reclaim(toSweep)
 	return result, d.end()
 }
 
@@ -170,6 +172,7 @@ func (st *state) applyBatch(b Batch, index uint64, news *outboxEntry) Verdict {
 		}
 		data = after
 	}
+	st.settle()
 	news.records = append(news.records, rest[:owed]...)
 	st.statuses = st.remember(b, index, statuses)
 	return Applied
@@ -212,7 +215,8 @@ func (st *state) put(u *upcoming) (s Status, isNews bool) {
 	if st.suppressed != nil && st.isSuppressed(u.key) {
 		return Suppressed, false
 	}
-	seg, stored := st.find(u)
+	var p table.Place
+	seg, stored := st.find(u, &p)
 	counted := stored > st.current
 	switch {
 	case counted && bucket <= stored:
@@ -221,55 +225,44 @@ func (st *state) put(u *upcoming) (s Status, isNews bool) {
 	case u.record.Expiry <= st.time:
 		return Expired, true
 	case counted:
-		st.move(seg, u, stored)
+		st.move(seg, &p, bucket)
 		return Renewed, true
 	case stored != 0: // expired, but not drained yet
-		st.move(seg, u, stored)
+		st.move(seg, &p, bucket)
 		return Created, true
 	}
 	if seg == nil {
 		if seg = st.segmentFor(u.record.Segment); seg == nil {
 			return SegmentsFull, false
 		}
+		st.table.Find(&p, u.key, seg.number)
 	}
-	if !st.hold(seg, u) {
-		panic("fsm: a table has no place for a key")
-	}
+	mustHavePlace(st.hold(seg, &p, bucket))
 	return Created, true
 }
 
 func (st *state) delete(u *upcoming) Status {
-	seg, stored := st.find(u)
+	var p table.Place
+	seg, stored := st.find(u, &p)
 	if stored == 0 {
 		return Absent
 	}
-	st.end(seg, &u.probe, u.key, stored, &u.from)
+	st.table.Remove(&p)
+	st.end(seg, p.Membership)
 	if stored <= st.current {
 		return Absent
 	}
 	return Deleted
 }
 
-// erase ends the user's memberships. It looks into every segment, prefetchMax at a time.
+// erase ends the user's memberships.
 func (st *state) erase(k table.Key) Status {
-	var probes [prefetchMax]table.Probe
-	for from := 0; from < len(st.numbered); from += prefetchMax {
-		next := st.numbered[from:min(from+prefetchMax, len(st.numbered))]
-		for i, s := range next {
-			probes[i] = table.Probe{}
-			if s != nil && s != st.suppressed {
-				probes[i].Leaf(&s.table, st.tables, k)
-			}
+	st.table.RemoveOfUser(k, func(x table.Membership) bool {
+		s := st.segmentOf(x, st.watermark)
+		if s != nil {
+			st.end(s, x)
 		}
-		for i := range next {
-			probes[i].Lines(st.tables, k)
-		}
-		for i, s := range next {
-			probes[i].Find(k) // ending a membership moves none of another segment
-			if stored := probes[i].Bucket(); stored > st.watermark {
-				st.end(s, &probes[i], k, stored, &histogram.Probe{})
-			}
-		}
-	}
+		return s != nil
+	})
 	return Erased
 }

@@ -69,12 +69,10 @@ func (b *bucketSums) drop(bucket uint32) (sum uint64) {
 	return sum
 }
 
-// addDigests adds those of a segment's memberships above the watermark.
-func (b *bucketSums) addDigests(seed uint64, members []table.Membership, watermark uint32) {
-	for _, x := range members {
-		if x.Bucket > watermark {
-			b.add(x.Bucket, membershipDigest(seed, x.Key, x.Bucket))
-		}
+// addDigest adds that of a membership, unless it is drained.
+func (b *bucketSums) addDigest(seed uint64, x table.Membership, watermark uint32) {
+	if x.Bucket > watermark {
+		b.add(x.Bucket, membershipDigest(seed, x.Key, x.Bucket))
 	}
 }
 

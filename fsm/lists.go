@@ -6,11 +6,11 @@ import "bytes"
 // are: a segment that replaces another takes its title, and of one that is emptied only the counts go
 // at once.
 //
-// Its leaves are freed by the entries that follow, as those of a segment that has expired. What cannot
-// be subtracted without visiting them is the digests of its memberships: they stay in memberSum and in
-// sums, on every replica, until their buckets are drained. A snapshot must tell this remainder, by
-// bucket, as its memberships do not give it. It is in emptied for the leaves that this replica has
-// freed, and [snapshot.writeMembers] adds the others.
+// The sweep removes its memberships from the table, as it does drained ones. What cannot be subtracted
+// without visiting them is their digests: they stay in memberSum and in sums, on every replica, until
+// their buckets are drained. A snapshot must tell this remainder, by bucket, as its memberships do not
+// give it. It is in emptied for those that this replica has swept, and [snapshot.readMembers] adds the
+// others.
 
 // IsReplacement reports whether the batch replaces a segment. A full outbox does not refuse it: other
 // shards may have applied it, and readers wait until all have.

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"headcount/fsm/internal/hints"
 	"headcount/fsm/internal/histogram"
 	"headcount/fsm/internal/table"
 )
@@ -75,16 +76,21 @@ type state struct {
 
 	// Not replicated.
 	readWatermark uint32     // live counts leave out the buckets up to it; >= watermark
-	numbered      []*segment // by the owner number of their tables
+	numbered      []*segment // by number; nil: it is free
 	freeNumbers   []uint32
-	tables        *table.Memory
+	table         *table.Table
 	histograms    *histogram.Memory
-	reclaims      reclaims
-	emptied       bucketSums            // the part of sums that is of freed leaves, see emptySegment
-	upcoming      [prefetchMax]upcoming // the records that are being applied
-	news          []byte                // scratch: the records of an entry that PostgreSQL must hear of
-	statuses      []Status              // scratch: of the batch that is being applied
-	written       userFilter            // who was written since prefetch
+	hints         *hints.Memory
+	sweep         sweep
+	snapshots     int        // that are not released yet
+	emptied       bucketSums // the part of sums whose memberships are swept, see emptySegment
+
+	// Scratch.
+	upcoming       [prefetchMax]upcoming // the records that are being applied
+	postponed      [postponedMax]postponed
+	postponedCount int
+	news           []byte   // the records of an entry that PostgreSQL must hear of
+	statuses       []Status // of the batch that is being applied
 }
 
 // New returns an empty machine, as every replica begins.
@@ -104,25 +110,27 @@ func newState(c Config, s Spool) *state {
 		lastTick:   c.Born,
 		segments:   make(map[string]*segment),
 		origins:    make(map[string]*origin),
-		tables:     table.NewMemory(),
+		table:      table.New(),
+		hints:      hints.NewMemory(),
 		histograms: histogram.NewMemory(),
 		outbox:     &outbox{blockBytes: int(c.BlockBytes), spool: spool{Spool: s}},
 	}
 	st.setTime(c.Born)
-	st.watermark = st.current
+	st.setWatermark(st.current)
 	st.readWatermark = st.watermark
 	return st
 }
 
-// bucketOf returns the bucket in which an expiry falls. It is ok if a table can hold
-// it: at most 2²⁶ buckets above the watermark, which is 127 years of minutes and 776
-// days of seconds.
+// reach is how far above the watermark a bucket may lie: 127 years of minutes, or 776 days of seconds.
+const reach = 1<<26 - 1
+
+// bucketOf returns the bucket in which an expiry falls, and whether that is within reach.
 func (st *state) bucketOf(expiry int64) (bucket uint32, ok bool) {
 	b := expiry / st.bucketSeconds
 	if expiry%st.bucketSeconds != 0 {
 		b++
 	}
-	return uint32(b), expiry >= 0 && b <= min(int64(st.watermark)+table.Reach, math.MaxUint32)
+	return uint32(b), expiry >= 0 && b <= min(int64(st.watermark)+reach, math.MaxUint32)
 }
 
 // endedBucket returns the last bucket that has ended at an instant.
@@ -133,6 +141,11 @@ func (st *state) endedBucket(at int64) uint32 {
 // setTime moves the machine's time.
 func (st *state) setTime(now int64) {
 	st.time, st.current = now, st.endedBucket(now)
+}
+
+func (st *state) setWatermark(bucket uint32) {
+	st.watermark = bucket
+	st.table.ExpectAbove(bucket)
 }
 
 // publish wakes who waits for a change, and who spools the outbox if it is crowded. The caller

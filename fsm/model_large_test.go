@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"headcount/fsm"
+	"headcount/internal/audience"
 )
 
 // largeModel is a shard with many users beside a plain map of when each membership ends.
@@ -165,7 +166,7 @@ func (c *largeModel) tick() {
 	}
 }
 
-// check compares the counts, some users and an overlap.
+// check compares the counts, some users, an overlap and an audience.
 func (c *largeModel) check(m *fsm.Machine, ends map[string]map[string]int64, now int64) {
 	c.t.Helper()
 	want := map[string]int64{}
@@ -196,6 +197,8 @@ func (c *largeModel) check(m *fsm.Machine, ends map[string]map[string]int64, now
 	titles := slices.Clone(c.titles)
 	c.r.Shuffle(len(titles), func(i, j int) { titles[i], titles[j] = titles[j], titles[i] })
 	c.checkOverlap(m, ends, now, titles[:2+c.r.IntN(3)])
+	q := audience.Query{Expr: drawExpr(c.r.IntN, titles), Now: now, At: now + int64(c.r.IntN(2)*c.r.IntN(day)), Rank: c.r.IntN(2) == 0}
+	checkAudience(c.t.Context(), c.t, m, q, audienceOf(q, ends))
 }
 
 func (c *largeModel) checkOverlap(m *fsm.Machine, ends map[string]map[string]int64, now int64, titles []string) {

@@ -19,6 +19,7 @@ var steps = []struct {
 	{6, (*modelRun).stepCountsAt},
 	{8, (*modelRun).stepForecast},
 	{8, (*modelRun).stepOverlap},
+	{8, (*modelRun).stepAudience},
 	{6, (*modelRun).stepSegmentHistory},
 	{6, (*modelRun).stepFollow},
 	{4, (*modelRun).stepSnapshot},

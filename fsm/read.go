@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"headcount/fsm/internal/table"
 )
 
 // Membership is one segment of a user.
@@ -39,33 +41,40 @@ func (m *Machine) Count(now int64, title []byte) (count int64, index uint64) {
 
 // User returns the live memberships of a user at now, sorted by segment.
 func (m *Machine) User(now int64, id []byte) []Membership {
-	defer m.lockAt(now).Unlock()
-	st := m.mu.state
-	k := st.keyOf(id)
-	var held []Membership
-	for title, s := range st.segments {
-		probe := s.table.Find(st.tables, k)
-		if b := probe.Bucket(); b > st.readWatermark {
-			held = append(held, Membership{title, int64(b) * st.bucketSeconds})
-		}
-	}
+	held := m.row(now, id)
 	slices.SortFunc(held, func(a, b Membership) int { return strings.Compare(a.Segment, b.Segment) })
 	return held
 }
 
-// MappedBytes returns the memory, in bytes, that the memberships and their counts have
-// touched outside Go's heap. It does not shrink: what is freed waits for later ones.
+func (m *Machine) row(now int64, id []byte) []Membership {
+	defer m.lockAt(now).Unlock()
+	st := m.mu.state
+	var some [64]table.Membership
+	row := st.table.AppendRow(some[:0], st.keyOf(id))
+	var held []Membership
+	for i, x := range row {
+		if s := st.segmentOf(x, st.readWatermark); s != nil {
+			held = append(slices.Grow(held, len(row)-i), Membership{s.title, int64(x.Bucket) * st.bucketSeconds})
+		}
+	}
+	return held
+}
+
+// MappedBytes returns the memory, in bytes, that the memberships, their counts and their indexes have
+// touched, nearly all of it outside Go's heap. It hardly shrinks: what is freed waits for later ones.
 func (m *Machine) MappedBytes() int64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.mu.state.tables.Bytes() + m.mu.state.histograms.Bytes()
+	st := m.mu.state
+	return st.table.Bytes() + st.histograms.Bytes() + st.hints.Bytes()
 }
 
 // UsedBytes returns how much of it is not free, in bytes.
 func (m *Machine) UsedBytes() int64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.mu.state.tables.Used() + m.mu.state.histograms.Used()
+	st := m.mu.state
+	return st.table.Used() + st.histograms.Used() + st.hints.Used()
 }
 
 // clockStep is in seconds. A reader's clock that is further behind the latest one has been set back.

@@ -29,11 +29,6 @@ func (m *Machine) Restore(r io.ReadCloser) error {
 	return nil
 }
 
-// reservedLeavesMax bounds the memory that a snapshot's word on its segments' sizes is
-// trusted with: 16 MiB of leaves, for some 45 million members. Beyond it, tables grow
-// as members come, which takes longer.
-const reservedLeavesMax = 1 << 18
-
 // restoredSegment is a segment and how many members the snapshot says it has.
 type restoredSegment struct {
 	*segment
@@ -46,8 +41,8 @@ type restorer struct {
 	state    *state
 	byNumber map[uint64]restoredSegment
 	extended bool               // the snapshot is of version 6 or later
-	run      []table.Membership // that is being added; kept to be used again
-	reserve  int                // leaves that may still be made before their members have come
+	members  []table.Membership // of the frame that is being added; kept to be used again
+	reserved bool               // the table is prepared for the members
 	seen     [5]uint64          // segments, members, origins, outbox blocks, history points
 	begun    bool
 	ended    bool
@@ -55,7 +50,7 @@ type restorer struct {
 
 func readSnapshot(r io.Reader, c Config, s Spool) (*state, error) {
 	frames := newFrameReader(r)
-	x := restorer{config: c, state: newState(c, s), byNumber: make(map[uint64]restoredSegment), reserve: reservedLeavesMax}
+	x := restorer{config: c, state: newState(c, s), byNumber: make(map[uint64]restoredSegment)}
 	for !x.ended {
 		kind, payload, err := frames.frame()
 		if err != nil {
@@ -127,7 +122,8 @@ func (x *restorer) header(d *decoder) error {
 	if watermark > uint64(st.current) {
 		return errors.New("watermark ahead of time")
 	}
-	st.watermark, st.readWatermark = uint32(watermark), uint32(watermark)
+	st.setWatermark(uint32(watermark))
+	st.readWatermark = st.watermark
 	x.begun = true
 	return d.end()
 }
@@ -152,7 +148,7 @@ func (x *restorer) addSegment(d *decoder) error {
 	if _, ok := x.byNumber[number]; ok {
 		return errors.New("segment twice")
 	}
-	x.reserve -= seg.table.Reserve(x.state.tables, members, x.reserve)
+	seg.index.expect(members)
 	x.byNumber[number] = restoredSegment{seg, members}
 	x.seen[0]++
 	return nil
@@ -173,9 +169,25 @@ func (x *restorer) segmentOf(title string, seed uint64) (*segment, error) {
 	return st.addSegment(title, seed), nil
 }
 
+// reserve prepares the table for the members that the segments have announced. The number of users is not known,
+// so it assumes the least.
+func (x *restorer) reserve() {
+	const bytesPerMember, bytesPerUser, membersMax = 5, 8, 1 << 32
+	var members, users int64
+	for _, seg := range x.byNumber {
+		members, users = members+min(seg.members, membersMax), max(users, min(seg.members, membersMax))
+	}
+	x.state.table.Reserve(members*bytesPerMember + users*bytesPerUser)
+	x.reserved = true
+}
+
 func (x *restorer) addMembers(d *decoder) error {
+	if !x.reserved {
+		x.reserve()
+	}
+	x.members = x.members[:0]
 	for len(d.data) > 0 {
-		head := d.bytes(6, 6)
+		head := d.bytes(runHeaderBytes, runHeaderBytes)
 		if d.err != nil {
 			return d.err
 		}
@@ -187,31 +199,27 @@ func (x *restorer) addMembers(d *decoder) error {
 		if seg == nil {
 			return errors.New("members of no segment")
 		}
-		if err := x.addRun(seg, run); err != nil {
+		if err := x.decodeRun(seg, run); err != nil {
 			return err
 		}
 	}
+	if !x.state.load(x.members) {
+		return errors.New("a member comes twice, or the members are not spread as hashes are")
+	}
+	x.seen[1] += uint64(len(x.members))
 	return nil
 }
 
-// addRun adds members of one segment. It does not look for one that comes twice: the
-// digest at the end, which has each of them once, finds it, and looking would take a good
-// part of the time of a restore.
-func (x *restorer) addRun(seg *segment, run []byte) error {
-	st := x.state
-	x.run = x.run[:0]
+func (x *restorer) decodeRun(seg *segment, run []byte) error {
+	watermark := x.state.watermark
 	for ; len(run) > 0; run = run[memberBytes:] {
 		k, ok := table.MakeKey(binary.LittleEndian.Uint64(run), binary.LittleEndian.Uint16(run[8:]))
 		bucket := binary.LittleEndian.Uint32(run[10:])
-		if !ok || bucket <= st.watermark || uint64(bucket) > uint64(st.watermark)+table.Reach {
+		if !ok || bucket <= watermark || uint64(bucket) > uint64(watermark)+reach {
 			return errors.New("member out of bounds or drained")
 		}
-		x.run = append(x.run, table.Membership{Key: k, Bucket: bucket})
+		x.members = append(x.members, table.Membership{Key: k, Segment: seg.number, Bucket: bucket})
 	}
-	if !st.fill(seg, x.run) {
-		return errors.New("members are not spread as hashes are")
-	}
-	x.seen[1] += uint64(len(x.run))
 	return nil
 }
 
@@ -223,7 +231,7 @@ func (x *restorer) addEmptied(d *decoder) error {
 			return d.err
 		}
 		bucket, sum := binary.LittleEndian.Uint32(entry), binary.LittleEndian.Uint64(entry[4:])
-		if !x.extended || bucket <= st.watermark || uint64(bucket) > uint64(st.watermark)+table.Reach {
+		if !x.extended || bucket <= st.watermark || uint64(bucket) > uint64(st.watermark)+reach {
 			return errors.New("bucket out of bounds or drained")
 		}
 		st.sums.add(bucket, sum)
@@ -305,7 +313,6 @@ func (x *restorer) end(d *decoder) error {
 		}
 	}
 	for _, seg := range x.byNumber {
-		seg.table.Settled()
 		if seg.stored != seg.members || seg.stored == 0 {
 			return fmt.Errorf("segment %q has %d members, not %d", seg.title, seg.stored, seg.members)
 		}

@@ -5,71 +5,63 @@ import (
 	"headcount/fsm/internal/table"
 )
 
-// segment is a named set of users of this shard.
+// segment is a named set of users of this shard. Its memberships are in the table, under its number.
 type segment struct {
-	title     string
-	seed      uint64 // for the digest, see seedFor
-	table     table.Table
-	histogram histogram.Histogram // of the memberships above the watermark
+	number uint32
+	stage  stage
+	seed   uint64 // for the digest, see seedFor
 
 	stored int64 // memberships in buckets above the watermark
 	live   int64 // memberships in buckets above the read watermark: the count to read
 
-	reclaiming bool // is in the queue of [state.reclaim]
+	histogram histogram.Histogram // of the memberships above the watermark
+	index     segmentIndex
+	title     string
 }
 
-// hold records a membership of s that was not stored. The probe is where its key is
-// nevertheless, if it is drained. It fails only if the key is no hash.
-func (st *state) hold(s *segment, u *upcoming) bool {
-	if u.probe.Held() {
-		if !s.table.Move(st.tables, &u.probe, u.bucket, st.watermark) {
-			return false
-		}
-	} else if !s.table.Insert(st.tables, &u.probe, u.key, u.bucket, st.watermark) {
-		return false
-	}
-	st.count(s, u.key, u.bucket, 1, &u.to)
-	return true
-}
+// stage says how far a segment is on its way out of memory.
+type stage uint8
 
-// fill records memberships of s that were not stored. It fails only if their keys are no hashes.
-func (st *state) fill(s *segment, members []table.Membership) bool {
-	if !s.table.Fill(st.tables, members, st.watermark) {
+const (
+	inUse   stage = iota
+	emptied       // gone, but the table has memberships of it that are not drained
+	swept         // the same, and the present sweep removes them
+	gone          // its number is free
+)
+
+// hold records a membership of s that was not stored. It fails only if the key is no hash.
+func (st *state) hold(s *segment, p *table.Place, bucket uint32) bool {
+	if !st.table.Set(p, bucket) {
 		return false
 	}
-	for _, x := range members {
-		st.count(s, x.Key, x.Bucket, 1, &histogram.Probe{})
-	}
+	s.index.add(st.hints, p.Key)
+	st.count(s, p.Key, bucket, 1)
 	return true
 }
 
 // move records that a stored membership of s now ends in another bucket.
-func (st *state) move(s *segment, u *upcoming, stored uint32) {
-	st.count(s, u.key, stored, -1, &u.from)
-	if !s.table.Move(st.tables, &u.probe, u.bucket, st.watermark) {
-		panic("fsm: a table has no place for a key")
-	}
-	st.count(s, u.key, u.bucket, 1, &u.to)
+func (st *state) move(s *segment, p *table.Place, bucket uint32) {
+	st.count(s, p.Key, p.Bucket, -1)
+	mustHavePlace(st.table.Set(p, bucket))
+	st.count(s, p.Key, bucket, 1)
 }
 
-// end forgets a stored membership, and its segment if that was the last one.
-func (st *state) end(s *segment, probe *table.Probe, k table.Key, bucket uint32, from *histogram.Probe) {
-	s.table.Remove(st.tables, probe)
-	st.count(s, k, bucket, -1, from)
-	if s.stored == 0 {
+func mustHavePlace(found bool) {
+	if !found {
+		panic("fsm: the table has no place for a key")
+	}
+}
+
+// end counts out a stored membership that leaves the table, and drops its segment if that was the last one.
+func (st *state) end(s *segment, x table.Membership) {
+	if st.count(s, x.Key, x.Bucket, -1); s.stored == 0 {
 		st.dropSegment(s)
 	}
 }
 
-// count adds a membership to everything that is counted, or takes it away. The bucket may
-// have been probed.
-func (st *state) count(s *segment, k table.Key, bucket uint32, n int64, at *histogram.Probe) {
-	st.written.add(k)
-	if n > 0 {
-		at.Add(&s.histogram, st.histograms, bucket)
-	} else {
-		at.Remove(&s.histogram, st.histograms, bucket)
-	}
+// count adds a membership to everything that is counted, or takes it away. The histogram has it after settle.
+func (st *state) count(s *segment, k table.Key, bucket uint32, n int64) {
+	st.postpone(s, bucket, n > 0)
 	sum := membershipDigest(s.seed, k, bucket) * uint64(n)
 	st.sums.add(bucket, sum)
 	st.memberSum += sum
@@ -78,6 +70,18 @@ func (st *state) count(s *segment, k table.Key, bucket uint32, n int64, at *hist
 	if bucket > st.readWatermark {
 		s.live += n
 	}
+}
+
+// segmentOf returns the segment in whose count a membership of the table is, if it ends after a bucket that is not
+// below the watermark. It returns nil for any other, and for a suppression.
+func (st *state) segmentOf(x table.Membership, after uint32) *segment {
+	if x.Bucket <= after {
+		return nil
+	}
+	if s := st.numbered[x.Segment]; s.stage == inUse && s != st.suppressed {
+		return s
+	}
+	return nil
 }
 
 // segmentFor finds the segment with this title, or makes it. It returns nil when
@@ -102,16 +106,17 @@ func (st *state) addSegment(title string, seed uint64) *segment {
 func (st *state) newSegment(title string, seed uint64) *segment {
 	s := &segment{title: title, seed: seed}
 	if n := len(st.freeNumbers); n > 0 {
-		s.table.Owner, st.freeNumbers = st.freeNumbers[n-1], st.freeNumbers[:n-1]
-		st.numbered[s.table.Owner] = s
+		s.number, st.freeNumbers = st.freeNumbers[n-1], st.freeNumbers[:n-1]
+		st.numbered[s.number] = s
 	} else {
-		s.table.Owner = uint32(len(st.numbered))
+		s.number = uint32(len(st.numbered))
 		st.numbered = append(st.numbered, s)
 	}
 	return s
 }
 
-// dropSegment forgets a segment. Its number goes to another when its leaves are freed.
+// dropSegment forgets a segment. Its number can go to another as soon as the table has only drained memberships
+// under it, which are absent whatever their segment.
 func (st *state) dropSegment(s *segment) {
 	if s == st.suppressed {
 		st.suppressed = nil
@@ -119,14 +124,17 @@ func (st *state) dropSegment(s *segment) {
 		delete(st.segments, s.title)
 		st.countSeed(s, -1)
 	}
+	st.settle()
 	s.histogram.Clear(st.histograms)
-	st.numbered[s.table.Owner] = nil
-	d := dropped{table: s.table, seed: s.seed, emptied: s.stored > 0}
-	if d.table.Small() {
-		// One entry may end more of these than reclaim frees after it.
-		st.freeLeaf(&d, 0)
+	s.index.abandon(st.hints)
+	if s.stored == 0 {
+		st.freeNumber(s)
 	} else {
-		st.reclaims.dropped = append(st.reclaims.dropped, d)
+		s.stage, st.sweep.wanted = emptied, true
 	}
-	s.table = table.Table{}
+}
+
+func (st *state) freeNumber(s *segment) {
+	s.stage, st.numbered[s.number] = gone, nil
+	st.freeNumbers = append(st.freeNumbers, s.number)
 }

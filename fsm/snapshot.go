@@ -34,17 +34,16 @@ const (
 )
 
 const (
-	memberBytes     = 8 + 2 + 4 // low and high bits of the key, bucket
-	membersPerFrame = 1024      // or somewhat more: what is read under the lock at once
-	emptiedBytes    = 4 + 8     // bucket, sum
+	emptiedBytes    = 4 + 8 // bucket, sum
 	emptiedPerFrame = 4096
 )
 
-// snapshot is the state at one index: a view of the tables, and copies of the rest.
+// snapshot is the state at one index: a view of the table, and copies of the rest.
 type snapshot struct {
 	machine  *Machine
-	state    *state // whose tables are viewed, under the machine's lock; nil once released
+	state    *state // whose table is viewed, under the machine's lock; nil once released
 	view     *table.View
+	numbers  int // above that of every segment
 	header   []byte
 	segments []heldSegment // largest first
 	origins  map[string]origin
@@ -58,7 +57,7 @@ type snapshot struct {
 
 	extended bool
 	emptied  bucketSums        // see emptySegment
-	seeds    map[uint32]uint64 // of emptied segments whose leaves are not freed, by number
+	seeds    map[uint32]uint64 // of emptied segments that are not swept yet, by number
 }
 
 type heldSegment struct {
@@ -69,8 +68,8 @@ type heldSegment struct {
 	title    string
 }
 
-// Snapshot takes a snapshot without copying memberships: Apply copies a part of a table when
-// it first writes to it, unless that part has been persisted.
+// Snapshot takes a snapshot without copying memberships: Apply keeps what it overwrites until
+// that part of the table has been persisted.
 // It implements [raft.FSM].
 func (m *Machine) Snapshot() (raft.FSMSnapshot, error) { return m.snapshot(), nil }
 
@@ -81,7 +80,8 @@ func (m *Machine) snapshot() *snapshot {
 	s := &snapshot{
 		machine:   m,
 		state:     st,
-		view:      st.tables.Open(nil, 0),
+		view:      st.table.Open(0),
+		numbers:   len(st.numbered),
 		header:    m.header(),
 		segments:  make([]heldSegment, 0, len(st.segments)),
 		origins:   make(map[string]origin, len(st.origins)),
@@ -94,15 +94,14 @@ func (m *Machine) snapshot() *snapshot {
 		emptied:   st.emptied.clone(),
 		seeds:     make(map[uint32]uint64),
 	}
-	for _, seg := range st.segments {
-		s.hold(seg)
-	}
-	if st.suppressed != nil {
-		s.hold(st.suppressed)
-	}
-	for _, d := range st.reclaims.dropped {
-		if d.emptied {
-			s.seeds[d.table.Owner] = d.seed
+	st.snapshots++
+	for _, seg := range st.numbered {
+		switch {
+		case seg == nil:
+		case seg.stage == inUse:
+			s.segments = append(s.segments, heldSegment{seg.number, seg.stored, seg.seed, s.extended, seg.title})
+		default:
+			s.seeds[seg.number] = seg.seed
 		}
 	}
 	for name, o := range st.origins {
@@ -111,10 +110,6 @@ func (m *Machine) snapshot() *snapshot {
 		s.origins[name] = c
 	}
 	return s
-}
-
-func (s *snapshot) hold(seg *segment) {
-	s.segments = append(s.segments, heldSegment{seg.table.Owner, seg.stored, seg.seed, s.extended, seg.title})
 }
 
 func (m *Machine) header() []byte {
@@ -175,7 +170,7 @@ func (s *snapshot) write(f *frameWriter) error {
 	if err := f.frame(frameHeader, s.header); err != nil {
 		return err
 	}
-	// The largest come first, for what Restore prepares.
+	// The largest come first, which lets the releases that had a table for each segment restore sooner.
 	slices.SortFunc(s.segments, func(a, b heldSegment) int {
 		return cmp.Or(cmp.Compare(b.stored, a.stored), cmp.Compare(a.title, b.title))
 	})
@@ -212,32 +207,6 @@ func (s *snapshot) write(f *frameWriter) error {
 	return f.frame(frameEnd, binary.LittleEndian.AppendUint64(end, s.digest))
 }
 
-// writeMembers writes the memberships, a frame at a time: it holds the machine's lock,
-// shared, while it reads those of a frame.
-func (s *snapshot) writeMembers(f *frameWriter) error {
-	var buf []byte
-	run := func(owner uint32, members []table.Membership) {
-		if seed, emptied := s.seeds[owner]; emptied {
-			s.emptied.addDigests(seed, members, s.watermark)
-			return
-		}
-		buf = appendRun(buf, owner, members, s.watermark)
-	}
-	for more := true; more; {
-		buf = buf[:0]
-		s.machine.mu.RLock()
-		more = s.view.Read(membersPerFrame, run)
-		s.machine.mu.RUnlock()
-		if len(buf) == 0 {
-			continue
-		}
-		if err := f.frame(frameMembers, buf); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func (s *snapshot) writeEmptied(f *frameWriter) error {
 	var buf []byte
 	for bucket, sum := range s.emptied.all() {
@@ -256,35 +225,13 @@ func (s *snapshot) writeEmptied(f *frameWriter) error {
 	return f.frame(frameEmptied, buf)
 }
 
-// appendRun appends the members above the watermark, if there are any.
-func appendRun(b []byte, number uint32, members []table.Membership, watermark uint32) []byte {
-	begin := len(b)
-	b = binary.LittleEndian.AppendUint32(b, number)
-	b = append(b, 0, 0) // how many, see below
-	count := uint16(0)
-	for _, x := range members {
-		if x.Bucket <= watermark {
-			continue
-		}
-		b = binary.LittleEndian.AppendUint64(b, x.Key.Lo)
-		b = binary.LittleEndian.AppendUint16(b, x.Key.Hi)
-		b = binary.LittleEndian.AppendUint32(b, x.Bucket)
-		count++
-	}
-	if count == 0 {
-		return b[:begin]
-	}
-	binary.LittleEndian.PutUint16(b[begin+4:], count)
-	return b
-}
-
-// Release lets Apply write without copying, once no other view of the same tables is
-// open. It implements [raft.FSMSnapshot].
+// Release lets Apply write without keeping what it overwrites. It implements [raft.FSMSnapshot].
 func (s *snapshot) Release() {
 	s.machine.mu.Lock()
 	defer s.machine.mu.Unlock()
 	if s.state != nil {
 		s.view.Close()
+		s.state.snapshots--
 		s.state, s.view = nil, nil
 	}
 }

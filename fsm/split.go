@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"encoding/binary"
-	"math"
 	"slices"
 	"sync"
 
@@ -62,38 +61,44 @@ func (m *Machine) child(st *state, cuts []cut) *Machine {
 func (st *state) half(c Config, s Spool, cuts []cut) *state {
 	h := newState(c, s)
 	h.setTime(st.time)
-	h.watermark, h.readWatermark, h.lastTick, h.settings = st.watermark, st.watermark, st.lastTick, st.settings
+	h.setWatermark(st.watermark)
+	h.readWatermark, h.lastTick, h.settings = st.watermark, st.lastTick, st.settings
 	h.lineage, h.extended, h.replaced = newLineage(c.Shard, cuts), true, st.replaced
-	for title, from := range st.segments {
-		h.copyHalf(h.addSegment(title, from.seed), st, from)
+	to := make([]*segment, len(st.numbered))
+	for number, from := range st.numbered {
+		switch {
+		case from == nil || from.stage != inUse:
+			continue
+		case from == st.suppressed:
+			h.suppressed = h.newSegment("", from.seed)
+			to[number] = h.suppressed
+		default:
+			to[number] = h.addSegment(from.title, from.seed)
+		}
+		to[number].index.expect(from.stored / 2)
 	}
-	if from := st.suppressed; from != nil {
-		h.suppressed = h.newSegment("", from.seed)
-		h.copyHalf(h.suppressed, st, from)
+	h.copyHalf(st.table, to)
+	for _, s := range to {
+		if s != nil && s.stored == 0 {
+			h.dropSegment(s)
+		}
 	}
 	return h
 }
 
-// copyHalf fills a segment with those members of another state's that are of this lineage. It collects all that
-// belong to one of its leaves first, which is then filled at once.
-func (st *state) copyHalf(to *segment, whole *state, from *segment) {
-	leaves := uint64(max(to.table.Reserve(st.tables, from.stored/2, math.MaxInt), 1))
-	var run []table.Membership
-	for next, members := range from.table.All(whole.tables, whole.watermark) {
-		for _, x := range members {
-			if st.lineage.had(x.Key, len(st.lineage.cuts)) {
-				run = append(run, x)
+// copyHalf stores those memberships of another table that are of this lineage. to has their segments, by their
+// numbers in that table.
+func (st *state) copyHalf(whole *table.Table, to []*segment) {
+	st.table.Reserve(whole.Used() / 2)
+	var all, own []table.Membership
+	for leaf := range whole.All() {
+		all, own = leaf.AppendTo(all[:0]), own[:0]
+		for _, x := range all {
+			if s := to[x.Segment]; s != nil && x.Bucket > st.watermark && st.lineage.had(x.Key, len(st.lineage.cuts)) {
+				own = append(own, table.Membership{Key: x.Key, Segment: s.number, Bucket: x.Bucket})
 			}
 		}
-		if next&(math.MaxUint64/leaves) == 0 {
-			if !st.fill(to, run) {
-				panic("fsm: a table has no place for a key")
-			}
-			run = run[:0]
-		}
-	}
-	if to.table.Settled(); to.stored == 0 {
-		st.dropSegment(to)
+		mustHavePlace(st.load(own))
 	}
 }
 

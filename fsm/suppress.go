@@ -18,22 +18,23 @@ func (st *state) suppress(u *upcoming) (s Status, isNews bool) {
 		if st.suppressed == nil {
 			st.suppressed = st.newSegment("", titleDigest(""))
 		}
-		u.probe = st.suppressed.table.Find(st.tables, u.key)
-		switch stored := u.probe.Bucket(); {
-		case stored > st.watermark:
-			if stored < u.bucket {
-				st.move(st.suppressed, u, stored)
+		var p table.Place
+		switch st.table.Find(&p, u.key, st.suppressed.number); {
+		case p.Bucket > st.watermark:
+			if p.Bucket < u.bucket {
+				st.move(st.suppressed, &p, u.bucket)
 			}
 		case st.suppressed.stored >= suppressionsMax:
 			return SuppressionsFull, false
-		case !st.hold(st.suppressed, u):
-			panic("fsm: a table has no place for a key")
+		default:
+			mustHavePlace(st.hold(st.suppressed, &p, u.bucket))
 		}
 	}
 	return st.erase(u.key), true
 }
 
 func (st *state) isSuppressed(k table.Key) bool {
-	probe := st.suppressed.table.Find(st.tables, k)
-	return probe.Bucket() > st.current
+	var p table.Place
+	st.table.Find(&p, k, st.suppressed.number)
+	return p.Bucket > st.current
 }

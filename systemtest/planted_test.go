@@ -54,7 +54,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "a renewal counts twice",
-		file: "fsm/segment.go", old: "st.count(s, u.key, stored, -1, &u.from)", new: "st.count(s, u.key, stored, 0, &u.from)",
+		file: "fsm/segment.go", old: "st.count(s, p.Key, p.Bucket, -1)", new: "st.count(s, p.Key, p.Bucket, 0)",
 		test: "./fsm",
 	},
 	{

@@ -6,8 +6,5 @@ import "unsafe"
 // may point to anything, and others may be writing there.
 func Of[T any](p *T) { line(unsafe.Pointer(p)) }
 
-// All begins to read all cache lines of *p, which begins where one does.
-func All[T any](p *T) {
-	var object T
-	span(unsafe.Pointer(p), unsafe.Sizeof(object))
-}
+// Bytes begins to read all cache lines of b, which is not empty and begins where one does.
+func Bytes(b []byte) { span(unsafe.Pointer(unsafe.SliceData(b)), uintptr(len(b))) }

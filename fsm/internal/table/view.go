@@ -1,0 +1,188 @@
+package table
+
+import (
+	"cmp"
+	"slices"
+)
+
+// View reads the table once, in the order of the keys, as it was when the view was opened. Opening it copies nothing.
+// Instead, a write ahead of the reader leaves an undo record of 16 bytes. When the reader gets to a leaf that has such
+// records, it applies them to a copy.
+//
+// One goroutine reads a view, with the lock held shared.
+type View struct {
+	table  *Table
+	serial uint64
+	next   uint64 // the first bits of the keys that are still to be read
+	done   bool
+
+	logs       *[1 << depthMin]undoLog // by the first bits of the key, so that a leaf's records are in one; nil: none yet
+	records    int
+	recordsMax int // 0: no bound
+	lost       bool
+}
+
+// undo says in which bucket a membership ended before a write: 0 if there was none.
+type undo struct {
+	low             uint64 // of the key
+	segment, bucket uint32
+}
+
+// undoLog has its records in the order of the writes, except for the first sorted ones.
+type undoLog struct {
+	records []undo
+	sorted  int
+}
+
+// Open opens a view. It is lost if it has to hold more than recordsMax undo records at once; 0 is no bound.
+func (t *Table) Open(recordsMax int) *View {
+	t.opened++
+	v := &View{table: t, serial: t.opened, recordsMax: recordsMax}
+	t.views = append(t.views, v)
+	return v
+}
+
+// Opened returns how many views were opened so far.
+func (t *Table) Opened() uint64 { return t.opened }
+
+// ClosedUpTo reports whether the first so many views are all closed.
+func (t *Table) ClosedUpTo(opened uint64) bool {
+	return len(t.views) == 0 || t.views[0].serial > opened
+}
+
+// Close ends the view. The caller holds the lock exclusively.
+func (v *View) Close() {
+	v.table.views = slices.DeleteFunc(v.table.views, func(w *View) bool { return w == v })
+	v.done, v.logs = true, nil
+}
+
+// Done reports whether there is nothing more to read.
+func (v *View) Done() bool { return v.done }
+
+// Lost reports whether the view has ended early, because too much was written.
+func (v *View) Lost() bool { return v.lost }
+
+// note is called with a membership as it is, before it is written.
+func (t *Table) note(x Membership) {
+	for _, v := range t.views {
+		if !v.done && x.Key.First() >= v.next {
+			v.note(x)
+		}
+	}
+}
+
+func (v *View) note(x Membership) {
+	if v.logs == nil {
+		v.logs = new([1 << depthMin]undoLog)
+	}
+	log := &v.logs[x.Key.First()>>(64-depthMin)]
+	// Repeated writes must not fill memory while a reader is slow. Sorting them out is costly, so it waits until the
+	// logs have as many records as a quarter of the table.
+	if n := len(log.records); n >= 2*log.sorted && n >= max(64, int(v.table.members>>depthMin)/4) {
+		v.tidy(log)
+	}
+	log.records = append(log.records, undo{x.Key.Lo, x.Segment, x.Bucket})
+	if v.records++; v.recordsMax > 0 && v.records > v.recordsMax {
+		v.done, v.lost, v.logs = true, true, nil
+	}
+}
+
+// tidy sorts a log by membership, and keeps only the earliest record of each.
+func (v *View) tidy(log *undoLog) {
+	if log.sorted == len(log.records) {
+		return
+	}
+	v.records -= len(log.records)
+	slices.SortStableFunc(log.records, compareUndo)
+	log.records = slices.CompactFunc(log.records, func(a, b undo) bool { return compareUndo(a, b) == 0 })
+	log.sorted = len(log.records)
+	v.records += len(log.records)
+}
+
+func compareUndo(a, b undo) int {
+	if a.low != b.low {
+		return cmp.Compare(a.low, b.low)
+	}
+	return cmp.Compare(a.segment, b.segment)
+}
+
+// readAhead is how many leaves ahead of the reader are prefetched.
+const readAhead = 8
+
+// Next returns the next leaf, which is valid while the lock is held. The view must not be done.
+func (v *View) Next() Leaf {
+	t := v.table
+	begin, end := t.directory.span(v.next)
+	t.PrefetchLeaf(begin + readAhead*(end-begin))
+	return v.read(begin, end)
+}
+
+// SkipTo leaves out the leaves before that of a key's first bits, and returns that one like [View.Next]. It returns
+// nil if the view has read it already.
+func (v *View) SkipTo(first uint64) Leaf {
+	if v.done || first < v.next {
+		return nil
+	}
+	begin, end := v.table.directory.span(first)
+	v.next = max(v.next, begin)
+	return v.read(begin, end)
+}
+
+// read returns what is unread of the leaf with this span. It begins before v.next if it was merged meanwhile.
+func (v *View) read(begin, end uint64) Leaf {
+	from := v.next
+	v.next, v.done = end, end == 0
+	l := v.table.leaf(*v.table.directory.slot(begin))
+	if v.logs == nil && from == begin {
+		return l
+	}
+	undone := v.take(begin, end)
+	if len(undone) == 0 && from == begin {
+		return l
+	}
+	return v.restore(l, undone, from)
+}
+
+// take removes the records before end from the log of a leaf, and returns them as memberships, sorted.
+func (v *View) take(begin, end uint64) (undone []Membership) {
+	if v.logs == nil {
+		return nil
+	}
+	log := &v.logs[begin>>(64-depthMin)]
+	v.tidy(log)
+	for _, u := range log.records {
+		k := Key{u.low, uint16(begin >> (64 - headBits))}
+		if k.First() > end-1 {
+			break
+		}
+		undone = append(undone, Membership{k, u.segment, u.bucket})
+	}
+	log.records, log.sorted = log.records[len(undone):], log.sorted-len(undone)
+	if v.records -= len(undone); len(log.records) == 0 {
+		log.records = nil
+	}
+	return undone
+}
+
+// restore returns a copy of a leaf with the undone memberships in place of its own, and without the keys before from.
+func (v *View) restore(l Leaf, undone []Membership, from uint64) Leaf {
+	members := slices.Grow(undone, l.Len())
+	for _, x := range l.AppendTo(members[len(members):]) {
+		if _, found := slices.BinarySearchFunc(undone, x, compareMemberships); !found {
+			members = append(members, x)
+		}
+	}
+	members = slices.DeleteFunc(members, func(x Membership) bool { return x.Bucket == 0 || x.Key.First() < from })
+	if len(members) == 0 {
+		return nil
+	}
+	slices.SortFunc(members, compareMemberships)
+	h := v.table.mustHeaderFor(members)
+	restored := make(Leaf, (h.needed()+keyBytes-1)&^(keyBytes-1))
+	restored.encode(h, members)
+	return restored
+}
+
+func compareMemberships(a, b Membership) int {
+	return compareUndo(undo{low: a.Key.Lo, segment: a.Segment}, undo{low: b.Key.Lo, segment: b.Segment})
+}

@@ -1,0 +1,103 @@
+package fsm
+
+import "headcount/fsm/internal/table"
+
+const (
+	// sweepMembers is how many memberships an entry sweeps, to the end of the leaf in which it gets there.
+	sweepMembers = 2048
+	// sweepMembersIdle is the same for an entry of no batches, which is proposed for this purpose alone.
+	sweepMembersIdle = 16 * sweepMembers
+
+	// rebuiltHintsMax bounds the indexes that one pass makes anew. They are in memory twice until it ends.
+	rebuiltHintsMax = 8 << 20
+)
+
+// sweep is a pass over the table, a few leaves with each entry. It removes the memberships that were drained, or whose
+// segments were emptied, before it began. It also makes stale indexes anew.
+type sweep struct {
+	wanted  bool // there is work for another pass
+	running bool
+
+	from      uint64 // where it goes on
+	watermark uint32 // when it began
+	views     uint64 // how many had been opened by then: only those may need what it removes
+}
+
+// canSweep reports whether there is work that can be done now. A snapshot needs even the memberships of emptied
+// segments: see emptySegment.
+func (st *state) canSweep() bool {
+	if st.sweep.running {
+		return st.snapshots == 0 && st.table.ClosedUpTo(st.sweep.views)
+	}
+	return st.snapshots == 0 && st.sweep.wanted
+}
+
+// IsReclaiming reports whether the next entry would free memory.
+func (m *Machine) IsReclaiming() bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.mu.state.canSweep()
+}
+
+// reclaim sweeps about so many memberships.
+func (st *state) reclaim(members int) {
+	for members > 0 && st.canSweep() {
+		if !st.sweep.running {
+			st.beginSweep()
+			continue
+		}
+		next, visited := st.table.Sweep(st.sweep.from, st.isGarbage)
+		members -= max(visited, 1)
+		if st.sweep.from = next; next == 0 {
+			st.endSweep()
+		}
+	}
+}
+
+func (st *state) beginSweep() {
+	st.sweep = sweep{running: true, watermark: st.watermark, views: st.table.Opened()}
+	rebuilt := int64(0)
+	for _, s := range st.numbered {
+		switch {
+		case s == nil:
+		case s.stage == emptied:
+			s.stage = swept
+		case !s.index.isStale(s.stored):
+		case rebuilt < rebuiltHintsMax:
+			s.index.rebuilding = true
+			rebuilt += s.stored
+		default:
+			st.sweep.wanted = true
+		}
+	}
+}
+
+// isGarbage is called for every membership that the sweep visits.
+func (st *state) isGarbage(x table.Membership) bool {
+	if x.Bucket <= st.sweep.watermark {
+		return true
+	}
+	s := st.numbered[x.Segment]
+	if s == nil {
+		return false // drained since the pass began
+	}
+	if s.stage == swept {
+		st.emptied.addDigest(s.seed, x, st.watermark)
+		return true
+	}
+	s.index.visit(st.hints, x.Key)
+	return false
+}
+
+func (st *state) endSweep() {
+	st.sweep.running = false
+	for _, s := range st.numbered {
+		switch {
+		case s == nil:
+		case s.stage == swept:
+			st.freeNumber(s)
+		default:
+			s.index.finish(st.hints)
+		}
+	}
+}
