@@ -13,14 +13,17 @@ const (
 )
 
 // checkAge says in the reply to a local read how old it may be, if that is much. It refuses the read if the
-// client accepts less. user is the one that is read, or nil.
-func (x *exchange) checkAge(user []byte) bool {
+// client accepts less. users are those that are read; without any, the read is of all shards.
+func (x *exchange) checkAge(users ...[]byte) bool {
 	if x.route.query&queryMaxAge == 0 || x.read.Linearizable {
 		return true
 	}
 	age := x.server.service.Age(time.Now())
-	if s, ok := x.server.service.(sharded); ok && user != nil && age > ageUntold {
-		age = s.UserAge(user)
+	if s, ok := x.server.service.(sharded); ok && len(users) > 0 && age > ageUntold {
+		age = 0
+		for _, id := range users {
+			age = max(age, s.UserAge(id))
+		}
 	}
 	if age <= ageUntold {
 		return true

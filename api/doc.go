@@ -37,6 +37,9 @@
 //	consistency token               64 shards
 //	forecast                        1,000 points
 //	overlap                         8 segments; how many at once is the node's bound
+//	audience                        256 titles, 32 levels; how many at once is the node's bound
+//	lookup                          1,000 users, a reply of 16 MiB
+//	body of an audience or lookup   1 MiB, for each of at most 128 requests beyond [Options.BodyBytesMax]
 //	bodies, connections, times      Options
 //
 // # Failures of a write

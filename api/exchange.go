@@ -20,6 +20,7 @@ type exchange struct {
 	target
 	body    body
 	holding bool // it has one of the server's heldSlots
+	asking  bool // it has one of the questionSlots
 
 	who         *access.Token // nil: not known, or not asked for
 	subject     string        // for the audit log: a node, a segment or a setting, never a user
@@ -29,7 +30,7 @@ type exchange struct {
 	asked asked
 	token consistencyToken // what read.Min aliases
 
-	text    []byte // the body of a request with one record
+	text    []byte // the body, unless it is a bulk request
 	names   []byte // unescaped names of the path and the query
 	scratch []byte // the reply
 }
@@ -54,7 +55,7 @@ func (x *exchange) dispatch() {
 	if !x.admit() || !x.route.body && !x.refuseBody() {
 		return
 	}
-	if !x.parseQuery() || !x.route.oneUser && !x.checkAge(nil) {
+	if !x.parseQuery() || !x.route.byUser && !x.checkAge() {
 		return
 	}
 	if x.route.role == access.Write || x.route.query&queryUntil != 0 || x.asked.given&queryAt != 0 {
@@ -91,6 +92,10 @@ func (s *Server) finish(x *exchange, started time.Time) {
 	if x.holding {
 		x.holding = false
 		s.heldSlots.release()
+	}
+	if x.asking {
+		x.asking = false
+		s.questionSlots.release()
 	}
 	if cause != nil {
 		s.metrics.panics.Inc()

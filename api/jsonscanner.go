@@ -156,6 +156,24 @@ func (s *scanner) failObject() {
 	}
 }
 
+// only reads an object that has one key, and calls value with the scanner at its value. unknown is the reason for
+// which any other key is refused.
+func (s *scanner) only(field, unknown string, value func()) {
+	seen := false
+	s.object(func(key []byte) {
+		if string(key) != field {
+			s.fail("", unknown)
+			return
+		}
+		s.once(field, seen)
+		seen = true
+		value()
+	})
+	if !seen {
+		s.fail(field, reasonMissing)
+	}
+}
+
 // once notes that field is being read, and fails if it was before.
 func (s *scanner) once(field string, seen bool) {
 	if seen {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/audience"
 	"headcount/node"
 )
 
@@ -33,7 +34,7 @@ type town struct {
 	age time.Duration
 	// nodesErr is returned by Join and Leave.
 	nodesErr error
-	// overlapping, if set, is called by Overlap, and fails it.
+	// overlapping, if set, is called by Overlap and Audience, and fails them.
 	overlapping func(ctx context.Context) error
 	// panicking users make the town panic.
 	panicking string
@@ -293,6 +294,45 @@ func (t *town) Overlap(ctx context.Context, r node.Read, titles []string) (node.
 		}
 	}
 	return o, t.read(r)
+}
+
+func (t *town) Audience(ctx context.Context, r node.Read, e audience.Expr, at int64, rank bool) (node.Audience, error) {
+	if t.overlapping != nil {
+		return node.Audience{}, t.overlapping(ctx)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	in := func(id, segment string) bool {
+		return t.mu.memberships[membershipKey{id, segment}] > max(at, t.now.Unix())
+	}
+	users, segments, sizes := map[string]bool{}, map[string]int64{}, t.countsAt(at)
+	for key := range t.mu.memberships {
+		if in(key.id, key.segment) && e.Root.Includes(func(i int) bool { return in(key.id, e.Titles[i]) }) {
+			users[key.id] = true
+			if rank {
+				segments[key.segment]++
+			}
+		}
+	}
+	ranked, err := t.listed(r, segments)
+	empty := slices.DeleteFunc(slices.Clone(e.Titles), func(title string) bool { return sizes[title] > 0 })
+	return node.Audience{UsersCount: int64(len(users)), Empty: empty, Segments: ranked.Segments}, err
+}
+
+// Users refuses more than 100,000 memberships, as a node does.
+func (t *town) Users(r node.Read, ids [][]byte) (users [][]fsm.Membership, _ error) {
+	room := 100_000
+	for _, id := range ids {
+		memberships, err := t.User(r, id)
+		if err != nil {
+			return nil, err
+		}
+		if room -= len(memberships); room < 0 {
+			return nil, &node.Invalid{Reason: "too many memberships"}
+		}
+		users = append(users, memberships)
+	}
+	return users, nil
 }
 
 func (t *town) listed(r node.Read, counts map[string]int64) (*node.CountsView, error) {

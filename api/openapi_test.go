@@ -75,6 +75,9 @@ func TestOpenAPIDescribesWhatEachRouteReads(t *testing.T) {
 			queryStrict:      strings.Contains(text, `"name": "strict"`),
 			querySuppress:    strings.Contains(text, `"name": "suppress"`),
 			queryTitles:      strings.Contains(text, `"name": "titles"`),
+			queryExpression:  strings.Contains(text, `"name": "q"`),
+			queryPrefix:      strings.Contains(text, `"name": "prefix"`),
+			queryAfter:       strings.Contains(text, `"name": "after"`),
 		} {
 			if (r.query&param != 0) != described {
 				t.Errorf("%s %s: parameter %d described: %v", r.method, r.pattern, param, described)

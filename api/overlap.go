@@ -27,14 +27,8 @@ func (x *exchange) getOverlap() {
 		x.failure(err, problemInternal)
 		return
 	}
-	reply := append(x.scratch[:0], `{"segments":[`...)
-	for i, segment := range overlap.Segments {
-		if i > 0 {
-			reply = append(reply, ',')
-		}
-		reply = appendSegment(reply, segment)
-	}
-	reply = append(reply, `],"intersection":`...)
+	reply := appendSegments(append(x.scratch[:0], `{"segments":`...), overlap.Segments)
+	reply = append(reply, `,"intersection":`...)
 	reply = strconv.AppendInt(reply, overlap.Intersection, 10)
 	reply = append(reply, `,"union":`...)
 	reply = strconv.AppendInt(reply, overlap.Union, 10)

@@ -7,7 +7,7 @@ import (
 )
 
 // queryParams is the set of query parameters that a route knows.
-type queryParams uint16
+type queryParams uint32
 
 const (
 	queryConsistency queryParams = 1 << iota // consistency=local or linearizable
@@ -21,10 +21,14 @@ const (
 	queryMaxAge                              // max_age=<length of time>
 	queryStrict                              // strict=true
 	querySuppress                            // suppress=<length of time>
+	queryExpression                          // q=<audience>
+	queryPrefix                              // prefix=<beginning of a title>
+	queryAfter                               // after=<title>
 	queryVersion                             // no parameter, but the header Headcount-Min-Version
 	queryAny                                 // whatever: there is nothing to read
 
 	queryRead = queryConsistency | queryMaxAge | queryVersion
+	queryPage = queryPrefix | queryAfter
 )
 
 // queryNames are the parameters in the order in which a refusal lists them.
@@ -32,6 +36,7 @@ var queryNames = [...]struct {
 	param queryParams
 	name  string
 }{
+	{queryExpression, "q"},
 	{queryAt, "at"},
 	{queryUntil, "until"},
 	{queryStep, "step"},
@@ -41,6 +46,8 @@ var queryNames = [...]struct {
 	{queryConsistency, "consistency"},
 	{queryMaxAge, "max_age"},
 	{queryLimit, "limit"},
+	{queryPrefix, "prefix"},
+	{queryAfter, "after"},
 	{queryStrict, "strict"},
 	{querySuppress, "suppress"},
 }
@@ -62,6 +69,9 @@ type asked struct {
 	strict   bool
 	from, to int64
 	titles   [][]byte // distinct names, at most overlapTitlesMax
+
+	expression    string // not yet parsed
+	prefix, after string
 }
 
 // parseQuery reads the parameters of a request into x, or refuses the request.
@@ -142,6 +152,15 @@ func (x *exchange) parseParam(key string, value []byte) (param queryParams, reas
 			reason = "strict must be true or false"
 		}
 		return queryStrict, reason
+	case "q":
+		x.asked.expression, reason = queryText(key, value)
+		return queryExpression, reason
+	case "prefix":
+		x.asked.prefix, reason = queryBound(key, value)
+		return queryPrefix, reason
+	case "after":
+		x.asked.after, reason = queryBound(key, value)
+		return queryAfter, reason
 	case "titles", "titles[]":
 		x.asked.titles = append(x.asked.titles, value)
 		return queryTitles, ""

@@ -18,7 +18,7 @@ type route struct {
 	serve   func(x *exchange)
 	body    bool        // reads a body
 	query   queryParams // the parameters it knows
-	oneUser bool        // it reads only the shard of one user, and checks the age of that itself
+	byUser  bool        // it reads only the shards of some users, and checks the age of those itself
 	number  int         // in the order of [routes]; for the metrics
 
 	role   access.Roles // a token needs one of them
@@ -48,14 +48,20 @@ type routeTable struct {
 func newRouteTable() *routeTable {
 	all := []route{
 		{method: "POST", pattern: "/users", serve: (*exchange).postUsers, role: access.Write, body: true, query: queryStrict},
-		{method: "GET", pattern: "/segments/count", serve: (*exchange).getCounts, role: access.Read, query: queryRead | queryLimit | queryAt},
+		{method: "GET", pattern: "/segments/count", serve: (*exchange).getCounts, role: access.Read, query: queryRead | queryLimit | queryAt | queryPage},
 		{method: "GET", pattern: "/segments/overlap", serve: (*exchange).getOverlap, role: access.Read, query: queryRead | queryTitles},
 		{method: "GET", pattern: "/segments/{title}/count", serve: (*exchange).getCount, role: access.Read, query: queryRead},
 		{method: "GET", pattern: "/segments/{title}/forecast", serve: (*exchange).getForecast, role: access.Read, query: queryRead | queryUntil | queryStep},
 		{method: "GET", pattern: "/segments/{title}/history", serve: (*exchange).getHistory, role: access.Read, query: queryRead | queryFrom | queryTo},
 		{method: "DELETE", pattern: "/segments/{title}", serve: (*exchange).deleteSegment, role: access.Write, audit: "empty"},
 		{method: "POST", pattern: "/segments/{title}/replace", serve: (*exchange).postReplace, role: access.Write, audit: "replace", body: true},
-		{method: "GET", pattern: "/users/{ID}", serve: (*exchange).getUser, role: access.Read, query: queryRead, oneUser: true},
+		{method: "GET", pattern: "/audience/count", serve: (*exchange).getAudienceCount, role: access.Read, query: queryRead | queryAt | queryExpression},
+		{method: "POST", pattern: "/audience/count", serve: (*exchange).getAudienceCount, role: access.Read, body: true, query: queryRead | queryAt},
+		{method: "GET", pattern: "/audience/segments", serve: (*exchange).getAudienceSegments, role: access.Read, query: queryRead | queryAt | queryLimit | queryExpression},
+		{method: "POST", pattern: "/audience/segments", serve: (*exchange).getAudienceSegments, role: access.Read, body: true, query: queryRead | queryAt | queryLimit},
+		{method: "POST", pattern: "/users/lookup", serve: (*exchange).postLookup, role: access.Read, body: true, query: queryRead, byUser: true},
+		{method: "GET", pattern: "/users/{ID}", serve: (*exchange).getUser, role: access.Read, query: queryRead, byUser: true},
+		{method: "GET", pattern: "/users/{ID}/segments/{title}", serve: (*exchange).getMembership, role: access.Read, query: queryRead, byUser: true},
 		{method: "DELETE", pattern: "/users/{ID}", serve: (*exchange).deleteUser, role: access.Write, global: true, audit: "erase", query: querySuppress},
 		{method: "DELETE", pattern: "/users/{ID}/segments/{title}", serve: (*exchange).deleteMembership, role: access.Write},
 		{method: "GET", pattern: "/cluster", serve: (*exchange).getCluster, role: access.Operate},

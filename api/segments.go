@@ -8,14 +8,11 @@ import (
 	"headcount/node"
 )
 
-const reasonAtPast = "at is in the past: GET /segments/{title}/history has the counts kept at ticks"
-
-// getCounts answers with all segments, or with the largest of them, as they are or
+// getCounts answers with all segments, the largest of them or a page of them, as they are or
 // as they will be at an instant if nobody renews.
 func (x *exchange) getCounts() {
 	ahead := x.asked.given&queryAt != 0
-	if ahead && x.asked.at < x.server.options.Now().Unix()-justPassed {
-		x.problem(problemBadRequest, reasonAtPast)
+	if !x.checkAt("GET /segments/{title}/history has the counts kept at ticks") {
 		return
 	}
 	counts, err := x.counts(ahead)
@@ -24,6 +21,11 @@ func (x *exchange) getCounts() {
 		return
 	}
 	limit := cmp.Or(x.asked.limit, len(counts.Segments))
+	if x.asked.given&queryPage != 0 {
+		x.scratch = appendSegments(x.scratch[:0], page(counts.Segments, x.asked.prefix, x.who.Prefix, x.asked.after, limit))
+		x.replyScratch(200)
+		return
+	}
 	if limit >= len(counts.Segments) && x.who.Prefix == "" {
 		if ahead {
 			x.reply(200, counts.Body)
@@ -49,6 +51,15 @@ func (x *exchange) getCounts() {
 	x.replyScratch(200)
 }
 
+// checkAt refuses an at that is in the past.
+func (x *exchange) checkAt(advice string) bool {
+	past := x.asked.given&queryAt != 0 && x.asked.at < x.server.options.Now().Unix()-justPassed
+	if past {
+		x.problem(problemBadRequest, "at is in the past: "+advice)
+	}
+	return !past
+}
+
 func (x *exchange) counts(ahead bool) (*node.CountsView, error) {
 	if ahead {
 		return x.server.service.CountsAt(x.read, x.asked.at)
@@ -69,6 +80,17 @@ func (x *exchange) getCount() {
 	}
 	x.scratch = appendSegment(x.scratch[:0], node.SegmentCount{Title: string(title), UsersCount: count})
 	x.replyScratch(200)
+}
+
+func appendSegments(dst []byte, segments []node.SegmentCount) []byte {
+	dst = append(dst, '[')
+	for i, segment := range segments {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = appendSegment(dst, segment)
+	}
+	return append(dst, ']')
 }
 
 func appendSegment(dst []byte, s node.SegmentCount) []byte {

@@ -20,7 +20,7 @@ import (
 type Options struct {
 	BodyBytesMax     int   // a request with one record
 	BulkBodyBytesMax int   // an NDJSON or JSON array request
-	BulkMemoryBytes  int64 // for those that are read at once, and again for those that are held whole; 0: no limit
+	BulkMemoryBytes  int64 // for those that are read at once, again for those that are held whole, and for large reads; 0: no limit
 
 	ReadTimeout  time.Duration // the header and the body, and each chunk of a bulk body
 	WriteTimeout time.Duration // the reply
@@ -41,6 +41,7 @@ const (
 	headerBytesMax  = 8 << 10 // also the buffer of each connection
 	bulkRequestsMax = 128     // bulk bodies being read at once; each holds up to a chunk
 	heldBodiesMax   = 16      // compressed or strict ones, which are in memory as a whole
+	questionsMax    = 128     // large bodies of requests that only read
 )
 
 const serverName = "headcount"
@@ -65,6 +66,8 @@ type Server struct {
 	bulkSlots slots     // for bulk bodies being read
 	heldSlots slots     // for bodies that are in memory as a whole
 
+	questionSlots slots // for large bodies of requests that only read
+
 	policy   atomic.Pointer[Policy]
 	retiring atomic.Bool // replies end their connections
 }
@@ -77,6 +80,7 @@ func New(service Service, reporter Reporter, options Options) *Server {
 	s.exchanges.New = func() any { return &exchange{server: s} }
 	s.bulks.New = func() any { return new(bulk) }
 	s.bulkSlots, s.heldSlots = options.slots(bulkRequestsMax, 2*chunkBytesMax), options.slots(heldBodiesMax, 3*options.BulkBodyBytesMax)
+	s.questionSlots = options.slots(questionsMax, 2*questionBytesMax)
 	s.http = &fasthttp.Server{
 		Handler:               s.serve,
 		ErrorHandler:          s.refuseMalformed,

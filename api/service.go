@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/audience"
 	"headcount/node"
 )
 
@@ -50,7 +51,25 @@ type sharded interface {
 	Weaknesses() []string
 }
 
-var _ sharded = (*node.Node)(nil)
+// audiences is a [Service] that counts audiences and looks up many users at once.
+type audiences interface {
+	Audience(ctx context.Context, r node.Read, e audience.Expr, at int64, rank bool) (node.Audience, error)
+	Users(r node.Read, ids [][]byte) ([][]fsm.Membership, error)
+}
+
+var (
+	_ sharded   = (*node.Node)(nil)
+	_ audiences = (*node.Node)(nil)
+)
+
+// audiences returns the service, or refuses the request if it lacks those methods.
+func (x *exchange) audiences() (audiences, bool) {
+	service, ok := x.server.service.(audiences)
+	if !ok {
+		x.problem(problemNotFound, "the service behind this server does not offer the path: ask a Headcount node")
+	}
+	return service, ok
+}
 
 // Reporter tells operators how the node and its copying to PostgreSQL fare.
 type Reporter interface {

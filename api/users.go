@@ -3,9 +3,6 @@ package api
 import (
 	"bytes"
 	"io"
-	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"headcount/fsm"
@@ -156,34 +153,6 @@ func (s *Server) writeProblem(status fsm.Status, err error) (kind problemKind, d
 		kind = problemUnknown
 	}
 	return kind, kind.explain(""), 0
-}
-
-func (x *exchange) getUser() {
-	id, ok := x.name(0, "user ID")
-	if !ok || !x.checkAge(id) {
-		return
-	}
-	memberships, err := x.server.service.User(x.read, id)
-	if err != nil {
-		x.failure(err, problemInternal)
-		return
-	}
-	memberships = slices.DeleteFunc(memberships, func(m fsm.Membership) bool { return !strings.HasPrefix(m.Segment, x.who.Prefix) })
-	reply := append(x.scratch[:0], `{"ID":`...)
-	reply = appendText(reply, string(id))
-	reply = append(reply, `,"segments":[`...)
-	for i, m := range memberships {
-		if i > 0 {
-			reply = append(reply, ',')
-		}
-		reply = append(reply, `{"title":`...)
-		reply = appendText(reply, m.Segment)
-		reply = append(reply, `,"expiredSegment":`...)
-		reply = strconv.AppendInt(reply, m.Expiry, 10)
-		reply = append(reply, '}')
-	}
-	x.scratch = append(reply, `]}`...)
-	x.replyScratch(200)
 }
 
 func (x *exchange) deleteUser() {

@@ -1,0 +1,118 @@
+package api
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"headcount/api/fastpath"
+	"headcount/internal/audience"
+	"headcount/node"
+)
+
+// rankingLimitDefault is how many segments a ranking has where the client does not say.
+const rankingLimitDefault = 20
+
+const (
+	reasonNoExpression = "q is missing: give an expression, such as q=sports+AND+NOT+optout"
+	reasonAudienceKey  = "there is an unknown key: give only q in the body, and other parameters in the URL"
+)
+
+// getAudienceCount answers with how many users an expression describes.
+func (x *exchange) getAudienceCount() {
+	if _, counted, ok := x.audience(false); ok {
+		x.replyAudience(counted, nil)
+	}
+}
+
+// getAudienceSegments answers with the other segments that most of those users are in.
+func (x *exchange) getAudienceSegments() {
+	e, counted, ok := x.audience(true)
+	if !ok {
+		return
+	}
+	ranking, limit := []node.SegmentCount{}, cmp.Or(x.asked.limit, rankingLimitDefault)
+	for _, segment := range counted.Segments {
+		if len(ranking) == limit {
+			break
+		}
+		if strings.HasPrefix(segment.Title, x.who.Prefix) && !slices.Contains(e.Titles, segment.Title) {
+			ranking = append(ranking, segment)
+		}
+	}
+	x.replyAudience(counted, ranking)
+}
+
+// audience counts the expression of the request, or refuses the request. That may take a while, so it ends when the
+// client disconnects.
+func (x *exchange) audience(rank bool) (e audience.Expr, counted node.Audience, ok bool) {
+	service, ok := x.audiences()
+	if !ok || !x.checkAt("an audience can be counted now or later") {
+		return e, counted, false
+	}
+	if e, ok = x.expression(); !ok {
+		return e, counted, false
+	}
+	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())
+	defer stop()
+	counted, err := service.Audience(ctx, x.read, e, x.asked.at, rank)
+	if err != nil {
+		x.failure(err, problemInternal)
+	}
+	return e, counted, err == nil
+}
+
+// expression parses q, if the token covers all of its titles.
+func (x *exchange) expression() (audience.Expr, bool) {
+	text, ok := x.expressionText()
+	if !ok {
+		return audience.Expr{}, false
+	}
+	e, err := audience.Parse(text)
+	if wrong, ok := errors.AsType[*audience.Error](err); ok {
+		x.problemWith(problemBadRequest, "q: "+wrong.Error(), 0, strconv.AppendInt([]byte(`,"position":`), int64(wrong.Position), 10))
+		return e, false
+	}
+	return e, !slices.ContainsFunc(e.Titles, func(title string) bool { return !x.covers([]byte(title)) })
+}
+
+// expressionText returns q: from the body of a POST, and otherwise from the query.
+func (x *exchange) expressionText() (string, bool) {
+	if !x.route.body {
+		if x.asked.given&queryExpression == 0 {
+			x.problem(problemBadRequest, reasonNoExpression)
+			return "", false
+		}
+		return x.asked.expression, true
+	}
+	if !x.readQuestion() {
+		return "", false
+	}
+	var text []byte
+	s := scanner{data: x.text}
+	s.only("q", reasonAudienceKey, func() { text = s.text("q") })
+	if s.failed() {
+		x.problem(problemBadRequest, s.fault.text())
+	}
+	return string(text), !s.failed()
+}
+
+// replyAudience answers with an audience, and with its ranking unless that is nil.
+func (x *exchange) replyAudience(counted node.Audience, ranking []node.SegmentCount) {
+	reply := append(x.scratch[:0], `{"usersCount":`...)
+	reply = strconv.AppendInt(reply, counted.UsersCount, 10)
+	if ranking != nil {
+		reply = appendSegments(append(reply, `,"segments":`...), ranking)
+	}
+	reply = append(reply, `,"emptySegments":[`...)
+	for i, title := range counted.Empty {
+		if i > 0 {
+			reply = append(reply, ',')
+		}
+		reply = appendText(reply, title)
+	}
+	x.scratch = append(reply, "]}"...)
+	x.replyScratch(200)
+}

@@ -1,0 +1,93 @@
+package api
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestLookups(t *testing.T) {
+	s := serve(t, newTown().members(60, map[string]string{"a/b": "u1 lookup", "news": "u1"}), Options{})
+	const (
+		u1 = `{"ID":"u1","segments":[{"title":"a/b","expiredSegment":1760000060},{"title":"news","expiredSegment":1760000060}]}`
+		u2 = `{"ID":"u2","segments":[]}`
+	)
+	for _, c := range []struct{ method, target, body, want string }{
+		{"GET", "/users/u1/segments/a%2Fb", "", `{"ID":"u1","segment":"a/b","member":true,"expiredSegment":1760000060}`},
+		{"GET", "/users/u1/segments/a", "", `{"ID":"u1","segment":"a","member":false}`},
+		{"GET", "/users/u2/segments/news", "", `{"ID":"u2","segment":"news","member":false}`},
+		{"POST", "/users/lookup", ` { "IDs" : [ "u2" , "\u00751","u2" ] } `, `{"users":[` + u2 + "," + u1 + "," + u2 + `]}`},
+		{"POST", "/users/lookup", `{"IDs":[ ]}`, `{"users":[]}`},
+		// A user may be called lookup.
+		{"GET", "/users/lookup", "", `{"ID":"lookup","segments":[{"title":"a/b","expiredSegment":1760000060}]}`},
+		{"DELETE", "/users/lookup", "", `{"status":"erased"}`},
+	} {
+		if got := s.do(t, c.method, c.target, c.body); got.status != 200 || got.body != c.want {
+			t.Errorf("%s %s %s: %v, want %s", c.method, c.target, c.body, got, c.want)
+		}
+	}
+}
+
+func TestTheLongestLookupFits(t *testing.T) {
+	id := strings.Repeat("<", nameBytesMax) // encoding/json writes six bytes for each
+	body := jsonText(t, map[string]any{"IDs": slices.Repeat([]string{id}, lookupUsersMax)})
+	var got struct{ Users []struct{ ID string } }
+	serve(t, newTown(), Options{}).do(t, "POST", "/users/lookup", body).decode(t, &got)
+	if len(got.Users) != lookupUsersMax || got.Users[lookupUsersMax-1].ID != id {
+		t.Errorf("%d users for a body of %d bytes", len(got.Users), len(body))
+	}
+}
+
+func TestTheReplyToALookupIsBounded(t *testing.T) {
+	town := newTown()
+	for i := range 120 {
+		town.members(60, map[string]string{fmt.Sprintf("%0128d", i): "u1"})
+	}
+	s := serve(t, town, Options{})
+	body := jsonText(t, map[string]any{"IDs": slices.Repeat([]string{"u1"}, lookupUsersMax)})
+	if p := s.do(t, "POST", "/users/lookup", body).problem(t, 400); p.Detail != reasonLookupLarge {
+		t.Errorf("%+v", p)
+	}
+	if got := s.do(t, "POST", "/users/lookup", body, s.withTokens()["ads"]); strings.Count(got.body, `{"ID":"u1","segments":[]}`) != lookupUsersMax {
+		t.Errorf("the reply tells of segments beyond the token: %.300v", got)
+	}
+}
+
+// agedByUser is a town in which each user's shard is as many seconds old as the ID has bytes.
+type agedByUser struct{ *town }
+
+func (agedByUser) UserAge(id []byte) time.Duration { return time.Duration(len(id)) * time.Second }
+func (agedByUser) Weaknesses() []string            { return nil }
+
+func TestALookupIsAsOldAsItsOldestUser(t *testing.T) {
+	town := newTown()
+	town.age = time.Minute
+	server := New(agedByUser{town}, town, Options{}.withDefaults())
+	for body, want := range map[string]string{`{"IDs":["a"]}`: "", `{"IDs":["ab","abc","a"]}`: "3"} {
+		ctx := prepared("POST", "/users/lookup", "application/json", body)
+		if server.serve(ctx); ctx.Response.StatusCode() != 200 || string(ctx.Response.Header.Peek(headerAge)) != want {
+			t.Errorf("%s: %v, want the age %q", body, &ctx.Response, want)
+		}
+	}
+}
+
+// The IDs of a body that is accepted are those that encoding/json reads.
+func FuzzLookup(f *testing.F) {
+	for _, seed := range []string{`{"IDs":[]}`, `{"IDs":["u1","\u00e9\"" ]}`, `{"IDs":["u1",]}`, `{"IDs":[`, `{"IDs":[],"IDs":[]}`, `{"IDs":null}`} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, body string) {
+		ids, fault := decodeIDs([]byte(body))
+		if fault.found() {
+			return
+		}
+		var want struct{ IDs []string }
+		err := json.Unmarshal([]byte(body), &want)
+		if err != nil || !slices.EqualFunc(ids, want.IDs, func(got []byte, want string) bool { return string(got) == want && checkName(got) == "" }) {
+			t.Fatalf("%q is read as %q, want %q, %v", body, ids, want.IDs, err)
+		}
+	})
+}

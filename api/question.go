@@ -1,0 +1,28 @@
+package api
+
+import "github.com/valyala/fasthttp"
+
+// questionBytesMax bounds the body of a POST that only reads. The longest expression and the longest list of IDs
+// fit, even if every character in them is escaped.
+const questionBytesMax = 1 << 20
+
+// readQuestion brings the body of a POST that only reads into x.text, or refuses the request. A body that may be
+// large takes one of the server's questionSlots until the request ends. The slots of writes are not kept while the
+// answer is worked out.
+func (x *exchange) readQuestion() bool {
+	header := &x.ctx.Request.Header
+	length := header.ContentLength()
+	if length == -1 || length > x.server.options.BodyBytesMax || len(header.Peek(fasthttp.HeaderContentEncoding)) > 0 {
+		if x.asking = x.server.questionSlots.take(); !x.asking {
+			x.problem(problemBusy, "too many large lookups or expressions are being answered at once: ask again, or another node")
+			return false
+		}
+	}
+	ok := x.openBody(questionBytesMax) && x.readText()
+	if x.holding {
+		x.holding = false
+		x.body.close()
+		x.server.heldSlots.release()
+	}
+	return ok
+}
