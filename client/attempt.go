@@ -43,9 +43,10 @@ type request struct {
 	idempotent  bool   // a repetition changes nothing
 	key         string // by which the node knows a repetition
 	bulk        bool   // the records before a refused one may have been applied
+	question    bool   // a POST that only reads
 }
 
-func (r request) isRead() bool { return r.method == http.MethodGet }
+func (r request) isRead() bool { return r.method == http.MethodGet || r.question }
 
 // attempt sends the request to one URL and decodes the reply into value, if any.
 // Its error is a *Problem or a *transportError, or says why the reply made no sense.

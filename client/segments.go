@@ -40,9 +40,20 @@ func Age(age *time.Duration) ReadOption {
 	return func(r *request) { r.age = age }
 }
 
-// Limit asks for the n largest segments only.
+// Limit asks for the first n segments only: the largest, unless they are in the order of their titles.
 func Limit(n int) ReadOption {
 	return func(r *request) { r.query.Set("limit", strconv.Itoa(n)) }
+}
+
+// Prefix has [Client.Counts] return only the segments whose titles begin with a text, in the order of their titles.
+func Prefix(text string) ReadOption {
+	return func(r *request) { r.query.Set("prefix", text) }
+}
+
+// After has [Client.Counts] return the segments in the order of their titles, from after this one. With [Limit] it
+// reads a page: give "" for the first, and the last title of a page for the next. A short page is the last.
+func After(title string) ReadOption {
+	return func(r *request) { r.query.Set("after", title) }
 }
 
 // with returns the request with the options.
@@ -55,7 +66,7 @@ func (r request) with(options []ReadOption) request {
 }
 
 // Counts returns the counts of all segments, largest first, ties by title. Without
-// options it is answered from the memory of the node asked.
+// options it is answered from the memory of the node asked. See [Limit], [Prefix] and [After].
 func (c *Client) Counts(ctx context.Context, options ...ReadOption) ([]SegmentCount, error) {
 	var counts []SegmentCount
 	r := request{doing: "read all counts", method: http.MethodGet, path: "/segments/count"}

@@ -33,18 +33,14 @@ func (s *Server) atLeast(w http.ResponseWriter, r *http.Request) bool {
 	return true
 }
 
-func (s *Server) counts(w http.ResponseWriter, r *http.Request) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.atLeast(w, r) {
-		return
-	}
-	type count struct {
-		Title      string `json:"title"`
-		UsersCount int    `json:"usersCount"`
-	}
+type count struct {
+	Title      string `json:"title"`
+	UsersCount int    `json:"usersCount"`
+}
+
+func largestFirst(users map[string]int) []count {
 	all := []count{}
-	for title, n := range s.usersAt(instant(r, "at", time.Now().Unix())) {
+	for title, n := range users {
 		all = append(all, count{title, n})
 	}
 	slices.SortFunc(all, func(a, b count) int {
@@ -53,6 +49,22 @@ func (s *Server) counts(w http.ResponseWriter, r *http.Request) {
 		}
 		return strings.Compare(a.Title, b.Title)
 	})
+	return all
+}
+
+func (s *Server) counts(w http.ResponseWriter, r *http.Request) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.atLeast(w, r) {
+		return
+	}
+	all := largestFirst(s.usersAt(instant(r, "at", time.Now().Unix())))
+	if query := r.URL.Query(); query.Has("prefix") || query.Has("after") {
+		all = slices.DeleteFunc(all, func(c count) bool {
+			return !strings.HasPrefix(c.Title, query.Get("prefix")) || c.Title <= query.Get("after")
+		})
+		slices.SortFunc(all, func(a, b count) int { return strings.Compare(a.Title, b.Title) })
+	}
 	if limit, err := strconv.Atoi(r.FormValue("limit")); err == nil {
 		all = all[:min(limit, len(all))]
 	}

@@ -100,7 +100,37 @@ func (s *Server) put(one record) string {
 func (s *Server) getUser(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	id := r.PathValue("id")
+	reply(w, 200, s.user(r.PathValue("id")))
+}
+
+func (s *Server) lookUp(w http.ResponseWriter, r *http.Request) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var question struct{ IDs []string }
+	if err := json.NewDecoder(r.Body).Decode(&question); err != nil || len(question.IDs) > 1000 {
+		problem(w, 400, "IDs must name 1000 users at most")
+		return
+	}
+	users := []map[string]any{}
+	for _, id := range question.IDs {
+		users = append(users, s.user(id))
+	}
+	reply(w, 200, map[string]any{"users": users})
+}
+
+func (s *Server) getMembership(w http.ResponseWriter, r *http.Request) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	key := membership{r.PathValue("id"), r.PathValue("title")}
+	document := map[string]any{"ID": key.id, "segment": key.segment, "member": false}
+	if expiry := s.mu.memberships[key]; expiry > time.Now().Unix() {
+		document["member"], document["expiredSegment"] = true, expiry
+	}
+	reply(w, 200, document)
+}
+
+// user returns the document of a user. Called with mu held.
+func (s *Server) user(id string) map[string]any {
 	segments := []map[string]any{}
 	for key, expiry := range s.mu.memberships {
 		if key.id == id && expiry > time.Now().Unix() {
@@ -108,7 +138,7 @@ func (s *Server) getUser(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	slices.SortFunc(segments, func(a, b map[string]any) int { return strings.Compare(a["title"].(string), b["title"].(string)) })
-	reply(w, 200, map[string]any{"ID": id, "segments": segments})
+	return map[string]any{"ID": id, "segments": segments}
 }
 
 func (s *Server) eraseUser(w http.ResponseWriter, r *http.Request) {

@@ -1,0 +1,68 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"unicode/utf8"
+)
+
+// Audience is how many users an expression describes.
+type Audience struct {
+	UsersCount    uint64   `json:"usersCount"`
+	EmptySegments []string `json:"emptySegments"` // titles of the expression without members: perhaps misspelled
+}
+
+// Ranking is an audience with the other segments that most of its users are in.
+type Ranking struct {
+	Audience
+	Segments []SegmentCount `json:"segments"` // each with its users who are in the audience; most first, ties by title
+}
+
+// AsOf counts an audience at an instant from now on, assuming that nobody renews.
+func AsOf(s UnixSeconds) ReadOption { return instant("at", s) }
+
+var quoteEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
+
+// Quote returns a title as it is written in an expression. Use it for every title that is not a constant, so that
+// one like "rock or pop" is not read as two.
+func Quote(title string) string { return `"` + quoteEscaper.Replace(title) + `"` }
+
+// Audience counts the users of an expression such as
+//
+//	(sports OR "New York") AND NOT optout
+//
+// It may take a node longer than other reads, and a busy node is skipped. See [Quote] and [AsOf].
+func (c *Client) Audience(ctx context.Context, expression string, options ...ReadOption) (Audience, error) {
+	var audience Audience
+	err := c.audience(ctx, "count the audience", "/audience/count", expression, options, &audience)
+	return audience, err
+}
+
+// AudienceSegments ranks the segments that the users of an expression are in, without those that it names. It returns
+// the first 20, or as many as [Limit] says. See [Client.Audience].
+func (c *Client) AudienceSegments(ctx context.Context, expression string, options ...ReadOption) (Ranking, error) {
+	var ranking Ranking
+	err := c.audience(ctx, "rank the segments of the audience", "/audience/segments", expression, options, &ranking)
+	return ranking, err
+}
+
+func (c *Client) audience(ctx context.Context, doing, path, expression string, options []ReadOption, value any) error {
+	if !utf8.ValidString(expression) {
+		return fmt.Errorf("%s: the expression is not valid UTF-8", doing)
+	}
+	return c.ask(ctx, request{doing: doing, path: path}.with(options), map[string]string{"q": expression}, value)
+}
+
+// ask sends a read whose question is too long for a URL. Its strings must be valid UTF-8: encoding/json would
+// replace what is not, and so ask about another name.
+func (c *Client) ask(ctx context.Context, r request, question, value any) (err error) {
+	r.method, r.contentType, r.question, r.idempotent = http.MethodPost, "application/json", true, true
+	if r.body, err = json.Marshal(question); err != nil {
+		return fmt.Errorf("%s: %w", r.doing, err)
+	}
+	_, err = c.do(ctx, r, value)
+	return err
+}
