@@ -42,44 +42,6 @@ func ask(use, short string, o client.Options, do func(ctx context.Context, headc
 	return c
 }
 
-func countCommand() *cobra.Command {
-	var local bool
-	c := ask("count [SEGMENT]", "print how many users are in a segment, or in each", client.Options{},
-		func(ctx context.Context, headcount *client.Client, segment []string) (any, error) {
-			options := freshness(local)
-			if len(segment) > 0 {
-				return headcount.Count(ctx, segment[0], options...)
-			}
-			counts, err := headcount.Counts(ctx, options...)
-			rows := []string{"SEGMENT\tUSERS"}
-			for _, c := range counts {
-				rows = append(rows, fmt.Sprintf("%s\t%d", c.Title, c.UsersCount))
-			}
-			return aligned(rows), err
-		})
-	c.Flags().BoolVar(&local, "local", false, "answer from the node's own memory: works without a majority, but the counts may be stale")
-	return c
-}
-
-func freshness(local bool) []client.ReadOption {
-	if local {
-		return nil
-	}
-	return []client.ReadOption{client.Linearizable()}
-}
-
-func getCommand() *cobra.Command {
-	return ask("get ID", "print the segments of a user", client.Options{},
-		func(ctx context.Context, headcount *client.Client, id []string) (any, error) {
-			user, err := headcount.User(ctx, id[0], client.Linearizable())
-			rows := []string{"SEGMENT\tEXPIRES"}
-			for _, s := range user.Segments {
-				rows = append(rows, s.Title+"\t"+s.Expiry.Time().Format(time.RFC3339))
-			}
-			return aligned(rows), err
-		})
-}
-
 // aligned returns rows with tabs between their cells as a table.
 func aligned(rows []string) string {
 	var table strings.Builder

@@ -66,7 +66,7 @@ func headcount() *cobra.Command {
 		commands []*cobra.Command
 	}{
 		{"Nodes:", []*cobra.Command{serveCommand(), devCommand(), statusCommand(), joinCommand(), leaveCommand(), splitCommand(), setCommand(), healthcheckCommand()}},
-		{"Users and segments:", []*cobra.Command{countCommand(), getCommand(), putCommand(), rmCommand(), emptyCommand(), replaceCommand(), seedCommand()}},
+		{"Users and segments:", []*cobra.Command{countCommand(), audienceCommand(), rankCommand(), getCommand(), lookupCommand(), putCommand(), rmCommand(), emptyCommand(), replaceCommand(), seedCommand()}},
 		{"PostgreSQL and files:", []*cobra.Command{importCommand(), exportCommand(), verifyCommand(), migrateCommand()}},
 		{"Backup and recovery:", []*cobra.Command{backupCommand(), restoreCommand(), recoverCommand()}},
 		{"Security:", []*cobra.Command{certCommand(), tokenCommand()}},
