@@ -6,6 +6,8 @@
 //	go run ./bench check                writes, and compares what is there with what was acknowledged
 //	go run ./bench compare              the same job, with Redis, PostgreSQL and etcd
 //	go run ./bench failover --times 20  kills, pauses and stops leaders
+//	go run ./bench audiences --population wide --against OLD
+//	go run ./bench lookups --against OLD
 //
 // It is a client of the HTTP API. load and check drive the cluster at --url, or start one, as the
 // others do: three `headcount serve` processes with the defaults of cluster.yml, see package local.
@@ -25,12 +27,20 @@
 // time that a write takes on all nodes together. It too depends on what else the machine does, since
 // a busy one makes smaller batches: repeat a comparison until the runs agree.
 //
+// # Populations
+//
+// audiences and lookups fill their clusters with a population of package population, and compare
+// every answer that they time with the one computed from it. What they compare runs side by side
+// and takes turns, and each turn ends when the processes have come to rest. They report every turn
+// on the standard error output as it ends, and go on after a request has failed.
+//
 // # Failures
 //
 //	503 with a problem document     counted; the connection pauses for Retry-After
 //	504 with a problem document     counted
 //	any other status, a cut, a      counted, and the exit status is 1
-//	timeout, a rejected record
+//	timeout, a rejected record,
+//	a wrong answer
 //	not one write acknowledged      the exit status is 1
 //	wrong arguments                 the exit status is 2, nothing is sent
 //

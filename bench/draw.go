@@ -43,14 +43,18 @@ type draw struct {
 	random   *rand.Rand
 	segments []uint16 // see zipf
 	users    int
-	next     *atomic.Uint32 // nil: users are drawn; else each is the next one
+	next     *atomic.Uint32    // nil: users are drawn; else each is the next one
+	source   func() membership // if it is not nil, nothing is drawn
 }
 
 func newDraw(w workload, stream int, segments []uint16) draw {
-	return draw{random: rand.New(rand.NewPCG(w.seed, uint64(stream))), segments: segments, users: w.users}
+	return draw{random: rand.New(rand.NewPCG(w.seed, uint64(stream))), segments: segments, users: w.users, source: w.source}
 }
 
 func (d *draw) membership(now time.Time) (m membership) {
+	if d.source != nil {
+		return d.source()
+	}
 	if d.next != nil {
 		m.user = d.next.Add(1) - 1
 	} else {

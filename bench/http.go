@@ -77,10 +77,8 @@ func (c *connection) ready() error {
 func (c *connection) post(batch []membership) error {
 	c.body = c.body[:0]
 	for _, m := range batch {
-		c.body = append(append(append(c.body, `{"ID":"`...), c.load.prefix...), 'u')
-		c.body = strconv.AppendUint(c.body, uint64(m.user), 10)
-		c.body = append(append(append(c.body, `","segment":"`...), c.load.prefix...), 's')
-		c.body = strconv.AppendUint(c.body, uint64(m.segment), 10)
+		c.body = c.load.appendID(append(c.body, `{"ID":"`...), m)
+		c.body = c.load.appendTitle(append(c.body, `","segment":"`...), m)
 		c.body = strconv.AppendInt(append(c.body, `","expiredSegment":`...), m.expiry, 10)
 		c.body = append(c.body, "}\n"...)
 	}

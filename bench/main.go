@@ -26,6 +26,8 @@ const usage = `usage: bench COMMAND [flags]
   check      writes to a cluster, and compares what it has with what it acknowledged
   compare    measures Headcount beside Redis, PostgreSQL and etcd
   failover   kills, pauses and stops the leaders of a cluster of its own
+  audiences  fills a cluster with 100 million memberships, and measures memory, audiences and writes
+  lookups    measures lookups and erasures of users among few and many segments
 
 "bench COMMAND --help" lists a command's flags.
 `
@@ -70,6 +72,10 @@ func run(ctx context.Context, args []string, out, errs io.Writer) int {
 		c = &compareCommand{}
 	case "failover":
 		c = &failoverCommand{}
+	case "audiences":
+		c = &audiencesCommand{}
+	case "lookups":
+		c = &lookupsCommand{}
 	case emptyCommand:
 		if err := serveEmpty(ctx, args[1:]); err != nil {
 			fmt.Fprintln(errs, "bench:", err)

@@ -9,10 +9,12 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/url"
+	"strconv"
 	"strings"
 	"time"
 
 	"headcount/bench/local"
+	"headcount/internal/population"
 	"headcount/tools"
 )
 
@@ -41,6 +43,9 @@ type workload struct {
 	prefix   string  // of all names
 	seed     uint64  // of what is drawn; the same seed sends the same memberships
 	inOrder  bool    // users are not drawn: each comes once
+
+	people *population.Population // whose IDs and titles are used; nil: numbers behind the prefix
+	source func() membership      // what all workers send in place of what they draw; nil: nothing
 
 	as  tools.Credentials
 	tls *tls.Config // made of them
@@ -73,6 +78,22 @@ func (w *workload) validate(connections int) error {
 
 // records of one request.
 func (w *workload) records() int { return max(1, w.bulk) }
+
+// appendID appends the ID of a membership's user.
+func (w *workload) appendID(to []byte, m membership) []byte {
+	if w.people != nil {
+		return population.AppendID(to, int(m.user))
+	}
+	return strconv.AppendUint(append(append(to, w.prefix...), 'u'), uint64(m.user), 10)
+}
+
+// appendTitle appends the title of a membership's segment.
+func (w *workload) appendTitle(to []byte, m membership) []byte {
+	if w.people != nil {
+		return append(to, w.people.Titles[m.segment]...)
+	}
+	return strconv.AppendUint(append(append(to, w.prefix...), 's'), uint64(m.segment), 10)
+}
 
 // within returns an error for a flag's value that is out of its bounds.
 func within[N int | float64 | time.Duration](flag string, value, least, most N) error {

@@ -20,11 +20,14 @@ func redisPeer(name, durability string, flags ...string) peer {
 			open := func(ctx context.Context, _ int, _ workload) (sender, error) {
 				return openRedis(ctx, net.JoinHostPort("127.0.0.1", c.port(0)))
 			}
-			return startPrograms(ctx, open, append([]string{
-				"redis-server", "--bind", "127.0.0.1", "--port", c.port(0), "--dir", dir, "--save", "", "--loglevel", "warning",
-			}, flags...))
+			return startPrograms(ctx, open, redisCommand(c.port(0), dir, flags...))
 		},
 	}
+}
+
+// redisCommand is the command line of a server.
+func redisCommand(port, dir string, flags ...string) []string {
+	return append([]string{"redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", dir, "--save", "", "--loglevel", "warning"}, flags...)
 }
 
 // redisSender speaks as much of Redis's protocol (RESP2) as a pipeline of ZADDs needs.

@@ -1,0 +1,168 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"runtime"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// A question is asked by one client, until it has so many answers or the time is over.
+	askTimes = 9
+	askTime  = 6 * time.Second
+
+	askingClients = 8
+	// Connections of the writes at a fixed rate. With fewer, a short stall would make later writes wait for a connection.
+	steadyConnections = 256
+)
+
+// audiencesCommand fills a cluster with a population, and measures what it costs to hold it, ask about it and write to it.
+type audiencesCommand struct {
+	storeOptions
+	population string
+	scale      float64
+	rate       float64
+}
+
+func (c *audiencesCommand) define(flags *flag.FlagSet) {
+	c.storeOptions.define(flags)
+	flags.StringVar(&c.population, "population", "pair", "its `name`: pair, 95 million memberships in two segments, or wide, 100 million in 5,000")
+	flags.Float64Var(&c.scale, "scale", 1, "`factor` for the population's number of users")
+	flags.Float64Var(&c.rate, "rate", 5000, "`writes` per second in the part latency")
+	flags.StringVar(&c.parts, "only", "questions,latency,writes", "the `parts` to measure, separated by commas: fill (with memory; the next three imply it), "+
+		"questions (the time of audiences), latency (of writes, without and with clients asking), writes (single and bulk), postgresql (its time for the questions)")
+}
+
+func (c *audiencesCommand) validate() error {
+	if _, ok := populations[c.population]; !ok {
+		return fmt.Errorf("--population: there is no %q: give pair or wide", c.population)
+	}
+	if missing := postgresMissing(); c.has("postgresql") && missing != "" {
+		return fmt.Errorf("--only postgresql: install %s", missing)
+	}
+	return errors.Join(
+		c.storeOptions.validate("fill", "questions", "latency", "writes", "postgresql"),
+		within("scale", c.scale, 0.0001, 2), within("rate", c.rate, 1, rateMax),
+	)
+}
+
+func (c *audiencesCommand) run(ctx context.Context, errs io.Writer) (report, error) {
+	chosen := populations[c.population]
+	held := holding{chosen.generate(c.scale), time.Now().Unix()}
+	found := &jobsReport{progress: errs, About: strings.TrimSpace(fmt.Sprintf("%s: %s memberships of %s users, %d turns of %s, %d processors %s",
+		c.population, grouped(float64(held.people.Memberships)), grouped(float64(held.people.Users)), c.runs, c.duration, runtime.NumCPU(), &c.nodes.Settings))}
+	questions, err := answered(chosen.questions, held.people, held.filled)
+	if err != nil {
+		return nil, err
+	}
+	if c.has("fill", "questions", "latency", "writes") {
+		found.note(c.measureClusters(ctx, held, questions, found))
+	}
+	if c.has("postgresql") {
+		found.note(c.measurePostgres(ctx, held, questions, found))
+	}
+	found.note(ctx.Err())
+	return found, nil
+}
+
+// measureClusters runs the parts in an order in which each leaves the answers of the next as they are.
+func (c *audiencesCommand) measureClusters(ctx context.Context, held holding, questions []question, found *jobsReport) (err error) {
+	var clusters []*store
+	for number, name := range []string{thisProgram, otherProgram} {
+		if name == otherProgram && c.against == "" {
+			break
+		}
+		s, startErr := c.startCluster(ctx, name, number)
+		if startErr != nil {
+			return startErr
+		}
+		defer func() { err = errors.Join(err, s.stop()) }()
+		s.name, s.holding = name, held
+		if err := s.fill(ctx, otherProgram, found); err != nil {
+			return err
+		}
+		clusters = append(clusters, s)
+	}
+	if c.has("questions") {
+		measureQuestions(ctx, clusters, questions, found)
+	}
+	if c.has("latency") {
+		c.measureLatency(ctx, clusters, questions, found)
+	}
+	if c.has("writes") {
+		c.measureWrites(ctx, clusters, "single writes", 0, found)
+		c.measureWrites(ctx, clusters, "bulk writes", bulkRecords, found)
+	}
+	return nil
+}
+
+func measureQuestions(ctx context.Context, clusters []*store, questions []question, found *jobsReport) {
+	for _, q := range questions {
+		for _, s := range clusters {
+			ask := func(name string, c call) {
+				j := s.asking(name, 1, c)
+				j.most = askTimes
+				found.measure(ctx, "questions", 1, askTime, turn{j})
+			}
+			if s.knowsAudiences() {
+				ask(fmt.Sprintf("%s: %s", q, s.name), q.audienceCall())
+			}
+			if q.form == overlap {
+				ask(fmt.Sprintf("%s: %s, overlap", q, s.name), q.overlapCall())
+			}
+		}
+	}
+}
+
+// measureLatency measures writes at a fixed rate, alone and beside clients that ask all questions about the present
+// again and again. A program without audiences is asked for overlaps.
+func (c *audiencesCommand) measureLatency(ctx context.Context, clusters []*store, questions []question, found *jobsReport) {
+	questions = slices.DeleteFunc(slices.Clone(questions), func(q question) bool { return q.form == later }) // renewals change those
+	var turns []turn
+	for _, s := range clusters {
+		var calls []call
+		for _, q := range questions {
+			if s.knowsAudiences() {
+				calls = append(calls, q.audienceCall())
+			} else if q.form == overlap {
+				calls = append(calls, q.overlapCall())
+			}
+		}
+		alone := s.renewals(s.name+", writes alone", c.rate, steadyConnections)
+		beside := alone
+		beside.name, beside.base = s.name+", writes beside them", alone.name
+		turns = append(turns, turn{alone}, turn{s.asking(fmt.Sprintf("%s, %d clients asking", s.name, askingClients), askingClients, calls...), beside})
+	}
+	found.measure(ctx, grouped(c.rate)+" writes/s", c.runs, c.duration, turns...)
+}
+
+// measureWrites measures writes for the population's users and segments. Some add a membership and some find one.
+func (c *audiencesCommand) measureWrites(ctx context.Context, clusters []*store, subject string, bulk int, found *jobsReport) {
+	var turns []turn
+	for _, s := range clusters {
+		j := s.job(s.name, s.open, turnConnections)
+		j.base, j.load.bulk = otherProgram, bulk
+		turns = append(turns, turn{j})
+	}
+	found.measure(ctx, subject, c.runs, c.duration, turns...)
+}
+
+// asking is a job of clients that make the calls in turn.
+func (s *store) asking(name string, clients int, calls ...call) job {
+	var made atomic.Int64
+	return s.job(name, openCalls(s.addresses, func(*workload, membership) call { return calls[int(made.Add(1))%len(calls)] }), clients)
+}
+
+// knowsAudiences reports whether the cluster's program has the routes under /audience.
+func (s *store) knowsAudiences() bool {
+	c := newConnection(s.addresses[0], workload{}, replyTimeout)
+	defer c.close()
+	return c.get("/audience/count") != nil || c.reply.StatusCode() != 404 // a node that is down shows in the job
+}

@@ -1,0 +1,148 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"headcount/internal/audience"
+	"headcount/internal/population"
+	"headcount/pglocal"
+	"headcount/pgsink"
+)
+
+const (
+	postgresLoadTimeout = 40 * time.Minute
+
+	// postgresTuning lets joins and sorts stay in memory, and tells the planner that the table is cached.
+	postgresTuning = `SET work_mem = '2GB'; SET maintenance_work_mem = '2GB'; SET effective_cache_size = '16GB'`
+
+	// The indexes are built after the load, and the table is not logged. Both only shorten the load.
+	postgresIndexes = `SELECT string_agg(indexdef, ';') FROM pg_indexes WHERE tablename = 'users'`
+	postgresStrip   = `ALTER TABLE users DROP CONSTRAINT users_pkey, SET UNLOGGED; DROP INDEX users_segment_day`
+)
+
+// measurePostgres loads the population into the table that Headcount copies to, and times the questions in SQL.
+func (c *audiencesCommand) measurePostgres(ctx context.Context, held holding, questions []question, found *jobsReport) (err error) {
+	dir := filepath.Join(c.nodes.Dir, "postgresql")
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	server, err := pglocal.Start(ctx, pglocal.Options{Dir: dir, Port: c.nodes.Port})
+	if err != nil {
+		return err
+	}
+	defer server.Kill() // nothing of it is kept
+	if err := pgsink.MigrateUp(ctx, server.URL()); err != nil {
+		return err
+	}
+	conn, err := pgx.Connect(ctx, server.URL())
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close(ctx) }() // the server ends next
+	fmt.Fprintf(found.progress, "filling PostgreSQL with %s memberships\n", grouped(float64(held.people.Memberships)))
+	if err := loadPostgres(ctx, conn, held); err != nil {
+		return fmt.Errorf("filling PostgreSQL: %w", err)
+	}
+	s := &store{service: &service{pids: []int{server.Pid()}}, holding: held}
+	for _, q := range questions {
+		j := s.job(fmt.Sprintf("%s: postgresql", q), func(context.Context, int, workload) (sender, error) { return sqlAsker{ctx, conn, q}, nil }, 1)
+		j.most = askTimes
+		found.measure(ctx, "questions", 1, askTime, turn{j})
+	}
+	return nil
+}
+
+func loadPostgres(ctx context.Context, conn *pgx.Conn, held holding) error {
+	ctx, cancel := context.WithTimeout(ctx, postgresLoadTimeout)
+	defer cancel()
+	var indexes string
+	if err := conn.QueryRow(ctx, postgresIndexes).Scan(&indexes); err != nil {
+		return err
+	}
+	if _, err := conn.Exec(ctx, postgresTuning+";"+postgresStrip); err != nil {
+		return err
+	}
+	rows := pgx.CopyFromSlice(held.people.Memberships, func(i int) ([]any, error) {
+		m := held.people.At(i)
+		return []any{population.AppendID(make([]byte, 0, 16), m.User), held.people.Titles[m.Segment], time.Unix(held.filled+m.Lifetime, 0)}, nil
+	})
+	if _, err := conn.CopyFrom(ctx, pgx.Identifier{"users"}, []string{"id", "segment", "expired_segment"}, rows); err != nil {
+		return err
+	}
+	for _, statement := range []string{"VACUUM users", indexes, "ANALYZE users", "SET statement_timeout = '10min'"} {
+		if _, err := conn.Exec(ctx, statement); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sqlAsker asks PostgreSQL one question again and again.
+type sqlAsker struct {
+	ctx  context.Context
+	conn *pgx.Conn
+	question
+}
+
+func (a sqlAsker) send(_ []membership, due time.Time, t *tally) (pause time.Duration) {
+	rows, _ := a.conn.Query(a.ctx, a.sql()) // the rows have the error too
+	got, err := pgx.CollectRows(rows, pgx.RowToStructByPos[segmentCount])
+	if err != nil {
+		t.failed(err)
+		return errorPause
+	}
+	took, want := time.Since(due), []segmentCount{{"", a.want.Users}}
+	if a.form == ranking {
+		want = a.top()
+	}
+	if !slices.Equal(got, want) {
+		t.wrong(fmt.Errorf("%s: %v", a.question, got))
+		return errorPause
+	}
+	t.answered(took, 1)
+	return 0
+}
+
+func (a sqlAsker) close() {} // the connection stays
+
+// sql is the question as a statement whose rows are a title and a count.
+func (q question) sql() string {
+	live := fmt.Sprintf("expired_segment > to_timestamp(%d)", max(q.query.Now, q.query.At))
+	users := q.selectUsers(q.query.Expr.Root, live)
+	if q.form != ranking {
+		return fmt.Sprintf("SELECT '', count(*) FROM (%s) a", users)
+	}
+	return fmt.Sprintf("SELECT segment, count(*) FROM users WHERE id IN (%s) AND %s AND segment NOT IN ('%s') GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT %d",
+		users, live, strings.Join(q.query.Expr.Titles, "', '"), rankLimit)
+}
+
+// selectUsers selects the IDs of a term in which NOT occurs only after AND. It uses joins, which PostgreSQL runs in
+// parallel, and not INTERSECT, UNION or EXCEPT, which it does not.
+func (q question) selectUsers(t audience.Term, live string) string {
+	if t.Op == audience.Member {
+		return fmt.Sprintf("SELECT id FROM users WHERE segment = '%s' AND %s", q.query.Expr.Titles[t.Title], live)
+	}
+	const (
+		both    = "SELECT id FROM (%s) a JOIN (%s) b USING (id)"
+		without = "SELECT id FROM (%s) a WHERE NOT EXISTS (SELECT FROM (%s) b WHERE b.id = a.id)"
+	)
+	users := q.selectUsers(t.Args[0], live)
+	for _, arg := range t.Args[1:] {
+		switch {
+		case t.Op == audience.Or:
+			users += " UNION ALL " + fmt.Sprintf(without, q.selectUsers(arg, live), users)
+		case arg.Op == audience.Not:
+			users = fmt.Sprintf(without, users, q.selectUsers(arg.Args[0], live))
+		default:
+			users = fmt.Sprintf(both, users, q.selectUsers(arg, live))
+		}
+	}
+	return users
+}

@@ -1,0 +1,172 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"headcount/internal/population"
+	"headcount/internal/testenv"
+)
+
+// benchStores runs a command with two short turns and the program against itself. All must go well, and no data be left.
+func benchStores(t *testing.T, args ...string) (found *jobsReport, printed string) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("builds the program and starts clusters")
+	}
+	dir := t.TempDir()
+	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755)); err != nil { // for PostgreSQL's account
+		t.Fatal(err)
+	}
+	program := filepath.Join(dir, "headcount")
+	if said, err := exec.Command("go", "build", "-o", program, "headcount").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, said)
+	}
+	found = &jobsReport{}
+	exit, printed := bench(t, found, append(args, "--headcount", program, "--against", program, "--data", dir, "--runs", "2", "--duration", "200ms")...)
+	if exit != exitGood {
+		t.Fatalf("exit status %d:\n%s", exit, printed)
+	}
+	if left, err := filepath.Glob(filepath.Join(dir, "bench-*")); err != nil || len(left) > 0 {
+		t.Errorf("left behind: %q (%v)", left, err)
+	}
+	return found, printed
+}
+
+func wantRows(t *testing.T, found *jobsReport, rows map[string]int) {
+	t.Helper()
+	for subject, want := range rows {
+		if got := len(found.table(subject).Results); got != want {
+			t.Errorf("%s: %d rows, want %d", subject, got, want)
+		}
+	}
+}
+
+func TestAudiences(t *testing.T) {
+	for name, overlaps := range map[string]int{"pair": 1, "wide": 2} {
+		t.Run(name, func(t *testing.T) {
+			questions := len(populations[name].questions)
+			parts, asked := "questions,latency,writes", 2*(questions+overlaps)
+			if missing := postgresMissing(); missing == "" {
+				parts, asked = parts+",postgresql", asked+questions
+			} else if !testing.Short() {
+				testenv.LeaveOut(t, "PostgreSQL", errors.New("it needs "+missing))
+			}
+			found, printed := benchStores(t, "audiences", "--population", name, "--scale", "0.0005", "--rate", "200", "--only", parts)
+			wantRows(t, found, map[string]int{"fill": 2, "questions": asked, "200 writes/s": 6, "single writes": 2, "bulk writes": 2})
+			if m := found.Memory; len(m) != 2 || m[0].Used <= 0 || m[0].Mapped < m[0].Used || runtime.GOOS == "linux" && m[0].Resident <= 0 {
+				t.Errorf("memory: %+v", m)
+			}
+			if !strings.Contains(printed, "| headcount / against ") {
+				t.Errorf("no ratios in:\n%s", printed)
+			}
+		})
+	}
+}
+
+func TestLookups(t *testing.T) {
+	stores := 6
+	if missing := programMissing("redis-server", "redis-server")(); missing != "" && !testing.Short() {
+		testenv.LeaveOut(t, "Redis", errors.New("it needs "+missing))
+		stores = 4
+	}
+	found, printed := benchStores(t, "lookups", "--memberships", "40000", "--segments", "50,100000")
+	wantRows(t, found, map[string]int{"fill": stores, "lookups": 2 * stores, "erasures": stores})
+	if !strings.Contains(printed, "| headcount, 100,000 segments / headcount, 50 segments ") {
+		t.Errorf("no ratios in:\n%s", printed)
+	}
+}
+
+func TestStoresRefuseOptions(t *testing.T) {
+	for _, args := range [][]string{
+		{"audiences", "--population", "narrow"},
+		{"audiences", "--scale", "0"},
+		{"audiences", "--rate", "0"},
+		{"audiences", "--only", "redis"},
+		{"audiences", "--runs", "0"},
+		{"lookups", "--segments", "19"},
+		{"lookups", "--segments", "100001"},
+		{"lookups", "--segments", "50,50"},
+		{"lookups", "--segments", "50,"},
+		{"lookups", "--segments", "50,60,70,80"},
+		{"lookups", "--memberships", "1"},
+		{"lookups", "--only", ""},
+	} {
+		var errs bytes.Buffer
+		if exit := run(t.Context(), args, &errs, &errs); exit != exitUsage || errs.Len() == 0 {
+			t.Errorf("%q: exit status %d, %s", args, exit, errs.String())
+		}
+	}
+}
+
+// A wrong answer is not timed, and fails the run.
+func TestAnswersAreChecked(t *testing.T) {
+	people := population.Skewed(1, population.SegmentsPerUser) // its user is in s1 to s20
+	questions, err := answered([]question{{text: "s1 AND s2", form: overlap}, {text: "s1", form: ranking}}, people, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var ranked []string
+	for _, s := range questions[1].top() {
+		ranked = append(ranked, fmt.Sprintf(`{"title":%q,"usersCount":1}`, s.Title))
+	}
+	others := strings.Join(ranked, ",")
+	for name, c := range map[string]struct {
+		call            call
+		right, old, new string // the wrong reply is the right one with a replacement
+	}{
+		"count":    {questions[0].audienceCall(), `{"usersCount":1}`, "1", "2"},
+		"overlap":  {questions[0].overlapCall(), `{"intersection":1,"union":1}`, "1}", "2}"},
+		"ranking":  {questions[1].audienceCall(), `{"usersCount":1,"segments":[` + others + `]}`, "s9", "s1"},
+		"repeated": {lookUpUser(&workload{people: people}, membership{}), `[{"title":"s1"},` + others + `]`, "s9", "s1"},
+		"missing":  {lookUpUser(&workload{people: people}, membership{}), `[{"title":"s1"},` + others + `]`, `{"title":"s1"},`, ""},
+	} {
+		for reply, right := range map[string]bool{c.right: true, strings.Replace(c.right, c.old, c.new, 1): false} {
+			server := serve(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, reply) })
+			s := &store{service: &service{}, addresses: []string{server.Listener.Addr().String()}, holding: holding{people: people}}
+			j := s.asking(name, 1, c.call)
+			j.most = 1
+			found := &jobsReport{progress: io.Discard}
+			found.add(name, j, turn{j}.run(t.Context(), time.Minute, 0)[0])
+			if f := found.Tables[0].Results[0].Runs[0]; (found.failure() == "") != right || (f.Acknowledged == 1) != right {
+				t.Errorf("%s: the reply %s gives %+v", name, reply, f)
+			}
+		}
+	}
+}
+
+func TestAFillRepeatsWhatFailed(t *testing.T) {
+	var mu sync.Mutex
+	requests, records := 0, map[string]bool{}
+	server := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		mu.Lock()
+		defer mu.Unlock()
+		if requests++; requests <= 3 {
+			w.WriteHeader(http.StatusBadGateway)
+			return
+		}
+		for line := range strings.Lines(string(body)) {
+			records[line] = true
+		}
+	})
+	s := &store{service: &service{open: openHTTP([]string{server.Listener.Addr().String()})}, holding: holding{people: population.Pair(0.0001)}}
+	found := &jobsReport{progress: io.Discard}
+	if err := s.fill(t.Context(), "", found); err != nil {
+		t.Fatal(err)
+	}
+	if f := found.table("fill").Results[0].Runs[0]; len(records) != s.people.Memberships || f.Replies["502"] != 3 {
+		t.Errorf("%d of %d memberships arrived: %+v", len(records), s.people.Memberships, f)
+	}
+}
