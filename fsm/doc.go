@@ -27,7 +27,9 @@
 //
 //	watermark <= time/width, watermark <= read watermark
 //	every stored membership has bucket > watermark
-//	segment.stored = sum of its histogram = slots of its table > watermark
+//	segment.stored = sum of its histogram = its memberships in the table > watermark
+//	a membership of the table > watermark has a segment in numbered, which may be emptied
+//	an index that is not missing has a hint for every stored membership of its segment
 //	segment.live   = sum of its histogram in the buckets > read watermark
 //	index, time, watermark, last tick, acknowledged and dropped only grow; dropped <= acknowledged
 //
@@ -39,8 +41,10 @@
 //
 // # Structure
 //
-// Package table holds the memberships, histogram counts them by bucket, and both lie in slab's
-// memory, outside Go's heap. docs/STATE_MACHINE.md has a drawing.
+// Package table holds the memberships, one row per user. For each segment, histogram counts them by
+// bucket, and hints says where those of a small segment are. All three lie in slab's memory, outside
+// Go's heap. An audience is counted by a scan of the table: see scan.go. docs/STATE_MACHINE.md has a
+// drawing.
 //
 // # Failures
 //

@@ -29,11 +29,11 @@ type scan struct {
 	table   *table.Table
 	view    *table.View
 	index   uint64
-	after   uint32 // memberships count if they end after this bucket
+	reader  table.Reader
 	terms   []audience.Term
-	setOf   []uint16 // by the number of a segment: 1 + the index of its title; 0 if the terms do not name it
-	hinted  bool     // all users of the terms are in the leaves of hints
-	hints   []uint32 // that are still to be followed
+	setOf   []*table.Set // by the number of a segment
+	hinted  bool         // all users of the terms are in the leaves of hints
+	hints   []uint32     // that are still to be followed
 
 	leaves []table.Leaf // of this step
 	sets   userSets
@@ -52,13 +52,14 @@ func (m *Machine) beginScan(now, at int64, titles []string, rank bool, terms fun
 	st := m.mu.state
 	st.moveReadWatermark(st.readWatermarkAt(now))
 	s.table, s.view, s.index = st.table, st.table.Open(scanUndoMax), st.index
-	s.after, s.setOf = max(st.readWatermark, st.endedBucket(at)), make([]uint16, len(st.numbered))
+	s.reader.After = max(st.readWatermark, st.endedBucket(at))
+	s.setOf = slices.Repeat([]*table.Set{new(table.Set)}, len(st.numbered)) // one that nobody reads
 
 	segments := make([]*segment, len(titles))
 	for i, title := range titles {
 		if seg := st.segments[title]; seg != nil {
-			segments[i], s.setOf[seg.number] = seg, uint16(i+1)
-			s.sizes[i] = seg.live - seg.histogram.Sum(st.histograms, st.readWatermark, s.after)
+			segments[i], s.setOf[seg.number] = seg, &s.sets.bySegment[i]
+			s.sizes[i] = seg.live - seg.histogram.Sum(st.histograms, st.readWatermark, s.reader.After)
 		}
 	}
 	s.terms = terms(s.sizes)
@@ -108,7 +109,7 @@ func (s *scan) step() (more bool, err error) {
 	s.leaves = s.leaves[:0]
 	for members := 0; s.more() && members < scanStepMembers && users <= table.LeafUsersMax; members++ {
 		if l := s.next(); l != nil {
-			l.Mark(s.sets.bySegment, s.setOf, users, s.after)
+			s.reader.Mark(l, users, s.setOf)
 			s.leaves = append(s.leaves, l)
 			users, members = users+l.Users(), members+l.Len()
 		}
@@ -144,7 +145,7 @@ func (s *scan) next() table.Leaf {
 func (s *scan) rank(found *userSet) {
 	first := 0
 	for _, l := range s.leaves {
-		l.Count(s.counts, (*table.Set)(found), first, s.after)
+		s.reader.Count(l, first, (*table.Set)(found), s.counts)
 		first += l.Users()
 	}
 }

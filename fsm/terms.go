@@ -23,11 +23,11 @@ func (s *userSet) count(users int) (n int64) {
 // userSets evaluates terms, 64 users at a time. The bits after the last user stand for users who are in no segment,
 // and so in no audience.
 type userSets struct {
-	bySegment []table.Set // see scan.setOf
+	bySegment []table.Set // by the index of the title
 	results   []*userSet  // by the depth of the term
 }
 
-func newUserSets(titles int) userSets { return userSets{bySegment: make([]table.Set, 1+titles)} }
+func newUserSets(titles int) userSets { return userSets{bySegment: make([]table.Set, titles)} }
 
 func (u *userSets) clear(users int) {
 	for i := range u.bySegment {
@@ -40,7 +40,7 @@ func (u *userSets) evaluate(t audience.Term, users int) *userSet { return u.eval
 
 func (u *userSets) evaluateAt(depth int, t audience.Term, users int) *userSet {
 	if t.Op == audience.Member {
-		return (*userSet)(&u.bySegment[1+t.Title])
+		return (*userSet)(&u.bySegment[t.Title])
 	}
 	if depth == len(u.results) {
 		u.results = append(u.results, new(userSet))

@@ -44,6 +44,7 @@ type Arena struct {
 	chunks  slab.Slab[chunk]
 	lines   []uint16                 // of each object, by the number of its chunk
 	classes [smallLinesMax + 1]class // by lines
+	spare   []uint32                 // empty chunks; the slab would clear them for each use
 	large   [][]byte
 
 	smallBytes, largeBytes int64
@@ -87,12 +88,13 @@ func (a *Arena) Alloc(bytes int) Ref {
 	return c.lastRef(lines)
 }
 
-func (a *Arena) newChunk(lines int) uint32 {
-	number, _ := a.chunks.Alloc()
-	if number >= uint32(large>>chunkLineBits) {
-		panic("arena: more than 128 GiB in one shard")
-	}
-	if int(number) == len(a.lines) {
+func (a *Arena) newChunk(lines int) (number uint32) {
+	if n := len(a.spare); n > 0 {
+		number, a.spare = a.spare[n-1], a.spare[:n-1]
+	} else {
+		if number, _ = a.chunks.Alloc(); number >= uint32(large>>chunkLineBits) {
+			panic("arena: more than 128 GiB in one shard")
+		}
 		a.lines = append(a.lines, 0)
 	}
 	a.lines[number] = uint16(lines)
@@ -118,7 +120,7 @@ func (a *Arena) Free(r Ref) (refilled bool) {
 	}
 	a.smallBytes -= int64(len(gap))
 	if c.last--; c.last == 0 {
-		a.chunks.Free(uint32(last >> chunkLineBits))
+		a.spare = append(a.spare, uint32(last>>chunkLineBits))
 		c.chunks, c.last = c.chunks[:len(c.chunks)-1], chunkLines/lines
 	}
 	return last != r

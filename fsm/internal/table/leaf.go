@@ -57,13 +57,18 @@ func (h *header) offset(i int) int { return headerBytes + i*int(h.width) }
 // needed returns the bytes of the leaf that are not free.
 func (h *header) needed() int { return h.offset(int(h.words)) + int(h.users)*keyBytes }
 
-func (l Leaf) load(offset int) uint64 { return binary.LittleEndian.Uint64(l[offset : offset+8]) }
+// eight returns the bytes at the offset of a word. For speed, the bounds are not checked.
+func (l Leaf) eight(offset int) []byte {
+	return (*[8]byte)(unsafe.Add(unsafe.Pointer(unsafe.SliceData(l)), offset))[:]
+}
+
+func (l Leaf) load(offset int) uint64 { return binary.LittleEndian.Uint64(l.eight(offset)) }
 
 func (l Leaf) word(h *header, i int) uint64 { return l.load(h.offset(i)) & h.mask() }
 
 func (l Leaf) setWord(h *header, i int, word uint64) {
 	at := h.offset(i)
-	binary.LittleEndian.PutUint64(l[at:], l.load(at)&^h.mask()|word)
+	binary.LittleEndian.PutUint64(l.eight(at), l.load(at)&^h.mask()|word)
 }
 
 // keys returns the low bits of the keys. That of user 0 is the last.
