@@ -29,6 +29,8 @@ type testCluster struct {
 	addresses []Addresses // of the founders first
 	nodes     map[string]*Node
 	gossips   map[string]*cluster.Gossip
+
+	bucketSeconds int64
 }
 
 // everyMinute ticks at each minute.
@@ -46,7 +48,7 @@ func newTestCluster(t testing.TB, founders, shards int) *testCluster {
 		t.Parallel()
 	}
 	c := &testCluster{
-		t: t, dir: t.TempDir(), shards: shards, founders: founders, election: 300 * time.Millisecond,
+		t: t, dir: t.TempDir(), shards: shards, founders: founders, election: 300 * time.Millisecond, bucketSeconds: 60,
 		nodes: make(map[string]*Node), gossips: make(map[string]*cluster.Gossip),
 	}
 	for i := range founders {
@@ -124,7 +126,7 @@ func (c *testCluster) open(a Addresses, join, data string, fatal func(error)) (*
 	n, err := Open(Options{
 		Release: "v1.2-" + a.ID,
 		Self:    a, DataDir: data, Listener: ln, Gossip: gossip,
-		Cluster: "test", Founders: c.addresses[:c.founders], Shards: c.shards, Replicas: c.replicas, BucketSeconds: 60,
+		Cluster: "test", Founders: c.addresses[:c.founders], Shards: c.shards, Replicas: c.replicas, BucketSeconds: c.bucketSeconds,
 		Settings: cluster.Settings{SegmentsMax: 1000, HistoryPoints: 400, OutboxBytesMax: 1 << 30, TickSchedule: "every minute", TickTimeZone: "UTC"},
 		Join:     join, VotersMax: 7, WriteTimeout: 5 * time.Second, QueueBytesMax: 8 << 20, SkewMax: time.Second,
 		Raft: raftgroup.Config{

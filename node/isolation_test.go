@@ -222,7 +222,8 @@ func TestAStuckReplacementCostsItsTwoTitles(t *testing.T) {
 	_, forecastErr := n.Forecast(Read{}, []byte("other"), 0, 1)
 	_, historyErr := n.History(Read{}, []byte("other"), 0, 1)
 	_, overlapErr := n.Overlap(t.Context(), Read{}, []string{"other", "none"})
-	if err := errors.Join(countErr, forecastErr, historyErr, overlapErr); count != 50 || err != nil {
+	_, audienceErr := n.Audience(t.Context(), Read{}, parse(t, "other OR none"), 0, false)
+	if err := errors.Join(countErr, forecastErr, historyErr, overlapErr, audienceErr); count != 50 || err != nil {
 		t.Errorf("another segment: %d of 50, %v", count, err)
 	}
 	for _, titles := range [][]string{{"list"}, {"other", "new"}} {
@@ -234,6 +235,9 @@ func TestAStuckReplacementCostsItsTwoTitles(t *testing.T) {
 		_, err := n.Count(Read{}, []byte("list"))
 		return err != nil && strings.Contains(err.Error(), "shard 0 went down")
 	}, func() any { return n.Warnings() })
+	if _, err := n.Audience(t.Context(), Read{}, parse(t, "other"), 0, true); !errors.As(err, new(*Behind)) {
+		t.Errorf("a ranking, which includes the list: %v", err)
+	}
 	if problems := fmt.Sprint(n.Status().Placement); !strings.Contains(problems, `"list" by "new" waits for shards [0]`) {
 		t.Errorf("the status does not name the replacement: %s", problems)
 	}

@@ -15,6 +15,9 @@ import (
 // fits. With the longest titles, so many memberships still fit into one message between nodes.
 const lookupMembershipsMax = 100_000
 
+// lookupTimeout gives another node the time to send a message of that size.
+const lookupTimeout = 3 * peers.AttemptTimeout
+
 var userQuery = query[[]byte, []fsm.Membership]{peers.KindUser, peers.AttemptTimeout, func(_ context.Context, n *Node, r *replica.Replica, id []byte) ([]fsm.Membership, error) {
 	if !r.Machine.Owned(math.MaxUint64, id) {
 		return nil, errInFlux
@@ -23,7 +26,7 @@ var userQuery = query[[]byte, []fsm.Membership]{peers.KindUser, peers.AttemptTim
 }}
 
 // usersQuery answers for fewer users than it was asked for if they have more than lookupMembershipsMax memberships.
-var usersQuery = query[[][]byte, [][]fsm.Membership]{peers.KindUsers, peers.AttemptTimeout, func(ctx context.Context, n *Node, r *replica.Replica, ids [][]byte) (users [][]fsm.Membership, _ error) {
+var usersQuery = query[[][]byte, [][]fsm.Membership]{peers.KindUsers, lookupTimeout, func(ctx context.Context, n *Node, r *replica.Replica, ids [][]byte) (users [][]fsm.Membership, _ error) {
 	room := lookupMembershipsMax
 	for _, id := range ids {
 		held, err := userQuery.answer(ctx, n, r, id)

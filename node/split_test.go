@@ -81,10 +81,11 @@ func wantEveryRead(t *testing.T, n *Node, r Read, title string, want int64) {
 	if count != want || !listed(now) || !listed(later) || points[0].UsersCount != want || isIn != (want > 0) {
 		t.Errorf("%s of %s: %d, %v, %v, %v, a user in %v; want %d", n.options.Self.ID, title, count, now.Segments, later.Segments, points, user, want)
 	}
-	if title == "n1" { // one client only: a node counts few at once
-		if o, err := n.Overlap(t.Context(), r, []string{title, "all"}); err != nil || o.Intersection != want {
-			t.Errorf("the overlap is %+v (%v), want %d", o, err, want)
-		}
+	if o, err := n.Overlap(t.Context(), r, []string{title, "none"}); err != nil || o.Union != want {
+		t.Errorf("the overlap is %+v (%v), want %d", o, err, want)
+	}
+	if a, err := n.Audience(t.Context(), r, parse(t, title+" AND all"), 0, true); err != nil || a.UsersCount != want {
+		t.Errorf("the audience is %+v (%v), want %d", a, err, want)
 	}
 }
 

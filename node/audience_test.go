@@ -1,0 +1,237 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"headcount/fsm"
+	"headcount/internal/audience"
+	"headcount/node/internal/peers"
+	"headcount/node/internal/replica"
+	"headcount/transport"
+)
+
+// startWithEmptyNode starts a cluster of one shard. It returns the nodes that hold it, in the order in which they
+// are asked, and one that holds nothing.
+func startWithEmptyNode(t *testing.T, replicas int) (holders []*Node, empty *Node) {
+	c := newTestCluster(t, replicas+1, 1)
+	c.replicas, c.election = replicas, steady
+	c.startAll()
+	for id, n := range c.nodes {
+		if !n.core.Load().placed[0].IsOn(id) {
+			empty = n
+		}
+	}
+	c.upload(empty, "a", 10)
+	for _, id := range empty.core.Load().shards[0].others() {
+		holders = append(holders, c.nodes[id])
+		c.count(id, "a")
+	}
+	return holders, empty
+}
+
+func TestEightClientsSeeTheOldListOrTheNew(t *testing.T) {
+	c := newTestCluster(t, 3, 4)
+	c.replicas, c.election = 1, steady
+	c.startAll()
+	c.awaitLists()
+	writer := c.nodes["n1"]
+	upload := func(title string, users int) {
+		records := make([]fsm.Record, users)
+		for i := range records {
+			records[i] = put(fmt.Sprint("u", i), title, nextWeek)
+		}
+		if _, err := writer.WriteAll(records, make([]fsm.Status, users)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	upload("all", 200)
+	ctx, stop := context.WithCancel(t.Context())
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer stop()
+	for client := range 8 {
+		n, rank := c.nodes[fmt.Sprint("n", 1+client%3)], client%2 == 0
+		e := parse(t, map[bool]string{false: "all AND list", true: "all"}[rank])
+		clients.Go(func() {
+			for ctx.Err() == nil {
+				a, err := n.Audience(t.Context(), Read{}, e, 0, rank)
+				halfReplaced := func(s SegmentCount) bool { return s.Title == "list" && s.UsersCount%100 != 0 }
+				if err != nil || a.UsersCount%100 != 0 || slices.ContainsFunc(a.Segments, halfReplaced) {
+					t.Errorf("%+v, %v", a, err)
+					return
+				}
+			}
+		})
+	}
+	for round := range repeats(48) {
+		upload("new", 100*(1+round%2))
+		if _, err := writer.Replace([]byte("list"), []byte("new"), nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestAScanOutlastsReplacementsOfOtherSegments(t *testing.T) {
+	c := newTestCluster(t, 1, 1)
+	c.startAll()
+	n := c.nodes["n1"]
+	disturbed := audienceQuery
+	disturbed.answer = func(ctx context.Context, n *Node, r *replica.Replica, q audienceOf) (audience.Result, error) {
+		c.upload(n, "new", 1)
+		if _, err := n.Replace([]byte("list"), []byte("new"), nil); err != nil {
+			t.Fatal(err)
+		}
+		return audienceQuery.answer(ctx, n, r, q)
+	}
+	for _, read := range []struct {
+		q    audienceOf
+		want error
+	}{
+		{audienceOf{Expr: parse(t, "other")}, nil},
+		{audienceOf{Expr: parse(t, "other OR list")}, errInFlux},
+		{audienceOf{Expr: parse(t, "other"), Rank: true}, errInFlux},
+	} {
+		if _, err := disturbed.ask(t.Context(), n.core.Load().shards[0], 0, read.q); !errors.Is(err, read.want) {
+			t.Errorf("%+v: %v, want %v", read.q, err, read.want)
+		}
+	}
+}
+
+func TestAClientThatLeavesEndsItsWaitOnAnotherNode(t *testing.T) {
+	holders, empty := startWithEmptyNode(t, 1)
+	there := holders[0].scans
+	for range cap(there.places) {
+		there.places <- struct{}{}
+	}
+	ctx, leave := context.WithCancel(t.Context())
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer leave()
+	e := parse(t, "a")
+	clients.Go(func() {
+		_, err := empty.Audience(ctx, Read{}, e, 0, false)
+		wantBusy(t, err, "given up")
+	})
+	clients.Go(func() {
+		_, err := empty.Overlap(ctx, Read{}, []string{"a", "b"})
+		wantBusy(t, err, "given up")
+	})
+	seen := func() any { return scanMetrics(there) }
+	eventually(t, "both wait at the replica", func() bool { return there.waiting.Load() == 2 }, seen)
+	wantMetrics(t, empty.scans, "scans_running 0", "audiences_in_progress 1", "overlaps_in_progress 1")
+	leave()
+	eventually(t, "both have ended there", func() bool { return there.admitted.Load() == 0 }, seen)
+	wantMetrics(t, there, `audiences_total{outcome="given-up"} 1`, `overlaps_total{outcome="given-up"} 1`)
+}
+
+func TestReplicasOfAnOlderProgramArePassedOver(t *testing.T) {
+	holders, empty := startWithEmptyNode(t, 3)
+	for i, n := range holders {
+		n.peers.Transport.Handle(peers.KindAudience, nil)
+		n.peers.Transport.Handle(peers.KindUsers, nil)
+		a, audienceErr := empty.Audience(t.Context(), Read{Linearizable: true}, parse(t, "a"), 0, false)
+		users, usersErr := empty.Users(Read{Linearizable: true}, [][]byte{[]byte("a-1")})
+		if i < len(holders)-1 {
+			if err := errors.Join(audienceErr, usersErr); err != nil || a.UsersCount != 10 || len(users[0]) != 1 {
+				t.Errorf("with %d older replicas: %+v, %v, %v", i+1, a, users, err)
+			}
+			continue
+		}
+		for _, err := range []error{audienceErr, usersErr} {
+			if !errors.As(err, new(*Behind)) || !strings.Contains(err.Error(), "must be upgraded") {
+				t.Errorf("with only older replicas: %v", err)
+			}
+		}
+	}
+}
+
+func TestQuestionsOfOtherNodesAreChecked(t *testing.T) {
+	holders, empty := startWithEmptyNode(t, 1)
+	for _, request := range []struct {
+		kind          transport.Kind
+		payload, want string
+	}{
+		{peers.KindAudience, `{}`, "names no segment"},
+		{peers.KindAudience, `{"Question":{"Expr":"a AND"}}`, "reading the audience"},
+		{peers.KindAudience, `{"Question":{"Expr":"NOT a"}}`, "reading the audience"},
+		{peers.KindOverlap, `{"Question":{"Titles":["a"]}}`, "name 2 to 8"},
+	} {
+		_, err := empty.peers.Call(t.Context(), holders[0].options.Self.ID, request.kind, []byte(request.payload))
+		if err == nil || !strings.Contains(err.Error(), request.want) {
+			t.Errorf("%s: %v, want %q", request.payload, err, request.want)
+		}
+	}
+}
+
+// One user is in as many segments as a shard can have, with titles that JSON would make six times as long.
+func TestTheLargestRepliesFitBetweenNodes(t *testing.T) {
+	long(t)
+	const segments = 100_000
+	holders, empty := startWithEmptyNode(t, 1)
+	holder := holders[0]
+	settings := holder.options.Settings
+	settings.SegmentsMax = segments
+	holder.TakeFile(settings)
+	empty.TakeFile(settings)
+	machine := holder.core.Load().shards[0].replica.Load().Machine
+	eventually(t, "the limit is raised", func() bool { return machine.Stats().Settings.SegmentsMax == segments }, func() any { return machine.Stats() })
+	records := []fsm.Record{put("ann", "a", nextWeek)}
+	for i := range segments - 1 {
+		records = append(records, put("ann", fmt.Sprintf("%s%06d", strings.Repeat("<", fsm.NameBytesMax-6), i), nextWeek))
+	}
+	for chunk := range slices.Chunk(records, 5000) {
+		if _, err := holder.WriteAll(chunk, make([]fsm.Status, len(chunk))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, n := range []*Node{holder, empty} {
+		lookUp := func(times int) (users [][]fsm.Membership, err error) {
+			eventually(t, "the replica answers in time", func() bool {
+				users, err = n.Users(Read{}, slices.Repeat([][]byte{[]byte("ann")}, times))
+				return !errors.As(err, new(*Behind))
+			}, func() any { return err })
+			return users, err
+		}
+		if a, err := n.Audience(t.Context(), Read{}, parse(t, "a"), 0, true); err != nil || len(a.Segments) != segments {
+			t.Errorf("a ranking of %d segments, %v", len(a.Segments), err)
+		}
+		if users, err := lookUp(1); err != nil || len(users[0]) != segments {
+			t.Errorf("looking up the user: %v", err)
+		}
+		if _, err := lookUp(1000); !errors.As(err, new(*Invalid)) || !strings.Contains(err.Error(), "fewer users") {
+			t.Errorf("looking up a thousand such users: %v", err)
+		}
+	}
+}
+
+func TestALookupIsBoundedOverAllShards(t *testing.T) {
+	const segments = 500
+	c := newTestCluster(t, 1, 2)
+	c.startAll()
+	n := c.nodes["n1"]
+	var ids [][]byte
+	var records []fsm.Record
+	for shard := range uint32(2) {
+		id := userOf(n, shard)
+		ids = append(ids, slices.Repeat([][]byte{[]byte(id)}, lookupMembershipsMax/2/segments)...)
+		for i := range segments {
+			records = append(records, put(id, fmt.Sprint(i), nextWeek))
+		}
+	}
+	version, err := n.WriteAll(records, make([]fsm.Status, len(records)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.Users(Read{Min: version}, ids); err != nil {
+		t.Errorf("at the bound: %v", err)
+	}
+	if _, err := n.Users(Read{Min: version}, append(ids, ids[0])); !errors.As(err, new(*Invalid)) {
+		t.Errorf("beyond the bound: %v", err)
+	}
+}
