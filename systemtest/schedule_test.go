@@ -19,6 +19,7 @@ var quickTests = []func(*testing.T){
 	TestBadRequests,
 	TestOrdinaryInputs,
 	TestListsByCommands,
+	TestAudiencesOnEveryNode,
 	TestTickEveryTwoSeconds,
 	TestClientsOfASecuredNode,
 	TestSettingsByCommandAndFile,

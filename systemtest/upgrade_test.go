@@ -1,6 +1,7 @@
 package systemtest
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -49,9 +50,25 @@ func TestUpgrade(t *testing.T) {
 				return err
 			})
 		}
+		// An upgraded node answers audiences and lookups from replicas that older leaders and snapshots have filled.
+		wantAudience := func(nodes ...*node) {
+			t.Helper()
+			load.calm.Lock()
+			defer load.calm.Unlock()
+			m := load.model()
+			largest := m.counts(time.Now())
+			one, other := largest[0].Title, largest[1].Title
+			a := plainAudience{fmt.Sprintf("%q AND NOT %q", one, other), []string{one, other}, func(in ...bool) bool { return in[0] && !in[1] }}
+			for _, n := range nodes {
+				eventually(t, 10*time.Second, "an audience and a lookup", func() error { // a leader may be missing
+					return errors.Join(compareAudience(t.Context(), n, m, a, 0), compareLookup(t.Context(), n, m, sampleUsers(m, 100), 60))
+				})
+			}
+		}
 		load.reach(load.share(20))
 		replace(c.nodes[0], headcountPath)
 		load.reach(load.share(35))
+		wantAudience(c.nodes[0])
 		if release == firstRelease {
 			wantVersion(1)
 			runTool(t, "split", "--url", c.nodes[0].base).want(t, 1, "set cluster.replicas first")
@@ -71,6 +88,7 @@ func TestUpgrade(t *testing.T) {
 		runTool(t, "split", "--url", c.nodes[0].base).want(t, 0, "3 shards")
 		c.start(c.addNode(), "--join", c.nodes[0].peer)
 		waitPlaced(t, c.nodes, 3)
+		wantAudience(c.nodes...)
 		result := load.finish()
 		result.mustNotWait(t, 10*time.Second)
 		verify(t, c.nodes, result.model, 60, database)
