@@ -79,7 +79,9 @@ func (c *Client) attempt(ctx context.Context, base string, r request, value any)
 	case status < 200 || status > 299:
 		return nil, problemOf(status, header, body)
 	}
-	if value != nil {
+	if text, ok := value.(*[]byte); ok {
+		*text = body
+	} else if value != nil {
 		if err := json.Unmarshal(body, value); err != nil {
 			return nil, fmt.Errorf("decoding the reply: %w", err)
 		}

@@ -123,6 +123,13 @@ func (c *Client) ClusterJSON(ctx context.Context) (json.RawMessage, error) {
 	return status, err
 }
 
+// Metrics returns the metrics of the node that answers, in Prometheus's text format.
+func (c *Client) Metrics(ctx context.Context) ([]byte, error) {
+	var text []byte
+	_, err := c.do(ctx, request{doing: "read a node's metrics", method: http.MethodGet, path: "/metrics"}, &text)
+	return text, err
+}
+
 // Join adds the node to the cluster. The address is its peer address, host:port.
 func (c *Client) Join(ctx context.Context, id, address string) error {
 	return c.change(ctx, fmt.Sprintf("join node %q", id), "/cluster/join", map[string]string{"id": id, "address": address})

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -55,6 +56,13 @@ func (as Credentials) Status(ctx context.Context, url string, out io.Writer) err
 	writePostgres(&page, status)
 	for _, warning := range status.Warnings {
 		fmt.Fprintf(&page, "warning: %s\n", warning)
+	}
+	// Only a release with version 4 has a memory budget and can be older than this one. The page is of use
+	// without the warning, so an error is no reason to withhold it.
+	if slices.ContainsFunc(status.Nodes, func(n client.NodeStatus) bool { return n.Version == 4 }) {
+		if metrics, err := headcount.Metrics(ctx); err == nil {
+			writeUpgradeWarning(&page, string(metrics))
+		}
 	}
 	if _, err := out.Write(page.Bytes()); err != nil {
 		return fmt.Errorf("writing the status: %w", err)
