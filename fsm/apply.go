@@ -237,7 +237,7 @@ func (st *state) put(u *upcoming) (s Status, isNews bool) {
 		}
 		st.table.Find(&p, u.key, seg.number)
 	}
-	mustHavePlace(st.hold(seg, &p, bucket))
+	st.hold(seg, &p, bucket)
 	return Created, true
 }
 

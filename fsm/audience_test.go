@@ -167,7 +167,7 @@ func TestAudienceOfSegmentThatGrowsAndShrinks(t *testing.T) {
 		t.Errorf("a small segment takes %d steps", steps)
 	}
 	add(noon, "large", 70_000, noon+minute)
-	if steps := stepsAt(noon); steps < 10 {
+	if steps := stepsAt(noon); steps < 50 {
 		t.Errorf("a large segment takes only %d steps", steps)
 	}
 	s.tick(noon+minute, noon+minute)
@@ -176,7 +176,7 @@ func TestAudienceOfSegmentThatGrowsAndShrinks(t *testing.T) {
 		add(noon+minute, "large", 1, noon+day)
 		stepsAt(noon + minute)
 	}
-	if steps := stepsAt(noon + minute); steps != 1 {
+	if steps := stepsAt(noon + minute); steps > 3 {
 		t.Errorf("after the sweep, %d users take %d steps", len(ends["large"]), steps)
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 // A record needs about ten places in memory, and each takes as long to read as everything else that the record costs.
 // Prefetched together, many take little longer than one. So the table is prefetched for several records before the
-// first of them is applied, and the histograms are changed for several records afterwards.
+// first of them is applied, and what is kept by bucket is changed for several records afterwards.
 
 const (
 	prefetchMax  = 16
@@ -44,9 +44,9 @@ func (st *state) prefetch(data []byte, count int) (next []upcoming, rest []byte,
 		u := &next[i]
 		st.table.PrefetchLeaf(u.key.First())
 		u.bucket, u.inReach = st.bucketOf(u.record.Expiry)
-		st.sums.prefetch(u.bucket)
 		if u.segment = st.segments[string(u.record.Segment)]; u.segment != nil {
 			prefetch.Of(u.segment)
+			prefetch.Of(&u.segment.index)
 		}
 	}
 	return next, data, nil
@@ -66,31 +66,39 @@ func (st *state) find(u *upcoming, p *table.Place) (s *segment, bucket uint32) {
 	return s, 0
 }
 
-// postponed is a change that a histogram does not have yet.
+// postponed is a change that a histogram and the bucket sums do not have yet.
 type postponed struct {
 	histogram *histogram.Histogram
+	sum       uint64
 	bucket    uint32
 	add       bool
 	probe     histogram.Probe
 }
 
-// postpone has settle add a membership to the segment's histogram, or remove one.
-func (st *state) postpone(s *segment, bucket uint32, add bool) {
+// postpone has settle add a membership to the segment's histogram or remove one, and add to the sum of its bucket.
+func (st *state) postpone(s *segment, bucket uint32, add bool, sum uint64) {
 	if st.postponedCount == postponedMax {
 		st.settle()
 	}
 	c := &st.postponed[st.postponedCount]
 	st.postponedCount++
-	c.histogram, c.bucket, c.add = &s.histogram, bucket, add
-	c.probe.Cell(c.histogram, st.histograms, bucket)
+	c.histogram, c.sum, c.bucket, c.add = &s.histogram, sum, bucket, add
+	s.histogram.Prefetch(bucket)
+	st.sums.prefetch(bucket)
 }
 
-// settle makes the postponed changes. It must be called before a histogram is read or cleared.
+// settle makes the postponed changes. It must be called before a histogram or a sum is read or cleared.
 func (st *state) settle() {
 	changes := st.postponed[:st.postponedCount]
 	st.postponedCount = 0
 	for i := range changes {
-		changes[i].probe.Number(st.histograms)
+		c := &changes[i]
+		c.probe.Cell(c.histogram, st.histograms, c.bucket)
+	}
+	for i := range changes {
+		c := &changes[i]
+		c.probe.Number(st.histograms)
+		st.sums.add(c.bucket, c.sum)
 	}
 	for i := range changes {
 		if c := &changes[i]; c.add {
@@ -100,23 +108,3 @@ func (st *state) settle() {
 		}
 	}
 }
-
-// load stores memberships of existing segments, for a restore or a split. It fails if one is stored already, or if
-// their keys are no hashes.
-func (st *state) load(members []table.Membership) bool {
-	defer st.settle()
-	var p table.Place
-	for i, x := range members {
-		if ahead := i + 2*loadAhead; ahead < len(members) {
-			st.table.PrefetchDirectory(members[ahead].Key.First())
-			st.table.PrefetchLeaf(members[ahead-loadAhead].Key.First())
-		}
-		if st.table.Find(&p, x.Key, x.Segment); p.Bucket != 0 || !st.hold(st.numbered[x.Segment], &p, x.Bucket) {
-			return false
-		}
-	}
-	return true
-}
-
-// loadAhead is how many memberships lie between the steps of load.
-const loadAhead = prefetchMax / 2

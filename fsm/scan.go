@@ -2,13 +2,11 @@ package fsm
 
 import (
 	"context"
-	"runtime"
 	"slices"
 	"time"
 
 	"headcount/fsm/internal/table"
 	"headcount/internal/audience"
-	"headcount/internal/wait"
 )
 
 const (
@@ -29,14 +27,13 @@ type scan struct {
 	table   *table.Table
 	view    *table.View
 	index   uint64
-	reader  table.Reader
 	terms   []audience.Term
-	setOf   []*table.Set // by the number of a segment
-	hinted  bool         // all users of the terms are in the leaves of hints
-	hints   []uint32     // that are still to be followed
+	hinted  bool     // all users of the terms are in the leaves of hints
+	hints   []uint32 // that are still to be followed
 
-	leaves []table.Leaf // of this step
-	sets   userSets
+	sieve   *table.Sieve // has a set for each title
+	watched []int        // the titles whose segments exist
+	sets    userSets
 
 	sizes  []int64  // by title
 	users  []int64  // by term
@@ -52,14 +49,15 @@ func (m *Machine) beginScan(now, at int64, titles []string, rank bool, terms fun
 	st := m.mu.state
 	st.moveReadWatermark(st.readWatermarkAt(now))
 	s.table, s.view, s.index = st.table, st.table.Open(scanUndoMax), st.index
-	s.reader.After = max(st.readWatermark, st.endedBucket(at))
-	s.setOf = slices.Repeat([]*table.Set{new(table.Set)}, len(st.numbered)) // one that nobody reads
+	after := max(st.readWatermark, st.endedBucket(at))
+	s.sieve = table.NewSieve(len(titles), len(st.numbered), after)
 
 	segments := make([]*segment, len(titles))
 	for i, title := range titles {
 		if seg := st.segments[title]; seg != nil {
-			segments[i], s.setOf[seg.number] = seg, &s.sets.bySegment[i]
-			s.sizes[i] = seg.live - seg.histogram.Sum(st.histograms, st.readWatermark, s.reader.After)
+			segments[i], s.watched = seg, append(s.watched, i)
+			s.sieve.Watch(i, seg.number)
+			s.sizes[i] = seg.live - seg.histogram.Sum(st.histograms, st.readWatermark, after)
 		}
 	}
 	s.terms = terms(s.sizes)
@@ -105,23 +103,23 @@ func (s *scan) step() (more bool, err error) {
 	if s.view.Lost() {
 		return false, ErrOverlapBusy
 	}
-	users := 0
-	s.leaves = s.leaves[:0]
-	for members := 0; s.more() && members < scanStepMembers && users <= table.LeafUsersMax; members++ {
+	for members := 0; s.more() && members < scanStepMembers && s.sieve.Users() <= table.SieveUsers; members++ {
 		if l := s.next(); l != nil {
-			s.reader.Mark(l, users, s.setOf)
-			s.leaves = append(s.leaves, l)
-			users, members = users+l.Users(), members+l.Len()
+			s.sieve.Take(l)
+			members += l.Len()
 		}
+	}
+	for _, title := range s.watched {
+		s.sieve.Drain(title, &s.sets.bySegment[title])
 	}
 	for i, term := range s.terms {
-		found := s.sets.evaluate(term, users)
-		s.users[i] += found.count(users)
+		found := s.sets.evaluate(term, s.sieve.Users())
+		s.users[i] += found.count(s.sieve.Users())
 		if i == 0 && s.counts != nil {
-			s.rank(found)
+			s.sieve.Count((*table.Set)(found), s.counts)
 		}
 	}
-	s.sets.clear(users)
+	s.sieve.Reset()
 	return s.more(), nil
 }
 
@@ -139,45 +137,4 @@ func (s *scan) next() table.Leaf {
 	first := firstOf(s.hints[0])
 	s.hints = s.hints[1:]
 	return s.view.SkipTo(first)
-}
-
-// rank counts some users of this step's leaves in each of their segments.
-func (s *scan) rank(found *userSet) {
-	first := 0
-	for _, l := range s.leaves {
-		s.reader.Count(l, first, (*table.Set)(found), s.counts)
-		first += l.Users()
-	}
-}
-
-const (
-	// pacerWork is for how long a scan works between two pauses.
-	pacerWork = 500 * time.Microsecond
-	// pacerQuiet is how long after the last entry a machine counts as idle.
-	pacerQuiet = 20 * time.Millisecond
-)
-
-// pacer makes a scan yield to writes. While entries are applied, the scan rests for as long as it has worked.
-type pacer struct {
-	machine *Machine
-	changes uint64
-	changed time.Time // when changes was last seen to grow
-	rested  time.Time // when the last pause ended
-}
-
-func (p *pacer) yield(ctx context.Context) {
-	now := time.Now()
-	worked := now.Sub(p.rested)
-	if worked < pacerWork {
-		return
-	}
-	if changes := p.machine.Changes(); changes != p.changes {
-		p.changes, p.changed = changes, now
-	}
-	if now.Sub(p.changed) < pacerQuiet {
-		wait.Pause(ctx, worked)
-	} else {
-		runtime.Gosched()
-	}
-	p.rested = time.Now()
 }

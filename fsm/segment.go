@@ -17,6 +17,8 @@ type segment struct {
 	histogram histogram.Histogram // of the memberships above the watermark
 	index     segmentIndex
 	title     string
+
+	_ [16]byte // Go aligns objects of 128 bytes, so a write reads two cache lines of it and not three
 }
 
 // stage says how far a segment is on its way out of memory.
@@ -29,14 +31,23 @@ const (
 	gone          // its number is free
 )
 
-// hold records a membership of s that was not stored. It fails only if the key is no hash.
-func (st *state) hold(s *segment, p *table.Place, bucket uint32) bool {
-	if !st.table.Set(p, bucket) {
-		return false
-	}
+// hold records a membership of s that was not stored.
+func (st *state) hold(s *segment, p *table.Place, bucket uint32) {
+	mustHavePlace(st.table.Set(p, bucket))
 	s.index.add(st.hints, p.Key)
 	st.count(s, p.Key, bucket, 1)
-	return true
+}
+
+// load stores memberships of existing segments, for a restore or a split. It fails if one is stored already, or if
+// their keys are no hashes. The state is then of no use.
+func (st *state) load(members []table.Membership) bool {
+	for _, x := range members {
+		s := st.numbered[x.Segment]
+		s.index.add(st.hints, x.Key)
+		st.count(s, x.Key, x.Bucket, 1)
+	}
+	st.settle()
+	return st.table.AddAll(members)
 }
 
 // move records that a stored membership of s now ends in another bucket.
@@ -59,11 +70,11 @@ func (st *state) end(s *segment, x table.Membership) {
 	}
 }
 
-// count adds a membership to everything that is counted, or takes it away. The histogram has it after settle.
+// count adds a membership to everything that is counted, or takes it away. What is kept by bucket has it
+// after settle.
 func (st *state) count(s *segment, k table.Key, bucket uint32, n int64) {
-	st.postpone(s, bucket, n > 0)
 	sum := membershipDigest(s.seed, k, bucket) * uint64(n)
-	st.sums.add(bucket, sum)
+	st.postpone(s, bucket, n > 0, sum)
 	st.memberSum += sum
 	st.members += n
 	s.stored += n

@@ -12,9 +12,9 @@ const (
 	memberBytes    = 8 + 2 + 4 // low and high bits of the key, bucket
 
 	// membersPerStep is about how many memberships are read while the machine's lock is held, shared.
-	membersPerStep = 4 << 10
+	membersPerStep = 2 << 10
 	// membersPerFrame is about how many a frame has. With a step and a leaf more, a segment's count fits a run's header.
-	membersPerFrame = 32 << 10
+	membersPerFrame = 8 << 10
 )
 
 // writeMembers writes the memberships in the order of their keys, and within a frame by segment.

@@ -27,7 +27,7 @@ func (st *state) suppress(u *upcoming) (s Status, isNews bool) {
 		case st.suppressed.stored >= suppressionsMax:
 			return SuppressionsFull, false
 		default:
-			mustHavePlace(st.hold(st.suppressed, &p, u.bucket))
+			st.hold(st.suppressed, &p, u.bucket)
 		}
 	}
 	return st.erase(u.key), true

@@ -29,12 +29,6 @@ type userSets struct {
 
 func newUserSets(titles int) userSets { return userSets{bySegment: make([]table.Set, titles)} }
 
-func (u *userSets) clear(users int) {
-	for i := range u.bySegment {
-		clear((*userSet)(&u.bySegment[i]).of(users))
-	}
-}
-
 // evaluate returns the users of a term. The set is valid until the next call.
 func (u *userSets) evaluate(t audience.Term, users int) *userSet { return u.evaluateAt(0, t, users) }
 

@@ -3,7 +3,7 @@ package histogram
 import "headcount/fsm/internal/prefetch"
 
 // Probe finds where a bucket of a histogram is counted, in steps, each of which ends where
-// memory must be waited for and begins to read it: see the Spot of package table. With one,
+// memory must be waited for and begins to read it. With one,
 // Add and Remove need not look for that again. It is good, and may be out of date, until
 // something is dropped of the histogram. The zero Probe has found nothing, and is good as well.
 type Probe struct {
@@ -11,6 +11,14 @@ type Probe struct {
 	word   *uint64 // has the bucket's number; nil: the cell is no block
 	refers uint32  // what of the cell led to word
 	bucket uint32
+}
+
+// Prefetch begins to read what [Probe.Cell] needs.
+func (t *Histogram) Prefetch(bucket uint32) {
+	number, _, _ := place(bucket)
+	if i := number - t.first; i < uint32(len(t.groups)) {
+		prefetch.Of(&t.groups[i])
+	}
 }
 
 // Cell finds the cell, whatever was probed before.

@@ -126,6 +126,22 @@ func (t *Table) Set(p *Place, bucket uint32) bool {
 	return true
 }
 
+// AddAll adds memberships. It stops, and fails, at one that the table holds already or that Set refuses.
+func (t *Table) AddAll(members []Membership) bool {
+	const ahead = 8 // memberships between the steps of prefetching
+	var p Place
+	for i, x := range members {
+		if i+2*ahead < len(members) {
+			t.PrefetchDirectory(members[i+2*ahead].Key.First())
+			t.PrefetchLeaf(members[i+ahead].Key.First())
+		}
+		if t.Find(&p, x.Key, x.Segment); p.Bucket != 0 || !t.Set(&p, x.Bucket) {
+			return false
+		}
+	}
+	return true
+}
+
 // setAnew is Set for a membership that does not fit the leaf's format.
 func (t *Table) setAnew(p *Place, bucket uint32) bool {
 	t.scratch = p.leaf.AppendTo(t.scratch[:0])

@@ -1,0 +1,114 @@
+package table
+
+import (
+	"encoding/binary"
+	"unsafe"
+)
+
+// The loops in this file run once for each membership of a shard, so every instruction counts. They have no branch that
+// depends on the data.
+
+// SieveUsers is how many users a sieve may have when it takes another leaf.
+const SieveUsers = 1 << 10
+
+const (
+	setUsers = SieveUsers + LeafUsersMax + 1
+	// marksBytes is a line more than needed, or the marks of all sets would compete for the same lines of the cache.
+	marksBytes = setUsers + 64
+)
+
+// Set is a bit for each user of a sieve.
+type Set [setUsers / 64]uint64
+
+// Sieve finds out which users of some leaves are in some segments. It numbers the users as it takes the leaves.
+type Sieve struct {
+	after  uint32   // only memberships that end after this bucket count
+	leaves []Leaf   // that it has taken
+	users  int      // of those
+	marks  []byte   // for each set, 1 for each user in it; a byte is written in fewer instructions than a bit
+	offset []uint32 // in marks, by the number of a segment
+
+	// Of the leaf that is being read. There are too few registers to keep these in variables.
+	mask, buckets, segments, least uint64
+}
+
+// NewSieve returns a sieve with so many sets, for the memberships that end after a bucket. The segments of all leaves
+// must be below numbers.
+func NewSieve(sets, numbers int, after uint32) *Sieve {
+	// The segments that are in no set share the first marks, which nobody reads.
+	return &Sieve{after: after, marks: make([]byte, (1+sets)*marksBytes), offset: make([]uint32, numbers)}
+}
+
+// Watch makes one of the sets that of a segment.
+func (s *Sieve) Watch(set int, segment uint32) { s.offset[segment] = uint32((1 + set) * marksBytes) }
+
+// Users returns how many users the sieve has.
+func (s *Sieve) Users() int { return s.users }
+
+func (s *Sieve) begin(l Leaf) (h *header, end, width int) {
+	h = l.header()
+	s.mask, s.buckets, s.segments = h.mask(), h.bucketMask(), h.segmentMask()
+	s.least = uint64(max(int64(s.after)+1-int64(h.base), 0))
+	return h, h.offset(int(h.words)), int(h.width)
+}
+
+// Take marks the users of a leaf, which is not nil. It must stay valid until Reset.
+func (s *Sieve) Take(l Leaf) {
+	if s.users > SieveUsers {
+		panic("table: a sieve is full")
+	}
+	s.mark(l, unsafe.Pointer(&s.marks[s.users]))
+	s.leaves, s.users = append(s.leaves, l), s.users+l.Users()
+}
+
+func (s *Sieve) mark(l Leaf, marks unsafe.Pointer) {
+	h, end, width := s.begin(l)
+	segmentShift, userShift, offset := h.segmentShift, h.userShift, s.offset
+	for at := headerBytes; at < end; at += width {
+		word := l.load(at) & s.mask
+		mark := uint64(offset[word>>(segmentShift&63)&s.segments]) + word>>(userShift&63)
+		*(*bool)(unsafe.Add(marks, mark)) = word&s.buckets >= s.least
+	}
+}
+
+// Drain moves the users of a set into a bit set. It must be called for every set that is watched, before Reset.
+func (s *Sieve) Drain(set int, to *Set) {
+	marks := s.marks[(1+set)*marksBytes:][:(s.users+63)&^63]
+	for i := range len(marks) / 64 {
+		some, bits := (*[64]byte)(marks[64*i:]), uint64(0)
+		for j := 0; j < len(some); j += 8 {
+			// The product has the lowest bits of the eight bytes in its highest byte.
+			bits = bits>>8 | binary.LittleEndian.Uint64(some[j:j+8])*0x0102040810204080&(0xff<<56)
+		}
+		to[i] = bits
+	}
+	clear(marks)
+}
+
+// Count adds, to the count of each segment by its number, how many users of a bit set are in it.
+func (s *Sieve) Count(users *Set, counts []int64) {
+	in := s.marks[:s.users] // the marks that nobody reads serve as scratch
+	for user := range in {
+		in[user] = byte(users[user/64] >> (user % 64) & 1)
+	}
+	for _, l := range s.leaves {
+		s.count(l, unsafe.Pointer(&in[0]), counts)
+		in = in[l.Users():]
+	}
+}
+
+func (s *Sieve) count(l Leaf, in unsafe.Pointer, counts []int64) {
+	h, end, width := s.begin(l)
+	segmentShift, userShift := h.segmentShift, h.userShift
+	for at := headerBytes; at < end; at += width {
+		word := l.load(at) & s.mask
+		add := int64(*(*byte)(unsafe.Add(in, word>>(userShift&63))))
+		if word&s.buckets < s.least {
+			add = 0
+		}
+		counts[word>>(segmentShift&63)&s.segments] += add
+	}
+}
+
+// Reset forgets the leaves.
+func (s *Sieve) Reset() { s.leaves, s.users = s.leaves[:0], 0 }
