@@ -84,9 +84,9 @@ func (st *state) apply(index, term uint64, entry []byte) (*Result, error) {
 	toSweep := sweepMembers
 	switch kind := d.byte(); kind {
 	case kindBatch:
-		if result = st.applyBatches(index, &d); len(result.Verdicts) == 0 {
-			toSweep = sweepMembersIdle
-		}
+		var records int
+		result, records = st.applyBatches(index, &d)
+		toSweep = sweepMembersFor(records)
 	case kindTick:
 		now, scheduled := d.seconds(), d.seconds()
 		if d.err == nil {
@@ -126,22 +126,23 @@ func (st *state) narrowWindow() {
 	st.outbox.narrow(st.settings.OutboxWindowBytesMax, st.settings.OutboxWindowSeconds)
 }
 
-// applyBatches applies the batches of one entry, one after the other.
-func (st *state) applyBatches(index uint64, d *decoder) *Result {
+// applyBatches applies the batches of one entry, one after the other, and says how many records they had.
+func (st *state) applyBatches(index uint64, d *decoder) (result *Result, records int) {
 	st.setTime(max(st.time, d.seconds()))
-	result := &Result{Index: index}
+	result = &Result{Index: index}
 	news := outboxEntry{index: index, time: st.time, records: st.news[:0]}
 	for d.err == nil && len(d.data) > 0 {
 		b, rest, err := nextBatch(d.data)
 		if d.data, d.err = rest, err; err == nil {
 			result.Verdicts = append(result.Verdicts, st.applyBatch(b, index, &news))
+			records += b.Count
 		}
 	}
 	if news.rows > 0 {
 		st.outbox.append(news)
 	}
 	st.news = news.records
-	return result
+	return result, records
 }
 
 func (st *state) applyBatch(b Batch, index uint64, news *outboxEntry) Verdict {

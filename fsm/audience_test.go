@@ -222,3 +222,33 @@ func TestLaterScanDoesNotDelaySweep(t *testing.T) {
 		t.Errorf("%d bytes are used, and %d by an empty shard", used, idle)
 	}
 }
+
+// A scan goes on with the state that it began with.
+func TestAudienceOutlastsSplitAndRestore(t *testing.T) {
+	c := newLargeModel(t, 1, 10_000, 3)
+	c.write(5_000)
+	before := snapshotOf(t, c.Machine)
+	c.write(5_000)
+	for _, replaceState := range []func(){
+		func() { c.split(8) },
+		func() {
+			if err := restore(c.Machine, before); err != nil {
+				t.Fatal(err)
+			}
+		},
+	} {
+		q, steps := audience.Query{Expr: audience.Expr{Titles: c.titles}, Now: c.clock, Rank: true}, 0
+		want, err := c.Audience(t.Context(), q)
+		if err != nil {
+			t.Fatal(err)
+		}
+		checkAudience(meddling{t.Context(), func() {
+			if steps++; steps == 2 {
+				replaceState()
+			}
+		}}, t, c.Machine, q, want)
+		if after, err := c.Audience(t.Context(), q); err != nil || after.Users == want.Users {
+			t.Errorf("%d users before and after, %v", want.Users, err)
+		}
+	}
+}

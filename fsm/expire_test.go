@@ -164,8 +164,32 @@ func TestDrainedMembershipsAreFreed(t *testing.T) {
 	if got := s.Stats().Memberships; got != segments {
 		t.Fatalf("%d memberships are stored, want %d", got, segments)
 	}
-	// Each segment keeps a page, a leaf and a group of its histogram.
-	if left := s.UsedBytes(); left > segments*(384+64+64) {
+	// Each segment keeps a block of hints, a group of its histogram, and its share of the directory.
+	if left := s.UsedBytes(); left > segments*(128+64+128) {
 		t.Errorf("%d bytes are left of %d after the tick", left, full)
+	}
+}
+
+// A list is loaded in the largest entries, and replaces the one before, again and again.
+func TestSweepKeepsUpWithBulkWrites(t *testing.T) {
+	t.Parallel()
+	s := newShard(t)
+	s.propose(settings{Revision: 2, SegmentsMax: 2})
+	var first int64
+	for round := range 8 {
+		for entry := range 4 {
+			records := make([]fsm.Record, 10_000)
+			for i := range records {
+				records[i] = put(numbered("user", (4*round+entry)*len(records)+i), "draft", noon+day)
+			}
+			s.write(noon, records...)
+		}
+		s.write(noon, replace("list", "draft", uint64(1+round)))
+		if round == 0 {
+			first = s.UsedBytes()
+		}
+	}
+	if used := s.UsedBytes(); used > 3*first {
+		t.Errorf("one list took %d bytes, and the eighth takes %d", first, used)
 	}
 }

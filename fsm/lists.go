@@ -22,6 +22,7 @@ func (st *state) empty(title []byte) Status {
 	if s == nil {
 		return Absent
 	}
+	st.settle()
 	counted := s.stored > s.histogram.Sum(st.histograms, st.watermark, st.current)
 	st.emptySegment(s)
 	if !counted {

@@ -43,14 +43,14 @@ type scan struct {
 
 // beginScan opens the view. The terms may depend on the sizes that the segments have in it.
 func (m *Machine) beginScan(now, at int64, titles []string, rank bool, terms func(sizes []int64) []audience.Term) *scan {
-	s := &scan{machine: m, sets: newUserSets(len(titles)), sizes: make([]int64, len(titles))}
+	s := &scan{machine: m, sieve: table.NewSieve(len(titles)), sets: newUserSets(len(titles)), sizes: make([]int64, len(titles))}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	st := m.mu.state
 	st.moveReadWatermark(st.readWatermarkAt(now))
 	s.table, s.view, s.index = st.table, st.table.Open(scanUndoMax), st.index
 	after := max(st.readWatermark, st.endedBucket(at))
-	s.sieve = table.NewSieve(len(titles), len(st.numbered), after)
+	s.sieve.Expect(len(st.numbered), after)
 
 	segments := make([]*segment, len(titles))
 	for i, title := range titles {
@@ -69,7 +69,7 @@ func (m *Machine) beginScan(now, at int64, titles []string, rank bool, terms fun
 		}
 	}
 	if rank {
-		s.titles, s.counts = make([]string, len(st.numbered)), make([]int64, len(st.numbered))
+		s.titles = make([]string, len(st.numbered))
 		for number, seg := range st.numbered {
 			if seg != nil && seg.stage == inUse {
 				s.titles[number] = seg.title
@@ -87,6 +87,7 @@ func (s *scan) run(ctx context.Context) error {
 		s.view.Close()
 	}()
 	slices.Sort(s.hints)
+	s.counts = make([]int64, len(s.titles))
 	pace := pacer{machine: s.machine, changes: s.machine.Changes(), rested: time.Now()}
 	for ctx.Err() == nil {
 		if more, err := s.step(); !more {
@@ -115,7 +116,7 @@ func (s *scan) step() (more bool, err error) {
 	for i, term := range s.terms {
 		found := s.sets.evaluate(term, s.sieve.Users())
 		s.users[i] += found.count(s.sieve.Users())
-		if i == 0 && s.counts != nil {
+		if i == 0 && len(s.counts) > 0 {
 			s.sieve.Count((*table.Set)(found), s.counts)
 		}
 	}

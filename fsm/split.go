@@ -77,6 +77,8 @@ func (st *state) half(c Config, s Spool, cuts []cut) *state {
 		}
 		to[number].index.expect(from.stored / 2)
 	}
+	const memberBytesMax = 16 // the table may be larger by what is not swept yet
+	h.table.Reserve(min(st.table.Used(), st.members*memberBytesMax) / 2)
 	h.copyHalf(st.table, to)
 	for _, s := range to {
 		if s != nil && s.stored == 0 {
@@ -89,7 +91,6 @@ func (st *state) half(c Config, s Spool, cuts []cut) *state {
 // copyHalf stores those memberships of another table that are of this lineage. to has their segments, by their
 // numbers in that table.
 func (st *state) copyHalf(whole *table.Table, to []*segment) {
-	st.table.Reserve(whole.Used() / 2)
 	var all, own []table.Membership
 	for leaf := range whole.All() {
 		all, own = leaf.AppendTo(all[:0]), own[:0]

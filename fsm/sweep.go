@@ -3,14 +3,21 @@ package fsm
 import "headcount/fsm/internal/table"
 
 const (
-	// sweepMembers is how many memberships an entry sweeps, to the end of the leaf in which it gets there.
+	// sweepMembers is how many memberships an entry sweeps at least, to the end of the leaf in which it gets there.
 	sweepMembers = 2048
-	// sweepMembersIdle is the same for an entry of no batches, which is proposed for this purpose alone.
-	sweepMembersIdle = 16 * sweepMembers
 
 	// rebuiltHintsMax bounds the indexes that one pass makes anew. They are in memory twice until it ends.
 	rebuiltHintsMax = 8 << 20
 )
+
+// sweepMembersFor returns how many memberships an entry with so many records sweeps. It is several for each, or bulk
+// writes could add memberships faster than they are removed. An entry of none is proposed for the sweep alone.
+func sweepMembersFor(records int) int {
+	if records == 0 {
+		return 16 * sweepMembers
+	}
+	return max(sweepMembers, 4*records)
+}
 
 // sweep is a pass over the table, a few leaves with each entry. It removes the memberships that were drained, or whose
 // segments were emptied, before it began. It also makes stale indexes anew.

@@ -125,7 +125,9 @@ func (p plain) sorted() []Membership {
 	return all
 }
 
-func (w *world) open() { w.readers = append(w.readers, &reader{w.table.Open(0), w.want.sorted()}) }
+func (w *world) open() {
+	w.readers = append(w.readers, &reader{w.table.Open(math.MaxInt), w.want.sorted()})
+}
 
 // read reads some leaves of each view, now and then with a skip, and closes those that are done.
 func (w *world) read(leaves int) {
@@ -210,6 +212,9 @@ func (w *world) run(rounds int) {
 			w.read(1 + 2*w.r.IntN(4))
 		case 5:
 			w.table.RemoveOfUser(ballast, w.removing(100))
+			for range 1_000 {
+				w.table.shrink()
+			}
 		case 8:
 			w.read(math.MaxInt)
 			for range 3_000 {

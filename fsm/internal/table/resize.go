@@ -1,6 +1,10 @@
 package table
 
-import "headcount/fsm/internal/arena"
+import (
+	"slices"
+
+	"headcount/fsm/internal/arena"
+)
 
 const (
 	// leafBytes is the average size of a leaf in a growing table. A write reads a whole leaf, so smaller ones are
@@ -8,6 +12,8 @@ const (
 	leafBytes = 384
 	// leafBytesMin is the average below which leaves are merged.
 	leafBytesMin = leafBytes / 3
+	// mergesMax bounds the merges of one write, and is enough for what the removal of an ordinary leaf calls for.
+	mergesMax = 16
 
 	// reservedDepthMax bounds the memory that Reserve takes on trust: 16 MiB. Leaves are larger for a while if
 	// a table needs more.
@@ -48,10 +54,15 @@ func (t *Table) grow() {
 	}
 }
 
-// shrink merges leaves while they are small.
+// shrink merges a few leaves if they are small. It does not while a view without a bound is open, which may have to
+// put more users back into a merged leaf than one can hold.
 func (t *Table) shrink() {
 	d := &t.directory
-	for t.leaves.Used() < d.leaves()*leafBytesMin && d.leaves() > 1<<depthMin {
+	for range mergesMax {
+		if t.leaves.Used() >= d.leaves()*leafBytesMin || d.leaves() == 1<<depthMin ||
+			slices.ContainsFunc(t.views, func(v *View) bool { return v.recordsMax == 0 }) {
+			return
+		}
 		begin, middle := d.nextToMerge()
 		low, high := t.leaf(*d.slot(begin)), t.leaf(*d.slot(middle))
 		if low.Users()+high.Users() > LeafUsersMax {

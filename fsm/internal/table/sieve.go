@@ -32,12 +32,15 @@ type Sieve struct {
 	mask, buckets, segments, least uint64
 }
 
-// NewSieve returns a sieve with so many sets, for the memberships that end after a bucket. The segments of all leaves
-// must be below numbers.
-func NewSieve(sets, numbers int, after uint32) *Sieve {
+// NewSieve returns a sieve with so many sets.
+func NewSieve(sets int) *Sieve {
 	// The segments that are in no set share the first marks, which nobody reads.
-	return &Sieve{after: after, marks: make([]byte, (1+sets)*marksBytes), offset: make([]uint32, numbers)}
+	return &Sieve{marks: make([]byte, (1+sets)*marksBytes)}
 }
+
+// Expect prepares a new sieve for leaves whose segments are below numbers, and whose memberships count if they end after
+// a bucket.
+func (s *Sieve) Expect(numbers int, after uint32) { s.offset, s.after = make([]uint32, numbers), after }
 
 // Watch makes one of the sets that of a segment.
 func (s *Sieve) Watch(set int, segment uint32) { s.offset[segment] = uint32((1 + set) * marksBytes) }

@@ -208,8 +208,8 @@ func (t *Table) filter(slot *arena.Ref, remove func(Membership) bool) (visited i
 	if kept := slices.DeleteFunc(t.scratch, remove); len(kept) < visited {
 		t.release(slot)
 		t.store(slot, kept)
-		t.shrink()
 	}
+	t.shrink()
 	return visited
 }
 

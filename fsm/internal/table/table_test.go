@@ -46,6 +46,21 @@ func TestTableGrowsAndShrinks(t *testing.T) {
 	}
 }
 
+// The users of two leaves would be too many for one. They are all removed while a snapshot needs them.
+func TestLeavesAreNotMergedUnderAViewWithoutBound(t *testing.T) {
+	w := newWorld(t, 1, LeafUsersMax+100, depthMin)
+	w.addBallast(300_000)
+	for _, k := range w.keys {
+		w.set(k, 1, 1)
+	}
+	w.readers = []*reader{{w.table.Open(0), w.want.sorted()}}
+	w.table.RemoveOfUser(ballast, w.removing(100))
+	for _, k := range w.keys {
+		w.remove(k, 1)
+	}
+	w.read(math.MaxInt)
+}
+
 func TestViewKeepsLittleOfRepeatedWrites(t *testing.T) {
 	w := newWorld(t, 1, 10, 0)
 	w.write(100, 0)
