@@ -7,7 +7,7 @@ import (
 
 // Today's status warns of a released node whose memory an upgrade may fill, and of no other.
 func TestUpgradeIsWarnedOfMemory(t *testing.T) {
-	const warning = "an upgrade may fill this node's memory"
+	const warning = "an upgrade may fill the memory"
 	old := releasedProgram(t, secondRelease)
 	parallelLight(t)
 	c := startReleased(t, old, settings{shards: 1, more: "write: {memory_bytes_max: 16MiB}\n"}) // 2 MiB for memberships

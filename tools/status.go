@@ -57,12 +57,8 @@ func (as Credentials) Status(ctx context.Context, url string, out io.Writer) err
 	for _, warning := range status.Warnings {
 		fmt.Fprintf(&page, "warning: %s\n", warning)
 	}
-	// Only a release with version 4 has a memory budget and can be older than this one. The page is of use
-	// without the warning, so an error is no reason to withhold it.
-	if slices.ContainsFunc(status.Nodes, func(n client.NodeStatus) bool { return n.Version == 4 }) {
-		if metrics, err := headcount.Metrics(ctx); err == nil {
-			writeUpgradeWarning(&page, string(metrics))
-		}
+	if slices.ContainsFunc(status.Nodes, mayLackRows) {
+		writeUpgradeWarning(ctx, &page, headcount)
 	}
 	if _, err := out.Write(page.Bytes()); err != nil {
 		return fmt.Errorf("writing the status: %w", err)

@@ -1,21 +1,33 @@
 package tools
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"strconv"
 	"strings"
+
+	"headcount/client"
 )
 
 // rowsGrowthMax is how many times the memory of 9df4fd8 the same memberships may take in later releases, which keep a
 // row per user. They come near it if each user is in one segment, and all segments are small enough for an index.
 const rowsGrowthMax = 1.5
 
-// writeUpgradeWarning warns if the metrics are those of a node of 9df4fd8 whose memberships may not fit its memory
-// budget after an upgrade. That release cannot know it, so the program that is to replace it does.
-func writeUpgradeWarning(out io.Writer, metrics string) {
+// mayLackRows reports whether a node has the protocol version of 9df4fd8, the only release with a memory budget and
+// without rows.
+func mayLackRows(n client.NodeStatus) bool { return n.Version == 4 }
+
+// writeUpgradeWarning warns if the node that answers is of 9df4fd8, and its memberships may not fit its memory budget
+// after an upgrade. That release cannot know it, so the program that is to replace it does.
+func writeUpgradeWarning(ctx context.Context, out io.Writer, headcount *client.Client) {
+	metrics, err := headcount.Metrics(ctx)
+	if err != nil {
+		fmt.Fprintf(out, "warning: cannot check whether the node has enough memory for an upgrade: %v\n", err)
+		return
+	}
 	var used, budget float64
-	for line := range strings.Lines(metrics) {
+	for line := range strings.Lines(string(metrics)) {
 		series, text, _ := strings.Cut(strings.TrimSpace(line), " ")
 		name, _, _ := strings.Cut(series, "{")
 		value, _ := strconv.ParseFloat(text, 64) // 0 for a comment
@@ -29,8 +41,9 @@ func writeUpgradeWarning(out io.Writer, metrics string) {
 		}
 	}
 	if budget > 0 && used*rowsGrowthMax > budget {
-		fmt.Fprintf(out, "warning: an upgrade may fill this node's memory, and the cluster would then refuse new memberships: they take %.0f%% of "+
-			"its budget, and up to half as much again in this release. Raise the memory limit until they take at most two thirds, then upgrade\n",
+		fmt.Fprintf(out, "warning: an upgrade may fill the memory of the node that answered, and the cluster would then refuse new memberships. "+
+			"They take %.0f%% of its budget, and up to half as much again in this release. Raise the memory limit until they take at most "+
+			"two thirds, and check each node by its own URL\n",
 			100*used/budget)
 	}
 }
