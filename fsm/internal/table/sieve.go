@@ -29,7 +29,7 @@ type Sieve struct {
 	offset []uint32 // in marks, by the number of a segment
 
 	// Of the leaf that is being read. There are too few registers to keep these in variables.
-	mask, buckets, segments, least uint64
+	mask, buckets, segments, least, segmentShift, userShift, width uint64
 }
 
 // NewSieve returns a sieve with so many sets.
@@ -48,11 +48,13 @@ func (s *Sieve) Watch(set int, segment uint32) { s.offset[segment] = uint32((1 +
 // Users returns how many users the sieve has.
 func (s *Sieve) Users() int { return s.users }
 
-func (s *Sieve) begin(l Leaf) (h *header, end, width int) {
-	h = l.header()
+// begin prepares for a leaf, and returns the offset at which its words end.
+func (s *Sieve) begin(l Leaf) (end int) {
+	h := l.header()
 	s.mask, s.buckets, s.segments = h.mask(), h.bucketMask(), h.segmentMask()
+	s.segmentShift, s.userShift, s.width = uint64(h.segmentShift), uint64(h.userShift), uint64(h.width)
 	s.least = uint64(max(int64(s.after)+1-int64(h.base), 0))
-	return h, h.offset(int(h.words)), int(h.width)
+	return h.offset(int(h.words))
 }
 
 // Take marks the users of a leaf, which is not nil. It must stay valid until Reset.
@@ -65,11 +67,9 @@ func (s *Sieve) Take(l Leaf) {
 }
 
 func (s *Sieve) mark(l Leaf, marks unsafe.Pointer) {
-	h, end, width := s.begin(l)
-	segmentShift, userShift, offset := h.segmentShift, h.userShift, s.offset
-	for at := headerBytes; at < end; at += width {
-		word := l.load(at) & s.mask
-		mark := uint64(offset[word>>(segmentShift&63)&s.segments]) + word>>(userShift&63)
+	for at, end := headerBytes, s.begin(l); at < end; at += int(s.width) {
+		word := l.load(at)
+		mark := uint64(s.offset[word>>(s.segmentShift&63)&s.segments]) + word&s.mask>>(s.userShift&63)
 		*(*bool)(unsafe.Add(marks, mark)) = word&s.buckets >= s.least
 	}
 }
@@ -101,15 +101,13 @@ func (s *Sieve) Count(users *Set, counts []int64) {
 }
 
 func (s *Sieve) count(l Leaf, in unsafe.Pointer, counts []int64) {
-	h, end, width := s.begin(l)
-	segmentShift, userShift := h.segmentShift, h.userShift
-	for at := headerBytes; at < end; at += width {
-		word := l.load(at) & s.mask
-		add := int64(*(*byte)(unsafe.Add(in, word>>(userShift&63))))
+	for at, end := headerBytes, s.begin(l); at < end; at += int(s.width) {
+		word := l.load(at)
+		add := int64(*(*byte)(unsafe.Add(in, word&s.mask>>(s.userShift&63))))
 		if word&s.buckets < s.least {
 			add = 0
 		}
-		counts[word>>(segmentShift&63)&s.segments] += add
+		counts[word>>(s.segmentShift&63)&s.segments] += add
 	}
 }
 
