@@ -235,3 +235,11 @@ func TestALookupIsBoundedOverAllShards(t *testing.T) {
 		t.Errorf("beyond the bound: %v", err)
 	}
 }
+
+func TestABusyReplicaIsBusyThroughAnotherNode(t *testing.T) {
+	holders, empty := startWithEmptyNode(t, 1)
+	holders[0].scans.admitted.Add(heavyPeerReadsMax)
+	_, err := empty.Audience(t.Context(), Read{}, parse(t, "a"), 0, false)
+	wantBusy(t, err, "64 overlaps and audiences")
+	wantMetrics(t, empty.scans, `audiences_total{outcome="disturbed"} 1`)
+}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/gob"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -54,7 +55,18 @@ func (k query[Q, A]) askAll(ctx context.Context, c *core, least floor, q Q, add 
 	}, titles...)
 }
 
-// ask asks one replica after the other until one answers.
+// busyMark begins the text of a *Busy between nodes, where errors travel as text.
+const busyMark = "busy: "
+
+// markBusy prepares the error of a handler for [query.ask] on another node.
+func markBusy(err error) error {
+	if errors.As(err, new(*Busy)) {
+		return fmt.Errorf("%s%w", busyMark, err)
+	}
+	return err
+}
+
+// ask asks one replica after the other until one answers. If none does, and one was busy, the error is a *Busy.
 func (k query[Q, A]) ask(ctx context.Context, s *shard, index uint64, q Q) (reply queryReply[A], err error) {
 	if mirrored := s.mirror.Tally(); mirrored != nil {
 		index = max(index, mirrored.Index())
@@ -67,6 +79,7 @@ func (k query[Q, A]) ask(ctx context.Context, s *shard, index uint64, q Q) (repl
 		return reply, err
 	}
 	var failures []string
+	busy := false
 	for _, id := range s.others() {
 		asking, cancel := context.WithTimeout(ctx, k.timeout)
 		answer, err := s.node.peers.CallCancelable(asking, id, k.kind, request)
@@ -79,7 +92,11 @@ func (k query[Q, A]) ask(ctx context.Context, s *shard, index uint64, q Q) (repl
 		case err.Error() == errInFlux.Reason:
 			return reply, errInFlux
 		}
+		busy = busy || strings.HasPrefix(err.Error(), busyMark)
 		failures = append(failures, fmt.Sprintf("%s: %v", id, fault.Brief(err)))
+	}
+	if busy {
+		return reply, busyf("no replica of shard %d has room for the read (%s)", s.number, strings.Join(failures, "; "))
 	}
 	return reply, &Behind{Reason: fmt.Sprintf("no replica of shard %d answers (%s): ask again, and see /cluster", s.number, strings.Join(failures, "; "))}
 }

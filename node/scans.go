@@ -76,7 +76,7 @@ func (q *scanQueue) handler(stats *heavyStats, answer transport.Handler) transpo
 			reply, err = answer(ctx, payload)
 			return err
 		})
-		return reply, err
+		return reply, markBusy(err)
 	}
 }
 
@@ -125,7 +125,7 @@ type heavyOutcome int
 const (
 	heavyDone      heavyOutcome = iota
 	heavyFull                   // it was not admitted
-	heavyDisturbed              // too much was written meanwhile, or a shard did not answer
+	heavyDisturbed              // too much was written meanwhile, or a shard did not answer or was busy
 	heavyTimedOut
 	heavyGivenUp // the client has gone, or this node stops
 	heavyFailed  // a bug
@@ -140,7 +140,7 @@ func judgeHeavy(err error) (heavyOutcome, error) {
 	switch {
 	case err == nil:
 		return heavyDone, nil
-	case errors.As(err, new(*Behind)):
+	case errors.As(err, new(*Behind)), errors.As(err, new(*Busy)):
 		return heavyDisturbed, err
 	case errors.Is(err, fsm.ErrOverlapBusy):
 		return heavyDisturbed, busyf("%v: ask again, or another node", err)
