@@ -1,14 +1,12 @@
 package api
 
 import (
-	"bytes"
-	"errors"
 	"slices"
 	"strconv"
 	"strings"
 
+	"headcount/api/fastpath"
 	"headcount/fsm"
-	"headcount/node"
 )
 
 // The bounds of one lookup of many users.
@@ -89,38 +87,25 @@ func (x *exchange) postLookup() {
 	if !x.checkAge(ids...) {
 		return
 	}
-	x.scratch = append(x.scratch[:0], `{"users":[`...)
-	if err := x.appendUsers(service, ids); err != nil {
+	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())
+	defer stop()
+	users, err := service.Users(ctx, x.read, ids, x.who.Prefix)
+	if err != nil {
 		x.failure(err, problemInternal)
 		return
 	}
-	x.scratch = append(bytes.TrimSuffix(x.scratch, comma), "]}"...)
-	x.replyScratch(200)
-}
-
-// appendUsers adds users to the reply in x.scratch, each with a comma after it.
-//
-// The service refuses users who have too many memberships together. That counts segments beyond the token, of which
-// the client must learn nothing. So such users are read in halves, and only the size of the reply is a limit.
-func (x *exchange) appendUsers(service audiences, ids [][]byte) error {
-	users, err := service.Users(x.read, ids)
-	if _, invalid := errors.AsType[*node.Invalid](err); invalid && len(ids) > 1 {
-		if err := x.appendUsers(service, ids[:len(ids)/2]); err != nil {
-			return err
-		}
-		return x.appendUsers(service, ids[len(ids)/2:])
-	}
-	if err != nil {
-		return err
-	}
+	reply := append(x.scratch[:0], `{"users":[`...)
 	for i, memberships := range users {
-		x.scratch = appendUser(x.scratch, ids[i], memberships, x.who.Prefix)
-		if len(x.scratch)+len("]}\n") > lookupReplyBytesMax {
-			return &node.Invalid{Reason: reasonLookupLarge}
+		if i > 0 {
+			reply = append(reply, ',')
 		}
-		x.scratch = append(x.scratch, ',')
+		if reply = appendUser(reply, ids[i], memberships, x.who.Prefix); len(reply)+len("]}\n") > lookupReplyBytesMax {
+			x.problem(problemBadRequest, reasonLookupLarge)
+			return
+		}
 	}
-	return nil
+	x.scratch = append(reply, "]}"...)
+	x.replyScratch(200)
 }
 
 // decodeIDs reads the body of a lookup. The IDs alias data.

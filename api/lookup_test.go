@@ -43,12 +43,16 @@ func TestTheLongestLookupFits(t *testing.T) {
 
 func TestTheReplyToALookupIsBounded(t *testing.T) {
 	town := newTown()
-	for i := range 120 {
-		town.members(60, map[string]string{fmt.Sprintf("%0128d", i): "u1"})
+	for i := range 100 {
+		town.members(60, map[string]string{strings.Repeat(`"`, 100) + fmt.Sprint(i): "u1"}) // twice as long in JSON
 	}
 	s := serve(t, town, Options{})
 	body := jsonText(t, map[string]any{"IDs": slices.Repeat([]string{"u1"}, lookupUsersMax)})
 	if p := s.do(t, "POST", "/users/lookup", body).problem(t, 400); p.Detail != reasonLookupLarge {
+		t.Errorf("%+v", p)
+	}
+	town.members(60, map[string]string{"one more": "u1"})
+	if p := s.do(t, "POST", "/users/lookup", body).problem(t, 400); p.Detail != "too many memberships" {
 		t.Errorf("%+v", p)
 	}
 	if got := s.do(t, "POST", "/users/lookup", body, s.withTokens()["ads"]); strings.Count(got.body, `{"ID":"u1","segments":[]}`) != lookupUsersMax {

@@ -320,13 +320,14 @@ func (t *town) Audience(ctx context.Context, r node.Read, e audience.Expr, at in
 }
 
 // Users refuses more than 100,000 memberships, as a node does.
-func (t *town) Users(r node.Read, ids [][]byte) (users [][]fsm.Membership, _ error) {
+func (t *town) Users(_ context.Context, r node.Read, ids [][]byte, prefix string) (users [][]fsm.Membership, _ error) {
 	room := 100_000
 	for _, id := range ids {
 		memberships, err := t.User(r, id)
 		if err != nil {
 			return nil, err
 		}
+		memberships = slices.DeleteFunc(memberships, func(m fsm.Membership) bool { return !strings.HasPrefix(m.Segment, prefix) })
 		if room -= len(memberships); room < 0 {
 			return nil, &node.Invalid{Reason: "too many memberships"}
 		}

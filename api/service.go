@@ -54,7 +54,7 @@ type sharded interface {
 // audiences is a [Service] that counts audiences and looks up many users at once.
 type audiences interface {
 	Audience(ctx context.Context, r node.Read, e audience.Expr, at int64, rank bool) (node.Audience, error)
-	Users(r node.Read, ids [][]byte) ([][]fsm.Membership, error)
+	Users(ctx context.Context, r node.Read, ids [][]byte, prefix string) ([][]fsm.Membership, error)
 }
 
 var (

@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -169,7 +170,7 @@ func (a *audienceRun) compare(n *Node, r Read) {
 		id := a.anyUser()
 		ids, wantHeld = append(ids, []byte(id)), append(wantHeld, a.sets.user(id, now))
 	}
-	if held, err := n.Users(r, ids); err != nil || !slices.EqualFunc(held, wantHeld, slices.Equal) {
+	if held, err := n.Users(context.Background(), r, ids, ""); err != nil || !slices.EqualFunc(held, wantHeld, slices.Equal) {
 		a.t.Fatalf("%s, users %s:\n got %v, %v\nwant %v", n.options.Self.ID, ids, held, err, wantHeld)
 	}
 }

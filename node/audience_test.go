@@ -136,7 +136,7 @@ func TestReplicasOfAnOlderProgramArePassedOver(t *testing.T) {
 		n.peers.Transport.Handle(peers.KindAudience, nil)
 		n.peers.Transport.Handle(peers.KindUsers, nil)
 		a, audienceErr := empty.Audience(t.Context(), Read{Linearizable: true}, parse(t, "a"), 0, false)
-		users, usersErr := empty.Users(Read{Linearizable: true}, [][]byte{[]byte("a-1")})
+		users, usersErr := empty.Users(t.Context(), Read{Linearizable: true}, [][]byte{[]byte("a-1")}, "")
 		if i < len(holders)-1 {
 			if err := errors.Join(audienceErr, usersErr); err != nil || a.UsersCount != 10 || len(users[0]) != 1 {
 				t.Errorf("with %d older replicas: %+v, %v, %v", i+1, a, users, err)
@@ -193,7 +193,7 @@ func TestTheLargestRepliesFitBetweenNodes(t *testing.T) {
 	for _, n := range []*Node{holder, empty} {
 		lookUp := func(times int) (users [][]fsm.Membership, err error) {
 			eventually(t, "the replica answers in time", func() bool {
-				users, err = n.Users(Read{}, slices.Repeat([][]byte{[]byte("ann")}, times))
+				users, err = n.Users(t.Context(), Read{}, slices.Repeat([][]byte{[]byte("ann")}, times), "")
 				return !errors.As(err, new(*Behind))
 			}, func() any { return err })
 			return users, err
@@ -228,10 +228,10 @@ func TestALookupIsBoundedOverAllShards(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.Users(Read{Min: version}, ids); err != nil {
+	if _, err := n.Users(t.Context(), Read{Min: version}, ids, ""); err != nil {
 		t.Errorf("at the bound: %v", err)
 	}
-	if _, err := n.Users(Read{Min: version}, append(ids, ids[0])); !errors.As(err, new(*Invalid)) {
+	if _, err := n.Users(t.Context(), Read{Min: version}, append(ids, ids[0]), ""); !errors.As(err, new(*Invalid)) {
 		t.Errorf("beyond the bound: %v", err)
 	}
 }

@@ -26,7 +26,7 @@ func (n *Node) handleRequests() {
 	})
 	n.peers.Handle(peers.KindFrozen, n.answerFrozen)
 	n.peers.Handle(peers.KindUser, userQuery.handler(n))
-	n.peers.Handle(peers.KindUsers, usersQuery.handler(n))
+	n.peers.Handle(peers.KindUsers, admitLookups(usersQuery.handler(n)))
 	n.peers.Handle(peers.KindCountsAt, countsAtQuery.handler(n))
 	n.peers.Handle(peers.KindForecast, forecastQuery.handler(n))
 	n.peers.Handle(peers.KindHistory, historyQuery.handler(n))

@@ -1,0 +1,89 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"headcount/fsm"
+	"headcount/node/internal/peers"
+)
+
+func TestALookupThroughAnotherNode(t *testing.T) {
+	const segments = 200
+	holders, empty := startWithEmptyNode(t, 1)
+	records := []fsm.Record{put("ann", "ads-1", nextWeek)}
+	for i := range segments - 1 {
+		records = append(records, put("ann", fmt.Sprintf("%0100d", i), nextWeek))
+	}
+	version, err := empty.WriteAll(records, make([]fsm.Status, len(records)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, ids := Read{Min: version}, slices.Repeat([][]byte{[]byte("ann")}, 1000)
+	var replies []int // their sizes
+	var mu sync.Mutex
+	holders[0].peers.Handle(peers.KindUsers, func(ctx context.Context, payload []byte) ([]byte, error) {
+		reply, err := usersQuery.handler(holders[0])(ctx, payload)
+		mu.Lock()
+		defer mu.Unlock()
+		replies = append(replies, len(reply))
+		return reply, err
+	})
+	lookUp := func(ids [][]byte, prefix string, each int) []int {
+		users, err := empty.Users(t.Context(), r, ids, prefix)
+		if err != nil || len(users) != len(ids) || slices.ContainsFunc(users, func(held []fsm.Membership) bool { return len(held) != each }) {
+			t.Fatalf("with the prefix %q: %d users, %v", prefix, len(users), err)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		sizes := replies
+		replies = nil
+		return sizes
+	}
+	if sizes := lookUp(ids, "ads-", 1); len(sizes) != 1 {
+		t.Errorf("segments beyond the prefix have caused replies of %v bytes", sizes)
+	}
+	if sizes := lookUp(ids[:120], "", segments); slices.Max(sizes) > lookupPartBytes {
+		t.Errorf("replies of %v bytes", sizes)
+	}
+	gone, leave := context.WithCancel(t.Context())
+	leave()
+	for _, n := range []*Node{holders[0], empty} {
+		if _, err := n.Users(gone, Read{}, ids, "ads-"); !errors.As(err, new(*Behind)) {
+			t.Errorf("after the client has left: %v", err)
+		}
+	}
+}
+
+func TestFewLookupsOfOtherNodesAreAnsweredAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		finish := make(chan struct{})
+		answer := admitLookups(func(context.Context, []byte) ([]byte, error) {
+			<-finish
+			return nil, nil
+		})
+		ask := func() {
+			if _, err := answer(t.Context(), nil); err != nil {
+				t.Error(err)
+			}
+		}
+		var others sync.WaitGroup
+		for range peerLookupsMax {
+			others.Go(ask)
+		}
+		synctest.Wait()
+		if _, err := answer(t.Context(), nil); err == nil || !strings.HasPrefix(err.Error(), busyMark) {
+			t.Errorf("one more: %v", err)
+		}
+		others.Go(ask) // it waits for its turn
+		synctest.Wait()
+		close(finish)
+		others.Wait()
+	})
+}
