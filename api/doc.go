@@ -31,15 +31,15 @@
 //	name (user ID, segment title)   128 bytes
 //	record of a bulk body           4,096 bytes
 //	bulk body in memory             512 KiB and 4,096 records, for each of at most 128 requests
-//	compressed or strict body       whole, for each of at most 16 requests
+//	compressed or strict write      whole, for each of at most 16 requests
 //	nesting inside a JSON array     16
 //	request header                  8 KiB
 //	consistency token               64 shards
 //	forecast                        1,000 points
 //	overlap                         8 segments; how many at once is the node's bound
 //	audience                        256 titles, 32 levels; how many at once is the node's bound
-//	lookup                          1,000 users, a reply of 16 MiB
-//	body of an audience or lookup   1 MiB, for each of at most 128 requests beyond [Options.BodyBytesMax]
+//	lookup                          1,000 users, 100,000 memberships and a reply of 16 MiB, for each of at most 16 requests
+//	body of an audience or lookup   1 MiB, for each of at most 128 that are compressed, chunked or beyond BodyBytesMax
 //	bodies, connections, times      Options
 //
 // # Failures of a write

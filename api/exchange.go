@@ -22,6 +22,8 @@ type exchange struct {
 	holding bool // it has one of the server's heldSlots
 	asking  bool // it has one of the questionSlots
 
+	lookingUp bool // it has one of the lookupSlots
+
 	who         *access.Token // nil: not known, or not asked for
 	subject     string        // for the audit log: a node, a segment or a setting, never a user
 	overstepped bool          // records were beyond the token
@@ -96,6 +98,10 @@ func (s *Server) finish(x *exchange, started time.Time) {
 	if x.asking {
 		x.asking = false
 		s.questionSlots.release()
+	}
+	if x.lookingUp {
+		x.lookingUp = false
+		s.lookupSlots.release()
 	}
 	if cause != nil {
 		s.metrics.panics.Inc()

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"slices"
 	"strconv"
 	"strings"
@@ -87,6 +88,10 @@ func (x *exchange) postLookup() {
 	if !x.checkAge(ids...) {
 		return
 	}
+	if x.lookingUp = x.server.lookupSlots.take(); !x.lookingUp {
+		x.problem(problemBusy, "too many lookups of many users are being answered at once: ask again, or another node")
+		return
+	}
 	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())
 	defer stop()
 	users, err := service.Users(ctx, x.read, ids, x.who.Prefix)
@@ -104,8 +109,26 @@ func (x *exchange) postLookup() {
 			return
 		}
 	}
-	x.scratch = append(reply, "]}"...)
-	x.replyScratch(200)
+	if reply = append(reply, "]}"...); len(reply) <= scratchKeptMax {
+		x.scratch = reply
+		x.replyScratch(200)
+		return
+	}
+	reply = append(reply, '\n')
+	x.scratch, x.lookingUp = nil, false // both now belong to the response
+	x.ctx.Response.Header.SetContentTypeBytes(jsonType)
+	x.ctx.Response.SetBodyStream(largeReply{bytes.NewReader(reply), x.server.lookupSlots}, len(reply))
+}
+
+// largeReply keeps a slot until fasthttp has sent the reply or given it up, which is after the handler has returned.
+type largeReply struct {
+	*bytes.Reader
+	slots slots
+}
+
+func (r largeReply) Close() error {
+	r.slots.release()
+	return nil
 }
 
 // decodeIDs reads the body of a lookup. The IDs alias data.

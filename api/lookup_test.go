@@ -6,7 +6,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/valyala/fasthttp"
 )
 
 func TestLookups(t *testing.T) {
@@ -58,6 +61,36 @@ func TestTheReplyToALookupIsBounded(t *testing.T) {
 	if got := s.do(t, "POST", "/users/lookup", body, s.withTokens()["ads"]); strings.Count(got.body, `{"ID":"u1","segments":[]}`) != lookupUsersMax {
 		t.Errorf("the reply tells of segments beyond the token: %.300v", got)
 	}
+}
+
+func TestLookupsAreBoundedUntilTheirRepliesAreSent(t *testing.T) {
+	town := newTown().members(60, map[string]string{strings.Repeat("a", nameBytesMax): "u1"})
+	body := jsonText(t, map[string]any{"IDs": slices.Repeat([]string{"u1"}, lookupUsersMax)})
+	synctest.Test(t, func(t *testing.T) {
+		server := New(town, town, Options{}.withDefaults())
+		lookUp := func(body string, want int) *fasthttp.Response {
+			ctx := prepared("POST", "/users/lookup", "application/json", body)
+			if server.serve(ctx); ctx.Response.StatusCode() != want {
+				t.Fatalf("%.300s, want %d", ctx.Response.String(), want)
+			}
+			return &ctx.Response
+		}
+		var unsent *fasthttp.Response
+		for range cap(server.lookupSlots) {
+			lookUp(`{"IDs":["u1"]}`, 200)
+			unsent = lookUp(body, 200)
+		}
+		if refusal := string(lookUp(body, 503).Body()); !strings.Contains(refusal, "busy") {
+			t.Error(refusal)
+		}
+		unsent.Reset()
+		lookUp(body, 200)
+	})
+	s := serve(t, town, Options{})
+	if got := s.do(t, "POST", "/users/lookup", body); got.status != 200 || !json.Valid([]byte(got.body)) {
+		t.Errorf("%.300v", got)
+	}
+	waitFor(t, "the slot is free again", func() bool { return len(s.lookupSlots) == 0 })
 }
 
 // agedByUser is a town in which each user's shard is as many seconds old as the ID has bytes.

@@ -20,7 +20,7 @@ import (
 type Options struct {
 	BodyBytesMax     int   // a request with one record
 	BulkBodyBytesMax int   // an NDJSON or JSON array request
-	BulkMemoryBytes  int64 // for those that are read at once, again for those that are held whole, and for large reads; 0: no limit
+	BulkMemoryBytes  int64 // for those that are read at once, again for those that are held whole, for large reads, and for lookups; 0: no limit
 
 	ReadTimeout  time.Duration // the header and the body, and each chunk of a bulk body
 	WriteTimeout time.Duration // the reply
@@ -42,6 +42,7 @@ const (
 	bulkRequestsMax = 128     // bulk bodies being read at once; each holds up to a chunk
 	heldBodiesMax   = 16      // compressed or strict ones, which are in memory as a whole
 	questionsMax    = 128     // large bodies of requests that only read
+	lookupsMax      = 16      // lookups of many users; each holds its memberships and its reply
 )
 
 const serverName = "headcount"
@@ -67,6 +68,7 @@ type Server struct {
 	heldSlots slots     // for bodies that are in memory as a whole
 
 	questionSlots slots // for large bodies of requests that only read
+	lookupSlots   slots // for lookups of many users, until their replies are sent
 
 	policy   atomic.Pointer[Policy]
 	retiring atomic.Bool // replies end their connections
@@ -81,6 +83,7 @@ func New(service Service, reporter Reporter, options Options) *Server {
 	s.bulks.New = func() any { return new(bulk) }
 	s.bulkSlots, s.heldSlots = options.slots(bulkRequestsMax, 2*chunkBytesMax), options.slots(heldBodiesMax, 3*options.BulkBodyBytesMax)
 	s.questionSlots = options.slots(questionsMax, 2*questionBytesMax)
+	s.lookupSlots = options.slots(lookupsMax, 2*lookupReplyBytesMax)
 	s.http = &fasthttp.Server{
 		Handler:               s.serve,
 		ErrorHandler:          s.refuseMalformed,
