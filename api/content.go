@@ -55,9 +55,11 @@ func (x *exchange) openBody(limit int) bool {
 // hold brings the whole body into memory, inflated if there is a function for that. So nothing is
 // applied of one that fails its checksum or is too large, and it can be read twice.
 func (x *exchange) hold(inflate func(io.Reader) (io.ReadCloser, error)) bool {
-	if x.holding = x.server.heldSlots.take(); !x.holding {
-		x.problem(problemNotApplied, "too many compressed or strict requests are being read at once: repeat it")
-		return false
+	if !x.asking { // a read has a slot of its own, and must not keep writes waiting
+		if x.holding = x.server.heldSlots.take(); !x.holding {
+			x.problem(problemNotApplied, "too many compressed or strict requests are being read at once: repeat it")
+			return false
+		}
 	}
 	content, err := x.body.readAll(nil)
 	if err != nil {

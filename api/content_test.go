@@ -45,3 +45,14 @@ func TestStrictAppliesAllOrNothing(t *testing.T) {
 		t.Errorf("%v", got)
 	}
 }
+
+func TestACompressedReadNeedsNoSlotOfWrites(t *testing.T) {
+	s := serve(t, newTown(), Options{})
+	for range cap(s.heldSlots) {
+		s.heldSlots.take()
+	}
+	body := fasthttp.AppendGzipBytes(nil, []byte(`{"IDs":["u1"]}`))
+	if got := s.do(t, "POST", "/users/lookup", string(body), "Content-Encoding: gzip"); got.status != 200 {
+		t.Error(got)
+	}
+}

@@ -7,8 +7,7 @@ import "github.com/valyala/fasthttp"
 const questionBytesMax = 1 << 20
 
 // readQuestion brings the body of a POST that only reads into x.text, or refuses the request. A body that may be
-// large takes one of the server's questionSlots until the request ends. The slots of writes are not kept while the
-// answer is worked out.
+// large takes one of the server's questionSlots until the request ends. It takes none of the slots of writes.
 func (x *exchange) readQuestion() bool {
 	header := &x.ctx.Request.Header
 	length := header.ContentLength()
@@ -18,11 +17,5 @@ func (x *exchange) readQuestion() bool {
 			return false
 		}
 	}
-	ok := x.openBody(questionBytesMax) && x.readText()
-	if x.holding {
-		x.holding = false
-		x.body.close()
-		x.server.heldSlots.release()
-	}
-	return ok
+	return x.openBody(questionBytesMax) && x.readText()
 }
