@@ -108,7 +108,7 @@ func heavyRead[T any](ctx context.Context, n *Node, stats *heavyStats, r Read, r
 		return result, err
 	}
 	err = n.scans.admit(ctx, stats, heavyReadsMax, func(ctx context.Context) (err error) {
-		result, err = steadily(n, func() (none T, _ error) {
+		result, err = outOfFlux(ctx, n, func() (none T, _ error) {
 			if err := ctx.Err(); err != nil {
 				return none, err
 			}

@@ -158,3 +158,20 @@ func TestAScanThatWritesDisturbMayBeRepeated(t *testing.T) {
 	wantBusy(t, err, "ask again")
 	wantMetrics(t, q, `overlaps_total{outcome="disturbed"} 1`)
 }
+
+func TestAHeavyReadStartsAgainForAllOfItsTime(t *testing.T) {
+	long(t)
+	c := newTestCluster(t, 1, 1)
+	c.startAll()
+	n := c.nodes["n1"]
+	steadyAt := time.Now().Add(readTimeout + time.Second)
+	_, err := heavyRead(t.Context(), n, &n.scans.audiences, Read{}, func(context.Context, *core, floor) (any, error) {
+		if time.Now().Before(steadyAt) {
+			return nil, errInFlux
+		}
+		return nil, nil
+	})
+	if err != nil {
+		t.Error(err)
+	}
+}
