@@ -82,7 +82,7 @@ func (k query[Q, A]) ask(ctx context.Context, s *shard, index uint64, q Q) (repl
 	busy := false
 	for _, id := range s.others() {
 		asking, cancel := context.WithTimeout(ctx, k.timeout)
-		answer, err := s.node.peers.CallCancelable(asking, id, k.kind, request)
+		answer, err := s.node.peers.Call(asking, id, k.kind, request)
 		cancel()
 		switch {
 		case err == nil:

@@ -33,6 +33,8 @@ func (n *Node) handleRequests() {
 	n.peers.Handle(peers.KindOverlap, n.scans.handler(&n.scans.overlaps, overlapQuery.handler(n)))
 	n.peers.Handle(peers.KindAudience, n.scans.handler(&n.scans.audiences, audienceQuery.handler(n)))
 	n.peers.Handle(peers.KindFreeze, freezeQuery.handler(n))
+	n.peers.Transport.MakeCancelable(peers.KindUser, peers.KindUsers, peers.KindCountsAt, peers.KindForecast,
+		peers.KindHistory, peers.KindOverlap, peers.KindAudience, peers.KindFreeze)
 }
 
 // answerForward submits a batch that another node sends. What it returns as

@@ -9,13 +9,16 @@ import (
 // An older peer refuses it as an unknown kind, under that ID, and finishes the request.
 const kindCancel Kind = 0
 
-// CallCancelable is [Transport.Call] for a request that may be stopped at any point: if ctx ends
-// before the reply comes, so does the context of the peer's handler.
-func (t *Transport) CallCancelable(ctx context.Context, address string, kind Kind, payload []byte) ([]byte, error) {
-	return t.call(ctx, address, kind, payload, true)
+// MakeCancelable declares kinds of request that may be stopped at any point: if the context of [Transport.Call] ends
+// before the reply comes, so does that of the peer's handler. Both nodes must declare the kind. Requests of other
+// kinds pay nothing for this.
+func (t *Transport) MakeCancelable(kinds ...Kind) {
+	for _, kind := range kinds {
+		t.cancelable[kind].Store(true)
+	}
 }
 
-// openRequests are the requests of one connection that are being handled.
+// openRequests are the cancelable requests of one connection that are being handled.
 type openRequests struct {
 	mu      sync.Mutex
 	cancels map[uint64]context.CancelFunc // by ID

@@ -9,7 +9,7 @@ import (
 
 func TestOnlyACancelableCallEndsItsHandler(t *testing.T) {
 	began := make(chan context.Context)
-	_, address := startPeer(t, peerOptions{handle: func(ctx context.Context, payload []byte) ([]byte, error) {
+	b, address := startPeer(t, peerOptions{handle: func(ctx context.Context, payload []byte) ([]byte, error) {
 		if len(payload) > 0 {
 			began <- ctx
 			<-ctx.Done()
@@ -17,7 +17,7 @@ func TestOnlyACancelableCallEndsItsHandler(t *testing.T) {
 		return nil, nil
 	}})
 	a, _ := startPeer(t, peerOptions{})
-	giveUp := func(call func(context.Context, string, Kind, []byte) ([]byte, error)) (handler context.Context) {
+	giveUp := func() (handler context.Context) {
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() {
 			handler = <-began
@@ -27,12 +27,18 @@ func TestOnlyACancelableCallEndsItsHandler(t *testing.T) {
 			}
 			cancel()
 		}()
-		if _, err := call(ctx, address, kindEcho, []byte("hang")); !errors.Is(err, ErrNoReply) {
+		if _, err := a.Call(ctx, address, kindEcho, []byte("hang")); !errors.Is(err, ErrNoReply) {
 			t.Fatalf("a call that was given up: %v", err)
 		}
 		return handler
 	}
-	plain, cancelable := giveUp(a.Call), giveUp(a.CallCancelable)
+	plain := giveUp()
+	if giveUp() != plain {
+		t.Error("a request that cannot be canceled has a context of its own")
+	}
+	a.MakeCancelable(kindEcho)
+	b.MakeCancelable(kindEcho)
+	cancelable := giveUp()
 	if _, err := a.Call(t.Context(), address, kindEcho, nil); err != nil { // the peer has read all that came before
 		t.Fatal(err)
 	}

@@ -19,7 +19,7 @@
 //	no reply, for whatever reason          [ErrNoReply]: the peer may have done it
 //	the peer's handler failed              [RemoteError], with its words
 //
-// A request that its caller gives up is still carried out, unless it was made with [Transport.CallCancelable].
+// A request that its caller gives up is still carried out, unless its kind is one of [Transport.MakeCancelable].
 //
 // # Cut links
 //

@@ -31,7 +31,7 @@ type route struct {
 }
 
 // Handler answers the requests of one kind. payload is the handler's to keep. ctx
-// ends with the connection or the transport, when the handler returns, and see [Transport.CallCancelable].
+// ends with the connection or the transport, and see [Transport.MakeCancelable].
 type Handler func(ctx context.Context, payload []byte) (reply []byte, err error)
 
 // Bounds of requests.
@@ -75,10 +75,6 @@ func (t *Transport) Handle(kind Kind, h Handler) {
 // Call sends a request to the node at address, which may be one of [To], and waits for its
 // reply, until ctx ends. payload is not kept.
 func (t *Transport) Call(ctx context.Context, address string, kind Kind, payload []byte) ([]byte, error) {
-	return t.call(ctx, address, kind, payload, false)
-}
-
-func (t *Transport) call(ctx context.Context, address string, kind Kind, payload []byte, cancelable bool) ([]byte, error) {
 	if due, ok := ctx.Deadline(); ok && time.Until(due) <= 0 {
 		return nil, fmt.Errorf("%w: %w", ErrNotSent, context.DeadlineExceeded)
 	}
@@ -86,7 +82,7 @@ func (t *Transport) call(ctx context.Context, address string, kind Kind, payload
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNotSent, err)
 	}
-	return c.call(ctx, kind, payload, cancelable)
+	return c.call(ctx, kind, payload, t.cancelable[kind].Load())
 }
 
 // caller is the dialling side of a kept connection for requests.
@@ -242,11 +238,17 @@ func (t *Transport) serveRequests(conn net.Conn, carries byte) {
 			continue
 		}
 		slots <- struct{}{}
-		ctx := requests.open(ctx, id)
+		cancelable := t.cancelable[kind].Load()
+		ctx := ctx
+		if cancelable {
+			ctx = requests.open(ctx, id)
+		}
 		handlers.Go(func() {
 			defer func() { <-slots }()
 			outcome, answer := t.handle(ctx, carries, Kind(kind), payload)
-			requests.end(id)
+			if cancelable {
+				requests.end(id)
+			}
 			if w.write(time.Now().Add(writeTimeout), len(slots) >= busyRequests, id, outcome, answer) != nil {
 				_ = conn.Close() // the peer will send what matters again
 			}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -49,6 +50,8 @@ type Transport struct {
 	raft   chan struct{} // closed when Raft streams are taken
 
 	tunnels chan struct{} // a slot for each connection that this node relays
+
+	cancelable [256]atomic.Bool // by Kind
 
 	mu struct {
 		sync.Mutex

@@ -63,15 +63,6 @@ func (p *Peers) Call(ctx context.Context, id string, kind transport.Kind, payloa
 	return p.Transport.Call(ctx, transport.To(id, address), kind, payload)
 }
 
-// CallCancelable is [Peers.Call] for a request on which the node stops working when ctx ends.
-func (p *Peers) CallCancelable(ctx context.Context, id string, kind transport.Kind, payload []byte) ([]byte, error) {
-	address, err := p.Address(id)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", transport.ErrNotSent, err)
-	}
-	return p.Transport.CallCancelable(ctx, transport.To(id, address), kind, payload)
-}
-
 // AttemptTimeout bounds one request about a shard, on both sides: a node has only so many places for requests.
 const AttemptTimeout = time.Second
 
