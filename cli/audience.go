@@ -16,7 +16,8 @@ import (
 const audienceTimeout = time.Minute
 
 const expressionHelp = `EXPRESSION joins titles with AND, OR, NOT and parentheses. Put it in single quotes for the shell, and put a title
-in double quotes if it has spaces or symbols. Segments without members are named on standard error.`
+in double quotes if it has spaces or symbols. Segments without members are named on standard error, and the exit status
+is still 0.`
 
 func audienceCommand() *cobra.Command {
 	c := askAudience("audience EXPRESSION", "print how many users a combination of segments has",
@@ -42,6 +43,7 @@ func rankCommand() *cobra.Command {
 			}
 			return ranking.Audience, aligned(rows), err
 		})
+	c.Long += "\n\nSHARE is the part of the audience that is in the segment."
 	c.Example = `  headcount rank 'sports AND NOT optout' --limit 5`
 	c.Flags().IntVar(&limit, "limit", 20, "how many segments to print")
 	return c
@@ -72,6 +74,12 @@ func askAudience(use, short string, do audienceRequest) (c *cobra.Command) {
 		}
 		return reply, err
 	})
+	c.Args = func(c *cobra.Command, args []string) error {
+		if len(args) > 1 {
+			return wrongUsage("the expression has arrived as %d arguments: put all of it in single quotes", len(args))
+		}
+		return asInUse(c, args)
+	}
 	c.Long = short + "\n\n" + expressionHelp
 	c.Flags().StringVar(&at, "at", "", "count at a later `instant`, if nobody renews: such as 2027-12-28T13:20:00Z, or in Unix seconds")
 	localFlag(c, &local)

@@ -74,7 +74,9 @@ func headcount() *cobra.Command {
 	} {
 		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
 		for _, c := range group.commands {
-			c.GroupID, c.Args = group.title, asInUse
+			if c.GroupID = group.title; c.Args == nil {
+				c.Args = asInUse
+			}
 			if !strings.Contains(c.Use, "FILE") {
 				c.ValidArgsFunction = cobra.NoFileCompletions
 			}

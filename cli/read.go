@@ -78,13 +78,16 @@ func getCommand() *cobra.Command {
 	return c
 }
 
-func lookupCommand() *cobra.Command {
+func lookupCommand() (c *cobra.Command) {
 	var local bool
-	c := ask("lookup ID...", "print the segments of many users, one row for each membership", client.Options{},
+	c = ask("lookup ID...", "print the segments of many users, one row for each membership", client.Options{},
 		func(ctx context.Context, headcount *client.Client, ids []string) (any, error) {
 			users, err := headcount.Users(ctx, ids, freshness(local)...)
 			rows := []string{"ID\tSEGMENT\tEXPIRES"}
 			for _, user := range users {
+				if len(user.Segments) == 0 {
+					fmt.Fprintf(c.ErrOrStderr(), "%s: the user %q is in no segment\n", c.CommandPath(), user.ID)
+				}
 				for _, s := range user.Segments {
 					rows = append(rows, user.ID+"\t"+s.Title+"\t"+showExpiry(s.Expiry))
 				}
