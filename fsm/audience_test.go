@@ -30,23 +30,10 @@ func drawExpr(below func(int) int, titles []string) audience.Expr {
 		}
 		return t
 	}
-	if e.Root = draw(below(5)); holds(e.Root, func(int) bool { return false }) {
+	if e.Root = draw(below(5)); e.Root.Includes(func(int) bool { return false }) {
 		e.Root = audience.Term{Op: audience.Not, Args: []audience.Term{e.Root}}
 	}
 	return e
-}
-
-func holds(t audience.Term, in func(title int) bool) bool {
-	switch t.Op {
-	case audience.Member:
-		return in(t.Title)
-	case audience.And:
-		return !slices.ContainsFunc(t.Args, func(arg audience.Term) bool { return !holds(arg, in) })
-	case audience.Or:
-		return slices.ContainsFunc(t.Args, func(arg audience.Term) bool { return holds(arg, in) })
-	default:
-		return !holds(t.Args[0], in)
-	}
 }
 
 // audienceOf answers a query from plain sets: ends has, by title and user, when each membership ends.
@@ -57,7 +44,7 @@ func audienceOf(q audience.Query, ends map[string]map[string]int64) audience.Res
 		for id, end := range ends[title] {
 			if end > at {
 				want.Sizes[i]++
-				if holds(q.Expr.Root, func(title int) bool { return ends[q.Expr.Titles[title]][id] > at }) {
+				if q.Expr.Root.Includes(func(title int) bool { return ends[q.Expr.Titles[title]][id] > at }) {
 					users[id] = true
 				}
 			}
