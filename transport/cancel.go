@@ -11,11 +11,21 @@ const kindCancel Kind = 0
 
 // MakeCancelable declares kinds of request that may be stopped at any point: if the context of [Transport.Call] ends
 // before the reply comes, so does that of the peer's handler. Both nodes must declare the kind. Requests of other
-// kinds pay nothing for this.
+// kinds pay nothing for this. It uses kind 0, for which neither node may then have a handler.
 func (t *Transport) MakeCancelable(kinds ...Kind) {
 	for _, kind := range kinds {
 		t.cancelable[kind].Store(true)
 	}
+}
+
+// isCancel reports whether a frame cancels a request. Kind 0 is an ordinary one if it has a handler.
+func (t *Transport) isCancel(kind Kind) bool {
+	if kind != kindCancel {
+		return false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.mu.handlers[kind] == nil
 }
 
 // openRequests are the cancelable requests of one connection that are being handled.

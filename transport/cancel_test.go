@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestOnlyACancelableCallEndsItsHandler(t *testing.T) {
@@ -55,5 +56,16 @@ func TestAReplyThatIsTooLongFailsOnlyItsRequest(t *testing.T) {
 	_, err := a.Call(t.Context(), address, kindEcho, nil)
 	if remote, ok := errors.AsType[*RemoteError](err); !ok || !strings.Contains(remote.Text, "more than a reply may have") {
 		t.Error(err)
+	}
+}
+
+func TestKindZeroReachesItsHandler(t *testing.T) {
+	b, address := startPeer(t, peerOptions{})
+	b.Handle(0, func(_ context.Context, payload []byte) ([]byte, error) { return payload, nil })
+	a, _ := startPeer(t, peerOptions{})
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	if reply, err := a.Call(ctx, address, 0, []byte("zero")); err != nil || string(reply) != "zero" {
+		t.Errorf("reply %q, %v", reply, err)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Kind says what a request asks for. The transport keeps 0 for itself.
+// Kind says what a request asks for.
 type Kind uint8
 
 // KindRaft is the first of the kinds that carry Raft's messages. They have a connection of their
@@ -233,7 +233,7 @@ func (t *Transport) serveRequests(conn net.Conn, carries byte) {
 			}
 			return
 		}
-		if Kind(kind) == kindCancel {
+		if t.isCancel(Kind(kind)) {
 			requests.end(id)
 			continue
 		}
