@@ -13,10 +13,11 @@ import (
 //	2  KindDemote
 //	3  KindSet, KindReplace, and the records that empty and replace segments and suppress users
 //	4  KindCommand to KindFreeze; placement and splits
+//	5  splits that are prepared in the background, and snapshot format 8; cluster.split_at: auto
 //
 // KindIdentify, KindAudience, KindUsers and tunnels need no version: a node that lacks them refuses, and the asker
 // turns to another or does without.
-const Version = 4
+const Version = 5
 
 // VersionHealing is the first one whose leaders take the vote of a damaged replica.
 const VersionHealing = 2
@@ -26,6 +27,9 @@ const VersionLists = 3
 
 // VersionPlacement is the first one whose nodes may hold only some shards.
 const VersionPlacement = 4
+
+// VersionPreparedSplits is the first one whose nodes prepare a split while writes go on, and split only for a gain.
+const VersionPreparedSplits = 5
 
 // LowestVersion returns the version that all nodes of the cluster have.
 //
