@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"slices"
+	"sync"
 	"testing"
 
 	"headcount/fsm"
@@ -90,9 +91,16 @@ func (tr *modelRun) stepAudience() {
 type meddling struct {
 	context.Context
 	act func()
+	mu  sync.Mutex // the parts of a scan ask at the same time
 }
 
-func (c meddling) Err() error {
+func meddle(t *testing.T, act func()) context.Context {
+	return &meddling{Context: t.Context(), act: act}
+}
+
+func (c *meddling) Err() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.act()
 	return c.Context.Err()
 }
@@ -101,7 +109,7 @@ func (c meddling) Err() error {
 func TestAudienceIsOfOneIndex(t *testing.T) {
 	t.Parallel()
 	c, steps := newLargeModel(t, 1, 30_000, 9), 0
-	ctx := meddling{t.Context(), func() {
+	ctx := meddle(t, func() {
 		steps++
 		c.clock += int64(c.r.IntN(20 * minute))
 		c.write(1 + c.r.IntN(2_000))
@@ -112,7 +120,7 @@ func TestAudienceIsOfOneIndex(t *testing.T) {
 			c.changeList()
 		}
 		c.note(batches{now: c.clock}) // sweeps, if it may
-	}}
+	})
 	asked := rounds(60, 20, 10)
 	for range asked {
 		for range 5 {
@@ -121,7 +129,7 @@ func TestAudienceIsOfOneIndex(t *testing.T) {
 		q := audience.Query{Expr: drawExpr(c.r.IntN, c.titles), Now: c.clock, Rank: true}
 		checkAudience(ctx, t, c.Machine, q, audienceOf(q, c.ends))
 	}
-	if steps < 2*asked {
+	if steps < 3*asked {
 		t.Errorf("%d scans had only %d steps", asked, steps)
 	}
 }
@@ -145,12 +153,12 @@ func TestAudienceOfSegmentThatGrowsAndShrinks(t *testing.T) {
 	// stepsAt checks the segment's users, and returns in how many steps they were counted.
 	stepsAt := func(now int64) (steps int) {
 		q := audience.Query{Expr: audience.Expr{Titles: []string{"large"}}, Now: now}
-		checkAudience(meddling{t.Context(), func() { steps++ }}, t, s.Machine, q, audienceOf(q, ends))
+		checkAudience(meddle(t, func() { steps++ }), t, s.Machine, q, audienceOf(q, ends))
 		return steps
 	}
 	add(noon, "other", 60_000, noon+day)
 	add(noon, "large", 20, noon+day)
-	if steps := stepsAt(noon); steps != 1 {
+	if steps := stepsAt(noon); steps != 2 { // one in each half of the table
 		t.Errorf("a small segment takes %d steps", steps)
 	}
 	add(noon, "large", 70_000, noon+minute)
@@ -163,7 +171,7 @@ func TestAudienceOfSegmentThatGrowsAndShrinks(t *testing.T) {
 		add(noon+minute, "large", 1, noon+day)
 		stepsAt(noon + minute)
 	}
-	if steps := stepsAt(noon + minute); steps > 3 {
+	if steps := stepsAt(noon + minute); steps > 4 {
 		t.Errorf("after the sweep, %d users take %d steps", len(ends["large"]), steps)
 	}
 }
@@ -200,11 +208,11 @@ func TestLaterScanDoesNotDelaySweep(t *testing.T) {
 	s.write(noon, records...)
 	s.write(noon, empty("RU"))
 	q := audience.Query{Expr: audience.Expr{Titles: []string{"RU"}}, Now: noon}
-	checkAudience(meddling{t.Context(), func() {
+	checkAudience(meddle(t, func() {
 		for range 10 {
 			s.propose(ack(0))
 		}
-	}}, t, s.Machine, q, audience.Result{Sizes: []int64{0}})
+	}), t, s.Machine, q, audience.Result{Sizes: []int64{0}})
 	if used := s.UsedBytes(); used != idle {
 		t.Errorf("%d bytes are used, and %d by an empty shard", used, idle)
 	}
@@ -229,11 +237,11 @@ func TestAudienceOutlastsSplitAndRestore(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		checkAudience(meddling{t.Context(), func() {
+		checkAudience(meddle(t, func() {
 			if steps++; steps == 2 {
 				replaceState()
 			}
-		}}, t, c.Machine, q, want)
+		}), t, c.Machine, q, want)
 		if after, err := c.Audience(t.Context(), q); err != nil || after.Users == want.Users {
 			t.Errorf("%d users before and after, %v", want.Users, err)
 		}

@@ -82,7 +82,6 @@ type state struct {
 	histograms    *histogram.Memory
 	hints         *hints.Memory
 	sweep         sweep
-	snapshots     int        // that are not released yet
 	emptied       bucketSums // the part of sums whose memberships are swept, see emptySegment
 
 	// Scratch.

@@ -8,18 +8,25 @@ import (
 )
 
 const (
-	// pacerWork is for how long a scan works between two pauses.
+	// pacerWork is for how long a goroutine works between two pauses.
 	pacerWork = 500 * time.Microsecond
 	// pacerQuiet is how long after the last entry a machine counts as idle.
 	pacerQuiet = 20 * time.Millisecond
 )
 
-// pacer makes a scan yield to writes. While entries are applied, the scan rests for as long as it has worked.
+// pacer makes work in the background yield to writes. While entries are applied, the goroutines that share the work rest
+// so that they take half a processor together.
 type pacer struct {
 	machine *Machine
+	rest    time.Duration // as a multiple of the work
 	changes uint64
 	changed time.Time // when changes was last seen to grow
 	rested  time.Time // when the last pause ended
+}
+
+// newPacer returns the pacer for one of so many goroutines.
+func newPacer(m *Machine, goroutines int) *pacer {
+	return &pacer{machine: m, rest: time.Duration(2*goroutines - 1), changes: m.Changes(), rested: time.Now()}
 }
 
 func (p *pacer) yield(ctx context.Context) {
@@ -32,7 +39,7 @@ func (p *pacer) yield(ctx context.Context) {
 		p.changes, p.changed = changes, now
 	}
 	if now.Sub(p.changed) < pacerQuiet {
-		wait.Pause(ctx, worked)
+		wait.Pause(ctx, p.rest*worked)
 	}
 	p.rested = time.Now()
 }

@@ -1,39 +1,37 @@
 package fsm
 
 import (
+	"cmp"
 	"context"
+	"math"
 	"slices"
-	"time"
+	"sync"
 
 	"headcount/fsm/internal/table"
 	"headcount/internal/audience"
 )
 
 const (
-	// scanUndoMax bounds the undo records of a scan's view: 64 MiB.
+	// scanUndoMax bounds the undo records of a scan's views: 64 MiB.
 	scanUndoMax = 4 << 20
-	// scanStepMembers is about how many memberships are read while the machine's lock is held, shared.
-	scanStepMembers = 16 << 10
 	// scanHintsMax bounds the hints that a scan follows. With more, it reads the whole table.
 	scanHintsMax = 2 * hintsMax
-	// scanAhead is how many hints lie between the steps of prefetching.
-	scanAhead = 8
 )
 
-// scan counts the users of some terms in a view of the table, a few leaves at a time. For the users of these leaves,
-// it makes a bit set of each segment that the terms name, and evaluates the terms on the sets.
+// scanRanges are read at the same time. A node runs one scan for every two processors.
+var scanRanges = [...]table.Range{{Last: 1<<63 - 1}, {First: 1 << 63, Last: math.MaxUint64}}
+
+// scan counts the users of some terms among the memberships as they are at one index. Its parts do the reading.
 type scan struct {
 	machine *Machine
-	table   *table.Table
-	view    *table.View
+	parts   []*scanPart
 	index   uint64
 	terms   []audience.Term
-	hinted  bool     // all users of the terms are in the leaves of hints
-	hints   []uint32 // that are still to be followed
-
-	sieve   *table.Sieve // has a set for each title
-	watched []int        // the titles whose segments exist
-	sets    userSets
+	after   uint32         // only memberships that end after this bucket count
+	numbers int            // above that of every segment
+	watched map[int]uint32 // the numbers of the segments that exist, by title
+	hinted  bool           // all users of the terms are in the leaves of hints
+	hints   []uint32
 
 	sizes  []int64  // by title
 	users  []int64  // by term
@@ -41,27 +39,26 @@ type scan struct {
 	counts []int64  // for a ranking: the users of the first term, by number
 }
 
-// beginScan opens the view. The terms may depend on the sizes that the segments have in it.
+// beginScan opens the views. The terms may depend on the sizes that the segments have in them.
 func (m *Machine) beginScan(now, at int64, titles []string, rank bool, terms func(sizes []int64) []audience.Term) *scan {
-	s := &scan{machine: m, sieve: table.NewSieve(len(titles)), sets: newUserSets(len(titles)), sizes: make([]int64, len(titles))}
+	s := &scan{machine: m, sizes: make([]int64, len(titles)), watched: make(map[int]uint32, len(titles))}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	st := m.mu.state
 	st.moveReadWatermark(st.readWatermarkAt(now))
-	s.table, s.view, s.index = st.table, st.table.Open(scanUndoMax), st.index
-	after := max(st.readWatermark, st.endedBucket(at))
-	s.sieve.Expect(len(st.numbered), after)
+	s.index, s.after, s.numbers = st.index, max(st.readWatermark, st.endedBucket(at)), len(st.numbered)
+	for _, keys := range scanRanges {
+		s.parts = append(s.parts, &scanPart{scan: s, table: st.table, view: st.table.Open(keys, scanUndoMax/len(scanRanges))})
+	}
 
 	segments := make([]*segment, len(titles))
 	for i, title := range titles {
 		if seg := st.segments[title]; seg != nil {
-			segments[i], s.watched = seg, append(s.watched, i)
-			s.sieve.Watch(i, seg.number)
-			s.sizes[i] = seg.live - seg.histogram.Sum(st.histograms, st.readWatermark, after)
+			segments[i], s.watched[i] = seg, seg.number
+			s.sizes[i] = seg.live - seg.histogram.Sum(st.histograms, st.readWatermark, s.after)
 		}
 	}
 	s.terms = terms(s.sizes)
-	s.users = make([]int64, len(s.terms))
 	if c := coverOf(audience.Term{Op: audience.Or, Args: s.terms}, false, segments); c.hints <= scanHintsMax {
 		s.hinted, s.hints = true, make([]uint32, 0, c.hints)
 		for _, seg := range c.segments {
@@ -79,63 +76,31 @@ func (m *Machine) beginScan(now, at int64, titles []string, rank bool, terms fun
 	return s
 }
 
-// run reads the view to its end, and closes it.
+// run runs the parts, and adds up what they have counted.
 func (s *scan) run(ctx context.Context) error {
-	defer func() {
-		s.machine.mu.Lock()
-		defer s.machine.mu.Unlock()
-		s.view.Close()
-	}()
-	slices.Sort(s.hints)
-	s.counts = make([]int64, len(s.titles))
-	pace := pacer{machine: s.machine, changes: s.machine.Changes(), rested: time.Now()}
-	for ctx.Err() == nil {
-		if more, err := s.step(); !more {
-			return err
-		}
-		pace.yield(ctx)
+	errs := make([]error, len(s.parts))
+	var running sync.WaitGroup
+	for i, p := range s.parts {
+		running.Go(func() { errs[i] = p.run(ctx) })
 	}
-	return ctx.Err()
+	running.Wait()
+	s.users, s.counts = make([]int64, len(s.terms)), make([]int64, len(s.titles))
+	for _, p := range s.parts {
+		addTo(s.users, p.users)
+		addTo(s.counts, p.counts)
+	}
+	return cmp.Or(errs...)
 }
 
-func (s *scan) step() (more bool, err error) {
-	s.machine.mu.RLock()
-	defer s.machine.mu.RUnlock()
-	if s.view.Lost() {
-		return false, ErrOverlapBusy
+func addTo(sums, more []int64) {
+	for i, n := range more {
+		sums[i] += n
 	}
-	for members := 0; s.more() && members < scanStepMembers && s.sieve.Users() <= table.SieveUsers; members++ {
-		if l := s.next(); l != nil {
-			s.sieve.Take(l)
-			members += l.Len()
-		}
-	}
-	for _, title := range s.watched {
-		s.sieve.Drain(title, &s.sets.bySegment[title])
-	}
-	for i, term := range s.terms {
-		found := s.sets.evaluate(term, s.sieve.Users())
-		s.users[i] += found.count(s.sieve.Users())
-		if i == 0 && len(s.counts) > 0 {
-			s.sieve.Count((*table.Set)(found), s.counts)
-		}
-	}
-	s.sieve.Reset()
-	return s.more(), nil
 }
 
-func (s *scan) more() bool { return !s.view.Done() && (!s.hinted || len(s.hints) > 0) }
-
-// next returns the next leaf that may have users of the terms, or nil.
-func (s *scan) next() table.Leaf {
-	if !s.hinted {
-		return s.view.Next()
-	}
-	if len(s.hints) > 2*scanAhead {
-		s.table.PrefetchDirectory(firstOf(s.hints[2*scanAhead]))
-		s.table.PrefetchLeaf(firstOf(s.hints[scanAhead]))
-	}
-	first := firstOf(s.hints[0])
-	s.hints = s.hints[1:]
-	return s.view.SkipTo(first)
+// hintsIn returns the hints of a range, sorted.
+func (s *scan) hintsIn(keys table.Range) []uint32 {
+	hints := slices.DeleteFunc(slices.Clone(s.hints), func(hint uint32) bool { return !keys.Has(firstOf(hint)) })
+	slices.Sort(hints)
+	return hints
 }

@@ -41,9 +41,8 @@ const (
 // snapshot is the state at one index: a view of the table, and copies of the rest.
 type snapshot struct {
 	machine  *Machine
-	state    *state // whose table is viewed, under the machine's lock; nil once released
-	view     *table.View
-	numbers  int // above that of every segment
+	view     *table.View // nil once released
+	numbers  int         // above that of every segment
 	header   []byte
 	segments []heldSegment // largest first
 	origins  map[string]origin
@@ -79,8 +78,7 @@ func (m *Machine) snapshot() *snapshot {
 	st := m.mu.state
 	s := &snapshot{
 		machine:   m,
-		state:     st,
-		view:      st.table.Open(0),
+		view:      st.table.Open(table.Everything, 0),
 		numbers:   len(st.numbered),
 		header:    m.header(),
 		segments:  make([]heldSegment, 0, len(st.segments)),
@@ -94,7 +92,6 @@ func (m *Machine) snapshot() *snapshot {
 		emptied:   st.emptied.clone(),
 		seeds:     make(map[uint32]uint64),
 	}
-	st.snapshots++
 	for _, seg := range st.numbered {
 		switch {
 		case seg == nil:
@@ -229,10 +226,9 @@ func (s *snapshot) writeEmptied(f *frameWriter) error {
 func (s *snapshot) Release() {
 	s.machine.mu.Lock()
 	defer s.machine.mu.Unlock()
-	if s.state != nil {
+	if s.view != nil {
 		s.view.Close()
-		s.state.snapshots--
-		s.state, s.view = nil, nil
+		s.view = nil
 	}
 }
 

@@ -34,9 +34,9 @@ type sweep struct {
 // segments: see emptySegment.
 func (st *state) canSweep() bool {
 	if st.sweep.running {
-		return st.snapshots == 0 && st.table.ClosedUpTo(st.sweep.views)
+		return !st.table.IsPinned() && st.table.ClosedUpTo(st.sweep.views)
 	}
-	return st.snapshots == 0 && st.sweep.wanted
+	return st.sweep.wanted && !st.table.IsPinned()
 }
 
 // IsReclaiming reports whether the next entry would free memory.

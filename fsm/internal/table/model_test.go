@@ -125,8 +125,11 @@ func (p plain) sorted() []Membership {
 	return all
 }
 
-func (w *world) open() {
-	w.readers = append(w.readers, &reader{w.table.Open(math.MaxInt), w.want.sorted()})
+func (w *world) open() { w.openRange(Everything) }
+
+func (w *world) openRange(keys Range) {
+	want := slices.DeleteFunc(w.want.sorted(), func(x Membership) bool { return !keys.Has(x.Key.First()) })
+	w.readers = append(w.readers, &reader{w.table.Open(keys, math.MaxInt), want})
 }
 
 // read reads some leaves of each view, now and then with a skip, and closes those that are done.
@@ -144,7 +147,7 @@ func (w *world) read(leaves int) {
 }
 
 func (w *world) readLeaf(r *reader) {
-	from := r.view.next
+	from := r.view.unread.First
 	if begin, _ := w.table.directory.span(from); begin != from {
 		w.reached["a leaf was merged under a reader"]++
 	}
@@ -160,13 +163,13 @@ func (w *world) readLeaf(r *reader) {
 		got = r.view.Next().AppendTo(nil)
 	}
 	var want []Membership
-	for ; len(r.want) > 0 && r.want[0].Key.First() <= r.view.next-1; r.want = r.want[1:] {
+	for ; len(r.want) > 0 && r.want[0].Key.First() <= r.view.unread.First-1; r.want = r.want[1:] {
 		if r.want[0].Key.First() >= from {
 			want = append(want, r.want[0])
 		}
 	}
 	if slices.SortFunc(got, byKey); !slices.Equal(got, want) {
-		w.t.Fatalf("a view has from %x to %x\n%v, want\n%v", from, r.view.next, got, want)
+		w.t.Fatalf("a view has from %x to %x\n%v, want\n%v", from, r.view.unread.First, got, want)
 	}
 }
 
@@ -202,7 +205,8 @@ func (w *world) run(rounds int) {
 		w.segments, w.buckets = 1<<w.r.IntN(18), math.MaxUint32>>w.r.IntN(32)
 		w.table.ExpectAbove(w.r.Uint32N(w.buckets))
 		if len(w.readers) < 2 && w.r.IntN(2) == 0 {
-			w.open()
+			a, b := w.keys[w.r.IntN(len(w.keys))].First(), w.keys[w.r.IntN(len(w.keys))].First()
+			w.openRange(Range{min(a, b), max(a, b)})
 		}
 		w.read(1 + w.r.IntN(8))
 		switch round % 16 {

@@ -1,10 +1,6 @@
 package table
 
-import (
-	"slices"
-
-	"headcount/fsm/internal/arena"
-)
+import "headcount/fsm/internal/arena"
 
 const (
 	// leafBytes is the average size of a leaf in a growing table. A write reads a whole leaf, so smaller ones are
@@ -59,8 +55,7 @@ func (t *Table) grow() {
 func (t *Table) shrink() {
 	d := &t.directory
 	for range mergesMax {
-		if t.leaves.Used() >= d.leaves()*leafBytesMin || d.leaves() == 1<<depthMin ||
-			slices.ContainsFunc(t.views, func(v *View) bool { return v.recordsMax == 0 }) {
+		if t.leaves.Used() >= d.leaves()*leafBytesMin || d.leaves() == 1<<depthMin || t.IsPinned() {
 			return
 		}
 		begin, middle := d.nextToMerge()

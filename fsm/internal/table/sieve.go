@@ -32,15 +32,12 @@ type Sieve struct {
 	mask, buckets, segments, least, segmentShift, userShift, width uint64
 }
 
-// NewSieve returns a sieve with so many sets.
-func NewSieve(sets int) *Sieve {
+// NewSieve returns a sieve with so many sets, for leaves whose segments are below numbers, and whose memberships count
+// if they end after a bucket.
+func NewSieve(sets, numbers int, after uint32) *Sieve {
 	// The segments that are in no set share the first marks, which nobody reads.
-	return &Sieve{marks: make([]byte, (1+sets)*marksBytes)}
+	return &Sieve{after: after, marks: make([]byte, (1+sets)*marksBytes), offset: make([]uint32, numbers)}
 }
-
-// Expect prepares a new sieve for leaves whose segments are below numbers, and whose memberships count if they end after
-// a bucket.
-func (s *Sieve) Expect(numbers int, after uint32) { s.offset, s.after = make([]uint32, numbers), after }
 
 // Watch makes one of the sets that of a segment.
 func (s *Sieve) Watch(set int, segment uint32) { s.offset[segment] = uint32((1 + set) * marksBytes) }

@@ -216,7 +216,7 @@ func (t *Table) filter(slot *arena.Ref, remove func(Membership) bool) (visited i
 // All returns the leaves in the order of their keys. The table must not be written meanwhile.
 func (t *Table) All() iter.Seq[Leaf] {
 	return func(yield func(Leaf) bool) {
-		for v := (View{table: t}); !v.done && yield(v.Next()); {
+		for v := (View{table: t, unread: Everything}); !v.done && yield(v.Next()); {
 		}
 	}
 }

@@ -53,7 +53,7 @@ func TestLeavesAreNotMergedUnderAViewWithoutBound(t *testing.T) {
 	for _, k := range w.keys {
 		w.set(k, 1, 1)
 	}
-	w.readers = []*reader{{w.table.Open(0), w.want.sorted()}}
+	w.readers = []*reader{{w.table.Open(Everything, 0), w.want.sorted()}}
 	w.table.RemoveOfUser(ballast, w.removing(100))
 	for _, k := range w.keys {
 		w.remove(k, 1)
@@ -75,8 +75,8 @@ func TestViewKeepsLittleOfRepeatedWrites(t *testing.T) {
 
 func TestViewIsLostBeyondItsBound(t *testing.T) {
 	w := newWorld(t, 1, 101, 1)
-	v := w.table.Open(100)
-	behind := w.table.Open(100)
+	v := w.table.Open(Everything, 100)
+	behind := w.table.Open(Everything, 100)
 	behind.SkipTo(1 << 63)
 	for _, k := range w.keys {
 		if v.Lost() {
@@ -94,9 +94,9 @@ func TestViewIsLostBeyondItsBound(t *testing.T) {
 
 func TestViewsAreClosedUpTo(t *testing.T) {
 	table := New()
-	first, second := table.Open(0), table.Open(0)
+	first, second := table.Open(Everything, 0), table.Open(Everything, 0)
 	opened := table.Opened()
-	table.Open(0)
+	table.Open(Everything, 0)
 	if second.Close(); table.ClosedUpTo(opened) {
 		t.Error("the first view is open")
 	}

@@ -2,18 +2,28 @@ package table
 
 import (
 	"cmp"
+	"math"
 	"slices"
 )
 
-// View reads the table once, in the order of the keys, as it was when the view was opened. Opening it copies nothing.
-// Instead, a write ahead of the reader leaves an undo record of 16 bytes. When the reader gets to a leaf that has such
-// records, it applies them to a copy.
+// Range is the keys whose first bits are from First to Last.
+type Range struct{ First, Last uint64 }
+
+// Has reports whether keys with these first bits are in the range.
+func (r Range) Has(first uint64) bool { return r.First <= first && first <= r.Last }
+
+// Everything is the range of all keys.
+var Everything = Range{0, math.MaxUint64}
+
+// View reads a range of the table once, in the order of the keys, as it was when the view was opened. Opening it copies
+// nothing. Instead, a write ahead of the reader leaves an undo record of 16 bytes. When the reader gets to a leaf that
+// has such records, it applies them to a copy.
 //
 // One goroutine reads a view, with the lock held shared.
 type View struct {
 	table  *Table
 	serial uint64
-	next   uint64 // the first bits of the keys that are still to be read
+	unread Range
 	done   bool
 
 	logs       *[1 << depthMin]undoLog // by the first bits of the key, so that a leaf's records are in one; nil: none yet
@@ -35,9 +45,9 @@ type undoLog struct {
 }
 
 // Open opens a view. It is lost if it has to hold more than recordsMax undo records at once; 0 is no bound.
-func (t *Table) Open(recordsMax int) *View {
+func (t *Table) Open(keys Range, recordsMax int) *View {
 	t.opened++
-	v := &View{table: t, serial: t.opened, recordsMax: recordsMax}
+	v := &View{table: t, serial: t.opened, unread: keys, recordsMax: recordsMax}
 	t.views = append(t.views, v)
 	return v
 }
@@ -50,11 +60,19 @@ func (t *Table) ClosedUpTo(opened uint64) bool {
 	return len(t.views) == 0 || t.views[0].serial > opened
 }
 
+// IsPinned reports whether a view without a bound is open.
+func (t *Table) IsPinned() bool {
+	return slices.ContainsFunc(t.views, func(v *View) bool { return v.recordsMax == 0 })
+}
+
 // Close ends the view. The caller holds the lock exclusively.
 func (v *View) Close() {
 	v.table.views = slices.DeleteFunc(v.table.views, func(w *View) bool { return w == v })
 	v.done, v.logs = true, nil
 }
+
+// Unread returns the keys that are still to be read. The view must not be done.
+func (v *View) Unread() Range { return v.unread }
 
 // Done reports whether there is nothing more to read.
 func (v *View) Done() bool { return v.done }
@@ -65,7 +83,7 @@ func (v *View) Lost() bool { return v.lost }
 // note is called with a membership as it is, before it is written.
 func (t *Table) note(x Membership) {
 	for _, v := range t.views {
-		if !v.done && x.Key.First() >= v.next {
+		if !v.done && v.unread.Has(x.Key.First()) {
 			v.note(x)
 		}
 	}
@@ -112,42 +130,40 @@ const readAhead = 8
 // Next returns the next leaf, which is valid while the lock is held. The view must not be done.
 func (v *View) Next() Leaf {
 	t := v.table
-	begin, end := t.directory.span(v.next)
+	begin, end := t.directory.span(v.unread.First)
 	t.PrefetchLeaf(begin + readAhead*(end-begin))
 	return v.read(begin, end)
 }
 
 // SkipTo leaves out the leaves before that of a key's first bits, and returns that one like [View.Next]. It returns
-// nil if the view has read it already.
+// nil if the key is not among the unread ones.
 func (v *View) SkipTo(first uint64) Leaf {
-	if v.done || first < v.next {
+	if v.done || !v.unread.Has(first) {
 		return nil
 	}
 	begin, end := v.table.directory.span(first)
-	v.next = max(v.next, begin)
+	v.unread.First = max(v.unread.First, begin)
 	return v.read(begin, end)
 }
 
-// read returns what is unread of the leaf with this span. It begins before v.next if it was merged meanwhile.
+// read returns what is unread of the leaf with this span. That is only a part if the leaf was merged meanwhile, or
+// reaches beyond the view's range.
 func (v *View) read(begin, end uint64) Leaf {
-	from := v.next
-	v.next, v.done = end, end == 0
+	part := Range{v.unread.First, min(end-1, v.unread.Last)}
+	v.unread.First, v.done = end, part.Last == v.unread.Last
 	l := v.table.leaf(*v.table.directory.slot(begin))
-	if v.logs == nil && from == begin {
+	var undone []Membership
+	if v.logs != nil {
+		undone = v.take(begin, end)
+	}
+	if len(undone) == 0 && part == (Range{begin, end - 1}) {
 		return l
 	}
-	undone := v.take(begin, end)
-	if len(undone) == 0 && from == begin {
-		return l
-	}
-	return v.restore(l, undone, from)
+	return v.restore(l, undone, part)
 }
 
 // take removes the records before end from the log of a leaf, and returns them as memberships, sorted.
 func (v *View) take(begin, end uint64) (undone []Membership) {
-	if v.logs == nil {
-		return nil
-	}
 	log := &v.logs[begin>>(64-depthMin)]
 	v.tidy(log)
 	for _, u := range log.records {
@@ -164,15 +180,15 @@ func (v *View) take(begin, end uint64) (undone []Membership) {
 	return undone
 }
 
-// restore returns a copy of a leaf with the undone memberships in place of its own, and without the keys before from.
-func (v *View) restore(l Leaf, undone []Membership, from uint64) Leaf {
+// restore returns a copy of a part of a leaf, with the undone memberships in place of its own.
+func (v *View) restore(l Leaf, undone []Membership, part Range) Leaf {
 	members := slices.Grow(undone, l.Len())
 	for _, x := range l.AppendTo(members[len(members):]) {
 		if _, found := slices.BinarySearchFunc(undone, x, compareMemberships); !found {
 			members = append(members, x)
 		}
 	}
-	members = slices.DeleteFunc(members, func(x Membership) bool { return x.Bucket == 0 || x.Key.First() < from })
+	members = slices.DeleteFunc(members, func(x Membership) bool { return x.Bucket == 0 || !part.Has(x.Key.First()) })
 	if len(members) == 0 {
 		return nil
 	}

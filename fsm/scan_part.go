@@ -1,0 +1,92 @@
+package fsm
+
+import (
+	"context"
+
+	"headcount/fsm/internal/table"
+)
+
+const (
+	// scanStepMembers is about how many memberships are read while the machine's lock is held, shared.
+	scanStepMembers = 16 << 10
+	// scanAhead is how many hints lie between the steps of prefetching.
+	scanAhead = 8
+)
+
+// scanPart reads one view for a scan, a few leaves at a time. For the users of these leaves, it makes a bit set of each
+// segment that the terms name, and evaluates the terms on the sets.
+type scanPart struct {
+	scan  *scan
+	table *table.Table
+	view  *table.View
+	hints []uint32 // that are still to be followed
+
+	sieve *table.Sieve // has a set for each title
+	sets  userSets
+
+	users, counts []int64 // its share of the scan's
+}
+
+// run reads the view until that or ctx ends, and closes it.
+func (p *scanPart) run(ctx context.Context) error {
+	s := p.scan
+	defer func() {
+		s.machine.mu.Lock()
+		defer s.machine.mu.Unlock()
+		p.view.Close()
+	}()
+	p.hints = s.hintsIn(p.view.Unread())
+	p.sieve, p.sets = table.NewSieve(len(s.sizes), s.numbers, s.after), newUserSets(len(s.sizes))
+	for title, number := range s.watched {
+		p.sieve.Watch(title, number)
+	}
+	p.users, p.counts = make([]int64, len(s.terms)), make([]int64, len(s.titles))
+	for pace := newPacer(s.machine, len(s.parts)); ctx.Err() == nil; pace.yield(ctx) {
+		if more, err := p.step(); !more {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+func (p *scanPart) step() (more bool, err error) {
+	p.scan.machine.mu.RLock()
+	defer p.scan.machine.mu.RUnlock()
+	if p.view.Lost() {
+		return false, ErrOverlapBusy
+	}
+	for members := 0; p.more() && members < scanStepMembers && p.sieve.Users() <= table.SieveUsers; members++ {
+		if l := p.next(); l != nil {
+			p.sieve.Take(l)
+			members += l.Len()
+		}
+	}
+	for title := range p.scan.watched {
+		p.sieve.Drain(title, &p.sets.bySegment[title])
+	}
+	for i, term := range p.scan.terms {
+		found := p.sets.evaluate(term, p.sieve.Users())
+		p.users[i] += found.count(p.sieve.Users())
+		if i == 0 && len(p.counts) > 0 {
+			p.sieve.Count((*table.Set)(found), p.counts)
+		}
+	}
+	p.sieve.Reset()
+	return p.more(), nil
+}
+
+func (p *scanPart) more() bool { return !p.view.Done() && (!p.scan.hinted || len(p.hints) > 0) }
+
+// next returns the next leaf that may have users of the terms, or nil.
+func (p *scanPart) next() table.Leaf {
+	if !p.scan.hinted {
+		return p.view.Next()
+	}
+	if len(p.hints) > 2*scanAhead {
+		p.table.PrefetchDirectory(firstOf(p.hints[2*scanAhead]))
+		p.table.PrefetchLeaf(firstOf(p.hints[scanAhead]))
+	}
+	first := firstOf(p.hints[0])
+	p.hints = p.hints[1:]
+	return p.view.SkipTo(first)
+}
