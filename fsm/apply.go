@@ -57,12 +57,12 @@ type Result struct {
 // this program is older than the one that wrote it, or the log is damaged. To continue would make
 // the replicas differ.
 func (m *Machine) Apply(l *raft.Log) any {
+	m.unborn.Wait()
 	half := m.halve(l.Index, l.Data)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if half != nil {
-		half.inherit(m.mu.state)
-		m.mu.state = half
+		m.switchTo(half)
 	}
 	result, err := m.mu.state.apply(l.Index, l.Term, l.Data)
 	if err != nil {
@@ -87,6 +87,9 @@ func (st *state) apply(index, term uint64, entry []byte) (*Result, error) {
 		var records int
 		result, records = st.applyBatches(index, &d)
 		toSweep = sweepMembersFor(records)
+		if st.division != nil {
+			st.divide(dividedPerRecord * records)
+		}
 	case kindTick:
 		now, scheduled := d.seconds(), d.seconds()
 		if d.err == nil {
@@ -236,7 +239,7 @@ func (st *state) put(u *upcoming) (s Status, isNews bool) {
 		if seg = st.segmentFor(u.record.Segment); seg == nil {
 			return SegmentsFull, false
 		}
-		st.table.Find(&p, u.key, seg.number)
+		st.tableOf(u.key).Find(&p, u.key, seg.number)
 	}
 	st.hold(seg, &p, bucket)
 	return Created, true
@@ -248,7 +251,7 @@ func (st *state) delete(u *upcoming) Status {
 	if stored == 0 {
 		return Absent
 	}
-	st.table.Remove(&p)
+	st.tableOf(u.key).Remove(&p)
 	st.end(seg, p.Membership)
 	if stored <= st.current {
 		return Absent
@@ -258,7 +261,7 @@ func (st *state) delete(u *upcoming) Status {
 
 // erase ends the user's memberships.
 func (st *state) erase(k table.Key) Status {
-	st.table.RemoveOfUser(k, func(x table.Membership) bool {
+	st.tableOf(k).RemoveOfUser(k, func(x table.Membership) bool {
 		s := st.segmentOf(x, st.watermark)
 		if s != nil {
 			st.end(s, x)

@@ -111,6 +111,7 @@ func benchPopulation(b *testing.B, p *population.Population, expressions ...stri
 	})
 	s.benchAudiences(b, expressions)
 	s.benchSnapshot(b)
+	b.Run("split", s.benchSplit)
 }
 
 func (s populated) benchAudiences(b *testing.B, expressions []string) {
@@ -143,4 +144,25 @@ func (s populated) benchSnapshot(b *testing.B) {
 		}
 		runtime.GC() // frees its memory
 	})
+}
+
+// benchSplit measures the preparation, and then what the shard's writes wait for, but for the disk. A shard splits
+// once, so it needs -benchtime 1x.
+func (s populated) benchSplit(b *testing.B) {
+	var p *fsm.Preparation
+	var err error
+	preparing := processorTime(func() {
+		p = s.PrepareSplit(childNumber, io.Discard)
+		err = p.Advance(b.Context())
+	})
+	if err != nil {
+		b.Fatal(err)
+	}
+	s.OnSplit(func(_ uint32, build func() *fsm.Machine) { err = p.Finish(build()) })
+	began := time.Now()
+	if s.applyNext(fsm.AppendSplit(nil, childNumber)); err != nil {
+		b.Fatal(err)
+	}
+	b.ReportMetric(time.Since(began).Seconds()*1e3, "ms/entry")
+	b.ReportMetric(preparing.Seconds(), "cpu-s/preparation")
 }

@@ -27,7 +27,7 @@
 //
 //	watermark <= time/width, watermark <= read watermark
 //	every stored membership has bucket > watermark
-//	segment.stored = sum of its histogram = its memberships in the table > watermark
+//	segment.stored = sum of its histogram = its memberships in the table > watermark, or in those of a division
 //	a membership of the table > watermark has a segment in numbered, which may be emptied
 //	an index that is not missing has a hint for every stored membership of its segment
 //	segment.live   = sum of its histogram in the buckets > read watermark
@@ -37,14 +37,15 @@
 //
 // Raft calls Apply, Snapshot and Restore from one goroutine, and Persist from another while Apply
 // goes on. SpoolOutbox is called by one goroutine at a time, every other method by any. One lock
-// protects the state. Whoever reads holds it shared, for a fraction of a millisecond at most.
+// protects the state. Whoever reads holds it shared, and a [Preparation] exclusively, each for a
+// fraction of a millisecond at most.
 //
 // # Structure
 //
 // Package table holds the memberships, one row per user. For each segment, histogram counts them by
 // bucket, and hints says where those of a small segment are. All three lie in slab's memory, outside
-// Go's heap. An audience is counted by a scan of the table: see scan.go. docs/STATE_MACHINE.md has a
-// drawing.
+// Go's heap. An audience is counted by a scan of the table: see scan.go. Before a split, the rows move
+// into two other tables: see division.go. docs/STATE_MACHINE.md has drawings.
 //
 // # Failures
 //

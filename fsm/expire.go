@@ -50,6 +50,9 @@ func (st *state) drain(watermark uint32) {
 	if st.readWatermark < watermark {
 		st.moveReadWatermark(watermark)
 	}
+	for _, h := range st.halves() {
+		h.drain(watermark)
+	}
 	st.setWatermark(watermark)
 	st.memberSum -= st.sums.drop(watermark)
 	st.emptied.drop(watermark)

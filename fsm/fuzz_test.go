@@ -94,6 +94,8 @@ func FuzzRestore(f *testing.F) {
 		f.Add(data)
 		f.Add(data[:len(data)/2])
 	}
+	_, prepared := preparedChild(f)
+	f.Add(prepared)
 	f.Add([]byte("E\xff\xff\xff\x03"))
 	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, data []byte) {

@@ -32,6 +32,10 @@ func (st *state) empty(title []byte) Status {
 }
 
 func (st *state) emptySegment(s *segment) {
+	for h, twin := range st.twinsOf(s) {
+		h.emptySegment(twin)
+		h.owesPass = true
+	}
 	st.members -= s.stored
 	st.dropSegment(s)
 }
@@ -49,13 +53,17 @@ func (st *state) replace(r *Record) (isNews bool) {
 		st.emptySegment(s)
 	}
 	if s := st.segments[string(r.With)]; s != nil {
-		st.countSeed(s, -1)
-		delete(st.segments, s.title)
-		s.title = string(r.Segment)
-		st.segments[s.title] = s
-		st.countSeed(s, 1)
+		st.rename(s, string(r.Segment))
 	}
 	return true
+}
+
+func (st *state) rename(s *segment, title string) {
+	for h, twin := range st.twinsOf(s) {
+		h.rename(twin, title)
+	}
+	st.unname(s)
+	st.name(s, title)
 }
 
 // seedFor returns the seed of a new segment, which goes into the digests of its memberships: the hash

@@ -29,6 +29,7 @@ type Machine struct {
 	spool   Spool
 	crowded chan struct{}                             // see OutboxCrowded
 	adopt   func(child uint32, build func() *Machine) // see OnSplit
+	unborn  sync.WaitGroup                            // of a child: its parent still reads its table
 
 	mu struct {
 		sync.RWMutex
@@ -82,6 +83,7 @@ type state struct {
 	histograms    *histogram.Memory
 	hints         *hints.Memory
 	sweep         sweep
+	division      *division  // nil unless a split is being prepared
 	emptied       bucketSums // the part of sums whose memberships are swept, see emptySegment
 
 	// Scratch.

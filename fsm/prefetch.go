@@ -38,11 +38,11 @@ func (st *state) prefetch(data []byte, count int) (next []upcoming, rest []byte,
 		}
 		u.encoded, data = data[:len(data)-len(rest)], rest
 		u.key = st.keyOf(u.record.ID)
-		st.table.PrefetchDirectory(u.key.First())
+		st.tableOf(u.key).PrefetchDirectory(u.key.First())
 	}
 	for i := range next {
 		u := &next[i]
-		st.table.PrefetchLeaf(u.key.First())
+		st.tableOf(u.key).PrefetchLeaf(u.key.First())
 		u.bucket, u.inReach = st.bucketOf(u.record.Expiry)
 		if u.segment = st.segments[string(u.record.Segment)]; u.segment != nil {
 			prefetch.Of(u.segment)
@@ -60,7 +60,7 @@ func (st *state) find(u *upcoming, p *table.Place) (s *segment, bucket uint32) {
 			return nil, 0
 		}
 	}
-	if st.table.Find(p, u.key, s.number); p.Bucket > st.watermark {
+	if st.tableOf(u.key).Find(p, u.key, s.number); p.Bucket > st.watermark {
 		return s, p.Bucket
 	}
 	return s, 0
@@ -89,6 +89,9 @@ func (st *state) postpone(s *segment, bucket uint32, add bool, sum uint64) {
 
 // settle makes the postponed changes. It must be called before a histogram or a sum is read or cleared.
 func (st *state) settle() {
+	for _, h := range st.halves() {
+		h.settle()
+	}
 	changes := st.postponed[:st.postponedCount]
 	st.postponedCount = 0
 	for i := range changes {

@@ -50,7 +50,8 @@ func (m *Machine) row(now int64, id []byte) []Membership {
 	defer m.lockAt(now).Unlock()
 	st := m.mu.state
 	var some [64]table.Membership
-	row := st.table.AppendRow(some[:0], st.keyOf(id))
+	key := st.keyOf(id)
+	row := st.tableOf(key).AppendRow(some[:0], key)
 	var held []Membership
 	for i, x := range row {
 		if s := st.segmentOf(x, st.readWatermark); s != nil {
@@ -65,16 +66,23 @@ func (m *Machine) row(now int64, id []byte) []Membership {
 func (m *Machine) MappedBytes() int64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	st := m.mu.state
-	return st.table.Bytes() + st.histograms.Bytes() + st.hints.Bytes()
+	return m.mu.state.mappedBytes()
 }
 
-// UsedBytes returns how much of it is not free, in bytes.
+func (st *state) mappedBytes() int64 {
+	bytes := st.table.Bytes() + st.histograms.Bytes() + st.hints.Bytes()
+	for _, h := range st.halves() {
+		bytes += h.mappedBytes()
+	}
+	return bytes
+}
+
+// UsedBytes returns how much of it is not free, in bytes. It leaves out what is there twice until a split is over.
 func (m *Machine) UsedBytes() int64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	st := m.mu.state
-	return st.table.Used() + st.histograms.Used() + st.hints.Used()
+	return st.tableBytes() + st.histograms.Used() + st.hints.Used()
 }
 
 // clockStep is in seconds. A reader's clock that is further behind the latest one has been set back.

@@ -33,24 +33,27 @@ func (m *Machine) Restore(r io.ReadCloser) error {
 type restoredSegment struct {
 	*segment
 	members int64
+	named   bool // its frame has come. Before that, only members of it have
 }
 
 // restorer reads the frames of one snapshot into a state.
 type restorer struct {
 	config   Config
 	state    *state
-	byNumber map[uint64]restoredSegment
+	byNumber map[uint64]*restoredSegment
 	extended bool               // the snapshot is of version 6 or later
+	prepared bool               // it is of version 8
 	members  []table.Membership // of the frame that is being added; kept to be used again
-	reserved bool               // the table is prepared for the members
-	seen     [5]uint64          // segments, members, origins, outbox blocks, history points
+	sorter   table.Sorter
+	reserved bool      // the table is prepared for the members
+	seen     [5]uint64 // segments, members, origins, outbox blocks, history points
 	begun    bool
 	ended    bool
 }
 
 func readSnapshot(r io.Reader, c Config, s Spool) (*state, error) {
 	frames := newFrameReader(r)
-	x := restorer{config: c, state: newState(c, s), byNumber: make(map[uint64]restoredSegment)}
+	x := restorer{config: c, state: newState(c, s), byNumber: make(map[uint64]*restoredSegment)}
 	for !x.ended {
 		kind, payload, err := frames.frame()
 		if err != nil {
@@ -64,7 +67,7 @@ func readSnapshot(r io.Reader, c Config, s Spool) (*state, error) {
 }
 
 func (x *restorer) frame(kind byte, payload []byte) error {
-	if x.begun == (kind == frameHeader) {
+	if !x.expects(kind) {
 		return errors.New("out of place")
 	}
 	d := decoder{data: payload}
@@ -75,6 +78,8 @@ func (x *restorer) frame(kind byte, payload []byte) error {
 		return x.addSegment(&d)
 	case frameMembers:
 		return x.addMembers(&d)
+	case frameChanges:
+		return x.changeMembers(&d)
 	case frameEmptied:
 		return x.addEmptied(&d)
 	case frameOrigin:
@@ -90,14 +95,34 @@ func (x *restorer) frame(kind byte, payload []byte) error {
 	}
 }
 
+// expects reports whether a kind of frame may come next. Version 8 has its members between two headers.
+func (x *restorer) expects(kind byte) bool {
+	switch kind {
+	case frameHeader:
+		return !x.begun
+	case frameMembers:
+		return x.begun != x.prepared
+	case frameChanges:
+		return x.prepared && !x.begun
+	default:
+		return x.begun
+	}
+}
+
 func (x *restorer) header(d *decoder) error {
 	v := d.byte()
-	if v < snapshotVersion || v > snapshotSplit {
-		return fmt.Errorf("version %d: this program reads versions %d to %d", v, snapshotVersion, snapshotSplit)
+	if v < snapshotVersion || v > snapshotPrepared {
+		return fmt.Errorf("version %d: this program reads versions %d to %d", v, snapshotVersion, snapshotPrepared)
+	}
+	if x.prepared && v != snapshotSplit {
+		return errors.New("out of place")
 	}
 	want := x.config.append(nil)
 	if got := d.bytes(len(want), len(want)); !bytes.Equal(got, want) {
 		return errors.New("it is of another cluster or shard")
+	}
+	if v == snapshotPrepared {
+		return x.beginPrepared(d)
 	}
 	st := x.state
 	st.index = d.uvarint()
@@ -141,86 +166,28 @@ func (x *restorer) addSegment(d *decoder) error {
 	if !x.extended {
 		seed = titleDigest(title)
 	}
-	seg, err := x.segmentOf(title, seed)
-	if err != nil {
-		return err
-	}
-	if _, ok := x.byNumber[number]; ok {
+	seg := x.segment(number)
+	switch st := x.state; {
+	case len(title) > NameBytesMax, title == "" && (!x.extended || seed != titleDigest("")):
+		return errors.New("title out of bounds")
+	case seg.named, st.segments[title] != nil, title == "" && st.suppressed != nil:
 		return errors.New("segment twice")
 	}
+	seg.seed, seg.members, seg.named = seed, members, true
 	seg.index.expect(members)
-	x.byNumber[number] = restoredSegment{seg, members}
+	x.state.name(seg.segment, title)
 	x.seen[0]++
 	return nil
 }
 
-// segmentOf makes a segment; without a title it is the suppressed users.
-func (x *restorer) segmentOf(title string, seed uint64) (*segment, error) {
-	st := x.state
-	switch {
-	case len(title) > NameBytesMax, title == "" && (!x.extended || seed != titleDigest("")):
-		return nil, errors.New("title out of bounds")
-	case st.segments[title] != nil, title == "" && st.suppressed != nil:
-		return nil, errors.New("segment twice")
-	case title == "":
-		st.suppressed = st.newSegment(title, seed)
-		return st.suppressed, nil
+// segment returns the segment that has a number in the snapshot, and makes it if need be.
+func (x *restorer) segment(number uint64) *restoredSegment {
+	seg := x.byNumber[number]
+	if seg == nil {
+		seg = &restoredSegment{segment: x.state.newSegment(0)}
+		x.byNumber[number] = seg
 	}
-	return st.addSegment(title, seed), nil
-}
-
-// reserve prepares the table for the members that the segments have announced. The number of users is not known,
-// so it assumes the least.
-func (x *restorer) reserve() {
-	const bytesPerMember, bytesPerUser, membersMax = 5, 8, 1 << 32
-	var members, users int64
-	for _, seg := range x.byNumber {
-		members, users = members+min(seg.members, membersMax), max(users, min(seg.members, membersMax))
-	}
-	x.state.table.Reserve(members*bytesPerMember + users*bytesPerUser)
-	x.reserved = true
-}
-
-func (x *restorer) addMembers(d *decoder) error {
-	if !x.reserved {
-		x.reserve()
-	}
-	x.members = x.members[:0]
-	for len(d.data) > 0 {
-		head := d.bytes(runHeaderBytes, runHeaderBytes)
-		if d.err != nil {
-			return d.err
-		}
-		seg := x.byNumber[uint64(binary.LittleEndian.Uint32(head))].segment
-		run := d.bytes(memberBytes*int(binary.LittleEndian.Uint16(head[4:])), frameBytesMax)
-		if d.err != nil {
-			return d.err
-		}
-		if seg == nil {
-			return errors.New("members of no segment")
-		}
-		if err := x.decodeRun(seg, run); err != nil {
-			return err
-		}
-	}
-	if !x.state.load(x.members) {
-		return errors.New("a member comes twice, or the members are not spread as hashes are")
-	}
-	x.seen[1] += uint64(len(x.members))
-	return nil
-}
-
-func (x *restorer) decodeRun(seg *segment, run []byte) error {
-	watermark := x.state.watermark
-	for ; len(run) > 0; run = run[memberBytes:] {
-		k, ok := table.MakeKey(binary.LittleEndian.Uint64(run), binary.LittleEndian.Uint16(run[8:]))
-		bucket := binary.LittleEndian.Uint32(run[10:])
-		if !ok || bucket <= watermark || uint64(bucket) > uint64(watermark)+reach {
-			return errors.New("member out of bounds or drained")
-		}
-		x.members = append(x.members, table.Membership{Key: k, Segment: seg.number, Bucket: bucket})
-	}
-	return nil
+	return seg
 }
 
 func (x *restorer) addEmptied(d *decoder) error {
@@ -307,13 +274,16 @@ func (x *restorer) addHistoryPoint(d *decoder) error {
 }
 
 func (x *restorer) end(d *decoder) error {
+	if err := x.countMembers(); err != nil {
+		return err
+	}
 	for i, what := range [...]string{"segments", "members", "origins", "outbox blocks", "history points"} {
 		if n := d.uvarint(); n != x.seen[i] {
 			return fmt.Errorf("%d %s, not %d", x.seen[i], what, n)
 		}
 	}
 	for _, seg := range x.byNumber {
-		if seg.stored != seg.members || seg.stored == 0 {
+		if seg.named && (seg.stored != seg.members || seg.stored == 0) {
 			return fmt.Errorf("segment %q has %d members, not %d", seg.title, seg.stored, seg.members)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// scanUndoMax bounds the undo records of a scan's views: 64 MiB.
+	// scanUndoMax bounds the undo records of a scan: 64 MiB, unless the shard is being divided.
 	scanUndoMax = 4 << 20
 	// scanHintsMax bounds the hints that a scan follows. With more, it reads the whole table.
 	scanHintsMax = 2 * hintsMax
@@ -48,7 +48,9 @@ func (m *Machine) beginScan(now, at int64, titles []string, rank bool, terms fun
 	st.moveReadWatermark(st.readWatermarkAt(now))
 	s.index, s.after, s.numbers = st.index, max(st.readWatermark, st.endedBucket(at)), len(st.numbered)
 	for _, keys := range scanRanges {
-		s.parts = append(s.parts, &scanPart{scan: s, table: st.table, view: st.table.Open(keys, scanUndoMax/len(scanRanges))})
+		for _, v := range m.openViews(keys, scanUndoMax/len(scanRanges)) {
+			s.parts = append(s.parts, &scanPart{scan: s, view: v})
+		}
 	}
 
 	segments := make([]*segment, len(titles))

@@ -17,8 +17,7 @@ const (
 // segment that the terms name, and evaluates the terms on the sets.
 type scanPart struct {
 	scan  *scan
-	table *table.Table
-	view  *table.View
+	view  view
 	hints []uint32 // that are still to be followed
 
 	sieve *table.Sieve // has a set for each title
@@ -30,11 +29,7 @@ type scanPart struct {
 // run reads the view until that or ctx ends, and closes it.
 func (p *scanPart) run(ctx context.Context) error {
 	s := p.scan
-	defer func() {
-		s.machine.mu.Lock()
-		defer s.machine.mu.Unlock()
-		p.view.Close()
-	}()
+	defer p.view.close()
 	p.hints = s.hintsIn(p.view.Unread())
 	p.sieve, p.sets = table.NewSieve(len(s.sizes), s.numbers, s.after), newUserSets(len(s.sizes))
 	for title, number := range s.watched {
@@ -50,8 +45,8 @@ func (p *scanPart) run(ctx context.Context) error {
 }
 
 func (p *scanPart) step() (more bool, err error) {
-	p.scan.machine.mu.RLock()
-	defer p.scan.machine.mu.RUnlock()
+	p.view.lock()
+	defer p.view.unlock()
 	if p.view.Lost() {
 		return false, ErrOverlapBusy
 	}
@@ -83,8 +78,8 @@ func (p *scanPart) next() table.Leaf {
 		return p.view.Next()
 	}
 	if len(p.hints) > 2*scanAhead {
-		p.table.PrefetchDirectory(firstOf(p.hints[2*scanAhead]))
-		p.table.PrefetchLeaf(firstOf(p.hints[scanAhead]))
+		p.view.table.PrefetchDirectory(firstOf(p.hints[2*scanAhead]))
+		p.view.table.PrefetchLeaf(firstOf(p.hints[scanAhead]))
 	}
 	first := firstOf(p.hints[0])
 	p.hints = p.hints[1:]

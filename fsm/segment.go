@@ -29,31 +29,36 @@ const (
 	emptied       // gone, but the table has memberships of it that are not drained
 	swept         // the same, and the present sweep removes them
 	gone          // its number is free
+
+	// In the half of a division, an emptied segment goes through these and back.
+	discounting // a pass takes the digests of its memberships out of the sums
+	discounted  // that is done
 )
 
 // hold records a membership of s that was not stored.
 func (st *state) hold(s *segment, p *table.Place, bucket uint32) {
-	mustHavePlace(st.table.Set(p, bucket))
-	s.index.add(st.hints, p.Key)
-	st.count(s, p.Key, bucket, 1)
+	if h := st.halfOf(p.Key); h != nil {
+		h.hold(s, p, bucket)
+	} else {
+		mustHavePlace(st.table.Set(p, bucket))
+	}
+	st.enter(s, p.Key, bucket)
 }
 
-// load stores memberships of existing segments, for a restore or a split. It fails if one is stored already, or if
-// their keys are no hashes. The state is then of no use.
-func (st *state) load(members []table.Membership) bool {
-	for _, x := range members {
-		s := st.numbered[x.Segment]
-		s.index.add(st.hints, x.Key)
-		st.count(s, x.Key, x.Bucket, 1)
-	}
-	st.settle()
-	return st.table.AddAll(members)
+// enter counts in a membership that is new to the table.
+func (st *state) enter(s *segment, k table.Key, bucket uint32) {
+	s.index.add(st.hints, k)
+	st.count(s, k, bucket, 1)
 }
 
 // move records that a stored membership of s now ends in another bucket.
 func (st *state) move(s *segment, p *table.Place, bucket uint32) {
 	st.count(s, p.Key, p.Bucket, -1)
-	mustHavePlace(st.table.Set(p, bucket))
+	if h := st.halfOf(p.Key); h != nil {
+		h.move(s, p, bucket)
+	} else {
+		mustHavePlace(st.table.Set(p, bucket))
+	}
 	st.count(s, p.Key, bucket, 1)
 }
 
@@ -65,6 +70,9 @@ func mustHavePlace(found bool) {
 
 // end counts out a stored membership that leaves the table, and drops its segment if that was the last one.
 func (st *state) end(s *segment, x table.Membership) {
+	if h := st.halfOf(x.Key); h != nil {
+		h.end(s, x)
+	}
 	if st.count(s, x.Key, x.Bucket, -1); s.stored == 0 {
 		st.dropSegment(s)
 	}
@@ -104,18 +112,33 @@ func (st *state) segmentFor(title []byte) *segment {
 	if uint64(len(st.segments)) >= st.settings.SegmentsMax {
 		return nil
 	}
-	return st.addSegment(string(title), st.seedFor(string(title)))
-}
-
-func (st *state) addSegment(title string, seed uint64) *segment {
-	s := st.newSegment(title, seed)
-	st.segments[title] = s
-	st.countSeed(s, 1)
+	s := st.newSegment(st.seedFor(string(title)))
+	st.name(s, string(title))
 	return s
 }
 
-func (st *state) newSegment(title string, seed uint64) *segment {
-	s := &segment{title: title, seed: seed}
+// name gives a segment its title. Without one, it is that of the suppressed users.
+func (st *state) name(s *segment, title string) {
+	if s.title = title; title == "" {
+		st.suppressed = s
+		return
+	}
+	st.segments[title] = s
+	st.countSeed(s, 1)
+}
+
+// unname undoes name.
+func (st *state) unname(s *segment) {
+	if s == st.suppressed {
+		st.suppressed = nil
+		return
+	}
+	delete(st.segments, s.title)
+	st.countSeed(s, -1)
+}
+
+func (st *state) newSegment(seed uint64) *segment {
+	s := &segment{seed: seed}
 	if n := len(st.freeNumbers); n > 0 {
 		s.number, st.freeNumbers = st.freeNumbers[n-1], st.freeNumbers[:n-1]
 		st.numbered[s.number] = s
@@ -129,12 +152,7 @@ func (st *state) newSegment(title string, seed uint64) *segment {
 // dropSegment forgets a segment. Its number can go to another as soon as the table has only drained memberships
 // under it, which are absent whatever their segment.
 func (st *state) dropSegment(s *segment) {
-	if s == st.suppressed {
-		st.suppressed = nil
-	} else {
-		delete(st.segments, s.title)
-		st.countSeed(s, -1)
-	}
+	st.unname(s)
 	st.settle()
 	s.histogram.Clear(st.histograms)
 	s.index.abandon(st.hints)

@@ -19,6 +19,7 @@ const (
 	snapshotVersion  = 5
 	snapshotExtended = 6 // adds the number of the last replacement, seeds, suppressed users and frameEmptied
 	snapshotSplit    = 7 // adds the lineage, once there was a split
+	snapshotPrepared = 8 // a child's first: the members as they came and changed, then version 7 without members
 )
 
 // The kinds of frame, in the order in which they come.
@@ -26,6 +27,7 @@ const (
 	frameHeader  = 'H'
 	frameSegment = 'S' // its number in this snapshot, how many members it has, its seed (version 6), its title
 	frameMembers = 'M' // runs of members: number of the segment, how many, the members
+	frameChanges = 'C' // the same, for members that replace earlier ones; bucket 0 removes one
 	frameEmptied = 'D' // buckets, and the sums of the digests that emptied segments left in them
 	frameOrigin  = 'O'
 	frameOutbox  = 'P' // a block; the last may be the open one
@@ -38,11 +40,10 @@ const (
 	emptiedPerFrame = 4096
 )
 
-// snapshot is the state at one index: a view of the table, and copies of the rest.
+// snapshot is the state at one index: views of the table, and copies of the rest.
 type snapshot struct {
 	machine  *Machine
-	view     *table.View // nil once released
-	numbers  int         // above that of every segment
+	views    []view // nil once released
 	header   []byte
 	segments []heldSegment // largest first
 	origins  map[string]origin
@@ -78,8 +79,7 @@ func (m *Machine) snapshot() *snapshot {
 	st := m.mu.state
 	s := &snapshot{
 		machine:   m,
-		view:      st.table.Open(table.Everything, 0),
-		numbers:   len(st.numbered),
+		views:     m.openViews(table.Everything, 0),
 		header:    m.header(),
 		segments:  make([]heldSegment, 0, len(st.segments)),
 		origins:   make(map[string]origin, len(st.origins)),
@@ -164,6 +164,20 @@ func (s *snapshot) writeTo(w io.Writer) error {
 }
 
 func (s *snapshot) write(f *frameWriter) error {
+	if err := s.writeHead(f); err != nil {
+		return err
+	}
+	if err := s.writeMembers(f); err != nil {
+		return err
+	}
+	if err := s.writeEmptied(f); err != nil {
+		return err
+	}
+	return s.writeTail(f)
+}
+
+// writeHead writes the header and the segments.
+func (s *snapshot) writeHead(f *frameWriter) error {
 	if err := f.frame(frameHeader, s.header); err != nil {
 		return err
 	}
@@ -176,12 +190,11 @@ func (s *snapshot) write(f *frameWriter) error {
 			return err
 		}
 	}
-	if err := s.writeMembers(f); err != nil {
-		return err
-	}
-	if err := s.writeEmptied(f); err != nil {
-		return err
-	}
+	return nil
+}
+
+// writeTail writes what follows the members.
+func (s *snapshot) writeTail(f *frameWriter) error {
 	for _, name := range slices.Sorted(maps.Keys(s.origins)) {
 		if err := f.frame(frameOrigin, appendOrigin(nil, name, s.origins[name])); err != nil {
 			return err
@@ -224,12 +237,10 @@ func (s *snapshot) writeEmptied(f *frameWriter) error {
 
 // Release lets Apply write without keeping what it overwrites. It implements [raft.FSMSnapshot].
 func (s *snapshot) Release() {
-	s.machine.mu.Lock()
-	defer s.machine.mu.Unlock()
-	if s.view != nil {
-		s.view.Close()
-		s.view = nil
+	for _, v := range s.views {
+		v.close()
 	}
+	s.views = nil
 }
 
 func (s heldSegment) append(b []byte) []byte {

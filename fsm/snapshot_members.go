@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"encoding/binary"
+	"math"
 	"slices"
 
 	"headcount/fsm/internal/table"
@@ -13,37 +14,36 @@ const (
 
 	// membersPerStep is about how many memberships are read while the machine's lock is held, shared.
 	membersPerStep = 2 << 10
-	// membersPerFrame is about how many a frame has. With a step and a leaf more, a segment's count fits a run's header.
+	// membersPerFrame is about how many a frame has.
 	membersPerFrame = 8 << 10
 )
 
-// writeMembers writes the memberships in the order of their keys, and within a frame by segment.
+// writeMembers writes the memberships of each view in the order of their keys, and within a frame by segment.
 func (s *snapshot) writeMembers(f *frameWriter) error {
 	var members []table.Membership
-	runs := runWriter{ends: make([]int, s.numbers)}
-	for more := true; more; {
-		for members = members[:0]; more && len(members) < membersPerFrame; {
-			members, more = s.readMembers(members)
-		}
-		if len(members) == 0 {
-			break
-		}
-		if err := f.frame(frameMembers, runs.encode(members)); err != nil {
-			return err
+	var runs runWriter
+	for _, v := range s.views {
+		for more := true; more; {
+			for members = members[:0]; more && len(members) < membersPerFrame; {
+				members, more = s.readMembers(v, members)
+			}
+			if err := runs.write(f, frameMembers, members); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
 // readMembers appends the next memberships that belong in the snapshot.
-func (s *snapshot) readMembers(members []table.Membership) (_ []table.Membership, more bool) {
+func (s *snapshot) readMembers(v view, members []table.Membership) (_ []table.Membership, more bool) {
 	begin := len(members)
-	s.machine.mu.RLock()
-	for leaves := 0; !s.view.Done() && leaves+len(members)-begin < membersPerStep; leaves++ {
-		members = s.view.Next().AppendTo(members)
+	v.lock()
+	for leaves := 0; !v.Done() && leaves+len(members)-begin < membersPerStep; leaves++ {
+		members = v.Next().AppendTo(members)
 	}
-	more = !s.view.Done()
-	s.machine.mu.RUnlock()
+	more = !v.Done()
+	v.unlock()
 	kept := slices.DeleteFunc(members[begin:], func(x table.Membership) bool {
 		if len(s.seeds) > 0 {
 			if seed, emptied := s.seeds[x.Segment]; emptied {
@@ -63,10 +63,23 @@ type runWriter struct {
 	frame    []byte
 }
 
+// write writes frames of a kind. The memberships of a segment keep their order.
+func (w *runWriter) write(f *frameWriter, kind byte, members []table.Membership) error {
+	for some := range slices.Chunk(members, math.MaxUint16) { // what the header of a run can count
+		if err := f.frame(kind, w.encode(some)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // encode returns a run for each segment. The result is valid until the next call.
 func (w *runWriter) encode(members []table.Membership) []byte {
 	w.segments = w.segments[:0]
 	for _, x := range members {
+		if missing := int(x.Segment) + 1 - len(w.ends); missing > 0 {
+			w.ends = append(w.ends, make([]int, missing)...)
+		}
 		if w.ends[x.Segment]++; w.ends[x.Segment] == 1 {
 			w.segments = append(w.segments, x.Segment)
 		}

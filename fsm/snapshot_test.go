@@ -226,14 +226,19 @@ func TestRestoreClosesWhatItReads(t *testing.T) {
 	wantSame(t, joined.Machine, s.Machine)
 }
 
-var update = flag.Bool("update", false, "write testdata/snapshot.v5 and v6 anew")
+var update = flag.Bool("update", false, "write testdata/snapshot.v5, v6 and v8 anew")
 
 // A program that was upgraded restores what its predecessor wrote.
 func TestRestoreOfKeptSnapshot(t *testing.T) {
-	for name, s := range map[string]*shard{"snapshot.v5": busyShard(t), "snapshot.v6": listShard(t)} {
+	child, prepared := preparedChild(t)
+	for name, s := range map[string]*shard{"snapshot.v5": busyShard(t), "snapshot.v6": listShard(t), "snapshot.v8": child} {
 		path := filepath.Join("testdata", name)
 		if *update {
-			if err := os.WriteFile(path, snapshotOf(t, s.Machine), 0o644); err != nil {
+			data := snapshotOf(t, s.Machine)
+			if s == child {
+				data = prepared
+			}
+			if err := os.WriteFile(path, data, 0o644); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -122,25 +122,3 @@ func TestPostgresGetsTheParentsRowsFirst(t *testing.T) {
 		t.Error("the user must be the parent's up to the split, and no longer")
 	}
 }
-
-// BenchmarkSplit measures what a replica does while the writes of a shard of the default cluster.split_at wait, but
-// for the disk.
-func BenchmarkSplit(b *testing.B) {
-	for range b.N {
-		b.StopTimer()
-		s, records := newShard(b), make([]fsm.Record, 1000)
-		s.propose(settings{Revision: 2, SegmentsMax: 300})
-		for user := 0; user < 10_000_000; s.write(noon, records...) {
-			for i := range records {
-				user++
-				records[i] = fsm.Record{Op: fsm.OpPut, ID: []byte(numbered("u", user)), Segment: []byte(numbered("s", user%300)), Expiry: noon + rand.Int64N(14*day)}
-			}
-		}
-		b.StartTimer()
-		write, release := s.split(8).Freeze()
-		if err := write(io.Discard); err != nil {
-			b.Fatal(err)
-		}
-		release()
-	}
-}

@@ -16,10 +16,10 @@ func (st *state) suppress(u *upcoming) (s Status, isNews bool) {
 	}
 	if u.record.Expiry > st.time {
 		if st.suppressed == nil {
-			st.suppressed = st.newSegment("", titleDigest(""))
+			st.name(st.newSegment(titleDigest("")), "")
 		}
 		var p table.Place
-		switch st.table.Find(&p, u.key, st.suppressed.number); {
+		switch st.tableOf(u.key).Find(&p, u.key, st.suppressed.number); {
 		case p.Bucket > st.watermark:
 			if p.Bucket < u.bucket {
 				st.move(st.suppressed, &p, u.bucket)
@@ -35,6 +35,6 @@ func (st *state) suppress(u *upcoming) (s Status, isNews bool) {
 
 func (st *state) isSuppressed(k table.Key) bool {
 	var p table.Place
-	st.table.Find(&p, k, st.suppressed.number)
+	st.tableOf(k).Find(&p, k, st.suppressed.number)
 	return p.Bucket > st.current
 }

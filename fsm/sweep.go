@@ -31,8 +31,11 @@ type sweep struct {
 }
 
 // canSweep reports whether there is work that can be done now. A snapshot needs even the memberships of emptied
-// segments: see emptySegment.
+// segments: see emptySegment. A division does the work itself, or leaves it to its halves.
 func (st *state) canSweep() bool {
+	if st.division != nil {
+		return false
+	}
 	if st.sweep.running {
 		return !st.table.IsPinned() && st.table.ClosedUpTo(st.sweep.views)
 	}

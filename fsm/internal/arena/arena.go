@@ -45,6 +45,7 @@ type Arena struct {
 	lines   []uint16                 // of each object, by the number of its chunk
 	classes [smallLinesMax + 1]class // by lines
 	spare   []uint32                 // empty chunks; the slab would clear them for each use
+	trimmed int                      // how many of the first spare chunks the operating system has got back
 	large   [][]byte
 
 	smallBytes, largeBytes int64
@@ -90,7 +91,7 @@ func (a *Arena) Alloc(bytes int) Ref {
 
 func (a *Arena) newChunk(lines int) (number uint32) {
 	if n := len(a.spare); n > 0 {
-		number, a.spare = a.spare[n-1], a.spare[:n-1]
+		number, a.spare, a.trimmed = a.spare[n-1], a.spare[:n-1], min(a.trimmed, n-1)
 	} else {
 		if number, _ = a.chunks.Alloc(); number >= uint32(large>>chunkLineBits) {
 			panic("arena: more than 128 GiB in one shard")
@@ -138,5 +139,14 @@ func (a *Arena) freeLarge(i int) (refilled bool) {
 // Used returns the bytes of all objects.
 func (a *Arena) Used() int64 { return a.smallBytes + a.largeBytes }
 
-// Bytes returns how much memory the arena holds. Chunks that were freed stay with it.
-func (a *Arena) Bytes() int64 { return a.chunks.Bytes() + a.largeBytes }
+// Bytes returns how much memory the arena holds. Chunks that were freed stay with it until [Arena.Trim].
+func (a *Arena) Bytes() int64 {
+	return a.chunks.Bytes() - int64(a.trimmed*len(chunk{})) + a.largeBytes
+}
+
+// Trim gives the memory of the empty chunks back to the operating system.
+func (a *Arena) Trim() {
+	for ; a.trimmed < len(a.spare); a.trimmed++ {
+		slab.Forget(a.chunks.At(a.spare[a.trimmed])[:])
+	}
+}

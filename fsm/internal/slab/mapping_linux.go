@@ -39,3 +39,8 @@ func unmap(p unsafe.Pointer, size int) {
 		panic(fmt.Sprintf("slab: unmapping %d bytes: %v", size, err))
 	}
 }
+
+// Forget gives whole pages of an object back to the operating system. They stay usable, and their content is lost.
+func Forget(pages []byte) {
+	_ = unix.Madvise(pages, unix.MADV_DONTNEED) // if it fails, they are given back with their slab
+}

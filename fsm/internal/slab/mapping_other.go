@@ -6,3 +6,6 @@ package slab
 func acquire(size int, _ bool) []byte { return make([]byte, size) }
 
 func release([]byte) {}
+
+// Forget does nothing: the memory is on Go's heap, and is given back with its slab.
+func Forget([]byte) {}

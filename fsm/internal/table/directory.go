@@ -1,6 +1,10 @@
 package table
 
-import "headcount/fsm/internal/arena"
+import (
+	"math/bits"
+
+	"headcount/fsm/internal/arena"
+)
 
 const (
 	// depthMin is at least headBits, so that the keys of a leaf share their Hi.
@@ -18,8 +22,14 @@ type directory struct {
 	fine   []arena.Ref // by one bit more; nil until a leaf is split
 }
 
-func newDirectory(depth uint8) directory {
-	return directory{depth: depth, coarse: make([]arena.Ref, 1<<depth)}
+// newDirectory returns a directory of so many empty leaves, at least 1<<depthMin.
+func newDirectory(leaves uint64) directory {
+	depth := uint8(bits.Len64(leaves) - 1)
+	d := directory{depth: depth, split: leaves - 1<<depth, coarse: make([]arena.Ref, 1<<depth)}
+	if d.split > 0 {
+		d.fine = make([]arena.Ref, 2<<depth)
+	}
+	return d
 }
 
 func (d *directory) leaves() int64 { return int64(len(d.coarse)) + int64(d.split) }

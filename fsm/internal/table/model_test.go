@@ -109,13 +109,6 @@ func (w *world) addBallast(segments uint32) {
 	}
 }
 
-func byKey(a, b Membership) int {
-	if a.Key.Hi != b.Key.Hi {
-		return int(a.Key.Hi) - int(b.Key.Hi)
-	}
-	return compareMemberships(a, b)
-}
-
 func (p plain) sorted() []Membership {
 	all := make([]Membership, 0, len(p))
 	for x, bucket := range p {

@@ -10,21 +10,7 @@ const (
 	leafBytesMin = leafBytes / 3
 	// mergesMax bounds the merges of one write, and is enough for what the removal of an ordinary leaf calls for.
 	mergesMax = 16
-
-	// reservedDepthMax bounds the memory that Reserve takes on trust: 16 MiB. Leaves are larger for a while if
-	// a table needs more.
-	reservedDepthMax = 22
 )
-
-// Reserve prepares an empty table for memberships that take about so many bytes. Without it, memberships that come in
-// the order of their keys would crowd into the first few leaves.
-func (t *Table) Reserve(bytes int64) {
-	depth := uint8(depthMin)
-	for depth < reservedDepthMax && leafBytes<<(depth+1) <= bytes {
-		depth++
-	}
-	t.directory = newDirectory(depth)
-}
 
 // grow splits leaves until they have their average size.
 func (t *Table) grow() {
@@ -55,7 +41,7 @@ func (t *Table) grow() {
 func (t *Table) shrink() {
 	d := &t.directory
 	for range mergesMax {
-		if t.leaves.Used() >= d.leaves()*leafBytesMin || d.leaves() == 1<<depthMin || t.IsPinned() {
+		if t.leaves.Used() >= d.leaves()*leafBytesMin || d.leaves() == 1<<depthMin || t.uneven || t.IsPinned() {
 			return
 		}
 		begin, middle := d.nextToMerge()

@@ -18,13 +18,15 @@ type Table struct {
 	expected  outlook
 	members   int64
 	scratch   []Membership // of the leaves that are being encoded anew
+	uneven    bool         // see SetUneven
+	discarded uint64       // see Discard
 
 	views  []*View // that are open, oldest first
 	opened uint64  // how many views were ever opened
 }
 
 // New returns an empty table.
-func New() *Table { return &Table{leaves: arena.New(), directory: newDirectory(depthMin)} }
+func New() *Table { return &Table{leaves: arena.New(), directory: newDirectory(1 << depthMin)} }
 
 // Bytes returns how much memory the table holds, in bytes.
 func (t *Table) Bytes() int64 { return t.leaves.Bytes() + t.directory.bytes() }
@@ -126,22 +128,6 @@ func (t *Table) Set(p *Place, bucket uint32) bool {
 	return true
 }
 
-// AddAll adds memberships. It stops, and fails, at one that the table holds already or that Set refuses.
-func (t *Table) AddAll(members []Membership) bool {
-	const ahead = 8 // memberships between the steps of prefetching
-	var p Place
-	for i, x := range members {
-		if i+2*ahead < len(members) {
-			t.PrefetchDirectory(members[i+2*ahead].Key.First())
-			t.PrefetchLeaf(members[i+ahead].Key.First())
-		}
-		if t.Find(&p, x.Key, x.Segment); p.Bucket != 0 || !t.Set(&p, x.Bucket) {
-			return false
-		}
-	}
-	return true
-}
-
 // setAnew is Set for a membership that does not fit the leaf's format.
 func (t *Table) setAnew(p *Place, bucket uint32) bool {
 	t.scratch = p.leaf.AppendTo(t.scratch[:0])
@@ -213,10 +199,19 @@ func (t *Table) filter(slot *arena.Ref, remove func(Membership) bool) (visited i
 	return visited
 }
 
+// Read returns the leaf of a key's first bits, and the first bits at which the next one begins: 0 after the last. The
+// leaf is valid until the table is written.
+func (t *Table) Read(first uint64) (l Leaf, next uint64) {
+	begin, end := t.directory.span(first)
+	t.PrefetchLeaf(begin + readAhead*(end-begin))
+	return t.leaf(*t.directory.slot(first)), end
+}
+
 // All returns the leaves in the order of their keys. The table must not be written meanwhile.
 func (t *Table) All() iter.Seq[Leaf] {
 	return func(yield func(Leaf) bool) {
-		for v := (View{table: t, unread: Everything}); !v.done && yield(v.Next()); {
+		for l, next := t.Read(0); yield(l) && next != 0; {
+			l, next = t.Read(next)
 		}
 	}
 }

@@ -1,0 +1,153 @@
+package fsm
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+
+	"headcount/fsm/internal/table"
+)
+
+// backlogMax bounds the memberships that wait for the disk: 48 MiB.
+const backlogMax = 2 << 20
+
+var (
+	// ErrNotPreparing says that the state for which a [Preparation] was made is no more: it has split, or a snapshot
+	// has taken its place.
+	ErrNotPreparing = errors.New("the state that was being divided has been replaced")
+
+	errBacklog   = errors.New("the child's snapshot could not be written as fast as its memberships changed")
+	errTooLate   = errors.New("the split had begun before its preparation")
+	errNotOfThis = errors.New("the child is not the one whose snapshot was begun")
+)
+
+// Preparation does the work of a split before its entry is applied: it divides the memberships, and writes the child's
+// first snapshot but for its end. The machine's results are the same with and without it. One goroutine at a time may
+// use it.
+type Preparation struct {
+	machine *Machine
+	state   *state // nil if the split had been applied before
+	child   uint32
+
+	backlog *backlog
+	spare   backlog // has the slices that were written last
+	frames  *frameWriter
+	runs    runWriter
+	failure error // why there is no snapshot
+}
+
+// PrepareSplit begins to prepare the next split. That cannot be taken back, and nothing is swept until the split is
+// applied. The snapshot goes to w.
+func (m *Machine) PrepareSplit(child uint32, w io.Writer) *Preparation {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	st := m.mu.state
+	p := &Preparation{machine: m, state: st, child: child, backlog: new(backlog), frames: newFrameWriter(w)}
+	if st.lineage.children>>child&1 == 1 {
+		p.state = nil
+	}
+	if p.state == nil || st.division != nil {
+		p.failure = errTooLate
+		return p
+	}
+	config := m.config
+	config.Shard = child
+	header := binary.AppendUvarint(config.append([]byte{snapshotPrepared}), uint64(st.watermark))
+	p.failure = p.frames.frame(frameHeader, binary.AppendUvarint(header, uint64(st.halfBytes()))) // it is only buffered
+	m.beginDivision()
+	st.division.halves[goes].backlog = p.backlog
+	return p
+}
+
+// Advance works until nothing is left to do, and yields to writes meanwhile. Later entries may bring more work. It
+// returns [ErrNotPreparing] or ctx's error. If the snapshot fails, it goes on without.
+func (p *Preparation) Advance(ctx context.Context) error {
+	for pace := newPacer(p.machine, 1); ctx.Err() == nil; pace.yield(ctx) {
+		if more, err := p.step(); !more {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+func (p *Preparation) step() (more bool, err error) {
+	p.machine.mu.Lock()
+	if p.machine.mu.state != p.state {
+		p.machine.mu.Unlock()
+		return false, ErrNotPreparing
+	}
+	more = p.state.stepDivision() || p.state.discardMoved()
+	due := !more || p.backlog.len() >= membersPerFrame
+	p.machine.mu.Unlock()
+	if due {
+		p.writeBacklog()
+	}
+	return more, nil
+}
+
+func (p *Preparation) writeBacklog() {
+	p.machine.mu.Lock()
+	b := *p.backlog
+	*p.backlog = backlog{p.spare.added[:0], p.spare.changed[:0], b.lost || p.failure != nil}
+	p.machine.mu.Unlock()
+	if p.spare = b; p.failure == nil && b.lost {
+		p.failure = errBacklog
+	}
+	// A membership may have changed after it was added, and never before.
+	if p.failure == nil {
+		p.failure = p.runs.write(p.frames, frameMembers, b.added)
+	}
+	if p.failure == nil {
+		p.failure = p.runs.write(p.frames, frameChanges, b.changed)
+	}
+}
+
+// Finish completes the snapshot of the machine that the split has handed out, which must not have applied an entry.
+// If it fails, the snapshot is of no use, and [Machine.Snapshot] has to write one.
+func (p *Preparation) Finish(child *Machine) error {
+	if p.state == nil || child != p.state.division.child || child.config.Shard != p.child {
+		return errNotOfThis
+	}
+	if p.writeBacklog(); p.failure != nil {
+		return p.failure
+	}
+	s := child.snapshot()
+	defer s.Release()
+	if err := s.writeHead(p.frames); err != nil {
+		return err
+	}
+	if err := s.writeTail(p.frames); err != nil {
+		return err
+	}
+	return p.frames.w.Flush()
+}
+
+// backlog is what has happened to the table of a half, and is not in its snapshot yet. A nil backlog keeps nothing.
+type backlog struct {
+	added   []table.Membership // as they moved there
+	changed []table.Membership // by entries; bucket 0: removed
+	lost    bool               // it keeps nothing more
+}
+
+func (b *backlog) len() int { return len(b.added) + len(b.changed) }
+
+// hasRoom gives up a backlog that is full.
+func (b *backlog) hasRoom() bool {
+	if b != nil && b.len() >= backlogMax {
+		*b = backlog{lost: true}
+	}
+	return b != nil && !b.lost
+}
+
+func (b *backlog) add(members []table.Membership) {
+	if b.hasRoom() {
+		b.added = append(b.added, members...)
+	}
+}
+
+func (b *backlog) change(k table.Key, segment, bucket uint32) {
+	if b.hasRoom() {
+		b.changed = append(b.changed, table.Membership{Key: k, Segment: segment, Bucket: bucket})
+	}
+}
