@@ -31,6 +31,8 @@ type Command struct {
 	Move       *Move    `json:"move,omitempty"`
 	Settled    *Settled `json:"settled,omitempty"`
 	Split      *Split   `json:"split,omitempty"`
+	Prepare    *Split   `json:"prepare,omitempty"` // Split in two steps, which older programs refuse
+	Prepared   *Split   `json:"prepared,omitempty"`
 	ShardsMin  int      `json:"shardsMin,omitempty"`
 	MarkSilent string   `json:"markSilent,omitempty"`
 	MarkHeard  string   `json:"markHeard,omitempty"`
@@ -111,6 +113,10 @@ func (s *State) apply(c Command) (*State, error) {
 		err = n.settle(*c.Settled)
 	case c.Split != nil:
 		err = n.split(*c.Split)
+	case c.Prepare != nil:
+		err = n.prepare(*c.Prepare)
+	case c.Prepared != nil:
+		err = n.splitPrepared(*c.Prepared)
 	case c.ShardsMin != 0:
 		n.ShardsMin = max(n.ShardsMin, c.ShardsMin)
 	case c.MarkSilent != "":

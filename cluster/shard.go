@@ -121,13 +121,14 @@ func (s *State) Widest() int {
 // isPinned reports whether a shard must stay where it is.
 func (s *State) isPinned(shard int) bool {
 	split, splitting := s.Splitting()
-	return s.Shards[shard].New || splitting && split.Parent == shard
+	return s.Shards[shard].New || splitting && split.Parent == shard || s.Preparing != nil && s.Preparing.Parent == shard
 }
 
 // CanSplit reports whether a split of a shard would be taken now.
 func (s *State) CanSplit(shard int) bool {
 	_, splitting := s.Splitting()
-	return !splitting && shard >= 0 && shard < len(s.Shards) && len(s.Shards) < ShardsMax && !s.Shards[shard].New && !s.Shards[shard].IsMoving()
+	return !splitting && s.Preparing == nil && shard >= 0 && shard < len(s.Shards) && len(s.Shards) < ShardsMax &&
+		!s.Shards[shard].New && !s.Shards[shard].IsMoving()
 }
 
 // adoptPlacement writes down where the shards of a cluster without a placement are.
@@ -161,6 +162,22 @@ func (s *State) settle(done Settled) error {
 	shard := &s.Shards[done.Shard]
 	shard.Arriving, shard.Departing, shard.New, shard.Fence = nil, nil, false, done.Fence
 	return nil
+}
+
+func (s *State) prepare(c Split) error {
+	if c.Child != len(s.Shards) || !s.CanSplit(c.Parent) {
+		return refuse("shard %d cannot split now", c.Parent)
+	}
+	s.Preparing, s.PreparesSplits = &c, true
+	return nil
+}
+
+func (s *State) splitPrepared(c Split) error {
+	if s.Preparing == nil || *s.Preparing != c {
+		return refuse("shard %d is not preparing to split off shard %d", c.Parent, c.Child)
+	}
+	s.Preparing = nil
+	return s.split(c)
 }
 
 func (s *State) split(c Split) error {

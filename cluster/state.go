@@ -25,6 +25,11 @@ type State struct {
 	Shards []Shard `json:"shards,omitempty"`
 	// ShardsMin is how many shards an operator has asked for.
 	ShardsMin int `json:"shardsMin,omitempty"`
+
+	// Preparing is the split for which the parent's replicas are getting ready. Shards does not have its child yet.
+	Preparing *Split `json:"preparing,omitempty"`
+	// PreparesSplits says that a split has been prepared. Older programs refuse it, and cannot read such a child.
+	PreparesSplits bool `json:"preparesSplits,omitempty"`
 }
 
 // Replacement gives the segment Title the memberships of the segment With.

@@ -78,6 +78,7 @@ func (f *frozenShards) take(c *core, least floor) (cluster.State, error) {
 	}
 	err := freezeQuery.askAll(context.Background(), c, needed, f.backup, func(node string) { f.at = append(f.at, node) })
 	document := *c.document
+	document.Preparing = nil
 	if document.IsPlaced() {
 		document.Shards = document.Shards[:len(f.at)] // without a child that its parent has not made yet
 	}

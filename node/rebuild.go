@@ -138,7 +138,7 @@ func successor(o Options, s cluster.State, incarnation, instance string) *cluste
 	if !s.IsPlaced() { // the same
 		file.Growth = cluster.Growth{}
 	}
-	s.Birth, s.Revision, s.FromFile, s.Shards = &birth, s.Revision+forkGap, &file, nil
+	s.Birth, s.Revision, s.FromFile, s.Shards, s.Preparing = &birth, s.Revision+forkGap, &file, nil, nil
 	s.Nodes = map[string]cluster.Node{
 		self.ID: {ID: self.ID, Instance: instance, HTTP: self.HTTP, Peer: self.Peer, Gossip: self.Gossip, State: cluster.Member},
 	}

@@ -10,7 +10,6 @@ import (
 
 	"headcount/internal/durable"
 	"headcount/raftgroup/internal/disk"
-	"headcount/raftgroup/internal/link"
 	"headcount/raftgroup/internal/logstore"
 )
 
@@ -81,35 +80,4 @@ func Remove(dir, name string) error {
 		return err
 	}
 	return errors.Join(durable.Rename(filepath.Join(dir, name), aside), os.RemoveAll(aside))
-}
-
-// Seed writes a new group that begins with the state of o.Machine, as a snapshot at an index. A crash leaves the
-// whole group, or none.
-func Seed(o Options, index uint64, voters ...string) error {
-	const term = 1
-	final := filepath.Join(o.Dir, o.Name)
-	o.Name = partial + o.Name
-	dir := filepath.Join(o.Dir, o.Name)
-	if err := os.RemoveAll(dir); err != nil {
-		return err
-	}
-	err := offline(o, func(g *Group) error {
-		if err := g.store.SetUint64([]byte("CurrentTerm"), term); err != nil {
-			return err
-		}
-		state, err := o.Machine.Snapshot()
-		if err != nil {
-			return err
-		}
-		defer state.Release()
-		sink, err := g.snapshots.Create(raft.SnapshotVersionMax, index, term, configurationOf(voters...), index, new(link.Transport))
-		if err != nil {
-			return err
-		}
-		return errors.Join(state.Persist(sink), durable.SyncDir(dir))
-	})
-	if err != nil {
-		return err
-	}
-	return durable.Rename(dir, final)
 }

@@ -36,7 +36,8 @@ func Open(o Options) (_ *Group, err error) {
 			err = errors.Join(err, g.closeFiles())
 		}
 	}()
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	// A crash may have left a draft of the group, which no split needs any more.
+	if err := errors.Join(os.RemoveAll(filepath.Join(o.Dir, partial+o.Name)), os.MkdirAll(dir, 0o700)); err != nil {
 		return nil, err
 	}
 	logger := raftLogger(o.Logger).Named(o.Name)
@@ -73,7 +74,11 @@ func Open(o Options) (_ *Group, err error) {
 
 // openFiles opens the snapshots and the log, and makes sure that they have everything that was synced.
 func (g *Group) openFiles(dir string, logger hclog.Logger) (err error) {
-	if g.snapshots, err = snapstore.Open(dir, logger); err != nil {
+	openSnapshots := snapstore.Open
+	if g.options.Seeded {
+		openSnapshots = snapstore.OpenFresh
+	}
+	if g.snapshots, err = openSnapshots(dir, logger); err != nil {
 		return err
 	}
 	o := logstore.Options{

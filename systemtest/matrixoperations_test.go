@@ -46,6 +46,9 @@ const (
 
 var matrixOperations = []matrixOperation{
 	{"split", 4, settings{shards: 2}, (*trial).prepareSplit, []matrixStep{
+		{failpoint.SplitDrafted, firstShard, eachReplica, "n3"},
+		{failpoint.SplitDivided, firstShard, eachReplica, "n3"},
+		{failpoint.SplitPrepared, firstShard, theLeader, "n3"},
 		{failpoint.SplitNoted, firstShard, theLeader, "n3"},
 		{failpoint.SplitBuilt, firstShard, eachReplica, "n3"},
 		{failpoint.SplitSeeded, firstShard, eachReplica, "n3"},

@@ -10,12 +10,15 @@ type Step string
 
 // The steps, by operation and in their order.
 const (
-	SplitNoted   Step = "split/noted"   // the parent's leader has the document with the child
-	SplitBuilt   Step = "split/built"   // a replica has the child in memory
-	SplitSeeded  Step = "split/seeded"  // and on disk
-	SplitApplied Step = "split/applied" // the parent's leader has applied the split
-	SplitElected Step = "split/elected" // the child has a leader
-	SplitFenced  Step = "split/fenced"  // which has committed an entry, and not told the cluster
+	SplitDrafted  Step = "split/drafted"  // a replica has begun to divide its memberships, and the child's files
+	SplitDivided  Step = "split/divided"  // it has finished, and told nobody
+	SplitPrepared Step = "split/prepared" // the parent's leader knows that a majority has, and has not told the cluster
+	SplitNoted    Step = "split/noted"    // the parent's leader has the document with the child
+	SplitBuilt    Step = "split/built"    // a replica has the child in memory
+	SplitSeeded   Step = "split/seeded"   // and on disk
+	SplitApplied  Step = "split/applied"  // the parent's leader has applied the split
+	SplitElected  Step = "split/elected"  // the child has a leader
+	SplitFenced   Step = "split/fenced"   // which has committed an entry, and not told the cluster
 
 	MovePlanned Step = "move/planned" // the cluster group has committed it
 	MoveFenced  Step = "move/fenced"  // the shard's leader has committed the fence, and not told the cluster

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"headcount/fsm"
 	"headcount/internal/wait"
 	"headcount/node/internal/datadir"
 	"headcount/node/internal/document"
@@ -94,12 +93,6 @@ func (g *Groups) options(number uint32, name string, machine raft.FSM, healed bo
 		Config: g.Raft, Number: number, Name: name, Dir: g.Dir.Groups(), HadData: g.Dir.Knows(name) && !healed, Node: g.Dir.ID,
 		Machine: machine, Host: g.host, Transport: g.Peers.Transport, Address: g.Peers.Address, Fatal: g.Fatal, Logger: g.Logger,
 	}
-}
-
-// SeedShard writes the first snapshot of a shard that begins with the state of a machine.
-func (g *Groups) SeedShard(shard uint32, m *fsm.Machine, voters []string) error {
-	o := raftgroup.Options{Config: g.Raft, Name: ShardName(shard), Dir: g.Dir.Groups(), Node: g.Dir.ID, Machine: m, Logger: g.Logger}
-	return raftgroup.Seed(o, m.Index(), voters...)
 }
 
 // HasShard reports whether this node has a replica of a shard on disk, or should have.

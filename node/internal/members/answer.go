@@ -108,8 +108,11 @@ func (m *Members) change(ctx context.Context, kind transport.Kind, r request) er
 	}
 }
 
-// Apply commits a command. This node must lead the cluster group.
+// Apply commits a command. This node must lead the cluster group. A split is prepared first, if all nodes can do that.
 func (m *Members) Apply(ctx context.Context, c cluster.Command) error {
+	if c.Split != nil && m.Peers.LowestVersion() >= peers.VersionPreparedSplits {
+		c = cluster.Command{Prepare: c.Split}
+	}
 	response, err := m.group().Apply(ctx, c.Encode())
 	if err != nil {
 		return err

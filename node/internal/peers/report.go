@@ -53,8 +53,9 @@ type GroupReport struct {
 	Copied   *Copied        `json:"copied,omitempty"` // from shard leaders
 	Kept     uint64         `json:"kept,omitempty"`   // the latest revision seen that places the replica there
 	LastTick int64          `json:"lastTick,omitempty"`
-	Command  uint64         `json:"command,omitempty"` // the last that is committed
-	Behind   bool           `json:"behind,omitempty"`  // the replica is not caught up
+	Command  uint64         `json:"command,omitempty"`  // the last that is committed
+	Behind   bool           `json:"behind,omitempty"`   // the replica is not caught up
+	Prepared int            `json:"prepared,omitempty"` // the child that the replica can split off without delay
 }
 
 // IsCurrent reports whether this is of a shard's leader that others may measure themselves against.

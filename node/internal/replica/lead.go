@@ -26,6 +26,7 @@ func (r *Replica) lead(ctx context.Context) {
 	parts.Go(func() { r.keepSettings(ctx) })
 	parts.Go(func() { r.tick(ctx) })
 	parts.Go(func() { r.keepServers(ctx) })
+	parts.Go(func() { r.announceSplits(ctx) })
 	parts.Go(func() { r.proposeSplits(ctx) })
 	for _, duty := range r.Duties {
 		parts.Go(func() { duty(ctx, r) })

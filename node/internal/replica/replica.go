@@ -6,6 +6,7 @@
 //	stall.go, hang.go      acts when it does not follow its log
 //	divergence.go          compares its state with the others', and gives up if a majority has another
 //	spool.go               keeps its outbox within memory
+//	prepare.go             gets ready for a split; the leader tells the cluster when enough replicas are
 //
 // The leader, under a context that ends with the leadership, and is waited for before the next term's work begins:
 //
@@ -56,6 +57,9 @@ type Replica struct {
 	shape     fsm.Shape    // that the owner was last told of; only for the goroutine that applies
 	halving   atomic.Bool  // the entry that is being applied is a split
 	halved    wait.Wakeup
+
+	preparation atomic.Pointer[preparation] // nil: no split is being prepared here
+	drafting    sync.Mutex                  // held while one is begun or taken: it and the split write the same directory
 
 	settled  atomic.Uint64 // see [Replica.SettledTerm]
 	progress progress
@@ -131,6 +135,7 @@ func (r *Replica) Run(ctx context.Context) {
 	parts.Go(r.judgeDigests)
 	parts.Go(r.watchProgress)
 	parts.Go(r.watchLock)
+	parts.Go(r.prepareSplits)
 	parts.Go(r.tidyAfterSplits)
 	parts.Go(func() { r.Groups.Remember(r.ctx, r.Group) })
 	r.Group.Run(r.ctx, r.lead)

@@ -14,6 +14,7 @@ func (r *Replica) Report() peers.GroupReport {
 	g := peers.ReportGroup(r.Group)
 	g.Settled, g.Shared, g.Kept = settled, r.digests.shared.Load(), r.kept.Load()
 	g.Command, g.Behind = r.lastCommand(), r.Age() > BehindMax
+	g.Prepared = r.preparedChild()
 	s := r.Machine.Stats()
 	if s.Index < g.Command { // Raft counts what it has queued for the machine
 		g.Applied = s.Index

@@ -9,6 +9,7 @@ import (
 	"headcount/internal/failpoint"
 	"headcount/internal/wait"
 	"headcount/node/internal/document"
+	"headcount/node/internal/groups"
 )
 
 // proposeSplits writes the splits of the document to the shard's log, until ctx ends.
@@ -32,13 +33,13 @@ func (r *Replica) proposeSplits(ctx context.Context) {
 }
 
 // BeginSplit notes that the entry which is being applied is a split. It returns a moment before which the replica has
-// every write, or zero if it answers no reads.
-func (r *Replica) BeginSplit() (asOf time.Time) {
+// every write, or zero if it answers no reads. It also hands over the draft of the child, if there is one.
+func (r *Replica) BeginSplit() (asOf time.Time, _ *groups.Draft) {
 	r.halving.Store(true)
 	if r.answers.Load() {
 		asOf, _ = r.progress.asOf(r.Machine.Index())
 	}
-	return asOf
+	return asOf, r.takeDraft()
 }
 
 // hasNewChild reports whether the machine has split off a child that a majority may not have yet.

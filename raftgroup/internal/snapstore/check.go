@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,7 +17,7 @@ import (
 
 // findIntact finds the newest intact snapshot. It notes as damaged those that are newer, and all whose
 // meta.json is unreadable, which Raft's store does not list.
-func (s *Store) findIntact() error {
+func (s *Store) findIntact(fresh bool) error {
 	readable, err := s.List() // newest first
 	if err != nil {
 		return err
@@ -29,7 +30,7 @@ func (s *Store) findIntact() error {
 		}
 		err := s.checkMeta(meta.ID, meta.Index, meta.Term)
 		if err == nil {
-			err = s.openIntact(meta.ID)
+			err = s.openIntact(meta, fresh)
 		}
 		switch {
 		case err == nil:
@@ -51,8 +52,13 @@ func (s *Store) findIntact() error {
 	return nil
 }
 
-func (s *Store) openIntact(id string) error {
-	meta, data, err := s.files.Open(id) // it verifies the checksum of the state
+func (s *Store) openIntact(meta *raft.SnapshotMeta, fresh bool) (err error) {
+	var data io.ReadCloser
+	if fresh {
+		data, err = os.Open(filepath.Join(s.dir, meta.ID, stateFile))
+	} else {
+		meta, data, err = s.files.Open(meta.ID) // it verifies the checksum of the state
+	}
 	if err == nil {
 		s.intact = &openSnapshot{meta, data}
 		s.covered.Store(meta.Index)

@@ -16,4 +16,5 @@
 //	a sink that fails to cancel leaves its files        sink.go
 //	an old snapshot is deleted all at once              store.go
 //	a snapshot's checksum leaves out its meta.json      check.go
+//	a snapshot's index is fixed before it is written    redate.go
 package snapstore

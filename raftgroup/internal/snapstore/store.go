@@ -50,7 +50,12 @@ const (
 
 // Open opens the store in a group's directory. It removes the snapshots that an earlier process did not
 // finish, and checks the others.
-func Open(dir string, logger hclog.Logger) (*Store, error) {
+func Open(dir string, logger hclog.Logger) (*Store, error) { return open(dir, logger, false) }
+
+// OpenFresh is [Open] for a store that this process has just written. It does not read the states back.
+func OpenFresh(dir string, logger hclog.Logger) (*Store, error) { return open(dir, logger, true) }
+
+func open(dir string, logger hclog.Logger, fresh bool) (*Store, error) {
 	files, err := raft.NewFileSnapshotStoreWithLogger(dir, retained+1, logger) // so that it never deletes one itself: retire does
 	if err != nil {
 		return nil, err
@@ -79,7 +84,7 @@ func Open(dir string, logger hclog.Logger) (*Store, error) {
 			s.remove(filepath.Join(s.retired, e.Name()))
 		}
 	}
-	return s, errors.Join(s.retire(), s.findIntact())
+	return s, errors.Join(s.retire(), s.findIntact(fresh))
 }
 
 // unfinished returns the directory that a snapshot has until it is finished.
