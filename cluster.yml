@@ -22,7 +22,7 @@ cluster:
   # divided among the shards by a hash of their ID. Each shard is a Raft group with its own
   # leader, so more shards can use more cores, nodes and disks. Fewer shards put more writes
   # into each log entry, so a single shard is fastest until its leader needs more than one
-  # core. On nodes with many cores, use one shard for every four cores. 1 to 64.
+  # core. With split_at: auto, the cluster adds shards when it needs them. 1 to 64.
   shards: 1
 
   # The precision of expiry: a membership stops counting at most this long after it expires.
@@ -53,11 +53,13 @@ cluster:
   # room. 0s disables this.
   replace_after: 10m
 
-  # When a shard splits in two. Give a size (128MiB), a rate of writes (200000/s), both
-  # separated by a comma, or off. The size is computed as 13 bytes per membership, and the
-  # rate is measured over ten seconds. A shard's writes wait while it splits, and a larger
-  # shard takes longer. A cluster has at most 64 shards, and they never merge.
-  split_at: 128MiB
+  # When a shard splits in two. With auto, shards split only for a gain: to spread the data
+  # when there are more nodes than replicas, or to relieve a saturated shard when its nodes
+  # have idle processors. You can instead give a size (1GiB), a rate of writes (200000/s),
+  # both separated by a comma, or off. The size is computed as 13 bytes per membership, and
+  # the rate is measured over ten seconds. A cluster has at most 64 shards, and they never
+  # merge. If you leave this key out, a cluster that has the former default, 128MiB, keeps it.
+  split_at: auto
 
   # The maximum rate at which a node sends snapshots to replicas that are moving or have
   # fallen behind.

@@ -125,10 +125,16 @@ func replaceCommand() *cobra.Command {
 }
 
 func joinCommand() (c *cobra.Command) {
-	return ask("join NODE ADDRESS", "add a node to the cluster, by its ID and peer address, and wait until it has its shards", client.Options{AttemptTimeout: changeTimeout},
+	var old string
+	c = ask("join NODE ADDRESS", "add a node to the cluster, by its ID and peer address, and wait until it has its shards", client.Options{AttemptTimeout: changeTimeout},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
+			if old != "" {
+				return "replaced", tools.ReplaceNode(ctx, headcount, old, args[0], args[1], c.ErrOrStderr())
+			}
 			return "joined", tools.Join(ctx, headcount, args[0], args[1], c.ErrOrStderr())
 		})
+	c.Flags().StringVar(&old, "replace", "", "`ID` of a node that leaves in exchange, so that no shard splits for the new one")
+	return c
 }
 
 func leaveCommand() (c *cobra.Command) {

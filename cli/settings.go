@@ -41,6 +41,7 @@ func fileSettings(c *config.Config, copies bool) cluster.Settings {
 		Growth: cluster.Growth{
 			Replicas: c.Cluster.Replicas, ReplaceAfterSeconds: int64(c.Cluster.ReplaceAfter / time.Second),
 			SplitBytes: c.Cluster.SplitAt.Bytes, SplitRate: c.Cluster.SplitAt.Rate,
+			SplitAuto: c.Cluster.SplitAt.Auto, SplitUnstated: c.Cluster.SplitAt.Unstated,
 		},
 	}
 	if copies {
@@ -71,7 +72,7 @@ func showSettings(s cluster.Settings) map[string]string {
 	if s.Replicas > 0 {
 		shown["cluster.replicas"] = fmt.Sprint(s.Replicas)
 		shown["cluster.replace_after"] = instant.FormatLength(s.ReplaceAfterSeconds)
-		shown["cluster.split_at"] = config.SplitAt{Bytes: s.SplitBytes, Rate: s.SplitRate}.String()
+		shown["cluster.split_at"] = config.SplitAt{Bytes: s.SplitBytes, Rate: s.SplitRate, Auto: s.SplitAuto}.String()
 	}
 	if s.OutboxBytesMax > 0 {
 		shown["postgres.outbox_bytes_max"] = config.FormatBytes(s.OutboxBytesMax)

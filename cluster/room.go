@@ -7,17 +7,20 @@ import (
 
 // Room says whether the nodes have the memory for splits. Its methods are pure functions.
 //
-// A split costs each voter of the parent memory in three ways: the node has one more shard, which lowers its
-// budget; two halves take a little more than the whole; and the shard is there twice while it splits. Moves give
-// memory back only afterwards. So splits and moves are played through on a copy of the document:
+// A split costs each voter of the parent memory: the node has one more shard, which lowers its budget, and two halves
+// take a little more than the whole. Moves give memory back only afterwards. So splits and moves are played through
+// on a copy of the document:
 //
 //  1. No split takes a node beyond its ceiling.
-//  2. No split takes a node beyond its budget, unless memory is full already: splits are the way out of that.
-//  3. When the last move is over, no node is beyond its budget.
+//  2. When the last move is over, no node is beyond its budget.
+//
+// While a node runs an older program, splits are not made in place, and the shard is there twice while it splits. Such a
+// split takes no node beyond its budget either, unless memory is full already: splits are the way out of that.
 type Room struct {
 	Load
 	Segments int              // that a shard has
 	Limits   map[string]int64 // of memory, by node; 0: none
+	InPlace  bool             // splits need no second copy of the shard
 
 	// What memberships may take on a node with a limit and so many shards: for good, and during a split.
 	Budget, Ceiling func(limit int64, shards int) int64
@@ -87,16 +90,20 @@ func (t *trial) reach(shards int) error {
 func (t *trial) split(parent int) error {
 	whole, voters := t.Bytes[parent], t.state.Shards[parent].Voters
 	halves := min(whole+whole/32+int64(t.Segments)*splitSegmentBytes, 2*whole) // tables may be a little emptier, too
-	wasFull := t.checkBudgets() != nil
+	mayExceed := t.InPlace || t.checkBudgets() != nil
 	for _, id := range voters {
 		used, shards := t.usedBy(id)
-		if ceiling := t.Ceiling(t.Limits[id], shards); t.Limits[id] > 0 && used+halves > ceiling {
-			return refuse("node %s would need %d MiB for memberships while shard %d splits, and have room for %d", id, mebibytes(used+halves), parent, ceiling>>20)
+		need := used + halves
+		if t.InPlace {
+			need, shards = need-whole, shards+1
+		}
+		if ceiling := t.Ceiling(t.Limits[id], shards); t.Limits[id] > 0 && need > ceiling {
+			return refuse("node %s would need %d MiB for memberships while shard %d splits, and have room for %d", id, mebibytes(need), parent, ceiling>>20)
 		}
 	}
 	t.Bytes[parent], t.Bytes[len(t.state.Shards)] = halves/2, halves/2
 	t.state.Shards = append(t.state.Shards, Shard{Voters: voters, Parent: parent})
-	if err := t.checkBudgets(); err != nil && !wasFull {
+	if err := t.checkBudgets(); err != nil && !mayExceed {
 		return err
 	}
 	t.finishMoves()

@@ -28,6 +28,10 @@ type Growth struct {
 	ReplaceAfterSeconds int64 `json:"replaceAfterSeconds,omitempty"` // 0: never
 	SplitBytes          int64 `json:"splitBytes,omitempty"`          // of a shard's memberships; 0: at no size
 	SplitRate           int64 `json:"splitRate,omitempty"`           // a shard's writes per second; 0: at no rate
+	SplitAuto           bool  `json:"splitAuto,omitempty"`           // for a gain, in place of both. Older programs refuse it
+
+	// SplitUnstated says that cluster.yml leaves split_at out. It is never replicated.
+	SplitUnstated bool `json:"-"`
 }
 
 // IsGrowthKey reports whether a key of cluster.yml is one of [Growth].
@@ -46,7 +50,7 @@ type Setting struct {
 var copySetting = map[string]func(to *Settings, from Settings){
 	"cluster.replicas":          func(to *Settings, from Settings) { to.Replicas = cmp.Or(from.Replicas, to.Replicas) }, // 0 asks for no change
 	"cluster.replace_after":     func(to *Settings, from Settings) { to.ReplaceAfterSeconds = from.ReplaceAfterSeconds },
-	"cluster.split_at":          func(to *Settings, from Settings) { to.SplitBytes, to.SplitRate = from.SplitBytes, from.SplitRate },
+	"cluster.split_at":          copySplitAt,
 	"cluster.segments_max":      func(to *Settings, from Settings) { to.SegmentsMax = from.SegmentsMax },
 	"cluster.history_points":    func(to *Settings, from Settings) { to.HistoryPoints = from.HistoryPoints },
 	"postgres.outbox_bytes_max": func(to *Settings, from Settings) { to.OutboxBytesMax = from.OutboxBytesMax },
@@ -54,6 +58,10 @@ var copySetting = map[string]func(to *Settings, from Settings){
 	"postgres.window_max":       func(to *Settings, from Settings) { to.OutboxWindowSeconds = from.OutboxWindowSeconds },
 	"tick.schedule":             func(to *Settings, from Settings) { to.TickSchedule = from.TickSchedule },
 	"tick.time_zone":            func(to *Settings, from Settings) { to.TickTimeZone = from.TickTimeZone },
+}
+
+func copySplitAt(to *Settings, from Settings) {
+	to.SplitBytes, to.SplitRate, to.SplitAuto = from.SplitBytes, from.SplitRate, from.SplitAuto
 }
 
 // SettingKeys lists the keys of cluster.yml that are replicated, sorted.

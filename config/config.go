@@ -148,7 +148,7 @@ func Default() *Config {
 			VotersMax:     7,
 
 			ReplaceAfter:       10 * time.Minute,
-			SplitAt:            SplitAt{Bytes: 128 * mib},
+			SplitAt:            SplitAt{Auto: true, Unstated: true},
 			MoveBytesPerSecond: 64 * mib,
 			MirrorAgeMax:       time.Minute,
 		},

@@ -13,6 +13,10 @@ import (
 type SplitAt struct {
 	Bytes int64 // of its memberships
 	Rate  int64 // writes per second
+	Auto  bool  // when that is a gain, in place of the bounds
+
+	// Unstated says that the file leaves the key out. A cluster that has the default of an earlier release then keeps it.
+	Unstated bool
 }
 
 // The lowest bounds. A split cannot be taken back, so a forgotten unit must not pass.
@@ -22,8 +26,8 @@ const (
 )
 
 func parseSplitAt(node *yaml.Node) (at SplitAt, _ error) {
-	if node.Value == "off" {
-		return at, nil
+	if node.Value == "auto" || node.Value == "off" {
+		return SplitAt{Auto: node.Value == "auto"}, nil
 	}
 	for part := range strings.SplitSeq(node.Value, ",") {
 		part = strings.TrimSpace(part)
@@ -33,7 +37,7 @@ func parseSplitAt(node *yaml.Node) (at SplitAt, _ error) {
 		} else if bytes, err := parseBytes(part); err == nil && bytes >= splitBytesMin && at.Bytes == 0 {
 			at.Bytes = bytes
 		} else {
-			return at, fmt.Errorf("is %s: write a size of at least %s, a rate of at least %d/s, both with a comma between them, or off",
+			return at, fmt.Errorf("is %s: write auto, a size of at least %s, a rate of at least %d/s, both with a comma between them, or off",
 				kindOf(node), formatBytes(splitBytesMin), splitRateMin)
 		}
 	}
@@ -42,6 +46,9 @@ func parseSplitAt(node *yaml.Node) (at SplitAt, _ error) {
 
 // String writes it as the file takes it.
 func (at SplitAt) String() string {
+	if at.Auto {
+		return "auto"
+	}
 	var parts []string
 	if at.Bytes > 0 {
 		parts = append(parts, formatBytes(at.Bytes))

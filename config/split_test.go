@@ -4,8 +4,8 @@ import "testing"
 
 func TestSplitAt(t *testing.T) {
 	for given, want := range map[string]string{
-		"off": "off", "1024MiB": "1GiB", "50000/s": "50000/s", "50000/s,64 MiB": "64MiB, 50000/s",
-		"128": "", "5/s": "", "1MiB/s": "", "1MiB, 2MiB": "", "1MiB,": "", "": "",
+		"auto": "auto", "off": "off", "1024MiB": "1GiB", "50000/s": "50000/s", "50000/s,64 MiB": "64MiB, 50000/s",
+		"128": "", "auto, 1GiB": "", "5/s": "", "1MiB/s": "", "1MiB, 2MiB": "", "1MiB,": "", "": "",
 	} {
 		got := ""
 		c, err := DefaultWith("cluster.split_at", given)

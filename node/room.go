@@ -2,6 +2,7 @@ package node
 
 import (
 	"math"
+	"slices"
 
 	"headcount/cluster"
 	"headcount/node/internal/groups"
@@ -39,6 +40,7 @@ func (n *Node) load() (load cluster.Load, known bool) {
 func (n *Node) room(c *core) cluster.Room {
 	room := cluster.Room{Limits: make(map[string]int64), Budget: n.options.budgetFor, Ceiling: n.options.ceilingFor}
 	room.Load, _ = n.load()
+	room.InPlace = n.peers.LowestVersion() >= peers.VersionPreparedSplits
 	for id := range c.document.Nodes {
 		room.Limits[id] = n.options.MemoryLimit
 		if r, _ := n.peers.Latest(id); r.Node != "" {
@@ -47,6 +49,20 @@ func (n *Node) room(c *core) cluster.Room {
 	}
 	room.Segments, _ = c.sizeOf(c.document.Widest())
 	return room
+}
+
+// overdraft returns by how much a node may exceed its budget before writes are refused. Splits take a little memory
+// before the moves that follow them free much more, so while the cluster grows a node borrows the room of its queues.
+func (n *Node) overdraft(c *core, limit int64, shards int) int64 {
+	growing := slices.ContainsFunc(c.placed, func(s cluster.Shard) bool { return s.New || s.IsMoving() })
+	for _, node := range c.document.Nodes {
+		growing = growing || node.State == cluster.Joining
+	}
+	if !growing {
+		return 0
+	}
+	budget := n.options.budgetFor(limit, shards)
+	return min(n.options.ceilingFor(limit, shards)/2-budget, budget/8)
 }
 
 // sizeOf counts the segments and the live memberships of a shard, as far as they are known.

@@ -31,6 +31,7 @@ func (n *Node) Set(key, value string) error {
 	if !cluster.IsGrowthKey(key) {
 		in.Growth = cluster.Growth{} // nodes of version 3 refuse a command that has it
 	}
+	in.SplitAuto = in.SplitAuto && key == "cluster.split_at" // and so do those of version 4
 	ctx, cancel := context.WithTimeout(n.ctx, members.ChangeTimeout)
 	defer cancel()
 	if err := n.checkMajority(ctx); err != nil {
@@ -50,6 +51,8 @@ func (n *Node) checkSetting(key string, in cluster.Settings) error {
 	switch replicas := key == "cluster.replicas"; {
 	case replicas && (in.Replicas < 1 || in.Replicas > n.options.VotersMax):
 		return &Invalid{Reason: fmt.Sprintf("cluster.replicas: write 1 to %d (cluster.voters_max)", n.options.VotersMax)}
+	case n.isPlaced() && in.SplitAuto && n.peers.LowestVersion() < peers.VersionPreparedSplits:
+		return n.peers.AllHave(peers.VersionPreparedSplits)
 	case n.isPlaced():
 		return nil
 	case replicas:

@@ -11,6 +11,7 @@ import (
 	"headcount/internal/wait"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/members"
+	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
 )
 
@@ -21,6 +22,11 @@ const (
 	splitRateOver = 10 * time.Second
 	// splitRateBytesMin keeps a few busy users, whose rate no split halves, from splitting a shard again and again.
 	splitRateBytesMin = 512 << 10
+
+	// A shard is saturated when its leader spends saturatedShare of the time applying entries. It applies one at a time,
+	// on one processor, and replicates the next only afterwards, so the share never comes near 1.
+	saturatedShare = 0.4
+	saturatedFor   = time.Minute
 )
 
 // Split has the shards with the most users split until there are so many. It returns when the cluster has noted
@@ -60,39 +66,63 @@ func (n *Node) Split(shards int) error {
 // askForSplits has the shard split when it is too large or too busy, until ctx ends. This node leads it.
 func (n *Node) askForSplits(ctx context.Context, r *replica.Replica) {
 	r.TakeSubmitted()
+	r.TakeApplying()
 	busy := &n.memory.busy[r.Shard]
 	defer busy.Store(false)
-	since := time.Now()
+	since, strain := time.Now(), saturation{}
 	wait.Every(ctx, time.Second, func() {
-		c := n.core.Load()
-		halving := len(c.children[r.Shard]) != bits.OnesCount64(r.Machine.Shape().Children) // it is about to be half as large
+		c, shard := n.core.Load(), int(r.Shard)
+		halving := len(c.children[shard]) != bits.OnesCount64(r.Machine.Shape().Children) // it is about to be half as large
 		at, bytes := c.document.Settings, r.Machine.Stats().Memberships*membershipBytes
 		due := at.SplitBytes > 0 && bytes >= at.SplitBytes
 		if passed := time.Since(since); passed >= splitRateOver {
 			rate := int64(float64(r.TakeSubmitted()) / passed.Seconds())
-			busy.Store(at.SplitRate > 0 && rate >= at.SplitRate && bytes >= splitRateBytesMin)
+			wouldGain := at.SplitAuto && c.document.CanSplit(shard) && cluster.Relieves(c.document, shard, n.peers.Processors)
+			saturated := strain.add(passed, r.TakeApplying(), wouldGain)
+			busy.Store((saturated || at.SplitRate > 0 && rate >= at.SplitRate) && bytes >= splitRateBytesMin)
 			due, since = due || busy.Load(), time.Now()
 		}
-		if !due || halving || !c.document.CanSplit(int(r.Shard)) || n.room(c).ForSplit(c.document, int(r.Shard)) != nil {
+		if !due || halving || !c.document.CanSplit(shard) || n.room(c).ForSplit(c.document, shard) != nil {
 			return
 		}
-		if err := n.members.Propose(ctx, cluster.Command{Split: &cluster.Split{Parent: int(r.Shard), Child: len(c.shards)}}); err != nil {
+		if err := n.members.Propose(ctx, cluster.Command{Split: &cluster.Split{Parent: shard, Child: len(c.shards)}}); err != nil {
 			n.logger.Debug("no split yet", "shard", r.Shard, "err", err)
+			return
 		}
+		strain = saturation{}
 	})
 }
 
-// splitProblems names the splits that are held back for lack of memory. That a shard is too busy is known only to
-// its leader.
+// saturation is for how long a shard has been saturated without a break, while a split would have relieved it.
+type saturation struct{ lasted time.Duration }
+
+// add notes a period, a part of which went into applying entries. It reports whether the shard is to split.
+func (s *saturation) add(period, applying time.Duration, wouldGain bool) bool {
+	if s.lasted += period; !wouldGain || applying.Seconds() < saturatedShare*period.Seconds() {
+		s.lasted = 0
+	}
+	return s.lasted >= saturatedFor
+}
+
+// splitProblems names the splits that are held back for lack of memory, and a setting that makes needless ones. That
+// a shard is too busy is known only to its leader.
 func (n *Node) splitProblems() (problems []string) {
 	c := n.core.Load()
 	if c == nil {
 		return nil
 	}
 	s, room := c.document, sync.OnceValue(func() cluster.Room { return n.room(c) })
-	if len(s.Shards) < s.ShardsMin && s.CanSplit(s.Widest()) {
-		if err := room().ForNextOf(s, s.ShardsMin); err != nil {
-			problems = append(problems, fmt.Sprintf("the split to %d shards is held back: %v. Add nodes or memory", s.ShardsMin, err))
+	if members.HasFormerSplitDefault(s.Settings) && n.peers.LowestVersion() >= peers.VersionPreparedSplits {
+		problems = append(problems, "cluster.split_at is 128MiB, the former default, which splits shards even where that only slows writes down. "+
+			"To split only for a gain, run headcount set cluster.split_at auto, and write the same in cluster.yml if it has the key")
+	}
+	wanted := s.ShardsMin
+	if s.Settings.SplitAuto {
+		wanted = max(wanted, room().Spread(s))
+	}
+	if len(s.Shards) < wanted && s.CanSplit(s.Widest()) {
+		if err := room().ForNextOf(s, wanted); err != nil {
+			problems = append(problems, fmt.Sprintf("the split to %d shards is held back: %v. Add nodes or memory", wanted, err))
 		}
 	}
 	for shard := range s.Shards {

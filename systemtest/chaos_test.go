@@ -149,6 +149,7 @@ func newChaos(t *testing.T, seed uint64, inside bool) *chaos {
 	const nodes = 5
 	c.cluster = newCluster(t, 0, settings{
 		shards: chaosShards(seed, nodes), postgresURL: database,
+		cluster:  map[string]string{"split_at": "off"},          // the run counts the splits that it asks for
 		postgres: map[string]string{"window_bytes_max": "1MiB"}, // or snapshots would grow with the length of the run
 		raft:     map[string]string{"snapshot_bytes": "256KiB", "trailing_bytes": "64KiB"},
 	})

@@ -74,17 +74,23 @@ func TestUpgrade(t *testing.T) {
 			runTool(t, "split", "--url", c.nodes[0].base).want(t, 1, "set cluster.replicas first")
 		} else {
 			wantVersion(4)
+			runTool(t, "set", "cluster.replace_after", "11m", "--url", c.nodes[0].base).want(t, 0, "set")
 		}
 		replace(c.nodes[0], old)
 		load.reach(load.share(50))
 		for _, n := range c.nodes {
 			replace(n, headcountPath)
 		}
-		wantVersion(4)
+		wantVersion(5)
 		replace(c.nodes[1], old) // still possible
 		c.settings.cluster = map[string]string{"replicas": "3"}
 		replace(c.nodes[1], headcountPath)
 		waitSaying(t, "cluster.split_at", "set", "--url", c.nodes[0].base)
+		if release != firstRelease { // it has kept its default
+			waitSaying(t, "run headcount set cluster.split_at auto", "status", "--url", c.nodes[0].base)
+			runTool(t, "set", "cluster.split_at", "auto", "--url", c.nodes[0].base).want(t, 0, "set")
+		}
+		waitSaying(t, " auto\n", "set", "--url", c.nodes[0].base)
 		runTool(t, "split", "--url", c.nodes[0].base).want(t, 0, "3 shards")
 		c.start(c.addNode(), "--join", c.nodes[0].peer)
 		waitPlaced(t, c.nodes, 3)

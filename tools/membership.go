@@ -24,6 +24,36 @@ func Join(ctx context.Context, headcount *client.Client, id, address string, pro
 	if err := headcount.Join(ctx, id, address); err != nil {
 		return err
 	}
+	return watchJoin(ctx, headcount, id, progress)
+}
+
+// ReplaceNode adds a node in the place of another. The old one begins to leave as soon as the new one can take its
+// replicas, so no shard splits for a node that the cluster has only for the moment.
+func ReplaceNode(ctx context.Context, headcount *client.Client, old, id, address string, progress io.Writer) error {
+	status, err := headcount.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	if !nodeOf(status, old).Alive || old == id {
+		return fmt.Errorf("%s was not added: --replace needs another node of the cluster that answers, and %s is none. Remove a dead node with leave --force, and then join", id, old)
+	}
+	if err := headcount.Join(ctx, id, address); err != nil {
+		return err
+	}
+	for began := time.Now(); ; time.Sleep(changeLookEvery) {
+		err := Leave(ctx, headcount, old, false, progress)
+		if err == nil {
+			return watchJoin(ctx, headcount, id, progress)
+		}
+		// The cluster refuses until it has heard the new node.
+		if problem, answered := errors.AsType[*client.Problem](err); !answered || problem.Status != http.StatusConflict || time.Since(began) > changeSilentMax {
+			return fmt.Errorf("%s was added, but %s is not out: %w", id, old, err)
+		}
+	}
+}
+
+// watchJoin waits until a node that was added is a member and ready.
+func watchJoin(ctx context.Context, headcount *client.Client, id string, progress io.Writer) error {
 	heard := time.Now()
 	return watchNode(ctx, headcount, id, progress, func(n client.NodeStatus) (bool, error) {
 		if n.Alive {

@@ -10,7 +10,8 @@
 // On the leader of the cluster group:
 //
 //	answer.go, admission.go      checking and committing what is asked for
-//	leader.go, placement.go      twice a second: settings, silent nodes, moves and splits, and the group's own voters
+//	leader.go, placement.go      twice a second: settings, silent nodes, moves, and the group's own voters
+//	splits.go                    with them: the splits that an operator or the number of nodes asks for
 //
 // The leader only writes down what shall be. The leader of each shard carries that out, and says when it is done:
 // see packages replica and reconcile.

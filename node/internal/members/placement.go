@@ -18,13 +18,13 @@ var ErrNotPlaced = &fault.Refused{Reason: "every node of this cluster holds ever
 
 // place takes the next steps towards where the shards should be. This node leads the cluster group. heard has when
 // it last heard each node, or began to listen for it.
-func (m *Members) place(ctx context.Context, heard map[string]time.Time) {
+func (m *Members) place(ctx context.Context, heard map[string]time.Time, delay *spreadDelay) {
 	m.markSilent(ctx, heard)
 	load, known := m.Shards.Load()
 	if !known {
 		return
 	}
-	m.splitAsAsked(ctx, load)
+	spreading := m.split(ctx, delay)
 	for _, move := range cluster.Plan(m.Document.Applied(), load) {
 		m.try(ctx, cluster.Command{Move: &move}, "a shard is to move", "move", move)
 		failpoint.Reach(failpoint.MovePlanned, groups.ClusterName)
@@ -38,7 +38,7 @@ func (m *Members) place(ctx context.Context, heard map[string]time.Time) {
 			needsIt := len(shard.Voters) < s.Settings.Replicas && !shard.IsOn(id) && load.Bytes[number] <= free
 			receives, holds = receives || needsIt || slices.Contains(shard.Arriving, id), holds || shard.IsOn(id)
 		}
-		m.advanceNode(ctx, node, up && !receives && !splitting, !holds)
+		m.advanceNode(ctx, node, up && !receives && !splitting && !spreading, !holds)
 	}
 }
 
@@ -80,15 +80,4 @@ func (m *Members) zoneToTell(zone string) string {
 		return zone
 	}
 	return ""
-}
-
-// splitAsAsked begins the next of the splits that an operator has asked for. This node leads the cluster group.
-func (m *Members) splitAsAsked(ctx context.Context, load cluster.Load) {
-	s := m.Document.Applied()
-	if len(s.Shards) >= s.ShardsMin || !s.CanSplit(s.Widest()) || load.Leaderless[s.Widest()] {
-		return
-	}
-	if m.Shards.Room().ForNextOf(s, s.ShardsMin) == nil {
-		m.try(ctx, cluster.Command{Split: &cluster.Split{Parent: s.Widest(), Child: len(s.Shards)}}, "a shard is to split", "shard", s.Widest())
-	}
 }

@@ -40,7 +40,11 @@ func PlacementProblems(s *cluster.State, missing []string) (problems []string) {
 		problems = append(problems, fmt.Sprintf("shards %v would stop with one zone: add nodes in another", crowded))
 	}
 	if s.IsPlaced() && len(s.Shards)*s.Settings.Replicas < len(s.Nodes) {
-		problems = append(problems, "there are too few shards for every node to hold one: see headcount split")
+		advice := "see headcount split"
+		if s.Settings.SplitAuto {
+			advice = "they split by themselves when they are large enough and all nodes answer, or at once by headcount split"
+		}
+		problems = append(problems, "there are too few shards for every node to hold one: "+advice)
 	}
 	return problems
 }

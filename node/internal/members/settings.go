@@ -19,10 +19,19 @@ func (m *Members) wantedSettings(have cluster.Settings) cluster.Settings {
 	if want.Replicas = cmp.Or(want.Replicas, have.Replicas); !m.isPlaced() && (want.Replicas == 0 || m.Peers.LowestVersion() < peers.VersionPlacement) {
 		want.Growth = cluster.Growth{}
 	}
-	if want.OutboxBytesMax == 0 {
+	if want.SplitAuto && (m.Peers.LowestVersion() < peers.VersionPreparedSplits || want.SplitUnstated && HasFormerSplitDefault(have)) {
+		want.SplitBytes, want.SplitRate, want.SplitAuto = have.SplitBytes, have.SplitRate, have.SplitAuto
+	}
+	if want.SplitUnstated = false; want.OutboxBytesMax == 0 {
 		return want.WithOutboxOf(have)
 	}
 	return want
+}
+
+// HasFormerSplitDefault reports whether cluster.split_at is what programs before [peers.VersionPreparedSplits] took by
+// default. An upgrade alone does not replace it: that would undo a headcount set, and keep older programs from coming back.
+func HasFormerSplitDefault(s cluster.Settings) bool {
+	return s.SplitBytes == 128<<20 && s.SplitRate == 0
 }
 
 func (m *Members) settingsNotInForce() (keys []string) {

@@ -57,7 +57,7 @@ func (p *Peers) own() Report {
 	r := p.Local.Report()
 	r.Report, r.Ancestry, r.Stopping = p.Clock.Report(), p.Ancestry(), p.Life.State().Exit == life.Stopping
 	r.Node, r.Instance, r.Process, r.Peer = p.Self.ID, p.Dir.Instance, p.Process, p.Self.Peer
-	r.Version, r.Release, r.Zone = Version, p.Release, p.Zone
+	r.Version, r.Release, r.Zone, r.Processors = Version, p.Release, p.Zone, p.processors.read()
 	return r
 }
 

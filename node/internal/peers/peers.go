@@ -64,6 +64,7 @@ type Peers struct {
 	Process   string               // the name of this process: see [process]
 
 	introduced sync.Map // the addresses of nodes that have registered this process
+	processors processorMeter
 	mu         struct {
 		sync.Mutex
 		reports   map[string]heardReport // by ID, like the others

@@ -38,6 +38,8 @@ type Report struct {
 	Zone        string        `json:"zone,omitempty"`
 	MemoryLimit int64         `json:"memoryLimit,omitempty"`
 	LogTime     time.Duration `json:"logTime,omitempty"` // the latest time in its logs, while it is not certain of the time
+
+	Processors cluster.Processors `json:"processors,omitzero"`
 }
 
 // GroupReport is what a node says of its replica of one Raft group.

@@ -49,7 +49,10 @@ func (p *Peers) LowestVersion() int {
 			lowest = min(lowest, r.Understands())
 		}
 	}
-	if p.Document.Newest().IsPlaced() {
+	switch s := p.Document.Newest(); { // older programs cannot read these documents
+	case s.Settings.SplitAuto || s.FileSettings().SplitAuto:
+		return max(lowest, VersionPreparedSplits)
+	case s.IsPlaced():
 		return max(lowest, VersionPlacement)
 	}
 	return lowest

@@ -52,6 +52,9 @@ func (r *Replica) Submit(ctx context.Context, b fsm.Batch) (write.Delivery, erro
 // TakeSubmitted returns how many writes were applied since the last call, or the last split.
 func (r *Replica) TakeSubmitted() int64 { return r.submitted.Swap(0) }
 
+// TakeApplying returns how long the machine has been applying entries since the last call.
+func (r *Replica) TakeApplying() time.Duration { return time.Duration(r.applying.Swap(0)) }
+
 // refusal says why this replica, which leads, does not take a batch now; nil if it does.
 func (r *Replica) refusal(b fsm.Batch) error {
 	if r.Machine.OutboxIsFull() && !b.IsReplacement() {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"runtime"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -44,7 +45,9 @@ type replicaMachine struct{ *Replica }
 
 // Apply implements [raft.FSM]. Every replica notes its digest at the same indexes.
 func (m replicaMachine) Apply(l *raft.Log) any {
+	began := time.Now()
 	result := m.Machine.Apply(l)
+	m.applying.Add(int64(time.Since(began)))
 	if m.halving.Load() {
 		m.halving.Store(false)
 		m.halved.Notify()

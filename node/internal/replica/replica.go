@@ -54,6 +54,7 @@ type Replica struct {
 	kept      atomic.Uint64             // see [Replica.Keep]
 	told      mirror.Cache
 	submitted atomic.Int64 // see [Replica.TakeSubmitted]
+	applying  atomic.Int64 // see [Replica.TakeApplying]
 	shape     fsm.Shape    // that the owner was last told of; only for the goroutine that applies
 	halving   atomic.Bool  // the entry that is being applied is a split
 	halved    wait.Wakeup

@@ -1,0 +1,54 @@
+package members
+
+import (
+	"context"
+	"time"
+
+	"headcount/cluster"
+)
+
+// Nodes come and go in series, and a split is for good. So the shards follow the nodes only after a wait: long enough
+// for the next of several joins, or for the old node to leave when one is replaced; and for the next of several leaves.
+const (
+	spreadAfterJoin  = 10 * time.Second
+	spreadAfterLeave = 2 * time.Minute
+)
+
+// spreadDelay is that wait, as one leader of the cluster group observes it.
+type spreadDelay struct {
+	nodes int
+	until time.Time
+}
+
+// isOver notes how many nodes there are now, and reports whether that has been so for long enough.
+func (d *spreadDelay) isOver(nodes int) bool {
+	switch {
+	case nodes > d.nodes:
+		d.until = time.Now().Add(spreadAfterJoin)
+	case nodes < d.nodes:
+		d.until = time.Now().Add(spreadAfterLeave)
+	}
+	d.nodes = nodes
+	return !time.Now().Before(d.until)
+}
+
+// split begins the next of the splits that an operator has asked for, or that spread the users over the nodes. It
+// reports whether any of the latter is still to come. This node leads the cluster group.
+func (m *Members) split(ctx context.Context, delay *spreadDelay) (spreading bool) {
+	s := m.Document.Applied()
+	waited, maySpread := delay.isOver(len(s.Nodes)), s.Settings.SplitAuto && len(s.Nodes) > s.Settings.Replicas
+	if !maySpread && len(s.Shards) >= s.ShardsMin {
+		return false
+	}
+	room, shards, widest := m.Shards.Room(), s.ShardsMin, s.Widest()
+	if maySpread {
+		spread := room.Spread(s)
+		if spreading = spread > len(s.Shards) && room.ForShards(s, spread) == nil; spreading && waited {
+			shards = max(shards, spread)
+		}
+	}
+	if len(s.Shards) < shards && s.CanSplit(widest) && !room.Leaderless[widest] && room.ForNextOf(s, shards) == nil {
+		m.try(ctx, cluster.Command{Split: &cluster.Split{Parent: widest, Child: len(s.Shards)}}, "a shard is to split", "shard", widest)
+	}
+	return spreading
+}
