@@ -33,23 +33,19 @@ type audiencesCommand struct {
 
 func (c *audiencesCommand) define(flags *flag.FlagSet) {
 	c.storeOptions.define(flags)
-	flags.StringVar(&c.population, "population", "pair", "its `name`: pair, 95 million memberships in two segments, or wide, 100 million in 5,000")
-	flags.Float64Var(&c.scale, "scale", 1, "`factor` for the population's number of users")
+	definePopulation(flags, &c.population, &c.scale)
 	flags.Float64Var(&c.rate, "rate", 5000, "`writes` per second in the part latency")
 	flags.StringVar(&c.parts, "only", "questions,latency,writes", "the `parts` to measure, separated by commas: fill (with memory; the next three imply it), "+
 		"questions (the time of audiences), latency (of writes, without and with clients asking), writes (single and bulk), postgresql (its time for the questions)")
 }
 
 func (c *audiencesCommand) validate() error {
-	if _, ok := populations[c.population]; !ok {
-		return fmt.Errorf("--population: there is no %q: give pair or wide", c.population)
-	}
 	if missing := postgresMissing(); c.has("postgresql") && missing != "" {
 		return fmt.Errorf("--only postgresql: install %s", missing)
 	}
 	return errors.Join(
 		c.storeOptions.validate("fill", "questions", "latency", "writes", "postgresql"),
-		within("scale", c.scale, 0.0001, 2), within("rate", c.rate, 1, rateMax),
+		validatePopulation(c.population, c.scale), within("rate", c.rate, 1, rateMax),
 	)
 }
 

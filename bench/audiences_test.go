@@ -19,8 +19,9 @@ import (
 	"headcount/internal/testenv"
 )
 
-// benchStores runs a command with two short turns and the program against itself. All must go well, and no data be left.
-func benchStores(t *testing.T, args ...string) (found *jobsReport, printed string) {
+// benchProgram runs a command with two short turns. Unless that is grow, the program runs against itself. All must go
+// well, and no data be left.
+func benchProgram(t *testing.T, args ...string) (found *jobsReport, printed string) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("builds the program and starts clusters")
@@ -33,8 +34,11 @@ func benchStores(t *testing.T, args ...string) (found *jobsReport, printed strin
 	if said, err := exec.Command("go", "build", "-o", program, "headcount").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, said)
 	}
+	if args[0] != "grow" {
+		args = append(args, "--against", program)
+	}
 	found = &jobsReport{}
-	exit, printed := bench(t, found, append(args, "--headcount", program, "--against", program, "--data", dir, "--runs", "2", "--duration", "200ms")...)
+	exit, printed := bench(t, found, append(args, "--headcount", program, "--data", dir, "--runs", "2", "--duration", "200ms")...)
 	if exit != exitGood {
 		t.Fatalf("exit status %d:\n%s", exit, printed)
 	}
@@ -63,7 +67,7 @@ func TestAudiences(t *testing.T) {
 			} else if !testing.Short() {
 				testenv.LeaveOut(t, "PostgreSQL", errors.New("it needs "+missing))
 			}
-			found, printed := benchStores(t, "audiences", "--population", name, "--scale", "0.0005", "--rate", "200", "--only", parts)
+			found, printed := benchProgram(t, "audiences", "--population", name, "--scale", "0.0005", "--rate", "200", "--only", parts)
 			wantRows(t, found, map[string]int{"fill": 2, "questions": asked, "200 writes/s": 6, "single writes": 2, "bulk writes": 2})
 			if m := found.Memory; len(m) != 2 || m[0].Used <= 0 || m[0].Mapped < m[0].Used || runtime.GOOS == "linux" && m[0].Resident <= 0 {
 				t.Errorf("memory: %+v", m)
@@ -81,7 +85,7 @@ func TestLookups(t *testing.T) {
 		testenv.LeaveOut(t, "Redis", errors.New("it needs "+missing))
 		stores = 4
 	}
-	found, printed := benchStores(t, "lookups", "--memberships", "40000", "--segments", "50,100000")
+	found, printed := benchProgram(t, "lookups", "--memberships", "40000", "--segments", "50,100000")
 	wantRows(t, found, map[string]int{"fill": stores, "lookups": 2 * stores, "erasures": stores})
 	if !strings.Contains(printed, "| headcount, 100,000 segments / headcount, 50 segments ") {
 		t.Errorf("no ratios in:\n%s", printed)
@@ -95,6 +99,9 @@ func TestStoresRefuseOptions(t *testing.T) {
 		{"audiences", "--rate", "0"},
 		{"audiences", "--only", "redis"},
 		{"audiences", "--runs", "0"},
+		{"grow", "--population", "narrow"},
+		{"grow", "--only", "questions"},
+		{"grow", "--to", "3"},
 		{"lookups", "--segments", "19"},
 		{"lookups", "--segments", "100001"},
 		{"lookups", "--segments", "50,50"},

@@ -8,6 +8,7 @@
 //	go run ./bench failover --times 20  kills, pauses and stops leaders
 //	go run ./bench audiences --population wide --against OLD
 //	go run ./bench lookups --against OLD
+//	go run ./bench grow --postgres auto
 //
 // It is a client of the HTTP API. load and check drive the cluster at --url, or start one, as the
 // others do: three `headcount serve` processes with the defaults of cluster.yml, see package local.
@@ -33,6 +34,9 @@
 // every answer that they time with the one computed from it. What they compare runs side by side
 // and takes turns, and each turn ends when the processes have come to rest. They report every turn
 // on the standard error output as it ends, and go on after a request has failed.
+//
+// grow fills one cluster in the same way, and takes it through a tick, restarts, a restore and joins.
+// All other writes are for new users, so that it can check every count at the end.
 //
 // # Failures
 //

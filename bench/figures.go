@@ -65,6 +65,14 @@ func (f figures) good() bool {
 	return f.Acknowledged > 0
 }
 
+// failed counts the requests that were not acknowledged, in whatever way.
+func (f figures) failed() (requests uint64) {
+	for _, trouble := range f.Trouble {
+		requests += trouble.Count
+	}
+	return requests
+}
+
 // measured is what was measured under one name, run by run.
 type measured struct {
 	Name string    `json:"name"`

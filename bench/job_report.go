@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -14,9 +15,16 @@ type jobsReport struct {
 	About  string      `json:"about"`
 	Tables []*jobTable `json:"tables"`
 	Memory []footprint `json:"memory,omitempty"`
+	Facts  []fact      `json:"facts,omitempty"`
 	Errors []string    `json:"errors,omitempty"` // that ended a part early
 
 	progress io.Writer // is told each result at once
+}
+
+// fact is a figure that stands alone. Its name ends with its unit.
+type fact struct {
+	Name  string  `json:"name"`
+	Value float64 `json:"value"`
 }
 
 type jobTable struct {
@@ -60,6 +68,19 @@ func (r *jobsReport) add(subject string, j job, f figures) {
 	printTrouble(r.progress, j.name, f)
 }
 
+func (r *jobsReport) state(name string, value float64) {
+	f := fact{name, value}
+	r.Facts = append(r.Facts, f)
+	fmt.Fprintf(r.progress, "%s: %s\n", name, f.text())
+}
+
+func (f fact) text() string {
+	if f.Value >= 100 || f.Value == math.Trunc(f.Value) {
+		return grouped(f.Value)
+	}
+	return hundredths(f.Value)
+}
+
 // note records why a part has ended early, if it has. What is measured so far stays, and the other parts still run.
 func (r *jobsReport) note(err error) {
 	if err != nil {
@@ -70,7 +91,7 @@ func (r *jobsReport) note(err error) {
 
 func (r *jobsReport) failure() string {
 	if len(r.Errors) > 0 {
-		return "not all was measured"
+		return "not all was measured, or a check failed"
 	}
 	if slices.ContainsFunc(r.Tables, func(t *jobTable) bool { return t.Results.failure() != "" }) {
 		return "answers were wrong, requests failed in ways they must not, or none of a turn was answered"
@@ -89,6 +110,13 @@ func (r *jobsReport) print(out io.Writer) {
 	}
 	for _, t := range r.Tables {
 		t.print(out)
+	}
+	if len(r.Facts) > 0 {
+		rows := [][]string{{"measurement", "result"}}
+		for _, f := range r.Facts {
+			rows = append(rows, []string{f.Name, f.text()})
+		}
+		printTable(out, rows)
 	}
 	for _, text := range r.Errors {
 		fmt.Fprintf(out, "\nended early: %s\n", text)

@@ -166,3 +166,16 @@ func addressOf(base string) (string, error) {
 	}
 	return u.Host, nil
 }
+
+// definePopulation adds the flags of commands that fill a cluster with one of the populations.
+func definePopulation(flags *flag.FlagSet, name *string, scale *float64) {
+	flags.StringVar(name, "population", "pair", "its `name`: pair, 95 million memberships in two segments, or wide, 100 million in 5,000")
+	flags.Float64Var(scale, "scale", 1, "`factor` for the population's number of users")
+}
+
+func validatePopulation(name string, scale float64) error {
+	if _, ok := populations[name]; !ok {
+		return fmt.Errorf("--population: there is no %q: give pair or wide", name)
+	}
+	return within("scale", scale, 0.0001, 2)
+}

@@ -37,7 +37,7 @@ type question struct {
 	want  audience.Result
 }
 
-// populations are those of bench audiences, by name.
+// populations are those of bench audiences and bench grow, by name.
 var populations = map[string]struct {
 	generate  func(scale float64) *population.Population
 	questions []question

@@ -44,6 +44,10 @@ type storeOptions struct {
 func (o *storeOptions) define(flags *flag.FlagSet) {
 	defineNodes(flags, &o.nodes)
 	flags.StringVar(&o.against, "against", "", "another headcount `program`, which is measured in the same way")
+	o.defineTurns(flags)
+}
+
+func (o *storeOptions) defineTurns(flags *flag.FlagSet) {
 	flags.IntVar(&o.runs, "runs", 5, "turns of each measurement; the medians are printed")
 	flags.DurationVar(&o.duration, "duration", 2*time.Second, "how long a turn lasts")
 }
@@ -114,24 +118,37 @@ func (s *store) renewals(name string, rate float64, connections int) job {
 
 // fill writes the population in bulk, and adds what that took to the report. It fails if memberships are missing.
 func (s *store) fill(ctx context.Context, base string, found *jobsReport) error {
-	j := s.job(s.name, func(ctx context.Context, number int, w workload) (sender, error) {
-		once, err := s.open(ctx, number, w)
-		return repeater{once, ctx}, err
-	}, fillConnections)
-	j.base, j.load.bulk, j.most = base, bulkRecords, (s.people.Memberships+bulkRecords-1)/bulkRecords
-	var next atomic.Int64
-	j.load.source = func() membership {
-		m := s.people.At(int(next.Add(1)-1) % s.people.Memberships) // the last request is filled up with repetitions
-		return membership{uint32(m.User), uint32(m.Segment), s.filled + m.Lifetime}
-	}
 	fmt.Fprintf(found.progress, "filling %s with %s memberships\n", s.name, grouped(float64(s.people.Memberships)))
-	f := turn{j}.run(ctx, time.Minute+time.Duration(s.people.Memberships/fillPerSecondMin)*time.Second, 0)[0]
+	err := s.writeInBulk(ctx, s.name, base, found, s.people.Memberships, func(i int) membership {
+		m := s.people.At(i)
+		return membership{uint32(m.User), uint32(m.Segment), s.filled + m.Lifetime}
+	})
+	if err == nil {
+		found.addFootprint(s)
+	}
+	return err
+}
+
+// writeInBulk writes so many memberships, which any goroutine may ask for by their number, as a row of the table "fill".
+func (s *store) writeInBulk(ctx context.Context, name, base string, found *jobsReport, memberships int, at func(int) membership) error {
+	j := s.job(name, repeating(s.open), fillConnections)
+	j.base, j.load.bulk, j.most = base, bulkRecords, (memberships+bulkRecords-1)/bulkRecords
+	var next atomic.Int64
+	j.load.source = func() membership { return at(int(next.Add(1)-1) % memberships) } // the last request is filled up with repetitions
+	f := turn{j}.run(ctx, time.Minute+time.Duration(memberships/fillPerSecondMin)*time.Second, 0)[0]
 	found.add("fill", j, f)
 	if f.Acknowledged < uint64(j.most*bulkRecords) {
-		return fmt.Errorf("filling %s: only %d of %d memberships were acknowledged", s.name, f.Acknowledged, s.people.Memberships)
+		return fmt.Errorf("filling %s: only %d of %d memberships were acknowledged", name, f.Acknowledged, memberships)
 	}
-	found.addFootprint(s)
 	return nil
+}
+
+// repeating opens a [repeater] in place of each sender.
+func repeating(open opener) opener {
+	return func(ctx context.Context, number int, w workload) (sender, error) {
+		once, err := open(ctx, number, w)
+		return repeater{once, ctx}, err
+	}
 }
 
 // repeater sends a request again until it is acknowledged.

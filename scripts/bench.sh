@@ -9,9 +9,9 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-runs=1 duration=4s check=10s held=100000 times=1 scale=0.01 memberships=400000
+runs=1 duration=4s check=10s held=100000 times=1 scale=0.01 grown=0.03 memberships=400000
 if [[ ${1:-} == long ]]; then
-  runs=5 duration=10s check=2m held=1000000 times=20 scale=1 memberships=8000000
+  runs=5 duration=10s check=2m held=1000000 times=20 scale=1 grown=1 memberships=8000000
 fi
 
 results=bench/results
@@ -48,6 +48,7 @@ measure failover failover --times "$times"
 measure compare compare --held "$held" --runs "$runs" --duration "$duration"
 for population in pair wide; do
   measure "audiences-$population" audiences --population "$population" --scale "$scale" --runs "$runs"
+  measure "grow-$population" grow --population "$population" --scale "$grown" --runs "$runs"
 done
 measure lookups lookups --memberships "$memberships" --runs "$runs"
 

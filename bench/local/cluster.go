@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -100,12 +99,10 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	if c.dir, err = tempDir(c.options.Dir); err != nil {
 		return err
 	}
-	settings, err := c.secured()
-	if err != nil {
+	if c.options.Settings, err = c.secured(); err != nil {
 		return err
 	}
-	file := c.configuration(settings)
-	if err := os.WriteFile(c.configPath(), []byte(file), 0o644); err != nil {
+	if err := c.writeConfiguration(); err != nil {
 		return err
 	}
 	switch c.options.Postgres {
@@ -122,10 +119,8 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 		}
 		c.options.Postgres = c.postgres.URL()
 	}
-	for _, id := range c.ids() {
-		if err := c.startNode(id); err != nil {
-			return err
-		}
+	if err := c.startNodes(); err != nil {
+		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
@@ -156,6 +151,23 @@ func (c *Cluster) ids() (list []string) {
 
 func (c *Cluster) configPath() string { return filepath.Join(c.dir, "cluster.yml") }
 
+// writeConfiguration replaces the file as a whole, since running nodes may read it at any moment.
+func (c *Cluster) writeConfiguration() error {
+	if err := os.WriteFile(c.configPath()+".new", []byte(c.configuration(c.options.Settings)), 0o644); err != nil {
+		return err
+	}
+	return os.Rename(c.configPath()+".new", c.configPath())
+}
+
+func (c *Cluster) startNodes() error {
+	for _, id := range c.ids() {
+		if err := c.startNode(id); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (c *Cluster) startNode(id string) error {
 	command := exec.Command(c.options.Program, "serve", "--config", c.configPath(), "--node", id)
 	command.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, postgresVariable+"=") })
@@ -169,9 +181,19 @@ func (c *Cluster) startNode(id string) error {
 	return err
 }
 
-// Pids are those of the nodes, and then of PostgreSQL if the cluster has its own.
+// processes lists those of the nodes that were started, in order.
+func (c *Cluster) processes() (list []*Process) {
+	for _, id := range c.ids() {
+		if node := c.nodes[id]; node != nil {
+			list = append(list, node)
+		}
+	}
+	return list
+}
+
+// Pids are those of the nodes in order, and then of PostgreSQL if the cluster has its own.
 func (c *Cluster) Pids() (list []int) {
-	for _, node := range c.nodes {
+	for _, node := range c.processes() {
 		list = append(list, node.Pid())
 	}
 	if c.postgres != nil {
@@ -237,7 +259,7 @@ func (c *Cluster) Restart(ctx context.Context, id string, delay time.Duration) (
 
 // Stop ends all processes, and removes the data.
 func (c *Cluster) Stop() error {
-	err := Stop(slices.Collect(maps.Values(c.nodes))...)
+	err := Stop(c.processes()...)
 	if c.postgres != nil {
 		c.postgres.Stop()
 	}

@@ -28,10 +28,8 @@ func (c *Cluster) AwaitSteady(ctx context.Context, while time.Duration) (leader 
 		if leader != "" && time.Since(since) >= while {
 			return leader, nil
 		}
-		for _, node := range c.nodes {
-			if err := node.Failed(); err != nil {
-				return "", err
-			}
+		if err := c.Failed(); err != nil {
+			return "", err
 		}
 		select {
 		case <-time.After(lookEvery):

@@ -28,6 +28,19 @@ func (p *Population) Answers(filled int64, queries ...audience.Query) []audience
 	return results
 }
 
+// Sizes returns the number of users in each segment. Like [Population.Answers], it visits every user.
+func (p *Population) Sizes() []int64 {
+	sizes := make([]int64, len(p.Titles))
+	var memberships []Membership
+	for user := range p.Users {
+		memberships = p.AppendOf(memberships[:0], user)
+		for _, m := range memberships {
+			sizes[m.Segment]++
+		}
+	}
+	return sizes
+}
+
 // counter answers one query, user by user.
 type counter struct {
 	root    audience.Term

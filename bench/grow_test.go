@@ -1,0 +1,58 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"headcount/internal/testenv"
+)
+
+// The population is just large enough for a split, and nothing but joins asks for one.
+func TestGrow(t *testing.T) {
+	found, _ := benchProgram(t, "grow", "--scale", "0.02", "--rate", "200", "--only", "writes,joins")
+	wantRows(t, found, map[string]int{"fill": 1, "single writes, 64 connections": 2, "single writes meanwhile": 2})
+	wantFacts(t, found, map[string]float64{"shards after the fill": 1, "shards after the joins": 2, "nodes whose counts are all exact": 6})
+}
+
+func TestGrowMeasuresUpkeep(t *testing.T) {
+	args := []string{"grow", "--population", "wide", "--scale", "0.0005", "--rate", "200", "--only", "tick,restart,backup", "--set", "cluster.bucket_width=1s"}
+	last := "nodes whose counts are all exact"
+	if missing := postgresMissing(); missing == "" {
+		args, last = append(args, "--postgres", "auto"), "verify ends equal, s"
+	} else if !testing.Short() {
+		testenv.LeaveOut(t, "PostgreSQL", errors.New("it needs "+missing))
+	}
+	found, printed := benchProgram(t, args...)
+	wantFacts(t, found, map[string]float64{"memberships that expire for the tick": 3571, "nodes whose counts are all exact": 3})
+	for _, name := range []string{"ticking, slowest single write, ms", "restart of 3 of 3 nodes, s", "headcount restore, s", last} {
+		if !strings.Contains(printed, "| "+name) {
+			t.Errorf("no %q in:\n%s", name, printed)
+		}
+	}
+}
+
+func wantFacts(t *testing.T, found *jobsReport, want map[string]float64) {
+	t.Helper()
+	got := map[string]float64{}
+	for _, f := range found.Facts {
+		got[f.Name] = f.Value
+	}
+	for name, value := range want {
+		if got[name] != value {
+			t.Errorf("%s: %v, want %v", name, got[name], value)
+		}
+	}
+}
+
+func TestTheFinalCountsAreChecked(t *testing.T) {
+	const a, b = `{"title":"a","usersCount":2}`, `{"title":"b","usersCount":1}`
+	for reply, right := range map[string]bool{a + "," + b: true, a: false, a + "," + strings.Replace(b, "1", "2", 1): false} {
+		server := serve(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, "[%s]", reply) })
+		if err := checkCounts(t.Context(), server.URL, map[string]uint64{"a": 2, "b": 1}); (err == nil) != right {
+			t.Errorf("%s: %v", reply, err)
+		}
+	}
+}

@@ -1,0 +1,71 @@
+package local
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"headcount/client"
+)
+
+// Join starts one more node, and adds it by the join API. It does not wait until the node has its share. With TLS,
+// there is no certificate for it.
+func (c *Cluster) Join(ctx context.Context) error {
+	if c.options.Nodes == NodesMax {
+		return fmt.Errorf("the cluster has %d nodes, and no ports for another", NodesMax)
+	}
+	c.options.Nodes++
+	last := c.options.Nodes - 1
+	id, peer := c.ids()[last], fmt.Sprintf("127.0.0.1:%d", c.options.Port+last+NodesMax)
+	if err := c.writeConfiguration(); err != nil {
+		return err
+	}
+	if err := c.startNode(id); err != nil {
+		return err
+	}
+	first, err := c.As.Dial(c.URLs()[0], client.Options{})
+	if err != nil {
+		return err
+	}
+	defer first.Close()
+	for late := time.Now().Add(startTimeout); ; time.Sleep(lookEvery) { // it is refused until the node listens
+		if err = first.Join(ctx, id, peer); err == nil {
+			return nil
+		}
+		if time.Now().After(late) || ctx.Err() != nil || c.Failed() != nil {
+			return fmt.Errorf("joining %s: %w", id, cmp.Or(c.Failed(), err))
+		}
+	}
+}
+
+// Restore stops the nodes, removes their data, restores a backup on the first, and starts all of them. It returns how
+// long the restore took, and does not wait until the nodes are ready.
+func (c *Cluster) Restore(ctx context.Context, backup string) (took time.Duration, err error) {
+	if err := Stop(c.processes()...); err != nil {
+		return 0, err
+	}
+	for _, id := range c.ids() {
+		if err := os.RemoveAll(filepath.Join(c.dir, id)); err != nil {
+			return 0, err
+		}
+	}
+	began := time.Now()
+	if said, err := exec.CommandContext(ctx, c.options.Program, "restore", "--config", c.configPath(), "--node", c.ids()[0], backup).CombinedOutput(); err != nil {
+		return 0, fmt.Errorf("headcount restore: %w: %s", err, said)
+	}
+	return time.Since(began), c.startNodes()
+}
+
+// Failed is an error with the last lines of its log if a node has ended.
+func (c *Cluster) Failed() error {
+	for _, node := range c.processes() {
+		if err := node.Failed(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
