@@ -112,6 +112,7 @@ func (t *trial) split(parent int) error {
 
 // finishMoves ends the moves that are under way, and all that [Plan] asks for then.
 func (t *trial) finishMoves() {
+	t.state.Preparing = nil // it would keep its parent from moving
 	for i, shard := range t.state.Shards {
 		t.state.Shards[i] = Shard{Voters: shard.Voters, Parent: shard.Parent}
 	}

@@ -54,7 +54,7 @@ func (n *Node) room(c *core) cluster.Room {
 // overdraft returns by how much a node may exceed its budget before writes are refused. Splits take a little memory
 // before the moves that follow them free much more, so while the cluster grows a node borrows the room of its queues.
 func (n *Node) overdraft(c *core, limit int64, shards int) int64 {
-	growing := slices.ContainsFunc(c.placed, func(s cluster.Shard) bool { return s.New || s.IsMoving() })
+	growing := c.document.Preparing != nil || slices.ContainsFunc(c.placed, func(s cluster.Shard) bool { return s.New || s.IsMoving() })
 	for _, node := range c.document.Nodes {
 		growing = growing || node.State == cluster.Joining
 	}

@@ -38,7 +38,7 @@ func (m *Members) place(ctx context.Context, heard map[string]time.Time, delay *
 			needsIt := len(shard.Voters) < s.Settings.Replicas && !shard.IsOn(id) && load.Bytes[number] <= free
 			receives, holds = receives || needsIt || slices.Contains(shard.Arriving, id), holds || shard.IsOn(id)
 		}
-		m.advanceNode(ctx, node, up && !receives && !splitting && !spreading, !holds)
+		m.advanceNode(ctx, node, up && !receives && !splitting && s.Preparing == nil && !spreading, !holds)
 	}
 }
 

@@ -50,7 +50,7 @@ func (p *Peers) LowestVersion() int {
 		}
 	}
 	switch s := p.Document.Newest(); { // older programs cannot read these documents
-	case s.Settings.SplitAuto || s.FileSettings().SplitAuto:
+	case s.PreparesSplits || s.Settings.SplitAuto || s.FileSettings().SplitAuto:
 		return max(lowest, VersionPreparedSplits)
 	case s.IsPlaced():
 		return max(lowest, VersionPlacement)
