@@ -6,8 +6,8 @@ import (
 	"headcount/fsm/internal/table"
 )
 
-// A split takes no time because the memberships are divided before it, while entries are applied. A division moves the
-// rows of the table into two others, in the order of the keys:
+// So that a split need not stop writes, the memberships are divided before it, while entries are applied. A division
+// moves the rows of the table into two others, in the order of the keys:
 //
 //	             next
 //	             ↓
@@ -129,7 +129,7 @@ func (st *state) twinsOf(s *segment) iter.Seq2[*half, *segment] {
 	}
 }
 
-// stepDivision does a little of what is left to do before the split, and reports whether anything was.
+// stepDivision moves a few memberships, or goes on with a pass. It reports whether there was any such work.
 func (st *state) stepDivision() bool {
 	d := st.division
 	if !d.done {
@@ -137,6 +137,15 @@ func (st *state) stepDivision() bool {
 		return true
 	}
 	return d.halves[stays].discount(divisionStepMembers) || d.halves[goes].discount(divisionStepMembers)
+}
+
+// beginPasses begins those that are owed, and reports whether any was. stepDivision must have nothing to do.
+func (d *division) beginPasses() (begun bool) {
+	for _, h := range d.halves {
+		h.beginPass()
+		begun = begun || !h.pass.isEmpty()
+	}
+	return begun
 }
 
 // divide moves about so many memberships to the halves. Those that the sweep would remove are left behind.
@@ -170,7 +179,7 @@ func (st *state) discardMoved() bool {
 	if !d.isBegun() {
 		return false
 	}
-	bytes, more := st.table.Discard(d.next - 1)
+	bytes, more := st.table.Discard(d.next - 1) // when all are moved, that wraps around to the last key
 	d.copied -= bytes
 	return more
 }

@@ -9,9 +9,7 @@ type half struct {
 	backlog *backlog           // nil unless a snapshot of the half is being written
 	taken   []table.Membership // counted, and not in the table yet
 
-	owesPass bool   // a segment was emptied since the last pass of discount began
-	passing  bool   // one is under way
-	from     uint64 // where it goes on
+	owed, pass pass // of discount: the next, and the one under way
 }
 
 // twin returns that of a segment of the whole, and makes it if need be.
@@ -57,45 +55,4 @@ func (h *half) move(s *segment, p *table.Place, bucket uint32) {
 func (h *half) end(s *segment, x table.Membership) {
 	h.state.end(h.twin(s), x)
 	h.backlog.change(x.Key, s.number, 0)
-}
-
-// discount visits about so many memberships of a pass over the table, and reports whether there was any to visit.
-//
-// After a split, the digest has nothing of emptied segments. But the memberships that moved here before their segment
-// was emptied are in the sums, and which those are differs between replicas. So a pass subtracts them. It cannot remove
-// them, because views may need them. It subtracts them from emptied too, to which the sweep will add them.
-func (h *half) discount(members int) bool {
-	if !h.passing {
-		if !h.owesPass {
-			return false
-		}
-		h.owesPass, h.passing = false, true
-		h.restage(emptied, discounting)
-	}
-	for members > 0 && h.passing {
-		leaf, next := h.table.Read(h.from)
-		h.taken = leaf.AppendTo(h.taken)
-		for _, x := range h.taken {
-			if x.Bucket > h.watermark && h.numbered[x.Segment].stage == discounting {
-				sum := membershipDigest(h.numbered[x.Segment].seed, x.Key, x.Bucket)
-				h.memberSum -= sum
-				h.sums.add(x.Bucket, -sum)
-				h.emptied.add(x.Bucket, -sum)
-			}
-		}
-		members -= max(len(h.taken), 1)
-		h.taken, h.from, h.passing = h.taken[:0], next, next != 0
-	}
-	if !h.passing {
-		h.restage(discounting, discounted)
-	}
-	return true
-}
-
-func (h *half) restage(from, to stage) {
-	for _, s := range h.numbered {
-		if s != nil && s.stage == from {
-			s.stage = to
-		}
-	}
 }

@@ -33,8 +33,7 @@ func (st *state) empty(title []byte) Status {
 
 func (st *state) emptySegment(s *segment) {
 	for h, twin := range st.twinsOf(s) {
-		h.emptySegment(twin)
-		h.owesPass = true
+		h.emptyTwin(twin)
 	}
 	st.members -= s.stored
 	st.dropSegment(s)

@@ -10,6 +10,8 @@ import (
 const (
 	// pacerWork is for how long a goroutine works between two pauses.
 	pacerWork = 500 * time.Microsecond
+	// pacerWorkMax is the most that counts as work. More is waiting, for the disk or a processor.
+	pacerWorkMax = 10 * pacerWork
 	// pacerQuiet is how long after the last entry a machine counts as idle.
 	pacerQuiet = 20 * time.Millisecond
 )
@@ -39,7 +41,7 @@ func (p *pacer) yield(ctx context.Context) {
 		p.changes, p.changed = changes, now
 	}
 	if now.Sub(p.changed) < pacerQuiet {
-		wait.Pause(ctx, p.rest*worked)
+		wait.Pause(ctx, p.rest*min(worked, pacerWorkMax))
 	}
 	p.rested = time.Now()
 }

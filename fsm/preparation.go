@@ -29,6 +29,7 @@ type Preparation struct {
 	machine *Machine
 	state   *state // nil if the split had been applied before
 	child   uint32
+	mayPass bool // Advance begins passes only once, or segments that are emptied one after the other would keep it from ending
 
 	backlog *backlog
 	spare   backlog // has the slices that were written last
@@ -60,9 +61,10 @@ func (m *Machine) PrepareSplit(child uint32, w io.Writer) *Preparation {
 	return p
 }
 
-// Advance works until nothing is left to do, and yields to writes meanwhile. Later entries may bring more work. It
-// returns [ErrNotPreparing] or ctx's error. If the snapshot fails, it goes on without.
+// Advance does the work that there is, and yields to writes meanwhile. Entries that are applied meanwhile or later
+// bring a little more. It returns [ErrNotPreparing] or ctx's error. If the snapshot fails, it goes on without.
 func (p *Preparation) Advance(ctx context.Context) error {
+	p.mayPass = true
 	for pace := newPacer(p.machine, 1); ctx.Err() == nil; pace.yield(ctx) {
 		if more, err := p.step(); !more {
 			return err
@@ -71,13 +73,18 @@ func (p *Preparation) Advance(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// Failure says why the snapshot has failed, if it has. Nothing more is written then.
+func (p *Preparation) Failure() error { return p.failure }
+
 func (p *Preparation) step() (more bool, err error) {
 	p.machine.mu.Lock()
 	if p.machine.mu.state != p.state {
 		p.machine.mu.Unlock()
 		return false, ErrNotPreparing
 	}
-	more = p.state.stepDivision() || p.state.discardMoved()
+	if more = p.state.stepDivision() || p.state.discardMoved(); !more && p.mayPass {
+		more, p.mayPass = p.state.division.beginPasses(), false
+	}
 	due := !more || p.backlog.len() >= membersPerFrame
 	p.machine.mu.Unlock()
 	if due {
@@ -94,7 +101,7 @@ func (p *Preparation) writeBacklog() {
 	if p.spare = b; p.failure == nil && b.lost {
 		p.failure = errBacklog
 	}
-	// A membership may have changed after it was added, and never before.
+	// The additions come first, because the changes may be to them.
 	if p.failure == nil {
 		p.failure = p.runs.write(p.frames, frameMembers, b.added)
 	}

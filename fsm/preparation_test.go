@@ -249,6 +249,28 @@ func TestWritesAloneFinishADivision(t *testing.T) {
 	}
 }
 
+// Each of them calls for a pass over the halves, which must not keep a replica from getting ready.
+func TestSegmentsAreEmptiedDuringAPreparation(t *testing.T) {
+	t.Parallel()
+	s := filled(t, 150_000)
+	s.propose(settings{Revision: 3, SegmentsMax: 2})
+	other, emptied := s.restored(shardConfig.Shard), 0
+	writeBoth := func(r fsm.Record) { s.write(noon, r); other.write(noon, r) }
+	p := s.PrepareSplit(childNumber, io.Discard)
+	err := p.Advance(meddle(t, func() {
+		if emptied++; emptied == 100 {
+			writeBoth(empty("RU"))
+		} else if emptied > 5_000 {
+			t.Fatal("the preparation does not end")
+		}
+		writeBoth(put(numbered("user", emptied), "list", noon+day))
+		writeBoth(empty("list"))
+	}))
+	if child, otherChild := s.split(childNumber), other.split(childNumber); err != nil || s.Stats() != other.Stats() || child.Stats() != otherChild.Stats() {
+		t.Errorf("%v; prepared\n%+v\n%+v, not prepared\n%+v\n%+v", err, s.Stats(), child.Stats(), other.Stats(), otherChild.Stats())
+	}
+}
+
 func TestSplitGoesOnWithoutItsPreparedSnapshot(t *testing.T) {
 	t.Parallel()
 	for name, prepare := range map[string]func(*testing.T, *shard) *fsm.Preparation{

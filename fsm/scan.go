@@ -6,13 +6,15 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"headcount/fsm/internal/table"
 	"headcount/internal/audience"
 )
 
 const (
-	// scanUndoMax bounds the undo records of a scan: 64 MiB, unless the shard is being divided.
+	// scanUndoMax bounds the undo records of a scan: 64 MiB. In a shard that is being divided, a scan has up to
+	// five views in place of two, and so up to 160 MiB.
 	scanUndoMax = 4 << 20
 	// scanHintsMax bounds the hints that a scan follows. With more, it reads the whole table.
 	scanHintsMax = 2 * hintsMax
@@ -25,6 +27,7 @@ var scanRanges = [...]table.Range{{Last: 1<<63 - 1}, {First: 1 << 63, Last: math
 type scan struct {
 	machine *Machine
 	parts   []*scanPart
+	lost    atomic.Bool // the view of one is
 	index   uint64
 	terms   []audience.Term
 	after   uint32         // only memberships that end after this bucket count

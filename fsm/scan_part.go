@@ -47,7 +47,8 @@ func (p *scanPart) run(ctx context.Context) error {
 func (p *scanPart) step() (more bool, err error) {
 	p.view.lock()
 	defer p.view.unlock()
-	if p.view.Lost() {
+	if p.view.Lost() || p.scan.lost.Load() {
+		p.scan.lost.Store(true)
 		return false, ErrOverlapBusy
 	}
 	for members := 0; p.more() && members < scanStepMembers && p.sieve.Users() <= table.SieveUsers; members++ {

@@ -47,7 +47,7 @@ func (m *Machine) stepToSplit(child uint32, index uint64) *division {
 	if st.division == nil {
 		m.beginDivision()
 	}
-	if st.stepDivision() {
+	if st.stepDivision() || st.division.beginPasses() {
 		return nil
 	}
 	d, cuts := st.division, append(slices.Clip(st.lineage.cuts), cut{m.config.Shard, child, index, st.outbox.last()})

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"context"
 	"log/slog"
 
 	"github.com/hashicorp/raft"
@@ -11,8 +12,8 @@ import (
 
 // Draft is the group of a child while its parent's replica prepares the split.
 type Draft struct {
-	*fsm.Preparation
-	files  *raftgroup.Draft
+	work   *fsm.Preparation
+	files  *raftgroup.Draft // nil once they are discarded
 	logger *slog.Logger
 }
 
@@ -25,26 +26,42 @@ func (g *Groups) DraftShard(parent *fsm.Machine, child uint32, voters []string) 
 	return &Draft{parent.PrepareSplit(child, files), files, g.Logger.With("shard", child)}, nil
 }
 
+// Advance is [fsm.Preparation.Advance]. It deletes the files at once if they are of no use.
+func (d *Draft) Advance(ctx context.Context) error {
+	err := d.work.Advance(ctx)
+	if failure := d.work.Failure(); failure != nil {
+		d.giveUp(failure)
+	}
+	return err
+}
+
+func (d *Draft) giveUp(err error) {
+	if d.files != nil {
+		d.logger.Warn("the first snapshot of a new shard is not prepared: its parent's replica will wait for it at the split", "err", err)
+		d.Discard()
+	}
+}
+
 // Discard deletes a draft that is not given to [Groups.SeedShard]. It may be nil.
 func (d *Draft) Discard() {
-	if d == nil {
+	if d == nil || d.files == nil {
 		return
 	}
 	if err := d.files.Discard(); err != nil {
 		d.logger.Warn("the unused files of a split stay until the shard is opened or deleted here", "err", err)
 	}
+	d.files = nil
 }
 
 // SeedShard writes a group that begins with the state of a machine. That takes a moment with a draft, and otherwise as
 // long as a snapshot.
 func (g *Groups) SeedShard(shard uint32, m *fsm.Machine, voters []string, draft *Draft) error {
 	if draft != nil {
-		err := draft.Finish(m)
+		err := draft.work.Finish(m)
 		if err == nil {
 			return draft.files.Commit(m.Index())
 		}
-		draft.logger.Warn("the prepared snapshot is of no use, and this replica of the parent waits for a new one", "err", err)
-		draft.Discard()
+		draft.giveUp(err)
 	}
 	return raftgroup.Seed(g.seedOptions(shard, m), m.Index(), voters...)
 }

@@ -56,6 +56,6 @@ type Owner interface {
 	StopsAnswering(asOf time.Time)
 	// Adopt is called while the replica applies a split: see [fsm.Machine.OnSplit]. It must call [Replica.BeginSplit] first.
 	Adopt(parent *Replica, child uint32, build func() *fsm.Machine)
-	// Halved is called after a split, when the state from before it is garbage.
+	// Halved is called when a state that was divided for a split is garbage.
 	Halved()
 }

@@ -101,10 +101,11 @@ func (r *Replica) prepare(ctx context.Context, p *preparation) {
 		p.ready.Store(false)
 		p.draft.Discard()
 		p.draft = nil
+		r.owner.Halved()
 	}
 }
 
-// takeDraft ends the preparation, and returns its draft, which is the caller's then. It returns nil if there is none.
+// takeDraft completes the preparation, and returns its draft, which is the caller's then. It returns nil if there is none.
 func (r *Replica) takeDraft() *groups.Draft {
 	r.drafting.Lock()
 	defer r.drafting.Unlock()
@@ -114,7 +115,9 @@ func (r *Replica) takeDraft() *groups.Draft {
 	}
 	p.taken.Store(true)
 	p.stop()
-	<-p.stopped
+	if <-p.stopped; p.draft != nil {
+		_ = p.draft.Advance(r.ctx) // what it leaves, the split does, but without writing the draft as it goes
+	}
 	return p.draft
 }
 
