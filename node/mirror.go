@@ -28,9 +28,12 @@ func (s *shard) keepMirror(ctx context.Context) {
 			}
 			answered = time.Now()
 		}
-		if s.refreshMirror(ctx) {
+		switch {
+		case s.refreshMirror(ctx):
 			answered = time.Now()
-		} else {
+		case n.core.Load().placed[s.number].New && time.Since(answered) < time.Second: // its replicas are about to open
+			wait.Pause(ctx, mirror.Soon)
+		default:
 			wait.Pause(ctx, mirror.Every)
 		}
 		s.unanswered.Store(r == nil && time.Since(answered) > cmp.Or(n.options.MirrorAgeMax, math.MaxInt64))

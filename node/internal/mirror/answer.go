@@ -14,6 +14,8 @@ import (
 const (
 	// Every is how often a replica tells mirrors of changes. Readers who need more do not wait for it.
 	Every = 100 * time.Millisecond
+	// Soon takes its place while writes wait for a leader.
+	Soon = Every / 10
 	// quietMax is after how long it tells them that there are none.
 	quietMax = 400 * time.Millisecond
 )
@@ -25,6 +27,14 @@ type request struct {
 	titles uint64 // their name
 	atOnce bool
 	leader string
+}
+
+// every returns how often the replica looks for news. Without a leader, the mirror's node has writes that wait.
+func (r request) every() time.Duration {
+	if r.leader == "" {
+		return Soon
+	}
+	return Every
 }
 
 func (r request) encode() []byte {
@@ -57,7 +67,7 @@ func Answer[S Source](ctx context.Context, payload []byte, of func(shard uint32)
 		}
 		reuseFor := time.Duration(0)
 		if !theirs.atOnce {
-			wait.Pause(ctx, wait.UntilNext(Every))
+			wait.Pause(ctx, wait.UntilNext(theirs.every()))
 			reuseFor = Every / 10 // the mirrors that wake together share one
 		}
 		age, t := source.Age(), source.Tally(reuseFor)
