@@ -1,0 +1,67 @@
+package node
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"headcount/fsm"
+	"headcount/node/internal/groups"
+)
+
+// snapshotFormat returns that of the first snapshot which a node has of a shard.
+func snapshotFormat(t *testing.T, n *Node, shard uint32) byte {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(n.dir.Groups(), groups.ShardName(shard), "snapshots", "1-*", "state.bin"))
+	if err != nil || len(files) != 1 {
+		t.Fatalf("%s has the snapshots %v of shard %d: %v", n.options.Self.ID, files, shard, err)
+	}
+	data, err := os.ReadFile(files[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	return data[5] // after the kind and the length of the first frame
+}
+
+func awaitShards(t *testing.T, n *Node, shards int) {
+	t.Helper()
+	eventually(t, fmt.Sprint(n.options.Self.ID, " has ", shards, " shards"), func() bool {
+		c := n.core.Load()
+		return len(c.established()) == shards && len(c.replicas()) == shards
+	}, func() any { return n.document.Newest() })
+}
+
+// Every replica that is up prepares, and one that is down holds nobody up. All start again from what that has left.
+func TestSplitsArePreparedByTheReplicasThatAreUp(t *testing.T) {
+	const users, prepared = 5_000, 8
+	c := newTestCluster(t, 3, 1)
+	c.replicas, c.election = 3, steady
+	c.startAll()
+	records := make([]fsm.Record, users)
+	for i := range records {
+		records[i] = put(fmt.Sprint("u", i), "all", nextWeek)
+	}
+	if _, err := c.nodes["n1"].WriteAll(records, make([]fsm.Status, users)); err != nil {
+		t.Fatal(err)
+	}
+	for _, child := range []uint32{1, 2} {
+		if child == 2 {
+			c.stop("n3")
+		}
+		eventually(t, "the split is taken", func() bool { return c.nodes["n1"].Split(int(child)+1) == nil }, func() any { return child })
+		for id, n := range c.nodes {
+			if awaitShards(t, n, int(child)+1); snapshotFormat(t, n, child) != prepared {
+				t.Errorf("%s has written shard %d while writes waited", id, child)
+			}
+		}
+	}
+	c.stop("n1")
+	c.stop("n2")
+	c.startAll()
+	for id, n := range c.nodes {
+		if awaitShards(t, n, 3); c.count(id, "all") != users {
+			t.Errorf("%s counts %d users", id, c.count(id, "all"))
+		}
+	}
+}
