@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/x509"
 	"fmt"
+	"net"
 	"net/http"
 
 	"github.com/valyala/fasthttp"
@@ -25,24 +26,50 @@ type Policy struct {
 // SetPolicy puts a policy in force, from the next request on.
 func (s *Server) SetPolicy(p Policy) { s.policy.Store(&p) }
 
+// connVerdict is what a policy says of a client's connection.
+type connVerdict int
+
+const (
+	connAdmitted connVerdict = iota
+	connLacksTLS
+	connOutdated // it was accepted under other authorities of clients
+	connLacksCertificate
+)
+
+// judge is asked for every request, by the routes and by the fast path.
+func (p *Policy) judge(c net.Conn) connVerdict {
+	if !p.RequireTLS && p.ClientCAs == nil {
+		return connAdmitted
+	}
+	switch conn, then := fastpath.TLS(c); {
+	case !p.RequireTLS:
+		return connLacksCertificate // without RequireTLS none is looked at
+	case conn == nil:
+		return connLacksTLS
+	case p.ClientCAs == nil:
+		return connAdmitted
+	case !p.ClientCAs.Equal(then.ClientCAs):
+		return connOutdated
+	case len(conn.ConnectionState().VerifiedChains) == 0:
+		return connLacksCertificate
+	}
+	return connAdmitted
+}
+
 // admit finds out whose the request is, and refuses it if the route is not for them. No byte of the
 // body has been read.
 func (x *exchange) admit() bool {
 	policy, route := x.server.policy.Load(), x.route
-	certified := false
-	if policy.RequireTLS {
-		conn, then := fastpath.TLS(x.ctx.Conn())
-		if conn == nil {
-			x.ctx.SetConnectionClose()
-			x.problem(problemBadRequest, "this node requires TLS: use https://")
-			return false
-		}
-		if policy.ClientCAs != nil && !policy.ClientCAs.Equal(then.ClientCAs) && !route.open {
-			x.ctx.SetConnectionClose()
-			x.problem(problemNotApplied, "the authorities of clients have changed since this connection was made: repeat the request on a new one")
-			return false
-		}
-		certified = policy.ClientCAs != nil && len(conn.ConnectionState().VerifiedChains) > 0
+	verdict := policy.judge(x.ctx.Conn())
+	switch {
+	case verdict == connLacksTLS:
+		x.ctx.SetConnectionClose()
+		x.problem(problemBadRequest, "this node requires TLS: use https://")
+		return false
+	case verdict == connOutdated && !route.open:
+		x.ctx.SetConnectionClose()
+		x.problem(problemNotApplied, "the authorities of clients have changed since this connection was made: repeat the request on a new one")
+		return false
 	}
 	if !x.admitBrowser(policy) {
 		return false
@@ -52,7 +79,7 @@ func (x *exchange) admit() bool {
 	}
 	authorization := x.ctx.Request.Header.Peek(fasthttp.HeaderAuthorization)
 	switch x.who = policy.Tokens.Find(authorization); {
-	case policy.ClientCAs != nil && !certified:
+	case verdict != connAdmitted:
 		x.problem(problemForbidden, "this node requires a client certificate: headcount cert client makes one")
 	case x.who == nil && len(authorization) == 0:
 		x.ctx.Response.Header.Set(fasthttp.HeaderWWWAuthenticate, `Bearer realm="headcount"`)

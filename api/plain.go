@@ -37,7 +37,7 @@ func (x *plainExchange) Accept(r fastpath.Request) bool {
 	x.began = time.Now()
 	policy := x.server.policy.Load()
 	who := policy.Tokens.Find(r.Authorization)
-	if who == nil || policy.RequireTLS {
+	if who == nil || policy.judge(r.Conn) != connAdmitted {
 		return false
 	}
 	if r.Target == fastpath.GetCounts {

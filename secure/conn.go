@@ -23,6 +23,7 @@ type conn struct {
 	config *tls.Config
 	judge  func(handshake error) error // of an accepted one, once it is known what it speaks; may be nil
 	closed func()                      // may be nil
+	wire   io.ReadWriter               // see [conn.Intercept]; nil: Conn
 
 	begin sync.Once
 	err   error
@@ -45,7 +46,7 @@ func (c *conn) sniff() {
 		return // it was dialled
 	}
 	c.first = make([]byte, 1)
-	if _, c.err = io.ReadFull(c.Conn, c.first); c.err != nil {
+	if _, c.err = io.ReadFull(c.below(), c.first); c.err != nil {
 		return
 	}
 	if c.first[0] == handshakeRecord {
@@ -62,7 +63,7 @@ func (c *conn) Write(p []byte) (int, error) {
 	if t := c.tls.Load(); t != nil {
 		return t.Write(p)
 	}
-	return c.Conn.Write(p)
+	return c.below().Write(p)
 }
 
 func (c *conn) Close() error {
@@ -83,6 +84,16 @@ func (c *conn) CloseWrite() error {
 // NetConn returns the socket, as [tls.Conn.NetConn] does.
 func (c *conn) NetConn() net.Conn { return c.Conn }
 
+// Intercept has an accepted connection read and write its socket through wire. Call it before the first Read.
+func (c *conn) Intercept(wire io.ReadWriter) { c.wire = wire }
+
+func (c *conn) below() io.ReadWriter {
+	if c.wire != nil {
+		return c.wire
+	}
+	return c.Conn
+}
+
 // TLS returns nil for plain text, and the settings with which it was accepted.
 func (c *conn) TLS() (*tls.Conn, *tls.Config) { return c.tls.Load(), c.config }
 
@@ -91,14 +102,14 @@ type socket struct{ *conn }
 
 func (s socket) Read(p []byte) (int, error) {
 	if len(s.first) == 0 {
-		return s.Conn.Read(p)
+		return s.below().Read(p)
 	}
 	n := copy(p, s.first)
 	s.first = s.first[n:]
 	return n, nil
 }
 
-func (s socket) Write(p []byte) (int, error) { return s.Conn.Write(p) }
+func (s socket) Write(p []byte) (int, error) { return s.below().Write(p) }
 
 // listener wraps the connections that it accepts.
 type listener struct {

@@ -19,6 +19,7 @@ type conn struct {
 	// poller is nil where fasthttp answers everything.
 	poller *poller
 	socket syscall.RawConn // below Conn
+	wire   *wire           // nil unless Conn may speak TLS
 	fd     int32           // the socket's number, for the poller
 	start  bool            // what is read next begins a request
 	into   []byte          // the parked goroutine's, for the first bytes that are not a plain request
@@ -33,7 +34,7 @@ type conn struct {
 	pull    func(fd uintptr) // pullRequest
 	push    func(fd uintptr) // pushReply
 	pulled  int              // what readNow said
-	pushed  int              // bytes of the reply that the socket has taken at once
+	pushed  int              // bytes of the reply that the socket, or TLS, has taken at once
 	replied time.Time        // when the last reply left
 	last    bool             // the connection ends after the reply
 
@@ -57,7 +58,12 @@ const (
 
 func newConn(c net.Conn, server *Server) *conn {
 	wrapped := &conn{Conn: c, server: server}
-	s, ok := c.(syscall.Conn)
+	below := c
+	secured, mayBeTLS := c.(secured)
+	if mayBeTLS {
+		below = secured.NetConn()
+	}
+	s, ok := below.(syscall.Conn)
 	if !ok {
 		return wrapped
 	}
@@ -69,6 +75,10 @@ func newConn(c net.Conn, server *Server) *conn {
 	wrapped.poller, wrapped.socket, wrapped.start = all[int(wrapped.fd)%len(all)], socket, true
 	wrapped.woken, wrapped.idle = make(chan int, 1), time.NewTimer(time.Hour)
 	wrapped.pull, wrapped.push = wrapped.pullRequest, wrapped.pushReply
+	if mayBeTLS {
+		wrapped.wire = newWire(c, below, socket)
+		secured.Intercept(wrapped.wire)
+	}
 	wrapped.handler = server.newHandler(wrapped.reply)
 	return wrapped
 }
@@ -76,7 +86,13 @@ func newConn(c net.Conn, server *Server) *conn {
 // Read implements [net.Conn].
 func (c *conn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if c.start && n > 0 && c.answers(p[:n]) {
+	mayPark := c.start && n > 0
+	if mayPark && c.wire != nil { // epoll does not tell of the records that TLS has read ahead
+		var more int
+		more, mayPark = c.wire.receive(p[n:], false)
+		n += more
+	}
+	if mayPark && c.answers(p[:n]) {
 		n, err = c.goOn(c.park(p), p)
 	}
 	c.start = c.start && n == 0
@@ -97,6 +113,7 @@ func (c *conn) answers(data []byte) bool {
 // done nothing, where the bytes are anything else.
 func (c *conn) serve(data []byte) bool {
 	request, ok := parse(data)
+	request.Conn = c
 	if !ok || !c.handler.Accept(request) {
 		return false
 	}

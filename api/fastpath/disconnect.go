@@ -56,8 +56,8 @@ func socketOf(c net.Conn) (syscall.Conn, bool) {
 	return nil, false
 }
 
-// TLS returns the TLS of a connection that fasthttp has, nil if there is none. The listener's connections
-// tell it by a method of this name.
+// TLS returns the TLS of a connection that fasthttp or a [Request] has, nil if there is none. The listener's
+// connections tell it by a method of this name.
 func TLS(c net.Conn) (*tls.Conn, *tls.Config) {
 	if c, ok := connOf(c); ok {
 		if secured, ok := c.Conn.(interface {

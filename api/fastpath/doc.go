@@ -30,7 +30,8 @@
 //     reply has left. A client that sends more before that is read by the parked goroutine again,
 //     which waits for it.
 //   - A parked goroutine is woken once, by whoever removes the connection from its poller.
-//   - The poller has read all that has come, or wakes the goroutine: epoll tells it only once.
+//   - The poller has read all that has come, or wakes the goroutine: epoll tells it only once. TLS holds
+//     no whole record of a parked connection.
 //   - The poller and the sender of replies never wait for a client. What a socket does not take at
 //     once is left to a goroutine.
 //
@@ -44,6 +45,10 @@
 //
 // # Tokens and TLS
 //
-// [Handler.Accept] judges the Authorization header: what it does not accept, fasthttp gets, and the routes
-// refuse. A connection that may speak TLS is no plain socket, so fasthttp answers all its requests.
+// [Handler.Accept] judges the Authorization header and the connection's [TLS] for each request: what it
+// does not accept, fasthttp gets, and the routes refuse.
+//
+// The handshake belongs to the connection's goroutine. Afterwards the poller and the sender of replies call
+// crypto/tls themselves, over a [wire] that keeps it from waiting. That takes a listener whose connections
+// are [secured]; with any other that hides its sockets, fasthttp answers everything.
 package fastpath

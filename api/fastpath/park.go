@@ -92,15 +92,27 @@ func (c *conn) ready() {
 		c.wake(wokenToRead)
 		return
 	}
-	c.pulled = -1
-	_ = c.socket.Control(c.pull) // fails if it is closed
-	if c.pulled > 0 && c.pulled < c.room() && c.serve(c.poller.buffer[:c.pulled]) {
+	n, all := c.receive()
+	if n > 0 && all && c.serve(c.poller.buffer[:n]) {
 		return // the reply unlocks it
 	}
-	if c.pulled >= 0 && c.poller.remove(c) {
-		c.woken <- copy(c.into, c.poller.buffer[:c.pulled]) // none: wokenToEnd
+	if n == 0 && !all {
+		c.wake(wokenToRead)
+	} else if n > 0 && c.poller.remove(c) {
+		c.woken <- copy(c.into, c.poller.buffer[:n])
 	}
 	c.busy.Unlock()
+}
+
+// receive reads into the poller's buffer without waiting. It reports whether that is all that has come: if
+// not, there is no more room, or the connection has ended.
+func (c *conn) receive() (n int, all bool) {
+	if c.wire != nil {
+		return c.wire.receive(c.poller.buffer[:c.room()], true)
+	}
+	c.pulled = -1
+	_ = c.socket.Control(c.pull) // fails if it is closed
+	return max(c.pulled, 0), c.pulled != 0 && c.pulled < c.room()
 }
 
 func (c *conn) pullRequest(fd uintptr) { c.pulled = readNow(fd, c.poller.buffer[:c.room()]) }

@@ -12,8 +12,7 @@ func (c *conn) reply(r Response) {
 		c.head, c.body = append(c.head, c.body...), nil
 	}
 	c.pushed, c.replied, c.last = 0, r.Time, r.Close
-	_ = c.socket.Control(c.push) // not its Write, which heeds deadlines of long ago; where it fails, so will write
-	if c.pushed == len(c.head)+len(c.body) {
+	if c.send() {
 		c.body = nil
 		c.end(nil)
 		return
@@ -21,11 +20,27 @@ func (c *conn) reply(r Response) {
 	go func() { c.end(c.write()) }()
 }
 
+// send writes what it can of the reply without waiting, and reports whether all of it has left.
+func (c *conn) send() bool {
+	switch {
+	case c.wire == nil:
+		_ = c.socket.Control(c.push) // not its Write, which heeds deadlines of long ago; where it fails, so will write
+		return c.pushed == len(c.head)+len(c.body)
+	case c.body == nil:
+		c.pushed = c.wire.send(c.head)
+		return c.pushed == len(c.head) && len(c.wire.unsent) == 0
+	}
+	return false // encrypting a large body would hold up other connections
+}
+
 func (c *conn) pushReply(fd uintptr) { c.pushed = writeNow(fd, c.head, c.body) }
 
 // write sends what has not left of the reply. It waits for the client, but not for ever.
 func (c *conn) write() error {
 	err := c.SetWriteDeadline(time.Now().Add(c.server.http.WriteTimeout))
+	if err == nil && c.wire != nil {
+		err = c.wire.flush()
+	}
 	for _, piece := range [][]byte{c.head, c.body} {
 		sent := min(c.pushed, len(piece))
 		c.pushed -= sent

@@ -1,6 +1,9 @@
 package fastpath
 
-import "bytes"
+import (
+	"bytes"
+	"net"
+)
 
 // Request is a plain request. Its bytes are borrowed until [Handler.Serve] returns.
 type Request struct {
@@ -9,6 +12,7 @@ type Request struct {
 	Body        []byte // of a PostUsers; not empty
 
 	Authorization []byte
+	Conn          net.Conn // for [TLS]; not to be read or written
 }
 
 // Target is what a plain request is for.
@@ -29,7 +33,7 @@ const (
 // fasthttp would read alike. It does not change data.
 func parse(data []byte) (Request, bool) {
 	if h, body, ok := parseHead(data, postUsersLine); ok {
-		return Request{PostUsers, h.contentType, body, h.authorization}, h.length > 0 && h.length == len(body)
+		return Request{Target: PostUsers, ContentType: h.contentType, Body: body, Authorization: h.authorization}, h.length > 0 && h.length == len(body)
 	}
 	h, rest, ok := parseHead(data, getCountsLine)
 	return Request{Target: GetCounts, Authorization: h.authorization}, ok && len(rest) == 0 && h.length == 0 && !h.typed && !h.coded
