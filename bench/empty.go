@@ -6,10 +6,14 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 	"strconv"
 	"sync"
 
 	"github.com/valyala/fasthttp"
+
+	"headcount/secure"
+	"headcount/tools"
 )
 
 // emptyCommand makes the bench a server that does nothing. Other commands start it; it is no
@@ -25,6 +29,12 @@ const (
 // request into a file and sync it if one is given. As many as a cluster has nodes are as many
 // processes and listeners.
 func startEmpty(ctx context.Context, port, processes, replyBytes int, syncFile string) (*service, error) {
+	return startEmptyAs(ctx, tools.Credentials{}, port, processes, replyBytes, syncFile)
+}
+
+// startEmptyAs is [startEmpty] for the clients of a local cluster. If that has TLS, so have the processes,
+// with the certificate of its first node.
+func startEmptyAs(ctx context.Context, as tools.Credentials, port, processes, replyBytes int, syncFile string) (*service, error) {
 	program, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -32,16 +42,29 @@ func startEmpty(ctx context.Context, port, processes, replyBytes int, syncFile s
 	var commands [][]string
 	var addresses []string
 	for i := range processes {
-		addresses = append(addresses, net.JoinHostPort("127.0.0.1", strconv.Itoa(port+emptyPort+i)))
-		commands = append(commands, []string{program, emptyCommand, addresses[i], strconv.Itoa(replyBytes), syncFile})
+		address := net.JoinHostPort("127.0.0.1", strconv.Itoa(port+emptyPort+i))
+		command := []string{program, emptyCommand, address, strconv.Itoa(replyBytes), syncFile}
+		if as.CA != "" {
+			pair := secure.Dir(filepath.Dir(as.CA)).Node("n1")
+			address, command = "https://"+address, append(command, pair.Cert, pair.Key)
+		}
+		addresses, commands = append(addresses, address), append(commands, command)
 	}
-	return startPrograms(ctx, openHTTP(addresses), commands...)
+	trust, err := as.TLS()
+	if err != nil {
+		return nil, err
+	}
+	open := func(ctx context.Context, number int, w workload) (sender, error) {
+		w.tls = trust // the write that shows a process to have started has none
+		return openHTTP(addresses)(ctx, number, w)
+	}
+	return startPrograms(ctx, open, commands...)
 }
 
 // serveEmpty answers every request with a 200 until ctx ends.
 func serveEmpty(ctx context.Context, args []string) error {
-	if len(args) != 3 {
-		return fmt.Errorf("give an address, the bytes of a reply, and a file or nothing")
+	if len(args) != 3 && len(args) != 5 {
+		return fmt.Errorf("give an address, the bytes of a reply, a file or nothing, and for TLS a certificate and its key")
 	}
 	replyBytes, err := strconv.Atoi(args[1])
 	if err != nil {
@@ -69,6 +92,9 @@ func serveEmpty(ctx context.Context, args []string) error {
 			}
 		},
 		MaxRequestBodySize: emptyBodyBytesMax,
+	}
+	if len(args) == 5 {
+		return server.ServeTLS(listener, args[3], args[4])
 	}
 	return server.Serve(listener)
 }

@@ -53,6 +53,7 @@ type failoverCommand struct {
 func (c *failoverCommand) define(flags *flag.FlagSet) {
 	defineNodes(flags, &c.nodes)
 	definePostgres(flags, &c.nodes)
+	flags.IntVar(&c.nodes.Nodes, "nodes", local.Nodes, "nodes of the cluster")
 	flags.StringVar(&c.kinds, "kind", "kill,pause,stop", "what happens to the leader, `kinds` separated by commas; each has a cluster of its own")
 	flags.IntVar(&c.times, "times", 5, "how often each of them happens")
 	flags.Float64Var(&c.rate, "rate", 2000, "`writes` per second, due at fixed instants")
@@ -73,7 +74,7 @@ func (c *failoverCommand) validate() error {
 	}
 	return errors.Join(
 		within("times", c.times, 1, faultTimesMax), within("rate", c.rate, 1, failoverRateMax),
-		within("connections", c.connections, 1, connectionsMax),
+		within("connections", c.connections, 1, connectionsMax), within("nodes", c.nodes.Nodes, local.Nodes, local.NodesMax),
 	)
 }
 

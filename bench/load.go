@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"headcount/bench/local"
+	"headcount/tools"
 )
 
 // loadCommand measures a cluster, beside handlers that do nothing or by turns with another.
@@ -33,7 +34,7 @@ func (c *loadCommand) define(flags *flag.FlagSet) {
 	c.cluster.define(flags)
 	c.load.define(flags, 1_000_000)
 	flags.StringVar(&c.against.Program, "against", "", "another headcount `program`: each run measures a cluster of --headcount and one of this, one after the other")
-	flags.StringVar(&c.against.Secure, "secure", "", "`locks`: each run measures a cluster without any, and one with tokens, or with tls on all ports as well")
+	flags.StringVar(&c.against.Secure, "secure", "", "`locks`: each run measures a cluster without any, and one with tokens, or with tls on all ports as well, each beside a handler that does nothing")
 	flags.IntVar(&c.cluster.nodes.Nodes, "nodes", local.Nodes, "nodes of the cluster that is started")
 	flags.IntVar(&c.against.Nodes, "against-nodes", 0, "each run also measures a cluster of so many `nodes`, with connections in proportion")
 	flags.Var(&c.against.Settings, "against-set", "each run also measures a cluster in which this `key` differs, like cluster.shards=16; may be repeated")
@@ -51,7 +52,7 @@ func (c *loadCommand) define(flags *flag.FlagSet) {
 }
 
 func (c *loadCommand) validate() error {
-	c.alone = c.alone || c.against.Program != "" || c.against.Secure != "" || c.reshapes()
+	c.alone = c.alone || c.against.Program != "" || c.against.Secure == "tokens" || c.reshapes()
 	if c.cluster.urls != "" {
 		c.load.prefix = "bench-" // so that nobody else's segments are removed
 	}
@@ -85,10 +86,12 @@ func (c *loadCommand) run(ctx context.Context, errs io.Writer) (report, error) {
 	if !c.load.counts || c.beside > 0 {
 		defer c.cluster.tidy(ctx, c.load, errs)
 	}
-	found := &loadReport{About: c.about(), compared: [2]string{"cluster", "empty"}}
+	found := &loadReport{About: c.about(), Elections: map[string][]uint64{}, compared: [2]string{"cluster", "empty"}}
 	all := c.contenders()
 	if len(all) > 1 {
+		first, second := emptyName(all[0].nodes), emptyName(all[1].nodes)
 		found.compared = [2]string{all[1].name, all[0].name}
+		found.besides = [][2]string{{second, first}, {all[0].name, first}, {all[1].name, second}}
 	}
 	for number := range c.runs {
 		for i := range all {
@@ -148,12 +151,16 @@ func (c *loadCommand) measure(ctx context.Context, name string, number int, foun
 		if err != nil {
 			return err
 		}
-		handlers, err := startEmpty(ctx, c.cluster.nodes.Port, len(addresses), replyBytes, "")
+		var as tools.Credentials
+		if c.cluster.nodes.Secure == "tls" {
+			as = service.as
+		}
+		handlers, err := startEmptyAs(ctx, as, c.cluster.nodes.Port, len(addresses), replyBytes, "")
 		if err != nil {
 			return fmt.Errorf("the handler that does nothing: %w", err)
 		}
 		defer func() { err = errors.Join(err, handlers.stop()) }()
-		empty = &side{name: "empty", service: handlers}
+		empty = &side{name: emptyName(c.cluster.nodes), service: handlers}
 	}
 	if c.beside > 0 {
 		end, err := c.writeBeside(ctx, service, load)
@@ -162,11 +169,32 @@ func (c *loadCommand) measure(ctx context.Context, name string, number int, foun
 		}
 		defer func() { found.Results.add("beside", end()) }()
 	}
+	var before leaders
+	if c.cluster.urls == "" {
+		if before, err = askLeaders(ctx, service.as, addresses); err != nil {
+			return err
+		}
+	}
 	if err := c.takeTurns(ctx, load, cluster, empty); err != nil {
 		return err
 	}
+	if c.cluster.urls == "" {
+		after, err := askLeaders(ctx, service.as, addresses)
+		if err != nil {
+			return err
+		}
+		found.Elections[name] = append(found.Elections[name], after.electionsSince(before))
+	}
 	found.addRun(fmt.Sprintf("run %d, %s", number+1, name), cluster, empty)
 	return nil
+}
+
+// emptyName is what the handler that does nothing is called beside a cluster.
+func emptyName(beside local.Options) string {
+	if beside.Secure == "tls" {
+		return "empty, tls"
+	}
+	return "empty"
 }
 
 // prepare writes what the cluster is to have before the load, and measures it at rest.

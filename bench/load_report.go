@@ -3,14 +3,17 @@ package main
 import (
 	"fmt"
 	"io"
+	"strings"
 )
 
 // loadReport is all runs of a load, by what was measured.
 type loadReport struct {
-	About   string  `json:"about"`
-	Results results `json:"results"`
+	About     string              `json:"about"`
+	Results   results             `json:"results"`
+	Elections map[string][]uint64 `json:"elections,omitempty"` // during each run, by cluster; none with --url
 
-	compared [2]string // names: the ratios are of the first to the second
+	compared [2]string   // names: the ratios are of the first to the second
+	besides  [][2]string // further ratios, of those that were measured
 	page     page
 }
 
@@ -55,10 +58,17 @@ func (r *loadReport) print(out io.Writer) {
 	for _, m := range r.Results {
 		rows = append(rows, m.row())
 	}
-	if one, other := r.Results.find(r.compared[0]), r.Results.find(r.compared[1]); one != nil && other != nil {
-		rows = append(rows, one.ratios(*other))
+	for _, names := range append([][2]string{r.compared}, r.besides...) {
+		if one, other := r.Results.find(names[0]), r.Results.find(names[1]); one != nil && other != nil {
+			rows = append(rows, one.ratios(*other))
+		}
 	}
 	printTable(out, rows)
+	for _, m := range r.Results {
+		if elections := r.Elections[m.Name]; elections != nil {
+			fmt.Fprintf(out, "\n%s: elections in each run: %s\n", m.Name, strings.Trim(fmt.Sprint(elections), "[]"))
+		}
+	}
 	r.printRest(out)
 	r.Results.printTrouble(out)
 }
