@@ -87,7 +87,8 @@ func (t *Transport) Call(ctx context.Context, address string, kind Kind, payload
 
 // caller is the dialling side of a kept connection for requests.
 type caller struct {
-	conn net.Conn
+	conn   net.Conn
+	closed chan struct{} // when the connection has ended
 
 	frames *frameWriter
 
@@ -106,7 +107,7 @@ type reply struct {
 }
 
 func newCaller(conn net.Conn) *caller {
-	c := &caller{conn: conn, frames: newFrameWriter(conn)}
+	c := &caller{conn: conn, closed: make(chan struct{}), frames: newFrameWriter(conn)}
 	c.mu.pending = make(map[uint64]chan reply)
 	return c
 }
@@ -198,6 +199,7 @@ func (c *caller) close(err error) {
 	defer c.mu.Unlock()
 	if c.mu.err == nil {
 		c.mu.err = err
+		close(c.closed)
 	}
 	for id, answer := range c.mu.pending {
 		answer <- reply{err: fmt.Errorf("%w: %w", ErrNoReply, err)}
