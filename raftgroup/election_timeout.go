@@ -10,6 +10,25 @@ import (
 	"headcount/internal/wait"
 )
 
+// rewatchPause is how long a follower waits before it watches the same leader's process again.
+const rewatchPause = 250 * time.Millisecond
+
+// watchLeaderExit has each leader replaced without the timeout if its process ends, until ctx ends.
+func (g *Group) watchLeaderExit(ctx context.Context) {
+	for ctx.Err() == nil {
+		leader, until := g.Leader()
+		following, cancel := context.WithCancel(until)
+		forget := context.AfterFunc(ctx, cancel)
+		for leader != "" && leader != g.options.Node && following.Err() == nil {
+			g.transport.ReplaceOnExit(following, raft.ServerID(leader))
+			wait.Pause(following, rewatchPause)
+		}
+		<-following.Done()
+		forget()
+		cancel()
+	}
+}
+
 // watchLeader has Raft notice a silent leader as soon as the election timeout is over, until
 // ctx ends.
 //

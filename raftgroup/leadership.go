@@ -141,3 +141,9 @@ func (g *Group) LeaderFor() time.Duration {
 	defer g.leadership.mu.Unlock()
 	return time.Since(g.leadership.mu.began)
 }
+
+// FollowerTerm returns the term with which a node last answered a heartbeat of this one, and a moment at
+// which it had no later term. Both are zero if that is not known.
+func (g *Group) FollowerTerm(node string) (term uint64, at time.Time) {
+	return g.transport.FollowerTerm(raft.ServerID(node))
+}

@@ -68,6 +68,7 @@ func Open(o Options) (_ *Group, err error) {
 	g.leadership.observe(g.raft)
 	g.done.Go(g.transport.Serve)
 	g.done.Go(func() { g.watchLeader(stopped) })
+	g.done.Go(func() { g.watchLeaderExit(stopped) })
 	g.done.Go(func() { g.store.WatchWrites(stopped, o.DiskStallMax) })
 	return g, nil
 }

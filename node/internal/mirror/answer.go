@@ -16,8 +16,9 @@ const (
 	Every = 100 * time.Millisecond
 	// Soon takes its place while writes wait for a leader.
 	Soon = Every / 10
-	// quietMax is after how long it tells them that there are none.
-	quietMax = 400 * time.Millisecond
+	// quietMax is after how long it tells them that there are none, at the next multiple of Every. With the age
+	// of an idle replica, up to half a second, that keeps a mirror below the second from which clients are told.
+	quietMax = 350 * time.Millisecond
 )
 
 type request struct {

@@ -80,13 +80,21 @@ func (r *Replica) lastCommand() uint64 {
 }
 
 // ledAloneAt returns the latest moment at which no later term had a leader. A leader that was paused still believes
-// that it leads, so this goes by when a majority last reported no later term. An election takes a timeout more.
+// that it leads, so this goes by when a majority last had no later term, by its reports or its replies to heartbeats.
+// No timeout is added: voters that take their leader for dead elect another at once.
 func (r *Replica) ledAloneAt(term uint64) time.Time {
 	now, voters := time.Now(), r.Group.Voters()
 	agreed := []time.Time{now}
 	for _, id := range voters {
+		var last time.Time
 		if theirs, asked, ok := r.Peers.Group(id, r.Group.Name()); ok && theirs.Term <= term {
-			agreed = append(agreed, asked)
+			last = asked
+		}
+		if theirs, asked := r.Group.FollowerTerm(id); theirs == term && asked.After(last) {
+			last = asked
+		}
+		if !last.IsZero() {
+			agreed = append(agreed, last)
 		}
 	}
 	slices.SortFunc(agreed, func(a, b time.Time) int { return b.Compare(a) })
@@ -94,7 +102,7 @@ func (r *Replica) ledAloneAt(term uint64) time.Time {
 	if majority := len(voters)/2 + 1; len(agreed) >= majority {
 		since = min(since, now.Sub(agreed[majority-1]))
 	}
-	return now.Add(-max(since-r.Raft.HeartbeatTimeout, 0))
+	return now.Add(-since)
 }
 
 // hasReachedFreshMark reports whether the replica would begin to serve, by the marks that it has. It asks nobody else.

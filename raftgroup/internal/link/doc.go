@@ -15,6 +15,7 @@
 //   - Raft gets no entry that fails its checksum, and no request from a node that lacks the [Fence].
 //   - Only Raft's main loop changes the term. Heartbeats are answered even while it waits for the disk.
 //   - An idle group sends nothing but heartbeats, and those of all groups go to a node in one request.
+//   - A leader is replaced before the heartbeat timeout only if a majority has seen its process end.
 //   - A follower that is down is tried ten times a second.
 //   - A stream whose peer freezes within a request or a snapshot ends after five seconds.
 //   - Once a cut in the network ends, a follower is reached again within two seconds.
@@ -33,6 +34,7 @@
 //	sending a snapshot backs off, and outlasts the leadership  snapshot_send.go
 //	a stream waits for a frozen peer for hours                 stream.go
 //	a dead stream in the pool costs a request                  stream.go
+//	a leader that has exited is waited for                     succession.go
 //	a voter refuses a candidate that it does not know          votes.go
 //	a voter that is being removed blocks elections             removal.go
 //	a transfer to a silent voter holds up writes               transfer.go

@@ -2,6 +2,7 @@ package link
 
 import (
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -68,4 +69,33 @@ func (t *Transport) LastHeartbeat() time.Time { return *t.lastHeartbeat.Load() }
 func (t *Transport) noteHeartbeat() {
 	now := time.Now()
 	t.lastHeartbeat.Store(&now)
+}
+
+// confirmedTerms has each follower's reply to its last pulse. The zero value is ready.
+type confirmedTerms struct {
+	mu        sync.Mutex
+	followers map[raft.ServerID]confirmedTerm
+}
+
+type confirmedTerm struct {
+	term  uint64
+	asked time.Time
+}
+
+func (c *confirmedTerms) note(id raft.ServerID, term uint64, asked time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.followers == nil {
+		c.followers = make(map[raft.ServerID]confirmedTerm)
+	}
+	c.followers[id] = confirmedTerm{term, asked}
+}
+
+// FollowerTerm returns the term with which a follower last answered a pulse, and when that pulse was sent.
+// The follower had no later term then. Both are zero if it has answered none.
+func (t *Transport) FollowerTerm(id raft.ServerID) (term uint64, asked time.Time) {
+	t.terms.mu.Lock()
+	defer t.terms.mu.Unlock()
+	last := t.terms.followers[id]
+	return last.term, last.asked
 }

@@ -46,6 +46,7 @@ func NewHub(o HubOptions) *Hub {
 	h.mu.pulses = make(map[pulseKey]*pulse)
 	o.Port.Handle(kindPulse, h.answerPulse)
 	o.Port.Handle(kindAppend, h.answerAppend)
+	o.Port.Handle(kindBid, h.answerBid)
 	return h
 }
 

@@ -26,7 +26,8 @@ type pulse struct {
 	request []byte
 	beats   int
 
-	done  chan struct{} // closed when reply and err are set
+	done  chan struct{} // closed when what follows is set
+	sent  time.Time
 	reply []byte
 	err   error
 }
@@ -99,6 +100,7 @@ func (t *Transport) beat(id raft.ServerID, args *raft.AppendEntriesRequest) (ter
 	if term, commit = parseBeat(p.reply[position*beatBytes:]); term == 0 {
 		return 0, 0, errNotOpen
 	}
+	t.terms.note(id, term, p.sent)
 	return term, commit, nil
 }
 
@@ -110,6 +112,7 @@ func (h *Hub) sendPulse(key pulseKey, p *pulse, timeout time.Duration) {
 	h.mu.Unlock()
 	ctx, cancel := context.WithTimeout(h.stopped, timeout)
 	defer cancel()
+	p.sent = time.Now()
 	p.reply, p.err = h.options.Port.Call(ctx, key.to, kindPulse, p.request)
 	if p.err == nil && len(p.reply) != p.beats*beatBytes {
 		p.err = errMalformed

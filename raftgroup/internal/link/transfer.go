@@ -111,7 +111,7 @@ func (t *Transport) takeOver(request *raft.TimeoutNowRequest) error {
 	ctx, cancel := context.WithTimeout(t.stopped, t.options.HeartbeatTimeout)
 	defer cancel()
 	query := &raft.RequestPreVoteRequest{
-		RPCHeader:   raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(t.options.Node), Addr: []byte(t.options.Node)},
+		RPCHeader:   t.header(),
 		Term:        transferQueryTerm,
 		LastLogTerm: math.MaxUint64, // beyond any fence
 	}

@@ -74,12 +74,14 @@ type Transport struct {
 	// What a leader needs.
 	quiet    quiescence
 	transfer atomic.Pointer[transfer] // nil unless the leadership is being transferred
+	terms    confirmedTerms
 
 	// What a follower needs.
 	requests      chan raft.RPC             // to Raft's main loop
 	turn          lock                      // held while a request is adapted to the replica's state and put into requests
 	heartbeats    chan raft.RPC             // on their way to requests; capacity 1, as one says as much as many
 	lastHeartbeat atomic.Pointer[time.Time] // see [Transport.LastHeartbeat]
+	bid           atomic.Pointer[bid]       // the last one that this replica has made
 	installing    atomic.Uint64             // see [Transport.Installing]
 	snapshotting  lock                      // held while a snapshot is taken or installed; taken before turn
 }
