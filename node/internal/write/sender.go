@@ -81,6 +81,9 @@ func (s *sender) deliver(ctx context.Context, b *batch) (Delivery, error) {
 			}
 		}
 		backOff(ctx, until, delay)
+		if until.Err() != nil {
+			delay = retryPause / 2 // start over: a new leader takes writes a moment after its election
+		}
 	}
 	switch {
 	case open != nil:
