@@ -200,9 +200,13 @@ postgres:
   # HEADCOUNT_POSTGRES_URL is used. If both are empty, nothing is copied.
   url: ""
 
-  # The maximum number of rows in one transaction while PostgreSQL is catching up. At other
-  # times, a transaction holds the writes of one second, up to 10,000 rows. 1 to 500000.
+  # The maximum number of rows that a shard writes at once while PostgreSQL is catching up. At
+  # other times, it writes those of one second, up to 10,000 rows. 1 to 500000.
   flush_rows_max: 100000
+
+  # How many connections a node uses while PostgreSQL is catching up. They are divided among
+  # the shards that it leads, each of which has at least one. 1 to 64.
+  connections: 4
 
   # The maximum size of the outbox, which holds the writes that PostgreSQL does not have
   # yet, at about 30 bytes each. When an outage has filled it, writes are refused with 503

@@ -22,7 +22,7 @@ func openSink(c config.Postgres, dir string, logger *slog.Logger) (*pgsink.Sink,
 		logger.Warn("users are not copied to PostgreSQL: set postgres.url or " + config.PostgresURLEnv + " to change that")
 		return nil, nil
 	}
-	return pgsink.Open(c.URL, pgsink.Options{Shards: cluster.ShardsMax, FlushRowsMax: c.FlushRowsMax, Retention: c.Retention, Dir: dir, Logger: logger})
+	return pgsink.Open(c.URL, pgsink.Options{Shards: cluster.ShardsMax, Connections: c.Connections, FlushRowsMax: c.FlushRowsMax, Retention: c.Retention, Dir: dir, Logger: logger})
 }
 
 func nodeOptions(c *config.Config, self config.Node, join string, peer net.Listener, gossip *cluster.Gossip, sink *pgsink.Sink, logger *slog.Logger) node.Options {

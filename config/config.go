@@ -93,6 +93,7 @@ type Tick struct {
 type Postgres struct {
 	URL            string        // empty: users are not copied. May hold a password: never log it
 	FlushRowsMax   int           // rows in one flush
+	Connections    int           // that a node's shards share to catch up
 	OutboxBytesMax int64         // per shard, replicated setting: a fuller outbox answers writes with 503
 	WindowBytesMax int64         // per shard, replicated setting: of what PostgreSQL has and is kept, should it be set back
 	WindowMax      time.Duration // replicated setting: the same by age
@@ -172,6 +173,7 @@ func Default() *Config {
 		Tick: Tick{Schedule: "0 0 * * *", TimeZone: "UTC", SkewMax: 500 * time.Millisecond},
 		Postgres: Postgres{
 			FlushRowsMax:      100_000,
+			Connections:       4,
 			OutboxBytesMax:    4 * gib,
 			WindowBytesMax:    1 * gib,
 			WindowMax:         day,

@@ -37,6 +37,7 @@ type outbox struct {
 	sum       uint64     // Σ of the sealed blocks' digests
 
 	// Not replicated.
+	written int64 // rows that were appended to this outbox, in this process
 	spool   spool
 	spooled int             // so many of the sealed blocks, from the first, are on disk
 	memory  int64           // bytes of the sealed blocks that are not
@@ -54,6 +55,7 @@ func (o *outbox) append(e outboxEntry) {
 		o.beginBlock(0)
 	}
 	o.open.append(e)
+	o.written += int64(e.rows)
 	if len(o.open.data) >= o.blockBytes {
 		o.seal()
 	}
@@ -223,6 +225,7 @@ type OutboxBatch struct {
 	Index   uint64 // of the last entry
 	Rows    int
 	Records [][]byte // encoded records, to be read with [NextRecord]; shared, never written
+	Indexes []uint64 // of the entries, one for each element of Records
 }
 
 // OutboxNext returns the entries above index that are still here, whole, stopping before
@@ -242,7 +245,7 @@ func (m *Machine) OutboxNext(index uint64, rowsMax int) (b OutboxBatch, ok bool)
 			}
 			b.Index = e.index
 			b.Rows += e.rows
-			b.Records = append(b.Records, e.records)
+			b.Records, b.Indexes = append(b.Records, e.records), append(b.Indexes, e.index)
 		}
 	}
 	return b, b.Rows > 0
@@ -253,6 +256,23 @@ func (m *Machine) OutboxAcked() uint64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.mu.state.outbox.acked
+}
+
+// OutboxProgress is how far an outbox has been written and copied.
+type OutboxProgress struct {
+	Last, Acked uint64 // see [Machine.OutboxLast] and [Machine.OutboxAcked]
+
+	// Counters of rows that begin anywhere, and anew when a snapshot is restored. Their difference is
+	// what PostgreSQL does not have.
+	Written, Copied int64
+}
+
+// OutboxProgress returns the machine's.
+func (m *Machine) OutboxProgress() OutboxProgress {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	o := m.mu.state.outbox
+	return OutboxProgress{Last: o.last(), Acked: o.acked, Written: o.written, Copied: o.written - o.rows()}
 }
 
 // OutboxDropped returns the index up to which entries have left the outbox. All later

@@ -1,89 +1,130 @@
 package pgsink
 
 import (
-	"bytes"
 	"context"
-	"fmt"
+	"flag"
 	"slices"
+	"sync"
 	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
 
 	"headcount/fsm"
 )
 
-const (
-	benchRows = 20_000  // of one flush
-	tableRows = 300_000 // of the full table
+var (
+	benchRows     = flag.Int("rows", 1_000_000, "of the table of BenchmarkCopy")
+	benchFlush    = flag.Int("flush", 100_000, "rows that BenchmarkCopy writes at once")
+	benchPostgres = flag.String("postgres", "", "URL of an empty database for BenchmarkCopy, which keeps its table there for later runs")
 )
 
-// BenchmarkFlush: rows per second into an empty table, and renewals in a full one. Beside the
-// sink is an upsert written by hand, which has no cursor and knows no deletions.
-func BenchmarkFlush(b *testing.B) {
-	for _, table := range []string{"empty", "full"} {
+// benchEntryRows are those of a bulk request.
+const benchEntryRows = 1000
+
+// BenchmarkCopy works off a backlog of random IDs on a large table. An iteration is -flush rows. Beside the sink is the
+// fastest plain SQL, which has no cursor and is told whether the rows exist, and the upsert, which need not be.
+func BenchmarkCopy(b *testing.B) {
+	table := loadBenchTable(b)
+	for _, kind := range []struct {
+		name string
+		next func(rows int) []fsm.Record
+		best string
+		sql  plainSQL
+	}{{"inserts", table.inserts, "copy", plainCopy}, {"renewals", table.renewals, "update", plainStatement(sqlPlainUpdate)}} {
 		for _, by := range []struct {
-			name   string
-			writer func(*testing.B, string) func(fsm.OutboxBatch) error
-		}{{"sink", sinkWriter}, {"hand", handWriter}} {
-			b.Run(table+"/"+by.name, func(b *testing.B) {
-				url := newDatabase(b)
-				mustMigrate(b, url)
-				if table == "full" {
-					execute(b, url, `INSERT INTO users (id, segment, expired_segment)
-SELECT lpad(to_hex(n * 2654435761 % 4294967296), 8, '0'), 's', to_timestamp(0) FROM generate_series(0, $1::bigint - 1) AS n`, tableRows)
+			name  string
+			write func(b *testing.B, url string, rows []fsm.Record)
+		}{
+			{"sink/1", sinkWriter(1)},
+			{"upsert/1", plainStatement(sqlPut).writer(1)},
+			{kind.best + "/1", kind.sql.writer(1)},
+			{"sink/4", sinkWriter(4)},
+			{kind.best + "/4", kind.sql.writer(4)},
+		} {
+			b.Run(kind.name+"/"+by.name, func(b *testing.B) {
+				if b.N == 1 {
+					return // the trial of the testing package: give -benchtime 10x
 				}
-				write := by.writer(b, url)
-				for n := 0; b.Loop(); n++ {
-					b.StopTimer()
-					rows := make([]fsm.Record, benchRows)
-					for i := range rows {
-						user := n*benchRows + i
-						if table == "full" {
-							user %= tableRows
-						}
-						rows[i] = put(fmt.Sprintf("%08x", uint32(user)*2654435761), "s", int64(1+n)) // in no order
-					}
-					batch := outboxBatch(uint64(n+1), rows)
-					b.StartTimer()
-					if err := write(batch); err != nil {
-						b.Fatal(err)
-					}
-				}
-				b.ReportMetric(float64(b.N*benchRows)/b.Elapsed().Seconds(), "rows/s")
+				rows := kind.next(b.N * *benchFlush)
+				wal := table.checkpoint(b) // so that every writer pays for the first change to each page
+				by.write(b, table.url, rows)
+				b.StopTimer()
+				b.ReportMetric(float64(len(rows))/b.Elapsed().Seconds(), "rows/s")
+				b.ReportMetric(float64(query[int64](b, table.url, sqlWALBytes)-wal)/float64(len(rows)), "WAL-B/row")
 			})
 		}
 	}
 }
 
-func sinkWriter(b *testing.B, url string) func(fsm.OutboxBatch) error {
-	s := mustOpen(b, url, Options{})
-	execute(b, url, `INSERT INTO headcount_cursor VALUES ('bench', 0, 0)`)
-	return func(batch fsm.OutboxBatch) error {
-		records, _, err := decode(batch)
-		if err != nil {
-			return err
+func sinkWriter(connections int) func(*testing.B, string, []fsm.Record) {
+	return func(b *testing.B, url string, rows []fsm.Record) {
+		outbox := newLog(1)
+		outbox.entriesMax = len(rows)
+		for entry := range slices.Chunk(rows, benchEntryRows) {
+			outbox.append(entry...)
 		}
-		_, err = s.write(context.Background(), flush{
-			stream: Stream{"bench", 0}, from: place(batch.Index - 1), to: place(batch.Index), work: fold(records), rowsMax: benchRows,
-		})
-		return err
+		s := mustOpen(b, url, Options{Connections: connections, FlushRowsMax: *benchFlush, AckRows: 1})
+		b.ResetTimer()
+		lead(b, s, Stream{Incarnation: uniqueName("bench-")}, outbox)
+		for !outbox.isDrained() {
+			if status := s.Status(); status.Errors > 0 {
+				b.Fatal(status.LastError)
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
 	}
 }
 
-func handWriter(b *testing.B, url string) func(fsm.OutboxBatch) error {
-	conn := connect(b, url)
-	return func(batch fsm.OutboxBatch) error {
-		rows, _, err := decode(batch)
-		if err != nil {
-			return err
+// plainSQL writes sorted rows in one transaction.
+type plainSQL func(ctx context.Context, conn *pgx.Conn, r rows) error
+
+const sqlPlainUpdate = `
+UPDATE users AS u SET expired_segment = to_timestamp(k.expiry), updated_at = now()
+FROM unnest($1::text[], $2::text[], $3::bigint[]) AS k (id, segment, expiry)
+WHERE u.id = k.id AND u.segment = k.segment`
+
+func plainStatement(sql string) plainSQL {
+	return func(ctx context.Context, conn *pgx.Conn, r rows) error {
+		batch := &pgx.Batch{}
+		for piece := range r.pieces(pieceRows) { // for many more, PostgreSQL would scan the table
+			batch.Queue(sql, piece.ids, piece.segments, piece.expiries)
 		}
-		slices.SortFunc(rows, func(a, b fsm.Record) int { return bytes.Compare(a.ID, b.ID) })
-		ids, segments, expiries := make([]string, len(rows)), make([]string, len(rows)), make([]int64, len(rows))
-		for i, r := range rows {
-			ids[i], segments[i], expiries[i] = string(r.ID), string(r.Segment), r.Expiry
+		return conn.SendBatch(ctx, batch).Close()
+	}
+}
+
+func plainCopy(ctx context.Context, conn *pgx.Conn, r rows) error {
+	source := pgx.CopyFromSlice(r.len(), func(i int) ([]any, error) {
+		return []any{r.ids[i], r.segments[i], time.Unix(r.expiries[i], 0)}, nil
+	})
+	_, err := conn.CopyFrom(ctx, pgx.Identifier{"users"}, []string{"id", "segment", "expired_segment"}, source)
+	return err
+}
+
+// writer sorts as many rows at a time as the sink does, before it is timed, and gives each connection a range of them.
+func (write plainSQL) writer(connections int) func(*testing.B, string, []fsm.Record) {
+	return func(b *testing.B, url string, records []fsm.Record) {
+		work := make([][]rows, connections)
+		for batch := range slices.Chunk(records, *benchFlush) {
+			puts := fold(batch).puts
+			for i := range work {
+				work[i] = append(work[i], puts.part(i*puts.len()/connections, (i+1)*puts.len()/connections))
+			}
 		}
-		_, err = conn.Exec(context.Background(), `INSERT INTO users AS u (id, segment, expired_segment)
-SELECT id, segment, to_timestamp(expiry) FROM unnest($1::text[], $2::text[], $3::bigint[]) AS k (id, segment, expiry)
-ON CONFLICT (id, segment) DO UPDATE SET expired_segment = excluded.expired_segment, updated_at = now()
-WHERE excluded.expired_segment > u.expired_segment`, ids, segments, expiries)
-		return err
+		b.ResetTimer()
+		var writing sync.WaitGroup
+		for _, mine := range work {
+			conn := connect(b, url)
+			encodeColumns(conn)
+			writing.Go(func() {
+				for _, r := range mine {
+					if err := write(b.Context(), conn, r); err != nil {
+						b.Error(err)
+					}
+				}
+			})
+		}
+		writing.Wait()
 	}
 }

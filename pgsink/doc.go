@@ -24,10 +24,12 @@
 //	cursor never goes back unless PostgreSQL itself was set back: see Gap
 //
 // The compare-and-set is the first statement of a flush, so that a fenced flush touches
-// no row. Deletions and insertions are separate statements, since all parts of one
-// statement see the same snapshot: it cannot delete and insert the same key.
+// no row. Only flushes that overlap to catch up write rows before it: see slice.
+// Deletions and insertions are separate statements, since all parts of one statement see the
+// same snapshot: it cannot delete and insert the same key.
 //
-// A whole segment that is emptied or replaced may have more rows than a transaction should. Its entry
+// A small segment that is emptied or replaced becomes deletions and puts of its members, which fold with
+// the other rows: see run.expand. A large one has more rows than a transaction should. Its entry
 // is worked off alone, in many transactions. The cursor stays before it, or counts the steps of it that
 // are done, so each takes effect once too: see sweep and place.
 //
@@ -47,8 +49,8 @@
 // # Bounds
 //
 // Connections: shards + 2. Rows in memory: two batches per Run, the one that is being
-// written and the next, each of FlushRowsMax rows or a single entry. On disk: one list of a
-// segment's members per Run. Acknowledgements in
+// written and the next, each of FlushRowsMax rows or a single entry, and as many members
+// of small segments. On disk: one list of a segment's members per Run. Acknowledgements in
 // flight: one per Run. Time: connecting, waiting for a lock, a statement and a round trip
 // each have a limit ([Options]).
 //
@@ -61,6 +63,8 @@
 //	somebody else moved the cursor         fenced: rolled back; read the cursor, go on
 //	a row is refused (SQLSTATE classes     the batch is bisected; what is refused goes to the
 //	21, 22, 23, 27, 44, P0; 54000)         table quarantine in the same transaction
+//	flushes that overlap get in each       they are rolled back and written one after the other;
+//	other's way, or lack connections       the Run keeps to one connection for a while
 //	tables missing                         the migrations run again
 //	schema newer than this program         refused until the program is updated; the outbox waits
 //	cursor behind the acknowledgement      PostgreSQL was set back or replaced: what the outbox

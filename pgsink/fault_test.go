@@ -487,7 +487,7 @@ func TestALateFlushIsOurs(t *testing.T) {
 		t.Fatal(err)
 	}
 	flush := func(ctx context.Context, to uint64) error {
-		return r.flush(ctx, 0, prepared{index: to})
+		return r.writeSlice(ctx, 0, slice{index: to})
 	}
 	cut, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -6,6 +6,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"headcount/fsm"
 )
 
 const sqlAdvance = `SELECT headcount_advance($1, $2, $3, $4)`
@@ -18,6 +20,7 @@ type flush struct {
 	work       folded
 	quarantine statement // after the rows: for others that are in the quarantine
 	rowsMax    int       // of one statement, each of which has a time limit of its own
+	inserts    *shortcut // of the run; nil if there are no rows
 }
 
 // statement may be none.
@@ -58,47 +61,82 @@ func (s *Sink) roundTrip(ctx context.Context, do func(context.Context) error) er
 // pieceRows are the rows of one round trip: some 100 KB, and 20 ms for PostgreSQL.
 const pieceRows = 2048
 
-// writeAtOnce does everything in one transaction, one round trip a piece. If this node is
+// writeAtOnce does everything in one transaction.
+func (s *Sink) writeAtOnce(ctx context.Context, f flush) error {
+	p, err := s.newPipeline(ctx, f)
+	if err != nil {
+		return err
+	}
+	defer p.close()
+	return p.commit(ctx, f)
+}
+
+// pipeline is a transaction that takes one round trip a piece. If this node is
 // suspended in the middle, PostgreSQL is most likely waiting for the next piece, and
 // idle_in_transaction_session_timeout frees the cursor for the next leader; a long pipeline
 // that stops half-sent has no time limit there. A small flush is one round trip.
-func (s *Sink) writeAtOnce(ctx context.Context, f flush) error {
-	var conn *pgxpool.Conn
-	acquire := func(ctx context.Context) (err error) { // it may ping an idle connection
-		conn, err = s.pool.Acquire(ctx)
-		return err
-	}
-	if err := s.roundTrip(ctx, acquire); err != nil {
-		return err
-	}
-	defer conn.Release() // closes it after an error, which rolls back
-	send := func(batch *pgx.Batch) error {
-		return s.roundTrip(ctx, func(ctx context.Context) error { return conn.SendBatch(ctx, batch).Close() })
-	}
+type pipeline struct {
+	sink    *Sink
+	conn    *pgxpool.Conn
+	batch   *pgx.Batch // not sent yet
+	queued  int        // rows in it
+	rowsMax int
+	inserts *shortcut
+}
 
-	batch, queued, rowsMax := &pgx.Batch{}, 0, min(f.rowsMax, pieceRows)
-	batch.Queue(`BEGIN`)
-	sql, arguments := f.advance()
-	batch.Queue(sql, arguments...)
-	for _, r := range f.work.inOrder() {
-		for piece := range r.pieces(rowsMax) {
-			if queued > 0 && queued+piece.len() > rowsMax {
-				if err := send(batch); err != nil {
+func (s *Sink) newPipeline(ctx context.Context, f flush) (*pipeline, error) {
+	p := &pipeline{sink: s, batch: &pgx.Batch{}, rowsMax: min(f.rowsMax, pieceRows), inserts: f.inserts}
+	p.batch.Queue(`BEGIN`)
+	return p, s.roundTrip(ctx, func(ctx context.Context) (err error) { // it may ping an idle connection
+		p.conn, err = s.pool.Acquire(ctx)
+		return err
+	})
+}
+
+// close rolls back unless the transaction is committed: the pool closes such a connection.
+func (p *pipeline) close() { p.conn.Release() }
+
+func (p *pipeline) send(ctx context.Context) error {
+	batch := p.batch
+	p.batch, p.queued = &pgx.Batch{}, 0
+	return p.sink.roundTrip(ctx, func(ctx context.Context) error { return p.conn.SendBatch(ctx, batch).Close() })
+}
+
+// add writes the rows. The last piece may stay in the batch.
+func (p *pipeline) add(ctx context.Context, work folded) error {
+	for _, r := range work.inOrder() {
+		if r.op == fsm.OpPut { // they come last
+			if done, err := p.tryInsert(ctx, r); done || err != nil {
+				return err
+			}
+		}
+		for piece := range r.pieces(p.rowsMax) {
+			if p.queued > 0 && p.queued+piece.len() > p.rowsMax {
+				if err := p.send(ctx); err != nil {
 					return err
 				}
-				batch, queued = &pgx.Batch{}, 0
 			}
 			if sql, arguments, ok := piece.cleanup(); ok {
-				batch.Queue(sql, arguments...)
+				p.batch.Queue(sql, arguments...)
 			}
 			sql, arguments := piece.statement()
-			batch.Queue(sql, arguments...)
-			queued += piece.len()
+			p.batch.Queue(sql, arguments...)
+			p.queued += piece.len()
 		}
 	}
-	if f.quarantine.sql != "" {
-		batch.Queue(f.quarantine.sql, f.quarantine.arguments...)
+	return nil
+}
+
+// commit ends the transaction with a flush.
+func (p *pipeline) commit(ctx context.Context, f flush) error {
+	sql, arguments := f.advance()
+	p.batch.Queue(sql, arguments...)
+	if err := p.add(ctx, f.work); err != nil {
+		return err
 	}
-	batch.Queue(`COMMIT`) // not reached after an error
-	return send(batch)
+	if f.quarantine.sql != "" {
+		p.batch.Queue(f.quarantine.sql, f.quarantine.arguments...)
+	}
+	p.batch.Queue(`COMMIT`) // not reached after an error
+	return p.send(ctx)
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/binary"
-	"fmt"
 	"slices"
 	"unsafe"
 
@@ -59,34 +58,6 @@ func fold(records []fsm.Record) folded {
 		begin = end
 	}
 	return f
-}
-
-// decode returns a batch's records, and how many of them are in the entries before the first
-// that changes a whole segment: all, if there is none.
-func decode(b fsm.OutboxBatch) (records []fsm.Record, plain int, err error) {
-	records, plain = make([]fsm.Record, 0, b.Rows), -1
-	for _, data := range b.Records {
-		begin := len(records)
-		for len(data) > 0 {
-			r, rest, err := fsm.NextRecord(data)
-			if err != nil {
-				return nil, 0, fmt.Errorf("%w: %w", errOutbox, err)
-			}
-			switch r.Op {
-			case fsm.OpSuppress:
-				r.Op = fsm.OpErase // that the user may not come back is the cluster's affair
-			case fsm.OpEmpty, fsm.OpReplace:
-				if plain < 0 {
-					plain = begin
-				}
-			}
-			records, data = append(records, r), rest
-		}
-	}
-	if plain < 0 {
-		plain = len(records)
-	}
-	return records, plain, nil
 }
 
 // text returns a name of an [fsm.OutboxBatch] as a string without copying it: those bytes
@@ -159,7 +130,9 @@ func (f *folded) addKey(records []fsm.Record, history []position) {
 	}
 }
 
-func (f folded) isEmpty() bool { return f.erases.len()+f.deletes.len()+f.puts.len() == 0 }
+func (f folded) len() int { return f.erases.len() + f.deletes.len() + f.puts.len() }
+
+func (f folded) isEmpty() bool { return f.len() == 0 }
 
 // inOrder lists what is to be done, in the order in which it must be.
 func (f folded) inOrder() []rows {

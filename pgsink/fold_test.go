@@ -31,11 +31,11 @@ func (f folded) asDatabase(table memberships) {
 
 func mustFold(t testing.TB, b fsm.OutboxBatch) folded {
 	t.Helper()
-	records, _, err := decode(b)
+	decoded, err := decode(b)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return fold(records)
+	return fold(decoded.records)
 }
 
 func TestFoldedBatchEqualsItsRows(t *testing.T) {
@@ -147,7 +147,7 @@ func TestFoldCases(t *testing.T) {
 }
 
 func TestUnknownOpIsNotSkipped(t *testing.T) {
-	if _, _, err := decode(outboxBatch(1, []fsm.Record{{Op: 9, ID: []byte("u"), Segment: []byte("s")}})); !errors.Is(err, errOutbox) {
+	if _, err := decode(outboxBatch(1, []fsm.Record{{Op: 9, ID: []byte("u"), Segment: []byte("s")}})); !errors.Is(err, errOutbox) {
 		t.Fatalf("a row with an unknown op: %v", err)
 	}
 }

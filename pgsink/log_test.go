@@ -73,7 +73,7 @@ func (l *log) cut(after uint64, rowsMax int) (b fsm.OutboxBatch) {
 		}
 		b.Index = e.Index
 		b.Rows += e.Rows
-		b.Records = append(b.Records, e.Records...)
+		b.Records, b.Indexes = append(b.Records, e.Records...), append(b.Indexes, e.Index)
 	}
 	return b
 }

@@ -105,54 +105,56 @@ func (l *memberList) next(rowsMax int) (members, error) {
 // Somebody else may have written an expiry that has a fraction or is infinite.
 const (
 	sqlMembers = `
-DECLARE members NO SCROLL CURSOR FOR
 SELECT id, floor(extract(epoch FROM greatest('epoch', least(expired_segment, '294276-01-01 UTC'))))::bigint
 FROM users WHERE segment = $1`
 
+	sqlAllMembers  = `DECLARE members NO SCROLL CURSOR FOR` + sqlMembers
 	sqlNextMembers = `FETCH 10000 FROM members` // so that each statement is short
 )
 
+// beginListing begins a transaction that reads segments. The caller rolls it back.
+func (s *Sink) beginListing(ctx context.Context) (tx pgx.Tx, err error) {
+	// Right after millions of rows were deleted, PostgreSQL takes the segment for larger than it is.
+	const begin = `BEGIN; SET LOCAL enable_seqscan = off`
+	err = s.roundTrip(ctx, func(ctx context.Context) error {
+		tx, err = s.pool.BeginTx(ctx, pgx.TxOptions{BeginQuery: begin})
+		return err
+	})
+	return tx, err
+}
+
+// forEachRow scans each row of a query into the targets, and then calls do.
+func (s *Sink) forEachRow(ctx context.Context, tx pgx.Tx, sql string, arguments, targets []any, do func()) error {
+	return s.roundTrip(ctx, func(ctx context.Context) error {
+		rows, _ := tx.Query(ctx, sql, arguments...) // the rows have the error too
+		_, err := pgx.ForEachRow(rows, targets, func() error {
+			do()
+			return nil
+		})
+		return err
+	})
+}
+
 // readMembers adds the members that belong to this shard to the list.
 func (s *sweep) readMembers(ctx context.Context, segment string, to *memberList) error {
-	var tx pgx.Tx
-	declare := func(ctx context.Context) (err error) {
-		if tx, err = s.sink.pool.Begin(ctx); err != nil {
-			return err
-		}
-		// Right after millions of rows were deleted, PostgreSQL takes the segment for larger than it is.
-		if _, err = tx.Exec(ctx, `SET LOCAL enable_seqscan = off`); err != nil {
-			return err
-		}
-		_, err = tx.Exec(ctx, sqlMembers, segment)
+	tx, err := s.sink.beginListing(ctx)
+	if err != nil {
 		return err
 	}
-	defer func() {
-		if tx != nil {
-			rollback(tx)
-		}
-	}()
-	if err := s.sink.roundTrip(ctx, declare); err != nil {
+	defer rollback(tx)
+	err = s.sink.roundTrip(ctx, func(ctx context.Context) error {
+		_, err := tx.Exec(ctx, sqlAllMembers, segment)
 		return err
-	}
-	for fetched := int64(1); fetched > 0; {
-		err := s.sink.roundTrip(ctx, func(ctx context.Context) error {
-			rows, err := tx.Query(ctx, sqlNextMembers)
-			if err != nil {
-				return err
+	})
+	for more := true; more && err == nil; {
+		var m member
+		more = false
+		err = s.sink.forEachRow(ctx, tx, sqlNextMembers, nil, []any{&m.id, &m.expiry}, func() {
+			more = true
+			if s.outbox.Owns(s.entry, []byte(m.id)) {
+				to.add(m)
 			}
-			var m member
-			said, err := pgx.ForEachRow(rows, []any{&m.id, &m.expiry}, func() error {
-				if s.outbox.Owns(s.entry, []byte(m.id)) {
-					to.add(m)
-				}
-				return nil
-			})
-			fetched = said.RowsAffected()
-			return err
 		})
-		if err != nil {
-			return err
-		}
 	}
-	return nil
+	return err
 }

@@ -152,7 +152,7 @@ func outboxBatch(index uint64, rows []fsm.Record) fsm.OutboxBatch {
 	for _, row := range rows {
 		records = fsm.AppendRecord(records, row)
 	}
-	return fsm.OutboxBatch{Index: index, Rows: len(rows), Records: [][]byte{records}}
+	return fsm.OutboxBatch{Index: index, Rows: len(rows), Records: [][]byte{records}, Indexes: []uint64{index}}
 }
 
 func sortedKeys(m memberships) []membership {

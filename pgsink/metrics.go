@@ -37,6 +37,8 @@ type stats struct {
 type streamState struct {
 	runs    int    // in progress: one while this node leads the shard
 	failure string // why the last session ended, until PostgreSQL takes the outbox again
+	wait    string // what the run does or waits for before it copies further entries
+	refill  uint64 // PostgreSQL was set back from here
 	cursor  uint64
 	gap     *Gap // replaced, never changed: a Status may hold it
 	ahead   *Gap // likewise
@@ -99,7 +101,7 @@ func (s *stats) run(st Stream, change int) {
 	state := s.stream(st)
 	state.runs += change
 	if state.runs == 0 {
-		state.failure = "" // whoever leads the shard now knows better
+		state.failure, state.refill = "", 0 // whoever leads the shard now knows better
 	}
 }
 
@@ -108,6 +110,21 @@ func (s *stats) works(st Stream) {
 	s.Lock()
 	defer s.Unlock()
 	s.stream(st).failure = ""
+}
+
+// waits records what holds the stream up although nothing has failed; "" when that is over.
+func (s *stats) waits(st Stream, reason string) {
+	s.Lock()
+	defer s.Unlock()
+	s.stream(st).wait = reason
+}
+
+// refill records that PostgreSQL gets the entries up to an index again.
+func (s *stats) refill(st Stream, to uint64) {
+	s.refills.Inc()
+	s.Lock()
+	defer s.Unlock()
+	s.stream(st).refill = to
 }
 
 // isReachable reports whether PostgreSQL answers. It is true while this node copies no stream,
@@ -129,16 +146,16 @@ func (s *stats) reached(st Stream, cursor uint64) {
 	s.stream(st).cursor = cursor
 }
 
-func (s *stats) flushed(st Stream, work prepared, refused int, took time.Duration) {
+func (s *stats) flushed(st Stream, index uint64, rows, refused int, took time.Duration) {
 	s.took.Add(took.Seconds())
-	s.rows.Add(max(0, work.rows-refused))
+	s.rows.Add(max(0, rows-refused))
 	s.flushes.Inc()
 	s.quarantined.Add(refused)
 	s.Lock()
 	defer s.Unlock()
 	s.reachable = true
 	s.lastFlush = time.Now()
-	s.stream(st).cursor = work.index
+	s.stream(st).cursor = index
 }
 
 func (s *stats) gap(st Stream, gap Gap) {

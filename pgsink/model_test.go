@@ -45,8 +45,14 @@ func runModel(t *testing.T, seed uint64, url, sinkURL string) {
 	for i, node := range nodes {
 		leaders.Go(func() { comeAndGo(ctx, t, node, outbox, rand.New(rand.NewPCG(seed, uint64(i)))) })
 	}
-	for range rounds(600, 200) {
+	for round := range rounds(600, 200) {
 		rows := randomEntry(draw, 1+draw.IntN(12))
+		if round%100 >= 50 { // users recur seldom enough for flushes to overlap
+			rows = randomRows(draw, 1+draw.IntN(12))
+			for i := range rows {
+				rows[i].ID = fmt.Append(rows[i].ID, "-", draw.IntN(10))
+			}
+		}
 		model.apply(rows)
 		outbox.append(rows...)
 		if draw.IntN(8) == 0 {

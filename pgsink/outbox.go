@@ -15,7 +15,8 @@ type Outbox interface {
 	// Next blocks until there are entries after index after, or ctx ends. It returns
 	// whole entries, at least one, and stops before rowsMax is exceeded unless a single
 	// entry is larger. A leadership gets no entries before its first Ack, and none of a
-	// later leadership before that one's.
+	// later leadership before that one's. The batch should have its Indexes: otherwise Run
+	// asks for each entry again.
 	Next(ctx context.Context, after uint64, rowsMax int) (fsm.OutboxBatch, error)
 
 	// Acked is the replicated acknowledgement: everything up to it is in PostgreSQL and

@@ -12,6 +12,7 @@ const parentsEvery = 250 * time.Millisecond
 // stream gets its cursor only then. So a database that is set back to before that lacks the cursor, the next flush
 // is fenced, and the stream waits here again.
 func (r *run) awaitParents(ctx context.Context) error {
+	defer r.sink.stats.waits(r.stream, "")
 	for shard, index := range r.outbox.After() {
 		for looks := 1; ; looks++ {
 			theirs, err := r.peekCursor(ctx, shard)
@@ -21,6 +22,7 @@ func (r *run) awaitParents(ctx context.Context) error {
 			if theirs.index() >= index {
 				break
 			}
+			r.sink.stats.waits(r.stream, fmt.Sprintf("shard %d must first copy the writes from before the split", shard))
 			if looks%int(time.Minute/parentsEvery) == 0 {
 				r.logger.Warn("the copy waits for that of the shard which this one was split from", "parent", shard, "cursor", theirs.index(), "until", index)
 			}
@@ -30,11 +32,12 @@ func (r *run) awaitParents(ctx context.Context) error {
 	return nil
 }
 
+const sqlPeekCursor = `SELECT coalesce(max(index), 0) FROM headcount_cursor WHERE incarnation = $1 AND shard = $2`
+
 // peekCursor reads a shard's cursor without locking or writing anything; 0 if there is none.
 func (r *run) peekCursor(ctx context.Context, shard uint32) (cursor place, err error) {
-	const sql = `SELECT coalesce(max(index), 0) FROM headcount_cursor WHERE incarnation = $1 AND shard = $2`
 	err = r.sink.roundTrip(ctx, func(ctx context.Context) error {
-		return r.sink.pool.QueryRow(ctx, sql, r.stream.Incarnation, int32(shard)).Scan(&cursor)
+		return r.sink.pool.QueryRow(ctx, sqlPeekCursor, r.stream.Incarnation, int32(shard)).Scan(&cursor)
 	})
 	return cursor, err
 }

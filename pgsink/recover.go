@@ -45,7 +45,7 @@ func (r *run) recoverCursor(ctx context.Context) (cursor place, err error) {
 		cursor = place(dropped)
 	}
 	if cursor.index() < acked {
-		r.sink.stats.refills.Inc()
+		r.sink.stats.refill(r.stream, acked)
 		r.logger.Warn("PostgreSQL was set back: it gets again what the outbox has kept", "from", cursor.index(), "to", acked)
 	}
 	return cursor, nil

@@ -5,11 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"sync"
 	"time"
-
-	"headcount/fsm"
 )
 
 // errTrimmed: entries that we had not flushed have left the outbox. Recovery tells whether
@@ -48,6 +45,9 @@ type run struct {
 	// rowsMax bounds a batch, and a statement: FlushRowsMax, or less while PostgreSQL is too
 	// slow for that.
 	rowsMax int
+
+	overlaps shortcut // see [slice]
+	inserts  shortcut // see [pipeline.tryInsert]
 }
 
 // Run copies the outbox to PostgreSQL until ctx ends, which is when this node stops leading
@@ -91,6 +91,8 @@ func (r *run) session(ctx context.Context) error {
 	}
 	r.gap, r.ahead = Gap{}, Gap{}
 	r.sink.stats.reached(r.stream, cursor.index())
+	r.sink.sessions.Add(1)
+	defer r.sink.sessions.Add(-1)
 
 	acks := newAcker(r.outbox, r.sink, r.logger)
 	acks.flushed(cursor.index(), 0)
@@ -106,14 +108,17 @@ func (r *run) session(ctx context.Context) error {
 
 	r.checkDue = time.Now()
 	idle := min(idlePeek, r.sink.o.IdleCheck)
-	work, err := r.prepare(ctx, cursor.index(), r.rowsMax, min(firstIdleCheck, idle))
+	work, err := r.prepare(ctx, cursor.index(), r.limits(), min(firstIdleCheck, idle))
 	for {
 		if err == errIdle {
 			if err := r.checkCursor(ctx, cursor); err != nil {
 				return err
 			}
-			work, err = r.prepare(ctx, cursor.index(), r.rowsMax, idle)
+			work, err = r.prepare(ctx, cursor.index(), r.limits(), idle)
 			continue
+		}
+		if err == nil && work.changes != nil {
+			work, err = r.resolve(ctx, cursor, *work.changes)
 		}
 		if err != nil {
 			return err
@@ -121,9 +126,9 @@ func (r *run) session(ctx context.Context) error {
 		// While PostgreSQL works on a large batch, the next one is prepared. After a small
 		// one there is no hurry: the next grows meanwhile, in the outbox.
 		var next prepared
-		after, rowsMax := work.index, r.rowsMax
-		prepare := func() { next, err = r.prepare(ctx, after, rowsMax, idle) }
-		early := work.rows >= rowsMax/2
+		after, limits := work.index, r.limits()
+		prepare := func() { next, err = r.prepare(ctx, after, limits, idle) }
+		early := work.rows >= limits.rows/2
 		if early {
 			preparing.Go(prepare)
 		}
@@ -140,53 +145,55 @@ func (r *run) session(ctx context.Context) error {
 	}
 }
 
-// prepared is the effect of a batch. The batch itself is not kept, so that the garbage
-// collector need not scan it for as long as PostgreSQL takes.
+// prepared is what is to be done for a batch: one of slices, parts and changes. The batch itself is not kept while
+// PostgreSQL works, so that the garbage collector need not scan it.
 type prepared struct {
-	index  uint64 // of the batch
-	rows   int    // that were in it
-	effect folded
-	parts  []part // instead, of an entry that changes whole segments
+	index   uint64 // of the batch
+	rows    int    // that were in it
+	slices  []slice
+	parts   []part // of an entry that changes large segments
+	changes *batch // it changes whole segments, so its effect depends on what PostgreSQL has: see [run.resolve]
 }
+
+// limits are those of a batch.
+type limits struct{ rows, connections int }
+
+func (r *run) limits() limits { return limits{r.rowsMax, r.connections()} }
 
 // prepare takes a batch that follows the cursor and computes its effect. It waits for one,
 // but not longer than idle: [errIdle].
-func (r *run) prepare(ctx context.Context, cursor uint64, rowsMax int, idle time.Duration) (prepared, error) {
-	batch, err := r.next(ctx, cursor, rowsMax, idle)
-	if err != nil {
-		return prepared{}, err
-	}
-	records, plain, err := decode(batch)
+func (r *run) prepare(ctx context.Context, cursor uint64, l limits, idle time.Duration) (prepared, error) {
+	b, err := r.next(ctx, cursor, l.rows, idle)
 	switch {
 	case err != nil:
 		return prepared{}, err
-	case plain == len(records):
-		return prepared{index: batch.Index, rows: batch.Rows, effect: fold(records)}, nil
-	case len(batch.Records) > 1: // an entry that changes whole segments is worked off alone
-		return r.prepare(ctx, cursor, max(plain, 1), idle)
+	case b.changesSegments():
+		return prepared{changes: &b}, nil
 	}
-	return prepared{index: batch.Index, rows: batch.Rows, parts: split(records)}, nil
+	return l.plan(b), nil
 }
 
-// next takes a batch from the outbox and makes sure that it follows the cursor without a
-// gap: entries may leave the outbox at any time, so Dropped is read after the batch.
-func (r *run) next(ctx context.Context, cursor uint64, rowsMax int, idle time.Duration) (fsm.OutboxBatch, error) {
-	waiting, cancel := context.WithTimeout(ctx, idle)
-	defer cancel()
-	batch, err := r.outbox.Next(waiting, cursor, rowsMax)
-	if err != nil && waiting.Err() != nil && ctx.Err() == nil {
-		return batch, errIdle
+// plan is for a batch without changes of whole segments. A small one shows that one connection keeps up.
+func (l limits) plan(b batch) prepared {
+	if len(b.records) < l.rows/2 {
+		l.connections = 1
 	}
-	if err != nil {
-		return batch, fmt.Errorf("%w: %w", errOutbox, err)
+	return prepared{index: b.index(), rows: b.rows(), slices: b.slice(l.connections)}
+}
+
+// resolve prepares the first entries of a batch that changes whole segments, once the cursor is before it.
+func (r *run) resolve(ctx context.Context, cursor place, b batch) (prepared, error) {
+	if cursor.steps(b.entries[0].index) == 0 { // or a sweep has begun
+		expanded, err := r.expand(ctx, b)
+		if err != nil {
+			return prepared{}, err
+		}
+		if len(expanded.entries) > 0 {
+			return r.limits().plan(expanded), nil
+		}
 	}
-	if batch.Index <= cursor || batch.Index > math.MaxInt64 {
-		return batch, fmt.Errorf("%w: asked for entries after %d, got some up to %d", errOutbox, cursor, batch.Index)
-	}
-	if r.outbox.Dropped() > cursor {
-		return batch, errTrimmed
-	}
-	return batch, nil
+	first, _ := b.cut(1)
+	return prepared{index: first.index(), rows: first.rows(), parts: split(first.records)}, nil
 }
 
 // checkCursor makes sure, while there is nothing to flush, that PostgreSQL works and has not
@@ -213,14 +220,13 @@ func (r *run) checkCursor(ctx context.Context, cursor place) error {
 }
 
 func (r *run) flush(ctx context.Context, cursor place, work prepared) error {
-	begun, refused, err := time.Now(), 0, error(nil)
-	if work.parts != nil {
-		refused, err = r.sweep(ctx, cursor, work.index, work.parts)
-	} else {
-		refused, err = r.write(ctx, flush{from: cursor, to: place(work.index), entry: work.index, work: work.effect})
+	if work.parts == nil {
+		return r.writeSlices(ctx, cursor, work.slices)
 	}
+	begun := time.Now()
+	refused, err := r.sweep(ctx, cursor, work.index, work.parts)
 	if err == nil {
-		r.sink.stats.flushed(r.stream, work, refused, time.Since(begun))
+		r.sink.stats.flushed(r.stream, work.index, work.rows, refused, time.Since(begun))
 	}
 	return err
 }
@@ -228,7 +234,7 @@ func (r *run) flush(ctx context.Context, cursor place, work prepared) error {
 // write does a flush of this stream, and fits the next ones to how long it takes.
 func (r *run) write(ctx context.Context, f flush) (refused int, err error) {
 	begun := time.Now()
-	f.stream, f.rowsMax = r.stream, r.rowsMax
+	f.stream, f.rowsMax, f.inserts = r.stream, r.rowsMax, &r.inserts
 	refused, err = r.sink.write(ctx, f)
 	if err != nil {
 		if tooSlow(err) { // PostgreSQL did answer when the cursor was read

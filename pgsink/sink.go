@@ -20,7 +20,11 @@ type Options struct {
 	// opened when they are needed; further Runs share them. Default 16.
 	Shards int
 
-	// FlushRowsMax bounds the rows of one flush, unless a single entry has more. Default 100,000.
+	// Connections is how many the Runs divide among themselves to catch up. Each has at least
+	// one. Default 4, and at most Shards.
+	Connections int
+
+	// FlushRowsMax bounds the rows that a Run writes at once, unless a single entry has more. Default 100,000.
 	FlushRowsMax int
 
 	// An acknowledgement is one Raft entry, so it covers many flushes: one at most every
@@ -52,6 +56,8 @@ type Options struct {
 
 func (o Options) withDefaults() Options {
 	fill(&o.Shards, 16)
+	fill(&o.Connections, 4)
+	o.Connections = min(o.Connections, o.Shards)
 	fill(&o.FlushRowsMax, 100_000)
 	fill(&o.AckInterval, 200*time.Millisecond)
 	fill(&o.AckRows, 50_000)
@@ -84,6 +90,7 @@ type Sink struct {
 	stats  stats
 
 	statementTimeout atomic.Int64 // the connections', in milliseconds; 0: none
+	sessions         atomic.Int64 // Runs that have a cursor, and so share the connections
 }
 
 // Open parses the URL and prepares the connections; it makes none, so PostgreSQL need not

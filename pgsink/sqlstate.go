@@ -58,6 +58,12 @@ func unstorable(said *pgconn.PgError) bool {
 	return said.Code == "22021" || said.Code == "22P05"
 }
 
+// isDuplicate: a unique index has the key already.
+func isDuplicate(err error) bool {
+	said, ok := serverError(err)
+	return ok && said.Code == "23505"
+}
+
 func isFenced(err error) bool {
 	said, ok := serverError(err)
 	return ok && said.Code == stateFenced

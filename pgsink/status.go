@@ -56,6 +56,22 @@ func (s *Sink) Failure(shard uint32) string {
 	return ""
 }
 
+// Wait says what holds up the copy of a shard that this node leads although nothing has failed, if anything does.
+func (s *Sink) Wait(shard uint32) string {
+	s.stats.Lock()
+	defer s.stats.Unlock()
+	for st, state := range s.stats.streams {
+		switch {
+		case st.Shard != shard:
+		case state.wait != "":
+			return state.wait
+		case state.cursor < state.refill:
+			return "PostgreSQL was set back, and first gets the writes that it has lost"
+		}
+	}
+	return ""
+}
+
 // WriteMetrics writes the headcount_postgres_* metrics in Prometheus' text form.
 func (s *Sink) WriteMetrics(w io.Writer) { s.stats.set.WritePrometheus(w) }
 

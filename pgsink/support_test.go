@@ -141,7 +141,7 @@ func mustOpen(t testing.TB, url string, o Options) *Sink {
 }
 
 // lead runs the Sink on the stream, as a leader does, until the returned stop.
-func lead(t *testing.T, s *Sink, st Stream, ob Outbox) (stop func()) {
+func lead(t testing.TB, s *Sink, st Stream, ob Outbox) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup

@@ -3,7 +3,6 @@ package pgsink
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"headcount/fsm"
 )
@@ -26,8 +25,8 @@ func split(records []fsm.Record) (parts []part) {
 	return append(parts, part{rows: fold(records[begin:])})
 }
 
-// sweep works off an entry that changes whole segments. These may have millions of members, too many
-// for one transaction. So each part has steps, and the cursor says how many of them are done:
+// sweep works off an entry that changes whole segments and that [run.expand] does not take. These may have millions
+// of members, too many for one transaction. So each part has steps, and the cursor says how many of them are done:
 //
 //	1  the rows before the change are written
 //	2  the segment's members are deleted; one that is emptied is done then
@@ -52,6 +51,7 @@ const (
 // sweep moves the cursor over the entry and returns how many rows PostgreSQL refused.
 func (r *run) sweep(ctx context.Context, at place, entry uint64, parts []part) (refused int, err error) {
 	s := &sweep{run: r, entry: entry, at: at, done: at.steps(entry)}
+	defer r.sink.stats.waits(r.stream, "")
 	changes, after := parts[:len(parts)-1], parts[len(parts)-1].rows
 	s.all = len(changes)*partSteps + 1
 	if after.isEmpty() {
@@ -96,9 +96,9 @@ func (s *sweep) change(ctx context.Context, before int, p part) error {
 	return nil
 }
 
-// members does the same to all members of a segment, with which so many steps are done. It rests after
-// each transaction for as long as that took, for the sake of writes to the same disk.
+// members does the same to all members of a segment, with which so many steps are done.
 func (s *sweep) members(ctx context.Context, done int, title string, effect func(members) folded, quarantine statement) error {
+	s.sink.stats.waits(s.stream, "a segment is being emptied or replaced")
 	list, err := newMemberList(s.sink.o.Dir)
 	if err != nil {
 		return fmt.Errorf("%w: list a segment's members: %w", errOutbox, err)
@@ -123,11 +123,10 @@ func (s *sweep) members(ctx context.Context, done int, title string, effect func
 		if list.left == 0 {
 			return s.write(ctx, done, flush{work: effect(m), quarantine: quarantine})
 		}
-		began := time.Now()
+		s.sink.stats.waits(s.stream, fmt.Sprintf("a segment is being emptied or replaced: %d rows are left", list.left))
 		if err := s.write(ctx, s.done, flush{work: effect(m)}); err != nil {
 			return err
 		}
-		sleep(ctx, time.Since(began))
 	}
 }
 

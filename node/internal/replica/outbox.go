@@ -22,19 +22,27 @@ const (
 )
 
 // Outbox is a shard leader's view of its outbox, for one leadership.
-type Outbox struct{ of *Replica }
+type Outbox struct {
+	of      *Replica
+	offered uint64 // the last entry that Next has returned
+}
 
 // Outbox returns it to a duty of the leader.
-func (r *Replica) Outbox() *Outbox { return &Outbox{r} }
+func (r *Replica) Outbox() *Outbox { return &Outbox{of: r} }
 
 // Next waits until there are entries above index and returns some of them, whole:
-// as many as fit into rowsMax rows, at least one. A small batch is delayed to fill. There
-// are no entries before this leadership has acknowledged something.
+// as many as fit into rowsMax rows, at least one. A small batch is delayed to fill, unless it
+// begins with entries that were returned before. There are no entries before this leadership
+// has acknowledged something. It is called from one goroutine at a time.
 func (o *Outbox) Next(ctx context.Context, index uint64, rowsMax int) (fsm.OutboxBatch, error) {
 	for {
 		changed := o.of.Machine.Changed()
 		if b, ok := o.of.Machine.OutboxNext(index, rowsMax); ok {
-			return o.fill(ctx, b, index, rowsMax), nil
+			if index >= o.offered {
+				b = o.fill(ctx, b, index, rowsMax)
+			}
+			o.offered = max(o.offered, b.Index)
+			return b, nil
 		}
 		select {
 		case <-changed:

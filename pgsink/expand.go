@@ -1,0 +1,149 @@
+package pgsink
+
+import (
+	"context"
+	"fmt"
+
+	"headcount/fsm"
+)
+
+// expandSegmentsMax bounds the segments that are read for one batch, each in a round trip.
+const expandSegmentsMax = 1_000
+
+// expand replaces the changes of whole segments in a batch with deletions and puts of their members, so that
+// they fold like any other rows. PostgreSQL must have everything before the batch, and nothing of it.
+//
+// It returns the entries before the first one for which that would take too much memory, or leave the
+// quarantine wrong. There may be none: that entry needs a [sweep].
+func (r *run) expand(ctx context.Context, b batch) (batch, error) {
+	known, err := r.readSmallSegments(ctx, b.changedSegments())
+	if err != nil {
+		return batch{}, fmt.Errorf("list the members of small segments: %w", err)
+	}
+	x := expansion{segments: known, owns: r.outbox.Owns, room: r.rowsMax}
+	var expanded batch
+	for _, e := range b.entries {
+		var one batch
+		one, b = b.cut(1)
+		if !x.addEntry(e.index, one.records) {
+			break
+		}
+		e.records = len(x.records) - len(expanded.records)
+		expanded = batch{x.records, append(expanded.entries, e)}
+	}
+	return expanded, nil
+}
+
+// changedSegments returns the titles of the first segments that the batch changes whole, in log order.
+func (b batch) changedSegments() (titles []string) {
+	seen := map[string]bool{"": true} // what is only emptied has no With
+	for _, r := range b.records {
+		if !r.Op.IsWholeSegment() {
+			continue
+		}
+		for _, title := range [...]string{text(r.Segment), text(r.With)} {
+			if !seen[title] && len(titles) < expandSegmentsMax {
+				seen[title], titles = true, append(titles, title)
+			}
+		}
+	}
+	return titles
+}
+
+// segments has expiries by title and ID.
+type segments map[string]map[string]int64
+
+const (
+	sqlSomeMembers = sqlMembers + ` LIMIT $2`
+
+	sqlQuarantinedSegments = `
+SELECT DISTINCT segment FROM quarantine WHERE segment = ANY ($1::bytea[])`
+)
+
+// readSmallSegments reads the segments in order. It stops at one that has rows in the quarantine, or more than one
+// transaction of a sweep takes, or with which all would have more than a flush.
+func (r *run) readSmallSegments(ctx context.Context, titles []string) (segments, error) {
+	tx, err := r.sink.beginListing(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer rollback(tx)
+	quarantined := make(map[string]bool)
+	var title []byte
+	err = r.sink.forEachRow(ctx, tx, sqlQuarantinedSegments, []any{asBytes(titles)}, []any{&title}, func() { quarantined[string(title)] = true })
+	if err != nil {
+		return nil, err
+	}
+	small, room := make(segments), r.rowsMax
+	for _, title := range titles {
+		if quarantined[title] {
+			break
+		}
+		var m member
+		found, rowsMax := make(map[string]int64), min(room, sweepRows)
+		err := r.sink.forEachRow(ctx, tx, sqlSomeMembers, []any{title, rowsMax + 1}, []any{&m.id, &m.expiry}, func() { found[m.id] = m.expiry })
+		if err != nil {
+			return nil, err
+		}
+		if len(found) > rowsMax {
+			break
+		}
+		small[title], room = found, room-len(found)
+	}
+	return small, nil
+}
+
+// expansion replays a batch on the segments that it changes whole, to know their members at each change.
+type expansion struct {
+	segments segments
+	owns     func(entry uint64, id []byte) bool
+	room     int          // for the members of further changes
+	records  []fsm.Record // none of them about a whole segment
+}
+
+// addEntry reports whether it could add all of the records. If not, the expansion is of no further use.
+func (x *expansion) addEntry(index uint64, records []fsm.Record) bool {
+	for _, r := range records {
+		if !r.Op.IsWholeSegment() {
+			x.add(r)
+		} else if !x.addChange(index, r) {
+			return false
+		}
+	}
+	return true
+}
+
+func (x *expansion) addChange(index uint64, change fsm.Record) bool {
+	ended, renamed := x.segments[text(change.Segment)], x.segments[text(change.With)]
+	x.room -= len(ended) + len(renamed)
+	if x.room < 0 || ended == nil || renamed == nil && change.Op == fsm.OpReplace {
+		return false
+	}
+	for id := range ended {
+		if id := []byte(id); x.owns(index, id) {
+			x.add(fsm.Record{Op: fsm.OpDelete, ID: id, Segment: change.Segment})
+		}
+	}
+	for id, expiry := range renamed {
+		if id := []byte(id); x.owns(index, id) {
+			x.add(fsm.Record{Op: fsm.OpDelete, ID: id, Segment: change.With})
+			x.add(fsm.Record{Op: fsm.OpPut, ID: id, Segment: change.Segment, Expiry: expiry})
+		}
+	}
+	return true
+}
+
+func (x *expansion) add(r fsm.Record) {
+	x.records = append(x.records, r)
+	id, members := text(r.ID), x.segments[text(r.Segment)]
+	switch {
+	case r.Op == fsm.OpErase:
+		for _, members := range x.segments {
+			delete(members, id)
+		}
+	case r.Op == fsm.OpDelete:
+		delete(members, id)
+	case members != nil:
+		members[id] = max(members[id], r.Expiry)
+	}
+}

@@ -1,0 +1,102 @@
+package pgsink
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	"headcount/fsm"
+)
+
+// TestSmallSegmentsFold: hundreds of changes of whole segments, with erasures and puts between them, are one flush.
+func TestSmallSegmentsFold(t *testing.T) {
+	t.Parallel()
+	const segments = 300
+	url := newDatabase(t)
+	s, outbox, model := mustOpen(t, url, testOptions(t)), newLog(1), memberships{}
+	outbox.entriesMax = 10 * segments
+	write := func(rows ...fsm.Record) {
+		model.apply(rows)
+		outbox.append(rows...)
+	}
+	catchUp := func() {
+		stop := lead(t, s, testStream, outbox)
+		defer stop()
+		eventually(t, "the outbox drained", outbox.isDrained)
+	}
+	for i := range segments {
+		write(put("u", segmentName(i), 9), put(fmt.Sprint("u", i), segmentName(i), 5), put(fmt.Sprint("v", i), fmt.Sprint("draft", i), 7))
+	}
+	catchUp()
+	for i := range segments {
+		title, draft := segmentName(i), fmt.Sprint("draft", i)
+		write(put("u", draft, 2), put(fmt.Sprint("v", i), draft, int64(i)))
+		write([]fsm.Record{empty(title), replace(title, draft)}[i%2])
+		write(erase(fmt.Sprint("v", i+i%3)), put("after", title, 1))
+	}
+	catchUp()
+	requireEqual(t, usersTable(t, url), model)
+	if flushes := s.Status().Flushes; flushes != 2 {
+		t.Errorf("%d flushes, want one for the members and one for the changes", flushes)
+	}
+}
+
+// splitLog is the outbox of a shard that gave some users to another at an entry.
+type splitLog struct {
+	*log
+	at uint64
+}
+
+func (l splitLog) Owns(entry uint64, id []byte) bool { return entry < l.at || string(id) != "moved" }
+
+// unnumbered is an outbox whose batches have no Indexes.
+type unnumbered struct{ Outbox }
+
+func (o unnumbered) Next(ctx context.Context, after uint64, rowsMax int) (fsm.OutboxBatch, error) {
+	b, err := o.Outbox.Next(ctx, after, rowsMax)
+	b.Indexes = nil
+	return b, err
+}
+
+// TestASplitBetweenChanges: in one batch, each change reaches the users that the shard had at its entry.
+func TestASplitBetweenChanges(t *testing.T) {
+	t.Parallel()
+	for _, numbered := range []bool{true, false} {
+		t.Run(fmt.Sprint("with indexes: ", numbered), func(t *testing.T) {
+			url, l := newDatabase(t), newLog(1)
+			l.entriesMax = 4
+			l.append(put("moved", "a", 1), put("moved", "b", 2), put("stays", "a", 3), put("stays", "b", 4))
+			l.append(empty("a"))
+			var outbox Outbox = splitLog{l, l.append(empty("b"))}
+			l.append(put("stays", "a", 5))
+			if !numbered {
+				outbox = unnumbered{outbox}
+			}
+			lead(t, mustOpen(t, url, testOptions(t)), testStream, outbox)
+			eventually(t, "the outbox drained", l.isDrained)
+			requireEqual(t, usersTable(t, url), memberships{{"moved", "b"}: 2, {"stays", "a"}: 5})
+		})
+	}
+}
+
+// TestSmallAndLargeSegmentsKeepTheirOrder: in a backlog, changes that fold alternate with those that need a sweep.
+func TestSmallAndLargeSegmentsKeepTheirOrder(t *testing.T) {
+	t.Parallel()
+	url, o := newDatabase(t), testOptions(t)
+	o.FlushRowsMax = 16
+	s, outbox, model := mustOpen(t, url, o), newLog(1), memberships{}
+	outbox.entriesMax = 16
+	draw := rand.New(rand.NewPCG(3, 4))
+	for range rounds(60, 20) {
+		for range 20 {
+			rows := randomEntry(draw, 1+draw.IntN(4))
+			model.apply(rows)
+			outbox.append(rows...)
+		}
+		stop := lead(t, s, testStream, outbox)
+		eventually(t, "the outbox drained", outbox.isDrained)
+		stop()
+		requireEqual(t, usersTable(t, url), model)
+	}
+}
