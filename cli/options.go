@@ -61,7 +61,7 @@ func nodeOptions(c *config.Config, self config.Node, join string, peer net.Liste
 				logger.Error("copying to PostgreSQL ended: users of this shard wait in the outbox", "shard", shard, "err", err)
 			}
 		}
-		o.CopyFailure = sink.Failure
+		o.CopyFailure, o.CopyWait = sink.Failure, sink.Wait
 	}
 	return o
 }

@@ -15,6 +15,7 @@ type ClusterStatus struct {
 	Nodes      []NodeStatus    `json:"nodes"`
 	Shards     []ShardStatus   `json:"shards"`
 	Tick       TickStatus      `json:"tick"`
+	Copy       CopyStatus      `json:"copy"`
 	Postgres   PostgresStatus  `json:"postgres"`
 	Warnings   []string        `json:"warnings"`  // what is wrong with the nodes' clocks
 	Placement  []string        `json:"placement"` // and with where the shards are
@@ -69,6 +70,9 @@ type ShardStatus struct {
 	OutboxOldestSeconds float64         `json:"outboxOldestSeconds"` // age of the oldest row
 	PostgresIndex       uint64          `json:"postgresIndex"`       // the cursor
 	PostgresFailure     string          `json:"postgresFailure"`     // why PostgreSQL takes nothing of it now; "": it takes it
+	PostgresWait        string          `json:"postgresWait"`        // what holds the copy up although nothing has failed
+	WrittenPerSecond    int64           `json:"writtenPerSecond"`    // rows lately, while the copy is behind
+	CopiedPerSecond     int64           `json:"copiedPerSecond"`     // likewise
 	Watermark           UnixSeconds     `json:"watermark"`           // what expired by then has been removed
 	LastTick            UnixSeconds     `json:"lastTick"`
 	Replicas            []ReplicaStatus `json:"replicas"`
@@ -96,6 +100,19 @@ type TickStatus struct {
 	TimeZone string      `json:"timeZone"`
 	Last     UnixSeconds `json:"last"` // 0 before the first
 	Next     UnixSeconds `json:"next"`
+}
+
+// CopyStatus is how the copy in PostgreSQL keeps up with all shards together.
+type CopyStatus struct {
+	// State is current, catching-up, falling-behind, or behind if that cannot be told. It is empty if the cluster does
+	// not copy, or the node is too old to say.
+	State string `json:"state"`
+
+	// Rows of the shards that are behind, lately.
+	WrittenPerSecond int64 `json:"writtenPerSecond"`
+	CopiedPerSecond  int64 `json:"copiedPerSecond"`
+
+	CatchUpSeconds int64 `json:"catchUpSeconds"` // at these rates; 0 unless it is catching up
 }
 
 // PostgresStatus is what the node that answered has copied to PostgreSQL: a node copies the

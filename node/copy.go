@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"sync"
 
 	"headcount/node/internal/replica"
 )
@@ -18,6 +19,9 @@ type Outbox = replica.Outbox
 func (n *Node) copyOutbox(ctx context.Context, r *replica.Replica) {
 	switch {
 	case n.options.Copy != nil:
+		var measuring sync.WaitGroup
+		defer measuring.Wait()
+		measuring.Go(func() { r.MeasureOutbox(ctx) })
 		n.options.Copy(ctx, n.document.Newest().Birth.Incarnation, r.Shard, r.Outbox())
 	case r.Machine.Stats().Settings.OutboxBytesMax > 0:
 		n.logger.Error("this node has no PostgreSQL (postgres.url, HEADCOUNT_POSTGRES_URL), but the cluster copies to one: "+
@@ -25,13 +29,15 @@ func (n *Node) copyOutbox(ctx context.Context, r *replica.Replica) {
 	}
 }
 
-// copyFailure says why a shard that this node leads is not being copied, "" if it is.
-func (n *Node) copyFailure(shard uint32, outboxRows int64) string {
+// explainCopy adds why a shard that this node leads is not being copied, if it is not.
+func (n *Node) explainCopy(shard uint32, c *Copied) {
 	switch {
 	case n.options.CopyFailure != nil:
-		return n.options.CopyFailure(shard)
-	case outboxRows > 0:
-		return "node " + n.options.Self.ID + " leads the shard and has no PostgreSQL URL"
+		c.PostgresFailure = n.options.CopyFailure(shard)
+	case c.OutboxRows > 0:
+		c.PostgresFailure = "node " + n.options.Self.ID + " leads the shard and has no PostgreSQL URL"
 	}
-	return ""
+	if n.options.CopyWait != nil {
+		c.PostgresWait = n.options.CopyWait(shard)
+	}
 }

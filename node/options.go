@@ -61,6 +61,8 @@ type Options struct {
 	Copy     Copier // nil: nothing is copied to PostgreSQL
 	// CopyFailure says why nothing of a shard that this node leads is being copied, "" if it is.
 	CopyFailure func(shard uint32) string // nil: that is not known
+	// CopyWait likewise says what holds the copy up although nothing has failed.
+	CopyWait func(shard uint32) string
 	// OutboxMemoryBytes is what memory keeps, per shard, of what is or may have to be
 	// copied; the rest is spooled to disk. 0: memory keeps it all.
 	OutboxMemoryBytes int64

@@ -27,7 +27,7 @@ func (n *Node) report() peers.Report {
 		for _, held := range c.replicas() {
 			g := held.Report()
 			if g.Copied != nil {
-				g.Copied.PostgresFailure = n.copyFailure(held.Shard, g.Copied.OutboxRows)
+				n.explainCopy(held.Shard, g.Copied)
 			}
 			r.Groups[held.Group.Name()] = g
 		}

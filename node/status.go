@@ -17,6 +17,7 @@ type Status struct {
 	Nodes      []NodeStatus      `json:"nodes"`
 	Shards     []ShardStatus     `json:"shards"`
 	Tick       TickStatus        `json:"tick"`
+	Copy       CopyStatus        `json:"copy,omitzero"`       // if the cluster copies to PostgreSQL
 	Postgres   any               `json:"postgres,omitempty"`  // filled in by who knows
 	Settings   map[string]string `json:"settings,omitempty"`  // the same; by their keys in cluster.yml
 	Warnings   []string          `json:"warnings,omitempty"`  // what is wrong with the clocks
@@ -125,6 +126,9 @@ func (n *Node) Status() Status {
 		if shard == 0 || one.LastTick < s.Tick.Last {
 			s.Tick.Last = one.LastTick
 		}
+	}
+	if state.Settings.OutboxBytesMax > 0 {
+		s.Copy = copyStatus(s.Shards)
 	}
 	if s.Tick.Last == state.Birth.At {
 		s.Tick.Last = 0

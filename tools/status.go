@@ -9,7 +9,6 @@ import (
 	"io"
 	"slices"
 	"strconv"
-	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -130,33 +129,6 @@ func writeNodes(out io.Writer, nodes []client.NodeStatus) {
 func writeTick(out io.Writer, tick client.TickStatus) {
 	fmt.Fprintf(out, "\ntick: schedule %q in %s, last %s, next %s\n",
 		tick.Schedule, tick.TimeZone, timeOrNever(tick.Last), timeOrNever(tick.Next))
-}
-
-// writePostgres writes a line about PostgreSQL and what waits for it, and one per shard that cannot be copied.
-func writePostgres(out io.Writer, status client.ClusterStatus) {
-	var rows, bytes int64
-	var oldestSeconds float64
-	state := "takes the outbox"
-	var failures strings.Builder
-	for _, shard := range status.Shards {
-		rows += shard.OutboxRows
-		bytes += shard.OutboxBytes
-		oldestSeconds = max(oldestSeconds, shard.OutboxOldestSeconds)
-		failure := shard.PostgresFailure
-		if shard.Leader == "" && status.Postgres.Configured {
-			failure = "it has no leader"
-		}
-		if failure != "" {
-			state = "does NOT take the outbox"
-			fmt.Fprintf(&failures, "postgres: shard %d waits: %s\n", shard.Shard, failure)
-		}
-	}
-	if !status.Postgres.Configured {
-		state = "not configured"
-	}
-	fmt.Fprintf(out, "postgres: %s: %s, %s, oldest %s; %s has flushed %s since its start, and quarantined %d\n%s",
-		state, counted(rows, "row"), counted(bytes, "byte"), seconds(oldestSeconds), status.AnsweredBy,
-		counted(status.Postgres.RowsFlushed, "row"), status.Postgres.Quarantined, failures.String())
 }
 
 // table writes an empty line, the header and the rows, with aligned columns.

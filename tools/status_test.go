@@ -113,3 +113,26 @@ func TestStatusShowsNoZerosForWhatIsNotKnown(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestStatusSaysWhenTheCopyWillHaveCaughtUp(t *testing.T) {
+	server := clienttest.New(t)
+	for want, c := range map[string]client.CopyStatus{
+		"keeps up": {State: "current"},
+		"will have caught up in about 13 minutes: 5000 rows/s are written, 90000 copied": {
+			State: "catching-up", WrittenPerSecond: 5000, CopiedPerSecond: 90_000, CatchUpSeconds: 789,
+		},
+		"is falling further behind: 9 rows/s are written, 0 copied": {State: "falling-behind", WrittenPerSecond: 9},
+		"is behind, and there is no estimate":                       {State: "behind"},
+	} {
+		server.SetCluster(client.ClusterStatus{
+			Cluster: client.ClusterSettings{Shards: 1}, Postgres: client.PostgresStatus{Configured: true}, Copy: c,
+			Shards: []client.ShardStatus{{Shard: 1, Leader: "n1", PostgresWait: "shard 0 must first copy"}},
+		})
+		page := status(t, server)
+		for _, sign := range []string{"postgres: takes the outbox", "postgres: the copy " + want, "shard 1 waits: shard 0 must first copy"} {
+			if !strings.Contains(page, sign) {
+				t.Errorf("%q is missing in:\n%s", sign, page)
+			}
+		}
+	}
+}

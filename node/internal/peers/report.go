@@ -85,6 +85,11 @@ type Copied struct {
 	OutboxOldestSeconds int64  `json:"outboxOldestSeconds"`
 	PostgresIndex       uint64 `json:"postgresIndex"`
 	PostgresFailure     string `json:"postgresFailure,omitempty"` // why PostgreSQL takes nothing of it now
+	PostgresWait        string `json:"postgresWait,omitempty"`    // what holds the copy up although nothing has failed
+
+	// Rows lately, while PostgreSQL is some seconds behind.
+	WrittenPerSecond int64 `json:"writtenPerSecond,omitempty"`
+	CopiedPerSecond  int64 `json:"copiedPerSecond,omitempty"`
 }
 
 // Replica is one shard's copy on one node.

@@ -15,6 +15,7 @@
 //	tick.go, settings.go   writes ticks and the cluster's settings to the log
 //	split.go, servers.go   carries out the splits and moves that the document asks for
 //	outbox.go              offers its outbox to the copy in PostgreSQL
+//	outbox_rates.go        measures how fast that is written and copied
 //
 // A replica does not decide whether it exists. Its [Owner] opens it, replaces it when it is damaged, and deletes it
 // when the shard has moved away.
@@ -58,6 +59,7 @@ type Replica struct {
 	shape     fsm.Shape    // that the owner was last told of; only for the goroutine that applies
 	halving   atomic.Bool  // the entry that is being applied is a split
 	halved    wait.Wakeup
+	rates     outboxRates
 
 	preparation atomic.Pointer[preparation] // nil: no split is being prepared here
 	drafting    sync.Mutex                  // held while one is begun or taken: it and the split write the same directory

@@ -27,6 +27,7 @@ func (r *Replica) Report() peers.GroupReport {
 		g.Copied = &peers.Copied{OutboxRows: s.OutboxRows, OutboxBytes: s.OutboxBytes, PostgresIndex: s.OutboxAcked}
 		if s.OutboxSince > 0 {
 			g.Copied.OutboxOldestSeconds = max(r.Clock.Now()-s.OutboxSince, 0)
+			r.rates.report(g.Copied, time.Now())
 		}
 	}
 	return g

@@ -1,0 +1,38 @@
+package node
+
+// CopyStatus is how the copy in PostgreSQL keeps up with all shards together.
+type CopyStatus struct {
+	State string `json:"state"` // current, catching-up, falling-behind, or behind if that cannot be told
+
+	// Rows of the shards that are behind, lately.
+	WrittenPerSecond int64 `json:"writtenPerSecond,omitempty"`
+	CopiedPerSecond  int64 `json:"copiedPerSecond,omitempty"`
+
+	CatchUpSeconds int64 `json:"catchUpSeconds,omitempty"` // at these rates; only while it is catching up
+}
+
+// currentSecondsMax is the age of a row that only waits for its flush to fill, and for the one before.
+const currentSecondsMax = 5
+
+// copyStatus adds up the shards that are behind, because they share PostgreSQL: what one no longer needs of it goes to
+// the others. That also covers a child that copies nothing until its parent has.
+func copyStatus(shards []ShardStatus) CopyStatus {
+	s, rows, stopped := CopyStatus{State: "current"}, int64(0), false
+	for _, shard := range shards {
+		if shard.Leader != "" && shard.PostgresWait == "" && shard.OutboxOldestSeconds <= currentSecondsMax {
+			continue
+		}
+		s.State = "behind"
+		s.WrittenPerSecond += shard.WrittenPerSecond
+		s.CopiedPerSecond += shard.CopiedPerSecond
+		rows += shard.OutboxRows
+		stopped = stopped || shard.Leader == "" || shard.PostgresFailure != ""
+	}
+	switch gain := s.CopiedPerSecond - s.WrittenPerSecond; {
+	case gain < 0:
+		s.State = "falling-behind"
+	case gain > 0 && !stopped:
+		s.State, s.CatchUpSeconds = "catching-up", rows/gain+1
+	}
+	return s
+}

@@ -1,0 +1,32 @@
+package replica
+
+import (
+	"testing"
+	"time"
+
+	"headcount/fsm"
+	"headcount/node/internal/peers"
+)
+
+func TestOutboxRates(t *testing.T) {
+	var rates outboxRates
+	var written, copied int64 // each row is an entry
+	now := time.Unix(1_800_000_000, 0)
+	pass := func(seconds int, writes, copies int64, want peers.Copied) {
+		t.Helper()
+		for range seconds {
+			now, written = now.Add(time.Second), written+writes
+			copied = min(copied+copies, written)
+			rates.add(outboxSample{fsm.OutboxProgress{Last: uint64(written), Acked: uint64(copied), Written: written, Copied: copied}, now})
+		}
+		got := peers.Copied{OutboxOldestSeconds: 100} // as the machine has it
+		if rates.report(&got, now); got != want {
+			t.Errorf("%+v, want %+v", got, want)
+		}
+	}
+	pass(2, 5000, 0, peers.Copied{OutboxOldestSeconds: 100}) // too early to tell
+	pass(60, 10, 1000, peers.Copied{OutboxOldestSeconds: 1})
+	pass(6, 9000, 1000, peers.Copied{OutboxOldestSeconds: 7, WrittenPerSecond: 9000, CopiedPerSecond: 1000})
+	pass(16, 100, 500, peers.Copied{OutboxOldestSeconds: 22, WrittenPerSecond: 100, CopiedPerSecond: 500})
+	pass(1, 0, 1_000_000, peers.Copied{OutboxOldestSeconds: 1})
+}
