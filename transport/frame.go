@@ -11,8 +11,12 @@ import (
 	"time"
 )
 
-// busyRequests is with how many open requests a connection counts as busy.
-const busyRequests = 3
+// A connection counts as busy for busyFlushes after it had busyRequests open at once. Requests come in bursts, and the
+// first one of a burst finds no other open yet.
+const (
+	busyRequests = 2
+	busyFlushes  = 16
+)
 
 // writeTimeMin is what a write gets although its request is due: if it fails, so do all on the connection.
 const writeTimeMin = 250 * time.Millisecond
@@ -24,26 +28,31 @@ type frameWriter struct {
 	mu       sync.Mutex
 	buf      *bufio.Writer
 	flushing bool // somebody is about to
+	busyFor  int  // flushes
 }
 
 func newFrameWriter(conn net.Conn) *frameWriter {
 	return &frameWriter{conn: conn, buf: bufio.NewWriterSize(conn, 64<<10)}
 }
 
-// write sends a frame, until a deadline. On a busy connection it yields first, and the frames that come meanwhile
-// share its system call.
-func (w *frameWriter) write(until time.Time, busy bool, id uint64, kind byte, payload []byte) error {
+// write sends a frame, until a deadline. open is how many requests the connection has open. On a busy one it yields
+// first, and the frames that come meanwhile share its system call.
+func (w *frameWriter) write(until time.Time, open int, id uint64, kind byte, payload []byte) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err := w.conn.SetWriteDeadline(time.Now().Add(max(time.Until(until), writeTimeMin))); err != nil {
 		return err
+	}
+	if open >= busyRequests {
+		w.busyFor = busyFlushes
 	}
 	head := append(binary.LittleEndian.AppendUint64(w.buf.AvailableBuffer(), id), kind)
 	_, _ = w.buf.Write(binary.LittleEndian.AppendUint32(head, uint32(len(payload)))) // it keeps an error
 	if _, err := w.buf.Write(payload); err != nil || w.flushing {
 		return err
 	}
-	if busy {
+	if w.busyFor > 0 {
+		w.busyFor--
 		w.flushing = true
 		w.mu.Unlock()
 		runtime.Gosched()

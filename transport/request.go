@@ -125,11 +125,11 @@ func (c *caller) call(ctx context.Context, kind Kind, payload []byte, cancelable
 	c.mu.last++
 	id, received := c.mu.last, c.mu.received
 	c.mu.pending[id] = answer
-	busy := len(c.mu.pending) >= busyRequests
+	open := len(c.mu.pending)
 	c.mu.Unlock()
 	sent := time.Now()
 
-	if err := c.send(ctx, busy, id, byte(kind), payload); err != nil {
+	if err := c.send(ctx, open, id, byte(kind), payload); err != nil {
 		c.close(err)
 	}
 	select {
@@ -138,7 +138,7 @@ func (c *caller) call(ctx context.Context, kind Kind, payload []byte, cancelable
 	case <-ctx.Done():
 		c.forget(id, received, time.Since(sent))
 		if cancelable {
-			if err := c.send(ctx, false, id, byte(kindCancel), nil); err != nil {
+			if err := c.send(ctx, 0, id, byte(kindCancel), nil); err != nil {
 				c.close(err)
 			}
 		}
@@ -160,12 +160,12 @@ func (c *caller) forget(id, received uint64, ago time.Duration) {
 
 // send writes a frame, but not for longer than ctx lasts: a frame cut off ends the
 // connection.
-func (c *caller) send(ctx context.Context, busy bool, id uint64, kind byte, payload []byte) error {
+func (c *caller) send(ctx context.Context, open int, id uint64, kind byte, payload []byte) error {
 	until := time.Now().Add(writeTimeout)
 	if due, ok := ctx.Deadline(); ok && due.Before(until) {
 		until = due
 	}
-	return c.frames.write(until, busy, id, kind, payload)
+	return c.frames.write(until, open, id, kind, payload)
 }
 
 func (c *caller) readLoop() {
@@ -251,7 +251,7 @@ func (t *Transport) serveRequests(conn net.Conn, carries byte) {
 			if cancelable {
 				requests.end(id)
 			}
-			if w.write(time.Now().Add(writeTimeout), len(slots) >= busyRequests, id, outcome, answer) != nil {
+			if w.write(time.Now().Add(writeTimeout), len(slots), id, outcome, answer) != nil {
 				_ = conn.Close() // the peer will send what matters again
 			}
 		})
