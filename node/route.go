@@ -24,11 +24,14 @@ func (s *shard) Leader() (id string, until context.Context) {
 }
 
 // Attempt delivers a batch of this node to the shard's leader once.
-func (s *shard) Attempt(ctx context.Context, leader string, b fsm.Batch) (write.Delivery, error) {
+func (s *shard) Attempt(ctx context.Context, leader string, b fsm.Batch, share write.Share) (write.Delivery, error) {
 	if r := s.whole(); r != nil && leader == r.Self {
-		return r.Submit(ctx, b)
+		return r.Submit(ctx, b, share)
 	}
-	return write.Forward(s.number, leader, b, func(payload []byte) ([]byte, error) {
+	if share.Parts > 0 && !s.node.peers.Has(leader, peers.VersionShares) {
+		share = write.Share{}
+	}
+	return write.Forward(s.number, leader, b, share, func(payload []byte) ([]byte, error) {
 		return s.node.peers.Call(ctx, leader, peers.KindForward, payload)
 	})
 }

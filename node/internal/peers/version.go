@@ -31,6 +31,9 @@ const VersionPlacement = 4
 // VersionPreparedSplits is the first one whose nodes prepare a split while writes go on, and split only for a gain.
 const VersionPreparedSplits = 5
 
+// VersionShares is the first one whose leaders take the share of a forwarded batch.
+const VersionShares = 5
+
 // LowestVersion returns the version that all nodes of the cluster have.
 //
 // It comes from the reports that nodes exchange. The cluster's document could not keep it, since nodes
@@ -56,6 +59,12 @@ func (p *Peers) LowestVersion() int {
 		return max(lowest, VersionPlacement)
 	}
 	return lowest
+}
+
+// Has reports whether another node has said lately that it has a version.
+func (p *Peers) Has(id string, version int) bool {
+	r, heard := p.Latest(id)
+	return heard && r.Understands() >= version
 }
 
 // AllHave returns a *NotApplied unless every node says that it has a version.

@@ -12,6 +12,7 @@ import (
 	"headcount/node/internal/document"
 	"headcount/node/internal/groups"
 	"headcount/node/internal/peers"
+	"headcount/node/internal/write"
 	"headcount/raftgroup"
 )
 
@@ -34,6 +35,8 @@ type Env struct {
 	Duties []func(context.Context, *Replica)
 	Fatal  func(error)
 	Logger *slog.Logger
+
+	gate write.Gate
 }
 
 // Cluster is the way to the cluster group's leader: a *members.Members.

@@ -40,11 +40,11 @@ func (r *Replica) lead(ctx context.Context) {
 func (r *Replica) SettledTerm() uint64 { return r.settled.Load() }
 
 // Submit gives a batch to the proposer: see [write.Proposer.Submit].
-func (r *Replica) Submit(ctx context.Context, b fsm.Batch) (write.Delivery, error) {
+func (r *Replica) Submit(ctx context.Context, b fsm.Batch, share write.Share) (write.Delivery, error) {
 	if b.IsReplacement() {
 		failpoint.Reach(failpoint.ReplacementArrived, r.Group.Name())
 	}
-	d, err := r.proposer.Submit(ctx, b)
+	d, err := r.proposer.Submit(ctx, b, share)
 	r.submitted.Add(int64(len(d.Statuses)))
 	return d, err
 }

@@ -109,7 +109,8 @@ func Open(ctx context.Context, env *Env, owner Owner, shard uint32, start Start)
 		}
 	}
 	r.proposer = write.NewProposer(write.ProposerOptions{
-		Log: r.Group, Machine: r.Machine, Stamp: r.stamp, Refusal: r.refusal, Shards: func() int { return env.Document.Stored().ShardCount() },
+		Log: r.Group, Machine: r.Machine, Stamp: r.stamp, Refusal: r.refusal,
+		Gate: &env.gate, Shards: func() int { return env.Document.Stored().ShardCount() },
 	})
 	return r, nil
 }

@@ -25,12 +25,15 @@ type Then func(fsm.Status, ShardIndex, error)
 type Delivery struct {
 	Index    uint64       // of an entry that includes it
 	Statuses []fsm.Status // by record
+
+	NextRound uint64 // that the leader's [Gate] waits for; 0 unless the batch had a [Share]
 }
 
 // batch is a number of writes that are sent together.
 type batch struct {
 	shard   uint32
 	round   *round
+	share   Share // set before its round leaves
 	records []byte
 	count   int
 	alone   bool      // its record takes no others beside it

@@ -95,7 +95,8 @@ func (q *Batcher) filling(size int, alone bool) *batch {
 	if n := len(q.mu.queue); n > 0 && !alone && !q.mu.queue[n-1].alone && len(q.mu.queue[n-1].records)+size <= batchBytesMax {
 		return q.mu.queue[n-1]
 	}
-	b := &batch{shard: q.Shard, round: q.Rounds.join(q.wake, q.Shards()), alone: alone, due: time.Now().Add(q.Timeout), done: make(chan struct{})}
+	b := &batch{shard: q.Shard, alone: alone, due: time.Now().Add(q.Timeout), done: make(chan struct{})}
+	q.Rounds.join(q, b)
 	q.mu.queue = append(q.mu.queue, b)
 	return b
 }

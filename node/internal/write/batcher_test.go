@@ -28,7 +28,7 @@ type attempts func(context.Context, fsm.Batch) (Delivery, error)
 func (attempts) Leader() (string, context.Context)              { return "leader", context.Background() }
 func (attempts) Requeue(context.Context, []fsm.Record) []Ticket { panic("nobody has moved") }
 
-func (f attempts) Attempt(ctx context.Context, _ string, b fsm.Batch) (Delivery, error) {
+func (f attempts) Attempt(ctx context.Context, _ string, b fsm.Batch, _ Share) (Delivery, error) {
 	return f(ctx, b)
 }
 
@@ -61,7 +61,7 @@ func write(t *testing.T, q *Batcher, id string) error {
 }
 
 func applied(b fsm.Batch) (Delivery, error) {
-	return Delivery{1, make([]fsm.Status, b.Count)}, nil
+	return Delivery{Index: 1, Statuses: make([]fsm.Status, b.Count)}, nil
 }
 
 func (q *Batcher) queued() (counts []int) {

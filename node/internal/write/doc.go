@@ -1,11 +1,11 @@
 // Package write carries writes from the node that a client asks to the log of their shard.
 //
-//	Batcher.Add ─> sender ─> Forward, unless this node leads ─> Proposer.Submit ─> Raft ─> every fsm.Machine
+//	Batcher.Add ─> sender ─> Forward, unless this node leads ─> Proposer.Submit ─> Gate ─> Raft ─> every fsm.Machine
 //
 // A [Batcher] collects the writes that arrive at this node for one shard. While a batch is in flight the next one
-// fills, and for a moment after that; [Rounds] has the batches of all shards leave together. The leader's [Proposer]
-// puts the batches that have arrived from all nodes into one log entry, in the same way. A write is acknowledged when
-// its entry is committed, and applied on the leader.
+// fills, and for a moment after that; [Rounds] has the batches of all shards leave together. A leader's [Gate] holds
+// them until the rounds of the other nodes have arrived too, and each shard's [Proposer] then puts its batches into one
+// log entry. A write is acknowledged when its entry is committed, and applied on the leader.
 //
 // # At most once
 //

@@ -72,7 +72,7 @@ func (p *Proposer) turnedAway(s *submission) bool {
 func (p *Proposer) answer(s *submission, index uint64) (applied bool) {
 	statuses, applied := p.Machine.AppendStatuses(nil, s.batch)
 	if applied {
-		s.Delivery = Delivery{index, statuses}
+		s.Delivery = Delivery{Index: index, Statuses: statuses}
 	}
 	return applied
 }

@@ -9,7 +9,7 @@ const (
 )
 
 // fillDelay decides how long a batch waits for more, once nothing else keeps it from being
-// sent. It is used twice: for the [Rounds] of a node, and for the leader's log entries.
+// sent. It is used twice: for the [Rounds] of a node, and for the [Gate] of a leader.
 //
 // A batch costs about the same whatever its size: three syncs and a dozen context switches.
 // When one is acknowledged, its writers send their next writes within moments. A batch sent at

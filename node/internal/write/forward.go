@@ -8,13 +8,15 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/fields"
 	"headcount/node/internal/fault"
 	"headcount/transport"
 )
 
 // A batch travels to the leader as
 //
-//	shard  uvarint
+//	shard  uvarint; the bits from 32 up have the parts of its [Share], which nodes before version 5 refuse
+//	round  uvarint, only if there are any parts
 //	batch  as in an entry, see fsm.AppendBatch
 //
 // and its outcome comes back as one byte and what belongs to it.
@@ -24,12 +26,13 @@ const (
 	forwardNotApplied  = 3 // retry-after in milliseconds uvarint, then the reason
 	forwardOpen        = 4 // the reason: it may take effect yet
 	forwardOutboxFull  = 5 // nothing
+	forwardNextRound   = 6 // that round uvarint, then as forwardApplied; only for a batch with a share
 )
 
 // Forward sends a batch to the node that leads a shard, where [Answer] handles it. An error that is no
 // *fault.NotApplied, and does not say "not proposed", leaves open whether the batch takes effect.
-func Forward(shard uint32, leader string, b fsm.Batch, call func(payload []byte) ([]byte, error)) (Delivery, error) {
-	reply, err := call(appendForward(make([]byte, 0, len(b.Records)+128), shard, b))
+func Forward(shard uint32, leader string, b fsm.Batch, share Share, call func(payload []byte) ([]byte, error)) (Delivery, error) {
+	reply, err := call(appendForward(make([]byte, 0, len(b.Records)+128), shard, b, share))
 	switch {
 	case err == nil:
 		return parseOutcome(reply, b.Count)
@@ -42,12 +45,12 @@ func Forward(shard uint32, leader string, b fsm.Batch, call func(payload []byte)
 
 // Submitter takes the batches of a shard that this node may lead: see [Proposer.Submit].
 type Submitter interface {
-	Submit(ctx context.Context, b fsm.Batch) (Delivery, error)
+	Submit(ctx context.Context, b fsm.Batch, share Share) (Delivery, error)
 }
 
 // Answer submits a batch that another node has forwarded, and encodes the outcome. An error means that nothing was submitted.
 func Answer[S Submitter](ctx context.Context, payload []byte, of func(shard uint32) (S, error)) ([]byte, error) {
-	shard, b, err := parseForward(payload)
+	shard, b, share, err := parseForward(payload)
 	if err != nil {
 		return nil, err
 	}
@@ -55,29 +58,40 @@ func Answer[S Submitter](ctx context.Context, payload []byte, of func(shard uint
 	if err != nil {
 		return nil, err
 	}
-	d, err := to.Submit(ctx, b)
-	return appendOutcome(make([]byte, 0, 16+b.Count), d, err), nil
+	d, err := to.Submit(ctx, b, share)
+	return appendOutcome(make([]byte, 0, 24+b.Count), d, err), nil
 }
 
-func appendForward(dst []byte, shard uint32, b fsm.Batch) []byte {
-	dst = binary.AppendUvarint(dst, uint64(shard))
+func appendForward(dst []byte, shard uint32, b fsm.Batch, share Share) []byte {
+	dst = binary.AppendUvarint(dst, uint64(share.Parts)<<32|uint64(shard))
+	if share.Parts > 0 {
+		dst = binary.AppendUvarint(dst, share.Round)
+	}
 	return fsm.AppendBatch(dst, b)
 }
 
-func parseForward(payload []byte) (shard uint32, b fsm.Batch, err error) {
-	n, size := binary.Uvarint(payload)
-	if size <= 0 || n > 1<<31 {
-		return 0, b, errors.New("forwarded batch: no shard number")
+func parseForward(payload []byte) (shard uint32, b fsm.Batch, share Share, err error) {
+	f := fields.Reader{Rest: payload}
+	n := f.Number()
+	if n>>32 > 0 {
+		share = Share{Round: f.Number(), Parts: int(n >> 32)}
 	}
-	b, err = fsm.CheckBatch(payload[size:])
-	return uint32(n), b, err
+	if f.Damaged || n>>32 > wholeShare {
+		return 0, b, Share{}, errors.New("forwarded batch: no shard number")
+	}
+	b, err = fsm.CheckBatch(f.Rest)
+	return uint32(n), b, share, err
 }
 
 func appendOutcome(dst []byte, d Delivery, err error) []byte {
 	var refusal *fault.NotApplied
 	switch {
 	case err == nil:
-		dst = append(dst, forwardApplied)
+		if d.NextRound > 0 {
+			dst = binary.AppendUvarint(append(dst, forwardNextRound), d.NextRound)
+		} else {
+			dst = append(dst, forwardApplied)
+		}
 		dst = binary.AppendUvarint(dst, d.Index)
 		for _, s := range d.Statuses {
 			dst = append(dst, byte(s))
@@ -102,7 +116,12 @@ func parseOutcome(reply []byte, count int) (Delivery, error) {
 		return Delivery{}, errors.New("the leader's answer is empty")
 	}
 	code, body := reply[0], reply[1:]
+	var nextRound uint64
 	switch code {
+	case forwardNextRound:
+		f := fields.Reader{Rest: body} // if it is damaged, nothing is left
+		nextRound = f.Number()
+		code, body = forwardApplied, f.Rest
 	case forwardNotProposed:
 		return Delivery{}, fmt.Errorf("%w: leader: %s", errNotProposed, body)
 	case forwardOutboxFull:
@@ -119,7 +138,7 @@ func parseOutcome(reply []byte, count int) (Delivery, error) {
 	case code == forwardNotApplied:
 		return Delivery{}, &fault.NotApplied{Reason: string(body), RetryAfter: time.Duration(min(n, 60_000)) * time.Millisecond}
 	case code == forwardApplied && len(body) == count:
-		d := Delivery{Index: n, Statuses: make([]fsm.Status, count)}
+		d := Delivery{Index: n, Statuses: make([]fsm.Status, count), NextRound: nextRound}
 		for i, s := range body {
 			d.Statuses[i] = fsm.Status(s)
 		}

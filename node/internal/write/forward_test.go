@@ -5,6 +5,7 @@ import (
 	"errors"
 	"reflect"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"headcount/fsm"
@@ -14,9 +15,11 @@ import (
 
 func TestOutcomesTravelWithTheirMeaning(t *testing.T) {
 	applied := Delivery{Index: 7, Statuses: []fsm.Status{fsm.Created, fsm.Expired, fsm.Unchanged}}
-	got, err := parseOutcome(appendOutcome(nil, applied, nil), 3)
-	if err != nil || !reflect.DeepEqual(got, applied) {
-		t.Errorf("applied: %+v, %v", got, err)
+	for _, applied.NextRound = range []uint64{0, 300} {
+		got, err := parseOutcome(appendOutcome(nil, applied, nil), 3)
+		if err != nil || !reflect.DeepEqual(got, applied) {
+			t.Errorf("applied: %+v, %v", got, err)
+		}
 	}
 	if _, err := parseOutcome(appendOutcome(nil, applied, nil), 2); err == nil {
 		t.Error("three statuses for two records were taken")
@@ -41,17 +44,33 @@ func TestOutcomesTravelWithTheirMeaning(t *testing.T) {
 	}
 }
 
+func TestABatchWithoutAShareTravelsAsBeforeVersion5(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader := startModel(t, 1).batchers[0][0].Route.(*modelShard).proposer
+		b := fsm.Batch{Origin: "n1", Epoch: 1, Sequence: 1, Count: 1, Records: fsm.AppendRecord(nil, put("u", "s", nextWeek))}
+		request := fsm.AppendBatch([]byte{3}, b)
+		if got := appendForward(nil, 3, b, Share{}); !bytes.Equal(got, request) {
+			t.Errorf("the request is %x, want %x", got, request)
+		}
+		reply, err := Answer(t.Context(), request, func(uint32) (*Proposer, error) { return leader, nil })
+		if want := []byte{forwardApplied, 2, byte(fsm.Created)}; err != nil || !bytes.Equal(reply, want) {
+			t.Errorf("the reply is %x, want %x: %v", reply, want, err)
+		}
+	})
+}
+
 func FuzzForward(f *testing.F) {
 	b := fsm.Batch{Origin: "n1", Epoch: 1, Sequence: 2, Count: 1, Records: fsm.AppendRecord(nil, put("u", "s", nextWeek))}
-	f.Add(appendForward(nil, 3, b))
+	f.Add(appendForward(nil, 3, b, Share{}))
+	f.Add(appendForward(nil, 3, b, Share{Round: 300, Parts: wholeShare}))
 	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		shard, b, err := parseForward(data)
+		shard, b, share, err := parseForward(data)
 		if err != nil {
 			return
 		}
-		again, c, err := parseForward(appendForward(nil, shard, b))
-		if err != nil || again != shard || c.Origin != b.Origin || !bytes.Equal(c.Records, b.Records) || c.Count != b.Count {
+		again, c, shareAgain, err := parseForward(appendForward(nil, shard, b, share))
+		if err != nil || again != shard || shareAgain != share || c.Origin != b.Origin || !bytes.Equal(c.Records, b.Records) || c.Count != b.Count {
 			t.Errorf("%+v became %+v, %v", b, c, err)
 		}
 	})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"time"
 
 	"headcount/fsm"
 	"headcount/internal/wait"
@@ -17,16 +16,13 @@ const (
 	// submittedBytesMax bounds the batches that are queued at a leader. A node has sendersPerShard
 	// at a time, so this is a bound on the number of nodes as well.
 	submittedBytesMax = 16 << 20
-	// steadyWrites in a batch make it likely that its node has one for the shard in the next round
-	// too: where so many come on average, 2 % of the rounds have none.
-	steadyWrites = 4
 )
 
 // Proposer puts the batches that arrive at a shard's leader into log entries (group commit).
 //
 // It is open only while this node leads and its machine has applied everything of earlier
 // terms. One entry is in flight; the batches that arrive meanwhile share the next one, which
-// then waits to fill ([fillDelay]). An entry costs each replica a sync whatever its size, so
+// then waits at the [Gate] to fill. An entry costs each replica a sync whatever its size, so
 // what a second entry in flight would gain by overlapping, it would lose by being half as large.
 type Proposer struct {
 	ProposerOptions
@@ -34,19 +30,17 @@ type Proposer struct {
 
 	mu struct {
 		sync.Mutex
-		queue    []*submission
-		bytes    int
-		inFlight bool
-		delay    fillDelay
-		recent   [4]int        // steady batches at the last entries: a node that was late once is still waited for
-		patience time.Duration // of the delay, from when the first batch comes; 0: it runs already
-		open     bool
+		queue []*submission
+		bytes int
+		open  bool
 	}
 }
 
 // submission is one batch at the leader.
 type submission struct {
 	batch fsm.Batch
+	share Share
+	round *round        // of the gate; nil if that does not hold it
 	done  chan struct{} // closed when what follows is set
 	Delivery
 	err error
@@ -63,6 +57,7 @@ type ProposerOptions struct {
 	Machine *fsm.Machine          // to which Log applies
 	Stamp   func() int64          // the cluster's time in Unix seconds, 0 if it is in doubt
 	Refusal func(fsm.Batch) error // why a batch is not taken now, or nil
+	Gate    *Gate                 // shared by all shards of the node
 	Shards  func() int            // of the cluster
 }
 
@@ -73,13 +68,17 @@ func NewProposer(o ProposerOptions) *Proposer {
 
 // Submit waits until the batch is applied. An error that is not errNotProposed and
 // not *NotApplied leaves open whether it took effect.
-func (p *Proposer) Submit(ctx context.Context, b fsm.Batch) (Delivery, error) {
-	s := &submission{batch: b, done: make(chan struct{})}
+func (p *Proposer) Submit(ctx context.Context, b fsm.Batch, share Share) (Delivery, error) {
+	s := &submission{batch: b, share: share, done: make(chan struct{})}
 	if err := p.enqueue(s); err != nil {
 		return Delivery{}, err
 	}
+	defer p.Gate.settled(s.round, s.share)
 	select {
 	case <-s.done:
+		if share.Parts > 0 {
+			s.NextRound = p.Gate.nextRound()
+		}
 		return s.Delivery, s.err
 	case <-ctx.Done():
 		if p.withdraw(s) {
@@ -100,15 +99,12 @@ func (p *Proposer) enqueue(s *submission) error {
 	}
 	p.mu.queue = append(p.mu.queue, s)
 	p.mu.bytes += len(s.batch.Records)
-	if len(p.mu.queue) == 1 && p.mu.patience > 0 {
-		if time.Since(p.mu.delay.until) > 10*roundMax { // nobody writes steadily any more
-			clear(p.mu.recent[:])
-			p.mu.delay.want = 0
-		}
-		p.mu.delay.start(p.mu.delay.want, p.mu.patience, p.Shards())
+	shards := p.Shards()
+	if shards == 1 { // every batch is a whole round, and there is no other gate to keep in step with
+		s.share = Share{Parts: wholeShare}
 	}
-	// Run is woken for the first batch too: it has to wait for the delay.
-	if !p.mu.inFlight && (p.delay() == 0 || len(p.mu.queue) == 1) {
+	s.round = p.Gate.enter(p.wake, s.share, shards)
+	if p.isDue(s) {
 		p.wake.Notify()
 	}
 	return nil
@@ -133,18 +129,15 @@ func (p *Proposer) Run(ctx context.Context) {
 	p.setOpen(true)
 	defer p.setOpen(false)
 	for ctx.Err() == nil {
-		group, in := p.takeEntry()
+		group := p.takeEntry()
 		if group == nil {
-			p.wake.Await(ctx.Done(), in)
+			p.wake.Await(ctx.Done(), 0)
 			continue
 		}
-		began := time.Now()
 		if group = slices.DeleteFunc(group, p.turnedAway); len(group) == 0 {
-			p.landed(nil, 0)
 			continue
 		}
 		result, err := p.Log.Apply(ctx, p.entry(group))
-		p.landed(group, time.Since(began))
 		p.settle(group, result, err)
 	}
 }
@@ -163,55 +156,17 @@ func (p *Proposer) setOpen(open bool) {
 	}
 }
 
-// landed starts the delay of the next entry: it waits for as many batches as were answered and
-// are queued, and for longer than the nodes' batches, which wait to fill as well.
-//
-// With several shards a node's next batch comes with its next round ([Rounds]), which may take as
-// long as an entry of every shard. So the delay is longer, begins with the first batch, and is only
-// for nodes that write steadily. Nodes that are answered together then stay in step.
-func (p *Proposer) landed(answered []*submission, roundTrip time.Duration) {
+// isDue reports whether a queued batch may be proposed now. The caller holds mu.
+func (p *Proposer) isDue(s *submission) bool {
+	return s.round == nil || s.round.left.Load() || p.mu.bytes > entryBytesMax/2
+}
+
+// takeEntry takes the batches of the next entry, or returns nil if none is due. One that is due takes the others along.
+func (p *Proposer) takeEntry() []*submission {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.mu.inFlight = false
-	shards := p.Shards()
-	if shards == 1 {
-		p.mu.delay.start(len(answered)+len(p.mu.queue), 3*roundTrip, shards)
-		return
-	}
-	copy(p.mu.recent[1:], p.mu.recent[:])
-	p.mu.recent[0] = steadyBatches(answered) + steadyBatches(p.mu.queue)
-	p.mu.patience += (time.Duration(2+shards)*min(roundTrip, fillDelayLimit) - p.mu.patience) / 4 // a moving average
-	p.mu.delay.start(slices.Max(p.mu.recent[:]), p.mu.patience, shards)
-}
-
-// steadyBatches counts those of at least [steadyWrites].
-func steadyBatches(group []*submission) (n int) {
-	for _, s := range group {
-		if s.batch.Count >= steadyWrites {
-			n++
-		}
-	}
-	return n
-}
-
-// delay returns how much longer the queued batches wait for others. The caller holds mu.
-func (p *Proposer) delay() time.Duration {
-	if p.mu.bytes > entryBytesMax/2 {
-		return 0
-	}
-	return p.mu.delay.left(len(p.mu.queue))
-}
-
-// takeEntry takes the batches of the next entry, or says in how long to ask again; 0: once
-// another batch has come.
-func (p *Proposer) takeEntry() ([]*submission, time.Duration) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if len(p.mu.queue) == 0 {
-		return nil, 0
-	}
-	if in := p.delay(); in > 0 {
-		return nil, in
+	if !slices.ContainsFunc(p.mu.queue, p.isDue) {
+		return nil
 	}
 	n, bytes := 0, 0
 	for _, s := range p.mu.queue {
@@ -224,6 +179,5 @@ func (p *Proposer) takeEntry() ([]*submission, time.Duration) {
 	group := p.mu.queue[:n:n]
 	p.mu.queue = p.mu.queue[n:]
 	p.mu.bytes -= bytes
-	p.mu.inFlight = true
-	return group, 0
+	return group
 }

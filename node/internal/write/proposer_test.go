@@ -13,6 +13,12 @@ import (
 	"headcount/fsm"
 )
 
+func newMachine() *fsm.Machine {
+	machine := fsm.New(fsm.Config{BucketSeconds: 60, BlockBytes: 1 << 10})
+	machine.Apply(&raft.Log{Index: 1, Data: fsm.AppendSettings(nil, fsm.Settings{Revision: 1, SegmentsMax: 1})})
+	return machine
+}
+
 // soleVoter is a log that commits at once.
 type soleVoter struct{ *fsm.Machine }
 
@@ -24,17 +30,16 @@ func (m soleVoter) Apply(_ context.Context, entry []byte) (any, error) {
 // the repeat, although the outbox has no room for anything new by then.
 func TestRepeatIsAnsweredThoughTheOutboxIsFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		machine := fsm.New(fsm.Config{BucketSeconds: 60, BlockBytes: 1 << 10})
-		machine.Apply(&raft.Log{Index: 1, Data: fsm.AppendSettings(nil, fsm.Settings{Revision: 1, SegmentsMax: 1})})
+		machine := newMachine()
 		var refusal error
 		p := NewProposer(ProposerOptions{
-			Log: soleVoter{machine}, Machine: machine, Stamp: time.Now().Unix, Shards: func() int { return 1 },
+			Log: soleVoter{machine}, Machine: machine, Gate: new(Gate), Stamp: time.Now().Unix, Shards: func() int { return 1 },
 			Refusal: func(fsm.Batch) error { return refusal },
 		})
 		go p.Run(t.Context())
 		synctest.Wait()
 		submit := func(sequence uint64) (Delivery, error) {
-			return p.Submit(t.Context(), fsm.Batch{Origin: "n2/0", Epoch: 1, Sequence: sequence, Count: 1, Records: fsm.AppendRecord(nil, put("ann", "s", nextWeek))})
+			return p.Submit(t.Context(), fsm.Batch{Origin: "n2/0", Epoch: 1, Sequence: sequence, Count: 1, Records: fsm.AppendRecord(nil, put("ann", "s", nextWeek))}, Share{})
 		}
 		first, err := submit(1)
 		if err != nil || !slices.Equal(first.Statuses, []fsm.Status{fsm.Created}) {

@@ -5,11 +5,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"headcount/internal/wait"
+	"headcount/cluster"
 )
 
-// roundMax bounds how long a round in flight holds up the next. It is above what one takes at full load.
-const roundMax = 100 * time.Millisecond
+// roundWritesMin is the number of open writes from which rounds wait, however many shards there are. With three
+// leaders, it is where they begin to wait for this node too.
+const roundWritesMin = 3 * steadyWrites
 
 // Rounds has the batches of all shards leave a node together. The zero value is ready.
 //
@@ -25,34 +26,21 @@ type Rounds struct {
 
 	mu struct {
 		sync.Mutex
-		next, last *round // the one that fills, and the one in flight; nil: none
-		peak       int    // of open, since the last one left
-		delay      fillDelay
-		timer      *time.Timer
+		lockstep
+		number  uint64                    // of the next round, see [Share]
+		peak    int                       // of open, since the last round left
+		batches [cluster.ShardsMax]*batch // the last of each shard in the next round
+		routes  [cluster.ShardsMax]Route  // of the shards that have had a batch
 	}
-}
-
-// round is the batches that were begun since the one before it left.
-type round struct {
-	left atomic.Bool // its batches may be sent
-
-	senders   []wait.Wakeup
-	unsettled int // batches
-	shards    int // of the cluster
-	began     time.Time
 }
 
 // join adds a new batch to the next round. Its sender is woken when that leaves.
-func (r *Rounds) join(sender wait.Wakeup, shards int) *round {
+func (r *Rounds) join(q *Batcher, b *batch) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.mu.next == nil {
-		r.mu.next = new(round)
-	}
-	next := r.mu.next
-	next.senders, next.shards = append(next.senders, sender), shards
-	next.unsettled++
-	return next
+	b.round = r.mu.join(q.wake, q.Shards())
+	b.round.unsettled++
+	r.mu.batches[q.Shard], r.mu.routes[q.Shard] = b, q.Route
 }
 
 // added counts a write, which may be the first of its batch.
@@ -66,7 +54,11 @@ func (r *Rounds) added(first bool) {
 func (r *Rounds) settled(b *batch) {
 	r.mu.Lock()
 	r.mu.peak = max(r.mu.peak, int(r.open.Add(-int64(b.count)))+b.count)
+	r.mu.number = max(r.mu.number, b.NextRound)
 	b.round.unsettled--
+	if r.mu.batches[b.shard] == b {
+		r.mu.batches[b.shard] = nil
+	}
 	if last := r.mu.last; last != nil && last.unsettled == 0 {
 		r.mu.last = nil
 		r.mu.delay.start(r.mu.peak, 2*time.Since(last.began), last.shards)
@@ -80,34 +72,31 @@ func (r *Rounds) settled(b *batch) {
 func (r *Rounds) advance() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	next := r.mu.next
-	if next == nil || next.unsettled == 0 { // full batches do not wait for their round
-		r.mu.next = nil
+	if !r.mu.hasNext() {
 		return
 	}
-	if r.mu.timer != nil {
-		r.mu.timer.Stop()
+	open, shards := int(r.open.Load()), r.mu.next.shards
+	if max(open, r.mu.delay.want) >= min(2*(shards-1), roundWritesMin) { // fewer writes would hardly share an entry
+		if in := r.mu.timeLeft(open); in > 0 {
+			r.mu.recheckIn(in, r.advance)
+			return
+		}
+		if shards > 1 {
+			assignShares(r.mu.batches[:], r.leaders(shards), r.mu.number, open)
+		}
 	}
-	if in := r.delay(); in > 0 {
-		r.mu.timer = time.AfterFunc(in, r.advance)
-		return
-	}
-	r.mu.next, r.mu.last, r.mu.peak = nil, next, 0
-	next.began = time.Now()
-	next.left.Store(true)
-	for _, sender := range next.senders {
-		sender.Notify()
-	}
+	clear(r.mu.batches[:])
+	r.mu.peak = 0
+	r.mu.leave()
 }
 
-// delay returns how much longer the next round waits. The caller holds mu.
-func (r *Rounds) delay() time.Duration {
-	open := int(r.open.Load())
-	switch {
-	case max(open, r.mu.delay.want) < 2*(r.mu.next.shards-1): // so few writes would hardly share a batch
-		return 0
-	case r.mu.last != nil:
-		return roundMax - time.Since(r.mu.last.began)
+// leaders returns the leader of each shard, "" where it is not known. The caller holds mu.
+func (r *Rounds) leaders(shards int) []string {
+	leaders := make([]string, shards)
+	for shard, route := range r.mu.routes[:shards] {
+		if route != nil {
+			leaders[shard], _ = route.Leader()
+		}
 	}
-	return r.mu.delay.left(open)
+	return leaders
 }

@@ -20,7 +20,7 @@ func startShards(t *testing.T, shards int, commit func(ctx context.Context, shar
 			commit(ctx, shard)
 			return applied(b)
 		})
-		q.Rounds, q.Shards = shared, func() int { return shards }
+		q.Shard, q.Rounds, q.Shards = uint32(shard), shared, func() int { return shards }
 		all = append(all, q)
 	}
 	return all
@@ -69,36 +69,6 @@ func TestASilentShardHoldsUpOnlyTwoRounds(t *testing.T) {
 		}
 		if took := time.Since(began); took > 2*roundMax {
 			t.Errorf("the other shard's writes took %v", took)
-		}
-	})
-}
-
-func TestALeaderWaitsForSteadyNodesUntilTheyStayAway(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := NewProposer(ProposerOptions{Shards: func() int { return 16 }})
-		p.setOpen(true)
-		entry := func(counts ...int) (waited bool) {
-			time.Sleep(time.Second)
-			for _, count := range counts {
-				if err := p.enqueue(&submission{batch: fsm.Batch{Count: count}}); err != nil {
-					t.Fatal(err)
-				}
-			}
-			group, in := p.takeEntry()
-			if group == nil {
-				time.Sleep(in)
-				group, _ = p.takeEntry()
-			}
-			p.landed(group, time.Millisecond)
-			return in > 0
-		}
-		if entry(1, 1, 1) || entry(1) || entry(20, 20, 20) || entry(20, 20, 20) {
-			t.Error("it waits although no steady node is missing")
-		}
-		for i := range 2 * len(p.mu.recent) {
-			if waited := entry(20); waited != (i < len(p.mu.recent)) {
-				t.Errorf("entry %d without two of the nodes: waited is %v", i, waited)
-			}
 		}
 	})
 }

@@ -25,7 +25,7 @@ type Route interface {
 	// Leader returns the node that leads, "" if none is known, and a context that ends when that changes.
 	Leader() (id string, until context.Context)
 	// Attempt sends a batch to the leader once. It returns what [Proposer.Submit] or [Forward] does.
-	Attempt(ctx context.Context, leader string, b fsm.Batch) (Delivery, error)
+	Attempt(ctx context.Context, leader string, b fsm.Batch, share Share) (Delivery, error)
 	// Requeue queues records, in order, for the shards that have their users since a split. It returns a ticket for each.
 	Requeue(ctx context.Context, records []fsm.Record) []Ticket
 }
@@ -59,12 +59,16 @@ func (s *sender) run(ctx context.Context, q *Batcher) {
 func (s *sender) deliver(ctx context.Context, b *batch) (Delivery, error) {
 	s.sequence++
 	sent := fsm.Batch{Origin: s.origin, Epoch: s.epoch, Sequence: s.sequence, Count: b.count, Records: b.records}
+	var share Share // only for the first attempt, which is the one that leaves with the round
+	if b.round.left.Load() {
+		share = b.share
+	}
 	last := errors.New("no leader is known")
 	var open error // of an attempt that may still take effect
 	for delay := retryPause; ctx.Err() == nil && time.Now().Before(b.due); delay = min(2*delay, retryPauseMax) {
 		leader, until := s.route.Leader()
 		if leader != "" {
-			d, err := s.try(ctx, until, b.due, leader, sent)
+			d, err := s.try(ctx, until, b.due, leader, sent, share)
 			if err == nil && len(d.Statuses) != b.count {
 				err = fmt.Errorf("%d statuses came back for %d records", len(d.Statuses), b.count)
 			}
@@ -80,6 +84,7 @@ func (s *sender) deliver(ctx context.Context, b *batch) (Delivery, error) {
 				open = err
 			}
 		}
+		share = Share{}
 		backOff(ctx, until, delay)
 		if until.Err() != nil {
 			delay = retryPause / 2 // start over: a new leader takes writes a moment after its election
@@ -103,11 +108,11 @@ func whyOpen(err error) string {
 }
 
 // try makes one attempt, which ends when another node leads or the batch is due.
-func (s *sender) try(ctx, until context.Context, due time.Time, leader string, b fsm.Batch) (Delivery, error) {
+func (s *sender) try(ctx, until context.Context, due time.Time, leader string, b fsm.Batch, share Share) (Delivery, error) {
 	attempt, cancel := context.WithDeadline(until, due)
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
-	return s.route.Attempt(attempt, leader, b)
+	return s.route.Attempt(attempt, leader, b, share)
 }
 
 // backOff waits for a moment, for another leader, or for the end.
