@@ -53,7 +53,7 @@ func startFirewalled(t *testing.T, n int, timeout time.Duration) *firewalled {
 	for i := range n {
 		id := fmt.Sprint("n", i+1)
 		o := g.optionsAt(id, rafttest.Listen(t), func(ctx context.Context, address string) (net.Conn, error) { return g.dial(ctx, id, address) })
-		o.HeartbeatTimeout, o.ElectionTimeout = timeout, timeout
+		o.HeartbeatTimeout, o.ElectionTimeout, o.LeaderLeaseTimeout = timeout, timeout, timeout
 		var err error
 		o.Host, err = OpenHost(HostOptions{Dir: o.Dir, Transport: o.Transport, Address: o.Address, Shares: func() bool { return true }})
 		must(t, err)
