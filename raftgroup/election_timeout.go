@@ -13,12 +13,16 @@ import (
 // rewatchPause is how long a follower waits before it watches the same leader's process again.
 const rewatchPause = 250 * time.Millisecond
 
-// watchLeaderExit has each leader replaced without the timeout if its process ends, until ctx ends.
+// watchLeaderExit has each leader replaced without the timeout if its process ends, until ctx ends. A seeded
+// group gets its first leader in the same way, because writes wait for it.
 func (g *Group) watchLeaderExit(ctx context.Context) {
-	for ctx.Err() == nil {
+	for first := g.options.Seeded; ctx.Err() == nil; first = false {
 		leader, until := g.Leader()
 		following, cancel := context.WithCancel(until)
 		forget := context.AfterFunc(ctx, cancel)
+		if first && leader == "" {
+			g.transport.ElectFirst(following)
+		}
 		for leader != "" && leader != g.options.Node && following.Err() == nil {
 			g.transport.ReplaceOnExit(following, raft.ServerID(leader))
 			wait.Pause(following, rewatchPause)
@@ -41,10 +45,6 @@ func (g *Group) watchLeaderExit(ctx context.Context) {
 // last to ask lacks an entry that another one has.
 func (g *Group) watchLeader(ctx context.Context) {
 	timeout := g.options.HeartbeatTimeout
-	if g.options.Seeded { // writes wait for its first leader
-		wait.Pause(ctx, time.Duration(1+electionRank(g.Servers(), "", raft.ServerID(g.options.Node)))*timeout/10)
-		g.checkLeader()
-	}
 	for ctx.Err() == nil {
 		_, leader := g.raft.LeaderWithID()
 		rank := electionRank(g.Servers(), leader, raft.ServerID(g.options.Node))

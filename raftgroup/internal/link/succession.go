@@ -57,9 +57,16 @@ func (b *bid) beats(other *bid) bool {
 // successor. It returns early if it cannot watch that process. ctx must end when the leader changes.
 func (t *Transport) ReplaceOnExit(ctx context.Context, leader raft.ServerID) {
 	address, err := t.options.Address(string(leader))
-	if err != nil || t.options.Port.AwaitExit(ctx, transport.To(string(leader), address)) != nil {
-		return
+	if err == nil && t.options.Port.AwaitExit(ctx, transport.To(string(leader), address)) == nil {
+		t.succeed(ctx, leader)
 	}
+}
+
+// ElectFirst takes part in choosing the first leader of a group that its voters open at about the same time. It does so
+// as soon as a majority has. ctx must end when there is a leader.
+func (t *Transport) ElectFirst(ctx context.Context) { t.succeed(ctx, "") }
+
+func (t *Transport) succeed(ctx context.Context, leader raft.ServerID) {
 	if own := t.makeBid(ctx, leader); own != nil && t.wins(ctx, own, leader) {
 		t.campaign(ctx, own, leader)
 	}
@@ -154,7 +161,9 @@ func (h *Hub) answerBid(_ context.Context, request []byte) ([]byte, error) {
 // campaign has Raft start an election now, unless the leader was heard or another election has begun.
 func (t *Transport) campaign(ctx context.Context, own *bid, leader raft.ServerID) {
 	if r := t.raft.Load(); t.stands(own) && r.State() == raft.Follower && r.CurrentTerm() == own.term {
-		t.options.Logger.Warn("the leader's process has ended, starting election", "last-leader-id", leader)
+		if leader != "" {
+			t.options.Logger.Warn("the leader's process has ended, starting election", "last-leader-id", leader)
+		}
 		// It fails only when the leader has changed or the replica stops.
 		_ = t.deliver(ctx, raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: t.header()}, RespChan: make(chan raft.RPCResponse, 1)})
 	}
