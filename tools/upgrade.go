@@ -14,9 +14,10 @@ import (
 // row per user. They come near it if each user is in one segment, and all segments are small enough for an index.
 const rowsGrowthMax = 1.5
 
-// mayLackRows reports whether a node has the protocol version of 9df4fd8, the only release with a memory budget and
-// without rows.
-func mayLackRows(n client.NodeStatus) bool { return n.Version == 4 }
+// versionWithoutRows is the protocol version of 9df4fd8, the only release with a memory budget and without rows.
+const versionWithoutRows = 4
+
+func mayLackRows(n client.NodeStatus) bool { return n.Version == versionWithoutRows }
 
 // writeUpgradeWarning warns if the node that answers is of 9df4fd8, and its memberships may not fit its memory budget
 // after an upgrade. That release cannot know it, so the program that is to replace it does.
@@ -32,8 +33,10 @@ func writeUpgradeWarning(ctx context.Context, out io.Writer, headcount *client.C
 		name, _, _ := strings.Cut(series, "{")
 		value, _ := strconv.ParseFloat(text, 64) // 0 for a comment
 		switch name {
-		case "headcount_audiences_in_progress": // came with the rows
-			return
+		case "headcount_version":
+			if value != versionWithoutRows {
+				return
+			}
 		case "headcount_shard_used_bytes":
 			used += value
 		case "headcount_memory_budget_bytes":
