@@ -81,6 +81,7 @@ type ShardStatus struct {
 	Arriving  []string `json:"arriving"`  // those of them to which it is being copied
 	Departing []string `json:"departing"` // others, which it leaves
 	New       bool     `json:"new"`       // it is being made
+	Splitting bool     `json:"splitting"` // it is preparing to split
 }
 
 // ReplicaStatus is one shard's copy. Replicas at the same index have the same digest.

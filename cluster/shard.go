@@ -92,6 +92,9 @@ func (s *State) Splitting() (_ Split, ok bool) {
 	return Split{}, false
 }
 
+// IsPreparing reports whether the replicas of a shard are to get ready for a split.
+func (s *State) IsPreparing(shard int) bool { return s.Preparing != nil && s.Preparing.Parent == shard }
+
 // Children lists, by shard, those that were split from it, in order.
 func (s *State) Children() [][]int {
 	children := make([][]int, s.ShardCount())
@@ -121,7 +124,7 @@ func (s *State) Widest() int {
 // isPinned reports whether a shard must stay where it is.
 func (s *State) isPinned(shard int) bool {
 	split, splitting := s.Splitting()
-	return s.Shards[shard].New || splitting && split.Parent == shard || s.Preparing != nil && s.Preparing.Parent == shard
+	return s.Shards[shard].New || splitting && split.Parent == shard || s.IsPreparing(shard)
 }
 
 // CanSplit reports whether a split of a shard would be taken now.

@@ -38,7 +38,7 @@ func (n *Node) WriteMetrics(w io.Writer) {
 		labels := fmt.Sprintf(`shard="%d"`, i)
 		shard.writes.Sizes.Write(w, "headcount_shard_batch_records", labels)
 		metrics.WriteGaugeUint64(w, "headcount_shard_queue_bytes{"+labels+"}", uint64(shard.writes.QueuedBytes()))
-		metrics.WriteGaugeUint64(w, "headcount_shard_moving{"+labels+"}", flag(c.placed[i].IsMoving() || c.placed[i].New))
+		metrics.WriteGaugeUint64(w, "headcount_shard_moving{"+labels+"}", flag(c.placed[i].IsMoving() || c.placed[i].New || c.document.IsPreparing(i)))
 		metrics.WriteGaugeFloat64(w, "headcount_shard_age_seconds{"+labels+"}", shard.age().Seconds())
 		r := shard.whole()
 		if r == nil {

@@ -67,6 +67,7 @@ type ShardStatus struct {
 	Arriving  []string `json:"arriving,omitempty"`
 	Departing []string `json:"departing,omitempty"`
 	New       bool     `json:"new,omitempty"`
+	Splitting bool     `json:"splitting,omitempty"` // its replicas prepare a split
 }
 
 // Copied is how far PostgreSQL has a shard, as its leader knows.
@@ -142,6 +143,7 @@ func (n *Node) Status() Status {
 func (n *Node) shardStatus(state *cluster.State, shard int, reports map[string]peers.Report) ShardStatus {
 	placed := state.Shard(shard)
 	s := ShardStatus{Shard: shard, Replicas: []Replica{}, Voters: placed.Voters, Arriving: placed.Arriving, Departing: placed.Departing, New: placed.New}
+	s.Splitting = state.IsPreparing(shard)
 	name := groups.ShardName(uint32(shard))
 	var furthest uint64
 	for _, id := range state.NodeIDs() {

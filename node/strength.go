@@ -55,6 +55,8 @@ func weaknesses(document *cluster.State, reports map[string]peers.Report) (found
 		switch {
 		case placed.New || placed.IsMoving():
 			found = append(found, fmt.Sprintf("shard %d is being made or moved", number))
+		case document.IsPreparing(number):
+			found = append(found, fmt.Sprintf("shard %d is preparing to split", number))
 		case len(placed.Voters) < min(document.Settings.Replicas, len(document.Nodes)):
 			found = append(found, fmt.Sprintf("shard %d has only %d of %d replicas", number, len(placed.Voters), document.Settings.Replicas))
 		case !slices.ContainsFunc(placed.Voters, func(id string) bool { return reports[id].Groups[name].IsCurrent() }):

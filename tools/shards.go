@@ -35,6 +35,9 @@ func changes(shards []client.ShardStatus) (lines []string) {
 		if s.New {
 			steps = append(steps, "is being made")
 		}
+		if s.Splitting {
+			steps = append(steps, "is preparing to split")
+		}
 		if len(s.Arriving) > 0 {
 			steps = append(steps, "is being copied to "+strings.Join(s.Arriving, ", "))
 		}

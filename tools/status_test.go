@@ -32,7 +32,7 @@ n2    joining  NO     -        -        127.0.0.1:8001  127.0.0.1:8011  127.0.0.
 SHARD  LEADER  TERM  INDEX  MEMBERSHIPS  SEGMENTS  REPLICAS (LAG)                DIGESTS  WATERMARK             OUTBOX ROWS
 0      n1      3     123    1000         3         n1 (0) n2 (12, nonvoter)      -        2022-06-14 12:23:00Z  7
 1      n2      4     90     500          2         n2 (0) n1 (1) n3 (not heard)  -        2022-06-14 12:23:00Z  9
-shard 1 is being made and is being copied to n3 and leaves n1
+shard 1 is being made and is preparing to split and is being copied to n3 and leaves n1
 
 tick: schedule "0 0 * * *" in UTC, last 2022-06-14 00:00:00Z, next 2022-06-15 00:00:00Z
 postgres: does NOT take the outbox: 16 rows, 6144 bytes, oldest 2.5 s; n1 has flushed 12345 rows since its start, and quarantined 0

@@ -33,8 +33,8 @@ type preparation struct {
 
 // dueSplit returns the split of this shard that the document is preparing, if there is one.
 func (r *Replica) dueSplit() (_ cluster.Split, ok bool) {
-	if split := r.Document.Stored().Preparing; split != nil && split.Parent == int(r.Shard) {
-		return *split, true
+	if s := r.Document.Stored(); s.IsPreparing(int(r.Shard)) {
+		return *s.Preparing, true
 	}
 	return cluster.Split{}, false
 }
