@@ -99,6 +99,9 @@ func (w *watched) beside(ctx context.Context, doing string, rate float64, do fun
 	p.stop()
 	running.Wait()
 	f, _ := writers.figures()
+	if f.NotSent <= uint64(j.connections) { // they fell due just as the pace was stopped
+		f.NotSent = 0
+	}
 	w.found.add("single writes meanwhile", j, f)
 	w.found.state(doing+", failed single writes", float64(f.failed()))
 	w.found.state(doing+", slowest single write, ms", f.Latency.Max)

@@ -76,7 +76,7 @@ func (s *simulation) grow(rounds int) (done bool) {
 			room.Bytes[number] = int64(share * (1 << 40))
 		}
 		wanted := room.Spread(s.State) > len(s.Shards)
-		if wanted && s.CanSplit(s.Widest()) {
+		if wanted && s.CanSplit(s.Widest()) && !slices.ContainsFunc(s.Shards, Shard.IsMoving) && len(Plan(s.State, s.load)) == 0 {
 			s.must(s.split(Split{s.Widest(), len(s.Shards)}))
 		}
 		moves := Plan(s.State, s.load)

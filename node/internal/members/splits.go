@@ -2,6 +2,7 @@ package members
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"headcount/cluster"
@@ -43,7 +44,7 @@ func (m *Members) split(ctx context.Context, delay *spreadDelay) (spreading bool
 	room, shards, widest := m.Shards.Room(), s.ShardsMin, s.Widest()
 	if maySpread {
 		spread := room.Spread(s)
-		if spreading = spread > len(s.Shards) && room.ForShards(s, spread) == nil; spreading && waited {
+		if spreading = spread > len(s.Shards) && room.ForShards(s, spread) == nil; spreading && waited && isAtRest(s, room.Load) {
 			shards = max(shards, spread)
 		}
 	}
@@ -51,4 +52,10 @@ func (m *Members) split(ctx context.Context, delay *spreadDelay) (spreading bool
 		m.try(ctx, cluster.Command{Split: &cluster.Split{Parent: widest, Child: len(s.Shards)}}, "a shard is to split", "shard", widest)
 	}
 	return spreading
+}
+
+// isAtRest reports whether no move is under way or due. Splits that spread the users wait for that, as they do in the
+// trial that chose them: the moves free the memory for the next split, and both together would slow writes down more.
+func isAtRest(s *cluster.State, load cluster.Load) bool {
+	return !slices.ContainsFunc(s.Shards, cluster.Shard.IsMoving) && len(cluster.Plan(s, load)) == 0
 }
