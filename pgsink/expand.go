@@ -11,12 +11,12 @@ import (
 const expandSegmentsMax = 1_000
 
 // expand replaces the changes of whole segments in a batch with deletions and puts of their members, so that
-// they fold like any other rows. PostgreSQL must have everything before the batch, and nothing of it.
+// they fold like any other rows. The cursor must be just before the batch.
 //
 // It returns the entries before the first one for which that would take too much memory, or leave the
 // quarantine wrong. There may be none: that entry needs a [sweep].
-func (r *run) expand(ctx context.Context, b batch) (batch, error) {
-	known, err := r.readSmallSegments(ctx, b.changedSegments())
+func (r *run) expand(ctx context.Context, cursor place, b batch) (batch, error) {
+	known, err := r.readSmallSegments(ctx, cursor, b.changedSegments())
 	if err != nil {
 		return batch{}, fmt.Errorf("list the members of small segments: %w", err)
 	}
@@ -62,8 +62,8 @@ SELECT DISTINCT segment FROM quarantine WHERE segment = ANY ($1::bytea[])`
 
 // readSmallSegments reads the segments in order. It stops at one that has rows in the quarantine, or more than one
 // transaction of a sweep takes, or with which all would have more than a flush.
-func (r *run) readSmallSegments(ctx context.Context, titles []string) (segments, error) {
-	tx, err := r.sink.beginListing(ctx)
+func (r *run) readSmallSegments(ctx context.Context, cursor place, titles []string) (segments, error) {
+	tx, err := r.beginListing(ctx, cursor)
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package pgsink
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -99,4 +100,22 @@ func TestSmallAndLargeSegmentsKeepTheirOrder(t *testing.T) {
 		stop()
 		requireEqual(t, usersTable(t, url), model)
 	}
+}
+
+// A PostgreSQL that was set back lacks members, even if another leader refills it before the flush.
+func TestMembersAreListedOnlyAtTheCursor(t *testing.T) {
+	t.Parallel()
+	url := newDatabase(t)
+	if err := MigrateUp(t.Context(), url); err != nil {
+		t.Fatal(err)
+	}
+	r := &run{sink: mustOpen(t, url, testOptions(t)), stream: testStream}
+	if _, err := r.beginListing(t.Context(), 5); !errors.Is(err, errFenced) {
+		t.Errorf("a listing begins before the cursor: %v", err)
+	}
+	tx, err := r.beginListing(t.Context(), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	rollback(tx)
 }

@@ -112,12 +112,25 @@ FROM users WHERE segment = $1`
 	sqlNextMembers = `FETCH 10000 FROM members` // so that each statement is short
 )
 
-// beginListing begins a transaction that reads segments. The caller rolls it back.
-func (s *Sink) beginListing(ctx context.Context) (tx pgx.Tx, err error) {
-	// Right after millions of rows were deleted, PostgreSQL takes the segment for larger than it is.
-	const begin = `BEGIN; SET LOCAL enable_seqscan = off`
-	err = s.roundTrip(ctx, func(ctx context.Context) error {
-		tx, err = s.pool.BeginTx(ctx, pgx.TxOptions{BeginQuery: begin})
+// beginListing begins a transaction that reads segments as they are with the cursor at a place. The caller rolls it back.
+//
+// The flush that follows compares the cursor too. But PostgreSQL may have been behind while it was read, and have been
+// refilled since by another leader.
+func (r *run) beginListing(ctx context.Context, at place) (tx pgx.Tx, err error) {
+	// Right after millions of rows were deleted, PostgreSQL takes the segment for larger than it is. The cost that the
+	// first setting gives to a query without an index would have that compiled.
+	const begin = `BEGIN; SET LOCAL enable_seqscan = off; SET LOCAL jit = off`
+	err = r.sink.roundTrip(ctx, func(ctx context.Context) error {
+		if tx, err = r.sink.pool.BeginTx(ctx, pgx.TxOptions{BeginQuery: begin}); err != nil {
+			return err
+		}
+		var found place
+		if err = tx.QueryRow(ctx, sqlPeekCursor, r.stream.Incarnation, int32(r.stream.Shard)).Scan(&found); err == nil && found != at {
+			err = errFenced
+		}
+		if err != nil {
+			rollback(tx)
+		}
 		return err
 	})
 	return tx, err
@@ -137,7 +150,7 @@ func (s *Sink) forEachRow(ctx context.Context, tx pgx.Tx, sql string, arguments,
 
 // readMembers adds the members that belong to this shard to the list.
 func (s *sweep) readMembers(ctx context.Context, segment string, to *memberList) error {
-	tx, err := s.sink.beginListing(ctx)
+	tx, err := s.beginListing(ctx, s.at)
 	if err != nil {
 		return err
 	}

@@ -184,7 +184,7 @@ func (l limits) plan(b batch) prepared {
 // resolve prepares the first entries of a batch that changes whole segments, once the cursor is before it.
 func (r *run) resolve(ctx context.Context, cursor place, b batch) (prepared, error) {
 	if cursor.steps(b.entries[0].index) == 0 { // or a sweep has begun
-		expanded, err := r.expand(ctx, b)
+		expanded, err := r.expand(ctx, cursor, b)
 		if err != nil {
 			return prepared{}, err
 		}
