@@ -26,11 +26,11 @@ import (
 //     in which voters give up their leader.
 //
 // A bid changes nothing in Raft, so a minority that cannot reach a live leader disturbs nobody. Bids are
-// totally ordered and do not change, so only one voter campaigns, and its log is behind none of the others'.
+// totally ordered and do not change, so one voter campaigns, unless a better bid comes late.
 // Whatever goes wrong, the election is an ordinary one of Raft, and the timeout still runs.
 //
 //	request   group, term
-//	reply     term and index of the last entry; an error if the voter has no bid in that term
+//	reply     term and index of the last entry; zeros if the voter yields; an error if it has no bid in that term
 type bid struct {
 	voter               raft.ServerID
 	term                uint64 // of the leader
@@ -78,15 +78,25 @@ func (t *Transport) makeBid(ctx context.Context, leader raft.ServerID) *bid {
 		return nil
 	}
 	defer t.turn.unlock()
-	// Raft ignores an append of term 0, but only after it has written the leader's last one.
-	ignored, err := ask[raft.AppendEntriesResponse](ctx, t.handOver, raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: t.header()}})
+	term, err := t.settledTerm(ctx)
 	lastTerm, lastIndex, known := t.lastEntry()
 	if _, follows := t.raft.Load().LeaderWithID(); err != nil || !known || follows != leader || !slices.Contains(t.voters(), t.options.Node) {
 		return nil
 	}
-	own := &bid{t.options.Node, ignored.Term, lastTerm, lastIndex, time.Now()}
+	own := &bid{t.options.Node, term, lastTerm, lastIndex, time.Now()}
 	t.bid.Store(own)
 	return own
+}
+
+// settledTerm returns Raft's term once it has handled all earlier requests, and written what they brought. The caller
+// holds turn.
+func (t *Transport) settledTerm(ctx context.Context) (uint64, error) {
+	// Raft ignores an append of term 0.
+	ignored, err := ask[raft.AppendEntriesResponse](ctx, t.handOver, raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: t.header()}})
+	if err != nil {
+		return 0, err
+	}
+	return ignored.Term, nil
 }
 
 // stands reports whether this replica has had no heartbeat since it made a bid.
@@ -152,20 +162,27 @@ func (h *Hub) answerBid(_ context.Context, request []byte) ([]byte, error) {
 		return nil, errNotOpen
 	}
 	own := t.bid.Load()
-	if own == nil || own.term != term || !t.stands(own) {
+	if own == nil || own.term != term || !t.stands(own) || t.raft.Load().CurrentTerm() != term {
 		return nil, errNoBid
+	}
+	if t.raft.Load().State() != raft.Follower { // Raft would not campaign before its next timeout
+		return fields.Append(nil, 0, 0), nil
 	}
 	return fields.Append(nil, own.lastTerm, own.lastIndex), nil
 }
 
 // campaign has Raft start an election now, unless the leader was heard or another election has begun.
 func (t *Transport) campaign(ctx context.Context, own *bid, leader raft.ServerID) {
-	if r := t.raft.Load(); t.stands(own) && r.State() == raft.Follower && r.CurrentTerm() == own.term {
+	if t.turn.lock(ctx) != nil {
+		return
+	}
+	defer t.turn.unlock()
+	if term, err := t.settledTerm(ctx); err == nil && term == own.term && t.stands(own) && t.raft.Load().State() == raft.Follower {
 		if leader != "" {
 			t.options.Logger.Warn("the leader's process has ended, starting election", "last-leader-id", leader)
 		}
 		// It fails only when the leader has changed or the replica stops.
-		_ = t.deliver(ctx, raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: t.header()}, RespChan: make(chan raft.RPCResponse, 1)})
+		_ = t.handOver(ctx, raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: t.header()}, RespChan: make(chan raft.RPCResponse, 1)})
 	}
 }
 
