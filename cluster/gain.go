@@ -32,6 +32,8 @@ type spread struct {
 	fullest  float64 // the largest share of the users that a node holds
 }
 
+func (o spread) fits() bool { return o.pressure <= 1 }
+
 // Spread returns the fewest shards that spread the users evenly over the nodes. It is a pure function.
 //
 // It splits the widest shard again and again in a trial, lets [Plan] move the replicas, and compares the outcomes with
@@ -58,6 +60,9 @@ func (r Room) Spread(s *State) int {
 			break
 		}
 		outcomes = append(outcomes, t.spread())
+	}
+	if slices.ContainsFunc(outcomes, spread.fits) {
+		outcomes = slices.DeleteFunc(outcomes, func(o spread) bool { return !o.fits() })
 	}
 	outcomes = nearBest(outcomes, pressureGain, func(o spread) float64 { return max(o.pressure, pressureShort/pressureGain) })
 	if settled {

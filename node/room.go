@@ -55,8 +55,8 @@ func (n *Node) room(c *core) cluster.Room {
 // before the moves that follow them free much more, so while the cluster grows a node borrows the room of its queues.
 func (n *Node) overdraft(c *core, limit int64, shards int) int64 {
 	growing := c.document.Preparing != nil || slices.ContainsFunc(c.placed, func(s cluster.Shard) bool { return s.New || s.IsMoving() })
-	for _, node := range c.document.Nodes {
-		growing = growing || node.State == cluster.Joining
+	for id, node := range c.document.Nodes {
+		growing = growing || node.State == cluster.Joining && n.peers.Alive(id)
 	}
 	if !growing {
 		return 0

@@ -41,14 +41,15 @@ func (m *Members) split(ctx context.Context, delay *spreadDelay) (spreading bool
 	if !maySpread && len(s.Shards) >= s.ShardsMin {
 		return false
 	}
-	room, shards, widest := m.Shards.Room(), s.ShardsMin, s.Widest()
+	room, wanted, widest := m.Shards.Room(), []int{s.ShardsMin}, s.Widest()
 	if maySpread {
 		spread := room.Spread(s)
 		if spreading = spread > len(s.Shards) && room.ForShards(s, spread) == nil; spreading && waited && isAtRest(s, room.Load) {
-			shards = max(shards, spread)
+			wanted = append(wanted, spread)
 		}
 	}
-	if len(s.Shards) < shards && s.CanSplit(widest) && !room.Leaderless[widest] && room.ForNextOf(s, shards) == nil {
+	isDue := func(shards int) bool { return len(s.Shards) < shards && room.ForNextOf(s, shards) == nil }
+	if s.CanSplit(widest) && !room.Leaderless[widest] && slices.ContainsFunc(wanted, isDue) {
 		m.try(ctx, cluster.Command{Split: &cluster.Split{Parent: widest, Child: len(s.Shards)}}, "a shard is to split", "shard", widest)
 	}
 	return spreading
