@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -36,6 +37,7 @@ type bid struct {
 	term                uint64 // of the leader
 	lastTerm, lastIndex uint64
 	made                time.Time
+	won                 atomic.Bool // the voter campaigns
 }
 
 // kindBid needs no version: a node that lacks it answers with an error, and still votes.
@@ -83,7 +85,7 @@ func (t *Transport) makeBid(ctx context.Context, leader raft.ServerID) *bid {
 	if _, follows := t.raft.Load().LeaderWithID(); err != nil || !known || follows != leader || !slices.Contains(t.voters(), t.options.Node) {
 		return nil
 	}
-	own := &bid{t.options.Node, term, lastTerm, lastIndex, time.Now()}
+	own := &bid{voter: t.options.Node, term: term, lastTerm: lastTerm, lastIndex: lastIndex, made: time.Now()}
 	t.bid.Store(own)
 	return own
 }
@@ -165,7 +167,7 @@ func (h *Hub) answerBid(_ context.Context, request []byte) ([]byte, error) {
 	if own == nil || own.term != term || !t.stands(own) || t.raft.Load().CurrentTerm() != term {
 		return nil, errNoBid
 	}
-	if t.raft.Load().State() != raft.Follower { // Raft would not campaign before its next timeout
+	if t.raft.Load().State() != raft.Follower && !own.won.Load() { // its pre-vote has failed, and Raft waits for the next timeout
 		return fields.Append(nil, 0, 0), nil
 	}
 	return fields.Append(nil, own.lastTerm, own.lastIndex), nil
@@ -181,6 +183,7 @@ func (t *Transport) campaign(ctx context.Context, own *bid, leader raft.ServerID
 		if leader != "" {
 			t.options.Logger.Warn("the leader's process has ended, starting election", "last-leader-id", leader)
 		}
+		own.won.Store(true)
 		// It fails only when the leader has changed or the replica stops.
 		_ = t.handOver(ctx, raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: t.header()}, RespChan: make(chan raft.RPCResponse, 1)})
 	}
