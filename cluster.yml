@@ -244,7 +244,7 @@ raft:
   # heartbeat_timeout. An election that finds no majority is repeated after
   # election_timeout. Shorter timeouts replace a failed leader sooner, but also depose a
   # healthy one more often on a slow network. heartbeat_timeout must not exceed
-  # election_timeout.
+  # election_timeout. A leader whose process has ended is replaced without either timeout.
   heartbeat_timeout: 1s
   election_timeout: 1s
 
