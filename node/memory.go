@@ -82,7 +82,7 @@ func (n *Node) whoIsFull(c *core, limits map[string]int64) (full *NotApplied) {
 		if id == n.options.Self.ID && n.memory.budget.Swap(budget) != budget && n.options.MemoryBudgetChanged != nil {
 			n.options.MemoryBudgetChanged(budget)
 		}
-		if used > budget && full == nil && used > budget+n.overdraft(c, limits[id], shards) {
+		if used > budget && full == nil && used > budget+n.overdraft(c, limits[id], shards, n.peers.Alive) {
 			full = &NotApplied{MemoryFull: true, RetryAfter: 5 * time.Second, Reason: fmt.Sprintf("memory is full: memberships may take %d MiB of the %d MiB "+
 				"that node %s has. Give the nodes more, add nodes and split, empty segments, or wait for a tick to remove what has expired", budget>>20, limits[id]>>20, id)}
 		}

@@ -53,10 +53,10 @@ func (n *Node) room(c *core) cluster.Room {
 
 // overdraft returns by how much a node may exceed its budget before writes are refused. Splits take a little memory
 // before the moves that follow them free much more, so while the cluster grows a node borrows the room of its queues.
-func (n *Node) overdraft(c *core, limit int64, shards int) int64 {
+func (n *Node) overdraft(c *core, limit int64, shards int, alive func(node string) bool) int64 {
 	growing := c.document.Preparing != nil || slices.ContainsFunc(c.placed, func(s cluster.Shard) bool { return s.New || s.IsMoving() })
 	for id, node := range c.document.Nodes {
-		growing = growing || node.State == cluster.Joining && n.peers.Alive(id)
+		growing = growing || node.State == cluster.Joining && alive(id)
 	}
 	if !growing {
 		return 0
