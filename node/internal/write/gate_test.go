@@ -131,15 +131,18 @@ func TestARoundOfAllNodesCostsOneEntryPerShard(t *testing.T) {
 // One leader misses a node's round, as it does when the round happens to have no write for it.
 func TestLeadersGetBackInStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const shards, roundTrips = 3, 100
+		const shards, roundTrips, writes = 3, 100, 30
 		m := startModel(t, shards)
 		began := time.Now()
 		var nodes sync.WaitGroup
 		for node, batchers := range m.batchers {
+			// Otherwise the scheduler decides how many of the first writes make a round, and with that all later rounds.
+			batchers[0].Rounds.mu.delay.start(writes, commitTime, shards)
+			batchers[0].Rounds.want.Store(writes)
 			nodes.Go(func() {
 				for round := range roundTrips {
 					var tickets []Ticket
-					for i := range 30 {
+					for i := range writes {
 						shard := i % shards
 						if node == 0 && round == 20 {
 							shard = 1 + i%(shards-1)

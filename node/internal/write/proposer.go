@@ -161,15 +161,20 @@ func (p *Proposer) isDue(s *submission) bool {
 	return s.round == nil || s.round.left.Load() || p.mu.bytes > entryBytesMax/2
 }
 
-// takeEntry takes the batches of the next entry, or returns nil if none is due. One that is due takes the others along.
+// takeEntry takes the batches of the next entry, or returns nil if none is due. One that is due takes those before it
+// along. A later one stays: it may be of the next round, which would otherwise wait for it in vain.
 func (p *Proposer) takeEntry() []*submission {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !slices.ContainsFunc(p.mu.queue, p.isDue) {
+	due := len(p.mu.queue)
+	for due > 0 && !p.isDue(p.mu.queue[due-1]) {
+		due--
+	}
+	if due == 0 {
 		return nil
 	}
 	n, bytes := 0, 0
-	for _, s := range p.mu.queue {
+	for _, s := range p.mu.queue[:due] {
 		size := len(s.batch.Records)
 		if n > 0 && bytes+size > entryBytesMax-4096 {
 			break
