@@ -127,7 +127,10 @@ func TestTheChildOfAShardThatIsDownRefusesWritesAtOnce(t *testing.T) {
 	n := c.nodes[c.nodes["n1"].document.Newest().Shards[1].Voters[0]]
 	c.stopShard()
 	eventually(t, "the document has a split", func() bool {
-		_ = n.members.Propose(t.Context(), cluster.Command{Split: &cluster.Split{Parent: 0, Child: 2}}) // the cluster group may be electing
+		split := &cluster.Split{Parent: 0, Child: 2}
+		for _, command := range []cluster.Command{{Split: split}, {Prepared: split}} { // as if the parent had gone down in between
+			_ = n.members.Propose(t.Context(), command) // the cluster group may be electing
+		}
 		return len(n.core.Load().shards) == 3
 	}, func() any { return n.document.Newest().Shards })
 	eventually(t, "a write to the child is refused unsent", func() bool {
