@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"headcount/internal/wait"
@@ -12,23 +13,25 @@ const (
 	pacerWork = 500 * time.Microsecond
 	// pacerWorkMax is the most that counts as work. More is waiting, for the disk or a processor.
 	pacerWorkMax = 10 * pacerWork
-	// pacerQuiet is how long after the last entry a machine counts as idle.
-	pacerQuiet = 20 * time.Millisecond
+	// pacerQuiet is how long after the last entry a machine counts as idle. It is far above the gaps between
+	// entries under load: work that took all processors in one would make the next one longer.
+	pacerQuiet = 250 * time.Millisecond
 )
 
-// pacer makes work in the background yield to writes. While entries are applied, the goroutines that share the work rest
-// so that they take half a processor together.
+// pacer makes work in the background yield to writes. While entries are applied, it rests for as long as it has worked.
+// Goroutines that share the work then take turns, so that Apply never waits for more than one of them.
 type pacer struct {
 	machine *Machine
-	rest    time.Duration // as a multiple of the work
+	turn    *sync.Mutex // of those goroutines; held until the work is done, or the machine idle
+	hasTurn bool
 	changes uint64
 	changed time.Time // when changes was last seen to grow
 	rested  time.Time // when the last pause ended
 }
 
-// newPacer returns the pacer for one of so many goroutines.
-func newPacer(m *Machine, goroutines int) *pacer {
-	return &pacer{machine: m, rest: time.Duration(2*goroutines - 1), changes: m.Changes(), rested: time.Now()}
+// newPacer returns the pacer of one goroutine, which must call stop if it shares the turn.
+func newPacer(m *Machine, turn *sync.Mutex) *pacer {
+	return &pacer{machine: m, turn: turn, changes: m.Changes(), rested: time.Now()}
 }
 
 func (p *pacer) yield(ctx context.Context) {
@@ -40,8 +43,22 @@ func (p *pacer) yield(ctx context.Context) {
 	if changes := p.machine.Changes(); changes != p.changes {
 		p.changes, p.changed = changes, now
 	}
-	if now.Sub(p.changed) < pacerQuiet {
-		wait.Pause(ctx, p.rest*min(worked, pacerWorkMax))
+	if now.Sub(p.changed) >= pacerQuiet {
+		p.stop()
+	} else {
+		if !p.hasTurn {
+			p.turn.Lock()
+			p.hasTurn = true
+		}
+		wait.Pause(ctx, min(worked, pacerWorkMax))
 	}
 	p.rested = time.Now()
+}
+
+// stop leaves the turn to another goroutine.
+func (p *pacer) stop() {
+	if p.hasTurn {
+		p.hasTurn = false
+		p.turn.Unlock()
+	}
 }

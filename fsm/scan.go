@@ -27,6 +27,7 @@ var scanRanges = [...]table.Range{{Last: 1<<63 - 1}, {First: 1 << 63, Last: math
 type scan struct {
 	machine *Machine
 	parts   []*scanPart
+	turn    sync.Mutex  // see pacer
 	lost    atomic.Bool // the view of one is
 	index   uint64
 	terms   []audience.Term

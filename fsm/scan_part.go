@@ -36,7 +36,9 @@ func (p *scanPart) run(ctx context.Context) error {
 		p.sieve.Watch(title, number)
 	}
 	p.users, p.counts = make([]int64, len(s.terms)), make([]int64, len(s.titles))
-	for pace := newPacer(s.machine, len(s.parts)); ctx.Err() == nil; pace.yield(ctx) {
+	pace := newPacer(s.machine, &s.turn)
+	defer pace.stop()
+	for ; ctx.Err() == nil; pace.yield(ctx) {
 		if more, err := p.step(); !more {
 			return err
 		}
