@@ -6,6 +6,7 @@ import (
 	"math"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"headcount/fsm/internal/hints"
 	"headcount/fsm/internal/histogram"
@@ -38,8 +39,9 @@ type Machine struct {
 		changed chan struct{}
 	}
 
-	index   atomic.Uint64 // of state, readable without the lock
-	changes atomic.Uint64 // see Changes
+	index     atomic.Uint64 // of state, readable without the lock
+	changes   atomic.Uint64 // see Changes
+	changedAt atomic.Int64  // Unix nanoseconds of the last of them, for [pacer]
 }
 
 // state is everything that is replicated, and what this replica needs beside it.
@@ -154,6 +156,7 @@ func (st *state) setWatermark(bucket uint32) {
 func (m *Machine) publish() {
 	m.index.Store(m.mu.state.index)
 	m.changes.Add(1)
+	m.changedAt.Store(time.Now().UnixNano())
 	if m.mu.changed != nil {
 		close(m.mu.changed)
 		m.mu.changed = nil

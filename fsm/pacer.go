@@ -24,14 +24,12 @@ type pacer struct {
 	machine *Machine
 	turn    *sync.Mutex // of those goroutines; held until the work is done, or the machine idle
 	hasTurn bool
-	changes uint64
-	changed time.Time // when changes was last seen to grow
 	rested  time.Time // when the last pause ended
 }
 
 // newPacer returns the pacer of one goroutine, which must call stop if it shares the turn.
 func newPacer(m *Machine, turn *sync.Mutex) *pacer {
-	return &pacer{machine: m, turn: turn, changes: m.Changes(), rested: time.Now()}
+	return &pacer{machine: m, turn: turn, rested: time.Now()}
 }
 
 func (p *pacer) yield(ctx context.Context) {
@@ -40,10 +38,7 @@ func (p *pacer) yield(ctx context.Context) {
 	if worked < pacerWork {
 		return
 	}
-	if changes := p.machine.Changes(); changes != p.changes {
-		p.changes, p.changed = changes, now
-	}
-	if now.Sub(p.changed) >= pacerQuiet {
+	if now.Sub(time.Unix(0, p.machine.changedAt.Load())).Abs() >= pacerQuiet { // the clock may have been set back
 		p.stop()
 	} else {
 		if !p.hasTurn {
