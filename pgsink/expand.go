@@ -97,7 +97,7 @@ func (r *run) readSmallSegments(ctx context.Context, cursor place, titles []stri
 type expansion struct {
 	segments segments
 	owns     func(entry uint64, id []byte) bool
-	room     int          // for the members of further changes
+	room     int          // for the records of further changes
 	records  []fsm.Record // none of them about a whole segment
 }
 
@@ -115,7 +115,7 @@ func (x *expansion) addEntry(index uint64, records []fsm.Record) bool {
 
 func (x *expansion) addChange(index uint64, change fsm.Record) bool {
 	ended, renamed := x.segments[text(change.Segment)], x.segments[text(change.With)]
-	x.room -= len(ended) + len(renamed)
+	x.room -= len(ended) + 2*len(renamed)
 	if x.room < 0 || ended == nil || renamed == nil && change.Op == fsm.OpReplace {
 		return false
 	}

@@ -101,7 +101,17 @@ func (r *run) connections() int {
 	if !r.overlaps.isDue() {
 		return 1
 	}
-	return max(r.sink.o.Connections/max(int(r.sink.sessions.Load()), 1), 1)
+	return max(r.sink.o.Connections/max(int(r.sink.behind.Load()), 1), 1)
+}
+
+func (r *run) setBehind(behind bool) {
+	switch {
+	case behind && !r.behind:
+		r.sink.behind.Add(1)
+	case r.behind && !behind:
+		r.sink.behind.Add(-1)
+	}
+	r.behind = behind
 }
 
 // writeSlices moves the cursor over the slices. Overlapping is only an attempt: if it fails for any reason, what is
@@ -128,7 +138,7 @@ func (r *run) writeSlice(ctx context.Context, cursor place, s slice) error {
 	begun := time.Now()
 	refused, err := r.write(ctx, flush{from: cursor, to: place(s.index), entry: s.index, work: s.effect})
 	if err == nil {
-		r.sink.stats.flushed(r.stream, s.index, s.rows, refused, time.Since(begun))
+		r.flushed(s.index, s.rows, refused, begun)
 	}
 	return err
 }
@@ -162,7 +172,7 @@ func (r *run) overlap(ctx context.Context, cursor place, all []slice) (done int,
 			r.keepSerial(ctx, context.Cause(ahead))
 			return done, nil
 		}
-		r.sink.stats.flushed(r.stream, all[done].index, all[done].rows, 0, time.Since(begun))
+		r.flushed(all[done].index, all[done].rows, 0, begun)
 	}
 	r.overlaps.succeeded()
 	return done, nil

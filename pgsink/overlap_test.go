@@ -43,13 +43,19 @@ func TestFlushesOverlapAndCommitInOrder(t *testing.T) {
 	if _, err := blocker.Exec(soon(t), `BEGIN; INSERT INTO users VALUES ('a1', 's', now())`); err != nil {
 		t.Fatal(err)
 	}
-	s := mustOpen(t, url, o)
+	s, quiet, quietOutbox := mustOpen(t, url, o), testStream, newLog(1)
+	quiet.Shard++ // a shard that keeps up takes none of the connections
+	quietOutbox.append(put("q", "s", 1))
+	model.apply([]fsm.Record{put("q", "s", 1)})
+	lead(t, s, quiet, quietOutbox)
+	eventually(t, "the quiet shard is copied", quietOutbox.isDrained)
+	before := usersTable(t, url)
 	lead(t, s, testStream, outbox)
 	eventually(t, "three flushes have written rows, and wait", func() bool {
 		return query[int](t, url, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database()
 			AND application_name = 'headcount' AND state = 'idle in transaction' AND backend_xid IS NOT NULL`) == 3
 	})
-	requireEqual(t, usersTable(t, url), memberships{})
+	requireEqual(t, usersTable(t, url), before)
 
 	_ = blocker.Close(soon(t))
 	eventually(t, "the outbox drained", outbox.isDrained)
@@ -57,7 +63,7 @@ func TestFlushesOverlapAndCommitInOrder(t *testing.T) {
 	if got := query[string](t, url, `SELECT string_agg(op, ' ' ORDER BY op) FROM audit WHERE id = 'u'`); got != "DELETE INSERT INSERT" {
 		t.Errorf("PostgreSQL saw %q", got)
 	}
-	if status := s.Status(); status.Flushes != 4 || status.RowsFlushed != 16 || status.Errors+status.Fenced != 0 {
+	if status := s.Status(); status.Flushes != 5 || status.RowsFlushed != 17 || status.Errors+status.Fenced != 0 {
 		t.Errorf("status: %+v", status)
 	}
 }

@@ -37,7 +37,9 @@ type run struct {
 	gap      Gap // reported, while the cursor is still before it
 	ahead    Gap // reported, while the cursor is still beyond the log
 
+	acks     *acker    // of the session
 	checkDue time.Time // see checkCursor
+	behind   bool      // it counts in [Sink.behind]
 
 	tookBack bool // the cursor, from beyond the log
 	shared   bool // it was beyond the log again: somebody else moves the cursor too
@@ -91,17 +93,16 @@ func (r *run) session(ctx context.Context) error {
 	}
 	r.gap, r.ahead = Gap{}, Gap{}
 	r.sink.stats.reached(r.stream, cursor.index())
-	r.sink.sessions.Add(1)
-	defer r.sink.sessions.Add(-1)
+	defer r.setBehind(false)
 
-	acks := newAcker(r.outbox, r.sink, r.logger)
-	acks.flushed(cursor.index(), 0)
-	if err := acks.ack(ctx); err != nil { // before the first flush: see Outbox.Reach
+	r.acks = newAcker(r.outbox, r.sink, r.logger)
+	r.acks.flushed(cursor.index(), 0)
+	if err := r.acks.ack(ctx); err != nil { // before the first flush: see Outbox.Reach
 		return fmt.Errorf("%w: acknowledge the cursor: %w", errOutbox, err)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var acking, preparing sync.WaitGroup
-	acking.Go(func() { acks.run(ctx) })
+	acking.Go(func() { r.acks.run(ctx) })
 	defer acking.Wait()
 	defer preparing.Wait()
 	defer cancel()
@@ -111,6 +112,7 @@ func (r *run) session(ctx context.Context) error {
 	work, err := r.prepare(ctx, cursor.index(), r.limits(), min(firstIdleCheck, idle))
 	for {
 		if err == errIdle {
+			r.setBehind(false)
 			if err := r.checkCursor(ctx, cursor); err != nil {
 				return err
 			}
@@ -126,9 +128,10 @@ func (r *run) session(ctx context.Context) error {
 		// While PostgreSQL works on a large batch, the next one is prepared. After a small
 		// one there is no hurry: the next grows meanwhile, in the outbox.
 		var next prepared
+		early := work.rows >= r.rowsMax/2
+		r.setBehind(early)
 		after, limits := work.index, r.limits()
 		prepare := func() { next, err = r.prepare(ctx, after, limits, idle) }
-		early := work.rows >= limits.rows/2
 		if early {
 			preparing.Go(prepare)
 		}
@@ -136,7 +139,6 @@ func (r *run) session(ctx context.Context) error {
 			return err
 		}
 		cursor = place(after)
-		acks.flushed(after, work.rows)
 		if !early {
 			prepare()
 		}
@@ -226,9 +228,15 @@ func (r *run) flush(ctx context.Context, cursor place, work prepared) error {
 	begun := time.Now()
 	refused, err := r.sweep(ctx, cursor, work.index, work.parts)
 	if err == nil {
-		r.sink.stats.flushed(r.stream, work.index, work.rows, refused, time.Since(begun))
+		r.flushed(work.index, work.rows, refused, begun)
 	}
 	return err
+}
+
+// flushed notes that PostgreSQL has committed everything up to an index.
+func (r *run) flushed(index uint64, rows, refused int, begun time.Time) {
+	r.sink.stats.flushed(r.stream, index, rows, refused, time.Since(begun))
+	r.acks.flushed(index, rows)
 }
 
 // write does a flush of this stream, and fits the next ones to how long it takes.

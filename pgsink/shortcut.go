@@ -27,6 +27,9 @@ func (s *shortcut) isDue() bool {
 func (s *shortcut) failed() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if time.Now().Before(s.due) { // attempts that ran at once fail together
+		return
+	}
 	s.pause = min(max(2*s.pause, shortcutPauseMin), shortcutPauseMax)
 	s.due = time.Now().Add(s.pause)
 }

@@ -12,6 +12,7 @@ func TestAShortcutPausesLongerAfterEachFailure(t *testing.T) {
 		fail := func(wantSeconds int) {
 			t.Helper()
 			seconds := 0
+			s.failed() // of two attempts at once
 			for s.failed(); !s.isDue(); seconds++ {
 				time.Sleep(time.Second)
 			}

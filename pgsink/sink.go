@@ -90,7 +90,7 @@ type Sink struct {
 	stats  stats
 
 	statementTimeout atomic.Int64 // the connections', in milliseconds; 0: none
-	sessions         atomic.Int64 // Runs that have a cursor, and so share the connections
+	behind           atomic.Int64 // Runs whose last batch was large: they share the connections
 }
 
 // Open parses the URL and prepares the connections; it makes none, so PostgreSQL need not
