@@ -135,7 +135,7 @@ func (m *Members) firstDocument(hellos []peers.Hello, now int64) (*cluster.Begin
 	}
 	for i, h := range hellos {
 		b.Nodes[i].Zone = h.Zone
-		b.Settings.SplitAuto = b.Settings.SplitAuto && h.Version >= peers.VersionPreparedSplits // else it follows the upgrade
+		b.Settings.SplitAuto = b.Settings.SplitAuto && h.Version >= peers.VersionPreparedSplits // older programs refuse it
 	}
 	b.Voters = cluster.FirstVoters(b.Nodes, b.Birth.Shards, b.Settings.Replicas)
 	return b, nil

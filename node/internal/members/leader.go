@@ -23,7 +23,7 @@ func (m *Members) Lead(ctx context.Context, duty func(context.Context)) {
 	defer beside.Wait()
 	beside.Go(func() { duty(ctx) })
 	servers := reconcile.New(m.group(), m.Self.ID, m.Peers, m.Logger.With("group", groups.ClusterName))
-	heard, delay := make(map[string]time.Time), new(spreadDelay)
+	heard := make(map[string]time.Time)
 	wait.Every(ctx, reconcile.Every, func() {
 		state := m.Document.Applied()
 		if state.Birth == nil {
@@ -33,7 +33,7 @@ func (m *Members) Lead(ctx context.Context, duty func(context.Context)) {
 			m.try(ctx, cluster.Command{Settings: &want}, "settings replicated", "settings", want)
 		}
 		if m.isPlaced() {
-			m.place(ctx, heard, delay)
+			m.place(ctx, heard)
 		} else {
 			m.advanceNodes(ctx, state)
 		}

@@ -24,12 +24,14 @@ import (
 	"sync/atomic"
 
 	"headcount/cluster"
+	"headcount/internal/wait"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/datadir"
 	"headcount/node/internal/document"
 	"headcount/node/internal/groups"
 	"headcount/node/internal/life"
 	"headcount/node/internal/peers"
+	"headcount/node/internal/reconcile"
 	"headcount/raftgroup"
 	"headcount/transport"
 )
@@ -77,7 +79,8 @@ type Options struct {
 // TakeFile, Warnings and CheckRivals need the cluster group to be open.
 type Members struct {
 	Options
-	file atomic.Pointer[cluster.Settings] // what cluster.yml says now
+	file  atomic.Pointer[cluster.Settings] // what cluster.yml says now
+	delay spreadDelay
 }
 
 // New returns Members that answer the requests of other nodes.
@@ -96,6 +99,7 @@ func (m *Members) Run(ctx context.Context) {
 	defer parts.Wait()
 	parts.Go(func() { m.admitInvited(ctx) })
 	parts.Go(func() { m.keepGossip(ctx) })
+	parts.Go(func() { wait.Every(ctx, reconcile.Every, func() { m.noteNodes() }) })
 	m.enterCluster(ctx)
 }
 

@@ -18,13 +18,13 @@ var ErrNotPlaced = &fault.Refused{Reason: "every node of this cluster holds ever
 
 // place takes the next steps towards where the shards should be. This node leads the cluster group. heard has when
 // it last heard each node, or began to listen for it.
-func (m *Members) place(ctx context.Context, heard map[string]time.Time, delay *spreadDelay) {
+func (m *Members) place(ctx context.Context, heard map[string]time.Time) {
 	m.markSilent(ctx, heard)
 	load, known := m.Shards.Load()
 	if !known {
 		return
 	}
-	spreading := m.split(ctx, delay)
+	spreading := m.split(ctx)
 	for _, move := range cluster.Plan(m.Document.Applied(), load) {
 		m.try(ctx, cluster.Command{Move: &move}, "a shard is to move", "move", move)
 		failpoint.Reach(failpoint.MovePlanned, groups.ClusterName)

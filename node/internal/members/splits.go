@@ -3,6 +3,7 @@ package members
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"headcount/cluster"
@@ -15,29 +16,44 @@ const (
 	spreadAfterLeave = 2 * time.Minute
 )
 
-// spreadDelay is that wait, as one leader of the cluster group observes it.
+// spreadDelay is that wait. Every node keeps it, because the leader of the cluster group may be the one that leaves.
 type spreadDelay struct {
-	nodes int
-	until time.Time
+	mu           sync.Mutex
+	nodes, alive int
+	until        time.Time
 }
 
-// isOver notes how many nodes there are now, and reports whether that has been so for long enough.
-func (d *spreadDelay) isOver(nodes int) bool {
+// isOver notes how many nodes there are now and how many answer, and reports whether that has been so for long enough.
+func (d *spreadDelay) isOver(nodes, alive int) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	switch {
-	case nodes > d.nodes:
-		d.until = time.Now().Add(spreadAfterJoin)
 	case nodes < d.nodes:
 		d.until = time.Now().Add(spreadAfterLeave)
+	case nodes > d.nodes,
+		alive > d.alive && time.Until(d.until) < spreadAfterJoin: // a node that is replaced cannot leave before its successor answers
+		d.until = time.Now().Add(spreadAfterJoin)
 	}
-	d.nodes = nodes
+	d.nodes, d.alive = nodes, alive
 	return !time.Now().Before(d.until)
+}
+
+// noteNodes keeps the [spreadDelay], and reports whether it is over.
+func (m *Members) noteNodes() (waited bool) {
+	s, alive := m.Document.Applied(), 0
+	for id := range s.Nodes {
+		if m.Peers.Alive(id) {
+			alive++
+		}
+	}
+	return m.delay.isOver(len(s.Nodes), alive)
 }
 
 // split begins the next of the splits that an operator has asked for, or that spread the users over the nodes. It
 // reports whether any of the latter is still to come. This node leads the cluster group.
-func (m *Members) split(ctx context.Context, delay *spreadDelay) (spreading bool) {
+func (m *Members) split(ctx context.Context) (spreading bool) {
 	s := m.Document.Applied()
-	waited, maySpread := delay.isOver(len(s.Nodes)), s.Settings.SplitAuto && len(s.Nodes) > s.Settings.Replicas
+	waited, maySpread := m.noteNodes(), s.Settings.SplitAuto && len(s.Nodes) > s.Settings.Replicas
 	if !maySpread && len(s.Shards) >= s.ShardsMin {
 		return false
 	}
