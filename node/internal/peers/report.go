@@ -58,6 +58,9 @@ type GroupReport struct {
 	Command  uint64         `json:"command,omitempty"`  // the last that is committed
 	Behind   bool           `json:"behind,omitempty"`   // the replica is not caught up
 	Prepared int            `json:"prepared,omitempty"` // the child that the replica can split off without delay
+
+	// Unconfirmed is how long ago a majority last confirmed a shard's leader. Another may have been elected since.
+	Unconfirmed time.Duration `json:"unconfirmed,omitempty"`
 }
 
 // IsCurrent reports whether this is of a shard's leader that others may measure themselves against.

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"headcount/node/internal/peers"
 )
 
 const (
@@ -65,9 +67,18 @@ func (r *Replica) asOf() (at time.Time, lacks bool) {
 	if term := r.settled.Load(); term != 0 {
 		r.progress.expect(mark{r.ledAloneAt(term), r.lastCommand()})
 	} else if leader, asked, ok := r.leaderReport(); ok && leader.IsCurrent() {
-		r.progress.expect(mark{asked, max(leader.Command, leader.Replica.Index)})
+		r.progress.expect(markOf(leader, asked, r.Self, r.Group.Term(), r.placed().Voters))
 	}
 	return r.progress.asOf(r.Machine.Index())
+}
+
+// markOf returns what a leader's report says to a follower in some term. It holds for the time of asking only if the two
+// are a majority in the leader's term. Otherwise they may have been cut off together.
+func markOf(leader peers.GroupReport, asked time.Time, self string, term uint64, voters []string) mark {
+	if len(voters)/2+1 > 2 || !slices.Contains(voters, self) || term > leader.Term {
+		asked = asked.Add(-leader.Unconfirmed)
+	}
+	return mark{asked, max(leader.Command, leader.Replica.Index)}
 }
 
 // lastCommand returns the index of the last command that this replica knows to be committed.

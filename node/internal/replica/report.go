@@ -10,9 +10,12 @@ import (
 
 // Report returns what this node says of the replica to the others. If it leads, that has [peers.GroupReport.Copied].
 func (r *Replica) Report() peers.GroupReport {
-	settled := r.settled.Load() != 0 // before its status is taken
+	term := r.settled.Load() // before its status is taken
 	g := peers.ReportGroup(r.Group)
-	g.Settled, g.Shared, g.Kept = settled, r.digests.shared.Load(), r.kept.Load()
+	g.Settled, g.Shared, g.Kept = term != 0, r.digests.shared.Load(), r.kept.Load()
+	if g.Settled {
+		g.Unconfirmed = time.Since(r.ledAloneAt(term))
+	}
 	g.Command, g.Behind = r.lastCommand(), r.Age() > BehindMax
 	g.Prepared = r.preparedChild()
 	s := r.Machine.Stats()
