@@ -84,10 +84,10 @@ func (c *growCommand) measureFill(ctx context.Context, w *watched) error {
 	if err := w.beside(ctx, "filling", probeRate, func() error { return w.fill(ctx, "", w.found) }); err != nil {
 		return err
 	}
-	w.found.state("filling, failed bulk requests", float64(w.filling().failed()))
+	w.found.wantNone("filling, failed bulk requests", w.filling().failed())
 	if w.cluster.PostgresURL() != "" {
 		began := time.Now()
-		if err := w.await(ctx, "PostgreSQL has all rows", isCopied); err != nil {
+		if err := w.awaitCopy(ctx); err != nil {
 			return err
 		}
 		w.found.state("PostgreSQL catches up after the fill, s", time.Since(began).Seconds())
@@ -110,7 +110,7 @@ func (c *growCommand) measureWrites(ctx context.Context, full *watched) (err err
 	var turns []turn
 	for _, w := range []*watched{full, empty} {
 		j := w.additions(w.name, 0, turnConnections)
-		j.base = empty.name
+		j.base, j.finish = empty.name, w.awaitCopy
 		turns = append(turns, turn{j})
 	}
 	full.found.measure(ctx, fmt.Sprintf("single writes, %d connections", turnConnections), c.runs, c.duration, turns...)

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -41,8 +42,8 @@ func wantFacts(t *testing.T, found *jobsReport, want map[string]float64) {
 		got[f.Name] = f.Value
 	}
 	for name, value := range want {
-		if got[name] != value {
-			t.Errorf("%s: %v, want %v", name, got[name], value)
+		if stated, ok := got[name]; !ok || stated != value {
+			t.Errorf("%s: %v, want %v in %v", name, stated, value, got)
 		}
 	}
 }
@@ -54,5 +55,15 @@ func TestTheFinalCountsAreChecked(t *testing.T) {
 		if err := checkCounts(t.Context(), server.URL, map[string]uint64{"a": 2, "b": 1}); (err == nil) != right {
 			t.Errorf("%s: %v", reply, err)
 		}
+	}
+}
+
+func TestWhatMustNotHappenFailsTheRun(t *testing.T) {
+	found := &jobsReport{progress: io.Discard}
+	if found.wantNone("failed writes", 0); found.failure() != "" {
+		t.Errorf("with none: %s", found.failure())
+	}
+	if found.wantNone("failed /readyz", 2); found.failure() != "these should be zero: failed /readyz" {
+		t.Errorf("with two: %q", found.failure())
 	}
 }

@@ -60,10 +60,14 @@ func (c *growCommand) measureRestarts(ctx context.Context, w *watched) error {
 				return err
 			}
 		}
-		var began time.Time
 		for _, id := range ids {
-			var err error
-			if began, err = w.cluster.Restart(ctx, id, 0); err != nil {
+			if err := w.cluster.AwaitEnd(ctx, id); err != nil {
+				return err
+			}
+		}
+		began := time.Now()
+		for _, id := range ids {
+			if _, err := w.cluster.Restart(ctx, id, 0); err != nil {
 				return err
 			}
 		}

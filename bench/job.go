@@ -28,6 +28,8 @@ type job struct {
 	connections int
 	rate        float64 // requests/s; 0: a closed loop
 	most        int     // requests of a turn; 0: any number
+
+	finish func(context.Context) error // waits for work that a turn has left outside of the pids; nil: there is none
 }
 
 // turn is jobs of one service that run at the same time.

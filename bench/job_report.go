@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -17,6 +18,7 @@ type jobsReport struct {
 	Memory []footprint `json:"memory,omitempty"`
 	Facts  []fact      `json:"facts,omitempty"`
 	Errors []string    `json:"errors,omitempty"` // that ended a part early
+	Missed []string    `json:"missed,omitempty"` // the names of the facts that should be zero, and are not
 
 	progress io.Writer // is told each result at once
 }
@@ -53,6 +55,9 @@ func (r *jobsReport) measure(ctx context.Context, subject string, runs int, long
 			}
 			for i, f := range t.run(ctx, long, number) {
 				r.add(subject, t[i], f)
+				if t[i].finish != nil {
+					r.note(t[i].finish(ctx))
+				}
 			}
 		}
 		slices.Reverse(turns) // or a machine that gets slower or faster would favour one of them
@@ -72,6 +77,13 @@ func (r *jobsReport) state(name string, value float64) {
 	f := fact{name, value}
 	r.Facts = append(r.Facts, f)
 	fmt.Fprintf(r.progress, "%s: %s\n", name, f.text())
+}
+
+// wantNone states how often something has happened that must not, and fails the run if it has.
+func (r *jobsReport) wantNone(name string, count uint64) {
+	if r.state(name, float64(count)); count > 0 {
+		r.Missed = append(r.Missed, name)
+	}
 }
 
 func (f fact) text() string {
@@ -95,6 +107,9 @@ func (r *jobsReport) failure() string {
 	}
 	if slices.ContainsFunc(r.Tables, func(t *jobTable) bool { return t.Results.failure() != "" }) {
 		return "answers were wrong, requests failed in ways they must not, or none of a turn was answered"
+	}
+	if len(r.Missed) > 0 {
+		return "these should be zero: " + strings.Join(r.Missed, "; ")
 	}
 	return ""
 }

@@ -151,7 +151,7 @@ func repeating(open opener) opener {
 	}
 }
 
-// repeater sends a request again until it is acknowledged.
+// repeater sends a request again until it is acknowledged, up to fillAttemptsMax times in all.
 type repeater struct {
 	sender
 	ctx context.Context

@@ -39,7 +39,7 @@ func startWatched(ctx context.Context, name string, nodes local.Options, held ho
 		return nil, err
 	}
 	w := &watched{store: store{name: name, holding: held}, cluster: started, found: found, added: make([]atomic.Int64, len(held.people.Titles))}
-	if w.client, err = client.New(client.Options{RetriesMax: 10}, started.URLs()...); err != nil {
+	if w.client, err = client.New(client.Options{RetriesMax: 10, RetryWaitMax: awaitEvery}, started.URLs()...); err != nil {
 		return nil, errors.Join(err, started.Stop())
 	}
 	w.refresh()
@@ -69,7 +69,7 @@ func (w *watched) stranger(i int) membership {
 	return membership{uint32(w.people.Users + i), uint32(m.Segment), w.filled + m.Lifetime}
 }
 
-// additions is a job of single writes for new users. Each is repeated until it is acknowledged.
+// additions is a job of single writes for new users. One that fails is repeated: see [repeater].
 func (w *watched) additions(name string, rate float64, connections int) job {
 	j := w.job(name, repeating(w.open), connections)
 	j.rate, j.load.source = rate, func() membership {
@@ -89,7 +89,7 @@ func (w *watched) beside(ctx context.Context, doing string, rate float64, do fun
 	}
 	defer writers.close()
 	var running sync.WaitGroup
-	var unready atomic.Int64
+	var unready atomic.Uint64
 	p := newPace(rate, writersMax)
 	running.Go(func() { writers.run(ctx, p) })
 	for _, address := range w.addresses {
@@ -103,14 +103,15 @@ func (w *watched) beside(ctx context.Context, doing string, rate float64, do fun
 		f.NotSent = 0
 	}
 	w.found.add("single writes meanwhile", j, f)
-	w.found.state(doing+", failed single writes", float64(f.failed()))
+	w.found.wantNone(doing+", failed single writes", f.failed())
+	w.found.wantNone(doing+", single writes that fell behind and were not sent", f.NotSent)
 	w.found.state(doing+", slowest single write, ms", f.Latency.Max)
-	w.found.state(doing+", failed /readyz", float64(unready.Load()))
+	w.found.wantNone(doing+", failed /readyz", unready.Load())
 	return err
 }
 
 // countUnready asks a node whether it is ready until a pace is stopped.
-func countUnready(address string, p *pace) (unready int64) {
+func countUnready(address string, p *pace) (unready uint64) {
 	node := newConnection(address, workload{}, readyMax)
 	defer node.close()
 	for ; p.stopped.Load() == 0; p.rest(time.Now().Add(awaitEvery)) {
@@ -135,15 +136,17 @@ func (w *watched) await(ctx context.Context, what string, holds func(client.Clus
 	}
 }
 
-func isCopied(s client.ClusterStatus) bool {
-	return !slices.ContainsFunc(s.Shards, func(shard client.ShardStatus) bool { return shard.Leader == "" || shard.OutboxRows > 0 })
+// awaitCopy waits until PostgreSQL has all rows, if the cluster copies to it.
+func (w *watched) awaitCopy(ctx context.Context) error {
+	return w.await(ctx, "PostgreSQL has all rows", func(s client.ClusterStatus) bool {
+		return !slices.ContainsFunc(s.Shards, func(shard client.ShardStatus) bool { return shard.Leader == "" || shard.OutboxRows > 0 })
+	})
 }
 
 // awaitSettled waits until all nodes are members and the cluster stays at full strength. It returns since when that is so.
 func (w *watched) awaitSettled(ctx context.Context) (since time.Time, err error) {
 	node := newConnection(w.addresses[0], workload{}, replyTimeout)
 	defer node.close()
-	since = time.Now()
 	err = w.await(ctx, "the cluster is at full strength", func(s client.ClusterStatus) bool {
 		members := slices.DeleteFunc(s.Nodes, func(n client.NodeStatus) bool { return n.State != "member" })
 		if len(members) < len(w.addresses) || node.get("/readyz/full") != nil || node.reply.StatusCode() != 200 {

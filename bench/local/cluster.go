@@ -241,12 +241,23 @@ func (c *Cluster) Signal(id string, signal syscall.Signal) error {
 	return c.nodes[id].Signal(signal)
 }
 
-// Restart waits until a node's process has ended, and starts it again after the delay.
-func (c *Cluster) Restart(ctx context.Context, id string, delay time.Duration) (ended time.Time, err error) {
+// AwaitEnd waits until a node's process has ended.
+func (c *Cluster) AwaitEnd(ctx context.Context, id string) error {
+	if c.nodes[id] == nil {
+		return fmt.Errorf("there is no node %q", id)
+	}
 	select {
 	case <-c.nodes[id].ended:
+		return nil
 	case <-ctx.Done():
-		return ended, fmt.Errorf("waiting for node %s to end: %w", id, ctx.Err())
+		return fmt.Errorf("waiting for node %s to end: %w", id, ctx.Err())
+	}
+}
+
+// Restart waits until a node's process has ended, and starts it again after the delay.
+func (c *Cluster) Restart(ctx context.Context, id string, delay time.Duration) (ended time.Time, err error) {
+	if err := c.AwaitEnd(ctx, id); err != nil {
+		return ended, err
 	}
 	ended = time.Now()
 	select {

@@ -2,7 +2,6 @@ package local
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
 	"syscall"
 	"time"
@@ -21,21 +20,6 @@ func (c *Cluster) Dirs() (list []string) {
 		list = append(list, filepath.Join(c.dir, id))
 	}
 	return list
-}
-
-// AwaitEnd waits until a node's process has ended. Nothing starts the node again.
-//
-// Deprecated: Use [Cluster.Restart].
-func (c *Cluster) AwaitEnd(ctx context.Context, id string) error {
-	if c.nodes[id] == nil {
-		return fmt.Errorf("there is no node %q", id)
-	}
-	select {
-	case <-c.nodes[id].ended:
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("waiting for node %s to end: %w", id, ctx.Err())
-	}
 }
 
 // Ended is closed when the process has ended.
