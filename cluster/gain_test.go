@@ -19,6 +19,14 @@ func TestSpread(t *testing.T) {
 	}
 	leaves := func(s *State, _ *Room) { s.Nodes["n1"] = Node{ID: "n1", State: Leaving} }
 	isDown := func(_ *State, r *Room) { delete(r.Free, "n1") }
+	isFifthDown := func(_ *State, r *Room) { delete(r.Free, "n5") }
+	limit := func(mebibytes int64) func(*State, *Room) {
+		return func(_ *State, r *Room) {
+			for id := range r.Limits {
+				r.Limits[id] = mebibytes << 20
+			}
+		}
+	}
 	type changes = []func(*State, *Room)
 	for _, c := range []struct {
 		name, zones string
@@ -47,6 +55,7 @@ func TestSpread(t *testing.T) {
 		{"full memory, and a fourth", "----", 1001, changes{budget(1000)}, 4},
 		{"full memory, and little data", "------", 3, changes{budget(2)}, 2},
 		{"five nodes are short of memory with four shards", "-----", 1200, changes{budget(1000)}, 8},
+		{"a small gain, with which the data fits", "-----", 170, changes{isFifthDown, limit(450)}, 4},
 		{"further shards would fill the memory", "----", 45, nil, 2},
 		{"nearly full, with large reserves", "------", 71, nil, 2},
 	} {
