@@ -118,7 +118,7 @@ func (r *run) setBehind(behind bool) {
 // left is written one slice after the other, which also finds refused rows, and is fenced if a COMMIT took effect
 // without an answer.
 func (r *run) writeSlices(ctx context.Context, cursor place, all []slice) error {
-	if len(all) > 1 && r.connections() > 1 {
+	if len(all) > 1 && r.connections() >= len(all) {
 		done, err := r.overlap(ctx, cursor, all)
 		if done == 0 {
 			return err

@@ -18,35 +18,39 @@ const (
 
 // spreadDelay is that wait. Every node keeps it, because the leader of the cluster group may be the one that leaves.
 type spreadDelay struct {
-	mu           sync.Mutex
-	nodes, alive int
-	until        time.Time
+	mu    sync.Mutex
+	heard map[string]bool // by node: it has answered at some time
+	until time.Time
 }
 
-// isOver notes how many nodes there are now and how many answer, and reports whether that has been so for long enough.
-func (d *spreadDelay) isOver(nodes, alive int) bool {
+// isOver notes the nodes and whether each answers now, and reports whether there has been no change for long enough.
+// A node's first answer counts as a change, because a node that is replaced cannot leave before its successor answers.
+func (d *spreadDelay) isOver(answers map[string]bool) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
-	case nodes < d.nodes:
+	case len(answers) < len(d.heard):
 		d.until = time.Now().Add(spreadAfterLeave)
-	case nodes > d.nodes,
-		alive > d.alive && time.Until(d.until) < spreadAfterJoin: // a node that is replaced cannot leave before its successor answers
+	case len(answers) > len(d.heard):
 		d.until = time.Now().Add(spreadAfterJoin)
 	}
-	d.nodes, d.alive = nodes, alive
+	for id, now := range answers {
+		if now && !d.heard[id] && time.Until(d.until) < spreadAfterJoin {
+			d.until = time.Now().Add(spreadAfterJoin)
+		}
+		answers[id] = now || d.heard[id]
+	}
+	d.heard = answers
 	return !time.Now().Before(d.until)
 }
 
 // noteNodes keeps the [spreadDelay], and reports whether it is over.
 func (m *Members) noteNodes() (waited bool) {
-	s, alive := m.Document.Applied(), 0
-	for id := range s.Nodes {
-		if m.Peers.Alive(id) {
-			alive++
-		}
+	answers := make(map[string]bool)
+	for id := range m.Document.Applied().Nodes {
+		answers[id] = m.Peers.Alive(id)
 	}
-	return m.delay.isOver(len(s.Nodes), alive)
+	return m.delay.isOver(answers)
 }
 
 // split begins the next of the splits that an operator has asked for, or that spread the users over the nodes. It

@@ -67,7 +67,7 @@ func (r *Replica) asOf() (at time.Time, lacks bool) {
 	if term := r.settled.Load(); term != 0 {
 		r.progress.expect(mark{r.ledAloneAt(term), r.lastCommand()})
 	} else if leader, asked, ok := r.leaderReport(); ok && leader.IsCurrent() {
-		r.progress.expect(markOf(leader, asked, r.Self, r.Group.Term(), r.placed().Voters))
+		r.progress.expect(markOf(leader, asked, r.Self, r.Group.Term(), r.Group.Voters()))
 	}
 	return r.progress.asOf(r.Machine.Index())
 }
