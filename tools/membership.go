@@ -35,7 +35,7 @@ func ReplaceNode(ctx context.Context, headcount *client.Client, old, id, address
 		return err
 	}
 	if !nodeOf(status, old).Alive || old == id {
-		return fmt.Errorf("%s was not added: --replace needs another node of the cluster that answers, and %s is none. Remove a dead node with leave --force, and then join", id, old)
+		return fmt.Errorf("%s was not added: %s is not another node of the cluster, or does not answer, so it cannot be replaced. Remove a dead node with leave --force, and then join", id, old)
 	}
 	if err := headcount.Join(ctx, id, address); err != nil {
 		return err

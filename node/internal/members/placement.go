@@ -30,16 +30,27 @@ func (m *Members) place(ctx context.Context, heard map[string]time.Time) {
 		failpoint.Reach(failpoint.MovePlanned, groups.ClusterName)
 	}
 	s := m.Document.Applied()
-	_, splitting := s.Splitting() // then more may come
 	for id, node := range s.Nodes {
-		free, up := load.Free[id]
-		receives, holds := false, false
-		for number, shard := range s.Shards {
-			needsIt := len(shard.Voters) < s.Settings.Replicas && !shard.IsOn(id) && load.Bytes[number] <= free
-			receives, holds = receives || needsIt || slices.Contains(shard.Arriving, id), holds || shard.IsOn(id)
-		}
-		m.advanceNode(ctx, node, up && !receives && !splitting && s.Preparing == nil && !spreading, !holds)
+		holds := slices.ContainsFunc(s.Shards, func(shard cluster.Shard) bool { return shard.IsOn(id) })
+		m.advanceNode(ctx, node, node.State == cluster.Joining && !spreading && hasItsShare(s, load, id), !holds)
 	}
+}
+
+// hasItsShare reports whether a node has the replicas that it is to get of the present shards.
+func hasItsShare(s *cluster.State, load cluster.Load, id string) bool {
+	free, up := load.Free[id]
+	if _, splitting := s.Splitting(); !up || splitting || s.Preparing != nil { // then more may come
+		return false
+	}
+	holds := false
+	for number, shard := range s.Shards {
+		needsIt := len(shard.Voters) < s.Settings.Replicas && !shard.IsOn(id) && load.Bytes[number] <= free
+		if needsIt || slices.Contains(shard.Arriving, id) {
+			return false
+		}
+		holds = holds || shard.IsOn(id)
+	}
+	return holds || isAtRest(s, load) // its move may be waiting for another
 }
 
 func (m *Members) markSilent(ctx context.Context, heard map[string]time.Time) {

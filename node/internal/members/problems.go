@@ -39,7 +39,13 @@ func PlacementProblems(s *cluster.State, missing []string) (problems []string) {
 	if crowded != nil {
 		problems = append(problems, fmt.Sprintf("shards %v would stop with one zone: add nodes in another", crowded))
 	}
-	if s.IsPlaced() && len(s.Shards)*s.Settings.Replicas < len(s.Nodes) {
+	members := 0 // a node that joins may get a split or the place of another
+	for _, node := range s.Nodes {
+		if node.State == cluster.Member {
+			members++
+		}
+	}
+	if s.IsPlaced() && len(s.Shards)*s.Settings.Replicas < members {
 		advice := "see headcount split"
 		if s.Settings.SplitAuto {
 			advice = "they split by themselves when they are large enough and all nodes answer, or at once by headcount split"

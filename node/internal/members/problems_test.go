@@ -23,3 +23,12 @@ func TestPlacementProblems(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyMembersAreAReasonToSplit(t *testing.T) {
+	for state, want := range map[cluster.NodeState]int{cluster.Member: 1, cluster.Joining: 0, cluster.Leaving: 0} {
+		s := threeNodesAnd(state, "d")
+		if got := PlacementProblems(s, nil); len(got) != want {
+			t.Errorf("with a fourth node that is %s: %q", state, got)
+		}
+	}
+}

@@ -67,12 +67,23 @@ func (m *Members) split(ctx context.Context) (spreading bool) {
 		if spreading = spread > len(s.Shards) && room.ForShards(s, spread) == nil; spreading && waited && isAtRest(s, room.Load) {
 			wanted = append(wanted, spread)
 		}
+		spreading = spreading || !waited && awaitsJoiner(s, room.Load)
 	}
 	isDue := func(shards int) bool { return len(s.Shards) < shards && room.ForNextOf(s, shards) == nil }
 	if s.CanSplit(widest) && !room.Leaderless[widest] && slices.ContainsFunc(wanted, isDue) {
 		m.try(ctx, cluster.Command{Split: &cluster.Split{Parent: widest, Child: len(s.Shards)}}, "a shard is to split", "shard", widest)
 	}
 	return spreading
+}
+
+// awaitsJoiner reports whether a joining node has not answered yet. [cluster.Room.Spread] asks for no split until it does.
+func awaitsJoiner(s *cluster.State, load cluster.Load) bool {
+	for id, node := range s.Nodes {
+		if _, answers := load.Free[id]; !answers && node.State == cluster.Joining {
+			return true
+		}
+	}
+	return false
 }
 
 // isAtRest reports whether no move is under way or due. Splits that spread the users wait for that, as they do in the
