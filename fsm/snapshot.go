@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/hashicorp/raft"
 
@@ -44,6 +45,7 @@ const (
 type snapshot struct {
 	machine  *Machine
 	views    []view // nil once released
+	pace     *pacer // nil: at full speed
 	header   []byte
 	segments []heldSegment // largest first
 	origins  map[string]origin
@@ -72,6 +74,13 @@ type heldSegment struct {
 // that part of the table has been persisted.
 // It implements [raft.FSM].
 func (m *Machine) Snapshot() (raft.FSMSnapshot, error) { return m.snapshot(), nil }
+
+// PacedSnapshot is like [Machine.Snapshot], but its Persist yields to writes. It takes longer, so Apply keeps more.
+func (m *Machine) PacedSnapshot() raft.FSMSnapshot {
+	s := m.snapshot()
+	s.pace = newPacer(m, new(sync.Mutex))
+	return s
+}
 
 func (m *Machine) snapshot() *snapshot {
 	m.mu.Lock()

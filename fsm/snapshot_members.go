@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"context"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -29,6 +30,9 @@ func (s *snapshot) writeMembers(f *frameWriter) error {
 			}
 			if err := runs.write(f, frameMembers, members); err != nil {
 				return err
+			}
+			if s.pace != nil {
+				s.pace.yield(context.Background())
 			}
 		}
 	}

@@ -2,12 +2,17 @@ package node
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
+	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/node/internal/groups"
+	"headcount/node/internal/reconcile"
+	"headcount/raftgroup"
 )
 
 // snapshotFormat returns that of the first snapshot which a node has of a shard.
@@ -64,4 +69,37 @@ func TestSplitsArePreparedByTheReplicasThatAreUp(t *testing.T) {
 			t.Errorf("%s counts %d users", id, c.count(id, "all"))
 		}
 	}
+}
+
+// A replica that arrives must not get the state from before a split, which is twice as large.
+func TestAParentMovesOnlyWhenItsVotersHaveSnapshotsOfItsHalf(t *testing.T) {
+	long(t)
+	c := startPlaced(t, 3, 1)
+	n := c.nodes["n1"]
+	groupOn := func(id string) *raftgroup.Group { return c.nodes[id].core.Load().shards[0].replica.Load().Group }
+	await := func(what string, f func() bool) {
+		eventually(t, what, f, func() any { return n.document.Newest().Shards })
+	}
+	await("the split is taken", func() bool { return n.Split(2) == nil })
+	for id, node := range c.nodes {
+		awaitShards(t, node, 2)
+		await(id+" has a snapshot of the parent", func() bool {
+			files, _ := filepath.Glob(filepath.Join(node.dir.Groups(), groups.ShardName(0), "snapshots", "*", "state.bin"))
+			return len(files) > 0 && !groupOn(id).OwesSnapshot()
+		})
+	}
+
+	follower, leader := groupOn("n2"), groupOn("n1")
+	await("n1 leads", leader.IsLeader)
+	follower.RequireSnapshot(math.MaxUint64)
+	await("n1 knows that n2 lacks one", func() bool { theirs, _, _ := n.peers.Group("n2", leader.Name()); return theirs.Undivided })
+	if err := n.members.Propose(t.Context(), cluster.Command{Move: &cluster.Move{Voters: []string{"n1", "n2"}}}); err != nil {
+		t.Fatal(err)
+	}
+	await("n3 is to arrive again", func() bool { return len(n.document.Newest().Shard(0).Arriving) == 1 })
+	if time.Sleep(4 * reconcile.Every); len(leader.Servers()) != 2 {
+		t.Error("n3 was added")
+	}
+	follower.RequireSnapshot(0)
+	await("n3 votes", func() bool { return len(leader.Voters()) == 3 })
 }

@@ -79,12 +79,13 @@ type Group struct {
 	transport *link.Transport
 	wasEmpty  bool
 
-	leadership     leadership
-	configChanges  atomic.Int32 // that may not be committed yet
-	configMu       sync.Mutex   // held while Raft's timeouts or trailing logs are changed
-	snapshotDelay  float64      // see snapshotDelayMax; belongs to the goroutine that takes snapshots
-	snapshotWanted atomic.Bool
-	applied        appliedLog
+	leadership       leadership
+	configChanges    atomic.Int32 // that may not be committed yet
+	configMu         sync.Mutex   // held while Raft's timeouts or trailing logs are changed
+	snapshotDelay    float64      // see snapshotDelayMax; belongs to the goroutine that takes snapshots
+	snapshotWanted   atomic.Bool
+	snapshotRequired atomic.Uint64 // an index
+	applied          appliedLog
 
 	commits, applies metric.Durations
 

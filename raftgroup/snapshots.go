@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"time"
 
@@ -32,7 +33,7 @@ const (
 func TakeSnapshots(ctx context.Context, groups func() []*Group) {
 	for ctx.Err() == nil {
 		for _, g := range groups() {
-			if (g.snapshotWanted.Swap(false) || g.snapshotDue(g.options.SnapshotBytes)) && ctx.Err() == nil {
+			if (g.snapshotWanted.Swap(false) || g.OwesSnapshot() || g.snapshotDue(g.options.SnapshotBytes)) && ctx.Err() == nil {
 				g.snapshot(ctx)
 			}
 		}
@@ -42,6 +43,12 @@ func TakeSnapshots(ctx context.Context, groups func() []*Group) {
 
 // WantSnapshot has [TakeSnapshots] take one although none is due.
 func (g *Group) WantSnapshot() { g.snapshotWanted.Store(true) }
+
+// RequireSnapshot has [TakeSnapshots] try until there is one that has the entry at an index.
+func (g *Group) RequireSnapshot(index uint64) { g.snapshotRequired.Store(index) }
+
+// OwesSnapshot reports whether the snapshot that was last required is still missing.
+func (g *Group) OwesSnapshot() bool { return g.snapshots.Covered() < g.snapshotRequired.Load() }
 
 // snapshotDue reports whether the log has grown by so many bytes since the last snapshot,
 // and by as many as that has: so however much a group holds, its snapshots write no more
@@ -88,6 +95,7 @@ func (g *Group) takeSnapshot(ctx context.Context) {
 		g.snapshotDelay = drawSnapshotDelay()
 		g.logger.Info("snapshot taken", "logBytes", log.bytes, "took", time.Since(began).Round(time.Millisecond))
 	case errors.Is(err, raft.ErrNothingNewToSnapshot) || ctx.Err() != nil:
+	case strings.HasPrefix(err.Error(), "cannot take snapshot now"): // until an entry follows a change of the configuration
 	default:
 		// The log still has everything; it grows until one succeeds.
 		g.logger.Error("snapshot failed", "err", err)

@@ -44,20 +44,21 @@ type Report struct {
 
 // GroupReport is what a node says of its replica of one Raft group.
 type GroupReport struct {
-	Role     raftgroup.Role `json:"role"`
-	Term     uint64         `json:"term"`
-	Applied  uint64         `json:"applied"` // of any kind of entry
-	Commit   uint64         `json:"commit"`
-	Servers  []string       `json:"servers,omitempty"` // of the configuration; from leaders, while it is not being changed
-	Settled  bool           `json:"settled,omitempty"` // the replica has all that was committed before it led; from shard leaders
-	Replica  *Replica       `json:"replica,omitempty"`
-	Shared   *DigestAt      `json:"shared,omitempty"` // the last digest that all replicas note
-	Copied   *Copied        `json:"copied,omitempty"` // from shard leaders
-	Kept     uint64         `json:"kept,omitempty"`   // the latest revision seen that places the replica there
-	LastTick int64          `json:"lastTick,omitempty"`
-	Command  uint64         `json:"command,omitempty"`  // the last that is committed
-	Behind   bool           `json:"behind,omitempty"`   // the replica is not caught up
-	Prepared int            `json:"prepared,omitempty"` // the child that the replica can split off without delay
+	Role      raftgroup.Role `json:"role"`
+	Term      uint64         `json:"term"`
+	Applied   uint64         `json:"applied"` // of any kind of entry
+	Commit    uint64         `json:"commit"`
+	Servers   []string       `json:"servers,omitempty"` // of the configuration; from leaders, while it is not being changed
+	Settled   bool           `json:"settled,omitempty"` // the replica has all that was committed before it led; from shard leaders
+	Replica   *Replica       `json:"replica,omitempty"`
+	Shared    *DigestAt      `json:"shared,omitempty"` // the last digest that all replicas note
+	Copied    *Copied        `json:"copied,omitempty"` // from shard leaders
+	Kept      uint64         `json:"kept,omitempty"`   // the latest revision seen that places the replica there
+	LastTick  int64          `json:"lastTick,omitempty"`
+	Command   uint64         `json:"command,omitempty"`   // the last that is committed
+	Behind    bool           `json:"behind,omitempty"`    // the replica is not caught up
+	Prepared  int            `json:"prepared,omitempty"`  // the child that the replica can split off without delay
+	Undivided bool           `json:"undivided,omitempty"` // its latest snapshot is from before its last split
 
 	// Unconfirmed is how long ago a majority last confirmed a shard's leader. Another may have been elected since.
 	Unconfirmed time.Duration `json:"unconfirmed,omitempty"`

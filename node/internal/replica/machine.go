@@ -77,6 +77,9 @@ func (m replicaMachine) Snapshot() (raft.FSMSnapshot, error) {
 	if m.hasNewChild(m.Document.Stored()) {
 		return nil, raft.ErrNothingNewToSnapshot
 	}
+	if m.Group.OwesSnapshot() { // all replicas take that one at the same time
+		return m.Machine.PacedSnapshot(), nil
+	}
 	return m.Machine.Snapshot()
 }
 

@@ -17,7 +17,7 @@ func (r *Replica) Report() peers.GroupReport {
 		g.Unconfirmed = time.Since(r.ledAloneAt(term))
 	}
 	g.Command, g.Behind = r.lastCommand(), r.Age() > BehindMax
-	g.Prepared = r.preparedChild()
+	g.Prepared, g.Undivided = r.preparedChild(), r.Group.OwesSnapshot()
 	s := r.Machine.Stats()
 	if s.Index < g.Command { // Raft counts what it has queued for the machine
 		g.Applied = s.Index

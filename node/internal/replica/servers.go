@@ -25,6 +25,8 @@ func (r *Replica) keepServers(ctx context.Context) {
 			}
 		case !done && !synced: // by an old document, it would undo what earlier leaders have done
 			synced = r.Cluster.Sync(ctx) == nil
+		case reconcile.Next(view, want).Action == reconcile.Add && r.isUndividedOn(placed.Voters):
+			_ = r.Group.Barrier(ctx) // Raft takes no snapshot while a change of the configuration is the last entry
 		default:
 			servers.Step(ctx, want)
 		}

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"headcount/cluster"
@@ -54,8 +55,16 @@ func (r *Replica) tidyAfterSplits() {
 		if r.halved.Await(r.ctx.Done(), 0); r.ctx.Err() != nil {
 			return
 		}
+		r.Group.RequireSnapshot(r.Machine.Index())
 		r.owner.Halved()
-		r.Document.Until(r.ctx, func() bool { return !r.hasNewChild(r.Document.Stored()) && !r.placed().IsMoving() })
-		r.Group.WantSnapshot()
 	}
+}
+
+// isUndividedOn reports whether this replica, or another of some that answers, has no snapshot since its last split.
+// A new replica might get the one before, and need memory for both halves.
+func (r *Replica) isUndividedOn(nodes []string) bool {
+	return r.Group.OwesSnapshot() || slices.ContainsFunc(nodes, func(id string) bool {
+		theirs, _, _ := r.Peers.Group(id, r.Group.Name())
+		return theirs.Undivided
+	})
 }
