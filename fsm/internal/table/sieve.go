@@ -63,13 +63,22 @@ func (s *Sieve) Take(l Leaf) {
 	s.leaves, s.users = append(s.leaves, l), s.users+l.Users()
 }
 
+// mark reads four words before it writes their marks, because a processor may hold a load back until it knows the
+// addresses of all earlier stores. The last word fills up the last four.
 func (s *Sieve) mark(l Leaf, marks unsafe.Pointer) {
-	for at, end := headerBytes, s.begin(l); at < end; at += int(s.width) {
-		word := l.load(at)
-		mark := uint64(s.offset[word>>(s.segmentShift&63)&s.segments]) + word&s.mask>>(s.userShift&63)
-		*(*bool)(unsafe.Add(marks, mark)) = word&s.buckets >= s.least
+	width := int(l.header().width)
+	for at, last := headerBytes, s.begin(l)-width; at <= last; at += 4 * width {
+		a, b, c, d := l.load(at), l.load(min(at+width, last)), l.load(min(at+2*width, last)), l.load(min(at+3*width, last))
+		ofA, ofB, ofC, ofD := s.markOf(marks, a), s.markOf(marks, b), s.markOf(marks, c), s.markOf(marks, d)
+		*ofA, *ofB, *ofC, *ofD = s.counts(a), s.counts(b), s.counts(c), s.counts(d)
 	}
 }
+
+func (s *Sieve) markOf(marks unsafe.Pointer, word uint64) *bool {
+	return (*bool)(unsafe.Add(marks, uint64(s.offset[word>>(s.segmentShift&63)&s.segments])+word&s.mask>>(s.userShift&63)))
+}
+
+func (s *Sieve) counts(word uint64) bool { return word&s.buckets >= s.least }
 
 // Drain moves the users of a set into a bit set. It must be called for every set that is watched, before Reset.
 func (s *Sieve) Drain(set int, to *Set) {
