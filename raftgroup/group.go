@@ -83,6 +83,7 @@ type Group struct {
 	configChanges    atomic.Int32 // that may not be committed yet
 	configMu         sync.Mutex   // held while Raft's timeouts or trailing logs are changed
 	snapshotDelay    float64      // see snapshotDelayMax; belongs to the goroutine that takes snapshots
+	snapshotRetry    time.Time    // so does this
 	snapshotWanted   atomic.Bool
 	snapshotRequired atomic.Uint64 // an index
 	applied          appliedLog

@@ -49,6 +49,8 @@ var levels = []struct {
 	{"failed to decode incoming command", "connection reset by peer", slog.LevelWarn},
 	// Another node leads.
 	{"peer has newer term, stopping replication", "", slog.LevelDebug},
+	// It is tried again.
+	{"failed to take snapshot", snapshotPutOff, slog.LevelDebug},
 	// The follower lags, and gets a snapshot.
 	{"failed to get log", raft.ErrLogNotFound.Error(), slog.LevelDebug},
 }

@@ -15,6 +15,7 @@ import (
 
 const (
 	snapshotCheckEvery = time.Second
+	snapshotRetryAfter = 10 * time.Second // a failure; each attempt may fill the disk
 	trailingEntriesMin = 64
 	trailingEntriesMax = 1 << 20
 
@@ -22,6 +23,9 @@ const (
 	// due. A shard's log is the same on all nodes: without it they would all take theirs in
 	// the same second, and with it hardly ever.
 	snapshotDelayMax = 0.25
+
+	// snapshotPutOff begins Raft's error while a change of the configuration is the last entry.
+	snapshotPutOff = "cannot take snapshot now"
 
 	// entryOverheadBytes is what an entry is charged beyond its data, so that many small ones
 	// are cut off as well.
@@ -33,6 +37,9 @@ const (
 func TakeSnapshots(ctx context.Context, groups func() []*Group) {
 	for ctx.Err() == nil {
 		for _, g := range groups() {
+			if time.Now().Before(g.snapshotRetry) {
+				continue
+			}
 			if (g.snapshotWanted.Swap(false) || g.OwesSnapshot() || g.snapshotDue(g.options.SnapshotBytes)) && ctx.Err() == nil {
 				g.snapshot(ctx)
 			}
@@ -95,10 +102,11 @@ func (g *Group) takeSnapshot(ctx context.Context) {
 		g.snapshotDelay = drawSnapshotDelay()
 		g.logger.Info("snapshot taken", "logBytes", log.bytes, "took", time.Since(began).Round(time.Millisecond))
 	case errors.Is(err, raft.ErrNothingNewToSnapshot) || ctx.Err() != nil:
-	case strings.HasPrefix(err.Error(), "cannot take snapshot now"): // until an entry follows a change of the configuration
+	case strings.HasPrefix(err.Error(), snapshotPutOff):
 	default:
 		// The log still has everything; it grows until one succeeds.
 		g.logger.Error("snapshot failed", "err", err)
+		g.snapshotRetry = time.Now().Add(snapshotRetryAfter)
 	}
 }
 

@@ -42,15 +42,17 @@ func hasItsShare(s *cluster.State, load cluster.Load, id string) bool {
 	if _, splitting := s.Splitting(); !up || splitting || s.Preparing != nil { // then more may come
 		return false
 	}
-	holds := false
+	holds, othersMove := false, false
+	isDown := func(id string) bool { _, up := load.Free[id]; return !up }
 	for number, shard := range s.Shards {
 		needsIt := len(shard.Voters) < s.Settings.Replicas && !shard.IsOn(id) && load.Bytes[number] <= free
 		if needsIt || slices.Contains(shard.Arriving, id) {
 			return false
 		}
 		holds = holds || shard.IsOn(id)
+		othersMove = othersMove || shard.IsMoving() && !load.Leaderless[number] && !slices.ContainsFunc(shard.Arriving, isDown)
 	}
-	return holds || isAtRest(s, load) // its move may be waiting for another
+	return holds || !othersMove && len(cluster.Plan(s, load)) == 0 // its move may be waiting for another
 }
 
 func (m *Members) markSilent(ctx context.Context, heard map[string]time.Time) {

@@ -34,4 +34,7 @@ func TestNodesThatJoinTogetherWaitForTheirShares(t *testing.T) {
 			t.Errorf("while the second shard moves to e, %s has its share: %t", id, got)
 		}
 	}
+	if load.Leaderless = map[int]bool{0: true, 1: true}; !hasItsShare(s, load, "f") {
+		t.Error("f waits for a move that is stuck")
+	}
 }
