@@ -31,13 +31,24 @@ type mark struct {
 	index uint64
 }
 
+// wants reports whether a mark of some moment would be the latest. It spares each read the making of one.
+func (p *progress) wants(at time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.isLatest(at)
+}
+
+func (p *progress) isLatest(at time.Time) bool {
+	return at.After(p.reached) && (len(p.ahead) == 0 || at.After(p.ahead[len(p.ahead)-1].at))
+}
+
 // expect notes a mark, unless there is a later one.
 func (p *progress) expect(m mark) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	last := len(p.ahead) - 1
 	switch {
-	case !m.at.After(p.reached) || last >= 0 && !m.at.After(p.ahead[last].at):
+	case !p.isLatest(m.at):
 	case last >= 0 && (m.index <= p.ahead[last].index || len(p.ahead) == marksMax):
 		p.ahead[last] = mark{m.at, max(m.index, p.ahead[last].index)}
 	default:
@@ -66,7 +77,7 @@ func (r *Replica) Age() time.Duration {
 func (r *Replica) asOf() (at time.Time, lacks bool) {
 	if term := r.settled.Load(); term != 0 {
 		r.progress.expect(mark{r.ledAloneAt(term), r.lastCommand()})
-	} else if leader, asked, ok := r.leaderReport(); ok && leader.IsCurrent() {
+	} else if leader, asked, ok := r.leaderReport(); ok && leader.IsCurrent() && r.progress.wants(asked) {
 		r.progress.expect(markOf(leader, asked, r.Self, r.Group.Term(), r.Group.Voters()))
 	}
 	return r.progress.asOf(r.Machine.Index())
