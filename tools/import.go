@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"os"
 	"time"
-	"unicode/utf8"
 
 	"headcount/client"
 )
@@ -156,20 +155,6 @@ type importer struct {
 
 	drafts  drafts
 	peopled map[string]bool // by title: its draft has got a membership that lasts
-}
-
-// check finds the problem that any source may have.
-func (m *importer) check(f Found) Found {
-	if f.Problem == "" && !(utf8.ValidString(f.ID) && utf8.ValidString(f.Segment)) {
-		f.Problem = problemNotUTF8
-	}
-	if f.Problem == "" {
-		m.trimmed += f.Trimmed
-		if f.Expiry == 0 && !f.Remove {
-			m.noExpiry++
-		}
-	}
-	return f
 }
 
 func (m *importer) take(ctx context.Context, f Found) error {

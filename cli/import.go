@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"os"
 	"time"
 
@@ -82,65 +81,3 @@ func importUsers(ctx context.Context, o tools.ImportOptions, flags importFlags, 
 	}
 	return tools.Import(ctx, o)
 }
-
-func exportCommand() *cobra.Command {
-	var (
-		o      tools.ExportOptions
-		format string
-	)
-	c := &cobra.Command{
-		Use: "export", Short: "write the memberships of the copy in PostgreSQL to a file",
-		RunE: func(c *cobra.Command, _ []string) error {
-			if err := needDSN(o.DSN); err != nil {
-				return err
-			}
-			if format != "ndjson" && format != "csv" {
-				return wrongUsage("--format %q: say ndjson or csv", format)
-			}
-			if o.ForSpreadsheets && format != "csv" {
-				return wrongUsage("--for-spreadsheets goes with --format csv")
-			}
-			o.Out, o.To, o.CSV = c.ErrOrStderr(), c.OutOrStdout(), format == "csv"
-			return tools.Export(c.Context(), o)
-		},
-	}
-	dsnFlag(c, &o.DSN, "`URL` of the PostgreSQL that the cluster copies its users to")
-	c.Flags().StringVar(&format, "format", "ndjson", "ndjson or csv")
-	c.Flags().BoolVar(&o.ForSpreadsheets, "for-spreadsheets", false, "with --format csv: put an apostrophe before names that a spreadsheet would evaluate or round")
-	c.Flags().StringVar(&o.Path, "to", "", "`file` to write, or to replace once all is written (default: standard output)")
-	c.Flags().BoolVar(&o.All, "all", false, "include expired memberships")
-	return c
-}
-
-func verifyCommand() *cobra.Command {
-	var (
-		o    tools.VerifyOptions
-		zone func() (*time.Location, error)
-	)
-	c := &cobra.Command{
-		Use: "verify", Short: "compare the counts with PostgreSQL's: exit status 0 equal, 1 different, 2 unknown",
-		RunE: func(c *cobra.Command, _ []string) (err error) {
-			if err := needDSN(o.DSN); err != nil {
-				return err
-			}
-			if o.Zone, err = zone(); err != nil {
-				return err
-			}
-			o.Out = c.OutOrStdout()
-			if err = tools.Verify(c.Context(), o); err != nil && !errors.Is(err, tools.ErrDifferent) {
-				err = &undecided{err}
-			}
-			return err
-		},
-	}
-	urlFlag(c, &o.URL, &o.As)
-	dsnFlag(c, &o.DSN, "`URL` of the PostgreSQL with the table users: the cluster's copy, or what was imported")
-	c.Flags().DurationVar(&o.Wait, "wait", time.Minute, "how long to wait for PostgreSQL to catch up and for segments to stop changing")
-	zone = zoneFlag(c)
-	return c
-}
-
-// undecided is why a question has got no answer.
-type undecided struct{ error }
-
-func (e *undecided) Unwrap() error { return e.error }

@@ -1,0 +1,43 @@
+package cli
+
+import (
+	"errors"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"headcount/tools"
+)
+
+func verifyCommand() *cobra.Command {
+	var (
+		o    tools.VerifyOptions
+		zone func() (*time.Location, error)
+	)
+	c := &cobra.Command{
+		Use: "verify", Short: "compare the counts with PostgreSQL's: exit status 0 equal, 1 different, 2 unknown",
+		RunE: func(c *cobra.Command, _ []string) (err error) {
+			if err := needDSN(o.DSN); err != nil {
+				return err
+			}
+			if o.Zone, err = zone(); err != nil {
+				return err
+			}
+			o.Out = c.OutOrStdout()
+			if err = tools.Verify(c.Context(), o); err != nil && !errors.Is(err, tools.ErrDifferent) {
+				err = &undecided{err}
+			}
+			return err
+		},
+	}
+	urlFlag(c, &o.URL, &o.As)
+	dsnFlag(c, &o.DSN, "`URL` of the PostgreSQL with the table users: the cluster's copy, or what was imported")
+	c.Flags().DurationVar(&o.Wait, "wait", time.Minute, "how long to wait for PostgreSQL to catch up and for segments to stop changing")
+	zone = zoneFlag(c)
+	return c
+}
+
+// undecided is why a question has got no answer.
+type undecided struct{ error }
+
+func (e *undecided) Unwrap() error { return e.error }
