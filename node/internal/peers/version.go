@@ -14,10 +14,11 @@ import (
 //	3  KindSet, KindReplace, and the records that empty and replace segments and suppress users
 //	4  KindCommand to KindFreeze; placement and splits
 //	5  splits that are prepared in the background, and snapshot format 8; cluster.split_at: auto
+//	6  purges, and cluster.purge_within; resynchronizing with PostgreSQL
 //
 // KindIdentify, KindAudience, KindUsers and tunnels need no version: a node that lacks them refuses, and the asker
 // turns to another or does without.
-const Version = 5
+const Version = 6
 
 // VersionHealing is the first one whose leaders take the vote of a damaged replica.
 const VersionHealing = 2
@@ -33,6 +34,9 @@ const VersionPreparedSplits = 5
 
 // VersionShares is the first one whose leaders take the share of a forwarded batch.
 const VersionShares = 5
+
+// VersionPurges is the first one whose nodes purge erased users from their files, and can be made equal to PostgreSQL.
+const VersionPurges = 6
 
 // LowestVersion returns the version that all nodes of the cluster have.
 //
