@@ -16,31 +16,33 @@ import (
 	"strings"
 )
 
-// Roles is a set of roles. None includes another.
+// Roles is a set of roles. No bit implies another: a request names every role that allows it.
 type Roles uint8
 
 // The roles.
 const (
 	Read    Roles = 1 << iota // counts and users
 	Write                     // memberships
-	Operate                   // the cluster
+	Operate                   // the cluster: its state, its changes and its backups
+	Monitor                   // the cluster's state and metrics, which have no user's ID
 
+	// All allows every request: whatever Monitor allows, Operate allows too.
 	All = Read | Write | Operate
 )
 
-var roleNames = []string{"read", "write", "operate"}
+var roleNames = []string{"read", "write", "operate", "monitor"}
 
 // ParseRoles reads the names of at least one role.
 func ParseRoles(names []string) (roles Roles, err error) {
 	for _, name := range names {
 		i := slices.Index(roleNames, name)
 		if i < 0 {
-			return 0, fmt.Errorf("%.40q is no role: write read, write or operate", name)
+			return 0, fmt.Errorf("%.40q is no role: write read, write, monitor or operate", name)
 		}
 		roles |= 1 << i
 	}
 	if roles == 0 {
-		return 0, errors.New("there is no role: write read, write or operate")
+		return 0, errors.New("there is no role: write read, write, monitor or operate")
 	}
 	return roles, nil
 }

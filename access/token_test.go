@@ -14,6 +14,7 @@ func TestParseRoles(t *testing.T) {
 		"read":               access.Read,
 		"write":              access.Write,
 		"operate":            access.Operate,
+		"monitor":            access.Monitor,
 		"read read":          access.Read,
 		"operate read":       access.Read | access.Operate,
 		"read write operate": access.All,

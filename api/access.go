@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"strings"
 
 	"github.com/valyala/fasthttp"
 
@@ -88,7 +89,8 @@ func (x *exchange) admit() bool {
 		x.ctx.Response.Header.Set(fasthttp.HeaderWWWAuthenticate, `Bearer realm="headcount", error="invalid_token"`)
 		x.problem(problemUnauthorized, "this node does not know the token: send Authorization: Bearer and one whose hash is in its files")
 	case x.who.Roles&route.role == 0:
-		x.problem(problemForbidden, fmt.Sprintf("the token %q lacks the role %s: use another", x.who.Name, route.role))
+		roles := strings.ReplaceAll(route.role.String(), ", ", " or ")
+		x.problem(problemForbidden, fmt.Sprintf("the token %q lacks the role %s: use another", x.who.Name, roles))
 	case route.global && x.who.Prefix != "":
 		x.problem(problemForbidden, reasonPrefix(x.who)+", and this concerns all segments: use a token without a prefix")
 	default:

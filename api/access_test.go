@@ -13,7 +13,7 @@ import (
 func (s *served) withTokens() map[string]string {
 	headers := map[string]string{"none": "Accept: */*", "wrong": "Authorization: Bearer hc_WRONG"}
 	var tokens []access.Token
-	for name, roles := range map[string]access.Roles{"read": access.Read, "write": access.Write, "operate": access.Operate, "ads": access.All} {
+	for name, roles := range map[string]access.Roles{"read": access.Read, "write": access.Write, "operate": access.Operate, "monitor": access.Monitor, "ads": access.All} {
 		token, secret := access.NewToken(name, roles, map[string]string{"ads": "ads-"}[name])
 		tokens, headers[name] = append(tokens, token), "Authorization: Bearer "+secret
 	}
@@ -59,19 +59,19 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		{"POST /segments/ads-1/replace", `{"with":"news"}`, "write"},
 		{"POST /segments/news/replace", `{"with":"ads-1"}`, "write"},
 		{"POST /segments/ads-1/replace", `{"with":"ads-2"}`, "write ads"},
-		{"GET /cluster", "", "operate ads"},
+		{"GET /cluster", "", "monitor operate ads"},
 		{"POST /cluster/join", `{"id":"n4","address":"n4:8010"}`, "operate"},
 		{"POST /cluster/leave", `{"id":"n4"}`, "operate"},
 		{"POST /cluster/split", `{"shards":2}`, "operate"},
 		{"POST /cluster/settings", `{"key":"tick.schedule","value":"@daily"}`, "operate"},
 		{"GET /cluster/backup", "", "operate"},
-		{"GET /metrics", "", "operate ads"},
-		{"GET /openapi.json", "", "read write operate ads"},
-		{"GET /console", "", "none wrong read write operate ads"},
-		{"GET /console/main.js", "", "none wrong read write operate ads"},
-		{"GET /healthz", "", "none wrong read write operate ads"},
-		{"GET /readyz", "", "none wrong read write operate ads"},
-		{"GET /readyz/full", "", "none wrong read write operate ads"},
+		{"GET /metrics", "", "monitor operate ads"},
+		{"GET /openapi.json", "", "read write monitor operate ads"},
+		{"GET /console", "", "none wrong read write monitor operate ads"},
+		{"GET /console/main.js", "", "none wrong read write monitor operate ads"},
+		{"GET /healthz", "", "none wrong read write monitor operate ads"},
+		{"GET /readyz", "", "none wrong read write monitor operate ads"},
+		{"GET /readyz/full", "", "none wrong read write monitor operate ads"},
 	} {
 		method, target, _ := strings.Cut(c.request, " ")
 		tried[s.routes.find([]byte(method), []byte(target)).route] = true

@@ -30,6 +30,9 @@ type route struct {
 	allow string   // the methods of the pattern, for 405
 }
 
+// anyRole admits every token.
+const anyRole = access.All | access.Monitor
+
 // The bounds of a path that can match a route.
 const (
 	routePartsMax  = 4
@@ -64,7 +67,7 @@ func newRouteTable() *routeTable {
 		{method: "GET", pattern: "/users/{ID}/segments/{title}", serve: (*exchange).getMembership, role: access.Read, query: queryRead, byUser: true},
 		{method: "DELETE", pattern: "/users/{ID}", serve: (*exchange).deleteUser, role: access.Write, global: true, audit: "erase", query: querySuppress},
 		{method: "DELETE", pattern: "/users/{ID}/segments/{title}", serve: (*exchange).deleteMembership, role: access.Write},
-		{method: "GET", pattern: "/cluster", serve: (*exchange).getCluster, role: access.Operate},
+		{method: "GET", pattern: "/cluster", serve: (*exchange).getCluster, role: access.Monitor | access.Operate},
 		{method: "POST", pattern: "/cluster/join", serve: (*exchange).postJoin, role: access.Operate, global: true, audit: "join", body: true},
 		{method: "POST", pattern: "/cluster/leave", serve: (*exchange).postLeave, role: access.Operate, global: true, audit: "leave", body: true},
 		{method: "POST", pattern: "/cluster/split", serve: (*exchange).postSplit, role: access.Operate, global: true, audit: "split", body: true},
@@ -73,13 +76,13 @@ func newRouteTable() *routeTable {
 		{method: "GET", pattern: "/healthz", serve: (*exchange).getHealth, open: true},
 		{method: "GET", pattern: "/readyz", serve: (*exchange).getReadiness, open: true},
 		{method: "GET", pattern: "/readyz/full", serve: (*exchange).getStrength, open: true},
-		{method: "GET", pattern: "/metrics", serve: (*exchange).getMetrics, role: access.Operate},
-		{method: "GET", pattern: "/openapi.json", serve: (*exchange).getOpenAPI, role: access.All},
+		{method: "GET", pattern: "/metrics", serve: (*exchange).getMetrics, role: access.Monitor | access.Operate},
+		{method: "GET", pattern: "/openapi.json", serve: (*exchange).getOpenAPI, role: anyRole},
 		{method: "GET", pattern: "/console", serve: (*exchange).getConsole, open: true},
 		{method: "GET", pattern: "/console/{file}", serve: (*exchange).getConsole, open: true},
 
-		{pattern: "unknown-path", serve: (*exchange).replyUnknownPath, role: access.All, body: true, query: queryAny},
-		{pattern: "unknown-method", serve: (*exchange).replyUnknownMethod, role: access.All, body: true, query: queryAny},
+		{pattern: "unknown-path", serve: (*exchange).replyUnknownPath, role: anyRole, body: true, query: queryAny},
+		{pattern: "unknown-method", serve: (*exchange).replyUnknownMethod, role: anyRole, body: true, query: queryAny},
 		{pattern: "malformed"},
 	}
 	for i := range all {

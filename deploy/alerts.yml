@@ -1,5 +1,5 @@
 # Rules for a Prometheus that scrapes /metrics of every node of one cluster, as the job headcount.
-# The thresholds fit the defaults of cluster.yml.
+# The thresholds fit the defaults of cluster.yml. If the cluster has tokens, give Prometheus one with the role monitor.
 
 groups:
   - name: headcount

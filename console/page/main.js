@@ -48,7 +48,7 @@ function tokenView() {
     return [];
   });
   const why = token.get() ? "This node does not know that token." : "This cluster needs a token.";
-  return { title: "Sign in", content: [h("p", {}, why + " Viewing segments requires the role read, and viewing the cluster requires the role operate."), form] };
+  return { title: "Sign in", content: [h("p", {}, why + " Viewing segments requires the role read, and viewing the cluster requires the role monitor or operate."), form] };
 }
 
 // start finds out what the token may see.

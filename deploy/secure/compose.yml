@@ -3,6 +3,7 @@
 #   ./headcount cert ca
 #   for n in n1 n2 n3; do ./headcount cert node $n $n; done
 #   ./headcount token new --role read,write,operate --add-to certs/tokens.yml
+#   ./headcount token new --role monitor --add-to certs/tokens.yml    # for Prometheus
 #   sudo chown 65532 certs/node-*.key certs/gossip.keys    # the user of the image; not ca.key
 #   docker compose -f docker-compose.yml -f deploy/secure/compose.yml up --build --detach --wait
 #   curl --cacert certs/ca.crt -H "Authorization: Bearer …" https://127.0.0.1:8000/cluster
