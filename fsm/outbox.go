@@ -267,12 +267,23 @@ type OutboxProgress struct {
 	Written, Copied int64
 }
 
-// OutboxProgress returns the machine's.
+// OutboxProgress returns the machine's. It counts by the entry, because a slow copy may take a minute for a block. It
+// may read from disk.
 func (m *Machine) OutboxProgress() OutboxProgress {
 	m.mu.RLock()
-	defer m.mu.RUnlock()
 	o := m.mu.state.outbox
-	return OutboxProgress{Last: o.last(), Acked: o.acked, Written: o.written, Copied: o.written - o.rows()}
+	p := OutboxProgress{Last: o.last(), Acked: o.acked, Written: o.written, Copied: o.written - o.rows()}
+	var begun outboxBlock // it is owed whole, but PostgreSQL may have a part
+	if o.window < len(o.sealed) {
+		begun = o.sealed[o.window].lend()
+	}
+	m.mu.RUnlock()
+	for e := range entriesOf(begun.read()) {
+		if e.index <= p.Acked {
+			p.Copied += int64(e.rows)
+		}
+	}
+	return p
 }
 
 // OutboxDropped returns the index up to which entries have left the outbox. All later

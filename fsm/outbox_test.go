@@ -309,3 +309,16 @@ func TestWindowDoesNotAgeWhilePostgreSQLIsAway(t *testing.T) {
 		t.Error("what PostgreSQL has had for three days is still here")
 	}
 }
+
+// The progress of the copy shows with each entry, also within a sealed block.
+func TestOutboxProgressCountsEntries(t *testing.T) {
+	s := newShard(t)
+	first := s.index + 1
+	s.writeUsers(0, 100)
+	for copied := range int64(100) {
+		s.propose(ack(first + uint64(copied)))
+		if p := s.OutboxProgress(); p.Written != 100 || p.Copied != copied+1 {
+			t.Fatalf("after %d rows the progress is %+v", copied+1, p)
+		}
+	}
+}
