@@ -39,7 +39,11 @@ func (m Mode) String() string { return modeNames[m] }
 
 func mode(name string, target *Mode, allowed ...string) key {
 	return value(name, target, func(node *yaml.Node) (Mode, error) {
-		return Mode(slices.Index(modeNames, node.Value)), oneOf(allowed...)(node.Value)
+		if isOff(node) {
+			return Off, nil
+		}
+		word, err := inAcceptedCase(node.Value, oneOf(allowed...))
+		return Mode(slices.Index(modeNames, word)), err
 	})
 }
 
@@ -67,11 +71,18 @@ func tokens(target *[]access.Token) key {
 	return list("tokens", target, func(t *access.Token) []key {
 		return []key{
 			text("name", &t.Name, checkName).required("what the log is to call it"),
-			words("roles", &t.Roles, access.ParseRoles).required("some of [read, write, monitor, operate]"),
+			words("roles", &t.Roles, parseRoles).required("some of [read, write, monitor, operate]"),
 			text("prefix", &t.Prefix, checkPrefix),
 			value("hash", &t.Hash, func(node *yaml.Node) (access.Hash, error) { return access.ParseHash(node.Value) }).required("what headcount token new prints"),
 		}
 	}, func(*access.Token) {})
+}
+
+func parseRoles(names []string) (access.Roles, error) {
+	for i, name := range names {
+		names[i] = strings.ToLower(name)
+	}
+	return access.ParseRoles(names)
 }
 
 func checkPrefix(s string) error {

@@ -26,8 +26,8 @@ const (
 )
 
 func parseSplitAt(node *yaml.Node) (at SplitAt, _ error) {
-	if node.Value == "auto" || node.Value == "off" {
-		return SplitAt{Auto: node.Value == "auto"}, nil
+	if auto := strings.EqualFold(node.Value, "auto"); auto || isOff(node) {
+		return SplitAt{Auto: auto}, nil
 	}
 	for part := range strings.SplitSeq(node.Value, ",") {
 		part = strings.TrimSpace(part)

@@ -54,8 +54,8 @@ func TestStrict(t *testing.T) {
 			`cluster.yml:7: cluster.name: is the number 7, not text: write it in quotes`,
 		},
 		"text for a number": {
-			"cluster:\n  shards: \"4\"\n",
-			`cluster.yml:7: cluster.shards: is the text "4": write a whole number from 1 to 64`,
+			"cluster:\n  shards: four\n",
+			`cluster.yml:7: cluster.shards: is the text "four": write a whole number from 1 to 64`,
 		},
 		"octal number": {
 			"cluster:\n  shards: 010\n",

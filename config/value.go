@@ -27,14 +27,34 @@ func value[T any](name string, target *T, parse func(*yaml.Node) (T, error)) key
 	}}
 }
 
-// text is any string that passes check.
+// text is any string that passes check, in the case of letters in which it does.
 func text(name string, target *string, check func(string) error) key {
 	return value(name, target, func(node *yaml.Node) (string, error) {
 		if node.Kind != yaml.ScalarNode || node.ShortTag() != "!!str" {
 			return "", fmt.Errorf("is %s, not text: write it in quotes", kindOf(node))
 		}
-		return node.Value, check(node.Value)
+		return inAcceptedCase(node.Value, check)
 	})
+}
+
+// inAcceptedCase returns s if check accepts it. Otherwise it tries lower and upper case, so that INFO is info and
+// utc is UTC, while names and paths stay as they are. The error is about s.
+func inAcceptedCase(s string, check func(string) error) (string, error) {
+	err := check(s)
+	if err == nil {
+		return s, nil
+	}
+	for _, other := range []string{strings.ToLower(s), strings.ToUpper(s)} {
+		if check(other) == nil {
+			return other, nil
+		}
+	}
+	return s, err
+}
+
+// isOff reports whether a value is off, or the false that programs make of it if they read YAML 1.1.
+func isOff(node *yaml.Node) bool {
+	return strings.EqualFold(node.Value, "off") || strings.EqualFold(node.Value, "false")
 }
 
 // words is a list of texts.
@@ -48,12 +68,12 @@ func words[T any](name string, target *T, parse func([]string) (T, error)) key {
 	})
 }
 
-// number is a whole decimal number.
+// number is a whole decimal number, with or without quotes.
 func number(name string, target *int, least, most int) key {
 	return value(name, target, func(node *yaml.Node) (int, error) {
 		n, err := strconv.Atoi(node.Value)
 		// 010 is eight to some and ten to others: only the plain form is a number.
-		plain := err == nil && node.ShortTag() == "!!int" && strconv.Itoa(n) == node.Value
+		plain := err == nil && strconv.Itoa(n) == node.Value
 		if !plain || n < least || n > most {
 			return 0, fmt.Errorf("is %s: write a whole number from %d to %d", kindOf(node), least, most)
 		}
