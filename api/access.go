@@ -24,7 +24,8 @@ type Policy struct {
 	ClientCAs  *x509.CertPool // clients need a certificate that the listener has verified by these; nil: none
 }
 
-// SetPolicy puts a policy in force, from the next request on.
+// SetPolicy puts a policy in force, from the next request on. If it revokes the token of an upload or a backup that is
+// under way, that ends at its next piece.
 func (s *Server) SetPolicy(p Policy) { s.policy.Store(&p) }
 
 // connVerdict is what a policy says of a client's connection.
@@ -83,10 +84,8 @@ func (x *exchange) admit() bool {
 	case verdict != connAdmitted:
 		x.problem(problemForbidden, "this node requires a client certificate: headcount cert client makes one")
 	case x.who == nil && len(authorization) == 0:
-		x.ctx.Response.Header.Set(fasthttp.HeaderWWWAuthenticate, `Bearer realm="headcount"`)
 		x.problem(problemUnauthorized, "there is no token: send Authorization: Bearer and a token, or set HEADCOUNT_TOKEN for commands")
 	case x.who == nil:
-		x.ctx.Response.Header.Set(fasthttp.HeaderWWWAuthenticate, `Bearer realm="headcount", error="invalid_token"`)
 		x.problem(problemUnauthorized, "this node does not know the token: send Authorization: Bearer and one whose hash is in its files")
 	case x.who.Roles&route.role == 0:
 		roles := strings.ReplaceAll(route.role.String(), ", ", " or ")
@@ -94,9 +93,19 @@ func (x *exchange) admit() bool {
 	case route.global && x.who.Prefix != "":
 		x.problem(problemForbidden, reasonPrefix(x.who)+", and this concerns all segments: use a token without a prefix")
 	default:
+		x.body.grant = grant{x.server, policy, authorization, x.who, route.role}
 		return true
 	}
 	return false
+}
+
+// challenge sets the header that goes with 401.
+func (x *exchange) challenge() {
+	challenge := `Bearer realm="headcount"`
+	if len(x.ctx.Request.Header.Peek(fasthttp.HeaderAuthorization)) > 0 {
+		challenge += `, error="invalid_token"`
+	}
+	x.ctx.Response.Header.Set(fasthttp.HeaderWWWAuthenticate, challenge)
 }
 
 func reasonPrefix(t *access.Token) string {

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"bytes"
+	"fmt"
 	"io"
 	"net"
 	"time"
@@ -14,18 +16,25 @@ func (x *exchange) getBackup() {
 		return
 	}
 	x.ctx.SetContentType("application/zstd")
-	x.ctx.SetBodyStream(longBody{stream, x.ctx.Conn(), x.server.options.WriteTimeout}, -1) // fasthttp closes it
+	granted := x.body.grant
+	granted.authorization = bytes.Clone(granted.authorization)                                       // the stream outlives the handler
+	x.ctx.SetBodyStream(&longBody{stream, x.ctx.Conn(), x.server.options.WriteTimeout, granted}, -1) // fasthttp closes it
 }
 
-// longBody gives the client its time for each piece, and not for the whole.
+// longBody gives the client its time for each piece, and not for the whole. When its grant ends, the connection
+// is closed before the last chunk, so that no client takes a part for the whole.
 type longBody struct {
 	io.ReadCloser
 	conn    net.Conn
 	timeout time.Duration
+	grant   grant
 }
 
-func (b longBody) Read(p []byte) (int, error) {
+func (b *longBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
+	if err := b.grant.check(); err != nil {
+		return 0, fmt.Errorf("a download was cut off: %w", err)
+	}
 	_ = b.conn.SetWriteDeadline(time.Now().Add(b.timeout)) // fails if it is closed, as the writing will
 	return n, err
 }

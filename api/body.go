@@ -17,8 +17,9 @@ func (limit bodyTooLarge) Error() string {
 	return fmt.Sprintf("the body has more than %d bytes", int(limit))
 }
 
-// body reads the body of one request, within a limit and to its declared end.
+// body reads the body of one request, within a limit, to its declared end, and while its grant holds.
 type body struct {
+	grant    grant
 	stream   io.Reader
 	declared int    // Content-Length in bytes; -1 for a chunked body
 	limit    int    // bytes; the first byte beyond is [bodyTooLarge]
@@ -48,7 +49,7 @@ func (b *body) rewind() {
 
 // close lets go of the request's memory.
 func (b *body) close() {
-	b.stream, b.again, b.held = nil, nil, nil
+	b.grant, b.stream, b.again, b.held = grant{}, nil, nil, nil
 	b.whole.Reset(nil)
 }
 
@@ -69,6 +70,11 @@ func (b *body) Read(p []byte) (int, error) {
 	// One byte more than is allowed, so that a larger body is noticed.
 	p = p[:min(len(p), b.limit-b.read+1)]
 	n, err := b.stream.Read(p)
+	if n > 0 { // checked after the wait, so that nothing is taken that was sent after a revocation
+		if err := b.grant.check(); err != nil {
+			return 0, err
+		}
+	}
 	b.read += n
 	switch {
 	case b.read > b.limit:
@@ -116,7 +122,10 @@ func grow(dst []byte, more int) []byte {
 func bodyProblem(err error) (problemKind, string) {
 	var large bodyTooLarge
 	var timeout net.Error
+	var lost *revoked
 	switch {
+	case errors.As(err, &lost):
+		return lost.kind, lost.why + ", and the rest of the body was not applied: use another token"
 	case errors.As(err, &large):
 		return problemTooLarge, fmt.Sprintf("the body is larger than the %d bytes that this node accepts here: send less at once", int(large))
 	case errors.As(err, &timeout) && timeout.Timeout():

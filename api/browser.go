@@ -62,7 +62,6 @@ func (x *exchange) isRebound(policy *Policy) bool {
 func (x *exchange) shareWith(origin []byte) (goesOn bool) {
 	header := &x.ctx.Response.Header
 	header.SetBytesV(fasthttp.HeaderAccessControlAllowOrigin, origin)
-	header.Add(fasthttp.HeaderVary, fasthttp.HeaderOrigin)
 	if !x.ctx.IsOptions() {
 		header.Set(fasthttp.HeaderAccessControlExposeHeaders, "ETag, Headcount-Age, Headcount-Version, Retry-After")
 		return true

@@ -114,6 +114,10 @@ func (s *Server) finish(x *exchange, started time.Time) {
 		ctx.SetConnectionClose()
 	}
 	status := ctx.Response.StatusCode()
+	x.setCaching(status)
+	if status == http.StatusUnauthorized {
+		x.challenge()
+	}
 	x.audit(status)
 	hasBody := ctx.Request.Header.ContentLength() > 0 || ctx.Request.Header.ContentLength() == -1
 	if hasBody && status >= http.StatusBadRequest && status != http.StatusRequestTimeout {

@@ -13,6 +13,9 @@ import (
 // gzipBytesMin is from which size on compressing pays: less goes out in one packet.
 const gzipBytesMin = 1400
 
+// representationVary is one line, because some caches read only one. See [exchange.setCaching] for Origin.
+const representationVary = "Accept-Encoding, Origin"
+
 // representation is a body that many requests are answered with, in the forms in which
 // it may be asked for (RFC 9110, sections 8.8.3 and 12.5.3). It is immutable.
 type representation struct {
@@ -30,7 +33,7 @@ func represent(body []byte) *representation {
 	text := hex.EncodeToString(sum[:16])
 	return &representation{
 		body: body, tag: `"` + text + `"`, zippedTag: `"` + text + `-gzip"`,
-		fields: []byte("Vary: Accept-Encoding\r\nCache-Control: no-cache\r\nEtag: \"" + text + "\"\r\n"),
+		fields: []byte("Vary: " + representationVary + "\r\nCache-Control: no-cache\r\nEtag: \"" + text + "\"\r\n"),
 	}
 }
 
@@ -59,7 +62,7 @@ func (l *lastRepresentation) of(body []byte) *representation {
 // replyRepresentation answers with a body, or that the client has it.
 func (x *exchange) replyRepresentation(r *representation) {
 	header := &x.ctx.Response.Header
-	header.Add(fasthttp.HeaderVary, fasthttp.HeaderAcceptEncoding)
+	header.Set(fasthttp.HeaderVary, representationVary)
 	header.Set(fasthttp.HeaderCacheControl, "no-cache") // a cache may keep it, and asks each time
 	asked := &x.ctx.Request.Header
 	body, tag := r.body, r.tag

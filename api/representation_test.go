@@ -34,7 +34,7 @@ func gunzip(t *testing.T, body string) string {
 func TestCountsAreCompressedWhereThatIsAskedFor(t *testing.T) {
 	large, small := serve(t, manySegments(), Options{}), serve(t, newTown().people(map[string]int{"a": 1}), Options{})
 	plain := large.do(t, "GET", "/segments/count", "")
-	if plain.header.Get("Content-Encoding") != "" || plain.header.Get("Vary") != "Accept-Encoding" {
+	if plain.header.Get("Content-Encoding") != "" || plain.header.Get("Vary") != "Accept-Encoding, Origin" {
 		t.Errorf("without being asked: %v", plain)
 	}
 	for accept, want := range map[string]bool{
@@ -53,7 +53,7 @@ func TestCountsAreCompressedWhereThatIsAskedFor(t *testing.T) {
 				t.Errorf("%d bytes for %d", len(got.body), len(text))
 			}
 		}
-		if text != plain.body || got.header.Get("Vary") != "Accept-Encoding" {
+		if text != plain.body || got.header.Get("Vary") != "Accept-Encoding, Origin" {
 			t.Errorf("Accept-Encoding %q: another body, or Vary is %q", accept, got.header.Get("Vary"))
 		}
 		if same := got.header.Get("ETag") == plain.header.Get("ETag"); same == want {

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -163,6 +165,7 @@ func (s *Server) refuseMalformed(ctx *fasthttp.RequestCtx, err error) {
 	}
 	s.renewWriteDeadline(ctx)
 	writeProblem(ctx, kind, detail, 0, nil)
+	forbidStoring(&ctx.Response.Header)
 	s.metrics.count(s.routes.malformed, kind.status)
 	if kind != problemTimeout {
 		fastpath.Linger(ctx.Conn())
@@ -190,6 +193,15 @@ func (s *Server) expect(ctx *fasthttp.RequestCtx) (status int) {
 // printfLogger takes what fasthttp has to say, mostly of clients that misbehave.
 type printfLogger struct{ logger *slog.Logger }
 
+// Printf ends each error at its first quotation. Even with SecureErrorLogMessage, some quote a line of the request,
+// which may have a user's ID or a token.
 func (l printfLogger) Printf(format string, args ...any) {
+	args = slices.Clone(args)
+	for i, arg := range args {
+		if err, ok := arg.(error); ok {
+			text, _, _ := strings.Cut(err.Error(), `"`)
+			args[i] = errors.New(strings.TrimRight(text, ": "))
+		}
+	}
 	l.logger.Info("http server", "event", fmt.Sprintf(format, args...))
 }

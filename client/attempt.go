@@ -154,6 +154,7 @@ func problemOf(status int, header http.Header, body []byte) *Problem {
 		Detail:     strings.Join(strings.Fields(document.Detail), " "),
 		RetryAfter: retryAfter(header.Get("Retry-After"), time.Now()),
 		foreign:    !strings.HasPrefix(document.Type, problemURN),
+		partly:     document.Created+document.Renewed+document.Unchanged+document.Expired+document.Deleted+document.Absent > 0,
 	}
 	if document.Rejected > 0 {
 		problem.bulk = &document.BulkResult

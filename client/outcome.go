@@ -25,6 +25,7 @@ type Problem struct {
 	RetryAfter time.Duration // 0 where the node named no time
 
 	bulk    *BulkResult // of a bulk request with rejected records
+	partly  bool        // some records of a bulk request were applied, as when its token is revoked meanwhile
 	foreign bool        // it is not a node's, but that of a proxy, which may have sent the request on
 }
 
@@ -54,7 +55,7 @@ func outcomeOf(r request, err error) error {
 	}
 	var problem *Problem
 	switch {
-	case !errors.As(err, &problem):
+	case !errors.As(err, &problem), problem.partly:
 		return ErrUnknown
 	case problem.Status == http.StatusServiceUnavailable && !problem.foreign:
 		return ErrNotApplied

@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -179,5 +182,17 @@ func TestInvalidUTF8IsNotSentAsAnotherName(t *testing.T) {
 	requireOutcome(t, err, client.ErrNotApplied)
 	if n := len(server.Requests()); n != 0 {
 		t.Errorf("%d requests were sent", n)
+	}
+}
+
+// A node answers 401 before it reads a body, or when the token is revoked in the middle of it.
+func TestARefusedTokenSaysWhetherRecordsWereApplied(t *testing.T) {
+	for counts, want := range map[string]error{``: client.ErrNotApplied, `,"created":0`: client.ErrNotApplied, `,"renewed":1`: client.ErrUnknown} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, `{"type":"urn:headcount:problem:unauthorized","detail":"use another token"`+counts+`}`, http.StatusUnauthorized)
+		}))
+		defer server.Close()
+		_, err := newClient(t, client.Options{}, server.URL).PutAll(t.Context(), slices.Values([]client.Membership{{ID: "u1", Segment: "a"}, {ID: "u2", Segment: "a"}}))
+		requireOutcome(t, err, want)
 	}
 }
