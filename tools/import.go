@@ -150,8 +150,7 @@ type importer struct {
 
 	answered bool // a node has answered
 	sent     bool // a part of the source, whether it was applied or not
-	trimmed  int  // names that had spaces around them
-	noExpiry int  // records that the cluster gives one
+	checks
 
 	drafts  drafts
 	peopled map[string]bool // by title: its draft has got a membership that lasts

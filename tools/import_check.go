@@ -2,6 +2,12 @@ package tools
 
 import "unicode/utf8"
 
+// checks is what [importer.check] has counted.
+type checks struct {
+	trimmed  int // names that had spaces around them
+	noExpiry int // records that the cluster gives one
+}
+
 // check finds the problem that any source may have.
 func (m *importer) check(f Found) Found {
 	if f.Problem == "" && !(utf8.ValidString(f.ID) && utf8.ValidString(f.Segment)) {
