@@ -33,6 +33,8 @@ const (
 	SuppressionsFull Status = 13 // refused: one suppressed user too many; nobody was erased
 
 	Moved Status = 14 // not applied: a split has given the user to another shard
+
+	Outdated Status = 15 // a load is not applied: the shard has changed since PostgreSQL was read
 )
 
 // The statuses that only a node gives, to a record whose batch failed. No machine ever does, and
@@ -164,7 +166,7 @@ func (st *state) applyBatch(b Batch, index uint64, news *outboxEntry) Verdict {
 			panic(fmt.Sprintf("fsm: entry %d holds a batch of %s that was not validated: %v", index, b.Origin, err))
 		}
 		for i := range next {
-			s, isNews := st.applyRecord(&next[i])
+			s, isNews := st.applyRecord(&next[i], news)
 			statuses = append(statuses, s)
 			if isNews && copies {
 				news.rows++
@@ -183,7 +185,7 @@ func (st *state) applyBatch(b Batch, index uint64, news *outboxEntry) Verdict {
 }
 
 // applyRecord applies one record and says whether PostgreSQL must hear of it.
-func (st *state) applyRecord(u *upcoming) (s Status, isNews bool) {
+func (st *state) applyRecord(u *upcoming, news *outboxEntry) (s Status, isNews bool) {
 	if !st.lineage.had(u.key, len(st.lineage.cuts)) && u.record.Op.hasUser() {
 		return Moved, false
 	}
@@ -203,6 +205,8 @@ func (st *state) applyRecord(u *upcoming) (s Status, isNews bool) {
 		return st.empty(u.record.Segment), true // PostgreSQL may have expired rows of it
 	case OpReplace:
 		return Replaced, st.replace(&u.record)
+	case OpLoadMember, OpLoadSuppression, OpLoadSegment:
+		return st.load(u, news), false
 	default:
 		panic(fmt.Sprintf("fsm: op %d is decoded but not applied", u.record.Op))
 	}
@@ -236,7 +240,7 @@ func (st *state) put(u *upcoming) (s Status, isNews bool) {
 		return Created, true
 	}
 	if seg == nil {
-		if seg = st.segmentFor(u.record.Segment); seg == nil {
+		if seg = st.segmentFor(u.record.Segment, u.record.Op == OpLoadMember); seg == nil {
 			return SegmentsFull, false
 		}
 		st.tableOf(u.key).Find(&p, u.key, seg.number)

@@ -45,14 +45,19 @@ func (st *state) replace(r *Record) (isNews bool) {
 		return false
 	}
 	st.replaced = r.Number
-	if bytes.Equal(r.With, r.Segment) {
+	return st.takePlace(r.Segment, r.With)
+}
+
+// takePlace empties a segment and gives its title to another, unless the two are the same.
+func (st *state) takePlace(title, with []byte) (differ bool) {
+	if bytes.Equal(with, title) {
 		return false
 	}
-	if s := st.segments[string(r.Segment)]; s != nil {
+	if s := st.segments[string(title)]; s != nil {
 		st.emptySegment(s)
 	}
-	if s := st.segments[string(r.With)]; s != nil {
-		st.rename(s, string(r.Segment))
+	if s := st.segments[string(with)]; s != nil {
+		st.rename(s, string(title))
 	}
 	return true
 }

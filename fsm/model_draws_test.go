@@ -91,6 +91,8 @@ func (tr *modelRun) drawRecords() (records []fsm.Record) {
 	case 1:
 		number := tr.model.replaced + uint64(tr.draw.below(4)+1)/2
 		return []fsm.Record{replace(pick(tr.draw, modelTitles), pick(tr.draw, modelTitles), number)}
+	case 2, 3:
+		return tr.drawLoads()
 	}
 	for range tr.draw.below(6) {
 		id, segment := pick(tr.draw, modelIDs), pick(tr.draw, modelTitles)

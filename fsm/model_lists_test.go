@@ -52,8 +52,12 @@ func (m *model) applyToList(r fsm.Record) (status fsm.Status, isNews bool) {
 		return fsm.Replaced, false
 	}
 	m.replaced = r.Number
+	return fsm.Replaced, m.takePlace(segment, with)
+}
+
+func (m *model) takePlace(segment, with string) (differ bool) {
 	if segment == with {
-		return fsm.Replaced, false
+		return false
 	}
 	m.emptySegment(segment)
 	for who, end := range maps.Clone(m.ends) {
@@ -63,7 +67,7 @@ func (m *model) applyToList(r fsm.Record) (status fsm.Status, isNews bool) {
 		}
 	}
 	m.setSeed(segment, m.seedOf(with))
-	return fsm.Replaced, true
+	return true
 }
 
 // emptySegment reports whether the segment was counted.

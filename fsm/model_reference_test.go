@@ -21,6 +21,9 @@ type model struct {
 
 	copying uint64 // the term of the last acknowledgement
 	reach   uint64 // the last entry of such a term
+
+	hashKey  [16]byte
+	lastNews uint64 // the last entry that PostgreSQL must hear of
 }
 
 // facts is everything that replicas must agree on, and that their digest covers.
@@ -64,7 +67,7 @@ type request struct {
 }
 
 func newModel(c fsm.Config) *model {
-	return &model{width: c.BucketSeconds, block: c.BlockBytes, facts: facts{
+	return &model{width: c.BucketSeconds, block: c.BlockBytes, hashKey: c.HashKey, facts: facts{
 		blocks:   make([][]news, 1),
 		ends:     map[membership]int64{},
 		origins:  map[string]lastBatch{},
@@ -133,7 +136,7 @@ func (m *model) applyBatch(b batch, full bool, heard *news) fsm.Verdict {
 	}
 	var statuses []fsm.Status
 	for _, r := range b.records {
-		status, isNews := m.applyRecord(r)
+		status, isNews := m.applyRecord(r, heard)
 		statuses = append(statuses, status)
 		if isNews && m.settings.OutboxBytesMax > 0 {
 			heard.records = append(heard.records, requestOf(r))
@@ -148,12 +151,12 @@ func requestOf(r fsm.Record) request {
 	return request{r.Op, r.Expiry, string(r.ID), string(r.Segment), string(r.With), r.Number}
 }
 
-func (m *model) applyRecord(r fsm.Record) (status fsm.Status, isNews bool) {
+func (m *model) applyRecord(r fsm.Record, heard *news) (status fsm.Status, isNews bool) {
 	defer m.forgetSeeds()
 	who := membership{string(r.ID), string(r.Segment)}
 	switch r.Op {
 	case fsm.OpPut:
-		return m.put(who, r.Expiry)
+		return m.put(who, r.Expiry, m.settings.SegmentsMax)
 	case fsm.OpDelete:
 		end, held := m.ends[who]
 		delete(m.ends, who)
@@ -164,6 +167,8 @@ func (m *model) applyRecord(r fsm.Record) (status fsm.Status, isNews bool) {
 	case fsm.OpErase:
 		m.erase(who.id)
 		return fsm.Erased, true
+	case fsm.OpLoadMember, fsm.OpLoadSuppression, fsm.OpLoadSegment:
+		return m.load(r, heard), false
 	default:
 		return m.applyToList(r)
 	}
@@ -176,7 +181,7 @@ func (m *model) erase(id string) {
 // reach is how many buckets above the drained ones a membership may end.
 const reach = 1<<26 - 1
 
-func (m *model) put(who membership, expiry int64) (status fsm.Status, isNews bool) {
+func (m *model) put(who membership, expiry int64, segmentsMax uint64) (status fsm.Status, isNews bool) {
 	end := roundUp(expiry, m.width)
 	old, held := m.ends[who]
 	counted := held && old > m.time
@@ -191,7 +196,7 @@ func (m *model) put(who membership, expiry int64) (status fsm.Status, isNews boo
 		return fsm.Unchanged, true // PostgreSQL keeps exact seconds
 	case expiry <= m.time:
 		return fsm.Expired, true
-	case !held && !m.titles()[who.segment] && uint64(len(m.titles())) >= m.settings.SegmentsMax:
+	case !held && !m.titles()[who.segment] && uint64(len(m.titles())) >= segmentsMax:
 		return fsm.SegmentsFull, false
 	}
 	if !m.titles()[who.segment] {
@@ -241,6 +246,7 @@ func (m *model) hear(n news) {
 	for _, field := range []uint64{n.index, uint64(len(n.records)), uint64(n.time), uint64(n.bytes)} {
 		n.bytes += int64(len(binary.AppendUvarint(nil, field)))
 	}
+	m.lastNews = n.index
 	open := &m.blocks[len(m.blocks)-1]
 	if *open = append(*open, n); bytesOf(*open) >= m.block {
 		m.blocks = append(m.blocks, nil)

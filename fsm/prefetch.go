@@ -37,7 +37,11 @@ func (st *state) prefetch(data []byte, count int) (next []upcoming, rest []byte,
 			return nil, nil, fmt.Errorf("record %d: %w", i, err)
 		}
 		u.encoded, data = data[:len(data)-len(rest)], rest
-		u.key = st.keyOf(u.record.ID)
+		if u.record.Op.hasHash() {
+			u.key, _ = UserHash(u.record.ID).key() // decode has checked it
+		} else {
+			u.key = st.keyOf(u.record.ID)
+		}
 		st.tableOf(u.key).PrefetchDirectory(u.key.First())
 	}
 	for i := range next {

@@ -22,18 +22,24 @@ const (
 	OpSuppress Op = 4 // end every membership of the user, and refuse new ones until Expiry
 	OpEmpty    Op = 5 // end every membership of the segment
 	OpReplace  Op = 6 // end them, and give the segment those of With, which is gone then
+
+	// These bring back what PostgreSQL has: see load.go. Nodes before version 6 know none of them.
+	OpLoadMember      Op = 7 // OpPut, whatever the limit of segments
+	OpLoadSuppression Op = 8 // OpSuppress
+	OpLoadSegment     Op = 9 // OpReplace, in this shard alone
 )
 
 // Record is one requested change. Its names alias the buffer they were decoded from.
 type Record struct {
 	Op      Op
 	Expiry  int64  // Unix seconds, >= 0; puts and suppressions
-	ID      []byte // of the user; empty where the record is about a segment
+	ID      []byte // of the user, or the [UserHash] in a load; empty where the record is about a segment
 	Segment []byte // empty where it is about the whole user
 
-	// Replacements only.
+	// Replacements and loads only. A replacement takes effect if its Number is above the last one's. That of a load is
+	// the index up to which PostgreSQL had the shard.
 	With   []byte // title of the segment that takes the place of Segment
-	Number uint64 // a replacement takes effect if its number is above the last one's
+	Number uint64
 }
 
 var errRecord = errors.New("malformed record")
@@ -45,7 +51,11 @@ func AppendRecord(dst []byte, r Record) []byte {
 	switch r.Op {
 	case OpPut, OpSuppress:
 		dst = binary.AppendUvarint(dst, uint64(r.Expiry))
-	case OpReplace:
+	case OpLoadMember, OpLoadSuppression:
+		dst = binary.AppendUvarint(dst, uint64(r.Expiry))
+		dst = binary.AppendUvarint(dst, r.Number)
+		dst = appendName(dst, r.ID)
+	case OpReplace, OpLoadSegment:
 		dst = binary.AppendUvarint(dst, r.Number)
 		dst = appendName(dst, r.With)
 	}
@@ -62,10 +72,11 @@ func appendName(dst, name []byte) []byte { return append(append(dst, byte(len(na
 
 // IsWholeSegment reports whether a record with this op is about a whole segment. It must be alone in
 // its batch: Apply looks up several records of a batch before it applies the first.
-func (o Op) IsWholeSegment() bool { return o == OpEmpty || o == OpReplace }
+func (o Op) IsWholeSegment() bool { return o == OpEmpty || o == OpReplace || o == OpLoadSegment }
 
 func (o Op) hasUser() bool    { return o <= OpSuppress }
-func (o Op) hasSegment() bool { return o != OpErase && o != OpSuppress }
+func (o Op) hasHash() bool    { return o == OpLoadMember || o == OpLoadSuppression }
+func (o Op) hasSegment() bool { return o != OpErase && o != OpSuppress && o != OpLoadSuppression }
 
 // NextRecord decodes the first record of data and returns what follows it.
 func NextRecord(data []byte) (r Record, rest []byte, err error) {
@@ -88,7 +99,11 @@ func (r *Record) decode(data []byte) (rest []byte, err error) {
 			return nil, fmt.Errorf("%w: expiry", errRecord)
 		}
 		r.Expiry, data = int64(expiry), data[n:]
-	case OpReplace:
+	case OpLoadMember, OpLoadSuppression:
+		if data, err = r.decodeHashed(data); err != nil {
+			return nil, err
+		}
+	case OpReplace, OpLoadSegment:
 		number, n := binary.Uvarint(data)
 		if n <= 0 {
 			return nil, fmt.Errorf("%w: number", errRecord)
@@ -112,6 +127,17 @@ func (r *Record) decode(data []byte) (rest []byte, err error) {
 		}
 	}
 	return data, nil
+}
+
+// decodeHashed reads the fields of a load that is about one user, but for its segment.
+func (r *Record) decodeHashed(data []byte) (rest []byte, err error) {
+	d := decoder{data: data}
+	r.Expiry, r.Number = d.seconds(), d.uvarint()
+	r.ID = d.bytes(int(d.byte()), NameBytesMax)
+	if _, ok := ParseUserHash(r.ID); !ok { // also after any earlier error
+		return nil, fmt.Errorf("%w: hashed user", errRecord)
+	}
+	return d.data, nil
 }
 
 // nextExpiry is [binary.Uvarint]. Instants from 1978 to 3058 have five bytes, which it reads at

@@ -7,6 +7,7 @@ import (
 )
 
 func TestRecordsAreReadAsWritten(t *testing.T) {
+	ann := HashUser([16]byte{1}, []byte("ann"))
 	records := []Record{
 		{Op: OpPut, Expiry: 1830000000, ID: []byte("ann"), Segment: []byte("sports")},
 		{Op: OpDelete, ID: []byte("ann"), Segment: []byte("sports")},
@@ -14,6 +15,9 @@ func TestRecordsAreReadAsWritten(t *testing.T) {
 		{Op: OpSuppress, Expiry: 1, ID: []byte("ann")},
 		{Op: OpEmpty, Segment: []byte("sports")},
 		{Op: OpReplace, Segment: []byte("sports"), With: []byte("sports-new"), Number: 1 << 40},
+		{Op: OpLoadMember, Expiry: 1830000000, ID: ann[:], Segment: []byte("draft"), Number: 1 << 33},
+		{Op: OpLoadSuppression, Expiry: 1, ID: ann[:], Number: 7},
+		{Op: OpLoadSegment, Segment: []byte("sports"), With: []byte("draft"), Number: 7},
 	}
 	var encoded []byte
 	for _, r := range records {

@@ -104,12 +104,12 @@ func (st *state) segmentOf(x table.Membership, after uint32) *segment {
 }
 
 // segmentFor finds the segment with this title, or makes it. It returns nil when
-// one more would exceed the limit.
-func (st *state) segmentFor(title []byte) *segment {
+// one more would exceed the limit, which does not hold for a draft.
+func (st *state) segmentFor(title []byte, isDraft bool) *segment {
 	if s, ok := st.segments[string(title)]; ok {
 		return s
 	}
-	if uint64(len(st.segments)) >= st.settings.SegmentsMax {
+	if uint64(len(st.segments)) >= st.settings.SegmentsMax && !isDraft {
 		return nil
 	}
 	s := st.newSegment(st.seedFor(string(title)))
