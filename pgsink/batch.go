@@ -32,7 +32,7 @@ func decode(b fsm.OutboxBatch) (batch, error) {
 				return batch{}, fmt.Errorf("%w: %w", errOutbox, err)
 			}
 			if r.Op == fsm.OpSuppress {
-				r.Op = fsm.OpErase // that the user may not come back is the cluster's affair
+				r.Op = fsm.OpErase // it keeps its expiry: see isSuppression
 			}
 			decoded.records, data = append(decoded.records, r), rest
 		}
@@ -87,7 +87,11 @@ func (r *run) next(ctx context.Context, cursor uint64, rowsMax int, idle time.Du
 	if r.outbox.Dropped() > cursor {
 		return batch{}, errTrimmed
 	}
-	return decode(b)
+	decoded, err := decode(b)
+	if err == nil {
+		err = r.admitSuppressions(ctx, decoded)
+	}
+	return decoded, err
 }
 
 // findIndexes asks an outbox that leaves out [fsm.OutboxBatch.Indexes] for the entries one by one.

@@ -33,12 +33,15 @@
 // is worked off alone, in many transactions. The cursor stays before it, or counts the steps of it that
 // are done, so each takes effect once too: see sweep and place.
 //
+// A suppression is an erasure whose flush also stores the user's hash: see suppressions.go. [Sink.Database] reads
+// everything back, for a cluster that is to be made equal to PostgreSQL.
+//
 // # Needs
 //
 // An [Outbox] per shard led, and PostgreSQL 12 or newer, reached directly or through
 // a pooler (in transaction mode: with default_query_exec_mode=exec). It need not be up:
 // [Open] does not connect, and [Sink.Run] waits for it with jittered backoff. The schema
-// is brought up to date before the first flush.
+// is brought up to date before the first flush, or before the first suppression: see versionReleased.
 //
 // # Concurrency
 //

@@ -21,6 +21,7 @@ type flush struct {
 	quarantine statement // after the rows: for others that are in the quarantine
 	rowsMax    int       // of one statement, each of which has a time limit of its own
 	inserts    *shortcut // of the run; nil if there are no rows
+	hashKey    [16]byte  // for the suppressions
 }
 
 // statement may be none.
@@ -134,6 +135,7 @@ func (p *pipeline) commit(ctx context.Context, f flush) error {
 	if err := p.add(ctx, f.work); err != nil {
 		return err
 	}
+	f.queueSuppressions(p.batch)
 	if f.quarantine.sql != "" {
 		p.batch.Queue(f.quarantine.sql, f.quarantine.arguments...)
 	}

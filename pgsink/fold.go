@@ -21,6 +21,8 @@ type folded struct {
 	erases  rows
 	deletes rows
 	puts    rows
+
+	suppressions suppressions // of some of the erased users; their order does not matter
 }
 
 // fold computes the effect of a batch without changes of whole segments. Its rows are sorted by key, so that transactions
@@ -31,6 +33,9 @@ func fold(records []fsm.Record) folded {
 	for i, r := range records {
 		if r.Op == fsm.OpErase {
 			lastErase[text(r.ID)] = i
+			if isSuppression(r) {
+				f.suppress(text(r.ID), r.Expiry)
+			}
 		}
 	}
 	for id := range lastErase {
@@ -58,6 +63,13 @@ func fold(records []fsm.Record) folded {
 		begin = end
 	}
 	return f
+}
+
+func (f *folded) suppress(id string, until int64) {
+	if f.suppressions == nil {
+		f.suppressions = make(suppressions)
+	}
+	f.suppressions[id] = max(f.suppressions[id], until)
 }
 
 // text returns a name of an [fsm.OutboxBatch] as a string without copying it: those bytes

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"headcount/fsm"
 )
@@ -15,6 +16,7 @@ type log struct {
 	ackHook    func(ctx context.Context, index uint64) error // nil, or runs before an acknowledgement takes effect
 	entriesMax int                                           // in one batch; 0: drawn each time
 	owns       func(id []byte) bool                          // nil: every user
+	older      atomic.Bool                                   // a node is
 
 	mu      sync.Mutex
 	entries []fsm.OutboxBatch // each of one entry

@@ -117,7 +117,7 @@ func randomRows(draw *rand.Rand, count int) []fsm.Record {
 		switch p := draw.IntN(20); {
 		case p == 0:
 			if rows[i] = erase(id); draw.IntN(2) == 0 {
-				rows[i] = fsm.Record{Op: fsm.OpSuppress, ID: []byte(id), Expiry: 1_800_000_000}
+				rows[i] = suppress(id, 1_800_000_000+draw.Int64N(1000))
 			}
 		case p < 5:
 			rows[i] = end(id, segment)

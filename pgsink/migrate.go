@@ -28,7 +28,11 @@ func MigrateUp(ctx context.Context, url string) error {
 	if err != nil {
 		return err
 	}
-	return migrateUp(ctx, config, slog.New(slog.DiscardHandler))
+	at, err := currentVersion(ctx, config)
+	if err != nil {
+		return err
+	}
+	return migrateFrom(ctx, config, at, slog.New(slog.DiscardHandler))
 }
 
 // MigrateDown takes back the given number of migrations, at least 1, newest first, and stops
@@ -73,11 +77,8 @@ func parseForMigration(url string) (*pgx.ConnConfig, error) {
 	return config, nil
 }
 
-func migrateUp(ctx context.Context, config *pgx.ConnConfig, logger *slog.Logger) error {
-	at, err := currentVersion(ctx, config)
-	if err != nil {
-		return err
-	}
+// migrateFrom brings a database that was found at a version to the newest.
+func migrateFrom(ctx context.Context, config *pgx.ConnConfig, at int, logger *slog.Logger) error {
 	if all, err := migrations(); err != nil || at == len(all) {
 		return err
 	}

@@ -28,7 +28,7 @@ func TestModel(t *testing.T) {
 
 // runModel has the Sinks write to sinkURL, and looks at the same database at url.
 func runModel(t *testing.T, seed uint64, url, sinkURL string) {
-	outbox, model := newLog(seed), memberships{}
+	outbox, model, suppressed := newLog(seed), memberships{}, suppressions{}
 	outbox.ackHook = ackedAtMostCursor(t, url, testStream)
 	nodes := [2]*Sink{}
 	for i := range nodes {
@@ -54,6 +54,7 @@ func runModel(t *testing.T, seed uint64, url, sinkURL string) {
 			}
 		}
 		model.apply(rows)
+		suppressed.apply(rows)
 		outbox.append(rows...)
 		if draw.IntN(8) == 0 {
 			time.Sleep(time.Duration(draw.IntN(10)) * time.Millisecond) // so that leaders catch up now and then
@@ -66,6 +67,7 @@ func runModel(t *testing.T, seed uint64, url, sinkURL string) {
 	leaders.Wait()
 
 	requireEqual(t, usersTable(t, url), model)
+	requireSuppressions(t, nodes[0], suppressed)
 	if got := cursorOf(t, url, testStream); got != outbox.last {
 		t.Fatalf("cursor %d, want %d", got, outbox.last)
 	}

@@ -75,6 +75,7 @@ func (f folded) apart(users map[string]bool) (others, theirs folded) {
 	others.erases, theirs.erases = f.erases.apart(users)
 	others.deletes, theirs.deletes = f.deletes.apart(users)
 	others.puts, theirs.puts = f.puts.apart(users)
+	theirs.suppressions = f.suppressions // they are written with the cursor
 	return others, theirs
 }
 
@@ -152,7 +153,7 @@ func (r *run) overlap(ctx context.Context, cursor place, all []slice) (done int,
 	turns, outcomes := make([]chan struct{}, len(all)), make([]chan error, len(all))
 	for i := 1; i < len(all); i++ {
 		turns[i], outcomes[i] = make(chan struct{}), make(chan error, 1)
-		f := flush{stream: r.stream, from: place(all[i-1].index), to: place(all[i].index), work: all[i].late, rowsMax: r.rowsMax, inserts: &r.inserts}
+		f := flush{stream: r.stream, from: place(all[i-1].index), to: place(all[i].index), work: all[i].late, rowsMax: r.rowsMax, inserts: &r.inserts, hashKey: r.hashKey}
 		writing.Go(func() {
 			err := r.sink.writeAhead(ahead, cursor, all[i].early, turns[i], f)
 			if err != nil {

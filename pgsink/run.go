@@ -31,6 +31,7 @@ type run struct {
 	stream   Stream
 	outbox   Outbox
 	forks    []Fork
+	hashKey  [16]byte // see [hashing]
 	logger   *slog.Logger
 	pause    backoff
 	failures failureLog
@@ -68,9 +69,15 @@ func (s *Sink) Run(ctx context.Context, st Stream, ob Outbox, forks ...Fork) err
 		failures: failureLog{logger: logger},
 		rowsMax:  s.o.FlushRowsMax,
 	}
-	if s.o.Retention > 0 && st.Shard == retentionShard {
+	if cluster, ok := ob.(hashing); ok {
+		r.hashKey = cluster.HashKey()
+	}
+	if st.Shard == retentionShard {
 		var retaining sync.WaitGroup
-		retaining.Go(func() { s.retain(ctx, logger) })
+		retaining.Go(func() { s.expireSuppressions(ctx, logger) })
+		if s.o.Retention > 0 {
+			retaining.Go(func() { s.retain(ctx, logger) })
+		}
 		defer retaining.Wait()
 	}
 	s.stats.run(st, 1)
@@ -242,7 +249,7 @@ func (r *run) flushed(index uint64, rows, refused int, begun time.Time) {
 // write does a flush of this stream, and fits the next ones to how long it takes.
 func (r *run) write(ctx context.Context, f flush) (refused int, err error) {
 	begun := time.Now()
-	f.stream, f.rowsMax, f.inserts = r.stream, r.rowsMax, &r.inserts
+	f.stream, f.rowsMax, f.inserts, f.hashKey = r.stream, r.rowsMax, &r.inserts, r.hashKey
 	refused, err = r.sink.write(ctx, f)
 	if err != nil {
 		if tooSlow(err) { // PostgreSQL did answer when the cursor was read

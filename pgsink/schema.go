@@ -6,20 +6,33 @@ import (
 	"sync/atomic"
 )
 
+// versionReleased is the schema of the earlier releases, whose nodes copy to no newer one. A database stays at it until
+// the cluster needs more, so that those nodes can take part in an upgrade, and can be gone back to.
+const versionReleased = 6
+
 // schema remembers that the database's schema was brought up to date.
 type schema struct {
 	turn  chan struct{} // capacity 1: a lock, held by the Run that migrates
-	known atomic.Bool
+	known atomic.Bool   // it has versionReleased at least
+	whole atomic.Bool   // it has all migrations
 }
 
 func newSchema() schema { return schema{turn: make(chan struct{}, 1)} }
 
 // forget is called when the schema turns out to be missing: a new database.
-func (s *schema) forget() { s.known.Store(false) }
+func (s *schema) forget() {
+	s.known.Store(false)
+	s.whole.Store(false)
+}
+
+func (s *schema) isKnown(whole bool) bool { return s.known.Load() && (s.whole.Load() || !whole) }
 
 // ensureSchema migrates, once for all Runs of the Sink.
-func (s *Sink) ensureSchema(ctx context.Context) error {
-	if s.schema.known.Load() {
+func (s *Sink) ensureSchema(ctx context.Context) error { return s.ensureMigrated(ctx, false) }
+
+// ensureMigrated is ensureSchema, which goes beyond [versionReleased] if whole.
+func (s *Sink) ensureMigrated(ctx context.Context, whole bool) error {
+	if s.schema.isKnown(whole) {
 		return nil
 	}
 	select {
@@ -28,15 +41,22 @@ func (s *Sink) ensureSchema(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if s.schema.known.Load() {
+	if s.schema.isKnown(whole) {
 		return nil
 	}
-	if err := migrateUp(ctx, s.config, s.o.Logger); err != nil {
+	version, err := currentVersion(ctx, s.config)
+	if err != nil {
 		return err
+	}
+	if whole = whole || version != versionReleased; whole {
+		if err := migrateFrom(ctx, s.config, version, s.o.Logger); err != nil {
+			return err
+		}
 	}
 	if err := s.checkDurability(ctx); err != nil {
 		return err
 	}
+	s.schema.whole.Store(whole)
 	s.schema.known.Store(true)
 	return nil
 }

@@ -1,0 +1,1 @@
+DROP TABLE headcount_suppressions, headcount_hash_keys;

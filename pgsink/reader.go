@@ -1,0 +1,164 @@
+package pgsink
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"headcount/fsm"
+	"headcount/internal/resync"
+)
+
+// Database returns the Sink's database for reading back what was copied to it.
+func (s *Sink) Database() resync.Database { return reader{s} }
+
+type reader struct{ *Sink }
+
+// read calls do in a transaction that sees everything up to a mark. Rows are streamed at the pace of their reader, so a
+// statement has no time limit.
+func (r reader) read(ctx context.Context, at resync.Mark, do func(pgx.Tx) error) error {
+	if err := r.ensureMigrated(ctx, true); err != nil {
+		return err
+	}
+	const begin = `BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL statement_timeout = 0; SET LOCAL jit = off`
+	err := pgx.BeginTxFunc(ctx, r.pool, pgx.TxOptions{BeginQuery: begin}, func(tx pgx.Tx) error {
+		var shard, reached int
+		var cursor place
+		rows, _ := tx.Query(ctx, `SELECT shard, index FROM headcount_cursor WHERE incarnation = $1`, at.Incarnation) // the rows have the error too
+		_, err := pgx.ForEachRow(rows, []any{&shard, &cursor}, func() error {
+			if shard < len(at.Indexes) && cursor.index() >= at.Indexes[shard] {
+				reached++
+			}
+			return nil
+		})
+		switch {
+		case err != nil:
+			return err
+		case reached < len(at.Indexes):
+			return resync.ErrBehind
+		}
+		return do(tx)
+	})
+	if schemaMissing(err) {
+		r.schema.forget()
+	}
+	return Explain(err)
+}
+
+// stream scans each row of a query into the targets, and then calls visit. After an error, it does not read the rest.
+func stream(ctx context.Context, tx pgx.Tx, sql string, arguments, targets []any, visit func() error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	// Not prepared: the best plan depends on the size of the segment.
+	rows, _ := tx.Query(ctx, sql, append([]any{pgx.QueryExecModeExec}, arguments...)...) // the rows have the error too
+	_, err := pgx.ForEachRow(rows, targets, func() error {
+		err := visit()
+		if err != nil {
+			cancel()
+		}
+		return err
+	})
+	return err
+}
+
+const (
+	// The second condition is for the index.
+	sqlIsLive = `expired_segment > to_timestamp($1::bigint)
+AND (expired_segment AT TIME ZONE 'UTC')::date >= (to_timestamp($1::bigint) AT TIME ZONE 'UTC')::date`
+
+	sqlLiveSegments = `SELECT segment, count(*) FROM users WHERE ` + sqlIsLive + ` GROUP BY segment`
+
+	// Somebody else may have written an expiry that has a fraction or is infinite.
+	sqlLiveMembers = `
+SELECT id, ceil(date_part('epoch', least(expired_segment, '294276-01-01 UTC')))::bigint
+FROM users WHERE ` + sqlIsLive + ` AND segment = $2`
+
+	sqlLiveSuppressions = `
+SELECT user_hash, ceil(date_part('epoch', least(until, '294276-01-01 UTC')))::bigint
+FROM headcount_suppressions WHERE until > to_timestamp($1::bigint) AND fingerprint = $2`
+
+	sqlOddities = `
+SELECT (SELECT count(*) FROM headcount_suppressions WHERE until > to_timestamp($1::bigint) AND fingerprint <> $2),
+       (SELECT count(*) FROM quarantine WHERE op <> 'put' OR expiry > $1::bigint)`
+)
+
+// Survey implements [resync.Database].
+func (r reader) Survey(ctx context.Context, at resync.Mark) (s resync.Survey, err error) {
+	s.Segments = make(map[string]int64)
+	err = r.read(ctx, at, func(tx pgx.Tx) error {
+		if err := tx.QueryRow(ctx, sqlOddities, at.Now, fingerprintOf(at.HashKey)).Scan(&s.Foreign, &s.Quarantined); err != nil {
+			return err
+		}
+		var title string
+		var members int64
+		return stream(ctx, tx, sqlLiveSegments, []any{at.Now}, []any{&title, &members}, func() error {
+			s.Segments[title] = members
+			return nil
+		})
+	})
+	return s, err
+}
+
+// Suppressions implements [resync.Database].
+func (r reader) Suppressions(ctx context.Context, at resync.Mark, visit func(fsm.UserHash, int64) error) error {
+	return r.read(ctx, at, func(tx pgx.Tx) error {
+		var hash []byte
+		var until int64
+		return stream(ctx, tx, sqlLiveSuppressions, []any{at.Now, fingerprintOf(at.HashKey)}, []any{&hash, &until}, func() error {
+			user, ok := fsm.ParseUserHash(hash)
+			if !ok {
+				return fmt.Errorf(`headcount_suppressions has the user_hash '\x%x', which Headcount has not written: delete that row`, hash)
+			}
+			return visit(user, until)
+		})
+	})
+}
+
+// Members implements [resync.Database].
+func (r reader) Members(ctx context.Context, at resync.Mark, title string, visit func([]byte, int64) error) error {
+	return r.read(ctx, at, func(tx pgx.Tx) error {
+		var id pgtype.DriverBytes
+		var expiry int64
+		return stream(ctx, tx, sqlLiveMembers, []any{at.Now, title}, []any{&id, &expiry}, func() error { return visit(id, expiry) })
+	})
+}
+
+// Remains is what a database tells of a cluster whose nodes and backups are lost.
+type Remains struct {
+	Incarnation  string   // of the cluster that has copied last
+	HashKey      [16]byte // under which the most users are suppressed; zero if none is
+	Suppressions int64    // how many those are
+}
+
+const sqlCommonestKey = `
+SELECT hash_key, count(*) FROM headcount_hash_keys JOIN headcount_suppressions USING (fingerprint)
+WHERE until > now() AND length(hash_key) = 16 GROUP BY hash_key ORDER BY count(*) DESC, hash_key LIMIT 1`
+
+// ReadRemains returns those in the database at a URL. It changes nothing.
+func ReadRemains(ctx context.Context, url string) (r Remains, err error) {
+	config, err := parseForMigration(url)
+	if err != nil {
+		return r, err
+	}
+	conn, err := connectToMigrate(ctx, config)
+	if err != nil {
+		return r, err
+	}
+	defer closeConn(conn)
+	err = conn.QueryRow(ctx, `SELECT incarnation FROM headcount_cursor ORDER BY updated_at DESC LIMIT 1`).Scan(&r.Incarnation)
+	if errors.Is(err, pgx.ErrNoRows) || schemaMissing(err) {
+		return r, errors.New("no cluster has copied to this database: check the URL. To count the rows of another table, start the nodes and run headcount import")
+	} else if err != nil {
+		return r, fmt.Errorf("read the cursors: %w", err)
+	}
+	var key []byte
+	err = conn.QueryRow(ctx, sqlCommonestKey).Scan(&key, &r.Suppressions)
+	if err != nil && !errors.Is(err, pgx.ErrNoRows) && !schemaMissing(err) {
+		return r, fmt.Errorf("read the hash key: %w", err)
+	}
+	copy(r.HashKey[:], key)
+	return r, nil
+}
