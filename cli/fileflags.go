@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -18,7 +19,11 @@ import (
 type fileFlags struct {
 	columns, header, delimiter    string
 	segment, expiresIn, dateOrder string
+	separators, escapes           string
+	expiryUnit, capExpiry         string
 	lowerCase, verbatim           bool
+
+	notes *tools.Notes // of all files
 }
 
 func (r *fileFlags) define(f *pflag.FlagSet) {
@@ -28,41 +33,88 @@ func (r *fileFlags) define(f *pflag.FlagSet) {
 	f.StringVar(&r.segment, "segment", "", "`title` of the segment, for records that name none")
 	f.StringVar(&r.expiresIn, "expires-in", "", "`lifetime`, such as 30d, of the memberships whose records have no expiry")
 	f.StringVar(&r.dateOrder, "date-order", "", "`order` of dates like 01/02/2028: dmy or mdy")
+	f.Func("split-segments", "`characters`, such as ',|', each of which separates the titles in a cell; lists in brackets are read too", func(more string) error {
+		if more == "" {
+			return errors.New("give at least one character")
+		}
+		r.separators += more
+		return nil
+	})
+	f.StringVar(&r.escapes, "escapes", "", "`style` of the backslash escapes in a CSV: mysql, spark, snowflake or none (default: detected)")
+	f.StringVar(&r.expiryUnit, "expiry-unit", "", "`unit` of expiries that are numbers: s, or ms, us or ns for milliseconds and less (default: s)")
+	f.StringVar(&r.capExpiry, "cap-expiry", "", "`lifetime`, such as 365d, to which later expiries and \"never\" are shortened")
 	f.BoolVar(&r.lowerCase, "lower-case", false, "convert IDs to lower case, as for email addresses")
 	f.BoolVar(&r.verbatim, "verbatim", false, "take IDs and titles as they are: keep surrounding spaces, and accept names such as 17.0 or NULL")
 }
 
 // source returns what reads the file.
 func (r *fileFlags) source(from string, file *os.File, zone *time.Location) (*tools.File, error) {
-	s := &tools.File{From: file, Path: nameOf(file), Format: tools.Format(from)}
-	s.Values = tools.Values{Instants: instant.Parser{Zone: zone}, Segment: r.segment, LowerCase: r.lowerCase, Verbatim: r.verbatim}
+	if r.notes == nil {
+		r.notes = new(tools.Notes)
+	}
+	s := &tools.File{From: file, Path: nameOf(file), Format: tools.Format(from), Escapes: tools.Escapes(r.escapes), Notes: r.notes}
+	s.Values = tools.Values{Instants: instant.Parser{Zone: zone}, Segment: r.segment, LowerCase: r.lowerCase, Verbatim: r.verbatim, Separators: r.separators}
 	if r.columns != "" {
-		if s.Columns = strings.Split(r.columns, ","); len(s.Columns) > 4 {
-			return nil, wrongUsage("--columns %q: name at most four, separated by commas: ID, segment, expiry, removal", r.columns)
+		if s.Columns = strings.Split(r.columns, ","); len(s.Columns) > 5 {
+			return nil, wrongUsage("--columns %q: name at most five, separated by commas: ID, segment, expiry, removal, lifetime", r.columns)
 		}
 	}
 	if r.header != "" {
 		s.Header = strings.Split(r.header, ",")
 	}
-	if r.expiresIn != "" {
-		seconds, ok := instant.ParseLength(r.expiresIn)
-		if !ok {
-			return nil, wrongUsage("--expires-in %q: write it like 30d, 12h or 1h30m", r.expiresIn)
-		}
-		s.Expiry = client.UnixSeconds(time.Now().Unix() + seconds)
+	switch s.Escapes {
+	case tools.AnyEscapes, tools.NoEscapes, tools.MySQLEscapes, tools.SparkEscapes, tools.SnowflakeEscapes:
+	default:
+		return nil, wrongUsage("--escapes %q: say mysql, spark, snowflake or none", r.escapes)
+	}
+	var err error
+	if s.Delimiter, err = r.between(); err != nil {
+		return nil, err
+	}
+	return s, r.expiries(&s.Values)
+}
+
+// expiries sets how expiries are read.
+func (r *fileFlags) expiries(v *tools.Values) (err error) {
+	if v.Expiry, err = fromNow("--expires-in", r.expiresIn); err != nil {
+		return err
+	}
+	if v.ExpiryMax, err = fromNow("--cap-expiry", r.capExpiry); err != nil {
+		return err
+	}
+	switch r.expiryUnit {
+	case "", "s":
+	case "ms":
+		v.ExpiryUnit = time.Millisecond
+	case "us":
+		v.ExpiryUnit = time.Microsecond
+	case "ns":
+		v.ExpiryUnit = time.Nanosecond
+	default:
+		return wrongUsage("--expiry-unit %q: say s, ms, us or ns", r.expiryUnit)
 	}
 	switch r.dateOrder {
 	case "":
 	case "dmy":
-		s.Instants.Order = instant.DayFirst
+		v.Instants.Order = instant.DayFirst
 	case "mdy":
-		s.Instants.Order = instant.MonthFirst
+		v.Instants.Order = instant.MonthFirst
 	default:
-		return nil, wrongUsage("--date-order %q: say dmy or mdy", r.dateOrder)
+		return wrongUsage("--date-order %q: say dmy or mdy", r.dateOrder)
 	}
-	var err error
-	s.Delimiter, err = r.between()
-	return s, err
+	return nil
+}
+
+// fromNow returns the end of a lifetime that a flag gives, 0 if it gives none.
+func fromNow(flag, lifetime string) (client.UnixSeconds, error) {
+	if lifetime == "" {
+		return 0, nil
+	}
+	seconds, ok := instant.ParseLength(lifetime)
+	if !ok {
+		return 0, wrongUsage("%s %q: write it like 30d, 12h or 1h30m", flag, lifetime)
+	}
+	return client.UnixSeconds(time.Now().Unix() + seconds), nil
 }
 
 // between returns the delimiter, or 0 if none is given.

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"headcount/internal/schema"
 )
 
 // A role is what a column of a table, or a field of an object, says about a membership.
@@ -15,10 +17,13 @@ const (
 	roleSegment
 	roleExpiry
 	roleRemove
+	roleLifetime
 	roleCount
 )
 
-func (r role) String() string { return [...]string{"ID", "segment", "expiry", "removal"}[r] }
+func (r role) String() string {
+	return [...]string{"ID", "segment", "expiry", "removal", "lifetime"}[r]
+}
 
 // DefaultColumns are the names of the columns that [Export] writes, in the order of their roles.
 var DefaultColumns = []string{"id", "segment", "expired_segment"}
@@ -30,12 +35,15 @@ var usualNames = map[string]role{
 	"email": roleID, "emailaddress": roleID, "mail": roleID,
 
 	"segment": roleSegment, "title": roleSegment, "segmenttitle": roleSegment, "segmentname": roleSegment, "segmentid": roleSegment,
+	"segments": roleSegment,
 
 	"expiredsegment": roleExpiry, "expiry": roleExpiry, "expires": roleExpiry, "expiresat": roleExpiry, "expireat": roleExpiry,
 	"expired": roleExpiry, "expiredat": roleExpiry, "expiration": roleExpiry, "expirationdate": roleExpiry, "expirationtime": roleExpiry,
 	"expirydate": roleExpiry, "validuntil": roleExpiry,
 
 	"remove": roleRemove,
+
+	"expiresin": roleLifetime, "expirein": roleLifetime, "expiresinseconds": roleLifetime,
 }
 
 // plainName returns a name as [usualNames] has it.
@@ -51,7 +59,7 @@ func plainName(name string) string {
 // layout says in which column each role is, -1: in none.
 type layout [roleCount]int
 
-var nowhere = layout{-1, -1, -1, -1}
+var nowhere = layout{-1, -1, -1, -1, -1}
 
 func (l layout) found() (n int) {
 	for _, at := range l {
@@ -62,20 +70,30 @@ func (l layout) found() (n int) {
 	return n
 }
 
-// ownNames are the names that [Export] and the API give to ID, segment and expiry.
-var ownNames = [...][]string{DefaultColumns, {"ID", "segment", "expiredSegment"}}
+// ownNames returns the names of the roles if a record is complete with those that [Export] or the API gives them.
+func ownNames(names []string) []string {
+	has := func(name string) bool { return count(names, name) == 1 }
+	segment := schema.KeySegment
+	if !has(segment) {
+		segment = schema.KeySegments
+	}
+	switch {
+	case has(schema.KeyID) && has(segment) && (has(schema.KeyExpiry) || has(schema.KeyLifetime)):
+		return []string{schema.KeyID, segment, schema.KeyExpiry, "", schema.KeyLifetime}
+	case has(DefaultColumns[roleID]) && has(DefaultColumns[roleSegment]) && has(DefaultColumns[roleExpiry]):
+		return DefaultColumns
+	case has(schema.KeyID) && has(segment) && has(schema.KeyRemove):
+		return []string{schema.KeyID, segment}
+	}
+	return nil
+}
 
 // findColumns finds the roles among the names of columns. chosen names the columns of the first
 // roles: "" stands for any usual name, and "-" for none. Names that Headcount itself writes win over
 // others that are usual; else the error says which two columns may both be meant.
 func findColumns(names, chosen []string) (layout, error) {
 	if len(chosen) == 0 {
-		for _, own := range ownNames {
-			if !slices.ContainsFunc(own, func(name string) bool { return count(names, name) != 1 }) {
-				chosen = own
-				break
-			}
-		}
+		chosen = ownNames(names)
 	}
 	at := nowhere
 	var twice error
@@ -83,6 +101,7 @@ func findColumns(names, chosen []string) (layout, error) {
 		r, ok := roleOf(name, chosen)
 		switch {
 		case !ok:
+		case name == schema.KeySegments && !slices.Contains(chosen, name) && slices.Contains(names, schema.KeySegment):
 		case at[r] < 0:
 			at[r] = i
 		case twice != nil:
@@ -96,11 +115,59 @@ func findColumns(names, chosen []string) (layout, error) {
 }
 
 func roleOf(name string, chosen []string) (r role, ok bool) {
-	if i := slices.Index(chosen, name); i >= 0 && name != "" && name != "-" {
+	r, ok = usualNames[plainName(name)]
+	if i := slices.Index(chosen, name); i >= 0 && isName(name) {
+		if role(i) == roleExpiry && r == roleLifetime {
+			return roleLifetime, true
+		}
 		return role(i), true
 	}
-	r, ok = usualNames[plainName(name)]
-	return r, ok && (int(r) >= len(chosen) || chosen[r] == "")
+	open := func(r role) bool { return int(r) >= len(chosen) || chosen[r] == "" }
+	// Choosing the expiry settles the end of a membership, whichever way it is given.
+	return r, ok && open(r) && (r != roleLifetime || open(roleExpiry))
+}
+
+// isName reports whether an element of [File.Columns] names a column.
+func isName(chosen string) bool { return chosen != "" && chosen != "-" }
+
+// absent returns the chosen names that are not among names.
+func absent(chosen, names []string) []string {
+	return slices.DeleteFunc(slices.Clone(chosen), func(name string) bool { return !isName(name) || slices.Contains(names, name) })
+}
+
+// layoutOf finds the roles among the columns of a file that has a schema in place of a header.
+func (f *File) layoutOf(names []string) (layout, error) {
+	at, err := findColumns(names, f.Columns)
+	if err != nil {
+		return at, err
+	}
+	if missing := f.lacking(names, at); missing != "" {
+		return at, fmt.Errorf("there is no column %s among %.200q: say which is which with --columns ID,SEGMENT,EXPIRY", missing, names)
+	}
+	f.Notes.took(names, at)
+	return at, nil
+}
+
+// lacking says which columns a table lacks, in words that go on after "no column". It is "" if the table has those
+// that [File.Columns] names, and one for each role that no option fills for all records.
+func (f *File) lacking(names []string, at layout) string {
+	var missing []string
+	for _, name := range absent(f.Columns, names) {
+		missing = append(missing, fmt.Sprintf("%q", name))
+	}
+	if missing != nil {
+		return strings.Join(missing, " and no column ")
+	}
+	if at[roleID] < 0 {
+		missing = append(missing, "for the ID")
+	}
+	if at[roleSegment] < 0 && f.Segment == "" {
+		missing = append(missing, "for the segment (or say --segment NAME for all)")
+	}
+	if at[roleExpiry] < 0 && at[roleLifetime] < 0 && at[roleRemove] < 0 && f.Expiry == 0 {
+		missing = append(missing, "for the expiry (or say --expires-in 30d for all)")
+	}
+	return strings.Join(missing, " and ")
 }
 
 func count(names []string, name string) (n int) {

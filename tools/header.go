@@ -20,16 +20,6 @@ type header struct {
 	line  int
 }
 
-// needed returns the roles that no column has, and that nothing else says for all records.
-func (f *File) needed(at layout) (missing []role) {
-	for r, given := range [...]bool{false, f.Segment != "", f.Expiry != 0 || at[roleRemove] >= 0} {
-		if at[r] < 0 && !given {
-			missing = append(missing, role(r))
-		}
-	}
-	return missing
-}
-
 // findHeader returns the first row that names the columns, or that comes nearest to it, and then why
 // it is not enough.
 func (f *File) findHeader(from rows) (best header, err error) {
@@ -47,11 +37,11 @@ func (f *File) findHeader(from rows) (best header, err error) {
 			continue
 		}
 		h := header{names: trimmed(r.fields), skip: skip, line: r.line}
-		if ids, _ := findColumns([]string{"id"}, nil); skip == 1 && len(h.names) == 1 && f.Columns == nil && len(f.needed(ids)) == 0 && surelyAnID.MatchString(h.names[0]) {
+		if ids, _ := findColumns([]string{"id"}, nil); skip == 1 && len(h.names) == 1 && f.Columns == nil && f.lacking(nil, ids) == "" && surelyAnID.MatchString(h.names[0]) {
 			return header{names: []string{"id"}, at: ids}, nil
 		}
 		var twice error
-		if h.at, twice = findColumns(h.names, f.Columns); len(f.needed(h.at)) == 0 {
+		if h.at, twice = findColumns(h.names, f.Columns); f.lacking(h.names, h.at) == "" {
 			if twice != nil {
 				return h, fmt.Errorf("line %d: %w", h.line, twice)
 			}
@@ -85,18 +75,7 @@ func (f *File) noHeader(h header) error {
 	if h.at.found() == 0 && slices.ContainsFunc(h.names, f.isData) {
 		return fmt.Errorf("line %d is data, not the names of the columns: %s. Name them in their order, like --header id,segment,expired_segment, or in a line above", h.line, shown)
 	}
-	var missing []string
-	for _, r := range f.needed(h.at) {
-		what := "the " + r.String()
-		if int(r) < len(f.Columns) && f.Columns[r] != "" {
-			what = fmt.Sprintf("%q", f.Columns[r])
-		}
-		if flag := [...]string{roleSegment: "--segment NAME", roleExpiry: "--expires-in 30d"}; int(r) < len(flag) && flag[r] != "" {
-			what += " (or say " + flag[r] + " for all)"
-		}
-		missing = append(missing, what)
-	}
-	return fmt.Errorf("there is no column for %s in line %d: %s. Say which is which with --columns ID,SEGMENT,EXPIRY; if that line is data, name all columns in their order with --header", strings.Join(missing, " and "), h.line, shown)
+	return fmt.Errorf("there is no column %s in line %d: %s. Say which is which with --columns ID,SEGMENT,EXPIRY; if that line is data, name all columns in their order with --header", f.lacking(h.names, h.at), h.line, shown)
 }
 
 // isData reports whether a field is an instant or a number, which no column is called.

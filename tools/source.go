@@ -19,7 +19,7 @@ type Source interface {
 	Read(ctx context.Context, mark string, take func(Found) error) error
 }
 
-// Found is one record of a source.
+// Found is one record of a source, or one membership of a record with several segments.
 type Found struct {
 	client.Membership
 
@@ -28,4 +28,7 @@ type Found struct {
 	Problem string // why it is not a valid membership; "": it is
 	Place   string // in the source, for people: "line 17"
 	Mark    string // in the source, to continue from later; "": none
+
+	Note    string // how the source is read, from here on; "": as before
+	Warning string // why this record, and others like it, may be misread; "": nothing new
 }

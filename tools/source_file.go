@@ -10,8 +10,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
-	"unicode/utf8"
 )
 
 // Format is how a file is written.
@@ -33,14 +31,20 @@ type File struct {
 	Columns   []string // names of those with the ID, the segment, the expiry and the removal; see [findColumns]
 	Header    []string // the names of the columns of a file that does not name them; nil: it does
 	Delimiter rune     // between two fields of a CSV; 0: found out from the file
+	Escapes   Escapes  // what a backslash means in a CSV
+	Notes     *Notes   // shared by the files of an import; nil: no [Found] has a note or a warning
 	Values
 }
 
-// Name implements [Source].
+// Name implements [Source]. State files keep it, so an option that is not set must not change it.
 func (f *File) Name() string {
-	v := f.Values
-	v.Expiry = min(v.Expiry, 1) // an import that continues gives the rest a later one
-	return fmt.Sprintf("%s %s by %q %q %q in %s %+v", f.Format, f.Path, f.Columns, f.Header, f.Delimiter, v.Instants.Zone, v)
+	expiry, capped := min(f.Expiry, 1), min(f.ExpiryMax, 1) // an import that continues gives the rest later ones
+	name := fmt.Sprintf("%s %s by %q %q %q in %s {Instants:%+v Segment:%s Expiry:%d LowerCase:%t Verbatim:%t}",
+		f.Format, f.Path, f.Columns, f.Header, f.Delimiter, f.Instants.Zone, f.Instants, f.Segment, expiry, f.LowerCase, f.Verbatim)
+	if f.Escapes != AnyEscapes || f.Separators != "" || f.ExpiryUnit != 0 || capped != 0 {
+		name += fmt.Sprintf(" {Escapes:%s Separators:%q ExpiryUnit:%s ExpiryMax:%d}", f.Escapes, f.Separators, f.ExpiryUnit, capped)
+	}
+	return name
 }
 
 // Estimate implements [Source].
@@ -62,6 +66,7 @@ func (f *File) Read(ctx context.Context, mark string, take func(Found) error) er
 	}
 	head, _ := text.Peek(headBytes) // plainText has read it
 	from, err := f.open(text, head)
+	out := f.emitter("line", take)
 	for number := int64(1); err == nil; number++ {
 		var r record
 		r, err = from.next()
@@ -71,15 +76,8 @@ func (f *File) Read(ctx context.Context, mark string, take func(Found) error) er
 		if err != nil || number <= after || r.empty {
 			continue
 		}
-		var found Found
-		if found, err = f.membership(r); err != nil {
-			return fmt.Errorf("line %d: %w", r.line, err)
-		}
-		if halved && strings.ContainsRune(found.ID+found.Segment, utf8.RuneError) {
-			found.Problem = problemSurrogate
-		}
-		found.Place, found.Mark = fmt.Sprintf("line %d", r.line), strconv.FormatInt(number, 10)
-		err = take(found)
+		r.mayBeHalved = halved
+		err = out.emit(&r, number)
 	}
 	if err == io.EOF {
 		return nil

@@ -56,6 +56,7 @@ func (f *File) table(text io.Reader, head []byte, format Format) (records, error
 				return nil, err
 			}
 		}
+		f.Notes.took(h.names, h.at)
 		return t, nil
 	}
 	return nil, why
@@ -68,8 +69,8 @@ func (f *File) givenHeader(from rows) (header, error) {
 	if h.at, err = findColumns(h.names, f.Columns); err != nil {
 		return h, err
 	}
-	if len(f.needed(h.at)) > 0 {
-		return h, fmt.Errorf("--header %s names no column for the %s: name it, or say --segment and --expires-in for all records", strings.Join(f.Header, ","), f.needed(h.at)[0])
+	if missing := f.lacking(h.names, h.at); missing != "" {
+		return h, fmt.Errorf("--header %s names no column %s", strings.Join(f.Header, ","), missing)
 	}
 	for {
 		r, err := from.next()

@@ -36,10 +36,8 @@ func (p Parser) parseClock(text string) (time.Time, error) {
 	if i := strings.IndexAny(text, "Tt "); i >= 0 {
 		date, clock = text[:i], strings.TrimSpace(text[i+1:])
 	}
-	if strings.Count(clock, ":") == 1 {
-		clock += ":00"
-	}
-	date, form := strings.NewReplacer("/", "-", ".", "-").Replace(date), time.DateOnly
+	clock, clockForm := completeClock(clock)
+	date, form := hyphens.Replace(date), time.DateOnly
 	if endsWithYear(date) {
 		switch p.Order {
 		case DayFirst:
@@ -50,7 +48,21 @@ func (p Parser) parseClock(text string) (time.Time, error) {
 			return time.Time{}, ErrOrder
 		}
 	}
-	return time.Parse(form+" "+time.TimeOnly, date+" "+clock)
+	return time.Parse(form+" "+clockForm, date+" "+clock)
+}
+
+var hyphens = strings.NewReplacer("/", "-", ".", "-")
+
+// completeClock gives a time of day its seconds, and returns the layout that reads it.
+func completeClock(clock string) (complete, form string) {
+	half, form := "", time.TimeOnly
+	if n := len(clock) - len("PM"); n > 0 && (strings.EqualFold(clock[n:], "AM") || strings.EqualFold(clock[n:], "PM")) {
+		clock, half, form = strings.TrimSpace(clock[:n]), strings.ToUpper(clock[n:]), "3:04:05PM"
+	}
+	if strings.Count(clock, ":") == 1 {
+		clock += ":00"
+	}
+	return clock + half, form
 }
 
 // endsWithYear reports whether a date is like 28-12-2027.

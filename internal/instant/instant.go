@@ -5,6 +5,7 @@
 //	2027-12-28T13:20:00Z, 2027-12-28 13:20 +0200   ISO 8601 with an offset: Z, UTC, GMT, +02:00, +0200 or +02
 //	2027-12-28T13:20:00, 2027-12-28                in [Parser.Zone], if the caller has one
 //	28/12/2027 13:20                               in [Parser.Order], if the caller has one
+//	28 Dec 2027 13:20, December 28, 2027 1:20 PM   the month by its English name, with an offset or in the zone
 //
 // What a careful reader could not tell for certain is refused: a length of time or a date without
 // separators, which would be an instant in 1970, milliseconds, and a date that may begin with the day
@@ -45,7 +46,7 @@ const (
 
 // Parse reads an instant from 1970 to the year 9999. Its error goes on after the name of the value,
 // with the value and what to write instead. Callers that offer another remedy can add it to an
-// [ErrLength], [ErrNoOffset] or [ErrOrder].
+// [ErrLength], [ErrNoOffset], [ErrOrder], [ErrUnit] or [ErrLate].
 func (p Parser) Parse(text string) (time.Time, error) {
 	text = strings.TrimSpace(text)
 	if text == "" {
@@ -58,7 +59,7 @@ func (p Parser) Parse(text string) (time.Time, error) {
 	case at.Unix() < 0:
 		return time.Time{}, refuse(nil, text, "is before 1970: write a later instant")
 	case at.Unix() > Max:
-		return time.Time{}, refuse(nil, text, "is after the year 9999: write an earlier instant")
+		return time.Time{}, refuse(ErrLate, text, "is after the year 9999: write an earlier instant")
 	}
 	return at, nil
 }
@@ -67,7 +68,7 @@ func (p Parser) parse(text string) (time.Time, error) {
 	if at, found, err := parseUnix(text); found {
 		return at, err
 	}
-	clock, offset, found := cutOffset(text)
+	clock, offset, found := cutOffset(withMonthNumber(text))
 	shown, err := p.parseClock(clock)
 	switch {
 	case errors.Is(err, ErrOrder):

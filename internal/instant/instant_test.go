@@ -17,6 +17,8 @@ func TestEveryWayToWriteAnInstantIsRead(t *testing.T) {
 		"2027-12-28T13:20:00Z", "2027-12-28t13:20:00z", "2027-12-28 13:20:00+00:00", "2027-12-28 13:20:00+0000", "2027-12-28 13:20:00+00",
 		"2027-12-28 13:20:00 UTC", "2027-12-28 13:20 UTC", "2027-12-28 13:20:00.000 GMT", "2027/12/28 13:20Z",
 		"2027-12-28T15:20+02:00", "2027-12-28T15:20:00.000+0200", "2027-12-28 15:20:00 +02", "2027-12-27T21:35-15:45",
+		"28 Dec 2027 13:20Z", "28-DEC-2027 13:20:00 +00:00", "28DEC2027 13:20 UTC", "2027-Dec-28 15:20+02", "December 28, 2027 at 1:20 PM UTC",
+		"Dec 28 2027 1:20:00.000pm Z", "Tue, 28 Dec 2027 13:20:00 GMT", "Tuesday, December 28th, 2027, 08:20 -0500", "Tue Dec 28 13:20:00 UTC 2027",
 	} {
 		if at, err := (instant.Parser{}).Parse(text); err != nil || at.Unix() != wanted || at.Nanosecond() != 0 {
 			t.Errorf("%q is %v, %v", text, at, err)
@@ -49,26 +51,33 @@ func TestWhatIsNoInstantIsRefusedWithWhatToWrite(t *testing.T) {
 		kind    error
 		message string
 	}{
-		"":                      {nil, "is empty: write"},
-		"tomorrow":              {nil, `"tomorrow" is not an instant: write Unix seconds such as 1830000000, or 2027-12-28T13:20:00Z`},
-		"-1":                    {nil, "not an instant"},
-		"1.83E+09":              {nil, "not an instant"},
-		"1.2.3":                 {nil, "not an instant"},
-		"86400":                 {instant.ErrLength, "86400 is 1970-01-02T00:00:00Z as Unix seconds: write the instant, such as"},
-		"86400.0":               {instant.ErrLength, "1970-01-02"},
-		"20270105":              {nil, "20270105 is in the year 1970 as Unix seconds: write 2027-01-05T00:00:00Z"},
-		"202712281320":          {nil, "write 2027-12-28T13:20:00Z"},
-		"20271228132000":        {nil, "write 2027-12-28T13:20:00Z"},
-		"1830000000000":         {nil, "not milliseconds"},
-		"9999999999999999999":   {nil, "not milliseconds"},
-		"01/02/2027":            {instant.ErrOrder, "may begin with the day or the month: write the year first"},
-		"2027-12-28 13:20":      {instant.ErrNoOffset, "has no offset from UTC: write 2027-12-28T13:20:00Z"},
-		"2027-12-28":            {instant.ErrNoOffset, "write 2027-12-28T00:00:00Z"},
-		"2027-02-29T00:00Z":     {nil, "not an instant"},
-		"2027-12-28T13:20+24":   {nil, "not an instant"},
-		"1969-12-31T23:59Z":     {nil, "before 1970"},
-		"9999-12-31T23:59-01":   {nil, "after the year 9999"},
-		strings.Repeat("é", 99): {nil, "not an instant"},
+		"":                             {nil, "is empty: write"},
+		"tomorrow":                     {nil, `"tomorrow" is not an instant: write Unix seconds such as 1830000000, or 2027-12-28T13:20:00Z`},
+		"-1":                           {nil, "not an instant"},
+		"1.83E+09":                     {nil, "not an instant"},
+		"1.2.3":                        {nil, "not an instant"},
+		"86400":                        {instant.ErrLength, "86400 is 1970-01-02T00:00:00Z as Unix seconds: write the instant, such as"},
+		"86400.0":                      {instant.ErrLength, "1970-01-02"},
+		"20270105":                     {nil, "20270105 is in the year 1970 as Unix seconds: write 2027-01-05T00:00:00Z"},
+		"202712281320":                 {nil, "write 2027-12-28T13:20:00Z"},
+		"20271228132000":               {nil, "write 2027-12-28T13:20:00Z"},
+		"1830000000000":                {instant.ErrUnit, "not milliseconds"},
+		"9999999999999999999":          {instant.ErrUnit, "not milliseconds"},
+		"01/02/2027":                   {instant.ErrOrder, "may begin with the day or the month: write the year first"},
+		"2027-12-28 13:20":             {instant.ErrNoOffset, "has no offset from UTC: write 2027-12-28T13:20:00Z"},
+		"2027-12-28":                   {instant.ErrNoOffset, "write 2027-12-28T00:00:00Z"},
+		"2027-02-29T00:00Z":            {nil, "not an instant"},
+		"2027-12-28T13:20+24":          {nil, "not an instant"},
+		"1969-12-31T23:59Z":            {nil, "before 1970"},
+		"9999-12-31T23:59-01":          {instant.ErrLate, "after the year 9999"},
+		"28-DEC-27":                    {nil, "not an instant"},
+		"28 Decimal 2027 13:20Z":       {nil, "not an instant"},
+		"31 Nov 2027 13:20Z":           {nil, "not an instant"},
+		"2027-12-28 13:20 PM Z":        {nil, "not an instant"},
+		"Tue Dec 28 13:20:00 CET 2027": {nil, "not an instant"},
+		"1 Feb 2028":                   {instant.ErrNoOffset, "write 2028-02-01T00:00:00Z"},
+		"Sept. 3rd, 2028 12:05 am":     {instant.ErrNoOffset, "write 2028-09-03T00:05:00Z"},
+		strings.Repeat("é", 99):        {nil, "not an instant"},
 	} {
 		at, err := instant.Parser{}.Parse(text)
 		if err == nil || !strings.Contains(err.Error(), want.message) || len(err.Error()) > 250 || errors.Unwrap(err) != want.kind {
@@ -139,6 +148,17 @@ func TestLengths(t *testing.T) {
 	for seconds, want := range map[int64]string{86400: "1d", 3600: "1h", 90: "90s", 5400: "90m"} {
 		if got := instant.FormatLength(seconds); got != want {
 			t.Errorf("%d is %q, want %q", seconds, got, want)
+		}
+	}
+}
+
+func TestEveryMonthIsKnownByItsName(t *testing.T) {
+	for month := time.January; month <= time.December; month++ {
+		want := time.Date(2027, month, 5, 0, 0, 0, 0, time.UTC)
+		for _, layout := range []string{"2 January 2006", "02-Jan-2006", "Jan 2, 2006", time.ANSIC, time.RFC1123Z} {
+			if at, err := (instant.Parser{Zone: time.UTC}).Parse(want.Format(layout)); err != nil || !at.Equal(want) {
+				t.Errorf("%q is %v, %v", want.Format(layout), at, err)
+			}
 		}
 	}
 }

@@ -11,9 +11,11 @@ const example = "Unix seconds such as 1830000000, or 2027-12-28T13:20:00Z"
 
 // The refusals for which a caller may have a remedy of its own.
 var (
-	ErrLength   = errors.New("a length of time")   // in place of an instant
-	ErrNoOffset = errors.New("no offset")          // and no [Parser.Zone]
-	ErrOrder    = errors.New("day or month first") // and no [Parser.Order]
+	ErrLength   = errors.New("a length of time")      // in place of an instant
+	ErrNoOffset = errors.New("no offset")             // and no [Parser.Zone]
+	ErrOrder    = errors.New("day or month first")    // and no [Parser.Order]
+	ErrUnit     = errors.New("too large for seconds") // a number
+	ErrLate     = errors.New("after the year 9999")   // a date
 )
 
 // refusal is an error about a value, in words that go on after the value's name.

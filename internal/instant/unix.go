@@ -33,7 +33,7 @@ func checkUnix(text, whole string, seconds int64) error {
 		return refuse(nil, text, "is in the year "+strconv.Itoa(time.Unix(seconds, 0).UTC().Year())+" as Unix seconds: write "+date)
 	}
 	if seconds > Max {
-		return refuse(nil, text, "is after the year 9999 as Unix seconds: write seconds, not milliseconds, such as 1830000000")
+		return refuse(ErrUnit, text, "is after the year 9999 as Unix seconds: write seconds, not milliseconds, such as 1830000000")
 	}
 	if seconds < Earliest {
 		return tooSmall(text, seconds)
