@@ -1,0 +1,92 @@
+// Package columnar reads some columns of a Parquet file row by row, with each value as text.
+//
+// parquet-go decodes the footer, the page headers and the values. Its own reader of pages allocates whatever size a header claims, and
+// panics on some damaged files, so this package walks the pages itself: it checks each size against the footer and a
+// bound before anything is allocated, and turns a panic into an error. Memory holds the footer, and one page and one
+// dictionary of each column that is read.
+package columnar
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/format"
+)
+
+// Magic begins and ends a Parquet file, and EncryptedMagic one whose footer is encrypted.
+const (
+	Magic          = "PAR1"
+	EncryptedMagic = "PARE"
+)
+
+var errEncrypted = errors.New("the Parquet file is encrypted: write it without encryption")
+
+// File is a Parquet file whose footer has been read.
+type File struct {
+	from    io.ReaderAt
+	size    int64
+	columns []*parquet.Column // at the top of the schema
+	groups  []format.RowGroup
+	rows    int64
+}
+
+// Open reads the footer of a file.
+func Open(from io.ReaderAt, size int64) (_ *File, err error) {
+	defer survive(&err)
+	if err := checkFooter(from, size); err != nil {
+		return nil, err
+	}
+	file, err := parquet.OpenFile(from, size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true))
+	if err != nil {
+		return nil, damaged(err)
+	}
+	footer := file.Metadata()
+	f := &File{from: from, size: size, columns: file.Root().Columns(), groups: footer.RowGroups}
+	for i, g := range f.groups {
+		if f.rows += g.NumRows; g.NumRows < 0 || f.rows < 0 {
+			return nil, damaged(fmt.Errorf("row group %d claims %d rows", i+1, g.NumRows))
+		}
+	}
+	if f.rows != footer.NumRows {
+		return nil, damaged(fmt.Errorf("it claims %d rows, and its row groups have %d", footer.NumRows, f.rows))
+	}
+	return f, nil
+}
+
+func leaves(c *parquet.Column) (all []*parquet.Column) {
+	if c.Leaf() {
+		return []*parquet.Column{c}
+	}
+	for _, child := range c.Columns() {
+		all = append(all, leaves(child)...)
+	}
+	return all
+}
+
+// NumRows returns the number of rows.
+func (f *File) NumRows() int64 { return f.rows }
+
+// Names returns the names of the columns.
+func (f *File) Names() []string {
+	names := make([]string, len(f.columns))
+	for i, c := range f.columns {
+		names[i] = c.Name()
+	}
+	return names
+}
+
+func damaged(err error) error {
+	if errors.Is(err, io.EOF) { // callers take that for the end of the rows
+		err = io.ErrUnexpectedEOF
+	}
+	return fmt.Errorf("the Parquet file is damaged (%w): copy or write it again", err)
+}
+
+// survive is deferred by what hands a file's bytes to parquet-go.
+func survive(err *error) {
+	if cause := recover(); cause != nil {
+		*err = damaged(fmt.Errorf("%v", cause))
+	}
+}
