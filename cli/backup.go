@@ -71,7 +71,7 @@ func copyBackup(to io.Writer, from io.Reader) error {
 
 // readBackup opens a backup for a call, and says which it is.
 func readBackup(ctx context.Context, path string, out io.Writer, use func(*backup.Reader) error) error {
-	file, err := openInput("", []string{path})
+	file, err := openInput(path)
 	if err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ func TestWrongCallsSayWhatToDo(t *testing.T) {
 		{"import --from csv --date-order ymd " + file, exitUsage, "dmy or mdy"},
 		{"import --expires-in soon " + file, exitUsage, "like 30d"},
 		{"import --from postgres --dsn postgres://x --lower-case", exitUsage, "--query"},
-		{"import --from parquet " + file, exitUsage, "ndjson or copy"},
+		{"import --from avro " + file, exitUsage, "ndjson or copy"},
 		{"export --dsn postgres://x --for-spreadsheets", exitUsage, "--format csv"},
 		{"import --dry-run --header id,segment,expiry --delimiter tab " + file, exitFailed, file + ": --header names 3 columns"},
 		{"import --from csv --delimiter tab " + file, exitFailed, "no column"},

@@ -2,8 +2,6 @@ package cli
 
 import (
 	"errors"
-	"fmt"
-	"os"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -22,8 +20,6 @@ type fileFlags struct {
 	separators, escapes           string
 	expiryUnit, capExpiry         string
 	lowerCase, verbatim           bool
-
-	notes *tools.Notes // of all files
 }
 
 func (r *fileFlags) define(f *pflag.FlagSet) {
@@ -47,12 +43,9 @@ func (r *fileFlags) define(f *pflag.FlagSet) {
 	f.BoolVar(&r.verbatim, "verbatim", false, "take IDs and titles as they are: keep surrounding spaces, and accept names such as 17.0 or NULL")
 }
 
-// source returns what reads the file.
-func (r *fileFlags) source(from string, file *os.File, zone *time.Location) (*tools.File, error) {
-	if r.notes == nil {
-		r.notes = new(tools.Notes)
-	}
-	s := &tools.File{From: file, Path: nameOf(file), Format: tools.Format(from), Escapes: tools.Escapes(r.escapes), Notes: r.notes}
+// source returns the options by which each file is read.
+func (r *fileFlags) source(from string, zone *time.Location) (*tools.File, error) {
+	s := &tools.File{Format: tools.Format(from), Escapes: tools.Escapes(r.escapes), Notes: new(tools.Notes)}
 	s.Values = tools.Values{Instants: instant.Parser{Zone: zone}, Segment: r.segment, LowerCase: r.lowerCase, Verbatim: r.verbatim, Separators: r.separators}
 	if r.columns != "" {
 		if s.Columns = strings.Split(r.columns, ","); len(s.Columns) > 5 {
@@ -130,32 +123,4 @@ func (r *fileFlags) between() (rune, error) {
 		return 0, wrongUsage("--delimiter %q: give one character, or tab", r.delimiter)
 	}
 	return between, nil
-}
-
-// openInput opens the file, or standard input for -.
-func openInput(from string, path []string) (*os.File, error) {
-	switch {
-	case from != "" && from != "ndjson" && from != "csv" && from != "copy":
-		return nil, wrongUsage("--from %q: say postgres, csv, ndjson or copy, or leave it out", from)
-	case len(path) == 0:
-		return nil, wrongUsage("no file: name one, or - for standard input")
-	case path[0] == "-":
-		return os.Stdin, nil
-	}
-	return os.Open(path[0])
-}
-
-func sameFile(file *os.File, path string) bool {
-	one, err := file.Stat()
-	other, missing := os.Stat(path)
-	return err == nil && missing == nil && os.SameFile(one, other)
-}
-
-// nameOf names what is in a file: another one under the same path has another name.
-func nameOf(file *os.File) string {
-	info, err := file.Stat()
-	if err != nil || !info.Mode().IsRegular() {
-		return file.Name()
-	}
-	return fmt.Sprintf("%s (%d bytes, changed %s)", file.Name(), info.Size(), info.ModTime().UTC().Format(time.RFC3339Nano))
 }

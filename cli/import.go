@@ -2,7 +2,7 @@ package cli
 
 import (
 	"context"
-	"os"
+	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,21 +24,21 @@ func importCommand() *cobra.Command {
 		flags importFlags
 	)
 	c := &cobra.Command{
-		Use: "import [FILE]", Short: "post the memberships of a PostgreSQL table or a file",
+		Use: "import [FILE...]", Short: "post the memberships of a PostgreSQL table, or of files, folders and zip archives",
 		RunE: func(c *cobra.Command, path []string) error {
 			o.Out = c.OutOrStdout()
 			return importUsers(c.Context(), o, flags, path)
 		},
 	}
 	f := c.Flags()
-	f.StringVar(&flags.from, "from", "", "`source`: postgres, or the format of FILE (- for standard input): csv, ndjson or copy (default: csv or ndjson, detected)")
+	f.StringVar(&flags.from, "from", "", "`source`: postgres, or the format of FILE (- for standard input): csv, parquet, ndjson or copy (default: detected, except copy)")
 	urlFlag(c, &o.URL, &o.As)
 	f.StringVar(&o.State, "state", "", "record progress in this `file`, so that an interrupted import can resume")
 	f.StringVar(&o.Refused, "refused", "", "write the refused records to this `file`, with the reasons")
 	dsnFlag(c, &flags.dsn, "with --from postgres: PostgreSQL's `URL`")
 	f.StringVar(&flags.query, "query", "", "with --from postgres: `SQL` that gives ID, segment and expiry (default: the table users, by ID)")
 	f.BoolVar(&o.Replace, "replace", false, "replace the members of each imported segment atomically, after all input is read")
-	f.BoolVar(&o.DryRun, "dry-run", false, "show how the first records are read, and post nothing")
+	f.BoolVar(&o.DryRun, "dry-run", false, "read and check everything, show the first records, and post nothing")
 	flags.file.define(f)
 	flags.zone = zoneFlag(c)
 	return c
@@ -65,19 +65,35 @@ func importUsers(ctx context.Context, o tools.ImportOptions, flags importFlags, 
 		o.From = &tools.Table{DSN: flags.dsn, Query: flags.query, Zone: at}
 		return tools.Import(ctx, o)
 	}
-	file, err := openInput(flags.from, path)
+	return importFiles(ctx, o, flags, at, path)
+}
+
+func importFiles(ctx context.Context, o tools.ImportOptions, flags importFlags, zone *time.Location, paths []string) error {
+	switch tools.Format(flags.from) {
+	case tools.AnyFormat, tools.CSV, tools.Parquet, tools.JSON, tools.Copy:
+	default:
+		return wrongUsage("--from %q: say postgres, csv, parquet, ndjson or copy, or leave it out", flags.from)
+	}
+	if len(paths) == 0 {
+		return wrongUsage("no file: name files or a folder, or - for standard input")
+	}
+	like, err := flags.file.source(flags.from, zone)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = file.Close() }()
-	if sameFile(file, o.Refused) || sameFile(file, o.State) {
-		return wrongUsage("%s is what is to be imported: give --refused and --state other files", file.Name())
-	}
-	if o.From, err = flags.file.source(flags.from, file, at); err != nil {
+	files, err := tools.OpenFiles(ctx, paths, *like)
+	if err != nil {
 		return err
 	}
-	if o.File = file.Name(); file == os.Stdin {
-		o.File = "standard input"
+	defer files.Close()
+	for _, output := range [...]string{o.Refused, o.State} {
+		if output != "" && files.Covers(output) {
+			return wrongUsage("%s is part of what is to be imported: give --refused and --state other files, outside the imported folders", output)
+		}
 	}
+	for _, name := range files.LeftOut() {
+		fmt.Fprintf(o.Out, "left out %s: its name marks it as hidden or unfinished\n", name)
+	}
+	o.From, o.File = files, files.Only()
 	return tools.Import(ctx, o)
 }

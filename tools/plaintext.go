@@ -16,12 +16,12 @@ const headBytes = 64 << 10
 
 // otherKinds are the first bytes of files that hold no text, and what to do with them.
 var otherKinds = []struct{ begin, what string }{
-	{"PK\x03\x04", "a workbook or a zip archive: save the sheet as CSV (UTF-8), or unpack the archive"},
+	{"PK\x03\x04", "a workbook or a zip archive: save the sheet as CSV (UTF-8), or import the archive without gzip around it"},
 	{"\xd0\xcf\x11\xe0", "an old Excel workbook: save the sheet as CSV (UTF-8)"},
 	{"\x28\xb5\x2f\xfd", "compressed by zstd: pipe it in with zstd -dc FILE | headcount import … -"},
 	{"\xfd7zXZ", "compressed by xz: pipe it in with xz -dc FILE | headcount import … -"},
 	{"BZh", "compressed by bzip2: pipe it in with bzip2 -dc FILE | headcount import … -"},
-	{"PAR1", "Parquet: convert it to CSV"},
+	{"PAR1", "Parquet: import that file itself, without gzip around it"},
 	{"PGDMP", "a dump of pg_dump's own format: write the table with COPY, or restore it and use --from postgres"},
 }
 

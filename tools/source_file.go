@@ -85,6 +85,8 @@ func (f *File) Read(ctx context.Context, mark string, take func(Found) error) er
 	return err
 }
 
+var errEmptyFile = errors.New("the file is empty")
+
 // open finds out what the file is by its head.
 func (f *File) open(text io.Reader, head []byte) (records, error) {
 	begin := bytes.TrimSpace(head)
@@ -96,7 +98,7 @@ func (f *File) open(text io.Reader, head []byte) (records, error) {
 	}
 	switch {
 	case len(begin) == 0 && format != JSON && f.Header == nil:
-		return nil, errors.New("the file is empty")
+		return nil, errEmptyFile
 	case f.Format == AnyFormat && format == CSV && arrayBelow.Match(begin):
 		return nil, errors.New("line 1 stands above a JSON array, and is no JSON: remove what is around the array")
 	case format == JSON && inOneDocument(begin):

@@ -1,0 +1,72 @@
+package parts
+
+import (
+	"net/url"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// marker matches the files and folders that are written beside the data, and never hold records.
+var marker = regexp.MustCompile(`^(_SUCCESS|_(common_)?metadata|_(started|committed)_\w+|.*\.crc|.*_\$folder\$|` +
+	`__MACOSX|\._.*|\.DS_Store|Thumbs\.db|desktop\.ini)$`)
+
+func isMarker(name string) bool { return marker.MatchString(name) }
+
+// isHidden reports whether Spark would not read what has this name, such as the folder _temporary of a job that has not
+// ended.
+func isHidden(name string) bool {
+	return strings.HasPrefix(name, ".") || strings.HasPrefix(name, "_") && !strings.Contains(name, "=") || strings.HasSuffix(name, "._COPYING_")
+}
+
+// tableKind returns the table format that a name is typical of, or "". Only its log says which files are current.
+func tableKind(name string) string {
+	switch {
+	case name == "_delta_log":
+		return "Delta Lake"
+	case name == ".hoodie":
+		return "Hudi"
+	case strings.HasSuffix(name, ".metadata.json"):
+		return "Iceberg"
+	}
+	return ""
+}
+
+// Partition is a column whose value, for all files in a folder, is in the folder's name: segment=sports.
+type Partition struct {
+	Column string
+	Value  string // "": null
+}
+
+// partitionsOf returns those of the folders in the path of a file.
+func partitionsOf(path string) (found []Partition) {
+	folders := strings.Split(path, "/")
+	for _, folder := range folders[:len(folders)-1] {
+		column, value, ok := strings.Cut(folder, "=")
+		if value == "__HIVE_DEFAULT_PARTITION__" {
+			value = ""
+		}
+		if ok && column != "" {
+			found = append(found, Partition{unescape(column), unescape(value)})
+		}
+	}
+	return found
+}
+
+var escape = regexp.MustCompile(`%[[:xdigit:]]{2}`)
+
+// unescape leaves a percent sign that begins no escape as it is, as Hive does.
+func unescape(text string) string {
+	return escape.ReplaceAllStringFunc(text, func(escaped string) string {
+		plain, _ := url.PathUnescape(escaped) // it is well-formed
+		return plain
+	})
+}
+
+// shown quotes a name that would garble a terminal.
+func shown(name string) string {
+	if strings.ContainsFunc(name, func(r rune) bool { return !strconv.IsGraphic(r) }) {
+		return strconv.Quote(name)
+	}
+	return name
+}

@@ -1,0 +1,62 @@
+package parts
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+
+	"headcount/tools/internal/scratch"
+)
+
+// Part is one file of records.
+type Part struct {
+	Name       string // for people: "out/part-0.csv", or "list.zip: users.csv"
+	Size       int64  // in bytes; 0 for a pipe
+	IsParquet  bool
+	Partitions []Partition // of the folders that it is in
+
+	// Open returns its bytes. Those of a pipe can be read once. It is an [io.ReaderAt] too if OnDisk is set.
+	Open   func() (io.ReadCloser, error)
+	OnDisk bool
+}
+
+// borrowed is a file that the set closes.
+type borrowed struct{ *io.SectionReader }
+
+func (borrowed) Close() error { return nil }
+
+// RandomAccess is a file that can be read at any place.
+type RandomAccess interface {
+	io.ReaderAt
+	io.Closer
+}
+
+// OpenAt opens a Parquet file. One in an archive is unpacked to a temporary file.
+func (p Part) OpenAt() (RandomAccess, error) {
+	from, err := p.Open()
+	if err != nil {
+		return nil, err
+	}
+	if p.OnDisk {
+		return from.(RandomAccess), nil
+	}
+	defer func() { _ = from.Close() }() // it was only read
+	file, _, err := copyAside(from)
+	return file, err
+}
+
+func copyAside(from io.Reader) (*os.File, int64, error) {
+	file, err := scratch.File()
+	if err != nil {
+		return nil, 0, err
+	}
+	size, err := io.Copy(file, from)
+	if failed, ok := errors.AsType[*fs.PathError](err); ok && failed.Path == file.Name() {
+		err = scratch.Explain(err)
+	}
+	if err != nil {
+		return nil, 0, errors.Join(err, file.Close())
+	}
+	return file, size, nil
+}
