@@ -41,6 +41,8 @@ type ImportOptions struct {
 // again. Without one it starts from the beginning.
 //
 // Refused records do not stop it. They are reported, and the error at the end says how many.
+//
+// With Replace it reads the whole source before it posts anything, into a temporary file if the source is large.
 func Import(ctx context.Context, o ImportOptions) (err error) {
 	if o.DryRun {
 		return dryRun(ctx, o)
@@ -72,32 +74,37 @@ func Import(ctx context.Context, o ImportOptions) (err error) {
 	} else {
 		fmt.Fprintf(o.Out, "going on after %s, as %s says\n", counted(state.Records, "record"), o.State)
 	}
-	m := &importer{o: o, headcount: headcount, waiting: &waiting, file: file, state: state, refused: state.Refused, drafts: drafts{}, peopled: map[string]bool{}}
+	m := &importer{o: o, headcount: headcount, waiting: &waiting, file: file, state: state, refused: state.Refused}
 	if o.Refused != "" {
 		if m.refusals, err = openRefusals(o.Refused, state.Mark != ""); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, m.refusals.Close()) }()
 	}
-	m.bar = newProgress(o.Out, "importing", max(-1, o.From.Estimate(ctx)-state.Records))
-	waiting.bar = m.bar
+	if o.Replace {
+		return m.replace(ctx)
+	}
+	return m.add(ctx)
+}
+
+// add posts the records as they are read.
+func (m *importer) add(ctx context.Context) error {
 	began := time.Now()
-	err = o.From.Read(ctx, state.Mark, func(f Found) error { return m.take(ctx, f) })
+	err := m.readAll(ctx, "importing", func(f Found) error {
+		if m.batch = append(m.batch, f); len(m.batch) < importRecordsMax {
+			return nil
+		}
+		return m.flush(ctx)
+	})
 	if err == nil {
 		err = m.flush(ctx)
 	}
 	m.bar.clear()
-	if err != nil && ctx.Err() != nil {
-		err = errors.New("interrupted")
-	}
-	err = o.named(err)
+	err = m.o.named(interrupted(ctx, err))
 	if err != nil && !m.sent && m.read == 0 {
 		return err // nothing has happened
 	}
 	m.report(time.Since(began))
-	if o.Replace {
-		return m.replace(ctx, err)
-	}
 	if err != nil {
 		err = errors.Join(err, m.file.save(m.state))
 		return fmt.Errorf("%w (start the import again: nothing is counted twice)", err)
@@ -109,6 +116,14 @@ func Import(ctx context.Context, o ImportOptions) (err error) {
 		return fmt.Errorf("refused records: %d; all others are there", m.refused)
 	}
 	return nil
+}
+
+// interrupted shortens an error that the end of ctx has caused.
+func interrupted(ctx context.Context, err error) error {
+	if err != nil && ctx.Err() != nil {
+		return errors.New("interrupted")
+	}
+	return err
 }
 
 // named puts the file's name in front of an error.
@@ -141,6 +156,7 @@ type importer struct {
 	state     importState
 	bar       progress
 	refusals  *os.File // nil: none
+	draft     string   // takes the records in place of their segment; "": none
 
 	batch    []Found
 	problems int64 // records since the last batch that were refused here
@@ -151,29 +167,29 @@ type importer struct {
 	answered bool // a node has answered
 	sent     bool // a part of the source, whether it was applied or not
 	checks
-
-	drafts  drafts
-	peopled map[string]bool // by title: its draft has got a membership that lasts
 }
 
-func (m *importer) take(ctx context.Context, f Found) error {
-	if !m.answered { // only now, so that a file that cannot be read needs no cluster
-		if err := firstAnswer(ctx, m.headcount, firstAnswerMax); err != nil {
-			return err
+// readAll refuses the source's bad records, and calls take with the others.
+func (m *importer) readAll(ctx context.Context, doing string, take func(Found) error) error {
+	m.show(progressOf(ctx, m.o.Out, doing, m.o.From, m.state.Records))
+	return m.o.From.Read(ctx, m.state.Mark, func(f Found) error {
+		if !m.answered { // only now, so that a file that cannot be read needs no cluster
+			if err := firstAnswer(ctx, m.headcount, firstAnswerMax); err != nil {
+				return err
+			}
+			m.answered = true
 		}
-		m.answered = true
-	}
-	if f = m.check(f); f.Problem != "" {
+		if f = m.check(f); f.Problem == "" {
+			return take(f)
+		}
 		m.read++
 		m.problems++
 		m.bar.add(1)
 		return m.refuse(f, f.Problem)
-	}
-	if m.batch = append(m.batch, f); len(m.batch) < importRecordsMax {
-		return nil
-	}
-	return m.flush(ctx)
+	})
 }
+
+func (m *importer) show(bar progress) { m.bar, m.waiting.bar = bar, bar }
 
 // flush writes the batch.
 func (m *importer) flush(ctx context.Context) error {

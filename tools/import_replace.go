@@ -5,79 +5,117 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"maps"
-	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"headcount/client"
-	"headcount/fsm"
 )
 
-// discardTimeout bounds the tidying up after an import that failed or was interrupted.
-const discardTimeout = 10 * time.Second
+var errNobodyLeft = errors.New("nobody would be left")
 
-// drafts are the titles under which new lists are written, by the titles that they are to replace.
-type drafts map[string]string
-
-// of returns the draft of a title. It begins like the title, and no other import has it.
-func (d drafts) of(title string) string {
-	if d[title] == "" {
-		suffix := ".new-" + rand.Text()[:8]
-		d[title] = strings.ToValidUTF8(title[:min(len(title), fsm.NameBytesMax-len(suffix))], "") + suffix
+// replace gives each segment of the source its users, and no others.
+//
+// It first reads and checks the whole source, so that a bad one replaces nothing. Then it takes one segment after the
+// other: it writes the users under a temporary title, the draft, and has that take the segment's place. So it needs
+// room for one more segment however many it replaces, and memory in the cluster for the largest one. Several drafts at
+// once would save few requests, because the cluster replaces one segment at a time, and would take room that other
+// writers may need, which only an operator's token can see.
+func (m *importer) replace(ctx context.Context) error {
+	began := time.Now()
+	lists := newLists()
+	defer lists.spool.Close()
+	err := m.readAll(ctx, "reading", func(f Found) error {
+		if m.read++; m.read%importRecordsMax == 0 {
+			m.bar.add(importRecordsMax)
+		}
+		return lists.add(f)
+	})
+	m.bar.clear()
+	titles := lists.spool.Keys()
+	if err = m.o.named(interrupted(ctx, err)); err == nil {
+		err = m.checkLists(ctx, lists, titles)
 	}
-	return d[title]
+	if err != nil {
+		m.remarks()
+		return fmt.Errorf("%w; nothing was replaced", err)
+	}
+	m.show(newProgress(m.o.Out, "replacing", lists.records))
+	err = m.replaceAll(ctx, lists, titles)
+	m.bar.clear()
+	m.report(time.Since(began))
+	return err
 }
 
-// replace puts the drafts in place if they are complete, and discards them otherwise. failed is why the
-// source was not read to its end.
-func (m *importer) replace(ctx context.Context, failed error) (err error) {
-	defer func() { err = errors.Join(err, m.discard(ctx)) }()
-	if failed == nil {
-		failed = m.checkDrafts()
-	}
-	if failed != nil {
-		return fmt.Errorf("%w; nothing was replaced", failed)
-	}
-	for _, title := range slices.Sorted(maps.Keys(m.drafts)) {
-		_, err := m.headcount.Replace(ctx, title, m.drafts[title])
-		if !errors.Is(err, client.ErrNotApplied) {
-			delete(m.drafts, title) // to empty it while shards rename it would leave a part of the list
-		}
-		var problem *client.Problem
-		doneBefore := errors.Is(err, client.ErrUnknown) && errors.As(err, &problem) && problem.Status == http.StatusNotFound
-		if err != nil && !doneBefore {
-			return fmt.Errorf("%w; what is listed above was replaced", err)
-		}
-		fmt.Fprintf(m.o.Out, "replaced %q\n", title)
-	}
-	return nil
-}
-
-// checkDrafts says why the drafts should not replace their segments.
-func (m *importer) checkDrafts() error {
+// checkLists says why the lists should not replace their segments.
+func (m *importer) checkLists(ctx context.Context, lists *lists, titles []string) error {
 	if m.refused > 0 {
 		return fmt.Errorf("refused records: %d", m.refused)
 	}
-	for title := range m.drafts {
-		if !m.peopled[title] {
-			return fmt.Errorf("nobody would be left in %q: headcount empty is for that", title)
+	if len(titles) == 0 {
+		return fmt.Errorf("%w: headcount empty SEGMENT is for that", errNobodyLeft)
+	}
+	for _, title := range titles {
+		if !lists.byTitle[title].peopled {
+			return fmt.Errorf("%w in %q: headcount empty is for that", errNobodyLeft, title)
 		}
 	}
-	if m.total.Created+m.total.Renewed+m.total.Unchanged == 0 {
-		return errors.New("nobody would be left: headcount empty SEGMENT is for that")
+	if len(titles) == 1 {
+		return nil // its draft shows what the cluster refuses
 	}
-	return nil
+	return m.tryLimits(ctx, titles, lists.latest)
 }
 
-func (m *importer) discard(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), discardTimeout)
-	defer cancel()
-	for _, draft := range m.drafts {
-		if _, err := m.headcount.Empty(ctx, draft); err != nil {
-			return fmt.Errorf("remove the unfinished lists, named like %q, with headcount empty: %w", draft, err)
+// tryLimits asks the cluster what only it knows: whether the token covers all titles, and whether all expiries are
+// within write.lifetime_max. Neither question leaves anything behind.
+func (m *importer) tryLimits(ctx context.Context, titles []string, latest Found) error {
+	// A prefix of the first and the last title is one of all between them.
+	for _, title := range [...]string{titles[0], titles[len(titles)-1]} {
+		nobody := client.Change{Membership: client.Membership{ID: rand.Text(), Segment: title}, Remove: true}
+		result, err := m.headcount.WriteAll(ctx, slices.Values([]client.Change{nobody}))
+		if err != nil {
+			return interrupted(ctx, err)
 		}
+		if len(result.Rejections) > 0 {
+			return fmt.Errorf("the segment %q is refused: %s", title, result.Rejections[0].Reason)
+		}
+	}
+	if latest.Expiry == 0 {
+		return nil
+	}
+	requests, done := lingering(ctx)
+	defer done()
+	m.draft = draftOf(latest.Segment)
+	err := m.writeDraft(requests, []Found{latest})
+	m.total = client.BulkResult{}
+	return errors.Join(interrupted(ctx, err), m.discard(ctx))
+}
+
+// replaceAll replaces the segments in order. Its error says which were replaced.
+func (m *importer) replaceAll(ctx context.Context, lists *lists, titles []string) error {
+	requests, done := lingering(ctx)
+	defer done()
+	var kept []string // because of errNobodyLeft
+	for i, title := range titles {
+		m.draft = draftOf(title)
+		err := interrupted(ctx, m.fillDraft(ctx, requests, lists, title))
+		if err == nil {
+			err = m.putInPlace(requests, title)
+		}
+		if errors.Is(err, errNobodyLeft) {
+			kept, err = append(kept, title), m.discard(ctx)
+		}
+		if err != nil {
+			err = errors.Join(err, m.discard(ctx))
+			if i == len(kept) {
+				return fmt.Errorf("%w; stopped at %q, and nothing was replaced before it", err, title)
+			}
+			return fmt.Errorf("%w; stopped at %q: %d of %d segments were replaced, as listed above, and those after it in the order of titles are as they were: start the import again to replace all",
+				err, title, i-len(kept), len(titles))
+		}
+	}
+	if len(kept) > 0 {
+		return fmt.Errorf("%w in %s, such as %q, whose users are all suppressed, expired or removed: headcount empty is for that; replaced were the other %d",
+			errNobodyLeft, counted(len(kept), "segment"), kept[0], len(titles)-len(kept))
 	}
 	return nil
 }

@@ -1,11 +1,11 @@
 package tools
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
 	"slices"
-	"time"
 
 	"headcount/client"
 )
@@ -15,6 +15,11 @@ func (m *importer) write(ctx context.Context, batch []Found) error {
 	if err != nil {
 		return err
 	}
+	return m.count(ctx, batch, result)
+}
+
+// count adds what became of a batch to the total, and reports its rejections.
+func (m *importer) count(ctx context.Context, batch []Found, result client.BulkResult) error {
 	m.total.Created += result.Created
 	m.total.Renewed += result.Renewed
 	m.total.Unchanged += result.Unchanged
@@ -37,10 +42,7 @@ func (m *importer) put(ctx context.Context, batch []Found) (client.BulkResult, e
 func (m *importer) changes(batch []Found) iter.Seq[client.Change] {
 	return func(yield func(client.Change) bool) {
 		for _, f := range batch {
-			if m.o.Replace {
-				m.peopled[f.Segment] = m.peopled[f.Segment] || !f.Remove && (f.Expiry == 0 || f.Expiry.Time().After(time.Now()))
-				f.Segment = m.drafts.of(f.Segment)
-			}
+			f.Segment = cmp.Or(m.draft, f.Segment)
 			if !yield(client.Change{Membership: f.Membership, Remove: f.Remove}) {
 				return
 			}
