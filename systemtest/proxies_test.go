@@ -3,9 +3,12 @@ package systemtest
 import (
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -103,5 +106,43 @@ func TestHAProxyForwardsNoErasing(t *testing.T) {
 		if err := wantReply(method, base+path, "", 403, "HEADCOUNT_FORWARD_"); err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+// HAProxy logs the requests that it refuses, that it cannot read, and that no node takes.
+func TestHAProxyLogsNoIDs(t *testing.T) {
+	parallelLight(t)
+	c := newCluster(t, 1, settings{})
+	c.startAll()
+	c.waitReady(c.nodes...)
+	base := startHAProxy(t, slices.Repeat(c.nodes, 3))
+	c.kill(c.nodes...)
+	requests := []struct{ line, logged string }{
+		{"DELETE /users/secret-user", " 403 .* DELETE users"},
+		{"GET /users/secret-user/segments/vip", " 503 .* GET users"},
+		{"GET /segments/count?id=secret-user", " 503 .* GET segments"},
+		{"POST /secret-user", " 503 .* POST -"},
+		{"GET /users/secret-user and more", " 400 .*BADREQ"},
+	}
+	for _, r := range requests {
+		conn, err := net.Dial("tcp", strings.TrimPrefix(base, "http://"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: headcount\r\nReferer: /users/secret-user\r\n\r\n", r.line)
+	}
+	var log []byte
+	eventually(t, 30*time.Second, "a line for each request", func() (err error) {
+		log, err = os.ReadFile(filepath.Join(t.ArtifactDir(), "haproxy.log"))
+		for _, r := range requests {
+			if !regexp.MustCompile(r.logged).Match(log) {
+				err = errors.Join(err, fmt.Errorf("none matches %q", r.logged))
+			}
+		}
+		return err
+	})
+	if strings.Contains(string(log), "secret-user") {
+		t.Errorf("the log has a user's ID:\n%s", log)
 	}
 }
