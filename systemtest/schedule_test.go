@@ -20,6 +20,7 @@ var quickTests = []func(*testing.T){
 	TestOrdinaryInputs,
 	TestListsByCommands,
 	TestAudiencesOnEveryNode,
+	TestExportedAudiencesEqualTheirCounts,
 	TestTickEveryTwoSeconds,
 	TestClientsOfASecuredNode,
 	TestSettingsByCommandAndFile,

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"headcount/client"
 	"headcount/internal/durable"
 )
 
@@ -41,27 +42,35 @@ type ExportOptions struct {
 // snapshot of PostgreSQL, since the cluster's memory has no IDs. Memberships that still wait in the
 // outbox are missing.
 func Export(ctx context.Context, o ExportOptions) error {
-	began, n := time.Now(), 0
-	write := func(to io.Writer) (err error) {
-		n, err = o.write(ctx, to)
-		return err
-	}
-	var err error
-	if o.Path == "" {
-		err = write(o.To)
-	} else {
-		err = durable.Replace(o.Path, 0o666, write)
-	}
+	began := time.Now()
+	n, err := o.deliver(func(to io.Writer) (int, error) { return o.write(ctx, to) })
 	if err != nil {
-		return fmt.Errorf("exporting: %w", err)
+		return err
 	}
 	fmt.Fprintf(o.Out, "exported %s in %s\n", counted(n, "membership"), time.Since(began).Round(time.Millisecond))
 	return nil
 }
 
+// deliver gives write the buffered destination, and returns how many lines it has written.
+func (o ExportOptions) deliver(write func(to io.Writer) (int, error)) (n int, err error) {
+	buffered := func(out io.Writer) (err error) {
+		to := bufio.NewWriterSize(out, 1<<16)
+		n, err = write(to)
+		return errors.Join(err, to.Flush())
+	}
+	if o.Path == "" {
+		err = buffered(o.To)
+	} else {
+		err = durable.Replace(o.Path, 0o666, buffered)
+	}
+	if err != nil {
+		return n, fmt.Errorf("exporting: %w", err)
+	}
+	return n, nil
+}
+
 // write returns how many memberships there were.
-func (o ExportOptions) write(ctx context.Context, out io.Writer) (n int, err error) {
-	to := bufio.NewWriterSize(out, 1<<16)
+func (o ExportOptions) write(ctx context.Context, to io.Writer) (n int, err error) {
 	write := writeLines(to)
 	if o.CSV {
 		if write, err = writeCSV(to, o.ForSpreadsheets); err != nil {
@@ -79,37 +88,55 @@ func (o ExportOptions) write(ctx context.Context, out io.Writer) (n int, err err
 		n++
 		return write(f)
 	})
-	return n, errors.Join(err, to.Flush())
+	return n, err
 }
 
 func writeLines(to io.Writer) func(Found) error {
-	encoder := json.NewEncoder(to)
-	encoder.SetEscapeHTML(false)
+	encoder := lineEncoder(to)
 	return func(f Found) error { return encoder.Encode(f.Membership) }
 }
 
-// writeCSV writes the header at once, so that it is there without memberships too.
+func lineEncoder(to io.Writer) *json.Encoder {
+	encoder := json.NewEncoder(to)
+	encoder.SetEscapeHTML(false)
+	return encoder
+}
+
 func writeCSV(to io.Writer, forSpreadsheets bool) (func(Found) error, error) {
+	w, err := beginCSV(to, forSpreadsheets, DefaultColumns...)
+	return func(f Found) error { return w.write(f.Expiry, f.ID, f.Segment) }, err
+}
+
+// csvExport writes rows of names with an expiry.
+type csvExport struct {
+	to              *csv.Writer
+	forSpreadsheets bool
+}
+
+// beginCSV writes the header at once, so that it is there without rows too.
+func beginCSV(to io.Writer, forSpreadsheets bool, columns ...string) (csvExport, error) {
+	w := csvExport{csv.NewWriter(struct{ io.Writer }{to}), forSpreadsheets} // it would adopt a bufio.Writer, and flush that
 	if forSpreadsheets {
 		if _, err := io.WriteString(to, "\ufeff"); err != nil { // Excel takes it for UTF-8 then
-			return nil, err
+			return w, err
 		}
 	}
-	w := csv.NewWriter(to)
-	write := func(fields ...string) error {
-		if err := w.Write(fields); err != nil {
-			return err
+	return w, w.row(columns)
+}
+
+func (w csvExport) write(expiry client.UnixSeconds, names ...string) error {
+	for i, name := range names {
+		if w.forSpreadsheets || strings.HasPrefix(name, "'") {
+			names[i] = sheetText(name)
 		}
-		w.Flush() // into to, which is buffered
-		return w.Error()
 	}
-	name := func(name string) string {
-		if forSpreadsheets || strings.HasPrefix(name, "'") {
-			return sheetText(name)
-		}
-		return name
+	return w.row(append(names, strconv.FormatInt(int64(expiry), 10)))
+}
+
+func (w csvExport) row(fields []string) error {
+	if err := w.to.Write(fields); err != nil {
+		return err
 	}
-	return func(f Found) error {
-		return write(name(f.ID), name(f.Segment), strconv.FormatInt(int64(f.Expiry), 10))
-	}, write(DefaultColumns...)
+	w.to.Flush() // into the destination's buffer
+	return w.to.Error()
 }
