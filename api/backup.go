@@ -15,7 +15,12 @@ func (x *exchange) getBackup() {
 		x.failure(err, problemInternal)
 		return
 	}
-	x.ctx.SetContentType("application/zstd")
+	x.replyStream("application/zstd", stream)
+}
+
+// replyStream answers with a body that takes long, and closes it.
+func (x *exchange) replyStream(contentType string, stream io.ReadCloser) {
+	x.ctx.SetContentType(contentType)
 	granted := x.body.grant
 	granted.authorization = bytes.Clone(granted.authorization)                                       // the stream outlives the handler
 	x.ctx.SetBodyStream(&longBody{stream, x.ctx.Conn(), x.server.options.WriteTimeout, granted}, -1) // fasthttp closes it

@@ -396,6 +396,10 @@ func (t *town) Backup(node.Read) (io.ReadCloser, error) {
 	return io.NopCloser(strings.NewReader(fmt.Sprint(t.snapshot()))), t.readErr
 }
 
+func (t *town) Resync(force bool) (io.ReadCloser, error) {
+	return io.NopCloser(strings.NewReader(fmt.Sprintln("forced:", force))), t.readErr
+}
+
 func (t *town) Ready() Readiness {
 	if t.readErr != nil {
 		return Readiness{Reasons: []string{t.readErr.Error()}, Warnings: []string{"the \"clock\" is off"}}

@@ -73,6 +73,7 @@ func newRouteTable() *routeTable {
 		{method: "POST", pattern: "/cluster/split", serve: (*exchange).postSplit, role: access.Operate, global: true, audit: "split", body: true},
 		{method: "POST", pattern: "/cluster/settings", serve: (*exchange).postSetting, role: access.Operate, global: true, audit: "set", body: true},
 		{method: "GET", pattern: "/cluster/backup", serve: (*exchange).getBackup, role: access.Operate, global: true, audit: "backup", query: queryRead},
+		{method: "POST", pattern: "/cluster/resync", serve: (*exchange).postResync, role: access.Operate, global: true, audit: "resync", body: true},
 		{method: "GET", pattern: "/healthz", serve: (*exchange).getHealth, open: true},
 		{method: "GET", pattern: "/readyz", serve: (*exchange).getReadiness, open: true},
 		{method: "GET", pattern: "/readyz/full", serve: (*exchange).getStrength, open: true},

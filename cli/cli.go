@@ -68,7 +68,7 @@ func headcount() *cobra.Command {
 		{"Nodes:", []*cobra.Command{serveCommand(), devCommand(), statusCommand(), joinCommand(), leaveCommand(), splitCommand(), setCommand(), healthcheckCommand()}},
 		{"Users and segments:", []*cobra.Command{countCommand(), audienceCommand(), rankCommand(), getCommand(), lookupCommand(), putCommand(), rmCommand(), emptyCommand(), replaceCommand(), seedCommand()}},
 		{"PostgreSQL and files:", []*cobra.Command{importCommand(), exportCommand(), verifyCommand(), migrateCommand()}},
-		{"Backup and recovery:", []*cobra.Command{backupCommand(), restoreCommand(), recoverCommand()}},
+		{"Backup and recovery:", []*cobra.Command{backupCommand(), restoreCommand(), recoverCommand(), resyncCommand()}},
 		{"Security:", []*cobra.Command{certCommand(), tokenCommand()}},
 		{"This program:", []*cobra.Command{versionCommand()}},
 	} {

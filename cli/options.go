@@ -61,7 +61,7 @@ func nodeOptions(c *config.Config, self config.Node, join string, peer net.Liste
 				logger.Error("copying to PostgreSQL ended: users of this shard wait in the outbox", "shard", shard, "err", err)
 			}
 		}
-		o.CopyFailure, o.CopyWait = sink.Failure, sink.Wait
+		o.CopyFailure, o.CopyWait, o.Database = sink.Failure, sink.Wait, sink.Database()
 	}
 	return o
 }

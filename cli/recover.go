@@ -1,8 +1,11 @@
 package cli
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"strings"
@@ -14,40 +17,77 @@ import (
 	"headcount/backup"
 	"headcount/config"
 	"headcount/node"
+	"headcount/pgsink"
 )
 
 const mayBeMissing = `Recovery makes this node a new cluster of one, with what is listed below.
 - Writes that only the other nodes had are lost: the last moment's, or all since this node was down or cut off.
+- Erasures may be among them. headcount resync brings back afterwards what PostgreSQL has of those writes.
 - Writes whose outcome was unknown may take effect.
 - The other nodes can join only with empty data directories. If one of them has later entries, recover that one.
 `
 
+const resyncNext = `Users who were erased after this state are back, and suppressions from then are missing, until you run
+headcount resync. Do that once all nodes are ready, and before clients write again. Without PostgreSQL, repeat those
+erasures yourself.
+`
+
 func restoreCommand() *cobra.Command {
-	return rebuildCommand("restore FILE", "begin a new cluster from a backup (- for standard input), on one stopped node",
-		func(c *cobra.Command, o node.Options, path []string) error {
+	var from, dsn string
+	c := rebuildCommand("restore [FILE]", "begin a new cluster from a backup (- for standard input) or from PostgreSQL, on one stopped node",
+		func(c *cobra.Command, file *config.Config, o node.Options, path []string) (next string, err error) {
 			out := c.OutOrStdout()
-			return readBackup(c.Context(), path[0], out, func(r *backup.Reader) error { return node.Restore(o, r, tellShards(out)) })
+			if from != "" {
+				return "The cluster is empty until you run headcount resync. Do that once all nodes are ready, and before clients write.\n",
+					restoreFromPostgres(c.Context(), o, cmp.Or(dsn, file.Postgres.URL), out)
+			}
+			return resyncNext, readBackup(c.Context(), path[0], out, func(r *backup.Reader) error { return node.Restore(o, r, tellShards(out)) })
 		})
+	c.Args = func(c *cobra.Command, args []string) error {
+		switch {
+		case from == "" && len(args) == 0:
+			return wrongUsage("FILE is missing")
+		case from != "" && (from != "postgres" || len(args) > 0):
+			return wrongUsage("give either a FILE or --from postgres")
+		}
+		return asInUse(c, args)
+	}
+	c.Flags().StringVar(&from, "from", "", "`postgres`: there is no backup; begin an empty cluster that can apply PostgreSQL's suppressions")
+	dsnFlag(c, &dsn, "the database for --from postgres, in place of postgres.url")
+	return c
+}
+
+func restoreFromPostgres(ctx context.Context, o node.Options, dsn string, out io.Writer) error {
+	if err := needDSN(dsn); err != nil {
+		return err
+	}
+	remains, err := pgsink.ReadRemains(ctx, dsn)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "PostgreSQL has the copy of incarnation %s; suppressions: %d\n", remains.Incarnation, remains.Suppressions)
+	return node.RestoreEmpty(o, remains.Incarnation, remains.HashKey)
 }
 
 func recoverCommand() *cobra.Command {
 	var yes bool
 	var others []string
 	c := rebuildCommand("recover", "make a stopped node a cluster of one, when a majority is lost for good",
-		func(c *cobra.Command, o node.Options, _ []string) error {
+		func(c *cobra.Command, _ *config.Config, o node.Options, _ []string) (next string, err error) {
 			fmt.Fprint(c.OutOrStdout(), mayBeMissing)
 			if err := node.Recover(c.Context(), o, others, yes, tellShards(c.OutOrStdout())); err != nil || yes {
-				return err
+				return resyncNext, err
 			}
-			return errors.New("nothing was changed: to recover, run it again with --yes")
+			return "", errors.New("nothing was changed: to recover, run it again with --yes")
 		})
 	c.Flags().StringArrayVar(&others, "with", nil, "a copy of another survivor's data `directory`, for shards that this node lacks; may be repeated")
 	c.Flags().BoolVar(&yes, "yes", false, "perform the recovery; without this flag, only report what the node has and what may be missing")
 	return c
 }
 
-// rebuildCommand returns a command that gives a node the data directory of a new cluster.
-func rebuildCommand(use, short string, rebuild func(c *cobra.Command, o node.Options, args []string) error) *cobra.Command {
+// rebuildCommand returns a command that gives a node the data directory of a new cluster. rebuild returns what is to be
+// done once that runs.
+func rebuildCommand(use, short string, rebuild func(*cobra.Command, *config.Config, node.Options, []string) (next string, err error)) *cobra.Command {
 	var path, id string
 	c := &cobra.Command{
 		Use: use, Short: short,
@@ -61,10 +101,11 @@ func rebuildCommand(use, short string, rebuild func(c *cobra.Command, o node.Opt
 			}
 			o := nodeOptions(c, self, "", nil, nil, nil, newLogger(config.Log{Level: "warn"}, command.ErrOrStderr()))
 			o.Settings = fileSettings(c, true) // the URL may be in the service's environment alone
-			if err := rebuild(command, o, args); err != nil {
+			next, err := rebuild(command, c, o, args)
+			if err != nil {
 				return err
 			}
-			fmt.Fprintf(command.OutOrStdout(), "done. Do not repeat this on other nodes: start %s, and the other nodes of %s with empty data directories; they join by themselves\n", id, path)
+			fmt.Fprintf(command.OutOrStdout(), "done. Do not repeat this on other nodes: start %s, and the other nodes of %s with empty data directories; they join by themselves\n%s", id, path, next)
 			return nil
 		},
 	}

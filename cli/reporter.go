@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/VictoriaMetrics/metrics"
@@ -18,6 +19,7 @@ type reporter struct {
 	sink    *pgsink.Sink // nil: users are not copied
 	files   *files
 	backups *scheduledBackups
+	opened  *atomic.Pointer[node.Node] // for notices, which the node calls while it opens
 }
 
 // postgresStatus is what /cluster shows of PostgreSQL.
@@ -36,8 +38,8 @@ func (r reporter) notices() node.Notices {
 		return n
 	}
 	for _, stream := range r.sink.Status().Streams {
-		if stream.Ahead != nil {
-			n.Warnings = append(n.Warnings, fmt.Sprintf("it found writes of shard %d in PostgreSQL that the cluster lacked: see docs/RECOVERY.md. Once headcount verify finds no difference, a restart of this node ends the warning", stream.Shard))
+		if opened := r.opened.Load(); stream.Ahead != nil && opened != nil && opened.Resynced(stream.Shard) <= stream.Ahead.From {
+			n.Warnings = append(n.Warnings, fmt.Sprintf("it found writes of shard %d in PostgreSQL that the cluster lacked, which may be erasures: run headcount resync", stream.Shard))
 		}
 	}
 	return n

@@ -127,7 +127,7 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 	}, logger)
 	ports.Update(first.tls)
 	options := nodeOptions(c, self, join, ports.Peers(peer), gossip, sink, logger)
-	state := reporter{sink: sink, files: f, backups: new(scheduledBackups)}
+	state := reporter{sink: sink, files: f, backups: new(scheduledBackups), opened: &opened}
 	options.Secure, options.Notices = ports.Dialled, state.notices
 	spare := limitMemory(&options, c.Write.MemoryBytesMax)
 	n, err := node.Open(options)

@@ -26,6 +26,7 @@ type Command struct {
 	BeginReplacement *Replacement `json:"beginReplacement,omitempty"` // its number is the next revision, or it is refused
 	EndReplacement   uint64       `json:"endReplacement,omitempty"`   // by number: all shards have it
 	Set              *Setting     `json:"set,omitempty"`
+	Resynced         *Resync      `json:"resynced,omitempty"`
 
 	// These need a placement.
 	Move       *Move    `json:"move,omitempty"`
@@ -107,6 +108,8 @@ func (s *State) apply(c Command) (*State, error) {
 		err = n.beginReplacement(*c.BeginReplacement)
 	case c.EndReplacement != 0:
 		err = n.endReplacement(c.EndReplacement)
+	case c.Resynced != nil:
+		n.Resynced = c.Resynced
 	case c.Move != nil:
 		err = n.move(*c.Move)
 	case c.Settled != nil:

@@ -30,6 +30,14 @@ type State struct {
 	Preparing *Split `json:"preparing,omitempty"`
 	// PreparesSplits says that a split has been prepared. Older programs refuse it, and cannot read such a child.
 	PreparesSplits bool `json:"preparesSplits,omitempty"`
+
+	// Resynced is the last time that this cluster was made equal to PostgreSQL. Older programs refuse it.
+	Resynced *Resync `json:"resynced,omitempty"`
+}
+
+// Resync is a run of headcount resync that has come to its end.
+type Resync struct {
+	Indexes []uint64 `json:"indexes"` // by shard: an entry at which the cluster had all that PostgreSQL had
 }
 
 // Replacement gives the segment Title the memberships of the segment With.

@@ -31,6 +31,7 @@ type testCluster struct {
 	gossips   map[string]*cluster.Gossip
 
 	bucketSeconds int64
+	adjust        func(*Options) // nil: they are as in open
 }
 
 // everyMinute ticks at each minute.
@@ -123,7 +124,7 @@ func (c *testCluster) open(a Addresses, join, data string, fatal func(error)) (*
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	n, err := Open(Options{
+	o := Options{
 		Release: "v1.2-" + a.ID,
 		Self:    a, DataDir: data, Listener: ln, Gossip: gossip,
 		Cluster: "test", Founders: c.addresses[:c.founders], Shards: c.shards, Replicas: c.replicas, BucketSeconds: c.bucketSeconds,
@@ -136,7 +137,11 @@ func (c *testCluster) open(a Addresses, join, data string, fatal func(error)) (*
 		Schedule: func(string, string) (Schedule, error) { return everyMinute{}, nil },
 		Fatal:    fatal,
 		Logger:   logger,
-	})
+	}
+	if c.adjust != nil {
+		c.adjust(&o)
+	}
+	n, err := Open(o)
 	return n, gossip, err
 }
 

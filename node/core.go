@@ -89,14 +89,24 @@ func (n *Node) awaitCore(ctx context.Context, holds func(*core) bool) *core {
 // shardOf says which shard a user belongs to, or will when the split that is under way is done.
 func (c *core) shardOf(id []byte) *shard {
 	number := document.FirstShardOf(c.document.Birth, id)
-	if later := c.children[number]; len(later) > 0 {
-		position := fsm.PositionOf([16]byte(c.document.Birth.HashKey), id)
-		for depth := 0; len(later) > 0; depth++ {
-			if child := later[0]; position.GoesToChild(depth) {
-				number, later = child, c.children[child]
-			} else {
-				later = later[1:]
-			}
+	if len(c.children[number]) == 0 {
+		return c.shards[number]
+	}
+	return c.descend(number, fsm.PositionOf([16]byte(c.document.Birth.HashKey), id))
+}
+
+// shardOfHash is shardOf without the ID.
+func (c *core) shardOfHash(user fsm.UserHash) *shard {
+	return c.descend(int(user.Spread()%uint64(c.document.Birth.Shards)), user.Position())
+}
+
+// descend follows a position through the splits of one of the first shards.
+func (c *core) descend(number int, position fsm.Position) *shard {
+	for depth, later := 0, c.children[number]; len(later) > 0; depth++ {
+		if child := later[0]; position.GoesToChild(depth) {
+			number, later = child, c.children[child]
+		} else {
+			later = later[1:]
 		}
 	}
 	return c.shards[number]

@@ -200,7 +200,7 @@ func (n *Node) finishReplacements(ctx context.Context) {
 }
 
 func (n *Node) carryOut(ctx context.Context, r cluster.Replacement) error {
-	_, err := n.writable()
+	_, err := n.timely()
 	if err != nil {
 		return err
 	}

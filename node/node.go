@@ -46,6 +46,7 @@ type Node struct {
 	schedule atomic.Pointer[Schedule]
 	rounds   write.Rounds
 	memory   memory
+	resyncs  resyncs
 
 	changed   wait.Signal // wakes reads that wait: see waiting.go
 	age       ageCache
@@ -165,7 +166,7 @@ func (n *Node) run() {
 	n.done.Go(func() { n.groups.Remember(n.ctx, group) })
 	n.done.Go(func() { raftgroup.TakeSnapshots(n.ctx, n.groups.All) })
 	for _, part := range []func(context.Context){
-		n.peers.Run, n.members.Run, n.keepClock, n.keepCore, n.watchShards, n.watchMemory, n.memory.freeGarbage,
+		n.peers.Run, n.members.Run, n.keepClock, n.keepCore, n.watchShards, n.watchMemory, n.memory.freeGarbage, n.watchResyncs,
 	} {
 		n.done.Go(func() { part(n.ctx) })
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/resync"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
 	"headcount/raftgroup"
@@ -63,6 +64,8 @@ type Options struct {
 	CopyFailure func(shard uint32) string // nil: that is not known
 	// CopyWait likewise says what holds the copy up although nothing has failed.
 	CopyWait func(shard uint32) string
+	// Database is what Copy writes to, for [Node.Resync]. nil: there is none.
+	Database resync.Database
 	// OutboxMemoryBytes is what memory keeps, per shard, of what is or may have to be
 	// copied; the rest is spooled to disk. 0: memory keeps it all.
 	OutboxMemoryBytes int64

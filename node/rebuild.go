@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -19,7 +20,7 @@ import (
 	"headcount/raftgroup"
 )
 
-// Restoring and recovering are one thing with two sources: a stopped node gets the data directory of a new
+// Restoring and recovering are one thing with several sources: a stopped node gets the data directory of a new
 // cluster of one, which begins with the shards of an old cluster. Others join it as they would join any.
 //
 // The cluster has a new incarnation, and the directory a new instance. So no node of the old cluster can
@@ -76,7 +77,27 @@ func VerifyBackup(from *backup.Reader, tell Survey) error {
 
 // Restore makes a node without data a cluster of one that has what a backup has. Of the options it needs those
 // that come from cluster.yml, and Logger.
-func Restore(o Options, from *backup.Reader, tell Survey) (err error) {
+func Restore(o Options, from *backup.Reader, tell Survey) error {
+	return restore(o, backupOrigin(from, o.DataDir), tell)
+}
+
+// RestoreEmpty is [Restore] without a backup. The new cluster has no memberships, and succeeds the one with that
+// incarnation. With its hash key, [Node.Resync] can apply its suppressions. If that is zero, a new one is drawn.
+func RestoreEmpty(o Options, incarnation string, hashKey [16]byte) error {
+	if hashKey == [16]byte{} {
+		_, _ = rand.Read(hashKey[:]) // never fails
+	}
+	old := &cluster.State{Settings: o.Settings, Birth: &cluster.Birth{
+		Incarnation: incarnation, HashKey: hashKey[:], Shards: o.Shards, BucketSeconds: o.BucketSeconds, At: time.Now().Unix(),
+	}}
+	if old.Settings.Replicas = cmp.Or(o.Settings.Replicas, o.Replicas); old.Settings.Replicas > 0 {
+		old.Shards = make([]cluster.Shard, o.Shards)
+	}
+	empty := func(shard int) (*fsm.Machine, error) { return replica.NewMachine(*old.Birth, uint32(shard), "", 0) }
+	return restore(o, origin{document: old, load: empty, end: func() error { return nil }}, func(int, fsm.Stats) {})
+}
+
+func restore(o Options, from origin, tell Survey) (err error) {
 	dir, err := datadir.Open(o.DataDir, o.Self.ID, o.Cluster)
 	if err != nil {
 		return err
@@ -85,7 +106,7 @@ func Restore(o Options, from *backup.Reader, tell Survey) (err error) {
 	if dir.IsUsed() {
 		return fmt.Errorf("%s has the data of a cluster: move the data directories of all nodes away first", o.DataDir)
 	}
-	return rebuild(o, dir, backupOrigin(from, o.DataDir), tell)
+	return rebuild(o, dir, from, tell)
 }
 
 func offlineGroup(o Options, groupsDir, name string, machine raft.FSM) raftgroup.Options {
@@ -139,6 +160,7 @@ func successor(o Options, s cluster.State, incarnation, instance string) *cluste
 		file.Growth = cluster.Growth{}
 	}
 	s.Birth, s.Revision, s.FromFile, s.Shards, s.Preparing = &birth, s.Revision+forkGap, &file, nil, nil
+	s.Resynced = nil
 	s.Nodes = map[string]cluster.Node{
 		self.ID: {ID: self.ID, Instance: instance, HTTP: self.HTTP, Peer: self.Peer, Gossip: self.Gossip, State: cluster.Member},
 	}

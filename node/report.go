@@ -17,6 +17,7 @@ func (n *Node) report() peers.Report {
 		r.Warnings = append(r.Warnings, full.Reason)
 	}
 	r.Warnings = append(r.Warnings, n.peers.DetourWarnings()...)
+	n.reportResync(&r)
 	reasons, warnings := n.assess()
 	r.NotReady, r.Warnings = reasons, append(r.Warnings, warnings...)
 	if n.life.State().Exit >= life.Retiring {

@@ -20,7 +20,7 @@ type Status struct {
 	Copy       CopyStatus        `json:"copy,omitzero"`       // if the cluster copies to PostgreSQL
 	Postgres   any               `json:"postgres,omitempty"`  // filled in by who knows
 	Settings   map[string]string `json:"settings,omitempty"`  // the same; by their keys in cluster.yml
-	Warnings   []string          `json:"warnings,omitempty"`  // what is wrong with the clocks
+	Warnings   []string          `json:"warnings,omitempty"`  // what is wrong with the clocks, or with the whole cluster
 	Placement  []string          `json:"placement,omitempty"` // and with where the shards are
 }
 
@@ -104,7 +104,7 @@ func (n *Node) Status() Status {
 	s.Cluster.Version = n.peers.LowestVersion()
 	gossiping := n.options.Gossip.Alive()
 	clocks := n.clock.Problems(state)
-	s.Warnings = clocks.All()
+	s.Warnings = append(clocks.All(), resyncWarnings(state)...)
 	s.Placement = members.PlacementProblems(state, n.peers.Missing(state.NodeIDs()))
 	s.Placement = append(s.Placement, n.splitProblems()...)
 	reports := make(map[string]peers.Report)

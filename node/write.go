@@ -34,9 +34,17 @@ func (n *Node) Submit(r fsm.Record, then Then) {
 	}
 }
 
-// writable returns the core if this node may take writes. Without the time it cannot say when a
-// membership without an expiry ends.
+// writable returns the core if this node may take the writes of clients.
 func (n *Node) writable() (*core, error) {
+	if err := n.resyncs.admit(); err != nil {
+		return nil, err
+	}
+	return n.timely()
+}
+
+// timely returns the core if this node has the cluster's time. Without that it cannot say when a
+// membership without an expiry ends.
+func (n *Node) timely() (*core, error) {
 	c, err := n.born()
 	if err == nil && !n.clock.IsKnown() {
 		return nil, &NotApplied{Reason: "this node " + clock.NoTime, RetryAfter: time.Second}
@@ -47,7 +55,7 @@ func (n *Node) writable() (*core, error) {
 // CheckTime returns a *NotApplied while [Node.Now] is only this machine's clock, and not the cluster's time.
 func (n *Node) CheckTime() (err error) {
 	if !n.clock.IsKnown() {
-		_, err = n.writable()
+		_, err = n.timely()
 	}
 	return err
 }

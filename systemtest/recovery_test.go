@@ -136,9 +136,11 @@ func TestRecoverFromOneSurvivor(t *testing.T) {
 	c.offline(survivor, "recover", "--yes").want(t, 1, "stop all nodes first")
 	c.kill(survivor)
 	c.offline(survivor, "recover").want(t, 1, "nothing was changed")
-	c.offline(survivor, "recover", "--yes").want(t, 0, "done")
+	c.offline(survivor, "recover", "--yes").want(t, 0, "until you run\nheadcount resync")
 	c.start(survivor)
 	c.waitReady(survivor)
+	verify(t, c.running(), want, 60, database)
+	runTool(t, "resync", "--url", survivor.base).want(t, 0, "equal to PostgreSQL")
 	verify(t, c.running(), want, 60, database)
 
 	for _, n := range lost {

@@ -43,6 +43,7 @@ var quickTests = []func(*testing.T){
 	TestAChildCopiesWhileItsParentIsIdle,
 	TestBackupAndRecoveryOfDividedData,
 	TestRecoverFromOneSurvivor,
+	TestResyncAfterARestore,
 
 	// The checks themselves, and lists that must follow the source.
 	TestHarnessModelIsTheTruthDespiteFaults,

@@ -40,6 +40,8 @@ type Report struct {
 	LogTime     time.Duration `json:"logTime,omitempty"` // the latest time in its logs, while it is not certain of the time
 
 	Processors cluster.Processors `json:"processors,omitzero"`
+
+	Resyncing bool `json:"resyncing,omitempty"` // it is making the cluster equal to PostgreSQL: refuse writes
 }
 
 // GroupReport is what a node says of its replica of one Raft group.

@@ -57,6 +57,8 @@ func (p *Peers) LowestVersion() int {
 		}
 	}
 	switch s := p.Document.Newest(); { // older programs cannot read these documents
+	case s.Resynced != nil:
+		return max(lowest, VersionPurges)
 	case s.PreparesSplits || s.Settings.SplitAuto || s.FileSettings().SplitAuto:
 		return max(lowest, VersionPreparedSplits)
 	case s.IsPlaced():

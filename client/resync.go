@@ -1,0 +1,56 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+)
+
+// ResyncProgress is how far [Client.Resync] has come.
+type ResyncProgress struct {
+	Step             string   `json:"step"`         // waiting, comparing, suppressions, segments, and at last done or failed
+	Suppressions     int64    `json:"suppressions"` // that were applied
+	Segments         int64    `json:"segments"`     // that are equal by now
+	SegmentsTotal    int64    `json:"segmentsTotal"`
+	Memberships      int64    `json:"memberships"` // that were loaded
+	MembershipsTotal int64    `json:"membershipsTotal"`
+	Emptied          int64    `json:"emptied"`  // segments that have no members in PostgreSQL
+	Skipped          int64    `json:"skipped"`  // rows whose name or expiry the cluster does not take
+	Erased           int64    `json:"erased"`   // suppressed users who had rows in PostgreSQL
+	Warnings         []string `json:"warnings"` // what force has overridden
+}
+
+// Resync makes the cluster equal to PostgreSQL. The cluster refuses writes meanwhile. Unless forced, it changes nothing
+// if PostgreSQL does not look like a whole copy. tell, unless nil, is called about once a second. The run ends with
+// ctx, and repeating it is safe. [Options.AttemptTimeout] bounds each wait for progress, not the whole.
+func (c *Client) Resync(ctx context.Context, force bool, tell func(ResyncProgress)) (last ResyncProgress, err error) {
+	var stream io.ReadCloser
+	_, err = c.do(ctx, request{
+		doing: "resync", method: http.MethodPost, path: "/cluster/resync",
+		contentType: "application/json", body: fmt.Appendf(nil, `{"force":%t}`, force),
+	}, &stream)
+	if err != nil {
+		return last, err
+	}
+	defer stream.Close()
+	for lines := json.NewDecoder(stream); ; {
+		var line struct {
+			ResyncProgress
+			Error string `json:"error"`
+		}
+		if err := lines.Decode(&line); err != nil {
+			return last, fmt.Errorf("the resync was cut off, so the cluster may be only partly equal to PostgreSQL: run it again: %w", err)
+		}
+		switch last = line.ResyncProgress; {
+		case last.Step == "done":
+			return last, nil
+		case last.Step == "failed":
+			return last, errors.New(line.Error)
+		case tell != nil:
+			tell(last)
+		}
+	}
+}

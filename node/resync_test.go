@@ -1,0 +1,258 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"headcount/fsm"
+	"headcount/internal/resync"
+	"headcount/pglocal"
+	"headcount/pgsink"
+)
+
+const resyncSegmentsMax = 12
+
+// copiedCluster is three nodes with a real PostgreSQL.
+type copiedCluster struct {
+	*testCluster
+	resync.Database
+	sql *pgx.Conn
+
+	afterMembers func(title string) // nil, or called when they were read and are not in place yet
+}
+
+func startCopiedCluster(t *testing.T) *copiedCluster {
+	c := &copiedCluster{testCluster: newTestCluster(t, 3, 2)}
+	dir := t.TempDir()
+	if err := os.Chmod(filepath.Dir(dir), 0o755); err != nil { // for PostgreSQL's user
+		t.Fatal(err)
+	}
+	server, err := pglocal.Start(t.Context(), pglocal.Options{Dir: dir})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(server.Stop)
+	sink, err := pgsink.Open(server.URL(), pgsink.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(sink.Close)
+	if err := pgsink.MigrateUp(t.Context(), server.URL()); err != nil {
+		t.Fatal(err)
+	}
+	if c.sql, err = pgx.Connect(t.Context(), server.URL()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		for id := range c.nodes { // before their database
+			c.stop(id)
+		}
+		_ = c.sql.Close(context.Background())
+	})
+	c.Database, c.election, c.replicas = sink.Database(), steady, 3
+	c.adjust = func(o *Options) {
+		o.Settings.SegmentsMax, o.Database = resyncSegmentsMax, c
+		o.Copy = func(ctx context.Context, incarnation string, shard uint32, outbox *Outbox) {
+			_ = sink.Run(ctx, pgsink.Stream{Incarnation: incarnation, Shard: shard}, outbox) // the stream is valid
+		}
+	}
+	c.startAll()
+	return c
+}
+
+func (c *copiedCluster) Members(ctx context.Context, at resync.Mark, title string, visit func([]byte, int64) error) error {
+	err := c.Database.Members(ctx, at, title, visit)
+	if err == nil && c.afterMembers != nil {
+		c.afterMembers(title)
+	}
+	return err
+}
+
+func (c *copiedCluster) execute(sql string, arguments ...any) {
+	c.t.Helper()
+	if _, err := c.sql.Exec(c.t.Context(), sql, arguments...); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// resync runs one on n1 to its end.
+func (c *copiedCluster) resync(force bool) (last resync.Progress) {
+	c.t.Helper()
+	var refused error
+	eventually(c.t, "a resync begins", func() bool {
+		stream, err := c.nodes["n1"].Resync(force)
+		if refused = err; err != nil {
+			return false
+		}
+		defer stream.Close()
+		for lines := json.NewDecoder(stream); lines.Decode(&last) == nil; {
+		}
+		return true
+	}, func() any { return refused })
+	return last
+}
+
+// slipIn writes as a node does that has not heard of the run yet. It may be called from any goroutine.
+func (c *copiedCluster) slipIn(r fsm.Record) {
+	for range 100 {
+		if t, err := c.nodes["n2"].core.Load().shardOf(r.ID).add(r, nil, false); err == nil {
+			if _, _, err = t.Wait(); err == nil {
+				return
+			}
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	c.t.Errorf("%v is not taken", r)
+}
+
+const resyncUsers = 60
+
+// wantEqual compares every user's memberships with the unexpired rows, and returns how many they are.
+func (c *copiedCluster) wantEqual() int {
+	c.t.Helper()
+	held, copied := map[string]int64{}, map[string]int64{}
+	var key string
+	var end int64
+	rows, _ := c.sql.Query(c.t.Context(), `SELECT id || ' in ' || segment, (ceil(date_part('epoch', expired_segment) / 60) * 60)::bigint
+		FROM users WHERE expired_segment > now()`)
+	if _, err := pgx.ForEachRow(rows, []any{&key, &end}, func() error { copied[key] = end; return nil }); err != nil {
+		c.t.Fatal(err)
+	}
+	for i := range resyncUsers {
+		var all []fsm.Membership
+		var err error
+		eventually(c.t, "a lookup", func() bool {
+			all, err = c.nodes["n3"].User(Read{Linearizable: true}, fmt.Append(nil, "u", i))
+			return err == nil
+		}, func() any { return err })
+		for _, m := range all {
+			held[fmt.Sprint("u", i, " in ", m.Segment)] = m.Expiry
+		}
+	}
+	if !maps.Equal(held, copied) {
+		c.t.Fatalf("the cluster has\n%v\nand PostgreSQL\n%v", held, copied)
+	}
+	return len(held)
+}
+
+// scramble gives PostgreSQL other rows, in as many segments as there may be.
+func (c *copiedCluster) scramble(random *rand.Rand) {
+	c.execute(`TRUNCATE users`)
+	for _, segment := range random.Perm(resyncSegmentsMax + 4)[:resyncSegmentsMax] {
+		c.execute(`INSERT INTO users SELECT 'u' || i, $1, now() + (i * $2::int % 7 - 1.5) * interval '1 day' FROM unnest($3::int[]) AS i`,
+			fmt.Sprint("s", segment), 1+random.IntN(6), random.Perm(resyncUsers)[:resyncUsers/2])
+	}
+}
+
+func TestResync(t *testing.T) {
+	c, random := startCopiedCluster(t), rand.New(rand.NewPCG(1, 0))
+	wantDone := func(p resync.Progress) {
+		t.Helper()
+		if p.Step != resync.Done {
+			t.Fatalf("%+v", p)
+		}
+	}
+	wantFailed := func(p resync.Progress, words string) {
+		t.Helper()
+		if p.Step != resync.Failed || !strings.Contains(p.Error, words) {
+			t.Fatalf("%+v, want a failure with %q", p, words)
+		}
+	}
+
+	t.Log("at the limit of segments, and without writing a row")
+	for range 2 {
+		c.scramble(random)
+		const versions = `SELECT string_agg(xmin::text || ctid::text, '' ORDER BY id, segment) FROM users`
+		var before, after string
+		first := c.sql.QueryRow(t.Context(), versions).Scan(&before)
+		p := c.resync(false)
+		wantDone(p)
+		if n := c.wantEqual(); n == 0 || p.Memberships != int64(n) || p.MembershipsTotal != int64(n) || p.Segments != p.SegmentsTotal {
+			t.Errorf("%d memberships, but %+v", n, p)
+		}
+		if err := errors.Join(first, c.sql.QueryRow(t.Context(), versions).Scan(&after)); err != nil || before != after {
+			t.Errorf("rows were written (%v)", err)
+		}
+	}
+
+	t.Log("with writes and a split between the reading of a segment and its replacement")
+	c.scramble(random)
+	c.execute(`INSERT INTO users SELECT 'u1', segment, now() + interval '1 day' FROM users GROUP BY segment ON CONFLICT DO NOTHING`)
+	events := []func(title string){
+		func(string) {
+			for id, n := range c.nodes {
+				var err error
+				for deadline := time.Now().Add(30 * time.Second); err != errResyncing && time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+					_, _, err = n.Write(fsm.Record{Op: fsm.OpErase, ID: []byte("nobody")})
+				}
+				if _, second := n.Resync(false); err != errResyncing || !errors.As(second, new(*Busy)) {
+					t.Errorf("%s answers a write with %v, and another resync with %v", id, err, second)
+				}
+			}
+		},
+		func(string) { c.slipIn(fsm.Record{Op: fsm.OpErase, ID: []byte("u1")}) },
+		func(title string) { c.slipIn(put("u2", title, nextWeek.AddDate(0, 1, 0))) },
+		func(string) {
+			n, deadline := c.nodes["n1"], time.Now().Add(30*time.Second)
+			for ; len(n.core.Load().established()) < 3 && time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+				_ = n.Split(3) // the loop tries again
+			}
+		},
+	}
+	c.afterMembers = func(title string) {
+		var members int
+		if err := c.sql.QueryRow(t.Context(), `SELECT count(*) FROM users WHERE segment = $1`, title).Scan(&members); err == nil && members > 0 && len(events) > 0 {
+			events[0](title)
+			events = events[1:]
+		}
+	}
+	wantDone(c.resync(false))
+	if shards := len(c.nodes["n1"].core.Load().shards); len(events) > 0 || shards != 3 {
+		t.Fatalf("%d events are left, and there are %d shards", len(events), shards)
+	}
+	c.wantEqual()
+
+	t.Log("with rows of a user whom only the cluster suppresses, and rows that are no memberships")
+	c.slipIn(fsm.Record{Op: fsm.OpSuppress, ID: []byte("u3"), Expiry: nextWeek.Unix()})
+	wantDone(c.resync(false))
+	c.execute(`TRUNCATE users, headcount_suppressions; INSERT INTO users SELECT id, segment, now() + length::interval FROM (VALUES
+		('u3', 'a', '1 day'), ('u4', 'a', '1 day'), ('', 'a', '1 day'), ('u4', E'\t', '1 day'), ('u5', 'a', '200 years')) AS v (id, segment, length)`)
+	if p := c.resync(false); p.Step != resync.Done || p.Erased != 1 || p.Skipped != 3 || p.Memberships != 1 {
+		t.Fatalf("%+v", p)
+	}
+	c.execute(`DELETE FROM users WHERE id IN ('', 'u5') OR segment <> 'a'`)
+	c.wantEqual()
+
+	t.Log("with a database that is not to be trusted")
+	c.execute(`INSERT INTO users SELECT 'x' || i, 'large', now() + interval '1 day' FROM generate_series(1, 20000) AS i`)
+	wantDone(c.resync(false))
+	c.execute(`DELETE FROM users WHERE segment = 'large'; INSERT INTO quarantine (op, id, segment, sqlstate, error, incarnation, shard, index)
+		VALUES ('erase', 'u4', '', '23503', '', '', 0, 0)`)
+	p := c.resync(false)
+	wantFailed(p, "nothing was changed: PostgreSQL has 1 writes in the table quarantine")
+	wantFailed(p, "PostgreSQL has only 1 memberships and the cluster has 20001")
+	if n := c.count("n2", "large"); n != 20000 {
+		t.Errorf("%d members are left", n)
+	}
+	if p := c.resync(true); p.Step != resync.Done || len(p.Warnings) != 2 || c.count("n2", "large") != 0 {
+		t.Errorf("%+v", p)
+	}
+
+	t.Log("with too many segments")
+	c.execute(`TRUNCATE quarantine; INSERT INTO users SELECT 'u4', 's' || i, now() + interval '1 day' FROM generate_series(1, 20) AS i`)
+	wantFailed(c.resync(false), "cluster.segments_max")
+	if counts, err := c.nodes["n1"].Counts(Read{Linearizable: true}); err != nil || len(counts.Segments) != resyncSegmentsMax {
+		t.Errorf("the failed run has left %+v (%v)", counts, err)
+	}
+}
