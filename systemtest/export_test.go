@@ -7,6 +7,8 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -153,6 +155,26 @@ func TestExportedAudiencesEqualTheirCounts(t *testing.T) {
 		}
 		compared++
 	}
+
+	// The cluster's time decides, and neither this machine's nor PostgreSQL's.
+	later := time.Now().Unix()/3600*3600 + 36*3600
+	either := func(in func(string) bool) bool { return in("a") || in("A") }
+	got := export("--audience", "a OR A", "--url", tellingTime(t, n, later+1800)).exported(t)
+	if want := m.exported(either, later); !slices.Equal(got, want) {
+		t.Errorf("a day and a half later:\n got %v\nwant %v", got, want)
+	}
+}
+
+// tellingTime returns the URL of a proxy of a node, in whose forecasts it is another time.
+func tellingTime(t *testing.T, n *node, now int64) string {
+	mux := http.NewServeMux()
+	mux.Handle("/", httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.http}))
+	mux.HandleFunc("/segments/{title}/forecast", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, `{"points":[{"at":%d}]}`, now)
+	})
+	proxy := httptest.NewServer(mux)
+	t.Cleanup(proxy.Close)
+	return proxy.URL
 }
 
 // The node that is asked holds only some of the shards, and knows the others from reports.
@@ -204,7 +226,7 @@ func TestExportOfASegment(t *testing.T) {
 	}
 }
 
-func TestExportWithoutItsCluster(t *testing.T) {
+func TestExportSaysWhatItNeedsOfTheCluster(t *testing.T) {
 	parallelLight(t)
 	database, tokens := newDatabase(t), filepath.Join(t.TempDir(), "tokens.yml")
 	secrets := map[string]string{}
