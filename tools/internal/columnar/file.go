@@ -49,7 +49,7 @@ func Open(from io.ReaderAt, size int64) (_ *File, err error) {
 			return nil, damaged(fmt.Errorf("row group %d claims %d rows", i+1, g.NumRows))
 		}
 	}
-	if f.rows != footer.NumRows {
+	if f.rows != footer.NumRows && footer.NumRows != 0 { // early versions of parquet-rs wrote 0
 		return nil, damaged(fmt.Errorf("it claims %d rows, and its row groups have %d", footer.NumRows, f.rows))
 	}
 	return f, nil

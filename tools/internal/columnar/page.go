@@ -33,6 +33,8 @@ func (p *pages) decodeDictionary(header *format.DictionaryPageHeader, stored []b
 		return errShortPage
 	} else if count > pageValuesMax {
 		return errPageTooLarge
+	} else if count == 0 {
+		return nil
 	}
 	values, err := p.decodeValues(format.Plain, data, count)
 	if err != nil {
@@ -131,27 +133,27 @@ func (p *pages) decodeValues(encoding format.Encoding, data []byte, count int) (
 	if err := checkEncoded(encoding, data, count); err != nil {
 		return nil, err
 	}
+	size := (count*bitsOf(kind) + 7) / 8
+	if encoding == format.Plain && kind.Kind() != parquet.ByteArray {
+		data = data[:min(size, len(data))] // some writers pad a page
+	}
 	values, err := kind.Decode(kind.NewValues(nil, nil), data, parquet.LookupEncoding(encoding))
 	if err != nil {
 		return nil, err
 	}
 	// A page that is made of too few would show what else is in their buffer.
-	decoded, offsets := values.Data()
-	switch kind.Kind() {
-	case parquet.ByteArray:
-		if count > 0 && len(offsets) <= count {
-			return nil, errShortPage
-		}
-	case parquet.FixedLenByteArray:
-		if len(decoded) < count*kind.Length() {
-			return nil, errShortPage
-		}
-	default: // their lengths are in bits
-		if 8*len(decoded) < count*kind.Length() {
-			return nil, errShortPage
-		}
+	if decoded, offsets := values.Data(); len(decoded) < size || kind.Kind() == parquet.ByteArray && len(offsets) <= count {
+		return nil, errShortPage
 	}
 	return kind.NewPage(0, count, values).Values(), nil
+}
+
+// bitsOf returns the size in which a value is stored, 0 if it varies.
+func bitsOf(t parquet.Type) int {
+	return [...]int{
+		parquet.Boolean: 1, parquet.Int32: 32, parquet.Int64: 64, parquet.Int96: 96, parquet.Float: 32, parquet.Double: 64,
+		parquet.FixedLenByteArray: 8 * t.Length(),
+	}[t.Kind()]
 }
 
 func (p *pages) readText(from parquet.ValueReader) (string, error) {
