@@ -20,6 +20,9 @@ type header struct {
 	line  int
 }
 
+// reads reports whether a column has a role.
+func (h *header) reads(column int) bool { return slices.Contains(h.at[:], column) }
+
 // findHeader returns the first row that names the columns, or that comes nearest to it, and then why
 // it is not enough.
 func (f *File) findHeader(from rows) (best header, err error) {
@@ -90,4 +93,13 @@ func trimmed(fields []string) []string {
 		names[i] = strings.Clone(strings.TrimSpace(field))
 	}
 	return names
+}
+
+// namesIDs matches what columns of IDs are called, beyond [usualNames].
+var namesIDs = regexp.MustCompile(`^(\pL+[ _-])+(?i:ids?|uid|e-?mail)$|^\pL*\p{Ll}(Id|ID)$|^(?i:ids|users|emails|uuid|login|username|idfa|gaid|maid)$`)
+
+// mayNameIDs reports whether an ID is rather the name of its column.
+func mayNameIDs(id string) bool {
+	r, usual := usualNames[plainName(id)]
+	return usual && r == roleID || namesIDs.MatchString(id)
 }

@@ -27,23 +27,33 @@ func (m *importer) remarks() {
 	if m.noExpiry > 0 {
 		fmt.Fprintf(m.o.Out, "%s had no expiry and got the cluster's default: --expires-in gives another\n", counted(m.noExpiry, "record"))
 	}
+	if m.far > 0 && (m.o.DryRun || m.refused > 0) {
+		fmt.Fprintf(m.o.Out, "warning: the expiry of %s is more than 400 days ahead, first in %s (%s): a cluster refuses that unless write.lifetime_max is raised; for a file, --cap-expiry 365d shortens it\n",
+			counted(m.far, "record"), m.firstFar.Place, m.firstFar.Expiry.Time().Format(time.DateOnly))
+	}
 	if m.refused > importRefusedShown && m.refusals == nil {
 		fmt.Fprintf(m.o.Out, "and %s: --refused FILE takes all of them\n", counted(m.refused-importRefusedShown, "more refused record"))
 	}
 }
 
+// defaultSegmentsMax is the default of cluster.segments_max.
+const defaultSegmentsMax = 10_000
+
 // dryRunShown is how many memberships a dry run prints.
 const dryRunShown = 10
 
-// dryRun reads a source as [Import] does, and prints the first memberships. What only the cluster
-// refuses, such as too long a name or lifetime, is not known to it.
+// dryRun reads a source as [Import] does, and prints the first memberships. It asks no cluster, so it
+// warns of what one with the default settings refuses.
 func dryRun(ctx context.Context, o ImportOptions) error {
 	m := &importer{o: o}
-	shown := 0
+	shown, titles := 0, map[string]bool{}
 	err := o.From.Read(ctx, "", func(f Found) error {
 		m.read++
 		if f = m.check(f); f.Problem != "" {
 			return m.refuse(f, f.Problem)
+		}
+		if len(titles) <= defaultSegmentsMax && !f.Remove {
+			titles[f.Segment] = true
 		}
 		if shown++; shown > dryRunShown {
 			return nil
@@ -62,6 +72,9 @@ func dryRun(ctx context.Context, o ImportOptions) error {
 	}
 	fmt.Fprintf(o.Out, "dry run: %s would be posted, and %d refused\n", counted(m.read-m.refused, "record"), m.refused)
 	m.remarks()
+	if len(titles) > defaultSegmentsMax {
+		fmt.Fprintf(o.Out, "warning: there are more than %d segments: a cluster refuses those beyond unless cluster.segments_max is raised\n", defaultSegmentsMax)
+	}
 	if m.refused > 0 {
 		return fmt.Errorf("refused records: %d", m.refused)
 	}

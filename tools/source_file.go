@@ -60,7 +60,11 @@ func (f *File) Read(ctx context.Context, mark string, take func(Found) error) er
 	if err != nil {
 		return err
 	}
-	text, halved, err := plainText(untilDone(ctx, f.From))
+	input, err := f.withFieldsFound(ctx)
+	if err != nil {
+		return err
+	}
+	text, halved, err := plainText(input)
 	if err != nil {
 		return err
 	}
@@ -89,24 +93,26 @@ var errEmptyFile = errors.New("the file is empty")
 
 // open finds out what the file is by its head.
 func (f *File) open(text io.Reader, head []byte) (records, error) {
-	begin := bytes.TrimSpace(head)
-	format := f.Format
-	if format == AnyFormat {
-		if format = CSV; hasObjects(begin) {
-			format = JSON
-		}
-	}
+	begin, format := bytes.TrimSpace(head), f.formatOf(head)
 	switch {
 	case len(begin) == 0 && format != JSON && f.Header == nil:
 		return nil, errEmptyFile
 	case f.Format == AnyFormat && format == CSV && arrayBelow.Match(begin):
 		return nil, errors.New("line 1 stands above a JSON array, and is no JSON: remove what is around the array")
-	case format == JSON && inOneDocument(begin):
-		return newDocument(text, begin[0] == '[', f.Columns)
 	case format == JSON:
-		return newLines(text, f.Columns), nil
+		return openObjects(text, head, &objects{columns: f.Columns, notes: f.Notes, defaulted: f.Expiry != 0})
 	}
 	return f.table(text, head, format)
+}
+
+func (f *File) formatOf(head []byte) Format {
+	switch {
+	case f.Format != AnyFormat:
+		return f.Format
+	case hasObjects(bytes.TrimSpace(head)):
+		return JSON
+	}
+	return CSV
 }
 
 // arrayBelow matches an array of objects below a comment or the like.

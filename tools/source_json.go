@@ -7,32 +7,26 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
-	"strings"
-	"unicode/utf8"
 )
 
-// lineBytesMax bounds a line. IDs and titles have at most 128 bytes, and JSON may escape each byte
-// by six characters.
-const lineBytesMax = 64 << 10
-
-// Names that encoding/json would replace by another user's.
-const (
-	problemNotUTF8   = "it is not valid UTF-8: save the file as UTF-8"
-	problemSurrogate = "it has half a surrogate pair: escape a character above U+FFFF as two halves"
-)
+// openObjects reads the objects of a file whose beginning is head.
+func openObjects(text io.Reader, head []byte, o *objects) (records, error) {
+	if begin := bytes.TrimSpace(head); inOneDocument(begin) {
+		return newDocument(text, begin[0] == '[', o)
+	}
+	return newLines(text, o), nil
+}
 
 // lines reads an object a line.
 type lines struct {
 	from   *bufio.Scanner
 	number int
-	objects
+	*objects
 }
 
-func newLines(text io.Reader, columns []string) *lines {
-	l := &lines{from: bufio.NewScanner(text), objects: objects{columns: columns}}
-	l.from.Buffer(make([]byte, 0, lineBytesMax), lineBytesMax)
+func newLines(text io.Reader, o *objects) *lines {
+	l := &lines{from: bufio.NewScanner(text), objects: o}
+	l.from.Buffer(make([]byte, 0, headBytes), recordBytesMax)
 	return l
 }
 
@@ -42,7 +36,7 @@ func (l *lines) next() (record, error) {
 	case l.from.Scan():
 		return l.decode(l.from.Bytes(), l.number), nil
 	case errors.Is(l.from.Err(), bufio.ErrTooLong):
-		return record{}, fmt.Errorf("line %d has more than %d bytes: is it an object a line?", l.number, lineBytesMax)
+		return record{}, fmt.Errorf("line %d has more than %d bytes: is it an object a line?", l.number, recordBytesMax)
 	case l.from.Err() != nil:
 		return record{}, l.from.Err()
 	}
@@ -53,6 +47,9 @@ func (l *lines) next() (record, error) {
 func inOneDocument(begin []byte) bool {
 	var first json.RawMessage
 	err := json.NewDecoder(bytes.NewReader(begin)).Decode(&first)
+	if errors.Is(err, io.ErrUnexpectedEOF) && len(begin) > headBytes/2 { // the first object is longer than the head
+		first, err = begin, nil
+	}
 	return len(begin) > 0 && begin[0] == '[' || err == nil && bytes.ContainsRune(first, '\n')
 }
 
@@ -62,13 +59,13 @@ type document struct {
 	bounded *bounded
 	lines   *lineCounter
 	array   bool
-	objects
+	*objects
 }
 
-func newDocument(text io.Reader, array bool, columns []string) (*document, error) {
+func newDocument(text io.Reader, array bool, o *objects) (*document, error) {
 	lines := &lineCounter{from: text, line: 1}
 	bounded := &bounded{from: lines, left: recordBytesMax}
-	d := &document{from: json.NewDecoder(bounded), bounded: bounded, lines: lines, array: array, objects: objects{columns: columns}}
+	d := &document{from: json.NewDecoder(bounded), bounded: bounded, lines: lines, array: array, objects: o}
 	if array {
 		if _, err := d.from.Token(); err != nil { // the bracket
 			return nil, err
@@ -135,95 +132,4 @@ func (l *lineCounter) at(position int64) int {
 	l.ends = l.ends[passed:]
 	l.line += passed
 	return l.line
-}
-
-// objects reads memberships from objects, whose fields are known as the columns of a table are.
-type objects struct {
-	columns []string
-	fields  map[string]json.RawMessage // of the last object
-	names   []string                   // theirs
-	at      layout                     // where they are
-	twice   error
-}
-
-const exampleObject = `{"ID":"u1","segment":"sports","expiredSegment":1830000000}`
-
-func (o *objects) decode(object []byte, line int) record {
-	r := record{line: line}
-	if len(bytes.TrimSpace(object)) == 0 {
-		r.empty = true
-		return r
-	}
-	if !utf8.Valid(object) {
-		r.problem = problemNotUTF8
-		return r
-	}
-	clear(o.fields)
-	if err := json.Unmarshal(object, &o.fields); err != nil {
-		if wrong := (*json.UnmarshalTypeError)(nil); errors.As(err, &wrong) {
-			err = errors.New("it is no object")
-		}
-		r.problem = fmt.Sprintf("it is not a membership (%v): write %s", err, exampleObject)
-		return r
-	}
-	o.find()
-	if o.twice != nil {
-		r.problem = o.twice.Error()
-		return r
-	}
-	for i, at := range o.at {
-		if at < 0 {
-			continue
-		}
-		var err error
-		value := o.fields[o.names[at]]
-		if r.texts[i], err = textOf(value); err != nil {
-			r.problem = fmt.Sprintf("its %s %v", role(i), err)
-			return r
-		}
-		r.isText[i] = value[0] == '"'
-	}
-	r.noExpiry = o.at[roleExpiry] < 0
-	switch {
-	case o.at[roleID] < 0:
-		r.problem = fmt.Sprintf("it has no field with the ID, but %.200q: write %s, or name the fields with --columns", o.names, exampleObject)
-	case replaced(object, r.texts[roleID]+r.texts[roleSegment]):
-		r.problem = problemSurrogate
-	}
-	return r
-}
-
-// find finds the roles of the fields, unless they have the names that the last object's had.
-func (o *objects) find() {
-	same := len(o.names) == len(o.fields) && o.names != nil
-	for _, name := range o.names {
-		_, found := o.fields[name]
-		same = same && found
-	}
-	if !same {
-		o.names = slices.Sorted(maps.Keys(o.fields))
-		o.at, o.twice = findColumns(o.names, o.columns)
-	}
-}
-
-// textOf returns a string, or a number or a truth value as it is written. null is empty.
-func textOf(value json.RawMessage) (text string, err error) {
-	switch value[0] {
-	case '"':
-		err = json.Unmarshal(value, &text)
-		return text, err
-	case '{', '[':
-		return "", errors.New("is not one value: write a string or a number")
-	case 'n':
-		return "", nil
-	}
-	return string(value), nil
-}
-
-// replaced reports whether names have more replacement characters than the text that they come
-// from: encoding/json puts one in place of half a surrogate pair.
-func replaced(object []byte, names string) bool {
-	const replacement = string(utf8.RuneError)
-	n := strings.Count(names, replacement)
-	return n > 0 && n > bytes.Count(object, []byte(replacement))+bytes.Count(bytes.ToLower(object), []byte(`\ufffd`))
 }

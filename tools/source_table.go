@@ -9,84 +9,86 @@ import (
 	"strings"
 )
 
-// delimiters are tried in this order where none is given.
-var delimiters = []rune{',', ';', '\t', '|', ' '}
-
 // namedRows reads memberships from rows whose columns have names.
 type namedRows struct {
 	rows
 	header
-	isCSV     bool
-	mayBeCopy bool // it has tabs, and looks as COPY writes it if there are escapes
+	isCSV bool
+	notes *Notes
+	begun bool // a row of data was read
 }
 
-// table opens a file of rows: it finds the delimiter that gives a header, and that header.
+// table opens a file of rows: it finds its delimiter, its header and its style of escapes.
 func (f *File) table(text io.Reader, head []byte, format Format) (records, error) {
 	if begin := bytes.TrimSpace(head); f.Header == nil && (begin[0] == '{' || begin[0] == '[') {
 		return nil, errors.New("it begins like JSON: say --from ndjson")
 	}
-	open := func(text io.Reader, delimiter rune) rows {
-		if format == Copy {
-			return newCopyRows(text)
-		}
-		return newCSVRows(text, head, delimiter)
+	find := f.findDelimiter
+	if f.Header != nil {
+		find = f.fitDelimiter
 	}
-	tried := delimiters
-	if format == Copy {
-		tried = []rune{'\t'}
-	} else if f.Delimiter != 0 {
-		tried = []rune{f.Delimiter}
+	delimiter, h, err := find(head, format)
+	if err != nil {
+		return nil, err
 	}
-	best, why := header{at: nowhere}, error(nil)
-	for i, delimiter := range tried {
-		find := f.findHeader
-		if f.Header != nil {
-			find = f.givenHeader
-		}
-		h, err := find(open(bytes.NewReader(head), delimiter))
-		if err != nil {
-			if i == 0 || h.at.found() > best.at.found() || h.at.found() == best.at.found() && len(h.names) > len(best.names) {
-				best, why = h, err
-			}
-			continue
-		}
-		t := &namedRows{rows: open(text, delimiter), header: h, isCSV: format == CSV, mayBeCopy: format == CSV && delimiter == '\t' && !f.Verbatim}
-		for range h.skip {
-			if _, err := t.rows.next(); err != nil {
-				return nil, err
-			}
-		}
-		f.Notes.took(h.names, h.at)
-		return t, nil
+	from, err := f.rowsBelow(h, text, format, delimiter)
+	if err != nil {
+		return nil, err
 	}
-	return nil, why
+	if csv, ok := from.(*csvRows); ok && csv.detecting {
+		csv.styles = f.stylesOf(head, h, delimiter)
+	}
+	f.Notes.took(h.names, h.at)
+	return &namedRows{rows: from, header: h, isCSV: format == CSV, notes: f.Notes}, nil
 }
 
-// givenHeader checks the names that the user gives to the columns against the first row.
-func (f *File) givenHeader(from rows) (header, error) {
-	h := header{names: f.Header}
-	var err error
-	if h.at, err = findColumns(h.names, f.Columns); err != nil {
-		return h, err
+func (f *File) newRows(text io.Reader, format Format, delimiter rune) rows {
+	if format == Copy {
+		return newCopyRows(text)
 	}
-	if missing := f.lacking(h.names, h.at); missing != "" {
-		return h, fmt.Errorf("--header %s names no column %s", strings.Join(f.Header, ","), missing)
-	}
-	for {
-		r, err := from.next()
-		if err == io.EOF {
-			return h, nil
-		}
-		if err != nil {
-			return h, err
-		}
-		if r.problem == "" && !r.empty() {
-			if len(withoutSurplus(r.fields, len(h.names))) != len(h.names) {
-				err = fmt.Errorf("--header names %d columns, and line %d has %d: %.200q", len(h.names), r.line, len(r.fields), r.fields)
-			}
-			return h, err
+	return f.newCSVRows(text, delimiter)
+}
+
+// rowsBelow returns the rows of a table below its header.
+func (f *File) rowsBelow(h header, text io.Reader, format Format, delimiter rune) (rows, error) {
+	from := f.newRows(text, format, delimiter)
+	for range h.skip {
+		if _, err := from.next(); err != nil {
+			return nil, err
 		}
 	}
+	if csv, ok := from.(*csvRows); ok {
+		csv.header = &h
+	}
+	return from, nil
+}
+
+// errHeadEnds keeps the last row of a head from being taken for a whole one.
+var errHeadEnds = errors.New("the head of the file ends")
+
+// sample returns the rows of data in the head of a file. It goes on where a row may mean two things.
+func (f *File) sample(head []byte, h header, format Format, delimiter rune) (rows, error) {
+	var text io.Reader = bytes.NewReader(head)
+	if len(head) == headBytes {
+		text = io.MultiReader(text, reader(func([]byte) (int, error) { return 0, errHeadEnds }))
+	}
+	from, err := f.rowsBelow(h, text, format, delimiter)
+	if csv, ok := from.(*csvRows); ok {
+		csv.verbatim = true
+	}
+	return from, err
+}
+
+// stylesOf returns the styles of escapes that the head of a CSV allows, so that a later row can explain an earlier one.
+func (f *File) stylesOf(head []byte, h header, delimiter rune) []style {
+	from, err := f.sample(head, h, CSV, delimiter)
+	if err != nil {
+		return f.Escapes.styles()
+	}
+	for err == nil {
+		_, err = from.next()
+	}
+	return from.(*csvRows).styles
 }
 
 // withoutSurplus cuts empty fields behind the last column.
@@ -107,7 +109,7 @@ func (t *namedRows) next() (record, error) {
 	switch {
 	case r.problem != "":
 		return r, nil
-	case from.empty() || slices.Equal(trimmed(fields), t.names): // two files in one have the header twice
+	case from.empty() || slices.EqualFunc(fields, t.names, isTrimmed): // two files in one have the header twice
 		r.empty = true
 		return r, nil
 	case swallows(fields, t.at, len(t.names)):
@@ -120,13 +122,15 @@ func (t *namedRows) next() (record, error) {
 		return r, nil
 	}
 	for i, at := range t.at {
-		if at < 0 {
-			continue
-		}
-		r.texts[i] = strings.Clone(fields[at]) // else it would keep the whole row in memory
-		if t.mayBeCopy && strings.Contains(fields[at], `\\`) {
-			return r, fmt.Errorf("line %d: %q has two backslashes, which PostgreSQL's COPY writes for one: say --from copy, or --verbatim if there are two", r.line, fields[at])
+		if at >= 0 {
+			r.texts[i] = strings.Clone(fields[at]) // else it would keep the whole row in memory
 		}
 	}
+	if id := strings.TrimSpace(r.texts[roleID]); !t.begun && t.skip == 0 && mayNameIDs(id) {
+		t.notes.warn(warnHeader, "the first ID, %q, looks like the name of a column, and is taken for a user: if this line names the columns, leave out --header, and say --columns where needed", id)
+	}
+	t.begun = true
 	return r, nil
 }
+
+func isTrimmed(field, name string) bool { return strings.TrimSpace(field) == name }
