@@ -15,11 +15,12 @@ func TestHotPathsAllocateNothing(t *testing.T) {
 	for name, request := range map[string]struct {
 		method, uri, contentType, body string
 	}{
-		"put":                  {"POST", "/users", "application/json", benchRecord},
-		"put without a type":   {"POST", "/users", "", `{"ID":"\u0041é","segment":"s"}`},
-		"counts":               {"GET", "/segments/count", "", ""},
-		"delete a membership":  {"DELETE", "/users/a%2Fb/segments/s", "", ""},
-		"counts, linearizable": {"GET", "/segments/count?consistency=linearizable", "", ""},
+		"put":                        {"POST", "/users", "application/json", benchRecord},
+		"put without a type":         {"POST", "/users", "", `{"ID":"\u0041é","segment":"s"}`},
+		"put with a shipper's array": {"POST", "/users", "", `{"tags":["a"],"ID":"u1","segment":"s","expiresIn":60}`},
+		"counts":                     {"GET", "/segments/count", "", ""},
+		"delete a membership":        {"DELETE", "/users/a%2Fb/segments/s", "", ""},
+		"counts, linearizable":       {"GET", "/segments/count?consistency=linearizable", "", ""},
 	} {
 		ctx := prepared(request.method, request.uri, request.contentType, request.body)
 		allocs := testing.AllocsPerRun(1000, func() {

@@ -53,7 +53,7 @@ func BenchmarkDecodeRecord(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				copy(data, text)
-				if _, f := decodeRecord(data); f.found() {
+				if _, f := decodeRecord(data, nil); f.found() {
 					b.Fatal(f.text())
 				}
 			}

@@ -5,6 +5,7 @@ import (
 
 	"headcount/access"
 	"headcount/fsm"
+	"headcount/internal/schema"
 )
 
 // The bounds of what is handed to [Service.WriteAll] at once, and so of what one
@@ -17,12 +18,14 @@ const (
 // bulk reads one bulk body chunk by chunk: a chunk is committed before the next is
 // read, which is what slows a client down that is faster than the cluster.
 //
+// A record with a list of segments becomes a change for each, all in one chunk. It is checked whole before that.
+//
 // It stops at the first chunk that was not applied in full. Waiting for the rest to
 // fail too would take long and help nobody: the client repeats the whole.
 type bulk struct {
-	service     Service         // nil: records are only checked
-	expiries    func() expiries // called once for each chunk
-	beforeChunk func()          // called before a chunk is read; grants it its time
+	service     Service              // nil: records are only checked
+	expiries    func() schema.Bounds // called once for each chunk
+	beforeChunk func()               // called before a chunk is read; grants it its time
 	who         *access.Token
 	tally       tally
 
@@ -30,7 +33,8 @@ type bulk struct {
 	records  []fsm.Record
 	numbers  []uint64 // numbers[i] is the number of records[i] in the body
 	statuses []fsm.Status
-	bounds   expiries // of the chunk being read
+	titles   [][]byte      // of the last record
+	bounds   schema.Bounds // of the chunk being read
 }
 
 // reset makes b ready for a body. What it allocated for another is used again.
@@ -82,21 +86,38 @@ func (b *bulk) begin() {
 // add takes one record into the chunk, or rejects it.
 func (b *bulk) add(text []byte) {
 	b.tally.number++
-	change, f := b.bounds.decode(text)
+	b.titles = b.titles[:0]
+	change, f := decodeChange(text, b.bounds, &b.titles)
 	if f.found() {
 		b.tally.rejectFault(b.tally.number, f)
 		return
 	}
-	if !b.who.Covers(change.Segment) {
-		b.tally.forbidden = true
-		b.tally.reject(b.tally.number, reasonPrefix(b.who))
-		return
+	if change.Segment != nil {
+		b.titles = append(b.titles, change.Segment)
+	} else {
+		b.tally.listed = true
+	}
+	for _, title := range b.titles {
+		if !b.who.Covers(title) {
+			b.tally.forbidden = true
+			b.tally.reject(b.tally.number, reasonPrefix(b.who))
+			return
+		}
 	}
 	if b.service == nil {
 		return
 	}
-	b.records = append(b.records, change)
-	b.numbers = append(b.numbers, b.tally.number)
+	if len(b.records)+len(b.titles) > chunkRecordsMax {
+		if b.flush(); b.tally.stopped() {
+			b.tally.number-- // it counts as not read
+			return
+		}
+		b.begin()
+	}
+	for _, change.Segment = range b.titles {
+		b.records = append(b.records, change)
+		b.numbers = append(b.numbers, b.tally.number)
+	}
 }
 
 // readOn brings more of the body into the window. A full window has to be emptied
@@ -126,7 +147,7 @@ func (b *bulk) flush() {
 	statuses := b.statuses[:len(b.records)]
 	clear(statuses)
 	reached, err := b.service.WriteAll(b.records, statuses)
-	b.tally.count(statuses, b.numbers)
+	b.tally.count(b.records, statuses, b.numbers)
 	b.tally.finish(reached, err)
 	b.forget()
 }

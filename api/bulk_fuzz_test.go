@@ -10,6 +10,7 @@ import (
 
 	"headcount/access"
 	"headcount/internal/corpus"
+	"headcount/internal/schema"
 )
 
 // readBulk reads a body that arrives in pieces of the given size, through the
@@ -21,7 +22,7 @@ func readBulk(body []byte, piece int, small bool, next framer) (*town, *tally) {
 		declared = 0
 	}
 	b.reset(town, &chunkedReader{bytes.NewReader(body), piece}, declared)
-	b.expiries = func() expiries { return expiriesAt(town.now, 1e9, 1e18) }
+	b.expiries = func() schema.Bounds { return schema.BoundsAt(town.now, 1e9, 1e18) }
 	b.beforeChunk = func() {}
 	b.run(next)
 	return town, &b.tally
@@ -34,7 +35,7 @@ func account(town *town, t *tally) string {
 }
 
 // fuzzBytesMax keeps a run quick. It is twice the smallest window, so that bodies
-// slide through it.
+// slide through it, and make it grow.
 const fuzzBytesMax = 2 * windowBytesMin
 
 // checkPieces checks that how a body arrives never changes what becomes of it.
@@ -42,7 +43,7 @@ func checkPieces(t *testing.T, body []byte, newFramer func() framer) *tally {
 	t.Helper()
 	town, whole := readBulk(body, max(len(body), 1), false, newFramer())
 	want := account(town, whole)
-	for _, piece := range []int{1, 7, recordBytesMax, fuzzBytesMax} {
+	for _, piece := range []int{1, 7, windowBytesMin / 2, fuzzBytesMax} {
 		if got := account(readBulk(body, piece, true, newFramer())); got != want {
 			t.Fatalf("%.200q in pieces of %d:\n%.1000s\nwant\n%.1000s", body, piece, got, want)
 		}
@@ -50,12 +51,20 @@ func checkPieces(t *testing.T, body []byte, newFramer func() framer) *tally {
 	return whole
 }
 
+// addsUp reports whether every record was applied or rejected. A list may be any number of memberships.
+func addsUp(t *tally) bool {
+	return t.applied()+t.rejected == t.number || t.listed && t.rejected < t.number
+}
+
+const fuzzList = `{"ID":"u1","segments":["a","\u0042","a"]}`
+
 func FuzzLines(f *testing.F) {
 	record := `{"ID":"u\u0041","segment":"s"}`
 	for _, seed := range []string{
 		"", "\n", "\r\n \n", record, record + "\n" + record, record + "\r\n{\n\n" + record + "\n",
 		strings.Repeat(record+"\n", 400), strings.Repeat("x", 4096) + "\n" + record,
 		strings.Repeat("x", 4097) + "\n" + record, strings.Repeat(" ", 4097) + record, strings.Repeat("y", 9000),
+		strings.Repeat(fuzzList+"\n", 300), record + "\n" + `{"ID":"u1","segments":["a"` + strings.Repeat(`,"abc"`, 1999) + "]}\n" + record,
 	} {
 		f.Add([]byte(seed))
 	}
@@ -67,16 +76,16 @@ func FuzzLines(f *testing.F) {
 		got := checkPieces(t, body, func() framer { return &lines{} })
 		var records, rejected uint64
 		for line := range bytes.SplitSeq(body, []byte("\n")) {
-			if len(line) <= recordBytesMax && len(bytes.Trim(line, " \t\r")) == 0 {
+			if len(bytes.Trim(line, " \t\r")) == 0 {
 				continue
 			}
 			records++
-			if _, fault := decodeRecord(slices.Clone(line)); len(line) > recordBytesMax || fault.found() {
+			if _, fault := decodeRecord(slices.Clone(line), nil); fault.found() {
 				rejected++
 			}
 		}
 		// The rest of the rejections is of expiries, which the decoder does not judge.
-		if got.number != records || got.rejected < rejected || got.applied()+got.rejected != records || got.stopped() {
+		if got.number != records || got.rejected < rejected || !addsUp(got) || got.stopped() {
 			t.Fatalf("%.200q: %+v, want %d records and at least %d rejected", body, got, records, rejected)
 		}
 	})
@@ -91,6 +100,7 @@ func FuzzArray(f *testing.F) {
 		"[]", " [ ] ", "[" + record + "]", "[" + record + "," + record + ",{}]", "[1,-0.5e+7,true,false,null,\"\\u12ab\"]",
 		"[" + strings.Repeat(record+" ,\n", 400) + record + "]", `["` + strings.Repeat("x", 4094) + `"]`,
 		`["` + strings.Repeat("x", 4095) + `"]`, "[" + strings.Repeat(" ", 9000) + "17]", `[{"a":[{"b":{}}]}]`,
+		"[" + fuzzList + "," + record + `,{"ID":"u1","segments":[]},{"ID":"u1","segments":["a"` + strings.Repeat(`,"abc"`, 1999) + "]}]",
 	} {
 		f.Add([]byte(seed))
 	}
@@ -100,15 +110,15 @@ func FuzzArray(f *testing.F) {
 			t.Skip()
 		}
 		got := checkPieces(t, body, func() framer { return &array{} })
-		if got.fault.reason == reasonRecordLong || got.fault.reason == reasonDeep {
-			return // bounds that encoding/json does not have
+		if got.fault.reason == reasonDeep {
+			return // a bound that encoding/json does not have
 		}
 		var elements []json.RawMessage
 		err := json.Unmarshal(body, &elements)
 		if (err == nil) == got.fault.found() {
 			t.Fatalf("%.200q: fault %q, but encoding/json says %v", body, got.fault.text(), err)
 		}
-		if err == nil && (got.number != uint64(len(elements)) || got.applied()+got.rejected != got.number) {
+		if err == nil && (got.number != uint64(len(elements)) || !addsUp(got)) {
 			t.Fatalf("%.200q: %+v, want %d elements", body, got, len(elements))
 		}
 	})

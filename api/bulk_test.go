@@ -36,7 +36,7 @@ func TestNDJSONCountsEachRecord(t *testing.T) {
 		`{"ID":"u2","segment":"sports","expiredSegment":1700000000}`,
 		`{"ID":"u3","segment":`,
 		`[{"ID":"u3","segment":"sports"}]`,
-		`{"ID":"` + strings.Repeat("x", 5000) + `","segment":"sports"}`,
+		`{"ID":"` + strings.Repeat("x", recordBytesMax) + `","segment":"sports"}`,
 		`{"ID":"u3","segment":"sports","expiredSegment":99999999999999}`,
 		`{"ID":"u4","segment":"sports"}`,
 	}, "\n")

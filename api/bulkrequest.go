@@ -65,7 +65,7 @@ func (s slots) take() bool {
 func (x *exchange) replyTally(t *tally) {
 	x.setVersion(t.token)
 	x.overstepped = t.forbidden
-	refused := t.rejected > 0 && (x.asked.strict || t.rejected == t.number)
+	refused := t.rejected > 0 && (x.asked.strict || t.rejected == t.number && t.applied() == 0)
 	if !t.stopped() && !refused {
 		x.scratch = t.appendCounts(append(x.scratch[:0], '{'))
 		x.scratch = append(x.scratch, '}')
@@ -97,10 +97,10 @@ func (t *tally) problem() (problemKind, string) {
 		return problemUnknown, "the last records read may have been applied, or may yet be: it is safe to send the whole body again"
 	case t.broken != nil:
 		kind, detail := bodyProblem(t.broken)
-		return kind, fmt.Sprintf("%s; of the %d records before, %d were applied, and it is safe to send them again", detail, t.number, t.applied())
+		return kind, fmt.Sprintf("%s; of the %d records before, %s were applied, and it is safe to send them again", detail, t.number, t.counted(t.applied()))
 	default:
-		return problemBadRequest, fmt.Sprintf("record %d: %s; of the %d records before, %d were applied, and it is safe to send them again",
-			t.number+1, t.fault.text(), t.number, t.applied())
+		return problemBadRequest, fmt.Sprintf("record %d: %s; of the %d records before, %s were applied, and it is safe to send them again",
+			t.number+1, t.fault.text(), t.number, t.counted(t.applied()))
 	}
 }
 
@@ -122,6 +122,14 @@ func (t *tally) shortfall() (problemKind, string) {
 	if t.reason != "" {
 		cause = t.reason + "; "
 	}
-	return kind, fmt.Sprintf("%sof the first %d records, %d were applied, %d were not, and of %d it is not known; the rest was not read: it is safe to send the whole body again",
-		cause, t.number, t.applied(), t.notApplied(), t.unknown())
+	return kind, fmt.Sprintf("%sof the first %d records, %s were applied, %d were not, and of %d it is not known; the rest was not read: it is safe to send the whole body again",
+		cause, t.number, t.counted(t.applied()), t.notApplied(), t.unknown())
+}
+
+// counted writes a number of memberships, with that word if it is not one of records too.
+func (t *tally) counted(memberships uint64) string {
+	if t.listed {
+		return fmt.Sprint(memberships, " memberships")
+	}
+	return fmt.Sprint(memberships)
 }

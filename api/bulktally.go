@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -20,10 +21,11 @@ type rejection struct {
 	reason string
 }
 
-// tally counts what became of the records of a bulk body.
+// tally counts what became of a bulk body: memberships by their statuses, and the records that were rejected.
 type tally struct {
 	number     uint64                     // of the last record read
 	counts     [fsm.OutboxFull + 1]uint64 // by status
+	listed     bool                       // a record had a list of segments
 	rejected   uint64
 	forbidden  bool        // some of them, for their titles
 	rejections []rejection // the first of them, in order of their records
@@ -75,17 +77,20 @@ func (t *tally) stopped() bool {
 	return t.incomplete() > 0 || t.odd != nil || t.fault.found() || t.broken != nil
 }
 
-// count adds the statuses of a chunk, whose records have these numbers.
-func (t *tally) count(statuses []fsm.Status, numbers []uint64) {
-	full := 0
+// count adds the statuses of a chunk, whose changes are of the records with these numbers.
+func (t *tally) count(changes []fsm.Record, statuses []fsm.Status, numbers []uint64) {
+	full, last := 0, uint64(0)
 	for i, status := range statuses {
 		switch {
 		case isDone(status), status == fsm.NotApplied, status == fsm.OutboxFull:
 			t.counts[status]++
 		case status == fsm.SegmentsFull:
+			if numbers[i] == last {
+				continue
+			}
 			t.rejected++
-			if full++; full <= rejectionsMax {
-				t.rejections = append(t.rejections, rejection{numbers[i], reasonSegmentsFull})
+			if full, last = full+1, numbers[i]; full <= rejectionsMax {
+				t.rejections = append(t.rejections, rejection{last, whyFull(changes, statuses, numbers, i)})
 			}
 		case status == fsm.OutOfRange: // not with a lifetime that the configuration allows
 			t.counts[fsm.NotApplied]++
@@ -96,6 +101,21 @@ func (t *tally) count(statuses []fsm.Status, numbers []uint64) {
 	if full > 0 {
 		t.orderRejections()
 	}
+}
+
+// whyFull returns the reason for a record whose first change with too many segments is changes[first].
+func whyFull(changes []fsm.Record, statuses []fsm.Status, numbers []uint64, first int) string {
+	titles, full := 0, 0
+	for i, _ := slices.BinarySearch(numbers, numbers[first]); i < len(numbers) && numbers[i] == numbers[first]; i++ {
+		if titles++; statuses[i] == fsm.SegmentsFull {
+			full++
+		}
+	}
+	if titles == 1 {
+		return reasonSegmentsFull
+	}
+	return fmt.Sprintf("%d of its %d segments, the first being %q, would be more than cluster.segments_max, and only the others were written: use existing segments, or raise the limit",
+		full, titles, changes[first].Segment)
 }
 
 // orderRejections sorts in the rejections by the service, which come after those by

@@ -16,8 +16,12 @@ type window struct {
 	err        error // from source; io.EOF at the end of the body
 }
 
-// windowBytesMin lets every record that is not too long be seen whole.
-const windowBytesMin = 2 * recordBytesMax
+// The bounds of a window. It grows beyond [chunkBytesMax] only for a record that long, until it can tell that one is
+// too long.
+const (
+	windowBytesMin = 8 << 10
+	windowBytesMax = recordBytesMax + 1
+)
 
 // reset points the window at the beginning of a body of declared bytes, or of -1
 // for a body of unknown length. A short body needs a small window only.
@@ -49,9 +53,18 @@ func (w *window) fill() {
 	w.err = err
 }
 
-// slide moves the unread part to the front. It overwrites what records alias.
+// slide moves the unread part to the front, of a larger window if that would leave little room. It overwrites what
+// records alias.
 func (w *window) slide() {
+	unread := w.unread()
+	if len(unread) > len(w.buf)/2 && len(w.buf) < windowBytesMax {
+		size := min(4*len(w.buf), windowBytesMax)
+		if cap(w.buf) < size {
+			w.buf = make([]byte, size)
+		}
+		w.buf = w.buf[:size]
+	}
 	w.slid += w.start
-	w.end = copy(w.buf, w.unread())
+	w.end = copy(w.buf, unread)
 	w.start = 0
 }

@@ -29,8 +29,8 @@
 // # Bounds
 //
 //	name (user ID, segment title)   128 bytes
-//	record of a bulk body           4,096 bytes
-//	bulk body in memory             512 KiB and 4,096 records, for each of at most 128 requests
+//	record of a bulk body           1 MiB and 2,000 segments
+//	bulk body in memory             512 KiB, or one longer record, and 4,096 memberships, for each of at most 128 requests
 //	compressed or strict write      whole, for each of at most 16 requests
 //	nesting inside a JSON array     16
 //	request header                  8 KiB

@@ -52,6 +52,7 @@ func TestTheFastPathAnswersAsTheRoutesDo(t *testing.T) {
 		"a key twice":              {requestText("POST", "/users", `{"ID":"a","ID":"b","segment":"s"}`), false},
 		"bytes after it":           {requestText("POST", "/users", record+"x"), false},
 		"an array":                 {requestText("POST", "/users", "["+record+"]"), false},
+		"a list of segments":       {requestText("POST", "/users", `{"ID":"u1","segments":["s","t"]}`), false},
 		"NDJSON":                   {requestText("POST", "/users", record, asNDJSON), false},
 		"another type":             {requestText("POST", "/users", record, "Content-Type: text/plain"), true},
 		"compressed":               {requestText("POST", "/users", record, "Content-Encoding: gzip"), false},

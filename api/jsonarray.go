@@ -5,6 +5,7 @@ package api
 // [decodeRecord] to judge.
 type array struct {
 	place place
+	tried int // bytes in which the next element did not end
 }
 
 // place is where in the array the framer stands.
@@ -83,6 +84,10 @@ func (a *array) element(w *window) ([]byte, frame, fault) {
 	// One byte beyond the bound, so that a longer element is known as such.
 	data := w.unread()
 	data = data[:min(len(data), recordBytesMax+1)]
+	// Waiting for twice as much keeps the time linear for an element that arrives in many pieces.
+	if len(data) < 2*a.tried && len(data) <= recordBytesMax && w.err == nil {
+		return nil, frameShort, fault{}
+	}
 	s := scanner{data: data}
 	s.skipValue(arrayDepthMax)
 	cut := s.failed() && s.fault.at == len(data)
@@ -92,12 +97,13 @@ func (a *array) element(w *window) ([]byte, frame, fault) {
 	case cut && w.ended():
 		return nil, frameBroken, fault{reason: reasonArrayEnds, at: w.offset() + len(data)}
 	case cut:
+		a.tried = len(data)
 		return nil, frameShort, fault{}
 	case s.failed():
 		s.fault.at += w.offset()
 		return nil, frameBroken, s.fault
 	}
 	w.start += s.at
-	a.place = afterElement
+	a.place, a.tried = afterElement, 0
 	return data[:s.at], frameRecord, fault{}
 }

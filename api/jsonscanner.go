@@ -2,9 +2,10 @@ package api
 
 import (
 	"bytes"
-	"math"
 	"strconv"
 	"strings"
+
+	"headcount/internal/schema"
 )
 
 // fault says what is wrong with a JSON text, and where. The zero fault is none. It
@@ -232,11 +233,11 @@ func (s *scanner) numberOrText(field string) (seconds int64, text []byte) {
 	}
 	s.at = start
 	s.skipNumber()
-	value, err := strconv.ParseFloat(string(s.data[start:s.at]), 64)
-	if err != nil || value >= math.MaxInt64 {
+	seconds, ok := schema.Seconds(string(s.data[start:s.at]))
+	if !ok {
 		s.failAt(start, field, reasonRange)
 	}
-	return int64(math.Ceil(value)), nil
+	return seconds, nil
 }
 
 // exactDigits is how many decimal digits always fit an int64.

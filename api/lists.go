@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"headcount/fsm"
+	"headcount/internal/schema"
 )
 
 // deleteSegment ends every membership of a segment.
@@ -28,8 +29,8 @@ func (x *exchange) postReplace() {
 	switch with := given[0]; {
 	case f.found():
 		x.problem(problemBadRequest, f.text())
-	case isDots(title):
-		x.problem(problemBadRequest, "the segment in the path "+reasonNameDots)
+	case schema.CheckUse(title, false) != "":
+		x.problem(problemBadRequest, "the segment in the path "+schema.ReasonNameDots)
 	case bytes.Equal(with, title):
 		x.problem(problemBadRequest, "with is the segment itself: write the new list under another title first")
 	case x.covers(with):

@@ -3,40 +3,18 @@ package api
 import (
 	"slices"
 	"strings"
-	"unicode/utf8"
+
+	"headcount/internal/schema"
 )
 
-// nameBytesMax bounds a user ID and a segment title.
-const nameBytesMax = 128
-
-// The reasons for which a name is refused.
 const (
-	reasonNameEmpty   = "is empty: use 1 to 128 bytes"
-	reasonNameLong    = "is longer than 128 bytes: use a shorter one"
-	reasonNameUTF8    = "is not valid UTF-8: send UTF-8"
-	reasonNameControl = "holds a control character: remove it"
-	reasonNameDots    = "must not be . or .., which clients remove from paths: use another name"
+	nameBytesMax = schema.NameBytesMax
+
 	reasonNamePercent = "has a % that two hexadecimal digits do not follow: write a percent sign as %25"
 )
 
 // checkName returns why name cannot be a user ID or a segment title, or "".
-func checkName(name []byte) string {
-	if len(name) == 0 {
-		return reasonNameEmpty
-	}
-	if len(name) > nameBytesMax {
-		return reasonNameLong
-	}
-	for i, b := range name {
-		if b >= utf8.RuneSelf {
-			return checkWideName(name[i:])
-		}
-		if b < ' ' || b == 0x7f {
-			return reasonNameControl
-		}
-	}
-	return ""
-}
+func checkName(name []byte) string { return schema.CheckName(name) }
 
 // decodeNames reads an object that has a name for each of these keys, and no more.
 func decodeNames(data []byte, keys ...string) ([][]byte, fault) {
@@ -56,25 +34,6 @@ func decodeNames(data []byte, keys ...string) ([][]byte, fault) {
 		}
 	}
 	return names, s.fault
-}
-
-// isDots reports whether clients would tidy a name away, so that DELETE /users/u1/segments/.. erased the
-// user. Such names cannot be written, but those that exist can be read and removed.
-func isDots(name []byte) bool { return string(name) == "." || string(name) == ".." }
-
-// checkWideName checks the rest of a name from its first byte outside ASCII.
-func checkWideName(name []byte) string {
-	for len(name) > 0 {
-		r, n := utf8.DecodeRune(name)
-		switch {
-		case r == utf8.RuneError && n == 1:
-			return reasonNameUTF8
-		case r < ' ' || (r >= 0x7f && r < 0xa0):
-			return reasonNameControl
-		}
-		name = name[n:]
-	}
-	return ""
 }
 
 // unescapePath appends one part of a raw path to dst with its percent-escapes

@@ -1,10 +1,13 @@
 package api
 
-import "bytes"
+import (
+	"bytes"
 
-// recordBytesMax bounds one record of a bulk body: about five times what the
-// longest names take with every character escaped.
-const recordBytesMax = 4096
+	"headcount/internal/schema"
+)
+
+// recordBytesMax bounds one record of a bulk body.
+const recordBytesMax = schema.BytesMax
 
 // framer cuts a bulk body into records. How the body arrives, in one piece or byte
 // by byte, never changes what it finds.
@@ -25,22 +28,24 @@ const (
 	frameBroken                  // a fault after which no record can be found
 )
 
-const reasonRecordLong = "the record is longer than 4096 bytes: shorten it, or keep the line ends between records (with curl, use --data-binary)"
+const reasonRecordLong = "the record is longer than 1 MiB: shorten it, or keep the line ends between records (with curl, use --data-binary)"
 
 // lines frames NDJSON: one record a line, blank lines skipped. The last line needs
 // no newline. A carriage return is whitespace of JSON.
 type lines struct {
 	skipping bool // inside a line over the bound, already reported
+	searched int  // bytes of the unread part that have no newline
 }
 
 func (l *lines) next(w *window) ([]byte, frame, fault) {
 	for {
 		line := w.unread()
-		length := bytes.IndexByte(line, '\n')
+		length := bytes.IndexByte(line[l.searched:], '\n')
 		whole := length >= 0
 		if whole {
-			line = line[:length]
+			line = line[:l.searched+length]
 		}
+		l.searched = 0
 		switch {
 		case l.skipping:
 			w.start += len(line)
@@ -56,6 +61,7 @@ func (l *lines) next(w *window) ([]byte, frame, fault) {
 			w.start += len(line)
 			return nil, frameLong, fault{}
 		case !whole && !w.ended():
+			l.searched = len(line)
 			return nil, frameShort, fault{}
 		}
 		w.start += len(line)
@@ -68,6 +74,23 @@ func (l *lines) next(w *window) ([]byte, frame, fault) {
 		if !whole {
 			return nil, frameEnd, fault{}
 		}
+	}
+}
+
+// whole frames a body that is one record.
+type whole struct{ taken bool }
+
+func (o *whole) next(w *window) ([]byte, frame, fault) {
+	switch record := w.unread(); {
+	case o.taken:
+		return nil, frameEnd, fault{}
+	case len(record) > recordBytesMax:
+		return nil, frameBroken, fault{reason: reasonRecordLong}
+	case !w.ended():
+		return nil, frameShort, fault{}
+	default:
+		o.taken, w.start = true, w.end
+		return record, frameRecord, fault{}
 	}
 }
 

@@ -49,13 +49,13 @@ func (x *plainExchange) Accept(r fastpath.Request) bool {
 	if len(r.Body) > x.server.options.BodyBytesMax || isNDJSON(r.ContentType) || x.server.service.CheckTime() != nil {
 		return false
 	}
-	// An escape would be decoded in place; anything but an object is for postMany.
+	// An escape would be decoded in place; anything but an object with one segment is for postMany.
 	if r.Body[0] != '{' || bytes.IndexByte(r.Body, '\\') >= 0 {
 		return false
 	}
 	var f fault
-	x.put, f = x.server.expiries().decode(r.Body)
-	return !f.found() && who.Roles&x.route.role != 0 && who.Covers(x.put.Segment)
+	x.put, f = decodeChange(r.Body, x.server.expiries(), nil)
+	return !f.found() && x.put.Segment != nil && who.Roles&x.route.role != 0 && who.Covers(x.put.Segment)
 }
 
 // Serve implements [fastpath.Handler].

@@ -3,94 +3,145 @@ package api
 import (
 	"bytes"
 	"errors"
-	"time"
 
 	"headcount/fsm"
 	"headcount/internal/instant"
+	"headcount/internal/schema"
 )
 
-// The keys of a record, and the reasons for which its values are refused.
+// The reasons for which a record is refused, beyond those of package schema.
 const (
-	keyID       = "ID"
-	keySegment  = "segment"
-	keyExpiry   = "expiredSegment"
-	keyLifetime = "expiresIn"
-	keyRemove   = "remove"
-
-	reasonRecordKey = "there is an unknown key: the keys are ID, segment, and expiredSegment, expiresIn or remove, written exactly so; " +
+	reasonRecordKey = "there is an unknown key: the keys are ID, segment or segments, and expiredSegment, expiresIn or remove, written exactly so; " +
 		"others are ignored only beside three of these"
-	reasonExpiryFar   = "is too far ahead: give Unix seconds, not milliseconds, within the longest lifetime (400 days unless set otherwise)"
-	reasonExpiryTwice = "and expiredSegment are both given: give one of them"
-	reasonLifetime    = `must be a length of time from one second up, such as 3600 (seconds) or "30d"`
-	reasonLifetimeFar = "is above the longest lifetime (400 days unless set otherwise): give a shorter one, or an instant as expiredSegment"
+	reasonList      = `must be an array of titles, such as ["sports","news"]`
+	reasonListComma = "the titles must have commas between them, and a closing bracket behind them"
 )
 
-// record is one membership as a client sends it. Its names alias the text.
+// record is what a client sends about one user. Its names alias the text.
 type record struct {
 	id, segment []byte
-	expiry      int64 // Unix seconds; 0: not given
-	lifetime    int64 // seconds; 0: not given
+	end         schema.End
 	remove      bool
+	listed      bool // it has a list of segments in place of one
 
-	idAt, segmentAt, endAt int // offsets in the text; the last is of the expiry or the lifetime
+	idAt, segmentAt, endAt int // offsets in the text
 }
 
-// decodeRecord reads one record. It overwrites data where strings hold escapes, and allocates nothing
-// for an expiry in whole seconds.
+// decodeRecord reads one record. It puts the titles of a list into titles, unless that is nil. It overwrites data where
+// strings hold escapes, and allocates nothing for an expiry in whole seconds.
 //
 // Log shippers add keys of their own. These are ignored if the record is complete without them:
 // otherwise one may be a misspelt expiry, and the membership would get the default.
-func decodeRecord(data []byte) (record, fault) {
+func decodeRecord(data []byte, titles *[][]byte) (record, fault) {
 	var r record
 	s := scanner{data: data}
-	removeGiven, unknownAt := false, 0
+	removeGiven, unknownAt, noListAt := false, 0, 0
 	s.object(func(key []byte) {
 		switch string(key) {
-		case keyID:
-			s.once(keyID, r.id != nil)
+		case schema.KeyID:
+			s.once(schema.KeyID, r.id != nil)
 			r.idAt = s.at
-			r.id = s.name(keyID)
-		case keySegment:
-			s.once(keySegment, r.segment != nil)
+			r.id = s.name(schema.KeyID)
+		case schema.KeySegment:
+			s.once(schema.KeySegment, r.segment != nil)
 			r.segmentAt = s.at
-			r.segment = s.name(keySegment)
-		case keyExpiry:
-			s.once(keyExpiry, r.expiry != 0)
+			r.segment = s.name(schema.KeySegment)
+		case schema.KeySegments:
+			if s.peek() != '[' { // beside segment, it may be a shipper's
+				unknownAt, noListAt = s.at, s.at
+				s.skipValue(arrayDepthMax)
+				return
+			}
+			s.once(schema.KeySegments, r.listed)
+			r.listed, r.segmentAt = true, s.at
+			s.titles(titles)
+		case schema.KeyExpiry:
+			s.once(schema.KeyExpiry, r.end.Expiry != 0)
 			r.endAt = s.at
-			r.expiry = s.expiry()
-		case keyLifetime:
-			s.once(keyLifetime, r.lifetime != 0)
+			r.end.Expiry = s.expiry()
+		case schema.KeyLifetime:
+			s.once(schema.KeyLifetime, r.end.Lifetime != 0)
 			r.endAt = s.at
-			r.lifetime = s.lifetime()
-		case keyRemove:
-			s.once(keyRemove, removeGiven)
-			r.remove, removeGiven = s.truth(keyRemove), true
+			r.end.Lifetime = s.lifetime()
+		case schema.KeyRemove:
+			s.once(schema.KeyRemove, removeGiven)
+			r.remove, removeGiven = s.truth(schema.KeyRemove), true
 		default:
-			if bytes.EqualFold(key, []byte(keyRemove)) { // to ignore it would do the opposite
+			if bytes.EqualFold(key, []byte(schema.KeyRemove)) { // to ignore it would do the opposite
 				s.fail("", reasonRecordKey)
 			}
 			unknownAt = s.at
 			s.skipValue(arrayDepthMax)
 		}
 	})
-	complete := r.id != nil && r.segment != nil && (r.expiry != 0 || r.lifetime != 0 || r.remove)
+	hasSegment := r.segment != nil || r.listed
+	complete := r.id != nil && hasSegment && (r.end != schema.End{} || r.remove)
 	switch {
+	case noListAt > 0 && r.segment == nil:
+		s.failAt(noListAt, schema.KeySegments, reasonList)
 	case unknownAt > 0 && !complete:
 		s.failAt(unknownAt, "", reasonRecordKey)
 	case r.id == nil:
-		s.fail(keyID, reasonMissing)
-	case r.segment == nil:
-		s.fail(keySegment, reasonMissing)
-	case r.expiry != 0 && r.lifetime != 0:
-		s.failAt(r.endAt, keyLifetime, reasonExpiryTwice)
+		s.fail(schema.KeyID, reasonMissing)
+	case !hasSegment:
+		s.fail(schema.KeySegment, reasonMissing)
+	case r.listed && r.segment != nil:
+		s.failAt(r.segmentAt, schema.KeySegments, schema.ReasonSegmentTwice)
+	case r.end.Twice():
+		s.failAt(r.endAt, schema.KeyLifetime, schema.ReasonExpiryTwice)
 	}
 	return r, s.fault
+}
+
+// fieldTitle is what faults call an element of a list.
+const fieldTitle = "a title in " + schema.KeySegments
+
+// titles reads the array of titles at the scanner, and appends them to into, unless that is nil.
+func (s *scanner) titles(into *[][]byte) {
+	s.at++
+	s.space()
+	for n, more := 0, !s.take(']'); more && !s.failed(); n++ {
+		if s.space(); n == schema.SegmentsMax {
+			s.fail(schema.KeySegments, schema.ReasonSegmentsMany)
+		}
+		if title := s.name(fieldTitle); into != nil {
+			*into = append(*into, title)
+		}
+		s.space()
+		if more = s.take(','); !more && !s.take(']') {
+			s.fail(schema.KeySegments, reasonListComma)
+		}
+	}
+}
+
+// beginsList reports whether an object has a list of segments, which need not end within text. It leaves text as it is.
+func beginsList(text []byte) bool {
+	if bytes.IndexByte(text, '[') < 0 {
+		return false
+	}
+	s := scanner{data: text}
+	s.space()
+	for more := s.take('{'); more && !s.failed(); more = s.take(',') {
+		s.space()
+		start := s.at
+		if s.skipKey(); !s.failed() && s.peek() == '[' {
+			key := scanner{data: text[start:s.at]}
+			if bytes.IndexByte(key.data, '\\') >= 0 {
+				key.data = bytes.Clone(key.data)
+			}
+			if string(key.text("")) == schema.KeySegments {
+				return true
+			}
+		}
+		s.skipNext(arrayDepthMax)
+	}
+	return false
 }
 
 // expiry reads an instant: a number, or a string in any form of package instant.
 func (s *scanner) expiry() int64 {
 	start := s.at
-	seconds, text := s.numberOrText(keyExpiry)
+	seconds, text := s.numberOrText(schema.KeyExpiry)
 	var err error
 	if text == nil {
 		err = instant.CheckExpiry(seconds)
@@ -99,9 +150,9 @@ func (s *scanner) expiry() int64 {
 	}
 	switch {
 	case errors.Is(err, instant.ErrLength):
-		s.failAt(start, keyExpiry, err.Error()+", or give a lifetime as expiresIn")
+		s.failAt(start, schema.KeyExpiry, err.Error()+", or give a lifetime as expiresIn")
 	case err != nil:
-		s.failAt(start, keyExpiry, err.Error())
+		s.failAt(start, schema.KeyExpiry, err.Error())
 	}
 	return seconds
 }
@@ -109,57 +160,50 @@ func (s *scanner) expiry() int64 {
 // lifetime reads a length of time: a number of seconds, or a string such as "30d".
 func (s *scanner) lifetime() int64 {
 	start := s.at
-	seconds, text := s.numberOrText(keyLifetime)
+	seconds, text := s.numberOrText(schema.KeyLifetime)
 	ok := seconds > 0
 	if text != nil {
 		seconds, ok = instant.ParseLength(string(text))
 	}
 	if !ok {
-		s.failAt(start, keyLifetime, reasonLifetime)
+		s.failAt(start, schema.KeyLifetime, schema.ReasonLifetime)
 	}
 	return seconds
 }
 
-// expiries are the bounds of an expiry at one moment, in Unix seconds.
-type expiries struct {
-	now      int64
-	standard int64 // for a record that gives none
-	latest   int64
-}
-
-func expiriesAt(now time.Time, lifetime, lifetimeMax time.Duration) expiries {
-	return expiries{now: now.Unix(), standard: now.Add(lifetime).Unix(), latest: now.Add(lifetimeMax).Unix()}
-}
-
-// change returns what a client's record asks for. An expiry in the past is as good as any.
-func (e expiries) change(r record) (fsm.Record, fault) {
+// change returns what a record asks for. That of a list has no segment.
+func (r *record) change(bounds schema.Bounds) (fsm.Record, fault) {
 	change := fsm.Record{Op: fsm.OpPut, ID: r.id, Segment: r.segment}
-	switch {
-	case r.remove:
+	if reason := schema.CheckUse(r.id, r.remove); reason != "" {
+		return change, fault{schema.KeyID, reason, r.idAt}
+	}
+	if reason := schema.CheckUse(r.segment, r.remove); reason != "" {
+		return change, fault{schema.KeySegment, reason, r.segmentAt}
+	}
+	if r.remove {
 		change.Op = fsm.OpDelete
-	case isDots(r.id):
-		return change, fault{keyID, reasonNameDots, r.idAt}
-	case isDots(r.segment):
-		return change, fault{keySegment, reasonNameDots, r.segmentAt}
-	case r.expiry > e.latest:
-		return change, fault{keyExpiry, reasonExpiryFar, r.endAt}
-	case r.lifetime > e.latest-e.now:
-		return change, fault{keyLifetime, reasonLifetimeFar, r.endAt}
-	case r.expiry != 0:
-		change.Expiry = r.expiry
-	case r.lifetime != 0:
-		change.Expiry = e.now + r.lifetime
-	default:
-		change.Expiry = e.standard
+		return change, fault{}
+	}
+	expiry, key, reason := bounds.Expiry(r.end)
+	if change.Expiry = expiry; reason != "" {
+		return change, fault{key, reason, r.endAt}
 	}
 	return change, fault{}
 }
 
-// decode returns the change that the text of a record asks for.
-func (e expiries) decode(text []byte) (fsm.Record, fault) {
-	r, f := decodeRecord(text)
+// decodeChange returns the change that the text of a record asks for. That of a list has no segment: it is for each of
+// the titles, which [decodeRecord] collects.
+func decodeChange(text []byte, bounds schema.Bounds, titles *[][]byte) (fsm.Record, fault) {
+	r, f := decodeRecord(text, titles)
 	if f.found() {
 		return fsm.Record{}, f
 	}
-	return e.change(r)
+	if r.listed && titles != nil {
+		for _, title := range *titles {
+			if reason := schema.CheckUse(title, r.remove); reason != "" {
+				return fsm.Record{}, fault{fieldTitle, reason, r.segmentAt}
+			}
+		}
+	}
+	return r.change(bounds)
 }

@@ -12,12 +12,13 @@ import (
 	"unicode/utf8"
 
 	"headcount/internal/corpus"
+	"headcount/internal/schema"
 )
 
 // malformed are the reasons that are never given for valid JSON.
 var malformed = []string{
 	reasonNoBody, reasonKey, reasonColon, reasonComma, reasonTrailing, reasonUnterminated, reasonRawControl, reasonEscape,
-	reasonLeadingZero, reasonValue, reasonLiteral, reasonNumber,
+	reasonLeadingZero, reasonValue, reasonLiteral, reasonNumber, reasonListComma,
 }
 
 // Whatever is accepted, encoding/json accepts with equal values. Whatever only it
@@ -34,6 +35,9 @@ func FuzzRecord(f *testing.F) {
 		`null`,
 		`{"date":1.5,"ID":"u1","segment":"s","expiredSegment":1.83E9,"tags":[{}]}`,
 		`{"ID":"u1","segment":"s","expiresIn":"30d","remove":false}`,
+		`{"tags":["\u0041"],"ID":"u1","s\u0065gments" : [ "a" , "\u00e9" ],"remove":true}`,
+		`{"ID":"u1","segments":[]}`,
+		`{"ID":"u1","segment":"s","segments":3,"expiresIn":1}`,
 	} {
 		f.Add([]byte(good))
 	}
@@ -43,15 +47,21 @@ func FuzzRecord(f *testing.F) {
 		decoder := json.NewDecoder(bytes.NewReader(data))
 		decoder.UseNumber()
 		err := cmp.Or(json.Unmarshal(data, new(json.RawMessage)), decoder.Decode(&want))
-		got, fault := decodeRecord(slices.Clone(data))
+		var titles [][]byte
+		text := slices.Clone(data)
+		listed := beginsList(text)
+		got, fault := decodeRecord(text, &titles)
+		if !fault.found() && listed != got.listed {
+			t.Fatalf("%q: beginsList is %v for %+v", data, listed, got)
+		}
 		switch {
 		case !fault.found() && err != nil:
 			t.Fatalf("%q is accepted as %+v, but encoding/json says: %v", data, got, err)
 		case !fault.found():
-			number, isNumber := want[keyExpiry].(json.Number)
+			number, isNumber := want[schema.KeyExpiry].(json.Number)
 			expiry, _ := number.Float64()
-			if string(got.id) != want[keyID] || string(got.segment) != want[keySegment] || got.remove != (want[keyRemove] == true) ||
-				(got.expiry == 0) != (want[keyExpiry] == nil) || isNumber && float64(got.expiry) != math.Ceil(expiry) {
+			if string(got.id) != want[schema.KeyID] || !sameSegments(got, titles, want) || got.remove != (want[schema.KeyRemove] == true) ||
+				(got.end.Expiry == 0) != (want[schema.KeyExpiry] == nil) || isNumber && float64(got.end.Expiry) != math.Ceil(expiry) {
 				t.Fatalf("%q: %+v, want %v", data, got, want)
 			}
 		case err == nil && slices.Contains(malformed, fault.reason):
@@ -61,6 +71,14 @@ func FuzzRecord(f *testing.F) {
 			t.Fatalf("%q: fault at byte %d", data, fault.at)
 		}
 	})
+}
+
+func sameSegments(r record, titles [][]byte, want map[string]any) bool {
+	if !r.listed {
+		return string(r.segment) == want[schema.KeySegment]
+	}
+	list, isList := want[schema.KeySegments].([]any)
+	return isList && slices.EqualFunc(titles, list, func(title []byte, want any) bool { return string(title) == want })
 }
 
 func FuzzName(f *testing.F) {

@@ -16,6 +16,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"headcount/api/fastpath"
+	"headcount/internal/schema"
 )
 
 // Options are the limits of a server. Package config has their defaults.
@@ -83,7 +84,7 @@ func New(service Service, reporter Reporter, options Options) *Server {
 	s.SetPolicy(Policy{})
 	s.exchanges.New = func() any { return &exchange{server: s} }
 	s.bulks.New = func() any { return new(bulk) }
-	s.bulkSlots, s.heldSlots = options.slots(bulkRequestsMax, 2*chunkBytesMax), options.slots(heldBodiesMax, 3*options.BulkBodyBytesMax)
+	s.bulkSlots, s.heldSlots = options.slots(bulkRequestsMax, windowBytesMax+chunkBytesMax), options.slots(heldBodiesMax, 3*options.BulkBodyBytesMax)
 	s.questionSlots = options.slots(questionsMax, 2*questionBytesMax)
 	s.lookupSlots = options.slots(lookupsMax, 2*lookupReplyBytesMax)
 	s.http = &fasthttp.Server{
@@ -129,8 +130,8 @@ func (o Options) slots(most, bytes int) slots {
 }
 
 // expiries returns the bounds of an expiry now.
-func (s *Server) expiries() expiries {
-	return expiriesAt(s.options.Now(), s.options.DefaultLifetime, s.options.LifetimeMax)
+func (s *Server) expiries() schema.Bounds {
+	return schema.BoundsAt(s.options.Now(), s.options.DefaultLifetime, s.options.LifetimeMax)
 }
 
 // Serve answers the connections of ln, and closes it at the end. It returns nil after

@@ -79,12 +79,27 @@ func (x *exchange) firstByte() (byte, error) {
 }
 
 // postOne puts one membership. It is the hot path: it allocates nothing.
+//
+// An object with a list of segments is a bulk request, and has the limits of one. So it has to show that within the
+// limit of the others.
 func (x *exchange) postOne() {
-	x.body.limit = x.server.options.BodyBytesMax
-	if !x.readText() {
+	limit := x.server.options.BodyBytesMax
+	var err error
+	for err == nil && len(x.text) <= limit && (x.body.read < x.body.declared || x.body.declared < 0) {
+		x.text, err = x.body.readSome(x.text)
+	}
+	switch {
+	case err != nil && err != io.EOF:
+		x.problem(bodyProblem(err))
+		return
+	case beginsList(x.text[:min(len(x.text), limit)]):
+		x.postMany(func() framer { return &whole{} })
+		return
+	case len(x.text) > limit:
+		x.problem(bodyProblem(bodyTooLarge(limit)))
 		return
 	}
-	change, f := x.server.expiries().decode(x.text)
+	change, f := decodeChange(x.text, x.server.expiries(), nil)
 	if f.found() {
 		x.problem(problemBadRequest, f.text())
 		return
@@ -163,10 +178,10 @@ func (x *exchange) deleteUser() {
 	switch bounds := x.server.expiries(); {
 	case x.asked.suppress == 0:
 		x.write(fsm.Record{Op: fsm.OpErase, ID: id})
-	case x.asked.suppress > bounds.latest-bounds.now:
-		x.problem(problemBadRequest, "suppress is longer than write.lifetime_max, and nobody was erased: give at most "+instant.FormatLength(bounds.latest-bounds.now))
+	case x.asked.suppress > bounds.Latest-bounds.Now:
+		x.problem(problemBadRequest, "suppress is longer than write.lifetime_max, and nobody was erased: give at most "+instant.FormatLength(bounds.Latest-bounds.Now))
 	default:
-		x.write(fsm.Record{Op: fsm.OpSuppress, ID: id, Expiry: bounds.now + x.asked.suppress})
+		x.write(fsm.Record{Op: fsm.OpSuppress, ID: id, Expiry: bounds.Now + x.asked.suppress})
 	}
 }
 
