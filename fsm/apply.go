@@ -103,6 +103,10 @@ func (st *state) apply(index, term uint64, entry []byte) (*Result, error) {
 			st.outbox.acknowledge(min(ack, index))
 			st.narrowWindow()
 		}
+	case kindTrim:
+		if before := d.seconds(); d.err == nil {
+			st.outbox.trim(before)
+		}
 	case kindSplit:
 		d.shard() // Machine.halve has done the work
 	case kindSettings:

@@ -17,6 +17,7 @@ const (
 	kindAck      = 3
 	kindSettings = 4
 	kindSplit    = 5
+	kindTrim     = 6
 )
 
 // OriginBytesMax bounds the name of an origin: whose it is, and the number of the sender.
@@ -112,6 +113,12 @@ func AppendTick(dst []byte, t Tick) []byte {
 func AppendAck(dst []byte, index uint64) []byte {
 	dst = append(dst, commandVersion, kindAck)
 	return binary.AppendUvarint(dst, index)
+}
+
+// AppendTrim appends the entry that drops from the outbox's window what was applied before an instant, in Unix seconds.
+func AppendTrim(dst []byte, before int64) []byte {
+	dst = append(dst, commandVersion, kindTrim)
+	return binary.AppendUvarint(dst, uint64(max(before, 0)))
 }
 
 // Settings are the limits that Apply uses. They are replicated, because a limit

@@ -52,6 +52,7 @@ func (e batches) String() string { return fmt.Sprintf("at %d %v", e.now, e.list)
 type (
 	tick     fsm.Tick
 	ack      uint64
+	trim     int64
 	settings fsm.Settings
 )
 
@@ -107,4 +108,5 @@ func (e batches) encode() []byte {
 
 func (e tick) encode() []byte     { return fsm.AppendTick(nil, fsm.Tick(e)) }
 func (e ack) encode() []byte      { return fsm.AppendAck(nil, uint64(e)) }
+func (e trim) encode() []byte     { return fsm.AppendTrim(nil, int64(e)) }
 func (e settings) encode() []byte { return fsm.AppendSettings(nil, fsm.Settings(e)) }

@@ -100,6 +100,8 @@ func (m *model) apply(index, term uint64, e entry) any {
 		m.applyTick(e)
 	case ack:
 		m.applyAck(uint64(e))
+	case trim:
+		m.trimWindow(int64(e))
 	case settings:
 		if e.Revision > m.settings.Revision {
 			m.settings = fsm.Settings(e)
@@ -305,6 +307,19 @@ func (m *model) narrowWindow() {
 		} else {
 			m.blocks = m.blocks[1:]
 		}
+	}
+}
+
+// trimWindow drops one entry after the other. A short block that nothing follows is open again.
+func (m *model) trimWindow(before int64) {
+	for len(m.blocks[0]) > 0 && m.blocks[0][0].index <= m.acked && m.blocks[0][0].time < before {
+		m.dropped = m.blocks[0][0].index
+		if m.blocks[0] = m.blocks[0][1:]; len(m.blocks[0]) == 0 && len(m.blocks) > 1 {
+			m.blocks = m.blocks[1:]
+		}
+	}
+	if len(m.blocks) == 2 && len(m.blocks[1]) == 0 && bytesOf(m.blocks[0]) < m.block {
+		m.blocks = m.blocks[:1]
 	}
 }
 

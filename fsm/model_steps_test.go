@@ -13,6 +13,7 @@ var steps = []struct {
 	{36, (*modelRun).stepBatches},
 	{8, (*modelRun).stepTick},
 	{6, (*modelRun).stepAck},
+	{4, (*modelRun).stepTrim},
 	{3, (*modelRun).stepSettings},
 	{12, (*modelRun).stepTimePasses},
 	{8, (*modelRun).stepRead},
@@ -87,6 +88,21 @@ func (tr *modelRun) stepAck() {
 		e = math.MaxUint64
 	}
 	tr.propose(e)
+}
+
+func (tr *modelRun) stepTrim() {
+	before := tr.clock
+	if held := slices.Concat(tr.model.blocks...); len(held) > 0 {
+		before = pick(tr.draw, held).time + int64(tr.draw.below(2))
+	}
+	tr.propose(trim(before))
+	want := int64(0)
+	if first := tr.model.blocks[0]; len(first) > 0 && first[0].index <= tr.model.acked {
+		want = first[0].time
+	}
+	if got := tr.leader.Horizon().Window; got != want {
+		tr.fatalf("the window begins at %d, want %d", got, want)
+	}
 }
 
 func (tr *modelRun) stepSettings() {

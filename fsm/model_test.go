@@ -42,7 +42,7 @@ func sequences(t *testing.T) (first uint64, count int) {
 
 func TestMachineBehavesLikeModel(t *testing.T) {
 	t.Parallel()
-	const stepsEach = 60
+	const stepsEach = 72
 	first, count := sequences(t)
 	tally := map[string]int{}
 	for seed := first; seed < first+uint64(count); seed++ {

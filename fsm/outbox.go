@@ -12,7 +12,8 @@ import (
 // It is a list of blocks of whole entries. The last block is open: it takes entries until it has
 // blockBytes, and then it is sealed. A sealed block is owed, kept and dropped as a whole. So the log
 // alone determines where blocks end, and replicas agree on the size of the outbox and on what it
-// holds. Blocks that memory has no room for are spooled, the oldest first, by each replica for itself.
+// holds. Only [outbox.trim] cuts a block, so the first may be short. Blocks that memory has no room for are
+// spooled, the oldest first, by each replica for itself.
 type outbox struct {
 	blockBytes int
 	sealed     []outboxBlock
@@ -126,17 +127,15 @@ func (o *outbox) narrow(bytesMax, secondsMax uint64) {
 	if secondsMax > 0 {
 		since = o.windowTill() - int64(min(secondsMax, math.MaxInt64))
 	}
-	excess := func(b *outboxBlock) bool { return uint64(o.windowBytes()) > bytesMax || b.till < since }
+	o.dropBlocks(func(b *outboxBlock) bool { return uint64(o.windowBytes()) > bytesMax || b.till < since })
+}
+
+// dropBlocks drops the oldest blocks of the window for as long as they are in excess.
+func (o *outbox) dropBlocks(excess func(*outboxBlock) bool) {
 	n := 0
 	for ; n < o.window && excess(&o.sealed[n]); n++ {
-		b := &o.sealed[n]
-		o.kept.take(b)
-		o.sum -= b.digest()
-		o.dropped = b.last
-		if n >= o.spooled {
-			o.memory -= b.bytes
-		}
-		o.endBlock(b)
+		o.dropped = o.sealed[n].last
+		o.release(&o.sealed[n], &o.kept, n < o.spooled)
 	}
 	o.window -= n
 	o.spooled = max(o.spooled-n, 0)
@@ -148,6 +147,16 @@ func (o *outbox) narrow(bytesMax, secondsMax uint64) {
 			o.openAcked, o.openTill = outboxPart{}, 0
 		}
 	}
+}
+
+// release takes a sealed block out of the sums, and out of the part that it belongs to.
+func (o *outbox) release(b *outboxBlock, part *outboxPart, spooled bool) {
+	part.take(b)
+	o.sum -= b.digest()
+	if !spooled {
+		o.memory -= b.bytes
+	}
+	o.endBlock(b)
 }
 
 // last returns the index of the last entry that had rows, 0 if none had.

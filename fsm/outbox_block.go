@@ -14,15 +14,17 @@ import (
 // stays valid.
 type outboxBlock struct {
 	outboxPart
-	last uint64 // index of the last entry
-	from int64  // the machine's time when the first entry was applied, Unix seconds
-	till int64  // the same of the last one
-	crc  uint32 // CRC32C of the data
+	first uint64 // index of the first entry
+	last  uint64 // and of the last
+	from  int64  // the machine's time when the first entry was applied, Unix seconds
+	till  int64  // the same of the last one
+	crc   uint32 // CRC32C of the data
 
 	data   []byte // the entries' encodings; nil: they are in the file
 	buffer *outboxBuffer
 	file   *os.File // see spool
 	offset int64
+	key    blockKey
 }
 
 // outboxBuffer is the memory of a block's data. It is used again after the block is dropped, unless
@@ -70,7 +72,7 @@ func (b *outboxBlock) lend() outboxBlock {
 func (b *outboxBlock) append(e outboxEntry) {
 	begin := len(b.data)
 	if begin == 0 {
-		b.from = e.time
+		b.first, b.from = e.index, e.time
 	}
 	b.data = e.append(b.data)
 	b.crc = crc32.Update(b.crc, castagnoli, b.data[begin:]) // processors have an instruction for it
@@ -93,7 +95,7 @@ func (b *outboxBlock) read() []byte {
 	if _, err := b.file.ReadAt(data, b.offset); err != nil {
 		panic(fmt.Sprintf("fsm: the outbox cannot be read back from disk: %v; a restart builds it anew", err))
 	}
-	if crc32.Checksum(data, castagnoli) != b.crc {
+	if b.key.crypt(data, data); crc32.Checksum(data, castagnoli) != b.crc {
 		panic("fsm: the outbox was damaged on disk; a restart builds it anew")
 	}
 	return data

@@ -312,7 +312,10 @@ func TestWindowDoesNotAgeWhilePostgreSQLIsAway(t *testing.T) {
 
 // The progress of the copy shows with each entry, also within a sealed block.
 func TestOutboxProgressCountsEntries(t *testing.T) {
-	s := newShard(t)
+	config := shardConfig
+	config.BlockBytes = 500
+	s := &shard{t: t, replica: newReplica(config)}
+	s.propose(shardSettings)
 	first := s.index + 1
 	s.writeUsers(0, 100)
 	for copied := range int64(100) {

@@ -229,7 +229,10 @@ func (x *restorer) addOrigin(d *decoder) error {
 func (x *restorer) addOutboxBlock(d *decoder) error {
 	o := x.state.outbox
 	if x.seen[3]++; o.open.bytes > 0 {
-		return errors.New("outbox block after the open one")
+		if len(o.sealed) > 0 || o.dropped == 0 {
+			return errors.New("outbox block after the open one")
+		}
+		o.seal() // the first block was trimmed
 	}
 	last := o.last()
 	for len(d.data) > 0 {

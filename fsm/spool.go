@@ -1,9 +1,13 @@
 package fsm
 
 import (
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 )
 
 // Spool says where an outbox puts the sealed blocks that memory has no room for. Without a directory
@@ -22,8 +26,19 @@ const spoolFileBytes = 64 << 20
 // when the garbage collector finds that no block refers to it, and closes it.
 type spool struct {
 	Spool
-	file *os.File
-	size int64
+	file      *os.File
+	size      int64
+	encrypted []byte // scratch
+}
+
+// blockKey encrypts one spooled block. A file outlives the blocks that are dropped from it, but their keys do not, so
+// it keeps no user ID for longer than the outbox does.
+type blockKey [16]byte
+
+// crypt encrypts or decrypts.
+func (k *blockKey) crypt(dst, src []byte) {
+	block, _ := aes.NewCipher(k[:]) // fails for a key of another size only
+	cipher.NewCTR(block, make([]byte, aes.BlockSize)).XORKeyStream(dst, src)
 }
 
 // write writes a block to the end of the file, and returns the block without its data.
@@ -38,7 +53,10 @@ func (s *spool) write(b outboxBlock) (outboxBlock, error) {
 		}
 		s.file, s.size = file, 0
 	}
-	if _, err := s.file.WriteAt(b.data, s.size); err != nil {
+	_, _ = rand.Read(b.key[:]) // never fails
+	s.encrypted = slices.Grow(s.encrypted[:0], len(b.data))[:len(b.data)]
+	b.key.crypt(s.encrypted, b.data)
+	if _, err := s.file.WriteAt(s.encrypted, s.size); err != nil {
 		s.file = nil // its blocks still refer to it
 		return b, err
 	}
@@ -67,9 +85,9 @@ func (o *outbox) spoolFirst() error {
 }
 
 // replace puts b, which is on disk, in the place of the oldest block in memory, unless that has been
-// dropped meanwhile.
+// dropped or trimmed meanwhile.
 func (o *outbox) replace(b outboxBlock) {
-	if o.spooled < len(o.sealed) && o.sealed[o.spooled].last == b.last {
+	if o.spooled < len(o.sealed) && o.sealed[o.spooled].first == b.first {
 		o.sealed[o.spooled] = b
 		o.spooled++
 		o.memory -= b.bytes

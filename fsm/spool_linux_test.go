@@ -88,3 +88,17 @@ func TestDamagedSpoolEndsTheProcess(t *testing.T) {
 		}()
 	}
 }
+
+// A file keeps the blocks that were dropped, so it must never have had their IDs.
+func TestSpoolFilesHaveNoIDs(t *testing.T) {
+	s, dir := spooling(t)
+	s.writeUsers(0, 100)
+	s.spool()
+	data, err := os.ReadFile(spoolFiles(t, dir)[0])
+	if err != nil || len(data) < 1000 || strings.Contains(string(data), "user-") {
+		t.Errorf("the file has %q (%v)", data, err)
+	}
+	if n := len(outboxOf(s.Machine, 0, 1)); n != 100 {
+		t.Errorf("%d entries are read back", n)
+	}
+}
