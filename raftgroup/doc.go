@@ -38,6 +38,11 @@
 // an idle group sends nothing else. Small appends share that connection ([link.Hub]) and their syncs
 // ([logstore.Journal]). All this is used only once no node of an earlier version can come back.
 //
+// # Purging
+//
+// [Group.Purge] removes the entries up to now from every file, and the states before them. The log is empty afterwards
+// if nothing was written meanwhile, also on a leader.
+//
 // # Failures
 //
 //	a write to the log fails, or does not end    the process ends: what is on disk is not known

@@ -86,6 +86,7 @@ type Group struct {
 	snapshotRetry    time.Time    // so does this
 	snapshotWanted   atomic.Bool
 	snapshotRequired atomic.Uint64 // an index
+	snapshotForPurge atomic.Uint64 // the same
 	applied          appliedLog
 
 	commits, applies metric.Durations

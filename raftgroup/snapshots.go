@@ -40,7 +40,7 @@ func TakeSnapshots(ctx context.Context, groups func() []*Group) {
 			if time.Now().Before(g.snapshotRetry) {
 				continue
 			}
-			if (g.snapshotWanted.Swap(false) || g.OwesSnapshot() || g.snapshotDue(g.options.SnapshotBytes)) && ctx.Err() == nil {
+			if (g.snapshotWanted.Swap(false) || g.OwesSnapshot() || g.SnapshotsForPurge() || g.snapshotDue(g.options.SnapshotBytes)) && ctx.Err() == nil {
 				g.snapshot(ctx)
 			}
 		}

@@ -35,8 +35,10 @@
 //	  the first unreadable frame is taken for the log's end    wal_check.go
 //	  the remains of a torn append are read as entries         wal_check.go
 //	  a gap in the log is refused                              wal.go
+//	  a segment ends only when it is full                      purge.go
 //	  entries that were cut off the front are still found      wal.go
 //	  old segments are deleted while the log is locked         wal_segments.go
 //	go.etcd.io/bbolt v1.5.0
 //	  a damaged page panics, faults or is allocated twice      bolt_file.go
+//	  free pages keep what was deleted                         bolt_log.go
 package logstore

@@ -50,6 +50,7 @@ type Journal struct {
 	name       string
 	generation [generationBytes]byte
 	end        int64
+	used       int64             // beyond this the file has only zeros
 	unsynced   map[*os.File]bool // the segments that rely on the journal
 	marked     map[string]bool   // their directories
 	err        error             // the first failure; after it, what is on disk is unknown
@@ -147,13 +148,37 @@ func (j *Journal) write(f *journalFrame) error {
 func (j *Journal) create() (err error) {
 	j.name, j.unsynced, j.marked = rand.Text(), make(map[*os.File]bool), make(map[string]bool)
 	j.file, err = os.OpenFile(filepath.Join(j.dir, journalFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	for at := int64(0); at < journalBytes && err == nil; at += 4096 { // page by page: the kernel may later write back in units as large as this write
-		_, err = j.file.Write(zeros[:4096])
+	if err == nil {
+		err = j.zero(0, journalBytes)
 	}
 	if err != nil {
 		return err
 	}
 	return errors.Join(j.checkpoint(), durable.SyncDir(j.dir))
+}
+
+// zero writes page by page, because the kernel may later write back in units as large as a write.
+func (j *Journal) zero(from, to int64) (err error) {
+	const page = 4096
+	for at := from; at < to && err == nil; at += page - at%page {
+		_, err = j.file.WriteAt(zeros[:page-at%page], at)
+	}
+	return err
+}
+
+// scrub overwrites all appends that the file has, also those of earlier generations.
+func (j *Journal) scrub() error { return j.inTurn(j.overwrite) }
+
+func (j *Journal) overwrite() error {
+	if j.used <= journalHeaderBytes+int64(len(j.name)) {
+		return nil
+	}
+	if err := j.checkpoint(); err != nil {
+		return err
+	}
+	err := j.zero(j.end, j.used)
+	j.used = j.end
+	return errors.Join(err, disk.Fdatasync(j.file))
 }
 
 func (j *Journal) mark(dir string) error {
@@ -170,6 +195,7 @@ func (j *Journal) append(content []byte) error {
 	binary.LittleEndian.PutUint32(frame, crc32.Checksum(frame[4:], castagnoli))
 	_, err := j.file.WriteAt(frame, j.end)
 	j.end += int64(len(frame))
+	j.used = max(j.used, j.end)
 	return errors.Join(err, disk.Fdatasync(j.file))
 }
 
@@ -204,7 +230,7 @@ func (j *Journal) release(dir string) error {
 			return nil
 		}
 		delete(j.marked, dir)
-		if err := j.checkpoint(); err != nil {
+		if err := j.overwrite(); err != nil { // a replica that has moved away must leave nothing
 			return err
 		}
 		return unmark(dir, j.name)

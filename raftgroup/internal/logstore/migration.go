@@ -161,6 +161,10 @@ func copyLog(to, from raft.LogStore) error {
 			return err
 		}
 	}
+	return copyEntries(to, from, first, last)
+}
+
+func copyEntries(to, from raft.LogStore, first, last uint64) error {
 	var logs []*raft.Log
 	size := 0
 	for index := first; index <= last; index++ {

@@ -12,18 +12,17 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	"go.etcd.io/bbolt"
 )
 
 // stableStore is log.db. It has Raft's term and vote, says where the log is, and with [Bolt] has the log
 // too. Everything but the log is written to [control] first, and is read from memory.
 type stableStore struct {
-	*raftboltdb.BoltStore
+	boltLog
 
 	path    string
 	control *control
 
-	mu     sync.Mutex
+	mu     sync.Mutex // is taken before that of boltLog
 	values map[string][]byte
 }
 
@@ -43,10 +42,7 @@ func openStable(dir string, c *control, hasData bool, logger hclog.Logger) (*sta
 		return nil, err
 	}
 	s.values = values[boltConfBucket]
-	s.BoltStore, err = raftboltdb.New(raftboltdb.Options{
-		Path:        s.path,
-		BoltOptions: &bbolt.Options{Timeout: boltLockTimeout, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType},
-	})
+	s.db, err = openBolt(s.path)
 	return s, err
 }
 
@@ -69,7 +65,7 @@ func (s *stableStore) Set(key, value []byte) error {
 		return err
 	}
 	s.values = values
-	return s.BoltStore.Set(key, value)
+	return s.set(key, value)
 }
 
 // Get implements [raft.StableStore].

@@ -91,7 +91,7 @@ func (s *Store) closeFiles() error {
 		errs = append(errs, s.wal.close())
 	}
 	if s.stable != nil {
-		errs = append(errs, s.stable.Close())
+		errs = append(errs, s.stable.db.Close())
 	}
 	if s.control != nil {
 		errs = append(errs, s.control.close())

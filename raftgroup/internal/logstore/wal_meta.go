@@ -5,6 +5,8 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft-wal/metadb"
@@ -23,8 +25,9 @@ import (
 // Load also checks all segments, because raft-wal takes the first unreadable frame for the end of the log.
 type segmentMeta struct {
 	metadb.BoltMetaDB
-	files   types.SegmentFiler
-	options walOptions
+	files    types.SegmentFiler
+	options  walOptions
+	segments atomic.Pointer[[]types.SegmentInfo] // as they were last loaded or committed
 }
 
 // Load implements [types.MetaStore].
@@ -39,6 +42,7 @@ func (m *segmentMeta) Load(dir string) (types.PersistentState, error) {
 	if err != nil {
 		return state, err
 	}
+	m.segments.Store(new(slices.Clone(state.Segments)))
 	if state, err = m.withoutDamage(state); err != nil {
 		return state, err
 	}
@@ -55,6 +59,7 @@ func (m *segmentMeta) CommitState(state types.PersistentState) error {
 	if err := m.options.control.set(m.options.metaPath(), values); err != nil {
 		return err
 	}
+	m.segments.Store(new(slices.Clone(state.Segments)))
 	return m.BoltMetaDB.CommitState(state)
 }
 

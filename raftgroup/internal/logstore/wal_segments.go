@@ -24,10 +24,11 @@ type segmentFiler struct {
 	dir      string
 	logger   hclog.Logger
 	deleting *disk.Deleter
+	ending   *atomic.Uint64 // 1 + the ID of the segment that is to end early, see [segmentWriter]
 }
 
 func newSegmentFiler(dir string, journal *Journal, logger hclog.Logger) segmentFiler {
-	return segmentFiler{segment.NewFiler(dir, segmentFiles{fs.New(), journal}), dir, logger, disk.NewDeleter()}
+	return segmentFiler{segment.NewFiler(dir, segmentFiles{fs.New(), journal}), dir, logger, disk.NewDeleter(), new(atomic.Uint64)}
 }
 
 // Delete implements [types.SegmentFiler]. It works in the background, because raft-wal holds the log's

@@ -16,6 +16,7 @@ const (
 	writesLog writeKind = iota
 	truncatesLog
 	writesVote // and the term
+	scrubs
 	writeKinds
 )
 

@@ -6,7 +6,8 @@
 //   - The snapshot that [Open] offers has been read in full and matches its checksums. Newer ones that
 //     do not are reported by [Store.Damaged], and stay on disk until the caller has made sure that the
 //     log can replace them.
-//   - The last two snapshots are kept. A reader of an older one can still read it to its end.
+//   - The last two snapshots are kept, unless a purge retires the older. A reader of a retired one can
+//     still read it to its end.
 //   - Writing or deleting a snapshot does not hold up the log's syncs on the same disk for long.
 //   - [Open] removes what an earlier process left unfinished.
 //

@@ -133,14 +133,20 @@ func (r snapshotReader) Close() error {
 }
 
 // retire moves all snapshots but the last two out of the store, and deletes them in the background.
-func (s *Store) retire() error {
+func (s *Store) retire() error { return s.RetireBefore(0) }
+
+// RetireBefore also retires the one before the last, unless it has the entry at an index.
+func (s *Store) RetireBefore(index uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all, err := s.List()
 	if err != nil {
 		return err
 	}
-	for _, old := range all[min(retained, len(all)):] {
+	for i, old := range all {
+		if i == 0 || i < retained && old.Index >= index {
+			continue
+		}
 		dir := filepath.Join(s.retired, old.ID)
 		if err := errors.Join(os.MkdirAll(s.retired, 0o755), os.Rename(filepath.Join(s.dir, old.ID), dir)); err != nil {
 			return err

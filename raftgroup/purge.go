@@ -1,0 +1,67 @@
+package raftgroup
+
+import (
+	"context"
+	"time"
+
+	"headcount/internal/wait"
+)
+
+// purgeLookEvery is how often a purge looks whether what it waits for has happened.
+const purgeLookEvery = 50 * time.Millisecond
+
+// Purge rids the group's files of all entries that the log has now, and of all earlier states of the machine. It has
+// [TakeSnapshots] take a snapshot, and gives followers some grace to fetch the entries before it deletes them.
+//
+// applied returns the index of the last command that the machine has applied. Raft takes no snapshot after one of its
+// own entries, so a purge may wait for the next command. One purge runs at a time.
+func (g *Group) Purge(ctx context.Context, applied func() uint64, grace time.Duration) error {
+	state, last := applied(), g.LastIndex()
+	for { // twice if an append has ended the log's last file during the first round
+		end, err := g.awaitSnapshot(ctx, applied, state, last)
+		if err != nil {
+			return err
+		}
+		if end == 0 {
+			break
+		}
+		if wait.Pause(ctx, grace); ctx.Err() != nil {
+			return ctx.Err()
+		}
+		g.transport.UnlessInstalling(func() { err = g.cutLog(end) }) // which empties the log too
+		if err != nil {
+			return err
+		}
+	}
+	if err := g.snapshots.RetireBefore(state); err != nil {
+		return err
+	}
+	return g.store.Scrub()
+}
+
+// awaitSnapshot returns when a snapshot has the machine's state at one index, and all that shares a file with the log's
+// entries up to another. end is the last of those.
+func (g *Group) awaitSnapshot(ctx context.Context, applied func() uint64, state, last uint64) (end uint64, err error) {
+	for ; ctx.Err() == nil; wait.Pause(ctx, purgeLookEvery) {
+		end, err = g.store.FileEnd(last) // again each time: a leader may replace entries that are not committed
+		switch needed := max(state, end); {
+		case err != nil || g.snapshots.Covered() >= needed:
+			return end, err
+		case applied() >= needed:
+			g.snapshotForPurge.Store(needed)
+		}
+	}
+	return 0, ctx.Err()
+}
+
+// SnapshotsForPurge reports whether a purge waits for the next snapshot.
+func (g *Group) SnapshotsForPurge() bool { return g.snapshots.Covered() < g.snapshotForPurge.Load() }
+
+// cutLog deletes the entries up to an index that a snapshot covers. The caller keeps Raft from taking or installing one.
+func (g *Group) cutLog(end uint64) error {
+	first, err := g.log.FirstIndex()
+	if err != nil || first == 0 || first > end {
+		return err
+	}
+	return g.log.DeleteRange(first, end)
+}
