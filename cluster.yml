@@ -49,6 +49,11 @@ cluster:
   # limits the number of nodes. 1 to 15.
   voters_max: 7
 
+  # This long after PostgreSQL has an erasure, the user's ID is in no file of a running node
+  # and in no new backup. A third of it also limits postgres.window_max. Each purge takes a
+  # snapshot, so give a large cluster an hour or more. From 10s to 400d.
+  purge_within: 7d
+
   # If a node has not been heard from for this long, its replicas move to nodes that have
   # room. 0s disables this.
   replace_after: 10m

@@ -137,7 +137,7 @@ func fixedPart(c config.Config, id string) config.Config {
 	c.Nodes, c.Retired, c.Security, c.Backup = []config.Node{self}, nil, config.Security{}, config.Backup{}
 	c.HTTP.TLS, c.HTTP.CertFile, c.HTTP.KeyFile, c.HTTP.Origins = config.Off, "", "", nil
 	c.Cluster.SegmentsMax, c.Cluster.HistoryPoints, c.Tick.Schedule, c.Tick.TimeZone = 0, 0, "", ""
-	c.Cluster.Replicas, c.Cluster.ReplaceAfter, c.Cluster.SplitAt = 0, 0, config.SplitAt{}
+	c.Cluster.Replicas, c.Cluster.ReplaceAfter, c.Cluster.SplitAt, c.Cluster.PurgeWithin = 0, 0, config.SplitAt{}, 0
 	c.Postgres.OutboxBytesMax, c.Postgres.WindowBytesMax, c.Postgres.WindowMax = 0, 0, 0
 	return c
 }

@@ -37,7 +37,8 @@ func setCommand() *cobra.Command {
 func fileSettings(c *config.Config, copies bool) cluster.Settings {
 	s := cluster.Settings{
 		SegmentsMax: uint64(c.Cluster.SegmentsMax), HistoryPoints: uint64(c.Cluster.HistoryPoints),
-		TickSchedule: c.Tick.Schedule, TickTimeZone: c.Tick.TimeZone,
+		PurgeWithinSeconds: int64(c.Cluster.PurgeWithin / time.Second),
+		TickSchedule:       c.Tick.Schedule, TickTimeZone: c.Tick.TimeZone,
 		Growth: cluster.Growth{
 			Replicas: c.Cluster.Replicas, ReplaceAfterSeconds: int64(c.Cluster.ReplaceAfter / time.Second),
 			SplitBytes: c.Cluster.SplitAt.Bytes, SplitRate: c.Cluster.SplitAt.Rate,
@@ -68,6 +69,9 @@ func showSettings(s cluster.Settings) map[string]string {
 	shown := map[string]string{
 		"cluster.segments_max": fmt.Sprint(s.SegmentsMax), "cluster.history_points": fmt.Sprint(s.HistoryPoints),
 		"tick.schedule": s.TickSchedule, "tick.time_zone": s.TickTimeZone,
+	}
+	if s.PurgeWithinSeconds > 0 {
+		shown["cluster.purge_within"] = instant.FormatLength(s.PurgeWithinSeconds)
 	}
 	if s.Replicas > 0 {
 		shown["cluster.replicas"] = fmt.Sprint(s.Replicas)

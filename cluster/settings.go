@@ -16,6 +16,8 @@ type Settings struct {
 	OutboxWindowBytesMax uint64 `json:"outboxWindowBytesMax"`          // per shard, of what PostgreSQL has
 	OutboxWindowSeconds  uint64 `json:"outboxWindowSeconds,omitempty"` // the same by age; 0: however old
 
+	PurgeWithinSeconds int64 `json:"purgeWithinSeconds,omitempty"` // 0 until all nodes can purge: older programs refuse it
+
 	TickSchedule string `json:"tickSchedule"`
 	TickTimeZone string `json:"tickTimeZone"`
 
@@ -52,6 +54,7 @@ var copySetting = map[string]func(to *Settings, from Settings){
 	"cluster.replace_after":     func(to *Settings, from Settings) { to.ReplaceAfterSeconds = from.ReplaceAfterSeconds },
 	"cluster.split_at":          copySplitAt,
 	"cluster.segments_max":      func(to *Settings, from Settings) { to.SegmentsMax = from.SegmentsMax },
+	"cluster.purge_within":      func(to *Settings, from Settings) { to.PurgeWithinSeconds = from.PurgeWithinSeconds },
 	"cluster.history_points":    func(to *Settings, from Settings) { to.HistoryPoints = from.HistoryPoints },
 	"postgres.outbox_bytes_max": func(to *Settings, from Settings) { to.OutboxBytesMax = from.OutboxBytesMax },
 	"postgres.window_bytes_max": func(to *Settings, from Settings) { to.OutboxWindowBytesMax = from.OutboxWindowBytesMax },

@@ -32,6 +32,7 @@ type Cluster struct {
 	SegmentsMax   int           // per shard; replicated setting
 	HistoryPoints int           // counts kept at ticks; replicated setting; 400 to 10,000
 	VotersMax     int           // of a shard
+	PurgeWithin   time.Duration // a user ID stays in files for so long after PostgreSQL has it; replicated setting
 
 	Replicas           int           // of each shard; replicated setting; 0: 3 in a new cluster, unchanged in another
 	ReplaceAfter       time.Duration // a node that is silent for so long loses its replicas; replicated setting; 0: never
@@ -149,6 +150,7 @@ func Default() *Config {
 			VotersMax:     7,
 
 			ReplaceAfter:       10 * time.Minute,
+			PurgeWithin:        7 * day,
 			SplitAt:            SplitAt{Auto: true, Unstated: true},
 			MoveBytesPerSecond: 64 * mib,
 			MirrorAgeMax:       time.Minute,

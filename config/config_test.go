@@ -147,7 +147,7 @@ func TestEveryKeyReachesItsField(t *testing.T) {
 }
 
 const everyKey = `cluster: {name: other, shards: 8, bucket_width: 30s, segments_max: 20, history_points: 500, voters_max: 3,
-  replicas: 2, replace_after: 1h, split_at: off, move_bytes_per_second: 1GiB, mirror_age_max: 5s}
+  replicas: 2, purge_within: 1d, replace_after: 1h, split_at: off, move_bytes_per_second: 1GiB, mirror_age_max: 5s}
 nodes: [{id: a, http: "a:1", peer: "a:2", gossip: "[::1]:3", data: /var/lib/a}]
 http:
   body_bytes_max: 1024

@@ -18,6 +18,7 @@ func keys(c *Config) []key {
 			number("history_points", &c.Cluster.HistoryPoints, 400, 10_000),
 			number("voters_max", &c.Cluster.VotersMax, 1, 15),
 			number("replicas", &c.Cluster.Replicas, 0, 15),
+			value("purge_within", &c.Cluster.PurgeWithin, wholeSeconds(10*time.Second, 400*day)),
 			value("replace_after", &c.Cluster.ReplaceAfter, wholeSeconds(0, 400*day)),
 			value("split_at", &c.Cluster.SplitAt, parseSplitAt),
 			size("move_bytes_per_second", &c.Cluster.MoveBytesPerSecond, 1*mib, 64*gib),

@@ -52,6 +52,7 @@ type Node struct {
 	age       ageCache
 	scans     *scanQueue
 	backingUp atomic.Bool
+	overdue   atomic.Pointer[[]string] // see [Node.watchSetAside]
 
 	caughtUp  atomic.Bool // it has had the counts of all shards
 	wasReady  atomic.Bool // see [readinessView]
@@ -166,7 +167,8 @@ func (n *Node) run() {
 	n.done.Go(func() { n.groups.Remember(n.ctx, group) })
 	n.done.Go(func() { raftgroup.TakeSnapshots(n.ctx, n.groups.All) })
 	for _, part := range []func(context.Context){
-		n.peers.Run, n.members.Run, n.keepClock, n.keepCore, n.watchShards, n.watchMemory, n.memory.freeGarbage, n.watchResyncs,
+		n.peers.Run, n.members.Run, n.keepClock, n.keepCore, n.watchShards, n.watchMemory, n.memory.freeGarbage,
+		n.watchResyncs, n.watchSetAside,
 	} {
 		n.done.Go(func() { part(n.ctx) })
 	}

@@ -18,6 +18,9 @@ func (n *Node) report() peers.Report {
 	}
 	r.Warnings = append(r.Warnings, n.peers.DetourWarnings()...)
 	n.reportResync(&r)
+	if overdue := n.overdue.Load(); overdue != nil {
+		r.Warnings = append(r.Warnings, *overdue...)
+	}
 	reasons, warnings := n.assess()
 	r.NotReady, r.Warnings = reasons, append(r.Warnings, warnings...)
 	if n.life.State().Exit >= life.Retiring {
@@ -26,6 +29,9 @@ func (n *Node) report() peers.Report {
 	r.Groups[groups.ClusterName] = peers.ReportGroup(n.groups.Cluster())
 	if c := n.core.Load(); c != nil {
 		for _, held := range c.replicas() {
+			if warning := held.PurgeWarning(); warning != "" {
+				r.Warnings = append(r.Warnings, warning)
+			}
 			g := held.Report()
 			if g.Copied != nil {
 				n.explainCopy(held.Shard, g.Copied)

@@ -32,6 +32,9 @@ func (n *Node) Set(key, value string) error {
 		in.Growth = cluster.Growth{} // nodes of version 3 refuse a command that has it
 	}
 	in.SplitAuto = in.SplitAuto && key == "cluster.split_at" // and so do those of version 4
+	if key != "cluster.purge_within" {
+		in.PurgeWithinSeconds = 0 // and those of version 5
+	}
 	ctx, cancel := context.WithTimeout(n.ctx, members.ChangeTimeout)
 	defer cancel()
 	if err := n.checkMajority(ctx); err != nil {
@@ -51,6 +54,10 @@ func (n *Node) checkSetting(key string, in cluster.Settings) error {
 	switch replicas := key == "cluster.replicas"; {
 	case replicas && (in.Replicas < 1 || in.Replicas > n.options.VotersMax):
 		return &Invalid{Reason: fmt.Sprintf("cluster.replicas: write 1 to %d (cluster.voters_max)", n.options.VotersMax)}
+	case in.PurgeWithinSeconds > 0 && n.peers.LowestVersion() < peers.VersionPurges:
+		return n.peers.AllHave(peers.VersionPurges)
+	case in.PurgeWithinSeconds > 0:
+		return nil
 	case n.isPlaced() && in.SplitAuto && n.peers.LowestVersion() < peers.VersionPreparedSplits:
 		return n.peers.AllHave(peers.VersionPreparedSplits)
 	case n.isPlaced():

@@ -128,6 +128,9 @@ func (m *Members) firstDocument(hellos []peers.Hello, now int64) (*cluster.Begin
 			ID: f.ID, Instance: hellos[i].Instance, HTTP: f.HTTP, Peer: f.Peer, Gossip: f.Gossip, State: cluster.Joining,
 		})
 	}
+	if slices.ContainsFunc(hellos, func(h peers.Hello) bool { return h.Version < peers.VersionPurges }) {
+		b.Settings.PurgeWithinSeconds = 0
+	}
 	b.Settings.Replicas = cmp.Or(b.Settings.Replicas, m.First.Replicas)
 	if b.Settings.Replicas == 0 || slices.ContainsFunc(hellos, func(h peers.Hello) bool { return h.Version < peers.VersionPlacement }) {
 		b.Settings.Growth = cluster.Growth{}

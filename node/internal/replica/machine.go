@@ -77,7 +77,7 @@ func (m replicaMachine) Snapshot() (raft.FSMSnapshot, error) {
 	if m.hasNewChild(m.Document.Stored()) {
 		return nil, raft.ErrNothingNewToSnapshot
 	}
-	if m.Group.OwesSnapshot() { // all replicas take that one at the same time
+	if m.Group.OwesSnapshot() || m.Group.SnapshotsForPurge() { // all replicas may take those at the same time
 		return m.Machine.PacedSnapshot(), nil
 	}
 	return m.Machine.Snapshot()
@@ -87,5 +87,6 @@ func (m replicaMachine) Snapshot() (raft.FSMSnapshot, error) {
 func (m replicaMachine) Restore(snapshot io.ReadCloser) error {
 	defer runtime.GC()
 	defer m.owner.Changed()
+	defer func() { m.purges.restore(m.Machine.Horizon()) }()
 	return m.Machine.Restore(snapshot)
 }

@@ -25,6 +25,7 @@ const (
 type Outbox struct {
 	of      *Replica
 	offered uint64 // the last entry that Next has returned
+	idle    uint64 // the index of the last call of Next, if it found nothing
 }
 
 // Outbox returns it to a duty of the leader.
@@ -33,9 +34,13 @@ func (r *Replica) Outbox() *Outbox { return &Outbox{of: r} }
 // Next waits until there are entries above index and returns some of them, whole:
 // as many as fit into rowsMax rows, at least one. A small batch is delayed to fill, unless it
 // begins with entries that were returned before. There are no entries before this leadership
-// has acknowledged something. It is called from one goroutine at a time.
+// has acknowledged something. It is called from one goroutine at a time. After a call that has found nothing, the
+// caller reads PostgreSQL's cursor before the next.
 func (o *Outbox) Next(ctx context.Context, index uint64, rowsMax int) (fsm.OutboxBatch, error) {
-	for {
+	if index == o.idle && index >= o.Acked() {
+		o.of.copyIdleAt.Store(o.of.Clock.Now())
+	}
+	for o.idle = 0; ; {
 		changed := o.of.Machine.Changed()
 		if b, ok := o.of.Machine.OutboxNext(index, rowsMax); ok {
 			if index >= o.offered {
@@ -47,6 +52,7 @@ func (o *Outbox) Next(ctx context.Context, index uint64, rowsMax int) (fsm.Outbo
 		select {
 		case <-changed:
 		case <-ctx.Done():
+			o.idle = index
 			return fsm.OutboxBatch{}, ctx.Err()
 		}
 	}

@@ -6,6 +6,7 @@
 //	stall.go, hang.go      acts when it does not follow its log
 //	divergence.go          compares its state with the others', and gives up if a majority has another
 //	spool.go               keeps its outbox within memory
+//	purge.go               rids its files of old user IDs; the leader trims the window
 //	prepare.go             gets ready for a split; the leader tells the cluster when enough replicas are
 //
 // The leader, under a context that ends with the leadership, and is waited for before the next term's work begins:
@@ -61,6 +62,9 @@ type Replica struct {
 	halved    wait.Wakeup
 	rates     outboxRates
 
+	purges     purges
+	copyIdleAt atomic.Int64 // when PostgreSQL was last seen to have all of the outbox, in this leadership; Unix seconds
+
 	preparation atomic.Pointer[preparation] // nil: no split is being prepared here
 	drafting    sync.Mutex                  // held while one is begun or taken: it and the split write the same directory
 
@@ -92,6 +96,7 @@ func Open(ctx context.Context, env *Env, owner Owner, shard uint32, start Start)
 			return nil, err
 		}
 	}
+	r.purges.since.Store(r.Machine.Horizon().Since()) // the cluster's birth, unless it is a seed
 	if !start.AsOf.IsZero() {
 		r.progress.expect(mark{at: start.AsOf})
 		r.answers.Store(true)
@@ -141,6 +146,7 @@ func (r *Replica) Run(ctx context.Context) {
 	parts.Go(r.watchLock)
 	parts.Go(r.prepareSplits)
 	parts.Go(r.tidyAfterSplits)
+	parts.Go(r.keepPurged)
 	parts.Go(func() { r.Groups.Remember(r.ctx, r.Group) })
 	r.Group.Run(r.ctx, r.lead)
 }

@@ -1,0 +1,36 @@
+package datadir
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+)
+
+// SetAside is data that the node does not use, and keeps for an operator to look at.
+type SetAside struct {
+	Path    string
+	Written time.Time // last, of all its files
+}
+
+// SetAside lists what was damaged, and what [Dir.Rebuild] has replaced. What cannot be read is left out.
+func (d *Dir) SetAside() (all []SetAside) {
+	dir := os.DirFS(d.Path)
+	damaged, _ := fs.Glob(dir, groupsDir+"/damaged-*") // fails for a bad pattern only
+	for _, name := range append(damaged, replacedDir+"/"+groupsDir) {
+		data := SetAside{Path: filepath.Join(d.Path, name)}
+		_ = fs.WalkDir(dir, name, func(_ string, e fs.DirEntry, err error) error {
+			if err != nil || e.IsDir() {
+				return nil
+			}
+			if info, err := e.Info(); err == nil && info.ModTime().After(data.Written) {
+				data.Written = info.ModTime()
+			}
+			return nil
+		})
+		if !data.Written.IsZero() {
+			all = append(all, data)
+		}
+	}
+	return all
+}

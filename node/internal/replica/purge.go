@@ -1,0 +1,151 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"headcount/fsm"
+	"headcount/internal/wait"
+)
+
+// A user ID leaves all files within cluster.purge_within after PostgreSQL has the last write that names it. That goes
+// for every ID, because a shard does not know all erasures that concern its files: a user who is erased in a child was
+// written to its parent. The time is divided like this:
+//
+//	0    PostgreSQL has the write
+//	1/3  the leader trims it from the window, so later snapshots and backups lack it
+//	1/2  to 3/5, by chance: each replica begins a purge of its log and its snapshots
+//	1    the deadline
+const (
+	purgeCheckEvery = 250 * time.Millisecond
+	purgeGraceMax   = time.Minute // for followers to fetch the log before it is cut
+	purgeRetry      = 5 * time.Second
+	purgeWorkMax    = time.Hour // a purge that takes longer is reported, also if the deadline is far
+)
+
+// purgeSchedule is cluster.purge_within, in seconds. It is 0 until all nodes can purge.
+type purgeSchedule int64
+
+func (r *Replica) purgeSchedule() purgeSchedule {
+	return purgeSchedule(r.Document.Newest().Settings.PurgeWithinSeconds)
+}
+
+func (p purgeSchedule) windowSeconds() int64 { return int64(p) / 3 }
+func (p purgeSchedule) part(n int64) time.Duration {
+	return time.Duration(p) * time.Second / time.Duration(n)
+}
+
+// purges is how far back the IDs in a replica's files go.
+type purges struct {
+	// since is [fsm.Horizon.Since] of the oldest of the files. It is not stored: a replica that starts takes them to be as
+	// old as the cluster, which also covers a purge that was interrupted.
+	since    atomic.Int64
+	restored atomic.Int64 // the same of the snapshots that have arrived since the last purge began; 0: none
+	owedFrom atomic.Pointer[time.Time]
+
+	// For the goroutine that purges.
+	last  fsm.Horizon // when the last purge began
+	delay float64     // from 0 to 1, so that a shard's replicas do not all take their snapshots at once
+}
+
+// restore notes a snapshot that was written elsewhere, or before the start.
+func (p *purges) restore(h fsm.Horizon) {
+	if other := p.restored.Load(); other == 0 || h.Since() < other {
+		p.restored.Store(h.Since())
+	}
+}
+
+// look says whether a purge is owed, because the files are too old and may have changed since the last, and whether
+// one would help. It does not while the window itself is too old and has not been trimmed.
+func (p *purges) look(schedule purgeSchedule, h fsm.Horizon, now int64) (owed, helps bool) {
+	since := p.since.Load()
+	if restored := p.restored.Load(); restored > 0 {
+		since = min(since, restored)
+	}
+	stale := h.Window > 0 && now-h.Window >= int64(schedule)/2
+	old := float64(now-since) >= float64(schedule)*(0.5+p.delay/10)
+	due := old && h.Index != p.last.Index
+	return due || stale, due && (!stale || h.Dropped != p.last.Dropped || p.last.Index == 0)
+}
+
+// done notes a purge that began at a horizon.
+func (p *purges) done(h fsm.Horizon, delay float64) {
+	p.since.Store(h.Since())
+	p.owedFrom.Store(nil)
+	p.last, p.delay = h, delay
+}
+
+// keepPurged purges the replica's files when that is due, until it stops.
+func (r *Replica) keepPurged() {
+	p := &r.purges
+	p.delay = rand.Float64()
+	wait.Every(r.ctx, purgeCheckEvery, func() {
+		schedule := r.purgeSchedule()
+		now, certain := r.Clock.Certain()
+		if schedule == 0 || !certain || !r.Serves() {
+			return
+		}
+		owed, helps := p.look(schedule, r.Machine.Horizon(), now)
+		if !owed {
+			p.owedFrom.Store(nil)
+			return
+		}
+		if p.owedFrom.CompareAndSwap(nil, new(time.Now())); helps {
+			r.purge(schedule)
+		}
+	})
+}
+
+func (r *Replica) purge(schedule purgeSchedule) {
+	p, began := &r.purges, time.Now()
+	if restored := p.restored.Swap(0); restored > 0 {
+		p.since.Store(min(p.since.Load(), restored))
+	}
+	h := r.Machine.Horizon()
+	if err := r.Group.Purge(r.ctx, r.Machine.Index, min(schedule.part(20), purgeGraceMax)); err != nil {
+		if r.ctx.Err() == nil {
+			r.logger.Error("the replica's files are not purged yet", "err", err)
+		}
+		wait.Pause(r.ctx, purgeRetry)
+		return
+	}
+	p.done(h, rand.Float64())
+	r.logger.Info("files purged", "upTo", h.Index, "took", time.Since(began).Round(time.Millisecond))
+}
+
+// PurgeWarning says that the replica's files should have been purged by now, or returns "".
+func (r *Replica) PurgeWarning() string {
+	from := r.purges.owedFrom.Load()
+	if from == nil || time.Since(*from) < min(2*r.purgeSchedule().part(5), purgeWorkMax) {
+		return ""
+	}
+	return fmt.Sprintf("shard %d has owed a purge since %s, so erased users may stay in its files for longer than cluster.purge_within: "+
+		"it needs a leader and room for a snapshot", r.Shard, from.UTC().Format(time.RFC3339))
+}
+
+// trimWindow keeps the window within its age although nothing is written, until ctx ends. This node leads the shard.
+func (r *Replica) trimWindow(ctx context.Context) {
+	r.copyIdleAt.Store(0)
+	wait.Every(ctx, purgeCheckEvery, func() {
+		schedule := r.purgeSchedule()
+		now, certain := r.Clock.Certain()
+		if schedule == 0 || !certain {
+			return
+		}
+		h, before := r.Machine.Horizon(), now-schedule.windowSeconds()
+		// postgres.window_max counts only up to when PostgreSQL was seen to have the window, which must outlast an outage.
+		if age := int64(r.Document.Newest().Settings.OutboxWindowSeconds); age > 0 {
+			before = max(before, r.copyIdleAt.Load()-age)
+		}
+		// A purge cannot get past Raft's own entries before a command follows them, and any does.
+		awaited := r.Group.LastIndex() > h.Index && now-h.Time > min(schedule.windowSeconds(), 60)
+		if h.Window > 0 && h.Window < before || awaited {
+			if _, err := r.Group.Apply(ctx, fsm.AppendTrim(nil, before)); err != nil {
+				r.logger.Debug("the window is not trimmed yet", "err", err)
+			}
+		}
+	})
+}

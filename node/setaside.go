@@ -1,0 +1,26 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"headcount/internal/wait"
+)
+
+const setAsideCheckEvery = 2 * time.Second
+
+// watchSetAside finds the data that was set aside and is overdue, until ctx ends. It is an operator's to delete.
+func (n *Node) watchSetAside(ctx context.Context) {
+	wait.Every(ctx, setAsideCheckEvery, func() {
+		// The IDs in a replica's files may have used up three fifths of their time when it stops.
+		left := time.Duration(n.Settings().PurgeWithinSeconds) * time.Second / 5 * 2
+		var warnings []string
+		for _, data := range n.dir.SetAside() {
+			if left > 0 && time.Since(data.Written) > left {
+				warnings = append(warnings, fmt.Sprintf("%s was set aside, and may keep erased users for longer than cluster.purge_within: delete it", data.Path))
+			}
+		}
+		n.overdue.Store(&warnings)
+	})
+}

@@ -1,0 +1,165 @@
+package systemtest
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+
+	"headcount/internal/testenv"
+)
+
+const purgeWithin = 10 * time.Second
+
+// tracesOf lists the nodes' files and logs that have an ID, and a new backup if it does.
+func tracesOf(t *testing.T, id string, nodes ...*node) (traces []string) {
+	t.Helper()
+	for _, n := range nodes {
+		traces = append(traces, testenv.FilesWith(t, n.data, id)...)
+		traces = append(traces, testenv.FilesWith(t, n.log, id)...)
+	}
+	backup := runTool(t, "backup", "--url", nodes[0].base, "--to", "-")
+	backup.want(t, 0, "")
+	decoder, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1)) // fails for a bad option only
+	defer decoder.Close()
+	content, err := decoder.DecodeAll([]byte(backup.stdout), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if bytes.Contains(content, []byte(id)) {
+		traces = append(traces, "a new backup")
+	}
+	return traces
+}
+
+// wantNoTraces looks at a deadline. A machine that is busy with other tests gets more time, and the log says so.
+func wantNoTraces(t *testing.T, deadline time.Time, id string, nodes ...*node) {
+	t.Helper()
+	time.Sleep(time.Until(deadline))
+	eventually(t, 2*purgeWithin, "the purge", func() error {
+		if traces := tracesOf(t, id, nodes...); len(traces) > 0 {
+			t.Logf("LATE: %v after the deadline, %s is in %v", time.Since(deadline).Round(time.Second), id, traces)
+			return fmt.Errorf("%s is in %v", id, traces)
+		}
+		return nil
+	})
+}
+
+// The user is written before the splits that make four shards, so parents have the ID too. Nothing is written after
+// the erasure.
+func TestErasedUserLeavesAllFiles(t *testing.T) {
+	for _, store := range []string{"wal", "bolt"} {
+		t.Run(store, func(t *testing.T) {
+			parallelLight(t)
+			const id = "forget-me@example.com"
+			database, want := newDatabase(t), model{}
+			c := startCluster(t, settings{shards: 1, postgresURL: database, raft: map[string]string{"log_store": store}})
+			up, down, base := c.nodes[:2], c.nodes[2], c.nodes[0].base
+			runTool(t, "put", id, "vip", "--url", base).want(t, 0, "created")
+			writeMany(t, up[0], "stays", 5000, want)
+			runTool(t, "split", "4", "--url", base).want(t, 0, "4 shards")
+			runTool(t, "put", id, "sports", "--url", base).want(t, 0, "created")
+			verifySettled(t, c.nodes, true)
+			c.kill(down)
+			runTool(t, "rm", id, "--suppress", "30d", "--url", base).want(t, 0, "erased")
+			verifySettled(t, up, true)
+			traces := strings.Join(tracesOf(t, id, up...), " ")
+			if !strings.Contains(traces, "a new backup") || !strings.Contains(traces, "snapshots") || store == "wal" && !strings.Contains(traces, "journal") {
+				t.Fatalf("before the purge, the ID is only in %s", traces)
+			}
+
+			deadline := time.Now().Add(purgeWithin)
+			runTool(t, "set", "cluster.purge_within", purgeWithin.String(), "--url", base).want(t, 0, "set")
+			wantNoTraces(t, deadline, id, up...)
+
+			c.start(down)
+			c.waitReady(down)
+			wantNoTraces(t, time.Now().Add(purgeWithin), id, down)
+
+			// With the setting in force from the start. A write that is refused has the ID too.
+			runTool(t, "put", id, "vip", "--url", base).want(t, 0, "suppressed")
+			runTool(t, "put", "too-"+id, "vip", "--url", base).want(t, 0, "created")
+			runTool(t, "rm", "too-"+id, "--url", base).want(t, 0, "erased")
+			wantNoTraces(t, time.Now().Add(purgeWithin), id, c.nodes...)
+			verify(t, c.nodes, want, 60, database)
+		})
+	}
+}
+
+// Purges cut the logs every few seconds, while writes go on and nodes are killed.
+func TestPurgesUnderLoadLoseNothing(t *testing.T) {
+	for _, store := range []string{"wal", "bolt"} {
+		t.Run(store, func(t *testing.T) {
+			parallelHeavy(t)
+			database := newDatabase(t)
+			c := startCluster(t, settings{
+				shards: 4, postgresURL: database, cluster: map[string]string{"purge_within": "10s"}, raft: map[string]string{"log_store": store},
+			})
+			load := startLoad(t, bases(c.nodes), loadOptions{writers: 8, writes: 10_000, perSecond: 500, bucketSeconds: 60, seed: 1})
+			for i, n := range c.nodes {
+				load.reach(load.share(30 + 20*i))
+				c.kill(n)
+				load.reach(load.share(40 + 20*i))
+				c.start(n)
+				c.waitReady(n)
+			}
+			verify(t, c.nodes, load.finish().model, 60, database)
+			for _, n := range c.nodes {
+				if len(testenv.FilesWith(t, n.log, "files purged")) == 0 {
+					t.Errorf("%s has not purged", n.id)
+				}
+			}
+		})
+	}
+}
+
+// postgres.window_max holds although nothing is written, but an outage of PostgreSQL does not count. What was set aside is
+// named when it is overdue, and stays.
+func TestQuietClusterKeepsItsWindowShort(t *testing.T) {
+	parallelLight(t)
+	const id = "quiet@example.com"
+	database := newDatabase(t)
+	c := newCluster(t, 1, settings{shards: 1, postgresURL: database})
+	n := c.nodes[0]
+	c.start(n)
+	c.waitReady(n)
+	written := time.Now()
+	runTool(t, "put", id, "vip", "--url", n.base).want(t, 0, "created")
+	verifySettled(t, c.nodes, true)
+	execute(t, database, `alter table headcount_cursor rename column index to unreadable`)
+	waitSaying(t, "does NOT take the outbox", "status", "--url", n.base)
+	age := time.Since(written).Truncate(time.Second) + 2*time.Second
+	runTool(t, "set", "postgres.window_max", age.String(), "--url", n.base).want(t, 0, "set")
+	time.Sleep(5 * time.Second)
+	inWindow := func() bool { return strings.Contains(strings.Join(tracesOf(t, id, n), ""), "a new backup") }
+	if !inWindow() {
+		t.Error("the outage has shortened the window")
+	}
+	execute(t, database, `alter table headcount_cursor rename column unreadable to index`)
+	eventually(t, 30*time.Second, "the window to empty", func() error {
+		if inWindow() {
+			return fmt.Errorf("a new backup has %s", id)
+		}
+		return nil
+	})
+
+	aside := filepath.Join(n.data, "groups", "damaged-shard-0")
+	if err := os.MkdirAll(aside, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	writeText(t, id, filepath.Join(aside, "log.db"))
+	time.Sleep(3 * time.Second) // more than the node takes to find it
+	if got := runTool(t, "status", "--url", n.base); strings.Contains(got.stdout, aside) {
+		t.Errorf("it is named before it is overdue:\n%s", got.stdout)
+	}
+	runTool(t, "set", "cluster.purge_within", "10s", "--url", n.base).want(t, 0, "set")
+	waitSaying(t, aside+" was set aside", "status", "--url", n.base)
+	if len(testenv.FilesWith(t, aside, id)) == 0 {
+		t.Error("it was deleted")
+	}
+}
