@@ -7,7 +7,8 @@
 #
 # Every key is shown with its default value, which also applies if you leave the key out.
 # Unknown keys and invalid values are reported with their line number. Write durations as
-# 500ms, 5s, 1h30m or 14d, and sizes in bytes or as 64KiB, 8MiB or 1GiB.
+# 500ms, 5s, 1h30m or 14d, and sizes in bytes or as 64KiB, 8MiB or 1GiB. Any value may be in
+# quotes, and a word such as info or require may be in any case.
 #
 # All nodes must have the same file. To validate it, run "headcount serve --check". Some
 # changes take effect while the nodes run; see "Settings" in docs/OPERATIONS.md. For all
@@ -157,7 +158,7 @@ security:
   tokens_file: ""
 
   # Access to /metrics:
-  #   token  it requires a token with the role operate
+  #   token  it requires a token with the role monitor or operate
   #   open   it requires no token
   metrics: token
 

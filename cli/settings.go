@@ -68,10 +68,8 @@ func showSettings(s cluster.Settings) map[string]string {
 	}
 	shown := map[string]string{
 		"cluster.segments_max": fmt.Sprint(s.SegmentsMax), "cluster.history_points": fmt.Sprint(s.HistoryPoints),
-		"tick.schedule": s.TickSchedule, "tick.time_zone": s.TickTimeZone,
-	}
-	if s.PurgeWithinSeconds > 0 {
-		shown["cluster.purge_within"] = instant.FormatLength(s.PurgeWithinSeconds)
+		"cluster.purge_within": instant.FormatLength(s.PurgeWithin()),
+		"tick.schedule":        s.TickSchedule, "tick.time_zone": s.TickTimeZone,
 	}
 	if s.Replicas > 0 {
 		shown["cluster.replicas"] = fmt.Sprint(s.Replicas)

@@ -16,13 +16,20 @@ type Settings struct {
 	OutboxWindowBytesMax uint64 `json:"outboxWindowBytesMax"`          // per shard, of what PostgreSQL has
 	OutboxWindowSeconds  uint64 `json:"outboxWindowSeconds,omitempty"` // the same by age; 0: however old
 
-	PurgeWithinSeconds int64 `json:"purgeWithinSeconds,omitempty"` // 0 until all nodes can purge: older programs refuse it
+	PurgeWithinSeconds int64 `json:"purgeWithinSeconds,omitempty"` // see [Settings.PurgeWithin]
 
 	TickSchedule string `json:"tickSchedule"`
 	TickTimeZone string `json:"tickTimeZone"`
 
 	Growth
 }
+
+// PurgeWithinDefault is 7 days, in seconds.
+const PurgeWithinDefault = 7 * 24 * 60 * 60
+
+// PurgeWithin returns cluster.purge_within, in seconds. Older programs refuse the field, so a cluster that was upgraded
+// leaves it out while it has the default, until a shard first has to trim its window.
+func (s Settings) PurgeWithin() int64 { return cmp.Or(s.PurgeWithinSeconds, PurgeWithinDefault) }
 
 // Growth is the settings of placement and splitting. They are zero in a cluster without [State.Shards].
 type Growth struct {

@@ -14,10 +14,10 @@ const setAsideCheckEvery = 2 * time.Second
 func (n *Node) watchSetAside(ctx context.Context) {
 	wait.Every(ctx, setAsideCheckEvery, func() {
 		// The IDs in a replica's files may have used up three fifths of their time when it stops.
-		left := time.Duration(n.Settings().PurgeWithinSeconds) * time.Second / 5 * 2
+		left := time.Duration(n.Settings().PurgeWithin()) * time.Second / 5 * 2
 		var warnings []string
 		for _, data := range n.dir.SetAside() {
-			if left > 0 && time.Since(data.Written) > left {
+			if time.Since(data.Written) > left {
 				warnings = append(warnings, fmt.Sprintf("%s was set aside, and may keep erased users for longer than cluster.purge_within: delete it", data.Path))
 			}
 		}

@@ -23,7 +23,15 @@ func tracesOf(t *testing.T, id string, nodes ...*node) (traces []string) {
 		traces = append(traces, testenv.FilesWith(t, n.data, id)...)
 		traces = append(traces, testenv.FilesWith(t, n.log, id)...)
 	}
-	backup := runTool(t, "backup", "--url", nodes[0].base, "--to", "-")
+	if isInBackup(t, id, nodes[0]) {
+		traces = append(traces, "a new backup")
+	}
+	return traces
+}
+
+func isInBackup(t *testing.T, id string, n *node) bool {
+	t.Helper()
+	backup := runTool(t, "backup", "--url", n.base, "--to", "-")
 	backup.want(t, 0, "")
 	decoder, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1)) // fails for a bad option only
 	defer decoder.Close()
@@ -31,10 +39,18 @@ func tracesOf(t *testing.T, id string, nodes ...*node) (traces []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if bytes.Contains(content, []byte(id)) {
-		traces = append(traces, "a new backup")
-	}
-	return traces
+	return bytes.Contains(content, []byte(id))
+}
+
+func waitOutOfBackups(t *testing.T, id string, n *node) {
+	t.Helper()
+	eventually(t, 30*time.Second, "the window to be trimmed", func() error {
+		if isInBackup(t, id, n) {
+			time.Sleep(time.Second)
+			return fmt.Errorf("a new backup has %s", id)
+		}
+		return nil
+	})
 }
 
 // wantNoTraces looks at a deadline. A machine that is busy with other tests gets more time, and the log says so.
@@ -136,17 +152,11 @@ func TestQuietClusterKeepsItsWindowShort(t *testing.T) {
 	age := time.Since(written).Truncate(time.Second) + 2*time.Second
 	runTool(t, "set", "postgres.window_max", age.String(), "--url", n.base).want(t, 0, "set")
 	time.Sleep(5 * time.Second)
-	inWindow := func() bool { return strings.Contains(strings.Join(tracesOf(t, id, n), ""), "a new backup") }
-	if !inWindow() {
+	if !isInBackup(t, id, n) {
 		t.Error("the outage has shortened the window")
 	}
 	execute(t, database, `alter table headcount_cursor rename column unreadable to index`)
-	eventually(t, 30*time.Second, "the window to empty", func() error {
-		if inWindow() {
-			return fmt.Errorf("a new backup has %s", id)
-		}
-		return nil
-	})
+	waitOutOfBackups(t, id, n)
 
 	aside := filepath.Join(n.data, "groups", "damaged-shard-0")
 	if err := os.MkdirAll(aside, 0o700); err != nil {

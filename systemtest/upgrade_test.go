@@ -81,7 +81,7 @@ func TestUpgrade(t *testing.T) {
 		for _, n := range c.nodes {
 			replace(n, headcountPath)
 		}
-		wantVersion(5)
+		wantVersion(6)
 		replace(c.nodes[1], old) // still possible
 		c.settings.cluster = map[string]string{"replicas": "3"}
 		replace(c.nodes[1], headcountPath)
@@ -115,6 +115,12 @@ func TestUpgradeOfDirectories(t *testing.T) {
 			n.program = headcountPath
 		}
 		data.startAndVerify(t, c)
+
+		// The first trim needs no command about purges.
+		const id = "upgraded@example.com"
+		runTool(t, "put", id, "vip", "--url", c.nodes[0].base).want(t, 0, "created")
+		runTool(t, "set", "postgres.window_max", "1s", "--url", c.nodes[0].base).want(t, 0, "set")
+		waitOutOfBackups(t, id, c.nodes[0])
 	})
 }
 

@@ -22,7 +22,7 @@ func (m *Members) wantedSettings(have cluster.Settings) cluster.Settings {
 	if want.SplitAuto && (m.Peers.LowestVersion() < peers.VersionPreparedSplits || want.SplitUnstated && HasFormerSplitDefault(have)) {
 		want.SplitBytes, want.SplitRate, want.SplitAuto = have.SplitBytes, have.SplitRate, have.SplitAuto
 	}
-	if want.PurgeWithinSeconds == 0 || m.Peers.LowestVersion() < peers.VersionPurges {
+	if want.PurgeWithin() == have.PurgeWithin() || m.Peers.LowestVersion() < peers.VersionPurges {
 		want.PurgeWithinSeconds = have.PurgeWithinSeconds
 	}
 	if want.SplitUnstated = false; want.OutboxBytesMax == 0 {

@@ -25,7 +25,7 @@ func (r *Replica) lead(ctx context.Context) {
 	parts.Go(func() { r.proposer.Run(ctx) })
 	parts.Go(func() { r.keepSettings(ctx) })
 	parts.Go(func() { r.tick(ctx) })
-	parts.Go(func() { r.trimWindow(ctx) })
+	parts.Go(func() { r.allowPurges(ctx) })
 	parts.Go(func() { r.keepServers(ctx) })
 	parts.Go(func() { r.announceSplits(ctx) })
 	parts.Go(func() { r.proposeSplits(ctx) })

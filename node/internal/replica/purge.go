@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"sync/atomic"
@@ -26,11 +25,11 @@ const (
 	purgeWorkMax    = time.Hour // a purge that takes longer is reported, also if the deadline is far
 )
 
-// purgeSchedule is cluster.purge_within, in seconds. It is 0 until all nodes can purge.
+// purgeSchedule is cluster.purge_within, in seconds.
 type purgeSchedule int64
 
 func (r *Replica) purgeSchedule() purgeSchedule {
-	return purgeSchedule(r.Document.Newest().Settings.PurgeWithinSeconds)
+	return purgeSchedule(r.Document.Newest().Settings.PurgeWithin())
 }
 
 func (p purgeSchedule) windowSeconds() int64 { return int64(p) / 3 }
@@ -85,7 +84,7 @@ func (r *Replica) keepPurged() {
 	wait.Every(r.ctx, purgeCheckEvery, func() {
 		schedule := r.purgeSchedule()
 		now, certain := r.Clock.Certain()
-		if schedule == 0 || !certain || !r.Serves() {
+		if !certain || !r.Serves() {
 			return
 		}
 		owed, helps := p.look(schedule, r.Machine.Horizon(), now)
@@ -123,29 +122,5 @@ func (r *Replica) PurgeWarning() string {
 		return ""
 	}
 	return fmt.Sprintf("shard %d has owed a purge since %s, so erased users may stay in its files for longer than cluster.purge_within: "+
-		"it needs a leader and room for a snapshot", r.Shard, from.UTC().Format(time.RFC3339))
-}
-
-// trimWindow keeps the window within its age although nothing is written, until ctx ends. This node leads the shard.
-func (r *Replica) trimWindow(ctx context.Context) {
-	r.copyIdleAt.Store(0)
-	wait.Every(ctx, purgeCheckEvery, func() {
-		schedule := r.purgeSchedule()
-		now, certain := r.Clock.Certain()
-		if schedule == 0 || !certain {
-			return
-		}
-		h, before := r.Machine.Horizon(), now-schedule.windowSeconds()
-		// postgres.window_max counts only up to when PostgreSQL was seen to have the window, which must outlast an outage.
-		if age := int64(r.Document.Newest().Settings.OutboxWindowSeconds); age > 0 {
-			before = max(before, r.copyIdleAt.Load()-age)
-		}
-		// A purge cannot get past Raft's own entries before a command follows them, and any does.
-		awaited := r.Group.LastIndex() > h.Index && now-h.Time > min(schedule.windowSeconds(), 60)
-		if h.Window > 0 && h.Window < before || awaited {
-			if _, err := r.Group.Apply(ctx, fsm.AppendTrim(nil, before)); err != nil {
-				r.logger.Debug("the window is not trimmed yet", "err", err)
-			}
-		}
-	})
+		"see \"Erased users\" in docs/SECURITY.md", r.Shard, from.UTC().Format(time.RFC3339))
 }

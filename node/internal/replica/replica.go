@@ -6,7 +6,7 @@
 //	stall.go, hang.go      acts when it does not follow its log
 //	divergence.go          compares its state with the others', and gives up if a majority has another
 //	spool.go               keeps its outbox within memory
-//	purge.go               rids its files of old user IDs; the leader trims the window
+//	purge.go               rids its files of old user IDs
 //	prepare.go             gets ready for a split; the leader tells the cluster when enough replicas are
 //
 // The leader, under a context that ends with the leadership, and is waited for before the next term's work begins:
@@ -15,6 +15,7 @@
 //	readindex.go           confirms linearizable reads
 //	tick.go, settings.go   writes ticks and the cluster's settings to the log
 //	split.go, servers.go   carries out the splits and moves that the document asks for
+//	trim.go                keeps the window within its age
 //	outbox.go              offers its outbox to the copy in PostgreSQL
 //	outbox_rates.go        measures how fast that is written and copied
 //
