@@ -8,6 +8,7 @@
 //	go run ./bench failover --times 20  kills, pauses and stops leaders
 //	go run ./bench audiences --population wide --against OLD
 //	go run ./bench lookups --against OLD
+//	go run ./bench import
 //	go run ./bench grow --postgres auto
 //
 // It is a client of the HTTP API. load and check drive the cluster at --url, or start one, as the

@@ -28,6 +28,7 @@ const usage = `usage: bench COMMAND [flags]
   failover   kills, pauses and stops the leaders of a cluster of its own
   audiences  fills a cluster with 100 million memberships, and measures memory, audiences and writes
   lookups    measures lookups and erasures of users among few and many segments
+  import     imports 10 million rows from CSV and from Parquet, and kills and resumes an import
   grow       fills a cluster with 100 million memberships, measures its upkeep, adds nodes, and checks it
 
 "bench COMMAND --help" lists a command's flags.
@@ -77,6 +78,8 @@ func run(ctx context.Context, args []string, out, errs io.Writer) int {
 		c = &audiencesCommand{}
 	case "lookups":
 		c = &lookupsCommand{}
+	case "import":
+		c = &importCommand{}
 	case "grow":
 		c = &growCommand{}
 	case emptyCommand:

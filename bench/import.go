@@ -1,0 +1,192 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/parquet-go/parquet-go"
+
+	"headcount/bench/local"
+	"headcount/client"
+	"headcount/internal/child"
+)
+
+const (
+	importParts    = 10 // files of a folder, so that they grow with the rows
+	importSegments = 100
+	importLook     = 20 * time.Millisecond // between two looks at an import
+)
+
+// importCommand measures `headcount import` from folders of CSV and of Parquet files.
+type importCommand struct {
+	nodes      local.Options
+	rows, runs int
+}
+
+func (c *importCommand) define(flags *flag.FlagSet) {
+	defineNodes(flags, &c.nodes)
+	flags.IntVar(&c.rows, "rows", 10_000_000, "rows of the large folders; the small ones have a tenth")
+	flags.IntVar(&c.runs, "runs", 3, "imports of each folder, each into a new node")
+}
+
+func (c *importCommand) validate() error {
+	c.nodes.Nodes, c.nodes.Postgres = 1, "none"
+	return errors.Join(within("rows", c.rows, 100_000, heldMax), within("runs", c.runs, 1, runsMax))
+}
+
+func (c *importCommand) starts() *local.Options { return &c.nodes }
+
+// importRun is what one process of import took.
+type importRun struct {
+	Name             string  `json:"name"`
+	Created          int     `json:"created"` // memberships
+	Seconds          float64 `json:"seconds"`
+	ProcessorSeconds float64 `json:"processorSeconds"`
+	PeakBytes        int64   `json:"peakBytes"` // resident
+	Said             string  `json:"said"`
+}
+
+type importReport struct {
+	Runs []importRun `json:"runs"`
+}
+
+func (r *importReport) failure() string { return "" }
+
+func (r *importReport) print(out io.Writer) {
+	fmt.Fprintf(out, "%d files in a folder, one node, %d processors; processor time and memory are the importer's\n", importParts, runtime.NumCPU())
+	rows := [][]string{{"", "created", "seconds", "rows/s", "processor s", "peak MiB"}}
+	for _, run := range r.Runs {
+		rows = append(rows, []string{
+			run.Name, grouped(float64(run.Created)), hundredths(run.Seconds), grouped(float64(run.Created) / run.Seconds),
+			hundredths(run.ProcessorSeconds), grouped(float64(run.PeakBytes) / (1 << 20)),
+		})
+	}
+	printTable(out, rows)
+}
+
+func (c *importCommand) run(ctx context.Context, errs io.Writer) (report, error) {
+	found := &importReport{}
+	for _, rows := range []int{c.rows / 10, c.rows} {
+		if err := writeParts(c.folder("CSV", rows), c.folder("Parquet", rows), rows); err != nil {
+			return nil, err
+		}
+		for turn := range 2 * c.runs {
+			format := [...]string{"CSV", "Parquet", "Parquet", "CSV"}[turn%4]
+			fmt.Fprintf(errs, "importing %d rows of %s\n", rows, format)
+			if err := c.fill(ctx, found, format, rows, false); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return found, c.fill(ctx, found, "Parquet", c.rows, true)
+}
+
+func (c *importCommand) folder(format string, rows int) string {
+	return filepath.Join(c.nodes.Dir, fmt.Sprint(format, "-", rows))
+}
+
+// fill imports a folder into a new node, and checks that all its rows are counted.
+func (c *importCommand) fill(ctx context.Context, found *importReport, format string, rows int, killHalfway bool) (err error) {
+	cluster, err := local.Start(ctx, c.nodes)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, cluster.Stop()) }()
+	headcount, err := client.New(client.Options{RetriesMax: 10}, cluster.URLs()...)
+	if err != nil {
+		return err
+	}
+	defer headcount.Close()
+	held := func() (sum int) { // 0 after an error, which the check below then reports
+		counts, _ := headcount.Counts(ctx, client.Linearizable())
+		for _, count := range counts {
+			sum += int(count.UsersCount)
+		}
+		return sum
+	}
+	args := []string{"import", "--url", cluster.URLs()[0], "--state", filepath.Join(c.nodes.Dir, "state"), c.folder(format, rows)}
+	name, before := format, 0
+	if killHalfway {
+		run, err := c.watch(ctx, args, func() bool { return held() >= rows/2 })
+		if err != nil {
+			return err
+		}
+		run.Name, run.Created = format+", until kill -9", held()
+		name, before, found.Runs = format+", resumed", run.Created, append(found.Runs, run)
+	}
+	run, err := c.watch(ctx, args, func() bool { return false })
+	run.Name, run.Created = name, held()-before
+	found.Runs = append(found.Runs, run)
+	if err == nil && (before+run.Created != rows || killHalfway != strings.Contains(run.Said, "going on after")) {
+		err = fmt.Errorf("%s: %d of %d rows are counted, and the import said: %s", name, before+run.Created, rows, run.Said)
+	}
+	return err
+}
+
+// watch runs headcount until it ends, or is to be killed.
+func (c *importCommand) watch(ctx context.Context, args []string, kill func() bool) (run importRun, err error) {
+	var said bytes.Buffer
+	command := exec.CommandContext(ctx, c.nodes.Program, args...)
+	command.Stdout, command.Stderr = &said, &said
+	began := time.Now()
+	ended, err := child.Start(command, syscall.SIGKILL)
+	for killed := false; err == nil; {
+		select {
+		case <-ended:
+			state := command.ProcessState
+			run.Seconds, run.ProcessorSeconds, run.Said = time.Since(began).Seconds(), (state.UserTime() + state.SystemTime()).Seconds(), said.String()
+			if !killed && !state.Success() {
+				err = fmt.Errorf("the import failed: %s", run.Said)
+			}
+			return run, err
+		case <-time.After(importLook):
+			run.PeakBytes = max(run.PeakBytes, peakMemory(command.Process.Pid))
+			killed = killed || kill() && command.Process.Kill() == nil
+		}
+	}
+	return run, err
+}
+
+// peakMemory is 0 where there is no /proc. The usage that wait reports would include this program's memory at the fork.
+func peakMemory(pid int) (size int64) {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	_, peak, _ := strings.Cut(string(status), "VmHWM:")
+	_, _ = fmt.Sscan(peak, &size)
+	return size << 10
+}
+
+// writeParts writes the same rows to two folders, as Spark would.
+func writeParts(csvFolder, parquetFolder string, rows int) error {
+	type row struct {
+		ID      string    `parquet:"user_id,optional"`
+		Segment string    `parquet:"segment,optional,dict"`
+		Expiry  time.Time `parquet:"expires_at,optional,timestamp(microsecond)"`
+	}
+	err := errors.Join(os.Mkdir(csvFolder, 0o700), os.Mkdir(parquetFolder, 0o700))
+	tomorrow := time.Now().UTC().Truncate(time.Second).Add(24 * time.Hour)
+	for part := 0; part < importParts && err == nil; part++ {
+		text, table := []byte("user_id,segment,expires_at\n"), []row(nil)
+		for i := part * rows / importParts; i < (part+1)*rows/importParts; i++ {
+			spread := uint64(i) * 0x9e3779b97f4a7c15 // odd, so no two are equal
+			r := row{strconv.FormatUint(spread, 16), fmt.Sprint("segment-", i%importSegments), tomorrow.Add(time.Duration(spread>>44) * time.Second)}
+			text, table = fmt.Appendf(text, "%s,%s,%s\n", r.ID, r.Segment, r.Expiry.Format("2006-01-02T15:04:05.000Z")), append(table, r)
+		}
+		name := fmt.Sprintf("part-%05d", part)
+		err = errors.Join(
+			os.WriteFile(filepath.Join(csvFolder, name+".csv"), text, 0o600),
+			parquet.WriteFile(filepath.Join(parquetFolder, name+".snappy.parquet"), table, parquet.Compression(&parquet.Snappy), parquet.DataPageVersion(1)))
+	}
+	return err
+}
