@@ -19,6 +19,8 @@ var quickTests = []func(*testing.T){
 	TestBadRequests,
 	TestOrdinaryInputs,
 	TestListsByCommands,
+	TestImportOfPartFiles,
+	TestReplaceWithLittleRoom,
 	TestAudiencesOnEveryNode,
 	TestExportedAudiencesEqualTheirCounts,
 	TestTickEveryTwoSeconds,

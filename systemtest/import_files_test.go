@@ -1,0 +1,148 @@
+package systemtest
+
+import (
+	"archive/zip"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/parquet-go/parquet-go"
+	"github.com/parquet-go/parquet-go/deprecated"
+)
+
+// sparkRow is how Spark writes strings and a timestamp.
+type sparkRow struct {
+	ID      string           `parquet:"user_id,optional"`
+	Segment string           `parquet:"segment,optional,dict"`
+	Expiry  deprecated.Int96 `parquet:"expires_at,optional,dict"`
+}
+
+func writeSpark(t *testing.T, path string, rows []sparkRow) string {
+	const julianDayEpoch = 2_440_588
+	for i := range rows {
+		rows[i].Expiry[2] = uint32(julianDayEpoch + time.Now().Unix()/86400 + 30)
+	}
+	if err := parquet.WriteFile(path, rows, parquet.Compression(&parquet.Snappy), parquet.DataPageVersion(1), parquet.MaxRowsPerRowGroup(4000)); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func writeZip(t *testing.T, name, text string) string {
+	var archive strings.Builder
+	to := zip.NewWriter(&archive)
+	file, err := to.Create(name)
+	if err == nil {
+		_, err = io.WriteString(file, text)
+	}
+	if err := errors.Join(err, to.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return writeInput(t, "list.zip", archive.String())
+}
+
+func TestImportOfPartFiles(t *testing.T) {
+	parallelLight(t)
+	n := startAlone(t, settings{}, "")
+	t.Run("exports", func(t *testing.T) { testExports(t, n) })
+	t.Run("killed", func(t *testing.T) { testImportKilled(t, n) })
+}
+
+func testExports(t *testing.T, n *node) {
+	head, day := "user_id,segment,expires_at\n", time.Now().AddDate(0, 1, 0).Format(time.DateOnly)
+	folder := filepath.Dir(writeInput(t, "_SUCCESS", ""))
+	first, second := filepath.Join(folder, "part-00000.csv"), filepath.Join(folder, "part-00001.csv")
+	writeText(t, head+"u3,news,"+day+"T10:00:00.000Z\nu4,news,"+day+"T10:00:00.000Z\n", first)
+	writeText(t, head+"u2,sports,"+day+"T10:00:00.123Z\nu1,sports,"+day+"T10:00:00.000Z\n", second)
+	table := writeSpark(t, filepath.Join(t.TempDir(), "spark.snappy.parquet"),
+		[]sparkRow{{ID: "u1", Segment: "sports"}, {ID: "u2", Segment: "sports"}, {ID: "u3", Segment: "news"}, {ID: "u4", Segment: "news"}})
+	archive := writeZip(t, "bigquery.csv", head+"u1,sports,"+day+" 10:00:00 UTC\nu2,\"Home, garden\","+day+" 10:00:00.123456 UTC\n")
+	bomb := writeZip(t, "bomb.csv", head+strings.Repeat("u1,sports,"+day+"\n", 1<<20))
+	twoEach := map[string]int{"sports": 2, "news": 2}
+	for _, c := range []struct {
+		args   []string
+		status int
+		says   string
+		want   map[string]int
+	}{
+		{[]string{folder}, 0, "4 created", twoEach},
+		{[]string{first, second}, 0, "4 created", twoEach},
+		{[]string{table}, 0, "4 created", twoEach},
+		{[]string{archive}, 0, "2 created", map[string]int{"sports": 1, "Home, garden": 1}},
+		{[]string{folder, bomb}, 1, "list.zip: it inflates to more than 200 times its size", nil},
+		{[]string{folder, "--state", filepath.Join(folder, "state")}, 2, "outside the imported folders", nil},
+	} {
+		runTool(t, append([]string{"import", "--url", n.base}, c.args...)...).want(t, c.status, c.says)
+		wantCounts(t, n, "", c.want)
+		for title := range c.want {
+			runTool(t, "empty", "--url", n.base, title).want(t, 0, "emptied")
+		}
+	}
+}
+
+// testImportKilled kills an import of eight requests while it waits for the reply to the fifth.
+func testImportKilled(t *testing.T, n *node) {
+	const files, each = 5, 16_000
+	folder, dir := t.TempDir(), t.TempDir()
+	for part := range files {
+		rows := make([]sparkRow, each)
+		for i := range rows {
+			rows[i] = sparkRow{ID: strconv.Itoa(part*each + i), Segment: fmt.Sprint("s", i%2)}
+		}
+		writeSpark(t, filepath.Join(folder, fmt.Sprintf("part-%05d.snappy.parquet", part)), rows)
+	}
+	target, err := url.Parse(n.base)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var written atomic.Int32
+	halfway, killed := make(chan struct{}), make(chan struct{})
+	forward := httputil.NewSingleHostReverseProxy(target)
+	forward.ModifyResponse = func(r *http.Response) error {
+		if r.Request.Method != http.MethodPost || r.StatusCode != http.StatusOK {
+			return nil
+		}
+		switch written.Add(1) {
+		case 4:
+			time.Sleep(time.Second) // the least time between two states
+		case 5:
+			close(halfway)
+			<-killed
+		}
+		return nil
+	}
+	proxy := httptest.NewServer(forward)
+	defer proxy.Close()
+
+	log := filepath.Join(dir, "log")
+	args := []string{"import", "--url", proxy.URL, "--state", filepath.Join(dir, "state"), folder}
+	importer := startProcess(t, "import", log, log, args...)
+	select {
+	case <-halfway:
+	case <-importer.done:
+		reportLog(t, "import", log)
+	}
+	importer.kill()
+	close(killed)
+
+	late := writeSpark(t, filepath.Join(folder, "part-00002a.parquet"), []sparkRow{{ID: "late", Segment: "s0"}})
+	runTool(t, args...).want(t, 1, "its files have changed")
+	if err := os.Remove(late); err != nil {
+		t.Fatal(err)
+	}
+	resumed := runTool(t, args...)
+	resumed.want(t, 0, "going on after 40000 records")
+	resumed.want(t, 0, "read 40000 records")
+	wantCounts(t, n, "", map[string]int{"s0": files * each / 2, "s1": files * each / 2})
+}

@@ -1,0 +1,159 @@
+package systemtest
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"headcount/access"
+	"headcount/client"
+	"headcount/tools"
+)
+
+// startAlone starts a cluster of one node that takes every kind of write.
+func startAlone(t *testing.T, s settings, token string) *node {
+	c := newCluster(t, 1, s)
+	c.startAll()
+	c.waitReady(c.nodes...)
+	eventually(t, 10*time.Second, "the node knowing its version", func() error {
+		return wantReply("DELETE", c.nodes[0].base+"/segments/none", "", 200, "absent", "Authorization: Bearer "+token)
+	})
+	return c.nodes[0]
+}
+
+// wantCounts compares all segments, so that it finds any draft that is left.
+func wantCounts(t *testing.T, n *node, token string, want map[string]int) {
+	t.Helper()
+	headcount, err := client.New(client.Options{Token: token, RetriesMax: 10}, n.base)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer headcount.Close()
+	counts, err := headcount.Counts(t.Context(), client.Linearizable())
+	got := map[string]int{}
+	for _, c := range counts {
+		got[c.Title] = int(c.UsersCount)
+	}
+	if err != nil || !maps.Equal(got, want) {
+		t.Fatalf("%v, %d segments: %.2000s\nwant %d: %.2000s", err, len(got), fmt.Sprint(got), len(want), fmt.Sprint(want))
+	}
+}
+
+// manySegments returns a CSV of the segments ads-0000, ads-0001, … with so many users each, and their counts. The rows
+// of a segment do not follow each other.
+func manySegments(segments, users int) (text string, counts map[string]int) {
+	rows, counts := []byte("id,segment,expiry\n"), map[string]int{}
+	for i := range segments * users {
+		title := fmt.Sprintf("ads-%04d", i%segments)
+		rows = fmt.Appendf(rows, "%d-of-%d,%s,%d\n", i, users, title, time.Now().Unix()+86400)
+		counts[title] = users
+	}
+	return string(rows), counts
+}
+
+// TestReplaceSixThousandSegments has the default limit of 10,000.
+func TestReplaceSixThousandSegments(t *testing.T) {
+	parallelHeavy(t)
+	database := newDatabase(t)
+	n := startAlone(t, settings{shards: 1, postgresURL: database}, "")
+	old, _ := manySegments(6000, 3)
+	runTool(t, "import", "--url", n.base, writeInput(t, "old.csv", old)).want(t, 0, "18000 created")
+	text, want := manySegments(6000, 2)
+	var out strings.Builder
+	began := time.Now()
+	err := tools.Import(t.Context(), tools.ImportOptions{URL: n.base, From: &tools.File{From: strings.NewReader(text)}, Replace: true, Out: &out})
+	if replaced := strings.Count(out.String(), "replaced "); err != nil || replaced != 6000 {
+		t.Fatalf("%v, after %d segments", err, replaced)
+	}
+	t.Logf("replaced in %v", time.Since(began))
+	wantCounts(t, n, "", want)
+	waitCopied(t, n)
+	t.Logf("copied in %v", time.Since(began))
+	runTool(t, "verify", "--url", n.base, "--dsn", database).want(t, 0, "6000 equal, 0 different")
+}
+
+// watcher is the output of an import.
+type watcher func(line string)
+
+func (w watcher) Write(p []byte) (int, error) { w(string(p)); return len(p), nil }
+
+func TestReplaceWithLittleRoom(t *testing.T) {
+	parallelLight(t)
+	database := newDatabase(t)
+	forAll, admin := access.NewToken("admin", access.All, "")
+	forAds, writer := access.NewToken("ads", access.Write, "ads-")
+	n := startAlone(t, settings{
+		shards: 1, cluster: map[string]string{"segments_max": "12"}, more: fmt.Sprintf("security: {tokens: [%s, %s]}\n", forAll.Entry(), forAds.Entry()),
+	}, admin)
+	as := func(token string, args ...string) tool {
+		return runToolWith(t, []string{"HEADCOUNT_URL=" + n.base, "HEADCOUNT_TOKEN=" + token}, args...)
+	}
+	replace := func(text string) tool { return as(writer, "import", "--replace", writeInput(t, "new.csv", text)) }
+	text, want := manySegments(10, 3)
+	replace(text).want(t, 0, "30 created")
+	wantCounts(t, n, admin, want)
+
+	t.Log("what is wrong with the last record replaces nothing, even if only the cluster knows")
+	text, _ = manySegments(10, 2)
+	soon := time.Now().Unix() + 3600
+	for last, says := range map[string]string{
+		"u1,ads-0009,soon":                                         "line 22",
+		fmt.Sprint("u1,ads-0009,", soon+500*86400):                 "line 22",
+		fmt.Sprint("u1,news,", soon):                               `the segment "news" is refused`,
+		fmt.Sprint("u1,ads-", strings.Repeat("9", 125), ",", soon): "line 22",
+	} {
+		result := replace(text + last)
+		result.want(t, 1, says)
+		result.want(t, 1, "nothing was replaced")
+		wantCounts(t, n, admin, want)
+	}
+
+	t.Log("an interruption says what was replaced")
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	err := tools.Import(ctx, tools.ImportOptions{
+		URL: n.base, As: tools.Credentials{Token: writer}, From: &tools.File{From: strings.NewReader(text)}, Replace: true,
+		Out: watcher(func(line string) {
+			if line == "replaced \"ads-0002\"\n" {
+				interrupt()
+			}
+		}),
+	})
+	if err == nil || !strings.Contains(err.Error(), `interrupted; stopped at "ads-0003": 3 of 10 segments were replaced`) {
+		t.Fatal(err)
+	}
+	want["ads-0000"], want["ads-0001"], want["ads-0002"] = 2, 2, 2
+	wantCounts(t, n, admin, want)
+
+	t.Log("from PostgreSQL, with room for just one more segment")
+	as(admin, "put", "u1", "news").want(t, 0, "created")
+	const query = "SELECT 'p' || i, 'ads-000' || i % 10, now() + interval '1 day' FROM generate_series(1, 50) i"
+	as(writer, "import", "--replace", "--from", "postgres", "--dsn", database, "--query", query).want(t, 0, "50 created")
+	for title := range want {
+		want[title] = 5
+	}
+	want["news"] = 1
+	wantCounts(t, n, admin, want)
+
+	t.Log("a segment of suppressed users does not stop the others")
+	as(admin, "rm", "gone", "--suppress", "1d").want(t, 0, "erased")
+	replace(fmt.Sprintf("id,segment,expiry\ngone,ads-0000,%d\nu1,ads-0001,%[1]d\n", soon)).want(t, 1, `nobody would be left in 1 segment, such as "ads-0000"`)
+	want["ads-0001"] = 1
+	wantCounts(t, n, admin, want)
+
+	t.Log("new segments use up the room, and then there is none")
+	text, _ = manySegments(13, 1)
+	result := replace(text)
+	result.want(t, 1, "raise cluster.segments_max")
+	result.want(t, 1, `stopped at "ads-0011": 11 of 13 segments were replaced`)
+	want["ads-0010"] = 1
+	for title := range want {
+		want[title] = 1
+	}
+	text, _ = manySegments(10, 2)
+	replace(text).want(t, 1, "or empty a segment; nothing was replaced")
+	wantCounts(t, n, admin, want)
+}
