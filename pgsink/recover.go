@@ -62,7 +62,7 @@ func (r *run) lookForOthers(ctx context.Context) error {
 	}
 	if others > 0 {
 		r.logger.Warn("this database has the rows of another cluster, which this one does not count: "+
-			"import them, or empty the table users; see docs/POSTGRES.md", "clusters", others)
+			"run headcount resync, or empty the table users; see docs/POSTGRES.md", "clusters", others)
 	}
 	return nil
 }
@@ -103,7 +103,8 @@ func (r *run) reportAhead(ahead Gap) {
 		r.ahead = ahead
 		r.sink.stats.ahead(r.stream, ahead)
 		r.logger.Error("the cluster lacks writes that PostgreSQL has: the nodes of this shard were restored to an earlier state. "+
-			"What PostgreSQL alone has does not count; see docs/POSTGRES.md", "from", ahead.From, "to", ahead.To)
+			"What PostgreSQL alone has does not count until headcount resync has run; see docs/RECOVERY.md",
+			"from", ahead.From, "to", ahead.To)
 	}
 }
 
