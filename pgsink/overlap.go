@@ -185,6 +185,9 @@ func (r *run) keepSerial(ctx context.Context, reason error) {
 		return
 	}
 	r.overlaps.failed()
+	if said, ok := refusal(reason); ok { // a trigger's message may have the ID
+		reason = errors.New("PostgreSQL refuses a row with SQLSTATE " + said.Code)
+	}
 	r.logger.Info("flushes cannot overlap; the copy uses one connection for a while", "reason", reason)
 }
 

@@ -35,7 +35,7 @@ SELECT id, segment, (SELECT count(*) FROM page), (SELECT count(*) FROM gone), 0,
 FROM page ORDER BY id DESC, segment DESC LIMIT 1`
 
 // sqlRetentionOneByOne does the same, but for the rows that PostgreSQL refuses to delete, and
-// returns how many these are, and what it said of one.
+// returns how many these are, and the SQLSTATE of one. Its message may have the ID.
 const (
 	sqlRetentionOneByOne = `
 WITH page AS MATERIALIZED (
@@ -45,10 +45,10 @@ WITH page AS MATERIALIZED (
     SELECT array_agg(convert_to(id, 'UTF8')) AS ids, array_agg(convert_to(segment, 'UTF8')) AS segments, array_agg($4::bigint) AS seconds
     FROM page WHERE old HAVING count(*) > 0
 ), refused AS MATERIALIZED (
-    SELECT message FROM old, headcount_one_by_one($5, ids, segments, seconds)
+    SELECT state FROM old, headcount_one_by_one($5, ids, segments, seconds)
 )
 SELECT id, segment, (SELECT count(*) FROM page),
-       (SELECT count(*) FROM page WHERE old) - (SELECT count(*) FROM refused), (SELECT count(*) FROM refused), (SELECT coalesce(min(message), '') FROM refused)
+       (SELECT count(*) FROM page WHERE old) - (SELECT count(*) FROM refused), (SELECT count(*) FROM refused), (SELECT coalesce(min(state), '') FROM refused)
 FROM page ORDER BY id DESC, segment DESC LIMIT 1`
 
 	sqlRetentionOne = `
@@ -69,7 +69,7 @@ func (s *Sink) retain(ctx context.Context, logger *slog.Logger) {
 			return
 		}
 		if kept.rows > 0 {
-			logger.Warn("PostgreSQL refuses to delete rows that expired long ago: they stay", "rows", kept.rows, "said", kept.said)
+			logger.Warn("PostgreSQL refuses to delete rows that expired long ago: they stay", "rows", kept.rows, "sqlstate", kept.said)
 		}
 		if err != nil {
 			logger.Warn("rows that expired long ago were not all deleted; they will be", "deleted", deleted, "err", err)
@@ -84,7 +84,7 @@ func (s *Sink) retain(ctx context.Context, logger *slog.Logger) {
 	}
 }
 
-// kept is how many rows PostgreSQL refuses to delete, and what it said of one.
+// kept is how many rows PostgreSQL refuses to delete, and the SQLSTATE of one.
 type kept struct {
 	rows int64
 	said string
