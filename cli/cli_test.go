@@ -49,7 +49,10 @@ func TestWrongCallsSayWhatToDo(t *testing.T) {
 		// One dash, =, and a value that looks like a flag: as Go's package flag has them.
 		{"serve -config " + file + " -node=n9", exitUsage, "it has n1"},
 		{"import -delimiter -from -from csv " + file, exitUsage, `--delimiter "-from"`},
-		{"import " + file + " -from=csv --columns a,b,c,d,e", exitUsage, "at most four"},
+		{"import " + file + " -from=csv --columns a,b,c,d,e,f", exitUsage, "at most five"},
+		{"import --escapes oracle " + file, exitUsage, "say mysql, spark, snowflake or none"},
+		{"import --expiry-unit h " + file, exitUsage, "say s, ms, us or ns"},
+		{"import --cap-expiry 1y " + file, exitUsage, `--cap-expiry "1y"`},
 	} {
 		var out bytes.Buffer
 		status := Main(t.Context(), strings.Fields(c.args), &out, &out)

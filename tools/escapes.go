@@ -75,10 +75,14 @@ func (c *csvRows) settle() (*cut, error) {
 			last := c.err == io.EOF && chosen.length == len(c.unread)
 			rival = other.parse(c.unread[:chosen.length], c.delimiter, s, last) && c.penalty(other) < best
 		}
-		if !rival || c.verbatim {
+		if !rival || c.sampling && chosen.length == other.length {
 			continue
 		}
-		if one, another := c.difference(chosen, other); one != another {
+		switch one, another := c.difference(chosen, other); {
+		case one == another:
+		case c.verbatim && !c.sampling:
+			c.styles = left[:1]
+		default:
 			return nil, c.twoMeanings(one, another)
 		}
 	}

@@ -2,6 +2,7 @@ package tools
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 )
@@ -44,10 +45,16 @@ const dryRunShown = 10
 
 // dryRun reads a source as [Import] does, and prints the first memberships. It asks no cluster, so it
 // warns of what one with the default settings refuses.
-func dryRun(ctx context.Context, o ImportOptions) error {
+func dryRun(ctx context.Context, o ImportOptions) (err error) {
 	m := &importer{o: o}
+	if o.Refused != "" {
+		if m.refusals, err = openRefusals(o.Refused, false); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, m.refusals.Close()) }()
+	}
 	shown, titles := 0, map[string]bool{}
-	err := o.From.Read(ctx, "", func(f Found) error {
+	err = o.From.Read(ctx, "", func(f Found) error {
 		m.read++
 		if f = m.check(f); f.Problem != "" {
 			return m.refuse(f, f.Problem)

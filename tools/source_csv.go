@@ -63,6 +63,7 @@ type csvRows struct {
 
 	delimiter []byte
 	verbatim  bool    // a quote may be part of a name, and so may a backslash where nothing tells otherwise
+	sampling  bool    // only the shape of rows matters, not their values
 	header    *header // nil: not found yet
 	detecting bool    // the style of escapes is not given
 	styles    []style // that the file may have

@@ -66,7 +66,7 @@ func (f *File) rowsBelow(h header, text io.Reader, format Format, delimiter rune
 // errHeadEnds keeps the last row of a head from being taken for a whole one.
 var errHeadEnds = errors.New("the head of the file ends")
 
-// sample returns the rows of data in the head of a file. It goes on where a row may mean two things.
+// sample returns the rows of data in the head of a file. It goes on where the values of a row are in doubt.
 func (f *File) sample(head []byte, h header, format Format, delimiter rune) (rows, error) {
 	var text io.Reader = bytes.NewReader(head)
 	if len(head) == headBytes {
@@ -74,7 +74,7 @@ func (f *File) sample(head []byte, h header, format Format, delimiter rune) (row
 	}
 	from, err := f.rowsBelow(h, text, format, delimiter)
 	if csv, ok := from.(*csvRows); ok {
-		csv.verbatim = true
+		csv.sampling = true
 	}
 	return from, err
 }

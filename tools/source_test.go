@@ -243,6 +243,10 @@ func TestSourcesHaveDifferentNames(t *testing.T) {
 		&tools.File{Path: "x", Values: tools.Values{Instants: instant.Parser{Zone: berlin(t)}}},
 		&tools.File{Path: "x", Values: tools.Values{Instants: instant.Parser{Order: instant.DayFirst}}},
 		&tools.File{Path: "x", Values: tools.Values{LowerCase: true}},
+		&tools.File{Path: "x", Escapes: tools.SparkEscapes},
+		&tools.File{Path: "x", Values: tools.Values{Separators: ","}},
+		&tools.File{Path: "x", Values: tools.Values{ExpiryUnit: time.Millisecond}},
+		&tools.File{Path: "x", Values: tools.Values{ExpiryMax: end}},
 	}
 	for _, s := range sources {
 		names[s.Name()] = true

@@ -1,0 +1,219 @@
+package cli
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"headcount/client"
+)
+
+// emptyNode is a real node without memberships, at which the commands point.
+type emptyNode struct{ *client.Client }
+
+func serveEmpty(t *testing.T) emptyNode {
+	t.Helper()
+	serveWith(t, "id,segment\n")
+	c, err := client.New(client.Options{RetriesMax: 20}, os.Getenv(urlVariable))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return emptyNode{c}
+}
+
+// takeCounts returns the counts of all segments, and empties them.
+func (n emptyNode) takeCounts(t *testing.T) map[string]uint64 {
+	t.Helper()
+	segments, err := n.Counts(t.Context(), client.Linearizable())
+	if err != nil {
+		t.Fatal(err)
+	}
+	counts := map[string]uint64{}
+	for _, s := range segments {
+		counts[s.Title] = s.UsersCount
+		if _, err := n.Empty(t.Context(), s.Title); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return counts
+}
+
+// importText imports a file with this text, and returns the exit status and all that was printed.
+func importText(t *testing.T, text string, args ...string) (status int, said string) {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "input")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var out bytes.Buffer
+	status = Main(t.Context(), append([]string{"import", path}, args...), &out, &out)
+	return status, out.String()
+}
+
+// Files as warehouses, databases and services write them are read right, or the import says what it has done.
+func TestExportsOfOtherPrograms(t *testing.T) {
+	node := serveEmpty(t)
+	const day = 24 * time.Hour
+	later := time.Now().Add(150 * day).UTC().Truncate(day)
+	dated := strings.NewReplacer("LATER", later.Format(time.DateOnly), "MILLIS", fmt.Sprint(later.UnixMilli()), "NAMED", later.Format("02-Jan-2006")).Replace
+	const (
+		e       = "--expires-in 30d "
+		headed  = "--header id,segment,expiry "
+		validTo = `{"user_id":"u1","segment":"trial","valid_to":"LATERT00:00:00Z"}` + "\n" + `{"user_id":"u2","segment":"trial","valid_to":"2020-06-01T10:00:00Z"}`
+		cells   = "user_id,segment\nu1,\"sports,news\"\nu2,sports\nu3,news|garden\nu4,\"{sports,garden}\"\nu5,\"[\"\"news\"\",\"\"sports\"\"]\"\n"
+		forever = "id,segment,expiry\nu1,forever,9999-12-31 00:00:00\n"
+		millis  = "id,segment,expiry\nu1,sports,MILLIS\n"
+	)
+	type counts = map[string]uint64
+	type lives = map[string]time.Duration
+	for _, c := range []struct {
+		name, args, text string // ~ is a space within an argument
+		status           int
+		says             []string // a warning only if one of them is
+		counts           counts
+		lives            lives // by ID, for how long its first membership lasts
+	}{
+		{
+			name: "the API's expiresIn", text: `{"ID":"u1","segment":"trial","expiresIn":"90d"}` + "\n" + `{"ID":"u2","segment":"trial","expiresIn":3600}`,
+			says: []string{`"expiresIn" for the lifetime`}, counts: counts{"trial": 2}, lives: lives{"u1": 90 * day, "u2": time.Hour},
+		},
+		{
+			name: "a column expires_in", text: "id,segment,expires_in\nu1,trial,90d\nu2,trial,3600.0\n",
+			counts: counts{"trial": 2}, lives: lives{"u1": 90 * day, "u2": time.Hour},
+		},
+		{name: "a misspelt field", args: "--columns user_id,segment,validto", text: validTo, status: exitFailed, says: []string{`no field "validto"`}},
+		{name: "that field", args: "--columns user_id,segment,valid_to", text: validTo, counts: counts{"trial": 1}, lives: lives{"u1": time.Until(later)}},
+		{name: "that field unnamed", text: validTo, says: []string{"warning", "valid_to", "--columns"}, counts: counts{"trial": 2}},
+		{
+			name: "a misspelt column", args: e + "--columns id,segment,validto", text: "id,segment,valid_to\nu1,trial,2020-06-01\n",
+			status: exitFailed, says: []string{`no column "validto"`},
+		},
+		{
+			name: "lists in cells", args: e, text: cells, says: []string{"warning", "line 2", "--split-segments ','"},
+			counts: counts{"sports,news": 1, "sports": 1, "news|garden": 1, "{sports,garden}": 1, `["news","sports"]`: 1},
+		},
+		{name: "lists that are split", args: e + "--split-segments ,|", text: cells, counts: counts{"sports": 4, "news": 3, "garden": 2}},
+		{
+			name: "lists with another separator left", args: e + "--split-segments ,", text: cells, says: []string{"warning", "line 4", "--split-segments ',|'"},
+			counts: counts{"sports": 4, "news": 2, "garden": 1, "news|garden": 1},
+		},
+		{
+			name: "a mailing list's tags", args: e + "--columns Email~Address,TAGS --split-segments ,",
+			text: `"Email Address","First Name",OPTIN_TIME,TAGS
+a@example.com,A,"2026-02-12 17:59:31","""vip"",""news"""
+b@example.com,B,"2026-02-13 17:59:31","""vip"""
+c@example.com,C,"2026-02-13 17:59:31",
+`,
+			counts: counts{"vip": 2, "news": 1},
+		},
+		{
+			name: "Spark's arrays", text: `{"user_id":"u1","segments":["sports","all"],"expires_at":"LATERT00:00:00.000Z"}
+{"user_id":"u2","segments":["sports","all"],"expires_at":"LATERT10:00:00.123Z"}
+{"user_id":"u3","segments":["news","all"],"expires_at":"LATERT10:00:00.000Z"}
+{"user_id":"u4","segments":["news","all"],"expires_at":"LATERT10:00:00.000Z"}
+`,
+			counts: counts{"all": 4, "sports": 2, "news": 2}, lives: lives{"u1": time.Until(later)},
+		},
+		{
+			name: "traits behind a tab", args: e + "--header id,segment --split-segments ,", text: "1000001\t501,502\n1000002\t501\n1000003\t502,503\n",
+			counts: counts{"501": 2, "502": 2, "503": 1},
+		},
+		{
+			name: "those traits unsplit", args: e + "--header id,segment", text: "1000001\t501,502\n1000002\t501\n",
+			says: []string{"warning", "--split-segments ','"}, counts: counts{"501,502": 1, "501": 1}, lives: lives{"1000001": 30 * day},
+		},
+		{
+			name: "an ad server's blocks", args: e + "--header id,segment --delimiter ;", text: "7000000000000000001;501:1440,502:0\n7000000000000000003;502:-1\n",
+			says: []string{"warning", "looks like a list"}, counts: counts{"501:1440,502:0": 1, "502:-1": 1},
+		},
+		{
+			name: "a job title", args: e, text: "email,name,title\na@example.com,A,Engineer\nb@example.com,B,Director\n",
+			says: []string{`took "email" for the ID, "title" for the segment`}, counts: counts{"Engineer": 1, "Director": 1},
+		},
+		{
+			name: "a header among the IDs", args: e + "--segment s --header id", text: "user_id\nu1\nu2\n",
+			says: []string{"warning", `"user_id"`, "leave out --header"}, counts: counts{"s": 3},
+		},
+		{
+			name: "MySQL", args: e + headed, text: `"u1","sports","LATER 10:00:00"
+"u2","Home, garden","LATER 10:00:00"
+"u3","TV 55\" buyers","LATER 10:00:00"
+"CORP\\u4","sports","LATER 00:00:00"
+"u5","sports",\N
+`,
+			counts: counts{"sports": 3, "Home, garden": 1, `TV 55" buyers`: 1}, lives: lives{`CORP\u4`: time.Until(later), "u5": 30 * day},
+		},
+		{
+			name: "Snowflake", args: headed, text: `u1,sports,LATER 10:00:00.000
+u2,sports,LATER 10:00:00.000 -0700
+u3,sports,LATER 10:00:00.000 Z
+u4,Home\, garden,LATER 10:00:00.000
+CORP\\u5,sports,LATER 00:00:00.000
+`,
+			counts: counts{"sports": 4, "Home, garden": 1}, lives: lives{`CORP\u5`: time.Until(later)},
+		},
+		{
+			name: "Spark's quotes", text: `user_id,segment,expires_at
+u1,"TV 55\" buyers",LATERT10:00:00.000Z
+u2,"Home, garden",LATERT10:00:00.000Z
+u3,"Clicked \"buy\"",LATERT10:00:00.000Z
+u4,sports,LATERT10:00:00.000Z
+`,
+			counts: counts{`TV 55" buyers`: 1, "Home, garden": 1, `Clicked "buy"`: 1, "sports": 1},
+		},
+		{name: "backslashes and no clue", args: headed, text: `CORP\\u1,sports,LATER`, status: exitFailed, says: []string{"line 1", "--escapes"}},
+		{name: "backslashes by option", args: headed + "--escapes mysql", text: `CORP\\u1,s,LATER`, counts: counts{"s": 1}, lives: lives{`CORP\u1`: time.Until(later)}},
+		{name: "a quote in a column that is not read", args: e, text: "id,segment,device\nu1,sports,TV 55\" black\nu2,sports,phone\n", counts: counts{"sports": 2}},
+		{name: "milliseconds", text: millis, status: exitFailed, says: []string{"--expiry-unit ms"}},
+		{name: "milliseconds by option", args: "--expiry-unit ms", text: millis, counts: counts{"sports": 1}, lives: lives{"u1": time.Until(later)}},
+		{name: "a month's name", text: "id,segment,expiry\nu1,sports,NAMED\n", counts: counts{"sports": 1}, lives: lives{"u1": time.Until(later)}},
+		{name: "never, in a dry run", args: "--dry-run", text: forever, says: []string{"warning", "line 2", "--cap-expiry"}},
+		{name: "never", text: forever, status: exitFailed, says: []string{"too far ahead: give one within", "warning", "--cap-expiry"}},
+		{name: "never, capped", args: "--cap-expiry 400d", text: forever, counts: counts{"forever": 1}, lives: lives{"u1": 400 * day}},
+		{ // a reply names 100
+			name: "many that the cluster rejects", text: forever + strings.Repeat("u2,forever,9999-12-31\n", 249) + "u3,sports,LATER\n",
+			status: exitFailed, says: []string{"refused records: 250;", "warning"}, counts: counts{"sports": 1},
+		},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			args := strings.Fields(c.args)
+			for i := range args {
+				args[i] = strings.ReplaceAll(args[i], "~", " ")
+			}
+			status, said := importText(t, dated(c.text), args...)
+			unsaid := func(words string) bool { return !strings.Contains(said, words) }
+			if status != c.status || slices.ContainsFunc(c.says, unsaid) || unsaid("warning") == slices.Contains(c.says, "warning") {
+				t.Errorf("status %d, want %d and %q:\n%s", status, c.status, c.says, said)
+			}
+			for id, want := range c.lives {
+				user, err := node.User(t.Context(), id, client.Linearizable())
+				if err != nil || len(user.Segments) == 0 || (time.Until(user.Segments[0].Expiry.Time())-want).Abs() > 20*time.Minute {
+					t.Errorf("%+v, %v; want a membership for %s", user, err, want)
+				}
+			}
+			if got := node.takeCounts(t); !maps.Equal(got, c.counts) {
+				t.Errorf("%v, want %v:\n%s", got, c.counts, said)
+			}
+		})
+	}
+}
+
+func TestADryRunWarnsOfTooManySegments(t *testing.T) {
+	var text strings.Builder
+	for i := range 10_000 {
+		fmt.Fprintf(&text, "u1,s%d\n", i)
+	}
+	for more, warned := range map[string]bool{"u2,s0\n": false, "u2,another\n": true} {
+		status, said := importText(t, "id,segment\n"+text.String()+more, "--dry-run", "--expires-in", "1d")
+		if status != exitOK || strings.Contains(said, "cluster.segments_max") != warned {
+			t.Errorf("with %q: status %d:\n%s", more, status, said)
+		}
+	}
+}
