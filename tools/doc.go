@@ -8,5 +8,6 @@
 //
 // [Seed] sends at most 8 requests at once and 1,000,000 users in all. [Status] waits at most 10
 // seconds. In memory, [Import] has one request of at most 10,000 records, [Export] one row, and
-// [Verify] the counts of all segments, twice.
+// [Verify] the counts of all segments, twice. An import that replaces also has up to 16 MiB of records
+// and the titles of at most 100,000 segments, and one of Parquet a page of each column that it reads.
 package tools

@@ -113,7 +113,7 @@ func (f *Files) check(part parts.Part) error {
 		return fmt.Errorf("it is Parquet, and --from says %s: leave out --from", f.like.Format)
 	case part.IsParquet && f.like.Header != nil:
 		return errors.New("it is Parquet, which names its columns: choose among them with --columns, and leave out --header")
-	case asParquet && !part.IsParquet:
+	case asParquet && !part.IsParquet && (part.Size > 0 || f.set.Single):
 		return errors.New("it is not Parquet: leave out --from")
 	}
 	file := f.like
@@ -136,6 +136,14 @@ func (f *Files) readPart(ctx context.Context, part parts.Part, mark string, take
 	if err != nil {
 		return err
 	}
+	err = f.readAs(ctx, &file, part, mark, take)
+	if other, ok := errors.AsType[*otherSegment](err); ok && f.like.Segment == "" {
+		return fmt.Errorf("a record has the segment %q, and the name of its folder says %q: rename the folder, or the column", other.title, other.given)
+	}
+	return err
+}
+
+func (f *Files) readAs(ctx context.Context, file *File, part parts.Part, mark string, take func(Found) error) error {
 	begin := f.position.Load()
 	if part.IsParquet {
 		return file.readParquet(ctx, part, mark, take, func(share float64) { f.position.Store(begin + int64(share*float64(part.Size))) })

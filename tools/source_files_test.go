@@ -170,8 +170,8 @@ func TestFoldersAndArchivesAreReadAlike(t *testing.T) {
 		}
 		opened.Close()
 	}
-	// What is named is read in that order, hidden or not, unless it is a marker.
-	wantShort(t, "several", inShort(readFiles(t, withEnd, "", "out/part-3.csv.gz", "out/_SUCCESS", "out/.part-0.csv.crc", "out/_old.csv", "out/a")), "u4 s, old s, u1 s")
+	// What is named is read in that order, hidden or not, unless it is a marker or unfinished.
+	wantShort(t, "several", inShort(readFiles(t, withEnd, "", "out/part-3.csv.gz", "out/_SUCCESS", "out/_temporary", "out/.part-0.csv.crc", "out/_old.csv", "out/a")), "u4 s, old s, u1 s")
 }
 
 func TestFilesResumeAtEveryMark(t *testing.T) {
@@ -316,6 +316,8 @@ func TestWhatCannotBeReadIsNamed(t *testing.T) {
 		like.Segment = "s"
 		wantShort(t, want, inShort(readFiles(t, like, "", "out")), "error: "+want)
 	}
+	tree{"out/segment=a/b": csvOfOne("u1")}.enter(t)
+	wantShort(t, "two segments", inShort(readFiles(t, withEnd, "", "out")), `error: out/segment=a/b: a record has the segment "s", and the name of its folder says "a"`)
 	tree{"out/a": sound}.enter(t)
 	if err := os.Symlink(".", "out/loop"); err != nil {
 		t.Fatal(err)

@@ -78,3 +78,10 @@ func (f *File) recordOf(partitions []parts.Partition) (folder record, at layout,
 	}
 	return folder, at, nil
 }
+
+// otherSegment is the error of a record whose segment is not the one that --segment, or its folder, gives to all.
+type otherSegment struct{ title, given string }
+
+func (e *otherSegment) Error() string {
+	return fmt.Sprintf("the segment is %q, and --segment says %q: leave the column out with --columns ID,-, or leave out --segment", e.title, e.given)
+}

@@ -87,7 +87,7 @@ func (v *Values) read(r *record, titles []string) (found Found, _ []string, err 
 	check(roleID, found.ID)
 	for _, title := range titles {
 		if v.Segment != "" && title != v.Segment {
-			return found, titles, fmt.Errorf("the segment is %q, and --segment says %q: leave the column out with --columns ID,-, or leave out --segment", title, v.Segment)
+			return found, titles, &otherSegment{title, v.Segment}
 		}
 		if found.Problem == "" {
 			found.Segment = title

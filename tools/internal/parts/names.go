@@ -13,10 +13,14 @@ var marker = regexp.MustCompile(`^(_SUCCESS|_(common_)?metadata|_(started|commit
 
 func isMarker(name string) bool { return marker.MatchString(name) }
 
-// isHidden reports whether Spark would not read what has this name, such as the folder _temporary of a job that has not
-// ended.
+// isUnfinished reports whether a name is that of what a job or a copy is writing, or has left behind.
+func isUnfinished(name string) bool {
+	return name == "_temporary" || strings.HasPrefix(name, "_tmp.") || strings.HasSuffix(name, "._COPYING_")
+}
+
+// isHidden reports whether Spark would not read what has this name.
 func isHidden(name string) bool {
-	return strings.HasPrefix(name, ".") || strings.HasPrefix(name, "_") && !strings.Contains(name, "=") || strings.HasSuffix(name, "._COPYING_")
+	return strings.HasPrefix(name, ".") || strings.HasPrefix(name, "_") && !strings.Contains(name, "=") || isUnfinished(name)
 }
 
 // tableKind returns the table format that a name is typical of, or "". Only its log says which files are current.

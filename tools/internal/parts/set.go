@@ -45,10 +45,14 @@ func List(ctx context.Context, paths []string, guard func(io.Reader) io.Reader) 
 		}
 	}()
 	for _, path := range paths {
-		if len(paths) > 1 && isMarker(filepath.Base(path)) { // the shell has expanded a star
-			continue
+		wanted := true
+		if name := filepath.Base(path); len(paths) > 1 && (isMarker(name) || isUnfinished(name) || tableKind(name) != "") {
+			wanted, err = l.wants(name, shown(path)) // the shell has expanded a star
 		}
-		if err := l.add(ctx, path, nil); err != nil {
+		if wanted {
+			err = l.add(ctx, path, nil)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -58,7 +62,7 @@ func List(ctx context.Context, paths []string, guard func(io.Reader) io.Reader) 
 	case l.Single:
 		l.Identity, l.Parts[0].Partitions = l.stamps[0], nil
 	default:
-		l.Identity = fmt.Sprintf("%s and others (%d files in all, %.8x)", l.Parts[0].Name, len(l.Parts), sha256.Sum256(fmt.Appendf(nil, "%q", l.stamps)))
+		l.Identity = fmt.Sprintf("%s, file 1 of %d (%.8x)", l.Parts[0].Name, len(l.Parts), sha256.Sum256(fmt.Appendf(nil, "%q", l.stamps)))
 	}
 	return l.Set, nil
 }
