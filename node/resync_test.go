@@ -156,6 +156,7 @@ func (c *copiedCluster) scramble(random *rand.Rand) {
 }
 
 func TestResync(t *testing.T) {
+	long(t)
 	c, random := startCopiedCluster(t), rand.New(rand.NewPCG(1, 0))
 	wantDone := func(p resync.Progress) {
 		t.Helper()
