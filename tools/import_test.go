@@ -160,7 +160,7 @@ func TestImportThatGoesOnKeepsWhatWasRefused(t *testing.T) {
 	}
 }
 
-// The cluster names a hundred rejections of a request; the import names all.
+// The import prints the first refused records, and writes all of them to a file.
 func TestImportTellsOfEveryRecordThatIsRefused(t *testing.T) {
 	server := clienttest.New(t)
 	var out bytes.Buffer

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 )
 
 // searchBytesMax is how much of a pipe is kept in memory while it is searched for fields.
@@ -18,11 +17,14 @@ var errSearchedEnough = errors.New("no more can be kept")
 //
 // JSON has no header, and an object may leave out a field that has no value. So a misspelt name shows only at the end
 // of the file, when all records would have been posted with the default in its place. The search ends at the first
-// objects if the names are right.
-func (f *File) withFieldsFound(ctx context.Context) (io.Reader, error) {
+// objects if the names are right. An import that resumes has made it before.
+func (f *File) withFieldsFound(ctx context.Context, resumed bool) (io.Reader, error) {
 	input := untilDone(ctx, f.From)
-	sought := slices.DeleteFunc(absent(f.Columns, nil), f.Notes.hasTaken)
-	if len(sought) == 0 {
+	sought := absent(f.Columns, nil)
+	if resumed {
+		f.Notes.foundFields()
+	}
+	if len(sought) == 0 || resumed || f.Notes != nil && f.Notes.fieldsFound {
 		return input, nil
 	}
 	if seeker, ok := f.From.(io.Seeker); ok {
@@ -63,7 +65,10 @@ func (f *File) findFields(input io.Reader, sought []string) error {
 		}
 	}
 	switch {
-	case len(sought) == 0 || err == io.EOF && first == nil:
+	case len(sought) == 0:
+		f.Notes.foundFields()
+		return nil
+	case err == io.EOF && first == nil:
 		return nil
 	case err == io.EOF:
 		return fmt.Errorf("there is no field %q in any record, and nothing of the file was posted: correct --columns; the first record has %.200q", sought[0], first)

@@ -12,6 +12,8 @@ type Notes struct {
 	taken  map[column]bool
 	warned [warningCount]bool
 
+	fieldsFound bool // an earlier file had those of [File.Columns], so that a later one may lack them
+
 	note, warning string // not yet handed over
 }
 
@@ -52,14 +54,10 @@ func (n *Notes) took(names []string, at layout) {
 	}
 }
 
-// hasTaken reports whether an earlier file had a column.
-func (n *Notes) hasTaken(name string) bool {
-	for r := range roleCount {
-		if n != nil && n.taken[column{name, r}] {
-			return true
-		}
+func (n *Notes) foundFields() {
+	if n != nil {
+		n.fieldsFound = true
 	}
-	return false
 }
 
 // wants reports whether a warning has yet to be given.

@@ -60,7 +60,7 @@ func (f *File) Read(ctx context.Context, mark string, take func(Found) error) er
 	if err != nil {
 		return err
 	}
-	input, err := f.withFieldsFound(ctx)
+	input, err := f.withFieldsFound(ctx, mark != "")
 	if err != nil {
 		return err
 	}

@@ -110,6 +110,23 @@ func TestAFieldThatIsNamedMustBeInSomeRecord(t *testing.T) {
 	}
 }
 
+// Spark leaves out fields that are null, so one part file may lack what the others have.
+func TestALaterFileMayLackAFieldThatIsNamed(t *testing.T) {
+	const without, with = `{"id":"u1","segment":"a"}`, `{"id":"u1","segment":"a","until":1830000000}`
+	for mark, first := range map[string]string{"": with, "1": without} {
+		notes := new(tools.Notes)
+		part := func(text string) *tools.File {
+			f := headless(text)
+			f.Columns, f.Notes = []string{"id", "segment", "until"}, notes
+			return f
+		}
+		readAll(t, part(first), mark)
+		if got := readAll(t, part(without), ""); len(got) != 1 {
+			t.Errorf("after mark %q: %+v", mark, got)
+		}
+	}
+}
+
 func TestNotesAreGivenOnceForAllFiles(t *testing.T) {
 	notes := new(tools.Notes)
 	var said []string
