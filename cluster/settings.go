@@ -31,6 +31,9 @@ const PurgeWithinDefault = 7 * 24 * 60 * 60
 // leaves it out while it has the default, until a shard first has to trim its window.
 func (s Settings) PurgeWithin() int64 { return cmp.Or(s.PurgeWithinSeconds, PurgeWithinDefault) }
 
+// StatePurgeWithin returns a command that writes cluster.purge_within into the document, with the value that is in force.
+func StatePurgeWithin() Command { return Command{Set: &Setting{Key: "cluster.purge_within"}} }
+
 // Growth is the settings of placement and splitting. They are zero in a cluster without [State.Shards].
 type Growth struct {
 	Replicas            int   `json:"replicas,omitempty"`            // of each shard
@@ -113,6 +116,7 @@ func (s *State) set(one Setting) error {
 		return refuse("this cluster copies nothing to PostgreSQL: give the nodes postgres.url first")
 	}
 	s.FromFile = new(s.FileSettings())
+	one.In.PurgeWithinSeconds = cmp.Or(one.In.PurgeWithinSeconds, s.Settings.PurgeWithin()) // see [StatePurgeWithin]
 	copySetting[one.Key](&s.Settings, one.In)
 	return nil
 }

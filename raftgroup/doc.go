@@ -62,7 +62,7 @@
 //
 //	log.db              Raft's term and vote; with [LogInBolt], the log too
 //	wal/                the log, with [LogInWAL]
-//	snapshots/          the last two snapshots
+//	snapshots/          the last two snapshots, or one after a purge
 //	retired-snapshots/  older ones, while they are deleted
 //	  control           how far the log is synced, and copies of the bbolt files
 //

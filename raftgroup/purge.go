@@ -10,28 +10,27 @@ import (
 // purgeLookEvery is how often a purge looks whether what it waits for has happened.
 const purgeLookEvery = 50 * time.Millisecond
 
-// Purge rids the group's files of all entries that the log has now, and of all earlier states of the machine. It has
-// [TakeSnapshots] take a snapshot, and gives followers some grace to fetch the entries before it deletes them.
+// Purge rids the group's files of all entries that the log has now, and of all earlier states of the machine. It gives
+// followers some grace to fetch the entries, has [TakeSnapshots] take a snapshot, and deletes them.
 //
 // applied returns the index of the last command that the machine has applied. Raft takes no snapshot after one of its
 // own entries, so a purge may wait for the next command. One purge runs at a time.
 func (g *Group) Purge(ctx context.Context, applied func() uint64, grace time.Duration) error {
 	state, last := applied(), g.LastIndex()
-	for { // twice if an append has ended the log's last file during the first round
-		end, err := g.awaitSnapshot(ctx, applied, state, last)
-		if err != nil {
-			return err
-		}
-		if end == 0 {
+	end, err := g.store.FileEnd(last)
+	if end > 0 {
+		wait.Pause(ctx, grace)
+	}
+	for err == nil { // again if an append has come between the snapshot and the cut
+		if end, err = g.awaitSnapshot(ctx, applied, state, last); err != nil || end == 0 {
 			break
 		}
-		if wait.Pause(ctx, grace); ctx.Err() != nil {
-			return ctx.Err()
+		if !g.transport.UnlessInstalling(func() { err = g.cutLog(end) }) {
+			wait.Pause(ctx, purgeLookEvery)
 		}
-		g.transport.UnlessInstalling(func() { err = g.cutLog(end) }) // which empties the log too
-		if err != nil {
-			return err
-		}
+	}
+	if err != nil {
+		return err
 	}
 	if err := g.snapshots.RetireBefore(state); err != nil {
 		return err
@@ -45,7 +44,7 @@ func (g *Group) awaitSnapshot(ctx context.Context, applied func() uint64, state,
 	for ; ctx.Err() == nil; wait.Pause(ctx, purgeLookEvery) {
 		end, err = g.store.FileEnd(last) // again each time: a leader may replace entries that are not committed
 		switch needed := max(state, end); {
-		case err != nil || g.snapshots.Covered() >= needed:
+		case err != nil || min(g.snapshots.Covered(), g.raft.AppliedIndex()) >= needed: // one may be stored, and not restored
 			return end, err
 		case applied() >= needed:
 			g.snapshotForPurge.Store(needed)

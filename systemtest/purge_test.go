@@ -53,11 +53,11 @@ func waitOutOfBackups(t *testing.T, id string, n *node) {
 	})
 }
 
-// wantNoTraces looks at a deadline. A machine that is busy with other tests gets more time, and the log says so.
+// wantNoTraces looks at a deadline. A machine that is busy with other tests gets as much time again, and the log says so.
 func wantNoTraces(t *testing.T, deadline time.Time, id string, nodes ...*node) {
 	t.Helper()
 	time.Sleep(time.Until(deadline))
-	eventually(t, 2*purgeWithin, "the purge", func() error {
+	eventually(t, purgeWithin, "the purge", func() error {
 		if traces := tracesOf(t, id, nodes...); len(traces) > 0 {
 			t.Logf("LATE: %v after the deadline, %s is in %v", time.Since(deadline).Round(time.Second), id, traces)
 			return fmt.Errorf("%s is in %v", id, traces)

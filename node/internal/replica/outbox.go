@@ -117,6 +117,9 @@ func (o *Outbox) After() map[uint32]uint64 { return o.of.Machine.OutboxAfter() }
 
 // Ack replicates that PostgreSQL has everything up to index.
 func (o *Outbox) Ack(ctx context.Context, index uint64) error {
+	if index > o.Acked() && index >= o.of.Machine.OutboxLast() {
+		o.of.copyIdleAt.Store(o.of.Clock.Now())
+	}
 	_, err := o.of.Group.Apply(ctx, fsm.AppendAck(nil, index))
 	return err
 }

@@ -14,13 +14,14 @@ import (
 // for every ID, because a shard does not know all erasures that concern its files: a user who is erased in a child was
 // written to its parent. The time is divided like this:
 //
-//	0    PostgreSQL has the write
-//	1/3  the leader trims it from the window, so later snapshots and backups lack it
+//	0    the write is applied; PostgreSQL has it no sooner
+//	1/3  the leader trims it from the window, or as soon as PostgreSQL has it, so later snapshots and backups lack it
 //	1/2  to 3/5, by chance: each replica begins a purge of its log and its snapshots
 //	1    the deadline
 const (
 	purgeCheckEvery = 250 * time.Millisecond
-	purgeGraceMax   = time.Minute // for followers to fetch the log before it is cut
+	purgeGraceMax   = 15 * time.Minute // for followers to fetch the log before it is cut
+	purgeApartMax   = 15 * time.Minute // an old backlog makes a purge due again at once
 	purgeRetry      = 5 * time.Second
 	purgeWorkMax    = time.Hour // a purge that takes longer is reported, also if the deadline is far
 )
@@ -47,6 +48,7 @@ type purges struct {
 
 	// For the goroutine that purges.
 	last  fsm.Horizon // when the last purge began
+	next  time.Time   // none begins before then
 	delay float64     // from 0 to 1, so that a shard's replicas do not all take their snapshots at once
 }
 
@@ -83,16 +85,13 @@ func (r *Replica) keepPurged() {
 	p.delay = rand.Float64()
 	wait.Every(r.ctx, purgeCheckEvery, func() {
 		schedule := r.purgeSchedule()
-		now, certain := r.Clock.Certain()
-		if !certain || !r.Serves() {
-			return
-		}
-		owed, helps := p.look(schedule, r.Machine.Horizon(), now)
+		owed, helps := p.look(schedule, r.Machine.Horizon(), r.Clock.Now())
 		if !owed {
 			p.owedFrom.Store(nil)
 			return
 		}
-		if p.owedFrom.CompareAndSwap(nil, new(time.Now())); helps {
+		p.owedFrom.CompareAndSwap(nil, new(time.Now()))
+		if _, certain := r.Clock.Certain(); helps && certain && r.Serves() && time.Now().After(p.next) {
 			r.purge(schedule)
 		}
 	})
@@ -112,6 +111,7 @@ func (r *Replica) purge(schedule purgeSchedule) {
 		return
 	}
 	p.done(h, rand.Float64())
+	p.next = began.Add(min(schedule.part(6), purgeApartMax))
 	r.logger.Info("files purged", "upTo", h.Index, "took", time.Since(began).Round(time.Millisecond))
 }
 

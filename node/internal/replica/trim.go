@@ -48,9 +48,5 @@ func (r *Replica) trim(ctx context.Context, before int64) error {
 	if r.Peers.LowestVersion() < peers.VersionPurges {
 		return r.Peers.AllHave(peers.VersionPurges)
 	}
-	if err := r.Cluster.Sync(ctx); err != nil {
-		return err
-	}
-	in := cluster.Settings{PurgeWithinSeconds: r.Document.Newest().Settings.PurgeWithin()}
-	return r.Cluster.Propose(ctx, cluster.Command{Set: &cluster.Setting{Key: "cluster.purge_within", In: in}})
+	return r.Cluster.Propose(ctx, cluster.StatePurgeWithin())
 }
