@@ -176,9 +176,11 @@ func (j *Journal) overwrite() error {
 	if err := j.checkpoint(); err != nil {
 		return err
 	}
-	err := j.zero(j.end, j.used)
+	if err := j.zero(j.end, j.used); err != nil {
+		return err
+	}
 	j.used = j.end
-	return errors.Join(err, disk.Fdatasync(j.file))
+	return disk.Fdatasync(j.file)
 }
 
 func (j *Journal) mark(dir string) error {
