@@ -235,9 +235,15 @@ func TestImportReadsRecordsAsTheAPIDoes(t *testing.T) {
 				t.Errorf("%q: %.300s is refused by the API: %v, the import: %v, the dry run: %v", c.args, r.json(), byAPI, byImport, byDryRun)
 			}
 		}
-		slack := client.UnixSeconds(time.Since(began).Seconds()) + 2 // lifetimes begin when they are read
-		if !maps.EqualFunc(api.expiries, imported.expiries, func(a, b client.UnixSeconds) bool { return max(a-b, b-a) <= slack }) {
-			t.Errorf("%q: the API gives\n%v\nand the import\n%v", c.args, api.expiries, imported.expiries)
+		// Lifetimes begin when they are read, and a node rounds expiries up to its buckets.
+		slack := client.UnixSeconds((time.Since(began) + config.Default().Cluster.BucketWidth).Seconds()) + 2
+		for membership, want := range api.expiries {
+			if got := imported.expiries[membership]; max(got-want, want-got) > slack {
+				t.Errorf("%q: %q lasts until %d by the API, and until %d by the import", c.args, membership, want, got)
+			}
+		}
+		if len(imported.expiries) != len(api.expiries) {
+			t.Errorf("%q: the API gives %d memberships, and the import %d", c.args, len(api.expiries), len(imported.expiries))
 		}
 	}
 }
