@@ -99,7 +99,7 @@ nodes:
 
 http:
   # The maximum size of a request body with a single membership, and of one with many
-  # (NDJSON or a JSON array). A larger body is refused with 413.
+  # (NDJSON, a JSON array, or a list of segments). A larger body is refused with 413.
   body_bytes_max: 64KiB
   bulk_body_bytes_max: 8MiB
 
