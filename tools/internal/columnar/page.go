@@ -116,6 +116,7 @@ func (p *pages) decodeData(entries int, repetitions, definitions []byte, encodin
 	}
 	switch {
 	case count == 0:
+	//lint:ignore SA1019 Spark and Hive still write it
 	case encoding == format.PlainDictionary || encoding == format.RLEDictionary:
 		if len(data) == 0 {
 			return nil, errShortPage
