@@ -49,7 +49,7 @@ func TestSettingsByCommandAndFile(t *testing.T) {
 	c.waitReady(c.nodes...)
 	runTool(t, "put", "u1", "first", "--url", base).want(t, 0, "created")
 	runTool(t, "put", "u1", "second", "--url", base).want(t, 1, "422")
-	runTool(t, "status", "--url", base).want(t, 0, "other values than the cluster for cluster.segments_max\n")
+	runTool(t, "status", "--url", base).want(t, 0, "other values than the cluster for cluster.segments_max: ")
 	c.settings.more = "write: {timeout: 4s}\n"
 	c.writeFile(c.nodes)
 	waitSaying(t, "changes that take a restart", "status", "--url", base)

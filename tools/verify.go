@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -131,6 +133,9 @@ func (v *verifier) round(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := v.checkSeesAll(ctx, table); err != nil {
+		return err
+	}
 	if time.Now().Add(verifyPause).After(at.Time()) {
 		v.ahead *= 2
 		return nil // the cluster has no counts of the past
@@ -162,6 +167,22 @@ func (v *verifier) round(ctx context.Context) error {
 			c.differed = 0
 		default:
 			c.differed++
+		}
+	}
+	return nil
+}
+
+// checkSeesAll fails if the token's prefix hides segments of the table, which would seem to differ. A prefix of the first
+// and the last title is one of all.
+func (v *verifier) checkSeesAll(ctx context.Context, table map[string]uint64) error {
+	titles := slices.Sorted(maps.Keys(table))
+	if len(titles) == 0 {
+		return nil
+	}
+	for _, title := range [...]string{titles[0], titles[len(titles)-1]} {
+		_, err := v.headcount.Count(ctx, title)
+		if problem, ok := errors.AsType[*client.Problem](err); ok && problem.Status == http.StatusForbidden {
+			return fmt.Errorf("nothing was compared: use a token without a prefix: %w", err)
 		}
 	}
 	return nil

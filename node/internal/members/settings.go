@@ -47,7 +47,8 @@ func (m *Members) settingsNotInForce() (keys []string) {
 // Warnings say where this node's cluster.yml and the cluster differ.
 func (m *Members) Warnings() (warnings []string) {
 	if keys := m.settingsNotInForce(); len(keys) > 0 {
-		warnings = append(warnings, "its cluster.yml has other values than the cluster for "+strings.Join(keys, ", "))
+		warnings = append(warnings, "its cluster.yml has other values than the cluster for "+strings.Join(keys, ", ")+
+			": headcount set shows those in force; change the file or the cluster")
 	}
 	for _, f := range m.invited() {
 		warnings = append(warnings, f.ID+" of its cluster.yml has not joined yet: start it with an empty data directory")
