@@ -194,6 +194,9 @@ func (p queryParams) unknown() string {
 	} else if n == 1 {
 		knows = names[0]
 	}
+	if p&queryTitles != 0 {
+		knows += "; to exclude segments, count an expression such as a AND NOT b at /audience/count"
+	}
 	return "there is an unknown query parameter: the path knows " + knows
 }
 

@@ -12,9 +12,9 @@ import (
 // The reasons for which a record is refused, beyond those of package schema.
 const (
 	reasonRecordKey = "there is an unknown key: the keys are ID, segment or segments, and expiredSegment, expiresIn or remove, written exactly so; " +
-		"others are ignored only beside three of these"
-	reasonList      = `must be an array of titles, such as ["sports","news"]`
-	reasonListComma = "the titles must have commas between them, and a closing bracket behind them"
+		"other keys are allowed only in a record that has an ID, a segment, and an expiry or a removal"
+	reasonList    = `must be an array of titles, such as ["sports","news"]`
+	reasonOneOnly = reasonString + ": for a list of titles, use the key " + schema.KeySegments
 )
 
 // record is what a client sends about one user. Its names alias the text.
@@ -31,11 +31,12 @@ type record struct {
 // strings hold escapes, and allocates nothing for an expiry in whole seconds.
 //
 // Log shippers add keys of their own. These are ignored if the record is complete without them:
-// otherwise one may be a misspelt expiry, and the membership would get the default.
+// otherwise one may be a misspelt expiry, and the membership would get the default. Beside segment,
+// segments is such a key, so a list is read only once the whole object is known.
 func decodeRecord(data []byte, titles *[][]byte) (record, fault) {
 	var r record
 	s := scanner{data: data}
-	removeGiven, unknownAt, noListAt := false, 0, 0
+	removeGiven, unknownAt, listAt, secondListAt := false, 0, 0, 0
 	s.object(func(key []byte) {
 		switch string(key) {
 		case schema.KeyID:
@@ -44,17 +45,17 @@ func decodeRecord(data []byte, titles *[][]byte) (record, fault) {
 			r.id = s.name(schema.KeyID)
 		case schema.KeySegment:
 			s.once(schema.KeySegment, r.segment != nil)
-			r.segmentAt = s.at
+			if r.segmentAt = s.at; s.peek() == '[' {
+				s.fail(schema.KeySegment, reasonOneOnly)
+			}
 			r.segment = s.name(schema.KeySegment)
 		case schema.KeySegments:
-			if s.peek() != '[' { // beside segment, it may be a shipper's
-				unknownAt, noListAt = s.at, s.at
-				s.skipValue(arrayDepthMax)
-				return
+			if listAt == 0 {
+				listAt = s.at
+			} else {
+				secondListAt = s.at
 			}
-			s.once(schema.KeySegments, r.listed)
-			r.listed, r.segmentAt = true, s.at
-			s.titles(titles)
+			s.skipValue(arrayDepthMax)
 		case schema.KeyExpiry:
 			s.once(schema.KeyExpiry, r.end.Expiry != 0)
 			r.endAt = s.at
@@ -74,19 +75,26 @@ func decodeRecord(data []byte, titles *[][]byte) (record, fault) {
 			s.skipValue(arrayDepthMax)
 		}
 	})
+	if r.listed = listAt > 0 && r.segment == nil && !s.failed(); r.listed {
+		end := s.at
+		r.segmentAt, s.at = listAt, listAt
+		s.titles(titles)
+		s.at = end
+	}
 	hasSegment := r.segment != nil || r.listed
 	complete := r.id != nil && hasSegment && (r.end != schema.End{} || r.remove)
 	switch {
-	case noListAt > 0 && r.segment == nil:
-		s.failAt(noListAt, schema.KeySegments, reasonList)
+	case r.listed && secondListAt > 0:
+		s.at = secondListAt
+		s.once(schema.KeySegments, true)
+	case listAt > 0 && !r.listed && !complete:
+		s.failAt(listAt, schema.KeySegments, schema.ReasonSegmentTwice)
 	case unknownAt > 0 && !complete:
 		s.failAt(unknownAt, "", reasonRecordKey)
 	case r.id == nil:
 		s.fail(schema.KeyID, reasonMissing)
 	case !hasSegment:
 		s.fail(schema.KeySegment, reasonMissing)
-	case r.listed && r.segment != nil:
-		s.failAt(r.segmentAt, schema.KeySegments, schema.ReasonSegmentTwice)
 	case r.end.Twice():
 		s.failAt(r.endAt, schema.KeyLifetime, schema.ReasonExpiryTwice)
 	}
@@ -96,9 +104,11 @@ func decodeRecord(data []byte, titles *[][]byte) (record, fault) {
 // fieldTitle is what faults call an element of a list.
 const fieldTitle = "a title in " + schema.KeySegments
 
-// titles reads the array of titles at the scanner, and appends them to into, unless that is nil.
+// titles reads a well-formed value as an array of titles, and appends them to into, unless that is nil.
 func (s *scanner) titles(into *[][]byte) {
-	s.at++
+	if !s.take('[') {
+		s.fail(schema.KeySegments, reasonList)
+	}
 	s.space()
 	for n, more := 0, !s.take(']'); more && !s.failed(); n++ {
 		if s.space(); n == schema.SegmentsMax {
@@ -108,14 +118,13 @@ func (s *scanner) titles(into *[][]byte) {
 			*into = append(*into, title)
 		}
 		s.space()
-		if more = s.take(','); !more && !s.take(']') {
-			s.fail(schema.KeySegments, reasonListComma)
-		}
+		more = s.take(',')
 	}
 }
 
-// beginsList reports whether an object has a list of segments, which need not end within text. It leaves text as it is.
-func beginsList(text []byte) bool {
+// beginsList reports whether an object has a list of segments, which need not end within text, and no single segment.
+// It leaves text as it is.
+func beginsList(text []byte) (listed bool) {
 	if bytes.IndexByte(text, '[') < 0 {
 		return false
 	}
@@ -124,18 +133,22 @@ func beginsList(text []byte) bool {
 	for more := s.take('{'); more && !s.failed(); more = s.take(',') {
 		s.space()
 		start := s.at
-		if s.skipKey(); !s.failed() && s.peek() == '[' {
-			key := scanner{data: text[start:s.at]}
-			if bytes.IndexByte(key.data, '\\') >= 0 {
-				key.data = bytes.Clone(key.data)
-			}
-			if string(key.text("")) == schema.KeySegments {
-				return true
-			}
+		if s.skipKey(); s.failed() {
+			break
+		}
+		key := scanner{data: text[start:s.at]}
+		if bytes.IndexByte(key.data, '\\') >= 0 {
+			key.data = bytes.Clone(key.data)
+		}
+		switch string(key.text("")) {
+		case schema.KeySegment:
+			return false
+		case schema.KeySegments:
+			listed = listed || s.peek() == '['
 		}
 		s.skipNext(arrayDepthMax)
 	}
-	return false
+	return listed
 }
 
 // expiry reads an instant: a number, or a string in any form of package instant.

@@ -18,7 +18,7 @@ import (
 // malformed are the reasons that are never given for valid JSON.
 var malformed = []string{
 	reasonNoBody, reasonKey, reasonColon, reasonComma, reasonTrailing, reasonUnterminated, reasonRawControl, reasonEscape,
-	reasonLeadingZero, reasonValue, reasonLiteral, reasonNumber, reasonListComma,
+	reasonLeadingZero, reasonValue, reasonLiteral, reasonNumber,
 }
 
 // Whatever is accepted, encoding/json accepts with equal values. Whatever only it
@@ -37,6 +37,7 @@ func FuzzRecord(f *testing.F) {
 		`{"ID":"u1","segment":"s","expiresIn":"30d","remove":false}`,
 		`{"tags":["\u0041"],"ID":"u1","s\u0065gments" : [ "a" , "\u00e9" ],"remove":true}`,
 		`{"ID":"u1","segments":[]}`,
+		`{"ID":"u1","segments":[7,""],"segment":"s","segments":["a"],"expiresIn":1}`,
 		`{"ID":"u1","segment":"s","segments":3,"expiresIn":1}`,
 	} {
 		f.Add([]byte(good))

@@ -32,6 +32,8 @@ func TestAListOfSegmentsGetsTheReplyOfABulkRequest(t *testing.T) {
 		{`{"ID":"u1","segments":[]}`, `{"created":0,"renewed":0,"unchanged":0,"expired":0,"rejected":0,"rejections":[]}`},
 		{`{"ID":"u1","segments":["b","c"],"remove":true}`, `{"created":0,"renewed":0,"unchanged":0,"expired":0,"deleted":1,"absent":1,"rejected":0,"rejections":[]}`},
 		{`{"ID":"u1","segment":"a","segments":7,"expiresIn":60}`, `{"status":"unchanged"}`}, // a shipper's key
+		{`{"ID":"u1","segment":"a","expiresIn":60,"segments":["x"]}`, `{"status":"unchanged"}`},
+		{`{"ID":"u1","segments":["x",7],"segment":"a","expiresIn":60}`, `{"status":"unchanged"}`},
 	} {
 		if got := s.post(t, asJSON, c.body); got.status != 200 || strings.TrimSpace(got.body) != c.want {
 			t.Errorf("%s: %v, want %s", c.body, got, c.want)

@@ -14,7 +14,7 @@ const (
 	ReasonExpiryFar    = "is too far ahead: give one within the longest lifetime (400 days unless set otherwise)"
 	ReasonMilliseconds = "is too far ahead: give Unix seconds, not milliseconds, within the longest lifetime (400 days unless set otherwise)"
 	ReasonLifetime     = `must be a length of time from one second up, such as 3600 (seconds) or "30d"`
-	ReasonLifetimeFar  = "is above the longest lifetime (400 days unless set otherwise): give a shorter one, or an instant as expiredSegment"
+	ReasonLifetimeFar  = "is above the longest lifetime (400 days unless set otherwise): give a shorter one"
 )
 
 // End is what a record says about the end of its memberships. The zero End asks for the default lifetime.
