@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"time"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/spf13/pflag"
@@ -29,9 +30,12 @@ func (r *fileFlags) define(f *pflag.FlagSet) {
 	f.StringVar(&r.segment, "segment", "", "`title` of the segment, for records that name none")
 	f.StringVar(&r.expiresIn, "expires-in", "", "`lifetime`, such as 30d, of the memberships whose records have no expiry")
 	f.StringVar(&r.dateOrder, "date-order", "", "`order` of dates like 01/02/2028: dmy or mdy")
-	f.Func("split-segments", "`characters`, such as ',|', each of which separates the titles in a cell; lists in brackets are read too", func(more string) error {
-		if more == "" {
-			return errors.New("give at least one character")
+	f.Func("split-segments", "`characters`, such as ',|' or tab, each of which separates the titles in a cell; lists in brackets are read too", func(more string) error {
+		if more = strings.ReplaceAll(more, `\t`, "\t"); more == "tab" {
+			more = "\t"
+		}
+		if more == "" || strings.ContainsFunc(more, func(c rune) bool { return unicode.IsLetter(c) || unicode.IsDigit(c) }) {
+			return errors.New("give tab, or characters such as ',|' that are neither letters nor digits")
 		}
 		r.separators += more
 		return nil

@@ -91,6 +91,9 @@ func importFiles(ctx context.Context, o tools.ImportOptions, flags importFlags, 
 			return wrongUsage("%s is part of what is to be imported: give --refused and --state other files, outside the imported folders", output)
 		}
 	}
+	if name := files.Unfinished(); name != "" && o.Replace {
+		return fmt.Errorf("%s shows that a job or a copy has not finished, so members may be missing; nothing was replaced: wait for it to finish, or remove that if it is left over", name)
+	}
 	for _, name := range files.LeftOut() {
 		fmt.Fprintf(o.Out, "left out %s: its name marks it as hidden or unfinished\n", name)
 	}

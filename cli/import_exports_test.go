@@ -91,6 +91,30 @@ func TestExportsOfOtherPrograms(t *testing.T) {
 		{name: "a misspelt field", args: "--columns user_id,segment,validto", text: validTo, status: exitFailed, says: []string{`no field "validto"`}},
 		{name: "that field", args: "--columns user_id,segment,valid_to", text: validTo, counts: counts{"trial": 1}, lives: lives{"u1": time.Until(later)}},
 		{name: "that field unnamed", text: validTo, says: []string{"warning", "valid_to", "--columns"}, counts: counts{"trial": 2}},
+		{name: "that field and a default", args: e, text: validTo, says: []string{"warning", "--columns ,,valid_to"}, counts: counts{"trial": 2}},
+		{name: "that field left unread", args: e + "--columns ,,-", text: validTo, counts: counts{"trial": 2}},
+		{
+			name: "such a column and a default", args: e, text: "id,segment,age,valid_to\nu1,trial,31,\nu2,trial,32,2020-06-01\n",
+			says: []string{"warning", "line 3", "--columns ,,valid_to"}, counts: counts{"trial": 2},
+		},
+		{
+			name: "a lifetime where the expiry is empty", text: "id,segment,expired_segment,expires_in\nu1,s,LATER,1h\nu2,s,,90d\n",
+			counts: counts{"s": 2}, lives: lives{"u1": time.Until(later), "u2": 90 * day},
+		},
+		{
+			name: "segments beside segment", text: `{"ID":"u1","segment":"a","expiresIn":3600,"segments":["x"]}`,
+			says: []string{"warning", `"segments" is not read`}, counts: counts{"a": 1},
+		},
+		{name: "another segment", args: e + "--segment s", text: "email,title\nu1,Dr.\n", status: exitFailed, says: []string{`"--columns ,-"`}},
+		{name: "another segment, left out", args: e + "--segment s --columns ,-", text: "email,title\nu1,Dr.\n", counts: counts{"s": 1}},
+		{name: "a comma among IDs", args: e + "--segment s --header id", text: "u1\nu2\nu3,foo\n", status: exitFailed, says: []string{"line 3"}, counts: counts{"s": 2}},
+		{name: "lists between tabs", args: e + "--split-segments tab", text: "id,segment\nu1,tab\tbat\n", counts: counts{"tab": 1, "bat": 1}},
+		{name: "lists between escaped tabs", args: e + `--split-segments |\t`, text: "id,segment\nu1,tab\tbat\n", counts: counts{"tab": 1, "bat": 1}},
+		{name: "letters for separators", args: e + "--split-segments comma", text: cells, status: exitUsage, says: []string{"neither letters nor digits"}},
+		{
+			name: "a dry run that would empty a segment", args: "--dry-run --replace", text: "id,segment,expiry\nu1,a,LATER\nu1,b,2020-06-01\n",
+			status: exitFailed, says: []string{`would leave no members in "b"`},
+		},
 		{
 			name: "a misspelt column", args: e + "--columns id,segment,validto", text: "id,segment,valid_to\nu1,trial,2020-06-01\n",
 			status: exitFailed, says: []string{`no column "validto"`},
@@ -111,7 +135,7 @@ a@example.com,A,"2026-02-12 17:59:31","""vip"",""news"""
 b@example.com,B,"2026-02-13 17:59:31","""vip"""
 c@example.com,C,"2026-02-13 17:59:31",
 `,
-			counts: counts{"vip": 2, "news": 1},
+			says: []string{"warning", "OPTIN_TIME", "skipped 1 record with an empty list"}, counts: counts{"vip": 2, "news": 1},
 		},
 		{
 			name: "Spark's arrays", text: `{"user_id":"u1","segments":["sports","all"],"expires_at":"LATERT00:00:00.000Z"}
@@ -119,7 +143,7 @@ c@example.com,C,"2026-02-13 17:59:31",
 {"user_id":"u3","segments":["news","all"],"expires_at":"LATERT10:00:00.000Z"}
 {"user_id":"u4","segments":["news","all"],"expires_at":"LATERT10:00:00.000Z"}
 `,
-			counts: counts{"all": 4, "sports": 2, "news": 2}, lives: lives{"u1": time.Until(later)},
+			says: []string{"read 4 records with 8 memberships"}, counts: counts{"all": 4, "sports": 2, "news": 2}, lives: lives{"u1": time.Until(later)},
 		},
 		{
 			name: "traits behind a tab", args: e + "--header id,segment --split-segments ,", text: "1000001\t501,502\n1000002\t501\n1000003\t502,503\n",
@@ -175,7 +199,7 @@ u4,sports,LATERT10:00:00.000Z
 		{name: "milliseconds by option", args: "--expiry-unit ms", text: millis, counts: counts{"sports": 1}, lives: lives{"u1": time.Until(later)}},
 		{name: "a month's name", text: "id,segment,expiry\nu1,sports,NAMED\n", counts: counts{"sports": 1}, lives: lives{"u1": time.Until(later)}},
 		{name: "never, in a dry run", args: "--dry-run", text: forever, says: []string{"warning", "line 2", "--cap-expiry"}},
-		{name: "never", text: forever, status: exitFailed, says: []string{"too far ahead: give one within", "warning", "--cap-expiry"}},
+		{name: "never", text: forever, status: exitFailed, says: []string{": its expiry is too far ahead", "otherwise)\n", "nothing was imported", "warning", "--cap-expiry"}},
 		{name: "never, capped", args: "--cap-expiry 400d", text: forever, counts: counts{"forever": 1}, lives: lives{"u1": 400 * day}},
 		{ // a reply names 100
 			name: "many that the cluster rejects", text: forever + strings.Repeat("u2,forever,9999-12-31\n", 249) + "u3,sports,LATER\n",
@@ -202,6 +226,19 @@ u4,sports,LATERT10:00:00.000Z
 				t.Errorf("%v, want %v:\n%s", got, c.counts, said)
 			}
 		})
+	}
+}
+
+func TestAnUnfinishedFolderReplacesNothing(t *testing.T) {
+	for _, name := range []string{"_temporary", "part-1.csv._COPYING_", "_notes"} {
+		folder := t.TempDir()
+		if err := os.WriteFile(filepath.Join(folder, name), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		status, said := importText(t, "id,segment\nu1,a\n", folder, "--replace", "--dry-run", "--expires-in", "1d")
+		if finished := name == "_notes"; (status == exitOK) != finished || strings.Contains(said, "has not finished") == finished {
+			t.Errorf("%s: status %d:\n%s", name, status, said)
+		}
 	}
 }
 

@@ -27,7 +27,8 @@ type drawn struct {
 	far    bool // nothing but the cluster's longest lifetime speaks against it
 }
 
-// drawRecords draws records, good and bad. They leave out what only files may have, such as numbers for names.
+// drawRecords draws records, good and bad. They leave out what only files may have, such as numbers for names,
+// or both an expiry and a lifetime.
 func drawRecords(random *rand.Rand, n int) (records []drawn) {
 	quote := func(text string) string { b, _ := json.Marshal(text); return string(b) }
 	pick := func(from ...string) string { return from[random.IntN(len(from))] }
@@ -60,12 +61,10 @@ func drawRecords(random *rand.Rand, n int) (records []drawn) {
 			pick("86400", "20270105", `"soon"`, fmt.Sprint(soon.UnixMilli()), "-1", "true"))
 		lifetime := pick("7200", `"90d"`, `"400d"`, `"30d12h"`, "1.728E5", "432000.5", pick("0", "-5", `"1y"`, `"0s"`, "true"))
 		switch random.IntN(12) {
-		case 0, 1, 2, 3:
+		case 0, 1, 2, 3, 4:
 			r.values[schema.KeyExpiry] = expiry
-		case 4, 5, 6:
+		case 5, 6, 7:
 			r.values[schema.KeyLifetime] = lifetime
-		case 7:
-			r.values[schema.KeyExpiry], r.values[schema.KeyLifetime] = expiry, lifetime
 		case 8:
 			r.values[schema.KeyRemove] = "true"
 		case 9:
@@ -74,7 +73,7 @@ func drawRecords(random *rand.Rand, n int) (records []drawn) {
 			r.values[schema.KeyExpiry], r.far = fmt.Sprint(at(402).Unix()), true
 		}
 		if len(r.values) == 3 && random.IntN(3) == 0 { // a shipper's key, which is also a usual name of a column
-			r.values[pick("email", "title", "expires", "id")] = `"other"`
+			r.values[pick("email", "user", "id")] = `"other"`
 		}
 		r.keys = slices.Sorted(maps.Keys(r.values))
 		if random.IntN(30) == 0 {

@@ -140,7 +140,7 @@ func TestReplaceWithLittleRoom(t *testing.T) {
 
 	t.Log("a segment of suppressed users does not stop the others")
 	as(admin, "rm", "gone", "--suppress", "1d").want(t, 0, "erased")
-	replace(fmt.Sprintf("id,segment,expiry\ngone,ads-0000,%d\nu1,ads-0001,%[1]d\n", soon)).want(t, 1, `nobody would be left in 1 segment, such as "ads-0000"`)
+	replace(fmt.Sprintf("id,segment,expiry\ngone,ads-0000,%d\nu1,ads-0001,%[1]d\n", soon)).want(t, 1, `would leave no members in 1 segment, such as "ads-0000"`)
 	want["ads-0001"] = 1
 	wantCounts(t, n, admin, want)
 

@@ -37,6 +37,9 @@ func splitCell(cell, separators string, title func(text string, quoted bool)) (p
 		}
 		if strings.IndexByte(quotes, rest[0]) >= 0 {
 			text, after, closed := cutQuoted(rest, bracketed)
+			if closed && bracketed && hasOtherEscape(rest[:len(rest)-len(after)]) {
+				return fmt.Sprintf("its list of segments %.100q has a backslash before neither a quote nor a backslash: write the list as JSON", cell)
+			}
 			if next := strings.IndexAny(after, separators); !closed || strings.TrimSpace(after[:orEnd(next, after)]) != "" {
 				return fmt.Sprintf("its list of segments %.100q has a quote that does not enclose a title", cell)
 			}
@@ -83,6 +86,11 @@ func cutQuoted(text string, backslashes bool) (value, rest string, closed bool) 
 	}
 	return "", "", false
 }
+
+// hasOtherEscape reports whether a text has an escape such as Python's \xa0, which [cutQuoted] does not know.
+func hasOtherEscape(quoted string) bool { return strings.Contains(knownEscapes.Replace(quoted), `\`) }
+
+var knownEscapes = strings.NewReplacer(`\\`, "", `\"`, "", `\'`, "")
 
 // listSeparator returns what seems to divide a title into several, or "". One comma with a space behind it is prose,
 // as in "Home, garden".

@@ -28,6 +28,9 @@ func (r role) String() string {
 // DefaultColumns are the names of the columns that [Export] writes, in the order of their roles.
 var DefaultColumns = []string{"id", "segment", "expired_segment"}
 
+// audienceColumns are those of the export of a segment or an audience.
+var audienceColumns = []string{"id", "expired_segment"}
+
 // usualNames are the names by which columns and fields are known, in lower case and without anything
 // between their words.
 var usualNames = map[string]role{
@@ -73,35 +76,45 @@ func (l layout) found() (n int) {
 // ownNames returns the names of the roles if a record is complete with those that [Export] or the API gives them.
 func ownNames(names []string) []string {
 	has := func(name string) bool { return count(names, name) == 1 }
-	segment := schema.KeySegment
-	if !has(segment) {
-		segment = schema.KeySegments
+	ifThere := func(name string) string {
+		if has(name) {
+			return name
+		}
+		return ""
+	}
+	lifetime := ifThere(schema.KeyLifetime)
+	if i := slices.IndexFunc(names, func(name string) bool { return usualNames[plainName(name)] == roleLifetime }); i >= 0 && lifetime == "" {
+		lifetime = names[i]
 	}
 	switch {
-	case has(schema.KeyID) && has(segment) && (has(schema.KeyExpiry) || has(schema.KeyLifetime)):
-		return []string{schema.KeyID, segment, schema.KeyExpiry, "", schema.KeyLifetime}
 	case has(DefaultColumns[roleID]) && has(DefaultColumns[roleSegment]) && has(DefaultColumns[roleExpiry]):
-		return DefaultColumns
-	case has(schema.KeyID) && has(segment) && has(schema.KeyRemove):
-		return []string{schema.KeyID, segment}
+		return slices.Concat(DefaultColumns, []string{"", lifetime})
+	case has(schema.KeyID) && (has(schema.KeySegment) || has(schema.KeySegments)) && (has(schema.KeyExpiry) || has(schema.KeyLifetime) || has(schema.KeyRemove)):
+		return []string{schema.KeyID, ifThere(schema.KeySegment), ifThere(schema.KeyExpiry), "", lifetime}
 	}
 	return nil
 }
 
-// findColumns finds the roles among the names of columns. chosen names the columns of the first
+// findColumns finds the roles among the names of columns. [File.Columns] names the columns of the first
 // roles: "" stands for any usual name, and "-" for none. Names that Headcount itself writes win over
-// others that are usual; else the error says which two columns may both be meant.
-func findColumns(names, chosen []string) (layout, error) {
+// others that are usual, and segments serves only where nothing else gives the segment; else the error
+// says which two columns may both be meant.
+func (f *File) findColumns(names []string) (layout, error) {
+	chosen := f.Columns
 	if len(chosen) == 0 {
 		chosen = ownNames(names)
 	}
+	hasSegment := f.Segment != "" || slices.ContainsFunc(names, func(name string) bool {
+		r, ok := roleOf(name, chosen)
+		return ok && r == roleSegment && !namesList(name)
+	})
 	at := nowhere
 	var twice error
 	for i, name := range names {
 		r, ok := roleOf(name, chosen)
 		switch {
 		case !ok:
-		case name == schema.KeySegments && !slices.Contains(chosen, name) && slices.Contains(names, schema.KeySegment):
+		case hasSegment && namesList(name) && !slices.Contains(chosen, name):
 		case at[r] < 0:
 			at[r] = i
 		case twice != nil:
@@ -114,6 +127,11 @@ func findColumns(names, chosen []string) (layout, error) {
 	return at, twice
 }
 
+func namesList(name string) bool { return plainName(name) == schema.KeySegments }
+
+// isOpen reports whether the column of a role is left to be recognized by its name.
+func isOpen(chosen []string, r role) bool { return int(r) >= len(chosen) || chosen[r] == "" }
+
 func roleOf(name string, chosen []string) (r role, ok bool) {
 	r, ok = usualNames[plainName(name)]
 	if i := slices.Index(chosen, name); i >= 0 && isName(name) {
@@ -122,9 +140,8 @@ func roleOf(name string, chosen []string) (r role, ok bool) {
 		}
 		return role(i), true
 	}
-	open := func(r role) bool { return int(r) >= len(chosen) || chosen[r] == "" }
 	// Choosing the expiry settles the end of a membership, whichever way it is given.
-	return r, ok && open(r) && (r != roleLifetime || open(roleExpiry))
+	return r, ok && isOpen(chosen, r) && (r != roleLifetime || isOpen(chosen, roleExpiry))
 }
 
 // isName reports whether an element of [File.Columns] names a column.
@@ -137,14 +154,14 @@ func absent(chosen, names []string) []string {
 
 // layoutOf finds the roles among the columns of a file that has a schema in place of a header.
 func (f *File) layoutOf(names []string) (layout, error) {
-	at, err := findColumns(names, f.Columns)
+	at, err := f.findColumns(names)
 	if err != nil {
 		return at, err
 	}
 	if missing := f.lacking(names, at); missing != "" {
 		return at, fmt.Errorf("there is no column %s among %.200q: say which is which with --columns ID,SEGMENT,EXPIRY", missing, names)
 	}
-	f.Notes.took(names, at)
+	f.took(names, at)
 	return at, nil
 }
 

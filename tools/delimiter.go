@@ -41,7 +41,7 @@ func (f *File) findDelimiter(head []byte, format Format) (rune, header, error) {
 func (f *File) fitDelimiter(head []byte, format Format) (rune, header, error) {
 	h := header{names: f.Header}
 	var err error
-	if h.at, err = findColumns(h.names, f.Columns); err != nil {
+	if h.at, err = f.findColumns(h.names); err != nil {
 		return 0, h, err
 	}
 	if missing := f.lacking(h.names, h.at); missing != "" {
@@ -56,7 +56,7 @@ func (f *File) fitDelimiter(head []byte, format Format) (rune, header, error) {
 			if err == nil {
 				err = unfit
 			}
-		case best == 0, rows > bestRows && (delimiter == '\t' || bestRows == 0): // 0: quotes are misplaced in all rows
+		case best == 0, rows > bestRows && (delimiter == '\t' && len(h.names) > 1 || bestRows == 0): // 0: quotes are misplaced in all rows
 			best, bestRows = delimiter, rows
 		case best != '\t' && delimiter != ' ' && len(h.names) > 1 && rows > rivalRows:
 			rival, rivalRows = delimiter, rows
@@ -95,9 +95,12 @@ func (f *File) fitting(head []byte, h header, format Format, delimiter rune) (n 
 		switch {
 		case len(fields) != len(h.names) && first:
 			return 0, fmt.Errorf("--header names %d columns, and line %d has %d: %.200q", len(h.names), r.line, len(r.fields), r.fields)
-		case len(fields) == len(h.names) && !slices.ContainsFunc(h.at[:], func(at int) bool { return at >= 0 && strings.Contains(fields[at], "\t") }):
+		case len(fields) == len(h.names) && !slices.ContainsFunc(h.at[:], func(at int) bool { return at >= 0 && hasInnerTab(fields[at]) }):
 			n++
 		}
 		first = false
 	}
 }
+
+// hasInnerTab reports whether a field has a tab that is no mere padding.
+func hasInnerTab(field string) bool { return strings.Contains(strings.TrimSpace(field), "\t") }

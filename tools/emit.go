@@ -32,7 +32,7 @@ func (e *emitter) emit(r *record, number int64) error {
 	} else if !r.listed {
 		e.warnOfLists(titles)
 	}
-	if len(titles) > 1 {
+	if e.file.Notes.count(len(titles)); len(titles) > 1 {
 		found.Mark = strconv.FormatInt(number-1, 10)
 	}
 	for i, title := range titles {

@@ -22,10 +22,11 @@ var never = map[string]bool{"never": true, "infinity": true, "inf": true, "+inf"
 // dayNumber is a date from 2009 to 2064 as spreadsheets count the days.
 var dayNumber = regexp.MustCompile(`^[45]\d{4}(\.\d+)?$`)
 
-// expiry returns when the memberships of a record end, 0 for the cluster's default.
+// expiry returns when the memberships of a record end, 0 for the cluster's default. A lifetime serves where there is no
+// expiry.
 func (v *Values) expiry(r *record) (at client.UnixSeconds, problem string, err error) {
 	var end schema.End
-	if !r.expiresAt.IsZero() {
+	if r.hasInstant {
 		if end.Expiry = instant.RoundUp(r.expiresAt); end.Expiry < instant.Earliest {
 			problem = fmt.Sprintf("its expiry %s is before the year 2000: write when the membership ends", r.expiresAt.UTC().Format(time.RFC3339))
 		}
@@ -36,14 +37,12 @@ func (v *Values) expiry(r *record) (at client.UnixSeconds, problem string, err e
 		return 0, problem, err
 	}
 	now := int64(0)
-	if text := valueOf(r.texts[roleLifetime]); text != "" {
+	if text := valueOf(r.texts[roleLifetime]); text != "" && end.Expiry == 0 {
 		if end.Lifetime, now = lifetime(text), time.Now().Unix(); end.Lifetime == 0 {
 			return 0, fmt.Sprintf("its lifetime %.40q %s", text, schema.ReasonLifetime), nil
 		}
 	}
 	switch at = cmp.Or(client.UnixSeconds(end.At(now)), v.Expiry); {
-	case end.Twice():
-		return 0, "it has both an expiry and a lifetime: give one of them, or name the one to read with --columns ID,SEGMENT,EXPIRY", nil
 	case at == 0 && !r.noExpiry:
 		return 0, problemNoExpiry + "; --expires-in 30d is for those that have none", nil
 	case v.ExpiryMax != 0:

@@ -171,7 +171,7 @@ func (o AudienceExportOptions) write(ctx context.Context, m *members, to io.Writ
 	encoder := lineEncoder(to)
 	write := func(user member) error { return encoder.Encode(user) }
 	if o.CSV {
-		w, err := beginCSV(to, o.ForSpreadsheets, "id", "expired_segment")
+		w, err := beginCSV(to, o.ForSpreadsheets, audienceColumns...)
 		if err != nil {
 			return 0, err
 		}

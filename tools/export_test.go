@@ -25,6 +25,7 @@ func TestWriteCSVHead(t *testing.T) {
 func TestAnExportForSpreadsheetsIsReadBack(t *testing.T) {
 	names := []string{
 		"u1", "зоя", "=1+1", "+31 6 1234", "-", "@anna", "'", "'=1", "''@", "'90s", "7", "007", "9912140000000001", "1E5", "1.50", "2.0", "a,b", `a"b`, "NaN",
+		`\\host`, `CN=Doe\, John`,
 	}
 	for _, forSpreadsheets := range []bool{false, true} {
 		var b strings.Builder

@@ -23,6 +23,11 @@ type header struct {
 // reads reports whether a column has a role.
 func (h *header) reads(column int) bool { return slices.Contains(h.at[:], column) }
 
+// isOfExport reports whether a file begins as Headcount's exports do, which have no escapes.
+func (h *header) isOfExport() bool {
+	return h.skip == 1 && (slices.Equal(h.names, DefaultColumns) || slices.Equal(h.names, audienceColumns))
+}
+
 // findHeader returns the first row that names the columns, or that comes nearest to it, and then why
 // it is not enough.
 func (f *File) findHeader(from rows) (best header, err error) {
@@ -40,11 +45,11 @@ func (f *File) findHeader(from rows) (best header, err error) {
 			continue
 		}
 		h := header{names: trimmed(r.fields), skip: skip, line: r.line}
-		if ids, _ := findColumns([]string{"id"}, nil); skip == 1 && len(h.names) == 1 && f.Columns == nil && f.lacking(nil, ids) == "" && surelyAnID.MatchString(h.names[0]) {
+		if ids, _ := f.findColumns([]string{"id"}); skip == 1 && len(h.names) == 1 && f.Columns == nil && f.lacking(nil, ids) == "" && surelyAnID.MatchString(h.names[0]) {
 			return header{names: []string{"id"}, at: ids}, nil
 		}
 		var twice error
-		if h.at, twice = findColumns(h.names, f.Columns); f.lacking(h.names, h.at) == "" {
+		if h.at, twice = f.findColumns(h.names); f.lacking(h.names, h.at) == "" {
 			if twice != nil {
 				return h, fmt.Errorf("line %d: %w", h.line, twice)
 			}

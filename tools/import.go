@@ -112,10 +112,13 @@ func (m *importer) add(ctx context.Context) error {
 	if err := m.file.remove(); err != nil {
 		return err
 	}
-	if m.refused > 0 {
-		return fmt.Errorf("refused records: %d; all others are there", m.refused)
+	switch m.refused {
+	case 0:
+		return nil
+	case m.state.Records + m.problems:
+		return fmt.Errorf("refused records: %d; nothing was imported", m.refused)
 	}
-	return nil
+	return fmt.Errorf("refused records: %d; all others are there", m.refused)
 }
 
 // interrupted shortens an error that the end of ctx has caused.

@@ -62,6 +62,19 @@ func (l *lists) add(f Found) error {
 	return l.spool.Add(f.Segment, l.encoded)
 }
 
+// checkPeopled fails if there is no list, or one without a membership that lasts.
+func (l *lists) checkPeopled() error {
+	if len(l.byTitle) == 0 {
+		return fmt.Errorf("%w, because the input has no memberships: %s", errNobodyLeft, adviceEmpty)
+	}
+	for _, title := range l.spool.Keys() {
+		if !l.byTitle[title].peopled {
+			return fmt.Errorf("%w in %q, because all its records are expired or removals: %s", errNobodyLeft, title, adviceEmpty)
+		}
+	}
+	return nil
+}
+
 // read calls take with the records of a segment, in the order of the source.
 func (l *lists) read(title string, take func(Found) error) error {
 	f := Found{Membership: client.Membership{Segment: title}}

@@ -11,7 +11,9 @@ import (
 	"headcount/client"
 )
 
-var errNobodyLeft = errors.New("nobody would be left")
+var errNobodyLeft = errors.New("--replace would leave no members")
+
+const adviceEmpty = "if you mean to remove all members of a segment, run headcount empty SEGMENT"
 
 // replace gives each segment of the source its users, and no others.
 //
@@ -51,13 +53,8 @@ func (m *importer) checkLists(ctx context.Context, lists *lists, titles []string
 	if m.refused > 0 {
 		return fmt.Errorf("refused records: %d", m.refused)
 	}
-	if len(titles) == 0 {
-		return fmt.Errorf("%w: headcount empty SEGMENT is for that", errNobodyLeft)
-	}
-	for _, title := range titles {
-		if !lists.byTitle[title].peopled {
-			return fmt.Errorf("%w in %q: headcount empty is for that", errNobodyLeft, title)
-		}
+	if err := lists.checkPeopled(); err != nil {
+		return err
 	}
 	if len(titles) == 1 {
 		return nil // its draft shows what the cluster refuses
@@ -114,8 +111,8 @@ func (m *importer) replaceAll(ctx context.Context, lists *lists, titles []string
 		}
 	}
 	if len(kept) > 0 {
-		return fmt.Errorf("%w in %s, such as %q, whose users are all suppressed, expired or removed: headcount empty is for that; replaced were the other %d",
-			errNobodyLeft, counted(len(kept), "segment"), kept[0], len(titles)-len(kept))
+		return fmt.Errorf("%w in %s, such as %q, whose users are all suppressed, expired or removed: %s; the other %d were replaced",
+			errNobodyLeft, counted(len(kept), "segment"), kept[0], adviceEmpty, len(titles)-len(kept))
 	}
 	return nil
 }

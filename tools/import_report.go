@@ -9,28 +9,49 @@ import (
 
 // report says what an import did, and what it took for granted.
 func (m *importer) report(took time.Duration) {
+	read := m.counted(m.read)
+	if m.hasLists() {
+		read = counted(notesOf(m.o.From).records, "record") + " with " + read
+	}
 	fmt.Fprintf(m.o.Out, "read %s in %s (%.0f/s): %d created, %d renewed, %d unchanged, %d expired, %d refused\n",
-		counted(m.read, "record"), took.Round(time.Millisecond), float64(m.read)/took.Seconds(),
+		read, took.Round(time.Millisecond), float64(m.read)/took.Seconds(),
 		m.total.Created, m.total.Renewed, m.total.Unchanged, m.total.Expired, m.refused)
 	m.remarks()
 }
 
+// hasLists reports whether some record gives more or less than one membership.
+func (m *importer) hasLists() bool {
+	notes := notesOf(m.o.From)
+	return notes.emptyLists+notes.longLists > 0
+}
+
+// counted writes a number of memberships, and calls them records if that is the same.
+func (m *importer) counted(n int64) string {
+	if m.hasLists() {
+		return counted(n, "membership")
+	}
+	return counted(n, "record")
+}
+
 func (m *importer) remarks() {
+	if n := notesOf(m.o.From).emptyLists; n > 0 {
+		fmt.Fprintf(m.o.Out, "skipped %s with an empty list of segments\n", counted(n, "record"))
+	}
 	if m.total.Deleted+m.total.Absent > 0 {
 		fmt.Fprintf(m.o.Out, "ended %s; %d more were not there\n", counted(m.total.Deleted, "membership"), m.total.Absent)
 	}
 	if m.total.Suppressed > 0 {
-		fmt.Fprintf(m.o.Out, "left out %s of suppressed users\n", counted(m.total.Suppressed, "record"))
+		fmt.Fprintf(m.o.Out, "left out %s of suppressed users\n", m.counted(m.total.Suppressed))
 	}
 	if m.trimmed > 0 {
 		fmt.Fprintf(m.o.Out, "cut the spaces around %s: --verbatim keeps them\n", counted(m.trimmed, "name"))
 	}
 	if m.noExpiry > 0 {
-		fmt.Fprintf(m.o.Out, "%s had no expiry and got the cluster's default: --expires-in gives another\n", counted(m.noExpiry, "record"))
+		fmt.Fprintf(m.o.Out, "%s had no expiry and got the cluster's default: --expires-in gives another\n", m.counted(int64(m.noExpiry)))
 	}
 	if m.far > 0 && (m.o.DryRun || m.refused > 0) {
 		fmt.Fprintf(m.o.Out, "warning: the expiry of %s is more than 400 days ahead, first in %s (%s): a cluster refuses that unless write.lifetime_max is raised; for a file, --cap-expiry 365d shortens it\n",
-			counted(m.far, "record"), m.firstFar.Place, m.firstFar.Expiry.Time().Format(time.DateOnly))
+			m.counted(int64(m.far)), m.firstFar.Place, m.firstFar.Expiry.Time().Format(time.DateOnly))
 	}
 	if m.refused > importRefusedShown && m.refusals == nil {
 		fmt.Fprintf(m.o.Out, "and %s: --refused FILE takes all of them\n", counted(m.refused-importRefusedShown, "more refused record"))
@@ -53,11 +74,18 @@ func dryRun(ctx context.Context, o ImportOptions) (err error) {
 		}
 		defer func() { err = errors.Join(err, m.refusals.Close()) }()
 	}
+	lists := newLists()
+	defer lists.spool.Close()
 	shown, titles := 0, map[string]bool{}
 	err = o.From.Read(ctx, "", func(f Found) error {
 		m.read++
 		if f = m.check(f); f.Problem != "" {
 			return m.refuse(f, f.Problem)
+		}
+		if o.Replace {
+			if err := lists.add(f); err != nil {
+				return err
+			}
 		}
 		if len(titles) <= defaultSegmentsMax && !f.Remove {
 			titles[f.Segment] = true
@@ -77,13 +105,16 @@ func dryRun(ctx context.Context, o ImportOptions) (err error) {
 	if err != nil {
 		return o.named(err)
 	}
-	fmt.Fprintf(o.Out, "dry run: %s would be posted, and %d refused\n", counted(m.read-m.refused, "record"), m.refused)
+	fmt.Fprintf(o.Out, "dry run: %s would be posted, and %d refused\n", m.counted(m.read-m.refused), m.refused)
 	m.remarks()
 	if len(titles) > defaultSegmentsMax {
 		fmt.Fprintf(o.Out, "warning: there are more than %d segments: a cluster refuses those beyond unless cluster.segments_max is raised\n", defaultSegmentsMax)
 	}
 	if m.refused > 0 {
 		return fmt.Errorf("refused records: %d", m.refused)
+	}
+	if o.Replace {
+		return lists.checkPeopled()
 	}
 	return nil
 }

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 
 	"headcount/client"
+	"headcount/internal/schema"
 )
 
 func (m *importer) write(ctx context.Context, batch []Found) error {
@@ -69,9 +71,20 @@ func (m *importer) refuseAll(ctx context.Context, batch []Found, result client.B
 		if r.Record < 1 || r.Record > int64(len(batch)) {
 			return fmt.Errorf("the cluster rejects record %d of %d", r.Record, len(batch))
 		}
-		if err := m.refuse(batch[r.Record-1], r.Reason); err != nil {
+		if err := m.refuse(batch[r.Record-1], reasonForSource(r.Reason)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// reasonForSource leaves out of the cluster's reason what is true only of the request: the key and the offset.
+func reasonForSource(reason string) string {
+	if i := strings.LastIndex(reason, " (at byte "); i >= 0 {
+		reason = reason[:i]
+	}
+	if rest, ok := strings.CutPrefix(reason, schema.KeyExpiry+" "); ok {
+		return "its expiry " + rest
+	}
+	return reason
 }

@@ -17,14 +17,15 @@ var errSearchedEnough = errors.New("no more can be kept")
 //
 // JSON has no header, and an object may leave out a field that has no value. So a misspelt name shows only at the end
 // of the file, when all records would have been posted with the default in its place. The search ends at the first
-// objects if the names are right. An import that resumes has made it before.
+// objects if the names are right. An import that resumes has made it before. Once a file has had the fields, a later
+// one that lacks them gets only a warning, since all their values may be null there.
 func (f *File) withFieldsFound(ctx context.Context, resumed bool) (io.Reader, error) {
 	input := untilDone(ctx, f.From)
 	sought := absent(f.Columns, nil)
 	if resumed {
 		f.Notes.foundFields()
 	}
-	if len(sought) == 0 || resumed || f.Notes != nil && f.Notes.fieldsFound {
+	if len(sought) == 0 || resumed || f.Notes.hasFields() && !f.Notes.wants(warnAbsentField) {
 		return input, nil
 	}
 	if seeker, ok := f.From.(io.Seeker); ok {
@@ -55,7 +56,7 @@ func (f *File) findFields(input io.Reader, sought []string) error {
 	if f.formatOf(head) != JSON {
 		return nil
 	}
-	o := &objects{}
+	o := &objects{file: &File{}}
 	from, err := openObjects(text, head, o)
 	var first []string
 	for err == nil && len(sought) > 0 {
@@ -69,6 +70,9 @@ func (f *File) findFields(input io.Reader, sought []string) error {
 		f.Notes.foundFields()
 		return nil
 	case err == io.EOF && first == nil:
+		return nil
+	case f.Notes.hasFields() && (err == io.EOF || errors.Is(err, errSearchedEnough)):
+		f.Notes.warn(warnAbsentField, "the field %q that --columns names is in an earlier file, but was not found in this one, whose first record has %.200q", sought[0], first)
 		return nil
 	case err == io.EOF:
 		return fmt.Errorf("there is no field %q in any record, and nothing of the file was posted: correct --columns; the first record has %.200q", sought[0], first)

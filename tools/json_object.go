@@ -22,9 +22,8 @@ const (
 
 // objects reads memberships from objects, whose fields are known as the columns of a table are.
 type objects struct {
-	columns   []string
-	notes     *Notes
-	defaulted bool // an option gives an expiry to those without one
+	file   *File
+	unread unread
 
 	fields map[string]json.RawMessage // of the last object
 	names  []string                   // theirs
@@ -65,20 +64,21 @@ func (o *objects) read(object []byte, r *record) (problem string) {
 		}
 	}
 	r.noExpiry = o.at[roleExpiry] < 0 && o.at[roleLifetime] < 0
-	switch list := o.fields[schema.KeySegments]; {
+	switch f := o.file; {
 	case o.at[roleID] < 0:
 		return fmt.Sprintf("it has no field with the ID, but %.200q: write %s, or name the fields with --columns", o.names, exampleObject)
-	case len(list) > 0 && list[0] == '[' && o.isOpen(roleSegment) && o.fields[schema.KeySegment] != nil:
-		return schema.KeySegments + " " + schema.ReasonSegmentTwice + ", or name the one to read with --columns"
-	case r.noExpiry && len(o.names) > o.at.found() && o.at[roleRemove] < 0 && !o.defaulted && o.isOpen(roleExpiry):
+	case f.mayMissExpiry(o.at):
+		for i, name := range o.names {
+			if !slices.Contains(o.at[:], i) {
+				o.unread.look(f, name, string(bytes.Trim(o.fields[name], `"`)))
+			}
+		}
+	case r.noExpiry && len(o.names) > o.at.found() && o.at[roleRemove] < 0 && f.Expiry == 0 && isOpen(f.Columns, roleExpiry):
 		// The API refuses such a record, but files have other fields for good reasons.
-		o.notes.warn(warnUnreadExpiry, "it has no expiry, and not all of its fields %.200q are read: if one is the expiry, name it with --columns ID,SEGMENT,EXPIRY", o.names)
+		f.Notes.warn(warnUnreadExpiry, "it has no expiry, and not all of its fields %.200q are read: if one is the expiry, name it with --columns ID,SEGMENT,EXPIRY", o.names)
 	}
 	return ""
 }
-
-// isOpen reports whether the field with a role is left to be recognized by its name.
-func (o *objects) isOpen(r role) bool { return int(r) >= len(o.columns) || o.columns[r] == "" }
 
 // find finds the roles of the fields, unless they have the names that the last object's had.
 func (o *objects) find() {
@@ -89,8 +89,8 @@ func (o *objects) find() {
 	}
 	if !same {
 		o.names = slices.Sorted(maps.Keys(o.fields))
-		if o.at, o.twice = findColumns(o.names, o.columns); o.twice == nil {
-			o.notes.took(o.names, o.at)
+		if o.at, o.twice = o.file.findColumns(o.names); o.twice == nil {
+			o.file.took(o.names, o.at)
 		}
 	}
 }

@@ -14,6 +14,10 @@ type Notes struct {
 
 	fieldsFound bool // an earlier file had those of [File.Columns], so that a later one may lack them
 
+	records    int64 // that were read
+	emptyLists int64 // records without a segment
+	longLists  int64 // records with several
+
 	note, warning string // not yet handed over
 }
 
@@ -31,6 +35,8 @@ const (
 	warnHeader
 	warnDelimiter
 	warnUnreadExpiry
+	warnUnreadList
+	warnAbsentField
 	warningCount
 )
 
@@ -58,6 +64,28 @@ func (n *Notes) foundFields() {
 	if n != nil {
 		n.fieldsFound = true
 	}
+}
+
+func (n *Notes) hasFields() bool { return n != nil && n.fieldsFound }
+
+// count counts a record that gives so many memberships.
+func (n *Notes) count(memberships int) {
+	if n == nil {
+		return
+	}
+	if n.records++; memberships == 0 {
+		n.emptyLists++
+	} else if memberships > 1 {
+		n.longLists++
+	}
+}
+
+// notesOf returns what the files of a source have noted so far.
+func notesOf(from Source) Notes {
+	if files, ok := from.(interface{ notes() *Notes }); ok && files.notes() != nil {
+		return *files.notes()
+	}
+	return Notes{}
 }
 
 // wants reports whether a warning has yet to be given.

@@ -162,6 +162,7 @@ func TestAMisplacedQuoteMattersWhereItIsRead(t *testing.T) {
 func TestTheDelimiterOfAFileWithoutAHeader(t *testing.T) {
 	for text, want := range map[string]string{
 		"1\t5,6\n2\t7,8\n":      "[1@5,6 2@7,8] <nil>",
+		"u1,\tsports\n":         "[u1@sports] <nil>",
 		"1,New York\n":          "[1@New York] <nil>",
 		"auth0|1,a\n":           "[auth0|1@a] <nil>",
 		"\"1\";\"a,b\"\n":       "[1@a,b] <nil>",

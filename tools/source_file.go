@@ -28,12 +28,14 @@ type File struct {
 	From      io.Reader
 	Path      string // for Name
 	Format    Format
-	Columns   []string // names of those with the ID, the segment, the expiry and the removal; see [findColumns]
+	Columns   []string // names of those with the ID, the segment, the expiry and the removal; see [File.findColumns]
 	Header    []string // the names of the columns of a file that does not name them; nil: it does
 	Delimiter rune     // between two fields of a CSV; 0: found out from the file
 	Escapes   Escapes  // what a backslash means in a CSV
 	Notes     *Notes   // shared by the files of an import; nil: no [Found] has a note or a warning
 	Values
+
+	endsByFolder bool // the name of its folder gives the expiry, or a removal
 }
 
 // Name implements [Source]. State files keep it, so an option that is not set must not change it.
@@ -46,6 +48,8 @@ func (f *File) Name() string {
 	}
 	return name
 }
+
+func (f *File) notes() *Notes { return f.Notes }
 
 // Estimate implements [Source].
 func (f *File) Estimate(context.Context) int64 { return -1 }
@@ -100,7 +104,7 @@ func (f *File) open(text io.Reader, head []byte) (records, error) {
 	case f.Format == AnyFormat && format == CSV && arrayBelow.Match(begin):
 		return nil, errors.New("line 1 stands above a JSON array, and is no JSON: remove what is around the array")
 	case format == JSON:
-		return openObjects(text, head, &objects{columns: f.Columns, notes: f.Notes, defaulted: f.Expiry != 0})
+		return openObjects(text, head, &objects{file: f, unread: unread{}})
 	}
 	return f.table(text, head, format)
 }

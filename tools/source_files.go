@@ -56,6 +56,11 @@ func (f *Files) Only() string {
 // LeftOut returns the names of hidden files and folders that may hold records, and are not read.
 func (f *Files) LeftOut() []string { return f.set.LeftOut }
 
+// Unfinished returns the name of one of those that a job or a copy has yet to finish, or "".
+func (f *Files) Unfinished() string { return f.set.Unfinished }
+
+func (f *Files) notes() *Notes { return f.like.Notes }
+
 // Covers reports whether a path is one of the files, or in one of the folders.
 func (f *Files) Covers(path string) bool { return f.set.Covers(path) }
 

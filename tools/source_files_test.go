@@ -265,8 +265,13 @@ func TestHiveFoldersAreColumns(t *testing.T) {
 			tree{path: content, "out.zip": tree{path: content}.zipped(t)}.enter(t)
 			like := withEnd
 			like.Segment, like.Columns = c.segment, c.columns
-			for given, name := range map[string]string{"out": path, filepath.Dir(path): path, "out.zip": "out.zip: " + path} {
-				wantShort(t, given, inShort(readFiles(t, like, "", given)), strings.NewReplacer("FILE", name, "PLACE", place).Replace(c.want))
+			for given, name := range map[string]string{"out": path, filepath.Dir(path): path, path: path, "out.zip": "out.zip: " + path} {
+				got := inShort(readFiles(t, like, "", given))
+				want := strings.NewReplacer("FILE", name, "PLACE", place).Replace(c.want)
+				if given == path { // the caller names a single file
+					got, want = strings.Replace(got, path+": ", "", 1), strings.Replace(want, path+": ", "", 1)
+				}
+				wantShort(t, given, got, want)
 			}
 		}
 	}
@@ -276,6 +281,10 @@ func TestParquetTimesWithoutAZoneAreInThatOfTheImport(t *testing.T) {
 	type local struct {
 		ID     string
 		Expiry int64 `parquet:"expiry,timestamp(millisecond:local)"`
+	}
+	type utc struct {
+		ID     string
+		Expiry int64 `parquet:"expiry,timestamp(millisecond)"`
 	}
 	type day struct {
 		ID     string
@@ -289,11 +298,12 @@ func TestParquetTimesWithoutAZoneAreInThatOfTheImport(t *testing.T) {
 		"1": asParquet(t, local{"local", 1830003600_000}), "2": asParquet(t, day{"day", 1830000000 / 86400}),
 		"3": asParquet(t, seconds{"seconds", new(int64(1830000007))}, seconds{"null", nil}),
 		"4": asParquet(t, listRow{ID: new(int64(1)), Expiry: fileEnd}),
+		"5": asParquet(t, utc{"year 1", time.Time{}.UnixMilli()}),
 	}.enter(t)
 	like := withEnd
 	like.Segment, like.Instants.Zone = "s", berlin(t)
 	wantShort(t, "times", inShort(readFiles(t, like, "", ".")),
-		fmt.Sprintf("local s, day s until %d, seconds s until 1830000007, null s, 1 s", int64(at("2027-12-27T23:00:00Z"))))
+		fmt.Sprintf("local s, day s until %d, seconds s until 1830000007, null s, 1 s, ./5: row 1: its expiry 0001-01-01T00:00:00Z is before the year 2000: write when the membership ends", int64(at("2027-12-27T23:00:00Z"))))
 }
 
 func TestWhatCannotBeReadIsNamed(t *testing.T) {
@@ -339,5 +349,26 @@ func TestEveryFormatComesThroughAPipe(t *testing.T) {
 		if err := <-written; err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+func TestAnUnreadTimestampOfParquetIsWarnedOf(t *testing.T) {
+	tree{"a": asParquet(t, struct {
+		ID, Segment string
+		ValidTo     time.Time
+	}{"u1", "s", fileEnd})}.enter(t)
+	like := withEnd
+	like.Notes = new(tools.Notes)
+	if all, err := readFiles(t, like, "", "a"); len(all) != 1 || !strings.Contains(all[0].Warning, "--columns ,,ValidTo") {
+		t.Errorf("%+v, %v", all, err)
+	}
+}
+
+// testdata/pyarrow_files.py has written these.
+func TestParquetOfAnotherProgramIsRead(t *testing.T) {
+	like := withEnd
+	like.Expiry += 7
+	for _, path := range []string{"testdata/pyarrow_v1.parquet", "testdata/pyarrow_v2.parquet"} {
+		wantShort(t, path, inShort(readFiles(t, like, "", path)), "u1 sports, u1 news, зоя sports until 1830000001, u1 garden until 1830000007")
 	}
 }

@@ -43,6 +43,7 @@ func (f *File) parquetRows(table *columnar.File, skip int64) (rows *columnar.Row
 				columns, roles = append(columns, column), append(roles, role(r))
 			}
 		}
+		f.warnOfTimestamps(table, at)
 	}
 	if rows, err = table.Rows(columns, skip); err != nil {
 		return nil, nil, err
@@ -57,6 +58,17 @@ func (f *File) parquetRows(table *columnar.File, skip int64) (rows *columnar.Row
 		}
 	}
 	return rows, roles, nil
+}
+
+// warnOfTimestamps warns of one that may be the expiry, and is not read.
+func (f *File) warnOfTimestamps(table *columnar.File, at layout) {
+	for i := 0; i < len(table.Names()) && f.mayMissExpiry(at); i++ {
+		if rows, err := table.Rows([]int{i}, 0); err == nil { // else it is of a type that is not read
+			if kind := rows.Cells()[0].Kind; kind == columnar.Instant || kind == columnar.WallClock {
+				f.warnOfTimes(table.Names()[i])
+			}
+		}
+	}
 }
 
 // readParquet is [File.Read] for a Parquet file. A mark is a row's number. tell gets the share of the rows that is read.
@@ -104,6 +116,7 @@ func (f *File) fill(r *record, what role, cell columnar.Cell) {
 	case len(cell.Texts) == 0:
 	case cell.Kind == columnar.Instant || cell.Kind == columnar.WallClock:
 		seconds, _ := strconv.ParseInt(cell.Texts[0], 10, 64) // it is a number
+		r.hasInstant = true
 		if r.expiresAt = time.Unix(seconds, 0).UTC(); cell.Kind == columnar.WallClock {
 			r.expiresAt = instant.In(r.expiresAt, f.Instants.Zone)
 		}

@@ -25,9 +25,10 @@ func (f *File) inPartitions(partitions []parts.Partition, take func(Found) error
 			return nil, fmt.Errorf("its folder says that the removal is %q: write true or false", text)
 		}
 	}
+	f.endsByFolder = all.Remove || at[roleExpiry] >= 0 || at[roleLifetime] >= 0
 	if all.Remove {
 		f.Expiry = 1 // so that none is missed
-	} else if at[roleExpiry] >= 0 || at[roleLifetime] >= 0 {
+	} else if f.endsByFolder {
 		if all.Expiry, all.Problem, err = f.expiry(&folder); err != nil {
 			return nil, fmt.Errorf("the name of its folder: %w", err)
 		}
@@ -37,7 +38,7 @@ func (f *File) inPartitions(partitions []parts.Partition, take func(Found) error
 		title := f.name(&all, &folder, roleSegment, folder.texts[roleSegment], true)
 		switch {
 		case f.Segment != "" && title != "" && title != f.Segment:
-			return nil, fmt.Errorf("its folder says that the segment is %q, and --segment says %q: leave the folder's name out with --columns ID,-, or leave out --segment", title, f.Segment)
+			return nil, fmt.Errorf("its folder says that the segment is %q, and --segment says %q: leave the folder's name out with \"--columns ,-\", or leave out --segment", title, f.Segment)
 		case strings.ContainsAny(title, f.Separators):
 			return nil, fmt.Errorf("its folder names the segment %q, which --split-segments does not split: write the segments into the files", title)
 		case title == "" && f.Segment == "":
@@ -62,7 +63,7 @@ func (f *File) recordOf(partitions []parts.Partition) (folder record, at layout,
 			names, values, shown = append(names, p.Column), append(values, p.Value), append(shown, p.Column+"=…/")
 		}
 	}
-	if at, err = findColumns(names, f.Columns); err != nil {
+	if at, err = f.findColumns(names); err != nil {
 		return folder, at, fmt.Errorf("the names of its folders: %w", err)
 	}
 	f.Notes.took(shown, at)
@@ -83,5 +84,5 @@ func (f *File) recordOf(partitions []parts.Partition) (folder record, at layout,
 type otherSegment struct{ title, given string }
 
 func (e *otherSegment) Error() string {
-	return fmt.Sprintf("the segment is %q, and --segment says %q: leave the column out with --columns ID,-, or leave out --segment", e.title, e.given)
+	return fmt.Sprintf("the segment is %q, and --segment says %q: leave the column out with \"--columns ,-\", or leave out --segment", e.title, e.given)
 }

@@ -13,9 +13,10 @@ import (
 type namedRows struct {
 	rows
 	header
-	isCSV bool
-	notes *Notes
-	begun bool // a row of data was read
+	isCSV  bool
+	file   *File
+	unread unread
+	begun  bool // a row of data was read
 }
 
 // table opens a file of rows: it finds its delimiter, its header and its style of escapes.
@@ -35,11 +36,13 @@ func (f *File) table(text io.Reader, head []byte, format Format) (records, error
 	if err != nil {
 		return nil, err
 	}
-	if csv, ok := from.(*csvRows); ok && csv.detecting {
+	if csv, ok := from.(*csvRows); ok && csv.detecting && delimiter == ',' && h.isOfExport() {
+		csv.detecting, csv.styles = false, NoEscapes.styles()
+	} else if ok && csv.detecting {
 		csv.styles = f.stylesOf(head, h, delimiter)
 	}
-	f.Notes.took(h.names, h.at)
-	return &namedRows{rows: from, header: h, isCSV: format == CSV, notes: f.Notes}, nil
+	f.took(h.names, h.at)
+	return &namedRows{rows: from, header: h, isCSV: format == CSV, file: f, unread: unread{}}, nil
 }
 
 func (f *File) newRows(text io.Reader, format Format, delimiter rune) rows {
@@ -127,7 +130,14 @@ func (t *namedRows) next() (record, error) {
 		}
 	}
 	if id := strings.TrimSpace(r.texts[roleID]); !t.begun && t.skip == 0 && mayNameIDs(id) {
-		t.notes.warn(warnHeader, "the first ID, %q, looks like the name of a column, and is taken for a user: if this line names the columns, leave out --header, and say --columns where needed", id)
+		t.file.Notes.warn(warnHeader, "the first ID, %q, looks like the name of a column, and is taken for a user: if this line names the columns, leave out --header, and say --columns where needed", id)
+	}
+	if t.file.mayMissExpiry(t.at) {
+		for i, field := range fields {
+			if !t.reads(i) {
+				t.unread.look(t.file, t.names[i], field)
+			}
+		}
 	}
 	t.begun = true
 	return r, nil

@@ -35,9 +35,11 @@ type record struct {
 	noExpiry bool            // it has no such field, so the cluster gives it an expiry
 	problem  string          // why it has no values; "": it has
 
-	listed    bool // titles take the place of texts[roleSegment]
-	titles    []string
-	expiresAt time.Time // takes the place of texts[roleExpiry] unless it is zero
+	listed bool // titles take the place of texts[roleSegment]
+	titles []string
+
+	hasInstant bool // expiresAt takes the place of texts[roleExpiry]
+	expiresAt  time.Time
 
 	mayHaveApostrophe bool // in front of names; see [sheetText]
 	mayBeHalved       bool // U+FFFD in a name may stand for half a character
@@ -122,7 +124,11 @@ func (v *Values) titles(found *Found, r *record, titles []string) []string {
 		if title := v.name(found, r, roleSegment, cell, isText); title != "" || v.Segment == "" {
 			titles = append(titles, title)
 		}
-	case isText || v.Verbatim || !noValue[strings.TrimSpace(cell)]:
+	case !isText && !v.Verbatim && noValue[strings.TrimSpace(cell)]:
+		if strings.Contains(cell, "#") { // a spreadsheet's error, unlike a null, is no empty list
+			titles = append(titles, v.name(found, r, roleSegment, cell, false))
+		}
+	default:
 		found.refuse(splitCell(cell, v.Separators, func(title string, quoted bool) {
 			titles = append(titles, v.name(found, r, roleSegment, title, isText || quoted))
 		}))

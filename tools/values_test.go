@@ -25,6 +25,10 @@ func TestCellsAreSplitIntoTitles(t *testing.T) {
 		{",", `[EU],[US]`, "[EU]/[US]"},
 		{",", "[]", ""},
 		{",", "NULL", ""},
+		{",", `['a\\b', 'c\'d']`, `a\b/c'd`},
+		{",", `['New\xa0York']`, "refused"},
+		{",", "#REF!", "refused"},
+		{"/", "#N/A", "refused"},
 		{",", "{a,NULL}", "refused"},
 		{",", `["\ud800"]`, "refused"},
 		{",", `"a"b,c`, "refused"},
@@ -121,7 +125,7 @@ func TestALaterFileMayLackAFieldThatIsNamed(t *testing.T) {
 			return f
 		}
 		readAll(t, part(first), mark)
-		if got := readAll(t, part(without), ""); len(got) != 1 {
+		if got := readAll(t, part(without), ""); len(got) != 1 || !strings.Contains(got[0].Warning, `"until"`) {
 			t.Errorf("after mark %q: %+v", mark, got)
 		}
 	}

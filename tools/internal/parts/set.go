@@ -20,9 +20,10 @@ import (
 
 // Set is the parts of one import, in the order in which to read them.
 type Set struct {
-	Parts   []Part
-	LeftOut []string // names of what is hidden, and is not known to hold no records
-	Single  bool     // one file was named, which is the only part
+	Parts      []Part
+	LeftOut    []string // names of what is hidden, and is not known to hold no records
+	Unfinished string   // one of them that shows that a job or a copy has not ended; "": none
+	Single     bool     // one file was named, which is the only part
 
 	// Identity changes when a file is added, removed or changed. That of a single file is in state files of all
 	// releases.
@@ -60,7 +61,7 @@ func List(ctx context.Context, paths []string, guard func(io.Reader) io.Reader) 
 	case len(l.Parts) == 0:
 		return nil, fmt.Errorf("there is no file with records in %s", strings.Join(paths, ", "))
 	case l.Single:
-		l.Identity, l.Parts[0].Partitions = l.stamps[0], nil
+		l.Identity = l.stamps[0]
 	default:
 		l.Identity = fmt.Sprintf("%s, file 1 of %d (%.8x)", l.Parts[0].Name, len(l.Parts), sha256.Sum256(fmt.Appendf(nil, "%q", l.stamps)))
 	}
@@ -165,6 +166,9 @@ func (l *lister) wants(name, shown string) (bool, error) {
 	case isMarker(name):
 		return false, nil
 	case isHidden(name):
+		if isUnfinished(name) {
+			l.Unfinished = shown
+		}
 		if !slices.Contains(l.LeftOut[max(len(l.LeftOut)-1, 0):], shown) { // each file of an archive names its folders
 			l.LeftOut = append(l.LeftOut, shown)
 		}
