@@ -14,12 +14,24 @@ CREATE TABLE headcount_suppressions (
     PRIMARY KEY (fingerprint, user_hash)
 );
 
--- Whoever moves the cursors is a node, and its copy would stop without these privileges.
-DO $$ DECLARE node text; BEGIN
-    FOR node IN
-        SELECT DISTINCT a.grantee::regrole::text FROM pg_class AS c, aclexplode(c.relacl) AS a
+DO $$ DECLARE who text; BEGIN
+    -- Default privileges, such as those of analysts, are not meant for the keys.
+    FOR who IN
+        SELECT DISTINCT CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END
+        FROM pg_class AS c, aclexplode(c.relacl) AS a
+        WHERE c.oid = 'headcount_hash_keys'::regclass AND a.grantee <> c.relowner
+    LOOP
+        EXECUTE format('REVOKE ALL ON headcount_hash_keys FROM %s', who);
+    END LOOP;
+
+    -- Whoever moves the cursors is a node, and its copy would stop without these privileges.
+    -- A table on which nothing was granted has no list, and only its owner may.
+    FOR who IN
+        SELECT DISTINCT a.grantee::regrole::text
+        FROM pg_class AS c, aclexplode(coalesce(c.relacl, acldefault('r', c.relowner))) AS a
         WHERE c.oid = 'headcount_cursor'::regclass AND a.privilege_type = 'UPDATE' AND a.grantee <> 0
     LOOP
-        EXECUTE format('GRANT SELECT, INSERT, UPDATE, DELETE ON headcount_hash_keys, headcount_suppressions TO %s', node);
+        EXECUTE format('GRANT SELECT, INSERT ON headcount_hash_keys TO %s', who);
+        EXECUTE format('GRANT SELECT, INSERT, UPDATE, DELETE ON headcount_suppressions TO %s', who);
     END LOOP;
 END $$;
