@@ -219,6 +219,18 @@ func TestExportOfASegment(t *testing.T) {
 	export("--segment", "a", "--no-wait").want(t, 0, "exported 3 users")
 	release()
 
+	// The cursor of a shard that no node has stays where it is put.
+	execute(t, database, `INSERT INTO headcount_cursor VALUES ('dead', 0, -65537, now() - interval '1 day')`)
+	export("--segment", "a", "--no-wait").want(t, 0, "exported")
+	execute(t, database, `INSERT INTO headcount_cursor SELECT incarnation, 99, -65537 FROM headcount_cursor WHERE incarnation <> 'dead' LIMIT 1`)
+	for _, wait := range []string{"--no-wait", "--wait=4s"} {
+		run := export("--audience", "a AND NOT optout", "--format", "csv", wait)
+		if run.want(t, 1, "nothing was exported"); run.stdout != "" {
+			t.Errorf("with %s, it has written %q from the middle of a replacement", wait, run.stdout)
+		}
+	}
+	execute(t, database, `DELETE FROM headcount_cursor WHERE shard = 99`)
+
 	execute(t, database, "DELETE FROM users WHERE id = 'u1'")
 	run := export("--audience", "a OR typo")
 	for _, says := range []string{"u5", "exported 3 users", "the cluster counted 4 users", `"typo" has no members`} {

@@ -12,6 +12,7 @@ import (
 
 	"headcount/client"
 	"headcount/internal/audience"
+	"headcount/internal/wait"
 )
 
 const (
@@ -59,17 +60,18 @@ func ExportAudience(ctx context.Context, o AudienceExportOptions) error {
 	}()
 
 	m := &members{expression: expression, database: database}
-	var expected client.Audience
-	if o.NoWait {
-		err = m.followPostgres(ctx)
-	} else if m.headcount, err = o.As.Dial(o.URL, client.Options{RetriesMax: seedRetriesMax, AttemptTimeout: audienceAttemptMax}); err == nil {
+	if !o.NoWait {
+		if m.headcount, err = o.As.Dial(o.URL, client.Options{RetriesMax: seedRetriesMax, AttemptTimeout: audienceAttemptMax}); err != nil {
+			return fmt.Errorf("nothing was exported: %w", err)
+		}
 		defer m.headcount.Close()
-		expected, err = m.followCluster(ctx, o.Wait)
 	}
-	if err != nil {
-		return fmt.Errorf("nothing was exported: %w%s", err, adviceOn(err))
+	deadline := time.Now().Add(o.Wait)
+	n, expected, err := o.attempt(ctx, m, deadline)
+	for errors.Is(err, errHalfChanged) && !o.NoWait && time.Now().Before(deadline) {
+		wait.Pause(ctx, verifyPause)
+		n, expected, err = o.attempt(ctx, m, deadline)
 	}
-	n, err := o.deliver(func(to io.Writer) (int, error) { return o.write(ctx, m, to) })
 	if err != nil {
 		return err
 	}
@@ -81,6 +83,61 @@ func ExportAudience(ctx context.Context, o AudienceExportOptions) error {
 			counted(expected.UsersCount, "user"))
 	}
 	fmt.Fprintf(o.Out, "exported %s in %s\n", counted(n, "user"), time.Since(began).Round(time.Millisecond))
+	return nil
+}
+
+// attempt exports from one snapshot. It returns how many users there were, and the cluster's own count.
+func (o AudienceExportOptions) attempt(ctx context.Context, m *members, deadline time.Time) (n int, expected client.Audience, err error) {
+	if o.NoWait {
+		err = m.followPostgres(ctx)
+	} else {
+		expected, err = m.followCluster(ctx, deadline)
+	}
+	if errors.Is(err, errNotCaughtUp) {
+		err = fmt.Errorf("%w within %s, and headcount status says why: give a longer --wait, or %s", err, o.Wait, adviceNoWait)
+	}
+	if err != nil {
+		return 0, expected, fmt.Errorf("nothing was exported: %w%s", err, adviceOn(err))
+	}
+	err = readOnly(ctx, m.database, time.UTC, func(tx pgx.Tx) error {
+		if err := requireWholeSegments(ctx, tx, o.Out); err != nil {
+			return fmt.Errorf("nothing was exported: %w", err)
+		}
+		n, err = o.deliver(func(to io.Writer) (int, error) { return o.write(ctx, m, tx, to) })
+		return err
+	})
+	return n, expected, err
+}
+
+var (
+	errNotCaughtUp = errors.New("PostgreSQL has not caught up with the cluster")
+	errHalfChanged = errors.New("a large segment is being emptied or replaced, and PostgreSQL has only a part of it: " +
+		"headcount status shows how many rows are left. Export again after that, or give a longer --wait")
+)
+
+// halfChanged asks about the cluster that has copied last. Earlier ones may have left their cursors anywhere.
+const halfChanged = `SELECT EXISTS (SELECT FROM headcount_cursor WHERE index < 0
+	AND incarnation = (SELECT incarnation FROM headcount_cursor ORDER BY updated_at DESC LIMIT 1))`
+
+// requireWholeSegments returns [errHalfChanged] if a snapshot is from the middle of a change to a large segment: NOT would
+// let users through who are in both the old list and the new one. If the role may not know, it says so to out.
+func requireWholeSegments(ctx context.Context, tx pgx.Tx, out io.Writer) error {
+	const mayRead = `SELECT has_table_privilege(to_regclass('headcount_cursor'), 'SELECT')`
+	var may *bool // nil: no cluster copies here
+	var half bool
+	err := tx.QueryRow(ctx, mayRead, pgx.QueryExecModeExec).Scan(&may)
+	switch {
+	case err != nil || may == nil:
+	case *may:
+		err = tx.QueryRow(ctx, halfChanged, pgx.QueryExecModeExec).Scan(&half)
+	default:
+		fmt.Fprintln(out, "warning: if a large segment is being emptied or replaced, only a part of it is read: to have that checked, grant SELECT on headcount_cursor to this role")
+	}
+	if err != nil {
+		return fmt.Errorf("reading the cursors in PostgreSQL: %w", err)
+	} else if half {
+		return errHalfChanged
+	}
 	return nil
 }
 
@@ -111,7 +168,7 @@ func (m *members) followPostgres(ctx context.Context) error {
 
 // followCluster waits for the copy, and takes the sizes of the segments and the time from the cluster. It returns the
 // cluster's own count.
-func (m *members) followCluster(ctx context.Context, wait time.Duration) (expected client.Audience, _ error) {
+func (m *members) followCluster(ctx context.Context, deadline time.Time) (expected client.Audience, _ error) {
 	status, err := m.headcount.Cluster(ctx)
 	switch {
 	case err != nil:
@@ -132,7 +189,7 @@ func (m *members) followCluster(ctx context.Context, wait time.Duration) (expect
 	for _, c := range counts {
 		m.sizes[c.Title] = int64(c.UsersCount)
 	}
-	if err := m.waitForCopy(ctx, len(status.Nodes), wait); err != nil {
+	if err := m.waitForCopy(ctx, len(status.Nodes), deadline); err != nil {
 		return expected, err
 	}
 	if expected, err = m.headcount.Audience(ctx, m.expression.String(), client.Linearizable()); err != nil {
@@ -151,7 +208,7 @@ func (m *members) followCluster(ctx context.Context, wait time.Duration) (expect
 }
 
 // waitForCopy waits until PostgreSQL has what any replica has applied by now.
-func (m *members) waitForCopy(ctx context.Context, nodes int, wait time.Duration) error {
+func (m *members) waitForCopy(ctx context.Context, nodes int, deadline time.Time) error {
 	if nodes > 1 {
 		select {
 		case <-ctx.Done():
@@ -159,15 +216,15 @@ func (m *members) waitForCopy(ctx context.Context, nodes int, wait time.Duration
 		case <-time.After(statusAgeMax):
 		}
 	}
-	whole, err := copyWait{m.headcount, m.database, time.Now().Add(wait)}.wait(ctx)
+	whole, err := copyWait{m.headcount, m.database, deadline}.wait(ctx)
 	if err == nil && !whole {
-		return fmt.Errorf("PostgreSQL has not caught up with the cluster within %s, and headcount status says why: give a longer --wait, or %s", wait, adviceNoWait)
+		return errNotCaughtUp
 	}
 	return err
 }
 
 // write returns how many users there were.
-func (o AudienceExportOptions) write(ctx context.Context, m *members, to io.Writer) (n int, err error) {
+func (o AudienceExportOptions) write(ctx context.Context, m *members, tx pgx.Tx, to io.Writer) (n int, err error) {
 	encoder := lineEncoder(to)
 	write := func(user member) error { return encoder.Encode(user) }
 	if o.CSV {
@@ -177,7 +234,7 @@ func (o AudienceExportOptions) write(ctx context.Context, m *members, to io.Writ
 		}
 		write = func(user member) error { return w.write(user.Until, user.ID) }
 	}
-	err = m.read(ctx, func(user member) error {
+	err = m.read(ctx, tx, func(user member) error {
 		n++
 		return write(user)
 	})

@@ -65,7 +65,7 @@ func (m *members) query() (sql string, args []any) {
 }
 
 // read calls take for each user, in the order of their IDs. It holds one user at a time.
-func (m *members) read(ctx context.Context, take func(member) error) error {
+func (m *members) read(ctx context.Context, tx pgx.Tx, take func(member) error) error {
 	numbers := make(map[string]int, len(m.expression.Titles))
 	for i, title := range m.expression.Titles {
 		numbers[title] = i
@@ -78,7 +78,7 @@ func (m *members) read(ctx context.Context, take func(member) error) error {
 		}
 		return nil
 	}
-	err := m.eachMembership(ctx, func(id, title string, expiry int64) error {
+	err := m.eachMembership(ctx, tx, func(id, title string, expiry int64) error {
 		if id != user.id {
 			if err := finish(); err != nil {
 				return err
@@ -95,36 +95,34 @@ func (m *members) read(ctx context.Context, take func(member) error) error {
 }
 
 // eachMembership calls take for the rows of [members.query] that the cluster counts.
-func (m *members) eachMembership(ctx context.Context, take func(id, title string, expiry int64) error) error {
-	return readOnly(ctx, m.database, time.UTC, func(tx pgx.Tx) error {
-		ctx, stop := context.WithCancel(ctx)
-		sql, args := m.query()
-		// Not prepared, so that the plan is made for these titles, and a connection pooler does not matter.
-		rows, _ := tx.Query(ctx, sql, append([]any{pgx.QueryExecModeExec}, args...)...) // an error is in the rows too
-		defer rows.Close()
-		defer stop() // first: Close would read the rest
-		var (
-			id, title string
-			expiry    int64
-			late      bool
-		)
-		for rows.Next() && rows.Scan(&id, &title, &expiry, &late) == nil {
-			counts, err := true, error(nil)
-			if late {
-				counts, err = m.counts(ctx, id, title, expiry)
-			}
-			if counts && err == nil {
-				err = take(id, title, expiry)
-			}
-			if err != nil {
-				return err
-			}
+func (m *members) eachMembership(ctx context.Context, tx pgx.Tx, take func(id, title string, expiry int64) error) error {
+	ctx, stop := context.WithCancel(ctx)
+	sql, args := m.query()
+	// Not prepared, so that the plan is made for these titles, and a connection pooler does not matter.
+	rows, _ := tx.Query(ctx, sql, append([]any{pgx.QueryExecModeExec}, args...)...) // an error is in the rows too
+	defer rows.Close()
+	defer stop() // first: Close would read the rest
+	var (
+		id, title string
+		expiry    int64
+		late      bool
+	)
+	for rows.Next() && rows.Scan(&id, &title, &expiry, &late) == nil {
+		counts, err := true, error(nil)
+		if late {
+			counts, err = m.counts(ctx, id, title, expiry)
 		}
-		if err := rows.Err(); err != nil {
-			return fmt.Errorf("reading the table: %w", err)
+		if counts && err == nil {
+			err = take(id, title, expiry)
 		}
-		return nil
-	})
+		if err != nil {
+			return err
+		}
+	}
+	if err := rows.Err(); err != nil {
+		return fmt.Errorf("reading the table: %w", err)
+	}
+	return nil
 }
 
 // counts decides about a membership that reached PostgreSQL after its expiry, in a bucket that has not ended. If

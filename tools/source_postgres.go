@@ -91,7 +91,7 @@ func (t *Table) Read(ctx context.Context, mark string, take func(Found) error) e
 // readOnly calls read in one transaction, which a connection pooler keeps on one connection. It
 // has no time limit, and formats that pgx can read. The zone is that of timestamps without one.
 func readOnly(ctx context.Context, c *pgx.Conn, zone *time.Location, read func(pgx.Tx) error) error {
-	return pgx.BeginTxFunc(ctx, c, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
+	return pgx.BeginTxFunc(ctx, c, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
 		const settings = `SELECT set_config('statement_timeout', '0', true), set_config('datestyle', 'ISO', true),
 			set_config('client_encoding', 'UTF8', true), set_config('timezone', $1, true)`
 		if _, err := tx.Exec(ctx, settings, pgx.QueryExecModeExec, zone.String()); err != nil {
