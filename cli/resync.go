@@ -17,7 +17,7 @@ const resyncTellEvery = 5 * time.Second
 
 func resyncCommand() (c *cobra.Command) {
 	var force bool
-	c = ask("resync", "make the cluster equal to PostgreSQL, after restore or recover; writes are refused meanwhile", client.Options{AttemptTimeout: changeTimeout},
+	c = ask("resync", "make the cluster equal to PostgreSQL, after restore or recover; writes are refused while it loads", client.Options{AttemptTimeout: changeTimeout},
 		func(ctx context.Context, headcount *client.Client, _ []string) (any, error) {
 			done, err := headcount.Resync(ctx, force, tellResync(c.ErrOrStderr()))
 			for _, warning := range done.Warnings {
@@ -25,7 +25,7 @@ func resyncCommand() (c *cobra.Command) {
 			}
 			return resyncSummary(done), err
 		})
-	c.Flags().BoolVar(&force, "force", false, "go on although PostgreSQL has far fewer memberships, quarantined writes, or suppressions under another hash key")
+	c.Flags().BoolVar(&force, "force", false, "go on although PostgreSQL has a gap, far fewer memberships, quarantined writes, or suppressions under another hash key")
 	return c
 }
 
@@ -41,7 +41,11 @@ func tellResync(out io.Writer) func(client.ResyncProgress) {
 		}
 		switch step, told = p.Step, time.Now(); step {
 		case "waiting":
-			fmt.Fprintln(out, "waiting until PostgreSQL has the whole outbox and has counted its rows; writes are refused")
+			if p.SegmentsTotal == 0 {
+				fmt.Fprintln(out, "waiting until PostgreSQL has the whole outbox and has counted its rows; after that, writes are refused")
+			} else {
+				fmt.Fprintln(out, "waiting until PostgreSQL has the last writes; writes are refused")
+			}
 		case "suppressions":
 			fmt.Fprintf(out, "suppressions: %d\n", p.Suppressions)
 		default:

@@ -109,7 +109,7 @@ func (s *State) apply(c Command) (*State, error) {
 	case c.EndReplacement != 0:
 		err = n.endReplacement(c.EndReplacement)
 	case c.Resynced != nil:
-		n.Resynced = c.Resynced
+		n.Resynced, n.NeedsResync = c.Resynced, false
 	case c.Move != nil:
 		err = n.move(*c.Move)
 	case c.Settled != nil:

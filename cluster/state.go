@@ -33,6 +33,9 @@ type State struct {
 
 	// Resynced is the last time that this cluster was made equal to PostgreSQL. Older programs refuse it.
 	Resynced *Resync `json:"resynced,omitempty"`
+	// NeedsResync says that it was restored or recovered from a cluster that copied to PostgreSQL, and has not been made
+	// equal to that since. Older programs refuse it too.
+	NeedsResync bool `json:"needsResync,omitempty"`
 }
 
 // Resync is a run of headcount resync that has come to its end.

@@ -87,7 +87,7 @@ func RestoreEmpty(o Options, incarnation string, hashKey [16]byte) error {
 	if hashKey == [16]byte{} {
 		_, _ = rand.Read(hashKey[:]) // never fails
 	}
-	old := &cluster.State{Settings: o.Settings, Birth: &cluster.Birth{
+	old := &cluster.State{Settings: o.Settings, NeedsResync: true, Birth: &cluster.Birth{
 		Incarnation: incarnation, HashKey: hashKey[:], Shards: o.Shards, BucketSeconds: o.BucketSeconds, At: time.Now().Unix(),
 	}}
 	if old.Settings.Replicas = cmp.Or(o.Settings.Replicas, o.Replicas); old.Settings.Replicas > 0 {
@@ -160,7 +160,7 @@ func successor(o Options, s cluster.State, incarnation, instance string) *cluste
 		file.Growth = cluster.Growth{}
 	}
 	s.Birth, s.Revision, s.FromFile, s.Shards, s.Preparing = &birth, s.Revision+forkGap, &file, nil, nil
-	s.Resynced = nil
+	s.Resynced, s.NeedsResync = nil, s.NeedsResync || s.Settings.OutboxBytesMax > 0
 	s.Nodes = map[string]cluster.Node{
 		self.ID: {ID: self.ID, Instance: instance, HTTP: self.HTTP, Peer: self.Peer, Gossip: self.Gossip, State: cluster.Member},
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"sync/atomic"
@@ -28,13 +29,13 @@ func (n *Node) Resync(force bool) (io.ReadCloser, error) {
 	case c.document.Settings.OutboxBytesMax == 0:
 		return nil, &NotApplied{Reason: "the cluster does not copy to PostgreSQL yet: see that every node has the URL", RetryAfter: time.Second}
 	}
-	if n.anotherResyncs() || !n.resyncs.here.CompareAndSwap(false, true) {
+	if n.anotherResyncs() || !n.resyncs.running.CompareAndSwap(false, true) {
 		return nil, &Busy{Reason: "a resync is running already: wait for its end", RetryAfter: peers.ReportFreshFor}
 	}
 	return resync.Start(n.ctx, func(ctx context.Context, tell func(resync.Progress)) error {
 		defer n.endResync(ctx)
-		n.logger.Warn("resync begins: writes are refused until it ends", "forced", force)
-		r := &resyncRun{node: n, force: force, tell: tell, draft: newDraftTitle()}
+		n.logger.Warn("resync begins", "forced", force)
+		r := &resyncRun{node: n, force: force, tell: tell, draft: newDraftTitle(), patience: cmp.Or(n.resyncs.patience, resyncPatience)}
 		if err := r.run(ctx); err != nil {
 			n.logger.Warn("resync failed", "err", err)
 			return err
@@ -46,7 +47,8 @@ func (n *Node) Resync(force bool) (io.ReadCloser, error) {
 
 // endResync lets writes through again, and gives the other nodes the time to hear of that before the client does.
 func (n *Node) endResync(ctx context.Context) {
-	if n.resyncs.here.Store(false); len(n.document.Newest().Nodes) > 1 {
+	defer n.resyncs.running.Store(false)
+	if n.resyncs.here.Swap(false) && len(n.document.Newest().Nodes) > 1 {
 		wait.Pause(ctx, 2*peers.ReportEvery)
 	}
 }
@@ -61,23 +63,26 @@ func (n *Node) Resynced(shard uint32) uint64 {
 
 // resyncWarnings says that a cluster which was restored or recovered has not been compared with PostgreSQL.
 func resyncWarnings(s *cluster.State) []string {
-	if len(s.Birth.Ancestors) == 0 || s.Resynced != nil || s.Settings.OutboxBytesMax == 0 {
+	if !s.NeedsResync || s.Settings.OutboxBytesMax == 0 {
 		return nil
 	}
 	return []string{"this cluster was restored or recovered: it may lack later writes, and have users who were erased since. Run headcount resync"}
 }
 
-// resyncs is where one is running. Each write would make the run repeat a segment, so all nodes refuse writes
+// resyncs is where one is loading. Each write would make the run repeat a segment, so all nodes refuse writes
 // meanwhile. They learn of it from reports, so the refusal ends with the node that runs it, and needs no undoing. A write
 // that gets through is safe: see [fsm.Outdated].
 type resyncs struct {
 	here      atomic.Bool
 	elsewhere atomic.Bool
+
+	running  atomic.Bool   // on this node, which may still be planning
+	patience time.Duration // for tests; 0: [resyncPatience]
 }
 
 var errResyncing = &NotApplied{Reason: "headcount resync is making the cluster equal to PostgreSQL: write again when it has ended", RetryAfter: 5 * time.Second}
 
-// admit refuses a client's write while one is running.
+// admit refuses a client's write while one is loading.
 func (r *resyncs) admit() error {
 	if r.here.Load() || r.elsewhere.Load() {
 		return errResyncing
@@ -85,7 +90,7 @@ func (r *resyncs) admit() error {
 	return nil
 }
 
-// anotherResyncs reports whether another node says that it runs one.
+// anotherResyncs reports whether another node says that its run is loading.
 func (n *Node) anotherResyncs() bool {
 	for id := range n.document.Newest().Nodes {
 		if r, heard := n.peers.Latest(id); heard && r.Resyncing {
@@ -99,7 +104,7 @@ func (n *Node) watchResyncs(ctx context.Context) {
 	wait.Every(ctx, peers.ReportEvery/2, func() { n.resyncs.elsewhere.Store(n.anotherResyncs()) })
 }
 
-// reportResync adds to this node's report that it runs one.
+// reportResync adds to this node's report that its run is loading.
 func (n *Node) reportResync(r *peers.Report) {
 	if r.Resyncing = n.resyncs.here.Load(); r.Resyncing {
 		r.Warnings = append(r.Warnings, "it is running a resync: all nodes refuse writes until that ends")

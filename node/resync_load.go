@@ -22,9 +22,6 @@ const (
 	// loadsInFlightMax fill a few batches of each shard. loadBytesMax is above the size of each in a queue.
 	loadsInFlightMax = 16 << 10
 	loadBytesMax     = 256
-
-	// memoryPatience is how long a load waits for the sweep to free the memory of the segments before.
-	memoryPatience = time.Minute
 )
 
 func newDraftTitle() string { return draftPrefix + rand.Text()[:draftRandomBytes] }
@@ -38,7 +35,10 @@ func isName(name []byte) bool {
 	return len(name) > 0 && len(name) <= fsm.NameBytesMax && utf8.Valid(name) && !bytes.ContainsFunc(name, unicode.IsControl)
 }
 
-var errOutdated = errors.New("clients keep writing to the cluster, or its shards keep splitting")
+var (
+	errOutdated = errors.New("clients keep writing to the cluster, or its shards keep splitting")
+	errNoRoom   = hopelessf("memory is full")
+)
 
 // loader writes the records of one attempt, several at a time.
 type loader struct {
@@ -122,6 +122,7 @@ func (l *loader) eraseSuppressed(ctx context.Context) (err error) {
 
 // add queues a record, and waits for all once there are many.
 func (l *loader) add(ctx context.Context, to *shard, r fsm.Record, id string) error {
+	l.advance()
 	if r.Op == fsm.OpLoadMember {
 		if err := l.awaitMemory(ctx); err != nil {
 			return err
@@ -141,13 +142,13 @@ func (l *loader) add(ctx context.Context, to *shard, r fsm.Record, id string) er
 
 func (l *loader) awaitMemory(ctx context.Context) error {
 	for waited := time.Duration(0); ; waited += memoryEvery {
-		full := l.node.memory.full.Load()
 		switch {
-		case full == nil || ctx.Err() != nil:
+		case l.node.memory.full.Load() == nil || ctx.Err() != nil:
 			return ctx.Err()
-		case waited > memoryPatience:
-			return hopeless{errors.New(full.Reason)}
+		case waited > l.patience:
+			return errNoRoom
 		}
+		l.advance() // this wait has its own end
 		wait.Pause(ctx, memoryEvery)
 	}
 }

@@ -5,37 +5,31 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"headcount/cluster"
-	"headcount/fsm"
 	"headcount/internal/resync"
-	"headcount/internal/wait"
 )
 
 const (
-	// A step is given up after so many failures in a row, which outlast an election and the reports of the run.
-	resyncAttemptsMax = 20
-	resyncRetryPause  = 500 * time.Millisecond
-
-	// resyncBehindPause is how often PostgreSQL is asked whether it has a mark.
-	resyncBehindPause = 50 * time.Millisecond
-	// markPatience is how long it may take before the mark is set anew. The answer to a repeated batch may name a later
-	// entry, which PostgreSQL never hears of.
-	markPatience = 10 * time.Second
-
 	// A cluster that would lose more than half of its memberships, and more than so many, likely has the wrong database.
 	resyncLossMin = 1000
+
+	// resyncTitlesMax is how many an error names.
+	resyncTitlesMax = 20
 )
 
 // resyncRun makes the cluster equal to PostgreSQL:
 //
 //  1. It sets a mark: it empties its draft, which is an entry for PostgreSQL in every shard, and waits until
 //     PostgreSQL has those entries. PostgreSQL then has all that the cluster has acknowledged.
-//  2. It loads the suppressions.
-//  3. It loads one segment after the other into a draft, which then takes the segment's place.
+//  2. It counts PostgreSQL's rows, and decides whether to trust them. Only then are writes refused.
+//  3. It sets another mark, and loads the suppressions.
+//  4. It loads one segment after the other into a draft, which then takes the segment's place.
 //
 // Loads bypass the outbox, and a shard refuses them once it has had a write after the mark. The run then sets a new
 // mark and repeats its step. The segments that are done stay equal, because a write reaches both sides.
@@ -48,23 +42,25 @@ type resyncRun struct {
 	tell     func(resync.Progress)
 	progress resync.Progress
 
-	mark   *resync.Mark // nil: the next step needs a new one
-	marked time.Time
-	draft  string // the title that was used last
+	patience time.Duration // see [resyncPatience]
+	advanced atomic.Bool   // since [resyncRun.watch] has last looked
+
+	mark  *resync.Mark // nil: the next step needs a new one
+	flaws resync.Flaws // as of the mark
+	draft string       // the title that was used last
 
 	// The plan.
 	titles    []string
-	leftovers []string // drafts of other runs
-	replaced  []string // [cluster.State.Replaced] when it was made
+	sizes     map[string]int64 // in PostgreSQL
+	held      int64            // memberships of the cluster
+	leftovers []string         // drafts of other runs
+	replaced  []string         // [cluster.State.Replaced] when it was made
 }
 
-// hopeless is a failure that another attempt would meet again.
-type hopeless struct{ error }
-
-func hopelessf(format string, args ...any) error { return hopeless{fmt.Errorf(format, args...)} }
-
 func (r *resyncRun) run(ctx context.Context) error {
-	if err := r.step(ctx, resync.Comparing, r.plan); err != nil {
+	ctx, stop := r.watch(ctx)
+	defer stop()
+	if err := r.prepare(ctx); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	if err := r.carryOut(ctx); err != nil {
@@ -74,6 +70,28 @@ func (r *resyncRun) run(ctx context.Context) error {
 	return nil
 }
 
+// prepare makes the plan, and then has writes refused. Those in between leave the plan right: a segment that it does not
+// have is new to both sides. Only a replacement moves what the sides differ in to another title.
+func (r *resyncRun) prepare(ctx context.Context) error {
+	if err := r.step(ctx, resync.Comparing, r.plan); err != nil {
+		return err
+	}
+	if r.node.anotherResyncs() {
+		return errors.New("another node has begun a resync meanwhile: wait for its end")
+	}
+	r.node.logger.Warn("resync refuses writes until it ends")
+	r.node.resyncs.here.Store(true)
+	r.mark = nil
+	return r.step(ctx, resync.Comparing, func(ctx context.Context) error {
+		if replaced, err := r.wasReplaced(ctx); err != nil {
+			return err
+		} else if replaced {
+			return r.plan(ctx)
+		}
+		return r.judge()
+	})
+}
+
 func (r *resyncRun) carryOut(ctx context.Context) error {
 	for _, r.draft = range r.leftovers {
 		r.mark = nil // setting it empties the draft
@@ -81,70 +99,37 @@ func (r *resyncRun) carryOut(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := r.step(ctx, resync.Suppressions, r.loadSuppressions); err != nil {
+	if err := r.step(ctx, resync.Suppressions, r.judged(r.loadSuppressions)); err != nil {
 		return fmt.Errorf("the suppressions: %w", err)
 	}
+	if err := r.loadSegments(ctx); err != nil {
+		return err
+	}
+	return r.step(ctx, resync.Segments, r.judged(r.finish))
+}
+
+// loadSegments goes on after one for which memory has no room, so that the others lose their erased users. Each such
+// segment costs the run's patience, so those that are no smaller are not tried.
+func (r *resyncRun) loadSegments(ctx context.Context) error {
+	var left []string
+	tooLarge := int64(math.MaxInt64)
 	for _, title := range r.titles {
-		if err := r.step(ctx, resync.Segments, func(ctx context.Context) error { return r.loadSegment(ctx, title) }); err != nil {
+		if r.sizes[title] >= tooLarge {
+			left = append(left, title)
+			continue
+		}
+		err := r.step(ctx, resync.Segments, r.judged(func(ctx context.Context) error { return r.loadSegment(ctx, title) }))
+		if errors.Is(err, errNoRoom) {
+			left, tooLarge = append(left, title), r.sizes[title] // the next mark empties the draft
+		} else if err != nil {
 			return fmt.Errorf("segment %q: %w", title, err)
 		}
 	}
-	return r.step(ctx, resync.Segments, r.finish)
-}
-
-// step calls do with a mark until it succeeds, or there is no hope.
-func (r *resyncRun) step(ctx context.Context, name string, do func(context.Context) error) error {
-	before := r.progress
-	for failures := 0; ; {
-		err := r.ensureMark(ctx)
-		if err == nil {
-			r.progress.Step = name
-			r.tell(r.progress)
-			err = do(ctx)
-		}
-		if err == nil {
-			r.tell(r.progress)
-			return nil
-		}
-		r.progress = before
-		r.progress.Step = resync.Waiting
-		r.tell(r.progress)
-		refusal, _ := errors.AsType[*NotApplied](err)
-		switch {
-		case ctx.Err() != nil:
-			return errors.New("it was interrupted, or its node is stopping")
-		case errors.Is(err, resync.ErrBehind), refusal != nil && refusal.OutboxFull:
-			if wait.Pause(ctx, resyncBehindPause); time.Since(r.marked) > markPatience {
-				r.mark = nil
-			}
-		case errors.As(err, new(hopeless)), failures == resyncAttemptsMax:
-			return err
-		default:
-			r.node.logger.Info("resync repeats a step", "step", name, "err", err)
-			failures, r.mark = failures+1, nil
-			wait.Pause(ctx, resyncRetryPause)
-		}
-	}
-}
-
-func emptying(title string) fsm.Record { return fsm.Record{Op: fsm.OpEmpty, Segment: []byte(title)} }
-
-func (r *resyncRun) ensureMark(ctx context.Context) error {
-	if r.mark != nil {
+	if len(left) == 0 {
 		return nil
 	}
-	n := r.node
-	_, version, err := n.writeEverywhere(ctx, emptying(r.draft))
-	if err != nil {
-		return err
-	}
-	birth := n.core.Load().document.Birth
-	r.mark = &resync.Mark{Incarnation: birth.Incarnation, HashKey: [16]byte(birth.HashKey), Indexes: make([]uint64, len(version)), Now: n.clock.Now()}
-	for _, at := range version {
-		r.mark.Indexes[at.Shard] = at.Index
-	}
-	r.marked = time.Now()
-	return nil
+	return fmt.Errorf("memory has no room for a second copy of %d of the segments, such as %q. They are as they were, erased users included, "+
+		"and the others are done. Give the nodes more memory, or add nodes and split", len(left), left[:min(len(left), resyncTitlesMax)])
 }
 
 // plan lists the segments of both sides: first those that only the cluster has, which make room for the others.
@@ -154,35 +139,42 @@ func (r *resyncRun) plan(ctx context.Context) error {
 	if document.Replacement != nil {
 		return fmt.Errorf("segment %q is being replaced", document.Replacement.Title)
 	}
-	survey, err := n.options.Database.Survey(ctx, *r.mark)
-	if err != nil {
-		return err
-	}
 	counts, err := n.Counts(Read{Linearizable: true})
 	if err != nil {
 		return err
 	}
-	r.titles, r.leftovers, r.replaced = nil, nil, document.Replaced
-	var held int64
+	if err := r.setMark(ctx); err != nil { // so that PostgreSQL has what was counted
+		return err
+	}
+	if r.sizes, err = n.options.Database.Count(ctx, *r.mark, r.advance); err != nil {
+		return err
+	}
+	r.titles, r.leftovers, r.held, r.replaced = nil, nil, 0, document.Replaced
+	r.progress.MembershipsTotal, r.progress.Skipped = 0, 0
 	for _, s := range counts.Segments {
-		if survey.Segments[s.Title] > 0 {
-			held += s.UsersCount
+		if r.sizes[s.Title] > 0 {
+			r.held += s.UsersCount
 		} else if isDraftTitle(s.Title) {
 			r.leftovers = append(r.leftovers, s.Title)
 		} else {
-			r.titles, held = append(r.titles, s.Title), held+s.UsersCount
+			r.titles, r.held = append(r.titles, s.Title), r.held+s.UsersCount
 		}
 	}
-	for _, title := range slices.Sorted(maps.Keys(survey.Segments)) {
+	for _, title := range slices.Sorted(maps.Keys(r.sizes)) {
 		if isName([]byte(title)) {
 			r.titles = append(r.titles, title)
-			r.progress.MembershipsTotal += survey.Segments[title]
+			r.progress.MembershipsTotal += r.sizes[title]
 		} else {
-			r.progress.Skipped += survey.Segments[title]
+			r.progress.Skipped += r.sizes[title]
 		}
 	}
 	r.progress.SegmentsTotal = int64(len(r.titles))
-	doubts := doubtsOf(survey, held, r.progress.MembershipsTotal)
+	return r.judge()
+}
+
+// judge fails if there are doubts about PostgreSQL, unless the run is forced.
+func (r *resyncRun) judge() error {
+	doubts := doubtsOf(r.flaws, r.held, r.progress.MembershipsTotal)
 	if len(doubts) > 0 && !r.force {
 		return hopelessf("%s. To go on all the same, add --force", strings.Join(doubts, ". "))
 	}
@@ -190,8 +182,22 @@ func (r *resyncRun) plan(ctx context.Context) error {
 	return nil
 }
 
+// judged judges before a step, because any new mark may have found new flaws.
+func (r *resyncRun) judged(do func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if err := r.judge(); err != nil {
+			return err
+		}
+		return do(ctx)
+	}
+}
+
 // doubtsOf says what would be lost by trusting PostgreSQL, given the memberships of the cluster and of the copy.
-func doubtsOf(s resync.Survey, held, copied int64) (doubts []string) {
+func doubtsOf(s resync.Flaws, held, copied int64) (doubts []string) {
+	if s.Gaps > 0 {
+		doubts = append(doubts, fmt.Sprintf("PostgreSQL has a gap in %d shards, because it was set back further than the window reached. "+
+			"A resync undoes the writes of that time, erasures too: restore PostgreSQL to a later time first, see docs/POSTGRES.md", s.Gaps))
+	}
 	if s.Foreign > 0 {
 		doubts = append(doubts, fmt.Sprintf("PostgreSQL has %d suppressions that were made under another hash key, so this cluster cannot refuse those users: "+
 			"a cluster from headcount restore --from postgres has the key", s.Foreign))
@@ -206,13 +212,23 @@ func doubtsOf(s resync.Survey, held, copied int64) (doubts []string) {
 	return doubts
 }
 
-// finish notes the run in the cluster's document.
+// wasReplaced reports whether a client has replaced a segment since the plan was made.
+func (r *resyncRun) wasReplaced(ctx context.Context) (bool, error) {
+	err := r.node.syncDocument(ctx)
+	return !slices.Equal(r.node.document.Newest().Replaced, r.replaced), err
+}
+
+// finish notes the run in PostgreSQL and in the cluster's document.
 func (r *resyncRun) finish(ctx context.Context) error {
-	if err := r.node.syncDocument(ctx); err != nil {
+	if replaced, err := r.wasReplaced(ctx); err != nil {
 		return err
-	}
-	if !slices.Equal(r.node.document.Newest().Replaced, r.replaced) { // it may have renamed a segment that was still to come
+	} else if replaced { // it may have renamed a segment that was still to come
 		return hopelessf("a client has replaced a segment meanwhile")
+	}
+	if r.flaws.Gaps > 0 {
+		if err := r.node.options.Database.ForgetGaps(ctx); err != nil {
+			return err
+		}
 	}
 	return r.node.members.Propose(ctx, cluster.Command{Resynced: &cluster.Resync{Indexes: r.mark.Indexes}})
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/resync"
 	"headcount/pglocal"
@@ -29,7 +30,9 @@ type copiedCluster struct {
 	resync.Database
 	sql *pgx.Conn
 
-	afterMembers func(title string) // nil, or called when they were read and are not in place yet
+	afterMembers func(title string)                            // nil, or called when they were read and are not in place yet
+	afterCount   func()                                        // nil, or called when the rows were counted
+	failMembers  func(ctx context.Context, title string) error // nil, or called when they were read
 }
 
 func startCopiedCluster(t *testing.T) *copiedCluster {
@@ -62,7 +65,7 @@ func startCopiedCluster(t *testing.T) *copiedCluster {
 	})
 	c.Database, c.election, c.replicas = sink.Database(), steady, 3
 	c.adjust = func(o *Options) {
-		o.Settings.SegmentsMax, o.Database = resyncSegmentsMax, c
+		o.Settings.SegmentsMax, o.Database, o.CopyFailure = resyncSegmentsMax, c, sink.Failure
 		o.Copy = func(ctx context.Context, incarnation string, shard uint32, outbox *Outbox) {
 			_ = sink.Run(ctx, pgsink.Stream{Incarnation: incarnation, Shard: shard}, outbox) // the stream is valid
 		}
@@ -76,7 +79,18 @@ func (c *copiedCluster) Members(ctx context.Context, at resync.Mark, title strin
 	if err == nil && c.afterMembers != nil {
 		c.afterMembers(title)
 	}
+	if err == nil && c.failMembers != nil {
+		return c.failMembers(ctx, title)
+	}
 	return err
+}
+
+func (c *copiedCluster) Count(ctx context.Context, at resync.Mark, alive func()) (map[string]int64, error) {
+	sizes, err := c.Database.Count(ctx, at, alive)
+	if err == nil && c.afterCount != nil {
+		c.afterCount()
+	}
+	return sizes, err
 }
 
 func (c *copiedCluster) execute(sql string, arguments ...any) {
@@ -250,10 +264,73 @@ func TestResync(t *testing.T) {
 		t.Errorf("%+v", p)
 	}
 
+	t.Log("with a gap that is noted while the rows are counted")
+	c.execute(`TRUNCATE quarantine`)
+	c.afterCount = func() { c.execute(`INSERT INTO headcount_cursor VALUES ('an ancestor', -1, 7)`) }
+	wantFailed(c.resync(false), "nothing was changed: PostgreSQL has a gap")
+	c.afterCount = nil
+	if p := c.resync(true); p.Step != resync.Done || len(p.Warnings) != 1 {
+		t.Errorf("%+v", p)
+	}
+
+	t.Log("with writes, and a replacement by a segment that only PostgreSQL has, while the rows are counted")
+	c.execute(`INSERT INTO users VALUES ('u6', 'unknown', now() + interval '1 day')`)
+	c.afterCount = func() {
+		c.afterCount = nil
+		c.slipIn(put("u7", "unknown", nextWeek))
+		err := error(errResyncing)
+		for deadline := time.Now().Add(30 * time.Second); err != nil && time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+			_, err = c.nodes["n1"].Replace([]byte("renamed"), []byte("unknown"), []byte("key"))
+		}
+		if err != nil {
+			t.Error(err)
+		}
+	}
+	wantDone(c.resync(false))
+	if n := c.wantEqual(); n != 3 {
+		t.Errorf("%d memberships", n)
+	}
+
+	t.Log("with segments for which memory has no room")
+	c.execute(`TRUNCATE users; INSERT INTO users SELECT 'u' || (10 + i), segment, now() + interval '1 day'
+		FROM (VALUES ('a', 3), ('b', 4), ('c', 2)) AS v (segment, size), generate_series(1, size) AS i`)
+	c.failMembers = func(_ context.Context, title string) error { return map[string]error{"a": errNoRoom}[title] }
+	wantFailed(c.resync(false), `no room for a second copy of 2 of the segments, such as ["a" "b"]`)
+	if a, last := c.count("n2", "a"), c.count("n2", "c"); a != 1 || last != 2 {
+		t.Errorf("the segments have %d and %d members", a, last)
+	}
+
+	t.Log("with a database that stops answering, and one that takes nothing")
+	n1 := c.nodes["n1"]
+	n1.resyncs.patience = time.Second
+	c.failMembers = func(ctx context.Context, _ string) error { <-ctx.Done(); return ctx.Err() }
+	wantFailed(c.resync(false), errStalled.Error())
+	c.execute(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'no space left' USING ERRCODE = '53100'; END $$;
+		CREATE TRIGGER refuse BEFORE UPDATE ON headcount_cursor FOR EACH ROW WHEN (NEW.shard = 1) EXECUTE FUNCTION refuse()`)
+	eventually(t, "the copy's failure is quoted", func() bool {
+		p = c.resync(false)
+		return strings.Contains(p.Error, "the copy of shard 1 fails") && strings.Contains(p.Error, "no space left")
+	}, func() any { return p })
+	c.execute(`DROP FUNCTION refuse CASCADE`)
+	n1.resyncs.patience, c.failMembers = 0, nil
+
 	t.Log("with too many segments")
-	c.execute(`TRUNCATE quarantine; INSERT INTO users SELECT 'u4', 's' || i, now() + interval '1 day' FROM generate_series(1, 20) AS i`)
+	c.execute(`TRUNCATE users; INSERT INTO users SELECT 'u4', 's' || i, now() + interval '1 day' FROM generate_series(1, 20) AS i`)
 	wantFailed(c.resync(false), "cluster.segments_max")
 	if counts, err := c.nodes["n1"].Counts(Read{Linearizable: true}); err != nil || len(counts.Segments) != resyncSegmentsMax {
 		t.Errorf("the failed run has left %+v (%v)", counts, err)
+	}
+}
+
+func TestOnlyASuccessorOfACopiedClusterAsksForAResync(t *testing.T) {
+	copying := cluster.Settings{OutboxBytesMax: 1 << 30}
+	earlier := &cluster.State{Birth: &cluster.Birth{Ancestors: []cluster.Ancestor{{}}}, Settings: copying}
+	uncopied := successor(Options{}, cluster.State{Birth: &cluster.Birth{}}, "", "")
+	uncopied.Settings = copying // it gets a URL
+	if warnings := append(resyncWarnings(earlier), resyncWarnings(uncopied)...); len(warnings) > 0 {
+		t.Error(warnings)
+	}
+	if len(resyncWarnings(successor(Options{}, *earlier, "", ""))) == 0 {
+		t.Error("a restored cluster does not ask")
 	}
 }

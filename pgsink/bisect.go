@@ -165,9 +165,9 @@ FROM unnest($1::text[], $2::bytea[], $3::bytea[], $4::bigint[], $5::text[], $6::
 var opNames = map[fsm.Op]string{fsm.OpPut: "put", fsm.OpDelete: "delete", fsm.OpErase: "erase"}
 
 func (b *bisection) quarantine(ctx context.Context, f flush) error {
-	if f.quarantine.sql != "" {
+	if f.finally.sql != "" {
 		err := b.sink.roundTrip(ctx, func(ctx context.Context) error {
-			_, err := b.tx.Exec(ctx, f.quarantine.sql, f.quarantine.arguments...)
+			_, err := b.tx.Exec(ctx, f.finally.sql, f.finally.arguments...)
 			return err
 		})
 		if err != nil {

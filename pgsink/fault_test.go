@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/resync"
 	"headcount/pglocal"
 	"headcount/pglocal/pgproxy"
 )
@@ -366,6 +367,19 @@ func TestDatabaseReplacedUnderWay(t *testing.T) {
 	requireEqual(t, usersTable(t, url), memberships{{"later", "s"}: 2})
 	if gap := s.Status().Streams[0].Gap; gap == nil || *gap != (Gap{From: 0, To: acked}) {
 		t.Fatalf("gap %+v, want 0 to %d", gap, acked)
+	}
+
+	another, mark := mustOpen(t, url, testOptions(t)).Database(), resync.Mark{Incarnation: "a successor"}
+	for _, want := range []int64{1, 0} {
+		if flaws, err := another.Flaws(soon(t), mark); err != nil || flaws.Gaps != want {
+			t.Fatalf("another process finds %+v (%v), want %d gaps", flaws, err, want)
+		}
+		if err := another.ForgetGaps(soon(t)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if cursor := cursorOf(t, url, testStream); cursor != outbox.last {
+		t.Errorf("the cursor is at %d, want %d", cursor, outbox.last)
 	}
 }
 

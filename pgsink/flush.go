@@ -14,14 +14,14 @@ const sqlAdvance = `SELECT headcount_advance($1, $2, $3, $4)`
 
 // flush moves a stream's cursor, with the effect of the entries in between.
 type flush struct {
-	stream     Stream
-	from, to   place
-	entry      uint64 // the last one with rows in this flush
-	work       folded
-	quarantine statement // after the rows: for others that are in the quarantine
-	rowsMax    int       // of one statement, each of which has a time limit of its own
-	inserts    *shortcut // of the run; nil if there are no rows
-	hashKey    [16]byte  // for the suppressions
+	stream   Stream
+	from, to place
+	entry    uint64 // the last one with rows in this flush
+	work     folded
+	finally  statement // after the rows, in their transaction
+	rowsMax  int       // of one statement, each of which has a time limit of its own
+	inserts  *shortcut // of the run; nil if there are no rows
+	hashKey  [16]byte  // for the suppressions
 }
 
 // statement may be none.
@@ -136,8 +136,8 @@ func (p *pipeline) commit(ctx context.Context, f flush) error {
 		return err
 	}
 	f.queueSuppressions(p.batch)
-	if f.quarantine.sql != "" {
-		p.batch.Queue(f.quarantine.sql, f.quarantine.arguments...)
+	if f.finally.sql != "" {
+		p.batch.Queue(f.finally.sql, f.finally.arguments...)
 	}
 	p.batch.Queue(`COMMIT`) // not reached after an error
 	return p.send(ctx)

@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"headcount/fsm"
 	"headcount/internal/resync"
+	"headcount/internal/wait"
 )
 
 // Database returns the Sink's database for reading back what was copied to it.
@@ -25,20 +28,8 @@ func (r reader) read(ctx context.Context, at resync.Mark, do func(pgx.Tx) error)
 	}
 	const begin = `BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL statement_timeout = 0; SET LOCAL jit = off`
 	err := pgx.BeginTxFunc(ctx, r.pool, pgx.TxOptions{BeginQuery: begin}, func(tx pgx.Tx) error {
-		var shard, reached int
-		var cursor place
-		rows, _ := tx.Query(ctx, `SELECT shard, index FROM headcount_cursor WHERE incarnation = $1`, at.Incarnation) // the rows have the error too
-		_, err := pgx.ForEachRow(rows, []any{&shard, &cursor}, func() error {
-			if shard < len(at.Indexes) && cursor.index() >= at.Indexes[shard] {
-				reached++
-			}
-			return nil
-		})
-		switch {
-		case err != nil:
+		if err := requireMark(ctx, tx, at); err != nil {
 			return err
-		case reached < len(at.Indexes):
-			return resync.ErrBehind
 		}
 		return do(tx)
 	})
@@ -46,6 +37,30 @@ func (r reader) read(ctx context.Context, at resync.Mark, do func(pgx.Tx) error)
 		r.schema.forget()
 	}
 	return Explain(err)
+}
+
+// requireMark returns a [*resync.Behind] unless every cursor has reached a mark.
+func requireMark(ctx context.Context, tx pgx.Tx, at resync.Mark) error {
+	var (
+		cursors = make(map[int]resync.Cursor)
+		shard   int
+		cursor  place
+		moved   time.Time
+	)
+	rows, _ := tx.Query(ctx, `SELECT shard, index, updated_at FROM headcount_cursor WHERE incarnation = $1 AND shard >= 0`, at.Incarnation)
+	_, err := pgx.ForEachRow(rows, []any{&shard, &cursor, &moved}, func() error { // the rows have the query's error too
+		cursors[shard] = resync.Cursor{Index: cursor.index(), Moved: moved}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for shard, index := range at.Indexes {
+		if cursors[shard].Index < index {
+			return &resync.Behind{Cursors: cursors}
+		}
+	}
+	return nil
 }
 
 // stream scans each row of a query into the targets, and then calls visit. After an error, it does not read the rest.
@@ -76,30 +91,51 @@ AND (expired_segment AT TIME ZONE 'UTC')::date >= (to_timestamp($1::bigint) AT T
 SELECT id, ceil(date_part('epoch', least(expired_segment, '294276-01-01 UTC')))::bigint
 FROM users WHERE ` + sqlIsLive + ` AND segment = $2`
 
+	// A scan of the table may find nothing for minutes, which looks like a stall. And with the default memory, the
+	// bitmap of a segment on more than 65,000 pages names whole pages, all of whose rows are then read.
+	sqlPlanMembers = `SET LOCAL enable_seqscan = off; SET LOCAL work_mem = '256MB'`
+
 	sqlLiveSuppressions = `
 SELECT user_hash, ceil(date_part('epoch', least(until, '294276-01-01 UTC')))::bigint
 FROM headcount_suppressions WHERE until > to_timestamp($1::bigint) AND fingerprint = $2`
 
-	sqlOddities = `
+	sqlFlaws = `
 SELECT (SELECT count(*) FROM headcount_suppressions WHERE until > to_timestamp($1::bigint) AND fingerprint <> $2),
-       (SELECT count(*) FROM quarantine WHERE op <> 'put' OR expiry > $1::bigint)`
+       (SELECT count(*) FROM quarantine WHERE op <> 'put' OR expiry > $1::bigint),
+       (SELECT count(*) FROM headcount_cursor WHERE shard < 0)`
 )
 
-// Survey implements [resync.Database].
-func (r reader) Survey(ctx context.Context, at resync.Mark) (s resync.Survey, err error) {
-	s.Segments = make(map[string]int64)
+// Flaws implements [resync.Database].
+func (r reader) Flaws(ctx context.Context, at resync.Mark) (f resync.Flaws, err error) {
 	err = r.read(ctx, at, func(tx pgx.Tx) error {
-		if err := tx.QueryRow(ctx, sqlOddities, at.Now, fingerprintOf(at.HashKey)).Scan(&s.Foreign, &s.Quarantined); err != nil {
-			return err
-		}
+		return tx.QueryRow(ctx, sqlFlaws, at.Now, fingerprintOf(at.HashKey)).Scan(&f.Foreign, &f.Quarantined, &f.Gaps)
+	})
+	return f, err
+}
+
+// Count implements [resync.Database].
+func (r reader) Count(ctx context.Context, at resync.Mark, alive func()) (map[string]int64, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	var pinging sync.WaitGroup
+	defer pinging.Wait()
+	defer cancel()
+	pinging.Go(func() {
+		wait.Every(ctx, time.Second, func() {
+			if r.pool.Ping(ctx) == nil {
+				alive()
+			}
+		})
+	})
+	segments := make(map[string]int64)
+	err := r.read(ctx, at, func(tx pgx.Tx) error {
 		var title string
 		var members int64
 		return stream(ctx, tx, sqlLiveSegments, []any{at.Now}, []any{&title, &members}, func() error {
-			s.Segments[title] = members
+			segments[title] = members
 			return nil
 		})
 	})
-	return s, err
+	return segments, err
 }
 
 // Suppressions implements [resync.Database].
@@ -120,10 +156,19 @@ func (r reader) Suppressions(ctx context.Context, at resync.Mark, visit func(fsm
 // Members implements [resync.Database].
 func (r reader) Members(ctx context.Context, at resync.Mark, title string, visit func([]byte, int64) error) error {
 	return r.read(ctx, at, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, sqlPlanMembers); err != nil {
+			return err
+		}
 		var id pgtype.DriverBytes
 		var expiry int64
 		return stream(ctx, tx, sqlLiveMembers, []any{at.Now, title}, []any{&id, &expiry}, func() error { return visit(id, expiry) })
 	})
+}
+
+// ForgetGaps implements [resync.Database]: see [sqlNoteGap].
+func (r reader) ForgetGaps(ctx context.Context) error {
+	_, err := r.pool.Exec(ctx, `DELETE FROM headcount_cursor WHERE shard < 0`)
+	return Explain(err)
 }
 
 // Remains is what a database tells of a cluster whose nodes and backups are lost.

@@ -126,9 +126,16 @@ func (r *run) readCursor(ctx context.Context) (place, error) {
 	return place(index), nil
 }
 
+// sqlNoteGap leaves a row whose shard is -1 minus the one with the gap. The table of the cursors takes it because every
+// schema has that, and every node may write there. Earlier releases pass such a row over.
+const sqlNoteGap = `
+INSERT INTO headcount_cursor (incarnation, shard, index) VALUES ($1, -1 - $2::integer, $3)
+ON CONFLICT (incarnation, shard) DO UPDATE SET index = excluded.index, updated_at = now()`
+
 // skipGap moves the cursor over entries that have left the outbox and that PostgreSQL no
 // longer has. Nothing here can restore them, so the gap is reported, and before the cursor
-// moves: if the answer to the COMMIT is lost, the gap cannot be found again.
+// moves: if the answer to the COMMIT is lost, this node does not find the gap again.
+// The database itself keeps a note, so that a resync does not trust it.
 func (r *run) skipGap(ctx context.Context, cursor place, dropped uint64) error {
 	if gap := (Gap{From: cursor.index(), To: dropped}); gap != r.gap {
 		r.gap = gap
@@ -137,7 +144,8 @@ func (r *run) skipGap(ctx context.Context, cursor place, dropped uint64) error {
 			"What was written between these indexes is missing there until it is written again",
 			"from", cursor.index(), "to", dropped)
 	}
-	if _, err := r.sink.write(ctx, flush{stream: r.stream, from: cursor, to: place(dropped)}); err != nil {
+	note := statement{sqlNoteGap, []any{r.stream.Incarnation, int32(r.stream.Shard), int64(dropped)}}
+	if _, err := r.sink.write(ctx, flush{stream: r.stream, from: cursor, to: place(dropped), finally: note}); err != nil {
 		return fmt.Errorf("move the cursor over a gap: %w", err)
 	}
 	return nil

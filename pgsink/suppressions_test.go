@@ -1,7 +1,6 @@
 package pgsink
 
 import (
-	"errors"
 	"maps"
 	"net/url"
 	"strings"
@@ -60,8 +59,8 @@ func TestSuppressionIsKeptWhenItsErasureIsRefused(t *testing.T) {
 	lead(t, s, testStream, outbox)
 	eventually(t, "the outbox drained", outbox.isDrained)
 	requireSuppressions(t, s, suppressions{"ann": farOff, "bob": untilMax})
-	if survey, err := s.Database().Survey(soon(t), resync.Mark{}); err != nil || survey.Quarantined != 1 || survey.Foreign != 2 {
-		t.Errorf("a cluster with another key finds %+v, %v", survey, err)
+	if flaws, err := s.Database().Flaws(soon(t), resync.Mark{}); err != nil || flaws != (resync.Flaws{Quarantined: 1, Foreign: 2}) {
+		t.Errorf("a cluster with another key finds %+v, %v", flaws, err)
 	}
 }
 
@@ -91,27 +90,43 @@ func TestSchemaOfTheReleasesStaysUntilSuppressionsCanBeKept(t *testing.T) {
 	requireSuppressions(t, s, suppressions{"bob": farOff, "cid": farOff})
 }
 
-func TestRestrictedRoleKeepsSuppressionsAfterTheMigration(t *testing.T) {
+func TestNodesKeepSuppressionsAfterAnotherRoleHasMigrated(t *testing.T) {
 	t.Parallel()
-	owner, outbox, role := newDatabase(t), newLog(1), uniqueName("copier_")
-	mustMigrate(t, owner)
-	if err := MigrateDown(soon(t), owner, newest(t)-versionReleased); err != nil {
-		t.Fatal(err)
+	for name, privileges := range map[string]string{
+		"restricted": `GRANT SELECT, INSERT, UPDATE, DELETE ON users, headcount_cursor, quarantine TO copier;
+			GRANT SELECT ON headcount_schema TO copier`,
+		"owner": `ALTER TABLE users OWNER TO copier; ALTER TABLE headcount_cursor OWNER TO copier;
+			ALTER TABLE quarantine OWNER TO copier; ALTER TABLE headcount_schema OWNER TO copier`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			admin, outbox, copier, analyst := newDatabase(t), newLog(1), uniqueName("copier_"), uniqueName("analyst_")
+			mustMigrate(t, admin)
+			if err := MigrateDown(soon(t), admin, newest(t)-versionReleased); err != nil {
+				t.Fatal(err)
+			}
+			execute(t, admin, strings.NewReplacer("copier", copier, "analyst", analyst).Replace(`CREATE ROLE copier LOGIN PASSWORD 'secret';
+				CREATE ROLE analyst; ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT SELECT ON TABLES TO analyst, PUBLIC;`+privileges))
+			mustMigrate(t, admin)
+			for role, privilege := range map[string]string{analyst: "SELECT", copier: "UPDATE, DELETE"} {
+				if query[bool](t, admin, `SELECT has_table_privilege($1::name, 'headcount_hash_keys', $2)`, role, privilege) {
+					t.Errorf("%s may %s the keys", role, privilege)
+				}
+			}
+			nodes, err := url.Parse(admin)
+			if err != nil {
+				t.Fatal(err)
+			}
+			nodes.User = url.UserPassword(copier, "secret")
+			s := mustOpen(t, nodes.String(), testOptions(t))
+			outbox.append(suppress("ann", farOff))
+			lead(t, s, testStream, outbox)
+			eventually(t, "the outbox drained", outbox.isDrained)
+			requireSuppressions(t, s, suppressions{"ann": farOff})
+			if got, err := ReadRemains(soon(t), nodes.String()); err != nil || got.HashKey != testHashKey {
+				t.Errorf("a restore finds %+v, %v", got, err)
+			}
+		})
 	}
-	execute(t, owner, strings.ReplaceAll(`CREATE ROLE copier LOGIN PASSWORD 'secret';
-		GRANT SELECT, INSERT, UPDATE, DELETE ON users, headcount_cursor, quarantine TO copier;
-		GRANT SELECT ON headcount_schema TO copier`, "copier", role))
-	mustMigrate(t, owner)
-	restricted, err := url.Parse(owner)
-	if err != nil {
-		t.Fatal(err)
-	}
-	restricted.User = url.UserPassword(role, "secret")
-	s := mustOpen(t, restricted.String(), testOptions(t))
-	outbox.append(suppress("ann", farOff))
-	lead(t, s, testStream, outbox)
-	eventually(t, "the outbox drained", outbox.isDrained)
-	requireSuppressions(t, s, suppressions{"ann": farOff})
 }
 
 func TestSuppressionsThatAreOverAreDeleted(t *testing.T) {
@@ -127,23 +142,5 @@ func TestSuppressionsThatAreOverAreDeleted(t *testing.T) {
 	want := Remains{Incarnation: "2f6c", HashKey: testHashKey, Suppressions: 1}
 	if got, err := ReadRemains(soon(t), url); got != want || err != nil {
 		t.Errorf("the remains are %+v (%v), want %+v", got, err, want)
-	}
-}
-
-func TestDatabaseIsReadOnlyOnceItHasTheMark(t *testing.T) {
-	t.Parallel()
-	url, outbox := newDatabase(t), newLog(1)
-	s := mustOpen(t, url, testOptions(t))
-	last := outbox.append(put("ann", "s", 1001), put("bob", "s", 1000), put("bob", "t", 1000))
-	lead(t, s, Stream{"2f6c", 0}, outbox)
-	eventually(t, "the outbox drained", outbox.isDrained)
-	for _, indexes := range [][]uint64{{last + 1}, {last, 1}} {
-		if _, err := s.Database().Survey(soon(t), resync.Mark{Incarnation: "2f6c", Indexes: indexes}); !errors.Is(err, resync.ErrBehind) {
-			t.Errorf("at %v: %v", indexes, err)
-		}
-	}
-	survey, err := s.Database().Survey(soon(t), resync.Mark{Incarnation: "2f6c", Indexes: []uint64{last}, Now: 1000})
-	if want := map[string]int64{"s": 1}; err != nil || !maps.Equal(survey.Segments, want) {
-		t.Errorf("the segments are %v (%v), want %v", survey.Segments, err, want)
 	}
 }

@@ -33,7 +33,8 @@ func split(records []fsm.Record) (parts []part) {
 //	3  the members of the segment that takes its place are renamed
 //
 // Steps 2 and 3 take a transaction for every sweepRows members, each fenced by the cursor like a
-// flush. After a failure, such a step begins again with the members that are left.
+// flush. After a failure, such a step begins again with the members that are left. The first transaction puts
+// the cursor inside the entry even if step 1 had no rows, so a snapshot that has part of a segment shows that.
 type sweep struct {
 	*run
 	entry   uint64 // its index
@@ -117,14 +118,14 @@ func (s *sweep) members(ctx context.Context, done int, title string, effect func
 			return fmt.Errorf("%w: read the list of a segment's members: %w", errOutbox, err)
 		}
 		if list.left == 0 && !first && s.sink.pool.Stat().NewConnsCount() != connections {
-			// A standby may have taken over that lacks earlier pieces. They do not move the cursor, so it cannot tell.
+			// A standby may have taken over that lacks earlier pieces. The cursor does not count them.
 			return s.members(ctx, done, title, effect, quarantine)
 		}
 		if list.left == 0 {
-			return s.write(ctx, done, flush{work: effect(m), quarantine: quarantine})
+			return s.write(ctx, done, flush{work: effect(m), finally: quarantine})
 		}
 		s.sink.stats.waits(s.stream, fmt.Sprintf("a segment is being emptied or replaced: %d rows are left", list.left))
-		if err := s.write(ctx, s.done, flush{work: effect(m)}); err != nil {
+		if err := s.write(ctx, done-1, flush{work: effect(m)}); err != nil {
 			return err
 		}
 	}

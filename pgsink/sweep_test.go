@@ -140,3 +140,27 @@ CREATE TRIGGER fail BEFORE UPDATE ON headcount_cursor FOR EACH ROW EXECUTE FUNCT
 		t.Errorf("only %d failures", s.Status().Errors)
 	}
 }
+
+// TestCursorIsNegativeWhileASegmentIsIncomplete: a trigger notes what each transaction leaves for readers to see.
+func TestCursorIsNegativeWhileASegmentIsIncomplete(t *testing.T) {
+	t.Parallel()
+	url, outbox, o := newDatabase(t), newLog(1), testOptions(t)
+	mustMigrate(t, url)
+	execute(t, url, `
+INSERT INTO users SELECT 'u' || i, segment, now() FROM generate_series(1, 10) AS i, unnest('{old,new}'::text[]) AS segment;
+CREATE TABLE seen (index bigint, members bigint);
+CREATE FUNCTION see() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    INSERT INTO seen SELECT NEW.index, count(*) FROM users WHERE segment = 'old';
+    RETURN NULL;
+END $$;
+CREATE CONSTRAINT TRIGGER see AFTER UPDATE ON headcount_cursor INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION see()`)
+	o.FlushRowsMax = 3
+	lead(t, mustOpen(t, url, o), testStream, outbox)
+	outbox.append(replace("old", "new"))
+	outbox.append(empty("old"))
+	eventually(t, "the outbox drained", outbox.isDrained)
+	if !query[bool](t, url, `SELECT coalesce(bool_and(index < 0), false) FROM seen WHERE members NOT IN (0, 10)`) {
+		t.Error(query[string](t, url, `SELECT string_agg(seen::text, ' ') FROM seen`))
+	}
+}

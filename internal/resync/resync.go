@@ -4,7 +4,7 @@ package resync
 
 import (
 	"context"
-	"errors"
+	"time"
 
 	"headcount/fsm"
 )
@@ -17,22 +17,37 @@ type Mark struct {
 	Now         int64    // Unix seconds; what has expired by then is not read
 }
 
-// ErrBehind says that the database lacks writes from before a [Mark].
-var ErrBehind = errors.New("PostgreSQL does not have the whole outbox yet")
+// Behind is the error of a database that lacks writes from before a [Mark].
+type Behind struct {
+	Cursors map[int]Cursor // by shard
+}
 
-// Database is the copy in PostgreSQL. Each method reads one snapshot, which has all writes up to a mark, or fails with
-// [ErrBehind]. None has a time limit. An error of a visitor ends the reading, and is returned.
+func (*Behind) Error() string { return "PostgreSQL does not have the whole outbox yet" }
+
+// Cursor is how far the database has a shard.
+type Cursor struct {
+	Index uint64
+	Moved time.Time // by the last flush, which may have been a piece of an entry
+}
+
+// Database is the copy in PostgreSQL. Each method with a mark reads one snapshot, which has all writes up to that, or
+// fails with a [*Behind]. None has a time limit. An error of a visitor ends the reading, and is returned.
 type Database interface {
-	Survey(ctx context.Context, at Mark) (Survey, error)
+	Flaws(ctx context.Context, at Mark) (Flaws, error)
+	// Count returns the number of members by title. That is a scan without a result until its end, so another goroutine
+	// calls alive about every second while the database answers.
+	Count(ctx context.Context, at Mark, alive func()) (map[string]int64, error)
 	// Suppressions visits those under the mark's hash key.
 	Suppressions(ctx context.Context, at Mark, visit func(user fsm.UserHash, until int64) error) error
 	// Members visits those of a segment. The visitor must not keep id.
 	Members(ctx context.Context, at Mark, title string, visit func(id []byte, expiry int64) error) error
+	// ForgetGaps is for a cluster that lacks the same writes.
+	ForgetGaps(ctx context.Context) error
 }
 
-// Survey is what a [Database] holds.
-type Survey struct {
-	Segments    map[string]int64 // members, by title
-	Foreign     int64            // suppressions under other hash keys
-	Quarantined int64            // rows
+// Flaws are how a [Database] is known not to be a whole copy.
+type Flaws struct {
+	Foreign     int64 // suppressions under other hash keys
+	Quarantined int64 // rows
+	Gaps        int64 // shards, of any cluster, whose cursor was moved over writes that the database had lost
 }

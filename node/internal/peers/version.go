@@ -57,7 +57,7 @@ func (p *Peers) LowestVersion() int {
 		}
 	}
 	switch s := p.Document.Newest(); { // older programs cannot read these documents
-	case s.Resynced != nil || s.Settings.PurgeWithinSeconds > 0:
+	case s.Resynced != nil || s.NeedsResync || s.Settings.PurgeWithinSeconds > 0:
 		return max(lowest, VersionPurges)
 	case s.PreparesSplits || s.Settings.SplitAuto || s.FileSettings().SplitAuto:
 		return max(lowest, VersionPreparedSplits)
