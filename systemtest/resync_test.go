@@ -149,10 +149,10 @@ func TestResyncWhoseNodeIsKilled(t *testing.T) {
 	c := startCluster(t, settings{postgresURL: database})
 	runs, other := c.nodes[0], c.nodes[1]
 	writeMany(t, other, "u", 3000, want)
-	writeMany(t, other, "last", 1, want)
+	writeMany(t, other, "z", 1, want) // the last row in the table, and in either index
 	verifySettled(t, c.nodes, true)
 	execute(t, database, `delete from users where id = 'u-0'; alter table users rename to rows;
-		create view users as select * from rows where id <> 'last-0' or current_query() not like '%ceil(%' or pg_sleep(600)::text = ''`)
+		create view users as select * from rows where id <> 'z-0' or current_query() not like '%ceil(%' or pg_sleep(600)::text = ''`)
 	want.forget("u-0")
 
 	var said strings.Builder

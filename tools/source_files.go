@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -123,7 +124,7 @@ func (f *Files) check(part parts.Part) error {
 	}
 	file := f.like
 	file.Notes = nil
-	if _, err := file.inPartitions(part.Partitions, nil); err != nil || !part.IsParquet || !part.OnDisk {
+	if _, err := file.inPartitions(f.partitionsOf(part), nil); err != nil || !part.IsParquet || !part.OnDisk {
 		return err
 	}
 	table, done, err := openParquet(part)
@@ -135,9 +136,20 @@ func (f *Files) check(part parts.Part) error {
 	return err
 }
 
+// partitionsOf returns the folders that count as a part's columns. For a single file, --segment wins over its folder.
+func (f *Files) partitionsOf(part parts.Part) []parts.Partition {
+	if !f.set.Single || f.like.Segment == "" {
+		return part.Partitions
+	}
+	return slices.DeleteFunc(slices.Clone(part.Partitions), func(p parts.Partition) bool {
+		r, ok := roleOf(p.Column, nil)
+		return ok && r == roleSegment
+	})
+}
+
 func (f *Files) readPart(ctx context.Context, part parts.Part, mark string, take func(Found) error) error {
 	file := f.like
-	take, err := file.inPartitions(part.Partitions, take)
+	take, err := file.inPartitions(f.partitionsOf(part), take)
 	if err != nil {
 		return err
 	}

@@ -268,7 +268,9 @@ func TestHiveFoldersAreColumns(t *testing.T) {
 			for given, name := range map[string]string{"out": path, filepath.Dir(path): path, path: path, "out.zip": "out.zip: " + path} {
 				got := inShort(readFiles(t, like, "", given))
 				want := strings.NewReplacer("FILE", name, "PLACE", place).Replace(c.want)
-				if given == path { // the caller names a single file
+				if given == path && c.segment != "" {
+					want = "u1 " + c.segment
+				} else if given == path { // the caller names a single file
 					got, want = strings.Replace(got, path+": ", "", 1), strings.Replace(want, path+": ", "", 1)
 				}
 				wantShort(t, given, got, want)
