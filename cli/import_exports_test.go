@@ -107,6 +107,7 @@ func TestExportsOfOtherPrograms(t *testing.T) {
 		},
 		{name: "another segment", args: e + "--segment s", text: "email,title\nu1,Dr.\n", status: exitFailed, says: []string{`"--columns ,-"`}},
 		{name: "another segment, left out", args: e + "--segment s --columns ,-", text: "email,title\nu1,Dr.\n", counts: counts{"s": 1}},
+		{name: "segments beside the option", args: e + "--segment s", text: "id,segments\nu1,x\n", says: []string{"warning", `"segments" is not read`}, counts: counts{"s": 1}},
 		{name: "a comma among IDs", args: e + "--segment s --header id", text: "u1\nu2\nu3,foo\n", status: exitFailed, says: []string{"line 3"}, counts: counts{"s": 2}},
 		{name: "lists between tabs", args: e + "--split-segments tab", text: "id,segment\nu1,tab\tbat\n", counts: counts{"tab": 1, "bat": 1}},
 		{name: "lists between escaped tabs", args: e + `--split-segments |\t`, text: "id,segment\nu1,tab\tbat\n", counts: counts{"tab": 1, "bat": 1}},

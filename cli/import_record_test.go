@@ -73,7 +73,7 @@ func drawRecords(random *rand.Rand, n int) (records []drawn) {
 			r.values[schema.KeyExpiry], r.far = fmt.Sprint(at(402).Unix()), true
 		}
 		if len(r.values) == 3 && random.IntN(3) == 0 { // a shipper's key, which is also a usual name of a column
-			r.values[pick("email", "user", "id")] = `"other"`
+			r.values[pick("email", "user", "expires", "id")] = `"other"`
 		}
 		r.keys = slices.Sorted(maps.Keys(r.values))
 		if random.IntN(30) == 0 {

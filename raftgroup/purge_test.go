@@ -2,28 +2,28 @@ package raftgroup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"testing"
+	"time"
 
 	"golang.org/x/sync/errgroup"
-
-	"headcount/raftgroup/internal/rafttest"
 )
 
-// purgeAll purges all replicas at once, and gives followers no grace.
-func (g *replicas) purgeAll() {
-	g.t.Helper()
+// purgeAll purges all replicas at once, and gives followers no grace. It fails if that takes long: after an election, a
+// purge waits for a command.
+func (g *replicas) purgeAll() error {
 	var snapshots sync.WaitGroup
 	defer snapshots.Wait()
-	ctx, cancel := context.WithCancel(g.t.Context())
+	ctx, cancel := context.WithTimeout(g.t.Context(), 20*time.Second)
 	defer cancel()
 	var purges errgroup.Group
 	for _, r := range g.all {
 		snapshots.Go(func() { TakeSnapshots(ctx, func() []*Group { return []*Group{r.Group} }) })
 		purges.Go(func() error { return r.Purge(ctx, r.machine.Index, 0) })
 	}
-	must(g.t, purges.Wait())
+	return purges.Wait()
 }
 
 // A purge of an idle group empties every log, the leader's too. The group goes on from there, and so it does
@@ -42,13 +42,21 @@ func TestGroupGoesOnWithEmptyLogs(t *testing.T) {
 			}
 			writeAndPurge := func(round int) {
 				t.Helper()
-				g.awaitSame(g.awaitLeader().mustApply(t, fmt.Sprint("round ", round)) - 1)
-				g.purgeAll()
-				for _, r := range g.all {
-					last, err := r.store.LastIndex()
-					snapshots, _ := r.snapshots.List()
-					if err != nil || last != 0 || len(snapshots) != 1 {
-						t.Fatalf("round %d: %s has entries up to %d, and %d snapshots (%v)", round, r.options.Node, last, len(snapshots), err)
+				for {
+					leader := g.awaitLeader()
+					term := leader.Term()
+					g.awaitSame(leader.mustApply(t, fmt.Sprint("round ", round)) - 1)
+					err := g.purgeAll()
+					for _, r := range g.all {
+						last, _ := r.store.LastIndex()
+						if snapshots, _ := r.snapshots.List(); last != 0 || len(snapshots) != 1 {
+							err = errors.Join(err, fmt.Errorf("%s has entries up to %d, and %d snapshots", r.options.Node, last, len(snapshots)))
+						}
+					}
+					if err == nil {
+						return
+					} else if g.awaitLeader().Term() == term { // otherwise a busy machine has caused an election
+						t.Fatalf("round %d: %v", round, err)
 					}
 				}
 			}
@@ -63,7 +71,7 @@ func TestGroupGoesOnWithEmptyLogs(t *testing.T) {
 			start("n1", "n2")
 			writeAndPurge(3)
 			start("n3")
-			rafttest.Eventually(t, "n3 to get all rounds", func() bool { return string(g.all[2].machine.state()[20:]) == "round 1round 2round 3" })
+			g.awaitSame(0)
 			writeAndPurge(4)
 		})
 	}

@@ -90,7 +90,11 @@ func ownNames(names []string) []string {
 	case has(DefaultColumns[roleID]) && has(DefaultColumns[roleSegment]) && has(DefaultColumns[roleExpiry]):
 		return slices.Concat(DefaultColumns, []string{"", lifetime})
 	case has(schema.KeyID) && (has(schema.KeySegment) || has(schema.KeySegments)) && (has(schema.KeyExpiry) || has(schema.KeyLifetime) || has(schema.KeyRemove)):
-		return []string{schema.KeyID, ifThere(schema.KeySegment), ifThere(schema.KeyExpiry), "", lifetime}
+		expiry := ifThere(schema.KeyExpiry)
+		if has(schema.KeyLifetime) { // to the API, any other expiry is a shipper's key
+			expiry = schema.KeyExpiry
+		}
+		return []string{schema.KeyID, ifThere(schema.KeySegment), expiry, "", lifetime}
 	}
 	return nil
 }

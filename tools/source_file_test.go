@@ -60,7 +60,6 @@ func TestFilesAreReadAsProgramsWriteThem(t *testing.T) {
 		"segments beside a name":     "user_id,segment_name,segments,expiry\nu1,sports,x,1830000000\n",
 		"segments in capitals":       "ID,Segment,Segments,Expiry\nu1,sports,x,1830000000\n",
 		"a lifetime too":             "id,segment,expires_at,expires_in\nu1,sports,1830000000,30 days or so\n",
-		"the API's lifetime too":     `{"ID":"u1","segment":"sports","expiresIn":60,"expires":1830000000}`,
 		"bars":                       "id|segment|expired_segment\nu1|sports|1830000000\n",
 		"a shell":                    "id segment expires\nu1 sports 1830000000\n",
 		"a JSON array":               "[\n {\n  \"ID\": \"u1\",\n  \"segment\": \"sports\",\n  \"expiredSegment\": 1830000000\n },\n {\"ID\": \"зоя\", \"segment\": \"sports\", \"expiredSegment\": \"2027-12-28T13:20:00Z\"}\n]\n",

@@ -17,8 +17,12 @@ const (
 func (f *File) took(names []string, at layout) {
 	f.Notes.took(names, at)
 	list := slices.IndexFunc(names, namesList)
-	if list >= 0 && at[roleSegment] >= 0 && !slices.Contains(at[:], list) && isOpen(f.Columns, roleSegment) {
+	switch {
+	case list < 0 || slices.Contains(at[:], list) || !isOpen(f.Columns, roleSegment):
+	case at[roleSegment] >= 0:
 		f.Notes.warn(warnUnreadList, "%q is not read, because %q gives the segment: name the one to read with --columns ID,SEGMENT", names[list], names[at[roleSegment]])
+	default:
+		f.Notes.warn(warnUnreadList, "%q is not read, because --segment or the name of a folder gives the segment %q", names[list], f.Segment)
 	}
 }
 
