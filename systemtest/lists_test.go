@@ -98,7 +98,7 @@ func TestListsByCommands(t *testing.T) {
 	importList(t, base, "vip", "u", 20, "--replace").want(t, 0, `replaced "vip"`)
 	wantOnly(20)
 	headcount("import", "--replace", writeInput(t, "bad.csv", "id,segment,expiry\nu1,vip,\nu2,vip,soon\n"), "--expires-in", "1d").want(t, 1, "nothing was replaced")
-	headcount("import", "--replace", writeInput(t, "old.csv", "id,segment,expiry\nu1,vip,\nu2,zoo,1700000000\n"), "--expires-in", "1d").want(t, 1, `left in "zoo"`)
+	headcount("import", "--replace", writeInput(t, "old.csv", "id,segment,expiry\nu1,vip,\nu2,zoo,1700000000\n"), "--expires-in", "1d").want(t, 1, `no members in "zoo"`)
 	headcount("replace", "vip", "misspelt").want(t, 1, "404")
 	wantOnly(20)
 
