@@ -5,6 +5,7 @@ import (
 
 	"headcount/backup"
 	"headcount/cluster"
+	"headcount/internal/finding"
 	"headcount/node/internal/clock"
 	"headcount/raftgroup"
 )
@@ -82,6 +83,11 @@ type Notices struct {
 	PeerTLS            string      `json:"peerTLS,omitempty"`            // security.peer_tls, as it is in force
 	Backup             backup.File `json:"backup,omitzero"`              // the last that it has written by the schedule
 	Warnings           []string    `json:"warnings,omitempty"`
+
+	// Findings are what the process has found. Unsure are the lasting codes that it cannot judge at present, so that
+	// their absence is no sign of a repair.
+	Findings []finding.Finding `json:"-"`
+	Unsure   []finding.Code    `json:"-"`
 }
 
 // Copied is how far PostgreSQL has a shard, as its leader knows.

@@ -1,0 +1,127 @@
+package finding
+
+import (
+	"slices"
+	"time"
+)
+
+// Severity says how soon a finding needs somebody.
+type Severity string
+
+// The severities.
+const (
+	Critical Severity = "critical" // requests fail or data is at stake: act at once
+	Warning  Severity = "warning"  // the cluster works, but that may end
+	Info     Severity = "info"     // it may be intended, and raises no alert
+)
+
+func (s Severity) rank() int { return slices.Index([]Severity{Info, Warning, Critical}, s) }
+
+// Code names a kind of finding. Programs match it, so a code never changes its name or its meaning.
+type Code string
+
+// The codes. docs/MONITORING.md explains each.
+const (
+	NoMajority     Code = "no-majority"
+	ShardDown      Code = "shard-down"
+	NodeDown       Code = "node-down"
+	MemoryFull     Code = "memory-full"
+	SegmentsFull   Code = "segments-full"
+	OutboxFull     Code = "outbox-full"
+	PostgresGap    Code = "postgres-gap"
+	RowsRefused    Code = "rows-quarantined"
+	ResyncNeeded   Code = "resync-needed"
+	ResyncRunning  Code = "resync-running"
+	NodeNotReady   Code = "node-not-ready"
+	ReplicaBehind  Code = "replica-behind"
+	ReplicaDiffers Code = "replica-diverged"
+	LinkDown       Code = "link-down"
+	WritesSlow     Code = "writes-slow"
+	MemoryLow      Code = "memory-low"
+	DiskLow        Code = "disk-low"
+	PostgresDown   Code = "postgres-failing"
+	PostgresBehind Code = "postgres-behind"
+	ClockWrong     Code = "clock-wrong"
+	TimeInDoubt    Code = "time-in-doubt"
+	TickOverdue    Code = "tick-overdue"
+	PurgeOverdue   Code = "purge-overdue"
+	BackupFailed   Code = "backup-failed"
+	CertificateOld Code = "certificate-expiring"
+	FilesRefused   Code = "files-not-applied"
+	ReplicasFew    Code = "replicas-few"
+	ZoneCrowded    Code = "zone-crowded"
+	SplitBlocked   Code = "split-blocked"
+	Panicked       Code = "request-panicked"
+	OlderNode      Code = "older-node-warning"
+	RestartNeeded  Code = "restart-needed"
+	SettingsDiffer Code = "settings-differ"
+	NodeNotJoined  Code = "node-not-joined"
+	NodeIdle       Code = "node-idle"
+	NodeOpen       Code = "node-unprotected"
+	ReleasesDiffer Code = "releases-differ"
+)
+
+// Kind is what all findings of one code have in common.
+type Kind struct {
+	Code     Code
+	Severity Severity
+	After    time.Duration // a condition that ends sooner is part of normal work, and is not shown
+	Lasts    bool          // see [Records]
+	Event    bool          // nothing repairs it: it lasts until it is dismissed
+	Advice   string
+}
+
+// Kinds are all kinds. Within a severity, causes stand before their effects.
+var Kinds = []Kind{
+	{Code: NoMajority, Severity: Critical, After: 3 * time.Second, Advice: "start the missing nodes, or repair the network; if their data is lost, see headcount recover"},
+	{Code: NodeDown, Severity: Critical, After: 3 * time.Second, Advice: "start it, or read its log"},
+	{Code: ShardDown, Severity: Critical, After: 5 * time.Second, Advice: "see that a majority of its replicas run and reach each other"},
+	{Code: MemoryFull, Severity: Critical, Lasts: true, Advice: "give the nodes more, add nodes and split, empty segments, or wait for a tick to remove what has expired"},
+	{Code: SegmentsFull, Severity: Critical, Lasts: true, Advice: "raise cluster.segments_max with headcount set, or empty segments that are not needed"},
+	{Code: OutboxFull, Severity: Critical, Lasts: true, Advice: "bring PostgreSQL back, or raise postgres.outbox_bytes_max with headcount set"},
+	{Code: PostgresGap, Severity: Critical, Lasts: true, Advice: "see docs/POSTGRES.md"},
+	{Code: RowsRefused, Severity: Critical, Lasts: true, Advice: "see docs/POSTGRES.md"},
+	{Code: ResyncNeeded, Severity: Critical, Lasts: true, Advice: "run headcount resync"},
+	{Code: ResyncRunning, Severity: Critical, Advice: "wait for it, or stop the command headcount resync"},
+
+	{Code: NodeNotReady, Severity: Warning, After: 10 * time.Second, Advice: "if this lasts, read its log"},
+	{Code: LinkDown, Severity: Warning, Advice: "check the network between the two"},
+	{Code: ReplicaBehind, Severity: Warning, After: 10 * time.Second, Advice: "look at the node's disk, processors and network"},
+	{Code: ReplicaDiffers, Severity: Warning, Lasts: true, Event: true, Advice: "the cluster replaces the faulty replica by itself; test the memory of its node or report a bug, then dismiss this"},
+	{Code: WritesSlow, Severity: Warning, After: time.Minute, Advice: "look at the disks, processors and network, write less, or add nodes"},
+	{Code: MemoryLow, Severity: Warning, After: 5 * time.Second, Advice: "give the nodes more memory, or add nodes"},
+	{Code: DiskLow, Severity: Warning, Advice: "make room, because a node ends when it cannot write"},
+	{Code: PostgresDown, Severity: Warning, After: 5 * time.Second, Advice: "mend this before the outbox is full; nothing is lost meanwhile"},
+	{Code: PostgresBehind, Severity: Warning, Advice: "if the outbox keeps growing, look at PostgreSQL's disk and locks"},
+	{Code: ClockWrong, Severity: Warning, After: 2 * time.Second, Advice: "set it right"},
+	{Code: TimeInDoubt, Severity: Warning, After: 5 * time.Second, Advice: "start all nodes, and see that their clocks are right"},
+	{Code: TickOverdue, Severity: Warning, Advice: "read the log of the shard's leader"},
+	{Code: PurgeOverdue, Severity: Warning, Advice: "look at the node's disk, or raise cluster.purge_within"},
+	{Code: BackupFailed, Severity: Warning, Advice: "see that the directory of the backups can be written and has room"},
+	{Code: CertificateOld, Severity: Warning, Advice: "renew it"},
+	{Code: FilesRefused, Severity: Warning, Advice: "correct them; the node goes on with what it had"},
+	{Code: ReplicasFew, Severity: Warning, After: 5 * time.Second, Advice: "add nodes"},
+	{Code: ZoneCrowded, Severity: Warning, After: 5 * time.Second, Advice: "add nodes in another"},
+	{Code: SplitBlocked, Severity: Warning, After: 5 * time.Second, Advice: "add nodes, or give them more memory"},
+	{Code: Panicked, Severity: Warning, Lasts: true, Event: true, Advice: "report it with the lines of the node's log, then dismiss this"},
+	{Code: OlderNode, Severity: Warning, Advice: "act on it, and finish the upgrade"},
+
+	{Code: RestartNeeded, Severity: Info, Advice: "restart it when convenient"},
+	{Code: SettingsDiffer, Severity: Info, After: 5 * time.Second, Advice: "the cluster's values hold"},
+	{Code: NodeNotJoined, Severity: Info, After: 5 * time.Second, Advice: "start it with an empty data directory"},
+	{Code: NodeIdle, Severity: Info, After: 5 * time.Second, Advice: "see headcount split"},
+	{Code: NodeOpen, Severity: Info, Advice: "see docs/SECURITY.md"},
+	{Code: ReleasesDiffer, Severity: Info, Advice: "finish the upgrade, one node after the other"},
+}
+
+// Kind returns the kind of a code. That of a code which only a later release knows is empty.
+func (c Code) Kind() Kind {
+	if i := c.rank(); i >= 0 {
+		return Kinds[i]
+	}
+	return Kind{}
+}
+
+func (c Code) rank() int {
+	return slices.IndexFunc(Kinds, func(k Kind) bool { return k.Code == c })
+}
