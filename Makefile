@@ -81,7 +81,7 @@ chaos: deps ## a cluster that splits and moves shards under faults of networks, 
 planted: deps ## plant bugs, and want each to be caught (PLANTED=vote: those whose names have the word)
 	HEADCOUNT_SYSTEMTEST_PLANTED='$(PLANTED)' $(GO) test -count=1 -timeout 0 -v -run TestPlantedBugs ./systemtest
 
-lint: ## formatting, go.mod, vet, staticcheck, errors that nobody looks at, and builds for other systems
+lint: ## formatting, go.mod, vet, staticcheck, errors that nobody looks at, the console's types, and builds for other systems
 	@scripts/lint.sh
 
 fuzz: ## every fuzz target, FUZZTIME each

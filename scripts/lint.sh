@@ -9,6 +9,7 @@ if [[ -n $unformatted ]]; then
   echo "lint: not formatted (run: go tool gofumpt -w .):" $unformatted >&2
   exit 1
 fi
+scripts/lint-console.sh
 go mod tidy -diff
 go vet ./...
 go tool staticcheck ./...

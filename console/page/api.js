@@ -1,29 +1,70 @@
 // The token lasts as long as the tab.
 const key = "headcount-token " + location.pathname;
 export const token = {
-  get: () => sessionStorage.getItem(key),
-  set: (value) => sessionStorage.setItem(key, value),
+  get: () => sessionStorage.getItem(key) ?? "",
+  set: (/** @type {string} */ value) => sessionStorage.setItem(key, value),
 };
-
-// get reads a path of the API. Its error has the HTTP status, unless no node has answered.
-export async function get(path, seconds = 6) {
-  const headers = token.get() ? { Authorization: "Bearer " + token.get() } : {};
-  let reply, text;
-  try {
-    reply = await fetch(path, { headers, signal: AbortSignal.timeout(seconds * 1000) });
-    text = await reply.text();
-  } catch {
-    throw new Error("The node does not answer");
-  }
-  if (reply.ok) return JSON.parse(text);
-  const type = reply.headers.get("Content-Type") ?? "";
-  let detail = type.startsWith("text/plain") ? text : `A proxy answers with status ${reply.status}`;
-  if (type.includes("json")) {
-    const problem = JSON.parse(text);
-    detail = problem.detail ?? problem.reasons?.join("; ") ?? detail;
-  }
-  throw Object.assign(new Error(detail), { status: reply.status });
-}
 
 // live keeps a node that is cut off from passing old counts off as new ones.
 export const live = "?max_age=5s";
+
+/** Failure is a request that did not succeed. Its message is a sentence for the user, without the full stop. */
+export class Failure extends Error {
+  /**
+   * @param {string} message
+   * @param {number} status the HTTP status, or 0 if no node has answered
+   */
+  constructor(message, status) {
+    super(message);
+    this.status = status;
+  }
+}
+
+/**
+ * @typedef {object} Options
+ * @property {number} [seconds] how long to wait for the whole reply
+ * @property {AbortSignal} [signal] gives the request up
+ */
+
+/**
+ * get reads JSON from a path of the API. The caller states the reply's type.
+ * @param {string} path
+ * @param {Options} [options]
+ * @returns {Promise<any>}
+ */
+export const get = async (path, options) => JSON.parse(await (await getBlob(path, options)).text());
+
+/**
+ * getBlob reads a path of the API as it is, or throws a {@link Failure}.
+ * @param {string} path
+ * @param {Options} [options]
+ */
+export async function getBlob(path, { seconds = 6, signal } = {}) {
+  const headers = token.get() ? { Authorization: "Bearer " + token.get() } : undefined;
+  const timeout = AbortSignal.timeout(seconds * 1000);
+  let reply, body;
+  try {
+    reply = await fetch(path, { headers, signal: signal ? AbortSignal.any([signal, timeout]) : timeout });
+    body = await reply.blob();
+  } catch {
+    throw new Failure("The node does not answer", 0);
+  }
+  if (reply.ok) return body;
+  throw new Failure(explanation(body.type, await body.text()) ?? `A proxy answers with status ${reply.status}`, reply.status);
+}
+
+/**
+ * explanation finds a node's own words in the body of an error.
+ * @param {string} type
+ * @param {string} text
+ * @returns {string | undefined}
+ */
+function explanation(type, text) {
+  if (type.startsWith("text/plain")) return text.trim() || undefined;
+  try {
+    const problem = JSON.parse(text);
+    return problem.detail ?? problem.reasons?.join("; ");
+  } catch {
+    return undefined;
+  }
+}

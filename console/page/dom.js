@@ -1,42 +1,87 @@
-// h makes an element. Children that are no elements become text, never markup.
-export function h(tag, attributes = {}, ...children) {
-  const element = document.createElement(tag);
+/** @typedef {Node | string} Child */
+/** @typedef {Child | Child[]} Children */
+/** @typedef {Children | number} Cell A number is formatted, and aligned to the right. */
+/** @typedef {Record<string, string | number | ((event: any) => unknown)>} Attributes A function is a handler, such as onclick. */
+
+/**
+ * @template {Element} E
+ * @param {E} element
+ * @param {Attributes} attributes
+ * @param {Children[]} children
+ */
+function fill(element, attributes, children) {
   for (const [name, value] of Object.entries(attributes)) {
-    if (name.startsWith("on")) element[name] = value;
-    else element.setAttribute(name, value);
+    if (typeof value === "function") element.addEventListener(name.replace(/^on/, ""), value);
+    else element.setAttribute(name, `${value}`);
   }
   element.append(...children.flat());
   return element;
 }
 
-// show gives an element these children, which have no handlers. It changes only what differs, so that
-// a refresh keeps the focus, the selection and a screen reader's place.
+/**
+ * h makes an element. Children that are no elements become text, never markup.
+ * @template {keyof HTMLElementTagNameMap} Tag
+ * @param {Tag} tag
+ * @param {Attributes} [attributes]
+ * @param {Children[]} children
+ */
+export const h = (tag, attributes = {}, ...children) => fill(document.createElement(tag), attributes, children);
+
+/**
+ * svg is h for the elements of a drawing. The page's policy forbids style attributes, so sizes that come
+ * from data are drawn with these.
+ * @param {keyof SVGElementTagNameMap} tag
+ * @param {Attributes} [attributes]
+ * @param {Children[]} children
+ */
+export const svg = (tag, attributes = {}, ...children) => fill(document.createElementNS("http://www.w3.org/2000/svg", tag), attributes, children);
+
+/**
+ * show gives an element these children, which have no handlers. It changes only what differs, so that
+ * a refresh keeps the focus, the selection and a screen reader's place.
+ * @param {Node} element
+ * @param {Children[]} children
+ */
 export function show(element, ...children) {
   const wanted = [...h("div", {}, ...children).childNodes];
   wanted.forEach((child, i) => {
     const old = element.childNodes[i];
-    if (!old) element.append(child);
+    if (!old) element.appendChild(child);
     else if (!old.cloneNode().isEqualNode(child.cloneNode())) old.replaceWith(child);
     else if (!old.isEqualNode(child)) show(old, ...child.childNodes);
   });
-  while (element.childNodes.length > wanted.length) element.lastChild.remove();
+  while (element.childNodes.length > wanted.length) element.lastChild?.remove();
 }
 
+/** @type {(value: Cell | undefined) => Attributes} */
 const cellClass = (value) => (typeof value === "number" ? { class: "number" } : {});
 
+/** @param {Cell[]} cells */
 export const row = (cells) => h("tr", {}, cells.map((c) => h("td", cellClass(c), typeof c === "number" ? c.toLocaleString() : c)));
 
+/**
+ * @param {string} name
+ * @param {string[]} headings
+ * @param {Cell[][]} rows
+ */
 export function table(name, headings, rows) {
   const head = h("tr", {}, headings.map((text, i) => h("th", cellClass(rows[0]?.[i]), text)));
   return h("div", { class: "table", role: "region", "aria-label": name, tabindex: 0 },
     h("table", {}, h("thead", {}, head), h("tbody", {}, rows.map(row))));
 }
 
-// question is a form with one field, and below it what answer makes of its value.
+/**
+ * question is a form with one field, and below it what answer makes of its value.
+ * @param {string} label
+ * @param {string} action
+ * @param {Attributes} attributes
+ * @param {(value: string) => Promise<Children>} answer
+ */
 export function question(label, action, attributes, answer) {
   const input = h("input", { required: "", autocomplete: "off", spellcheck: "false", ...attributes });
   const result = h("div", { role: "status" });
   let asked = 0;
+  /** @param {SubmitEvent} event */
   async function onsubmit(event) {
     event.preventDefault();
     const mine = ++asked;
@@ -47,6 +92,11 @@ export function question(label, action, attributes, answer) {
   return h("div", {}, h("form", { onsubmit }, h("label", {}, label, input), h("button", {}, action)), result);
 }
 
+/** @param {string} title */
 export const segmentLink = (title) => h("a", { href: "#segments/" + encodeURIComponent(title) }, title);
+
+/** @type {(n: number, noun: string) => string} */
 export const counted = (n, noun) => `${n.toLocaleString()} ${noun}${n === 1 ? "" : "s"}`;
+
+/** @param {number | undefined} seconds since 1970 */
 export const instant = (seconds) => (seconds ? new Date(seconds * 1000).toLocaleString([], { dateStyle: "medium", timeStyle: "long" }) : "never");

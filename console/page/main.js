@@ -1,4 +1,3 @@
-// A view has a title and content, and may have refresh, which is called again and again, and close.
 import { get, token } from "./api.js";
 import { clusterView } from "./cluster.js";
 import { h, question, show } from "./dom.js";
@@ -6,18 +5,30 @@ import { segmentView } from "./segment.js";
 import { segmentsView } from "./segments.js";
 import { userView } from "./user.js";
 
+/**
+ * @typedef {object} View
+ * @property {string} title
+ * @property {import("./dom.js").Child[]} content
+ * @property {() => Promise<unknown>} [refresh] is called again and again; what it throws is shown above the page
+ * @property {() => void} [close]
+ */
+
+const part = (/** @type {string} */ selector) => /** @type {HTMLElement} */ (document.querySelector(selector));
+
 const refreshMs = 2000;
-const trouble = document.getElementById("trouble");
-const signOut = document.getElementById("sign-out");
-const links = [...document.querySelectorAll("nav a")];
+const trouble = part("#trouble");
+const signOut = part("#sign-out");
+const links = [...part("nav").querySelectorAll("a")];
+/** @type {View | undefined} */
 let current;
 
+/** @type {(view: View) => Promise<void>} */
 async function open(view) {
   current?.close?.();
   current = view;
   const heading = h("h1", { tabindex: -1 }, view.title);
   document.title = view.title + " · Headcount";
-  document.querySelector("main").replaceChildren(heading, ...view.content);
+  part("main").replaceChildren(heading, ...view.content);
   heading.focus();
   show(trouble);
   let shown = "";
@@ -33,11 +44,11 @@ async function open(view) {
 }
 
 function route() {
-  const [, name, title] = (location.hash || links.find((a) => !a.hidden)?.hash || "#segments").match(/^#([^/]*)\/?(.*)/);
+  const [, name, title] = (location.hash || links.find((a) => !a.hidden)?.hash || "#segments").match(/^#([^/]*)\/?(.*)/) ?? [];
   for (const a of links) a.ariaCurrent = a.hash === "#" + name ? "page" : null;
   if (name === "cluster") open(clusterView());
   else if (name === "user") open(userView());
-  else open(title ? segmentView(new URLSearchParams("t=" + title).get("t")) : segmentsView());
+  else open(title ? segmentView(new URLSearchParams("t=" + title).get("t") ?? "") : segmentsView());
 }
 
 function tokenView() {

@@ -35,7 +35,7 @@ function overlapQuestion(title) {
   const suggest = (all) => show(others, all.filter((s) => s.title !== title).map((s) => h("option", { value: s.title })));
   get("segments/count?limit=1000").then(suggest, () => {}); // titles can be typed too
   return [others, question("Other segment", "Compare", { id: "other", list: "others" }, async (other) => {
-    const o = await get(`segments/overlap${live}&` + new URLSearchParams([["titles", title], ["titles", other]]), 15);
+    const o = await get(`segments/overlap${live}&` + new URLSearchParams([["titles", title], ["titles", other]]), { seconds: 15 });
     const share = (s) => (o.intersection / (s.usersCount || 1)).toLocaleString([], { style: "percent", maximumFractionDigits: 1 });
     return [
       h("p", {}, `${counted(o.intersection, "user")} in both, ${o.union.toLocaleString()} in either.`),
