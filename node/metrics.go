@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"runtime"
-	"syscall"
 
 	"github.com/VictoriaMetrics/metrics"
 
@@ -21,9 +20,9 @@ func (n *Node) WriteMetrics(w io.Writer) {
 	n.scans.writeMetrics(w)
 	metrics.WriteGaugeUint64(w, "headcount_version", peers.Version)
 	metrics.WriteGaugeUint64(w, fmt.Sprintf("headcount_build_info{version=%q,goversion=%q}", n.options.Release, runtime.Version()), 1)
-	if disk := new(syscall.Statfs_t); syscall.Statfs(n.options.DataDir, disk) == nil {
-		metrics.WriteGaugeUint64(w, "headcount_disk_free_bytes", disk.Bavail*uint64(disk.Bsize))
-		metrics.WriteGaugeUint64(w, "headcount_disk_size_bytes", disk.Blocks*uint64(disk.Bsize))
+	if disk := measureDisk(n.options.DataDir); disk != nil {
+		metrics.WriteGaugeUint64(w, "headcount_disk_free_bytes", uint64(disk.FreeBytes))
+		metrics.WriteGaugeUint64(w, "headcount_disk_size_bytes", uint64(disk.SizeBytes))
 	}
 	if budget := n.memory.budget.Load(); budget > 0 {
 		metrics.WriteGaugeUint64(w, "headcount_memory_budget_bytes", uint64(budget))

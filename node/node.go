@@ -47,6 +47,7 @@ type Node struct {
 	rounds   write.Rounds
 	memory   memory
 	resyncs  resyncs
+	vitals   vitals
 
 	changed   wait.Signal // wakes reads that wait: see waiting.go
 	age       ageCache
@@ -168,7 +169,7 @@ func (n *Node) run() {
 	n.done.Go(func() { raftgroup.TakeSnapshots(n.ctx, n.groups.All) })
 	for _, part := range []func(context.Context){
 		n.peers.Run, n.members.Run, n.keepClock, n.keepCore, n.watchShards, n.watchMemory, n.memory.freeGarbage,
-		n.watchResyncs, n.watchSetAside,
+		n.watchResyncs, n.watchSetAside, n.watchVitals,
 	} {
 		n.done.Go(func() { part(n.ctx) })
 	}

@@ -50,6 +50,7 @@ type NodeStatus struct {
 	Gossips       bool              `json:"gossips"`            // gossip believes it alive
 	ClockOffsetMs int64             `json:"clockOffsetMs"`      // ahead of the cluster's time
 	NotReady      []string          `json:"notReady,omitempty"` // why it cannot serve
+	Vitals        *Vitals           `json:"vitals,omitempty"`   // nil: it is dead, of an older release, or has only just started
 	Notices
 }
 
@@ -119,6 +120,7 @@ func (n *Node) Status() Status {
 			ID: id, HTTP: known.HTTP, Peer: known.Peer, Gossip: known.Gossip, State: known.State, Zone: known.Zone, Silent: known.Silent,
 			Release: reports[id].Release, Version: heardVersion, Notices: reports[id].Notices,
 			Alive: n.peers.Alive(id), Gossips: gossiping[id], ClockOffsetMs: clocks.Ahead[id].Milliseconds(), NotReady: reports[id].NotReady,
+			Vitals: reports[id].Vitals,
 		})
 	}
 	for shard := range state.ShardCount() {

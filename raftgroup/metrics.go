@@ -3,6 +3,8 @@ package raftgroup
 import (
 	"fmt"
 	"io"
+
+	"headcount/internal/metric"
 )
 
 // WriteMetrics writes the group's samples in Prometheus' text format, with a prefix to their names.
@@ -12,3 +14,6 @@ func (g *Group) WriteMetrics(w io.Writer, prefix, labels string) {
 	g.commits.Write(w, prefix+"commit_duration_seconds", labels)
 	fmt.Fprintf(w, "%sleader_changes_total{%s} %d\n", prefix, labels, g.leadership.elected.Load())
 }
+
+// Commits returns how long the calls of [Group.Apply] have taken so far.
+func (g *Group) Commits() metric.Tally { return g.commits.Tally() }

@@ -88,7 +88,7 @@ var Kinds = []Kind{
 	{Code: LinkDown, Severity: Warning, Advice: "check the network between the two"},
 	{Code: ReplicaBehind, Severity: Warning, After: 10 * time.Second, Advice: "look at the node's disk, processors and network"},
 	{Code: ReplicaDiffers, Severity: Warning, Lasts: true, Event: true, Advice: "the cluster replaces the faulty replica by itself; test the memory of its node or report a bug, then dismiss this"},
-	{Code: WritesSlow, Severity: Warning, After: time.Minute, Advice: "look at the disks, processors and network, write less, or add nodes"},
+	{Code: WritesSlow, Severity: Warning, After: 30 * time.Second, Advice: "look at the disks, processors and network, write less, or add nodes"},
 	{Code: MemoryLow, Severity: Warning, After: 5 * time.Second, Advice: "give the nodes more memory, or add nodes"},
 	{Code: DiskLow, Severity: Warning, Advice: "make room, because a node ends when it cannot write"},
 	{Code: PostgresDown, Severity: Warning, After: 5 * time.Second, Advice: "mend this before the outbox is full; nothing is lost meanwhile"},

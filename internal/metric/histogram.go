@@ -20,8 +20,11 @@ var (
 	sizeBounds = []int{1, 4, 16, 64, 256, 1024, 4096, 16384}
 )
 
+// buckets is one more than the most bounds.
+const buckets = 12
+
 type histogram[T time.Duration | int] struct {
-	buckets [12]atomic.Uint64 // not yet summed up; the one after the last bound has none
+	buckets [buckets]atomic.Uint64 // not yet summed up; the one after the last bound has none
 	sum     atomic.Int64
 }
 
@@ -65,6 +68,9 @@ type Sizes struct{ h histogram[int] }
 
 // Observe adds one.
 func (s *Sizes) Observe(size int) { s.h.observe(sizeBounds, size) }
+
+// Sum returns all sizes together.
+func (s *Sizes) Sum() int64 { return s.h.sum.Load() }
 
 // Write writes the samples, with at least one label.
 func (s *Sizes) Write(w io.Writer, name, labels string) { s.h.write(w, name, labels, sizeBounds, 1) }

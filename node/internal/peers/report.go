@@ -41,6 +41,7 @@ type Report struct {
 	LogTime     time.Duration `json:"logTime,omitempty"` // the latest time in its logs, while it is not certain of the time
 
 	Processors cluster.Processors `json:"processors,omitzero"`
+	Vitals     *Vitals            `json:"vitals,omitempty"`
 
 	Resyncing bool `json:"resyncing,omitempty"` // it is making the cluster equal to PostgreSQL: refuse writes
 }
