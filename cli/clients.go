@@ -18,14 +18,15 @@ const healthcheckTimeout = 3 * time.Second
 func seedCommand() *cobra.Command {
 	var o tools.SeedOptions
 	c := &cobra.Command{
-		Use: "seed", Short: "post random users",
+		Use: "seed", Short: "post random users, or those of a demonstration",
 		RunE: func(c *cobra.Command, _ []string) error {
 			o.Out = c.OutOrStdout()
 			return tools.Seed(c.Context(), o)
 		},
 	}
 	urlFlag(c, &o.URL, &o.As)
-	c.Flags().IntVar(&o.Users, "users", 0, "how many users to post; 0: a random number up to 1,000")
+	c.Flags().IntVar(&o.Users, "users", 0, "how many users to post; 0: a random number up to 1,000, or 40,000 with --demo")
+	c.Flags().BoolVar(&o.Demo, "demo", false, "post believable users in named, overlapping segments, the same every time")
 	return c
 }
 

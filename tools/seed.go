@@ -29,7 +29,8 @@ const (
 type SeedOptions struct {
 	URL   string // of a node, or of several, separated by commas
 	As    Credentials
-	Users int       // 0: a random number from 1 to 1,000
+	Users int       // 0: a random number from 1 to 1,000, or 40,000 with Demo
+	Demo  bool      // post the same believable users every time, each in several segments
 	Out   io.Writer // takes the report, and the progress bar if it is a terminal
 }
 
@@ -43,11 +44,16 @@ var seedSegments = []string{
 
 // Seed posts random users, one request each: a random ID, a segment of the list, an expiry within
 // 14 days. The first request that fails ends it. The report counts what was posted until then.
+// With [SeedOptions].Demo it posts the demonstration instead, in bulk.
 func Seed(ctx context.Context, o SeedOptions) error {
 	if o.Users < 0 || o.Users > seedUsersMax {
 		return fmt.Errorf("%d users asked for: give 1 to %d, or 0 for a random number", o.Users, seedUsersMax)
 	}
-	if o.Users == 0 {
+	switch {
+	case o.Users > 0:
+	case o.Demo:
+		o.Users = demoUsers
+	default:
 		o.Users = 1 + rand.IntN(seedUsersRandomMax)
 	}
 	headcount, err := o.As.Dial(o.URL, client.Options{RetriesMax: seedRetriesMax})
@@ -55,6 +61,9 @@ func Seed(ctx context.Context, o SeedOptions) error {
 		return err
 	}
 	defer headcount.Close()
+	if o.Demo {
+		return seedDemo(ctx, headcount, o)
+	}
 
 	bar := newProgress(o.Out, "posting users", int64(o.Users))
 	began := time.Now()
