@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+
+	"headcount/internal/finding"
 )
 
 // commandVersion is raised when a command changes meaning.
@@ -23,10 +25,11 @@ type Command struct {
 	Settings    *Settings `json:"settings,omitempty"` // of cluster.yml
 
 	// Older programs refuse these.
-	BeginReplacement *Replacement `json:"beginReplacement,omitempty"` // its number is the next revision, or it is refused
-	EndReplacement   uint64       `json:"endReplacement,omitempty"`   // by number: all shards have it
-	Set              *Setting     `json:"set,omitempty"`
-	Resynced         *Resync      `json:"resynced,omitempty"`
+	BeginReplacement *Replacement    `json:"beginReplacement,omitempty"` // its number is the next revision, or it is refused
+	EndReplacement   uint64          `json:"endReplacement,omitempty"`   // by number: all shards have it
+	Set              *Setting        `json:"set,omitempty"`
+	Resynced         *Resync         `json:"resynced,omitempty"`
+	Finding          *finding.Change `json:"finding,omitempty"`
 
 	// These need a placement.
 	Move       *Move    `json:"move,omitempty"`
@@ -48,6 +51,8 @@ type Begin struct {
 	Settings Settings   `json:"settings"`
 	Nodes    []Node     `json:"nodes"`
 	Voters   [][]string `json:"voters,omitempty"` // by shard, see [FirstVoters]; nil without Settings.Replicas
+
+	KeepsFindings bool `json:"keepsFindings,omitempty"` // see [State.KeepsFindings]
 }
 
 // Encode returns the command as an entry.
@@ -110,6 +115,9 @@ func (s *State) apply(c Command) (*State, error) {
 		err = n.endReplacement(c.EndReplacement)
 	case c.Resynced != nil:
 		n.Resynced, n.NeedsResync = c.Resynced, false
+		n.Findings = n.Findings.DismissAll(finding.ResyncNeeded)
+	case c.Finding != nil:
+		n.Findings, n.KeepsFindings = n.Findings.Apply(*c.Finding), true
 	case c.Move != nil:
 		err = n.move(*c.Move)
 	case c.Settled != nil:
@@ -143,7 +151,7 @@ func (s *State) begin(b Begin) error {
 	if s.Birth != nil {
 		return refuse("the cluster is created already, as %s", s.Birth.Incarnation)
 	}
-	s.Birth, s.Settings = &b.Birth, b.Settings
+	s.Birth, s.Settings, s.KeepsFindings = &b.Birth, b.Settings, b.KeepsFindings
 	s.Nodes = make(map[string]Node, len(b.Nodes))
 	for _, n := range b.Nodes {
 		s.Nodes[n.ID] = n

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"headcount/internal/finding"
 )
 
 // State is the cluster's document. It is immutable.
@@ -36,6 +38,11 @@ type State struct {
 	// NeedsResync says that it was restored or recovered from a cluster that copied to PostgreSQL, and has not been made
 	// equal to that since. Older programs refuse it too.
 	NeedsResync bool `json:"needsResync,omitempty"`
+
+	// Findings are those about lost or refused data, which outlast the processes that saw them.
+	Findings finding.Records `json:"findings,omitempty"`
+	// KeepsFindings says that the cluster began with programs that know Findings, or has had one. Older programs refuse it.
+	KeepsFindings bool `json:"keepsFindings,omitempty"`
 }
 
 // Resync is a run of headcount resync that has come to its end.

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -10,6 +9,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/finding"
 	"headcount/internal/wait"
 	"headcount/node/internal/replica"
 )
@@ -42,16 +42,27 @@ func (o *Options) ceilingFor(limit int64, shards int) int64 {
 // is committed, so the node that a client asks refuses for all: every shard has users of every segment.
 type memory struct {
 	budget  atomic.Int64               // of this node; 0: it has no limit
-	full    atomic.Pointer[NotApplied] // nil: puts are taken
+	full    atomic.Pointer[fullMemory] // nil: puts are taken
 	garbage wait.Wakeup                // of freeGarbage
 
 	busy [cluster.ShardsMax]atomic.Bool // the shards that this node leads, and whose rate asks for the memory of a split
 }
 
+// fullMemory is a node's memory being full, for clients and for operators.
+type fullMemory struct {
+	refusal *NotApplied
+	finding finding.Finding
+}
+
+func newFullMemory(id string, budget, limit int64) *fullMemory {
+	f := finding.New(finding.MemoryFull, "memory is full: memberships may take %d MiB of the %d MiB that node %s has, so new and renewed ones are refused", budget>>20, limit>>20, id).On(id)
+	return &fullMemory{refusal: &NotApplied{MemoryFull: true, RetryAfter: 5 * time.Second, Reason: f.String()}, finding: f}
+}
+
 // admit refuses what may need more memory while that is full.
 func (m *memory) admit(r fsm.Record) error {
 	if full := m.full.Load(); full != nil && r.Op == fsm.OpPut {
-		return full
+		return full.refusal
 	}
 	return nil
 }
@@ -61,14 +72,14 @@ func (n *Node) watchMemory(ctx context.Context) {
 	wait.Every(ctx, memoryEvery, func() {
 		if c := n.core.Load(); c != nil {
 			if full := n.whoIsFull(c, limits); n.memory.full.Swap(full) == nil && full != nil {
-				n.logger.Error(full.Reason)
+				n.logger.Error(full.refusal.Reason)
 			}
 		}
 	})
 }
 
 // whoIsFull names the first node whose shards exceed its budget, if there is one.
-func (n *Node) whoIsFull(c *core, limits map[string]int64) (full *NotApplied) {
+func (n *Node) whoIsFull(c *core, limits map[string]int64) (full *fullMemory) {
 	bytes := sync.OnceValue(c.usedBytes)
 	for _, id := range c.document.NodeIDs() {
 		if r, heard := n.peers.Latest(id); heard {
@@ -83,8 +94,7 @@ func (n *Node) whoIsFull(c *core, limits map[string]int64) (full *NotApplied) {
 			n.options.MemoryBudgetChanged(budget)
 		}
 		if used > budget && full == nil && used > budget+n.overdraft(c, limits[id], shards, n.peers.Alive) {
-			full = &NotApplied{MemoryFull: true, RetryAfter: 5 * time.Second, Reason: fmt.Sprintf("memory is full: memberships may take %d MiB of the %d MiB "+
-				"that node %s has. Give the nodes more, add nodes and split, empty segments, or wait for a tick to remove what has expired", budget>>20, limits[id]>>20, id)}
+			full = newFullMemory(id, budget, limits[id])
 		}
 	}
 	return full

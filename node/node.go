@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/finding"
 	"headcount/internal/wait"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/datadir"
@@ -53,7 +54,8 @@ type Node struct {
 	age       ageCache
 	scans     *scanQueue
 	backingUp atomic.Bool
-	overdue   atomic.Pointer[[]string] // see [Node.watchSetAside]
+	overdue   atomic.Pointer[[]finding.Finding] // see [Node.watchSetAside]
+	found     atomic.Pointer[[]finding.Finding] // see [Node.watchFindings]
 
 	caughtUp  atomic.Bool // it has had the counts of all shards
 	wasReady  atomic.Bool // see [readinessView]
@@ -163,13 +165,13 @@ func (n *Node) run() {
 	n.life.Enter(life.Seeking, nil)
 	n.peers.Transport.Serve()
 	group := n.groups.Cluster()
-	lead := func(ctx context.Context) { n.members.Lead(ctx, n.finishReplacements) }
+	lead := func(ctx context.Context) { n.members.Lead(ctx, n.finishReplacements, n.recordFindings) }
 	n.done.Go(func() { group.Run(n.ctx, lead) })
 	n.done.Go(func() { n.groups.Remember(n.ctx, group) })
 	n.done.Go(func() { raftgroup.TakeSnapshots(n.ctx, n.groups.All) })
 	for _, part := range []func(context.Context){
 		n.peers.Run, n.members.Run, n.keepClock, n.keepCore, n.watchShards, n.watchMemory, n.memory.freeGarbage,
-		n.watchResyncs, n.watchSetAside, n.watchVitals,
+		n.watchResyncs, n.watchSetAside, n.watchFindings, n.watchVitals,
 	} {
 		n.done.Go(func() { part(n.ctx) })
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/finding"
 	"headcount/node/internal/groups"
 	"headcount/node/internal/life"
 	"headcount/node/internal/members"
@@ -35,7 +36,7 @@ func (n *Node) Warnings() []string {
 	if s := n.document.Newest(); s.Birth != nil {
 		warnings = append(warnings, n.clock.Problems(s).Warnings...)
 	}
-	return append(warnings, n.peers.DetourWarnings()...)
+	return append(warnings, finding.Texts(n.peers.DetourFindings())...)
 }
 
 // assess says why this node is not ready, and what else is wrong with its shards.

@@ -160,7 +160,7 @@ func successor(o Options, s cluster.State, incarnation, instance string) *cluste
 		file.Growth = cluster.Growth{}
 	}
 	s.Birth, s.Revision, s.FromFile, s.Shards, s.Preparing = &birth, s.Revision+forkGap, &file, nil, nil
-	s.Resynced, s.NeedsResync = nil, s.NeedsResync || s.Settings.OutboxBytesMax > 0
+	s.Resynced, s.Findings, s.NeedsResync = nil, nil, s.NeedsResync || s.Settings.OutboxBytesMax > 0
 	s.Nodes = map[string]cluster.Node{
 		self.ID: {ID: self.ID, Instance: instance, HTTP: self.HTTP, Peer: self.Peer, Gossip: self.Gossip, State: cluster.Member},
 	}

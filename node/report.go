@@ -1,6 +1,10 @@
 package node
 
 import (
+	"slices"
+
+	"headcount/cluster"
+	"headcount/internal/finding"
 	"headcount/node/internal/groups"
 	"headcount/node/internal/life"
 	"headcount/node/internal/peers"
@@ -12,26 +16,16 @@ func (n *Node) report() peers.Report {
 	if n.options.Notices != nil {
 		r.Notices = n.options.Notices()
 	}
-	r.Warnings = append(r.Warnings, n.members.Warnings()...)
-	if full := n.memory.full.Load(); full != nil {
-		r.Warnings = append(r.Warnings, full.Reason)
-	}
-	r.Warnings = append(r.Warnings, n.peers.DetourWarnings()...)
-	n.reportResync(&r)
-	if overdue := n.overdue.Load(); overdue != nil {
-		r.Warnings = append(r.Warnings, *overdue...)
-	}
+	r.Findings = slices.Concat(r.Findings, n.ownFindings())
+	r.Found, r.Resyncing = n.ownReported(), n.resyncs.here.Load()
 	reasons, warnings := n.assess()
-	r.NotReady, r.Warnings = reasons, append(r.Warnings, warnings...)
+	r.NotReady, r.Warnings = reasons, slices.Concat(r.Warnings, warningsOf(r.Findings), warnings)
 	if n.life.State().Exit >= life.Retiring {
 		r.NotReady = append(r.NotReady, "it is stopping")
 	}
 	r.Groups[groups.ClusterName] = peers.ReportGroup(n.groups.Cluster())
 	if c := n.core.Load(); c != nil {
 		for _, held := range c.replicas() {
-			if warning := held.PurgeWarning(); warning != "" {
-				r.Warnings = append(r.Warnings, warning)
-			}
 			g := held.Report()
 			if g.Copied != nil {
 				n.explainCopy(held.Shard, g.Copied)
@@ -40,6 +34,23 @@ func (n *Node) report() peers.Report {
 		}
 	}
 	return r
+}
+
+// warningsOf returns a node's findings for the clients and nodes that know only warnings. These cannot be dismissed, so
+// events are left out.
+func warningsOf(found []finding.Finding) []string {
+	return finding.Texts(slices.DeleteFunc(slices.Clone(found), func(f finding.Finding) bool { return f.Latest != 0 }))
+}
+
+// reports returns those of the nodes that answer, this one included.
+func (n *Node) reports(state *cluster.State) map[string]peers.Report {
+	reports := make(map[string]peers.Report)
+	for id := range state.Nodes {
+		if r, heard := n.peers.ReportOf(id); heard {
+			reports[id] = r
+		}
+	}
+	return reports
 }
 
 // heard acts on another node's report.

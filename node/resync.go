@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/finding"
 	"headcount/internal/resync"
 	"headcount/internal/wait"
 	"headcount/node/internal/peers"
@@ -61,12 +62,12 @@ func (n *Node) Resynced(shard uint32) uint64 {
 	return 0
 }
 
-// resyncWarnings says that a cluster which was restored or recovered has not been compared with PostgreSQL.
-func resyncWarnings(s *cluster.State) []string {
+// resyncFindings says that a cluster which was restored or recovered has not been compared with PostgreSQL.
+func resyncFindings(s *cluster.State) []finding.Finding {
 	if !s.NeedsResync || s.Settings.OutboxBytesMax == 0 {
 		return nil
 	}
-	return []string{"this cluster was restored or recovered: it may lack later writes, and have users who were erased since. Run headcount resync"}
+	return []finding.Finding{finding.New(finding.ResyncNeeded, "this cluster was restored or recovered, so it may lack later writes, and have users who were erased since")}
 }
 
 // resyncs is where one is loading. Each write would make the run repeat a segment, so all nodes refuse writes
@@ -102,11 +103,4 @@ func (n *Node) anotherResyncs() bool {
 
 func (n *Node) watchResyncs(ctx context.Context) {
 	wait.Every(ctx, peers.ReportEvery/2, func() { n.resyncs.elsewhere.Store(n.anotherResyncs()) })
-}
-
-// reportResync adds to this node's report that its run is loading.
-func (n *Node) reportResync(r *peers.Report) {
-	if r.Resyncing = n.resyncs.here.Load(); r.Resyncing {
-		r.Warnings = append(r.Warnings, "it is running a resync: all nodes refuse writes until that ends")
-	}
 }

@@ -327,10 +327,10 @@ func TestOnlyASuccessorOfACopiedClusterAsksForAResync(t *testing.T) {
 	earlier := &cluster.State{Birth: &cluster.Birth{Ancestors: []cluster.Ancestor{{}}}, Settings: copying}
 	uncopied := successor(Options{}, cluster.State{Birth: &cluster.Birth{}}, "", "")
 	uncopied.Settings = copying // it gets a URL
-	if warnings := append(resyncWarnings(earlier), resyncWarnings(uncopied)...); len(warnings) > 0 {
+	if warnings := append(resyncFindings(earlier), resyncFindings(uncopied)...); len(warnings) > 0 {
 		t.Error(warnings)
 	}
-	if len(resyncWarnings(successor(Options{}, *earlier, "", ""))) == 0 {
+	if len(resyncFindings(successor(Options{}, *earlier, "", ""))) == 0 {
 		t.Error("a restored cluster does not ask")
 	}
 }

@@ -2,9 +2,9 @@ package node
 
 import (
 	"context"
-	"fmt"
 	"time"
 
+	"headcount/internal/finding"
 	"headcount/internal/wait"
 )
 
@@ -15,12 +15,13 @@ func (n *Node) watchSetAside(ctx context.Context) {
 	wait.Every(ctx, setAsideCheckEvery, func() {
 		// The IDs in a replica's files may have used up three fifths of their time when it stops.
 		left := time.Duration(n.Settings().PurgeWithin()) * time.Second / 5 * 2
-		var warnings []string
+		var overdue []finding.Finding
 		for _, data := range n.dir.SetAside() {
 			if time.Since(data.Written) > left {
-				warnings = append(warnings, fmt.Sprintf("%s was set aside, and may keep erased users for longer than cluster.purge_within: delete it", data.Path))
+				f := finding.New(finding.DataSetAside, "%s was set aside, and may keep erased users for longer than cluster.purge_within", data.Path)
+				overdue = append(overdue, f.On(n.options.Self.ID))
 			}
 		}
-		n.overdue.Store(&warnings)
+		n.overdue.Store(&overdue)
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/finding"
 	"headcount/internal/wait"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/members"
@@ -104,17 +105,16 @@ func (s *saturation) add(period, applying time.Duration, wouldGain bool) bool {
 	return s.lasted >= saturatedFor
 }
 
-// splitProblems names the splits that are held back for lack of memory, and a setting that makes needless ones. That
+// splitFindings names the splits that are held back for lack of memory, and a setting that makes needless ones. That
 // a shard is too busy is known only to its leader.
-func (n *Node) splitProblems() (problems []string) {
+func (n *Node) splitFindings() (found []finding.Finding) {
 	c := n.core.Load()
 	if c == nil {
 		return nil
 	}
 	s, room := c.document, sync.OnceValue(func() cluster.Room { return n.room(c) })
 	if members.HasFormerSplitDefault(s.Settings) && n.peers.LowestVersion() >= peers.VersionPreparedSplits {
-		problems = append(problems, "cluster.split_at is 128MiB, the former default, which splits shards even where that only slows writes down. "+
-			"To split only for a gain, run headcount set cluster.split_at auto, and write the same in cluster.yml if it has the key")
+		found = append(found, finding.New(finding.SplitsEarly, "cluster.split_at is 128MiB, the former default, which splits shards even where that only slows writes down"))
 	}
 	wanted := s.ShardsMin
 	if s.Settings.SplitAuto {
@@ -122,7 +122,7 @@ func (n *Node) splitProblems() (problems []string) {
 	}
 	if len(s.Shards) < wanted && s.CanSplit(s.Widest()) {
 		if err := room().ForNextOf(s, wanted); err != nil {
-			problems = append(problems, fmt.Sprintf("the split to %d shards is held back: %v. Add nodes or memory", wanted, err))
+			found = append(found, finding.New(finding.SplitBlocked, "the split to %d shards is held back: %v", wanted, err))
 		}
 	}
 	for shard := range s.Shards {
@@ -130,10 +130,10 @@ func (n *Node) splitProblems() (problems []string) {
 			continue
 		}
 		if err := room().ForSplit(s, shard); err != nil { // the first stands for all: shards grow alike
-			return append(problems, fmt.Sprintf("the split of shard %d (cluster.split_at) is held back: %v. Add nodes or memory", shard, err))
+			return append(found, finding.New(finding.SplitBlocked, "the split of shard %d (cluster.split_at) is held back: %v", shard, err).In(shard))
 		}
 	}
-	return problems
+	return found
 }
 
 // isTooLarge reports whether a shard's live memberships alone have reached cluster.split_at.

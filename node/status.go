@@ -2,6 +2,7 @@ package node
 
 import (
 	"headcount/cluster"
+	"headcount/internal/finding"
 	"headcount/node/internal/groups"
 	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
@@ -14,6 +15,7 @@ import (
 type Status struct {
 	Cluster    ClusterStatus     `json:"cluster"`
 	AnsweredBy string            `json:"answeredBy"`
+	Findings   []Finding         `json:"findings"` // all that is wrong, the worst first
 	Nodes      []NodeStatus      `json:"nodes"`
 	Shards     []ShardStatus     `json:"shards"`
 	Tick       TickStatus        `json:"tick"`
@@ -23,6 +25,9 @@ type Status struct {
 	Warnings   []string          `json:"warnings,omitempty"`  // what is wrong with the clocks, or with the whole cluster
 	Placement  []string          `json:"placement,omitempty"` // and with where the shards are
 }
+
+// Finding is one thing that is wrong with the cluster.
+type Finding = finding.Finding
 
 // ClusterStatus is the cluster as a whole.
 type ClusterStatus struct {
@@ -91,6 +96,7 @@ func (n *Node) Status() Status {
 	s := Status{
 		Cluster:    ClusterStatus{Name: n.options.Cluster, Diverged: n.diverged.Load()},
 		AnsweredBy: n.options.Self.ID,
+		Findings:   n.findings(state),
 		Nodes:      []NodeStatus{},
 		Shards:     []ShardStatus{},
 		Tick:       TickStatus{Schedule: state.Settings.TickSchedule, TimeZone: state.Settings.TickTimeZone},
@@ -105,15 +111,16 @@ func (n *Node) Status() Status {
 	s.Cluster.Version = n.peers.LowestVersion()
 	gossiping := n.options.Gossip.Alive()
 	clocks := n.clock.Problems(state)
-	s.Warnings = append(clocks.All(), resyncWarnings(state)...)
-	s.Placement = members.PlacementProblems(state, n.peers.Missing(state.NodeIDs()))
-	s.Placement = append(s.Placement, n.splitProblems()...)
-	reports := make(map[string]peers.Report)
+	s.Warnings = append(clocks.All(), finding.Texts(resyncFindings(state))...)
+	if state.IsPlaced() {
+		s.Placement = finding.Texts(members.PlacementFindings(state, n.peers.Missing(state.NodeIDs()), nil))
+	}
+	s.Placement = append(s.Placement, finding.Texts(n.splitFindings())...)
+	reports := n.reports(state)
 	for _, id := range state.NodeIDs() {
 		known := state.Nodes[id]
 		heardVersion := 0
-		if r, ok := n.peers.ReportOf(id); ok {
-			reports[id] = r
+		if r, ok := reports[id]; ok {
 			heardVersion = r.Understands()
 		}
 		s.Nodes = append(s.Nodes, NodeStatus{

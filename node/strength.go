@@ -17,12 +17,8 @@ func (n *Node) Weaknesses() []string {
 	if ready, reasons := n.Ready(); !ready {
 		return reasons
 	}
-	document, reports := n.document.Newest(), make(map[string]peers.Report)
-	for id := range document.Nodes {
-		if r, heard := n.peers.ReportOf(id); heard {
-			reports[id] = r
-		}
-	}
+	document := n.document.Newest()
+	reports := n.reports(document)
 	found := weaknesses(document, reports)
 	leader, _ := n.groups.Cluster().Leader()
 	return append(found, groupWeaknesses(groups.ClusterName, leader, reports)...)

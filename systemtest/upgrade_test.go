@@ -81,7 +81,7 @@ func TestUpgrade(t *testing.T) {
 		for _, n := range c.nodes {
 			replace(n, headcountPath)
 		}
-		wantVersion(6)
+		wantVersion(7)
 		replace(c.nodes[1], old) // still possible
 		c.settings.cluster = map[string]string{"replicas": "3"}
 		replace(c.nodes[1], headcountPath)

@@ -34,7 +34,8 @@ const (
 	ResyncRunning  Code = "resync-running"
 	NodeNotReady   Code = "node-not-ready"
 	ReplicaBehind  Code = "replica-behind"
-	ReplicaDiffers Code = "replica-diverged"
+	ReplicaDamaged Code = "replica-damaged"
+	ReplicasDiffer Code = "replicas-differ"
 	LinkDown       Code = "link-down"
 	WritesSlow     Code = "writes-slow"
 	MemoryLow      Code = "memory-low"
@@ -43,7 +44,7 @@ const (
 	PostgresBehind Code = "postgres-behind"
 	ClockWrong     Code = "clock-wrong"
 	TimeInDoubt    Code = "time-in-doubt"
-	TickOverdue    Code = "tick-overdue"
+	DataSetAside   Code = "data-set-aside"
 	PurgeOverdue   Code = "purge-overdue"
 	BackupFailed   Code = "backup-failed"
 	CertificateOld Code = "certificate-expiring"
@@ -56,6 +57,7 @@ const (
 	RestartNeeded  Code = "restart-needed"
 	SettingsDiffer Code = "settings-differ"
 	NodeNotJoined  Code = "node-not-joined"
+	SplitsEarly    Code = "splits-early"
 	NodeIdle       Code = "node-idle"
 	NodeOpen       Code = "node-unprotected"
 	ReleasesDiffer Code = "releases-differ"
@@ -67,7 +69,7 @@ type Kind struct {
 	Severity Severity
 	After    time.Duration // a condition that ends sooner is part of normal work, and is not shown
 	Lasts    bool          // see [Records]
-	Event    bool          // nothing repairs it: it lasts until it is dismissed
+	Event    bool          // that nobody reports it any more proves nothing: it lasts until it is dismissed
 	Advice   string
 }
 
@@ -75,19 +77,20 @@ type Kind struct {
 var Kinds = []Kind{
 	{Code: NoMajority, Severity: Critical, After: 3 * time.Second, Advice: "start the missing nodes, or repair the network; if their data is lost, see headcount recover"},
 	{Code: NodeDown, Severity: Critical, After: 3 * time.Second, Advice: "start it, or read its log"},
-	{Code: ShardDown, Severity: Critical, After: 5 * time.Second, Advice: "see that a majority of its replicas run and reach each other"},
+	{Code: ShardDown, Severity: Critical, After: 3 * time.Second, Advice: "see that a majority of its replicas run and reach each other"},
+	{Code: ReplicasDiffer, Severity: Critical, Advice: "start the nodes that are missing; if none is, let those with wrong counts leave, remove their data directories, and let them join anew"},
 	{Code: MemoryFull, Severity: Critical, Lasts: true, Advice: "give the nodes more, add nodes and split, empty segments, or wait for a tick to remove what has expired"},
 	{Code: SegmentsFull, Severity: Critical, Lasts: true, Advice: "raise cluster.segments_max with headcount set, or empty segments that are not needed"},
 	{Code: OutboxFull, Severity: Critical, Lasts: true, Advice: "bring PostgreSQL back, or raise postgres.outbox_bytes_max with headcount set"},
 	{Code: PostgresGap, Severity: Critical, Lasts: true, Advice: "see docs/POSTGRES.md"},
 	{Code: RowsRefused, Severity: Critical, Lasts: true, Advice: "see docs/POSTGRES.md"},
-	{Code: ResyncNeeded, Severity: Critical, Lasts: true, Advice: "run headcount resync"},
+	{Code: ResyncNeeded, Severity: Critical, Lasts: true, Event: true, Advice: "run headcount resync"},
 	{Code: ResyncRunning, Severity: Critical, Advice: "wait for it, or stop the command headcount resync"},
 
 	{Code: NodeNotReady, Severity: Warning, After: 10 * time.Second, Advice: "if this lasts, read its log"},
-	{Code: LinkDown, Severity: Warning, Advice: "check the network between the two"},
+	{Code: LinkDown, Severity: Warning, Advice: "check the network between these nodes"},
 	{Code: ReplicaBehind, Severity: Warning, After: 10 * time.Second, Advice: "look at the node's disk, processors and network"},
-	{Code: ReplicaDiffers, Severity: Warning, Lasts: true, Event: true, Advice: "the cluster replaces the faulty replica by itself; test the memory of its node or report a bug, then dismiss this"},
+	{Code: ReplicaDamaged, Severity: Warning, Lasts: true, Event: true, Advice: "the other nodes send it anew by themselves; test the disk and the memory of the node, then dismiss this"},
 	{Code: WritesSlow, Severity: Warning, After: 30 * time.Second, Advice: "look at the disks, processors and network, write less, or add nodes"},
 	{Code: MemoryLow, Severity: Warning, After: 5 * time.Second, Advice: "give the nodes more memory, or add nodes"},
 	{Code: DiskLow, Severity: Warning, Advice: "make room, because a node ends when it cannot write"},
@@ -95,8 +98,8 @@ var Kinds = []Kind{
 	{Code: PostgresBehind, Severity: Warning, Advice: "if the outbox keeps growing, look at PostgreSQL's disk and locks"},
 	{Code: ClockWrong, Severity: Warning, After: 2 * time.Second, Advice: "set it right"},
 	{Code: TimeInDoubt, Severity: Warning, After: 5 * time.Second, Advice: "start all nodes, and see that their clocks are right"},
-	{Code: TickOverdue, Severity: Warning, Advice: "read the log of the shard's leader"},
-	{Code: PurgeOverdue, Severity: Warning, Advice: "look at the node's disk, or raise cluster.purge_within"},
+	{Code: DataSetAside, Severity: Warning, Advice: "delete it"},
+	{Code: PurgeOverdue, Severity: Warning, Advice: `see "Erased users" in docs/SECURITY.md`},
 	{Code: BackupFailed, Severity: Warning, Advice: "see that the directory of the backups can be written and has room"},
 	{Code: CertificateOld, Severity: Warning, Advice: "renew it"},
 	{Code: FilesRefused, Severity: Warning, Advice: "correct them; the node goes on with what it had"},
@@ -107,8 +110,9 @@ var Kinds = []Kind{
 	{Code: OlderNode, Severity: Warning, Advice: "act on it, and finish the upgrade"},
 
 	{Code: RestartNeeded, Severity: Info, Advice: "restart it when convenient"},
-	{Code: SettingsDiffer, Severity: Info, After: 5 * time.Second, Advice: "the cluster's values hold"},
+	{Code: SettingsDiffer, Severity: Info, After: 5 * time.Second, Advice: "headcount set shows those in force; change the file or the cluster"},
 	{Code: NodeNotJoined, Severity: Info, After: 5 * time.Second, Advice: "start it with an empty data directory"},
+	{Code: SplitsEarly, Severity: Info, Advice: "to split only for a gain, run headcount set cluster.split_at auto, and write the same in cluster.yml if it has the key"},
 	{Code: NodeIdle, Severity: Info, After: 5 * time.Second, Advice: "see headcount split"},
 	{Code: NodeOpen, Severity: Info, Advice: "see docs/SECURITY.md"},
 	{Code: ReleasesDiffer, Severity: Info, Advice: "finish the upgrade, one node after the other"},

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/finding"
 )
 
 // NoTime completes "this node …" while the time is not known.
@@ -17,6 +18,7 @@ var inDoubt = fmt.Sprintf("all nodes were down, and their clocks are far from th
 type Problems struct {
 	Unready  string // why this node is not ready, "" if it is
 	Warnings []string
+	Findings []finding.Finding        // both
 	Ahead    map[string]time.Duration // of the cluster's time, by node; without those not heard lately
 }
 
@@ -46,6 +48,7 @@ func (c *Clock) Problems(s *cluster.State) Problems {
 			why = "all nodes were down, and no majority is back. Nothing expires for good until a majority is"
 		}
 		p.Warnings = append(p.Warnings, "the time is in doubt: "+why)
+		p.Findings = append(p.Findings, finding.New(finding.TimeInDoubt, "the time is in doubt: %s", why))
 	}
 	for _, shown := range clocks.clocks {
 		ahead := shown.wall - zero
@@ -53,12 +56,13 @@ func (c *Clock) Problems(s *cluster.State) Problems {
 		if clocks.near(shown.wall, zero) {
 			continue
 		}
-		problem := fmt.Sprintf("the clock of %s is %s the cluster's time, which goes on without it: set it right", shown.node, aheadOrBehind(ahead))
+		wrong := finding.New(finding.ClockWrong, "the clock of %s is %s the cluster's time, which goes on without it", shown.node, aheadOrBehind(ahead)).On(shown.node)
+		p.Findings = append(p.Findings, wrong)
 		// If no clock supports the cluster's time, no node is better than the others.
 		if shown.node == c.self && state == timeCertain && clocks.showing(zero) > 0 {
-			p.Unready = problem
+			p.Unready = wrong.String()
 		} else {
-			p.Warnings = append(p.Warnings, problem)
+			p.Warnings = append(p.Warnings, wrong.String())
 		}
 	}
 	return p

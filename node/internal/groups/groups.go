@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"headcount/internal/finding"
 	"headcount/internal/wait"
 	"headcount/node/internal/datadir"
 	"headcount/node/internal/document"
@@ -23,7 +24,9 @@ import (
 const ClusterName = "cluster"
 
 // ShardName returns that of a shard's group.
-func ShardName(shard uint32) string { return fmt.Sprintf("shard-%d", shard) }
+func ShardName(shard uint32) string { return fmt.Sprint(shardPrefix, shard) }
+
+const shardPrefix = "shard-"
 
 // Options are what [Groups] is given.
 type Options struct {
@@ -42,6 +45,7 @@ type Groups struct {
 	Options
 	host    *raftgroup.Host
 	cluster atomic.Pointer[raftgroup.Group]
+	damaged atomic.Pointer[finding.Finding] // the last time that this process found a replica so
 }
 
 // Open opens what all groups share, and none of them.

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"headcount/internal/failpoint"
+	"headcount/internal/finding"
 	"headcount/internal/wait"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
@@ -75,6 +77,11 @@ func DamageOf(err error) *Damage {
 // Heal returns once a damaged replica may be opened with nothing, or ctx has ended.
 func (g *Groups) Heal(ctx context.Context, d *Damage) error {
 	g.Logger.Error("a replica is damaged: the others are asked for its data", "group", d.Group, "damage", d.What)
+	found := finding.New(finding.ReplicaDamaged, "its replica of %s was damaged: %s", d.Group, d.What).On(g.Peers.Self.ID).At(time.Now().Unix())
+	if shard, err := strconv.Atoi(strings.TrimPrefix(d.Group, shardPrefix)); err == nil {
+		found = found.In(shard)
+	}
+	g.damaged.Store(&found)
 	// From now on an empty replica is a damaged one, and never one that begins.
 	if err := g.Dir.Remember(d.Group); err != nil {
 		return err
@@ -98,6 +105,14 @@ func (g *Groups) Heal(ctx context.Context, d *Damage) error {
 	err := raftgroup.SetAside(g.Dir.Groups(), d.Group)
 	failpoint.Reach(failpoint.HealSetAside, d.Group)
 	return err
+}
+
+// Findings tells of the last damage that this process has found.
+func (g *Groups) Findings() []finding.Finding {
+	if found := g.damaged.Load(); found != nil {
+		return []finding.Finding{*found}
+	}
+	return nil
 }
 
 // demotion asks a group's leader to take the sender's vote away.

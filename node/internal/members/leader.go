@@ -14,14 +14,16 @@ import (
 	"headcount/raftgroup"
 )
 
-// Lead does what only the cluster group's leader does, and another duty beside it, until ctx ends.
-func (m *Members) Lead(ctx context.Context, duty func(context.Context)) {
+// Lead does what only the cluster group's leader does, and other duties beside it, until ctx ends.
+func (m *Members) Lead(ctx context.Context, duties ...func(context.Context)) {
 	if m.group().Barrier(ctx) != nil {
 		return
 	}
 	var beside sync.WaitGroup
 	defer beside.Wait()
-	beside.Go(func() { duty(ctx) })
+	for _, duty := range duties {
+		beside.Go(func() { duty(ctx) })
+	}
 	servers := reconcile.New(m.group(), m.Self.ID, m.Peers, m.Logger.With("group", groups.ClusterName))
 	heard := make(map[string]time.Time)
 	wait.Every(ctx, reconcile.Every, func() {

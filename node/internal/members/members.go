@@ -76,7 +76,7 @@ type Options struct {
 }
 
 // Members is a node's part in changing the cluster's document. Its methods may be called from any goroutine; all but
-// TakeFile, Warnings and CheckRivals need the cluster group to be open.
+// TakeFile, Findings and CheckRivals need the cluster group to be open.
 type Members struct {
 	Options
 	file  atomic.Pointer[cluster.Settings] // what cluster.yml says now

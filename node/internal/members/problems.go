@@ -7,18 +7,19 @@ import (
 	"strings"
 
 	"headcount/cluster"
+	"headcount/internal/finding"
 )
 
-// PlacementProblems says what operators should know of where the shards are, while some nodes do not answer.
-func PlacementProblems(s *cluster.State, missing []string) (problems []string) {
-	if 2*len(missing) >= len(s.Nodes) && s.IsPlaced() {
-		problems = append(problems, "without a majority of the nodes, nothing moves or splits: start "+strings.Join(missing, ", "))
+// PlacementFindings says what is wrong with where the shards are, while some nodes do not answer and some shards have no
+// leader.
+func PlacementFindings(s *cluster.State, missing []string, leaderless []int) (found []finding.Finding) {
+	if 2*len(missing) >= len(s.Nodes) {
+		found = append(found, finding.New(finding.NoMajority, "without a majority of the nodes, nothing moves or splits, and no setting changes").
+			Advise("start %s, or repair the network; if their data is lost, see headcount recover", strings.Join(missing, ", ")))
 	}
-	var few, crowded, down []int
+	found = append(found, shardsDown(s, missing, leaderless)...)
+	var few, crowded []int
 	for number, shard := range s.Shards {
-		if why := LostMajority(number, shard, missing); why != "" {
-			problems, down = append(problems, why), append(down, number)
-		}
 		if len(shard.Voters) < s.Settings.Replicas {
 			few = append(few, number)
 		}
@@ -30,29 +31,54 @@ func PlacementProblems(s *cluster.State, missing []string) (problems []string) {
 			crowded = append(crowded, number)
 		}
 	}
-	if r := s.Replacement; r != nil && down != nil {
-		problems = append(problems, fmt.Sprintf("the replacement of segment %q by %q waits for shards %v: counts that include either fail until then", r.Title, r.With, down))
-	}
 	if few != nil {
-		problems = append(problems, fmt.Sprintf("shards %v have fewer than %d replicas (cluster.replicas): add nodes", few, s.Settings.Replicas))
+		found = append(found, finding.New(finding.ReplicasFew, "shards %v have fewer than %d replicas (cluster.replicas)", few, s.Settings.Replicas).In(few...))
 	}
 	if crowded != nil {
-		problems = append(problems, fmt.Sprintf("shards %v would stop with one zone: add nodes in another", crowded))
+		found = append(found, finding.New(finding.ZoneCrowded, "shards %v would stop with one zone", crowded).In(crowded...))
 	}
+	return append(found, idleNodes(s)...)
+}
+
+// shardsDown has a finding for each shard without a majority, then for each other without a leader.
+func shardsDown(s *cluster.State, missing []string, leaderless []int) (found []finding.Finding) {
+	var lost []int
+	for number := range s.ShardCount() {
+		if WhomToStart(s.Shard(number), missing) != "" {
+			lost = append(lost, number)
+		}
+	}
+	effect := "it takes no writes, and its counts stand still"
+	if r := s.Replacement; r != nil && lost != nil {
+		effect += fmt.Sprintf("; the replacement of segment %q by %q waits for shards %v, and counts that include either fail until then", r.Title, r.With, lost)
+	}
+	for _, number := range lost {
+		found = append(found, finding.New(finding.ShardDown, "shard %d has no majority: %s", number, effect).In(number).
+			Advise("%s; if their data is lost, see headcount recover", WhomToStart(s.Shard(number), missing)))
+	}
+	for _, number := range leaderless {
+		if !slices.Contains(lost, number) {
+			found = append(found, finding.New(finding.ShardDown, "shard %d has no leader that has caught up: %s", number, effect).In(number))
+		}
+	}
+	return found
+}
+
+func idleNodes(s *cluster.State) []finding.Finding {
 	members := 0 // a node that joins may get a split or the place of another
 	for _, node := range s.Nodes {
 		if node.State == cluster.Member {
 			members++
 		}
 	}
-	if s.IsPlaced() && len(s.Shards)*s.Settings.Replicas < members {
-		advice := "see headcount split"
-		if s.Settings.SplitAuto {
-			advice = "they split by themselves when they are large enough and all nodes answer, or at once by headcount split"
-		}
-		problems = append(problems, "there are too few shards for every node to hold one: "+advice)
+	if !s.IsPlaced() || len(s.Shards)*s.Settings.Replicas >= members {
+		return nil
 	}
-	return problems
+	f := finding.New(finding.NodeIdle, "there are too few shards for every node to hold one")
+	if s.Settings.SplitAuto {
+		f = f.Advise("they split by themselves when they are large enough and all nodes answer, or at once by headcount split")
+	}
+	return []finding.Finding{f}
 }
 
 // LostMajority says that a shard has no majority without some nodes, "" if it has.

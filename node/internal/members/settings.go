@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"headcount/cluster"
+	"headcount/internal/finding"
 	"headcount/node/internal/peers"
 )
 
@@ -44,14 +45,13 @@ func (m *Members) settingsNotInForce() (keys []string) {
 	return nil
 }
 
-// Warnings say where this node's cluster.yml and the cluster differ.
-func (m *Members) Warnings() (warnings []string) {
+// Findings say where this node's cluster.yml and the cluster differ.
+func (m *Members) Findings() (found []finding.Finding) {
 	if keys := m.settingsNotInForce(); len(keys) > 0 {
-		warnings = append(warnings, "its cluster.yml has other values than the cluster for "+strings.Join(keys, ", ")+
-			": headcount set shows those in force; change the file or the cluster")
+		found = append(found, finding.New(finding.SettingsDiffer, "its cluster.yml has other values than the cluster for %s", strings.Join(keys, ", ")).On(m.Self.ID))
 	}
 	for _, f := range m.invited() {
-		warnings = append(warnings, f.ID+" of its cluster.yml has not joined yet: start it with an empty data directory")
+		found = append(found, finding.New(finding.NodeNotJoined, "%s of cluster.yml has not joined yet", f.ID).On(f.ID))
 	}
-	return warnings
+	return found
 }

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 
+	"headcount/internal/finding"
 	"headcount/transport"
 )
 
@@ -21,14 +23,17 @@ func (p *Peers) relays() []string {
 	return heard
 }
 
-// DetourWarnings has a sentence for each node that this one reaches through another.
-func (p *Peers) DetourWarnings() []string {
-	var warnings []string
+// DetourFindings names the nodes that this one reaches through another.
+func (p *Peers) DetourFindings() []finding.Finding {
+	var detours []string
 	for id, relay := range p.Transport.Detours() {
-		warnings = append(warnings, fmt.Sprintf("it reaches node %s only through node %s: check the network between %s and %[1]s", id, relay, p.Self.ID))
+		detours = append(detours, fmt.Sprintf("node %s only through node %s", id, relay))
 	}
-	slices.Sort(warnings)
-	return warnings
+	if detours == nil {
+		return nil
+	}
+	slices.Sort(detours)
+	return []finding.Finding{finding.New(finding.LinkDown, "it reaches %s", strings.Join(detours, ", and ")).On(p.Self.ID)}
 }
 
 // IdentifyJoiner is [Peers.Identify] for a node that wants to join. No tunnel leads to it before it is

@@ -43,6 +43,9 @@ type Report struct {
 	Processors cluster.Processors `json:"processors,omitzero"`
 	Vitals     *Vitals            `json:"vitals,omitempty"`
 
+	// Found is what this node has found wrong for long enough. Warnings says much the same to older programs.
+	Found []finding.Finding `json:"found,omitempty"`
+
 	Resyncing bool `json:"resyncing,omitempty"` // it is making the cluster equal to PostgreSQL: refuse writes
 }
 

@@ -15,10 +15,11 @@ import (
 //	4  KindCommand to KindFreeze; placement and splits
 //	5  splits that are prepared in the background, and snapshot format 8; cluster.split_at: auto
 //	6  purges, and cluster.purge_within; resynchronizing with PostgreSQL
+//	7  findings, in reports and in the document
 //
 // KindIdentify, KindAudience, KindUsers and tunnels need no version: a node that lacks them refuses, and the asker
 // turns to another or does without.
-const Version = 6
+const Version = 7
 
 // VersionHealing is the first one whose leaders take the vote of a damaged replica.
 const VersionHealing = 2
@@ -37,6 +38,9 @@ const VersionShares = 5
 
 // VersionPurges is the first one whose nodes purge erased users from their files, and can be made equal to PostgreSQL.
 const VersionPurges = 6
+
+// VersionFindings is the first one whose nodes report findings, and keep some in the document.
+const VersionFindings = 7
 
 // LowestVersion returns the version that all nodes of the cluster have.
 //
@@ -57,6 +61,8 @@ func (p *Peers) LowestVersion() int {
 		}
 	}
 	switch s := p.Document.Newest(); { // older programs cannot read these documents
+	case s.KeepsFindings:
+		return max(lowest, VersionFindings)
 	case s.Resynced != nil || s.NeedsResync || s.Settings.PurgeWithinSeconds > 0:
 		return max(lowest, VersionPurges)
 	case s.PreparesSplits || s.Settings.SplitAuto || s.FileSettings().SplitAuto:

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
@@ -113,14 +112,4 @@ func (r *Replica) purge(schedule purgeSchedule) {
 	p.done(h, rand.Float64())
 	p.next = began.Add(min(schedule.part(6), purgeApartMax))
 	r.logger.Info("files purged", "upTo", h.Index, "took", time.Since(began).Round(time.Millisecond))
-}
-
-// PurgeWarning says that the replica's files should have been purged by now, or returns "".
-func (r *Replica) PurgeWarning() string {
-	from := r.purges.owedFrom.Load()
-	if from == nil || time.Since(*from) < min(2*r.purgeSchedule().part(5), purgeWorkMax) {
-		return ""
-	}
-	return fmt.Sprintf("shard %d has owed a purge since %s, so erased users may stay in its files for longer than cluster.purge_within: "+
-		"see \"Erased users\" in docs/SECURITY.md", r.Shard, from.UTC().Format(time.RFC3339))
 }

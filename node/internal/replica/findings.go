@@ -1,0 +1,23 @@
+package replica
+
+import (
+	"time"
+
+	"headcount/internal/finding"
+)
+
+// Findings returns what is wrong with the replica, and with the shard if it leads that.
+func (r *Replica) Findings() (found []finding.Finding) {
+	shard := int(r.Shard)
+	if from := r.purges.owedFrom.Load(); from != nil && time.Since(*from) >= min(2*r.purgeSchedule().part(5), purgeWorkMax) {
+		found = append(found, finding.New(finding.PurgeOverdue, "shard %d has owed a purge since %s, so erased users may stay in its files for longer than cluster.purge_within",
+			shard, from.UTC().Format(time.RFC3339)).On(r.Self).In(shard))
+	}
+	if r.disputed.Load() {
+		found = append(found, finding.New(finding.ReplicasDiffer, "replicas differ and no majority agrees, so the shard takes no writes").In(shard))
+	}
+	if r.SettledTerm() != 0 && r.Machine.OutboxIsFull() {
+		found = append(found, finding.New(finding.OutboxFull, "writes are refused, because the outbox is full or its leader's disk has no room for it").In(shard))
+	}
+	return found
+}
