@@ -1,53 +1,95 @@
+// The cluster view shows GET /cluster and judges nothing: what is wrong is what the nodes list as findings.
 import { get } from "./api.js";
-import { attention } from "./attention.js";
-import { counted, h, instant, show, table } from "./dom.js";
+import { findingList, verdict } from "./cluster-findings.js";
+import { duration, unknown, whole } from "./cluster-format.js";
+import { nodeTable } from "./cluster-nodes.js";
+import { membershipsOf, shardGrid } from "./cluster-shards.js";
+import { remember } from "./cluster-trends.js";
+import { h, instant, show } from "./dom.js";
 
+// A reply is out of date after this long, also while a request hangs or the tab is hidden.
+const freshMs = 6000;
+
+/** @returns {import("./main.js").View} */
 export function clusterView() {
-  const problems = h("ul", { class: "attention", "aria-label": "What needs attention", "aria-live": "polite" });
-  const details = h("div");
+  const headline = h("div", { role: "status" });
+  const details = h("div", { class: "cluster" });
+  let timer = 0;
+
+  function doubt() {
+    show(headline, verdict(undefined));
+    details.classList.add("outdated");
+  }
+
+  async function refresh() {
+    /** @type {Cluster.Status} */
+    const status = await get("cluster");
+    if (!status.cluster.incarnation) {
+      doubt();
+      return get("readyz"); // which fails, and says what the node waits for
+    }
+    remember(status.nodes);
+    show(headline, verdict(status));
+    show(details, describe(status));
+    details.classList.remove("outdated");
+    clearTimeout(timer);
+    timer = setTimeout(doubt, freshMs);
+  }
+
   return {
     title: "Cluster",
-    content: [problems, details],
-    async refresh() {
-      const status = await get("cluster");
-      if (!status.cluster.incarnation) return get("readyz"); // which fails, and says what the node waits for
-      const items = [...attention(status)].map(([level, what, remedy]) => h("li", { class: level }, h("strong", {}, what), h("div", {}, remedy)));
-      show(problems, items.length ? items : h("li", { class: "good" }, "Nothing needs attention."));
-      show(details, describe(status));
-    },
+    content: [headline, details],
+    refresh: () => refresh().catch((error) => {
+      doubt();
+      throw error;
+    }),
+    close: () => clearTimeout(timer),
   };
 }
 
-function describe({ cluster, answeredBy, nodes, shards, tick, postgres }) {
-  const lastBackup = Math.max(...nodes.map((n) => n.backup?.at ?? 0));
+/** @param {Cluster.Status} status */
+function describe(status) {
+  const { cluster, answeredBy, nodes, tick } = status;
   return [
-    h("p", { class: "faint" }, `${cluster.name}, as ${answeredBy} sees it. Led by ${cluster.leader || "nobody"}.`),
+    findingList(status.findings ?? []),
+    facts("totals", totals(status)),
     h("h2", {}, "Nodes"),
-    table("Nodes", ["Node", "Health", "State", "Address", "Clock", "Release", "Version"], nodes.map(nodeRow)),
+    nodeTable(status),
     h("h2", {}, "Shards"),
-    table("Shards", ["Shard", "Leader", "Replicas", "Entries behind", "Memberships"], shards.map(shardRow)),
-    h("h2", {}, "PostgreSQL"),
-    postgres.configured ? table("Outbox", ["Shard", "Copy", "Oldest row", "Rows waiting"], shards.map(outboxRow)) : h("p", {}, "Not configured: users are not copied."),
-    h("h2", {}, "Schedules"),
-    h("p", {}, `Last tick: ${instant(tick.last)}. Next: ${instant(tick.next)}. Last scheduled backup: ${instant(lastBackup)}.`),
+    shardGrid(status),
+    h("h2", {}, "Details"),
+    facts("particulars", {
+      "Cluster": cluster.name,
+      "Led by": cluster.leader || "nobody",
+      "As seen by": answeredBy,
+      "Last tick": instant(tick.last),
+      "Next tick": instant(tick.next),
+      "Last scheduled backup": instant(Math.max(...nodes.map((n) => n.backup?.at ?? 0))),
+    }),
   ];
 }
 
-const marked = (level, text) => h("span", { class: level }, text);
+/** @type {(kind: string, values: Record<string, import("./dom.js").Children>) => HTMLElement} */
+const facts = (kind, values) => h("dl", { class: kind }, Object.entries(values).map(([name, value]) => h("div", {}, h("dt", {}, name), h("dd", {}, value))));
 
-function nodeRow(n) {
-  if (!n.alive) return [n.id, marked("bad", "no answer"), n.state, n.http, "–", "–", "–"];
-  const health = n.notReady ? marked("warn", "not ready") : marked("good", "ready");
-  return [n.id, health, n.state, n.http, `${n.clockOffsetMs > 0 ? "+" : ""}${n.clockOffsetMs} ms`, n.release ?? "–", `${n.version}`];
-}
+/**
+ * sum is unknown if one of its parts is.
+ * @param {(number | undefined)[]} parts
+ */
+const sum = (parts) => (parts.every((n) => n !== undefined) ? whole(parts.reduce((a, b) => a + b, 0)) : unknown());
 
-function shardRow(s) {
-  const nodes = [...s.voters.map((id) => (s.arriving?.includes(id) ? `${id} (arriving)` : id)), ...(s.departing ?? []).map((id) => `${id} (departing)`)];
-  const behind = s.replicas.filter((r) => r.lag > 0).map((r) => `${r.node}: ${r.lag.toLocaleString()}`);
-  return [`${s.shard}`, s.leader || marked("bad", "none"), nodes.join(", "), behind.join(", ") || "none", s.replicas.find((r) => r.lag === 0)?.memberships ?? 0];
-}
+/** @type {(some: unknown[], all: unknown[]) => HTMLElement} */
+const outOf = (some, all) => h("span", some.length < all.length ? { class: "bad" } : {}, `${some.length} of ${all.length}`);
 
-function outboxRow(s) {
-  const state = s.postgresFailure || !s.leader ? marked("bad", "stopped") : marked("good", "running");
-  return [`${s.shard}`, state, s.outboxRows ? counted(s.outboxOldestSeconds, "second") : "–", s.outboxRows];
+/** @param {Cluster.Status} status */
+function totals({ nodes, shards, copy }) {
+  const alive = nodes.filter((n) => n.alive);
+  const catchUp = copy?.catchUpSeconds ? h("small", {}, ` about ${duration(copy.catchUpSeconds)} to go`) : "";
+  return {
+    "Nodes that answer": outOf(alive, nodes),
+    "Shards with a leader": outOf(shards.filter((s) => s.leader), shards),
+    "Writes a second": sum(alive.map((n) => n.vitals?.writesPerSecond)),
+    "Memberships stored": sum(shards.map(membershipsOf)),
+    "Copy in PostgreSQL": copy ? [copy.state.replaceAll("-", " "), catchUp] : h("span", { class: "faint" }, "none"),
+  };
 }

@@ -1,0 +1,87 @@
+import { duration, unknown } from "./cluster-format.js";
+import { counted, h } from "./dom.js";
+
+// What a replica can be, in the order of the legend. Each has a sign, since colour alone does not tell them apart.
+const signs = { leader: "●", follower: "○", candidate: "?", learner: "◌", arriving: "↓", departing: "↑", missing: "✕" };
+/** @typedef {keyof typeof signs} Kind */
+
+/** @type {Record<string, Kind | undefined>} */
+const roles = { candidate: "candidate", nonvoter: "learner" };
+
+const brief = new Intl.NumberFormat([], { notation: "compact" });
+
+/** membershipsOf returns those of the replica that is furthest, if any answers. */
+export const membershipsOf = (/** @type {Cluster.Shard} */ s) => s.replicas.find((r) => r.lag === 0)?.memberships;
+
+/**
+ * shardGrid has a row for each shard and a column for each node.
+ * @param {Cluster.Status} status
+ */
+export function shardGrid({ nodes, shards, copy }) {
+  const kinds = shards.map((s) => nodes.map((n) => kindsOf(s, n)));
+  const present = new Set(kinds.flat(2));
+  const head = h("tr", {},
+    h("th", {}, "Shard"),
+    nodes.map((n) => h("th", { class: n.alive ? "node" : "node bad" }, h("span", {}, n.id))),
+    h("th", {}, "State"),
+    h("th", { class: "number" }, "Memberships"),
+    copy ? h("th", { class: "number" }, "Waiting for PostgreSQL") : []);
+  const rows = shards.map((s, i) => h("tr", {},
+    h("th", { scope: "row" }, `${s.shard}`),
+    nodes.map((n, j) => h("td", { class: "node" }, replica(kinds[i][j], s.replicas.find((r) => r.node === n.id)?.lag))),
+    h("td", {}, state(s, kinds[i].flat())),
+    h("td", { class: "number" }, membershipsOf(s)?.toLocaleString() ?? unknown()),
+    copy ? h("td", { class: "number" }, outbox(s)) : []));
+  const legend = /** @type {Kind[]} */ (Object.keys(signs)).filter((kind) => present.has(kind));
+  return h("div", {},
+    h("p", { class: "legend note" }, legend.map((kind) => h("span", {}, h("span", { class: `replica ${kind}` }, sign(kind)), " ", kind))),
+    h("div", { class: nodes.length > 7 ? "shards crowded" : "shards", role: "region", "aria-label": "Shards by nodes", tabindex: 0 },
+      h("table", {}, h("thead", {}, head), h("tbody", {}, rows))),
+    h("p", { class: "note" }, "A number such as −12 is the log entries that a replica is behind. Under load all are a little, because their reports differ in age."));
+}
+
+/**
+ * kindsOf says what a node has of a shard: nothing, one kind, or a leader and its move. It starts from where the
+ * replicas belong, because a node that does not answer reports none.
+ * @type {(s: Cluster.Shard, n: Cluster.Node) => Kind[]}
+ */
+function kindsOf(s, { id, alive }) {
+  const held = s.replicas.find((r) => r.node === id);
+  const stays = s.voters.includes(id);
+  if (!held && !stays && !s.departing?.includes(id)) return [];
+  if (!alive) return ["missing"];
+  /** @type {Kind[]} */
+  const move = !stays ? ["departing"] : s.arriving?.includes(id) || (s.new && !held) ? ["arriving"] : [];
+  if (s.leader === id) return ["leader", ...move];
+  if (move.length) return move;
+  return [held ? roles[held.role] ?? "follower" : "missing"];
+}
+
+const sign = (/** @type {Kind} */ kind) => h("span", { "aria-hidden": "true" }, signs[kind]);
+
+/** @type {(kinds: Kind[], lag: number | undefined) => import("./dom.js").Children} */
+function replica(kinds, lag) {
+  if (!kinds.length) return [];
+  const behind = lag && kinds[0] !== "leader" ? `${lag.toLocaleString()} ${lag === 1 ? "entry" : "entries"} behind` : "";
+  return h("span", { class: `replica ${kinds[0]}`, title: [...kinds, behind].filter(Boolean).join(", ") },
+    kinds.map(sign),
+    h("span", { class: "word" }, " ", kinds[0]),
+    behind ? h("span", { class: "behind", role: "img", "aria-label": behind }, ` −${brief.format(lag ?? 0)}`) : []);
+}
+
+/** @type {(s: Cluster.Shard, kinds: Kind[]) => import("./dom.js").Children} */
+function state(s, kinds) {
+  const missing = kinds.filter((kind) => kind === "missing").length;
+  const faults = [s.leader ? "" : "no leader", missing ? `${missing} missing` : ""].filter(Boolean);
+  const changes = [s.new ? "new" : "", s.splitting ? "splitting" : "", s.arriving || s.departing ? "moving" : ""].filter(Boolean);
+  if (faults.length) return h("span", { class: "bad" }, [...faults, ...changes].join(", "));
+  return changes.length ? h("span", { class: "info" }, changes.join(", ")) : h("span", { class: "faint" }, "in place");
+}
+
+/** @param {Cluster.Shard} s */
+function outbox(s) {
+  if (!s.leader) return unknown(); // only the leader reports it
+  const waiting = counted(s.outboxRows, "row") + (s.outboxRows ? `, ${duration(s.outboxOldestSeconds)}` : "");
+  if (s.postgresFailure) return h("span", { class: "bad", title: s.postgresFailure }, `failing: ${waiting}`);
+  return s.postgresWait ? [waiting, h("div", { class: "note" }, s.postgresWait)] : waiting;
+}
