@@ -64,6 +64,11 @@ func (x *exchange) admit() bool {
 	policy, route := x.server.policy.Load(), x.route
 	verdict := policy.judge(x.ctx.Conn())
 	switch {
+	case verdict == connLacksTLS && route.probe:
+		// A pod's probes cannot change without a restart, so they must work whatever the mode is.
+		x.ctx.SetConnectionClose()
+		x.statusOnly = true
+		return true
 	case verdict == connLacksTLS:
 		x.ctx.SetConnectionClose()
 		x.problem(problemBadRequest, "this node requires TLS: use https://")

@@ -66,6 +66,7 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		{"POST /cluster/settings", `{"key":"tick.schedule","value":"@daily"}`, "operate"},
 		{"GET /cluster/backup", "", "operate"},
 		{"POST /cluster/resync", `{}`, "operate"},
+		{"POST /cluster/dismiss", `{"code":"postgres-gap"}`, "operate"},
 		{"GET /metrics", "", "monitor operate ads"},
 		{"GET /openapi.json", "", "read write monitor operate ads"},
 		{"GET /console", "", "none wrong read write monitor operate ads"},
@@ -106,7 +107,7 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		t.Errorf("%d of %d routes were tried: add a request for each new route to the table of this test", len(tried), len(s.routes.served))
 	}
 	log := s.log.String()
-	for _, line := range []string{"erase token=write address=127.0.0.1:", "empty token=ads", "replace token=write", "join token=operate", "leave token=operate", "set token=operate", "backup token=operate", "resync token=operate"} {
+	for _, line := range []string{"erase token=write address=127.0.0.1:", "empty token=ads", "replace token=write", "join token=operate", "leave token=operate", "set token=operate", "backup token=operate", "resync token=operate", "dismiss token=operate"} {
 		if !strings.Contains(log, "msg=audit action="+line) {
 			t.Errorf("the log lacks %q", line)
 		}

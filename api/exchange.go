@@ -2,13 +2,13 @@ package api
 
 import (
 	"net/http"
-	"runtime/debug"
 	"time"
 
 	"github.com/valyala/fasthttp"
 
 	"headcount/access"
 	"headcount/api/fastpath"
+	"headcount/internal/failpoint"
 	"headcount/node"
 )
 
@@ -27,6 +27,7 @@ type exchange struct {
 	who         *access.Token // nil: not known, or not asked for
 	subject     string        // for the audit log: a node, a segment or a setting, never a user
 	overstepped bool          // records were beyond the token
+	statusOnly  bool          // a probe in plain text, although TLS is required
 
 	read  node.Read
 	asked asked
@@ -57,6 +58,7 @@ func (x *exchange) dispatch() {
 	if !x.admit() || !x.route.body && !x.refuseBody() {
 		return
 	}
+	failpoint.PanicIfAsked(x.query)
 	if !x.parseQuery() || !x.route.byUser && !x.checkAge() {
 		return
 	}
@@ -104,9 +106,7 @@ func (s *Server) finish(x *exchange, started time.Time) {
 		s.lookupSlots.release()
 	}
 	if cause != nil {
-		s.metrics.panics.Inc()
-		s.logger.Error("a handler panicked",
-			"method", string(ctx.Method()), "route", x.route.pattern, "panic", cause, "stack", string(debug.Stack()))
+		s.notePanic(string(ctx.Method()), x.route, cause)
 		ctx.Response.Reset()
 		writeProblem(ctx, problemInternal, detailInternal, 0, nil)
 	}
@@ -133,7 +133,7 @@ func (s *Server) finish(x *exchange, started time.Time) {
 
 func (s *Server) release(x *exchange) {
 	x.ctx, x.target = nil, target{}
-	x.who, x.subject, x.overstepped = nil, "", false
+	x.who, x.subject, x.overstepped, x.statusOnly = nil, "", false, false
 	x.body.close()
 	x.read, x.asked = node.Read{}, asked{}
 	for _, buffer := range [...]*[]byte{&x.text, &x.names, &x.scratch} {

@@ -3,7 +3,6 @@ package api
 import (
 	"bytes"
 	"net/http"
-	"runtime/debug"
 	"strconv"
 	"time"
 
@@ -88,10 +87,7 @@ func (x *plainExchange) recover() {
 	if cause == nil {
 		return
 	}
-	s := x.server
-	s.metrics.panics.Inc()
-	s.logger.Error("a handler panicked",
-		"method", x.route.method, "route", x.route.pattern, "panic", cause, "stack", string(debug.Stack()))
+	x.server.notePanic(x.route.method, x.route, cause)
 	x.finish(fastpath.Response{
 		Status: problemInternal.status, ContentType: problemType,
 		Body: appendProblem(nil, problemInternal, detailInternal, nil), Close: true,

@@ -39,6 +39,11 @@ func (x *exchange) replyReadiness(readiness Readiness) {
 	if x.server.retiring.Load() {
 		readiness.Ready, readiness.Reasons = false, append(readiness.Reasons, "this node is stopping")
 	}
+	if x.statusOnly {
+		if readiness = (Readiness{Ready: readiness.Ready}); !readiness.Ready {
+			readiness.Reasons = []string{"this node gives its reasons only over TLS: use https://"}
+		}
+	}
 	reply := append(x.scratch[:0], `{"ready":`...)
 	if readiness.Ready {
 		reply = append(reply, "true"...)

@@ -23,6 +23,7 @@ type route struct {
 
 	role   access.Roles // a token needs one of them
 	open   bool         // needs no token
+	probe  bool         // also answers in plain text on a port that requires TLS, with its status alone
 	global bool         // concerns all segments: not for a token with a prefix
 	audit  string       // what the audit log calls it; "": it is not logged
 
@@ -74,9 +75,10 @@ func newRouteTable() *routeTable {
 		{method: "POST", pattern: "/cluster/settings", serve: (*exchange).postSetting, role: access.Operate, global: true, audit: "set", body: true},
 		{method: "GET", pattern: "/cluster/backup", serve: (*exchange).getBackup, role: access.Operate, global: true, audit: "backup", query: queryRead},
 		{method: "POST", pattern: "/cluster/resync", serve: (*exchange).postResync, role: access.Operate, global: true, audit: "resync", body: true},
-		{method: "GET", pattern: "/healthz", serve: (*exchange).getHealth, open: true},
-		{method: "GET", pattern: "/readyz", serve: (*exchange).getReadiness, open: true},
-		{method: "GET", pattern: "/readyz/full", serve: (*exchange).getStrength, open: true},
+		{method: "POST", pattern: "/cluster/dismiss", serve: (*exchange).postDismiss, role: access.Operate, global: true, audit: "dismiss", body: true},
+		{method: "GET", pattern: "/healthz", serve: (*exchange).getHealth, open: true, probe: true},
+		{method: "GET", pattern: "/readyz", serve: (*exchange).getReadiness, open: true, probe: true},
+		{method: "GET", pattern: "/readyz/full", serve: (*exchange).getStrength, open: true, probe: true},
 		{method: "GET", pattern: "/metrics", serve: (*exchange).getMetrics, role: access.Monitor | access.Operate},
 		{method: "GET", pattern: "/openapi.json", serve: (*exchange).getOpenAPI, role: anyRole},
 		{method: "GET", pattern: "/console", serve: (*exchange).getConsole, open: true},

@@ -74,7 +74,8 @@ type Server struct {
 	lookupSlots   slots // for lookups of many users, until their replies are sent
 
 	policy   atomic.Pointer[Policy]
-	retiring atomic.Bool // replies end their connections
+	panicked atomic.Pointer[Panic] // the latest
+	retiring atomic.Bool           // replies end their connections
 }
 
 // New returns a server that does nothing until [Server.Serve] is called.

@@ -12,6 +12,7 @@ import (
 type ClusterStatus struct {
 	Cluster    ClusterSettings `json:"cluster"`
 	AnsweredBy string          `json:"answeredBy"` // node ID
+	Findings   []Finding       `json:"findings"`   // what is wrong, the worst first; nil: the node is too old to say
 	Nodes      []NodeStatus    `json:"nodes"`
 	Shards     []ShardStatus   `json:"shards"`
 	Tick       TickStatus      `json:"tick"`

@@ -4,3 +4,6 @@ package failpoint
 
 // Reach says that this node has taken a step in the Raft group of that name.
 func Reach(Step, string) {}
+
+// PanicIfAsked stands for a bug in a handler.
+func PanicIfAsked([]byte) {}

@@ -21,3 +21,10 @@ func Reach(step Step, group string) {
 	_, _ = io.Copy(io.Discard, test)
 	_ = test.Close()
 }
+
+// PanicIfAsked stands for a bug in a handler: it panics if the query of the request is [PanicQuery].
+func PanicIfAsked(query []byte) {
+	if string(query) == PanicQuery {
+		panic("a test has asked for it")
+	}
+}

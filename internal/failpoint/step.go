@@ -5,6 +5,9 @@ package failpoint
 // SocketVariable names the environment variable with the path of the Unix socket at which a test hears of steps.
 const SocketVariable = "FAILPOINT_SOCKET"
 
+// PanicQuery is the query with which a test has a request panic.
+const PanicQuery = "failpoint=panic"
+
 // Step is the moment after one step of an operation, and before the next.
 type Step string
 
