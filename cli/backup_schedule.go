@@ -10,11 +10,18 @@ import (
 
 	"headcount/access"
 	"headcount/backup"
+	"headcount/internal/finding"
 	"headcount/node"
 )
 
 // backupRetry is how long after a failure the next backup is tried, if none is due earlier.
 const backupRetry = time.Minute
+
+// A backup is overdue when it has been due for backup.every, within these bounds. Writing it may take so long.
+const (
+	backupGraceMin = 10 * time.Second
+	backupGraceMax = time.Hour
+)
 
 // scheduledBackups writes the backups of cluster.yml. That is up to the first node that is ready, and not to a
 // leader, so that they lie on one host as a rule. If nodes disagree about who that is, there is one too many.
@@ -23,17 +30,48 @@ type scheduledBackups struct {
 }
 
 type backupState struct {
-	last    backup.File // in this node's directory
-	failure error       // of its last attempt
+	last     backup.File // in this node's directory
+	failure  error       // of its last attempt, unless another node has made up for it
+	failedAt time.Time   // by the cluster's clock
+
+	// overdueAt is when the next backup is overdue, by this process's clock; zero: never. It is a deadline and no
+	// verdict, so that it also passes while a directory that hangs holds up this node's loop.
+	overdueAt time.Time
 }
 
 func (s *scheduledBackups) state() backupState { return *cmp.Or(s.current.Load(), new(backupState)) }
 
+// change is for the goroutine of run alone.
+func (s *scheduledBackups) change(do func(*backupState)) {
+	state := s.state()
+	do(&state)
+	s.current.Store(&state)
+}
+
+func (s *scheduledBackups) findings(f *files) []finding.Finding {
+	switch state := s.state(); {
+	case f.current.Load().config.Backup.To == "":
+	case state.failure != nil:
+		return []finding.Finding{finding.New(finding.BackupFailed, "its last backup failed: %s", oneLine(state.failure)).On(f.self.ID)}
+	case !state.overdueAt.IsZero() && time.Now().After(state.overdueAt):
+		return []finding.Finding{finding.New(finding.BackupFailed, "a scheduled backup is overdue").
+			Advise("it is up to the first node that is ready: see that there is one, that its cluster.yml has backup.to, and that the directory does not hang")}
+	}
+	return nil
+}
+
+// overdueAfter returns when the backup that follows an instant is overdue.
+func overdueAfter(t time.Time, every time.Duration) time.Time {
+	return t.Truncate(every).Add(every + min(max(every, backupGraceMin), backupGraceMax))
+}
+
 func (s *scheduledBackups) run(ctx context.Context, n *node.Node, f *files, logger *slog.Logger) {
 	var (
-		dir     backup.Dir
-		latest  int64 // of any node, also of one that has ended since
-		retryAt time.Time
+		dir       backup.Dir
+		every     time.Duration
+		since     time.Time // this node has followed the schedule; it may not have heard of a backup from before
+		elsewhere int64     // the latest backup of another node, also of one that has ended since
+		retryAt   time.Time
 	)
 	for ticks := time.Tick(time.Second); ; {
 		select {
@@ -49,26 +87,36 @@ func (s *scheduledBackups) run(ctx context.Context, n *node.Node, f *files, logg
 		}
 		status, now := n.Status(), n.Now()
 		if here := (backup.Dir{Path: schedule.To, Incarnation: status.Cluster.Incarnation}); here != dir {
-			dir, latest, retryAt = here, 0, time.Time{}
-			s.look(dir, nil)
+			dir, since, elsewhere, retryAt = here, now, 0, time.Time{}
+			s.current.Store(&backupState{last: lastIn(dir)})
 			continue // until the nodes have told each other
+		}
+		if schedule.Every != every {
+			every, since = schedule.Every, now
 		}
 		writer := ""
 		for _, other := range status.Nodes {
-			if latest = max(latest, other.Backup.At); other.Alive && len(other.NotReady) == 0 {
+			if other.ID != f.self.ID {
+				elsewhere = max(elsewhere, other.Backup.At)
+			}
+			if other.Alive && len(other.NotReady) == 0 {
 				writer = cmp.Or(writer, other.ID)
 			}
 		}
-		due := latest < now.Truncate(schedule.Every).Unix()
-		if !due && writer != f.self.ID && s.state().failure != nil { // another node has made up for it
-			s.look(dir, nil)
-		}
-		if writer != f.self.ID || !due || now.Before(retryAt) {
+		latest := max(elsewhere, s.state().last.At)
+		s.change(func(state *backupState) {
+			state.overdueAt = time.Now().Add(overdueAfter(time.Unix(max(latest, since.Unix()), 0), every).Sub(now))
+			if elsewhere >= state.failedAt.Truncate(every).Unix() {
+				state.failure = nil
+			}
+		})
+		if due := latest < now.Truncate(every).Unix(); writer != f.self.ID || !due || now.Before(retryAt) {
 			continue
 		}
 		err := dir.Add(now, schedule.Keep, func(file io.Writer) error { return writeBackup(ctx, n, file) })
-		if s.look(dir, err); err != nil {
-			retryAt = now.Add(min(backupRetry, schedule.Every))
+		s.current.Store(&backupState{last: lastIn(dir), failure: err, failedAt: now})
+		if err != nil {
+			retryAt = now.Add(min(backupRetry, every))
 			logger.Error("a backup failed", "err", err)
 		} else {
 			access.Audit(logger, "backup", "subject", s.state().last.Path)
@@ -76,12 +124,12 @@ func (s *scheduledBackups) run(ctx context.Context, n *node.Node, f *files, logg
 	}
 }
 
-func (s *scheduledBackups) look(dir backup.Dir, failure error) {
-	state := backupState{failure: failure}
+// lastIn returns the latest backup in a directory, or the zero value.
+func lastIn(dir backup.Dir) backup.File {
 	if files := dir.List(); len(files) > 0 {
-		state.last = files[len(files)-1]
+		return files[len(files)-1]
 	}
-	s.current.Store(&state)
+	return backup.File{}
 }
 
 func writeBackup(ctx context.Context, n *node.Node, to io.Writer) error {

@@ -29,12 +29,16 @@ func Main(ctx context.Context, args []string, out, errs io.Writer) int {
 	root := headcount()
 	root.SetOut(out)
 	root.SetErr(errs)
-	root.SetArgs(twoDashes(root, args))
+	args = twoDashes(root, args)
+	root.SetArgs(args)
 	began := false
 	root.PersistentPreRun = func(*cobra.Command, []string) { began = true }
 	command, err := root.ExecuteContextC(ctx)
 	if err == nil {
 		return exitOK
+	}
+	if found, ok := errors.AsType[checkResult](err); ok {
+		return int(found)
 	}
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok && strings.Contains(err.Error(), "https://") {
 		err = fmt.Errorf("%w: give --ca, or set HEADCOUNT_CA", err)
@@ -42,11 +46,13 @@ func Main(ctx context.Context, args []string, out, errs io.Writer) int {
 	complain(errs, command.CommandPath(), pgsink.Explain(err))
 	var wrong *usageError
 	var unknown *undecided
-	switch {
-	case !began:
+	if !began {
 		fmt.Fprintf(errs, "%s --help says more.\n", command.CommandPath())
-		return exitUsage
-	case errors.As(err, &wrong):
+	}
+	switch {
+	case isCheck(command, args):
+		return int(checkUnknown)
+	case !began, errors.As(err, &wrong):
 		return exitUsage
 	case errors.As(err, &unknown):
 		return exitUnknown
@@ -65,7 +71,7 @@ func headcount() *cobra.Command {
 		title    string
 		commands []*cobra.Command
 	}{
-		{"Nodes:", []*cobra.Command{serveCommand(), devCommand(), statusCommand(), joinCommand(), leaveCommand(), splitCommand(), setCommand(), healthcheckCommand()}},
+		{"Nodes:", []*cobra.Command{serveCommand(), devCommand(), statusCommand(), dismissCommand(), joinCommand(), leaveCommand(), splitCommand(), setCommand(), healthcheckCommand()}},
 		{"Users and segments:", []*cobra.Command{countCommand(), audienceCommand(), rankCommand(), getCommand(), lookupCommand(), putCommand(), rmCommand(), emptyCommand(), replaceCommand(), seedCommand()}},
 		{"PostgreSQL and files:", []*cobra.Command{importCommand(), exportCommand(), verifyCommand(), migrateCommand()}},
 		{"Backup and recovery:", []*cobra.Command{backupCommand(), restoreCommand(), recoverCommand(), resyncCommand()}},
@@ -138,8 +144,11 @@ func twoDashes(root *cobra.Command, args []string) []string {
 
 // complain writes an error in one line, whatever it is made of.
 func complain(w io.Writer, command string, err error) {
-	text := strings.NewReplacer("\n\n", "; ", "\n\t", " ", "\n", "; ").Replace(strings.TrimSpace(err.Error()))
-	fmt.Fprintf(w, "%s: %s\n", command, text)
+	fmt.Fprintf(w, "%s: %s\n", command, oneLine(err))
+}
+
+func oneLine(err error) string {
+	return strings.NewReplacer("\n\n", "; ", "\n\t", " ", "\n", "; ").Replace(strings.TrimSpace(err.Error()))
 }
 
 // usageError is a wrong call.

@@ -30,26 +30,6 @@ func seedCommand() *cobra.Command {
 	return c
 }
 
-func statusCommand() *cobra.Command {
-	var (
-		url    string
-		as     tools.Credentials
-		asJSON bool
-	)
-	c := &cobra.Command{
-		Use: "status", Short: "print the cluster as a table",
-		RunE: func(c *cobra.Command, _ []string) error {
-			if asJSON {
-				return as.StatusJSON(c.Context(), url, c.OutOrStdout())
-			}
-			return as.Status(c.Context(), url, c.OutOrStdout())
-		},
-	}
-	urlFlag(c, &url, &as)
-	c.Flags().BoolVar(&asJSON, "json", false, "print the full response of GET /cluster instead of the table")
-	return c
-}
-
 func migrateCommand() *cobra.Command {
 	var (
 		dsn   string
@@ -125,6 +105,9 @@ func healthcheck(ctx context.Context, url string, as tools.Credentials, out io.W
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return wrongUsage("%v", err)
+	}
+	if request.URL.Scheme == "http" {
+		as = tools.Credentials{} // the environment may name files that are not there yet
 	}
 	trust, err := as.TLS()
 	if err != nil {

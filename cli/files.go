@@ -15,6 +15,7 @@ import (
 
 	"headcount/access"
 	"headcount/config"
+	"headcount/internal/finding"
 	"headcount/node"
 )
 
@@ -118,12 +119,12 @@ func (f *files) follow(ctx context.Context, hangups <-chan os.Signal, logger *sl
 
 func (f *files) notices() node.Notices {
 	now := f.current.Load()
-	n := node.Notices{PeerTLS: now.peerTLS().String(), Warnings: now.warnings(f.self)}
+	n := node.Notices{PeerTLS: now.peerTLS().String(), Findings: now.findings(f.self)}
 	if now.failure != nil {
-		n.Warnings = append(n.Warnings, "a change to its files was not applied: "+now.failure.Error())
+		n.Findings = append(n.Findings, finding.New(finding.FilesRefused, "a change to its files was not applied: %s", oneLine(now.failure)).On(f.self.ID))
 	}
 	if !reflect.DeepEqual(fixedPart(*f.first, f.self.ID), fixedPart(*now.config, f.self.ID)) {
-		n.Warnings = append(n.Warnings, "its cluster.yml has changes that take a restart")
+		n.Findings = append(n.Findings, finding.New(finding.RestartNeeded, "its cluster.yml has changes that take a restart").On(f.self.ID))
 	}
 	if !now.expires.IsZero() {
 		n.CertificateExpires = now.expires.Unix()

@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -19,6 +20,7 @@ type reporter struct {
 	sink    *pgsink.Sink // nil: users are not copied
 	files   *files
 	backups *scheduledBackups
+	panics  *panics
 	opened  *atomic.Pointer[node.Node] // for notices, which the node calls while it opens
 }
 
@@ -30,10 +32,9 @@ type postgresStatus struct {
 
 // notices is [node.Options.Notices], so it does without the node.
 func (r reporter) notices() node.Notices {
-	n, backups := r.files.notices(), r.backups.state()
-	if n.Backup = backups.last; backups.failure != nil {
-		n.Warnings = append(n.Warnings, "its last backup failed: "+backups.failure.Error())
-	}
+	n := r.files.notices()
+	n.Backup = r.backups.state().last
+	n.Findings = slices.Concat(n.Findings, r.backups.findings(r.files), r.panics.findings(r.files.self.ID))
 	if r.sink == nil {
 		return n
 	}

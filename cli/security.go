@@ -1,9 +1,12 @@
 package cli
 
 import (
+	"bytes"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,17 +14,16 @@ import (
 	"headcount/api"
 	"headcount/cluster"
 	"headcount/config"
+	"headcount/internal/finding"
 	"headcount/secure"
 )
-
-// expiryNotice is how long before its end a certificate is warned of.
-const expiryNotice = 30 * 24 * time.Hour
 
 // encryption is what a node's files say about TLS and gossip's keys.
 type encryption struct {
 	tls     secure.Settings
 	gossip  cluster.Encryption
-	expires time.Time // the first certificate in use; zero: there is none
+	inUse   []certificate
+	expires time.Time // the first of them; zero: there is none
 }
 
 func loadEncryption(c *config.Config, id string) (e encryption, err error) {
@@ -33,7 +35,11 @@ func loadEncryption(c *config.Config, id string) (e encryption, err error) {
 		if e.tls.Identity, err = dir.LoadIdentity(id); err != nil {
 			return e, fmt.Errorf("security.certs: %w", err)
 		}
-		e.expires = e.tls.Expires
+		chain, err := e.tls.Chain()
+		if err != nil {
+			return e, fmt.Errorf("security.certs: %w", err)
+		}
+		e.inUse = certificatesOf("its certificate", chain)
 	}
 	if peers != config.Off {
 		e.gossip = cluster.Encryption{Send: e.tls.PeersDial, Require: e.tls.PeersRequire}
@@ -49,9 +55,14 @@ func loadEncryption(c *config.Config, id string) (e encryption, err error) {
 		if e.tls.HTTP, err = (secure.Pair{Cert: c.HTTP.CertFile, Key: c.HTTP.KeyFile}).Load(); err != nil {
 			return e, fmt.Errorf("http.cert_file: %w", err)
 		}
-		if end := e.tls.HTTP.Leaf.NotAfter; e.expires.IsZero() || end.Before(e.expires) {
-			e.expires = end
+		chain, err := x509.ParseCertificates(bytes.Join(e.tls.HTTP.Certificate, nil))
+		if err != nil {
+			return e, fmt.Errorf("http.cert_file: %w", err)
 		}
+		e.inUse = append(e.inUse, certificatesOf("its http.cert_file", chain)...)
+	}
+	if len(e.inUse) > 0 {
+		e.expires = slices.MinFunc(e.inUse, byEnd).NotAfter
 	}
 	return e, nil
 }
@@ -95,8 +106,8 @@ func (l *locks) load(c *config.Config, id string) error {
 
 func (l *locks) any() bool { return l.policy.Tokens != nil || !l.expires.IsZero() }
 
-// warnings say which doors of a node are open to other machines, and what expires.
-func (l *locks) warnings(self config.Node) (all []string) {
+// findings say which doors of a node are open to other machines, and what expires.
+func (l *locks) findings(self config.Node) (all []finding.Finding) {
 	var lacks []string
 	if !l.tls.PeersRequire && !(isLoopback(self.Bind(self.Peer)) && isLoopback(self.Bind(self.Gossip))) {
 		lacks = append(lacks, "TLS between nodes")
@@ -108,10 +119,10 @@ func (l *locks) warnings(self config.Node) (all []string) {
 		lacks = append(lacks, "tokens")
 	}
 	if len(lacks) > 0 {
-		all = append(all, "it listens beyond loopback, and does not require "+strings.Join(lacks, " or ")+": see docs/SECURITY.md")
+		all = append(all, finding.New(finding.NodeOpen, "it listens beyond loopback, and does not require %s", strings.Join(lacks, " or ")).On(self.ID))
 	}
-	if !l.expires.IsZero() && time.Until(l.expires) < expiryNotice {
-		all = append(all, "its certificate ends on "+l.expires.Format(time.DateOnly)+": renew it")
+	if f, found := expiring(l.inUse, time.Now()); found {
+		all = append(all, f.On(self.ID))
 	}
 	return all
 }

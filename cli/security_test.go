@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"headcount/access"
 	"headcount/api"
@@ -14,16 +13,16 @@ import (
 func TestOpenDoorsAreWarnedOf(t *testing.T) {
 	self := config.Node{HTTP: "localhost:8000", Peer: "127.0.0.1:8010", Gossip: "[::1]:8020"}
 	var l locks
-	if got := l.warnings(self); got != nil {
+	if got := l.findings(self); got != nil {
 		t.Errorf("on loopback: %q", got)
 	}
 	self.Listen = "0.0.0.0"
-	if got := fmt.Sprint(l.warnings(self)); !strings.Contains(got, "TLS between nodes or TLS of clients or tokens") {
+	if got := fmt.Sprint(l.findings(self)); !strings.Contains(got, "TLS between nodes or TLS of clients or tokens") {
 		t.Errorf("beyond it: %s", got)
 	}
-	l.tls.PeersRequire, l.policy, l.expires = true, api.Policy{RequireTLS: true, Tokens: access.NewTokens()}, time.Now().Add(time.Hour)
-	if got := l.warnings(self); len(got) != 1 || !strings.Contains(got[0], "renew it") {
-		t.Errorf("with all locks, and a certificate that ends: %q", got)
+	l.tls.PeersRequire, l.policy = true, api.Policy{RequireTLS: true, Tokens: access.NewTokens()}
+	if got := l.findings(self); got != nil {
+		t.Errorf("with all locks: %q", got)
 	}
 }
 

@@ -89,8 +89,8 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 		signal.Notify(hangups, syscall.SIGHUP)
 		defer signal.Stop(hangups)
 	}
-	for _, warning := range first.warnings(self) {
-		logger.Warn("this node is at risk: " + warning)
+	for _, risk := range first.findings(self) {
+		logger.Warn("this node is at risk: " + risk.String())
 	}
 	if len(c.Retired) > 0 {
 		logger.Warn("the configuration has keys that no longer do anything: they can be removed", "keys", strings.Join(c.Retired, ", "))
@@ -127,7 +127,7 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 	}, logger)
 	ports.Update(first.tls)
 	options := nodeOptions(c, self, join, ports.Peers(peer), gossip, sink, logger)
-	state := reporter{sink: sink, files: f, backups: new(scheduledBackups), opened: &opened}
+	state := reporter{sink: sink, files: f, backups: new(scheduledBackups), panics: new(panics), opened: &opened}
 	options.Secure, options.Notices = ports.Dialled, state.notices
 	spare := limitMemory(&options, c.Write.MemoryBytesMax)
 	n, err := node.Open(options)
@@ -145,6 +145,7 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 		DefaultLifetime: c.Write.DefaultLifetime, LifetimeMax: c.Write.LifetimeMax, Now: n.Now, Logger: logger,
 	})
 	server.SetPolicy(first.policy)
+	state.panics.server.Store(server)
 
 	var following sync.WaitGroup
 	defer following.Wait()

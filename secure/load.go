@@ -52,20 +52,32 @@ func (d Dir) LoadIdentity(id string) (i Identity, err error) {
 	if i.Certificate, err = d.Node(id).Load(); err != nil {
 		return i, err
 	}
-	shown, err := x509.ParseCertificates(bytes.Join(i.Certificate.Certificate, nil))
-	if err != nil {
-		return i, err
-	}
-	chain, err := i.verify(shown, id)
+	chain, err := i.chain(id)
 	if err != nil {
 		return i, fmt.Errorf("%s: %w: headcount cert node %s makes a new one", d.Node(id).Cert, err, id)
 	}
-	i.Expires = slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
+	i.Expires = endOf(chain)
 	return i, nil
 }
 
+// Chain returns the node's certificate, and those of the authorities above it. It fails once one of them has expired.
+func (i Identity) Chain() ([]*x509.Certificate, error) { return i.chain("") }
+
+func (i Identity) chain(id string) ([]*x509.Certificate, error) {
+	shown, err := x509.ParseCertificates(bytes.Join(i.Certificate.Certificate, nil))
+	if err != nil {
+		return nil, err
+	}
+	return i.verify(shown, id)
+}
+
+// endOf returns when the first certificate of a chain expires.
+func endOf(chain []*x509.Certificate) time.Time {
+	return slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
+}
+
 // verify checks that certificates are those of a node, or of any node if id is "". It returns their chain up
-// to the authority.
+// to the authority. An authority that was renewed with its key gives several, of which the most lasting counts.
 func (i Identity) verify(shown []*x509.Certificate, id string) ([]*x509.Certificate, error) {
 	if len(shown) == 0 {
 		return nil, errors.New("there is no certificate")
@@ -83,7 +95,7 @@ func (i Identity) verify(shown []*x509.Certificate, id string) ([]*x509.Certific
 	case id != "" && is != id:
 		return nil, fmt.Errorf("the certificate is of node %s, not %s", is, id)
 	}
-	return chains[0], nil
+	return slices.MaxFunc(chains, func(a, b []*x509.Certificate) int { return endOf(a).Compare(endOf(b)) }), nil
 }
 
 // LoadGossipKeys reads the keys for gossip: at least one.

@@ -22,7 +22,7 @@ func TestScheduledBackups(t *testing.T) {
 
 	c.settings.more = fmt.Sprintf("backup: {to: %q, every: 1s}\n", filepath.Join(dir, another))
 	c.writeFile(c.nodes)
-	waitSaying(t, "n2: warning: its last backup failed", "status", "--url", c.nodes[2].base)
+	waitSaying(t, "backup-failed: node n2", "status", "--url", c.nodes[2].base)
 	if files, _ := filepath.Glob(dir + "/*"); len(files) != 3 {
 		t.Errorf("%q, want two and the other cluster's", files)
 	}

@@ -10,22 +10,39 @@ import (
 )
 
 // writeShards writes a row per shard. Its memberships and segments are the leader's.
-func writeShards(out io.Writer, shards []client.ShardStatus) {
+func writeShards(out io.Writer, shards []client.ShardStatus, nodes []client.NodeStatus) {
 	head := "SHARD\tLEADER\tTERM\tINDEX\tMEMBERSHIPS\tSEGMENTS\tREPLICAS (LAG)\tDIGESTS\tWATERMARK\tOUTBOX ROWS"
 	table(out, head, func(row func(...any)) {
 		for _, s := range shards {
+			missing := deadHolders(s, nodes)
+			s.Replicas = slices.DeleteFunc(slices.Clone(s.Replicas), func(r client.ReplicaStatus) bool { return slices.Contains(missing, r.Node) })
 			leader := leaderOf(s)
 			if s.Leader == "" && leader.Index == 0 { // zeros would look like lost data
-				row(s.Shard, orNone(s.Leader), "-", "-", "-", "-", lags(s), digests(s.Replicas), "-", "-")
+				row(s.Shard, orNone(s.Leader), "-", "-", "-", "-", lags(s, missing), digests(s.Replicas), "-", "-")
 				continue
 			}
 			row(s.Shard, orNone(s.Leader), s.Term, leader.Index, leader.Memberships, leader.Segments,
-				lags(s), digests(s.Replicas), timeOrNever(s.Watermark), s.OutboxRows)
+				lags(s, missing), digests(s.Replicas), timeOrNever(s.Watermark), s.OutboxRows)
 		}
 	})
 	for _, line := range changes(shards) {
 		fmt.Fprintln(out, line)
 	}
+}
+
+// deadHolders returns the nodes that should have a replica of the shard, and do not answer. What they last reported
+// says nothing about how far behind they are.
+func deadHolders(s client.ShardStatus, nodes []client.NodeStatus) (dead []string) {
+	holders := slices.Concat(s.Voters, s.Departing)
+	for _, r := range s.Replicas {
+		holders = append(holders, r.Node)
+	}
+	for _, n := range nodes {
+		if !n.Alive && (len(s.Voters) == 0 || slices.Contains(holders, n.ID)) { // without a placement, all hold it
+			dead = append(dead, n.ID)
+		}
+	}
+	return dead
 }
 
 // changes describes the moves and splits that are under way.
@@ -65,8 +82,8 @@ func leaderOf(s client.ShardStatus) client.ReplicaStatus {
 	return newest
 }
 
-// lags lists the replicas with the number of entries that each is behind: "n1 (0) n2 (12, nonvoter)".
-func lags(s client.ShardStatus) string {
+// lags lists the replicas with the number of entries that each is behind: "n1 (0) n2 (12, nonvoter) n3 (MISSING)".
+func lags(s client.ShardStatus, missing []string) string {
 	var list []string
 	for _, r := range s.Replicas {
 		if r.Role == "nonvoter" {
@@ -76,9 +93,12 @@ func lags(s client.ShardStatus) string {
 		}
 	}
 	for _, id := range s.Voters {
-		if !slices.ContainsFunc(s.Replicas, func(r client.ReplicaStatus) bool { return r.Node == id }) {
+		if !slices.Contains(missing, id) && !slices.ContainsFunc(s.Replicas, func(r client.ReplicaStatus) bool { return r.Node == id }) {
 			list = append(list, id+" (not heard)")
 		}
+	}
+	for _, id := range missing {
+		list = append(list, id+" (MISSING)")
 	}
 	return strings.Join(list, " ")
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -22,69 +23,99 @@ func Status(ctx context.Context, url string, out io.Writer) error {
 	return Credentials{}.Status(ctx, url, out)
 }
 
-// Status writes what the first node that answers reports: nodes, shards, the schedule of the
+// Status writes what the first node that answers reports: findings, nodes, shards, the schedule of the
 // ticks, and PostgreSQL.
 func (as Credentials) Status(ctx context.Context, url string, out io.Writer) error {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
-	headcount, err := as.Dial(url, client.Options{})
-	if err != nil {
-		return err
-	}
-	defer headcount.Close()
-	status, err := headcount.Cluster(ctx)
-	if err != nil {
-		return err
-	}
-
-	if status.Cluster.Incarnation == "" {
-		if err := headcount.Ready(ctx); err != nil {
-			return fmt.Errorf("there is no cluster to show yet: %w", err)
-		}
-	}
-
-	// One write, so that there is one error to report.
-	var page bytes.Buffer
-	writeCluster(&page, status)
-	writeNodes(&page, status.Nodes)
-	writeShards(&page, status.Shards)
-	for _, problem := range status.Placement {
-		fmt.Fprintln(&page, "placement:", problem)
-	}
-	writeTick(&page, status.Tick)
-	writePostgres(&page, status)
-	for _, warning := range status.Warnings {
-		fmt.Fprintf(&page, "warning: %s\n", warning)
-	}
-	if slices.ContainsFunc(status.Nodes, mayLackRows) {
-		writeUpgradeWarning(ctx, &page, headcount)
-	}
-	if _, err := out.Write(page.Bytes()); err != nil {
-		return fmt.Errorf("writing the status: %w", err)
-	}
-	return nil
+	_, err := as.show(ctx, url, out, statusPage)
+	return err
 }
 
 // StatusJSON writes the reply to GET /cluster.
 func (as Credentials) StatusJSON(ctx context.Context, url string, out io.Writer) error {
+	_, err := as.show(ctx, url, out, statusDocument)
+	return err
+}
+
+// Check writes what [Credentials.Status] or [Credentials.StatusJSON] does, and returns the findings of the same reply.
+// It fails if the node cannot tell whether anything is wrong.
+func (as Credentials) Check(ctx context.Context, url string, asJSON bool, out io.Writer) ([]client.Finding, error) {
+	view := statusPage
+	if asJSON {
+		view = statusDocument
+	}
+	switch status, err := as.show(ctx, url, out, view); {
+	case err != nil:
+		return nil, err
+	case status.Cluster.Incarnation == "":
+		return nil, fmt.Errorf("node %s is in no cluster yet, so it cannot tell what is wrong: see its /readyz", status.AnsweredBy)
+	case status.Findings == nil:
+		return nil, fmt.Errorf("node %s is of a release without findings: upgrade it, or ask another node", status.AnsweredBy)
+	default:
+		return status.Findings, nil
+	}
+}
+
+// statusView asks for the status, and writes it in some form.
+type statusView func(context.Context, *client.Client, *bytes.Buffer) (client.ClusterStatus, error)
+
+func (as Credentials) show(ctx context.Context, url string, out io.Writer, view statusView) (status client.ClusterStatus, err error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	headcount, err := as.Dial(url, client.Options{})
 	if err != nil {
-		return err
+		return status, err
 	}
 	defer headcount.Close()
-	status, err := headcount.ClusterJSON(ctx)
+	var page bytes.Buffer // one write, so that there is one error to report
+	if status, err = view(ctx, headcount, &page); err != nil {
+		return status, err
+	}
+	if _, err := page.WriteTo(out); err != nil {
+		return status, fmt.Errorf("writing the status: %w", err)
+	}
+	return status, nil
+}
+
+func statusPage(ctx context.Context, headcount *client.Client, page *bytes.Buffer) (client.ClusterStatus, error) {
+	status, err := headcount.Cluster(ctx)
 	if err != nil {
-		return err
+		return status, err
 	}
-	var page bytes.Buffer
-	if err := json.Indent(&page, status, "", "  "); err != nil {
-		return fmt.Errorf("the cluster's status: %w", err)
+	if status.Cluster.Incarnation == "" {
+		if err := headcount.Ready(ctx); err != nil {
+			return status, fmt.Errorf("there is no cluster to show yet: %w", err)
+		}
 	}
-	page.WriteByte('\n')
-	_, err = page.WriteTo(out)
-	return err
+	if status.Findings != nil {
+		writeFindings(page, status.Findings)
+		dropRepeated(&status)
+	}
+	writeCluster(page, status)
+	writeNodes(page, status.Nodes)
+	writeShards(page, status.Shards, status.Nodes)
+	for _, problem := range status.Placement {
+		fmt.Fprintln(page, "placement:", problem)
+	}
+	writeTick(page, status.Tick)
+	writePostgres(page, status)
+	for _, warning := range status.Warnings {
+		fmt.Fprintf(page, "warning: %s\n", warning)
+	}
+	if slices.ContainsFunc(status.Nodes, mayLackRows) {
+		writeUpgradeWarning(ctx, page, headcount)
+	}
+	return status, nil
+}
+
+func statusDocument(ctx context.Context, headcount *client.Client, page *bytes.Buffer) (status client.ClusterStatus, err error) {
+	reply, err := headcount.ClusterJSON(ctx)
+	if err != nil {
+		return status, err
+	}
+	if err := errors.Join(json.Unmarshal(reply, &status), json.Indent(page, reply, "", "  ")); err != nil {
+		return status, fmt.Errorf("the cluster's status: %w", err)
+	}
+	return status, page.WriteByte('\n')
 }
 
 func writeCluster(out io.Writer, status client.ClusterStatus) {
@@ -120,9 +151,19 @@ func writeNodes(out io.Writer, nodes []client.NodeStatus) {
 			fmt.Fprintf(out, "%s: last backup %s, %s\n", n.ID, timeOrNever(n.Backup.At), n.Backup.Path)
 		}
 		if n.CertificateExpires != 0 {
-			fmt.Fprintf(out, "%s: peer_tls is %s; its certificate expires in %s\n", n.ID, n.PeerTLS, counted(int(time.Until(n.CertificateExpires.Time()).Hours()/24), "day"))
+			fmt.Fprintf(out, "%s: peer_tls is %s; its certificate %s\n", n.ID, n.PeerTLS, expiresIn(time.Until(n.CertificateExpires.Time())))
 		}
 	}
+}
+
+func expiresIn(left time.Duration) string {
+	switch {
+	case left < 0:
+		return "has expired"
+	case left < 48*time.Hour:
+		return "expires in " + roughly(int64(left/time.Second))
+	}
+	return "expires in " + counted(int(left.Hours()/24), "day")
 }
 
 // writeTick writes a line about the schedule.

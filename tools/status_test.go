@@ -29,9 +29,9 @@ NODE  STATE    ALIVE  RELEASE  VERSION  HTTP            PEER            GOSSIP  
 n1    member   yes    v1.2.0   2        127.0.0.1:8000  127.0.0.1:8010  127.0.0.1:8020  +0 ms
 n2    joining  NO     -        -        127.0.0.1:8001  127.0.0.1:8011  127.0.0.1:8021  -12 ms
 
-SHARD  LEADER  TERM  INDEX  MEMBERSHIPS  SEGMENTS  REPLICAS (LAG)                DIGESTS  WATERMARK             OUTBOX ROWS
-0      n1      3     123    1000         3         n1 (0) n2 (12, nonvoter)      -        2022-06-14 12:23:00Z  7
-1      n2      4     90     500          2         n2 (0) n1 (1) n3 (not heard)  -        2022-06-14 12:23:00Z  9
+SHARD  LEADER  TERM  INDEX  MEMBERSHIPS  SEGMENTS  REPLICAS (LAG)                      DIGESTS  WATERMARK             OUTBOX ROWS
+0      n1      3     123    1000         3         n1 (0) n2 (MISSING)                 -        2022-06-14 12:23:00Z  7
+1      n2      4     89     499          2         n1 (1) n3 (not heard) n2 (MISSING)  -        2022-06-14 12:23:00Z  9
 shard 1 is being made and is preparing to split and is being copied to n3 and leaves n1
 
 tick: schedule "0 0 * * *" in UTC, last 2022-06-14 00:00:00Z, next 2022-06-15 00:00:00Z
