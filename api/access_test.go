@@ -32,6 +32,8 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		{"POST /users?strict=true", `[{"ID":"u2","segment":"ads-1"},{"ID":"u2","segment":"news"}]`, "write"},
 		{"GET /segments/count", "", "read ads"},
 		{"GET /segments/count?at=1760000100&limit=5", "", "read ads"},
+		{"GET /segments?search=s", "", "read ads"},
+		{"GET /segments?format=csv", "", "read ads"},
 		{"GET /segments/news/count", "", "read"},
 		{"GET /segments/ads%2D1/count", "", "read ads"},
 		{"GET /segments/news/forecast", "", "read"},

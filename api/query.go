@@ -24,11 +24,18 @@ const (
 	queryExpression                          // q=<audience>
 	queryPrefix                              // prefix=<beginning of a title>
 	queryAfter                               // after=<title>
+	querySearch                              // search=<part of a title>
+	querySort                                // sort=<key>
+	queryOrder                               // order=asc or desc
+	queryOffset                              // offset=N
+	queryFigures                             // figures=false
+	queryFormat                              // format=json or csv
 	queryVersion                             // no parameter, but the header Headcount-Min-Version
 	queryAny                                 // whatever: there is nothing to read
 
-	queryRead = queryConsistency | queryMaxAge | queryVersion
-	queryPage = queryPrefix | queryAfter
+	queryRead    = queryConsistency | queryMaxAge | queryVersion
+	queryPage    = queryPrefix | queryAfter
+	queryListing = querySearch | querySort | queryOrder | queryOffset | queryLimit | queryFigures | queryFormat
 )
 
 // queryNames are the parameters in the order in which a refusal lists them.
@@ -43,6 +50,12 @@ var queryNames = [...]struct {
 	{queryFrom, "from"},
 	{queryTo, "to"},
 	{queryTitles, "titles"},
+	{querySearch, "search"},
+	{querySort, "sort"},
+	{queryOrder, "order"},
+	{queryOffset, "offset"},
+	{queryFigures, "figures"},
+	{queryFormat, "format"},
 	{queryConsistency, "consistency"},
 	{queryMaxAge, "max_age"},
 	{queryLimit, "limit"},
@@ -72,6 +85,8 @@ type asked struct {
 
 	expression    string // not yet parsed
 	prefix, after string
+
+	askedListing
 }
 
 // parseQuery reads the parameters of a request into x, or refuses the request.
@@ -165,7 +180,7 @@ func (x *exchange) parseParam(key string, value []byte) (param queryParams, reas
 		x.asked.titles = append(x.asked.titles, value)
 		return queryTitles, ""
 	default:
-		return 0, ""
+		return x.asked.parseParam(key, value)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"headcount/access"
 	"headcount/internal/corpus"
 	"headcount/internal/instant"
+	"headcount/internal/listing"
 )
 
 // An instant that is read is the one that the text names, and is read again from
@@ -67,6 +68,7 @@ func FuzzQuery(f *testing.F) {
 		"", "&", "&&", "=", "titles=a,b", "titles=a&titles=b%2C,c+d", "titles=%", "titles=,", "at=1&at=2", "at=2026-12-06T10:00:00+01:00&limit=3",
 		"until=9&step=1h", "from=1&to=2&consistency=linearizable", "titles=a,b,c,d,e,f,g,h,i", "consistency=local&limit=0", "x=1", "at", "%61t=1",
 		"q=a+OR+%22b%22", "prefix=&after=%ff",
+		"search=%C3%89+x&sort=match&order=desc&offset=7&limit=9&figures=false", "format=csv&sort=change&limit=5000",
 	} {
 		f.Add(seed)
 	}
@@ -99,6 +101,12 @@ func checkAsked(t *testing.T, route *route, x *exchange) {
 	}
 	if a.given&^route.query != 0 || a.limit < 0 || a.limit > limitMax || a.step < 0 || len(a.titles) > overlapTitlesMax {
 		t.Fatalf("%s: %+v", route.pattern, a)
+	}
+	if q, reason := a.listing(""); reason == "" {
+		_, known := listing.Natural(q.Order.Key)
+		if !known || q.Offset < 0 || q.Offset > listingAll || q.Limit < 1 || q.Detail == listing.Trends && q.Limit > listing.TrendRowsMax {
+			t.Fatalf("%+v", q)
+		}
 	}
 	for i, title := range a.titles {
 		if checkName(title) != "" || slices.ContainsFunc(a.titles[:i], func(other []byte) bool { return bytes.Equal(title, other) }) {

@@ -61,7 +61,7 @@ func TestCounts(t *testing.T) {
 var freshReads = []string{
 	"/segments/count", "/segments/count?at=1760000060", "/segments/a/count", "/segments/a/forecast", "/segments/a/history",
 	"/segments/overlap?titles=a,b", "/users/u1", "/users/u1/segments/a", "/segments/count?prefix=a",
-	"/audience/count?q=a", "/audience/segments?q=a",
+	"/segments", "/segments?format=csv", "/audience/count?q=a", "/audience/segments?q=a",
 }
 
 func TestReadsPassOnHowFreshTheyMustBe(t *testing.T) {

@@ -53,6 +53,7 @@ func newRouteTable() *routeTable {
 	all := []route{
 		{method: "POST", pattern: "/users", serve: (*exchange).postUsers, role: access.Write, body: true, query: queryStrict},
 		{method: "GET", pattern: "/segments/count", serve: (*exchange).getCounts, role: access.Read, query: queryRead | queryLimit | queryAt | queryPage},
+		{method: "GET", pattern: "/segments", serve: (*exchange).getSegments, role: access.Read, query: queryRead | queryListing},
 		{method: "GET", pattern: "/segments/overlap", serve: (*exchange).getOverlap, role: access.Read, query: queryRead | queryTitles},
 		{method: "GET", pattern: "/segments/{title}/count", serve: (*exchange).getCount, role: access.Read, query: queryRead},
 		{method: "GET", pattern: "/segments/{title}/forecast", serve: (*exchange).getForecast, role: access.Read, query: queryRead | queryUntil | queryStep},

@@ -7,6 +7,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/audience"
+	"headcount/internal/listing"
 	"headcount/node"
 )
 
@@ -57,7 +58,15 @@ type audiences interface {
 	Users(ctx context.Context, r node.Read, ids [][]byte, prefix string) ([][]fsm.Membership, error)
 }
 
+// lister is a [Service] that searches, sorts and pages its segments.
+type lister interface {
+	ListSegments(ctx context.Context, r node.Read, q listing.Query) (listing.Page, error)
+}
+
+const reasonNotOffered = "the service behind this server does not offer the path: ask a Headcount node"
+
 var (
+	_ lister    = (*node.Node)(nil)
 	_ sharded   = (*node.Node)(nil)
 	_ audiences = (*node.Node)(nil)
 )
@@ -66,7 +75,7 @@ var (
 func (x *exchange) audiences() (audiences, bool) {
 	service, ok := x.server.service.(audiences)
 	if !ok {
-		x.problem(problemNotFound, "the service behind this server does not offer the path: ask a Headcount node")
+		x.problem(problemNotFound, reasonNotOffered)
 	}
 	return service, ok
 }

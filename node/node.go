@@ -53,6 +53,7 @@ type Node struct {
 	changed   wait.Signal // wakes reads that wait: see waiting.go
 	age       ageCache
 	scans     *scanQueue
+	listings  chan struct{} // holds one element for each list of segments that is being made
 	backingUp atomic.Bool
 	overdue   atomic.Pointer[[]finding.Finding] // see [Node.watchSetAside]
 	found     atomic.Pointer[[]finding.Finding] // see [Node.watchFindings]
@@ -75,7 +76,7 @@ func Open(o Options) (*Node, error) {
 	if err != nil {
 		return nil, errors.Join(err, o.Listener.Close())
 	}
-	n := &Node{options: o, logger: o.Logger, dir: dir, scans: newScanQueue(runtime.GOMAXPROCS(0))}
+	n := &Node{options: o, logger: o.Logger, dir: dir, scans: newScanQueue(runtime.GOMAXPROCS(0)), listings: make(chan struct{}, listingsMax)}
 	n.memory.garbage, n.age.since = wait.NewWakeup(), time.Now()
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	if err = n.assemble(); err == nil {

@@ -30,11 +30,13 @@ func (n *Node) handleRequests() {
 	n.peers.Handle(peers.KindCountsAt, countsAtQuery.handler(n))
 	n.peers.Handle(peers.KindForecast, forecastQuery.handler(n))
 	n.peers.Handle(peers.KindHistory, historyQuery.handler(n))
+	n.peers.Handle(peers.KindTicks, ticksQuery.handler(n))
+	n.peers.Handle(peers.KindFigures, figuresQuery.handler(n))
 	n.peers.Handle(peers.KindOverlap, n.scans.handler(&n.scans.overlaps, overlapQuery.handler(n)))
 	n.peers.Handle(peers.KindAudience, n.scans.handler(&n.scans.audiences, audienceQuery.handler(n)))
 	n.peers.Handle(peers.KindFreeze, freezeQuery.handler(n))
 	n.peers.Transport.MakeCancelable(peers.KindUser, peers.KindUsers, peers.KindCountsAt, peers.KindForecast,
-		peers.KindHistory, peers.KindOverlap, peers.KindAudience, peers.KindFreeze)
+		peers.KindHistory, peers.KindTicks, peers.KindFigures, peers.KindOverlap, peers.KindAudience, peers.KindFreeze)
 }
 
 // answerForward submits a batch that another node sends. What it returns as

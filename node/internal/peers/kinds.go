@@ -40,6 +40,8 @@ const (
 	// These are queries too.
 	KindAudience transport.Kind = 22
 	KindUsers    transport.Kind = 23
+	KindTicks    transport.Kind = 24
+	KindFigures  transport.Kind = 25
 
 	// Those from 32 on belong to package raftgroup.
 )

@@ -17,8 +17,8 @@ import (
 //	6  purges, and cluster.purge_within; resynchronizing with PostgreSQL
 //	7  findings, in reports and in the document
 //
-// KindIdentify, KindAudience, KindUsers and tunnels need no version: a node that lacks them refuses, and the asker
-// turns to another or does without.
+// KindIdentify, KindAudience, KindUsers, KindTicks, KindFigures and tunnels need no version: a node that lacks them
+// refuses, and the asker turns to another or does without.
 const Version = 7
 
 // VersionHealing is the first one whose leaders take the vote of a damaged replica.

@@ -1,0 +1,139 @@
+package api
+
+import (
+	"context"
+	"encoding/csv"
+	"fmt"
+	"net/url"
+	"strings"
+	"testing"
+
+	"headcount/internal/listing"
+	"headcount/node"
+)
+
+// ListSegments has no figures while the town has a nodesErr.
+func (t *town) ListSegments(_ context.Context, r node.Read, q listing.Query) (listing.Page, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	page := listing.Page{Order: q.Order, Detail: q.Detail}
+	if t.nodesErr != nil {
+		page.Detail, page.Missing = listing.Counts, t.nodesErr.Error()
+	}
+	if page.Detail != listing.Counts {
+		page.ExpiringBy = t.now.Unix() + listing.ExpiringWithin
+		for _, tick := range t.mu.ticks {
+			page.Ticks = append(page.Ticks, tick.at)
+		}
+	}
+	selection, left := listing.NewSelection(q), t.countsAt(page.ExpiringBy)
+	for title, users := range t.mu.counts {
+		if !strings.HasPrefix(title, q.Prefix) {
+			continue
+		}
+		if page.Total++; listing.NewSearch(q.Search).Match(title) == listing.NoMatch {
+			continue
+		}
+		row := listing.Row{Title: title, UsersCount: users, Expiring: users - left[title]}
+		for _, tick := range t.mu.ticks {
+			row.Trend, row.Change = append(row.Trend, tick.counts[title]), users-tick.counts[title]
+		}
+		page.Matches++
+		selection.Add(row)
+	}
+	page.Rows = selection.Rows()
+	return page, t.read(r)
+}
+
+func TestTheListOfSegments(t *testing.T) {
+	const month = 30 * 24 * 3600
+	newTown := func() *town {
+		return newTown().members(month, map[string]string{"ads-Sports": "u1 u2", `<b>"é"`: "u1"}).
+			members(60, map[string]string{"ads-Sports": "u3", "sport": "u1 u2"})
+	}
+	young, old, torn := newTown(), newTown(), newTown()
+	old.mu.ticks = []townTick{{at: 100, counts: map[string]int64{"sport": 1}}, {at: 200, counts: map[string]int64{"sport": 7, "ads-Sports": 1}}}
+	torn.nodesErr = &node.Behind{Reason: `node "n2" is down`}
+	const header = "\uFEFFtitle,usersCount,change,expiring\r\n"
+	for _, c := range []struct {
+		town               *town
+		token, query, want string
+	}{
+		{old, "read", "search=SPORT", `{"total":3,"matches":2,"sort":"users","order":"desc","ticks":[100,200],"expiringBy":1760604800,"segments":[` +
+			`{"title":"ads-Sports","usersCount":3,"trend":[0,1],"change":2,"expiring":1},{"title":"sport","usersCount":2,"trend":[1,7],"change":-5,"expiring":2}]}`},
+		{old, "read", "sort=change&order=asc&limit=1", `{"total":3,"matches":3,"sort":"change","order":"asc","ticks":[100,200],"expiringBy":1760604800,"segments":[` +
+			`{"title":"sport","usersCount":2,"trend":[1,7],"change":-5,"expiring":2}]}`},
+		{old, "read", "search=sport&sort=match&figures=false", `{"total":3,"matches":2,"sort":"match","order":"asc","segments":[` +
+			`{"title":"sport","usersCount":2},{"title":"ads-Sports","usersCount":3}]}`},
+		{old, "read", "sort=title&offset=2&figures=false&format=json&search=", `{"total":3,"matches":3,"sort":"title","order":"asc","segments":[{"title":"sport","usersCount":2}]}`},
+		{old, "ads", "offset=1&figures=false", `{"total":1,"matches":1,"sort":"users","order":"desc","segments":[]}`},
+		{young, "read", "search=" + url.QueryEscape(`"É`), `{"total":3,"matches":1,"sort":"users","order":"desc","ticks":[],"expiringBy":1760604800,"segments":[` +
+			`{"title":"<b>\"é\"","usersCount":1,"trend":[],"expiring":0}]}`},
+		{torn, "read", "limit=1", `{"total":3,"matches":3,"sort":"users","order":"desc","figuresMissing":"node \"n2\" is down","segments":[{"title":"ads-Sports","usersCount":3}]}`},
+
+		{old, "read", "format=csv", header + "\"ads-Sports\",3,2,1\r\n\"sport\",2,-5,2\r\n\"'<b>\"\"é\"\"\",1,1,0\r\n"},
+		{old, "read", "format=csv&offset=1&limit=1&figures=false", header + "\"sport\",2,,\r\n"},
+		{young, "ads", "format=csv", header + "\"ads-Sports\",3,,1\r\n"},
+		{torn, "ads", "format=csv", header + "\"ads-Sports\",3,,\r\n"},
+		{old, "read", "format=csv&search=nothing", header},
+	} {
+		s := serve(t, c.town, Options{})
+		if got := s.do(t, "GET", "/segments?"+c.query, "", s.withTokens()[c.token]); got.status != 200 || got.body != c.want {
+			t.Errorf("%s:\n got %v\nwant %s", c.query, got, c.want)
+		}
+	}
+}
+
+func TestAPageHasFiftySegmentsAndTheFileAll(t *testing.T) {
+	town := newTown()
+	town.segmentsMax = 2000
+	for i := range town.segmentsMax {
+		town.members(60, map[string]string{fmt.Sprint("s", i): "u1"})
+	}
+	s := serve(t, town, Options{})
+	for query, want := range map[string]int{"": 50, "?limit=1000": 1000, "?format=csv": 2000, "?format=csv&limit=1500": 1500} {
+		if got := s.do(t, "GET", "/segments"+query, ""); strings.Count(got.body, `"s`)-strings.Count(got.body, `"segments"`)-strings.Count(got.body, `"sort"`) != want {
+			t.Errorf("%s: %.200v, want %d segments", query, got, want)
+		}
+	}
+	got := s.do(t, "GET", "/segments?format=csv", "")
+	if got.header.Get("Content-Type") != "text/csv; charset=utf-8" || got.header.Get("Content-Disposition") != `attachment; filename="segments.csv"` {
+		t.Errorf("%v", got.header)
+	}
+}
+
+func TestTitlesThatASpreadsheetWouldChange(t *testing.T) {
+	for _, title := range []string{
+		"=1+1", "+1", "-1", "@SUM(A1)", "\t=1", "\r=1", " =1", "＝1", "007", "7", "1e5", "1-2", "1/2", "10:30", "50%", "$5", "(5)", ".5", "#N/A", "٣",
+		"'", "'a", `"a"`, "TRUE", "false ", "Wahr", "MARCH1", "SEPT2", "Dec-26", "may 2026", "Okt.1", "März 3", "août-1",
+	} {
+		if staysText(title) {
+			t.Errorf("%q gets no apostrophe", title)
+		}
+	}
+	for _, title := range []string{"sports", "age:18-24", "a=1", "e5", "March", "may-sale", "marketing-2026", "true-crime", "München", "東京", "it's"} {
+		if !staysText(title) {
+			t.Errorf("%q gets an apostrophe", title)
+		}
+	}
+}
+
+// A program gets any title back, and no cell begins like a formula.
+func FuzzTitleCell(f *testing.F) {
+	for _, seed := range []string{"a", "=1", "'", "''a", `a","=1`, "a;=1", "é,", "007"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, title string) {
+		if checkName([]byte(title)) != "" {
+			return
+		}
+		for _, separator := range ",;" {
+			r := csv.NewReader(strings.NewReader(string(appendTitleCell(nil, title))))
+			r.Comma = separator
+			cells, err := r.Read()
+			if err != nil || len(cells) != 1 || strings.TrimPrefix(cells[0], "'") != title || strings.ContainsAny(cells[0][:1], "=+-@ 0123456789") {
+				t.Fatalf("%q is read as %q, %v", title, cells, err)
+			}
+		}
+	})
+}

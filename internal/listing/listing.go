@@ -1,0 +1,52 @@
+// Package listing searches, sorts and pages the list of segments. It knows nothing of shards: a node feeds it rows.
+package listing
+
+const (
+	// TrendTicks is how many of the last ticks a trend has at most.
+	TrendTicks = 30
+	// TrendRowsMax bounds the rows of a page with trends.
+	TrendRowsMax = 1000
+	// ExpiringWithin is how far [Row].Expiring looks ahead, in seconds.
+	ExpiringWithin = 7 * 24 * 60 * 60
+)
+
+// Query asks for a page.
+type Query struct {
+	Prefix string // segments whose titles begin otherwise are not there, not even in the total
+	Search string // a part of the title, in any case
+	Order  Order
+	Offset int
+	Limit  int // >= 1
+	Detail Detail
+}
+
+// Detail says what the rows of a page have beside their titles.
+type Detail int
+
+const (
+	Counts  Detail = iota // UsersCount
+	Figures               // Change and Expiring too
+	Trends                // Trend too
+)
+
+// Page answers a [Query].
+type Page struct {
+	Total, Matches int
+	Order          Order  // of the rows: the one asked for, unless that takes figures which are missing
+	Detail         Detail // of the rows: the one asked for, or Counts
+	Missing        string // why the rows have less detail than was asked for
+	Rows           []Row
+
+	// In Unix seconds. A page of Counts has neither.
+	Ticks      []int64 // those that the figures refer to, oldest first; none before the first tick
+	ExpiringBy int64
+}
+
+// Row is one segment.
+type Row struct {
+	Title      string
+	UsersCount int64
+	Change     int64   // since the last of the page's ticks; 0 without any
+	Expiring   int64   // how many of UsersCount end by the page's ExpiringBy
+	Trend      []int64 // the counts at the page's ticks
+}

@@ -1,0 +1,64 @@
+package listing
+
+import (
+	"bytes"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Closeness says how well a title matches a search. Less is closer.
+type Closeness int
+
+const (
+	same Closeness = iota
+	sameButForCase
+	begins
+	contains
+	// NoMatch is the closeness of a title that lacks the text.
+	NoMatch
+)
+
+// Search finds a text in titles, in any case. It is for one goroutine.
+type Search struct {
+	text          string
+	folded, title []byte
+}
+
+// NewSearch returns the search for a text. The empty text begins every title.
+func NewSearch(text string) *Search { return &Search{text: text, folded: appendFolded(nil, text)} }
+
+// Match judges a title.
+func (s *Search) Match(title string) Closeness {
+	switch s.text {
+	case "":
+		return begins
+	case title:
+		return same
+	}
+	s.title = appendFolded(s.title[:0], title)
+	switch at := bytes.Index(s.title, s.folded); {
+	case at < 0:
+		return NoMatch
+	case at > 0:
+		return contains
+	case len(s.title) > len(s.folded):
+		return begins
+	default:
+		return sameButForCase
+	}
+}
+
+// appendFolded appends text in lower case. It goes by way of upper case, which letters such as σ and ς have in common.
+func appendFolded(dst []byte, text string) []byte {
+	for _, r := range text {
+		switch {
+		case r >= utf8.RuneSelf:
+			dst = utf8.AppendRune(dst, unicode.ToLower(unicode.ToUpper(r)))
+		case 'A' <= r && r <= 'Z':
+			dst = append(dst, byte(r-'A'+'a'))
+		default:
+			dst = append(dst, byte(r))
+		}
+	}
+	return dst
+}

@@ -1,0 +1,135 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"strings"
+	"time"
+
+	"headcount/internal/listing"
+)
+
+const (
+	// listingsMax is how many lists a node makes at once. Each may hold a row for every segment.
+	listingsMax = 4
+	// listingTimeout bounds the wait for one of those places and the reading of the figures, together.
+	listingTimeout = 10 * time.Second
+)
+
+// ListSegments returns a page of the segments that have members.
+//
+// Which segments match, and their counts, come from this node's memory. The figures take a replica of every shard. If
+// they cannot be had, the page has the counts alone and says why. Each shard is asked once for its ticks and once for
+// the page. An order by a figure, or a page without trends, adds a request for every figuresTitlesMax matches.
+func (n *Node) ListSegments(ctx context.Context, r Read, q listing.Query) (listing.Page, error) {
+	least, err := n.await(r)
+	if err != nil {
+		return listing.Page{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, listingTimeout)
+	defer cancel()
+	defer context.AfterFunc(n.ctx, cancel)()
+	select {
+	case n.listings <- struct{}{}:
+		defer func() { <-n.listings }()
+	case <-ctx.Done():
+		return listing.Page{}, busyf("this node is busy with other lists of segments: ask again, or another node")
+	}
+	view, err := steadily(n, func() (*CountsView, error) { return n.core.Load().counts(least) })
+	if err != nil {
+		return listing.Page{}, err
+	}
+	if q.Detail == listing.Counts {
+		return countsPage(view, q), nil
+	}
+	page, err := n.figuresPage(ctx, least, view, q)
+	if err != nil {
+		page = countsPage(view, q)
+		page.Missing = whyNoFigures(err)
+	}
+	return page, nil
+}
+
+// matches yields the rows that a query finds, and counts them and all others in the page.
+func matches(view *CountsView, q listing.Query, page *listing.Page) iter.Seq[listing.Row] {
+	return func(yield func(listing.Row) bool) {
+		search := listing.NewSearch(q.Search)
+		for _, s := range view.Segments {
+			if !strings.HasPrefix(s.Title, q.Prefix) {
+				continue
+			}
+			if page.Total++; search.Match(s.Title) == listing.NoMatch {
+				continue
+			}
+			if page.Matches++; !yield(listing.Row{Title: s.Title, UsersCount: s.UsersCount}) {
+				return
+			}
+		}
+	}
+}
+
+func countsPage(view *CountsView, q listing.Query) listing.Page {
+	if q.Order.Key.IsFigure() {
+		q.Order, _ = listing.Natural(listing.ByUsers)
+	}
+	page, selection := listing.Page{Order: q.Order}, listing.NewSelection(q)
+	for row := range matches(view, q, &page) {
+		selection.Add(row)
+	}
+	page.Rows = selection.Rows()
+	return page
+}
+
+func (n *Node) figuresPage(ctx context.Context, least floor, view *CountsView, q listing.Query) (page listing.Page, _ error) {
+	reader, err := n.newFiguresReader(ctx, least)
+	if err != nil {
+		return page, err
+	}
+	if q.Order.Key.IsFigure() || q.Detail == listing.Figures {
+		page, err = reader.selectPage(ctx, view, q)
+	} else {
+		page = countsPage(view, q)
+	}
+	if err == nil && q.Detail == listing.Trends {
+		err = reader.fill(ctx, page.Rows, listing.Trends)
+		page.Rows = listing.Sorted(q, page.Rows) // by the numbers that they have now
+	}
+	page.Detail, page.Ticks, page.ExpiringBy = q.Detail, reader.ticks, reader.expiringBy()
+	return page, err
+}
+
+// selectPage reads the figures of all matches, batch by batch, and keeps those of the page.
+func (f *figuresReader) selectPage(ctx context.Context, view *CountsView, q listing.Query) (listing.Page, error) {
+	page, selection := listing.Page{Order: q.Order}, listing.NewSelection(q)
+	var batch []listing.Row
+	flush := func() error {
+		if err := cmp.Or(ctx.Err(), f.fill(ctx, batch, listing.Figures)); err != nil {
+			return err
+		}
+		for _, row := range batch {
+			selection.Add(row)
+		}
+		batch = batch[:0]
+		return nil
+	}
+	for row := range matches(view, q, &page) {
+		if batch = append(batch, row); len(batch) == figuresTitlesMax {
+			if err := flush(); err != nil {
+				return page, err
+			}
+		}
+	}
+	err := flush()
+	page.Rows = selection.Rows()
+	return page, err
+}
+
+func whyNoFigures(err error) string {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Sprintf("the shards did not answer within %v: ask again, and see /cluster", listingTimeout)
+	}
+	return err.Error()
+}
