@@ -35,14 +35,7 @@ func (r reporter) notices() node.Notices {
 	n := r.files.notices()
 	n.Backup = r.backups.state().last
 	n.Findings = slices.Concat(n.Findings, r.backups.findings(r.files), r.panics.findings(r.files.self.ID))
-	if r.sink == nil {
-		return n
-	}
-	for _, stream := range r.sink.Status().Streams {
-		if opened := r.opened.Load(); stream.Ahead != nil && opened != nil && opened.Resynced(stream.Shard) <= stream.Ahead.From {
-			n.Warnings = append(n.Warnings, fmt.Sprintf("it found writes of shard %d in PostgreSQL that the cluster lacked, which may be erasures: run headcount resync", stream.Shard))
-		}
-	}
+	r.addPostgresFindings(&n)
 	return n
 }
 

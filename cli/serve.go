@@ -152,6 +152,9 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	following.Go(func() { state.backups.run(ctx, n, f, logger) })
+	if sink != nil {
+		following.Go(func() { sink.WatchLosses(ctx) })
+	}
 	following.Go(func() {
 		defer stop()
 		f.follow(ctx, hangups, logger, func(now *inForce) {

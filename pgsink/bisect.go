@@ -155,9 +155,11 @@ func (b *bisection) oneByOne(ctx context.Context, r rows) error {
 	})
 }
 
+// sqlQuarantine is the last statement before the commit. It dates the rows itself, since the transaction may have begun
+// long before, and a row must be later than those that an operator has seen already.
 const sqlQuarantine = `
-INSERT INTO quarantine (op, id, segment, expiry, sqlstate, error, incarnation, shard, index)
-SELECT r.op, r.id, r.segment, r.expiry, r.sqlstate, r.error, $7, $8, $9
+INSERT INTO quarantine (op, id, segment, expiry, sqlstate, error, incarnation, shard, index, at)
+SELECT r.op, r.id, r.segment, r.expiry, r.sqlstate, r.error, $7, $8, $9, statement_timestamp()
 FROM unnest($1::text[], $2::bytea[], $3::bytea[], $4::bigint[], $5::text[], $6::text[])
   AS r (op, id, segment, expiry, sqlstate, error)`
 

@@ -36,6 +36,8 @@
 // A suppression is an erasure whose flush also stores the user's hash: see suppressions.go. [Sink.Database] reads
 // everything back, for a cluster that is to be made equal to PostgreSQL.
 //
+// What could not be copied is noted in the database itself, so every node can report it: see [Losses].
+//
 // # Needs
 //
 // An [Outbox] per shard led, and PostgreSQL 12 or newer, reached directly or through

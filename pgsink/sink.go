@@ -45,6 +45,9 @@ type Options struct {
 	// How often the cursor is written while there is nothing to flush, to see that PostgreSQL works. Default 1 min.
 	IdleCheck time.Duration
 
+	// How often [Sink.WatchLosses] asks PostgreSQL. Default 5 s.
+	LossesEvery time.Duration
+
 	// Limits. connect_timeout, lock_timeout and statement_timeout in the URL override them.
 	ConnectTimeout   time.Duration // default 5 s
 	LockTimeout      time.Duration // default 10 s
@@ -64,6 +67,7 @@ func (o Options) withDefaults() Options {
 	fill(&o.RetentionEvery, retentionEvery)
 	fill(&o.RetentionPause, retentionPause)
 	fill(&o.IdleCheck, time.Minute)
+	fill(&o.LossesEvery, 5*time.Second)
 	fill(&o.ConnectTimeout, 5*time.Second)
 	fill(&o.LockTimeout, 10*time.Second)
 	fill(&o.StatementTimeout, 30*time.Second)
@@ -88,6 +92,7 @@ type Sink struct {
 	pool   *pgxpool.Pool
 	schema schema
 	stats  stats
+	losses atomic.Pointer[Losses] // as last read; nil if that has failed
 
 	statementTimeout atomic.Int64 // the connections', in milliseconds; 0: none
 	behind           atomic.Int64 // Runs whose last batch was large: they share the connections

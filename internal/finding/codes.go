@@ -82,8 +82,8 @@ var Kinds = []Kind{
 	{Code: MemoryFull, Severity: Critical, Lasts: true, Advice: "give the nodes more, add nodes and split, empty segments, or wait for a tick to remove what has expired"},
 	{Code: SegmentsFull, Severity: Critical, Lasts: true, Advice: "raise cluster.segments_max with headcount set, or empty segments that are not needed"},
 	{Code: OutboxFull, Severity: Critical, Lasts: true, Advice: "bring PostgreSQL back, or raise postgres.outbox_bytes_max with headcount set"},
-	{Code: PostgresGap, Severity: Critical, Lasts: true, Advice: "see docs/POSTGRES.md"},
-	{Code: RowsRefused, Severity: Critical, Lasts: true, Advice: "see docs/POSTGRES.md"},
+	{Code: PostgresGap, Severity: Critical, Lasts: true, Advice: "restore PostgreSQL to a later time, or repeat those writes and run headcount verify --close-gaps; see docs/POSTGRES.md"},
+	{Code: RowsRefused, Severity: Critical, Lasts: true, Advice: "read the errors in that table, remove their cause, and release the rows; see docs/POSTGRES.md"},
 	{Code: ResyncNeeded, Severity: Critical, Lasts: true, Event: true, Advice: "run headcount resync"},
 	{Code: ResyncRunning, Severity: Critical, Advice: "wait for it, or stop the command headcount resync"},
 

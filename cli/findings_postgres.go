@@ -1,0 +1,71 @@
+package cli
+
+import (
+	"fmt"
+
+	"headcount/internal/finding"
+	"headcount/node"
+	"headcount/pgsink"
+)
+
+// addPostgresFindings adds where the cluster and PostgreSQL are known to differ.
+func (r reporter) addPostgresFindings(n *node.Notices) {
+	var losses pgsink.Losses
+	known := false // without a URL too: taking it away repairs nothing
+	if r.sink != nil {
+		losses, known = r.sink.Losses()
+		if opened := r.opened.Load(); opened != nil {
+			n.Findings = append(n.Findings, aheadFindings(r.sink.Status().Streams, opened.Resynced)...)
+		}
+	}
+	if known {
+		n.Findings = append(n.Findings, lossFindings(losses)...)
+	} else {
+		n.Unsure = append(n.Unsure, finding.PostgresGap, finding.RowsRefused)
+	}
+}
+
+// aheadFindings names the shards of which this process has found writes in PostgreSQL alone, unless a resync has
+// covered them since.
+func aheadFindings(streams []pgsink.StreamStatus, resynced func(shard uint32) uint64) []finding.Finding {
+	var shards []int
+	for _, stream := range streams {
+		if stream.Ahead != nil && resynced(stream.Shard) <= stream.Ahead.From {
+			shards = append(shards, int(stream.Shard))
+		}
+	}
+	if shards == nil {
+		return nil
+	}
+	return []finding.Finding{finding.New(finding.ResyncNeeded, "PostgreSQL has writes that the cluster lacks, which may be erasures").In(shards...)}
+}
+
+func lossFindings(l pgsink.Losses) (found []finding.Finding) {
+	if len(l.GapShards) > 0 {
+		gap := finding.New(finding.PostgresGap, "PostgreSQL has lost writes that the cluster cannot copy again, so it may lack members and have users who were erased")
+		found = append(found, gap.In(l.GapShards...).At(l.LatestGap.Unix()))
+	}
+	if q := l.Quarantine; q.Rows > 0 {
+		found = append(found, finding.New(finding.RowsRefused, "%s", describeQuarantine(q)).At(q.Latest.Unix()))
+	}
+	return found
+}
+
+func describeQuarantine(q pgsink.Quarantine) string {
+	rows, among := numbered(q.Rows, "write"), "among them"
+	if q.More {
+		rows, among = "more than "+rows, fmt.Sprintf("among the newest %d", q.Rows)
+	}
+	ends := "no erasure or deletion " + among
+	if q.Erasures+q.Deletions > 0 {
+		ends = fmt.Sprintf("%s and %s %s, whose rows are still in the table users", numbered(q.Erasures, "erasure"), numbered(q.Deletions, "deletion"), among)
+	}
+	return fmt.Sprintf("the table quarantine has %s that PostgreSQL refused, with %s", rows, ends)
+}
+
+func numbered(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprint(n, " ", noun)
+}

@@ -1,0 +1,96 @@
+package pgsink
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"headcount/internal/wait"
+)
+
+const (
+	// lossesReadMax bounds one reading, with connecting. The server gives up sooner: see [sqlBeginGlance].
+	lossesReadMax = 10 * time.Second
+
+	// quarantineCountMax is how many rows are counted. That takes milliseconds, however large the table is.
+	quarantineCountMax = 10_000
+)
+
+// Losses are the writes that the database says it lacks, whichever node or cluster has noted them.
+type Losses struct {
+	GapShards  []int     // that have a gap, in order
+	LatestGap  time.Time // by the database's clock
+	Quarantine Quarantine
+}
+
+// Quarantine sums up the newest rows of that table.
+type Quarantine struct {
+	Rows, Erasures, Deletions int
+	More                      bool      // there are older rows, which are not counted
+	Latest                    time.Time // by the database's clock
+}
+
+const (
+	// Settings of the transaction also hold behind a pooler. A locked table must not tie up one of its connections.
+	sqlBeginGlance = `BEGIN READ ONLY; SET LOCAL statement_timeout = '3s'`
+
+	sqlGaps = `
+SELECT array_agg(DISTINCT -1 - shard ORDER BY -1 - shard), coalesce(max(updated_at), 'epoch')
+FROM headcount_cursor WHERE shard < 0`
+
+	sqlSumQuarantine = `
+SELECT count(*), count(*) FILTER (WHERE op = 'erase'), count(*) FILTER (WHERE op = 'delete'), coalesce(max(at), 'epoch'),
+  EXISTS (SELECT FROM quarantine ORDER BY number DESC OFFSET $1)
+FROM (SELECT op, at FROM quarantine ORDER BY number DESC LIMIT $1) AS newest`
+)
+
+// readLosses does not migrate: only the copy knows when a database without tables is the right one.
+func (s *Sink) readLosses(ctx context.Context) (l Losses, err error) {
+	ctx, cancel := context.WithTimeout(ctx, lossesReadMax)
+	defer cancel()
+	if err := s.glance(ctx, sqlGaps, nil, &l.GapShards, &l.LatestGap); err != nil {
+		return l, fmt.Errorf("read the gaps: %w", err)
+	}
+	q := &l.Quarantine
+	if err := s.glance(ctx, sqlSumQuarantine, []any{quarantineCountMax}, &q.Rows, &q.Erasures, &q.Deletions, &q.Latest, &q.More); err != nil {
+		return l, fmt.Errorf("count the quarantine: %w", err)
+	}
+	return l, nil
+}
+
+// glance reads one row. Each table gets its own transaction, which thus cannot deadlock with somebody who locks both.
+// The query is not prepared, because a plan from when a table was small would sort all of it.
+func (s *Sink) glance(ctx context.Context, sql string, arguments []any, targets ...any) error {
+	return pgx.BeginTxFunc(ctx, s.pool, pgx.TxOptions{BeginQuery: sqlBeginGlance}, func(tx pgx.Tx) error {
+		return tx.QueryRow(ctx, sql, append([]any{pgx.QueryExecModeExec}, arguments...)...).Scan(targets...)
+	})
+}
+
+// WatchLosses keeps [Sink.Losses] up to date until ctx ends. It takes one connection for a moment every few seconds.
+func (s *Sink) WatchLosses(ctx context.Context) {
+	defer s.losses.Store(nil)
+	logged := false
+	wait.Every(ctx, s.o.LossesEvery, func() {
+		l, err := s.readLosses(ctx)
+		if err == nil {
+			s.losses.Store(&l)
+			logged = false
+			return
+		}
+		s.losses.Store(nil)
+		if !logged && !lost(err) && !schemaMissing(err) { // the copy reports the one, and mends the other
+			logged = true
+			s.o.Logger.Warn("this node cannot tell whether PostgreSQL has gaps or quarantined rows; trying again", "error", Explain(err))
+		}
+	})
+}
+
+// Losses returns what [Sink.WatchLosses] has read within the last seconds, and whether it has. It never waits.
+func (s *Sink) Losses() (l Losses, known bool) {
+	if last := s.losses.Load(); last != nil {
+		return *last, true
+	}
+	return l, false
+}

@@ -1,0 +1,133 @@
+package pgsink
+
+import (
+	"context"
+	"fmt"
+	neturl "net/url"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// watchLosses opens a Sink that copies nothing, as on a node that leads no shard.
+func watchLosses(t *testing.T, url string) *Sink {
+	t.Helper()
+	o := testOptions(t)
+	o.LossesEvery = 10 * time.Millisecond
+	s := mustOpen(t, url, o)
+	ctx, cancel := context.WithCancel(context.Background())
+	var watching sync.WaitGroup
+	watching.Go(func() { s.WatchLosses(ctx) })
+	t.Cleanup(func() {
+		cancel()
+		watching.Wait()
+	})
+	return s
+}
+
+func awaitLosses(t *testing.T, s *Sink, what string, wanted func(Losses) bool) (l Losses) {
+	t.Helper()
+	eventually(t, what, func() (known bool) {
+		l, known = s.Losses()
+		return known && wanted(l)
+	})
+	return l
+}
+
+func isWhole(l Losses) bool { return len(l.GapShards) == 0 && l.Quarantine.Rows == 0 }
+
+func TestLossesAreThoseThatAreStored(t *testing.T) {
+	for name, route := range map[string]func(*testing.T, string) string{
+		"directly":          func(_ *testing.T, url string) string { return url },
+		"through PgBouncer": throughBouncer,
+	} {
+		t.Run(name, func(t *testing.T) {
+			url := newDatabase(t)
+			mustMigrate(t, url)
+			execute(t, url, hostile)
+			as, role := mustParseURL(t, url), uniqueName("copier_")
+			execute(t, url, strings.ReplaceAll(`CREATE ROLE copier LOGIN PASSWORD 'p';
+				GRANT SELECT, INSERT, UPDATE, DELETE ON users, headcount_cursor, quarantine TO copier`, "copier", role))
+			as.User = neturl.UserPassword(role, "p")
+			watcher := watchLosses(t, route(t, as.String()))
+			awaitLosses(t, watcher, "no losses", isWhole)
+
+			copier, outbox := mustOpen(t, url, testOptions(t)), newLog(1)
+			stop := lead(t, copier, testStream, outbox)
+			outbox.append(put("sticky-1", "s", 1), put("sticky-2", "s", 1), put("check-1", "s", 1))
+			first := awaitLosses(t, watcher, "a refused put", func(l Losses) bool { return l.Quarantine.Rows == 1 })
+			outbox.append(erase("sticky-1"), end("sticky-2", "s"))
+			q := awaitLosses(t, watcher, "refused deletions", func(l Losses) bool { return l.Quarantine.Rows == 3 }).Quarantine
+			if q.Erasures != 1 || q.Deletions != 1 || q.More || !q.Latest.After(first.Quarantine.Latest) {
+				t.Errorf("%+v after %+v: want an erasure and a deletion, which are later", q, first.Quarantine)
+			}
+			eventually(t, "the outbox drained", outbox.isDrained)
+			stop()
+
+			execute(t, url, `TRUNCATE users, quarantine, headcount_cursor`)
+			lead(t, copier, testStream, outbox)
+			gap := awaitLosses(t, watcher, "a gap", func(l Losses) bool { return slices.Equal(l.GapShards, []int{int(testStream.Shard)}) })
+			if gap.Quarantine.Rows != 0 || !gap.LatestGap.After(q.Latest) {
+				t.Errorf("%+v: want only a gap, after %s", gap, q.Latest)
+			}
+			if err := copier.Database().ForgetGaps(soon(t)); err != nil {
+				t.Fatal(err)
+			}
+			awaitLosses(t, watcher, "no losses", isWhole)
+		})
+	}
+}
+
+func TestLossesAreUnknownWithoutAnAnswer(t *testing.T) {
+	t.Parallel()
+	url := newDatabase(t)
+	mustMigrate(t, url)
+	s := watchLosses(t, url+"&lock_timeout=0&statement_timeout=0")
+	other := connect(t, url)
+	for _, fault := range []struct{ begin, end string }{
+		{`ALTER TABLE quarantine RENAME TO away`, `ALTER TABLE away RENAME TO quarantine`},
+		{`BEGIN; LOCK quarantine`, `ROLLBACK`},
+	} {
+		awaitLosses(t, s, "an answer", isWhole)
+		if _, err := other.Exec(soon(t), fault.begin); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "no answer after "+fault.begin, func() bool { _, known := s.Losses(); return !known })
+		if _, err := other.Exec(soon(t), fault.end); err != nil {
+			t.Fatal(err)
+		}
+	}
+	awaitLosses(t, s, "an answer", isWhole)
+}
+
+func TestOnlyTheNewestOfALargeQuarantineAreRead(t *testing.T) {
+	t.Parallel()
+	url := newDatabase(t)
+	mustMigrate(t, url)
+	s := mustOpen(t, url, testOptions(t))
+	add := func(op string, rows int) Quarantine {
+		t.Helper()
+		execute(t, url, `INSERT INTO quarantine (op, id, segment, sqlstate, error, incarnation, shard, index)
+			SELECT $1, n::text::bytea, '', '', '', '', 0, 0 FROM generate_series(1, $2::integer) AS n`, op, rows)
+		l, err := s.readLosses(soon(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.Quarantine.Latest = time.Time{}
+		return l.Quarantine
+	}
+	if got, want := add("put", quarantineCountMax), (Quarantine{Rows: quarantineCountMax}); got != want {
+		t.Errorf("%+v, want %+v", got, want)
+	}
+	add("put", 4*quarantineCountMax)
+	if got, want := add("erase", 2), (Quarantine{Rows: quarantineCountMax, Erasures: 2, More: true}); got != want {
+		t.Errorf("%+v, want %+v", got, want)
+	}
+	execute(t, url, `ANALYZE quarantine`)
+	plan := query[string](t, url, `EXPLAIN (FORMAT YAML) `+strings.ReplaceAll(sqlSumQuarantine, "$1", fmt.Sprint(quarantineCountMax)))
+	if strings.Contains(plan, "Seq Scan") || strings.Contains(plan, "Sort") {
+		t.Errorf("the whole table is read:\n%s", plan)
+	}
+}
