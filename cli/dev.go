@@ -215,7 +215,11 @@ func (d *devCluster) startPostgres(ctx context.Context, choice string) (stop fun
 	if err := config.CheckPostgresURL(d.postgres); err != nil {
 		return nil, fmt.Errorf("the URL of PostgreSQL (--postgres or %s) %w", config.PostgresURLEnv, err)
 	}
+	if err := checkPostgres(d.postgres); err != nil {
+		return nil, err
+	}
 	if shown, err := url.Parse(d.postgres); err == nil { // an error would repeat the password
+		shown.RawQuery = "" // which may have one too
 		d.out.printf("postgres %s", shown.Redacted())
 	}
 	return nothing, nil

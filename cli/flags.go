@@ -57,6 +57,9 @@ func needDSN(dsn string) error {
 	if dsn == "" {
 		return wrongUsage("no PostgreSQL: give --dsn, or set %s", config.PostgresURLEnv)
 	}
+	if err := checkPostgres(dsn); err != nil {
+		return wrongUsage("%v", err)
+	}
 	return nil
 }
 

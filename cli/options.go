@@ -9,6 +9,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/config"
+	"headcount/internal/pgurl"
 	"headcount/node"
 	"headcount/pgsink"
 	"headcount/raftgroup"
@@ -16,6 +17,14 @@ import (
 
 // replicasDefault is what a new cluster takes if its file says nothing.
 const replicasDefault = 3
+
+// checkPostgres refuses what [openSink] would, without a connection.
+func checkPostgres(url string) (err error) {
+	if url != "" {
+		_, err = pgurl.Parse(url)
+	}
+	return err
+}
 
 func openSink(c config.Postgres, dir string, logger *slog.Logger) (*pgsink.Sink, error) {
 	if c.URL == "" {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"headcount/internal/pgurl"
 )
 
 // versionMax bounds connecting and reading the schema's version, which all Runs of a node may
@@ -69,12 +71,12 @@ func SchemaVersion(ctx context.Context, url string) (int, error) {
 }
 
 func parseForMigration(url string) (*pgx.ConnConfig, error) {
-	config, err := pgx.ParseConfig(url)
+	config, err := pgurl.Parse(url)
 	if err != nil {
-		return nil, fmt.Errorf("parse the PostgreSQL URL: %w", err)
+		return nil, err
 	}
-	limit(config, Options{}.withDefaults())
-	return config, nil
+	limit(config.ConnConfig, Options{}.withDefaults())
+	return config.ConnConfig, nil
 }
 
 // migrateFrom brings a database that was found at a version to the newest.

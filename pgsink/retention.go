@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"headcount/internal/pgurl"
 )
 
 const (
@@ -103,7 +105,7 @@ func (s *Sink) retainOnce(ctx context.Context, pause time.Duration) (deleted int
 			next, err = s.retainPage(ctx, at, rows, sqlRetentionOneByOne, sqlRetentionOne)
 		}
 		// A pooler may not have passed on the time limit, and ours ends the statement then.
-		ended := timedOut(err) || pooled(s.config) && errors.Is(err, context.DeadlineExceeded)
+		ended := timedOut(err) || pgurl.IsPooled(s.config) && errors.Is(err, context.DeadlineExceeded)
 		if ended && rows > 1 {
 			rows /= 2
 			continue

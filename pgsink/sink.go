@@ -10,6 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"headcount/internal/pgurl"
 )
 
 // Options of [Open]. Zero values stand for the defaults.
@@ -102,9 +104,9 @@ type Sink struct {
 // be up. The error does not repeat the URL's password. The caller closes the Sink.
 func Open(url string, o Options) (*Sink, error) {
 	o = o.withDefaults()
-	config, err := pgxpool.ParseConfig(url)
+	config, err := pgurl.Parse(url)
 	if err != nil {
-		return nil, fmt.Errorf("parse the PostgreSQL URL: %w", err)
+		return nil, err
 	}
 	config.MaxConns = int32(min(o.Shards, 10_000)) + 2
 	config.MinConns, config.MinIdleConns = 0, 0
@@ -134,7 +136,7 @@ func (s *Sink) connected(ctx context.Context, conn *pgx.Conn) error {
 	if err := conn.QueryRow(ctx, `SELECT setting::bigint FROM pg_settings WHERE name = 'statement_timeout'`).Scan(&timeout); err != nil {
 		return fmt.Errorf("read statement_timeout: %w", err)
 	}
-	if timeout == 0 && pooled(s.config) {
+	if timeout == 0 && pgurl.IsPooled(s.config) {
 		timeout = s.o.StatementTimeout.Milliseconds() // a pooler gets no settings: see limit
 	}
 	s.statementTimeout.Store(timeout)
@@ -161,7 +163,7 @@ func limit(config *pgx.ConnConfig, o Options) {
 	if config.ConnectTimeout == 0 {
 		config.ConnectTimeout = o.ConnectTimeout
 	}
-	if pooled(config) {
+	if pgurl.IsPooled(config) {
 		return
 	}
 	for name, value := range map[string]string{
@@ -178,13 +180,6 @@ func limit(config *pgx.ConnConfig, o Options) {
 			config.RuntimeParams[name] = value
 		}
 	}
-}
-
-// pooled reports whether the URL says that a pooler such as PgBouncer may give every
-// transaction another connection: then nothing is kept on one, neither prepared statements
-// nor settings, which such a pooler would not pass on.
-func pooled(config *pgx.ConnConfig) bool {
-	return config.DefaultQueryExecMode == pgx.QueryExecModeExec || config.DefaultQueryExecMode == pgx.QueryExecModeSimpleProtocol
 }
 
 func milliseconds(d time.Duration) string {

@@ -12,6 +12,7 @@ import (
 
 	"headcount/client"
 	"headcount/internal/audience"
+	"headcount/internal/pgurl"
 	"headcount/internal/wait"
 )
 
@@ -49,9 +50,9 @@ func ExportAudience(ctx context.Context, o AudienceExportOptions) error {
 	if err != nil {
 		return fmt.Errorf("reading the expression: %w", err)
 	}
-	database, err := pgx.Connect(ctx, o.DSN)
+	database, err := pgurl.Connect(ctx, o.DSN)
 	if err != nil {
-		return fmt.Errorf("connecting to PostgreSQL: %w", err)
+		return err
 	}
 	defer func() {
 		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)

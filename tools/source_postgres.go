@@ -14,6 +14,7 @@ import (
 
 	"headcount/client"
 	"headcount/internal/instant"
+	"headcount/internal/pgurl"
 )
 
 // postgresQuery reads the usual table in the order of its IDs, which may be of any type: the order
@@ -30,7 +31,8 @@ type Table struct {
 // Name implements [Source]. It has no password.
 func (t *Table) Name() string {
 	name := "postgres"
-	if c, err := pgx.ParseConfig(t.DSN); err == nil {
+	if config, err := pgurl.Parse(t.DSN); err == nil {
+		c := config.ConnConfig
 		name = fmt.Sprintf("postgres %s@%s:%d/%s", c.User, c.Host, c.Port, c.Database)
 		if len(c.RuntimeParams) > 0 { // such as the search path
 			name += fmt.Sprint(" ", c.RuntimeParams)
@@ -41,7 +43,7 @@ func (t *Table) Name() string {
 
 // Estimate is that of PostgreSQL's planner.
 func (t *Table) Estimate(ctx context.Context) int64 {
-	c, err := pgx.Connect(ctx, t.DSN)
+	c, err := pgurl.Connect(ctx, t.DSN)
 	if err != nil {
 		return -1 // Read will say why
 	}
@@ -75,9 +77,9 @@ func (t *Table) query(after bool) string {
 // Read implements [Source]. It streams the rows of one query. A mark is an ID of the table users.
 // The order of a query that the user gives is unknown, so it is always read from the beginning.
 func (t *Table) Read(ctx context.Context, mark string, take func(Found) error) error {
-	c, err := pgx.Connect(ctx, t.DSN)
+	c, err := pgurl.Connect(ctx, t.DSN)
 	if err != nil {
-		return fmt.Errorf("connecting to PostgreSQL: %w", err)
+		return err
 	}
 	defer func() {
 		// A row may be half read, so the connection cannot be used again.

@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/client"
+	"headcount/internal/pgurl"
 )
 
 const (
@@ -40,6 +41,9 @@ type VerifyOptions struct {
 	Zone *time.Location
 	Wait time.Duration // for PostgreSQL to catch up, and for segments to stop changing
 	Out  io.Writer
+
+	// CloseGaps also compares each membership if PostgreSQL has notes of gaps, and deletes those if all is equal.
+	CloseGaps bool
 }
 
 // Verify compares the count of each segment in the cluster with PostgreSQL's own count(*)
@@ -64,12 +68,15 @@ func Verify(ctx context.Context, o VerifyOptions) error {
 		return err
 	}
 	defer headcount.Close()
-	database, err := pgx.Connect(ctx, o.DSN)
+	database, err := pgurl.Connect(ctx, o.DSN)
 	if err != nil {
-		return fmt.Errorf("connecting to PostgreSQL: %w", err)
+		return err
 	}
 	defer func() { _ = database.Close(context.WithoutCancel(ctx)) }()
 	v := &verifier{o: o, headcount: headcount, database: database, deadline: time.Now().Add(o.Wait), ahead: verifyAhead}
+	if o.CloseGaps {
+		return v.closeGaps(ctx)
+	}
 	return v.run(ctx)
 }
 

@@ -1,0 +1,106 @@
+// Package pgurl turns the address of a PostgreSQL database into a configuration of pgx. Every command goes through it.
+//
+// An address is a URL or a list of keyword=value, as for libpq, and is completed from a service file and the PG*
+// environment variables. pgx knows only some of libpq's parameters. It sends the others to the server as settings, or
+// overlooks them if they are in the environment. Here each parameter of libpq 18 is honoured or refused by name: see
+// parameters. Names that libpq does not have are options of pgx, or settings for the server such as search_path.
+//
+// No error repeats the address, which may have a password.
+package pgurl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+)
+
+// Parse reads an address and the files that it names, and makes no connection. The result's ConnConfig serves for a
+// connection outside of a pool.
+func Parse(address string) (*pgxpool.Config, error) {
+	config, err := parse(address)
+	if err != nil {
+		return nil, fmt.Errorf("the address of PostgreSQL cannot be used: %w", err)
+	}
+	return config, nil
+}
+
+// Connect opens one connection.
+func Connect(ctx context.Context, address string) (*pgx.Conn, error) {
+	config, err := Parse(address)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := pgx.ConnectConfig(ctx, config.ConnConfig)
+	if err != nil {
+		return nil, fmt.Errorf("connecting to PostgreSQL: %w", err)
+	}
+	return conn, nil
+}
+
+// IsPooled reports whether the address says that a pooler such as PgBouncer may give every transaction another
+// connection. Then nothing is kept on one: neither prepared statements nor settings, which such a pooler refuses.
+func IsPooled(config *pgx.ConnConfig) bool {
+	return config.DefaultQueryExecMode == pgx.QueryExecModeExec || config.DefaultQueryExecMode == pgx.QueryExecModeSimpleProtocol
+}
+
+func parse(address string) (*pgxpool.Config, error) {
+	s, err := readSettings(address)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.check(); err != nil {
+		return nil, err
+	}
+	s.translate()
+	config, err := pgxpool.ParseConfig(s.url())
+	if err != nil {
+		return nil, withoutAddress(err)
+	}
+	conn := config.ConnConfig
+	for name, value := range conn.RuntimeParams {
+		if p, ofLibpq := parameters[name]; ofLibpq && (!p.forServer || value == "") {
+			delete(conn.RuntimeParams, name)
+		}
+	}
+	if IsPooled(conn) {
+		delete(conn.RuntimeParams, "tcp_user_timeout")
+	}
+	conn.DialFunc = s.dialer(conn.ConnectTimeout).DialContext
+
+	// The hosts are named in the attempts until they are routed.
+	attempts := append([]*pgconn.FallbackConfig{{Host: conn.Host, Port: conn.Port, TLSConfig: conn.TLSConfig}}, conn.Fallbacks...)
+	if err := errors.Join(s.secure(attempts), s.route(attempts)); err != nil {
+		return nil, err
+	}
+	conn.Host = attempts[0].Host
+	return config, nil
+}
+
+// translate puts parameters that pgx lacks in terms of those that it has.
+func (s settings) translate() {
+	if s.get("requiressl") == "1" && s.get("sslmode") == "" {
+		s.set("sslmode", "require")
+	}
+	if name := s.get("fallback_application_name"); name != "" && s.get("application_name") == "" {
+		s.set("application_name", name)
+	}
+	if s.get("client_encoding") == "auto" {
+		s.set("client_encoding", "UTF8")
+	}
+	s.nameHosts()
+}
+
+// withoutAddress takes out of an error of pgx the address, in which it hides passwords only as well as it can.
+func withoutAddress(err error) error {
+	parsing, ok := errors.AsType[*pgconn.ParseConfigError](err)
+	if !ok {
+		return err
+	}
+	parsing.ConnString = ""
+	return errors.New(strings.TrimPrefix(parsing.Error(), "cannot parse ``: "))
+}
