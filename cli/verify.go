@@ -33,6 +33,7 @@ func verifyCommand() *cobra.Command {
 	urlFlag(c, &o.URL, &o.As)
 	dsnFlag(c, &o.DSN, "`URL` of the PostgreSQL with the table users: the cluster's copy, or what was imported")
 	c.Flags().DurationVar(&o.Wait, "wait", time.Minute, "how long to wait for PostgreSQL to catch up and for segments to stop changing")
+	c.Flags().BoolVar(&o.CloseGaps, "close-gaps", false, "if PostgreSQL had a gap, compare each membership too, and if all are equal, end the finding postgres-gap")
 	zone = zoneFlag(c)
 	return c
 }
