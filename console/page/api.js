@@ -8,6 +8,12 @@ export const token = {
 // live keeps a node that is cut off from passing old counts off as new ones.
 export const live = "?max_age=5s";
 
+// scanSeconds is longer than a node allows a read that scans users.
+export const scanSeconds = 40;
+
+// nodeURL is what the paths of the API follow: the node's address, with a proxy's path prefix if there is one.
+export const nodeURL = location.origin + location.pathname.replace(/\/[^/]*$/, "");
+
 /** Failure is a request that did not succeed. Its message is a sentence for the user, without the full stop. */
 export class Failure extends Error {
   /**
@@ -23,7 +29,8 @@ export class Failure extends Error {
 /**
  * @typedef {object} Options
  * @property {number} [seconds] how long to wait for the whole reply
- * @property {AbortSignal} [signal] gives the request up
+ * @property {AbortSignal} [signal] gives the request up: once it is aborted, no reply is returned
+ * @property {object} [question] is posted as JSON, to one of the paths that read by POST
  */
 
 /**
@@ -39,16 +46,18 @@ export const get = async (path, options) => JSON.parse(await (await getBlob(path
  * @param {string} path
  * @param {Options} [options]
  */
-export async function getBlob(path, { seconds = 6, signal } = {}) {
+export async function getBlob(path, { seconds = 6, signal, question } = {}) {
   const headers = token.get() ? { Authorization: "Bearer " + token.get() } : undefined;
   const timeout = AbortSignal.timeout(seconds * 1000);
+  const post = question && { method: "POST", body: JSON.stringify(question) };
   let reply, body;
   try {
-    reply = await fetch(path, { headers, signal: signal ? AbortSignal.any([signal, timeout]) : timeout });
+    reply = await fetch(path, { ...post, headers, signal: signal ? AbortSignal.any([signal, timeout]) : timeout });
     body = await reply.blob();
   } catch {
     throw new Failure("The node does not answer", 0);
   }
+  signal?.throwIfAborted();
   if (reply.ok) return body;
   throw new Failure(explanation(body.type, await body.text()) ?? `A proxy answers with status ${reply.status}`, reply.status);
 }

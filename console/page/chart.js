@@ -1,36 +1,146 @@
-import { h } from "./dom.js";
+import { h, instant, show } from "./dom.js";
 
 /** @typedef {{at: number, usersCount: number, countedAt?: number}} Point */
 
-const height = 300;
-const colour = (/** @type {string} */ name) => () => getComputedStyle(document.documentElement).getPropertyValue(name);
-const compact = new Intl.NumberFormat([], { notation: "compact", maximumFractionDigits: 2 });
+const height = 260;
+const dotsMax = 40; // a line with more points is drawn without dots
+const spanMin = 10; // seconds
 
-// newChart shows a segment over time: the past as a solid line, the future as a dashed one.
-export function newChart() {
-  const element = h("div", { class: "chart", role: "img", "aria-label": "Users over time. The table below has the numbers." });
-  const axis = { stroke: colour("--faint"), grid: { stroke: colour("--line"), width: 1 }, ticks: { show: false } };
-  const line = { stroke: colour("--accent"), width: 2, points: { show: false } };
+const colour = (/** @type {string} */ name) => () => getComputedStyle(document.documentElement).getPropertyValue(name);
+
+/**
+ * @param {unknown} _
+ * @param {number[]} ticks
+ */
+function countLabels(_, ticks) {
+  // Short labels such as 1.2M, unless they would read alike.
+  const short = ticks.map((n) => n.toLocaleString([], { notation: "compact", maximumFractionDigits: 2 }));
+  return new Set(short).size === ticks.length ? short : ticks.map((n) => n.toLocaleString());
+}
+
+/** @type {import("uplot").Axis.DynamicValues} */
+function timeLabels(_plot, ticks, _axis, _space, seconds) {
+  const format = (/** @type {number} */ at, /** @type {Intl.DateTimeFormatOptions} */ options) => new Date(at * 1000).toLocaleString([], options);
+  if (seconds >= 28 * 86400) return ticks.map((at) => format(at, { month: "short", year: "numeric" }));
+  const days = ticks.map((at) => format(at, { month: "short", day: "numeric" }));
+  if (seconds >= 86400) return days;
+  return ticks.map((at, i) => format(at, { timeStyle: seconds < 60 ? "medium" : "short" }) + (days[i] === days[i - 1] ? "" : "\n" + days[i]));
+}
+
+/**
+ * newChart draws users over time, and zooms by mouse, buttons and keys.
+ * @param {string} name
+ * @param {boolean} forecast a forecast is dashed and stands on zero, while a history fills the height with its changes
+ */
+export function newChart(name, forecast) {
+  /** @type {[number, number]} */
+  let whole = [0, spanMin];
+  /** @type {[number, number] | undefined} */
+  let zoomed;
+
+  const hint = "Drag to zoom, or use the keys + − ← → 0.";
+  const canvas = h("div", { class: "chart", tabindex: 0, role: "application", "aria-label": `${name}. ${hint} The table below has the numbers.`, onkeydown });
+  const caption = h("small", { role: "status" }, hint);
+  const reading = h("small", { class: "reading", "aria-hidden": "true" });
+  const button = (/** @type {string} */ label, /** @type {string} */ text, /** @type {() => void} */ onclick) => h("button", { "aria-label": label, onclick }, text);
+  const element = h("div", { class: "plot" }, reading, canvas, h("div", { class: "zoom" }, caption,
+    h("div", { class: "choices" }, button("Zoom in", "+", () => move(0.5, 0)), button("Zoom out", "−", () => move(2, 0)), button("Reset the zoom", "Reset", () => zoom(...whole)))));
+
+  const axis = { stroke: colour("--faint"), font: "12px system-ui, sans-serif", ticks: { show: false }, grid: { stroke: colour("--line"), width: 1 } };
   const plot = new uPlot({
     width: 300,
     height,
-    cursor: { drag: { x: false } },
-    legend: { markers: { stroke: () => "var(--accent)", dash: (_, series) => (series === 2 ? "dashed" : "solid") } },
-    scales: { y: { range: (_, _least, most) => [0, Math.max(1.05 * most, 1)] } },
-    axes: [axis, { ...axis, values: (_, ticks) => ticks.map((n) => (Number.isInteger(n) ? compact.format(n) : "")) }],
-    series: [{}, { ...line, label: "Counted" }, { ...line, label: "If nobody renews", dash: [8, 6] }],
-  }, [[], [], []], element);
-  const resized = new ResizeObserver(() => plot.setSize({ width: element.clientWidth, height }));
-  resized.observe(element);
+    padding: [12, 32, 0, 0],
+    legend: { show: false },
+    cursor: { y: false, drag: { setScale: false }, bind: { dblclick: () => () => (zoom(...whole), null) } },
+    scales: {
+      y: {
+        range(_, least, most) {
+          const margin = Math.max(0.08 * (most - (forecast ? 0 : least)), 1);
+          return [forecast ? 0 : Math.max(0, least - margin), most + margin];
+        },
+      },
+    },
+    axes: [
+      { ...axis, grid: { show: false }, space: 90, size: 42, values: timeLabels },
+      {
+        ...axis,
+        incrs: Array.from({ length: 11 }, (_, power) => [1, 2, 5].map((n) => n * 10 ** power)).flat(),
+        space: 40,
+        size: (_, labels) => 16 + 8 * Math.max(2, ...(labels ?? []).map((text) => text.length)),
+        values: countLabels,
+      },
+    ],
+    series: [{}, {
+      stroke: colour("--accent"),
+      width: 2,
+      ...(forecast && { dash: [8, 6], fill: colour("--tint") }),
+      points: { size: 6, fill: colour("--accent"), show: (_plot, _series, first, last) => !forecast && last - first < dotsMax },
+    }],
+    hooks: {
+      setSelect: [({ select: { left, width } }) => {
+        if (width > 0) zoom(plot.posToVal(left, "x"), plot.posToVal(left + width, "x"));
+        plot.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
+      }],
+      setCursor: [({ cursor: { idx }, data: [times, counts] }) => {
+        show(reading, idx == null ? [] : [h("strong", {}, counts[idx]?.toLocaleString() ?? ""), " on " + instant(times[idx])]);
+      }],
+    },
+  }, [[], []], canvas);
+
+  /**
+   * zoom shows a stretch of time, moved or cut to lie within the points.
+   * @param {number} from
+   * @param {number} to
+   */
+  function zoom(from, to) {
+    const span = Math.max(to - from, spanMin);
+    const start = Math.max(whole[0], Math.min((from + to - span) / 2, whole[1] - span));
+    zoomed = span < whole[1] - whole[0] ? [start, start + span] : undefined;
+    const [min, max] = zoomed ?? whole;
+    plot.setScale("x", { min, max });
+    const format = new Intl.DateTimeFormat([], { dateStyle: "medium", timeStyle: span < 600 ? "medium" : "short" });
+    show(caption, zoomed ? "Zoomed to " + format.formatRange(min * 1000, max * 1000) : hint);
+  }
+
+  /**
+   * @param {number} factor of the span
+   * @param {number} shift in spans
+   */
+  function move(factor, shift) {
+    const [from, to] = zoomed ?? whole;
+    const [middle, half] = [(from + to) / 2 + shift * (to - from), (factor * (to - from)) / 2];
+    zoom(middle - half, middle + half);
+  }
+
+  /** @param {KeyboardEvent} event */
+  function onkeydown(event) {
+    if (event.ctrlKey || event.metaKey || event.altKey) return;
+    if (event.key === "+" || event.key === "=") move(0.5, 0);
+    else if (event.key === "-") move(2, 0);
+    else if (event.key === "ArrowLeft") zoomed && move(1, -0.25);
+    else if (event.key === "ArrowRight") zoomed && move(1, 0.25);
+    else if (event.key === "0" || event.key === "Escape") zoom(...whole);
+    else return;
+    event.preventDefault();
+  }
+
+  const resized = new ResizeObserver(() => canvas.clientWidth && plot.setSize({ width: canvas.clientWidth, height }));
+  resized.observe(canvas);
+  const scheme = matchMedia("(prefers-color-scheme: dark)");
+  scheme.onchange = () => plot.redraw();
+
   return {
     element,
-    /** @type {(past: Point[], future: Point[]) => void} Both lines have the first point of the future, which is now. */
-    draw(past, future) {
-      const all = [...past, ...future];
-      const part = (/** @type {(i: number) => boolean} */ has) => all.map((p, i) => (has(i) ? p.usersCount : null));
-      plot.setData([all.map((p) => p.at), part((i) => i <= past.length), part((i) => i >= past.length)]);
+    /** @param {Point[]} points two or more, oldest first; the zoom stays */
+    draw(points) {
+      whole = [points[0].at, points[points.length - 1].at];
+      plot.setData([points.map((p) => p.at), points.map((p) => p.usersCount)], false);
+      zoom(...(zoomed ?? whole));
     },
+    unzoom: () => (zoomed = undefined),
     close() {
+      scheme.onchange = null;
       resized.disconnect();
       plot.destroy();
     },

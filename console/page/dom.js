@@ -86,14 +86,23 @@ export function question(label, action, attributes, answer) {
     event.preventDefault();
     const mine = ++asked;
     show(result, "Asking…");
-    const reply = await answer(input.value).catch((error) => h("p", { class: "bad" }, error.message));
+    const reply = await answer(input.value).catch(failed);
     if (mine === asked) show(result, reply);
   }
   return h("div", {}, h("form", { onsubmit }, h("label", {}, label, input), h("button", {}, action)), result);
 }
 
 /** @param {string} title */
-export const segmentLink = (title) => h("a", { href: "#segments/" + encodeURIComponent(title) }, title);
+export const segmentLink = (title) => h("a", { class: "name", href: "#segments/" + encodeURIComponent(title) }, title);
+
+/** @param {string} text a title or an ID in a sentence, shown so that spaces at its ends can be seen */
+export const named = (text) => h("code", { class: "name" }, text);
+
+/** @param {string} clause */
+export const sentence = (clause) => clause.charAt(0).toUpperCase() + clause.slice(1) + ".";
+
+/** @param {unknown} error */
+export const failed = (error) => h("p", { class: "note bad" }, sentence(error instanceof Error ? error.message : `${error}`));
 
 /** @type {(n: number, noun: string) => string} */
 export const counted = (n, noun) => `${n.toLocaleString()} ${noun}${n === 1 ? "" : "s"}`;

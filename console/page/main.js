@@ -1,6 +1,11 @@
+// The URL's fragment names a view and holds its state, as in #segments/sports or #audience?all=sports. A link to
+// the page therefore shows the same to somebody else, and nothing of it is sent to a server.
 import { get, token } from "./api.js";
+import { audienceView } from "./audience.js";
 import { clusterView } from "./cluster.js";
-import { h, question, show } from "./dom.js";
+import { failed, h, question, sentence, show } from "./dom.js";
+import { watchHealth } from "./health.js";
+import { pause } from "./pause.js";
 import { segmentView } from "./segment.js";
 import { segmentsView } from "./segments.js";
 import { userView } from "./user.js";
@@ -9,9 +14,13 @@ import { userView } from "./user.js";
  * @typedef {object} View
  * @property {string} title
  * @property {import("./dom.js").Child[]} content
- * @property {() => Promise<unknown>} [refresh] is called again and again; what it throws is shown above the page
+ * @property {(signal: AbortSignal) => Promise<unknown>} [refresh] is called again and again, and what it throws is
+ *   shown above the page. The signal tells it that its answer is outdated.
+ * @property {boolean} [expensive] refresh is called only when the view's state changes
  * @property {() => void} [close]
  */
+
+/** @typedef {(state: URLSearchParams) => void} Changed A view reports its new state, and is refreshed at once. */
 
 const part = (/** @type {string} */ selector) => /** @type {HTMLElement} */ (document.querySelector(selector));
 
@@ -19,39 +28,72 @@ const refreshMs = 2000;
 const trouble = part("#trouble");
 const signOut = part("#sign-out");
 const links = [...part("nav").querySelectorAll("a")];
+
 /** @type {View | undefined} */
 let current;
+let refreshedAt = "";
+let refreshing = new AbortController();
+let session = new AbortController(); // lasts as long as the token
 
-/** @type {(view: View) => Promise<void>} */
-async function open(view) {
+/** @param {View} view */
+function open(view) {
   current?.close?.();
-  current = view;
+  [current, refreshedAt] = [view, ""];
   const heading = h("h1", { tabindex: -1 }, view.title);
   document.title = view.title + " · Headcount";
   part("main").replaceChildren(heading, ...view.content);
   heading.focus();
   show(trouble);
-  let shown = "";
-  while (view === current && view.refresh) {
-    const error = await view.refresh().then(() => null, (e) => e);
-    if (view !== current) return;
-    if (error?.status === 401) return open(tokenView());
-    if (error?.status === 403) return open({ title: "Not allowed", content: [h("p", {}, error.message)] });
-    if (!error) shown = ` What you see is from ${new Date().toLocaleTimeString()}.`;
-    show(trouble, error ? `${error.message}.${shown} Trying again.` : []);
-    await new Promise((wake) => setTimeout(() => requestAnimationFrame(wake), refreshMs)); // no frames in a hidden tab
+  keepFresh(view);
+}
+
+/** @param {View} view */
+async function keepFresh(view) {
+  refreshing.abort();
+  const { signal } = (refreshing = new AbortController());
+  while (view.refresh && !signal.aborted) {
+    const error = await view.refresh(signal).then(() => null, (e) => e);
+    if (signal.aborted) return;
+    if (error?.status === 401) return askForToken();
+    if (error?.status === 403) return open({ title: "Not allowed", content: [failed(error)] });
+    if (error?.status === 400) return open({ title: "This link is not valid", content: [failed(error)] });
+    if (!error) refreshedAt = new Date().toLocaleTimeString();
+    show(trouble, error ? `${sentence(error.message)}${refreshedAt && ` What you see is from ${refreshedAt}.`} Trying again.` : []);
+    if (view.expensive) return;
+    await pause(refreshMs);
   }
 }
 
 function route() {
-  const [, name, title] = (location.hash || links.find((a) => !a.hidden)?.hash || "#segments").match(/^#([^/]*)\/?(.*)/) ?? [];
+  const fragment = location.hash || links.find((a) => !a.hidden)?.hash || "#segments";
+  const [, place = "", name, title, query] = fragment.match(/^(#([^/?]*)\/?([^?]*))\??(.*)/) ?? [];
+  const state = new URLSearchParams(query);
+  /** @type {Changed} */
+  function changed(state) {
+    history.replaceState(null, "", state.size ? `${place}?${state}` : place);
+    if (current) keepFresh(current);
+  }
   for (const a of links) a.ariaCurrent = a.hash === "#" + name ? "page" : null;
+  part("#health").hidden = name === "cluster";
   if (name === "cluster") open(clusterView());
   else if (name === "user") open(userView());
-  else open(title ? segmentView(new URLSearchParams("t=" + title).get("t") ?? "") : segmentsView());
+  else if (name === "audience") open(audienceView(state, changed));
+  else if (title) open(segmentView(decoded(title), state, changed));
+  else open(segmentsView(state, changed));
 }
 
-function tokenView() {
+/** @param {string} text percent-encoded, unless somebody typed it */
+function decoded(text) {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    return text;
+  }
+}
+
+function askForToken() {
+  session.abort();
+  for (const a of links) a.hidden = true;
   const field = { id: "token", type: "password", pattern: "[ -~]+" };
   const form = question("Token", "Sign in", field, async (value) => {
     token.set(value.trim());
@@ -59,21 +101,33 @@ function tokenView() {
     return [];
   });
   const why = token.get() ? "This node does not know that token." : "This cluster needs a token.";
-  return { title: "Sign in", content: [h("p", {}, why + " Viewing segments requires the role read, and viewing the cluster requires the role monitor or operate."), form] };
+  const roles = "Segments, audiences and users require the role read. The cluster requires the role monitor or operate.";
+  open({ title: "Sign in", content: [h("p", {}, why), form, h("p", { class: "faint" }, roles)] });
 }
 
-// start finds out what the token may see.
+// start finds out what the token may see. Only a token that cannot read waits for the cluster's status, which is slow
+// while a node is down.
 async function start() {
-  const [read, operate] = await Promise.all(["segments/count?limit=1", "cluster"].map((path) => get(path).then(() => 200, (e) => e.status)));
-  for (const a of links) a.hidden = read === 401 || (!!token.get() && (a.hash === "#cluster" ? operate : read) === 403);
+  session.abort();
+  const { signal } = (session = new AbortController());
+  const status = (/** @type {string} */ path) => get(path, { signal }).then(() => 200, (e) => e.status);
+  const reading = await status("segments/count?limit=1");
+  if (signal.aborted) return;
   signOut.hidden = !token.get();
-  if (read === 401) open(tokenView());
-  else route();
+  if (reading === 401) return askForToken();
+  const refused = (/** @type {number} */ status) => status === 403 && !!token.get();
+  for (const a of links) a.hidden = a.hash === "#cluster" ? !!token.get() : refused(reading);
+  if (!refused(reading)) route();
+  const monitoring = await status("cluster");
+  if (signal.aborted) return;
+  part('[href="#cluster"]').hidden = refused(monitoring);
+  if (refused(reading)) route();
+  if (monitoring !== 403) watchHealth(part("#health"), signal);
 }
 
 signOut.onclick = () => {
   token.set("");
   start();
 };
-addEventListener("hashchange", route);
+addEventListener("hashchange", () => session.signal.aborted || route());
 start();

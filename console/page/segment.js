@@ -1,45 +1,160 @@
-import { get, live } from "./api.js";
+import { get, live, scanSeconds } from "./api.js";
 import { newChart } from "./chart.js";
-import { counted, h, instant, question, segmentLink, show, table } from "./dom.js";
+import { titleField } from "./combobox.js";
+import { counted, failed, h, instant, named, segmentLink, show, table } from "./dom.js";
+import { figure, percent, shareBar, signed } from "./figures.js";
+import { didYouMean, nearTitles } from "./names.js";
 import { userQuestion } from "./user.js";
 
-export function segmentView(title) {
+/** @typedef {import("./chart.js").Point} Point */
+/** @typedef {{key: string, name: string, days: number}} Range */
+
+const day = 86400;
+const forecastSteps = 96;
+
+/** @type {Record<"history" | "forecast", {name: string, usual: string, ranges: Range[]}>} */
+const kinds = {
+  history: {
+    name: "History",
+    usual: "all",
+    ranges: [{ key: "1d", name: "Day", days: 1 }, { key: "7d", name: "Week", days: 7 }, { key: "30d", name: "Month", days: 30 }, { key: "all", name: "All", days: Infinity }],
+  },
+  forecast: {
+    name: "If nobody renews",
+    usual: "14d",
+    ranges: [{ key: "1d", name: "Day", days: 1 }, { key: "14d", name: "2 weeks", days: 14 }, { key: "90d", name: "Quarter", days: 90 }, { key: "365d", name: "Year", days: 365 }],
+  },
+};
+
+/**
+ * A segment's history and its forecast have a chart each, so that an hour of history is not lost beside two weeks of
+ * forecast.
+ * @param {string} title
+ * @param {URLSearchParams} state the ranges of history and forecast
+ * @param {import("./main.js").Changed} changed
+ * @returns {import("./main.js").View}
+ */
+export function segmentView(title, state, changed) {
   const path = "segments/" + encodeURIComponent(title);
-  const count = h("p", { class: "figure" }, "…");
-  const numbers = h("div");
-  const chart = newChart();
+  const absence = h("div", { role: "status" });
+  const figures = h("div", { class: "figures" });
+  const past = panel("history", state, changed);
+  const future = panel("forecast", state, changed);
+  const overlap = overlapQuestion(title);
+  const details = h("div", { hidden: "" }, figures,
+    h("div", { class: "columns" }, past.element, future.element),
+    h("div", { class: "columns" },
+      h("section", {}, h("h2", {}, "Overlap"), overlap.element,
+        h("p", {}, h("a", { href: "#audience?" + new URLSearchParams({ all: title }) }, "Build an audience from this segment"))),
+      h("section", {}, h("h2", {}, "Look up a user"), userQuestion(title))));
+  /** @type {string[] | undefined} */
+  let near;
+
   return {
     title,
-    content: [
-      count,
-      h("h2", {}, "History and forecast"), chart.element, h("details", {}, h("summary", {}, "As a table"), numbers),
-      h("h2", {}, "Overlap"), ...overlapQuestion(title),
-      h("h2", {}, "Look up a user"), userQuestion(title),
-    ],
-    async refresh() {
-      const [past, future] = (await Promise.all([get(path + "/history"), get(`${path}/forecast${live}&step=6h`)])).map((r) => r.points);
-      const before = past.filter((p) => p.at < future[0].at);
-      show(count, counted(future[0].usersCount, "user"));
-      chart.draw(before, future);
-      show(numbers, table("History and forecast", ["When", "What", "Users"], [
-        ...before.map((p) => [instant(p.at), p.countedAt ? "tick, counted late" : "tick", p.usersCount]),
-        ...future.map((p, i) => [instant(p.at), i ? "forecast" : "now", p.usersCount]),
-      ]));
+    content: [absence, details],
+    async refresh(signal) {
+      const ahead = future.range().days * day;
+      const paths = [
+        `${path}/history`,
+        `${path}/forecast${live}&step=7d`,
+        `${path}/forecast${live}&step=${ahead / forecastSteps}&until=${Math.ceil(Date.now() / 1000 + ahead + ahead / forecastSteps / 2)}`,
+      ];
+      /** @type {Point[][]} */
+      const [ticks, [now, inAWeek], forecast] = await Promise.all(paths.map(async (p) => (await get(p, { signal })).points));
+
+      details.hidden = [now, ...ticks].every((p) => p.usersCount === 0);
+      if (details.hidden) {
+        near ??= await nearTitles(title, signal);
+        return show(absence, h("p", { class: "note warn" }, "No segment with users is titled ", named(title), ".", didYouMean(near.map(segmentLink))),
+          h("p", { class: "faint" }, "Upper case, lower case and spaces all count. ", h("a", { href: "#segments" }, "See all segments")));
+      }
+      show(absence, title === title.trim() ? [] : h("p", { class: "note warn" }, "The title ", named(title), " begins or ends with a space."));
+
+      const last = ticks.at(-1);
+      const expiring = now.usersCount - inAWeek.usersCount;
+      show(figures,
+        figure("Users", now.usersCount.toLocaleString(), now.usersCount ? "" : "all have expired or were removed"),
+        last ? figure("Since last tick", signed(now.usersCount - last.usersCount), instant(last.at)) : figure("Since last tick", "–", "no tick yet"),
+        figure("Expire in a week", expiring.toLocaleString(), `${percent(expiring, now.usersCount)}, unless renewed`));
+
+      const before = ticks.filter((p) => p.at < now.at && p.at >= now.at - past.range().days * day);
+      const lack = last ? "No tick in this range." : "No history yet. The cluster records every count at each tick, once a day unless configured otherwise.";
+      past.draw([...before, now], lack, (p) => (p === now ? "now" : p.countedAt ? "tick, counted late" : "tick"));
+      future.draw(forecast, "", (p) => (p === forecast[0] ? "now" : "forecast"));
+    },
+    close: () => [past, future, overlap].forEach((part) => part.close()),
+  };
+}
+
+/**
+ * panel is a chart with its ranges and its numbers.
+ * @param {keyof typeof kinds} kind
+ * @param {URLSearchParams} state
+ * @param {import("./main.js").Changed} changed
+ */
+function panel(kind, state, changed) {
+  const { name, usual, ranges } = kinds[kind];
+  const range = () => ranges.find((r) => r.key === state.get(kind)) ?? ranges.filter((r) => r.key === usual)[0];
+  const chart = newChart(name, kind === "forecast");
+  const lacking = h("p", { class: "no-chart" });
+  const numbers = h("div");
+  const buttons = ranges.map((r) => h("button", { id: `${kind}-${r.key}`, onclick: () => choose(r) }, r.name));
+  const mark = () => buttons.forEach((button, i) => (button.ariaPressed = `${ranges[i] === range()}`));
+
+  /** @param {Range} chosen */
+  function choose(chosen) {
+    state.set(kind, chosen.key);
+    mark();
+    chart.unzoom();
+    changed(state);
+  }
+
+  mark();
+  return {
+    element: h("section", { id: kind },
+      h("div", { class: "heading" }, h("h2", {}, name), h("div", { class: "choices", role: "group", "aria-label": "Range of the " + kind }, buttons)),
+      chart.element, lacking, h("details", {}, h("summary", {}, "As a table"), numbers)),
+    range,
+    /** @type {(points: Point[], lack: string, what: (p: Point) => string) => void} One point makes no line: lack says why. */
+    draw(points, lack, what) {
+      [chart.element.hidden, lacking.hidden] = [points.length < 2, points.length >= 2];
+      if (points.length >= 2) chart.draw(points);
+      show(lacking, lack);
+      show(numbers, table(name, ["When", "What", "Users"], points.map((p) => [instant(p.at), what(p), p.usersCount])));
     },
     close: chart.close,
   };
 }
 
+/** @param {string} title */
 function overlapQuestion(title) {
-  const others = h("datalist", { id: "others" });
-  const suggest = (all) => show(others, all.filter((s) => s.title !== title).map((s) => h("option", { value: s.title })));
-  get("segments/count?limit=1000").then(suggest, () => {}); // titles can be typed too
-  return [others, question("Other segment", "Compare", { id: "other", list: "others" }, async (other) => {
-    const o = await get(`segments/overlap${live}&` + new URLSearchParams([["titles", title], ["titles", other]]), { seconds: 15 });
-    const share = (s) => (o.intersection / (s.usersCount || 1)).toLocaleString([], { style: "percent", maximumFractionDigits: 1 });
-    return [
-      h("p", {}, `${counted(o.intersection, "user")} in both, ${o.union.toLocaleString()} in either.`),
-      table("Overlap", ["Segment", "In both", "Users"], o.segments.map((s) => [segmentLink(s.title), share(s), s.usersCount])),
-    ];
-  })];
+  const result = h("div", { role: "status" });
+  let asking = new AbortController();
+
+  /** @param {string} other */
+  async function take(other) {
+    asking.abort();
+    const { signal } = (asking = new AbortController());
+    show(result, h("p", { class: "faint" }, "Counting…"));
+    const answer = await compare(title, other, signal).catch(failed);
+    if (!signal.aborted) show(result, answer);
+  }
+
+  const field = titleField({ id: "other", label: "Other segment", action: "Compare", offers: (other) => other !== title, take });
+  return { element: h("div", {}, field.element, result), close: () => asking.abort() };
+}
+
+/** @type {(title: string, other: string, signal: AbortSignal) => Promise<import("./dom.js").Children>} */
+async function compare(title, other, signal) {
+  if (other === title) return h("p", { class: "note warn" }, "That is this segment. Choose another.");
+  /** @type {{segments: import("./names.js").Segment[], intersection: number, union: number}} */
+  const o = await get(`segments/overlap${live}&` + new URLSearchParams([["titles", title], ["titles", other]]), { seconds: scanSeconds, signal });
+  if (o.segments.some((s) => s.title === other && s.usersCount === 0)) {
+    return h("p", { class: "note warn" }, "No segment with users is titled ", named(other), ".", didYouMean((await nearTitles(other, signal)).map(segmentLink)));
+  }
+  return [
+    h("p", {}, `${counted(o.intersection, "user")} in both, ${o.union.toLocaleString()} in either.`),
+    table("Overlap", ["Segment", "Share in both", "Users"], o.segments.map((s) => [segmentLink(s.title), shareBar(o.intersection, s.usersCount), s.usersCount])),
+  ];
 }

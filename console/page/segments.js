@@ -1,47 +1,169 @@
-import { get, live } from "./api.js";
-import { counted, h, row, segmentLink, show } from "./dom.js";
+import { get, getBlob, live, token } from "./api.js";
+import { copyable, importCommand, putCommand, seedCommand } from "./commands.js";
+import { counted, failed, h, instant, named, segmentLink, show } from "./dom.js";
+import { signed, trendLine } from "./figures.js";
+import { searchable } from "./names.js";
+import { pause, typingMs } from "./pause.js";
 
-const pageRows = 100;
-const collator = new Intl.Collator([], { numeric: true });
+/** @typedef {import("./names.js").Segment & {trend?: number[], change?: number, expiring?: number}} Row */
+
+/**
+ * @typedef {object} Page the reply to GET /segments
+ * @property {number} total
+ * @property {number} matches
+ * @property {string} sort
+ * @property {string} order
+ * @property {Row[]} segments
+ * @property {number[]} [ticks]
+ * @property {string} [prefix]
+ * @property {string} [figuresMissing]
+ */
+
+const pageRows = 50;
+const downloadSeconds = 120;
+
+/** @type {{name: string, sort?: string, class: string, cell: (s: Row) => import("./dom.js").Child}[]} */
 const columns = [
-  { name: "Title", first: 1, compare: (a, b) => collator.compare(a.title, b.title) },
-  { name: "Users", first: -1, compare: (a, b) => a.usersCount - b.usersCount, class: "number" },
+  { name: "Title", sort: "title", class: "text", cell: (s) => segmentLink(s.title) },
+  { name: "Trend", class: "drawing", cell: (s) => (s.trend?.length ? trendLine([...s.trend, s.usersCount]) : none()) },
+  { name: "Users", sort: "users", class: "number", cell: (s) => s.usersCount.toLocaleString() },
+  { name: "Since last tick", sort: "change", class: "number", cell: (s) => quietZero(s.change, signed) },
+  { name: "Expire in a week", sort: "expiring", class: "number", cell: (s) => quietZero(s.expiring, (n) => n.toLocaleString()) },
 ];
 
-// These outlast a look at one segment.
-let [sortedBy, direction, sought] = [columns[1], -1, ""];
+const none = () => h("span", { class: "faint" }, "–");
 
-export function segmentsView() {
-  let segments = [], rows = pageRows;
-  const search = h("input", { id: "search", type: "search", value: sought, oninput: () => draw(pageRows) });
+/** @type {(n: number | undefined, format: (n: number) => string) => import("./dom.js").Child} */
+const quietZero = (n, format) => (n === undefined ? none() : n === 0 ? h("span", { class: "faint" }, "0") : format(n));
+
+/**
+ * @param {URLSearchParams} state search, sort and order as the API takes them, and page
+ * @param {import("./main.js").Changed} changed
+ * @returns {import("./main.js").View}
+ */
+export function segmentsView(state, changed) {
+  /** @type {Page | undefined} */
+  let shown;
+  let typing = false;
+
+  const search = h("input", { id: "search", type: "search", placeholder: "Part of a title", autocomplete: "off", spellcheck: "false", value: state.get("search") ?? "", oninput });
+  const download = h("button", { id: "download", onclick: save }, "Download CSV");
   const summary = h("p", { class: "faint", role: "status" }, "Loading…");
-  const headings = columns.map((c) => h("th", { class: c.class ?? "" }, h("button", { onclick: () => sort(c) }, c.name)));
+  const problem = h("div", { role: "alert" });
+  const remark = h("p", { class: "faint" });
+  const headings = columns.map(({ name, sort, class: kind }) =>
+    h("th", { class: kind }, sort ? h("button", { id: "by-" + sort, onclick: () => sortBy(sort) }, name) : name));
   const body = h("tbody");
-  const list = h("div", { class: "table", hidden: "" }, h("table", { "aria-label": "Segments" }, h("thead", {}, h("tr", {}, headings)), body));
-  const more = h("button", { id: "more", hidden: "", onclick: () => draw(2 * rows) }, "Show more");
+  const previous = h("button", { id: "previous", onclick: () => turn(-1) }, "Previous");
+  const next = h("button", { id: "next", onclick: () => turn(1) }, "Next");
+  const position = h("span", { class: "faint", role: "status" });
+  const pager = h("nav", { class: "pager", "aria-label": "Pages" }, position, previous, next);
+  const list = h("div", { hidden: "" },
+    h("div", { class: "table segments" }, h("table", { "aria-label": "Segments" }, h("thead", {}, h("tr", {}, headings)), body)),
+    pager, h("small", {}, remark));
+  const filled = h("div", {}, h("div", { class: "toolbar" }, h("label", {}, "Search", search), summary, download), problem, list);
+  const empty = h("div", { class: "narrow" });
 
-  function sort(column) {
-    [sortedBy, direction] = [column, column === sortedBy ? -direction : column.first];
-    draw(pageRows);
+  const pageNumber = () => Math.max(1, parseInt(state.get("page") ?? "") || 1);
+  const lastPage = () => Math.max(1, Math.ceil((shown?.matches ?? 0) / pageRows));
+  const selection = () => ["search", "sort", "order"].map((key) => (state.get(key) ? `&${key}=${encodeURIComponent(state.get(key) ?? "")}` : "")).join("");
+
+  /** @param {Record<string, string>} values an empty one is the default */
+  function set(values) {
+    for (const [key, value] of Object.entries({ page: "", ...values })) {
+      if (value) state.set(key, value);
+      else state.delete(key);
+    }
+    changed(state);
   }
 
-  function draw(limit) {
-    [rows, sought] = [limit, search.value];
-    const found = segments.filter((s) => s.title.toLowerCase().includes(sought.toLowerCase())).sort((a, b) => direction * sortedBy.compare(a, b));
-    headings.forEach((th, i) => (th.ariaSort = columns[i] !== sortedBy ? null : direction > 0 ? "ascending" : "descending"));
-    show(body, found.slice(0, rows).map((s) => row([segmentLink(s.title), s.usersCount])));
-    if (segments.length === 0) show(summary, "No segments yet. Add a user with ", h("code", {}, "headcount put u1 sports"), ", or POST /users.");
-    else show(summary, (sought ? `${found.length.toLocaleString()} of ` : "") + counted(segments.length, "segment"));
-    list.hidden = found.length === 0;
-    more.hidden = found.length <= rows;
+  function oninput() {
+    typing = true;
+    set({ search: searchable(search.value.trim()) });
+  }
+
+  /** @param {string} sort */
+  function sortBy(sort) {
+    const first = (/** @type {string} */ sort) => (sort === "title" ? "asc" : "desc");
+    const old = state.get("sort") ?? "users";
+    const reversed = (state.get("order") ?? first(old)) === "asc" ? "desc" : "asc";
+    set({ sort, order: sort === old ? reversed : first(sort) });
+  }
+
+  /** @param {number} pages */
+  function turn(pages) {
+    const wanted = pageNumber() + pages;
+    if (wanted < 1 || wanted > lastPage()) return;
+    set({ page: `${wanted}` });
+    filled.scrollIntoView({ block: "start" });
+  }
+
+  // A plain link could not send the token.
+  async function save() {
+    if (download.ariaDisabled) return;
+    download.ariaDisabled = "true";
+    show(problem);
+    try {
+      const url = URL.createObjectURL(await getBlob(`segments${live}&format=csv${selection()}`, { seconds: downloadSeconds }));
+      h("a", { href: url, download: "segments.csv" }).click();
+      setTimeout(() => URL.revokeObjectURL(url), downloadSeconds * 1000);
+    } catch (error) {
+      show(problem, failed(error));
+    }
+    download.ariaDisabled = null;
+  }
+
+  /** @param {Page} page */
+  function draw(page) {
+    [filled.hidden, list.hidden, pager.hidden] = [page.total === 0, page.matches === 0, lastPage() === 1];
+    if (page.total > 0) empty.replaceChildren();
+    else if (!empty.hasChildNodes()) empty.append(...(page.prefix ? nothingUnder(page.prefix) : firstSteps()));
+    show(summary, (state.has("search") ? `${page.matches.toLocaleString()} of ` : "") + counted(page.total, "segment"),
+      page.prefix ? [" under ", named(page.prefix)] : []);
+    headings.forEach((th, i) => (th.ariaSort = columns[i].sort !== page.sort ? null : page.order === "asc" ? "ascending" : "descending"));
+    show(body, page.segments.map((s) => h("tr", {}, columns.map((c) => h("td", { class: c.class }, c.cell(s))))));
+    show(position, `Page ${pageNumber().toLocaleString()} of ${lastPage().toLocaleString()}`);
+    // A disabled button would lose the focus.
+    [previous.ariaDisabled, next.ariaDisabled] = [`${pageNumber() === 1}`, `${pageNumber() === lastPage()}`];
+    show(remark, aboutFigures(page));
   }
 
   return {
     title: "Segments",
-    content: [h("label", {}, "Search", search), summary, list, more],
-    async refresh() {
-      segments = await get("segments/count" + live);
-      draw(rows);
+    content: [filled, empty],
+    async refresh(signal) {
+      if (typing) {
+        typing = false;
+        await pause(typingMs);
+      }
+      /** @type {Page} */
+      const page = await get(`segments${live}&limit=${pageRows}&offset=${(pageNumber() - 1) * pageRows}${selection()}`, { signal });
+      shown = page;
+      if (pageNumber() > lastPage()) set({ page: `${lastPage()}` });
+      else draw(page);
     },
   };
 }
+
+/** @param {Page} page */
+function aboutFigures({ ticks, figuresMissing }) {
+  if (figuresMissing) return h("span", { class: "warn" }, `Only the counts are available: ${figuresMissing}.`);
+  const expiry = "Memberships expire unless they are renewed.";
+  if (!ticks?.length) return `Trends begin with the first tick, at which the cluster records every count. ${expiry}`;
+  return `The cluster records every count at each tick, last on ${instant(ticks.at(-1))}. A trend covers ${counted(ticks.length, "tick")} and the present. ${expiry}`;
+}
+
+/** @param {string} prefix */
+const nothingUnder = (prefix) => [
+  h("h2", {}, "Your token sees no segments"),
+  h("p", {}, "It is limited to titles that begin with ", named(prefix), ", and no such segment has users. The cluster may hold others."),
+];
+
+const firstSteps = () => [
+  h("h2", {}, "No segments yet"),
+  h("p", {}, "A segment exists as soon as it has a user. This page shows it a moment later."),
+  copyable("put", "Add a user", putCommand()).element,
+  copyable("import", "Import a list of user IDs", importCommand()).element,
+  copyable("seed", "Make demonstration data, in a clone of the repository", seedCommand()).element,
+  token.get() && h("p", { class: "faint" }, "These take a token with the role write from ", h("code", {}, "HEADCOUNT_TOKEN"), "."),
+];

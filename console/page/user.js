@@ -1,16 +1,41 @@
 import { get, live } from "./api.js";
-import { counted, h, instant, question, segmentLink, table } from "./dom.js";
+import { counted, h, instant, named, question, segmentLink, table } from "./dom.js";
+import { isName } from "./names.js";
 
-export const userView = () => ({ title: "Look up a user", content: [userQuestion()] });
+/** @typedef {{ID: string, segments: {title: string, expiredSegment: number}[]}} User */
 
-// userQuestion lists a user's segments, and says whether title is among them. The ID stays out of the
-// address bar and the browser's history.
+/** @returns {import("./main.js").View} */
+export const userView = () => ({ title: "Look up a user", content: [h("div", { class: "narrow" }, userQuestion())] });
+
+/** @type {(IDs: string[]) => Promise<User[]>} */
+const lookUp = async (IDs) => (await get("users/lookup" + live, { question: { IDs } })).users;
+
+/**
+ * userQuestion lists a user's segments, and says whether title is among them. The ID stays out of the address bar, the
+ * browser's history and the logs of proxies.
+ * @param {string} [title]
+ */
 export function userQuestion(title) {
-  return question("User ID", "Look up", { id: "user-id" }, async (id) => {
-    const { segments } = await get("users/" + encodeURIComponent(id) + live);
-    const here = !title ? "" : segments.some((s) => s.title === title) ? ", this one included" : ", and not in this one";
-    const summary = h("p", {}, `${id} is in ${counted(segments.length, "segment")}${here}.`);
-    if (segments.length === 0) return summary;
-    return [summary, table("The user's segments", ["Segment", "Until"], segments.map((s) => [segmentLink(s.title), instant(s.expiredSegment)]))];
+  return question("User ID", "Look up", { id: "user-id", autocapitalize: "off" }, async (typed) => {
+    const bare = typed.trim();
+    const [user] = await lookUp([isName(typed) ? typed : bare]); // a cell of a spreadsheet comes with a tab
+    const notes = typed === bare ? [] : [h("p", { class: "note warn" }, "What you typed begins or ends with a space. A space is part of an ID.")];
+    if (typed === bare && user.segments.length > 0) return describe(user, title);
+
+    // The space may as well be in what was stored. Those users are on other shards, which need not be up.
+    const variants = [bare, " " + bare, bare + " "].filter((id) => id !== user.ID && isName(id));
+    const others = variants.length ? (await lookUp(variants).catch(() => [])).filter((u) => u.segments.length > 0) : [];
+    if (others.length > 0 && typed === bare) notes.push(h("p", { class: "note warn" }, "This ID is stored with a space before or after it, which makes it another user."));
+    return [...notes, ...[user, ...others].flatMap((u) => describe(u, title))];
   });
+}
+
+/** @type {(user: User, title?: string) => HTMLElement[]} */
+function describe({ ID, segments }, title) {
+  if (segments.length === 0) return [h("p", {}, named(ID), " is in no segment.")];
+  const here = !title ? "" : segments.some((s) => s.title === title) ? ", this one included" : ", and not in this one";
+  return [
+    h("p", {}, named(ID), ` is in ${counted(segments.length, "segment")}${here}.`),
+    table("The user's segments", ["Segment", "Until"], segments.map((s) => [segmentLink(s.title), instant(s.expiredSegment)])),
+  ];
 }

@@ -1,0 +1,179 @@
+import { Failure, get, live, scanSeconds, token } from "./api.js";
+import { titleField } from "./combobox.js";
+import { copyable, countCommand, exportCommand } from "./commands.js";
+import { failed, h, named, segmentLink, show, table } from "./dom.js";
+import { audienceOf, expressionOf, groups, stateOf } from "./expression.js";
+import { figure, shareBar } from "./figures.js";
+import { didYouMean, nearTitles } from "./names.js";
+
+/** @typedef {import("./expression.js").Group} Group */
+/** @typedef {{usersCount: number, emptySegments: string[], segments?: import("./names.js").Segment[]}} Counted */
+
+const labels = { all: "In all of", any: "In any of", none: "In none of" };
+const rankingRows = 10;
+const suggestionsMax = 3; // titles for which near ones are sought
+
+/** @param {number} days from today */
+function dayIn(days) {
+  const today = new Date();
+  return new Date(Date.UTC(today.getFullYear(), today.getMonth(), today.getDate() + days)).toISOString().slice(0, 10);
+}
+
+/**
+ * @param {URLSearchParams} state
+ * @param {import("./main.js").Changed} changed
+ * @returns {import("./main.js").View}
+ */
+export function audienceView(state, changed) {
+  const audience = audienceOf(state);
+  const update = () => changed(stateOf(audience));
+
+  // Each answer costs a scan, so it is kept until the user asks for a new count.
+  /** @type {Map<string, Counted & {at: Date}>} */
+  const answers = new Map();
+
+  const editors = groups.map((group) => groupEditor(group, audience[group], update));
+  const day = h("input", { id: "day", type: "date", min: dayIn(0), max: "9998-12-31", value: audience.day || dayIn(7), onchange: chooseDay });
+  const hint = h("p", { class: "note" });
+  const [now, later] = [h("div", { id: "count-now", role: "status" }), h("div", { id: "count-later", role: "status" })];
+  const problem = h("div", { role: "alert" });
+  const unknown = h("div", { role: "status" });
+  const ranking = h("div", { id: "ranking" });
+  const link = copyable("link", "Link to this audience");
+  const curl = copyable("curl", "Count it from a shell");
+  const exported = copyable("export", "Export its users from PostgreSQL");
+  const results = h("div", { hidden: "" },
+    h("div", { class: "figures" }, now, later,
+      h("div", { class: "toolbar" }, h("label", {}, "Day", day), h("button", { id: "again", onclick: countAgain }, "Count again"))),
+    problem, unknown,
+    h("div", { class: "columns" },
+      h("section", {}, h("h2", {}, "Its users are also in"), ranking),
+      h("section", {}, h("h2", {}, "Share and export"), link.element, curl.element, exported.element, environment())));
+
+  function chooseDay() {
+    audience.day = day.value;
+    update();
+  }
+
+  function countAgain() {
+    answers.clear();
+    update();
+  }
+
+  /** @type {(path: string, q: string, signal: AbortSignal) => Promise<Counted & {at: Date}>} */
+  async function scan(path, q, signal) {
+    const key = path + " " + q;
+    const answer = answers.get(key) ?? { ...(await get(path, { question: { q }, seconds: scanSeconds, signal })), at: new Date() };
+    answers.set(key, answer);
+    return answer;
+  }
+
+  /**
+   * count asks one question after the other, the most wanted first, because a node runs few scans at once.
+   * @param {string} q
+   * @param {AbortSignal} signal
+   */
+  async function count(q, signal) {
+    const end = new Date(day.value + "T24:00");
+    const ahead = end > new Date();
+    const onDay = day.value ? "On " + new Date(day.value + "T12:00").toLocaleDateString([], { dateStyle: "medium" }) : "On another day";
+    const waiting = new Map([[now, "Users now"], [later, onDay]]);
+    for (const [element, label] of waiting) show(element, figure(label, "…"));
+    ranking.ariaBusy = "true";
+    try {
+      const present = await scan("audience/count" + live, q, signal);
+      show(now, figure("Users now", present.usersCount.toLocaleString(), `exact, as of ${present.at.toLocaleTimeString()}`));
+      waiting.delete(now);
+      pointOut(present.emptySegments, signal);
+
+      if (ahead) {
+        const { usersCount } = await scan(`audience/count${live}&at=${end.getTime() / 1000}`, q, signal);
+        show(later, figure(onDay, usersCount.toLocaleString(), "at the day’s end, if nobody joins or renews"));
+      } else show(later, figure(onDay, "–", "choose today or a later day"));
+      waiting.delete(later);
+
+      show(ranking, rankingTable(present.usersCount ? await scan(`audience/segments${live}&limit=${rankingRows}`, q, signal) : present));
+    } catch (error) {
+      if (signal.aborted || (error instanceof Failure && error.status === 401)) throw error;
+      for (const [element, label] of waiting) show(element, figure(label, "–", "not counted"));
+      show(ranking, h("p", { class: "faint" }, "Not counted."));
+      show(problem, failed(error));
+    }
+    ranking.ariaBusy = null;
+  }
+
+  /** @type {(titles: string[], signal: AbortSignal) => Promise<void>} */
+  async function pointOut(titles, signal) {
+    const notes = titles.map((title) => h("p", { class: "note warn" }, "No segment with users is titled ", named(title), "."));
+    unknown.replaceChildren(...notes);
+    for (const [i, title] of titles.slice(0, suggestionsMax).entries()) {
+      const near = await nearTitles(title, signal).catch(() => []); // the note stands without them
+      const choice = (/** @type {string} */ meant) => h("button", { class: "link name", onclick: () => editors.forEach((e) => e.replace(title, meant)) }, meant);
+      notes[i].append(...didYouMean(near.map(choice)));
+    }
+  }
+
+  return {
+    title: "Audience",
+    content: [h("div", { class: "groups" }, editors.map((e) => e.element)), hint, results],
+    expensive: true,
+    async refresh(signal) {
+      const q = expressionOf(audience);
+      for (const key of answers.keys()) if (key.slice(key.indexOf(" ") + 1) !== q) answers.delete(key);
+      [hint.hidden, results.hidden] = [!!q, !q];
+      show(hint, audience.none.length ? "Add a segment to “all of” or “any of”, to have users to leave out from." : "Add a segment to count the users who match.");
+      show(problem);
+      show(unknown);
+      link.set(`${location.origin}${location.pathname}#audience?${stateOf(audience)}`);
+      curl.set(countCommand(q));
+      exported.set(exportCommand(q));
+      if (q) await count(q, signal);
+    },
+  };
+}
+
+/**
+ * groupEditor changes the titles of a group in place, and then calls update.
+ * @param {Group} group
+ * @param {string[]} titles
+ * @param {() => void} update
+ */
+function groupEditor(group, titles, update) {
+  const chips = h("ul", { class: "chips", "aria-label": labels[group] });
+  const field = titleField({ id: group, label: labels[group], action: "Add", offers: (title) => !titles.includes(title), take: (title) => set([...titles, title]) });
+
+  function draw() {
+    chips.replaceChildren(...titles.map((title) => h("li", {}, segmentLink(title),
+      h("button", { "aria-label": "Remove " + title, onclick: () => set(titles.filter((t) => t !== title)) }, "×"))));
+  }
+
+  /** @param {string[]} wanted */
+  function set(wanted) {
+    titles.splice(0, titles.length, ...new Set(wanted));
+    draw();
+    field.focus();
+    update();
+  }
+
+  draw();
+  return {
+    element: h("div", { class: "group" }, field.element, chips),
+    /** @type {(title: string, meant: string) => void} */
+    replace(title, meant) {
+      if (titles.includes(title)) set(titles.map((t) => (t === title ? meant : t)));
+    },
+  };
+}
+
+/** @param {Counted} counted */
+function rankingTable({ usersCount, segments = [] }) {
+  if (segments.length === 0) return h("p", { class: "faint" }, usersCount ? "No other segment." : "The audience has no users.");
+  return table("The audience’s other segments", ["Segment", "Share of the audience", "Users"],
+    segments.map((s) => [segmentLink(s.title), shareBar(s.usersCount, usersCount), s.usersCount]));
+}
+
+// environment says what the command lines need.
+function environment() {
+  const roles = token.get() ? [" Both commands take a token from ", h("code", {}, "HEADCOUNT_TOKEN"), "; the export needs the roles read and monitor."] : [];
+  return h("p", { class: "faint" }, h("small", {}, "The export takes the database’s URL from ", h("code", {}, "HEADCOUNT_POSTGRES_URL"), ".", roles));
+}

@@ -1,0 +1,101 @@
+import { h, show } from "./dom.js";
+import { isName, titlesWith } from "./names.js";
+import { pause, typingMs } from "./pause.js";
+
+const optionsMax = 8;
+
+/**
+ * titleField is a form that completes titles: an ARIA combobox whose list selects nothing by itself. Enter takes the
+ * option that the arrow keys have reached, or else the text exactly as typed, so any title can be given.
+ * @param {object} field
+ * @param {string} field.id
+ * @param {string} field.label
+ * @param {string} field.action the button's text
+ * @param {(title: string) => boolean} field.offers whether a title is worth offering
+ * @param {(title: string) => void} field.take
+ */
+export function titleField({ id, label, action, offers, take }) {
+  /** @type {import("./names.js").Segment[]} */
+  let options = [];
+  let active = -1;
+  let asking = new AbortController();
+
+  const input = h("input", {
+    id, role: "combobox", "aria-autocomplete": "list", "aria-controls": id + "-options", "aria-expanded": "false",
+    placeholder: "Type a title", required: "", autocomplete: "off", autocapitalize: "off", spellcheck: "false",
+    oninput: suggest, onclick: suggest, onblur: close, onkeydown,
+  });
+  const list = h("ul", { id: id + "-options", role: "listbox", "aria-label": "Titles", tabindex: -1, hidden: "", onmousedown: (e) => e.preventDefault(), onclick });
+  const announcement = h("span", { class: "unseen", role: "status" });
+
+  function draw() {
+    show(list, options.map((s, i) => h("li", { id: `${id}-${i}`, role: "option", "aria-selected": `${i === active}` },
+      h("span", { class: "name" }, s.title), h("span", { class: "faint" }, s.usersCount.toLocaleString()))));
+    list.hidden = options.length === 0;
+    input.ariaExpanded = `${!list.hidden}`;
+    if (active < 0) input.removeAttribute("aria-activedescendant");
+    else input.setAttribute("aria-activedescendant", `${id}-${active}`);
+    list.children[active]?.scrollIntoView({ block: "nearest" });
+  }
+
+  async function suggest() {
+    asking.abort();
+    const { signal } = (asking = new AbortController());
+    input.setCustomValidity("");
+    [active, list.ariaBusy] = [-1, "true"];
+    draw();
+    await pause(typingMs);
+    const found = await titlesWith(input.value, 4 * optionsMax, signal).catch(() => null); // the title can still be typed
+    if (signal.aborted) return;
+    const reached = options[active]?.title;
+    options = (found ?? []).filter((s) => offers(s.title)).slice(0, optionsMax);
+    [active, list.ariaBusy] = [options.findIndex((s) => s.title === reached), null];
+    show(announcement, found?.length === 0 ? "No title matches." : []);
+    draw();
+  }
+
+  function close() {
+    asking.abort();
+    [options, active, list.ariaBusy] = [[], -1, null];
+    draw();
+  }
+
+  /** @param {KeyboardEvent} event */
+  function onkeydown(event) {
+    if (event.isComposing) return;
+    if (event.key === "Escape") close();
+    else if (event.key === "Enter" && active >= 0) choose(options[active].title);
+    else if (event.key === "ArrowDown" && list.hidden) suggest();
+    else if (event.key === "ArrowDown") active = (active + 1) % options.length;
+    else if (event.key === "ArrowUp" && !list.hidden) active = (active > 0 ? active : options.length) - 1;
+    else return;
+    event.preventDefault();
+    draw();
+  }
+
+  /** @param {MouseEvent} event */
+  function onclick(event) {
+    const option = options.find((_, i) => event.composedPath().includes(list.children[i]));
+    if (option) choose(option.title);
+  }
+
+  /** @param {SubmitEvent} event */
+  function onsubmit(event) {
+    event.preventDefault();
+    if (isName(input.value)) return choose(input.value);
+    input.setCustomValidity("A title has at most 128 bytes, and no tabs or other control characters.");
+    input.reportValidity();
+  }
+
+  /** @param {string} title */
+  function choose(title) {
+    input.value = "";
+    input.setCustomValidity("");
+    close();
+    take(title);
+  }
+
+  const element = h("form", { class: "title-field", onsubmit },
+    h("label", { for: id }, label), h("div", { class: "combobox" }, input, list), h("button", {}, action), announcement);
+  return { element, focus: () => input.focus() };
+}

@@ -1,0 +1,51 @@
+// Lines to paste into a POSIX shell. They take the token from the environment, as the program does, and never show it.
+import { nodeURL, token } from "./api.js";
+import { h, show } from "./dom.js";
+
+// A node accepts 8 KiB for the URL and the headers together.
+const queryBytesMax = 4096;
+
+/** @param {string} word */
+const quoted = (word) => (/^[\w.:/-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`);
+
+/** @type {(path: string, options: string) => string} */
+const curl = (path, options) => `curl ${quoted(nodeURL + path)}${token.get() && ' -H "Authorization: Bearer $HEADCOUNT_TOKEN"'} ${options}`;
+
+/** @param {string} q */
+export function countCommand(q) {
+  const long = encodeURIComponent(q).length > queryBytesMax;
+  return curl("/audience/count", long ? "-d " + quoted(JSON.stringify({ q })) : "-G --data-urlencode " + quoted("q=" + q));
+}
+
+/** @param {string} q */
+export const exportCommand = (q) => `headcount export --url ${quoted(nodeURL)} --audience ${quoted(q)} --format csv --to audience.csv`;
+
+export const putCommand = () => curl("/users", `-d '{"ID":"u1","segment":"sports"}'`);
+export const importCommand = () => `headcount import --url ${quoted(nodeURL)} --segment sports users.csv`;
+export const seedCommand = () => `make seed URL=${quoted(nodeURL)} ARGS=--demo`;
+
+/**
+ * copyable shows a line with a button that copies it.
+ * @param {string} id
+ * @param {string} label
+ * @param {string} [text]
+ */
+export function copyable(id, label, text = "") {
+  const line = h("code", { id }, text);
+  const said = h("span", { "aria-live": "polite" }, "Copy");
+  async function onclick() {
+    getSelection()?.selectAllChildren(line);
+    // A page that comes over plain HTTP has no navigator.clipboard.
+    const written = await navigator.clipboard?.writeText(line.textContent).then(() => true, () => false);
+    show(said, written || document.execCommand("copy") ? "Copied" : "Selected");
+  }
+  const button = h("button", { "aria-describedby": id + "-label", onclick, onblur: () => show(said, "Copy") }, said);
+  return {
+    element: h("div", { class: "copyable" }, h("div", { id: id + "-label", class: "faint" }, label), line, button),
+    /** @param {string} text */
+    set(text) {
+      show(line, text);
+      show(said, "Copy");
+    },
+  };
+}

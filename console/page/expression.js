@@ -1,0 +1,34 @@
+// An audience as the builder holds it, and as the API's language and a link spell it.
+
+/** @typedef {"all" | "any" | "none"} Group */
+/** @typedef {Record<Group, string[]> & {day: string}} Audience The day is as in 2027-01-31, or "" if none is chosen. */
+
+/** @type {Group[]} */
+export const groups = ["all", "any", "none"];
+
+/** @type {(state: URLSearchParams) => Audience} */
+export function audienceOf(state) {
+  const titles = (/** @type {Group} */ group) => [...new Set(state.getAll(group))].filter(Boolean);
+  return { all: titles("all"), any: titles("any"), none: titles("none"), day: state.get("day") ?? "" };
+}
+
+/** @param {Audience} audience */
+export function stateOf(audience) {
+  const state = new URLSearchParams(groups.flatMap((group) => audience[group].map((title) => [group, title])));
+  if (audience.day) state.set("day", audience.day);
+  return state;
+}
+
+/** @param {string} title */
+const spelled = (title) => (/^[a-z0-9][\w.:/-]*$/i.test(title) && !/^(and|or|not)$/i.test(title) ? title : JSON.stringify(title));
+
+/**
+ * expressionOf returns "" for an audience that has no users to start from.
+ * @param {Audience} audience
+ */
+export function expressionOf({ all, any, none }) {
+  if (all.length + any.length === 0) return "";
+  const either = any.map(spelled).join(" OR ");
+  const grouped = any.length > 1 && all.length + none.length > 0 ? `(${either})` : either;
+  return [...all.map(spelled), grouped, ...none.map((title) => "NOT " + spelled(title))].filter(Boolean).join(" AND ");
+}

@@ -1,0 +1,44 @@
+// Small ways to show numbers.
+import { h, svg } from "./dom.js";
+
+/** @param {number} n */
+export const signed = (n) => (n > 0 ? "+" : n < 0 ? "−" : "") + Math.abs(n).toLocaleString();
+
+/**
+ * percent never rounds some to none, or nearly all to all.
+ * @param {number} part
+ * @param {number} whole
+ */
+export function percent(part, whole) {
+  const format = (/** @type {number} */ n) => n.toLocaleString([], { style: "percent", maximumFractionDigits: 1 });
+  const share = part / (whole || 1);
+  if (share > 0 && share < 0.001) return "<" + format(0.001);
+  if (share > 0.999 && share < 1) return ">" + format(0.999);
+  return format(share);
+}
+
+/** @type {(label: string, value: string, remark?: string) => HTMLElement} */
+export const figure = (label, value, remark = "") =>
+  h("div", { class: "figure" }, h("div", { class: "faint" }, label), h("strong", {}, value), h("small", {}, remark));
+
+/** @type {(part: number, whole: number) => HTMLElement} */
+export const shareBar = (part, whole) => h("span", { class: "share" },
+  h("progress", { value: part, max: whole || 1, "aria-hidden": "true" }), h("span", {}, percent(part, whole)));
+
+// A trend line's height stands for at least this share of its largest value, so that noise looks flat.
+const trendSpanMin = 0.05;
+
+/** @param {number[]} values two or more, oldest first */
+export function trendLine(values) {
+  const [width, height, margin] = [120, 24, 3];
+  const [least, most] = [Math.min(...values), Math.max(...values)];
+  const span = Math.max(most - least, trendSpanMin * most, 1);
+  const points = values.map((value, i) => [
+    (margin + (i / (values.length - 1)) * (width - 2 * margin)).toFixed(1),
+    (height / 2 - ((value - (least + most) / 2) / span) * (height - 2 * margin)).toFixed(1),
+  ]);
+  const [cx, cy] = points[points.length - 1];
+  const label = `From ${values[0].toLocaleString()} to ${values[values.length - 1].toLocaleString()}`;
+  return svg("svg", { class: "trend", viewBox: `0 0 ${width} ${height}`, role: "img" },
+    svg("title", {}, label), svg("polyline", { points: points.join(" ") }), svg("circle", { cx, cy, r: 2 }));
+}
