@@ -44,7 +44,7 @@ run: ## run a local cluster on ports 8000, 8001 and 8002, data under ./data (ARG
 	-@scripts/deps.sh postgresql
 	$(GO) run . dev $(ARGS)
 
-seed: ## post random users to the cluster at URL
+seed: ## post random users to the cluster at URL (ARGS=--demo: named, overlapping segments)
 	$(GO) run . seed --url $(URL) $(ARGS)
 
 build: ## build ./headcount, one static file
@@ -58,7 +58,7 @@ test: deps ## the quick tests, with real processes, kills and PostgreSQL (about 
 	$(GO) test -short -count=1 -timeout 15m ./systemtest
 
 test-all: deps ## all tests, also those with proxies, a browser, older releases, and faults of networks and disks
-	$(OPTIONAL)@scripts/deps.sh pgbouncer nginx haproxy prometheus chromium ext4
+	$(OPTIONAL)@scripts/deps.sh pgbouncer nginx haproxy prometheus chromium curl ext4
 	$(OPTIONAL)@scripts/deps.sh redis
 	$(OPTIONAL)@scripts/deps.sh etcd
 	$(GO) test -timeout 20m $(UNIT)

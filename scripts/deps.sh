@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what the Go toolchain cannot bring itself, where it is missing.
 #
-#   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy] [prometheus] [chromium] [npm] [ext4]
+#   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy] [prometheus] [chromium] [curl] [npm] [ext4]
 #
 #   postgresql  PostgreSQL's server programs: for `headcount dev` and the tests
 #   compiler    a C compiler: for the race detector
@@ -11,6 +11,7 @@
 #   nginx, haproxy  to test clients through proxies
 #   prometheus  Prometheus and promtool: to test the metrics, alerts and dashboard
 #   chromium    to test the console
+#   curl        to run the lines that the console offers
 #   npm         Node.js and npm: to check the console's types
 #   ext4        mkfs.ext4: to test full disks and power loss
 #
@@ -126,8 +127,9 @@ for wanted in "$@"; do
     haproxy) install_program HAProxy haproxy haproxy ;;
     prometheus) install_program Prometheus prometheus prometheus ;;
     chromium) command -v chromium >/dev/null || apt_install Chromium chromium ;;
+    curl) command -v curl >/dev/null || apt_install curl curl ;;
     npm) command -v npm >/dev/null || apt_install "Node.js with npm" npm ;;
     ext4) command -v mkfs.ext4 >/dev/null || [[ -x /usr/sbin/mkfs.ext4 ]] || apt_install mkfs.ext4 e2fsprogs ;;
-    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx, haproxy, prometheus, chromium, npm or ext4" ;;
+    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx, haproxy, prometheus, chromium, curl, npm or ext4" ;;
   esac
 done

@@ -5,11 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
+	cdpbrowser "github.com/chromedp/cdproto/browser"
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 )
 
 // browser is a tab of a real Chromium.
@@ -65,7 +69,72 @@ func (b browser) press(selector, keys string) {
 	b.do(chromedp.KeyEvent(keys))
 }
 
-// look checks a view at both ends of the widths, light and dark. go test -artifacts keeps its pictures.
+// tabTo reaches an element with Tab or Shift+Tab alone, and types there.
+func (b browser) tabTo(selector, keys string) {
+	b.t.Helper()
+	b.until(fmt.Sprintf("document.querySelector(%q)?.checkVisibility()", selector))
+	for range 200 {
+		switch b.value(fmt.Sprintf(`(e => e === document.activeElement ? "here" :
+			e.compareDocumentPosition(document.activeElement) & Node.DOCUMENT_POSITION_FOLLOWING ? "behind" : "ahead")(document.querySelector(%q))`, selector)) {
+		case "here":
+			b.do(chromedp.KeyEvent(keys))
+			return
+		case "behind":
+			b.do(chromedp.KeyEvent(kb.Tab, chromedp.KeyModifiers(chromedp.ModifierShift)))
+		default:
+			b.do(chromedp.KeyEvent(kb.Tab))
+		}
+	}
+	b.t.Fatalf("the Tab key does not reach %s", selector)
+}
+
+// value returns what an expression of JavaScript gives, as a string.
+func (b browser) value(expression string) string {
+	b.t.Helper()
+	value, err := chromedp.Run(b.ctx, chromedp.Evaluate[string]("String("+expression+")"))
+	if err != nil {
+		b.t.Fatalf("%s: %v", expression, err)
+	}
+	return value
+}
+
+// shows waits until the elements that a selector finds have exactly these texts.
+func (b browser) shows(selector string, texts ...string) {
+	b.t.Helper()
+	want := strings.Join(texts, "\n")
+	eventually(b.t, 30*time.Second, selector, func() error {
+		if got := b.value(fmt.Sprintf(`[...document.querySelectorAll(%q)].map(e => e.textContent).join("\n")`, selector)); got != want {
+			return fmt.Errorf("it shows %q, want %q", got, want)
+		}
+		return nil
+	})
+}
+
+// follow goes to a place in the console, such as #segments/sports.
+func (b browser) follow(fragment string) {
+	b.t.Helper()
+	b.value(fmt.Sprintf("location.hash = %q", fragment))
+}
+
+// download returns the file that the page saves under a name when start is called.
+func (b browser) download(name string, start func()) (content []byte) {
+	b.t.Helper()
+	dir := b.t.TempDir()
+	allow := cdpbrowser.SetDownloadBehaviorParams{Behavior: cdpbrowser.SetDownloadBehaviorBehaviorAllow, DownloadPath: dir}
+	if _, err := chromedp.Call(b.ctx, cdpbrowser.SetDownloadBehavior, allow); err != nil {
+		b.t.Fatal(err)
+	}
+	start()
+	eventually(b.t, 30*time.Second, "the download", func() (err error) {
+		if content, err = os.ReadFile(filepath.Join(dir, name)); err == nil && len(content) == 0 {
+			return errors.New("the file is empty")
+		}
+		return err
+	})
+	return content
+}
+
+// look checks a view narrow and wide, light and dark. go test -artifacts keeps its pictures.
 func (b browser) look(view string) {
 	b.t.Helper()
 	b.until(`[...document.querySelectorAll("input")].every(e => e.labels.length)`)
@@ -74,9 +143,10 @@ func (b browser) look(view string) {
 		if _, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, media); err != nil {
 			b.t.Fatal(err)
 		}
-		for _, width := range []int64{360, 2560} {
+		for _, width := range []int64{360, 1440} {
 			b.do(chromedp.EmulateViewport(width, 1300))
 			b.until(fmt.Sprintf("innerWidth === %d && document.documentElement.scrollWidth <= innerWidth", width))
+			b.until(`[...document.querySelectorAll(".uplot")].every(e => e.offsetWidth === e.parentElement.clientWidth)`)
 			picture, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
 			if err != nil {
 				b.t.Fatal(err)

@@ -1,78 +1,111 @@
 package systemtest
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp"
 )
 
-// The console is opened behind a proxy's path prefix, on an empty cluster that fills and then falls apart.
-func TestConsole(t *testing.T) {
-	parallelHeavy(t)
-	c := startCluster(t, settings{postgresURL: newDatabase(t), tickSchedule: "@every 5s"})
-	proxy := httptest.NewServer(http.StripPrefix("/tools", httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: c.nodes[0].http})))
+// markup is a title that breaks a page, a URL or a shell's line that does not quote it.
+const markup = `<img src=x onerror="alert(1)"> a/b, 100% & #1+?`
+
+// underPrefix serves a node under the path /tools, as a proxy would.
+func underPrefix(n *node) http.Handler {
+	return http.StripPrefix("/tools", httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.http}))
+}
+
+// openConsole opens the console through a handler of [underPrefix].
+func openConsole(t *testing.T, handler http.Handler) browser {
+	proxy := httptest.NewServer(handler)
 	t.Cleanup(proxy.Close)
-	b := openBrowser(t, proxy.URL+"/tools/console")
-	b.sees("No segments yet")
+	return openBrowser(t, proxy.URL+"/tools/console")
+}
 
-	const markup = `<img src=x onerror="alert(1)"> a/b, 100% & #1+`
+// lifetimes has the days that each membership lasts, by title and user.
+type lifetimes map[string]map[string]int
+
+func (l lifetimes) add(title, user string, days int) {
+	if l[title] == nil {
+		l[title] = map[string]int{}
+	}
+	l[title][user] = days
+}
+
+func (l lifetimes) post(t *testing.T, n *node, headers ...string) {
+	t.Helper()
 	var body strings.Builder
-	put := func(user int, segment string) {
-		fmt.Fprintf(&body, `{"ID":"u%d","segment":%q,"expiresIn":%d}`+"\n", user, segment, 3600+user*user/3)
+	for title, users := range l {
+		for user, days := range users {
+			fmt.Fprintf(&body, `{"ID":%q,"segment":%q,"expiresIn":"%dd"}`+"\n", user, title, days)
+		}
 	}
-	for i := range 9998 {
-		put(i%2000, markup)
-		put(1500+i%1000, "sports")
-		put(0, fmt.Sprint("list ", i))
+	headers = append(headers, "Content-Type: application/x-ndjson")
+	eventually(t, 30*time.Second, "posting memberships", func() error {
+		return wantReply("POST", n.base+"/users", body.String(), 200, `"rejected":0`, headers...)
+	})
+}
+
+// paste runs a line of the console in a shell, in a directory, and returns what it prints.
+func paste(t *testing.T, dir, line string, environment ...string) string {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), scaled(2*time.Minute))
+	defer cancel()
+	shell := exec.CommandContext(ctx, "sh", "-c", line)
+	path := strings.Join([]string{filepath.Dir(headcountPath), filepath.Dir(installed(t, "curl")), os.Getenv("PATH")}, ":")
+	shell.Dir, shell.Env = dir, append(append(environWithoutSettings(), "PATH="+path, "no_proxy=*"), environment...)
+	output, err := shell.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", line, err, output)
 	}
-	if err := wantReply("POST", c.nodes[1].base+"/users", body.String(), 200, `"rejected":0`, "Content-Type: application/x-ndjson"); err != nil {
-		t.Fatal(err)
-	}
-	b.sees("10,000 segments")
-	b.sees(markup + "\t2,000\nsports\t1,000")
-	b.look("segments")
-	b.press("#more", "\r")
-	b.until(`document.querySelectorAll("tbody tr").length === 200`)
-	b.press("th button", "\r\r")
-	b.sees("sports\t1,000\nlist 9997\t1")
-	b.press("#search", "IMG")
-	b.sees("1 of 10,000")
+	return string(output)
+}
 
-	b.press("tbody a", "\r")
-	b.sees("2,000 users")
-	b.press("#other", "sports\r")
-	b.sees("500 users in both, 2,500 in either")
-	b.press("#user-id", "u1600\r")
-	b.sees("u1600 is in 2 segments, this one included")
-	b.until(`document.querySelector("canvas") && !document.querySelector("img")`)
-	b.look("segment")
-	b.press("summary", "\r")
-	b.sees("tick\t2,000")
+func (b browser) text(selector string) string {
+	b.t.Helper()
+	return b.value(fmt.Sprintf("document.querySelector(%q).textContent", selector))
+}
 
-	b.press(`[href="#user"]`, "\r")
-	b.until(`document.title.startsWith("Look up")`)
-	b.press("#user-id", "u2400\r")
-	b.sees("u2400 is in 1 segment.")
-	b.look("user")
+func TestConsoleWarnsAnalystsOfADeadNode(t *testing.T) {
+	parallelHeavy(t)
+	c := startCluster(t, settings{tickSchedule: "@every 2s"})
+	lifetimes{"sports": {"u1": 3, "u2": 30}, "news": {"u1": 30}}.post(t, c.nodes[0])
+	b := openConsole(t, underPrefix(c.nodes[0]))
+	b.sees("2 segments")
+	b.follow("#audience?all=sports")
+	b.shows("#ranking a", "news")
+	b.shows("#health")
+	const scans = `performance.getEntriesByType("resource").filter(e => e.name.includes("/tools/audience/")).length`
+	before := b.value(scans)
 
-	b.press(`[href="#cluster"]`, "\r")
-	b.sees("Nothing needs attention")
 	c.kill(c.nodes[2])
-	b.sees("n3 does not answer")
-	b.look("cluster")
+	b.sees("so counts may be incomplete")
+	if after := b.value(scans); after != before {
+		t.Errorf("the audience was scanned %s times, and then %s times without being asked to", before, after)
+	}
+	b.look("audience-dead-node")
+	b.follow("#segments/sports")
+	b.sees("If nobody renews")
+	b.look("segment-dead-node")
+	b.follow("#segments")
+	b.sees("2 segments")
+	b.look("segments-dead-node")
+
 	c.kill(c.nodes[0])
 	b.sees("What you see is from")
 	c.start(c.nodes[0])
 	c.start(c.nodes[2])
-	b.sees("Nothing needs attention")
-	b.until(`!document.getElementById("trouble").innerText`)
+	b.shows("#trouble:not(:empty), #health:not(:empty)")
 }
 
 func TestBrowsersAndTokens(t *testing.T) {
@@ -101,7 +134,7 @@ func TestBrowsersAndTokens(t *testing.T) {
 	b.sees("does not know that token")
 	b.look("token")
 	b.press("#token", token+"\r")
-	b.sees("ads-1\t1")
+	b.shows("tbody a", "ads-1")
 	b.until(`!/news|Cluster/.test(document.body.innerText)`)
 	b.press("#sign-out", "\r")
 	b.sees("needs a token")

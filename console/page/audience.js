@@ -34,7 +34,7 @@ export function audienceView(state, changed) {
 
   const editors = groups.map((group) => groupEditor(group, audience[group], update));
   const day = h("input", { id: "day", type: "date", min: dayIn(0), max: "9998-12-31", value: audience.day || dayIn(7), onchange: chooseDay });
-  const hint = h("p", { class: "note" });
+  const hint = h("p", { class: "notice" });
   const [now, later] = [h("div", { id: "count-now", role: "status" }), h("div", { id: "count-later", role: "status" })];
   const problem = h("div", { role: "alert" });
   const unknown = h("div", { role: "status" });
@@ -104,7 +104,7 @@ export function audienceView(state, changed) {
 
   /** @type {(titles: string[], signal: AbortSignal) => Promise<void>} */
   async function pointOut(titles, signal) {
-    const notes = titles.map((title) => h("p", { class: "note warn" }, "No segment with users is titled ", named(title), "."));
+    const notes = titles.map((title) => h("p", { class: "notice warn" }, "No segment with users is titled ", named(title), "."));
     unknown.replaceChildren(...notes);
     for (const [i, title] of titles.slice(0, suggestionsMax).entries()) {
       const near = await nearTitles(title, signal).catch(() => []); // the note stands without them

@@ -102,7 +102,7 @@ export const named = (text) => h("code", { class: "name" }, text);
 export const sentence = (clause) => clause.charAt(0).toUpperCase() + clause.slice(1) + ".";
 
 /** @param {unknown} error */
-export const failed = (error) => h("p", { class: "note bad" }, sentence(error instanceof Error ? error.message : `${error}`));
+export const failed = (error) => h("p", { class: "notice bad" }, sentence(error instanceof Error ? error.message : `${error}`));
 
 /** @type {(n: number, noun: string) => string} */
 export const counted = (n, noun) => `${n.toLocaleString()} ${noun}${n === 1 ? "" : "s"}`;

@@ -66,10 +66,10 @@ export function segmentView(title, state, changed) {
       details.hidden = [now, ...ticks].every((p) => p.usersCount === 0);
       if (details.hidden) {
         near ??= await nearTitles(title, signal);
-        return show(absence, h("p", { class: "note warn" }, "No segment with users is titled ", named(title), ".", didYouMean(near.map(segmentLink))),
+        return show(absence, h("p", { class: "notice warn" }, "No segment with users is titled ", named(title), ".", didYouMean(near.map(segmentLink))),
           h("p", { class: "faint" }, "Upper case, lower case and spaces all count. ", h("a", { href: "#segments" }, "See all segments")));
       }
-      show(absence, title === title.trim() ? [] : h("p", { class: "note warn" }, "The title ", named(title), " begins or ends with a space."));
+      show(absence, title === title.trim() ? [] : h("p", { class: "notice warn" }, "The title ", named(title), " begins or ends with a space."));
 
       const last = ticks.at(-1);
       const expiring = now.usersCount - inAWeek.usersCount;
@@ -147,11 +147,11 @@ function overlapQuestion(title) {
 
 /** @type {(title: string, other: string, signal: AbortSignal) => Promise<import("./dom.js").Children>} */
 async function compare(title, other, signal) {
-  if (other === title) return h("p", { class: "note warn" }, "That is this segment. Choose another.");
+  if (other === title) return h("p", { class: "notice warn" }, "That is this segment. Choose another.");
   /** @type {{segments: import("./names.js").Segment[], intersection: number, union: number}} */
   const o = await get(`segments/overlap${live}&` + new URLSearchParams([["titles", title], ["titles", other]]), { seconds: scanSeconds, signal });
   if (o.segments.some((s) => s.title === other && s.usersCount === 0)) {
-    return h("p", { class: "note warn" }, "No segment with users is titled ", named(other), ".", didYouMean((await nearTitles(other, signal)).map(segmentLink)));
+    return h("p", { class: "notice warn" }, "No segment with users is titled ", named(other), ".", didYouMean((await nearTitles(other, signal)).map(segmentLink)));
   }
   return [
     h("p", {}, `${counted(o.intersection, "user")} in both, ${o.union.toLocaleString()} in either.`),

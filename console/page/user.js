@@ -19,13 +19,13 @@ export function userQuestion(title) {
   return question("User ID", "Look up", { id: "user-id", autocapitalize: "off" }, async (typed) => {
     const bare = typed.trim();
     const [user] = await lookUp([isName(typed) ? typed : bare]); // a cell of a spreadsheet comes with a tab
-    const notes = typed === bare ? [] : [h("p", { class: "note warn" }, "What you typed begins or ends with a space. A space is part of an ID.")];
+    const notes = typed === bare ? [] : [h("p", { class: "notice warn" }, "What you typed begins or ends with a space. A space is part of an ID.")];
     if (typed === bare && user.segments.length > 0) return describe(user, title);
 
     // The space may as well be in what was stored. Those users are on other shards, which need not be up.
     const variants = [bare, " " + bare, bare + " "].filter((id) => id !== user.ID && isName(id));
     const others = variants.length ? (await lookUp(variants).catch(() => [])).filter((u) => u.segments.length > 0) : [];
-    if (others.length > 0 && typed === bare) notes.push(h("p", { class: "note warn" }, "This ID is stored with a space before or after it, which makes it another user."));
+    if (others.length > 0 && typed === bare) notes.push(h("p", { class: "notice warn" }, "This ID is stored with a space before or after it, which makes it another user."));
     return [...notes, ...[user, ...others].flatMap((u) => describe(u, title))];
   });
 }

@@ -1,0 +1,230 @@
+package systemtest
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+)
+
+// built is an audience of the builder: the titles of the groups all, any and none.
+type built map[string][]string
+
+// users returns the users of an audience after so many days, in order.
+func (l lifetimes) users(a built, days int) (users []string) {
+	candidates := map[string]int{}
+	for _, title := range slices.Concat(a["all"], a["any"]) {
+		maps.Copy(candidates, l[title])
+	}
+	for _, user := range slices.Sorted(maps.Keys(candidates)) {
+		in := func(title string) bool { return l[title][user] > days }
+		out := func(title string) bool { return !in(title) }
+		if !slices.ContainsFunc(a["all"], out) && !slices.ContainsFunc(a["none"], in) && (len(a["any"]) == 0 || slices.ContainsFunc(a["any"], in)) {
+			users = append(users, user)
+		}
+	}
+	return users
+}
+
+// ranking returns titles and counts in turn, as the builder's table has them.
+func (l lifetimes) ranking(a built, prefix string) (cells []string) {
+	counts := map[string]int{}
+	for _, user := range l.users(a, 0) {
+		for title := range l {
+			if l[title][user] > 0 && strings.HasPrefix(title, prefix) && !slices.Contains(slices.Concat(a["all"], a["any"], a["none"]), title) {
+				counts[title]++
+			}
+		}
+	}
+	titles := slices.SortedFunc(maps.Keys(counts), func(a, b string) int { return cmp.Or(counts[b]-counts[a], strings.Compare(a, b)) })
+	for _, title := range titles[:min(10, len(titles))] {
+		cells = append(cells, title, fmt.Sprint(counts[title]))
+	}
+	return cells
+}
+
+// builder is the audience builder in a browser, beside a model of it. It uses the keyboard alone.
+type builder struct {
+	browser
+	model       lifetimes
+	audience    built
+	days        int    // until the chosen day
+	prefix      string // of the token
+	environment []string
+}
+
+func (b *builder) add(group, title string) {
+	b.t.Helper()
+	b.tabTo("#"+group, title+"\r")
+	b.audience[group] = append(b.audience[group], title)
+	b.agrees()
+}
+
+func (b *builder) complete(group, typed, title string) {
+	b.t.Helper()
+	b.tabTo("#"+group, typed)
+	b.shows("#"+group+"-options:not([aria-busy]) .name", title)
+	b.do(chromedp.KeyEvent(kb.ArrowDown))
+	b.shows("#"+b.value(`document.activeElement.getAttribute("aria-activedescendant")`)+" .name", title)
+	b.do(chromedp.KeyEvent("\r"))
+	b.audience[group] = append(b.audience[group], title)
+	b.agrees()
+}
+
+func (b *builder) agrees() {
+	b.t.Helper()
+	b.shows(".chips a", slices.Concat(b.audience["all"], b.audience["any"], b.audience["none"])...)
+	b.shows(".figure strong", fmt.Sprint(len(b.model.users(b.audience, 0))), fmt.Sprint(len(b.model.users(b.audience, b.days))))
+	b.shows("#ranking:not([aria-busy]) td:not(:nth-child(2))", b.model.ranking(b.audience, b.prefix)...)
+}
+
+func (b *builder) commandsAgree() {
+	b.t.Helper()
+	dir, want := b.t.TempDir(), b.model.users(b.audience, 0)
+	if len(want) == 0 {
+		b.t.Fatalf("%q has no users, which proves little", b.audience)
+	}
+	if got := paste(b.t, dir, b.text("#curl"), b.environment...); !strings.Contains(got, fmt.Sprintf(`{"usersCount":%d,`, len(want))) {
+		b.t.Errorf("%s prints %s, want %d users", b.text("#curl"), got, len(want))
+	}
+	paste(b.t, dir, b.text("#export"), b.environment...)
+	content, err := os.ReadFile(filepath.Join(dir, "audience.csv"))
+	if got := slices.Sorted(slices.Values(slices.Concat(readCSV(b.t, content)...))); err != nil || !slices.Equal(got, want) {
+		b.t.Errorf("%s writes %q (%v), want %q", b.text("#export"), got, err, want)
+	}
+}
+
+func TestConsoleAudience(t *testing.T) {
+	parallelHeavy(t)
+	const quotes, shell, spaces = `ads-TV 55" \ O'Neil's`, "ads-$HOME `id` !x @f;é", " two  spaces "
+	seed := rand.Uint64()
+	t.Logf("seed %d", seed)
+	random, model := rand.New(rand.NewPCG(seed, 0)), lifetimes{}
+	for _, title := range []string{markup, quotes, shell, spaces, "ads-" + markup, "ads-sports", "ads-optout", "OR", "-1", "news"} {
+		for user := range 900 {
+			if random.IntN(2) == 0 {
+				model.add(title, fmt.Sprint("u", user), []int{3, 12, 40, 40}[random.IntN(4)]) // none ends near a chosen day
+			}
+		}
+	}
+
+	file, database := filepath.Join(t.TempDir(), "tokens.yml"), newDatabase(t)
+	newToken := func(args ...string) string {
+		return strings.TrimSpace(runTool(t, append([]string{"token", "new", "--add-to", file}, args...)...).stdout)
+	}
+	whole := newToken("--name", "whole", "--role", "read,write,monitor")
+	ads := newToken("--name", "ads", "--role", "read,monitor", "--prefix", "ads-")
+	blind := newToken("--name", "blind", "--role", "read", "--prefix", "shop-")
+	n := startOneNode(t, settings{postgresURL: database, more: fmt.Sprintf("security: {tokens_file: %q}\n", file)})
+	model.post(t, n, "Authorization: Bearer "+whole)
+
+	b := &builder{browser: openConsole(t, underPrefix(n)), model: model}
+	signIn := func(token, prefix string) {
+		b.audience, b.days, b.prefix = built{}, 7, prefix
+		b.environment = []string{"HEADCOUNT_TOKEN=" + token, "HEADCOUNT_POSTGRES_URL=" + database}
+		b.tabTo("#token", token+"\r")
+	}
+	signIn(whole, "")
+	b.tabTo(`[href="#audience"]`, "\r")
+	b.sees("Add a segment to count")
+	b.add("all", markup)
+	b.complete("any", "o'neil", quotes)
+	b.add("any", shell)
+	b.add("any", "OR")
+	b.complete("none", "two", spaces)
+	b.add("none", "-1")
+	b.days = 20
+	b.tabTo("#day", time.Now().AddDate(0, 0, b.days).Format("01022006"))
+	b.agrees()
+	b.commandsAgree()
+	b.until(fmt.Sprintf(`!document.querySelector("img") && !(location.href + document.body.innerHTML).includes(%q)`, whole))
+	b.look("audience")
+
+	b.tabTo(`[aria-label="Remove -1"]`, "\r")
+	b.audience["none"] = b.audience["none"][:1]
+	b.agrees()
+	b.tabTo("#none", "ads-optuot\r")
+	b.shows(".notice.warn", "No segment with users is titled ads-optuot. Did you mean ads-optout?")
+	b.tabTo(".notice button", "\r")
+	b.audience["none"] = append(b.audience["none"], "ads-optout")
+	b.agrees()
+
+	// Somebody else opens the link, and signs in first.
+	b.browser = openBrowser(t, b.text("#link"))
+	b.tabTo("#token", whole+"\r")
+	b.agrees()
+
+	// An expression that does not fit into a URL.
+	for i := range 30 {
+		b.audience["none"] = append(b.audience["none"], fmt.Sprint(strings.Repeat("é'", 40), i))
+	}
+	b.follow("#audience?" + url.Values(b.audience).Encode())
+	b.days = 7
+	b.agrees()
+	b.commandsAgree()
+
+	b.follow("#segments")
+	b.tabTo("#sign-out", "\r")
+	signIn(ads, "ads-")
+	b.sees("5 segments under ads-")
+	if rows := readCSV(t, b.download("segments.csv", func() { b.tabTo("#download", "\r") })); len(rows) != 5 {
+		t.Errorf("the CSV has %q, want the token's 5 segments", rows)
+	}
+	b.tabTo(`[href="#audience"]`, "\r")
+	b.complete("any", "<img", "ads-"+markup)
+	b.add("any", quotes)
+	b.add("none", shell)
+	b.commandsAgree()
+	b.tabTo("#all", "news\r")
+	b.sees(`is limited to titles that begin with "ads-"`)
+	b.shows(".figure strong", "–", "–")
+
+	b.follow("#segments")
+	b.tabTo("#sign-out", "\r")
+	signIn(blind, "shop-")
+	b.sees("It is limited to titles that begin with shop-")
+}
+
+func TestConsoleDropsAnOutdatedCount(t *testing.T) {
+	parallelHeavy(t)
+	n := startOneNode(t, settings{})
+	lifetimes{"slow": {"u1": 30}, "other": {"u2": 30}}.post(t, n)
+	arrived, dropped := make(chan struct{}), make(chan struct{})
+	b := openConsole(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if string(body) == `{"q":"slow"}` {
+			close(arrived)
+			<-r.Context().Done()
+			close(dropped)
+			return
+		}
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		underPrefix(n).ServeHTTP(w, r)
+	}))
+	await := func(event chan struct{}, what string) {
+		select {
+		case <-event:
+		case <-time.After(30 * time.Second): // less than the page would wait for the count
+			t.Fatal("the first count has not " + what)
+		}
+	}
+	b.tabTo(`[href="#audience"]`, "\r")
+	b.tabTo("#any", "slow\r")
+	await(arrived, "arrived")
+	b.tabTo("#any", "other\r")
+	await(dropped, "been dropped")
+	b.shows(".figure strong", "2", "2")
+}
