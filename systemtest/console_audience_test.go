@@ -102,8 +102,15 @@ func (b *builder) commandsAgree() {
 	}
 	paste(b.t, dir, b.text("#export"), b.environment...)
 	content, err := os.ReadFile(filepath.Join(dir, "audience.csv"))
-	if got := slices.Sorted(slices.Values(slices.Concat(readCSV(b.t, content)...))); err != nil || !slices.Equal(got, want) {
-		b.t.Errorf("%s writes %q (%v), want %q", b.text("#export"), got, err, want)
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	var got []string
+	for _, row := range readCSV(b.t, content) {
+		got = append(got, row[0])
+	}
+	if slices.Sort(got); !slices.Equal(got, want) {
+		b.t.Errorf("%s writes %q, want %q", b.text("#export"), got, want)
 	}
 }
 

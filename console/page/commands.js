@@ -21,7 +21,7 @@ export function countCommand(q) {
 export const exportCommand = (q) => `headcount export --url ${quoted(nodeURL)} --audience ${quoted(q)} --format csv --to audience.csv`;
 
 export const putCommand = () => curl("/users", `-d '{"ID":"u1","segment":"sports"}'`);
-export const importCommand = () => `headcount import --url ${quoted(nodeURL)} --segment sports users.csv`;
+export const importCommand = () => `headcount import --url ${quoted(nodeURL)} --segment sports --expires-in 14d users.csv`;
 export const seedCommand = () => `make seed URL=${quoted(nodeURL)} ARGS=--demo`;
 
 /**
