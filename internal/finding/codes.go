@@ -92,7 +92,7 @@ var Kinds = []Kind{
 	{Code: ReplicaBehind, Severity: Warning, After: 10 * time.Second, Advice: "look at the node's disk, processors and network"},
 	{Code: ReplicaDamaged, Severity: Warning, Lasts: true, Event: true, Advice: "the other nodes send it anew by themselves; test the disk and the memory of the node, then dismiss this"},
 	{Code: WritesSlow, Severity: Warning, After: 30 * time.Second, Advice: "look at the disks, processors and network, write less, or add nodes"},
-	{Code: MemoryLow, Severity: Warning, After: 5 * time.Second, Advice: "give the nodes more memory, or add nodes"},
+	{Code: MemoryLow, Severity: Warning, After: 5 * time.Second, Advice: "give the nodes more memory, add nodes, or empty segments, before writes are refused"},
 	{Code: DiskLow, Severity: Warning, Advice: "make room, because a node ends when it cannot write"},
 	{Code: PostgresDown, Severity: Warning, After: 5 * time.Second, Advice: "mend this before the outbox is full; nothing is lost meanwhile"},
 	{Code: PostgresBehind, Severity: Warning, Advice: "if the outbox keeps growing, look at PostgreSQL's disk and locks"},
