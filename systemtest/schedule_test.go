@@ -26,6 +26,7 @@ var quickTests = []func(*testing.T){
 	TestTickEveryTwoSeconds,
 	TestClientsOfASecuredNode,
 	TestSettingsByCommandAndFile,
+	TestTheClusterReplyIsAsDescribed,
 
 	// Consistency.
 	TestReadYourWrites,
