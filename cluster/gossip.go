@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -24,15 +23,19 @@ import (
 // Gossip spreads which nodes are alive. That is a hint, for people and for choosing whom to ask
 // first: nothing about data depends on it.
 type Gossip struct {
-	config GossipConfig
 	run    atomic.Pointer[gossipRun]
+	lookUp func(ctx context.Context, host string) ([]net.IPAddr, error)
+
+	mu     sync.Mutex // held while a run is ended or replaced
+	config GossipConfig
 }
 
-// gossipRun is gossip with one encryption: memberlist cannot change all of that while it runs.
+// gossipRun is gossip with one encryption and one address: memberlist cannot change them while it runs.
 type gossipRun struct {
 	list  *memberlist.Memberlist
 	nodes *aliveNodes
-	ended bool // belongs to who calls Encrypt and Close
+	self  net.IP // as it is advertised
+	ended bool   // guarded by Gossip.mu
 }
 
 // GossipConfig says where to gossip.
@@ -59,7 +62,11 @@ type Encryption struct {
 
 // StartGossip binds the gossip port.
 func StartGossip(c GossipConfig) (*Gossip, error) {
-	g := &Gossip{config: c.withDeprecatedFields()}
+	return startGossipWith(c, net.DefaultResolver.LookupIPAddr)
+}
+
+func startGossipWith(c GossipConfig, lookUp func(context.Context, string) ([]net.IPAddr, error)) (*Gossip, error) {
+	g := &Gossip{config: c.withDeprecatedFields(), lookUp: lookUp}
 	if err := g.start(); err != nil {
 		return nil, err
 	}
@@ -68,11 +75,11 @@ func StartGossip(c GossipConfig) (*Gossip, error) {
 
 func (g *Gossip) start() (err error) {
 	c, m := g.config, memberlist.DefaultLANConfig()
-	if m.BindAddr, m.BindPort, err = resolve(c.Bind); err != nil {
+	if m.BindAddr, m.BindPort, err = g.resolve(c.Bind); err != nil {
 		return fmt.Errorf("gossip address: %w", err)
 	}
 	// A new pod's name may not resolve yet: memberlist then takes an address of the machine.
-	if m.AdvertiseAddr, m.AdvertisePort, err = resolve(cmp.Or(c.Advertise, c.Bind)); err != nil {
+	if m.AdvertiseAddr, m.AdvertisePort, err = g.resolve(g.advertised()); err != nil {
 		c.Logger.Warn("the gossip address of this node does not resolve", "err", err)
 	}
 	meta, err := json.Marshal(map[string]string{"id": c.ID})
@@ -88,6 +95,9 @@ func (g *Gossip) start() (err error) {
 	m.Name = c.ID
 	m.Label = c.Cluster
 	m.TCPTimeout = time.Second // a node that joins or stops waits so long for each dead one
+	// A node that crashed may come back at another address as soon as it is declared dead; by default, that takes until
+	// it is forgotten. The address of a node that answers is never taken over.
+	m.DeadNodeReclaimTime = time.Nanosecond
 	m.Delegate = metadata(meta)
 	nodes := &aliveNodes{alive: make(map[string]bool)}
 	m.Events = nodes
@@ -96,24 +106,32 @@ func (g *Gossip) start() (err error) {
 	if err != nil {
 		return fmt.Errorf("starting gossip on %s: %w", c.Bind, err)
 	}
-	g.run.Store(&gossipRun{list: list, nodes: nodes})
+	g.run.Store(&gossipRun{list: list, nodes: nodes, self: list.LocalNode().Addr})
 	return nil
 }
 
 // Encrypt starts gossip again with another encryption; [Gossip.Join] finds the others. It must not be called
-// beside itself or [Gossip.Close].
+// after [Gossip.Close].
 func (g *Gossip) Encrypt(e Encryption) error {
-	run := g.run.Load()
-	if reflect.DeepEqual(e, g.config.Encryption) && !run.ended {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if reflect.DeepEqual(e, g.config.Encryption) && !g.run.Load().ended {
 		return nil
 	}
-	g.config.Encryption, run.ended = e, true
+	g.config.Encryption = e
+	return g.restart()
+}
+
+func (g *Gossip) restart() error {
+	run := g.run.Load()
+	run.ended = true
 	return errors.Join(run.list.Shutdown(), g.start())
 }
 
 // Join contacts the nodes at these addresses, by ID, that gossip does not know yet. It skips those
 // that do not answer: call it again. When ctx ends it contacts no more.
 func (g *Gossip) Join(ctx context.Context, addresses map[string]string) {
+	g.followName(ctx)
 	alive := g.Alive()
 	for id, address := range addresses {
 		if !alive[id] && ctx.Err() == nil {
@@ -156,26 +174,16 @@ func (a *aliveNodes) NotifyLeave(n *memberlist.Node) {
 
 // Close tells the others that this node leaves, and stops.
 func (g *Gossip) Close() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	run := g.run.Load()
 	if run.ended {
 		return nil
 	}
+	run.ended = true
 	// Those that do not hear it notice that this node no longer answers.
 	_ = run.list.Leave(200 * time.Millisecond)
 	return run.list.Shutdown()
-}
-
-// resolve returns the IP address and port of host:port: memberlist binds to
-// addresses, not to names.
-func resolve(address string) (ip string, port int, err error) {
-	a, err := net.ResolveTCPAddr("tcp", address)
-	if err != nil {
-		return "", 0, err
-	}
-	if a.IP == nil {
-		return "0.0.0.0", a.Port, nil
-	}
-	return a.IP.String(), a.Port, nil
 }
 
 // metadata is the delegate that adds a node's ID to its gossip. Versions up to commit 700991f ignore
