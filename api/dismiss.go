@@ -1,11 +1,15 @@
 package api
 
+import "headcount/node"
+
 const reasonDismissKey = "there is an unknown key: the keys are code and node, written exactly so"
 
 // dismissing is a [Service] that has findings.
 type dismissing interface {
 	Dismiss(code, node string) error
 }
+
+var _ dismissing = (*node.Node)(nil)
 
 // postDismiss hides the findings of a code, or the one that concerns a node.
 func (x *exchange) postDismiss() {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -60,6 +61,8 @@ func (s *scheduledBackups) findings(f *files) []finding.Finding {
 	return nil
 }
 
+func isFailedAttempt(f finding.Finding) bool { return f.Code == finding.BackupFailed && f.Node != "" }
+
 // overdueAfter returns when the backup that follows an instant is overdue.
 func overdueAfter(t time.Time, every time.Duration) time.Time {
 	return t.Truncate(every).Add(every + min(max(every, backupGraceMin), backupGraceMax))
@@ -106,6 +109,9 @@ func (s *scheduledBackups) run(ctx context.Context, n *node.Node, f *files, logg
 		latest := max(elsewhere, s.state().last.At)
 		s.change(func(state *backupState) {
 			state.overdueAt = time.Now().Add(overdueAfter(time.Unix(max(latest, since.Unix()), 0), every).Sub(now))
+			if slices.ContainsFunc(status.Findings, isFailedAttempt) { // which says why none is written
+				state.overdueAt = time.Time{}
+			}
 			if elsewhere >= state.failedAt.Truncate(every).Unix() {
 				state.failure = nil
 			}

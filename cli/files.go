@@ -149,6 +149,9 @@ func checkFiles(path, id string, out io.Writer) error {
 	if err == nil {
 		_, err = c.Security.LoadTokens()
 	}
+	if err == nil {
+		err = checkPostgres(c.Postgres.URL)
+	}
 	if err == nil && id != "" {
 		_, err = openFiles(path, id)
 	}
