@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"headcount/config"
+	"headcount/internal/finding"
 )
 
 const binary = "/usr/local/bin/headcount"
@@ -325,12 +326,17 @@ func TestAPodStopsOnlyAtFullStrength(t *testing.T) {
 	}
 }
 
+// The alert of a finding links to the anchor that is its code.
 func TestAlertsNameTheirPlaceInTheManual(t *testing.T) {
-	rules, manual := string(read(t, "alerts.yml")), string(read(t, "../docs/OPERATIONS.md"))
-	for _, rule := range strings.Split(rules, "- alert: Headcount")[1:] {
-		name := strings.ToLower(strings.Fields(rule)[0])
-		if !strings.Contains(rule, `docs/OPERATIONS.md#`+name+`"`) || !strings.Contains(manual, `id="`+name+`"`) {
+	rules, manual := string(read(t, "alerts.yml")), string(read(t, "../docs/MONITORING.md"))
+	for _, rule := range strings.Split(rules, "- alert: ")[1:] {
+		if name := strings.Fields(rule)[0]; !strings.Contains(rule, "docs/MONITORING.md#") || !strings.Contains(manual, name) {
 			t.Errorf("%s has none", name)
+		}
+	}
+	for _, kind := range finding.Kinds {
+		if !strings.Contains(manual, `id="`+string(kind.Code)+`"`) {
+			t.Errorf("%s has none", kind.Code)
 		}
 	}
 }

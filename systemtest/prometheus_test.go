@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"headcount/internal/finding"
 )
 
 func promtool(t *testing.T, input []byte, args ...string) {
@@ -22,18 +24,20 @@ func promtool(t *testing.T, input []byte, args ...string) {
 	}
 }
 
-// Prometheus scrapes a cluster under load: every query of the dashboard has data, and the alerts ask for
-// metrics that there are.
+// Prometheus scrapes a cluster under load: every query of the dashboard has data, the alerts ask for
+// metrics that there are, and a finding that all nodes report is one alert.
 func TestPrometheus(t *testing.T) {
 	parallelLight(t)
 	promtool(t, nil, "test", "rules", "../deploy/alerts_test.yml")
+	certs := makeCerts(t)
+	runTool(t, "cert", "node", "n2", "n2", "--lifetime", "1h", "--certs", certs).want(t, 0, "wrote")
 	c := startCluster(t, settings{
 		postgresURL: newDatabase(t),
-		more:        fmt.Sprintf("write: {memory_bytes_max: 1GiB}\nbackup: {to: %q}\nsecurity: {certs: %q, peer_tls: require}\n", t.TempDir(), makeCerts(t)),
+		more:        fmt.Sprintf("write: {memory_bytes_max: 1GiB}\nbackup: {to: %q}\nsecurity: {certs: %q, peer_tls: require}\n", t.TempDir(), certs),
 	})
 	startLoad(t, bases(c.nodes), lightLoad(t))
 	rules, address, log := readText(t, "../deploy/alerts.yml"), loopback(freePorts(t, 1)), filepath.Join(t.ArtifactDir(), "prometheus.log")
-	config := fmt.Sprintf("rule_files: [%q]\nscrape_configs: [{job_name: headcount, scrape_interval: 1s, static_configs: [{targets: [%q, %q, %q]}]}]",
+	config := fmt.Sprintf("global: {evaluation_interval: 1s}\nrule_files: [%q]\nscrape_configs: [{job_name: headcount, scrape_interval: 1s, static_configs: [{targets: [%q, %q, %q]}]}]",
 		writeInput(t, "alerts.yml", rules), c.nodes[0].http, c.nodes[1].http, c.nodes[2].http)
 	defer startProgram(t, installed(t, "prometheus"), "prometheus", log, log,
 		"--config.file", writeInput(t, "prometheus.yml", config), "--web.listen-address", address, "--storage.tsdb.path", t.TempDir()).kill()
@@ -55,6 +59,30 @@ func TestPrometheus(t *testing.T) {
 			return wantReply("GET", "http://"+address+"/api/v1/query?query="+url.QueryEscape("("+query+") > -Inf"), "", 200, `"value"`)
 		})
 	}
+	awaitAlerts := func(want string) {
+		eventually(t, time.Minute, "the alerts", func() error {
+			var reply struct {
+				Data struct {
+					Alerts []struct{ Labels, Annotations map[string]string } // pending or firing
+				}
+			}
+			err, got := get(t.Context(), "http://"+address+"/api/v1/alerts", &reply), ""
+			for _, alert := range reply.Data.Alerts {
+				if code := alert.Labels["code"]; code == "" || code == "certificate-expiring" { // the machine may be slow or full
+					got += fmt.Sprintln(alert.Labels["severity"], alert.Annotations["summary"], alert.Annotations["runbook"])
+				}
+			}
+			if err == nil && got != want {
+				err = fmt.Errorf("%q, want %q", got, want)
+			}
+			return err
+		})
+	}
+	c.awaitFinding(finding.CertificateOld, "n2")
+	awaitAlerts("warning certificate-expiring on node n2 docs/MONITORING.md#certificate-expiring\n")
+	runTool(t, "cert", "node", "n2", "n2", "--certs", certs).want(t, 0, "wrote")
+	awaitAlerts("")
+
 	got, err := send(t.Context(), request{method: "GET", url: c.leaderOf(0).base + "/metrics"})
 	if err != nil {
 		t.Fatal(err)
