@@ -3,7 +3,7 @@
 #   kubectl create secret generic headcount --from-literal=HEADCOUNT_POSTGRES_URL=postgres://…
 #   kubectl apply -f deploy/kubernetes.yaml
 #
-# Clients ask http://headcount:8000. docs/OPERATIONS.md, "Kubernetes", says how to add nodes.
+# Clients ask http://headcount:8000. docs/KUBERNETES.md says how to add nodes and TLS, and how to restore.
 
 apiVersion: v1
 kind: ConfigMap
@@ -30,6 +30,8 @@ data:
         gossip: headcount-2.headcount-nodes:8020
         listen: 0.0.0.0
         data: /var/lib/headcount
+    security:
+      certs: /etc/headcount
     log:
       format: json
 ---
@@ -103,6 +105,7 @@ spec:
             - secretRef: {name: headcount}  # an empty one for no PostgreSQL
           ports:
             - {name: http, containerPort: 8000}
+          # The probes and the hook use plain HTTP, which these paths answer in every mode of http.tls.
           readinessProbe:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 2
@@ -129,7 +132,25 @@ spec:
             - {name: config, mountPath: /etc/headcount, readOnly: true}
       volumes:
         - name: config
-          configMap: {name: headcount}
+          # The secrets are optional, and mounted from the start, so that adding them restarts no pod.
+          projected:
+            defaultMode: 0440
+            sources:
+              - configMap: {name: headcount}
+              - secret: {name: headcount-trust, optional: true}  # ca.crt and gossip.keys
+              - secret: {name: headcount-tokens, optional: true}  # tokens.yml
+              - secret:
+                  name: headcount-0-tls
+                  optional: true
+                  items: [{key: tls.crt, path: node-headcount-0.crt}, {key: tls.key, path: node-headcount-0.key}]
+              - secret:
+                  name: headcount-1-tls
+                  optional: true
+                  items: [{key: tls.crt, path: node-headcount-1.crt}, {key: tls.key, path: node-headcount-1.key}]
+              - secret:
+                  name: headcount-2-tls
+                  optional: true
+                  items: [{key: tls.crt, path: node-headcount-2.crt}, {key: tls.key, path: node-headcount-2.key}]
   volumeClaimTemplates:
     - metadata:
         name: data

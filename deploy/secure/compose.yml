@@ -14,8 +14,6 @@ x-node: &node
   volumes:
     - ./deploy/secure/cluster.yml:/etc/headcount/cluster.yml:ro
     - ./certs:/etc/headcount/certs:ro
-  healthcheck:
-    test: [CMD, /usr/local/bin/headcount, healthcheck, "https://127.0.0.1:8000/readyz"]
 
 services:
   n1: *node
@@ -24,6 +22,5 @@ services:
   haproxy:
     volumes:
       - ./deploy/secure/haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro
-      - ./certs/ca.crt:/etc/headcount/certs/ca.crt:ro
     healthcheck:
       test: [CMD, wget, -Y, "off", -q, -O, /dev/null, "http://127.0.0.1:8001/readyz"]

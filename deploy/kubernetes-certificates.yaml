@@ -1,0 +1,51 @@
+# cert-manager issues and renews the certificates of the nodes of kubernetes.yaml, with the authority in the
+# secret headcount-ca. docs/KUBERNETES.md has the steps.
+
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata:
+  name: headcount
+spec:
+  ca: {secretName: headcount-ca}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: headcount-0
+spec:
+  secretName: headcount-0-tls
+  issuerRef: {name: headcount}
+  commonName: headcount-0
+  uris: ["headcount:node:headcount-0"]  # what the other nodes check
+  dnsNames: [headcount, headcount-0.headcount-nodes, localhost]  # add every other name that clients use
+  ipAddresses: [127.0.0.1]  # for kubectl port-forward
+  usages: [digital signature, server auth, client auth]
+  privateKey: {algorithm: ECDSA, rotationPolicy: Always}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: headcount-1
+spec:
+  secretName: headcount-1-tls
+  issuerRef: {name: headcount}
+  commonName: headcount-1
+  uris: ["headcount:node:headcount-1"]
+  dnsNames: [headcount, headcount-1.headcount-nodes, localhost]
+  ipAddresses: [127.0.0.1]
+  usages: [digital signature, server auth, client auth]
+  privateKey: {algorithm: ECDSA, rotationPolicy: Always}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: headcount-2
+spec:
+  secretName: headcount-2-tls
+  issuerRef: {name: headcount}
+  commonName: headcount-2
+  uris: ["headcount:node:headcount-2"]
+  dnsNames: [headcount, headcount-2.headcount-nodes, localhost]
+  ipAddresses: [127.0.0.1]
+  usages: [digital signature, server auth, client auth]
+  privateKey: {algorithm: ECDSA, rotationPolicy: Always}
