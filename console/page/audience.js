@@ -40,7 +40,7 @@ export function audienceView(state, changed) {
   const unknown = h("div", { role: "status" });
   const ranking = h("div", { id: "ranking" });
   const link = copyable("link", "Link to this audience");
-  const curl = copyable("curl", "Count it from a shell");
+  const curl = copyable("curl", "Count it now, from a shell");
   const exported = copyable("export", "Export its users from PostgreSQL");
   const results = h("div", { hidden: "" },
     h("div", { class: "figures" }, now, later,
@@ -168,12 +168,12 @@ function groupEditor(group, titles, update) {
 /** @param {Counted} counted */
 function rankingTable({ usersCount, segments = [] }) {
   if (segments.length === 0) return h("p", { class: "faint" }, usersCount ? "No other segment." : "The audience has no users.");
-  return table("The audience’s other segments", ["Segment", "Share of the audience", "Users"],
+  return table("The audience’s other segments", ["Segment", "Share", "Users"],
     segments.map((s) => [segmentLink(s.title), shareBar(s.usersCount, usersCount), s.usersCount]));
 }
 
 // environment says what the command lines need.
 function environment() {
   const roles = token.get() ? [" Both commands take a token from ", h("code", {}, "HEADCOUNT_TOKEN"), "; the export needs the roles read and monitor."] : [];
-  return h("p", { class: "faint" }, h("small", {}, "The export takes the database’s URL from ", h("code", {}, "HEADCOUNT_POSTGRES_URL"), ".", roles));
+  return h("small", {}, "The export takes the database’s URL from ", h("code", {}, "HEADCOUNT_POSTGRES_URL"), ".", roles);
 }

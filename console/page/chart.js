@@ -4,7 +4,6 @@ import { h, instant, show } from "./dom.js";
 
 const height = 260;
 const dotsMax = 40; // a line with more points is drawn without dots
-const spanMin = 10; // seconds
 
 const colour = (/** @type {string} */ name) => () => getComputedStyle(document.documentElement).getPropertyValue(name);
 
@@ -34,7 +33,8 @@ function timeLabels(_plot, ticks, _axis, _space, seconds) {
  */
 export function newChart(name, forecast) {
   /** @type {[number, number]} */
-  let whole = [0, spanMin];
+  let whole = [0, 1];
+  let spanMin = 1; // zooming ends while a few points are in view
   /** @type {[number, number] | undefined} */
   let zoomed;
 
@@ -135,6 +135,8 @@ export function newChart(name, forecast) {
     /** @param {Point[]} points two or more, oldest first; the zoom stays */
     draw(points) {
       whole = [points[0].at, points[points.length - 1].at];
+      const gaps = points.slice(1).map((p, i) => p.at - points[i].at).sort((a, b) => a - b);
+      spanMin = 2 * gaps[gaps.length >> 1];
       plot.setData([points.map((p) => p.at), points.map((p) => p.usersCount)], false);
       zoom(...(zoomed ?? whole));
     },

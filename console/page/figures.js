@@ -10,7 +10,7 @@ export const signed = (n) => (n > 0 ? "+" : n < 0 ? "−" : "") + Math.abs(n).to
  * @param {number} whole
  */
 export function percent(part, whole) {
-  const format = (/** @type {number} */ n) => n.toLocaleString([], { style: "percent", maximumFractionDigits: 1 });
+  const format = (/** @type {number} */ n) => n.toLocaleString([], { style: "percent", minimumFractionDigits: 1 });
   const share = part / (whole || 1);
   if (share > 0 && share < 0.001) return "<" + format(0.001);
   if (share > 0.999 && share < 1) return ">" + format(0.999);

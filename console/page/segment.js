@@ -54,14 +54,11 @@ export function segmentView(title, state, changed) {
     title,
     content: [absence, details],
     async refresh(signal) {
-      const ahead = future.range().days * day;
-      const paths = [
-        `${path}/history`,
-        `${path}/forecast${live}&step=7d`,
-        `${path}/forecast${live}&step=${ahead / forecastSteps}&until=${Math.ceil(Date.now() / 1000 + ahead + ahead / forecastSteps / 2)}`,
-      ];
-      /** @type {Point[][]} */
-      const [ticks, [now, inAWeek], forecast] = await Promise.all(paths.map(async (p) => (await get(p, { signal })).points));
+      /** @type {(what: string) => Promise<Point[]>} */
+      const points = async (what) => (await get(`${path}/${what}`, { signal })).points;
+      const [ticks, [now, inAWeek]] = await Promise.all([points("history"), points(`forecast${live}&step=7d`)]);
+      const step = (future.range().days * day) / forecastSteps;
+      const forecast = await points(`forecast${live}&step=${step}&until=${now.at + (forecastSteps + 0.5) * step}`);
 
       details.hidden = [now, ...ticks].every((p) => p.usersCount === 0);
       if (details.hidden) {
@@ -76,9 +73,11 @@ export function segmentView(title, state, changed) {
       show(figures,
         figure("Users", now.usersCount.toLocaleString(), now.usersCount ? "" : "all have expired or were removed"),
         last ? figure("Since last tick", signed(now.usersCount - last.usersCount), instant(last.at)) : figure("Since last tick", "–", "no tick yet"),
-        figure("Expire in a week", expiring.toLocaleString(), `${percent(expiring, now.usersCount)}, unless renewed`));
+        figure("Expire within a week", expiring.toLocaleString(), `${percent(expiring, now.usersCount)}, unless renewed`));
 
-      const before = ticks.filter((p) => p.at < now.at && p.at >= now.at - past.range().days * day);
+      // Of the ticks before the segment had users, only the last is of interest.
+      const start = [...ticks, now].findIndex((p) => p.usersCount > 0) - 1;
+      const before = ticks.filter((p, i) => i >= start && p.at < now.at && p.at >= now.at - past.range().days * day);
       const lack = last ? "No tick in this range." : "No history yet. The cluster records every count at each tick, once a day unless configured otherwise.";
       past.draw([...before, now], lack, (p) => (p === now ? "now" : p.countedAt ? "tick, counted late" : "tick"));
       future.draw(forecast, "", (p) => (p === forecast[0] ? "now" : "forecast"));
@@ -155,6 +154,6 @@ async function compare(title, other, signal) {
   }
   return [
     h("p", {}, `${counted(o.intersection, "user")} in both, ${o.union.toLocaleString()} in either.`),
-    table("Overlap", ["Segment", "Share in both", "Users"], o.segments.map((s) => [segmentLink(s.title), shareBar(o.intersection, s.usersCount), s.usersCount])),
+    table("Overlap", ["Segment", "In both", "Users"], o.segments.map((s) => [segmentLink(s.title), shareBar(o.intersection, s.usersCount), s.usersCount])),
   ];
 }

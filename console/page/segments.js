@@ -28,7 +28,7 @@ const columns = [
   { name: "Trend", class: "drawing", cell: (s) => (s.trend?.length ? trendLine([...s.trend, s.usersCount]) : none()) },
   { name: "Users", sort: "users", class: "number", cell: (s) => s.usersCount.toLocaleString() },
   { name: "Since last tick", sort: "change", class: "number", cell: (s) => quietZero(s.change, signed) },
-  { name: "Expire in a week", sort: "expiring", class: "number", cell: (s) => quietZero(s.expiring, (n) => n.toLocaleString()) },
+  { name: "Expire within a week", sort: "expiring", class: "number", cell: (s) => quietZero(s.expiring, (n) => n.toLocaleString()) },
 ];
 
 const none = () => h("span", { class: "faint" }, "–");
