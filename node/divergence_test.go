@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"headcount/fsm"
+	"headcount/internal/finding"
 	"headcount/node/internal/replica"
 )
 
@@ -61,8 +62,10 @@ func TestNoWritesWhileReplicasDifferWithoutAMajority(t *testing.T) {
 			t.Errorf("a write on %s: %v", id, err)
 		}
 	}
+	c.awaitFinding(finding.ReplicasDiffer, "")
 	c.start(c.addresses[2], "")
 	c.awaitReady()
+	c.awaitNoFinding(finding.ReplicasDiffer)
 	for id := range c.nodes {
 		if got := c.count(id, "s"); got != 1 {
 			t.Errorf("%s counts %d, want 1", id, got)

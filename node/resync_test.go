@@ -17,6 +17,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/finding"
 	"headcount/internal/resync"
 	"headcount/pglocal"
 	"headcount/pgsink"
@@ -214,6 +215,12 @@ func TestResync(t *testing.T) {
 				if _, second := n.Resync(false); err != errResyncing || !errors.As(second, new(*Busy)) {
 					t.Errorf("%s answers a write with %v, and another resync with %v", id, err, second)
 				}
+				for deadline := time.Now().Add(30 * time.Second); len(shown(n, finding.ResyncRunning)) != 1; time.Sleep(10 * time.Millisecond) {
+					if time.Now().After(deadline) {
+						t.Errorf("%s shows %v", id, n.Status().Findings)
+						return
+					}
+				}
 			}
 		},
 		func(string) { c.slipIn(fsm.Record{Op: fsm.OpErase, ID: []byte("u1")}) },
@@ -236,6 +243,7 @@ func TestResync(t *testing.T) {
 	if shards := len(c.nodes["n1"].core.Load().shards); len(events) > 0 || shards != 3 {
 		t.Fatalf("%d events are left, and there are %d shards", len(events), shards)
 	}
+	c.awaitNoFinding(finding.ResyncRunning)
 	c.wantEqual()
 
 	t.Log("with rows of a user whom only the cluster suppresses, and rows that are no memberships")

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"headcount/internal/finding"
 )
 
 // Two of three clocks are a year ahead for a while, and a node restarts meanwhile: no count changes,
@@ -39,6 +41,10 @@ func TestClocksAhead(t *testing.T) {
 	if err := ready(right); err != nil {
 		t.Errorf("the node whose clock is right: %v", err)
 	}
+	for _, n := range wrong {
+		c.awaitFinding(finding.ClockWrong, n.id)
+		c.awaitFinding(finding.NodeNotReady, n.id)
+	}
 	joinForDefault(t, wrong[0], "late", "news")
 	if err := wrong[1].stop(); err != nil {
 		t.Error(err)
@@ -58,6 +64,7 @@ func TestClocksAhead(t *testing.T) {
 		setClock(t, n, 0)
 	}
 	c.waitReady(c.nodes...)
+	c.awaitHealthy()
 	joinForDefault(t, right, "new", "sports")
 	eventually(t, 5*time.Second, "the new member on all nodes", func() error {
 		for _, n := range c.nodes {

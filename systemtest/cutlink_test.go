@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"headcount/internal/finding"
 )
 
 // wiredCluster has each node on a host of its own, so that single links can be cut.
@@ -76,6 +78,7 @@ func (c *wiredCluster) waitDetour(a, b *node) {
 		eventually(c.t, 15*time.Second, from.id+" warning of its detour", func() error {
 			return wantReply(http.MethodGet, from.base+"/readyz", "", http.StatusOK, "reaches node "+to.id+" only through")
 		})
+		c.awaitFinding(finding.LinkDown, from.id)
 	}
 }
 
@@ -88,6 +91,7 @@ func (c *wiredCluster) repair() {
 			return wantReply(http.MethodGet, n.base+"/metrics", "", http.StatusOK, "\nheadcount_peer_detours 0\n")
 		})
 	}
+	c.awaitNoFinding(finding.LinkDown)
 }
 
 // waitCount waits until every node has a fresh and right count.

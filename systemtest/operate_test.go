@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"headcount/internal/finding"
 )
 
 func TestScheduledBackups(t *testing.T) {
@@ -49,7 +51,11 @@ func TestSettingsByCommandAndFile(t *testing.T) {
 	c.waitReady(c.nodes...)
 	runTool(t, "put", "u1", "first", "--url", base).want(t, 0, "created")
 	runTool(t, "put", "u1", "second", "--url", base).want(t, 1, "422")
-	runTool(t, "status", "--url", base).want(t, 0, "other values than the cluster for cluster.segments_max: ")
+	if f := c.awaitFinding(finding.SettingsDiffer, "n1"); !strings.HasSuffix(f.Message, "other values than the cluster for cluster.segments_max") {
+		t.Error(f)
+	}
+	runTool(t, "set", "cluster.segments_max", "10000", "--url", base).want(t, 0, "set")
+	c.awaitNoFinding(finding.SettingsDiffer)
 	c.settings.more = "write: {timeout: 4s}\n"
 	c.writeFile(c.nodes)
 	waitSaying(t, "changes that take a restart", "status", "--url", base)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"headcount/internal/finding"
 	"headcount/internal/testenv"
 )
 
@@ -172,4 +173,9 @@ func TestQuietClusterKeepsItsWindowShort(t *testing.T) {
 	if len(testenv.FilesWith(t, aside, id)) == 0 {
 		t.Error("it was deleted")
 	}
+	c.awaitFinding(finding.DataSetAside, n.id)
+	if err := os.RemoveAll(aside); err != nil {
+		t.Fatal(err)
+	}
+	c.awaitNoFinding(finding.DataSetAside)
 }

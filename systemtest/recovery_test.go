@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"headcount/internal/finding"
 )
 
 // offline runs a command on the data directory of a node.
@@ -140,7 +142,10 @@ func TestRecoverFromOneSurvivor(t *testing.T) {
 	c.start(survivor)
 	c.waitReady(survivor)
 	verify(t, c.running(), want, 60, database)
+	c.awaitFinding(finding.ResyncNeeded, "")
 	runTool(t, "resync", "--url", survivor.base).want(t, 0, "equal to PostgreSQL")
+	c.awaitNoFinding(finding.ResyncNeeded)
+	c.awaitFinding(finding.NodeNotJoined, lost[0].id)
 	verify(t, c.running(), want, 60, database)
 
 	for _, n := range lost {
@@ -151,6 +156,7 @@ func TestRecoverFromOneSurvivor(t *testing.T) {
 		c.start(n)
 	}
 	c.waitReady(c.nodes...)
+	c.awaitNoFinding(finding.NodeNotJoined)
 	c.kill(survivor)
 	writeMany(t, lost[0], "new", 100, want)
 	c.start(survivor)

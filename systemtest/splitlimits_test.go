@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"headcount/internal/finding"
 )
 
 const (
@@ -179,9 +181,8 @@ func TestNoSplitFillsTheMemoryOfAnyNode(t *testing.T) {
 		return err
 	})
 	runTool(t, "set", "cluster.split_at", "1MiB", "--url", asked.base).want(t, 0, "set")
-	for _, n := range c.nodes {
-		waitSaying(t, "held back: node n3", "status", "--url", n.base)
-	}
+	c.awaitFinding(finding.SplitBlocked, "")
+	waitSaying(t, "held back: node n3", "status", "--url", asked.base)
 	runTool(t, "split", "--url", asked.base).want(t, 1, "node n3 would")
 	for until := time.Now().Add(2 * time.Second); time.Now().Before(until); time.Sleep(100 * time.Millisecond) { // the leader decides every second
 		if writeMany(t, asked, "more", 1, model{}); c.shards() != 1 {
@@ -190,4 +191,5 @@ func TestNoSplitFillsTheMemoryOfAnyNode(t *testing.T) {
 	}
 	restartSmall("")
 	waitPlaced(t, c.nodes, 2)
+	c.awaitNoFinding(finding.SplitBlocked)
 }

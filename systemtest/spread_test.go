@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"testing"
 	"time"
+
+	"headcount/internal/finding"
 )
 
 var usedBytesLine = regexp.MustCompile(`(?m)^headcount_shard_used_bytes\{shard="0"\} (\d+)$`)
@@ -58,10 +60,13 @@ func TestShardsSplitForAFurtherNodeOnly(t *testing.T) {
 
 	users = fillTo(t, first, users, budget)
 	waitSaying(t, "memory is full", "put", "u1", "large", "--url", first.base)
+	c.kill(old)
+	c.awaitFinding(finding.MemoryFull, first.id)
 	n = startAnother()
 	runTool(t, "join", n.id, n.peer, "--url", first.base).want(t, 0, "joined")
 	waitPlaced(t, allBut(c.nodes, old), 4)
 	runTool(t, "put", "u1", "small", "--url", first.base).want(t, 0, "created")
+	c.awaitNoFinding(finding.MemoryFull)
 	for _, n := range allBut(c.nodes, old) {
 		waitUsers(t, n, "large", int64(users))
 	}

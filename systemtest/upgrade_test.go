@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"headcount/internal/finding"
 )
 
 // startReleased starts three nodes of a released program, which take snapshots often.
@@ -75,6 +77,7 @@ func TestUpgrade(t *testing.T) {
 		} else {
 			wantVersion(4)
 			runTool(t, "set", "cluster.replace_after", "11m", "--url", c.nodes[0].base).want(t, 0, "set")
+			waitSaying(t, string(finding.OlderNode), "status", "--url", c.nodes[0].base) // their files have another value
 		}
 		replace(c.nodes[0], old)
 		load.reach(load.share(50))
@@ -82,13 +85,15 @@ func TestUpgrade(t *testing.T) {
 			replace(n, headcountPath)
 		}
 		wantVersion(7)
+		c.awaitNoFinding(finding.OlderNode)
 		replace(c.nodes[1], old) // still possible
 		c.settings.cluster = map[string]string{"replicas": "3"}
 		replace(c.nodes[1], headcountPath)
 		waitSaying(t, "cluster.split_at", "set", "--url", c.nodes[0].base)
 		if release != firstRelease { // it has kept its default
-			waitSaying(t, "run headcount set cluster.split_at auto", "status", "--url", c.nodes[0].base)
+			c.awaitFinding(finding.SplitsEarly, "")
 			runTool(t, "set", "cluster.split_at", "auto", "--url", c.nodes[0].base).want(t, 0, "set")
+			c.awaitNoFinding(finding.SplitsEarly)
 		}
 		waitSaying(t, " auto\n", "set", "--url", c.nodes[0].base)
 		runTool(t, "split", "--url", c.nodes[0].base).want(t, 0, "3 shards")
