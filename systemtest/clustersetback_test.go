@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"headcount/internal/finding"
 )
 
 // TestClusterSetBack: all nodes are restored from older disks while PostgreSQL cannot be
 // reached. Until it can be, the log grows beyond PostgreSQL's cursor, which is of the other
 // log, and another node comes to lead. Even so PostgreSQL gets every write that the cluster
-// has, and keeps what it alone has.
+// has, and keeps what it alone has. The cluster asks for a resync until it has had one.
 func TestClusterSetBack(t *testing.T) {
 	parallelLight(t)
 	database := newDatabase(t)
@@ -91,4 +93,14 @@ func TestClusterSetBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	copied()
+
+	// The cursor has been taken back, so after a restart only the cluster's document knows.
+	c.awaitFinding(finding.ResyncNeeded, "")
+	c.wantLasting(finding.ResyncNeeded)
+	c.kill(c.nodes...)
+	restart()
+	c.wantLasting(finding.ResyncNeeded)
+	runTool(t, "resync", "--url", c.nodes[0].base).want(t, 0, "equal to PostgreSQL")
+	c.awaitNoFinding(finding.ResyncNeeded)
+	verify(t, c.nodes, want, 60, database)
 }
