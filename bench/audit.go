@@ -15,6 +15,7 @@ import (
 
 	"headcount/bench/local"
 	"headcount/client"
+	"headcount/internal/pgurl"
 )
 
 const (
@@ -170,9 +171,9 @@ func compareUser(v *verdict, got client.User, want map[string]owed, bucketSecond
 // postgres reads all rows, once the outbox is empty, and again until they are right or the
 // patience is over.
 func (a *auditor) postgres(ctx context.Context) (v verdict, err error) {
-	database, err := pgx.Connect(ctx, a.dsn)
+	database, err := pgurl.Connect(ctx, a.dsn)
 	if err != nil {
-		return v, fmt.Errorf("connecting to PostgreSQL: %w", err)
+		return v, err
 	}
 	defer func() { _ = database.Close(context.WithoutCancel(ctx)) }()
 	for deadline := time.Now().Add(a.patience); ; {
