@@ -112,9 +112,16 @@ func statusDocument(ctx context.Context, headcount *client.Client, page *bytes.B
 	if err != nil {
 		return status, err
 	}
-	if err := errors.Join(json.Unmarshal(reply, &status), json.Indent(page, reply, "", "  ")); err != nil {
+	// Only what a check needs is decoded, so that the rest of a reply is shown whatever it is.
+	var verdict struct {
+		Cluster    struct{ Incarnation string }
+		AnsweredBy string
+		Findings   []client.Finding
+	}
+	if err := errors.Join(json.Unmarshal(reply, &verdict), json.Indent(page, reply, "", "  ")); err != nil {
 		return status, fmt.Errorf("the cluster's status: %w", err)
 	}
+	status.Cluster.Incarnation, status.AnsweredBy, status.Findings = verdict.Cluster.Incarnation, verdict.AnsweredBy, verdict.Findings
 	return status, page.WriteByte('\n')
 }
 
