@@ -40,26 +40,28 @@ func PlacementFindings(s *cluster.State, missing []string, leaderless []int) (fo
 	return append(found, idleNodes(s)...)
 }
 
-// shardsDown has a finding for each shard without a majority, then for each other without a leader.
+// shardsDown has a finding for the shards without a majority, and then one for the others without a leader.
 func shardsDown(s *cluster.State, missing []string, leaderless []int) (found []finding.Finding) {
 	var lost []int
+	var remedies []string
 	for number := range s.ShardCount() {
-		if WhomToStart(s.Shard(number), missing) != "" {
-			lost = append(lost, number)
+		if whom := WhomToStart(s.Shard(number), missing); whom != "" {
+			lost, remedies = append(lost, number), append(remedies, whom)
 		}
 	}
-	effect := "it takes no writes, and its counts stand still"
-	if r := s.Replacement; r != nil && lost != nil {
-		effect += fmt.Sprintf("; the replacement of segment %q by %q waits for shards %v, and counts that include either fail until then", r.Title, r.With, lost)
-	}
-	for _, number := range lost {
-		found = append(found, finding.New(finding.ShardDown, "shard %d has no majority: %s", number, effect).In(number).
-			Advise("%s; if their data is lost, see headcount recover", WhomToStart(s.Shard(number), missing)))
-	}
-	for _, number := range leaderless {
-		if !slices.Contains(lost, number) {
-			found = append(found, finding.New(finding.ShardDown, "shard %d has no leader that has caught up: %s", number, effect).In(number))
+	const effect = "they take no writes, and their counts stand still"
+	if lost != nil {
+		f := finding.New(finding.ShardDown, "shards %v have no majority: %s", lost, effect).In(lost...)
+		if r := s.Replacement; r != nil {
+			f.Message += fmt.Sprintf("; the replacement of segment %q by %q waits for them, and counts that include either fail until then", r.Title, r.With)
 		}
+		if len(slices.Compact(remedies)) > 1 {
+			remedies[0] = "start " + strings.Join(missing, ", ")
+		}
+		found = append(found, f.Advise("%s; if their data is lost, see headcount recover", remedies[0]))
+	}
+	if others := slices.DeleteFunc(slices.Clone(leaderless), func(number int) bool { return slices.Contains(lost, number) }); len(others) > 0 {
+		found = append(found, finding.New(finding.ShardDown, "shards %v have no leader that has caught up: %s", others, effect).In(others...))
 	}
 	return found
 }

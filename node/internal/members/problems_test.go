@@ -9,11 +9,11 @@ import (
 )
 
 func TestPlacementProblems(t *testing.T) {
-	s := &cluster.State{Nodes: map[string]cluster.Node{"a1": {Zone: "a"}, "a2": {Zone: "a"}, "b": {Zone: "b"}, "c": {Zone: "c"}}}
+	s := &cluster.State{Birth: &cluster.Birth{}, Nodes: map[string]cluster.Node{"a1": {Zone: "a"}, "a2": {Zone: "a"}, "b": {Zone: "b"}, "c": {Zone: "c"}}}
 	s.Settings.Replicas = 3
 	for _, test := range []struct{ voters, missing, want string }{
 		{"a1 b c", "a1", ""},
-		{"a1 b c", "a1 c", "shard 1 has no majority: it takes no writes, and its counts stand still: start at least 1 of a1, c;"},
+		{"a1 b c", "a1 c", "shards [1] have no majority: they take no writes, and their counts stand still: start at least 1 of a1, c;"},
 		{"a1 b c", "a1 a2", "no setting changes: start a1, a2"},
 		{"a1 a2 c", "", "shards [1] would stop with one zone"},
 		{"a1", "", "shards [1] have fewer than 3"},

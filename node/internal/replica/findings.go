@@ -10,8 +10,8 @@ import (
 func (r *Replica) Findings() (found []finding.Finding) {
 	shard := int(r.Shard)
 	if from := r.purges.owedFrom.Load(); from != nil && time.Since(*from) >= min(2*r.purgeSchedule().part(5), purgeWorkMax) {
-		found = append(found, finding.New(finding.PurgeOverdue, "shard %d has owed a purge since %s, so erased users may stay in its files for longer than cluster.purge_within",
-			shard, from.UTC().Format(time.RFC3339)).On(r.Self).In(shard))
+		found = append(found, finding.New(finding.PurgeOverdue, "it has owed a purge since %s, so erased users may stay in its files for longer than cluster.purge_within",
+			from.UTC().Format(time.RFC3339)).On(r.Self).In(shard))
 	}
 	if r.disputed.Load() {
 		found = append(found, finding.New(finding.ReplicasDiffer, "replicas differ and no majority agrees, so the shard takes no writes").In(shard))
