@@ -30,7 +30,7 @@ var (
 	diskLevels   = levels{raise: 1, clear: 0.8}    // the room that is wanted, over what is free
 	memoryLevels = levels{raise: 0.85, clear: 0.8} // of the budget
 	commitLevels = levels{raise: 0.5, clear: 0.25} // the share of the commits that are slow
-	queueLevels  = levels{raise: 0.5, clear: 0.25} // of write.queue_bytes_max
+	queueLevels  = levels{raise: 0.8, clear: 0.5}  // of write.queue_bytes_max; a few bulk requests at once take half
 )
 
 type levels struct{ raise, clear float64 }
@@ -63,16 +63,16 @@ func (a *alarms) update(node string, c condition) (found []finding.Finding) {
 	if d := c.disk; d != nil {
 		wanted := min(diskFreeShare*float64(d.SizeBytes), float64(diskSpare+2*c.snapshotBytes))
 		if a.disk.update(wanted/float64(max(d.FreeBytes, 1)), diskLevels) {
-			found = append(found, finding.New(finding.DiskLow, "the disk of node %s has %d MiB free of %d MiB", node, d.FreeBytes>>20, d.SizeBytes>>20).On(node))
+			found = append(found, finding.New(finding.DiskLow, "its disk has only %d MiB free, of %d MiB", d.FreeBytes>>20, d.SizeBytes>>20).On(node))
 		}
 	}
 	if m := c.memory; m.BudgetBytes > 0 {
 		if share := float64(m.MembershipsBytes) / float64(m.BudgetBytes); a.memory.update(share, memoryLevels) && !c.memoryFull {
-			found = append(found, finding.New(finding.MemoryLow, "memberships take %.0f%% of the %d MiB that node %s has for them", 100*share, m.BudgetBytes>>20, node).On(node))
+			found = append(found, finding.New(finding.MemoryLow, "memberships take %.0f%% of the %d MiB that it has for them", 100*share, m.BudgetBytes>>20).On(node))
 		}
 	}
 	if shards, why := a.slowShards(c.shards); shards != nil {
-		found = append(found, finding.New(finding.WritesSlow, "writes are slow on node %s, where %s", node, why).On(node).In(shards...))
+		found = append(found, finding.New(finding.WritesSlow, "writes are slow: %s", why).On(node).In(shards...))
 	}
 	return found
 }
@@ -89,10 +89,10 @@ func (a *alarms) slowShards(shards []shardWrites) (slow []int, why string) {
 	}
 	var reasons []string
 	if committing {
-		reasons = append(reasons, fmt.Sprint("many commits take more than ", commitSlow))
+		reasons = append(reasons, fmt.Sprint("many of its commits take more than ", commitSlow))
 	}
 	if queueing {
-		reasons = append(reasons, "the queue of waiting writes is filling (write.queue_bytes_max)")
+		reasons = append(reasons, "its queue of waiting writes is filling (write.queue_bytes_max)")
 	}
 	return slow, strings.Join(reasons, " and ")
 }

@@ -54,7 +54,7 @@ func TestWhichConditionsAreFindings(t *testing.T) {
 		{"no limit", finding.MemoryLow, []condition{{memory: peers.MemoryUse{MembershipsBytes: 100 * gib}}}, "-"},
 		{"commits", finding.WritesSlow, []condition{commits(45), commits(55), commits(30), commits(20), commits(45)}, "-xx--"},
 		{"commits end", finding.WritesSlow, []condition{commits(100), queue(0)}, "x-"},
-		{"a queue", finding.WritesSlow, []condition{queue(.45), queue(.55), queue(.3), queue(.2), queue(.45)}, "-xx--"},
+		{"a queue", finding.WritesSlow, []condition{queue(.75), queue(.85), queue(.55), queue(.45), queue(.75)}, "-xx--"},
 	} {
 		var raised alarms
 		got := ""
@@ -134,7 +134,7 @@ func TestWritesAreSlowOverASlowNetwork(t *testing.T) {
 	c.election = 3 * time.Second
 	var delay atomic.Int64
 	c.adjust = func(o *Options) {
-		o.QueueBytesMax = 64 << 10
+		o.QueueBytesMax = 16 << 10
 		o.Secure = func(_ context.Context, conn net.Conn, _ string) (net.Conn, error) { return delayed(conn, &delay), nil }
 	}
 	c.startAll()
