@@ -31,7 +31,7 @@ func TestConsoleShowsTheCluster(t *testing.T) {
 
 	c.kill(third)
 	down := c.awaitFinding(finding.NodeDown, "n3")
-	b.seesTexts(".findings li:first-child", `^Critical.*What to do: .*node-down · node n3.* · since \w+ \d`)
+	b.seesTexts(".findings li:first-child", `^CriticalNode n3: .*What to do: .*node-down · since \w+ \d`)
 	b.sees(down.Advice)
 	b.seesTexts(".nodes tbody tr:last-child", `^n3 no answer.*Nothing is known of it`)
 	b.seesTexts(".shards tbody td:nth-child(4)", `^✕ missing\|✕ missing$`)
@@ -75,7 +75,7 @@ func TestConsoleShowsTheRepliesOfOtherReleases(t *testing.T) {
 	}
 
 	alter(`s.findings = [{code: "new-code", severity: "dire", shards: [0, 1, 2, 5], since: 1, message: "<img src=x> is wrong", advice: "<b>act</b>"}]`)
-	b.seesTexts(".findings li", `^Dire<img src=x> is wrongWhat to do: <b>act</b>\.new-code · shards 0–2, 5 · since`)
+	b.seesTexts(".findings li", `^DireShards 0–2, 5: <img src=x> is wrong\.What to do: <b>act</b>\.new-code · since`)
 	b.seesTexts(".verdict", "^1 finding$")
 
 	alter(`delete s.findings; delete s.nodes[0].vitals`)

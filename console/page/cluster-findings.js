@@ -28,12 +28,12 @@ const capital = (/** @type {string} */ text) => text.charAt(0).toUpperCase() + t
 /** @param {Cluster.Finding} f */
 function item(f) {
   const shards = f.shards?.length ? `shard${f.shards.length > 1 ? "s" : ""} ${ranges(f.shards)}` : "";
-  const concerns = [f.node ? `node ${f.node}` : "", shards].filter(Boolean).join(", ") || "the whole cluster";
+  const concerns = [f.node ? `node ${f.node}` : "", shards].filter(Boolean).join(", ") || "cluster";
   return h("li", { class: colourOf(f) },
     h("strong", { class: "severity" }, capital(f.severity)),
     h("div", {},
-      h("p", {}, h("strong", {}, capital(f.message))),
-      h("p", {}, "What to do: ", f.advice, "."),
-      f.dismissible ? h("p", {}, "To dismiss it: ", h("code", { class: "command" }, `headcount dismiss ${f.code}`)) : [],
-      h("p", { class: "note" }, h("code", {}, f.code), ` · ${concerns} · since ${instant(f.since)}`)));
+      h("p", {}, h("strong", {}, capital(concerns), ": "), f.message, "."),
+      h("p", {}, h("span", { class: "faint" }, "What to do: "), f.advice, "."),
+      f.dismissible ? h("p", {}, h("span", { class: "faint" }, "To dismiss it: "), h("code", { class: "command" }, `headcount dismiss ${f.code}`)) : [],
+      h("p", { class: "note" }, h("code", {}, f.code), ` · since ${instant(f.since)}`)));
 }

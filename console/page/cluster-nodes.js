@@ -9,6 +9,9 @@ import { counted, h, svg } from "./dom.js";
  * @property {(vitals: Cluster.Vitals, id: string) => import("./dom.js").Children} cell
  */
 
+const explanation = "Writes are those that clients send to the node; latency and lag are those of the shards that it leads. " +
+  "The lines cover up to five minutes, on one scale for all nodes.";
+
 const note = (/** @type {string} */ text) => h("div", { class: "note" }, text);
 
 /**
@@ -21,7 +24,7 @@ export function nodeTable(status) {
     h("table", { class: "nodes", "aria-label": "Nodes" },
       h("thead", {}, h("tr", {}, h("th", {}, "Node"), columns.map((c) => h("th", {}, c.title)))),
       h("tbody", {}, status.nodes.map((n) => h("tr", {}, identity(n), vitalCells(n, columns))))),
-    h("p", { class: "note" }, "Writes and latency are those of the last ten seconds. The lines cover up to five minutes, on one scale for all nodes."));
+    h("p", { class: "note" }, explanation));
 }
 
 /** @param {Cluster.Node} n */
@@ -36,7 +39,7 @@ function identity(n) {
 /** @type {(n: Cluster.Node, columns: Column[]) => HTMLElement[]} */
 function vitalCells({ id, alive, vitals }, columns) {
   if (vitals) return columns.map((c) => h("td", { "data-title": c.title }, c.cell(vitals, id)));
-  const why = alive ? "It reports no vitals: it has only just started, or runs an older release." : "Nothing is known of it until it answers.";
+  const why = alive ? "It reports no vitals: it is starting, is stalled, or runs an older release." : "Nothing is known of it until it answers.";
   return [h("td", { colspan: columns.length, class: "faint" }, why)];
 }
 
@@ -55,7 +58,7 @@ function columnsOf({ findings = [], shards, copy }) {
 
   /** @type {Column[]} */
   const columns = [
-    { title: "Writes a second", cell: (v, id) => [h("div", {}, whole(v.writesPerSecond)), writes(id), note("sent to this node")] },
+    { title: "Writes a second", cell: (v, id) => [h("div", {}, whole(v.writesPerSecond)), writes(id)] },
     {
       title: "Commit latency",
       cell: ({ commit }, id) => [

@@ -17,18 +17,20 @@ export const membershipsOf = (/** @type {Cluster.Shard} */ s) => s.replicas.find
  * shardGrid has a row for each shard and a column for each node.
  * @param {Cluster.Status} status
  */
-export function shardGrid({ nodes, shards, copy }) {
+export function shardGrid({ nodes, shards, copy, findings = [] }) {
   const kinds = shards.map((s) => nodes.map((n) => kindsOf(s, n)));
   const present = new Set(kinds.flat(2));
+  /** @type {(s: Cluster.Shard, id: string) => boolean} */
+  const isLate = (s, id) => findings.some((f) => f.code === "replica-behind" && f.node === id && f.shards?.includes(s.shard));
   const head = h("tr", {},
     h("th", {}, "Shard"),
     nodes.map((n) => h("th", { class: n.alive ? "node" : "node bad" }, h("span", {}, n.id))),
     h("th", {}, "State"),
     h("th", { class: "number" }, "Memberships"),
-    copy ? h("th", { class: "number" }, "Waiting for PostgreSQL") : []);
+    copy ? h("th", { class: "number" }, "PostgreSQL lag") : []);
   const rows = shards.map((s, i) => h("tr", {},
     h("th", { scope: "row" }, `${s.shard}`),
-    nodes.map((n, j) => h("td", { class: "node" }, replica(kinds[i][j], s.replicas.find((r) => r.node === n.id)?.lag))),
+    nodes.map((n, j) => h("td", { class: isLate(s, n.id) ? "node late" : "node" }, replica(kinds[i][j], s.replicas.find((r) => r.node === n.id)?.lag))),
     h("td", {}, state(s, kinds[i].flat())),
     h("td", { class: "number" }, membershipsOf(s)?.toLocaleString() ?? unknown()),
     copy ? h("td", { class: "number" }, outbox(s)) : []));
@@ -37,7 +39,7 @@ export function shardGrid({ nodes, shards, copy }) {
     h("p", { class: "legend note" }, legend.map((kind) => h("span", {}, h("span", { class: `replica ${kind}` }, sign(kind)), " ", kind))),
     h("div", { class: nodes.length > 7 ? "shards crowded" : "shards", role: "region", "aria-label": "Shards by nodes", tabindex: 0 },
       h("table", {}, h("thead", {}, head), h("tbody", {}, rows))),
-    h("p", { class: "note" }, "A number such as −12 is the log entries that a replica is behind. Under load all are a little, because their reports differ in age."));
+    h("p", { class: "note" }, "−12 means 12 log entries behind. Under load, replicas seem a little behind because their reports differ in age."));
 }
 
 /**
