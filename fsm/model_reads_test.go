@@ -95,6 +95,13 @@ func (tr *modelRun) stepCountsAt() {
 		if !maps.Equal(got, want) || index != m.index {
 			tr.fatalf("counts at %d: %v at index %d, want %v at %d", at, got, index, want, m.index)
 		}
+		live, expiring := r.Expiring(now, at, modelTitles)
+		present := m.counts(r.readAt)
+		for i, title := range modelTitles {
+			if live[i] != present[title] || expiring[i] != present[title]-want[title] {
+				tr.fatalf("%d of %d in %q expire by %d, want %d to be left of %d", expiring[i], live[i], title, at, want[title], present[title])
+			}
+		}
 		if at > r.readAt && len(want) > 0 {
 			tr.tally["counts at a later instant"]++
 		}
