@@ -16,18 +16,20 @@ type Membership struct {
 }
 
 // Counts calls visit with the number of live memberships of every segment that
-// has any, in no particular order, and returns the index they belong to. now is
-// in Unix seconds; a now up to five minutes before one given earlier reads as that
-// one, and one further back as itself: the clock was set back. visit is
-// called under the machine's lock: it must be quick and must not call back.
+// has any, and returns the index they belong to. The order differs between replicas,
+// and stays the same until segments come or go. now is in Unix seconds; a now up to
+// five minutes before one given earlier reads as that one, and one further back as
+// itself: the clock was set back. visit is called under the machine's lock: it must
+// be quick and must not call back.
 func (m *Machine) Counts(now int64, visit func(title string, count int64)) (index uint64) {
 	defer m.lockAt(now).Unlock()
-	for title, s := range m.mu.state.segments {
-		if s.live > 0 {
-			visit(title, s.live)
+	st := m.mu.state
+	for _, s := range st.numbered {
+		if s != nil && s.live > 0 && s.stage == inUse && s != st.suppressed {
+			visit(s.title, s.live)
 		}
 	}
-	return m.mu.state.index
+	return st.index
 }
 
 // Count returns the number of live memberships of one segment at now.

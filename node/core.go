@@ -27,6 +27,7 @@ type core struct {
 
 	view     atomic.Pointer[CountsView] // the last one
 	building sync.Mutex
+	adder    adder
 }
 
 // keepCore follows the cluster's document until ctx ends.

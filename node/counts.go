@@ -82,21 +82,17 @@ func (c *core) changes() (n uint64) {
 func (c *core) build(least floor) (*CountsView, error) {
 	now, width := c.clock.Now(), c.document.Birth.BucketSeconds
 	v := &CountsView{
-		indexes: make([]uint64, len(c.shards)),
 		changes: c.changes(), // before the counts: a change in between is seen next time
 		at:      now,
 		until:   (now/width + 1) * width,
 		built:   time.Now(),
 	}
-	sums := make(map[string]int64)
-	add := func(title string, count int64) { sums[title] += count }
-	err := c.cover(least, func(s *shard) (stamp, error) {
-		return stamped(s.counts(), func(of counted) { v.indexes[s.number] = of.Counts(now, add) })
-	})
+	segments, indexes, err := c.adder.sum(c, least, now)
 	if err != nil {
 		return nil, err
 	}
-	return v, v.fill(sums)
+	v.indexes = indexes
+	return v, v.fill(sortLargestFirst(segments))
 }
 
 // largestFirst lists counts, ties by title.
@@ -105,6 +101,10 @@ func largestFirst(sums map[string]int64) []SegmentCount {
 	for title, n := range sums {
 		segments = append(segments, SegmentCount{title, n})
 	}
+	return sortLargestFirst(segments)
+}
+
+func sortLargestFirst(segments []SegmentCount) []SegmentCount {
 	slices.SortFunc(segments, func(a, b SegmentCount) int {
 		return cmp.Or(cmp.Compare(b.UsersCount, a.UsersCount), strings.Compare(a.Title, b.Title))
 	})
@@ -112,8 +112,8 @@ func largestFirst(sums map[string]int64) []SegmentCount {
 }
 
 // fill gives the view its counts.
-func (v *CountsView) fill(sums map[string]int64) error {
-	v.Segments = largestFirst(sums)
+func (v *CountsView) fill(segments []SegmentCount) error {
+	v.Segments = segments
 	var body bytes.Buffer
 	e := json.NewEncoder(&body)
 	e.SetEscapeHTML(false)

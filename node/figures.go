@@ -16,7 +16,7 @@ const figuresTitlesMax = 16_384
 // figuresOf asks a shard about some segments. Instants are Unix seconds.
 type figuresOf struct {
 	Titles  []string
-	Now, By int64
+	Now, By int64 // By is 0 if Live and Expiring are not needed
 	Ticks   []int64
 }
 
@@ -41,7 +41,9 @@ var figuresQuery = query[figuresOf, figures]{peers.KindFigures, 2 * peers.Attemp
 		}
 		f.AtTicks = append(f.AtTicks, counts)
 	}
-	f.Live, f.Expiring = r.Machine.Expiring(q.Now, q.By, q.Titles)
+	if q.By != 0 {
+		f.Live, f.Expiring = r.Machine.Expiring(q.Now, q.By, q.Titles)
+	}
 	return f, nil
 }}
 
@@ -75,18 +77,30 @@ func lastOf(ticks []int64, n int) []int64 { return ticks[max(0, len(ticks)-n):] 
 
 func (f *figuresReader) expiringBy() int64 { return f.now + listing.ExpiringWithin }
 
-// fill gives at most figuresTitlesMax rows their figures, with one request to each shard. It renews their counts too,
-// so that the numbers of a row fit together.
-func (f *figuresReader) fill(ctx context.Context, rows []listing.Row, detail listing.Detail) error {
-	if len(rows) == 0 {
-		return nil
+// need says which figures a read is for.
+type need struct {
+	ticks    int  // how many of the last; more than one gives a trend
+	expiring bool // this renews the counts too, so that the numbers of a row fit together
+}
+
+var (
+	needTrends  = need{listing.TrendTicks, true}
+	needFigures = need{1, true}
+	// needToSortBy has no more than the key: sorting reads every match.
+	needToSortBy = map[listing.Key]need{listing.ByChange: {ticks: 1}, listing.ByExpiring: {expiring: true}}
+)
+
+// fill gives at most figuresTitlesMax rows their figures, with one request to each shard.
+func (f *figuresReader) fill(ctx context.Context, rows []listing.Row, needed need) error {
+	if err := ctx.Err(); err != nil || len(rows) == 0 {
+		return err
 	}
-	q := figuresOf{Titles: make([]string, len(rows)), Now: f.now, By: f.expiringBy(), Ticks: f.ticks}
+	q := figuresOf{Titles: make([]string, len(rows)), Now: f.now, Ticks: lastOf(f.ticks, needed.ticks)}
 	for i, row := range rows {
 		q.Titles[i] = row.Title
 	}
-	if detail < listing.Trends {
-		q.Ticks = lastOf(f.ticks, 1)
+	if needed.expiring {
+		q.By = f.expiringBy()
 	}
 	sum, err := outOfFlux(ctx, f.node, func() (figures, error) {
 		sum := newFigures(q)
@@ -97,9 +111,11 @@ func (f *figuresReader) fill(ctx context.Context, rows []listing.Row, detail lis
 	}
 	for i := range rows {
 		row := &rows[i]
-		row.UsersCount, row.Expiring = sum.Live[i], sum.Expiring[i]
+		if needed.expiring {
+			row.UsersCount, row.Expiring = sum.Live[i], sum.Expiring[i]
+		}
 		for _, counts := range sum.AtTicks {
-			if row.Change = row.UsersCount - counts[i]; detail == listing.Trends {
+			if row.Change = row.UsersCount - counts[i]; needed.ticks > 1 {
 				row.Trend = append(row.Trend, counts[i])
 			}
 		}

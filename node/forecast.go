@@ -45,7 +45,7 @@ func (n *Node) CountsAt(r Read, at int64) (*CountsView, error) {
 		if err != nil {
 			return nil, err
 		}
-		return v, v.fill(sums)
+		return v, v.fill(largestFirst(sums))
 	})
 }
 

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,26 +37,35 @@ func (n *Node) ListSegments(ctx context.Context, r Read, q listing.Query) (listi
 	case <-ctx.Done():
 		return listing.Page{}, busyf("this node is busy with other lists of segments: ask again, or another node")
 	}
-	view, err := steadily(n, func() (*CountsView, error) { return n.core.Load().counts(least) })
+	all, err := steadily(n, func() ([]SegmentCount, error) { return n.core.Load().unsortedCounts(least) })
 	if err != nil {
 		return listing.Page{}, err
 	}
 	if q.Detail == listing.Counts {
-		return countsPage(view, q), nil
+		return countsPage(all, q), nil
 	}
-	page, err := n.figuresPage(ctx, least, view, q)
+	page, err := n.figuresPage(ctx, least, all, q)
 	if err != nil {
-		page = countsPage(view, q)
+		page = countsPage(all, q)
 		page.Missing = whyNoFigures(err)
 	}
 	return page, nil
 }
 
+// unsortedCounts spares a list the sorting and encoding of a [CountsView], which under writes would serve it alone.
+func (c *core) unsortedCounts(least floor) ([]SegmentCount, error) {
+	if err := c.inFlux(least); err != nil {
+		return nil, err
+	}
+	segments, _, err := c.adder.sum(c, least, c.clock.Now())
+	return segments, err
+}
+
 // matches yields the rows that a query finds, and counts them and all others in the page.
-func matches(view *CountsView, q listing.Query, page *listing.Page) iter.Seq[listing.Row] {
+func matches(all []SegmentCount, q listing.Query, page *listing.Page) iter.Seq[listing.Row] {
 	return func(yield func(listing.Row) bool) {
 		search := listing.NewSearch(q.Search)
-		for _, s := range view.Segments {
+		for _, s := range all {
 			if !strings.HasPrefix(s.Title, q.Prefix) {
 				continue
 			}
@@ -71,30 +79,33 @@ func matches(view *CountsView, q listing.Query, page *listing.Page) iter.Seq[lis
 	}
 }
 
-func countsPage(view *CountsView, q listing.Query) listing.Page {
+func countsPage(all []SegmentCount, q listing.Query) listing.Page {
 	if q.Order.Key.IsFigure() {
 		q.Order, _ = listing.Natural(listing.ByUsers)
 	}
 	page, selection := listing.Page{Order: q.Order}, listing.NewSelection(q)
-	for row := range matches(view, q, &page) {
+	for row := range matches(all, q, &page) {
 		selection.Add(row)
 	}
 	page.Rows = selection.Rows()
 	return page
 }
 
-func (n *Node) figuresPage(ctx context.Context, least floor, view *CountsView, q listing.Query) (page listing.Page, _ error) {
+func (n *Node) figuresPage(ctx context.Context, least floor, all []SegmentCount, q listing.Query) (page listing.Page, _ error) {
 	reader, err := n.newFiguresReader(ctx, least)
 	if err != nil {
 		return page, err
 	}
-	if q.Order.Key.IsFigure() || q.Detail == listing.Figures {
-		page, err = reader.selectPage(ctx, view, q)
-	} else {
-		page = countsPage(view, q)
+	switch {
+	case q.Detail == listing.Figures:
+		page, err = reader.selectPage(ctx, all, q, needFigures)
+	case q.Order.Key.IsFigure():
+		page, err = reader.selectPage(ctx, all, q, needToSortBy[q.Order.Key])
+	default:
+		page = countsPage(all, q)
 	}
 	if err == nil && q.Detail == listing.Trends {
-		err = reader.fill(ctx, page.Rows, listing.Trends)
+		err = reader.fill(ctx, page.Rows, needTrends)
 		page.Rows = listing.Sorted(q, page.Rows) // by the numbers that they have now
 	}
 	page.Detail, page.Ticks, page.ExpiringBy = q.Detail, reader.ticks, reader.expiringBy()
@@ -102,11 +113,11 @@ func (n *Node) figuresPage(ctx context.Context, least floor, view *CountsView, q
 }
 
 // selectPage reads the figures of all matches, batch by batch, and keeps those of the page.
-func (f *figuresReader) selectPage(ctx context.Context, view *CountsView, q listing.Query) (listing.Page, error) {
+func (f *figuresReader) selectPage(ctx context.Context, all []SegmentCount, q listing.Query, needed need) (listing.Page, error) {
 	page, selection := listing.Page{Order: q.Order}, listing.NewSelection(q)
 	var batch []listing.Row
 	flush := func() error {
-		if err := cmp.Or(ctx.Err(), f.fill(ctx, batch, listing.Figures)); err != nil {
+		if err := f.fill(ctx, batch, needed); err != nil {
 			return err
 		}
 		for _, row := range batch {
@@ -115,7 +126,7 @@ func (f *figuresReader) selectPage(ctx context.Context, view *CountsView, q list
 		batch = batch[:0]
 		return nil
 	}
-	for row := range matches(view, q, &page) {
+	for row := range matches(all, q, &page) {
 		if batch = append(batch, row); len(batch) == figuresTitlesMax {
 			if err := flush(); err != nil {
 				return page, err

@@ -49,6 +49,7 @@ func BenchmarkListSegments(b *testing.B) {
 		{"users", listing.Query{Order: order(listing.ByUsers), Limit: 50, Detail: listing.Trends}},
 		{"title, last page", listing.Query{Order: order(listing.ByTitle), Offset: segments - 50, Limit: 50, Detail: listing.Trends}},
 		{"change", listing.Query{Order: order(listing.ByChange), Limit: 50, Detail: listing.Trends}},
+		{"expiring", listing.Query{Order: order(listing.ByExpiring), Limit: 50, Detail: listing.Trends}},
 		{"all", listing.Query{Order: order(listing.ByUsers), Limit: segments, Detail: listing.Figures}},
 	} {
 		b.Run(asked.name, func(b *testing.B) {

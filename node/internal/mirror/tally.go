@@ -47,8 +47,10 @@ func takeTally(m *fsm.Machine, now, bucket int64, known *titles) *Tally {
 	}
 	fit := len(found) == len(known.list)
 	for i := 0; fit && i < len(found); i++ {
-		var place int
-		place, fit = known.place[found[i].title]
+		place := i // as a rule, since a machine keeps its order
+		if known.list[i] != found[i].title {
+			place, fit = known.place[found[i].title]
+		}
 		t.counts[place] = found[i].count
 	}
 	if !fit {
