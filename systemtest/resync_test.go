@@ -92,7 +92,7 @@ func TestResyncAfterARestore(t *testing.T) {
 	c.offline(n, "restore", file).want(t, 0, "until you run\nheadcount resync")
 	c.startAll()
 	c.waitReady(c.nodes...)
-	waitSaying(t, "have users who were erased since. Run headcount resync", "status", "--url", c.nodes[2].base)
+	waitSaying(t, "CRITICAL resync-needed", "status", "--url", c.nodes[2].base)
 	headcount("get", suppressed[0]).want(t, 0, segments[0])
 	headcount("put", suppressed[1], "too-early").want(t, 0, "created") // the cluster does not know better yet
 
@@ -135,7 +135,7 @@ func TestResyncWhenOnlyPostgresIsLeft(t *testing.T) {
 	c.offline(c.nodes[1], "restore", "--from", "postgres").want(t, 0, "suppressions: 24")
 	c.startAll()
 	c.waitReady(c.nodes...)
-	waitSaying(t, "Run headcount resync", "status", "--url", c.nodes[0].base)
+	waitSaying(t, "CRITICAL resync-needed", "status", "--url", c.nodes[0].base)
 	runTool(t, "resync", "--url", c.nodes[0].base).want(t, 0, "memberships: 276, segments: 1, emptied segments: 0, suppressions: 24")
 	wantRefused(t, c.nodes[2], suppressed)
 	writeMany(t, c.nodes[2], "new", 100, want)
