@@ -1,8 +1,10 @@
 // Package console is the page that every node serves at /console: plain JavaScript modules without a build
-// step, and uPlot 1.6.32 for the chart. It asks the HTTP API as any client does, by relative URLs, so it works
+// step, and uPlot 1.6.32 for the charts. It asks the HTTP API as any client does, by relative URLs, so it works
 // behind a proxy's path prefix and sees only what its token may.
 //
 // Text from the cluster reaches the page as text nodes alone (dom.js), and [Policy] allows no inline script.
+//
+// The scripts' comments state their types, which scripts/lint-console.sh checks. Start reading at main.js.
 package console
 
 import (

@@ -186,7 +186,7 @@ func TestConsoleAudience(t *testing.T) {
 	b.follow("#segments")
 	b.tabTo("#sign-out", "\r")
 	signIn(ads, "ads-")
-	b.sees("5 segments under ads-")
+	b.sees("5 segments")
 	if rows := readCSV(t, b.download("segments.csv", func() { b.tabTo("#download", "\r") })); len(rows) != 5 {
 		t.Errorf("the CSV has %q, want the token's 5 segments", rows)
 	}
@@ -202,7 +202,8 @@ func TestConsoleAudience(t *testing.T) {
 	b.follow("#segments")
 	b.tabTo("#sign-out", "\r")
 	signIn(blind, "shop-")
-	b.sees("It is limited to titles that begin with shop-")
+	b.sees(`is limited to titles that begin with "shop-"`)
+	b.look("nothing-for-the-token")
 }
 
 func TestConsoleDropsAnOutdatedCount(t *testing.T) {

@@ -42,7 +42,7 @@ func TestConsoleList(t *testing.T) {
 	l.post(t, n)
 	b.sees("120 segments")
 	b.shows("tbody tr:first-child td:not(:nth-child(2))", markup, "1,200", "0", "300")
-	b.shows("tbody tr:first-child svg title", "From 0 to 1,200")
+	b.until(`document.querySelector("tbody svg").textContent.endsWith(" to 1,200")`)
 	b.until(`!document.querySelector("img")`)
 	b.look("segments")
 

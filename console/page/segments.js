@@ -1,6 +1,6 @@
-import { get, getBlob, live, token } from "./api.js";
-import { copyable, importCommand, putCommand, seedCommand } from "./commands.js";
-import { counted, failed, h, instant, named, segmentLink, show } from "./dom.js";
+import { get, getBlob, live } from "./api.js";
+import { counted, failed, h, instant, segmentLink, show } from "./dom.js";
+import { whyEmpty } from "./empty.js";
 import { signed, trendLine } from "./figures.js";
 import { searchable } from "./names.js";
 import { pause, typingMs } from "./pause.js";
@@ -15,7 +15,6 @@ import { pause, typingMs } from "./pause.js";
  * @property {string} order
  * @property {Row[]} segments
  * @property {number[]} [ticks]
- * @property {string} [prefix]
  * @property {string} [figuresMissing]
  */
 
@@ -116,10 +115,7 @@ export function segmentsView(state, changed) {
   /** @param {Page} page */
   function draw(page) {
     [filled.hidden, list.hidden, pager.hidden] = [page.total === 0, page.matches === 0, lastPage() === 1];
-    if (page.total > 0) empty.replaceChildren();
-    else if (!empty.hasChildNodes()) empty.append(...(page.prefix ? nothingUnder(page.prefix) : firstSteps()));
-    show(summary, (state.has("search") ? `${page.matches.toLocaleString()} of ` : "") + counted(page.total, "segment"),
-      page.prefix ? [" under ", named(page.prefix)] : []);
+    show(summary, (state.has("search") ? `${page.matches.toLocaleString()} of ` : "") + counted(page.total, "segment"));
     headings.forEach((th, i) => (th.ariaSort = columns[i].sort !== page.sort ? null : page.order === "asc" ? "ascending" : "descending"));
     show(body, page.segments.map((s) => h("tr", {}, columns.map((c) => h("td", { class: c.class }, c.cell(s))))));
     show(position, `Page ${pageNumber().toLocaleString()} of ${lastPage().toLocaleString()}`);
@@ -138,6 +134,8 @@ export function segmentsView(state, changed) {
       }
       /** @type {Page} */
       const page = await get(`segments${live}&limit=${pageRows}&offset=${(pageNumber() - 1) * pageRows}${selection()}`, { signal });
+      if (page.total > 0) empty.replaceChildren();
+      else if (!empty.hasChildNodes()) empty.replaceChildren(...(await whyEmpty(signal)));
       shown = page;
       if (pageNumber() > lastPage()) set({ page: `${lastPage()}` });
       else draw(page);
@@ -152,18 +150,3 @@ function aboutFigures({ ticks, figuresMissing }) {
   if (!ticks?.length) return `Trends begin with the first tick, at which the cluster records every count. ${expiry}`;
   return `The cluster records every count at each tick, last on ${instant(ticks.at(-1))}. A trend covers ${counted(ticks.length, "tick")} and the present. ${expiry}`;
 }
-
-/** @param {string} prefix */
-const nothingUnder = (prefix) => [
-  h("h2", {}, "Your token sees no segments"),
-  h("p", {}, "It is limited to titles that begin with ", named(prefix), ", and no such segment has users. The cluster may hold others."),
-];
-
-const firstSteps = () => [
-  h("h2", {}, "No segments yet"),
-  h("p", {}, "A segment exists as soon as it has a user. This page shows it a moment later."),
-  copyable("put", "Add a user", putCommand()).element,
-  copyable("import", "Import a list of user IDs", importCommand()).element,
-  copyable("seed", "Make demonstration data, in a clone of the repository", seedCommand()).element,
-  token.get() && h("p", { class: "faint" }, "These take a token with the role write from ", h("code", {}, "HEADCOUNT_TOKEN"), "."),
-];
