@@ -27,7 +27,7 @@ func TestConsoleList(t *testing.T) {
 	b.sees("No segments yet")
 	b.look("empty")
 	dir := t.TempDir()
-	writeText(t, "u2\nu3\n", dir, "users.csv")
+	writeText(t, "ID\nu2\nu3\n", dir, "users.csv")
 	paste(t, dir, b.text("#put"))
 	paste(t, dir, b.text("#import"))
 	b.shows("tbody td:is(:nth-child(1), :nth-child(3))", "sports", "3")
@@ -59,7 +59,7 @@ func TestConsoleList(t *testing.T) {
 	b.tabTo("#search", "1+")
 	b.sees("2 of 120 segments")
 	rows := readCSV(t, b.download("segments.csv", func() { b.tabTo("#download", "\r") }))
-	if want := [][]string{{"'=1+1", "2", "0", "2"}, {markup, "1200", "0", "300"}}; !reflect.DeepEqual(rows, want) {
+	if want := [][]string{{"'=1+1", "2", "0", "2"}, {"'" + markup, "1200", "0", "300"}}; !reflect.DeepEqual(rows, want) {
 		t.Errorf("the CSV has %q, want %q", rows, want)
 	}
 	b.tabTo("#search", "nothing")
