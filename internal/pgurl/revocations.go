@@ -100,6 +100,14 @@ func (r revocations) check(chains [][]*x509.Certificate) error {
 		for i := range max(len(chain)-1, 1) { // a chain of one has signed itself
 			err = errors.Join(err, checkCertificate(chain[i], chain[min(i+1, len(chain)-1)], lists))
 		}
+		// A chain ends at the first trusted certificate. That may be an intermediate one, whose issuer is not at hand to
+		// check a signature with.
+		top := chain[len(chain)-1]
+		for _, list := range lists {
+			if err == nil && bytes.Equal(list.RawIssuer, top.RawIssuer) {
+				err = checkAbsent(top, list)
+			}
+		}
 		if err == nil {
 			return nil
 		}
@@ -107,15 +115,22 @@ func (r revocations) check(chains [][]*x509.Certificate) error {
 	return err
 }
 
+func checkAbsent(certificate *x509.Certificate, list *x509.RevocationList) error {
+	isMeant := func(e x509.RevocationListEntry) bool { return e.SerialNumber.Cmp(certificate.SerialNumber) == 0 }
+	if slices.ContainsFunc(list.RevokedCertificateEntries, isMeant) {
+		return fmt.Errorf("the certificate of %q is revoked: give the server a new one", certificate.Subject)
+	}
+	return nil
+}
+
 func checkCertificate(certificate, issuer *x509.Certificate, lists []*x509.RevocationList) error {
 	now, covered := time.Now(), false
-	isMeant := func(e x509.RevocationListEntry) bool { return e.SerialNumber.Cmp(certificate.SerialNumber) == 0 }
 	for _, list := range lists {
 		if !bytes.Equal(list.RawIssuer, certificate.RawIssuer) || list.CheckSignatureFrom(issuer) != nil {
 			continue
 		}
-		if slices.ContainsFunc(list.RevokedCertificateEntries, isMeant) {
-			return fmt.Errorf("the certificate of %q is revoked: give the server a new one", certificate.Subject)
+		if err := checkAbsent(certificate, list); err != nil {
+			return err
 		}
 		covered = covered || !now.Before(list.ThisUpdate) && (list.NextUpdate.IsZero() || now.Before(list.NextUpdate))
 	}
