@@ -114,7 +114,8 @@ func TestRefusalsNameTheParameterWhereverItIsGiven(t *testing.T) {
 			}
 			if p := parameters[c.name]; p.variable != "" {
 				t.Setenv(p.variable, c.value)
-				if _, err := Parse(keywords); p.harmless {
+				t.Setenv("PGHOST", "db")
+				if _, err := Parse(strings.TrimPrefix(keywords, "host=db")); p.harmless {
 					must(t, err)
 				} else {
 					wantError(t, p.variable, err, c.name)
@@ -142,7 +143,9 @@ func TestRoutes(t *testing.T) {
 		{"hostaddr=127.0.0.1,::1 port=1,2 sslmode=disable", "", "127.0.0.1:1 ::1:2"},
 		{"host=db,db hostaddr=127.0.0.1,127.0.0.2", "", "127.0.0.1:5432/tls:db 127.0.0.1:5432 127.0.0.2:5432/tls:db 127.0.0.2:5432"},
 		{"host=/run,/run,db hostaddr=,127.0.0.1, sslmode=require", "", "/run:5432 127.0.0.1:5432/tls: db:5432/tls:db"},
-		{"postgres://db/d?sslmode=verify-full", "PGHOSTADDR=127.0.0.1", "127.0.0.1:5432/tls:db"},
+		{"postgres://db/d?sslmode=verify-full", "PGHOSTADDR=127.0.0.1", "db:5432/tls:db"},
+		{"postgres:///d?sslmode=disable", "PGHOSTADDR=127.0.0.1", "127.0.0.1:5432"},
+		{"host=db sslmode=disable", "PGSSLNEGOTIATION=direct", "db:5432"},
 		{"host=db requiressl=1", "", "db:5432/tls:db"},
 		{"host=db", "PGREQUIRESSL=1", "db:5432/tls:db"},
 		{"host=db sslmode=disable", "PGREQUIRESSL=1", "db:5432"},

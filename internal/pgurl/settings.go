@@ -71,6 +71,10 @@ func readSettings(address string) (settings, error) {
 		}
 		maps.Copy(s, given)
 	}
+	// libpq would send an address that names its own host to the server that the environment is about.
+	if s.get("host") != "" && s["host"].variable == "" && s["hostaddr"].variable != "" {
+		delete(s, "hostaddr")
+	}
 	return s, nil
 }
 

@@ -29,7 +29,7 @@ func (s settings) secure(attempts []*pgconn.FallbackConfig) error {
 		return s.refuse("requirepeer", "is not supported: keep the socket in a directory that only the server can write to, or use sslmode=verify-full")
 	case applies("requiressl", false) && s.get("requiressl") == "1" && plain > 0:
 		return s.refuse("requiressl", "contradicts sslmode: write sslmode=require alone")
-	case s.get("sslnegotiation") == "direct" && plain > 0:
+	case applies("sslnegotiation", encrypted > 0) && s.get("sslnegotiation") == "direct" && plain > 0:
 		return s.refuse("sslnegotiation", "is direct, which needs TLS: write sslmode=require or verify-full")
 	case most != 0 && most < least:
 		return s.refuse("ssl_max_protocol_version", "is below ssl_min_protocol_version, which is TLSv1.2 by default: correct one of them")
