@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"os"
 	"reflect"
@@ -151,6 +152,9 @@ func checkFiles(path, id string, out io.Writer) error {
 	}
 	if err == nil {
 		err = checkPostgres(c.Postgres.URL)
+		if _, ofFile := errors.AsType[*fs.PathError](err); ofFile && id == "" {
+			err = nil // only the nodes need have the files that the URL names
+		}
 	}
 	if err == nil && id != "" {
 		_, err = openFiles(path, id)

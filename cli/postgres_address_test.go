@@ -44,4 +44,13 @@ func TestEveryCommandRefusesAParameterByName(t *testing.T) {
 			t.Errorf("headcount %s: status %d, %q; want a refusal by name, without the password", args, status, said)
 		}
 	}
+
+	// The file for all nodes may be checked on a machine that is none of them.
+	t.Setenv(config.PostgresURLEnv, fmt.Sprintf("postgres://%s/d?sslrootcert=%s", addresses[0], filepath.Join(dir, "missing.crt")))
+	for args, valid := range map[string]bool{"serve --check --config " + file: true, "serve --check" + node: false} {
+		var out bytes.Buffer
+		if status := Main(t.Context(), strings.Fields(args), &out, &out); (status == exitOK) != valid || strings.Contains(out.String(), "missing.crt") == valid {
+			t.Errorf("headcount %s without the root certificate: status %d, %q", args, status, &out)
+		}
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
@@ -20,7 +21,7 @@ import (
 )
 
 // Parse reads an address and the files that it names, and makes no connection. The result's ConnConfig serves for a
-// connection outside of a pool.
+// connection outside of a pool. If a file cannot be read, the error has a [*fs.PathError].
 func Parse(address string) (*pgxpool.Config, error) {
 	config, err := parse(address)
 	if err != nil {
@@ -100,6 +101,9 @@ func withoutAddress(err error) error {
 	parsing, ok := errors.AsType[*pgconn.ParseConfigError](err)
 	if !ok {
 		return err
+	}
+	if _, ofFile := errors.AsType[*fs.PathError](err); ofFile {
+		return parsing.Unwrap()
 	}
 	parsing.ConnString = ""
 	return errors.New(strings.TrimPrefix(parsing.Error(), "cannot parse ``: "))
