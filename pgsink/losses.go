@@ -73,8 +73,10 @@ func (s *Sink) WatchLosses(ctx context.Context) {
 	defer s.losses.Store(nil)
 	logged := false
 	wait.Every(ctx, s.o.LossesEvery, func() {
+		began := time.Now()
 		l, err := s.readLosses(ctx)
 		if err == nil {
+			s.stats.closeGaps(began, l.GapShards)
 			s.losses.Store(&l)
 			logged = false
 			return

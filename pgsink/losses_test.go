@@ -72,12 +72,28 @@ func TestLossesAreThoseThatAreStored(t *testing.T) {
 			if gap.Quarantine.Rows != 0 || !gap.LatestGap.After(q.Latest) {
 				t.Errorf("%+v: want only a gap, after %s", gap, q.Latest)
 			}
-			if err := copier.Database().ForgetGaps(soon(t)); err != nil {
-				t.Fatal(err)
-			}
+			execute(t, url, `DELETE FROM headcount_cursor WHERE shard < 0`)
 			awaitLosses(t, watcher, "no losses", isWhole)
 		})
 	}
+}
+
+func TestAGapLeavesTheStatusWithItsNote(t *testing.T) {
+	t.Parallel()
+	url := newDatabase(t)
+	s, outbox := watchLosses(t, url), newLog(1)
+	lead(t, s, testStream, outbox)
+	outbox.append(put("lost", "s", 1))
+	eventually(t, "the outbox drained", outbox.isDrained)
+	execute(t, url, `UPDATE headcount_cursor SET index = 0`)
+	outbox.append(put("later", "s", 1))
+	eventually(t, "the outbox drained", outbox.isDrained)
+	awaitLosses(t, s, "a gap", func(l Losses) bool { return len(l.GapShards) == 1 })
+	if s.Status().Streams[0].Gap == nil {
+		t.Fatal("the status lacks a gap that is open")
+	}
+	execute(t, url, `DELETE FROM headcount_cursor WHERE shard < 0`)
+	eventually(t, "no gap in the status", func() bool { return s.Status().Streams[0].Gap == nil })
 }
 
 func TestLossesAreUnknownWithoutAnAnswer(t *testing.T) {

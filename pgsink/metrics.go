@@ -2,6 +2,7 @@ package pgsink
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -42,6 +43,8 @@ type streamState struct {
 	cursor  uint64
 	gap     *Gap // replaced, never changed: a Status may hold it
 	ahead   *Gap // likewise
+
+	gapNoted time.Time // when PostgreSQL took the note of gap; zero: not yet
 }
 
 func (s *stats) init(pool *pgxpool.Pool) {
@@ -163,7 +166,24 @@ func (s *stats) gap(st Stream, gap Gap) {
 	s.Lock()
 	defer s.Unlock()
 	state := s.stream(st)
-	state.gap = state.gap.with(gap)
+	state.gap, state.gapNoted = state.gap.with(gap), time.Time{}
+}
+
+func (s *stats) gapNoted(st Stream) {
+	s.Lock()
+	defer s.Unlock()
+	s.stream(st).gapNoted = time.Now()
+}
+
+// closeGaps forgets the gaps that were noted before a reading began, and that it has not found.
+func (s *stats) closeGaps(began time.Time, openShards []int) {
+	s.Lock()
+	defer s.Unlock()
+	for st, state := range s.streams {
+		if !state.gapNoted.IsZero() && state.gapNoted.Before(began) && !slices.Contains(openShards, int(st.Shard)) {
+			state.gap = nil
+		}
+	}
 }
 
 func (s *stats) ahead(st Stream, ahead Gap) {

@@ -148,5 +148,6 @@ func (r *run) skipGap(ctx context.Context, cursor place, dropped uint64) error {
 	if _, err := r.sink.write(ctx, flush{stream: r.stream, from: cursor, to: place(dropped), finally: note}); err != nil {
 		return fmt.Errorf("move the cursor over a gap: %w", err)
 	}
+	r.sink.stats.gapNoted(r.stream)
 	return nil
 }
