@@ -55,6 +55,7 @@ type resyncRun struct {
 	held      int64            // memberships of the cluster
 	leftovers []string         // drafts of other runs
 	replaced  []string         // [cluster.State.Replaced] when it was made
+	gapNotes  string           // likewise [resync.Flaws.GapNotes]: a later gap may be in a segment that is done
 }
 
 func (r *resyncRun) run(ctx context.Context) error {
@@ -149,7 +150,7 @@ func (r *resyncRun) plan(ctx context.Context) error {
 	if r.sizes, err = n.options.Database.Count(ctx, *r.mark, r.advance); err != nil {
 		return err
 	}
-	r.titles, r.leftovers, r.held, r.replaced = nil, nil, 0, document.Replaced
+	r.titles, r.leftovers, r.held, r.replaced, r.gapNotes = nil, nil, 0, document.Replaced, r.flaws.GapNotes
 	r.progress.MembershipsTotal, r.progress.Skipped = 0, 0
 	for _, s := range counts.Segments {
 		if r.sizes[s.Title] > 0 {
@@ -225,8 +226,8 @@ func (r *resyncRun) finish(ctx context.Context) error {
 	} else if replaced { // it may have renamed a segment that was still to come
 		return hopelessf("a client has replaced a segment meanwhile")
 	}
-	if r.flaws.Gaps > 0 {
-		if err := r.node.options.Database.ForgetGaps(ctx); err != nil {
+	if r.gapNotes != "" {
+		if err := r.node.options.Database.ForgetGaps(ctx, r.gapNotes); err != nil {
 			return err
 		}
 	}

@@ -370,11 +370,15 @@ func TestDatabaseReplacedUnderWay(t *testing.T) {
 	}
 
 	another, mark := mustOpen(t, url, testOptions(t)).Database(), resync.Mark{Incarnation: "a successor"}
-	for _, want := range []int64{1, 0} {
-		if flaws, err := another.Flaws(soon(t), mark); err != nil || flaws.Gaps != want {
-			t.Fatalf("another process finds %+v (%v), want %d gaps", flaws, err, want)
+	for round, want := range []int64{1, 1, 0} {
+		flaws, err := another.Flaws(soon(t), mark)
+		if err != nil || flaws.Gaps != want {
+			t.Fatalf("another process finds %+v (%v) in round %d, want %d gaps", flaws, err, round, want)
 		}
-		if err := another.ForgetGaps(soon(t)); err != nil {
+		if round == 0 { // a further gap, which must stay
+			execute(t, url, sqlNoteGap, testStream.Incarnation, int32(testStream.Shard), int64(acked))
+		}
+		if err := another.ForgetGaps(soon(t), flaws.GapNotes); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -99,16 +99,22 @@ FROM users WHERE ` + sqlIsLive + ` AND segment = $2`
 SELECT user_hash, ceil(date_part('epoch', least(until, '294276-01-01 UTC')))::bigint
 FROM headcount_suppressions WHERE until > to_timestamp($1::bigint) AND fingerprint = $2`
 
+	// A further gap changes the text of its shard's note. No setting of the session does.
+	sqlGapNote = `concat_ws(' ', incarnation, shard, index, date_part('epoch', updated_at - 'epoch')::numeric)`
+
+	sqlForgetGaps = `DELETE FROM headcount_cursor WHERE shard < 0 AND ` + sqlGapNote + ` = ANY(string_to_array($1, ','))`
+
 	sqlFlaws = `
 SELECT (SELECT count(*) FROM headcount_suppressions WHERE until > to_timestamp($1::bigint) AND fingerprint <> $2),
        (SELECT count(*) FROM quarantine WHERE op <> 'put' OR expiry > $1::bigint),
-       (SELECT count(*) FROM headcount_cursor WHERE shard < 0)`
+       count(*), coalesce(string_agg(` + sqlGapNote + `, ','), '')
+FROM headcount_cursor WHERE shard < 0`
 )
 
 // Flaws implements [resync.Database].
 func (r reader) Flaws(ctx context.Context, at resync.Mark) (f resync.Flaws, err error) {
 	err = r.read(ctx, at, func(tx pgx.Tx) error {
-		return tx.QueryRow(ctx, sqlFlaws, at.Now, fingerprintOf(at.HashKey)).Scan(&f.Foreign, &f.Quarantined, &f.Gaps)
+		return tx.QueryRow(ctx, sqlFlaws, at.Now, fingerprintOf(at.HashKey)).Scan(&f.Foreign, &f.Quarantined, &f.Gaps, &f.GapNotes)
 	})
 	return f, err
 }
@@ -166,8 +172,8 @@ func (r reader) Members(ctx context.Context, at resync.Mark, title string, visit
 }
 
 // ForgetGaps implements [resync.Database]: see [sqlNoteGap].
-func (r reader) ForgetGaps(ctx context.Context) error {
-	_, err := r.pool.Exec(ctx, `DELETE FROM headcount_cursor WHERE shard < 0`)
+func (r reader) ForgetGaps(ctx context.Context, notes string) error {
+	_, err := r.pool.Exec(ctx, sqlForgetGaps, notes)
 	return Explain(err)
 }
 

@@ -41,8 +41,8 @@ type Database interface {
 	Suppressions(ctx context.Context, at Mark, visit func(user fsm.UserHash, until int64) error) error
 	// Members visits those of a segment. The visitor must not keep id.
 	Members(ctx context.Context, at Mark, title string, visit func(id []byte, expiry int64) error) error
-	// ForgetGaps is for a cluster that lacks the same writes.
-	ForgetGaps(ctx context.Context) error
+	// ForgetGaps is for a cluster that lacks the same writes. It takes [Flaws.GapNotes], and later gaps stay.
+	ForgetGaps(ctx context.Context, notes string) error
 }
 
 // Flaws are how a [Database] is known not to be a whole copy.
@@ -50,4 +50,6 @@ type Flaws struct {
 	Foreign     int64 // suppressions under other hash keys
 	Quarantined int64 // rows
 	Gaps        int64 // shards, of any cluster, whose cursor was moved over writes that the database had lost
+
+	GapNotes string // tells those gaps from any other
 }
