@@ -2,9 +2,13 @@ package systemtest
 
 import (
 	"fmt"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -94,10 +98,11 @@ func TestFindingsOfLostAndRefusedRows(t *testing.T) {
 	writeMany(t, n, "was", 2, want)
 	verifySettled(t, c.nodes, true)
 	execute(t, database, `CREATE TABLE old_users AS TABLE users; CREATE TABLE old_cursor AS TABLE headcount_cursor`)
+	renewed := time.Now().Add(48 * time.Hour).Unix()
 	loseable := func() {
 		erase("was-0")
 		writeMany(t, n, "lost", 1, want)
-		renewal := record{membership{"was-1", segments[0]}, time.Now().Add(48 * time.Hour).Unix()}
+		renewal := record{membership{"was-1", segments[0]}, renewed}
 		mustWriteEventually(t, n, renewal)
 		want.write(renewal)
 		verifySettled(t, c.nodes, true)
@@ -112,6 +117,23 @@ func TestFindingsOfLostAndRefusedRows(t *testing.T) {
 	for _, words := range []string{"was-0", "was-1", "at least 2 rows", "the gaps stay open"} {
 		differing.want(t, 1, words)
 	}
+
+	// The rows that differ are repaired during a comparison. The one that is missing must still keep the gap open.
+	target, err := url.Parse(n.base)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var repair sync.Once
+	relay := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+		if r.SetURL(target); r.In.URL.Path == "/users/lookup" {
+			repair.Do(func() {
+				execute(t, database, fmt.Sprintf(`DELETE FROM users WHERE id = 'was-0';
+					UPDATE users SET expired_segment = to_timestamp(%d) WHERE id = 'was-1'`, renewed))
+			})
+		}
+	}})
+	defer relay.Close()
+	runTool(t, "verify", "--dsn", database, "--close-gaps", "--url", relay.URL).want(t, 1, "the gaps stay open")
 
 	execute(t, database, refuseSticky)
 	erase("sticky-0")

@@ -27,15 +27,11 @@ func (v *verifier) closeGaps(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("nothing was compared: %w", err)
 	}
-	err = v.run(ctx)
 	if len(notes) == 0 {
 		fmt.Fprintln(v.o.Out, "PostgreSQL has no gap to close")
-		return err
+		return v.run(ctx)
 	}
-	if err == nil || errors.Is(err, ErrDifferent) { // then the rows say what to repair
-		err = errors.Join(err, v.compareRows(ctx))
-	}
-	if err != nil {
+	if err := v.compareAll(ctx); err != nil {
 		return fmt.Errorf("the gaps stay open: %w", err)
 	}
 	deleted, err := v.database.Exec(ctx, gapsDelete, pgx.QueryExecModeExec, notes)
@@ -49,6 +45,21 @@ func (v *verifier) closeGaps(ctx context.Context) error {
 	}
 	fmt.Fprintf(v.o.Out, "every membership is equal: closed %s\n", counted(deleted.RowsAffected(), "gap"))
 	return nil
+}
+
+// compareAll counts last. A surplus row can hide a missing one from the counts, and then expire or be deleted before it
+// is looked up. But once no row is surplus, none becomes so.
+func (v *verifier) compareAll(ctx context.Context) error {
+	rows := v.compareRows(ctx)
+	if rows != nil && !errors.Is(rows, ErrDifferent) {
+		return rows
+	}
+	v.deadline = time.Now().Add(v.o.Wait)
+	counts := v.run(ctx)
+	if counts != nil && !errors.Is(counts, ErrDifferent) && !errors.Is(counts, ErrUndecided) {
+		return counts // such as a token with a prefix, to which rows only seem to differ
+	}
+	return errors.Join(rows, counts)
 }
 
 // readGaps fails unless the database is the cluster's copy, and the notes may be deleted.
