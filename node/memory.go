@@ -121,10 +121,11 @@ func (c *core) usedBy(id string, bytes map[int]int64) (used int64, shards int) {
 	return used, shards
 }
 
-// reclaim is a duty of a shard's leader: while memory is full, there are no writes whose entries would free it.
+// reclaim is a duty of a shard's leader while any node's memory is low or full. Only entries free memory, and there
+// may be no writes to make them.
 func (n *Node) reclaim(ctx context.Context, r *replica.Replica) {
 	wait.Every(ctx, time.Second, func() {
-		if n.memory.full.Load() != nil {
+		if n.memory.full.Load() != nil || finding.Has(n.reported(n.document.Newest()), finding.MemoryLow) {
 			r.Reclaim(ctx)
 		}
 	})

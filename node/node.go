@@ -112,7 +112,7 @@ func (n *Node) assemble() (err error) {
 	})
 	n.replicaEnv = replica.Env{
 		Self: o.Self.ID, Raft: o.Raft, OutboxMemoryBytes: o.OutboxMemoryBytes, Schedule: n.currentSchedule,
-		Duties: []func(context.Context, *replica.Replica){n.copyOutbox, n.askForSplits, n.reclaim, n.reclaimWhileLow},
+		Duties: []func(context.Context, *replica.Replica){n.copyOutbox, n.askForSplits, n.reclaim},
 		Dir:    n.dir, Document: n.document, Clock: n.clock, Peers: n.peers, Groups: n.groups, Cluster: n.members,
 		Fatal: o.Fatal, Logger: o.Logger,
 	}

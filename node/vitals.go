@@ -64,7 +64,7 @@ func (n *Node) watchVitals(ctx context.Context) {
 		shards := recent.shards()
 		v := Vitals{Memory: n.measureMemory(c), Disk: measureDisk(n.options.DataDir), Postgres: c.postgresLag()}
 		v.WritesPerSecond, v.Commit = summarize(shards, recent.length())
-		full := n.memory.full.Load() != nil || n.shows(finding.MemoryFull)
+		full := n.memory.full.Load() != nil
 		found := raised.update(n.options.Self.ID, condition{
 			memory: v.Memory, memoryFull: full, disk: v.Disk, snapshotBytes: c.snapshotBytes(), shards: shards,
 		})

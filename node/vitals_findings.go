@@ -1,17 +1,13 @@
 package node
 
 import (
-	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	"headcount/cluster"
 	"headcount/internal/finding"
-	"headcount/internal/wait"
 	"headcount/node/internal/peers"
-	"headcount/node/internal/replica"
 )
 
 const (
@@ -95,19 +91,4 @@ func (a *alarms) slowShards(shards []shardWrites) (slow []int, why string) {
 		reasons = append(reasons, "its queue of waiting writes is filling (write.queue_bytes_max)")
 	}
 	return slow, strings.Join(reasons, " and ")
-}
-
-// shows reports whether the cluster's findings have a code.
-func (n *Node) shows(code finding.Code) bool {
-	return slices.ContainsFunc(n.findings(n.document.Newest()), func(f finding.Finding) bool { return f.Code == code })
-}
-
-// reclaimWhileLow is a duty of a shard's leader. Only entries free memory, so without writes memory-low would outlast
-// the emptying of a segment.
-func (n *Node) reclaimWhileLow(ctx context.Context, r *replica.Replica) {
-	wait.Every(ctx, vitalsEvery, func() {
-		if r.Machine.IsReclaiming() && n.shows(finding.MemoryLow) {
-			r.Reclaim(ctx)
-		}
-	})
 }

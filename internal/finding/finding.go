@@ -72,6 +72,11 @@ func Texts(findings []Finding) (texts []string) {
 	return texts
 }
 
+// Has reports whether a list has a finding of a code.
+func Has(list []Finding, code Code) bool {
+	return slices.ContainsFunc(list, func(f Finding) bool { return f.Code == code })
+}
+
 // key tells the findings of a list apart.
 type key struct {
 	code Code

@@ -118,6 +118,15 @@ func TestADismissalCoversNoLaterEvent(t *testing.T) {
 	}
 }
 
+func TestFullMemoryIsNotAlsoLow(t *testing.T) {
+	low, full := New(MemoryLow, "low").On("n1"), New(MemoryFull, "full").On("n2")
+	for _, got := range [][]Finding{Records{}.Show([]Finding{low, full}), Records{{Finding: full}}.Show([]Finding{low})} {
+		if !reflect.DeepEqual(got, []Finding{full}) {
+			t.Errorf("%#v", got)
+		}
+	}
+}
+
 func TestEveryCodeIsExplained(t *testing.T) {
 	page, err := os.ReadFile("../../docs/MONITORING.md")
 	if err != nil {

@@ -86,6 +86,9 @@ func (all Records) Show(reported []Finding) []Finding {
 			shown = append(shown, r.Finding)
 		}
 	}
+	if Has(shown, MemoryFull) { // "before writes are refused" would contradict it
+		shown = slices.DeleteFunc(shown, func(f Finding) bool { return f.Code == MemoryLow })
+	}
 	return Merge(shown)
 }
 
