@@ -89,7 +89,7 @@ func (n *Node) recordFindings(ctx context.Context) {
 		if state.Birth == nil || n.peers.LowestVersion() < peers.VersionFindings {
 			return
 		}
-		evidence := finding.Evidence{Reported: n.reported(state)}
+		evidence := finding.Evidence{Reported: n.reported(state), Resynced: n.Resynced(0)}
 		if len(state.Findings) > 0 {
 			reports := n.reports(state)
 			evidence.ShardsLed, evidence.AllHeard = allShardsLed(state, reports), len(reports) == len(state.Nodes)

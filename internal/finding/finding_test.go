@@ -118,6 +118,18 @@ func TestADismissalCoversNoLaterEvent(t *testing.T) {
 	}
 }
 
+func TestALateReportDoesNotAskForAnotherResync(t *testing.T) {
+	var recorder Recorder
+	recorder.Changes(nil, Evidence{}, time.Unix(0, 0))
+	e := Evidence{Reported: []Finding{New(ResyncNeeded, "restored")}, Resynced: 7}
+	if got := recorder.Changes(nil, e, time.Unix(1, 0)); len(got) > 0 {
+		t.Errorf("just after a resync: %+v", got)
+	}
+	if got := recorder.Changes(nil, e, time.Unix(1, 0).Add(repairedAfter)); len(got) != 1 {
+		t.Errorf("when it is still reported: %+v", got)
+	}
+}
+
 func TestFullMemoryIsNotAlsoLow(t *testing.T) {
 	low, full := New(MemoryLow, "low").On("n1"), New(MemoryFull, "full").On("n2")
 	for _, got := range [][]Finding{Records{}.Show([]Finding{low, full}), Records{{Finding: full}}.Show([]Finding{low})} {

@@ -14,7 +14,11 @@ const (
 )
 
 // Recorder decides how the records change. It belongs to one leadership of the cluster group.
-type Recorder struct{ absentSince map[key]time.Time }
+type Recorder struct {
+	absentSince map[key]time.Time
+	resynced    uint64    // of the last evidence
+	resyncedAt  time.Time // when that changed
+}
 
 // Evidence is what the leader knows at one moment.
 type Evidence struct {
@@ -22,6 +26,7 @@ type Evidence struct {
 	ShardsLed bool      // every shard has a leader that has caught up, and reports
 	AllHeard  bool      // every node answers
 	Unsure    []Code    // see the Notices of a node
+	Resynced  uint64    // changes with each resync that ends
 }
 
 // clears reports whether a record may go that nobody reports. That of an event that is dismissed only has to outlive
@@ -39,7 +44,13 @@ func (e Evidence) clears(r Record) bool {
 
 // Changes returns what the records need.
 func (d *Recorder) Changes(records Records, e Evidence, now time.Time) (changes []Change) {
+	if e.Resynced != d.resynced {
+		d.resynced, d.resyncedAt = e.Resynced, now
+	}
 	for _, f := range e.Reported {
+		if f.Code == ResyncNeeded && now.Sub(d.resyncedAt) < repairedAfter {
+			continue // the report may be from before the resync, and nothing would end its record
+		}
 		r, kept := records.find(f)
 		if f.Dismissible && (!kept || f.Latest > r.Latest && (r.Dismissed || f.Latest >= r.Latest+refreshSeconds)) {
 			changes = append(changes, Change{Keep: &f})
