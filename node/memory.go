@@ -125,7 +125,7 @@ func (c *core) usedBy(id string, bytes map[int]int64) (used int64, shards int) {
 // may be no writes to make them.
 func (n *Node) reclaim(ctx context.Context, r *replica.Replica) {
 	wait.Every(ctx, time.Second, func() {
-		if n.memory.full.Load() != nil || finding.Has(n.reported(n.document.Newest()), finding.MemoryLow) {
+		if n.memory.full.Load() != nil || r.Machine.IsReclaiming() && finding.Has(n.reported(n.document.Newest()), finding.MemoryLow) {
 			r.Reclaim(ctx)
 		}
 	})
