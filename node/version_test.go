@@ -1,10 +1,17 @@
 package node
 
 import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"net"
 	"strings"
 	"testing"
 
+	"headcount/node/internal/datadir"
 	"headcount/node/internal/peers"
+	"headcount/transport"
 )
 
 // A node that is away may come back as an older program.
@@ -32,5 +39,27 @@ func TestClusterHasTheVersionOfItsOldestNode(t *testing.T) {
 		if want := map[string]int{"n1": peers.Version, "n2": 0}[s.ID]; s.Version != want {
 			t.Errorf("node %s has version %d, want %d", s.ID, s.Version, want)
 		}
+	}
+}
+
+// It would end at the first entry that it gets, and leave a cluster of two without a majority.
+func TestAProgramThatCannotReadTheDocumentDoesNotJoin(t *testing.T) {
+	c := newTestCluster(t, 1, 1)
+	c.replicas = 1
+	c.startAll()
+	c.awaitReady()
+	a := c.newAddresses("n2")
+	listener, err := net.Listen("tcp", a.Peer)
+	if err != nil {
+		t.Fatal(err)
+	}
+	older := transport.New(transport.Config{Cluster: "test", Node: a.ID, Listener: listener, Logger: slog.New(slog.DiscardHandler)})
+	defer older.Close()
+	older.Handle(peers.KindHello, func(context.Context, []byte) ([]byte, error) {
+		return json.Marshal(peers.Hello{ID: a.ID, Instance: datadir.NewInstance(), HTTP: a.HTTP, Peer: a.Peer, Gossip: a.Gossip, Version: peers.VersionFindings - 1})
+	})
+	older.Serve()
+	if err := c.nodes["n1"].Join(a.ID, a.Peer); !errors.As(err, new(*Refused)) || !strings.Contains(err.Error(), "upgrade it first") {
+		t.Errorf("joining: %v", err)
 	}
 }

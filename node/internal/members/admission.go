@@ -37,7 +37,7 @@ func (m *Members) join(ctx context.Context, id, address string) error {
 	if h.Incarnation != "" {
 		return fault.Refusedf("node %s has the data of a cluster, be it this one, which it has left: stop it, remove its data directory, and start it again", id)
 	}
-	if h.Version < peers.VersionLists && m.Shards.UsesVersion3() || h.Version < peers.VersionPlacement && state.IsPlaced() ||
+	if h.Version < peers.VersionLists && m.Shards.UsesVersion3() || max(h.Version, 1) < peers.VersionToRead(state) ||
 		h.Version < peers.VersionPreparedSplits && state.IsPlaced() && m.Peers.LowestVersion() >= peers.VersionPreparedSplits {
 		return fault.Refusedf("node %s runs an older program, which cannot read this cluster's data: upgrade it first", id)
 	}

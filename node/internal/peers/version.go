@@ -3,6 +3,7 @@ package peers
 import (
 	"fmt"
 
+	"headcount/cluster"
 	"headcount/node/internal/fault"
 )
 
@@ -60,17 +61,22 @@ func (p *Peers) LowestVersion() int {
 			lowest = min(lowest, r.Understands())
 		}
 	}
-	switch s := p.Document.Newest(); { // older programs cannot read these documents
+	return max(lowest, VersionToRead(p.Document.Newest()))
+}
+
+// VersionToRead returns the first version that can read a document.
+func VersionToRead(s *cluster.State) int {
+	switch {
 	case s.KeepsFindings:
-		return max(lowest, VersionFindings)
+		return VersionFindings
 	case s.Resynced != nil || s.NeedsResync || s.Settings.PurgeWithinSeconds > 0:
-		return max(lowest, VersionPurges)
+		return VersionPurges
 	case s.PreparesSplits || s.Settings.SplitAuto || s.FileSettings().SplitAuto:
-		return max(lowest, VersionPreparedSplits)
+		return VersionPreparedSplits
 	case s.IsPlaced():
-		return max(lowest, VersionPlacement)
+		return VersionPlacement
 	}
-	return lowest
+	return 1
 }
 
 // Has reports whether another node has said lately that it has a version.
