@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"headcount/internal/finding"
 	"headcount/internal/testenv"
 	"headcount/pglocal/pgproxy"
 )
@@ -258,7 +259,26 @@ func (c *chaos) check(databaseURL string) {
 	if c.t.Failed() {
 		c.t.FailNow()
 	}
+	c.waitFindingsEnd()
 	c.t.Logf("all is well after %d acknowledged writes", c.load.acked.Load())
+}
+
+// waitFindingsEnd waits until nothing needs attention but what the run leaves behind: damage, and its small disks.
+func (c *chaos) waitFindingsEnd() {
+	c.t.Helper()
+	isLeft := func(f finding.Finding) bool {
+		return f.Severity == finding.Info || f.Code == finding.ReplicaDamaged || f.Code == finding.DiskLow
+	}
+	eventually(c.t, 90*time.Second, "the findings of the faults ending", func() error {
+		for _, n := range c.members() {
+			if list, err := findingsOf(n); err != nil {
+				return err
+			} else if list = slices.DeleteFunc(list, isLeft); len(list) > 0 {
+				return fmt.Errorf("%s shows %#v", n.id, list)
+			}
+		}
+		return nil
+	})
 }
 
 // settle waits until the guest has left, splits and moves are over, and every replica is whole.
