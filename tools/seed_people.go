@@ -24,9 +24,16 @@ type share struct {
 // demoChoices are groups of segments. Every user is in exactly one of each group.
 var demoChoices = [][]share{
 	{
-		{"country:germany", 27}, {"country:united-kingdom", 19}, {"country:france", 15}, {"country:spain", 10},
-		{"country:italy", 9}, {"country:netherlands", 7}, {"country:poland", 6}, {"country:sweden", 3.5},
-		{"country:austria", 2.5}, {"country:portugal", 1},
+		{"country:germany", 27},
+		{"country:united-kingdom", 19},
+		{"country:france", 15},
+		{"country:spain", 10},
+		{"country:italy", 9},
+		{"country:netherlands", 7},
+		{"country:poland", 6},
+		{"country:sweden", 3.5},
+		{"country:austria", 2.5},
+		{"country:portugal", 1},
 	},
 	{{"device:android", 41}, {"device:iphone", 30}, {"device:desktop", 23}, {"device:tablet", 6}},
 	{{"age:18-24", 16}, {"age:25-34", 29}, {"age:35-49", 33}, {"age:50-plus", 22}},

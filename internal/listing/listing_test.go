@@ -14,9 +14,20 @@ func TestSearchIgnoresCaseAndNothingElse(t *testing.T) {
 		text, title string
 		want        Closeness
 	}{
-		{"de", "de", same}, {"de", "DE", sameButForCase}, {"DE", "Device", begins}, {"de", "geo-DE", contains}, {"de", "d", NoMatch},
-		{"", "any", begins}, {"MÜN", "münchen", begins}, {"mun", "münchen", NoMatch}, {"ΟΔΟΣ", "οδος", sameButForCase},
-		{"istanbul", "İstanbul", sameButForCase}, {"京", "東京", contains}, {"a*", "ab", NoMatch}, {" a", "a", NoMatch}, {"[", "{", NoMatch},
+		{"de", "de", same},
+		{"de", "DE", sameButForCase},
+		{"DE", "Device", begins},
+		{"de", "geo-DE", contains},
+		{"de", "d", NoMatch},
+		{"", "any", begins},
+		{"MÜN", "münchen", begins},
+		{"mun", "münchen", NoMatch},
+		{"ΟΔΟΣ", "οδος", sameButForCase},
+		{"istanbul", "İstanbul", sameButForCase},
+		{"京", "東京", contains},
+		{"a*", "ab", NoMatch},
+		{" a", "a", NoMatch},
+		{"[", "{", NoMatch},
 	} {
 		if got := NewSearch(c.text).Match(c.title); got != c.want {
 			t.Errorf("%q in %q: %d, want %d", c.text, c.title, got, c.want)
