@@ -91,14 +91,16 @@ func (b *builder) agrees() {
 	b.shows("#ranking:not([aria-busy]) td:not(:nth-child(2))", b.model.ranking(b.audience, b.prefix)...)
 }
 
-func (b *builder) commandsAgree() {
+// commandsAgree wants curl to count after so many days, and the export to have the present users.
+func (b *builder) commandsAgree(days int) {
 	b.t.Helper()
 	dir, want := b.t.TempDir(), b.model.users(b.audience, 0)
 	if len(want) == 0 {
 		b.t.Fatalf("%q has no users, which proves little", b.audience)
 	}
-	if got := paste(b.t, dir, b.text("#curl"), b.environment...); !strings.Contains(got, fmt.Sprintf(`{"usersCount":%d,`, len(want))) {
-		b.t.Errorf("%s prints %s, want %d users", b.text("#curl"), got, len(want))
+	counted := len(b.model.users(b.audience, days))
+	if got := paste(b.t, dir, b.text("#curl"), b.environment...); !strings.Contains(got, fmt.Sprintf(`{"usersCount":%d,`, counted)) {
+		b.t.Errorf("%s prints %s, want %d users", b.text("#curl"), got, counted)
 	}
 	paste(b.t, dir, b.text("#export"), b.environment...)
 	content, err := os.ReadFile(filepath.Join(dir, "audience.csv"))
@@ -156,7 +158,7 @@ func TestConsoleAudience(t *testing.T) {
 	b.days = 20
 	b.tabTo("#day", time.Now().AddDate(0, 0, b.days).Format("01022006"))
 	b.agrees()
-	b.commandsAgree()
+	b.commandsAgree(b.days)
 	b.until(fmt.Sprintf(`!document.querySelector("img") && !(location.href + document.body.innerHTML).includes(%q)`, whole))
 	b.look("audience")
 
@@ -181,7 +183,7 @@ func TestConsoleAudience(t *testing.T) {
 	b.follow("#audience?" + url.Values(b.audience).Encode())
 	b.days = 7
 	b.agrees()
-	b.commandsAgree()
+	b.commandsAgree(0)
 
 	b.follow("#segments")
 	b.tabTo("#sign-out", "\r")
@@ -194,7 +196,7 @@ func TestConsoleAudience(t *testing.T) {
 	b.complete("any", "<img", "ads-"+markup)
 	b.add("any", quotes)
 	b.add("none", shell)
-	b.commandsAgree()
+	b.commandsAgree(0)
 	b.tabTo("#all", "news\r")
 	b.sees(`is limited to titles that begin with "ads-"`)
 	b.shows(".figure strong", "–", "–")

@@ -20,6 +20,18 @@ function dayIn(days) {
 }
 
 /**
+ * endAhead returns the end of a day in seconds since 1970, if that is still to come.
+ * @param {string} day
+ */
+function endAhead(day) {
+  const end = new Date(day + "T24:00");
+  return end > new Date() ? end.getTime() / 1000 : undefined;
+}
+
+/** @param {string} day */
+const dayName = (day) => new Date(day + "T12:00").toLocaleDateString([], { dateStyle: "medium" });
+
+/**
  * @param {URLSearchParams} state
  * @param {import("./main.js").Changed} changed
  * @returns {import("./main.js").View}
@@ -74,9 +86,8 @@ export function audienceView(state, changed) {
    * @param {AbortSignal} signal
    */
   async function count(q, signal) {
-    const end = new Date(day.value + "T24:00");
-    const ahead = end > new Date();
-    const onDay = day.value ? "On " + new Date(day.value + "T12:00").toLocaleDateString([], { dateStyle: "medium" }) : "On another day";
+    const end = endAhead(day.value);
+    const onDay = day.value ? "On " + dayName(day.value) : "On another day";
     const waiting = new Map([[now, "Users now"], [later, onDay]]);
     for (const [element, label] of waiting) show(element, figure(label, "…"));
     ranking.ariaBusy = "true";
@@ -86,8 +97,8 @@ export function audienceView(state, changed) {
       waiting.delete(now);
       pointOut(present.emptySegments, signal);
 
-      if (ahead) {
-        const { usersCount } = await scan(`audience/count${live}&at=${end.getTime() / 1000}`, q, signal);
+      if (end) {
+        const { usersCount } = await scan(`audience/count${live}&at=${end}`, q, signal);
         show(later, figure(onDay, usersCount.toLocaleString(), "at the day’s end, if nobody joins or renews"));
       } else show(later, figure(onDay, "–", "choose today or a later day"));
       waiting.delete(later);
@@ -125,7 +136,9 @@ export function audienceView(state, changed) {
       show(problem);
       show(unknown);
       link.set(`${location.origin}${location.pathname}#audience?${stateOf(audience)}`);
-      curl.set(countCommand(q));
+      const end = audience.day ? endAhead(day.value) : undefined;
+      if (end) curl.set(countCommand(q, end), `Count it at the end of ${dayName(day.value)}, from a shell`);
+      else curl.set(countCommand(q));
       exported.set(exportCommand(q));
       if (q) await count(q, signal);
     },

@@ -11,10 +11,13 @@ const quoted = (word) => (/^[\w.:/-]+$/.test(word) ? word : `'${word.replaceAll(
 /** @type {(path: string, options: string) => string} */
 const curl = (path, options) => `curl ${quoted(nodeURL + path)}${token.get() && ' -H "Authorization: Bearer $HEADCOUNT_TOKEN"'} ${options}`;
 
-/** @param {string} q */
-export function countCommand(q) {
+/**
+ * @param {string} q
+ * @param {number} [at] seconds since 1970, unless the count is of the present
+ */
+export function countCommand(q, at) {
   const long = encodeURIComponent(q).length > queryBytesMax;
-  return curl("/audience/count", long ? "-d " + quoted(JSON.stringify({ q })) : "-G --data-urlencode " + quoted("q=" + q));
+  return curl("/audience/count" + (at ? `?at=${at}` : ""), long ? "-d " + quoted(JSON.stringify({ q })) : "-G --data-urlencode " + quoted("q=" + q));
 }
 
 /** @param {string} q */
@@ -32,6 +35,7 @@ export const seedCommand = () => `make seed URL=${quoted(nodeURL)} ARGS=--demo`;
  */
 export function copyable(id, label, text = "") {
   const line = h("code", { id }, text);
+  const caption = h("div", { id: id + "-label", class: "faint" }, label);
   const said = h("span", { "aria-live": "polite" }, "Copy");
   async function onclick() {
     getSelection()?.selectAllChildren(line);
@@ -41,9 +45,10 @@ export function copyable(id, label, text = "") {
   }
   const button = h("button", { "aria-describedby": id + "-label", onclick, onblur: () => show(said, "Copy") }, said);
   return {
-    element: h("div", { class: "copyable" }, h("div", { id: id + "-label", class: "faint" }, label), line, button),
-    /** @param {string} text */
-    set(text) {
+    element: h("div", { class: "copyable" }, caption, line, button),
+    /** @type {(text: string, otherLabel?: string) => void} */
+    set(text, otherLabel = label) {
+      show(caption, otherLabel);
       show(line, text);
       show(said, "Copy");
     },
