@@ -185,6 +185,10 @@ func TestConsoleAudience(t *testing.T) {
 	b.agrees()
 	b.commandsAgree(0)
 
+	// A terminal would take these for keys.
+	b.follow("#audience?all=%7F%7F%03%C2%9B;id")
+	b.sees(`--audience '"\u007f\u007f\u0003\u009b;id"'`)
+
 	b.follow("#segments")
 	b.tabTo("#sign-out", "\r")
 	signIn(ads, "ads-")

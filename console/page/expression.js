@@ -19,8 +19,15 @@ export function stateOf(audience) {
   return state;
 }
 
+/**
+ * quoted also escapes the control characters that JSON leaves alone. A link can bring them, and in a line that is pasted
+ * into a terminal, DEL would erase the shell's opening quote.
+ * @param {string} title
+ */
+const quoted = (title) => JSON.stringify(title).replace(/\p{Cc}/gu, (c) => "\\u00" + c.charCodeAt(0).toString(16));
+
 /** @param {string} title */
-const spelled = (title) => (/^[a-z0-9][\w.:/-]*$/i.test(title) && !/^(and|or|not)$/i.test(title) ? title : JSON.stringify(title));
+const spelled = (title) => (/^[a-z0-9][\w.:/-]*$/i.test(title) && !/^(and|or|not)$/i.test(title) ? title : quoted(title));
 
 /**
  * expressionOf returns "" for an audience that has no users to start from.
