@@ -37,7 +37,7 @@ func (x *exchange) getSegments() {
 	case x.asked.csv:
 		x.replyCSV(page)
 	default:
-		x.scratch = appendPage(x.scratch[:0], page)
+		x.scratch = appendPage(x.scratch[:0], page, q.Prefix)
 		x.replyScratch(200)
 	}
 }
@@ -61,9 +61,12 @@ func (a *asked) listing(prefix string) (q listing.Query, reason string) {
 	return q, ""
 }
 
-func appendPage(dst []byte, page listing.Page) []byte {
+func appendPage(dst []byte, page listing.Page, prefix string) []byte {
 	dst = appendNumber(dst, `{"total":`, int64(page.Total))
 	dst = appendNumber(dst, `,"matches":`, int64(page.Matches))
+	if prefix != "" {
+		dst = appendText(append(dst, `,"prefix":`...), prefix)
+	}
 	dst = appendText(append(dst, `,"sort":`...), string(page.Order.Key))
 	if page.Order.Descending {
 		dst = append(dst, `,"order":"desc"`...)

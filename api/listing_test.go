@@ -66,7 +66,7 @@ func TestTheListOfSegments(t *testing.T) {
 		{old, "read", "search=sport&sort=match&figures=false", `{"total":3,"matches":2,"sort":"match","order":"asc","segments":[` +
 			`{"title":"sport","usersCount":2},{"title":"ads-Sports","usersCount":3}]}`},
 		{old, "read", "sort=title&offset=2&figures=false&format=json&search=", `{"total":3,"matches":3,"sort":"title","order":"asc","segments":[{"title":"sport","usersCount":2}]}`},
-		{old, "ads", "offset=1&figures=false", `{"total":1,"matches":1,"sort":"users","order":"desc","segments":[]}`},
+		{old, "ads", "offset=1&figures=false", `{"total":1,"matches":1,"prefix":"ads-","sort":"users","order":"desc","segments":[]}`},
 		{young, "read", "search=" + url.QueryEscape(`"É`), `{"total":3,"matches":1,"sort":"users","order":"desc","ticks":[],"expiringBy":1760604800,"segments":[` +
 			`{"title":"<b>\"é\"","usersCount":1,"trend":[],"expiring":0}]}`},
 		{torn, "read", "limit=1", `{"total":3,"matches":3,"sort":"users","order":"desc","figuresMissing":"node \"n2\" is down","segments":[{"title":"ads-Sports","usersCount":3}]}`},

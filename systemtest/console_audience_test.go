@@ -208,7 +208,7 @@ func TestConsoleAudience(t *testing.T) {
 	b.follow("#segments")
 	b.tabTo("#sign-out", "\r")
 	signIn(blind, "shop-")
-	b.sees(`is limited to titles that begin with "shop-"`)
+	b.sees("is limited to titles that begin with shop-.")
 	b.look("nothing-for-the-token")
 }
 

@@ -1,19 +1,16 @@
-import { get, token } from "./api.js";
+import { token } from "./api.js";
 import { copyable, importCommand, putCommand, seedCommand } from "./commands.js";
-import { h, sentence } from "./dom.js";
+import { h, named } from "./dom.js";
 
 /**
  * whyEmpty explains a list without segments: the token has a prefix, or the cluster has no data.
- * @param {AbortSignal} signal
+ * @param {string} [prefix] the token's
  */
-export async function whyEmpty(signal) {
-  // A token with a prefix may not count the title " ", and the refusal names the prefix.
-  const error = token.get() ? await get("segments/%20/count", { signal }).then(() => null, (e) => e) : null;
-  if (!error) return firstSteps();
-  if (error.status !== 403) throw error;
+export function whyEmpty(prefix) {
+  if (!prefix) return firstSteps();
   return [
     h("h2", {}, "Your token sees no segments"),
-    h("p", {}, sentence(error.message), " No such segment has users. The cluster may hold others."),
+    h("p", {}, "It is limited to titles that begin with ", named(prefix), ". No such segment has users. The cluster may hold others."),
   ];
 }
 

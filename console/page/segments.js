@@ -11,6 +11,7 @@ import { pause, typingMs } from "./pause.js";
  * @typedef {object} Page the reply to GET /segments
  * @property {number} total
  * @property {number} matches
+ * @property {string} [prefix]
  * @property {string} sort
  * @property {string} order
  * @property {Row[]} segments
@@ -135,7 +136,7 @@ export function segmentsView(state, changed) {
       /** @type {Page} */
       const page = await get(`segments${live}&limit=${pageRows}&offset=${(pageNumber() - 1) * pageRows}${selection()}`, { signal });
       if (page.total > 0) empty.replaceChildren();
-      else if (!empty.hasChildNodes()) empty.replaceChildren(...(await whyEmpty(signal)));
+      else if (!empty.hasChildNodes()) empty.replaceChildren(...whyEmpty(page.prefix));
       shown = page;
       if (pageNumber() > lastPage()) set({ page: `${lastPage()}` });
       else draw(page);
