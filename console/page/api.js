@@ -39,7 +39,11 @@ export class Failure extends Error {
  * @param {Options} [options]
  * @returns {Promise<any>}
  */
-export const get = async (path, options) => JSON.parse(await (await getBlob(path, options)).text());
+export async function get(path, options) {
+  const text = await (await getBlob(path, options)).text();
+  options?.signal?.throwIfAborted();
+  return JSON.parse(text);
+}
 
 /**
  * getBlob reads a path of the API as it is, or throws a {@link Failure}.

@@ -20,6 +20,7 @@ import { pause, typingMs } from "./pause.js";
  */
 
 const pageRows = 50;
+const listSeconds = 15; // a node waits ten for the figures before it answers with the counts alone
 const downloadSeconds = 120;
 
 /** @type {{name: string, sort?: string, class: string, cell: (s: Row) => import("./dom.js").Child}[]} */
@@ -134,7 +135,7 @@ export function segmentsView(state, changed) {
         await pause(typingMs);
       }
       /** @type {Page} */
-      const page = await get(`segments${live}&limit=${pageRows}&offset=${(pageNumber() - 1) * pageRows}${selection()}`, { signal });
+      const page = await get(`segments${live}&limit=${pageRows}&offset=${(pageNumber() - 1) * pageRows}${selection()}`, { seconds: listSeconds, signal });
       if (page.total > 0) empty.replaceChildren();
       else if (!empty.hasChildNodes()) empty.replaceChildren(...whyEmpty(page.prefix));
       shown = page;
