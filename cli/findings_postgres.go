@@ -29,15 +29,16 @@ func (r reporter) addPostgresFindings(n *node.Notices) {
 // covered them since.
 func aheadFindings(streams []pgsink.StreamStatus, resynced func(shard uint32) uint64) []finding.Finding {
 	var shards []int
+	var latest int64
 	for _, stream := range streams {
 		if stream.Ahead != nil && resynced(stream.Shard) <= stream.Ahead.From {
-			shards = append(shards, int(stream.Shard))
+			shards, latest = append(shards, int(stream.Shard)), max(latest, stream.AheadAt.Unix())
 		}
 	}
 	if shards == nil {
 		return nil
 	}
-	return []finding.Finding{finding.New(finding.ResyncNeeded, "PostgreSQL has writes that the cluster lacks, which may be erasures").In(shards...)}
+	return []finding.Finding{finding.New(finding.ResyncNeeded, "PostgreSQL has writes that the cluster lacks, which may be erasures").In(shards...).At(latest)}
 }
 
 func lossFindings(l pgsink.Losses) (found []finding.Finding) {

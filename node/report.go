@@ -37,9 +37,11 @@ func (n *Node) report() peers.Report {
 }
 
 // warningsOf returns a node's findings for the clients and nodes that know only warnings. These cannot be dismissed, so
-// events are left out.
+// those that only a dismissal ends are left out.
 func warningsOf(found []finding.Finding) []string {
-	return finding.Texts(slices.DeleteFunc(slices.Clone(found), func(f finding.Finding) bool { return f.Latest != 0 }))
+	return finding.Texts(slices.DeleteFunc(slices.Clone(found), func(f finding.Finding) bool {
+		return f.Code == finding.ReplicaDamaged || f.Code == finding.Panicked
+	}))
 }
 
 // reports returns those of the nodes that answer, this one included.

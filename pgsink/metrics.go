@@ -43,6 +43,7 @@ type streamState struct {
 	cursor  uint64
 	gap     *Gap // replaced, never changed: a Status may hold it
 	ahead   *Gap // likewise
+	aheadAt time.Time
 
 	gapNoted time.Time // when PostgreSQL took the note of gap; zero: not yet
 }
@@ -191,7 +192,7 @@ func (s *stats) ahead(st Stream, ahead Gap) {
 	s.Lock()
 	defer s.Unlock()
 	state := s.stream(st)
-	state.ahead = state.ahead.with(ahead)
+	state.ahead, state.aheadAt = state.ahead.with(ahead), time.Now()
 }
 
 // with returns a gap that covers both; g may be nil.

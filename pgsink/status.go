@@ -33,6 +33,8 @@ type StreamStatus struct {
 	Cursor      uint64 `json:"cursor"`            // the last one this node saw or wrote
 	Gap         *Gap   `json:"gap,omitempty"`
 	Ahead       *Gap   `json:"ahead,omitempty"` // entries that PostgreSQL has and the cluster lacks
+
+	AheadAt time.Time `json:"-"` // when the last of those were found
 }
 
 // Gap is the entries after From, up to To, that one side lacks although the other has or had
@@ -93,7 +95,7 @@ func (s *stats) status() Status {
 	for st, state := range s.streams {
 		status.Streams = append(status.Streams, StreamStatus{
 			Incarnation: st.Incarnation, Shard: st.Shard, Copying: state.runs > 0, Failure: state.failure,
-			Cursor: state.cursor, Gap: state.gap, Ahead: state.ahead,
+			Cursor: state.cursor, Gap: state.gap, Ahead: state.ahead, AheadAt: state.aheadAt,
 		})
 	}
 	slices.SortFunc(status.Streams, func(a, b StreamStatus) int {
