@@ -33,7 +33,7 @@ func nodeFindings(state *cluster.State, reports map[string]peers.Report) (found 
 	for _, id := range state.NodeIDs() {
 		r, heard := reports[id]
 		if !heard {
-			found = append(found, nodeDown(state.Nodes[id]))
+			found = append(found, nodeDown(state.Nodes[id], 2*len(reports) > len(state.Nodes)))
 			continue
 		}
 		if len(r.NotReady) > 0 {
@@ -57,13 +57,15 @@ func releaseOf(r peers.Report) string {
 	return r.Release
 }
 
-func nodeDown(node cluster.Node) finding.Finding {
-	message := "it does not answer"
+func nodeDown(node cluster.Node, hasMajority bool) finding.Finding {
+	f := finding.New(finding.NodeDown, "it does not answer").On(node.ID)
 	if node.Silent {
-		message = "it has not answered for cluster.replace_after, so its replicas move where they can"
+		f.Message = "it has not answered for cluster.replace_after, so its replicas move where they can"
 	}
-	return finding.New(finding.NodeDown, "%s", message).On(node.ID).
-		Advise("start it, or read its log; if it is gone for good, run headcount leave --force %s", node.ID)
+	if hasMajority { // or no node can leave
+		f.Advice += "; if it is gone for good, run headcount leave --force " + node.ID
+	}
+	return f
 }
 
 // notReady is no cause for alarm while a node joins or leaves, which takes minutes at full size.
@@ -93,9 +95,6 @@ func shardFindings(state *cluster.State, reports map[string]peers.Report) (found
 			if heard && len(r.NotReady) == 0 && !placed.New && !slices.Contains(placed.Arriving, id) && !r.Groups[name].IsFitVoter() {
 				found = append(found, finding.New(finding.ReplicaBehind, "its replica has not caught up with the leader, so the shard has one less to rely on").On(id).In(number))
 			}
-		}
-		if limit := state.Settings.SegmentsMax; limit > 0 && uint64(leader.Replica.Segments) >= limit {
-			found = append(found, finding.New(finding.SegmentsFull, "writes to new segments are refused, because there are %d, the most that cluster.segments_max allows", leader.Replica.Segments).In(number))
 		}
 		switch copied := leader.Copied; {
 		case copied == nil:

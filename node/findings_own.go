@@ -11,7 +11,7 @@ import (
 func (n *Node) ownFindings() []finding.Finding {
 	found := slices.Concat(n.members.Findings(), n.peers.DetourFindings(), n.groups.Findings(), n.vitals.findings())
 	if full := n.memory.full.Load(); full != nil {
-		found = append(found, full.finding)
+		found = append(found, full.finding.At(n.memory.refused.Latest(n.clock.Now())))
 	}
 	if n.resyncs.here.Load() {
 		found = append(found, finding.New(finding.ResyncRunning, "it is running a resync, and all nodes refuse writes until that ends").On(n.options.Self.ID))

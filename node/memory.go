@@ -43,7 +43,8 @@ func (o *Options) ceilingFor(limit int64, shards int) int64 {
 type memory struct {
 	budget  atomic.Int64               // of this node; 0: it has no limit
 	full    atomic.Pointer[fullMemory] // nil: puts are taken
-	garbage wait.Wakeup                // of freeGarbage
+	refused finding.Refusals
+	garbage wait.Wakeup // of freeGarbage
 
 	busy [cluster.ShardsMax]atomic.Bool // the shards that this node leads, and whose rate asks for the memory of a split
 }
@@ -62,6 +63,7 @@ func newFullMemory(id string, budget, limit int64) *fullMemory {
 // admit refuses what may need more memory while that is full.
 func (m *memory) admit(r fsm.Record) error {
 	if full := m.full.Load(); full != nil && r.Op == fsm.OpPut {
+		m.refused.Note()
 		return full.refusal
 	}
 	return nil

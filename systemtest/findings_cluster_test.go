@@ -114,6 +114,11 @@ func TestRefusedSegmentsOutlastLeadersAndRestarts(t *testing.T) {
 	c.start(first)
 	c.waitReady(first)
 
+	waitSaying(t, "dismissed", "dismiss", "segments-full", "--url", first.base)
+	c.awaitNoFinding(finding.SegmentsFull)
+	runTool(t, "put", "u1", "third", "--url", first.base).want(t, 1, "422")
+	found = c.awaitFinding(finding.SegmentsFull, "")
+
 	runTool(t, "set", "cluster.segments_max", "3", "--url", first.base).want(t, 0, "set")
 	c.awaitNoFinding(finding.SegmentsFull)
 	runTool(t, "put", "u1", "third", "--url", first.base).want(t, 0, "created")

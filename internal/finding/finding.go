@@ -26,8 +26,8 @@ type Finding struct {
 
 	// Dismissible findings outlast restarts, and end when they are repaired or dismissed.
 	Dismissible bool `json:"dismissible,omitempty"`
-	// Latest is when the cause last occurred, in Unix seconds, if it is an event rather than a state. A later event
-	// brings a dismissed finding back.
+	// Latest is when data was last lost or refused, in Unix seconds, if that is known. A later such event brings a
+	// dismissed finding back.
 	Latest int64 `json:"latest,omitempty"`
 }
 

@@ -6,6 +6,9 @@ import (
 	"headcount/internal/finding"
 )
 
+// refusals are those of a leader, by the limit that was reached.
+type refusals struct{ segments, outbox finding.Refusals }
+
 // Findings returns what is wrong with the replica, and with the shard if it leads that.
 func (r *Replica) Findings() (found []finding.Finding) {
 	shard := int(r.Shard)
@@ -16,8 +19,16 @@ func (r *Replica) Findings() (found []finding.Finding) {
 	if r.disputed.Load() {
 		found = append(found, finding.New(finding.ReplicasDiffer, "replicas differ and no majority agrees, so the shard takes no writes").In(shard))
 	}
-	if r.SettledTerm() != 0 && r.Machine.OutboxIsFull() {
-		found = append(found, finding.New(finding.OutboxFull, "writes are refused, because the outbox is full or its leader's disk has no room for it").In(shard))
+	if r.SettledTerm() == 0 {
+		return found
+	}
+	if s := r.Machine.Stats(); s.Settings.SegmentsMax > 0 && uint64(s.Segments) >= s.Settings.SegmentsMax {
+		f := finding.New(finding.SegmentsFull, "writes to new segments are refused, because there are %d, and cluster.segments_max is %d", s.Segments, s.Settings.SegmentsMax)
+		found = append(found, f.In(shard).At(r.refused.segments.Latest(r.Clock.Now())))
+	}
+	if r.Machine.OutboxIsFull() {
+		f := finding.New(finding.OutboxFull, "writes are refused, because the outbox is full or its leader's disk has no room for it")
+		found = append(found, f.In(shard).At(r.refused.outbox.Latest(r.Clock.Now())))
 	}
 	return found
 }

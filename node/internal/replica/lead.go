@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -47,6 +48,9 @@ func (r *Replica) Submit(ctx context.Context, b fsm.Batch, share write.Share) (w
 	}
 	d, err := r.proposer.Submit(ctx, b, share)
 	r.submitted.Add(int64(len(d.Statuses)))
+	if slices.Contains(d.Statuses, fsm.SegmentsFull) {
+		r.refused.segments.Note()
+	}
 	return d, err
 }
 
@@ -59,6 +63,7 @@ func (r *Replica) TakeApplying() time.Duration { return time.Duration(r.applying
 // refusal says why this replica, which leads, does not take a batch now; nil if it does.
 func (r *Replica) refusal(b fsm.Batch) error {
 	if r.Machine.OutboxIsFull() && !b.IsReplacement() {
+		r.refused.outbox.Note()
 		return write.OutboxFull()
 	}
 	return r.CheckUndisputed()

@@ -75,6 +75,7 @@ type Replica struct {
 
 	digests  digests
 	disputed atomic.Bool // replicas differ, and no majority agrees
+	refused  refusals
 
 	damaged atomic.Pointer[groups.Damage] // nil: this replica is whole
 	ctx     context.Context
