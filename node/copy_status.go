@@ -19,7 +19,7 @@ const currentSecondsMax = 5
 func copyStatus(shards []ShardStatus) CopyStatus {
 	s, rows, stopped := CopyStatus{State: "current"}, int64(0), false
 	for _, shard := range shards {
-		if shard.Leader != "" && shard.PostgresWait == "" && shard.OutboxOldestSeconds <= currentSecondsMax {
+		if shard.Leader != "" && shard.PostgresWait == "" && shard.PostgresFailure == "" && shard.OutboxOldestSeconds <= currentSecondsMax {
 			continue
 		}
 		s.State = "behind"

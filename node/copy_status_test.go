@@ -24,6 +24,7 @@ func TestCopyStatus(t *testing.T) {
 			[]ShardStatus{draining, led(Copied{OutboxRows: 1, OutboxOldestSeconds: 9, PostgresFailure: "permission denied"})},
 			CopyStatus{"behind", 100, 1100, 0},
 		},
+		"an idle shard fails":         {[]ShardStatus{led(Copied{PostgresFailure: "refused"})}, CopyStatus{State: "behind"}},
 		"another shard has no leader": {[]ShardStatus{draining, {}}, CopyStatus{"behind", 100, 1100, 0}},
 		"a new leader has no rates":   {[]ShardStatus{led(Copied{OutboxRows: 1, OutboxOldestSeconds: 60})}, CopyStatus{State: "behind"}},
 	} {

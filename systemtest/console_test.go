@@ -89,7 +89,7 @@ func TestConsoleWarnsAnalystsOfADeadNode(t *testing.T) {
 	before := b.value(scans)
 
 	c.kill(c.nodes[2])
-	b.sees("so counts may be incomplete")
+	b.sees("The cluster has 1 critical finding")
 	if after := b.value(scans); after != before {
 		t.Errorf("the audience was scanned %s times, and then %s times without being asked to", before, after)
 	}

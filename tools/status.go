@@ -141,7 +141,11 @@ func writeNodes(out io.Writer, nodes []client.NodeStatus) {
 			if n.Zone != "" {
 				n.ID += " (" + n.Zone + ")"
 			}
-			row(n.ID, n.State, yesNo(n.Alive), cmp.Or(n.Release, "-"), version, n.HTTP, n.Peer, n.Gossip, fmt.Sprintf("%+.0f ms", n.ClockOffsetMs))
+			clock := "-"
+			if n.Alive {
+				clock = fmt.Sprintf("%+.0f ms", n.ClockOffsetMs)
+			}
+			row(n.ID, n.State, yesNo(n.Alive), cmp.Or(n.Release, "-"), version, n.HTTP, n.Peer, n.Gossip, clock)
 		}
 	})
 	for _, n := range nodes {

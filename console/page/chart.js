@@ -50,7 +50,7 @@ export function newChart(name, forecast) {
   const plot = new uPlot({
     width: 300,
     height,
-    padding: [12, 32, 0, 0],
+    padding: [12, 44, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { setScale: false }, bind: { dblclick: () => () => (zoom(...whole), null) } },
     scales: {

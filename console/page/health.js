@@ -18,7 +18,7 @@ export async function watchHealth(element, signal) {
     if (status) {
       const critical = status.findings?.filter((f) => f.severity === "critical").length;
       const link = h("a", { href: "#cluster" }, "See what is wrong");
-      show(element, critical ? [`The cluster has ${counted(critical, "critical problem")}, so counts may be incomplete. `, link] : []);
+      show(element, critical ? [`The cluster has ${counted(critical, "critical finding")}. `, link] : []);
     }
     await pause(watchMs);
   }

@@ -42,7 +42,7 @@ var parameters = map[string]parameter{
 	"target_session_attrs": {variable: "PGTARGETSESSIONATTRS"},
 	"min_protocol_version": {variable: "PGMINPROTOCOLVERSION"},
 	"max_protocol_version": {variable: "PGMAXPROTOCOLVERSION"},
-	"require_auth":         {variable: "PGREQUIREAUTH"},
+	"require_auth":         {variable: "PGREQUIREAUTH", objection: objectToLogins},
 	"channel_binding":      {variable: "PGCHANNELBINDING"},
 	"sslmode":              {variable: "PGSSLMODE"},
 	"sslrootcert":          {variable: "PGSSLROOTCERT"},
@@ -130,6 +130,14 @@ func numberUpTo(most int) func(string) string {
 		}
 		return ""
 	}
+}
+
+// objectToLogins refuses a list of methods with which no login could succeed. pgx checks the rest.
+func objectToLogins(value string) string {
+	if slices.ContainsFunc(strings.Split(value, ","), func(method string) bool { return method != "gss" && method != "sspi" && method != "oauth" }) {
+		return ""
+	}
+	return "allows only methods that Headcount does not have: write scram-sha-256"
 }
 
 func objectToTimeout(value string) string {

@@ -90,6 +90,7 @@ func TestRefusalsNameTheParameterWhereverItIsGiven(t *testing.T) {
 	for _, c := range []struct{ name, value, more string }{
 		{"gssencmode", "require", ""},
 		{"gssdelegation", "1", ""},
+		{"require_auth", "gss,sspi", ""},
 		{"sslcompression", "1", ""},
 		{"load_balance_hosts", "random", ""},
 		{"replication", "database", ""},
