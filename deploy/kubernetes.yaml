@@ -1,6 +1,6 @@
 # Three nodes. Build the Dockerfile, push the image where the cluster finds it, name it below, and:
 #
-#   kubectl create secret generic headcount --from-literal=HEADCOUNT_POSTGRES_URL=postgres://…
+#   kubectl create secret generic headcount --from-literal=HEADCOUNT_POSTGRES_URL='postgres://…'
 #   kubectl apply -f deploy/kubernetes.yaml
 #
 # Clients ask http://headcount:8000. docs/KUBERNETES.md says how to add nodes and TLS, and how to restore.
