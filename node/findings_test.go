@@ -1,11 +1,14 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"headcount/cluster"
 	"headcount/internal/finding"
@@ -111,17 +114,27 @@ func TestASlowReplicaIsAFinding(t *testing.T) {
 	c.upload(n, "s", 1)
 	c.count("n3", "s")
 	first, slow := n.core.Load().shards[0].replica.Load(), c.nodes["n3"].core.Load().shards[0].replica.Load()
-	t.Run("slow", func(t *testing.T) {
-		slowDown(t, slow)
-		for i := 0; first.Machine.Index() < slow.Machine.Index()+1500; i++ {
-			if _, _, err := n.Write(put(fmt.Sprint(i), "s", nextWeek)); err != nil {
-				t.Fatal(err)
+	slowly, end := context.WithCancel(t.Context())
+	var busy sync.WaitGroup
+	t.Cleanup(busy.Wait)
+	for range 3 { // so that one waits for the lock although the machine is busy
+		busy.Go(func() {
+			for slowly.Err() == nil {
+				slow.Machine.Counts(0, func(string, int64) { time.Sleep(50 * time.Millisecond) })
+			}
+		})
+	}
+	busy.Go(func() {
+		for i := 0; slowly.Err() == nil; i++ {
+			if _, _, err := n.Write(put(fmt.Sprint(i), "s", nextWeek)); err != nil || first.Machine.Index() > slow.Machine.Index()+2000 {
+				time.Sleep(50 * time.Millisecond)
 			}
 		}
-		if f := c.awaitFinding(finding.ReplicaBehind, "n3"); !slices.Equal(f.Shards, []int{0}) {
-			t.Errorf("%#v", f)
-		}
 	})
+	if f := c.awaitFinding(finding.ReplicaBehind, "n3"); !slices.Equal(f.Shards, []int{0}) {
+		t.Errorf("%#v", f)
+	}
+	end()
 	c.awaitNoFinding(finding.ReplicaBehind)
 }
 

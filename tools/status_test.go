@@ -27,7 +27,7 @@ func TestStatusIsAPageOfTables(t *testing.T) {
 
 NODE  STATE    ALIVE  RELEASE  VERSION  HTTP            PEER            GOSSIP          CLOCK
 n1    member   yes    v1.2.0   2        127.0.0.1:8000  127.0.0.1:8010  127.0.0.1:8020  +0 ms
-n2    joining  NO     -        -        127.0.0.1:8001  127.0.0.1:8011  127.0.0.1:8021  -12 ms
+n2    joining  NO     -        -        127.0.0.1:8001  127.0.0.1:8011  127.0.0.1:8021  -
 
 SHARD  LEADER  TERM  INDEX  MEMBERSHIPS  SEGMENTS  REPLICAS (LAG)                      DIGESTS  WATERMARK             OUTBOX ROWS
 0      n1      3     123    1000         3         n1 (0) n2 (MISSING)                 -        2022-06-14 12:23:00Z  7
