@@ -139,6 +139,13 @@ func TestFullMemoryIsNotAlsoLow(t *testing.T) {
 	}
 }
 
+func TestAFindingIsDismissedAlthoughItsNodeHasForgottenTheEvent(t *testing.T) {
+	records, reported := Records{{Finding: New(SegmentsFull, "full").At(90)}}, []Finding{New(SegmentsFull, "full")}
+	if got := records.Apply(Change{Dismiss: &records.Show(reported)[0]}).Show(reported); len(got) != 0 {
+		t.Errorf("%#v", got)
+	}
+}
+
 func TestEveryCodeIsExplained(t *testing.T) {
 	page, err := os.ReadFile("../../docs/MONITORING.md")
 	if err != nil {

@@ -72,8 +72,8 @@ func (all Records) Show(reported []Finding) []Finding {
 	for _, f := range reported {
 		switch r, kept := all.find(f); {
 		case !kept:
-		case !r.Dismissed:
-			f.Since = r.Since
+		case !r.Dismissed: // the process that reports it may be younger than the last event
+			f.Since, f.Latest = r.Since, max(f.Latest, r.Latest)
 		case f.Latest > r.Latest:
 			f.Since = f.Latest
 		default:
