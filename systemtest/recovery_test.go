@@ -118,7 +118,7 @@ func TestWhatOnlyPostgresHas(t *testing.T) {
 		}
 		c.start(n)
 		if c.waitReady(n); restores {
-			waitSaying(t, "that the cluster lacked", "status", "--url", n.base)
+			waitSaying(t, "writes that the cluster lacks", "status", "--url", n.base)
 		}
 		runTool(t, "import", "--from", "postgres", "--dsn", database, "--url", n.base).want(t, 0, fmt.Sprintf("read %d records", len(want)))
 		verify(t, c.nodes, want, 60, database)
