@@ -133,7 +133,7 @@ func TestConsoleSegment(t *testing.T) {
 	b.press("#user-id", "u2400\r")
 	b.shows("main p", "u2400 is in 1 segment.")
 	b.press("#user-id", "u2400 \r")
-	b.shows("main p", "What you typed begins or ends with a space. A space is part of an ID.", "u2400  is in no segment.", "u2400 is in 1 segment.")
+	b.shows("main p", "What you typed begins or ends with a space. A space is part of an ID.", "u2400  is in no segment.", "Without a space, u2400 is in 1 segment.")
 	b.look("user")
 	b.press("#user-id", "padded\r")
 	b.sees("This ID is stored with a space")

@@ -26,16 +26,16 @@ export function userQuestion(title) {
     const variants = [bare, " " + bare, bare + " "].filter((id) => id !== user.ID && isName(id));
     const others = variants.length ? (await lookUp(variants).catch(() => [])).filter((u) => u.segments.length > 0) : [];
     if (others.length > 0 && typed === bare) notes.push(h("p", { class: "notice warn" }, "This ID is stored with a space before or after it, which makes it another user."));
-    return [...notes, ...[user, ...others].flatMap((u) => describe(u, title))];
+    return [...notes, ...describe(user, title), ...others.flatMap((u) => describe(u, title, u.ID === bare ? "Without a space, " : "With a space, "))];
   });
 }
 
-/** @type {(user: User, title?: string) => HTMLElement[]} */
-function describe({ ID, segments }, title) {
+/** @type {(user: User, title?: string, lead?: string) => HTMLElement[]} */
+function describe({ ID, segments }, title, lead = "") {
   if (segments.length === 0) return [h("p", {}, named(ID), " is in no segment.")];
   const here = !title ? "" : segments.some((s) => s.title === title) ? ", this one included" : ", and not in this one";
   return [
-    h("p", {}, named(ID), ` is in ${counted(segments.length, "segment")}${here}.`),
+    h("p", {}, lead, named(ID), ` is in ${counted(segments.length, "segment")}${here}.`),
     table("The user's segments", ["Segment", "Until"], segments.map((s) => [segmentLink(s.title), instant(s.expiredSegment)])),
   ];
 }
