@@ -114,17 +114,24 @@ func TestRefusedSegmentsOutlastLeadersAndRestarts(t *testing.T) {
 	c.start(first)
 	c.waitReady(first)
 
-	waitSaying(t, "dismissed", "dismiss", "segments-full", "--url", first.base)
-	c.awaitNoFinding(finding.SegmentsFull)
-	runTool(t, "put", "u1", "third", "--url", first.base).want(t, 1, "422")
-	found = c.awaitFinding(finding.SegmentsFull, "")
-
 	runTool(t, "set", "cluster.segments_max", "3", "--url", first.base).want(t, 0, "set")
 	c.awaitNoFinding(finding.SegmentsFull)
 	runTool(t, "put", "u1", "third", "--url", first.base).want(t, 0, "created")
 	if f := c.awaitFinding(finding.SegmentsFull, ""); f.Since <= found.Since {
 		t.Errorf("the second time is since %d, and the first was since %d", f.Since, found.Since)
 	}
+
+	t.Log("a dismissal does not hide the writes that are refused after it")
+	runTool(t, "dismiss", "segments-full", "--url", first.base).want(t, 0, "dismissed")
+	c.awaitNoFinding(finding.SegmentsFull)
+	eventually(t, findingWithin, "the finding coming back", func() error { // a leader that hands over forgets a refusal
+		runTool(t, "put", "u1", "fourth", "--url", first.base).want(t, 1, "422")
+		if got := runTool(t, "status", "--check", "--url", first.base); !strings.Contains(got.stdout, "CRITICAL segments-full") {
+			return errors.New(got.stdout)
+		}
+		return nil
+	})
+	c.awaitFinding(finding.SegmentsFull, "")
 }
 
 // awaitRecorded waits until a node's copy of the cluster's document has a finding.
