@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -17,6 +18,7 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/listing"
+	"headcount/internal/schema"
 	"headcount/node/internal/peers"
 	"headcount/transport"
 )
@@ -266,7 +268,7 @@ func TestListAsksByBatchesAndNotBySegment(t *testing.T) {
 	holders, outsider := c.holdersAndOutsider()
 	var records []fsm.Record
 	for i := range figuresTitlesMax + 100 {
-		title := fmt.Sprintf("%s%05d", strings.Repeat("<", 123), i) // as long as a title gets in JSON
+		title := fmt.Sprintf("%05d", i)
 		l.sets[title] = map[string]int64{"u": time.Now().Unix() + 1800 + int64(i%14)*24*3600}
 		records = append(records, put("u", title, time.Unix(l.sets[title]["u"], 0)))
 	}
@@ -295,6 +297,14 @@ func TestListAsksByBatchesAndNotBySegment(t *testing.T) {
 		if got := requests.Load(); got != want {
 			t.Errorf("%+v took %d requests, want %d", q, got, want)
 		}
+	}
+}
+
+func TestTheLongestTitlesFitOneRequest(t *testing.T) {
+	longest := strings.Repeat("<", schema.NameBytesMax) // JSON escapes every byte
+	q := figuresOf{Titles: slices.Repeat([]string{longest}, figuresTitlesMax), Ticks: slices.Repeat([]int64{nextWeek.Unix()}, listing.TrendTicks)}
+	if request, err := json.Marshal(queryRequest[figuresOf]{0, 0, q}); err != nil || len(request) > transport.RequestBytesMax {
+		t.Errorf("%d bytes (%v)", len(request), err)
 	}
 }
 
