@@ -14,8 +14,8 @@ import (
 )
 
 // BenchmarkListSegments measures lists of 100,000 segments while one writer renews memberships. Each of four shards has
-// nearly all segments, and the node that is asked holds two of them. Ticks before those of a trend are not read, so
-// the history is no longer than that.
+// nearly all segments, and the node that is asked holds two of them. The history has only the ticks of a trend, because
+// a list reads no others.
 func BenchmarkListSegments(b *testing.B) {
 	const segments, shards, usersEach = 100_000, 4, 10
 	c := startForListing(b, 2, shards, 1, 60)
