@@ -10,17 +10,6 @@ import (
 // because one segment can take a thousand times as long as another.
 const expiringHold = 500 * time.Microsecond
 
-// Ticks returns the scheduled instants (Unix seconds) of the ticks kept, oldest first.
-func (m *Machine) Ticks() []int64 {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	ticks := make([]int64, len(m.mu.state.history))
-	for i := range ticks {
-		ticks[i] = m.mu.state.history[i].At
-	}
-	return ticks
-}
-
 // CountsAtTick returns what some segments counted at a tick, 0 where they had nobody, unless that tick is not kept.
 // It is fastest if the titles are sorted.
 func (m *Machine) CountsAtTick(at int64, titles []string) (counts []int64, kept bool) {

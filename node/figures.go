@@ -27,7 +27,11 @@ type figures struct {
 }
 
 var ticksQuery = query[struct{}, []int64]{peers.KindTicks, peers.AttemptTimeout, func(_ context.Context, _ *Node, r *replica.Replica, _ struct{}) ([]int64, error) {
-	return r.Machine.Ticks(), nil
+	var ticks []int64
+	for _, point := range r.Machine.History() {
+		ticks = append(ticks, point.At)
+	}
+	return ticks, nil
 }}
 
 var figuresQuery = query[figuresOf, figures]{peers.KindFigures, 2 * peers.AttemptTimeout, func(_ context.Context, _ *Node, r *replica.Replica, q figuresOf) (f figures, _ error) {
