@@ -25,6 +25,7 @@ const (
 	NoMajority     Code = "no-majority"
 	ShardDown      Code = "shard-down"
 	NodeDown       Code = "node-down"
+	WritesLost     Code = "writes-lost"
 	MemoryFull     Code = "memory-full"
 	SegmentsFull   Code = "segments-full"
 	OutboxFull     Code = "outbox-full"
@@ -79,6 +80,7 @@ var Kinds = []Kind{
 	{Code: NodeDown, Severity: Critical, After: 3 * time.Second, Advice: "start it, or read its log"},
 	{Code: ShardDown, Severity: Critical, After: 3 * time.Second, Advice: "see that a majority of their replicas run and reach each other"},
 	{Code: ReplicasDiffer, Severity: Critical, Advice: "start the nodes that are missing; if none is, let those with wrong counts leave, remove their data directories, and let them join anew"},
+	{Code: WritesLost, Severity: Critical, Lasts: true, Event: true, Advice: `keep that node's data directory, and see "Acknowledged writes are lost" in docs/RECOVERY.md`},
 	{Code: MemoryFull, Severity: Critical, Lasts: true, Advice: "give the nodes more, add nodes and split, empty segments, or wait for a tick to remove what has expired"},
 	{Code: SegmentsFull, Severity: Critical, Lasts: true, Advice: "raise cluster.segments_max with headcount set, or empty segments that are not needed"},
 	{Code: OutboxFull, Severity: Critical, Lasts: true, Advice: "bring PostgreSQL back, or raise postgres.outbox_bytes_max with headcount set"},
