@@ -11,7 +11,8 @@ import (
 const purgeLookEvery = 50 * time.Millisecond
 
 // Purge rids the group's files of all entries that the log has now, and of all earlier states of the machine. It gives
-// followers some grace to fetch the entries, has [TakeSnapshots] take a snapshot, and deletes them.
+// followers some grace to fetch the entries, has [TakeSnapshots] take a snapshot, and deletes them. It also ends the
+// transfers of older snapshots: their followers need the new one anyway, because the log between the two is gone.
 //
 // applied returns the index of the last command that the machine has applied. Raft takes no snapshot after one of its
 // own entries, so a purge may wait for the next command. One purge runs at a time.

@@ -4,11 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"headcount/internal/testenv"
+	"headcount/raftgroup/internal/rafttest"
 )
 
 // purgeAll purges all replicas at once, and gives followers no grace. It fails if that takes long: after an election, a
@@ -73,6 +80,43 @@ func TestGroupGoesOnWithEmptyLogs(t *testing.T) {
 			start("n3")
 			g.awaitSame(0)
 			writeAndPurge(4)
+		})
+	}
+}
+
+// The leader keeps its snapshot open while it waits for a follower that is stuck. A purge leaves no deleted file open,
+// and the follower gets the next snapshot.
+func TestPurgeLeavesNoDeletedFileOpen(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("it reads /proc")
+	}
+	for _, kind := range []LogStoreKind{LogInWAL, LogInBolt} {
+		t.Run(string(kind), func(t *testing.T) {
+			t.Parallel()
+			g := noReplicas(t, testLogger(t))
+			o := g.options("n1")
+			o.LogStore = kind
+			g.all = append(g.all, g.run(o))
+			g.bootstrap()
+			leader := g.all[0]
+			open := func(part string) bool {
+				return slices.ContainsFunc(testenv.OpenFilesWith(os.Getpid(), o.Dir, "an ID"), func(path string) bool { return strings.Contains(path, part) })
+			}
+			leader.mustApply(t, "an ID")
+			must(t, g.purgeAll())
+
+			follower := g.start("n2")
+			defer func() { g.all = append(g.all, follower) }()
+			follower.machine.mu.Lock()
+			resume := sync.OnceFunc(follower.machine.mu.Unlock)
+			defer resume()
+			must(t, leader.AddNonvoter(t.Context(), "n2"))
+			rafttest.Eventually(t, "the snapshot to be sent", func() bool { return follower.Installing() > 0 && open("state.bin") })
+			later := leader.mustApply(t, "later")
+			must(t, g.purgeAll())
+			rafttest.Eventually(t, "all deleted files to be closed", func() bool { return !open("(deleted)") })
+			resume()
+			rafttest.Eventually(t, "the follower to catch up", func() bool { return follower.machine.Index() == later })
 		})
 	}
 }

@@ -3,9 +3,14 @@ package testenv
 import (
 	"bytes"
 	"errors"
+	"fmt"
+	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
+	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -29,4 +34,28 @@ func FilesWith(t testing.TB, dir, text string) (paths []string) {
 		t.Fatal(err)
 	}
 	return paths
+}
+
+// OpenFilesWith returns the files below a directory that a process has open and that have a text, including deleted
+// ones. It finds none where there is no /proc.
+func OpenFilesWith(pid int, dir, text string) (paths []string) {
+	dir, _ = filepath.EvalSymlinks(dir)
+	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
+	for _, descriptor := range descriptors {
+		if path, _ := os.Readlink(descriptor); strings.HasPrefix(path, dir+"/") && hasText(descriptor, text) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// hasText does not read a descriptor whose number has gone to a pipe meanwhile.
+func hasText(descriptor, text string) bool {
+	file, err := os.OpenFile(descriptor, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = file.Close() }()
+	data, _ := io.ReadAll(io.NewSectionReader(file, 0, math.MaxInt64))
+	return bytes.Contains(data, []byte(text))
 }

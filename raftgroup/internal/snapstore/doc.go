@@ -7,14 +7,14 @@
 //     do not are reported by [Store.Damaged], and stay on disk until the caller has made sure that the
 //     log can replace them.
 //   - The last two snapshots are kept, unless a purge retires the older. A reader of a retired one can
-//     still read it to its end.
+//     read on until a purge closes its file.
 //   - Writing or deleting a snapshot does not hold up the log's syncs on the same disk for long.
 //   - [Open] removes what an earlier process left unfinished.
 //
 // # Workarounds for hashicorp/raft v1.8.0
 //
 //	a snapshot is synced only once, at its end          sink.go
-//	a sink that fails to cancel leaves its files        sink.go
+//	a sink that fails leaves its files, and one open    sink.go
 //	an old snapshot is deleted all at once              store.go
 //	a snapshot's checksum leaves out its meta.json      check.go
 //	a snapshot's index is fixed before it is written    redate.go

@@ -55,8 +55,7 @@ func (s *snapshotSink) Close() error {
 		return nil
 	}
 	s.closed = true
-	_ = s.file.Close() // nothing is written through it
-	if err := s.SnapshotSink.Close(); err != nil {
+	if err := s.end(s.SnapshotSink.Close); err != nil {
 		return err
 	}
 	s.store.covered.Store(max(s.store.covered.Load(), s.index)) // one is written at a time
@@ -64,12 +63,18 @@ func (s *snapshotSink) Close() error {
 }
 
 // Cancel removes what was written. After Close it does nothing.
-func (s *snapshotSink) Cancel() error {
-	_ = s.file.Close()
-	if err := s.SnapshotSink.Cancel(); err != nil {
-		// Raft's sink flushes its buffer before it removes its files. If the flush fails, as on a
-		// full disk, it leaves them all.
-		return errors.Join(err, os.RemoveAll(s.store.unfinished(s.ID())))
+func (s *snapshotSink) Cancel() error { return s.end(s.SnapshotSink.Cancel) }
+
+// end closes or cancels Raft's sink. If that fails, as on a full disk, the sink may leave its files, and keep the state's
+// open. No purge would find them.
+func (s *snapshotSink) end(how func() error) error {
+	defer func() { _ = s.file.Close() }() // nothing is written through it
+	err := how()
+	if err == nil {
+		return nil
 	}
-	return nil
+	if _, placed := os.Stat(filepath.Join(s.store.dir, s.ID())); errors.Is(placed, os.ErrNotExist) {
+		err = errors.Join(err, s.file.Truncate(0), os.RemoveAll(s.store.unfinished(s.ID())))
+	}
+	return err
 }

@@ -31,8 +31,8 @@ type Store struct {
 	covered atomic.Uint64 // see [Store.Covered]
 
 	mu      sync.Mutex
-	readers map[string]int // how many have a snapshot open, by its ID
-	intact  *openSnapshot  // the newest intact one that Open found; nil once it is handed out
+	readers []*reader
+	intact  *openSnapshot // the newest intact one that Open found; nil once it is handed out
 }
 
 // openSnapshot is a snapshot that was read as a whole and matches its checksum.
@@ -62,7 +62,7 @@ func open(dir string, logger hclog.Logger, fresh bool) (*Store, error) {
 	}
 	s := &Store{
 		files: files, dir: filepath.Join(dir, disk.SnapshotsDir), retired: filepath.Join(dir, disk.RetiredDir),
-		sync: disk.Fdatasync, deleting: disk.NewDeleter(), logger: logger, readers: map[string]int{},
+		sync: disk.Fdatasync, deleting: disk.NewDeleter(), logger: logger,
 	}
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
@@ -98,47 +98,15 @@ func (s *Store) List() ([]*raft.SnapshotMeta, error) { return s.files.List() }
 // Covered returns the last index of the newest intact snapshot, or 0 if there is none.
 func (s *Store) Covered() uint64 { return s.covered.Load() }
 
-// Open implements [raft.SnapshotStore].
-func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	s.reads(id, 1) // before the file is open: see retire
-	done := sync.OnceFunc(func() { s.reads(id, -1) })
-	if intact := s.takeIntact(id); intact != nil {
-		return intact.meta, snapshotReader{intact.data, done}, nil
-	}
-	meta, data, err := s.files.Open(id) // it verifies the checksum first
-	if err != nil {
-		done()
-		return nil, nil, err
-	}
-	return meta, snapshotReader{data, done}, nil
-}
-
-func (s *Store) reads(id string, more int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.readers[id] += more; s.readers[id] == 0 {
-		delete(s.readers, id)
-	}
-}
-
-type snapshotReader struct {
-	io.ReadCloser
-
-	done func()
-}
-
-func (r snapshotReader) Close() error {
-	defer r.done()
-	return r.ReadCloser.Close()
-}
-
 // retire moves all snapshots but the last two out of the store, and deletes them in the background.
 func (s *Store) retire() error { return s.RetireBefore(0) }
 
-// RetireBefore also retires the one before the last, unless it has the entry at an index.
+// RetireBefore also retires the one before the last, unless it has the entry at an index. Whoever reads a snapshot that
+// lacks this entry fails, because an open file keeps its content. The newest snapshot must have the entry.
 func (s *Store) RetireBefore(index uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.endReadersBefore(index)
 	all, err := s.List()
 	if err != nil {
 		return err
@@ -151,7 +119,7 @@ func (s *Store) RetireBefore(index uint64) error {
 		if err := errors.Join(os.MkdirAll(s.retired, 0o755), os.Rename(filepath.Join(s.dir, old.ID), dir)); err != nil {
 			return err
 		}
-		if s.readers[old.ID] > 0 {
+		if s.isRead(old.ID) {
 			_ = os.RemoveAll(dir) // not truncated: its readers have the file open
 			continue
 		}

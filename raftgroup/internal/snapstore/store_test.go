@@ -88,24 +88,37 @@ func TestSnapshotThatCannotBeSynced(t *testing.T) {
 	requireNoFiles(t, filepath.Join(dir, "snapshots"))
 }
 
-// A snapshot is removed also where Raft's sink fails to.
-func TestSnapshotThatCannotBeCancelled(t *testing.T) {
-	dir := t.TempDir()
-	store, err := Open(dir, hclog.NewNullLogger())
-	if err != nil {
-		t.Fatal(err)
+// A snapshot is removed also where Raft's sink fails to, and the file that this leaves open is empty.
+func TestSnapshotThatCannotBeEnded(t *testing.T) {
+	for name, end := range map[string]func(raft.SnapshotSink) error{"Cancel": raft.SnapshotSink.Cancel, "Close": raft.SnapshotSink.Close} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			store, err := Open(dir, hclog.NewNullLogger())
+			if err != nil {
+				t.Fatal(err)
+			}
+			sink := createSnapshot(t, store).(*snapshotSink)
+			defer sink.SnapshotSink.Cancel()
+			_, writeErr := sink.Write(make([]byte, 1<<16))
+			leftOpen, err := os.Open(sink.file.Name())
+			if err := errors.Join(writeErr, err); err != nil {
+				t.Fatal(err)
+			}
+			defer leftOpen.Close()
+			full := errors.New("the disk is full")
+			sink.SnapshotSink = stubborn{sink.SnapshotSink, full}
+			if err := end(sink); !errors.Is(err, full) {
+				t.Errorf("%v, want %q", err, full)
+			}
+			requireNoFiles(t, filepath.Join(dir, "snapshots"))
+			if data, err := io.ReadAll(leftOpen); len(data) > 0 || err != nil {
+				t.Errorf("the open file has %d bytes: %v", len(data), err)
+			}
+		})
 	}
-	sink := createSnapshot(t, store).(*snapshotSink)
-	defer sink.SnapshotSink.Cancel()
-	full := errors.New("the disk is full")
-	sink.SnapshotSink = stubborn{sink.SnapshotSink, full}
-	if err := sink.Cancel(); !errors.Is(err, full) {
-		t.Errorf("Cancel: %v, want %q", err, full)
-	}
-	requireNoFiles(t, filepath.Join(dir, "snapshots"))
 }
 
-// stubborn is a sink that cannot be cancelled.
+// stubborn is a sink that can be neither cancelled nor closed.
 type stubborn struct {
 	raft.SnapshotSink
 
@@ -113,6 +126,7 @@ type stubborn struct {
 }
 
 func (s stubborn) Cancel() error { return s.err }
+func (s stubborn) Close() error  { return s.err }
 
 // What a process that was killed had begun is gone after the next start, and what it had
 // finished is not.
@@ -226,4 +240,35 @@ func TestOldSnapshotsGo(t *testing.T) {
 		t.Fatal(err)
 	}
 	requireNoFiles(t, filepath.Join(dir, disk.RetiredDir))
+}
+
+// A purge ends the readers of older snapshots, whether it retires those or they were retired before, and no others.
+func TestPurgeEndsTheReadersOfOldSnapshots(t *testing.T) {
+	store, err := Open(t.TempDir(), hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	var readers []io.Reader
+	for range 3 {
+		sink := createSnapshot(t, store)
+		_, err := sink.Write([]byte("state"))
+		if err := errors.Join(err, sink.Close()); err != nil {
+			t.Fatal(err)
+		}
+		_, reader, err := store.Open(sink.ID())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer reader.Close()
+		readers = append(readers, reader)
+	}
+	if err := store.RetireBefore(store.Covered()); err != nil {
+		t.Fatal(err)
+	}
+	for i, want := range []error{ErrPurged, ErrPurged, nil} {
+		if data, err := io.ReadAll(readers[i]); err != want || (string(data) == "state") != (want == nil) {
+			t.Errorf("snapshot %d: %q, %v; want %v", i, data, err, want)
+		}
+	}
 }
