@@ -62,9 +62,13 @@ type Step struct {
 
 // Next returns the next step towards what is wanted: the zero Step if the group is as wanted, or has to wait.
 //
-// Nodes are added as nonvoters, and vote once they have caught up. Only then are others removed, the leader after it
-// has handed its leadership over.
+// Nodes are added as nonvoters, and vote once they have caught up. Only then are others removed. A leader that is to go
+// hands its leadership over first if it can, so that nothing comes between its successor's promotion and its removal.
 func Next(v View, want Want) Step {
+	departs := !slices.Contains(want.Voters, v.Leader)
+	if step := v.transferTo(want.Voters...); departs && !v.HasLeft && step.Action != None {
+		return step
+	}
 	for _, id := range want.Voters {
 		switch s, present := v.server(id); {
 		case !present:
@@ -76,8 +80,8 @@ func Next(v View, want Want) Step {
 	if v.HasLeft { // the others no longer know its address, and may need its vote
 		return Step{Remove, v.Leader}
 	}
-	if !slices.Contains(want.Voters, v.Leader) {
-		return v.transferTo(want.Voters...)
+	if departs {
+		return Step{}
 	}
 	for _, s := range v.Servers {
 		switch {

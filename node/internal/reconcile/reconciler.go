@@ -74,13 +74,21 @@ func (r *Reconciler) View() View {
 	return v
 }
 
-// Step makes at most one change towards what is wanted. It logs a failure: the next call tries again.
+// Step makes one change towards what is wanted, or a promotion and the removal that it allows. It logs a failure: the
+// next call tries again.
 func (r *Reconciler) Step(ctx context.Context, want Want) {
-	switch step := Next(r.View(), want); step.Action {
+	view := r.View()
+	switch step := Next(view, want); step.Action {
+	case None:
+		if !view.IsDone(want) {
+			r.logger.Debug("the next change of servers has to wait")
+		}
 	case Add:
 		r.change(ctx, failpoint.ServerAdded, "added as nonvoter", step.Node, r.group.AddNonvoter)
 	case Promote:
-		r.change(ctx, failpoint.ServerPromoted, "made voter", step.Node, r.group.AddVoter)
+		if r.change(ctx, failpoint.ServerPromoted, "made voter", step.Node, r.group.AddVoter) {
+			r.removeReplaced(ctx, view, want)
+		}
 	case Remove:
 		r.change(ctx, failpoint.ServerRemoved, "removed", step.Node, r.group.RemoveServer)
 	case Transfer:
@@ -88,14 +96,31 @@ func (r *Reconciler) Step(ctx context.Context, want Want) {
 	}
 }
 
-func (r *Reconciler) change(ctx context.Context, step failpoint.Step, what, id string, commit func(ctx context.Context, id string) error) {
+// removeReplaced removes the voter that a promotion has replaced, without waiting for reports. While both vote, the
+// failure of a zone that has both leaves half of the voters, which is no majority.
+//
+// Those who had caught up before the promotion still count as such. The majority that has just committed it is a
+// majority without any one voter too, and the replica that is removed keeps its data until its successor has reported.
+func (r *Reconciler) removeReplaced(ctx context.Context, before View, want Want) {
+	view := r.View()
+	for i, s := range view.Servers {
+		earlier, _ := before.server(s.ID)
+		view.Servers[i].CaughtUp = earlier.CaughtUp
+	}
+	if step := Next(view, want); step.Action == Remove {
+		r.change(ctx, failpoint.ServerRemoved, "removed", step.Node, r.group.RemoveServer)
+	}
+}
+
+func (r *Reconciler) change(ctx context.Context, step failpoint.Step, what, id string, commit func(ctx context.Context, id string) error) (ok bool) {
 	if err := commit(ctx, id); err != nil {
 		r.logger.Warn("server not "+what+" yet", "node", id, "err", err)
-		return
+		return false
 	}
 	r.changed = r.group.CommitIndex()
 	r.logger.Info("server "+what, "node", id)
 	failpoint.Reach(step, r.group.Name())
+	return true
 }
 
 func (r *Reconciler) transfer(ctx context.Context, id string) {
