@@ -29,6 +29,7 @@ type testCluster struct {
 	addresses []Addresses // of the founders first
 	nodes     map[string]*Node
 	gossips   map[string]*cluster.Gossip
+	logged    logCounts
 
 	bucketSeconds int64
 	adjust        func(*Options) // nil: they are as in open
@@ -117,7 +118,7 @@ func (c *testCluster) open(a Addresses, join, data string, fatal func(error)) (*
 	if os.Getenv("HEADCOUNT_TEST_LOG") != "" {
 		level = slog.LevelDebug
 	}
-	logger := slog.New(slog.NewTextHandler(c.t.Output(), &slog.HandlerOptions{Level: level})).With("node", a.ID)
+	logger := slog.New(slog.NewMultiHandler(slog.NewTextHandler(c.t.Output(), &slog.HandlerOptions{Level: level}), &c.logged)).With("node", a.ID)
 	gossip, err := cluster.StartGossip(cluster.GossipConfig{
 		Bind: a.Gossip, Cluster: "test", ID: a.ID, Logger: logger,
 	})

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -66,6 +67,7 @@ func TestBatchesTakeEffectOnceWhileLeadershipsMove(t *testing.T) {
 	each := repeats(400)
 	stop := make(chan struct{})
 	var moving, writing sync.WaitGroup
+	var moves, written atomic.Int64
 	moving.Go(func() {
 		for {
 			select {
@@ -75,8 +77,8 @@ func TestBatchesTakeEffectOnceWhileLeadershipsMove(t *testing.T) {
 			}
 			for _, n := range c.nodes {
 				for _, r := range n.core.Load().replicas() {
-					if r.Group.IsLeader() {
-						_ = r.Group.TransferLeadership(t.Context(), "") // some fail: that is the point
+					if r.Group.IsLeader() && r.Group.TransferLeadership(t.Context(), "") == nil { // some fail: that is the point
+						moves.Add(1)
 					}
 				}
 			}
@@ -85,7 +87,8 @@ func TestBatchesTakeEffectOnceWhileLeadershipsMove(t *testing.T) {
 	for w := range writers {
 		n := c.nodes[fmt.Sprintf("n%d", w%3+1)]
 		writing.Go(func() {
-			for i := range each {
+			for i := 0; i < each || moves.Load() < 4; i++ {
+				written.Add(1)
 				for open := false; ; {
 					status, _, err := n.Write(put(fmt.Sprintf("u%d-%d", w, i), "s", nextWeek))
 					if err == nil {
@@ -106,8 +109,8 @@ func TestBatchesTakeEffectOnceWhileLeadershipsMove(t *testing.T) {
 	close(stop)
 	moving.Wait()
 	for id := range c.nodes {
-		if n := c.count(id, "s"); n != int64(writers*each) {
-			t.Errorf("node %s counts %d of %d", id, n, writers*each)
+		if n := c.count(id, "s"); n != written.Load() {
+			t.Errorf("node %s counts %d of %d", id, n, written.Load())
 		}
 	}
 	c.sameEverywhere()

@@ -3,10 +3,8 @@ package node
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"headcount/cluster"
-	"headcount/node/internal/reconcile"
 )
 
 // The successor votes, and then dies.
@@ -22,7 +20,7 @@ func TestAReplicaStaysUntilItsSuccessorFollows(t *testing.T) {
 	if err := group.AddVoter(t.Context(), "n4"); err != nil {
 		t.Fatal(err)
 	}
-	if time.Sleep(6 * reconcile.Every); !slices.Contains(group.Voters(), "n3") || !n.document.Newest().Shards[0].IsOn("n3") {
+	if c.awaitServersHeld(); !slices.Contains(group.Voters(), "n3") || !n.document.Newest().Shards[0].IsOn("n3") {
 		t.Errorf("n3 is given up: the voters are %v", group.Voters())
 	}
 	c.startAgain("n4")
