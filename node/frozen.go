@@ -32,32 +32,46 @@ type frozen struct {
 	mu      sync.Mutex
 	backup  string // its name; "": there is none
 	content *io.PipeReader
+	left    func() time.Duration // until it is released, unless the node that makes the backup is heard from
 	expiry  *time.Timer
 	writing sync.WaitGroup
 }
 
 // freezeQuery takes the name of a backup, and returns the node that has frozen the shard for it.
 var freezeQuery = query[string, string]{peers.KindFreeze, peers.AttemptTimeout, func(_ context.Context, n *Node, r *replica.Replica, backup string) (string, error) {
-	return r.Self, n.core.Load().shards[r.Shard].frozen.take(r.Machine, backup)
+	return r.Self, n.core.Load().shards[r.Shard].frozen.take(r, backup)
 }}
 
-func (f *frozen) take(m *fsm.Machine, backup string) error {
+func (f *frozen) take(r *replica.Replica, backup string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.backup != "" && f.backup != backup {
 		return errBackingUp
 	}
 	f.release()
-	write, release := m.Freeze()
+	began, hadIDs := time.Now(), hasIDs(r.Machine)
+	write, release := r.Machine.Freeze()
+	f.left = func() time.Duration { return frozenFor }
+	if hadIDs || hasIDs(r.Machine) { // it keeps them, and the spool's files, from being purged
+		f.left = func() time.Duration { return min(frozenFor, r.CopyMax()-time.Since(began)) }
+	}
 	from, to := io.Pipe()
 	f.backup, f.content = backup, from
-	f.expiry = time.AfterFunc(frozenFor, func() { _, _ = f.do(frozenRelease, backup) })
+	f.expiry = time.AfterFunc(f.left(), func() { _, _ = f.do(frozenRelease, backup) })
 	f.writing.Go(func() {
 		defer release()
 		to.CloseWithError(write(to))
 	})
 	return nil
 }
+
+// hasIDs reports whether a machine's snapshot would have user IDs.
+func hasIDs(m *fsm.Machine) bool {
+	s := m.Stats()
+	return s.OutboxBytes+s.OutboxWindowBytes > 0
+}
+
+var errGivenUp = errors.New("the backup was given up here, because it has stalled, or has taken three fifths of cluster.purge_within: make another")
 
 // release ends the snapshot, if there is one. The caller holds mu.
 func (f *frozen) release() {
@@ -79,9 +93,9 @@ func (f *frozen) do(what uint64, backup string) ([]byte, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.backup != backup || backup == "" {
-		return nil, errors.New("the backup was given up here: make another")
+		return nil, errGivenUp
 	}
-	f.expiry.Reset(frozenFor)
+	f.expiry.Reset(f.left())
 	switch what {
 	case frozenRead:
 		piece := bytes.NewBuffer(make([]byte, 0, frozenPieceBytes+bytes.MinRead))

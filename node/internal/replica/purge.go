@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"context"
 	"math/rand/v2"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -33,9 +35,15 @@ func (r *Replica) purgeSchedule() purgeSchedule {
 }
 
 func (p purgeSchedule) windowSeconds() int64 { return int64(p) / 3 }
+func (p purgeSchedule) grace() time.Duration { return min(p.part(20), purgeGraceMax) }
+func (p purgeSchedule) apart() time.Duration { return min(p.part(6), purgeApartMax) }
 func (p purgeSchedule) part(n int64) time.Duration {
 	return time.Duration(p) * time.Second / time.Duration(n)
 }
+
+// CopyMax returns for how long a copy of the state that is made now may be kept. Its window is up to a third of the
+// deadline old already.
+func (r *Replica) CopyMax() time.Duration { return 3 * r.purgeSchedule().part(5) }
 
 // purges is how far back the IDs in a replica's files go.
 type purges struct {
@@ -47,7 +55,7 @@ type purges struct {
 
 	// For the goroutine that purges.
 	last  fsm.Horizon // when the last purge began
-	next  time.Time   // none begins before then
+	began time.Time   // and at what time
 	delay float64     // from 0 to 1, so that a shard's replicas do not all take their snapshots at once
 }
 
@@ -90,7 +98,7 @@ func (r *Replica) keepPurged() {
 			return
 		}
 		p.owedFrom.CompareAndSwap(nil, new(time.Now()))
-		if _, certain := r.Clock.Certain(); helps && certain && r.Serves() && time.Now().After(p.next) {
+		if _, certain := r.Clock.Certain(); helps && certain && r.Serves() && time.Since(p.began) >= schedule.apart() {
 			r.purge(schedule)
 		}
 	})
@@ -101,15 +109,26 @@ func (r *Replica) purge(schedule purgeSchedule) {
 	if restored := p.restored.Swap(0); restored > 0 {
 		p.since.Store(min(p.since.Load(), restored))
 	}
+	// A purge waits by the schedule that it began with, so a shorter one has it begin again.
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ctx, stop := context.WithCancel(r.ctx)
+	defer stop()
+	watching.Go(func() {
+		r.Document.Until(ctx, func() bool { return r.purgeSchedule() < schedule })
+		stop()
+	})
+
 	h := r.Machine.Horizon()
-	if err := r.Group.Purge(r.ctx, r.Machine.Index, min(schedule.part(20), purgeGraceMax)); err != nil {
-		if r.ctx.Err() == nil {
+	r.logger.Debug("a purge begins", "upTo", h.Index)
+	if err := r.Group.Purge(ctx, r.Machine.Index, schedule.grace()); err != nil {
+		if ctx.Err() == nil {
 			r.logger.Error("the replica's files are not purged yet", "err", err)
 		}
-		wait.Pause(r.ctx, purgeRetry)
+		wait.Pause(ctx, purgeRetry)
 		return
 	}
 	p.done(h, rand.Float64())
-	p.next = began.Add(min(schedule.part(6), purgeApartMax))
+	p.began = began
 	r.logger.Info("files purged", "upTo", h.Index, "took", time.Since(began).Round(time.Millisecond))
 }

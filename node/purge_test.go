@@ -1,0 +1,75 @@
+package node
+
+import (
+	"testing"
+
+	"headcount/cluster"
+)
+
+func setPurgeWithin(t *testing.T, n *Node, seconds int64) {
+	t.Helper()
+	if err := n.members.Set(t.Context(), cluster.Setting{Key: "cluster.purge_within", In: cluster.Settings{PurgeWithinSeconds: seconds}}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// A replica that starts in an old cluster begins a purge, which by default gives followers a quarter of an hour.
+func TestAShorterDeadlineEndsThePurgesWait(t *testing.T) {
+	c := newTestCluster(t, 1, 1)
+	c.election = steady
+	c.startAll()
+	if _, _, err := c.nodes["n1"].Write(put("ann", "s", nextWeek)); err != nil {
+		t.Fatal(err)
+	}
+	change := func(edit func(*cluster.State)) { // in a document that is ahead of the log, as another node's may be
+		keeper := c.nodes["n1"].document
+		document := *keeper.Stored()
+		document.Revision += 1000
+		edit(&document)
+		if err := keeper.Take(&document); err != nil {
+			t.Fatal(err)
+		}
+	}
+	change(func(s *cluster.State) {
+		s.Birth = new(*s.Birth)
+		s.Birth.At -= cluster.PurgeWithinDefault
+	})
+	c.stop("n1")
+	c.startAll()
+	c.awaitLogged("a purge begins", 1)
+	change(func(s *cluster.State) { s.Settings.PurgeWithinSeconds = 10 })
+	c.awaitLogged("files purged", 1)
+}
+
+// A backup holds the outbox as it was, for as long as somebody reads it.
+func TestABackupWithUserIDsEndsBeforeTheDeadline(t *testing.T) {
+	c := newTestCluster(t, 1, 1)
+	c.startAll()
+	n := c.nodes["n1"]
+	backup := &frozenShards{node: n, backup: "slow"}
+	freeze := func() {
+		t.Helper()
+		if _, err := fresh(n, Read{}, backup.take); err != nil {
+			t.Fatal(err)
+		}
+	}
+	setPurgeWithin(t, n, 1)
+	if freeze(); n.core.Load().shards[0].frozen.left() != frozenFor {
+		t.Error("a backup without IDs has a deadline")
+	}
+
+	setPurgeWithin(t, n, cluster.PurgeWithinDefault)
+	if _, _, err := n.Write(put("ann", "s", nextWeek)); err != nil {
+		t.Fatal(err)
+	}
+	freeze()
+	_, err := backup.call(0, frozenKeep)
+	if err != nil {
+		t.Fatal(err)
+	}
+	setPurgeWithin(t, n, 1)
+	eventually(t, "the backup is given up", func() bool {
+		_, err = backup.call(0, frozenKeep)
+		return err == errGivenUp
+	}, func() any { return err })
+}
