@@ -1,17 +1,19 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
-	"time"
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/finding"
 	"headcount/node/internal/groups"
-	"headcount/node/internal/reconcile"
 	"headcount/raftgroup"
 )
 
@@ -97,9 +99,37 @@ func TestAParentMovesOnlyWhenItsVotersHaveSnapshotsOfItsHalf(t *testing.T) {
 		t.Fatal(err)
 	}
 	await("n3 is to arrive again", func() bool { return len(n.document.Newest().Shard(0).Arriving) == 1 })
-	if time.Sleep(4 * reconcile.Every); len(leader.Servers()) != 2 {
+	c.awaitLogged("a new replica waits until the voters have snapshots from after the split", 1)
+	waiting := leader.CommitIndex()
+	await("n1 has looked again", func() bool { return leader.CommitIndex() >= waiting+3 }) // it commits a barrier each time
+	if len(leader.Servers()) != 2 {
 		t.Error("n3 was added")
 	}
 	follower.RequireSnapshot(0)
 	await("n3 votes", func() bool { return len(leader.Voters()) == 3 })
+}
+
+// The document holds the shard in place for as long as its leader cannot begin, so somebody has to be told.
+func TestAPreparationThatCannotBeginIsAFinding(t *testing.T) {
+	long(t)
+	c := newTestCluster(t, 1, 1)
+	c.replicas, c.election = 1, steady
+	c.startAll()
+	n := c.nodes["n1"]
+	if _, _, err := n.Write(put("ann", "s", nextWeek)); err != nil {
+		t.Fatal(err)
+	}
+	dir := n.dir.Groups() // the files that are open still work
+	if err := errors.Join(os.Rename(dir, dir+"-away"), os.WriteFile(dir, nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the split is taken", func() bool { return n.Split(2) == nil }, func() any { return n.document.Newest() })
+	if f := c.awaitFinding(finding.SplitBlocked, "n1"); !slices.Equal(f.Shards, []int{0}) || !strings.Contains(f.Message, "not a directory") {
+		t.Errorf("%#v", f)
+	}
+	if err := errors.Join(os.Remove(dir), os.Rename(dir+"-away", dir)); err != nil {
+		t.Fatal(err)
+	}
+	awaitShards(t, n, 2)
+	c.awaitNoFinding(finding.SplitBlocked)
 }

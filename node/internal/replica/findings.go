@@ -16,6 +16,10 @@ func (r *Replica) Findings() (found []finding.Finding) {
 		found = append(found, finding.New(finding.PurgeOverdue, "it has owed a purge since %s, so erased users may stay in its files for longer than cluster.purge_within",
 			from.UTC().Format(time.RFC3339)).On(r.Self).In(shard))
 	}
+	if err := r.unprepared.Load(); err != nil && *err != nil && r.Document.Stored().IsPreparing(shard) {
+		f := finding.New(finding.SplitBlocked, "it cannot prepare the split of its replica, and the shard may neither split nor move meanwhile: %v", *err)
+		found = append(found, f.On(r.Self).In(shard).Advise("see that its data directory can be written and has room, or stop the node, so that the others split without it"))
+	}
 	if r.disputed.Load() {
 		found = append(found, finding.New(finding.ReplicasDiffer, "replicas differ and no majority agrees, so the shard takes no writes").In(shard))
 	}

@@ -52,7 +52,9 @@ func (r *Replica) awaitDueSplit(ctx context.Context) (split cluster.Split, ok bo
 func (r *Replica) prepareSplits() {
 	for split, ok := r.awaitDueSplit(r.ctx); ok; split, ok = r.awaitDueSplit(r.ctx) {
 		ctx, stop := context.WithCancel(r.ctx)
-		switch p, err := r.beginPreparation(split.Child, stop); {
+		p, err := r.beginPreparation(split.Child, stop)
+		r.unprepared.Store(&err)
+		switch {
 		case err != nil:
 			r.logger.Error("the replica cannot prepare its split, and tries again", "child", split.Child, "err", err)
 			wait.Pause(ctx, prepareRetry)

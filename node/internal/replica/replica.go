@@ -67,6 +67,7 @@ type Replica struct {
 	copyIdleAt atomic.Int64 // when PostgreSQL was last seen to have all of the outbox, in this leadership; Unix seconds
 
 	preparation atomic.Pointer[preparation] // nil: no split is being prepared here
+	unprepared  atomic.Pointer[error]       // of the last attempt to begin one
 	drafting    sync.Mutex                  // held while one is begun or taken: it and the split write the same directory
 
 	settled  atomic.Uint64 // see [Replica.SettledTerm]
