@@ -3,6 +3,7 @@ package api
 import (
 	"encoding/hex"
 	"encoding/json"
+	"maps"
 	"os"
 	"regexp"
 	"strconv"
@@ -68,10 +69,13 @@ func (b badRequest) text() string {
 
 func TestBadRequestsAreRefused(t *testing.T) {
 	s := serve(t, newTown(), Options{})
-	if got := s.post(t, asJSON, `{"ID":"u1","segment":"sports"}`); got.status != 201 {
+	if got := s.post(t, asJSON, `{"ID":"named-by-no-bad-request","segment":"sports"}`); got.status != 201 {
 		t.Fatalf("a good request is refused too: %v", got)
 	}
-	before := s.town.snapshot()
+	// A bad write would add u1 to sports, and a bad erasure would take it from the other segment.
+	if got := s.post(t, asJSON, `{"ID":"u1","segment":"named-by-no-bad-request"}`); got.status != 201 {
+		t.Fatal(got)
+	}
 	names := map[string]bool{}
 	for _, bad := range readBadRequests(t) {
 		if names[bad.Name] {
@@ -79,6 +83,7 @@ func TestBadRequestsAreRefused(t *testing.T) {
 		}
 		names[bad.Name] = true
 		t.Run(bad.Name, func(t *testing.T) {
+			before := s.town.snapshot()
 			got := s.raw(t, bad.Method, bad.text())
 			p := got.problem(t, bad.Status)
 			if !strings.Contains(p.Detail, bad.Detail) || bad.Detail == "" {
@@ -88,10 +93,10 @@ func TestBadRequestsAreRefused(t *testing.T) {
 				t.Errorf("405 without Allow: %v", got)
 			}
 			s.alive(t)
+			if after := s.town.snapshot(); !maps.Equal(after, before) {
+				t.Errorf("it was applied: %v became %v", before, after)
+			}
 		})
-	}
-	if after := s.town.snapshot(); len(after) != len(before) {
-		t.Errorf("bad requests were applied: %v", after)
 	}
 	if log := s.log.String(); strings.Contains(log, "panic") {
 		t.Errorf("a handler panicked: %s", log)
