@@ -56,7 +56,7 @@ func TestClocksAhead(t *testing.T) {
 		}
 		return nil
 	})
-	time.Sleep(3 * time.Second) // for a tick
+	awaitTick(t, c, watermarks(t, c))
 	wantCount(t, c, "sports", 20)
 	wantCount(t, c, "news", 1)
 

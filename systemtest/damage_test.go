@@ -61,6 +61,12 @@ func TestDamagedDisk(t *testing.T) {
 
 			c.start(damaged)
 			c.start(away)
+			for _, n := range c.running() {
+				eventually(t, 30*time.Second, n.id+" answering", func() error {
+					_, err := getCluster(t.Context(), n.base)
+					return err
+				})
+			}
 			for until := time.Now().Add(3 * time.Second); time.Now().Before(until); time.Sleep(50 * time.Millisecond) {
 				for _, n := range c.running() {
 					if ready(n) == nil && compareCounts(n, want) != nil && ready(n) == nil {

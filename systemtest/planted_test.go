@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -135,8 +136,8 @@ var plantedBugs = []plantedBug{
 }
 
 // TestPlantedBugs plants each bug in a copy of the source, and wants the test that is named there
-// to fail within ten minutes. That takes HEADCOUNT_SYSTEMTEST_PLANTED=1, or a part of a bug's
-// name. Without, it only makes sure that all of them still apply.
+// to fail within ten minutes, and to pass without the bug. That takes HEADCOUNT_SYSTEMTEST_PLANTED=1,
+// or a part of a bug's name. Without, it only makes sure that all of them still apply.
 func TestPlantedBugs(t *testing.T) {
 	wanted := os.Getenv("HEADCOUNT_SYSTEMTEST_PLANTED")
 	for _, bug := range plantedBugs {
@@ -149,10 +150,12 @@ func TestPlantedBugs(t *testing.T) {
 			continue
 		}
 		if wanted == "1" || wanted != "" && strings.Contains(bug.name, wanted) {
-			t.Run(bug.name, func(t *testing.T) { bug.wantCaught(t, strings.Replace(string(source), bug.old, bug.new, 1)) })
+			t.Run(bug.name, func(t *testing.T) { bug.wantCaught(t, string(source)) })
 		}
 	}
 }
+
+var failedTest = regexp.MustCompile(`(?m)^--- FAIL: (\w+)`)
 
 func (b plantedBug) wantCaught(t *testing.T, source string) {
 	dir := t.TempDir()
@@ -162,9 +165,8 @@ func (b plantedBug) wantCaught(t *testing.T, source string) {
 	if said, err := copying.CombinedOutput(); err != nil {
 		t.Fatalf("copying the source: %v: %s", err, said)
 	}
-	if err := os.WriteFile(filepath.Join(dir, b.file), []byte(source), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	writeText(t, strings.Replace(source, b.old, b.new, 1), filepath.Join(dir, b.file))
+	chaosFor := 9 * time.Minute
 	run := func(args ...string) ([]byte, error) {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer cancel()
@@ -172,18 +174,28 @@ func (b plantedBug) wantCaught(t *testing.T, source string) {
 		command.Dir = dir
 		command.WaitDelay = 10 * time.Second
 		command.Env = append(environWithoutSettings(), "GOFLAGS=-trimpath -buildvcs=false -pgo=off", // so that one copy finds in the cache what another has built
-			"HEADCOUNT_SYSTEMTEST_CHAOS=9m", "HEADCOUNT_SYSTEMTEST_CHAOS_KINDS="+b.chaos)
+			"HEADCOUNT_SYSTEMTEST_CHAOS="+chaosFor.String(), "HEADCOUNT_SYSTEMTEST_CHAOS_KINDS="+b.chaos)
 		return command.CombinedOutput()
 	}
 	if said, err := run("build", "./..."); err != nil {
 		t.Fatalf("the bug does not compile: %v\n%s", err, said)
 	}
 	began := time.Now()
-	said, err := run(append([]string{"test", "-count=1", "-failfast", "-timeout=590s"}, strings.Fields(b.test)...)...)
+	test := append([]string{"test", "-count=1", "-failfast", "-timeout=590s"}, strings.Fields(b.test)...)
+	said, err := run(test...)
 	took := time.Since(began).Round(time.Second)
-	if err == nil || !strings.Contains(string(said), "--- FAIL") {
+	failed := failedTest.FindSubmatch(said)
+	if err == nil || failed == nil {
 		t.Errorf("not caught by go test %s within %v: %v\n%s", b.test, took, err, lastLines(said, 30))
 		return
+	}
+
+	// The control: a test that also fails without the bug, for example in its set-up, or is skipped, has caught nothing.
+	writeText(t, source, filepath.Join(dir, b.file))
+	name := string(failed[1])
+	chaosFor = min(chaosFor, took)
+	if control, err := run(append(test, "-v", "-run", "^"+name+"$")...); err != nil || !bytes.Contains(control, []byte("\n--- PASS: "+name+" ")) {
+		t.Fatalf("%s does not pass without the bug either: %v\n%s", name, err, lastLines(control, 30))
 	}
 	why, _, _ := bytes.Cut(said, []byte("the end of ")) // a node's log
 	t.Logf("caught by go test %s after %v:\n%s", b.test, took, lastLines(why, 5))

@@ -2,6 +2,7 @@ package systemtest
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -17,11 +18,12 @@ import (
 
 const purgeWithin = 10 * time.Second
 
-// tracesOf lists the nodes' files and logs that have an ID, and a new backup if it does.
+// tracesOf lists the nodes' files and logs that have an ID, deleted ones that are open too, and a new backup if it does.
 func tracesOf(t *testing.T, id string, nodes ...*node) (traces []string) {
 	t.Helper()
 	for _, n := range nodes {
 		traces = append(traces, testenv.FilesWith(t, n.data, id)...)
+		traces = append(traces, testenv.OpenFilesWith(n.process.cmd.Process.Pid, n.data, id)...)
 		traces = append(traces, testenv.FilesWith(t, n.log, id)...)
 	}
 	if isInBackup(t, id, nodes[0]) {
@@ -139,32 +141,51 @@ func TestPurgesUnderLoadLoseNothing(t *testing.T) {
 // named when it is overdue, and stays.
 func TestQuietClusterKeepsItsWindowShort(t *testing.T) {
 	parallelLight(t)
-	const id = "quiet@example.com"
+	const early, id = "early@example.com", "quiet@example.com"
 	database := newDatabase(t)
 	c := newCluster(t, 1, settings{shards: 1, postgresURL: database})
 	n := c.nodes[0]
 	c.start(n)
 	c.waitReady(n)
-	written := time.Now()
-	runTool(t, "put", id, "vip", "--url", n.base).want(t, 0, "created")
-	verifySettled(t, c.nodes, true)
-	execute(t, database, `alter table headcount_cursor rename column index to unreadable`)
+	const outage, repair = `alter table headcount_cursor rename column index to unreadable`, `alter table headcount_cursor rename column unreadable to index`
+
+	// When the outage begins, one write is older than age and the other younger. That the first goes shows a trim.
+	runTool(t, "put", early, "vip", "--url", n.base).want(t, 0, "created")
+	first, written, age := time.Now(), time.Time{}, 2*time.Second
+	for {
+		time.Sleep(time.Until(first.Add(age + 2*time.Second)))
+		written = time.Now()
+		runTool(t, "put", id, "vip", "--url", n.base).want(t, 0, "")
+		verifySettled(t, c.nodes, true)
+		execute(t, database, outage)
+		if age = time.Since(written).Truncate(time.Second) + 2*time.Second; written.Sub(first) >= age+time.Second {
+			break
+		}
+		execute(t, database, repair) // the machine was too slow
+	}
 	waitSaying(t, "does NOT take the outbox", "status", "--url", n.base)
-	age := time.Since(written).Truncate(time.Second) + 2*time.Second
+	time.Sleep(time.Until(written.Add(2 * age))) // both are too old now, if the outage counts
 	runTool(t, "set", "postgres.window_max", age.String(), "--url", n.base).want(t, 0, "set")
-	time.Sleep(5 * time.Second)
-	if !isInBackup(t, id, n) {
+	if waitOutOfBackups(t, early, n); !isInBackup(t, id, n) {
 		t.Error("the outage has shortened the window")
 	}
-	execute(t, database, `alter table headcount_cursor rename column unreadable to index`)
+	execute(t, database, repair)
 	waitOutOfBackups(t, id, n)
 
-	aside := filepath.Join(n.data, "groups", "damaged-shard-0")
-	if err := os.MkdirAll(aside, 0o700); err != nil {
+	setAside := func(name string, written time.Time) string {
+		dir := filepath.Join(n.data, "groups", name)
+		file := filepath.Join(dir, "log.db")
+		if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(file, []byte(id), 0o600), os.Chtimes(file, written, written)); err != nil {
+			t.Fatal(err)
+		}
+		return dir
+	}
+	// The scan that names the second has seen the first.
+	aside, overdue := setAside("damaged-shard-0", time.Now()), setAside("damaged-shard-1", time.Now().AddDate(0, -1, 0))
+	waitSaying(t, overdue+" was set aside", "status", "--url", n.base)
+	if err := os.RemoveAll(overdue); err != nil {
 		t.Fatal(err)
 	}
-	writeText(t, id, filepath.Join(aside, "log.db"))
-	time.Sleep(3 * time.Second) // more than the node takes to find it
 	if got := runTool(t, "status", "--url", n.base); strings.Contains(got.stdout, aside) {
 		t.Errorf("it is named before it is overdue:\n%s", got.stdout)
 	}

@@ -22,14 +22,7 @@ func TestTickEveryTwoSeconds(t *testing.T) {
 	time.Sleep(time.Until(time.Unix(expiry, 0).Add(2 * time.Second)))
 	wantCount(t, c, "sports", 0)
 
-	eventually(t, 10*time.Second, "the watermark of every shard moving on every node", func() error {
-		for id, now := range watermarks(t, c) {
-			if now == before[id] {
-				return fmt.Errorf("the watermark of %s is still %s", id, now)
-			}
-		}
-		return nil
-	})
+	awaitTick(t, c, before)
 	wantCount(t, c, "sports", 0)
 }
 
@@ -52,6 +45,19 @@ func TestTickDaily(t *testing.T) {
 			t.Errorf("the watermark of %s moved from %s to %s with the next tick hours away", id, before[id], now)
 		}
 	}
+}
+
+// awaitTick waits until every shard has had a tick since it had some watermarks.
+func awaitTick(t *testing.T, c *cluster, before map[string]string) {
+	t.Helper()
+	eventually(t, 10*time.Second, "the watermark of every shard moving on every node", func() error {
+		for id, now := range watermarks(t, c) {
+			if now == before[id] {
+				return fmt.Errorf("the watermark of %s is still %s", id, now)
+			}
+		}
+		return nil
+	})
 }
 
 // watermarks returns the watermark of every shard on every node, as text. A node learns them from
