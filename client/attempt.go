@@ -48,19 +48,31 @@ type request struct {
 
 func (r request) isRead() bool { return r.method == http.MethodGet || r.question }
 
+// isRepeatable reports whether the request may go to a second node while the first still has it. A removal may not: applied
+// late, it would end a membership that was written in between.
+func (r request) isRepeatable() bool {
+	return r.isRead() || r.key != "" || r.idempotent && !bytes.Contains(r.body, removal)
+}
+
+// removal is in the encoding of every [Change] that removes, and of no other, since quotes in names are escaped.
+var removal = []byte(`"remove":true`)
+
 // attempt sends the request to one URL and decodes the reply into value, if any.
 // Its error is a *Problem or a *transportError, or says why the reply made no sense.
-func (c *Client) attempt(ctx context.Context, base string, r request, value any) (http.Header, error) {
-	if stream, ok := value.(*io.ReadCloser); ok {
-		return nil, c.open(ctx, base, r, stream)
+func (c *Client) attempt(ctx context.Context, at int, r request, value any) (http.Header, error) {
+	if c.passesOver(ctx, at, r) {
+		return nil, &transportError{sent: false, err: errFrozen}
 	}
-	attemptCtx, cancel := context.WithTimeout(ctx, c.options.AttemptTimeout)
+	if stream, ok := value.(*io.ReadCloser); ok {
+		return nil, c.open(ctx, at, r, stream)
+	}
+	watched, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	defer c.watch(watched, at, r, giveUp)()
+	attemptCtx, cancel := context.WithTimeout(watched, c.options.AttemptTimeout)
 	defer cancel()
 	var connected atomic.Bool
-	attemptCtx = httptrace.WithClientTrace(attemptCtx, &httptrace.ClientTrace{
-		GotConn: func(httptrace.GotConnInfo) { connected.Store(true) },
-	})
-	message, err := r.message(attemptCtx, base, c.options.Token)
+	message, err := r.message(c.traced(attemptCtx, at, &connected), c.urls[at], c.options.Token)
 	if err != nil {
 		return nil, &transportError{sent: false, err: err}
 	}
@@ -69,6 +81,8 @@ func (c *Client) attempt(ctx context.Context, base string, r request, value any)
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return nil, &transportError{sent: connected.Load(), err: ctx.Err()}
+	case err != nil && watched.Err() != nil:
+		return nil, &transportError{sent: connected.Load(), err: errFrozen}
 	case err != nil && attemptCtx.Err() != nil:
 		err = fmt.Errorf("no reply within %s: %w", c.options.AttemptTimeout, attemptCtx.Err())
 		return nil, &transportError{sent: connected.Load(), err: err}
@@ -87,6 +101,14 @@ func (c *Client) attempt(ctx context.Context, base string, r request, value any)
 		}
 	}
 	return header, nil
+}
+
+// traced returns the context for a request to a URL. It sets connected once the request may have been sent.
+func (c *Client) traced(ctx context.Context, at int, connected *atomic.Bool) context.Context {
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn:              func(httptrace.GotConnInfo) { connected.Store(true) },
+		GotFirstResponseByte: func() { c.hear(at) },
+	})
 }
 
 // message builds the HTTP request.

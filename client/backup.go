@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"sync/atomic"
 	"time"
 )
 
@@ -18,7 +19,7 @@ func (c *Client) Backup(ctx context.Context, options ...ReadOption) (stream io.R
 }
 
 // open is an attempt at a request whose reply is streamed.
-func (c *Client) open(ctx context.Context, base string, r request, stream *io.ReadCloser) (err error) {
+func (c *Client) open(ctx context.Context, at int, r request, stream *io.ReadCloser) (err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	limit := c.options.AttemptTimeout
 	silence := time.AfterFunc(limit, func() { cancel(fmt.Errorf("nothing has come for %s", limit)) })
@@ -27,13 +28,15 @@ func (c *Client) open(ctx context.Context, base string, r request, stream *io.Re
 			cancel(nil)
 		}
 	}()
-	message, err := r.message(ctx, base, c.options.Token)
+	defer c.watch(ctx, at, r, cancel)()
+	var connected atomic.Bool
+	message, err := r.message(c.traced(ctx, at, &connected), c.urls[at], c.options.Token)
 	if err != nil {
 		return err
 	}
 	reply, err := c.http.Do(message)
 	if err != nil {
-		return &transportError{err: errors.Unwrap(err)}
+		return &transportError{sent: connected.Load(), err: errors.Unwrap(err)}
 	}
 	if reply.StatusCode != http.StatusOK {
 		defer reply.Body.Close()

@@ -35,7 +35,8 @@ type Options struct {
 	// the round before it and how long the wait takes.
 	Waiting func(err error, pause time.Duration)
 
-	// AttemptTimeout bounds one attempt at one URL, reply included. 0: 15 seconds.
+	// AttemptTimeout bounds one attempt at one URL, reply included. 0: 15 seconds. A frozen node
+	// among several is given up sooner: see the package comment.
 	AttemptTimeout time.Duration
 
 	// Token is sent with every request, if it is not empty.
@@ -57,6 +58,10 @@ type Client struct {
 	http    http.Client
 	urls    []string      // without a trailing slash; at least one
 	first   atomic.Uint32 // index into urls of the one that is asked first
+
+	probes http.Client
+	epoch  time.Time      // so long ago that a URL which has never answered counts as silent
+	heard  []atomic.Int64 // by URL: when it last answered, as a time.Duration since epoch
 }
 
 // New returns a client of the nodes at the given base URLs, such as
@@ -81,6 +86,7 @@ func New(options Options, urls ...string) (*Client, error) {
 		// The API does not redirect. A redirect means a wrong URL, so it is returned as an error.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
+	c.probes, c.epoch, c.heard = probesOf(c.http, c.options.Transport), time.Now().Add(-patienceMax), make([]atomic.Int64, len(urls))
 	return c, nil
 }
 

@@ -16,11 +16,26 @@
 // Any node answers any request. A round asks each URL at most once, first the one that answered
 // last. It continues with the next URL when a node was not reached or replied 503, and, for a
 // read, when the reply was lost or was a 502, 503 or 504 of whomever. A write whose outcome is
-// unknown ends the round, since the next URL would repeat it.
+// unknown ends the round, since the next URL would repeat it; but see below for frozen nodes.
 //
 // Rounds are repeated up to [Options.RetriesMax] times, after the time that the nodes give in
 // Retry-After plus a random backoff that grows. Repeating a Put changes nothing. Repeating a Delete
 // or an Erase whose outcome is unknown may also end a membership that was written in between.
+//
+// # Frozen nodes
+//
+// With several URLs, a node that has been silent for a second during a request is probed with
+// HEAD /healthz. If it leaves that unanswered for another second while another node answers, it counts
+// as frozen. Both times are at most a quarter of what the context has left. A node that works on a
+// long request answers its probes, and gets its time.
+//
+// A read, a put and a Replace then go on to the next URL in the same round. The frozen node may
+// still apply its copy of a put when it resumes.
+//
+// Any other write is preceded by a probe, and so is a put to a node that has not answered for a
+// second. So they are not sent to a node that is frozen already. If the node freezes during such
+// another write, its outcome is unknown, and only a further round repeats it. A stream, of Backup
+// or Resync, fails if its node freezes after it has begun.
 //
 // # Failures
 //
@@ -45,6 +60,6 @@
 //
 // # Concurrency
 //
-// A [Client] may be used from any number of goroutines at once, and starts none
-// of its own. Connections are kept alive and shared.
+// A [Client] may be used from any number of goroutines at once. Those that it starts for
+// probes end with the call. Connections are kept alive and shared.
 package client

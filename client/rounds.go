@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -40,7 +41,7 @@ func (c *Client) rounds(ctx context.Context, r request, value any, retriesMax in
 		}
 		failed.lastRound = errs
 		last := errs[len(errs)-1]
-		if !r.isRead() && outcomeOf(r, last) == ErrUnknown {
+		if !r.isRead() && slices.ContainsFunc(errs, func(err error) bool { return outcomeOf(r, err) == ErrUnknown }) {
 			failed.outcome = ErrUnknown // and stays so, whatever later rounds say
 		}
 		if retry == retriesMax || !transient(last) || !c.wait(ctx, last, pause(retry, errs)) {
@@ -50,13 +51,13 @@ func (c *Client) rounds(ctx context.Context, r request, value any, retriesMax in
 }
 
 // round asks each URL at most once. It returns the errors of all that it asked, or nil after a
-// success. Only the last error can make a write's outcome unknown.
+// success.
 func (c *Client) round(ctx context.Context, r request, value any) (http.Header, []error) {
 	var errs []error
 	first := int(c.first.Load())
 	for i := range c.urls {
 		at := (first + i) % len(c.urls)
-		header, err := c.attempt(ctx, c.urls[at], r, value)
+		header, err := c.attempt(ctx, at, r, value)
 		if err == nil {
 			c.first.Store(uint32(at))
 			return header, nil
@@ -67,7 +68,8 @@ func (c *Client) round(ctx context.Context, r request, value any) (http.Header, 
 		}
 		// The next request begins at the next URL.
 		c.first.Store(uint32((at + 1) % len(c.urls)))
-		if ctx.Err() != nil || !r.isRead() && outcomeOf(r, err) == ErrUnknown {
+		goesOn := r.isRead() || outcomeOf(r, err) == ErrNotApplied || errors.Is(err, errFrozen) && r.isRepeatable()
+		if ctx.Err() != nil || !goesOn {
 			return nil, errs
 		}
 	}

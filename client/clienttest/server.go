@@ -103,6 +103,9 @@ func (s *Server) SetCluster(document any) {
 // withFaults notes each request and lets the next fault, if any, happen to it.
 func (s *Server) withFaults(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodHead && r.URL.Path == "/healthz" {
+			return // a probe of the client's own, which is no request of the test
+		}
 		s.mu.Lock()
 		s.mu.seen = append(s.mu.seen, r)
 		var fault *Fault
