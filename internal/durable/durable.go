@@ -8,11 +8,17 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
 )
 
 // Replace replaces the file at path by one that write fills, once that is complete and on
-// disk. The new file has a temporary name until then, and the permissions of the old one, or else
-// those given. What is not a regular file, such as a pipe, is written to directly.
+// disk. The new file has the permissions of the old one, or else those given. What is not a regular
+// file, such as a pipe, is written to directly.
+//
+// The new file has no name while it is written, so a process that is killed leaves nothing. Where the
+// system cannot do that, it has a temporary one, and the next Replace of the path removes what was left.
 func Replace(path string, permissions os.FileMode, write func(io.Writer) error) error {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
@@ -29,21 +35,54 @@ func Replace(path string, permissions os.FileMode, write func(io.Writer) error) 
 	if exists {
 		permissions = info.Mode().Perm()
 	}
-	part := fmt.Sprintf("%s.%08x.part", path, rand.Uint32())
-	file, err := os.OpenFile(part, os.O_CREATE|os.O_EXCL|os.O_WRONLY, permissions)
+	removeAbandoned(path)
+	part := partOf(path, rand.Uint32())
+	file, name, err := createUnnamed(filepath.Dir(path), permissions)
 	if err != nil {
-		return err
+		name = func(string) error { return nil }
+		if file, err = os.OpenFile(part, os.O_CREATE|os.O_EXCL|os.O_WRONLY, permissions); err != nil {
+			return err
+		}
 	}
+	defer func() { _ = file.Close() }() // after the rename, for the lock; the sync has reported any failure
+	_ = lock(file)                      // where there are no locks, nothing counts as abandoned
 	if exists {
 		_ = file.Chmod(permissions) // undoes the umask; a file system without permissions may refuse
 	}
 	if err = write(&syncing{file: file}); err == nil {
 		err = file.Sync()
 	}
-	if err = errors.Join(err, file.Close()); err != nil {
-		return errors.Join(err, os.Remove(part))
+	if err == nil {
+		err = name(part)
+	}
+	if err != nil {
+		_ = os.Remove(part) // it may have no name; otherwise the next Replace tries again
+		return err
 	}
 	return Rename(part, path) // the error names both files, and the new one is complete
+}
+
+func partOf(path string, n uint32) string { return fmt.Sprintf("%s.%08x.part", path, n) }
+
+// lock fails if another open file has the lock. The kernel gives it back when its process ends.
+func lock(file *os.File) error { return syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) }
+
+// removeAbandoned removes the temporary files of a path that nobody writes any more, as far as it can.
+func removeAbandoned(path string) {
+	dir, base := filepath.Split(path)
+	entries, _ := os.ReadDir(dir + ".")
+	for _, entry := range entries {
+		n, _ := strconv.ParseUint(strings.TrimSuffix(strings.TrimPrefix(entry.Name(), base+"."), ".part"), 16, 32)
+		if entry.Name() != partOf(base, uint32(n)) || !entry.Type().IsRegular() {
+			continue
+		}
+		if file, err := os.OpenFile(dir+entry.Name(), os.O_WRONLY, 0); err == nil {
+			if lock(file) == nil {
+				_ = os.Remove(file.Name())
+			}
+			_ = file.Close()
+		}
+	}
 }
 
 // Rename returns when the new name is on disk.

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
@@ -141,4 +142,32 @@ func TestAMissingDirectoryIsAnError(t *testing.T) {
 			t.Errorf("%s: %v, want %v", what, err, fs.ErrNotExist)
 		}
 	}
+}
+
+func TestAKillWouldLeaveNothing(t *testing.T) {
+	dir := t.TempDir()
+	file, err := os.OpenFile(dir, 0o20000000|syscall.O_DIRECTORY|os.O_WRONLY, 0o600) // O_TMPFILE
+	if runtime.GOOS != "linux" || err != nil {
+		t.Skip("no files without a name here:", err)
+	}
+	must(t, file.Close())
+	must(t, Replace(filepath.Join(dir, "file"), 0o600, func(w io.Writer) error {
+		defer wantNames(t, dir)
+		return writing("half")(w)
+	}))
+	wantNames(t, dir, "file")
+}
+
+func TestAbandonedPartsAreRemoved(t *testing.T) {
+	dir := t.TempDir()
+	kept := []string{"file.0000000b.part", "file.mine.part", "other.0000000a.part"}
+	for _, name := range append(kept, "file.0000000a.part") {
+		must(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
+	}
+	written, err := os.Open(filepath.Join(dir, kept[0]))
+	must(t, err)
+	defer written.Close()
+	must(t, lock(written))
+	must(t, Replace(filepath.Join(dir, "file"), 0o600, writing("new")))
+	wantNames(t, dir, append([]string{"file"}, kept...)...)
 }
