@@ -29,6 +29,9 @@ func (n *Node) watchFindings(ctx context.Context) {
 		}
 		reports := n.reports(state)
 		seen := slices.Concat(reports[n.options.Self.ID].Notices.Findings, n.clusterFindings(state, reports))
+		if left := n.leftDrafts.Load(); left != nil {
+			seen = append(seen, *left)
+		}
 		found := watch.Look(seen, finding.Moment{Unix: n.findingTime(), Steady: time.Now()})
 		n.found.Store(&found)
 	})

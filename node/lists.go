@@ -13,6 +13,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/draft"
 	"headcount/internal/failpoint"
 	"headcount/internal/wait"
 	"headcount/node/internal/groups"
@@ -32,6 +33,11 @@ func (n *Node) Empty(title []byte) (fsm.Status, []ShardIndex, error) {
 	}
 	for _, s := range c.shards {
 		if err := s.checkUp(); err != nil {
+			return 0, nil, err
+		}
+	}
+	if id, ok := draft.Parse(string(title)); ok {
+		if err := n.spend(id, string(title)); err != nil {
 			return 0, nil, err
 		}
 	}
@@ -74,8 +80,8 @@ func (n *Node) writeEverywhere(ctx context.Context, r fsm.Record) (status fsm.St
 }
 
 // Replace gives the segment title the memberships of the segment with, which is gone then. The error
-// is a *NotFound if there is no such segment, a *NotApplied or an *Unknown. A repetition with the same key, unless
-// that is empty, changes nothing, even if a late write has made the segment with again.
+// is a *NotFound if there is no such segment, a *Refused if it is a draft that is spent, a *NotApplied or an *Unknown. A
+// repetition with the same key, unless that is empty, changes nothing, even if a late write has made the segment with again.
 //
 // It must be neither half done nor done twice: in the shards that have it, with is absent, and a
 // second time would empty the title. So it is written to the cluster's document first, one at a time,
@@ -97,7 +103,11 @@ func (n *Node) Replace(title, with, key []byte) ([]ShardIndex, error) {
 		}
 	}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %s", title, with, cmp.Or(string(key), rand.Text())))
-	if err := n.replaceSegment(ctx, cluster.Replacement{Title: string(title), With: string(with), Key: hex.EncodeToString(sum[:12])}); err != nil {
+	r := cluster.Replacement{Title: string(title), With: string(with), Key: hex.EncodeToString(sum[:12])}
+	if id, ok := draft.Parse(r.With); ok {
+		r.Key = id.Mark() + r.Key
+	}
+	if err := n.replaceSegment(ctx, r); err != nil {
 		return nil, err
 	}
 	// Every shard has applied it, so what their leaders have now includes it.
@@ -129,12 +139,15 @@ func (n *Node) replaceSegment(ctx context.Context, r cluster.Replacement) error 
 			continue
 		}
 		switch count, err := n.Count(Read{Linearizable: true}, []byte(r.With)); {
+		case r.Title == r.With: // see [Node.spend]: it needs no members
 		case err != nil && refusals > 0:
 			return &Unknown{Reason: err.Error()}
 		case err != nil:
 			return &NotApplied{Reason: "nothing was replaced: " + err.Error(), RetryAfter: time.Second}
-		case count == 0 && joined:
+		case joined && (count == 0 || isSpent(state, r.With)):
 			return nil
+		case isSpent(state, r.With):
+			return &Refused{Reason: fmt.Sprintf("%q is a temporary segment of an import, and has been used or emptied already: nothing was replaced", r.With)}
 		case count == 0 && refusals > 0:
 			return &Unknown{Reason: fmt.Sprintf("there is no segment %q any more: another request has used it, or an earlier attempt at this one", r.With)}
 		case count == 0:

@@ -58,6 +58,8 @@ type Node struct {
 	overdue   atomic.Pointer[[]finding.Finding] // see [Node.watchSetAside]
 	found     atomic.Pointer[[]finding.Finding] // see [Node.watchFindings]
 
+	leftDrafts atomic.Pointer[finding.Finding] // see [Node.tidyDrafts]
+
 	caughtUp  atomic.Bool // it has had the counts of all shards
 	wasReady  atomic.Bool // see [readinessView]
 	hasServed atomic.Bool
@@ -166,7 +168,7 @@ func (n *Node) run() {
 	n.life.Enter(life.Seeking, nil)
 	n.peers.Transport.Serve()
 	group := n.groups.Cluster()
-	lead := func(ctx context.Context) { n.members.Lead(ctx, n.finishReplacements, n.recordFindings) }
+	lead := func(ctx context.Context) { n.members.Lead(ctx, n.finishReplacements, n.recordFindings, n.tidyDrafts) }
 	n.done.Go(func() { group.Run(n.ctx, lead) })
 	n.done.Go(func() { n.groups.Remember(n.ctx, group) })
 	n.done.Go(func() { raftgroup.TakeSnapshots(n.ctx, n.groups.All) })

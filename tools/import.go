@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"headcount/client"
+	"headcount/internal/draft"
 )
 
 const (
@@ -160,6 +161,7 @@ type importer struct {
 	bar       progress
 	refusals  *os.File // nil: none
 	draft     string   // takes the records in place of their segment; "": none
+	nextDraft draft.ID
 
 	batch    []Found
 	problems int64 // records since the last batch that were refused here

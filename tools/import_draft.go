@@ -2,7 +2,6 @@ package tools
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"net/http"
@@ -11,24 +10,22 @@ import (
 	"time"
 
 	"headcount/client"
-	"headcount/fsm"
 )
 
 // tidyTimeout bounds the wait for a request that is under way at an interruption, and for the removal of a draft.
 const tidyTimeout = 10 * time.Second
 
 // lingering returns a context that ends tidyTimeout after ctx. A request that was cut off could still be applied later,
-// and make a draft again that has been removed.
+// and make a draft again that has been removed. Nodes of earlier releases would keep that.
 func lingering(ctx context.Context) (context.Context, func()) {
 	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() { time.AfterFunc(tidyTimeout, cancel) })
 	return later, func() { stop(); cancel() }
 }
 
-// draftOf returns a title that begins like another, so that the same tokens may write it, and that no other import has.
-func draftOf(title string) string {
-	suffix := ".new-" + rand.Text()[:8]
-	return strings.ToValidUTF8(title[:min(len(title), fsm.NameBytesMax-len(suffix))], "") + suffix
+// beginDraft has the records that follow go to a new draft for a segment.
+func (m *importer) beginDraft(segment string) {
+	m.draft, m.nextDraft = m.nextDraft.Title(segment), m.nextDraft.Next()
 }
 
 // fillDraft writes the records of a segment. It begins no request after ctx has ended.

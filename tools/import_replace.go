@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"headcount/client"
+	"headcount/internal/draft"
 )
 
 var errNobodyLeft = errors.New("--replace would leave no members")
@@ -24,6 +25,7 @@ const adviceEmpty = "if you mean to remove all members of a segment, run headcou
 // writers may need, which only an operator's token can see.
 func (m *importer) replace(ctx context.Context) error {
 	began := time.Now()
+	m.nextDraft = draft.First()
 	lists := newLists()
 	defer lists.spool.Close()
 	err := m.readAll(ctx, "reading", func(f Found) error {
@@ -81,7 +83,7 @@ func (m *importer) tryLimits(ctx context.Context, titles []string, latest Found)
 	}
 	requests, done := lingering(ctx)
 	defer done()
-	m.draft = draftOf(latest.Segment)
+	m.beginDraft(latest.Segment)
 	err := m.writeDraft(requests, []Found{latest})
 	m.total = client.BulkResult{}
 	return errors.Join(interrupted(ctx, err), m.discard(ctx))
@@ -93,7 +95,7 @@ func (m *importer) replaceAll(ctx context.Context, lists *lists, titles []string
 	defer done()
 	var kept []string // because of errNobodyLeft
 	for i, title := range titles {
-		m.draft = draftOf(title)
+		m.beginDraft(title)
 		err := interrupted(ctx, m.fillDraft(ctx, requests, lists, title))
 		if err == nil {
 			err = m.putInPlace(requests, title)

@@ -46,6 +46,7 @@ const (
 	ClockWrong     Code = "clock-wrong"
 	TimeInDoubt    Code = "time-in-doubt"
 	DataSetAside   Code = "data-set-aside"
+	DraftLeft      Code = "draft-left"
 	PurgeOverdue   Code = "purge-overdue"
 	BackupFailed   Code = "backup-failed"
 	CertificateOld Code = "certificate-expiring"
@@ -101,6 +102,7 @@ var Kinds = []Kind{
 	{Code: ClockWrong, Severity: Warning, After: 2 * time.Second, Advice: "set it right"},
 	{Code: TimeInDoubt, Severity: Warning, After: 5 * time.Second, Advice: "start all nodes, and see that their clocks are right"},
 	{Code: DataSetAside, Severity: Warning, Advice: "delete it"},
+	{Code: DraftLeft, Severity: Warning, Advice: "unless the import still runs, remove them with headcount empty, and start it again"},
 	{Code: PurgeOverdue, Severity: Warning, Advice: `see "Erased users" in docs/SECURITY.md`},
 	{Code: BackupFailed, Severity: Warning, After: 2 * time.Second, Advice: "see that the directory of the backups can be written and has room"},
 	{Code: CertificateOld, Severity: Warning, Advice: "renew it, or find out why its automatic renewal has failed"},

@@ -1,0 +1,70 @@
+// Package draft names the temporary segments of `headcount import --replace`.
+//
+// The title of a draft is like vip.new-K3QX7A2MAAAABX4C. Its last characters say which import has made it, which of that
+// import's drafts it is, and have a checksum. So the cluster can tell a draft from a user's segment that looks like one.
+//
+// An import has one draft at a time, and never returns to one. When it has replaced a segment with a draft, or has emptied
+// it, that draft and all before it are spent: whatever they get afterwards is a late write, and may be removed.
+package draft
+
+import (
+	"crypto/sha256"
+	"encoding/base32"
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"headcount/fsm"
+)
+
+const (
+	infix     = ".new-"
+	codeBytes = 16 // base32 of 4 bytes for the import, 3 for the number, and 3 of checksum
+)
+
+// ID is one draft of one import.
+type ID struct {
+	run    uint32
+	number uint32 // less than 1<<24: an import has no more segments than a cluster
+}
+
+// First returns the first draft of a new import.
+func First() ID { return ID{run: rand.Uint32()} }
+
+// Next returns the draft that follows.
+func (id ID) Next() ID { return ID{id.run, id.number + 1} }
+
+// Title returns the title of the draft for a segment. It begins like that, so that the same tokens may write it.
+func (id ID) Title(segment string) string {
+	base := strings.ToValidUTF8(segment[:min(len(segment), fsm.NameBytesMax-len(infix)-codeBytes)], "") + infix
+	code := binary.BigEndian.AppendUint64(nil, uint64(id.run)<<32|uint64(id.number)<<8)[:7]
+	sum := sha256.Sum256(append([]byte(base), code...))
+	return base + base32.StdEncoding.EncodeToString(append(code, sum[:3]...))
+}
+
+// Parse returns the draft that has a title, if it is one.
+func Parse(title string) (id ID, ok bool) {
+	cut := max(len(title)-codeBytes, 0)
+	base, ok := strings.CutSuffix(title[:cut], infix)
+	if !ok {
+		return id, false
+	}
+	code, err := base32.StdEncoding.DecodeString(title[cut:])
+	if err != nil || len(code) < 8 {
+		return id, false
+	}
+	id = ID{binary.BigEndian.Uint32(code), binary.BigEndian.Uint32(code[4:]) >> 8}
+	return id, id.Title(base) == title
+}
+
+// Mark begins the key of the replacement that spends the draft. The marks of one import sort by their numbers.
+func (id ID) Mark() string { return fmt.Sprintf("%08x-%06x-", id.run, id.number) }
+
+// IsSpent reports whether one of the keys has the mark of the draft, or of a later one of the same import.
+func (id ID) IsSpent(keys []string) bool {
+	mark := id.Mark()
+	run := mark[:strings.IndexByte(mark, '-')+1]
+	return slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(key, run) && key >= mark })
+}

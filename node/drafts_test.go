@@ -1,0 +1,57 @@
+package node
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"headcount/internal/draft"
+)
+
+func TestLateWritesToSpentDraftsAreRemoved(t *testing.T) {
+	c := newTestCluster(t, 3, 2)
+	c.startAll()
+	c.awaitLists()
+	n, first := c.nodes["n2"], draft.First()
+	used, emptied, open := first.Title("vip"), first.Next().Title("news"), first.Next().Next().Title("sports")
+	const lookalike = "vip.new-CUSTOMERSOFTODAY"
+	for _, with := range []string{lookalike, lookalike, used} {
+		c.upload(n, with, 30)
+		if _, err := n.Replace([]byte("vip"), []byte(with), nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, _, err := n.Empty([]byte(emptied)); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, title := range []string{lookalike, open, used, emptied} {
+		c.upload(n, title, 10)
+	}
+	for _, with := range []string{used, emptied} {
+		if _, err := n.Replace([]byte("vip"), []byte(with), nil); !errors.As(err, new(*Refused)) {
+			t.Errorf("replacing with the late writes to %s: %v", with, err)
+		}
+		eventually(t, with+" is gone", func() bool { return c.count("n1", with) == 0 }, func() any { return c.count("n1", with) })
+	}
+	for title, want := range map[string]int64{"vip": 30, lookalike: 10, open: 10} {
+		if got := c.count("n3", title); got != want {
+			t.Errorf("%s has %d users, want %d", title, got, want)
+		}
+	}
+	c.sameEverywhere()
+}
+
+func TestADraftIsIdleWhenItStopsGrowing(t *testing.T) {
+	var d idleDrafts
+	began := time.Now()
+	d.look(map[string]int64{"still": 5, "growing": 5, "expiring": 5, "gone": 5}, began)
+	if idle := d.look(map[string]int64{"still": 5, "growing": 6, "expiring": 4}, began.Add(draftIdleMax-time.Second)); idle != nil {
+		t.Errorf("idle too soon: %q", idle)
+	}
+	idle := d.look(map[string]int64{"still": 5, "growing": 6, "expiring": 4, "gone": 5}, began.Add(draftIdleMax))
+	if !slices.Equal(idle, []string{"expiring", "still"}) {
+		t.Errorf("idle: %q", idle)
+	}
+}
