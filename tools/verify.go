@@ -155,6 +155,10 @@ func (v *verifier) round(ctx context.Context) error {
 	titles := maps.Clone(table)
 	maps.Copy(titles, before)
 	maps.Copy(titles, after)
+	maps.DeleteFunc(v.compared, func(title string, c *comparison) bool {
+		_, exists := titles[title]
+		return !exists && !c.equal // it has gone from both sides, as the draft of an import does
+	})
 	for title := range titles {
 		c := v.compared[title]
 		if c == nil {
