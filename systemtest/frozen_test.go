@@ -87,8 +87,10 @@ func TestNoDraftStaysUnnoticed(t *testing.T) {
 	c := startCluster(t, settings{shards: 1, postgresURL: database, bucketWidth: "1s"})
 	leader := c.leaderOf(0)
 	frozen := c.nodes[(slices.Index(c.nodes, leader)+1)%len(c.nodes)]
-	abandoned := draft.First().Title("news") // as a killed import leaves it
-	runTool(t, "put", "--url", leader.base, "u1", abandoned).want(t, 0, "created")
+	abandoned := []string{draft.First().Title("news"), ".resync-A7K2M9QX"} // as a killed import and a killed resync leave them
+	for _, title := range abandoned {
+		runTool(t, "put", "--url", leader.base, "u1", title).want(t, 0, "created")
+	}
 
 	t.Log("a node freezes between two segments of an import, and gets the first request for the second")
 	text, want := manySegments(2, 100)
@@ -111,12 +113,13 @@ func TestNoDraftStaysUnnoticed(t *testing.T) {
 	used := string(regexp.MustCompile(`ads-0001\.new-\w+`).Find(logs))
 	runTool(t, "put", "--url", leader.base, "late", used).want(t, 0, "created") // in case the signal was slower than the request
 
-	t.Log("the draft without an import is named until it is emptied")
-	c.awaitFindings(2*time.Minute, "the draft being named", func(list []finding.Finding) bool { return finding.Has(list, finding.DraftLeft) })
-	if found := c.awaitFinding(finding.DraftLeft, ""); !strings.Contains(found.Message, abandoned) {
-		t.Errorf("the finding does not name %s: %s", abandoned, found.Message)
+	t.Log("the drafts without an owner are named until they are emptied")
+	for _, title := range abandoned {
+		c.awaitFindings(2*time.Minute, title+" being named", func(list []finding.Finding) bool {
+			return slices.ContainsFunc(list, func(f finding.Finding) bool { return f.Code == finding.DraftLeft && strings.Contains(f.Message, title) })
+		})
+		runTool(t, "empty", "--url", leader.base, title).want(t, 0, "emptied")
 	}
-	runTool(t, "empty", "--url", leader.base, abandoned).want(t, 0, "emptied")
 	c.awaitNoFinding(finding.DraftLeft)
 
 	t.Log("the late writes have gone by themselves")
