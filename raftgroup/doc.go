@@ -47,6 +47,7 @@
 //
 //	a write to the log fails, or does not end    the process ends: what is on disk is not known
 //	what was synced is damaged or gone           [Open] fails with a [Damage]: the replica must not vote
+//	a leader lacks a committed entry             the replica keeps its data, and stands apart: [Group.Loss]
 //	an entry turns out damaged when it is read   the process ends, and the next [Open] reports it
 //	an append was not synced when power failed   it is cleared: nobody was told that it is there
 //	log.db or wal-meta.db is damaged             it is rebuilt from its copy, unless it holds the log
@@ -64,9 +65,9 @@
 //	wal/                the log, with [LogInWAL]
 //	snapshots/          the last two snapshots, or one after a purge
 //	retired-snapshots/  older ones, while they are deleted
-//	  control           how far the log is synced, and copies of the bbolt files
+//	  control           what the replica has confirmed, and copies of the bbolt files
 //
-// The journal is beside the groups' directories.
+// The journal is beside the groups' directories. [Options.Witness] is outside them.
 //
 // Each entry has a checksum in its extensions, and each meta.json has one after its JSON. Earlier
 // versions ignore both, and delete the control file when they start. So they can use a directory that

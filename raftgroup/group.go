@@ -55,6 +55,7 @@ type Options struct {
 	Name      string // of the group, and of its directory in Dir
 	Dir       string
 	HadData   bool   // the node has had data of the group: without any, it is damaged
+	Witness   string // a file outside Dir that shows when the group's directory is set back; "": none. It must go with the data
 	Node      string // this node's ID
 	Machine   raft.FSM
 	Seeded    bool // just now, from Machine: that is not restored, and the first election does not wait
@@ -78,6 +79,9 @@ type Group struct {
 	snapshots *snapstore.Store
 	transport *link.Transport
 	wasEmpty  bool
+
+	committedBefore uint64                // by what was on disk when the group was opened
+	loss            atomic.Pointer[error] // see [Group.Loss]
 
 	leadership       leadership
 	configChanges    atomic.Int32 // that may not be committed yet

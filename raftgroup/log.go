@@ -76,6 +76,7 @@ type durableMachine struct {
 // Apply implements [raft.FSM].
 func (m durableMachine) Apply(l *raft.Log) any {
 	m.group.store.Wait(l.Index)
+	m.group.store.Commit(logstore.Position{Index: l.Index, Term: l.Term})
 	m.group.applied.add(l)
 	defer m.group.applies.Since(time.Now())
 	return m.FSM.Apply(l)
@@ -86,6 +87,9 @@ func (m durableMachine) Restore(snapshot io.ReadCloser) error {
 	if m.group.running.Load() != nil { // Raft has started, so the snapshot comes from a leader
 		failpoint.Reach(failpoint.SnapshotStored, m.group.Name())
 		defer failpoint.Reach(failpoint.SnapshotRestored, m.group.Name())
+		if err := m.group.noteSnapshot(); err != nil {
+			return err
+		}
 	}
 	err := m.FSM.Restore(snapshot)
 	if err == nil {

@@ -52,6 +52,10 @@ func Open(o Options) (_ *Group, err error) {
 	if g.wasEmpty && o.HadData {
 		return nil, disk.Damagef("it is gone from %s", dir)
 	}
+	if err := g.noteSnapshot(); err != nil {
+		return nil, err
+	}
+	g.committedBefore = g.store.Committed().Index
 	if g.log, err = raft.NewLogCache(logCacheEntries, writeBehindLog{g.store, g}); err != nil {
 		return nil, err
 	}
@@ -84,7 +88,7 @@ func (g *Group) openFiles(dir string, logger hclog.Logger) (err error) {
 	}
 	o := logstore.Options{
 		Dir: dir, Kind: logstore.Kind(g.options.LogStore), SegmentBytes: g.options.segmentBytes,
-		Covered: g.snapshots.Covered(), Logger: logger, Fatal: g.options.Fatal,
+		Covered: g.snapshots.Covered, Witness: g.options.Witness, Logger: logger, Fatal: g.options.Fatal,
 	}
 	if host := g.options.Host; host != nil {
 		o.Journal = host.journal
@@ -108,6 +112,7 @@ func (g *Group) linkOptions(logger hclog.Logger) link.Options {
 		Node: raft.ServerID(g.options.Node), Name: g.options.Name, Number: g.options.Number,
 		Port: g.options.Transport, Address: g.options.Address,
 		Log: g.store, Snapshots: g.snapshots, Verify: logstore.Verify, Fence: link.Fence(g.options.Fence),
+		Compare: g.checkLeaderLog, Apart: g.Loss,
 		HeartbeatTimeout: g.options.HeartbeatTimeout, Logger: logger,
 	}
 	if host := g.options.Host; host != nil {

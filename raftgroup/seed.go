@@ -46,7 +46,10 @@ func NewDraft(o Options, voters ...string) (d *Draft, err error) {
 		return nil, err
 	}
 	o.Name = partial + o.Name
-	if err := offline(o, func(g *Group) error { return g.store.SetUint64([]byte("CurrentTerm"), term) }); err != nil {
+	if err := offline(o, func(g *Group) error {
+		g.store.Confirm(1) // so the group does not open without its snapshot, whatever index that gets
+		return g.store.SetUint64([]byte("CurrentTerm"), term)
+	}); err != nil {
 		return nil, err
 	}
 	if d.snapshots, err = snapstore.Open(d.dir, raftLogger(o.Logger)); err != nil {

@@ -14,7 +14,26 @@ func (t *Transport) Consumer() <-chan raft.RPC { return t.requests }
 
 // admit returns an error for a request that Raft must not get.
 func (t *Transport) admit(command any) error {
-	return cmp.Or(t.options.Fence.check(command), t.verify(command))
+	if err := cmp.Or(t.options.Fence.check(command), t.verify(command)); err != nil || t.options.Compare == nil {
+		return err
+	}
+	switch request := command.(type) {
+	case *raft.AppendEntriesRequest:
+		if isHeartbeat(request) {
+			return nil // a replica that stands apart still knows who leads
+		}
+		t.options.Compare(request)
+	case *raft.InstallSnapshotRequest:
+		t.options.Compare(probeFor(request))
+	}
+	return t.apart()
+}
+
+func (t *Transport) apart() error {
+	if t.options.Apart == nil {
+		return nil
+	}
+	return t.options.Apart()
 }
 
 // Serve passes heartbeats and the requests of all streams to Raft, until the transport stops. A request

@@ -59,6 +59,11 @@ type Options struct {
 	Verify    func(*raft.Log) error // checks an entry that arrives
 	Fence     Fence
 
+	// Compare is shown what a leader says of its log, before Raft is. Apart then says why the replica takes no more part
+	// in replication and elections, or returns nil. Both may be nil.
+	Compare func(*raft.AppendEntriesRequest)
+	Apart   func() error
+
 	HeartbeatTimeout time.Duration
 	Logger           hclog.Logger
 }

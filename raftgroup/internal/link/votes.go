@@ -54,10 +54,17 @@ func (t *Transport) lastEntry() (term, index uint64, ok bool) {
 
 // RequestVote implements [raft.Transport].
 func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	return redial(func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
+	return t.canvass(func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
 }
 
 // RequestPreVote implements [raft.WithPreVote].
 func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	return redial(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
+	return t.canvass(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
+}
+
+func (t *Transport) canvass(ask func() error) error {
+	if err := t.apart(); err != nil {
+		return err
+	}
+	return redial(ask)
 }

@@ -21,11 +21,12 @@ import (
 // reveals damage to them, and has copies from which the bbolt files can be repaired. It is never stale:
 // see [disk.ControlFile].
 //
-//	offset 0   the index up to which the log is synced; written after each sync, and not synced itself
+//	offset 0   the [mark]
 //	4 KiB      two slots for a [controlState], written in turn so that a torn write leaves the other
 //	           one; each is synced before the change that it describes
 type control struct {
 	file *os.File
+	mark *mark
 
 	mu    sync.Mutex
 	state controlState
@@ -42,7 +43,8 @@ const (
 	controlSlot  = 256 << 10 // size: enough for the names of 800 segments
 )
 
-func openControl(dir string) (*control, error) {
+// openControl returns a control that must be closed unless it is nil, also beside an error.
+func openControl(dir, witness string) (*control, error) {
 	dir = filepath.Join(dir, disk.RetiredDir)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
@@ -52,10 +54,13 @@ func openControl(dir string) (*control, error) {
 		return nil, err
 	}
 	c := &control{file: file}
+	if c.mark, err = openMark(file, witness); err != nil {
+		return c, err
+	}
 	slots := 0
 	for slot := range int64(2) {
 		var state controlState
-		if payload := c.read(controlSlots+slot*controlSlot, controlSlot); payload == nil || json.Unmarshal(payload, &state) != nil {
+		if payload := readRecord(file, controlSlots+slot*controlSlot, controlSlot); payload == nil || json.Unmarshal(payload, &state) != nil {
 			continue
 		}
 		slots++
@@ -65,14 +70,16 @@ func openControl(dir string) (*control, error) {
 	}
 	if slots < 2 {
 		c.state.Files = nil // the damaged slot may have had newer copies
+	} else if c.state.Writes < readNumbers(c.mark.witness, writesAt)[0] { // it may have forgotten a vote, and would undo later changes
+		return c, disk.Damagef("%s is an older copy of what this node has written", file.Name())
 	}
 	return c, errors.Join(durable.SyncDir(dir), durable.SyncDir(filepath.Dir(dir)))
 }
 
-// read returns the record at an offset, or nil if it is not intact.
-func (c *control) read(offset, size int64) []byte {
+// readRecord returns the record at an offset, or nil if it is not intact.
+func readRecord(file *os.File, offset, size int64) []byte {
 	header := make([]byte, 8)
-	if _, err := c.file.ReadAt(header, offset); err != nil {
+	if _, err := file.ReadAt(header, offset); err != nil {
 		return nil
 	}
 	length := int64(binary.LittleEndian.Uint32(header))
@@ -80,36 +87,18 @@ func (c *control) read(offset, size int64) []byte {
 		return nil
 	}
 	payload := make([]byte, length)
-	if _, err := c.file.ReadAt(payload, offset+8); err != nil || crc32.Checksum(payload, castagnoli) != binary.LittleEndian.Uint32(header[4:]) {
+	if _, err := file.ReadAt(payload, offset+8); err != nil || crc32.Checksum(payload, castagnoli) != binary.LittleEndian.Uint32(header[4:]) {
 		return nil
 	}
 	return payload
 }
 
-func (c *control) write(payload []byte, offset int64) error {
+func writeRecord(file *os.File, offset int64, payload []byte) error {
 	record := make([]byte, 8, 8+len(payload))
 	binary.LittleEndian.PutUint32(record, uint32(len(payload)))
 	binary.LittleEndian.PutUint32(record[4:], crc32.Checksum(payload, castagnoli))
-	_, err := c.file.WriteAt(append(record, payload...), offset)
+	_, err := file.WriteAt(append(record, payload...), offset)
 	return err
-}
-
-// synced returns an index up to which the log is known to be synced.
-func (c *control) synced() uint64 {
-	if payload := c.read(0, controlSlots); len(payload) == 8 {
-		return binary.LittleEndian.Uint64(payload)
-	}
-	return 0
-}
-
-// setSynced notes that the log is synced up to an index.
-func (c *control) setSynced(index uint64) error {
-	return c.write(binary.LittleEndian.AppendUint64(nil, index), 0)
-}
-
-// truncate notes, durably, that the log is about to be cut back to an index.
-func (c *control) truncate(index uint64) error {
-	return errors.Join(c.setSynced(index), disk.Fdatasync(c.file))
 }
 
 // set notes what a bbolt file is about to hold. nil means that this is unknown.
@@ -136,7 +125,10 @@ func (c *control) save() error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(c.write(payload, controlSlots+int64(c.state.Writes%2)*controlSlot), disk.Fdatasync(c.file))
+	if err := errors.Join(writeRecord(c.file, controlSlots+int64(c.state.Writes%2)*controlSlot, payload), disk.Fdatasync(c.file)); err != nil {
+		return err
+	}
+	return writeNumbers(c.mark.witness, writesAt, c.state.Writes)
 }
 
 // checksumsFrom returns the index from which all entries have a checksum, or 0 if that is unknown.
@@ -146,14 +138,15 @@ func (c *control) checksumsFrom() uint64 {
 	return c.state.ChecksumsFrom
 }
 
-// begin rewrites both slots, once the log is known to be intact and to end at last.
-func (c *control) begin(last uint64) error {
+// begin rewrites both slots and the mark, once the log is known to be intact and to end at last, and the newest
+// snapshot at covered.
+func (c *control) begin(last, covered uint64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.state.ChecksumsFrom == 0 {
 		c.state.ChecksumsFrom = last + 1
 	}
-	return errors.Join(c.setSynced(last), c.save(), c.save())
+	return errors.Join(c.save(), c.save(), c.mark.set(max(last, covered)))
 }
 
 // mend makes a bbolt file agree with its copy. A damaged file is rebuilt, unless it also holds the log.
@@ -185,4 +178,9 @@ func (c *control) copy(path string) boltValues {
 	return c.state.Files[filepath.Base(path)]
 }
 
-func (c *control) close() error { return c.file.Close() }
+func (c *control) close() error {
+	if c.mark.witness == nil {
+		return c.file.Close()
+	}
+	return errors.Join(c.file.Close(), c.mark.witness.Close())
+}

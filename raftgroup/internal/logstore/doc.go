@@ -10,7 +10,8 @@
 //   - Entries become durable in order, so those that are not yet durable are the end of the log.
 //     [Store.Durable] says where they begin, and [Store.Wait] waits for them.
 //   - A write that fails or hangs ends the process, because what is on disk is then unknown.
-//   - Nothing that was synced is lost silently: [Open] or [Store.Recover] fails with a [disk.Damage].
+//   - Nothing that was synced is lost silently, be it in the log or in a snapshot: [Open] or [Store.Recover]
+//     fails with a [disk.Damage]. See [mark].
 //     An entry that turns out to be damaged later ends the process, and is never returned.
 //   - An append that was not synced when the power failed is cleared. Nobody was told that it is there.
 //
@@ -18,8 +19,9 @@
 //
 //	log.db                     Raft's term and vote; with [Bolt], the log too
 //	wal/                       the log, with [WAL]
-//	retired-snapshots/control  how far the log is synced, and copies of the bbolt files
+//	retired-snapshots/control  the [mark], and copies of the bbolt files
 //	../journal                 the [Journal], beside the groups' directories
+//	[Options.Witness]          a copy of the mark
 //
 // Each entry has a checksum in its extensions. A damaged log.db or wal-meta.db is rebuilt from its
 // copy, unless it holds the log.

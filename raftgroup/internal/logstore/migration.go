@@ -52,7 +52,7 @@ func openLog(o Options, stable *stableStore) (*walLog, error) {
 	}
 	options := walOptions{
 		dir: filepath.Join(o.Dir, "wal"), segmentBytes: cmp.Or(o.SegmentBytes, walSegmentBytes),
-		control: stable.control, covered: o.Covered, journal: o.Journal, logger: o.Logger,
+		control: stable.control, covered: o.Covered(), journal: o.Journal, logger: o.Logger,
 	}
 	switch {
 	case place == Bolt && kind == WAL:

@@ -22,7 +22,7 @@ func (s *Store) Recover(snapshot *raft.SnapshotMeta, reached uint64) error {
 }
 
 // check makes sure that there is no gap between the snapshot, which ends at covered, and the log; and
-// that together they reach as far as the log was synced, and as far as any damaged snapshot did.
+// that together they reach as far as the [mark], and as far as any damaged snapshot did.
 func (s *Store) check(covered, reached uint64) error {
 	first, last, err := bounds(s)
 	if err != nil {
@@ -36,10 +36,10 @@ func (s *Store) check(covered, reached uint64) error {
 	if last > covered && first > covered+1 {
 		return disk.Damagef("%s: the log begins with entry %d, and the newest snapshot that is intact ends with %d", s.dir, first, covered)
 	}
-	if reached = max(reached, s.control.synced()); max(last, covered) < reached {
+	if reached = max(reached, s.control.mark.index()); max(last, covered) < reached {
 		return disk.Damagef("%s: the log and the snapshots end with entry %d, and this node has had entry %d", s.dir, max(last, covered), reached)
 	}
-	err = s.control.begin(last)
+	err = s.control.begin(last, covered)
 	s.checksumsFrom = s.control.checksumsFrom()
 	return err
 }

@@ -159,7 +159,7 @@ func TestTornAppendIsNoDamage(t *testing.T) {
 			}
 			d.compare(t, s)
 			if random.IntN(3) == 0 {
-				err = s.control.setSynced(d.last / 2)
+				err = s.control.mark.set(d.last / 2)
 			}
 			if err != nil {
 				t.Fatal(err)

@@ -28,6 +28,7 @@ type Store struct {
 	group         string  // the group's name
 	dir           string
 	control       *control
+	covered       func() uint64
 	checksumsFrom uint64 // all entries from this index on have a checksum; 0: unknown
 	fatal         func(error)
 
@@ -38,24 +39,28 @@ type Store struct {
 
 // Options are what [Open] needs.
 type Options struct {
-	Dir          string   // the group's directory, which has the group's name
-	Kind         Kind     // a log of the other kind is moved
-	SegmentBytes int      // the size of a segment file; 0: the default
-	Covered      uint64   // the last index of the newest intact snapshot
-	Journal      *Journal // nil: every append is synced by itself
+	Dir          string        // the group's directory, which has the group's name
+	Kind         Kind          // a log of the other kind is moved
+	SegmentBytes int           // the size of a segment file; 0: the default
+	Covered      func() uint64 // returns the last index of the newest intact snapshot; nil: there is none
+	Witness      string        // a file outside Dir for a copy of the [mark]; "": none
+	Journal      *Journal      // nil: every append is synced by itself
 	Logger       hclog.Logger
 	Fatal        func(error) // ends the process
 }
 
 // Open opens a group's log, term and vote. Call [Store.Recover] next.
 func Open(o Options) (_ *Store, err error) {
-	s := &Store{group: filepath.Base(o.Dir), dir: o.Dir, fatal: o.Fatal}
+	if o.Covered == nil {
+		o.Covered = func() uint64 { return 0 }
+	}
+	s := &Store{group: filepath.Base(o.Dir), dir: o.Dir, covered: o.Covered, fatal: o.Fatal}
 	defer func() {
 		if err != nil {
 			err = errors.Join(fmt.Errorf("opening the log in %s: %w", o.Dir, err), s.closeFiles())
 		}
 	}()
-	if s.control, err = openControl(o.Dir); err != nil {
+	if s.control, err = openControl(o.Dir, o.Witness); err != nil {
 		return nil, err
 	}
 	if s.stable, err = openStable(o.Dir, s.control, hasData(o.Dir), o.Logger); err != nil {
@@ -133,7 +138,7 @@ func (s *Store) write(logs []*raft.Log) error {
 		if err := s.log.StoreLogs(logs); err != nil {
 			return err
 		}
-		return s.control.setSynced(logs[len(logs)-1].Index)
+		return s.control.mark.raise(logs[len(logs)-1].Index)
 	})
 }
 
@@ -185,8 +190,8 @@ func (s *Store) DeleteRange(low, high uint64) error {
 		if last == 0 {
 			return err // Raft compacts an empty log too, from index 0 on
 		}
-		if err == nil && high >= last {
-			err = s.control.truncate(low - 1)
+		if covered := s.covered(); err == nil && high >= last && last > covered { // entries go that no snapshot has
+			err = s.control.mark.set(max(low-1, covered))
 		}
 		if err != nil {
 			return err

@@ -65,7 +65,7 @@ func (m *segmentMeta) CommitState(state types.PersistentState) error {
 
 // withoutDamage checks all segments. A damaged one that a snapshot covers is dropped, with all before it.
 func (m *segmentMeta) withoutDamage(state types.PersistentState) (types.PersistentState, error) {
-	keep, synced := 0, m.options.control.synced()
+	keep, synced := 0, m.options.control.mark.index()
 	if synced <= m.options.covered {
 		synced = 0
 	}

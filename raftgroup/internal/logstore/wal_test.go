@@ -36,7 +36,7 @@ func (m *walModel) open(dir string) {
 
 func openTestWAL(t *testing.T, dir, controlDir string, segmentBytes int) *walLog {
 	t.Helper()
-	control, err := openControl(controlDir)
+	control, err := openControl(controlDir, "")
 	if err != nil {
 		t.Fatal(err)
 	}

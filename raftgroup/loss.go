@@ -1,0 +1,84 @@
+package raftgroup
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/hashicorp/raft"
+
+	"headcount/raftgroup/internal/logstore"
+)
+
+// A leader has every entry that was committed before its term (Leader Completeness), as long as no voter forgets. A voter
+// that returns from an older copy of its disk has forgotten, and may elect a leader that lacks some. Raft would then have
+// the replicas that still hold those entries replace them.
+//
+// So a replica remembers the last entry that it has applied, also across restarts, and compares what a leader sends with
+// all that it has up to there. A difference is a loss. From then on the replica takes no entry and no snapshot, and no
+// part in elections.
+//
+// A leader that has replaced that part of its log by a snapshot shows nothing to compare.
+
+// Loss says which committed entry the group's leader lacks, or nil if none is known.
+func (g *Group) Loss() error {
+	if loss := g.loss.Load(); loss != nil {
+		return *loss
+	}
+	return nil
+}
+
+// NoteLeader compares the replica with a leader that has committed an entry of its own term, and with it all that it has
+// from earlier ones. This finds a loss while the leader has nothing to send.
+func (g *Group) NoteLeader(id string, term, committed uint64) {
+	if committed < g.committedBefore && term >= g.Term() {
+		g.noteLoss(id, committed+1)
+	}
+}
+
+// checkLeaderLog looks for a loss in a request that is not a heartbeat.
+func (g *Group) checkLeaderLog(a *raft.AppendEntriesRequest) {
+	committed := g.store.Committed() // first: the term may rise, and entries of the later one be committed
+	if a.PrevLogEntry > committed.Index || a.Term < g.Term() {
+		return
+	}
+	if a.PrevLogEntry > 0 && g.contradicts(committed, &raft.Log{Index: a.PrevLogEntry, Term: a.PrevLogTerm}, false) {
+		g.noteLoss(string(a.ID), a.PrevLogEntry)
+		return
+	}
+	for _, theirs := range a.Entries {
+		if theirs.Index <= committed.Index && g.contradicts(committed, theirs, true) {
+			g.noteLoss(string(a.ID), theirs.Index)
+			return
+		}
+	}
+}
+
+// contradicts reports whether another entry is committed at the index of a leader's. Equal terms do not rule that out,
+// because a voter that has forgotten its vote can elect a second leader in one term.
+func (g *Group) contradicts(committed logstore.Position, theirs *raft.Log, hasData bool) bool {
+	if theirs.Index == committed.Index && !hasData { // as in most requests, so the log is not read
+		return theirs.Term != committed.Term
+	}
+	var ours raft.Log
+	if theirs.Index <= g.snapshots.Covered() || g.log.GetLog(theirs.Index, &ours) != nil { // what a snapshot replaces may be in the log still
+		return theirs.Term > committed.Term || theirs.Index == committed.Index && theirs.Term != committed.Term
+	}
+	return theirs.Term != ours.Term || hasData && (theirs.Type != ours.Type || !bytes.Equal(theirs.Data, ours.Data))
+}
+
+func (g *Group) noteLoss(leader string, index uint64) {
+	loss := fmt.Errorf("its leader %s lacks entry %d, and the entries up to %d were committed", leader, index, g.store.Committed().Index)
+	if g.loss.CompareAndSwap(nil, &loss) {
+		g.logger.Error("acknowledged writes are lost: this replica keeps them, and takes no further part", "evidence", loss)
+	}
+}
+
+// noteSnapshot notes that the replica has the newest snapshot.
+func (g *Group) noteSnapshot() error {
+	list, err := g.snapshots.List() // newest first
+	if len(list) > 0 {
+		g.store.Confirm(list[0].Index)
+		g.store.Commit(logstore.Position{Index: list[0].Index, Term: list[0].Term})
+	}
+	return err
+}
