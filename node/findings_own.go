@@ -9,7 +9,7 @@ import (
 
 // ownFindings returns what only this node can see, as it is now.
 func (n *Node) ownFindings() []finding.Finding {
-	found := slices.Concat(n.members.Findings(), n.peers.DetourFindings(), n.groups.Findings(), n.vitals.findings())
+	found := slices.Concat(n.members.Findings(), n.peers.DetourFindings(), n.peers.SetBackFindings(), n.groups.Findings(), n.vitals.findings())
 	if full := n.memory.full.Load(); full != nil {
 		found = append(found, full.finding.At(n.memory.refused.Latest(n.clock.Now())))
 	}

@@ -40,7 +40,7 @@ func (n *Node) report() peers.Report {
 // those that only a dismissal ends are left out.
 func warningsOf(found []finding.Finding) []string {
 	return finding.Texts(slices.DeleteFunc(slices.Clone(found), func(f finding.Finding) bool {
-		return f.Code == finding.ReplicaDamaged || f.Code == finding.Panicked
+		return f.Code == finding.ReplicaDamaged || f.Code == finding.WritesLost || f.Code == finding.Panicked
 	}))
 }
 

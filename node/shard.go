@@ -48,7 +48,7 @@ func newShard(n *Node, number uint32) *shard {
 // run serves the shard until the node stops.
 func (s *shard) run() {
 	n := s.node
-	n.done.Go(func() { s.writes.Run(n.ctx, n.dir.Instance, n.dir.Epoch) })
+	n.done.Go(func() { s.writes.Run(n.ctx, n.dir.Instance, n.dir.Stamp().Epoch) })
 	n.done.Go(func() { s.reads.run(n.ctx, s.askReadIndex) })
 	n.done.Go(func() { s.hurries.run(n.ctx, s.hurryMirror) })
 	n.done.Go(func() { s.keepMirror(n.ctx) })

@@ -4,6 +4,7 @@
 //	identity.json         an [Identity], with a checksum
 //	identity-copy.json    the same, in case that is damaged
 //	groups/               the logs and snapshots of the Raft groups: see package raftgroup
+//	witnesses/            for each group, a copy of how far it has confirmed its log
 //	spool/                outboxes that memory has no room for; emptied at each start
 //	rebuilt/, replaced/   the new and the old data of a restore or a recovery: see [Dir.Rebuild]
 package datadir
@@ -11,6 +12,7 @@ package datadir
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,6 +20,7 @@ import (
 	"sync/atomic"
 
 	"headcount/cluster"
+	"headcount/internal/durable"
 	"headcount/internal/lockfile"
 )
 
@@ -28,13 +31,10 @@ type Dir struct {
 	Path     string
 	ID       string // of its node
 	Instance string // see [Identity]
-	Epoch    uint64
 
 	lock     *os.File
-	document atomic.Pointer[cluster.State] // that of the identity, for readers that must not wait for the disk
-
-	mu       sync.Mutex // guards identity and its files
-	identity Identity
+	mu       sync.Mutex               // held while the identity changes
+	identity atomic.Pointer[Identity] // as it is on disk, and immutable: readers must not wait for the disk
 }
 
 // Open locks the data directory of a node, makes it if it is new, and counts this start.
@@ -65,11 +65,30 @@ func Open(path, id, cluster string) (_ *Dir, err error) {
 	case who.Cluster != cluster:
 		return nil, fmt.Errorf("data directory %s belongs to cluster %q, not %q: give this node another one, or correct cluster.name", path, who.Cluster, cluster)
 	}
-	who.Epoch++
+	if err := tidy(path, len(who.Starts) > 0); err != nil {
+		return nil, err
+	}
+	if len(who.Starts) == 0 { // a copy from before an upgrade, too, lacks all later starts
+		who.Starts = []Stamp{{Instance: who.Instance, Epoch: who.Epoch}}
+	}
+	who.start()
 	if err := who.save(path); err != nil {
 		return nil, err
 	}
 	return newDir(path, lock, who), nil
+}
+
+// tidy removes unfinished identities, and the witnesses unless they were kept up since the last start. They were not
+// after a rebuild, or by a version that knows none: the identity has no starts then.
+func tidy(path string, witnessed bool) (err error) {
+	stale, _ := fs.Glob(os.DirFS(path), "identity*.part") // fails for a bad pattern only
+	if !witnessed {
+		stale = append(stale, witnessesDir)
+	}
+	for _, name := range stale {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(path, name)))
+	}
+	return errors.Join(err, os.MkdirAll(filepath.Join(path, witnessesDir), 0o700), durable.SyncDir(path))
 }
 
 // Inspect locks the data directory of another node of a cluster, to read it.
@@ -86,8 +105,8 @@ func Inspect(path, incarnation string) (*Dir, error) {
 }
 
 func newDir(path string, lock *os.File, who *Identity) *Dir {
-	d := &Dir{Path: path, ID: who.ID, Instance: who.Instance, Epoch: who.Epoch, lock: lock, identity: *who}
-	d.document.Store(who.Document)
+	d := &Dir{Path: path, ID: who.ID, Instance: who.Instance, lock: lock}
+	d.identity.Store(who)
 	return d
 }
 
@@ -116,67 +135,61 @@ func (d *Dir) ClearSpool() error {
 	return os.MkdirAll(d.Spool(), 0o700)
 }
 
-// Remember notes that a group has data here from now on.
-func (d *Dir) Remember(group string) error {
+// update stores a changed copy of the identity, if change returns true. It must not write to the maps and slices that
+// the copy shares.
+func (d *Dir) update(change func(*Identity) bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if slices.Contains(d.identity.Groups, group) {
+	who := *d.identity.Load()
+	if !change(&who) {
 		return nil
 	}
-	d.identity.Groups = append(d.identity.Groups, group)
-	return d.identity.save(d.Path)
+	if err := who.save(d.Path); err != nil {
+		return err
+	}
+	d.identity.Store(&who)
+	return nil
+}
+
+// Remember notes that a group has data here from now on.
+func (d *Dir) Remember(group string) error {
+	return d.update(func(w *Identity) bool {
+		known := slices.Contains(w.Groups, group)
+		w.Groups = append(slices.Clip(w.Groups), group)
+		return !known
+	})
 }
 
 // Forget notes that a group's data is about to be deleted.
 func (d *Dir) Forget(group string) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	i := slices.Index(d.identity.Groups, group)
-	if i < 0 {
-		return nil
-	}
-	d.identity.Groups = slices.Delete(d.identity.Groups, i, i+1)
-	return d.identity.save(d.Path)
+	return d.update(func(w *Identity) bool {
+		known := slices.Contains(w.Groups, group)
+		w.Groups = slices.DeleteFunc(slices.Clone(w.Groups), func(name string) bool { return name == group })
+		return known
+	})
 }
 
 // Knows reports whether a group must have data here.
-func (d *Dir) Knows(group string) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return slices.Contains(d.identity.Groups, group)
-}
+func (d *Dir) Knows(group string) bool { return slices.Contains(d.identity.Load().Groups, group) }
 
 // IsUsed reports whether the directory has anything of a cluster.
-func (d *Dir) IsUsed() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.identity.Document != nil || len(d.identity.Groups) > 0
-}
+func (d *Dir) IsUsed() bool { return d.Document() != nil || len(d.identity.Load().Groups) > 0 }
 
 // Invites reports whether a node is one of [Identity.Invited].
-func (d *Dir) Invites(id string) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return slices.Contains(d.identity.Invited, id)
-}
+func (d *Dir) Invites(id string) bool { return slices.Contains(d.identity.Load().Invited, id) }
 
 // Document returns the cluster's document that is on disk, or nil.
-func (d *Dir) Document() *cluster.State { return d.document.Load() }
+func (d *Dir) Document() *cluster.State { return d.identity.Load().Document }
 
 // Store writes the cluster's document to disk if it is newer than the one there: after a start the log yields all
 // older ones again.
 func (d *Dir) Store(s *cluster.State) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	who := &d.identity
-	if s.Birth == nil || who.Document != nil && s.Revision <= who.Document.Revision {
-		return nil
-	}
-	who.Document = s
-	who.Invited = slices.DeleteFunc(who.Invited, func(id string) bool { return s.Nodes[id].ID != "" })
-	if err := who.save(d.Path); err != nil {
-		return err
-	}
-	d.document.Store(s)
-	return nil
+	return d.update(func(w *Identity) bool {
+		if s.Birth == nil || w.Document != nil && s.Revision <= w.Document.Revision {
+			return false
+		}
+		w.Document = s
+		w.Invited = slices.DeleteFunc(slices.Clone(w.Invited), func(id string) bool { return s.Nodes[id].ID != "" })
+		return true
+	})
 }

@@ -22,12 +22,12 @@ const (
 	copyFile     = "identity-copy.json"
 )
 
-// Identity says whose a data directory is, how often its node has started, and which groups have data there.
+// Identity says whose a data directory is, when its node has started, and which groups have data there.
 type Identity struct {
 	ID       string   `json:"id"`
 	Cluster  string   `json:"cluster"`  // the name of the cluster whose data this is
 	Instance string   `json:"instance"` // 32 hexadecimal digits, drawn once
-	Epoch    uint64   `json:"epoch"`    // starts so far, this one included
+	Epoch    uint64   `json:"epoch"`    // of this start, and higher than that of any other
 	Groups   []string `json:"groups"`   // opened before: their data must be there
 	// Document is the cluster's, as this node last knew it. After a start the log yields it only once
 	// the cluster group has a leader, and to find that one the nodes need each other's addresses. nil
@@ -35,6 +35,12 @@ type Identity struct {
 	Document *cluster.State `json:"document,omitempty"`
 	// Invited are nodes that this one, which was restored or recovered, takes in once they answer.
 	Invited []string `json:"invited,omitempty"`
+
+	// Earlier versions drop what follows when they start.
+	Starts   []Stamp          `json:"starts,omitempty"`   // the last stamp of each recent start, this one included
+	CaughtUp uint64           `json:"caughtUp,omitempty"` // an epoch: see [Dir.NoteCaughtUp]
+	Seen     map[string]Stamp `json:"seen,omitempty"`     // of the other nodes, by ID
+	Bars     map[string]Bar   `json:"bars,omitempty"`     // by group
 }
 
 // NewInstance draws the name of a data directory.
@@ -47,10 +53,14 @@ func NewInstance() string {
 // loadIdentity returns that of a directory, nil if the directory is new.
 func loadIdentity(dir string) (*Identity, error) {
 	old, err := readIdentity(filepath.Join(dir, identityFile))
+	spare, copyErr := readIdentity(filepath.Join(dir, copyFile))
+	if err == nil && copyErr == nil && spare.Instance == old.Instance && spare.Epoch >= old.Epoch {
+		return spare, nil // it is written first, so the other file may be older
+	}
 	if err == nil || errors.Is(err, os.ErrPermission) {
 		return old, err
 	}
-	if spare, copyErr := readIdentity(filepath.Join(dir, copyFile)); copyErr == nil {
+	if copyErr == nil {
 		spare.Epoch += copyEpochs
 		return spare, nil
 	}

@@ -36,7 +36,7 @@ func TestIdentityOutlivesDamage(t *testing.T) {
 	if err := want.Store(&cluster.State{Revision: 7, Birth: &cluster.Birth{Incarnation: "x"}}); err != nil {
 		t.Fatal(err)
 	}
-	epoch := want.Epoch
+	epoch := want.Stamp().Epoch
 	for round := range 300 {
 		path := []string{filepath.Join(dir, identityFile), filepath.Join(dir, copyFile)}[random.IntN(2)]
 		data, err := os.ReadFile(path)
@@ -62,10 +62,10 @@ func TestIdentityOutlivesDamage(t *testing.T) {
 		if err != nil {
 			t.Fatalf("round %d, %s: %v\n%s", round, path, err, data)
 		}
-		if got.Instance != want.Instance || !got.Knows("cluster") || got.Document().Revision != 7 || got.Epoch <= epoch {
+		if got.Instance != want.Instance || !got.Knows("cluster") || got.Document().Revision != 7 || got.Stamp().Epoch <= epoch {
 			t.Fatalf("round %d, %s: it is %+v\n%s", round, path, got, data)
 		}
-		epoch = got.Epoch
+		epoch = got.Stamp().Epoch
 	}
 }
 
@@ -95,8 +95,8 @@ func TestIdentityOfAnEarlierVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	who.identity.Epoch += 10
-	data, err := json.MarshalIndent(who.identity, "", "  ")
+	earlier := Identity{ID: who.ID, Cluster: "test", Instance: who.Instance, Epoch: 2 * who.Stamp().Epoch}
+	data, err := json.MarshalIndent(earlier, "", "  ")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,7 +104,7 @@ func TestIdentityOfAnEarlierVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := reopenIdentity(t, dir)
-	if err != nil || got.Epoch != who.identity.Epoch+1 {
-		t.Errorf("its epoch is %d (%v), not %d", got.Epoch, err, who.identity.Epoch+1)
+	if err != nil || got.Stamp().Epoch != earlier.Epoch+1 {
+		t.Errorf("its epoch is %d (%v), not %d", got.Stamp().Epoch, err, earlier.Epoch+1)
 	}
 }

@@ -13,10 +13,15 @@ type SetAside struct {
 	Written time.Time // last, of all its files
 }
 
-// SetAside lists what was damaged, and what [Dir.Rebuild] has replaced. What cannot be read is left out.
+// SetAside lists what was damaged, what is kept for its lost writes, and what [Dir.Rebuild] has replaced. What cannot be read is left out.
 func (d *Dir) SetAside() (all []SetAside) {
 	dir := os.DirFS(d.Path)
 	damaged, _ := fs.Glob(dir, groupsDir+"/damaged-*") // fails for a bad pattern only
+	for group, bar := range d.Bars() {
+		if bar.LostAt != 0 {
+			damaged = append(damaged, groupsDir+"/"+group)
+		}
+	}
 	for _, name := range append(damaged, replacedDir+"/"+groupsDir) {
 		data := SetAside{Path: filepath.Join(d.Path, name)}
 		_ = fs.WalkDir(dir, name, func(_ string, e fs.DirEntry, err error) error {

@@ -21,7 +21,7 @@ import (
 )
 
 // ClusterName is the name of the cluster group: on disk, in reports and in logs.
-const ClusterName = "cluster"
+const ClusterName = peers.ClusterGroup
 
 // ShardName returns that of a shard's group.
 func ShardName(shard uint32) string { return fmt.Sprint(shardPrefix, shard) }
@@ -46,6 +46,8 @@ type Groups struct {
 	host    *raftgroup.Host
 	cluster atomic.Pointer[raftgroup.Group]
 	damaged atomic.Pointer[finding.Finding] // the last time that this process found a replica so
+
+	clusterLostAt atomic.Int64 // when the cluster group's loss was first seen, in Unix seconds
 }
 
 // Open opens what all groups share, and none of them.
@@ -72,7 +74,7 @@ func (g *Groups) Close() (err error) {
 
 // OpenCluster opens the cluster group. [DamageOf] tells whether an error can be healed; healed says that it was.
 func (g *Groups) OpenCluster(healed bool) error {
-	cluster, err := raftgroup.Open(g.options(0, ClusterName, g.Document, healed))
+	cluster, err := g.open(g.options(0, ClusterName, g.Document, healed))
 	if err == nil {
 		g.cluster.Store(cluster)
 	}
@@ -87,6 +89,13 @@ func (g *Groups) Cluster() *raftgroup.Group { return g.cluster.Load() }
 func (g *Groups) OpenShard(shard uint32, machine raft.FSM, seeded, healed bool) (*raftgroup.Group, error) {
 	o := g.options(shard+1, ShardName(shard), machine, healed)
 	o.Seeded, o.Fence = seeded, raftgroup.Fence(g.Document.Stored().Shard(int(shard)).Fence)
+	return g.open(o)
+}
+
+func (g *Groups) open(o raftgroup.Options) (*raftgroup.Group, error) {
+	if bar, barred := g.Dir.Bars()[o.Name]; barred {
+		return nil, &Damage{Group: o.Name, What: bar.Why, kept: bar.LostAt != 0}
+	}
 	return raftgroup.Open(o)
 }
 
@@ -95,7 +104,7 @@ func (g *Groups) OpenShard(shard uint32, machine raft.FSM, seeded, healed bool) 
 func (g *Groups) options(number uint32, name string, machine raft.FSM, healed bool) raftgroup.Options {
 	return raftgroup.Options{
 		Config: g.Raft, Number: number, Name: name, Dir: g.Dir.Groups(), HadData: g.Dir.Knows(name) && !healed, Node: g.Dir.ID,
-		Machine: machine, Host: g.host, Transport: g.Peers.Transport, Address: g.Peers.Address, Fatal: g.Fatal, Logger: g.Logger,
+		Witness: g.Dir.Witness(name), Machine: machine, Host: g.host, Transport: g.Peers.Transport, Address: g.Peers.Address, Fatal: g.Fatal, Logger: g.Logger,
 	}
 }
 
@@ -105,10 +114,15 @@ func (g *Groups) HasShard(shard uint32) bool {
 	return g.Dir.Knows(name) || raftgroup.Exists(g.Dir.Groups(), name)
 }
 
-// RemoveShard deletes what this node has of a shard, whose group must be closed.
+// RemoveShard deletes what this node has of a shard, whose group must be closed. Lost writes are only set aside.
 func (g *Groups) RemoveShard(shard uint32) error {
 	name := ShardName(shard)
-	if err := g.Dir.Forget(name); err != nil {
+	if g.Dir.Bars()[name].LostAt != 0 {
+		if err := raftgroup.SetAside(g.Dir.Groups(), name); err != nil {
+			return err
+		}
+	}
+	if err := errors.Join(g.Dir.Renew(name), g.Dir.Forget(name)); err != nil {
 		return err
 	}
 	return raftgroup.Remove(g.Dir.Groups(), name)

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"headcount/cluster"
 	"headcount/internal/failpoint"
 	"headcount/internal/finding"
 	"headcount/internal/wait"
@@ -28,8 +28,8 @@ const (
 // Damage says why this node's replica of a group is closed. A replica is in one of three states:
 //
 //	whole     it is open
-//	damaged   it is closed: what is on disk is not what was synced there, its state is not that
-//	          of a majority, or it does not follow its log
+//	damaged   it is closed: what is on disk is not what was synced there or is an older copy, its
+//	          state is not that of a majority, or it does not follow its log
 //	demoted   it is closed, and has no vote: a majority of the others has committed that
 //
 //	whole ── found by raftgroup.Open, or by package replica ──> damaged
@@ -38,7 +38,7 @@ const (
 //
 // Then it is like that of a node that joins: it gets a snapshot and the log, and votes again once it has
 // caught up (package reconcile). Wherever the process ends on the way, the next one finds the data damaged or
-// gone, and takes all steps again.
+// gone, and takes all steps again. A replica that has writes which its leader has lost stays closed: see [Groups.Keep].
 //
 // # Why no acknowledged write is lost
 //
@@ -54,10 +54,18 @@ type Damage struct {
 	Group string
 	What  string                 // is damaged, for an operator
 	waits atomic.Pointer[string] // why the others have not taken its vote away; nil: they are being asked
+	kept  bool                   // What is a loss
 }
+
+// Error implements error.
+func (d *Damage) Error() string { return d.Group + " " + d.String() }
 
 // String completes "shard 0 …".
 func (d *Damage) String() string {
+	if d.kept {
+		return "has acknowledged writes here that the cluster has lost (" + d.What + "): this node keeps them, " +
+			`and neither votes nor answers for it. See "Acknowledged writes are lost" in docs/RECOVERY.md`
+	}
 	text := "is damaged here (" + d.What + "): this node neither votes nor answers for it until the others have sent it anew"
 	if why := d.waits.Load(); why != nil {
 		text += ". They cannot yet (" + *why + "): start those that are missing, and upgrade those that are older, " +
@@ -66,21 +74,24 @@ func (d *Damage) String() string {
 	return text
 }
 
-// DamageOf returns the damage that an error of [raftgroup.Open] tells of, nil for any other.
+// DamageOf returns the damage that an error of opening a group tells of, nil for any other.
 func DamageOf(err error) *Damage {
 	if found := new(raftgroup.Damage); errors.As(err, &found) {
 		return &Damage{Group: found.Group, What: found.What}
 	}
-	return nil
+	barred, _ := errors.AsType[*Damage](err)
+	return barred
 }
 
 // Heal returns once a damaged replica may be opened with nothing, or ctx has ended.
 func (g *Groups) Heal(ctx context.Context, d *Damage) error {
-	g.Logger.Error("a replica is damaged: the others are asked for its data", "group", d.Group, "damage", d.What)
-	found := finding.New(finding.ReplicaDamaged, "its replica of %s was damaged: %s", d.Group, d.What).On(g.Peers.Self.ID).At(time.Now().Unix())
-	if shard, err := strconv.Atoi(strings.TrimPrefix(d.Group, shardPrefix)); err == nil {
-		found = found.In(shard)
+	if d.kept {
+		g.Logger.Error(d.Error())
+		<-ctx.Done()
+		return ctx.Err()
 	}
+	g.Logger.Error("a replica is damaged: the others are asked for its data", "group", d.Group, "damage", d.What)
+	found := g.about(d.Group, finding.New(finding.ReplicaDamaged, "its replica of %s was damaged: %s", d.Group, d.What).At(time.Now().Unix()))
 	g.damaged.Store(&found)
 	// From now on an empty replica is a damaged one, and never one that begins.
 	if err := g.Dir.Remember(d.Group); err != nil {
@@ -102,20 +113,31 @@ func (g *Groups) Heal(ctx context.Context, d *Damage) error {
 	}
 	d.waits.Store(nil)
 	g.Logger.Info("a damaged replica has no vote now: it begins anew, and its data is set aside", "group", d.Group)
-	err := raftgroup.SetAside(g.Dir.Groups(), d.Group)
-	failpoint.Reach(failpoint.HealSetAside, d.Group)
-	return err
-}
-
-// Findings tells of the last damage that this process has found.
-func (g *Groups) Findings() []finding.Finding {
-	if found := g.damaged.Load(); found != nil {
-		return []finding.Finding{*found}
+	if err := errors.Join(g.barShardsWith(d.Group), raftgroup.SetAside(g.Dir.Groups(), d.Group)); err != nil {
+		return err
 	}
-	return nil
+	failpoint.Reach(failpoint.HealSetAside, d.Group)
+	return g.Dir.Renew(d.Group)
 }
 
-// demotion asks a group's leader to take the sender's vote away.
+// barShardsWith passes the bar of an outdated cluster group on to the shards that this node votes in. The demotion has
+// brought the latest document, which also has those that came after the copy was made: an empty replica must not vote either.
+func (g *Groups) barShardsWith(group string) error {
+	bar, barred := g.Dir.Bars()[group]
+	if !barred || group != ClusterName {
+		return nil
+	}
+	var names []string
+	document := g.Document.Newest()
+	for shard := range document.ShardCount() {
+		if !document.IsPlaced() || document.Shard(shard).IsOn(g.Dir.ID) {
+			names = append(names, ShardName(uint32(shard)))
+		}
+	}
+	return g.Dir.Bar(bar, names...)
+}
+
+// demotion asks a group's leader to take the sender's vote away. The reply is the leader's document; earlier versions send none.
 type demotion struct {
 	Group    string `json:"group"`
 	Node     string `json:"node"`
@@ -135,23 +157,25 @@ func (g *Groups) demote(ctx context.Context, group string) error {
 	}
 	var failures []string
 	for _, id := range others {
-		err := g.askToDemote(ctx, id, request)
+		reply, err := g.askToDemote(ctx, id, request)
 		if err == nil {
-			return nil
+			var document cluster.State
+			_ = json.Unmarshal(reply, &document) // an empty one is not taken
+			return g.Document.Take(&document)
 		}
 		failures = append(failures, fmt.Sprintf("%s: %v", id, fault.Brief(err)))
 	}
 	return errors.New(strings.Join(failures, "; "))
 }
 
-func (g *Groups) askToDemote(ctx context.Context, id string, request []byte) error {
+func (g *Groups) askToDemote(ctx context.Context, id string, request []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, demoteTimeout)
 	defer cancel()
-	_, err := g.Peers.Call(ctx, id, peers.KindDemote, request)
+	reply, err := g.Peers.Call(ctx, id, peers.KindDemote, request)
 	if remote := new(transport.RemoteError); errors.As(err, &remote) && strings.HasPrefix(remote.Text, "request of unknown kind") {
-		return errors.New("its version is older")
+		return nil, errors.New("its version is older")
 	}
-	return err
+	return reply, err
 }
 
 // AnswerDemotion handles peers.KindDemote: here if this node leads the group, otherwise by passing it on once.
@@ -179,7 +203,7 @@ func (g *Groups) AnswerDemotion(ctx context.Context, payload []byte) ([]byte, er
 		failpoint.Reach(failpoint.HealDemoted, d.Group)
 		g.Peers.Forget(d.Node) // what it reported before does not make it a voter again
 		g.Logger.Warn("a node's replica is damaged: its vote is taken away until it has caught up", "group", d.Group, "node", d.Node)
-		return nil, nil
+		return json.Marshal(g.Document.Newest())
 	case leader == "" || leader == d.Node || d.PassedOn:
 		return nil, errors.New("it knows no leader")
 	}
@@ -188,8 +212,9 @@ func (g *Groups) AnswerDemotion(ctx context.Context, payload []byte) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
-	if err := g.askToDemote(ctx, leader, request); err != nil {
+	reply, err := g.askToDemote(ctx, leader, request)
+	if err != nil {
 		return nil, fmt.Errorf("%s leads the group: %w", leader, fault.Brief(err))
 	}
-	return nil, nil
+	return reply, nil
 }

@@ -42,6 +42,7 @@ type askedGroups struct {
 func (p *Peers) Run(ctx context.Context) {
 	var exchanges sync.WaitGroup
 	defer exchanges.Wait()
+	exchanges.Go(func() { p.keepStamps(ctx) })
 	wait.Every(ctx, ReportEvery, func() {
 		mine := p.own()
 		for _, id := range p.Document.Newest().NodeIDs() {
@@ -76,7 +77,7 @@ func (p *Peers) exchange(ctx context.Context, id string, mine Report) {
 	if heard && p.Document.Newest().IsPlaced() && !mine.Stopping {
 		mine = Report{Node: mine.Node, Instance: mine.Instance, Process: mine.Process, Peer: mine.Peer, GroupsSum: max(had.GroupsSum, 1)}
 	}
-	mine.Revision = p.Document.Newest().Revision
+	mine.Revision, mine.Seen = p.Document.Newest().Revision, p.seenOf(id)
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	asked, sent := time.Now(), p.Clock.Read()
@@ -107,6 +108,7 @@ func (p *Peers) exchange(ctx context.Context, id string, mine Report) {
 			p.Fatal(err)
 		}
 	}
+	p.noteStamp(id, theirs.Stamp)
 	p.note(theirs, asked)
 }
 
@@ -116,6 +118,9 @@ func (p *Peers) answer(ctx context.Context, payload []byte) ([]byte, error) {
 	if err := json.Unmarshal(payload, &theirs); err != nil {
 		return nil, fmt.Errorf("report: %w", err)
 	}
+	if err := p.checkStamp(theirs.Node, theirs.Seen); err != nil {
+		return nil, err
+	}
 	other := ""
 	if theirs.Process != "" {
 		other = p.register(ctx, theirs.Node, process{theirs.Process, true, theirs.Instance, theirs.Peer})
@@ -124,7 +129,7 @@ func (p *Peers) answer(ctx context.Context, payload []byte) ([]byte, error) {
 		p.note(theirs, time.Time{})
 	}
 	mine := p.own()
-	mine.Other = other
+	mine.Other, mine.Stamp = other, p.Dir.Stamp()
 	if document := p.Document.Newest(); theirs.Revision != 0 && theirs.Revision < document.Revision {
 		mine.Document = document
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"headcount/node/internal/clock"
+	"headcount/node/internal/datadir"
 	"headcount/transport"
 )
 
@@ -32,6 +33,8 @@ type Hello struct {
 	Zone    string `json:"zone,omitempty"`
 	Running bool   `json:"running,omitempty"`
 	Other   string `json:"other,omitempty"` // where another process runs with the data of the one to be registered
+
+	Seen datadir.Stamp `json:"seen,omitzero"` // of the one to be registered
 }
 
 // NotLoaded stands for the incarnation of a node that has data of a cluster, but has not read
@@ -41,7 +44,8 @@ const NotLoaded = "not loaded yet"
 type helloRequest struct {
 	ID string `json:"id"` // who asks
 	// Register is the asking process, before it sends Raft messages.
-	Register *process `json:"register,omitempty"`
+	Register *process      `json:"register,omitempty"`
+	Seen     datadir.Stamp `json:"seen,omitzero"` // of the node that is asked; with Register
 }
 
 func (p *Peers) answerHello(ctx context.Context, payload []byte) ([]byte, error) {
@@ -56,7 +60,10 @@ func (p *Peers) answerHello(ctx context.Context, payload []byte) ([]byte, error)
 		Process: p.Process, Running: p.Life.State().IsRegistered(), Version: Version, Zone: p.Zone,
 	}
 	if asking.Register != nil {
-		h.Other = p.register(ctx, asking.ID, *asking.Register)
+		if err := p.checkStamp(asking.ID, asking.Seen); err != nil {
+			return nil, err
+		}
+		h.Other, h.Seen = p.register(ctx, asking.ID, *asking.Register), p.seenOf(asking.ID)
 	}
 	if state := p.Document.Applied(); state.Birth != nil {
 		h.Incarnation = state.Birth.Incarnation

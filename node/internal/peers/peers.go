@@ -7,6 +7,7 @@
 //	heard.go                who is alive, who leads, and who has caught up, by these reports
 //	version.go              which messages and log entries all of them understand
 //	process.go              at most one process runs with a node's data
+//	stamps.go               a node that starts from an older copy of its disk is told so
 //	ancestry.go             a node ends when its cluster was succeeded by a restored one
 //
 // Nothing that is committed rests on a report: one may be late or lost at any time.
@@ -17,7 +18,9 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 
+	"headcount/internal/finding"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/datadir"
 	"headcount/node/internal/document"
@@ -65,11 +68,13 @@ type Peers struct {
 
 	introduced sync.Map // the addresses of nodes that have registered this process
 	processors processorMeter
+	setBack    atomic.Pointer[finding.Finding] // see [Peers.SetBackFindings]
 	mu         struct {
 		sync.Mutex
 		reports   map[string]heardReport // by ID, like the others
 		moved     map[string]movedNode
 		processes map[string]process
+		seen      map[string]datadir.Stamp
 	}
 }
 
@@ -79,6 +84,7 @@ func New(o Options) *Peers {
 	p.mu.reports = make(map[string]heardReport)
 	p.mu.moved = make(map[string]movedNode)
 	p.mu.processes = make(map[string]process)
+	p.mu.seen = o.Dir.Seen()
 	instance, _ := datadir.ParseInstance(o.Dir.Instance) // checked when it was read
 	p.Transport = transport.New(transport.Config{
 		Cluster:           o.Cluster,

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -98,13 +99,17 @@ func (p *Peers) introduce(ctx context.Context, to string) error {
 	if _, done := p.introduced.Load(to); done {
 		return nil
 	}
-	h, err := p.sayHello(ctx, to, helloRequest{ID: p.Self.ID, Register: p.ownProcess()})
+	id, _, _ := strings.Cut(to, "@")
+	h, err := p.sayHello(ctx, to, helloRequest{ID: p.Self.ID, Register: p.ownProcess(), Seen: p.seenOf(id)})
 	if err != nil {
 		return err
 	}
 	p.yieldTo(h.ID, h.Ancestry)
 	if h.Other != "" {
 		return p.secondTo(h.Other)
+	}
+	if err := p.checkStamp(h.ID, h.Seen); err != nil {
+		return err
 	}
 	p.introduced.Store(to, true)
 	return nil

@@ -7,6 +7,7 @@ import (
 	"headcount/cluster"
 	"headcount/internal/finding"
 	"headcount/node/internal/clock"
+	"headcount/node/internal/datadir"
 	"headcount/raftgroup"
 )
 
@@ -35,6 +36,10 @@ type Report struct {
 	// A request has the Revision of the sender's document. If that is outdated, the reply has the Document.
 	Revision uint64         `json:"revision,omitempty"`
 	Document *cluster.State `json:"document,omitempty"`
+
+	// A request has the last stamp that its sender has Seen of the other node, and the reply that node's latest Stamp.
+	Seen  datadir.Stamp `json:"seen,omitzero"`
+	Stamp datadir.Stamp `json:"stamp,omitzero"`
 
 	Zone        string        `json:"zone,omitempty"`
 	MemoryLimit int64         `json:"memoryLimit,omitempty"`

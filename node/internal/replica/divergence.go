@@ -95,6 +95,9 @@ func (r *Replica) Differs(report peers.Report) bool {
 	if theirs.Replica == nil {
 		return false
 	}
+	if theirs.IsCurrent() && report.Understands() >= peers.VersionFindings { // earlier ones may say so a moment too soon
+		r.Group.NoteLeader(report.Node, theirs.Term, theirs.Commit)
+	}
 	ours, at := digestOf(r.Machine.Stats()), peers.DigestAt{Index: theirs.Replica.Index, Digest: theirs.Replica.Digest}
 	r.digests.note(r.Self, ours)
 	r.digests.note(report.Node, at)
@@ -108,11 +111,11 @@ func (r *Replica) Differs(report peers.Report) bool {
 	return true
 }
 
-// judgeDigests acts on what the digests say, until the replica stops.
+// judgeDigests acts on what the digests say, and on a loss, until the replica stops.
 func (r *Replica) judgeDigests() {
 	wait.Every(r.ctx, peers.ReportEvery, func() {
 		v, index := r.digests.judge(r.Self, r.Group.Voters())
-		if v == wrong {
+		if v == wrong || r.Group.Loss() != nil {
 			r.giveUp("its state at index %d was not that of a majority", index)
 			return
 		}

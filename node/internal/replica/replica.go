@@ -171,9 +171,13 @@ func (r *Replica) Close() (err error) {
 // Damage says why the replica has to be replaced, nil if it is whole.
 func (r *Replica) Damage() *groups.Damage { return r.damaged.Load() }
 
-// giveUp stops the replica as a damaged one.
+// giveUp stops the replica as a damaged one, or as one to be kept if its leader has lost entries: that explains any other symptom.
 func (r *Replica) giveUp(format string, args ...any) {
-	r.damaged.Store(&groups.Damage{Group: r.Group.Name(), What: fmt.Sprintf(format, args...)})
+	d := &groups.Damage{Group: r.Group.Name(), What: fmt.Sprintf(format, args...)}
+	if loss := r.Group.Loss(); loss != nil {
+		d = r.Groups.Keep(r.Group.Name(), loss)
+	}
+	r.damaged.Store(d)
 	r.stop()
 }
 

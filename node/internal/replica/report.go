@@ -12,7 +12,7 @@ import (
 func (r *Replica) Report() peers.GroupReport {
 	term := r.settled.Load() // before its status is taken
 	g := peers.ReportGroup(r.Group)
-	g.Settled, g.Shared, g.Kept = term != 0, r.digests.shared.Load(), r.kept.Load()
+	g.Settled, g.Shared, g.Kept = term != 0 && term == g.Term, r.digests.shared.Load(), r.kept.Load()
 	if g.Settled {
 		g.Unconfirmed = time.Since(r.ledAloneAt(term))
 	}
