@@ -34,7 +34,7 @@ RACE_WRITES_full = 20000
 RACE_WRITES_short = 8000
 RACE_FLAGS_short = -short
 
-.PHONY: help run seed build dist test test-all race matrix chaos planted lint fuzz bench profile migrate-up migrate-down deps clean
+.PHONY: help run seed build dist test test-all race matrix files chaos planted lint fuzz bench profile migrate-up migrate-down deps clean
 .DEFAULT_GOAL := help
 
 help:
@@ -73,6 +73,10 @@ race: deps ## the tests under the race detector (RACE=short: fewer faults)
 matrix: ## every fault at every step of splits, moves and the like (CASE=split-built: by name, CLUSTERS=2: fewer at once)
 	HEADCOUNT_SYSTEMTEST_MATRIX='$(value CASE)' HEADCOUNT_SYSTEMTEST_CLUSTERS=$(CLUSTERS) \
 		$(GO) test -count=1 -timeout 0 -v -run 'TestMatrix$$' ./systemtest
+
+files: ## lose, truncate and set back every file of a data directory, in every state (CASE=purge/lose: by state and fault)
+	HEADCOUNT_SYSTEMTEST_FILES=1 HEADCOUNT_SYSTEMTEST_CLUSTERS=$(CLUSTERS) \
+		$(GO) test -count=1 -timeout 0 -v -run 'TestFiles$$/$(value CASE)' ./systemtest
 
 chaos: deps ## a cluster that splits and moves shards under faults of networks, disks, clocks and processes (DURATION=1h, SEED=7: the same faults again)
 	HEADCOUNT_SYSTEMTEST_CHAOS=$(DURATION) HEADCOUNT_SYSTEMTEST_CHAOS_SEED=$(or $(SEED),$(shell date +%s)) \
