@@ -37,8 +37,8 @@
 //
 // Raft calls Apply, Snapshot and Restore from one goroutine, and Persist from another while Apply
 // goes on. SpoolOutbox is called by one goroutine at a time, every other method by any. One lock
-// protects the state. Whoever reads holds it shared, and a [Preparation] exclusively, each for a
-// fraction of a millisecond at most.
+// protects the state. Whoever reads holds it shared, and a [Preparation] or [Machine.Reclaim]
+// exclusively, each for a fraction of a millisecond at most.
 //
 // # Structure
 //

@@ -5,6 +5,7 @@ package fsm
 //	no longer counted   the next read         Machine.lockAt → moveReadWatermark
 //	drained             the tick, an entry    replica.tick (package node) → Machine.Apply → applyTick → drain
 //	swept               the entries after it  Machine.Apply → reclaim → table.Table.Sweep
+//	                    or the replica alone  Machine.Reclaim → reclaim
 //
 // Only draining is replicated: the watermark, the counts, the digest. The read watermark depends
 // on when this node was read last, and where a membership lies in the table, or whether a drained

@@ -193,3 +193,39 @@ func TestSweepKeepsUpWithBulkWrites(t *testing.T) {
 		t.Errorf("one list took %d bytes, and the eighth takes %d", first, used)
 	}
 }
+
+// Both replicas apply the same entries. One has a snapshot open meanwhile, and gets no entry afterwards.
+func TestAReplicaSweepsWithoutEntries(t *testing.T) {
+	for name, remove := range map[string]func(*shard){
+		"tick":     func(s *shard) { s.tick(noon+minute, noon+minute) },
+		"emptying": func(s *shard) { s.write(noon, empty("RU")) },
+	} {
+		byEntries, alone := newShard(t), newShard(t)
+		for _, s := range []*shard{byEntries, alone} {
+			s.propose(settings{Revision: 2, SegmentsMax: 100})
+			records := []fsm.Record{put("stays", "sports", noon+day)}
+			for i := range 30_000 {
+				records = append(records, put(numbered("user", i), "RU", noon+minute))
+			}
+			s.write(noon, records...)
+		}
+		full := alone.UsedBytes()
+		_, release := alone.Freeze()
+		for remove(byEntries); byEntries.IsReclaiming(); {
+			byEntries.propose(ack(0))
+		}
+		for remove(alone); alone.index < byEntries.index; {
+			alone.propose(ack(0))
+		}
+		if alone.Reclaim(t.Context()); alone.UsedBytes() < full/2 {
+			t.Errorf("%s: an open snapshot has lost its memberships", name)
+		}
+		release()
+		if alone.Reclaim(t.Context()); alone.UsedBytes() > full/10 {
+			t.Errorf("%s: %d of %d bytes are still used", name, alone.UsedBytes(), full)
+		}
+		if got, want := alone.Stats(), byEntries.Stats(); got != want {
+			t.Errorf("%s: %+v, want %+v", name, got, want)
+		}
+	}
+}

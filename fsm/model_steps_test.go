@@ -118,6 +118,7 @@ func (tr *modelRun) stepSettings() {
 }
 
 func (tr *modelRun) stepTimePasses() {
+	tr.leader.Reclaim(tr.t.Context()) // the follower sweeps only with entries
 	width := tr.config.BucketSeconds
 	tr.clock += pick(tr.draw, []int64{1, width/2 + 1, width, 3 * width, 30 * width, -width})
 	tr.note("the clock shows %d", tr.clock)

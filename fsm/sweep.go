@@ -1,6 +1,11 @@
 package fsm
 
-import "headcount/fsm/internal/table"
+import (
+	"context"
+	"sync"
+
+	"headcount/fsm/internal/table"
+)
 
 const (
 	// sweepMembers is how many memberships an entry sweeps at least, to the end of the leaf in which it gets there.
@@ -19,8 +24,8 @@ func sweepMembersFor(records int) int {
 	return max(sweepMembers, 4*records)
 }
 
-// sweep is a pass over the table, a few leaves with each entry. It removes the memberships that were drained, or whose
-// segments were emptied, before it began. It also makes stale indexes anew.
+// sweep is a pass over the table, a few leaves with each entry and with each step of [Machine.Reclaim]. It removes the
+// memberships that were drained, or whose segments were emptied, before it began. It also makes stale indexes anew.
 type sweep struct {
 	wanted  bool // there is work for another pass
 	running bool
@@ -42,11 +47,22 @@ func (st *state) canSweep() bool {
 	return st.sweep.wanted && !st.table.IsPinned()
 }
 
-// IsReclaiming reports whether the next entry would free memory.
+// IsReclaiming reports whether the next entry, or [Machine.Reclaim], would free memory.
 func (m *Machine) IsReclaiming() bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.mu.state.canSweep()
+}
+
+// Reclaim sweeps without entries, and yields to writes meanwhile. It returns when ctx ends or nothing can be swept now:
+// an open snapshot may leave work for a later call. The machine's results are the same with and without it.
+func (m *Machine) Reclaim(ctx context.Context) {
+	m.unborn.Wait()
+	for pace := newPacer(m, new(sync.Mutex)); ctx.Err() == nil && m.IsReclaiming(); pace.yield(ctx) {
+		m.mu.Lock()
+		m.mu.state.reclaim(sweepMembers)
+		m.mu.Unlock()
+	}
 }
 
 // reclaim sweeps about so many memberships.
