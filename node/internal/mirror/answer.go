@@ -28,6 +28,7 @@ type request struct {
 	titles uint64 // their name
 	atOnce bool
 	leader string
+	used   int64 // which a sweep changes without an entry; -1: the mirror runs an older program, and does not say
 }
 
 // every returns how often the replica looks for news. Without a leader, the mirror's node has writes that wait.
@@ -43,7 +44,8 @@ func (r request) encode() []byte {
 	if r.atOnce {
 		atOnce = 1
 	}
-	return fields.AppendText(fields.Append(nil, uint64(r.shard), r.index, uint64(r.bucket), r.titles, atOnce), r.leader)
+	b := fields.Append(nil, uint64(r.shard), r.index, uint64(r.bucket), r.titles, atOnce)
+	return fields.Append(fields.AppendText(b, r.leader), uint64(r.used))
 }
 
 // Source is a replica that serves.
@@ -57,7 +59,10 @@ type Source interface {
 // Answer answers a mirror once there is news, or at once if it says so.
 func Answer[S Source](ctx context.Context, payload []byte, of func(shard uint32) (S, error)) ([]byte, error) {
 	f := fields.Reader{Rest: payload}
-	theirs := request{uint32(f.Number()), f.Number(), int64(f.Number()), f.Number(), f.Number() == 1, f.Text()}
+	theirs := request{uint32(f.Number()), f.Number(), int64(f.Number()), f.Number(), f.Number() == 1, f.Text(), -1}
+	if len(f.Rest) > 0 {
+		theirs.used = int64(f.Number())
+	}
 	if f.Damaged {
 		return nil, errors.New("a damaged request for counts")
 	}
@@ -78,7 +83,7 @@ func Answer[S Source](ctx context.Context, payload []byte, of func(shard uint32)
 		leader := source.Leader()
 		reply := fields.Append(fields.AppendText(nil, leader), uint64(age.Milliseconds()))
 		switch {
-		case t.index > theirs.index || t.bucket != theirs.bucket:
+		case t.index > theirs.index || t.bucket != theirs.bucket || theirs.used >= 0 && t.used != theirs.used:
 			return t.append(reply, theirs.titles), nil
 		case theirs.atOnce || leader != theirs.leader || time.Since(began) >= quietMax:
 			return reply, nil
@@ -101,7 +106,7 @@ func (c *Cache) Take(m *fsm.Machine, now func() int64, bucketSeconds int64, reus
 	instant := now()
 	bucket, known := instant/bucketSeconds, new(titles)
 	if c.tally != nil {
-		if c.tally.bucket == bucket && (c.tally.index == m.Index() || time.Since(c.at) < reuseFor) {
+		if c.tally.bucket == bucket && (c.tally.index == m.Index() && c.tally.used == m.UsedBytes() || time.Since(c.at) < reuseFor) {
 			return c.tally
 		}
 		known = c.tally.titles

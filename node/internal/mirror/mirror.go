@@ -4,7 +4,8 @@
 // The mirror asks, and the replica holds the reply back until it has news. So a replica keeps no list of
 // mirrors, and a slow one gets fewer replies, not a queue.
 //
-//	request  shard; index, bucket and name of the titles of the mirror's tally; whether a reader waits; the leader that it knows
+//	request  shard; index, bucket and name of the titles of the mirror's tally; whether a reader waits; the leader that it knows;
+//	         the tally's bytes of memory
 //	reply    the leader; the replica's age in milliseconds; a tally, if there is a later one
 package mirror
 
@@ -113,7 +114,7 @@ type reply struct {
 func (m *Mirror) ask(call Call, atOnce bool) (have *Tally, r reply, ok bool) {
 	have = cmp.Or(m.Tally(), &Tally{titles: new(titles)})
 	leader, _ := m.Leader()
-	encoded, err := call(request{m.shard, have.index, have.bucket, have.titles.name, atOnce, leader}.encode())
+	encoded, err := call(request{m.shard, have.index, have.bucket, have.titles.name, atOnce, leader, have.used}.encode())
 	f := fields.Reader{Rest: encoded}
 	r = reply{f.Text(), time.Duration(f.Number()) * time.Millisecond, have}
 	if len(f.Rest) > 0 {

@@ -109,3 +109,28 @@ func TestAMirrorIsAtLeastAsOldAsItsSource(t *testing.T) {
 		}
 	})
 }
+
+func TestAMirrorLearnsOfASweepWithoutEntries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, m := newSource(), New(0)
+		for user := range 5000 {
+			s.apply(fsm.OpPut, fmt.Sprint(user), "s")
+		}
+		_, release := s.machine.Freeze()
+		s.apply(fsm.OpEmpty, "", "s")
+		m.Refresh(s.call)
+		before := m.Tally().UsedBytes()
+		release()
+		s.machine.Reclaim(t.Context())
+		if m.Refresh(s.call); m.Tally().UsedBytes() != s.machine.UsedBytes() || s.machine.UsedBytes() >= before {
+			t.Errorf("of %d bytes, the replica still uses %d, and the mirror says %d", before, s.machine.UsedBytes(), m.Tally().UsedBytes())
+		}
+
+		// An older mirror does not say which bytes it has, so they are no news.
+		have := m.Tally()
+		asked, began := request{index: have.index, bucket: have.bucket, leader: "n2"}.encode(), time.Now()
+		if _, err := s.call(asked[:len(asked)-1]); err != nil || time.Since(began) < quietMax {
+			t.Errorf("an older mirror is answered after %v: %v", time.Since(began), err)
+		}
+	})
+}
