@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"testing"
 	"time"
+	"weak"
 
 	"headcount/fsm"
 	"headcount/internal/metric"
@@ -35,13 +36,13 @@ func TestAWindowHasTheLastTenSeconds(t *testing.T) {
 			for i := range counted {
 				switch rng.IntN(10) {
 				case 0:
-					counted[i].group, counted[i].commits = nil, metric.Tally{}
+					counted[i].group, counted[i].commits = weak.Pointer[raftgroup.Group]{}, metric.Tally{}
 				case 1, 2:
-					counted[i].group, histograms[i] = new(raftgroup.Group), new(metric.Durations)
+					counted[i].group, histograms[i] = weak.Make(new(raftgroup.Group)), new(metric.Durations)
 				}
 				s.records[i] = rng.Int64N(1000)
 				counted[i].records += s.records[i]
-				if counted[i].group != nil {
+				if counted[i].group != (weak.Pointer[raftgroup.Group]{}) {
 					s.commits[i] = rng.Uint64N(20)
 					for range s.commits[i] {
 						histograms[i].Observe(time.Duration(rng.IntN(1e8)))

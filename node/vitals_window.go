@@ -3,6 +3,7 @@ package node
 import (
 	"slices"
 	"time"
+	"weak"
 
 	"headcount/internal/metric"
 	"headcount/raftgroup"
@@ -18,7 +19,9 @@ type shardWrites struct {
 	commits metric.Tally // that it has made as the leader
 	queued  float64      // the share of its queue that is taken; over a window, on average
 
-	group *raftgroup.Group // that has counted the commits; a replica that is opened again starts from zero
+	// group has counted the commits: a replica that is opened again starts from zero. A sample must not keep a
+	// replica in memory that has moved away.
+	group weak.Pointer[raftgroup.Group]
 }
 
 type writeSample struct {
@@ -31,7 +34,7 @@ func (c *core) sampleWrites(now time.Time) writeSample {
 	for _, s := range c.shards {
 		w := shardWrites{records: s.writes.Sizes.Sum(), queued: float64(s.writes.QueuedBytes()) / float64(s.writes.BytesMax)}
 		if r := s.whole(); r != nil {
-			w.group, w.commits = r.Group, r.Group.Commits()
+			w.group, w.commits = weak.Make(r.Group), r.Group.Commits()
 		}
 		sample.shards = append(sample.shards, w)
 	}
