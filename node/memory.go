@@ -1,8 +1,10 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,7 +13,6 @@ import (
 	"headcount/fsm"
 	"headcount/internal/finding"
 	"headcount/internal/wait"
-	"headcount/node/internal/replica"
 )
 
 const (
@@ -22,6 +23,8 @@ const (
 
 	// memoryEvery bounds by how much bulk writes overrun the budget: about a megabyte.
 	memoryEvery = 50 * time.Millisecond
+	// reportedMemoryAge is how old the memory in a node's report may be: it is measured, and then fetched, in intervals.
+	reportedMemoryAge = 3 * vitalsEvery
 )
 
 // MemoryBudget returns what memberships may take of a node's limit. They are there twice while a snapshot from
@@ -70,36 +73,79 @@ func (m *memory) admit(r fsm.Record) error {
 }
 
 func (n *Node) watchMemory(ctx context.Context) {
-	limits := map[string]int64{n.options.Self.ID: n.options.MemoryLimit} // of nodes that are down too
+	gauges := map[string]*gauge{n.options.Self.ID: {limit: n.options.MemoryLimit}} // of nodes that are down too
 	wait.Every(ctx, memoryEvery, func() {
 		if c := n.core.Load(); c != nil {
-			if full := n.whoIsFull(c, limits); n.memory.full.Swap(full) == nil && full != nil {
+			if full := n.whoIsFull(c, gauges); n.memory.full.Swap(full) == nil && full != nil {
 				n.logger.Error(full.refusal.Reason)
 			}
 		}
 	})
 }
 
-// whoIsFull names the first node whose shards exceed its budget, if there is one.
-func (n *Node) whoIsFull(c *core, limits map[string]int64) (full *fullMemory) {
-	bytes := sync.OnceValue(c.usedBytes)
+// whoIsFull names the first node whose shards exceed its budget, if there is one. A node that is known to be full comes
+// before one of which that is only estimated.
+func (n *Node) whoIsFull(c *core, gauges map[string]*gauge) *fullMemory {
+	var known, estimated *fullMemory
+	bytes, now := sync.OnceValue(c.usedBytes), time.Now()
 	for _, id := range c.document.NodeIDs() {
-		if r, heard := n.peers.Latest(id); heard {
-			limits[id] = r.MemoryLimit
+		if gauges[id] == nil {
+			gauges[id] = new(gauge)
 		}
-		if limits[id] == 0 {
+		g, isSelf := gauges[id], id == n.options.Self.ID
+		r, heard := n.peers.Latest(id)
+		if heard {
+			g.limit = r.MemoryLimit
+		}
+		if g.limit == 0 {
 			continue
 		}
 		used, shards := c.usedBy(id, bytes())
-		budget := n.options.budgetFor(limits[id], shards)
-		if id == n.options.Self.ID && n.memory.budget.Swap(budget) != budget && n.options.MemoryBudgetChanged != nil {
+		first := &estimated
+		if g.note(estimate{now, used, shards}); isSelf {
+			first = &known
+		} else if heard && r.Vitals != nil {
+			first, used = &known, g.correct(r.Vitals.Memory.MembershipsBytes)
+		}
+		budget := n.options.budgetFor(g.limit, shards)
+		if isSelf && n.memory.budget.Swap(budget) != budget && n.options.MemoryBudgetChanged != nil {
 			n.options.MemoryBudgetChanged(budget)
 		}
-		if used > budget && full == nil && used > budget+n.overdraft(c, limits[id], shards, n.peers.Alive) {
-			full = newFullMemory(id, budget, limits[id])
+		if used > budget && *first == nil && used > budget+n.overdraft(c, g.limit, shards, n.peers.Alive) {
+			*first = newFullMemory(id, budget, g.limit)
 		}
 	}
-	return full
+	return cmp.Or(known, estimated)
+}
+
+// gauge is what is known of one node's memory. What that node reports is true, but too old to stop bulk writes in time.
+// An estimate by the replicas and mirrors here is recent, but wrong by what either node has not swept yet. So the
+// report counts, and the estimate adds what may have been written since.
+type gauge struct {
+	limit  int64
+	recent []estimate // of the last [reportedMemoryAge], the oldest first
+}
+
+type estimate struct {
+	at     time.Time
+	bytes  int64
+	shards int
+}
+
+func (g *gauge) note(e estimate) {
+	g.recent = append(slices.DeleteFunc(g.recent, func(old estimate) bool { return e.at.Sub(old.at) > reportedMemoryAge }), e)
+}
+
+// correct returns the latest estimate, as far as a report allows it.
+func (g *gauge) correct(reported int64) int64 {
+	latest, grown := g.recent[len(g.recent)-1], int64(0)
+	for _, e := range g.recent {
+		if e.shards != latest.shards { // the report may be of other shards
+			return latest.bytes
+		}
+		grown = max(grown, latest.bytes-e.bytes)
+	}
+	return min(max(latest.bytes, reported), reported+grown)
 }
 
 // usedBytes returns the memory of a replica of each shard, as far as that is known.
@@ -123,12 +169,22 @@ func (c *core) usedBy(id string, bytes map[int]int64) (used int64, shards int) {
 	return used, shards
 }
 
-// reclaim is a duty of a shard's leader while any node's memory is low or full. Only entries free memory, and there
-// may be no writes to make them.
-func (n *Node) reclaim(ctx context.Context, r *replica.Replica) {
+// reclaim sweeps this node's replicas, one at a time, until ctx ends. Entries alone would not do: there may be no writes
+// to make them, and a replica whose snapshot was open has work left when its leader has none.
+func (n *Node) reclaim(ctx context.Context) {
+	isShort := func() bool {
+		return n.memory.full.Load() != nil || finding.Has(n.reported(n.document.Newest()), finding.MemoryLow)
+	}
 	wait.Every(ctx, time.Second, func() {
-		if n.memory.full.Load() != nil || r.Machine.IsReclaiming() && finding.Has(n.reported(n.document.Newest()), finding.MemoryLow) {
-			r.Reclaim(ctx)
+		c := n.core.Load()
+		if c == nil {
+			return
+		}
+		for _, r := range c.replicas() {
+			if r.SettledTerm() != 0 && r.Machine.IsReclaiming() && isShort() {
+				r.Reclaim(r.Context())
+			}
+			r.Machine.Reclaim(r.Context())
 		}
 	})
 }

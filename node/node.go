@@ -114,7 +114,7 @@ func (n *Node) assemble() (err error) {
 	})
 	n.replicaEnv = replica.Env{
 		Self: o.Self.ID, Raft: o.Raft, OutboxMemoryBytes: o.OutboxMemoryBytes, Schedule: n.currentSchedule,
-		Duties: []func(context.Context, *replica.Replica){n.copyOutbox, n.askForSplits, n.reclaim},
+		Duties: []func(context.Context, *replica.Replica){n.copyOutbox, n.askForSplits},
 		Dir:    n.dir, Document: n.document, Clock: n.clock, Peers: n.peers, Groups: n.groups, Cluster: n.members,
 		Fatal: o.Fatal, Logger: o.Logger,
 	}
@@ -173,7 +173,7 @@ func (n *Node) run() {
 	n.done.Go(func() { n.groups.Remember(n.ctx, group) })
 	n.done.Go(func() { raftgroup.TakeSnapshots(n.ctx, n.groups.All) })
 	for _, part := range []func(context.Context){
-		n.peers.Run, n.members.Run, n.keepClock, n.keepCore, n.watchShards, n.watchMemory, n.memory.freeGarbage,
+		n.peers.Run, n.members.Run, n.keepClock, n.keepCore, n.watchShards, n.watchMemory, n.reclaim, n.memory.freeGarbage,
 		n.watchResyncs, n.watchSetAside, n.watchFindings, n.watchVitals,
 	} {
 		n.done.Go(func() { part(n.ctx) })

@@ -77,8 +77,8 @@ func (r *Replica) stamp() int64 {
 	return 0
 }
 
-// Reclaim proposes empty entries for as long as they free memory. A machine frees it bit by bit as it applies entries,
-// and there are no others while memory is full.
+// Reclaim proposes empty entries for as long as they free memory here. Replicas that run an older program sweep only
+// as they apply entries, and there are no others while memory is full.
 func (r *Replica) Reclaim(ctx context.Context) {
 	for ; r.Machine.IsReclaiming(); wait.Pause(ctx, time.Millisecond) {
 		if _, err := r.Group.Apply(ctx, fsm.AppendBatchHeader(nil, r.stamp())); err != nil {
