@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"math"
 	"slices"
 )
@@ -19,6 +20,10 @@ const (
 	// split counts that lowers its pressure by the factor pressureGain.
 	pressureShort = 0.85
 	pressureGain  = 1.05
+	// fullGain takes its place when memory is full, and shards are small already.
+	fullGain = 1.02
+	// fullShardsPerNode bounds the splits for that. More would gain a few per cent at most, and slow all writes down.
+	fullShardsPerNode = 3
 
 	// processorsPerShard is what a saturated shard keeps busy: one applies its entries, and one receives its writes.
 	processorsPerShard = 2
@@ -38,7 +43,8 @@ func (o spread) fits() bool { return o.pressure <= 1 }
 //
 // It splits the widest shard again and again in a trial, lets [Plan] move the replicas, and compares the outcomes with
 // each other: first by memory if that is short, then by the nodes that stay unused, then by the fullest node. So
-// it asks for no split that zones or memory limits would make useless.
+// it asks for no split that zones or memory limits would make useless. Only full memory is a reason for smaller shards
+// than an even spread needs.
 //
 // While a node is leaving or does not answer, the others may be about to change. Then only a lack of memory counts.
 func (r Room) Spread(s *State) int {
@@ -53,13 +59,17 @@ func (r Room) Spread(s *State) int {
 		return now.shards
 	}
 	outcomes := []spread{now}
+	relieves := func(o spread) bool { return o.fits() && o.pressure*fullGain <= now.pressure }
 	for len(t.state.Shards) < ShardsMax {
 		widest := t.state.Widest()
 		isFine := t.state.shares()[widest] <= (unevenMax-1)*even // a replica more or less makes no node uneven
-		if isFine || !short && t.Bytes[widest] < spreadBytesMin || t.split(widest) != nil {
+		isStuck := !now.fits() && len(t.state.Shards) < fullShardsPerNode*len(s.Nodes) && !slices.ContainsFunc(outcomes, relieves)
+		if isFine && !isStuck || !short && t.Bytes[widest] < spreadBytesMin || t.split(widest) != nil {
 			break
 		}
-		outcomes = append(outcomes, t.spread())
+		if o := t.spread(); !isFine || relieves(o) {
+			outcomes = append(outcomes, o)
+		}
 	}
 	if slices.ContainsFunc(outcomes, spread.fits) {
 		outcomes = slices.DeleteFunc(outcomes, func(o spread) bool { return !o.fits() })
@@ -70,6 +80,20 @@ func (r Room) Spread(s *State) int {
 		outcomes = nearBest(outcomes, unevenMax, func(o spread) float64 { return o.fullest })
 	}
 	return outcomes[0].shards
+}
+
+// WhyNoSpread says why the shards are not splitting for further nodes, or that they will.
+func (r Room) WhyNoSpread(s *State) string {
+	t := r.newTrial(s)
+	switch short := t.spread().pressure > pressureShort; {
+	case r.Spread(s) > len(s.Shards):
+		return "they are due to split"
+	case !r.areAllStaying(s):
+		return "they do not split while a node is leaving or does not answer"
+	case !short && t.Bytes[s.Widest()] < spreadBytesMin:
+		return fmt.Sprintf("they split by themselves when one takes %d MiB", spreadBytesMin>>20)
+	}
+	return "with these nodes, zones and memory limits a split would free no memory, because each shard has a reserve of its own"
 }
 
 // nearBest keeps the outcomes whose cost is within a factor of the lowest.

@@ -54,7 +54,7 @@ func TestSpread(t *testing.T) {
 		{"full memory, and no further node", "---", 1001, changes{budget(1000)}, 1},
 		{"full memory, and a fourth", "----", 1001, changes{budget(1000)}, 4},
 		{"full memory, and little data", "------", 3, changes{budget(2)}, 2},
-		{"five nodes are short of memory with four shards", "-----", 1200, changes{budget(1000)}, 8},
+		{"five nodes are short of memory with four shards", "-----", 1200, changes{budget(1000)}, 6},
 		{"a small gain, with which the data fits", "-----", 170, changes{isFifthDown, limit(450)}, 4},
 		{"further shards would fill the memory", "----", 45, nil, 2},
 		{"nearly full, with large reserves", "------", 71, nil, 2},

@@ -11,14 +11,21 @@ type Load struct {
 	Free       map[string]int64 // bytes of memory, of the nodes that can take a replica now
 	Bytes      map[int]int64    // by shard
 	Leaderless map[int]bool     // shards, which cannot move
+
+	// BudgetOf returns what memberships may take on a node with so many shards, 0 if it has no limit. Without it,
+	// replicas are only counted.
+	BudgetOf func(node string, shards int) int64
 }
 
 // Plan returns the next moves: at most one for each shard, and one replica for each node to receive, those under
 // way included. It is a pure function. Repairs come first, so that no replica moves for a balance which they
 // would bring anyway.
+//
+// The moves end: those for memory lower the pressure of the fuller of two nodes, and those for balance bring no node
+// above both [pressureShort] and the pressure of the node that gives.
 func Plan(s *State, load Load) []Move {
 	p := newPlanner(s, load)
-	for _, step := range []func(){p.repair, p.balance, p.spreadLeaders} {
+	for _, step := range []func(){p.repair, p.balance, p.relieve, p.spreadLeaders} {
 		if step(); p.unfinished {
 			break
 		}
@@ -67,6 +74,7 @@ func Stranded(s *State, load Load, id string) (shard int, ok bool) {
 
 // planner has the placement as it will be when all moves are over.
 type planner struct {
+	load     Load
 	nodes    []*plannedNode // by ID
 	shards   []*plannedShard
 	replicas int // that a shard can have
@@ -95,7 +103,7 @@ type plannedShard struct {
 }
 
 func newPlanner(s *State, load Load) *planner {
-	p, byID := new(planner), make(map[string]*plannedNode, len(s.Nodes))
+	p, byID := &planner{load: load}, make(map[string]*plannedNode, len(s.Nodes))
 	for _, id := range s.NodeIDs() {
 		n := s.Nodes[id]
 		free, up := load.Free[id]
@@ -199,7 +207,7 @@ func (p *planner) balance() {
 		if len(to.shards) > fewest {
 			return
 		}
-		if s, from := donation(donors, to); s != nil {
+		if s, from := p.donation(donors, to); s != nil {
 			fewest = len(to.shards)
 			p.move(s, from, to)
 			slices.SortStableFunc(donors, byLoad)
@@ -208,18 +216,23 @@ func (p *planner) balance() {
 }
 
 // donation finds a replica for a node at the fullest of the donors, which ascend, that has two more.
-func donation(donors []*plannedNode, to *plannedNode) (*plannedShard, *plannedNode) {
+func (p *planner) donation(donors []*plannedNode, to *plannedNode) (*plannedShard, *plannedNode) {
 	for _, from := range slices.Backward(donors) {
 		if len(from.shards) < len(to.shards)+2 {
 			break
 		}
 		for _, s := range from.shards {
-			if !s.busy && s.crowd(to, from) <= s.crowd(from, from) && s.fits(to) {
+			if s.canMove(from, to) && s.fits(to) && p.pressure(to, s, nil) <= max(pressureShort, p.pressure(from, nil, nil)) {
 				return s, from
 			}
 		}
 	}
 	return nil, nil
+}
+
+// canMove reports whether a replica may move when no repair asks for that, memory aside.
+func (s *plannedShard) canMove(from, to *plannedNode) bool {
+	return !s.busy && to.up && !slices.Contains(s.voters, to) && s.crowd(to, from) <= s.crowd(from, from)
 }
 
 // spreadLeaders prefers another voter where that leads two shards fewer.

@@ -1,9 +1,6 @@
 package cluster
 
-import (
-	"maps"
-	"math"
-)
+import "maps"
 
 // Room says whether the nodes have the memory for splits. Its methods are pure functions.
 //
@@ -57,6 +54,13 @@ func (r Room) ForShards(s *State, shards int) error {
 	return t.reach(shards)
 }
 
+// ForData returns a *Refusal if a node is beyond its budget even after the moves that are due.
+func (r Room) ForData(s *State) error {
+	t := r.newTrial(s)
+	t.finishMoves()
+	return t.checkBudgets()
+}
+
 // trial is a cluster in which splits and moves take no time.
 type trial struct {
 	Room
@@ -66,6 +70,12 @@ type trial struct {
 func (r Room) newTrial(s *State) *trial {
 	t := &trial{Room: r, state: s.clone()}
 	t.Load = Load{Free: maps.Clone(r.Free), Bytes: make(map[int]int64)}
+	t.BudgetOf = func(id string, shards int) int64 {
+		if r.Limits[id] == 0 {
+			return 0
+		}
+		return r.Budget(r.Limits[id], shards)
+	}
 	halvings := s.Halvings()
 	for number := range s.Shards {
 		bytes, known := r.Bytes[number]
@@ -117,12 +127,7 @@ func (t *trial) finishMoves() {
 		t.state.Shards[i] = Shard{Voters: shard.Voters, Parent: shard.Parent}
 	}
 	for range ShardsMax * NodesMax {
-		for id := range t.Free {
-			if t.Free[id] = math.MaxInt64; t.Limits[id] > 0 {
-				used, shards := t.usedBy(id)
-				t.Free[id] = t.Budget(t.Limits[id], shards+1) - used
-			}
-		}
+		t.SetFree(t.state)
 		moves := Plan(t.state, t.Load)
 		if len(moves) == 0 {
 			return
@@ -143,14 +148,7 @@ func (t *trial) checkBudgets() error {
 	return nil
 }
 
-func (t *trial) usedBy(id string) (used int64, shards int) {
-	for number, shard := range t.state.Shards {
-		if shard.IsOn(id) {
-			used, shards = used+t.Bytes[number], shards+1
-		}
-	}
-	return used, shards
-}
+func (t *trial) usedBy(id string) (used int64, shards int) { return t.usedOn(t.state, id) }
 
 // mebibytes rounds up, so that a need never reads as equal to the room that it exceeds.
 func mebibytes(bytes int64) int64 { return (bytes + 1<<20 - 1) >> 20 }

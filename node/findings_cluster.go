@@ -20,7 +20,7 @@ func (n *Node) clusterFindings(state *cluster.State, reports map[string]peers.Re
 	missing := slices.DeleteFunc(state.NodeIDs(), func(id string) bool { _, heard := reports[id]; return heard })
 	return slices.Concat(
 		nodeFindings(state, reports),
-		members.PlacementFindings(state, missing, n.shardsDown()),
+		members.PlacementFindings(state, missing, n.shardsDown(), n.presentRoom),
 		shardFindings(state, reports),
 		n.splitFindings(),
 		n.clock.Problems(state).Findings,

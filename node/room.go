@@ -1,7 +1,6 @@
 package node
 
 import (
-	"math"
 	"slices"
 
 	"headcount/cluster"
@@ -26,12 +25,11 @@ func (n *Node) load() (load cluster.Load, known bool) {
 			limits[id], known = r.MemoryLimit, known && r.Zone == node.Zone
 		}
 	}
-	for id, limit := range limits {
-		if load.Free[id] = math.MaxInt64; limit > 0 {
-			used, shards := c.usedBy(id, load.Bytes)
-			load.Free[id] = n.options.budgetFor(limit, shards+1) - used
-		}
+	for id := range limits {
+		load.Free[id] = 0
 	}
+	load.BudgetOf = func(id string, shards int) int64 { return n.options.budgetFor(limits[id], shards) } // 0 of 0
+	load.SetFree(c.document)
 	return load, known
 }
 
@@ -49,6 +47,14 @@ func (n *Node) room(c *core) cluster.Room {
 	}
 	room.Segments, _ = c.sizeOf(c.document.Widest())
 	return room
+}
+
+// presentRoom is [Node.room] for findings. A node that has no core yet knows of no memory.
+func (n *Node) presentRoom() cluster.Room {
+	if c := n.core.Load(); c != nil {
+		return n.room(c)
+	}
+	return cluster.Room{Budget: n.options.budgetFor, Ceiling: n.options.ceilingFor}
 }
 
 // overdraft returns by how much a node may exceed its budget before writes are refused. Splits take a little memory

@@ -125,6 +125,11 @@ func (n *Node) splitFindings() (found []finding.Finding) {
 			found = append(found, finding.New(finding.SplitBlocked, "the split to %d shards is held back: %v", wanted, err))
 		}
 	}
+	if s.Settings.SplitAuto && wanted <= len(s.Shards) && len(s.Nodes) > s.Settings.Replicas && n.memory.full.Load() != nil {
+		if err := room().ForData(s); err != nil {
+			found = append(found, finding.New(finding.SplitBlocked, "no split or move would end the lack of memory on these %d nodes: %v", len(s.Nodes), err))
+		}
+	}
 	for shard := range s.Shards {
 		if !s.CanSplit(shard) || !n.memory.busy[shard].Load() && !c.isTooLarge(shard) {
 			continue

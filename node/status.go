@@ -113,7 +113,7 @@ func (n *Node) Status() Status {
 	clocks := n.clock.Problems(state)
 	s.Warnings = append(clocks.All(), finding.Texts(resyncFindings(state))...)
 	if state.IsPlaced() {
-		s.Placement = finding.Texts(members.PlacementFindings(state, n.peers.Missing(state.NodeIDs()), nil))
+		s.Placement = finding.Texts(members.PlacementFindings(state, n.peers.Missing(state.NodeIDs()), nil, n.presentRoom))
 	}
 	s.Placement = append(s.Placement, finding.Texts(n.splitFindings())...)
 	reports := n.reports(state)

@@ -1,0 +1,156 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"testing"
+	"time"
+	"weak"
+
+	"headcount/fsm"
+	"headcount/internal/finding"
+)
+
+// startFull starts nodes with one shard on three of them, and writes batches to "large" until memory is full.
+func startFull(t *testing.T, nodes, batch int, expiry time.Time) *testCluster {
+	c := newTestCluster(t, nodes, 1)
+	c.replicas, c.election = 3, steady
+	c.adjust = func(o *Options) { o.MemoryLimit, o.Settings.OutboxBytesMax = 4<<20, 0 } // a budget of half a MiB
+	c.startAll()
+	c.awaitLists()
+	records, users := make([]fsm.Record, batch), 0
+	var err error
+	eventually(t, "memory is full", func() bool {
+		if used := c.nodes["n1"].core.Load().usedBytes()[0]; used > 1<<19 {
+			return true
+		}
+		for i := range records {
+			records[i], users = put(fmt.Sprint("u", users), "large", expiry), users+1
+		}
+		_, err = c.nodes["n1"].WriteAll(records, make([]fsm.Status, len(records)))
+		return false
+	}, func() any { return err })
+	c.awaitWrites(false)
+	return c
+}
+
+// awaitWrites waits until every node takes a new membership, or refuses it for lack of memory.
+func (c *testCluster) awaitWrites(taken bool) {
+	c.t.Helper()
+	for id, n := range c.nodes {
+		var err error
+		eventually(c.t, fmt.Sprintf("%s takes writes: %t", id, taken), func() bool {
+			_, _, err = n.Write(put("ann", "small", nextWeek))
+			refusal, refused := errors.AsType[*NotApplied](err)
+			return taken && err == nil || !taken && refused && refusal.MemoryFull
+		}, func() any { return err })
+	}
+}
+
+// A backup is read from a follower, which cannot sweep until that is over. The fourth node has only a mirror.
+func TestEveryReplicaFreesItsMemory(t *testing.T) {
+	soon := time.Now().Add(10 * time.Minute)
+	for name, remove := range map[string]func(*testCluster){
+		"emptying": func(c *testCluster) {
+			var err error
+			eventually(c.t, "the segment is emptied", func() bool { _, _, err = c.nodes["n1"].Empty([]byte("large")); return err == nil }, func() any { return err })
+		},
+		"tick": func(c *testCluster) { c.tick(0, soon.Unix()+c.bucketSeconds) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			long(t)
+			c := startFull(t, 4, 80_000, soon) // the table alone exceeds the budget
+			holders := c.nodes["n1"].document.Newest().Holders(0)
+			follower := slices.Max(holders[1:])
+			machineOn := func(id string) *fsm.Machine { return c.nodes[id].core.Load().shards[0].replica.Load().Machine }
+			_, release := machineOn(follower).Freeze()
+			remove(c)
+			c.awaitFinding(finding.MemoryFull, follower)
+			c.awaitWrites(false)
+
+			release()
+			c.awaitNoFinding(finding.MemoryFull) // without a write, whose entries would sweep
+			c.awaitWrites(true)
+			for _, id := range holders[1:] {
+				var got, want fsm.Stats
+				eventually(t, id+" has the leader's index", func() bool {
+					got, want = machineOn(id).Stats(), machineOn(holders[0]).Stats()
+					return got.Index == want.Index
+				}, func() any { return got })
+				if got.Digest != want.Digest || got.Memberships != 1 {
+					t.Errorf("%s has %+v, the leader %+v", id, got, want)
+				}
+			}
+		})
+	}
+}
+
+func TestAFullClusterReplacesALostDisk(t *testing.T) {
+	c := startFull(t, 3, 5000, nextWeek)
+	lost, want := c.addresses[2], c.count("n1", "large")
+	c.stop(lost.ID)
+	if err := errors.Join(os.RemoveAll(filepath.Join(c.dir, lost.ID)), c.nodes["n1"].Leave(lost.ID)); err != nil {
+		t.Fatal(err)
+	}
+	n := c.start(lost, c.addresses[0].Peer)
+	eventually(t, "the new node votes in the shard", func() bool {
+		r, _ := n.replica(0)
+		return r != nil && slices.Contains(r.Group.Voters(), lost.ID)
+	}, func() any { return n.Status().Placement })
+	if got := c.count(lost.ID, "large"); got < want {
+		t.Errorf("it counts %d users, want %d", got, want)
+	}
+}
+
+func TestAReplicaThatHasMovedAwayLeavesMemory(t *testing.T) {
+	c := newTestCluster(t, 2, 1)
+	c.replicas, c.election = 2, steady
+	c.startAll()
+	var samples []writeSample // as the vitals keep them
+	var machines []weak.Pointer[fsm.Machine]
+	for _, n := range c.nodes {
+		samples = append(samples, n.core.Load().sampleWrites(time.Now()))
+		machines = append(machines, weak.Make(n.core.Load().shards[0].replica.Load().Machine))
+	}
+	for _, n := range c.nodes {
+		file := n.options.Settings
+		file.Replicas = 1
+		n.TakeFile(file)
+	}
+	eventually(t, "one of the replicas is freed", func() bool {
+		return machines[0].Value() == nil || machines[1].Value() == nil
+	}, func() any { return c.nodes["n1"].document.Newest().Shards })
+	runtime.KeepAlive(samples)
+}
+
+func TestAReportCorrectsTheEstimate(t *testing.T) {
+	for _, c := range []struct {
+		name           string
+		estimates      []int64 // one a second
+		lostShard      bool    // before the last
+		reported, want int64
+	}{
+		{"this node has not swept", []int64{90, 90}, false, 10, 10},
+		{"the other has not", []int64{90, 50, 10}, false, 90, 90},
+		{"writes since the report", []int64{50, 70, 90}, false, 70, 90},
+		{"the same, and this node has not swept", []int64{80, 85, 90}, false, 10, 20},
+		{"writes long ago", []int64{10, 90, 90, 90, 90}, false, 10, 10},
+		{"a move since the report", []int64{90, 45}, true, 90, 45},
+	} {
+		var g gauge
+		for second, bytes := range c.estimates {
+			e := estimate{time.Unix(int64(second), 0), bytes, 2}
+			if c.lostShard && second == len(c.estimates)-1 {
+				e.shards--
+			}
+			g.note(e)
+		}
+		if got := g.correct(c.reported); got != c.want {
+			t.Errorf("%s: %d, want %d", c.name, got, c.want)
+		}
+	}
+}
