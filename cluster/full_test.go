@@ -172,3 +172,19 @@ func (f filling) wantRemedies(grown string) {
 		}
 	}
 }
+
+// A host is replaced by one with a little less memory.
+func TestOnlyALackOfReplicasMayFillANode(t *testing.T) {
+	s, r := roomOf("----", 70)
+	r.BudgetOf = func(id string, _ int) int64 { return map[bool]int64{false: 72 << 20, true: 68 << 20}[id == "n4"] }
+	s.Nodes["n4"] = Node{ID: "n4", State: Joining}
+	r.SetFree(s)
+	if _, stranded := Stranded(s, r.Load, "n3"); !stranded {
+		t.Error("a node may leave although its successor would be full")
+	}
+	s.Shards[0].Voters = []string{"n1", "n2"}
+	delete(r.Free, "n3")
+	if r.SetFree(s); len(Plan(s, r.Load)) != 1 {
+		t.Error("the shard stays at two replicas")
+	}
+}

@@ -22,7 +22,7 @@ type Load struct {
 // would bring anyway.
 //
 // The moves end: those for memory lower the pressure of the fuller of two nodes, and those for balance bring no node
-// above both [pressureShort] and the pressure of the node that gives.
+// above both [pressureShort] and the pressure of the node that gives. See pressure.go.
 func Plan(s *State, load Load) []Move {
 	p := newPlanner(s, load)
 	for _, step := range []func(){p.repair, p.balance, p.relieve, p.spreadLeaders} {

@@ -10,7 +10,7 @@ import (
 const (
 	// overfullMax is the most pressure that moves may cause. A node has memory for twice its budget.
 	overfullMax = 1.5
-	// overfullJoining is what a joining node takes in any case. It may replace the only node that was full.
+	// overfullJoining is what a joining node takes while a shard lacks a replica: it may replace the only full node.
 	overfullJoining = 1.125
 )
 
@@ -19,14 +19,14 @@ const (
 // Writes are refused only beyond a budget, so what a full node holds is too much for an empty one of the same size.
 // While a node is full, another may therefore become as full: that refuses no further write.
 func (l Load) SetFree(s *State) {
-	fullest := 1.0
+	fullest, isFew := 1.0, slices.ContainsFunc(s.Shards, func(shard Shard) bool { return len(shard.Voters) < s.Settings.Replicas })
 	for id := range l.Free {
 		used, shards := l.usedOn(s, id)
 		fullest = max(fullest, l.pressure(id, used, shards))
 	}
 	for id := range l.Free {
 		allowed := min(fullest, overfullMax)
-		if s.Nodes[id].State == Joining {
+		if isFew && s.Nodes[id].State == Joining {
 			allowed = max(allowed, overfullJoining)
 		}
 		used, shards := l.usedOn(s, id)
