@@ -38,6 +38,7 @@ type chaos struct {
 
 	made                   map[string]int
 	splits, progressChecks int
+	backups                int // that are intact
 	slowestRecovery        time.Duration
 }
 
@@ -54,7 +55,8 @@ func TestChaos(t *testing.T) {
 		return
 	}
 	c := newChaos(t, chaosSeed(t), inside)
-	kinds := c.kinds(environment("HEADCOUNT_SYSTEMTEST_CHAOS_KINDS", ""))
+	wanted := environment("HEADCOUNT_SYSTEMTEST_CHAOS_KINDS", "")
+	kinds := c.kinds(wanted)
 	c.began, c.length = time.Now(), length
 	defer c.logTotals()
 	for {
@@ -67,6 +69,9 @@ func TestChaos(t *testing.T) {
 	}
 	c.check(c.settings.postgresURL)
 	c.load.finish()
+	if wanted == "" {
+		c.wantUpkeep()
+	}
 }
 
 // calm is how long the clients have the cluster for themselves after each round of faults.
@@ -149,9 +154,9 @@ func newChaos(t *testing.T, seed uint64, inside bool) *chaos {
 	}
 	const nodes = 5
 	c.cluster = newCluster(t, 0, settings{
-		shards: chaosShards(seed, nodes), postgresURL: database,
-		cluster:  map[string]string{"split_at": "off"},          // the run counts the splits that it asks for
-		postgres: map[string]string{"window_bytes_max": "1MiB"}, // or snapshots would grow with the length of the run
+		shards: chaosShards(seed, nodes), postgresURL: database, tickSchedule: "@every " + chaosTickEvery.String(),
+		cluster:  map[string]string{"split_at": "off", "purge_within": chaosPurgeWithin}, // the run counts the splits that it asks for
+		postgres: map[string]string{"window_bytes_max": "1MiB"},                          // or snapshots would grow with the length of the run
 		raft:     map[string]string{"snapshot_bytes": "256KiB", "trailing_bytes": "64KiB"},
 	})
 	c.keepLogs("chaos")
@@ -263,11 +268,11 @@ func (c *chaos) check(databaseURL string) {
 	c.t.Logf("all is well after %d acknowledged writes", c.load.acked.Load())
 }
 
-// waitFindingsEnd waits until nothing needs attention but what the run leaves behind: damage, and its small disks.
+// waitFindingsEnd waits until nothing needs attention but what the run leaves behind: damaged files, and its small disks.
 func (c *chaos) waitFindingsEnd() {
 	c.t.Helper()
 	isLeft := func(f finding.Finding) bool {
-		return f.Severity == finding.Info || f.Code == finding.ReplicaDamaged || f.Code == finding.DiskLow
+		return f.Severity == finding.Info || f.Code == finding.ReplicaDamaged || f.Code == finding.DataSetAside || f.Code == finding.DiskLow
 	}
 	eventually(c.t, 90*time.Second, "the findings of the faults ending", func() error {
 		for _, n := range c.members() {

@@ -26,6 +26,8 @@ func (c *chaos) kinds(wanted string) []chaosKind {
 		{name: "clock of a majority", begin: func() func() { return c.wrongClocks(len(c.members())/2 + 1) }, alone: true},
 		{name: "join and leave", begin: c.joinOne},
 		{name: "split", begin: c.splitOne},
+		{name: "backup", begin: c.backUpOne},
+		{name: "full memory", begin: c.fillMemory, alone: true},
 		{name: "broken minority", begin: c.breakMinority, alone: true},
 		{name: "lost node", begin: c.loseOne, alone: true},
 	}

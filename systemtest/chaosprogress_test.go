@@ -121,7 +121,7 @@ func (c *chaos) wantProgress(healthy []*node, down []int) {
 var replicaRemoved = regexp.MustCompile(`msg="server removed".* shard=`)
 
 func (c *chaos) logTotals() {
-	faults, moves := -c.made["split"], 0
+	faults, moves := -c.made["split"]-c.made["backup"], 0
 	for _, times := range c.made {
 		faults += times
 	}
@@ -130,7 +130,7 @@ func (c *chaos) logTotals() {
 		moves += len(replicaRemoved.FindAllIndex(log, -1))
 	}
 	c.t.Logf("in %v: %d acknowledged writes, %d faults, %d splits, %d moves, %d progress checks (slowest recovery: %v), "+
-		"%d counts judged, %d linearizable histories\n%v",
+		"%d counts judged, %d linearizable histories\n%v\n%v",
 		time.Since(c.began).Round(time.Second), c.load.acked.Load(), faults, c.splits, moves, c.progressChecks, c.slowestRecovery,
-		c.counts.judged.Load(), c.histories.checked, c.made)
+		c.counts.judged.Load(), c.histories.checked, c.upkeep(), c.made)
 }

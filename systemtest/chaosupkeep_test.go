@@ -1,0 +1,167 @@
+package systemtest
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"headcount/internal/finding"
+)
+
+// Ticks and purges go on all the time, so that they meet every fault.
+const (
+	chaosTickEvery   = 10 * time.Second
+	chaosPurgeWithin = "30s"
+
+	ballast = unmodelled + "ballast" // the segment that fills memory
+)
+
+// backUpOne asks a node for a backup, beside other faults. They may make it fail, but not make a damaged one.
+func (c *chaos) backUpOne() func() {
+	nodes := c.pick(1)
+	if c.done(nodes); len(nodes) == 0 {
+		return nil
+	}
+	backup := make(chan []byte, 1)
+	go func() {
+		content, _ := c.fetchBackup(nodes[0])
+		backup <- content
+	}()
+	return func() {
+		if content := <-backup; content != nil {
+			c.wantIntact(content)
+		}
+	}
+}
+
+func (c *chaos) fetchBackup(n *node) ([]byte, error) {
+	got, err := sendWithin(c.t.Context(), 10*time.Second, request{method: http.MethodGet, url: n.base + "/cluster/backup"})
+	if err != nil || got.status != http.StatusOK {
+		return nil, fmt.Errorf("%s makes no backup: status %d, %v", n.id, got.status, err)
+	}
+	return got.body, nil
+}
+
+func (c *chaos) wantIntact(backup []byte) {
+	file := filepath.Join(c.dir, "backup")
+	if err := os.WriteFile(file, backup, 0o600); err != nil {
+		c.t.Fatal(err)
+	}
+	runTool(c.t, "backup", "verify", file).want(c.t, 0, "intact")
+	c.backups++
+}
+
+// fillMemory gives all nodes a limit a little above what they hold, and writes until that is reached. Then a backup is
+// taken and a node fails, and emptying or a tick, in turn, must bring the writes back.
+func (c *chaos) fillMemory() func() {
+	c.settle()
+	const limitPerBudget = 8 // of a node whose reserves exceed its limit
+	held := c.mostHeld()
+	c.restartAllWith(fmt.Sprintf("write: {memory_bytes_max: %dKiB}\n", limitPerBudget*(held+held/4+512<<10)>>10))
+	byTick, first := c.made["full memory"]%2 == 1, c.nodes[0]
+	users := 0
+	eventually(c.t, 3*time.Minute, "memory being full", func() error {
+		var body []byte
+		expiry := time.Now().Add(24 * time.Hour)
+		if byTick {
+			expiry = time.Now().Add(20 * time.Second)
+		}
+		for end := users + 5000; users < end; users++ {
+			body = fmt.Appendf(body, "{\"ID\":\"%s%d\",\"segment\":%q,\"expiredSegment\":%d}\n", ballast, users, ballast, expiry.Unix())
+		}
+		return wantReply(http.MethodPost, first.base+"/users", string(body), http.StatusServiceUnavailable, string(finding.MemoryFull), "Content-Type: application/x-ndjson")
+	})
+	c.t.Logf("memory is full after %d further memberships: the fullest node held %d KiB, and holds %d", users, held>>10, c.mostHeld()>>10)
+	eventually(c.t, time.Minute, "a backup while memory is full", func() error {
+		content, err := c.fetchBackup(first)
+		if err == nil {
+			c.wantIntact(content)
+		}
+		return err
+	})
+	victim, backedUp := c.pick(1), c.backUpOne()
+	c.kill(victim...)
+	return func() {
+		c.restart(victim)()
+		eventually(c.t, 3*time.Minute, "all nodes taking writes again", func() error { return c.relieve(byTick) })
+		backedUp()
+		c.restartAllWith("")
+	}
+}
+
+// relieve says why the ballast is not gone yet.
+func (c *chaos) relieve(byTick bool) error {
+	url := c.nodes[0].base + "/segments/" + ballast
+	if wantReply(http.MethodGet, url+"/count?consistency=linearizable", "", http.StatusOK, `"usersCount":0`) != nil {
+		if byTick {
+			return fmt.Errorf("%s has not expired", ballast)
+		}
+		return fmt.Errorf("%s was not empty; emptying it: %v", ballast, wantReply(http.MethodDelete, url, "", http.StatusOK, ""))
+	}
+	return onEach(c.members(), func(n *node) error {
+		got, err := send(c.t.Context(), postOf(n, lasting(unmodelled+n.id, unmodelled+"probe")))
+		if err == nil && got.status >= 300 {
+			err = fmt.Errorf("a write: %v", got)
+		}
+		return err
+	})
+}
+
+func (c *chaos) restartAllWith(sections string) {
+	c.settings.more = sections
+	c.kill(c.members()...)
+	c.restart(c.members())()
+	c.waitWell()
+}
+
+// upkeepView is the part of GET /cluster about memory and ticks.
+type upkeepView struct {
+	Nodes []struct {
+		Vitals struct {
+			Memory struct{ MembershipsBytes int64 }
+		}
+	}
+	Tick struct{ Last int64 }
+}
+
+// mostHeld returns the bytes of the memberships on the fullest node.
+func (c *chaos) mostHeld() (bytes int64) {
+	eventually(c.t, time.Minute, "all nodes telling their memory", func() error {
+		var view upkeepView
+		err := get(c.t.Context(), c.nodes[0].base+"/cluster", &view)
+		for _, n := range view.Nodes {
+			bytes = max(bytes, n.Vitals.Memory.MembershipsBytes)
+		}
+		if err == nil && bytes == 0 {
+			err = fmt.Errorf("they hold nothing: %+v", view)
+		}
+		return err
+	})
+	return bytes
+}
+
+// upkeep counts what has happened beside the faults. Ticks that fall into a fault are made up for afterwards.
+func (c *chaos) upkeep() map[string]int {
+	counts := map[string]int{"backups": c.backups, "times that memory was full": c.made["full memory"], "purges": 0, "ticks": 0}
+	for _, n := range c.nodes {
+		log, _ := os.ReadFile(n.log) // reportLog tells of an error
+		counts["purges"] += strings.Count(string(log), `msg="files purged"`)
+	}
+	var view upkeepView
+	if get(c.t.Context(), c.nodes[0].base+"/cluster", &view) == nil {
+		counts["ticks"] = max(int(time.Unix(view.Tick.Last, 0).Sub(c.began)/chaosTickEvery), 0)
+	}
+	return counts
+}
+
+// wantUpkeep fails a run in which any of that has not happened.
+func (c *chaos) wantUpkeep() {
+	for what, times := range c.upkeep() {
+		if times == 0 {
+			c.t.Errorf("there were no %s", what)
+		}
+	}
+}
