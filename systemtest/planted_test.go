@@ -119,6 +119,11 @@ var plantedBugs = []plantedBug{
 		test: "./node -run TestAReplicaStaysUntil",
 	},
 	{
+		name: "a replaced voter stays until the next step",
+		file: "node/internal/reconcile/reconciler.go", old: "r.removeReplaced(ctx, view, want)", new: "",
+		test: "./node/internal/reconcile -run TestShardOutlives",
+	},
+	{
 		name: "shards wait for the cluster group",
 		file: "node/internal/document/keeper.go", old: "s := k.Newest();", new: "s := k.Applied();",
 		test: "./node -run TestShardsOpenWithout",
