@@ -90,13 +90,17 @@ func (s *scene) awaitVerdict() (apart bool) {
 	since := time.Now()
 	eventually(s.t, time.Minute, "a leader, or a reason", func() error {
 		if !s.victim.process.running() {
-			s.t.Fatalf("the victim has ended: %v", s.victim.process.err)
+			if log, _ := os.ReadFile(s.victim.log); !strings.Contains(lastLines(log, 3), "is an older copy") {
+				s.t.Fatalf("the victim has ended: %v", s.victim.process.err)
+			}
+			apart = true
+			return nil
 		}
 		if s.isLed() {
 			return nil
 		}
 		why := fmt.Sprint(ready(s.victim))
-		if !strings.Contains(why, "is damaged here") && !strings.Contains(why, "not in a cluster yet: node") {
+		if !strings.Contains(why, "is damaged here") && !strings.Contains(why, " is in a cluster that ") {
 			since = time.Now()
 		}
 		if apart = time.Since(since) > time.Second; !apart {
@@ -124,7 +128,7 @@ func (s *scene) try(c fileCase) string {
 	}
 	s.start(s.away)
 	members := s.nodes
-	if c.path == "." && c.fault != "early" { // it has to join anew
+	if c.path == "." && c.fault != "early" || !s.victim.process.running() { // it needs an operator
 		members = []*node{s.away, s.behind}
 	}
 	s.waitReady(members...)

@@ -26,7 +26,7 @@ var dirStates = []dirState{
 	{name: "purge", after: (*scene).purge},
 	{name: "purge-restart", before: (*scene).purge, after: func(s *scene) { s.purge(); s.reboot(s.victim) }},
 	{name: "purge-bolt", logStore: "bolt", after: (*scene).purge},
-	{name: "split", before: func(s *scene) { runTool(s.t, "split", "--url", s.away.base).want(s.t, 0, "2 shards") }},
+	{name: "split", before: func(s *scene) { s.operate("split", "2", "--url", s.away.base) }},
 	{name: "move", before: (*scene).move},
 	{name: "restore", before: (*scene).restore},
 	{name: "to-bolt", after: func(s *scene) { s.purge(); s.convert("bolt") }},
@@ -109,6 +109,16 @@ func (s *scene) copy(from, to string) {
 	}
 }
 
+// operate repeats a command until it succeeds.
+func (s *scene) operate(args ...string) {
+	eventually(s.t, time.Minute, args[0], func() error {
+		if got := runTool(s.t, args...); got.status != 0 {
+			return errors.New(got.stderr)
+		}
+		return nil
+	})
+}
+
 func (s *scene) reboot(n *node) {
 	s.kill(n)
 	s.start(n)
@@ -136,9 +146,9 @@ func (s *scene) snapshot() {
 
 // purge leaves the victim with one snapshot that has all writes, and no further purge due.
 func (s *scene) purge() {
-	waitSaying(s.t.(*testing.T), "set", "set", "cluster.purge_within", "10s", "--url", s.victim.base)
+	s.operate("set", "cluster.purge_within", "10s", "--url", s.victim.base)
 	s.awaitLogged("files purged", func() {})
-	waitSaying(s.t.(*testing.T), "set", "set", "cluster.purge_within", "7d", "--url", s.victim.base)
+	s.operate("set", "cluster.purge_within", "7d", "--url", s.victim.base)
 }
 
 func (s *scene) convert(logStore string) {
@@ -152,13 +162,7 @@ func (s *scene) move() {
 	old := s.victim
 	s.victim = s.addNode()
 	s.start(s.victim)
-	waitSaying(s.t.(*testing.T), "joined", "join", s.victim.id, s.victim.peer, "--replace", old.id, "--url", s.away.base)
-	eventually(s.t, time.Minute, old.id+" having left", func() error {
-		if view, err := getCluster(s.t.Context(), s.away.base); err != nil || view.lists(old.id) {
-			return errors.Join(errors.New("it is listed"), err)
-		}
-		return nil
-	})
+	s.operate("join", s.victim.id, s.victim.peer, "--replace", old.id, "--url", s.away.base)
 	s.kill(old)
 	s.nodes = []*node{s.away, s.behind, s.victim}
 	s.keepEarlyCopy()

@@ -71,10 +71,11 @@ func TestUpgrade(t *testing.T) {
 		replace(c.nodes[0], headcountPath)
 		load.reach(load.share(35))
 		wantAudience(c.nodes[0])
-		if release == firstRelease {
+		switch release {
+		case firstRelease:
 			wantVersion(1)
 			runTool(t, "split", "--url", c.nodes[0].base).want(t, 1, "set cluster.replicas first")
-		} else {
+		case secondRelease:
 			wantVersion(4)
 			runTool(t, "set", "cluster.replace_after", "11m", "--url", c.nodes[0].base).want(t, 0, "set")
 			waitSaying(t, string(finding.OlderNode), "status", "--url", c.nodes[0].base) // their files have another value
@@ -90,7 +91,7 @@ func TestUpgrade(t *testing.T) {
 		c.settings.cluster = map[string]string{"replicas": "3"}
 		replace(c.nodes[1], headcountPath)
 		waitSaying(t, "cluster.split_at", "set", "--url", c.nodes[0].base)
-		if release != firstRelease { // it has kept its default
+		if release == secondRelease { // it has kept its default
 			c.awaitFinding(finding.SplitsEarly, "")
 			runTool(t, "set", "cluster.split_at", "auto", "--url", c.nodes[0].base).want(t, 0, "set")
 			c.awaitNoFinding(finding.SplitsEarly)
@@ -153,7 +154,7 @@ type releasedData struct {
 }
 
 // fillReleased returns a running cluster of a release that has snapshots, log entries after them, a history,
-// and rows that PostgreSQL still lacks. That of the second release also has a split, a suppressed user and a
+// and rows that PostgreSQL still lacks. That of a later release than the first also has a split, a suppressed user and a
 // changed setting.
 func fillReleased(t *testing.T, release, program string) (*cluster, releasedData) {
 	t.Helper()

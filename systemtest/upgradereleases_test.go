@@ -12,13 +12,17 @@ import (
 const (
 	firstRelease  = "700991f" // has every shard on every node, and no backups
 	secondRelease = "9df4fd8"
+	thirdRelease  = "caf7fc0"
 )
 
 // forEachRelease runs a test with the program of each release.
 func forEachRelease(t *testing.T, test func(t *testing.T, release, program string)) {
-	programs := map[string]string{firstRelease: releasedProgram(t, firstRelease), secondRelease: releasedProgram(t, secondRelease)}
+	releases, programs := []string{firstRelease, secondRelease, thirdRelease}, map[string]string{}
+	for _, release := range releases {
+		programs[release] = releasedProgram(t, release)
+	}
 	parallelHeavy(t)
-	for _, release := range []string{firstRelease, secondRelease} {
+	for _, release := range releases {
 		t.Run(release, func(t *testing.T) { test(t, release, programs[release]) })
 	}
 }
