@@ -12,7 +12,6 @@ package datadir
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -65,7 +64,7 @@ func Open(path, id, cluster string) (_ *Dir, err error) {
 	case who.Cluster != cluster:
 		return nil, fmt.Errorf("data directory %s belongs to cluster %q, not %q: give this node another one, or correct cluster.name", path, who.Cluster, cluster)
 	}
-	if err := tidy(path, len(who.Starts) > 0); err != nil {
+	if err := keepWitnesses(path, len(who.Starts) > 0); err != nil {
 		return nil, err
 	}
 	if len(who.Starts) == 0 { // a copy from before an upgrade, too, lacks all later starts
@@ -78,17 +77,14 @@ func Open(path, id, cluster string) (_ *Dir, err error) {
 	return newDir(path, lock, who), nil
 }
 
-// tidy removes unfinished identities, and the witnesses unless they were kept up since the last start. They were not
-// after a rebuild, or by a version that knows none: the identity has no starts then.
-func tidy(path string, witnessed bool) (err error) {
-	stale, _ := fs.Glob(os.DirFS(path), "identity*.part") // fails for a bad pattern only
-	if !witnessed {
-		stale = append(stale, witnessesDir)
+// keepWitnesses makes their directory, and empties it unless they were kept up since the last start. They were not after a
+// rebuild, or by a version that knows none: the identity has no starts then.
+func keepWitnesses(path string, current bool) (err error) {
+	dir := filepath.Join(path, witnessesDir)
+	if !current {
+		err = os.RemoveAll(dir)
 	}
-	for _, name := range stale {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(path, name)))
-	}
-	return errors.Join(err, os.MkdirAll(filepath.Join(path, witnessesDir), 0o700), durable.SyncDir(path))
+	return errors.Join(err, os.MkdirAll(dir, 0o700), durable.SyncDir(path))
 }
 
 // Inspect locks the data directory of another node of a cluster, to read it.
