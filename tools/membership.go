@@ -52,10 +52,10 @@ func ReplaceNode(ctx context.Context, headcount *client.Client, old, id, address
 	}
 }
 
-// watchJoin waits until a node that was added is a member and ready.
+// watchJoin waits until a node that was added is a member and ready, and then says what it has not helped with.
 func watchJoin(ctx context.Context, headcount *client.Client, id string, progress io.Writer) error {
 	heard := time.Now()
-	return watchNode(ctx, headcount, id, progress, func(n client.NodeStatus) (bool, error) {
+	err := watchNode(ctx, headcount, id, progress, func(n client.NodeStatus) (bool, error) {
 		if n.Alive {
 			heard = time.Now()
 		} else if time.Since(heard) > changeSilentMax {
@@ -63,6 +63,22 @@ func watchJoin(ctx context.Context, headcount *client.Client, id string, progres
 		}
 		return n.State == "member" && n.Alive && len(n.NotReady) == 0, nil
 	})
+	if err != nil {
+		return err
+	}
+	status, err := headcount.Cluster(ctx)
+	if err != nil {
+		fmt.Fprintf(progress, "%s has joined, but what it holds is not known, see headcount status: %v\n", id, err)
+		return nil
+	}
+	isOnIt := func(s client.ShardStatus) bool { return s.Voters == nil || slices.Contains(s.Voters, id) } // nil: it is on all
+	if !slices.ContainsFunc(status.Shards, isOnIt) {
+		fmt.Fprintf(progress, "%s has joined, but holds no shard\n", id)
+	}
+	for _, problem := range status.Placement {
+		fmt.Fprintln(progress, problem)
+	}
+	return nil
 }
 
 // Leave removes a node, and tells how far it is until it is out. One that does not answer needs force: it may
