@@ -13,7 +13,6 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/wait"
-	"headcount/node/internal/reconcile"
 )
 
 // While shards split and move, no node ever counts a user twice or not at all, and all reads see the versions that
@@ -163,7 +162,7 @@ func TestAReplicaThatMayBeDeletedGetsNoVote(t *testing.T) {
 		t.Fatal(err)
 	}
 	await("n3 is added again", func() bool { return len(placed().Arriving) == 1 && len(group.Servers()) == 3 })
-	if time.Sleep(4 * reconcile.Every); len(group.Voters()) != 2 {
+	if c.awaitServersHeld(); len(group.Voters()) != 2 {
 		t.Error("n3 votes")
 	}
 	follow()
