@@ -112,6 +112,9 @@ func TestAnOlderDiskEndsItsProcessBeforeItVotes(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.nodes["n3"], c.gossips["n3"] = n3, gossip
+	if n3.peers.HasMet("n2") {
+		t.Error("n3 would vote for n2, of which it has heard nothing")
+	}
 	c.start(c.addresses[1], "")
 	if err := <-ended; !strings.Contains(err.Error(), "older copy of the data directory that node n2 has known") {
 		t.Error(err)

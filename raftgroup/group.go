@@ -65,6 +65,8 @@ type Options struct {
 	Address   func(node string) (string, error) // of a node's peer port, if it is known
 	Fatal     func(error)                       // ends the process, and does not return
 	Logger    *slog.Logger
+
+	MayVoteFor func(node string) bool // nil: for any candidate
 }
 
 // Group is this node's replica of one Raft group.

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -85,6 +86,23 @@ func TestWhatRaftAllowsIsNoLoss(t *testing.T) {
 	if s.awaitState(next, 30); s.Loss() != nil {
 		t.Error(s.Loss())
 	}
+}
+
+func TestOnlyCandidatesThatWereMetGetAVote(t *testing.T) {
+	t.Parallel()
+	g := noReplicas(t, testLogger(t))
+	var met atomic.Bool
+	var asked atomic.Int32
+	voter := g.options("n2")
+	voter.MayVoteFor = func(id string) bool { return asked.Add(1) > 0 && id == "n1" && met.Load() }
+	g.all = []*replica{g.start("n1"), g.run(voter)}
+	must(t, g.all[0].Bootstrap("n1", "n2"))
+	rafttest.Eventually(t, "a second request for the vote", func() bool { return asked.Load() > 1 })
+	if g.all[0].IsLeader() {
+		t.Error("n1 leads")
+	}
+	met.Store(true)
+	g.awaitLeader()
 }
 
 // However a replica came by its only snapshot, it does not open without it.

@@ -7,11 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"headcount/internal/durable"
 	"headcount/internal/finding"
 	"headcount/internal/wait"
 	"headcount/node/internal/datadir"
@@ -104,7 +106,8 @@ func (g *Groups) open(o raftgroup.Options) (*raftgroup.Group, error) {
 func (g *Groups) options(number uint32, name string, machine raft.FSM, healed bool) raftgroup.Options {
 	return raftgroup.Options{
 		Config: g.Raft, Number: number, Name: name, Dir: g.Dir.Groups(), HadData: g.Dir.Knows(name) && !healed, Node: g.Dir.ID,
-		Witness: g.Dir.Witness(name), Machine: machine, Host: g.host, Transport: g.Peers.Transport, Address: g.Peers.Address, Fatal: g.Fatal, Logger: g.Logger,
+		Witness: g.Dir.Witness(name), MayVoteFor: g.Peers.HasMet,
+		Machine: machine, Host: g.host, Transport: g.Peers.Transport, Address: g.Peers.Address, Fatal: g.Fatal, Logger: g.Logger,
 	}
 }
 
@@ -114,11 +117,12 @@ func (g *Groups) HasShard(shard uint32) bool {
 	return g.Dir.Knows(name) || raftgroup.Exists(g.Dir.Groups(), name)
 }
 
-// RemoveShard deletes what this node has of a shard, whose group must be closed. Lost writes are only set aside.
+// RemoveShard deletes what this node has of a shard, whose group must be closed. Lost writes are only set aside, under
+// a name that no healing uses again.
 func (g *Groups) RemoveShard(shard uint32) error {
 	name := ShardName(shard)
-	if g.Dir.Bars()[name].LostAt != 0 {
-		if err := raftgroup.SetAside(g.Dir.Groups(), name); err != nil {
+	if at, dir := g.Dir.Bars()[name].LostAt, g.Dir.Groups(); at != 0 && raftgroup.Exists(dir, name) {
+		if err := durable.Rename(filepath.Join(dir, name), filepath.Join(dir, fmt.Sprintf("damaged-%s-lost-%d", name, at))); err != nil {
 			return err
 		}
 	}

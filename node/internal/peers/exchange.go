@@ -118,7 +118,7 @@ func (p *Peers) answer(ctx context.Context, payload []byte) ([]byte, error) {
 	if err := json.Unmarshal(payload, &theirs); err != nil {
 		return nil, fmt.Errorf("report: %w", err)
 	}
-	if err := p.checkStamp(theirs.Node, theirs.Seen); err != nil {
+	if err := p.meet(theirs.Node, theirs.Seen); err != nil {
 		return nil, err
 	}
 	other := ""

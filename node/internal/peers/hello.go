@@ -60,7 +60,7 @@ func (p *Peers) answerHello(ctx context.Context, payload []byte) ([]byte, error)
 		Process: p.Process, Running: p.Life.State().IsRegistered(), Version: Version, Zone: p.Zone,
 	}
 	if asking.Register != nil {
-		if err := p.checkStamp(asking.ID, asking.Seen); err != nil {
+		if err := p.meet(asking.ID, asking.Seen); err != nil {
 			return nil, err
 		}
 		h.Other, h.Seen = p.register(ctx, asking.ID, *asking.Register), p.seenOf(asking.ID)

@@ -67,6 +67,7 @@ type Peers struct {
 	Process   string               // the name of this process: see [process]
 
 	introduced sync.Map // the addresses of nodes that have registered this process
+	met        sync.Map // IDs: see [Peers.HasMet]
 	processors processorMeter
 	setBack    atomic.Pointer[finding.Finding] // see [Peers.SetBackFindings]
 	mu         struct {

@@ -108,7 +108,7 @@ func (p *Peers) introduce(ctx context.Context, to string) error {
 	if h.Other != "" {
 		return p.secondTo(h.Other)
 	}
-	if err := p.checkStamp(h.ID, h.Seen); err != nil {
+	if err := p.meet(h.ID, h.Seen); err != nil {
 		return err
 	}
 	p.introduced.Store(to, true)

@@ -13,7 +13,8 @@ import (
 
 // A node that starts from an older copy of its disk has forgotten entries and votes, and its own files cannot show that.
 // So each node remembers the latest [datadir.Stamp] of every other, and tells it whenever the two meet: in both
-// directions when a process registers, which is before any Raft message, and with each request for a report.
+// directions when a process registers, and with each request for a report. A process registers with a node before it
+// asks for its vote, and votes for none that it has not met ([Peers.HasMet]).
 //
 // A node that lacks such a stamp takes all its replicas for damaged. A stamp is taken only from the reply to a request
 // that told the last one, so evidence is never replaced before it was heard.
@@ -39,7 +40,21 @@ func (p *Peers) noteStamp(id string, s datadir.Stamp) {
 	}
 }
 
-// checkStamp acts on what another node has seen of this one. It returns an error if the process ends.
+// HasMet reports whether a node has told this process what it has seen of it, if anything.
+func (p *Peers) HasMet(id string) bool {
+	_, met := p.met.Load(id)
+	return met
+}
+
+// meet acts on what another node has seen of this one. It returns an error if the process ends.
+func (p *Peers) meet(id string, seen datadir.Stamp) error {
+	err := p.checkStamp(id, seen)
+	if err == nil {
+		p.met.Store(id, true)
+	}
+	return err
+}
+
 func (p *Peers) checkStamp(by string, seen datadir.Stamp) error {
 	if !p.Dir.Lacks(seen) {
 		return nil

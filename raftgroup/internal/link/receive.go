@@ -14,7 +14,7 @@ func (t *Transport) Consumer() <-chan raft.RPC { return t.requests }
 
 // admit returns an error for a request that Raft must not get.
 func (t *Transport) admit(command any) error {
-	if err := cmp.Or(t.options.Fence.check(command), t.verify(command)); err != nil || t.options.Compare == nil {
+	if err := cmp.Or(t.options.Fence.check(command), t.verify(command), t.checkCandidate(command)); err != nil || t.options.Compare == nil {
 		return err
 	}
 	switch request := command.(type) {

@@ -63,6 +63,8 @@ type Options struct {
 	// in replication and elections, or returns nil. Both may be nil.
 	Compare func(*raft.AppendEntriesRequest)
 	Apart   func() error
+	// MayVoteFor reports whether a candidate's requests are answered. nil: those of all are.
+	MayVoteFor func(node string) bool
 
 	HeartbeatTimeout time.Duration
 	Logger           hclog.Logger

@@ -2,6 +2,7 @@ package link
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/hashicorp/raft"
@@ -26,6 +27,17 @@ func (t *Transport) vouchFor(candidate *raft.RPCHeader, lastTerm, lastIndex uint
 	if term, index, ok := t.lastEntry(); ok && cmp.Or(cmp.Compare(lastTerm, term), cmp.Compare(lastIndex, index)) > 0 {
 		candidate.ID = []byte(voters[0])
 	}
+}
+
+// checkCandidate applies [Options.MayVoteFor].
+func (t *Transport) checkCandidate(command any) error {
+	switch command.(type) {
+	case *raft.RequestVoteRequest, *raft.RequestPreVoteRequest:
+		if id := command.(raft.WithRPCHeader).GetRPCHeader().ID; t.options.MayVoteFor != nil && !t.options.MayVoteFor(string(id)) {
+			return fmt.Errorf("this node has not met %s since it started", id)
+		}
+	}
+	return nil
 }
 
 // voters returns the voters of the latest configuration.
