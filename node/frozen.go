@@ -76,7 +76,7 @@ var errGivenUp = errors.New("the backup was given up here, because it has stalle
 // release ends the snapshot, if there is one. The caller holds mu.
 func (f *frozen) release() {
 	if f.backup != "" {
-		f.backup = ""
+		f.backup, f.left = "", nil // that has the replica, which may move away
 		f.expiry.Stop()
 		_ = f.content.Close() // never fails
 		f.writing.Wait()

@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -113,6 +114,15 @@ func TestAReplicaThatHasMovedAwayLeavesMemory(t *testing.T) {
 	var samples []writeSample // as the vitals keep them
 	var machines []weak.Pointer[fsm.Machine]
 	for _, n := range c.nodes {
+		c.putUsers(n.options.Self.ID, 0, 1) // so that the backup has an ID
+		backup, err := n.Backup(Read{Linearizable: true})
+		if err == nil {
+			_, err = io.Copy(io.Discard, backup)
+			err = errors.Join(err, backup.Close())
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
 		samples = append(samples, n.core.Load().sampleWrites(time.Now()))
 		machines = append(machines, weak.Make(n.core.Load().shards[0].replica.Load().Machine))
 	}
