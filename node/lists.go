@@ -103,7 +103,7 @@ func (n *Node) Replace(title, with, key []byte) ([]ShardIndex, error) {
 		}
 	}
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %s", title, with, cmp.Or(string(key), rand.Text())))
-	r := cluster.Replacement{Title: string(title), With: string(with), Key: hex.EncodeToString(sum[:12])}
+	r := cluster.Replacement{Title: string(title), With: string(with), Key: hex.EncodeToString(sum[:keyBytes])}
 	if id, ok := draft.Parse(r.With); ok {
 		r.Key = id.Mark() + r.Key
 	}
@@ -122,13 +122,18 @@ func (n *Node) Replace(title, with, key []byte) ([]ShardIndex, error) {
 	return version, nil
 }
 
+// keyBytes is how much of its hash the key of a replacement has.
+const keyBytes = 12
+
 // replaceSegment has a replacement carried out, or joins it if it is under way.
 func (n *Node) replaceSegment(ctx context.Context, r cluster.Replacement) error {
 	joined, refusals := false, 0
+	unmarked := r.Key[max(len(r.Key)-2*keyBytes, 0):] // as an earlier release stores it
+	isKey := func(key string) bool { return key == r.Key || key == unmarked }
 	for {
 		changed := n.core.Load().outdated
 		state := n.document.Newest()
-		if p := state.Replacement; slices.Contains(state.Replaced, r.Key) && (p == nil || p.Key != r.Key) {
+		if p := state.Replacement; slices.ContainsFunc(state.Replaced, isKey) && (p == nil || !isKey(p.Key)) {
 			return nil
 		} else if p != nil {
 			same := p.Title == r.Title && p.With == r.With
