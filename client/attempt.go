@@ -48,8 +48,8 @@ type request struct {
 
 func (r request) isRead() bool { return r.method == http.MethodGet || r.question }
 
-// isRepeatable reports whether the request may go to a second node while the first still has it. A removal may not: applied
-// late, it would end a membership that was written in between.
+// isRepeatable reports whether the request may go to a second node without [Options.RetriesMax]. A removal may not: applied
+// late by the first, it would end a membership that was written in between.
 func (r request) isRepeatable() bool {
 	return r.isRead() || r.key != "" || r.idempotent && !bytes.Contains(r.body, removal)
 }

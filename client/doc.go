@@ -54,7 +54,7 @@
 //
 // # Bounds
 //
-// A reply has at most 16 MiB. An attempt takes at most [Options.AttemptTimeout].
+// A reply has at most 16 MiB. An attempt takes at most [Options.AttemptTimeout], and so does a probe before it.
 // [Client.PutAll] holds one request of at most 10,000 memberships and less than 1 MiB, which is what
 // nginx takes by default. If less is allowed (413), it sends less at once.
 //

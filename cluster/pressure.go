@@ -8,7 +8,8 @@ import (
 // This file is the part of [Plan] that goes by bytes. A node's pressure is the part of its budget that it uses.
 
 const (
-	// overfullMax is the most pressure that moves may cause. A node has memory for twice its budget.
+	// overfullMax is the most pressure that moves may cause. A node has memory for twice its budget, and needs little
+	// of that for snapshots then: puts are refused, so the state hardly changes.
 	overfullMax = 1.5
 	// overfullJoining is what a joining node takes while a shard lacks a replica: it may replace the only full node.
 	overfullJoining = 1.125

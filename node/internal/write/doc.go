@@ -13,7 +13,7 @@
 // leader changes or a reply is lost, the sender sends the same batch again to whoever leads now, and the state machine
 // answers a repeat from memory. A batch that has failed is fenced by the next one, whose sequence is higher.
 //
-// The epoch is the number of times that the node has started. It is kept on disk, so a restarted node is never taken
+// The epoch rises with each start of the node. It is kept on disk, so a restarted node is never taken
 // for its former self.
 //
 // # Failures
