@@ -35,22 +35,47 @@ func (g *Group) NoteLeader(id string, term, committed uint64) {
 	}
 }
 
-// checkLeaderLog looks for a loss in a request that is not a heartbeat.
-func (g *Group) checkLeaderLog(a *raft.AppendEntriesRequest) {
+// guard is the group as its [link.Guard].
+type guard struct{ *Group }
+
+// CheckLeader implements [link.Guard].
+func (g guard) CheckLeader(a *raft.AppendEntriesRequest) error {
 	committed := g.store.Committed() // first: the term may rise, and entries of the later one be committed
 	if a.PrevLogEntry > committed.Index || a.Term < g.Term() {
-		return
+		return g.Loss()
 	}
 	if a.PrevLogEntry > 0 && g.contradicts(committed, &raft.Log{Index: a.PrevLogEntry, Term: a.PrevLogTerm}, false) {
 		g.noteLoss(string(a.ID), a.PrevLogEntry)
-		return
 	}
 	for _, theirs := range a.Entries {
-		if theirs.Index <= committed.Index && g.contradicts(committed, theirs, true) {
+		if g.Loss() == nil && theirs.Index <= committed.Index && g.contradicts(committed, theirs, true) {
 			g.noteLoss(string(a.ID), theirs.Index)
-			return
 		}
 	}
+	return g.Loss()
+}
+
+// Resend implements [link.Guard]. A leader sends nothing that a follower has by index and term, and that does not show
+// the entries to be equal: see [Group.contradicts]. So a replica that returns asks once for its last committed entry.
+func (g guard) Resend(a *raft.AppendEntriesRequest) uint64 {
+	last := g.committedBefore
+	if last <= g.snapshots.Covered() || a.PrevLogEntry < last || a.PrevLogEntry > g.LastIndex() || a.Term < g.Term() || g.resent.Swap(true) {
+		return 0
+	}
+	return last
+}
+
+// CheckCandidate implements [link.Guard]. Raft prefers a log of a later term, even if it ends before a committed entry.
+// After a loss, that would let the replica that was away win, and have the majority stand apart.
+func (g guard) CheckCandidate(id string, lastTerm, lastIndex uint64) error {
+	switch may, committed := g.options.MayVoteFor, g.store.Committed(); {
+	case id == g.options.Node:
+	case may != nil && !may(id):
+		return fmt.Errorf("this node has not met %s since it started", id)
+	case lastIndex < committed.Index && lastTerm > committed.Term:
+		return fmt.Errorf("%s lacks entry %d, which is committed", id, committed.Index)
+	}
+	return g.Loss()
 }
 
 // contradicts reports whether another entry is committed at the index of a leader's. Equal terms do not rule that out,

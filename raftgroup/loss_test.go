@@ -34,13 +34,21 @@ func TestCommittedEntriesAreNotGivenUp(t *testing.T) {
 		"a second leader of the term": func(s *scripted) error {
 			return s.offer(old.term(), at(old, 14), &raft.Log{Index: 15, Term: old.term(), Data: []byte("other")})
 		},
+		"the successor of that leader": func(s *scripted) error {
+			var response raft.AppendEntriesResponse
+			request := &raft.AppendEntriesRequest{RPCHeader: rafttest.Header("n1"), Term: old.term() + 1, PrevLogEntry: 20, PrevLogTerm: old.term()}
+			if err := s.leader.AppendEntries("n2", "n2", request, &response); err != nil || response.Success {
+				return nil
+			}
+			return s.offer(request.Term, at(old, response.LastLog), &raft.Log{Index: response.LastLog + 1, Term: old.term(), Data: []byte("other")})
+		},
 		"a leader with nothing to send": func(s *scripted) error {
 			s.NoteLeader("n1", old.term(), 14)
 			return s.Loss()
 		},
 	} {
 		for _, compacted := range []bool{false, true} {
-			if compacted && name == "a second leader of the term" { // nothing is left to compare
+			if compacted && (name == "a second leader of the term" || name == "the successor of that leader") { // nothing is left to compare
 				continue
 			}
 			t.Run(name, func(t *testing.T) {
@@ -85,6 +93,20 @@ func TestWhatRaftAllowsIsNoLoss(t *testing.T) {
 	s.mustAppend(next, seedIndex, 30, 30)
 	if s.awaitState(next, 30); s.Loss() != nil {
 		t.Error(s.Loss())
+	}
+}
+
+func TestACandidateThatLacksACommittedEntryGetsNoVote(t *testing.T) {
+	t.Parallel()
+	s, h := startScripted(t, LogInWAL), seeded().then(seedIndex, 20)
+	s.mustAppend(h, seedIndex, 20, 15)
+	s.awaitState(h, 15)
+	for last, want := range map[uint64]bool{14: false, 15: true} {
+		var response raft.RequestVoteResponse
+		request := &raft.RequestVoteRequest{RPCHeader: rafttest.Header("n1"), Term: 9, LastLogTerm: 8, LastLogIndex: last}
+		if err := s.leader.RequestVote("n2", "n2", request, &response); response.Granted != want {
+			t.Errorf("a log of a later term that ends with %d gets the vote: %v (%v)", last, response.Granted, err)
+		}
 	}
 }
 

@@ -135,6 +135,7 @@ func (h history) snapshot(index uint64) (*raft.InstallSnapshotRequest, io.Reader
 
 func (s *scripted) append(h history, after, last, commit uint64) (accepted bool) {
 	s.t.Helper()
+	s.resent.Store(true) // this leader does not go back
 	var response raft.AppendEntriesResponse
 	s.attempts.Store(0)
 	must(s.t, s.leader.AppendEntries("n2", "n2", &raft.AppendEntriesRequest{

@@ -14,26 +14,10 @@ func (t *Transport) Consumer() <-chan raft.RPC { return t.requests }
 
 // admit returns an error for a request that Raft must not get.
 func (t *Transport) admit(command any) error {
-	if err := cmp.Or(t.options.Fence.check(command), t.verify(command), t.checkCandidate(command)); err != nil || t.options.Compare == nil {
+	if err := cmp.Or(t.options.Fence.check(command), t.verify(command)); err != nil {
 		return err
 	}
-	switch request := command.(type) {
-	case *raft.AppendEntriesRequest:
-		if isHeartbeat(request) {
-			return nil // a replica that stands apart still knows who leads
-		}
-		t.options.Compare(request)
-	case *raft.InstallSnapshotRequest:
-		t.options.Compare(probeFor(request))
-	}
-	return t.apart()
-}
-
-func (t *Transport) apart() error {
-	if t.options.Apart == nil {
-		return nil
-	}
-	return t.options.Apart()
+	return t.guard(command)
 }
 
 // Serve passes heartbeats and the requests of all streams to Raft, until the transport stops. A request
@@ -71,7 +55,7 @@ func (t *Transport) Serve() {
 
 // deliver hands a request to Raft's main loop, which answers it unless there is an error.
 func (t *Transport) deliver(ctx context.Context, rpc raft.RPC) error {
-	if err := t.admit(rpc.Command); err != nil {
+	if err := t.admit(rpc.Command); err != nil || t.askAgain(rpc) {
 		return err
 	}
 	if err := t.turn.lock(ctx); err != nil {

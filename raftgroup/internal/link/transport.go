@@ -58,13 +58,7 @@ type Options struct {
 	Snapshots Snapshots
 	Verify    func(*raft.Log) error // checks an entry that arrives
 	Fence     Fence
-
-	// Compare is shown what a leader says of its log, before Raft is. Apart then says why the replica takes no more part
-	// in replication and elections, or returns nil. Both may be nil.
-	Compare func(*raft.AppendEntriesRequest)
-	Apart   func() error
-	// MayVoteFor reports whether a candidate's requests are answered. nil: those of all are.
-	MayVoteFor func(node string) bool
+	Guard     Guard // may be nil
 
 	HeartbeatTimeout time.Duration
 	Logger           hclog.Logger

@@ -2,7 +2,6 @@ package link
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/hashicorp/raft"
@@ -27,17 +26,6 @@ func (t *Transport) vouchFor(candidate *raft.RPCHeader, lastTerm, lastIndex uint
 	if term, index, ok := t.lastEntry(); ok && cmp.Or(cmp.Compare(lastTerm, term), cmp.Compare(lastIndex, index)) > 0 {
 		candidate.ID = []byte(voters[0])
 	}
-}
-
-// checkCandidate applies [Options.MayVoteFor].
-func (t *Transport) checkCandidate(command any) error {
-	switch command.(type) {
-	case *raft.RequestVoteRequest, *raft.RequestPreVoteRequest:
-		if id := command.(raft.WithRPCHeader).GetRPCHeader().ID; t.options.MayVoteFor != nil && !t.options.MayVoteFor(string(id)) {
-			return fmt.Errorf("this node has not met %s since it started", id)
-		}
-	}
-	return nil
 }
 
 // voters returns the voters of the latest configuration.
@@ -66,17 +54,10 @@ func (t *Transport) lastEntry() (term, index uint64, ok bool) {
 
 // RequestVote implements [raft.Transport].
 func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	return t.canvass(func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
+	return t.canvass(args, func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
 }
 
 // RequestPreVote implements [raft.WithPreVote].
 func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	return t.canvass(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
-}
-
-func (t *Transport) canvass(ask func() error) error {
-	if err := t.apart(); err != nil {
-		return err
-	}
-	return redial(ask)
+	return t.canvass(args, func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
 }
