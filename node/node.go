@@ -136,7 +136,7 @@ func (n *Node) start() error {
 	}
 	err := n.groups.OpenCluster(false)
 	if d := groups.DamageOf(err); d != nil {
-		n.life.Enter(life.Healing, d)
+		n.life.Enter(life.Healing, clusterDamage{d})
 		n.done.Go(func() { n.healClusterGroup(d) })
 		return nil
 	}
@@ -145,6 +145,11 @@ func (n *Node) start() error {
 	}
 	return err
 }
+
+// clusterDamage gives the text of a damage its subject.
+type clusterDamage struct{ *groups.Damage }
+
+func (d clusterDamage) String() string { return "the cluster group " + d.Damage.String() }
 
 // healClusterGroup brings the cluster group back. Until then this node takes part in nothing: what it
 // knows of the shards comes from there.

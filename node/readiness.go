@@ -42,7 +42,7 @@ func (n *Node) Warnings() []string {
 // assess says why this node is not ready, and what else is wrong with its shards.
 func (n *Node) assess() (reasons, warnings []string) {
 	if s := n.life.State(); s.Phase == life.Healing {
-		return []string{"the cluster group " + s.Reason()}, nil
+		return []string{s.Reason()}, nil
 	}
 	c := n.core.Load()
 	if c == nil {

@@ -42,6 +42,7 @@ type origin struct {
 	document *cluster.State
 	load     func(shard int) (*fsm.Machine, error) // in the order of the shards
 	end      func() error                          // says whether all that was loaded holds
+	kept     map[int]bool                          // the loaded shards that have writes which the old cluster had lost
 }
 
 func backupOrigin(from *backup.Reader, spoolDir string) origin {
@@ -132,7 +133,11 @@ func seedSuccessor(o Options, groupsDir string, from origin, tell Survey) (*data
 	var lastRows []uint64 // by shard
 	err := from.each(tell, func(shard int, m *fsm.Machine) error {
 		name := groups.ShardName(uint32(shard))
-		parent.Indexes, who.Groups = append(parent.Indexes, m.Index()), append(who.Groups, name)
+		shared := m.Index()
+		if from.kept[shard] { // the logs part at some earlier entry, and the old cursor has counted those of the other one
+			shared = m.Stats().OutboxAcked
+		}
+		parent.Indexes, who.Groups = append(parent.Indexes, shared), append(who.Groups, name)
 		m.LimitOutboxAfter(lastRows)
 		lastRows = append(lastRows, m.OutboxLast())
 		m.Fork(incarnation, m.Index()+forkGap, pending.Number)

@@ -20,7 +20,7 @@ import (
 )
 
 // Recover makes a stopped node a cluster of one with all that it has, and that the data directories of other nodes
-// have: of each shard the replica that is furthest. Unless that is confirmed, it only tells what they have.
+// have: of each shard the replica that is furthest, or the first that keeps lost writes. Unless that is confirmed, it only tells what they have.
 func Recover(ctx context.Context, o Options, others []string, confirmed bool, tell Survey) (err error) {
 	if _, err := os.Stat(o.DataDir); err != nil {
 		return err
@@ -36,7 +36,7 @@ func Recover(ctx context.Context, o Options, others []string, confirmed bool, te
 	if replaced, hasGroups := own.Replaced(); hasGroups {
 		return fmt.Errorf("%s has what an earlier recovery set aside: to recover again, move that away", replaced)
 	}
-	s := &survivors{options: o, document: *own.Document()}
+	s := &survivors{options: o, document: *own.Document(), kept: make(map[int]bool)}
 	s.add(own)
 	for _, dir := range others {
 		if filepath.Clean(dir) == o.DataDir {
@@ -49,7 +49,7 @@ func Recover(ctx context.Context, o Options, others []string, confirmed bool, te
 		defer func() { _ = other.Close() }() // only its lock
 		s.add(other)
 	}
-	from := origin{document: &s.document, load: s.load, end: ctx.Err}
+	from := origin{document: &s.document, load: s.load, end: ctx.Err, kept: s.kept}
 	if !confirmed {
 		return from.each(tell, nil)
 	}
@@ -62,6 +62,7 @@ type survivors struct {
 	nodes    []*datadir.Dir
 	document cluster.State // the newest of theirs
 	half     *fsm.Machine  // the child of a split that was under way, as its parent makes it
+	kept     map[int]bool  // see [origin]
 }
 
 func (s *survivors) add(dir *datadir.Dir) {
@@ -85,7 +86,7 @@ func (s *survivors) load(shard int) (furthest *fsm.Machine, err error) {
 	}
 	failure, partly := fmt.Errorf("shard %d is not here", shard), false
 	for _, dir := range s.nodes {
-		if !raftgroup.Exists(dir.Groups(), name) {
+		if !raftgroup.Exists(dir.Groups(), name) || s.kept[shard] {
 			continue
 		}
 		m, err := replica.NewMachine(*s.document.Birth, uint32(shard), s.options.DataDir, rebuildOutboxBytes)
@@ -95,12 +96,15 @@ func (s *survivors) load(shard int) (furthest *fsm.Machine, err error) {
 		m.OnSplit(func(child uint32, build func() *fsm.Machine) { s.adopt(shard, int(child), build) })
 		if err := raftgroup.Replay(offlineGroup(s.options, dir.Groups(), name, spooling{m})); err != nil {
 			failure = err
-		} else if furthest == nil || m.Index() > furthest.Index() {
-			furthest, partly = m, slices.Contains(placed.Arriving, dir.ID)
+		} else if kept := dir.Bars()[name].LostAt != 0; kept || furthest == nil || m.Index() > furthest.Index() {
+			furthest, partly, s.kept[shard] = m, slices.Contains(placed.Arriving, dir.ID), kept
 		}
 	}
 	if furthest == nil {
 		return nil, fmt.Errorf("%w: take another node, add a copy of the data directory of one of %s with --with, or restore a backup", failure, strings.Join(placed.Nodes(), ", "))
+	}
+	if s.kept[shard] {
+		s.options.Logger.Warn("this replica keeps writes that the cluster has lost, and is used although others may have later entries, which are of another log", "shard", shard)
 	}
 	if partly {
 		s.options.Logger.Warn("this replica was still being copied, and may lack most of the shard: add another's data directory with --with", "shard", shard, "nodes", placed.Nodes())

@@ -213,17 +213,27 @@ func TestLostSnapshotAndOlderDisk(t *testing.T) {
 	}
 }
 
-// Nobody that runs can know that a disk was set back. The third node then keeps the writes, for recover.
+// Nobody that runs can know that a disk was set back. The third node then keeps the writes, which PostgreSQL
+// lacks. Recovering it and a resync bring together the writes of both logs.
 func TestLostWritesAreKeptAndNamed(t *testing.T) {
 	parallelLight(t)
-	s := newScene(t, dirState{})
+	database := newDatabase(t)
+	s := newScene(t, dirState{postgresURL: database, before: func(s *scene) {
+		verifySettled(t, s.nodes, true)
+		execute(t, database, `create function refuse() returns trigger language plpgsql as 'begin raise disk_full; end';
+			create trigger refuse before insert or update on headcount_cursor execute function refuse()`)
+	}})
+	execute(t, database, `drop trigger refuse on headcount_cursor`)
 	s.cause(fileCase{"late", "."})
 	if s.awaitVerdict() {
 		t.Fatal("the victim knows, which the test does not expect")
 	}
 	s.reboot(s.behind) // so that the third node's term is not the latest, and it cannot lead
 	s.reboot(s.victim)
-	writeMany(t, s.behind, "since", 10, model{})
+	for i := range 10 { // so that PostgreSQL's cursor passes the lost entries
+		writeMany(t, s.behind, fmt.Sprint("since", i), 1, s.want)
+	}
+	verifySettled(t, s.running(), true)
 	s.start(s.away)
 	if f := s.awaitFinding(finding.WritesLost, s.away.id); f.Severity != finding.Critical || !slices.Equal(f.Shards, []int{0}) {
 		t.Errorf("the finding is %#v", f)
@@ -244,7 +254,6 @@ func TestLostWritesAreKeptAndNamed(t *testing.T) {
 	s.offline(kept, "recover", "--yes").want(t, 0, "done")
 	s.start(kept)
 	s.waitReady(kept)
-	if got, err := getCount(t.Context(), kept.base, segments[0]); got != 150 {
-		t.Errorf("%d users are recovered (%v), want 150", got, err)
-	}
+	s.operate("resync", "--url", kept.base)
+	verify(t, []*node{kept}, s.want, 60, database)
 }

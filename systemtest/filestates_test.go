@@ -13,9 +13,10 @@ import (
 
 // dirState is a state that the product can leave a data directory in.
 type dirState struct {
-	name     string
-	shards   int    // 0: one
-	logStore string // "": the default
+	name        string
+	shards      int    // 0: one
+	logStore    string // "": the default
+	postgresURL string
 	// before runs with all nodes up. after runs once the last writes are made, which one node lacks. Both may be nil.
 	before, after func(*scene)
 }
@@ -51,7 +52,7 @@ func newScene(t *testing.T, state dirState) *scene {
 	if state.logStore != "" {
 		raft["log_store"] = state.logStore
 	}
-	c := startCluster(t, settings{shards: max(state.shards, 1), raft: raft})
+	c := startCluster(t, settings{shards: max(state.shards, 1), raft: raft, postgresURL: state.postgresURL})
 	s := &scene{cluster: c, away: c.nodes[0], victim: c.nodes[1], behind: c.nodes[2], want: model{}, saved: t.TempDir()}
 	writeMany(t, s.away, "first", 100, s.want)
 	s.keepEarlyCopy()

@@ -92,6 +92,9 @@ func (g *Groups) Heal(ctx context.Context, d *Damage) error {
 	}
 	g.Logger.Error("a replica is damaged: the others are asked for its data", "group", d.Group, "damage", d.What)
 	found := g.about(d.Group, finding.New(finding.ReplicaDamaged, "its replica of %s was damaged: %s", d.Group, d.What).At(time.Now().Unix()))
+	if _, outdated := g.Dir.Bars()[d.Group]; outdated {
+		found = found.Advise(`the other nodes send it anew by themselves; read "Volume snapshots" in docs/RECOVERY.md, then dismiss this`)
+	}
 	g.damaged.Store(&found)
 	// From now on an empty replica is a damaged one, and never one that begins.
 	if err := g.Dir.Remember(d.Group); err != nil {
