@@ -132,9 +132,13 @@ func TestEvidenceThatComesTooLateIsAFinding(t *testing.T) {
 	c.stop("n2")
 	older := c.copyRunning(c.addresses[2])
 	c.putUsers("n1", 0, 20)
-	if err := c.nodes["n1"].members.Propose(t.Context(), cluster.Command{Finding: &finding.Change{Clear: &Finding{}}}); err != nil {
-		t.Fatal(err)
-	}
+	away := c.nodes["n1"]
+	before := away.document.Newest().Revision
+	eventually(t, "n1 has applied a change of the document", func() bool {
+		_ = away.members.Propose(t.Context(), cluster.Command{Finding: &finding.Change{Clear: &Finding{}}}) // it is repeated
+		return away.document.Applied().Revision > before
+	}, func() any { return before })
+	c.count("n1", "s") // so that it has applied the writes
 	c.stop("n1")
 	c.stop("n3")
 	c.setBack("n3", older)
