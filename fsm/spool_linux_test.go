@@ -62,8 +62,15 @@ func TestSpoolFilesGo(t *testing.T) {
 // What the disk changes is not passed on.
 func TestDamagedSpoolEndsTheProcess(t *testing.T) {
 	for what, damage := range map[string]func(*os.File) error{
-		"flipped": func(f *os.File) error { _, err := f.WriteAt([]byte{'x'}, 30); return err },
-		"cut":     func(f *os.File) error { return f.Truncate(30) },
+		"flipped": func(f *os.File) error {
+			b := []byte{0} // the file is encrypted, so any value may be there
+			if _, err := f.ReadAt(b, 30); err != nil {
+				return err
+			}
+			_, err := f.WriteAt([]byte{b[0] ^ 1}, 30)
+			return err
+		},
+		"cut": func(f *os.File) error { return f.Truncate(30) },
 	} {
 		s, dir := spooling(t)
 		s.writeUsers(0, 100)
