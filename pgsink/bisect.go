@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"headcount/fsm"
+	"headcount/internal/pgurl"
 )
 
 // refusedRow is a row that PostgreSQL does not take, and why.
@@ -35,7 +36,7 @@ type bisection struct {
 func (s *Sink) writeBisecting(ctx context.Context, f flush) (refused int, err error) {
 	b := bisection{sink: s}
 	begin := func(ctx context.Context) (err error) {
-		b.tx, err = s.pool.Begin(ctx)
+		b.tx, err = s.pool.BeginTx(ctx, s.session.Begin(pgurl.Tx{}))
 		return err
 	}
 	if err := s.roundTrip(ctx, begin); err != nil {

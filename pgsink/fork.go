@@ -23,7 +23,7 @@ func (r *run) inheritCursor(ctx context.Context) (place, error) {
 		AND NOT EXISTS (SELECT FROM headcount_cursor WHERE shard = $1 AND incarnation = $3)`
 	for _, fork := range r.forks {
 		var theirs, later place // the second is that of a cluster which has copied since, such as an earlier restore
-		switch err := r.sink.pool.QueryRow(ctx, sql, int32(r.stream.Shard), fork.Incarnation, r.stream.Incarnation).Scan(&theirs, &later); {
+		switch err := r.sink.queryRow(ctx, sql, int32(r.stream.Shard), fork.Incarnation, r.stream.Incarnation).Scan(&theirs, &later); {
 		case errors.Is(err, pgx.ErrNoRows):
 		case err != nil:
 			return 0, fmt.Errorf("read the cursor from before the restore: %w", err)

@@ -7,11 +7,12 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"headcount/internal/pgurl"
 	"headcount/internal/wait"
 )
 
 const (
-	// lossesReadMax bounds one reading, with connecting. The server gives up sooner: see [sqlBeginGlance].
+	// lossesReadMax bounds one reading, with connecting. The server gives up sooner: see [Sink.glance].
 	lossesReadMax = 10 * time.Second
 
 	// quarantineCountMax is how many rows are counted. That takes milliseconds, however large the table is.
@@ -33,9 +34,6 @@ type Quarantine struct {
 }
 
 const (
-	// Settings of the transaction also hold behind a pooler. A locked table must not tie up one of its connections.
-	sqlBeginGlance = `BEGIN READ ONLY; SET LOCAL statement_timeout = '3s'`
-
 	sqlGaps = `
 SELECT array_agg(DISTINCT -1 - shard ORDER BY -1 - shard), coalesce(max(updated_at), 'epoch')
 FROM headcount_cursor WHERE shard < 0`
@@ -63,7 +61,8 @@ func (s *Sink) readLosses(ctx context.Context) (l Losses, err error) {
 // glance reads one row. Each table gets its own transaction, which thus cannot deadlock with somebody who locks both.
 // The query is not prepared, because a plan from when a table was small would sort all of it.
 func (s *Sink) glance(ctx context.Context, sql string, arguments []any, targets ...any) error {
-	return pgx.BeginTxFunc(ctx, s.pool, pgx.TxOptions{BeginQuery: sqlBeginGlance}, func(tx pgx.Tx) error {
+	brief := pgurl.Tx{Snapshot: true, Settings: map[string]string{"statement_timeout": "3s"}} // a locked table must not tie up a connection
+	return s.transact(ctx, brief, func(tx pgx.Tx) error {
 		return tx.QueryRow(ctx, sql, append([]any{pgx.QueryExecModeExec}, arguments...)...).Scan(targets...)
 	})
 }

@@ -75,8 +75,8 @@ func parseForMigration(url string) (*pgx.ConnConfig, error) {
 	if err != nil {
 		return nil, err
 	}
-	limit(config.ConnConfig, Options{}.withDefaults())
-	return config.ConnConfig, nil
+	_, err = setUp(config.ConnConfig, Options{}.withDefaults())
+	return config.ConnConfig, err
 }
 
 // migrateFrom brings a database that was found at a version to the newest.
@@ -115,7 +115,7 @@ func migrating(ctx context.Context, config *pgx.ConnConfig, do func(tx pgx.Tx, v
 	}
 	defer closeConn(conn)
 	for done := false; !done; {
-		err := pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
+		err := pgurl.Transact(ctx, conn, pgurl.Tx{}, func(tx pgx.Tx) error {
 			// Waiting for another node's migration, and migrating a large table, may take
 			// longer than any flush. ctx ends both.
 			if _, err := tx.Exec(ctx, `SET LOCAL lock_timeout = 0; SET LOCAL statement_timeout = 0`); err != nil {
@@ -150,7 +150,12 @@ func currentVersion(ctx context.Context, config *pgx.ConnConfig) (int, error) {
 		return 0, err
 	}
 	defer closeConn(conn)
-	return readVersion(ctx, conn)
+	tx, err := conn.BeginTx(ctx, pgurl.Of(conn).Begin(pgurl.Tx{Snapshot: true}))
+	if err != nil {
+		return 0, fmt.Errorf("look for the schema version: %w", err)
+	}
+	defer rollback(tx)
+	return readVersion(ctx, tx)
 }
 
 func connectToMigrate(ctx context.Context, config *pgx.ConnConfig) (*pgx.Conn, error) {

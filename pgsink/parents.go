@@ -37,7 +37,7 @@ const sqlPeekCursor = `SELECT coalesce(max(index), 0) FROM headcount_cursor WHER
 // peekCursor reads a shard's cursor without locking or writing anything; 0 if there is none.
 func (r *run) peekCursor(ctx context.Context, shard uint32) (cursor place, err error) {
 	err = r.sink.roundTrip(ctx, func(ctx context.Context) error {
-		return r.sink.pool.QueryRow(ctx, sqlPeekCursor, r.stream.Incarnation, int32(shard)).Scan(&cursor)
+		return r.sink.queryRow(ctx, sqlPeekCursor, r.stream.Incarnation, int32(shard)).Scan(&cursor)
 	})
 	return cursor, err
 }

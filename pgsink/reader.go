@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"headcount/fsm"
+	"headcount/internal/pgurl"
 	"headcount/internal/resync"
 	"headcount/internal/wait"
 )
@@ -20,14 +21,13 @@ func (s *Sink) Database() resync.Database { return reader{s} }
 
 type reader struct{ *Sink }
 
-// read calls do in a transaction that sees everything up to a mark. Rows are streamed at the pace of their reader, so a
-// statement has no time limit.
+// read calls do in a transaction that sees everything up to a mark. Rows are streamed at the pace of their reader, so
+// there is no time limit.
 func (r reader) read(ctx context.Context, at resync.Mark, do func(pgx.Tx) error) error {
 	if err := r.ensureMigrated(ctx, true); err != nil {
 		return err
 	}
-	const begin = `BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL statement_timeout = 0; SET LOCAL jit = off`
-	err := pgx.BeginTxFunc(ctx, r.pool, pgx.TxOptions{BeginQuery: begin}, func(tx pgx.Tx) error {
+	err := r.transact(ctx, pgurl.Tx{Snapshot: true, Unlimited: true, Settings: map[string]string{"jit": "off"}}, func(tx pgx.Tx) error {
 		if err := requireMark(ctx, tx, at); err != nil {
 			return err
 		}
@@ -173,7 +173,7 @@ func (r reader) Members(ctx context.Context, at resync.Mark, title string, visit
 
 // ForgetGaps implements [resync.Database]: see [sqlNoteGap].
 func (r reader) ForgetGaps(ctx context.Context, notes string) error {
-	_, err := r.pool.Exec(ctx, sqlForgetGaps, notes)
+	_, err := r.exec(ctx, sqlForgetGaps, notes)
 	return Explain(err)
 }
 
@@ -199,14 +199,19 @@ func ReadRemains(ctx context.Context, url string) (r Remains, err error) {
 		return r, err
 	}
 	defer closeConn(conn)
-	err = conn.QueryRow(ctx, `SELECT incarnation FROM headcount_cursor ORDER BY updated_at DESC LIMIT 1`).Scan(&r.Incarnation)
+	tx, err := conn.BeginTx(ctx, pgurl.Of(conn).Begin(pgurl.Tx{Snapshot: true}))
+	if err != nil {
+		return r, fmt.Errorf("read the cursors: %w", err)
+	}
+	defer rollback(tx)
+	err = tx.QueryRow(ctx, `SELECT incarnation FROM headcount_cursor ORDER BY updated_at DESC LIMIT 1`).Scan(&r.Incarnation)
 	if errors.Is(err, pgx.ErrNoRows) || schemaMissing(err) {
 		return r, errors.New("no cluster has copied to this database: check the URL. To count the rows of another table, start the nodes and run headcount import")
 	} else if err != nil {
 		return r, fmt.Errorf("read the cursors: %w", err)
 	}
 	var key []byte
-	err = conn.QueryRow(ctx, sqlCommonestKey).Scan(&key, &r.Suppressions)
+	err = tx.QueryRow(ctx, sqlCommonestKey).Scan(&key, &r.Suppressions)
 	if err != nil && !errors.Is(err, pgx.ErrNoRows) && !schemaMissing(err) {
 		return r, fmt.Errorf("read the hash key: %w", err)
 	}

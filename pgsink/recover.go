@@ -57,7 +57,7 @@ func (r *run) lookForOthers(ctx context.Context) error {
 	defer cancel()
 	var others int
 	const sql = `SELECT count(DISTINCT incarnation) FROM headcount_cursor WHERE incarnation <> $1`
-	if err := r.sink.pool.QueryRow(ctx, sql, r.stream.Incarnation).Scan(&others); err != nil {
+	if err := r.sink.queryRow(ctx, sql, r.stream.Incarnation).Scan(&others); err != nil {
 		return fmt.Errorf("look for other clusters' cursors: %w", err)
 	}
 	if others > 0 {
@@ -119,7 +119,7 @@ func (r *run) readCursor(ctx context.Context) (place, error) {
 		return 0, err
 	}
 	var index int64
-	err = r.sink.pool.QueryRow(ctx, sqlCursor, r.stream.Incarnation, int32(r.stream.Shard), int64(first)).Scan(&index)
+	err = r.sink.queryRow(ctx, sqlCursor, r.stream.Incarnation, int32(r.stream.Shard), int64(first)).Scan(&index)
 	if err != nil {
 		return 0, fmt.Errorf("read the cursor: %w", err)
 	}

@@ -104,9 +104,7 @@ func (s *Sink) retainOnce(ctx context.Context, pause time.Duration) (deleted int
 		if _, refused := refusal(err); refused {
 			next, err = s.retainPage(ctx, at, rows, sqlRetentionOneByOne, sqlRetentionOne)
 		}
-		// A pooler may not have passed on the time limit, and ours ends the statement then.
-		ended := timedOut(err) || pgurl.IsPooled(s.config) && errors.Is(err, context.DeadlineExceeded)
-		if ended && rows > 1 {
+		if timedOut(err) && rows > 1 {
 			rows /= 2
 			continue
 		}
@@ -143,7 +141,7 @@ func (s *Sink) retainPage(ctx context.Context, after retainedPage, rows int64, s
 	ctx, cancel := context.WithTimeout(ctx, s.roundTripMax())
 	defer cancel()
 	arguments := append([]any{after.id, after.segment, rows, int64(s.o.Retention / time.Second)}, more...)
-	err = pgx.BeginFunc(ctx, s.pool, func(tx pgx.Tx) error {
+	err = s.transact(ctx, pgurl.Tx{}, func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, `SET CONSTRAINTS ALL IMMEDIATE`); err != nil { // so that they refuse rows, and not the commit
 			return err
 		}

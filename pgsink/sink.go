@@ -1,10 +1,10 @@
 package pgsink
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
-	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -89,15 +89,15 @@ func fill[T int | time.Duration](value *T, otherwise T) {
 
 // Sink writes to one PostgreSQL database.
 type Sink struct {
-	o      Options
-	config *pgx.ConnConfig // for connections outside of the pool
-	pool   *pgxpool.Pool
-	schema schema
-	stats  stats
-	losses atomic.Pointer[Losses] // as last read; nil if that has failed
+	o       Options
+	config  *pgx.ConnConfig // for connections outside of the pool
+	pool    *pgxpool.Pool
+	session *pgurl.Session
+	schema  schema
+	stats   stats
+	losses  atomic.Pointer[Losses] // as last read; nil if that has failed
 
-	statementTimeout atomic.Int64 // the connections', in milliseconds; 0: none
-	behind           atomic.Int64 // Runs whose last batch was large: they share the connections
+	behind atomic.Int64 // Runs whose last batch was large: they share the connections
 }
 
 // Open parses the URL and prepares the connections; it makes none, so PostgreSQL need not
@@ -111,10 +111,15 @@ func Open(url string, o Options) (*Sink, error) {
 	config.MaxConns = int32(min(o.Shards, 10_000)) + 2
 	config.MinConns, config.MinIdleConns = 0, 0
 	config.MaxConnIdleTime = 5 * time.Minute
-	limit(config.ConnConfig, o)
-	s := &Sink{o: o, config: config.ConnConfig.Copy(), schema: newSchema()}
-	s.statementTimeout.Store(o.StatementTimeout.Milliseconds())
-	config.AfterConnect = s.connected
+	session, err := setUp(config.ConnConfig, o)
+	if err != nil {
+		return nil, err
+	}
+	s := &Sink{o: o, config: config.ConnConfig.Copy(), session: session, schema: newSchema()}
+	config.AfterConnect = func(_ context.Context, conn *pgx.Conn) error {
+		encodeColumns(conn)
+		return nil
+	}
 	s.pool, err = pgxpool.NewWithConfig(context.Background(), config)
 	if err != nil {
 		return nil, fmt.Errorf("prepare the PostgreSQL connections: %w", err)
@@ -126,62 +131,11 @@ func Open(url string, o Options) (*Sink, error) {
 // Close closes the connections. Every Run must have returned.
 func (s *Sink) Close() { s.pool.Close() }
 
-// connected prepares a connection, and reads its time limit, which the URL, the role or a
-// pooler may have set.
-func (s *Sink) connected(ctx context.Context, conn *pgx.Conn) error {
-	encodeColumns(conn)
-	ctx, cancel := context.WithTimeout(ctx, s.o.StatementTimeout)
-	defer cancel()
-	var timeout int64
-	if err := conn.QueryRow(ctx, `SELECT setting::bigint FROM pg_settings WHERE name = 'statement_timeout'`).Scan(&timeout); err != nil {
-		return fmt.Errorf("read statement_timeout: %w", err)
-	}
-	if timeout == 0 && pgurl.IsPooled(s.config) {
-		timeout = s.o.StatementTimeout.Milliseconds() // a pooler gets no settings: see limit
-	}
-	s.statementTimeout.Store(timeout)
-	return nil
-}
-
 // statementMax is how long PostgreSQL lets a statement take, or an hour.
 func (s *Sink) statementMax() time.Duration {
-	if timeout := s.statementTimeout.Load(); timeout > 0 {
-		return time.Duration(timeout) * time.Millisecond
-	}
-	return time.Hour
+	return cmp.Or(s.session.StatementTimeout, time.Hour)
 }
 
 // roundTripMax ends what would wait forever on a dead network. It is twice as long as
 // PostgreSQL's own time limit, whose error says more.
 func (s *Sink) roundTripMax() time.Duration { return 2 * s.statementMax() }
-
-// limit sets a connection's parameters where the URL does not, and none that a pooler would
-// refuse. The isolation level is set since the upsert is written for this one. Keepalives
-// make the server notice within a minute that a node is gone, and release the cursor that
-// its transaction may have locked.
-func limit(config *pgx.ConnConfig, o Options) {
-	if config.ConnectTimeout == 0 {
-		config.ConnectTimeout = o.ConnectTimeout
-	}
-	if pgurl.IsPooled(config) {
-		return
-	}
-	for name, value := range map[string]string{
-		"application_name":                    "headcount",
-		"lock_timeout":                        milliseconds(o.LockTimeout),
-		"statement_timeout":                   milliseconds(o.StatementTimeout),
-		"idle_in_transaction_session_timeout": milliseconds(o.StatementTimeout),
-		"default_transaction_isolation":       "read committed",
-		"tcp_keepalives_idle":                 "30",
-		"tcp_keepalives_interval":             "10",
-		"tcp_keepalives_count":                "3",
-	} {
-		if _, given := config.RuntimeParams[name]; !given {
-			config.RuntimeParams[name] = value
-		}
-	}
-}
-
-func milliseconds(d time.Duration) string {
-	return strconv.FormatInt(max(d.Milliseconds(), 1), 10)
-}

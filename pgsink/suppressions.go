@@ -104,11 +104,11 @@ func (s *Sink) expireSuppressions(ctx context.Context, logger *slog.Logger) {
 func (s *Sink) expireSuppressionsOnce(ctx context.Context) error {
 	var more bool
 	err := s.roundTrip(ctx, func(ctx context.Context) error {
-		return s.pool.QueryRow(ctx, `SELECT to_regclass('headcount_suppressions') IS NOT NULL`).Scan(&more)
+		return s.queryRow(ctx, `SELECT to_regclass('headcount_suppressions') IS NOT NULL`).Scan(&more)
 	})
 	for more && err == nil {
 		err = s.roundTrip(ctx, func(ctx context.Context) error {
-			deleted, err := s.pool.Exec(ctx, sqlExpireSuppressions, retentionPageRows)
+			deleted, err := s.exec(ctx, sqlExpireSuppressions, retentionPageRows)
 			more = deleted.RowsAffected() > 0
 			return err
 		})

@@ -161,7 +161,10 @@ func (e unreached) Unwrap() error { return e.error }
 // followPostgres takes the time from PostgreSQL.
 func (m *members) followPostgres(ctx context.Context) error {
 	m.bucketSeconds = 1
-	if err := m.database.QueryRow(ctx, `SELECT floor(date_part('epoch', now()))::bigint`, pgx.QueryExecModeExec).Scan(&m.now); err != nil {
+	err := readOnly(ctx, m.database, time.UTC, func(tx pgx.Tx) error {
+		return tx.QueryRow(ctx, `SELECT floor(date_part('epoch', now()))::bigint`, pgx.QueryExecModeExec).Scan(&m.now)
+	})
+	if err != nil {
 		return fmt.Errorf("reading the time of PostgreSQL: %w", err)
 	}
 	return nil

@@ -49,7 +49,10 @@ func (t *Table) Estimate(ctx context.Context) int64 {
 	}
 	defer func() { _ = c.Close(ctx) }()
 	var plan []byte
-	if c.QueryRow(ctx, "EXPLAIN (FORMAT JSON) "+t.query(false)).Scan(&plan) != nil {
+	explain := func(tx pgx.Tx) error {
+		return tx.QueryRow(ctx, "EXPLAIN (FORMAT JSON) "+t.query(false), pgx.QueryExecModeExec).Scan(&plan)
+	}
+	if readOnly(ctx, c, t.Zone, explain) != nil {
 		return -1
 	}
 	var parsed []struct {
@@ -90,17 +93,9 @@ func (t *Table) Read(ctx context.Context, mark string, take func(Found) error) e
 	return readOnly(ctx, c, t.Zone, func(tx pgx.Tx) error { return t.read(ctx, tx, mark, take) })
 }
 
-// readOnly calls read in one transaction, which a connection pooler keeps on one connection. It
-// has no time limit, and formats that pgx can read. The zone is that of timestamps without one.
+// readOnly calls read in one snapshot, without a time limit. The zone is that of timestamps without one.
 func readOnly(ctx context.Context, c *pgx.Conn, zone *time.Location, read func(pgx.Tx) error) error {
-	return pgx.BeginTxFunc(ctx, c, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
-		const settings = `SELECT set_config('statement_timeout', '0', true), set_config('datestyle', 'ISO', true),
-			set_config('client_encoding', 'UTF8', true), set_config('timezone', $1, true)`
-		if _, err := tx.Exec(ctx, settings, pgx.QueryExecModeExec, zone.String()); err != nil {
-			return fmt.Errorf("preparing to read in time zone %s: %w", zone, err)
-		}
-		return read(tx)
-	})
+	return pgurl.Transact(ctx, c, pgurl.Tx{Snapshot: true, Unlimited: true, Settings: map[string]string{"timezone": zone.String()}}, read)
 }
 
 func (t *Table) read(ctx context.Context, tx pgx.Tx, mark string, take func(Found) error) error {

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"headcount/internal/pgurl"
 )
 
 // The nodes note a gap as a row of headcount_cursor with a negative shard. Another gap changes that row, so one that
@@ -34,7 +37,11 @@ func (v *verifier) closeGaps(ctx context.Context) error {
 	if err := v.compareAll(ctx); err != nil {
 		return fmt.Errorf("the gaps stay open: %w", err)
 	}
-	deleted, err := v.database.Exec(ctx, gapsDelete, pgx.QueryExecModeExec, notes)
+	var deleted pgconn.CommandTag
+	err = pgurl.Transact(ctx, v.database, pgurl.Tx{}, func(tx pgx.Tx) (err error) {
+		deleted, err = tx.Exec(ctx, gapsDelete, pgx.QueryExecModeExec, notes)
+		return err
+	})
 	if err != nil {
 		return fmt.Errorf("all is equal, but the gaps may still be open: run this again: %w", err)
 	}

@@ -1,4 +1,5 @@
-// Package pgurl turns the address of a PostgreSQL database into a configuration of pgx. Every command goes through it.
+// Package pgurl turns the address of a PostgreSQL database into a configuration of pgx, and sets up the [Session] of its
+// connections. Every command goes through it.
 //
 // An address is a URL or a list of keyword=value, as for libpq, and is completed from a service file and the PG*
 // environment variables. pgx knows only some of libpq's parameters. It sends the others to the server as settings, or
@@ -20,8 +21,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// Parse reads an address and the files that it names, and makes no connection. The result's ConnConfig serves for a
-// connection outside of a pool. If a file cannot be read, the error has a [*fs.PathError].
+// Parse reads an address and the files that it names, and makes no connection. Pass the result's ConnConfig to
+// [SetUp] before connecting. If a file cannot be read, the error has a [*fs.PathError].
 func Parse(address string) (*pgxpool.Config, error) {
 	config, err := parse(address)
 	if err != nil {
@@ -30,10 +31,13 @@ func Parse(address string) (*pgxpool.Config, error) {
 	return config, nil
 }
 
-// Connect opens one connection.
+// Connect opens one connection for [Transact], with no limits but those of the address.
 func Connect(ctx context.Context, address string) (*pgx.Conn, error) {
 	config, err := Parse(address)
 	if err != nil {
+		return nil, err
+	}
+	if _, err := SetUp(config.ConnConfig, Limits{}); err != nil {
 		return nil, err
 	}
 	conn, err := pgx.ConnectConfig(ctx, config.ConnConfig)
@@ -44,7 +48,7 @@ func Connect(ctx context.Context, address string) (*pgx.Conn, error) {
 }
 
 // IsPooled reports whether the address says that a pooler such as PgBouncer may give every transaction another
-// connection. Then nothing is kept on one: neither prepared statements nor settings, which such a pooler refuses.
+// connection. Then nothing is kept on one: neither prepared statements nor settings.
 func IsPooled(config *pgx.ConnConfig) bool {
 	return config.DefaultQueryExecMode == pgx.QueryExecModeExec || config.DefaultQueryExecMode == pgx.QueryExecModeSimpleProtocol
 }
