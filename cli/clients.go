@@ -58,7 +58,7 @@ func migrateCommand() *cobra.Command {
 func migrate(ctx context.Context, up bool, dsn string, steps int, out io.Writer) error {
 	var err error
 	if up {
-		err = pgsink.MigrateUp(ctx, dsn)
+		err = pgsink.MigrateUpReporting(ctx, dsn, func(doing string) { fmt.Fprintln(out, doing) })
 	} else {
 		err = pgsink.MigrateDown(ctx, dsn, steps)
 	}

@@ -17,6 +17,9 @@ func (r reporter) addPostgresFindings(n *node.Notices) {
 		if opened := r.opened.Load(); opened != nil {
 			n.Findings = append(n.Findings, aheadFindings(r.sink.Status().Streams, opened.Resynced)...)
 		}
+		if progress := r.sink.Conversion(); progress != "" {
+			n.Findings = append(n.Findings, finding.New(finding.LayoutOld, "renewals are slower until the table users is converted: %s", progress))
+		}
 	}
 	if known {
 		n.Findings = append(n.Findings, lossFindings(losses)...)

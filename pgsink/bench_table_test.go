@@ -21,11 +21,11 @@ type benchTable struct {
 
 const (
 	// The indexes are built after the load, which is quicker, and as full as random insertions leave them.
-	sqlBenchStrip   = `ALTER TABLE users DROP CONSTRAINT users_pkey; DROP INDEX users_segment_day`
+	sqlBenchStrip   = `ALTER TABLE users DROP CONSTRAINT users_pkey; DROP INDEX users_segment_expires_by`
 	sqlBenchIndexes = `
 SET LOCAL maintenance_work_mem = '1GB';
 ALTER TABLE users ADD PRIMARY KEY (id, segment) WITH (fillfactor = 70);
-CREATE INDEX users_segment_day ON users (segment, ((expired_segment AT TIME ZONE 'UTC')::date));
+CREATE INDEX users_segment_expires_by ON users (segment, expires_by);
 ALTER INDEX users_pkey RESET (fillfactor)`
 
 	sqlWALBytes = `SELECT (pg_current_wal_lsn() - '0/0')::bigint`

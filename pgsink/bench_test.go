@@ -37,7 +37,7 @@ func BenchmarkCopy(b *testing.B) {
 			write func(b *testing.B, url string, rows []fsm.Record)
 		}{
 			{"sink/1", sinkWriter(1)},
-			{"upsert/1", plainStatement(sqlPut).writer(1)},
+			{"upsert/1", plainStatement(expiresByPuts.upsert).writer(1)},
 			{kind.best + "/1", kind.sql.writer(1)},
 			{"sink/4", sinkWriter(4)},
 			{kind.best + "/4", kind.sql.writer(4)},

@@ -117,7 +117,7 @@ func (b *bisection) apply(ctx context.Context, r rows) error {
 func (b *bisection) try(ctx context.Context, r rows) error {
 	batch := &pgx.Batch{}
 	batch.Queue(`SAVEPOINT attempt`)
-	sql, arguments := r.statement()
+	sql, arguments := r.statement(b.sink.schema.puts())
 	batch.Queue(sql, arguments...)
 	batch.Queue(`RELEASE SAVEPOINT attempt`)
 	return b.send(ctx, batch)
@@ -134,7 +134,7 @@ const sqlOneByOne = `SELECT place, state, message, detail FROM headcount_one_by_
 
 // oneByOne does what apply does, in one round trip.
 func (b *bisection) oneByOne(ctx context.Context, r rows) error {
-	sql, _ := r.statement()
+	sql, _ := r.statement(b.sink.schema.puts())
 	return b.sink.roundTrip(ctx, func(ctx context.Context) error {
 		failed, err := b.tx.Query(ctx, sqlOneByOne, sql, asBytes(r.ids), asBytes(r.segments), r.expiries)
 		if err != nil {

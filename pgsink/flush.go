@@ -120,7 +120,7 @@ func (p *pipeline) add(ctx context.Context, work folded) error {
 			if sql, arguments, ok := piece.cleanup(); ok {
 				p.batch.Queue(sql, arguments...)
 			}
-			sql, arguments := piece.statement()
+			sql, arguments := piece.statement(p.sink.schema.puts())
 			p.batch.Queue(sql, arguments...)
 			p.queued += piece.len()
 		}

@@ -7,11 +7,6 @@ import (
 )
 
 const (
-	sqlInsert = `
-INSERT INTO users (id, segment, expired_segment)
-SELECT k.id, k.segment, to_timestamp(k.expiry)
-FROM unnest($1::text[], $2::text[], $3::bigint[]) AS k (id, segment, expiry)`
-
 	sqlAnyExists = `
 SELECT EXISTS (SELECT FROM unnest($1::text[], $2::text[]) AS k (id, segment) JOIN users USING (id, segment))`
 
@@ -33,7 +28,7 @@ func (p *pipeline) tryInsert(ctx context.Context, puts rows) (bool, error) {
 		return false, err
 	}
 	for piece := range puts.pieces(p.rowsMax) {
-		p.batch.Queue(sqlInsert, piece.ids, piece.segments, piece.expiries)
+		p.batch.Queue(p.sink.schema.puts().insert, piece.ids, piece.segments, piece.expiries)
 		switch err := p.send(ctx); {
 		case isDuplicate(err):
 			p.inserts.failed()

@@ -75,6 +75,7 @@ func (s *Sink) WatchLosses(ctx context.Context) {
 		began := time.Now()
 		l, err := s.readLosses(ctx)
 		if err == nil {
+			_, _ = s.readLayout(ctx) // another node may have converted the table; if this fails, writing is only slower
 			s.stats.closeGaps(began, l.GapShards)
 			s.losses.Store(&l)
 			logged = false

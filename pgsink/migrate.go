@@ -23,18 +23,39 @@ var ErrSchemaNewer = errors.New("the database's schema is newer than this progra
 // together one migrates, the others wait and find it done.
 const migrationLock int64 = 0x68656164636e74
 
-// MigrateUp brings the database to the newest schema. On a database that has it already it
-// only reads. Each migration is a transaction: after an error the ones before it stay.
+const sqlLockSchema = `SELECT pg_advisory_xact_lock($1)`
+
+// MigrateUp brings the database to the newest schema, and the table users to the newest layout, which takes long on a
+// large table but does not stop the copy. On a database that has both already it only reads. After an error the steps
+// before it stay, and the next call goes on from there.
 func MigrateUp(ctx context.Context, url string) error {
-	config, err := parseForMigration(url)
+	return MigrateUpReporting(ctx, url, func(string) {})
+}
+
+// MigrateUpReporting is [MigrateUp], which reports each step of a conversion as it begins.
+func MigrateUpReporting(ctx context.Context, url string, report func(doing string)) error {
+	s, err := Open(url, Options{})
 	if err != nil {
 		return err
 	}
-	at, err := currentVersion(ctx, config)
+	defer s.Close()
+	at, err := currentVersion(ctx, s.config)
 	if err != nil {
 		return err
 	}
-	return migrateFrom(ctx, config, at, slog.New(slog.DiscardHandler))
+	if err := migrateFrom(ctx, s.config, at, s.o.Logger); err != nil {
+		return err
+	}
+	if at == 0 {
+		report = func(string) {} // nothing is converted
+	}
+	if err = s.convert(ctx, report); isDeadlock(err) { // a node has begun to build the index at the same moment
+		err = s.convert(ctx, report)
+	}
+	if err != nil {
+		return fmt.Errorf("convert the table users, which stays usable: %w", err)
+	}
+	return nil
 }
 
 // MigrateDown takes back the given number of migrations, at least 1, newest first, and stops
@@ -121,7 +142,7 @@ func migrating(ctx context.Context, config *pgx.ConnConfig, do func(tx pgx.Tx, v
 			if _, err := tx.Exec(ctx, `SET LOCAL lock_timeout = 0; SET LOCAL statement_timeout = 0`); err != nil {
 				return err
 			}
-			if _, err := tx.Exec(ctx, `SELECT pg_advisory_xact_lock($1)`, migrationLock); err != nil {
+			if _, err := tx.Exec(ctx, sqlLockSchema, migrationLock); err != nil {
 				return fmt.Errorf("lock the schema: %w", err)
 			}
 			version, err := readVersion(ctx, tx)

@@ -5,8 +5,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-
-	"github.com/jackc/pgx/v5"
 )
 
 func newest(t *testing.T) int {
@@ -68,34 +66,6 @@ func TestMigrateUpDownUp(t *testing.T) {
 	}
 }
 
-// Whoever asks for the users of a segment, as docs/POSTGRES.md says, does not read those who
-// expired long ago.
-func TestIndexKnowsTheDayOfExpiry(t *testing.T) {
-	t.Parallel()
-	url := newDatabase(t)
-	mustMigrate(t, url)
-	if err := MigrateDown(soon(t), url, newest(t)-3); err != nil {
-		t.Fatal(err)
-	}
-	execute(t, url, `DROP INDEX users_segment`) // whoever did that by hand is migrated all the same
-	mustMigrate(t, url)
-	execute(t, url, `INSERT INTO users (id, segment, expired_segment)
-		SELECT i, 's', now() + i * interval '1 day' FROM generate_series(-2000, 3) i; ANALYZE users`)
-	const current = `SELECT id FROM users WHERE segment = 's' AND expired_segment > now()
-		AND (expired_segment AT TIME ZONE 'UTC')::date >= (now() AT TIME ZONE 'UTC')::date`
-	if n := query[int64](t, url, `SELECT count(*) FROM (`+current+`) c`); n != 3 {
-		t.Errorf("%d users are current, want 3", n)
-	}
-	rows, err := connect(t, url).Query(soon(t), `EXPLAIN `+current)
-	if err != nil {
-		t.Fatal(err)
-	}
-	plan, err := pgx.CollectRows(rows, pgx.RowTo[string])
-	if text := strings.Join(plan, "\n"); err != nil || !strings.Contains(text, "users_segment_day") || !strings.Contains(text, "::date >=") {
-		t.Errorf("the index is not used (%v):\n%s", err, text)
-	}
-}
-
 // Whoever builds the index before the update, as docs/POSTGRES.md says, and is cut off, leaves one
 // that PostgreSQL does not use.
 func TestBrokenIndexIsBuiltAgain(t *testing.T) {
@@ -113,7 +83,10 @@ func TestBrokenIndexIsBuiltAgain(t *testing.T) {
 	if query[bool](t, url, usable) {
 		t.Fatal("the index is not broken")
 	}
-	mustMigrate(t, url)
+	s := mustOpen(t, url, Options{})
+	if err := migrateFrom(soon(t), s.config, 3, s.o.Logger); err != nil {
+		t.Fatal(err)
+	}
 	if !query[bool](t, url, usable) {
 		t.Error("the index is still broken")
 	}

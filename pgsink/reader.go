@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"headcount/fsm"
+	"headcount/internal/pglayout"
 	"headcount/internal/pgurl"
 	"headcount/internal/resync"
 	"headcount/internal/wait"
@@ -80,16 +81,12 @@ func stream(ctx context.Context, tx pgx.Tx, sql string, arguments, targets []any
 }
 
 const (
-	// The second condition is for the index.
-	sqlIsLive = `expired_segment > to_timestamp($1::bigint)
-AND (expired_segment AT TIME ZONE 'UTC')::date >= (to_timestamp($1::bigint) AT TIME ZONE 'UTC')::date`
-
-	sqlLiveSegments = `SELECT segment, count(*) FROM users WHERE ` + sqlIsLive + ` GROUP BY segment`
+	sqlLiveSegments = `SELECT segment, count(*) FROM users WHERE expired_segment > to_timestamp($1::bigint) GROUP BY segment`
 
 	// Somebody else may have written an expiry that has a fraction or is infinite.
 	sqlLiveMembers = `
 SELECT id, ceil(date_part('epoch', least(expired_segment, '294276-01-01 UTC')))::bigint
-FROM users WHERE ` + sqlIsLive + ` AND segment = $2`
+FROM users WHERE segment = $2 AND `
 
 	// A scan of the table may find nothing for minutes, which looks like a stall. And with the default memory, the
 	// bitmap of a segment on more than 65,000 pages names whole pages, all of whose rows are then read.
@@ -165,9 +162,14 @@ func (r reader) Members(ctx context.Context, at resync.Mark, title string, visit
 		if _, err := tx.Exec(ctx, sqlPlanMembers); err != nil {
 			return err
 		}
+		table, err := pglayout.Read(ctx, tx)
+		if err != nil {
+			return err
+		}
+		sql := sqlLiveMembers + table.Unexpired(`to_timestamp($1::bigint)`)
 		var id pgtype.DriverBytes
 		var expiry int64
-		return stream(ctx, tx, sqlLiveMembers, []any{at.Now, title}, []any{&id, &expiry}, func() error { return visit(id, expiry) })
+		return stream(ctx, tx, sql, []any{at.Now, title}, []any{&id, &expiry}, func() error { return visit(id, expiry) })
 	})
 }
 

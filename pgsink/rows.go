@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"headcount/fsm"
+	"headcount/internal/pglayout"
 )
 
 // rows are folded rows of one op, by column, as PostgreSQL takes them. A key occurs
@@ -46,28 +47,41 @@ const (
 	sqlDelete = `
 DELETE FROM users AS u USING unnest($1::text[], $2::text[]) AS k (id, segment)
 WHERE u.id = k.id AND u.segment = k.segment`
-
-	// The later expiry wins, and a row that stays as it is is not written.
-	// Seconds up to 2^53 pass through to_timestamp's double precision unchanged; that
-	// is a thousand times what a timestamptz can hold.
-	sqlPut = `
-INSERT INTO users AS u (id, segment, expired_segment)
-SELECT k.id, k.segment, to_timestamp(k.expiry)
-FROM unnest($1::text[], $2::text[], $3::bigint[]) AS k (id, segment, expiry)
-ON CONFLICT (id, segment) DO UPDATE
-SET expired_segment = excluded.expired_segment, updated_at = now()
-WHERE excluded.expired_segment > u.expired_segment`
 )
 
+// puts are the statements that write rows. Seconds up to 2^53 pass through to_timestamp's double precision unchanged;
+// that is a thousand times what a timestamptz can hold.
+type puts struct {
+	insert string // fails if a row exists
+	upsert string // the later expiry wins, and a row that stays as it is is not written
+}
+
+// plainPuts are right in either layout. But a trigger that sets expires_by costs a quarter of a new row.
+var (
+	plainPuts     = newPuts("", "", "")
+	expiresByPuts = newPuts(", expires_by", ", "+pglayout.ExpiresBy("k.id", "k.expiry"), ", expires_by = excluded.expires_by")
+)
+
+func newPuts(column, value, assignment string) *puts {
+	insert := `
+INSERT INTO users AS u (id, segment, expired_segment` + column + `)
+SELECT k.id, k.segment, to_timestamp(k.expiry)` + value + `
+FROM unnest($1::text[], $2::text[], $3::bigint[]) AS k (id, segment, expiry)`
+	return &puts{insert: insert, upsert: insert + `
+ON CONFLICT (id, segment) DO UPDATE
+SET expired_segment = excluded.expired_segment, updated_at = now()` + assignment + `
+WHERE excluded.expired_segment > u.expired_segment`}
+}
+
 // statement applies the rows to the table users.
-func (r rows) statement() (sql string, arguments []any) {
+func (r rows) statement(p *puts) (sql string, arguments []any) {
 	switch r.op {
 	case fsm.OpErase:
 		return sqlErase, []any{r.ids}
 	case fsm.OpDelete:
 		return sqlDelete, []any{r.ids, r.segments}
 	default:
-		return sqlPut, []any{r.ids, r.segments, r.expiries}
+		return p.upsert, []any{r.ids, r.segments, r.expiries}
 	}
 }
 

@@ -75,6 +75,7 @@ func (s *Sink) Run(ctx context.Context, st Stream, ob Outbox, forks ...Fork) err
 	if st.Shard == retentionShard {
 		var retaining sync.WaitGroup
 		retaining.Go(func() { s.expireSuppressions(ctx, logger) })
+		retaining.Go(func() { s.keepConverted(ctx) })
 		if s.o.Retention > 0 {
 			retaining.Go(func() { s.retain(ctx, logger) })
 		}

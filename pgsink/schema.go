@@ -15,6 +15,15 @@ type schema struct {
 	turn  chan struct{} // capacity 1: a lock, held by the Run that migrates
 	known atomic.Bool   // it has versionReleased at least
 	whole atomic.Bool   // it has all migrations
+
+	expiresBy atomic.Bool // the table users was last seen with that column
+}
+
+func (s *schema) puts() *puts {
+	if s.expiresBy.Load() {
+		return expiresByPuts
+	}
+	return plainPuts
 }
 
 func newSchema() schema { return schema{turn: make(chan struct{}, 1)} }
@@ -52,6 +61,14 @@ func (s *Sink) ensureMigrated(ctx context.Context, whole bool) error {
 		if err := migrateFrom(ctx, s.config, version, s.o.Logger); err != nil {
 			return err
 		}
+	}
+	if version == 0 { // the table is new: see keepConverted for all others
+		if err := s.addColumn(ctx); err != nil {
+			return err
+		}
+	}
+	if _, err := s.readLayout(ctx); err != nil {
+		return err
 	}
 	if err := s.checkDurability(ctx); err != nil {
 		return err

@@ -97,6 +97,8 @@ type Sink struct {
 	stats   stats
 	losses  atomic.Pointer[Losses] // as last read; nil if that has failed
 
+	converting atomic.Pointer[string] // see [Sink.Conversion]
+
 	behind atomic.Int64 // Runs whose last batch was large: they share the connections
 }
 

@@ -108,7 +108,7 @@ func (s *Sink) expireSuppressionsOnce(ctx context.Context) error {
 	})
 	for more && err == nil {
 		err = s.roundTrip(ctx, func(ctx context.Context) error {
-			deleted, err := s.exec(ctx, sqlExpireSuppressions, retentionPageRows)
+			deleted, err := s.exec(ctx, sqlExpireSuppressions, revisePieceRows)
 			more = deleted.RowsAffected() > 0
 			return err
 		})

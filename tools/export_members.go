@@ -10,26 +10,20 @@ import (
 
 	"headcount/client"
 	"headcount/internal/audience"
+	"headcount/internal/pglayout"
 )
 
-// The query of [members.read] is one of two constant texts, and the expression is evaluated here, user by user. So no
+// The query of [members.read] is made of constant texts, and the expression is evaluated here, user by user. So no
 // title becomes SQL, and the cost of a row does not grow with the expression.
 const (
-	// membersLive has the day of the expiry too, which changes no result, but lets the index skip expired rows.
-	membersLive = `expired_segment > to_timestamp($2)
-	AND (expired_segment AT TIME ZONE 'UTC')::date >= (to_timestamp($2) AT TIME ZONE 'UTC')::date`
-
 	// membersSelect also says whether a row may have expired before it arrived. It takes only the row's age from
 	// PostgreSQL's clock.
 	membersSelect = `SELECT id, segment, ceil(date_part('epoch', expired_segment))::bigint,
 	date_part('epoch', expired_segment) <= $3::bigint + date_part('epoch', updated_at - now())
-FROM users WHERE segment = ANY($1::text[]) AND ` + membersLive
-
-	membersOfAll = membersSelect + ` ORDER BY id`
+FROM users WHERE segment = ANY($1::text[]) AND `
 
 	// membersOfCover lets PostgreSQL read a small segment, and look its users up in large ones by the primary key.
-	membersOfCover = membersSelect + `
-	AND id IN (SELECT id FROM users WHERE segment = ANY($4::text[]) AND ` + membersLive + `) ORDER BY id`
+	membersOfCover = ` AND id IN (SELECT id FROM users WHERE segment = ANY($4::text[]) AND %s)`
 
 	// arrivalSlack is in seconds. It allows for the time between reading the cluster's clock and PostgreSQL's.
 	arrivalSlack = 5
@@ -54,14 +48,16 @@ type member struct {
 }
 
 // query selects the memberships that count at m.now, in the expression's segments, of all who may be in the audience.
-func (m *members) query() (sql string, args []any) {
+func (m *members) query(table pglayout.State) (sql string, args []any) {
+	live := table.Unexpired(`to_timestamp($2)`)
+	sql = membersSelect + live
 	bucketBegan := m.now - m.now%m.bucketSeconds
 	args = []any{m.expression.Titles, bucketBegan, m.now + arrivalSlack}
 	cover := m.expression.Cover(func(title string) int64 { return m.sizes[title] })
-	if len(cover) == len(m.expression.Titles) {
-		return membersOfAll, args
+	if len(cover) != len(m.expression.Titles) {
+		sql, args = sql+fmt.Sprintf(membersOfCover, live), append(args, cover)
 	}
-	return membersOfCover, append(args, cover)
+	return sql + ` ORDER BY id`, args
 }
 
 // read calls take for each user, in the order of their IDs. It holds one user at a time.
@@ -96,8 +92,12 @@ func (m *members) read(ctx context.Context, tx pgx.Tx, take func(member) error) 
 
 // eachMembership calls take for the rows of [members.query] that the cluster counts.
 func (m *members) eachMembership(ctx context.Context, tx pgx.Tx, take func(id, title string, expiry int64) error) error {
+	table, err := pglayout.Read(ctx, tx)
+	if err != nil {
+		return err
+	}
 	ctx, stop := context.WithCancel(ctx)
-	sql, args := m.query()
+	sql, args := m.query(table)
 	// Not prepared, so that the plan is made for these titles, and a connection pooler does not matter.
 	rows, _ := tx.Query(ctx, sql, append([]any{pgx.QueryExecModeExec}, args...)...) // an error is in the rows too
 	defer rows.Close()

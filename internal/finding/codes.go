@@ -63,6 +63,7 @@ const (
 	NodeIdle       Code = "node-idle"
 	NodeOpen       Code = "node-unprotected"
 	ReleasesDiffer Code = "releases-differ"
+	LayoutOld      Code = "postgres-layout-old"
 )
 
 // Kind is what all findings of one code have in common.
@@ -120,6 +121,7 @@ var Kinds = []Kind{
 	{Code: NodeIdle, Severity: Info, After: 5 * time.Second, Advice: "see headcount split"},
 	{Code: NodeOpen, Severity: Info, Advice: "see docs/SECURITY.md"},
 	{Code: ReleasesDiffer, Severity: Info, Advice: "finish the upgrade, one node after the other"},
+	{Code: LayoutOld, Severity: Info, After: 5 * time.Second, Advice: "wait; after a failure, run headcount migrate up as the table's owner, and not through a pooler"},
 }
 
 // Kind returns the kind of a code. That of a code which only a later release knows is empty.

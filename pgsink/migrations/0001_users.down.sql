@@ -1,1 +1,2 @@
 DROP TABLE users;
+DROP FUNCTION IF EXISTS headcount_expires_by;

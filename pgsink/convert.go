@@ -1,0 +1,249 @@
+package pgsink
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"headcount/internal/pglayout"
+	"headcount/internal/pgurl"
+	"headcount/internal/wait"
+)
+
+// A table of an earlier release gets the present layout in four steps. The catalog says which are done, so whoever
+// comes next goes on after a failure, and two may work at once.
+//
+//	1  add the column and its trigger     locks the table for a moment
+//	2  correct the rows that need it      short transactions beside the flushes
+//	3  build the index, concurrently      from now on, readers trust the column
+//	4  drop the old index                 locks the table for a moment
+
+// briefLock is for the steps that lock the table. Flushes queue behind them, and give up after ten seconds.
+var briefLock = pgurl.Tx{Settings: map[string]string{"lock_timeout": "8s"}}
+
+// sqlLeaves has the tables that hold the rows: users, or the partitions that its owner has made.
+const sqlLeaves = `
+(SELECT oid::regclass AS leaf, relname, relpages, reloptions FROM pg_class
+ WHERE relkind = 'r' AND (oid = 'users'::regclass OR oid IN (SELECT relid FROM pg_partition_tree('users')))) AS leaves`
+
+// sqlAddColumn writes no row: all get the same value from the catalog. It takes the one that is right for most of a
+// sample, whether these are live or have expired.
+var sqlAddColumn = `
+DO $$ DECLARE commonest timestamptz; BEGIN
+    WITH sample AS MATERIALIZED (
+        SELECT expired_segment FROM users TABLESAMPLE SYSTEM ((SELECT 100.0 / greatest(1, sum(relpages) / 1000) FROM ` + sqlLeaves + `))
+    )
+    SELECT candidate INTO commonest
+    FROM (SELECT '-infinity' UNION ALL SELECT now() + i * interval '1 week' FROM generate_series(1, 14) AS i) AS c (candidate)
+    ORDER BY (SELECT count(*) FROM (SELECT *, candidate AS expires_by FROM sample) AS r WHERE ` + pglayout.Right("r") + `) DESC, candidate;
+
+    EXECUTE format('ALTER TABLE users ADD expires_by timestamptz NOT NULL DEFAULT %L', commonest);
+    ALTER TABLE users ALTER expires_by SET DEFAULT 'infinity';
+END $$`
+
+// sqlAddTrigger also leaves room on new pages for the new versions of their rows. Triggers fire in the order of their
+// names, and this one must see what the user's have made of the expiry.
+var sqlAddTrigger = `
+DO $$ DECLARE part regclass; BEGIN
+    FOR part IN SELECT leaf FROM ` + sqlLeaves + ` WHERE coalesce(reloptions::text, '') NOT LIKE '%fillfactor=%' LOOP
+        EXECUTE format('ALTER TABLE %s SET (fillfactor = 85)', part);
+    END LOOP;
+END $$;
+CREATE OR REPLACE FUNCTION headcount_expires_by() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    NEW.expires_by := NEW.expired_segment;
+    IF NEW.expired_segment BETWEEN 'epoch' AND '9999-01-01 UTC' THEN
+        NEW.expires_by := ` + pglayout.ExpiresBy("NEW.id", "ceil(date_part('epoch', NEW.expired_segment))::bigint") + `;
+    END IF;
+    RETURN NEW;
+END $$;
+CREATE TRIGGER zz_expires_by BEFORE INSERT OR UPDATE ON users FOR EACH ROW
+WHEN (NOT ` + pglayout.Close("NEW") + `) EXECUTE FUNCTION headcount_expires_by();
+ALTER TABLE users ENABLE ALWAYS TRIGGER zz_expires_by`
+
+const (
+	sqlIsEmpty = `SELECT coalesce(sum(pg_relation_size(leaf)), 0) = 0 FROM ` + sqlLeaves
+
+	// A build goes on when its client is killed, and waiting for its lock would end in a deadlock.
+	sqlIsBuilding = `SELECT EXISTS (SELECT FROM pg_stat_progress_create_index WHERE datname = current_database())`
+
+	// sqlBuilds returns the statements that are left. A build that was cut off has left an index of no use.
+	sqlBuilds = `
+SELECT sql FROM ` + sqlLeaves + `
+LEFT JOIN (pg_index JOIN pg_class AS c ON c.oid = indexrelid) ON indrelid = leaf AND c.relname = leaves.relname || '_segment_expires_by',
+unnest(ARRAY['DROP INDEX CONCURRENTLY IF EXISTS ' || indexrelid::regclass,
+    format('CREATE INDEX CONCURRENTLY IF NOT EXISTS %I ON %s (segment, expires_by)', leaves.relname || '_segment_expires_by', leaf)])
+    WITH ORDINALITY AS steps (sql, step)
+WHERE indisvalid IS NOT TRUE AND sql IS NOT NULL ORDER BY leaf, step`
+
+	// sqlSwapIndexes builds nothing unless the table is empty: an index of a partitioned table adopts those of its parts.
+	sqlSwapIndexes = `CREATE INDEX IF NOT EXISTS ` + pglayout.Index + ` ON users (segment, expires_by); DROP INDEX IF EXISTS ` + pglayout.OldIndex
+)
+
+// readLayout also tells the flushes whether they can set the column.
+func (s *Sink) readLayout(ctx context.Context) (state pglayout.State, err error) {
+	err = s.roundTrip(ctx, func(ctx context.Context) error {
+		return s.transact(ctx, pgurl.Tx{Snapshot: true}, func(tx pgx.Tx) error {
+			state, err = pglayout.Read(ctx, tx)
+			return err
+		})
+	})
+	if err == nil {
+		s.schema.expiresBy.Store(state.Column)
+	}
+	return state, err
+}
+
+// convert does the steps that are left. On a table that needs none it only reads.
+func (s *Sink) convert(ctx context.Context, report func(doing string)) error {
+	for _, step := range []struct {
+		doing  string
+		needed func(pglayout.State) bool
+		do     func(context.Context) error
+	}{
+		{"adding the column expires_by", func(l pglayout.State) bool { return !l.Trigger }, s.addColumn},
+		{"setting expires_by in the rows", func(l pglayout.State) bool { return !l.Indexed }, s.correctRows},
+		{"building the index " + pglayout.Index, func(l pglayout.State) bool { return !l.Indexed }, s.buildIndex},
+		{"dropping the index " + pglayout.OldIndex, func(l pglayout.State) bool { return !l.Done() }, s.swapIndexes},
+	} {
+		state, err := s.readLayout(ctx)
+		if err == nil && step.needed(state) {
+			report(step.doing)
+			err = step.do(ctx)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", step.doing, err)
+		}
+	}
+	if state, err := s.readLayout(ctx); err != nil || state.Done() {
+		return err
+	}
+	return errors.New("another table has an index named " + pglayout.Index + ": drop or rename it")
+}
+
+// addColumn does all steps at once if the table is empty.
+func (s *Sink) addColumn(ctx context.Context) error {
+	return s.changeTable(ctx, func(tx pgx.Tx, state pglayout.State) (err error) {
+		if !state.Column {
+			_, err = tx.Exec(ctx, sqlAddColumn)
+		}
+		if state.Trigger || err != nil {
+			return err
+		}
+		if _, err := tx.Exec(ctx, sqlAddTrigger); err != nil {
+			return err
+		}
+		var empty bool
+		if err := tx.QueryRow(ctx, sqlIsEmpty, pgx.QueryExecModeExec).Scan(&empty); err != nil || !empty {
+			return err
+		}
+		_, err = tx.Exec(ctx, sqlSwapIndexes)
+		return err
+	})
+}
+
+func (s *Sink) swapIndexes(ctx context.Context) error {
+	return s.changeTable(ctx, func(tx pgx.Tx, _ pglayout.State) error {
+		_, err := tx.Exec(ctx, sqlSwapIndexes)
+		return err
+	})
+}
+
+// changeTable calls do under the lock of the migrations.
+func (s *Sink) changeTable(ctx context.Context, do func(pgx.Tx, pglayout.State) error) error {
+	return s.transact(ctx, briefLock, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, sqlLockSchema, migrationLock); err != nil {
+			return err
+		}
+		state, err := pglayout.Read(ctx, tx)
+		if err != nil {
+			return err
+		}
+		return do(tx, state)
+	})
+}
+
+// correctRows returns once no row is wrong. The trigger computes the values.
+func (s *Sink) correctRows(ctx context.Context) error {
+	wrong := `NOT ` + pglayout.Right("users")
+	for futile := 0; futile < 60; {
+		places, err := s.listPlaces(ctx, wrong)
+		if err != nil || len(places) == 0 {
+			return err
+		}
+		futile++
+		err = s.revise(ctx, places, s.o.RetentionPause, func(ctx context.Context, tx pgx.Tx, places []string) error {
+			updated, err := tx.Exec(ctx, `UPDATE users SET expires_by = DEFAULT WHERE `+sqlListed(wrong), pgx.QueryExecModeExec, places)
+			if updated.RowsAffected() > 0 {
+				futile = 0
+			}
+			return err
+		})
+		if said, refused := refusal(err); refused { // its message may have the ID
+			return errors.New("a constraint or a trigger refuses to update a row, with SQLSTATE " + said.Code)
+		} else if err != nil {
+			return err
+		}
+		sleep(ctx, min(time.Duration(futile)*100*time.Millisecond, time.Second))
+	}
+	return errors.New("some rows stay locked, or a trigger keeps them from changing")
+}
+
+func (s *Sink) buildIndex(ctx context.Context) error {
+	for building := true; building; {
+		if err := s.queryRow(ctx, sqlIsBuilding).Scan(&building); err != nil {
+			return err
+		}
+		if building {
+			sleep(ctx, time.Second)
+		}
+	}
+	var statements []string
+	if err := s.queryRow(ctx, `SELECT ARRAY(`+sqlBuilds+`)`).Scan(&statements); err != nil {
+		return err
+	}
+	// The statistics come first, so that no reader has the index without them.
+	for _, sql := range append([]string{`ANALYZE users (expires_by)`}, statements...) {
+		if err := pgurl.ExecAlone(ctx, s.config, sql); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keepConverted converts the table whenever it needs that, until ctx ends: PostgreSQL may be set back at any time.
+func (s *Sink) keepConverted(ctx context.Context) {
+	defer s.converting.Store(nil)
+	note := func(what string) { s.converting.Store(&what) }
+	var attempts shortcut
+	wait.Every(ctx, s.o.LossesEvery, func() {
+		if !s.schema.known.Load() { // the copy says why
+			return
+		}
+		if state, err := s.readLayout(ctx); err == nil && state.Done() {
+			s.converting.Store(nil)
+		} else if err == nil && attempts.isDue() {
+			err := s.convert(ctx, func(doing string) {
+				s.o.Logger.Info("converting the table users", "step", doing)
+				note("a node is " + doing)
+			})
+			if err != nil && ctx.Err() == nil {
+				attempts.failed()
+				s.o.Logger.Warn("the table users could not be converted, and the copy goes on; trying again later", "error", Explain(err))
+				note("a node has failed at " + Explain(err).Error())
+			}
+		}
+	})
+}
+
+// Conversion says how far the conversion of the table users from an earlier release's layout has come. It is empty if
+// that is done, and on all nodes but the leader of shard 0.
+func (s *Sink) Conversion() string {
+	if what := s.converting.Load(); what != nil {
+		return *what
+	}
+	return ""
+}
