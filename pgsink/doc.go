@@ -36,6 +36,8 @@
 // A suppression is an erasure whose flush also stores the user's hash: see suppressions.go. [Sink.Database] reads
 // everything back, for a cluster that is to be made equal to PostgreSQL.
 //
+// Package pglayout says how the table is indexed. The leader of shard 0 converts that of an earlier release: see convert.go.
+//
 // What could not be copied is noted in the database itself, so every node can report it: see [Losses].
 //
 // # Needs
@@ -53,7 +55,7 @@
 //
 // # Bounds
 //
-// Connections: shards + 2. Rows in memory: two batches per Run, the one that is being
+// Connections: shards + 2, and one to migrate. Rows in memory: two batches per Run, the one that is being
 // written and the next, each of FlushRowsMax rows or a single entry, and as many members
 // of small segments. On disk: one list of a segment's members per Run. Acknowledgements in
 // flight: one per Run. Time: connecting, waiting for a lock, a statement and a round trip
