@@ -92,15 +92,20 @@ func (p *Population) At(i int) Membership {
 	}
 	switch {
 	case p.powers != nil:
-		var segments [SegmentsPerUser]int32
-		user, place := n/SegmentsPerUser, n%SegmentsPerUser
-		p.draw(segments[:place+1], user)
-		return membership(user, int(segments[place]))
+		return p.numbered(n)
 	case n < p.firstEnd:
 		return membership(n, 0)
 	default:
 		return membership(p.secondStart+n-p.firstEnd, 1)
 	}
+}
+
+// numbered returns membership n of a skewed population, counted user by user.
+func (p *Population) numbered(n int) Membership {
+	var segments [SegmentsPerUser]int32
+	user, place := n/SegmentsPerUser, n%SegmentsPerUser
+	p.draw(segments[:place+1], user)
+	return membership(user, int(segments[place]))
 }
 
 // AppendOf appends the memberships of one of the users.
