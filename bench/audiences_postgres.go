@@ -18,16 +18,8 @@ import (
 	"headcount/pgsink"
 )
 
-const (
-	postgresLoadTimeout = 40 * time.Minute
-
-	// postgresTuning lets joins and sorts stay in memory, and tells the planner that the table is cached.
-	postgresTuning = `SET work_mem = '2GB'; SET maintenance_work_mem = '2GB'; SET effective_cache_size = '16GB'`
-
-	// The indexes are built after the load, and the table is not logged. Both only shorten the load.
-	postgresIndexes = `SELECT string_agg(indexdef, ';') FROM pg_indexes WHERE tablename = 'users'`
-	postgresStrip   = `ALTER TABLE users DROP CONSTRAINT users_pkey, SET UNLOGGED; DROP INDEX users_segment_day`
-)
+// postgresTuning lets joins and sorts stay in memory, and tells the planner that the table is cached.
+const postgresTuning = `SET work_mem = '2GB'; SET effective_cache_size = '16GB'; SET statement_timeout = '10min'`
 
 // measurePostgres loads the population into the table that Headcount copies to, and times the questions in SQL.
 func (c *audiencesCommand) measurePostgres(ctx context.Context, held holding, questions []question, found *jobsReport) (err error) {
@@ -47,39 +39,23 @@ func (c *audiencesCommand) measurePostgres(ctx context.Context, held holding, qu
 	}
 	defer func() { _ = conn.Close(ctx) }() // the server ends next
 	fmt.Fprintf(found.progress, "filling PostgreSQL with %s memberships\n", grouped(float64(held.people.Memberships)))
-	if err := loadPostgres(ctx, conn, held); err != nil {
+	if _, err := conn.Exec(ctx, `ALTER TABLE users SET UNLOGGED`); err != nil { // only to shorten the load
+		return err
+	}
+	err = withoutIndexes(ctx, conn, func(ctx context.Context) error {
+		return copyPopulation(ctx, conn, held.people, func(m population.Membership) int64 { return held.filled + m.Lifetime })
+	})
+	if err != nil {
 		return fmt.Errorf("filling PostgreSQL: %w", err)
+	}
+	if _, err := conn.Exec(ctx, postgresTuning); err != nil {
+		return err
 	}
 	s := &store{service: &service{pids: []int{server.Pid()}}, holding: held}
 	for _, q := range questions {
 		j := s.job(fmt.Sprintf("%s: postgresql", q), func(context.Context, int, workload) (sender, error) { return sqlAsker{ctx, conn, q}, nil }, 1)
 		j.most = askTimes
 		found.measure(ctx, "questions", 1, askTime, turn{j})
-	}
-	return nil
-}
-
-func loadPostgres(ctx context.Context, conn *pgx.Conn, held holding) error {
-	ctx, cancel := context.WithTimeout(ctx, postgresLoadTimeout)
-	defer cancel()
-	var indexes string
-	if err := conn.QueryRow(ctx, postgresIndexes).Scan(&indexes); err != nil {
-		return err
-	}
-	if _, err := conn.Exec(ctx, postgresTuning+";"+postgresStrip); err != nil {
-		return err
-	}
-	rows := pgx.CopyFromSlice(held.people.Memberships, func(i int) ([]any, error) {
-		m := held.people.At(i)
-		return []any{population.AppendID(make([]byte, 0, 16), m.User), held.people.Titles[m.Segment], time.Unix(held.filled+m.Lifetime, 0)}, nil
-	})
-	if _, err := conn.CopyFrom(ctx, pgx.Identifier{"users"}, []string{"id", "segment", "expired_segment"}, rows); err != nil {
-		return err
-	}
-	for _, statement := range []string{"VACUUM users", indexes, "ANALYZE users", "SET statement_timeout = '10min'"} {
-		if _, err := conn.Exec(ctx, statement); err != nil {
-			return err
-		}
 	}
 	return nil
 }

@@ -32,17 +32,21 @@ type compareCommand struct {
 	segments     int
 	nodes        local.Options
 	markdownPath string
+	workload     string
+	day          dayOptions
 }
 
 func (c *compareCommand) define(flags *flag.FlagSet) {
 	defineNodes(flags, &c.nodes)
-	flags.StringVar(&c.only, "only", "", "measure these `peers` alone, separated by commas: "+strings.Join(peerNames(), ", "))
-	flags.IntVar(&c.runs, "runs", 1, "how often each is started and measured; the medians are printed")
+	flags.StringVar(&c.only, "only", "", "measure these `peers` alone, separated by commas: "+strings.Join(peerNames(), ", ")+"; with --workload day: "+strings.Join(dayPeers, ", "))
+	flags.IntVar(&c.runs, "runs", 1, "how often each is measured; the medians are printed")
 	flags.DurationVar(&c.duration, "duration", 5*time.Second, "how long single writes, and then requests of many, are sent in each run")
 	flags.IntVar(&c.connections, "connections", 64, "connections in all; each has one request under way")
 	flags.IntVar(&c.held, "held", 1_000_000, "`memberships`, each of another user, that are put in before the measurement")
 	flags.IntVar(&c.bulk, "bulk", 1000, "`records` of a request of many")
 	flags.IntVar(&c.segments, "segments", 300, "segments, drawn by Zipf's law")
+	flags.StringVar(&c.workload, "workload", "uniform", "its `name`: uniform, or day, which is mostly renewals, has the copy to PostgreSQL on, and takes --scale in place of --held and --segments")
+	c.day.define(flags)
 	flags.StringVar(&c.markdownPath, "markdown", "", "write the tables to this `file` too")
 }
 
@@ -53,17 +57,30 @@ func peerNames() (names []string) {
 	return names
 }
 
+// has reports whether a peer is to be measured.
+func (c *compareCommand) has(name string) bool {
+	return c.only == "" || slices.Contains(strings.Split(c.only, ","), name)
+}
+
 func (c *compareCommand) validate() error {
-	c.peers = peers()
-	if c.only != "" {
-		only := strings.Split(c.only, ",")
-		for _, name := range only {
-			if !slices.Contains(peerNames(), name) {
-				return fmt.Errorf("--only: there is no %q: give some of %s", name, strings.Join(peerNames(), ", "))
-			}
+	names := peerNames()
+	switch {
+	case c.workload == "day":
+		names = dayPeers
+		if err := c.validateDay(); err != nil {
+			return err
 		}
-		c.peers = slices.DeleteFunc(c.peers, func(p peer) bool { return !slices.Contains(only, p.name) })
+	case c.workload != "uniform":
+		return fmt.Errorf("--workload: there is no %q: give uniform or day", c.workload)
+	case c.day.against != "" || c.day.scale != 1 || c.day.repeats != 1 || c.day.repeatsSettings != nil:
+		return errors.New("--against, --scale, --repeats and --repeats-set need --workload day")
 	}
+	for name := range strings.SplitSeq(c.only, ",") {
+		if c.only != "" && !slices.Contains(names, name) {
+			return fmt.Errorf("--only: there is no %q: give some of %s", name, strings.Join(names, ", "))
+		}
+	}
+	c.peers = slices.DeleteFunc(peers(), func(p peer) bool { return !c.has(p.name) })
 	return errors.Join(
 		within("duration", c.duration, durationMin, durationMax), within("runs", c.runs, 1, runsMax),
 		within("connections", c.connections, 1, compareConnectionsMax), within("held", c.held, 0, heldMax),
@@ -74,6 +91,10 @@ func (c *compareCommand) validate() error {
 func (c *compareCommand) starts() *local.Options { return &c.nodes }
 
 func (c *compareCommand) run(ctx context.Context, errs io.Writer) (report, error) {
+	if c.workload == "day" {
+		found := c.runDay(ctx, errs)
+		return found, writeMarkdown(c.markdownPath, found)
+	}
 	found := newCompareReport(c)
 	for number := range c.runs {
 		for _, p := range c.peers {
@@ -87,10 +108,7 @@ func (c *compareCommand) run(ctx context.Context, errs io.Writer) (report, error
 			}
 		}
 	}
-	if c.markdownPath != "" {
-		return found, found.writeMarkdown(c.markdownPath)
-	}
-	return found, nil
+	return found, writeMarkdown(c.markdownPath, found)
 }
 
 // measure starts the peer, fills it, measures it and stops it.

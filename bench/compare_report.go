@@ -70,7 +70,11 @@ func (r results) printRates(out io.Writer, what string) {
 	printTable(out, rows)
 }
 
-func (r *compareReport) writeMarkdown(path string) error {
+// writeMarkdown writes a report's tables to a file; "": it writes none.
+func writeMarkdown(path string, r report) error {
+	if path == "" {
+		return nil
+	}
 	var tables bytes.Buffer
 	r.print(&tables)
 	return writeFile(path, tables.Bytes())

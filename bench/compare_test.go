@@ -75,6 +75,13 @@ func TestCompareRefusesOptions(t *testing.T) {
 		{"--connections", "100000"},
 		{"--duration", "1ms"},
 		{"more"},
+		{"--workload", "night"},
+		{"--repeats", "10"},
+		{"--workload", "day", "--only", "etcd"},
+		{"--workload", "day", "--only", "against"},
+		{"--workload", "day", "--scale", "0"},
+		{"--workload", "day", "--repeats", "0"},
+		{"--workload", "day", "--repeats-set", "write.timeout=1s"},
 	} {
 		var errs bytes.Buffer
 		if exit := run(t.Context(), append([]string{"compare"}, args...), &errs, &errs); exit != exitUsage || errs.Len() == 0 {

@@ -5,6 +5,7 @@
 //	go run ./bench load --against-set cluster.shards=16 --idle 10s
 //	go run ./bench check                writes, and compares what is there with what was acknowledged
 //	go run ./bench compare              the same job, with Redis, PostgreSQL and etcd
+//	go run ./bench compare --workload day --scale 0.3 --against OLD --runs 3 --duration 20s
 //	go run ./bench failover --times 20  kills, pauses and stops leaders
 //	go run ./bench audiences --population wide --against OLD
 //	go run ./bench lookups --against OLD
@@ -38,6 +39,32 @@
 //
 // grow fills one cluster in the same way, and takes it through a tick, restarts, a restore and joins.
 // All other writes are for new users, so that it can check every count at the end.
+//
+// # The workload "day"
+//
+// compare --workload day measures the rate that can be sustained with the copy to PostgreSQL on. The
+// population wide is held, and written to as [population.Day] says, without expiries: first in bulk,
+// then singly. These take turns:
+//
+//	headcount, against   a cluster each, with a PostgreSQL of its own whose schema its program has made
+//	postgresql           upserts into a table that has no index but its primary key
+//	redis+postgresql     ZADD to a Redis that keeps nothing on disk, then the same upsert into the same table
+//
+// Writes to a cluster wait while its outbox has more than [backlogMax] rows, and its turn ends when the
+// outbox is empty. The rate is the writes divided by that whole time. Latencies leave out the wait. The
+// processor time is that of the nodes, or of Redis, and PostgreSQL together. Rows, heap-only (HOT)
+// updates and WAL are from PostgreSQL's own counters.
+//
+// With --repeats 10, the clusters then get each draw ten times, 200,000 writes apart. Before that,
+// headcount alone is restarted with --repeats-set, such as write.expiry_step=1d.
+//
+// A cluster is filled with the copy off, and restarted with it on. A table is loaded by COPY without its
+// indexes, and renewed once: UPDATEs move every expiry by a day, 64 MB of the table at a time, in ten
+// transactions that each take a random tenth of those rows. Then it is vacuumed, and its indexes are
+// built. So its pages are as renewals leave them, but its indexes have no bloat yet.
+//
+// At the end, every count of every node and of Redis must be exact, `headcount verify` must end equal,
+// and each table must have as many rows, and as many renewed ones, as were written.
 //
 // # Failures
 //

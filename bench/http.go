@@ -79,7 +79,9 @@ func (c *connection) post(batch []membership) error {
 	for _, m := range batch {
 		c.body = c.load.appendID(append(c.body, `{"ID":"`...), m)
 		c.body = c.load.appendTitle(append(c.body, `","segment":"`...), m)
-		c.body = strconv.AppendInt(append(c.body, `","expiredSegment":`...), m.expiry, 10)
+		if c.body = append(c.body, '"'); !c.load.defaultLifetime {
+			c.body = strconv.AppendInt(append(c.body, `,"expiredSegment":`...), m.expiry, 10)
+		}
 		c.body = append(c.body, "}\n"...)
 	}
 	c.add.SetBodyRaw(c.body)

@@ -29,7 +29,8 @@ type job struct {
 	rate        float64 // requests/s; 0: a closed loop
 	most        int     // requests of a turn; 0: any number
 
-	finish func(context.Context) error // waits for work that a turn has left outside of the pids; nil: there is none
+	catchUp func(context.Context) error // waits for work whose time counts as the turn's; nil: there is none
+	finish  func(context.Context) error // waits for work that a turn has left outside of the pids; nil: there is none
 }
 
 // turn is jobs of one service that run at the same time.
@@ -59,6 +60,12 @@ func (t turn) run(ctx context.Context, long time.Duration, number int) []figures
 				p := newPace(t[i].rate, long)
 				p.most = uint64(t[i].most)
 				w.run(ctx, p)
+				if t[i].catchUp != nil {
+					if err := t[i].catchUp(ctx); err != nil {
+						w.list[0].tally.failed(err)
+					}
+					w.took = time.Since(p.began)
+				}
 				found[i], _ = w.figures()
 			})
 		}

@@ -44,6 +44,8 @@ type workload struct {
 	seed     uint64  // of what is drawn; the same seed sends the same memberships
 	inOrder  bool    // users are not drawn: each comes once
 
+	defaultLifetime bool // a cluster is sent no expiries
+
 	people *population.Population // whose IDs and titles are used; nil: numbers behind the prefix
 	source func() membership      // what all workers send in place of what they draw; nil: nothing
 

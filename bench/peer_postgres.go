@@ -43,7 +43,7 @@ func postgresPeer() peer {
 			}
 			return &service{
 				pids: []int{server.Pid()},
-				open: func(ctx context.Context, _ int, _ workload) (sender, error) { return postgresSender{ctx, pool}, nil },
+				open: openPostgres(pool),
 				stop: func() error { pool.Close(); server.Stop(); return nil },
 			}, nil
 		},
@@ -71,6 +71,11 @@ func postgresPool(ctx context.Context, url string) (*pgxpool.Pool, error) {
 type postgresSender struct {
 	ctx  context.Context
 	pool *pgxpool.Pool
+	load workload
+}
+
+func openPostgres(pool *pgxpool.Pool) opener {
+	return func(ctx context.Context, _ int, w workload) (sender, error) { return postgresSender{ctx, pool, w}, nil }
 }
 
 func (s postgresSender) send(batch []membership, due time.Time, t *tally) (pause time.Duration) {
@@ -87,8 +92,9 @@ func (s postgresSender) write(batch []membership) error {
 	// other.
 	rows := distinct(batch)
 	users, segments, expiries := make([]string, len(rows)), make([]string, len(rows)), make([]int64, len(rows))
+	var id, title [32]byte
 	for i, m := range rows {
-		users[i], segments[i], expiries[i] = fmt.Sprint("u", m.user), fmt.Sprint("s", m.segment), m.expiry
+		users[i], segments[i], expiries[i] = string(s.load.appendID(id[:0], m)), string(s.load.appendTitle(title[:0], m)), m.expiry
 	}
 	if len(rows) == 1 {
 		_, err := s.pool.Exec(s.ctx, postgresOne, users[0], segments[0], expiries[0])

@@ -190,15 +190,20 @@ func (r *jobsReport) addFootprint(s *store) {
 			fmt.Fprintf(r.progress, "memory: %s: left out: %v\n", s.name, err)
 			return
 		}
-		for line := range strings.Lines(string(c.reply.Body())) {
-			if name, rest, labelled := strings.Cut(line, "{"); labelled {
-				value, _ := strconv.ParseFloat(strings.TrimSpace(rest[strings.LastIndexByte(rest, '}')+1:]), 64) // 0 in a comment
-				sums[name] += value
-			}
-		}
+		addMetrics(sums, c.reply.Body())
 	}
 	held := float64(s.people.Memberships * max(1, len(s.addresses)))
 	m := footprint{s.name, sums["headcount_shard_used_bytes"] / held, sums["headcount_shard_mapped_bytes"] / held, float64(local.Memory(s.pids)) / held}
 	r.Memory = append(r.Memory, m)
 	fmt.Fprintf(r.progress, "memory: %s: %.2f bytes per membership in use, %.2f mapped, %.2f resident\n", m.Name, m.Used, m.Mapped, m.Resident)
+}
+
+// addMetrics adds the values of a node's metrics that have labels to sums by name.
+func addMetrics(sums map[string]float64, metrics []byte) {
+	for line := range strings.Lines(string(metrics)) {
+		if name, rest, labelled := strings.Cut(line, "{"); labelled {
+			value, _ := strconv.ParseFloat(strings.TrimSpace(rest[strings.LastIndexByte(rest, '}')+1:]), 64) // 0 in a comment
+			sums[name] += value
+		}
+	}
 }

@@ -60,6 +60,19 @@ func (c *Cluster) Restore(ctx context.Context, backup string) (took time.Duratio
 	return time.Since(began), c.startNodes()
 }
 
+// Reconfigure stops the nodes, and starts them with further settings and with the URL of a PostgreSQL to copy to. It
+// does not wait until they are ready.
+func (c *Cluster) Reconfigure(postgresURL string, settings Settings) error {
+	if err := Stop(c.processes()...); err != nil {
+		return err
+	}
+	c.options.Postgres, c.options.Settings = postgresURL, c.options.Settings.With(settings)
+	if err := c.writeConfiguration(); err != nil {
+		return err
+	}
+	return c.startNodes()
+}
+
 // Failed is an error with the last lines of its log if a node has ended.
 func (c *Cluster) Failed() error {
 	for _, node := range c.processes() {

@@ -1,0 +1,186 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"headcount/bench/local"
+	"headcount/internal/population"
+)
+
+const (
+	postgresAlone    = "postgresql"
+	postgresAndRedis = "redis+postgresql"
+
+	daySeconds      = 24 * 3600
+	defaultLifetime = 14 * daySeconds // as in cluster.yml
+	// heldLifetimeMax is what the population has left at most, so a later expiry is that of a write.
+	heldLifetimeMax = defaultLifetime - daySeconds
+)
+
+var dayPeers = []string{thisProgram, otherProgram, postgresAlone, postgresAndRedis}
+
+// dayOptions are the flags of compare that only the workload "day" has.
+type dayOptions struct {
+	against         string
+	scale           float64
+	repeats         int
+	repeatsSettings local.Settings
+}
+
+func (o *dayOptions) define(flags *flag.FlagSet) {
+	flags.StringVar(&o.against, "against", "", "day: another headcount `program`, which is measured in the same way")
+	flags.Float64Var(&o.scale, "scale", 1, "day: `factor` for the 100 million memberships that are held")
+	flags.IntVar(&o.repeats, "repeats", 1, "day: above 1, the clusters are also measured with each membership written so many `times`")
+	flags.Var(&o.repeatsSettings, "repeats-set", "day: a `key` that headcount alone gets before the repeats, like write.expiry_step=1d; may be repeated")
+}
+
+func (c *compareCommand) validateDay() error {
+	missing := postgresMissing()
+	if missing == "" && c.has(postgresAndRedis) {
+		missing = programMissing("redis-server", "redis-server")()
+	}
+	switch {
+	case missing != "":
+		return fmt.Errorf("--workload day: install %s", missing)
+	case c.day.against == "" && c.only != "" && c.has(otherProgram):
+		return errors.New("--only against needs --against")
+	case c.day.repeatsSettings != nil && c.day.repeats == 1:
+		return errors.New("--repeats-set needs --repeats")
+	}
+	return errors.Join(validatePopulation("wide", c.day.scale), within("repeats", c.day.repeats, 1, 100))
+}
+
+// dayRun is one run of the workload "day": see the package's comment.
+type dayRun struct {
+	*compareCommand
+	holding
+	found      *jobsReport
+	tables     []*dayTable
+	contenders []*dayContender
+	stops      []func() error // of what was started, in that order
+}
+
+// dayContender is a row of the results.
+type dayContender struct {
+	job     // without its load
+	table   *dayTable
+	cluster *watched                    // nil: it is a peer
+	check   func(context.Context) error // of what it has beside its table; nil: nothing
+}
+
+func (c *compareCommand) runDay(ctx context.Context, errs io.Writer) *jobsReport {
+	r := &dayRun{compareCommand: c, holding: holding{population.Wide(c.day.scale), time.Now().Unix()}}
+	r.found = &jobsReport{progress: errs, About: strings.TrimSpace(fmt.Sprintf("day: %s memberships of %s users, %d connections, %d turns of %s, %d processors %s",
+		grouped(float64(r.people.Memberships)), grouped(float64(r.people.Users)), c.connections, c.runs, c.duration, runtime.NumCPU(), &c.nodes.Settings))}
+	if err := r.setUp(ctx); err != nil {
+		r.found.note(err)
+	} else {
+		r.found.state("set-up, s", float64(time.Now().Unix()-r.filled))
+		r.measure(ctx, fmt.Sprintf("%d writes a request", c.bulk), c.bulk, r.contenders)
+		r.measure(ctx, "single writes", 0, r.contenders)
+		r.found.note(r.measureRepeats(ctx))
+		r.check(ctx)
+	}
+	for _, stop := range slices.Backward(r.stops) {
+		r.found.note(stop())
+	}
+	return r.found
+}
+
+// expiry is that of a membership before the day. It is at least a day ahead, so that nothing expires during a run.
+func (r *dayRun) expiry(m population.Membership) int64 {
+	return r.filled + daySeconds + m.Lifetime*(heldLifetimeMax-daySeconds)/population.LifetimeMax
+}
+
+// at returns membership i of the population, for [store.writeInBulk].
+func (r *dayRun) at(i int) membership {
+	m := r.people.At(i)
+	return membership{uint32(m.User), uint32(m.Segment), r.expiry(m)}
+}
+
+func (r *dayRun) setUp(ctx context.Context) error {
+	for _, name := range []string{thisProgram, otherProgram} {
+		if r.has(name) && (name == thisProgram || r.day.against != "") {
+			if err := r.addCluster(ctx, name); err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
+		}
+	}
+	if r.has(postgresAlone) || r.has(postgresAndRedis) {
+		if err := r.addPeers(ctx); err != nil {
+			return err
+		}
+	}
+	fmt.Fprintf(r.found.progress, "filling and renewing %d tables\n", len(r.tables))
+	var loading sync.WaitGroup
+	failures := make([]error, len(r.tables))
+	for i, t := range r.tables {
+		loading.Go(func() { failures[i] = t.load(ctx, r.people, r.expiry) })
+	}
+	loading.Wait()
+	err := errors.Join(failures...)
+	for _, one := range r.contenders {
+		if one.cluster != nil && err == nil {
+			err = one.restart(ctx, nil)
+		}
+	}
+	return err
+}
+
+// measure has the contenders take turns, and states what that has cost their databases.
+func (r *dayRun) measure(ctx context.Context, subject string, bulk int, contenders []*dayContender) {
+	var turns []turn
+	for _, one := range contenders {
+		j := one.job
+		j.connections = r.connections
+		j.load = workload{people: r.people, segments: 1, bulk: bulk, defaultLifetime: true, source: one.table.next}
+		turns = append(turns, turn{j})
+	}
+	r.found.measure(ctx, subject, r.runs, r.duration, turns...)
+	if sleep(ctx, statisticsDelay) != nil {
+		return
+	}
+	for _, t := range r.tables {
+		r.found.note(t.stateCosts(ctx, subject, r.found))
+	}
+}
+
+func (r *dayRun) measureRepeats(ctx context.Context) error {
+	clusters := slices.DeleteFunc(slices.Clone(r.contenders), func(one *dayContender) bool { return one.cluster == nil })
+	if r.day.repeats == 1 || len(clusters) == 0 {
+		return nil
+	}
+	for _, one := range clusters {
+		one.table.day.Repeat(r.day.repeats)
+		if one.name == thisProgram && r.day.repeatsSettings != nil {
+			if err := one.restart(ctx, r.day.repeatsSettings); err != nil {
+				return err
+			}
+		}
+	}
+	r.measure(ctx, strings.TrimSpace(fmt.Sprintf("each %d times %s", r.day.repeats, &r.day.repeatsSettings)), r.bulk, clusters)
+	return nil
+}
+
+func (r *dayRun) check(ctx context.Context) {
+	for _, one := range r.contenders {
+		if one.check == nil {
+			continue
+		}
+		if err := one.check(ctx); err != nil {
+			r.found.note(fmt.Errorf("checking %s: %w", one.name, err))
+		}
+	}
+	for _, t := range r.tables {
+		r.found.note(t.check(ctx, r.holding))
+	}
+}

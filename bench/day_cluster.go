@@ -1,0 +1,139 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"sync"
+	"time"
+
+	"headcount/bench/local"
+	"headcount/client"
+)
+
+const (
+	// backlogMax rows let the copy write one full flush while it prepares the next, which is when it is fastest.
+	backlogMax   = 250_000
+	backlogEvery = 100 * time.Millisecond
+	catchUpMax   = 10 * time.Minute
+)
+
+// addCluster starts a program's cluster and its PostgreSQL, and fills the cluster, whose copy is still off.
+func (r *dayRun) addCluster(ctx context.Context, name string) error {
+	nodes := r.nodes
+	nodes.Port += len(r.tables) * local.Nodes
+	if name == otherProgram {
+		nodes.Program = r.day.against
+	}
+	table, err := r.addTable(ctx, name)
+	if err != nil {
+		return err
+	}
+	migrate := exec.CommandContext(ctx, nodes.Program, "migrate", "up")
+	migrate.Env = append(os.Environ(), "HEADCOUNT_POSTGRES_URL="+table.server.URL())
+	if said, err := migrate.CombinedOutput(); err != nil {
+		return fmt.Errorf("headcount migrate up: %w: %s", err, said)
+	}
+	w, err := startWatched(ctx, name, nodes, r.holding, r.found)
+	if err != nil {
+		return err
+	}
+	r.stops = append(r.stops, w.close)
+	if err := w.writeInBulk(ctx, name, "", r.found, r.people.Memberships, r.at); err != nil {
+		return err
+	}
+	one := &dayContender{job: job{name: name}, table: table, cluster: w}
+	if name == thisProgram {
+		one.base = otherProgram
+	}
+	outbox := &backlog{node: newConnection(w.addresses[0], workload{}, replyTimeout)}
+	one.open, one.catchUp = outbox.pacing(repeating(w.open)), outbox.awaitNone
+	one.check = func(ctx context.Context) error {
+		for segment, users := range table.day.Added {
+			w.added[segment].Store(users)
+		}
+		return w.check(ctx)
+	}
+	r.contenders = append(r.contenders, one)
+	return nil
+}
+
+// restart restarts a contender's cluster with the copy on, and with further settings.
+func (one *dayContender) restart(ctx context.Context, settings local.Settings) error {
+	w := one.cluster
+	if err := w.cluster.Reconfigure(one.table.server.URL(), settings); err != nil {
+		return err
+	}
+	w.refresh()
+	one.pids = append(w.cluster.Pids(), one.table.server.Pid())
+	err := w.await(ctx, "the copy is on", func(s client.ClusterStatus) bool { return s.Settings["postgres.outbox_bytes_max"] != "" })
+	if err == nil {
+		_, err = w.awaitSettled(ctx)
+	}
+	return err
+}
+
+// backlog follows the rows in the outboxes of a node that holds every shard. Any goroutine may use it.
+type backlog struct {
+	sync.Mutex
+	node *connection
+	rows float64
+	read time.Time
+}
+
+// await waits until there are at most so many rows.
+func (b *backlog) await(ctx context.Context, most float64) error {
+	b.Lock()
+	defer b.Unlock()
+	for {
+		if time.Since(b.read) >= backlogEvery {
+			if err := b.node.get("/metrics"); err != nil {
+				return err
+			}
+			sums, ok := map[string]float64{}, false
+			addMetrics(sums, b.node.reply.Body())
+			if b.rows, ok = sums["headcount_shard_outbox_rows"]; !ok {
+				return fmt.Errorf("the metrics lack the outbox: status %d", b.node.reply.StatusCode())
+			}
+			b.read = time.Now()
+		}
+		if b.rows <= most {
+			return nil
+		}
+		if err := sleep(ctx, backlogEvery); err != nil {
+			return fmt.Errorf("waiting for PostgreSQL, which lacks %.0f rows: %w", b.rows, err)
+		}
+	}
+}
+
+// awaitNone waits until PostgreSQL has all that was acknowledged. No sender may be at work.
+func (b *backlog) awaitNone(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, catchUpMax)
+	defer cancel()
+	if err := b.node.get("/segments/count?limit=1&consistency=linearizable"); err != nil { // the node may be a follower
+		return err
+	}
+	b.read = time.Time{}
+	return b.await(ctx, 0)
+}
+
+// pacing opens senders that wait while there are more than backlogMax rows.
+func (b *backlog) pacing(open opener) opener {
+	return func(ctx context.Context, number int, w workload) (sender, error) {
+		s, err := open(ctx, number, w)
+		return pacedSender{s, ctx, b}, err
+	}
+}
+
+type pacedSender struct {
+	sender
+	ctx     context.Context
+	backlog *backlog
+}
+
+func (s pacedSender) send(batch []membership, _ time.Time, t *tally) (pause time.Duration) {
+	// What is drawn must be sent. A failure that lasts shows when the turn ends.
+	_ = s.backlog.await(s.ctx, backlogMax)
+	return s.sender.send(batch, time.Now(), t)
+}

@@ -1,0 +1,122 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"headcount/internal/population"
+	"headcount/pglocal"
+)
+
+const (
+	// Above the first node's port.
+	dayPostgresPorts = 30
+	dayRedisPort     = 40
+
+	// statisticsDelay is longer than the ten seconds for which an idle backend may keep its counts to itself.
+	statisticsDelay = 11 * time.Second
+
+	postgresCounters = `
+SELECT n_tup_ins, n_tup_upd, n_tup_hot_upd, (pg_current_wal_insert_lsn() - '0/0')::bigint
+FROM pg_stat_user_tables WHERE relid = 'users'::regclass`
+)
+
+// dayTable is the table users in a PostgreSQL of its own, with the writes that are to reach it.
+type dayTable struct {
+	name   string
+	server *pglocal.Server
+	conn   *pgx.Conn
+	stated counters
+
+	drawing sync.Mutex // guards the rest during a turn
+	day     *population.Day
+	writes  float64 // since the costs were stated
+}
+
+// counters are PostgreSQL's own.
+type counters struct{ inserted, updated, hot, walBytes float64 }
+
+func (r *dayRun) addTable(ctx context.Context, name string) (*dayTable, error) {
+	server, err := pglocal.Start(ctx, pglocal.Options{Dir: filepath.Join(r.nodes.Dir, "postgresql-"+name), Port: r.nodes.Port + dayPostgresPorts + len(r.tables)})
+	if err != nil {
+		return nil, err
+	}
+	r.stops = append(r.stops, func() error { server.Kill(); return nil }) // nothing of it is kept
+	conn, err := pgx.Connect(ctx, server.URL())
+	if err != nil {
+		return nil, err
+	}
+	r.stops = append(r.stops, func() error { return conn.Close(context.WithoutCancel(ctx)) })
+	r.tables = append(r.tables, &dayTable{name: name, server: server, conn: conn, day: r.people.Day()})
+	return r.tables[len(r.tables)-1], nil
+}
+
+// load fills the table, and renews it once, after which it has these expiries.
+func (t *dayTable) load(ctx context.Context, people *population.Population, expiry func(population.Membership) int64) error {
+	err := withoutIndexes(ctx, t.conn, func(ctx context.Context) error {
+		if err := copyPopulation(ctx, t.conn, people, func(m population.Membership) int64 { return expiry(m) - renewalDays*daySeconds }); err != nil {
+			return err
+		}
+		return renewPopulation(ctx, t.conn)
+	})
+	if err == nil {
+		err = sleep(ctx, statisticsDelay)
+	}
+	if err == nil {
+		t.stated, err = t.counters(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("filling the table of %s: %w", t.name, err)
+	}
+	return nil
+}
+
+// next returns the next write, with the expiry that a cluster would give it.
+func (t *dayTable) next() membership {
+	t.drawing.Lock()
+	defer t.drawing.Unlock()
+	t.writes++
+	m := t.day.Next()
+	return membership{uint32(m.User), uint32(m.Segment), time.Now().Unix() + defaultLifetime}
+}
+
+func (t *dayTable) counters(ctx context.Context) (c counters, err error) {
+	err = t.conn.QueryRow(ctx, postgresCounters).Scan(&c.inserted, &c.updated, &c.hot, &c.walBytes)
+	return c, err
+}
+
+// stateCosts states what the writes since its last call have cost, if there were any.
+func (t *dayTable) stateCosts(ctx context.Context, subject string, found *jobsReport) error {
+	now, err := t.counters(ctx)
+	if err != nil || t.writes == 0 {
+		return err
+	}
+	of, updated := subject+", "+t.name+", ", now.updated-t.stated.updated
+	found.state(of+"rows inserted per write", (now.inserted-t.stated.inserted)/t.writes)
+	found.state(of+"rows updated per write", updated/t.writes)
+	found.state(of+"HOT share of updates", (now.hot-t.stated.hot)/max(1, updated))
+	found.state(of+"WAL bytes per write", (now.walBytes-t.stated.walBytes)/t.writes)
+	t.stated, t.writes = now, 0
+	return nil
+}
+
+// check counts the rows, and those among them that have the expiry of a write.
+func (t *dayTable) check(ctx context.Context, held holding) error {
+	var rows, written, added int64
+	const sql = `SELECT count(*), count(*) FILTER (WHERE expired_segment > to_timestamp($1::bigint)) FROM users`
+	if err := t.conn.QueryRow(ctx, sql, held.filled+heldLifetimeMax).Scan(&rows, &written); err != nil {
+		return err
+	}
+	for _, users := range t.day.Added {
+		added += users
+	}
+	if wantRows, wantWritten := int64(held.people.Memberships)+added, int64(t.day.Renewed)+added; rows != wantRows || written != wantWritten {
+		return fmt.Errorf("the table of %s has %d rows, of which %d are new or renewed, want %d and %d", t.name, rows, written, wantRows, wantWritten)
+	}
+	return nil
+}
