@@ -22,7 +22,9 @@ const (
 
 	daySeconds      = 24 * 3600
 	defaultLifetime = 14 * daySeconds // as in cluster.yml
-	// heldLifetimeMax is what the population has left at most, so a later expiry is that of a write.
+
+	// What the population has left before the day. Nothing expires during a run, and a later expiry is that of a write.
+	heldLifetimeMin = daySeconds
 	heldLifetimeMax = defaultLifetime - daySeconds
 )
 
@@ -96,9 +98,9 @@ func (c *compareCommand) runDay(ctx context.Context, errs io.Writer) *jobsReport
 	return r.found
 }
 
-// expiry is that of a membership before the day. It is at least a day ahead, so that nothing expires during a run.
+// expiry is that of a membership before the day.
 func (r *dayRun) expiry(m population.Membership) int64 {
-	return r.filled + daySeconds + m.Lifetime*(heldLifetimeMax-daySeconds)/population.LifetimeMax
+	return r.filled + heldLifetimeMin + m.Lifetime*(heldLifetimeMax-heldLifetimeMin)/population.LifetimeMax
 }
 
 // at returns membership i of the population, for [store.writeInBulk].

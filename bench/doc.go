@@ -43,8 +43,8 @@
 // # The workload "day"
 //
 // compare --workload day measures the rate that can be sustained with the copy to PostgreSQL on. The
-// population wide is held, and written to as [population.Day] says, without expiries: first in bulk,
-// then singly. These take turns:
+// population wide is held, with expiries 1 to 13 days ahead. It is written to as [population.Day] says,
+// with the default lifetime: first in bulk, then singly. These take turns:
 //
 //	headcount, against   a cluster each, with a PostgreSQL of its own whose schema its program has made
 //	postgresql           upserts into a table that has no index but its primary key
