@@ -14,6 +14,9 @@ func (r reporter) addPostgresFindings(n *node.Notices) {
 	known := false // without a URL too: taking it away repairs nothing
 	if r.sink != nil {
 		losses, known = r.sink.Losses()
+		if err := r.sink.LossesError(); err != nil {
+			n.Findings = append(n.Findings, finding.New(finding.CheckFailed, "PostgreSQL may have gaps or quarantined rows, because the check for them fails: %v", err))
+		}
 		if opened := r.opened.Load(); opened != nil {
 			n.Findings = append(n.Findings, aheadFindings(r.sink.Status().Streams, opened.Resynced)...)
 		}

@@ -19,9 +19,13 @@ import (
 const replicasDefault = 3
 
 // checkPostgres refuses what [openSink] would, without a connection.
-func checkPostgres(url string) (err error) {
-	if url != "" {
-		_, err = pgurl.Parse(url)
+func checkPostgres(url string) error {
+	if url == "" {
+		return nil
+	}
+	parsed, err := pgurl.Parse(url)
+	if err == nil {
+		_, err = pgurl.SetUp(parsed.ConnConfig, pgurl.Limits{})
 	}
 	return err
 }

@@ -61,7 +61,7 @@ SELECT DISTINCT segment FROM quarantine WHERE segment = ANY ($1::bytea[])`
 )
 
 // readSmallSegments reads the segments in order. It stops at one that has rows in the quarantine, or more than one
-// transaction of a sweep takes, or with which all would have more than a flush.
+// transaction of a sweep takes, or with which all would have more than a flush, or whose title the database cannot store.
 func (r *run) readSmallSegments(ctx context.Context, cursor place, titles []string) (segments, error) {
 	tx, err := r.beginListing(ctx, cursor)
 	if err != nil {
@@ -82,6 +82,9 @@ func (r *run) readSmallSegments(ctx context.Context, cursor place, titles []stri
 		var m member
 		found, rowsMax := make(map[string]int64), min(room, sweepRows)
 		err := r.sink.forEachRow(ctx, tx, sqlSomeMembers, []any{title, rowsMax + 1}, []any{&m.id, &m.expiry}, func() { found[m.id] = m.expiry })
+		if unstorable(err) {
+			break
+		}
 		if err != nil {
 			return nil, err
 		}

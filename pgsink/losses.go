@@ -67,6 +67,12 @@ func (s *Sink) glance(ctx context.Context, sql string, arguments []any, targets 
 	})
 }
 
+// lossesReading is the outcome of [Sink.readLosses].
+type lossesReading struct {
+	losses Losses
+	err    error
+}
+
 // WatchLosses keeps [Sink.Losses] up to date until ctx ends. It takes one connection for a moment every few seconds.
 func (s *Sink) WatchLosses(ctx context.Context) {
 	defer s.losses.Store(nil)
@@ -74,24 +80,30 @@ func (s *Sink) WatchLosses(ctx context.Context) {
 	wait.Every(ctx, s.o.LossesEvery, func() {
 		began := time.Now()
 		l, err := s.readLosses(ctx)
-		if err == nil {
+		switch err = Explain(err); {
+		case err == nil:
 			s.stats.closeGaps(began, l.GapShards)
-			s.losses.Store(&l)
 			logged = false
-			return
-		}
-		s.losses.Store(nil)
-		if !logged && !lost(err) && !schemaMissing(err) { // the copy reports the one, and mends the other
+		case !logged && ctx.Err() == nil && !schemaMissing(err): // that is so at every first start
 			logged = true
-			s.o.Logger.Warn("this node cannot tell whether PostgreSQL has gaps or quarantined rows; trying again", "error", Explain(err))
+			s.o.Logger.Warn("this node cannot tell whether PostgreSQL has gaps or quarantined rows; trying again", "error", err)
 		}
+		s.losses.Store(&lossesReading{l, err})
 	})
 }
 
 // Losses returns what [Sink.WatchLosses] has read within the last seconds, and whether it has. It never waits.
 func (s *Sink) Losses() (l Losses, known bool) {
-	if last := s.losses.Load(); last != nil {
-		return *last, true
+	if last := s.losses.Load(); last != nil && last.err == nil {
+		return last.losses, true
 	}
 	return l, false
+}
+
+// LossesError returns why the last reading of [Sink.WatchLosses] has failed, or nil.
+func (s *Sink) LossesError() error {
+	if last := s.losses.Load(); last != nil {
+		return last.err
+	}
+	return nil
 }

@@ -160,6 +160,9 @@ func (s *sweep) readMembers(ctx context.Context, segment string, to *memberList)
 		_, err := tx.Exec(ctx, sqlAllMembers, segment)
 		return err
 	})
+	if unstorable(err) { // no row has that title
+		return nil
+	}
 	for more := true; more && err == nil; {
 		var m member
 		more = false

@@ -56,27 +56,27 @@ func (s *Sink) ensureMigrated(ctx context.Context, whole bool) error {
 	if err := s.checkDurability(ctx); err != nil {
 		return err
 	}
+	if err := s.checkEncoding(ctx); err != nil {
+		return err
+	}
 	s.schema.whole.Store(whole)
 	s.schema.known.Store(true)
 	return nil
 }
 
-// checkDurability warns of settings under which PostgreSQL may forget, or not take, what
+// checkDurability warns of settings under which PostgreSQL may forget what
 // the cluster has been told is safe. They are the administrator's choice: no more is done.
 func (s *Sink) checkDurability(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.roundTripMax())
 	defer cancel()
-	var commit, fsync, encoding string
-	err := s.queryRow(ctx, `SELECT current_setting('synchronous_commit'), current_setting('fsync'), current_setting('server_encoding')`).Scan(&commit, &fsync, &encoding)
+	var commit, fsync string
+	err := s.queryRow(ctx, `SELECT current_setting('synchronous_commit'), current_setting('fsync')`).Scan(&commit, &fsync)
 	if err != nil {
 		return fmt.Errorf("read PostgreSQL's settings: %w", err)
 	}
 	if commit == "off" || fsync == "off" {
 		s.o.Logger.Warn("a crash of PostgreSQL may lose memberships that were acknowledged: turn synchronous_commit and fsync on",
 			"synchronous_commit", commit, "fsync", fsync)
-	}
-	if encoding != "UTF8" {
-		s.o.Logger.Warn("the database's encoding is not UTF8: names it cannot store will go to the quarantine", "server_encoding", encoding)
 	}
 	return nil
 }

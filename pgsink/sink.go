@@ -95,7 +95,7 @@ type Sink struct {
 	session *pgurl.Session
 	schema  schema
 	stats   stats
-	losses  atomic.Pointer[Losses] // as last read; nil if that has failed
+	losses  atomic.Pointer[lossesReading] // the last one
 
 	behind atomic.Int64 // Runs whose last batch was large: they share the connections
 }

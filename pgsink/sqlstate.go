@@ -31,7 +31,7 @@ func serverError(err error) (*pgconn.PgError, bool) {
 // lost: PostgreSQL was not reached, or the connection did not survive.
 func lost(err error) bool {
 	_, said := serverError(err)
-	return !said && !errors.Is(err, errOutbox) && !errors.Is(err, ErrSchemaNewer)
+	return !said && !errors.Is(err, errOutbox) && !errors.Is(err, ErrSchemaNewer) && !errors.Is(err, errWrongEncoding)
 }
 
 // refusal returns what PostgreSQL said about the data itself: a smaller statement may
@@ -54,8 +54,9 @@ func refusal(err error) (*pgconn.PgError, bool) {
 }
 
 // unstorable: names with bytes that the database's encoding does not have.
-func unstorable(said *pgconn.PgError) bool {
-	return said.Code == "22021" || said.Code == "22P05"
+func unstorable(err error) bool {
+	said, ok := serverError(err)
+	return ok && (said.Code == "22021" || said.Code == "22P05")
 }
 
 // isDuplicate: a unique index has the key already.
@@ -97,11 +98,14 @@ func timedOut(err error) bool {
 // tooSlow: the statement or the round trip exceeded its time limit.
 func tooSlow(err error) bool { return timedOut(err) || errors.Is(err, context.DeadlineExceeded) }
 
-// Explain adds the remedy to an error that a pooler in transaction mode causes.
+// Explain adds the remedy to an error that a pooler causes.
 func Explain(err error) error {
-	said, ok := errors.AsType[*pgconn.PgError](err)
-	if ok && (said.Code == "42P05" || said.Code == "26000" || strings.HasPrefix(said.Message, "unsupported startup parameter")) { // a prepared statement is there, or is not
+	switch said, ok := errors.AsType[*pgconn.PgError](err); {
+	case !ok:
+	case said.Code == "42P05" || said.Code == "26000": // a prepared statement is there, or is not
 		return fmt.Errorf("%w: behind a pooler such as PgBouncer, add default_query_exec_mode=exec to the URL", err)
+	case strings.HasPrefix(said.Message, "unsupported startup parameter"):
+		return fmt.Errorf("%w: behind a pooler such as PgBouncer, take that setting out of the URL and make it for the role", err)
 	}
 	return err
 }

@@ -43,6 +43,7 @@ const (
 	DiskLow        Code = "disk-low"
 	PostgresDown   Code = "postgres-failing"
 	PostgresBehind Code = "postgres-behind"
+	CheckFailed    Code = "postgres-unchecked"
 	ClockWrong     Code = "clock-wrong"
 	TimeInDoubt    Code = "time-in-doubt"
 	DataSetAside   Code = "data-set-aside"
@@ -99,6 +100,7 @@ var Kinds = []Kind{
 	{Code: DiskLow, Severity: Warning, Advice: "make room, because a node ends when it cannot write"},
 	{Code: PostgresDown, Severity: Warning, After: 5 * time.Second, Advice: "repair this before the outbox is full; nothing is lost meanwhile"},
 	{Code: PostgresBehind, Severity: Warning, Advice: "if the outbox keeps growing, look at PostgreSQL's disk and locks"},
+	{Code: CheckFailed, Severity: Warning, After: 7 * time.Second, Advice: "see that every node reaches PostgreSQL, and can read headcount_cursor and quarantine"},
 	{Code: ClockWrong, Severity: Warning, After: 2 * time.Second, Advice: "set it right"},
 	{Code: TimeInDoubt, Severity: Warning, After: 5 * time.Second, Advice: "start all nodes, and see that their clocks are right"},
 	{Code: DataSetAside, Severity: Warning, Advice: "delete it"},
