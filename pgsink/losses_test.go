@@ -110,7 +110,7 @@ func TestLossesAreUnknownWithoutAnAnswer(t *testing.T) {
 		if _, err := other.Exec(soon(t), fault.begin); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "no answer after "+fault.begin, func() bool { _, known := s.Losses(); return !known })
+		eventually(t, "no answer after "+fault.begin, func() bool { _, known := s.Losses(); return !known && s.LossesError() != nil })
 		if _, err := other.Exec(soon(t), fault.end); err != nil {
 			t.Fatal(err)
 		}

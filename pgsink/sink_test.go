@@ -41,7 +41,7 @@ func TestConnectionsAreBoundAndLimited(t *testing.T) {
 	}
 	for name, want := range map[string]string{
 		"lock_timeout": "3s", "statement_timeout": "7s", "idle_in_transaction_session_timeout": "30s",
-		"application_name": "headcount", "default_transaction_isolation": "read committed",
+		"application_name": "headcount",
 	} {
 		var got string
 		if err := s.pool.QueryRow(soon(t), "SHOW "+name).Scan(&got); err != nil || got != want {

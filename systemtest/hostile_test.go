@@ -1,0 +1,144 @@
+package systemtest
+
+import (
+	"fmt"
+	"maps"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"headcount/internal/finding"
+	"headcount/internal/testenv/bouncer"
+)
+
+// hostileDefaults are given to a role, so the test's own connections do not have them. Those that the server's
+// version lacks are left out: transaction_timeout needs PostgreSQL 17.
+const hostileDefaults = `
+DO $$
+DECLARE setting text[];
+BEGIN
+    FOREACH setting SLICE 1 IN ARRAY ARRAY[
+        ['datestyle', 'German'], ['intervalstyle', 'iso_8601'], ['timezone', 'Pacific/Chatham'], ['client_encoding', 'WIN1252'],
+        ['bytea_output', 'escape'], ['extra_float_digits', '-15'], ['standard_conforming_strings', 'off'], ['array_nulls', 'off'],
+        ['default_transaction_isolation', 'serializable'], ['exit_on_error', 'on'], ['lock_timeout', '1ms'], ['statement_timeout', '1s'],
+        ['transaction_timeout', '1s'], ['idle_in_transaction_session_timeout', '1ms'], ['idle_session_timeout', '%[2]s']
+    ] LOOP
+        IF current_setting(setting[1], true) IS NOT NULL THEN
+            EXECUTE format('ALTER ROLE %[1]s SET %%s = %%L', setting[1], setting[2]);
+        END IF;
+    END LOOP;
+END $$`
+
+// slowUser takes longer to insert than hostileDefaults allow.
+const slowUser = `
+CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep(1.2); RETURN NULL; END $$;
+CREATE TRIGGER slow AFTER INSERT ON users FOR EACH ROW WHEN (NEW.id = 'slow') EXECUTE FUNCTION slow()`
+
+func TestHostileDefaultsOfPostgreSQLChangeNothing(t *testing.T) {
+	parallelLight(t)
+	t.Run("directly", func(t *testing.T) {
+		withHostileDefaults(t, "2s", func(_ testing.TB, database string, _ int) string { return database })
+	})
+	t.Run("session mode", func(t *testing.T) { withHostileDefaults(t, "2s", bouncer.InSessionMode) })
+	t.Run("transaction mode", func(t *testing.T) { withHostileDefaults(t, "0", bouncer.InTransactionMode) })
+}
+
+func withHostileDefaults(t *testing.T, idleSession string, route func(testing.TB, string, int) string) {
+	database := newDatabase(t)
+	owner, err := url.Parse(database)
+	if err != nil {
+		t.Fatal(err)
+	}
+	role := owner.Path[1:]
+	owner.User = url.UserPassword(role, "p")
+	execute(t, database, fmt.Sprintf(`CREATE ROLE %[1]s LOGIN PASSWORD 'p'; ALTER DATABASE %[1]s OWNER TO %[1]s;`+hostileDefaults, role, idleSession))
+	dsn := route(t, owner.String(), freePorts(t, 1))
+	c := startCluster(t, settings{postgresURL: dsn})
+	n, want := c.nodes[0], model{}
+	headcount := func(args ...string) tool { return runTool(t, append(args, "--url", n.base)...) }
+	expiry := time.Now().Add(48 * time.Hour).Unix()
+	write := func(id, segment string) {
+		mustWriteEventually(t, n, record{membership{id, segment}, expiry})
+		want.write(record{membership{id, segment}, expiry})
+	}
+	erase := func(id, query string) {
+		eventually(t, 20*time.Second, "an erasure", func() error { return wantReply("DELETE", n.base+"/users/"+id+query, "", 200, "") })
+		want.forget(id)
+	}
+
+	// The copy, with a write and an erasure that PostgreSQL refuses.
+	write("José", "München")
+	write("Иван", `a\'b`)
+	write("sticky-0", "NULL")
+	write("suppressed", "NULL")
+	verifySettled(t, c.nodes, true)
+	execute(t, database, slowUser+";"+refuseSticky)
+	write("slow", "NULL")
+	write("unwanted", "NULL")
+	erase("sticky-0", "")
+	erase("suppressed", "?suppress=90d")
+	verifySettled(t, c.nodes, true)
+
+	// Findings.
+	execute(t, database, `INSERT INTO headcount_cursor (incarnation, shard, index) VALUES ('earlier', -1, 1)`)
+	c.awaitFinding(finding.PostgresGap, "")
+	c.awaitFinding(finding.RowsRefused, "")
+	headcount("status", "--check").want(t, 2, "2 writes that PostgreSQL refused, with 1 erasure")
+	execute(t, database, releaseQuarantine)
+	if table, err := readTable(t.Context(), database); err != nil || !maps.Equal(table, want) {
+		t.Fatalf("the table has %v (%v), want %v", table, err, want)
+	}
+	headcount("verify", "--dsn", dsn, "--close-gaps").want(t, 0, "closed 1 gap")
+	c.awaitNoFinding(finding.PostgresGap)
+	c.awaitNoFinding(finding.RowsRefused)
+	execute(t, database, `ALTER TABLE quarantine RENAME TO away`)
+	c.awaitFinding(finding.CheckFailed, "")
+	if got := headcount("status", "--check"); got.status == 0 || !strings.Contains(got.stdout, `"quarantine" does not exist`) {
+		t.Errorf("status %d:\n%s", got.status, got.stdout)
+	}
+	execute(t, database, `ALTER TABLE away RENAME TO quarantine`)
+	c.awaitNoFinding(finding.CheckFailed)
+
+	// Reading, which a lock holds up beyond the limits. An export of a segment also leaves its connection idle for 3 s.
+	line := fmt.Sprintf(`{"ID":"José","segment":"München","expiredSegment":%d}`, expiry)
+	whileLocked(t, database, func() { runTool(t, "export", "--dsn", dsn).want(t, 0, line) })
+	headcount("export", "--dsn", dsn, "--segment", "München").want(t, 0, `"José"`)
+	execute(t, database, `INSERT INTO users (id, segment, expired_segment) VALUES ('Zoë', 'München', now() + interval '1 day')`)
+	whileLocked(t, database, func() {
+		headcount("resync").want(t, 0, "memberships: 5, segments: 3, emptied segments: 0, suppressions: 1")
+	})
+	headcount("verify", "--dsn", dsn).want(t, 0, "3 equal")
+	if err := wantReply("GET", n.base+"/users/"+url.PathEscape("Zoë"), "", 200, "München"); err != nil {
+		t.Error(err)
+	}
+}
+
+// whileLocked keeps the table users locked until somebody has waited for it for 1.2 s.
+func whileLocked(t *testing.T, database string, do func()) {
+	t.Helper()
+	locker, err := pgx.Connect(t.Context(), database)
+	if err == nil {
+		_, err = locker.Exec(t.Context(), `BEGIN; LOCK users`)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	released := make(chan error, 1)
+	go func() {
+		defer locker.Close(t.Context())
+		_, err := locker.Exec(t.Context(), `SET LOCAL statement_timeout = '1min'; DO $$ BEGIN
+			WHILE NOT EXISTS (SELECT FROM pg_locks WHERE pg_backend_pid() = ANY (pg_blocking_pids(pid)) AND NOT granted) LOOP
+				PERFORM pg_sleep(0.02);
+			END LOOP;
+			PERFORM pg_sleep(1.2);
+		END $$; COMMIT`)
+		released <- err
+	}()
+	do()
+	if err := <-released; err != nil {
+		t.Fatalf("waiting for a reader: %v", err)
+	}
+}
