@@ -23,8 +23,9 @@ const (
 	daySeconds      = 24 * 3600
 	defaultLifetime = 14 * daySeconds // as in cluster.yml
 
-	// What the population has left before the day. Nothing expires during a run, and a later expiry is that of a write.
-	heldLifetimeMin = daySeconds
+	// What the population has left before the day: all were last seen one to two days ago. At the rates measured, a day has
+	// several times as many writes as there are memberships. A later expiry is that of a write.
+	heldLifetimeMin = defaultLifetime - 2*daySeconds
 	heldLifetimeMax = defaultLifetime - daySeconds
 )
 
@@ -89,6 +90,8 @@ func (c *compareCommand) runDay(ctx context.Context, errs io.Writer) *jobsReport
 		r.found.state("set-up, s", float64(time.Now().Unix()-r.filled))
 		r.measure(ctx, fmt.Sprintf("%d writes a request", c.bulk), c.bulk, r.contenders)
 		r.measure(ctx, "single writes", 0, r.contenders)
+		r.measureMix(ctx, "renewals alone", 0)
+		r.measureMix(ctx, "new users alone", 10)
 		r.found.note(r.measureRepeats(ctx))
 		r.check(ctx)
 	}
@@ -156,8 +159,21 @@ func (r *dayRun) measure(ctx context.Context, subject string, bulk int, contende
 	}
 }
 
+func (r *dayRun) clusters() []*dayContender {
+	return slices.DeleteFunc(slices.Clone(r.contenders), func(one *dayContender) bool { return one.cluster == nil })
+}
+
+// measureMix measures the clusters with so many new users in ten writes.
+func (r *dayRun) measureMix(ctx context.Context, subject string, tenths int) {
+	for _, one := range r.clusters() {
+		one.table.day.Mix(tenths)
+		defer one.table.day.Mix(1)
+	}
+	r.measure(ctx, subject, r.bulk, r.clusters())
+}
+
 func (r *dayRun) measureRepeats(ctx context.Context) error {
-	clusters := slices.DeleteFunc(slices.Clone(r.contenders), func(one *dayContender) bool { return one.cluster == nil })
+	clusters := r.clusters()
 	if r.day.repeats == 1 || len(clusters) == 0 {
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"headcount/bench/local"
 	"headcount/internal/population"
 	"headcount/pglocal"
 )
@@ -39,7 +40,7 @@ type dayTable struct {
 }
 
 // counters are PostgreSQL's own.
-type counters struct{ inserted, updated, hot, walBytes float64 }
+type counters struct{ inserted, updated, hot, walBytes, microseconds float64 }
 
 func (r *dayRun) addTable(ctx context.Context, name string) (*dayTable, error) {
 	server, err := pglocal.Start(ctx, pglocal.Options{Dir: filepath.Join(r.nodes.Dir, "postgresql-"+name), Port: r.nodes.Port + dayPostgresPorts + len(r.tables)})
@@ -86,6 +87,7 @@ func (t *dayTable) next() membership {
 }
 
 func (t *dayTable) counters(ctx context.Context) (c counters, err error) {
+	c.microseconds = float64(local.ProcessorTime([]int{t.server.Pid()}).Microseconds())
 	err = t.conn.QueryRow(ctx, postgresCounters).Scan(&c.inserted, &c.updated, &c.hot, &c.walBytes)
 	return c, err
 }
@@ -101,6 +103,7 @@ func (t *dayTable) stateCosts(ctx context.Context, subject string, found *jobsRe
 	found.state(of+"rows updated per write", updated/t.writes)
 	found.state(of+"HOT share of updates", (now.hot-t.stated.hot)/max(1, updated))
 	found.state(of+"WAL bytes per write", (now.walBytes-t.stated.walBytes)/t.writes)
+	found.state(of+"PostgreSQL's CPU µs per write", (now.microseconds-t.stated.microseconds)/t.writes)
 	t.stated, t.writes = now, 0
 	return nil
 }

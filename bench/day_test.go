@@ -18,7 +18,7 @@ func TestDay(t *testing.T) {
 	found, printed := benchProgram(t, "compare", "--workload", "day", "--scale", "0.0005", "--bulk", "100", "--connections", "4",
 		"--repeats", "10", "--repeats-set", "write.default_lifetime=15d")
 	const repeats = "each 10 times write.default_lifetime=15d"
-	wantRows(t, found, map[string]int{"fill": 3, "100 writes a request": 4, "single writes": 4, repeats: 2})
+	wantRows(t, found, map[string]int{"fill": 3, "100 writes a request": 4, "single writes": 4, "renewals alone": 2, "new users alone": 2, repeats: 2})
 	facts := map[string]float64{}
 	for _, f := range found.Facts {
 		facts[f.Name] = f.Value

@@ -43,7 +43,7 @@
 // # The workload "day"
 //
 // compare --workload day measures the rate that can be sustained with the copy to PostgreSQL on. The
-// population wide is held, with expiries 1 to 13 days ahead. It is written to as [population.Day] says,
+// population wide is held, with expiries 12 to 13 days ahead. It is written to as [population.Day] says,
 // with the default lifetime: first in bulk, then singly. These take turns:
 //
 //	headcount, against   a cluster each, with a PostgreSQL of its own whose schema its program has made
@@ -55,7 +55,8 @@
 // processor time is that of the nodes, or of Redis, and PostgreSQL together. Rows, heap-only (HOT)
 // updates and WAL are from PostgreSQL's own counters.
 //
-// With --repeats 10, the clusters then get each draw ten times, 200,000 writes apart. Before that,
+// The clusters also get renewals alone, and new users alone, in bulk.
+// With --repeats 10, they then get each draw ten times, 200,000 writes apart. Before that,
 // headcount alone is restarted with --repeats-set, such as write.expiry_step=1d.
 //
 // A cluster is filled with the copy off, and restarted with it on. A table is loaded by COPY without its

@@ -16,6 +16,7 @@ type Day struct {
 	people *Population
 	random *rand.Rand
 	gap    int // dayGap, or less in a population too small for that
+	tenths int // of the draws are new users
 
 	// A membership of the population has the number user × SegmentsPerUser + place.
 	drawn   []int32 // such numbers, or -1 for a new user
@@ -32,10 +33,13 @@ type Day struct {
 func (p *Population) Day() *Day {
 	gap := min(dayGap, p.Memberships/4)
 	return &Day{
-		Added: make([]int64, len(p.Titles)), people: p, random: rand.New(rand.NewPCG(1, 2)), gap: gap, apart: gap,
+		Added: make([]int64, len(p.Titles)), people: p, random: rand.New(rand.NewPCG(1, 2)), gap: gap, tenths: 1, apart: gap,
 		taken: make([]bool, p.Memberships), written: make([]bool, p.Memberships), times: 1,
 	}
 }
+
+// Mix has so many in ten of the further draws be new users.
+func (d *Day) Mix(tenths int) { d.tenths = tenths }
 
 // Repeat has each further draw written so many times, and no more: a membership is not drawn again until there have been
 // half as many draws as the population has memberships. The writes of the first gap are all first ones.
@@ -73,7 +77,7 @@ func (d *Day) draw() int32 {
 			d.taken[number] = false
 		}
 	}
-	if len(d.drawn)%10 == 9 {
+	if len(d.drawn)%10 >= 10-d.tenths {
 		return -1
 	}
 	for {
