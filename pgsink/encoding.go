@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 
 	"headcount/internal/pgurl"
 )
@@ -38,15 +39,16 @@ END $$`
 // checkEncoding returns [errWrongEncoding] if the table needs a repair. Earlier releases left client_encoding as a new
 // connection has it, so PostgreSQL took their UTF-8 for text in that encoding. Only then is the table read.
 func (s *Sink) checkEncoding(ctx context.Context) error {
-	var conn *pgx.Conn
+	var pooled *pgxpool.Conn
 	err := s.roundTrip(ctx, func(ctx context.Context) (err error) {
-		conn, err = connectToMigrate(ctx, s.config)
+		pooled, err = s.pool.Acquire(ctx)
 		return err
 	})
 	if err != nil {
-		return err
+		return fmt.Errorf("read PostgreSQL's encoding: %w", err)
 	}
-	defer closeConn(conn)
+	defer pooled.Release()
+	conn := pooled.Conn()
 	client, server := conn.PgConn().ParameterStatus("client_encoding"), conn.PgConn().ParameterStatus("server_encoding")
 	if server == "SQL_ASCII" { // it keeps the bytes that it gets
 		return nil

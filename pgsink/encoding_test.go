@@ -77,6 +77,20 @@ func TestWhichDatabasesHaveNamesInTheWrongEncoding(t *testing.T) {
 	}
 }
 
+// The second look shows that the first has not changed what a connection reports.
+func TestTheWrongEncodingIsFoundThroughAPooler(t *testing.T) {
+	url := newDatabase(t)
+	mustMigrate(t, url)
+	alterDatabase(t, url, `client_encoding = WIN1252`)
+	putAsBefore(t, url, "ann", "Köln", 1)
+	s := mustOpen(t, throughBouncer(t, url), testOptions(t))
+	for range 2 {
+		if err := s.ensureSchema(soon(t)); !errors.Is(err, errWrongEncoding) {
+			t.Error(err)
+		}
+	}
+}
+
 func TestANameIsStoredAsItIsOrQuarantined(t *testing.T) {
 	t.Parallel()
 	for encoding, want := range map[string]memberships{
