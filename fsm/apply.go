@@ -170,14 +170,21 @@ func (st *state) applyBatch(b Batch, index uint64, news *outboxEntry) Verdict {
 			panic(fmt.Sprintf("fsm: entry %d holds a batch of %s that was not validated: %v", index, b.Origin, err))
 		}
 		for i := range next {
-			s, isNews := st.applyRecord(&next[i], news)
+			u := &next[i]
+			verbatim := u.record.Op != OpPutRounded
+			s, isNews := st.applyRecord(u, news)
 			statuses = append(statuses, s)
-			if isNews && copies {
+			if isNews = isNews && copies; isNews {
 				news.rows++
-				owed += len(next[i].encoded)
-			} else {
-				news.records = append(news.records, rest[:owed]...)
-				rest, owed = rest[owed+len(next[i].encoded):], 0
+			}
+			if isNews && verbatim {
+				owed += len(u.encoded)
+				continue
+			}
+			news.records = append(news.records, rest[:owed]...)
+			rest, owed = rest[owed+len(u.encoded):], 0
+			if isNews {
+				news.records = AppendRecord(news.records, u.record)
 			}
 		}
 		data = after
@@ -196,6 +203,8 @@ func (st *state) applyRecord(u *upcoming, news *outboxEntry) (s Status, isNews b
 	switch u.record.Op {
 	case OpPut:
 		return st.put(u)
+	case OpPutRounded:
+		return st.putRounded(u)
 	case OpDelete:
 		return st.delete(u), true
 	case OpErase:

@@ -103,6 +103,11 @@ func (tr *modelRun) drawRecords() (records []fsm.Record) {
 			records = append(records, suppress(id, tr.drawExpiry(membership{id, segment})))
 		case 1, 2:
 			records = append(records, remove(id, segment))
+		case 4, 5:
+			records = append(records, putRounded(id, segment, tr.drawExpiry(membership{id, segment})))
+		case 6, 7: // the bucket before that of the membership makes it a repeat
+			expiry := tr.drawExpiry(membership{id, segment}) - tr.config.BucketSeconds
+			records = append(records, putRounded(id, segment, max(expiry, 0)))
 		default:
 			records = append(records, put(id, segment, tr.drawExpiry(membership{id, segment})))
 		}

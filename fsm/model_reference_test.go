@@ -138,7 +138,14 @@ func (m *model) applyBatch(b batch, full bool, heard *news) fsm.Verdict {
 	}
 	var statuses []fsm.Status
 	for _, r := range b.records {
+		rounded := r.Op == fsm.OpPutRounded
+		if rounded {
+			if r.Op = fsm.OpPut; m.settings.OutboxBytesMax > 0 {
+				r.Expiry = roundUp(r.Expiry, m.width) + 1
+			}
+		}
 		status, isNews := m.applyRecord(r, heard)
+		isNews = isNews && !(rounded && status == fsm.Unchanged)
 		statuses = append(statuses, status)
 		if isNews && m.settings.OutboxBytesMax > 0 {
 			heard.records = append(heard.records, requestOf(r))

@@ -27,6 +27,10 @@ const (
 	OpLoadMember      Op = 7 // OpPut, whatever the limit of segments
 	OpLoadSuppression Op = 8 // OpSuppress
 	OpLoadSegment     Op = 9 // OpReplace, in this shard alone
+
+	// OpPutRounded is an OpPut that PostgreSQL hears of only if it changes the membership: see rounded.go. Nodes before
+	// version 8 do not know it. It is in no outbox and no snapshot.
+	OpPutRounded Op = 10
 )
 
 // Record is one requested change. Its names alias the buffer they were decoded from.
@@ -49,7 +53,7 @@ var errRecord = errors.New("malformed record")
 func AppendRecord(dst []byte, r Record) []byte {
 	dst = append(dst, byte(r.Op))
 	switch r.Op {
-	case OpPut, OpSuppress:
+	case OpPut, OpPutRounded, OpSuppress:
 		dst = binary.AppendUvarint(dst, uint64(r.Expiry))
 	case OpLoadMember, OpLoadSuppression:
 		dst = binary.AppendUvarint(dst, uint64(r.Expiry))
@@ -74,7 +78,11 @@ func appendName(dst, name []byte) []byte { return append(append(dst, byte(len(na
 // its batch: Apply looks up several records of a batch before it applies the first.
 func (o Op) IsWholeSegment() bool { return o == OpEmpty || o == OpReplace || o == OpLoadSegment }
 
-func (o Op) hasUser() bool    { return o <= OpSuppress }
+// IsPut reports whether a record with this op adds or renews a membership for a client. The order of such records makes
+// no difference.
+func (o Op) IsPut() bool { return o == OpPut || o == OpPutRounded }
+
+func (o Op) hasUser() bool    { return o <= OpSuppress || o == OpPutRounded }
 func (o Op) hasHash() bool    { return o == OpLoadMember || o == OpLoadSuppression }
 func (o Op) hasSegment() bool { return o != OpErase && o != OpSuppress && o != OpLoadSuppression }
 
@@ -93,7 +101,7 @@ func (r *Record) decode(data []byte) (rest []byte, err error) {
 	op := Op(data[0])
 	r.Op, r.Expiry, r.ID, r.Segment, data = op, 0, nil, nil, data[1:]
 	switch op {
-	case OpPut, OpSuppress:
+	case OpPut, OpPutRounded, OpSuppress:
 		expiry, n := nextExpiry(data)
 		if n <= 0 || expiry > 1<<62 {
 			return nil, fmt.Errorf("%w: expiry", errRecord)

@@ -10,6 +10,7 @@ func TestRecordsAreReadAsWritten(t *testing.T) {
 	ann := HashUser([16]byte{1}, []byte("ann"))
 	records := []Record{
 		{Op: OpPut, Expiry: 1830000000, ID: []byte("ann"), Segment: []byte("sports")},
+		{Op: OpPutRounded, Expiry: 1830000000, ID: []byte("ann"), Segment: []byte("sports")},
 		{Op: OpDelete, ID: []byte("ann"), Segment: []byte("sports")},
 		{Op: OpErase, ID: []byte("ann")},
 		{Op: OpSuppress, Expiry: 1, ID: []byte("ann")},

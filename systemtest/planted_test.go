@@ -64,6 +64,11 @@ var plantedBugs = []plantedBug{
 		test: "./fsm",
 	},
 	{
+		name: "a repeat within a step is dropped although its membership was never copied",
+		file: "fsm/rounded.go", old: "if st.settings.OutboxBytesMax > 0 {", new: "if st.settings.Revision > 0 {",
+		test: "./fsm -run TestRoundedPut",
+	},
+	{
 		name: "a batch that is sent again is applied again",
 		file: "fsm/origin.go", old: "b.Epoch == o.epoch && b.Sequence > o.sequence:", new: "b.Epoch == o.epoch && b.Sequence >= o.sequence:",
 		test: "./fsm",
