@@ -30,6 +30,7 @@ type Command struct {
 	Set              *Setting        `json:"set,omitempty"`
 	Resynced         *Resync         `json:"resynced,omitempty"`
 	Finding          *finding.Change `json:"finding,omitempty"`
+	RoundExpiries    bool            `json:"roundExpiries,omitempty"` // see [State.RoundsExpiries]
 
 	// These need a placement.
 	Move       *Move    `json:"move,omitempty"`
@@ -118,6 +119,8 @@ func (s *State) apply(c Command) (*State, error) {
 		n.Findings = n.Findings.DismissAll(finding.ResyncNeeded)
 	case c.Finding != nil:
 		n.Findings, n.KeepsFindings = n.Findings.Apply(*c.Finding), true
+	case c.RoundExpiries:
+		n.RoundsExpiries = true
 	case c.Move != nil:
 		err = n.move(*c.Move)
 	case c.Settled != nil:

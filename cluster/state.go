@@ -43,6 +43,9 @@ type State struct {
 	Findings finding.Records `json:"findings,omitempty"`
 	// KeepsFindings says that the cluster began with programs that know Findings, or has had one. Older programs refuse it.
 	KeepsFindings bool `json:"keepsFindings,omitempty"`
+
+	// RoundsExpiries says that the logs of shards may have the puts of write.expiry_step. Older programs refuse it.
+	RoundsExpiries bool `json:"roundsExpiries,omitempty"`
 }
 
 // Resync is a run of headcount resync that has come to its end.

@@ -65,7 +65,7 @@ func newFullMemory(id string, budget, limit int64) *fullMemory {
 
 // admit refuses what may need more memory while that is full.
 func (m *memory) admit(r fsm.Record) error {
-	if full := m.full.Load(); full != nil && r.Op == fsm.OpPut {
+	if full := m.full.Load(); full != nil && r.Op.IsPut() {
 		m.refused.Note()
 		return full.refusal
 	}

@@ -55,6 +55,8 @@ type Options struct {
 	MirrorAgeMax  time.Duration // after which counts are refused if no replica of a shard answers; 0: never
 	SkewMax       time.Duration
 	Raft          raftgroup.Config
+	// RoundsExpiries says that this node is given rounded puts. Until one node says so, they are applied as plain ones.
+	RoundsExpiries bool
 	// MemoryBudgetChanged, if set, is told what memberships may take of MemoryLimit, which depends on the shards held.
 	MemoryBudgetChanged func(budget int64)
 	// Schedule parses a schedule in a time zone.

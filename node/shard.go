@@ -131,5 +131,8 @@ func (s *shard) add(record fsm.Record, then Then, ordered bool) (write.Ticket, e
 	if err := s.checkUp(); err != nil {
 		return write.Ticket{}, err
 	}
+	if record.Op == fsm.OpPutRounded {
+		sendRounded(&record, s.node.document.Newest())
+	}
 	return s.writes.Add(record, then, ordered)
 }

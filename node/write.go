@@ -90,7 +90,7 @@ func (n *Node) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]ShardInd
 		}
 		return nil, err
 	}
-	mixed := slices.ContainsFunc(records, func(r fsm.Record) bool { return r.Op != records[0].Op })
+	mixed := slices.ContainsFunc(records, func(r fsm.Record) bool { return r.Op != records[0].Op && !(r.Op.IsPut() && records[0].Op.IsPut()) })
 	tickets := make([]write.Ticket, len(records))
 	var first error
 	for i, r := range records {

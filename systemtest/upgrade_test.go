@@ -85,7 +85,7 @@ func TestUpgrade(t *testing.T) {
 		for _, n := range c.nodes {
 			replace(n, headcountPath)
 		}
-		wantVersion(7)
+		wantVersion(8)
 		c.awaitNoFinding(finding.OlderNode)
 		replace(c.nodes[1], old) // still possible
 		c.settings.cluster = map[string]string{"replicas": "3"}

@@ -17,10 +17,11 @@ import (
 //	5  splits that are prepared in the background, and snapshot format 8; cluster.split_at: auto
 //	6  purges, and cluster.purge_within; resynchronizing with PostgreSQL
 //	7  findings, in reports and in the document
+//	8  rounded puts, for write.expiry_step
 //
 // KindIdentify, KindAudience, KindUsers, KindTicks, KindFigures and tunnels need no version: a node that lacks them
 // refuses, and the asker turns to another or does without.
-const Version = 7
+const Version = 8
 
 // VersionHealing is the first one whose leaders take the vote of a damaged replica.
 const VersionHealing = 2
@@ -42,6 +43,9 @@ const VersionPurges = 6
 
 // VersionFindings is the first one whose nodes report findings, and keep some in the document.
 const VersionFindings = 7
+
+// VersionRounding is the first one whose nodes apply rounded puts.
+const VersionRounding = 8
 
 // LowestVersion returns the version that all nodes of the cluster have.
 //
@@ -67,6 +71,8 @@ func (p *Peers) LowestVersion() int {
 // VersionToRead returns the first version that can read a document.
 func VersionToRead(s *cluster.State) int {
 	switch {
+	case s.RoundsExpiries:
+		return VersionRounding
 	case s.KeepsFindings:
 		return VersionFindings
 	case s.Resynced != nil || s.NeedsResync || s.Settings.PurgeWithinSeconds > 0:

@@ -1,0 +1,55 @@
+package node
+
+import (
+	"context"
+	"slices"
+
+	"headcount/cluster"
+	"headcount/fsm"
+	"headcount/internal/finding"
+	"headcount/internal/wait"
+	"headcount/node/internal/peers"
+)
+
+// BucketSeconds returns the width of the cluster's buckets, 0 until the cluster is created.
+func (n *Node) BucketSeconds() int64 {
+	if birth := n.document.Newest().Birth; birth != nil {
+		return birth.BucketSeconds
+	}
+	return 0
+}
+
+// sendRounded turns an [fsm.OpPutRounded] into a plain put if an older program may have to apply it, or if PostgreSQL
+// needs its repeats.
+func sendRounded(r *fsm.Record, state *cluster.State) {
+	switch {
+	case state.Settings.OutboxBytesMax == 0:
+		r.Op = fsm.OpPut
+	case slices.ContainsFunc(state.Findings, mayLackRows):
+		r.Op, r.Expiry = fsm.OpPut, fsm.RoundedExpiry(r.Expiry, state.Birth.BucketSeconds)
+	case !state.RoundsExpiries:
+		r.Op = fsm.OpPut
+	}
+}
+
+// mayLackRows reports whether a finding says that a membership may have no row, which writing it again must repair.
+func mayLackRows(r finding.Record) bool {
+	return !r.Dismissed && (r.Code == finding.PostgresGap || r.Code == finding.RowsRefused || r.Code == finding.ResyncNeeded)
+}
+
+// announceRounding sets [cluster.State.RoundsExpiries] if this node rounds, as soon as the cluster copies to PostgreSQL
+// and all nodes understand it. From then on no older program joins, and a node that is down makes no difference.
+func (n *Node) announceRounding(ctx context.Context) {
+	for n.options.RoundsExpiries && ctx.Err() == nil {
+		state := n.document.Newest()
+		if state.RoundsExpiries {
+			return
+		}
+		if state.Settings.OutboxBytesMax > 0 && n.peers.AllHave(peers.VersionRounding) == nil {
+			if err := n.members.Propose(ctx, cluster.Command{RoundExpiries: true}); err != nil {
+				n.logger.Debug("repeated writes still go to PostgreSQL", "err", err)
+			}
+		}
+		wait.Pause(ctx, peers.ReportEvery/2)
+	}
+}
