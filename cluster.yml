@@ -183,6 +183,13 @@ write:
   default_lifetime: 14d
   lifetime_max: 400d
 
+  # Rounds expiries that come from a lifetime (default_lifetime or expiresIn) up to a step,
+  # such as 1h or 1d. A membership then lasts up to one step longer, and a write that repeats
+  # it within the step does not reach PostgreSQL. Each user's steps begin at a different
+  # time. Explicit expiries, lifetimes shorter than the step, and those that the step would
+  # take beyond lifetime_max stay exact. Whole seconds; 0s turns it off.
+  expiry_step: 0s
+
 tick:
   # When expired memberships are removed from memory. Counts are correct regardless of this
   # schedule. Give five cron fields (minute, hour, day of month, month, day of week), or

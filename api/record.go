@@ -201,6 +201,11 @@ func (r *record) change(bounds schema.Bounds) (fsm.Record, fault) {
 	if change.Expiry = expiry; reason != "" {
 		return change, fault{key, reason, r.endAt}
 	}
+	if bounds.Step.Seconds > 0 && r.end.Expiry == 0 {
+		if rounded, ok := bounds.Round(r.id, expiry); ok {
+			change.Op, change.Expiry = fsm.OpPutRounded, rounded
+		}
+	}
 	return change, fault{}
 }
 

@@ -34,6 +34,7 @@ type Options struct {
 
 	DefaultLifetime time.Duration // of a membership without an expiry
 	LifetimeMax     time.Duration // how far ahead an expiry may be
+	ExpiryStep      time.Duration // to which expiries that come from a lifetime are rounded up; 0: they are exact
 
 	Now    func() time.Time // the clock against which expiries are judged
 	Logger *slog.Logger
@@ -132,7 +133,13 @@ func (o Options) slots(most, bytes int) slots {
 
 // expiries returns the bounds of an expiry now.
 func (s *Server) expiries() schema.Bounds {
-	return schema.BoundsAt(s.options.Now(), s.options.DefaultLifetime, s.options.LifetimeMax)
+	bounds := schema.BoundsAt(s.options.Now(), s.options.DefaultLifetime, s.options.LifetimeMax)
+	if s.options.ExpiryStep > 0 {
+		if service, ok := s.service.(rounder); ok {
+			bounds.Step = schema.Step{Seconds: int64(s.options.ExpiryStep / time.Second), BucketSeconds: service.BucketSeconds()}
+		}
+	}
+	return bounds
 }
 
 // Serve answers the connections of ln, and closes it at the end. It returns nil after

@@ -63,10 +63,16 @@ type lister interface {
 	ListSegments(ctx context.Context, r node.Read, q listing.Query) (listing.Page, error)
 }
 
+// rounder is a [Service] that takes [fsm.OpPutRounded]. Any other gets exact expiries.
+type rounder interface {
+	BucketSeconds() int64
+}
+
 const reasonNotOffered = "the service behind this server does not offer the path: ask a Headcount node"
 
 var (
 	_ lister    = (*node.Node)(nil)
+	_ rounder   = (*node.Node)(nil)
 	_ sharded   = (*node.Node)(nil)
 	_ audiences = (*node.Node)(nil)
 )

@@ -42,7 +42,7 @@ func nodeOptions(c *config.Config, self config.Node, join string, peer net.Liste
 		Replicas: min(replicasDefault, c.Cluster.VotersMax),
 		Settings: fileSettings(c, sink != nil), ParseSetting: parseSetting,
 		Join: join, VotersMax: c.Cluster.VotersMax, Zone: self.Zone, MoveRate: c.Cluster.MoveBytesPerSecond, MirrorAgeMax: c.Cluster.MirrorAgeMax,
-		WriteTimeout: c.Write.Timeout, QueueBytesMax: c.Write.QueueBytesMax, SkewMax: c.Tick.SkewMax,
+		WriteTimeout: c.Write.Timeout, QueueBytesMax: c.Write.QueueBytesMax, SkewMax: c.Tick.SkewMax, RoundsExpiries: c.Write.ExpiryStep > 0,
 		Raft: raftgroup.Config{
 			HeartbeatTimeout: c.Raft.HeartbeatTimeout, ElectionTimeout: c.Raft.ElectionTimeout,
 			LeaderLeaseTimeout: c.Raft.LeaderLeaseTimeout, SnapshotBytes: c.Raft.SnapshotBytes,

@@ -81,6 +81,7 @@ type Write struct {
 	MemoryBytesMax  int64         // of a node; 0: its container's limit, if it has one
 	DefaultLifetime time.Duration // of a membership written without an expiry
 	LifetimeMax     time.Duration // the furthest expiry that is accepted
+	ExpiryStep      time.Duration // to which expiries that come from a lifetime are rounded up; 0: they are exact
 }
 
 // Tick says when expired memberships are drained.

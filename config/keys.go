@@ -52,6 +52,7 @@ func keys(c *Config) []key {
 			size("memory_bytes_max", &c.Write.MemoryBytesMax, 0, 65536*gib),
 			span("default_lifetime", &c.Write.DefaultLifetime, time.Second, tenYears),
 			span("lifetime_max", &c.Write.LifetimeMax, time.Second, tenYears),
+			value("expiry_step", &c.Write.ExpiryStep, wholeSeconds(0, tenYears)),
 		),
 		section("tick",
 			text("schedule", &c.Tick.Schedule, checkSchedule),

@@ -21,6 +21,7 @@ func (r *reader) rules(c *Config) {
 	r.ordered(length("raft.leader_lease_timeout", c.Raft.LeaderLeaseTimeout), heartbeat)
 	r.ordered(heartbeat, length("raft.election_timeout", c.Raft.ElectionTimeout))
 	r.ordered(length("write.default_lifetime", c.Write.DefaultLifetime), length("write.lifetime_max", c.Write.LifetimeMax))
+	r.ordered(length("write.expiry_step", c.Write.ExpiryStep), length("write.lifetime_max", c.Write.LifetimeMax))
 	r.ordered(volume("http.body_bytes_max", c.HTTP.BodyBytesMax), volume("http.bulk_body_bytes_max", c.HTTP.BulkBodyBytesMax))
 
 	if most := lifetimePerBucketSecond * min(c.Cluster.BucketWidth/time.Second, 60); c.Write.LifetimeMax > most && !r.refused["cluster.bucket_width"] {

@@ -117,6 +117,10 @@ func TestStrict(t *testing.T) {
 			"write:\n  lifetime_max: 7d\n  default_lifetime: 7d1h\n",
 			`cluster.yml:8: write.default_lifetime: 169h is more than write.lifetime_max, which is 7d (line 7): write at most that here, or raise it there`,
 		},
+		"step above the longest lifetime": {
+			"write:\n  lifetime_max: 14d\n  expiry_step: 15d\n",
+			`cluster.yml:8: write.expiry_step: 15d is more than write.lifetime_max, which is 14d (line 7): write at most that here, or raise it there`,
+		},
 		"heartbeat above election": {
 			"raft:\n  election_timeout: 500ms\n",
 			`cluster.yml:7: raft.election_timeout: 500ms is less than raft.heartbeat_timeout, which is 1s (by default): write at least that here, or lower it there`,

@@ -39,6 +39,7 @@ type Bounds struct {
 	Now      int64
 	Standard int64 // for a record that gives none
 	Latest   int64
+	Step     Step // see [Bounds.Round]
 }
 
 // BoundsAt returns the bounds of a cluster with these settings.
