@@ -16,8 +16,8 @@ func TestDay(t *testing.T) {
 		return
 	}
 	found, printed := benchProgram(t, "compare", "--workload", "day", "--scale", "0.0005", "--bulk", "100", "--connections", "4",
-		"--repeats", "10", "--repeats-set", "write.default_lifetime=15d")
-	const repeats = "each 10 times write.default_lifetime=15d"
+		"--repeats", "10", "--repeats-set", "write.expiry_step=1d")
+	const repeats = "each 10 times write.expiry_step=1d"
 	wantRows(t, found, map[string]int{"fill": 3, "100 writes a request": 4, "single writes": 4, "renewals alone": 2, "new users alone": 2, repeats: 2})
 	facts := map[string]float64{}
 	for _, f := range found.Facts {

@@ -56,7 +56,7 @@ CREATE OR REPLACE FUNCTION headcount_expires_by() RETURNS trigger LANGUAGE plpgs
 BEGIN
     NEW.expires_by := NEW.expired_segment;
     IF NEW.expired_segment BETWEEN 'epoch' AND '9999-01-01 UTC' THEN
-        NEW.expires_by := ` + pglayout.ExpiresBy("NEW.id", "ceil(date_part('epoch', NEW.expired_segment))::bigint") + `;
+        NEW.expires_by := ` + pglayout.Next("NEW") + `;
     END IF;
     RETURN NEW;
 END $$;

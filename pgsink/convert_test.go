@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -149,37 +150,42 @@ func TestRetentionReadsLittleOfWhatItKeeps(t *testing.T) {
 	}
 }
 
-// Renewals by a day move one row in 28 in the index, and no other.
+// A renewal touches no index, unless it passes expires_by. The rows that do are then spread over four weeks.
 func TestRenewalsAreHeapOnly(t *testing.T) {
 	t.Parallel()
-	url, outbox := newDatabase(t), newLog(1)
-	s, now, renewals := mustOpen(t, url, testOptions(t)), time.Now().Unix(), rows{op: fsm.OpPut}
-	stop := lead(t, s, testStream, outbox)
-	var first []fsm.Record
-	for user := range 10_000 {
-		id := fmt.Sprint("u", user)
-		if first = append(first, put(id, "s", now)); user%10 == 0 {
-			renewals.ids, renewals.segments, renewals.expiries = append(renewals.ids, id), append(renewals.segments, "s"), append(renewals.expiries, now+day)
+	url, outbox, now := newDatabase(t), newLog(1), time.Now().Unix()
+	mustMigrate(t, url)
+	execute(t, url, `ALTER TABLE users DISABLE TRIGGER zz_expires_by`) // the statements set the column themselves
+	s := mustOpen(t, url, testOptions(t))
+	lead(t, s, testStream, outbox)
+	puts := func(every int, expiry int64) (records []fsm.Record) {
+		for user := 0; user < 10_000; user += every {
+			records = append(records, put(fmt.Sprint("u", user), "s", expiry))
+		}
+		return records
+	}
+	writeAll := func(expiry int64, wantDays int) {
+		t.Helper()
+		outbox.append(puts(1, expiry)...)
+		eventually(t, "the outbox drained", outbox.isDrained)
+		days := query[[]int](t, url, `SELECT ARRAY(SELECT count(*) FROM users WHERE `+pglayout.Close("users")+` GROUP BY expires_by)`)
+		if len(days) != wantDays || slices.Min(days) < 10_000/wantDays*3/4 {
+			t.Errorf("the rows that are right are spread as %v, want %d even days", days, wantDays)
 		}
 	}
-	outbox.append(first...)
-	eventually(t, "the outbox drained", outbox.isDrained)
-	stop()
-	execute(t, url, `ALTER TABLE users DISABLE TRIGGER zz_expires_by`) // the statement sets the column itself
+	writeAll(now, 1)
 	var updated, heapOnly int
 	err := pgx.BeginFunc(soon(t), connect(t, url), func(tx pgx.Tx) error {
-		sql, arguments := renewals.statement(s.schema.puts())
+		sql, arguments := fold(puts(50, now+14*day)).puts.statement(s.schema.puts())
 		if _, err := tx.Exec(soon(t), sql, arguments...); err != nil {
 			return err
 		}
 		return tx.QueryRow(soon(t), `SELECT n_tup_upd, n_tup_hot_upd FROM pg_stat_xact_user_tables WHERE relname = 'users'`).Scan(&updated, &heapOnly)
 	})
-	if err != nil || updated != 1000 || heapOnly < 930 || heapOnly > 990 {
+	if err != nil || updated != 200 || heapOnly != updated {
 		t.Errorf("%d of %d updates are heap-only (%v)", heapOnly, updated, err)
 	}
-	if wrong := query[int](t, url, `SELECT count(*) FROM users WHERE NOT `+pglayout.Close("users")); wrong != 0 {
-		t.Errorf("%d rows are wrong", wrong)
-	}
+	writeAll(now+16*day, 28)
 }
 
 // Whoever converts is cut off again and again while flushes go on, in the end also within the build of the index.

@@ -59,7 +59,8 @@ type puts struct {
 // plainPuts are right in either layout. But a trigger that sets expires_by costs a quarter of a new row.
 var (
 	plainPuts     = newPuts("", "", "")
-	expiresByPuts = newPuts(", expires_by", ", "+pglayout.ExpiresBy("k.id", "k.expiry"), ", expires_by = excluded.expires_by")
+	expiresByPuts = newPuts(", expires_by", ", "+pglayout.First("k.expiry"), `,
+    expires_by = CASE WHEN excluded.expired_segment <= u.expires_by THEN u.expires_by ELSE `+pglayout.Next("excluded")+` END`)
 )
 
 func newPuts(column, value, assignment string) *puts {

@@ -1,9 +1,8 @@
 // Package pglayout says how the table users is indexed, for those who read and write it.
 //
 // PostgreSQL updates a row without touching any index only if no indexed column changes. So the table is not indexed by
-// the expiry, but by the column expires_by: the end of the period of four weeks in which the expiry lies. It changes
-// once a period, however often the row is renewed, and still lets a query pass over what expired long ago. Each user's
-// periods begin on one of 28 days, so that the same share of the rows moves in the index every day.
+// the expiry, but by the column expires_by, which is up to four weeks later. It changes only when a renewal passes it,
+// and still lets a query pass over what expired long ago.
 //
 // Earlier releases indexed the day of the expiry. Package pgsink converts such a table while it is in use. A trigger
 // sets the column for every statement that does not, so those releases and a user's own SQL keep working, and the
@@ -23,10 +22,18 @@ const (
 	OldIndex = "users_segment_day"
 )
 
-// ExpiresBy returns the SQL that computes the column from those of an ID and an expiry in Unix seconds. Readers rely on
-// [Close] only, so it does not matter that another server may hash differently.
-func ExpiresBy(id, seconds string) string {
-	return fmt.Sprintf(`to_timestamp(%[2]s + 2419200 - (%[2]s + (hashtext(%[1]s) & 1048575)::bigint * 86400) %% 2419200)`, id, seconds)
+// First returns the SQL that computes the column of a new row from that of its expiry in Unix seconds. It is a midnight
+// two weeks later, so the new rows of a segment go to one place in the index.
+func First(seconds string) string {
+	return fmt.Sprintf(`to_timestamp(%[1]s - %[1]s %% 86400 + 15 * 86400)`, seconds)
+}
+
+// Next returns the SQL that computes the column of a row whose expiry has passed it: the end of a period of four weeks. Each user's periods
+// begin on one of 28 days, so the same share of the rows moves in the index every day. Readers rely on [Close] only, so
+// it does not matter that another server may hash differently.
+func Next(row string) string {
+	seconds := `ceil(date_part('epoch', ` + row + `.expired_segment))::bigint`
+	return fmt.Sprintf(`to_timestamp(%[2]s + 2419200 - (%[2]s + (hashtext(%[1]s.id) & 1048575)::bigint * 86400) %% 2419200)`, row, seconds)
 }
 
 // slack is a period and a day to spare, in hours because days depend on the time zone.
