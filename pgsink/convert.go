@@ -18,8 +18,8 @@ import (
 //
 //	1  add the column and its trigger     locks the table for a moment
 //	2  correct the rows that need it      short transactions beside the flushes
-//	3  build the index, concurrently      from now on, readers trust the column
-//	4  drop the old index                 locks the table for a moment
+//	3  build the index, concurrently      one builder at a time
+//	4  drop the old index                 locks the table for a moment; from now on, readers trust the column
 
 // briefLock is for the steps that lock the table. Flushes queue behind them, and give up after ten seconds.
 var briefLock = pgurl.Tx{Settings: map[string]string{"lock_timeout": "8s"}}
@@ -60,27 +60,32 @@ BEGIN
     END IF;
     RETURN NEW;
 END $$;
+DROP TRIGGER IF EXISTS zz_expires_by ON users;
 CREATE TRIGGER zz_expires_by BEFORE INSERT OR UPDATE ON users FOR EACH ROW
-WHEN (NOT ` + pglayout.Close("NEW") + `) EXECUTE FUNCTION headcount_expires_by();
-ALTER TABLE users ENABLE ALWAYS TRIGGER zz_expires_by`
+WHEN (NOT ` + pglayout.Close("NEW") + `) EXECUTE FUNCTION headcount_expires_by()`
 
 const (
 	sqlIsEmpty = `SELECT coalesce(sum(pg_relation_size(leaf)), 0) = 0 FROM ` + sqlLeaves
 
-	// A build goes on when its client is killed, and waiting for its lock would end in a deadlock.
-	sqlIsBuilding = `SELECT EXISTS (SELECT FROM pg_stat_progress_create_index WHERE datname = current_database())`
+	// sqlMayBuild takes the builders' lock. A build goes on without it when its client is killed. Nobody may wait in a
+	// statement, because the build would wait for that statement's snapshot.
+	sqlMayBuild = `
+SELECT pg_try_advisory_xact_lock($1) AND NOT EXISTS (SELECT FROM pg_stat_progress_create_index WHERE datname = current_database())`
 
 	// sqlBuilds returns the statements that are left. A build that was cut off has left an index of no use.
 	sqlBuilds = `
-SELECT sql FROM ` + sqlLeaves + `
+SELECT ARRAY(SELECT sql FROM ` + sqlLeaves + `
 LEFT JOIN (pg_index JOIN pg_class AS c ON c.oid = indexrelid) ON indrelid = leaf AND c.relname = leaves.relname || '_segment_expires_by',
 unnest(ARRAY['DROP INDEX CONCURRENTLY IF EXISTS ' || indexrelid::regclass,
     format('CREATE INDEX CONCURRENTLY IF NOT EXISTS %I ON %s (segment, expires_by)', leaves.relname || '_segment_expires_by', leaf)])
     WITH ORDINALITY AS steps (sql, step)
-WHERE indisvalid IS NOT TRUE AND sql IS NOT NULL ORDER BY leaf, step`
+WHERE indisvalid IS NOT TRUE AND sql IS NOT NULL ORDER BY leaf, step)`
 
 	// sqlSwapIndexes builds nothing unless the table is empty: an index of a partitioned table adopts those of its parts.
-	sqlSwapIndexes = `CREATE INDEX IF NOT EXISTS ` + pglayout.Index + ` ON users (segment, expires_by); DROP INDEX IF EXISTS ` + pglayout.OldIndex
+	// The strongest lock comes first.
+	sqlSwapIndexes = `DROP INDEX IF EXISTS ` + pglayout.OldIndex + `;
+CREATE INDEX IF NOT EXISTS ` + pglayout.Index + ` ON users (segment, expires_by);
+ALTER TABLE users ENABLE ALWAYS TRIGGER zz_expires_by`
 )
 
 // readLayout also tells the flushes whether they can set the column.
@@ -105,7 +110,7 @@ func (s *Sink) convert(ctx context.Context, report func(doing string)) error {
 		do     func(context.Context) error
 	}{
 		{"adding the column expires_by", func(l pglayout.State) bool { return !l.Trigger }, s.addColumn},
-		{"setting expires_by in the rows", func(l pglayout.State) bool { return !l.Indexed }, s.correctRows},
+		{"setting expires_by in the rows", func(l pglayout.State) bool { return !l.Checked }, s.correctRows},
 		{"building the index " + pglayout.Index, func(l pglayout.State) bool { return !l.Indexed }, s.buildIndex},
 		{"dropping the index " + pglayout.OldIndex, func(l pglayout.State) bool { return !l.Done() }, s.swapIndexes},
 	} {
@@ -118,10 +123,8 @@ func (s *Sink) convert(ctx context.Context, report func(doing string)) error {
 			return fmt.Errorf("%s: %w", step.doing, err)
 		}
 	}
-	if state, err := s.readLayout(ctx); err != nil || state.Done() {
-		return err
-	}
-	return errors.New("another table has an index named " + pglayout.Index + ": drop or rename it")
+	_, err := s.readLayout(ctx)
+	return err
 }
 
 // addColumn does all steps at once if the table is empty.
@@ -145,10 +148,29 @@ func (s *Sink) addColumn(ctx context.Context) error {
 	})
 }
 
+var (
+	errNoTrigger = errors.New("the trigger zz_expires_by was disabled meanwhile")
+	errNoIndex   = errors.New("the index " + pglayout.Index + " was not built: if another table has an index of that name, drop or rename it")
+)
+
 func (s *Sink) swapIndexes(ctx context.Context) error {
-	return s.changeTable(ctx, func(tx pgx.Tx, _ pglayout.State) error {
-		_, err := tx.Exec(ctx, sqlSwapIndexes)
-		return err
+	return s.changeTable(ctx, func(tx pgx.Tx, state pglayout.State) error {
+		var left []string
+		switch err := tx.QueryRow(ctx, sqlBuilds, pgx.QueryExecModeExec).Scan(&left); {
+		case err != nil:
+			return err
+		case len(left) > 0 && !state.Indexed:
+			return errNoIndex
+		case !state.Trigger:
+			return errNoTrigger
+		}
+		if _, err := tx.Exec(ctx, sqlSwapIndexes); err != nil {
+			return err
+		}
+		if state, err := pglayout.Read(ctx, tx); err != nil || state.Done() {
+			return err
+		}
+		return errNoIndex
 	})
 }
 
@@ -169,6 +191,8 @@ func (s *Sink) changeTable(ctx context.Context, do func(pgx.Tx, pglayout.State) 
 // correctRows returns once no row is wrong. The trigger computes the values.
 func (s *Sink) correctRows(ctx context.Context) error {
 	wrong := `NOT ` + pglayout.Right("users")
+	sql := `WITH updated AS (UPDATE users SET expires_by = DEFAULT WHERE ` + sqlListed(wrong) + ` RETURNING ` + wrong + ` AS wrong)
+SELECT count(*), count(*) FILTER (WHERE wrong) FROM updated`
 	for futile := 0; futile < 60; {
 		places, err := s.listPlaces(ctx, wrong)
 		if err != nil || len(places) == 0 {
@@ -176,8 +200,12 @@ func (s *Sink) correctRows(ctx context.Context) error {
 		}
 		futile++
 		err = s.revise(ctx, places, s.o.RetentionPause, func(ctx context.Context, tx pgx.Tx, places []string) error {
-			updated, err := tx.Exec(ctx, `UPDATE users SET expires_by = DEFAULT WHERE `+sqlListed(wrong), pgx.QueryExecModeExec, places)
-			if updated.RowsAffected() > 0 {
+			var updated, stillWrong int
+			err := tx.QueryRow(ctx, sql, pgx.QueryExecModeExec, places).Scan(&updated, &stillWrong)
+			if stillWrong > 0 {
+				return errNoTrigger
+			}
+			if updated > 0 {
 				futile = 0
 			}
 			return err
@@ -192,26 +220,32 @@ func (s *Sink) correctRows(ctx context.Context) error {
 	return errors.New("some rows stay locked, or a trigger keeps them from changing")
 }
 
-func (s *Sink) buildIndex(ctx context.Context) error {
-	for building := true; building; {
-		if err := s.queryRow(ctx, sqlIsBuilding).Scan(&building); err != nil {
-			return err
-		}
-		if building {
+// buildIndex waits for its turn. The transaction only holds the lock, and no snapshot while the index is built.
+func (s *Sink) buildIndex(ctx context.Context) (err error) {
+	for mine := false; !mine && err == nil; {
+		err = s.transact(ctx, pgurl.Tx{Unlimited: true}, func(tx pgx.Tx) error {
+			if err := tx.QueryRow(ctx, sqlMayBuild, pgx.QueryExecModeExec, migrationLock+1).Scan(&mine); err != nil || !mine {
+				return err
+			}
+			var statements []string
+			if err := tx.QueryRow(ctx, sqlBuilds, pgx.QueryExecModeExec).Scan(&statements); err != nil {
+				return err
+			}
+			if _, err := tx.Exec(ctx, `SELECT`); err != nil { // it ends the last query's portal, which has a snapshot
+				return err
+			}
+			for _, sql := range append(statements, `ANALYZE users (expires_by)`) {
+				if err := pgurl.ExecAlone(ctx, s.config, sql); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if !mine {
 			sleep(ctx, time.Second)
 		}
 	}
-	var statements []string
-	if err := s.queryRow(ctx, `SELECT ARRAY(`+sqlBuilds+`)`).Scan(&statements); err != nil {
-		return err
-	}
-	// The statistics come first, so that no reader has the index without them.
-	for _, sql := range append([]string{`ANALYZE users (expires_by)`}, statements...) {
-		if err := pgurl.ExecAlone(ctx, s.config, sql); err != nil {
-			return err
-		}
-	}
-	return nil
+	return err
 }
 
 // keepConverted converts the table whenever it needs that, until ctx ends: PostgreSQL may be set back at any time.

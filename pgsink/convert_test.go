@@ -2,6 +2,7 @@ package pgsink
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/url"
@@ -234,6 +235,63 @@ func TestConversionGoesOnWhereItWasCutOff(t *testing.T) {
 	requireListed(t, url)
 	if n := query[int](t, url, `SELECT count(*) FROM pg_index WHERE indrelid = 'users'::regclass`); n != 2 || !layoutOf(t, url).Done() {
 		t.Errorf("%d indexes, and the layout %+v", n, layoutOf(t, url))
+	}
+}
+
+// Several converters reach the index at once, and its build takes longer than PostgreSQL's check for deadlocks.
+func TestConvertersTakeTurnsAtTheIndex(t *testing.T) {
+	t.Parallel()
+	url := releasedDatabase(t, 19, "")
+	holder := connect(t, url)
+	if _, err := holder.Exec(soon(t), `BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1`); err != nil {
+		t.Fatal(err)
+	}
+	var converting sync.WaitGroup
+	for range 3 {
+		converting.Go(func() {
+			if err := MigrateUp(soon(t), url); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	eventually(t, "the build has waited", func() bool {
+		return query[bool](t, url, `SELECT EXISTS (SELECT FROM pg_stat_activity
+			WHERE datname = current_database() AND query LIKE 'CREATE INDEX%' AND query_start < now() - interval '2 s')`)
+	})
+	if state := layoutOf(t, url); !state.Old || state.Indexed {
+		t.Errorf("during the build, the layout is %+v", state)
+	}
+	_ = holder.Close(soon(t))
+	converting.Wait()
+	if state := layoutOf(t, url); !state.Done() {
+		t.Errorf("the layout is %+v", state)
+	}
+}
+
+// Rows that were changed without the trigger are listed all the same, and then corrected.
+func TestLostTriggerIsNoticed(t *testing.T) {
+	t.Parallel()
+	const renew = `; UPDATE users SET expired_segment = now() + interval '50 days' WHERE id = 'u0';`
+	for _, sql := range []string{
+		`DROP FUNCTION headcount_expires_by CASCADE` + renew,
+		`ALTER TABLE users DISABLE TRIGGER USER` + renew,
+		`ALTER TABLE users DISABLE TRIGGER USER` + renew + `ALTER TABLE users ENABLE TRIGGER USER`,
+	} {
+		t.Run("", func(t *testing.T) {
+			url := releasedDatabase(t, 19, "")
+			mustMigrate(t, url)
+			execute(t, url, sql)
+			requireListed(t, url)
+			if state := layoutOf(t, url); !state.Trigger {
+				if err := mustOpen(t, url, Options{}).correctRows(soon(t)); !errors.Is(err, errNoTrigger) {
+					t.Errorf("correcting the rows without the trigger: %v", err)
+				}
+			}
+			mustMigrate(t, url)
+			if requireListed(t, url); !layoutOf(t, url).Done() {
+				t.Errorf("the layout is %+v", layoutOf(t, url))
+			}
+		})
 	}
 }
 

@@ -49,10 +49,7 @@ func MigrateUpReporting(ctx context.Context, url string, report func(doing strin
 	if at == 0 {
 		report = func(string) {} // nothing is converted
 	}
-	if err = s.convert(ctx, report); isDeadlock(err) { // a node has begun to build the index at the same moment
-		err = s.convert(ctx, report)
-	}
-	if err != nil {
+	if err := s.convert(ctx, report); err != nil {
 		return fmt.Errorf("convert the table users, which stays usable: %w", err)
 	}
 	return nil

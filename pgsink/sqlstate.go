@@ -65,11 +65,6 @@ func isDuplicate(err error) bool {
 	return ok && said.Code == "23505"
 }
 
-func isDeadlock(err error) bool {
-	said, ok := serverError(err)
-	return ok && said.Code == "40P01"
-}
-
 func isFenced(err error) bool {
 	said, ok := serverError(err)
 	return ok && said.Code == stateFenced

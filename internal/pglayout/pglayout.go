@@ -54,25 +54,30 @@ func Right(row string) string {
 type State struct {
 	Column  bool // it may be written
 	Trigger bool // rows that are written are right
-	Indexed bool // all rows are right, and the index can be used
+	Checked bool // all rows are right
+	Indexed bool // the index is whole
 	Old     bool // the old index is still there
 }
 
-// Done reports whether nothing is left to convert.
-func (s State) Done() bool { return s.Indexed && !s.Old }
+func (s State) isUsable() bool { return s.Checked && s.Indexed }
 
-// The column is known by its default, so that a user's own of that name is never overwritten.
+// Done reports whether nothing is left to convert.
+func (s State) Done() bool { return s.isUsable() && !s.Old }
+
+// The column is known by its default, so that a user's own of that name is never overwritten. The trigger is enabled
+// ALWAYS once all rows are right. Whoever drops or disables it takes that mark away, and enabling it does not restore it.
 const sqlState = `
 SELECT EXISTS (SELECT FROM pg_attribute AS a JOIN pg_attrdef AS d ON (d.adrelid, d.adnum) = (a.attrelid, a.attnum)
                WHERE a.attrelid = users AND a.attname = 'expires_by' AND pg_get_expr(d.adbin, 0) LIKE '''infinity''%'),
-       EXISTS (SELECT FROM pg_trigger WHERE tgrelid = users AND tgfoid = to_regproc('headcount_expires_by')),
+       EXISTS (SELECT FROM pg_trigger WHERE tgrelid = users AND tgfoid = to_regproc('headcount_expires_by') AND tgenabled IN ('O', 'A')),
+       EXISTS (SELECT FROM pg_trigger WHERE tgrelid = users AND tgfoid = to_regproc('headcount_expires_by') AND tgenabled = 'A'),
        EXISTS (SELECT FROM pg_index WHERE indrelid = users AND indexrelid = to_regclass('` + Index + `') AND indisvalid),
        EXISTS (SELECT FROM pg_index WHERE indrelid = users AND indexrelid = to_regclass('` + OldIndex + `'))
 FROM to_regclass('users') AS users`
 
 // Read returns the state as the transaction's snapshot has it. It reads only the catalog, which waits for no lock.
 func Read(ctx context.Context, tx pgx.Tx) (s State, err error) {
-	if err := tx.QueryRow(ctx, sqlState, pgx.QueryExecModeExec).Scan(&s.Column, &s.Trigger, &s.Indexed, &s.Old); err != nil {
+	if err := tx.QueryRow(ctx, sqlState, pgx.QueryExecModeExec).Scan(&s.Column, &s.Trigger, &s.Checked, &s.Indexed, &s.Old); err != nil {
 		return s, fmt.Errorf("looking at the indexes of the table users: %w", err)
 	}
 	return s, nil
@@ -81,7 +86,7 @@ func Read(ctx context.Context, tx pgx.Tx) (s State, err error) {
 // Unexpired returns the condition that a row expires after an instant, which is now or later, in the form that lets the
 // index pass over the others.
 func (s State) Unexpired(instant string) string {
-	if s.Indexed {
+	if s.isUsable() {
 		return fmt.Sprintf(`expired_segment > %[1]s AND expires_by > %[1]s`, instant)
 	}
 	return fmt.Sprintf(`expired_segment > %[1]s AND (expired_segment AT TIME ZONE 'UTC')::date >= (%[1]s AT TIME ZONE 'UTC')::date`, instant)
@@ -96,7 +101,7 @@ WITH RECURSIVE titles (title) AS (
 
 // Expired is [State.Unexpired] for the rows of all segments that expired before an instant.
 func (s State) Expired(instant string) string {
-	if s.Indexed {
+	if s.isUsable() {
 		return fmt.Sprintf(`expired_segment < %[1]s AND expires_by < %[1]s + %[2]s AND segment = ANY (ARRAY(%[3]s))`, instant, slack, sqlTitles)
 	}
 	return `expired_segment < ` + instant

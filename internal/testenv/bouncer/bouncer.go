@@ -49,6 +49,11 @@ func start(t testing.TB, database string, port int, mode string) string {
 			testenv.Unavailable(t, fmt.Errorf("%w: make test-all installs it", err))
 		}
 	}
+	version, err := exec.Command(program, "--version").Output()
+	must(err)
+	if string(version) >= "PgBouncer 1.21" { // all are to behave like those before, which cannot pass prepared statements on
+		mode += "\nmax_prepared_statements = 0"
+	}
 	config, err := pgx.ParseConfig(database)
 	must(err)
 	listener, err := net.Listen("tcp4", fmt.Sprint("127.0.0.1:", port))
