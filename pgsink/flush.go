@@ -3,6 +3,7 @@ package pgsink
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -18,10 +19,11 @@ type flush struct {
 	from, to place
 	entry    uint64 // the last one with rows in this flush
 	work     folded
-	finally  statement // after the rows, in their transaction
-	rowsMax  int       // of one statement, each of which has a time limit of its own
-	inserts  *shortcut // of the run; nil if there are no rows
-	hashKey  [16]byte  // for the suppressions
+	finally  statement     // after the rows, in their transaction
+	rowsMax  int           // of one statement, each of which has a time limit of its own
+	inserts  *shortcut     // of the run; nil if there are no rows
+	trips    *atomic.Int64 // of the run; nil if there are no rows
+	hashKey  [16]byte      // for the suppressions
 }
 
 // statement may be none.
@@ -83,10 +85,11 @@ type pipeline struct {
 	queued  int        // rows in it
 	rowsMax int
 	inserts *shortcut
+	trips   *atomic.Int64
 }
 
 func (s *Sink) newPipeline(ctx context.Context, f flush) (*pipeline, error) {
-	p := &pipeline{sink: s, batch: &pgx.Batch{}, rowsMax: min(f.rowsMax, pieceRows), inserts: f.inserts}
+	p := &pipeline{sink: s, batch: &pgx.Batch{}, rowsMax: min(f.rowsMax, pieceRows), inserts: f.inserts, trips: f.trips}
 	s.session.Queue(p.batch)
 	return p, s.roundTrip(ctx, func(ctx context.Context) (err error) { // it may ping an idle connection
 		p.conn, err = s.pool.Acquire(ctx)
@@ -100,6 +103,9 @@ func (p *pipeline) close() { p.conn.Release() }
 func (p *pipeline) send(ctx context.Context) error {
 	batch := p.batch
 	p.batch, p.queued = &pgx.Batch{}, 0
+	if p.trips != nil {
+		p.trips.Add(1)
+	}
 	return p.sink.roundTrip(ctx, func(ctx context.Context) error { return p.conn.SendBatch(ctx, batch).Close() })
 }
 

@@ -153,7 +153,7 @@ func (r *run) overlap(ctx context.Context, cursor place, all []slice) (done int,
 	turns, outcomes := make([]chan struct{}, len(all)), make([]chan error, len(all))
 	for i := 1; i < len(all); i++ {
 		turns[i], outcomes[i] = make(chan struct{}), make(chan error, 1)
-		f := flush{stream: r.stream, from: place(all[i-1].index), to: place(all[i].index), work: all[i].late, rowsMax: r.rowsMax, inserts: &r.inserts, hashKey: r.hashKey}
+		f := flush{stream: r.stream, from: place(all[i-1].index), to: place(all[i].index), work: all[i].late, rowsMax: r.rowsMax, inserts: &r.inserts, trips: &r.trips, hashKey: r.hashKey}
 		writing.Go(func() {
 			err := r.sink.writeAhead(ahead, cursor, all[i].early, turns[i], f)
 			if err != nil {
@@ -191,8 +191,9 @@ func (r *run) keepSerial(ctx context.Context, reason error) {
 	r.logger.Info("flushes cannot overlap; the copy uses one connection for a while", "reason", reason)
 }
 
-// errNoTurn ends a deadlock that PostgreSQL cannot see, because one of the two waits in this process.
-var errNoTurn = errors.New("an earlier flush takes too long: it may be waiting for a row that a trigger of a later one has locked")
+// errNoTurn ends a deadlock that PostgreSQL cannot see, because one of the two waits in this process. Flushes
+// that are slow but go on are no such thing.
+var errNoTurn = errors.New("an earlier flush makes no progress: it may be waiting for a row that a trigger of a later one has locked")
 
 // writeAhead writes the early rows, waits for its turn, and does the flush in the same transaction. since is the
 // cursor before the first slice.
@@ -220,12 +221,19 @@ func (s *Sink) writeAhead(ctx context.Context, since place, early folded, turn <
 		return err
 	}
 
-	select {
-	case <-turn:
-		return p.commit(ctx, f)
-	case <-time.After(max(s.o.LockTimeout, time.Since(begun)) / 2):
-		return errNoTurn
-	case <-ctx.Done():
-		return ctx.Err()
+	const looks = 10
+	pause := max(s.o.LockTimeout, time.Since(begun)) / 2 / looks
+	for seen, still := f.trips.Load(), 0; still < looks; still++ {
+		select {
+		case <-turn:
+			return p.commit(ctx, f)
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(pause):
+		}
+		if trips := f.trips.Load(); trips != seen {
+			seen, still = trips, 0
+		}
 	}
+	return errNoTurn
 }

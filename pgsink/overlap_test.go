@@ -133,6 +133,31 @@ GRANT ALL ON ALL TABLES IN SCHEMA public TO copier`, "copier", role))
 	}
 }
 
+// The first flush takes longer than the second would wait for one that stands still.
+func TestOverlapWaitsForASlowFlush(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes six seconds")
+	}
+	t.Parallel()
+	url := newDatabase(t)
+	mustMigrate(t, url)
+	execute(t, url, `CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep(0.25); RETURN NEW; END $$;
+CREATE TRIGGER slow BEFORE INSERT ON users FOR EACH ROW WHEN (NEW.id LIKE 'a%000') EXECUTE FUNCTION slow()`)
+	var first, second []fsm.Record
+	for i := range 20_000 {
+		first, second = append(first, put(fmt.Sprintf("a%05d", i), "s", 1)), append(second, put(fmt.Sprint("b", i), "s", 1))
+	}
+	outbox, o, _ := backlog(t, first, second)
+	logged := &warnings{}
+	o.Logger, o.LockTimeout, o.Connections = slog.New(slog.NewTextHandler(logged, nil)), 6*time.Second, 2
+	s := mustOpen(t, url, o)
+	lead(t, s, testStream, outbox)
+	eventually(t, "the outbox drained", outbox.isDrained)
+	if logged.contain("flushes cannot overlap") || s.Status().Flushes != 2 {
+		t.Errorf("the two flushes did not overlap: %+v", s.Status())
+	}
+}
+
 // TestSlicesEqualTheirBatch, even if all early rows are written first. After each slice in order, the table is that
 // of the log up to its index.
 func TestSlicesEqualTheirBatch(t *testing.T) {

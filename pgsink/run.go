@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -51,6 +52,8 @@ type run struct {
 
 	overlaps shortcut // see [slice]
 	inserts  shortcut // see [pipeline.tryInsert]
+
+	trips atomic.Int64 // that its flushes have made to PostgreSQL: see [errNoTurn]
 }
 
 // Run copies the outbox to PostgreSQL until ctx ends, which is when this node stops leading
@@ -250,7 +253,7 @@ func (r *run) flushed(index uint64, rows, refused int, begun time.Time) {
 // write does a flush of this stream, and fits the next ones to how long it takes.
 func (r *run) write(ctx context.Context, f flush) (refused int, err error) {
 	begun := time.Now()
-	f.stream, f.rowsMax, f.inserts, f.hashKey = r.stream, r.rowsMax, &r.inserts, r.hashKey
+	f.stream, f.rowsMax, f.inserts, f.trips, f.hashKey = r.stream, r.rowsMax, &r.inserts, &r.trips, r.hashKey
 	refused, err = r.sink.write(ctx, f)
 	if err != nil {
 		if tooSlow(err) { // PostgreSQL did answer when the cursor was read
