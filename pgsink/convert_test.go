@@ -300,8 +300,10 @@ func TestConversionThatFailsIsReported(t *testing.T) {
 	t.Parallel()
 	role := uniqueName("copier_")
 	for name, c := range map[string]struct{ role, cause, says, remedy string }{
-		"restricted role": {role, `CREATE ROLE ` + role + ` LOGIN PASSWORD 'secret'; GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO ` + role,
-			"must be owner", ""},
+		"restricted role": {
+			role, `CREATE ROLE ` + role + ` LOGIN PASSWORD 'secret'; GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO ` + role,
+			"must be owner", "",
+		},
 		"the user's column": {"", `ALTER TABLE users ADD expires_by text`, "already exists", `ALTER TABLE users RENAME expires_by TO mine`},
 		"a constraint":      {"", `ALTER TABLE users ADD CONSTRAINT near CHECK (id <> 'far') NOT VALID`, "23514", `ALTER TABLE users DROP CONSTRAINT near`},
 	} {
