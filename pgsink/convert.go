@@ -109,10 +109,10 @@ func (s *Sink) convert(ctx context.Context, report func(doing string)) error {
 		needed func(pglayout.State) bool
 		do     func(context.Context) error
 	}{
-		{"adding the column expires_by", func(l pglayout.State) bool { return !l.Trigger }, s.addColumn},
+		{"adding the column expires_by and its trigger", func(l pglayout.State) bool { return !l.Trigger }, s.addColumn},
 		{"setting expires_by in the rows", func(l pglayout.State) bool { return !l.Checked }, s.correctRows},
 		{"building the index " + pglayout.Index, func(l pglayout.State) bool { return !l.Indexed }, s.buildIndex},
-		{"dropping the index " + pglayout.OldIndex, func(l pglayout.State) bool { return !l.Done() }, s.swapIndexes},
+		{"switching to the new index", func(l pglayout.State) bool { return !l.Done() }, s.swapIndexes},
 	} {
 		state, err := s.readLayout(ctx)
 		if err == nil && step.needed(state) {

@@ -123,7 +123,7 @@ var Kinds = []Kind{
 	{Code: NodeIdle, Severity: Info, After: 5 * time.Second, Advice: "see headcount split"},
 	{Code: NodeOpen, Severity: Info, Advice: "see docs/SECURITY.md"},
 	{Code: ReleasesDiffer, Severity: Info, Advice: "finish the upgrade, one node after the other"},
-	{Code: LayoutOld, Severity: Info, After: 5 * time.Second, Advice: "wait; after a failure, run headcount migrate up as the table's owner, and not through a pooler"},
+	{Code: LayoutOld, Severity: Info, After: 5 * time.Second, Advice: "if it has failed, run headcount migrate up as the table's owner, and not through a pooler; otherwise wait"},
 }
 
 // Kind returns the kind of a code. That of a code which only a later release knows is empty.
