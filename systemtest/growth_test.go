@@ -3,7 +3,6 @@ package systemtest
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"math/rand/v2"
 	"net/http"
@@ -13,8 +12,6 @@ import (
 	"strconv"
 	"testing"
 	"time"
-
-	"github.com/jackc/pgx/v5"
 )
 
 func numberFrom(t testing.TB, name string, otherwise int) int {
@@ -183,7 +180,7 @@ func TestPostgresFollowsSplitsInOrder(t *testing.T) {
 		remove(userURL(n.base, fmt.Sprint("deleted-", i)))
 	}
 	writeMany(t, n, "kept", 100, want)
-	wantChildrenWaiting(t, database)
+	wantChildrenWaiting(t, n, database)
 	execute(t, database, `drop trigger refuse on headcount_cursor`)
 	verify(t, c.nodes, want, 60, database)
 
@@ -192,34 +189,15 @@ func TestPostgresFollowsSplitsInOrder(t *testing.T) {
 	verify(t, c.nodes, want, 60, database)
 }
 
-// wantChildrenWaiting waits until PostgreSQL has been asked for a parent's cursor again and again, as
-// children do while they wait. None of them may have a cursor of its own by then.
-func wantChildrenWaiting(t *testing.T, database string) {
+// wantChildrenWaiting waits until the three children say that they wait for a parent. None of them may have a cursor of
+// its own by then.
+func wantChildrenWaiting(t *testing.T, n *node, database string) {
 	t.Helper()
-	connection, err := pgx.Connect(t.Context(), database)
-	if err != nil {
-		t.Fatal(err)
+	for child := 1; child <= 3; child++ {
+		waitSaying(t, fmt.Sprintf("shard %d waits: shard ", child), "status", "--url", n.base)
 	}
-	defer connection.Close(t.Context())
-	const sql = `select
-		(select count(*) from headcount_cursor where shard > 0),
-		(select coalesce(max(query_start)::text, '') from pg_stat_activity
-			where datname = current_database() and query like 'SELECT coalesce(max(index), 0) FROM headcount_cursor%')`
-	asked := map[string]bool{} // by when
-	eventually(t, 30*time.Second, "the children asking for their parent's cursor", func() error {
-		var cursors int
-		var latest string
-		if err := connection.QueryRow(t.Context(), sql).Scan(&cursors, &latest); err != nil {
-			t.Fatal(err)
-		}
-		if cursors > 0 {
-			t.Fatalf("%d children copy before their parent", cursors)
-		}
-		if asked[latest] = true; len(asked) < 6 {
-			return fmt.Errorf("they were seen asking at %v", slices.Sorted(maps.Keys(asked)))
-		}
-		return nil
-	})
+	execute(t, database, `do $$ begin
+		assert not exists (select from headcount_cursor where shard > 0), 'children copy before their parent'; end $$`)
 }
 
 func TestAShardSplitsByItself(t *testing.T) {
