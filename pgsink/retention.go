@@ -91,7 +91,7 @@ func (s *Sink) retainOnce(ctx context.Context, pause time.Duration) (deleted int
 	return deleted, stay, err
 }
 
-// deleteRows is a [reviser]. It adds the rows that are refused to stay.
+// deleteRows is a [reviser]. It counts in stay the rows that PostgreSQL refuses to delete.
 func deleteRows(ctx context.Context, tx pgx.Tx, places []string, condition string, stay *kept) (gone int64, err error) {
 	// Constraints are to refuse rows, and not the commit.
 	if _, err := tx.Exec(ctx, `SET CONSTRAINTS ALL IMMEDIATE; SAVEPOINT attempt`); err != nil {
