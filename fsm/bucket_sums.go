@@ -100,9 +100,17 @@ func (b *bucketSums) clone() bucketSums {
 	return c
 }
 
+// placeOf returns the sum of a bucket, nil if add has to make room for it.
+func (b *bucketSums) placeOf(bucket uint32) *uint64 {
+	if i := bucket/histogram.SpanBuckets - b.first; i < uint32(len(b.spans)) && b.spans[i] != nil {
+		return &b.spans[i][bucket%histogram.SpanBuckets]
+	}
+	return nil
+}
+
 // prefetch begins to read what add will need.
 func (b *bucketSums) prefetch(bucket uint32) {
-	if i := bucket/histogram.SpanBuckets - b.first; i < uint32(len(b.spans)) && b.spans[i] != nil {
-		prefetch.Of(&b.spans[i][bucket%histogram.SpanBuckets])
+	if place := b.placeOf(bucket); place != nil {
+		prefetch.Of(place)
 	}
 }

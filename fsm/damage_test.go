@@ -69,7 +69,7 @@ func TestFramesAreAsDocumented(t *testing.T) {
 	for _, f := range frames {
 		kinds = append(kinds, f.kind)
 	}
-	for _, kind := range "HSMOPTE" {
+	for _, kind := range "HNSLOPTE" {
 		if !slices.Contains(kinds, byte(kind)) {
 			t.Errorf("no frame of kind %c in %s", kind, kinds)
 		}
@@ -119,8 +119,10 @@ var damages = []struct {
 		return frames
 	})},
 	{"a bit of what is counted flipped, sealed", inFrames(func(r *rand.Rand, frames []frame) []frame {
-		// Not in the header: Raft knows the index of its snapshot, the digest leaves it out.
-		f := &frames[1+r.IntN(len(frames)-1)]
+		f := &frames[r.IntN(len(frames))]
+		if f.kind == 'H' { // Raft knows the index of its snapshot, the digest leaves it out
+			return frames
+		}
 		f.payload = slices.Clone(f.payload)
 		f.payload[r.IntN(len(f.payload))] ^= 1 << r.IntN(8)
 		seal(frames)
@@ -142,6 +144,25 @@ func repeatFrame(r *rand.Rand, frames []frame) []frame {
 	return slices.Insert(frames, i, frames[i])
 }
 
+// saysTheSame reports whether two snapshots hold one state. A leaf can be written in several ways, and a snapshot
+// without members is one of version 5 after its first frame. The older format has only one way.
+func saysTheSame(a, b []byte) bool {
+	var written [2]bytes.Buffer
+	for i, data := range [][]byte{a, b} {
+		m := fsm.New(shardConfig)
+		m.WriteOlderWhile(func() bool { return true })
+		if restore(m, data) != nil {
+			return false
+		}
+		write, release := m.Freeze()
+		defer release()
+		if write(&written[i]) != nil {
+			return false
+		}
+	}
+	return bytes.Equal(written[0].Bytes(), written[1].Bytes())
+}
+
 // Whatever is done to a snapshot, it is refused, nothing panics, and the machine
 // is as it was.
 func TestDamagedSnapshotIsRefused(t *testing.T) {
@@ -155,6 +176,7 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 		snapshotOf(t, newReplica(shardConfig).Machine),
 		snapshotOf(t, small.Machine),
 		snapshotOf(t, busyShard(t).Machine),
+		snapshotOf(t, older(busyShard(t)).Machine),
 	}
 	target := newShard(t)
 	target.write(noon, put("ann", "news", noon+9*minute), put("zoe", "RU", noon+minute))
@@ -165,7 +187,7 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 		sample := samples[r.IntN(len(samples))]
 		d := damages[try%len(damages)]
 		data := d.damage(r, slices.Clone(sample))
-		if bytes.Equal(data, sample) {
+		if saysTheSame(data, sample) {
 			continue
 		}
 		if err := restore(target.Machine, data); !errors.Is(err, fsm.ErrSnapshot) {

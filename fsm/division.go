@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"iter"
+	"slices"
 
 	"headcount/fsm/internal/table"
 )
@@ -54,10 +55,11 @@ func (m *Machine) beginDivision() {
 		h := &half{state: newState(m.config, m.spool)}
 		h.setWatermark(st.watermark)
 		h.readWatermark = st.watermark
-		h.table.Reserve(st.halfBytes())
+		h.table.Reserve(table.LeavesFor(st.halfBytes()))
+		h.census = newCensus(h.state, len(st.numbered))
 		d.halves = append(d.halves, h)
 	}
-	d.child.spool, d.child.mu.state = m.spool, d.halves[goes].state
+	d.child.spool, d.child.older, d.child.mu.state = m.spool, m.older, d.halves[goes].state
 	d.child.unborn.Add(1)
 	st.table.SetUneven(true)
 	st.division = d
@@ -136,7 +138,9 @@ func (st *state) stepDivision() bool {
 		st.divide(divisionStepMembers)
 		return true
 	}
-	return d.halves[stays].discount(divisionStepMembers) || d.halves[goes].discount(divisionStepMembers)
+	return slices.ContainsFunc(d.halves, func(h *half) bool {
+		return h.census.settleSome(8*divisionStepMembers) || h.discount(divisionStepMembers)
+	})
 }
 
 // beginPasses begins those that are owed, and reports whether any was. stepDivision must have nothing to do.
@@ -151,17 +155,20 @@ func (d *division) beginPasses() (begun bool) {
 // divide moves about so many memberships to the halves. Those that the sweep would remove are left behind.
 func (st *state) divide(members int) {
 	d := st.division
-	for members > 0 && !d.done {
+	if d.done || members == 0 {
+		st.discardMoved()
+		return
+	}
+	for unswept := st.sweep.hasGarbage(); members > 0 && !d.done; {
 		leaf, next := st.table.Read(d.next)
 		d.leaf = leaf.AppendTo(d.leaf[:0])
-		for _, x := range d.leaf {
-			if x.Bucket <= st.watermark {
-				continue
-			}
-			if s := st.numbered[x.Segment]; s.stage == inUse {
-				d.halfFor(x.Key).take(s, x)
-			} else {
-				st.emptied.addDigest(s.seed, x, st.watermark)
+		for i := range d.leaf {
+			switch x := &d.leaf[i]; {
+			case x.Bucket <= st.watermark:
+			case unswept && st.numbered[x.Segment].stage != inUse:
+				st.emptied.addDigest(st.numbered[x.Segment].seed, *x, st.watermark)
+			default:
+				d.halfFor(x.Key).take(x, st.numbered)
 			}
 		}
 		members -= max(len(d.leaf), 1)
@@ -169,6 +176,7 @@ func (st *state) divide(members int) {
 	}
 	for _, h := range d.halves {
 		h.storeTaken()
+		h.backlog.addLeaves(h.table, d.next-1)
 	}
 	st.discardMoved()
 }

@@ -66,11 +66,12 @@ func (st *state) drain(watermark uint32) {
 }
 
 func (st *state) drainSegment(s *segment) {
+	st.beforeChange(s)
 	n := s.histogram.Drop(st.histograms, st.watermark)
 	s.stored -= n
 	st.members -= n
 	if n > 0 || s.index.isStale(s.stored) {
-		st.sweep.wanted = true
+		st.sweep.want()
 	}
 	if s.stored == 0 {
 		st.dropSegment(s)

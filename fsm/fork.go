@@ -8,7 +8,7 @@ import (
 // Freeze takes a snapshot for others than Raft. write, which may be called once, writes what [Machine.Restore]
 // reads. release must be called afterwards.
 func (m *Machine) Freeze() (write func(io.Writer) error, release func()) {
-	s := m.snapshot()
+	s := m.snapshot(m.WritesOlder())
 	return s.writeTo, s.Release
 }
 

@@ -94,8 +94,11 @@ func FuzzRestore(f *testing.F) {
 		f.Add(data)
 		f.Add(data[:len(data)/2])
 	}
-	_, prepared := preparedChild(f)
-	f.Add(prepared)
+	f.Add(snapshotOf(f, older(listShard(f)).Machine))
+	for _, older := range []bool{false, true} {
+		_, prepared := preparedChild(f, older)
+		f.Add(prepared)
+	}
 	f.Add([]byte("E\xff\xff\xff\x03"))
 	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, data []byte) {

@@ -1,13 +1,19 @@
 package fsm
 
-import "headcount/fsm/internal/table"
+import (
+	"math"
+
+	"headcount/fsm/internal/table"
+)
 
 // half is a state with some users of another, which is being divided. The segment that counts the half's members of a
 // segment of the whole is its twin. Twins have the same number, so a row moves as it is.
 type half struct {
 	*state
 	backlog *backlog           // nil unless a snapshot of the half is being written
-	taken   []table.Membership // counted, and not in the table yet
+	taken   []table.Membership // not in the table yet
+	seeds   []uint64           // of the twins, by number; closer together than in the twins
+	census  census             // of those that were taken. A twin is settled before it loses members
 
 	owed, pass pass // of discount: the next, and the one under way
 }
@@ -16,28 +22,36 @@ type half struct {
 func (h *half) twin(s *segment) *segment {
 	if missing := int(s.number) + 1 - len(h.numbered); missing > 0 {
 		h.numbered = append(h.numbered, make([]*segment, missing)...)
+		h.seeds = append(h.seeds, make([]uint64, missing)...)
 	}
 	twin := h.numbered[s.number]
 	if twin == nil {
 		twin = &segment{number: s.number, seed: s.seed}
 		twin.index.expect(s.stored / 2)
-		h.numbered[s.number] = twin
+		h.numbered[s.number], h.seeds[s.number] = twin, s.seed
 		h.name(twin, s.title)
 	}
 	return twin
 }
 
-// take counts a membership that moves here. The table has it after storeTaken.
-func (h *half) take(s *segment, x table.Membership) {
-	h.enter(h.twin(s), x.Key, x.Bucket)
-	h.taken = append(h.taken, x)
+// take notes a membership that moves here, of one of the whole's segments. The half has it after storeTaken.
+func (h *half) take(x *table.Membership, segments []*segment) {
+	if int(x.Segment) >= len(h.numbered) || h.numbered[x.Segment] == nil {
+		h.twin(segments[x.Segment])
+	}
+	h.taken = append(h.taken, *x)
 }
 
 func (h *half) storeTaken() {
-	h.settle()
+	h.census.add(h.taken)
+	h.memberSum += h.sums.addDigests(h.seeds, h.taken)
 	mustHavePlace(h.table.AddAll(h.taken))
-	h.backlog.add(h.taken)
 	h.taken = h.taken[:0]
+}
+
+func (h *half) drain(watermark uint32) {
+	h.census.settleSome(math.MaxInt)
+	h.state.drain(watermark)
 }
 
 // hold, move and end are those of the state, for a segment of the whole.
@@ -48,11 +62,13 @@ func (h *half) hold(s *segment, p *table.Place, bucket uint32) {
 }
 
 func (h *half) move(s *segment, p *table.Place, bucket uint32) {
+	h.census.settle(s.number)
 	h.state.move(h.twin(s), p, bucket)
 	h.backlog.change(p.Key, s.number, bucket)
 }
 
 func (h *half) end(s *segment, x table.Membership) {
+	h.census.settle(s.number)
 	h.state.end(h.twin(s), x)
 	h.backlog.change(x.Key, s.number, 0)
 }

@@ -41,6 +41,17 @@ func (x *segmentIndex) add(m *hints.Memory, k table.Key) {
 	x.visit(m, k)
 }
 
+// addAll is add for the hints of many members, while no new list is being made.
+func (x *segmentIndex) addAll(m *hints.Memory, added []uint32) {
+	if x.missing || x.list.Len()+len(added) > hintsMax {
+		x.abandon(m)
+		return
+	}
+	for _, hint := range added {
+		x.list.Add(m, hint)
+	}
+}
+
 // isStale reports whether a segment with so many members should get a new index.
 func (x *segmentIndex) isStale(members int64) bool {
 	if x.missing {

@@ -30,6 +30,7 @@ type Machine struct {
 	spool   Spool
 	crowded chan struct{}                             // see OutboxCrowded
 	adopt   func(child uint32, build func() *Machine) // see OnSplit
+	older   func() bool                               // see WriteOlderWhile
 	unborn  sync.WaitGroup                            // of a child: its parent still reads its table
 
 	mu struct {
@@ -85,8 +86,9 @@ type state struct {
 	histograms    *histogram.Memory
 	hints         *hints.Memory
 	sweep         sweep
-	division      *division  // nil unless a split is being prepared
-	emptied       bucketSums // the part of sums whose memberships are swept, see emptySegment
+	held          []*heldHistograms // for the snapshots that are open
+	division      *division         // nil unless a split is being prepared
+	emptied       bucketSums        // the part of sums whose memberships are swept, see emptySegment
 
 	// Scratch.
 	upcoming       [prefetchMax]upcoming // the records that are being applied

@@ -87,6 +87,7 @@ func newModelRun(t testing.TB, draw draws) *modelRun {
 		fingerprints: map[uint64]string{},
 		tally:        map[string]int{},
 	}
+	tr.leader.WriteOlderWhile(func() bool { return len(tr.log)%4 == 0 })
 	tr.spools = tr.draw.below(2) == 0
 	if tr.spools {
 		tr.leader.UseSpool(fsm.Spool{Dir: t.TempDir(), MemoryBytes: modelMemoryBytes, FloodBytes: 1 << 20})

@@ -18,18 +18,20 @@ const (
 	pacerQuiet = 250 * time.Millisecond
 )
 
-// pacer makes work in the background yield to writes. While entries are applied, it rests for as long as it has worked.
+// pacer makes work in the background yield to writes. While entries are applied, it rests for as long as it has worked,
+// or a multiple of that.
 // Goroutines that share the work then take turns, so that Apply never waits for more than one of them.
 type pacer struct {
 	machine *Machine
 	turn    *sync.Mutex // of those goroutines; held until the work is done, or the machine idle
 	hasTurn bool
-	rested  time.Time // when the last pause ended
+	rest    time.Duration // that multiple
+	rested  time.Time     // when the last pause ended
 }
 
 // newPacer returns the pacer of one goroutine, which must call stop if it shares the turn.
 func newPacer(m *Machine, turn *sync.Mutex) *pacer {
-	return &pacer{machine: m, turn: turn, rested: time.Now()}
+	return &pacer{machine: m, turn: turn, rest: 1, rested: time.Now()}
 }
 
 func (p *pacer) yield(ctx context.Context) {
@@ -45,7 +47,7 @@ func (p *pacer) yield(ctx context.Context) {
 			p.turn.Lock()
 			p.hasTurn = true
 		}
-		wait.Pause(ctx, min(worked, pacerWorkMax))
+		wait.Pause(ctx, p.rest*min(worked, pacerWorkMax))
 	}
 	p.rested = time.Now()
 }

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"io"
 	"sync"
@@ -35,17 +34,18 @@ type Preparation struct {
 	backlog *backlog
 	spare   backlog // has the slices that were written last
 	frames  *frameWriter
-	runs    runWriter
 	failure error // why there is no snapshot
 }
 
 // PrepareSplit begins to prepare the next split. That cannot be taken back, and nothing is swept until the split is
 // applied. The snapshot goes to w.
 func (m *Machine) PrepareSplit(child uint32, w io.Writer) *Preparation {
+	older := m.WritesOlder()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	st := m.mu.state
 	p := &Preparation{machine: m, state: st, child: child, backlog: new(backlog), frames: newFrameWriter(w)}
+	p.backlog.added.older, p.spare.added.older = older, older
 	if st.lineage.children>>child&1 == 1 {
 		p.state = nil
 	}
@@ -55,10 +55,14 @@ func (m *Machine) PrepareSplit(child uint32, w io.Writer) *Preparation {
 	}
 	config := m.config
 	config.Shard = child
-	header := binary.AppendUvarint(config.append([]byte{snapshotPrepared}), uint64(st.watermark))
-	p.failure = p.frames.frame(frameHeader, binary.AppendUvarint(header, uint64(st.halfBytes()))) // it is only buffered
 	m.beginDivision()
-	st.division.halves[goes].backlog = p.backlog
+	h := st.division.halves[goes]
+	h.backlog = p.backlog
+	opening := config.opening(snapshotLeaves, st.watermark, h.table.Leaves())
+	if older {
+		opening = config.opening(snapshotPrepared, st.watermark, st.halfBytes())
+	}
+	p.failure = p.frames.frame(frameHeader, opening) // it is only buffered
 	return p
 }
 
@@ -97,17 +101,17 @@ func (p *Preparation) step() (more bool, err error) {
 func (p *Preparation) writeBacklog() {
 	p.machine.mu.Lock()
 	b := *p.backlog
-	*p.backlog = backlog{p.spare.added[:0], p.spare.changed[:0], b.lost || p.failure != nil}
+	*p.backlog = backlog{p.spare.added, p.spare.changed[:0], b.next, b.whole, b.lost || p.failure != nil}
 	p.machine.mu.Unlock()
 	if p.spare = b; p.failure == nil && b.lost {
 		p.failure = errBacklog
 	}
 	// The additions come first, because the changes may be to them.
 	if p.failure == nil {
-		p.failure = p.runs.write(p.frames, frameMembers, b.added)
+		p.failure = p.spare.added.write(p.frames)
 	}
 	if p.failure == nil {
-		p.failure = p.runs.write(p.frames, frameChanges, b.changed)
+		p.failure = p.spare.added.writeChanges(p.frames, b.changed)
 	}
 }
 
@@ -120,8 +124,9 @@ func (p *Preparation) Finish(child *Machine) error {
 	if p.writeBacklog(); p.failure != nil {
 		return p.failure
 	}
-	s := child.snapshot()
+	s := child.snapshot(p.spare.added.older)
 	defer s.Release()
+	s.releaseHistograms() // writes are waiting, so whoever loads the snapshot counts its members
 	if err := s.writeHead(p.frames); err != nil {
 		return err
 	}
@@ -133,12 +138,14 @@ func (p *Preparation) Finish(child *Machine) error {
 
 // backlog is what has happened to the table of a half, and is not in its snapshot yet. A nil backlog keeps nothing.
 type backlog struct {
-	added   []table.Membership // as they moved there
-	changed []table.Membership // by entries; bucket 0: removed
+	added   parcel             // leaves, as they were when all their rows had moved there
+	changed []table.Membership // in those, by entries; bucket 0: removed
+	next    uint64             // the first bits at which the next leaf begins
+	whole   bool               // there is none
 	lost    bool               // it keeps nothing more
 }
 
-func (b *backlog) len() int { return len(b.added) + len(b.changed) }
+func (b *backlog) len() int { return b.added.count + len(b.changed) }
 
 // hasRoom gives up a backlog that is full.
 func (b *backlog) hasRoom() bool {
@@ -148,14 +155,20 @@ func (b *backlog) hasRoom() bool {
 	return b != nil && !b.lost
 }
 
-func (b *backlog) add(members []table.Membership) {
-	if b.hasRoom() {
-		b.added = append(b.added, members...)
+// addLeaves adds the leaves of a table that has all its rows up to a key's first bits.
+func (b *backlog) addLeaves(t *table.Table, last uint64) {
+	for b.hasRoom() && !b.whole {
+		l, next := t.Read(b.next)
+		if next-1 > last {
+			return
+		}
+		b.added.add(l)
+		b.next, b.whole = next, next == 0
 	}
 }
 
 func (b *backlog) change(k table.Key, segment, bucket uint32) {
-	if b.hasRoom() {
+	if b.hasRoom() && (b.whole || k.First() < b.next) {
 		b.changed = append(b.changed, table.Membership{Key: k, Segment: segment, Bucket: bucket})
 	}
 }

@@ -104,6 +104,7 @@ func TestPreparedSplitEqualsUnprepared(t *testing.T) {
 	trials := rounds(120, 16, 8)
 	for seed := range uint64(trials) {
 		c := newLargeModel(t, seed, []int{20_000, 2_000, 20_000, 10}[seed%4], 9)
+		c.WriteOlderWhile(func() bool { return seed%3 == 0 })
 		for range 6 {
 			c.write(3_000)
 			c.churn()
@@ -164,12 +165,13 @@ func TestSplitHasTheDigestsOfEarlierReleases(t *testing.T) {
 	}
 }
 
-// preparedChild returns a child with the number of shardConfig, and its snapshot of version 8. That has members that
+// preparedChild returns a child with the number of shardConfig, and its snapshot of version 8 or 9. That has members that
 // were moved, added, renewed, removed, drained and emptied.
-func preparedChild(t testing.TB) (*shard, []byte) {
+func preparedChild(t testing.TB, older bool) (*shard, []byte) {
 	config, draft := shardConfig, new(bytes.Buffer)
 	config.Shard--
 	parent := &shard{t: t, replica: newReplica(config)}
+	parent.WriteOlderWhile(func() bool { return older })
 	parent.propose(shardSettings)
 	writeAll := func(record func(id string) fsm.Record) {
 		for _, id := range busyIDs {
@@ -279,11 +281,12 @@ func TestSplitGoesOnWithoutItsPreparedSnapshot(t *testing.T) {
 			advance(t, p, 1_000)
 			return p
 		},
-		"the disk takes nothing of millions of changes": func(_ *testing.T, s *shard) *fsm.Preparation {
+		"the disk takes nothing of millions of changes": func(t *testing.T, s *shard) *fsm.Preparation {
 			p, id := s.PrepareSplit(childNumber, io.Discard), "u"
 			for !fsm.PositionOf(shardConfig.HashKey, []byte(id)).GoesToChild(0) {
 				id += "u"
 			}
+			advance(t, p, 1_000)
 			for range 220 {
 				s.write(noon, slices.Repeat([]fsm.Record{put(id, "RU", noon+day), remove(id, "RU")}, 5_000)...)
 			}

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-
-	"headcount/fsm/internal/table"
 )
 
 // Restore replaces the state by that of a snapshot. It builds the new state aside
@@ -41,11 +39,12 @@ type restorer struct {
 	config   Config
 	state    *state
 	byNumber map[uint64]*restoredSegment
-	extended bool               // the snapshot is of version 6 or later
-	prepared bool               // it is of version 8
-	members  []table.Membership // of the frame that is being added; kept to be used again
-	sorter   table.Sorter
-	reserved bool      // the table is prepared for the members
+	extended bool // the state is that of version 6 or later
+	first    byte // the version of the first header, if there are two
+	older    olderReader
+	stored   []byte    // the histogram of the next segment
+	counted  bool      // the snapshot has histograms
+	weight   uint64    // Σ of the weights of what they count
 	seen     [5]uint64 // segments, members, origins, outbox blocks, history points
 	begun    bool
 	ended    bool
@@ -74,11 +73,18 @@ func (x *restorer) frame(kind byte, payload []byte) error {
 	switch kind {
 	case frameHeader:
 		return x.header(&d)
+	case frameHistogram:
+		x.stored, x.counted = append(x.stored, payload...), true
+		return nil
 	case frameSegment:
 		return x.addSegment(&d)
+	case frameLeaves:
+		return x.state.table.Load(payload)
+	case frameChanges:
+		return x.addChanges(&d)
 	case frameMembers:
 		return x.addMembers(&d)
-	case frameChanges:
+	case frameChangedMembers:
 		return x.changeMembers(&d)
 	case frameEmptied:
 		return x.addEmptied(&d)
@@ -95,15 +101,21 @@ func (x *restorer) frame(kind byte, payload []byte) error {
 	}
 }
 
-// expects reports whether a kind of frame may come next. Version 8 has its members between two headers.
+// expects reports whether a kind of frame may come next. A child's first snapshot has its members between two headers.
 func (x *restorer) expects(kind byte) bool {
 	switch kind {
 	case frameHeader:
 		return !x.begun
-	case frameMembers:
-		return x.begun != x.prepared
+	case frameLeaves:
+		return x.first == snapshotLeaves
+	case frameHistogram:
+		return x.first == snapshotLeaves && x.begun
 	case frameChanges:
-		return x.prepared && !x.begun
+		return x.first == snapshotLeaves && !x.begun
+	case frameMembers:
+		return x.begun && x.first == 0 || !x.begun && x.first == snapshotPrepared
+	case frameChangedMembers:
+		return !x.begun && x.first == snapshotPrepared
 	default:
 		return x.begun
 	}
@@ -111,18 +123,19 @@ func (x *restorer) expects(kind byte) bool {
 
 func (x *restorer) header(d *decoder) error {
 	v := d.byte()
-	if v < snapshotVersion || v > snapshotPrepared {
-		return fmt.Errorf("version %d: this program reads versions %d to %d", v, snapshotVersion, snapshotPrepared)
+	if v < snapshotVersion || v > snapshotLeaves {
+		return fmt.Errorf("version %d: this program reads versions %d to %d", v, snapshotVersion, snapshotLeaves)
 	}
-	if x.prepared && v != snapshotSplit {
+	if x.first == snapshotPrepared && v != snapshotSplit || x.first == snapshotLeaves && v > snapshotSplit {
 		return errors.New("out of place")
 	}
 	want := x.config.append(nil)
 	if got := d.bytes(len(want), len(want)); !bytes.Equal(got, want) {
 		return errors.New("it is of another cluster or shard")
 	}
-	if v == snapshotPrepared {
-		return x.beginPrepared(d)
+	if v >= snapshotPrepared {
+		x.first = v
+		return x.beginMembers(d)
 	}
 	st := x.state
 	st.index = d.uvarint()
@@ -158,6 +171,15 @@ func (x *restorer) addSegment(d *decoder) error {
 	if d.err != nil {
 		return d.err
 	}
+	if x.seen[0]++; x.first == snapshotLeaves { // the leaves have the numbers, so none may be left out
+		if number != uint64(len(x.state.numbered)) {
+			return errors.New("segment out of order")
+		}
+		if members == 0 {
+			x.segment(number) // it gets no name
+			return nil
+		}
+	}
 	seed := uint64(0)
 	if x.extended {
 		seed = d.uint64()
@@ -176,8 +198,7 @@ func (x *restorer) addSegment(d *decoder) error {
 	seg.seed, seg.members, seg.named = seed, members, true
 	seg.index.expect(members)
 	x.state.name(seg.segment, title)
-	x.seen[0]++
-	return nil
+	return x.loadHistogram(seg.segment)
 }
 
 // segment returns the segment that has a number in the snapshot, and makes it if need be.

@@ -82,6 +82,7 @@ func (st *state) end(s *segment, x table.Membership) {
 // after settle.
 func (st *state) count(s *segment, k table.Key, bucket uint32, n int64) {
 	sum := membershipDigest(s.seed, k, bucket) * uint64(n)
+	st.beforeChange(s)
 	st.postpone(s, bucket, n > 0, sum)
 	st.memberSum += sum
 	st.members += n
@@ -154,12 +155,14 @@ func (st *state) newSegment(seed uint64) *segment {
 func (st *state) dropSegment(s *segment) {
 	st.unname(s)
 	st.settle()
+	st.beforeChange(s)
 	s.histogram.Clear(st.histograms)
 	s.index.abandon(st.hints)
 	if s.stored == 0 {
 		st.freeNumber(s)
 	} else {
-		s.stage, st.sweep.wanted = emptied, true
+		s.stage = emptied
+		st.sweep.want()
 	}
 }
 

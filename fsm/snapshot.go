@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -14,101 +13,113 @@ import (
 	"headcount/fsm/internal/table"
 )
 
-// The versions of a snapshot. The first is written until an op was applied that programs which read no
-// other do not know.
+// The versions of a snapshot. docs/SNAPSHOTS.md specifies them.
 const (
 	snapshotVersion  = 5
 	snapshotExtended = 6 // adds the number of the last replacement, seeds, suppressed users and frameEmptied
 	snapshotSplit    = 7 // adds the lineage, once there was a split
 	snapshotPrepared = 8 // a child's first: the members as they came and changed, then version 7 without members
+	snapshotLeaves   = 9 // one of versions 5 to 7 with leaves in place of members, and with histograms or changes
 )
 
-// The kinds of frame, in the order in which they come.
+// The kinds of frame. older_write.go has two more.
 const (
-	frameHeader  = 'H'
-	frameSegment = 'S' // its number in this snapshot, how many members it has, its seed (version 6), its title
-	frameMembers = 'M' // runs of members: number of the segment, how many, the members
-	frameChanges = 'C' // the same, for members that replace earlier ones; bucket 0 removes one
-	frameEmptied = 'D' // buckets, and the sums of the digests that emptied segments left in them
-	frameOrigin  = 'O'
-	frameOutbox  = 'P' // a block; the last may be the open one
-	frameHistory = 'T'
-	frameEnd     = 'E' // how many of each there were, and the digest
+	frameHeader    = 'H'
+	frameLeaves    = 'L' // see [table.Leaf.Store]
+	frameChanges   = 'U' // memberships that replace earlier ones; bucket 0 removes one
+	frameHistogram = 'N' // of the next segment, or a part of that: see [histogram.Histogram.Store]
+	frameSegment   = 'S' // its number, how many members it has (0: the number is free), its seed (version 6), its title
+	frameEmptied   = 'D' // buckets, and the sums of the digests that emptied segments left in them
+	frameOrigin    = 'O'
+	frameOutbox    = 'P' // a block; the last may be the open one
+	frameHistory   = 'T'
+	frameEnd       = 'E' // how many of each there were, and the digest
 )
 
 const (
 	emptiedBytes    = 4 + 8 // bucket, sum
 	emptiedPerFrame = 4096
+
+	// snapshotRest is how many times as long as it has worked a paced snapshot rests, while entries are applied. One of
+	// an older version has so much more work that it rests only as long as it has worked.
+	snapshotRest = 4
+	// undoneWhilePacedMax is the number of undo records, 16 MiB, at which it stops resting.
+	undoneWhilePacedMax = 1 << 20
 )
 
 // snapshot is the state at one index: views of the table, and copies of the rest.
 type snapshot struct {
-	machine  *Machine
-	views    []view // nil once released
-	pace     *pacer // nil: at full speed
-	header   []byte
-	segments []heldSegment // largest first
-	origins  map[string]origin
-	outbox   []outboxBlock
-	history  []keptPoint
-	members  int64
-	digest   uint64
+	machine    *Machine
+	views      []view // nil once released
+	pace       *pacer // nil: at full speed
+	older      bool   // see [Machine.WriteOlderWhile]
+	opening    []byte // the first of the two headers; nil if older
+	header     []byte
+	segments   []heldSegment
+	histograms *heldHistograms // nil: it has none
+	origins    map[string]origin
+	outbox     []outboxBlock
+	history    []keptPoint
+	members    int64
+	digest     uint64
 	// watermark is the one of the snapshot's index: members at or below it are
 	// left out.
 	watermark uint32
+	unswept   bool // the table may have such members, or those of emptied segments
 
 	extended bool
 	emptied  bucketSums        // see emptySegment
 	seeds    map[uint32]uint64 // of emptied segments that are not swept yet, by number
 }
 
-type heldSegment struct {
-	number   uint32
-	stored   int64
-	seed     uint64
-	extended bool // the seed is written
-	title    string
-}
-
 // Snapshot takes a snapshot without copying memberships: Apply keeps what it overwrites until
 // that part of the table has been persisted.
 // It implements [raft.FSM].
-func (m *Machine) Snapshot() (raft.FSMSnapshot, error) { return m.snapshot(), nil }
+func (m *Machine) Snapshot() (raft.FSMSnapshot, error) { return m.snapshot(m.WritesOlder()), nil }
 
 // PacedSnapshot is like [Machine.Snapshot], but its Persist yields to writes. It takes longer, so Apply keeps more.
 func (m *Machine) PacedSnapshot() raft.FSMSnapshot {
-	s := m.snapshot()
-	s.pace = newPacer(m, new(sync.Mutex))
+	s := m.snapshot(m.WritesOlder())
+	if s.pace = newPacer(m, new(sync.Mutex)); !s.older {
+		s.pace.rest = snapshotRest
+	}
 	return s
 }
 
-func (m *Machine) snapshot() *snapshot {
+func (m *Machine) snapshot(older bool) *snapshot {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	st := m.mu.state
 	s := &snapshot{
 		machine:   m,
 		views:     m.openViews(table.Everything, 0),
+		older:     older,
 		header:    m.header(),
-		segments:  make([]heldSegment, 0, len(st.segments)),
+		segments:  make([]heldSegment, len(st.numbered)),
 		origins:   make(map[string]origin, len(st.origins)),
 		outbox:    st.outbox.blocks(),
 		history:   slices.Clone(st.history),
 		members:   st.members,
 		digest:    st.digest(),
 		watermark: st.watermark,
+		unswept:   st.sweep.hasGarbage() || st.division != nil,
 		extended:  st.extended,
 		emptied:   st.emptied.clone(),
 		seeds:     make(map[uint32]uint64),
 	}
-	for _, seg := range st.numbered {
-		switch {
+	for number, seg := range st.numbered {
+		switch s.segments[number].number = uint32(number); {
 		case seg == nil:
 		case seg.stage == inUse:
-			s.segments = append(s.segments, heldSegment{seg.number, seg.stored, seg.seed, s.extended, seg.title})
+			s.segments[number] = heldSegment{seg.number, seg.stored, seg.seed, s.extended, seg.title}
 		default:
 			s.seeds[seg.number] = seg.seed
 		}
+	}
+	if older {
+		s.segments = olderSegments(s.segments)
+	} else {
+		s.opening, s.histograms = m.config.opening(snapshotLeaves, st.watermark, st.table.Leaves()), st.holdHistograms()
 	}
 	for name, o := range st.origins {
 		c := *o
@@ -116,6 +127,11 @@ func (m *Machine) snapshot() *snapshot {
 		s.origins[name] = c
 	}
 	return s
+}
+
+// opening returns the first header of version 8 or 9. The size of the table is in bytes or in leaves.
+func (c Config) opening(version byte, watermark uint32, size int64) []byte {
+	return binary.AppendUvarint(binary.AppendUvarint(c.append([]byte{version}), uint64(watermark)), uint64(size))
 }
 
 func (m *Machine) header() []byte {
@@ -173,16 +189,17 @@ func (s *snapshot) writeTo(w io.Writer) error {
 }
 
 func (s *snapshot) write(f *frameWriter) error {
-	if err := s.writeHead(f); err != nil {
-		return err
+	if !s.older {
+		if err := f.frame(frameHeader, s.opening); err != nil {
+			return err
+		}
 	}
-	if err := s.writeMembers(f); err != nil {
-		return err
+	for _, part := range [...]func(*frameWriter) error{s.writeHead, s.writeMembers, s.writeEmptied, s.writeTail} {
+		if err := part(f); err != nil {
+			return err
+		}
 	}
-	if err := s.writeEmptied(f); err != nil {
-		return err
-	}
-	return s.writeTail(f)
+	return nil
 }
 
 // writeHead writes the header and the segments.
@@ -190,16 +207,7 @@ func (s *snapshot) writeHead(f *frameWriter) error {
 	if err := f.frame(frameHeader, s.header); err != nil {
 		return err
 	}
-	// The largest come first, which lets the releases that had a table for each segment restore sooner.
-	slices.SortFunc(s.segments, func(a, b heldSegment) int {
-		return cmp.Or(cmp.Compare(b.stored, a.stored), cmp.Compare(a.title, b.title))
-	})
-	for _, seg := range s.segments {
-		if err := f.frame(frameSegment, seg.append(nil)); err != nil {
-			return err
-		}
-	}
-	return nil
+	return s.writeSegments(f)
 }
 
 // writeTail writes what follows the members.
@@ -250,15 +258,7 @@ func (s *snapshot) Release() {
 		v.close()
 	}
 	s.views = nil
-}
-
-func (s heldSegment) append(b []byte) []byte {
-	b = binary.AppendUvarint(b, uint64(s.number))
-	b = binary.AppendUvarint(b, uint64(s.stored))
-	if s.extended {
-		b = binary.LittleEndian.AppendUint64(b, s.seed)
-	}
-	return append(b, s.title...)
+	s.releaseHistograms()
 }
 
 func appendOrigin(b []byte, name string, o origin) []byte {

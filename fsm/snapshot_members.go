@@ -3,35 +3,78 @@ package fsm
 import (
 	"context"
 	"encoding/binary"
-	"math"
 	"slices"
 
 	"headcount/fsm/internal/table"
 )
 
 const (
-	runHeaderBytes = 4 + 2     // number of the segment, how many members
-	memberBytes    = 8 + 2 + 4 // low and high bits of the key, bucket
-
 	// membersPerStep is about how many memberships are read while the machine's lock is held, shared.
-	membersPerStep = 2 << 10
+	membersPerStep = 4 << 10
 	// membersPerFrame is about how many a frame has.
-	membersPerFrame = 8 << 10
+	membersPerFrame = 32 << 10
+
+	changeBytes = 8 + 2 + 4 + 4 // low and high bits of the key, segment, bucket
 )
 
-// writeMembers writes the memberships of each view in the order of their keys, and within a frame by segment.
+// parcel is memberships on their way into a snapshot.
+type parcel struct {
+	older   bool // they go into one of version 8 or earlier
+	count   int
+	leaves  []byte
+	members []table.Membership // in place of leaves, if older
+	runs    runWriter
+}
+
+func (p *parcel) add(l table.Leaf) {
+	if p.count += l.Len(); p.older {
+		p.members = l.AppendTo(p.members)
+	} else {
+		p.leaves = l.Store(p.leaves)
+	}
+}
+
+// write writes the memberships, and empties the parcel.
+func (p *parcel) write(f *frameWriter) (err error) {
+	if p.older {
+		err = p.runs.write(f, frameMembers, p.members)
+	} else if p.count > 0 {
+		err = f.frame(frameLeaves, p.leaves)
+	}
+	p.count, p.leaves, p.members = 0, p.leaves[:0], p.members[:0]
+	return err
+}
+
+// writeChanges writes memberships that replace those of earlier parcels.
+func (p *parcel) writeChanges(f *frameWriter, changed []table.Membership) error {
+	if p.older {
+		return p.runs.write(f, frameChangedMembers, changed)
+	}
+	for some := range slices.Chunk(changed, membersPerFrame) {
+		b, le := make([]byte, 0, len(some)*changeBytes), binary.LittleEndian
+		for _, x := range some {
+			b = le.AppendUint32(le.AppendUint32(le.AppendUint16(le.AppendUint64(b, x.Key.Lo), x.Key.Hi), x.Segment), x.Bucket)
+		}
+		if err := f.frame(frameChanges, b); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// writeMembers writes the memberships of each view in the order of their keys.
 func (s *snapshot) writeMembers(f *frameWriter) error {
-	var members []table.Membership
-	var runs runWriter
+	p := parcel{older: s.older}
 	for _, v := range s.views {
 		for more := true; more; {
-			for members = members[:0]; more && len(members) < membersPerFrame; {
-				members, more = s.readMembers(v, members)
+			undone := 0
+			for more && p.count < membersPerFrame {
+				more, undone = s.readMembers(v, &p)
 			}
-			if err := runs.write(f, frameMembers, members); err != nil {
+			if err := p.write(f); err != nil {
 				return err
 			}
-			if s.pace != nil {
+			if s.pace != nil && undone < undoneWhilePacedMax {
 				s.pace.yield(context.Background())
 			}
 		}
@@ -39,74 +82,28 @@ func (s *snapshot) writeMembers(f *frameWriter) error {
 	return nil
 }
 
-// readMembers appends the next memberships that belong in the snapshot.
-func (s *snapshot) readMembers(v view, members []table.Membership) (_ []table.Membership, more bool) {
-	begin := len(members)
+// readMembers adds the next memberships that belong in the snapshot, and says how many undo records the view has left.
+func (s *snapshot) readMembers(v view, p *parcel) (more bool, undone int) {
 	v.lock()
-	for leaves := 0; !v.Done() && leaves+len(members)-begin < membersPerStep; leaves++ {
-		members = v.Next().AppendTo(members)
-	}
-	more = !v.Done()
-	v.unlock()
-	kept := slices.DeleteFunc(members[begin:], func(x table.Membership) bool {
-		if len(s.seeds) > 0 {
-			if seed, emptied := s.seeds[x.Segment]; emptied {
-				s.emptied.addDigest(seed, x, s.watermark)
-				return true
-			}
+	defer v.unlock()
+	for read := 0; !v.Done() && read < membersPerStep; {
+		l := v.Next()
+		if read += max(l.Len(), 1); s.unswept {
+			l = v.Without(l, s.isGarbage)
 		}
-		return x.Bucket <= s.watermark
-	})
-	return members[:begin+len(kept)], more
+		p.add(l)
+	}
+	return !v.Done(), v.Records()
 }
 
-// runWriter groups memberships by segment, with a counting sort.
-type runWriter struct {
-	ends     []int    // by the number of a segment; all 0 between calls
-	segments []uint32 // those that have a run
-	frame    []byte
-}
-
-// write writes frames of a kind. The memberships of a segment keep their order.
-func (w *runWriter) write(f *frameWriter, kind byte, members []table.Membership) error {
-	for some := range slices.Chunk(members, math.MaxUint16) { // what the header of a run can count
-		if err := f.frame(kind, w.encode(some)); err != nil {
-			return err
+// isGarbage reports whether a membership is one that the sweep will remove. Files have none of those, because their
+// users may have been erased since.
+func (s *snapshot) isGarbage(x table.Membership) bool {
+	if len(s.seeds) > 0 {
+		if seed, emptied := s.seeds[x.Segment]; emptied {
+			s.emptied.addDigest(seed, x, s.watermark)
+			return true
 		}
 	}
-	return nil
-}
-
-// encode returns a run for each segment. The result is valid until the next call.
-func (w *runWriter) encode(members []table.Membership) []byte {
-	w.segments = w.segments[:0]
-	for _, x := range members {
-		if missing := int(x.Segment) + 1 - len(w.ends); missing > 0 {
-			w.ends = append(w.ends, make([]int, missing)...)
-		}
-		if w.ends[x.Segment]++; w.ends[x.Segment] == 1 {
-			w.segments = append(w.segments, x.Segment)
-		}
-	}
-	size := len(w.segments)*runHeaderBytes + len(members)*memberBytes
-	w.frame = slices.Grow(w.frame[:0], size)[:size]
-	at := 0
-	for _, number := range w.segments {
-		count := w.ends[number]
-		binary.LittleEndian.PutUint32(w.frame[at:], number)
-		binary.LittleEndian.PutUint16(w.frame[at+4:], uint16(count))
-		w.ends[number] = at + runHeaderBytes
-		at += runHeaderBytes + count*memberBytes
-	}
-	for _, x := range members {
-		to := w.frame[w.ends[x.Segment]:][:memberBytes]
-		binary.LittleEndian.PutUint64(to, x.Key.Lo)
-		binary.LittleEndian.PutUint16(to[8:], x.Key.Hi)
-		binary.LittleEndian.PutUint32(to[10:], x.Bucket)
-		w.ends[x.Segment] += memberBytes
-	}
-	for _, number := range w.segments {
-		w.ends[number] = 0
-	}
-	return w.frame
+	return x.Bucket <= s.watermark
 }

@@ -2,13 +2,18 @@ package fsm_test
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"flag"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/dchest/siphash"
 
 	"headcount/fsm"
 )
@@ -37,6 +42,12 @@ func listShard(t testing.TB) *shard {
 	s.write(noon+2*minute, suppress("eve", noon+day))
 	s.write(noon+2*minute, replace("news", "sports", 5))
 	s.write(noon+2*minute, put("gus", "sports", noon+day))
+	return s
+}
+
+// older makes a shard write the snapshots of versions 5 to 8.
+func older(s *shard) *shard {
+	s.WriteOlderWhile(func() bool { return true })
 	return s
 }
 
@@ -226,23 +237,61 @@ func TestRestoreClosesWhatItReads(t *testing.T) {
 	wantSame(t, joined.Machine, s.Machine)
 }
 
-var update = flag.Bool("update", false, "write testdata/snapshot.v5, v6 and v8 anew")
+// Users who were erased must not be told from a file by their hashes, so it has nothing that waits for the sweep.
+func TestSnapshotHasNoKeyOfAnErasedUser(t *testing.T) {
+	s := newShard(t)
+	s.write(noon, put("ann", "RU", noon+minute), put("ann", "list", noon+day), put("bob", "RU", noon+day), put("cid", "RU", noon+day))
+	s.write(noon, erase("cid"))
+	pinned := takeSnapshot(t, s.Machine) // it keeps the sweep from running
+	defer pinned.Release()
+	s.tick(noon+minute, noon+minute)
+	s.write(noon+minute, empty("list"), erase("ann"))
+	data := snapshotOf(t, s.Machine)
+	for id, want := range map[string]bool{"ann": false, "bob": true, "cid": false} {
+		low, _ := siphash.Hash128(binary.LittleEndian.Uint64(shardConfig.HashKey[:]), binary.LittleEndian.Uint64(shardConfig.HashKey[8:]), []byte(id))
+		if got := bytes.Contains(data, binary.LittleEndian.AppendUint64(nil, low)); got != want {
+			t.Errorf("the snapshot has the key of %s: %t", id, got)
+		}
+	}
+}
+
+// A bit that has flipped in a histogram changes no digest. It must not get into other replicas.
+func TestSnapshotWhoseHistogramMissesItsMembersIsRefused(t *testing.T) {
+	s := newShard(t)
+	s.write(noon, put("ann", "RU", noon+minute))
+	frames := splitFrames(snapshotOf(t, s.Machine))
+	stored := frames[slices.IndexFunc(frames, func(f frame) bool { return f.kind == 'N' })].payload
+	stored[len(stored)-8] ^= 1 << 7 // in the bucket that the cell lists
+	seal(frames)
+	if err := restore(fsm.New(shardConfig), joinFrames(frames)); err == nil || !strings.Contains(err.Error(), "histograms do not count") {
+		t.Error(err)
+	}
+}
+
+func TestSweepMakesTheIndexesAfterARestore(t *testing.T) {
+	s := filled(t, 10_000)
+	restored := s.restored(shardConfig.Shard)
+	without := restored.UsedBytes()
+	if restored.Reclaim(t.Context()); restored.UsedBytes()-without < 4*10_000 {
+		t.Errorf("%d bytes are used, and %d after the sweep", without, restored.UsedBytes())
+	}
+}
+
+var update = flag.Bool("update", false, "write the snapshots of version 9 in testdata anew")
 
 // A program that was upgraded restores what its predecessor wrote.
 func TestRestoreOfKeptSnapshot(t *testing.T) {
-	child, prepared := preparedChild(t)
-	for name, s := range map[string]*shard{"snapshot.v5": busyShard(t), "snapshot.v6": listShard(t), "snapshot.v8": child} {
-		path := filepath.Join("testdata", name)
-		if *update {
-			data := snapshotOf(t, s.Machine)
-			if s == child {
-				data = prepared
-			}
-			if err := os.WriteFile(path, data, 0o644); err != nil {
-				t.Fatal(err)
-			}
+	child, prepared := preparedChild(t, false)
+	if *update {
+		err := os.WriteFile("testdata/snapshot.v9", snapshotOf(t, listShard(t).Machine), 0o644)
+		if err := errors.Join(err, os.WriteFile("testdata/child.v9", prepared, 0o644)); err != nil {
+			t.Fatal(err)
 		}
-		data, err := os.ReadFile(path)
+	}
+	for name, s := range map[string]*shard{
+		"snapshot.v5": busyShard(t), "snapshot.v6": listShard(t), "snapshot.v8": child, "snapshot.v9": listShard(t), "child.v9": child,
+	} {
+		data, err := os.ReadFile(filepath.Join("testdata", name))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -251,5 +300,15 @@ func TestRestoreOfKeptSnapshot(t *testing.T) {
 			t.Fatalf("%s: %v (if no release wrote snapshots of this version, run with -update)", name, err)
 		}
 		wantSame(t, kept.Machine, s.Machine)
+	}
+}
+
+func TestOlderSnapshotsHaveOnlyTheOlderFrames(t *testing.T) {
+	_, prepared := preparedChild(t, true)
+	for version, data := range map[byte][]byte{5: snapshotOf(t, older(busyShard(t)).Machine), 6: snapshotOf(t, older(listShard(t)).Machine), 8: prepared} {
+		frames := splitFrames(data)
+		if frames[0].payload[0] != version || slices.ContainsFunc(frames, func(f frame) bool { return strings.IndexByte("HSMCDOPTE", f.kind) < 0 }) {
+			t.Errorf("this is not version %d: %q", version, frames)
+		}
 	}
 }

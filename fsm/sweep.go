@@ -11,7 +11,7 @@ const (
 	// sweepMembers is how many memberships an entry sweeps at least, to the end of the leaf in which it gets there.
 	sweepMembers = 2048
 
-	// rebuiltHintsMax bounds the indexes that one pass makes anew. They are in memory twice until it ends.
+	// rebuiltHintsMax bounds the indexes that one pass replaces. They are in memory twice until it ends.
 	rebuiltHintsMax = 8 << 20
 )
 
@@ -29,11 +29,17 @@ func sweepMembersFor(records int) int {
 type sweep struct {
 	wanted  bool // there is work for another pass
 	running bool
+	clean   bool // that work is only to make the indexes after a restore
 
 	from      uint64 // where it goes on
 	watermark uint32 // when it began
 	views     uint64 // how many had been opened by then: only those may need what it removes
 }
+
+func (s *sweep) want() { s.wanted, s.clean = true, false }
+
+// hasGarbage reports whether the table may have memberships that a pass would remove.
+func (s *sweep) hasGarbage() bool { return (s.wanted || s.running) && !s.clean }
 
 // canSweep reports whether there is work that can be done now. A snapshot needs even the memberships of emptied
 // segments: see emptySegment. A division does the work itself, or leaves it to its halves.
@@ -81,7 +87,7 @@ func (st *state) reclaim(members int) {
 }
 
 func (st *state) beginSweep() {
-	st.sweep = sweep{running: true, watermark: st.watermark, views: st.table.Opened()}
+	st.sweep = sweep{running: true, clean: st.sweep.clean, watermark: st.watermark, views: st.table.Opened()}
 	rebuilt := int64(0)
 	for _, s := range st.numbered {
 		switch {
@@ -89,6 +95,8 @@ func (st *state) beginSweep() {
 		case s.stage == emptied:
 			s.stage = swept
 		case !s.index.isStale(s.stored):
+		case s.index.missing:
+			s.index.rebuilding = true
 		case rebuilt < rebuiltHintsMax:
 			s.index.rebuilding = true
 			rebuilt += s.stored

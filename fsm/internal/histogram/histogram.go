@@ -1,6 +1,9 @@
 package histogram
 
-import "slices"
+import (
+	"slices"
+	"unsafe"
+)
 
 const groupCells = 8
 
@@ -23,6 +26,26 @@ func (t *Histogram) Add(m *Memory, bucket uint32) {
 	number, cell, position := place(bucket)
 	c := &t.groupFor(m, number)[cell]
 	*c = m.add(*c, position)
+}
+
+// AddAll is Add for many buckets. It has the common case, a number that has room in its block, without a call.
+func (t *Histogram) AddAll(m *Memory, buckets []uint32) {
+	for _, bucket := range buckets {
+		number, cell, position := place(bucket)
+		if i := number - t.first; i < uint32(len(t.groups)) && t.groups[i] != 0 {
+			if c := &m.groups.At(t.groups[i])[cell]; *c&form == block {
+				width := c.width()
+				bit := position << (width + 1)
+				word := (*uint64)(unsafe.Add(unsafe.Pointer(m.blocks[width].At(c.number())), bit/64*8))
+				if most := largest(width); *word>>(bit%64)&most != most {
+					*word += 1 << (bit % 64)
+					*c += blockOne
+					continue
+				}
+			}
+		}
+		t.Add(m, bucket)
+	}
 }
 
 // Remove takes back an Add.

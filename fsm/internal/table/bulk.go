@@ -8,14 +8,17 @@ import (
 
 // A restore fills a table in the order of the keys, and a split empties one in that order while it fills two others.
 
-// reservedLeavesMax bounds the memory that Reserve takes on trust: 24 MiB. Leaves are larger for a while if a table
-// needs more.
-const reservedLeavesMax = 1 << 22
+// reservedLeavesMax bounds the memory that Reserve takes on trust: 128 MiB, for a table of 12 GiB. Leaves are larger
+// for a while if a table needs more.
+const reservedLeavesMax = 1 << 25
 
-// Reserve prepares an empty table for memberships that take about so many bytes, and makes it uneven. Without it,
-// memberships that come in the order of their keys would crowd into the first few leaves.
-func (t *Table) Reserve(bytes int64) {
-	t.directory, t.uneven = newDirectory(uint64(min(max(bytes/leafBytes, 1<<depthMin), reservedLeavesMax))), true
+// LeavesFor returns how many leaves a table has whose memberships take so many bytes.
+func LeavesFor(bytes int64) int64 { return bytes / leafBytes }
+
+// Reserve gives an empty table about so many leaves, and makes it uneven. Without it, memberships that come in the
+// order of their keys would crowd into the first few leaves.
+func (t *Table) Reserve(leaves int64) {
+	t.directory, t.uneven = newDirectory(uint64(min(max(leaves, 1<<depthMin), reservedLeavesMax))), true
 }
 
 // SetUneven says whether a range of the table is empty because it is being filled or discarded. The leaves are not

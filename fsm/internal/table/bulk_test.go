@@ -21,7 +21,7 @@ func TestAddAllBehavesLikeMap(t *testing.T) {
 	var sorter Sorter
 	for seed, shared := range []int{0, 6, depthMin} {
 		w := newWorld(t, uint64(seed), 2_000, shared)
-		w.table.Reserve(int64(w.r.IntN(4 << 20)))
+		w.table.Reserve(LeavesFor(int64(w.r.IntN(4 << 20))))
 		for _, count := range []int{0, 1, 10_000, 100} { // into empty leaves, and into others
 			members := w.some(count)
 			sorted := sorter.Sort(members)
@@ -45,7 +45,7 @@ func TestAddAllRefusesAMembershipTwice(t *testing.T) {
 
 func TestUnevenTableKeepsItsLeaves(t *testing.T) {
 	w := newWorld(t, 1, 100, 0)
-	w.table.Reserve(10_000 * leafBytes)
+	w.table.Reserve(10_000)
 	w.write(1_000, 50)
 	if leaves := w.table.directory.leaves(); leaves != 10_000 {
 		t.Errorf("%d leaves", leaves)
@@ -58,7 +58,7 @@ func TestUnevenTableKeepsItsLeaves(t *testing.T) {
 
 func TestDiscardFreesWhatNoViewNeeds(t *testing.T) {
 	w := newWorld(t, 1, 200_000, 0)
-	w.table.Reserve(2 << 20)
+	w.table.Reserve(LeavesFor(2 << 20))
 	w.table.AddAll(new(Sorter).Sort(w.some(200_000)))
 	w.table.SetUneven(true)
 	used, held := w.table.Used(), w.table.Bytes()

@@ -57,6 +57,17 @@ func (h *header) offset(i int) int { return headerBytes + i*int(h.width) }
 // needed returns the bytes of the leaf that are not free.
 func (h *header) needed() int { return h.offset(int(h.words)) + int(h.users)*keyBytes }
 
+// leafIn returns a leaf outside the table with this header and no other content. It uses the memory of another if it can.
+func (h *header) leafIn(old Leaf) Leaf {
+	size := (h.needed() + keyBytes - 1) &^ (keyBytes - 1)
+	if cap(old) < size {
+		old = make(Leaf, size)
+	}
+	l := old[:size]
+	*l.header() = *h
+	return l
+}
+
 // eight returns the bytes at the offset of a word. For speed, the bounds are not checked.
 func (l Leaf) eight(offset int) []byte {
 	return (*[8]byte)(unsafe.Add(unsafe.Pointer(unsafe.SliceData(l)), offset))[:]

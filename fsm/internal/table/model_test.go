@@ -171,7 +171,7 @@ func (w *world) check() {
 	w.t.Helper()
 	var got []Membership
 	used, leaves := int64(0), int64(0)
-	for l := range w.table.All() {
+	for l := range w.table.In(Everything) {
 		row := l.AppendTo(nil)
 		users := len(slices.CompactFunc(slices.Clone(row), func(a, b Membership) bool { return a.Key == b.Key }))
 		if users != l.Users() || l != nil && (users == 0 || l.header().needed() > len(l)) {

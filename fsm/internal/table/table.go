@@ -18,6 +18,7 @@ type Table struct {
 	expected  outlook
 	members   int64
 	scratch   []Membership // of the leaves that are being encoded anew
+	unpacked  Leaf         // see unpack
 	uneven    bool         // see SetUneven
 	discarded uint64       // see Discard
 
@@ -33,6 +34,9 @@ func (t *Table) Bytes() int64 { return t.leaves.Bytes() + t.directory.bytes() }
 
 // Used returns how much of it is not free, in bytes.
 func (t *Table) Used() int64 { return t.leaves.Used() + t.directory.bytes() }
+
+// Leaves returns how many leaves the table has, empty ones included.
+func (t *Table) Leaves() int64 { return t.directory.leaves() }
 
 // ExpectAbove says that the buckets to come are above this one. Others can be stored too, at a higher cost.
 func (t *Table) ExpectAbove(bucket uint32) { t.expected.bucket = bucket }
@@ -67,9 +71,12 @@ type Place struct {
 
 // Find looks up a membership.
 func (t *Table) Find(p *Place, k Key, segment uint32) {
-	p.Membership, p.slot = Membership{k, segment, 0}, t.directory.slot(k.First())
-	l := t.leaf(*p.slot)
-	if p.leaf = l; l == nil {
+	p.slot = t.directory.slot(k.First())
+	t.leaf(*p.slot).find(p, k, segment)
+}
+
+func (l Leaf) find(p *Place, k Key, segment uint32) {
+	if p.Membership, p.leaf = (Membership{k, segment, 0}), l; l == nil {
 		p.user, p.word = 0, 0
 		return
 	}
@@ -207,10 +214,11 @@ func (t *Table) Read(first uint64) (l Leaf, next uint64) {
 	return t.leaf(*t.directory.slot(first)), end
 }
 
-// All returns the leaves in the order of their keys. The table must not be written meanwhile.
-func (t *Table) All() iter.Seq[Leaf] {
+// In returns the leaves that begin in a range, in the order of their keys. A leaf must begin at its first key, and the
+// table must not be written meanwhile.
+func (t *Table) In(keys Range) iter.Seq[Leaf] {
 	return func(yield func(Leaf) bool) {
-		for l, next := t.Read(0); yield(l) && next != 0; {
+		for l, next := t.Read(keys.First); yield(l) && next-1 < keys.Last; {
 			l, next = t.Read(next)
 		}
 	}

@@ -30,6 +30,9 @@ type View struct {
 	records    int
 	recordsMax int // 0: no bound
 	lost       bool
+
+	members  []Membership // scratch of Without
+	filtered Leaf         // its result
 }
 
 // undo says in which bucket a membership ended before a write: 0 if there was none.
@@ -76,6 +79,9 @@ func (v *View) Unread() Range { return v.unread }
 
 // Done reports whether there is nothing more to read.
 func (v *View) Done() bool { return v.done }
+
+// Records returns how many undo records the view holds.
+func (v *View) Records() int { return v.records }
 
 // Lost reports whether the view has ended early, because too much was written.
 func (v *View) Lost() bool { return v.lost }
@@ -156,8 +162,13 @@ func (v *View) read(begin, end uint64) Leaf {
 	if v.logs != nil {
 		undone = v.take(begin, end)
 	}
-	if len(undone) == 0 && part == (Range{begin, end - 1}) {
-		return l
+	if part == (Range{begin, end - 1}) {
+		if len(undone) == 0 {
+			return l
+		}
+		if patched := patch(l, undone); patched != nil {
+			return patched
+		}
 	}
 	return v.restore(l, undone, part)
 }
@@ -189,14 +200,54 @@ func (v *View) restore(l Leaf, undone []Membership, part Range) Leaf {
 		}
 	}
 	members = slices.DeleteFunc(members, func(x Membership) bool { return x.Bucket == 0 || !part.Has(x.Key.First()) })
+	slices.SortFunc(members, compareMemberships)
+	return v.leafOf(members, nil)
+}
+
+// patch is restore for a whole leaf, and many times as fast. It returns nil unless all records undo renewals and
+// additions, and the leaf's format holds the result.
+func patch(l Leaf, undone []Membership) Leaf {
+	if l == nil {
+		return nil
+	}
+	l = slices.Clone(l)
+	h := l.header()
+	for _, x := range undone {
+		var p Place
+		switch l.find(&p, x.Key, x.Segment); {
+		case p.Bucket == x.Bucket:
+		case p.Bucket == 0 || h.words == 1:
+			return nil
+		case x.Bucket == 0:
+			l.remove(p.word)
+		case h.fits(p.user, x.Segment, x.Bucket):
+			l.setWord(h, p.word, h.pack(p.user, x.Segment, x.Bucket))
+		default:
+			return nil
+		}
+	}
+	return l
+}
+
+// Without returns a leaf without the memberships for which remove returns true. It is valid until the next call.
+func (v *View) Without(l Leaf, remove func(Membership) bool) Leaf {
+	v.members = slices.DeleteFunc(l.AppendTo(v.members[:0]), remove)
+	if len(v.members) == l.Len() {
+		return l
+	}
+	v.filtered = v.leafOf(v.members, v.filtered)
+	return v.filtered
+}
+
+// leafOf returns a leaf outside the table, in the memory of another if it can.
+func (v *View) leafOf(members []Membership, old Leaf) Leaf {
 	if len(members) == 0 {
 		return nil
 	}
-	slices.SortFunc(members, compareMemberships)
 	h := v.table.mustHeaderFor(members)
-	restored := make(Leaf, (h.needed()+keyBytes-1)&^(keyBytes-1))
-	restored.encode(h, members)
-	return restored
+	l := h.leafIn(old)
+	l.encode(h, members)
+	return l
 }
 
 func compareMemberships(a, b Membership) int {

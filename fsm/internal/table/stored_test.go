@@ -1,0 +1,86 @@
+package table
+
+import (
+	"math"
+	"slices"
+	"testing"
+)
+
+func (w *world) stored() (data []byte) {
+	for l := range w.table.In(Everything) {
+		data = l.Store(data)
+	}
+	return data
+}
+
+// The directory that takes the leaves is as large as theirs, or smaller or larger.
+func TestLoadedTableBehavesLikeMap(t *testing.T) {
+	for seed, shared := range []int{0, 0, 0, 6, depthMin} {
+		w := newWorld(t, uint64(seed), 2_000, shared)
+		w.segments, w.buckets = 1<<w.r.IntN(18), math.MaxUint32>>w.r.IntN(32)
+		w.addBallast(300_000)
+		w.write(10_000, 20)
+		data, leaves := w.stored(), w.table.Leaves()
+		w.table = New()
+		w.table.Reserve(leaves * int64(seed%3*4+1) / 5)
+		if err := w.table.Load(data); err != nil {
+			t.Fatal(err)
+		}
+		w.check()
+		w.write(5_000, 50)
+		w.check()
+	}
+}
+
+func TestLeafIsStoredAsSpecified(t *testing.T) {
+	table := New()
+	table.ExpectAbove(0x01020300)
+	table.AddAll([]Membership{{Key{0x1122, 0x105}, 1, 0x01020305}, {Key{0x3344, 0x105}, 0, 0x01020300}})
+	l, _ := table.Read(Key{0, 0x105}.First())
+	want := []byte{
+		2, 0, 0, 0, 2, 0, 5, 1, 0, 3, 2, 1, 1, 4, 5,
+		0<<5 | 1<<4 | 5, 1<<5 | 0<<4 | 0,
+		0x44, 0x33, 0, 0, 0, 0, 0, 0, 0x22, 0x11, 0, 0, 0, 0, 0, 0,
+	}
+	if got := l.Store(nil); !slices.Equal(got, want) {
+		t.Errorf("% x, want\n% x", got, want)
+	}
+}
+
+// Any bytes are refused, or make a table that behaves like a map of what it lists.
+func FuzzLoad(f *testing.F) {
+	for seed := range uint64(6) {
+		w := newWorld(nil, seed, 5, []int{0, depthMin}[seed%2])
+		w.segments, w.buckets = 1<<(3*seed), 1<<(5*seed)
+		w.write(12, 0)
+		data := w.stored()
+		f.Add(data)
+		f.Add(slices.Repeat(data, 2))
+		for bit := range 8 * min(len(data), 40) * int(seed%2) {
+			flipped := slices.Clone(data)
+			flipped[bit/8] ^= 1 << (bit % 8)
+			f.Add(flipped)
+		}
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		w := newWorld(t, 1, 1, 0)
+		if w.table.Load(data) != nil {
+			return
+		}
+		for l := range w.table.In(Everything) {
+			for _, x := range l.AppendTo(nil) {
+				if x.Bucket == 0 || x.Segment >= 1<<18 {
+					return // a restore refuses those
+				}
+				w.want[pair{x.Key, x.Segment}], w.keys = x.Bucket, append(w.keys, x.Key)
+			}
+		}
+		for x := range w.want {
+			w.find(x.key, x.segment)
+		}
+		w.check()
+		w.segments, w.buckets = 4, 100
+		w.write(20, 50)
+		w.check()
+	})
+}
