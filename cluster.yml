@@ -267,11 +267,12 @@ raft:
   leader_lease_timeout: 500ms
 
   # A snapshot is taken when the log has grown by snapshot_bytes, or by the size of the last
-  # snapshot if that is larger. Each node adds a random margin of up to a quarter, so that
-  # the nodes do not all take theirs at once. Larger values mean fewer snapshots and slower
-  # restarts. trailing_bytes of the log are kept after a snapshot, so that a follower that
-  # was briefly down can catch up without one.
+  # snapshot if that is larger. A quarter of that size is enough once a restart would spend
+  # replay_max on applying the logs of the node's shards. Larger values mean fewer snapshots
+  # and slower restarts. trailing_bytes of the log are kept after a snapshot, so that a
+  # follower that was briefly down can catch up without one.
   snapshot_bytes: 64MiB
+  replay_max: 10s
   trailing_bytes: 16MiB
 
   # If a write to the log takes longer than this, the process exits, so that a node with a

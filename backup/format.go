@@ -43,7 +43,7 @@ func Write(to io.Writer, h Header, shards []func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
-	packed, err := zstd.NewWriter(to, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(windowBytes), zstd.WithAllLitEntropyCompression(true))
+	packed, err := zstd.NewWriter(to, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(windowBytes))
 	if err != nil {
 		return err
 	}

@@ -19,10 +19,10 @@ func limitMemory(o *node.Options, configured int64) (beside int64) {
 	limit := cmp.Or(configured, cgroupLimit(os.DirFS("/")))
 	o.MemoryLimit = limit
 	if limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
-		o.MemoryBudgetChanged = func(budget int64) { debug.SetMemoryLimit(max((limit-2*budget)*3/4, 64<<20)) }
+		o.MemoryBudgetChanged = func(budget int64) { debug.SetMemoryLimit(max((limit-budget/3*4)*3/4, 64<<20)) }
 		o.MemoryBudgetChanged(o.MemoryBudget(limit))
 	}
-	return limit - 2*o.MemoryBudget(limit)
+	return limit - o.MemoryBudget(limit)/3*4
 }
 
 // cgroupLimit returns the lowest limit of memory of this process's control group and those above it, in either

@@ -49,7 +49,7 @@ func nodeOptions(c *config.Config, self config.Node, join string, peer net.Liste
 		WriteTimeout: c.Write.Timeout, QueueBytesMax: c.Write.QueueBytesMax, SkewMax: c.Tick.SkewMax, RoundsExpiries: c.Write.ExpiryStep > 0,
 		Raft: raftgroup.Config{
 			HeartbeatTimeout: c.Raft.HeartbeatTimeout, ElectionTimeout: c.Raft.ElectionTimeout,
-			LeaderLeaseTimeout: c.Raft.LeaderLeaseTimeout, SnapshotBytes: c.Raft.SnapshotBytes,
+			LeaderLeaseTimeout: c.Raft.LeaderLeaseTimeout, SnapshotBytes: c.Raft.SnapshotBytes, ReplayMax: c.Raft.ReplayMax,
 			TrailingBytes: c.Raft.TrailingBytes, DiskStallMax: c.Raft.DiskStallMax, LogStore: raftgroup.LogStoreKind(c.Raft.LogStore),
 		},
 		Schedule: func(expression, timeZone string) (node.Schedule, error) {

@@ -31,6 +31,7 @@ type Command struct {
 	Resynced         *Resync         `json:"resynced,omitempty"`
 	Finding          *finding.Change `json:"finding,omitempty"`
 	RoundExpiries    bool            `json:"roundExpiries,omitempty"` // see [State.RoundsExpiries]
+	StoreLeaves      bool            `json:"storeLeaves,omitempty"`   // see [State.StoresLeaves]
 
 	// These need a placement.
 	Move       *Move    `json:"move,omitempty"`
@@ -54,6 +55,7 @@ type Begin struct {
 	Voters   [][]string `json:"voters,omitempty"` // by shard, see [FirstVoters]; nil without Settings.Replicas
 
 	KeepsFindings bool `json:"keepsFindings,omitempty"` // see [State.KeepsFindings]
+	StoresLeaves  bool `json:"storesLeaves,omitempty"`  // see [State.StoresLeaves]
 }
 
 // Encode returns the command as an entry.
@@ -121,6 +123,8 @@ func (s *State) apply(c Command) (*State, error) {
 		n.Findings, n.KeepsFindings = n.Findings.Apply(*c.Finding), true
 	case c.RoundExpiries:
 		n.RoundsExpiries = true
+	case c.StoreLeaves:
+		n.StoresLeaves = true
 	case c.Move != nil:
 		err = n.move(*c.Move)
 	case c.Settled != nil:
@@ -154,7 +158,7 @@ func (s *State) begin(b Begin) error {
 	if s.Birth != nil {
 		return refuse("the cluster is created already, as %s", s.Birth.Incarnation)
 	}
-	s.Birth, s.Settings, s.KeepsFindings = &b.Birth, b.Settings, b.KeepsFindings
+	s.Birth, s.Settings, s.KeepsFindings, s.StoresLeaves = &b.Birth, b.Settings, b.KeepsFindings, b.StoresLeaves
 	s.Nodes = make(map[string]Node, len(b.Nodes))
 	for _, n := range b.Nodes {
 		s.Nodes[n.ID] = n

@@ -8,9 +8,9 @@ import (
 // This file is the part of [Plan] that goes by bytes. A node's pressure is the part of its budget that it uses.
 
 const (
-	// overfullMax is the most pressure that moves may cause. A node has memory for twice its budget, and needs little
-	// of that for snapshots then: puts are refused, so the state hardly changes.
-	overfullMax = 1.5
+	// overfullMax is the most pressure that moves may cause. It is all the memory that a node has beside its reserve,
+	// and the node needs little of the part beyond its budget while writes are refused.
+	overfullMax = 4.0 / 3
 	// overfullJoining is what a joining node takes while a shard lacks a replica: it may replace the only full node.
 	overfullJoining = 1.125
 )

@@ -46,6 +46,10 @@ type State struct {
 
 	// RoundsExpiries says that the logs of shards may have the puts of write.expiry_step. Older programs refuse it.
 	RoundsExpiries bool `json:"roundsExpiries,omitempty"`
+
+	// StoresLeaves says that snapshots are written in format 9, and are installed in the place of the old state. Older
+	// programs refuse it.
+	StoresLeaves bool `json:"storesLeaves,omitempty"`
 }
 
 // Resync is a run of headcount resync that has come to its end.

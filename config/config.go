@@ -119,6 +119,7 @@ type Raft struct {
 	ElectionTimeout    time.Duration // a candidate without a majority tries again
 	LeaderLeaseTimeout time.Duration // a leader without word from a majority steps down
 	SnapshotBytes      int64         // log bytes since the last snapshot that start the next; no fewer than that has
+	ReplayMax          time.Duration // a snapshot is started sooner when applying the log would take so long
 	TrailingBytes      int64         // log bytes kept behind a snapshot for slow followers
 	DiskStallMax       time.Duration // a log write in progress for longer ends the process
 	LogStore           string        // bolt or wal: what holds the log on disk
@@ -188,6 +189,7 @@ func Default() *Config {
 			ElectionTimeout:    time.Second,
 			LeaderLeaseTimeout: 500 * time.Millisecond,
 			SnapshotBytes:      64 * mib,
+			ReplayMax:          10 * time.Second,
 			TrailingBytes:      16 * mib,
 			DiskStallMax:       20 * time.Second,
 			LogStore:           "wal",

@@ -81,6 +81,7 @@ func keys(c *Config) []key {
 			span("leader_lease_timeout", &c.Raft.LeaderLeaseTimeout, 10*time.Millisecond, time.Minute),
 			retired("spare_delay"),
 			size("snapshot_bytes", &c.Raft.SnapshotBytes, 64*kib, 64*gib),
+			span("replay_max", &c.Raft.ReplayMax, 10*time.Millisecond, time.Hour),
 			size("trailing_bytes", &c.Raft.TrailingBytes, 64*kib, 64*gib),
 			span("disk_stall_max", &c.Raft.DiskStallMax, time.Second, 10*time.Minute),
 			text("log_store", &c.Raft.LogStore, oneOf("bolt", "wal")),

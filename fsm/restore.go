@@ -6,14 +6,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 )
 
 // Restore replaces the state by that of a snapshot. It builds the new state aside
 // and swaps it in only when every frame, every count and the digest are right;
 // otherwise the machine is as it was. It implements [raft.FSM].
-func (m *Machine) Restore(r io.ReadCloser) error {
+func (m *Machine) Restore(r io.ReadCloser) error { return m.restore(r, func() {}) }
+
+// restore calls accepted after the first header.
+func (m *Machine) restore(r io.ReadCloser, accepted func()) error {
 	defer r.Close() // every byte was checked: its error would say nothing
-	st, err := readSnapshot(r, m.config, m.spool)
+	st, err := readSnapshot(r, m.config, m.spool, sync.OnceFunc(accepted))
 	if err != nil {
 		return fmt.Errorf("restoring shard %d: %w", m.config.Shard, err)
 	}
@@ -50,7 +54,7 @@ type restorer struct {
 	ended    bool
 }
 
-func readSnapshot(r io.Reader, c Config, s Spool) (*state, error) {
+func readSnapshot(r io.Reader, c Config, s Spool, accepted func()) (*state, error) {
 	frames := newFrameReader(r)
 	x := restorer{config: c, state: newState(c, s), byNumber: make(map[uint64]*restoredSegment)}
 	for !x.ended {
@@ -61,6 +65,7 @@ func readSnapshot(r io.Reader, c Config, s Spool) (*state, error) {
 		if err := x.frame(kind, payload); err != nil {
 			return nil, fmt.Errorf("%w: frame %q: %w", ErrSnapshot, kind, err)
 		}
+		accepted()
 	}
 	return x.state, frames.end()
 }

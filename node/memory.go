@@ -27,18 +27,31 @@ const (
 	reportedMemoryAge = 3 * vitalsEvery
 )
 
-// MemoryBudget returns what memberships may take of a node's limit. They are there twice while a snapshot from
-// another node is installed, and up to twice while one is written.
-func (o *Options) MemoryBudget(limit int64) int64 { return o.budgetFor(limit, o.Shards) }
+// MemoryBudget returns what memberships may take of a node's limit, once no node runs an older program.
+func (o *Options) MemoryBudget(limit int64) int64 { return shareOf(o.roomFor(limit, o.Shards), true) }
 
-func (o *Options) budgetFor(limit int64, shards int) int64 {
+// roomFor returns what is left of a limit after the node's reserve.
+func (o *Options) roomFor(limit int64, shards int) int64 {
 	beside := memoryBase + int64(shards)*(memoryPerShard+int64(o.QueueBytesMax)+o.OutboxMemoryBytes)
-	return max(limit-max(beside, limit/4), limit/4) / 2
+	return max(limit-max(beside, limit/4), limit/4)
+}
+
+// shareOf returns the part of some room that memberships may take. The rest is for undo records, splits and repairs.
+// Older programs need half of it, because they hold two states while they install a snapshot.
+func shareOf(room int64, upgraded bool) int64 {
+	if upgraded {
+		return room / 4 * 3
+	}
+	return room / 2
+}
+
+func (n *Node) budgetFor(limit int64, shards int) int64 {
+	return shareOf(n.options.roomFor(limit, shards), n.document.Newest().StoresLeaves)
 }
 
 // ceilingFor returns what memberships may take for the moment of a split, which borrows the room of the queues.
 func (o *Options) ceilingFor(limit int64, shards int) int64 {
-	return max(limit-memoryBase-int64(shards)*memoryPerShard, 2*o.budgetFor(limit, shards))
+	return max(limit-memoryBase-int64(shards)*memoryPerShard, o.roomFor(limit, shards))
 }
 
 // memory keeps the memberships within what each node can restart with. A follower cannot refuse what
@@ -107,9 +120,9 @@ func (n *Node) whoIsFull(c *core, gauges map[string]*gauge) *fullMemory {
 		} else if heard && r.Vitals != nil {
 			first, used = &known, g.correct(r.Vitals.Memory.MembershipsBytes)
 		}
-		budget := n.options.budgetFor(g.limit, shards)
+		budget := n.budgetFor(g.limit, shards)
 		if isSelf && n.memory.budget.Swap(budget) != budget && n.options.MemoryBudgetChanged != nil {
-			n.options.MemoryBudgetChanged(budget)
+			n.options.MemoryBudgetChanged(shareOf(n.options.roomFor(g.limit, shards), true))
 		}
 		if used > budget && *first == nil && used > budget+n.overdraft(c, g.limit, shards, n.peers.Alive) {
 			*first = newFullMemory(id, budget, g.limit)

@@ -179,7 +179,7 @@ func (n *Node) run() {
 	n.done.Go(func() { raftgroup.TakeSnapshots(n.ctx, n.groups.All) })
 	for _, part := range []func(context.Context){
 		n.peers.Run, n.members.Run, n.keepClock, n.keepCore, n.watchShards, n.watchMemory, n.reclaim, n.memory.freeGarbage,
-		n.watchResyncs, n.watchSetAside, n.watchFindings, n.watchVitals, n.announceRounding,
+		n.watchResyncs, n.watchSetAside, n.watchFindings, n.watchVitals, n.announceRounding, n.announceLeaves,
 	} {
 		n.done.Go(func() { part(n.ctx) })
 	}

@@ -57,7 +57,7 @@ type Options struct {
 	Raft          raftgroup.Config
 	// RoundsExpiries says that this node is given rounded puts. Until one node says so, they are applied as plain ones.
 	RoundsExpiries bool
-	// MemoryBudgetChanged, if set, is told what memberships may take of MemoryLimit, which depends on the shards held.
+	// MemoryBudgetChanged, if set, is told the [Options.MemoryBudget] of MemoryLimit for the shards that the node holds.
 	MemoryBudgetChanged func(budget int64)
 	// Schedule parses a schedule in a time zone.
 	Schedule func(expression, timeZone string) (Schedule, error)

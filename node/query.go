@@ -109,7 +109,11 @@ func (k query[Q, A]) askReplica(ctx context.Context, n *Node, r *replica.Replica
 		}
 		defer n.scans.leave()
 	}
+	installs := r.Installs()
 	at, changed := stamped(r.Machine, func(counted) { reply.Answer, err = k.answer(ctx, n, r, q) })
+	if r.Installs() != installs&^1 {
+		return reply, &Behind{Reason: fmt.Sprintf("the replica of shard %d on node %s is installing a snapshot: ask again", r.Shard, r.Self)}
+	}
 	if isScan && changed != nil {
 		// Scans take so long that a series of replacements of other segments could keep them from ever finishing.
 		if now := r.Machine.Shape(); now.Children == at.Children && n.core.Load().agree(at.Replaced, now.Replaced, heavy.scanned()) {

@@ -111,7 +111,7 @@ func restore(o Options, from origin, tell Survey) (err error) {
 }
 
 func offlineGroup(o Options, groupsDir, name string, machine raft.FSM) raftgroup.Options {
-	return raftgroup.Options{Config: o.Raft, Dir: groupsDir, Name: name, Node: o.Self.ID, Machine: machine, Logger: o.Logger}
+	return raftgroup.Options{Config: o.Raft, Dir: groupsDir, Name: name, Node: o.Self.ID, Machine: machine, Logger: o.Logger, Upgraded: func() bool { return true }}
 }
 
 func rebuild(o Options, dir *datadir.Dir, from origin, tell Survey) error {
@@ -165,6 +165,7 @@ func successor(o Options, s cluster.State, incarnation, instance string) *cluste
 		file.Growth = cluster.Growth{}
 	}
 	s.Birth, s.Revision, s.FromFile, s.Shards, s.Preparing = &birth, s.Revision+forkGap, &file, nil, nil
+	s.StoresLeaves = true
 	s.Resynced, s.Findings, s.NeedsResync = nil, nil, s.NeedsResync || s.Settings.OutboxBytesMax > 0
 	s.Nodes = map[string]cluster.Node{
 		self.ID: {ID: self.ID, Instance: instance, HTTP: self.HTTP, Peer: self.Peer, Gossip: self.Gossip, State: cluster.Member},

@@ -28,7 +28,7 @@ func (n *Node) load() (load cluster.Load, known bool) {
 	for id := range limits {
 		load.Free[id] = 0
 	}
-	load.BudgetOf = func(id string, shards int) int64 { return n.options.budgetFor(limits[id], shards) } // 0 of 0
+	load.BudgetOf = func(id string, shards int) int64 { return n.budgetFor(limits[id], shards) } // 0 of 0
 	load.SetFree(c.document)
 	return load, known
 }
@@ -36,7 +36,7 @@ func (n *Node) load() (load cluster.Load, known bool) {
 // room returns what this node knows of the memory of all. One that is down has the limit that it last reported; one
 // that was never heard is taken to be like this one.
 func (n *Node) room(c *core) cluster.Room {
-	room := cluster.Room{Limits: make(map[string]int64), Budget: n.options.budgetFor, Ceiling: n.options.ceilingFor}
+	room := cluster.Room{Limits: make(map[string]int64), Budget: n.budgetFor, Ceiling: n.options.ceilingFor}
 	room.Load, _ = n.load()
 	room.InPlace = n.peers.LowestVersion() >= peers.VersionPreparedSplits
 	for id := range c.document.Nodes {
@@ -54,7 +54,7 @@ func (n *Node) presentRoom() cluster.Room {
 	if c := n.core.Load(); c != nil {
 		return n.room(c)
 	}
-	return cluster.Room{Budget: n.options.budgetFor, Ceiling: n.options.ceilingFor}
+	return cluster.Room{Budget: n.budgetFor, Ceiling: n.options.ceilingFor}
 }
 
 // overdraft returns by how much a node may exceed its budget before writes are refused. Splits take a little memory
@@ -67,8 +67,8 @@ func (n *Node) overdraft(c *core, limit int64, shards int, alive func(node strin
 	if !growing {
 		return 0
 	}
-	budget := n.options.budgetFor(limit, shards)
-	return min(n.options.ceilingFor(limit, shards)/2-budget, budget/8)
+	budget := n.budgetFor(limit, shards)
+	return min(shareOf(n.options.ceilingFor(limit, shards), c.document.StoresLeaves)-budget, budget/8)
 }
 
 // sizeOf counts the segments and the live memberships of a shard, as far as they are known.

@@ -1,8 +1,11 @@
 package node
 
 import (
+	"context"
 	"slices"
 
+	"headcount/cluster"
+	"headcount/internal/wait"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
 )
@@ -20,4 +23,16 @@ func (n *Node) usesVersion3() bool {
 	c, s := n.core.Load(), n.document.Newest()
 	return s.IsPlaced() || s.FromFile != nil || len(s.Replaced) > 0 ||
 		c != nil && slices.ContainsFunc(c.replicas(), func(r *replica.Replica) bool { return r.Machine.HasListOps() })
+}
+
+// announceLeaves sets [cluster.State.StoresLeaves] as soon as all nodes understand it. From then on no older program
+// joins or comes back.
+func (n *Node) announceLeaves(ctx context.Context) {
+	for ; ctx.Err() == nil && !n.document.Newest().StoresLeaves; wait.Pause(ctx, peers.ReportEvery) {
+		if n.document.Newest().Birth != nil && n.peers.AllHave(peers.VersionLeaves) == nil {
+			if err := n.members.Propose(ctx, cluster.Command{StoreLeaves: true}); err != nil {
+				n.logger.Debug("snapshots are still written for older programs", "err", err)
+			}
+		}
+	}
 }

@@ -92,7 +92,7 @@ func (n *Node) measureMemory(c *core) peers.MemoryUse {
 	used, shards := c.usedBy(n.options.Self.ID, c.usedBytes())
 	m := peers.MemoryUse{MembershipsBytes: used, LimitBytes: n.options.MemoryLimit}
 	if m.LimitBytes > 0 {
-		m.BudgetBytes = n.options.budgetFor(m.LimitBytes, shards)
+		m.BudgetBytes = n.budgetFor(m.LimitBytes, shards)
 	}
 	var mapped, resident int64 // pages
 	if text, err := os.ReadFile("/proc/self/statm"); err == nil {

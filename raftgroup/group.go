@@ -41,6 +41,7 @@ type Config struct {
 	ElectionTimeout    time.Duration
 	LeaderLeaseTimeout time.Duration
 	SnapshotBytes      int64         // a snapshot is due after so much log, or as much as the last one has
+	ReplayMax          time.Duration // or sooner, when the groups of a node would take so long to apply their logs; 0: never
 	TrailingBytes      int64         // of log kept behind a snapshot, for followers that lag
 	DiskStallMax       time.Duration // a write that takes longer ends the process
 	LogStore           LogStoreKind
@@ -67,6 +68,10 @@ type Options struct {
 	Logger    *slog.Logger
 
 	MayVoteFor func(node string) bool // nil: for any candidate
+	// ClaimOf returns another node's [Group.ClaimsSnapshot], and when it was asked. If it is nil, replicas take no turns.
+	ClaimOf func(node string) (claims bool, asked time.Time, heard bool)
+	// Upgraded reports whether no node of version 8 or earlier can come back, so that snapshots are cheap; nil: one can.
+	Upgraded func() bool
 }
 
 // Group is this node's replica of one Raft group.
@@ -87,10 +92,10 @@ type Group struct {
 	loss            atomic.Pointer[error] // see [Group.Loss]
 
 	leadership       leadership
-	configChanges    atomic.Int32 // that may not be committed yet
-	configMu         sync.Mutex   // held while Raft's timeouts or trailing logs are changed
-	snapshotDelay    float64      // see snapshotDelayMax; belongs to the goroutine that takes snapshots
-	snapshotRetry    time.Time    // so does this
+	configChanges    atomic.Int32              // that may not be committed yet
+	configMu         sync.Mutex                // held while Raft's timeouts or trailing logs are changed
+	snapshotRetry    time.Time                 // belongs to the goroutine that takes snapshots
+	claimed          atomic.Pointer[time.Time] // since when it claims the turn for one; nil: it does not
 	snapshotWanted   atomic.Bool
 	snapshotRequired atomic.Uint64 // an index
 	snapshotForPurge atomic.Uint64 // the same

@@ -77,8 +77,9 @@ type durableMachine struct {
 func (m durableMachine) Apply(l *raft.Log) any {
 	m.group.store.Wait(l.Index)
 	m.group.store.Commit(logstore.Position{Index: l.Index, Term: l.Term})
-	m.group.applied.add(l)
-	defer m.group.applies.Since(time.Now())
+	began := time.Now()
+	defer m.group.applied.add(l, began)
+	defer m.group.applies.Since(began)
 	return m.FSM.Apply(l)
 }
 

@@ -21,7 +21,7 @@ import (
 // [Group.Run] to act as its leader. If what is on disk is damaged, the error is a [*Damage].
 func Open(o Options) (_ *Group, err error) {
 	dir := filepath.Join(o.Dir, o.Name)
-	g := &Group{options: o, logger: o.Logger.With("group", o.Name), snapshotDelay: drawSnapshotDelay()}
+	g := &Group{options: o, logger: o.Logger.With("group", o.Name)}
 	g.leadership.init()
 	stopped, stop := context.WithCancel(context.Background())
 	g.stop = stop
@@ -86,6 +86,7 @@ func (g *Group) openFiles(dir string, logger hclog.Logger) (err error) {
 	if g.snapshots, err = openSnapshots(dir, logger); err != nil {
 		return err
 	}
+	g.snapshots.Upgraded = g.options.Upgraded
 	o := logstore.Options{
 		Dir: dir, Kind: logstore.Kind(g.options.LogStore), SegmentBytes: g.options.segmentBytes,
 		Covered: g.snapshots.Covered, Witness: g.options.Witness, Logger: logger, Fatal: g.options.Fatal,

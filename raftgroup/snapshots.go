@@ -3,7 +3,6 @@ package raftgroup
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"strings"
 	"sync"
 	"time"
@@ -19,10 +18,9 @@ const (
 	trailingEntriesMin = 64
 	trailingEntriesMax = 1 << 20
 
-	// snapshotDelayMax is the share of the log that a snapshot may wait for beyond what is
-	// due. A shard's log is the same on all nodes: without it they would all take theirs in
-	// the same second, and with it hardly ever.
-	snapshotDelayMax = 0.25
+	// snapshotWritesMax is the budget of disk writes: however long a replay would take, a group's snapshots write at
+	// most so many times as much as its log.
+	snapshotWritesMax = 4
 
 	// snapshotPutOff begins Raft's error while a change of the configuration is the last entry.
 	snapshotPutOff = "cannot take snapshot now"
@@ -36,11 +34,9 @@ const (
 // other, so that they never all write at once. groups lists them, and is asked again each time.
 func TakeSnapshots(ctx context.Context, groups func() []*Group) {
 	for ctx.Err() == nil {
-		for _, g := range groups() {
-			if time.Now().Before(g.snapshotRetry) {
-				continue
-			}
-			if (g.snapshotWanted.Swap(false) || g.OwesSnapshot() || g.SnapshotsForPurge() || g.snapshotDue(g.options.SnapshotBytes)) && ctx.Err() == nil {
+		all := groups()
+		for _, g := range all {
+			if ctx.Err() == nil && !time.Now().Before(g.snapshotRetry) && g.mustSnapshot(max(len(all)-1, 1)) { // one is the cluster group
 				g.snapshot(ctx)
 			}
 		}
@@ -57,28 +53,43 @@ func (g *Group) RequireSnapshot(index uint64) { g.snapshotRequired.Store(index) 
 // OwesSnapshot reports whether the snapshot that was last required is still missing.
 func (g *Group) OwesSnapshot() bool { return g.snapshots.Covered() < g.snapshotRequired.Load() }
 
-// snapshotDue reports whether the log has grown by so many bytes since the last snapshot,
-// and by as many as that has: so however much a group holds, its snapshots write no more
-// than its log does. It waits for up to snapshotDelayMax more, each time another share.
-func (g *Group) snapshotDue(bytesMin int64) bool {
+// mustSnapshot reports whether the replica is to take a snapshot now. One that is only due waits for its turn, unless
+// the log has become twice as long as it should ever be.
+func (g *Group) mustSnapshot(shards int) bool {
+	if g.snapshotWanted.Swap(false) || g.OwesSnapshot() || g.SnapshotsForPurge() {
+		return true
+	}
+	due, overdue := g.snapshotDue(g.options.SnapshotBytes, g.options.ReplayMax/time.Duration(shards))
+	if !due {
+		g.claimed.Store(nil)
+	}
+	return overdue || due && g.hasTurn()
+}
+
+// snapshotDue reports whether the log has grown by so many bytes since the last snapshot, and by as many as that has.
+// A part of those is enough if applying them has taken so long.
+func (g *Group) snapshotDue(bytesMin int64, replayMax time.Duration) (due, overdue bool) {
 	_, log := g.applied.sinceSnapshot()
 	if log.bytes < bytesMin {
-		return false
+		return false, false
 	}
 	list, err := g.snapshots.List() // newest first
 	if err != nil {
 		g.logger.Error("the size of the last snapshot is not known, and the next one is taken", "err", err)
 	}
-	due := bytesMin
+	size := bytesMin
 	if len(list) > 0 {
-		due = max(due, list[0].Size)
+		size = max(size, list[0].Size)
 	}
-	return float64(log.bytes) >= float64(due)*(1+g.snapshotDelay)
+	slow := replayMax > 0 && log.took >= replayMax && g.options.Upgraded != nil && g.options.Upgraded()
+	return log.bytes >= size || slow && log.bytes >= size/snapshotWritesMax, log.bytes >= 2*size
 }
 
 // snapshot takes a snapshot, or puts it off while one from the leader is installed. It does not wait
 // for that, because the other groups' snapshots would wait too.
 func (g *Group) snapshot(ctx context.Context) {
+	g.claim()
+	defer g.claimed.Store(nil)
 	if !g.transport.UnlessInstalling(func() { g.takeSnapshot(ctx) }) {
 		g.WantSnapshot()
 	}
@@ -99,8 +110,7 @@ func (g *Group) takeSnapshot(ctx context.Context) {
 	switch {
 	case err == nil:
 		g.applied.cover(applied)
-		g.snapshotDelay = drawSnapshotDelay()
-		g.logger.Info("snapshot taken", "logBytes", log.bytes, "took", time.Since(began).Round(time.Millisecond))
+		g.logger.Info("snapshot taken", "logBytes", log.bytes, "replay", log.took.Round(time.Millisecond), "took", time.Since(began).Round(time.Millisecond))
 	case errors.Is(err, raft.ErrNothingNewToSnapshot) || ctx.Err() != nil:
 	case strings.HasPrefix(err.Error(), snapshotPutOff):
 	default:
@@ -109,8 +119,6 @@ func (g *Group) takeSnapshot(ctx context.Context) {
 		g.snapshotRetry = time.Now().Add(snapshotRetryAfter)
 	}
 }
-
-func drawSnapshotDelay() float64 { return snapshotDelayMax * rand.Float64() }
 
 // Installing returns the index of the snapshot that this replica is receiving from a leader or
 // restoring, or 0.
@@ -123,7 +131,10 @@ func (g *Group) LogBytesSinceSnapshot() int64 {
 }
 
 // logSize is an amount of log.
-type logSize struct{ bytes, entries int64 }
+type logSize struct {
+	bytes, entries int64
+	took           time.Duration // to apply
+}
 
 // appliedLog is how much log the machine has applied since the group was opened, and how much of
 // that a snapshot covers. A restart applies again what none covers, so it is right from then on
@@ -133,8 +144,9 @@ type appliedLog struct {
 	total, covered logSize
 }
 
-func (a *appliedLog) add(l *raft.Log) {
+func (a *appliedLog) add(l *raft.Log, began time.Time) {
 	a.mu.Lock()
+	a.total.took += time.Since(began)
 	a.total.bytes += int64(len(l.Data) + entryOverheadBytes)
 	a.total.entries++
 	a.mu.Unlock()
@@ -152,5 +164,5 @@ func (a *appliedLog) cover(total logSize) {
 func (a *appliedLog) sinceSnapshot() (total, uncovered logSize) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.total, logSize{a.total.bytes - a.covered.bytes, a.total.entries - a.covered.entries}
+	return a.total, logSize{a.total.bytes - a.covered.bytes, a.total.entries - a.covered.entries, a.total.took - a.covered.took}
 }

@@ -1,40 +1,91 @@
 package raftgroup
 
-import "testing"
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+)
 
-// The next snapshot waits until the log has grown by as much as the last one has, and by
-// a share that differs from node to node.
-func TestSnapshotsWriteNoMoreThanTheLog(t *testing.T) {
+// The next snapshot waits until the log has grown by as much as the last one has, or by a quarter of that if a replay
+// would take too long.
+func TestSnapshotsKeepToTheirBudgetOfWrites(t *testing.T) {
 	t.Parallel()
 	r := startReplicas(t, 1).all[0]
 	for range 300 {
 		r.mustApply(t, "some words")
 	}
-	if !r.snapshotDue(1) {
+	if due, _ := r.snapshotDue(1, 0); !due {
 		t.Fatal("the first snapshot is not due")
 	}
-	before := r.snapshotDelay
 	r.snapshot(t.Context())
-	delay := r.snapshotDelay
-	if delay == before || delay < 0 || delay >= snapshotDelayMax {
-		t.Fatalf("snapshots are delayed by %v and %v of the log", before, delay)
-	}
 	list, err := r.snapshots.List()
 	if err != nil || len(list) != 1 {
 		t.Fatal(list, err)
 	}
-	for {
+	for size, overdue := list[0].Size, false; !overdue; {
 		r.mustApply(t, "x")
 		bytes := r.LogBytesSinceSnapshot()
-		enough := float64(bytes) >= float64(list[0].Size)*(1+delay)
-		if due := r.snapshotDue(1); due != enough {
-			t.Fatalf("after %d bytes of log and a snapshot of %d, the next is due: %v", bytes, list[0].Size, due)
+		for _, c := range []struct {
+			bytesMin  int64
+			replayMax time.Duration
+			upgraded  bool
+			want      bool
+		}{
+			{1, time.Hour, true, bytes >= size},
+			{1, time.Nanosecond, true, bytes >= size/4},
+			{1, time.Nanosecond, false, bytes >= size},
+			{bytes + 1, time.Nanosecond, true, false},
+		} {
+			r.options.Upgraded = func() bool { return c.upgraded }
+			if due, _ := r.snapshotDue(c.bytesMin, c.replayMax); due != c.want {
+				t.Fatalf("%+v: after %d bytes of log and a snapshot of %d, the next is due: %v", c, bytes, size, due)
+			}
 		}
-		if r.snapshotDue(bytes + 1) {
-			t.Fatal("it is due before the least that is asked for")
+		if _, overdue = r.snapshotDue(1, 0); overdue != (bytes >= 2*size) {
+			t.Fatalf("after %d bytes of log and a snapshot of %d, the next is overdue: %v", bytes, size, overdue)
 		}
-		if enough {
-			return
+	}
+}
+
+// Each replica hears the others' claims late, and acts at random moments.
+func TestReplicasTakeTurns(t *testing.T) {
+	t.Parallel()
+	g := startReplicas(t, 3)
+	g.awaitLeader().mustApply(t, "x")
+	type report struct {
+		claims bool
+		asked  time.Time
+	}
+	heard := map[[2]string]report{}
+	for _, r := range g.all {
+		for len(r.Voters()) < 3 {
+			time.Sleep(time.Millisecond)
+		}
+		r.options.ClaimOf = func(node string) (bool, time.Time, bool) {
+			theirs := heard[[2]string{r.options.Node, node}]
+			return theirs.claims, theirs.asked, node != r.options.Node
+		}
+	}
+	random := rand.New(rand.NewPCG(1, 0))
+	for round := range 200 {
+		var taking *replica
+		left := slices.Clone(g.all)
+		for step := 0; len(left) > 0; step++ {
+			from, to := g.all[random.IntN(3)], g.all[random.IntN(3)]
+			heard[[2]string{to.options.Node, from.options.Node}] = report{from.ClaimsSnapshot(), time.Now()}
+			switch r := left[random.IntN(len(left))]; {
+			case step > 10_000:
+				t.Fatalf("round %d: %d replicas get no turn", round, len(left))
+			case r == taking && random.IntN(10) == 0:
+				r.claimed.Store(nil)
+				taking, left = nil, slices.DeleteFunc(left, func(other *replica) bool { return other == r })
+			case r == taking || !r.hasTurn():
+			case taking != nil:
+				t.Fatalf("round %d: %s and %s have the turn", round, r.options.Node, taking.options.Node)
+			default:
+				taking = r
+			}
 		}
 	}
 }

@@ -106,10 +106,18 @@ func (g *Groups) open(o raftgroup.Options) (*raftgroup.Group, error) {
 func (g *Groups) options(number uint32, name string, machine raft.FSM, healed bool) raftgroup.Options {
 	return raftgroup.Options{
 		Config: g.Raft, Number: number, Name: name, Dir: g.Dir.Groups(), HadData: g.Dir.Knows(name) && !healed, Node: g.Dir.ID,
-		Witness: g.Dir.Witness(name), MayVoteFor: g.Peers.HasMet,
+		Witness: g.Dir.Witness(name), MayVoteFor: g.Peers.HasMet, Upgraded: g.Upgraded,
+		ClaimOf: func(node string) (bool, time.Time, bool) {
+			theirs, asked, heard := g.Peers.Group(node, name)
+			return theirs.Claims, asked, heard
+		},
 		Machine: machine, Host: g.host, Transport: g.Peers.Transport, Address: g.Peers.Address, Fatal: g.Fatal, Logger: g.Logger,
 	}
 }
+
+// Upgraded reports whether snapshots need not be readable by older programs. It goes by the document on disk, which
+// keeps those from starting.
+func (g *Groups) Upgraded() bool { return g.Document.Stored().StoresLeaves }
 
 // HasShard reports whether this node has a replica of a shard on disk, or should have.
 func (g *Groups) HasShard(shard uint32) bool {

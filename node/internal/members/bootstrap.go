@@ -141,6 +141,7 @@ func (m *Members) firstDocument(hellos []peers.Hello, now int64) (*cluster.Begin
 		b.Settings.SplitAuto = b.Settings.SplitAuto && h.Version >= peers.VersionPreparedSplits // older programs refuse it
 	}
 	b.KeepsFindings = !slices.ContainsFunc(hellos, func(h peers.Hello) bool { return h.Version < peers.VersionFindings })
+	b.StoresLeaves = !slices.ContainsFunc(hellos, func(h peers.Hello) bool { return h.Version < peers.VersionLeaves })
 	b.Voters = cluster.FirstVoters(b.Nodes, b.Birth.Shards, b.Settings.Replicas)
 	return b, nil
 }

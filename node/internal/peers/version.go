@@ -18,10 +18,11 @@ import (
 //	6  purges, and cluster.purge_within; resynchronizing with PostgreSQL
 //	7  findings, in reports and in the document
 //	8  rounded puts, for write.expiry_step
+//	9  snapshot format 9
 //
 // KindIdentify, KindAudience, KindUsers, KindTicks, KindFigures and tunnels need no version: a node that lacks them
 // refuses, and the asker turns to another or does without.
-const Version = 8
+const Version = 9
 
 // VersionHealing is the first one whose leaders take the vote of a damaged replica.
 const VersionHealing = 2
@@ -47,6 +48,9 @@ const VersionFindings = 7
 // VersionRounding is the first one whose nodes apply rounded puts.
 const VersionRounding = 8
 
+// VersionLeaves is the first one whose nodes read snapshots of format 9, and free their state before they install one.
+const VersionLeaves = 9
+
 // LowestVersion returns the version that all nodes of the cluster have.
 //
 // It comes from the reports that nodes exchange. The cluster's document could not keep it, since nodes
@@ -71,6 +75,8 @@ func (p *Peers) LowestVersion() int {
 // VersionToRead returns the first version that can read a document.
 func VersionToRead(s *cluster.State) int {
 	switch {
+	case s.StoresLeaves:
+		return VersionLeaves
 	case s.RoundsExpiries:
 		return VersionRounding
 	case s.KeepsFindings:

@@ -3,8 +3,6 @@ package replica
 import (
 	"encoding/hex"
 	"fmt"
-	"io"
-	"runtime"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -45,6 +43,9 @@ type replicaMachine struct{ *Replica }
 
 // Apply implements [raft.FSM]. Every replica notes its digest at the same indexes.
 func (m replicaMachine) Apply(l *raft.Log) any {
+	if m.isVacant() {
+		return nil
+	}
 	began := time.Now()
 	result := m.Machine.Apply(l)
 	m.applying.Add(int64(time.Since(began)))
@@ -74,19 +75,8 @@ func (m replicaMachine) tellOwner() {
 // Snapshot implements [raft.FSM]. There is none after a split until a majority has the child: a replica that
 // got it would skip the split, and never make the child.
 func (m replicaMachine) Snapshot() (raft.FSMSnapshot, error) {
-	if m.hasNewChild(m.Document.Stored()) {
+	if m.isVacant() || m.hasNewChild(m.Document.Stored()) {
 		return nil, raft.ErrNothingNewToSnapshot
 	}
-	if m.Group.OwesSnapshot() || m.Group.SnapshotsForPurge() { // all replicas may take those at the same time
-		return m.Machine.PacedSnapshot(), nil
-	}
-	return m.Machine.Snapshot()
-}
-
-// Restore implements [raft.FSM]. It frees the old state at once: the garbage collector does not know its size.
-func (m replicaMachine) Restore(snapshot io.ReadCloser) error {
-	defer runtime.GC()
-	defer m.owner.Changed()
-	defer func() { m.purges.restore(m.Machine.Horizon()) }()
-	return m.Machine.Restore(snapshot)
+	return m.Machine.PacedSnapshot(), nil
 }

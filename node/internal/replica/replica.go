@@ -5,6 +5,7 @@
 //	progress.go            knows how fresh it is, and so whether it answers reads
 //	stall.go, hang.go      acts when it does not follow its log
 //	divergence.go          compares its state with the others', and gives up if a majority has another
+//	install.go             gives up its memberships to install a leader's snapshot
 //	spool.go               keeps its outbox within memory
 //	purge.go               rids its files of old user IDs
 //	prepare.go             gets ready for a split; the leader tells the cluster when enough replicas are
@@ -72,7 +73,8 @@ type Replica struct {
 
 	settled  atomic.Uint64 // see [Replica.SettledTerm]
 	progress progress
-	answers  atomic.Bool // see [Replica.Serves]
+	answers  atomic.Bool   // see [Replica.Serves]
+	installs atomic.Uint64 // see [Replica.Installs]
 
 	digests  digests
 	disputed atomic.Bool // replicas differ, and no majority agrees
@@ -98,6 +100,7 @@ func Open(ctx context.Context, env *Env, owner Owner, shard uint32, start Start)
 		if r.Machine, err = NewMachine(*r.birth(), shard, env.Dir.Spool(), env.OutboxMemoryBytes); err != nil {
 			return nil, err
 		}
+		r.Machine.WriteOlderWhile(func() bool { return !env.Groups.Upgraded() })
 	}
 	r.purges.since.Store(r.Machine.Horizon().Since()) // the cluster's birth, unless it is a seed
 	if !start.AsOf.IsZero() {

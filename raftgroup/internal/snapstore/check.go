@@ -1,11 +1,7 @@
 package snapstore
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
-	"hash/crc32"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -28,12 +24,10 @@ func (s *Store) findIntact(fresh bool) error {
 		if s.intact != nil {
 			continue
 		}
-		err := s.checkMeta(meta.ID, meta.Index, meta.Term)
-		if err == nil {
-			err = s.openIntact(meta, fresh)
-		}
-		switch {
+		switch checked, data, err := s.openState(meta.ID, !fresh); {
 		case err == nil:
+			s.intact = &openSnapshot{checked, data}
+			s.covered.Store(checked.Index)
 		case disk.IsDamage(err):
 			s.damaged = append(s.damaged, meta.ID)
 		default:
@@ -50,20 +44,6 @@ func (s *Store) findIntact(fresh bool) error {
 		}
 	}
 	return nil
-}
-
-func (s *Store) openIntact(meta *raft.SnapshotMeta, fresh bool) (err error) {
-	var data io.ReadCloser
-	if fresh {
-		data, err = os.Open(filepath.Join(s.dir, meta.ID, stateFile))
-	} else {
-		meta, data, err = s.files.Open(meta.ID) // it verifies the checksum of the state
-	}
-	if err == nil {
-		s.intact = &openSnapshot{meta, data}
-		s.covered.Store(meta.Index)
-	}
-	return err
 }
 
 // indexInID returns the index of a snapshot by its name, which begins with the term and the index.
@@ -127,39 +107,4 @@ func (s *Store) takeIntact(id string) *openSnapshot {
 	}
 	s.intact = nil
 	return intact
-}
-
-// metaSum returns the line that follows the JSON in a snapshot's meta.json. Raft ignores it, and its own
-// checksum covers only the state.
-func metaSum(meta []byte) []byte {
-	return fmt.Appendf(nil, "crc32c %08x\n", crc32.Checksum(meta, crc32.MakeTable(crc32.Castagnoli)))
-}
-
-// sealMeta appends the checksum to meta.json. If the process is killed first, the snapshot is still
-// valid, like those of versions that wrote no checksum.
-func (s *Store) sealMeta(id string) error {
-	path := filepath.Join(s.dir, id, metaFile)
-	meta, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
-	if err != nil {
-		return err
-	}
-	_, err = file.Write(metaSum(meta))
-	return errors.Join(err, disk.Fdatasync(file), file.Close())
-}
-
-func (s *Store) checkMeta(id string, index, term uint64) error {
-	data, err := os.ReadFile(filepath.Join(s.dir, id, metaFile))
-	if err != nil {
-		return err
-	}
-	end := bytes.IndexByte(data, '\n') + 1
-	sum := metaSum(data[:end])
-	if !strings.HasPrefix(id, fmt.Sprintf("%d-%d-", term, index)) || len(data) == end+len(sum) && !bytes.Equal(data[end:], sum) {
-		return fmt.Errorf("%s of snapshot %s is damaged", metaFile, id)
-	}
-	return nil
 }

@@ -1,5 +1,5 @@
-// Package snapstore keeps the snapshots of one Raft group. [Store] is hashicorp/raft's file store,
-// with what that lacks.
+// Package snapstore keeps the snapshots of one Raft group. [Store] has the files of hashicorp/raft's file
+// store, and adds what that lacks.
 //
 // # Guarantees
 //
@@ -16,6 +16,7 @@
 //	a snapshot is synced only once, at its end          sink.go
 //	a sink that fails leaves its files, and one open    sink.go
 //	an old snapshot is deleted all at once              store.go
-//	a snapshot's checksum leaves out its meta.json      check.go
-//	a snapshot's index is fixed before it is written    redate.go
+//	a snapshot's checksum is slow                       meta.go
+//	that checksum leaves out meta.json                  meta.go
+//	a snapshot's index is fixed before it is written    meta.go
 package snapstore

@@ -31,7 +31,7 @@ func (s *Store) Open(id string) (meta *raft.SnapshotMeta, _ io.ReadCloser, err e
 	if intact := s.takeIntact(id); intact != nil {
 		meta, data = intact.meta, intact.data
 	} else {
-		meta, data, err = s.files.Open(id) // it verifies the checksum first
+		meta, data, err = s.openState(id, true)
 	}
 	s.mu.Lock()
 	r.data = data

@@ -2,79 +2,93 @@ package snapstore
 
 import (
 	"errors"
+	"fmt"
+	"hash"
+	"hash/crc32"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/hashicorp/raft"
+
+	"headcount/internal/durable"
 )
 
-// syncBytes is how much of a snapshot is written between two syncs, rounded up to whole writes. Raft's
-// own store syncs once, at the end, and the log on the same disk waits until that is done.
+// syncBytes is how much of a snapshot is written between two syncs, rounded up to whole writes. With one sync at the
+// end, the log on the same disk would wait until that is done.
 const syncBytes = 4 << 20
 
-// Create implements [raft.SnapshotStore].
+// Create implements [raft.SnapshotStore]. Its sink has no buffer.
 func (s *Store) Create(version raft.SnapshotVersion, index, term uint64,
-	configuration raft.Configuration, configurationIndex uint64, streams raft.Transport,
-) (raft.SnapshotSink, error) {
-	sink, err := s.files.Create(version, index, term, configuration, configurationIndex, streams)
-	if err != nil {
+	configuration raft.Configuration, configurationIndex uint64, _ raft.Transport,
+) (_ raft.SnapshotSink, err error) {
+	sink := &snapshotSink{store: s, sum: crc32.New(castagnoli), meta: meta{SnapshotMeta: raft.SnapshotMeta{
+		Version: version, ID: fmt.Sprintf("%d-%d-%d", term, index, time.Now().UnixMilli()),
+		Index: index, Term: term, Configuration: configuration, ConfigurationIndex: configurationIndex,
+	}}}
+	if s.Upgraded == nil || !s.Upgraded() {
+		sink.olderSum = newCRC64()
+	}
+	dir := s.unfinished(sink.ID())
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
-	// Raft does not give out its descriptor, but a sync through any descriptor covers the whole file.
-	file, err := os.OpenFile(filepath.Join(s.unfinished(sink.ID()), stateFile), os.O_WRONLY, 0)
-	if err != nil {
-		return nil, errors.Join(err, sink.Cancel())
+	if sink.file, err = os.Create(filepath.Join(dir, stateFile)); err != nil {
+		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
-	return &snapshotSink{SnapshotSink: sink, store: s, file: file, index: index}, nil
+	return sink, nil
 }
 
 // snapshotSink is a snapshot being written.
 type snapshotSink struct {
-	raft.SnapshotSink
-
-	store    *Store
-	file     *os.File // a second descriptor of the sink's file
-	index    uint64
-	unsynced int
-	closed   bool
+	store         *Store
+	meta          meta
+	file          *os.File
+	sum, olderSum hash.Hash // see [meta]; the second may be nil
+	unsynced      int
+	ended         bool
 }
 
+func (s *snapshotSink) ID() string { return s.meta.ID }
+
 func (s *snapshotSink) Write(p []byte) (n int, err error) {
-	n, err = s.SnapshotSink.Write(p)
-	s.unsynced += n
-	if s.unsynced >= syncBytes && err == nil {
-		err = s.store.sync(s.file)
-		s.unsynced = 0
+	n, err = s.file.Write(p)
+	if s.sum.Write(p[:n]); s.olderSum != nil {
+		s.olderSum.Write(p[:n])
+	}
+	s.meta.Size += int64(n)
+	if s.unsynced += n; s.unsynced >= syncBytes && err == nil {
+		s.unsynced, err = 0, s.store.sync(s.file)
 	}
 	return n, err
 }
 
-// Close syncs the rest, and makes the snapshot the newest. It may be called again.
+// Close syncs the rest, and makes the snapshot the newest. If that fails, it is removed. Close may be called again.
 func (s *snapshotSink) Close() error {
-	if s.closed {
+	if s.ended {
 		return nil
 	}
-	s.closed = true
-	if err := s.end(s.SnapshotSink.Close); err != nil {
-		return err
+	s.ended = true
+	if s.meta.CRC32C = s.sum.Sum(nil); s.olderSum != nil {
+		s.meta.CRC = s.olderSum.Sum(nil)
 	}
-	s.store.covered.Store(max(s.store.covered.Load(), s.index)) // one is written at a time
-	return errors.Join(s.store.sealMeta(s.ID()), s.store.retire())
+	dir := s.store.unfinished(s.ID())
+	err := errors.Join(s.store.sync(s.file), s.file.Close(), s.store.writeMeta(dir, &s.meta), durable.SyncDir(dir))
+	if err == nil {
+		err = durable.Rename(dir, filepath.Join(s.store.dir, s.ID()))
+	}
+	if err != nil {
+		return errors.Join(err, os.RemoveAll(dir))
+	}
+	s.store.covered.Store(max(s.store.covered.Load(), s.meta.Index)) // one is written at a time
+	return s.store.retire()
 }
 
 // Cancel removes what was written. After Close it does nothing.
-func (s *snapshotSink) Cancel() error { return s.end(s.SnapshotSink.Cancel) }
-
-// end closes or cancels Raft's sink. If that fails, as on a full disk, the sink may leave its files, and keep the state's
-// open. No purge would find them.
-func (s *snapshotSink) end(how func() error) error {
-	defer func() { _ = s.file.Close() }() // nothing is written through it
-	err := how()
-	if err == nil {
+func (s *snapshotSink) Cancel() error {
+	if s.ended {
 		return nil
 	}
-	if _, placed := os.Stat(filepath.Join(s.store.dir, s.ID())); errors.Is(placed, os.ErrNotExist) {
-		err = errors.Join(err, s.file.Truncate(0), os.RemoveAll(s.store.unfinished(s.ID())))
-	}
-	return err
+	s.ended = true
+	return errors.Join(s.file.Close(), os.RemoveAll(s.store.unfinished(s.ID())))
 }

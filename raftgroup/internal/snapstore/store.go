@@ -20,9 +20,13 @@ const retained = 2
 
 // Store is a [raft.SnapshotStore] in a group's directory.
 type Store struct {
-	files    *raft.FileSnapshotStore
-	dir      string // has the snapshots
-	retired  string // has those that are being deleted
+	// Upgraded reports whether no program will open the store that needs Raft's checksum; nil: one may. It is set before
+	// the first snapshot is created.
+	Upgraded func() bool
+
+	files    *raft.FileSnapshotStore // only lists the snapshots
+	dir      string                  // has the snapshots
+	retired  string                  // has those that are being deleted
 	sync     func(*os.File) error
 	deleting *disk.Deleter
 	logger   hclog.Logger
@@ -56,7 +60,7 @@ func Open(dir string, logger hclog.Logger) (*Store, error) { return open(dir, lo
 func OpenFresh(dir string, logger hclog.Logger) (*Store, error) { return open(dir, logger, true) }
 
 func open(dir string, logger hclog.Logger, fresh bool) (*Store, error) {
-	files, err := raft.NewFileSnapshotStoreWithLogger(dir, retained+1, logger) // so that it never deletes one itself: retire does
+	files, err := raft.NewFileSnapshotStoreWithLogger(dir, retained+1, logger) // so that it lists one for retire
 	if err != nil {
 		return nil, err
 	}

@@ -30,8 +30,7 @@ func TestSnapshotIsSyncedAsItIsWritten(t *testing.T) {
 			return err
 		}
 		syncs++
-		// Raft's buffer has up to 4 KiB more, or had.
-		if more := info.Size() - synced; more < syncBytes-4096 || more > syncBytes+writeMax+4096 {
+		if more := info.Size() - synced; syncs <= 5 && more < syncBytes || more > syncBytes+writeMax {
 			t.Errorf("sync %d after %d bytes", syncs, more)
 		}
 		synced = info.Size()
@@ -52,8 +51,8 @@ func TestSnapshotIsSyncedAsItIsWritten(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if syncs != 5 {
-		t.Errorf("%d syncs, want 5", syncs)
+	if syncs != 7 {
+		t.Errorf("%d syncs, want five as it is written, one for the rest and one for meta.json", syncs)
 	}
 	_, reader, err := store.Open(sink.ID())
 	if err != nil {
@@ -88,45 +87,54 @@ func TestSnapshotThatCannotBeSynced(t *testing.T) {
 	requireNoFiles(t, filepath.Join(dir, "snapshots"))
 }
 
-// A snapshot is removed also where Raft's sink fails to, and the file that this leaves open is empty.
 func TestSnapshotThatCannotBeEnded(t *testing.T) {
-	for name, end := range map[string]func(raft.SnapshotSink) error{"Cancel": raft.SnapshotSink.Cancel, "Close": raft.SnapshotSink.Close} {
-		t.Run(name, func(t *testing.T) {
-			dir := t.TempDir()
-			store, err := Open(dir, hclog.NewNullLogger())
-			if err != nil {
-				t.Fatal(err)
-			}
-			sink := createSnapshot(t, store).(*snapshotSink)
-			defer sink.SnapshotSink.Cancel()
-			_, writeErr := sink.Write(make([]byte, 1<<16))
-			leftOpen, err := os.Open(sink.file.Name())
-			if err := errors.Join(writeErr, err); err != nil {
-				t.Fatal(err)
-			}
-			defer leftOpen.Close()
-			full := errors.New("the disk is full")
-			sink.SnapshotSink = stubborn{sink.SnapshotSink, full}
-			if err := end(sink); !errors.Is(err, full) {
-				t.Errorf("%v, want %q", err, full)
-			}
-			requireNoFiles(t, filepath.Join(dir, "snapshots"))
-			if data, err := io.ReadAll(leftOpen); len(data) > 0 || err != nil {
-				t.Errorf("the open file has %d bytes: %v", len(data), err)
-			}
-		})
+	dir := t.TempDir()
+	store, err := Open(dir, hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	sink, full := createSnapshot(t, store), errors.New("the disk is full")
+	store.sync = func(*os.File) error { return full }
+	if err := sink.Close(); !errors.Is(err, full) || store.Covered() != 0 {
+		t.Errorf("%v, want %q; the store covers %d", err, full, store.Covered())
+	}
+	requireNoFiles(t, filepath.Join(dir, "snapshots"))
+}
+
+// Older programs have Raft's store. Each finds a flipped bit in what the other has written.
+func TestSnapshotsAreExchangedWithRaftsStore(t *testing.T) {
+	dir := t.TempDir()
+	theirs, theirErr := raft.NewFileSnapshotStoreWithLogger(dir, 9, hclog.NewNullLogger())
+	ours, err := Open(dir, hclog.NewNullLogger())
+	if err := errors.Join(err, theirErr); err != nil {
+		t.Fatal(err)
+	}
+	defer ours.Close()
+	for _, c := range []struct {
+		from, to raft.SnapshotStore
+		upgraded bool
+	}{{theirs, ours, false}, {ours, theirs, false}, {ours, ours, true}} {
+		ours.Upgraded = func() bool { return c.upgraded }
+		sink := createSnapshot(t, c.from)
+		_, err := sink.Write([]byte("state"))
+		if err := errors.Join(err, sink.Close()); err != nil {
+			t.Fatal(err)
+		}
+		meta, reader, err := c.to.Open(sink.ID())
+		if err != nil {
+			t.Fatalf("%T to %T: %v", c.from, c.to, err)
+		}
+		if data, err := io.ReadAll(reader); errors.Join(err, reader.Close()) != nil || string(data) != "state" || meta.Size != 5 {
+			t.Errorf("%T to %T: %q of %d bytes, %v", c.from, c.to, data, meta.Size, err)
+		}
+		if err := os.WriteFile(filepath.Join(ours.dir, sink.ID(), stateFile), []byte("stAte"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err := c.to.Open(sink.ID()); err == nil {
+			t.Errorf("%T opens a damaged snapshot of %T", c.to, c.from)
+		}
 	}
 }
-
-// stubborn is a sink that can be neither cancelled nor closed.
-type stubborn struct {
-	raft.SnapshotSink
-
-	err error
-}
-
-func (s stubborn) Cancel() error { return s.err }
-func (s stubborn) Close() error  { return s.err }
 
 // What a process that was killed had begun is gone after the next start, and what it had
 // finished is not.

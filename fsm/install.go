@@ -1,0 +1,45 @@
+package fsm
+
+import (
+	"io"
+	"runtime"
+	"time"
+	"weak"
+
+	"headcount/fsm/internal/hints"
+	"headcount/fsm/internal/table"
+)
+
+// oldReadersWait is for how long [Machine.Install] waits for scans and backups to let go of the old table.
+const oldReadersWait = 5 * time.Second
+
+// Install is [Machine.Restore] without two states in memory. Once the snapshot's header is accepted, it calls vacating,
+// and frees the memberships.
+//
+// From then until it has succeeded, the machine is vacant. Its counts, history and [Stats] are still those of its old
+// index, but it finds no users, and must neither apply an entry nor take a snapshot.
+func (m *Machine) Install(r io.ReadCloser, vacating func()) error {
+	return m.restore(r, func() {
+		vacating()
+		old, until := m.vacate(), time.Now().Add(oldReadersWait)
+		// The garbage collector does not know the size of a table.
+		for runtime.GC(); old.Value() != nil && time.Now().Before(until); runtime.GC() {
+			time.Sleep(oldReadersWait / 50)
+		}
+	})
+}
+
+func (m *Machine) vacate() weak.Pointer[table.Table] {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	vacant := *m.mu.state // a preparation ends when it finds another state
+	old := weak.Make(vacant.table)
+	vacant.table, vacant.hints, vacant.division, vacant.sweep, vacant.held = table.New(), hints.NewMemory(), nil, sweep{}, nil
+	for _, s := range vacant.numbered {
+		if s != nil {
+			s.index = segmentIndex{missing: true}
+		}
+	}
+	m.mu.state = &vacant
+	return old
+}
