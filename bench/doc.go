@@ -11,6 +11,8 @@
 //	go run ./bench lookups --against OLD
 //	go run ./bench import
 //	go run ./bench grow --postgres auto
+//	go run ./bench grow --only snapshots,heal,joins --to 4 --logs DIR
+//	go run ./bench grow --only redis
 //
 // It is a client of the HTTP API. load and check drive the cluster at --url, or start one, as the
 // others do: three `headcount serve` processes with the defaults of cluster.yml, see package local.
@@ -38,7 +40,28 @@
 // on the standard error output as it ends, and go on after a request has failed.
 //
 // grow fills one cluster in the same way, and takes it through a tick, restarts, a restore and joins.
-// All other writes are for new users, so that it can check every count at the end.
+// All other writes are for new users, or renewals, so that it can check every count at the end.
+// Beside the fill, it times 100 single writes, local counts and /readyz a second each. After each
+// part, it states the most that each node has had resident so far (VmHWM).
+//
+// # Snapshots
+//
+// The parts snapshots and heal of grow see the first shard from outside, so they measure any release: a node is
+// writing a snapshot while it has a directory for one that ends in .tmp. Bulk renewals make snapshots due.
+//
+//	a snapshot             the load ends when it begins; the processor time is that of its node's process
+//	restart just after     kill -9 of that node; the page cache stays as it is, also for cat
+//	single renewals        while any node writes a snapshot, and while none does; each for at most
+//	                       three times --runs times --duration
+//	restart just before    kill -9 of the same node as it begins a later snapshot
+//	a paused replica       SIGSTOP of a follower until the leader has cut its log; timed from SIGCONT
+//	a replica heals        kill -9 of that follower, which loses the shard's directory
+//
+// The other nodes are idle during a restart. The time until a node is ready has a resolution of 10 ms, and that until
+// full strength one of 50 ms, but rests on reports that may be half a second old. No wait of these parts is over 30 minutes.
+//
+// The part redis fills a server with the same population, scaled down to 5 million memberships if it has more, as a
+// sorted set for each segment. It times SAVE, and a restart until the first acknowledged write.
 //
 // # The workload "day"
 //

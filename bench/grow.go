@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"os"
 	"runtime"
 	"strings"
 	"time"
@@ -14,7 +15,7 @@ import (
 )
 
 const (
-	// probeRate is of the single writes beside a fill, which show how long a write may wait.
+	// probeRate is of the single writes beside a fill, and of each kind of read. They show how long a request may wait.
 	probeRate = 100
 	// ahead is how far the population's lifetimes begin in the future, so that nothing of it expires during a run.
 	ahead = 24 * time.Hour
@@ -38,16 +39,21 @@ func (c *growCommand) define(flags *flag.FlagSet) {
 	flags.Float64Var(&c.rate, "rate", 5000, "`writes` per second beside the tick and the joins")
 	flags.IntVar(&c.to, "to", 2*local.Nodes, "`nodes` that the cluster grows to")
 	flags.BoolVar(&c.stepwise, "stepwise", false, "each node joins when the last one has its share, instead of all at once")
+	flags.StringVar(&c.nodes.Logs, "logs", "", "`directory` that keeps the nodes' logs; it is made, and files in it are appended to")
 	flags.StringVar(&c.parts, "only", "writes,tick,restart,backup,joins", "the `parts` to measure, separated by commas: fill (with memory and the final check; "+
-		"all others imply it), writes (beside an empty cluster), tick, restart, backup (and restore), joins")
+		"all others but redis imply it), writes (beside an empty cluster), tick, restart, snapshots (their cost, and restarts after kill -9), "+
+		"heal, backup (and restore), joins, redis (its restart from an RDB file)")
 }
 
 func (c *growCommand) validate() error {
 	if missing := postgresMissing(); c.nodes.Postgres == "auto" && missing != "" {
 		return fmt.Errorf("--postgres auto: install %s", missing)
 	}
+	if missing := programMissing("redis-server", "redis-server")(); c.has("redis") && missing != "" {
+		return fmt.Errorf("--only redis: install %s", missing)
+	}
 	return errors.Join(
-		c.storeOptions.validate("fill", "writes", "tick", "restart", "backup", "joins"), validatePopulation(c.population, c.scale),
+		c.storeOptions.validate("fill", "writes", "tick", "restart", "snapshots", "heal", "backup", "joins", "redis"), validatePopulation(c.population, c.scale),
 		within("rate", c.rate, 1, rateMax), within("to", c.to, local.Nodes+1, local.NodesMax),
 	)
 }
@@ -56,6 +62,16 @@ func (c *growCommand) run(ctx context.Context, errs io.Writer) (_ report, err er
 	held := holding{populations[c.population].generate(c.scale), time.Now().Add(ahead).Unix()}
 	found := &jobsReport{progress: errs, About: strings.TrimSpace(fmt.Sprintf("%s: %s memberships of %s users, %d processors %s",
 		c.population, grouped(float64(held.people.Memberships)), grouped(float64(held.people.Users)), runtime.NumCPU(), &c.nodes.Settings))}
+	if c.has("redis") {
+		if found.note(c.measureRedis(ctx, held, found)); c.parts == "redis" {
+			return found, nil
+		}
+	}
+	if c.nodes.Logs != "" {
+		if err := os.MkdirAll(c.nodes.Logs, 0o755); err != nil {
+			return nil, err
+		}
+	}
 	w, err := startWatched(ctx, "full", c.nodes, held, found)
 	if err != nil {
 		return nil, err
@@ -70,10 +86,17 @@ func (c *growCommand) run(ctx context.Context, errs io.Writer) (_ report, err er
 		name    string
 		measure func(context.Context, *watched) error
 	}{
-		{"writes", c.measureWrites}, {"tick", c.measureTick}, {"restart", c.measureRestarts}, {"backup", c.measureBackup}, {"joins", c.measureJoins},
+		{"writes", c.measureWrites},
+		{"tick", c.measureTick},
+		{"restart", c.measureRestarts},
+		{"snapshots", c.measureSnapshots},
+		{"heal", c.measureHealing},
+		{"backup", c.measureBackup},
+		{"joins", c.measureJoins},
 	} {
 		if c.has(part.name) && ctx.Err() == nil {
 			found.note(part.measure(ctx, w))
+			w.statePeaks(part.name)
 		}
 	}
 	found.note(w.check(ctx))
@@ -81,7 +104,11 @@ func (c *growCommand) run(ctx context.Context, errs io.Writer) (_ report, err er
 }
 
 func (c *growCommand) measureFill(ctx context.Context, w *watched) error {
-	if err := w.beside(ctx, "filling", probeRate, func() error { return w.fill(ctx, "", w.found) }); err != nil {
+	defer w.statePeaks("the fill")
+	if err := w.beside(ctx, "filling", probeRate, func() error {
+		defer w.watchWriting(ctx, "filling")()
+		return w.timeReads(ctx, "filling", func() error { return w.fill(ctx, "", w.found) })
+	}); err != nil {
 		return err
 	}
 	w.found.wantNone("filling, failed bulk requests", w.filling().failed())
@@ -99,6 +126,7 @@ func (c *growCommand) measureFill(ctx context.Context, w *watched) error {
 func (c *growCommand) measureWrites(ctx context.Context, full *watched) (err error) {
 	nodes := c.nodes
 	nodes.Port += local.Nodes // those of the nodes that join later
+	nodes.Logs = ""           // its nodes have the same IDs
 	if full.cluster.PostgresURL() != "" {
 		nodes.Postgres = "auto" // its rows must not get into the other's table
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -32,6 +34,32 @@ func TestGrowMeasuresUpkeep(t *testing.T) {
 		if !strings.Contains(printed, "| "+name) {
 			t.Errorf("no %q in:\n%s", name, printed)
 		}
+	}
+}
+
+func TestGrowMeasuresSnapshots(t *testing.T) {
+	parts, want := "snapshots,heal", map[string]float64{"snapshots that the paused replica installed": 1, "nodes whose counts are all exact": 3}
+	if missing := programMissing("redis-server", "redis-server")(); missing == "" {
+		parts, want["Redis, memberships after the restart"] = parts+",redis", 50_000
+	} else if !testing.Short() {
+		testenv.LeaveOut(t, "Redis", errors.New("it needs "+missing))
+	}
+	logs := filepath.Join(t.TempDir(), "logs")
+	found, printed := benchProgram(t, "grow", "--population", "wide", "--scale", "0.0005", "--only", parts, "--logs", logs,
+		"--set", "raft.snapshot_bytes=2MiB")
+	wantRows(t, found, map[string]int{"single renewals, 64 connections": 2})
+	wantFacts(t, found, want)
+	for _, name := range []string{
+		"filling, p99 of a local count / p99 of /readyz", "snapshot, processor s", "cat of the snapshot, s",
+		"restart just after a snapshot, until full strength, s", "restart just before a snapshot is due, until full strength, s",
+		"a replica without files heals, until full strength, s", "n3, peak resident up to the end of heal, MiB",
+	} {
+		if !strings.Contains(printed, "| "+name) {
+			t.Errorf("no %q in:\n%s", name, printed)
+		}
+	}
+	if said, err := os.ReadFile(filepath.Join(logs, "n1.log")); !strings.Contains(string(said), "snapshot taken") {
+		t.Errorf("the log of n1 (%v):\n%s", err, said)
 	}
 }
 

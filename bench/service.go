@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	startTimeout   = 30 * time.Second
+	startTimeout   = 2 * time.Minute       // Redis may have an RDB file to load
 	firstWriteWait = 50 * time.Millisecond // between two attempts
 )
 

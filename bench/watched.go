@@ -17,6 +17,8 @@ import (
 const (
 	awaitMax   = 2 * time.Hour
 	awaitEvery = 200 * time.Millisecond
+	// settleEvery is how often the status is asked for, and so the resolution of the times until full strength.
+	settleEvery = 50 * time.Millisecond
 	// settledFor is longer than the pause between two moves, and than a node takes to free a replica that has left.
 	settledFor = 3 * time.Second
 )
@@ -31,6 +33,10 @@ type watched struct {
 
 	strangers atomic.Int64   // users beyond the population
 	added     []atomic.Int64 // by segment: those of them that stay
+	renewed   atomic.Int64   // see [watched.openRenewals]
+
+	killed bool                  // a node is down on purpose
+	peaks  [local.NodesMax]int64 // by node: the most resident bytes of any of its processes
 }
 
 func startWatched(ctx context.Context, name string, nodes local.Options, held holding, found *jobsReport) (*watched, error) {
@@ -105,8 +111,44 @@ func (w *watched) beside(ctx context.Context, doing string, rate float64, do fun
 	w.found.add("single writes meanwhile", j, f)
 	w.found.wantNone(doing+", failed single writes", f.failed())
 	w.found.wantNone(doing+", single writes that fell behind and were not sent", f.NotSent)
+	w.found.state(doing+", single write, p50, ms", f.Latency.P50)
+	w.found.state(doing+", single write, p99, ms", f.Latency.P99)
 	w.found.state(doing+", slowest single write, ms", f.Latency.Max)
 	w.found.wantNone(doing+", failed /readyz", unready.Load())
+	return err
+}
+
+// timeReads asks for /readyz and for a local count, at the same rate and in the same way, for as long as something takes.
+func (w *watched) timeReads(ctx context.Context, doing string, do func() error) error {
+	paths := map[string]string{"/readyz": "/readyz", "local count": "/segments/" + w.people.Titles[0] + "/count"}
+	readers := map[string]*workers{}
+	for name, path := range paths {
+		open := openCalls(w.addresses, func(*workload, membership) call { return call{"GET", path, func([]byte) error { return nil }} })
+		all, err := openWorkers(ctx, &service{open: open}, workload{segments: 1, users: 1}, probeRate, writersMax)
+		if err != nil {
+			return err
+		}
+		defer all.close()
+		readers[name] = all
+	}
+	var running sync.WaitGroup
+	asking, stop := context.WithCancel(ctx)
+	for _, all := range readers {
+		running.Go(func() { all.run(asking, newPace(probeRate, writersMax)) })
+	}
+	err := do()
+	stop()
+	running.Wait()
+	p99 := func(name string) float64 {
+		f, _ := readers[name].figures()
+		printTrouble(w.found.progress, name, figures{Trouble: f.Trouble})
+		w.found.state(doing+", "+name+", p50, ms", f.Latency.P50)
+		w.found.state(doing+", "+name+", p99, ms", f.Latency.P99)
+		return f.Latency.P99
+	}
+	if count, ready := p99("local count"), p99("/readyz"); ready > 0 {
+		w.found.state(doing+", p99 of a local count / p99 of /readyz", count/ready)
+	}
 	return err
 }
 
@@ -130,7 +172,7 @@ func (w *watched) await(ctx context.Context, what string, holds func(client.Clus
 		if status, err := w.client.Cluster(ctx); err == nil && holds(status) {
 			return nil
 		}
-		if err := errors.Join(w.cluster.Failed(), sleep(ctx, awaitEvery)); err != nil {
+		if err := errors.Join(w.cluster.Failed(), sleep(ctx, settleEvery)); err != nil {
 			return fmt.Errorf("waiting until %s: %w", what, err)
 		}
 	}
@@ -165,6 +207,20 @@ func (w *watched) resident() (mebibytes []float64) {
 		mebibytes = append(mebibytes, float64(local.Memory([]int{pid}))/(1<<20))
 	}
 	return mebibytes
+}
+
+// notePeaks keeps what the nodes' processes know of their peaks, which ends with them.
+func (w *watched) notePeaks() {
+	for node, pid := range w.pids {
+		w.peaks[node] = max(w.peaks[node], local.PeakMemory(pid))
+	}
+}
+
+func (w *watched) statePeaks(after string) {
+	w.notePeaks()
+	for node := range w.pids {
+		w.found.state(fmt.Sprintf("%s, peak resident up to the end of %s, MiB", nodeID(node), after), float64(w.peaks[node])/(1<<20))
+	}
 }
 
 func (w *watched) stateShards(ctx context.Context, when string) error {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"time"
 
 	"headcount/client"
@@ -49,7 +48,7 @@ func (c *Cluster) Restore(ctx context.Context, backup string) (took time.Duratio
 		return 0, err
 	}
 	for _, id := range c.ids() {
-		if err := os.RemoveAll(filepath.Join(c.dir, id)); err != nil {
+		if err := os.RemoveAll(c.DataDir(id)); err != nil {
 			return 0, err
 		}
 	}

@@ -38,6 +38,7 @@ type Options struct {
 	Program  string   // headcount
 	Nodes    int      // all of them founders; 0: [Nodes]
 	Dir      string   // where its data lies, in a directory that goes with the cluster
+	Logs     string   // a directory that exists, where the nodes' logs are appended to n1.log and so on; "": they go with the data
 	Port     int      // of the first node; up to Port+30 are used
 	Postgres string   // where users are copied to: none, auto (a private server, where its programs are installed) or a URL
 	Settings Settings // of cluster.yml
@@ -149,6 +150,9 @@ func (c *Cluster) ids() (list []string) {
 	return list
 }
 
+// DataDir is the data directory of a node.
+func (c *Cluster) DataDir(id string) string { return filepath.Join(c.dir, id) }
+
 func (c *Cluster) configPath() string { return filepath.Join(c.dir, "cluster.yml") }
 
 // writeConfiguration replaces the file as a whole, since running nodes may read it at any moment.
@@ -174,7 +178,7 @@ func (c *Cluster) startNode(id string) error {
 	if c.options.Postgres != "" {
 		command.Env = append(command.Env, postgresVariable+"="+c.options.Postgres)
 	}
-	node, err := StartProcess(filepath.Join(c.dir, id+".log"), command)
+	node, err := StartProcess(filepath.Join(cmp.Or(c.options.Logs, c.dir), id+".log"), command)
 	if err == nil {
 		c.nodes[id] = node
 	}

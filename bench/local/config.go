@@ -61,7 +61,7 @@ func (c *Cluster) configuration(settings Settings) string {
 	for i, id := range c.ids() {
 		port := c.options.Port + i
 		fmt.Fprintf(&b, "  - {id: %s, http: 127.0.0.1:%d, peer: 127.0.0.1:%d, gossip: 127.0.0.1:%d, data: %q}\n",
-			id, port, port+NodesMax, port+2*NodesMax, filepath.Join(c.dir, id))
+			id, port, port+NodesMax, port+2*NodesMax, c.DataDir(id))
 	}
 	for section, lines := range settings {
 		fmt.Fprintf(&b, "%s:\n  %s\n", section, strings.Join(lines, "\n  "))

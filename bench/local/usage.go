@@ -59,13 +59,19 @@ func statOf(pid int) []string {
 }
 
 // memoryOf is a process's own memory, and its part of what it shares with others.
-func memoryOf(pid int) (size int64) {
-	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/smaps_rollup")
+func memoryOf(pid int) int64 { return sizesOf(pid, "smaps_rollup", "Pss_Anon:", "Pss_Shmem:") }
+
+// PeakMemory is the most that a running process has had resident, mapped files included. It is 0 where there is no /proc.
+func PeakMemory(pid int) int64 { return sizesOf(pid, "status", "VmHWM:") }
+
+// sizesOf adds up the lines with these labels in a file of /proc/PID, in bytes.
+func sizesOf(pid int, file string, labels ...string) (size int64) {
+	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/" + file)
 	if err != nil {
 		return 0
 	}
 	for line := range strings.Lines(string(text)) {
-		if fields := strings.Fields(line); len(fields) == 3 && (fields[0] == "Pss_Anon:" || fields[0] == "Pss_Shmem:") {
+		if fields := strings.Fields(line); len(fields) == 3 && slices.Contains(labels, fields[0]) {
 			kibibytes, _ := strconv.ParseInt(fields[1], 10, 64)
 			size += kibibytes << 10
 		}

@@ -21,7 +21,7 @@ func TestUsageHasThatOfChildren(t *testing.T) {
 		}
 	}()
 	await(t, "the child's processor time", func() bool { return ProcessorTime([]int{p.Pid()}) >= 100*time.Millisecond })
-	if Memory([]int{os.Getpid()}) <= 0 {
+	if Memory([]int{os.Getpid()}) <= 0 || PeakMemory(os.Getpid()) <= 0 {
 		t.Error("this process has no memory")
 	}
 }

@@ -1,0 +1,194 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"headcount/bench/local"
+)
+
+const (
+	// unfinished ends the name of a snapshot's directory while a node writes it. Before it is term-index-milliseconds.
+	unfinished = ".tmp"
+
+	lookEvery = 10 * time.Millisecond // at files, and at a node that starts
+	lookMax   = 30 * time.Minute      // several times what the longest wait takes: renewals until a snapshot is due
+
+	renewalStep = 3600 // seconds; a renewal moves its membership to another bucket
+)
+
+func nodeID(node int) string { return fmt.Sprintf("n%d", node+1) }
+
+// shardPath returns a path in the directory of a node's replica of the first shard.
+func (w *watched) shardPath(node int, below ...string) string {
+	return filepath.Join(w.cluster.DataDir(nodeID(node)), "groups", "shard-0", filepath.Join(below...))
+}
+
+// snapshots returns the names of a node's snapshots, and apart from them that of the one that it is writing, or "".
+func (w *watched) snapshots(node int) (finished []string, writing string) {
+	entries, _ := os.ReadDir(w.shardPath(node, "snapshots")) // none, then
+	for _, e := range entries {
+		if name, is := strings.CutSuffix(e.Name(), unfinished); is {
+			writing = name
+		} else {
+			finished = append(finished, name)
+		}
+	}
+	return finished, writing
+}
+
+// writing counts the nodes that are writing a snapshot.
+func (w *watched) writing() (nodes int) {
+	for node := range local.Nodes {
+		if _, name := w.snapshots(node); name != "" {
+			nodes++
+		}
+	}
+	return nodes
+}
+
+// watchWriting looks how many nodes write a snapshot at once. The function that it returns ends that, and states the most.
+func (w *watched) watchWriting(ctx context.Context, doing string) (end func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	most := 0
+	running.Go(func() {
+		for sleep(ctx, settleEvery) == nil {
+			most = max(most, w.writing())
+		}
+	})
+	return func() {
+		cancel()
+		running.Wait()
+		w.found.state(doing+", most nodes that write a snapshot at once", float64(most))
+	}
+}
+
+// look waits until something holds. It fails as soon as a node has ended that was not killed.
+func (w *watched) look(ctx context.Context, what string, holds func() bool) error {
+	ctx, cancel := context.WithTimeout(ctx, lookMax)
+	defer cancel()
+	for !holds() {
+		err := sleep(ctx, lookEvery)
+		if err == nil && !w.killed {
+			err = w.cluster.Failed()
+		}
+		if err != nil {
+			return fmt.Errorf("waiting until %s: %w", what, err)
+		}
+	}
+	return nil
+}
+
+// awaitIdle waits until the nodes are at rest, and none has written a snapshot for a while: another's turn may follow.
+func (w *watched) awaitIdle(ctx context.Context, while time.Duration) error {
+	awaitRest(ctx, w.pids)
+	since := time.Now()
+	return w.look(ctx, "no node writes a snapshot", func() bool {
+		if w.writing() > 0 {
+			since = time.Now()
+		}
+		return time.Since(since) >= while
+	})
+}
+
+// openRenewals connects to some nodes, to renew the population over and over. That makes the log grow, and not the state.
+func (w *watched) openRenewals(ctx context.Context, addresses []string, bulk, connections int) (*workers, error) {
+	load := w.job("", nil, connections).load
+	load.bulk, load.source = bulk, func() membership {
+		i := int(w.renewed.Add(1) - 1)
+		m := w.people.At(i % w.people.Memberships)
+		return membership{uint32(m.User), uint32(m.Segment), w.filled + m.Lifetime + int64(1+i/w.people.Memberships)*renewalStep}
+	}
+	return openWorkers(ctx, &service{pids: w.pids, open: openHTTP(addresses)}, load, connections, writersMax)
+}
+
+// renewUntil has the workers of [watched.openRenewals] send at least one request, and go on until something holds.
+func (w *watched) renewUntil(ctx context.Context, renewals *workers, what string, holds func() bool) error {
+	var running sync.WaitGroup
+	p, before := newPace(0, writersMax), w.renewed.Load()
+	running.Go(func() { renewals.run(ctx, p) })
+	defer running.Wait()
+	defer p.stop()
+	return w.look(ctx, what, func() bool { return w.renewed.Load() > before && holds() })
+}
+
+// renewInBulk renews at some nodes until something holds. Requests may fail: no count depends on them.
+func (w *watched) renewInBulk(ctx context.Context, addresses []string, what string, holds func() bool) error {
+	fmt.Fprintln(w.found.progress, "renewing until", what)
+	renewals, err := w.openRenewals(ctx, addresses, bulkRecords, fillConnections)
+	if err != nil {
+		return err
+	}
+	defer renewals.close()
+	err = w.renewUntil(ctx, renewals, what, holds)
+	f, _ := renewals.figures()
+	fmt.Fprintf(w.found.progress, "renewed: %s in %.1f s, %s/s\n", grouped(float64(f.Acknowledged)), f.Seconds, grouped(f.WritesPerSecond))
+	printTrouble(w.found.progress, "renewals", f)
+	return err
+}
+
+// snapshotBy renews in bulk until one of the nodes begins a snapshot, and calls begun before the load ends.
+func (w *watched) snapshotBy(ctx context.Context, nodes []int, addresses []string, begun func(node int, name string)) error {
+	names := func(node int) []string { // a small snapshot can begin and end between two looks
+		finished, writing := w.snapshots(node)
+		return append(finished, writing)
+	}
+	known := []string{""}
+	for _, node := range nodes {
+		known = append(known, names(node)...)
+	}
+	return w.renewInBulk(ctx, addresses, "a snapshot begins", func() bool {
+		for _, node := range nodes {
+			for _, name := range names(node) {
+				if !slices.Contains(known, name) {
+					begun(node, name)
+					return true
+				}
+			}
+		}
+		return false
+	})
+}
+
+// kill ends a node with SIGKILL. [watched.restart] must follow.
+func (w *watched) kill(ctx context.Context, node int) error {
+	w.notePeaks()
+	w.killed = true
+	return errors.Join(w.cluster.Signal(nodeID(node), syscall.SIGKILL), w.cluster.AwaitEnd(ctx, nodeID(node)))
+}
+
+// restart starts a killed node, and states the time until it is ready and until the cluster is at full strength.
+func (w *watched) restart(ctx context.Context, node int, name string) error {
+	began := time.Now()
+	if _, err := w.cluster.Restart(ctx, nodeID(node), 0); err != nil {
+		return err
+	}
+	w.killed = false
+	w.refresh()
+	probe := newConnection(w.addresses[node], workload{}, readyMax)
+	defer probe.close()
+	if err := w.look(ctx, nodeID(node)+" is ready", func() bool { return probe.ready() == nil }); err != nil {
+		return err
+	}
+	w.found.state(name+", until ready, s", time.Since(began).Seconds())
+	return w.stateSettled(ctx, name, began)
+}
+
+func (w *watched) stateSettled(ctx context.Context, name string, began time.Time) error {
+	ctx, cancel := context.WithTimeout(ctx, lookMax)
+	defer cancel()
+	settled, err := w.awaitSettled(ctx)
+	if err == nil {
+		w.found.state(name+", until full strength, s", settled.Sub(began).Seconds())
+	}
+	return err
+}
