@@ -54,7 +54,7 @@
 //	single renewals        while any node writes a snapshot, and while none does; each for at most
 //	                       three times --runs times --duration
 //	restart just before    kill -9 of the same node as it begins a later snapshot
-//	a paused replica       SIGSTOP of a follower until the leader has cut its log; timed from SIGCONT
+//	a paused replica       SIGSTOP of a follower until the others have cut their logs; timed from SIGCONT
 //	a replica heals        kill -9 of that follower, which loses the shard's directory
 //
 // The other nodes are idle during a restart. The time until a node is ready has a resolution of 10 ms, and that until

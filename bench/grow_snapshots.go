@@ -32,7 +32,7 @@ func (c *growCommand) measureSnapshots(ctx context.Context, w *watched) error {
 		return err
 	}
 	var failed error
-	err = w.snapshotBy(ctx, []int{node}, w.addresses, func(_ int, name string) {
+	err = w.snapshotBy(ctx, 1, []int{node}, w.addresses, func(_ int, name string) {
 		failed = w.kill(ctx, node)
 		// The node would remove it when it starts. Until then, it would seem to be writing.
 		dir := w.shardPath(node, "snapshots", name+unfinished)
@@ -58,7 +58,7 @@ func (c *growCommand) measureSnapshot(ctx context.Context, w *watched) (node int
 	var began time.Time
 	var before time.Duration
 	used := func() time.Duration { return local.ProcessorTime(w.pids[node:node+1]) - before }
-	if err := w.snapshotBy(ctx, firstNodes, w.addresses, func(n int, name string) {
+	if err := w.snapshotBy(ctx, 1, firstNodes, w.addresses, func(n int, name string) {
 		node, file, began = n, w.shardPath(n, "snapshots", name, "state.bin"), time.Now()
 		before = used()
 	}); err != nil {
@@ -104,7 +104,7 @@ func (c *growCommand) measureWritesBesideSnapshots(ctx context.Context, w *watch
 		defer set.close()
 		sets[busy] = set
 	}
-	err := w.snapshotBy(ctx, firstNodes, w.addresses, func(int, string) {})
+	err := w.snapshotBy(ctx, 1, firstNodes, w.addresses, func(int, string) {})
 	for busy := true; err == nil && sets[false].took < stretch; busy = w.writing() > 0 {
 		if left, began := stretch-sets[busy].took, time.Now(); left > 0 {
 			err = w.renewUntil(ctx, sets[busy], "a stretch of writes ends", func() bool { return w.writing() > 0 != busy || time.Since(began) >= left })
@@ -134,12 +134,11 @@ func (c *growCommand) measureHealing(ctx context.Context, w *watched) error {
 	if err != nil {
 		return err
 	}
-	leader := slices.IndexFunc(firstNodes, func(node int) bool { return nodeID(node) == status.Shards[0].Leader })
-	if leader < 0 {
-		return errors.New("healing: the first shard has no leader")
+	follower := local.Nodes - 1
+	if nodeID(follower) == status.Shards[0].Leader {
+		follower--
 	}
-	follower := (leader + 1) % local.Nodes
-	w.found.note(c.measureInstall(ctx, w, leader, follower))
+	w.found.note(c.measureInstall(ctx, w, follower))
 	w.statePeaks("the pause of " + nodeID(follower))
 	if err := w.awaitIdle(ctx, c.duration); err != nil {
 		return err
@@ -147,16 +146,17 @@ func (c *growCommand) measureHealing(ctx context.Context, w *watched) error {
 	return errors.Join(w.kill(ctx, follower), os.RemoveAll(w.shardPath(follower)), w.restart(ctx, follower, "a replica without files heals"))
 }
 
-// measureInstall pauses a follower until the leader has cut off the log that it needs.
-func (c *growCommand) measureInstall(ctx context.Context, w *watched, leader, follower int) error {
+// measureInstall pauses a follower until both other nodes have cut off the log that it needs: either may lead by then.
+func (c *growCommand) measureInstall(ctx context.Context, w *watched, follower int) error {
 	if err := w.cluster.Signal(nodeID(follower), syscall.SIGSTOP); err != nil {
 		return err
 	}
+	nodes := slices.Delete(slices.Clone(firstNodes), follower, follower+1)
 	others := slices.Delete(slices.Clone(w.addresses), follower, follower+1)
 	enough := w.renewed.Load() + trailingRenewals
 	err := w.renewInBulk(ctx, others, nodeID(follower)+" is far behind", func() bool { return w.renewed.Load() >= enough })
 	if err == nil {
-		err = errors.Join(w.snapshotBy(ctx, []int{leader}, others, func(int, string) {}), w.awaitIdle(ctx, c.duration))
+		err = errors.Join(w.snapshotBy(ctx, len(nodes), nodes, others, func(int, string) {}), w.awaitIdle(ctx, c.duration))
 	}
 	had, _ := w.snapshots(follower)
 	began := time.Now()
@@ -168,7 +168,11 @@ func (c *growCommand) measureInstall(ctx context.Context, w *watched, leader, fo
 	}
 	// A snapshot that was installed has the term and the index of the leader's.
 	has, _ := w.snapshots(follower)
-	offered, _ := w.snapshots(leader)
+	var offered []string
+	for _, node := range nodes {
+		names, _ := w.snapshots(node)
+		offered = append(offered, names...)
+	}
 	installed := slices.DeleteFunc(has, func(name string) bool {
 		entry := name[:strings.LastIndexByte(name, '-')+1]
 		return slices.Contains(had, name) || !slices.ContainsFunc(offered, func(other string) bool { return strings.HasPrefix(other, entry) })

@@ -136,8 +136,8 @@ func (w *watched) renewInBulk(ctx context.Context, addresses []string, what stri
 	return err
 }
 
-// snapshotBy renews in bulk until one of the nodes begins a snapshot, and calls begun before the load ends.
-func (w *watched) snapshotBy(ctx context.Context, nodes []int, addresses []string, begun func(node int, name string)) error {
+// snapshotBy renews in bulk until so many of the nodes have begun a snapshot. It calls begun for each before the load ends.
+func (w *watched) snapshotBy(ctx context.Context, many int, nodes []int, addresses []string, begun func(node int, name string)) error {
 	names := func(node int) []string { // a small snapshot can begin and end between two looks
 		finished, writing := w.snapshots(node)
 		return append(finished, writing)
@@ -146,16 +146,17 @@ func (w *watched) snapshotBy(ctx context.Context, nodes []int, addresses []strin
 	for _, node := range nodes {
 		known = append(known, names(node)...)
 	}
+	seen := map[int]bool{}
 	return w.renewInBulk(ctx, addresses, "a snapshot begins", func() bool {
 		for _, node := range nodes {
 			for _, name := range names(node) {
-				if !slices.Contains(known, name) {
+				if len(seen) < many && !seen[node] && !slices.Contains(known, name) {
+					seen[node] = true
 					begun(node, name)
-					return true
 				}
 			}
 		}
-		return false
+		return len(seen) == many
 	})
 }
 
