@@ -177,6 +177,7 @@ raft:
   election_timeout: 300ms
   leader_lease_timeout: 100ms
   snapshot_bytes: 2GiB
+  replay_max: 1m
   trailing_bytes: 65536
   disk_stall_max: 5s
   log_store: bolt

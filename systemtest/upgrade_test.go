@@ -85,9 +85,8 @@ func TestUpgrade(t *testing.T) {
 		for _, n := range c.nodes {
 			replace(n, headcountPath)
 		}
-		wantVersion(8)
+		wantVersion(9)
 		c.awaitNoFinding(finding.OlderNode)
-		replace(c.nodes[1], old) // still possible
 		c.settings.cluster = map[string]string{"replicas": "3"}
 		replace(c.nodes[1], headcountPath)
 		waitSaying(t, "cluster.split_at", "set", "--url", c.nodes[0].base)

@@ -29,14 +29,14 @@ func TestUpgradeConvertsTheTable(t *testing.T) {
 	options := lightLoad(t)
 	options.steady = true
 	load := startLoad(t, bases(c.nodes), options)
-	restart := func(program string) {
+	restart := func(program string, nodes ...*node) {
 		t.Helper()
-		c.kill(c.nodes...)
-		for _, n := range c.nodes {
+		c.kill(c.running()...)
+		for _, n := range nodes {
 			n.program = program
+			c.start(n)
 		}
-		c.startAll()
-		c.waitReady(c.nodes...)
+		c.waitReady(nodes...)
 	}
 	awaitStep := func(step string) {
 		t.Helper()
@@ -57,14 +57,14 @@ func TestUpgradeConvertsTheTable(t *testing.T) {
 	}
 
 	hold(`select pg_advisory_lock(1)`)
-	restart(headcountPath)
+	restart(headcountPath, c.nodes[:2]...) // with the third, there would be no way back
 	awaitStep("setting expires_by")
-	restart(old)
+	restart(old, c.nodes...)
 	hold(`begin isolation level repeatable read; select pg_advisory_unlock(1)`) // the index waits for this snapshot
 	load.reach(load.acked.Load() + 1000)
-	restart(headcountPath)
+	restart(headcountPath, c.nodes...)
 	awaitStep("building the index")
-	restart(headcountPath)
+	restart(headcountPath, c.nodes...)
 	hold(`commit`)
 	eventually(t, time.Minute, "the old index being dropped", func() error {
 		_, err := holder.Exec(t.Context(), `do $$ begin assert to_regclass('users_segment_day') is null; end $$`)

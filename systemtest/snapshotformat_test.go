@@ -1,0 +1,160 @@
+package systemtest
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+)
+
+// newestSnapshot returns the directory of a node's last finished snapshot of shard 0, and its index; "" if it has none.
+func newestSnapshot(n *node) (dir string, newest uint64) {
+	all, _ := filepath.Glob(filepath.Join(n.data, "groups", "shard-0", "snapshots", "*[0-9]")) // the pattern is valid
+	for _, path := range all {
+		var term, index uint64
+		if _, err := fmt.Sscanf(filepath.Base(path), "%d-%d-", &term, &index); err == nil && index > newest {
+			dir, newest = path, index
+		}
+	}
+	return dir, newest
+}
+
+// outrun writes until some nodes have taken two more snapshots, so that a replica which has not followed needs one. It
+// returns the formats of the last ones.
+func outrun(t *testing.T, write func(prefix string), nodes ...*node) (formats []byte) {
+	t.Helper()
+	for _, n := range slices.Concat(nodes, nodes) {
+		_, before := newestSnapshot(n)
+		eventually(t, time.Minute, "a snapshot on "+n.id, func() error {
+			write(fmt.Sprint("outrun", time.Now().UnixNano()))
+			dir, index := newestSnapshot(n)
+			state, err := os.ReadFile(filepath.Join(dir, "state.bin"))
+			if index == before || err != nil {
+				return errors.Join(errors.New("no new one"), err)
+			}
+			formats = append(formats, state[5])
+			return nil
+		})
+	}
+	return formats[len(nodes):]
+}
+
+// Halfway through an upgrade under load, a replica heals from a snapshot of the other program, in each direction. Format
+// 9 is written only when the last node is upgraded.
+func TestUpgradeHealsInBothDirections(t *testing.T) {
+	old := releasedProgram(t, thirdRelease)
+	parallelHeavy(t)
+	c := startReleased(t, old, settings{shards: 1, logLevel: "debug"})
+	options, more := usualLoad(t), model{}
+	options.perSecond, options.writes = 500, 20_000
+	load := startLoad(t, bases(c.nodes), options)
+	restart := func(n *node, program string, damage func() error) {
+		t.Helper()
+		if err := errors.Join(n.stop(), damage()); err != nil {
+			t.Fatal(err)
+		}
+		n.program = program
+		c.start(n)
+		c.waitReady(n)
+	}
+	heal := func(n *node, wantLeaves bool) {
+		t.Helper()
+		others := slices.DeleteFunc(slices.Clone(c.nodes), func(other *node) bool { return other == n })
+		for _, format := range outrun(t, func(prefix string) { writeMany(t, n, prefix, 1000, more) }, others...) {
+			if (format == 9) != wantLeaves {
+				t.Fatalf("a snapshot for %s has format %d", n.id, format)
+			}
+		}
+		restart(n, n.program, func() error {
+			return errors.Join(os.RemoveAll(filepath.Join(n.data, "groups", "shard-0")), os.Truncate(n.log, 0))
+		})
+		eventually(t, time.Minute, "a vote for "+n.id, func() error { return isVoter(t, n) })
+		wantInstalled(t, n, 1)
+	}
+	upgrade := func(n *node) { restart(n, headcountPath, func() error { return nil }) }
+
+	upgrade(c.nodes[0])
+	heal(c.nodes[0], false)
+	upgrade(c.nodes[1])
+	heal(c.nodes[2], false)
+	upgrade(c.nodes[2])
+	heal(c.nodes[1], true)
+
+	want := load.finish().model
+	maps.Copy(want, more)
+	verify(t, c.nodes, want, 60, "")
+	c.kill(c.nodes...)
+	c.startAll()
+	c.waitReady(c.nodes...)
+	verify(t, c.nodes, want, 60, "")
+}
+
+// isVoter fails unless a node follows or leads shard 0.
+func isVoter(t *testing.T, n *node) error {
+	view, err := getCluster(t.Context(), n.base)
+	if err != nil {
+		return err
+	}
+	if replica, _ := view.own(0); replica.Role != "follower" && replica.Role != "leader" {
+		return fmt.Errorf("its role is %q", replica.Role)
+	}
+	return nil
+}
+
+// The file of a snapshot matches its checksum, and its content is refused only after the replica has freed its own state.
+// The replica heals, and its node never shows a wrong count.
+func TestReplicaHealsAfterASnapshotThatIsRefusedLate(t *testing.T) {
+	parallelHeavy(t)
+	c := startCluster(t, settings{shards: 1, raft: map[string]string{"snapshot_bytes": "64KiB", "trailing_bytes": "64KiB"}})
+	away, others, want := c.nodes[2], c.nodes[:2], model{}
+	write := func(prefix string) { writeMany(t, others[0], prefix, 100, want) }
+	outrun(t, write, c.nodes...)
+	c.kill(away)
+	outrun(t, write, others...)
+	for range 80 { // more than the entries that are kept behind a snapshot
+		write(fmt.Sprint("last", len(want)))
+	}
+	outrun(t, write, others...)
+	time.Sleep(3 * time.Second) // for the snapshots that are due by now
+	for _, n := range others {
+		dir, _ := newestSnapshot(n)
+		cutSnapshot(t, dir)
+	}
+
+	c.start(away)
+	eventually(t, time.Minute, "the replica being set aside", func() error {
+		if ready(away) == nil && compareCounts(away, want) != nil && ready(away) == nil {
+			t.Fatal(compareCounts(away, want))
+		}
+		_, err := os.Stat(filepath.Join(away.data, "groups", "damaged-shard-0"))
+		return err
+	})
+	outrun(t, write, others...)
+	c.waitReady(away)
+	verify(t, c.nodes, want, 60, "")
+}
+
+// cutSnapshot takes the last byte from a snapshot, and gives it the checksum of the rest.
+func cutSnapshot(t *testing.T, dir string) {
+	t.Helper()
+	state, err := os.ReadFile(filepath.Join(dir, "state.bin"))
+	text, metaErr := os.ReadFile(filepath.Join(dir, "meta.json"))
+	var meta map[string]any
+	if err := errors.Join(err, metaErr, json.NewDecoder(bytes.NewReader(text)).Decode(&meta)); err != nil {
+		t.Fatal(err)
+	}
+	state = state[:len(state)-1]
+	meta["Size"], meta["CRC32C"] = len(state), binary.BigEndian.AppendUint32(nil, crc32.Checksum(state, crc32.MakeTable(crc32.Castagnoli)))
+	text, err = json.Marshal(meta)
+	if err := errors.Join(err, os.WriteFile(filepath.Join(dir, "state.bin"), state, 0o600), os.WriteFile(filepath.Join(dir, "meta.json"), text, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+}
