@@ -38,7 +38,8 @@
 // Raft calls Apply, Snapshot and Restore from one goroutine, and Persist from another while Apply
 // goes on. SpoolOutbox is called by one goroutine at a time, every other method by any. One lock
 // protects the state. Whoever reads holds it shared, and a [Preparation] or [Machine.Reclaim]
-// exclusively, each for a fraction of a millisecond at most.
+// exclusively, each for a fraction of a millisecond at most. Apply holds it for a whole entry, so Count,
+// Counts and Shape read a copy instead: see board.go.
 //
 // # Structure
 //

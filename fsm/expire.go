@@ -22,9 +22,9 @@ func (st *state) moveReadWatermark(to uint32) {
 	}
 	for _, s := range st.segments {
 		if to > st.readWatermark {
-			s.live -= s.histogram.Sum(st.histograms, st.readWatermark, to)
+			st.addLive(s, -s.histogram.Sum(st.histograms, st.readWatermark, to))
 		} else {
-			s.live += s.histogram.Sum(st.histograms, to, st.readWatermark)
+			st.addLive(s, s.histogram.Sum(st.histograms, to, st.readWatermark))
 		}
 	}
 	st.readWatermark = to

@@ -92,9 +92,9 @@ func (s Shape) HasChild(shard int) bool { return s.Children>>shard&1 == 1 }
 
 // Shape returns the machine's. Neither part ever goes back: what was read between two equal ones has it too.
 func (m *Machine) Shape() Shape {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return Shape{m.mu.state.replaced, m.mu.state.lineage.children}
+	b := m.lockBoard()
+	defer b.RUnlock()
+	return b.shape
 }
 
 // Owned reports whether the splits up to an index have left a user to this shard.

@@ -39,6 +39,8 @@ type Machine struct {
 		changed chan struct{}
 	}
 
+	board atomic.Pointer[board] // of state, see post
+
 	index     atomic.Uint64 // of state, readable without the lock
 	changes   atomic.Uint64 // see Changes
 	changedAt atomic.Int64  // Unix nanoseconds of the last of them, for [pacer]
@@ -87,6 +89,7 @@ type state struct {
 	sweep         sweep
 	division      *division  // nil unless a split is being prepared
 	emptied       bucketSums // the part of sums whose memberships are swept, see emptySegment
+	board         *board     // nil until the state is a machine's
 
 	// Scratch.
 	upcoming       [prefetchMax]upcoming // the records that are being applied
@@ -100,6 +103,7 @@ type state struct {
 func New(c Config) *Machine {
 	m := &Machine{config: c, crowded: make(chan struct{}, 1)}
 	m.mu.state = newState(c, Spool{})
+	m.post()
 	return m
 }
 
@@ -137,8 +141,10 @@ func (st *state) bucketOf(expiry int64) (bucket uint32, ok bool) {
 }
 
 // endedBucket returns the last bucket that has ended at an instant.
-func (st *state) endedBucket(at int64) uint32 {
-	return uint32(min(max(at, 0)/st.bucketSeconds, math.MaxUint32))
+func (st *state) endedBucket(at int64) uint32 { return endedBucket(at, st.bucketSeconds) }
+
+func endedBucket(at, bucketSeconds int64) uint32 {
+	return uint32(min(max(at, 0)/bucketSeconds, math.MaxUint32))
 }
 
 // setTime moves the machine's time.
@@ -151,9 +157,10 @@ func (st *state) setWatermark(bucket uint32) {
 	st.table.ExpectAbove(bucket)
 }
 
-// publish wakes who waits for a change, and who spools the outbox if it is crowded. The caller
-// holds mu.
+// publish shows the state to readers of counts. It wakes who waits for a change, and who spools the outbox if it is
+// crowded. The caller holds mu.
 func (m *Machine) publish() {
+	m.post() // first: whoever sees the index finds it in the counts
 	m.index.Store(m.mu.state.index)
 	m.changes.Add(1)
 	m.changedAt.Store(time.Now().UnixNano())

@@ -315,6 +315,11 @@ func (m *Machine) OutboxReach() uint64 {
 // does not keep up with what its memory has no room for. A leader asks before it
 // proposes a batch, so that a full outbox does not fill the log as well.
 func (m *Machine) OutboxIsFull() bool {
+	b := m.lockBoard()
+	wasFull := b.full
+	if b.RUnlock(); !wasFull {
+		return false // so an entry is proposed, and replicated, while the one before it is applied
+	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.mu.state.outboxIsFull() || m.mu.state.outbox.floods()

@@ -19,26 +19,29 @@ type Membership struct {
 // has any, and returns the index they belong to. The order differs between replicas,
 // and stays the same until segments come or go. now is in Unix seconds; a now up to
 // five minutes before one given earlier reads as that one, and one further back as
-// itself: the clock was set back. visit is called under the machine's lock: it must
+// itself: the clock was set back. visit is called under a lock that Apply needs: it must
 // be quick and must not call back.
+//
+// Counts does not wait for an entry that is being applied, unless a bucket has ended since the last read.
 func (m *Machine) Counts(now int64, visit func(title string, count int64)) (index uint64) {
-	defer m.lockAt(now).Unlock()
-	st := m.mu.state
-	for _, s := range st.numbered {
-		if s != nil && s.live > 0 && s.stage == inUse && s != st.suppressed {
-			visit(s.title, s.live)
+	b := m.boardAt(now)
+	defer b.RUnlock()
+	for number, title := range b.titles {
+		if count := b.counts[number]; count > 0 && title != "" {
+			visit(title, count)
 		}
 	}
-	return st.index
+	return b.index
 }
 
-// Count returns the number of live memberships of one segment at now.
+// Count returns the number of live memberships of one segment at now. It waits no more than [Machine.Counts].
 func (m *Machine) Count(now int64, title []byte) (count int64, index uint64) {
-	defer m.lockAt(now).Unlock()
-	if s := m.mu.state.segments[string(title)]; s != nil {
-		count = s.live
+	b := m.boardAt(now)
+	defer b.RUnlock()
+	if number, ok := b.numbers[string(title)]; ok {
+		count = b.counts[number]
 	}
-	return count, m.mu.state.index
+	return count, b.index
 }
 
 // User returns the live memberships of a user at now, sorted by segment.
@@ -96,20 +99,37 @@ const clockStep = 300
 // read or the clock was set back, the lock is exclusive: another read could move it elsewhere.
 func (m *Machine) lockAt(now int64) sync.Locker {
 	m.mu.RLock()
-	if st := m.mu.state; st.readWatermarkAt(now) == st.readWatermark {
+	if st := m.mu.state; st.readMarks().at(now) == st.readWatermark {
 		return m.mu.RLocker()
 	}
 	m.mu.RUnlock()
 	m.mu.Lock()
-	m.mu.state.moveReadWatermark(m.mu.state.readWatermarkAt(now))
+	m.readAt(now)
 	return &m.mu
 }
 
-// readWatermarkAt returns the read watermark for a reader's now.
-func (st *state) readWatermarkAt(now int64) uint32 {
-	ended := max(st.endedBucket(now), st.watermark)
-	if ended < st.readWatermark && st.endedBucket(min(now, math.MaxInt64-clockStep)+clockStep) >= st.readWatermark {
-		return st.readWatermark
+// readAt moves the read watermark to a reader's now. The caller holds the lock exclusively.
+func (m *Machine) readAt(now int64) {
+	st := m.mu.state
+	st.moveReadWatermark(st.readMarks().at(now))
+	m.post()
+}
+
+// readMarks is what decides where a read puts the read watermark.
+type readMarks struct {
+	bucketSeconds int64
+	drained, read uint32 // the watermark and the read watermark
+}
+
+func (st *state) readMarks() readMarks {
+	return readMarks{st.bucketSeconds, st.watermark, st.readWatermark}
+}
+
+// at returns the read watermark for a reader's now.
+func (r readMarks) at(now int64) uint32 {
+	ended := max(endedBucket(now, r.bucketSeconds), r.drained)
+	if ended < r.read && endedBucket(min(now, math.MaxInt64-clockStep)+clockStep, r.bucketSeconds) >= r.read {
+		return r.read
 	}
 	return ended
 }

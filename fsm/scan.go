@@ -49,7 +49,7 @@ func (m *Machine) beginScan(now, at int64, titles []string, rank bool, terms fun
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	st := m.mu.state
-	st.moveReadWatermark(st.readWatermarkAt(now))
+	m.readAt(now)
 	s.index, s.after, s.numbers = st.index, max(st.readWatermark, st.endedBucket(at)), len(st.numbered)
 	for _, keys := range scanRanges {
 		for _, v := range m.openViews(keys, scanUndoMax/len(scanRanges)) {

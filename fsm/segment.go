@@ -87,7 +87,7 @@ func (st *state) count(s *segment, k table.Key, bucket uint32, n int64) {
 	st.members += n
 	s.stored += n
 	if bucket > st.readWatermark {
-		s.live += n
+		st.addLive(s, n)
 	}
 }
 
@@ -124,6 +124,7 @@ func (st *state) name(s *segment, title string) {
 		return
 	}
 	st.segments[title] = s
+	st.retitle(s)
 	st.countSeed(s, 1)
 }
 
@@ -134,6 +135,7 @@ func (st *state) unname(s *segment) {
 		return
 	}
 	delete(st.segments, s.title)
+	st.retitle(s)
 	st.countSeed(s, -1)
 }
 
