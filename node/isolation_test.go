@@ -12,6 +12,7 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/node/internal/replica"
+	"headcount/node/internal/write"
 )
 
 // startPlaced starts a cluster with three replicas of each shard, and waits until the preferred leaders lead.
@@ -134,7 +135,7 @@ func TestTheChildOfAShardThatIsDownRefusesWritesAtOnce(t *testing.T) {
 		return len(n.core.Load().shards) == 3
 	}, func() any { return n.document.Newest().Shards })
 	eventually(t, "a write to the child is refused unsent", func() bool {
-		_, err := n.core.Load().shards[2].add(put(userOf(n, 2), "s", nextWeek), nil, false)
+		_, err := n.core.Load().shards[2].add(write.Small, put(userOf(n, 2), "s", nextWeek), nil, false)
 		return err != nil && strings.Contains(err.Error(), "shard 2 has had no leader")
 	}, func() any { return n.Warnings() })
 }

@@ -51,7 +51,7 @@ func (n *Node) writeEverywhere(ctx context.Context, r fsm.Record) (status fsm.St
 	for shards := n.core.Load().shards; err == nil && len(version) < len(shards); shards = n.core.Load().shards {
 		var tickets []write.Ticket
 		for _, s := range shards[len(version):] {
-			if t, failure := s.add(r, nil, false); failure != nil {
+			if t, failure := s.add(write.Small, r, nil, false); failure != nil {
 				err = firstOf(err, failure)
 			} else {
 				tickets = append(tickets, t)

@@ -45,7 +45,7 @@ type Node struct {
 	renewing sync.Mutex                              // held while a core is made
 	halves   [cluster.ShardsMax]atomic.Pointer[half] // by child: see [shard.Adopt]
 	schedule atomic.Pointer[Schedule]
-	rounds   write.Rounds
+	rounds   write.ByLane[write.Rounds]
 	memory   memory
 	resyncs  resyncs
 	vitals   vitals

@@ -129,7 +129,7 @@ func (l *loader) add(ctx context.Context, to *shard, r fsm.Record, id string) er
 		}
 	}
 	r.Number = l.mark.Indexes[to.number]
-	t, err := to.add(r, nil, false)
+	t, err := to.add(write.Bulk, r, nil, false)
 	if err != nil {
 		return err
 	}

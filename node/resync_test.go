@@ -19,6 +19,7 @@ import (
 	"headcount/fsm"
 	"headcount/internal/finding"
 	"headcount/internal/resync"
+	"headcount/node/internal/write"
 	"headcount/pglocal"
 	"headcount/pgsink"
 )
@@ -121,7 +122,7 @@ func (c *copiedCluster) resync(force bool) (last resync.Progress) {
 // slipIn writes as a node does that has not heard of the run yet. It may be called from any goroutine.
 func (c *copiedCluster) slipIn(r fsm.Record) {
 	for range 100 {
-		if t, err := c.nodes["n2"].core.Load().shardOf(r.ID).add(r, nil, false); err == nil {
+		if t, err := c.nodes["n2"].core.Load().shardOf(r.ID).add(write.Bulk, r, nil, false); err == nil {
 			if _, _, err = t.Wait(); err == nil {
 				return
 			}

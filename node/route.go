@@ -49,7 +49,7 @@ func (s *shard) Requeue(ctx context.Context, records []fsm.Record) []write.Ticke
 	tickets := make([]write.Ticket, len(records))
 	for i, r := range records {
 		var err error
-		if tickets[i], err = c.shardOf(r.ID).add(r, nil, true); err != nil {
+		if tickets[i], err = c.shardOf(r.ID).add(write.LaneFor(len(records)), r, nil, true); err != nil {
 			tickets[i] = write.Failed(err)
 		}
 	}

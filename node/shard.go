@@ -124,7 +124,7 @@ func (s *shard) others() []string {
 }
 
 // add queues a write for the shard's leader, see [write.Batcher.Add].
-func (s *shard) add(record fsm.Record, then Then, ordered bool) (write.Ticket, error) {
+func (s *shard) add(lane write.Lane, record fsm.Record, then Then, ordered bool) (write.Ticket, error) {
 	if why := s.whyDamaged(); why != "" {
 		return write.Ticket{}, &NotApplied{Reason: why, RetryAfter: time.Second}
 	}
@@ -134,5 +134,5 @@ func (s *shard) add(record fsm.Record, then Then, ordered bool) (write.Ticket, e
 	if record.Op == fsm.OpPutRounded {
 		sendRounded(&record, s.node.document.Newest())
 	}
-	return s.writes.Add(record, then, ordered)
+	return s.writes.Add(lane, record, then, ordered)
 }

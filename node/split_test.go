@@ -13,6 +13,7 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/wait"
+	"headcount/node/internal/write"
 )
 
 // While shards split and move, no node ever counts a user twice or not at all, and all reads see the versions that
@@ -105,7 +106,7 @@ func TestMovedWritesAreSentOn(t *testing.T) {
 	for i := range 100 {
 		r := put(fmt.Sprint("u", i), "s", nextWeek)
 		writing.Add(1)
-		if _, err := core.shards[0].add(r, func(status fsm.Status, at ShardIndex, err error) {
+		if _, err := core.shards[0].add(write.Small, r, func(status fsm.Status, at ShardIndex, err error) {
 			defer writing.Done()
 			if err != nil || status != fsm.Created || at.Shard != core.shardOf(r.ID).number {
 				t.Errorf("%s: %v at %v, %v", r.ID, status, at, err)

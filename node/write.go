@@ -71,7 +71,7 @@ func (n *Node) add(r fsm.Record, then Then) (write.Ticket, error) {
 	if err != nil {
 		return write.Ticket{}, err
 	}
-	return c.shardOf(r.ID).add(r, then, false)
+	return c.shardOf(r.ID).add(write.Small, r, then, false)
 }
 
 // WriteAll makes many changes and waits for all of them. The result is that of their order:
@@ -91,10 +91,10 @@ func (n *Node) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]ShardInd
 		return nil, err
 	}
 	mixed := slices.ContainsFunc(records, func(r fsm.Record) bool { return r.Op != records[0].Op && !(r.Op.IsPut() && records[0].Op.IsPut()) })
-	tickets := make([]write.Ticket, len(records))
+	lane, tickets := write.LaneFor(len(records)), make([]write.Ticket, len(records))
 	var first error
 	for i, r := range records {
-		if tickets[i], err = c.shardOf(r.ID).add(r, nil, mixed); err != nil {
+		if tickets[i], err = c.shardOf(r.ID).add(lane, r, nil, mixed); err != nil {
 			statuses[i] = statusOf(err)
 			first = firstOf(first, err)
 		}

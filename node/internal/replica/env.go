@@ -36,7 +36,7 @@ type Env struct {
 	Fatal  func(error)
 	Logger *slog.Logger
 
-	gate write.Gate
+	gate write.ByLane[write.Gate]
 }
 
 // Cluster is the way to the cluster group's leader: a *members.Members.

@@ -32,6 +32,7 @@ type Delivery struct {
 // batch is a number of writes that are sent together.
 type batch struct {
 	shard   uint32
+	lane    Lane
 	round   *round
 	share   Share // set before its round leaves
 	records []byte

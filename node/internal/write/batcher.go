@@ -22,41 +22,47 @@ const (
 // Batcher collects the writes that arrive at this node for one shard, and has them sent to the
 // shard's leader in batches.
 //
-// A write is added to the last batch of the queue. While a batch is in flight the next one
+// A write is added to the last batch of its [Lane]. While a batch is in flight the next one
 // fills, and for a moment after that ([Rounds]). So batches are large under load, and a
 // write on an idle node is sent at once. A full batch does not wait for the one in flight.
 type Batcher struct {
 	BatcherOptions
-	Sizes metric.Sizes // of the batches that were sent
-	wake  wait.Wakeup  // of a sender
+	Sizes metric.Sizes        // of the batches that were sent
+	wake  ByLane[wait.Wakeup] // of a sender
 
 	mu struct {
 		sync.Mutex
-		queue    []*batch // the last one fills
-		bytes    int
-		inFlight int
-		closed   bool
+		queues ByLane[batchQueue]
+		bytes  int
+		closed bool
 	}
+}
+
+// batchQueue is the batches of one lane.
+type batchQueue struct {
+	waiting  []*batch // the last one fills
+	inFlight int
+	lastSize int // of the records of the last batch that was sent
 }
 
 // BatcherOptions are what a [Batcher] is given.
 type BatcherOptions struct {
 	Shard    uint32
 	Route    Route
-	Rounds   *Rounds       // shared by all shards of the node
-	Shards   func() int    // how many the node's writes spread over
-	Timeout  time.Duration // from a batch's first write until it fails
-	BytesMax int           // of all that is queued
+	Rounds   *ByLane[Rounds] // shared by all shards of the node
+	Shards   func() int      // how many the node's writes spread over
+	Timeout  time.Duration   // from a batch's first write until it fails
+	BytesMax int             // of all that is queued
 }
 
 // NewBatcher returns a Batcher that queues writes, and sends them once [Batcher.Run] runs.
 func NewBatcher(o BatcherOptions) *Batcher {
-	return &Batcher{BatcherOptions: o, wake: wait.NewWakeup()}
+	return &Batcher{BatcherOptions: o, wake: ByLane[wait.Wakeup]{wait.NewWakeup(), wait.NewWakeup()}}
 }
 
 // Add queues a write. If then is not nil, it is called when the batch is done, unless Add
-// returns an error. If ordered, the write is applied after those that were added before it.
-func (q *Batcher) Add(r fsm.Record, then Then, ordered bool) (Ticket, error) {
+// returns an error. If ordered, the write is applied after those that were added to its lane before it.
+func (q *Batcher) Add(lane Lane, r fsm.Record, then Then, ordered bool) (Ticket, error) {
 	size := recordSize(r)
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -66,7 +72,7 @@ func (q *Batcher) Add(r fsm.Record, then Then, ordered bool) (Ticket, error) {
 	if q.mu.bytes+size > q.BytesMax {
 		return Ticket{}, &fault.NotApplied{Reason: fmt.Sprintf("more writes wait for shard %d than this node may hold (write.queue_bytes_max)", q.Shard), RetryAfter: time.Second}
 	}
-	b := q.filling(size, r.Op.IsWholeSegment())
+	b := q.filling(lane, size, r.Op.IsWholeSegment())
 	b.ordered = b.ordered || ordered
 	t := Ticket{b, b.count}
 	if then != nil {
@@ -76,9 +82,9 @@ func (q *Batcher) Add(r fsm.Record, then Then, ordered bool) (Ticket, error) {
 	b.records = fsm.AppendRecord(b.records, r)
 	b.count++
 	q.mu.bytes += len(b.records) - before
-	q.Rounds.added(b.count == 1)
-	if b.count == 1 && q.ready() { // the batch before it is full
-		q.wake.Notify()
+	q.Rounds[lane].added(b.count == 1)
+	if b.count == 1 && q.ready(lane) { // it goes ahead, or the batch before it is full
+		q.wake[lane].Notify()
 	}
 	return t, nil
 }
@@ -91,51 +97,67 @@ func stopping() error {
 }
 
 // filling returns the batch that takes a record of this size, or takes it alone. The caller holds mu.
-func (q *Batcher) filling(size int, alone bool) *batch {
-	if n := len(q.mu.queue); n > 0 && !alone && !q.mu.queue[n-1].alone && len(q.mu.queue[n-1].records)+size <= batchBytesMax {
-		return q.mu.queue[n-1]
+func (q *Batcher) filling(lane Lane, size int, alone bool) *batch {
+	l := &q.mu.queues[lane]
+	if n := len(l.waiting); n > 0 && !alone && !l.waiting[n-1].alone && len(l.waiting[n-1].records)+size <= batchBytesMax {
+		return l.waiting[n-1]
 	}
-	b := &batch{shard: q.Shard, alone: alone, due: time.Now().Add(q.Timeout), done: make(chan struct{})}
-	q.Rounds.join(q, b)
-	q.mu.queue = append(q.mu.queue, b)
+	b := &batch{shard: q.Shard, lane: lane, alone: alone, due: time.Now().Add(q.Timeout), done: make(chan struct{})}
+	if lane == Bulk && !alone {
+		b.records = make([]byte, 0, min(l.lastSize+l.lastSize/4, batchBytesMax)) // growing costs as much as encoding
+	}
+	q.Rounds[lane].join(q, b)
+	l.waiting = append(l.waiting, b)
 	return b
 }
 
-// ready reports whether the first batch may be sent now. The caller holds mu.
-func (q *Batcher) ready() bool {
-	if len(q.mu.queue) > 1 { // the first one takes no more
-		return q.mu.inFlight == 0 || !q.mu.queue[0].ordered
+// ready reports whether a lane's first batch may be sent now. The caller holds mu.
+func (q *Batcher) ready(lane Lane) bool {
+	switch l := &q.mu.queues[lane]; {
+	case len(l.waiting) == 0:
+		return false
+	case len(l.waiting) > 1, lane == Small && q.goAhead(): // the first one takes no more, or waits for no more
+		return l.inFlight == 0 || !l.waiting[0].ordered
+	default:
+		return l.inFlight == 0 && l.waiting[0].round.left.Load()
 	}
-	return len(q.mu.queue) == 1 && q.mu.inFlight == 0 && q.mu.queue[0].round.left.Load()
 }
 
-// take returns the first batch if it may be sent, or nil.
-func (q *Batcher) take() *batch {
+// goAhead reports whether small writes leave at once: see [fewWrites]. The caller holds mu.
+func (q *Batcher) goAhead() bool {
+	bulk := &q.mu.queues[Bulk]
+	return bulk.inFlight+len(bulk.waiting) > 0 && q.Rounds[Small].open.Load() <= fewWrites
+}
+
+// take returns a lane's first batch if it may be sent, or nil.
+func (q *Batcher) take(lane Lane) *batch {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.ready() {
+	l := &q.mu.queues[lane]
+	if !q.ready(lane) {
 		return nil
 	}
-	b := q.mu.queue[0]
-	q.mu.queue[0] = nil
-	q.mu.queue = q.mu.queue[1:]
+	b := l.waiting[0]
+	l.waiting[0] = nil
+	l.waiting = l.waiting[1:]
 	q.mu.bytes -= len(b.records)
-	q.mu.inFlight++
+	l.inFlight++
+	l.lastSize = len(b.records)
 	q.Sizes.Observe(b.count)
-	if q.ready() {
-		q.wake.Notify()
+	if q.ready(lane) {
+		q.wake[lane].Notify()
 	}
 	return b
 }
 
 // settle finishes a batch that was in flight.
 func (q *Batcher) settle(ctx context.Context, b *batch) {
-	q.Rounds.settled(b) // first: writes that are sent on need the next round
+	q.Rounds[b.lane].settled(b) // first: writes that are sent on need the next round
 	if slices.Contains(b.Statuses, fsm.Moved) {
 		b.sendOn(ctx, q.Route) // while it counts as in flight, so that ordered batches stay behind it
 	}
 	q.mu.Lock()
-	q.mu.inFlight--
+	q.mu.queues[b.lane].inFlight--
 	q.mu.Unlock()
 	b.finish()
 }
@@ -151,9 +173,11 @@ func (q *Batcher) QueuedBytes() int {
 // no other may use the same pair.
 func (q *Batcher) Run(ctx context.Context, instance string, epoch uint64) {
 	var sending sync.WaitGroup
-	for i := range sendersPerShard {
-		s := &sender{origin: fmt.Sprintf("%s/%d", instance, i), epoch: epoch, route: q.Route}
-		sending.Go(func() { s.run(ctx, q) })
+	for lane := range lanes {
+		for i := range lane.senders() {
+			s := &sender{origin: lane.origin(instance, i), epoch: epoch, route: q.Route}
+			sending.Go(func() { s.run(ctx, q, lane) })
+		}
 	}
 	sending.Wait()
 	q.close()
@@ -162,12 +186,12 @@ func (q *Batcher) Run(ctx context.Context, instance string, epoch uint64) {
 func (q *Batcher) close() {
 	q.mu.Lock()
 	q.mu.closed = true
-	queue := q.mu.queue
-	q.mu.queue = nil
+	queue := slices.Concat(q.mu.queues[Small].waiting, q.mu.queues[Bulk].waiting)
+	clear(q.mu.queues[:])
 	q.mu.Unlock()
 	for _, b := range queue {
 		b.err = stopping()
-		q.Rounds.settled(b)
+		q.Rounds[b.lane].settled(b)
 		b.finish()
 	}
 }

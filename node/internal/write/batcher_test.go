@@ -33,7 +33,7 @@ func (f attempts) Attempt(ctx context.Context, _ string, b fsm.Batch, _ Share) (
 }
 
 func testBatcher(timeout time.Duration, route Route) *Batcher {
-	return NewBatcher(BatcherOptions{Route: route, Rounds: new(Rounds), Shards: func() int { return 1 }, Timeout: timeout, BytesMax: 1 << 20})
+	return NewBatcher(BatcherOptions{Route: route, Rounds: new(ByLane[Rounds]), Shards: func() int { return 1 }, Timeout: timeout, BytesMax: 1 << 20})
 }
 
 // startBatcher runs a batcher whose senders' attempts are the test's.
@@ -47,7 +47,7 @@ func startBatcher(t *testing.T, timeout time.Duration, attempt attempts) *Batche
 
 func write(t *testing.T, q *Batcher, id string) error {
 	t.Helper()
-	place, err := q.Add(put(id, "s", nextWeek), nil, false)
+	place, err := q.Add(Small, put(id, "s", nextWeek), nil, false)
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func applied(b fsm.Batch) (Delivery, error) {
 func (q *Batcher) queued() (counts []int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, b := range q.mu.queue {
+	for _, b := range q.mu.queues[Small].waiting {
 		counts = append(counts, b.count)
 	}
 	return counts
@@ -110,7 +110,7 @@ func TestAFullBatchDoesNotWaitForTheOneBefore(t *testing.T) {
 		return applied(b)
 	})
 	defer close(release)
-	if _, err := q.Add(put("early", "s", nextWeek), nil, false); err != nil {
+	if _, err := q.Add(Small, put("early", "s", nextWeek), nil, false); err != nil {
 		t.Fatal(err)
 	}
 	<-sending
@@ -128,7 +128,7 @@ func TestAFullBatchDoesNotWaitForTheOneBefore(t *testing.T) {
 		if time.Now().After(late) {
 			t.Fatal("a full batch waits for the one before it")
 		}
-		if _, err := q.Add(put(fmt.Sprint(i), "s", nextWeek), nil, false); err != nil {
+		if _, err := q.Add(Small, put(fmt.Sprint(i), "s", nextWeek), nil, false); err != nil {
 			time.Sleep(time.Millisecond) // the queue is full: the sender has not come to it yet
 		}
 	}
@@ -162,8 +162,8 @@ func TestAnsweredWritersAreWaitedFor(t *testing.T) {
 func TestNobodyWaitsForThoseWhoDoNotCome(t *testing.T) {
 	q := startBatcher(t, time.Minute, func(_ context.Context, b fsm.Batch) (Delivery, error) { return applied(b) })
 	began := time.Now()
-	q.Rounds = new(Rounds)
-	q.Rounds.mu.delay.start(1000, time.Minute, 1)
+	q.Rounds = new(ByLane[Rounds])
+	q.Rounds[Small].mu.delay.start(1000, time.Minute, 1)
 	for range 3 {
 		if err := write(t, q, "u"); err != nil {
 			t.Fatal(err)
@@ -234,7 +234,7 @@ func TestAFullQueueRefusesAtOnce(t *testing.T) {
 	})
 	defer close(release)
 	for i := 0; ; i++ {
-		_, err := q.Add(put(fmt.Sprint(i), "s", nextWeek), nil, false)
+		_, err := q.Add(Small, put(fmt.Sprint(i), "s", nextWeek), nil, false)
 		var not *fault.NotApplied
 		if errors.As(err, &not) {
 			if q.QueuedBytes() > q.BytesMax {
@@ -268,7 +268,7 @@ func TestEachWriteIsToldWhatBecameOfIt(t *testing.T) {
 		}
 		answers := make(chan answer, 2*writes) // more than should come
 		submit := func(write int) {
-			if _, err := q.Add(put(fmt.Sprint(write), "s", nextWeek), func(status fsm.Status, at ShardIndex, err error) {
+			if _, err := q.Add(Small, put(fmt.Sprint(write), "s", nextWeek), func(status fsm.Status, at ShardIndex, err error) {
 				answers <- answer{write, status, at, err}
 			}, false); err != nil {
 				t.Error(err)
@@ -299,7 +299,7 @@ func TestEachWriteIsToldWhatBecameOfIt(t *testing.T) {
 func TestWritesAreToldThatTheNodeStops(t *testing.T) {
 	q := testBatcher(time.Minute, nil)
 	told := make(chan error, 1)
-	if _, err := q.Add(put("u", "s", nextWeek), func(_ fsm.Status, _ ShardIndex, err error) { told <- err }, false); err != nil {
+	if _, err := q.Add(Small, put("u", "s", nextWeek), func(_ fsm.Status, _ ShardIndex, err error) { told <- err }, false); err != nil {
 		t.Fatal(err)
 	}
 	q.close()
@@ -323,7 +323,7 @@ func TestOrderedBatchesWaitForEachOther(t *testing.T) {
 		var last Ticket
 		for i := range 40_000 {
 			var err error
-			if last, err = q.Add(put(fmt.Sprint(i), "s", nextWeek), nil, true); err != nil {
+			if last, err = q.Add(Small, put(fmt.Sprint(i), "s", nextWeek), nil, true); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -7,9 +7,11 @@
 // them until the rounds of the other nodes have arrived too, and each shard's [Proposer] then puts its batches into one
 // log entry. A write is acknowledged when its entry is committed, and applied on the leader.
 //
+// Small requests and bulk ones take this way separately, so that a single write overtakes an import: see [Lane].
+//
 // # At most once
 //
-// A Batcher has two senders. Each has one batch in flight, named by (instance and sender, epoch, sequence). When the
+// A Batcher has a few senders. Each has one batch in flight, named by (instance and sender, epoch, sequence). When the
 // leader changes or a reply is lost, the sender sends the same batch again to whoever leads now, and the state machine
 // answers a repeat from memory. A batch that has failed is fenced by the next one, whose sequence is higher.
 //

@@ -10,7 +10,7 @@ import (
 )
 
 // entry encodes an entry in a buffer of its own: Raft keeps it.
-func (p *Proposer) entry(group []*submission) []byte {
+func (p *proposer) entry(group []*submission) []byte {
 	size := 16
 	for _, s := range group {
 		size += len(s.batch.Records) + fsm.OriginBytesMax + 40
@@ -38,7 +38,7 @@ func OutboxFull() error {
 }
 
 // settle tells the submitters of an entry what became of their batches.
-func (p *Proposer) settle(group []*submission, applied any, err error) {
+func (p *proposer) settle(group []*submission, applied any, err error) {
 	if err != nil {
 		refuse(group, proposalError(err))
 		return
@@ -56,7 +56,7 @@ func (p *Proposer) settle(group []*submission, applied any, err error) {
 
 // turnedAway refuses a batch that is not taken now. One that is applied already it answers: the leader
 // before may have ended between the two.
-func (p *Proposer) turnedAway(s *submission) bool {
+func (p *proposer) turnedAway(s *submission) bool {
 	why := p.Refusal(s.batch)
 	if why == nil {
 		return false
@@ -69,7 +69,7 @@ func (p *Proposer) turnedAway(s *submission) bool {
 }
 
 // answer tells what became of a batch, if it was applied, and is the last of its origin.
-func (p *Proposer) answer(s *submission, index uint64) (applied bool) {
+func (p *proposer) answer(s *submission, index uint64) (applied bool) {
 	statuses, applied := p.Machine.AppendStatuses(nil, s.batch)
 	if applied {
 		s.Delivery = Delivery{Index: index, Statuses: statuses}

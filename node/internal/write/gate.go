@@ -9,7 +9,7 @@ import (
 )
 
 // Gate holds the batches for all shards that a node leads, until the rounds of all nodes that write steadily have
-// arrived. The zero value is ready.
+// arrived. Each [Lane] has its own. The zero value is ready.
 //
 // An entry costs the same whatever its size, so each shard should get one entry for a round of all nodes. No shard
 // alone can tell what to wait for: with many shards, a node's round has no batch for some of them. But it has some for

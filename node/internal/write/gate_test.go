@@ -41,8 +41,8 @@ type modelShard struct {
 func startModel(t *testing.T, shards int) *model {
 	m := &model{t: t}
 	m.silent.Store(noShard)
-	var rounds [modelNodes]Rounds
-	var gates [modelNodes]Gate
+	var rounds [modelNodes]ByLane[Rounds]
+	var gates [modelNodes]ByLane[Gate]
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	count := func() int { return shards }
@@ -137,8 +137,8 @@ func TestLeadersGetBackInStep(t *testing.T) {
 		var nodes sync.WaitGroup
 		for node, batchers := range m.batchers {
 			// Otherwise the scheduler decides how many of the first writes make a round, and with that all later rounds.
-			batchers[0].Rounds.mu.delay.start(writes, commitTime, shards)
-			batchers[0].Rounds.want.Store(writes)
+			batchers[0].Rounds[Small].mu.delay.start(writes, commitTime, shards)
+			batchers[0].Rounds[Small].want.Store(writes)
 			nodes.Go(func() {
 				for round := range roundTrips {
 					var tickets []Ticket
@@ -147,7 +147,7 @@ func TestLeadersGetBackInStep(t *testing.T) {
 						if node == 0 && round == 20 {
 							shard = 1 + i%(shards-1)
 						}
-						ticket, err := batchers[shard].Add(put("u", "s", nextWeek), nil, false)
+						ticket, err := batchers[shard].Add(Small, put("u", "s", nextWeek), nil, false)
 						if err != nil {
 							ticket = Failed(err)
 						}
@@ -207,7 +207,7 @@ func TestASilentShardDoesNotCloseTheGate(t *testing.T) {
 		stuck.Go(func() {
 			for range writes {
 				for _, batchers := range m.batchers {
-					if _, err := batchers[silent].Add(put("u", "s", nextWeek), nil, false); err != nil {
+					if _, err := batchers[silent].Add(Small, put("u", "s", nextWeek), nil, false); err != nil {
 						t.Error(err)
 					}
 				}

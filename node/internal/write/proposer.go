@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"headcount/fsm"
 	"headcount/internal/wait"
@@ -13,7 +14,7 @@ const (
 	// entryBytesMax bounds one entry: Raft and the log store hold entries whole,
 	// and a follower must take one within a heartbeat.
 	entryBytesMax = 256 << 10
-	// submittedBytesMax bounds the batches that are queued at a leader. A node has sendersPerShard
+	// submittedBytesMax bounds the batches that are queued in a lane of a leader. A node has a few
 	// at a time, so this is a bound on the number of nodes as well.
 	submittedBytesMax = 16 << 20
 )
@@ -21,11 +22,19 @@ const (
 // Proposer puts the batches that arrive at a shard's leader into log entries (group commit).
 //
 // It is open only while this node leads and its machine has applied everything of earlier
-// terms. One entry is in flight; the batches that arrive meanwhile share the next one, which
+// terms. One entry of each [Lane] is in flight; the batches that arrive meanwhile share the next one, which
 // then waits at the [Gate] to fill. An entry costs each replica a sync whatever its size, so
-// what a second entry in flight would gain by overlapping, it would lose by being half as large.
+// what a second entry of a lane would gain by overlapping, it would lose by being half as large.
 type Proposer struct {
+	lanes ByLane[*proposer]
+	ahead *proposer // of the small batches that go ahead, see [fewWrites]
+}
+
+// proposer is one lane of a [Proposer].
+type proposer struct {
 	ProposerOptions
+	gate *Gate        // nil: no batch waits
+	busy atomic.Int32 // batches that are queued or in flight
 	wake wait.Wakeup
 
 	mu struct {
@@ -57,27 +66,41 @@ type ProposerOptions struct {
 	Machine *fsm.Machine          // to which Log applies
 	Stamp   func() int64          // the cluster's time in Unix seconds, 0 if it is in doubt
 	Refusal func(fsm.Batch) error // why a batch is not taken now, or nil
-	Gate    *Gate                 // shared by all shards of the node
+	Gate    *ByLane[Gate]         // shared by all shards of the node
 	Shards  func() int            // of the cluster
 }
 
 // NewProposer returns a Proposer that takes batches while [Proposer.Run] runs.
 func NewProposer(o ProposerOptions) *Proposer {
-	return &Proposer{ProposerOptions: o, wake: wait.NewWakeup()}
+	p := &Proposer{ahead: &proposer{ProposerOptions: o, wake: wait.NewWakeup()}}
+	for lane := range lanes {
+		p.lanes[lane] = &proposer{ProposerOptions: o, gate: &o.Gate[lane], wake: wait.NewWakeup()}
+	}
+	return p
 }
 
 // Submit waits until the batch is applied. An error that is not errNotProposed and
 // not *NotApplied leaves open whether it took effect.
 func (p *Proposer) Submit(ctx context.Context, b fsm.Batch, share Share) (Delivery, error) {
+	lane := laneOf(b)
+	if lane == Small && b.Count <= fewWrites && share.Parts == 0 && p.lanes[Bulk].busy.Load() > 0 {
+		return p.ahead.submit(ctx, b, share)
+	}
+	return p.lanes[lane].submit(ctx, b, share)
+}
+
+func (p *proposer) submit(ctx context.Context, b fsm.Batch, share Share) (Delivery, error) {
 	s := &submission{batch: b, share: share, done: make(chan struct{})}
 	if err := p.enqueue(s); err != nil {
 		return Delivery{}, err
 	}
-	defer p.Gate.settled(s.round, s.share)
+	p.busy.Add(1)
+	defer p.busy.Add(-1)
+	defer p.gate.settled(s.round, s.share)
 	select {
 	case <-s.done:
 		if share.Parts > 0 {
-			s.NextRound = p.Gate.nextRound()
+			s.NextRound = p.gate.nextRound()
 		}
 		return s.Delivery, s.err
 	case <-ctx.Done():
@@ -88,7 +111,7 @@ func (p *Proposer) Submit(ctx context.Context, b fsm.Batch, share Share) (Delive
 	}
 }
 
-func (p *Proposer) enqueue(s *submission) error {
+func (p *proposer) enqueue(s *submission) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.mu.open {
@@ -100,10 +123,10 @@ func (p *Proposer) enqueue(s *submission) error {
 	p.mu.queue = append(p.mu.queue, s)
 	p.mu.bytes += len(s.batch.Records)
 	shards := p.Shards()
-	if shards == 1 { // every batch is a whole round, and there is no other gate to keep in step with
+	if shards == 1 && p.gate != nil { // every batch is a whole round, and there is no other gate to keep in step with
 		s.share = Share{Parts: wholeShare}
 	}
-	s.round = p.Gate.enter(p.wake, s.share, shards)
+	s.round = p.gate.enter(p.wake, s.share, shards)
 	if p.isDue(s) {
 		p.wake.Notify()
 	}
@@ -111,7 +134,7 @@ func (p *Proposer) enqueue(s *submission) error {
 }
 
 // withdraw takes a submission back, if it was not proposed yet.
-func (p *Proposer) withdraw(s *submission) bool {
+func (p *proposer) withdraw(s *submission) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i, w := range p.mu.queue {
@@ -126,8 +149,22 @@ func (p *Proposer) withdraw(s *submission) bool {
 
 // Run proposes until ctx ends, which is when the leadership does.
 func (p *Proposer) Run(ctx context.Context) {
-	p.setOpen(true)
-	defer p.setOpen(false)
+	var proposing sync.WaitGroup
+	for _, lane := range p.lanes {
+		lane.setOpen(true)
+		defer lane.setOpen(false)
+		proposing.Go(func() { lane.run(ctx) })
+	}
+	p.ahead.setOpen(true)
+	defer p.ahead.setOpen(false)
+	for range fewWrites {
+		proposing.Go(func() { p.ahead.run(ctx) })
+	}
+	proposing.Wait()
+}
+
+// run proposes one entry after the other.
+func (p *proposer) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		group := p.takeEntry()
 		if group == nil {
@@ -143,7 +180,7 @@ func (p *Proposer) Run(ctx context.Context) {
 }
 
 // setOpen opens the proposer, or closes it and sends away who waits.
-func (p *Proposer) setOpen(open bool) {
+func (p *proposer) setOpen(open bool) {
 	p.mu.Lock()
 	p.mu.open = open
 	waiting := p.mu.queue
@@ -157,13 +194,13 @@ func (p *Proposer) setOpen(open bool) {
 }
 
 // isDue reports whether a queued batch may be proposed now. The caller holds mu.
-func (p *Proposer) isDue(s *submission) bool {
+func (p *proposer) isDue(s *submission) bool {
 	return s.round == nil || s.round.left.Load() || p.mu.bytes > entryBytesMax/2
 }
 
 // takeEntry takes the batches of the next entry, or returns nil if none is due. One that is due takes those before it
 // along. A later one stays: it may be of the next round, which would otherwise wait for it in vain.
-func (p *Proposer) takeEntry() []*submission {
+func (p *proposer) takeEntry() []*submission {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	due := len(p.mu.queue)

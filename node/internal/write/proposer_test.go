@@ -33,7 +33,7 @@ func TestRepeatIsAnsweredThoughTheOutboxIsFull(t *testing.T) {
 		machine := newMachine()
 		var refusal error
 		p := NewProposer(ProposerOptions{
-			Log: soleVoter{machine}, Machine: machine, Gate: new(Gate), Stamp: time.Now().Unix, Shards: func() int { return 1 },
+			Log: soleVoter{machine}, Machine: machine, Gate: new(ByLane[Gate]), Stamp: time.Now().Unix, Shards: func() int { return 1 },
 			Refusal: func(fsm.Batch) error { return refusal },
 		})
 		go p.Run(t.Context())

@@ -12,7 +12,7 @@ import (
 // leaders, it is where they begin to wait for this node too.
 const roundWritesMin = 3 * steadyWrites
 
-// Rounds has the batches of all shards leave a node together. The zero value is ready.
+// Rounds has the batches of all shards leave a node together. Each [Lane] has its own. The zero value is ready.
 //
 // The writers of an acknowledged batch come back for any shard, so no shard alone can tell what to
 // wait for, and each would send a few writes at a time. The node can: the next round leaves when the
@@ -38,7 +38,7 @@ type Rounds struct {
 func (r *Rounds) join(q *Batcher, b *batch) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	b.round = r.mu.join(q.wake, q.Shards())
+	b.round = r.mu.join(q.wake[b.lane], q.Shards())
 	b.round.unsettled++
 	r.mu.batches[q.Shard], r.mu.routes[q.Shard] = b, q.Route
 }

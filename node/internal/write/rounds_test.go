@@ -14,7 +14,7 @@ import (
 
 // startShards runs the batchers of one node. commit takes the time that a shard's batch takes.
 func startShards(t *testing.T, shards int, commit func(ctx context.Context, shard int)) (all []*Batcher) {
-	shared := new(Rounds)
+	shared := new(ByLane[Rounds])
 	for shard := range shards {
 		q := startBatcher(t, time.Minute, func(ctx context.Context, b fsm.Batch) (Delivery, error) {
 			commit(ctx, shard)
@@ -60,7 +60,7 @@ func TestASilentShardHoldsUpOnlyTwoRounds(t *testing.T) {
 		})
 		began := time.Now()
 		for range 50 {
-			if _, err := all[0].Add(put("u", "s", nextWeek), nil, false); err != nil {
+			if _, err := all[0].Add(Small, put("u", "s", nextWeek), nil, false); err != nil {
 				t.Fatal(err)
 			}
 			if err := write(t, all[1], "u"); err != nil {

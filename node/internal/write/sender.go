@@ -16,10 +16,6 @@ const (
 	retryPauseMax = 100 * time.Millisecond
 )
 
-// sendersPerShard is how many batches of a node and shard may be in flight. The second one is
-// for full batches: others wait for the first to come back, and grow.
-const sendersPerShard = 2
-
 // Route is the way from this node to the leader of one shard.
 type Route interface {
 	// Leader returns the node that leads, "" if none is known, and a context that ends when that changes.
@@ -43,11 +39,11 @@ type sender struct {
 	route    Route
 }
 
-func (s *sender) run(ctx context.Context, q *Batcher) {
+func (s *sender) run(ctx context.Context, q *Batcher, lane Lane) {
 	for ctx.Err() == nil {
-		b := q.take()
+		b := q.take(lane)
 		if b == nil {
-			q.wake.Await(ctx.Done(), 0)
+			q.wake[lane].Await(ctx.Done(), 0)
 			continue
 		}
 		b.Delivery, b.err = s.deliver(ctx, b)
