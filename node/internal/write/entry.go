@@ -61,7 +61,9 @@ func (p *proposer) turnedAway(s *submission) bool {
 	if why == nil {
 		return false
 	}
-	if !p.answer(s, p.Machine.Index()) {
+	if p.answer(s, 0) {
+		s.Index = p.Machine.Index() // only now: an entry with an earlier attempt may have been in flight
+	} else {
 		s.err = why
 	}
 	close(s.done)

@@ -30,10 +30,10 @@ type Proposer struct {
 	ahead *proposer // of the small batches that go ahead, see [fewWrites]
 }
 
-// proposer is one lane of a [Proposer].
+// proposer is one queue of a [Proposer].
 type proposer struct {
 	ProposerOptions
-	gate *Gate        // nil: no batch waits
+	gate *Gate        // nil if it gets only batches without a share, which no gate holds
 	busy atomic.Int32 // batches that are queued or in flight
 	wake wait.Wakeup
 
