@@ -88,7 +88,7 @@ func (st *state) count(s *segment, k table.Key, bucket uint32, n int64) {
 	st.members += n
 	s.stored += n
 	if bucket > st.readWatermark {
-		s.live += n
+		st.addLive(s, n)
 	}
 }
 
@@ -125,6 +125,7 @@ func (st *state) name(s *segment, title string) {
 		return
 	}
 	st.segments[title] = s
+	st.retitle(s)
 	st.countSeed(s, 1)
 }
 
@@ -135,6 +136,7 @@ func (st *state) unname(s *segment) {
 		return
 	}
 	delete(st.segments, s.title)
+	st.retitle(s)
 	st.countSeed(s, -1)
 }
 

@@ -18,7 +18,7 @@ func (r *Replica) watchLock() {
 	defer reading.Wait()
 	reading.Go(func() {
 		wait.Every(r.ctx, peers.ReportEvery, func() {
-			r.Machine.Shape()
+			r.Machine.Stats()
 			waited.Store(0)
 		})
 	})
