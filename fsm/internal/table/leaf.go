@@ -2,6 +2,7 @@ package table
 
 import (
 	"encoding/binary"
+	"slices"
 	"unsafe"
 )
 
@@ -111,11 +112,14 @@ func (l Leaf) search(h *header, value uint64) (i int) {
 // appendRange appends the memberships of the words in [from, to).
 func (l Leaf) appendRange(dst []Membership, from, to int) []Membership {
 	h, keys := *l.header(), l.keys()
-	for i := from; i < to; i++ {
-		word := l.word(&h, i)
-		dst = append(dst, Membership{Key{keys[len(keys)-1-h.userOf(word)], h.head}, h.segmentOf(word), h.bucketOf(word)})
+	mask, segments, buckets := h.mask(), h.segmentMask(), h.bucketMask() // the compiler would compute them for each word
+	dst = slices.Grow(dst, to-from)
+	added := dst[len(dst) : len(dst)+to-from]
+	for i, at := 0, h.offset(from); i < len(added); i, at = i+1, at+int(h.width) {
+		word := l.load(at) & mask
+		added[i] = Membership{Key{keys[len(keys)-1-h.userOf(word)], h.head}, uint32(word >> (h.segmentShift & 63) & segments), h.base + uint32(word&buckets)}
 	}
-	return dst
+	return dst[:len(dst)+len(added)]
 }
 
 // AppendTo appends the memberships, user by user, and for each user in the order of the segments.

@@ -101,13 +101,13 @@ func (t *Table) unpack(data []byte) (l Leaf, rest []byte, err error) {
 func (t *Table) check(l Leaf) (Range, error) {
 	h := *l.header()
 	var wrong, segments, buckets uint64
-	lastPlace, lastUser := -int64(1), 0
+	lastPlace, lastUser, mask, bucketMask := -int64(1), 0, h.mask(), h.bucketMask()
 	for at, end := headerBytes, h.offset(int(h.words)); at < end; at += int(h.width) {
-		word := l.load(at) & h.mask()
+		word := l.load(at) & mask
 		place, user := int64(word>>(h.segmentShift&63)), h.userOf(word)
 		// Without branches: the places ascend, no user is left out, and the highest bit is clear.
 		wrong |= uint64(place-lastPlace-1) | uint64(lastUser+1-user) | word
-		segments, buckets = segments|uint64(place), max(buckets, word&h.bucketMask())
+		segments, buckets = segments|uint64(place), max(buckets, word&bucketMask)
 		lastPlace, lastUser = place, user
 	}
 	if wrong>>63 != 0 || h.userOf(l.word(&h, 0)) != 0 || lastUser != int(h.users)-1 || uint64(h.base)+buckets > math.MaxUint32 {
