@@ -171,7 +171,7 @@ write:
   # Further writes are refused with 503 and Retry-After.
   queue_bytes_max: 8MiB
 
-  # The memory available to a node. Memberships may take about a third of it; beyond that,
+  # The memory available to a node. Memberships may take about half of it; beyond that,
   # new and renewed memberships are refused with 503. 0 uses the memory limit of the node's
   # container or service, if there is one.
   memory_bytes_max: 0
@@ -267,7 +267,7 @@ raft:
   leader_lease_timeout: 500ms
 
   # A snapshot is taken when the log has grown by snapshot_bytes, or by the size of the last
-  # snapshot if that is larger. A quarter of that size is enough once a restart would spend
+  # snapshot if that is larger. A third of that size is enough once a restart would spend
   # replay_max on applying the logs of the node's shards. Larger values mean fewer snapshots
   # and slower restarts. trailing_bytes of the log are kept after a snapshot, so that a
   # follower that was briefly down can catch up without one.

@@ -47,7 +47,7 @@ type State struct {
 	// RoundsExpiries says that the logs of shards may have the puts of write.expiry_step. Older programs refuse it.
 	RoundsExpiries bool `json:"roundsExpiries,omitempty"`
 
-	// StoresLeaves says that snapshots are written in format 9, and are installed in the place of the old state. Older
+	// StoresLeaves says that snapshots are written in format 9, and that no node needs memory for two states. Older
 	// programs refuse it.
 	StoresLeaves bool `json:"storesLeaves,omitempty"`
 }

@@ -118,7 +118,7 @@ type Raft struct {
 	HeartbeatTimeout   time.Duration // without word from a leader a follower asks for votes
 	ElectionTimeout    time.Duration // a candidate without a majority tries again
 	LeaderLeaseTimeout time.Duration // a leader without word from a majority steps down
-	SnapshotBytes      int64         // log bytes since the last snapshot that start the next; no fewer than that has
+	SnapshotBytes      int64         // log bytes since the last snapshot that the next one waits for, at least
 	ReplayMax          time.Duration // a snapshot is started sooner when applying the log would take so long
 	TrailingBytes      int64         // log bytes kept behind a snapshot for slow followers
 	DiskStallMax       time.Duration // a log write in progress for longer ends the process

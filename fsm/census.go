@@ -1,6 +1,10 @@
 package fsm
 
-import "headcount/fsm/internal/table"
+import (
+	"math"
+
+	"headcount/fsm/internal/table"
+)
 
 // A division counts in every membership of a shard, and so does the restore of a snapshot without histograms. They do
 // it in bulk, with one loop for the digests and one for each segment, which is faster than the way of Apply.
@@ -9,8 +13,8 @@ const (
 	// censusRunMax is how many memberships of a segment are collected, so that its histogram and its index are in the
 	// cache for most of them. It is no power of two, or the runs would compete for the same lines of the cache.
 	censusRunMax = 1000
-	// censusMax bounds those of all segments together: 32 MiB.
-	censusMax = 4 << 20
+	// censusMax bounds those of all segments together: 16 MiB.
+	censusMax = 2 << 20
 )
 
 // census counts memberships into the segments of a state whose read watermark is its watermark. A segment has them
@@ -23,12 +27,12 @@ type census struct {
 	buckets, hints []uint32
 }
 
-func newCensus(st *state, segments int) census {
-	return census{state: st, run: min(max(censusMax/(segments+1), 1), censusRunMax)}
-}
-
 // add takes memberships that are above the watermark, and whose segments are in use. It leaves out their digests.
 func (c *census) add(members []table.Membership) {
+	if segments := len(c.state.numbered); c.run == 0 || c.run > 1 && segments*c.run > censusMax {
+		c.settleSome(math.MaxInt)
+		c.run = min(max(censusMax/(segments+segments/2+1), 1), censusRunMax) // with room for more segments
+	}
 	if more := len(c.state.numbered) - len(c.sizes); more > 0 {
 		c.sizes = append(c.sizes, make([]uint16, more)...)
 		c.buckets, c.hints = append(c.buckets, make([]uint32, more*c.run)...), append(c.hints, make([]uint32, more*c.run)...)

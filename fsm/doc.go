@@ -46,12 +46,14 @@
 // Package table holds the memberships, one row per user. For each segment, histogram counts them by
 // bucket, and hints says where those of a small segment are. All three lie in slab's memory, outside
 // Go's heap. An audience is counted by a scan of the table: see scan.go. Before a split, the rows move
-// into two other tables: see division.go. docs/STATE_MACHINE.md has drawings.
+// into two other tables: see division.go. docs/STATE_MACHINE.md has drawings, and docs/SNAPSHOTS.md the
+// format of a snapshot.
 //
 // # Failures
 //
 //	an entry that does not decode          panic: it was validated before it was proposed
 //	a snapshot with a flipped or lost byte Restore returns an error, the state stays as it was
+//	the same, given to Install             an error, and after the header the machine is vacant
 //	a frame too large to be restored       Persist returns an error, the log keeps the entries
 //	a record out of bounds                 that record's status says so
 //	the outbox is full                     the whole batch is refused, nothing of it applied

@@ -9,7 +9,7 @@ import "bytes"
 // The sweep removes its memberships from the table, as it does drained ones. What cannot be subtracted
 // without visiting them is their digests: they stay in memberSum and in sums, on every replica, until
 // their buckets are drained. A snapshot must tell this remainder, by bucket, as its memberships do not
-// give it. It is in emptied for those that this replica has swept, and [snapshot.readMembers] adds the
+// give it. It is in emptied for those that this replica has swept, and [snapshot.isGarbage] adds the
 // others.
 
 // IsReplacement reports whether the batch replaces a segment. A full outbox does not refuse it: other

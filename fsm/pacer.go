@@ -19,14 +19,15 @@ const (
 )
 
 // pacer makes work in the background yield to writes. While entries are applied, it rests for as long as it has worked,
-// or a multiple of that.
-// Goroutines that share the work then take turns, so that Apply never waits for more than one of them.
+// or a multiple of that. Goroutines that share the work then take turns, so that Apply never waits for more than one.
 type pacer struct {
 	machine *Machine
 	turn    *sync.Mutex // of those goroutines; held until the work is done, or the machine idle
 	hasTurn bool
 	rest    time.Duration // that multiple
-	rested  time.Time     // when the last pause ended
+	// A pause takes longer than it should. So much of that may be made up for by later work; owed is negative then.
+	creditMax, owed time.Duration
+	rested          time.Time // when the last pause ended
 }
 
 // newPacer returns the pacer of one goroutine, which must call stop if it shares the turn.
@@ -47,7 +48,10 @@ func (p *pacer) yield(ctx context.Context) {
 			p.turn.Lock()
 			p.hasTurn = true
 		}
-		wait.Pause(ctx, p.rest*min(worked, pacerWorkMax))
+		if p.owed += p.rest * min(worked, pacerWorkMax); p.owed > 0 {
+			wait.Pause(ctx, p.owed)
+			p.owed = max(p.owed-time.Since(now), -p.creditMax)
+		}
 	}
 	p.rested = time.Now()
 }

@@ -43,8 +43,9 @@ type restorer struct {
 	config   Config
 	state    *state
 	byNumber map[uint64]*restoredSegment
-	extended bool // the state is that of version 6 or later
-	first    byte // the version of the first header, if there are two
+	extended bool   // the state is that of version 6 or later
+	first    byte   // the version of the first header, if there are two
+	opened   uint32 // and its watermark
 	older    olderReader
 	stored   []byte    // the histogram of the next segment
 	counted  bool      // the snapshot has histograms
@@ -84,7 +85,7 @@ func (x *restorer) frame(kind byte, payload []byte) error {
 	case frameSegment:
 		return x.addSegment(&d)
 	case frameLeaves:
-		return x.state.table.Load(payload)
+		return x.state.table.Load(payload, x.opened)
 	case frameChanges:
 		return x.addChanges(&d)
 	case frameMembers:
@@ -162,8 +163,8 @@ func (x *restorer) header(d *decoder) error {
 	if st.outbox.acked > st.outbox.reach || st.outbox.reach > st.index {
 		return errors.New("PostgreSQL is ahead of the log")
 	}
-	if watermark > uint64(st.current) {
-		return errors.New("watermark ahead of time")
+	if watermark > uint64(st.current) || watermark < uint64(x.opened) {
+		return errors.New("watermark ahead of time, or behind the first")
 	}
 	st.setWatermark(uint32(watermark))
 	st.readWatermark = st.watermark

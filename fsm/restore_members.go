@@ -25,7 +25,8 @@ func (x *restorer) beginMembers(d *decoder) error {
 	if x.first == snapshotPrepared {
 		size = table.LeavesFor(size)
 	}
-	x.state.setWatermark(uint32(watermark))
+	x.opened = uint32(watermark)
+	x.state.setWatermark(x.opened)
 	x.state.table.Reserve(size)
 	x.older.reserved = true
 	return d.end()
@@ -38,10 +39,11 @@ func (x *restorer) addChanges(d *decoder) error {
 			return d.err
 		}
 		k, ok := table.MakeKey(le.Uint64(b), le.Uint16(b[8:]))
-		if !ok {
+		to := table.Membership{Key: k, Segment: le.Uint32(b[10:]), Bucket: le.Uint32(b[14:])}
+		if !ok || to.Bucket != 0 && !table.Admits(x.opened, to.Segment, uint64(to.Bucket)) {
 			return errMember
 		}
-		if err := x.change(table.Membership{Key: k, Segment: le.Uint32(b[10:]), Bucket: le.Uint32(b[14:])}); err != nil {
+		if err := x.change(to); err != nil {
 			return err
 		}
 	}
@@ -75,7 +77,7 @@ func (x *restorer) loadHistogram(s *segment) error {
 	n, weight, err := s.histogram.Load(st.histograms, x.stored, st.watermark, highest, func(b uint32) uint64 { return weightOf(s.number, b) })
 	s.stored, s.live, st.members = n, n, st.members+n
 	x.stored, x.weight = x.stored[:0], x.weight+weight
-	if s.index.missing = true; s.index.isStale(n) {
+	if s.index.missing = true; n <= hintsMax {
 		st.sweep.wanted, st.sweep.clean = true, true
 	}
 	return err
@@ -107,7 +109,7 @@ func (x *restorer) countMembers() error {
 		counting.Go(func() { tallies[i] = st.tally(table.Range{First: i * size, Last: (i+1)*size - 1}, seeds) })
 	}
 	if !x.counted {
-		c := newCensus(st, len(st.numbered))
+		c := census{state: st}
 		st.visitStored(table.Everything, c.add)
 		c.settleSome(math.MaxInt)
 	}
@@ -119,7 +121,7 @@ func (x *restorer) countMembers() error {
 		}
 		st.memberSum, x.weight, others = st.memberSum+t.sum, x.weight-t.weight, others || t.others
 	}
-	if x.seen[1] = uint64(st.members); x.counted && (x.weight != 0 || others || len(x.stored) > 0) {
+	if x.seen[1] = uint64(st.members); x.counted && (x.weight != 0 || len(x.stored) > 0) {
 		return errors.New("the histograms do not count the members")
 	}
 	return x.removeOthers(others)

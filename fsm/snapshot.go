@@ -43,8 +43,9 @@ const (
 	// snapshotRest is how many times as long as it has worked a paced snapshot rests, while entries are applied. One of
 	// an older version has so much more work that it rests only as long as it has worked.
 	snapshotRest = 4
-	// undoneWhilePacedMax is the number of undo records, 16 MiB, at which it stops resting.
-	undoneWhilePacedMax = 1 << 20
+	// undoneWhilePacedMax is the number of undo records at which it stops resting. Single writes leave far fewer. Beside
+	// bulk writes, a slow snapshot would have to undo some in every leaf, and the next would be due before it ends.
+	undoneWhilePacedMax = 250_000
 )
 
 // snapshot is the state at one index: views of the table, and copies of the rest.

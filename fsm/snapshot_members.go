@@ -67,14 +67,16 @@ func (s *snapshot) writeMembers(f *frameWriter) error {
 	p := parcel{older: s.older}
 	for _, v := range s.views {
 		for more := true; more; {
-			undone := 0
+			urgent := false
 			for more && p.count < membersPerFrame {
-				more, undone = s.readMembers(v, &p)
+				more, urgent = s.readMembers(v, &p)
 			}
 			if err := p.write(f); err != nil {
 				return err
 			}
-			if s.pace != nil && undone < undoneWhilePacedMax {
+			if urgent {
+				s.pace = nil
+			} else if s.pace != nil {
 				s.pace.yield(context.Background())
 			}
 		}
@@ -82,8 +84,9 @@ func (s *snapshot) writeMembers(f *frameWriter) error {
 	return nil
 }
 
-// readMembers adds the next memberships that belong in the snapshot, and says how many undo records the view has left.
-func (s *snapshot) readMembers(v view, p *parcel) (more bool, undone int) {
+// readMembers adds the next memberships that belong in the snapshot. It is urgent if the view holds much memory:
+// undo records, or the leaves that a division has moved.
+func (s *snapshot) readMembers(v view, p *parcel) (more, urgent bool) {
 	v.lock()
 	defer v.unlock()
 	for read := 0; !v.Done() && read < membersPerStep; {
@@ -93,7 +96,7 @@ func (s *snapshot) readMembers(v view, p *parcel) (more bool, undone int) {
 		}
 		p.add(l)
 	}
-	return !v.Done(), v.Records()
+	return !v.Done(), v.Records() >= undoneWhilePacedMax || s.machine.mu.state.division != nil
 }
 
 // isGarbage reports whether a membership is one that the sweep will remove. Files have none of those, because their

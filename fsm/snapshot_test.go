@@ -269,10 +269,10 @@ func TestSnapshotWhoseHistogramMissesItsMembersIsRefused(t *testing.T) {
 }
 
 func TestSweepMakesTheIndexesAfterARestore(t *testing.T) {
-	s := filled(t, 10_000)
+	s := filled(t, 60_000)
 	restored := s.restored(shardConfig.Shard)
 	without := restored.UsedBytes()
-	if restored.Reclaim(t.Context()); restored.UsedBytes()-without < 4*10_000 {
+	if restored.Reclaim(t.Context()); restored.UsedBytes()-without < 4*60_000 {
 		t.Errorf("%d bytes are used, and %d after the sweep", without, restored.UsedBytes())
 	}
 }

@@ -94,9 +94,9 @@ func (st *state) beginSweep() {
 		case s == nil:
 		case s.stage == emptied:
 			s.stage = swept
-		case !s.index.isStale(s.stored):
 		case s.index.missing:
-			s.index.rebuilding = true
+			s.index.rebuilding = s.index.isStale(s.stored) || st.sweep.clean && s.stored <= hintsMax
+		case !s.index.isStale(s.stored):
 		case rebuilt < rebuiltHintsMax:
 			s.index.rebuilding = true
 			rebuilt += s.stored

@@ -62,3 +62,16 @@ func (v view) close() {
 	}
 	v.Close()
 }
+
+// ViewBytes returns the memory, in bytes, that snapshots, backups and scans keep from being freed. [Machine.UsedBytes]
+// leaves it out.
+func (m *Machine) ViewBytes() int64 {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	st := m.mu.state
+	bytes := st.table.UndoBytes()
+	if st.division != nil {
+		bytes += st.division.copied
+	}
+	return bytes
+}

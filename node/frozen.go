@@ -71,7 +71,7 @@ func hasIDs(m *fsm.Machine) bool {
 	return s.OutboxBytes+s.OutboxWindowBytes > 0
 }
 
-var errGivenUp = errors.New("the backup was given up here, because it has stalled, or has taken three fifths of cluster.purge_within: make another")
+var errGivenUp = errors.New("the backup was given up here, because it has stalled, has taken three fifths of cluster.purge_within, or held memory that the node needs: make another")
 
 // release ends the snapshot, if there is one. The caller holds mu.
 func (f *frozen) release() {

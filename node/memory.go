@@ -89,11 +89,30 @@ func (n *Node) watchMemory(ctx context.Context) {
 	gauges := map[string]*gauge{n.options.Self.ID: {limit: n.options.MemoryLimit}} // of nodes that are down too
 	wait.Every(ctx, memoryEvery, func() {
 		if c := n.core.Load(); c != nil {
+			n.endCostlyBackups(c)
 			if full := n.whoIsFull(c, gauges); n.memory.full.Swap(full) == nil && full != nil {
 				n.logger.Error(full.refusal.Reason)
 			}
 		}
 	})
+}
+
+// endCostlyBackups ends a backup before what it keeps from being freed exceeds the node's memory. That is what writes
+// and a split have overwritten, and the backup has not read yet.
+func (n *Node) endCostlyBackups(c *core) {
+	if n.options.MemoryLimit == 0 {
+		return
+	}
+	held := c.replicas()
+	kept, used := int64(0), int64(0)
+	for _, r := range held {
+		kept, used = kept+r.Machine.ViewBytes(), used+r.Machine.UsedBytes()
+	}
+	if kept > memoryPerShard && used+kept > n.options.ceilingFor(n.options.MemoryLimit, len(held)) {
+		for _, s := range c.shards {
+			s.frozen.close()
+		}
+	}
 }
 
 // whoIsFull names the first node whose shards exceed its budget, if there is one. A node that is known to be full comes

@@ -90,6 +90,38 @@ func TestEveryReplicaFreesItsMemory(t *testing.T) {
 	}
 }
 
+// Nobody reads the backup, so every write leaves an undo record.
+func TestABackupEndsBeforeItFillsMemory(t *testing.T) {
+	long(t)
+	c := newTestCluster(t, 1, 1)
+	c.adjust = func(o *Options) { o.MemoryLimit, o.Settings.OutboxBytesMax = 128<<20, 0 } // room for 32 MiB
+	c.startAll()
+	n, records, users := c.nodes["n1"], make([]fsm.Record, 10_000), 0
+	machine := n.core.Load().shards[0].replica.Load().Machine
+	write := func() {
+		for i := range records {
+			records[i], users = put(fmt.Sprint("u", users), "large", nextWeek), users+1
+		}
+		if _, err := n.WriteAll(records, make([]fsm.Status, len(records))); err != nil {
+			t.Fatalf("after %d users, with %d bytes for views: %v", users, machine.ViewBytes(), err)
+		}
+	}
+	for range 30 { // more than the backup reads ahead
+		write()
+	}
+	backup, err := n.Backup(Read{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer backup.Close()
+	for write(); machine.ViewBytes() > 0; {
+		write()
+	}
+	if _, err := io.Copy(io.Discard, backup); !errors.Is(err, errGivenUp) || users < 1_000_000 {
+		t.Errorf("after %d users: %v", users, err)
+	}
+}
+
 func TestAFullClusterReplacesALostDisk(t *testing.T) {
 	c := startFull(t, 3, 5000, nextWeek)
 	lost, want := c.addresses[2], c.count("n1", "large")

@@ -20,5 +20,8 @@ func (s *shard) IsLed() bool { return s.health.isLed() }
 // StopsAnswering implements [replica.Owner].
 func (s *shard) StopsAnswering(asOf time.Time) { s.mirror.TakeOver(asOf) }
 
+// Vacates implements [replica.Owner].
+func (s *shard) Vacates() { s.frozen.close() }
+
 // Halved implements [replica.Owner].
 func (s *shard) Halved() { s.node.memory.garbage.Notify() }

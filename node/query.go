@@ -72,7 +72,9 @@ func (k query[Q, A]) ask(ctx context.Context, s *shard, index uint64, q Q) (repl
 		index = max(index, mirrored.Index())
 	}
 	if r := s.serving(); r != nil && r.Machine.Index() >= index {
-		return k.askReplica(ctx, s.node, r, q)
+		if reply, err := k.askReplica(ctx, s.node, r, q); !errors.Is(err, errInstalling) {
+			return reply, err
+		}
 	}
 	request, err := json.Marshal(queryRequest[Q]{s.number, index, q})
 	if err != nil {
@@ -101,6 +103,8 @@ func (k query[Q, A]) ask(ctx context.Context, s *shard, index uint64, q Q) (repl
 	return reply, &Behind{Reason: fmt.Sprintf("no replica of shard %d answers (%s): ask again, and see /cluster", s.number, strings.Join(failures, "; "))}
 }
 
+var errInstalling = errors.New("its replica is installing a snapshot")
+
 func (k query[Q, A]) askReplica(ctx context.Context, n *Node, r *replica.Replica, q Q) (reply queryReply[A], err error) {
 	heavy, isScan := any(q).(scan)
 	if isScan {
@@ -112,7 +116,7 @@ func (k query[Q, A]) askReplica(ctx context.Context, n *Node, r *replica.Replica
 	installs := r.Installs()
 	at, changed := stamped(r.Machine, func(counted) { reply.Answer, err = k.answer(ctx, n, r, q) })
 	if r.Installs() != installs&^1 {
-		return reply, &Behind{Reason: fmt.Sprintf("the replica of shard %d on node %s is installing a snapshot: ask again", r.Shard, r.Self)}
+		return reply, errInstalling
 	}
 	if isScan && changed != nil {
 		// Scans take so long that a series of replacements of other segments could keep them from ever finishing.

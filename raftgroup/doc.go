@@ -71,12 +71,13 @@
 //
 // Each entry has a checksum in its extensions, and each meta.json has one after its JSON. Earlier
 // versions ignore both, and delete the control file when they start. So they can use a directory that
-// this version has written, and the other way round.
+// this version has written, and the other way round, until [Options.Upgraded].
 //
 // # Workarounds for hashicorp/raft v1.8.0
 //
 //	a leader writes an entry before it sends it           log.go
 //	a silent leader is noticed up to two timeouts late    election_timeout.go
+//	a replay reads thousands of entries ahead             replay.go
 //
 // The others are listed where they are made: in [link] for requests between replicas, in [snapstore]
 // for snapshot files, and in [logstore] for the log, with those for raft-wal and bbolt.

@@ -68,8 +68,8 @@ type Options struct {
 	Logger    *slog.Logger
 
 	MayVoteFor func(node string) bool // nil: for any candidate
-	// ClaimOf returns another node's [Group.ClaimsSnapshot], and when it was asked. If it is nil, replicas take no turns.
-	ClaimOf func(node string) (claims bool, asked time.Time, heard bool)
+	// ClaimOf returns another node's [Group.SnapshotClaim], and when it was asked. If it is nil, replicas take no turns.
+	ClaimOf func(node string) (claim uint64, asked time.Time, heard bool)
 	// Upgraded reports whether no node of version 8 or earlier can come back, so that snapshots are cheap; nil: one can.
 	Upgraded func() bool
 }
@@ -99,6 +99,7 @@ type Group struct {
 	snapshotWanted   atomic.Bool
 	snapshotRequired atomic.Uint64 // an index
 	snapshotForPurge atomic.Uint64 // the same
+	applying         atomic.Uint64 // the index of the entry that the machine is applying; 0: none
 	applied          appliedLog
 
 	commits, applies metric.Durations

@@ -78,6 +78,8 @@ func (m durableMachine) Apply(l *raft.Log) any {
 	m.group.store.Wait(l.Index)
 	m.group.store.Commit(logstore.Position{Index: l.Index, Term: l.Term})
 	began := time.Now()
+	m.group.applying.Store(l.Index)
+	defer m.group.applying.Store(0)
 	defer m.group.applied.add(l, began)
 	defer m.group.applies.Since(began)
 	return m.FSM.Apply(l)

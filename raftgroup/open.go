@@ -62,7 +62,7 @@ func Open(o Options) (_ *Group, err error) {
 	if g.transport, err = link.New(stopped, g.linkOptions(logger)); err != nil {
 		return nil, err
 	}
-	g.raft, err = raft.NewRaft(g.raftConfig(logger), durableMachine{o.Machine, g}, g.transport.WrapLog(g.log), g.store, g.snapshots, g.transport)
+	g.raft, err = raft.NewRaft(g.raftConfig(logger), durableMachine{o.Machine, g}, g.transport.WrapLog(replayedLog{g.log, g, stopped}), g.store, g.snapshots, g.transport)
 	if err != nil {
 		return nil, err
 	}

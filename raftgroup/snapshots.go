@@ -20,7 +20,7 @@ const (
 
 	// snapshotWritesMax is the budget of disk writes: however long a replay would take, a group's snapshots write at
 	// most so many times as much as its log.
-	snapshotWritesMax = 4
+	snapshotWritesMax = 3
 
 	// snapshotPutOff begins Raft's error while a change of the configuration is the last entry.
 	snapshotPutOff = "cannot take snapshot now"
@@ -56,6 +56,10 @@ func (g *Group) OwesSnapshot() bool { return g.snapshots.Covered() < g.snapshotR
 // mustSnapshot reports whether the replica is to take a snapshot now. One that is only due waits for its turn, unless
 // the log has become twice as long as it should ever be.
 func (g *Group) mustSnapshot(shards int) bool {
+	if g.isReplaying() {
+		g.claimed.Store(nil)
+		return false
+	}
 	if g.snapshotWanted.Swap(false) || g.OwesSnapshot() || g.SnapshotsForPurge() {
 		return true
 	}

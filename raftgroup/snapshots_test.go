@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The next snapshot waits until the log has grown by as much as the last one has, or by a quarter of that if a replay
+// The next snapshot waits until the log has grown by as much as the last one has, or by a third of that if a replay
 // would take too long.
 func TestSnapshotsKeepToTheirBudgetOfWrites(t *testing.T) {
 	t.Parallel()
@@ -33,7 +33,7 @@ func TestSnapshotsKeepToTheirBudgetOfWrites(t *testing.T) {
 			want      bool
 		}{
 			{1, time.Hour, true, bytes >= size},
-			{1, time.Nanosecond, true, bytes >= size/4},
+			{1, time.Nanosecond, true, bytes >= size/3},
 			{1, time.Nanosecond, false, bytes >= size},
 			{bytes + 1, time.Nanosecond, true, false},
 		} {
@@ -48,45 +48,50 @@ func TestSnapshotsKeepToTheirBudgetOfWrites(t *testing.T) {
 	}
 }
 
-// Each replica hears the others' claims late, and acts at random moments.
+// Each replica hears the others' claims late, acts at random moments, and wants the next turn as soon as it has had one.
 func TestReplicasTakeTurns(t *testing.T) {
 	t.Parallel()
 	g := startReplicas(t, 3)
-	g.awaitLeader().mustApply(t, "x")
+	leader := g.awaitLeader()
 	type report struct {
-		claims bool
-		asked  time.Time
+		claim uint64
+		asked time.Time
 	}
 	heard := map[[2]string]report{}
 	for _, r := range g.all {
-		for len(r.Voters()) < 3 {
-			time.Sleep(time.Millisecond)
-		}
-		r.options.ClaimOf = func(node string) (bool, time.Time, bool) {
+		r.options.ClaimOf = func(node string) (uint64, time.Time, bool) {
 			theirs := heard[[2]string{r.options.Node, node}]
-			return theirs.claims, theirs.asked, node != r.options.Node
+			return theirs.claim, theirs.asked, node != r.options.Node
 		}
 	}
-	random := rand.New(rand.NewPCG(1, 0))
-	for round := range 200 {
-		var taking *replica
-		left := slices.Clone(g.all)
-		for step := 0; len(left) > 0; step++ {
-			from, to := g.all[random.IntN(3)], g.all[random.IntN(3)]
-			heard[[2]string{to.options.Node, from.options.Node}] = report{from.ClaimsSnapshot(), time.Now()}
-			switch r := left[random.IntN(len(left))]; {
-			case step > 10_000:
-				t.Fatalf("round %d: %d replicas get no turn", round, len(left))
-			case r == taking && random.IntN(10) == 0:
-				r.claimed.Store(nil)
-				taking, left = nil, slices.DeleteFunc(left, func(other *replica) bool { return other == r })
-			case r == taking || !r.hasTurn():
-			case taking != nil:
-				t.Fatalf("round %d: %s and %s have the turn", round, r.options.Node, taking.options.Node)
-			default:
-				taking = r
-			}
+	awaitEntry := func() {
+		leader.mustApply(t, "x")
+		for index := leader.LastIndex(); slices.ContainsFunc(g.all, func(r *replica) bool { return r.raft.AppliedIndex() < index }); {
+			time.Sleep(time.Millisecond)
 		}
+	}
+	awaitEntry()
+	random, turns := rand.New(rand.NewPCG(1, 0)), map[string]int{}
+	var taking *replica
+	for taken, step := 0, 0; taken < 30; step++ {
+		from, to := g.all[random.IntN(3)], g.all[random.IntN(3)]
+		heard[[2]string{to.options.Node, from.options.Node}] = report{from.SnapshotClaim(), time.Now()}
+		switch r := g.all[random.IntN(3)]; {
+		case step > 100_000:
+			t.Fatalf("nobody gets the turn after %v", turns)
+		case r == taking && random.IntN(20) == 0:
+			awaitEntry()
+			r.snapshot(t.Context())
+			taking, taken, turns[r.options.Node] = nil, taken+1, turns[r.options.Node]+1
+		case r == taking || !r.hasTurn():
+		case taking != nil:
+			t.Fatalf("%s and %s have the turn", r.options.Node, taking.options.Node)
+		default:
+			taking = r
+		}
+	}
+	if min(turns["n1"], turns["n2"], turns["n3"]) < 7 {
+		t.Errorf("the turns: %v", turns)
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 
 // A restore fills a table in the order of the keys, and a split empties one in that order while it fills two others.
 
-// reservedLeavesMax bounds the memory that Reserve takes on trust: 128 MiB, for a table of 12 GiB. Leaves are larger
+// reservedLeavesMax bounds the memory that Reserve takes on trust: 192 MiB, for a table of 12 GiB. Leaves are larger
 // for a while if a table needs more.
 const reservedLeavesMax = 1 << 25
 

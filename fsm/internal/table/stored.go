@@ -28,6 +28,19 @@ var (
 	ErrCrowded    = errors.New("a member comes twice, or the members are not spread as hashes are")
 )
 
+// A word has room for any leaf's users, for segments below segmentsMax, and for buckets that are less than twice
+// bucketsAway apart.
+const (
+	segmentsMax = 1 << 23
+	bucketsAway = 1 << 27
+)
+
+// Admits reports whether a membership from a file is one that leaves can hold together with all others that are admitted
+// around the same bucket. [Table.ExpectAbove] must not be told a lower one.
+func Admits(around uint32, segment uint32, bucket uint64) bool {
+	return segment < segmentsMax && bucket <= math.MaxUint32 && bucket+bucketsAway > uint64(around) && bucket < uint64(around)+bucketsAway
+}
+
 // Store appends the leaf in the form that [Table.Load] reads. An empty leaf takes no bytes.
 func (l Leaf) Store(dst []byte) []byte {
 	if l == nil {
@@ -47,15 +60,15 @@ func (l Leaf) Store(dst []byte) []byte {
 
 // Load adds the memberships of stored leaves, whose keys no open view has still to read. It copies a leaf that the
 // directory has an empty place for, and adds the memberships of any other one by one. So it is fastest if the table
-// was given as many leaves by [Table.Reserve] as the stored one had.
-func (t *Table) Load(data []byte) error {
+// was given as many leaves by [Table.Reserve] as the stored one had. around is as for [Admits].
+func (t *Table) Load(data []byte, around uint32) error {
 	var members []Membership
 	for len(data) > 0 {
 		l, rest, err := t.unpack(data)
 		if err != nil {
 			return err
 		}
-		keys, err := t.check(l)
+		keys, err := t.check(l, around)
 		if err != nil {
 			return err
 		}
@@ -98,22 +111,25 @@ func (t *Table) unpack(data []byte) (l Leaf, rest []byte, err error) {
 }
 
 // check makes sure of all that a leaf's readers rely on instead of bounds checks, and returns the range of its keys.
-func (t *Table) check(l Leaf) (Range, error) {
+func (t *Table) check(l Leaf, around uint32) (Range, error) {
 	h := *l.header()
-	var wrong, segments, buckets uint64
+	var wrong, segments, latest uint64
+	earliest := uint64(math.MaxUint64)
 	lastPlace, lastUser, mask, bucketMask := -int64(1), 0, h.mask(), h.bucketMask()
 	for at, end := headerBytes, h.offset(int(h.words)); at < end; at += int(h.width) {
 		word := l.load(at) & mask
 		place, user := int64(word>>(h.segmentShift&63)), h.userOf(word)
 		// Without branches: the places ascend, no user is left out, and the highest bit is clear.
 		wrong |= uint64(place-lastPlace-1) | uint64(lastUser+1-user) | word
-		segments, buckets = segments|uint64(place), max(buckets, word&bucketMask)
+		segments, earliest, latest = segments|uint64(place), min(earliest, word&bucketMask), max(latest, word&bucketMask)
 		lastPlace, lastUser = place, user
 	}
-	if wrong>>63 != 0 || h.userOf(l.word(&h, 0)) != 0 || lastUser != int(h.users)-1 || uint64(h.base)+buckets > math.MaxUint32 {
+	segment := uint32(segments & h.segmentMask()) // it has the bits of all
+	if wrong>>63 != 0 || h.userOf(l.word(&h, 0)) != 0 || lastUser != int(h.users)-1 ||
+		!Admits(around, segment, uint64(h.base)+earliest) || !Admits(around, segment, uint64(h.base)+latest) {
 		return Range{}, errLeafWords
 	}
-	t.expected.segment = max(t.expected.segment, uint32(segments&h.segmentMask()))
+	t.expected.segment = max(t.expected.segment, segment)
 
 	var seen [16]uint64 // a bit for the last ten bits of each key, which spares most comparisons
 	keys, low, high := l.keys(), uint64(math.MaxUint64), uint64(0)

@@ -1,7 +1,6 @@
 package table
 
 import (
-	"math"
 	"slices"
 	"testing"
 )
@@ -17,13 +16,15 @@ func (w *world) stored() (data []byte) {
 func TestLoadedTableBehavesLikeMap(t *testing.T) {
 	for seed, shared := range []int{0, 0, 0, 6, depthMin} {
 		w := newWorld(t, uint64(seed), 2_000, shared)
-		w.segments, w.buckets = 1<<w.r.IntN(18), math.MaxUint32>>w.r.IntN(32)
-		w.addBallast(300_000)
+		w.segments, w.buckets = 1<<w.r.IntN(18), (bucketsAway-1)>>w.r.IntN(27)
+		for segment := range uint32(500_000) { // so that the directory grows
+			w.set(ballast, segment, 1+segment)
+		}
 		w.write(10_000, 20)
 		data, leaves := w.stored(), w.table.Leaves()
 		w.table = New()
 		w.table.Reserve(leaves * int64(seed%3*4+1) / 5)
-		if err := w.table.Load(data); err != nil {
+		if err := w.table.Load(data, 0); err != nil {
 			t.Fatal(err)
 		}
 		w.check()
@@ -47,6 +48,19 @@ func TestLeafIsStoredAsSpecified(t *testing.T) {
 	}
 }
 
+// Each of these leaves holds its one word, and no leaf could hold it with the others of a table.
+func TestLoadRefusesWhatCannotBeEncodedAnew(t *testing.T) {
+	const around = 1 << 30
+	for _, x := range []Membership{{Key{}, 1 << 31, around}, {Key{}, 0, around + 1<<31}, {Key{}, 0, 1}} {
+		from := New()
+		from.ExpectAbove(x.Bucket)
+		from.AddAll([]Membership{x})
+		if l, _ := from.Read(0); New().Load(l.Store(nil), around) == nil {
+			t.Errorf("%v is loaded", x)
+		}
+	}
+}
+
 // Any bytes are refused, or make a table that behaves like a map of what it lists.
 func FuzzLoad(f *testing.F) {
 	for seed := range uint64(6) {
@@ -64,13 +78,13 @@ func FuzzLoad(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		w := newWorld(t, 1, 1, 0)
-		if w.table.Load(data) != nil {
+		if w.table.Load(data, 0) != nil {
 			return
 		}
 		for l := range w.table.In(Everything) {
 			for _, x := range l.AppendTo(nil) {
-				if x.Bucket == 0 || x.Segment >= 1<<18 {
-					return // a restore refuses those
+				if x.Bucket == 0 {
+					return // a restore removes it
 				}
 				w.want[pair{x.Key, x.Segment}], w.keys = x.Bucket, append(w.keys, x.Key)
 			}

@@ -68,6 +68,14 @@ func (t *Table) IsPinned() bool {
 	return slices.ContainsFunc(t.views, func(v *View) bool { return v.recordsMax == 0 })
 }
 
+// UndoBytes returns about how much memory the undo records of all views take, with the free room of their logs.
+func (t *Table) UndoBytes() (bytes int64) {
+	for _, v := range t.views {
+		bytes += int64(v.records) * 24
+	}
+	return bytes
+}
+
 // Close ends the view. The caller holds the lock exclusively.
 func (v *View) Close() {
 	v.table.views = slices.DeleteFunc(v.table.views, func(w *View) bool { return w == v })

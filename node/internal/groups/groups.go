@@ -107,9 +107,9 @@ func (g *Groups) options(number uint32, name string, machine raft.FSM, healed bo
 	return raftgroup.Options{
 		Config: g.Raft, Number: number, Name: name, Dir: g.Dir.Groups(), HadData: g.Dir.Knows(name) && !healed, Node: g.Dir.ID,
 		Witness: g.Dir.Witness(name), MayVoteFor: g.Peers.HasMet, Upgraded: g.Upgraded,
-		ClaimOf: func(node string) (bool, time.Time, bool) {
+		ClaimOf: func(node string) (uint64, time.Time, bool) {
 			theirs, asked, heard := g.Peers.Group(node, name)
-			return theirs.Claims, asked, heard
+			return theirs.Claim, asked, heard
 		},
 		Machine: machine, Host: g.host, Transport: g.Peers.Transport, Address: g.Peers.Address, Fatal: g.Fatal, Logger: g.Logger,
 	}

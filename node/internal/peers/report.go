@@ -71,7 +71,7 @@ type GroupReport struct {
 	Behind    bool           `json:"behind,omitempty"`    // the replica is not caught up
 	Prepared  int            `json:"prepared,omitempty"`  // the child that the replica can split off without delay
 	Undivided bool           `json:"undivided,omitempty"` // its latest snapshot is from before its last split
-	Claims    bool           `json:"claims,omitempty"`    // the turn for a snapshot
+	Claim     uint64         `json:"claim,omitempty"`     // see [raftgroup.Group.SnapshotClaim]
 
 	// Unconfirmed is how long ago a majority last confirmed a shard's leader. Another may have been elected since.
 	Unconfirmed time.Duration `json:"unconfirmed,omitempty"`
@@ -135,7 +135,7 @@ type DigestAt struct {
 // ReportGroup returns what Raft knows of a group.
 func ReportGroup(g *raftgroup.Group) GroupReport {
 	s := g.Status()
-	r := GroupReport{Role: s.Role, Term: s.Term, Applied: s.Applied, Commit: s.Committed, Claims: g.ClaimsSnapshot()}
+	r := GroupReport{Role: s.Role, Term: s.Term, Applied: s.Applied, Commit: s.Committed, Claim: g.SnapshotClaim()}
 	if s.ServersCommitted {
 		r.Servers = []string{}
 		for _, server := range s.Servers {

@@ -57,6 +57,8 @@ type Owner interface {
 	Changed()
 	// StopsAnswering is called just before the replica does, because it is behind. It has every write from before asOf.
 	StopsAnswering(asOf time.Time)
+	// Vacates is called before the replica frees its memberships to install a snapshot.
+	Vacates()
 	// Adopt is called while the replica applies a split: see [fsm.Machine.OnSplit]. It must call [Replica.BeginSplit] first.
 	Adopt(parent *Replica, child uint32, build func() *fsm.Machine)
 	// Halved is called when a state that was divided for a split is garbage.

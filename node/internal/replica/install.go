@@ -9,7 +9,7 @@ import (
 )
 
 // Restore implements [raft.FSM]. A replica that is sent a snapshot is out of date, so it frees its memberships first,
-// and a mirror answers meanwhile. The file has matched its checksum by then. If it is refused all the same, the replica
+// and answers no reads meanwhile. The file has matched its checksum by then. If it is refused all the same, the replica
 // has no state left, and heals.
 func (m replicaMachine) Restore(snapshot io.ReadCloser) error {
 	defer m.owner.Changed()
@@ -32,6 +32,7 @@ func (m replicaMachine) Restore(snapshot io.ReadCloser) error {
 
 func (r *Replica) vacate() {
 	r.installs.Or(1)
+	r.owner.Vacates()
 	if r.answers.Load() {
 		at, _ := r.progress.asOf(r.Machine.Index())
 		r.stopAnswering(at)

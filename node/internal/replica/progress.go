@@ -136,9 +136,9 @@ func (r *Replica) hasReachedFreshMark() bool {
 // Serves reports whether this replica answers reads. It begins when it has caught up, and goes on while the shard
 // has no leader: only [Replica.watchProgress] ends it.
 func (r *Replica) Serves() bool {
-	if !r.answers.Load() && !r.isVacant() && r.Age() <= BehindMax {
+	if !r.answers.Load() && r.Age() <= BehindMax {
 		r.answers.Store(true)
 		r.owner.Changed()
 	}
-	return r.answers.Load()
+	return r.answers.Load() && !r.isVacant()
 }

@@ -24,7 +24,8 @@ const (
 // It is open only while this node leads and its machine has applied everything of earlier
 // terms. One entry of each [Lane] is in flight; the batches that arrive meanwhile share the next one, which
 // then waits at the [Gate] to fill. An entry costs each replica a sync whatever its size, so
-// what a second entry of a lane would gain by overlapping, it would lose by being half as large.
+// what a second entry of a lane would gain by overlapping, it would lose by being half as large. The
+// exception is a few small writes beside bulk ones: see [fewWrites].
 type Proposer struct {
 	lanes ByLane[*proposer]
 	ahead *proposer // of the small batches that go ahead, see [fewWrites]

@@ -13,7 +13,7 @@
 //
 // # Workarounds for hashicorp/raft v1.8.0
 //
-//	a snapshot is synced only once, at its end          sink.go
+//	a snapshot reaches the disk only at its end         sink.go
 //	a sink that fails leaves its files, and one open    sink.go
 //	an old snapshot is deleted all at once              store.go
 //	a snapshot's checksum is slow                       meta.go

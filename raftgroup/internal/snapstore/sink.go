@@ -14,9 +14,9 @@ import (
 	"headcount/internal/durable"
 )
 
-// syncBytes is how much of a snapshot is written between two syncs, rounded up to whole writes. With one sync at the
-// end, the log on the same disk would wait until that is done.
-const syncBytes = 4 << 20
+// dirtyBytes is how much of a snapshot may wait in the page cache, rounded up to whole writes. If all of it waited for
+// the sync at the end, so would the log on the same disk.
+const dirtyBytes = 1 << 20
 
 // Create implements [raft.SnapshotStore]. Its sink has no buffer.
 func (s *Store) Create(version raft.SnapshotVersion, index, term uint64,
@@ -45,7 +45,7 @@ type snapshotSink struct {
 	meta          meta
 	file          *os.File
 	sum, olderSum hash.Hash // see [meta]; the second may be nil
-	unsynced      int
+	out           int64     // how much has been written out
 	ended         bool
 }
 
@@ -57,13 +57,13 @@ func (s *snapshotSink) Write(p []byte) (n int, err error) {
 		s.olderSum.Write(p[:n])
 	}
 	s.meta.Size += int64(n)
-	if s.unsynced += n; s.unsynced >= syncBytes && err == nil {
-		s.unsynced, err = 0, s.store.sync(s.file)
+	if dirty := s.meta.Size - s.out; dirty >= dirtyBytes && err == nil {
+		s.out, err = s.meta.Size, s.store.writeOut(s.file, s.out, dirty)
 	}
 	return n, err
 }
 
-// Close syncs the rest, and makes the snapshot the newest. If that fails, it is removed. Close may be called again.
+// Close syncs the file, and makes the snapshot the newest. If that fails, it is removed. Close may be called again.
 func (s *snapshotSink) Close() error {
 	if s.ended {
 		return nil

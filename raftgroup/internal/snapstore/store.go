@@ -28,6 +28,7 @@ type Store struct {
 	dir      string                  // has the snapshots
 	retired  string                  // has those that are being deleted
 	sync     func(*os.File) error
+	writeOut func(_ *os.File, offset, bytes int64) error
 	deleting *disk.Deleter
 	logger   hclog.Logger
 
@@ -66,7 +67,7 @@ func open(dir string, logger hclog.Logger, fresh bool) (*Store, error) {
 	}
 	s := &Store{
 		files: files, dir: filepath.Join(dir, disk.SnapshotsDir), retired: filepath.Join(dir, disk.RetiredDir),
-		sync: disk.Fdatasync, deleting: disk.NewDeleter(), logger: logger,
+		sync: disk.Fdatasync, writeOut: disk.WriteOut, deleting: disk.NewDeleter(), logger: logger,
 	}
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {

@@ -16,28 +16,24 @@ import (
 	"headcount/raftgroup/internal/disk"
 )
 
-// A snapshot has syncBytes and one write at most that are not synced.
-func TestSnapshotIsSyncedAsItIsWritten(t *testing.T) {
+// A snapshot has dirtyBytes and one write at most that are not written out, and is synced at its end.
+func TestSnapshotIsWrittenOutAsItGrows(t *testing.T) {
 	store, err := Open(t.TempDir(), hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
 	}
-	const writeMax = 256 << 10 // as a machine writes its own
-	syncs, synced := 0, int64(0)
-	store.sync = func(f *os.File) error {
-		info, err := f.Stat()
-		if err != nil {
-			return err
+	const writeMax = 64 << 10
+	syncs, out := 0, int64(0)
+	store.sync = func(f *os.File) error { syncs++; return disk.Fdatasync(f) }
+	store.writeOut = func(f *os.File, offset, bytes int64) error {
+		if offset != out || bytes < dirtyBytes || bytes > dirtyBytes+writeMax {
+			t.Errorf("after %d bytes, %d are written out from %d", out, bytes, offset)
 		}
-		syncs++
-		if more := info.Size() - synced; syncs <= 5 && more < syncBytes || more > syncBytes+writeMax {
-			t.Errorf("sync %d after %d bytes", syncs, more)
-		}
-		synced = info.Size()
-		return disk.Fdatasync(f)
+		out += bytes
+		return disk.WriteOut(f, offset, bytes)
 	}
 	sink := createSnapshot(t, store)
-	want := make([]byte, 5*syncBytes+syncBytes/2)
+	want := make([]byte, 5*dirtyBytes+dirtyBytes/2)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(want)
 	for rest := want; len(rest) > 0; {
 		size := min(rand.IntN(writeMax), len(rest))
@@ -51,8 +47,8 @@ func TestSnapshotIsSyncedAsItIsWritten(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if syncs != 7 {
-		t.Errorf("%d syncs, want five as it is written, one for the rest and one for meta.json", syncs)
+	if syncs != 2 || out < 5*dirtyBytes {
+		t.Errorf("%d bytes are written out; %d syncs, want that of the state and that of meta.json", out, syncs)
 	}
 	_, reader, err := store.Open(sink.ID())
 	if err != nil {
@@ -68,17 +64,17 @@ func TestSnapshotIsSyncedAsItIsWritten(t *testing.T) {
 	}
 }
 
-// A sync that fails fails the snapshot: nothing of it is kept.
-func TestSnapshotThatCannotBeSynced(t *testing.T) {
+// A write that fails on its way to the disk fails the snapshot: nothing of it is kept.
+func TestSnapshotThatCannotBeWrittenOut(t *testing.T) {
 	dir := t.TempDir()
 	store, err := Open(dir, hclog.NewNullLogger())
 	if err != nil {
 		t.Fatal(err)
 	}
 	broken := errors.New("the disk is broken")
-	store.sync = func(*os.File) error { return broken }
+	store.writeOut = func(*os.File, int64, int64) error { return broken }
 	sink := createSnapshot(t, store)
-	if n, err := sink.Write(make([]byte, 3*syncBytes)); n != 3*syncBytes || !errors.Is(err, broken) {
+	if n, err := sink.Write(make([]byte, 3*dirtyBytes)); n != 3*dirtyBytes || !errors.Is(err, broken) {
 		t.Errorf("Write: %d, %v, want all and %q", n, err, broken)
 	}
 	if err := sink.Cancel(); err != nil {
@@ -148,7 +144,7 @@ func TestUnfinishedSnapshotsAreRemoved(t *testing.T) {
 		return store
 	}
 	killed := createSnapshot(t, open())
-	if _, err := killed.Write(make([]byte, syncBytes)); err != nil {
+	if _, err := killed.Write(make([]byte, dirtyBytes)); err != nil {
 		t.Fatal(err)
 	}
 	finished := createSnapshot(t, open())
