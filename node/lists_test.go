@@ -170,6 +170,7 @@ func TestListsAreReplacedWhileLeadershipsMove(t *testing.T) {
 // An older program could not read the log. Once it has such a record, no such program can come back.
 func TestListsWaitForAllNodesOnce(t *testing.T) {
 	c := newTestCluster(t, 3, 1)
+	c.adjust = func(o *Options) { o.keepsWayBack = true }
 	c.startAll()
 	c.awaitLists()
 	n := c.nodes["n1"]

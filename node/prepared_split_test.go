@@ -1,6 +1,7 @@
 package node
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -17,8 +18,8 @@ import (
 	"headcount/raftgroup"
 )
 
-// snapshotFormat returns that of the first snapshot which a node has of a shard.
-func snapshotFormat(t *testing.T, n *Node, shard uint32) byte {
+// isPrepared reports whether the first snapshot that a node has of a shard has its leaves before its second header.
+func isPrepared(t *testing.T, n *Node, shard uint32) bool {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(n.dir.Groups(), groups.ShardName(shard), "snapshots", "1-*", "state.bin"))
 	if err != nil || len(files) != 1 {
@@ -28,7 +29,7 @@ func snapshotFormat(t *testing.T, n *Node, shard uint32) byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return data[5] // after the kind and the length of the first frame
+	return data[1+4+binary.LittleEndian.Uint32(data[1:])+4] == 'L' // after the kind, length, payload and checksum of the first frame
 }
 
 func awaitShards(t *testing.T, n *Node, shards int) {
@@ -41,7 +42,7 @@ func awaitShards(t *testing.T, n *Node, shards int) {
 
 // Every replica that is up prepares, and one that is down holds nobody up. All start again from what that has left.
 func TestSplitsArePreparedByTheReplicasThatAreUp(t *testing.T) {
-	const users, prepared = 5_000, 8
+	const users = 5_000
 	c := newTestCluster(t, 3, 1)
 	c.replicas, c.election = 3, steady
 	c.startAll()
@@ -58,7 +59,7 @@ func TestSplitsArePreparedByTheReplicasThatAreUp(t *testing.T) {
 		}
 		eventually(t, "the split is taken", func() bool { return c.nodes["n1"].Split(int(child)+1) == nil }, func() any { return child })
 		for id, n := range c.nodes {
-			if awaitShards(t, n, int(child)+1); snapshotFormat(t, n, child) != prepared {
+			if awaitShards(t, n, int(child)+1); !isPrepared(t, n, child) {
 				t.Errorf("%s has written shard %d while writes waited", id, child)
 			}
 		}

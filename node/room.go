@@ -67,7 +67,7 @@ func (n *Node) overdraft(c *core, limit int64, shards int, alive func(node strin
 	if !growing {
 		return 0
 	}
-	budget := n.budgetFor(limit, shards)
+	budget := shareOf(n.options.roomFor(limit, shards), c.document.StoresLeaves)
 	return min(shareOf(n.options.ceilingFor(limit, shards), c.document.StoresLeaves)-budget, budget/8)
 }
 

@@ -28,7 +28,7 @@ func (n *Node) usesVersion3() bool {
 // announceLeaves sets [cluster.State.StoresLeaves] as soon as all nodes understand it. From then on no older program
 // joins or comes back.
 func (n *Node) announceLeaves(ctx context.Context) {
-	for ; ctx.Err() == nil && !n.document.Newest().StoresLeaves; wait.Pause(ctx, peers.ReportEvery) {
+	for ; ctx.Err() == nil && !n.options.keepsWayBack && !n.document.Newest().StoresLeaves; wait.Pause(ctx, peers.ReportEvery) {
 		if n.document.Newest().Birth != nil && n.peers.AllHave(peers.VersionLeaves) == nil {
 			if err := n.members.Propose(ctx, cluster.Command{StoreLeaves: true}); err != nil {
 				n.logger.Debug("snapshots are still written for older programs", "err", err)

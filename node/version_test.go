@@ -17,6 +17,7 @@ import (
 // A node that is away may come back as an older program.
 func TestClusterHasTheVersionOfItsOldestNode(t *testing.T) {
 	c := newTestCluster(t, 2, 1)
+	c.adjust = func(o *Options) { o.keepsWayBack = true }
 	c.startAll()
 	c.awaitReady()
 	n := c.nodes["n1"]
@@ -39,6 +40,15 @@ func TestClusterHasTheVersionOfItsOldestNode(t *testing.T) {
 		if want := map[string]int{"n1": peers.Version, "n2": 0}[s.ID]; s.Version != want {
 			t.Errorf("node %s has version %d, want %d", s.ID, s.Version, want)
 		}
+	}
+
+	c.adjust = func(*Options) {}
+	c.start(c.addresses[1], "")
+	eventually(t, "no older program can come back", func() bool { return n.document.Stored().StoresLeaves }, lowest)
+	c.stop("n2")
+	eventually(t, "n2 is missed", func() bool { return !n.peers.Alive("n2") }, lowest)
+	if got := n.peers.LowestVersion(); got != peers.VersionLeaves {
+		t.Errorf("version %d", got)
 	}
 }
 
