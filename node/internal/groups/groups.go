@@ -117,7 +117,10 @@ func (g *Groups) options(number uint32, name string, machine raft.FSM, healed bo
 
 // Upgraded reports whether snapshots need not be readable by older programs. It goes by the document on disk, which
 // keeps those from starting.
-func (g *Groups) Upgraded() bool { return g.Document.Stored().StoresLeaves }
+func (g *Groups) Upgraded() bool {
+	stored := g.Document.Stored() // a node that joins has none yet
+	return stored != nil && stored.StoresLeaves
+}
 
 // HasShard reports whether this node has a replica of a shard on disk, or should have.
 func (g *Groups) HasShard(shard uint32) bool {
