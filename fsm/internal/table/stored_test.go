@@ -40,7 +40,7 @@ func TestLeafIsStoredAsSpecified(t *testing.T) {
 	l, _ := table.Read(Key{0, 0x105}.First())
 	want := []byte{
 		2, 0, 0, 0, 2, 0, 5, 1, 0, 3, 2, 1, 1, 4, 5,
-		0<<5 | 1<<4 | 5, 1<<5 | 0<<4 | 0,
+		0b000_1_0101, 0b001_0_0000,
 		0x44, 0x33, 0, 0, 0, 0, 0, 0, 0x22, 0x11, 0, 0, 0, 0, 0, 0,
 	}
 	if got := l.Store(nil); !slices.Equal(got, want) {
