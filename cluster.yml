@@ -267,7 +267,7 @@ raft:
   leader_lease_timeout: 500ms
 
   # A snapshot is taken when the log has grown by snapshot_bytes, or by the size of the last
-  # snapshot if that is larger. A third of that size is enough once a restart would spend
+  # snapshot if that is larger. Half of that size is enough once a restart would spend
   # replay_max on applying the logs of the node's shards. Larger values mean fewer snapshots
   # and slower restarts. trailing_bytes of the log are kept after a snapshot, so that a
   # follower that was briefly down can catch up without one.

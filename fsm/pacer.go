@@ -25,9 +25,7 @@ type pacer struct {
 	turn    *sync.Mutex // of those goroutines; held until the work is done, or the machine idle
 	hasTurn bool
 	rest    time.Duration // that multiple
-	// A pause takes longer than it should. So much of that may be made up for by later work; owed is negative then.
-	creditMax, owed time.Duration
-	rested          time.Time // when the last pause ended
+	rested  time.Time     // when the last pause ended
 }
 
 // newPacer returns the pacer of one goroutine, which must call stop if it shares the turn.
@@ -48,10 +46,7 @@ func (p *pacer) yield(ctx context.Context) {
 			p.turn.Lock()
 			p.hasTurn = true
 		}
-		if p.owed += p.rest * min(worked, pacerWorkMax); p.owed > 0 {
-			wait.Pause(ctx, p.owed)
-			p.owed = max(p.owed-time.Since(now), -p.creditMax)
-		}
+		wait.Pause(ctx, p.rest*min(worked, pacerWorkMax))
 	}
 	p.rested = time.Now()
 }

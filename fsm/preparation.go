@@ -70,8 +70,7 @@ func (m *Machine) PrepareSplit(child uint32, w io.Writer) *Preparation {
 // bring a little more. It returns [ErrNotPreparing] or ctx's error. If the snapshot fails, it goes on without.
 func (p *Preparation) Advance(ctx context.Context) error {
 	p.mayPass = true
-	pace := newPacer(p.machine, new(sync.Mutex))
-	for pace.creditMax = pacerWorkMax; ctx.Err() == nil; pace.yield(ctx) {
+	for pace := newPacer(p.machine, new(sync.Mutex)); ctx.Err() == nil; pace.yield(ctx) {
 		if more, err := p.step(); !more {
 			return err
 		}

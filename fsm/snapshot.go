@@ -43,9 +43,9 @@ const (
 	// snapshotRest is how many times as long as it has worked a paced snapshot rests, while entries are applied. One of
 	// an older version has so much more work that it rests only as long as it has worked.
 	snapshotRest = 4
-	// undoneWhilePacedMax is the number of undo records at which it stops resting. Single writes leave far fewer. Beside
+	// undoneWhilePacedMax is the number of undo records at which it stops resting. Single writes seldom leave so many. Beside
 	// bulk writes, a slow snapshot would have to undo some in every leaf, and the next would be due before it ends.
-	undoneWhilePacedMax = 250_000
+	undoneWhilePacedMax = 100_000
 )
 
 // snapshot is the state at one index: views of the table, and copies of the rest.
@@ -53,6 +53,7 @@ type snapshot struct {
 	machine    *Machine
 	views      []view // nil once released
 	pace       *pacer // nil: at full speed
+	hurried    bool   // see readMembers
 	older      bool   // see [Machine.WriteOlderWhile]
 	opening    []byte // the first of the two headers; nil if older
 	header     []byte

@@ -9,10 +9,11 @@ import (
 )
 
 const (
-	// membersPerStep is about how many memberships are read while the machine's lock is held, shared.
+	// membersPerStep is about how many memberships are read while the machine's lock is held, shared. A hurried
+	// snapshot reads a whole frame, because each step may have to wait for a large entry.
 	membersPerStep = 4 << 10
 	// membersPerFrame is about how many a frame has.
-	membersPerFrame = 32 << 10
+	membersPerFrame = 64 << 10
 
 	changeBytes = 8 + 2 + 4 + 4 // low and high bits of the key, segment, bucket
 )
@@ -67,16 +68,13 @@ func (s *snapshot) writeMembers(f *frameWriter) error {
 	p := parcel{older: s.older}
 	for _, v := range s.views {
 		for more := true; more; {
-			urgent := false
 			for more && p.count < membersPerFrame {
-				more, urgent = s.readMembers(v, &p)
+				more = s.readMembers(v, &p)
 			}
 			if err := p.write(f); err != nil {
 				return err
 			}
-			if urgent {
-				s.pace = nil
-			} else if s.pace != nil {
+			if s.pace != nil && !s.hurried {
 				s.pace.yield(context.Background())
 			}
 		}
@@ -84,19 +82,24 @@ func (s *snapshot) writeMembers(f *frameWriter) error {
 	return nil
 }
 
-// readMembers adds the next memberships that belong in the snapshot. It is urgent if the view holds much memory:
-// undo records, or the leaves that a division has moved.
-func (s *snapshot) readMembers(v view, p *parcel) (more, urgent bool) {
+// readMembers adds the next memberships that belong in the snapshot. That is hurried from the moment at which the
+// view holds much memory: undo records, or the leaves that a division has moved.
+func (s *snapshot) readMembers(v view, p *parcel) (more bool) {
 	v.lock()
 	defer v.unlock()
-	for read := 0; !v.Done() && read < membersPerStep; {
+	step := membersPerStep
+	if s.hurried {
+		step = membersPerFrame
+	}
+	for read := 0; !v.Done() && read < step; {
 		l := v.Next()
 		if read += max(l.Len(), 1); s.unswept {
 			l = v.Without(l, s.isGarbage)
 		}
 		p.add(l)
 	}
-	return !v.Done(), v.Records() >= undoneWhilePacedMax || s.machine.mu.state.division != nil
+	s.hurried = s.hurried || v.Records() >= undoneWhilePacedMax || s.machine.mu.state.division != nil
+	return !v.Done()
 }
 
 // isGarbage reports whether a membership is one that the sweep will remove. Files have none of those, because their

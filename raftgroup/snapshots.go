@@ -20,7 +20,7 @@ const (
 
 	// snapshotWritesMax is the budget of disk writes: however long a replay would take, a group's snapshots write at
 	// most so many times as much as its log.
-	snapshotWritesMax = 3
+	snapshotWritesMax = 2
 
 	// snapshotPutOff begins Raft's error while a change of the configuration is the last entry.
 	snapshotPutOff = "cannot take snapshot now"

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The next snapshot waits until the log has grown by as much as the last one has, or by a third of that if a replay
+// The next snapshot waits until the log has grown by as much as the last one has, or by half of that if a replay
 // would take too long.
 func TestSnapshotsKeepToTheirBudgetOfWrites(t *testing.T) {
 	t.Parallel()
@@ -33,7 +33,7 @@ func TestSnapshotsKeepToTheirBudgetOfWrites(t *testing.T) {
 			want      bool
 		}{
 			{1, time.Hour, true, bytes >= size},
-			{1, time.Nanosecond, true, bytes >= size/3},
+			{1, time.Nanosecond, true, bytes >= size/2},
 			{1, time.Nanosecond, false, bytes >= size},
 			{bytes + 1, time.Nanosecond, true, false},
 		} {

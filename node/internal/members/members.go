@@ -81,8 +81,6 @@ type Members struct {
 	Options
 	file  atomic.Pointer[cluster.Settings] // what cluster.yml says now
 	delay spreadDelay
-	// amidSplits says that a series of splits which spread the users has begun. Only the leader's loop uses it.
-	amidSplits bool
 }
 
 // New returns Members that answer the requests of other nodes.

@@ -64,11 +64,9 @@ func (m *Members) split(ctx context.Context) (spreading bool) {
 	room, wanted, widest := m.Shards.Room(), []int{s.ShardsMin}, s.Widest()
 	if maySpread {
 		spread := room.Spread(s)
-		if spreading = spread > len(s.Shards) && room.ForShards(s, spread) == nil; spreading && waited &&
-			(m.amidSplits && hasRoomToSpare(s, room.Load) || isAtRest(s, room.Load)) {
+		if spreading = spread > len(s.Shards) && room.ForShards(s, spread) == nil; spreading && waited && isAtRest(s, room.Load) {
 			wanted = append(wanted, spread)
 		}
-		m.amidSplits = len(wanted) > 1
 		spreading = spreading || !waited && awaitsJoiner(s, room.Load)
 	}
 	isDue := func(shards int) bool { return len(s.Shards) < shards && room.ForNextOf(s, shards) == nil }
@@ -89,18 +87,7 @@ func awaitsJoiner(s *cluster.State, load cluster.Load) bool {
 }
 
 // isAtRest reports whether no move is under way or due. Splits that spread the users wait for that, as they do in the
-// trial that chose them: repairs come first, and the moves free the memory for the next split.
+// trial that chose them: the moves free the memory for the next split, and both together would slow writes down more.
 func isAtRest(s *cluster.State, load cluster.Load) bool {
 	return !slices.ContainsFunc(s.Shards, cluster.Shard.IsMoving) && len(cluster.Plan(s, load)) == 0
-}
-
-// hasRoomToSpare reports whether every node answers and has a quarter of its budget free, so that the next of a series
-// of splits need not wait for the moves.
-func hasRoomToSpare(s *cluster.State, load cluster.Load) bool {
-	for id, free := range load.Free {
-		if budget := load.BudgetOf(id, len(s.Shards)); budget > 0 && free < budget/4 {
-			return false
-		}
-	}
-	return len(load.Free) == len(s.Nodes)
 }

@@ -18,10 +18,10 @@ func Fdatasync(f *os.File) error {
 	}
 }
 
-// WriteOut returns when a part of a file has been handed to the disk. That does not make it durable. Unlike a sync, it
-// commits no journal of the file system, which the syncs of other files would wait for.
-func WriteOut(file *os.File, offset, bytes int64) error {
-	err := unix.SyncFileRange(int(file.Fd()), offset, bytes, unix.SYNC_FILE_RANGE_WRITE_AND_WAIT)
+// WriteOut waits until the disk has taken what it was given of a file before, and gives it the rest. That makes nothing
+// durable. Unlike a sync, it commits no journal of the file system, which the syncs of other files would wait for.
+func WriteOut(file *os.File) error {
+	err := unix.SyncFileRange(int(file.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE)
 	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EPERM) || errors.Is(err, syscall.EINTR) { // some sandboxes lack it
 		return Fdatasync(file)
 	}

@@ -7,5 +7,5 @@ import "os"
 // Fdatasync makes a file durable.
 func Fdatasync(f *os.File) error { return f.Sync() }
 
-// WriteOut returns when a part of a file has been handed to the disk.
-func WriteOut(file *os.File, _, _ int64) error { return file.Sync() }
+// WriteOut gives the disk what it lacks of a file.
+func WriteOut(file *os.File) error { return file.Sync() }

@@ -45,7 +45,7 @@ type snapshotSink struct {
 	meta          meta
 	file          *os.File
 	sum, olderSum hash.Hash // see [meta]; the second may be nil
-	out           int64     // how much has been written out
+	dirty         int
 	ended         bool
 }
 
@@ -57,8 +57,8 @@ func (s *snapshotSink) Write(p []byte) (n int, err error) {
 		s.olderSum.Write(p[:n])
 	}
 	s.meta.Size += int64(n)
-	if dirty := s.meta.Size - s.out; dirty >= dirtyBytes && err == nil {
-		s.out, err = s.meta.Size, s.store.writeOut(s.file, s.out, dirty)
+	if s.dirty += n; s.dirty >= dirtyBytes && err == nil {
+		s.dirty, err = 0, s.store.writeOut(s.file)
 	}
 	return n, err
 }

@@ -28,7 +28,7 @@ type Store struct {
 	dir      string                  // has the snapshots
 	retired  string                  // has those that are being deleted
 	sync     func(*os.File) error
-	writeOut func(_ *os.File, offset, bytes int64) error
+	writeOut func(*os.File) error
 	deleting *disk.Deleter
 	logger   hclog.Logger
 

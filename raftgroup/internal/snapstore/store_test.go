@@ -25,12 +25,13 @@ func TestSnapshotIsWrittenOutAsItGrows(t *testing.T) {
 	const writeMax = 64 << 10
 	syncs, out := 0, int64(0)
 	store.sync = func(f *os.File) error { syncs++; return disk.Fdatasync(f) }
-	store.writeOut = func(f *os.File, offset, bytes int64) error {
-		if offset != out || bytes < dirtyBytes || bytes > dirtyBytes+writeMax {
-			t.Errorf("after %d bytes, %d are written out from %d", out, bytes, offset)
+	store.writeOut = func(f *os.File) error {
+		size, err := f.Seek(0, io.SeekCurrent)
+		if more := size - out; err != nil || more < dirtyBytes || more > dirtyBytes+writeMax {
+			t.Errorf("after %d bytes, %d more are written out: %v", out, more, err)
 		}
-		out += bytes
-		return disk.WriteOut(f, offset, bytes)
+		out = size
+		return disk.WriteOut(f)
 	}
 	sink := createSnapshot(t, store)
 	want := make([]byte, 5*dirtyBytes+dirtyBytes/2)
@@ -72,7 +73,7 @@ func TestSnapshotThatCannotBeWrittenOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	broken := errors.New("the disk is broken")
-	store.writeOut = func(*os.File, int64, int64) error { return broken }
+	store.writeOut = func(*os.File) error { return broken }
 	sink := createSnapshot(t, store)
 	if n, err := sink.Write(make([]byte, 3*dirtyBytes)); n != 3*dirtyBytes || !errors.Is(err, broken) {
 		t.Errorf("Write: %d, %v, want all and %q", n, err, broken)
