@@ -171,7 +171,7 @@ write:
   # Further writes are refused with 503 and Retry-After.
   queue_bytes_max: 8MiB
 
-  # The memory available to a node. Memberships may take about half of it; beyond that,
+  # The memory available to a node. Memberships may take up to half of it; beyond that,
   # new and renewed memberships are refused with 503. 0 uses the memory limit of the node's
   # container or service, if there is one.
   memory_bytes_max: 0

@@ -19,11 +19,14 @@ func limitMemory(o *node.Options, configured int64) (beside int64) {
 	limit := cmp.Or(configured, cgroupLimit(os.DirFS("/")))
 	o.MemoryLimit = limit
 	if limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
-		o.MemoryBudgetChanged = func(budget int64) { debug.SetMemoryLimit(max((limit-budget/3*4)*3/4, 64<<20)) }
+		o.MemoryBudgetChanged = func(budget int64) { debug.SetMemoryLimit(max((limit-withHeadroom(budget))*3/4, 64<<20)) }
 		o.MemoryBudgetChanged(o.MemoryBudget(limit))
 	}
-	return limit - o.MemoryBudget(limit)/3*4
+	return limit - withHeadroom(o.MemoryBudget(limit))
 }
+
+// withHeadroom returns the memory of which a budget is two thirds.
+func withHeadroom(budget int64) int64 { return (3*budget + 1) / 2 }
 
 // cgroupLimit returns the lowest limit of memory of this process's control group and those above it, in either
 // version of them; 0 if there is none. memory.high counts as a limit: above it the kernel slows the process

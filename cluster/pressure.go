@@ -10,7 +10,7 @@ import (
 const (
 	// overfullMax is the most pressure that moves may cause. It is all the memory that a node has beside its reserve,
 	// and the node needs little of the part beyond its budget while writes are refused.
-	overfullMax = 4.0 / 3
+	overfullMax = 1.5
 	// overfullJoining is what a joining node takes while a shard lacks a replica: it may replace the only full node.
 	overfullJoining = 1.125
 )

@@ -40,7 +40,7 @@ func (o *Options) roomFor(limit int64, shards int) int64 {
 // Older programs need half of it, because they hold two states while they install a snapshot.
 func shareOf(room int64, upgraded bool) int64 {
 	if upgraded {
-		return room / 4 * 3
+		return room * 2 / 3
 	}
 	return room / 2
 }

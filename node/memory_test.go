@@ -20,7 +20,7 @@ import (
 func startFull(t *testing.T, nodes, batch int, expiry time.Time) *testCluster {
 	c := newTestCluster(t, nodes, 1)
 	c.replicas, c.election = 3, steady
-	c.adjust = func(o *Options) { o.MemoryLimit, o.Settings.OutboxBytesMax = 8<<20/3, 0 } // a budget of half a MiB
+	c.adjust = func(o *Options) { o.MemoryLimit, o.Settings.OutboxBytesMax = 3<<20, 0 } // a budget of half a MiB
 	c.startAll()
 	c.awaitLists()
 	records, users := make([]fsm.Record, batch), 0

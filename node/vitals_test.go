@@ -116,7 +116,7 @@ func TestEveryNodeShowsTheVitalsOfAll(t *testing.T) {
 	if l.WritesPerSecond != 0 || a.WritesPerSecond != 0 || l.Commit.MedianMs <= 0 || l.Commit.P99Ms < l.Commit.MedianMs || l.Postgres.Rows == 0 {
 		t.Errorf("the leader has %+v, %+v and %+v, the idle follower %+v", l, l.Commit, l.Postgres, a)
 	}
-	if m := w.Memory; m.BudgetBytes != 9<<28 || m.LimitBytes != 4<<30 || runtime.GOOS == "linux" && m.ProcessBytes < 1<<20 {
+	if m := w.Memory; m.BudgetBytes != 2<<30 || m.LimitBytes != 4<<30 || runtime.GOOS == "linux" && m.ProcessBytes < 1<<20 {
 		t.Errorf("memory: %+v", m)
 	}
 	if d := w.Disk; d == nil || d.FreeBytes <= 0 || d.FreeBytes >= d.SizeBytes {

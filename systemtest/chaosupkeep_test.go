@@ -58,9 +58,9 @@ func (c *chaos) wantIntact(backup []byte) {
 // taken and a node fails, and emptying or a tick, in turn, must bring the writes back.
 func (c *chaos) fillMemory() func() {
 	c.settle()
-	const limitPerBudget = 16.0 / 3 // of a node whose reserves exceed its limit
+	const limitPerBudget = 6 // of a node whose reserves exceed its limit
 	held := c.mostHeld()
-	c.restartAllWith(fmt.Sprintf("write: {memory_bytes_max: %.0fKiB}\n", limitPerBudget*float64(held+held/4+512<<10)/1024))
+	c.restartAllWith(fmt.Sprintf("write: {memory_bytes_max: %dKiB}\n", limitPerBudget*(held+held/4+512<<10)>>10))
 	byTick, first := c.made["full memory"]%2 == 1, c.nodes[0]
 	users := 0
 	eventually(c.t, 3*time.Minute, "memory being full", func() error {

@@ -23,7 +23,7 @@ func TestConsoleShowsTheCluster(t *testing.T) {
 	b.sees("Nothing needs attention")
 	b.seesTexts(`.nodes [data-title="Writes a second"] > :first-child`, `^[1-9][^|]*\|[1-9][^|]*\|0$`)
 	b.seesTexts(`.nodes [data-title="Commit latency"]`, `s p99median \d`)
-	b.seesTexts(`.nodes [data-title="Memory"]`, `^(.* of 1.13 GiBprocess .* of 2 GiB\|?){3}$`)
+	b.seesTexts(`.nodes [data-title="Memory"]`, `^(.* of 1 GiBprocess .* of 2 GiB\|?){3}$`)
 	b.seesTexts(`.nodes [data-title="PostgreSQL lag"]`, `\d rows? waiting`)
 	b.until(`document.querySelectorAll("[role=meter]").length === 6 && document.querySelector(".vital-trend path[d*=L]")`)
 	b.until(`[...document.querySelectorAll(".shards tbody tr")].map(r => ["leader", "follower"].map(kind => r.querySelectorAll("." + kind).length)).join() === "1,2,1,2"`)

@@ -98,9 +98,9 @@ func TestMemoryFull(t *testing.T) {
 		return wantReply("POST", base+"/users", body.String(), 503, "memory-full", "Content-Type: application/x-ndjson")
 	})
 	if user < 100_000 || user > 400_000 {
-		t.Errorf("%d users were sent until 3 MiB were full", user)
+		t.Errorf("%d users were sent until 2 MiB were full", user)
 	}
-	runTool(t, "put", "u1", "small", "--url", base).want(t, 1, "3 MiB of the 16 MiB that node n3 has")
+	runTool(t, "put", "u1", "small", "--url", base).want(t, 1, "2 MiB of the 16 MiB that node n3 has")
 	runTool(t, "rm", "u1", "--url", base).want(t, 0, "erased")
 	runTool(t, "empty", "large", "--url", base).want(t, 0, "emptied")
 	waitSaying(t, "created", "put", "u1", "small", "--url", base)

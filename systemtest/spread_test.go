@@ -43,7 +43,7 @@ func fillTo(t *testing.T, n *node, users, bytes int) int {
 // a way out.
 func TestShardsSplitForAFurtherNodeOnly(t *testing.T) {
 	parallelHeavy(t)
-	const budget = 6 << 20
+	const budget = 16 << 20 / 3
 	c := startCluster(t, settings{shards: 1, more: "write: {memory_bytes_max: 32MiB}\n"})
 	first, old := c.nodes[0], c.nodes[2]
 	startAnother := func() *node {
