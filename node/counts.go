@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -107,44 +106,20 @@ func largestFirst(sums map[string]int64) []SegmentCount {
 
 func sortLargestFirst(segments []SegmentCount) []SegmentCount {
 	slices.SortFunc(segments, func(a, b SegmentCount) int {
-		if a.UsersCount != b.UsersCount { // cmp.Or would compare the titles every time
-			return cmp.Compare(b.UsersCount, a.UsersCount)
-		}
-		return strings.Compare(a.Title, b.Title)
+		return cmp.Or(cmp.Compare(b.UsersCount, a.UsersCount), strings.Compare(a.Title, b.Title))
 	})
 	return segments
 }
 
-// fill gives the view its counts. A reader waits for this, so it leaves to package json, which takes several times as
-// long, only the titles that may need escapes.
+// fill gives the view its counts.
 func (v *CountsView) fill(segments []SegmentCount) error {
-	var quoted bytes.Buffer
-	e := json.NewEncoder(&quoted)
+	v.Segments = segments
+	var body bytes.Buffer
+	e := json.NewEncoder(&body)
 	e.SetEscapeHTML(false)
-	body := append(make([]byte, 0, 48*len(segments)), '[')
-	for i, s := range segments {
-		if i > 0 {
-			body = append(body, ',')
-		}
-		if body = append(body, `{"title":`...); isPlain(s.Title) {
-			body = append(append(append(body, '"'), s.Title...), '"')
-		} else if err := e.Encode(s.Title); err != nil {
-			return fmt.Errorf("encoding the counts: %w", err)
-		} else {
-			body = append(body, bytes.TrimSpace(quoted.Next(quoted.Len()))...)
-		}
-		body = append(strconv.AppendInt(append(body, `,"usersCount":`...), s.UsersCount, 10), '}')
+	if err := e.Encode(v.Segments); err != nil {
+		return fmt.Errorf("encoding the counts: %w", err)
 	}
-	v.Segments, v.Body = segments, append(body, "]\n"...)
+	v.Body = body.Bytes()
 	return nil
-}
-
-// isPlain reports whether a text is ASCII that JSON has as it is.
-func isPlain(text string) bool {
-	for _, c := range []byte(text) {
-		if c < ' ' || c > '~' || c == '"' || c == '\\' {
-			return false
-		}
-	}
-	return true
 }
