@@ -170,9 +170,12 @@ func TestFindingsOfLostAndRefusedRows(t *testing.T) {
 	headcount("dismiss", string(finding.RowsRefused)).want(t, 0, "")
 	c.awaitNoFinding(finding.RowsRefused)
 	writeMany(t, n, "unwanted", 2, want)
-	if refused := c.awaitFinding(finding.RowsRefused, ""); !strings.Contains(refused.Message, "3 writes") {
-		t.Errorf("%q does not count the new rows", refused.Message)
-	}
+	// A node may get the record, which ends the dismissal, before the report that has the new words.
+	c.awaitFindings(findingWithin, "the new rows being counted", func(list []finding.Finding) bool {
+		return slices.ContainsFunc(list, func(f finding.Finding) bool {
+			return f.Code == finding.RowsRefused && strings.Contains(f.Message, "3 writes")
+		})
+	})
 
 	execute(t, database, releaseQuarantine)
 	loseable()
