@@ -10,6 +10,8 @@
 package datadir
 
 import (
+	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -177,15 +179,23 @@ func (d *Dir) Invites(id string) bool { return slices.Contains(d.identity.Load()
 // Document returns the cluster's document that is on disk, or nil.
 func (d *Dir) Document() *cluster.State { return d.identity.Load().Document }
 
-// Store writes the cluster's document to disk if it is newer than the one there: after a start the log yields all
-// older ones again.
+// Store writes the cluster's document to disk unless the one there is newer, or says the same: after a start the log
+// yields all older ones again.
 func (d *Dir) Store(s *cluster.State) error {
 	return d.update(func(w *Identity) bool {
-		if s.Birth == nil || w.Document != nil && s.Revision <= w.Document.Revision {
+		if s.Birth == nil || w.Document != nil && s.Revision < w.Document.Revision || w.has(s) {
 			return false
 		}
 		w.Document = s
 		w.Invited = slices.DeleteFunc(slices.Clone(w.Invited), func(id string) bool { return s.Nodes[id].ID != "" })
 		return true
 	})
+}
+
+// has reports whether s says the same as the document. The revision does not tell: an older program that has stored a
+// document, or passed it on, has dropped the fields that it does not know.
+func (w *Identity) has(s *cluster.State) bool {
+	ours, _ := json.Marshal(w.Document) // it is stored so
+	theirs, _ := json.Marshal(s)
+	return bytes.Equal(ours, theirs)
 }

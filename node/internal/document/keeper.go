@@ -67,12 +67,14 @@ func (k *Keeper) Until(ctx context.Context, holds func() bool) bool {
 // Follow stores each new document and then calls use with it, until ctx ends or the disk fails. It skips those that
 // are outdated by then.
 func (k *Keeper) Follow(ctx context.Context, use func(*cluster.State)) (err error) {
-	var revision uint64
+	var seen, used *cluster.State
 	k.Until(ctx, func() bool {
-		if s := k.Newest(); s.Birth != nil && s.Revision > revision {
-			revision = s.Revision
-			if err = k.store(s); err == nil {
-				use(s)
+		// The log's copy of a revision may come after another's, and has the last word.
+		if s := k.Newest(); s.Birth != nil && s != seen {
+			seen = s
+			if err = k.store(s); err == nil && k.Stored() != used {
+				used = k.Stored()
+				use(used)
 			}
 		}
 		return err != nil
@@ -83,6 +85,9 @@ func (k *Keeper) Follow(ctx context.Context, use func(*cluster.State)) (err erro
 // Take stores another node's document, if it is a later one of this node's cluster. It fails only if the disk does.
 func (k *Keeper) Take(theirs *cluster.State) error {
 	if birth := k.Newest().Birth; birth == nil || theirs.Birth == nil || theirs.Birth.Incarnation != birth.Incarnation {
+		return nil
+	}
+	if stored := k.Stored(); stored != nil && stored.Revision >= theirs.Revision {
 		return nil
 	}
 	return k.store(theirs)

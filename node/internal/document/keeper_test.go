@@ -86,6 +86,35 @@ func TestOnlyTheAppliedDocumentGoesBackAtAStart(t *testing.T) {
 	})
 }
 
+// An older program drops the fields that it does not know from a document that it stores or passes on.
+func TestTheLogRestoresWhatAnOlderProgramDropped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		k := openKeeper(t, t.TempDir())
+		apply(t, k, beginLife)
+		dropped := *k.Applied()
+		dropped.Revision++
+		if err := k.Take(&dropped); err != nil {
+			t.Fatal(err)
+		}
+		var used []bool
+		go func() {
+			if err := k.Follow(t.Context(), func(*cluster.State) { used = append(used, k.Stored().StoresLeaves) }); err != nil {
+				t.Error(err)
+			}
+		}()
+		synctest.Wait()
+		apply(t, k, cluster.Command{StoreLeaves: true})
+		synctest.Wait()
+		if err := k.Take(&dropped); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		if !slices.Equal(used, []bool{false, true}) {
+			t.Errorf("the stored documents had the field: %v, want it from the log on", used)
+		}
+	})
+}
+
 func TestReplacementsSpareOtherSegments(t *testing.T) {
 	k := openKeeper(t, t.TempDir())
 	apply(t, k, beginLife)
