@@ -171,9 +171,10 @@ write:
   # Further writes are refused with 503 and Retry-After.
   queue_bytes_max: 8MiB
 
-  # The memory available to a node. Memberships may take up to half of it; beyond that,
-  # new and renewed memberships are refused with 503. 0 uses the memory limit of the node's
-  # container or service, if there is one.
+  # The memory available to a node. Memberships may take half of it, or less if it is small or
+  # the node has many shards (docs/OPERATIONS.md, "Memory limit"). Beyond that, new and renewed
+  # memberships are refused with 503. 0 uses the memory limit of the node's container or
+  # service, if there is one.
   memory_bytes_max: 0
 
   # default_lifetime is how long a membership lasts if it is written without an expiry.
@@ -266,11 +267,11 @@ raft:
   # heartbeat_timeout.
   leader_lease_timeout: 500ms
 
-  # A snapshot is taken when the log has grown by snapshot_bytes, or by the size of the last
-  # snapshot if that is larger. Half of that size is enough once a restart would spend
-  # replay_max on applying the logs of the node's shards. Larger values mean fewer snapshots
-  # and slower restarts. trailing_bytes of the log are kept after a snapshot, so that a
-  # follower that was briefly down can catch up without one.
+  # A snapshot is taken when the log has grown by snapshot_bytes, and by the size of the last
+  # snapshot. Half the size of the last snapshot is enough once a restart would spend
+  # replay_max (10ms to 1h) on applying the logs of the node's shards. Larger values mean fewer
+  # snapshots and slower restarts. trailing_bytes of the log are kept after a snapshot, so that
+  # a follower that was briefly down can catch up without one.
   snapshot_bytes: 64MiB
   replay_max: 10s
   trailing_bytes: 16MiB
