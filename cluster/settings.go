@@ -2,12 +2,17 @@ package cluster
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
+
+	"headcount/config"
+	"headcount/internal/instant"
 )
 
-// Settings are the limits and schedules that all nodes must agree on.
+// Settings are the limits and schedules that all nodes must agree on. Each has an entry in [Settings.table].
 type Settings struct {
 	SegmentsMax    uint64 `json:"segmentsMax"`    // per shard
 	OutboxBytesMax uint64 `json:"outboxBytesMax"` // per shard; 0: nothing is copied to PostgreSQL
@@ -22,6 +27,24 @@ type Settings struct {
 	TickTimeZone string `json:"tickTimeZone"`
 
 	Growth
+}
+
+// table says, by key of cluster.yml, where each setting lies in s and in c, and which version of the protocol between
+// nodes it needs. Older nodes refuse a field that they do not know, so it stays zero until all have that version.
+func (s *Settings) table(c *config.Config) map[string]entry {
+	return map[string]entry{
+		"cluster.segments_max":      number(&s.SegmentsMax, &c.Cluster.SegmentsMax),
+		"cluster.history_points":    number(&s.HistoryPoints, &c.Cluster.HistoryPoints),
+		"cluster.replicas":          number(&s.Replicas, &c.Cluster.Replicas).since(4).ofGrowth(),
+		"cluster.replace_after":     seconds(&s.ReplaceAfterSeconds, &c.Cluster.ReplaceAfter).since(4).ofGrowth(),
+		"cluster.split_at":          splitAt(&s.Growth, &c.Cluster.SplitAt).ofGrowth(), // since 4, and auto since 5
+		"cluster.purge_within":      seconds(&s.PurgeWithinSeconds, &c.Cluster.PurgeWithin).since(6),
+		"postgres.outbox_bytes_max": size(&s.OutboxBytesMax, &c.Postgres.OutboxBytesMax),
+		"postgres.window_bytes_max": size(&s.OutboxWindowBytesMax, &c.Postgres.WindowBytesMax),
+		"postgres.window_max":       seconds(&s.OutboxWindowSeconds, &c.Postgres.WindowMax),
+		"tick.schedule":             text(&s.TickSchedule, &c.Tick.Schedule),
+		"tick.time_zone":            text(&s.TickTimeZone, &c.Tick.TimeZone),
+	}
 }
 
 // PurgeWithinDefault is 7 days, in seconds.
@@ -47,9 +70,9 @@ type Growth struct {
 }
 
 // IsGrowthKey reports whether a key of cluster.yml is one of [Growth].
-func IsGrowthKey(key string) bool {
-	return key == "cluster.replicas" || key == "cluster.replace_after" || key == "cluster.split_at"
-}
+func IsGrowthKey(key string) bool { return new(Settings).entries()[key].growth }
+
+func isOutboxKey(key string) bool { return strings.HasPrefix(key, "postgres.") }
 
 // Setting is a change of one of them by an operator. It holds until the next, or until that key changes in
 // cluster.yml.
@@ -58,41 +81,63 @@ type Setting struct {
 	In  Settings `json:"in"`  // has its value; the others mean nothing
 }
 
-// copySetting has, for each key of cluster.yml, what copies its value.
-var copySetting = map[string]func(to *Settings, from Settings){
-	"cluster.replicas":          func(to *Settings, from Settings) { to.Replicas = cmp.Or(from.Replicas, to.Replicas) }, // 0 asks for no change
-	"cluster.replace_after":     func(to *Settings, from Settings) { to.ReplaceAfterSeconds = from.ReplaceAfterSeconds },
-	"cluster.split_at":          copySplitAt,
-	"cluster.segments_max":      func(to *Settings, from Settings) { to.SegmentsMax = from.SegmentsMax },
-	"cluster.purge_within":      func(to *Settings, from Settings) { to.PurgeWithinSeconds = from.PurgeWithinSeconds },
-	"cluster.history_points":    func(to *Settings, from Settings) { to.HistoryPoints = from.HistoryPoints },
-	"postgres.outbox_bytes_max": func(to *Settings, from Settings) { to.OutboxBytesMax = from.OutboxBytesMax },
-	"postgres.window_bytes_max": func(to *Settings, from Settings) { to.OutboxWindowBytesMax = from.OutboxWindowBytesMax },
-	"postgres.window_max":       func(to *Settings, from Settings) { to.OutboxWindowSeconds = from.OutboxWindowSeconds },
-	"tick.schedule":             func(to *Settings, from Settings) { to.TickSchedule = from.TickSchedule },
-	"tick.time_zone":            func(to *Settings, from Settings) { to.TickTimeZone = from.TickTimeZone },
-}
-
-func copySplitAt(to *Settings, from Settings) {
-	to.SplitBytes, to.SplitRate, to.SplitAuto = from.SplitBytes, from.SplitRate, from.SplitAuto
+// NewSetting returns the change of a key, and the version of the protocol that it needs, or 0. It leaves out the other
+// fields that a node of that version may refuse.
+func NewSetting(key string, in Settings) (_ Setting, version int) {
+	own := in.entries()[key]
+	in = in.with(Settings{}, func(_ string, e entry) bool { return e.version > own.version || e.growth && !own.growth })
+	return Setting{key, in}, own.version
 }
 
 // SettingKeys lists the keys of cluster.yml that are replicated, sorted.
-func SettingKeys() []string { return slices.Sorted(maps.Keys(copySetting)) }
+func SettingKeys() []string { return slices.Sorted(maps.Keys(new(Settings).entries())) }
 
-// Differences lists the keys that have other values there.
-func (s Settings) Differences(other Settings) []string {
-	return slices.DeleteFunc(SettingKeys(), func(key string) bool {
-		changed := s
-		copySetting[key](&changed, other)
-		return changed == s
-	})
+// SettingsOf divides a configuration into what is replicated and the rest.
+func SettingsOf(c config.Config) (s Settings, rest config.Config) {
+	for _, e := range s.table(&c) {
+		e.take()
+	}
+	return s, c
+}
+
+// Show returns the settings that are in use, by key, as cluster.yml would have them.
+func (s Settings) Show() map[string]string {
+	s.PurgeWithinSeconds = s.PurgeWithin()
+	shown := make(map[string]string)
+	for key, e := range s.entries() {
+		if (!e.growth || s.Replicas > 0) && (!isOutboxKey(key) || s.OutboxBytesMax > 0) {
+			shown[key] = e.shown
+		}
+	}
+	return shown
+}
+
+// Version returns the version of the protocol that can read the settings, 0 if any can.
+func (s Settings) Version() (version int) {
+	zero := new(Settings).entries()
+	for key, e := range s.entries() {
+		if e.value != zero[key].value {
+			version = max(version, e.version)
+		}
+	}
+	return version
+}
+
+// ForVersion returns the settings with those that need a later version of the protocol taken from others.
+func (s Settings) ForVersion(version int, other Settings) Settings {
+	return s.with(other, func(_ string, e entry) bool { return e.version > version })
 }
 
 // WithOutboxOf returns the settings with those of the copy to PostgreSQL taken from others.
 func (s Settings) WithOutboxOf(other Settings) Settings {
-	s.OutboxBytesMax, s.OutboxWindowBytesMax, s.OutboxWindowSeconds = other.OutboxBytesMax, other.OutboxWindowBytesMax, other.OutboxWindowSeconds
-	return s
+	return s.with(other, func(key string, _ entry) bool { return isOutboxKey(key) })
+}
+
+// Differences lists the keys that have other values there.
+func (s Settings) Differences(other Settings) []string {
+	other.Replicas = cmp.Or(other.Replicas, s.Replicas) // 0 asks for no change
+	ours, theirs := s.entries(), other.entries()
+	return slices.DeleteFunc(SettingKeys(), func(key string) bool { return ours[key].value == theirs[key].value })
 }
 
 // FileSettings returns what cluster.yml said last.
@@ -100,9 +145,8 @@ func (s *State) FileSettings() Settings { return *cmp.Or(s.FromFile, &s.Settings
 
 // takeFile takes the keys that have changed in cluster.yml.
 func (s *State) takeFile(file Settings) {
-	for _, key := range s.FileSettings().Differences(file) {
-		copySetting[key](&s.Settings, file)
-	}
+	changed := s.FileSettings().Differences(file)
+	s.Settings = s.Settings.with(file, func(key string, _ entry) bool { return slices.Contains(changed, key) })
 	if s.FromFile != nil {
 		s.FromFile = &file
 	}
@@ -110,13 +154,71 @@ func (s *State) takeFile(file Settings) {
 
 func (s *State) set(one Setting) error {
 	switch {
-	case copySetting[one.Key] == nil:
+	case !slices.Contains(SettingKeys(), one.Key):
 		return refuse("there is no setting %q", one.Key)
-	case strings.HasPrefix(one.Key, "postgres.") && s.Settings.OutboxBytesMax == 0:
+	case isOutboxKey(one.Key) && s.Settings.OutboxBytesMax == 0:
 		return refuse("this cluster copies nothing to PostgreSQL: give the nodes postgres.url first")
 	}
 	s.FromFile = new(s.FileSettings())
 	one.In.PurgeWithinSeconds = cmp.Or(one.In.PurgeWithinSeconds, s.Settings.PurgeWithin()) // see [StatePurgeWithin]
-	copySetting[one.Key](&s.Settings, one.In)
+	one.In.Replicas = cmp.Or(one.In.Replicas, s.Settings.Replicas)
+	s.Settings = s.Settings.with(one.In, func(key string, _ entry) bool { return key == one.Key })
 	return nil
+}
+
+// entry is one setting in [Settings.table].
+type entry struct {
+	value   any
+	shown   string
+	set     func(value any)
+	take    func() // moves the value out of the configuration
+	version int    // of the protocol; 0: any
+	growth  bool   // it lies in [Growth]
+}
+
+func (e entry) since(version int) entry { e.version = version; return e }
+
+func (e entry) ofGrowth() entry { e.growth = true; return e }
+
+// entries is the table for those who need no configuration.
+func (s *Settings) entries() map[string]entry { return s.table(new(config.Config)) }
+
+// with returns the settings with the chosen ones taken from others.
+func (s Settings) with(other Settings, chosen func(key string, e entry) bool) Settings {
+	theirs := other.entries()
+	for key, e := range s.entries() {
+		if chosen(key, e) {
+			e.set(theirs[key].value)
+		}
+	}
+	return s
+}
+
+func field[S, F comparable](at *S, file *F, convert func(F) S, shown string) entry {
+	return entry{value: *at, shown: shown, set: func(v any) { *at = v.(S) }, take: func() { *at, *file = convert(*file), *new(F) }}
+}
+
+func number[S int | uint64](at *S, file *int) entry {
+	return field(at, file, func(n int) S { return S(n) }, fmt.Sprint(*at))
+}
+
+func size(at *uint64, file *int64) entry {
+	return field(at, file, func(n int64) uint64 { return uint64(n) }, config.FormatBytes(*at))
+}
+
+func seconds[S int64 | uint64](at *S, file *time.Duration) entry {
+	return field(at, file, func(d time.Duration) S { return S(d / time.Second) }, instant.FormatLength(int64(*at)))
+}
+
+func text(at, file *string) entry { return field(at, file, func(s string) string { return s }, *at) }
+
+func splitAt(g *Growth, file *config.SplitAt) entry {
+	put := func(at config.SplitAt) { g.SplitBytes, g.SplitRate, g.SplitAuto = at.Bytes, at.Rate, at.Auto }
+	at := config.SplitAt{Bytes: g.SplitBytes, Rate: g.SplitRate, Auto: g.SplitAuto}
+	e := entry{value: at, shown: at.String(), set: func(v any) { put(v.(config.SplitAt)) }, version: 4}
+	e.take = func() { put(*file); g.SplitUnstated, *file = file.Unstated, config.SplitAt{} }
+	if at.Auto {
+		e.version = 5
+	}
+	return e
 }
