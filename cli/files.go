@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"headcount/access"
+	"headcount/cluster"
 	"headcount/config"
 	"headcount/internal/finding"
 	"headcount/node"
@@ -138,9 +139,7 @@ func fixedPart(c config.Config, id string) config.Config {
 	self, _ := c.Node(id)
 	c.Nodes, c.Retired, c.Security, c.Backup = []config.Node{self}, nil, config.Security{}, config.Backup{}
 	c.HTTP.TLS, c.HTTP.CertFile, c.HTTP.KeyFile, c.HTTP.Origins = config.Off, "", "", nil
-	c.Cluster.SegmentsMax, c.Cluster.HistoryPoints, c.Tick.Schedule, c.Tick.TimeZone = 0, 0, "", ""
-	c.Cluster.Replicas, c.Cluster.ReplaceAfter, c.Cluster.SplitAt, c.Cluster.PurgeWithin = 0, 0, config.SplitAt{}, 0
-	c.Postgres.OutboxBytesMax, c.Postgres.WindowBytesMax, c.Postgres.WindowMax = 0, 0, 0
+	_, c = cluster.SettingsOf(c)
 	return c
 }
 

@@ -2,17 +2,14 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"headcount/client"
 	"headcount/cluster"
 	"headcount/config"
-	"headcount/internal/instant"
 )
 
 func setCommand() *cobra.Command {
@@ -35,20 +32,9 @@ func setCommand() *cobra.Command {
 
 // fileSettings returns what is replicated of the file of a node that copies to PostgreSQL, or does not.
 func fileSettings(c *config.Config, copies bool) cluster.Settings {
-	s := cluster.Settings{
-		SegmentsMax: uint64(c.Cluster.SegmentsMax), HistoryPoints: uint64(c.Cluster.HistoryPoints),
-		PurgeWithinSeconds: int64(c.Cluster.PurgeWithin / time.Second),
-		TickSchedule:       c.Tick.Schedule, TickTimeZone: c.Tick.TimeZone,
-		Growth: cluster.Growth{
-			Replicas: c.Cluster.Replicas, ReplaceAfterSeconds: int64(c.Cluster.ReplaceAfter / time.Second),
-			SplitBytes: c.Cluster.SplitAt.Bytes, SplitRate: c.Cluster.SplitAt.Rate,
-			SplitAuto: c.Cluster.SplitAt.Auto, SplitUnstated: c.Cluster.SplitAt.Unstated,
-		},
-	}
-	if copies {
-		s.OutboxBytesMax = uint64(c.Postgres.OutboxBytesMax)
-		s.OutboxWindowBytesMax = uint64(c.Postgres.WindowBytesMax)
-		s.OutboxWindowSeconds = uint64(c.Postgres.WindowMax / time.Second)
+	s, _ := cluster.SettingsOf(*c)
+	if !copies {
+		return s.WithOutboxOf(cluster.Settings{})
 	}
 	return s
 }
@@ -66,20 +52,5 @@ func showSettings(s cluster.Settings) map[string]string {
 	if s == (cluster.Settings{}) { // there is no cluster yet
 		return nil
 	}
-	shown := map[string]string{
-		"cluster.segments_max": fmt.Sprint(s.SegmentsMax), "cluster.history_points": fmt.Sprint(s.HistoryPoints),
-		"cluster.purge_within": instant.FormatLength(s.PurgeWithin()),
-		"tick.schedule":        s.TickSchedule, "tick.time_zone": s.TickTimeZone,
-	}
-	if s.Replicas > 0 {
-		shown["cluster.replicas"] = fmt.Sprint(s.Replicas)
-		shown["cluster.replace_after"] = instant.FormatLength(s.ReplaceAfterSeconds)
-		shown["cluster.split_at"] = config.SplitAt{Bytes: s.SplitBytes, Rate: s.SplitRate, Auto: s.SplitAuto}.String()
-	}
-	if s.OutboxBytesMax > 0 {
-		shown["postgres.outbox_bytes_max"] = config.FormatBytes(s.OutboxBytesMax)
-		shown["postgres.window_bytes_max"] = config.FormatBytes(s.OutboxWindowBytesMax)
-		shown["postgres.window_max"] = instant.FormatLength(int64(s.OutboxWindowSeconds))
-	}
-	return shown
+	return s.Show()
 }
