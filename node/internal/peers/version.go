@@ -74,6 +74,12 @@ func (p *Peers) LowestVersion() int {
 
 // VersionToRead returns the first version that can read a document.
 func VersionToRead(s *cluster.State) int {
+	file := s.FileSettings()
+	file.PurgeWithinSeconds = 0 // it counts once it is in force
+	return max(versionBesideSettings(s), s.Settings.Version(), file.Version())
+}
+
+func versionBesideSettings(s *cluster.State) int {
 	switch {
 	case s.StoresLeaves:
 		return VersionLeaves
@@ -81,9 +87,9 @@ func VersionToRead(s *cluster.State) int {
 		return VersionRounding
 	case s.KeepsFindings:
 		return VersionFindings
-	case s.Resynced != nil || s.NeedsResync || s.Settings.PurgeWithinSeconds > 0:
+	case s.Resynced != nil || s.NeedsResync:
 		return VersionPurges
-	case s.PreparesSplits || s.Settings.SplitAuto || s.FileSettings().SplitAuto:
+	case s.PreparesSplits:
 		return VersionPreparedSplits
 	case s.IsPlaced():
 		return VersionPlacement
