@@ -128,20 +128,16 @@ func (m *Members) firstDocument(hellos []peers.Hello, now int64) (*cluster.Begin
 			ID: f.ID, Instance: hellos[i].Instance, HTTP: f.HTTP, Peer: f.Peer, Gossip: f.Gossip, State: cluster.Joining,
 		})
 	}
-	if slices.ContainsFunc(hellos, func(h peers.Hello) bool { return h.Version < peers.VersionPurges }) {
-		b.Settings.PurgeWithinSeconds = 0
-	}
+	lowest := slices.MinFunc(hellos, func(a, b peers.Hello) int { return a.Version - b.Version }).Version
 	b.Settings.Replicas = cmp.Or(b.Settings.Replicas, m.First.Replicas)
-	if b.Settings.Replicas == 0 || slices.ContainsFunc(hellos, func(h peers.Hello) bool { return h.Version < peers.VersionPlacement }) {
+	if b.Settings = b.Settings.ForVersion(lowest, cluster.Settings{}); b.Settings.Replicas == 0 {
 		b.Settings.Growth = cluster.Growth{}
 		return b, nil
 	}
 	for i, h := range hellos {
 		b.Nodes[i].Zone = h.Zone
-		b.Settings.SplitAuto = b.Settings.SplitAuto && h.Version >= peers.VersionPreparedSplits // older programs refuse it
 	}
-	b.KeepsFindings = !slices.ContainsFunc(hellos, func(h peers.Hello) bool { return h.Version < peers.VersionFindings })
-	b.StoresLeaves = !slices.ContainsFunc(hellos, func(h peers.Hello) bool { return h.Version < peers.VersionLeaves })
+	b.KeepsFindings, b.StoresLeaves = lowest >= peers.VersionFindings, lowest >= peers.VersionLeaves
 	b.Voters = cluster.FirstVoters(b.Nodes, b.Birth.Shards, b.Settings.Replicas)
 	return b, nil
 }

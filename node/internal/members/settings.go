@@ -6,7 +6,6 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/finding"
-	"headcount/node/internal/peers"
 )
 
 // TakeFile notes what this node's cluster.yml says now.
@@ -17,13 +16,14 @@ func (m *Members) TakeFile(s cluster.Settings) { m.file.Store(&s) }
 // mistake, and PostgreSQL would never get what is acknowledged meanwhile.
 func (m *Members) wantedSettings(have cluster.Settings) cluster.Settings {
 	want := *m.file.Load()
-	if want.Replicas = cmp.Or(want.Replicas, have.Replicas); !m.isPlaced() && (want.Replicas == 0 || m.Peers.LowestVersion() < peers.VersionPlacement) {
+	want.Replicas = cmp.Or(want.Replicas, have.Replicas)
+	if want = want.ForVersion(m.Peers.LowestVersion(), have); want.Replicas == 0 && !m.isPlaced() {
 		want.Growth = cluster.Growth{}
 	}
-	if want.SplitAuto && (m.Peers.LowestVersion() < peers.VersionPreparedSplits || want.SplitUnstated && HasFormerSplitDefault(have)) {
+	if want.SplitAuto && want.SplitUnstated && HasFormerSplitDefault(have) {
 		want.SplitBytes, want.SplitRate, want.SplitAuto = have.SplitBytes, have.SplitRate, have.SplitAuto
 	}
-	if want.PurgeWithin() == have.PurgeWithin() || m.Peers.LowestVersion() < peers.VersionPurges {
+	if want.PurgeWithin() == have.PurgeWithin() {
 		want.PurgeWithinSeconds = have.PurgeWithinSeconds
 	}
 	if want.SplitUnstated = false; want.OutboxBytesMax == 0 {
@@ -32,7 +32,7 @@ func (m *Members) wantedSettings(have cluster.Settings) cluster.Settings {
 	return want
 }
 
-// HasFormerSplitDefault reports whether cluster.split_at is what programs before [peers.VersionPreparedSplits] took by
+// HasFormerSplitDefault reports whether cluster.split_at is what programs before peers.VersionPreparedSplits took by
 // default. An upgrade alone does not replace it: that would undo a headcount set, and keep older programs from coming back.
 func HasFormerSplitDefault(s cluster.Settings) bool {
 	return s.SplitBytes == 128<<20 && s.SplitRate == 0
