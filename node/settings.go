@@ -8,7 +8,6 @@ import (
 
 	"headcount/cluster"
 	"headcount/node/internal/members"
-	"headcount/node/internal/peers"
 )
 
 // TakeFile tells the node what its cluster.yml says now. The cluster group's leader replicates what changes in
@@ -28,44 +27,34 @@ func (n *Node) Set(key, value string) error {
 	if err != nil {
 		return &Invalid{Reason: err.Error()}
 	}
-	if !cluster.IsGrowthKey(key) {
-		in.Growth = cluster.Growth{} // nodes of version 3 refuse a command that has it
-	}
-	in.SplitAuto = in.SplitAuto && key == "cluster.split_at" // and so do those of version 4
-	if key != "cluster.purge_within" {
-		in.PurgeWithinSeconds = 0 // and those of version 5
-	}
+	change, version := cluster.NewSetting(key, in)
 	ctx, cancel := context.WithTimeout(n.ctx, members.ChangeTimeout)
 	defer cancel()
 	if err := n.checkMajority(ctx); err != nil {
 		return err
 	}
-	if err := n.checkSetting(key, in); err != nil {
+	if err := n.checkSetting(change, version); err != nil {
 		return err
 	}
-	if err := n.members.Set(ctx, cluster.Setting{Key: key, In: in}); err != nil {
+	if err := n.members.Set(ctx, change); err != nil {
 		return err
 	}
 	return n.awaitRouting(ctx)
 }
 
-// checkSetting says why this cluster cannot take a setting.
-func (n *Node) checkSetting(key string, in cluster.Settings) error {
-	switch replicas := key == "cluster.replicas"; {
-	case replicas && (in.Replicas < 1 || in.Replicas > n.options.VotersMax):
+// checkSetting says why this cluster cannot take a setting, which needs a version of the protocol.
+func (n *Node) checkSetting(s cluster.Setting, version int) error {
+	switch replicas := s.Key == "cluster.replicas"; {
+	case replicas && (s.In.Replicas < 1 || s.In.Replicas > n.options.VotersMax):
 		return &Invalid{Reason: fmt.Sprintf("cluster.replicas: write 1 to %d (cluster.voters_max)", n.options.VotersMax)}
-	case in.PurgeWithinSeconds > 0 && n.peers.LowestVersion() < peers.VersionPurges:
-		return n.peers.AllHave(peers.VersionPurges)
-	case in.PurgeWithinSeconds > 0:
-		return nil
-	case n.isPlaced() && in.SplitAuto && n.peers.LowestVersion() < peers.VersionPreparedSplits:
-		return n.peers.AllHave(peers.VersionPreparedSplits)
-	case n.isPlaced():
-		return nil
-	case replicas:
-		return n.peers.AllHave(peers.VersionPlacement)
-	case cluster.IsGrowthKey(key):
+	case replicas && !n.isPlaced():
+		return n.peers.AllHave(version)
+	case cluster.IsGrowthKey(s.Key) && !n.isPlaced():
 		return members.ErrNotPlaced
+	case version == 0:
+		return n.allHaveVersion3() // which brought the command
+	case n.peers.LowestVersion() < version:
+		return n.peers.AllHave(version)
 	}
-	return n.allHaveVersion3()
+	return nil
 }
