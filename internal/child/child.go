@@ -1,4 +1,4 @@
-// Package child starts processes that end with this one.
+// Package child starts processes that end with this one, and stops them.
 package child
 
 import (
