@@ -251,7 +251,7 @@ func (c *Cluster) AwaitEnd(ctx context.Context, id string) error {
 		return fmt.Errorf("there is no node %q", id)
 	}
 	select {
-	case <-c.nodes[id].ended:
+	case <-c.nodes[id].Ended():
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("waiting for node %s to end: %w", id, ctx.Err())

@@ -3,8 +3,6 @@ package local
 import (
 	"context"
 	"path/filepath"
-	"syscall"
-	"time"
 )
 
 // Build builds this module's program to a file.
@@ -21,13 +19,3 @@ func (c *Cluster) Dirs() (list []string) {
 	}
 	return list
 }
-
-// Ended is closed when the process has ended.
-//
-// Deprecated: Use [Process.Failed].
-func (p *Process) Ended() <-chan struct{} { return p.ended }
-
-// Stop sends the process SIGTERM and waits for it. It kills a process that outlasts patience, and returns an error then.
-//
-// Deprecated: Use the function [Stop].
-func (p *Process) Stop(patience time.Duration) error { return stop(syscall.SIGTERM, patience, p) }

@@ -1,9 +1,7 @@
 package local
 
 import (
-	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"syscall"
@@ -12,75 +10,19 @@ import (
 	"headcount/internal/child"
 )
 
-const (
-	stopTimeout = 30 * time.Second
-	lastWords   = 2000 // bytes of a program's output that are told with an error
-)
-
-// Process is a running program. Its methods may be called from any goroutine.
-type Process struct {
-	command *exec.Cmd
-	log     string
-	ended   <-chan struct{} // closed once it has been waited for
-}
+// Process is a running program, with the methods Pid, Ended, Failed, Signal and Stop. Any goroutine may call them.
+type Process = child.Process
 
 // StartProcess starts the command, whose output is appended to the log file.
 func StartProcess(log string, command *exec.Cmd) (*Process, error) {
-	output, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = output.Close() }() // the process has it too
-	command.Stdout, command.Stderr = output, output
-	ended, err := child.Start(command, syscall.SIGKILL)
+	p, err := child.StartLogged(command, syscall.SIGKILL, log, 0o644)
 	if err != nil {
 		return nil, fmt.Errorf("starting %s: %w", filepath.Base(command.Path), err)
 	}
-	return &Process{command: command, log: log, ended: ended}, nil
-}
-
-// Pid is the process's number.
-func (p *Process) Pid() int { return p.command.Process.Pid }
-
-// Failed is an error with the last lines of the log if the process has ended.
-func (p *Process) Failed() error {
-	select {
-	case <-p.ended:
-		said, _ := os.ReadFile(p.log) // without them, then
-		return fmt.Errorf("%s ended:\n%s", filepath.Base(p.command.Path), said[max(0, len(said)-lastWords):])
-	default:
-		return nil
-	}
-}
-
-// Signal sends the process a signal.
-func (p *Process) Signal(signal syscall.Signal) error {
-	if err := p.command.Process.Signal(signal); err != nil {
-		return fmt.Errorf("sending %v to %s (pid %d): %w", signal, filepath.Base(p.command.Path), p.Pid(), err)
-	}
-	return nil
+	return p, nil
 }
 
 // Stop ends the processes in order, all at once, and waits for them.
-func Stop(processes ...*Process) error { return stop(syscall.SIGINT, stopTimeout, processes...) }
-
-func stop(signal syscall.Signal, patience time.Duration, processes ...*Process) error {
-	for _, p := range processes {
-		_ = p.Signal(syscall.SIGCONT) // it may be paused, or have ended
-		_ = p.Signal(signal)
-	}
-	var errs []error
-	late := time.After(patience)
-	for _, p := range processes {
-		select {
-		case <-p.ended:
-			continue
-		case <-late:
-			late = time.After(0) // for the others too
-		}
-		_ = p.Signal(syscall.SIGKILL)
-		<-p.ended
-		errs = append(errs, fmt.Errorf("%s (pid %d) did not stop within %s, and was killed", filepath.Base(p.command.Path), p.Pid(), patience))
-	}
-	return errors.Join(errs...)
+func Stop(processes ...*Process) error {
+	return child.Stop(syscall.SIGINT, 30*time.Second, processes...)
 }
