@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headcount/access"
+	"headcount/cli/internal/supervise"
 	"headcount/client"
 	"headcount/config"
 	"headcount/internal/lockfile"
@@ -33,11 +34,8 @@ const (
 	devGossipPorts  = 20
 	devPostgresPort = 30
 
-	restartAfter = 2 * time.Second  // until a process that failed is started again
-	stopTimeout  = 15 * time.Second // until a node that does not end is killed
-	stopNotice   = 2 * time.Second  // until it is mentioned
-	readyEvery   = 100 * time.Millisecond
-	readySoon    = 10 * time.Second // until it is said what is not ready
+	readyEvery = 100 * time.Millisecond
+	readySoon  = 10 * time.Second // until it is said what is not ready
 )
 
 // devFlags are the flags of dev.
@@ -210,7 +208,7 @@ func (d *devCluster) startPostgres(ctx context.Context, choice string) (stop fun
 		}
 		d.postgres = server.URL()
 		d.out.printf("postgres %s", d.postgres)
-		return d.keepPostgres(server, options), nil
+		return supervise.Postgres(server, options, d.out.printf), nil
 	}
 	if err := config.CheckPostgresURL(d.postgres); err != nil {
 		return nil, fmt.Errorf("the URL of PostgreSQL (--postgres or %s) %w", config.PostgresURLEnv, err)
@@ -227,13 +225,24 @@ func (d *devCluster) startPostgres(ctx context.Context, choice string) (stop fun
 
 // run runs the nodes until ctx ends.
 func (d *devCluster) run(ctx context.Context) error {
+	program, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("starting the nodes: %w", err)
+	}
 	errs := make([]error, devNodes)
 	var nodes sync.WaitGroup
 	ctx, cancel := context.WithCancel(ctx) // a node that cannot be started ends the others too
 	defer cancel()
 	for i := range devNodes {
+		id := fmt.Sprintf("n%d", i+1)
+		node := supervise.Node{
+			ID: id, URL: d.url(i), Log: filepath.Join(d.dir, id, "node.log"),
+			Command: []string{program, "serve", "--config", d.configPath(), "--node", id},
+			// The URL has a password in it: it goes through the environment, not a file.
+			Env: append(os.Environ(), config.PostgresURLEnv+"="+d.postgres),
+		}
 		nodes.Go(func() {
-			errs[i] = d.supervise(ctx, i)
+			errs[i] = node.Run(ctx, d.out.printf)
 			cancel()
 		})
 	}
