@@ -1,13 +1,20 @@
-// Package tools implements `headcount seed`, `status`, `import`, `export` and `verify`. They are
-// clients of a running cluster and of PostgreSQL.
+// Package tools has the commands that are clients of a running cluster and of PostgreSQL. Each writes its report to
+// the writer given, and its errors are one line. A URL is that of a node, or those of several, separated by commas.
 //
-// Each function takes the URL of a node, or of several, separated by commas, and writes its report
-// to the writer given. [Seed] and [Import] show a progress bar on a terminal. Errors are one line.
+// This package only names what is in those below internal, whose comments have the details and the bounds:
 //
-// # Bounds
+//	importer   headcount import                [Import]
+//	export     headcount export                [Export], [ExportAudience]
+//	verify     headcount verify                [Verify]
+//	seed       headcount seed                  [Seed]
+//	resize     headcount join, leave, split    [Join], [ReplaceNode], [Leave], [Split]
+//	status     headcount status                [Status]
 //
-// [Seed] sends at most 8 requests at once and 1,000,000 users in all. [Status] waits at most 10
-// seconds. In memory, [Import] has one request of at most 10,000 records, [Export] one row, and
-// [Verify] the counts of all segments, twice. An import that replaces also has up to 16 MiB of records
-// and the titles of at most 100,000 segments, and one of Parquet a page of each column that it reads.
+// The commands share these:
+//
+//	source     reads memberships from files and tables, with parts (folders, archives) and columnar (Parquet)
+//	dial       connects to nodes with [Credentials]
+//	pgread     reads PostgreSQL in one snapshot, and waits until it has caught up
+//	display    tables, and a progress bar on a terminal
+//	spool      groups records by segment in bounded memory, and scratch has its temporary files
 package tools

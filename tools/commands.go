@@ -1,0 +1,75 @@
+package tools
+
+import (
+	"context"
+	"io"
+
+	"headcount/client"
+	"headcount/tools/internal/dial"
+	"headcount/tools/internal/export"
+	"headcount/tools/internal/importer"
+	"headcount/tools/internal/resize"
+	"headcount/tools/internal/seed"
+	"headcount/tools/internal/verify"
+)
+
+// The options of the commands.
+type (
+	Credentials           = dial.Credentials // what a command shows to nodes, and whom it trusts
+	ImportOptions         = importer.Options
+	ExportOptions         = export.ExportOptions
+	AudienceExportOptions = export.AudienceOptions
+	VerifyOptions         = verify.Options
+	SeedOptions           = seed.Options
+)
+
+// The errors of [Verify].
+var (
+	ErrDifferent = verify.ErrDifferent // the cluster and PostgreSQL differ
+	ErrUndecided = verify.ErrUndecided // segments changed all the time
+)
+
+// EnvironmentCredentials returns HEADCOUNT_TOKEN, HEADCOUNT_CA and HEADCOUNT_CERT.
+func EnvironmentCredentials() Credentials { return dial.FromEnvironment() }
+
+// Import posts the memberships of a source. It may be interrupted and started again.
+func Import(ctx context.Context, o ImportOptions) error { return importer.Run(ctx, o) }
+
+// Export writes the memberships that PostgreSQL has, in the format of [Import].
+func Export(ctx context.Context, o ExportOptions) error { return export.Memberships(ctx, o) }
+
+// ExportAudience writes the users of an expression, once PostgreSQL has caught up.
+func ExportAudience(ctx context.Context, o AudienceExportOptions) error {
+	return export.Audience(ctx, o)
+}
+
+// Verify compares the count of each segment in the cluster with that in PostgreSQL.
+func Verify(ctx context.Context, o VerifyOptions) error { return verify.Run(ctx, o) }
+
+// Seed posts random users, or those of the demonstration.
+func Seed(ctx context.Context, o SeedOptions) error { return seed.Run(ctx, o) }
+
+// Status writes what the first node that answers reports. It is that method of [Credentials] without any.
+func Status(ctx context.Context, url string, out io.Writer) error {
+	return Credentials{}.Status(ctx, url, out)
+}
+
+// Join adds a node, and tells how far it is until it has its shards.
+func Join(ctx context.Context, headcount *client.Client, id, address string, progress io.Writer) error {
+	return resize.Join(ctx, headcount, id, address, progress)
+}
+
+// ReplaceNode adds a node in the place of another.
+func ReplaceNode(ctx context.Context, headcount *client.Client, old, id, address string, progress io.Writer) error {
+	return resize.ReplaceNode(ctx, headcount, old, id, address, progress)
+}
+
+// Leave removes a node, and tells how far it is until it is out. One that does not answer needs force.
+func Leave(ctx context.Context, headcount *client.Client, id string, force bool, progress io.Writer) error {
+	return resize.Leave(ctx, headcount, id, force, progress)
+}
+
+// Split has shards split until there are so many, or one more if that is 0. It returns how many there are, in words.
+func Split(ctx context.Context, headcount *client.Client, total int, progress io.Writer) (string, error) {
+	return resize.Split(ctx, headcount, total, progress)
+}

@@ -1,0 +1,76 @@
+package display
+
+import (
+	"io"
+	"os"
+	"time"
+
+	"github.com/schollz/progressbar/v3"
+	"golang.org/x/term"
+)
+
+const progressPause = 100 * time.Millisecond // between two drawings
+
+// Bar is a progress bar on a terminal, and nothing elsewhere. Errors of drawing are ignored.
+type Bar struct {
+	bar *progressbar.ProgressBar // nil: not on a terminal
+
+	at func() (doing string, read int64) // nil: it counts steps. An empty doing leaves the label as it is
+}
+
+// terminal returns nil if out is none.
+func terminal(out io.Writer) *os.File {
+	if file, ok := out.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
+		return file
+	}
+	return nil
+}
+
+// NewByteBar starts a bar of so many bytes, which asks at how far they are read. It is for one goroutine.
+func NewByteBar(out io.Writer, doing string, size int64, at func() (doing string, read int64)) Bar {
+	if terminal(out) == nil {
+		return Bar{}
+	}
+	return Bar{at: at, bar: progressbar.NewOptions64(size,
+		progressbar.OptionSetWriter(out),
+		progressbar.OptionSetDescription(doing),
+		progressbar.OptionThrottle(progressPause),
+	)}
+}
+
+// NewBar starts a bar of so many steps, -1: unknown. Any goroutine may add to it.
+func NewBar(out io.Writer, doing string, steps int64) Bar {
+	file := terminal(out)
+	if file == nil {
+		return Bar{}
+	}
+	return Bar{bar: progressbar.NewOptions64(steps,
+		progressbar.OptionSetWriter(file),
+		progressbar.OptionSetDescription(doing),
+		progressbar.OptionShowCount(),
+		progressbar.OptionShowIts(),
+		progressbar.OptionSetItsString("users"),
+		progressbar.OptionThrottle(progressPause),
+	)}
+}
+
+// Add counts steps that are done.
+func (p Bar) Add(steps int) {
+	switch {
+	case p.at != nil:
+		doing, read := p.at()
+		if doing != "" {
+			p.bar.Describe(doing)
+		}
+		_ = p.bar.Set64(min(read, p.bar.GetMax64()-1)) // a full bar could not be cleared
+	case p.bar != nil:
+		_ = p.bar.Add(steps)
+	}
+}
+
+// Clear removes the bar, so that the next line replaces it.
+func (p Bar) Clear() {
+	if p.bar != nil {
+		_ = p.bar.Clear()
+	}
+}

@@ -1,0 +1,250 @@
+package export
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"headcount/client"
+	"headcount/internal/audience"
+	"headcount/internal/pgurl"
+	"headcount/internal/wait"
+	"headcount/tools/internal/dial"
+	"headcount/tools/internal/display"
+	"headcount/tools/internal/pgread"
+	"headcount/tools/internal/source"
+)
+
+const (
+	// statusAgeMax is how old a node's status of another node may be.
+	statusAgeMax = 3 * time.Second
+	// audienceAttemptMax is longer than a node lets an audience wait and run, so that the node says what went wrong.
+	audienceAttemptMax = time.Minute
+
+	adviceNoWait = "give --no-wait to export what PostgreSQL has, without the cluster"
+)
+
+// AudienceOptions says what [Audience] writes.
+type AudienceOptions struct {
+	ExportOptions        // without All
+	Expression    string // see [client.Quote] for one segment
+
+	URL    string // of a node, or of several, separated by commas
+	As     dial.Credentials
+	Wait   time.Duration // for PostgreSQL to catch up
+	NoWait bool          // do without the cluster: PostgreSQL is taken as it is, and its clock decides
+}
+
+// Audience writes the users of an expression in the order of their IDs, each with the time at which it leaves
+// the audience if nothing more is written. An import reads that into a segment.
+//
+// It waits until PostgreSQL has the writes that were acknowledged before the call, and streams from one snapshot
+// those users whom the cluster counts then. If their number is not the cluster's, it says so to Out.
+func Audience(ctx context.Context, o AudienceOptions) error {
+	began := time.Now()
+	if o.All {
+		return errors.New("an audience has no expired memberships: leave out --all")
+	}
+	expression, err := audience.Parse(o.Expression)
+	if err != nil {
+		return fmt.Errorf("reading the expression: %w", err)
+	}
+	database, err := pgurl.Connect(ctx, o.DSN)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+		defer cancel()
+		_ = database.Close(closing) // it has only read
+	}()
+
+	m := &members{expression: expression, database: database}
+	if !o.NoWait {
+		if m.headcount, err = o.As.Dial(o.URL, client.Options{RetriesMax: dial.RetriesMax, AttemptTimeout: audienceAttemptMax}); err != nil {
+			return fmt.Errorf("nothing was exported: %w", err)
+		}
+		defer m.headcount.Close()
+	}
+	deadline := time.Now().Add(o.Wait)
+	n, expected, err := o.attempt(ctx, m, deadline)
+	for errors.Is(err, errHalfChanged) && !o.NoWait && time.Now().Before(deadline) {
+		wait.Pause(ctx, time.Second)
+		n, expected, err = o.attempt(ctx, m, deadline)
+	}
+	if err != nil {
+		return err
+	}
+	for _, title := range expected.EmptySegments {
+		fmt.Fprintf(o.Out, "the segment %q has no members\n", title)
+	}
+	if !o.NoWait && uint64(n) != expected.UsersCount {
+		fmt.Fprintf(o.Out, "the cluster counted %s just before: if none were written or expired meanwhile, check --dsn and run headcount verify\n",
+			display.Counted(expected.UsersCount, "user"))
+	}
+	fmt.Fprintf(o.Out, "exported %s in %s\n", display.Counted(n, "user"), time.Since(began).Round(time.Millisecond))
+	return nil
+}
+
+// attempt exports from one snapshot. It returns how many users there were, and the cluster's own count.
+func (o AudienceOptions) attempt(ctx context.Context, m *members, deadline time.Time) (n int, expected client.Audience, err error) {
+	if o.NoWait {
+		err = m.followPostgres(ctx)
+	} else {
+		expected, err = m.followCluster(ctx, deadline)
+	}
+	if errors.Is(err, errNotCaughtUp) {
+		err = fmt.Errorf("%w within %s, and headcount status says why: give a longer --wait, or %s", err, o.Wait, adviceNoWait)
+	}
+	if err != nil {
+		return 0, expected, fmt.Errorf("nothing was exported: %w%s", err, adviceOn(err))
+	}
+	err = pgread.Snapshot(ctx, m.database, time.UTC, func(tx pgx.Tx) error {
+		if err := requireWholeSegments(ctx, tx, o.Out); err != nil {
+			return fmt.Errorf("nothing was exported: %w", err)
+		}
+		n, err = o.deliver(func(to io.Writer) (int, error) { return o.write(ctx, m, tx, to) })
+		return err
+	})
+	return n, expected, err
+}
+
+var (
+	errNotCaughtUp = errors.New("PostgreSQL has not caught up with the cluster")
+	errHalfChanged = errors.New("a large segment is being emptied or replaced, and PostgreSQL has only a part of it: " +
+		"headcount status shows how many rows are left. Export again after that, or give a longer --wait")
+)
+
+// halfChanged asks about the cluster that has copied last. Earlier ones may have left their cursors anywhere.
+const halfChanged = `SELECT EXISTS (SELECT FROM headcount_cursor WHERE index < 0
+	AND incarnation = (SELECT incarnation FROM headcount_cursor ORDER BY updated_at DESC LIMIT 1))`
+
+// requireWholeSegments returns [errHalfChanged] if a snapshot is from the middle of a change to a large segment: NOT would
+// let users through who are in both the old list and the new one. If the role may not know, it says so to out.
+func requireWholeSegments(ctx context.Context, tx pgx.Tx, out io.Writer) error {
+	const mayRead = `SELECT has_table_privilege(to_regclass('headcount_cursor'), 'SELECT')`
+	var may *bool // nil: no cluster copies here
+	var half bool
+	err := tx.QueryRow(ctx, mayRead, pgx.QueryExecModeExec).Scan(&may)
+	switch {
+	case err != nil || may == nil:
+	case *may:
+		err = tx.QueryRow(ctx, halfChanged, pgx.QueryExecModeExec).Scan(&half)
+	default:
+		fmt.Fprintln(out, "warning: if a large segment is being emptied or replaced, only a part of it is read: to have that checked, grant SELECT on headcount_cursor to this role")
+	}
+	if err != nil {
+		return fmt.Errorf("reading the cursors in PostgreSQL: %w", err)
+	} else if half {
+		return errHalfChanged
+	}
+	return nil
+}
+
+// adviceOn completes an error of a request that the cluster did not get, or did not allow.
+func adviceOn(err error) string {
+	if p, ok := errors.AsType[*client.Problem](err); ok && (p.Status == http.StatusUnauthorized || p.Status == http.StatusForbidden) {
+		return "; export needs the roles read and monitor, and a proxy that forwards /cluster; or " + adviceNoWait
+	}
+	if _, ok := errors.AsType[unreached](err); ok {
+		return "; check --url, or " + adviceNoWait
+	}
+	return ""
+}
+
+// unreached is the error of the first request to the cluster.
+type unreached struct{ error }
+
+func (e unreached) Unwrap() error { return e.error }
+
+// followPostgres takes the time from PostgreSQL.
+func (m *members) followPostgres(ctx context.Context) error {
+	m.bucketSeconds = 1
+	err := pgread.Snapshot(ctx, m.database, time.UTC, func(tx pgx.Tx) error {
+		return tx.QueryRow(ctx, `SELECT floor(date_part('epoch', now()))::bigint`, pgx.QueryExecModeExec).Scan(&m.now)
+	})
+	if err != nil {
+		return fmt.Errorf("reading the time of PostgreSQL: %w", err)
+	}
+	return nil
+}
+
+// followCluster waits for the copy, and takes the sizes of the segments and the time from the cluster. It returns the
+// cluster's own count.
+func (m *members) followCluster(ctx context.Context, deadline time.Time) (expected client.Audience, _ error) {
+	status, err := m.headcount.Cluster(ctx)
+	switch {
+	case err != nil:
+		return expected, unreached{err}
+	case status.Cluster.BucketWidthSeconds <= 0:
+		return expected, errors.New("the node is in no cluster yet: ask another, or wait until it is ready")
+	case !status.Postgres.Configured:
+		return expected, errors.New("the cluster copies its users to no PostgreSQL: check --url, or " + adviceNoWait)
+	}
+	m.bucketSeconds = status.Cluster.BucketWidthSeconds
+
+	// After a linearizable read, some replica of each shard has applied every acknowledged write.
+	counts, err := m.headcount.Counts(ctx, client.Linearizable())
+	if err != nil {
+		return expected, err
+	}
+	m.sizes = make(map[string]int64, len(counts))
+	for _, c := range counts {
+		m.sizes[c.Title] = int64(c.UsersCount)
+	}
+	if err := m.waitForCopy(ctx, len(status.Nodes), deadline); err != nil {
+		return expected, err
+	}
+	if expected, err = m.headcount.Audience(ctx, m.expression.String(), client.Linearizable()); err != nil {
+		return expected, err
+	}
+	// The first point of a forecast is at the cluster's time, which may differ from the clock of every machine.
+	forecast, err := m.headcount.Forecast(ctx, m.expression.Titles[0])
+	if err != nil {
+		return expected, err
+	}
+	if len(forecast.Points) == 0 {
+		return expected, errors.New("the node has not told the cluster's time: check --url")
+	}
+	m.now, m.nowAt = int64(forecast.Points[0].At), time.Now()
+	return expected, nil
+}
+
+// waitForCopy waits until PostgreSQL has what any replica has applied by now.
+func (m *members) waitForCopy(ctx context.Context, nodes int, deadline time.Time) error {
+	if nodes > 1 {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(statusAgeMax):
+		}
+	}
+	whole, err := pgread.AwaitCopy(ctx, m.headcount, m.database, deadline)
+	if err == nil && !whole {
+		return errNotCaughtUp
+	}
+	return err
+}
+
+// write returns how many users there were.
+func (o AudienceOptions) write(ctx context.Context, m *members, tx pgx.Tx, to io.Writer) (n int, err error) {
+	encoder := lineEncoder(to)
+	write := func(user member) error { return encoder.Encode(user) }
+	if o.CSV {
+		w, err := beginCSV(to, o.ForSpreadsheets, source.AudienceColumns...)
+		if err != nil {
+			return 0, err
+		}
+		write = func(user member) error { return w.write(user.Until, user.ID) }
+	}
+	err = m.read(ctx, tx, func(user member) error {
+		n++
+		return write(user)
+	})
+	return n, err
+}

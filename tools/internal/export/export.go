@@ -1,0 +1,145 @@
+// Package export streams memberships, or the users of an audience, from PostgreSQL, for `headcount export`.
+package export
+
+import (
+	"bufio"
+	"context"
+	"encoding/csv"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"headcount/client"
+	"headcount/internal/durable"
+	"headcount/tools/internal/display"
+	"headcount/tools/internal/source"
+)
+
+// The queries of [Memberships].
+const (
+	exportLive = `SELECT id, segment, expired_segment FROM users WHERE expired_segment > now() ORDER BY id, segment`
+	// The API refuses an expiry before the year 2000. That one has passed as well.
+	exportAll = `SELECT id, segment, greatest(expired_segment, '2000-01-01Z') FROM users ORDER BY id, segment`
+)
+
+// ExportOptions says what [Memberships] writes. [AudienceOptions] has a field of this name.
+type ExportOptions struct {
+	DSN string // of the database that the cluster copies its users to
+	All bool   // expired memberships too
+	CSV bool   // instead of NDJSON
+
+	// ForSpreadsheets writes a CSV so that a spreadsheet shows names as they are, and an import reads the
+	// same from what it saves.
+	ForSpreadsheets bool
+
+	To   io.Writer // takes the memberships if Path is empty
+	Path string    // of a file, which is replaced once the new one is complete
+	Out  io.Writer // takes the last line
+}
+
+// Memberships writes the memberships of a cluster in the format of an import. It reads them from one
+// snapshot of PostgreSQL, since the cluster's memory has no IDs. Memberships that still wait in the
+// outbox are missing.
+func Memberships(ctx context.Context, o ExportOptions) error {
+	began := time.Now()
+	n, err := o.deliver(func(to io.Writer) (int, error) { return o.write(ctx, to) })
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(o.Out, "exported %s in %s\n", display.Counted(n, "membership"), time.Since(began).Round(time.Millisecond))
+	return nil
+}
+
+// deliver gives write the buffered destination, and returns how many lines it has written.
+func (o ExportOptions) deliver(write func(to io.Writer) (int, error)) (n int, err error) {
+	buffered := func(out io.Writer) (err error) {
+		to := bufio.NewWriterSize(out, 1<<16)
+		n, err = write(to)
+		return errors.Join(err, to.Flush())
+	}
+	if o.Path == "" {
+		err = buffered(o.To)
+	} else {
+		err = durable.Replace(o.Path, 0o666, buffered)
+	}
+	if err != nil {
+		return n, fmt.Errorf("exporting: %w", err)
+	}
+	return n, nil
+}
+
+// write returns how many memberships there were.
+func (o ExportOptions) write(ctx context.Context, to io.Writer) (n int, err error) {
+	write := writeLines(to)
+	if o.CSV {
+		if write, err = writeCSV(to, o.ForSpreadsheets); err != nil {
+			return 0, err
+		}
+	}
+	from := &source.Table{DSN: o.DSN, Query: exportLive, Zone: time.UTC}
+	if o.All {
+		from.Query = exportAll
+	}
+	err = from.Read(ctx, "", func(f source.Found) error {
+		if f.Problem != "" {
+			return fmt.Errorf("%s: %s", f.Place, f.Problem)
+		}
+		n++
+		return write(f)
+	})
+	return n, err
+}
+
+func writeLines(to io.Writer) func(source.Found) error {
+	encoder := lineEncoder(to)
+	return func(f source.Found) error { return encoder.Encode(f.Membership) }
+}
+
+func lineEncoder(to io.Writer) *json.Encoder {
+	encoder := json.NewEncoder(to)
+	encoder.SetEscapeHTML(false)
+	return encoder
+}
+
+func writeCSV(to io.Writer, forSpreadsheets bool) (func(source.Found) error, error) {
+	w, err := beginCSV(to, forSpreadsheets, source.DefaultColumns...)
+	return func(f source.Found) error { return w.write(f.Expiry, f.ID, f.Segment) }, err
+}
+
+// csvExport writes rows of names with an expiry.
+type csvExport struct {
+	to              *csv.Writer
+	forSpreadsheets bool
+}
+
+// beginCSV writes the header at once, so that it is there without rows too.
+func beginCSV(to io.Writer, forSpreadsheets bool, columns ...string) (csvExport, error) {
+	w := csvExport{csv.NewWriter(struct{ io.Writer }{to}), forSpreadsheets} // it would adopt a bufio.Writer, and flush that
+	if forSpreadsheets {
+		if _, err := io.WriteString(to, "\ufeff"); err != nil { // Excel takes it for UTF-8 then
+			return w, err
+		}
+	}
+	return w, w.row(columns)
+}
+
+func (w csvExport) write(expiry client.UnixSeconds, names ...string) error {
+	for i, name := range names {
+		if w.forSpreadsheets || strings.HasPrefix(name, "'") {
+			names[i] = source.SheetText(name)
+		}
+	}
+	return w.row(append(names, strconv.FormatInt(int64(expiry), 10)))
+}
+
+func (w csvExport) row(fields []string) error {
+	if err := w.to.Write(fields); err != nil {
+		return err
+	}
+	w.to.Flush() // into the destination's buffer
+	return w.to.Error()
+}

@@ -1,0 +1,53 @@
+package importer
+
+import (
+	"fmt"
+	"time"
+
+	"headcount/internal/schema"
+	"headcount/tools/internal/source"
+)
+
+// checks is what [importer.check] has counted.
+type checks struct {
+	trimmed  int // names that had spaces around them
+	noExpiry int // records that the cluster gives one
+
+	far      int          // records beyond the default of write.lifetime_max
+	firstFar source.Found // of them
+	latest   int64        // the default's bound when it was last worked out
+}
+
+// check prints what a source has to tell, and finds the problems that any source may have.
+func (m *importer) check(f source.Found) source.Found {
+	if f.Note != "" {
+		m.bar.Clear()
+		fmt.Fprintln(m.o.Out, f.Note)
+	}
+	if f.Warning != "" {
+		m.bar.Clear()
+		fmt.Fprintf(m.o.Out, "warning: %v\n", m.o.named(fmt.Errorf("%s: %s", f.Place, f.Warning)))
+	}
+	if source.CheckNames(&f); f.Problem == "" {
+		m.trimmed += f.Trimmed
+		if f.Expiry == 0 && !f.Remove {
+			m.noExpiry++
+		}
+		m.checkFar(f)
+	}
+	return f
+}
+
+// checkFar counts a record that a cluster refuses unless its write.lifetime_max is raised. Only the cluster knows.
+func (c *checks) checkFar(f source.Found) {
+	if int64(f.Expiry) <= c.latest || f.Remove {
+		return
+	}
+	bounds := schema.BoundsAt(time.Now(), 0, schema.DefaultLifetimeMax)
+	c.latest = bounds.Latest
+	if _, _, reason := bounds.Expiry(schema.End{Expiry: int64(f.Expiry)}); reason != "" {
+		if c.far++; c.far == 1 {
+			c.firstFar = f
+		}
+	}
+}

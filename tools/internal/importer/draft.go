@@ -1,0 +1,108 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"headcount/client"
+	"headcount/tools/internal/source"
+)
+
+// tidyTimeout bounds the wait for a request that is under way at an interruption, and for the removal of a draft.
+const tidyTimeout = 10 * time.Second
+
+// lingering returns a context that ends tidyTimeout after ctx. A request that was cut off could still be applied later,
+// and make a draft again that has been removed. Nodes of earlier releases would keep that.
+func lingering(ctx context.Context) (context.Context, func()) {
+	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(tidyTimeout, cancel) })
+	return later, func() { stop(); cancel() }
+}
+
+// beginDraft has the records that follow go to a new draft for a segment.
+func (m *importer) beginDraft(segment string) {
+	m.draft, m.nextDraft = m.nextDraft.Title(segment), m.nextDraft.Next()
+}
+
+// fillDraft writes the records of a segment. It begins no request after ctx has ended.
+func (m *importer) fillDraft(ctx, requests context.Context, lists *lists, title string) error {
+	flush := func() error {
+		batch := m.batch
+		if m.batch = m.batch[:0]; ctx.Err() != nil {
+			return ctx.Err()
+		}
+		m.bar.Add(len(batch))
+		return m.writeDraft(requests, batch)
+	}
+	err := lists.read(title, func(f source.Found) error {
+		if m.batch = append(m.batch, f); len(m.batch) < importRecordsMax {
+			return nil
+		}
+		return flush()
+	})
+	if err == nil && len(m.batch) > 0 {
+		err = flush()
+	}
+	return err
+}
+
+func (m *importer) writeDraft(ctx context.Context, batch []source.Found) error {
+	result, err := m.put(ctx, batch)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(result.Rejections, isSegmentsFull) {
+		return errors.New("there is no room for one more segment, which holds the new users until they replace the old: raise cluster.segments_max, or empty a segment")
+	}
+	if err := m.count(ctx, batch, result); err != nil || m.refused == 0 {
+		return err
+	}
+	return fmt.Errorf("refused records: %d, and there may be more", m.refused)
+}
+
+// isSegmentsFull goes by the name of the setting, since a rejection has only a text.
+func isSegmentsFull(r client.Rejection) bool {
+	return strings.Contains(r.Reason, "cluster.segments_max")
+}
+
+// putInPlace has the draft replace a segment.
+func (m *importer) putInPlace(ctx context.Context, title string) error {
+	draft := m.draft
+	_, err := m.headcount.Replace(ctx, title, draft)
+	problem, _ := errors.AsType[*client.Problem](err)
+	noDraft := problem != nil && problem.Status == http.StatusNotFound
+	switch refused := errors.Is(err, client.ErrNotApplied); {
+	case refused && noDraft:
+		return errNobodyLeft
+	case refused:
+		return err
+	}
+	m.draft = ""                // to empty it while shards rename it would leave a part of the list
+	if err != nil && !noDraft { // else an earlier attempt has used it
+		return fmt.Errorf("%w; if headcount count still lists %q in a minute, it has not replaced the segment: remove it with headcount empty", err, draft)
+	}
+	m.waiting.over()
+	m.bar.Clear()
+	fmt.Fprintf(m.o.Out, "replaced %q\n", title)
+	return nil
+}
+
+// discard removes the draft, if there is one.
+func (m *importer) discard(ctx context.Context) error {
+	draft := m.draft
+	if m.draft = ""; draft == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyTimeout)
+	defer cancel()
+	_, err := m.headcount.Empty(ctx, draft)
+	if problem, ok := errors.AsType[*client.Problem](err); err == nil || ok && problem.Status == http.StatusForbidden {
+		return nil // a token that may not empty it could not write it
+	}
+	return fmt.Errorf("remove the unfinished list %q with headcount empty: %w", draft, err)
+}

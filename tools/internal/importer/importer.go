@@ -1,0 +1,249 @@
+// Package importer posts the memberships of a source, for `headcount import`. It holds one request of at most 10,000
+// records. One that replaces segments also holds up to 16 MiB of records, and the titles of at most 100,000 segments.
+package importer
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"time"
+
+	"headcount/client"
+	"headcount/internal/draft"
+	"headcount/tools/internal/dial"
+	"headcount/tools/internal/display"
+	"headcount/tools/internal/source"
+)
+
+const (
+	importRecordsMax   = 10_000 // of a request
+	importRetriesMax   = 1_000  // of a request: hours, for a cluster that is down or has a full outbox
+	importRefusedShown = 20
+)
+
+// Options says what [Run] reads, and where it posts it.
+type Options struct {
+	URL     string // of a node, or of several, separated by commas
+	As      dial.Credentials
+	From    source.Source
+	File    string    // what the messages call the source; "": nothing
+	State   string    // path of the state file, for this source and cluster alone; "": none
+	Refused string    // path of a file that takes all records that were refused, an object a line; "": none
+	Replace bool      // each segment of the source has its users afterwards, and no others; not with State
+	DryRun  bool      // reads all, and posts nothing
+	Out     io.Writer // takes the report, and the progress bar if it is a terminal
+}
+
+// Run posts the memberships of a source, in one request of 10,000 after the other, and retries
+// while the cluster cannot take them.
+//
+// It may be interrupted and started again: posting a membership twice changes nothing. With a
+// state file it continues near the point where it ended, and may report some refused records
+// again. Without one it starts from the beginning.
+//
+// Refused records do not stop it. They are reported, and the error at the end says how many.
+//
+// With Replace it reads the whole source before it posts anything, into a temporary file if the source is large.
+func Run(ctx context.Context, o Options) (err error) {
+	if o.DryRun {
+		return dryRun(ctx, o)
+	}
+	waiting := waiting{out: o.Out}
+	headcount, err := o.As.Dial(o.URL, client.Options{RetriesMax: importRetriesMax, Waiting: waiting.tell})
+	if err != nil {
+		return err
+	}
+	defer headcount.Close()
+	file := stateFile{path: o.State}
+	cluster := ""
+	if o.State != "" {
+		if err := firstAnswer(ctx, headcount, firstAnswerMax); err != nil {
+			return err
+		}
+		status, err := headcount.Cluster(ctx)
+		if problem, ok := errors.AsType[*client.Problem](err); err != nil && (!ok || problem.Status != http.StatusForbidden) {
+			return err
+		}
+		cluster = cmp.Or(status.Cluster.Incarnation, o.URL) // only operators may be told which it is
+	}
+	state, err := file.read(o.From.Name(), cluster)
+	if err != nil {
+		return err
+	}
+	if state.Mark == "" {
+		state.Records, state.Refused = 0, 0 // the source is read from the beginning
+	} else {
+		fmt.Fprintf(o.Out, "going on after %s, as %s says\n", display.Counted(state.Records, "record"), o.State)
+	}
+	m := &importer{o: o, headcount: headcount, waiting: &waiting, file: file, state: state, refused: state.Refused}
+	if o.Refused != "" {
+		if m.refusals, err = openRefusals(o.Refused, state.Mark != ""); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, m.refusals.Close()) }()
+	}
+	if o.Replace {
+		return m.replace(ctx)
+	}
+	return m.add(ctx)
+}
+
+// add posts the records as they are read.
+func (m *importer) add(ctx context.Context) error {
+	began := time.Now()
+	err := m.readAll(ctx, "importing", func(f source.Found) error {
+		if m.batch = append(m.batch, f); len(m.batch) < importRecordsMax {
+			return nil
+		}
+		return m.flush(ctx)
+	})
+	if err == nil {
+		err = m.flush(ctx)
+	}
+	m.bar.Clear()
+	err = m.o.named(interrupted(ctx, err))
+	if err != nil && !m.sent && m.read == 0 {
+		return err // nothing has happened
+	}
+	m.report(time.Since(began))
+	if err != nil {
+		err = errors.Join(err, m.file.save(m.state))
+		return fmt.Errorf("%w (start the import again: nothing is counted twice)", err)
+	}
+	if err := m.file.remove(); err != nil {
+		return err
+	}
+	switch m.refused {
+	case 0:
+		return nil
+	case m.state.Records + m.problems:
+		return fmt.Errorf("refused records: %d; nothing was imported", m.refused)
+	}
+	return fmt.Errorf("refused records: %d; all others are there", m.refused)
+}
+
+// interrupted shortens an error that the end of ctx has caused.
+func interrupted(ctx context.Context, err error) error {
+	if err != nil && ctx.Err() != nil {
+		return errors.New("interrupted")
+	}
+	return err
+}
+
+// named puts the file's name in front of an error.
+func (o Options) named(err error) error {
+	if err == nil || o.File == "" {
+		return err
+	}
+	return fmt.Errorf("%s: %w", o.File, err)
+}
+
+// openRefusals opens the file for refused records. An import that continues appends to it.
+func openRefusals(path string, continues bool) (*os.File, error) {
+	how := os.O_TRUNC
+	if continues {
+		how = os.O_APPEND
+	}
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|how, 0o666)
+	if err != nil {
+		return nil, fmt.Errorf("opening the file for refused records: %w", err)
+	}
+	return file, nil
+}
+
+// importer is the state of one import. It is used by one goroutine.
+type importer struct {
+	o         Options
+	headcount *client.Client
+	waiting   *waiting
+	file      stateFile
+	state     importState
+	bar       display.Bar
+	refusals  *os.File // nil: none
+	draft     string   // takes the records in place of their segment; "": none
+	nextDraft draft.ID
+
+	batch    []source.Found
+	problems int64 // records since the last batch that were refused here
+	total    client.BulkResult
+	read     int64 // records, refused ones included
+	refused  int64 // by this import, and by those that it continues
+
+	answered bool // a node has answered
+	sent     bool // a part of the source, whether it was applied or not
+	checks
+}
+
+// readAll refuses the source's bad records, and calls take with the others.
+func (m *importer) readAll(ctx context.Context, doing string, take func(source.Found) error) error {
+	m.show(m.newBar(ctx, doing))
+	return m.o.From.Read(ctx, m.state.Mark, func(f source.Found) error {
+		if !m.answered { // only now, so that a file that cannot be read needs no cluster
+			if err := firstAnswer(ctx, m.headcount, firstAnswerMax); err != nil {
+				return err
+			}
+			m.answered = true
+		}
+		if f = m.check(f); f.Problem == "" {
+			return take(f)
+		}
+		m.read++
+		m.problems++
+		m.bar.Add(1)
+		return m.refuse(f, f.Problem)
+	})
+}
+
+func (m *importer) show(bar display.Bar) { m.bar, m.waiting.bar = bar, bar }
+
+// flush writes the batch.
+func (m *importer) flush(ctx context.Context) error {
+	if len(m.batch) == 0 {
+		return nil
+	}
+	m.sent = true
+	if err := m.write(ctx, m.batch); err != nil {
+		return err
+	}
+	n := int64(len(m.batch))
+	m.read += n
+	m.state.Records += n + m.problems
+	m.problems = 0
+	m.state.Refused = m.refused
+	m.state.Mark = m.batch[n-1].Mark
+	m.bar.Add(int(n))
+	m.batch = m.batch[:0]
+	return m.file.write(m.state)
+}
+
+// refuse reports one record.
+func (m *importer) refuse(f source.Found, why string) error {
+	if m.refused++; m.refused <= importRefusedShown {
+		m.bar.Clear()
+		place := f.Place
+		if m.o.File != "" {
+			place = m.o.File + ": " + place
+		}
+		fmt.Fprintf(m.o.Out, "refused: %s: ID %q, segment %q: %s\n", place, f.ID, f.Segment, why)
+	}
+	if m.refusals == nil {
+		return nil
+	}
+	line, err := json.Marshal(struct {
+		Place  string `json:"place"`
+		Reason string `json:"reason"`
+		client.Change
+	}{f.Place, why, client.Change{Membership: f.Membership, Remove: f.Remove}})
+	if err == nil {
+		_, err = m.refusals.Write(append(line, '\n'))
+	}
+	if err != nil {
+		return fmt.Errorf("writing what was refused: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,93 @@
+package importer
+
+import (
+	"encoding/binary"
+	"fmt"
+	"time"
+
+	"headcount/client"
+	"headcount/tools/internal/source"
+	"headcount/tools/internal/spool"
+)
+
+const (
+	listsMemoryMax = 16 << 20 // bytes of records; the rest is in a temporary file
+	listsMax       = 100_000  // the most that cluster.segments_max allows
+)
+
+// lists holds the records of an import by segment, until all are read.
+type lists struct {
+	spool   *spool.Spool
+	byTitle map[string]*list
+	records int64
+	latest  source.Found // the record with the latest expiry
+	encoded []byte
+}
+
+type list struct {
+	peopled bool   // it has a membership that lasts
+	place   string // of its last record
+}
+
+func newLists() *lists { return &lists{spool: spool.New(listsMemoryMax), byTitle: map[string]*list{}} }
+
+// add keeps a record. Of its place it keeps only what differs from the last, which leaves out the name of the file.
+func (l *lists) add(f source.Found) error {
+	to := l.byTitle[f.Segment]
+	if to == nil {
+		if len(l.byTitle) == listsMax {
+			return fmt.Errorf("%s: there are more than %d segments, which no cluster holds: see with --dry-run which column is taken for the segment", f.Place, listsMax)
+		}
+		to = &list{}
+		l.byTitle[f.Segment] = to
+	}
+	to.peopled = to.peopled || !f.Remove && (f.Expiry == 0 || f.Expiry.Time().After(time.Now()))
+	if !f.Remove && f.Expiry > l.latest.Expiry {
+		l.latest = f
+	}
+	shared := 0
+	for shared < min(len(f.Place), len(to.place)) && f.Place[shared] == to.place[shared] {
+		shared++
+	}
+	to.place = f.Place
+	l.records++
+
+	b := append(l.encoded[:0], 0)
+	if f.Remove {
+		b[0] = 1
+	}
+	for _, n := range [...]int64{int64(f.Expiry), int64(shared), int64(len(f.ID))} {
+		b = binary.AppendVarint(b, n)
+	}
+	l.encoded = append(append(b, f.ID...), f.Place[shared:]...)
+	return l.spool.Add(f.Segment, l.encoded)
+}
+
+// checkPeopled fails if there is no list, or one without a membership that lasts.
+func (l *lists) checkPeopled() error {
+	if len(l.byTitle) == 0 {
+		return fmt.Errorf("%w, because the input has no memberships: %s", errNobodyLeft, adviceEmpty)
+	}
+	for _, title := range l.spool.Keys() {
+		if !l.byTitle[title].peopled {
+			return fmt.Errorf("%w in %q, because all its records are expired or removals: %s", errNobodyLeft, title, adviceEmpty)
+		}
+	}
+	return nil
+}
+
+// read calls take with the records of a segment, in the order of the source.
+func (l *lists) read(title string, take func(source.Found) error) error {
+	f := source.Found{Membership: client.Membership{Segment: title}}
+	return l.spool.Read(title, func(b []byte) error {
+		f.Remove, b = b[0] == 1, b[1:]
+		number := func() int64 {
+			n, size := binary.Varint(b)
+			b = b[size:]
+			return n
+		}
+		expiry, shared, idBytes := number(), number(), number()
+		f.Expiry, f.ID, f.Place = client.UnixSeconds(expiry), string(b[:idBytes]), f.Place[:shared]+string(b[idBytes:])
+		return take(f)
+	})
+}

@@ -1,0 +1,122 @@
+package importer
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"headcount/client"
+	"headcount/internal/draft"
+	"headcount/tools/internal/display"
+	"headcount/tools/internal/source"
+)
+
+var errNobodyLeft = errors.New("--replace would leave no members")
+
+const adviceEmpty = "if you mean to remove all members of a segment, run headcount empty SEGMENT"
+
+// replace gives each segment of the source its users, and no others.
+//
+// It first reads and checks the whole source, so that a bad one replaces nothing. Then it takes one segment after the
+// other: it writes the users under a temporary title, the draft, and has that take the segment's place. So it needs
+// room for one more segment however many it replaces, and memory in the cluster for the largest one. Several drafts at
+// once would save few requests, because the cluster replaces one segment at a time, and would take room that other
+// writers may need, which only an operator's token can see.
+func (m *importer) replace(ctx context.Context) error {
+	began := time.Now()
+	m.nextDraft = draft.First()
+	lists := newLists()
+	defer lists.spool.Close()
+	err := m.readAll(ctx, "reading", func(f source.Found) error {
+		if m.read++; m.read%importRecordsMax == 0 {
+			m.bar.Add(importRecordsMax)
+		}
+		return lists.add(f)
+	})
+	m.bar.Clear()
+	titles := lists.spool.Keys()
+	if err = m.o.named(interrupted(ctx, err)); err == nil {
+		err = m.checkLists(ctx, lists, titles)
+	}
+	if err != nil {
+		m.remarks()
+		return fmt.Errorf("%w; nothing was replaced", err)
+	}
+	m.show(display.NewBar(m.o.Out, "replacing", lists.records))
+	err = m.replaceAll(ctx, lists, titles)
+	m.bar.Clear()
+	m.report(time.Since(began))
+	return err
+}
+
+// checkLists says why the lists should not replace their segments.
+func (m *importer) checkLists(ctx context.Context, lists *lists, titles []string) error {
+	if m.refused > 0 {
+		return fmt.Errorf("refused records: %d", m.refused)
+	}
+	if err := lists.checkPeopled(); err != nil {
+		return err
+	}
+	if len(titles) == 1 {
+		return nil // its draft shows what the cluster refuses
+	}
+	return m.tryLimits(ctx, titles, lists.latest)
+}
+
+// tryLimits asks the cluster what only it knows: whether the token covers all titles, and whether all expiries are
+// within write.lifetime_max. Neither question leaves anything behind.
+func (m *importer) tryLimits(ctx context.Context, titles []string, latest source.Found) error {
+	// A prefix of the first and the last title is one of all between them.
+	for _, title := range [...]string{titles[0], titles[len(titles)-1]} {
+		nobody := client.Change{Membership: client.Membership{ID: rand.Text(), Segment: title}, Remove: true}
+		result, err := m.headcount.WriteAll(ctx, slices.Values([]client.Change{nobody}))
+		if err != nil {
+			return interrupted(ctx, err)
+		}
+		if len(result.Rejections) > 0 {
+			return fmt.Errorf("the segment %q is refused: %s", title, result.Rejections[0].Reason)
+		}
+	}
+	if latest.Expiry == 0 {
+		return nil
+	}
+	requests, done := lingering(ctx)
+	defer done()
+	m.beginDraft(latest.Segment)
+	err := m.writeDraft(requests, []source.Found{latest})
+	m.total = client.BulkResult{}
+	return errors.Join(interrupted(ctx, err), m.discard(ctx))
+}
+
+// replaceAll replaces the segments in order. Its error says which were replaced.
+func (m *importer) replaceAll(ctx context.Context, lists *lists, titles []string) error {
+	requests, done := lingering(ctx)
+	defer done()
+	var kept []string // because of errNobodyLeft
+	for i, title := range titles {
+		m.beginDraft(title)
+		err := interrupted(ctx, m.fillDraft(ctx, requests, lists, title))
+		if err == nil {
+			err = m.putInPlace(requests, title)
+		}
+		if errors.Is(err, errNobodyLeft) {
+			kept, err = append(kept, title), m.discard(ctx)
+		}
+		if err != nil {
+			err = errors.Join(err, m.discard(ctx))
+			if i == len(kept) {
+				return fmt.Errorf("%w; stopped at %q, and nothing was replaced before it", err, title)
+			}
+			return fmt.Errorf("%w; stopped at %q: %d of %d segments were replaced, as listed above, and those after it in the order of titles are as they were: start the import again to replace all",
+				err, title, i-len(kept), len(titles))
+		}
+	}
+	if len(kept) > 0 {
+		return fmt.Errorf("%w in %s, such as %q, whose users are all suppressed, expired or removed: %s; the other %d were replaced",
+			errNobodyLeft, display.Counted(len(kept), "segment"), kept[0], adviceEmpty, len(titles)-len(kept))
+	}
+	return nil
+}

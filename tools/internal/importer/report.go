@@ -1,0 +1,138 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"headcount/tools/internal/display"
+	"headcount/tools/internal/source"
+)
+
+// newBar starts a bar of the bytes of files, or of the records of another source.
+func (m *importer) newBar(ctx context.Context, doing string) display.Bar {
+	size := source.ProgressOf(m.o.From).Size
+	if size == 0 {
+		return display.NewBar(m.o.Out, doing, max(-1, m.o.From.Estimate(ctx)-m.state.Records))
+	}
+	return display.NewByteBar(m.o.Out, doing, size, func() (label string, read int64) {
+		p := source.ProgressOf(m.o.From)
+		if p.Files > 1 {
+			label = fmt.Sprintf("%s file %d of %d", doing, p.File, p.Files)
+		}
+		return label, p.Read
+	})
+}
+
+// report says what an import did, and what it took for granted.
+func (m *importer) report(took time.Duration) {
+	read := m.counted(m.read)
+	if m.hasLists() {
+		read = display.Counted(source.ProgressOf(m.o.From).Records, "record") + " with " + read
+	}
+	fmt.Fprintf(m.o.Out, "read %s in %s (%.0f/s): %d created, %d renewed, %d unchanged, %d expired, %d refused\n",
+		read, took.Round(time.Millisecond), float64(m.read)/took.Seconds(),
+		m.total.Created, m.total.Renewed, m.total.Unchanged, m.total.Expired, m.refused)
+	m.remarks()
+}
+
+// hasLists reports whether some record gives more or less than one membership.
+func (m *importer) hasLists() bool {
+	p := source.ProgressOf(m.o.From)
+	return p.EmptyLists+p.LongLists > 0
+}
+
+// counted writes a number of memberships, and calls them records if that is the same.
+func (m *importer) counted(n int64) string {
+	if m.hasLists() {
+		return display.Counted(n, "membership")
+	}
+	return display.Counted(n, "record")
+}
+
+func (m *importer) remarks() {
+	if n := source.ProgressOf(m.o.From).EmptyLists; n > 0 {
+		fmt.Fprintf(m.o.Out, "skipped %s with an empty list of segments\n", display.Counted(n, "record"))
+	}
+	if m.total.Deleted+m.total.Absent > 0 {
+		fmt.Fprintf(m.o.Out, "ended %s; %d more were not there\n", display.Counted(m.total.Deleted, "membership"), m.total.Absent)
+	}
+	if m.total.Suppressed > 0 {
+		fmt.Fprintf(m.o.Out, "left out %s of suppressed users\n", m.counted(m.total.Suppressed))
+	}
+	if m.trimmed > 0 {
+		fmt.Fprintf(m.o.Out, "cut the spaces around %s: --verbatim keeps them\n", display.Counted(m.trimmed, "name"))
+	}
+	if m.noExpiry > 0 {
+		fmt.Fprintf(m.o.Out, "%s had no expiry and got the cluster's default: --expires-in gives another\n", m.counted(int64(m.noExpiry)))
+	}
+	if m.far > 0 && (m.o.DryRun || m.refused > 0) {
+		fmt.Fprintf(m.o.Out, "warning: the expiry of %s is more than 400 days ahead, first in %s (%s): a cluster refuses that unless write.lifetime_max is raised; for a file, --cap-expiry 365d shortens it\n",
+			m.counted(int64(m.far)), m.firstFar.Place, m.firstFar.Expiry.Time().Format(time.DateOnly))
+	}
+	if m.refused > importRefusedShown && m.refusals == nil {
+		fmt.Fprintf(m.o.Out, "and %s: --refused FILE takes all of them\n", display.Counted(m.refused-importRefusedShown, "more refused record"))
+	}
+}
+
+// defaultSegmentsMax is the default of cluster.segments_max.
+const defaultSegmentsMax = 10_000
+
+// dryRunShown is how many memberships a dry run prints.
+const dryRunShown = 10
+
+// dryRun reads a source as [Run] does, and prints the first memberships. It asks no cluster, so it
+// warns of what one with the default settings refuses.
+func dryRun(ctx context.Context, o Options) (err error) {
+	m := &importer{o: o}
+	if o.Refused != "" {
+		if m.refusals, err = openRefusals(o.Refused, false); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, m.refusals.Close()) }()
+	}
+	lists := newLists()
+	defer lists.spool.Close()
+	shown, titles := 0, map[string]bool{}
+	err = o.From.Read(ctx, "", func(f source.Found) error {
+		m.read++
+		if f = m.check(f); f.Problem != "" {
+			return m.refuse(f, f.Problem)
+		}
+		if o.Replace {
+			if err := lists.add(f); err != nil {
+				return err
+			}
+		}
+		if len(titles) <= defaultSegmentsMax && !f.Remove {
+			titles[f.Segment] = true
+		}
+		if shown++; shown > dryRunShown {
+			return nil
+		}
+		until := "for the cluster's default"
+		if f.Remove {
+			until = "ends"
+		} else if f.Expiry != 0 {
+			until = "until " + f.Expiry.Time().Format(time.RFC3339)
+		}
+		_, err := fmt.Fprintf(o.Out, "%q in %q %s\n", f.ID, f.Segment, until)
+		return err
+	})
+	if err != nil {
+		return o.named(err)
+	}
+	fmt.Fprintf(o.Out, "dry run: %s would be posted, and %d refused\n", m.counted(m.read-m.refused), m.refused)
+	m.remarks()
+	if len(titles) > defaultSegmentsMax {
+		fmt.Fprintf(o.Out, "warning: there are more than %d segments: a cluster refuses those beyond unless cluster.segments_max is raised\n", defaultSegmentsMax)
+	}
+	if m.refused > 0 {
+		return fmt.Errorf("refused records: %d", m.refused)
+	}
+	if o.Replace {
+		return lists.checkPeopled()
+	}
+	return nil
+}

@@ -1,0 +1,97 @@
+package importer
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"time"
+
+	"headcount/internal/durable"
+)
+
+// stateEvery is how often the state file is written, at most.
+const stateEvery = time.Second
+
+// importState is the progress of an import, kept in a file so that an interrupted import can
+// continue. Everything up to Mark has been acknowledged.
+type importState struct {
+	Source  string `json:"source"`
+	Cluster string `json:"cluster"` // its incarnation
+	Mark    string `json:"mark"`
+	Records int64  `json:"records"` // up to Mark
+	Refused int64  `json:"refused"` // of them
+}
+
+// stateFile keeps the state of one import. Without a path it does nothing.
+type stateFile struct {
+	path    string
+	written time.Time
+}
+
+// read returns the state of an interrupted import from the source into the cluster.
+func (f *stateFile) read(source, cluster string) (importState, error) {
+	state := importState{Source: source, Cluster: cluster}
+	if f.path == "" {
+		return state, nil
+	}
+	data, err := os.ReadFile(f.path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return state, nil
+	}
+	if err != nil {
+		return state, fmt.Errorf("reading the state file: %w", err)
+	}
+	var kept importState
+	if err := json.Unmarshal(data, &kept); err != nil {
+		return state, fmt.Errorf("the state file %s is damaged (%w): delete it to start from the beginning", f.path, err)
+	}
+	if kept.Source != source {
+		return state, fmt.Errorf("the state file %s is of another import, or its files have changed; it read %q: give another --state, or delete it to start from the beginning", f.path, kept.Source)
+	}
+	if kept.Cluster != cluster {
+		return state, fmt.Errorf("the state file %s is of an import into another cluster, %q: give another --state, or delete it to start from the beginning", f.path, kept.Cluster)
+	}
+	return kept, nil
+}
+
+// write saves the state, at most once in stateEvery.
+func (f *stateFile) write(state importState) error {
+	if time.Since(f.written) < stateEvery {
+		return nil
+	}
+	f.written = time.Now()
+	return f.save(state)
+}
+
+// save replaces the file atomically.
+func (f *stateFile) save(state importState) error {
+	if f.path == "" {
+		return nil
+	}
+	data, err := json.Marshal(state)
+	if err != nil {
+		return fmt.Errorf("encoding the state: %w", err)
+	}
+	err = durable.Replace(f.path, 0o600, func(to io.Writer) error {
+		_, err := to.Write(append(data, '\n'))
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("writing the state file: %w", err)
+	}
+	return nil
+}
+
+// remove deletes the file after a complete import.
+func (f *stateFile) remove() error {
+	if f.path == "" {
+		return nil
+	}
+	if err := os.Remove(f.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("removing the state file: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,107 @@
+// Package pgread reads PostgreSQL in one snapshot, and waits until it has what the cluster has.
+package pgread
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"headcount/client"
+	"headcount/internal/pgurl"
+)
+
+const lookEvery = 250 * time.Millisecond
+
+// Snapshot calls read in one snapshot, without a time limit. The zone is that of timestamps without one.
+func Snapshot(ctx context.Context, c *pgx.Conn, zone *time.Location, read func(pgx.Tx) error) error {
+	return pgurl.Transact(ctx, c, pgurl.Tx{Snapshot: true, Unlimited: true, Settings: map[string]string{"timezone": zone.String()}}, read)
+}
+
+// cursorsQuery reads how far PostgreSQL is. A negative cursor is in the middle of an entry, whose index it
+// has above its lowest 16 bits.
+const cursorsQuery = `SELECT shard, CASE WHEN index < 0 THEN (-index >> 16) - 1 ELSE index END
+FROM headcount_cursor WHERE incarnation = $1`
+
+// AwaitCopy waits until PostgreSQL has what the cluster has now, and reports whether it does by the deadline. A
+// table that the cluster does not write to is taken as it is.
+func AwaitCopy(ctx context.Context, headcount *client.Client, database *pgx.Conn, deadline time.Time) (bool, error) {
+	then, err := headcount.Cluster(ctx)
+	if err != nil {
+		return false, err
+	}
+	for then.Postgres.Configured {
+		now, err := headcount.Cluster(ctx)
+		if err != nil {
+			return false, err
+		}
+		if slices.ContainsFunc(then.Shards, func(s client.ShardStatus) bool { return s.Leader == "" }) {
+			then = now // what a shard without a leader has is not known
+		}
+		if copied(then, now) {
+			if back, err := setBack(ctx, database, now); err != nil || !back {
+				return err == nil, err
+			}
+		}
+		if time.Now().After(deadline) {
+			return false, nil
+		}
+		select {
+		case <-ctx.Done():
+			return false, ctx.Err()
+		case <-time.After(lookEvery):
+		}
+	}
+	return true, nil
+}
+
+// copied reports whether PostgreSQL has now what each shard had then.
+func copied(then, now client.ClusterStatus) bool {
+	had := map[int]uint64{}
+	for _, shard := range then.Shards {
+		for _, r := range shard.Replicas {
+			had[shard.Shard] = max(had[shard.Shard], r.Index)
+		}
+	}
+	for _, shard := range now.Shards {
+		leader := slices.IndexFunc(shard.Replicas, func(r client.ReplicaStatus) bool { return r.Node == shard.Leader })
+		if leader < 0 || shard.Replicas[leader].Index < had[shard.Shard] {
+			return false // the state of its outbox is unknown
+		}
+		if shard.OutboxRows > 0 && shard.PostgresIndex < had[shard.Shard] {
+			return false
+		}
+	}
+	return true
+}
+
+// setBack reports whether PostgreSQL lacks what the cluster has copied, because it was restored or
+// failed over. The cluster will copy that again. A database without the cluster's cursors is not its copy.
+func setBack(ctx context.Context, database *pgx.Conn, now client.ClusterStatus) (bool, error) {
+	cursors := map[int]uint64{}
+	err := Snapshot(ctx, database, time.UTC, func(tx pgx.Tx) error {
+		var copies bool
+		if err := tx.QueryRow(ctx, `SELECT coalesce(has_table_privilege(to_regclass('headcount_cursor'), 'SELECT'), false)`).Scan(&copies); err != nil || !copies {
+			return err
+		}
+		rows, _ := tx.Query(ctx, cursorsQuery, now.Cluster.Incarnation)
+		var shard int
+		var index int64
+		_, err := pgx.ForEachRow(rows, []any{&shard, &index}, func() error {
+			cursors[shard] = uint64(index)
+			return nil
+		})
+		return err
+	})
+	if err != nil {
+		return false, fmt.Errorf("reading the cursors in PostgreSQL: %w", err)
+	}
+	for _, shard := range now.Shards {
+		if len(cursors) > 0 && cursors[shard.Shard] < shard.PostgresIndex {
+			return true, nil
+		}
+	}
+	return false, nil
+}

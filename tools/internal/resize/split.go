@@ -1,0 +1,42 @@
+package resize
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"headcount/client"
+	"headcount/tools/internal/display"
+	"headcount/tools/internal/status"
+)
+
+// Split has shards split until there are so many, or one more if that is 0. It tells how far that is, and returns
+// how many there are in the end, in words.
+func Split(ctx context.Context, headcount *client.Client, total int, progress io.Writer) (string, error) {
+	cluster, err := headcount.Cluster(ctx)
+	if err != nil {
+		return "", err
+	}
+	total = cmp.Or(total, len(cluster.Shards)+1)
+	if err := headcount.Split(ctx, total); err != nil {
+		return "", err
+	}
+	for told := ""; ; time.Sleep(changeLookEvery) {
+		if cluster, err = headcount.Cluster(ctx); err != nil {
+			return "", fmt.Errorf("the splits go on, see headcount status: %w", err)
+		}
+		done := slices.DeleteFunc(cluster.Shards, func(s client.ShardStatus) bool { return s.New })
+		if len(done) >= total {
+			return display.Counted(len(done), "shard"), nil
+		}
+		heldBack := slices.DeleteFunc(cluster.Placement, func(problem string) bool { return !strings.Contains(problem, "is held back") })
+		if line := strings.Join(slices.Concat([]string{fmt.Sprintf("%d of %d shards", len(done), total)}, status.Changes(done), heldBack), "; "); line != told {
+			fmt.Fprintln(progress, line)
+			told = line
+		}
+	}
+}

@@ -1,0 +1,112 @@
+package seed
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"headcount/client"
+	"headcount/client/clienttest"
+	"headcount/tools/internal/display"
+)
+
+func TestDemoIsBelievable(t *testing.T) {
+	const users = 5000
+	now := time.Now()
+	sizes, weeks := map[string]int{}, map[int64]int{}
+	runnersWithIntent := 0
+	for number := 1; number <= users; number++ {
+		held := demoMemberships(number, now)
+		if !slices.Equal(held, demoMemberships(number, now)) {
+			t.Fatalf("user %d differs from run to run", number)
+		}
+		in, kinds := map[string]bool{}, map[string]int{}
+		for _, m := range held {
+			kind, _, _ := strings.Cut(m.Segment, ":")
+			in[m.Segment] = true
+			kinds[kind]++
+			sizes[m.Segment]++
+			left := m.Expiry.Time().Sub(now)
+			if weeks[int64(left/(7*24*time.Hour))]++; left < 59*time.Minute {
+				t.Fatalf("%+v has %v left", m, left)
+			}
+		}
+		if kinds["country"] != 1 || kinds["device"] != 1 || kinds["age"] != 1 || len(in) != len(held) ||
+			in["customer:vip"] && !in["customer:buyer"] || in["consent:newsletter"] && in["consent:opted-out"] {
+			t.Fatalf("user %d: %v", number, held)
+		}
+		if in["interest:running"] && in["intent:running-shoes"] {
+			runnersWithIntent++
+		}
+	}
+	if byChance := sizes["interest:running"] * sizes["intent:running-shoes"] / users; runnersWithIntent < 3*byChance {
+		t.Errorf("%d runners look for shoes, and %d would by chance", runnersWithIntent, byChance)
+	}
+	for week := range int64(8) {
+		if weeks[week] < users/10 {
+			t.Errorf("%d memberships expire in week %d", weeks[week], week)
+		}
+	}
+}
+
+func TestDemoTablesAreConsistent(t *testing.T) {
+	earlier := map[string]bool{}
+	for _, choices := range demoChoices {
+		sum := 0.0
+		for _, c := range choices {
+			earlier[c.title], sum = true, sum+c.percent
+		}
+		if sum != 100 {
+			t.Errorf("%v add up to %v percent", choices, sum)
+		}
+	}
+	for _, trait := range demoTraits {
+		for _, given := range trait.given {
+			if !earlier[given.title] {
+				t.Errorf("%s depends on %s, which does not come before it", trait.title, given.title)
+			}
+		}
+		earlier[trait.title] = true
+	}
+}
+
+func TestDemoSuggestsWhatWorksAndCanBeRepeated(t *testing.T) {
+	server := clienttest.New(t)
+	var out bytes.Buffer
+	options := Options{URL: server.URL + "/, " + server.URL, Users: 1000, Demo: true, Out: &out}
+	if err := Run(t.Context(), options); err != nil {
+		t.Fatal(err)
+	}
+	held := server.Memberships()
+	for _, want := range []string{"posted " + display.Counted(held, "membership") + " of 1000 users", server.URL + "/console\n", demoAudience, "/users/" + demoID(1)} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("the report lacks %q:\n%s", want, &out)
+		}
+	}
+	headcount, err := client.New(client.Options{}, server.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer headcount.Close()
+	if a, err := headcount.Audience(t.Context(), demoAudience); err != nil || a.UsersCount == 0 || len(a.EmptySegments) > 0 {
+		t.Errorf("the suggested audience: %+v, %v", a, err)
+	}
+	if u, err := headcount.User(t.Context(), demoID(1)); err != nil || len(u.Segments) <= len(demoChoices) {
+		t.Errorf("the suggested user: %+v, %v", u, err)
+	}
+	if err := Run(t.Context(), options); err != nil || server.Memberships() != held {
+		t.Errorf("a second run leaves %d memberships of %d: %v", server.Memberships(), held, err)
+	}
+}
+
+func TestDemoSuggestsNothingAfterAFailure(t *testing.T) {
+	server := clienttest.New(t)
+	server.FailNext(clienttest.Fault{Status: 403, Detail: "the token lacks the role"})
+	var out bytes.Buffer
+	err := Run(t.Context(), Options{URL: server.URL, Users: 10, Demo: true, Out: &out})
+	if err == nil || !strings.Contains(err.Error(), "lacks the role") || out.Len() > 0 {
+		t.Errorf("error %v, report %q", err, &out)
+	}
+}

@@ -1,0 +1,106 @@
+package source
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+)
+
+// delimiters returns those that a table may have, the most usual first.
+func (f *File) delimiters(format Format) []rune {
+	switch {
+	case format == Copy:
+		return []rune{'\t'}
+	case f.Delimiter != 0:
+		return []rune{f.Delimiter}
+	}
+	return []rune{',', ';', '\t', '|', ' '}
+}
+
+// findDelimiter returns the first delimiter that gives a header, and that header. Its error is about the one that comes
+// nearest.
+func (f *File) findDelimiter(head []byte, format Format) (rune, header, error) {
+	best, why := header{at: nowhere}, error(nil)
+	for i, delimiter := range f.delimiters(format) {
+		h, err := f.findHeader(f.newRows(bytes.NewReader(head), format, delimiter))
+		if err == nil {
+			return delimiter, h, nil
+		}
+		if i == 0 || h.at.found() > best.at.found() || h.at.found() == best.at.found() && len(h.names) > len(best.names) {
+			best, why = h, err
+		}
+	}
+	return 0, best, why
+}
+
+// fitDelimiter returns the delimiter of a table whose header is given: the one that divides the rows of its head into
+// these columns. Commas, semicolons and bars may be parts of names too, but tabs cannot.
+func (f *File) fitDelimiter(head []byte, format Format) (rune, header, error) {
+	h := header{names: f.Header}
+	var err error
+	if h.at, err = f.findColumns(h.names); err != nil {
+		return 0, h, err
+	}
+	if missing := f.lacking(h.names, h.at); missing != "" {
+		return 0, h, fmt.Errorf("--header %s names no column %s", strings.Join(f.Header, ","), missing)
+	}
+	var best, rival rune
+	var bestRows, rivalRows int
+	for _, delimiter := range f.delimiters(format) {
+		rows, unfit := f.fitting(head, h, format, delimiter)
+		switch {
+		case unfit != nil:
+			if err == nil {
+				err = unfit
+			}
+		case best == 0, rows > bestRows && (delimiter == '\t' && len(h.names) > 1 || bestRows == 0): // 0: quotes are misplaced in all rows
+			best, bestRows = delimiter, rows
+		case best != '\t' && delimiter != ' ' && len(h.names) > 1 && rows > rivalRows:
+			rival, rivalRows = delimiter, rows
+		}
+	}
+	switch {
+	case best == 0:
+		return 0, h, err
+	case best == '\t' || rival == 0:
+	case rivalRows > bestRows:
+		return 0, h, fmt.Errorf("the first line has the columns of --header both between %q and between %q: say which it is with --delimiter", best, rival)
+	case rivalRows == bestRows:
+		f.Notes.warn(warnDelimiter, "%q is taken for the delimiter, but %q would give the same number of columns: say which it is with --delimiter", best, rival)
+	}
+	return best, h, nil
+}
+
+// fitting counts the rows of a head that a delimiter divides into the columns of h. It fails if the first has others.
+func (f *File) fitting(head []byte, h header, format Format, delimiter rune) (n int, err error) {
+	from, err := f.sample(head, h, format, delimiter)
+	if err != nil {
+		return 0, err
+	}
+	for first := true; ; {
+		r, err := from.next()
+		if err != nil {
+			if first && err != io.EOF && !errors.Is(err, errHeadEnds) {
+				return 0, err
+			}
+			return n, nil // reading the file comes to that error in its turn
+		}
+		if r.problem != "" || r.empty() {
+			continue
+		}
+		fields := withoutSurplus(r.fields, len(h.names))
+		switch {
+		case len(fields) != len(h.names) && first:
+			return 0, fmt.Errorf("--header names %d columns, and line %d has %d: %.200q", len(h.names), r.line, len(r.fields), r.fields)
+		case len(fields) == len(h.names) && !slices.ContainsFunc(h.at[:], func(at int) bool { return at >= 0 && hasInnerTab(fields[at]) }):
+			n++
+		}
+		first = false
+	}
+}
+
+// hasInnerTab reports whether a field has a tab that is no mere padding.
+func hasInnerTab(field string) bool { return strings.Contains(strings.TrimSpace(field), "\t") }

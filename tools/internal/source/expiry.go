@@ -1,0 +1,117 @@
+package source
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"headcount/client"
+	"headcount/internal/instant"
+	"headcount/internal/schema"
+)
+
+const problemNoExpiry = "it has no expiry: give each membership one, or a repeated import would extend it"
+
+// never is how programs write that there is no end, other than by a date in the year 9999.
+var never = map[string]bool{"never": true, "infinity": true, "inf": true, "+inf": true, "9223372036854775807": true}
+
+// dayNumber is a date from 2009 to 2064 as spreadsheets count the days.
+var dayNumber = regexp.MustCompile(`^[45]\d{4}(\.\d+)?$`)
+
+// expiry returns when the memberships of a record end, 0 for the cluster's default. A lifetime serves where there is no
+// expiry.
+func (v *Values) expiry(r *record) (at client.UnixSeconds, problem string, err error) {
+	var end schema.End
+	if r.hasInstant {
+		if end.Expiry = instant.RoundUp(r.expiresAt); end.Expiry < instant.Earliest {
+			problem = fmt.Sprintf("its expiry %s is before the year 2000: write when the membership ends", r.expiresAt.UTC().Format(time.RFC3339))
+		}
+	} else if text := valueOf(r.texts[roleExpiry]); text != "" {
+		end.Expiry, problem, err = v.instant(text)
+	}
+	if problem != "" || err != nil {
+		return 0, problem, err
+	}
+	now := int64(0)
+	if text := valueOf(r.texts[roleLifetime]); text != "" && end.Expiry == 0 {
+		if end.Lifetime, now = lifetime(text), time.Now().Unix(); end.Lifetime == 0 {
+			return 0, fmt.Sprintf("its lifetime %.40q %s", text, schema.ReasonLifetime), nil
+		}
+	}
+	switch at = cmp.Or(client.UnixSeconds(end.At(now)), v.Expiry); {
+	case at == 0 && !r.noExpiry:
+		return 0, problemNoExpiry + "; --expires-in 30d is for those that have none", nil
+	case v.ExpiryMax != 0:
+		at = min(at, v.ExpiryMax)
+	}
+	return at, "", nil
+}
+
+// valueOf returns a cell without the spaces around it, and "" if it stands for no value.
+func valueOf(cell string) string {
+	if text := strings.TrimSpace(cell); !noValue[text] {
+		return text
+	}
+	return ""
+}
+
+// lifetime reads a length of time in seconds, 0 if the text is none.
+func lifetime(text string) int64 {
+	seconds, ok := instant.ParseLength(text)
+	if !ok && isDecimal(text) {
+		seconds, ok = schema.Seconds(text)
+	}
+	if !ok {
+		return 0
+	}
+	return seconds
+}
+
+func isDecimal(text string) bool { return strings.Trim(text, "0123456789.") == "" }
+
+// instant reads an expiry in Unix seconds.
+func (v *Values) instant(text string) (seconds int64, problem string, err error) {
+	if rounded(text) && strings.ContainsAny(text, "Ee") {
+		return 0, fmt.Sprintf("its expiry %s is a number that a spreadsheet has rounded: write it with all digits", text), nil
+	}
+	scaled := v.ExpiryUnit != 0 && isDecimal(text)
+	if scaled {
+		seconds, err = v.Instants.Expiry(inSeconds(text, v.ExpiryUnit))
+	} else {
+		seconds, err = v.Instants.Expiry(text)
+	}
+	switch {
+	case err == nil:
+		return seconds, "", nil
+	case never[strings.ToLower(text)] || errors.Is(err, instant.ErrLate):
+		if v.ExpiryMax != 0 {
+			return int64(v.ExpiryMax), "", nil
+		}
+		return 0, fmt.Sprintf("its expiry %v; if it means never, say --cap-expiry 365d", err), nil
+	case scaled:
+		return 0, fmt.Sprintf("its expiry %.40s is not between the years 2000 and 9999 in the unit of --expiry-unit: say another, or leave it out for seconds", text), nil
+	case errors.Is(err, instant.ErrOrder):
+		return 0, "", fmt.Errorf("its expiry %w, or say --date-order dmy or mdy", err)
+	case errors.Is(err, instant.ErrUnit):
+		return 0, fmt.Sprintf("its expiry %v, or say --expiry-unit ms", err), nil
+	case errors.Is(err, instant.ErrLength) && dayNumber.MatchString(text):
+		return 0, fmt.Sprintf("its expiry %v; if it is a spreadsheet's number of a day, show that column as dates before you save it", err), nil
+	case errors.Is(err, instant.ErrLength):
+		return 0, fmt.Sprintf("its expiry %v; if it is a length of time, call its column expires_in, or say --expires-in", err), nil
+	}
+	return 0, fmt.Sprintf("its expiry %v", err), nil
+}
+
+// inSeconds moves the decimal point of a number of units, so that no digit is lost.
+func inSeconds(number string, unit time.Duration) string {
+	whole, fraction, _ := strings.Cut(number, ".")
+	point := len(whole) - (len(strconv.FormatInt(int64(time.Second/unit), 10)) - 1)
+	if point <= 0 {
+		return "0"
+	}
+	return whole[:point] + "." + whole[point:] + fraction
+}

@@ -1,0 +1,144 @@
+package source
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strconv"
+)
+
+// Format is how a file is written.
+type Format string
+
+// The formats.
+const (
+	AnyFormat Format = ""       // found out from the file
+	CSV       Format = "csv"    // fields between commas or another character (RFC 4180)
+	Copy      Format = "copy"   // the text format of PostgreSQL's COPY
+	JSON      Format = "ndjson" // objects, one a line, in an array, or one after the other
+)
+
+// File is memberships in a file, as spreadsheets, databases, programs and people write them.
+type File struct {
+	From      io.Reader
+	Path      string // for Name
+	Format    Format
+	Columns   []string // names of those with the ID, the segment, the expiry and the removal; see [File.findColumns]
+	Header    []string // the names of the columns of a file that does not name them; nil: it does
+	Delimiter rune     // between two fields of a CSV; 0: found out from the file
+	Escapes   Escapes  // what a backslash means in a CSV
+	Notes     *Notes   // shared by the files of an import; nil: no [Found] has a note or a warning
+	Values
+
+	endsByFolder bool // the name of its folder gives the expiry, or a removal
+}
+
+// Name implements [Source]. State files keep it, so an option that is not set must not change it.
+func (f *File) Name() string {
+	expiry, capped := min(f.Expiry, 1), min(f.ExpiryMax, 1) // an import that continues gives the rest later ones
+	name := fmt.Sprintf("%s %s by %q %q %q in %s {Instants:%+v Segment:%s Expiry:%d LowerCase:%t Verbatim:%t}",
+		f.Format, f.Path, f.Columns, f.Header, f.Delimiter, f.Instants.Zone, f.Instants, f.Segment, expiry, f.LowerCase, f.Verbatim)
+	if f.Escapes != AnyEscapes || f.Separators != "" || f.ExpiryUnit != 0 || capped != 0 {
+		name += fmt.Sprintf(" {Escapes:%s Separators:%q ExpiryUnit:%s ExpiryMax:%d}", f.Escapes, f.Separators, f.ExpiryUnit, capped)
+	}
+	return name
+}
+
+func (f *File) notes() *Notes { return f.Notes }
+
+// Estimate implements [Source].
+func (f *File) Estimate(context.Context) int64 { return -1 }
+
+// records gives the records of a file in order, and io.EOF at the end. Any other error ends the
+// import.
+type records interface{ next() (record, error) }
+
+// Read implements [Source]. A mark is a record's number, counted without the header.
+func (f *File) Read(ctx context.Context, mark string, take func(Found) error) error {
+	after, err := parseMark(mark)
+	if err != nil {
+		return err
+	}
+	input, err := f.withFieldsFound(ctx, mark != "")
+	if err != nil {
+		return err
+	}
+	text, halved, err := plainText(input)
+	if err != nil {
+		return err
+	}
+	head, _ := text.Peek(headBytes) // plainText has read it
+	from, err := f.open(text, head)
+	out := f.emitter("line", take)
+	for number := int64(1); err == nil; number++ {
+		var r record
+		r, err = from.next()
+		if ctx.Err() != nil {
+			return ctx.Err() // the record may be incomplete
+		}
+		if err != nil || number <= after || r.empty {
+			continue
+		}
+		r.mayBeHalved = halved
+		err = out.emit(&r, number)
+	}
+	if err == io.EOF {
+		return nil
+	}
+	return err
+}
+
+var errEmptyFile = errors.New("the file is empty")
+
+// open finds out what the file is by its head.
+func (f *File) open(text io.Reader, head []byte) (records, error) {
+	begin, format := bytes.TrimSpace(head), f.formatOf(head)
+	switch {
+	case len(begin) == 0 && format != JSON && f.Header == nil:
+		return nil, errEmptyFile
+	case f.Format == AnyFormat && format == CSV && arrayBelow.Match(begin):
+		return nil, errors.New("line 1 stands above a JSON array, and is no JSON: remove what is around the array")
+	case format == JSON:
+		return openObjects(text, head, &objects{file: f, unread: unread{}})
+	}
+	return f.table(text, head, format)
+}
+
+func (f *File) formatOf(head []byte) Format {
+	switch {
+	case f.Format != AnyFormat:
+		return f.Format
+	case hasObjects(bytes.TrimSpace(head)):
+		return JSON
+	}
+	return CSV
+}
+
+// arrayBelow matches an array of objects below a comment or the like.
+var arrayBelow = regexp.MustCompile(`^(.*\n){1,5}\[\s*\{\s*"`)
+
+// hasObjects reports whether a file begins with JSON, or has an object soon below what is none.
+func hasObjects(begin []byte) bool {
+	if len(begin) > 0 && (begin[0] == '{' || begin[0] == '[') {
+		return true
+	}
+	first := bytes.SplitN(begin, []byte("\n"), headerRowsMax)
+	return slices.ContainsFunc(first, func(line []byte) bool { return bytes.HasPrefix(line, []byte("{")) && json.Valid(line) })
+}
+
+// parseMark reads a mark that is a number. An empty one is 0.
+func parseMark(mark string) (int64, error) {
+	if mark == "" {
+		return 0, nil
+	}
+	n, err := strconv.ParseInt(mark, 10, 64)
+	if err != nil || n < 0 {
+		return 0, fmt.Errorf("the mark %q is not a number: delete the state file to start from the beginning", mark)
+	}
+	return n, nil
+}

@@ -1,0 +1,83 @@
+package source
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+)
+
+// searchBytesMax is how much of a pipe is kept in memory while it is searched for fields.
+const searchBytesMax = 16 << 20
+
+var errSearchedEnough = errors.New("no more can be kept")
+
+// withFieldsFound returns the file's bytes, once it has seen each field that [File.Columns] names in some object.
+//
+// JSON has no header, and an object may leave out a field that has no value. So a misspelt name shows only at the end
+// of the file, when all records would have been posted with the default in its place. The search ends at the first
+// objects if the names are right. An import that resumes has made it before. Once a file has had the fields, a later
+// one that lacks them gets only a warning, since all their values may be null there.
+func (f *File) withFieldsFound(ctx context.Context, resumed bool) (io.Reader, error) {
+	input := untilDone(ctx, f.From)
+	sought := absent(f.Columns, nil)
+	if resumed {
+		f.Notes.foundFields()
+	}
+	if len(sought) == 0 || resumed || f.Notes.hasFields() && !f.Notes.wants(warnAbsentField) {
+		return input, nil
+	}
+	if seeker, ok := f.From.(io.Seeker); ok {
+		if start, err := seeker.Seek(0, io.SeekCurrent); err == nil { // a pipe is an os.File too
+			if err = f.findFields(input, sought); err == nil {
+				_, err = seeker.Seek(start, io.SeekStart)
+			}
+			return input, err
+		}
+	}
+	var kept bytes.Buffer
+	err := f.findFields(reader(func(p []byte) (int, error) {
+		if kept.Len() >= searchBytesMax {
+			return 0, errSearchedEnough
+		}
+		return io.TeeReader(input, &kept).Read(p)
+	}), sought)
+	return io.MultiReader(&kept, input), err
+}
+
+// findFields fails if a file has objects, and none has one of the sought fields.
+func (f *File) findFields(input io.Reader, sought []string) error {
+	text, _, err := plainText(input)
+	if err != nil {
+		return err
+	}
+	head, _ := text.Peek(headBytes) // plainText has read it
+	if f.formatOf(head) != JSON {
+		return nil
+	}
+	o := &objects{file: &File{}}
+	from, err := openObjects(text, head, o)
+	var first []string
+	for err == nil && len(sought) > 0 {
+		_, err = from.next()
+		if sought = absent(sought, o.names); first == nil {
+			first = o.names
+		}
+	}
+	switch {
+	case len(sought) == 0:
+		f.Notes.foundFields()
+		return nil
+	case err == io.EOF && first == nil:
+		return nil
+	case f.Notes.hasFields() && (err == io.EOF || errors.Is(err, errSearchedEnough)):
+		f.Notes.warn(warnAbsentField, "the field %q that --columns names is in an earlier file, but was not found in this one, whose first record has %.200q", sought[0], first)
+		return nil
+	case err == io.EOF:
+		return fmt.Errorf("there is no field %q in any record, and nothing of the file was posted: correct --columns; the first record has %.200q", sought[0], first)
+	case errors.Is(err, errSearchedEnough):
+		return fmt.Errorf("there is no field %q in the first %d MiB, and nothing of them was posted: correct --columns, or import a plain file, which is searched to its end; the first record has %.200q", sought[0], searchBytesMax>>20, first)
+	}
+	return err
+}

@@ -1,0 +1,102 @@
+package source
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Notes is what the files of one import have told about how they are read, so that each thing is said once and not
+// once a file. What is new goes out with the next [Found]. The zero value has told nothing, and a nil one never does.
+// It is used by one goroutine.
+type Notes struct {
+	taken  map[column]bool
+	warned [warningCount]bool
+
+	fieldsFound bool // an earlier file had those of [File.Columns], so that a later one may lack them
+
+	progress Progress // its counts of records
+
+	note, warning string // not yet handed over
+}
+
+// column is a name that was taken for a role.
+type column struct {
+	name string
+	role role
+}
+
+// A warning is a way in which a file may be misread.
+type warning int
+
+const (
+	warnList warning = iota
+	warnHeader
+	warnDelimiter
+	warnUnreadExpiry
+	warnUnreadList
+	warnAbsentField
+	warningCount
+)
+
+// took tells which columns have which roles, as far as that is new.
+func (n *Notes) took(names []string, at layout) {
+	if n == nil {
+		return
+	}
+	if n.taken == nil {
+		n.taken = map[column]bool{}
+	}
+	var parts []string
+	for r, i := range at {
+		if i >= 0 && !n.taken[column{names[i], role(r)}] {
+			n.taken[column{names[i], role(r)}] = true
+			parts = append(parts, fmt.Sprintf("%.100q for the %s", names[i], role(r)))
+		}
+	}
+	if parts != nil {
+		n.note = joined(n.note, "took "+strings.Join(parts, ", "))
+	}
+}
+
+func (n *Notes) foundFields() {
+	if n != nil {
+		n.fieldsFound = true
+	}
+}
+
+func (n *Notes) hasFields() bool { return n != nil && n.fieldsFound }
+
+// count counts a record that gives so many memberships.
+func (n *Notes) count(memberships int) {
+	if n == nil {
+		return
+	}
+	if n.progress.Records++; memberships == 0 {
+		n.progress.EmptyLists++
+	} else if memberships > 1 {
+		n.progress.LongLists++
+	}
+}
+
+// wants reports whether a warning has yet to be given.
+func (n *Notes) wants(w warning) bool { return n != nil && !n.warned[w] }
+
+func (n *Notes) warn(w warning, format string, args ...any) {
+	if n.wants(w) {
+		n.warned[w], n.warning = true, joined(n.warning, fmt.Sprintf(format, args...))
+	}
+}
+
+// handOver moves what is new into found.
+func (n *Notes) handOver(found *Found) {
+	if n != nil {
+		found.Note, found.Warning, n.note, n.warning = n.note, n.warning, "", ""
+	}
+}
+
+func joined(first, second string) string {
+	if first == "" {
+		return second
+	}
+	return first + "; " + second
+}

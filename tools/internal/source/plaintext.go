@@ -1,0 +1,74 @@
+package source
+
+import (
+	"bufio"
+	"bytes"
+	"compress/gzip"
+	"fmt"
+	"io"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
+
+// headBytes is how much of a file tells what is in it: its kind, its header and its line ends.
+const headBytes = 64 << 10
+
+// otherKinds are the first bytes of files that hold no text, and what to do with them.
+var otherKinds = []struct{ begin, what string }{
+	{"PK\x03\x04", "a workbook or a zip archive: save the sheet as CSV (UTF-8), or import the archive without gzip around it"},
+	{"\xd0\xcf\x11\xe0", "an old Excel workbook: save the sheet as CSV (UTF-8)"},
+	{"\x28\xb5\x2f\xfd", "compressed by zstd: pipe it in with zstd -dc FILE | headcount import … -"},
+	{"\xfd7zXZ", "compressed by xz: pipe it in with xz -dc FILE | headcount import … -"},
+	{"BZh", "compressed by bzip2: pipe it in with bzip2 -dc FILE | headcount import … -"},
+	{"PAR1", "Parquet: import that file itself, without gzip around it"},
+	{"PGDMP", "a dump of pg_dump's own format: write the table with COPY, or restore it and use --from postgres"},
+}
+
+// plainText returns a file's text in UTF-8, without a byte order mark, and with line ends that end in
+// a newline. Gzip is unpacked. At least headBytes of it, or all, can be peeked at. halved says that
+// U+FFFD may stand for half a character.
+func plainText(from io.Reader) (text *bufio.Reader, halved bool, err error) {
+	packed := bufio.NewReader(from)
+	if begin, _ := packed.Peek(2); string(begin) == "\x1f\x8b" { // a short file is no error
+		unpacked, err := gzip.NewReader(packed)
+		if err != nil {
+			return nil, false, fmt.Errorf("unpacking gzip: %w", err)
+		}
+		packed = bufio.NewReader(reader(func(p []byte) (int, error) {
+			n, err := unpacked.Read(p)
+			if err != nil && err != io.EOF {
+				err = fmt.Errorf("unpacking gzip: %w: is the file complete?", err)
+			}
+			return n, err
+		}))
+	}
+	begin, _ := packed.Peek(8)
+	for _, kind := range otherKinds {
+		if bytes.HasPrefix(begin, []byte(kind.begin)) {
+			return nil, false, fmt.Errorf("it is no text but %s", kind.what)
+		}
+	}
+	halved = bytes.HasPrefix(begin, []byte("\xff\xfe")) || bytes.HasPrefix(begin, []byte("\xfe\xff"))
+	text = bufio.NewReaderSize(transform.NewReader(packed, unicode.BOMOverride(transform.Nop)), headBytes)
+	head, err := text.Peek(headBytes)
+	if err != nil && err != io.EOF {
+		return nil, false, err
+	}
+	if i := bytes.IndexByte(head, 0); i >= 0 {
+		return nil, false, fmt.Errorf("line %d has a zero byte: it is no text, or UTF-16 without a byte order mark: save it as UTF-8", 1+bytes.Count(head[:i], []byte("\n")))
+	}
+	if bytes.IndexByte(head, '\r') >= 0 && bytes.IndexByte(head, '\n') < 0 {
+		lines := text
+		text = bufio.NewReaderSize(reader(func(p []byte) (int, error) {
+			n, err := lines.Read(p)
+			for i, c := range p[:n] {
+				if c == '\r' {
+					p[i] = '\n'
+				}
+			}
+			return n, err
+		}), headBytes)
+	}
+	return text, halved, nil
+}

@@ -1,0 +1,193 @@
+package source
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"headcount/client"
+	"headcount/internal/instant"
+	"headcount/internal/pgurl"
+	"headcount/tools/internal/pgread"
+)
+
+// postgresQuery reads the usual table in the order of its IDs, which may be of any type: the order
+// is the column's own, not that of its text.
+const postgresQuery = `SELECT id::text, segment::text, expired_segment FROM users %s ORDER BY users.id`
+
+// Table is memberships in a PostgreSQL table.
+type Table struct {
+	DSN   string
+	Query string         // three columns: ID, segment, expiry; "": of the table users
+	Zone  *time.Location // of expiries of type timestamp without time zone
+}
+
+// Name implements [Source]. It has no password.
+func (t *Table) Name() string {
+	name := "postgres"
+	if config, err := pgurl.Parse(t.DSN); err == nil {
+		c := config.ConnConfig
+		name = fmt.Sprintf("postgres %s@%s:%d/%s", c.User, c.Host, c.Port, c.Database)
+		if len(c.RuntimeParams) > 0 { // such as the search path
+			name += fmt.Sprint(" ", c.RuntimeParams)
+		}
+	}
+	return strings.TrimSpace(fmt.Sprintf("%s in %s %s", name, t.Zone, t.Query))
+}
+
+// Estimate is that of PostgreSQL's planner.
+func (t *Table) Estimate(ctx context.Context) int64 {
+	c, err := pgurl.Connect(ctx, t.DSN)
+	if err != nil {
+		return -1 // Read will say why
+	}
+	defer func() { _ = c.Close(ctx) }()
+	var plan []byte
+	explain := func(tx pgx.Tx) error {
+		return tx.QueryRow(ctx, "EXPLAIN (FORMAT JSON) "+t.query(false), pgx.QueryExecModeExec).Scan(&plan)
+	}
+	if pgread.Snapshot(ctx, c, t.Zone, explain) != nil {
+		return -1
+	}
+	var parsed []struct {
+		Plan struct {
+			PlanRows float64 `json:"Plan Rows"`
+		}
+	}
+	if json.Unmarshal(plan, &parsed) != nil || len(parsed) == 0 {
+		return -1
+	}
+	return int64(parsed[0].Plan.PlanRows)
+}
+
+func (t *Table) query(after bool) string {
+	switch {
+	case t.Query != "":
+		return t.Query
+	case after:
+		return fmt.Sprintf(postgresQuery, "WHERE id >= $1")
+	default:
+		return fmt.Sprintf(postgresQuery, "")
+	}
+}
+
+// Read implements [Source]. It streams the rows of one query. A mark is an ID of the table users.
+// The order of a query that the user gives is unknown, so it is always read from the beginning.
+func (t *Table) Read(ctx context.Context, mark string, take func(Found) error) error {
+	c, err := pgurl.Connect(ctx, t.DSN)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		// A row may be half read, so the connection cannot be used again.
+		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+		defer cancel()
+		_ = c.Close(closing)
+	}()
+	return pgread.Snapshot(ctx, c, t.Zone, func(tx pgx.Tx) error { return t.read(ctx, tx, mark, take) })
+}
+
+func (t *Table) read(ctx context.Context, tx pgx.Tx, mark string, take func(Found) error) error {
+	ctx, stop := context.WithCancel(ctx)
+	args := []any{pgx.QueryExecModeExec} // the mark is sent as text, and PostgreSQL converts it to an ID
+	if mark = t.markIn(mark); mark != "" {
+		args = append(args, mark)
+	}
+	rows, err := tx.Query(ctx, t.query(mark != ""), args...)
+	if err != nil {
+		stop()
+		return fmt.Errorf("reading the table: %w", err)
+	}
+	defer rows.Close()
+	defer stop() // first: Close would read the rest
+	for number := 1; rows.Next(); number++ {
+		if n := len(rows.FieldDescriptions()); n != 3 {
+			return fmt.Errorf("the query gives %d columns: select the ID, the segment and the expiry, in this order", n)
+		}
+		found, err := t.membership(rows)
+		if err != nil {
+			return fmt.Errorf("row %d: %w", number, err)
+		}
+		if found.Place = fmt.Sprintf("row %d", number); mark != "" {
+			found.Place += " after ID " + strconv.Quote(mark)
+		}
+		if t.Query == "" {
+			found.Mark = found.ID
+		}
+		if err := take(found); err != nil {
+			return err
+		}
+	}
+	if err := rows.Err(); err != nil {
+		return fmt.Errorf("reading the table: %w", err)
+	}
+	return nil
+}
+
+func (t *Table) markIn(mark string) string {
+	if t.Query != "" {
+		return ""
+	}
+	return mark
+}
+
+// membership reads one row.
+func (t *Table) membership(rows pgx.Rows) (found Found, err error) {
+	var id, segment pgtype.Text
+	var expiry any
+	if err := rows.Scan(&id, &segment, &expiry); err != nil {
+		return found, fmt.Errorf("%w (cast the ID and the segment to text)", err)
+	}
+	found.ID, found.Segment = id.String, segment.String
+	seconds, problem := int64(0), ""
+	switch {
+	case !id.Valid:
+		problem = "its ID is NULL"
+	case !segment.Valid:
+		problem = "its segment is NULL"
+	default:
+		seconds, problem, err = t.expiry(expiry, rows.FieldDescriptions()[2].DataTypeOID)
+	}
+	found.Expiry, found.Problem = client.UnixSeconds(seconds), problem
+	return found, err
+}
+
+// expiry converts a column's value to Unix seconds.
+func (t *Table) expiry(value any, oid uint32) (seconds int64, problem string, err error) {
+	var refused error
+	switch v := value.(type) {
+	case nil:
+		return 0, problemNoExpiry, nil
+	case time.Time:
+		if oid != pgtype.TimestamptzOID { // pgx takes it for UTC
+			v = instant.In(v, t.Zone)
+		}
+		if seconds = instant.RoundUp(v); seconds < instant.Earliest {
+			problem = "its expiry is before the year 2000: select when the membership ends"
+		}
+	case pgtype.InfinityModifier:
+		problem = "its expiry is infinite: select one at most 400 days ahead"
+	case int64:
+		seconds, refused = v, instant.CheckExpiry(v)
+	case int32:
+		seconds, refused = int64(v), instant.CheckExpiry(int64(v))
+	case string:
+		if strings.TrimSpace(v) == "" {
+			return 0, problemNoExpiry, nil
+		}
+		seconds, refused = instant.Parser{Zone: t.Zone}.Expiry(v)
+	default:
+		err = errors.New("the expiry has a type that is not a time: make it a timestamp, a date, Unix seconds as bigint, or text")
+	}
+	if refused != nil {
+		problem = "its expiry " + refused.Error()
+	}
+	return seconds, problem, err
+}

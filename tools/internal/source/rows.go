@@ -1,0 +1,148 @@
+package source
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"headcount/tools/internal/display"
+)
+
+// namedRows reads memberships from rows whose columns have names.
+type namedRows struct {
+	rows
+	header
+	isCSV  bool
+	file   *File
+	unread unread
+	begun  bool // a row of data was read
+}
+
+// table opens a file of rows: it finds its delimiter, its header and its style of escapes.
+func (f *File) table(text io.Reader, head []byte, format Format) (records, error) {
+	if begin := bytes.TrimSpace(head); f.Header == nil && (begin[0] == '{' || begin[0] == '[') {
+		return nil, errors.New("it begins like JSON: say --from ndjson")
+	}
+	find := f.findDelimiter
+	if f.Header != nil {
+		find = f.fitDelimiter
+	}
+	delimiter, h, err := find(head, format)
+	if err != nil {
+		return nil, err
+	}
+	from, err := f.rowsBelow(h, text, format, delimiter)
+	if err != nil {
+		return nil, err
+	}
+	if csv, ok := from.(*csvRows); ok && csv.detecting && delimiter == ',' && h.isOfExport() {
+		csv.detecting, csv.styles = false, NoEscapes.styles()
+	} else if ok && csv.detecting {
+		csv.styles = f.stylesOf(head, h, delimiter)
+	}
+	f.took(h.names, h.at)
+	return &namedRows{rows: from, header: h, isCSV: format == CSV, file: f, unread: unread{}}, nil
+}
+
+func (f *File) newRows(text io.Reader, format Format, delimiter rune) rows {
+	if format == Copy {
+		return newCopyRows(text)
+	}
+	return f.newCSVRows(text, delimiter)
+}
+
+// rowsBelow returns the rows of a table below its header.
+func (f *File) rowsBelow(h header, text io.Reader, format Format, delimiter rune) (rows, error) {
+	from := f.newRows(text, format, delimiter)
+	for range h.skip {
+		if _, err := from.next(); err != nil {
+			return nil, err
+		}
+	}
+	if csv, ok := from.(*csvRows); ok {
+		csv.header = &h
+	}
+	return from, nil
+}
+
+// errHeadEnds keeps the last row of a head from being taken for a whole one.
+var errHeadEnds = errors.New("the head of the file ends")
+
+// sample returns the rows of data in the head of a file. It goes on where the values of a row are in doubt.
+func (f *File) sample(head []byte, h header, format Format, delimiter rune) (rows, error) {
+	var text io.Reader = bytes.NewReader(head)
+	if len(head) == headBytes {
+		text = io.MultiReader(text, reader(func([]byte) (int, error) { return 0, errHeadEnds }))
+	}
+	from, err := f.rowsBelow(h, text, format, delimiter)
+	if csv, ok := from.(*csvRows); ok {
+		csv.sampling = true
+	}
+	return from, err
+}
+
+// stylesOf returns the styles of escapes that the head of a CSV allows, so that a later row can explain an earlier one.
+func (f *File) stylesOf(head []byte, h header, delimiter rune) []style {
+	from, err := f.sample(head, h, CSV, delimiter)
+	if err != nil {
+		return f.Escapes.styles()
+	}
+	for err == nil {
+		_, err = from.next()
+	}
+	return from.(*csvRows).styles
+}
+
+// withoutSurplus cuts empty fields behind the last column.
+func withoutSurplus(fields []string, columns int) []string {
+	for len(fields) > columns && strings.TrimSpace(fields[len(fields)-1]) == "" {
+		fields = fields[:len(fields)-1]
+	}
+	return fields
+}
+
+func (t *namedRows) next() (record, error) {
+	from, err := t.rows.next()
+	if err != nil {
+		return record{}, err
+	}
+	r := record{line: from.line, problem: from.problem, mayHaveApostrophe: t.isCSV}
+	fields := withoutSurplus(from.fields, len(t.names))
+	switch {
+	case r.problem != "":
+		return r, nil
+	case from.empty() || slices.EqualFunc(fields, t.names, isTrimmed): // two files in one have the header twice
+		r.empty = true
+		return r, nil
+	case swallows(fields, t.at, len(t.names)):
+		return r, openQuote(r.line)
+	case len(fields) <= slices.Max(t.at[:]):
+		r.problem = fmt.Sprintf("it has only %s: %.100q", display.Counted(len(fields), "field"), fields)
+		return r, nil
+	case len(fields) > len(t.names):
+		r.problem = fmt.Sprintf("it has %d fields, and the header has %d: quote those that contain the delimiter", len(fields), len(t.names))
+		return r, nil
+	}
+	for i, at := range t.at {
+		if at >= 0 {
+			r.texts[i] = strings.Clone(fields[at]) // else it would keep the whole row in memory
+		}
+	}
+	if id := strings.TrimSpace(r.texts[roleID]); !t.begun && t.skip == 0 && mayNameIDs(id) {
+		t.file.Notes.warn(warnHeader, "the first ID, %q, looks like the name of a column, and is taken for a user: if this line names the columns, leave out --header, and say --columns where needed", id)
+	}
+	if t.file.mayMissExpiry(t.at) {
+		for i, field := range fields {
+			if !t.reads(i) {
+				t.unread.look(t.file, t.names[i], field)
+			}
+		}
+	}
+	t.begun = true
+	return r, nil
+}
+
+func isTrimmed(field, name string) bool { return strings.TrimSpace(field) == name }

@@ -1,0 +1,60 @@
+// Package source reads memberships from CSV, COPY, JSON and Parquet files, folders and archives of them, and PostgreSQL.
+//
+// [Files] opens each part. [File] finds out its format, delimiter, header and escapes, and cuts it into records. [Values]
+// reads their names and expiries, which go to the caller as a [Found] each. It holds one record at a time, and of
+// Parquet a page of each column that it reads.
+package source
+
+import (
+	"context"
+
+	"headcount/client"
+)
+
+// Source is where an import reads memberships.
+type Source interface {
+	// Name identifies the source and how it is read. Marks of other sources are not valid here.
+	Name() string
+
+	// Estimate returns about how many memberships there are, -1: unknown.
+	Estimate(ctx context.Context) int64
+
+	// Read calls take with all of them, always in the same order, from mark on ("": from the
+	// beginning), or from a little before it. It stops at the first error of take.
+	Read(ctx context.Context, mark string, take func(Found) error) error
+}
+
+// Found is one record of a source, or one membership of a record with several segments.
+type Found struct {
+	client.Membership
+
+	Remove  bool   // the membership ends
+	Trimmed int    // names that had spaces around them
+	Problem string // why it is not a valid membership; "": it is
+	Place   string // in the source, for people: "line 17"
+	Mark    string // in the source, to continue from later; "": none
+
+	Note    string // how the source is read, from here on; "": as before
+	Warning string // why this record, and others like it, may be misread; "": nothing new
+}
+
+// Progress is how far files are read. Records are counted only by those that have [Notes].
+type Progress struct {
+	Records    int64
+	EmptyLists int64 // records without a segment
+	LongLists  int64 // records with several
+
+	File, Files int   // of [Files]: the one that is being read, from 1, and how many there are
+	Read, Size  int64 // their bytes
+}
+
+// ProgressOf is zero for a source that is neither a [File] nor [Files].
+func ProgressOf(from Source) (p Progress) {
+	if files, ok := from.(interface{ notes() *Notes }); ok && files.notes() != nil {
+		p = files.notes().progress
+	}
+	if f, ok := from.(*Files); ok {
+		p.File, p.Files, p.Read, p.Size = f.part+1, len(f.set.Parts), f.position.Load(), f.size
+	}
+	return p
+}

@@ -1,0 +1,71 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"headcount/client"
+	"headcount/tools/internal/display"
+)
+
+// writePostgres writes a line about PostgreSQL and what waits for it, one about when it will have caught up, and one
+// per shard that is held up.
+func writePostgres(out io.Writer, status client.ClusterStatus) {
+	var rows, bytes int64
+	var oldestSeconds float64
+	state := "takes the outbox"
+	var waits strings.Builder
+	for _, shard := range status.Shards {
+		rows += shard.OutboxRows
+		bytes += shard.OutboxBytes
+		oldestSeconds = max(oldestSeconds, shard.OutboxOldestSeconds)
+		failure := shard.PostgresFailure
+		if shard.Leader == "" && status.Postgres.Configured {
+			failure = "it has no leader"
+		}
+		if failure != "" {
+			state = "does NOT take the outbox"
+		}
+		if reason := cmp.Or(failure, shard.PostgresWait); reason != "" {
+			fmt.Fprintf(&waits, "postgres: shard %d waits: %s\n", shard.Shard, reason)
+		}
+	}
+	if !status.Postgres.Configured {
+		state = "not configured"
+	}
+	fmt.Fprintf(out, "postgres: %s: %s, %s, oldest %s; %s has flushed %s since its start, and quarantined %d\n",
+		state, display.Counted(rows, "row"), display.Counted(bytes, "byte"), seconds(oldestSeconds), status.AnsweredBy,
+		display.Counted(status.Postgres.RowsFlushed, "row"), status.Postgres.Quarantined)
+	writeCopy(out, status.Copy)
+	fmt.Fprint(out, waits.String())
+}
+
+func writeCopy(out io.Writer, c client.CopyStatus) {
+	rates := fmt.Sprintf("%d rows/s are written, %d copied", c.WrittenPerSecond, c.CopiedPerSecond)
+	switch c.State {
+	case "current":
+		fmt.Fprintln(out, "postgres: the copy keeps up")
+	case "catching-up":
+		fmt.Fprintf(out, "postgres: the copy will have caught up in about %s: %s\n", roughly(c.CatchUpSeconds), rates)
+	case "falling-behind":
+		fmt.Fprintf(out, "postgres: the copy is falling further behind: %s\n", rates)
+	case "behind":
+		fmt.Fprintln(out, "postgres: the copy is behind, and there is no estimate of when it will have caught up")
+	}
+}
+
+// roughly returns a duration in the largest unit of which it has two.
+func roughly(seconds int64) string {
+	switch d := time.Duration(min(seconds, 1<<32)) * time.Second; {
+	case d >= 48*time.Hour:
+		return fmt.Sprintf("%.0f days", d.Hours()/24)
+	case d >= 2*time.Hour:
+		return fmt.Sprintf("%.0f hours", d.Hours())
+	case d >= 2*time.Minute:
+		return fmt.Sprintf("%.0f minutes", d.Minutes())
+	}
+	return display.Counted(seconds, "second")
+}
