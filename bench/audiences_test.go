@@ -82,7 +82,7 @@ func TestAudiences(t *testing.T) {
 
 func TestLookups(t *testing.T) {
 	stores := 6
-	if missing := programMissing("redis-server", "redis-server")(); missing != "" && !testing.Short() {
+	if missing := redisMissing(); missing != "" && !testing.Short() {
 		testenv.LeaveOut(t, "Redis", errors.New("it needs "+missing))
 		stores = 4
 	}

@@ -135,7 +135,7 @@ func refusingRedis(t *testing.T) sender {
 	}()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	t.Cleanup(cancel)
-	s, err := openRedis(ctx, listener.Addr().String())
+	s, err := redisServer{Port: listener.Addr().(*net.TCPAddr).Port}.opener(addToSegment, nil)(ctx, 0, workload{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -49,7 +49,7 @@ func (o *dayOptions) define(flags *flag.FlagSet) {
 func (c *compareCommand) validateDay() error {
 	missing := postgresMissing()
 	if missing == "" && c.has(postgresAndRedis) {
-		missing = programMissing("redis-server", "redis-server")()
+		missing = redisMissing()
 	}
 	switch {
 	case missing != "":

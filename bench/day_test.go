@@ -11,7 +11,7 @@ import (
 
 // The run checks the counts and the tables itself.
 func TestDay(t *testing.T) {
-	if missing := cmp.Or(postgresMissing(), programMissing("redis-server", "redis-server")()); missing != "" {
+	if missing := cmp.Or(postgresMissing(), redisMissing()); missing != "" {
 		testenv.LeaveOut(t, "the workload day", errors.New("it needs "+missing))
 		return
 	}

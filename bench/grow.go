@@ -49,7 +49,7 @@ func (c *growCommand) validate() error {
 	if missing := postgresMissing(); c.nodes.Postgres == "auto" && missing != "" {
 		return fmt.Errorf("--postgres auto: install %s", missing)
 	}
-	if missing := programMissing("redis-server", "redis-server")(); c.has("redis") && missing != "" {
+	if missing := redisMissing(); c.has("redis") && missing != "" {
 		return fmt.Errorf("--only redis: install %s", missing)
 	}
 	return errors.Join(

@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"time"
 )
 
@@ -22,35 +20,14 @@ func (c *growCommand) measureRedis(ctx context.Context, held holding, found *job
 	if err != nil {
 		return err
 	}
-	port := strconv.Itoa(c.nodes.Port)
-	open := func(ctx context.Context, _ int, w workload) (sender, error) {
-		s, err := openRedis(ctx, net.JoinHostPort("127.0.0.1", port))
-		if err != nil {
-			return nil, err
-		}
-		return &redisUsers{redisSender: s.(*redisSender), load: w, do: (*redisUsers).writeBySegment}, nil
-	}
-	ask := func(commands ...string) (replies string, err error) {
-		ctx, cancel := context.WithTimeout(ctx, startTimeout)
-		defer cancel()
-		opened, err := open(ctx, 0, workload{})
-		if err != nil {
-			return "", err
-		}
-		defer opened.close()
-		s := opened.(*redisUsers)
-		s.request = []byte(strings.Join(commands, "\r\n") + "\r\n")
-		err = s.exchange(len(commands))
-		return string(s.reply), err
-	}
-
-	server, err := startPrograms(ctx, open, redisCommand(port, dir))
+	redis := redisServer{Port: c.nodes.Port, Dir: dir}
+	server, err := redis.start(ctx, addToSegment)
 	if err != nil {
 		return err
 	}
 	err = (&store{service: server, name: "redis", holding: held}).fill(ctx, "", found)
 	if began := time.Now(); err == nil {
-		_, err = ask("SAVE")
+		_, err = redis.ask(ctx, "SAVE")
 		found.state("Redis, SAVE, s", time.Since(began).Seconds())
 	}
 	info, missing := os.Stat(filepath.Join(dir, "dump.rdb"))
@@ -60,29 +37,16 @@ func (c *growCommand) measureRedis(ctx context.Context, held holding, found *job
 	found.state("Redis, RDB file, MB", float64(info.Size())/1e6)
 
 	began := time.Now()
-	if server, err = startPrograms(ctx, open, redisCommand(port, dir)); err != nil {
+	if server, err = redis.start(ctx, addToSegment); err != nil {
 		return err
 	}
 	found.state("Redis, restart until it answers, s", time.Since(began).Seconds())
-	var commands []string
-	for _, title := range held.people.Titles {
-		commands = append(commands, "ZCARD "+title)
-	}
-	replies, err := ask(commands...)
+	replies, err := redis.ask(ctx, "ZCARD", held.people.Titles...)
 	loaded := 0
-	for reply := range strings.FieldsSeq(replies) {
-		users, _ := strconv.Atoi(reply[1:]) // digits, unless err says otherwise
+	for _, reply := range replies {
+		users, _ := strconv.Atoi(reply) // digits, unless err says otherwise
 		loaded += users
 	}
 	found.state("Redis, memberships after the restart", float64(loaded))
 	return errors.Join(err, server.stop())
-}
-
-func (s *redisUsers) writeBySegment(batch []membership) (wrong, err error) {
-	for _, m := range batch {
-		s.request = s.load.appendTitle(append(s.request, "ZADD "...), m)
-		s.request = strconv.AppendInt(append(s.request, " GT "...), m.expiry, 10)
-		s.request = append(s.load.appendID(append(s.request, ' '), m), "\r\n"...)
-	}
-	return nil, s.exchange(len(batch))
 }

@@ -39,7 +39,7 @@ func TestGrowMeasuresUpkeep(t *testing.T) {
 
 func TestGrowMeasuresSnapshots(t *testing.T) {
 	parts, want := "snapshots,heal", map[string]float64{"snapshots that the paused replica installed": 1, "nodes whose counts are all exact": 3}
-	if missing := programMissing("redis-server", "redis-server")(); missing == "" {
+	if missing := redisMissing(); missing == "" {
 		parts, want["Redis, memberships after the restart"] = parts+",redis", 50_000
 	} else if !testing.Short() {
 		testenv.LeaveOut(t, "Redis", errors.New("it needs "+missing))

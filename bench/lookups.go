@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"os"
 	"runtime"
 	"slices"
 	"strconv"
@@ -64,7 +65,7 @@ func (c *lookupsCommand) run(ctx context.Context, errs io.Writer) (report, error
 	if c.has(otherProgram) && c.against != "" {
 		found.note(c.measure(ctx, otherProgram, c.startCluster, found))
 	}
-	if missing := programMissing("redis-server", "redis-server")(); c.has("redis") && missing != "" {
+	if missing := redisMissing(); c.has("redis") && missing != "" {
 		found.About += "\nRedis is left out: install " + missing
 	} else if c.has("redis") {
 		found.note(c.measure(ctx, "redis", c.startRedis, found))
@@ -100,4 +101,19 @@ func (c *lookupsCommand) measure(ctx context.Context, system string, start func(
 	found.measure(ctx, "lookups", c.runs, c.duration, lookups...)
 	found.measure(ctx, "erasures", c.runs, c.duration, erasures...)
 	return nil
+}
+
+// startRedis starts a server with a sorted set of segments for each user, scored by expiry. Unlike a cluster, it has one
+// copy of the data and cannot count a segment.
+func (o *storeOptions) startRedis(ctx context.Context, name string, number int) (*store, error) {
+	dir, err := os.MkdirTemp(o.nodes.Dir, name+"-") // goes with its parent
+	if err != nil {
+		return nil, err
+	}
+	redis := redisServer{Port: o.nodes.Port + number, Dir: dir}
+	s, err := redis.start(ctx, addToUser, "--appendonly", "yes", "--appendfsync", "always")
+	if err != nil {
+		return nil, err
+	}
+	return &store{service: s, lookUp: redis.opener(listUser, nil), erase: redis.opener(deleteUser, nil)}, nil
 }

@@ -81,6 +81,16 @@ func (t *tally) answered(took time.Duration, writes int) {
 	t.series.add(took, writes)
 }
 
+// count counts a request of so many writes that has just ended with err, and says how long to pause then.
+func (t *tally) count(err error, due time.Time, writes int) (pause time.Duration) {
+	if err != nil {
+		t.failed(err)
+		return errorPause
+	}
+	t.answered(time.Since(due), writes)
+	return 0
+}
+
 // refused counts a reply that acknowledges nothing.
 func (t *tally) refused(r *fasthttp.Response) outcome {
 	var document struct {

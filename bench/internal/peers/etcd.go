@@ -19,7 +19,7 @@ import (
 func etcdPeer() peer {
 	return peer{
 		name: "etcd", durability: "synced by two of three", copies: 3,
-		missing: programMissing("etcd", "etcd-server"),
+		missing: func() string { return programMissing("etcd", "etcd-server") },
 		start: func(ctx context.Context, c *compareCommand, dir string) (*service, error) {
 			commands, endpoints := c.etcdCommands(dir)
 			clients := make([]*http.Client, len(endpoints))
@@ -88,12 +88,7 @@ func etcdRequest(batch []membership) (path string, message []byte) {
 }
 
 func (s etcdSender) send(batch []membership, due time.Time, t *tally) (pause time.Duration) {
-	if err := s.call(etcdRequest(batch)); err != nil {
-		t.failed(err)
-		return errorPause
-	}
-	t.answered(time.Since(due), len(batch))
-	return 0
+	return t.count(s.call(etcdRequest(batch)), due, len(batch))
 }
 
 func (s etcdSender) call(path string, message []byte) error {

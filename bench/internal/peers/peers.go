@@ -50,13 +50,11 @@ func postgresMissing() string {
 }
 
 // programMissing looks for a program in PATH.
-func programMissing(program, debian string) func() string {
-	return func() string {
-		if _, err := exec.LookPath(program); err != nil {
-			return program + " (package " + debian + ")"
-		}
-		return ""
+func programMissing(program, debian string) string {
+	if _, err := exec.LookPath(program); err != nil {
+		return program + " (package " + debian + ")"
 	}
+	return ""
 }
 
 // headcountPeer is three nodes, each a process.

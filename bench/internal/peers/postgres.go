@@ -79,28 +79,24 @@ func openPostgres(pool *pgxpool.Pool) opener {
 }
 
 func (s postgresSender) send(batch []membership, due time.Time, t *tally) (pause time.Duration) {
-	if err := s.write(batch); err != nil {
-		t.failed(err)
-		return errorPause
-	}
-	t.answered(time.Since(due), len(batch))
-	return 0
+	return t.count(upsert(s.ctx, s.pool, s.load, batch), due, len(batch))
 }
 
-func (s postgresSender) write(batch []membership) error {
+// upsert writes a batch in one statement.
+func upsert(ctx context.Context, pool *pgxpool.Pool, load workload, batch []membership) error {
 	// ON CONFLICT demands each row once; and in one order, or two transactions may wait for each
 	// other.
 	rows := distinct(batch)
 	users, segments, expiries := make([]string, len(rows)), make([]string, len(rows)), make([]int64, len(rows))
 	var id, title [32]byte
 	for i, m := range rows {
-		users[i], segments[i], expiries[i] = string(s.load.appendID(id[:0], m)), string(s.load.appendTitle(title[:0], m)), m.expiry
+		users[i], segments[i], expiries[i] = string(load.appendID(id[:0], m)), string(load.appendTitle(title[:0], m)), m.expiry
 	}
 	if len(rows) == 1 {
-		_, err := s.pool.Exec(s.ctx, postgresOne, users[0], segments[0], expiries[0])
+		_, err := pool.Exec(ctx, postgresOne, users[0], segments[0], expiries[0])
 		return err
 	}
-	_, err := s.pool.Exec(s.ctx, postgresMany, users, segments, expiries)
+	_, err := pool.Exec(ctx, postgresMany, users, segments, expiries)
 	return err
 }
 

@@ -3,75 +3,182 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"strconv"
+	"strings"
 	"time"
 )
 
-// redisPeer is one process, with a sorted set for each segment: ZADD GT, since a membership's
-// expiry only moves ahead.
+// redisPeer is one process, with a sorted set for each segment.
 func redisPeer(name, durability string, flags ...string) peer {
 	return peer{
-		name: name, durability: durability, copies: 1,
-		missing: programMissing("redis-server", "redis-server"),
+		name: name, durability: durability, copies: 1, missing: redisMissing,
 		start: func(ctx context.Context, c *compareCommand, dir string) (*service, error) {
-			open := func(ctx context.Context, _ int, _ workload) (sender, error) {
-				return openRedis(ctx, net.JoinHostPort("127.0.0.1", c.port(0)))
-			}
-			return startPrograms(ctx, open, redisCommand(c.port(0), dir, flags...))
+			return redisServer{c.nodes.Port, dir}.start(ctx, addToSegment, flags...)
 		},
 	}
 }
 
-// redisCommand is the command line of a server.
-func redisCommand(port, dir string, flags ...string) []string {
-	return append([]string{"redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", dir, "--save", "", "--loglevel", "warning"}, flags...)
+// redisMissing says what has to be installed for Redis, or "".
+func redisMissing() string { return programMissing("redis-server", "redis-server") }
+
+// redisServer is where a server listens on this machine, and keeps its files.
+type redisServer struct {
+	Port int
+	Dir  string
 }
 
-// redisSender speaks as much of Redis's protocol (RESP2) as a pipeline of ZADDs needs.
-type redisSender struct {
-	conn    net.Conn
-	in      *bufio.Reader
-	request []byte
+// redisOp is the command that is sent for each membership.
+type redisOp uint8
+
+// Writes are ZADD GT, since a membership's expiry only moves ahead. The replies to the other commands are checked.
+const (
+	addToSegment redisOp = iota // a sorted set of users for each segment
+	addToUser                   // a sorted set of segments for each user
+	listUser                    // of a skewed population
+	deleteUser                  // who must be there
+)
+
+// start starts the server, whose senders write with op.
+func (r redisServer) start(ctx context.Context, op redisOp, flags ...string) (*service, error) {
+	command := []string{"redis-server", "--bind", "127.0.0.1", "--port", strconv.Itoa(r.Port), "--dir", r.Dir, "--save", "", "--loglevel", "warning"}
+	return startPrograms(ctx, r.opener(op, nil), append(command, flags...))
 }
 
-func openRedis(ctx context.Context, address string) (sender, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+// opener opens senders of op. If then is not nil, a request is done when that has succeeded too.
+func (r redisServer) opener(op redisOp, then func(context.Context, workload, []membership) error) opener {
+	return func(ctx context.Context, _ int, w workload) (sender, error) {
+		s, err := r.dial(ctx)
+		if err != nil {
+			return nil, err
+		}
+		s.op, s.load, s.then = op, w, then
+		return s, nil
+	}
+}
+
+// ask sends a command for each key, or one without a key, and returns the replies without their marks.
+func (r redisServer) ask(ctx context.Context, command string, keys ...string) (replies []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	s, err := r.dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer s.close()
+	if len(keys) == 0 {
+		s.add(command)
+	}
+	for _, key := range keys {
+		s.add(command, []byte(key))
+	}
+	err = s.exchange(max(1, len(keys)))
+	for line := range strings.Lines(string(s.reply)) {
+		replies = append(replies, strings.TrimSpace(line[1:]))
+	}
+	return replies, cmp.Or(err, cmp.Or(s.refusals...))
+}
+
+func (r redisServer) dial(ctx context.Context) (*redisSender, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(r.Port)))
 	if err != nil {
 		return nil, err
 	}
 	deadline, _ := ctx.Deadline()
-	return &redisSender{conn: conn, in: bufio.NewReader(conn)}, conn.SetDeadline(deadline)
+	return &redisSender{ctx: ctx, conn: conn, in: bufio.NewReader(conn)}, conn.SetDeadline(deadline)
+}
+
+// redisSender speaks as much of Redis's protocol (RESP2) as a pipeline of these commands needs.
+type redisSender struct {
+	ctx  context.Context
+	conn net.Conn
+	in   *bufio.Reader
+	op   redisOp
+	load workload
+	then func(context.Context, workload, []membership) error
+
+	request, reply []byte
+	refusals       []error // in the reply
 }
 
 func (s *redisSender) send(batch []membership, due time.Time, t *tally) (pause time.Duration) {
-	s.request = s.request[:0]
+	var room [3][32]byte
 	for _, m := range batch {
-		// ZADD segment GT expiry user; an expiry has ten digits.
-		segment, user := strconv.Itoa(int(m.segment)), strconv.Itoa(int(m.user))
-		s.request = fmt.Appendf(s.request, "*5\r\n$4\r\nZADD\r\n$%d\r\ns%s\r\n$2\r\nGT\r\n$10\r\n%010d\r\n$%d\r\nu%s\r\n",
-			len(segment)+1, segment, m.expiry, len(user)+1, user)
+		id, title, expiry := s.load.appendID(room[0][:0], m), s.load.appendTitle(room[1][:0], m), strconv.AppendInt(room[2][:0], m.expiry, 10)
+		switch s.op {
+		case addToSegment:
+			s.add("ZADD", title, []byte("GT"), expiry, id)
+		case addToUser:
+			s.add("ZADD", id, []byte("GT"), expiry, title)
+		case listUser:
+			s.add("ZRANGE", id, fmt.Append(nil, "(", time.Now().Unix()), []byte("+inf"), []byte("BYSCORE"), []byte("WITHSCORES"))
+		case deleteUser:
+			s.add("DEL", id)
+		}
 	}
-	if _, err := s.conn.Write(s.request); err != nil {
-		t.failed(err)
+	err := s.exchange(len(batch))
+	switch {
+	case err != nil:
+	case len(s.refusals) > 0:
+		t.add("refused", uint64(len(s.refusals)), true, s.refusals[0].Error())
+		t.answered(time.Since(due), len(batch)-len(s.refusals))
 		return errorPause
+	case t.wrong(s.check(batch[0])):
+		return errorPause
+	case s.then != nil:
+		err = s.then(s.ctx, s.load, batch)
 	}
-	refused := 0
-	for range batch {
+	return t.count(err, due, len(batch))
+}
+
+// check returns what is wrong with the reply to a command for one user.
+func (s *redisSender) check(m membership) error {
+	switch {
+	case s.op == listUser:
+		return checkSegments(s.load.people, int(m.user), s.reply, "\ns")
+	case s.op == deleteUser && string(s.reply) != ":1\r\n":
+		return fmt.Errorf("an erasure got %q", s.reply)
+	}
+	return nil
+}
+
+// add appends a command to the request.
+func (s *redisSender) add(command string, arguments ...[]byte) {
+	head := func(mark byte, n int) []byte {
+		return append(strconv.AppendInt(append(s.request, mark), int64(n), 10), "\r\n"...)
+	}
+	s.request = head('*', 1+len(arguments))
+	s.request = append(append(head('$', len(command)), command...), "\r\n"...)
+	for _, word := range arguments {
+		s.request = append(append(head('$', len(word)), word...), "\r\n"...)
+	}
+}
+
+// exchange sends the request, and reads so many replies: lines, or arrays of strings without line breaks.
+func (s *redisSender) exchange(replies int) error {
+	_, err := s.conn.Write(s.request)
+	if s.request, s.reply, s.refusals = s.request[:0], s.reply[:0], nil; err != nil {
+		return err
+	}
+	for lines := replies; lines > 0; lines-- {
 		line, err := s.in.ReadSlice('\n')
 		if err != nil {
-			t.failed(err)
-			return errorPause
+			return err
 		}
-		if line[0] != ':' {
-			refused++
-			t.add("refused", 1, true, string(bytes.TrimSpace(line)))
+		s.reply = append(s.reply, line...)
+		switch rest := bytes.TrimSpace(line[1:]); line[0] {
+		case '-':
+			s.refusals = append(s.refusals, errors.New(string(rest)))
+		case '*':
+			length, _ := strconv.Atoi(string(rest)) // digits
+			lines += 2 * length
 		}
 	}
-	t.answered(time.Since(due), len(batch)-refused)
-	return 0
+	return nil
 }
 
 func (s *redisSender) close() { s.conn.Close() }
