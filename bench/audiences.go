@@ -11,6 +11,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"headcount/bench/internal/drive"
+	"headcount/bench/internal/peers"
+	"headcount/bench/internal/report"
 )
 
 const (
@@ -40,7 +44,7 @@ func (c *audiencesCommand) define(flags *flag.FlagSet) {
 }
 
 func (c *audiencesCommand) validate() error {
-	if missing := postgresMissing(); c.has("postgresql") && missing != "" {
+	if missing := peers.PostgresMissing(); c.has("postgresql") && missing != "" {
 		return fmt.Errorf("--only postgresql: install %s", missing)
 	}
 	return errors.Join(
@@ -49,27 +53,27 @@ func (c *audiencesCommand) validate() error {
 	)
 }
 
-func (c *audiencesCommand) run(ctx context.Context, errs io.Writer) (report, error) {
+func (c *audiencesCommand) run(ctx context.Context, errs io.Writer) (report.Report, error) {
 	chosen := populations[c.population]
 	held := holding{chosen.generate(c.scale), time.Now().Unix()}
-	found := &jobsReport{progress: errs, About: strings.TrimSpace(fmt.Sprintf("%s: %s memberships of %s users, %d turns of %s, %d processors %s",
-		c.population, grouped(float64(held.people.Memberships)), grouped(float64(held.people.Users)), c.runs, c.duration, runtime.NumCPU(), &c.nodes.Settings))}
+	found := &report.Jobs{Progress: errs, About: strings.TrimSpace(fmt.Sprintf("%s: %s memberships of %s users, %d turns of %s, %d processors %s",
+		c.population, report.Grouped(float64(held.people.Memberships)), report.Grouped(float64(held.people.Users)), c.runs, c.duration, runtime.NumCPU(), &c.nodes.Settings))}
 	questions, err := answered(chosen.questions, held.people, held.filled)
 	if err != nil {
 		return nil, err
 	}
 	if c.has("fill", "questions", "latency", "writes") {
-		found.note(c.measureClusters(ctx, held, questions, found))
+		found.Note(c.measureClusters(ctx, held, questions, found))
 	}
 	if c.has("postgresql") {
-		found.note(c.measurePostgres(ctx, held, questions, found))
+		found.Note(c.measurePostgres(ctx, held, questions, found))
 	}
-	found.note(ctx.Err())
+	found.Note(ctx.Err())
 	return found, nil
 }
 
 // measureClusters runs the parts in an order in which each leaves the answers of the next as they are.
-func (c *audiencesCommand) measureClusters(ctx context.Context, held holding, questions []question, found *jobsReport) (err error) {
+func (c *audiencesCommand) measureClusters(ctx context.Context, held holding, questions []question, found *report.Jobs) (err error) {
 	var clusters []*store
 	for number, name := range []string{thisProgram, otherProgram} {
 		if name == otherProgram && c.against == "" {
@@ -79,7 +83,7 @@ func (c *audiencesCommand) measureClusters(ctx context.Context, held holding, qu
 		if startErr != nil {
 			return startErr
 		}
-		defer func() { err = errors.Join(err, s.stop()) }()
+		defer func() { err = errors.Join(err, s.Stop()) }()
 		s.name, s.holding = name, held
 		if err := s.fill(ctx, otherProgram, found); err != nil {
 			return err
@@ -99,13 +103,13 @@ func (c *audiencesCommand) measureClusters(ctx context.Context, held holding, qu
 	return nil
 }
 
-func measureQuestions(ctx context.Context, clusters []*store, questions []question, found *jobsReport) {
+func measureQuestions(ctx context.Context, clusters []*store, questions []question, found *report.Jobs) {
 	for _, q := range questions {
 		for _, s := range clusters {
-			ask := func(name string, c call) {
+			ask := func(name string, c drive.Call) {
 				j := s.asking(name, 1, c)
-				j.most = askTimes
-				found.measure(ctx, "questions", 1, askTime, turn{j})
+				j.Most = askTimes
+				found.Measure(ctx, "questions", 1, askTime, drive.Turn{j})
 			}
 			if s.knowsAudiences() {
 				ask(fmt.Sprintf("%s: %s", q, s.name), q.audienceCall())
@@ -119,11 +123,11 @@ func measureQuestions(ctx context.Context, clusters []*store, questions []questi
 
 // measureLatency measures writes at a fixed rate, alone and beside clients that ask all questions about the present
 // again and again. A program without audiences is asked for overlaps.
-func (c *audiencesCommand) measureLatency(ctx context.Context, clusters []*store, questions []question, found *jobsReport) {
+func (c *audiencesCommand) measureLatency(ctx context.Context, clusters []*store, questions []question, found *report.Jobs) {
 	questions = slices.DeleteFunc(slices.Clone(questions), func(q question) bool { return q.form == later }) // renewals change those
-	var turns []turn
+	var turns []drive.Turn
 	for _, s := range clusters {
-		var calls []call
+		var calls []drive.Call
 		for _, q := range questions {
 			if s.knowsAudiences() {
 				calls = append(calls, q.audienceCall())
@@ -133,32 +137,32 @@ func (c *audiencesCommand) measureLatency(ctx context.Context, clusters []*store
 		}
 		alone := s.renewals(s.name+", writes alone", c.rate, steadyConnections)
 		beside := alone
-		beside.name, beside.base = s.name+", writes beside them", alone.name
-		turns = append(turns, turn{alone}, turn{s.asking(fmt.Sprintf("%s, %d clients asking", s.name, askingClients), askingClients, calls...), beside})
+		beside.Name, beside.Base = s.name+", writes beside them", alone.Name
+		turns = append(turns, drive.Turn{alone}, drive.Turn{s.asking(fmt.Sprintf("%s, %d clients asking", s.name, askingClients), askingClients, calls...), beside})
 	}
-	found.measure(ctx, grouped(c.rate)+" writes/s", c.runs, c.duration, turns...)
+	found.Measure(ctx, report.Grouped(c.rate)+" writes/s", c.runs, c.duration, turns...)
 }
 
 // measureWrites measures writes for the population's users and segments. Some add a membership and some find one.
-func (c *audiencesCommand) measureWrites(ctx context.Context, clusters []*store, subject string, bulk int, found *jobsReport) {
-	var turns []turn
+func (c *audiencesCommand) measureWrites(ctx context.Context, clusters []*store, subject string, bulk int, found *report.Jobs) {
+	var turns []drive.Turn
 	for _, s := range clusters {
-		j := s.job(s.name, s.open, turnConnections)
-		j.base, j.load.bulk = otherProgram, bulk
-		turns = append(turns, turn{j})
+		j := s.job(s.name, s.Open, turnConnections)
+		j.Base, j.Load.Bulk = otherProgram, bulk
+		turns = append(turns, drive.Turn{j})
 	}
-	found.measure(ctx, subject, c.runs, c.duration, turns...)
+	found.Measure(ctx, subject, c.runs, c.duration, turns...)
 }
 
 // asking is a job of clients that make the calls in turn.
-func (s *store) asking(name string, clients int, calls ...call) job {
+func (s *store) asking(name string, clients int, calls ...drive.Call) drive.Job {
 	var made atomic.Int64
-	return s.job(name, openCalls(s.addresses, func(*workload, membership) call { return calls[int(made.Add(1))%len(calls)] }), clients)
+	return s.job(name, drive.OpenCalls(s.addresses, func(*drive.Workload, drive.Membership) drive.Call { return calls[int(made.Add(1))%len(calls)] }), clients)
 }
 
 // knowsAudiences reports whether the cluster's program has the routes under /audience.
 func (s *store) knowsAudiences() bool {
-	c := newConnection(s.addresses[0], workload{}, replyTimeout)
-	defer c.close()
-	return c.get("/audience/count") != nil || c.reply.StatusCode() != 404 // a node that is down shows in the job
+	c := drive.NewConnection(s.addresses[0], drive.Workload{}, drive.ReplyTimeout)
+	defer c.Close()
+	return c.Get("/audience/count") != nil || c.Reply.StatusCode() != 404 // a node that is down shows in the job
 }

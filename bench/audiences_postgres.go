@@ -12,6 +12,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"headcount/bench/internal/drive"
+	"headcount/bench/internal/peers"
+	"headcount/bench/internal/report"
 	"headcount/internal/audience"
 	"headcount/internal/population"
 	"headcount/pglocal"
@@ -22,7 +25,7 @@ import (
 const postgresTuning = `SET work_mem = '2GB'; SET effective_cache_size = '16GB'; SET statement_timeout = '10min'`
 
 // measurePostgres loads the population into the table that Headcount copies to, and times the questions in SQL.
-func (c *audiencesCommand) measurePostgres(ctx context.Context, held holding, questions []question, found *jobsReport) (err error) {
+func (c *audiencesCommand) measurePostgres(ctx context.Context, held holding, questions []question, found *report.Jobs) (err error) {
 	dir := filepath.Join(c.nodes.Dir, "postgresql")
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	server, err := pglocal.Start(ctx, pglocal.Options{Dir: dir, Port: c.nodes.Port})
@@ -38,12 +41,12 @@ func (c *audiencesCommand) measurePostgres(ctx context.Context, held holding, qu
 		return err
 	}
 	defer func() { _ = conn.Close(ctx) }() // the server ends next
-	fmt.Fprintf(found.progress, "filling PostgreSQL with %s memberships\n", grouped(float64(held.people.Memberships)))
+	fmt.Fprintf(found.Progress, "filling PostgreSQL with %s memberships\n", report.Grouped(float64(held.people.Memberships)))
 	if _, err := conn.Exec(ctx, `ALTER TABLE users SET UNLOGGED`); err != nil { // only to shorten the load
 		return err
 	}
-	err = withoutIndexes(ctx, conn, func(ctx context.Context) error {
-		return copyPopulation(ctx, conn, held.people, func(m population.Membership) int64 { return held.filled + m.Lifetime })
+	err = peers.WithoutIndexes(ctx, conn, func(ctx context.Context) error {
+		return peers.CopyPopulation(ctx, conn, held.people, func(m population.Membership) int64 { return held.filled + m.Lifetime })
 	})
 	if err != nil {
 		return fmt.Errorf("filling PostgreSQL: %w", err)
@@ -51,11 +54,11 @@ func (c *audiencesCommand) measurePostgres(ctx context.Context, held holding, qu
 	if _, err := conn.Exec(ctx, postgresTuning); err != nil {
 		return err
 	}
-	s := &store{service: &service{pids: []int{server.Pid()}}, holding: held}
+	s := &store{Service: &drive.Service{Pids: []int{server.Pid()}}, holding: held}
 	for _, q := range questions {
-		j := s.job(fmt.Sprintf("%s: postgresql", q), func(context.Context, int, workload) (sender, error) { return sqlAsker{ctx, conn, q}, nil }, 1)
-		j.most = askTimes
-		found.measure(ctx, "questions", 1, askTime, turn{j})
+		j := s.job(fmt.Sprintf("%s: postgresql", q), func(context.Context, int, drive.Workload) (drive.Sender, error) { return sqlAsker{ctx, conn, q}, nil }, 1)
+		j.Most = askTimes
+		found.Measure(ctx, "questions", 1, askTime, drive.Turn{j})
 	}
 	return nil
 }
@@ -67,26 +70,26 @@ type sqlAsker struct {
 	question
 }
 
-func (a sqlAsker) send(_ []membership, due time.Time, t *tally) (pause time.Duration) {
+func (a sqlAsker) Send(_ []drive.Membership, due time.Time, t *drive.Tally) (pause time.Duration) {
 	rows, _ := a.conn.Query(a.ctx, a.sql()) // the rows have the error too
 	got, err := pgx.CollectRows(rows, pgx.RowToStructByPos[segmentCount])
 	if err != nil {
-		t.failed(err)
-		return errorPause
+		t.Failed(err)
+		return drive.ErrorPause
 	}
 	took, want := time.Since(due), []segmentCount{{"", a.want.Users}}
 	if a.form == ranking {
 		want = a.top()
 	}
 	if !slices.Equal(got, want) {
-		t.wrong(fmt.Errorf("%s: %v", a.question, got))
-		return errorPause
+		t.Wrong(fmt.Errorf("%s: %v", a.question, got))
+		return drive.ErrorPause
 	}
-	t.answered(took, 1)
+	t.Answered(took, 1)
 	return 0
 }
 
-func (a sqlAsker) close() {} // the connection stays
+func (a sqlAsker) Close() {} // the connection stays
 
 // sql is the question as a statement whose rows are a title and a count.
 func (q question) sql() string {

@@ -15,13 +15,16 @@ import (
 	"testing"
 	"time"
 
+	"headcount/bench/internal/drive"
+	"headcount/bench/internal/peers"
+	"headcount/bench/internal/report"
 	"headcount/internal/population"
 	"headcount/internal/testenv"
 )
 
 // benchProgram runs a command with two short turns. Unless that is grow, the program runs against itself. All must go
 // well, and no data be left.
-func benchProgram(t *testing.T, args ...string) (found *jobsReport, printed string) {
+func benchProgram(t *testing.T, args ...string) (found *report.Jobs, printed string) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("builds the program and starts clusters")
@@ -37,7 +40,7 @@ func benchProgram(t *testing.T, args ...string) (found *jobsReport, printed stri
 	if args[0] != "grow" {
 		args = append(args, "--against", program)
 	}
-	found = &jobsReport{}
+	found = &report.Jobs{}
 	exit, printed := bench(t, found, append(args, "--headcount", program, "--data", dir, "--runs", "2", "--duration", "200ms")...)
 	// A cluster that shares the machine with other tests may refuse requests for a moment.
 	if exit != exitGood && !strings.Contains(printed, "bench: these should be zero") {
@@ -49,10 +52,10 @@ func benchProgram(t *testing.T, args ...string) (found *jobsReport, printed stri
 	return found, printed
 }
 
-func wantRows(t *testing.T, found *jobsReport, rows map[string]int) {
+func wantRows(t *testing.T, found *report.Jobs, rows map[string]int) {
 	t.Helper()
 	for subject, want := range rows {
-		if got := len(found.table(subject).Results); got != want {
+		if got := len(found.Table(subject).Results); got != want {
 			t.Errorf("%s: %d rows, want %d", subject, got, want)
 		}
 	}
@@ -63,7 +66,7 @@ func TestAudiences(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			questions := len(populations[name].questions)
 			parts, asked := "questions,latency,writes", 2*(questions+overlaps)
-			if missing := postgresMissing(); missing == "" {
+			if missing := peers.PostgresMissing(); missing == "" {
 				parts, asked = parts+",postgresql", asked+questions
 			} else if !testing.Short() {
 				testenv.LeaveOut(t, "PostgreSQL", errors.New("it needs "+missing))
@@ -82,7 +85,7 @@ func TestAudiences(t *testing.T) {
 
 func TestLookups(t *testing.T) {
 	stores := 6
-	if missing := redisMissing(); missing != "" && !testing.Short() {
+	if missing := peers.RedisMissing(); missing != "" && !testing.Short() {
 		testenv.LeaveOut(t, "Redis", errors.New("it needs "+missing))
 		stores = 4
 	}
@@ -131,23 +134,23 @@ func TestAnswersAreChecked(t *testing.T) {
 	}
 	others := strings.Join(ranked, ",")
 	for name, c := range map[string]struct {
-		call            call
+		call            drive.Call
 		right, old, new string // the wrong reply is the right one with a replacement
 	}{
 		"count":    {questions[0].audienceCall(), `{"usersCount":1}`, "1", "2"},
 		"overlap":  {questions[0].overlapCall(), `{"intersection":1,"union":1}`, "1}", "2}"},
 		"ranking":  {questions[1].audienceCall(), `{"usersCount":1,"segments":[` + others + `]}`, "s9", "s1"},
-		"repeated": {lookUpUser(&workload{people: people}, membership{}), `[{"title":"s1"},` + others + `]`, "s9", "s1"},
-		"missing":  {lookUpUser(&workload{people: people}, membership{}), `[{"title":"s1"},` + others + `]`, `{"title":"s1"},`, ""},
+		"repeated": {lookUpUser(&drive.Workload{People: people}, drive.Membership{}), `[{"title":"s1"},` + others + `]`, "s9", "s1"},
+		"missing":  {lookUpUser(&drive.Workload{People: people}, drive.Membership{}), `[{"title":"s1"},` + others + `]`, `{"title":"s1"},`, ""},
 	} {
 		for reply, right := range map[string]bool{c.right: true, strings.Replace(c.right, c.old, c.new, 1): false} {
 			server := serve(t, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, reply) })
-			s := &store{service: &service{}, addresses: []string{server.Listener.Addr().String()}, holding: holding{people: people}}
+			s := &store{Service: &drive.Service{}, addresses: []string{server.Listener.Addr().String()}, holding: holding{people: people}}
 			j := s.asking(name, 1, c.call)
-			j.most = 1
-			found := &jobsReport{progress: io.Discard}
-			found.add(name, j, turn{j}.run(t.Context(), time.Minute, 0)[0])
-			if f := found.Tables[0].Results[0].Runs[0]; (found.failure() == "") != right || (f.Acknowledged == 1) != right {
+			j.Most = 1
+			found := &report.Jobs{Progress: io.Discard}
+			found.Add(name, j, drive.Turn{j}.Run(t.Context(), time.Minute, 0)[0])
+			if f := found.Tables[0].Results[0].Runs[0]; (found.Failure() == "") != right || (f.Acknowledged == 1) != right {
 				t.Errorf("%s: the reply %s gives %+v", name, reply, f)
 			}
 		}
@@ -169,12 +172,12 @@ func TestAFillRepeatsWhatFailed(t *testing.T) {
 			records[line] = true
 		}
 	})
-	s := &store{service: &service{open: openHTTP([]string{server.Listener.Addr().String()})}, holding: holding{people: population.Pair(0.0001)}}
-	found := &jobsReport{progress: io.Discard}
+	s := &store{Service: &drive.Service{Open: drive.OpenHTTP([]string{server.Listener.Addr().String()})}, holding: holding{people: population.Pair(0.0001)}}
+	found := &report.Jobs{Progress: io.Discard}
 	if err := s.fill(t.Context(), "", found); err != nil {
 		t.Fatal(err)
 	}
-	if f := found.table("fill").Results[0].Runs[0]; len(records) != s.people.Memberships || f.Replies["502"] != 3 {
+	if f := found.Table("fill").Results[0].Runs[0]; len(records) != s.people.Memberships || f.Replies["502"] != 3 {
 		t.Errorf("%d of %d memberships arrived: %+v", len(records), s.people.Memberships, f)
 	}
 }

@@ -11,6 +11,9 @@ import (
 	"strconv"
 	"time"
 
+	"headcount/bench/internal/audit"
+	"headcount/bench/internal/drive"
+	"headcount/bench/internal/report"
 	"headcount/bench/local"
 )
 
@@ -25,7 +28,7 @@ const (
 // acknowledged.
 type checkCommand struct {
 	cluster     clusterOptions
-	load        workload
+	load        drive.Workload
 	connections int
 	duration    time.Duration
 	rate        float64
@@ -36,7 +39,7 @@ type checkCommand struct {
 
 func (c *checkCommand) define(flags *flag.FlagSet) {
 	c.cluster.define(flags)
-	c.load.define(flags, 100_000)
+	defineWorkload(flags, &c.load, 100_000)
 	flags.IntVar(&c.connections, "connections", 64, "connections in all, spread over the nodes; one whose node fails goes on to the next")
 	flags.DurationVar(&c.duration, "duration", 10*time.Second, "how long to write")
 	flags.Float64Var(&c.rate, "rate", 0, "`requests` per second, due at fixed instants; 0: each connection sends its next request after the last reply")
@@ -47,9 +50,9 @@ func (c *checkCommand) define(flags *flag.FlagSet) {
 
 func (c *checkCommand) validate() error {
 	// So that nobody else's memberships are among them, nor those of another run.
-	c.load.prefix = "check-" + strconv.FormatUint(rand.Uint64(), 36) + "-"
+	c.load.Prefix = "check-" + strconv.FormatUint(rand.Uint64(), 36) + "-"
 	return errors.Join(
-		c.cluster.validate(c.connections), c.load.validate(c.connections), within("rate", c.rate, 0, rateMax),
+		c.cluster.validate(c.connections), validateWorkload(&c.load, c.connections), within("rate", c.rate, 0, rateMax),
 		within("duration", c.duration, durationMin, checkDurationMax), within("lookups", c.lookups, 0, lookupsMax),
 		within("patience", c.patience, 0, patienceMax),
 	)
@@ -57,70 +60,41 @@ func (c *checkCommand) validate() error {
 
 func (c *checkCommand) starts() *local.Options { return c.cluster.starts() }
 
-func (c *checkCommand) run(ctx context.Context, errs io.Writer) (_ report, err error) {
+func (c *checkCommand) run(ctx context.Context, errs io.Writer) (_ report.Report, err error) {
 	cluster, addresses, err := c.cluster.start(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, cluster.stop()) }()
-	if err := c.load.sendAs(cluster.as); err != nil {
+	defer func() { err = errors.Join(err, cluster.Stop()) }()
+	if err := c.load.SendAs(cluster.As); err != nil {
 		return nil, err
 	}
 	defer c.cluster.tidy(ctx, c.load, errs)
-	c.dsn = cmp.Or(c.dsn, cluster.postgres)
-	fmt.Fprintf(errs, "writing for %s; all names begin with %q\n", c.duration, c.load.prefix)
-	found := &checkReport{Prefix: c.load.prefix, Seed: c.load.seed}
-	owed := ledger{all: map[key]owed{}}
-	if found.Load, err = c.write(ctx, addresses, &owed); err != nil {
+	c.dsn = cmp.Or(c.dsn, cluster.Postgres)
+	fmt.Fprintf(errs, "writing for %s; all names begin with %q\n", c.duration, c.load.Prefix)
+	found := &checkReport{Prefix: c.load.Prefix, Seed: c.load.Seed}
+	owed := audit.NewLedger()
+	if found.Load, err = c.write(ctx, addresses, owed); err != nil {
 		return nil, err
 	}
-	found.Memberships = len(owed.all)
-	a, err := newAuditor(c, addresses, owed.all)
-	if err != nil {
-		return nil, err
-	}
-	defer a.close()
-	found.Verdicts, err = a.run(ctx)
+	found.Memberships = owed.Len()
+	found.Verdicts, err = audit.Run(ctx, owed, audit.Options{Addresses: addresses, Load: c.load, DSN: c.dsn, Lookups: c.lookups, Patience: c.patience})
 	return found, err
 }
 
 // write writes, and notes what the cluster owes for it.
-func (c *checkCommand) write(ctx context.Context, addresses []string, owed *ledger) (f figures, err error) {
-	cluster := &service{open: func(_ context.Context, number int, w workload) (sender, error) {
-		r := &recorder{addresses: addresses, node: number, connection: newConnection(addresses[number%len(addresses)], w, replyTimeout), owed: owed}
-		return r, r.ready()
-	}}
-	w, err := openWorkers(ctx, cluster, c.load, c.connections, c.duration)
+func (c *checkCommand) write(ctx context.Context, addresses []string, owed *audit.Ledger) (f drive.Figures, err error) {
+	w, err := drive.OpenWorkers(ctx, &drive.Service{Open: owed.Opener(addresses)}, c.load, c.connections, c.duration)
 	if err != nil {
 		return f, err
 	}
-	defer w.close()
-	p := newPace(c.rate, c.duration)
-	p.most = uint64(max(1, checkRecordsMax/c.load.records()))
-	w.run(ctx, p)
+	defer w.Close()
+	p := drive.NewPace(c.rate, c.duration)
+	p.Most = uint64(max(1, checkRecordsMax/c.load.Records()))
+	w.Run(ctx, p)
 	if ctx.Err() != nil {
 		return f, errors.New("interrupted while it wrote: nothing is compared")
 	}
-	f, _ = w.figures()
+	f, _ = w.Figures()
 	return f, nil
-}
-
-// recorder sends each request once, and notes what became of it.
-type recorder struct {
-	*connection
-	addresses []string
-	node      int // the address at it modulo their number is connected to
-	owed      *ledger
-}
-
-// send goes on to the next node after anything but an acknowledgement.
-func (r *recorder) send(batch []membership, due time.Time, t *tally) time.Duration {
-	outcome, pause := r.write(batch, due, t)
-	r.owed.add(batch, outcome)
-	if outcome != acknowledged {
-		r.close()
-		r.node++
-		r.connection = newConnection(r.addresses[r.node%len(r.addresses)], r.load, replyTimeout)
-	}
-	return pause
 }

@@ -12,6 +12,9 @@ import (
 	"strings"
 	"time"
 
+	"headcount/bench/internal/drive"
+	"headcount/bench/internal/peers"
+	"headcount/bench/internal/report"
 	"headcount/bench/local"
 )
 
@@ -23,7 +26,7 @@ const (
 // compareCommand measures Headcount and what else could do its job, one after the other.
 type compareCommand struct {
 	only         string
-	peers        []peer
+	peers        []peers.Peer
 	runs         int
 	duration     time.Duration // of each measurement
 	connections  int
@@ -51,8 +54,8 @@ func (c *compareCommand) define(flags *flag.FlagSet) {
 }
 
 func peerNames() (names []string) {
-	for _, p := range peers() {
-		names = append(names, p.name)
+	for _, p := range peers.All() {
+		names = append(names, p.Name)
 	}
 	return names
 }
@@ -80,9 +83,9 @@ func (c *compareCommand) validate() error {
 			return fmt.Errorf("--only: there is no %q: give some of %s", name, strings.Join(names, ", "))
 		}
 	}
-	c.peers = slices.DeleteFunc(peers(), func(p peer) bool { return !c.has(p.name) })
+	c.peers = slices.DeleteFunc(peers.All(), func(p peers.Peer) bool { return !c.has(p.Name) })
 	return errors.Join(
-		within("duration", c.duration, durationMin, durationMax), within("runs", c.runs, 1, runsMax),
+		within("duration", c.duration, durationMin, drive.DurationMax), within("runs", c.runs, 1, runsMax),
 		within("connections", c.connections, 1, compareConnectionsMax), within("held", c.held, 0, heldMax),
 		within("bulk", c.bulk, 2, bulkMax), within("segments", c.segments, 1, segmentsMax),
 	)
@@ -90,30 +93,30 @@ func (c *compareCommand) validate() error {
 
 func (c *compareCommand) starts() *local.Options { return &c.nodes }
 
-func (c *compareCommand) run(ctx context.Context, errs io.Writer) (report, error) {
+func (c *compareCommand) run(ctx context.Context, errs io.Writer) (report.Report, error) {
 	if c.workload == "day" {
 		found := c.runDay(ctx, errs)
-		return found, writeMarkdown(c.markdownPath, found)
+		return found, report.WriteMarkdown(c.markdownPath, found)
 	}
 	found := newCompareReport(c)
 	for number := range c.runs {
 		for _, p := range c.peers {
-			if missing := p.missing(); missing != "" {
-				found.LeftOut[p.name] = missing
+			if missing := p.Missing(); missing != "" {
+				found.LeftOut[p.Name] = missing
 				continue
 			}
-			fmt.Fprintf(errs, "run %d of %d: %s\n", number+1, c.runs, p.name)
+			fmt.Fprintf(errs, "run %d of %d: %s\n", number+1, c.runs, p.Name)
 			if err := c.measure(ctx, p, found); err != nil {
-				return nil, fmt.Errorf("%s: %w", p.name, err)
+				return nil, fmt.Errorf("%s: %w", p.Name, err)
 			}
 		}
 	}
-	return found, writeMarkdown(c.markdownPath, found)
+	return found, report.WriteMarkdown(c.markdownPath, found)
 }
 
 // measure starts the peer, fills it, measures it and stops it.
-func (c *compareCommand) measure(ctx context.Context, p peer, found *compareReport) (err error) {
-	dir, err := os.MkdirTemp(c.nodes.Dir, p.name+"-")
+func (c *compareCommand) measure(ctx context.Context, p peers.Peer, found *compareReport) (err error) {
+	dir, err := os.MkdirTemp(c.nodes.Dir, p.Name+"-")
 	if err != nil {
 		return err
 	}
@@ -121,39 +124,39 @@ func (c *compareCommand) measure(ctx context.Context, p peer, found *compareRepo
 	if err := os.Chmod(dir, 0o755); err != nil { // for PostgreSQL's account
 		return err
 	}
-	s, err := p.start(ctx, c, dir)
+	s, err := p.Start(ctx, peers.Setup{Nodes: c.nodes, Dir: dir, Bulk: c.bulk})
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, s.stop()) }()
+	defer func() { err = errors.Join(err, s.Stop()) }()
 
-	load := workload{bulk: c.bulk, segments: c.segments, users: max(1_000_000, c.held), seed: rand.Uint64()}
-	before := float64(local.Memory(s.pids))
-	memberships, err := fill(ctx, s, load, c.held)
+	load := drive.Workload{Bulk: c.bulk, Segments: c.segments, Users: max(1_000_000, c.held), Seed: rand.Uint64()}
+	before := float64(local.Memory(s.Pids))
+	memberships, err := drive.Fill(ctx, s, load, c.held)
 	if err != nil {
 		return fmt.Errorf("putting in what it is to hold: %w", err)
 	}
-	if first := found.Single.find(p.name) == nil; first && p.copies > 0 { // others keep nothing
-		memory := float64(local.Memory(s.pids))
-		found.Held = append(found.Held, held{p.name, p.durability, p.copies, memory, (memory - before) / max(1, float64(memberships))})
+	if first := found.Single.Find(p.Name) == nil; first && p.Copies > 0 { // others keep nothing
+		memory := float64(local.Memory(s.Pids))
+		found.Held = append(found.Held, held{p.Name, p.Durability, p.Copies, memory, (memory - before) / max(1, float64(memberships))})
 	}
 	for _, m := range []struct {
 		bulk int
-		into *results
+		into *report.Results
 	}{{0, &found.Single}, {c.bulk, &found.Bulk}} {
-		load.bulk = m.bulk
-		load.seed++
-		w, err := openWorkers(ctx, s, load, c.connections, c.duration)
+		load.Bulk = m.bulk
+		load.Seed++
+		w, err := drive.OpenWorkers(ctx, s, load, c.connections, c.duration)
 		if err != nil {
 			return err
 		}
-		w.run(ctx, newPace(0, c.duration))
-		f, _ := w.figures()
-		w.close()
+		w.Run(ctx, drive.NewPace(0, c.duration))
+		f, _ := w.Figures()
+		w.Close()
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		m.into.add(p.name, f)
+		m.into.Add(p.Name, f)
 	}
 	return nil
 }

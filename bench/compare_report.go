@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"io"
@@ -9,14 +8,17 @@ import (
 	"runtime"
 	"slices"
 	"strconv"
+
+	"headcount/bench/internal/drive"
+	"headcount/bench/internal/report"
 )
 
 // compareReport is what the peers did.
 type compareReport struct {
 	About   string            `json:"about"`
 	BulkOf  int               `json:"bulkOf"` // records
-	Single  results           `json:"single"`
-	Bulk    results           `json:"bulk"`
+	Single  report.Results    `json:"single"`
+	Bulk    report.Results    `json:"bulk"`
 	Held    []held            `json:"held"`
 	LeftOut map[string]string `json:"leftOut"` // peers, and what would have to be installed
 }
@@ -30,52 +32,42 @@ type held struct {
 	BytesPerMembership float64 `json:"bytesPerMembership"`
 }
 
-func (r *compareReport) failure() string { return cmp.Or(r.Single.failure(), r.Bulk.failure()) }
+func (r *compareReport) Failure() string { return cmp.Or(r.Single.Failure(), r.Bulk.Failure()) }
 
 func newCompareReport(c *compareCommand) *compareReport {
 	return &compareReport{
 		About: fmt.Sprintf("%d connections, %s memberships held, %d segments, %s each, %d processors, %s/%s",
-			c.connections, grouped(float64(c.held)), c.segments, c.duration, runtime.NumCPU(), runtime.GOOS, runtime.GOARCH),
+			c.connections, report.Grouped(float64(c.held)), c.segments, c.duration, runtime.NumCPU(), runtime.GOOS, runtime.GOARCH),
 		BulkOf: c.bulk, LeftOut: map[string]string{},
 	}
 }
 
-// print writes what a person reads: tables in Markdown.
-func (r *compareReport) print(out io.Writer) {
+// Print writes what a person reads: tables in Markdown.
+func (r *compareReport) Print(out io.Writer) {
 	fmt.Fprintln(out, r.About)
-	r.Single.printRates(out, "single writes")
-	r.Bulk.printRates(out, fmt.Sprintf("%d writes a request", r.BulkOf))
+	printRates(out, r.Single, "single writes")
+	printRates(out, r.Bulk, fmt.Sprintf("%d writes a request", r.BulkOf))
 	rows := [][]string{{"", "an acknowledged write is", "copies", "bytes/membership, all copies", "MiB in all"}}
 	for _, h := range r.Held {
-		rows = append(rows, []string{h.Name, h.Durability, strconv.Itoa(h.Copies), grouped(h.BytesPerMembership), grouped(h.MemoryBytes / (1 << 20))})
+		rows = append(rows, []string{h.Name, h.Durability, strconv.Itoa(h.Copies), report.Grouped(h.BytesPerMembership), report.Grouped(h.MemoryBytes / (1 << 20))})
 	}
-	printTable(out, rows)
+	report.PrintTable(out, rows)
 	for _, name := range slices.Sorted(maps.Keys(r.LeftOut)) {
 		fmt.Fprintf(out, "\n%s is left out: it needs %s.\n", name, r.LeftOut[name])
 	}
-	slices.Concat(r.Single, r.Bulk).printTrouble(out)
+	slices.Concat(r.Single, r.Bulk).PrintTrouble(out)
 }
 
 // printRates writes a table of one kind of request, with the ratio to Headcount.
-func (r results) printRates(out io.Writer, what string) {
-	rate := func(f figures) float64 { return f.WritesPerSecond }
-	rows := [][]string{append(heading(what), "of Headcount's")}
+func printRates(out io.Writer, r report.Results, what string) {
+	rate := func(f drive.Figures) float64 { return f.WritesPerSecond }
+	rows := [][]string{append(report.Heading(what), "of Headcount's")}
 	for _, m := range r {
 		ratio := ""
-		if headcount := r.find("headcount"); headcount != nil {
-			ratio = hundredths(m.median(rate) / headcount.median(rate))
+		if headcount := r.Find("headcount"); headcount != nil {
+			ratio = report.Hundredths(m.Median(rate) / headcount.Median(rate))
 		}
-		rows = append(rows, append(m.row(), ratio))
+		rows = append(rows, append(m.Row(), ratio))
 	}
-	printTable(out, rows)
-}
-
-// writeMarkdown writes a report's tables to a file; "": it writes none.
-func writeMarkdown(path string, r report) error {
-	if path == "" {
-		return nil
-	}
-	var tables bytes.Buffer
-	r.print(&tables)
-	return writeFile(path, tables.Bytes())
+	report.PrintTable(out, rows)
 }

@@ -12,6 +12,9 @@ import (
 	"sync"
 	"time"
 
+	"headcount/bench/internal/drive"
+	"headcount/bench/internal/peers"
+	"headcount/bench/internal/report"
 	"headcount/bench/local"
 	"headcount/internal/population"
 )
@@ -47,9 +50,9 @@ func (o *dayOptions) define(flags *flag.FlagSet) {
 }
 
 func (c *compareCommand) validateDay() error {
-	missing := postgresMissing()
+	missing := peers.PostgresMissing()
 	if missing == "" && c.has(postgresAndRedis) {
-		missing = redisMissing()
+		missing = peers.RedisMissing()
 	}
 	switch {
 	case missing != "":
@@ -66,7 +69,7 @@ func (c *compareCommand) validateDay() error {
 type dayRun struct {
 	*compareCommand
 	holding
-	found      *jobsReport
+	found      *report.Jobs
 	tables     []*dayTable
 	contenders []*dayContender
 	stops      []func() error // of what was started, in that order
@@ -74,29 +77,29 @@ type dayRun struct {
 
 // dayContender is a row of the results.
 type dayContender struct {
-	job     // without its load
-	table   *dayTable
-	cluster *watched                    // nil: it is a peer
-	check   func(context.Context) error // of what it has beside its table; nil: nothing
+	drive.Job // without its load
+	table     *dayTable
+	cluster   *watched                    // nil: it is a peer
+	check     func(context.Context) error // of what it has beside its table; nil: nothing
 }
 
-func (c *compareCommand) runDay(ctx context.Context, errs io.Writer) *jobsReport {
+func (c *compareCommand) runDay(ctx context.Context, errs io.Writer) *report.Jobs {
 	r := &dayRun{compareCommand: c, holding: holding{population.Wide(c.day.scale), time.Now().Unix()}}
-	r.found = &jobsReport{progress: errs, About: strings.TrimSpace(fmt.Sprintf("day: %s memberships of %s users, %d connections, %d turns of %s, %d processors %s",
-		grouped(float64(r.people.Memberships)), grouped(float64(r.people.Users)), c.connections, c.runs, c.duration, runtime.NumCPU(), &c.nodes.Settings))}
+	r.found = &report.Jobs{Progress: errs, About: strings.TrimSpace(fmt.Sprintf("day: %s memberships of %s users, %d connections, %d turns of %s, %d processors %s",
+		report.Grouped(float64(r.people.Memberships)), report.Grouped(float64(r.people.Users)), c.connections, c.runs, c.duration, runtime.NumCPU(), &c.nodes.Settings))}
 	if err := r.setUp(ctx); err != nil {
-		r.found.note(err)
+		r.found.Note(err)
 	} else {
-		r.found.state("set-up, s", float64(time.Now().Unix()-r.filled))
+		r.found.State("set-up, s", float64(time.Now().Unix()-r.filled))
 		r.measure(ctx, fmt.Sprintf("%d writes a request", c.bulk), c.bulk, r.contenders)
 		r.measure(ctx, "single writes", 0, r.contenders)
 		r.measureMix(ctx, "renewals alone", 0)
 		r.measureMix(ctx, "new users alone", 10)
-		r.found.note(r.measureRepeats(ctx))
+		r.found.Note(r.measureRepeats(ctx))
 		r.check(ctx)
 	}
 	for _, stop := range slices.Backward(r.stops) {
-		r.found.note(stop())
+		r.found.Note(stop())
 	}
 	return r.found
 }
@@ -107,9 +110,9 @@ func (r *dayRun) expiry(m population.Membership) int64 {
 }
 
 // at returns membership i of the population, for [store.writeInBulk].
-func (r *dayRun) at(i int) membership {
+func (r *dayRun) at(i int) drive.Membership {
 	m := r.people.At(i)
-	return membership{uint32(m.User), uint32(m.Segment), r.expiry(m)}
+	return drive.Membership{User: uint32(m.User), Segment: uint32(m.Segment), Expiry: r.expiry(m)}
 }
 
 func (r *dayRun) setUp(ctx context.Context) error {
@@ -125,7 +128,7 @@ func (r *dayRun) setUp(ctx context.Context) error {
 			return err
 		}
 	}
-	fmt.Fprintf(r.found.progress, "filling and renewing %d tables\n", len(r.tables))
+	fmt.Fprintf(r.found.Progress, "filling and renewing %d tables\n", len(r.tables))
 	var loading sync.WaitGroup
 	failures := make([]error, len(r.tables))
 	for i, t := range r.tables {
@@ -143,19 +146,19 @@ func (r *dayRun) setUp(ctx context.Context) error {
 
 // measure has the contenders take turns, and states what that has cost their databases.
 func (r *dayRun) measure(ctx context.Context, subject string, bulk int, contenders []*dayContender) {
-	var turns []turn
+	var turns []drive.Turn
 	for _, one := range contenders {
-		j := one.job
-		j.connections = r.connections
-		j.load = workload{people: r.people, segments: 1, bulk: bulk, defaultLifetime: true, source: one.table.next}
-		turns = append(turns, turn{j})
+		j := one.Job
+		j.Connections = r.connections
+		j.Load = drive.Workload{People: r.people, Segments: 1, Bulk: bulk, DefaultLifetime: true, Source: one.table.next}
+		turns = append(turns, drive.Turn{j})
 	}
-	r.found.measure(ctx, subject, r.runs, r.duration, turns...)
-	if sleep(ctx, statisticsDelay) != nil {
+	r.found.Measure(ctx, subject, r.runs, r.duration, turns...)
+	if drive.Sleep(ctx, statisticsDelay) != nil {
 		return
 	}
 	for _, t := range r.tables {
-		r.found.note(t.stateCosts(ctx, subject, r.found))
+		r.found.Note(t.stateCosts(ctx, subject, r.found))
 	}
 }
 
@@ -179,7 +182,7 @@ func (r *dayRun) measureRepeats(ctx context.Context) error {
 	}
 	for _, one := range clusters {
 		one.table.day.Repeat(r.day.repeats)
-		if one.name == thisProgram && r.day.repeatsSettings != nil {
+		if one.Name == thisProgram && r.day.repeatsSettings != nil {
 			if err := one.restart(ctx, r.day.repeatsSettings); err != nil {
 				return err
 			}
@@ -195,10 +198,10 @@ func (r *dayRun) check(ctx context.Context) {
 			continue
 		}
 		if err := one.check(ctx); err != nil {
-			r.found.note(fmt.Errorf("checking %s: %w", one.name, err))
+			r.found.Note(fmt.Errorf("checking %s: %w", one.Name, err))
 		}
 	}
 	for _, t := range r.tables {
-		r.found.note(t.check(ctx, r.holding))
+		r.found.Note(t.check(ctx, r.holding))
 	}
 }

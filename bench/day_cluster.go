@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"headcount/bench/internal/drive"
 	"headcount/bench/local"
 	"headcount/client"
 )
@@ -43,12 +44,12 @@ func (r *dayRun) addCluster(ctx context.Context, name string) error {
 	if err := w.writeInBulk(ctx, name, "", r.found, r.people.Memberships, r.at); err != nil {
 		return err
 	}
-	one := &dayContender{job: job{name: name}, table: table, cluster: w}
+	one := &dayContender{Job: drive.Job{Name: name}, table: table, cluster: w}
 	if name == thisProgram {
-		one.base = otherProgram
+		one.Base = otherProgram
 	}
-	outbox := &backlog{node: newConnection(w.addresses[0], workload{}, replyTimeout)}
-	one.open, one.catchUp = outbox.pacing(repeating(w.open)), outbox.awaitNone
+	outbox := &backlog{node: drive.NewConnection(w.addresses[0], drive.Workload{}, drive.ReplyTimeout)}
+	one.Open, one.CatchUp = outbox.pacing(drive.Repeating(w.Open)), outbox.awaitNone
 	one.check = func(ctx context.Context) error {
 		for segment, users := range table.day.Added {
 			w.added[segment].Store(users)
@@ -66,7 +67,7 @@ func (one *dayContender) restart(ctx context.Context, settings local.Settings) e
 		return err
 	}
 	w.refresh()
-	one.pids = append(w.cluster.Pids(), one.table.server.Pid())
+	one.Pids = append(w.cluster.Pids(), one.table.server.Pid())
 	err := w.await(ctx, "the copy is on", func(s client.ClusterStatus) bool { return s.Settings["postgres.outbox_bytes_max"] != "" })
 	if err == nil {
 		_, err = w.awaitSettled(ctx)
@@ -77,7 +78,7 @@ func (one *dayContender) restart(ctx context.Context, settings local.Settings) e
 // backlog follows the rows in the outboxes of a node that holds every shard. Any goroutine may use it.
 type backlog struct {
 	sync.Mutex
-	node *connection
+	node *drive.Connection
 	rows float64
 	read time.Time
 }
@@ -88,20 +89,20 @@ func (b *backlog) await(ctx context.Context, most float64) error {
 	defer b.Unlock()
 	for {
 		if time.Since(b.read) >= backlogEvery {
-			if err := b.node.get("/metrics"); err != nil {
+			if err := b.node.Get("/metrics"); err != nil {
 				return err
 			}
 			sums, ok := map[string]float64{}, false
-			addMetrics(sums, b.node.reply.Body())
+			addMetrics(sums, b.node.Reply.Body())
 			if b.rows, ok = sums["headcount_shard_outbox_rows"]; !ok {
-				return fmt.Errorf("the metrics lack the outbox: status %d", b.node.reply.StatusCode())
+				return fmt.Errorf("the metrics lack the outbox: status %d", b.node.Reply.StatusCode())
 			}
 			b.read = time.Now()
 		}
 		if b.rows <= most {
 			return nil
 		}
-		if err := sleep(ctx, backlogEvery); err != nil {
+		if err := drive.Sleep(ctx, backlogEvery); err != nil {
 			return fmt.Errorf("waiting for PostgreSQL, which lacks %.0f rows: %w", b.rows, err)
 		}
 	}
@@ -111,7 +112,7 @@ func (b *backlog) await(ctx context.Context, most float64) error {
 func (b *backlog) awaitNone(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, catchUpMax)
 	defer cancel()
-	if err := b.node.get("/segments/count?limit=1&consistency=linearizable"); err != nil { // the node may be a follower
+	if err := b.node.Get("/segments/count?limit=1&consistency=linearizable"); err != nil { // the node may be a follower
 		return err
 	}
 	b.read = time.Time{}
@@ -119,21 +120,21 @@ func (b *backlog) awaitNone(ctx context.Context) error {
 }
 
 // pacing opens senders that wait while there are more than backlogMax rows.
-func (b *backlog) pacing(open opener) opener {
-	return func(ctx context.Context, number int, w workload) (sender, error) {
+func (b *backlog) pacing(open drive.Opener) drive.Opener {
+	return func(ctx context.Context, number int, w drive.Workload) (drive.Sender, error) {
 		s, err := open(ctx, number, w)
 		return pacedSender{s, ctx, b}, err
 	}
 }
 
 type pacedSender struct {
-	sender
+	drive.Sender
 	ctx     context.Context
 	backlog *backlog
 }
 
-func (s pacedSender) send(batch []membership, _ time.Time, t *tally) (pause time.Duration) {
+func (s pacedSender) Send(batch []drive.Membership, _ time.Time, t *drive.Tally) (pause time.Duration) {
 	// What is drawn must be sent. A failure that lasts shows when the turn ends.
 	_ = s.backlog.await(s.ctx, backlogMax)
-	return s.sender.send(batch, time.Now(), t)
+	return s.Sender.Send(batch, time.Now(), t)
 }

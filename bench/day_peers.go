@@ -4,6 +4,9 @@ import (
 	"context"
 	"fmt"
 	"sync/atomic"
+
+	"headcount/bench/internal/drive"
+	"headcount/bench/internal/peers"
 )
 
 // addPeers starts PostgreSQL alone and beside Redis, and fills Redis. The two share a table, to which they send the same
@@ -13,36 +16,36 @@ func (r *dayRun) addPeers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	pool, err := postgresPool(ctx, table.server.URL())
+	pool, err := peers.PostgresPool(ctx, table.server.URL())
 	if err != nil {
 		return err
 	}
 	r.stops = append(r.stops, func() error { pool.Close(); return nil })
 	if r.has(postgresAlone) {
-		j := job{name: postgresAlone, base: thisProgram, pids: []int{table.server.Pid()}, open: openPostgres(pool)}
-		r.contenders = append(r.contenders, &dayContender{job: j, table: table})
+		j := drive.Job{Name: postgresAlone, Base: thisProgram, Pids: []int{table.server.Pid()}, Open: peers.OpenPostgres(pool)}
+		r.contenders = append(r.contenders, &dayContender{Job: j, table: table})
 	}
 	if !r.has(postgresAndRedis) {
 		return nil
 	}
-	server := redisServer{Port: r.nodes.Port + dayRedisPort, Dir: r.nodes.Dir}
-	redis, err := server.start(ctx, addToSegment, "--appendonly", "no")
+	server := peers.Redis{Port: r.nodes.Port + dayRedisPort, Dir: r.nodes.Dir}
+	redis, err := server.Start(ctx, peers.AddToSegment, "--appendonly", "no")
 	if err != nil {
 		return err
 	}
-	r.stops = append(r.stops, redis.stop)
+	r.stops = append(r.stops, redis.Stop)
 	added := make([]atomic.Int64, len(r.people.Titles))
-	j := job{name: postgresAndRedis, base: thisProgram, pids: []int{redis.pids[0], table.server.Pid()}}
-	j.open = server.opener(addToSegment, func(ctx context.Context, w workload, batch []membership) error {
+	j := drive.Job{Name: postgresAndRedis, Base: thisProgram, Pids: []int{redis.Pids[0], table.server.Pid()}}
+	j.Open = server.Opener(peers.AddToSegment, func(ctx context.Context, w drive.Workload, batch []drive.Membership) error {
 		for _, m := range batch {
-			if int(m.user) >= r.people.Users {
-				added[m.segment].Add(1)
+			if int(m.User) >= r.people.Users {
+				added[m.Segment].Add(1)
 			}
 		}
-		return upsert(ctx, pool, w, batch)
+		return peers.Upsert(ctx, pool, w, batch)
 	})
-	r.contenders = append(r.contenders, &dayContender{job: j, table: table, check: func(ctx context.Context) error {
-		got, err := server.ask(ctx, "ZCARD", r.people.Titles...)
+	r.contenders = append(r.contenders, &dayContender{Job: j, table: table, check: func(ctx context.Context) error {
+		got, err := server.Ask(ctx, "ZCARD", r.people.Titles...)
 		if err != nil {
 			return err
 		}
@@ -53,5 +56,5 @@ func (r *dayRun) addPeers(ctx context.Context) error {
 		}
 		return nil
 	}})
-	return (&store{service: redis, holding: r.holding}).writeInBulk(ctx, "redis", "", r.found, r.people.Memberships, r.at)
+	return (&store{Service: redis, holding: r.holding}).writeInBulk(ctx, "redis", "", r.found, r.people.Memberships, r.at)
 }

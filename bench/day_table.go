@@ -9,6 +9,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"headcount/bench/internal/drive"
+	"headcount/bench/internal/peers"
+	"headcount/bench/internal/report"
 	"headcount/bench/local"
 	"headcount/internal/population"
 	"headcount/pglocal"
@@ -59,14 +62,14 @@ func (r *dayRun) addTable(ctx context.Context, name string) (*dayTable, error) {
 
 // load fills the table, and renews it once, after which it has these expiries.
 func (t *dayTable) load(ctx context.Context, people *population.Population, expiry func(population.Membership) int64) error {
-	err := withoutIndexes(ctx, t.conn, func(ctx context.Context) error {
-		if err := copyPopulation(ctx, t.conn, people, func(m population.Membership) int64 { return expiry(m) - renewalDays*daySeconds }); err != nil {
+	err := peers.WithoutIndexes(ctx, t.conn, func(ctx context.Context) error {
+		if err := peers.CopyPopulation(ctx, t.conn, people, func(m population.Membership) int64 { return expiry(m) - peers.RenewalDays*daySeconds }); err != nil {
 			return err
 		}
-		return renewPopulation(ctx, t.conn)
+		return peers.RenewPopulation(ctx, t.conn)
 	})
 	if err == nil {
-		err = sleep(ctx, statisticsDelay)
+		err = drive.Sleep(ctx, statisticsDelay)
 	}
 	if err == nil {
 		t.stated, err = t.counters(ctx)
@@ -78,12 +81,12 @@ func (t *dayTable) load(ctx context.Context, people *population.Population, expi
 }
 
 // next returns the next write, with the expiry that a cluster would give it.
-func (t *dayTable) next() membership {
+func (t *dayTable) next() drive.Membership {
 	t.drawing.Lock()
 	defer t.drawing.Unlock()
 	t.writes++
 	m := t.day.Next()
-	return membership{uint32(m.User), uint32(m.Segment), time.Now().Unix() + defaultLifetime}
+	return drive.Membership{User: uint32(m.User), Segment: uint32(m.Segment), Expiry: time.Now().Unix() + defaultLifetime}
 }
 
 func (t *dayTable) counters(ctx context.Context) (c counters, err error) {
@@ -93,17 +96,17 @@ func (t *dayTable) counters(ctx context.Context) (c counters, err error) {
 }
 
 // stateCosts states what the writes since its last call have cost, if there were any.
-func (t *dayTable) stateCosts(ctx context.Context, subject string, found *jobsReport) error {
+func (t *dayTable) stateCosts(ctx context.Context, subject string, found *report.Jobs) error {
 	now, err := t.counters(ctx)
 	if err != nil || t.writes == 0 {
 		return err
 	}
 	of, updated := subject+", "+t.name+", ", now.updated-t.stated.updated
-	found.state(of+"rows inserted per write", (now.inserted-t.stated.inserted)/t.writes)
-	found.state(of+"rows updated per write", updated/t.writes)
-	found.state(of+"HOT share of updates", (now.hot-t.stated.hot)/max(1, updated))
-	found.state(of+"WAL bytes per write", (now.walBytes-t.stated.walBytes)/t.writes)
-	found.state(of+"PostgreSQL's CPU µs per write", (now.microseconds-t.stated.microseconds)/t.writes)
+	found.State(of+"rows inserted per write", (now.inserted-t.stated.inserted)/t.writes)
+	found.State(of+"rows updated per write", updated/t.writes)
+	found.State(of+"HOT share of updates", (now.hot-t.stated.hot)/max(1, updated))
+	found.State(of+"WAL bytes per write", (now.walBytes-t.stated.walBytes)/t.writes)
+	found.State(of+"PostgreSQL's CPU µs per write", (now.microseconds-t.stated.microseconds)/t.writes)
 	t.stated, t.writes = now, 0
 	return nil
 }

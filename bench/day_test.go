@@ -6,12 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"headcount/bench/internal/peers"
 	"headcount/internal/testenv"
 )
 
 // The run checks the counts and the tables itself.
 func TestDay(t *testing.T) {
-	if missing := cmp.Or(postgresMissing(), redisMissing()); missing != "" {
+	if missing := cmp.Or(peers.PostgresMissing(), peers.RedisMissing()); missing != "" {
 		testenv.LeaveOut(t, "the workload day", errors.New("it needs "+missing))
 		return
 	}

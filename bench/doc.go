@@ -17,10 +17,14 @@
 // It is a client of the HTTP API. load and check drive the cluster at --url, or start one, as the
 // others do: three `headcount serve` processes with the defaults of cluster.yml, see package local.
 //
+// This package has the commands, and the stores that they fill. Below internal, drive sends load and counts
+// the replies, peers has Redis, PostgreSQL, etcd and the handler that does nothing, audit is the comparison of check,
+// and report writes the figures.
+//
 // # How the load is made
 //
 // Each connection has one request under way. In a closed loop it sends the next after the reply.
-// With --rate, an open loop, requests are due at fixed instants; see [pace]. Users are drawn
+// With --rate, an open loop, requests are due at fixed instants; see [drive.Pace]. Users are drawn
 // uniformly, segments by Zipf's law, expiries uniformly within 14 days. The generator shares the
 // processors with what it measures.
 //

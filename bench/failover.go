@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"headcount/bench/internal/drive"
+	"headcount/bench/internal/report"
 	"headcount/bench/local"
 )
 
@@ -80,7 +82,7 @@ func (c *failoverCommand) validate() error {
 
 func (c *failoverCommand) starts() *local.Options { return &c.nodes }
 
-func (c *failoverCommand) run(ctx context.Context, errs io.Writer) (report, error) {
+func (c *failoverCommand) run(ctx context.Context, errs io.Writer) (report.Report, error) {
 	found := &failoverReport{Rate: c.rate, Connections: c.connections}
 	for _, f := range c.faults {
 		figures, err := c.measure(ctx, f, errs)
@@ -99,61 +101,49 @@ func (c *failoverCommand) measure(ctx context.Context, f fault, errs io.Writer) 
 		return figures, err
 	}
 	defer func() { err = errors.Join(err, cluster.Stop()) }()
-	writers, err := startWriters(ctx, cluster.Addresses(), c.connections, c.rate)
+	writers, err := drive.StartWriters(ctx, cluster.Addresses(), c.connections, c.rate)
 	if err != nil {
 		return figures, err
 	}
-	var watched []span
+	var watched []drive.Span
 	for i := 0; i < c.times && err == nil; i++ {
 		fmt.Fprintf(errs, "%s %d of %d\n", f.name, i+1, c.times)
-		var s span
+		var s drive.Span
 		s, err = f.happen(ctx, cluster)
 		watched = append(watched, s)
 	}
-	writers.stop()
+	writers.Stop()
 	if err != nil {
 		return figures, err
 	}
-	figures = writers.figures(f.name, watched)
-	figures.Counted, err = writers.counted(ctx)
+	figures.Kind = f.name
+	figures.Figures, figures.Sent, figures.GapsMilliseconds = writers.Figures(watched)
+	figures.Counted, err = writers.Counted(ctx)
 	return figures, err
 }
 
-// span is from a fault until its effect is over.
-type span struct{ from, to time.Time }
-
 // happen waits until the cluster is steady, lets the fault happen to its leader, and returns
 // when its effect is over.
-func (f fault) happen(ctx context.Context, cluster *local.Cluster) (s span, err error) {
+func (f fault) happen(ctx context.Context, cluster *local.Cluster) (s drive.Span, err error) {
 	steady, cancel := context.WithTimeout(ctx, steadyTimeout)
 	leader, err := cluster.AwaitSteady(steady, steadyFor)
 	cancel()
 	if err != nil {
 		return s, err
 	}
-	s.from = time.Now()
+	s.From = time.Now()
 	if err := cluster.Signal(leader, f.signal); err != nil {
 		return s, err
 	}
-	ended := s.from
+	ended := s.From
 	if f.lasts > 0 {
-		if err := sleep(ctx, f.lasts); err != nil {
+		if err := drive.Sleep(ctx, f.lasts); err != nil {
 			return s, err
 		}
 		err = cluster.Signal(leader, syscall.SIGCONT)
 	} else {
 		ended, err = cluster.Restart(ctx, leader, restartDelay)
 	}
-	s.to = ended.Add(afterFault)
-	return s, errors.Join(err, sleep(ctx, time.Until(s.to)))
-}
-
-// sleep ends early, with an error, when ctx does.
-func sleep(ctx context.Context, long time.Duration) error {
-	select {
-	case <-time.After(long):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	s.To = ended.Add(afterFault)
+	return s, errors.Join(err, drive.Sleep(ctx, time.Until(s.To)))
 }

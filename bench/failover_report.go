@@ -5,6 +5,9 @@ import (
 	"io"
 	"slices"
 	"strconv"
+
+	"headcount/bench/internal/drive"
+	"headcount/bench/internal/report"
 )
 
 // failoverReport is what the faults did, kind by kind.
@@ -17,7 +20,7 @@ type failoverReport struct {
 // failoverFigures are those of one kind of fault. Latencies are from when a write was due until
 // it was acknowledged, and trouble is that of single attempts.
 type failoverFigures struct {
-	figures
+	drive.Figures
 	Kind             string    `json:"kind"`
 	GapsMilliseconds []float64 `json:"gapsMilliseconds"` // without an acknowledgement, after each fault
 	Sent             uint64    `json:"sent"`             // writes, each repeated until it was acknowledged
@@ -32,30 +35,30 @@ func (f failoverFigures) good() bool {
 	return f.lost() == 0 && f.Counted <= f.Sent && f.Acknowledged > 0
 }
 
-func (r *failoverReport) failure() string {
+func (r *failoverReport) Failure() string {
 	if slices.ContainsFunc(r.Kinds, func(f failoverFigures) bool { return !f.good() }) {
 		return "acknowledged writes are lost, or the cluster has more than was sent"
 	}
 	return ""
 }
 
-// print writes what a person reads.
-func (r *failoverReport) print(out io.Writer) {
-	fmt.Fprintf(out, "%s writes/s due, %d writers\n", grouped(r.Rate), r.Connections)
+// Print writes what a person reads.
+func (r *failoverReport) Print(out io.Writer) {
+	fmt.Fprintf(out, "%s writes/s due, %d writers\n", report.Grouped(r.Rate), r.Connections)
 	rows := [][]string{{"leader", "times", "gap p50 ms", "p95 ms", "max ms", "sent", "acknowledged", "lost"}}
-	latencies := [][]string{heading("from when it was due")}
+	latencies := [][]string{report.Heading("from when it was due")}
 	for _, f := range r.Kinds {
 		gaps := slices.Sorted(slices.Values(f.GapsMilliseconds))
 		rows = append(rows, []string{
-			f.Kind, strconv.Itoa(len(gaps)), grouped(quantile(gaps, 0.5)), grouped(quantile(gaps, 0.95)), grouped(quantile(gaps, 1)),
-			grouped(float64(f.Sent)), grouped(float64(f.Acknowledged)), grouped(float64(f.lost())),
+			f.Kind, strconv.Itoa(len(gaps)), report.Grouped(quantile(gaps, 0.5)), report.Grouped(quantile(gaps, 0.95)), report.Grouped(quantile(gaps, 1)),
+			report.Grouped(float64(f.Sent)), report.Grouped(float64(f.Acknowledged)), report.Grouped(float64(f.lost())),
 		})
-		latencies = append(latencies, measured{f.Kind, []figures{f.figures}}.row())
+		latencies = append(latencies, report.Measured{Name: f.Kind, Runs: []drive.Figures{f.Figures}}.Row())
 	}
-	printTable(out, rows)
-	printTable(out, latencies)
+	report.PrintTable(out, rows)
+	report.PrintTable(out, latencies)
 	for _, f := range r.Kinds {
-		printTrouble(out, f.Kind+", repeated", f.figures)
+		report.PrintTrouble(out, f.Kind+", repeated", f.Figures)
 	}
 }
 

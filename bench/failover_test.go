@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/valyala/fasthttp"
+	"headcount/bench/internal/drive"
 )
 
 // Real nodes, really killed and stopped, and not one write lost.
@@ -65,55 +65,28 @@ func TestWritersRepeatAndALossShows(t *testing.T) {
 			w.WriteHeader(201)
 		}
 	})
-	w, err := startWriters(t.Context(), []string{server.Listener.Addr().String(), server.Listener.Addr().String()}, 4, 100)
+	w, err := drive.StartWriters(t.Context(), []string{server.Listener.Addr().String(), server.Listener.Addr().String()}, 4, 100)
 	if err != nil {
 		t.Fatal(err)
 	}
 	time.Sleep(time.Second)
-	w.stop()
-	f := w.figures("none", nil)
+	w.Stop()
+	var f failoverFigures
+	f.Figures, f.Sent, _ = w.Figures(nil)
 	if f.Acknowledged != f.Sent || f.Acknowledged != uint64(held.Load()) || f.Sent == 0 {
 		t.Errorf("%d sent, %d acknowledged, %d held", f.Sent, f.Acknowledged, held.Load())
 	}
-	for _, kind := range []string{"503 not applied", "504 outcome unknown", kindOf(fasthttp.ErrConnectionClosed)} {
+	for _, kind := range []string{"503 not applied", "504 outcome unknown", "connection closed instead of a reply"} {
 		if f.Trouble[kind] == nil {
 			t.Errorf("no %q in %v", kind, f.Trouble)
 		}
 	}
 	held.Add(-1)
-	if f.Counted, err = w.counted(t.Context()); err != nil || f.lost() != 1 || f.good() {
+	if f.Counted, err = w.Counted(t.Context()); err != nil || f.lost() != 1 || f.good() {
 		t.Errorf("one is missing, and %d are lost (%v)", f.lost(), err)
 	}
 	if f.Counted = f.Sent + 1; f.good() {
 		t.Error("the cluster has more than was sent, and that is good")
-	}
-}
-
-func TestTheGapIsTheLongestAroundTheFault(t *testing.T) {
-	began := time.Now().Add(-time.Hour)
-	at := func(ms ...int) (acks []time.Time) {
-		for _, m := range ms {
-			acks = append(acks, began.Add(time.Duration(m)*time.Millisecond))
-		}
-		return acks
-	}
-	after := int(afterFault.Milliseconds())
-	for name, c := range map[string]struct {
-		acks []time.Time
-		want int // ms; -1: an hour or so
-	}{
-		"right after it":              {at(0, 990, 1500, 1600, 1700), 510},
-		"later":                       {at(0, 990, 1010, 1600, 1700), 590},
-		"longer than what is watched": {at(990, 1000+after+5000), after + 5010},
-		"not before it":               {at(0, 999, 1001), 2},
-		"not when it is over":         {at(999, 1001, 1000+after, 1000+after+9000), after - 1},
-		"for ever":                    {at(0, 500), -1},
-		"nothing at all":              {nil, -1},
-	} {
-		got := gap(c.acks, span{began.Add(time.Second), began.Add(time.Second + afterFault)})
-		if want := time.Duration(c.want) * time.Millisecond; c.want >= 0 && got != want || c.want < 0 && got < 50*time.Minute {
-			t.Errorf("%s: %v, want %v", name, got, want)
-		}
 	}
 }
 

@@ -11,6 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"headcount/bench/internal/drive"
+	"headcount/bench/internal/peers"
+	"headcount/bench/internal/report"
 	"headcount/bench/local"
 )
 
@@ -46,10 +49,10 @@ func (c *growCommand) define(flags *flag.FlagSet) {
 }
 
 func (c *growCommand) validate() error {
-	if missing := postgresMissing(); c.nodes.Postgres == "auto" && missing != "" {
+	if missing := peers.PostgresMissing(); c.nodes.Postgres == "auto" && missing != "" {
 		return fmt.Errorf("--postgres auto: install %s", missing)
 	}
-	if missing := redisMissing(); c.has("redis") && missing != "" {
+	if missing := peers.RedisMissing(); c.has("redis") && missing != "" {
 		return fmt.Errorf("--only redis: install %s", missing)
 	}
 	return errors.Join(
@@ -58,12 +61,12 @@ func (c *growCommand) validate() error {
 	)
 }
 
-func (c *growCommand) run(ctx context.Context, errs io.Writer) (_ report, err error) {
+func (c *growCommand) run(ctx context.Context, errs io.Writer) (_ report.Report, err error) {
 	held := holding{populations[c.population].generate(c.scale), time.Now().Add(ahead).Unix()}
-	found := &jobsReport{progress: errs, About: strings.TrimSpace(fmt.Sprintf("%s: %s memberships of %s users, %d processors %s",
-		c.population, grouped(float64(held.people.Memberships)), grouped(float64(held.people.Users)), runtime.NumCPU(), &c.nodes.Settings))}
+	found := &report.Jobs{Progress: errs, About: strings.TrimSpace(fmt.Sprintf("%s: %s memberships of %s users, %d processors %s",
+		c.population, report.Grouped(float64(held.people.Memberships)), report.Grouped(float64(held.people.Users)), runtime.NumCPU(), &c.nodes.Settings))}
 	if c.has("redis") {
-		if found.note(c.measureRedis(ctx, held, found)); c.parts == "redis" {
+		if found.Note(c.measureRedis(ctx, held, found)); c.parts == "redis" {
 			return found, nil
 		}
 	}
@@ -78,7 +81,7 @@ func (c *growCommand) run(ctx context.Context, errs io.Writer) (_ report, err er
 	}
 	defer func() { err = errors.Join(err, w.close()) }()
 	if err := c.measureFill(ctx, w); err != nil {
-		found.note(err)
+		found.Note(err)
 		return found, nil
 	}
 	// The restore comes after the tick, so that the joins begin with no memory that expired memberships have left.
@@ -95,11 +98,11 @@ func (c *growCommand) run(ctx context.Context, errs io.Writer) (_ report, err er
 		{"joins", c.measureJoins},
 	} {
 		if c.has(part.name) && ctx.Err() == nil {
-			found.note(part.measure(ctx, w))
+			found.Note(part.measure(ctx, w))
 			w.statePeaks(part.name)
 		}
 	}
-	found.note(w.check(ctx))
+	found.Note(w.check(ctx))
 	return found, nil
 }
 
@@ -111,13 +114,13 @@ func (c *growCommand) measureFill(ctx context.Context, w *watched) error {
 	}); err != nil {
 		return err
 	}
-	w.found.wantNone("filling, failed bulk requests", w.filling().failed())
+	w.found.WantNone("filling, failed bulk requests", w.filling().Failed())
 	if w.cluster.PostgresURL() != "" {
 		began := time.Now()
 		if err := w.awaitCopy(ctx); err != nil {
 			return err
 		}
-		w.found.state("PostgreSQL catches up after the fill, s", time.Since(began).Seconds())
+		w.found.State("PostgreSQL catches up after the fill, s", time.Since(began).Seconds())
 	}
 	return w.stateShards(ctx, "after the fill")
 }
@@ -135,13 +138,13 @@ func (c *growCommand) measureWrites(ctx context.Context, full *watched) (err err
 		return err
 	}
 	defer func() { err = errors.Join(err, empty.close()) }()
-	var turns []turn
+	var turns []drive.Turn
 	for _, w := range []*watched{full, empty} {
 		j := w.additions(w.name, 0, turnConnections)
-		j.base, j.finish = empty.name, w.awaitCopy
-		turns = append(turns, turn{j})
+		j.Base, j.Finish = empty.name, w.awaitCopy
+		turns = append(turns, drive.Turn{j})
 	}
-	full.found.measure(ctx, fmt.Sprintf("single writes, %d connections", turnConnections), c.runs, c.duration, turns...)
+	full.found.Measure(ctx, fmt.Sprintf("single writes, %d connections", turnConnections), c.runs, c.duration, turns...)
 	return nil
 }
 
@@ -162,15 +165,15 @@ func (c *growCommand) measureJoins(ctx context.Context, w *watched) error {
 				return err
 			}
 		}
-		w.found.state(fmt.Sprintf("growing to %d nodes, s", c.to), settled.Sub(began).Seconds())
+		w.found.State(fmt.Sprintf("growing to %d nodes, s", c.to), settled.Sub(began).Seconds())
 		for i, after := range w.resident() {
 			former := before[i%len(before)] // a new node is compared with one of the first
 			if i < len(before) {
-				w.found.state(fmt.Sprintf("n%d, resident before the joins, MiB", i+1), former)
+				w.found.State(fmt.Sprintf("n%d, resident before the joins, MiB", i+1), former)
 			}
-			w.found.state(fmt.Sprintf("n%d, resident after the joins, MiB", i+1), after)
+			w.found.State(fmt.Sprintf("n%d, resident after the joins, MiB", i+1), after)
 			if former > 0 {
-				w.found.state(fmt.Sprintf("n%d, after / before", i+1), after/former)
+				w.found.State(fmt.Sprintf("n%d, after / before", i+1), after/former)
 			}
 		}
 		return w.stateShards(ctx, "after the joins")

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"headcount/bench/internal/drive"
 	"headcount/bench/local"
 )
 
@@ -26,8 +27,8 @@ var firstNodes = []int{0, 1, 2}
 func (c *growCommand) measureSnapshots(ctx context.Context, w *watched) error {
 	defer w.watchWriting(ctx, "renewing")()
 	node, err := c.measureSnapshot(ctx, w)
-	w.found.note(err)
-	w.found.note(c.measureWritesBesideSnapshots(ctx, w))
+	w.found.Note(err)
+	w.found.Note(c.measureWritesBesideSnapshots(ctx, w))
 	if err := w.awaitIdle(ctx, c.duration); err != nil {
 		return err
 	}
@@ -40,7 +41,7 @@ func (c *growCommand) measureSnapshots(ctx context.Context, w *watched) error {
 		if _, err := os.Stat(dir); err != nil {
 			late++
 		}
-		w.found.wantNone("snapshots that were finished before the kill", late)
+		w.found.WantNone("snapshots that were finished before the kill", late)
 		failed = errors.Join(failed, os.RemoveAll(dir))
 	})
 	if err != nil {
@@ -57,7 +58,7 @@ func (c *growCommand) measureSnapshot(ctx context.Context, w *watched) (node int
 	var file string
 	var began time.Time
 	var before time.Duration
-	used := func() time.Duration { return local.ProcessorTime(w.pids[node:node+1]) - before }
+	used := func() time.Duration { return local.ProcessorTime(w.Pids[node:node+1]) - before }
 	if err := w.snapshotBy(ctx, 1, firstNodes, w.addresses, func(n int, name string) {
 		node, file, began = n, w.shardPath(n, "snapshots", name, "state.bin"), time.Now()
 		before = used()
@@ -67,15 +68,15 @@ func (c *growCommand) measureSnapshot(ctx context.Context, w *watched) (node int
 	if err := w.look(ctx, "the snapshot ends", func() bool { _, name := w.snapshots(node); return name == "" }); err != nil {
 		return node, err
 	}
-	w.found.state("snapshot, s", time.Since(began).Seconds())
-	w.found.state("snapshot, processor s", used().Seconds())
-	awaitRest(ctx, w.pids[node:node+1])
-	w.found.state("snapshot and until its node is at rest, processor s", used().Seconds())
+	w.found.State("snapshot, s", time.Since(began).Seconds())
+	w.found.State("snapshot, processor s", used().Seconds())
+	drive.AwaitRest(ctx, w.Pids[node:node+1])
+	w.found.State("snapshot and until its node is at rest, processor s", used().Seconds())
 	info, err := os.Stat(file)
 	if err != nil {
 		return node, err
 	}
-	w.found.state("snapshot, MB", float64(info.Size())/1e6)
+	w.found.State("snapshot, MB", float64(info.Size())/1e6)
 	if err := w.awaitIdle(ctx, c.duration); err != nil {
 		return node, err
 	}
@@ -87,7 +88,7 @@ func (c *growCommand) measureSnapshot(ctx context.Context, w *watched) (node int
 	if err := exec.CommandContext(ctx, "cat", file).Run(); err != nil {
 		return node, fmt.Errorf("cat %s: %w", file, err)
 	}
-	w.found.state("cat of the snapshot, s", time.Since(began).Seconds())
+	w.found.State("cat of the snapshot, s", time.Since(began).Seconds())
 	return node, nil
 }
 
@@ -95,18 +96,18 @@ func (c *growCommand) measureSnapshot(ctx context.Context, w *watched) (node int
 // writes a snapshot, and another while none does. Each has a stretch of time at most.
 func (c *growCommand) measureWritesBesideSnapshots(ctx context.Context, w *watched) error {
 	stretch := 3 * time.Duration(c.runs) * c.duration
-	sets := map[bool]*workers{} // by whether a snapshot is being written
+	sets := map[bool]*drive.Workers{} // by whether a snapshot is being written
 	for _, busy := range []bool{true, false} {
 		set, err := w.openRenewals(ctx, w.addresses, 0, turnConnections)
 		if err != nil {
 			return err
 		}
-		defer set.close()
+		defer set.Close()
 		sets[busy] = set
 	}
 	err := w.snapshotBy(ctx, 1, firstNodes, w.addresses, func(int, string) {})
-	for busy := true; err == nil && sets[false].took < stretch; busy = w.writing() > 0 {
-		if left, began := stretch-sets[busy].took, time.Now(); left > 0 {
+	for busy := true; err == nil && sets[false].Took < stretch; busy = w.writing() > 0 {
+		if left, began := stretch-sets[busy].Took, time.Now(); left > 0 {
 			err = w.renewUntil(ctx, sets[busy], "a stretch of writes ends", func() bool { return w.writing() > 0 != busy || time.Since(began) >= left })
 		} else {
 			err = w.awaitIdle(ctx, c.duration)
@@ -116,11 +117,11 @@ func (c *growCommand) measureWritesBesideSnapshots(ctx context.Context, w *watch
 		return err
 	}
 	const subject = "single renewals, 64 connections"
-	during, _ := sets[true].figures()
-	after, _ := sets[false].figures()
-	w.found.add(subject, job{name: "while snapshots are written"}, during)
-	w.found.add(subject, job{name: "while none is"}, after)
-	w.found.state("single writes/s, while snapshots are written / while none is", during.WritesPerSecond/max(1, after.WritesPerSecond))
+	during, _ := sets[true].Figures()
+	after, _ := sets[false].Figures()
+	w.found.Add(subject, drive.Job{Name: "while snapshots are written"}, during)
+	w.found.Add(subject, drive.Job{Name: "while none is"}, after)
+	w.found.State("single writes/s, while snapshots are written / while none is", during.WritesPerSecond/max(1, after.WritesPerSecond))
 	return nil
 }
 
@@ -138,7 +139,7 @@ func (c *growCommand) measureHealing(ctx context.Context, w *watched) error {
 	if nodeID(follower) == status.Shards[0].Leader {
 		follower--
 	}
-	w.found.note(c.measureInstall(ctx, w, follower))
+	w.found.Note(c.measureInstall(ctx, w, follower))
 	w.statePeaks("the pause of " + nodeID(follower))
 	if err := w.awaitIdle(ctx, c.duration); err != nil {
 		return err
@@ -177,6 +178,6 @@ func (c *growCommand) measureInstall(ctx context.Context, w *watched, follower i
 		entry := name[:strings.LastIndexByte(name, '-')+1]
 		return slices.Contains(had, name) || !slices.ContainsFunc(offered, func(other string) bool { return strings.HasPrefix(other, entry) })
 	})
-	w.found.state("snapshots that the paused replica installed", float64(len(installed)))
+	w.found.State("snapshots that the paused replica installed", float64(len(installed)))
 	return nil
 }

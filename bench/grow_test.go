@@ -3,13 +3,14 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"headcount/bench/internal/peers"
+	"headcount/bench/internal/report"
 	"headcount/internal/testenv"
 )
 
@@ -23,7 +24,7 @@ func TestGrow(t *testing.T) {
 func TestGrowMeasuresUpkeep(t *testing.T) {
 	args := []string{"grow", "--population", "wide", "--scale", "0.0005", "--rate", "200", "--only", "tick,restart,backup", "--set", "cluster.bucket_width=1s"}
 	last := "nodes whose counts are all exact"
-	if missing := postgresMissing(); missing == "" {
+	if missing := peers.PostgresMissing(); missing == "" {
 		args, last = append(args, "--postgres", "auto"), "verify ends equal, s"
 	} else if !testing.Short() {
 		testenv.LeaveOut(t, "PostgreSQL", errors.New("it needs "+missing))
@@ -39,7 +40,7 @@ func TestGrowMeasuresUpkeep(t *testing.T) {
 
 func TestGrowMeasuresSnapshots(t *testing.T) {
 	parts, want := "snapshots,heal", map[string]float64{"snapshots that the paused replica installed": 1, "nodes whose counts are all exact": 3}
-	if missing := redisMissing(); missing == "" {
+	if missing := peers.RedisMissing(); missing == "" {
 		parts, want["Redis, memberships after the restart"] = parts+",redis", 50_000
 	} else if !testing.Short() {
 		testenv.LeaveOut(t, "Redis", errors.New("it needs "+missing))
@@ -63,7 +64,7 @@ func TestGrowMeasuresSnapshots(t *testing.T) {
 	}
 }
 
-func wantFacts(t *testing.T, found *jobsReport, want map[string]float64) {
+func wantFacts(t *testing.T, found *report.Jobs, want map[string]float64) {
 	t.Helper()
 	got := map[string]float64{}
 	for _, f := range found.Facts {
@@ -83,15 +84,5 @@ func TestTheFinalCountsAreChecked(t *testing.T) {
 		if err := checkCounts(t.Context(), server.URL, map[string]uint64{"a": 2, "b": 1}); (err == nil) != right {
 			t.Errorf("%s: %v", reply, err)
 		}
-	}
-}
-
-func TestWhatMustNotHappenFailsTheRun(t *testing.T) {
-	found := &jobsReport{progress: io.Discard}
-	if found.wantNone("failed writes", 0); found.failure() != "" {
-		t.Errorf("with none: %s", found.failure())
-	}
-	if found.wantNone("failed /readyz", 2); found.failure() != "these should be zero: failed /readyz" {
-		t.Errorf("with two: %q", found.failure())
 	}
 }

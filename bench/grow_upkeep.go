@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"headcount/bench/internal/drive"
 	"headcount/bench/local"
 	"headcount/client"
 )
@@ -26,29 +27,29 @@ func (c *growCommand) measureTick(ctx context.Context, w *watched) (err error) {
 	writing := 2 * float64(expiring) / w.filling().WritesPerSecond
 	due := ((time.Now().Unix()+int64(writing)+2)/width + 1) * width
 	first := w.reserve(expiring)
-	if err := w.writeInBulk(ctx, "expiring", "", w.found, expiring, func(i int) membership {
+	if err := w.writeInBulk(ctx, "expiring", "", w.found, expiring, func(i int) drive.Membership {
 		m := w.stranger(first + i)
-		m.expiry = due - 1
+		m.Expiry = due - 1
 		return m
 	}); err != nil {
 		return err
 	}
 	if time.Now().Unix() >= due {
-		fmt.Fprintln(w.found.progress, "some memberships had expired before they were written: the tick has less to remove")
+		fmt.Fprintln(w.found.Progress, "some memberships had expired before they were written: the tick has less to remove")
 	}
 	if err := w.client.Set(ctx, "tick.schedule", fmt.Sprintf("@every %ds", width)); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, w.client.Set(ctx, "tick.schedule", status.Tick.Schedule)) }()
-	if err := sleep(ctx, time.Until(time.Unix(due-1, 0))); err != nil {
+	if err := drive.Sleep(ctx, time.Until(time.Unix(due-1, 0))); err != nil {
 		return err
 	}
-	w.found.state("memberships that expire for the tick", float64(expiring))
+	w.found.State("memberships that expire for the tick", float64(expiring))
 	return w.beside(ctx, "ticking", c.rate, func() error {
 		if err := w.await(ctx, "the tick is over", func(s client.ClusterStatus) bool { return int64(s.Tick.Last) >= due }); err != nil {
 			return err
 		}
-		return sleep(ctx, time.Duration(c.runs)*c.duration) // the writes after a tick free its memory
+		return drive.Sleep(ctx, time.Duration(c.runs)*c.duration) // the writes after a tick free its memory
 	})
 }
 
@@ -76,7 +77,7 @@ func (c *growCommand) measureRestarts(ctx context.Context, w *watched) error {
 		if err != nil {
 			return err
 		}
-		w.found.state(fmt.Sprintf("restart of %d of %d nodes, s", len(ids), local.Nodes), settled.Sub(began).Seconds())
+		w.found.State(fmt.Sprintf("restart of %d of %d nodes, s", len(ids), local.Nodes), settled.Sub(began).Seconds())
 	}
 	return nil
 }
@@ -88,22 +89,22 @@ func (c *growCommand) measureBackup(ctx context.Context, w *watched) (err error)
 		return fmt.Errorf("headcount backup: %w: %s", err, said)
 	}
 	defer func() { err = errors.Join(err, os.Remove(file)) }()
-	w.found.state("backup, s", time.Since(began).Seconds())
+	w.found.State("backup, s", time.Since(began).Seconds())
 	info, err := os.Stat(file)
 	if err != nil {
 		return err
 	}
-	w.found.state("backup, MB", float64(info.Size())/1e6)
+	w.found.State("backup, MB", float64(info.Size())/1e6)
 	took, err := w.cluster.Restore(ctx, file)
 	if err != nil {
 		return err
 	}
-	w.found.state("headcount restore, s", took.Seconds())
+	w.found.State("headcount restore, s", took.Seconds())
 	w.refresh()
 	began = time.Now()
 	settled, err := w.awaitSettled(ctx)
 	if err == nil {
-		w.found.state("from the restore to full strength, s", settled.Sub(began).Seconds())
+		w.found.State("from the restore to full strength, s", settled.Sub(began).Seconds())
 	}
 	return err
 }

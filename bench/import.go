@@ -18,6 +18,7 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 
+	"headcount/bench/internal/report"
 	"headcount/bench/local"
 	"headcount/client"
 	"headcount/internal/child"
@@ -62,21 +63,21 @@ type importReport struct {
 	Runs []importRun `json:"runs"`
 }
 
-func (r *importReport) failure() string { return "" }
+func (r *importReport) Failure() string { return "" }
 
-func (r *importReport) print(out io.Writer) {
+func (r *importReport) Print(out io.Writer) {
 	fmt.Fprintf(out, "%d files in a folder, one node, %d processors; processor time and memory are the importer's\n", importParts, runtime.NumCPU())
 	rows := [][]string{{"", "created", "seconds", "rows/s", "processor s", "peak MiB"}}
 	for _, run := range r.Runs {
 		rows = append(rows, []string{
-			run.Name, grouped(float64(run.Created)), hundredths(run.Seconds), grouped(float64(run.Created) / run.Seconds),
-			hundredths(run.ProcessorSeconds), grouped(float64(run.PeakBytes) / (1 << 20)),
+			run.Name, report.Grouped(float64(run.Created)), report.Hundredths(run.Seconds), report.Grouped(float64(run.Created) / run.Seconds),
+			report.Hundredths(run.ProcessorSeconds), report.Grouped(float64(run.PeakBytes) / (1 << 20)),
 		})
 	}
-	printTable(out, rows)
+	report.PrintTable(out, rows)
 }
 
-func (c *importCommand) run(ctx context.Context, errs io.Writer) (report, error) {
+func (c *importCommand) run(ctx context.Context, errs io.Writer) (report.Report, error) {
 	found := &importReport{}
 	for _, rows := range []int{c.rows / 10, c.rows} {
 		if err := writeParts(c.folder("CSV", rows), c.folder("Parquet", rows), rows); err != nil {
@@ -152,19 +153,12 @@ func (c *importCommand) watch(ctx context.Context, args []string, kill func() bo
 			}
 			return run, err
 		case <-time.After(importLook):
-			run.PeakBytes = max(run.PeakBytes, peakMemory(command.Process.Pid))
+			// The usage that wait reports would include this program's memory at the fork.
+			run.PeakBytes = max(run.PeakBytes, local.PeakMemory(command.Process.Pid))
 			killed = killed || kill() && command.Process.Kill() == nil
 		}
 	}
 	return run, err
-}
-
-// peakMemory is 0 where there is no /proc. The usage that wait reports would include this program's memory at the fork.
-func peakMemory(pid int) (size int64) {
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	_, peak, _ := strings.Cut(string(status), "VmHWM:")
-	_, _ = fmt.Sscan(peak, &size)
-	return size << 10
 }
 
 // writeParts writes the same rows to two folders, as Spark would.

@@ -10,6 +10,9 @@ import (
 	"runtime"
 	"time"
 
+	"headcount/bench/internal/drive"
+	"headcount/bench/internal/peers"
+	"headcount/bench/internal/report"
 	"headcount/bench/local"
 	"headcount/tools"
 )
@@ -20,7 +23,7 @@ type loadCommand struct {
 	against     local.Options // what differs in the second cluster of a comparison
 	fill        int           // memberships that are written first
 	idle        time.Duration // for which the cluster is measured at rest; 0: it is not
-	load        workload
+	load        drive.Workload
 	connections int           // in all, spread over the nodes
 	duration    time.Duration // of each run
 	rate        float64       // requests/s of all connections; 0: a closed loop
@@ -32,7 +35,7 @@ type loadCommand struct {
 
 func (c *loadCommand) define(flags *flag.FlagSet) {
 	c.cluster.define(flags)
-	c.load.define(flags, 1_000_000)
+	defineWorkload(flags, &c.load, 1_000_000)
 	flags.StringVar(&c.against.Program, "against", "", "another headcount `program`: each run measures a cluster of --headcount and one of this, one after the other")
 	flags.StringVar(&c.against.Secure, "secure", "", "`locks`: each run measures a cluster without any, and one with tokens, or with tls on all ports as well, each beside a handler that does nothing")
 	flags.IntVar(&c.cluster.nodes.Nodes, "nodes", local.Nodes, "nodes of the cluster that is started")
@@ -42,10 +45,10 @@ func (c *loadCommand) define(flags *flag.FlagSet) {
 	flags.DurationVar(&c.idle, "idle", 0, "before the load, let the cluster settle for so `long`, then measure its processor time for as long again, and its memory")
 	flags.IntVar(&c.connections, "connections", 256, "connections in all, spread over the nodes")
 	flags.DurationVar(&c.duration, "duration", 10*time.Second, "how long the cluster is driven in each run; the baseline takes about as long again")
-	flags.BoolVar(&c.load.counts, "counts", false, "read the counts of all segments instead of writing; the handler that does nothing sends as many bytes")
+	flags.BoolVar(&c.load.Counts, "counts", false, "read the counts of all segments instead of writing; the handler that does nothing sends as many bytes")
 	flags.Float64Var(&c.rate, "rate", 0, "`requests` per second, due at fixed instants from which their latency counts; 0: each connection sends its next request after the last reply")
 	flags.Float64Var(&c.beside, "beside", 0, "with --counts: `writes` per second to the cluster all the while, also while the handler that does nothing is driven")
-	flags.Float64Var(&c.load.reads, "reads", 0, "`share` of the requests, from 0 to 1, that read the count of one segment instead of writing")
+	flags.Float64Var(&c.load.Reads, "reads", 0, "`share` of the requests, from 0 to 1, that read the count of one segment instead of writing")
 	flags.IntVar(&c.runs, "runs", 1, "how often to measure")
 	flags.StringVar(&c.htmlPath, "html", "", "write a page with the figures over time to this `file` too")
 	flags.BoolVar(&c.alone, "no-baseline", false, "do not measure the handler that does nothing")
@@ -54,7 +57,7 @@ func (c *loadCommand) define(flags *flag.FlagSet) {
 func (c *loadCommand) validate() error {
 	c.alone = c.alone || c.against.Program != "" || c.against.Secure == "tokens" || c.reshapes()
 	if c.cluster.urls != "" {
-		c.load.prefix = "bench-" // so that nobody else's segments are removed
+		c.load.Prefix = "bench-" // so that nobody else's segments are removed
 	}
 	switch {
 	case c.against.Program != "" && c.cluster.urls != "":
@@ -63,9 +66,9 @@ func (c *loadCommand) validate() error {
 		return errors.New("--secure is tokens or tls, and goes without --against and --url")
 	case c.cluster.urls != "" && (c.reshapes() || c.idle > 0 || c.fill > 0 || c.cluster.nodes.Nodes != local.Nodes):
 		return errors.New("--nodes, --against-nodes, --against-set, --fill and --idle are for clusters that are started: leave out --url")
-	case c.beside > 0 && !c.load.counts:
+	case c.beside > 0 && !c.load.Counts:
 		return errors.New("--beside writes while --counts reads: give both of them")
-	case c.load.counts && (c.load.reads > 0 || c.load.bulk > 0):
+	case c.load.Counts && (c.load.Reads > 0 || c.load.Bulk > 0):
 		return errors.New("--counts reads nothing else, and writes nothing: leave out --reads and --bulk")
 	}
 	if err := errors.Join(within("nodes", c.cluster.nodes.Nodes, 1, local.NodesMax), within("against-nodes", c.against.Nodes, 0, local.NodesMax)); err != nil {
@@ -73,17 +76,17 @@ func (c *loadCommand) validate() error {
 	}
 	most := max(c.connections, c.connections*c.against.Nodes/c.cluster.nodes.Nodes)
 	return errors.Join(
-		within("fill", c.fill, 0, usersMax), within("idle", c.idle, 0, durationMax),
-		c.cluster.validate(most), c.load.validate(most),
-		within("duration", c.duration, durationMin, durationMax), within("runs", c.runs, 1, runsMax),
-		within("rate", c.rate, 0, rateMax), within("beside", c.beside, 0, rateMax), within("reads", c.load.reads, 0, 0.99),
+		within("fill", c.fill, 0, drive.UsersMax), within("idle", c.idle, 0, drive.DurationMax),
+		c.cluster.validate(most), validateWorkload(&c.load, most),
+		within("duration", c.duration, durationMin, drive.DurationMax), within("runs", c.runs, 1, runsMax),
+		within("rate", c.rate, 0, rateMax), within("beside", c.beside, 0, rateMax), within("reads", c.load.Reads, 0, 0.99),
 	)
 }
 
 func (c *loadCommand) starts() *local.Options { return c.cluster.starts() }
 
-func (c *loadCommand) run(ctx context.Context, errs io.Writer) (report, error) {
-	if !c.load.counts || c.beside > 0 {
+func (c *loadCommand) run(ctx context.Context, errs io.Writer) (report.Report, error) {
+	if !c.load.Counts || c.beside > 0 {
 		defer c.cluster.tidy(ctx, c.load, errs)
 	}
 	found := &loadReport{About: c.about(), Elections: map[string][]uint64{}, compared: [2]string{"cluster", "empty"}}
@@ -106,7 +109,7 @@ func (c *loadCommand) run(ctx context.Context, errs io.Writer) (report, error) {
 		}
 	}
 	if c.htmlPath != "" {
-		return found, found.page.write(c.htmlPath, found)
+		return found, found.page.Write(c.htmlPath, found)
 	}
 	return found, nil
 }
@@ -115,19 +118,19 @@ func (c *loadCommand) run(ctx context.Context, errs io.Writer) (report, error) {
 func (c *loadCommand) about() string {
 	kind := "single POSTs"
 	switch {
-	case c.load.counts:
+	case c.load.Counts:
 		kind = "GET /segments/count"
-	case c.load.bulk > 0:
-		kind = fmt.Sprintf("%d records a request", c.load.bulk)
+	case c.load.Bulk > 0:
+		kind = fmt.Sprintf("%d records a request", c.load.Bulk)
 	}
-	if c.load.reads > 0 {
-		kind += fmt.Sprintf(", %g of them GET /segments/{title}/count", c.load.reads)
+	if c.load.Reads > 0 {
+		kind += fmt.Sprintf(", %g of them GET /segments/{title}/count", c.load.Reads)
 	}
 	if c.rate > 0 {
-		kind += fmt.Sprintf(", %s requests/s due", grouped(c.rate))
+		kind += fmt.Sprintf(", %s requests/s due", report.Grouped(c.rate))
 	}
 	return fmt.Sprintf("%d connections, %s, %s users, %d segments, %d processors, seed %d",
-		c.connections, kind, grouped(float64(c.load.users)), c.load.segments, runtime.NumCPU(), c.load.seed)
+		c.connections, kind, report.Grouped(float64(c.load.Users)), c.load.Segments, runtime.NumCPU(), c.load.Seed)
 }
 
 // measure is one run.
@@ -136,12 +139,12 @@ func (c *loadCommand) measure(ctx context.Context, name string, number int, foun
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, service.stop()) }()
+	defer func() { err = errors.Join(err, service.Stop()) }()
 	load := c.load
-	if err := load.sendAs(service.as); err != nil {
+	if err := load.SendAs(service.As); err != nil {
 		return err
 	}
-	load.seed += uint64(number) // or a cluster that stays would get the same again
+	load.Seed += uint64(number) // or a cluster that stays would get the same again
 	cluster, empty := &side{name: name, service: service}, (*side)(nil)
 	if cluster.idle, err = c.prepare(ctx, service, load); err != nil {
 		return err
@@ -153,13 +156,13 @@ func (c *loadCommand) measure(ctx context.Context, name string, number int, foun
 		}
 		var as tools.Credentials
 		if c.cluster.nodes.Secure == "tls" {
-			as = service.as
+			as = service.As
 		}
-		handlers, err := startEmptyAs(ctx, as, c.cluster.nodes.Port, len(addresses), replyBytes, "")
+		handlers, err := peers.StartEmpty(ctx, as, c.cluster.nodes.Port, len(addresses), replyBytes, "")
 		if err != nil {
 			return fmt.Errorf("the handler that does nothing: %w", err)
 		}
-		defer func() { err = errors.Join(err, handlers.stop()) }()
+		defer func() { err = errors.Join(err, handlers.Stop()) }()
 		empty = &side{name: emptyName(c.cluster.nodes), service: handlers}
 	}
 	if c.beside > 0 {
@@ -167,11 +170,11 @@ func (c *loadCommand) measure(ctx context.Context, name string, number int, foun
 		if err != nil {
 			return err
 		}
-		defer func() { found.Results.add("beside", end()) }()
+		defer func() { found.Results.Add("beside", end()) }()
 	}
 	var before leaders
 	if c.cluster.urls == "" {
-		if before, err = askLeaders(ctx, service.as, addresses); err != nil {
+		if before, err = askLeaders(ctx, service.As, addresses); err != nil {
 			return err
 		}
 	}
@@ -179,7 +182,7 @@ func (c *loadCommand) measure(ctx context.Context, name string, number int, foun
 		return err
 	}
 	if c.cluster.urls == "" {
-		after, err := askLeaders(ctx, service.as, addresses)
+		after, err := askLeaders(ctx, service.As, addresses)
 		if err != nil {
 			return err
 		}
@@ -198,17 +201,17 @@ func emptyName(beside local.Options) string {
 }
 
 // prepare writes what the cluster is to have before the load, and measures it at rest.
-func (c *loadCommand) prepare(ctx context.Context, cluster *service, load workload) (rest, error) {
+func (c *loadCommand) prepare(ctx context.Context, cluster *drive.Service, load drive.Workload) (drive.Rest, error) {
 	memberships := c.fill
-	if load.counts && c.cluster.urls == "" {
-		memberships = cmp.Or(memberships, load.users)
+	if load.Counts && c.cluster.urls == "" {
+		memberships = cmp.Or(memberships, load.Users)
 	}
-	load.bulk, load.reads, load.users = 1000, 0, max(load.users, memberships)
-	if _, err := fill(ctx, cluster, load, memberships); err != nil {
-		return rest{}, fmt.Errorf("filling the cluster: %w", err)
+	load.Bulk, load.Reads, load.Users = 1000, 0, max(load.Users, memberships)
+	if _, err := drive.Fill(ctx, cluster, load, memberships); err != nil {
+		return drive.Rest{}, fmt.Errorf("filling the cluster: %w", err)
 	}
 	if c.idle == 0 {
-		return rest{}, nil
+		return drive.Rest{}, nil
 	}
-	return measureRest(ctx, cluster, c.cluster.nodes.Nodes, c.idle)
+	return drive.MeasureRest(ctx, cluster, c.cluster.nodes.Nodes, c.idle)
 }

@@ -12,14 +12,14 @@ import (
 	"regexp"
 	"runtime"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/valyala/fasthttp"
-
+	"headcount/bench/internal/drive"
+	"headcount/bench/internal/peers"
 	"headcount/client/clienttest"
+	"headcount/tools"
 )
 
 // benchLoad runs a load for 300 ms over 8 connections.
@@ -30,8 +30,8 @@ func benchLoad(t *testing.T, args ...string) (exit int, printed string, found lo
 }
 
 // runsOf are the figures under a name.
-func (r *loadReport) runsOf(name string) []figures {
-	if m := r.Results.find(name); m != nil {
+func (r *loadReport) runsOf(name string) []drive.Figures {
+	if m := r.Results.Find(name); m != nil {
 		return m.Runs
 	}
 	return nil
@@ -142,7 +142,7 @@ func TestTheExitStatusTellsPromisedErrorsFromOthers(t *testing.T) {
 		{"503 unlabelled", func(w http.ResponseWriter) { w.WriteHeader(503) }, nil, exitFailed, "503 without a problem document"},
 		{"400", func(w http.ResponseWriter) { problem(w, 400) }, nil, exitFailed, "400"},
 		{"500", func(w http.ResponseWriter) { problem(w, 500) }, nil, exitFailed, "500"},
-		{"cut", func(http.ResponseWriter) { panic(http.ErrAbortHandler) }, nil, exitFailed, kindOf(fasthttp.ErrConnectionClosed)},
+		{"cut", func(http.ResponseWriter) { panic(http.ErrAbortHandler) }, nil, exitFailed, "connection closed instead of a reply"},
 		{"a rejected record", func(w http.ResponseWriter) {
 			io.WriteString(w, `{"created":1,"rejected":1,"rejections":[{"record":2,"reason":"too long"}]}`)
 		}, []string{"--bulk", "2"}, exitFailed, "record rejected"},
@@ -206,43 +206,6 @@ func TestTheTwoServicesTakeTurns(t *testing.T) {
 	}
 	if turns, slice = (&loadCommand{duration: 300 * time.Millisecond}).plan(cluster, nil); len(turns) != 1 || turns[0] != cluster || slice != 300*time.Millisecond {
 		t.Errorf("without a baseline: %v of %s", turns, slice)
-	}
-}
-
-// A stall is felt by every request that falls due in it, not only by those that are under way when
-// it begins: by as many as there are connections.
-func TestAStallIsFeltByAllThatFallDueInIt(t *testing.T) {
-	const rate, stall = 200, 300 * time.Millisecond
-	var requests atomic.Int64
-	var gate sync.Mutex
-	server := serve(t, func(http.ResponseWriter, *http.Request) {
-		gate.Lock()
-		defer gate.Unlock()
-		if requests.Add(1) == 20 {
-			time.Sleep(stall)
-		}
-	})
-	s := &service{open: openHTTP([]string{server.Listener.Addr().String()})}
-	w, err := openWorkers(t.Context(), s, workload{segments: 1, users: 1}, 2, time.Second)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer w.close()
-	p := newPace(rate, time.Second)
-	w.run(t.Context(), p)
-	total := w.total()
-	if p.scheduled() != rate || total.sent > rate || total.done != total.sent || len(total.trouble) > 0 {
-		t.Fatalf("%d scheduled, want %d; %d sent, %d done, trouble %v", p.scheduled(), rate, total.sent, total.done, total.trouble)
-	}
-	var slow uint64
-	for _, bar := range total.latency.Distribution() {
-		if bar.From >= (stall / 3).Microseconds() {
-			slow += uint64(bar.Count)
-		}
-	}
-	// On a slow machine more of them are, or are not sent at all.
-	if due := uint64(rate * (stall * 2 / 3).Seconds()); slow+rate-total.sent < due-2 {
-		t.Errorf("%d of %d requests waited for a third of the stall or longer, want %d", slow, total.sent, due)
 	}
 }
 
@@ -312,16 +275,16 @@ func TestCountsAreMeasuredBesideRepliesOfTheirSize(t *testing.T) {
 	if exit != exitGood || others.Load() > 0 || !strings.Contains(printed, "GET /segments/count") {
 		t.Fatalf("exit status %d, %d other requests:\n%s", exit, others.Load(), printed)
 	}
-	empty, err := startEmpty(t.Context(), testPort, 1, len(body), "")
+	empty, err := peers.StartEmpty(t.Context(), tools.Credentials{}, testPort, 1, len(body), "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := newConnection(fmt.Sprintf("127.0.0.1:%d", testPort+emptyPort), workload{}, time.Second)
-	if err := c.get("/"); err != nil || len(c.reply.Body()) != len(body) {
-		t.Errorf("the empty handler replies with %d bytes, want %d: %v", len(c.reply.Body()), len(body), err)
+	c := drive.NewConnection(fmt.Sprintf("127.0.0.1:%d", testPort+peers.EmptyPort), drive.Workload{}, time.Second)
+	if err := c.Get("/"); err != nil || len(c.Reply.Body()) != len(body) {
+		t.Errorf("the empty handler replies with %d bytes, want %d: %v", len(c.Reply.Body()), len(body), err)
 	}
-	c.close()
-	if err := empty.stop(); err != nil {
+	c.Close()
+	if err := empty.Stop(); err != nil {
 		t.Error(err)
 	}
 }

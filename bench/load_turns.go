@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"headcount/bench/internal/drive"
 )
 
 const (
@@ -17,10 +19,10 @@ const (
 // side is one of the two services that a run drives by turns.
 type side struct {
 	name    string
-	service *service
-	workers *workers // nil until its first turn
-	idle    rest
-	series  *series // nil: not kept
+	service *drive.Service
+	workers *drive.Workers // nil until its first turn
+	idle    drive.Rest
+	series  *drive.Series // nil: not kept
 }
 
 // plan cuts the duration into slices and lists whose turn each is. The empty handler has the
@@ -41,25 +43,25 @@ func (c *loadCommand) plan(cluster, empty *side) (turns []*side, slice time.Dura
 }
 
 // takeTurns drives the cluster and the empty handler by turns, if there is one.
-func (c *loadCommand) takeTurns(ctx context.Context, load workload, cluster, empty *side) error {
+func (c *loadCommand) takeTurns(ctx context.Context, load drive.Workload, cluster, empty *side) error {
 	turns, slice := c.plan(cluster, empty)
 	long := time.Duration(len(turns)) * slice
 	if c.htmlPath != "" {
-		cluster.series = newSeries(long)
+		cluster.series = drive.NewSeries(long)
 		if empty != nil {
-			empty.series = newSeries(long)
+			empty.series = drive.NewSeries(long)
 		}
 	}
 	for i, s := range turns {
 		if s.workers == nil {
 			var err error
-			if s.workers, err = openWorkers(ctx, s.service, load, c.connections, long); err != nil {
+			if s.workers, err = drive.OpenWorkers(ctx, s.service, load, c.connections, long); err != nil {
 				return err
 			}
-			defer s.workers.close()
-			s.workers.keep(s.series)
+			defer s.workers.Close()
+			s.workers.Keep(s.series)
 		}
-		s.workers.run(ctx, newPace(c.rate, slice))
+		s.workers.Run(ctx, drive.NewPace(c.rate, slice))
 		if ctx.Err() != nil {
 			return fmt.Errorf("interrupted in slice %d of %d", i+1, len(turns))
 		}
@@ -68,42 +70,42 @@ func (c *loadCommand) takeTurns(ctx context.Context, load workload, cluster, emp
 }
 
 // writeBeside writes to the cluster at a fixed rate until end is called.
-func (c *loadCommand) writeBeside(ctx context.Context, cluster *service, load workload) (end func() figures, err error) {
-	load.counts = false
-	load.seed = ^load.seed
-	long := 3 * durationMax // longer than any measurement that it is beside
-	w, err := openWorkers(ctx, cluster, load, besideConnections, long)
+func (c *loadCommand) writeBeside(ctx context.Context, cluster *drive.Service, load drive.Workload) (end func() drive.Figures, err error) {
+	load.Counts = false
+	load.Seed = ^load.Seed
+	long := 3 * drive.DurationMax // longer than any measurement that it is beside
+	w, err := drive.OpenWorkers(ctx, cluster, load, besideConnections, long)
 	if err != nil {
 		return nil, err
 	}
-	p := newPace(c.beside, long)
+	p := drive.NewPace(c.beside, long)
 	ended := make(chan struct{})
 	go func() {
-		w.run(ctx, p)
+		w.Run(ctx, p)
 		close(ended)
 	}()
-	return func() figures {
-		p.stop()
+	return func() drive.Figures {
+		p.Stop()
 		<-ended
-		w.close()
-		f, _ := w.figures()
+		w.Close()
+		f, _ := w.Figures()
 		return f
 	}, nil
 }
 
 // replyBytes is how much the handler that does nothing must send to be comparable: for counts,
 // as much as the cluster does now.
-func replyBytes(address string, load workload) (int, error) {
-	if !load.counts {
+func replyBytes(address string, load drive.Workload) (int, error) {
+	if !load.Counts {
 		return 0, nil
 	}
-	c := newConnection(address, load, replyTimeout)
-	defer c.close()
-	if err := c.get("/segments/count"); err != nil {
+	c := drive.NewConnection(address, load, drive.ReplyTimeout)
+	defer c.Close()
+	if err := c.Get("/segments/count"); err != nil {
 		return 0, fmt.Errorf("reading the counts: %w", err)
 	}
-	if c.reply.StatusCode() != 200 {
-		return 0, fmt.Errorf("reading the counts: status %d: %s", c.reply.StatusCode(), c.reply.Body())
+	if c.Reply.StatusCode() != 200 {
+		return 0, fmt.Errorf("reading the counts: status %d: %s", c.Reply.StatusCode(), c.Reply.Body())
 	}
-	return len(c.reply.Body()), nil
+	return len(c.Reply.Body()), nil
 }

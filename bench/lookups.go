@@ -14,6 +14,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"headcount/bench/internal/drive"
+	"headcount/bench/internal/peers"
+	"headcount/bench/internal/report"
 	"headcount/bench/local"
 	"headcount/internal/population"
 )
@@ -51,55 +54,57 @@ func (c *lookupsCommand) validate() error {
 	}
 	c.nodes.Settings = local.Settings{
 		"cluster": {fmt.Sprint("segments_max: ", lookupSegmentsMax)},
-		"write":   {fmt.Sprint("timeout: ", replyTimeout-time.Second)}, // so that a slow program has a rate, and not only time-outs
+		"write":   {fmt.Sprint("timeout: ", drive.ReplyTimeout-time.Second)}, // so that a slow program has a rate, and not only time-outs
 	}.With(c.nodes.Settings)
 	return errors.Join(c.storeOptions.validate(thisProgram, otherProgram, "redis"), within("memberships", c.memberships, 10_000, heldMax))
 }
 
-func (c *lookupsCommand) run(ctx context.Context, errs io.Writer) (report, error) {
-	found := &jobsReport{progress: errs, About: fmt.Sprintf("%s memberships, %d for each user, %d connections, %d turns of %s, %d processors %s",
-		grouped(float64(c.memberships)), population.SegmentsPerUser, turnConnections, c.runs, c.duration, runtime.NumCPU(), &c.nodes.Settings)}
+func (c *lookupsCommand) run(ctx context.Context, errs io.Writer) (report.Report, error) {
+	found := &report.Jobs{Progress: errs, About: fmt.Sprintf("%s memberships, %d for each user, %d connections, %d turns of %s, %d processors %s",
+		report.Grouped(float64(c.memberships)), population.SegmentsPerUser, turnConnections, c.runs, c.duration, runtime.NumCPU(), &c.nodes.Settings)}
 	if c.has(thisProgram) {
-		found.note(c.measure(ctx, thisProgram, c.startCluster, found))
+		found.Note(c.measure(ctx, thisProgram, c.startCluster, found))
 	}
 	if c.has(otherProgram) && c.against != "" {
-		found.note(c.measure(ctx, otherProgram, c.startCluster, found))
+		found.Note(c.measure(ctx, otherProgram, c.startCluster, found))
 	}
-	if missing := redisMissing(); c.has("redis") && missing != "" {
+	if missing := peers.RedisMissing(); c.has("redis") && missing != "" {
 		found.About += "\nRedis is left out: install " + missing
 	} else if c.has("redis") {
-		found.note(c.measure(ctx, "redis", c.startRedis, found))
+		found.Note(c.measure(ctx, "redis", c.startRedis, found))
 	}
-	found.note(ctx.Err())
+	found.Note(ctx.Err())
 	return found, nil
 }
 
 // measure runs one store of a system for each number of segments, and has them take turns.
-func (c *lookupsCommand) measure(ctx context.Context, system string, start func(context.Context, string, int) (*store, error), found *jobsReport) (err error) {
-	name := func(segments int) string { return fmt.Sprintf("%s, %s segments", system, grouped(float64(segments))) }
-	var lookups, erasures []turn
+func (c *lookupsCommand) measure(ctx context.Context, system string, start func(context.Context, string, int) (*store, error), found *report.Jobs) (err error) {
+	name := func(segments int) string {
+		return fmt.Sprintf("%s, %s segments", system, report.Grouped(float64(segments)))
+	}
+	var lookups, erasures []drive.Turn
 	for number, segments := range c.segments {
 		s, startErr := start(ctx, system, number)
 		if startErr != nil {
 			return startErr
 		}
-		defer func() { err = errors.Join(err, s.stop()) }()
+		defer func() { err = errors.Join(err, s.Stop()) }()
 		s.name = name(segments)
 		s.holding = holding{population.Skewed(c.memberships/population.SegmentsPerUser, segments), time.Now().Unix()}
 		if err := s.fill(ctx, "", found); err != nil {
 			return err
 		}
 		lookUp, erase := s.job(s.name, s.lookUp, turnConnections), s.job(s.name, s.erase, turnConnections)
-		lookUp.base, erase.base = name(c.segments[0]), name(c.segments[0])
+		lookUp.Base, erase.Base = name(c.segments[0]), name(c.segments[0])
 		// Every erasure finds its user, and half of the users stay.
 		var erased atomic.Uint32
-		erase.load.source = func() membership { return membership{user: erased.Add(1) - 1} }
-		erase.most = s.people.Users / 2 / c.runs
-		lookups = append(lookups, turn{lookUp, s.renewals(s.name+", writes beside them", besideLookups, turnConnections)})
-		erasures = append(erasures, turn{erase})
+		erase.Load.Source = func() drive.Membership { return drive.Membership{User: erased.Add(1) - 1} }
+		erase.Most = s.people.Users / 2 / c.runs
+		lookups = append(lookups, drive.Turn{lookUp, s.renewals(s.name+", writes beside them", besideLookups, turnConnections)})
+		erasures = append(erasures, drive.Turn{erase})
 	}
-	found.measure(ctx, "lookups", c.runs, c.duration, lookups...)
-	found.measure(ctx, "erasures", c.runs, c.duration, erasures...)
+	found.Measure(ctx, "lookups", c.runs, c.duration, lookups...)
+	found.Measure(ctx, "erasures", c.runs, c.duration, erasures...)
 	return nil
 }
 
@@ -110,10 +115,10 @@ func (o *storeOptions) startRedis(ctx context.Context, name string, number int) 
 	if err != nil {
 		return nil, err
 	}
-	redis := redisServer{Port: o.nodes.Port + number, Dir: dir}
-	s, err := redis.start(ctx, addToUser, "--appendonly", "yes", "--appendfsync", "always")
+	redis := peers.Redis{Port: o.nodes.Port + number, Dir: dir}
+	s, err := redis.Start(ctx, peers.AddToUser, "--appendonly", "yes", "--appendfsync", "always")
 	if err != nil {
 		return nil, err
 	}
-	return &store{service: s, lookUp: redis.opener(listUser, nil), erase: redis.opener(deleteUser, nil)}, nil
+	return &store{Service: s, lookUp: redis.Opener(peers.ListUser, nil), erase: redis.Opener(peers.DeleteUser, nil)}, nil
 }

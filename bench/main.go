@@ -10,6 +10,8 @@ import (
 	"os/signal"
 	"syscall"
 
+	"headcount/bench/internal/peers"
+	"headcount/bench/internal/report"
 	"headcount/bench/local"
 )
 
@@ -39,13 +41,7 @@ type command interface {
 	define(flags *flag.FlagSet)
 	validate() error
 	starts() *local.Options // the nodes that it starts; nil: none
-	run(ctx context.Context, errs io.Writer) (report, error)
-}
-
-// report is what a command found out.
-type report interface {
-	print(out io.Writer)
-	failure() string // "" where all is well
+	run(ctx context.Context, errs io.Writer) (report.Report, error)
 }
 
 func main() {
@@ -82,8 +78,8 @@ func run(ctx context.Context, args []string, out, errs io.Writer) int {
 		c = &importCommand{}
 	case "grow":
 		c = &growCommand{}
-	case emptyCommand:
-		if err := serveEmpty(ctx, args[1:]); err != nil {
+	case peers.EmptyCommand:
+		if err := peers.ServeEmpty(ctx, args[1:]); err != nil {
 			fmt.Fprintln(errs, "bench:", err)
 			return exitFailed
 		}
@@ -104,11 +100,11 @@ func run(ctx context.Context, args []string, out, errs io.Writer) int {
 	}
 	found, err := measure(ctx, c, errs)
 	if err == nil {
-		found.print(out)
-		err = writeJSON(*jsonPath, found)
+		found.Print(out)
+		err = report.WriteJSON(*jsonPath, found)
 	}
-	if err == nil && found.failure() != "" {
-		err = fmt.Errorf("%s: see above", found.failure())
+	if err == nil && found.Failure() != "" {
+		err = fmt.Errorf("%s: see above", found.Failure())
 	}
 	if err != nil {
 		fmt.Fprintln(errs, "bench:", err)
@@ -118,7 +114,7 @@ func run(ctx context.Context, args []string, out, errs io.Writer) int {
 }
 
 // measure runs the command, with a directory and a program for the nodes that it starts.
-func measure(ctx context.Context, c command, errs io.Writer) (_ report, err error) {
+func measure(ctx context.Context, c command, errs io.Writer) (_ report.Report, err error) {
 	if nodes := c.starts(); nodes != nil {
 		remove, err := nodes.Prepare(ctx)
 		if err != nil {

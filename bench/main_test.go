@@ -9,11 +9,14 @@ import (
 	"path/filepath"
 	"strconv"
 	"testing"
+
+	"headcount/bench/internal/peers"
+	"headcount/bench/internal/report"
 )
 
 // TestMain lets the test binary be what a load starts as its empty handlers.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && os.Args[1] == emptyCommand {
+	if len(os.Args) > 1 && os.Args[1] == peers.EmptyCommand {
 		main()
 	}
 	// With the profile, building headcount would compile every package a second time.
@@ -33,7 +36,7 @@ var secondPort = testPort + 60
 
 // bench runs a command and returns its exit status and what it printed. The figures that it wrote
 // are read into the report; nil: none are to be.
-func bench(t *testing.T, found report, args ...string) (exit int, printed string) {
+func bench(t *testing.T, found report.Report, args ...string) (exit int, printed string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "figures.json")
 	args = append(args, "--json", file, "--port", strconv.Itoa(testPort))

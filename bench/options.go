@@ -2,19 +2,20 @@ package main
 
 import (
 	"cmp"
-	"crypto/tls"
+	"context"
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 
+	"headcount/bench/internal/drive"
 	"headcount/bench/local"
-	"headcount/internal/population"
+	"headcount/client"
 	"headcount/tools"
 )
 
@@ -22,9 +23,7 @@ import (
 const (
 	connectionsMax = 16_384
 	durationMin    = 100 * time.Millisecond
-	durationMax    = time.Hour
 	segmentsMax    = 10_000
-	usersMax       = 1_000_000_000
 	bulkMax        = 10_000
 	runsMax        = 100
 	rateMax        = 10_000_000 // requests/s
@@ -33,68 +32,22 @@ const (
 	recordsMax = 10_000_000
 )
 
-// workload is what requests have in them.
-type workload struct {
-	segments int
-	users    int
-	bulk     int     // records of a request; 0: single POSTs
-	counts   bool    // GET /segments/count instead of writes
-	reads    float64 // share of the requests that read the count of one segment
-	prefix   string  // of all names
-	seed     uint64  // of what is drawn; the same seed sends the same memberships
-	inOrder  bool    // users are not drawn: each comes once
-
-	defaultLifetime bool // a cluster is sent no expiries
-
-	people *population.Population // whose IDs and titles are used; nil: numbers behind the prefix
-	source func() membership      // what all workers send in place of what they draw; nil: nothing
-
-	as  tools.Credentials
-	tls *tls.Config // made of them
+// defineWorkload adds the flags that say what is written.
+func defineWorkload(flags *flag.FlagSet, w *drive.Workload, users int) {
+	flags.IntVar(&w.Segments, "segments", 300, "segments, drawn by Zipf's law")
+	flags.IntVar(&w.Users, "users", users, "users, drawn uniformly")
+	flags.IntVar(&w.Bulk, "bulk", 0, "`records` of a request as application/x-ndjson; 0: single POSTs")
+	flags.Uint64Var(&w.Seed, "seed", 0, "draws the same memberships again; 0: new ones")
 }
 
-// sendAs has the requests sent with credentials.
-func (w *workload) sendAs(as tools.Credentials) (err error) {
-	w.as = as
-	w.tls, err = as.TLS()
-	return err
-}
-
-// define adds the flags that say what is written.
-func (w *workload) define(flags *flag.FlagSet, users int) {
-	flags.IntVar(&w.segments, "segments", 300, "segments, drawn by Zipf's law")
-	flags.IntVar(&w.users, "users", users, "users, drawn uniformly")
-	flags.IntVar(&w.bulk, "bulk", 0, "`records` of a request as application/x-ndjson; 0: single POSTs")
-	flags.Uint64Var(&w.seed, "seed", 0, "draws the same memberships again; 0: new ones")
-}
-
-func (w *workload) validate(connections int) error {
-	for w.seed == 0 {
-		w.seed = rand.Uint64()
+func validateWorkload(w *drive.Workload, connections int) error {
+	for w.Seed == 0 {
+		w.Seed = rand.Uint64()
 	}
-	if records := connections * w.bulk; records > recordsMax {
+	if records := connections * w.Bulk; records > recordsMax {
 		return fmt.Errorf("--connections times --bulk is %d records in memory: give at most %d", records, recordsMax)
 	}
-	return errors.Join(within("segments", w.segments, 1, segmentsMax), within("users", w.users, 1, usersMax), within("bulk", w.bulk, 0, bulkMax))
-}
-
-// records of one request.
-func (w *workload) records() int { return max(1, w.bulk) }
-
-// appendID appends the ID of a membership's user.
-func (w *workload) appendID(to []byte, m membership) []byte {
-	if w.people != nil {
-		return population.AppendID(to, int(m.user))
-	}
-	return strconv.AppendUint(append(append(to, w.prefix...), 'u'), uint64(m.user), 10)
-}
-
-// appendTitle appends the title of a membership's segment.
-func (w *workload) appendTitle(to []byte, m membership) []byte {
-	if w.people != nil {
-		return append(to, w.people.Titles[m.segment]...)
-	}
-	return strconv.AppendUint(append(append(to, w.prefix...), 's'), uint64(m.segment), 10)
+	return errors.Join(within("segments", w.Segments, 1, segmentsMax), within("users", w.Users, 1, drive.UsersMax), within("bulk", w.Bulk, 0, bulkMax))
 }
 
 // within returns an error for a flag's value that is out of its bounds.
@@ -180,4 +133,30 @@ func validatePopulation(name string, scale float64) error {
 		return fmt.Errorf("--population: there is no %q: give pair or wide", name)
 	}
 	return within("scale", scale, 0.0001, 2)
+}
+
+// start returns the cluster at the URLs, or starts one.
+func (c *clusterOptions) start(ctx context.Context) (s *drive.Service, addresses []string, err error) {
+	if len(c.addresses) > 0 {
+		return &drive.Service{As: tools.EnvironmentCredentials(), Open: drive.OpenHTTP(c.addresses), Stop: func() error { return nil }}, c.addresses, nil
+	}
+	return drive.StartCluster(ctx, c.nodes)
+}
+
+// tidy removes the segments of a workload from a cluster that stays, also after an interruption. The
+// measurement holds whether that works or not.
+func (c *clusterOptions) tidy(ctx context.Context, w drive.Workload, errs io.Writer) {
+	if c.urls == "" || c.keep {
+		return
+	}
+	headcount, err := tools.EnvironmentCredentials().Dial(c.urls, client.Options{RetriesMax: 3})
+	if err == nil {
+		defer headcount.Close()
+	}
+	for segment := 0; err == nil && segment < w.Segments; segment++ {
+		_, err = headcount.Empty(context.WithoutCancel(ctx), fmt.Sprintf("%ss%d", w.Prefix, segment))
+	}
+	if err != nil {
+		fmt.Fprintf(errs, "segments whose titles begin with %q may be left: %v\n", w.Prefix, err)
+	}
 }

@@ -58,7 +58,7 @@ func TestOptionsHaveDefaults(t *testing.T) {
 	if want := []string{"10.0.0.1:8000", "10.0.0.2:80"}; !slices.Equal(c.cluster.addresses, want) {
 		t.Errorf("addresses %q, want %q", c.cluster.addresses, want)
 	}
-	if c.alone || c.connections != 256 || c.load.records() != 1 || c.load.seed == 0 {
+	if c.alone || c.connections != 256 || c.load.Records() != 1 || c.load.Seed == 0 {
 		t.Errorf("%+v", c)
 	}
 }

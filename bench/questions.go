@@ -12,6 +12,8 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"headcount/bench/internal/drive"
+	"headcount/bench/internal/report"
 	"headcount/internal/audience"
 	"headcount/internal/population"
 )
@@ -80,7 +82,7 @@ func answered(questions []question, people *population.Population, filled int64)
 }
 
 func (q question) String() string {
-	return fmt.Sprintf("%s%s (%s users)", map[form]string{later: "in a week, ", ranking: "ranking of "}[q.form], q.text, grouped(float64(q.want.Users)))
+	return fmt.Sprintf("%s%s (%s users)", map[form]string{later: "in a week, ", ranking: "ranking of "}[q.form], q.text, report.Grouped(float64(q.want.Users)))
 }
 
 // segmentCount is a line of a ranking.
@@ -103,7 +105,7 @@ func (q question) top() (top []segmentCount) {
 }
 
 // audienceCall asks the question at /audience.
-func (q question) audienceCall() call {
+func (q question) audienceCall() drive.Call {
 	path, parameters := "/audience/count?", url.Values{"q": {q.text}}
 	switch q.form {
 	case later:
@@ -113,7 +115,7 @@ func (q question) audienceCall() call {
 		parameters.Set("limit", strconv.Itoa(rankLimit))
 	}
 	top := q.top()
-	return call{fasthttp.MethodGet, path + parameters.Encode(), func(reply []byte) error {
+	return drive.Call{Method: fasthttp.MethodGet, Path: path + parameters.Encode(), Check: func(reply []byte) error {
 		var got struct {
 			UsersCount int64
 			Segments   []segmentCount
@@ -126,8 +128,8 @@ func (q question) audienceCall() call {
 }
 
 // overlapCall asks for the overlap of the two segments of a question of that form.
-func (q question) overlapCall() call {
-	return call{fasthttp.MethodGet, "/segments/overlap?titles=" + strings.Join(q.query.Expr.Titles, ","), func(reply []byte) error {
+func (q question) overlapCall() drive.Call {
+	return drive.Call{Method: fasthttp.MethodGet, Path: "/segments/overlap?titles=" + strings.Join(q.query.Expr.Titles, ","), Check: func(reply []byte) error {
 		var got struct{ Intersection, Union int64 }
 		if json.Unmarshal(reply, &got) != nil || got.Intersection != q.want.Users || got.Union != q.want.Sizes[0]+q.want.Sizes[1]-q.want.Users {
 			return fmt.Errorf("overlap of %s: %s", q, reply)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"flag"
@@ -12,6 +13,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/valyala/fasthttp"
+
+	"headcount/bench/internal/drive"
+	"headcount/bench/internal/report"
 	"headcount/bench/local"
 	"headcount/internal/population"
 )
@@ -28,7 +33,6 @@ const (
 
 	bulkRecords      = 1000
 	turnConnections  = 64
-	fillAttemptsMax  = 10     // of one request
 	fillPerSecondMin = 50_000 // a slower fill is cut short
 )
 
@@ -59,7 +63,7 @@ func (o *storeOptions) validate(parts ...string) error {
 			return fmt.Errorf("--only: there is no %q: give some of %s", part, strings.Join(parts, ", "))
 		}
 	}
-	return errors.Join(within("runs", o.runs, 1, runsMax), within("duration", o.duration, durationMin, durationMax))
+	return errors.Join(within("runs", o.runs, 1, runsMax), within("duration", o.duration, durationMin, drive.DurationMax))
 }
 
 func (o *storeOptions) starts() *local.Options { return &o.nodes }
@@ -71,9 +75,9 @@ func (o *storeOptions) has(parts ...string) bool {
 
 // store is a running service that is to hold a population.
 type store struct {
-	*service      // its senders write
-	lookUp, erase opener
-	addresses     []string // of its nodes, if it is a cluster
+	*drive.Service // its senders write
+	lookUp, erase  drive.Opener
+	addresses      []string // of its nodes, if it is a cluster
 
 	name string
 	holding
@@ -92,110 +96,74 @@ func (o *storeOptions) startCluster(ctx context.Context, name string, number int
 	if name == otherProgram {
 		nodes.Program = o.against
 	}
-	s, addresses, err := (&clusterOptions{nodes: nodes}).start(ctx)
+	s, addresses, err := drive.StartCluster(ctx, nodes)
 	if err != nil {
 		return nil, err
 	}
-	return &store{service: s, addresses: addresses, lookUp: openCalls(addresses, lookUpUser), erase: openCalls(addresses, eraseUser)}, nil
+	return &store{Service: s, addresses: addresses, lookUp: drive.OpenCalls(addresses, lookUpUser), erase: drive.OpenCalls(addresses, eraseUser)}, nil
 }
 
 // job has the store's users drawn uniformly, and its segments by Zipf's law.
-func (s *store) job(name string, open opener, connections int) job {
-	load := workload{people: s.people, users: s.people.Users, segments: min(len(s.people.Titles), segmentsMax), seed: rand.Uint64()}
-	return job{name: name, pids: s.pids, open: open, load: load, connections: connections}
+func (s *store) job(name string, open drive.Opener, connections int) drive.Job {
+	load := drive.Workload{People: s.people, Users: s.people.Users, Segments: min(len(s.people.Titles), segmentsMax), Seed: rand.Uint64()}
+	return drive.Job{Name: name, Pids: s.Pids, Open: open, Load: load, Connections: connections}
 }
 
 // renewals is a job that extends memberships of the population at a fixed rate. They do not change who is in a segment now.
-func (s *store) renewals(name string, rate float64, connections int) job {
-	j := s.job(name, s.open, connections)
-	j.rate = rate
-	j.load.source = func() membership {
+func (s *store) renewals(name string, rate float64, connections int) drive.Job {
+	j := s.job(name, s.Open, connections)
+	j.Rate = rate
+	j.Load.Source = func() drive.Membership {
 		m := s.people.At(rand.IntN(s.people.Memberships))
-		return membership{uint32(m.User), uint32(m.Segment), time.Now().Unix() + population.LifetimeMax}
+		return drive.Membership{User: uint32(m.User), Segment: uint32(m.Segment), Expiry: time.Now().Unix() + population.LifetimeMax}
 	}
 	return j
 }
 
 // fill writes the population in bulk, and adds what that took to the report. It fails if memberships are missing.
-func (s *store) fill(ctx context.Context, base string, found *jobsReport) error {
-	fmt.Fprintf(found.progress, "filling %s with %s memberships\n", s.name, grouped(float64(s.people.Memberships)))
-	err := s.writeInBulk(ctx, s.name, base, found, s.people.Memberships, func(i int) membership {
+func (s *store) fill(ctx context.Context, base string, found *report.Jobs) error {
+	fmt.Fprintf(found.Progress, "filling %s with %s memberships\n", s.name, report.Grouped(float64(s.people.Memberships)))
+	err := s.writeInBulk(ctx, s.name, base, found, s.people.Memberships, func(i int) drive.Membership {
 		m := s.people.At(i)
-		return membership{uint32(m.User), uint32(m.Segment), s.filled + m.Lifetime}
+		return drive.Membership{User: uint32(m.User), Segment: uint32(m.Segment), Expiry: s.filled + m.Lifetime}
 	})
 	if err == nil {
-		found.addFootprint(s)
+		s.addFootprint(found)
 	}
 	return err
 }
 
 // writeInBulk writes so many memberships, which any goroutine may ask for by their number, as a row of the table "fill".
-func (s *store) writeInBulk(ctx context.Context, name, base string, found *jobsReport, memberships int, at func(int) membership) error {
-	j := s.job(name, repeating(s.open), fillConnections)
-	j.base, j.load.bulk, j.most = base, bulkRecords, (memberships+bulkRecords-1)/bulkRecords
+func (s *store) writeInBulk(ctx context.Context, name, base string, found *report.Jobs, memberships int, at func(int) drive.Membership) error {
+	j := s.job(name, drive.Repeating(s.Open), drive.FillConnections)
+	j.Base, j.Load.Bulk, j.Most = base, bulkRecords, (memberships+bulkRecords-1)/bulkRecords
 	var next atomic.Int64
-	j.load.source = func() membership { return at(int(next.Add(1)-1) % memberships) } // the last request is filled up with repetitions
-	f := turn{j}.run(ctx, time.Minute+time.Duration(memberships/fillPerSecondMin)*time.Second, 0)[0]
-	found.add("fill", j, f)
-	if f.Acknowledged < uint64(j.most*bulkRecords) {
+	j.Load.Source = func() drive.Membership { return at(int(next.Add(1)-1) % memberships) } // the last request is filled up with repetitions
+	f := drive.Turn{j}.Run(ctx, time.Minute+time.Duration(memberships/fillPerSecondMin)*time.Second, 0)[0]
+	found.Add("fill", j, f)
+	if f.Acknowledged < uint64(j.Most*bulkRecords) {
 		return fmt.Errorf("filling %s: only %d of %d memberships were acknowledged", name, f.Acknowledged, memberships)
 	}
 	return nil
 }
 
-// repeating opens a [repeater] in place of each sender.
-func repeating(open opener) opener {
-	return func(ctx context.Context, number int, w workload) (sender, error) {
-		once, err := open(ctx, number, w)
-		return repeater{once, ctx}, err
-	}
-}
-
-// repeater sends a request again until it is acknowledged, up to fillAttemptsMax times in all.
-type repeater struct {
-	sender
-	ctx context.Context
-}
-
-func (r repeater) send(batch []membership, due time.Time, t *tally) (pause time.Duration) {
-	before := t.acknowledged
-	for range fillAttemptsMax {
-		if pause = r.sender.send(batch, due, t); pause == 0 {
-			break
-		}
-		t.acknowledged = before // what was acknowledged of a part will be again
-		if sleep(r.ctx, pause) != nil {
-			break
-		}
-	}
-	return pause
-}
-
-// footprint is the memory of a store that has just been filled, in bytes per membership and replica.
-type footprint struct {
-	Name     string  `json:"name"`
-	Used     float64 `json:"used"`   // by the nodes' metric headcount_shard_used_bytes
-	Mapped   float64 `json:"mapped"` // by headcount_shard_mapped_bytes
-	Resident float64 `json:"resident"`
-}
-
 // addFootprint measures a store's memory once all its nodes have applied the fill.
-func (r *jobsReport) addFootprint(s *store) {
+func (s *store) addFootprint(r *report.Jobs) {
 	sums := map[string]float64{} // of all nodes and shards, by metric
 	for _, address := range s.addresses {
-		c := newConnection(address, workload{}, replyTimeout)
-		err := errors.Join(c.get("/segments/count?limit=1&consistency=linearizable"), c.get("/metrics"))
-		c.close()
+		c := drive.NewConnection(address, drive.Workload{}, drive.ReplyTimeout)
+		err := errors.Join(c.Get("/segments/count?limit=1&consistency=linearizable"), c.Get("/metrics"))
+		c.Close()
 		if err != nil {
-			fmt.Fprintf(r.progress, "memory: %s: left out: %v\n", s.name, err)
+			fmt.Fprintf(r.Progress, "memory: %s: left out: %v\n", s.name, err)
 			return
 		}
-		addMetrics(sums, c.reply.Body())
+		addMetrics(sums, c.Reply.Body())
 	}
 	held := float64(s.people.Memberships * max(1, len(s.addresses)))
-	m := footprint{s.name, sums["headcount_shard_used_bytes"] / held, sums["headcount_shard_mapped_bytes"] / held, float64(local.Memory(s.pids)) / held}
+	m := report.Footprint{Name: s.name, Used: sums["headcount_shard_used_bytes"] / held, Mapped: sums["headcount_shard_mapped_bytes"] / held, Resident: float64(local.Memory(s.Pids)) / held}
 	r.Memory = append(r.Memory, m)
-	fmt.Fprintf(r.progress, "memory: %s: %.2f bytes per membership in use, %.2f mapped, %.2f resident\n", m.Name, m.Used, m.Mapped, m.Resident)
+	fmt.Fprintf(r.Progress, "memory: %s: %.2f bytes per membership in use, %.2f mapped, %.2f resident\n", m.Name, m.Used, m.Mapped, m.Resident)
 }
 
 // addMetrics adds the values of a node's metrics that have labels to sums by name.
@@ -206,4 +174,23 @@ func addMetrics(sums map[string]float64, metrics []byte) {
 			sums[name] += value
 		}
 	}
+}
+
+func userPath(w *drive.Workload, m drive.Membership) string {
+	return string(w.AppendID([]byte("/users/"), m))
+}
+
+func lookUpUser(w *drive.Workload, m drive.Membership) drive.Call {
+	return drive.Call{Method: fasthttp.MethodGet, Path: userPath(w, m), Check: func(reply []byte) error {
+		return drive.CheckSegments(w.People, int(m.User), reply, `"title":"s`)
+	}}
+}
+
+func eraseUser(w *drive.Workload, m drive.Membership) drive.Call {
+	return drive.Call{Method: fasthttp.MethodDelete, Path: userPath(w, m), Check: func(reply []byte) error {
+		if !bytes.Contains(reply, []byte(`"erased"`)) {
+			return fmt.Errorf("an erasure got %s", reply)
+		}
+		return nil
+	}}
 }

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"headcount/bench/internal/drive"
+	"headcount/bench/internal/report"
 	"headcount/bench/local"
 	"headcount/client"
 	"headcount/tools"
@@ -29,7 +31,7 @@ type watched struct {
 	store
 	cluster *local.Cluster
 	client  *client.Client
-	found   *jobsReport
+	found   *report.Jobs
 
 	strangers atomic.Int64   // users beyond the population
 	added     []atomic.Int64 // by segment: those of them that stay
@@ -39,7 +41,7 @@ type watched struct {
 	peaks  [local.NodesMax]int64 // by node: the most resident bytes of any of its processes
 }
 
-func startWatched(ctx context.Context, name string, nodes local.Options, held holding, found *jobsReport) (*watched, error) {
+func startWatched(ctx context.Context, name string, nodes local.Options, held holding, found *report.Jobs) (*watched, error) {
 	started, err := local.Start(ctx, nodes)
 	if err != nil {
 		return nil, err
@@ -55,7 +57,7 @@ func startWatched(ctx context.Context, name string, nodes local.Options, held ho
 // refresh follows the cluster's processes, after some have started. PostgreSQL is not among them.
 func (w *watched) refresh() {
 	w.addresses = w.cluster.Addresses()
-	w.service = &service{pids: w.cluster.Pids()[:len(w.addresses)], open: openHTTP(w.addresses)}
+	w.Service = &drive.Service{Pids: w.cluster.Pids()[:len(w.addresses)], Open: drive.OpenHTTP(w.addresses)}
 }
 
 func (w *watched) close() error {
@@ -64,23 +66,23 @@ func (w *watched) close() error {
 }
 
 // filling returns the figures of the fill.
-func (w *watched) filling() figures { return w.found.table("fill").Results.find(w.name).Runs[0] }
+func (w *watched) filling() drive.Figures { return w.found.Table("fill").Results.Find(w.name).Runs[0] }
 
 // reserve returns the first of so many numbers for [watched.stranger] that no other caller gets.
 func (w *watched) reserve(users int) int { return int(w.strangers.Add(int64(users))) - users }
 
 // stranger returns a membership like those of the population, of a user beyond it.
-func (w *watched) stranger(i int) membership {
+func (w *watched) stranger(i int) drive.Membership {
 	m := w.people.At(i % w.people.Memberships)
-	return membership{uint32(w.people.Users + i), uint32(m.Segment), w.filled + m.Lifetime}
+	return drive.Membership{User: uint32(w.people.Users + i), Segment: uint32(m.Segment), Expiry: w.filled + m.Lifetime}
 }
 
-// additions is a job of single writes for new users. One that fails is repeated: see [repeater].
-func (w *watched) additions(name string, rate float64, connections int) job {
-	j := w.job(name, repeating(w.open), connections)
-	j.rate, j.load.source = rate, func() membership {
+// additions is a job of single writes for new users. One that fails is repeated: see [drive.Repeating].
+func (w *watched) additions(name string, rate float64, connections int) drive.Job {
+	j := w.job(name, drive.Repeating(w.Open), connections)
+	j.Rate, j.Load.Source = rate, func() drive.Membership {
 		m := w.stranger(w.reserve(1))
-		w.added[m.segment].Add(1)
+		w.added[m.Segment].Add(1)
 		return m
 	}
 	return j
@@ -88,76 +90,78 @@ func (w *watched) additions(name string, rate float64, connections int) job {
 
 // beside writes at a fixed rate and asks /readyz, at the nodes that there are now, for as long as something takes.
 func (w *watched) beside(ctx context.Context, doing string, rate float64, do func() error) error {
-	j := w.additions(fmt.Sprintf("%s, %s writes/s", doing, grouped(rate)), rate, min(steadyConnections, int(rate)))
-	writers, err := openWorkers(ctx, &service{open: j.open}, j.load, j.connections, writersMax)
+	j := w.additions(fmt.Sprintf("%s, %s writes/s", doing, report.Grouped(rate)), rate, min(steadyConnections, int(rate)))
+	writers, err := drive.OpenWorkers(ctx, &drive.Service{Open: j.Open}, j.Load, j.Connections, drive.UntilStopped)
 	if err != nil {
 		return err
 	}
-	defer writers.close()
+	defer writers.Close()
 	var running sync.WaitGroup
 	var unready atomic.Uint64
-	p := newPace(rate, writersMax)
-	running.Go(func() { writers.run(ctx, p) })
+	p := drive.NewPace(rate, drive.UntilStopped)
+	running.Go(func() { writers.Run(ctx, p) })
 	for _, address := range w.addresses {
 		running.Go(func() { unready.Add(countUnready(address, p)) })
 	}
 	err = do()
-	p.stop()
+	p.Stop()
 	running.Wait()
-	f, _ := writers.figures()
-	if f.NotSent <= uint64(j.connections) { // they fell due just as the pace was stopped
+	f, _ := writers.Figures()
+	if f.NotSent <= uint64(j.Connections) { // they fell due just as the pace was stopped
 		f.NotSent = 0
 	}
-	w.found.add("single writes meanwhile", j, f)
-	w.found.wantNone(doing+", failed single writes", f.failed())
-	w.found.wantNone(doing+", single writes that fell behind and were not sent", f.NotSent)
-	w.found.state(doing+", single write, p50, ms", f.Latency.P50)
-	w.found.state(doing+", single write, p99, ms", f.Latency.P99)
-	w.found.state(doing+", slowest single write, ms", f.Latency.Max)
-	w.found.wantNone(doing+", failed /readyz", unready.Load())
+	w.found.Add("single writes meanwhile", j, f)
+	w.found.WantNone(doing+", failed single writes", f.Failed())
+	w.found.WantNone(doing+", single writes that fell behind and were not sent", f.NotSent)
+	w.found.State(doing+", single write, p50, ms", f.Latency.P50)
+	w.found.State(doing+", single write, p99, ms", f.Latency.P99)
+	w.found.State(doing+", slowest single write, ms", f.Latency.Max)
+	w.found.WantNone(doing+", failed /readyz", unready.Load())
 	return err
 }
 
 // timeReads asks for /readyz and for a local count, at the same rate and in the same way, for as long as something takes.
 func (w *watched) timeReads(ctx context.Context, doing string, do func() error) error {
 	paths := map[string]string{"/readyz": "/readyz", "local count": "/segments/" + w.people.Titles[0] + "/count"}
-	readers := map[string]*workers{}
+	readers := map[string]*drive.Workers{}
 	for name, path := range paths {
-		open := openCalls(w.addresses, func(*workload, membership) call { return call{"GET", path, func([]byte) error { return nil }} })
-		all, err := openWorkers(ctx, &service{open: open}, workload{segments: 1, users: 1}, probeRate, writersMax)
+		open := drive.OpenCalls(w.addresses, func(*drive.Workload, drive.Membership) drive.Call {
+			return drive.Call{Method: "GET", Path: path, Check: func([]byte) error { return nil }}
+		})
+		all, err := drive.OpenWorkers(ctx, &drive.Service{Open: open}, drive.Workload{Segments: 1, Users: 1}, probeRate, drive.UntilStopped)
 		if err != nil {
 			return err
 		}
-		defer all.close()
+		defer all.Close()
 		readers[name] = all
 	}
 	var running sync.WaitGroup
 	asking, stop := context.WithCancel(ctx)
 	for _, all := range readers {
-		running.Go(func() { all.run(asking, newPace(probeRate, writersMax)) })
+		running.Go(func() { all.Run(asking, drive.NewPace(probeRate, drive.UntilStopped)) })
 	}
 	err := do()
 	stop()
 	running.Wait()
 	p99 := func(name string) float64 {
-		f, _ := readers[name].figures()
-		printTrouble(w.found.progress, name, figures{Trouble: f.Trouble})
-		w.found.state(doing+", "+name+", p50, ms", f.Latency.P50)
-		w.found.state(doing+", "+name+", p99, ms", f.Latency.P99)
+		f, _ := readers[name].Figures()
+		report.PrintTrouble(w.found.Progress, name, drive.Figures{Trouble: f.Trouble})
+		w.found.State(doing+", "+name+", p50, ms", f.Latency.P50)
+		w.found.State(doing+", "+name+", p99, ms", f.Latency.P99)
 		return f.Latency.P99
 	}
 	if count, ready := p99("local count"), p99("/readyz"); ready > 0 {
-		w.found.state(doing+", p99 of a local count / p99 of /readyz", count/ready)
+		w.found.State(doing+", p99 of a local count / p99 of /readyz", count/ready)
 	}
 	return err
 }
 
 // countUnready asks a node whether it is ready until a pace is stopped.
-func countUnready(address string, p *pace) (unready uint64) {
-	node := newConnection(address, workload{}, readyMax)
-	defer node.close()
-	for ; p.stopped.Load() == 0; p.rest(time.Now().Add(awaitEvery)) {
-		if node.ready() != nil {
+func countUnready(address string, p *drive.Pace) (unready uint64) {
+	node := drive.NewConnection(address, drive.Workload{}, drive.ReadyMax)
+	defer node.Close()
+	for ; !p.IsStopped(); p.Rest(time.Now().Add(awaitEvery)) {
+		if node.Ready() != nil {
 			unready++
 		}
 	}
@@ -172,7 +176,7 @@ func (w *watched) await(ctx context.Context, what string, holds func(client.Clus
 		if status, err := w.client.Cluster(ctx); err == nil && holds(status) {
 			return nil
 		}
-		if err := errors.Join(w.cluster.Failed(), sleep(ctx, settleEvery)); err != nil {
+		if err := errors.Join(w.cluster.Failed(), drive.Sleep(ctx, settleEvery)); err != nil {
 			return fmt.Errorf("waiting until %s: %w", what, err)
 		}
 	}
@@ -187,11 +191,11 @@ func (w *watched) awaitCopy(ctx context.Context) error {
 
 // awaitSettled waits until all nodes are members and the cluster stays at full strength. It returns since when that is so.
 func (w *watched) awaitSettled(ctx context.Context) (since time.Time, err error) {
-	node := newConnection(w.addresses[0], workload{}, replyTimeout)
-	defer node.close()
+	node := drive.NewConnection(w.addresses[0], drive.Workload{}, drive.ReplyTimeout)
+	defer node.Close()
 	err = w.await(ctx, "the cluster is at full strength", func(s client.ClusterStatus) bool {
 		members := slices.DeleteFunc(s.Nodes, func(n client.NodeStatus) bool { return n.State != "member" })
-		if len(members) < len(w.addresses) || node.get("/readyz/full") != nil || node.reply.StatusCode() != 200 {
+		if len(members) < len(w.addresses) || node.Get("/readyz/full") != nil || node.Reply.StatusCode() != 200 {
 			since = time.Time{}
 		} else if since.IsZero() {
 			since = time.Now()
@@ -203,7 +207,7 @@ func (w *watched) awaitSettled(ctx context.Context) (since time.Time, err error)
 
 // resident returns the memory of each node, in MiB.
 func (w *watched) resident() (mebibytes []float64) {
-	for _, pid := range w.pids {
+	for _, pid := range w.Pids {
 		mebibytes = append(mebibytes, float64(local.Memory([]int{pid}))/(1<<20))
 	}
 	return mebibytes
@@ -211,22 +215,22 @@ func (w *watched) resident() (mebibytes []float64) {
 
 // notePeaks keeps what the nodes' processes know of their peaks, which ends with them.
 func (w *watched) notePeaks() {
-	for node, pid := range w.pids {
+	for node, pid := range w.Pids {
 		w.peaks[node] = max(w.peaks[node], local.PeakMemory(pid))
 	}
 }
 
 func (w *watched) statePeaks(after string) {
 	w.notePeaks()
-	for node := range w.pids {
-		w.found.state(fmt.Sprintf("%s, peak resident up to the end of %s, MiB", nodeID(node), after), float64(w.peaks[node])/(1<<20))
+	for node := range w.Pids {
+		w.found.State(fmt.Sprintf("%s, peak resident up to the end of %s, MiB", nodeID(node), after), float64(w.peaks[node])/(1<<20))
 	}
 }
 
 func (w *watched) stateShards(ctx context.Context, when string) error {
 	status, err := w.client.Cluster(ctx)
 	if err == nil {
-		w.found.state("shards "+when, float64(len(status.Shards)))
+		w.found.State("shards "+when, float64(len(status.Shards)))
 	}
 	return err
 }
@@ -244,16 +248,16 @@ func (w *watched) check(ctx context.Context) error {
 			return fmt.Errorf("the counts of %s: %w", url, err)
 		}
 	}
-	w.found.state("nodes whose counts are all exact", float64(len(w.addresses)))
+	w.found.State("nodes whose counts are all exact", float64(len(w.addresses)))
 	if w.cluster.PostgresURL() == "" {
 		return nil
 	}
 	began := time.Now()
-	err := tools.Verify(ctx, tools.VerifyOptions{URL: w.cluster.URLs()[0], DSN: w.cluster.PostgresURL(), Zone: time.UTC, Wait: awaitMax, Out: w.found.progress})
+	err := tools.Verify(ctx, tools.VerifyOptions{URL: w.cluster.URLs()[0], DSN: w.cluster.PostgresURL(), Zone: time.UTC, Wait: awaitMax, Out: w.found.Progress})
 	if err != nil {
 		return fmt.Errorf("verify: %w", err)
 	}
-	w.found.state("verify ends equal, s", time.Since(began).Seconds())
+	w.found.State("verify ends equal, s", time.Since(began).Seconds())
 	return nil
 }
 

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"time"
 
+	"headcount/bench/internal/drive"
+	"headcount/bench/internal/report"
 	"headcount/bench/local"
 )
 
@@ -61,14 +63,14 @@ func (w *watched) watchWriting(ctx context.Context, doing string) (end func()) {
 	var running sync.WaitGroup
 	most := 0
 	running.Go(func() {
-		for sleep(ctx, settleEvery) == nil {
+		for drive.Sleep(ctx, settleEvery) == nil {
 			most = max(most, w.writing())
 		}
 	})
 	return func() {
 		cancel()
 		running.Wait()
-		w.found.state(doing+", most nodes that write a snapshot at once", float64(most))
+		w.found.State(doing+", most nodes that write a snapshot at once", float64(most))
 	}
 }
 
@@ -77,7 +79,7 @@ func (w *watched) look(ctx context.Context, what string, holds func() bool) erro
 	ctx, cancel := context.WithTimeout(ctx, lookMax)
 	defer cancel()
 	for !holds() {
-		err := sleep(ctx, lookEvery)
+		err := drive.Sleep(ctx, lookEvery)
 		if err == nil && !w.killed {
 			err = w.cluster.Failed()
 		}
@@ -90,7 +92,7 @@ func (w *watched) look(ctx context.Context, what string, holds func() bool) erro
 
 // awaitIdle waits until the nodes are at rest, and none has written a snapshot for a while: another's turn may follow.
 func (w *watched) awaitIdle(ctx context.Context, while time.Duration) error {
-	awaitRest(ctx, w.pids)
+	drive.AwaitRest(ctx, w.Pids)
 	since := time.Now()
 	return w.look(ctx, "no node writes a snapshot", func() bool {
 		if w.writing() > 0 {
@@ -101,38 +103,38 @@ func (w *watched) awaitIdle(ctx context.Context, while time.Duration) error {
 }
 
 // openRenewals connects to some nodes, to renew the population over and over. That makes the log grow, and not the state.
-func (w *watched) openRenewals(ctx context.Context, addresses []string, bulk, connections int) (*workers, error) {
-	load := w.job("", nil, connections).load
-	load.bulk, load.source = bulk, func() membership {
+func (w *watched) openRenewals(ctx context.Context, addresses []string, bulk, connections int) (*drive.Workers, error) {
+	load := w.job("", nil, connections).Load
+	load.Bulk, load.Source = bulk, func() drive.Membership {
 		i := int(w.renewed.Add(1) - 1)
 		m := w.people.At(i % w.people.Memberships)
-		return membership{uint32(m.User), uint32(m.Segment), w.filled + m.Lifetime + int64(1+i/w.people.Memberships)*renewalStep}
+		return drive.Membership{User: uint32(m.User), Segment: uint32(m.Segment), Expiry: w.filled + m.Lifetime + int64(1+i/w.people.Memberships)*renewalStep}
 	}
-	return openWorkers(ctx, &service{pids: w.pids, open: openHTTP(addresses)}, load, connections, writersMax)
+	return drive.OpenWorkers(ctx, &drive.Service{Pids: w.Pids, Open: drive.OpenHTTP(addresses)}, load, connections, drive.UntilStopped)
 }
 
 // renewUntil has the workers of [watched.openRenewals] send at least one request, and go on until something holds.
-func (w *watched) renewUntil(ctx context.Context, renewals *workers, what string, holds func() bool) error {
+func (w *watched) renewUntil(ctx context.Context, renewals *drive.Workers, what string, holds func() bool) error {
 	var running sync.WaitGroup
-	p, before := newPace(0, writersMax), w.renewed.Load()
-	running.Go(func() { renewals.run(ctx, p) })
+	p, before := drive.NewPace(0, drive.UntilStopped), w.renewed.Load()
+	running.Go(func() { renewals.Run(ctx, p) })
 	defer running.Wait()
-	defer p.stop()
+	defer p.Stop()
 	return w.look(ctx, what, func() bool { return w.renewed.Load() > before && holds() })
 }
 
 // renewInBulk renews at some nodes until something holds. Requests may fail: no count depends on them.
 func (w *watched) renewInBulk(ctx context.Context, addresses []string, what string, holds func() bool) error {
-	fmt.Fprintln(w.found.progress, "renewing until", what)
-	renewals, err := w.openRenewals(ctx, addresses, bulkRecords, fillConnections)
+	fmt.Fprintln(w.found.Progress, "renewing until", what)
+	renewals, err := w.openRenewals(ctx, addresses, bulkRecords, drive.FillConnections)
 	if err != nil {
 		return err
 	}
-	defer renewals.close()
+	defer renewals.Close()
 	err = w.renewUntil(ctx, renewals, what, holds)
-	f, _ := renewals.figures()
-	fmt.Fprintf(w.found.progress, "renewed: %s in %.1f s, %s/s\n", grouped(float64(f.Acknowledged)), f.Seconds, grouped(f.WritesPerSecond))
-	printTrouble(w.found.progress, "renewals", f)
+	f, _ := renewals.Figures()
+	fmt.Fprintf(w.found.Progress, "renewed: %s in %.1f s, %s/s\n", report.Grouped(float64(f.Acknowledged)), f.Seconds, report.Grouped(f.WritesPerSecond))
+	report.PrintTrouble(w.found.Progress, "renewals", f)
 	return err
 }
 
@@ -175,12 +177,12 @@ func (w *watched) restart(ctx context.Context, node int, name string) error {
 	}
 	w.killed = false
 	w.refresh()
-	probe := newConnection(w.addresses[node], workload{}, readyMax)
-	defer probe.close()
-	if err := w.look(ctx, nodeID(node)+" is ready", func() bool { return probe.ready() == nil }); err != nil {
+	probe := drive.NewConnection(w.addresses[node], drive.Workload{}, drive.ReadyMax)
+	defer probe.Close()
+	if err := w.look(ctx, nodeID(node)+" is ready", func() bool { return probe.Ready() == nil }); err != nil {
 		return err
 	}
-	w.found.state(name+", until ready, s", time.Since(began).Seconds())
+	w.found.State(name+", until ready, s", time.Since(began).Seconds())
 	return w.stateSettled(ctx, name, began)
 }
 
@@ -189,7 +191,7 @@ func (w *watched) stateSettled(ctx context.Context, name string, began time.Time
 	defer cancel()
 	settled, err := w.awaitSettled(ctx)
 	if err == nil {
-		w.found.state(name+", until full strength, s", settled.Sub(began).Seconds())
+		w.found.State(name+", until full strength, s", settled.Sub(began).Seconds())
 	}
 	return err
 }

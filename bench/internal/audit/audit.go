@@ -1,4 +1,5 @@
-package main
+// Package audit keeps a ledger of the writes that a cluster was sent, and compares what the cluster has with it.
+package audit
 
 import (
 	"context"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"headcount/bench/internal/drive"
 	"headcount/bench/local"
 	"headcount/client"
 	"headcount/internal/pgurl"
@@ -24,53 +26,57 @@ const (
 	examplesMax     = 10
 )
 
-// verdict is what one comparison came to.
-type verdict struct {
+// Verdict is what one comparison came to.
+type Verdict struct {
 	What     string   `json:"what"`
 	Compared int      `json:"compared"`
 	Wrong    int      `json:"wrong"`
 	Examples []string `json:"examples,omitempty"` // the first ten
 }
 
-func (v *verdict) wrong(format string, arguments ...any) {
+func (v *Verdict) wrong(format string, arguments ...any) {
 	v.Wrong++
 	if len(v.Examples) < examplesMax {
 		v.Examples = append(v.Examples, fmt.Sprintf(format, arguments...))
 	}
 }
 
-// auditor compares a cluster with what it owes.
+// Options say where [Run] looks.
+type Options struct {
+	Addresses []string       // of the nodes
+	Load      drive.Workload // that was written
+	DSN       string         // of PostgreSQL; "": it is not looked at
+	Lookups   int            // users
+	Patience  time.Duration  // for the cluster to answer, and for PostgreSQL to have everything
+}
+
 type auditor struct {
-	*checkCommand
+	Options
 	owed  map[key]owed
 	nodes []*client.Client // one of each
 }
 
-func newAuditor(c *checkCommand, addresses []string, all map[key]owed) (*auditor, error) {
-	a := &auditor{checkCommand: c, owed: all}
-	for _, address := range addresses {
-		node, err := c.load.as.Dial(local.URL(address), client.Options{RetriesMax: auditRetriesMax})
+// Run compares the counts of each node, some users, and the rows of PostgreSQL with a ledger.
+func Run(ctx context.Context, l *Ledger, o Options) ([]Verdict, error) {
+	a := &auditor{Options: o, owed: l.all}
+	for _, address := range o.Addresses {
+		node, err := o.Load.As.Dial(local.URL(address), client.Options{RetriesMax: auditRetriesMax})
 		if err != nil {
 			return nil, err
 		}
+		defer node.Close()
 		a.nodes = append(a.nodes, node)
 	}
-	return a, nil
-}
-
-func (a *auditor) close() {
-	for _, node := range a.nodes {
-		node.Close()
-	}
+	return a.run(ctx)
 }
 
 // title and userID are the names in the requests.
-func (a *auditor) title(segment uint32) string { return fmt.Sprintf("%ss%d", a.load.prefix, segment) }
-func (a *auditor) userID(user uint32) string   { return fmt.Sprintf("%su%d", a.load.prefix, user) }
+func (a *auditor) title(segment uint32) string { return fmt.Sprintf("%ss%d", a.Load.Prefix, segment) }
+func (a *auditor) userID(user uint32) string   { return fmt.Sprintf("%su%d", a.Load.Prefix, user) }
 
 // run makes all comparisons.
-func (a *auditor) run(ctx context.Context) (verdicts []verdict, err error) {
-	asking, cancel := context.WithTimeout(ctx, a.patience+replyTimeout)
+func (a *auditor) run(ctx context.Context) (verdicts []Verdict, err error) {
+	asking, cancel := context.WithTimeout(ctx, a.Patience+drive.ReplyTimeout)
 	defer cancel()
 	for i, node := range a.nodes {
 		counts, err := node.Counts(asking, client.Linearizable())
@@ -84,7 +90,7 @@ func (a *auditor) run(ctx context.Context) (verdicts []verdict, err error) {
 		return nil, err
 	}
 	verdicts = append(verdicts, users)
-	if a.dsn == "" {
+	if a.DSN == "" {
 		return verdicts, nil
 	}
 	rows, err := a.postgres(ctx)
@@ -92,9 +98,9 @@ func (a *auditor) run(ctx context.Context) (verdicts []verdict, err error) {
 }
 
 // compareCounts checks that each segment has as many users as it must and may have.
-func (a *auditor) compareCounts(what string, counts []client.SegmentCount) verdict {
-	v := verdict{What: what}
-	least, most := make([]uint64, a.load.segments), make([]uint64, a.load.segments)
+func (a *auditor) compareCounts(what string, counts []client.SegmentCount) Verdict {
+	v := Verdict{What: what}
+	least, most := make([]uint64, a.Load.Segments), make([]uint64, a.Load.Segments)
 	for k, o := range a.owed {
 		most[k.segment]++
 		if o.acknowledged > 0 {
@@ -103,7 +109,7 @@ func (a *auditor) compareCounts(what string, counts []client.SegmentCount) verdi
 	}
 	got := map[string]uint64{}
 	for _, c := range counts {
-		if strings.HasPrefix(c.Title, a.load.prefix) {
+		if strings.HasPrefix(c.Title, a.Load.Prefix) {
 			got[c.Title] = c.UsersCount
 		}
 	}
@@ -122,8 +128,8 @@ func (a *auditor) compareCounts(what string, counts []client.SegmentCount) verdi
 }
 
 // users looks some users up, those among them that were never written.
-func (a *auditor) users(ctx context.Context) (verdict, error) {
-	v := verdict{What: "users looked up"}
+func (a *auditor) users(ctx context.Context) (Verdict, error) {
+	v := Verdict{What: "users looked up"}
 	status, err := a.nodes[0].Cluster(ctx)
 	if err == nil && status.Cluster.BucketWidthSeconds < 1 {
 		err = errors.New("the cluster's status has no bucket width")
@@ -132,8 +138,8 @@ func (a *auditor) users(ctx context.Context) (verdict, error) {
 		return v, err
 	}
 	chosen := map[uint32]map[string]owed{}
-	for range a.lookups {
-		chosen[uint32(rand.IntN(a.load.users))] = map[string]owed{}
+	for range a.Lookups {
+		chosen[uint32(rand.IntN(a.Load.Users))] = map[string]owed{}
 	}
 	for k, o := range a.owed {
 		if segments := chosen[k.user]; segments != nil {
@@ -151,7 +157,7 @@ func (a *auditor) users(ctx context.Context) (verdict, error) {
 }
 
 // compareUser checks the expiry of each of a user's segments.
-func compareUser(v *verdict, got client.User, want map[string]owed, bucketSeconds int64) {
+func compareUser(v *Verdict, got client.User, want map[string]owed, bucketSeconds int64) {
 	v.Compared++
 	held := map[string]int64{}
 	for _, s := range got.Segments {
@@ -170,13 +176,13 @@ func compareUser(v *verdict, got client.User, want map[string]owed, bucketSecond
 
 // postgres reads all rows, once the outbox is empty, and again until they are right or the
 // patience is over.
-func (a *auditor) postgres(ctx context.Context) (v verdict, err error) {
-	database, err := pgurl.Connect(ctx, a.dsn)
+func (a *auditor) postgres(ctx context.Context) (v Verdict, err error) {
+	database, err := pgurl.Connect(ctx, a.DSN)
 	if err != nil {
 		return v, err
 	}
 	defer func() { _ = database.Close(context.WithoutCancel(ctx)) }()
-	for deadline := time.Now().Add(a.patience); ; {
+	for deadline := time.Now().Add(a.Patience); ; {
 		late := time.Now().After(deadline)
 		status, err := a.nodes[0].Cluster(ctx)
 		if err != nil {
@@ -190,17 +196,17 @@ func (a *auditor) postgres(ctx context.Context) (v verdict, err error) {
 				return v, nil
 			}
 		}
-		if err := sleep(ctx, auditPause); err != nil {
+		if err := drive.Sleep(ctx, auditPause); err != nil {
 			return v, err
 		}
 	}
 }
 
 // compareRows reads all rows of this run.
-func (a *auditor) compareRows(ctx context.Context, database *pgx.Conn) (verdict, error) {
-	v := verdict{What: "rows of PostgreSQL"}
+func (a *auditor) compareRows(ctx context.Context, database *pgx.Conn) (Verdict, error) {
+	v := Verdict{What: "rows of PostgreSQL"}
 	rows, err := database.Query(ctx, `SELECT id::text, segment::text, ceil(extract(epoch FROM expired_segment))::bigint FROM users
-WHERE id >= $1 AND id < $2`, a.load.prefix+"u", a.load.prefix+"v")
+WHERE id >= $1 AND id < $2`, a.Load.Prefix+"u", a.Load.Prefix+"v")
 	if err != nil {
 		return v, err
 	}
@@ -209,8 +215,8 @@ WHERE id >= $1 AND id < $2`, a.load.prefix+"u", a.load.prefix+"v")
 	var expiry int64
 	_, err = pgx.ForEachRow(rows, []any{&id, &title, &expiry}, func() error {
 		v.Compared++
-		user, _ := strconv.ParseUint(strings.TrimPrefix(id, a.load.prefix+"u"), 10, 32)
-		segment, _ := strconv.ParseUint(strings.TrimPrefix(title, a.load.prefix+"s"), 10, 32)
+		user, _ := strconv.ParseUint(strings.TrimPrefix(id, a.Load.Prefix+"u"), 10, 32)
+		segment, _ := strconv.ParseUint(strings.TrimPrefix(title, a.Load.Prefix+"s"), 10, 32)
 		k := key{uint32(user), uint32(segment)}
 		if o, ok := missing[k]; !ok || id != a.userID(k.user) || title != a.title(k.segment) {
 			v.wrong("%s in %s is a row, and was never written", id, title)

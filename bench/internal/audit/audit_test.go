@@ -1,17 +1,28 @@
-package main
+package audit
+
+import (
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"headcount/bench/internal/drive"
+	"headcount/client"
+)
 
 func TestARecorderMovesOnFromANodeThatFails(t *testing.T) {
 	alive, gone := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})), httptest.NewServer(nil)
 	defer alive.Close()
 	gone.Close()
-	l := newLedger()
-	r, err := l.opener([]string{gone.Listener.Addr().String(), alive.Listener.Addr().String()})(t.Context(), 0, workload{})
+	l := NewLedger()
+	r, err := l.Opener([]string{gone.Listener.Addr().String(), alive.Listener.Addr().String()})(t.Context(), 0, drive.Workload{})
 	if err == nil {
 		t.Error("a node that is gone is ready")
 	}
-	defer r.close()
+	defer r.Close()
 	for want := range 2 {
-		if r.send([]membership{{}}, time.Now(), newTally()); l.Len() != want {
+		if r.Send([]drive.Membership{{}}, time.Now(), drive.NewTally()); l.Len() != want {
 			t.Errorf("%v is owed, want %d", l.all, want)
 		}
 	}
@@ -19,11 +30,11 @@ func TestARecorderMovesOnFromANodeThatFails(t *testing.T) {
 
 // The later expiry wins, whichever came first.
 func TestLedger(t *testing.T) {
-	l := ledger{all: map[key]owed{}}
-	l.add([]membership{{1, 2, 500}, {1, 3, 100}}, acknowledged)
-	l.add([]membership{{1, 2, 400}, {1, 3, 200}}, acknowledged)
-	l.add([]membership{{1, 2, 600}, {2, 2, 300}}, unknown)
-	l.add([]membership{{1, 2, 900}, {9, 9, 900}}, notApplied)
+	l := Ledger{all: map[key]owed{}}
+	l.add([]drive.Membership{{User: 1, Segment: 2, Expiry: 500}, {User: 1, Segment: 3, Expiry: 100}}, drive.Acknowledged)
+	l.add([]drive.Membership{{User: 1, Segment: 2, Expiry: 400}, {User: 1, Segment: 3, Expiry: 200}}, drive.Acknowledged)
+	l.add([]drive.Membership{{User: 1, Segment: 2, Expiry: 600}, {User: 2, Segment: 2, Expiry: 300}}, drive.Unknown)
+	l.add([]drive.Membership{{User: 1, Segment: 2, Expiry: 900}, {User: 9, Segment: 9, Expiry: 900}}, drive.NotApplied)
 	if want := (map[key]owed{{1, 2}: {500, 600}, {1, 3}: {200, 200}, {2, 2}: {0, 300}}); !maps.Equal(l.all, want) {
 		t.Errorf("%v, want %v", l.all, want)
 	}
@@ -31,7 +42,7 @@ func TestLedger(t *testing.T) {
 
 // What is right is found right, and every kind of wrong is found.
 func TestAuditorFindsEveryDifference(t *testing.T) {
-	a := &auditor{auditOptions: auditOptions{load: workload{prefix: "p-", users: 10, segments: 3}}, owed: map[key]owed{
+	a := &auditor{Options: Options{Load: drive.Workload{Prefix: "p-", Users: 10, Segments: 3}}, owed: map[key]owed{
 		{1, 0}: {600, 600}, {1, 2}: {0, 900}, {2, 0}: {601, 1200},
 	}}
 	type held = map[string]int64
@@ -57,7 +68,7 @@ func TestAuditorFindsEveryDifference(t *testing.T) {
 		for title, expiry := range test.held {
 			got.Segments = append(got.Segments, client.UserSegment{Title: title, Expiry: client.UnixSeconds(expiry)})
 		}
-		var v verdict
+		var v Verdict
 		want := map[string]owed{}
 		for k, o := range a.owed {
 			if k.user == test.user {

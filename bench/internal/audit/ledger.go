@@ -1,13 +1,25 @@
-package main
+package audit
 
-import "sync"
+import (
+	"context"
+	"sync"
+	"time"
 
-// ledger is what a cluster owes for the writes that it was sent. Its methods may be called from
+	"headcount/bench/internal/drive"
+)
+
+// Ledger is what a cluster owes for the writes that it was sent. Its methods may be called from
 // any goroutine.
-type ledger struct {
+type Ledger struct {
 	mu  sync.Mutex
 	all map[key]owed
 }
+
+// NewLedger returns an empty one.
+func NewLedger() *Ledger { return &Ledger{all: map[key]owed{}} }
+
+// Len counts the memberships that were acknowledged, or may have been applied. No sender may be at work.
+func (l *Ledger) Len() int { return len(l.all) }
 
 // key is what tells a membership from others.
 type key struct{ user, segment uint32 }
@@ -20,18 +32,18 @@ type owed struct {
 }
 
 // add takes in what became of a request.
-func (l *ledger) add(batch []membership, became outcome) {
-	if became == notApplied {
+func (l *Ledger) add(batch []drive.Membership, became drive.Outcome) {
+	if became == drive.NotApplied {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, m := range batch {
-		k := key{m.user, m.segment}
+		k := key{m.User, m.Segment}
 		o := l.all[k]
-		o.possible = max(o.possible, uint32(m.expiry))
-		if became == acknowledged {
-			o.acknowledged = max(o.acknowledged, uint32(m.expiry))
+		o.possible = max(o.possible, uint32(m.Expiry))
+		if became == drive.Acknowledged {
+			o.acknowledged = max(o.acknowledged, uint32(m.Expiry))
 		}
 		l.all[k] = o
 	}
@@ -51,4 +63,32 @@ func (o owed) allows(expiry int64, bucketSeconds int64) bool {
 // apart.
 func bucketOf(expiry, bucketSeconds int64) int64 {
 	return (expiry + bucketSeconds - 1) / bucketSeconds * bucketSeconds
+}
+
+// Opener opens senders to the addresses in turn, whose requests the ledger takes in.
+func (l *Ledger) Opener(addresses []string) drive.Opener {
+	return func(_ context.Context, number int, w drive.Workload) (drive.Sender, error) {
+		r := &recorder{addresses: addresses, node: number, Connection: drive.NewConnection(addresses[number%len(addresses)], w, drive.ReplyTimeout), owed: l}
+		return r, r.Ready()
+	}
+}
+
+// recorder sends each request once, and notes what became of it.
+type recorder struct {
+	*drive.Connection
+	addresses []string
+	node      int // the address at it modulo their number is connected to
+	owed      *Ledger
+}
+
+// Send goes on to the next node after anything but an acknowledgement.
+func (r *recorder) Send(batch []drive.Membership, due time.Time, t *drive.Tally) time.Duration {
+	outcome, pause := r.Write(batch, due, t)
+	r.owed.add(batch, outcome)
+	if outcome != drive.Acknowledged {
+		r.Close()
+		r.node++
+		r.Connection = drive.NewConnection(r.addresses[r.node%len(r.addresses)], r.Load, drive.ReplyTimeout)
+	}
+	return pause
 }

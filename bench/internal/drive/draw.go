@@ -1,4 +1,4 @@
-package main
+package drive
 
 import (
 	"math/rand/v2"
@@ -32,10 +32,10 @@ func zipf(segments int) []uint16 {
 	return table
 }
 
-// membership is one that was drawn. In names the numbers follow a prefix.
-type membership struct {
-	user, segment uint32
-	expiry        int64 // Unix seconds
+// Membership is one that was drawn. In names the numbers follow a prefix.
+type Membership struct {
+	User, Segment uint32
+	Expiry        int64 // Unix seconds
 }
 
 // draw chooses memberships. Two draws of the same seed and stream choose the same.
@@ -44,23 +44,23 @@ type draw struct {
 	segments []uint16 // see zipf
 	users    int
 	next     *atomic.Uint32    // nil: users are drawn; else each is the next one
-	source   func() membership // if it is not nil, nothing is drawn
+	source   func() Membership // if it is not nil, nothing is drawn
 }
 
-func newDraw(w workload, stream int, segments []uint16) draw {
-	return draw{random: rand.New(rand.NewPCG(w.seed, uint64(stream))), segments: segments, users: w.users, source: w.source}
+func newDraw(w Workload, stream int, segments []uint16) draw {
+	return draw{random: rand.New(rand.NewPCG(w.Seed, uint64(stream))), segments: segments, users: w.Users, source: w.Source}
 }
 
-func (d *draw) membership(now time.Time) (m membership) {
+func (d *draw) membership(now time.Time) (m Membership) {
 	if d.source != nil {
 		return d.source()
 	}
 	if d.next != nil {
-		m.user = d.next.Add(1) - 1
+		m.User = d.next.Add(1) - 1
 	} else {
-		m.user = uint32(d.random.IntN(d.users))
+		m.User = uint32(d.random.IntN(d.users))
 	}
-	m.segment = uint32(d.segments[d.random.IntN(len(d.segments))])
-	m.expiry = now.Unix() + lifetimeMin + d.random.Int64N(lifetimeMax-lifetimeMin)
+	m.Segment = uint32(d.segments[d.random.IntN(len(d.segments))])
+	m.Expiry = now.Unix() + lifetimeMin + d.random.Int64N(lifetimeMax-lifetimeMin)
 	return m
 }

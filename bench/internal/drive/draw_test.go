@@ -1,4 +1,4 @@
-package main
+package drive
 
 import (
 	"math"
@@ -9,10 +9,10 @@ import (
 
 func TestSegmentsFollowZipfsLaw(t *testing.T) {
 	const n, draws = 300, 1_000_000
-	d, now := newDraw(workload{segments: n, users: 1, seed: 1}, 2, zipf(n)), time.Now()
+	d, now := newDraw(Workload{Segments: n, Users: 1, Seed: 1}, 2, zipf(n)), time.Now()
 	var counts [n]int
 	for range draws {
-		counts[d.membership(now).segment]++
+		counts[d.membership(now).Segment]++
 	}
 	var sum float64
 	for rank := range n {
@@ -28,9 +28,9 @@ func TestSegmentsFollowZipfsLaw(t *testing.T) {
 }
 
 func TestOneSegmentAndUserAreAlwaysDrawn(t *testing.T) {
-	d := newDraw(workload{segments: 1, users: 1, seed: 1}, 1, zipf(1))
+	d := newDraw(Workload{Segments: 1, Users: 1, Seed: 1}, 1, zipf(1))
 	for range 1000 {
-		if m := d.membership(time.Now()); m.segment != 0 || m.user != 0 {
+		if m := d.membership(time.Now()); m.Segment != 0 || m.User != 0 {
 			t.Fatalf("%+v of one", m)
 		}
 	}
@@ -38,11 +38,11 @@ func TestOneSegmentAndUserAreAlwaysDrawn(t *testing.T) {
 
 func TestTheSameSeedDrawsTheSameMemberships(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
-	drawn := func(seed uint64, stream int) (all []membership) {
-		d := newDraw(workload{segments: 300, users: 1_000_000, seed: seed}, stream, zipf(300))
+	drawn := func(seed uint64, stream int) (all []Membership) {
+		d := newDraw(Workload{Segments: 300, Users: 1_000_000, Seed: seed}, stream, zipf(300))
 		for range 200 {
 			m := d.membership(now)
-			if ahead := m.expiry - now.Unix(); ahead < lifetimeMin || ahead >= lifetimeMax {
+			if ahead := m.Expiry - now.Unix(); ahead < lifetimeMin || ahead >= lifetimeMax {
 				t.Errorf("%+v expires %d s ahead", m, ahead)
 			}
 			all = append(all, m)
@@ -59,7 +59,7 @@ func TestTheSameSeedDrawsTheSameMemberships(t *testing.T) {
 }
 
 func BenchmarkMembership(b *testing.B) {
-	d, now := newDraw(workload{segments: 300, users: 1_000_000, seed: 1}, 0, zipf(300)), time.Now()
+	d, now := newDraw(Workload{Segments: 300, Users: 1_000_000, Seed: 1}, 0, zipf(300)), time.Now()
 	for b.Loop() {
 		d.membership(now)
 	}

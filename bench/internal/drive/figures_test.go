@@ -1,4 +1,4 @@
-package main
+package drive
 
 import (
 	"fmt"
@@ -11,9 +11,9 @@ import (
 
 func TestMergedTalliesAreAsOne(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 1))
-	whole, merged := newTally(), newTally()
+	whole, merged := NewTally(), NewTally()
 	for range 16 {
-		part := newTally()
+		part := NewTally()
 		for range 1000 {
 			var r fasthttp.Response
 			r.SetStatusCode(201)
@@ -31,54 +31,35 @@ func TestMergedTalliesAreAsOne(t *testing.T) {
 	if got, want := fmt.Sprintf("%+v", stripped(merged)), fmt.Sprintf("%+v", stripped(whole)); got != want {
 		t.Errorf("merged: %s\nwhole:  %s", got, want)
 	}
-	if f := merged.figures(time.Second); f.Latency.P50 < 3 || f.Latency.P50 > 4 || f.Acknowledged < 14_000 {
+	if f := merged.Figures(time.Second); f.Latency.P50 < 3 || f.Latency.P50 > 4 || f.Acknowledged < 14_000 {
 		t.Errorf("%+v: want a median near 5 ms · ln 2", f)
 	}
 }
 
 // stripped are the figures without what prints as an address.
-func stripped(t *tally) figures {
-	f := t.figures(time.Second)
+func stripped(t *Tally) Figures {
+	f := t.Figures(time.Second)
 	f.Replies["troubled"] = f.Trouble["503 not applied"].Count
 	f.Trouble = nil
 	return f
 }
 
 func TestLatenciesBeyondTheHistogramAreClamped(t *testing.T) {
-	tally := newTally()
-	tally.answered(2*latencyMax, 1)
-	tally.answered(-time.Second, 1)
-	f := tally.figures(time.Second)
+	tally := NewTally()
+	tally.Answered(2*latencyMax, 1)
+	tally.Answered(-time.Second, 1)
+	f := tally.Figures(time.Second)
 	if n := tally.latency.TotalCount(); n != 2 || f.Latency.Max < 0.99*float64(latencyMax.Milliseconds()) || f.Latency.Max > 1.01*float64(latencyMax.Milliseconds()) {
 		t.Errorf("%d latencies, the longest %.0f ms: want 2 and %s", n, f.Latency.Max, latencyMax)
 	}
 }
 
 func TestKindsOfTroubleAreBounded(t *testing.T) {
-	tally := newTally()
+	tally := NewTally()
 	for i := range 10 * kindsMax {
-		tally.add(fmt.Sprint(i), 1, true, "")
+		tally.Add(fmt.Sprint(i), 1, true, "")
 	}
 	if len(tally.trouble) > kindsMax+1 || tally.trouble["other"].Count != 9*kindsMax {
 		t.Errorf("%d kinds", len(tally.trouble))
-	}
-}
-
-func TestMedian(t *testing.T) {
-	for _, c := range []struct {
-		numbers []float64
-		want    float64
-	}{{nil, 0}, {[]float64{3}, 3}, {[]float64{9, 1, 2}, 2}, {[]float64{4, 1, 3, 2}, 2.5}} {
-		if got := median(c.numbers); got != c.want {
-			t.Errorf("median of %v is %v, want %v", c.numbers, got, c.want)
-		}
-	}
-}
-
-func TestNumbersAreGrouped(t *testing.T) {
-	for number, want := range map[float64]string{0: "0", 999.6: "1,000", 999: "999", 1_234_567: "1,234,567"} {
-		if got := grouped(number); got != want {
-			t.Errorf("%v is written %q, want %q", number, got, want)
-		}
 	}
 }

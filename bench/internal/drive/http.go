@@ -1,4 +1,4 @@
-package main
+package drive
 
 import (
 	"context"
@@ -12,75 +12,76 @@ import (
 )
 
 const (
-	replyTimeout  = 15 * time.Second
+	ReplyTimeout  = 15 * time.Second
 	replyBytesMax = 1 << 20
 
-	// errorPause follows whatever was not acknowledged, so that a dead node is not hammered.
-	errorPause = 100 * time.Millisecond
+	// ErrorPause follows whatever was not acknowledged, so that a dead node is not hammered.
+	ErrorPause = 100 * time.Millisecond
 )
 
-// connection is one to a node, with one request under way at most, which is sent once.
-type connection struct {
+// Connection is one to a node, with one request under way at most, which is sent once.
+type Connection struct {
 	client    fasthttp.HostClient
 	read, add fasthttp.Request
-	reply     fasthttp.Response
-	load      workload
+	Reply     fasthttp.Response
+	Load      Workload
 	body      []byte
 }
 
-func newConnection(address string, w workload, timeout time.Duration) *connection {
+// NewConnection connects at the first request. The address is host:port, or that behind https://.
+func NewConnection(address string, w Workload, timeout time.Duration) *Connection {
 	address, isTLS := strings.CutPrefix(address, "https://")
-	c := &connection{load: w, client: fasthttp.HostClient{
-		Addr: address, IsTLS: isTLS, TLSConfig: w.tls, MaxConns: 1, MaxIdemponentCallAttempts: 1,
+	c := &Connection{Load: w, client: fasthttp.HostClient{
+		Addr: address, IsTLS: isTLS, TLSConfig: w.TLS, MaxConns: 1, MaxIdemponentCallAttempts: 1,
 		ReadTimeout: timeout, WriteTimeout: timeout, MaxResponseBodySize: replyBytesMax,
 	}}
 	for _, r := range []*fasthttp.Request{&c.read, &c.add} {
 		r.Header.SetHost(address)
-		if w.as.Token != "" {
-			r.Header.Set(fasthttp.HeaderAuthorization, "Bearer "+w.as.Token)
+		if w.As.Token != "" {
+			r.Header.Set(fasthttp.HeaderAuthorization, "Bearer "+w.As.Token)
 		}
 	}
 	c.add.Header.SetMethod(fasthttp.MethodPost)
 	c.add.Header.SetContentType("application/json")
-	if w.bulk > 0 {
+	if w.Bulk > 0 {
 		c.add.Header.SetContentType("application/x-ndjson")
 	}
 	c.add.SetRequestURI("/users")
 	return c
 }
 
-// get reads a path.
-func (c *connection) get(path string) error {
+// Get reads a path.
+func (c *Connection) Get(path string) error {
 	c.read.SetRequestURI(path)
 	return c.do(&c.read)
 }
 
-func (c *connection) do(r *fasthttp.Request) error {
+func (c *Connection) do(r *fasthttp.Request) error {
 	if c.client.IsTLS {
 		r.URI().SetScheme("https")
 	}
-	return c.client.Do(r, &c.reply)
+	return c.client.Do(r, &c.Reply)
 }
 
-// ready returns nil if the node is.
-func (c *connection) ready() error {
-	if err := c.get("/readyz"); err != nil {
+// Ready returns nil if the node is.
+func (c *Connection) Ready() error {
+	if err := c.Get("/readyz"); err != nil {
 		return err
 	}
-	if status := c.reply.StatusCode(); status != 200 {
-		return fmt.Errorf("%s is not ready: status %d: %s", c.client.Addr, status, c.reply.Body())
+	if status := c.Reply.StatusCode(); status != 200 {
+		return fmt.Errorf("%s is not ready: status %d: %s", c.client.Addr, status, c.Reply.Body())
 	}
 	return nil
 }
 
 // post writes memberships.
-func (c *connection) post(batch []membership) error {
+func (c *Connection) post(batch []Membership) error {
 	c.body = c.body[:0]
 	for _, m := range batch {
-		c.body = c.load.appendID(append(c.body, `{"ID":"`...), m)
-		c.body = c.load.appendTitle(append(c.body, `","segment":"`...), m)
-		if c.body = append(c.body, '"'); !c.load.defaultLifetime {
-			c.body = strconv.AppendInt(append(c.body, `,"expiredSegment":`...), m.expiry, 10)
+		c.body = c.Load.AppendID(append(c.body, `{"ID":"`...), m)
+		c.body = c.Load.AppendTitle(append(c.body, `","segment":"`...), m)
+		if c.body = append(c.body, '"'); !c.Load.DefaultLifetime {
+			c.body = strconv.AppendInt(append(c.body, `,"expiredSegment":`...), m.Expiry, 10)
 		}
 		c.body = append(c.body, "}\n"...)
 	}
@@ -88,47 +89,48 @@ func (c *connection) post(batch []membership) error {
 	return c.do(&c.add)
 }
 
-// write posts memberships, counts what comes of them, and says how long to pause then.
-func (c *connection) write(batch []membership, due time.Time, t *tally) (o outcome, pause time.Duration) {
+// Write posts memberships, counts what comes of them, and says how long to pause then.
+func (c *Connection) Write(batch []Membership, due time.Time, t *Tally) (o Outcome, pause time.Duration) {
 	if err := c.post(batch); err != nil {
-		return t.failed(err), errorPause
+		return t.Failed(err), ErrorPause
 	}
-	if o = t.replied(&c.reply, time.Since(due), len(batch), c.load.bulk > 0); o == acknowledged {
+	if o = t.replied(&c.Reply, time.Since(due), len(batch), c.Load.Bulk > 0); o == Acknowledged {
 		return o, 0
 	}
-	seconds, _ := strconv.Atoi(string(c.reply.Header.Peek("Retry-After"))) // most have none
-	return o, max(time.Duration(seconds)*time.Second, errorPause)
+	seconds, _ := strconv.Atoi(string(c.Reply.Header.Peek("Retry-After"))) // most have none
+	return o, max(time.Duration(seconds)*time.Second, ErrorPause)
 }
 
-func (c *connection) close() { c.client.CloseIdleConnections() }
+// Close closes the connection. A later request opens another.
+func (c *Connection) Close() { c.client.CloseIdleConnections() }
 
 // httpSender writes to a node, or to a handler that does nothing, or reads.
-type httpSender struct{ *connection }
+type httpSender struct{ *Connection }
 
-// openHTTP opens connections to the addresses in turn.
-func openHTTP(addresses []string) func(context.Context, int, workload) (sender, error) {
-	return func(_ context.Context, number int, w workload) (sender, error) {
-		c := newConnection(addresses[number%len(addresses)], w, replyTimeout)
-		return httpSender{c}, c.ready() // and no write waits for the connection
+// OpenHTTP opens connections to the addresses in turn.
+func OpenHTTP(addresses []string) Opener {
+	return func(_ context.Context, number int, w Workload) (Sender, error) {
+		c := NewConnection(addresses[number%len(addresses)], w, ReplyTimeout)
+		return httpSender{c}, c.Ready() // and no write waits for the connection
 	}
 }
 
-func (s httpSender) send(batch []membership, due time.Time, t *tally) (pause time.Duration) {
+func (s httpSender) Send(batch []Membership, due time.Time, t *Tally) (pause time.Duration) {
 	path := "/segments/count"
-	if !s.load.counts {
-		if s.load.reads == 0 || rand.Float64() >= s.load.reads {
-			_, pause = s.write(batch, due, t)
+	if !s.Load.Counts {
+		if s.Load.Reads == 0 || rand.Float64() >= s.Load.Reads {
+			_, pause = s.Write(batch, due, t)
 			return pause
 		}
-		path = fmt.Sprintf("/segments/%ss%d/count", s.load.prefix, batch[0].segment)
+		path = fmt.Sprintf("/segments/%ss%d/count", s.Load.Prefix, batch[0].Segment)
 		t = t.reads
 	}
-	if err := s.get(path); err != nil {
-		t.failed(err)
-		return errorPause
+	if err := s.Get(path); err != nil {
+		t.Failed(err)
+		return ErrorPause
 	}
-	if t.replied(&s.reply, time.Since(due), 1, false) != acknowledged {
-		return errorPause
+	if t.replied(&s.Reply, time.Since(due), 1, false) != Acknowledged {
+		return ErrorPause
 	}
 	return 0
 }

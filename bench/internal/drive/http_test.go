@@ -1,4 +1,4 @@
-package main
+package drive
 
 import (
 	"bufio"
@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,20 +21,20 @@ func TestARequestIsWhole(t *testing.T) {
 	for bulk, contentType := range map[int]string{0: "application/json", 3: "application/x-ndjson"} {
 		var request *http.Request
 		var body []byte
-		server := serve(t, func(_ http.ResponseWriter, r *http.Request) {
+		server := serveAll(t, func(_ http.ResponseWriter, r *http.Request) {
 			request = r
 			body, _ = io.ReadAll(r.Body)
 		})
-		w := workload{bulk: bulk, prefix: "p-"}
-		c := newConnection(server.Listener.Addr().String(), w, time.Second)
-		batch := make([]membership, w.records())
+		w := Workload{Bulk: bulk, Prefix: "p-"}
+		c := NewConnection(server.Listener.Addr().String(), w, time.Second)
+		batch := make([]Membership, w.Records())
 		for i := range batch {
-			batch[i] = membership{user: uint32(i), segment: 7, expiry: 1_800_000_000}
+			batch[i] = Membership{User: uint32(i), Segment: 7, Expiry: 1_800_000_000}
 		}
 		if err := c.post(batch); err != nil {
 			t.Fatal(err)
 		}
-		c.close()
+		c.Close()
 		if request.Method != "POST" || request.URL.Path != "/users" || request.Header.Get("Content-Type") != contentType {
 			t.Errorf("%s %s, %s", request.Method, request.URL, request.Header)
 		}
@@ -50,4 +52,30 @@ func TestARequestIsWhole(t *testing.T) {
 			t.Errorf("%d records, want %d: %q", records, len(batch), body)
 		}
 	}
+}
+
+// Each reply has its outcome.
+func TestOutcomes(t *testing.T) {
+	var requests atomic.Int64
+	server := serveAll(t, func(w http.ResponseWriter, r *http.Request) {
+		status := []int{201, 503, 504, 500, 200}[requests.Add(1)-1]
+		if status >= 500 {
+			w.Header().Set("Content-Type", "application/problem+json")
+		}
+		w.WriteHeader(status)
+		fmt.Fprint(w, `{}`)
+	})
+	c := NewConnection(server.Listener.Addr().String(), Workload{}, time.Second)
+	defer c.Close()
+	for i, want := range []Outcome{Acknowledged, NotApplied, Unknown, Unknown, Acknowledged} {
+		if got, pause := c.Write([]Membership{{}}, time.Now(), NewTally()); got != want || (pause == 0) != (want == Acknowledged) {
+			t.Errorf("request %d: outcome %v, want %v; pause %v", i, got, want, pause)
+		}
+	}
+}
+
+func serveAll(t *testing.T, handler http.HandlerFunc) *httptest.Server {
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	return server
 }

@@ -1,6 +1,7 @@
-package main
+package drive
 
 import (
+	"context"
 	"math"
 	"sync/atomic"
 	"time"
@@ -9,7 +10,7 @@ import (
 // stopCheck is how long a worker that waits for its turn may overlook that it is to stop.
 const stopCheck = 100 * time.Millisecond
 
-// pace tells workers when their next request is due, until the time is over, the requests
+// Pace tells workers when their next request is due, until the time is over, the requests
 // are, or they are told to stop. Its methods may be called by any of them.
 //
 // In a closed loop a worker's next request is due at once. In an open loop requests are due at
@@ -18,32 +19,36 @@ const stopCheck = 100 * time.Millisecond
 // stall is felt by every request that falls due in it, as it would be by clients that know
 // nothing of each other (G. Tene calls the opposite coordinated omission). The schedule is
 // arithmetic: however far the workers fall behind, it takes no memory.
-type pace struct {
+type Pace struct {
 	began, until time.Time
 	rate         float64 // requests/s of all workers; 0: a closed loop
-	most         uint64  // requests; 0: any number
+	Most         uint64  // requests; 0: any number
 	taken        atomic.Uint64
 	stopped      atomic.Int64 // nanoseconds after the beginning; 0: not
 }
 
-func newPace(rate float64, long time.Duration) *pace {
+// NewPace begins now, with so many requests a second, or in a closed loop if that is 0.
+func NewPace(rate float64, long time.Duration) *Pace {
 	now := time.Now()
-	return &pace{began: now, until: now.Add(long), rate: rate}
+	return &Pace{began: now, until: now.Add(long), rate: rate}
 }
 
-// stop has next return no other request.
-func (p *pace) stop() { p.stopped.CompareAndSwap(0, max(1, int64(time.Since(p.began)))) }
+// Stop has next return no other request.
+func (p *Pace) Stop() { p.stopped.CompareAndSwap(0, max(1, int64(time.Since(p.began)))) }
+
+// IsStopped reports whether [Pace.Stop] was called.
+func (p *Pace) IsStopped() bool { return p.stopped.Load() != 0 }
 
 // next waits until a request is due and returns since when it is. It returns false when there
 // is to be no other.
-func (p *pace) next() (due time.Time, more bool) {
+func (p *Pace) next() (due time.Time, more bool) {
 	number := p.taken.Add(1) - 1
-	if p.most > 0 && number >= p.most {
+	if p.Most > 0 && number >= p.Most {
 		return due, false
 	}
 	if p.rate > 0 {
 		due = p.due(number)
-		p.rest(due)
+		p.Rest(due)
 	}
 	now := time.Now()
 	if p.rate == 0 {
@@ -52,8 +57,8 @@ func (p *pace) next() (due time.Time, more bool) {
 	return due, now.Before(p.until) && p.stopped.Load() == 0
 }
 
-// rest sleeps until an instant, or until there is to be no other request.
-func (p *pace) rest(until time.Time) {
+// Rest sleeps until an instant, or until there is to be no other request.
+func (p *Pace) Rest(until time.Time) {
 	if p.until.Before(until) {
 		until = p.until
 	}
@@ -63,12 +68,12 @@ func (p *pace) rest(until time.Time) {
 }
 
 // due is the instant of a request of an open loop.
-func (p *pace) due(number uint64) time.Time {
+func (p *Pace) due(number uint64) time.Time {
 	return p.began.Add(time.Duration(float64(number) / p.rate * float64(time.Second)))
 }
 
 // scheduled is how many requests of an open loop were due in all; 0 in a closed loop.
-func (p *pace) scheduled() uint64 {
+func (p *Pace) scheduled() uint64 {
 	until := p.until
 	if stopped := p.stopped.Load(); stopped > 0 {
 		until = p.began.Add(min(time.Duration(stopped), until.Sub(p.began)))
@@ -79,4 +84,14 @@ func (p *pace) scheduled() uint64 {
 		n--
 	}
 	return n
+}
+
+// Sleep ends early, with an error, when ctx does.
+func Sleep(ctx context.Context, long time.Duration) error {
+	select {
+	case <-time.After(long):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }

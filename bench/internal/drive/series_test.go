@@ -1,4 +1,4 @@
-package main
+package drive
 
 import (
 	"slices"
@@ -8,14 +8,14 @@ import (
 
 // Each window has its own point, and none where nothing was done.
 func TestPointsOfASeries(t *testing.T) {
-	s := newSeries(10 * time.Second)
+	s := NewSeries(10 * time.Second)
 	for _, at := range []time.Duration{0, 0, time.Second, 3 * time.Second, time.Minute} {
 		s.began = time.Now().Add(-at)
 		s.add(5*time.Millisecond, 3)
 	}
 	got := s.points(func(w window) float64 { return float64(w.writes) })
-	if want := []point{{0, 6}, {1, 3}, {3, 3}}; !slices.Equal(got, want) {
+	if want := []Point{{0, 6}, {1, 3}, {3, 3}}; !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
-	(*series)(nil).add(0, 1) // it is not kept
+	(*Series)(nil).add(0, 1) // it is not kept
 }

@@ -1,10 +1,9 @@
-package main
+package drive
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,84 +11,63 @@ import (
 	"time"
 
 	"headcount/bench/local"
-	"headcount/client"
 	"headcount/tools"
 )
 
 const (
-	startTimeout   = 2 * time.Minute       // Redis may have an RDB file to load
+	StartTimeout   = 2 * time.Minute       // Redis may have an RDB file to load
 	firstWriteWait = 50 * time.Millisecond // between two attempts
+	attemptsMax    = 10                    // of a request that is repeated
 )
 
-// service takes memberships: a cluster, a peer of Headcount's, or handlers that do nothing.
-type service struct {
-	pids     []int  // of its processes, where they are known; those that they started belong to it too
-	postgres string // URL of the PostgreSQL that it copies users to, where it is known
-	as       tools.Credentials
+// Service takes memberships: a cluster, a peer of Headcount's, or handlers that do nothing.
+type Service struct {
+	Pids     []int  // of its processes, where they are known; those that they started belong to it too
+	Postgres string // URL of the PostgreSQL that it copies users to, where it is known
+	As       tools.Credentials
 
-	// open makes a sender; number tells the senders apart. Nothing that it sends outlasts ctx,
+	// Open makes a sender; number tells the senders apart. Nothing that it sends outlasts ctx,
 	// which has a deadline, for long.
-	open func(ctx context.Context, number int, w workload) (sender, error)
-	stop func() error
+	Open func(ctx context.Context, number int, w Workload) (Sender, error)
+	Stop func() error
 }
 
-// sender sends one request at a time. One goroutine uses it.
-type sender interface {
-	// send writes memberships, and counts what comes of them. The request was due at an instant;
+// Sender sends one request at a time. One goroutine uses it.
+type Sender interface {
+	// Send writes memberships, and counts what comes of them. The request was due at an instant;
 	// the next one is to wait for the pause.
-	send(batch []membership, due time.Time, t *tally) (pause time.Duration)
-	close()
+	Send(batch []Membership, due time.Time, t *Tally) (pause time.Duration)
+	Close()
 }
 
-// start returns the cluster at the URLs, or starts one.
-func (c *clusterOptions) start(ctx context.Context) (s *service, addresses []string, err error) {
-	if len(c.addresses) > 0 {
-		return &service{as: tools.EnvironmentCredentials(), open: openHTTP(c.addresses), stop: func() error { return nil }}, c.addresses, nil
-	}
-	started, err := local.Start(ctx, c.nodes)
+// StartCluster starts a cluster, and returns the addresses of its nodes too.
+func StartCluster(ctx context.Context, nodes local.Options) (*Service, []string, error) {
+	started, err := local.Start(ctx, nodes)
 	if err != nil {
 		return nil, nil, err
 	}
-	addresses = started.Addresses()
-	return &service{as: started.As, pids: started.Pids(), postgres: started.PostgresURL(), open: openHTTP(addresses), stop: started.Stop}, addresses, nil
+	addresses := started.Addresses()
+	return &Service{As: started.As, Pids: started.Pids(), Postgres: started.PostgresURL(), Open: OpenHTTP(addresses), Stop: started.Stop}, addresses, nil
 }
 
-// tidy removes the segments of a workload from a cluster that stays, also after an interruption. The
-// measurement holds whether that works or not.
-func (c *clusterOptions) tidy(ctx context.Context, w workload, errs io.Writer) {
-	if c.urls == "" || c.keep {
-		return
-	}
-	headcount, err := tools.EnvironmentCredentials().Dial(c.urls, client.Options{RetriesMax: 3})
-	if err == nil {
-		defer headcount.Close()
-	}
-	for segment := 0; err == nil && segment < w.segments; segment++ {
-		_, err = headcount.Empty(context.WithoutCancel(ctx), fmt.Sprintf("%ss%d", w.prefix, segment))
-	}
-	if err != nil {
-		fmt.Fprintf(errs, "segments whose titles begin with %q may be left: %v\n", w.prefix, err)
-	}
-}
-
-// startPrograms starts a service of one process for each command line, and returns when each has
+// StartPrograms starts a service of one process for each command line, and returns when each has
 // acknowledged a write.
-func startPrograms(ctx context.Context, open func(context.Context, int, workload) (sender, error), commands ...[]string) (*service, error) {
+func StartPrograms(ctx context.Context, open Opener, commands ...[]string) (*Service, error) {
 	logs, err := os.MkdirTemp("", "bench-logs-")
 	if err != nil {
 		return nil, err
 	}
 	var running []*local.Process
-	s := &service{open: open, stop: func() error { return errors.Join(local.Stop(running...), os.RemoveAll(logs)) }}
+	s := &Service{Open: open, Stop: func() error { return errors.Join(local.Stop(running...), os.RemoveAll(logs)) }}
 	for i, words := range commands {
 		log := filepath.Join(logs, strconv.Itoa(i))
 		p, err := local.StartProcess(log, exec.Command(words[0], words[1:]...))
 		if err != nil {
-			return nil, errors.Join(err, s.stop())
+			return nil, errors.Join(err, s.Stop())
 		}
-		running, s.pids = append(running, p), append(s.pids, p.Pid())
+		running, s.Pids = append(running, p), append(s.Pids, p.Pid())
 	}
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	ctx, cancel := context.WithTimeout(ctx, StartTimeout)
 	defer cancel()
 	for {
 		err := s.try(ctx, len(commands))
@@ -98,31 +76,58 @@ func startPrograms(ctx context.Context, open func(context.Context, int, workload
 		}
 		for _, p := range running {
 			if ended := p.Failed(); ended != nil {
-				return nil, errors.Join(ended, s.stop())
+				return nil, errors.Join(ended, s.Stop())
 			}
 		}
 		select {
 		case <-ctx.Done():
-			return nil, errors.Join(fmt.Errorf("nothing was acknowledged within %s: %w", startTimeout, err), s.stop())
+			return nil, errors.Join(fmt.Errorf("nothing was acknowledged within %s: %w", StartTimeout, err), s.Stop())
 		case <-time.After(firstWriteWait):
 		}
 	}
 }
 
 // try sends a write to each of the processes.
-func (s *service) try(ctx context.Context, processes int) error {
-	w := workload{segments: 1, users: 1}
+func (s *Service) try(ctx context.Context, processes int) error {
+	w := Workload{Segments: 1, Users: 1}
 	for i := range processes {
-		sender, err := s.open(ctx, i, w)
+		sender, err := s.Open(ctx, i, w)
 		if err != nil {
 			return err
 		}
-		t := newTally()
-		sender.send([]membership{{}}, time.Now(), t)
-		sender.close()
+		t := NewTally()
+		sender.Send([]Membership{{}}, time.Now(), t)
+		sender.Close()
 		for _, trouble := range t.trouble {
 			return errors.New(trouble.Example)
 		}
 	}
 	return nil
+}
+
+// Repeating opens senders that send a request again until it is acknowledged, up to attemptsMax times in all.
+func Repeating(open Opener) Opener {
+	return func(ctx context.Context, number int, w Workload) (Sender, error) {
+		once, err := open(ctx, number, w)
+		return repeater{once, ctx}, err
+	}
+}
+
+type repeater struct {
+	Sender
+	ctx context.Context
+}
+
+func (r repeater) Send(batch []Membership, due time.Time, t *Tally) (pause time.Duration) {
+	before := t.acknowledged
+	for range attemptsMax {
+		if pause = r.Sender.Send(batch, due, t); pause == 0 {
+			break
+		}
+		t.acknowledged = before // what was acknowledged of a part will be again
+		if Sleep(r.ctx, pause) != nil {
+			break
+		}
+	}
+	return pause
 }

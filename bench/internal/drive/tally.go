@@ -1,4 +1,4 @@
-package main
+package drive
 
 import (
 	"bytes"
@@ -16,32 +16,32 @@ import (
 )
 
 const (
-	latencyMax     = durationMax + time.Minute // longer than any can be
+	latencyMax     = DurationMax + time.Minute // longer than any can be
 	latencyFigures = 2                         // significant; keeps a histogram at some 25 KiB, and there are many
 	kindsMax       = 32                        // of trouble in one tally; the rest is "other"
 	statusMax      = 599
 	exampleMax     = 200 // bytes
 )
 
-// outcome is what became of a request, as far as its sender knows.
-type outcome uint8
+// Outcome is what became of a request, as far as its sender knows.
+type Outcome uint8
 
 const (
-	notApplied   outcome = iota // the reply says so, or it was never sent
-	unknown                     // it may have been applied, in part too
-	acknowledged                // all of it
+	NotApplied   Outcome = iota // the reply says so, or it was never sent
+	Unknown                     // it may have been applied, in part too
+	Acknowledged                // all of it
 )
 
-// tally is what came of the requests of one worker.
-type tally struct {
+// Tally is what came of the requests of one worker.
+type Tally struct {
 	latency      *hdrhistogram.Histogram // of the requests done, in microseconds
 	sent         uint64                  // requests, whatever came of them; reads too
 	done         uint64                  // requests answered with 200 or 201
 	acknowledged uint64                  // writes in them
 	statuses     [statusMax + 1]uint64   // replies by status
 	trouble      map[string]*trouble     // by kind
-	reads        *tally                  // of the reads among the writes; nil: none
-	series       *series                 // nil: not kept
+	reads        *Tally                  // of the reads among the writes; nil: none
+	series       *Series                 // nil: not kept
 }
 
 // trouble is one way in which writes were not acknowledged.
@@ -51,12 +51,13 @@ type trouble struct {
 	Example string `json:"example"` // the first one's detail
 }
 
-func newTally() *tally {
-	return &tally{latency: hdrhistogram.New(1, latencyMax.Microseconds(), latencyFigures), trouble: map[string]*trouble{}}
+// NewTally has counted nothing.
+func NewTally() *Tally {
+	return &Tally{latency: hdrhistogram.New(1, latencyMax.Microseconds(), latencyFigures), trouble: map[string]*trouble{}}
 }
 
 // replied counts a reply to a request of so many records.
-func (t *tally) replied(r *fasthttp.Response, took time.Duration, records int, bulk bool) outcome {
+func (t *Tally) replied(r *fasthttp.Response, took time.Duration, records int, bulk bool) Outcome {
 	t.statuses[min(r.StatusCode(), statusMax)]++
 	if r.StatusCode() != 200 && r.StatusCode() != 201 {
 		return t.refused(r)
@@ -65,15 +66,15 @@ func (t *tally) replied(r *fasthttp.Response, took time.Duration, records int, b
 	if bulk && len(r.Body()) > 0 { // the handler that does nothing says nothing
 		done -= min(done, t.rejected(r.Body(), records))
 	}
-	t.answered(took, done)
+	t.Answered(took, done)
 	if done < records {
-		return unknown
+		return Unknown
 	}
-	return acknowledged
+	return Acknowledged
 }
 
-// answered counts a request that was done, and so many writes in it that are acknowledged.
-func (t *tally) answered(took time.Duration, writes int) {
+// Answered counts a request that was done, and so many writes in it that are acknowledged.
+func (t *Tally) Answered(took time.Duration, writes int) {
 	took = min(max(took, 0), latencyMax)
 	t.done++
 	_ = t.latency.RecordValue(took.Microseconds()) // it is in range
@@ -81,42 +82,42 @@ func (t *tally) answered(took time.Duration, writes int) {
 	t.series.add(took, writes)
 }
 
-// count counts a request of so many writes that has just ended with err, and says how long to pause then.
-func (t *tally) count(err error, due time.Time, writes int) (pause time.Duration) {
+// Count counts a request of so many writes that has just ended with err, and says how long to pause then.
+func (t *Tally) Count(err error, due time.Time, writes int) (pause time.Duration) {
 	if err != nil {
-		t.failed(err)
-		return errorPause
+		t.Failed(err)
+		return ErrorPause
 	}
-	t.answered(time.Since(due), writes)
+	t.Answered(time.Since(due), writes)
 	return 0
 }
 
 // refused counts a reply that acknowledges nothing.
-func (t *tally) refused(r *fasthttp.Response) outcome {
+func (t *Tally) refused(r *fasthttp.Response) Outcome {
 	var document struct {
 		Detail string `json:"detail"`
 	}
 	if !isProblem(r) || json.Unmarshal(r.Body(), &document) != nil {
-		t.add(fmt.Sprintf("%d without a problem document", r.StatusCode()), 1, true, string(r.Body()))
-		return unknown
+		t.Add(fmt.Sprintf("%d without a problem document", r.StatusCode()), 1, true, string(r.Body()))
+		return Unknown
 	}
 	switch r.StatusCode() {
 	case 503:
-		t.add("503 not applied", 1, false, document.Detail)
-		return notApplied
+		t.Add("503 not applied", 1, false, document.Detail)
+		return NotApplied
 	case 504:
-		t.add("504 outcome unknown", 1, false, document.Detail)
+		t.Add("504 outcome unknown", 1, false, document.Detail)
 	default:
-		t.add(strconv.Itoa(r.StatusCode()), 1, true, document.Detail)
+		t.Add(strconv.Itoa(r.StatusCode()), 1, true, document.Detail)
 	}
-	return unknown
+	return Unknown
 }
 
 // rejected returns how many records of a bulk request were rejected, and counts them.
-func (t *tally) rejected(reply []byte, records int) int {
+func (t *Tally) rejected(reply []byte, records int) int {
 	var result client.BulkResult
 	if err := json.Unmarshal(reply, &result); err != nil {
-		t.add("a reply that is no JSON object", 1, true, string(reply))
+		t.Add("a reply that is no JSON object", 1, true, string(reply))
 		return records
 	}
 	if result.Rejected == 0 {
@@ -126,20 +127,29 @@ func (t *tally) rejected(reply []byte, records int) int {
 	if len(result.Rejections) > 0 {
 		example = result.Rejections[0].Reason
 	}
-	t.add("record rejected", uint64(result.Rejected), true, example)
+	t.Add("record rejected", uint64(result.Rejected), true, example)
 	return int(result.Rejected)
 }
 
-// failed counts a request without a reply.
-func (t *tally) failed(err error) outcome {
-	t.add(kindOf(err), 1, true, err.Error())
-	if dial := new(net.OpError); errors.As(err, &dial) && dial.Op == "dial" {
-		return notApplied
+// Wrong counts the result of a check if it is an error, and reports whether it is.
+func (t *Tally) Wrong(err error) bool {
+	if err != nil {
+		t.Add("wrong answer", 1, true, err.Error())
 	}
-	return unknown
+	return err != nil
 }
 
-func (t *tally) add(kind string, count uint64, failure bool, example string) {
+// Failed counts a request without a reply.
+func (t *Tally) Failed(err error) Outcome {
+	t.Add(kindOf(err), 1, true, err.Error())
+	if dial := new(net.OpError); errors.As(err, &dial) && dial.Op == "dial" {
+		return NotApplied
+	}
+	return Unknown
+}
+
+// Add counts trouble of some kind. A failure is trouble that the API does not promise.
+func (t *Tally) Add(kind string, count uint64, failure bool, example string) {
 	if t.trouble[kind] == nil && len(t.trouble) >= kindsMax {
 		kind = "other"
 	}
@@ -151,7 +161,7 @@ func (t *tally) add(kind string, count uint64, failure bool, example string) {
 }
 
 // merge adds what another tally counted.
-func (t *tally) merge(other *tally) {
+func (t *Tally) merge(other *Tally) {
 	t.latency.Merge(other.latency)
 	t.sent += other.sent
 	t.done += other.done
@@ -160,11 +170,11 @@ func (t *tally) merge(other *tally) {
 		t.statuses[status] += n
 	}
 	for kind, trouble := range other.trouble {
-		t.add(kind, trouble.Count, trouble.Failure, trouble.Example)
+		t.Add(kind, trouble.Count, trouble.Failure, trouble.Example)
 	}
 	if other.reads != nil {
 		if t.reads == nil {
-			t.reads = newTally()
+			t.reads = NewTally()
 		}
 		t.reads.merge(other.reads)
 	}

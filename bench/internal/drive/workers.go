@@ -1,4 +1,8 @@
-package main
+// Package drive sends load to a service, and counts what comes of it.
+//
+// [Workers] have a [Sender] each, which a [Service] opens. They draw memberships as a [Workload] says, send them when a
+// [Pace] has a request due, and count the replies in a [Tally] each. The sum of those is [Figures].
+package drive
 
 import (
 	"context"
@@ -12,58 +16,58 @@ import (
 
 const (
 	replyGrace      = 15 * time.Second // for the last replies, after the time of a measurement
-	fillConnections = 16
+	FillConnections = 16
 	fillTimeout     = time.Hour
 )
 
-// workers drive a service over many connections, in one slice of time or in several. Their
+// Workers drive a service over many connections, in one slice of time or in several. Their
 // methods are called by one goroutine.
-type workers struct {
-	service *service
-	load    workload
+type Workers struct {
+	service *Service
+	load    Workload
 	list    []*worker
 	cancel  context.CancelFunc // ends what is still under way
 
-	took      time.Duration // of all slices
+	Took      time.Duration // of all slices
 	processor time.Duration // of the service's processes, in them
 	scheduled uint64
 }
 
 // worker sends one request after the other.
 type worker struct {
-	sender sender
+	sender Sender
 	draw   draw
-	batch  []membership // of one request
-	tally  *tally
+	batch  []Membership // of one request
+	tally  *Tally
 }
 
-// openWorkers connects to a service, to drive it for so long. All requests end some time later.
-func openWorkers(ctx context.Context, s *service, w workload, connections int, long time.Duration) (*workers, error) {
+// OpenWorkers connects to a service, to drive it for so long. All requests end some time later.
+func OpenWorkers(ctx context.Context, s *Service, w Workload, connections int, long time.Duration) (*Workers, error) {
 	ctx, cancel := context.WithTimeout(ctx, long+replyGrace)
-	all := &workers{service: s, load: w, cancel: cancel}
-	segments := zipf(w.segments)
+	all := &Workers{service: s, load: w, cancel: cancel}
+	segments := zipf(w.Segments)
 	var users *atomic.Uint32
 	if w.inOrder {
 		users = new(atomic.Uint32)
 	}
 	for i := range connections {
-		sender, err := s.open(ctx, i, w)
+		sender, err := s.Open(ctx, i, w)
 		if err != nil {
-			all.close()
+			all.Close()
 			return nil, fmt.Errorf("opening connection %d of %d: %w", i+1, connections, err)
 		}
-		one := &worker{sender: sender, draw: newDraw(w, i, segments), batch: make([]membership, w.records()), tally: newTally()}
+		one := &worker{sender: sender, draw: newDraw(w, i, segments), batch: make([]Membership, w.Records()), tally: NewTally()}
 		one.draw.next = users
-		if w.reads > 0 {
-			one.tally.reads = newTally()
+		if w.Reads > 0 {
+			one.tally.reads = NewTally()
 		}
 		all.list = append(all.list, one)
 	}
 	return all, nil
 }
 
-// keep has all that is done recorded over time.
-func (all *workers) keep(s *series) {
+// Keep has all that is done recorded over time.
+func (all *Workers) Keep(s *Series) {
 	for _, w := range all.list {
 		w.tally.series = s
 		if w.tally.reads != nil {
@@ -72,79 +76,79 @@ func (all *workers) keep(s *series) {
 	}
 }
 
-// run drives the service as long as the pace has requests, or until ctx ends.
-func (all *workers) run(ctx context.Context, p *pace) {
-	defer context.AfterFunc(ctx, p.stop)()
-	before := local.ProcessorTime(all.service.pids)
+// Run drives the service as long as the pace has requests, or until ctx ends.
+func (all *Workers) Run(ctx context.Context, p *Pace) {
+	defer context.AfterFunc(ctx, p.Stop)()
+	before := local.ProcessorTime(all.service.Pids)
 	var running sync.WaitGroup
 	for _, w := range all.list {
 		running.Go(func() { w.run(p) })
 	}
 	running.Wait()
-	all.took += time.Since(p.began)
-	all.processor += local.ProcessorTime(all.service.pids) - before
+	all.Took += time.Since(p.began)
+	all.processor += local.ProcessorTime(all.service.Pids) - before
 	all.scheduled += p.scheduled()
 }
 
-func (w *worker) run(p *pace) {
+func (w *worker) run(p *Pace) {
 	for due, more := p.next(); more; due, more = p.next() {
 		for i := range w.batch {
 			w.batch[i] = w.draw.membership(due)
 		}
-		pause := w.sender.send(w.batch, due, w.tally)
+		pause := w.sender.Send(w.batch, due, w.tally)
 		w.tally.sent++
 		if pause > 0 {
-			p.rest(time.Now().Add(pause))
+			p.Rest(time.Now().Add(pause))
 		}
 	}
 }
 
 // total is what all workers counted.
-func (all *workers) total() *tally {
-	total := newTally()
+func (all *Workers) total() *Tally {
+	total := NewTally()
 	for _, w := range all.list {
 		total.merge(w.tally)
 	}
 	return total
 }
 
-// figures sums up the writes, and the reads among them if there are any.
-func (all *workers) figures() (writes figures, reads *figures) {
+// Figures sums up the writes, and the reads among them if there are any.
+func (all *Workers) Figures() (writes Figures, reads *Figures) {
 	total := all.total()
-	writes = total.figures(all.took)
+	writes = total.Figures(all.Took)
 	writes.NotSent = all.scheduled - min(total.sent, all.scheduled)
 	writes.ProcessorMicroseconds = float64(all.processor.Microseconds()) / float64(max(1, writes.Acknowledged))
 	if total.reads != nil {
-		r := total.reads.figures(all.took)
+		r := total.reads.Figures(all.Took)
 		reads = &r
 	}
 	return writes, reads
 }
 
-// close closes all connections.
-func (all *workers) close() {
+// Close closes all connections.
+func (all *Workers) Close() {
 	all.cancel()
 	for _, w := range all.list {
-		w.sender.close()
+		w.sender.Close()
 	}
 }
 
-// fill puts in memberships of so many users, in whole requests, and returns how many.
-func fill(ctx context.Context, s *service, load workload, memberships int) (uint64, error) {
-	requests := memberships / load.bulk
+// Fill puts in memberships of so many users, in whole requests, and returns how many.
+func Fill(ctx context.Context, s *Service, load Workload, memberships int) (uint64, error) {
+	requests := memberships / load.Bulk
 	if requests == 0 {
 		return 0, nil
 	}
-	load.inOrder, load.counts = true, false
-	w, err := openWorkers(ctx, s, load, fillConnections, fillTimeout)
+	load.inOrder, load.Counts = true, false
+	w, err := OpenWorkers(ctx, s, load, FillConnections, fillTimeout)
 	if err != nil {
 		return 0, err
 	}
-	defer w.close()
-	p := newPace(0, fillTimeout)
-	p.most = uint64(requests)
-	w.run(ctx, p)
-	f, _ := w.figures()
+	defer w.Close()
+	p := NewPace(0, fillTimeout)
+	p.Most = uint64(requests)
+	w.Run(ctx, p)
+	f, _ := w.Figures()
 	for _, trouble := range f.Trouble {
 		return 0, fmt.Errorf("%d × %s", trouble.Count, trouble.Example)
 	}

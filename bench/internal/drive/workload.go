@@ -1,55 +1,74 @@
-package main
+package drive
 
-// workload is what requests have in them.
-type workload struct {
-	segments int
-	users    int
-	bulk     int     // records of a request; 0: single POSTs
-	counts   bool    // GET /segments/count instead of writes
-	reads    float64 // share of the requests that read the count of one segment
-	prefix   string  // of all names
-	seed     uint64  // of what is drawn; the same seed sends the same memberships
+import (
+	"bytes"
+	"crypto/tls"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"headcount/internal/population"
+	"headcount/tools"
+)
+
+// The bounds of a load.
+const (
+	UsersMax     = 1_000_000_000
+	DurationMax  = time.Hour      // of a measurement, and so of a latency
+	UntilStopped = 24 * time.Hour // of one that lasts until it is stopped: longer than any takes
+)
+
+// Workload is what requests have in them.
+type Workload struct {
+	Segments int
+	Users    int
+	Bulk     int     // records of a request; 0: single POSTs
+	Counts   bool    // GET /segments/count instead of writes
+	Reads    float64 // share of the requests that read the count of one segment
+	Prefix   string  // of all names
+	Seed     uint64  // of what is drawn; the same seed sends the same memberships
 	inOrder  bool    // users are not drawn: each comes once
 
-	defaultLifetime bool // a cluster is sent no expiries
+	DefaultLifetime bool // a cluster is sent no expiries
 
-	people *population.Population // whose IDs and titles are used; nil: numbers behind the prefix
-	source func() membership      // what all workers send in place of what they draw; nil: nothing
+	People *population.Population // whose IDs and titles are used; nil: numbers behind the prefix
+	Source func() Membership      // what all workers send in place of what they draw; nil: nothing
 
-	as  tools.Credentials
-	tls *tls.Config // made of them
+	As  tools.Credentials
+	TLS *tls.Config // made of them
 }
 
-// sendAs has the requests sent with credentials.
-func (w *workload) sendAs(as tools.Credentials) (err error) {
-	w.as = as
-	w.tls, err = as.TLS()
+// SendAs has the requests sent with credentials.
+func (w *Workload) SendAs(as tools.Credentials) (err error) {
+	w.As = as
+	w.TLS, err = as.TLS()
 	return err
 }
 
-// records of one request.
-func (w *workload) records() int { return max(1, w.bulk) }
+// Records of one request.
+func (w *Workload) Records() int { return max(1, w.Bulk) }
 
-// appendID appends the ID of a membership's user.
-func (w *workload) appendID(to []byte, m membership) []byte {
-	if w.people != nil {
-		return population.AppendID(to, int(m.user))
+// AppendID appends the ID of a membership's user.
+func (w *Workload) AppendID(to []byte, m Membership) []byte {
+	if w.People != nil {
+		return population.AppendID(to, int(m.User))
 	}
-	return strconv.AppendUint(append(append(to, w.prefix...), 'u'), uint64(m.user), 10)
+	return strconv.AppendUint(append(append(to, w.Prefix...), 'u'), uint64(m.User), 10)
 }
 
-// appendTitle appends the title of a membership's segment.
-func (w *workload) appendTitle(to []byte, m membership) []byte {
-	if w.people != nil {
-		return append(to, w.people.Titles[m.segment]...)
+// AppendTitle appends the title of a membership's segment.
+func (w *Workload) AppendTitle(to []byte, m Membership) []byte {
+	if w.People != nil {
+		return append(to, w.People.Titles[m.Segment]...)
 	}
-	return strconv.AppendUint(append(append(to, w.prefix...), 's'), uint64(m.segment), 10)
+	return strconv.AppendUint(append(append(to, w.Prefix...), 's'), uint64(m.Segment), 10)
 }
 
-// checkSegments checks that a reply lists exactly the segments of a user of a skewed population, whose titles are an s
+// CheckSegments checks that a reply lists exactly the segments of a user of a skewed population, whose titles are an s
 // and a number. The mark is what comes before each number. Decoding the reply instead would take about as much processor
 // time as the lookup, and on the same processors.
-func checkSegments(people *population.Population, user int, reply []byte, mark string) error {
+func CheckSegments(people *population.Population, user int, reply []byte, mark string) error {
 	want := people.AppendOf(make([]population.Membership, 0, population.SegmentsPerUser), user)
 	for _, rest, more := bytes.Cut(reply, []byte(mark)); more; _, rest, more = bytes.Cut(rest, []byte(mark)) {
 		number := 0

@@ -1,4 +1,9 @@
-package main
+package drive
+
+import (
+	"testing"
+	"time"
+)
 
 func TestTheGapIsTheLongestAroundTheFault(t *testing.T) {
 	began := time.Now().Add(-time.Hour)
@@ -22,7 +27,7 @@ func TestTheGapIsTheLongestAroundTheFault(t *testing.T) {
 		"for ever":                    {at(0, 500), -1},
 		"nothing at all":              {nil, -1},
 	} {
-		got := gap(c.acks, span{began.Add(time.Second), began.Add(time.Second + afterFault)})
+		got := gap(c.acks, Span{began.Add(time.Second), began.Add(time.Second + afterFault)})
 		if want := time.Duration(c.want) * time.Millisecond; c.want >= 0 && got != want || c.want < 0 && got < 50*time.Minute {
 			t.Errorf("%s: %v, want %v", name, got, want)
 		}

@@ -1,4 +1,4 @@
-package main
+package peers
 
 import (
 	"bytes"
@@ -12,29 +12,24 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"headcount/bench/internal/drive"
 	"headcount/secure"
 	"headcount/tools"
 )
 
-// emptyCommand makes the bench a server that does nothing. Other commands start it; it is no
+// EmptyCommand makes the bench a server that does nothing. Other commands start it; it is no
 // part of the usage.
-const emptyCommand = "empty"
+const EmptyCommand = "empty"
 
 const (
-	emptyPort         = 40      // of the first one, above the cluster's
+	EmptyPort         = 40      // of the first one, above the cluster's
 	emptyBodyBytesMax = 4 << 20 // above the largest request of a load
 )
 
-// startEmpty starts processes that do nothing but to reply with so many bytes, and to write the
-// request into a file and sync it if one is given. As many as a cluster has nodes are as many
-// processes and listeners.
-func startEmpty(ctx context.Context, port, processes, replyBytes int, syncFile string) (*service, error) {
-	return startEmptyAs(ctx, tools.Credentials{}, port, processes, replyBytes, syncFile)
-}
-
-// startEmptyAs is [startEmpty] for the clients of a local cluster. If that has TLS, so have the processes,
+// StartEmpty starts processes that do nothing but to reply with so many bytes, and to write the request into a file
+// and sync it if one is given. The credentials are those of a local cluster. If that has TLS, so have the processes,
 // with the certificate of its first node.
-func startEmptyAs(ctx context.Context, as tools.Credentials, port, processes, replyBytes int, syncFile string) (*service, error) {
+func StartEmpty(ctx context.Context, as tools.Credentials, port, processes, replyBytes int, syncFile string) (*drive.Service, error) {
 	program, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -42,8 +37,8 @@ func startEmptyAs(ctx context.Context, as tools.Credentials, port, processes, re
 	var commands [][]string
 	var addresses []string
 	for i := range processes {
-		address := net.JoinHostPort("127.0.0.1", strconv.Itoa(port+emptyPort+i))
-		command := []string{program, emptyCommand, address, strconv.Itoa(replyBytes), syncFile}
+		address := net.JoinHostPort("127.0.0.1", strconv.Itoa(port+EmptyPort+i))
+		command := []string{program, EmptyCommand, address, strconv.Itoa(replyBytes), syncFile}
 		if as.CA != "" {
 			pair := secure.Dir(filepath.Dir(as.CA)).Node("n1")
 			address, command = "https://"+address, append(command, pair.Cert, pair.Key)
@@ -54,15 +49,15 @@ func startEmptyAs(ctx context.Context, as tools.Credentials, port, processes, re
 	if err != nil {
 		return nil, err
 	}
-	open := func(ctx context.Context, number int, w workload) (sender, error) {
-		w.tls = trust // the write that shows a process to have started has none
-		return openHTTP(addresses)(ctx, number, w)
+	open := func(ctx context.Context, number int, w drive.Workload) (drive.Sender, error) {
+		w.TLS = trust // the write that shows a process to have started has none
+		return drive.OpenHTTP(addresses)(ctx, number, w)
 	}
-	return startPrograms(ctx, open, commands...)
+	return drive.StartPrograms(ctx, open, commands...)
 }
 
-// serveEmpty answers every request with a 200 until ctx ends.
-func serveEmpty(ctx context.Context, args []string) error {
+// ServeEmpty answers every request with a 200 until ctx ends.
+func ServeEmpty(ctx context.Context, args []string) error {
 	if len(args) != 3 && len(args) != 5 {
 		return fmt.Errorf("give an address, the bytes of a reply, a file or nothing, and for TLS a certificate and its key")
 	}

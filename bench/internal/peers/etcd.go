@@ -1,4 +1,4 @@
-package main
+package peers
 
 import (
 	"bytes"
@@ -11,17 +11,18 @@ import (
 	"strings"
 	"time"
 
+	"headcount/bench/internal/drive"
 	"headcount/bench/local"
 )
 
 // etcdPeer is three nodes, each a process, with a key for each membership: segment and
 // user are the key, and the expiry is its value.
-func etcdPeer() peer {
-	return peer{
-		name: "etcd", durability: "synced by two of three", copies: 3,
-		missing: func() string { return programMissing("etcd", "etcd-server") },
-		start: func(ctx context.Context, c *compareCommand, dir string) (*service, error) {
-			commands, endpoints := c.etcdCommands(dir)
+func etcdPeer() Peer {
+	return Peer{
+		Name: "etcd", Durability: "synced by two of three", Copies: 3,
+		Missing: func() string { return programMissing("etcd", "etcd-server") },
+		Start: func(ctx context.Context, o Setup) (*drive.Service, error) {
+			commands, endpoints := etcdCommands(o)
 			clients := make([]*http.Client, len(endpoints))
 			for i := range clients {
 				// One connection to each node is what etcd's own client has: the senders'
@@ -30,30 +31,30 @@ func etcdPeer() peer {
 				transport.Protocols.SetUnencryptedHTTP2(true)
 				clients[i] = &http.Client{Transport: transport}
 			}
-			open := func(ctx context.Context, number int, _ workload) (sender, error) {
+			open := func(ctx context.Context, number int, _ drive.Workload) (drive.Sender, error) {
 				at := number % len(endpoints)
 				return etcdSender{ctx, clients[at], endpoints[at]}, nil
 			}
-			return startPrograms(ctx, open, commands...)
+			return drive.StartPrograms(ctx, open, commands...)
 		},
 	}
 }
 
 // etcdCommands are the command lines of the nodes, and where they take requests.
-func (c *compareCommand) etcdCommands(dir string) (commands [][]string, endpoints []string) {
+func etcdCommands(o Setup) (commands [][]string, endpoints []string) {
 	var peers, members []string
 	for i := range local.Nodes {
-		endpoints = append(endpoints, "http://127.0.0.1:"+c.port(i))
-		peers = append(peers, "http://127.0.0.1:"+c.port(10+i))
+		endpoints = append(endpoints, fmt.Sprint("http://127.0.0.1:", o.Nodes.Port+i))
+		peers = append(peers, fmt.Sprint("http://127.0.0.1:", o.Nodes.Port+10+i))
 		members = append(members, fmt.Sprintf("n%d=%s", i, peers[i]))
 	}
 	for i := range local.Nodes {
 		commands = append(commands, []string{
-			"etcd", "--name", fmt.Sprintf("n%d", i), "--data-dir", filepath.Join(dir, fmt.Sprintf("n%d", i)),
+			"etcd", "--name", fmt.Sprintf("n%d", i), "--data-dir", filepath.Join(o.Dir, fmt.Sprintf("n%d", i)),
 			"--listen-client-urls", endpoints[i], "--advertise-client-urls", endpoints[i],
 			"--listen-peer-urls", peers[i], "--initial-advertise-peer-urls", peers[i],
 			"--initial-cluster", strings.Join(members, ","), "--initial-cluster-state", "new",
-			"--max-txn-ops", fmt.Sprint(max(c.bulk, 128)), "--quota-backend-bytes", fmt.Sprint(8 << 30),
+			"--max-txn-ops", fmt.Sprint(max(o.Bulk, 128)), "--quota-backend-bytes", fmt.Sprint(8 << 30),
 			"--logger", "zap", "--log-level", "error",
 		})
 	}
@@ -71,12 +72,12 @@ type etcdSender struct {
 
 // etcdRequest is the path and the message: a PutRequest, or a TxnRequest of many. Every part is
 // shorter than 128 bytes, so that its length is one byte.
-func etcdRequest(batch []membership) (path string, message []byte) {
+func etcdRequest(batch []drive.Membership) (path string, message []byte) {
 	field := func(tag byte, text string) string { return string([]byte{tag, byte(len(text))}) + text }
 	path = "/etcdserverpb.KV/Put"
 	var body []byte
 	for _, m := range distinct(batch) { // etcd refuses a transaction with a key twice
-		put := field(0x0a, fmt.Sprintf("s%d/u%d", m.segment, m.user)) + field(0x12, fmt.Sprint(m.expiry)) // key, value
+		put := field(0x0a, fmt.Sprintf("s%d/u%d", m.Segment, m.User)) + field(0x12, fmt.Sprint(m.Expiry)) // key, value
 		if len(batch) > 1 {
 			path = "/etcdserverpb.KV/Txn"
 			put = field(0x12, field(0x12, put)) // success: request_put
@@ -87,8 +88,8 @@ func etcdRequest(batch []membership) (path string, message []byte) {
 	return path, append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(body))), body...)
 }
 
-func (s etcdSender) send(batch []membership, due time.Time, t *tally) (pause time.Duration) {
-	return t.count(s.call(etcdRequest(batch)), due, len(batch))
+func (s etcdSender) Send(batch []drive.Membership, due time.Time, t *drive.Tally) (pause time.Duration) {
+	return t.Count(s.call(etcdRequest(batch)), due, len(batch))
 }
 
 func (s etcdSender) call(path string, message []byte) error {
@@ -115,4 +116,4 @@ func (s etcdSender) call(path string, message []byte) error {
 	return nil
 }
 
-func (s etcdSender) close() {} // the connections stay
+func (s etcdSender) Close() {} // the connections stay

@@ -1,4 +1,6 @@
-package main
+// Package peers starts what Headcount is compared with, and sends memberships to it: Redis, PostgreSQL, etcd, and a
+// handler that does nothing.
+package peers
 
 import (
 	"cmp"
@@ -6,32 +8,39 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 
+	"headcount/bench/internal/drive"
 	"headcount/bench/local"
 	"headcount/pglocal"
+	"headcount/tools"
 )
 
-// peer is a system that can keep memberships.
-type peer struct {
-	name       string
-	durability string // what of a write is safe when it is acknowledged
-	copies     int    // of every membership
+// Peer is a system that can keep memberships.
+type Peer struct {
+	Name       string
+	Durability string // what of a write is safe when it is acknowledged
+	Copies     int    // of every membership
 
-	// missing says what has to be installed before it can be started; "": nothing.
-	missing func() string
-	// start starts it with its data in a directory that exists. It ends with stop, and with
-	// this process.
-	start func(ctx context.Context, c *compareCommand, dir string) (*service, error)
+	// Missing says what has to be installed before it can be started; "": nothing.
+	Missing func() string
+	// Start starts it. It ends with its service, and with this process.
+	Start func(ctx context.Context, o Setup) (*drive.Service, error)
 }
 
-// peers in the order in which they are measured.
-func peers() []peer {
-	return []peer{
+// Setup is what a peer is started with.
+type Setup struct {
+	Nodes local.Options // of Headcount; the others take only the port
+	Dir   string        // exists, for the data
+	Bulk  int           // records of the largest request
+}
+
+// All lists them in the order in which they are measured.
+func All() []Peer {
+	return []Peer{
 		emptyPeer("empty", "none: nothing is kept", false),
 		emptyPeer("fsync", "the body is written over and over in one file, and synced", true),
 		headcountPeer("headcount", "none", nothingMissing),
-		headcountPeer("headcount+postgresql", "auto", postgresMissing),
+		headcountPeer("headcount+postgresql", "auto", PostgresMissing),
 		redisPeer("redis", "none: lost with the process", "--appendonly", "no"),
 		redisPeer("redis+fsync", "synced by one", "--appendonly", "yes", "--appendfsync", "always"),
 		postgresPeer(),
@@ -42,7 +51,8 @@ func peers() []peer {
 // nothingMissing is for what this module brings itself.
 func nothingMissing() string { return "" }
 
-func postgresMissing() string {
+// PostgresMissing says what has to be installed for PostgreSQL, or "".
+func PostgresMissing() string {
 	if _, ok := pglocal.Find(); !ok {
 		return "PostgreSQL (package postgresql)"
 	}
@@ -58,39 +68,35 @@ func programMissing(program, debian string) string {
 }
 
 // headcountPeer is three nodes, each a process.
-func headcountPeer(name, postgres string, missing func() string) peer {
-	return peer{
-		name: name, durability: "synced by two of three", copies: 3, missing: missing,
-		start: func(ctx context.Context, c *compareCommand, _ string) (*service, error) {
-			nodes := c.nodes
-			nodes.Postgres = postgres
-			s, _, err := (&clusterOptions{nodes: nodes}).start(ctx)
+func headcountPeer(name, postgres string, missing func() string) Peer {
+	return Peer{
+		Name: name, Durability: "synced by two of three", Copies: 3, Missing: missing,
+		Start: func(ctx context.Context, o Setup) (*drive.Service, error) {
+			o.Nodes.Postgres = postgres
+			s, _, err := drive.StartCluster(ctx, o.Nodes)
 			return s, err
 		},
 	}
 }
 
 // emptyPeer is the handler that does nothing, or nothing but to sync what it got.
-func emptyPeer(name, durability string, sync bool) peer {
-	return peer{
-		name: name, durability: durability, missing: nothingMissing,
-		start: func(ctx context.Context, c *compareCommand, dir string) (*service, error) {
+func emptyPeer(name, durability string, sync bool) Peer {
+	return Peer{
+		Name: name, Durability: durability, Missing: nothingMissing,
+		Start: func(ctx context.Context, o Setup) (*drive.Service, error) {
 			if sync {
-				return startEmpty(ctx, c.nodes.Port, 1, 0, filepath.Join(dir, "synced"))
+				return StartEmpty(ctx, tools.Credentials{}, o.Nodes.Port, 1, 0, filepath.Join(o.Dir, "synced"))
 			}
-			return startEmpty(ctx, c.nodes.Port, local.Nodes, 0, "")
+			return StartEmpty(ctx, tools.Credentials{}, o.Nodes.Port, local.Nodes, 0, "")
 		},
 	}
 }
 
-// port is one above the first node's, as it is written in a command line.
-func (c *compareCommand) port(above int) string { return strconv.Itoa(c.nodes.Port + above) }
-
 // distinct returns the memberships in one order and without repetitions: the latest expiry of
 // each.
-func distinct(batch []membership) []membership {
-	sorted := slices.SortedFunc(slices.Values(batch), func(a, b membership) int {
-		return cmp.Or(cmp.Compare(a.user, b.user), cmp.Compare(a.segment, b.segment), cmp.Compare(b.expiry, a.expiry))
+func distinct(batch []drive.Membership) []drive.Membership {
+	sorted := slices.SortedFunc(slices.Values(batch), func(a, b drive.Membership) int {
+		return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(a.Segment, b.Segment), cmp.Compare(b.Expiry, a.Expiry))
 	})
-	return slices.CompactFunc(sorted, func(a, b membership) bool { return a.user == b.user && a.segment == b.segment })
+	return slices.CompactFunc(sorted, func(a, b drive.Membership) bool { return a.User == b.User && a.Segment == b.Segment })
 }

@@ -1,17 +1,31 @@
-package main
+package peers
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"testing"
+	"time"
+
+	"headcount/bench/internal/drive"
+)
 
 // What a sender does not know to be acknowledged is not counted as if it were.
 func TestRefusedWritesAreNotCounted(t *testing.T) {
-	batch := []membership{{user: 1}, {user: 2}, {user: 3}}
-	for name, peer := range map[string]func(*testing.T) sender{"redis": refusingRedis, "etcd": refusingEtcd} {
+	batch := []drive.Membership{{User: 1}, {User: 2}, {User: 3}}
+	for name, peer := range map[string]func(*testing.T) drive.Sender{"redis": refusingRedis, "etcd": refusingEtcd} {
 		t.Run(name, func(t *testing.T) {
-			s, tally := peer(t), newTally()
-			defer s.close()
-			s.send(batch, time.Now(), tally)
-			s.send(batch, time.Now(), tally)
-			f := tally.figures(time.Second)
+			s, tally := peer(t), drive.NewTally()
+			defer s.Close()
+			s.Send(batch, time.Now(), tally)
+			s.Send(batch, time.Now(), tally)
+			f := tally.Figures(time.Second)
 			want := map[string]uint64{"redis": 2 + 3, "etcd": 3}[name]
-			if f.Acknowledged != want || f.good() {
+			if f.Acknowledged != want || f.Good() {
 				t.Errorf("%d acknowledged, want %d, and trouble to be told: %+v", f.Acknowledged, want, f)
 			}
 		})
@@ -19,7 +33,7 @@ func TestRefusedWritesAreNotCounted(t *testing.T) {
 }
 
 // refusingRedis refuses one of the first three commands.
-func refusingRedis(t *testing.T) sender {
+func refusingRedis(t *testing.T) drive.Sender {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -45,7 +59,7 @@ func refusingRedis(t *testing.T) sender {
 	}()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	t.Cleanup(cancel)
-	s, err := redisServer{Port: listener.Addr().(*net.TCPAddr).Port}.opener(addToSegment, nil)(ctx, 0, workload{})
+	s, err := Redis{Port: listener.Addr().(*net.TCPAddr).Port}.Opener(AddToSegment, nil)(ctx, 0, drive.Workload{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +67,7 @@ func refusingRedis(t *testing.T) sender {
 }
 
 // refusingEtcd refuses the first request.
-func refusingEtcd(t *testing.T) sender {
+func refusingEtcd(t *testing.T) drive.Sender {
 	requests := 0
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/grpc")
@@ -79,20 +93,20 @@ func refusingEtcd(t *testing.T) sender {
 
 // The messages of etcd, as its protocol has them.
 func TestEtcdRequests(t *testing.T) {
-	one := membership{user: 7, segment: 3, expiry: 1_800_000_000}
+	one := drive.Membership{User: 7, Segment: 3, Expiry: 1_800_000_000}
 	put := "\x0a\x05s3/u7\x12\x0a1800000000"
-	if path, got := etcdRequest([]membership{one}); path != "/etcdserverpb.KV/Put" || string(got) != "\x00\x00\x00\x00\x13"+put {
+	if path, got := etcdRequest([]drive.Membership{one}); path != "/etcdserverpb.KV/Put" || string(got) != "\x00\x00\x00\x00\x13"+put {
 		t.Errorf("put: %s %q", path, got)
 	}
 	// A key that comes twice is sent once.
-	if path, got := etcdRequest([]membership{one, one}); path != "/etcdserverpb.KV/Txn" || string(got) != "\x00\x00\x00\x00\x17\x12\x15\x12\x13"+put {
+	if path, got := etcdRequest([]drive.Membership{one, one}); path != "/etcdserverpb.KV/Txn" || string(got) != "\x00\x00\x00\x00\x17\x12\x15\x12\x13"+put {
 		t.Errorf("transaction: %s %q", path, got)
 	}
 }
 
 func TestDistinctKeepsTheLatestExpiry(t *testing.T) {
-	got := distinct([]membership{{2, 1, 5}, {1, 1, 5}, {1, 1, 9}, {1, 1, 7}, {1, 2, 3}})
-	if want := []membership{{1, 1, 9}, {1, 2, 3}, {2, 1, 5}}; !slices.Equal(got, want) {
+	got := distinct([]drive.Membership{{User: 2, Segment: 1, Expiry: 5}, {User: 1, Segment: 1, Expiry: 5}, {User: 1, Segment: 1, Expiry: 9}, {User: 1, Segment: 1, Expiry: 7}, {User: 1, Segment: 2, Expiry: 3}})
+	if want := []drive.Membership{{User: 1, Segment: 1, Expiry: 9}, {User: 1, Segment: 2, Expiry: 3}, {User: 2, Segment: 1, Expiry: 5}}; !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
 }

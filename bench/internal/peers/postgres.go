@@ -1,4 +1,4 @@
-package main
+package peers
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"headcount/bench/internal/drive"
 	"headcount/pglocal"
 )
 
@@ -27,30 +28,31 @@ FROM unnest($1::text[], $2::text[], $3::bigint[]) AS k (id, segment, expiry)` + 
 )
 
 // postgresPeer is one server with the settings of this module's own: fsync is on.
-func postgresPeer() peer {
-	return peer{
-		name: "postgresql", durability: "synced by one", copies: 1,
-		missing: postgresMissing,
-		start: func(ctx context.Context, c *compareCommand, dir string) (*service, error) {
-			server, err := pglocal.Start(ctx, pglocal.Options{Dir: dir, Port: c.nodes.Port})
+func postgresPeer() Peer {
+	return Peer{
+		Name: "postgresql", Durability: "synced by one", Copies: 1,
+		Missing: PostgresMissing,
+		Start: func(ctx context.Context, o Setup) (*drive.Service, error) {
+			server, err := pglocal.Start(ctx, pglocal.Options{Dir: o.Dir, Port: o.Nodes.Port})
 			if err != nil {
 				return nil, err
 			}
-			pool, err := postgresPool(ctx, server.URL())
+			pool, err := PostgresPool(ctx, server.URL())
 			if err != nil {
 				server.Stop()
 				return nil, err
 			}
-			return &service{
-				pids: []int{server.Pid()},
-				open: openPostgres(pool),
-				stop: func() error { pool.Close(); server.Stop(); return nil },
+			return &drive.Service{
+				Pids: []int{server.Pid()},
+				Open: OpenPostgres(pool),
+				Stop: func() error { pool.Close(); server.Stop(); return nil },
 			}, nil
 		},
 	}
 }
 
-func postgresPool(ctx context.Context, url string) (*pgxpool.Pool, error) {
+// PostgresPool connects to a database, and creates the table users.
+func PostgresPool(ctx context.Context, url string) (*pgxpool.Pool, error) {
 	config, err := pgxpool.ParseConfig(url)
 	if err != nil {
 		return nil, err
@@ -71,26 +73,29 @@ func postgresPool(ctx context.Context, url string) (*pgxpool.Pool, error) {
 type postgresSender struct {
 	ctx  context.Context
 	pool *pgxpool.Pool
-	load workload
+	load drive.Workload
 }
 
-func openPostgres(pool *pgxpool.Pool) opener {
-	return func(ctx context.Context, _ int, w workload) (sender, error) { return postgresSender{ctx, pool, w}, nil }
+// OpenPostgres opens senders that share a pool.
+func OpenPostgres(pool *pgxpool.Pool) drive.Opener {
+	return func(ctx context.Context, _ int, w drive.Workload) (drive.Sender, error) {
+		return postgresSender{ctx, pool, w}, nil
+	}
 }
 
-func (s postgresSender) send(batch []membership, due time.Time, t *tally) (pause time.Duration) {
-	return t.count(upsert(s.ctx, s.pool, s.load, batch), due, len(batch))
+func (s postgresSender) Send(batch []drive.Membership, due time.Time, t *drive.Tally) (pause time.Duration) {
+	return t.Count(Upsert(s.ctx, s.pool, s.load, batch), due, len(batch))
 }
 
-// upsert writes a batch in one statement.
-func upsert(ctx context.Context, pool *pgxpool.Pool, load workload, batch []membership) error {
+// Upsert writes a batch in one statement.
+func Upsert(ctx context.Context, pool *pgxpool.Pool, load drive.Workload, batch []drive.Membership) error {
 	// ON CONFLICT demands each row once; and in one order, or two transactions may wait for each
 	// other.
 	rows := distinct(batch)
 	users, segments, expiries := make([]string, len(rows)), make([]string, len(rows)), make([]int64, len(rows))
 	var id, title [32]byte
 	for i, m := range rows {
-		users[i], segments[i], expiries[i] = string(load.appendID(id[:0], m)), string(load.appendTitle(title[:0], m)), m.expiry
+		users[i], segments[i], expiries[i] = string(load.AppendID(id[:0], m)), string(load.AppendTitle(title[:0], m)), m.Expiry
 	}
 	if len(rows) == 1 {
 		_, err := pool.Exec(ctx, postgresOne, users[0], segments[0], expiries[0])
@@ -100,4 +105,4 @@ func upsert(ctx context.Context, pool *pgxpool.Pool, load workload, batch []memb
 	return err
 }
 
-func (s postgresSender) close() {} // the pool stays
+func (s postgresSender) Close() {} // the pool stays

@@ -1,4 +1,4 @@
-package main
+package peers
 
 import (
 	"context"
@@ -22,7 +22,7 @@ FROM pg_index WHERE indrelid = 'users'::regclass`
 
 	renewalPages  = 8192 // at a time: they fit into the shared buffers
 	renewalPasses = 10
-	renewalDays   = 1
+	RenewalDays   = 1
 
 	// postgresRenewal renews a share of the rows in some pages that are still as the COPY has written them.
 	postgresRenewal = `
@@ -30,9 +30,9 @@ UPDATE users SET expired_segment = expired_segment + interval '%d hours'
 WHERE ctid >= '(%d,0)' AND ctid < '(%d,0)' AND xmin = '%s' AND random() < 1 / %d::float8`
 )
 
-// withoutIndexes has the table users filled while it has no indexes, whichever those are, and then builds them. Its
+// WithoutIndexes has the table users filled while it has no indexes, whichever those are, and then builds them. Its
 // triggers stay.
-func withoutIndexes(ctx context.Context, conn *pgx.Conn, fill func(context.Context) error) error {
+func WithoutIndexes(ctx context.Context, conn *pgx.Conn, fill func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, postgresLoadTimeout)
 	defer cancel()
 	var drop, build string
@@ -53,8 +53,8 @@ func withoutIndexes(ctx context.Context, conn *pgx.Conn, fill func(context.Conte
 	return nil
 }
 
-// copyPopulation writes a row for each membership, in one transaction. Expiries are in Unix seconds.
-func copyPopulation(ctx context.Context, conn *pgx.Conn, people *population.Population, expiry func(population.Membership) int64) error {
+// CopyPopulation writes a row for each membership, in one transaction. Expiries are in Unix seconds.
+func CopyPopulation(ctx context.Context, conn *pgx.Conn, people *population.Population, expiry func(population.Membership) int64) error {
 	rows := pgx.CopyFromSlice(people.Memberships, func(i int) ([]any, error) {
 		m := people.At(i)
 		return []any{population.AppendID(make([]byte, 0, 16), m.User), people.Titles[m.Segment], time.Unix(expiry(m), 0)}, nil
@@ -63,9 +63,9 @@ func copyPopulation(ctx context.Context, conn *pgx.Conn, people *population.Popu
 	return err
 }
 
-// renewPopulation moves each expiry that [copyPopulation] has written by renewalDays. It takes the rows of a page in
+// RenewPopulation moves each expiry that [CopyPopulation] has written by [RenewalDays]. It takes the rows of a page in
 // several transactions, so that later ones reuse the room that earlier ones free, as scattered renewals do.
-func renewPopulation(ctx context.Context, conn *pgx.Conn) error {
+func RenewPopulation(ctx context.Context, conn *pgx.Conn) error {
 	var copied string // the transaction
 	var pages int
 	const sql = `SELECT xmin::text, pg_relation_size('users') / current_setting('block_size')::int FROM users LIMIT 1`
@@ -74,7 +74,7 @@ func renewPopulation(ctx context.Context, conn *pgx.Conn) error {
 	}
 	for first := 0; first < pages; first += renewalPages {
 		for left := renewalPasses; left > 0; left-- {
-			if _, err := conn.Exec(ctx, fmt.Sprintf(postgresRenewal, 24*renewalDays, first, first+renewalPages, copied, left)); err != nil {
+			if _, err := conn.Exec(ctx, fmt.Sprintf(postgresRenewal, 24*RenewalDays, first, first+renewalPages, copied, left)); err != nil {
 				return err
 			}
 		}

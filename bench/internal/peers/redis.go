@@ -1,4 +1,4 @@
-package main
+package peers
 
 import (
 	"bufio"
@@ -11,47 +11,49 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"headcount/bench/internal/drive"
 )
 
 // redisPeer is one process, with a sorted set for each segment.
-func redisPeer(name, durability string, flags ...string) peer {
-	return peer{
-		name: name, durability: durability, copies: 1, missing: redisMissing,
-		start: func(ctx context.Context, c *compareCommand, dir string) (*service, error) {
-			return redisServer{c.nodes.Port, dir}.start(ctx, addToSegment, flags...)
+func redisPeer(name, durability string, flags ...string) Peer {
+	return Peer{
+		Name: name, Durability: durability, Copies: 1, Missing: RedisMissing,
+		Start: func(ctx context.Context, o Setup) (*drive.Service, error) {
+			return Redis{o.Nodes.Port, o.Dir}.Start(ctx, AddToSegment, flags...)
 		},
 	}
 }
 
-// redisMissing says what has to be installed for Redis, or "".
-func redisMissing() string { return programMissing("redis-server", "redis-server") }
+// RedisMissing says what has to be installed for Redis, or "".
+func RedisMissing() string { return programMissing("redis-server", "redis-server") }
 
-// redisServer is where a server listens on this machine, and keeps its files.
-type redisServer struct {
+// Redis is where a server listens on this machine, and keeps its files.
+type Redis struct {
 	Port int
 	Dir  string
 }
 
-// redisOp is the command that is sent for each membership.
-type redisOp uint8
+// RedisOp is the command that is sent for each membership.
+type RedisOp uint8
 
 // Writes are ZADD GT, since a membership's expiry only moves ahead. The replies to the other commands are checked.
 const (
-	addToSegment redisOp = iota // a sorted set of users for each segment
-	addToUser                   // a sorted set of segments for each user
-	listUser                    // of a skewed population
-	deleteUser                  // who must be there
+	AddToSegment RedisOp = iota // a sorted set of users for each segment
+	AddToUser                   // a sorted set of segments for each user
+	ListUser                    // of a skewed population
+	DeleteUser                  // who must be there
 )
 
-// start starts the server, whose senders write with op.
-func (r redisServer) start(ctx context.Context, op redisOp, flags ...string) (*service, error) {
+// Start starts the server, whose senders write with op.
+func (r Redis) Start(ctx context.Context, op RedisOp, flags ...string) (*drive.Service, error) {
 	command := []string{"redis-server", "--bind", "127.0.0.1", "--port", strconv.Itoa(r.Port), "--dir", r.Dir, "--save", "", "--loglevel", "warning"}
-	return startPrograms(ctx, r.opener(op, nil), append(command, flags...))
+	return drive.StartPrograms(ctx, r.Opener(op, nil), append(command, flags...))
 }
 
-// opener opens senders of op. If then is not nil, a request is done when that has succeeded too.
-func (r redisServer) opener(op redisOp, then func(context.Context, workload, []membership) error) opener {
-	return func(ctx context.Context, _ int, w workload) (sender, error) {
+// Opener opens senders of op. If then is not nil, a request is done when that has succeeded too.
+func (r Redis) Opener(op RedisOp, then func(context.Context, drive.Workload, []drive.Membership) error) drive.Opener {
+	return func(ctx context.Context, _ int, w drive.Workload) (drive.Sender, error) {
 		s, err := r.dial(ctx)
 		if err != nil {
 			return nil, err
@@ -61,15 +63,15 @@ func (r redisServer) opener(op redisOp, then func(context.Context, workload, []m
 	}
 }
 
-// ask sends a command for each key, or one without a key, and returns the replies without their marks.
-func (r redisServer) ask(ctx context.Context, command string, keys ...string) (replies []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+// Ask sends a command for each key, or one without a key, and returns the replies without their marks.
+func (r Redis) Ask(ctx context.Context, command string, keys ...string) (replies []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, drive.StartTimeout)
 	defer cancel()
 	s, err := r.dial(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer s.close()
+	defer s.Close()
 	if len(keys) == 0 {
 		s.add(command)
 	}
@@ -83,7 +85,7 @@ func (r redisServer) ask(ctx context.Context, command string, keys ...string) (r
 	return replies, cmp.Or(err, cmp.Or(s.refusals...))
 }
 
-func (r redisServer) dial(ctx context.Context) (*redisSender, error) {
+func (r Redis) dial(ctx context.Context) (*redisSender, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(r.Port)))
 	if err != nil {
 		return nil, err
@@ -97,26 +99,26 @@ type redisSender struct {
 	ctx  context.Context
 	conn net.Conn
 	in   *bufio.Reader
-	op   redisOp
-	load workload
-	then func(context.Context, workload, []membership) error
+	op   RedisOp
+	load drive.Workload
+	then func(context.Context, drive.Workload, []drive.Membership) error
 
 	request, reply []byte
 	refusals       []error // in the reply
 }
 
-func (s *redisSender) send(batch []membership, due time.Time, t *tally) (pause time.Duration) {
+func (s *redisSender) Send(batch []drive.Membership, due time.Time, t *drive.Tally) (pause time.Duration) {
 	var room [3][32]byte
 	for _, m := range batch {
-		id, title, expiry := s.load.appendID(room[0][:0], m), s.load.appendTitle(room[1][:0], m), strconv.AppendInt(room[2][:0], m.expiry, 10)
+		id, title, expiry := s.load.AppendID(room[0][:0], m), s.load.AppendTitle(room[1][:0], m), strconv.AppendInt(room[2][:0], m.Expiry, 10)
 		switch s.op {
-		case addToSegment:
+		case AddToSegment:
 			s.add("ZADD", title, []byte("GT"), expiry, id)
-		case addToUser:
+		case AddToUser:
 			s.add("ZADD", id, []byte("GT"), expiry, title)
-		case listUser:
+		case ListUser:
 			s.add("ZRANGE", id, fmt.Append(nil, "(", time.Now().Unix()), []byte("+inf"), []byte("BYSCORE"), []byte("WITHSCORES"))
-		case deleteUser:
+		case DeleteUser:
 			s.add("DEL", id)
 		}
 	}
@@ -124,23 +126,23 @@ func (s *redisSender) send(batch []membership, due time.Time, t *tally) (pause t
 	switch {
 	case err != nil:
 	case len(s.refusals) > 0:
-		t.add("refused", uint64(len(s.refusals)), true, s.refusals[0].Error())
-		t.answered(time.Since(due), len(batch)-len(s.refusals))
-		return errorPause
-	case t.wrong(s.check(batch[0])):
-		return errorPause
+		t.Add("refused", uint64(len(s.refusals)), true, s.refusals[0].Error())
+		t.Answered(time.Since(due), len(batch)-len(s.refusals))
+		return drive.ErrorPause
+	case t.Wrong(s.check(batch[0])):
+		return drive.ErrorPause
 	case s.then != nil:
 		err = s.then(s.ctx, s.load, batch)
 	}
-	return t.count(err, due, len(batch))
+	return t.Count(err, due, len(batch))
 }
 
 // check returns what is wrong with the reply to a command for one user.
-func (s *redisSender) check(m membership) error {
+func (s *redisSender) check(m drive.Membership) error {
 	switch {
-	case s.op == listUser:
-		return checkSegments(s.load.people, int(m.user), s.reply, "\ns")
-	case s.op == deleteUser && string(s.reply) != ":1\r\n":
+	case s.op == ListUser:
+		return drive.CheckSegments(s.load.People, int(m.User), s.reply, "\ns")
+	case s.op == DeleteUser && string(s.reply) != ":1\r\n":
 		return fmt.Errorf("an erasure got %q", s.reply)
 	}
 	return nil
@@ -181,4 +183,4 @@ func (s *redisSender) exchange(replies int) error {
 	return nil
 }
 
-func (s *redisSender) close() { s.conn.Close() }
+func (s *redisSender) Close() { s.conn.Close() }

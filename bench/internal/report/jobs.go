@@ -1,4 +1,4 @@
-package main
+package report
 
 import (
 	"context"
@@ -9,18 +9,28 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"headcount/bench/internal/drive"
 )
 
-// jobsReport is what the jobs of a command did, in one table for each subject.
-type jobsReport struct {
+// Jobs is what the jobs of a command did, in one table for each subject.
+type Jobs struct {
 	About  string      `json:"about"`
-	Tables []*jobTable `json:"tables"`
-	Memory []footprint `json:"memory,omitempty"`
+	Tables []*JobTable `json:"tables"`
+	Memory []Footprint `json:"memory,omitempty"`
 	Facts  []fact      `json:"facts,omitempty"`
 	Errors []string    `json:"errors,omitempty"` // that ended a part early
 	Missed []string    `json:"missed,omitempty"` // the names of the facts that should be zero, and are not
 
-	progress io.Writer // is told each result at once
+	Progress io.Writer `json:"-"` // is told each result at once
+}
+
+// Footprint is the memory of a store that has just been filled, in bytes per membership and replica.
+type Footprint struct {
+	Name     string  `json:"name"`
+	Used     float64 `json:"used"`   // by the nodes' metric headcount_shard_used_bytes
+	Mapped   float64 `json:"mapped"` // by headcount_shard_mapped_bytes
+	Resident float64 `json:"resident"`
 }
 
 // fact is a figure that stands alone. Its name ends with its unit.
@@ -29,34 +39,35 @@ type fact struct {
 	Value float64 `json:"value"`
 }
 
-type jobTable struct {
+// JobTable is the results of the jobs of one subject.
+type JobTable struct {
 	Subject string  `json:"subject"`
-	Results results `json:"results"`
+	Results Results `json:"results"`
 
-	bases map[string]string // by name: see [job.base]
+	bases map[string]string // by name: see [drive.Job.Base]
 }
 
-// table returns the table of a subject, which it adds if there is none.
-func (r *jobsReport) table(subject string) *jobTable {
-	if at := slices.IndexFunc(r.Tables, func(t *jobTable) bool { return t.Subject == subject }); at >= 0 {
+// Table returns the table of a subject, which it adds if there is none.
+func (r *Jobs) Table(subject string) *JobTable {
+	if at := slices.IndexFunc(r.Tables, func(t *JobTable) bool { return t.Subject == subject }); at >= 0 {
 		return r.Tables[at]
 	}
-	r.Tables = append(r.Tables, &jobTable{Subject: subject, bases: map[string]string{}})
+	r.Tables = append(r.Tables, &JobTable{Subject: subject, bases: map[string]string{}})
 	return r.Tables[len(r.Tables)-1]
 }
 
-// measure runs the turns one after the other, so many times, and adds their figures to the table of the subject.
-func (r *jobsReport) measure(ctx context.Context, subject string, runs int, long time.Duration, turns ...turn) {
+// Measure runs the turns one after the other, so many times, and adds their figures to the table of the subject.
+func (r *Jobs) Measure(ctx context.Context, subject string, runs int, long time.Duration, turns ...drive.Turn) {
 	turns = slices.Clone(turns)
 	for number := range runs {
 		for _, t := range turns {
 			if ctx.Err() != nil {
 				return
 			}
-			for i, f := range t.run(ctx, long, number) {
-				r.add(subject, t[i], f)
-				if t[i].finish != nil {
-					r.note(t[i].finish(ctx))
+			for i, f := range t.Run(ctx, long, number) {
+				r.Add(subject, t[i], f)
+				if t[i].Finish != nil {
+					r.Note(t[i].Finish(ctx))
 				}
 			}
 		}
@@ -64,48 +75,51 @@ func (r *jobsReport) measure(ctx context.Context, subject string, runs int, long
 	}
 }
 
-func (r *jobsReport) add(subject string, j job, f figures) {
-	table := r.table(subject)
-	table.Results.add(j.name, f)
-	table.bases[j.name] = j.base
-	fmt.Fprintf(r.progress, "%s: %s: %s in %.1f s, %s/s, CPU %.2f µs each, p50 %.2f ms, p99 %.2f ms\n", subject, j.name,
-		grouped(float64(f.Acknowledged)), f.Seconds, grouped(f.WritesPerSecond), f.ProcessorMicroseconds, f.Latency.P50, f.Latency.P99)
-	printTrouble(r.progress, j.name, f)
+// Add adds the figures of one turn to the table of the subject.
+func (r *Jobs) Add(subject string, j drive.Job, f drive.Figures) {
+	table := r.Table(subject)
+	table.Results.Add(j.Name, f)
+	table.bases[j.Name] = j.Base
+	fmt.Fprintf(r.Progress, "%s: %s: %s in %.1f s, %s/s, CPU %.2f µs each, p50 %.2f ms, p99 %.2f ms\n", subject, j.Name,
+		Grouped(float64(f.Acknowledged)), f.Seconds, Grouped(f.WritesPerSecond), f.ProcessorMicroseconds, f.Latency.P50, f.Latency.P99)
+	PrintTrouble(r.Progress, j.Name, f)
 }
 
-func (r *jobsReport) state(name string, value float64) {
+// State adds a fact.
+func (r *Jobs) State(name string, value float64) {
 	f := fact{name, value}
 	r.Facts = append(r.Facts, f)
-	fmt.Fprintf(r.progress, "%s: %s\n", name, f.text())
+	fmt.Fprintf(r.Progress, "%s: %s\n", name, f.text())
 }
 
-// wantNone states how often something has happened that must not, and fails the run if it has.
-func (r *jobsReport) wantNone(name string, count uint64) {
-	if r.state(name, float64(count)); count > 0 {
+// WantNone states how often something has happened that must not, and fails the run if it has.
+func (r *Jobs) WantNone(name string, count uint64) {
+	if r.State(name, float64(count)); count > 0 {
 		r.Missed = append(r.Missed, name)
 	}
 }
 
 func (f fact) text() string {
 	if f.Value >= 100 || f.Value == math.Trunc(f.Value) {
-		return grouped(f.Value)
+		return Grouped(f.Value)
 	}
-	return hundredths(f.Value)
+	return Hundredths(f.Value)
 }
 
-// note records why a part has ended early, if it has. What is measured so far stays, and the other parts still run.
-func (r *jobsReport) note(err error) {
+// Note records why a part has ended early, if it has. What is measured so far stays, and the other parts still run.
+func (r *Jobs) Note(err error) {
 	if err != nil {
 		r.Errors = append(r.Errors, err.Error())
-		fmt.Fprintln(r.progress, "bench:", err)
+		fmt.Fprintln(r.Progress, "bench:", err)
 	}
 }
 
-func (r *jobsReport) failure() string {
+// Failure implements [Report].
+func (r *Jobs) Failure() string {
 	if len(r.Errors) > 0 {
 		return "not all was measured, or a check failed"
 	}
-	if slices.ContainsFunc(r.Tables, func(t *jobTable) bool { return t.Results.failure() != "" }) {
+	if slices.ContainsFunc(r.Tables, func(t *JobTable) bool { return t.Results.Failure() != "" }) {
 		return "answers were wrong, requests failed in ways they must not, or none of a turn was answered"
 	}
 	if len(r.Missed) > 0 {
@@ -114,14 +128,15 @@ func (r *jobsReport) failure() string {
 	return ""
 }
 
-func (r *jobsReport) print(out io.Writer) {
+// Print implements [Report].
+func (r *Jobs) Print(out io.Writer) {
 	fmt.Fprintln(out, r.About)
 	if len(r.Memory) > 0 {
 		rows := [][]string{{"bytes per membership and replica", "in use", "mapped", "resident"}}
 		for _, m := range r.Memory {
-			rows = append(rows, []string{m.Name, hundredths(m.Used), hundredths(m.Mapped), hundredths(m.Resident)})
+			rows = append(rows, []string{m.Name, Hundredths(m.Used), Hundredths(m.Mapped), Hundredths(m.Resident)})
 		}
-		printTable(out, rows)
+		PrintTable(out, rows)
 	}
 	for _, t := range r.Tables {
 		t.print(out)
@@ -131,7 +146,7 @@ func (r *jobsReport) print(out io.Writer) {
 		for _, f := range r.Facts {
 			rows = append(rows, []string{f.Name, f.text()})
 		}
-		printTable(out, rows)
+		PrintTable(out, rows)
 	}
 	for _, text := range r.Errors {
 		fmt.Fprintf(out, "\nended early: %s\n", text)
@@ -139,8 +154,8 @@ func (r *jobsReport) print(out io.Writer) {
 }
 
 // print writes the medians of the turns, the requests of all turns that were done and refused, and then the ratios.
-func (t *jobTable) print(out io.Writer) {
-	top := append(heading(t.Subject), "done", "refused")
+func (t *JobTable) print(out io.Writer) {
+	top := append(Heading(t.Subject), "done", "refused")
 	top[1], top[3] = "done/s", "CPU µs each" // not all of them are writes
 	rows := [][]string{top}
 	for _, m := range t.Results {
@@ -148,13 +163,13 @@ func (t *jobTable) print(out io.Writer) {
 		for _, f := range m.Runs {
 			done, refused = done+f.Acknowledged, refused+f.Replies["503"]
 		}
-		rows = append(rows, append(m.row(), grouped(float64(done)), strconv.FormatUint(refused, 10)))
+		rows = append(rows, append(m.Row(), Grouped(float64(done)), strconv.FormatUint(refused, 10)))
 	}
 	for _, m := range t.Results {
-		if base := t.Results.find(t.bases[m.Name]); base != nil && base.Name != m.Name {
-			rows = append(rows, append(m.ratios(*base), "", ""))
+		if base := t.Results.Find(t.bases[m.Name]); base != nil && base.Name != m.Name {
+			rows = append(rows, append(m.Ratios(*base), "", ""))
 		}
 	}
-	printTable(out, rows)
-	t.Results.printTrouble(out)
+	PrintTable(out, rows)
+	t.Results.PrintTrouble(out)
 }

@@ -1,4 +1,4 @@
-package main
+package report
 
 import (
 	"bytes"
@@ -7,10 +7,12 @@ import (
 	"html/template"
 	"math"
 	"strings"
+
+	"headcount/bench/internal/drive"
 )
 
-// page is what the HTML file of a load has. It needs nothing from elsewhere.
-type page struct {
+// Page is what the HTML file of a load has. It needs nothing from elsewhere.
+type Page struct {
 	Text   string // what the terminal shows
 	Charts []*chart
 }
@@ -25,10 +27,8 @@ type chart struct {
 
 type line struct {
 	Name, Colour string
-	points       []point
+	points       []drive.Point
 }
-
-type point struct{ second, value float64 }
 
 // The size of a chart, in pixels, and of what is left free for its marks.
 const (
@@ -41,10 +41,10 @@ var pageText string
 
 var pageTemplate = template.Must(template.New("page").Parse(pageText))
 
-// write draws the page of a report to a file.
-func (p *page) write(path string, r report) error {
+// Write draws the page of a report to a file.
+func (p *Page) Write(path string, r Report) error {
 	var text, out bytes.Buffer
-	r.print(&text)
+	r.Print(&text)
 	p.Text = text.String()
 	if err := pageTemplate.Execute(&out, p); err != nil {
 		return fmt.Errorf("making the page: %w", err)
@@ -52,31 +52,19 @@ func (p *page) write(path string, r report) error {
 	return writeFile(path, out.Bytes())
 }
 
-// addRun draws how much was done, and how long it took, by the cluster and by the handler that
-// does nothing.
-func (p *page) addRun(name string, cluster, empty *series) {
+// AddRun draws how much was done, and how long it took, by the cluster and by the handler that
+// does nothing, which may be nil.
+func (p *Page) AddRun(name string, cluster, empty *drive.Series) {
 	rate := &chart{Title: name + ": writes/s"}
 	latency := &chart{Title: name + ": latency in ms"}
-	percentile := func(percent float64) func(window) float64 {
-		return func(w window) float64 { return float64(w.latency.ValueAtPercentile(percent)) / 1000 }
-	}
-	for _, l := range []struct {
-		chart        *chart
-		series       *series
-		name, colour string
-		of           func(window) float64
-	}{
-		{rate, cluster, "cluster", "#1f5fa8", func(w window) float64 { return float64(w.writes) / cluster.width.Seconds() }},
-		{rate, empty, "empty handler", "#999999", func(w window) float64 { return float64(w.writes) / empty.width.Seconds() }},
-		{latency, cluster, "p50", "#1f5fa8", percentile(50)},
-		{latency, cluster, "p99", "#e08214", percentile(99)},
-		{latency, cluster, "max", "#b2182b", percentile(100)},
-		{latency, empty, "empty handler, p50", "#999999", percentile(50)},
-		{latency, empty, "empty handler, p99", "#bbbbbb", percentile(99)},
-	} {
-		if l.series != nil {
-			l.chart.add(line{l.name, l.colour, l.series.points(l.of)})
-		}
+	rate.add(line{"cluster", "#1f5fa8", cluster.Rates()})
+	latency.add(line{"p50", "#1f5fa8", cluster.Latencies(50)})
+	latency.add(line{"p99", "#e08214", cluster.Latencies(99)})
+	latency.add(line{"max", "#b2182b", cluster.Latencies(100)})
+	if empty != nil {
+		rate.add(line{"empty handler", "#999999", empty.Rates()})
+		latency.add(line{"empty handler, p50", "#999999", empty.Latencies(50)})
+		latency.add(line{"empty handler, p99", "#bbbbbb", empty.Latencies(99)})
 	}
 	p.Charts = append(p.Charts, rate, latency)
 }
@@ -84,12 +72,12 @@ func (p *page) addRun(name string, cluster, empty *series) {
 func (c *chart) add(l line) {
 	c.Lines = append(c.Lines, l)
 	for _, at := range l.points {
-		power := math.Log10(max(at.value, 0.001))
+		power := math.Log10(max(at.Value, 0.001))
 		if c.to == c.from {
 			c.from, c.to = math.Floor(power), math.Floor(power)+1
 		}
 		c.from, c.to = min(c.from, math.Floor(power)), max(c.to, math.Ceil(power))
-		c.seconds = max(c.seconds, at.second)
+		c.seconds = max(c.seconds, at.Second)
 	}
 }
 
@@ -109,7 +97,7 @@ func (c *chart) SVG() template.HTML {
 	}
 	for _, l := range c.Lines {
 		for _, at := range l.points {
-			fmt.Fprintf(&b, `<circle r="2" fill="%s" cx="%.1f" cy="%.1f"/>`, l.Colour, x(at.second), y(math.Log10(max(at.value, 0.001))))
+			fmt.Fprintf(&b, `<circle r="2" fill="%s" cx="%.1f" cy="%.1f"/>`, l.Colour, x(at.Second), y(math.Log10(max(at.Value, 0.001))))
 		}
 	}
 	b.WriteString("</svg>")

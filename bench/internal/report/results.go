@@ -1,43 +1,57 @@
 // Package report collects the figures of runs, and writes them as tables in Markdown, as JSON, or as a page with charts.
-package main
+package report
 
-// measured is what was measured under one name, run by run.
-type measured struct {
-	Name string    `json:"name"`
-	Runs []figures `json:"runs"`
+import (
+	"io"
+	"slices"
+
+	"headcount/bench/internal/drive"
+)
+
+// Report is what a command found out.
+type Report interface {
+	Print(out io.Writer)
+	Failure() string // "" where all is well
 }
 
-// results are all that was measured, by name.
-type results []measured
+// Measured is what was measured under one name, run by run.
+type Measured struct {
+	Name string          `json:"name"`
+	Runs []drive.Figures `json:"runs"`
+}
 
-// find returns what was measured under a name; nil: nothing.
-func (r results) find(name string) *measured {
-	if at := slices.IndexFunc(r, func(m measured) bool { return m.Name == name }); at >= 0 {
+// Results are all that was measured, by name.
+type Results []Measured
+
+// Find returns what was measured under a name; nil: nothing.
+func (r Results) Find(name string) *Measured {
+	if at := slices.IndexFunc(r, func(m Measured) bool { return m.Name == name }); at >= 0 {
 		return &r[at]
 	}
 	return nil
 }
 
-// add adds a run to what was measured under a name.
-func (r *results) add(name string, f figures) {
-	if r.find(name) == nil {
-		*r = append(*r, measured{Name: name})
+// Add adds a run to what was measured under a name.
+func (r *Results) Add(name string, f drive.Figures) {
+	if r.Find(name) == nil {
+		*r = append(*r, Measured{Name: name})
 	}
-	m := r.find(name)
+	m := r.Find(name)
 	m.Runs = append(m.Runs, f)
 }
 
-func (r results) failure() string {
+// Failure says why some run is not good, or "".
+func (r Results) Failure() string {
 	for _, m := range r {
-		if slices.ContainsFunc(m.Runs, func(f figures) bool { return !f.good() }) {
+		if slices.ContainsFunc(m.Runs, func(f drive.Figures) bool { return !f.Good() }) {
 			return "writes failed in ways they must not, or none was acknowledged"
 		}
 	}
 	return ""
 }
 
-// median of a figure over the runs.
-func (m measured) median(of func(figures) float64) float64 {
+// Median of a figure over the runs.
+func (m Measured) Median(of func(drive.Figures) float64) float64 {
 	var numbers []float64
 	for _, f := range m.Runs {
 		numbers = append(numbers, of(f))

@@ -1,4 +1,9 @@
-package main
+package report
+
+import (
+	"io"
+	"testing"
+)
 
 func TestMedian(t *testing.T) {
 	for _, c := range []struct {
@@ -13,18 +18,18 @@ func TestMedian(t *testing.T) {
 
 func TestNumbersAreGrouped(t *testing.T) {
 	for number, want := range map[float64]string{0: "0", 999.6: "1,000", 999: "999", 1_234_567: "1,234,567"} {
-		if got := grouped(number); got != want {
+		if got := Grouped(number); got != want {
 			t.Errorf("%v is written %q, want %q", number, got, want)
 		}
 	}
 }
 
 func TestWhatMustNotHappenFailsTheRun(t *testing.T) {
-	found := &jobsReport{progress: io.Discard}
-	if found.wantNone("failed writes", 0); found.failure() != "" {
-		t.Errorf("with none: %s", found.failure())
+	found := &Jobs{Progress: io.Discard}
+	if found.WantNone("failed writes", 0); found.Failure() != "" {
+		t.Errorf("with none: %s", found.Failure())
 	}
-	if found.wantNone("failed /readyz", 2); found.failure() != "these should be zero: failed /readyz" {
-		t.Errorf("with two: %q", found.failure())
+	if found.WantNone("failed /readyz", 2); found.Failure() != "these should be zero: failed /readyz" {
+		t.Errorf("with two: %q", found.Failure())
 	}
 }

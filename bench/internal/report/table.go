@@ -1,6 +1,7 @@
-package main
+package report
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -9,26 +10,28 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"headcount/bench/internal/drive"
 )
 
 // columns are the figures that tables show.
 var columns = []struct {
 	heading string
-	of      func(figures) float64
+	of      func(drive.Figures) float64
 	text    func(float64) string
 }{
-	{"writes/s", func(f figures) float64 { return f.WritesPerSecond }, grouped},
-	{"requests/s", func(f figures) float64 { return f.RequestsPerSecond }, grouped},
-	{"CPU µs/write", func(f figures) float64 { return f.ProcessorMicroseconds }, hundredths},
-	{"p50 ms", func(f figures) float64 { return f.Latency.P50 }, hundredths},
-	{"p90 ms", func(f figures) float64 { return f.Latency.P90 }, hundredths},
-	{"p99 ms", func(f figures) float64 { return f.Latency.P99 }, hundredths},
-	{"p99.9 ms", func(f figures) float64 { return f.Latency.P999 }, hundredths},
-	{"max ms", func(f figures) float64 { return f.Latency.Max }, hundredths},
+	{"writes/s", func(f drive.Figures) float64 { return f.WritesPerSecond }, Grouped},
+	{"requests/s", func(f drive.Figures) float64 { return f.RequestsPerSecond }, Grouped},
+	{"CPU µs/write", func(f drive.Figures) float64 { return f.ProcessorMicroseconds }, Hundredths},
+	{"p50 ms", func(f drive.Figures) float64 { return f.Latency.P50 }, Hundredths},
+	{"p90 ms", func(f drive.Figures) float64 { return f.Latency.P90 }, Hundredths},
+	{"p99 ms", func(f drive.Figures) float64 { return f.Latency.P99 }, Hundredths},
+	{"p99.9 ms", func(f drive.Figures) float64 { return f.Latency.P999 }, Hundredths},
+	{"max ms", func(f drive.Figures) float64 { return f.Latency.Max }, Hundredths},
 }
 
-// heading of a table of figures.
-func heading(first string) []string {
+// Heading of a table of figures.
+func Heading(first string) []string {
 	row := []string{first}
 	for _, c := range columns {
 		row = append(row, c.heading)
@@ -36,25 +39,26 @@ func heading(first string) []string {
 	return row
 }
 
-// row of the medians of some runs.
-func (m measured) row() []string {
+// Row of the medians of some runs.
+func (m Measured) Row() []string {
 	row := []string{m.Name}
 	for _, c := range columns {
-		row = append(row, c.text(m.median(c.of)))
+		row = append(row, c.text(m.Median(c.of)))
 	}
 	return row
 }
 
-// ratios is a row of the medians of the ratios of each run to the same run of another.
-func (m measured) ratios(to measured) []string {
+// Ratios is a row of the medians of the ratios of each run to the same run of another.
+func (m Measured) Ratios(to Measured) []string {
 	row := []string{m.Name + " / " + to.Name}
 	for _, c := range columns {
-		row = append(row, m.ratio(to, c.of))
+		row = append(row, m.Ratio(to, c.of))
 	}
 	return row
 }
 
-func (m measured) ratio(to measured, of func(figures) float64) string {
+// Ratio is one cell of [Measured.Ratios].
+func (m Measured) Ratio(to Measured, of func(drive.Figures) float64) string {
 	var all []float64
 	for i := range min(len(m.Runs), len(to.Runs)) {
 		if divisor := of(to.Runs[i]); divisor > 0 {
@@ -64,9 +68,9 @@ func (m measured) ratio(to measured, of func(figures) float64) string {
 	return fmt.Sprintf("%.3f", median(all))
 }
 
-// printTable writes rows as a table in Markdown; the first is its heading, and the first
+// PrintTable writes rows as a table in Markdown; the first is its heading, and the first
 // column is text.
-func printTable(out io.Writer, rows [][]string) {
+func PrintTable(out io.Writer, rows [][]string) {
 	widths := make([]int, len(rows[0]))
 	for _, row := range rows {
 		for i, cell := range row {
@@ -91,10 +95,10 @@ func printTable(out io.Writer, rows [][]string) {
 	}
 }
 
-// printTrouble lists what was not sent or not acknowledged, by kind.
-func printTrouble(out io.Writer, name string, f figures) {
+// PrintTrouble lists what was not sent or not acknowledged, by kind.
+func PrintTrouble(out io.Writer, name string, f drive.Figures) {
 	if f.NotSent > 0 {
-		fmt.Fprintf(out, "\n%s: %s × due, but not sent until the end: every connection was waiting for a reply\n", name, grouped(float64(f.NotSent)))
+		fmt.Fprintf(out, "\n%s: %s × due, but not sent until the end: every connection was waiting for a reply\n", name, Grouped(float64(f.NotSent)))
 	}
 	for _, kind := range slices.Sorted(maps.Keys(f.Trouble)) {
 		trouble := f.Trouble[kind]
@@ -102,16 +106,17 @@ func printTrouble(out io.Writer, name string, f figures) {
 	}
 }
 
-func (r results) printTrouble(out io.Writer) {
+// PrintTrouble lists the trouble of each run.
+func (r Results) PrintTrouble(out io.Writer) {
 	for _, m := range r {
 		for i, f := range m.Runs {
-			printTrouble(out, fmt.Sprintf("run %d, %s", i+1, m.Name), f)
+			PrintTrouble(out, fmt.Sprintf("run %d, %s", i+1, m.Name), f)
 		}
 	}
 }
 
-// writeJSON writes a report to a file; "": it writes none.
-func writeJSON(path string, r report) error {
+// WriteJSON writes a report to a file; "": it writes none.
+func WriteJSON(path string, r Report) error {
 	if path == "" {
 		return nil
 	}
@@ -122,6 +127,16 @@ func writeJSON(path string, r report) error {
 	return writeFile(path, append(document, '\n'))
 }
 
+// WriteMarkdown writes a report's tables to a file; "": it writes none.
+func WriteMarkdown(path string, r Report) error {
+	if path == "" {
+		return nil
+	}
+	var tables bytes.Buffer
+	r.Print(&tables)
+	return writeFile(path, tables.Bytes())
+}
+
 func writeFile(path string, text []byte) error {
 	if err := os.WriteFile(path, text, 0o644); err != nil {
 		return fmt.Errorf("writing the figures: %w", err)
@@ -129,8 +144,8 @@ func writeFile(path string, text []byte) error {
 	return nil
 }
 
-// grouped writes a number, rounded, with commas: 1,234,567.
-func grouped(number float64) string {
+// Grouped writes a number, rounded, with commas: 1,234,567.
+func Grouped(number float64) string {
 	text := strconv.FormatFloat(number, 'f', 0, 64)
 	for at := len(text) - 3; at > 0; at -= 3 {
 		text = text[:at] + "," + text[at:]
@@ -138,4 +153,5 @@ func grouped(number float64) string {
 	return text
 }
 
-func hundredths(number float64) string { return strconv.FormatFloat(number, 'f', 2, 64) }
+// Hundredths writes a number with two decimals.
+func Hundredths(number float64) string { return strconv.FormatFloat(number, 'f', 2, 64) }
