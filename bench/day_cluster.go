@@ -11,6 +11,7 @@ import (
 	"headcount/bench/internal/drive"
 	"headcount/bench/local"
 	"headcount/client"
+	"headcount/internal/metric"
 )
 
 const (
@@ -92,9 +93,8 @@ func (b *backlog) await(ctx context.Context, most float64) error {
 			if err := b.node.Get("/metrics"); err != nil {
 				return err
 			}
-			sums, ok := map[string]float64{}, false
-			addMetrics(sums, b.node.Reply.Body())
-			if b.rows, ok = sums["headcount_shard_outbox_rows"]; !ok {
+			var ok bool
+			if b.rows, ok = metric.Sums(b.node.Reply.Body())["headcount_shard_outbox_rows"]; !ok {
 				return fmt.Errorf("the metrics lack the outbox: status %d", b.node.Reply.StatusCode())
 			}
 			b.read = time.Now()

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"headcount/bench/internal/drive"
 	"headcount/bench/internal/report"
 	"headcount/bench/local"
+	"headcount/internal/metric"
 	"headcount/internal/population"
 )
 
@@ -149,7 +149,7 @@ func (s *store) writeInBulk(ctx context.Context, name, base string, found *repor
 
 // addFootprint measures a store's memory once all its nodes have applied the fill.
 func (s *store) addFootprint(r *report.Jobs) {
-	sums := map[string]float64{} // of all nodes and shards, by metric
+	var metrics []byte // of all nodes
 	for _, address := range s.addresses {
 		c := drive.NewConnection(address, drive.Workload{}, drive.ReplyTimeout)
 		err := errors.Join(c.Get("/segments/count?limit=1&consistency=linearizable"), c.Get("/metrics"))
@@ -158,22 +158,12 @@ func (s *store) addFootprint(r *report.Jobs) {
 			fmt.Fprintf(r.Progress, "memory: %s: left out: %v\n", s.name, err)
 			return
 		}
-		addMetrics(sums, c.Reply.Body())
+		metrics = append(metrics, c.Reply.Body()...)
 	}
-	held := float64(s.people.Memberships * max(1, len(s.addresses)))
+	sums, held := metric.Sums(metrics), float64(s.people.Memberships*max(1, len(s.addresses)))
 	m := report.Footprint{Name: s.name, Used: sums["headcount_shard_used_bytes"] / held, Mapped: sums["headcount_shard_mapped_bytes"] / held, Resident: float64(local.Memory(s.Pids)) / held}
 	r.Memory = append(r.Memory, m)
 	fmt.Fprintf(r.Progress, "memory: %s: %.2f bytes per membership in use, %.2f mapped, %.2f resident\n", m.Name, m.Used, m.Mapped, m.Resident)
-}
-
-// addMetrics adds the values of a node's metrics that have labels to sums by name.
-func addMetrics(sums map[string]float64, metrics []byte) {
-	for line := range strings.Lines(string(metrics)) {
-		if name, rest, labelled := strings.Cut(line, "{"); labelled {
-			value, _ := strconv.ParseFloat(strings.TrimSpace(rest[strings.LastIndexByte(rest, '}')+1:]), 64) // 0 in a comment
-			sums[name] += value
-		}
-	}
 }
 
 func userPath(w *drive.Workload, m drive.Membership) string {

@@ -4,10 +4,9 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strconv"
-	"strings"
 
 	"headcount/client"
+	"headcount/internal/metric"
 )
 
 // rowsGrowthMax is how many times the memory of 0.2.0 the same memberships may take in later releases, which keep a
@@ -27,22 +26,11 @@ func writeUpgradeWarning(ctx context.Context, out io.Writer, headcount *client.C
 		fmt.Fprintf(out, "warning: cannot check whether the node has enough memory for an upgrade: %v\n", err)
 		return
 	}
-	var used, budget float64
-	for line := range strings.Lines(string(metrics)) {
-		series, text, _ := strings.Cut(strings.TrimSpace(line), " ")
-		name, _, _ := strings.Cut(series, "{")
-		value, _ := strconv.ParseFloat(text, 64) // 0 for a comment
-		switch name {
-		case "headcount_version":
-			if value != versionWithoutRows {
-				return
-			}
-		case "headcount_shard_used_bytes":
-			used += value
-		case "headcount_memory_budget_bytes":
-			budget = value
-		}
+	sums := metric.Sums(metrics)
+	if version, told := sums["headcount_version"]; told && version != versionWithoutRows {
+		return
 	}
+	used, budget := sums["headcount_shard_used_bytes"], sums["headcount_memory_budget_bytes"]
 	if budget > 0 && used*rowsGrowthMax > budget {
 		fmt.Fprintf(out, "warning: an upgrade may fill the memory of the node that answered, and the cluster would then refuse new memberships. "+
 			"They take %.0f%% of its budget, and up to 50%% more in this release. Raise the memory limit until they take at most "+
