@@ -13,6 +13,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/workload"
 )
 
 // Segments of the reads ahead: some are odd in a URL, some named like a path.
@@ -30,16 +33,16 @@ type segmentPoints struct {
 }
 
 type overlapReply struct {
-	Segments     []segmentCount `json:"segments"`
-	Intersection int64          `json:"intersection"`
-	Union        int64          `json:"union"`
+	Segments     []harness.SegmentCount `json:"segments"`
+	Intersection int64                  `json:"intersection"`
+	Union        int64                  `json:"union"`
 }
 
 // aheadCheck compares what nodes say of the future, the past and overlaps with the
 // plain map, as fresh as the given header or parameter asks.
 type aheadCheck struct {
 	t       *testing.T
-	model   model
+	model   workload.Model
 	header  map[string]string
 	written int64           // Unix seconds: the last write was before it
 	kept    map[int64]int64 // what nodes have shown of sports, by tick
@@ -48,23 +51,23 @@ type aheadCheck struct {
 // The reads of the future, of the past and across, on every node: with users posted
 // over three nodes, after some have expired, after ticks, and with a node restarted.
 func TestReadsAheadBackAndAcross(t *testing.T) {
-	parallelLight(t)
-	c := startCluster(t, settings{bucketWidth: "1s", tickSchedule: "@every 2s"})
-	soon := scaled(24 * time.Second)
+	harness.ParallelLight(t)
+	c := harness.StartCluster(t, harness.Settings{BucketWidth: "1s", TickSchedule: "@every 2s"})
+	soon := harness.Scaled(24 * time.Second)
 	began := time.Now()
-	check, version := aheadCheck{t: t, model: model{}, kept: map[int64]int64{}}, newestVersion{}
-	write := func(records []record) {
+	check, version := aheadCheck{t: t, model: workload.Model{}, kept: map[int64]int64{}}, newestVersion{}
+	write := func(records []workload.Record) {
 		for _, r := range records {
-			got := mustWrite(t, c.nodes[len(check.model)%3], r)
-			check.model.write(r)
-			version.merge(t, got.header.Get("Headcount-Version"))
+			got := workload.MustWrite(t, c.Nodes[len(check.model)%3], r)
+			check.model.Write(r)
+			version.merge(t, got.Header.Get("Headcount-Version"))
 		}
 	}
 	lasting, passing := aheadRecords(began.Unix())
 	write(lasting)
 	gone := time.Now().Add(soon).Unix()
 	for i := range passing {
-		passing[i].expiry = gone
+		passing[i].Expiry = gone
 	}
 	write(passing)
 	check.written = time.Now().Unix() + 1
@@ -86,29 +89,29 @@ func TestReadsAheadBackAndAcross(t *testing.T) {
 	check.everyNode(c, "linearizable")
 	check.historyOfBothSides(c, gone)
 
-	n3 := c.nodes[2]
-	if err := n3.stop(); err != nil {
+	n3 := c.Nodes[2]
+	if err := n3.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	r := record{membership{"late", "sports"}, began.Unix() + 30*3600}
-	mustWriteEventually(t, c.nodes[0], r)
-	check.model.write(r)
+	r := workload.NewRecord("late", "sports", began.Unix()+30*3600)
+	workload.MustWriteEventually(t, c.Nodes[0], r)
+	check.model.Write(r)
 	check.written = time.Now().Unix() + 1
-	c.start(n3)
-	c.waitReady(n3)
+	c.Start(n3)
+	c.WaitReady(n3)
 	check.everyNode(c, "linearizable")
 	check.historyOfBothSides(c, gone)
 }
 
 // aheadRecords puts user i into the segments whose place in the list divides it. They last until
 // half past some hour; a fifth of them passes sooner.
-func aheadRecords(now int64) (lasting, passing []record) {
+func aheadRecords(now int64) (lasting, passing []workload.Record) {
 	for i := range 120 {
 		for place, segment := range aheadSegments {
 			if i%(place+1) > 0 {
 				continue
 			}
-			r := record{membership{fmt.Sprintf("u%d", i), segment}, now + int64(i%50)*3600 + 1800}
+			r := workload.NewRecord(fmt.Sprintf("u%d", i), segment, now+int64(i%50)*3600+1800)
 			if i%5 == 0 {
 				passing = append(passing, r)
 			} else {
@@ -119,9 +122,9 @@ func aheadRecords(now int64) (lasting, passing []record) {
 	return lasting, passing
 }
 
-func (a *aheadCheck) everyNode(c *cluster, consistency string) {
+func (a *aheadCheck) everyNode(c *harness.Cluster, consistency string) {
 	a.t.Helper()
-	for _, n := range c.nodes {
+	for _, n := range c.Nodes {
 		a.forecasts(n, consistency)
 		a.countsAt(n, consistency)
 		a.overlaps(n, consistency)
@@ -131,30 +134,30 @@ func (a *aheadCheck) everyNode(c *cluster, consistency string) {
 
 // get asks one node, again while it says that it is not as fresh as asked: after a
 // restart a leader may be missing for a moment.
-func (a *aheadCheck) get(n *node, path, query, consistency string, value any) {
+func (a *aheadCheck) get(n *harness.Node, path, query, consistency string, value any) {
 	a.t.Helper()
 	if consistency != "" {
 		query += "&consistency=" + consistency
 	}
-	target := n.base + path + "?" + query
-	var got reply
-	eventually(a.t, 20*time.Second, "GET "+target, func() (err error) {
-		got, err = send(context.Background(), request{method: http.MethodGet, url: target, header: a.header})
-		if err == nil && got.status == http.StatusServiceUnavailable {
+	target := n.Base + path + "?" + query
+	var got harness.Reply
+	harness.Eventually(a.t, 20*time.Second, "GET "+target, func() (err error) {
+		got, err = harness.Send(context.Background(), harness.Request{Method: http.MethodGet, URL: target, Header: a.header})
+		if err == nil && got.Status == http.StatusServiceUnavailable {
 			err = errors.New(got.String())
 		}
 		return err
 	})
-	if got.status != http.StatusOK {
+	if got.Status != http.StatusOK {
 		a.t.Fatalf("GET %s: %v", target, got)
 	}
-	if err := json.Unmarshal(got.body, value); err != nil {
+	if err := json.Unmarshal(got.Body, value); err != nil {
 		a.t.Fatalf("GET %s: %v in %v", target, err, got)
 	}
 }
 
 func (a *aheadCheck) countOf(segment string, at int64) int64 {
-	for _, count := range a.model.counts(time.Unix(at, 0)) {
+	for _, count := range a.model.Counts(time.Unix(at, 0)) {
 		if count.Title == segment {
 			return count.UsersCount
 		}
@@ -163,7 +166,7 @@ func (a *aheadCheck) countOf(segment string, at int64) int64 {
 }
 
 // forecasts wants points on the full hour after now, where nothing expires.
-func (a *aheadCheck) forecasts(n *node, consistency string) {
+func (a *aheadCheck) forecasts(n *harness.Node, consistency string) {
 	a.t.Helper()
 	for _, segment := range append(slices.Clone(aheadSegments), "nobody") {
 		asked := time.Now().Unix()
@@ -171,44 +174,44 @@ func (a *aheadCheck) forecasts(n *node, consistency string) {
 		query := url.Values{"until": {fmt.Sprint(asked + 60*3600 + 60)}, "step": {"1h"}}.Encode()
 		a.get(n, "/segments/"+url.PathEscape(segment)+"/forecast", query, consistency, &got)
 		if got.Title != segment || len(got.Points) != 61 || got.Points[0].At < asked || got.Points[0].At > time.Now().Unix() {
-			a.t.Fatalf("%s forecasts %+v", n.id, got)
+			a.t.Fatalf("%s forecasts %+v", n.ID, got)
 		}
 		for i, p := range got.Points {
 			if p.At != got.Points[0].At+int64(i)*3600 {
-				a.t.Fatalf("%s: point %d of %q is at %d, after one at %d", n.id, i, segment, p.At, got.Points[0].At)
+				a.t.Fatalf("%s: point %d of %q is at %d, after one at %d", n.ID, i, segment, p.At, got.Points[0].At)
 			}
 			if want := a.countOf(segment, p.At); p.UsersCount != want {
-				a.t.Errorf("%s forecasts %d in %q at %d, want %d", n.id, p.UsersCount, segment, p.At, want)
+				a.t.Errorf("%s forecasts %d in %q at %d, want %d", n.ID, p.UsersCount, segment, p.At, want)
 			}
 		}
 	}
 }
 
-func (a *aheadCheck) countsAt(n *node, consistency string) {
+func (a *aheadCheck) countsAt(n *harness.Node, consistency string) {
 	a.t.Helper()
 	for _, ahead := range []int64{60, 3600, 24 * 3600, 100 * 3600} {
 		at := time.Now().Unix() + ahead
 		instants := []string{fmt.Sprint(at), time.Unix(at, 0).In(time.FixedZone("", 2*3600)).Format(time.RFC3339)}
 		for _, instant := range instants {
-			var got []segmentCount
+			var got []harness.SegmentCount
 			a.get(n, "/segments/count", url.Values{"at": {instant}}.Encode(), consistency, &got)
-			want := a.model.counts(time.Unix(at, 0))
+			want := a.model.Counts(time.Unix(at, 0))
 			if !slices.Equal(got, want) {
-				a.t.Errorf("%s counts %v at %s, want %v", n.id, got, instant, want)
+				a.t.Errorf("%s counts %v at %s, want %v", n.ID, got, instant, want)
 			}
 			got = nil
 			a.get(n, "/segments/count", url.Values{"at": {instant}, "limit": {"2"}}.Encode(), consistency, &got)
 			if want = want[:min(2, len(want))]; !slices.Equal(got, want) {
-				a.t.Errorf("%s counts %v at %s, limited to two, want %v", n.id, got, instant, want)
+				a.t.Errorf("%s counts %v at %s, limited to two, want %v", n.ID, got, instant, want)
 			}
 		}
 	}
 }
 
-func (a *aheadCheck) overlaps(n *node, consistency string) {
+func (a *aheadCheck) overlaps(n *harness.Node, consistency string) {
 	a.t.Helper()
 	for _, titles := range [][]string{aheadSegments[:2], {"a,b", "sports"}, {"sports", "nobody"}, {"overlap", "count", "é/+"}, aheadSegments} {
-		want := a.model.overlap(titles, time.Now().Unix())
+		want := overlapIn(a.model, titles, time.Now().Unix())
 		var escaped []string
 		for _, title := range titles {
 			escaped = append(escaped, url.QueryEscape(title))
@@ -218,23 +221,23 @@ func (a *aheadCheck) overlaps(n *node, consistency string) {
 		a.get(n, "/segments/overlap", "titles="+strings.Join(escaped, ","), consistency, &commas)
 		for form, got := range map[string]overlapReply{"several titles": several, "commas": commas} {
 			if !reflect.DeepEqual(got, want) {
-				a.t.Errorf("%s says %+v of %q by %s, want %+v", n.id, got, titles, form, want)
+				a.t.Errorf("%s says %+v of %q by %s, want %+v", n.ID, got, titles, form, want)
 			}
 		}
 	}
 }
 
-// overlap is what the live memberships of the segments have in common.
-func (m model) overlap(titles []string, now int64) overlapReply {
+// overlapIn is what the live memberships of the segments have in common.
+func overlapIn(m workload.Model, titles []string, now int64) overlapReply {
 	var o overlapReply
 	for _, title := range titles {
-		o.Segments = append(o.Segments, segmentCount{Title: title})
+		o.Segments = append(o.Segments, harness.SegmentCount{Title: title})
 	}
 	in := map[string]int{} // by user: in how many of them
 	for key, expiry := range m {
-		if i := slices.Index(titles, key.segment); i >= 0 && expiry > now {
+		if i := slices.Index(titles, key.Segment); i >= 0 && expiry > now {
 			o.Segments[i].UsersCount++
-			in[key.id]++
+			in[key.ID]++
 		}
 	}
 	for _, n := range in {
@@ -247,25 +250,25 @@ func (m model) overlap(titles []string, now int64) overlapReply {
 }
 
 // histories wants every tick since the last write to have kept what the model counts.
-func (a *aheadCheck) histories(n *node, consistency string) {
+func (a *aheadCheck) histories(n *harness.Node, consistency string) {
 	a.t.Helper()
 	for _, segment := range append(slices.Clone(aheadSegments), "nobody") {
 		for _, p := range a.history(n, segment, a.written, consistency) {
 			if want := a.countOf(segment, p.At); p.UsersCount != want {
-				a.t.Errorf("%s kept %d in %q at the tick of %d, want %d", n.id, p.UsersCount, segment, p.At, want)
+				a.t.Errorf("%s kept %d in %q at the tick of %d, want %d", n.ID, p.UsersCount, segment, p.At, want)
 			}
 		}
 	}
 }
 
-func (a *aheadCheck) history(n *node, segment string, from int64, consistency string) []segmentPoint {
+func (a *aheadCheck) history(n *harness.Node, segment string, from int64, consistency string) []segmentPoint {
 	a.t.Helper()
 	var got segmentPoints
 	query := url.Values{"from": {time.Unix(from, 0).UTC().Format(time.RFC3339)}, "to": {fmt.Sprint(time.Now().Unix() + 60)}}.Encode()
 	a.get(n, "/segments/"+url.PathEscape(segment)+"/history", query, consistency, &got)
 	for i, p := range got.Points {
 		if got.Title != segment || p.At < from || p.At%2 != 0 || i > 0 && p.At <= got.Points[i-1].At {
-			a.t.Fatalf("%s: history of %q from %d: %+v", n.id, segment, from, got)
+			a.t.Fatalf("%s: history of %q from %d: %+v", n.ID, segment, from, got)
 		}
 	}
 	return got.Points
@@ -273,10 +276,10 @@ func (a *aheadCheck) history(n *node, segment string, from int64, consistency st
 
 // historyOfBothSides waits until every node shows ticks from before the expiry and
 // from after it and the last write. What any node has ever shown, all show.
-func (a *aheadCheck) historyOfBothSides(c *cluster, gone int64) {
+func (a *aheadCheck) historyOfBothSides(c *harness.Cluster, gone int64) {
 	a.t.Helper()
-	for _, n := range c.nodes {
-		eventually(a.t, 20*time.Second, "ticks before and after the expiry on "+n.id, func() error {
+	for _, n := range c.Nodes {
+		harness.Eventually(a.t, 20*time.Second, "ticks before and after the expiry on "+n.ID, func() error {
 			var before, after int
 			points := a.history(n, "sports", 0, "linearizable")
 			shown := map[int64]int64{}
@@ -291,7 +294,7 @@ func (a *aheadCheck) historyOfBothSides(c *cluster, gone int64) {
 			}
 			for at, count := range a.kept {
 				if got, known := shown[at]; !known || got != count {
-					a.t.Fatalf("%s shows %d (%t) at the tick of %d, and another node, or itself before, %d", n.id, got, known, at, count)
+					a.t.Fatalf("%s shows %d (%t) at the tick of %d, and another node, or itself before, %d", n.ID, got, known, at, count)
 				}
 			}
 			maps.Copy(a.kept, shown)

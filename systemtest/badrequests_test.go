@@ -14,6 +14,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/workload"
 )
 
 // badRequest is one row of api/testdata/bad_requests.json, which says what its
@@ -80,16 +83,16 @@ func (b badRequest) text() string {
 }
 
 func TestBadRequests(t *testing.T) {
-	parallelLight(t)
-	c := startCluster(t, settings{})
-	target := c.nodes[0]
+	harness.ParallelLight(t)
+	c := harness.StartCluster(t, harness.Settings{})
+	target := c.Nodes[0]
 	for _, bad := range readBadRequests(t) {
 		t.Run(bad.Name, func(t *testing.T) {
-			got, err := exchange(target.http, bad.Method, bad.text())
+			got, err := exchange(target.HTTP, bad.Method, bad.text())
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got.status != bad.Status {
+			if got.Status != bad.Status {
 				t.Errorf("reply %v, want %d", got, bad.Status)
 			}
 			if bad.Method == http.MethodHead {
@@ -98,22 +101,22 @@ func TestBadRequests(t *testing.T) {
 			if err := isProblem(got); err != nil {
 				t.Error(err)
 			}
-			if !strings.Contains(string(got.body), bad.Detail) {
+			if !strings.Contains(string(got.Body), bad.Detail) {
 				t.Errorf("reply %v lacks %q", got, bad.Detail)
 			}
 		})
 	}
-	if !target.process.running() {
-		t.Fatalf("the node ended: %v", target.process.err)
+	if !target.Process.Running() {
+		t.Fatalf("the node ended: %v", target.Process.Err)
 	}
-	if counts, err := getCounts(t.Context(), target.base); err != nil || len(counts) != 0 {
+	if counts, err := harness.GetCounts(t.Context(), target.Base); err != nil || len(counts) != 0 {
 		t.Errorf("after bad requests only, the node counts %v (%v), want nothing", counts, err)
 	}
-	mustWrite(t, target, record{membership{"u1", "s"}, time.Now().Add(time.Hour).Unix()})
-	eventually(t, 10*time.Second, "the count on every node", func() error {
-		for _, n := range c.nodes {
-			if got, err := getCount(t.Context(), n.base, "s"); err != nil || got != 1 {
-				return fmt.Errorf("%s counts %d, %v", n.id, got, err)
+	workload.MustWrite(t, target, workload.NewRecord("u1", "s", time.Now().Add(time.Hour).Unix()))
+	harness.Eventually(t, 10*time.Second, "the count on every node", func() error {
+		for _, n := range c.Nodes {
+			if got, err := harness.GetCount(t.Context(), n.Base, "s"); err != nil || got != 1 {
+				return fmt.Errorf("%s counts %d, %v", n.ID, got, err)
 			}
 		}
 		return nil
@@ -122,24 +125,24 @@ func TestBadRequests(t *testing.T) {
 
 // exchange sends raw bytes on a connection of its own and reads one reply. A
 // server may answer and close before it has read everything.
-func exchange(address, method, raw string) (reply, error) {
+func exchange(address, method, raw string) (harness.Reply, error) {
 	connection, err := net.DialTimeout("tcp", address, time.Second)
 	if err != nil {
-		return reply{}, fmt.Errorf("connecting: %w", err)
+		return harness.Reply{}, fmt.Errorf("connecting: %w", err)
 	}
 	defer connection.Close()
-	if err := connection.SetDeadline(time.Now().Add(scaled(10 * time.Second))); err != nil {
-		return reply{}, err
+	if err := connection.SetDeadline(time.Now().Add(harness.Scaled(10 * time.Second))); err != nil {
+		return harness.Reply{}, err
 	}
 	_, writeErr := io.WriteString(connection, raw)
 	response, err := http.ReadResponse(bufio.NewReader(connection), &http.Request{Method: method})
 	if err != nil {
-		return reply{}, fmt.Errorf("reading the reply: %w (writing: %v)", err, writeErr)
+		return harness.Reply{}, fmt.Errorf("reading the reply: %w (writing: %v)", err, writeErr)
 	}
 	defer response.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(response.Body, replyBytesMax))
+	body, err := io.ReadAll(io.LimitReader(response.Body, harness.ReplyBytesMax))
 	if err != nil {
-		return reply{}, fmt.Errorf("reading the reply's body: %w", err)
+		return harness.Reply{}, fmt.Errorf("reading the reply's body: %w", err)
 	}
-	return reply{status: response.StatusCode, header: response.Header, body: body}, nil
+	return harness.Reply{Status: response.StatusCode, Header: response.Header, Body: body}, nil
 }

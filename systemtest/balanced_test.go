@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"headcount/systemtest/internal/harness"
 )
 
 const balancedShards = 8
@@ -19,28 +21,28 @@ const balancedShards = 8
 // Five nodes and eight shards are behind deploy/haproxy.cfg. HEADCOUNT_SYSTEMTEST_LINKS says how many
 // of the ten links are cut in turn, those of the cluster group's leader first. Then two nodes are killed.
 func TestBalancedClusterServesThroughFaults(t *testing.T) {
-	installed(t, "haproxy")
-	c := startWired(t, balancedShards)
+	harness.Installed(t, "haproxy")
+	c := harness.StartWired(t, balancedShards)
 	if c == nil {
 		return
 	}
-	base := startBalancer(t, c.nodes)
+	base := startBalancer(t, c.Nodes)
 	users := usersByShard(t, base)
 
-	links := linksFrom(c.byID(c.waitLed(balancedShards).Cluster.Leader), c.nodes)
-	for _, ends := range links[:min(len(links), numberFrom(t, "HEADCOUNT_SYSTEMTEST_LINKS", 2))] {
+	links := linksFrom(c.ByID(c.WaitLed(balancedShards).Cluster.Leader), c.Nodes)
+	for _, ends := range links[:min(len(links), harness.GetenvInt(t, "HEADCOUNT_SYSTEMTEST_LINKS", 2))] {
 		requests := append(userRequests(base, slices.Concat(users...)), countRequest(base, "local"), countRequest(base, "linearizable"))
 		// Past the balancer too, whose retries would hide that these two fail.
 		for _, n := range ends {
-			requests = append(requests, userRequests(n.base, slices.Concat(users...))...)
+			requests = append(requests, userRequests(n.Base, slices.Concat(users...))...)
 		}
-		wantServed(t, requests, 5*time.Second, func() { c.cutLink(ends[0], ends[1]) }, func() {
-			c.waitDetour(ends[0], ends[1])
-			c.repair()
+		wantServed(t, requests, 5*time.Second, func() { c.CutLink(ends[0], ends[1]) }, func() {
+			c.WaitDetour(ends[0], ends[1])
+			c.Repair()
 		})
 	}
 
-	shards := c.waitLed(balancedShards).Shards
+	shards := c.WaitLed(balancedShards).Shards
 	a, b := shards[0].Voters[0], shards[0].Voters[1]
 	var spared []string
 	for _, s := range shards {
@@ -48,34 +50,34 @@ func TestBalancedClusterServesThroughFaults(t *testing.T) {
 			spared = append(spared, users[s.Shard]...)
 		}
 	}
-	freshLookup := func() request { // counts are older by then
-		return request{method: http.MethodGet, url: userURL(base, spared[rand.IntN(len(spared))]) + "?max_age=5s"}
+	freshLookup := func() harness.Request { // counts are older by then
+		return harness.Request{Method: http.MethodGet, URL: harness.UserURL(base, spared[rand.IntN(len(spared))]) + "?max_age=5s"}
 	}
-	wantServed(t, append(userRequests(base, spared), freshLookup), 10*time.Second, func() { c.kill(c.byID(a), c.byID(b)) }, func() {})
+	wantServed(t, append(userRequests(base, spared), freshLookup), 10*time.Second, func() { c.Kill(c.ByID(a), c.ByID(b)) }, func() {})
 }
 
 // startBalancer runs deploy/haproxy.cfg with a server line for each node.
-func startBalancer(t *testing.T, nodes []*node) string {
+func startBalancer(t *testing.T, nodes []*harness.Node) string {
 	file, err := os.ReadFile("../deploy/haproxy.cfg")
 	if err != nil {
 		t.Fatal(err)
 	}
-	address := loopback(freePorts(t, 1))
+	address := harness.Loopback(harness.FreePorts(t, 1))
 	config, _, _ := strings.Cut(string(file), "    server n1 ")
 	config = strings.NewReplacer("bind :8000", "bind "+address, "maxconn 16000", "maxconn 200", " resolvers docker resolve-prefer ipv4", "").Replace(config)
 	for _, n := range nodes {
-		config += fmt.Sprintf("    server %s %s\n", n.id, n.http)
+		config += fmt.Sprintf("    server %s %s\n", n.ID, n.HTTP)
 	}
-	return startProxy(t, "haproxy", address, config, "-db", "-f")
+	return harness.StartProxy(t, "haproxy", address, config, "-db", "-f")
 }
 
 // linksFrom lists all pairs of nodes, beginning with those that include first.
-func linksFrom(first *node, nodes []*node) (links [][2]*node) {
+func linksFrom(first *harness.Node, nodes []*harness.Node) (links [][2]*harness.Node) {
 	at := slices.Index(nodes, first)
 	nodes = slices.Concat(nodes[at:], nodes[:at])
 	for i, a := range nodes {
 		for _, b := range nodes[i+1:] {
-			links = append(links, [2]*node{a, b})
+			links = append(links, [2]*harness.Node{a, b})
 		}
 	}
 	return links
@@ -86,9 +88,9 @@ func usersByShard(t *testing.T, base string) [][]string {
 	users := make([][]string, balancedShards)
 	for i := 0; slices.ContainsFunc(users, func(of []string) bool { return len(of) < 4 }); i++ {
 		id, shard := fmt.Sprint("u", i), 0
-		got, err := send(t.Context(), writeRequest(base, id))
+		got, err := harness.Send(t.Context(), writeRequest(base, id))
 		if err == nil {
-			_, err = fmt.Sscanf(got.header.Get("Headcount-Version"), "%d:", &shard)
+			_, err = fmt.Sscanf(got.Header.Get("Headcount-Version"), "%d:", &shard)
 		}
 		if err != nil {
 			t.Fatalf("writing %s: %v, %v", id, got, err)
@@ -98,32 +100,34 @@ func usersByShard(t *testing.T, base string) [][]string {
 	return users
 }
 
-func writeRequest(base, id string) request {
-	return request{method: http.MethodPost, url: base + "/users", body: fmt.Appendf(nil, `{"ID":%q,"segment":"s%d"}`, id, rand.IntN(100))}
+func writeRequest(base, id string) harness.Request {
+	return harness.Request{Method: http.MethodPost, URL: base + "/users", Body: fmt.Appendf(nil, `{"ID":%q,"segment":"s%d"}`, id, rand.IntN(100))}
 }
 
 // userRequests makes writes and both kinds of lookup, each for any of the users.
-func userRequests(base string, users []string) []func() request {
+func userRequests(base string, users []string) []func() harness.Request {
 	user := func() string { return users[rand.IntN(len(users))] }
-	return []func() request{
-		func() request { return writeRequest(base, user()) },
-		func() request { return request{method: http.MethodGet, url: userURL(base, user())} },
-		func() request {
-			return request{method: http.MethodGet, url: userURL(base, user()) + "?consistency=linearizable"}
+	return []func() harness.Request{
+		func() harness.Request { return writeRequest(base, user()) },
+		func() harness.Request {
+			return harness.Request{Method: http.MethodGet, URL: harness.UserURL(base, user())}
+		},
+		func() harness.Request {
+			return harness.Request{Method: http.MethodGet, URL: harness.UserURL(base, user()) + "?consistency=linearizable"}
 		},
 	}
 }
 
-func countRequest(base, consistency string) func() request {
-	return func() request {
-		return request{method: http.MethodGet, url: base + "/segments/count?consistency=" + consistency}
+func countRequest(base, consistency string) func() harness.Request {
+	return func() harness.Request {
+		return harness.Request{Method: http.MethodGet, URL: base + "/segments/count?consistency=" + consistency}
 	}
 }
 
 // wantServed causes a fault under load. No request may fail that is sent from grace after it until
 // finish has returned, which is called five seconds later at the earliest. The balancer must find a node
 // for every request, also before that.
-func wantServed(t *testing.T, requests []func() request, grace time.Duration, fault, finish func()) {
+func wantServed(t *testing.T, requests []func() harness.Request, grace time.Duration, fault, finish func()) {
 	t.Helper()
 	var strict atomic.Bool
 	var early, excused, served atomic.Int64
@@ -135,10 +139,10 @@ func wantServed(t *testing.T, requests []func() request, grace time.Duration, fa
 		clients.Go(func() {
 			for ; running.Err() == nil; time.Sleep(20 * time.Millisecond) {
 				r, counts := next(), strict.Load()
-				got, err := send(t.Context(), r)
-				switch failed := err != nil || got.status >= 300; {
+				got, err := harness.Send(t.Context(), r)
+				switch failed := err != nil || got.Status >= 300; {
 				case failed && (counts || strings.Contains(fmt.Sprint(got), "No server is available")):
-					t.Errorf("%s %s: %v, %v", r.method, r.url, got, err)
+					t.Errorf("%s %s: %v, %v", r.Method, r.URL, got, err)
 					return
 				case failed:
 					excused.Add(1)
@@ -151,7 +155,7 @@ func wantServed(t *testing.T, requests []func() request, grace time.Duration, fa
 		})
 	}
 	awaitSome := func(replies *atomic.Int64) {
-		eventually(t, 20*time.Second, "requests being served", func() error {
+		harness.Eventually(t, 20*time.Second, "requests being served", func() error {
 			if n := replies.Load(); n < 200 {
 				return fmt.Errorf("only %d were", n)
 			}
@@ -160,7 +164,7 @@ func wantServed(t *testing.T, requests []func() request, grace time.Duration, fa
 	}
 	awaitSome(&early)
 	fault()
-	time.Sleep(scaled(grace))
+	time.Sleep(harness.Scaled(grace))
 	strict.Store(true)
 	time.Sleep(5 * time.Second)
 	awaitSome(&served)

@@ -15,26 +15,31 @@ import (
 	"headcount/internal/finding"
 	"headcount/internal/testenv"
 	"headcount/pglocal/pgproxy"
+	"headcount/systemtest/internal/disk"
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/netns"
+	"headcount/systemtest/internal/postgres"
+	"headcount/systemtest/internal/workload"
 )
 
 // chaos is a cluster to which everything happens that networks, disks, clocks and operators do,
 // one after the other and at the same time. Nothing may get lost, no reader may see what was
 // never true, and a broken minority may not stop the others.
 type chaos struct {
-	*cluster
+	*harness.Cluster
 	program   string // with a clock that can be wrong
 	rng       *rand.Rand
-	network   *network // nil: no faults of the network
-	disks     map[*node]*disk
-	load      *load
-	histories *histories
-	counts    *countWatch
+	network   *netns.Network // nil: no faults of the network
+	disks     map[*harness.Node]*disk.Disk
+	load      *workload.Load
+	histories *workload.Histories
+	counts    *workload.CountWatch
 	began     time.Time
 	length    time.Duration
 
-	busy    map[*node]bool // something happens to it, or it is down
-	guest   *node          // joins and leaves
-	leaving bool           // the guest was asked to
+	busy    map[*harness.Node]bool // something happens to it, or it is down
+	guest   *harness.Node          // joins and leaves
+	leaving bool                   // the guest was asked to
 
 	made                   map[string]int
 	splits, progressChecks int
@@ -44,18 +49,18 @@ type chaos struct {
 
 // TestChaos makes rounds of faults for HEADCOUNT_SYSTEMTEST_CHAOS, and one at least.
 func TestChaos(t *testing.T) {
-	length, err := time.ParseDuration(environment("HEADCOUNT_SYSTEMTEST_CHAOS", "0s"))
+	length, err := time.ParseDuration(harness.Getenv("HEADCOUNT_SYSTEMTEST_CHAOS", "0s"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	inside, err := inNamespaces(t)
+	inside, err := harness.InNamespaces(t)
 	if err != nil {
 		testenv.LeaveOut(t, "cuts, loss and delay, full disks and power loss", err)
 	} else if !inside {
 		return
 	}
 	c := newChaos(t, chaosSeed(t), inside)
-	wanted := environment("HEADCOUNT_SYSTEMTEST_CHAOS_KINDS", "")
+	wanted := harness.Getenv("HEADCOUNT_SYSTEMTEST_CHAOS_KINDS", "")
 	kinds := c.kinds(wanted)
 	c.began, c.length = time.Now(), length
 	defer c.logTotals()
@@ -67,8 +72,8 @@ func TestChaos(t *testing.T) {
 		}
 		c.check("")
 	}
-	c.check(c.settings.postgresURL)
-	c.load.finish()
+	c.check(c.Settings.PostgresURL)
+	c.load.Finish()
 	if wanted == "" {
 		c.wantUpkeep()
 	}
@@ -91,14 +96,14 @@ func (c *chaos) round(kinds []chaosKind) {
 		if kind.alone {
 			end(0)
 		}
-		c.t.Logf("%s: %s begins", time.Now().Format(timeOfDay), kind.name)
+		c.T.Logf("%s: %s begins", time.Now().Format(harness.TimeOfDay), kind.name)
 		stop := kind.begin()
 		if stop == nil {
 			continue
 		}
 		c.made[kind.name]++
 		underWay = append(underWay, func() {
-			c.t.Logf("%s: %s ends", time.Now().Format(timeOfDay), kind.name)
+			c.T.Logf("%s: %s ends", time.Now().Format(harness.TimeOfDay), kind.name)
 			stop()
 		})
 		c.moment(4 * time.Second)
@@ -114,7 +119,7 @@ func (c *chaos) round(kinds []chaosKind) {
 }
 
 func chaosSeed(t *testing.T) uint64 {
-	seed, err := strconv.ParseUint(environment("HEADCOUNT_SYSTEMTEST_CHAOS_SEED", "1"), 10, 64)
+	seed, err := strconv.ParseUint(harness.Getenv("HEADCOUNT_SYSTEMTEST_CHAOS_SEED", "1"), 10, 64)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -130,95 +135,88 @@ func chaosShards(seed uint64, nodes int) int {
 	return (4*nodes + 2) / 3
 }
 
-func environment(name, otherwise string) string {
-	if value := os.Getenv(name); value != "" {
-		return value
-	}
-	return otherwise
-}
-
 func newChaos(t *testing.T, seed uint64, inside bool) *chaos {
 	c := &chaos{
-		rng: rand.New(rand.NewPCG(seed, 0)), disks: map[*node]*disk{},
-		busy: map[*node]bool{}, made: map[string]int{},
+		rng: rand.New(rand.NewPCG(seed, 0)), disks: map[*harness.Node]*disk.Disk{},
+		busy: map[*harness.Node]bool{}, made: map[string]int{},
 	}
 	if inside {
 		var err error
-		if c.network, err = newNetwork(t); err != nil {
+		if c.network, err = netns.New(t); err != nil {
 			t.Fatal(err)
 		}
 	}
-	database := newDatabase(t)
+	database := postgres.NewDatabase(t)
 	if inside {
-		database = c.reachFromHosts(database)
+		database = c.reachFromHosts(t, database)
 	}
 	const nodes = 5
-	c.cluster = newCluster(t, 0, settings{
-		shards: chaosShards(seed, nodes), postgresURL: database, tickSchedule: "@every " + chaosTickEvery.String(),
-		cluster:  map[string]string{"split_at": "off", "purge_within": chaosPurgeWithin}, // the run counts the splits that it asks for
-		postgres: map[string]string{"window_bytes_max": "1MiB"},                          // or snapshots would grow with the length of the run
-		raft:     map[string]string{"snapshot_bytes": "256KiB", "trailing_bytes": "64KiB"},
+	c.Cluster = harness.NewCluster(t, 0, harness.Settings{
+		Shards: chaosShards(seed, nodes), PostgresURL: database, TickSchedule: "@every " + chaosTickEvery.String(),
+		Cluster:  map[string]string{"split_at": "off", "purge_within": chaosPurgeWithin}, // the run counts the splits that it asks for
+		Postgres: map[string]string{"window_bytes_max": "1MiB"},                          // or snapshots would grow with the length of the run
+		Raft:     map[string]string{"snapshot_bytes": "256KiB", "trailing_bytes": "64KiB"},
 	})
-	c.keepLogs("chaos")
-	c.program = buildWithClock(t)
+	c.KeepLogs("chaos")
+	c.program = harness.BuildWithClock(t)
 	for range nodes {
 		c.addNode()
 	}
-	c.startAll()
-	c.waitReady(c.nodes...)
-	c.load = startLoad(t, bases(c.nodes), loadOptions{
-		writers: 8, writes: 1000, perSecond: 4000, bucketSeconds: 60, seed: seed, acknowledgeMax: 5 * time.Minute,
+	c.StartAll()
+	c.WaitReady(c.Nodes...)
+	c.load = workload.Start(t, harness.Bases(c.Nodes), workload.Options{
+		Writers: 8, Writes: 1000, PerSecond: 4000, BucketSeconds: 60, Seed: seed, AcknowledgeMax: 5 * time.Minute,
 	})
-	c.histories = startHistories(c.load, seed)
-	t.Cleanup(c.histories.stop)
-	c.counts = watchCounts(c.load, c.nodes)
+	c.histories = workload.StartHistories(c.load, seed)
+	t.Cleanup(c.histories.Stop)
+	c.counts = workload.WatchCounts(c.load, c.Nodes)
 	return c
 }
 
 // reachFromHosts returns the URL under which the nodes find PostgreSQL, which listens on loopback.
-func (c *chaos) reachFromHosts(databaseURL string) string {
+func (c *chaos) reachFromHosts(t *testing.T, databaseURL string) string {
 	address, err := url.Parse(databaseURL)
 	if err != nil {
-		c.network.t.Fatal(err)
+		t.Fatal(err)
 	}
-	proxy, err := pgproxy.Listen(c.network.hosts[0].address+":0", address.Host)
+	proxy, err := pgproxy.Listen(c.network.Hosts[0].Address+":0", address.Host)
 	if err != nil {
-		c.network.t.Fatal(err)
+		t.Fatal(err)
 	}
-	c.network.t.Cleanup(proxy.Close)
+	t.Cleanup(proxy.Close)
 	address.Host = proxy.Address()
 	return address.String()
 }
 
-// addNode lays out a node with a host, a disk and a clock of its own.
-func (c *chaos) addNode() *node {
-	c.t.Helper()
-	var n *node
+// AddNode lays out a node with a host, a disk and a clock of its own.
+func (c *chaos) addNode() *harness.Node {
+	c.T.Helper()
+	var n *harness.Node
 	if c.network == nil {
-		n = c.cluster.addNode()
+		n = c.Cluster.AddNode()
 	} else {
-		host, err := c.network.addHost()
+		host, err := c.network.AddHost()
 		if err != nil {
-			c.t.Fatal(err)
+			c.T.Fatal(err)
 		}
 		// First, since what is made last is taken away first, and the node comes before its disk.
-		d, err := newDisk(c.t, filepath.Join(c.dir, fmt.Sprintf("disk%d", host.number)))
-		n = c.addNodeAt(host.address, 8000)
-		n.host = host
+		d, err := disk.New(c.T, filepath.Join(c.Dir, fmt.Sprintf("disk%d", host.Number)))
+		n = c.AddNodeAt(host.Address, 8000)
+		n.Host = host
 		if err != nil {
-			testenv.LeaveOut(c.t, "full disks and power loss", err)
+			testenv.LeaveOut(c.T, "full disks and power loss", err)
 		} else {
 			c.disks[n] = d
-			n.data = filepath.Join(d.dir, "data") // beside lost+found
+			n.Data = filepath.Join(d.Dir, "data") // beside lost+found
 		}
 	}
-	c.giveClock(n, c.program)
+	c.GiveClock(n, c.program)
 	return n
 }
 
 // members are all nodes but a guest that has left.
-func (c *chaos) members() []*node {
-	return slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return n.process == nil })
+func (c *chaos) members() []*harness.Node {
+	return slices.DeleteFunc(slices.Clone(c.Nodes), func(n *harness.Node) bool { return n.Process == nil })
 }
 
 func (c *chaos) moment(most time.Duration) { time.Sleep(time.Duration(c.rng.Int64N(int64(most)))) }
@@ -227,59 +225,59 @@ func (c *chaos) moment(most time.Duration) { time.Sleep(time.Duration(c.rng.Int6
 // that is what they should do.
 func (c *chaos) revive() {
 	for _, n := range c.members() {
-		if !n.process.running() && !c.busy[n] {
-			log, _ := os.ReadFile(n.log)
-			if err := complaint(log); err != nil {
-				c.t.Fatalf("%s: %v", n.id, err)
+		if !n.Process.Running() && !c.busy[n] {
+			log, _ := os.ReadFile(n.Log)
+			if err := harness.Complaint(log); err != nil {
+				c.T.Fatalf("%s: %v", n.ID, err)
 			}
-			c.t.Logf("%s had ended by itself: %s", n.id, lastLines(log, 1))
+			c.T.Logf("%s had ended by itself: %s", n.ID, harness.LastLines(log, 1))
 			time.Sleep(500 * time.Millisecond)
 			c.run(n)
 		}
 	}
 }
 
-func (c *chaos) run(n *node) {
+func (c *chaos) run(n *harness.Node) {
 	if n == c.guest {
-		c.start(n, "--join", c.nodes[0].peer)
+		c.Start(n, "--join", c.Nodes[0].Peer)
 	} else {
-		c.start(n)
+		c.Start(n)
 	}
 }
 
 // check waits until everything is well again, pauses the clients, and compares all nodes with
 // the model, and all histories with what may be.
 func (c *chaos) check(databaseURL string) {
-	c.t.Helper()
+	c.T.Helper()
 	c.settle()
-	c.load.calm.Lock()
-	defer c.load.calm.Unlock()
-	if err := c.load.failure(); err != nil {
-		c.t.Fatal(err)
+	c.load.Pause()
+	defer c.load.Resume()
+	if err := c.load.Failure(); err != nil {
+		c.T.Fatal(err)
 	}
-	verify(c.t, c.members(), c.load.model(), 60, databaseURL)
+	workload.Verify(c.T, c.members(), c.load.Model(), 60, databaseURL)
 	if c.histories != nil {
-		c.histories.check(c.t)
+		c.histories.Check(c.T)
 	}
-	if c.t.Failed() {
-		c.t.FailNow()
+	if c.T.Failed() {
+		c.T.FailNow()
 	}
 	c.waitFindingsEnd()
-	c.t.Logf("all is well after %d acknowledged writes", c.load.acked.Load())
+	c.T.Logf("all is well after %d acknowledged writes", c.load.Acknowledged())
 }
 
 // waitFindingsEnd waits until nothing needs attention but what the run leaves behind: damaged files, and its small disks.
 func (c *chaos) waitFindingsEnd() {
-	c.t.Helper()
+	c.T.Helper()
 	isLeft := func(f finding.Finding) bool {
 		return f.Severity == finding.Info || f.Code == finding.ReplicaDamaged || f.Code == finding.DataSetAside || f.Code == finding.DiskLow
 	}
-	eventually(c.t, 90*time.Second, "the findings of the faults ending", func() error {
+	harness.Eventually(c.T, 90*time.Second, "the findings of the faults ending", func() error {
 		for _, n := range c.members() {
-			if list, err := findingsOf(n); err != nil {
+			if list, err := harness.FindingsOf(n); err != nil {
 				return err
 			} else if list = slices.DeleteFunc(list, isLeft); len(list) > 0 {
-				return fmt.Errorf("%s shows %#v", n.id, list)
+				return fmt.Errorf("%s shows %#v", n.ID, list)
 			}
 		}
 		return nil
@@ -288,30 +286,30 @@ func (c *chaos) waitFindingsEnd() {
 
 // settle waits until the guest has left, splits and moves are over, and every replica is whole.
 func (c *chaos) settle() {
-	c.t.Helper()
+	c.T.Helper()
 	c.waitWell()
 	wait := func(what string, check func() error) {
-		c.t.Helper()
-		waitConverging(c.t, what, func() error { c.revive(); return check() })
+		c.T.Helper()
+		harness.WaitConverging(c.T, what, func() error { c.revive(); return check() })
 	}
-	if c.guest != nil && c.guest.process != nil {
-		wait(c.guest.id+" leaving", c.leave)
+	if c.guest != nil && c.guest.Process != nil {
+		wait(c.guest.ID+" leaving", c.leave)
 	}
-	if c.shards() < c.shardsWanted() {
+	if c.Shards() < c.shardsWanted() {
 		wait("a split being accepted", c.askForShards)
 	}
-	wait("the replicas converging", func() error { return converged(c.t, c.members(), c.shardsWanted()) })
+	wait("the replicas converging", func() error { return harness.Converged(c.T, c.members(), c.shardsWanted()) })
 }
 
 // waitWell waits until all members that stay are ready, and starts those that end by themselves.
 func (c *chaos) waitWell() {
-	c.t.Helper()
-	eventually(c.t, 90*time.Second, "all nodes being ready", func() error {
+	c.T.Helper()
+	harness.Eventually(c.T, 90*time.Second, "all nodes being ready", func() error {
 		c.revive()
 		var err error
 		for _, n := range c.members() {
-			if why := ready(n); why != nil && (n != c.guest || !c.leaving) {
-				err = errors.Join(err, fmt.Errorf("%s: %w", n.id, why))
+			if why := harness.Ready(n); why != nil && (n != c.guest || !c.leaving) {
+				err = errors.Join(err, fmt.Errorf("%s: %w", n.ID, why))
 			}
 		}
 		return err

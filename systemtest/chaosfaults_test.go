@@ -8,6 +8,10 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"headcount/systemtest/internal/disk"
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/netns"
 )
 
 type chaosKind struct {
@@ -44,16 +48,16 @@ func (c *chaos) kinds(wanted string) []chaosKind {
 }
 
 // some picks one node, or a majority, or all, of those that nothing happens to.
-func (c *chaos) some() []*node {
+func (c *chaos) some() []*harness.Node {
 	all := len(c.members())
 	return c.pick([]int{1, 1, 1, 1, all/2 + 1, all}[c.rng.IntN(6)])
 }
 
 // pick returns up to so many running nodes, which are busy until done is called with them.
-func (c *chaos) pick(most int) []*node {
-	var free []*node
+func (c *chaos) pick(most int) []*harness.Node {
+	var free []*harness.Node
 	for _, n := range c.members() {
-		if n.process.running() && !c.busy[n] {
+		if n.Process.Running() && !c.busy[n] {
 			free = append(free, n)
 		}
 	}
@@ -65,7 +69,7 @@ func (c *chaos) pick(most int) []*node {
 	return free
 }
 
-func (c *chaos) done(nodes []*node) {
+func (c *chaos) done(nodes []*harness.Node) {
 	for _, n := range nodes {
 		delete(c.busy, n)
 	}
@@ -79,19 +83,19 @@ func (c *chaos) pauseSome() func() {
 	return c.pauseAll(nodes)
 }
 
-func (c *chaos) pauseAll(nodes []*node) (resume func()) {
+func (c *chaos) pauseAll(nodes []*harness.Node) (resume func()) {
 	for _, n := range nodes {
-		c.pause(n)
+		c.Pause(n)
 	}
 	return func() {
 		for _, n := range nodes {
-			c.resume(n)
+			c.Resume(n)
 		}
 		c.done(nodes)
 	}
 }
 
-func (c *chaos) restart(nodes []*node) func() {
+func (c *chaos) restart(nodes []*harness.Node) func() {
 	return func() {
 		for _, n := range nodes {
 			c.run(n)
@@ -106,13 +110,13 @@ func (c *chaos) killSome() func() {
 	if len(nodes) == 0 {
 		return nil
 	}
-	if len(nodes) == 1 && c.rng.IntN(2) == 0 && ready(nodes[0]) == nil {
-		c.t.Logf("%s is stopped", nodes[0].id)
-		if err := nodes[0].stop(); err != nil {
-			c.t.Error(err)
+	if len(nodes) == 1 && c.rng.IntN(2) == 0 && harness.Ready(nodes[0]) == nil {
+		c.T.Logf("%s is stopped", nodes[0].ID)
+		if err := nodes[0].Stop(); err != nil {
+			c.T.Error(err)
 		}
 	} else {
-		c.kill(nodes...)
+		c.Kill(nodes...)
 	}
 	return c.restart(nodes)
 }
@@ -125,18 +129,18 @@ func (c *chaos) damageOne() func() {
 		return nil
 	}
 	n := nodes[0]
-	if c.kill(n); last(n.data, "groups", "*") != "" { // a guest may have no files yet
+	if c.Kill(n); harness.LastFile(n.Data, "groups", "*") != "" { // a guest may have no files yet
 		c.damage(n)
 	}
 	return c.restart(nodes)
 }
 
-func (c *chaos) damage(n *node) {
-	did, err := damage(n.data, c.rng)
+func (c *chaos) damage(n *harness.Node) {
+	did, err := disk.Damage(n.Data, c.rng)
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
-	c.t.Logf("%s: %s", n.id, did)
+	c.T.Logf("%s: %s", n.ID, did)
 }
 
 // wrongClocks puts the clocks of so many nodes off by the same time.
@@ -147,42 +151,42 @@ func (c *chaos) wrongClocks(count int) func() {
 	c.rng.Shuffle(len(wrong), func(a, b int) { wrong[a], wrong[b] = wrong[b], wrong[a] })
 	wrong = wrong[:count]
 	for _, n := range wrong {
-		c.t.Logf("%s: clock off by %v", n.id, offset)
-		setClock(c.t, n, offset)
+		c.T.Logf("%s: clock off by %v", n.ID, offset)
+		harness.SetClock(c.T, n, offset)
 	}
 	return func() {
 		for _, n := range wrong {
-			setClock(c.t, n, 0)
+			harness.SetClock(c.T, n, 0)
 		}
 	}
 }
 
 // cutSome cuts some nodes off from the others. Clients reach all.
 func (c *chaos) cutSome() func() {
-	return c.spoil(1+c.rng.IntN(len(c.members())-1), func() link { return cut })
+	return c.spoil(1+c.rng.IntN(len(c.members())-1), func() netns.Link { return netns.Cut })
 }
 
 func (c *chaos) loseSome() func() {
-	return c.spoil(1, func() link {
-		return link{lossPercent: c.rng.IntN(30), delay: time.Duration(c.rng.IntN(100)) * time.Millisecond}
+	return c.spoil(1, func() netns.Link {
+		return netns.Link{LossPercent: c.rng.IntN(30), Delay: time.Duration(c.rng.IntN(100)) * time.Millisecond}
 	})
 }
 
 // spoil changes the links from some nodes to the others, and perhaps those back.
-func (c *chaos) spoil(side int, state func() link) func() {
+func (c *chaos) spoil(side int, state func() netns.Link) func() {
 	nodes := c.members()
 	c.rng.Shuffle(len(nodes), func(a, b int) { nodes[a], nodes[b] = nodes[b], nodes[a] })
 	both := c.rng.IntN(2) == 0
 	for _, from := range nodes[:side] {
 		for _, to := range nodes[side:] {
-			c.t.Logf("from %s to %s, and back: %v", from.id, to.id, both)
-			c.network.set(from.host, to.host, state())
+			c.T.Logf("from %s to %s, and back: %v", from.ID, to.ID, both)
+			c.network.Set(from.Host, to.Host, state())
 			if both {
-				c.network.set(to.host, from.host, state())
+				c.network.Set(to.Host, from.Host, state())
 			}
 		}
 	}
-	return c.network.heal
+	return c.network.Heal
 }
 
 func (c *chaos) fillSome() func() {
@@ -192,17 +196,17 @@ func (c *chaos) fillSome() func() {
 	}
 	var free []func() error
 	for _, n := range nodes {
-		c.t.Logf("%s: the disk is full", n.id)
-		empty, err := c.disks[n].fill()
+		c.T.Logf("%s: the disk is full", n.ID)
+		empty, err := c.disks[n].Fill()
 		if err != nil {
-			c.t.Fatal(err)
+			c.T.Fatal(err)
 		}
 		free = append(free, empty)
 	}
 	return func() {
 		for _, empty := range free {
 			if err := empty(); err != nil {
-				c.t.Fatal(err)
+				c.T.Fatal(err)
 			}
 		}
 		c.done(nodes)
@@ -217,12 +221,12 @@ func (c *chaos) powerOffSome() func() {
 		return nil
 	}
 	for _, n := range nodes {
-		c.pause(n) // it must not see its disk fail first
+		c.Pause(n) // it must not see its disk fail first
 	}
 	for _, n := range nodes {
-		c.t.Logf("%s loses power", n.id)
-		if err := c.disks[n].losePower(n.process.kill); err != nil {
-			c.t.Fatal(err)
+		c.T.Logf("%s loses power", n.ID)
+		if err := c.disks[n].LosePower(n.Process.Kill); err != nil {
+			c.T.Fatal(err)
 		}
 	}
 	return c.restart(nodes)
@@ -232,12 +236,12 @@ func (c *chaos) powerOffSome() func() {
 func (c *chaos) joinOne() func() {
 	if c.guest == nil {
 		c.guest = c.addNode()
-		c.counts.watch(c.guest)
+		c.counts.Watch(c.guest)
 	}
 	c.run(c.guest)
 	return func() {
 		if err := c.leave(); err != nil {
-			c.t.Logf("%s stays: %v", c.guest.id, err)
+			c.T.Logf("%s stays: %v", c.guest.ID, err)
 		}
 	}
 }
@@ -249,22 +253,22 @@ func (c *chaos) leave() error {
 		return errors.New("a fault of it lasts")
 	}
 	if !c.leaving {
-		if err := ready(n); err != nil { // it may not have joined yet
+		if err := harness.Ready(n); err != nil { // it may not have joined yet
 			return err
 		}
 		c.leaving = true
 	}
-	got, err := sendWithin(c.t.Context(), 10*time.Second, request{
-		method: http.MethodPost, url: c.nodes[c.rng.IntN(3)].base + "/cluster/leave", contentType: "application/json",
-		body: fmt.Appendf(nil, `{"id":%q}`, n.id),
+	got, err := harness.SendWithin(c.T.Context(), 10*time.Second, harness.Request{
+		Method: http.MethodPost, URL: c.Nodes[c.rng.IntN(3)].Base + "/cluster/leave", ContentType: "application/json",
+		Body: fmt.Appendf(nil, `{"id":%q}`, n.ID),
 	})
 	if err != nil {
 		return err
 	}
-	if got.status != http.StatusOK && got.status != http.StatusNotFound { // not found: an attempt of unknown outcome
+	if got.Status != http.StatusOK && got.Status != http.StatusNotFound { // not found: an attempt of unknown outcome
 		return errors.New(got.String())
 	}
-	n.process.kill()
-	n.process, c.leaving = nil, false
-	return os.RemoveAll(n.data)
+	n.Process.Kill()
+	n.Process, c.leaving = nil, false
+	return os.RemoveAll(n.Data)
 }

@@ -10,29 +10,32 @@ import (
 	"testing"
 	"time"
 
-	"github.com/anishathalye/porcupine"
+	"headcount/internal/testenv"
+	"headcount/systemtest/internal/disk"
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/netns"
 )
 
 // The faults of TestChaos are real: packets and unsynced data are gone, a full disk is full.
 func TestHarnessFaultsHappen(t *testing.T) {
-	inside, err := inNamespaces(t)
+	inside, err := harness.InNamespaces(t)
 	if err != nil {
-		unavailable(t, err)
+		testenv.Unavailable(t, err)
 	} else if !inside {
 		return
 	}
-	network, err := newNetwork(t)
+	network, err := netns.New(t)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if _, err := network.addHost(); err != nil {
+		if _, err := network.AddHost(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	first, second := network.hosts[1], network.hosts[2]
+	first, second := network.Hosts[1], network.Hosts[2]
 	var listener net.Listener
-	second.enter(func() { listener, err = net.Listen("tcp", second.address+":8000") })
+	second.Enter(func() { listener, err = net.Listen("tcp", second.Address+":8000") })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +53,7 @@ func TestHarnessFaultsHappen(t *testing.T) {
 	reach := func() error {
 		var connection net.Conn
 		var err error
-		first.enter(func() { connection, err = net.DialTimeout("tcp", listener.Addr().String(), 500*time.Millisecond) })
+		first.Enter(func() { connection, err = net.DialTimeout("tcp", listener.Addr().String(), 500*time.Millisecond) })
 		if err != nil {
 			return err
 		}
@@ -61,19 +64,19 @@ func TestHarnessFaultsHappen(t *testing.T) {
 		}
 		return err
 	}
-	for _, direction := range [][2]*host{{first, second}, {second, first}} {
+	for _, direction := range [][2]*netns.Host{{first, second}, {second, first}} {
 		if err := reach(); err != nil {
 			t.Fatal(err)
 		}
-		network.set(direction[0], direction[1], cut)
+		network.Set(direction[0], direction[1], netns.Cut)
 		if reach() == nil {
-			t.Errorf("packets pass a link that is cut from %s to %s", direction[0].address, direction[1].address)
+			t.Errorf("packets pass a link that is cut from %s to %s", direction[0].Address, direction[1].Address)
 		}
-		network.heal()
+		network.Heal()
 	}
-	network.set(first, second, link{lossPercent: 20, delay: 100 * time.Millisecond})
+	network.Set(first, second, netns.Link{LossPercent: 20, Delay: 100 * time.Millisecond})
 	began := time.Now()
-	eventually(t, 20*time.Second, "a connection over a bad link", reach)
+	harness.Eventually(t, 20*time.Second, "a connection over a bad link", reach)
 	if took := time.Since(began); took < 200*time.Millisecond {
 		t.Errorf("a connection and its end took %v over a link with a delay of 100ms", took)
 	}
@@ -81,11 +84,11 @@ func TestHarnessFaultsHappen(t *testing.T) {
 }
 
 func testDisk(t *testing.T) {
-	d, err := newDisk(t, filepath.Join(t.TempDir(), "disk"))
+	d, err := disk.New(t, filepath.Join(t.TempDir(), "disk"))
 	if err != nil {
-		unavailable(t, err)
+		testenv.Unavailable(t, err)
 	}
-	path := filepath.Join(d.dir, "file")
+	path := filepath.Join(d.Dir, "file")
 	file, err := os.Create(path)
 	if err != nil {
 		t.Fatal(err)
@@ -95,13 +98,13 @@ func testDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	fmt.Fprint(file, ", not synced")
-	if err := d.losePower(func() { file.Close() }); err != nil {
+	if err := d.LosePower(func() { file.Close() }); err != nil {
 		t.Fatal(err)
 	}
 	if left, err := os.ReadFile(path); err != nil || string(left) != "synced" {
 		t.Errorf("after a power loss the file has %q, %v", left, err)
 	}
-	free, err := d.fill()
+	free, err := d.Fill()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,32 +117,6 @@ func testDisk(t *testing.T) {
 	if err := os.WriteFile(path, make([]byte, 8192), 0o644); err != nil {
 		t.Error(err)
 	}
-	did, err := damage(d.dir, rand.New(rand.NewPCG(1, 1)))
+	did, err := disk.Damage(d.Dir, rand.New(rand.NewPCG(1, 1)))
 	t.Log(did, err)
-}
-
-func TestHarnessJudgesHistories(t *testing.T) {
-	put := action{method: "POST", expiry: 3}
-	read := action{method: "GET"}
-	written, nothing := held{3, 0}, held{}
-	for _, h := range []struct {
-		name string
-		want bool
-		then []porcupine.Operation
-	}{
-		{"a read after a write sees it", true, []porcupine.Operation{{Input: read, Call: 3, Output: written, Return: 4}}},
-		{"a read after a write misses it", false, []porcupine.Operation{{Input: read, Call: 3, Output: nothing, Return: 4}}},
-		{"a read beside a write misses it", true, []porcupine.Operation{{Input: read, Call: 1, Output: nothing, Return: 4}}},
-		{"a repeated write is new again", false, []porcupine.Operation{{Input: put, Call: 3, Output: "created", Return: 4}}},
-		{"a deletion of unknown outcome comes late", true, []porcupine.Operation{
-			{Input: action{method: "DELETE", segment: -1}, Call: 3, Return: 100},
-			{Input: read, Call: 5, Output: written, Return: 6},
-			{Input: read, Call: 7, Output: nothing, Return: 8},
-		}},
-	} {
-		done := append(h.then, porcupine.Operation{Input: put, Call: 0, Output: "created", Return: 2})
-		if got := porcupine.CheckOperations(historyModel, done); got != h.want {
-			t.Errorf("%s: %v, want %v", h.name, got, h.want)
-		}
-	}
 }

@@ -7,6 +7,9 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/netns"
 )
 
 // chaosShardsMax is as many shards as two processors carry with ease. Shards never merge.
@@ -15,26 +18,26 @@ const chaosShardsMax = 16
 // splitOne asks for one more shard, if that is due: the splits are spread over the run. Other faults may have the
 // request refused, and then settle repeats it.
 func (c *chaos) splitOne() func() {
-	due := c.length * time.Duration(c.splits) / time.Duration(chaosShardsMax-c.settings.shards)
+	due := c.length * time.Duration(c.splits) / time.Duration(chaosShardsMax-c.Settings.Shards)
 	if c.shardsWanted() == chaosShardsMax || time.Since(c.began) < due {
 		return nil
 	}
 	c.splits++
-	c.t.Logf("%d shards are asked for; refusal: %v", c.shardsWanted(), c.askForShards())
+	c.T.Logf("%d shards are asked for; refusal: %v", c.shardsWanted(), c.askForShards())
 	return func() {}
 }
 
-func (c *chaos) shardsWanted() int { return c.settings.shards + c.splits }
+func (c *chaos) shardsWanted() int { return c.Settings.Shards + c.splits }
 
 func (c *chaos) askForShards() error {
-	return wantReply(http.MethodPost, c.nodes[0].base+"/cluster/split", fmt.Sprintf(`{"shards":%d}`, c.shardsWanted()), http.StatusOK, "")
+	return harness.WantReply(http.MethodPost, c.Nodes[0].Base+"/cluster/split", fmt.Sprintf(`{"shards":%d}`, c.shardsWanted()), http.StatusOK, "")
 }
 
 // breakMinority kills, pauses or isolates one node or two, and wants the others to work without them.
 func (c *chaos) breakMinority() func() {
 	c.settle()
 	broken := c.pick(1 + c.rng.IntN(2))
-	healthy, down := allBut(c.members(), broken...), c.shardsDownWithout(broken)
+	healthy, down := harness.AllBut(c.members(), broken...), c.shardsDownWithout(broken)
 	if len(broken) == 1 { // a split brings moves, which change the shards that two nodes take down
 		c.splitOne()
 	}
@@ -45,7 +48,7 @@ func (c *chaos) breakMinority() func() {
 	case how == 1 && c.network != nil:
 		repair = c.cutBetween(broken, healthy)
 	default:
-		c.kill(broken...)
+		c.Kill(broken...)
 		repair = c.restart(broken)
 	}
 	c.wantProgress(healthy, down)
@@ -53,13 +56,13 @@ func (c *chaos) breakMinority() func() {
 }
 
 // shardsDownWithout lists the shards that have no majority without these nodes.
-func (c *chaos) shardsDownWithout(nodes []*node) (down []int) {
-	view, err := getCluster(c.t.Context(), c.nodes[0].base)
+func (c *chaos) shardsDownWithout(nodes []*harness.Node) (down []int) {
+	view, err := harness.GetCluster(c.T.Context(), c.Nodes[0].Base)
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	for _, s := range view.Shards {
-		left := slices.DeleteFunc(slices.Clone(s.Voters), func(id string) bool { return slices.Contains(nodes, c.byID(id)) })
+		left := slices.DeleteFunc(slices.Clone(s.Voters), func(id string) bool { return slices.Contains(nodes, c.ByID(id)) })
 		if len(left) <= len(s.Voters)/2 {
 			down = append(down, s.Shard)
 		}
@@ -79,40 +82,40 @@ func (c *chaos) cutOneLink() func() {
 	return repair
 }
 
-func (c *chaos) cutBetween(these, those []*node) (repair func()) {
+func (c *chaos) cutBetween(these, those []*harness.Node) (repair func()) {
 	for _, a := range these {
 		for _, b := range those {
-			c.t.Logf("the link between %s and %s is cut", a.id, b.id)
-			c.network.set(a.host, b.host, cut)
-			c.network.set(b.host, a.host, cut)
+			c.T.Logf("the link between %s and %s is cut", a.ID, b.ID)
+			c.network.Set(a.Host, b.Host, netns.Cut)
+			c.network.Set(b.Host, a.Host, netns.Cut)
 		}
 	}
-	return c.network.heal
+	return c.network.Heal
 }
 
 // loseOne keeps a node down until others have its replicas. They move back during the faults that follow.
 func (c *chaos) loseOne() func() {
 	c.settle()
 	lost := c.pick(1)
-	healthy := allBut(c.members(), lost...)
+	healthy := harness.AllBut(c.members(), lost...)
 	replaceAfter := func(value string) {
-		eventually(c.t, time.Minute, "setting replace_after", func() error {
+		harness.Eventually(c.T, time.Minute, "setting replace_after", func() error {
 			body := fmt.Sprintf(`{"key":"cluster.replace_after","value":%q}`, value)
-			return wantReply(http.MethodPost, healthy[0].base+"/cluster/settings", body, http.StatusOK, "")
+			return harness.WantReply(http.MethodPost, healthy[0].Base+"/cluster/settings", body, http.StatusOK, "")
 		})
 	}
 	replaceAfter("2s")
-	c.kill(lost...)
+	c.Kill(lost...)
 	c.wantProgress(healthy, nil)
-	waitPlaced(c.t, healthy, c.shardsWanted())
+	harness.WaitPlaced(c.T, healthy, c.shardsWanted())
 	replaceAfter("10m")
 	return c.restart(lost)
 }
 
-func (c *chaos) wantProgress(healthy []*node, down []int) {
-	c.t.Helper()
-	recovery := c.load.wantProgress(healthy, down).Round(time.Millisecond)
-	c.t.Logf("%d nodes serve after %v, with %d shards down", len(healthy), recovery, len(down))
+func (c *chaos) wantProgress(healthy []*harness.Node, down []int) {
+	c.T.Helper()
+	recovery := c.load.WantProgress(healthy, down).Round(time.Millisecond)
+	c.T.Logf("%d nodes serve after %v, with %d shards down", len(healthy), recovery, len(down))
 	c.progressChecks++
 	c.slowestRecovery = max(c.slowestRecovery, recovery)
 }
@@ -125,12 +128,12 @@ func (c *chaos) logTotals() {
 	for _, times := range c.made {
 		faults += times
 	}
-	for _, n := range c.nodes {
-		log, _ := os.ReadFile(n.log) // reportLog tells of an error
+	for _, n := range c.Nodes {
+		log, _ := os.ReadFile(n.Log) // harness.ReportLog tells of an error
 		moves += len(replicaRemoved.FindAllIndex(log, -1))
 	}
-	c.t.Logf("in %v: %d acknowledged writes, %d faults, %d splits, %d moves, %d progress checks (slowest recovery: %v), "+
+	c.T.Logf("in %v: %d acknowledged writes, %d faults, %d splits, %d moves, %d progress checks (slowest recovery: %v), "+
 		"%d counts judged, %d linearizable histories\n%v\n%v",
-		time.Since(c.began).Round(time.Second), c.load.acked.Load(), faults, c.splits, moves, c.progressChecks, c.slowestRecovery,
-		c.counts.judged.Load(), c.histories.checked, c.upkeep(), c.made)
+		time.Since(c.began).Round(time.Second), c.load.Acknowledged(), faults, c.splits, moves, c.progressChecks, c.slowestRecovery,
+		c.counts.Judged(), c.histories.Checked, c.upkeep(), c.made)
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"headcount/internal/finding"
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/workload"
 )
 
 // Ticks and purges go on all the time, so that they meet every fault.
@@ -16,7 +18,7 @@ const (
 	chaosTickEvery   = 10 * time.Second
 	chaosPurgeWithin = "30s"
 
-	ballast = unmodelled + "ballast" // the segment that fills memory
+	ballast = workload.Unmodelled + "ballast" // the segment that fills memory
 )
 
 // backUpOne asks a node for a backup, beside other faults. They may make it fail, but not make a damaged one.
@@ -37,20 +39,20 @@ func (c *chaos) backUpOne() func() {
 	}
 }
 
-func (c *chaos) fetchBackup(n *node) ([]byte, error) {
-	got, err := sendWithin(c.t.Context(), 10*time.Second, request{method: http.MethodGet, url: n.base + "/cluster/backup"})
-	if err != nil || got.status != http.StatusOK {
-		return nil, fmt.Errorf("%s makes no backup: status %d, %v", n.id, got.status, err)
+func (c *chaos) fetchBackup(n *harness.Node) ([]byte, error) {
+	got, err := harness.SendWithin(c.T.Context(), 10*time.Second, harness.Request{Method: http.MethodGet, URL: n.Base + "/cluster/backup"})
+	if err != nil || got.Status != http.StatusOK {
+		return nil, fmt.Errorf("%s makes no backup: status %d, %v", n.ID, got.Status, err)
 	}
-	return got.body, nil
+	return got.Body, nil
 }
 
 func (c *chaos) wantIntact(backup []byte) {
-	file := filepath.Join(c.dir, "backup")
+	file := filepath.Join(c.Dir, "backup")
 	if err := os.WriteFile(file, backup, 0o600); err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
-	runTool(c.t, "backup", "verify", file).want(c.t, 0, "intact")
+	harness.Command(c.T, "backup", "verify", file).Want(c.T, 0, "intact")
 	c.backups++
 }
 
@@ -61,9 +63,9 @@ func (c *chaos) fillMemory() func() {
 	const limitPerBudget = 6 // of a node whose reserves exceed its limit
 	held := c.mostHeld()
 	c.restartAllWith(fmt.Sprintf("write: {memory_bytes_max: %dKiB}\n", limitPerBudget*(held+held/4+512<<10)>>10))
-	byTick, first := c.made["full memory"]%2 == 1, c.nodes[0]
+	byTick, first := c.made["full memory"]%2 == 1, c.Nodes[0]
 	users := 0
-	eventually(c.t, 3*time.Minute, "memory being full", func() error {
+	harness.Eventually(c.T, 3*time.Minute, "memory being full", func() error {
 		var body []byte
 		expiry := time.Now().Add(24 * time.Hour)
 		if byTick {
@@ -72,10 +74,10 @@ func (c *chaos) fillMemory() func() {
 		for end := users + 5000; users < end; users++ {
 			body = fmt.Appendf(body, "{\"ID\":\"%s%d\",\"segment\":%q,\"expiredSegment\":%d}\n", ballast, users, ballast, expiry.Unix())
 		}
-		return wantReply(http.MethodPost, first.base+"/users", string(body), http.StatusServiceUnavailable, string(finding.MemoryFull), "Content-Type: application/x-ndjson")
+		return harness.WantReply(http.MethodPost, first.Base+"/users", string(body), http.StatusServiceUnavailable, string(finding.MemoryFull), "Content-Type: application/x-ndjson")
 	})
-	c.t.Logf("memory is full after %d further memberships: the fullest node held %d KiB, and holds %d", users, held>>10, c.mostHeld()>>10)
-	eventually(c.t, time.Minute, "a backup while memory is full", func() error {
+	c.T.Logf("memory is full after %d further memberships: the fullest node held %d KiB, and holds %d", users, held>>10, c.mostHeld()>>10)
+	harness.Eventually(c.T, time.Minute, "a backup while memory is full", func() error {
 		content, err := c.fetchBackup(first)
 		if err == nil {
 			c.wantIntact(content)
@@ -83,10 +85,10 @@ func (c *chaos) fillMemory() func() {
 		return err
 	})
 	victim, backedUp := c.pick(1), c.backUpOne()
-	c.kill(victim...)
+	c.Kill(victim...)
 	return func() {
 		c.restart(victim)()
-		eventually(c.t, 3*time.Minute, "all nodes taking writes again", func() error { return c.relieve(byTick) })
+		harness.Eventually(c.T, 3*time.Minute, "all nodes taking writes again", func() error { return c.relieve(byTick) })
 		backedUp()
 		c.restartAllWith("")
 	}
@@ -94,16 +96,16 @@ func (c *chaos) fillMemory() func() {
 
 // relieve says why the ballast is not gone yet.
 func (c *chaos) relieve(byTick bool) error {
-	url := c.nodes[0].base + "/segments/" + ballast
-	if wantReply(http.MethodGet, url+"/count?consistency=linearizable", "", http.StatusOK, `"usersCount":0`) != nil {
+	url := c.Nodes[0].Base + "/segments/" + ballast
+	if harness.WantReply(http.MethodGet, url+"/count?consistency=linearizable", "", http.StatusOK, `"usersCount":0`) != nil {
 		if byTick {
 			return fmt.Errorf("%s has not expired", ballast)
 		}
-		return fmt.Errorf("%s was not empty; emptying it: %v", ballast, wantReply(http.MethodDelete, url, "", http.StatusOK, ""))
+		return fmt.Errorf("%s was not empty; emptying it: %v", ballast, harness.WantReply(http.MethodDelete, url, "", http.StatusOK, ""))
 	}
-	return onEach(c.members(), func(n *node) error {
-		got, err := send(c.t.Context(), postOf(n, lasting(unmodelled+n.id, unmodelled+"probe")))
-		if err == nil && got.status >= 300 {
+	return harness.OnEach(c.members(), func(n *harness.Node) error {
+		got, err := harness.Send(c.T.Context(), workload.PostOf(n, workload.Lasting(workload.Unmodelled+n.ID, workload.Unmodelled+"probe")))
+		if err == nil && got.Status >= 300 {
 			err = fmt.Errorf("a write: %v", got)
 		}
 		return err
@@ -111,8 +113,8 @@ func (c *chaos) relieve(byTick bool) error {
 }
 
 func (c *chaos) restartAllWith(sections string) {
-	c.settings.more = sections
-	c.kill(c.members()...)
+	c.Settings.More = sections
+	c.Kill(c.members()...)
 	c.restart(c.members())()
 	c.waitWell()
 }
@@ -129,9 +131,9 @@ type upkeepView struct {
 
 // mostHeld returns the bytes of the memberships on the fullest node.
 func (c *chaos) mostHeld() (bytes int64) {
-	eventually(c.t, time.Minute, "all nodes telling their memory", func() error {
+	harness.Eventually(c.T, time.Minute, "all nodes telling their memory", func() error {
 		var view upkeepView
-		err := get(c.t.Context(), c.nodes[0].base+"/cluster", &view)
+		err := harness.Get(c.T.Context(), c.Nodes[0].Base+"/cluster", &view)
 		for _, n := range view.Nodes {
 			bytes = max(bytes, n.Vitals.Memory.MembershipsBytes)
 		}
@@ -146,12 +148,12 @@ func (c *chaos) mostHeld() (bytes int64) {
 // upkeep counts what has happened beside the faults. Ticks that fall into a fault are made up for afterwards.
 func (c *chaos) upkeep() map[string]int {
 	counts := map[string]int{"backups": c.backups, "times that memory was full": c.made["full memory"], "purges": 0, "ticks": 0}
-	for _, n := range c.nodes {
-		log, _ := os.ReadFile(n.log) // reportLog tells of an error
+	for _, n := range c.Nodes {
+		log, _ := os.ReadFile(n.Log) // harness.ReportLog tells of an error
 		counts["purges"] += strings.Count(string(log), `msg="files purged"`)
 	}
 	var view upkeepView
-	if get(c.t.Context(), c.nodes[0].base+"/cluster", &view) == nil {
+	if harness.Get(c.T.Context(), c.Nodes[0].Base+"/cluster", &view) == nil {
 		counts["ticks"] = max(int(time.Unix(view.Tick.Last, 0).Sub(c.began)/chaosTickEvery), 0)
 	}
 	return counts
@@ -161,7 +163,7 @@ func (c *chaos) upkeep() map[string]int {
 func (c *chaos) wantUpkeep() {
 	for what, times := range c.upkeep() {
 		if times == 0 {
-			c.t.Errorf("there were no %s", what)
+			c.T.Errorf("there were no %s", what)
 		}
 	}
 }

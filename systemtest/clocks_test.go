@@ -9,49 +9,50 @@ import (
 	"time"
 
 	"headcount/internal/finding"
+	"headcount/systemtest/internal/harness"
 )
 
 // Two of three clocks are a year ahead for a while, and a node restarts meanwhile: no count changes,
 // nothing is drained, and the nodes say whose clocks are wrong.
 func TestClocksAhead(t *testing.T) {
-	program := buildWithClock(t)
-	parallelLight(t)
+	program := harness.BuildWithClock(t)
+	harness.ParallelLight(t)
 	const year = 365 * 24 * time.Hour
-	c := newCluster(t, 3, settings{bucketWidth: "2s", tickSchedule: "@every 2s"})
-	for _, n := range c.nodes {
-		c.giveClock(n, program)
+	c := harness.NewCluster(t, 3, harness.Settings{BucketWidth: "2s", TickSchedule: "@every 2s"})
+	for _, n := range c.Nodes {
+		c.GiveClock(n, program)
 	}
-	c.startAll()
-	c.waitReady(c.nodes...)
+	c.StartAll()
+	c.WaitReady(c.Nodes...)
 	for i := range 20 {
-		joinForDefault(t, c.nodes[i%3], fmt.Sprintf("u%d", i), "sports")
+		joinForDefault(t, c.Nodes[i%3], fmt.Sprintf("u%d", i), "sports")
 	}
-	wrong, right := c.nodes[:2], c.nodes[2]
+	wrong, right := c.Nodes[:2], c.Nodes[2]
 	for _, n := range wrong {
-		setClock(t, n, year)
+		harness.SetClock(t, n, year)
 	}
 	for _, n := range wrong {
-		eventually(t, 5*time.Second, n.id+" telling that its clock is wrong", func() error {
-			if err := ready(n); err == nil || !strings.Contains(err.Error(), "the clock of "+n.id+" is 8760h0m0s ahead") {
+		harness.Eventually(t, 5*time.Second, n.ID+" telling that its clock is wrong", func() error {
+			if err := harness.Ready(n); err == nil || !strings.Contains(err.Error(), "the clock of "+n.ID+" is 8760h0m0s ahead") {
 				return fmt.Errorf("readiness: %v", err)
 			}
 			return nil
 		})
 	}
-	if err := ready(right); err != nil {
+	if err := harness.Ready(right); err != nil {
 		t.Errorf("the node whose clock is right: %v", err)
 	}
 	for _, n := range wrong {
-		c.awaitFinding(finding.ClockWrong, n.id)
-		c.awaitFinding(finding.NodeNotReady, n.id)
+		c.AwaitFinding(finding.ClockWrong, n.ID)
+		c.AwaitFinding(finding.NodeNotReady, n.ID)
 	}
 	joinForDefault(t, wrong[0], "late", "news")
-	if err := wrong[1].stop(); err != nil {
+	if err := wrong[1].Stop(); err != nil {
 		t.Error(err)
 	}
-	c.start(wrong[1])
-	eventually(t, 20*time.Second, "the restarted node counting by the cluster's time", func() error {
-		if count, err := getCount(context.Background(), wrong[1].base, "sports"); err != nil || count != 20 {
+	c.Start(wrong[1])
+	harness.Eventually(t, 20*time.Second, "the restarted node counting by the cluster's time", func() error {
+		if count, err := harness.GetCount(context.Background(), wrong[1].Base, "sports"); err != nil || count != 20 {
 			return fmt.Errorf("it counts %d: %v", count, err)
 		}
 		return nil
@@ -61,21 +62,21 @@ func TestClocksAhead(t *testing.T) {
 	wantCount(t, c, "news", 1)
 
 	for _, n := range wrong {
-		setClock(t, n, 0)
+		harness.SetClock(t, n, 0)
 	}
-	c.waitReady(c.nodes...)
-	c.awaitHealthy()
+	c.WaitReady(c.Nodes...)
+	c.AwaitHealthy()
 	joinForDefault(t, right, "new", "sports")
-	eventually(t, 5*time.Second, "the new member on all nodes", func() error {
-		for _, n := range c.nodes {
-			if count, err := getCount(context.Background(), n.base, "sports"); err != nil || count != 21 {
-				return fmt.Errorf("%s counts %d: %v", n.id, count, err)
+	harness.Eventually(t, 5*time.Second, "the new member on all nodes", func() error {
+		for _, n := range c.Nodes {
+			if count, err := harness.GetCount(context.Background(), n.Base, "sports"); err != nil || count != 21 {
+				return fmt.Errorf("%s counts %d: %v", n.ID, count, err)
 			}
 		}
 		return nil
 	})
 	for _, id := range []string{"late", "new"} {
-		held, err := getMemberships(context.Background(), right.base, id)
+		held, err := harness.GetMemberships(context.Background(), right.Base, id)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -88,11 +89,11 @@ func TestClocksAhead(t *testing.T) {
 }
 
 // joinForDefault writes a membership without an expiry.
-func joinForDefault(t *testing.T, n *node, id, segment string) {
+func joinForDefault(t *testing.T, n *harness.Node, id, segment string) {
 	t.Helper()
 	body := fmt.Sprintf(`{"ID":%q,"segment":%q}`, id, segment)
-	got, err := send(context.Background(), request{method: http.MethodPost, url: n.base + "/users", contentType: "application/json", body: []byte(body)})
-	if err != nil || got.status != http.StatusCreated {
-		t.Fatalf("POST /users to %s: %v, %v", n.id, got, err)
+	got, err := harness.Send(context.Background(), harness.Request{Method: http.MethodPost, URL: n.Base + "/users", ContentType: "application/json", Body: []byte(body)})
+	if err != nil || got.Status != http.StatusCreated {
+		t.Fatalf("POST /users to %s: %v, %v", n.ID, got, err)
 	}
 }

@@ -9,16 +9,19 @@ import (
 	"time"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
+
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
 )
 
 // getJSON returns a reply as the validator wants it, and as text.
 func getJSON(t *testing.T, url string) (value any, text string, err error) {
-	got, err := send(t.Context(), request{method: http.MethodGet, url: url})
+	got, err := harness.Send(t.Context(), harness.Request{Method: http.MethodGet, URL: url})
 	if err != nil {
 		return nil, "", err
 	}
-	value, err = jsonschema.UnmarshalJSON(bytes.NewReader(got.body))
-	return value, string(got.body), err
+	value, err = jsonschema.UnmarshalJSON(bytes.NewReader(got.Body))
+	return value, string(got.Body), err
 }
 
 // closeObjects forbids the fields that a schema does not describe. Clients must allow them, for later releases.
@@ -34,11 +37,11 @@ func closeObjects(schema any) {
 }
 
 // clusterSchema returns what a node's own /openapi.json says of GET /cluster.
-func clusterSchema(t *testing.T, n *node) *jsonschema.Schema {
+func clusterSchema(t *testing.T, n *harness.Node) *jsonschema.Schema {
 	t.Helper()
 	var document any
-	eventually(t, 30*time.Second, "reading openapi.json", func() (err error) {
-		document, _, err = getJSON(t, n.base+"/openapi.json")
+	harness.Eventually(t, 30*time.Second, "reading openapi.json", func() (err error) {
+		document, _, err = getJSON(t, n.Base+"/openapi.json")
 		return err
 	})
 	closeObjects(document)
@@ -56,14 +59,14 @@ func clusterSchema(t *testing.T, n *node) *jsonschema.Schema {
 
 // Every reply on the way to each state is validated too.
 func TestTheClusterReplyIsAsDescribed(t *testing.T) {
-	parallelLight(t)
-	plain := newCluster(t, 1, settings{})
-	plain.startAll()
-	schema := clusterSchema(t, plain.nodes[0])
-	awaitReply := func(n *node, parts ...string) (reply any) {
+	harness.ParallelLight(t)
+	plain := harness.NewCluster(t, 1, harness.Settings{})
+	plain.StartAll()
+	schema := clusterSchema(t, plain.Nodes[0])
+	awaitReply := func(n *harness.Node, parts ...string) (reply any) {
 		t.Helper()
-		eventually(t, findingWithin, fmt.Sprint("a reply with ", parts), func() error {
-			value, text, err := getJSON(t, n.base+"/cluster")
+		harness.Eventually(t, harness.FindingWithin, fmt.Sprint("a reply with ", parts), func() error {
+			value, text, err := getJSON(t, n.Base+"/cluster")
 			if err != nil {
 				return err
 			}
@@ -80,20 +83,20 @@ func TestTheClusterReplyIsAsDescribed(t *testing.T) {
 		})
 		return reply
 	}
-	reply := awaitReply(plain.nodes[0], `"configured":false`, `"vitals"`, `"role":"leader"`)
+	reply := awaitReply(plain.Nodes[0], `"configured":false`, `"vitals"`, `"role":"leader"`)
 	if reply.(map[string]any)["tick"].(map[string]any)["new"] = true; schema.Validate(reply) == nil {
 		t.Error("a field that is not described goes unnoticed")
 	}
 
-	c := newCluster(t, 3, settings{shards: 3, postgresURL: newDatabase(t), more: "write: {memory_bytes_max: 2GiB}\n"})
-	first := c.nodes[0]
-	c.start(first)
+	c := harness.NewCluster(t, 3, harness.Settings{Shards: 3, PostgresURL: postgres.NewDatabase(t), More: "write: {memory_bytes_max: 2GiB}\n"})
+	first := c.Nodes[0]
+	c.Start(first)
 	awaitReply(first, `"incarnation":""`)
-	c.start(c.nodes[1])
-	c.start(c.nodes[2])
-	c.waitReady(c.nodes...)
-	runTool(t, "put", "u1", "sports", "--url", first.base).want(t, 0, "created")
+	c.Start(c.Nodes[1])
+	c.Start(c.Nodes[2])
+	c.WaitReady(c.Nodes...)
+	harness.Command(t, "put", "u1", "sports", "--url", first.Base).Want(t, 0, "created")
 	awaitReply(first, `"findings":[]`, `"copy"`, `"streams":[{`, `"budgetBytes"`, `"postgres":{"rows"`)
-	c.kill(c.nodes[2])
+	c.Kill(c.Nodes[2])
 	awaitReply(first, `"code":"node-down"`, `"alive":false`)
 }

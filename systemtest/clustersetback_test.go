@@ -11,6 +11,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/internal/finding"
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
+	"headcount/systemtest/internal/workload"
 )
 
 // TestClusterSetBack: all nodes are restored from older disks while PostgreSQL cannot be
@@ -18,53 +21,53 @@ import (
 // log, and another node comes to lead. Even so PostgreSQL gets every write that the cluster
 // has, and keeps what it alone has. The cluster asks for a resync until it has had one.
 func TestClusterSetBack(t *testing.T) {
-	parallelLight(t)
-	database := newDatabase(t)
-	c := startCluster(t, settings{shards: 1, postgresURL: database})
-	want := model{}
+	harness.ParallelLight(t)
+	database := postgres.NewDatabase(t)
+	c := harness.StartCluster(t, harness.Settings{Shards: 1, PostgresURL: database})
+	want := workload.Model{}
 	write := func(what string, n int) {
 		t.Helper()
 		for i := range n {
-			r := record{membership{fmt.Sprintf("%s-%d", what, i), segments[0]}, time.Now().Add(time.Hour).Unix()}
-			mustWriteEventually(t, c.leaderOf(0), r)
-			want.write(r)
+			r := workload.NewRecord(fmt.Sprintf("%s-%d", what, i), workload.Segments[0], time.Now().Add(time.Hour).Unix())
+			workload.MustWriteEventually(t, c.LeaderOf(0), r)
+			want.Write(r)
 		}
 	}
 	copied := func() {
 		t.Helper()
-		eventually(t, time.Minute, "PostgreSQL having every write", func() error {
-			table, err := readTable(t.Context(), database)
+		harness.Eventually(t, time.Minute, "PostgreSQL having every write", func() error {
+			table, err := workload.ReadTable(t.Context(), database)
 			if err != nil {
 				return err
 			}
-			return sameMap(table, want)
+			return workload.SameMap(table, want)
 		})
 	}
 	restart := func() {
 		t.Helper()
-		c.startAll()
-		c.waitReady(c.nodes...)
+		c.StartAll()
+		c.WaitReady(c.Nodes...)
 	}
 
 	write("on the old disks", 20)
 	copied()
-	c.kill(c.nodes...)
+	c.Kill(c.Nodes...)
 	old := t.TempDir()
-	for _, n := range c.nodes {
-		if err := os.CopyFS(filepath.Join(old, n.id), os.DirFS(n.data)); err != nil {
+	for _, n := range c.Nodes {
+		if err := os.CopyFS(filepath.Join(old, n.ID), os.DirFS(n.Data)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	restart()
 	write("in PostgreSQL alone", 50)
 	copied()
-	c.kill(c.nodes...)
+	c.Kill(c.Nodes...)
 
-	for _, n := range c.nodes {
-		if err := os.RemoveAll(n.data); err != nil {
+	for _, n := range c.Nodes {
+		if err := os.RemoveAll(n.Data); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.Rename(filepath.Join(old, n.id), n.data); err != nil {
+		if err := os.Rename(filepath.Join(old, n.ID), n.Data); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -78,29 +81,29 @@ func TestClusterSetBack(t *testing.T) {
 	}
 	restart()
 	write("in the place of these", 100)
-	first := c.leaderOf(0)
-	c.kill(first)
-	eventually(t, time.Minute, "another leader", func() error {
-		if now := c.leaderOf(0); now == first {
-			return fmt.Errorf("%s leads", now.id)
+	first := c.LeaderOf(0)
+	c.Kill(first)
+	harness.Eventually(t, time.Minute, "another leader", func() error {
+		if now := c.LeaderOf(0); now == first {
+			return fmt.Errorf("%s leads", now.ID)
 		}
 		return nil
 	})
 	write("by another leader", 10)
-	c.start(first)
-	c.waitReady(first)
+	c.Start(first)
+	c.WaitReady(first)
 	if _, err := away.Exec(t.Context(), "rollback"); err != nil {
 		t.Fatal(err)
 	}
 	copied()
 
 	// The cursor has been taken back, so after a restart only the cluster's document knows.
-	c.awaitFinding(finding.ResyncNeeded, "")
-	c.wantLasting(finding.ResyncNeeded)
-	c.kill(c.nodes...)
+	c.AwaitFinding(finding.ResyncNeeded, "")
+	wantLasting(c, finding.ResyncNeeded)
+	c.Kill(c.Nodes...)
 	restart()
-	c.wantLasting(finding.ResyncNeeded)
-	runTool(t, "resync", "--url", c.nodes[0].base).want(t, 0, "equal to PostgreSQL")
-	c.awaitNoFinding(finding.ResyncNeeded)
-	verify(t, c.nodes, want, 60, database)
+	wantLasting(c, finding.ResyncNeeded)
+	harness.Command(t, "resync", "--url", c.Nodes[0].Base).Want(t, 0, "equal to PostgreSQL")
+	c.AwaitNoFinding(finding.ResyncNeeded)
+	workload.Verify(t, c.Nodes, want, 60, database)
 }

@@ -18,6 +18,10 @@ import (
 
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
+
+	"headcount/systemtest/internal/browser"
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
 )
 
 // built is an audience of the builder: the titles of the groups all, any and none.
@@ -58,7 +62,7 @@ func (l lifetimes) ranking(a built, prefix string) (cells []string) {
 
 // builder is the audience builder in a browser, beside a model of it. It uses the keyboard alone.
 type builder struct {
-	browser
+	browser.Tab
 	model       lifetimes
 	audience    built
 	days        int    // until the chosen day
@@ -67,57 +71,57 @@ type builder struct {
 }
 
 func (b *builder) add(group, title string) {
-	b.t.Helper()
-	b.tabTo("#"+group, title+"\r")
+	b.T.Helper()
+	b.TabTo("#"+group, title+"\r")
 	b.audience[group] = append(b.audience[group], title)
 	b.agrees()
 }
 
 func (b *builder) complete(group, typed, title string) {
-	b.t.Helper()
-	b.tabTo("#"+group, typed)
-	b.shows("#"+group+"-options:not([aria-busy]) .name", title)
-	b.do(chromedp.KeyEvent(kb.ArrowDown))
-	b.shows("#"+b.value(`document.activeElement.getAttribute("aria-activedescendant")`)+" .name", title)
-	b.do(chromedp.KeyEvent("\r"))
+	b.T.Helper()
+	b.TabTo("#"+group, typed)
+	b.Shows("#"+group+"-options:not([aria-busy]) .name", title)
+	b.Do(chromedp.KeyEvent(kb.ArrowDown))
+	b.Shows("#"+b.Value(`document.activeElement.getAttribute("aria-activedescendant")`)+" .name", title)
+	b.Do(chromedp.KeyEvent("\r"))
 	b.audience[group] = append(b.audience[group], title)
 	b.agrees()
 }
 
 func (b *builder) agrees() {
-	b.t.Helper()
-	b.shows(".chips a", slices.Concat(b.audience["all"], b.audience["any"], b.audience["none"])...)
-	b.shows(".figure strong", fmt.Sprint(len(b.model.users(b.audience, 0))), fmt.Sprint(len(b.model.users(b.audience, b.days))))
-	b.shows("#ranking:not([aria-busy]) td:not(:nth-child(2))", b.model.ranking(b.audience, b.prefix)...)
+	b.T.Helper()
+	b.Shows(".chips a", slices.Concat(b.audience["all"], b.audience["any"], b.audience["none"])...)
+	b.Shows(".figure strong", fmt.Sprint(len(b.model.users(b.audience, 0))), fmt.Sprint(len(b.model.users(b.audience, b.days))))
+	b.Shows("#ranking:not([aria-busy]) td:not(:nth-child(2))", b.model.ranking(b.audience, b.prefix)...)
 }
 
 // commandsAgree wants curl to count after so many days, and the export to have the present users.
 func (b *builder) commandsAgree(days int) {
-	b.t.Helper()
-	dir, want := b.t.TempDir(), b.model.users(b.audience, 0)
+	b.T.Helper()
+	dir, want := b.T.TempDir(), b.model.users(b.audience, 0)
 	if len(want) == 0 {
-		b.t.Fatalf("%q has no users, which proves little", b.audience)
+		b.T.Fatalf("%q has no users, which proves little", b.audience)
 	}
 	counted := len(b.model.users(b.audience, days))
-	if got := paste(b.t, dir, b.text("#curl"), b.environment...); !strings.Contains(got, fmt.Sprintf(`{"usersCount":%d,`, counted)) {
-		b.t.Errorf("%s prints %s, want %d users", b.text("#curl"), got, counted)
+	if got := paste(b.T, dir, b.Text("#curl"), b.environment...); !strings.Contains(got, fmt.Sprintf(`{"usersCount":%d,`, counted)) {
+		b.T.Errorf("%s prints %s, want %d users", b.Text("#curl"), got, counted)
 	}
-	paste(b.t, dir, b.text("#export"), b.environment...)
+	paste(b.T, dir, b.Text("#export"), b.environment...)
 	content, err := os.ReadFile(filepath.Join(dir, "audience.csv"))
 	if err != nil {
-		b.t.Fatal(err)
+		b.T.Fatal(err)
 	}
 	var got []string
-	for _, row := range readCSV(b.t, content) {
+	for _, row := range readCSV(b.T, content) {
 		got = append(got, row[0])
 	}
 	if slices.Sort(got); !slices.Equal(got, want) {
-		b.t.Errorf("%s writes %q, want %q", b.text("#export"), got, want)
+		b.T.Errorf("%s writes %q, want %q", b.Text("#export"), got, want)
 	}
 }
 
 func TestConsoleAudience(t *testing.T) {
-	parallelHeavy(t)
+	harness.ParallelHeavy(t)
 	const quotes, shell, spaces = `ads-TV 55" \ O'Neil's`, "ads-$HOME `id` !x @f;é", " two  spaces "
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
@@ -130,25 +134,25 @@ func TestConsoleAudience(t *testing.T) {
 		}
 	}
 
-	file, database := filepath.Join(t.TempDir(), "tokens.yml"), newDatabase(t)
+	file, database := filepath.Join(t.TempDir(), "tokens.yml"), postgres.NewDatabase(t)
 	newToken := func(args ...string) string {
-		return strings.TrimSpace(runTool(t, append([]string{"token", "new", "--add-to", file}, args...)...).stdout)
+		return strings.TrimSpace(harness.Command(t, append([]string{"token", "new", "--add-to", file}, args...)...).Stdout)
 	}
 	whole := newToken("--name", "whole", "--role", "read,write,monitor")
 	ads := newToken("--name", "ads", "--role", "read,monitor", "--prefix", "ads-")
 	blind := newToken("--name", "blind", "--role", "read", "--prefix", "shop-")
-	n := startOneNode(t, settings{postgresURL: database, more: fmt.Sprintf("security: {tokens_file: %q}\n", file)})
+	n := harness.StartOneNode(t, harness.Settings{PostgresURL: database, More: fmt.Sprintf("security: {tokens_file: %q}\n", file)})
 	model.post(t, n, "Authorization: Bearer "+whole)
 
-	b := &builder{browser: openConsole(t, underPrefix(n)), model: model}
+	b := &builder{Tab: openConsole(t, underPrefix(n)), model: model}
 	signIn := func(token, prefix string) {
 		b.audience, b.days, b.prefix = built{}, 7, prefix
 		b.environment = []string{"HEADCOUNT_TOKEN=" + token, "HEADCOUNT_POSTGRES_URL=" + database}
-		b.tabTo("#token", token+"\r")
+		b.TabTo("#token", token+"\r")
 	}
 	signIn(whole, "")
-	b.tabTo(`[href="#audience"]`, "\r")
-	b.sees("Add a segment to count")
+	b.TabTo(`[href="#audience"]`, "\r")
+	b.Sees("Add a segment to count")
 	b.add("all", markup)
 	b.complete("any", "o'neil", quotes)
 	b.add("any", shell)
@@ -156,65 +160,65 @@ func TestConsoleAudience(t *testing.T) {
 	b.complete("none", "two", spaces)
 	b.add("none", "-1")
 	b.days = 20
-	b.tabTo("#day", time.Now().AddDate(0, 0, b.days).Format("01022006"))
+	b.TabTo("#day", time.Now().AddDate(0, 0, b.days).Format("01022006"))
 	b.agrees()
 	b.commandsAgree(b.days)
-	b.until(fmt.Sprintf(`!document.querySelector("img") && !(location.href + document.body.innerHTML).includes(%q)`, whole))
-	b.look("audience")
+	b.Until(fmt.Sprintf(`!document.querySelector("img") && !(location.href + document.body.innerHTML).includes(%q)`, whole))
+	b.Look("audience")
 
-	b.tabTo(`[aria-label="Remove -1"]`, "\r")
+	b.TabTo(`[aria-label="Remove -1"]`, "\r")
 	b.audience["none"] = b.audience["none"][:1]
 	b.agrees()
-	b.tabTo("#none", "ads-optuot\r")
-	b.shows(".notice.warn", "No segment with users is titled ads-optuot. Did you mean ads-optout?")
-	b.tabTo(".notice button", "\r")
+	b.TabTo("#none", "ads-optuot\r")
+	b.Shows(".notice.warn", "No segment with users is titled ads-optuot. Did you mean ads-optout?")
+	b.TabTo(".notice button", "\r")
 	b.audience["none"] = append(b.audience["none"], "ads-optout")
 	b.agrees()
 
 	// Somebody else opens the link, and signs in first.
-	b.browser = openBrowser(t, b.text("#link"))
-	b.tabTo("#token", whole+"\r")
+	b.Tab = browser.Open(t, b.Text("#link"))
+	b.TabTo("#token", whole+"\r")
 	b.agrees()
 
 	// An expression that does not fit into a URL.
 	for i := range 30 {
 		b.audience["none"] = append(b.audience["none"], fmt.Sprint(strings.Repeat("é'", 40), i))
 	}
-	b.follow("#audience?" + url.Values(b.audience).Encode())
+	b.Follow("#audience?" + url.Values(b.audience).Encode())
 	b.days = 7
 	b.agrees()
 	b.commandsAgree(0)
 
 	// A terminal would take these for keys.
-	b.follow("#audience?all=%7F%7F%03%C2%9B;id")
-	b.sees(`--audience '"\u007f\u007f\u0003\u009b;id"'`)
+	b.Follow("#audience?all=%7F%7F%03%C2%9B;id")
+	b.Sees(`--audience '"\u007f\u007f\u0003\u009b;id"'`)
 
-	b.follow("#segments")
-	b.tabTo("#sign-out", "\r")
+	b.Follow("#segments")
+	b.TabTo("#sign-out", "\r")
 	signIn(ads, "ads-")
-	b.sees("5 segments")
-	if rows := readCSV(t, b.download("segments.csv", func() { b.tabTo("#download", "\r") })); len(rows) != 5 {
+	b.Sees("5 segments")
+	if rows := readCSV(t, b.Download("segments.csv", func() { b.TabTo("#download", "\r") })); len(rows) != 5 {
 		t.Errorf("the CSV has %q, want the token's 5 segments", rows)
 	}
-	b.tabTo(`[href="#audience"]`, "\r")
+	b.TabTo(`[href="#audience"]`, "\r")
 	b.complete("any", "<img", "ads-"+markup)
 	b.add("any", quotes)
 	b.add("none", shell)
 	b.commandsAgree(0)
-	b.tabTo("#all", "news\r")
-	b.sees(`is limited to titles that begin with "ads-"`)
-	b.shows(".figure strong", "–", "–")
+	b.TabTo("#all", "news\r")
+	b.Sees(`is limited to titles that begin with "ads-"`)
+	b.Shows(".figure strong", "–", "–")
 
-	b.follow("#segments")
-	b.tabTo("#sign-out", "\r")
+	b.Follow("#segments")
+	b.TabTo("#sign-out", "\r")
 	signIn(blind, "shop-")
-	b.sees("is limited to titles that begin with shop-.")
-	b.look("nothing-for-the-token")
+	b.Sees("is limited to titles that begin with shop-.")
+	b.Look("nothing-for-the-token")
 }
 
 func TestConsoleDropsAnOutdatedCount(t *testing.T) {
-	parallelHeavy(t)
-	n := startOneNode(t, settings{})
+	harness.ParallelHeavy(t)
+	n := harness.StartOneNode(t, harness.Settings{})
 	lifetimes{"slow": {"u1": 30}, "other": {"u2": 30}}.post(t, n)
 	arrived, dropped := make(chan struct{}), make(chan struct{})
 	b := openConsole(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -235,10 +239,10 @@ func TestConsoleDropsAnOutdatedCount(t *testing.T) {
 			t.Fatal("the first count has not " + what)
 		}
 	}
-	b.tabTo(`[href="#audience"]`, "\r")
-	b.tabTo("#any", "slow\r")
+	b.TabTo(`[href="#audience"]`, "\r")
+	b.TabTo("#any", "slow\r")
 	await(arrived, "arrived")
-	b.tabTo("#any", "other\r")
+	b.TabTo("#any", "other\r")
 	await(dropped, "been dropped")
-	b.shows(".figure strong", "2", "2")
+	b.Shows(".figure strong", "2", "2")
 }

@@ -6,61 +6,63 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"headcount/systemtest/internal/harness"
 )
 
 // A copy of a data directory is started with its original: one of the two processes ends, and says
 // why. So does whichever comes second later.
 func TestCopiedDirectory(t *testing.T) {
-	parallelLight(t)
-	c := startCluster(t, settings{})
-	original := c.nodes[2]
-	if err := original.stop(); err != nil {
+	harness.ParallelLight(t)
+	c := harness.StartCluster(t, harness.Settings{})
+	original := c.Nodes[2]
+	if err := original.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	other := newCluster(t, 0, settings{}) // its file has the copy's addresses
-	copied := other.addNode()
-	copied.id = original.id
-	other.nodes = []*node{c.nodes[0], c.nodes[1], copied}
-	if err := os.CopyFS(copied.data, os.DirFS(original.data)); err != nil {
+	other := harness.NewCluster(t, 0, harness.Settings{}) // its file has the copy's addresses
+	copied := other.AddNode()
+	copied.ID = original.ID
+	other.Nodes = []*harness.Node{c.Nodes[0], c.Nodes[1], copied}
+	if err := os.CopyFS(copied.Data, os.DirFS(original.Data)); err != nil {
 		t.Fatal(err)
 	}
 
-	c.start(original)
-	other.start(copied)
-	eventually(t, 20*time.Second, "one of the two ends", func() error {
-		if original.process.running() && copied.process.running() {
+	c.Start(original)
+	other.Start(copied)
+	harness.Eventually(t, 20*time.Second, "one of the two ends", func() error {
+		if original.Process.Running() && copied.Process.Running() {
 			return errors.New("both run")
 		}
 		return nil
 	})
 	stays, ended := original, copied
-	if !original.process.running() {
+	if !original.Process.Running() {
 		stays, ended = copied, original
 	}
-	c.waitReady(stays)
+	c.WaitReady(stays)
 	wantSecondProcess(t, ended, stays)
 
 	if ended == original {
-		c.start(original)
+		c.Start(original)
 	} else {
-		other.start(copied)
+		other.Start(copied)
 	}
 	wantSecondProcess(t, ended, stays)
-	c.waitReady(c.nodes[0], c.nodes[1], stays)
+	c.WaitReady(c.Nodes[0], c.Nodes[1], stays)
 }
 
-func wantSecondProcess(t *testing.T, ended, stays *node) {
+func wantSecondProcess(t *testing.T, ended, stays *harness.Node) {
 	t.Helper()
 	select {
-	case <-ended.process.done:
-	case <-time.After(scaled(10 * time.Second)):
-		t.Fatalf("two processes run as %s", ended.id)
+	case <-ended.Process.Done:
+	case <-time.After(harness.Scaled(10 * time.Second)):
+		t.Fatalf("two processes run as %s", ended.ID)
 	}
-	log, err := os.ReadFile(ended.log)
+	log, err := os.ReadFile(ended.Log)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := "another process runs as node n3 at " + stays.peer; ended.process.err == nil || !strings.Contains(lastLines(log, 3), want) {
-		t.Errorf("it ended with %v, want %q in:\n%s", ended.process.err, want, lastLines(log, 3))
+	if want := "another process runs as node n3 at " + stays.Peer; ended.Process.Err == nil || !strings.Contains(harness.LastLines(log, 3), want) {
+		t.Errorf("it ended with %v, want %q in:\n%s", ended.Process.Err, want, harness.LastLines(log, 3))
 	}
 }

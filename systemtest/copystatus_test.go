@@ -3,34 +3,38 @@ package systemtest
 import (
 	"fmt"
 	"testing"
+
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
+	"headcount/systemtest/internal/workload"
 )
 
 // PostgreSQL is slowed to 200 rows a second, and gets a backlog of a minute.
 func TestStatusFollowsTheCopy(t *testing.T) {
-	parallelLight(t)
-	database, want := newDatabase(t), model{}
-	c := newCluster(t, 1, settings{shards: 1, postgresURL: database, postgres: map[string]string{"flush_rows_max": "200", "connections": "1"}})
-	n := c.nodes[0]
-	c.start(n)
+	harness.ParallelLight(t)
+	database, want := postgres.NewDatabase(t), workload.Model{}
+	c := harness.NewCluster(t, 1, harness.Settings{Shards: 1, PostgresURL: database, Postgres: map[string]string{"flush_rows_max": "200", "connections": "1"}})
+	n := c.Nodes[0]
+	c.Start(n)
 	wantStatus := func(words string) {
 		t.Helper()
-		waitSaying(t, words, "status", "--url", n.base)
+		harness.WaitSaying(t, words, "status", "--url", n.Base)
 	}
-	writeMany(t, n, "first", 1, want)
-	verifySettled(t, c.nodes, true)
+	workload.WriteMany(t, n, "first", 1, want)
+	workload.VerifySettled(t, c.Nodes, true)
 	wantStatus("the copy keeps up")
 
-	execute(t, database, `create function slow() returns trigger language plpgsql as 'begin perform pg_sleep(0.005); return new; end';
+	postgres.Execute(t, database, `create function slow() returns trigger language plpgsql as 'begin perform pg_sleep(0.005); return new; end';
 		create trigger slow before insert on users for each row execute function slow()`)
 	for i := range 60 {
-		writeMany(t, n, fmt.Sprint("late", i), 200, want)
+		workload.WriteMany(t, n, fmt.Sprint("late", i), 200, want)
 	}
-	runTool(t, "split", "2", "--url", n.base).want(t, 0, "2 shards")
-	writeMany(t, n, "after", 20, want)
+	harness.Command(t, "split", "2", "--url", n.Base).Want(t, 0, "2 shards")
+	workload.WriteMany(t, n, "after", 20, want)
 	wantStatus("shard 1 waits: shard 0 must first copy")
 	wantStatus("the copy will have caught up in about")
 
-	execute(t, database, `drop trigger slow on users`)
-	verify(t, c.nodes, want, 60, database)
+	postgres.Execute(t, database, `drop trigger slow on users`)
+	workload.Verify(t, c.Nodes, want, 60, database)
 	wantStatus("the copy keeps up")
 }

@@ -2,29 +2,41 @@
 // this tree, real files, real sockets, a real PostgreSQL, and real faults
 // (SIGKILL, SIGSTOP, a database that goes away, a wiped disk).
 //
-// It knows the command, the HTTP API and the failpoints. There is nothing to import:
-// all of it is test code.
+// It knows the command, the HTTP API and the failpoints. This directory has the
+// scenarios, and nothing to import. Most have the shape of TestLeaderKilled: start a
+// cluster, start a load, cause a fault, and compare the cluster with the writes that it
+// has acknowledged.
 //
-// # How a test decides
+// # What a scenario can do
 //
-// A load of mixed writes runs over all nodes. Each writer owns its users, sends
-// one write at a time, and repeats it on the next node until it is acknowledged,
-// so at the end the plain map of acknowledged writes (the model) is the truth.
-// Then, on every node: the counts equal the model's, sampled users have the
-// model's memberships, replicas at equal index have equal digests, and the table
-// in PostgreSQL equals the model row for row.
+// Each package in internal lists its means: go doc ./systemtest/internal/harness.
 //
-// One rule keeps the model exact. A write without a reply may take effect at any
-// later time (a stopped node finds it in its socket when it goes on). Writes that
-// only ever lengthen an expiry do not mind; deletes do. So a user with a write of
-// unknown outcome is never deleted from, and a user with a delete of unknown
-// outcome is never written again.
+//	harness   builds the command; nodes, clusters, commands, requests, proxies, clocks, failpoints; waiting
+//	workload  loads, the model of acknowledged writes, and the checks: equality, linearizability, progress
+//	postgres  databases on a shared server, and servers of a test's own
+//	netns     hosts in network namespaces, with links that are cut, lossy or slow
+//	disk      file systems that lose power or fill up; damage to files
+//	browser   the console in Chromium
+//	kubelet   the manifests in deploy, run as processes
 //
-// TestChaos also has clients that write and read the same users at the same time, each
-// operation once. Their histories must be linearizable; an operation of unknown outcome may
-// take effect at any time after its call, or never.
+// # Where the scenarios are
 //
-// TestMatrix and TestChaos also check progress while a fault lasts: see docs/TESTING.md.
+// By the names of their files, without _test.go:
+//
+//	first steps    dev, install, elsewhere
+//	the API        badrequests, inputs, clusterreply, lists, audience, ahead, consistency, mirror
+//	time           tick, clocks
+//	commands       import*, export, verify_token, operate, frozen, copystatus
+//	the console    console*
+//	processes      faults, failover, elections, signals, gossip
+//	networks       cutlink, balanced, proxies
+//	disks          damage, disklow, snapshot*, files*, copied_directory, clustersetback, purge
+//	growth         membership, growth, spread, splitlimits
+//	PostgreSQL     outage, outboxfull, postgresfaults, hostile, step, resync
+//	operations     recovery, security, findings*, prometheus, kubernetes
+//	releases       upgrade*, rollout
+//	all at once    matrix* (each fault at each step), chaos* (random faults): see docs/TESTING.md
+//	the tests      planted (bugs that they must catch), chaosharness (the faults are real)
 //
 // # Quick and long tests
 //
@@ -36,9 +48,10 @@
 // # Tests side by side
 //
 // Each test has its own cluster, ports and database. A test runs alone unless it calls
-// parallelLight (it mostly waits) or parallelHeavy (it keeps up to a processor busy), of which
-// two each run at once. Those that run alone come first: they need both processors, have tight
-// time limits, or allow no request to fail. With -parallel 1, all run one after the other.
+// harness.ParallelLight (it mostly waits) or harness.ParallelHeavy (it keeps up to a processor
+// busy), of which two each run at once. Those that run alone come first: they need both
+// processors, have tight time limits, or allow no request to fail. With -parallel 1, all run one
+// after the other.
 //
 // # Settings
 //

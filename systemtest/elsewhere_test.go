@@ -5,15 +5,17 @@ import (
 	"os/exec"
 	"regexp"
 	"testing"
+
+	"headcount/systemtest/internal/harness"
 )
 
 // A program of another module uses the client of a clone, by the line that the README has.
 func TestProgramBesideAClone(t *testing.T) {
-	parallelHeavy(t)
-	c, dir := newCluster(t, 1, settings{}), t.TempDir()
-	c.startAll()
-	c.waitReady(c.nodes...)
-	writeText(t, `package main
+	harness.ParallelHeavy(t)
+	c, dir := harness.NewCluster(t, 1, harness.Settings{}), t.TempDir()
+	c.StartAll()
+	c.WaitReady(c.Nodes...)
+	harness.WriteText(t, `package main
 
 import ("context"; "fmt"; "os"; "headcount/client")
 
@@ -23,8 +25,8 @@ func main() {
 	fmt.Println(put.Status, err)
 }`, dir, "main.go")
 	script := `git clone -q .. "$1/headcount"; cd "$1"; mkdir app; mv main.go app; cd app; go mod init app; ` +
-		regexp.MustCompile(`go mod edit .*`).FindString(readText(t, "../README.md")) + `; go run . "$2"`
-	if said, err := exec.Command("sh", "-ec", script, "sh", dir, c.nodes[0].base).CombinedOutput(); !bytes.Contains(said, []byte("created <nil>")) {
+		regexp.MustCompile(`go mod edit .*`).FindString(harness.ReadText(t, "../README.md")) + `; go run . "$2"`
+	if said, err := exec.Command("sh", "-ec", script, "sh", dir, c.Nodes[0].Base).CombinedOutput(); !bytes.Contains(said, []byte("created <nil>")) {
 		t.Errorf("%v: %s", err, said)
 	}
 }

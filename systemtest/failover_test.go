@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headcount/secure"
+	"headcount/systemtest/internal/harness"
 )
 
 // Every group of a killed node gets a new leader, busy or idle, and no follower waits for its timeout.
@@ -22,39 +23,39 @@ func TestAKilledLeaderIsReplacedWithoutTheTimeout(t *testing.T) {
 		"five voters with TLS": {5, 5, "require"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			parallelLight(t)
+			harness.ParallelLight(t)
 			certs := secure.Dir(t.TempDir())
 			if err := certs.MakeLocal("n1", "n2", "n3", "n4", "n5"); err != nil {
 				t.Fatal(err)
 			}
-			c := newCluster(t, shape.nodes, settings{
-				shards: 8, cluster: map[string]string{"replicas": strconv.Itoa(shape.replicas)},
-				raft: map[string]string{"heartbeat_timeout": "4s", "election_timeout": "4s", "leader_lease_timeout": "2s"},
-				more: fmt.Sprintf("security: {certs: %q, peer_tls: %q}\n", certs, shape.peerTLS),
+			c := harness.NewCluster(t, shape.nodes, harness.Settings{
+				Shards: 8, Cluster: map[string]string{"replicas": strconv.Itoa(shape.replicas)},
+				Raft: map[string]string{"heartbeat_timeout": "4s", "election_timeout": "4s", "leader_lease_timeout": "2s"},
+				More: fmt.Sprintf("security: {certs: %q, peer_tls: %q}\n", certs, shape.peerTLS),
 			})
-			c.startAll()
-			c.waitReady(c.nodes...)
+			c.StartAll()
+			c.WaitReady(c.Nodes...)
 			leader := awaitPreferredLeaders(t, c)
-			logged := map[*node]int{}
-			for _, n := range c.nodes {
-				logged[n] = len(readText(t, n.log))
+			logged := map[*harness.Node]int{}
+			for _, n := range c.Nodes {
+				logged[n] = len(harness.ReadText(t, n.Log))
 			}
 
-			c.kill(leader)
-			for _, n := range c.running() {
+			c.Kill(leader)
+			for _, n := range c.Running() {
 				addUsers(t, n, "a", 200) // of all shards
-				eventually(t, 30*time.Second, "another leader of the cluster group", func() error {
-					view, err := getCluster(t.Context(), n.base)
-					if id := view.Cluster.Leader; err == nil && (id == "" || id == leader.id) {
-						return fmt.Errorf("%s follows %q", n.id, id)
+				harness.Eventually(t, 30*time.Second, "another leader of the cluster group", func() error {
+					view, err := harness.GetCluster(t.Context(), n.Base)
+					if id := view.Cluster.Leader; err == nil && (id == "" || id == leader.ID) {
+						return fmt.Errorf("%s follows %q", n.ID, id)
 					}
 					return err
 				})
 			}
-			for _, n := range c.running() {
+			for _, n := range c.Running() {
 				waitUsers(t, n, "a", int64(200*(shape.nodes-1)))
-				if log := readText(t, n.log)[logged[n]:]; strings.Contains(strings.ToLower(log), "timeout reached") {
-					t.Errorf("%s has waited for a timeout:\n%s", n.id, log)
+				if log := harness.ReadText(t, n.Log)[logged[n]:]; strings.Contains(strings.ToLower(log), "timeout reached") {
+					t.Errorf("%s has waited for a timeout:\n%s", n.ID, log)
 				}
 			}
 		})
@@ -62,24 +63,24 @@ func TestAKilledLeaderIsReplacedWithoutTheTimeout(t *testing.T) {
 }
 
 // awaitPreferredLeaders waits until no leadership is about to move, and returns the leader of the cluster group.
-func awaitPreferredLeaders(t *testing.T, c *cluster) (leader *node) {
+func awaitPreferredLeaders(t *testing.T, c *harness.Cluster) (leader *harness.Node) {
 	t.Helper()
-	eventually(t, time.Minute, "the preferred leaders leading", func() error {
-		for _, n := range c.nodes {
-			view, err := getCluster(t.Context(), n.base)
+	harness.Eventually(t, time.Minute, "the preferred leaders leading", func() error {
+		for _, n := range c.Nodes {
+			view, err := harness.GetCluster(t.Context(), n.Base)
 			if err != nil {
 				return err
 			}
 			for _, s := range view.Shards {
 				if len(s.Voters) == 0 || s.Leader != s.Voters[0] {
-					return fmt.Errorf("%s says that %q leads shard %d", n.id, s.Leader, s.Shard)
+					return fmt.Errorf("%s says that %q leads shard %d", n.ID, s.Leader, s.Shard)
 				}
 			}
-			if leader = c.byID(view.Cluster.Leader); leader == nil {
-				return fmt.Errorf("%s knows no leader of the cluster group", n.id)
+			if leader = c.ByID(view.Cluster.Leader); leader == nil {
+				return fmt.Errorf("%s knows no leader of the cluster group", n.ID)
 			}
-			if got, err := send(t.Context(), request{method: http.MethodGet, url: n.base + "/readyz/full"}); err != nil || got.status != http.StatusOK {
-				return fmt.Errorf("%s: %v, %v", n.id, got, err)
+			if got, err := harness.Send(t.Context(), harness.Request{Method: http.MethodGet, URL: n.Base + "/readyz/full"}); err != nil || got.Status != http.StatusOK {
+				return fmt.Errorf("%s: %v, %v", n.ID, got, err)
 			}
 		}
 		return nil
@@ -91,19 +92,19 @@ var ageSample = regexp.MustCompile(`headcount_shard_age_seconds\{shard="0"\} (\S
 
 // Followers may elect another leader at any moment, so a leader ages from their last answers on.
 func TestALeaderAgesAsSoonAsItsFollowersAreSilent(t *testing.T) {
-	parallelLight(t)
-	c := startCluster(t, settings{shards: 1})
+	harness.ParallelLight(t)
+	c := harness.StartCluster(t, harness.Settings{Shards: 1})
 	leader, second, third := votersOfFirstShard(t, c)
 	addUsers(t, leader, "a", 1)
-	for _, n := range []*node{second, third} {
-		c.pause(n)
-		defer c.resume(n)
+	for _, n := range []*harness.Node{second, third} {
+		c.Pause(n)
+		defer c.Resume(n)
 	}
 	time.Sleep(100 * time.Millisecond) // for the signals to arrive
 	for silent := time.Now(); time.Since(silent) < time.Second; time.Sleep(50 * time.Millisecond) {
 		least := time.Since(silent).Seconds()
-		got, err := send(t.Context(), request{method: http.MethodGet, url: leader.base + "/metrics"})
-		sample := ageSample.FindSubmatch(got.body)
+		got, err := harness.Send(t.Context(), harness.Request{Method: http.MethodGet, URL: leader.Base + "/metrics"})
+		sample := ageSample.FindSubmatch(got.Body)
 		if err != nil || sample == nil {
 			t.Fatalf("%v, %v", got, err)
 		}

@@ -16,6 +16,9 @@ import (
 	"time"
 
 	"headcount/internal/finding"
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
+	"headcount/systemtest/internal/workload"
 )
 
 // fileCase is one fault of one file or folder in the victim's data directory.
@@ -28,10 +31,10 @@ func (c fileCase) name() string { return c.fault + "/" + strings.ReplaceAll(c.pa
 
 // cases lists the faults that change something.
 func (s *scene) cases() (all []fileCase) {
-	dir := filepath.Join(s.saved, s.victim.id)
+	dir := filepath.Join(s.saved, s.victim.ID)
 	err := fs.WalkDir(os.DirFS(dir), ".", func(path string, e fs.DirEntry, err error) error {
 		all = append(all, fileCase{"lose", path})
-		if data, _ := os.ReadFile(filepath.Join(dir, path)); len(data) > 0 || last(dir, path, "*") != "" {
+		if data, _ := os.ReadFile(filepath.Join(dir, path)); len(data) > 0 || harness.LastFile(dir, path, "*") != "" {
 			all = append(all, fileCase{"truncate", path})
 		}
 		for _, age := range []string{"early", "late"} {
@@ -43,7 +46,7 @@ func (s *scene) cases() (all []fileCase) {
 		return err
 	})
 	if err != nil {
-		s.t.Fatal(err)
+		s.T.Fatal(err)
 	}
 	return all
 }
@@ -59,11 +62,11 @@ func truncate(path string) error {
 
 // cause puts the saved directories in place, the victim's with a fault, and starts all nodes but away.
 func (s *scene) cause(c fileCase) {
-	for _, n := range s.nodes {
-		s.copy(filepath.Join(s.saved, n.id), n.data)
+	for _, n := range s.Nodes {
+		s.copy(filepath.Join(s.saved, n.ID), n.Data)
 	}
 	var err error
-	switch path := filepath.Join(s.victim.data, c.path); c.fault {
+	switch path := filepath.Join(s.victim.Data, c.path); c.fault {
 	case "lose":
 		err = os.RemoveAll(path)
 	case "truncate":
@@ -72,26 +75,26 @@ func (s *scene) cause(c fileCase) {
 		s.copy(filepath.Join(s.saved, c.fault, c.path), path)
 	}
 	if err != nil {
-		s.t.Fatal(err)
+		s.T.Fatal(err)
 	}
-	s.start(s.behind)
-	eventually(s.t, 20*time.Second, s.behind.id+" answering", func() error { return get(s.t.Context(), s.behind.base+"/healthz", new(any)) })
-	s.start(s.victim)
+	s.Start(s.behind)
+	harness.Eventually(s.T, 20*time.Second, s.behind.ID+" answering", func() error { return harness.Get(s.T.Context(), s.behind.Base+"/healthz", new(any)) })
+	s.Start(s.victim)
 }
 
 // isLed reports whether the victim and behind are a working cluster.
 func (s *scene) isLed() bool {
-	return ready(s.victim) == nil && ready(s.behind) == nil &&
-		get(s.t.Context(), s.behind.base+"/segments/count?consistency=linearizable", new(any)) == nil
+	return harness.Ready(s.victim) == nil && harness.Ready(s.behind) == nil &&
+		harness.Get(s.T.Context(), s.behind.Base+"/segments/count?consistency=linearizable", new(any)) == nil
 }
 
 // awaitVerdict waits until the victim leads or votes with behind, or has said for two election timeouts why it does not.
 func (s *scene) awaitVerdict() (apart bool) {
 	since := time.Now()
-	eventually(s.t, time.Minute, "a leader, or a reason", func() error {
-		if !s.victim.process.running() {
-			if log, _ := os.ReadFile(s.victim.log); !strings.Contains(lastLines(log, 3), "is an older copy") {
-				s.t.Fatalf("the victim has ended: %v", s.victim.process.err)
+	harness.Eventually(s.T, time.Minute, "a leader, or a reason", func() error {
+		if !s.victim.Process.Running() {
+			if log, _ := os.ReadFile(s.victim.Log); !strings.Contains(harness.LastLines(log, 3), "is an older copy") {
+				s.T.Fatalf("the victim has ended: %v", s.victim.Process.Err)
 			}
 			apart = true
 			return nil
@@ -99,7 +102,7 @@ func (s *scene) awaitVerdict() (apart bool) {
 		if s.isLed() {
 			return nil
 		}
-		why := fmt.Sprint(ready(s.victim))
+		why := fmt.Sprint(harness.Ready(s.victim))
 		if !strings.Contains(why, "is damaged here") && !strings.Contains(why, " is in a cluster that ") {
 			since = time.Now()
 		}
@@ -113,29 +116,29 @@ func (s *scene) awaitVerdict() (apart bool) {
 
 // try runs a case, and returns its outcome.
 func (s *scene) try(c fileCase) string {
-	defer func() { s.kill(s.running()...) }()
+	defer func() { s.Kill(s.Running()...) }()
 	s.cause(c)
 	apart := s.awaitVerdict()
 	if c == (fileCase{"late", "."}) { // neither the victim nor behind can know
-		s.start(s.away)
-		s.awaitFindings(findingWithin, "the loss being named", func(list []finding.Finding) bool {
-			return finding.Has(list, finding.WritesLost) || s.isLed() && compareCounts(s.behind, s.want) == nil
+		s.Start(s.away)
+		s.AwaitFindings(harness.FindingWithin, "the loss being named", func(list []finding.Finding) bool {
+			return finding.Has(list, finding.WritesLost) || s.isLed() && workload.CompareCounts(s.behind, s.want) == nil
 		})
 		return "no evidence before the vote"
 	}
 	if !apart {
-		eventually(s.t, 5*time.Second, "all writes being there", func() error { return compareCounts(s.behind, s.want) })
+		harness.Eventually(s.T, 5*time.Second, "all writes being there", func() error { return workload.CompareCounts(s.behind, s.want) })
 	}
-	s.start(s.away)
-	members := s.nodes
-	if c.path == "." && c.fault != "early" || !s.victim.process.running() { // it needs an operator
-		members = []*node{s.away, s.behind}
+	s.Start(s.away)
+	members := s.Nodes
+	if c.path == "." && c.fault != "early" || !s.victim.Process.Running() { // it needs an operator
+		members = []*harness.Node{s.away, s.behind}
 	}
-	s.waitReady(members...)
+	s.WaitReady(members...)
 	for _, n := range members {
-		eventually(s.t, 20*time.Second, "all writes on "+n.id, func() error { return compareCounts(n, s.want) })
-		if list, err := findingsOf(n); err != nil || finding.Has(list, finding.WritesLost) {
-			s.t.Errorf("%s shows %v, %v", n.id, list, err)
+		harness.Eventually(s.T, 20*time.Second, "all writes on "+n.ID, func() error { return workload.CompareCounts(n, s.want) })
+		if list, err := harness.FindingsOf(n); err != nil || finding.Has(list, finding.WritesLost) {
+			s.T.Errorf("%s shows %v, %v", n.ID, list, err)
 		}
 	}
 	if apart {
@@ -148,13 +151,13 @@ func (s *scene) try(c fileCase) string {
 // lacks the last writes, and the third is away. Either all writes are there, or the replica does not vote and says why.
 // Unless HEADCOUNT_SYSTEMTEST_FILES is set, it takes four cases each of two states.
 func TestFiles(t *testing.T) {
-	parallelHeavy(t)
+	harness.ParallelHeavy(t)
 	sampled, states, seed := os.Getenv("HEADCOUNT_SYSTEMTEST_FILES") == "", dirStates, chaosSeed(t)
 	if sampled {
 		states = sample(states, 2, seed)
 	}
 	var (
-		places   = make(chan struct{}, max(numberFrom(t, "HEADCOUNT_SYSTEMTEST_CLUSTERS", 2), 1))
+		places   = make(chan struct{}, max(harness.GetenvInt(t, "HEADCOUNT_SYSTEMTEST_CLUSTERS", 2), 1))
 		running  sync.WaitGroup
 		mu       sync.Mutex
 		outcomes = map[string]int{}
@@ -165,23 +168,23 @@ func TestFiles(t *testing.T) {
 			defer func() { <-places }()
 			t.Run(state.name, func(t *testing.T) {
 				s := newScene(t, state)
-				defer func() { s.t = t }() // for the cluster's end
+				defer func() { s.T = t }() // for the cluster's end
 				cases := s.cases()
 				if sampled {
 					cases = sample(cases, 4, seed)
 				}
 				for _, c := range cases {
 					t.Run(c.name(), func(t *testing.T) {
-						s.t = t
+						s.T = t
 						outcome := "failed"
 						defer func() {
 							mu.Lock()
 							defer mu.Unlock()
 							outcomes[outcome]++
 						}()
-						for _, n := range s.nodes {
-							n.log = filepath.Join(t.ArtifactDir(), n.id+".log")
-							defer reportLog(t, n.id, n.log)
+						for _, n := range s.Nodes {
+							n.Log = filepath.Join(t.ArtifactDir(), n.ID+".log")
+							defer harness.ReportLog(t, n.ID, n.Log)
 						}
 						if got := s.try(c); !t.Failed() {
 							outcome = got
@@ -204,7 +207,7 @@ func sample[T any](all []T, n int, seed uint64) []T {
 
 // A purge leaves one snapshot in place of the log. It is lost, and then the whole disk is set back.
 func TestLostSnapshotAndOlderDisk(t *testing.T) {
-	parallelLight(t)
+	harness.ParallelLight(t)
 	s := newScene(t, dirState{before: (*scene).purge, after: func(s *scene) { s.purge(); s.reboot(s.victim) }})
 	for _, c := range []fileCase{{"truncate", "groups/shard-0/snapshots"}, {"early", "."}} {
 		if got := s.try(c); got != "no vote, and a reason" {
@@ -216,14 +219,14 @@ func TestLostSnapshotAndOlderDisk(t *testing.T) {
 // Nobody that runs can know that a disk was set back. The third node then keeps the writes, which PostgreSQL
 // lacks. Recovering it and a resync bring together the writes of both logs.
 func TestLostWritesAreKeptAndNamed(t *testing.T) {
-	parallelLight(t)
-	database := newDatabase(t)
+	harness.ParallelLight(t)
+	database := postgres.NewDatabase(t)
 	s := newScene(t, dirState{postgresURL: database, before: func(s *scene) {
-		verifySettled(t, s.nodes, true)
-		execute(t, database, `create function refuse() returns trigger language plpgsql as 'begin raise disk_full; end';
+		workload.VerifySettled(t, s.Nodes, true)
+		postgres.Execute(t, database, `create function refuse() returns trigger language plpgsql as 'begin raise disk_full; end';
 			create trigger refuse before insert or update on headcount_cursor execute function refuse()`)
 	}})
-	execute(t, database, `drop trigger refuse on headcount_cursor`)
+	postgres.Execute(t, database, `drop trigger refuse on headcount_cursor`)
 	s.cause(fileCase{"late", "."})
 	if s.awaitVerdict() {
 		t.Fatal("the victim knows, which the test does not expect")
@@ -231,29 +234,29 @@ func TestLostWritesAreKeptAndNamed(t *testing.T) {
 	s.reboot(s.behind) // so that the third node's term is not the latest, and it cannot lead
 	s.reboot(s.victim)
 	for i := range 10 { // so that PostgreSQL's cursor passes the lost entries
-		writeMany(t, s.behind, fmt.Sprint("since", i), 1, s.want)
+		workload.WriteMany(t, s.behind, fmt.Sprint("since", i), 1, s.want)
 	}
-	verifySettled(t, s.running(), true)
-	s.start(s.away)
-	if f := s.awaitFinding(finding.WritesLost, s.away.id); f.Severity != finding.Critical || !slices.Equal(f.Shards, []int{0}) {
+	workload.VerifySettled(t, s.Running(), true)
+	s.Start(s.away)
+	if f := s.AwaitFinding(finding.WritesLost, s.away.ID); f.Severity != finding.Critical || !slices.Equal(f.Shards, []int{0}) {
 		t.Errorf("the finding is %#v", f)
 	}
 
 	// Once the leader has only a snapshot, nothing but the node's own note keeps the replica.
 	kept := s.away
-	s.kill(kept)
+	s.Kill(kept)
 	s.purge()
-	s.start(kept)
-	eventually(t, 20*time.Second, "the reason", func() error {
-		if why := fmt.Sprint(ready(kept)); !strings.Contains(why, "that the cluster has lost") {
+	s.Start(kept)
+	harness.Eventually(t, 20*time.Second, "the reason", func() error {
+		if why := fmt.Sprint(harness.Ready(kept)); !strings.Contains(why, "that the cluster has lost") {
 			return errors.New(why)
 		}
 		return nil
 	})
-	s.kill(s.nodes...)
-	s.offline(kept, "recover", "--yes").want(t, 0, "done")
-	s.start(kept)
-	s.waitReady(kept)
-	s.operate("resync", "--url", kept.base)
-	verify(t, []*node{kept}, s.want, 60, database)
+	s.Kill(s.Nodes...)
+	s.Offline(kept, "recover", "--yes").Want(t, 0, "done")
+	s.Start(kept)
+	s.WaitReady(kept)
+	s.operate("resync", "--url", kept.Base)
+	workload.Verify(t, []*harness.Node{kept}, s.want, 60, database)
 }

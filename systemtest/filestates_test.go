@@ -9,6 +9,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/workload"
 )
 
 // dirState is a state that the product can leave a data directory in.
@@ -27,7 +30,7 @@ var dirStates = []dirState{
 	{name: "purge", after: (*scene).purge},
 	{name: "purge-restart", before: (*scene).purge, after: func(s *scene) { s.purge(); s.reboot(s.victim) }},
 	{name: "purge-bolt", logStore: "bolt", after: (*scene).purge},
-	{name: "split", before: func(s *scene) { s.operate("split", "2", "--url", s.away.base) }},
+	{name: "split", before: func(s *scene) { s.operate("split", "2", "--url", s.away.Base) }},
 	{name: "move", before: (*scene).move},
 	{name: "restore", before: (*scene).restore},
 	{name: "to-bolt", after: func(s *scene) { s.purge(); s.convert("bolt") }},
@@ -37,9 +40,9 @@ var dirStates = []dirState{
 
 // scene is three stopped nodes. The last writes are on victim and away, and not on behind.
 type scene struct {
-	*cluster
-	away, victim, behind *node
-	want                 model
+	*harness.Cluster
+	away, victim, behind *harness.Node
+	want                 workload.Model
 	saved                string // has a copy of each data directory by its node's ID, and the victim's "early" and "late" ones
 }
 
@@ -52,88 +55,88 @@ func newScene(t *testing.T, state dirState) *scene {
 	if state.logStore != "" {
 		raft["log_store"] = state.logStore
 	}
-	c := startCluster(t, settings{shards: max(state.shards, 1), raft: raft, postgresURL: state.postgresURL})
-	s := &scene{cluster: c, away: c.nodes[0], victim: c.nodes[1], behind: c.nodes[2], want: model{}, saved: t.TempDir()}
-	writeMany(t, s.away, "first", 100, s.want)
+	c := harness.StartCluster(t, harness.Settings{Shards: max(state.shards, 1), Raft: raft, PostgresURL: state.postgresURL})
+	s := &scene{Cluster: c, away: c.Nodes[0], victim: c.Nodes[1], behind: c.Nodes[2], want: workload.Model{}, saved: t.TempDir()}
+	workload.WriteMany(t, s.away, "first", 100, s.want)
 	s.keepEarlyCopy()
 	if state.before != nil {
 		state.before(s)
 	}
-	for _, n := range s.nodes {
-		eventually(t, time.Minute, n.id+" being fit", func() error { return get(t.Context(), n.base+"/readyz/full", new(any)) })
+	for _, n := range s.Nodes {
+		harness.Eventually(t, time.Minute, n.ID+" being fit", func() error { return harness.Get(t.Context(), n.Base+"/readyz/full", new(any)) })
 	}
-	eventually(t, 20*time.Second, "the victim's start being noted", s.checkStartSeen)
-	s.kill(s.behind)
-	s.pause(s.victim)
-	s.copy(s.victim.data, filepath.Join(s.saved, "late"))
-	s.resume(s.victim)
-	writeMany(t, s.away, "last", 50, s.want)
+	harness.Eventually(t, 20*time.Second, "the victim's start being noted", s.checkStartSeen)
+	s.Kill(s.behind)
+	s.Pause(s.victim)
+	s.copy(s.victim.Data, filepath.Join(s.saved, "late"))
+	s.Resume(s.victim)
+	workload.WriteMany(t, s.away, "last", 50, s.want)
 	if state.after != nil {
 		state.after(s)
 	}
-	for _, n := range s.running() { // they know by now that the writes are committed
-		eventually(t, 20*time.Second, "the last writes on "+n.id, func() error { return compareCounts(n, s.want) })
+	for _, n := range s.Running() { // they know by now that the writes are committed
+		harness.Eventually(t, 20*time.Second, "the last writes on "+n.ID, func() error { return workload.CompareCounts(n, s.want) })
 	}
-	s.kill(s.away, s.victim)
-	for _, n := range s.nodes {
-		s.copy(n.data, filepath.Join(s.saved, n.id))
+	s.Kill(s.away, s.victim)
+	for _, n := range s.Nodes {
+		s.copy(n.Data, filepath.Join(s.saved, n.ID))
 	}
 	return s
 }
 
 func (s *scene) keepEarlyCopy() {
-	s.kill(s.victim)
-	s.copy(s.victim.data, filepath.Join(s.saved, "early"))
-	s.start(s.victim)
-	s.waitReady(s.nodes...)
+	s.Kill(s.victim)
+	s.copy(s.victim.Data, filepath.Join(s.saved, "early"))
+	s.Start(s.victim)
+	s.WaitReady(s.Nodes...)
 }
 
 // checkStartSeen fails until behind has the victim's epoch on its disk.
 func (s *scene) checkStartSeen() error {
-	own, err := os.ReadFile(filepath.Join(s.victim.data, "identity.json"))
-	seen, seenErr := os.ReadFile(filepath.Join(s.behind.data, "identity.json"))
+	own, err := os.ReadFile(filepath.Join(s.victim.Data, "identity.json"))
+	seen, seenErr := os.ReadFile(filepath.Join(s.behind.Data, "identity.json"))
 	_, epoch, _ := strings.Cut(string(own), `"epoch": `)
 	if epoch, _, _ = strings.Cut(epoch, ","); err == nil && seenErr == nil && !strings.Contains(string(seen), `"epoch": `+epoch) {
-		return fmt.Errorf("%s has not noted epoch %s", s.behind.id, epoch)
+		return fmt.Errorf("%s has not noted epoch %s", s.behind.ID, epoch)
 	}
 	return errors.Join(err, seenErr)
 }
 
 // copy replaces a file or a directory. The copy is sparse, because most of a log's segment is zeros.
 func (s *scene) copy(from, to string) {
-	s.t.Helper()
+	s.T.Helper()
 	if err := os.RemoveAll(to); err != nil {
-		s.t.Fatal(err)
+		s.T.Fatal(err)
 	}
 	if output, err := exec.Command("cp", "-a", "--sparse=always", from, to).CombinedOutput(); err != nil {
-		s.t.Fatalf("%v: %s", err, output)
+		s.T.Fatalf("%v: %s", err, output)
 	}
 }
 
 // operate repeats a command until it succeeds.
 func (s *scene) operate(args ...string) {
-	eventually(s.t, time.Minute, args[0], func() error {
-		if got := runTool(s.t, args...); got.status != 0 {
-			return errors.New(got.stderr)
+	harness.Eventually(s.T, time.Minute, args[0], func() error {
+		if got := harness.Command(s.T, args...); got.Status != 0 {
+			return errors.New(got.Stderr)
 		}
 		return nil
 	})
 }
 
-func (s *scene) reboot(n *node) {
-	s.kill(n)
-	s.start(n)
-	s.waitReady(n)
+func (s *scene) reboot(n *harness.Node) {
+	s.Kill(n)
+	s.Start(n)
+	s.WaitReady(n)
 }
 
 // awaitLogged does something until the victim has logged some words once more.
 func (s *scene) awaitLogged(words string, do func()) {
 	times := func() int {
-		log, _ := os.ReadFile(s.victim.log) // without it, the wait fails
+		log, _ := os.ReadFile(s.victim.Log) // without it, the wait fails
 		return strings.Count(string(log), words)
 	}
 	before := times()
-	eventually(s.t, time.Minute, words, func() error {
+	harness.Eventually(s.T, time.Minute, words, func() error {
 		if do(); times() == before {
 			return errors.New("it is not logged")
 		}
@@ -142,18 +145,18 @@ func (s *scene) awaitLogged(words string, do func()) {
 }
 
 func (s *scene) snapshot() {
-	s.awaitLogged(`"snapshot taken"`, func() { writeMany(s.t.(*testing.T), s.away, fmt.Sprint(len(s.want)), 500, s.want) })
+	s.awaitLogged(`"snapshot taken"`, func() { workload.WriteMany(s.T.(*testing.T), s.away, fmt.Sprint(len(s.want)), 500, s.want) })
 }
 
 // purge leaves the victim with one snapshot that has all writes, and no further purge due.
 func (s *scene) purge() {
-	s.operate("set", "cluster.purge_within", "10s", "--url", s.victim.base)
+	s.operate("set", "cluster.purge_within", "10s", "--url", s.victim.Base)
 	s.awaitLogged("files purged", func() {})
-	s.operate("set", "cluster.purge_within", "7d", "--url", s.victim.base)
+	s.operate("set", "cluster.purge_within", "7d", "--url", s.victim.Base)
 }
 
 func (s *scene) convert(logStore string) {
-	s.settings.raft["log_store"] = logStore
+	s.Settings.Raft["log_store"] = logStore
 	s.reboot(s.victim)
 }
 
@@ -161,26 +164,26 @@ func (s *scene) convert(logStore string) {
 func (s *scene) move() {
 	s.purge()
 	old := s.victim
-	s.victim = s.addNode()
-	s.start(s.victim)
-	s.operate("join", s.victim.id, s.victim.peer, "--replace", old.id, "--url", s.away.base)
-	s.kill(old)
-	s.nodes = []*node{s.away, s.behind, s.victim}
+	s.victim = s.AddNode()
+	s.Start(s.victim)
+	s.operate("join", s.victim.ID, s.victim.Peer, "--replace", old.ID, "--url", s.away.Base)
+	s.Kill(old)
+	s.Nodes = []*harness.Node{s.away, s.behind, s.victim}
 	s.keepEarlyCopy()
 }
 
 // restore has the victim begin a new cluster from a backup, which the others join.
 func (s *scene) restore() {
 	file := filepath.Join(s.saved, "backup")
-	runTool(s.t, "backup", "--url", s.away.base, "--to", file).want(s.t, 0, "wrote")
-	s.kill(s.nodes...)
-	for _, n := range s.nodes {
-		if err := os.RemoveAll(n.data); err != nil {
-			s.t.Fatal(err)
+	harness.Command(s.T, "backup", "--url", s.away.Base, "--to", file).Want(s.T, 0, "wrote")
+	s.Kill(s.Nodes...)
+	for _, n := range s.Nodes {
+		if err := os.RemoveAll(n.Data); err != nil {
+			s.T.Fatal(err)
 		}
 	}
-	s.offline(s.victim, "restore", file).want(s.t, 0, "done")
-	s.copy(s.victim.data, filepath.Join(s.saved, "early"))
-	s.startAll()
-	s.waitReady(s.nodes...)
+	s.Offline(s.victim, "restore", file).Want(s.T, 0, "done")
+	s.copy(s.victim.Data, filepath.Join(s.saved, "early"))
+	s.StartAll()
+	s.WaitReady(s.Nodes...)
 }

@@ -13,22 +13,24 @@ import (
 
 	"headcount/internal/draft"
 	"headcount/internal/finding"
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
 	"headcount/tools"
 )
 
 // The frozen node is the first of --url, and has led a shard until the first command.
 func TestNoCommandIsDefeatedByAFrozenNode(t *testing.T) {
-	parallelLight(t)
-	database := newDatabase(t)
-	c := startCluster(t, settings{postgresURL: database, bucketWidth: "1s"})
-	runTool(t, "import", "--url", c.nodes[0].base, "--expires-in", "1d", writeInput(t, "old.csv", "id,segment\nu1,a\nu2,a\nu2,b\nu3,c\nu4,d\nu5,e\n")).want(t, 0, "6 created")
-	frozen := c.leaderOf(0)
-	others := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return n == frozen })
-	environment := []string{"HEADCOUNT_URL=" + frozen.base + "," + strings.Join(bases(others), ",")}
-	list, added := writeInput(t, "new.csv", "id,segment\nv1,vip\n"), c.addNode()
-	c.start(added)
-	c.pause(frozen)
-	defer c.resume(frozen)
+	harness.ParallelLight(t)
+	database := postgres.NewDatabase(t)
+	c := harness.StartCluster(t, harness.Settings{PostgresURL: database, BucketWidth: "1s"})
+	harness.Command(t, "import", "--url", c.Nodes[0].Base, "--expires-in", "1d", harness.WriteInput(t, "old.csv", "id,segment\nu1,a\nu2,a\nu2,b\nu3,c\nu4,d\nu5,e\n")).Want(t, 0, "6 created")
+	frozen := c.LeaderOf(0)
+	others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *harness.Node) bool { return n == frozen })
+	environment := []string{"HEADCOUNT_URL=" + frozen.Base + "," + strings.Join(harness.Bases(others), ",")}
+	list, added := harness.WriteInput(t, "new.csv", "id,segment\nv1,vip\n"), c.AddNode()
+	c.Start(added)
+	c.Pause(frozen)
+	defer c.Resume(frozen)
 
 	type command struct {
 		line   string
@@ -52,7 +54,7 @@ func TestNoCommandIsDefeatedByAFrozenNode(t *testing.T) {
 			{"backup --to " + filepath.Join(t.TempDir(), "backup"), 0, "wrote"},
 		},
 		{
-			{"status", 0, frozen.id},
+			{"status", 0, frozen.ID},
 			{"set cluster.segments_max 500", 0, "set"},
 			{"dismiss segments-full", 1, "there is no such finding"},
 			{"import --replace --expires-in 1d " + list, 0, `replaced "vip"`},
@@ -61,68 +63,68 @@ func TestNoCommandIsDefeatedByAFrozenNode(t *testing.T) {
 		},
 		{{"resync", 0, "the cluster is equal"}},
 		{{"split", 0, "3 shards"}, {"status --check", 2, "node-down"}},
-		{{fmt.Sprint("join ", added.id, " ", added.peer), 0, "joined"}},
-		{{"leave --force " + frozen.id, 0, "left"}},
+		{{fmt.Sprint("join ", added.ID, " ", added.Peer), 0, "joined"}},
+		{{"leave --force " + frozen.ID, 0, "left"}},
 	} {
 		var running sync.WaitGroup
 		for _, one := range together {
 			args := strings.Fields(one.line)
 			tried = append(tried, args[0])
 			running.Go(func() {
-				t.Run(args[0], func(t *testing.T) { runToolWith(t, environment, args...).want(t, one.status, one.says) })
+				t.Run(args[0], func(t *testing.T) { harness.CommandWith(t, environment, args...).Want(t, one.status, one.says) })
 			})
 		}
 		running.Wait()
 	}
-	for _, listed := range regexp.MustCompile(`(?m)^  ([a-z]+)  `).FindAllStringSubmatch(runTool(t, "--help").stdout, -1) {
-		if name := listed[1]; !slices.Contains(tried, name) && strings.Contains(runTool(t, name, "--help").stdout, "--url") {
+	for _, listed := range regexp.MustCompile(`(?m)^  ([a-z]+)  `).FindAllStringSubmatch(harness.Command(t, "--help").Stdout, -1) {
+		if name := listed[1]; !slices.Contains(tried, name) && strings.Contains(harness.Command(t, name, "--help").Stdout, "--url") {
 			t.Errorf("headcount %s takes --url, and is not in the table", name)
 		}
 	}
 }
 
 func TestNoDraftStaysUnnoticed(t *testing.T) {
-	parallelLight(t)
-	database := newDatabase(t)
-	c := startCluster(t, settings{shards: 1, postgresURL: database, bucketWidth: "1s"})
-	leader := c.leaderOf(0)
-	frozen := c.nodes[(slices.Index(c.nodes, leader)+1)%len(c.nodes)]
+	harness.ParallelLight(t)
+	database := postgres.NewDatabase(t)
+	c := harness.StartCluster(t, harness.Settings{Shards: 1, PostgresURL: database, BucketWidth: "1s"})
+	leader := c.LeaderOf(0)
+	frozen := c.Nodes[(slices.Index(c.Nodes, leader)+1)%len(c.Nodes)]
 	abandoned := []string{draft.First().Title("news"), ".resync-A7K2M9QX"} // as a killed import and a killed resync leave them
 	for _, title := range abandoned {
-		runTool(t, "put", "--url", leader.base, "u1", title).want(t, 0, "created")
+		harness.Command(t, "put", "--url", leader.Base, "u1", title).Want(t, 0, "created")
 	}
 
 	t.Log("a node freezes between two segments of an import, and gets the first request for the second")
 	text, want := manySegments(2, 100)
 	err := tools.Import(t.Context(), tools.ImportOptions{
-		URL: frozen.base + "," + leader.base, From: &tools.File{From: strings.NewReader(text)}, Replace: true,
+		URL: frozen.Base + "," + leader.Base, From: &tools.File{From: strings.NewReader(text)}, Replace: true,
 		Out: watcher(func(line string) {
 			if line == "replaced \"ads-0000\"\n" {
-				c.pause(frozen)
+				c.Pause(frozen)
 			}
 		}),
 	})
-	if c.resume(frozen); err != nil {
+	if c.Resume(frozen); err != nil {
 		t.Fatal(err)
 	}
 	var logs []byte
-	for _, n := range c.nodes {
-		log, _ := os.ReadFile(n.log)
+	for _, n := range c.Nodes {
+		log, _ := os.ReadFile(n.Log)
 		logs = append(logs, log...)
 	}
 	used := string(regexp.MustCompile(`ads-0001\.new-\w+`).Find(logs))
-	runTool(t, "put", "--url", leader.base, "late", used).want(t, 0, "created") // in case the signal was slower than the request
+	harness.Command(t, "put", "--url", leader.Base, "late", used).Want(t, 0, "created") // in case the signal was slower than the request
 
 	t.Log("the drafts without an owner are named until they are emptied")
 	for _, title := range abandoned {
-		c.awaitFindings(2*time.Minute, title+" being named", func(list []finding.Finding) bool {
+		c.AwaitFindings(2*time.Minute, title+" being named", func(list []finding.Finding) bool {
 			return slices.ContainsFunc(list, func(f finding.Finding) bool { return f.Code == finding.DraftLeft && strings.Contains(f.Message, title) })
 		})
-		runTool(t, "empty", "--url", leader.base, title).want(t, 0, "emptied")
+		harness.Command(t, "empty", "--url", leader.Base, title).Want(t, 0, "emptied")
 	}
-	c.awaitNoFinding(finding.DraftLeft)
+	c.AwaitNoFinding(finding.DraftLeft)
 
 	t.Log("the late writes have gone by themselves")
 	wantCounts(t, leader, "", want)
-	runTool(t, "verify", "--url", leader.base, "--dsn", database).want(t, 0, "2 equal, 0 different")
+	harness.Command(t, "verify", "--url", leader.Base, "--dsn", database).Want(t, 0, "2 equal, 0 different")
 }

@@ -12,6 +12,9 @@ import (
 
 	"headcount/internal/finding"
 	"headcount/internal/testenv/bouncer"
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
+	"headcount/systemtest/internal/workload"
 )
 
 // hostileDefaults are given to a role, so the test's own connections do not have them. Those that the server's
@@ -38,7 +41,7 @@ CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_s
 CREATE TRIGGER slow AFTER INSERT ON users FOR EACH ROW WHEN (NEW.id = 'slow') EXECUTE FUNCTION slow()`
 
 func TestHostileDefaultsOfPostgreSQLChangeNothing(t *testing.T) {
-	parallelLight(t)
+	harness.ParallelLight(t)
 	t.Run("directly", func(t *testing.T) {
 		withHostileDefaults(t, "2s", func(_ testing.TB, database string, _ int) string { return database })
 	})
@@ -47,26 +50,26 @@ func TestHostileDefaultsOfPostgreSQLChangeNothing(t *testing.T) {
 }
 
 func withHostileDefaults(t *testing.T, idleSession string, route func(testing.TB, string, int) string) {
-	database := newDatabase(t)
+	database := postgres.NewDatabase(t)
 	owner, err := url.Parse(database)
 	if err != nil {
 		t.Fatal(err)
 	}
 	role := owner.Path[1:]
 	owner.User = url.UserPassword(role, "p")
-	execute(t, database, fmt.Sprintf(`CREATE ROLE %[1]s LOGIN PASSWORD 'p'; ALTER DATABASE %[1]s OWNER TO %[1]s;`+hostileDefaults, role, idleSession))
-	dsn := route(t, owner.String(), freePorts(t, 1))
-	c := startCluster(t, settings{postgresURL: dsn})
-	n, want := c.nodes[0], model{}
-	headcount := func(args ...string) tool { return runTool(t, append(args, "--url", n.base)...) }
+	postgres.Execute(t, database, fmt.Sprintf(`CREATE ROLE %[1]s LOGIN PASSWORD 'p'; ALTER DATABASE %[1]s OWNER TO %[1]s;`+hostileDefaults, role, idleSession))
+	dsn := route(t, owner.String(), harness.FreePorts(t, 1))
+	c := harness.StartCluster(t, harness.Settings{PostgresURL: dsn})
+	n, want := c.Nodes[0], workload.Model{}
+	headcount := func(args ...string) harness.Result { return harness.Command(t, append(args, "--url", n.Base)...) }
 	expiry := time.Now().Add(48 * time.Hour).Unix()
 	write := func(id, segment string) {
-		mustWriteEventually(t, n, record{membership{id, segment}, expiry})
-		want.write(record{membership{id, segment}, expiry})
+		workload.MustWriteEventually(t, n, workload.NewRecord(id, segment, expiry))
+		want.Write(workload.NewRecord(id, segment, expiry))
 	}
 	erase := func(id, query string) {
-		eventually(t, 20*time.Second, "an erasure", func() error { return wantReply("DELETE", n.base+"/users/"+id+query, "", 200, "") })
-		want.forget(id)
+		harness.Eventually(t, 20*time.Second, "an erasure", func() error { return harness.WantReply("DELETE", n.Base+"/users/"+id+query, "", 200, "") })
+		want.Forget(id)
 	}
 
 	// The copy, with a write and an erasure that PostgreSQL refuses.
@@ -74,44 +77,44 @@ func withHostileDefaults(t *testing.T, idleSession string, route func(testing.TB
 	write("Иван", `a\'b`)
 	write("sticky-0", "NULL")
 	write("suppressed", "NULL")
-	verifySettled(t, c.nodes, true)
-	execute(t, database, slowUser+";"+refuseSticky)
+	workload.VerifySettled(t, c.Nodes, true)
+	postgres.Execute(t, database, slowUser+";"+refuseSticky)
 	write("slow", "NULL")
 	write("unwanted", "NULL")
 	erase("sticky-0", "")
 	erase("suppressed", "?suppress=90d")
-	verifySettled(t, c.nodes, true)
+	workload.VerifySettled(t, c.Nodes, true)
 
 	// Findings.
-	execute(t, database, `INSERT INTO headcount_cursor (incarnation, shard, index) VALUES ('earlier', -1, 1)`)
-	c.awaitFinding(finding.PostgresGap, "")
-	c.awaitFinding(finding.RowsRefused, "")
-	headcount("status", "--check").want(t, 2, "2 writes that PostgreSQL refused, with 1 erasure")
-	execute(t, database, releaseQuarantine)
-	if table, err := readTable(t.Context(), database); err != nil || !maps.Equal(table, want) {
+	postgres.Execute(t, database, `INSERT INTO headcount_cursor (incarnation, shard, index) VALUES ('earlier', -1, 1)`)
+	c.AwaitFinding(finding.PostgresGap, "")
+	c.AwaitFinding(finding.RowsRefused, "")
+	headcount("status", "--check").Want(t, 2, "2 writes that PostgreSQL refused, with 1 erasure")
+	postgres.Execute(t, database, releaseQuarantine)
+	if table, err := workload.ReadTable(t.Context(), database); err != nil || !maps.Equal(table, want) {
 		t.Fatalf("the table has %v (%v), want %v", table, err, want)
 	}
-	headcount("verify", "--dsn", dsn, "--close-gaps").want(t, 0, "closed 1 gap")
-	c.awaitNoFinding(finding.PostgresGap)
-	c.awaitNoFinding(finding.RowsRefused)
-	execute(t, database, `ALTER TABLE quarantine RENAME TO away`)
-	c.awaitFinding(finding.CheckFailed, "")
-	if got := headcount("status", "--check"); got.status == 0 || !strings.Contains(got.stdout, `"quarantine" does not exist`) {
-		t.Errorf("status %d:\n%s", got.status, got.stdout)
+	headcount("verify", "--dsn", dsn, "--close-gaps").Want(t, 0, "closed 1 gap")
+	c.AwaitNoFinding(finding.PostgresGap)
+	c.AwaitNoFinding(finding.RowsRefused)
+	postgres.Execute(t, database, `ALTER TABLE quarantine RENAME TO away`)
+	c.AwaitFinding(finding.CheckFailed, "")
+	if got := headcount("status", "--check"); got.Status == 0 || !strings.Contains(got.Stdout, `"quarantine" does not exist`) {
+		t.Errorf("status %d:\n%s", got.Status, got.Stdout)
 	}
-	execute(t, database, `ALTER TABLE away RENAME TO quarantine`)
-	c.awaitNoFinding(finding.CheckFailed)
+	postgres.Execute(t, database, `ALTER TABLE away RENAME TO quarantine`)
+	c.AwaitNoFinding(finding.CheckFailed)
 
 	// Reading, which a lock holds up beyond the limits. An export of a segment also leaves its connection idle for 3 s.
 	line := fmt.Sprintf(`{"ID":"José","segment":"München","expiredSegment":%d}`, expiry)
-	whileLocked(t, database, func() { runTool(t, "export", "--dsn", dsn).want(t, 0, line) })
-	headcount("export", "--dsn", dsn, "--segment", "München").want(t, 0, `"José"`)
-	execute(t, database, `INSERT INTO users (id, segment, expired_segment) VALUES ('Zoë', 'München', now() + interval '1 day')`)
+	whileLocked(t, database, func() { harness.Command(t, "export", "--dsn", dsn).Want(t, 0, line) })
+	headcount("export", "--dsn", dsn, "--segment", "München").Want(t, 0, `"José"`)
+	postgres.Execute(t, database, `INSERT INTO users (id, segment, expired_segment) VALUES ('Zoë', 'München', now() + interval '1 day')`)
 	whileLocked(t, database, func() {
-		headcount("resync").want(t, 0, "memberships: 5, segments: 3, emptied segments: 0, suppressions: 1")
+		headcount("resync").Want(t, 0, "memberships: 5, segments: 3, emptied segments: 0, suppressions: 1")
 	})
-	headcount("verify", "--dsn", dsn).want(t, 0, "3 equal")
-	if err := wantReply("GET", n.base+"/users/"+url.PathEscape("Zoë"), "", 200, "München"); err != nil {
+	headcount("verify", "--dsn", dsn).Want(t, 0, "3 equal")
+	if err := harness.WantReply("GET", n.Base+"/users/"+url.PathEscape("Zoë"), "", 200, "München"); err != nil {
 		t.Error(err)
 	}
 }

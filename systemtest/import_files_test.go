@@ -19,6 +19,8 @@ import (
 
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/deprecated"
+
+	"headcount/systemtest/internal/harness"
 )
 
 // sparkRow is how Spark writes strings and a timestamp.
@@ -49,22 +51,22 @@ func writeZip(t *testing.T, name, text string) string {
 	if err := errors.Join(err, to.Close()); err != nil {
 		t.Fatal(err)
 	}
-	return writeInput(t, "list.zip", archive.String())
+	return harness.WriteInput(t, "list.zip", archive.String())
 }
 
 func TestImportOfPartFiles(t *testing.T) {
-	parallelLight(t)
-	n := startAlone(t, settings{}, "")
+	harness.ParallelLight(t)
+	n := startAlone(t, harness.Settings{}, "")
 	t.Run("exports", func(t *testing.T) { testExports(t, n) })
 	t.Run("killed", func(t *testing.T) { testImportKilled(t, n) })
 }
 
-func testExports(t *testing.T, n *node) {
+func testExports(t *testing.T, n *harness.Node) {
 	head, day := "user_id,segment,expires_at\n", time.Now().AddDate(0, 1, 0).Format(time.DateOnly)
-	folder := filepath.Dir(writeInput(t, "_SUCCESS", ""))
+	folder := filepath.Dir(harness.WriteInput(t, "_SUCCESS", ""))
 	first, second := filepath.Join(folder, "part-00000.csv"), filepath.Join(folder, "part-00001.csv")
-	writeText(t, head+"u3,news,"+day+"T10:00:00.000Z\nu4,news,"+day+"T10:00:00.000Z\n", first)
-	writeText(t, head+"u2,sports,"+day+"T10:00:00.123Z\nu1,sports,"+day+"T10:00:00.000Z\n", second)
+	harness.WriteText(t, head+"u3,news,"+day+"T10:00:00.000Z\nu4,news,"+day+"T10:00:00.000Z\n", first)
+	harness.WriteText(t, head+"u2,sports,"+day+"T10:00:00.123Z\nu1,sports,"+day+"T10:00:00.000Z\n", second)
 	table := writeSpark(t, filepath.Join(t.TempDir(), "spark.snappy.parquet"),
 		[]sparkRow{{ID: "u1", Segment: "sports"}, {ID: "u2", Segment: "sports"}, {ID: "u3", Segment: "news"}, {ID: "u4", Segment: "news"}})
 	archive := writeZip(t, "bigquery.csv", head+"u1,sports,"+day+" 10:00:00 UTC\nu2,\"Home, garden\","+day+" 10:00:00.123456 UTC\n")
@@ -83,16 +85,16 @@ func testExports(t *testing.T, n *node) {
 		{[]string{folder, bomb}, 1, "list.zip: it inflates to more than 200 times its size", nil},
 		{[]string{folder, "--state", filepath.Join(folder, "state")}, 2, "outside the imported folders", nil},
 	} {
-		runTool(t, append([]string{"import", "--url", n.base}, c.args...)...).want(t, c.status, c.says)
+		harness.Command(t, append([]string{"import", "--url", n.Base}, c.args...)...).Want(t, c.status, c.says)
 		wantCounts(t, n, "", c.want)
 		for title := range c.want {
-			runTool(t, "empty", "--url", n.base, title).want(t, 0, "emptied")
+			harness.Command(t, "empty", "--url", n.Base, title).Want(t, 0, "emptied")
 		}
 	}
 }
 
 // testImportKilled kills an import of eight requests while it waits for the reply to the fifth.
-func testImportKilled(t *testing.T, n *node) {
+func testImportKilled(t *testing.T, n *harness.Node) {
 	const files, each = 5, 16_000
 	folder, dir := t.TempDir(), t.TempDir()
 	for part := range files {
@@ -102,7 +104,7 @@ func testImportKilled(t *testing.T, n *node) {
 		}
 		writeSpark(t, filepath.Join(folder, fmt.Sprintf("part-%05d.snappy.parquet", part)), rows)
 	}
-	target, err := url.Parse(n.base)
+	target, err := url.Parse(n.Base)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,22 +129,22 @@ func testImportKilled(t *testing.T, n *node) {
 
 	log := filepath.Join(dir, "log")
 	args := []string{"import", "--url", proxy.URL, "--state", filepath.Join(dir, "state"), folder}
-	importer := startProcess(t, "import", log, log, args...)
+	importer := harness.StartProcess(t, "import", log, log, args...)
 	select {
 	case <-halfway:
-	case <-importer.done:
-		reportLog(t, "import", log)
+	case <-importer.Done:
+		harness.ReportLog(t, "import", log)
 	}
-	importer.kill()
+	importer.Kill()
 	close(killed)
 
 	late := writeSpark(t, filepath.Join(folder, "part-00002a.parquet"), []sparkRow{{ID: "late", Segment: "s0"}})
-	runTool(t, args...).want(t, 1, "its files have changed")
+	harness.Command(t, args...).Want(t, 1, "its files have changed")
 	if err := os.Remove(late); err != nil {
 		t.Fatal(err)
 	}
-	resumed := runTool(t, args...)
-	resumed.want(t, 0, "going on after 40000 records")
-	resumed.want(t, 0, "read 40000 records")
+	resumed := harness.Command(t, args...)
+	resumed.Want(t, 0, "going on after 40000 records")
+	resumed.Want(t, 0, "read 40000 records")
 	wantCounts(t, n, "", map[string]int{"s0": files * each / 2, "s1": files * each / 2})
 }

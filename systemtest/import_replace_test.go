@@ -10,24 +10,24 @@ import (
 
 	"headcount/access"
 	"headcount/client"
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
 	"headcount/tools"
 )
 
 // startAlone starts a cluster of one node that takes every kind of write.
-func startAlone(t *testing.T, s settings, token string) *node {
-	c := newCluster(t, 1, s)
-	c.startAll()
-	c.waitReady(c.nodes...)
-	eventually(t, 10*time.Second, "the node knowing its version", func() error {
-		return wantReply("DELETE", c.nodes[0].base+"/segments/none", "", 200, "absent", "Authorization: Bearer "+token)
+func startAlone(t *testing.T, s harness.Settings, token string) *harness.Node {
+	n := harness.StartOneNode(t, s)
+	harness.Eventually(t, 10*time.Second, "the node knowing its version", func() error {
+		return harness.WantReply("DELETE", n.Base+"/segments/none", "", 200, "absent", "Authorization: Bearer "+token)
 	})
-	return c.nodes[0]
+	return n
 }
 
 // wantCounts compares all segments, so that it finds any draft that is left.
-func wantCounts(t *testing.T, n *node, token string, want map[string]int) {
+func wantCounts(t *testing.T, n *harness.Node, token string, want map[string]int) {
 	t.Helper()
-	headcount, err := client.New(client.Options{Token: token, RetriesMax: 10}, n.base)
+	headcount, err := client.New(client.Options{Token: token, RetriesMax: 10}, n.Base)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,15 +56,15 @@ func manySegments(segments, users int) (text string, counts map[string]int) {
 
 // TestReplaceSixThousandSegments has the default limit of 10,000.
 func TestReplaceSixThousandSegments(t *testing.T) {
-	parallelHeavy(t)
-	database := newDatabase(t)
-	n := startAlone(t, settings{shards: 1, postgresURL: database}, "")
+	harness.ParallelHeavy(t)
+	database := postgres.NewDatabase(t)
+	n := startAlone(t, harness.Settings{Shards: 1, PostgresURL: database}, "")
 	old, _ := manySegments(6000, 3)
-	runTool(t, "import", "--url", n.base, writeInput(t, "old.csv", old)).want(t, 0, "18000 created")
+	harness.Command(t, "import", "--url", n.Base, harness.WriteInput(t, "old.csv", old)).Want(t, 0, "18000 created")
 	text, want := manySegments(6000, 2)
 	var out strings.Builder
 	began := time.Now()
-	err := tools.Import(t.Context(), tools.ImportOptions{URL: n.base, From: &tools.File{From: strings.NewReader(text)}, Replace: true, Out: &out})
+	err := tools.Import(t.Context(), tools.ImportOptions{URL: n.Base, From: &tools.File{From: strings.NewReader(text)}, Replace: true, Out: &out})
 	if replaced := strings.Count(out.String(), "replaced "); err != nil || replaced != 6000 {
 		t.Fatalf("%v, after %d segments", err, replaced)
 	}
@@ -72,7 +72,7 @@ func TestReplaceSixThousandSegments(t *testing.T) {
 	wantCounts(t, n, "", want)
 	waitCopied(t, n)
 	t.Logf("copied in %v", time.Since(began))
-	runTool(t, "verify", "--url", n.base, "--dsn", database).want(t, 0, "6000 equal, 0 different")
+	harness.Command(t, "verify", "--url", n.Base, "--dsn", database).Want(t, 0, "6000 equal, 0 different")
 }
 
 // watcher is the output of an import.
@@ -81,19 +81,21 @@ type watcher func(line string)
 func (w watcher) Write(p []byte) (int, error) { w(string(p)); return len(p), nil }
 
 func TestReplaceWithLittleRoom(t *testing.T) {
-	parallelLight(t)
-	database := newDatabase(t)
+	harness.ParallelLight(t)
+	database := postgres.NewDatabase(t)
 	forAll, admin := access.NewToken("admin", access.All, "")
 	forAds, writer := access.NewToken("ads", access.Write, "ads-")
-	n := startAlone(t, settings{
-		shards: 1, cluster: map[string]string{"segments_max": "12"}, more: fmt.Sprintf("security: {tokens: [%s, %s]}\n", forAll.Entry(), forAds.Entry()),
+	n := startAlone(t, harness.Settings{
+		Shards: 1, Cluster: map[string]string{"segments_max": "12"}, More: fmt.Sprintf("security: {tokens: [%s, %s]}\n", forAll.Entry(), forAds.Entry()),
 	}, admin)
-	as := func(token string, args ...string) tool {
-		return runToolWith(t, []string{"HEADCOUNT_URL=" + n.base, "HEADCOUNT_TOKEN=" + token}, args...)
+	as := func(token string, args ...string) harness.Result {
+		return harness.CommandWith(t, []string{"HEADCOUNT_URL=" + n.Base, "HEADCOUNT_TOKEN=" + token}, args...)
 	}
-	replace := func(text string) tool { return as(writer, "import", "--replace", writeInput(t, "new.csv", text)) }
+	replace := func(text string) harness.Result {
+		return as(writer, "import", "--replace", harness.WriteInput(t, "new.csv", text))
+	}
 	text, want := manySegments(10, 3)
-	replace(text).want(t, 0, "30 created")
+	replace(text).Want(t, 0, "30 created")
 	wantCounts(t, n, admin, want)
 
 	t.Log("what is wrong with the last record replaces nothing, even if only the cluster knows")
@@ -106,8 +108,8 @@ func TestReplaceWithLittleRoom(t *testing.T) {
 		fmt.Sprint("u1,ads-", strings.Repeat("9", 125), ",", soon): "line 22",
 	} {
 		result := replace(text + last)
-		result.want(t, 1, says)
-		result.want(t, 1, "nothing was replaced")
+		result.Want(t, 1, says)
+		result.Want(t, 1, "nothing was replaced")
 		wantCounts(t, n, admin, want)
 	}
 
@@ -115,7 +117,7 @@ func TestReplaceWithLittleRoom(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	err := tools.Import(ctx, tools.ImportOptions{
-		URL: n.base, As: tools.Credentials{Token: writer}, From: &tools.File{From: strings.NewReader(text)}, Replace: true,
+		URL: n.Base, As: tools.Credentials{Token: writer}, From: &tools.File{From: strings.NewReader(text)}, Replace: true,
 		Out: watcher(func(line string) {
 			if line == "replaced \"ads-0002\"\n" {
 				interrupt()
@@ -129,9 +131,9 @@ func TestReplaceWithLittleRoom(t *testing.T) {
 	wantCounts(t, n, admin, want)
 
 	t.Log("from PostgreSQL, with room for just one more segment")
-	as(admin, "put", "u1", "news").want(t, 0, "created")
+	as(admin, "put", "u1", "news").Want(t, 0, "created")
 	const query = "SELECT 'p' || i, 'ads-000' || i % 10, now() + interval '1 day' FROM generate_series(1, 50) i"
-	as(writer, "import", "--replace", "--from", "postgres", "--dsn", database, "--query", query).want(t, 0, "50 created")
+	as(writer, "import", "--replace", "--from", "postgres", "--dsn", database, "--query", query).Want(t, 0, "50 created")
 	for title := range want {
 		want[title] = 5
 	}
@@ -139,21 +141,21 @@ func TestReplaceWithLittleRoom(t *testing.T) {
 	wantCounts(t, n, admin, want)
 
 	t.Log("a segment of suppressed users does not stop the others")
-	as(admin, "rm", "gone", "--suppress", "1d").want(t, 0, "erased")
-	replace(fmt.Sprintf("id,segment,expiry\ngone,ads-0000,%d\nu1,ads-0001,%[1]d\n", soon)).want(t, 1, `would leave no members in 1 segment, such as "ads-0000"`)
+	as(admin, "rm", "gone", "--suppress", "1d").Want(t, 0, "erased")
+	replace(fmt.Sprintf("id,segment,expiry\ngone,ads-0000,%d\nu1,ads-0001,%[1]d\n", soon)).Want(t, 1, `would leave no members in 1 segment, such as "ads-0000"`)
 	want["ads-0001"] = 1
 	wantCounts(t, n, admin, want)
 
 	t.Log("new segments use up the room, and then there is none")
 	text, _ = manySegments(13, 1)
 	result := replace(text)
-	result.want(t, 1, "raise cluster.segments_max")
-	result.want(t, 1, `stopped at "ads-0011": 11 of 13 segments were replaced`)
+	result.Want(t, 1, "raise cluster.segments_max")
+	result.Want(t, 1, `stopped at "ads-0011": 11 of 13 segments were replaced`)
 	want["ads-0010"] = 1
 	for title := range want {
 		want[title] = 1
 	}
 	text, _ = manySegments(10, 2)
-	replace(text).want(t, 1, "or empty a segment; nothing was replaced")
+	replace(text).Want(t, 1, "or empty a segment; nothing was replaced")
 	wantCounts(t, n, admin, want)
 }

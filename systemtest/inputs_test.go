@@ -3,26 +3,25 @@ package systemtest
 import (
 	"bytes"
 	"compress/gzip"
-	"context"
 	"encoding/binary"
 	"fmt"
 	"io"
 	"net"
 	"net/url"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 	"unicode/utf16"
+
+	"headcount/systemtest/internal/harness"
 )
 
 // TestOrdinaryInputs gives a cluster the files and requests that people and their programs make.
 func TestOrdinaryInputs(t *testing.T) {
-	parallelLight(t)
-	c := startCluster(t, settings{more: "write: {lifetime_max: 3653d}\n"})
-	t.Run("files", func(t *testing.T) { testFiles(t, c.nodes[0].base) })
-	t.Run("requests", func(t *testing.T) { testRequests(t, c.nodes[1].base) })
+	harness.ParallelLight(t)
+	c := harness.StartCluster(t, harness.Settings{More: "write: {lifetime_max: 3653d}\n"})
+	t.Run("files", func(t *testing.T) { testFiles(t, c.Nodes[0].Base) })
+	t.Run("requests", func(t *testing.T) { testRequests(t, c.Nodes[1].Base) })
 }
 
 // inputEnd is the expiry of the inputs. They are written for 2027, and moved nine years ahead of now.
@@ -44,18 +43,9 @@ func inUTF16(text string) string {
 	return string(b)
 }
 
-func writeInput(t *testing.T, name, text string) (path string) {
-	t.Helper()
-	path = filepath.Join(t.TempDir(), name)
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
 func testFiles(t *testing.T, base string) {
 	const head = "id,segment,expired_segment\n"
-	eventually(t, 10*time.Second, "nodes knowing each other's versions", func() error { return wantReply("DELETE", base+"/segments/sports", "", 200, "absent") })
+	harness.Eventually(t, 10*time.Second, "nodes knowing each other's versions", func() error { return harness.WantReply("DELETE", base+"/segments/sports", "", 200, "absent") })
 	for _, file := range []struct {
 		name, text, options string
 		says                string
@@ -83,42 +73,27 @@ func testFiles(t *testing.T, base string) {
 		{name: "which-month.csv", text: head + "u1,sports,01/02/2028\n", says: "--date-order", refused: true},
 	} {
 		t.Run(file.name, func(t *testing.T) {
-			got := runTool(t, append([]string{"import", "--url", base, "--from", "csv", writeInput(t, file.name, moved(file.text))}, strings.Fields(file.options)...)...)
+			got := harness.Command(t, append([]string{"import", "--url", base, "--from", "csv", harness.WriteInput(t, file.name, moved(file.text))}, strings.Fields(file.options)...)...)
 			if file.refused {
-				got.want(t, 1, file.says)
-				got.want(t, 1, file.name+": line ")
-				runTool(t, "empty", "--url", base, "sports").want(t, 0, "absent")
+				got.Want(t, 1, file.says)
+				got.Want(t, 1, file.name+": line ")
+				harness.Command(t, "empty", "--url", base, "sports").Want(t, 0, "absent")
 				return
 			}
-			got.want(t, 0, file.says)
+			got.Want(t, 0, file.says)
 			if file.user != "" {
-				runTool(t, "get", "--url", base, file.user).want(t, 0, "sports   "+inputEnd.Format(time.RFC3339))
+				harness.Command(t, "get", "--url", base, file.user).Want(t, 0, "sports   "+inputEnd.Format(time.RFC3339))
 			}
-			runTool(t, "empty", "--url", base, "sports").want(t, 0, "emptied")
+			harness.Command(t, "empty", "--url", base, "sports").Want(t, 0, "emptied")
 		})
 	}
-}
-
-// wantReply sends a request with headers written "Name: value", and says how the reply differs from one with
-// this status and these words.
-func wantReply(method, url, body string, status int, words string, headers ...string) error {
-	r := request{method: method, url: url, body: []byte(body), header: map[string]string{}}
-	for _, header := range headers {
-		name, value, _ := strings.Cut(header, ": ")
-		r.header[name] = value
-	}
-	got, err := send(context.Background(), r)
-	if err == nil && (got.status != status || !bytes.Contains(got.body, []byte(words))) {
-		err = fmt.Errorf("%s %s %.100q: %v, want %d and %s", method, url, body, got, status, words)
-	}
-	return err
 }
 
 func testRequests(t *testing.T, base string) {
 	want := func(line, body string, status int, words string, headers ...string) {
 		t.Helper()
 		method, target, _ := strings.Cut(moved(line), " ")
-		if err := wantReply(method, base+target, moved(body), status, moved(words), headers...); err != nil {
+		if err := harness.WantReply(method, base+target, moved(body), status, moved(words), headers...); err != nil {
 			t.Error(err)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"headcount/systemtest/internal/harness"
 )
 
 // The command in README.md leads from a git URL to an installed program that names its commit. A clone has only
@@ -28,7 +30,7 @@ func TestInstallFromAGitURL(t *testing.T) {
 		t.Helper()
 		command := exec.CommandContext(t.Context(), "sh", "-c", script)
 		command.Dir = dir
-		command.Env = append(environWithoutSettings(),
+		command.Env = append(harness.EnvironWithoutSettings(),
 			"URL="+(&url.URL{Scheme: "file", Path: repository}).String(),
 			"GOBIN="+filepath.Join(dir, "bin"),
 			"GOFLAGS="+os.Getenv("GOFLAGS")+" -buildvcs=auto") // Go's default, which some build machines turn off

@@ -16,6 +16,8 @@ import (
 	"testing"
 
 	"headcount/internal/failpoint"
+	"headcount/internal/testenv"
+	"headcount/systemtest/internal/harness"
 )
 
 // matrixCase is one fault at one step of an operation.
@@ -67,9 +69,9 @@ func chosenCases(t *testing.T) (chosen []matrixCase) {
 
 // TestMatrix causes faults at the steps of operations. Each case has a cluster and a network of its own.
 func TestMatrix(t *testing.T) {
-	cases, program := chosenCases(t), buildWithFailpoints(t)
+	cases, program := chosenCases(t), harness.BuildWithFailpoints(t)
 	var (
-		places  = make(chan struct{}, max(numberFrom(t, "HEADCOUNT_SYSTEMTEST_CLUSTERS", 3), 1))
+		places  = make(chan struct{}, max(harness.GetenvInt(t, "HEADCOUNT_SYSTEMTEST_CLUSTERS", 3), 1))
 		running sync.WaitGroup
 		mu      sync.Mutex
 		ran     int
@@ -80,8 +82,8 @@ func TestMatrix(t *testing.T) {
 		running.Go(func() {
 			defer func() { <-places }()
 			t.Run(c.name(), func(t *testing.T) {
-				if inside, err := inNamespaces(t); err != nil {
-					unavailable(t, err)
+				if inside, err := harness.InNamespaces(t); err != nil {
+					testenv.Unavailable(t, err)
 				} else if inside {
 					newTrial(t, c, program).run()
 					return
@@ -94,7 +96,7 @@ func TestMatrix(t *testing.T) {
 			})
 		})
 	}
-	if running.Wait(); os.Getenv(insideName) == "" {
+	if running.Wait(); os.Getenv(harness.InsideName) == "" {
 		t.Logf("%d of %d cases ran, %d failed%s", ran, len(cases), len(failed), strings.Join(failed, ""))
 	}
 }

@@ -9,13 +9,15 @@ import (
 	"time"
 
 	"headcount/internal/failpoint"
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/workload"
 )
 
 // matrixOperation is something that a cluster does in several steps.
 type matrixOperation struct {
 	name     string
 	nodes    int
-	settings settings
+	settings harness.Settings
 	prepare  func(*trial) (begin func()) // begin does not wait for any step
 	steps    []matrixStep
 }
@@ -45,7 +47,7 @@ const (
 )
 
 var matrixOperations = []matrixOperation{
-	{"split", 4, settings{shards: 2}, (*trial).prepareSplit, []matrixStep{
+	{"split", 4, harness.Settings{Shards: 2}, (*trial).prepareSplit, []matrixStep{
 		{failpoint.SplitDrafted, firstShard, eachReplica, "n3"},
 		{failpoint.SplitDivided, firstShard, eachReplica, "n3"},
 		{failpoint.SplitPrepared, firstShard, theLeader, "n3"},
@@ -57,7 +59,7 @@ var matrixOperations = []matrixOperation{
 		{failpoint.SplitElected, itsChild, theLeader, "n3"},
 		{failpoint.SplitFenced, itsChild, theLeader, "n3"},
 	}},
-	{"move", 4, settings{shards: 2}, (*trial).prepareMove, []matrixStep{
+	{"move", 4, harness.Settings{Shards: 2}, (*trial).prepareMove, []matrixStep{
 		{failpoint.MovePlanned, clusterGroup, theLeader, "n4"},
 		{failpoint.ServerAdded, firstShard, theLeader, "n4"},
 		{failpoint.ServerChosen, firstShard, theLeader, "n2"},
@@ -66,18 +68,18 @@ var matrixOperations = []matrixOperation{
 		{failpoint.MoveFenced, firstShard, theLeader, "n4"},
 		{failpoint.MoveClosed, firstShard, thatFollower, "n1"},
 	}},
-	{"replacement", 4, settings{shards: 2}, (*trial).prepareReplacement, []matrixStep{
+	{"replacement", 4, harness.Settings{Shards: 2}, (*trial).prepareReplacement, []matrixStep{
 		{failpoint.ReplacementNoted, clusterGroup, theLeader, "n2"},
 		{failpoint.ReplacementArrived, firstShard, theLeader, "n3"},
 		{failpoint.ReplacementWritten, clusterGroup, theLeader, "n2"},
 	}},
-	{"heal", 4, settings{shards: 2}, (*trial).prepareHealing, []matrixStep{
+	{"heal", 4, harness.Settings{Shards: 2}, (*trial).prepareHealing, []matrixStep{
 		{failpoint.HealFound, firstShard, thatFollower, "n3"},
 		{failpoint.HealDemoted, firstShard, theLeader, "n3"},
 		{failpoint.HealSetAside, firstShard, thatFollower, "n3"},
 		{failpoint.ServerPromoted, firstShard, theLeader, "n3"},
 	}},
-	{"join", 3, settings{shards: 2}, (*trial).prepareJoin, []matrixStep{
+	{"join", 3, harness.Settings{Shards: 2}, (*trial).prepareJoin, []matrixStep{
 		{failpoint.JoinChecked, clusterGroup, theLeader, "n4"},
 		{failpoint.JoinAdmitted, clusterGroup, theLeader, "n4"},
 		{failpoint.ServerAdded, clusterGroup, theLeader, "n4"},
@@ -94,19 +96,19 @@ var matrixOperations = []matrixOperation{
 }
 
 // shortLogs has Raft cut its log early, and say so.
-var shortLogs = settings{shards: 1, logLevel: "debug", raft: map[string]string{"snapshot_bytes": "64KiB", "trailing_bytes": "64KiB"}}
+var shortLogs = harness.Settings{Shards: 1, LogLevel: "debug", Raft: map[string]string{"snapshot_bytes": "64KiB", "trailing_bytes": "64KiB"}}
 
 // ask posts a request in the background. It repeats one only if it was not applied: a cluster must finish what it
 // has begun without a client's help.
 func (r *trial) ask(path, body string) {
-	post := request{method: http.MethodPost, url: r.byID("n3").base + path, body: []byte(body)}
+	post := harness.Request{Method: http.MethodPost, URL: r.ByID("n3").Base + path, Body: []byte(body)}
 	r.clients.Go(func() {
-		for ; ; time.Sleep(pollEvery) {
-			got, err := sendWithin(r.t.Context(), time.Minute, post)
+		for ; ; time.Sleep(harness.PollEvery) {
+			got, err := harness.SendWithin(r.t.Context(), time.Minute, post)
 			if err != nil {
 				return
 			}
-			if r.t.Logf("POST %s: %v", path, got); got.status != http.StatusServiceUnavailable {
+			if r.t.Logf("POST %s: %v", path, got); got.Status != http.StatusServiceUnavailable {
 				return
 			}
 		}
@@ -117,17 +119,17 @@ func (r *trial) ask(path, body string) {
 func (r *trial) fill(segment string, users int) {
 	records := make([]map[string]any, users)
 	for i := range records {
-		records[i] = recordJSON(lasting(fmt.Sprint(segment, i), segment))
+		records[i] = workload.RecordJSON(workload.Lasting(fmt.Sprint(segment, i), segment))
 	}
 	body, err := json.Marshal(records)
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	eventually(r.t, time.Minute, "filling "+segment, func() error {
-		got, err := sendWithin(r.t.Context(), time.Minute, request{
-			method: http.MethodPost, url: r.nodes[0].base + "/users", contentType: "application/json", body: body,
+	harness.Eventually(r.t, time.Minute, "filling "+segment, func() error {
+		got, err := harness.SendWithin(r.t.Context(), time.Minute, harness.Request{
+			Method: http.MethodPost, URL: r.Nodes[0].Base + "/users", ContentType: "application/json", Body: body,
 		})
-		if err == nil && got.status != http.StatusOK {
+		if err == nil && got.Status != http.StatusOK {
 			err = errors.New(got.String())
 		}
 		return err
@@ -136,8 +138,8 @@ func (r *trial) fill(segment string, users int) {
 
 // counting says which nodes count another number of users in a segment.
 func (r *trial) counting(segment string, users int64) error {
-	return onEach(r.nodes, func(n *node) error {
-		got, err := getCount(r.t.Context(), n.base, segment)
+	return harness.OnEach(r.Nodes, func(n *harness.Node) error {
+		got, err := harness.GetCount(r.t.Context(), n.Base, segment)
 		if err == nil && got != users {
 			err = fmt.Errorf("%s has %d users, want %d", segment, got, users)
 		}
@@ -152,21 +154,21 @@ func (r *trial) prepareSplit() func() {
 
 // prepareMove has the first shard's leader leave, so that its leadership goes to n2 and its replica to n4.
 func (r *trial) prepareMove() func() {
-	r.leaving = r.byID("n1")
+	r.leaving = r.ByID("n1")
 	return func() { r.ask("/cluster/leave", `{"id":"n1"}`) }
 }
 
 // prepareReplacement also has readers, who must see the old list or the new one and nothing between.
 func (r *trial) prepareReplacement() func() {
-	const list, draft, before, after = unmodelled + "list", unmodelled + "draft", 100, 1000
+	const list, draft, before, after = workload.Unmodelled + "list", workload.Unmodelled + "draft", 100, 1000
 	r.fill(list, before)
 	r.fill(draft, after)
-	waitConverging(r.t, "all nodes having the list", func() error { return r.counting(list, before) })
-	for _, n := range r.nodes {
+	harness.WaitConverging(r.t, "all nodes having the list", func() error { return r.counting(list, before) })
+	for _, n := range r.Nodes {
 		r.clients.Go(func() {
-			for ctx := r.t.Context(); ctx.Err() == nil; time.Sleep(pollEvery) {
-				if got, err := getCount(ctx, n.base, list); err == nil && got != before && got != after {
-					r.t.Errorf("%s counts %d in the list, want %d or %d", n.id, got, before, after)
+			for ctx := r.t.Context(); ctx.Err() == nil; time.Sleep(harness.PollEvery) {
+				if got, err := harness.GetCount(ctx, n.Base, list); err == nil && got != before && got != after {
+					r.t.Errorf("%s counts %d in the list, want %d or %d", n.ID, got, before, after)
 					return
 				}
 			}
@@ -178,47 +180,47 @@ func (r *trial) prepareReplacement() func() {
 
 // prepareHealing destroys n3's log of the first shard.
 func (r *trial) prepareHealing() func() {
-	n := r.byID("n3")
-	if err := errors.Join(n.stop(), os.Truncate(last(n.data, "groups", firstShard, "wal", "0*.wal"), 0)); err != nil {
+	n := r.ByID("n3")
+	if err := errors.Join(n.Stop(), os.Truncate(harness.LastFile(n.Data, "groups", firstShard, "wal", "0*.wal"), 0)); err != nil {
 		r.t.Fatal(err)
 	}
 	if r.step != failpoint.ServerPromoted { // by then it is whole
 		r.damaged = n
 	}
-	return func() { r.start(n) }
+	return func() { r.Start(n) }
 }
 
 func (r *trial) prepareJoin() func() {
-	contact := allBut(r.nodes, r.leaderIn(clusterGroup))[0] // which no fault takes away
+	contact := harness.AllBut(r.Nodes, r.leaderIn(clusterGroup))[0] // which no fault takes away
 	r.joining = r.addNode()
-	r.arguments = map[*node][]string{r.joining: {"--join", contact.peer}}
-	r.counts.watch(r.joining)
-	return func() { r.start(r.joining, r.arguments[r.joining]...) }
+	r.arguments = map[*harness.Node][]string{r.joining: {"--join", contact.Peer}}
+	r.counts.Watch(r.joining)
+	return func() { r.Start(r.joining, r.arguments[r.joining]...) }
 }
 
 // prepareSnapshot keeps n3 away until no log reaches back to where it was.
 func (r *trial) prepareSnapshot() func() {
 	// Half of the snapshot is more than Raft buffers before it sends.
-	const ballast, users = unmodelled + "ballast", 60_000
-	t, away := r.t, r.byID("n3")
-	r.kill(away)
-	r.load.reach(r.load.acked.Load() + 100) // by then the others have applied all that it has
-	reached := indexes(t, r.nodes[0])[0]
-	waitConverging(t, "more entries than any log keeps behind a snapshot", func() error {
-		if index := indexes(t, r.nodes[0])[0]; index < reached+70 {
+	const ballast, users = workload.Unmodelled + "ballast", 60_000
+	t, away := r.t, r.ByID("n3")
+	r.Kill(away)
+	r.load.Reach(r.load.Acknowledged() + 100) // by then the others have applied all that it has
+	reached := indexes(t, r.Nodes[0])[0]
+	harness.WaitConverging(t, "more entries than any log keeps behind a snapshot", func() error {
+		if index := indexes(t, r.Nodes[0])[0]; index < reached+70 {
 			return fmt.Errorf("%d entries", index-reached)
 		}
 		return nil
 	})
 	r.fill(ballast, users)
-	waitConverging(t, "the logs being cut", func() error {
-		for _, n := range r.running() {
+	harness.WaitConverging(t, "the logs being cut", func() error {
+		for _, n := range r.Running() {
 			if first := firstKept(t, n, 0); first <= reached {
-				return fmt.Errorf("%s keeps its log from index %d", n.id, first)
+				return fmt.Errorf("%s keeps its log from index %d", n.ID, first)
 			}
 		}
 		return nil
 	})
 	r.finished = func() error { return r.counting(ballast, users) }
-	return func() { r.start(away) }
+	return func() { r.Start(away) }
 }

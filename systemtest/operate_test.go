@@ -8,100 +8,101 @@ import (
 	"time"
 
 	"headcount/internal/finding"
+	"headcount/systemtest/internal/harness"
 )
 
 func TestScheduledBackups(t *testing.T) {
-	parallelLight(t)
+	harness.ParallelLight(t)
 	dir := t.TempDir()
 	const another = "headcount-00000000-20000101T000000Z.backup"
-	writeText(t, "of another cluster", dir, another)
-	c := startCluster(t, settings{more: fmt.Sprintf("backup: {to: %q, every: 1s, keep: 2}\n", dir)})
+	harness.WriteText(t, "of another cluster", dir, another)
+	c := harness.StartCluster(t, harness.Settings{More: fmt.Sprintf("backup: {to: %q, every: 1s, keep: 2}\n", dir)})
 	for range 3 {
-		waitLogged(t, c.nodes[:1], "action=backup", func() {})
+		harness.WaitLogged(t, c.Nodes[:1], "action=backup", func() {})
 	}
-	waitSaying(t, "n1: last backup 20", "status", "--url", c.nodes[2].base)
-	waitLogged(t, c.nodes[1:2], "action=backup", func() { c.kill(c.nodes[0]) })
+	harness.WaitSaying(t, "n1: last backup 20", "status", "--url", c.Nodes[2].Base)
+	harness.WaitLogged(t, c.Nodes[1:2], "action=backup", func() { c.Kill(c.Nodes[0]) })
 
-	c.settings.more = fmt.Sprintf("backup: {to: %q, every: 1s}\n", filepath.Join(dir, another))
-	c.writeFile(c.nodes)
-	waitSaying(t, "backup-failed: node n2", "status", "--url", c.nodes[2].base)
+	c.Settings.More = fmt.Sprintf("backup: {to: %q, every: 1s}\n", filepath.Join(dir, another))
+	c.WriteFile(c.Nodes)
+	harness.WaitSaying(t, "backup-failed: node n2", "status", "--url", c.Nodes[2].Base)
 	if files, _ := filepath.Glob(dir + "/*"); len(files) != 3 {
 		t.Errorf("%q, want two and the other cluster's", files)
 	}
-	runTool(t, "backup", "verify", last(dir, "*")).want(t, 0, "intact")
+	harness.Command(t, "backup", "verify", harness.LastFile(dir, "*")).Want(t, 0, "intact")
 }
 
 func TestSettingsByCommandAndFile(t *testing.T) {
-	parallelLight(t)
-	c := startCluster(t, settings{shards: 1})
-	base := c.nodes[1].base
-	runTool(t, "set", "cluster.shards", "2", "--url", base).want(t, 1, "those that can are")
-	runTool(t, "set", "cluster.segments_max", "many", "--url", base).want(t, 1, "write a whole number")
-	waitSaying(t, "copies nothing", "set", "postgres.window_max", "1h", "--url", base)
-	runTool(t, "set", "cluster.segments_max", "1", "--url", base).want(t, 0, "set")
-	runTool(t, "set", "tick.schedule", "@weekly", "--url", base).want(t, 0, "set")
+	harness.ParallelLight(t)
+	c := harness.StartCluster(t, harness.Settings{Shards: 1})
+	base := c.Nodes[1].Base
+	harness.Command(t, "set", "cluster.shards", "2", "--url", base).Want(t, 1, "those that can are")
+	harness.Command(t, "set", "cluster.segments_max", "many", "--url", base).Want(t, 1, "write a whole number")
+	harness.WaitSaying(t, "copies nothing", "set", "postgres.window_max", "1h", "--url", base)
+	harness.Command(t, "set", "cluster.segments_max", "1", "--url", base).Want(t, 0, "set")
+	harness.Command(t, "set", "tick.schedule", "@weekly", "--url", base).Want(t, 0, "set")
 
-	c.settings.tickSchedule = "@hourly" // the later change wins, and only for its key
-	runTool(t, "serve", "--check", "--config", c.writeFile(c.nodes)).want(t, 0, "is valid")
-	for _, n := range c.nodes {
-		waitSaying(t, "@hourly", "set", "--url", n.base)
+	c.Settings.TickSchedule = "@hourly" // the later change wins, and only for its key
+	harness.Command(t, "serve", "--check", "--config", c.WriteFile(c.Nodes)).Want(t, 0, "is valid")
+	for _, n := range c.Nodes {
+		harness.WaitSaying(t, "@hourly", "set", "--url", n.Base)
 	}
-	c.kill(c.nodes...)
-	c.startAll()
-	c.waitReady(c.nodes...)
-	runTool(t, "put", "u1", "first", "--url", base).want(t, 0, "created")
-	runTool(t, "put", "u1", "second", "--url", base).want(t, 1, "422")
-	if f := c.awaitFinding(finding.SettingsDiffer, "n1"); !strings.HasSuffix(f.Message, "other values than the cluster for cluster.segments_max") {
+	c.Kill(c.Nodes...)
+	c.StartAll()
+	c.WaitReady(c.Nodes...)
+	harness.Command(t, "put", "u1", "first", "--url", base).Want(t, 0, "created")
+	harness.Command(t, "put", "u1", "second", "--url", base).Want(t, 1, "422")
+	if f := c.AwaitFinding(finding.SettingsDiffer, "n1"); !strings.HasSuffix(f.Message, "other values than the cluster for cluster.segments_max") {
 		t.Error(f)
 	}
-	runTool(t, "set", "cluster.segments_max", "10000", "--url", base).want(t, 0, "set")
-	c.awaitNoFinding(finding.SettingsDiffer)
-	c.settings.more = "write: {timeout: 4s}\n"
-	c.writeFile(c.nodes)
-	waitSaying(t, "changes that take a restart", "status", "--url", base)
-	runTool(t, "serve", "--check", "--config", writeInput(t, "cluster.yml", "tik: {}")).want(t, 1, "cluster.yml:1: tik")
+	harness.Command(t, "set", "cluster.segments_max", "10000", "--url", base).Want(t, 0, "set")
+	c.AwaitNoFinding(finding.SettingsDiffer)
+	c.Settings.More = "write: {timeout: 4s}\n"
+	c.WriteFile(c.Nodes)
+	harness.WaitSaying(t, "changes that take a restart", "status", "--url", base)
+	harness.Command(t, "serve", "--check", "--config", harness.WriteInput(t, "cluster.yml", "tik: {}")).Want(t, 1, "cluster.yml:1: tik")
 }
 
 func TestJoinAndLeaveExplainThemselves(t *testing.T) {
-	parallelLight(t)
-	c := startCluster(t, settings{})
-	base, n := c.nodes[0].base, c.addNode()
-	c.start(n)
-	waitSaying(t, "does not know this node", "status", "--url", n.base)
-	runTool(t, "join", n.id, n.http, "--url", base).want(t, 1, "it is an HTTP port")
-	runTool(t, "join", n.id, n.peer, "--url", base).want(t, 0, "n4 (joining)")
-	if err := ready(n); err != nil {
+	harness.ParallelLight(t)
+	c := harness.StartCluster(t, harness.Settings{})
+	base, n := c.Nodes[0].Base, c.AddNode()
+	c.Start(n)
+	harness.WaitSaying(t, "does not know this node", "status", "--url", n.Base)
+	harness.Command(t, "join", n.ID, n.HTTP, "--url", base).Want(t, 1, "it is an HTTP port")
+	harness.Command(t, "join", n.ID, n.Peer, "--url", base).Want(t, 0, "n4 (joining)")
+	if err := harness.Ready(n); err != nil {
 		t.Errorf("after the join: %v", err)
 	}
-	c.kill(n)
-	waitSaying(t, "n4    member  NO", "status", "--url", base)
-	runTool(t, "leave", n.id, "--url", base).want(t, 1, "--force")
-	runTool(t, "leave", n.id, "--force", "--url", base).want(t, 0, "left")
-	runTool(t, "leave", "n1", "--url", base).want(t, 0, "n1 (leaving)")
+	c.Kill(n)
+	harness.WaitSaying(t, "n4    member  NO", "status", "--url", base)
+	harness.Command(t, "leave", n.ID, "--url", base).Want(t, 1, "--force")
+	harness.Command(t, "leave", n.ID, "--force", "--url", base).Want(t, 0, "left")
+	harness.Command(t, "leave", "n1", "--url", base).Want(t, 0, "n1 (leaving)")
 }
 
 // One node has little memory. Another refuses for it, until a segment is emptied.
 func TestMemoryFull(t *testing.T) {
-	c := newCluster(t, 3, settings{})
-	c.startAll()
-	c.waitReady(c.nodes...)
-	c.kill(c.nodes[2])
-	c.settings.more = "write: {memory_bytes_max: 16MiB}\n"
-	c.start(c.nodes[2])
-	c.waitReady(c.nodes...)
-	base, user := c.nodes[0].base, 0
-	eventually(t, time.Minute, "a refusal", func() error {
+	c := harness.NewCluster(t, 3, harness.Settings{})
+	c.StartAll()
+	c.WaitReady(c.Nodes...)
+	c.Kill(c.Nodes[2])
+	c.Settings.More = "write: {memory_bytes_max: 16MiB}\n"
+	c.Start(c.Nodes[2])
+	c.WaitReady(c.Nodes...)
+	base, user := c.Nodes[0].Base, 0
+	harness.Eventually(t, time.Minute, "a refusal", func() error {
 		var body strings.Builder
 		for end := user + 20_000; user < end; user++ {
 			fmt.Fprintf(&body, `{"ID":"u%d","segment":"large"}`+"\n", user)
 		}
-		return wantReply("POST", base+"/users", body.String(), 503, "memory-full", "Content-Type: application/x-ndjson")
+		return harness.WantReply("POST", base+"/users", body.String(), 503, "memory-full", "Content-Type: application/x-ndjson")
 	})
 	if user < 100_000 || user > 400_000 {
 		t.Errorf("%d users were sent until 2 MiB were full", user)
 	}
-	runTool(t, "put", "u1", "small", "--url", base).want(t, 1, "2 MiB of the 16 MiB that node n3 has")
-	runTool(t, "rm", "u1", "--url", base).want(t, 0, "erased")
-	runTool(t, "empty", "large", "--url", base).want(t, 0, "emptied")
-	waitSaying(t, "created", "put", "u1", "small", "--url", base)
+	harness.Command(t, "put", "u1", "small", "--url", base).Want(t, 1, "2 MiB of the 16 MiB that node n3 has")
+	harness.Command(t, "rm", "u1", "--url", base).Want(t, 0, "erased")
+	harness.Command(t, "empty", "large", "--url", base).Want(t, 0, "emptied")
+	harness.WaitSaying(t, "created", "put", "u1", "small", "--url", base)
 }

@@ -15,6 +15,10 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
+	"headcount/systemtest/internal/workload"
 )
 
 // outage is how long and how hard TestOutage is: by default a short form, in which
@@ -54,20 +58,20 @@ const (
 // is replaced by another, which gets everything that waits for PostgreSQL in a snapshot.
 // When PostgreSQL is back, its table has every acknowledged membership, row for row.
 func TestOutage(t *testing.T) {
-	parallelHeavy(t)
+	harness.ParallelHeavy(t)
 	o := outageWanted(t)
-	dir, port := filepath.Join(postgresDir(t), "postgres"), freePorts(t, 1)
-	server := startPostgres(t, dir, port)
+	dir, port := filepath.Join(postgres.Dir(t), "postgres"), harness.FreePorts(t, 1)
+	server := postgres.Start(t, dir, port)
 	t.Cleanup(func() { server.Stop() }) // the last one started
-	database := createDatabase(t, server.URL(), "systemtest")
-	c := startCluster(t, settings{postgresURL: database, postgres: o.postgres, raft: o.raft, logLevel: "debug"})
+	database := postgres.CreateDatabase(t, server.URL(), "systemtest")
+	c := harness.StartCluster(t, harness.Settings{PostgresURL: database, Postgres: o.postgres, Raft: o.raft, LogLevel: "debug"})
 
 	r := newRenewals(t, c, o)
 	r.round() // everybody is there before anything is measured
-	waitDrained(t, c.nodes)
-	before := residentBytes(t, c.nodes)
-	if len(before) < len(c.nodes) {
-		t.Fatalf("the memory of %d of %d nodes is known", len(before), len(c.nodes))
+	waitDrained(t, c.Nodes)
+	before := residentBytes(t, c.Nodes)
+	if len(before) < len(c.Nodes) {
+		t.Fatalf("the memory of %d of %d nodes is known", len(before), len(c.Nodes))
 	}
 	server.Kill()
 	began := time.Now()
@@ -76,85 +80,76 @@ func TestOutage(t *testing.T) {
 	most := map[string]int64{} // memory, by node
 	at := func(percent time.Duration) {
 		for until := began.Add(o.takes * percent / 100); time.Now().Before(until); time.Sleep(250 * time.Millisecond) {
-			for id, size := range residentBytes(t, c.running()) {
+			for id, size := range residentBytes(t, c.Running()) {
 				most[id] = max(most[id], size)
 			}
 		}
 	}
 	at(20)
-	c.restart(c.leaderOf(0))
+	c.Restart(c.LeaderOf(0))
 	at(40)
-	c.restart(c.leaderOf(c.shards() - 1))
+	c.Restart(c.LeaderOf(c.Shards() - 1))
 	at(60)
-	gone, joined := c.nodes[2], c.addNode()
-	c.start(joined, "--join", c.nodes[0].peer)
-	c.waitReady(joined)
+	gone, joined := c.Nodes[2], c.AddNode()
+	c.Start(joined, "--join", c.Nodes[0].Peer)
+	c.WaitReady(joined)
 	waitFullReplica(t, joined)
-	r.use(c.nodes[0], c.nodes[1], joined)
-	change(t, c.nodes[0], "leave", map[string]string{"id": gone.id})
-	remaining := []*node{c.nodes[0], c.nodes[1], joined}
-	waitGone(t, remaining, gone.id)
-	wantInstalled(t, joined, c.shards())
-	c.endNode(gone)
+	r.use(c.Nodes[0], c.Nodes[1], joined)
+	change(t, c.Nodes[0], "leave", map[string]string{"id": gone.ID})
+	remaining := []*harness.Node{c.Nodes[0], c.Nodes[1], joined}
+	waitGone(t, remaining, gone.ID)
+	wantInstalled(t, joined, c.Shards())
+	c.EndNode(gone)
 	at(100)
 	writes, slowest := r.stop()
 	wantSpooled(t, remaining)
 	rows := waiting(t, remaining)
 	t.Logf("%d writes in %s, the slowest request took %s; %d rows wait for PostgreSQL", writes, o.takes, slowest.Round(time.Millisecond), rows)
-	for _, n := range c.nodes {
-		grown := most[n.id] - before[n.id]
-		t.Logf("%s: %d MiB resident at most, %d before", n.id, most[n.id]>>20, before[n.id]>>20)
+	for _, n := range c.Nodes {
+		grown := most[n.ID] - before[n.ID]
+		t.Logf("%s: %d MiB resident at most, %d before", n.ID, most[n.ID]>>20, before[n.ID]>>20)
 		if o.growth > 0 && n != joined && grown > o.growth {
-			t.Errorf("%s has grown by %d MiB, more than %d", n.id, grown>>20, o.growth>>20)
+			t.Errorf("%s has grown by %d MiB, more than %d", n.ID, grown>>20, o.growth>>20)
 		}
 	}
 
-	server = startPostgres(t, dir, port)
+	server = postgres.Start(t, dir, port)
 	back := time.Now()
 	waitDrained(t, remaining)
 	took := time.Since(back)
 	t.Logf("drained in %s: %.0f rows/s", took.Round(time.Millisecond), float64(rows)/took.Seconds())
-	verify(t, remaining, r.model(), 60, database)
-}
-
-// restart kills a node as a power cut does, and starts it again after a moment.
-func (c *cluster) restart(n *node) {
-	c.t.Helper()
-	c.kill(n)
-	time.Sleep(2 * time.Second)
-	c.start(n)
-	c.waitReady(n)
+	workload.Verify(t, remaining, r.model(), 60, database)
 }
 
 var outboxGauge = regexp.MustCompile(`headcount_shard_outbox_(bytes|memory_bytes)\{[^}]*\} (\d+)`)
 
 // wantSpooled wants every node to have less of the outbox in memory than there is.
-func wantSpooled(t *testing.T, nodes []*node) {
+func wantSpooled(t *testing.T, nodes []*harness.Node) {
 	t.Helper()
 	for _, n := range nodes {
-		got, err := send(context.Background(), request{method: http.MethodGet, url: n.base + "/metrics"})
+		got, err := harness.Send(context.Background(), harness.Request{Method: http.MethodGet, URL: n.Base + "/metrics"})
 		if err != nil {
 			t.Fatal(err)
 		}
 		sizes := map[string]int64{}
-		for _, found := range outboxGauge.FindAllSubmatch(got.body, -1) {
+		for _, found := range outboxGauge.FindAllSubmatch(got.Body, -1) {
 			size, err := strconv.ParseInt(string(found[2]), 10, 64)
 			if err != nil {
 				t.Fatal(err)
 			}
 			sizes[string(found[1])] += size
 		}
-		t.Logf("%s: %d KiB of %d KiB of the outbox are in memory", n.id, sizes["memory_bytes"]>>10, sizes["bytes"]>>10)
+		t.Logf("%s: %d KiB of %d KiB of the outbox are in memory", n.ID, sizes["memory_bytes"]>>10, sizes["bytes"]>>10)
 		if sizes["bytes"] == 0 || sizes["memory_bytes"] >= sizes["bytes"] {
-			t.Errorf("%s has spooled nothing", n.id)
+			t.Errorf("%s has spooled nothing", n.ID)
 		}
 	}
 }
 
 // waiting returns how many rows wait for PostgreSQL.
-func waiting(t *testing.T, nodes []*node) (rows int64) {
+func waiting(t *testing.T, nodes []*harness.Node) (rows int64) {
 	t.Helper()
-	view, err := getCluster(context.Background(), nodes[0].base)
+	view, err := harness.GetCluster(context.Background(), nodes[0].Base)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,17 +160,17 @@ func waiting(t *testing.T, nodes []*node) (rows int64) {
 }
 
 // waitDrained waits until no row waits for PostgreSQL, by any node's account.
-func waitDrained(t *testing.T, nodes []*node) {
+func waitDrained(t *testing.T, nodes []*harness.Node) {
 	t.Helper()
-	eventually(t, 20*time.Minute, "PostgreSQL having everything", func() error {
+	harness.Eventually(t, 20*time.Minute, "PostgreSQL having everything", func() error {
 		for _, n := range nodes {
-			view, err := getCluster(context.Background(), n.base)
+			view, err := harness.GetCluster(context.Background(), n.Base)
 			if err != nil {
 				return err
 			}
 			for _, shard := range view.Shards {
 				if shard.OutboxRows > 0 || shard.Leader == "" {
-					return fmt.Errorf("%s: %d rows of shard %d wait, led by %q", n.id, shard.OutboxRows, shard.Shard, shard.Leader)
+					return fmt.Errorf("%s: %d rows of shard %d wait, led by %q", n.ID, shard.OutboxRows, shard.Shard, shard.Leader)
 				}
 			}
 		}
@@ -184,18 +179,18 @@ func waitDrained(t *testing.T, nodes []*node) {
 }
 
 // residentBytes returns the memory of running nodes, by ID.
-func residentBytes(t testing.TB, nodes []*node) map[string]int64 {
+func residentBytes(t testing.TB, nodes []*harness.Node) map[string]int64 {
 	sizes := map[string]int64{}
 	for _, n := range nodes {
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", n.process.cmd.Process.Pid))
+		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", n.Process.PID()))
 		if err != nil {
 			continue // it ended just now
 		}
 		pages, err := strconv.ParseInt(strings.Fields(string(text))[1], 10, 64)
 		if err != nil {
-			t.Errorf("statm of %s: %v", n.id, err)
+			t.Errorf("statm of %s: %v", n.ID, err)
 		}
-		sizes[n.id] = pages * int64(os.Getpagesize())
+		sizes[n.ID] = pages * int64(os.Getpagesize())
 	}
 	return sizes
 }
@@ -205,7 +200,7 @@ func residentBytes(t testing.TB, nodes []*node) map[string]int64 {
 type renewals struct {
 	t       *testing.T
 	o       outage
-	nodes   atomic.Pointer[[]*node]
+	nodes   atomic.Pointer[[]*harness.Node]
 	writers []*renewer
 	pace    time.Duration // from one request of a writer to the next
 
@@ -224,9 +219,9 @@ type renewer struct {
 	slowest time.Duration
 }
 
-func newRenewals(t *testing.T, c *cluster, o outage) *renewals {
+func newRenewals(t *testing.T, c *harness.Cluster, o outage) *renewals {
 	r := &renewals{t: t, o: o, end: make(chan struct{})}
-	r.use(c.nodes...)
+	r.use(c.Nodes...)
 	t.Cleanup(r.writing.Wait) // they end once the test has failed
 	r.pace = time.Second * outageWriters * outageBody / time.Duration(o.perSecond)
 	each := o.users / outageWriters
@@ -241,8 +236,8 @@ func newRenewals(t *testing.T, c *cluster, o outage) *renewals {
 }
 
 // use has the writers write to these nodes.
-func (r *renewals) use(nodes ...*node) {
-	nodes = append([]*node(nil), nodes...)
+func (r *renewals) use(nodes ...*harness.Node) {
+	nodes = append([]*harness.Node(nil), nodes...)
 	r.nodes.Store(&nodes)
 }
 
@@ -303,20 +298,20 @@ func (w *renewer) write(users []int) {
 	var body bytes.Buffer
 	for _, user := range users {
 		key := w.key(user)
-		fmt.Fprintf(&body, "{\"ID\":%q,\"segment\":%q,\"expiredSegment\":%d}\n", key.id, key.segment, w.clock)
+		fmt.Fprintf(&body, "{\"ID\":%q,\"segment\":%q,\"expiredSegment\":%d}\n", key.ID, key.Segment, w.clock)
 		w.expiry[user] = w.clock
 	}
 	began := time.Now()
 	for attempt := w.number; ; attempt++ {
 		nodes := *w.nodes.Load()
-		got, err := send(context.Background(), request{
-			method: http.MethodPost, url: nodes[attempt%len(nodes)].base + "/users",
-			contentType: "application/x-ndjson", body: body.Bytes(),
+		got, err := harness.Send(context.Background(), harness.Request{
+			Method: http.MethodPost, URL: nodes[attempt%len(nodes)].Base + "/users",
+			ContentType: "application/x-ndjson", Body: body.Bytes(),
 		})
-		if err == nil && got.status < 300 {
+		if err == nil && got.Status < 300 {
 			break
 		}
-		if err == nil && got.status != http.StatusServiceUnavailable && got.status != http.StatusGatewayTimeout {
+		if err == nil && got.Status != http.StatusServiceUnavailable && got.Status != http.StatusGatewayTimeout {
 			w.t.Errorf("a write: %v", got)
 			return
 		}
@@ -330,17 +325,17 @@ func (w *renewer) write(users []int) {
 	w.slowest = max(w.slowest, time.Since(began))
 }
 
-func (w *renewer) key(user int) membership {
+func (w *renewer) key(user int) workload.Membership {
 	number := w.first + user
-	return membership{fmt.Sprintf("user-%07d", number), fmt.Sprintf("segment-%d", number%300)}
+	return workload.Membership{ID: fmt.Sprintf("user-%07d", number), Segment: fmt.Sprintf("segment-%d", number%300)}
 }
 
 // model is what was acknowledged.
-func (r *renewals) model() model {
-	m := model{}
+func (r *renewals) model() workload.Model {
+	m := workload.Model{}
 	for _, w := range r.writers {
 		for user, expiry := range w.expiry {
-			m.write(record{w.key(user), expiry})
+			m.Write(workload.Record{Membership: w.key(user), Expiry: expiry})
 		}
 	}
 	return m

@@ -10,6 +10,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
 )
 
 // plantedBug is a change of one line that a test must notice.
@@ -169,13 +172,13 @@ var failedTest = regexp.MustCompile(`(?m)^--- FAIL: (\w+)`)
 
 func (b plantedBug) wantCaught(t *testing.T, source string) {
 	dir := t.TempDir()
-	openTo(t, filepath.Dir(dir)) // for PostgreSQL
+	postgres.OpenTo(t, filepath.Dir(dir)) // for PostgreSQL
 	copying := exec.Command("sh", "-c", `git ls-files -z --cached --others --exclude-standard | xargs -0 cp --parents -t "$0"`, dir)
 	copying.Dir = ".."
 	if said, err := copying.CombinedOutput(); err != nil {
 		t.Fatalf("copying the source: %v: %s", err, said)
 	}
-	writeText(t, strings.Replace(source, b.old, b.new, 1), filepath.Join(dir, b.file))
+	harness.WriteText(t, strings.Replace(source, b.old, b.new, 1), filepath.Join(dir, b.file))
 	chaosFor := 9 * time.Minute
 	run := func(args ...string) ([]byte, error) {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
@@ -183,7 +186,7 @@ func (b plantedBug) wantCaught(t *testing.T, source string) {
 		command := exec.CommandContext(ctx, "go", args...)
 		command.Dir = dir
 		command.WaitDelay = 10 * time.Second
-		command.Env = append(environWithoutSettings(), "GOFLAGS=-trimpath -buildvcs=false -pgo=off", // so that one copy finds in the cache what another has built
+		command.Env = append(harness.EnvironWithoutSettings(), "GOFLAGS=-trimpath -buildvcs=false -pgo=off", // so that one copy finds in the cache what another has built
 			"HEADCOUNT_SYSTEMTEST_CHAOS="+chaosFor.String(), "HEADCOUNT_SYSTEMTEST_CHAOS_KINDS="+b.chaos)
 		return command.CombinedOutput()
 	}
@@ -196,17 +199,17 @@ func (b plantedBug) wantCaught(t *testing.T, source string) {
 	took := time.Since(began).Round(time.Second)
 	failed := failedTest.FindSubmatch(said)
 	if err == nil || failed == nil {
-		t.Errorf("not caught by go test %s within %v: %v\n%s", b.test, took, err, lastLines(said, 30))
+		t.Errorf("not caught by go test %s within %v: %v\n%s", b.test, took, err, harness.LastLines(said, 30))
 		return
 	}
 
 	// The control: a test that also fails without the bug, for example in its set-up, or is skipped, has caught nothing.
-	writeText(t, source, filepath.Join(dir, b.file))
+	harness.WriteText(t, source, filepath.Join(dir, b.file))
 	name := string(failed[1])
 	chaosFor = min(chaosFor, took)
 	if control, err := run(append(test, "-v", "-run", "^"+name+"$")...); err != nil || !bytes.Contains(control, []byte("\n--- PASS: "+name+" ")) {
-		t.Fatalf("%s does not pass without the bug either: %v\n%s", name, err, lastLines(control, 30))
+		t.Fatalf("%s does not pass without the bug either: %v\n%s", name, err, harness.LastLines(control, 30))
 	}
 	why, _, _ := bytes.Cut(said, []byte("the end of ")) // a node's log
-	t.Logf("caught by go test %s after %v:\n%s", b.test, took, lastLines(why, 5))
+	t.Logf("caught by go test %s after %v:\n%s", b.test, took, harness.LastLines(why, 5))
 }

@@ -21,6 +21,9 @@ import (
 	"headcount/internal/testenv"
 	"headcount/pglocal"
 	"headcount/pglocal/pgproxy"
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
+	"headcount/systemtest/internal/workload"
 )
 
 // faultsWanted is how many faults TestPostgresFaults makes: a few rounds of all kinds.
@@ -28,7 +31,7 @@ func faultsWanted(t testing.TB) int {
 	const name = "HEADCOUNT_SYSTEMTEST_FAULTS"
 	given := os.Getenv(name)
 	switch {
-	case given == "" && raceBuild:
+	case given == "" && harness.RaceBuild:
 		return 7
 	case given == "":
 		return 21
@@ -47,14 +50,14 @@ const flushBytesMin = 600
 // every acknowledged membership, row for row, and the cursor never went over the same
 // entries twice.
 func TestPostgresFaults(t *testing.T) {
-	parallelLongest(t)
+	harness.ParallelLongest(t)
 	wanted := faultsWanted(t)
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("%d faults, seed %d", wanted, seed)
 	f := newFaulty(t, rand.New(rand.NewPCG(seed, 0)))
 	// Far more than half of the time it idles along, until the last fault is over.
-	f.load = startLoad(t, bases(f.c.nodes), loadOptions{writers: 16, writes: 1000, perSecond: 10_000, bucketSeconds: 60, seed: seed})
-	f.load.reach(1000)
+	f.load = workload.Start(t, harness.Bases(f.c.Nodes), workload.Options{Writers: 16, Writes: 1000, PerSecond: 10_000, BucketSeconds: 60, Seed: seed})
+	f.load.Reach(1000)
 
 	kinds := f.kinds()
 	made := map[string]int{}
@@ -66,13 +69,13 @@ func TestPostgresFaults(t *testing.T) {
 		began := time.Now()
 		kind.happen()
 		made[kind.name]++
-		f.load.reach(f.load.acked.Load() + 200)
+		f.load.Reach(f.load.Acknowledged() + 200)
 		t.Logf("fault %d of %d: %s, %v", i+1, wanted, kind.name, time.Since(began).Round(time.Millisecond))
 	}
-	result := f.load.finish()
+	result := f.load.Finish()
 	t.Logf("made: %v", made)
-	f.c.waitReady(f.c.nodes...)
-	verify(t, f.c.nodes, result.model, 60, f.database)
+	f.c.WaitReady(f.c.Nodes...)
+	workload.Verify(t, f.c.Nodes, result.Model, 60, f.database)
 	f.verifyCursor()
 }
 
@@ -81,8 +84,8 @@ func TestPostgresFaults(t *testing.T) {
 type faulty struct {
 	t      *testing.T
 	rng    *rand.Rand
-	c      *cluster
-	load   *load
+	c      *harness.Cluster
+	load   *workload.Load
 	proxy  *pgproxy.Proxy
 	server *pglocal.Server
 
@@ -97,7 +100,7 @@ type faulty struct {
 const diskBytes = 1 << 30
 
 func newFaulty(t *testing.T, rng *rand.Rand) *faulty {
-	f := &faulty{t: t, rng: rng, disk: postgresDir(t), port: freePorts(t, 1)}
+	f := &faulty{t: t, rng: rng, disk: postgres.Dir(t), port: harness.FreePorts(t, 1)}
 	// Only who may mount can have a disk that is full.
 	if err := syscall.Mount("headcount-systemtest", f.disk, "tmpfs", 0, fmt.Sprintf("size=%d,mode=755", diskBytes)); err == nil {
 		f.small = true
@@ -111,10 +114,10 @@ func newFaulty(t *testing.T, rng *rand.Rand) *faulty {
 	}
 	f.startPostgres()
 	t.Cleanup(func() { f.server.Stop() }) // the last one started
-	f.database = createDatabase(t, f.server.URL(), "systemtest")
-	execute(t, f.database, "alter system set max_wal_size = '96MB'")
-	execute(t, f.database, "alter system set min_wal_size = '32MB'")
-	execute(t, f.database, "select pg_reload_conf()")
+	f.database = postgres.CreateDatabase(t, f.server.URL(), "systemtest")
+	postgres.Execute(t, f.database, "alter system set max_wal_size = '96MB'")
+	postgres.Execute(t, f.database, "alter system set min_wal_size = '32MB'")
+	postgres.Execute(t, f.database, "select pg_reload_conf()")
 
 	through, err := url.Parse(f.database)
 	if err != nil {
@@ -126,8 +129,8 @@ func newFaulty(t *testing.T, rng *rand.Rand) *faulty {
 	}
 	t.Cleanup(f.proxy.Close)
 	through.Host = f.proxy.Address()
-	f.c = startCluster(t, settings{shards: 1, postgresURL: through.String()})
-	eventually(t, 30*time.Second, "the tables", func() error { return tryExecute(f.database, cursorAudit) })
+	f.c = harness.StartCluster(t, harness.Settings{Shards: 1, PostgresURL: through.String()})
+	harness.Eventually(t, 30*time.Second, "the tables", func() error { return postgres.TryExecute(f.database, cursorAudit) })
 	return f
 }
 
@@ -140,18 +143,6 @@ BEGIN
     RETURN NULL;
 END $$;
 CREATE TRIGGER cursor_audit AFTER UPDATE ON headcount_cursor FOR EACH ROW WHEN (OLD.index <> NEW.index) EXECUTE FUNCTION cursor_audit()`
-
-func tryExecute(databaseURL, sql string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
-	connection, err := pgx.Connect(ctx, databaseURL)
-	if err != nil {
-		return err
-	}
-	defer connection.Close(ctx)
-	_, err = connection.Exec(ctx, sql)
-	return err
-}
 
 // verifyCursor wants each move of the cursor to begin where the last one ended.
 func (f *faulty) verifyCursor() {
@@ -175,12 +166,12 @@ FROM (SELECT old, new, lag(new, 1, old) OVER (PARTITION BY incarnation, shard OR
 	if moves == 0 || wrong > 0 || refused > 0 {
 		f.t.Errorf("%d moves of the cursor, of which %d do not go on where the last one ended; %d rows refused", moves, wrong, refused)
 	}
-	for _, n := range f.c.nodes {
-		got, err := sendWithin(ctx, 10*time.Second, request{method: "GET", url: n.base + "/metrics"})
+	for _, n := range f.c.Nodes {
+		got, err := harness.SendWithin(ctx, 10*time.Second, harness.Request{Method: "GET", URL: n.Base + "/metrics"})
 		if err != nil {
 			f.t.Error(err)
-		} else if body := string(got.body); strings.Contains(body, "headcount_postgres_gaps_total") && !strings.Contains(body, "headcount_postgres_gaps_total 0") {
-			f.t.Errorf("%s reports a gap", n.id)
+		} else if body := string(got.Body); strings.Contains(body, "headcount_postgres_gaps_total") && !strings.Contains(body, "headcount_postgres_gaps_total 0") {
+			f.t.Errorf("%s reports a gap", n.ID)
 		}
 	}
 }
@@ -209,16 +200,16 @@ func (f *faulty) kinds() []faultKind {
 func (f *faulty) moment(most time.Duration) { time.Sleep(time.Duration(f.rng.Int64N(int64(most)))) }
 
 func (f *faulty) killLeader() {
-	leader := f.c.leaderOf(0)
-	f.c.kill(leader)
+	leader := f.c.LeaderOf(0)
+	f.c.Kill(leader)
 	f.moment(3 * time.Second)
-	f.c.start(leader)
-	f.c.waitReady(leader)
+	f.c.Start(leader)
+	f.c.WaitReady(leader)
 }
 
 func (f *faulty) postgresDir() string { return filepath.Join(f.disk, "postgres") }
 
-func (f *faulty) startPostgres() { f.server = startPostgres(f.t, f.postgresDir(), f.port) }
+func (f *faulty) startPostgres() { f.server = postgres.Start(f.t, f.postgresDir(), f.port) }
 
 func (f *faulty) killPostgres() {
 	f.server.Kill()
@@ -235,15 +226,15 @@ func (f *faulty) pauseInTransaction() {
 	defer free() // or the proxy would wait for ever
 	f.proxy.Arm(&pgproxy.Harm{BytesMin: flushBytesMin, Hold: func() { close(held); <-release }})
 	f.within(20*time.Second, "a flush to hold", held)
-	leader := f.c.leaderOf(0)
-	f.c.pause(leader)
-	eventually(f.t, 20*time.Second, "another leader", func() error {
-		for _, n := range f.c.nodes {
+	leader := f.c.LeaderOf(0)
+	f.c.Pause(leader)
+	harness.Eventually(f.t, 20*time.Second, "another leader", func() error {
+		for _, n := range f.c.Nodes {
 			if n == leader {
 				continue
 			}
-			view, err := getCluster(context.Background(), n.base)
-			if err == nil && view.Shards[0].Leader != "" && view.Shards[0].Leader != leader.id {
+			view, err := harness.GetCluster(context.Background(), n.Base)
+			if err == nil && view.Shards[0].Leader != "" && view.Shards[0].Leader != leader.ID {
 				return nil
 			}
 		}
@@ -254,25 +245,25 @@ func (f *faulty) pauseInTransaction() {
 		free()
 		f.moment(time.Second)
 	}
-	f.c.resume(leader)
+	f.c.Resume(leader)
 	f.moment(time.Second)
 	free()
-	f.c.waitReady(leader)
+	f.c.WaitReady(leader)
 }
 
 func (f *faulty) within(limit time.Duration, what string, happened <-chan struct{}) {
 	f.t.Helper()
 	select {
 	case <-happened:
-	case <-time.After(scaled(limit)):
-		f.t.Fatalf("%s: not within %v", what, scaled(limit))
+	case <-time.After(harness.Scaled(limit)):
+		f.t.Fatalf("%s: not within %v", what, harness.Scaled(limit))
 	}
 }
 
 func (f *faulty) cut(h *pgproxy.Harm) {
 	before := f.proxy.Done()
 	f.proxy.Arm(h)
-	eventually(f.t, 20*time.Second, "a connection being cut", func() error {
+	harness.Eventually(f.t, 20*time.Second, "a connection being cut", func() error {
 		if f.proxy.Done() == before {
 			return errors.New("none was")
 		}
@@ -286,7 +277,7 @@ func (f *faulty) restoreBackup() {
 	f.server.Stop()
 	f.copy(f.postgresDir(), backup)
 	f.startPostgres()
-	f.load.reach(f.load.acked.Load() + f.rng.Int64N(3000))
+	f.load.Reach(f.load.Acknowledged() + f.rng.Int64N(3000))
 	f.server.Stop()
 	if err := os.RemoveAll(f.postgresDir()); err != nil {
 		f.t.Fatal(err)
@@ -327,13 +318,13 @@ func (f *faulty) fillDisk() {
 	if err := errors.Join(ballast.Close(), os.Remove(ballast.Name())); err != nil {
 		f.t.Fatal(err)
 	}
-	eventually(f.t, time.Minute, "PostgreSQL being there again", func() error {
+	harness.Eventually(f.t, time.Minute, "PostgreSQL being there again", func() error {
 		select {
 		case <-f.server.Done():
 			f.server.Stop() // gives the directory back
 			f.startPostgres()
 		default:
 		}
-		return tryExecute(f.database, "select 1")
+		return postgres.TryExecute(f.database, "select 1")
 	})
 }

@@ -13,11 +13,14 @@ import (
 	"time"
 
 	"headcount/internal/finding"
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
+	"headcount/systemtest/internal/workload"
 )
 
 func promtool(t *testing.T, input []byte, args ...string) {
 	t.Helper()
-	command := exec.Command(installed(t, "promtool"), args...)
+	command := exec.Command(harness.Installed(t, "promtool"), args...)
 	command.Stdin = bytes.NewReader(input)
 	if said, err := command.CombinedOutput(); err != nil {
 		t.Errorf("promtool %s: %v\n%s", args, err, said)
@@ -27,25 +30,25 @@ func promtool(t *testing.T, input []byte, args ...string) {
 // Prometheus scrapes a cluster under load: every query of the dashboard has data, the alerts ask for
 // metrics that there are, and a finding that all nodes report is one alert.
 func TestPrometheus(t *testing.T) {
-	parallelLight(t)
+	harness.ParallelLight(t)
 	promtool(t, nil, "test", "rules", "../deploy/alerts_test.yml")
-	certs := makeCerts(t)
-	runTool(t, "cert", "node", "n2", "n2", "--lifetime", "1h", "--certs", certs).want(t, 0, "wrote")
-	c := startCluster(t, settings{
-		postgresURL: newDatabase(t),
-		more:        fmt.Sprintf("write: {memory_bytes_max: 1GiB}\nbackup: {to: %q}\nsecurity: {certs: %q, peer_tls: require}\n", t.TempDir(), certs),
+	certs := harness.MakeCerts(t)
+	harness.Command(t, "cert", "node", "n2", "n2", "--lifetime", "1h", "--certs", certs).Want(t, 0, "wrote")
+	c := harness.StartCluster(t, harness.Settings{
+		PostgresURL: postgres.NewDatabase(t),
+		More:        fmt.Sprintf("write: {memory_bytes_max: 1GiB}\nbackup: {to: %q}\nsecurity: {certs: %q, peer_tls: require}\n", t.TempDir(), certs),
 	})
-	startLoad(t, bases(c.nodes), lightLoad(t))
-	rules, address, log := readText(t, "../deploy/alerts.yml"), loopback(freePorts(t, 1)), filepath.Join(t.ArtifactDir(), "prometheus.log")
+	workload.Start(t, harness.Bases(c.Nodes), workload.Light(t))
+	rules, address, log := harness.ReadText(t, "../deploy/alerts.yml"), harness.Loopback(harness.FreePorts(t, 1)), filepath.Join(t.ArtifactDir(), "prometheus.log")
 	config := fmt.Sprintf("global: {evaluation_interval: 1s}\nrule_files: [%q]\nscrape_configs: [{job_name: headcount, scrape_interval: 1s, static_configs: [{targets: [%q, %q, %q]}]}]",
-		writeInput(t, "alerts.yml", rules), c.nodes[0].http, c.nodes[1].http, c.nodes[2].http)
-	defer startProgram(t, installed(t, "prometheus"), "prometheus", log, log,
-		"--config.file", writeInput(t, "prometheus.yml", config), "--web.listen-address", address, "--storage.tsdb.path", t.TempDir()).kill()
+		harness.WriteInput(t, "alerts.yml", rules), c.Nodes[0].HTTP, c.Nodes[1].HTTP, c.Nodes[2].HTTP)
+	defer harness.StartProgram(t, harness.Installed(t, "prometheus"), "prometheus", log, log,
+		"--config.file", harness.WriteInput(t, "prometheus.yml", config), "--web.listen-address", address, "--storage.tsdb.path", t.TempDir()).Kill()
 
 	var dashboard struct {
 		Panels []struct{ Targets []struct{ Expr string } }
 	}
-	if err := json.Unmarshal([]byte(readText(t, "../deploy/grafana.json")), &dashboard); err != nil || len(dashboard.Panels) == 0 {
+	if err := json.Unmarshal([]byte(harness.ReadText(t, "../deploy/grafana.json")), &dashboard); err != nil || len(dashboard.Panels) == 0 {
 		t.Fatal(err)
 	}
 	queries := regexp.MustCompile(`headcount_\w+`).FindAllString(rules, -1)
@@ -55,18 +58,18 @@ func TestPrometheus(t *testing.T) {
 		}
 	}
 	for _, query := range queries {
-		eventually(t, time.Minute, query, func() error { // NaN is not above anything
-			return wantReply("GET", "http://"+address+"/api/v1/query?query="+url.QueryEscape("("+query+") > -Inf"), "", 200, `"value"`)
+		harness.Eventually(t, time.Minute, query, func() error { // NaN is not above anything
+			return harness.WantReply("GET", "http://"+address+"/api/v1/query?query="+url.QueryEscape("("+query+") > -Inf"), "", 200, `"value"`)
 		})
 	}
 	awaitAlerts := func(want string) {
-		eventually(t, time.Minute, "the alerts", func() error {
+		harness.Eventually(t, time.Minute, "the alerts", func() error {
 			var reply struct {
 				Data struct {
 					Alerts []struct{ Labels, Annotations map[string]string } // pending or firing
 				}
 			}
-			err, got := get(t.Context(), "http://"+address+"/api/v1/alerts", &reply), ""
+			err, got := harness.Get(t.Context(), "http://"+address+"/api/v1/alerts", &reply), ""
 			for _, alert := range reply.Data.Alerts {
 				if code := alert.Labels["code"]; code == "" || code == "certificate-expiring" { // the machine may be slow or full
 					got += fmt.Sprintln(alert.Labels["severity"], alert.Annotations["summary"], alert.Annotations["runbook"])
@@ -78,14 +81,14 @@ func TestPrometheus(t *testing.T) {
 			return err
 		})
 	}
-	c.awaitFinding(finding.CertificateOld, "n2")
+	c.AwaitFinding(finding.CertificateOld, "n2")
 	awaitAlerts("warning certificate-expiring on node n2 docs/MONITORING.md#certificate-expiring\n")
-	runTool(t, "cert", "node", "n2", "n2", "--certs", certs).want(t, 0, "wrote")
+	harness.Command(t, "cert", "node", "n2", "n2", "--certs", certs).Want(t, 0, "wrote")
 	awaitAlerts("")
 
-	got, err := send(t.Context(), request{method: "GET", url: c.leaderOf(0).base + "/metrics"})
+	got, err := harness.Send(t.Context(), harness.Request{Method: "GET", URL: c.LeaderOf(0).Base + "/metrics"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	promtool(t, got.body, "check", "metrics")
+	promtool(t, got.Body, "check", "metrics")
 }

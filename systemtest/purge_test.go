@@ -14,17 +14,20 @@ import (
 
 	"headcount/internal/finding"
 	"headcount/internal/testenv"
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
+	"headcount/systemtest/internal/workload"
 )
 
 const purgeWithin = 10 * time.Second
 
 // tracesOf lists the nodes' files and logs that have an ID, deleted ones that are open too, and a new backup if it does.
-func tracesOf(t *testing.T, id string, nodes ...*node) (traces []string) {
+func tracesOf(t *testing.T, id string, nodes ...*harness.Node) (traces []string) {
 	t.Helper()
 	for _, n := range nodes {
-		traces = append(traces, testenv.FilesWith(t, n.data, id)...)
-		traces = append(traces, testenv.OpenFilesWith(n.process.cmd.Process.Pid, n.data, id)...)
-		traces = append(traces, testenv.FilesWith(t, n.log, id)...)
+		traces = append(traces, testenv.FilesWith(t, n.Data, id)...)
+		traces = append(traces, testenv.OpenFilesWith(n.Process.PID(), n.Data, id)...)
+		traces = append(traces, testenv.FilesWith(t, n.Log, id)...)
 	}
 	if isInBackup(t, id, nodes[0]) {
 		traces = append(traces, "a new backup")
@@ -32,22 +35,22 @@ func tracesOf(t *testing.T, id string, nodes ...*node) (traces []string) {
 	return traces
 }
 
-func isInBackup(t *testing.T, id string, n *node) bool {
+func isInBackup(t *testing.T, id string, n *harness.Node) bool {
 	t.Helper()
-	backup := runTool(t, "backup", "--url", n.base, "--to", "-")
-	backup.want(t, 0, "")
+	backup := harness.Command(t, "backup", "--url", n.Base, "--to", "-")
+	backup.Want(t, 0, "")
 	decoder, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1)) // fails for a bad option only
 	defer decoder.Close()
-	content, err := decoder.DecodeAll([]byte(backup.stdout), nil)
+	content, err := decoder.DecodeAll([]byte(backup.Stdout), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return bytes.Contains(content, []byte(id))
 }
 
-func waitOutOfBackups(t *testing.T, id string, n *node) {
+func waitOutOfBackups(t *testing.T, id string, n *harness.Node) {
 	t.Helper()
-	eventually(t, 30*time.Second, "the window to be trimmed", func() error {
+	harness.Eventually(t, 30*time.Second, "the window to be trimmed", func() error {
 		if isInBackup(t, id, n) {
 			time.Sleep(time.Second)
 			return fmt.Errorf("a new backup has %s", id)
@@ -57,10 +60,10 @@ func waitOutOfBackups(t *testing.T, id string, n *node) {
 }
 
 // wantNoTraces looks at a deadline. A machine that is busy with other tests gets as much time again, and the log says so.
-func wantNoTraces(t *testing.T, deadline time.Time, id string, nodes ...*node) {
+func wantNoTraces(t *testing.T, deadline time.Time, id string, nodes ...*harness.Node) {
 	t.Helper()
 	time.Sleep(time.Until(deadline))
-	eventually(t, purgeWithin, "the purge", func() error {
+	harness.Eventually(t, purgeWithin, "the purge", func() error {
 		if traces := tracesOf(t, id, nodes...); len(traces) > 0 {
 			t.Logf("LATE: %v after the deadline, %s is in %v", time.Since(deadline).Round(time.Second), id, traces)
 			return fmt.Errorf("%s is in %v", id, traces)
@@ -74,38 +77,38 @@ func wantNoTraces(t *testing.T, deadline time.Time, id string, nodes ...*node) {
 func TestErasedUserLeavesAllFiles(t *testing.T) {
 	for _, store := range []string{"wal", "bolt"} {
 		t.Run(store, func(t *testing.T) {
-			parallelLight(t)
+			harness.ParallelLight(t)
 			const id = "forget-me@example.com"
-			database, want := newDatabase(t), model{}
-			c := startCluster(t, settings{shards: 1, postgresURL: database, raft: map[string]string{"log_store": store}})
-			up, down, base := c.nodes[:2], c.nodes[2], c.nodes[0].base
-			runTool(t, "put", id, "vip", "--url", base).want(t, 0, "created")
-			writeMany(t, up[0], "stays", 5000, want)
-			runTool(t, "split", "4", "--url", base).want(t, 0, "4 shards")
-			runTool(t, "put", id, "sports", "--url", base).want(t, 0, "created")
-			verifySettled(t, c.nodes, true)
-			c.kill(down)
-			runTool(t, "rm", id, "--suppress", "30d", "--url", base).want(t, 0, "erased")
-			verifySettled(t, up, true)
+			database, want := postgres.NewDatabase(t), workload.Model{}
+			c := harness.StartCluster(t, harness.Settings{Shards: 1, PostgresURL: database, Raft: map[string]string{"log_store": store}})
+			up, down, base := c.Nodes[:2], c.Nodes[2], c.Nodes[0].Base
+			harness.Command(t, "put", id, "vip", "--url", base).Want(t, 0, "created")
+			workload.WriteMany(t, up[0], "stays", 5000, want)
+			harness.Command(t, "split", "4", "--url", base).Want(t, 0, "4 shards")
+			harness.Command(t, "put", id, "sports", "--url", base).Want(t, 0, "created")
+			workload.VerifySettled(t, c.Nodes, true)
+			c.Kill(down)
+			harness.Command(t, "rm", id, "--suppress", "30d", "--url", base).Want(t, 0, "erased")
+			workload.VerifySettled(t, up, true)
 			traces := strings.Join(tracesOf(t, id, up...), " ")
 			if !strings.Contains(traces, "a new backup") || !strings.Contains(traces, "snapshots") || store == "wal" && !strings.Contains(traces, "journal") {
 				t.Fatalf("before the purge, the ID is only in %s", traces)
 			}
 
 			deadline := time.Now().Add(purgeWithin)
-			runTool(t, "set", "cluster.purge_within", purgeWithin.String(), "--url", base).want(t, 0, "set")
+			harness.Command(t, "set", "cluster.purge_within", purgeWithin.String(), "--url", base).Want(t, 0, "set")
 			wantNoTraces(t, deadline, id, up...)
 
-			c.start(down)
-			c.waitReady(down)
+			c.Start(down)
+			c.WaitReady(down)
 			wantNoTraces(t, time.Now().Add(purgeWithin), id, down)
 
 			// With the setting in force from the start. A write that is refused has the ID too.
-			runTool(t, "put", id, "vip", "--url", base).want(t, 0, "suppressed")
-			runTool(t, "put", "too-"+id, "vip", "--url", base).want(t, 0, "created")
-			runTool(t, "rm", "too-"+id, "--url", base).want(t, 0, "erased")
-			wantNoTraces(t, time.Now().Add(purgeWithin), id, c.nodes...)
-			verify(t, c.nodes, want, 60, database)
+			harness.Command(t, "put", id, "vip", "--url", base).Want(t, 0, "suppressed")
+			harness.Command(t, "put", "too-"+id, "vip", "--url", base).Want(t, 0, "created")
+			harness.Command(t, "rm", "too-"+id, "--url", base).Want(t, 0, "erased")
+			wantNoTraces(t, time.Now().Add(purgeWithin), id, c.Nodes...)
+			workload.Verify(t, c.Nodes, want, 60, database)
 		})
 	}
 }
@@ -114,23 +117,23 @@ func TestErasedUserLeavesAllFiles(t *testing.T) {
 func TestPurgesUnderLoadLoseNothing(t *testing.T) {
 	for _, store := range []string{"wal", "bolt"} {
 		t.Run(store, func(t *testing.T) {
-			parallelHeavy(t)
-			database := newDatabase(t)
-			c := startCluster(t, settings{
-				shards: 4, postgresURL: database, cluster: map[string]string{"purge_within": "10s"}, raft: map[string]string{"log_store": store},
+			harness.ParallelHeavy(t)
+			database := postgres.NewDatabase(t)
+			c := harness.StartCluster(t, harness.Settings{
+				Shards: 4, PostgresURL: database, Cluster: map[string]string{"purge_within": "10s"}, Raft: map[string]string{"log_store": store},
 			})
-			load := startLoad(t, bases(c.nodes), loadOptions{writers: 8, writes: 10_000, perSecond: 500, bucketSeconds: 60, seed: 1})
-			for i, n := range c.nodes {
-				load.reach(load.share(30 + 20*i))
-				c.kill(n)
-				load.reach(load.share(40 + 20*i))
-				c.start(n)
-				c.waitReady(n)
+			load := workload.Start(t, harness.Bases(c.Nodes), workload.Options{Writers: 8, Writes: 10_000, PerSecond: 500, BucketSeconds: 60, Seed: 1})
+			for i, n := range c.Nodes {
+				load.Reach(load.Share(30 + 20*i))
+				c.Kill(n)
+				load.Reach(load.Share(40 + 20*i))
+				c.Start(n)
+				c.WaitReady(n)
 			}
-			verify(t, c.nodes, load.finish().model, 60, database)
-			for _, n := range c.nodes {
-				if len(testenv.FilesWith(t, n.log, "files purged")) == 0 {
-					t.Errorf("%s has not purged", n.id)
+			workload.Verify(t, c.Nodes, load.Finish().Model, 60, database)
+			for _, n := range c.Nodes {
+				if len(testenv.FilesWith(t, n.Log, "files purged")) == 0 {
+					t.Errorf("%s has not purged", n.ID)
 				}
 			}
 		})
@@ -140,40 +143,40 @@ func TestPurgesUnderLoadLoseNothing(t *testing.T) {
 // postgres.window_max holds although nothing is written, but an outage of PostgreSQL does not count. What was set aside is
 // named when it is overdue, and stays.
 func TestQuietClusterKeepsItsWindowShort(t *testing.T) {
-	parallelLight(t)
+	harness.ParallelLight(t)
 	const early, id = "early@example.com", "quiet@example.com"
-	database := newDatabase(t)
-	c := newCluster(t, 1, settings{shards: 1, postgresURL: database})
-	n := c.nodes[0]
-	c.start(n)
-	c.waitReady(n)
+	database := postgres.NewDatabase(t)
+	c := harness.NewCluster(t, 1, harness.Settings{Shards: 1, PostgresURL: database})
+	n := c.Nodes[0]
+	c.Start(n)
+	c.WaitReady(n)
 	const outage, repair = `alter table headcount_cursor rename column index to unreadable`, `alter table headcount_cursor rename column unreadable to index`
 
 	// When the outage begins, one write is older than age and the other younger. That the first goes shows a trim.
-	runTool(t, "put", early, "vip", "--url", n.base).want(t, 0, "created")
+	harness.Command(t, "put", early, "vip", "--url", n.Base).Want(t, 0, "created")
 	first, written, age := time.Now(), time.Time{}, 2*time.Second
 	for {
 		time.Sleep(time.Until(first.Add(age + 2*time.Second)))
 		written = time.Now()
-		runTool(t, "put", id, "vip", "--url", n.base).want(t, 0, "")
-		verifySettled(t, c.nodes, true)
-		execute(t, database, outage)
+		harness.Command(t, "put", id, "vip", "--url", n.Base).Want(t, 0, "")
+		workload.VerifySettled(t, c.Nodes, true)
+		postgres.Execute(t, database, outage)
 		if age = time.Since(written).Truncate(time.Second) + 2*time.Second; written.Sub(first) >= age+time.Second {
 			break
 		}
-		execute(t, database, repair) // the machine was too slow
+		postgres.Execute(t, database, repair) // the machine was too slow
 	}
-	waitSaying(t, "does NOT take the outbox", "status", "--url", n.base)
+	harness.WaitSaying(t, "does NOT take the outbox", "status", "--url", n.Base)
 	time.Sleep(time.Until(written.Add(2 * age))) // both are too old now, if the outage counts
-	runTool(t, "set", "postgres.window_max", age.String(), "--url", n.base).want(t, 0, "set")
+	harness.Command(t, "set", "postgres.window_max", age.String(), "--url", n.Base).Want(t, 0, "set")
 	if waitOutOfBackups(t, early, n); !isInBackup(t, id, n) {
 		t.Error("the outage has shortened the window")
 	}
-	execute(t, database, repair)
+	postgres.Execute(t, database, repair)
 	waitOutOfBackups(t, id, n)
 
 	setAside := func(name string, written time.Time) string {
-		dir := filepath.Join(n.data, "groups", name)
+		dir := filepath.Join(n.Data, "groups", name)
 		file := filepath.Join(dir, "log.db")
 		if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(file, []byte(id), 0o600), os.Chtimes(file, written, written)); err != nil {
 			t.Fatal(err)
@@ -182,21 +185,21 @@ func TestQuietClusterKeepsItsWindowShort(t *testing.T) {
 	}
 	// The scan that names the second has seen the first.
 	aside, overdue := setAside("damaged-shard-0", time.Now()), setAside("damaged-shard-1", time.Now().AddDate(0, -1, 0))
-	waitSaying(t, overdue+" was set aside", "status", "--url", n.base)
+	harness.WaitSaying(t, overdue+" was set aside", "status", "--url", n.Base)
 	if err := os.RemoveAll(overdue); err != nil {
 		t.Fatal(err)
 	}
-	if got := runTool(t, "status", "--url", n.base); strings.Contains(got.stdout, aside) {
-		t.Errorf("it is named before it is overdue:\n%s", got.stdout)
+	if got := harness.Command(t, "status", "--url", n.Base); strings.Contains(got.Stdout, aside) {
+		t.Errorf("it is named before it is overdue:\n%s", got.Stdout)
 	}
-	runTool(t, "set", "cluster.purge_within", "10s", "--url", n.base).want(t, 0, "set")
-	waitSaying(t, aside+" was set aside", "status", "--url", n.base)
+	harness.Command(t, "set", "cluster.purge_within", "10s", "--url", n.Base).Want(t, 0, "set")
+	harness.WaitSaying(t, aside+" was set aside", "status", "--url", n.Base)
 	if len(testenv.FilesWith(t, aside, id)) == 0 {
 		t.Error("it was deleted")
 	}
-	c.awaitFinding(finding.DataSetAside, n.id)
+	c.AwaitFinding(finding.DataSetAside, n.ID)
 	if err := os.RemoveAll(aside); err != nil {
 		t.Fatal(err)
 	}
-	c.awaitNoFinding(finding.DataSetAside)
+	c.AwaitNoFinding(finding.DataSetAside)
 }

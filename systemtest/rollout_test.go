@@ -4,6 +4,9 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/workload"
 )
 
 // releasedWithPlacement is the first released version whose shards move and split.
@@ -12,33 +15,33 @@ const releasedWithPlacement = "9df4fd8"
 // A cluster with a placement is upgraded as the manual says, under load, and splits while its versions differ.
 func TestRolloutWaitsForFullStrength(t *testing.T) {
 	old := filepath.Join(t.TempDir(), "headcount")
-	buildIn(t, sourceOf(t, releasedWithPlacement), old)
-	parallelLight(t)
-	c := newCluster(t, 4, settings{shards: 2, raft: map[string]string{"snapshot_bytes": "256KiB", "trailing_bytes": "64KiB"}})
-	for _, n := range c.nodes {
-		n.program = old
+	harness.BuildIn(t, harness.SourceOf(t, releasedWithPlacement), old)
+	harness.ParallelLight(t)
+	c := harness.NewCluster(t, 4, harness.Settings{Shards: 2, Raft: map[string]string{"snapshot_bytes": "256KiB", "trailing_bytes": "64KiB"}})
+	for _, n := range c.Nodes {
+		n.Program = old
 	}
-	c.startAll()
-	waitPlaced(t, c.nodes, 2)
-	load := startLoad(t, bases(c.nodes), loadOptions{writers: 8, writes: 2000, perSecond: 1000, bucketSeconds: 60, seed: 1})
-	first := c.nodes[0]
-	for i, n := range c.nodes {
-		if err := n.stop(); err != nil {
+	c.StartAll()
+	harness.WaitPlaced(t, c.Nodes, 2)
+	load := workload.Start(t, harness.Bases(c.Nodes), workload.Options{Writers: 8, Writes: 2000, PerSecond: 1000, BucketSeconds: 60, Seed: 1})
+	first := c.Nodes[0]
+	for i, n := range c.Nodes {
+		if err := n.Stop(); err != nil {
 			t.Fatal(err)
 		}
 		if n != first {
-			waitSaying(t, "node "+n.id+" does not answer", "healthcheck", first.base+"/readyz/full")
-			c.waitReady(first)
+			harness.WaitSaying(t, "node "+n.ID+" does not answer", "healthcheck", first.Base+"/readyz/full")
+			c.WaitReady(first)
 		}
-		n.program = headcountPath
-		c.start(n)
-		runTool(t, "healthcheck", "--wait", "1m", n.base+"/readyz/full").want(t, 0, "ok")
+		n.Program = harness.Program
+		c.Start(n)
+		harness.Command(t, "healthcheck", "--wait", "1m", n.Base+"/readyz/full").Want(t, 0, "ok")
 		if i == 1 {
 			beginSplit(t, first, 4)
-			waitPlaced(t, c.nodes, 4)
+			harness.WaitPlaced(t, c.Nodes, 4)
 		}
 	}
-	result := load.finish()
-	result.mustNotWait(t, 10*time.Second)
-	verify(t, c.nodes, result.model, 60, "")
+	result := load.Finish()
+	result.MustNotWait(t, 10*time.Second)
+	workload.Verify(t, c.Nodes, result.Model, 60, "")
 }

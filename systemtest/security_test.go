@@ -4,129 +4,86 @@ import (
 	"bufio"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"io"
 	"log"
 	"net"
 	"net/http"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
+
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/workload"
 )
-
-func readText(t testing.TB, path ...string) string {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join(path...))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
-}
-
-func writeText(t testing.TB, text string, path ...string) {
-	t.Helper()
-	if err := os.WriteFile(filepath.Join(path...), []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// makeCerts returns a directory with an authority, the nodes n1 to n3 and stranger, and the client app.
-func makeCerts(t *testing.T) (dir string) {
-	dir = t.TempDir()
-	for _, command := range []string{"ca", "node n1 n1", "node n2 n2", "node n3 n3", "node stranger stranger", "client app"} {
-		runTool(t, append(strings.Fields("cert "+command), "--certs", dir)...).want(t, 0, "wrote")
-	}
-	return dir
-}
-
-// waitLogged does something, and waits until each node has logged these words once more.
-func waitLogged(t *testing.T, nodes []*node, words string, do func()) {
-	t.Helper()
-	before := map[*node]int{}
-	for _, n := range nodes {
-		before[n] = strings.Count(readText(t, n.log), words)
-	}
-	do()
-	for _, n := range nodes {
-		eventually(t, 20*time.Second, n.id+" logging "+words, func() error {
-			if strings.Count(readText(t, n.log), words) == before[n] {
-				return errors.New("it has not")
-			}
-			return nil
-		})
-	}
-}
 
 const filesRead = "action=reload complete=true"
 
 // A cluster goes from plain text to TLS, and then to another authority and other keys, under load and without
 // a restart. Afterwards nobody else gets in.
 func TestSecuringARunningCluster(t *testing.T) {
-	parallelLight(t)
-	c, wire := newCluster(t, 3, settings{}), new(wiretap)
-	for _, n := range c.nodes {
-		wire.tap(t, n)
+	harness.ParallelLight(t)
+	c, wire := harness.NewCluster(t, 3, harness.Settings{}), new(harness.Wiretap)
+	for _, n := range c.Nodes {
+		wire.Tap(t, n)
 	}
-	c.startAll()
-	c.waitReady(c.nodes...)
-	load := startLoad(t, bases(c.nodes), loadOptions{writers: 6, writes: 1000, perSecond: 5000, bucketSeconds: 60, seed: 1})
-	load.reach(500)
+	c.StartAll()
+	c.WaitReady(c.Nodes...)
+	load := workload.Start(t, harness.Bases(c.Nodes), workload.Options{Writers: 6, Writes: 1000, PerSecond: 5000, BucketSeconds: 60, Seed: 1})
+	load.Reach(500)
 	isReadable := regexp.MustCompile(`w\d-u\d\d|news/eu`).MatchString
-	if !isReadable(wire.take()) {
+	if !isReadable(wire.Take()) {
 		t.Fatal("the proxy sees no names in plain text either")
 	}
 
-	certs, old, fresh := t.TempDir(), makeCerts(t), makeCerts(t)
+	certs, old, fresh := t.TempDir(), harness.MakeCerts(t), harness.MakeCerts(t)
 	install := func(names string, from ...string) {
 		for name := range strings.FieldsSeq(names) {
 			text := ""
 			for _, dir := range from {
-				text += readText(t, dir, name)
+				text += harness.ReadText(t, dir, name)
 			}
-			writeText(t, text, certs, name)
+			harness.WriteText(t, text, certs, name)
 		}
 	}
 	const shared, own = "ca.crt gossip.keys", "node-n1.crt node-n1.key node-n2.crt node-n2.key node-n3.crt node-n3.key"
 	install(shared+" "+own, old)
 	for _, mode := range []string{"accept", "dial", "require"} {
-		c.settings.more = fmt.Sprintf("security: {certs: %q, peer_tls: %s}\n", certs, mode)
-		waitLogged(t, c.nodes, filesRead, func() { c.writeFile(c.nodes) })
+		c.Settings.More = fmt.Sprintf("security: {certs: %q, peer_tls: %s}\n", certs, mode)
+		harness.WaitLogged(t, c.Nodes, filesRead, func() { c.WriteFile(c.Nodes) })
 	}
-	load.reach(load.acked.Load() + 500)
-	wire.take()
-	waitLogged(t, c.nodes, filesRead, func() { install(shared, old, fresh) })
-	waitLogged(t, c.nodes, filesRead, func() { install(shared, fresh, old); install(own, fresh) })
-	waitLogged(t, c.nodes, filesRead, func() { install(shared, fresh) })
+	load.Reach(load.Acknowledged() + 500)
+	wire.Take()
+	harness.WaitLogged(t, c.Nodes, filesRead, func() { install(shared, old, fresh) })
+	harness.WaitLogged(t, c.Nodes, filesRead, func() { install(shared, fresh, old); install(own, fresh) })
+	harness.WaitLogged(t, c.Nodes, filesRead, func() { install(shared, fresh) })
 
 	testStrangersAreRefused(t, c, old, fresh)
-	result := load.finish()
-	if result.unknowns > 0 {
-		t.Errorf("%d writes had an unknown outcome", result.unknowns)
+	result := load.Finish()
+	if result.Unknowns > 0 {
+		t.Errorf("%d writes had an unknown outcome", result.Unknowns)
 	}
-	verify(t, c.nodes, result.model, 60, "")
-	if seen := wire.take(); len(seen) < 100_000 || isReadable(seen) {
+	workload.Verify(t, c.Nodes, result.Model, 60, "")
+	if seen := wire.Take(); len(seen) < 100_000 || isReadable(seen) {
 		t.Errorf("the proxy has seen %d bytes, with names: %v", len(seen), isReadable(seen))
 	}
-	runTool(t, "status", "--url", c.nodes[0].base).want(t, 0, "n3: peer_tls is require; its certificate expires in 729 days")
+	harness.Command(t, "status", "--url", c.Nodes[0].Base).Want(t, 0, "n3: peer_tls is require; its certificate expires in 729 days")
 
 	// A node with the old key for gossip, and one with another's certificate.
-	n := c.nodes[2]
-	c.kill(n)
-	writeText(t, readText(t, old, "gossip.keys"), fresh, "gossip.keys")
-	serve := []string{"serve", "--node", n.id, "--config", writeInput(t, "cluster.yml", strings.ReplaceAll(readText(t, c.writeFile(c.nodes)), certs, fresh))}
-	waitLogged(t, c.nodes[:2], "refused gossip", func() { n.process = startProcess(t, n.id, n.log, n.log, serve...) })
-	c.waitReady(c.nodes...)
-	c.kill(n)
-	writeText(t, readText(t, fresh, "node-n2.crt"), fresh, "node-n3.crt")
-	writeText(t, readText(t, fresh, "node-n2.key"), fresh, "node-n3.key")
-	runTool(t, serve...).want(t, 1, "of node n2, not n3")
-	waitLogged(t, c.nodes[:2], "of node n2, not n3", func() {
-		ln, err := tls.Listen("tcp", strings.Replace(n.peer, "127.0.0.2", n.listen, 1), showing(t, fresh, "node-n2"))
+	n := c.Nodes[2]
+	c.Kill(n)
+	harness.WriteText(t, harness.ReadText(t, old, "gossip.keys"), fresh, "gossip.keys")
+	serve := []string{"serve", "--node", n.ID, "--config", harness.WriteInput(t, "cluster.yml", strings.ReplaceAll(harness.ReadText(t, c.WriteFile(c.Nodes)), certs, fresh))}
+	harness.WaitLogged(t, c.Nodes[:2], "refused gossip", func() { n.Process = harness.StartProcess(t, n.ID, n.Log, n.Log, serve...) })
+	c.WaitReady(c.Nodes...)
+	c.Kill(n)
+	harness.WriteText(t, harness.ReadText(t, fresh, "node-n2.crt"), fresh, "node-n3.crt")
+	harness.WriteText(t, harness.ReadText(t, fresh, "node-n2.key"), fresh, "node-n3.key")
+	harness.Command(t, serve...).Want(t, 1, "of node n2, not n3")
+	harness.WaitLogged(t, c.Nodes[:2], "of node n2, not n3", func() {
+		ln, err := tls.Listen("tcp", strings.Replace(n.Peer, "127.0.0.2", n.Listen, 1), showing(t, fresh, "node-n2"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -134,14 +91,14 @@ func TestSecuringARunningCluster(t *testing.T) {
 		t.Cleanup(func() { impostor.Close() })
 		go impostor.Serve(ln)
 	})
-	writeMany(t, c.nodes[0], "after", 10, model{})
+	workload.WriteMany(t, c.Nodes[0], "after", 10, workload.Model{})
 }
 
 // showing returns TLS that trusts the authority of a directory, with one of its certificates or none.
 func showing(t *testing.T, dir, name string) *tls.Config {
 	t.Helper()
 	config := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "localhost"}
-	config.RootCAs.AppendCertsFromPEM([]byte(readText(t, dir, "ca.crt")))
+	config.RootCAs.AppendCertsFromPEM([]byte(harness.ReadText(t, dir, "ca.crt")))
 	if name != "" {
 		pair, err := tls.LoadX509KeyPair(filepath.Join(dir, name+".crt"), filepath.Join(dir, name+".key"))
 		if err != nil {
@@ -152,9 +109,9 @@ func showing(t *testing.T, dir, name string) *tls.Config {
 	return config
 }
 
-func testStrangersAreRefused(t *testing.T, c *cluster, foreign, certs string) {
+func testStrangersAreRefused(t *testing.T, c *harness.Cluster, foreign, certs string) {
 	accepted := func(config *tls.Config) bool {
-		conn, err := net.Dial("tcp", c.nodes[0].peer)
+		conn, err := net.Dial("tcp", c.Nodes[0].Peer)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -177,7 +134,7 @@ func testStrangersAreRefused(t *testing.T, c *cluster, foreign, certs string) {
 		"is not a node's":              showing(t, certs, "client-app"),
 		"is of node stranger":          showing(t, certs, "node-stranger"),
 	} {
-		waitLogged(t, c.nodes[:1], words, func() {
+		harness.WaitLogged(t, c.Nodes[:1], words, func() {
 			if accepted(config) {
 				t.Errorf("accepted, want %q", words)
 			}
@@ -186,43 +143,43 @@ func testStrangersAreRefused(t *testing.T, c *cluster, foreign, certs string) {
 }
 
 func TestClientsOfASecuredNode(t *testing.T) {
-	parallelLight(t)
-	c, certs := newCluster(t, 1, settings{}), makeCerts(t)
-	n, tokens := c.nodes[0], filepath.Join(certs, "tokens.yml")
-	c.startAll()
-	c.waitReady(n)
-	token := strings.TrimSpace(runTool(t, "token", "new", "--role", "read,write", "--prefix", "ads-", "--add-to", tokens).stdout)
+	harness.ParallelLight(t)
+	c, certs := harness.NewCluster(t, 1, harness.Settings{}), harness.MakeCerts(t)
+	n, tokens := c.Nodes[0], filepath.Join(certs, "tokens.yml")
+	c.StartAll()
+	c.WaitReady(n)
+	token := strings.TrimSpace(harness.Command(t, "token", "new", "--role", "read,write", "--prefix", "ads-", "--add-to", tokens).Stdout)
 	configure := func(mode, logged string) {
-		c.settings.more = fmt.Sprintf("http: {tls: %s}\nsecurity: {certs: %q, tokens_file: %q}\n", mode, certs, tokens)
-		waitLogged(t, c.nodes, logged, func() { c.writeFile(c.nodes) })
+		c.Settings.More = fmt.Sprintf("http: {tls: %s}\nsecurity: {certs: %q, tokens_file: %q}\n", mode, certs, tokens)
+		harness.WaitLogged(t, c.Nodes, logged, func() { c.WriteFile(c.Nodes) })
 	}
-	as := func(token string, args ...string) tool {
-		return runToolWith(t, []string{"HEADCOUNT_URL=https://" + n.http, "HEADCOUNT_CA=" + certs + "/ca.crt", "HEADCOUNT_TOKEN=" + token}, args...)
+	as := func(token string, args ...string) harness.Result {
+		return harness.CommandWith(t, []string{"HEADCOUNT_URL=https://" + n.HTTP, "HEADCOUNT_CA=" + certs + "/ca.crt", "HEADCOUNT_TOKEN=" + token}, args...)
 	}
 
 	configure("accept", filesRead)
-	as(token, "put", "u1", "ads-1", "--url", n.base).want(t, 0, "created")
-	as(token, "import", "--replace", "--segment", "ads-1", "--expires-in", "1d", writeList(t, "u%d", 20_000)).want(t, 0, "replaced")
-	as(token, "put", "u1", "news").want(t, 1, "not applied")
-	as("", "count").want(t, 1, "HEADCOUNT_TOKEN")
-	as(token, "count", "--ca", "").want(t, 1, "unknown authority")
+	as(token, "put", "u1", "ads-1", "--url", n.Base).Want(t, 0, "created")
+	as(token, "import", "--replace", "--segment", "ads-1", "--expires-in", "1d", writeList(t, "u%d", 20_000)).Want(t, 0, "replaced")
+	as(token, "put", "u1", "news").Want(t, 1, "not applied")
+	as("", "count").Want(t, 1, "HEADCOUNT_TOKEN")
+	as(token, "count", "--ca", "").Want(t, 1, "unknown authority")
 
 	configure("mutual", filesRead)
 	configure("off", "takes a restart")
-	as(token, "count", "--url", n.base).want(t, 1, "use https://")
-	as(token, "count").want(t, 1, "client certificate")
-	as(token, "count", "ads-1", "--cert", certs+"/client-app.crt").want(t, 0, "20000")
-	as("", "healthcheck", "https://"+n.http+"/readyz").want(t, 0, "ok")
+	as(token, "count", "--url", n.Base).Want(t, 1, "use https://")
+	as(token, "count").Want(t, 1, "client certificate")
+	as(token, "count", "ads-1", "--cert", certs+"/client-app.crt").Want(t, 0, "20000")
+	as("", "healthcheck", "https://"+n.HTTP+"/readyz").Want(t, 0, "ok")
 
-	writeText(t, "# the last one is revoked\n", tokens)
-	runTool(t, "cert", "node", "n1", "renewed.example", "--certs", certs).want(t, 0, "wrote")
+	harness.WriteText(t, "# the last one is revoked\n", tokens)
+	harness.Command(t, "cert", "node", "n1", "renewed.example", "--certs", certs).Want(t, 0, "wrote")
 	configure("mutual", filesRead)
-	waitLogged(t, c.nodes, filesRead, func() { n.process.signal(syscall.SIGHUP) })
-	as(token, "count", "--cert", certs+"/client-app.crt").want(t, 1, "401")
+	harness.WaitLogged(t, c.Nodes, filesRead, func() { n.Process.Signal(syscall.SIGHUP) })
+	as(token, "count", "--cert", certs+"/client-app.crt").Want(t, 1, "401")
 	for version, accepted := range map[uint16]bool{tls.VersionTLS11: false, tls.VersionTLS12: true} {
 		config := showing(t, certs, "")
 		config.ServerName, config.MinVersion, config.MaxVersion = "renewed.example", version, version
-		conn, err := tls.Dial("tcp", n.http, config)
+		conn, err := tls.Dial("tcp", n.HTTP, config)
 		if err == nil {
 			conn.Close()
 		}
@@ -235,13 +192,13 @@ func TestClientsOfASecuredNode(t *testing.T) {
 	kept := &http.Client{Transport: &http.Transport{TLSClientConfig: showing(t, certs, "client-app")}}
 	ask := func(want int) {
 		t.Helper()
-		got, err := kept.Head("https://" + n.http + "/segments/count")
+		got, err := kept.Head("https://" + n.HTTP + "/segments/count")
 		if err != nil || got.StatusCode != want || got.Close != (want == 503) {
 			t.Fatalf("%v, %v, want %d", got, err, want)
 		}
 	}
 	ask(401)
-	certs = makeCerts(t)
+	certs = harness.MakeCerts(t)
 	configure("mutual", filesRead)
 	ask(503)
 }

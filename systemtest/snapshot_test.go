@@ -9,77 +9,81 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
+	"headcount/systemtest/internal/workload"
 )
 
 // A node that was away for longer than the others kept their logs catches up
 // through a snapshot, and holds the same state.
 func TestSnapshotRestore(t *testing.T) {
-	parallelHeavy(t)
-	database := newDatabase(t)
-	c := startCluster(t, settings{
-		postgresURL: database,
-		raft:        map[string]string{"snapshot_bytes": "64KiB", "trailing_bytes": "64KiB"},
-		logLevel:    "debug", // what Raft says of its snapshots
+	harness.ParallelHeavy(t)
+	database := postgres.NewDatabase(t)
+	c := harness.StartCluster(t, harness.Settings{
+		PostgresURL: database,
+		Raft:        map[string]string{"snapshot_bytes": "64KiB", "trailing_bytes": "64KiB"},
+		LogLevel:    "debug", // what Raft says of its snapshots
 	})
-	options := usualLoad(t)
-	options.writes = max(options.writes, 30_000) // fewer bytes would not push a log along
-	load := startLoad(t, bases(c.nodes), options)
+	options := workload.Usual(t)
+	options.Writes = max(options.Writes, 30_000) // fewer bytes would not push a log along
+	load := workload.Start(t, harness.Bases(c.Nodes), options)
 
-	load.reach(load.share(10))
-	away := c.nodes[2]
-	c.kill(away)
+	load.Reach(load.Share(10))
+	away := c.Nodes[2]
+	c.Kill(away)
 	// What was on its way to it then has been applied by the others after that much more.
-	load.reach(load.share(15))
-	reached := indexes(t, c.running()[0])
-	eventually(t, 2*time.Minute, "every log starting after the node that is away", func() error {
-		for _, n := range c.running() {
+	load.Reach(load.Share(15))
+	reached := indexes(t, c.Running()[0])
+	harness.Eventually(t, 2*time.Minute, "every log starting after the node that is away", func() error {
+		for _, n := range c.Running() {
 			for shard, index := range reached {
 				if first := firstKept(t, n, shard); first <= index {
-					return fmt.Errorf("%s keeps shard %d from index %d, and the node stopped at %d", n.id, shard, first, index)
+					return fmt.Errorf("%s keeps shard %d from index %d, and the node stopped at %d", n.ID, shard, first, index)
 				}
 			}
 		}
 		return nil
 	})
-	c.start(away)
-	c.waitReady(away)
+	c.Start(away)
+	c.WaitReady(away)
 
-	result := load.finish()
-	verify(t, c.nodes, result.model, 60, database)
+	result := load.Finish()
+	workload.Verify(t, c.Nodes, result.Model, 60, database)
 	wantInstalled(t, away, len(reached))
 
 	// And everything is in the nodes' own snapshots and logs too.
-	c.kill(c.nodes...)
-	c.startAll()
-	c.waitReady(c.nodes...)
-	verify(t, c.nodes, result.model, 60, database)
+	c.Kill(c.Nodes...)
+	c.StartAll()
+	c.WaitReady(c.Nodes...)
+	workload.Verify(t, c.Nodes, result.Model, 60, database)
 }
 
 // wantInstalled wants a node, which logs for debugging, to have got a snapshot of every
 // shard from another.
-func wantInstalled(t *testing.T, n *node, shards int) {
+func wantInstalled(t *testing.T, n *harness.Node, shards int) {
 	t.Helper()
-	log, err := os.ReadFile(n.log)
+	log, err := os.ReadFile(n.Log)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if installed := strings.Count(strings.ToLower(string(log)), "installed remote snapshot"); installed < shards {
-		t.Errorf("%s installed %d snapshots for %d shards", n.id, installed, shards)
+		t.Errorf("%s installed %d snapshots for %d shards", n.ID, installed, shards)
 	}
 }
 
 // indexes returns the index of each of a node's replicas.
-func indexes(t *testing.T, n *node) map[int]uint64 {
+func indexes(t *testing.T, n *harness.Node) map[int]uint64 {
 	t.Helper()
-	view, err := getCluster(context.Background(), n.base)
+	view, err := harness.GetCluster(context.Background(), n.Base)
 	if err != nil {
 		t.Fatal(err)
 	}
 	at := map[int]uint64{}
 	for i, shard := range view.Shards {
-		replica, ok := view.own(i)
+		replica, ok := view.Own(i)
 		if !ok {
-			t.Fatalf("%s lists no replica of its own of shard %d", n.id, shard.Shard)
+			t.Fatalf("%s lists no replica of its own of shard %d", n.ID, shard.Shard)
 		}
 		at[shard.Shard] = replica.Index
 	}
@@ -90,9 +94,9 @@ func indexes(t *testing.T, n *node) map[int]uint64 {
 var compacting = regexp.MustCompile(`raft\.shard-(\d+): compacting logs: from=\d+ to=(\d+)`)
 
 // firstKept returns the first index in a node's log of a shard, by its own account.
-func firstKept(t *testing.T, n *node, shard int) uint64 {
+func firstKept(t *testing.T, n *harness.Node, shard int) uint64 {
 	t.Helper()
-	log, err := os.ReadFile(n.log)
+	log, err := os.ReadFile(n.Log)
 	if err != nil {
 		t.Fatal(err)
 	}

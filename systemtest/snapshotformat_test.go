@@ -13,11 +13,14 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/workload"
 )
 
 // newestSnapshot returns the directory of a node's last finished snapshot of shard 0, and its index; "" if it has none.
-func newestSnapshot(n *node) (dir string, newest uint64) {
-	all, _ := filepath.Glob(filepath.Join(n.data, "groups", "shard-0", "snapshots", "*[0-9]")) // the pattern is valid
+func newestSnapshot(n *harness.Node) (dir string, newest uint64) {
+	all, _ := filepath.Glob(filepath.Join(n.Data, "groups", "shard-0", "snapshots", "*[0-9]")) // the pattern is valid
 	for _, path := range all {
 		var term, index uint64
 		if _, err := fmt.Sscanf(filepath.Base(path), "%d-%d-", &term, &index); err == nil && index > newest {
@@ -29,11 +32,11 @@ func newestSnapshot(n *node) (dir string, newest uint64) {
 
 // outrun writes until some nodes have taken two more snapshots, so that a replica which has not followed needs one. It
 // returns the formats of the last ones.
-func outrun(t *testing.T, write func(prefix string), nodes ...*node) (formats []byte) {
+func outrun(t *testing.T, write func(prefix string), nodes ...*harness.Node) (formats []byte) {
 	t.Helper()
 	for _, n := range slices.Concat(nodes, nodes) {
 		_, before := newestSnapshot(n)
-		eventually(t, time.Minute, "a snapshot on "+n.id, func() error {
+		harness.Eventually(t, time.Minute, "a snapshot on "+n.ID, func() error {
 			write(fmt.Sprint("outrun", time.Now().UnixNano()))
 			dir, index := newestSnapshot(n)
 			state, err := os.ReadFile(filepath.Join(dir, "state.bin"))
@@ -50,60 +53,60 @@ func outrun(t *testing.T, write func(prefix string), nodes ...*node) (formats []
 // Halfway through an upgrade under load, a replica heals from a snapshot of the other program, in each direction. Format
 // 9 is written only when the last node is upgraded.
 func TestUpgradeHealsInBothDirections(t *testing.T) {
-	old := releasedProgram(t, thirdRelease)
-	parallelHeavy(t)
-	c := startReleased(t, old, settings{shards: 1, logLevel: "debug"})
-	options, more := usualLoad(t), model{}
-	options.perSecond, options.writes = 500, 20_000
-	load := startLoad(t, bases(c.nodes), options)
-	restart := func(n *node, program string, damage func() error) {
+	old := harness.ReleasedProgram(t, thirdRelease)
+	harness.ParallelHeavy(t)
+	c := startReleased(t, old, harness.Settings{Shards: 1, LogLevel: "debug"})
+	options, more := workload.Usual(t), workload.Model{}
+	options.PerSecond, options.Writes = 500, 20_000
+	load := workload.Start(t, harness.Bases(c.Nodes), options)
+	restart := func(n *harness.Node, program string, damage func() error) {
 		t.Helper()
-		if err := errors.Join(n.stop(), damage()); err != nil {
+		if err := errors.Join(n.Stop(), damage()); err != nil {
 			t.Fatal(err)
 		}
-		n.program = program
-		c.start(n)
-		c.waitReady(n)
+		n.Program = program
+		c.Start(n)
+		c.WaitReady(n)
 	}
-	heal := func(n *node, wantLeaves bool) {
+	heal := func(n *harness.Node, wantLeaves bool) {
 		t.Helper()
-		others := slices.DeleteFunc(slices.Clone(c.nodes), func(other *node) bool { return other == n })
-		for _, format := range outrun(t, func(prefix string) { writeMany(t, n, prefix, 1000, more) }, others...) {
+		others := slices.DeleteFunc(slices.Clone(c.Nodes), func(other *harness.Node) bool { return other == n })
+		for _, format := range outrun(t, func(prefix string) { workload.WriteMany(t, n, prefix, 1000, more) }, others...) {
 			if (format == 9) != wantLeaves {
-				t.Fatalf("a snapshot for %s has format %d", n.id, format)
+				t.Fatalf("a snapshot for %s has format %d", n.ID, format)
 			}
 		}
-		restart(n, n.program, func() error {
-			return errors.Join(os.RemoveAll(filepath.Join(n.data, "groups", "shard-0")), os.Truncate(n.log, 0))
+		restart(n, n.Program, func() error {
+			return errors.Join(os.RemoveAll(filepath.Join(n.Data, "groups", "shard-0")), os.Truncate(n.Log, 0))
 		})
-		eventually(t, time.Minute, "a vote for "+n.id, func() error { return isVoter(t, n) })
+		harness.Eventually(t, time.Minute, "a vote for "+n.ID, func() error { return isVoter(t, n) })
 		wantInstalled(t, n, 1)
 	}
-	upgrade := func(n *node) { restart(n, headcountPath, func() error { return nil }) }
+	upgrade := func(n *harness.Node) { restart(n, harness.Program, func() error { return nil }) }
 
-	upgrade(c.nodes[0])
-	heal(c.nodes[0], false)
-	upgrade(c.nodes[1])
-	heal(c.nodes[2], false)
-	upgrade(c.nodes[2])
-	heal(c.nodes[1], true)
+	upgrade(c.Nodes[0])
+	heal(c.Nodes[0], false)
+	upgrade(c.Nodes[1])
+	heal(c.Nodes[2], false)
+	upgrade(c.Nodes[2])
+	heal(c.Nodes[1], true)
 
-	want := load.finish().model
+	want := load.Finish().Model
 	maps.Copy(want, more)
-	verify(t, c.nodes, want, 60, "")
-	c.kill(c.nodes...)
-	c.startAll()
-	c.waitReady(c.nodes...)
-	verify(t, c.nodes, want, 60, "")
+	workload.Verify(t, c.Nodes, want, 60, "")
+	c.Kill(c.Nodes...)
+	c.StartAll()
+	c.WaitReady(c.Nodes...)
+	workload.Verify(t, c.Nodes, want, 60, "")
 }
 
 // isVoter fails unless a node follows or leads shard 0.
-func isVoter(t *testing.T, n *node) error {
-	view, err := getCluster(t.Context(), n.base)
+func isVoter(t *testing.T, n *harness.Node) error {
+	view, err := harness.GetCluster(t.Context(), n.Base)
 	if err != nil {
 		return err
 	}
-	if replica, _ := view.own(0); replica.Role != "follower" && replica.Role != "leader" {
+	if replica, _ := view.Own(0); replica.Role != "follower" && replica.Role != "leader" {
 		return fmt.Errorf("its role is %q", replica.Role)
 	}
 	return nil
@@ -112,12 +115,12 @@ func isVoter(t *testing.T, n *node) error {
 // The file of a snapshot matches its checksum, and its content is refused only after the replica has freed its own state.
 // The replica heals, and its node never shows a wrong count.
 func TestReplicaHealsAfterASnapshotThatIsRefusedLate(t *testing.T) {
-	parallelHeavy(t)
-	c := startCluster(t, settings{shards: 1, raft: map[string]string{"snapshot_bytes": "64KiB", "trailing_bytes": "64KiB"}})
-	away, others, want := c.nodes[2], c.nodes[:2], model{}
-	write := func(prefix string) { writeMany(t, others[0], prefix, 100, want) }
-	outrun(t, write, c.nodes...)
-	c.kill(away)
+	harness.ParallelHeavy(t)
+	c := harness.StartCluster(t, harness.Settings{Shards: 1, Raft: map[string]string{"snapshot_bytes": "64KiB", "trailing_bytes": "64KiB"}})
+	away, others, want := c.Nodes[2], c.Nodes[:2], workload.Model{}
+	write := func(prefix string) { workload.WriteMany(t, others[0], prefix, 100, want) }
+	outrun(t, write, c.Nodes...)
+	c.Kill(away)
 	outrun(t, write, others...)
 	for range 80 { // more than the entries that are kept behind a snapshot
 		write(fmt.Sprint("last", len(want)))
@@ -129,17 +132,17 @@ func TestReplicaHealsAfterASnapshotThatIsRefusedLate(t *testing.T) {
 		cutSnapshot(t, dir)
 	}
 
-	c.start(away)
-	eventually(t, time.Minute, "the replica being set aside", func() error {
-		if ready(away) == nil && compareCounts(away, want) != nil && ready(away) == nil {
-			t.Fatal(compareCounts(away, want))
+	c.Start(away)
+	harness.Eventually(t, time.Minute, "the replica being set aside", func() error {
+		if harness.Ready(away) == nil && workload.CompareCounts(away, want) != nil && harness.Ready(away) == nil {
+			t.Fatal(workload.CompareCounts(away, want))
 		}
-		_, err := os.Stat(filepath.Join(away.data, "groups", "damaged-shard-0"))
+		_, err := os.Stat(filepath.Join(away.Data, "groups", "damaged-shard-0"))
 		return err
 	})
 	outrun(t, write, others...)
-	c.waitReady(away)
-	verify(t, c.nodes, want, 60, "")
+	c.WaitReady(away)
+	workload.Verify(t, c.Nodes, want, 60, "")
 }
 
 // cutSnapshot takes the last byte from a snapshot, and gives it the checksum of the rest.

@@ -11,6 +11,9 @@ import (
 	"time"
 
 	"headcount/internal/finding"
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
+	"headcount/systemtest/internal/workload"
 )
 
 const (
@@ -19,137 +22,137 @@ const (
 )
 
 // startToSplit starts one node with one shard, and writes a first user.
-func startToSplit(t *testing.T, s settings) (*cluster, *node, model) {
-	s.shards = 1
-	c, want := newCluster(t, 1, s), model{}
-	c.startAll()
-	writeMany(t, c.nodes[0], "first", 1, want)
-	verifySettled(t, c.nodes, true)
-	return c, c.nodes[0], want
+func startToSplit(t *testing.T, s harness.Settings) (*harness.Cluster, *harness.Node, workload.Model) {
+	s.Shards = 1
+	c, want := harness.NewCluster(t, 1, s), workload.Model{}
+	c.StartAll()
+	workload.WriteMany(t, c.Nodes[0], "first", 1, want)
+	workload.VerifySettled(t, c.Nodes, true)
+	return c, c.Nodes[0], want
 }
 
 // fillOutbox writes about 300 KiB, in small entries.
-func fillOutbox(t *testing.T, n *node, want model) {
+func fillOutbox(t *testing.T, n *harness.Node, want workload.Model) {
 	for i := range 15 {
-		writeMany(t, n, fmt.Sprint(strings.Repeat("u", 80), i), 200, want)
+		workload.WriteMany(t, n, fmt.Sprint(strings.Repeat("u", 80), i), 200, want)
 	}
 }
 
 // userOfChild writes users until one belongs to shard 1, and returns that one.
-func userOfChild(t *testing.T, n *node, want model) record {
+func userOfChild(t *testing.T, n *harness.Node, want workload.Model) workload.Record {
 	t.Helper()
 	for i := range 100 {
-		r := record{membership{fmt.Sprint("probe-", i), segments[0]}, time.Now().Add(time.Hour).Unix()}
+		r := workload.NewRecord(fmt.Sprint("probe-", i), workload.Segments[0], time.Now().Add(time.Hour).Unix())
 		if strings.Contains(renewUser(t, n, &r, want).Get("Headcount-Version"), "1:") {
 			return r
 		}
 	}
 	t.Fatal("no user belongs to shard 1")
-	return record{}
+	return workload.Record{}
 }
 
-func renewUser(t *testing.T, n *node, r *record, want model) (header http.Header) {
+func renewUser(t *testing.T, n *harness.Node, r *workload.Record, want workload.Model) (header http.Header) {
 	t.Helper()
-	r.expiry += 3600
-	eventually(t, 20*time.Second, "a write", func() error {
-		got, err := send(t.Context(), postOf(n, *r))
-		if header = got.header; err == nil && got.status >= 300 {
+	r.Expiry += 3600
+	harness.Eventually(t, 20*time.Second, "a write", func() error {
+		got, err := harness.Send(t.Context(), workload.PostOf(n, *r))
+		if header = got.Header; err == nil && got.Status >= 300 {
 			err = errors.New(got.String())
 		}
 		return err
 	})
-	want.write(*r)
+	want.Write(*r)
 	return header
 }
 
 // awaitRow allows half the minute after which an idle stream writes its cursor anyway.
-func awaitRow(t *testing.T, database string, r record) {
+func awaitRow(t *testing.T, database string, r workload.Record) {
 	t.Helper()
-	eventually(t, 30*time.Second, "the child's row in PostgreSQL", func() error {
-		rows, err := readTable(t.Context(), database)
-		if err == nil && rows[r.membership] != r.expiry {
-			err = fmt.Errorf("it ends at %d, want %d", rows[r.membership], r.expiry)
+	harness.Eventually(t, 30*time.Second, "the child's row in PostgreSQL", func() error {
+		rows, err := workload.ReadTable(t.Context(), database)
+		if err == nil && rows[r.Membership] != r.Expiry {
+			err = fmt.Errorf("it ends at %d, want %d", rows[r.Membership], r.Expiry)
 		}
 		return err
 	})
 }
 
 func TestASplitKeepsTheWindow(t *testing.T) {
-	parallelLight(t)
-	database := newDatabase(t)
-	c, n, want := startToSplit(t, settings{postgresURL: database, postgres: map[string]string{"window_bytes_max": "512KiB"}})
-	execute(t, database, sqlKeepTables)
+	harness.ParallelLight(t)
+	database := postgres.NewDatabase(t)
+	c, n, want := startToSplit(t, harness.Settings{PostgresURL: database, Postgres: map[string]string{"window_bytes_max": "512KiB"}})
+	postgres.Execute(t, database, sqlKeepTables)
 	fillOutbox(t, n, want)
-	verifySettled(t, c.nodes, true)
-	runTool(t, "split", "4", "--url", n.base).want(t, 0, "4 shards")
-	execute(t, database, sqlSetTablesBack)
-	writeMany(t, n, "later", 100, want)
-	verify(t, c.nodes, want, 60, database)
+	workload.VerifySettled(t, c.Nodes, true)
+	harness.Command(t, "split", "4", "--url", n.Base).Want(t, 0, "4 shards")
+	postgres.Execute(t, database, sqlSetTablesBack)
+	workload.WriteMany(t, n, "later", 100, want)
+	workload.Verify(t, c.Nodes, want, 60, database)
 }
 
 func TestASplitDuringAnOutageKeepsRoomInTheOutbox(t *testing.T) {
-	parallelLight(t)
-	dir, port := filepath.Join(postgresDir(t), "postgres"), freePorts(t, 1)
-	server := startPostgres(t, dir, port)
+	harness.ParallelLight(t)
+	dir, port := filepath.Join(postgres.Dir(t), "postgres"), harness.FreePorts(t, 1)
+	server := postgres.Start(t, dir, port)
 	t.Cleanup(func() { server.Stop() }) // the last one started
-	database := createDatabase(t, server.URL(), "systemtest")
-	c, n, want := startToSplit(t, settings{postgresURL: database, postgres: map[string]string{"outbox_bytes_max": "512KiB"}})
+	database := postgres.CreateDatabase(t, server.URL(), "systemtest")
+	c, n, want := startToSplit(t, harness.Settings{PostgresURL: database, Postgres: map[string]string{"outbox_bytes_max": "512KiB"}})
 	server.Kill()
 	fillOutbox(t, n, want)
-	runTool(t, "split", "4", "--url", n.base).want(t, 0, "4 shards")
+	harness.Command(t, "split", "4", "--url", n.Base).Want(t, 0, "4 shards")
 	for i := range 5 {
-		writeMany(t, n, fmt.Sprint("later", i), 1000, want)
+		workload.WriteMany(t, n, fmt.Sprint("later", i), 1000, want)
 	}
-	server = startPostgres(t, dir, port)
-	verify(t, c.nodes, want, 60, database)
+	server = postgres.Start(t, dir, port)
+	workload.Verify(t, c.Nodes, want, 60, database)
 }
 
 // Only the child gets writes: after PostgreSQL is set back, after a restore, and after both.
 func TestAChildCopiesWhileItsParentIsIdle(t *testing.T) {
-	parallelLight(t)
-	database, file := newDatabase(t), filepath.Join(t.TempDir(), "backup")
-	c, n, want := startToSplit(t, settings{postgresURL: database})
-	execute(t, database, sqlKeepTables)
-	writeMany(t, n, "before", 100, want)
-	runTool(t, "split", "--url", n.base).want(t, 0, "2 shards")
+	harness.ParallelLight(t)
+	database, file := postgres.NewDatabase(t), filepath.Join(t.TempDir(), "backup")
+	c, n, want := startToSplit(t, harness.Settings{PostgresURL: database})
+	postgres.Execute(t, database, sqlKeepTables)
+	workload.WriteMany(t, n, "before", 100, want)
+	harness.Command(t, "split", "--url", n.Base).Want(t, 0, "2 shards")
 	user := userOfChild(t, n, want)
-	verifySettled(t, c.nodes, true)
-	setBack := func() { execute(t, database, sqlSetTablesBack) }
+	workload.VerifySettled(t, c.Nodes, true)
+	setBack := func() { postgres.Execute(t, database, sqlSetTablesBack) }
 	restore := func() {
-		runTool(t, "backup", "--url", n.base, "--to", file).want(t, 0, "wrote")
-		c.kill(n)
-		n.data = t.TempDir()
-		c.offline(n, "restore", file).want(t, 0, "done")
-		c.start(n)
+		harness.Command(t, "backup", "--url", n.Base, "--to", file).Want(t, 0, "wrote")
+		c.Kill(n)
+		n.Data = t.TempDir()
+		c.Offline(n, "restore", file).Want(t, 0, "done")
+		c.Start(n)
 	}
 	for _, fault := range []func(){setBack, restore, setBack} {
 		fault()
 		renewUser(t, n, &user, want)
 		awaitRow(t, database, user)
-		verify(t, c.nodes, want, 60, database)
+		workload.Verify(t, c.Nodes, want, 60, database)
 	}
 }
 
 // The surviving replica of the parent lacks its last writes before the split, which the child waits for.
 func TestAChildCopiesAfterRecoveryFromALaggingParent(t *testing.T) {
-	parallelLight(t)
-	database, lagging := newDatabase(t), filepath.Join(t.TempDir(), "lagging")
-	c, n, want := startToSplit(t, settings{postgresURL: database})
-	c.kill(n)
-	if err := os.CopyFS(lagging, os.DirFS(n.data)); err != nil {
+	harness.ParallelLight(t)
+	database, lagging := postgres.NewDatabase(t), filepath.Join(t.TempDir(), "lagging")
+	c, n, want := startToSplit(t, harness.Settings{PostgresURL: database})
+	c.Kill(n)
+	if err := os.CopyFS(lagging, os.DirFS(n.Data)); err != nil {
 		t.Fatal(err)
 	}
-	c.start(n)
-	writeMany(t, n, "missed", 100, want)
-	runTool(t, "split", "--url", n.base).want(t, 0, "2 shards")
+	c.Start(n)
+	workload.WriteMany(t, n, "missed", 100, want)
+	harness.Command(t, "split", "--url", n.Base).Want(t, 0, "2 shards")
 	user := userOfChild(t, n, want)
-	verifySettled(t, c.nodes, true)
-	c.kill(n)
-	if err := os.RemoveAll(filepath.Join(n.data, "groups", "shard-0")); err != nil {
+	workload.VerifySettled(t, c.Nodes, true)
+	c.Kill(n)
+	if err := os.RemoveAll(filepath.Join(n.Data, "groups", "shard-0")); err != nil {
 		t.Fatal(err)
 	}
-	c.offline(n, "recover", "--yes", "--with", lagging).want(t, 0, "done")
-	c.start(n)
+	c.Offline(n, "recover", "--yes", "--with", lagging).Want(t, 0, "done")
+	c.Start(n)
 	renewUser(t, n, &user, want)
 	awaitRow(t, database, user)
 }
@@ -157,39 +160,39 @@ func TestAChildCopiesAfterRecoveryFromALaggingParent(t *testing.T) {
 // One node of three has a limit, with a budget of 2 MiB. Its shard has thousands of segments, which each half
 // would have again. The node that is asked has no limit.
 func TestNoSplitFillsTheMemoryOfAnyNode(t *testing.T) {
-	parallelHeavy(t)
-	c := newCluster(t, 3, settings{shards: 1})
-	asked, small := c.nodes[0], c.nodes[2]
-	c.startAll()
-	c.waitReady(c.nodes...)
+	harness.ParallelHeavy(t)
+	c := harness.NewCluster(t, 3, harness.Settings{Shards: 1})
+	asked, small := c.Nodes[0], c.Nodes[2]
+	c.StartAll()
+	c.WaitReady(c.Nodes...)
 	restartSmall := func(more string) {
-		c.kill(small)
-		c.settings.more = more
-		c.start(small)
-		c.waitReady(c.nodes...)
+		c.Kill(small)
+		c.Settings.More = more
+		c.Start(small)
+		c.WaitReady(c.Nodes...)
 	}
 	restartSmall("write: {memory_bytes_max: 16MiB}\n")
 	var body []byte
 	for i := range 90_000 {
 		body = fmt.Appendf(body, "{\"ID\":\"u%d\",\"segment\":\"s%d\"}\n", i, i%3000)
 	}
-	eventually(t, 30*time.Second, "writes", func() error {
-		got, err := send(t.Context(), request{method: http.MethodPost, url: asked.base + "/users", contentType: "application/x-ndjson", body: body})
-		if err == nil && got.status >= 300 {
+	harness.Eventually(t, 30*time.Second, "writes", func() error {
+		got, err := harness.Send(t.Context(), harness.Request{Method: http.MethodPost, URL: asked.Base + "/users", ContentType: "application/x-ndjson", Body: body})
+		if err == nil && got.Status >= 300 {
 			err = errors.New(got.String())
 		}
 		return err
 	})
-	runTool(t, "set", "cluster.split_at", "1MiB", "--url", asked.base).want(t, 0, "set")
-	c.awaitFinding(finding.SplitBlocked, "")
-	waitSaying(t, "held back: node n3", "status", "--url", asked.base)
-	runTool(t, "split", "--url", asked.base).want(t, 1, "node n3 would")
+	harness.Command(t, "set", "cluster.split_at", "1MiB", "--url", asked.Base).Want(t, 0, "set")
+	c.AwaitFinding(finding.SplitBlocked, "")
+	harness.WaitSaying(t, "held back: node n3", "status", "--url", asked.Base)
+	harness.Command(t, "split", "--url", asked.Base).Want(t, 1, "node n3 would")
 	for until := time.Now().Add(2 * time.Second); time.Now().Before(until); time.Sleep(100 * time.Millisecond) { // the leader decides every second
-		if writeMany(t, asked, "more", 1, model{}); c.shards() != 1 {
+		if workload.WriteMany(t, asked, "more", 1, workload.Model{}); c.Shards() != 1 {
 			t.Fatal("the shard has split")
 		}
 	}
 	restartSmall("")
-	waitPlaced(t, c.nodes, 2)
-	c.awaitNoFinding(finding.SplitBlocked)
+	harness.WaitPlaced(t, c.Nodes, 2)
+	c.AwaitNoFinding(finding.SplitBlocked)
 }

@@ -9,20 +9,21 @@ import (
 	"time"
 
 	"headcount/internal/finding"
+	"headcount/systemtest/internal/harness"
 )
 
 var usedBytesLine = regexp.MustCompile(`(?m)^headcount_shard_used_bytes\{shard="0"\} (\d+)$`)
 
 // fillTo writes further users until the first shard takes more than so many bytes on a node. It returns how many there
 // are then.
-func fillTo(t *testing.T, n *node, users, bytes int) int {
+func fillTo(t *testing.T, n *harness.Node, users, bytes int) int {
 	t.Helper()
 	for {
-		eventually(t, 30*time.Second, "the node having applied all", func() error {
-			return wantReply(http.MethodGet, n.base+"/segments/count?consistency=linearizable", "", http.StatusOK, "")
+		harness.Eventually(t, 30*time.Second, "the node having applied all", func() error {
+			return harness.WantReply(http.MethodGet, n.Base+"/segments/count?consistency=linearizable", "", http.StatusOK, "")
 		})
-		got, err := send(t.Context(), request{method: http.MethodGet, url: n.base + "/metrics"})
-		line := usedBytesLine.FindSubmatch(got.body)
+		got, err := harness.Send(t.Context(), harness.Request{Method: http.MethodGet, URL: n.Base + "/metrics"})
+		line := usedBytesLine.FindSubmatch(got.Body)
 		if err != nil || line == nil {
 			t.Fatal(got, err)
 		}
@@ -33,8 +34,8 @@ func fillTo(t *testing.T, n *node, users, bytes int) int {
 		for end := users + 2000; users < end; users++ {
 			body = fmt.Appendf(body, "{\"ID\":\"u%d\",\"segment\":\"large\"}\n", users)
 		}
-		eventually(t, 30*time.Second, "writes", func() error {
-			return wantReply(http.MethodPost, n.base+"/users", string(body), http.StatusOK, "", "Content-Type: application/x-ndjson")
+		harness.Eventually(t, 30*time.Second, "writes", func() error {
+			return harness.WantReply(http.MethodPost, n.Base+"/users", string(body), http.StatusOK, "", "Content-Type: application/x-ndjson")
 		})
 	}
 }
@@ -42,32 +43,32 @@ func fillTo(t *testing.T, n *node, users, bytes int) int {
 // The nodes are short of memory. To replace one of them splits nothing. When their memory is full, a fourth node is
 // a way out.
 func TestShardsSplitForAFurtherNodeOnly(t *testing.T) {
-	parallelHeavy(t)
+	harness.ParallelHeavy(t)
 	const budget = 16 << 20 / 3
-	c := startCluster(t, settings{shards: 1, more: "write: {memory_bytes_max: 32MiB}\n"})
-	first, old := c.nodes[0], c.nodes[2]
-	startAnother := func() *node {
-		n := c.addNode()
-		c.start(n)
-		waitSaying(t, "does not know this node", "status", "--url", n.base)
+	c := harness.StartCluster(t, harness.Settings{Shards: 1, More: "write: {memory_bytes_max: 32MiB}\n"})
+	first, old := c.Nodes[0], c.Nodes[2]
+	startAnother := func() *harness.Node {
+		n := c.AddNode()
+		c.Start(n)
+		harness.WaitSaying(t, "does not know this node", "status", "--url", n.Base)
 		return n
 	}
 	users := fillTo(t, first, 0, budget*9/10)
 	n := startAnother()
-	runTool(t, "join", n.id, n.peer, "--replace", "n9", "--url", first.base).want(t, 1, "was not added")
-	runTool(t, "join", n.id, n.peer, "--replace", old.id, "--url", first.base).want(t, 0, "replaced")
-	waitPlaced(t, allBut(c.nodes, old), 1)
+	harness.Command(t, "join", n.ID, n.Peer, "--replace", "n9", "--url", first.Base).Want(t, 1, "was not added")
+	harness.Command(t, "join", n.ID, n.Peer, "--replace", old.ID, "--url", first.Base).Want(t, 0, "replaced")
+	harness.WaitPlaced(t, harness.AllBut(c.Nodes, old), 1)
 
 	users = fillTo(t, first, users, budget)
-	waitSaying(t, "memory is full", "put", "u1", "large", "--url", first.base)
-	c.kill(old)
-	c.awaitFinding(finding.MemoryFull, first.id)
+	harness.WaitSaying(t, "memory is full", "put", "u1", "large", "--url", first.Base)
+	c.Kill(old)
+	c.AwaitFinding(finding.MemoryFull, first.ID)
 	n = startAnother()
-	runTool(t, "join", n.id, n.peer, "--url", first.base).want(t, 0, "joined")
-	waitPlaced(t, allBut(c.nodes, old), 4)
-	runTool(t, "put", "u1", "small", "--url", first.base).want(t, 0, "created")
-	c.awaitNoFinding(finding.MemoryFull)
-	for _, n := range allBut(c.nodes, old) {
+	harness.Command(t, "join", n.ID, n.Peer, "--url", first.Base).Want(t, 0, "joined")
+	harness.WaitPlaced(t, harness.AllBut(c.Nodes, old), 4)
+	harness.Command(t, "put", "u1", "small", "--url", first.Base).Want(t, 0, "created")
+	c.AwaitNoFinding(finding.MemoryFull)
+	for _, n := range harness.AllBut(c.Nodes, old) {
 		waitUsers(t, n, "large", int64(users))
 	}
 }

@@ -9,6 +9,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/internal/finding"
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
+	"headcount/systemtest/internal/workload"
 )
 
 // The step is so long that hardly ever one ends during a test.
@@ -19,18 +22,18 @@ const steppedRows = 20
 
 // stepped writes the same memberships with lifetimes again and again, and watches what PostgreSQL is sent.
 type stepped struct {
-	*cluster
+	*harness.Cluster
 	t        *testing.T
 	database string
 }
 
 // write uses the fast path and a bulk request with lists, and returns how many memberships had a status.
-func (s stepped) write(n *node, status string) (count int) {
+func (s stepped) write(n *harness.Node, status string) (count int) {
 	s.t.Helper()
 	post := func(body string) (answer string) {
-		eventually(s.t, 20*time.Second, "a write", func() error {
-			got, err := send(s.t.Context(), request{method: "POST", url: n.base + "/users", body: []byte(body)})
-			if answer = string(got.body); err == nil && got.status > 201 {
+		harness.Eventually(s.t, 20*time.Second, "a write", func() error {
+			got, err := harness.Send(s.t.Context(), harness.Request{Method: "POST", URL: n.Base + "/users", Body: []byte(body)})
+			if answer = string(got.Body); err == nil && got.Status > 201 {
 				err = fmt.Errorf("%v", got)
 			}
 			return err
@@ -51,17 +54,17 @@ func (s stepped) write(n *node, status string) (count int) {
 	return count + listed
 }
 
-func (s stepped) wantWrite(n *node, status string) {
+func (s stepped) wantWrite(n *harness.Node, status string) {
 	s.t.Helper()
 	if got := s.write(n, status); got != steppedRows {
-		s.t.Fatalf("%d memberships are %s on %s, want %d", got, status, n.id, steppedRows)
+		s.t.Fatalf("%d memberships are %s on %s, want %d", got, status, n.ID, steppedRows)
 	}
 }
 
 // number runs a query once PostgreSQL has the whole outbox and the replicas are equal.
 func (s stepped) number(query string) (n int64) {
 	s.t.Helper()
-	verifySettled(s.t, s.running(), true)
+	workload.VerifySettled(s.t, s.Running(), true)
 	connection, err := pgx.Connect(s.t.Context(), s.database)
 	if err != nil {
 		s.t.Fatal(err)
@@ -75,8 +78,8 @@ func (s stepped) number(query string) (n int64) {
 
 // watch counts from now on the rows that PostgreSQL is sent, also those that change nothing.
 func (s stepped) watch() {
-	verifySettled(s.t, s.running(), true)
-	execute(s.t, s.database, `CREATE TABLE sent (id text);
+	workload.VerifySettled(s.t, s.Running(), true)
+	postgres.Execute(s.t, s.database, `CREATE TABLE sent (id text);
 		CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO sent VALUES (NEW.id); RETURN NEW; END';
 		CREATE TRIGGER note BEFORE INSERT ON users FOR EACH ROW EXECUTE FUNCTION note()`)
 }
@@ -92,9 +95,9 @@ func (s stepped) sentBy(f func()) int64 {
 // awaitFreeRepeats waits until the nodes have heard that they may drop repeats.
 func (s stepped) awaitFreeRepeats() {
 	s.t.Helper()
-	eventually(s.t, 30*time.Second, "repeats that send no row", func() error {
+	harness.Eventually(s.t, 30*time.Second, "repeats that send no row", func() error {
 		sent := s.sentBy(func() {
-			for _, n := range s.running() {
+			for _, n := range s.Running() {
 				s.write(n, "unchanged")
 			}
 		})
@@ -106,9 +109,9 @@ func (s stepped) awaitFreeRepeats() {
 }
 
 // awaitAllRows repeats the writes until PostgreSQL has a row for each.
-func (s stepped) awaitAllRows(n *node) {
+func (s stepped) awaitAllRows(n *harness.Node) {
 	s.t.Helper()
-	eventually(s.t, 30*time.Second, "a row for each membership", func() error {
+	harness.Eventually(s.t, 30*time.Second, "a row for each membership", func() error {
 		s.write(n, "unchanged")
 		if rows := s.number(`SELECT count(*) FROM users`); rows != steppedRows {
 			return fmt.Errorf("%d rows", rows)
@@ -118,22 +121,22 @@ func (s stepped) awaitAllRows(n *node) {
 }
 
 func TestRepeatsWithinAStepCostPostgresNothing(t *testing.T) {
-	parallelLight(t)
-	s := stepped{startCluster(t, settings{more: longStep}), t, newDatabase(t)}
-	n := s.nodes[0]
+	harness.ParallelLight(t)
+	s := stepped{harness.StartCluster(t, harness.Settings{More: longStep}), t, postgres.NewDatabase(t)}
+	n := s.Nodes[0]
 	s.wantWrite(n, "created")
 	s.wantWrite(n, "unchanged")
-	runTool(t, "migrate", "up", "--dsn", s.database).want(t, 0, "")
+	harness.Command(t, "migrate", "up", "--dsn", s.database).Want(t, 0, "")
 	s.watch()
 
 	// What was written without a URL is copied when it is written again, although its step has not ended.
-	s.kill(s.nodes...)
-	s.settings.postgresURL, s.settings.postgres = s.database, map[string]string{"window_bytes_max": "0"}
-	s.startAll()
-	s.waitReady(s.nodes...)
+	s.Kill(s.Nodes...)
+	s.Settings.PostgresURL, s.Settings.Postgres = s.database, map[string]string{"window_bytes_max": "0"}
+	s.StartAll()
+	s.WaitReady(s.Nodes...)
 	s.awaitAllRows(n)
 	s.awaitFreeRepeats()
-	runTool(t, "verify", "--dsn", s.database, "--url", n.base).want(t, 0, "4 equal")
+	harness.Command(t, "verify", "--dsn", s.database, "--url", n.Base).Want(t, 0, "4 equal")
 
 	// Users have steps of their own, and an explicit expiry in the bucket of a rounded one is kept to the second.
 	if ends := s.number(`SELECT count(DISTINCT expired_segment) FROM users WHERE segment = 'a'`); ends < steppedRows/4 {
@@ -141,7 +144,7 @@ func TestRepeatsWithinAStepCostPostgresNothing(t *testing.T) {
 	}
 	const expiry = `SELECT date_part('epoch', expired_segment)::bigint FROM users WHERE id = 'u0' AND segment = 'a'`
 	exact := s.number(expiry) + 7
-	if err := wantReply("POST", n.base+"/users", fmt.Sprintf(`{"ID":"u0","segment":"a","expiredSegment":%d}`, exact), 200, "unchanged"); err != nil {
+	if err := harness.WantReply("POST", n.Base+"/users", fmt.Sprintf(`{"ID":"u0","segment":"a","expiredSegment":%d}`, exact), 200, "unchanged"); err != nil {
 		t.Fatal(err)
 	}
 	if got := s.number(expiry); got != exact {
@@ -149,30 +152,30 @@ func TestRepeatsWithinAStepCostPostgresNothing(t *testing.T) {
 	}
 
 	// Repeats fill a gap.
-	execute(t, s.database, `TRUNCATE users; UPDATE headcount_cursor SET index = 0`)
-	s.awaitFinding(finding.PostgresGap, "")
+	postgres.Execute(t, s.database, `TRUNCATE users; UPDATE headcount_cursor SET index = 0`)
+	s.AwaitFinding(finding.PostgresGap, "")
 	s.awaitAllRows(n)
-	runTool(t, "verify", "--dsn", s.database, "--url", n.base, "--close-gaps").want(t, 0, "closed")
+	harness.Command(t, "verify", "--dsn", s.database, "--url", n.Base, "--close-gaps").Want(t, 0, "closed")
 	s.awaitFreeRepeats()
 }
 
 // The step is turned on too early, in the first node that is upgraded. That node can still go back.
 func TestUpgradeWithAStep(t *testing.T) {
-	old := releasedProgram(t, thirdRelease)
-	parallelLight(t)
-	database := newDatabase(t)
-	s := stepped{startReleased(t, old, settings{postgresURL: database}), t, database}
-	restart := func(n *node, program, more string) {
+	old := harness.ReleasedProgram(t, thirdRelease)
+	harness.ParallelLight(t)
+	database := postgres.NewDatabase(t)
+	s := stepped{startReleased(t, old, harness.Settings{PostgresURL: database}), t, database}
+	restart := func(n *harness.Node, program, more string) {
 		t.Helper()
-		if err := n.stop(); err != nil {
+		if err := n.Stop(); err != nil {
 			t.Fatal(err)
 		}
-		n.program, s.settings.more = program, more
-		s.start(n)
-		s.waitReady(n)
+		n.Program, s.Settings.More = program, more
+		s.Start(n)
+		s.WaitReady(n)
 	}
-	n := s.nodes[0]
-	restart(n, headcountPath, longStep)
+	n := s.Nodes[0]
+	restart(n, harness.Program, longStep)
 	s.wantWrite(n, "created")
 	s.watch()
 	if sent := s.sentBy(func() { s.wantWrite(n, "unchanged") }); sent != steppedRows {
@@ -180,17 +183,17 @@ func TestUpgradeWithAStep(t *testing.T) {
 	}
 	restart(n, old, "")
 
-	for _, n := range s.nodes {
-		restart(n, headcountPath, longStep)
+	for _, n := range s.Nodes {
+		restart(n, harness.Program, longStep)
 	}
 	s.awaitFreeRepeats()
 
 	// A node that starts while another is down knows that no older program comes back.
-	s.kill(s.nodes[2])
-	restart(n, headcountPath, longStep)
+	s.Kill(s.Nodes[2])
+	restart(n, harness.Program, longStep)
 	s.awaitFreeRepeats()
-	s.start(s.nodes[2])
-	s.waitReady(s.nodes...)
-	verifySettled(t, s.nodes, true)
-	runTool(t, "verify", "--dsn", database, "--url", n.base).want(t, 0, "4 equal")
+	s.Start(s.Nodes[2])
+	s.WaitReady(s.Nodes...)
+	workload.VerifySettled(t, s.Nodes, true)
+	harness.Command(t, "verify", "--dsn", database, "--url", n.Base).Want(t, 0, "4 equal")
 }

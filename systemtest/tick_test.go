@@ -3,19 +3,21 @@ package systemtest
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"testing"
 	"time"
+
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/workload"
 )
 
 // The drain by ticks: counted until it expires, gone soon after, on every node.
 func TestTickEveryTwoSeconds(t *testing.T) {
-	parallelLight(t)
-	c := startCluster(t, settings{bucketWidth: "1s", tickSchedule: "@every 2s"})
+	harness.ParallelLight(t)
+	c := harness.StartCluster(t, harness.Settings{BucketWidth: "1s", TickSchedule: "@every 2s"})
 	before := watermarks(t, c)
 	posted := time.Now()
 	expiry := posted.Unix() + 8
-	mustWrite(t, c.nodes[0], record{membership{"u104010", "sports"}, expiry})
+	workload.MustWrite(t, c.Nodes[0], workload.NewRecord("u104010", "sports", expiry))
 
 	time.Sleep(time.Until(posted.Add(time.Second)))
 	wantCount(t, c, "sports", 1)
@@ -28,12 +30,12 @@ func TestTickEveryTwoSeconds(t *testing.T) {
 
 // Without a tick near, a membership stops counting within a bucket width.
 func TestTickDaily(t *testing.T) {
-	parallelLight(t)
+	harness.ParallelLight(t)
 	farHour := (time.Now().UTC().Hour() + 12) % 24
-	c := startCluster(t, settings{bucketWidth: "1s", tickSchedule: fmt.Sprintf("0 %d * * *", farHour)})
+	c := harness.StartCluster(t, harness.Settings{BucketWidth: "1s", TickSchedule: fmt.Sprintf("0 %d * * *", farHour)})
 	before := watermarks(t, c)
 	expiry := time.Now().Unix() + 8
-	mustWrite(t, c.nodes[1], record{membership{"u104010", "sports"}, expiry})
+	workload.MustWrite(t, c.Nodes[1], workload.NewRecord("u104010", "sports", expiry))
 
 	time.Sleep(time.Until(time.Unix(expiry, 0).Add(-4 * time.Second)))
 	wantCount(t, c, "sports", 1)
@@ -48,9 +50,9 @@ func TestTickDaily(t *testing.T) {
 }
 
 // awaitTick waits until every shard has had a tick since it had some watermarks.
-func awaitTick(t *testing.T, c *cluster, before map[string]string) {
+func awaitTick(t *testing.T, c *harness.Cluster, before map[string]string) {
 	t.Helper()
-	eventually(t, 10*time.Second, "the watermark of every shard moving on every node", func() error {
+	harness.Eventually(t, 10*time.Second, "the watermark of every shard moving on every node", func() error {
 		for id, now := range watermarks(t, c) {
 			if now == before[id] {
 				return fmt.Errorf("the watermark of %s is still %s", id, now)
@@ -62,12 +64,12 @@ func awaitTick(t *testing.T, c *cluster, before map[string]string) {
 
 // watermarks returns the watermark of every shard on every node, as text. A node learns them from
 // the leaders.
-func watermarks(t *testing.T, c *cluster) map[string]string {
+func watermarks(t *testing.T, c *harness.Cluster) map[string]string {
 	t.Helper()
 	marks := map[string]string{}
-	for _, n := range c.nodes {
-		eventually(t, 10*time.Second, "the leaders' watermarks at "+n.id, func() error {
-			view, err := getCluster(context.Background(), n.base)
+	for _, n := range c.Nodes {
+		harness.Eventually(t, 10*time.Second, "the leaders' watermarks at "+n.ID, func() error {
+			view, err := harness.GetCluster(context.Background(), n.Base)
 			if err != nil {
 				return err
 			}
@@ -75,7 +77,7 @@ func watermarks(t *testing.T, c *cluster) map[string]string {
 				if shard.Leader == "" {
 					return fmt.Errorf("nobody leads shard %d", shard.Shard)
 				}
-				marks[fmt.Sprintf("shard %d on %s", shard.Shard, n.id)] = string(shard.Watermark)
+				marks[fmt.Sprintf("shard %d on %s", shard.Shard, n.ID)] = string(shard.Watermark)
 			}
 			return nil
 		})
@@ -87,17 +89,17 @@ func watermarks(t *testing.T, c *cluster) map[string]string {
 }
 
 // wantCount wants the same count on all nodes, now, listed and alone.
-func wantCount(t *testing.T, c *cluster, segment string, want int64) {
+func wantCount(t *testing.T, c *harness.Cluster, segment string, want int64) {
 	t.Helper()
-	for _, n := range c.running() {
-		got, err := getCount(context.Background(), n.base, segment)
+	for _, n := range c.Running() {
+		got, err := harness.GetCount(context.Background(), n.Base, segment)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if got != want {
-			t.Errorf("%s counts %d in %q, want %d", n.id, got, segment, want)
+			t.Errorf("%s counts %d in %q, want %d", n.ID, got, segment, want)
 		}
-		listed, err := getCounts(context.Background(), n.base)
+		listed, err := harness.GetCounts(context.Background(), n.Base)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -108,20 +110,7 @@ func wantCount(t *testing.T, c *cluster, segment string, want int64) {
 			}
 		}
 		if got != want {
-			t.Errorf("%s lists %d in %q, want %d", n.id, got, segment, want)
+			t.Errorf("%s lists %d in %q, want %d", n.ID, got, segment, want)
 		}
 	}
-}
-
-// mustWrite posts one record to one node, once, and wants it acknowledged.
-func mustWrite(t testing.TB, n *node, r record) reply {
-	t.Helper()
-	got, err := send(context.Background(), postOf(n, r))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got.status != http.StatusCreated && got.status != http.StatusOK {
-		t.Fatalf("POST /users to %s: %v", n.id, got)
-	}
-	return got
 }

@@ -11,18 +11,21 @@ import (
 	"time"
 
 	"headcount/internal/finding"
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
+	"headcount/systemtest/internal/workload"
 )
 
 // startReleased starts three nodes of a released program, which take snapshots often.
-func startReleased(t *testing.T, program string, s settings) *cluster {
+func startReleased(t *testing.T, program string, s harness.Settings) *harness.Cluster {
 	t.Helper()
-	s.raft = map[string]string{"snapshot_bytes": "64KiB", "trailing_bytes": "64KiB"}
-	c := newCluster(t, 3, s)
-	for _, n := range c.nodes {
-		n.program = program
+	s.Raft = map[string]string{"snapshot_bytes": "64KiB", "trailing_bytes": "64KiB"}
+	c := harness.NewCluster(t, 3, s)
+	for _, n := range c.Nodes {
+		n.Program = program
 	}
-	c.startAll()
-	c.waitReady(c.nodes...)
+	c.StartAll()
+	c.WaitReady(c.Nodes...)
 	return c
 }
 
@@ -30,22 +33,22 @@ func startReleased(t *testing.T, program string, s settings) *cluster {
 // placement if it has none, a split and a fourth node. Nothing is lost, in memory or in PostgreSQL.
 func TestUpgrade(t *testing.T) {
 	forEachRelease(t, func(t *testing.T, release, old string) {
-		database := newDatabase(t)
-		c := startReleased(t, old, settings{postgresURL: database})
-		load := startLoad(t, bases(c.nodes), usualLoad(t))
-		replace := func(n *node, program string) {
+		database := postgres.NewDatabase(t)
+		c := startReleased(t, old, harness.Settings{PostgresURL: database})
+		load := workload.Start(t, harness.Bases(c.Nodes), workload.Usual(t))
+		replace := func(n *harness.Node, program string) {
 			t.Helper()
-			if err := n.stop(); err != nil {
+			if err := n.Stop(); err != nil {
 				t.Fatal(err)
 			}
-			n.program = program
-			c.start(n)
-			c.waitReady(n)
+			n.Program = program
+			c.Start(n)
+			c.WaitReady(n)
 		}
 		wantVersion := func(want int) {
 			t.Helper()
-			eventually(t, 5*time.Second, "the version of the cluster", func() error {
-				view, err := getCluster(t.Context(), c.nodes[0].base)
+			harness.Eventually(t, 5*time.Second, "the version of the cluster", func() error {
+				view, err := harness.GetCluster(t.Context(), c.Nodes[0].Base)
 				if err == nil && view.Cluster.Version != want {
 					err = fmt.Errorf("%d, want %d", view.Cluster.Version, want)
 				}
@@ -53,61 +56,61 @@ func TestUpgrade(t *testing.T) {
 			})
 		}
 		// An upgraded node answers audiences and lookups from replicas that older leaders and snapshots have filled.
-		wantAudience := func(nodes ...*node) {
+		wantAudience := func(nodes ...*harness.Node) {
 			t.Helper()
-			load.calm.Lock()
-			defer load.calm.Unlock()
-			m := load.model()
-			largest := m.counts(time.Now())
+			load.Pause()
+			defer load.Resume()
+			m := load.Model()
+			largest := m.Counts(time.Now())
 			one, other := largest[0].Title, largest[1].Title
 			a := plainAudience{fmt.Sprintf("%q AND NOT %q", one, other), []string{one, other}, func(in ...bool) bool { return in[0] && !in[1] }}
 			for _, n := range nodes {
-				eventually(t, 10*time.Second, "an audience and a lookup", func() error { // a leader may be missing
-					return errors.Join(compareAudience(t.Context(), n, m, a, 0), compareLookup(t.Context(), n, m, sampleUsers(m, 100), 60))
+				harness.Eventually(t, 10*time.Second, "an audience and a lookup", func() error { // a leader may be missing
+					return errors.Join(compareAudience(t.Context(), n, m, a, 0), compareLookup(t.Context(), n, m, workload.SampleUsers(m, 100), 60))
 				})
 			}
 		}
-		load.reach(load.share(20))
-		replace(c.nodes[0], headcountPath)
-		load.reach(load.share(35))
-		wantAudience(c.nodes[0])
+		load.Reach(load.Share(20))
+		replace(c.Nodes[0], harness.Program)
+		load.Reach(load.Share(35))
+		wantAudience(c.Nodes[0])
 		switch release {
 		case firstRelease:
 			wantVersion(1)
-			runTool(t, "split", "--url", c.nodes[0].base).want(t, 1, "set cluster.replicas first")
+			harness.Command(t, "split", "--url", c.Nodes[0].Base).Want(t, 1, "set cluster.replicas first")
 		case secondRelease:
 			wantVersion(4)
-			runTool(t, "set", "cluster.replace_after", "11m", "--url", c.nodes[0].base).want(t, 0, "set")
-			waitSaying(t, string(finding.OlderNode), "status", "--url", c.nodes[0].base) // their files have another value
+			harness.Command(t, "set", "cluster.replace_after", "11m", "--url", c.Nodes[0].Base).Want(t, 0, "set")
+			harness.WaitSaying(t, string(finding.OlderNode), "status", "--url", c.Nodes[0].Base) // their files have another value
 		}
-		replace(c.nodes[0], old)
-		load.reach(load.share(50))
-		for _, n := range c.nodes {
-			replace(n, headcountPath)
+		replace(c.Nodes[0], old)
+		load.Reach(load.Share(50))
+		for _, n := range c.Nodes {
+			replace(n, harness.Program)
 		}
 		wantVersion(9)
-		c.awaitNoFinding(finding.OlderNode)
-		c.settings.cluster = map[string]string{"replicas": "3"}
-		replace(c.nodes[1], headcountPath)
-		waitSaying(t, "cluster.split_at", "set", "--url", c.nodes[0].base)
+		c.AwaitNoFinding(finding.OlderNode)
+		c.Settings.Cluster = map[string]string{"replicas": "3"}
+		replace(c.Nodes[1], harness.Program)
+		harness.WaitSaying(t, "cluster.split_at", "set", "--url", c.Nodes[0].Base)
 		if release == secondRelease { // it has kept its default
-			c.awaitFinding(finding.SplitsEarly, "")
-			runTool(t, "set", "cluster.split_at", "auto", "--url", c.nodes[0].base).want(t, 0, "set")
-			c.awaitNoFinding(finding.SplitsEarly)
+			c.AwaitFinding(finding.SplitsEarly, "")
+			harness.Command(t, "set", "cluster.split_at", "auto", "--url", c.Nodes[0].Base).Want(t, 0, "set")
+			c.AwaitNoFinding(finding.SplitsEarly)
 		}
-		waitSaying(t, " auto\n", "set", "--url", c.nodes[0].base)
-		runTool(t, "split", "--url", c.nodes[0].base).want(t, 0, "3 shards")
-		c.start(c.addNode(), "--join", c.nodes[0].peer)
-		waitPlaced(t, c.nodes, 3)
-		wantAudience(c.nodes...)
-		result := load.finish()
-		result.mustNotWait(t, 10*time.Second)
-		verify(t, c.nodes, result.model, 60, database)
+		harness.WaitSaying(t, " auto\n", "set", "--url", c.Nodes[0].Base)
+		harness.Command(t, "split", "--url", c.Nodes[0].Base).Want(t, 0, "3 shards")
+		c.Start(c.AddNode(), "--join", c.Nodes[0].Peer)
+		harness.WaitPlaced(t, c.Nodes, 3)
+		wantAudience(c.Nodes...)
+		result := load.Finish()
+		result.MustNotWait(t, 10*time.Second)
+		workload.Verify(t, c.Nodes, result.Model, 60, database)
 
-		c.kill(c.nodes...)
-		c.startAll()
-		c.waitReady(c.nodes...)
-		verify(t, c.nodes, result.model, 60, database)
+		c.Kill(c.Nodes...)
+		c.StartAll()
+		c.WaitReady(c.Nodes...)
+		workload.Verify(t, c.Nodes, result.Model, 60, database)
 	})
 }
 
@@ -115,39 +118,39 @@ func TestUpgrade(t *testing.T) {
 func TestUpgradeOfDirectories(t *testing.T) {
 	forEachRelease(t, func(t *testing.T, release, old string) {
 		c, data := fillReleased(t, release, old)
-		c.kill(c.nodes...)
-		for _, n := range c.nodes {
-			n.program = headcountPath
+		c.Kill(c.Nodes...)
+		for _, n := range c.Nodes {
+			n.Program = harness.Program
 		}
 		data.startAndVerify(t, c)
 
 		// The first trim needs no command about purges.
 		const id = "upgraded@example.com"
-		runTool(t, "put", id, "vip", "--url", c.nodes[0].base).want(t, 0, "created")
-		runTool(t, "set", "postgres.window_max", "1s", "--url", c.nodes[0].base).want(t, 0, "set")
-		waitOutOfBackups(t, id, c.nodes[0])
+		harness.Command(t, "put", id, "vip", "--url", c.Nodes[0].Base).Want(t, 0, "created")
+		harness.Command(t, "set", "postgres.window_max", "1s", "--url", c.Nodes[0].Base).Want(t, 0, "set")
+		waitOutOfBackups(t, id, c.Nodes[0])
 	})
 }
 
 // A backup that a release has written is restored into a new cluster of today's program.
 func TestUpgradeFromABackup(t *testing.T) {
-	old := releasedProgram(t, secondRelease)
-	parallelHeavy(t)
+	old := harness.ReleasedProgram(t, secondRelease)
+	harness.ParallelHeavy(t)
 	released, data := fillReleased(t, secondRelease, old)
 	file := filepath.Join(t.TempDir(), "backup")
-	runReleased(t, old, "backup", "--url", released.nodes[0].base, "--to", file)
-	released.kill(released.nodes...)
+	harness.RunReleased(t, old, "backup", "--url", released.Nodes[0].Base, "--to", file)
+	released.Kill(released.Nodes...)
 
-	runTool(t, "backup", "verify", file).want(t, 0, "intact")
-	c := newCluster(t, 3, settings{postgresURL: data.database})
-	c.offline(c.nodes[0], "restore", file).want(t, 0, "done")
+	harness.Command(t, "backup", "verify", file).Want(t, 0, "intact")
+	c := harness.NewCluster(t, 3, harness.Settings{PostgresURL: data.database})
+	c.Offline(c.Nodes[0], "restore", file).Want(t, 0, "done")
 	data.startAndVerify(t, c)
 }
 
 // releasedData is what a cluster of a release holds.
 type releasedData struct {
 	release, database string
-	memberships       model
+	memberships       workload.Model
 	at                int64  // Unix seconds
 	pastAndFuture     string // its history and forecasts at that instant
 }
@@ -155,56 +158,56 @@ type releasedData struct {
 // fillReleased returns a running cluster of a release that has snapshots, log entries after them, a history,
 // and rows that PostgreSQL still lacks. That of a later release than the first also has a split, a suppressed user and a
 // changed setting.
-func fillReleased(t *testing.T, release, program string) (*cluster, releasedData) {
+func fillReleased(t *testing.T, release, program string) (*harness.Cluster, releasedData) {
 	t.Helper()
-	d := releasedData{release: release, database: newDatabase(t)}
-	c := startReleased(t, program, settings{postgresURL: d.database, tickSchedule: "@every 1s"})
-	first := c.nodes[0]
-	d.memberships = startLoad(t, bases(c.nodes), loadOptions{writers: 8, writes: 3000, perSecond: 2000, bucketSeconds: 60, seed: 1}).finish().model
-	writeMany(t, first, "many", 10_000, d.memberships) // several times snapshot_bytes in each shard
-	eventually(t, time.Minute, "a snapshot of a shard", func() error {
-		if last(first.data, "groups", "shard-*", "snapshots", "*") == "" {
+	d := releasedData{release: release, database: postgres.NewDatabase(t)}
+	c := startReleased(t, program, harness.Settings{PostgresURL: d.database, TickSchedule: "@every 1s"})
+	first := c.Nodes[0]
+	d.memberships = workload.Start(t, harness.Bases(c.Nodes), workload.Options{Writers: 8, Writes: 3000, PerSecond: 2000, BucketSeconds: 60, Seed: 1}).Finish().Model
+	workload.WriteMany(t, first, "many", 10_000, d.memberships) // several times snapshot_bytes in each shard
+	harness.Eventually(t, time.Minute, "a snapshot of a shard", func() error {
+		if harness.LastFile(first.Data, "groups", "shard-*", "snapshots", "*") == "" {
 			return os.ErrNotExist
 		}
 		return nil
 	})
 	if release != firstRelease {
-		runReleased(t, program, "split", "--url", first.base)
-		waitPlaced(t, c.nodes, 3)
-		runReleased(t, program, "rm", "gone", "--suppress", "1d", "--url", first.base)
-		runReleased(t, program, "set", "cluster.history_points", "777", "--url", first.base)
+		harness.RunReleased(t, program, "split", "--url", first.Base)
+		harness.WaitPlaced(t, c.Nodes, 3)
+		harness.RunReleased(t, program, "rm", "gone", "--suppress", "1d", "--url", first.Base)
+		harness.RunReleased(t, program, "set", "cluster.history_points", "777", "--url", first.Base)
 	}
-	verifySettled(t, c.nodes, true)
-	execute(t, d.database, `create function refuse() returns trigger language plpgsql as 'begin raise disk_full; end';
+	workload.VerifySettled(t, c.Nodes, true)
+	postgres.Execute(t, d.database, `create function refuse() returns trigger language plpgsql as 'begin raise disk_full; end';
 		create trigger refuse before insert or update on headcount_cursor execute function refuse()`)
-	writeMany(t, first, "waits", 100, d.memberships)
+	workload.WriteMany(t, first, "waits", 100, d.memberships)
 	d.at = time.Now().Unix() - 2
 	d.pastAndFuture = pastAndFuture(t, first, d.at)
 	return c, d
 }
 
 // startAndVerify starts a cluster, which must have all of d, take writes, and complete the copy in PostgreSQL.
-func (d releasedData) startAndVerify(t *testing.T, c *cluster) {
+func (d releasedData) startAndVerify(t *testing.T, c *harness.Cluster) {
 	t.Helper()
-	execute(t, d.database, `drop trigger refuse on headcount_cursor`)
-	c.startAll()
-	c.waitReady(c.nodes...)
-	n := c.nodes[len(c.nodes)-1]
+	postgres.Execute(t, d.database, `drop trigger refuse on headcount_cursor`)
+	c.StartAll()
+	c.WaitReady(c.Nodes...)
+	n := c.Nodes[len(c.Nodes)-1]
 	if got := pastAndFuture(t, n, d.at); got != d.pastAndFuture {
 		t.Errorf("history and forecasts are now:\n%s\nthey were:\n%s", got, d.pastAndFuture)
 	}
 	if d.release != firstRelease {
-		runTool(t, "put", "gone", "vip", "--url", n.base).want(t, 0, "suppressed")
-		runTool(t, "set", "--url", n.base).want(t, 0, " 777\n")
+		harness.Command(t, "put", "gone", "vip", "--url", n.Base).Want(t, 0, "suppressed")
+		harness.Command(t, "set", "--url", n.Base).Want(t, 0, " 777\n")
 	}
-	writeMany(t, n, "new", 100, d.memberships)
-	verify(t, c.nodes, d.memberships, 60, d.database)
+	workload.WriteMany(t, n, "new", 100, d.memberships)
+	workload.Verify(t, c.Nodes, d.memberships, 60, d.database)
 }
 
 // A program written against the first release's Go client compiles with today's, and works: here,
 // that release's own commands.
 func TestReleasedClientProgram(t *testing.T) {
-	source := sourceOf(t, firstRelease)
+	source := harness.SourceOf(t, firstRelease)
 	if err := os.RemoveAll(filepath.Join(source, "client")); err != nil {
 		t.Fatal(err)
 	}
@@ -212,11 +215,11 @@ func TestReleasedClientProgram(t *testing.T) {
 		t.Fatal(err)
 	}
 	program := filepath.Join(t.TempDir(), "program")
-	buildIn(t, source, program)
-	parallelLight(t)
+	harness.BuildIn(t, source, program)
+	harness.ParallelLight(t)
 
-	c := startCluster(t, settings{})
-	urls := strings.Join(bases(c.nodes), ",")
+	c := harness.StartCluster(t, harness.Settings{})
+	urls := strings.Join(harness.Bases(c.Nodes), ",")
 	records := filepath.Join(t.TempDir(), "users.ndjson")
 	var lines strings.Builder
 	for i := range 300 {
@@ -238,8 +241,8 @@ func TestReleasedClientProgram(t *testing.T) {
 		}
 	}
 	// Local counts may be a moment behind.
-	eventually(t, 10*time.Second, "counting 300 users", func() error {
-		counts, err := getCounts(t.Context(), c.nodes[0].base)
+	harness.Eventually(t, 10*time.Second, "counting 300 users", func() error {
+		counts, err := harness.GetCounts(t.Context(), c.Nodes[0].Base)
 		if err == nil && (len(counts) != 1 || counts[0].UsersCount != 300) {
 			err = fmt.Errorf("%v", counts)
 		}

@@ -3,30 +3,33 @@ package systemtest
 import (
 	"strings"
 	"testing"
+
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/workload"
 )
 
 // Today's status warns of a released node whose memory an upgrade may fill, and of no other.
 func TestUpgradeIsWarnedOfMemory(t *testing.T) {
 	const warning = "an upgrade may fill the memory"
-	old := releasedProgram(t, secondRelease)
-	parallelLight(t)
-	c := startReleased(t, old, settings{shards: 1, more: "write: {memory_bytes_max: 16MiB}\n"}) // 2 MiB for memberships
-	n := c.nodes[0]
+	old := harness.ReleasedProgram(t, secondRelease)
+	harness.ParallelLight(t)
+	c := startReleased(t, old, harness.Settings{Shards: 1, More: "write: {memory_bytes_max: 16MiB}\n"}) // 2 MiB for memberships
+	n := c.Nodes[0]
 	wantNoWarning := func(when string) {
 		t.Helper()
-		page := runTool(t, "status", "--url", n.base)
-		if page.want(t, 0, n.id); strings.Contains(page.stdout, warning) {
-			t.Errorf("%s:\n%s", when, page.stdout)
+		page := harness.Command(t, "status", "--url", n.Base)
+		if page.Want(t, 0, n.ID); strings.Contains(page.Stdout, warning) {
+			t.Errorf("%s:\n%s", when, page.Stdout)
 		}
 	}
-	writeMany(t, n, "first", 60_000, model{})
+	workload.WriteMany(t, n, "first", 60_000, workload.Model{})
 	wantNoWarning("at two fifths of the budget")
-	writeMany(t, n, "second", 70_000, model{})
-	waitSaying(t, warning, "status", "--url", n.base)
+	workload.WriteMany(t, n, "second", 70_000, workload.Model{})
+	harness.WaitSaying(t, warning, "status", "--url", n.Base)
 
-	c.kill(n)
-	n.program = headcountPath
-	c.start(n)
-	c.waitReady(n)
+	c.Kill(n)
+	n.Program = harness.Program
+	c.Start(n)
+	c.WaitReady(n)
 	wantNoWarning("after the upgrade")
 }

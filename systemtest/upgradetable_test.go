@@ -10,37 +10,40 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/internal/finding"
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
+	"headcount/systemtest/internal/workload"
 )
 
 // The table of a release is converted under load. All nodes are killed in each of the two long steps, and between
 // these the release copies again.
 func TestUpgradeConvertsTheTable(t *testing.T) {
-	old := releasedProgram(t, thirdRelease)
-	parallelHeavy(t)
-	database := newDatabase(t)
-	c := startReleased(t, old, settings{postgresURL: database})
-	before := model{}
-	writeMany(t, c.nodes[0], "many", 20_000, before)
-	verifySettled(t, c.nodes, true)
-	execute(t, database, `
+	old := harness.ReleasedProgram(t, thirdRelease)
+	harness.ParallelHeavy(t)
+	database := postgres.NewDatabase(t)
+	c := startReleased(t, old, harness.Settings{PostgresURL: database})
+	before := workload.Model{}
+	workload.WriteMany(t, c.Nodes[0], "many", 20_000, before)
+	workload.VerifySettled(t, c.Nodes, true)
+	postgres.Execute(t, database, `
 		insert into users select 'past-' || i, 'past', now() - interval '200 days' from generate_series(1, 30000) i;
 		create function hold() returns trigger language plpgsql as 'begin perform pg_advisory_xact_lock_shared(1); return new; end';
 		create trigger hold before update on users for each row when (old.id = 'many-15000') execute function hold()`)
-	options := lightLoad(t)
-	options.steady = true
-	load := startLoad(t, bases(c.nodes), options)
-	restart := func(program string, nodes ...*node) {
+	options := workload.Light(t)
+	options.Steady = true
+	load := workload.Start(t, harness.Bases(c.Nodes), options)
+	restart := func(program string, nodes ...*harness.Node) {
 		t.Helper()
-		c.kill(c.running()...)
+		c.Kill(c.Running()...)
 		for _, n := range nodes {
-			n.program = program
-			c.start(n)
+			n.Program = program
+			c.Start(n)
 		}
-		c.waitReady(nodes...)
+		c.WaitReady(nodes...)
 	}
 	awaitStep := func(step string) {
 		t.Helper()
-		c.awaitFindings(findingWithin, step, func(list []finding.Finding) bool {
+		c.AwaitFindings(harness.FindingWithin, step, func(list []finding.Finding) bool {
 			return slices.ContainsFunc(list, func(f finding.Finding) bool { return f.Code == finding.LayoutOld && strings.Contains(f.Message, step) })
 		})
 	}
@@ -57,26 +60,26 @@ func TestUpgradeConvertsTheTable(t *testing.T) {
 	}
 
 	hold(`select pg_advisory_lock(1)`)
-	restart(headcountPath, c.nodes[:2]...) // with the third, there would be no way back
+	restart(harness.Program, c.Nodes[:2]...) // with the third, there would be no way back
 	awaitStep("setting expires_by")
-	restart(old, c.nodes...)
+	restart(old, c.Nodes...)
 	hold(`begin isolation level repeatable read; select pg_advisory_unlock(1)`) // the index waits for this snapshot
-	load.reach(load.acked.Load() + 1000)
-	restart(headcountPath, c.nodes...)
+	load.Reach(load.Acknowledged() + 1000)
+	restart(harness.Program, c.Nodes...)
 	awaitStep("building the index")
-	restart(headcountPath, c.nodes...)
+	restart(harness.Program, c.Nodes...)
 	hold(`commit`)
-	eventually(t, time.Minute, "the old index being dropped", func() error {
+	harness.Eventually(t, time.Minute, "the old index being dropped", func() error {
 		_, err := holder.Exec(t.Context(), `do $$ begin assert to_regclass('users_segment_day') is null; end $$`)
 		return err
 	})
-	c.awaitNoFinding(finding.LayoutOld)
+	c.AwaitNoFinding(finding.LayoutOld)
 
-	want := load.finish().model
+	want := load.Finish().Model
 	maps.Copy(want, before)
-	execute(t, database, `delete from users where segment = 'past'`)
-	verify(t, c.nodes, want, 60, database)
-	runTool(t, "verify", "--url", c.nodes[0].base, "--dsn", database).want(t, 0, "equal")
-	runTool(t, "resync", "--url", c.nodes[0].base).want(t, 0, "equal to PostgreSQL") // it lists the members by the new index
-	verify(t, c.nodes, want, 60, database)
+	postgres.Execute(t, database, `delete from users where segment = 'past'`)
+	workload.Verify(t, c.Nodes, want, 60, database)
+	harness.Command(t, "verify", "--url", c.Nodes[0].Base, "--dsn", database).Want(t, 0, "equal")
+	harness.Command(t, "resync", "--url", c.Nodes[0].Base).Want(t, 0, "equal to PostgreSQL") // it lists the members by the new index
+	workload.Verify(t, c.Nodes, want, 60, database)
 }

@@ -1,0 +1,35 @@
+//go:build linux
+
+package harness
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// Run is the body of TestMain, and returns its exit status. It builds the command under test, unless the process
+// was started by InNamespaces, and runs the tests: with -short and without -run, only the quick ones.
+func Run(m *testing.M, quick []func(*testing.T)) int {
+	if err := parseFlags(quick); err != nil {
+		fmt.Fprintln(os.Stderr, "setting the flags of go test:", err)
+		return 1
+	}
+	if Program = os.Getenv(InsideName); Program != "" {
+		return m.Run()
+	}
+	dir, err := os.MkdirTemp("", "headcount-systemtest-")
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "making a directory for the command:", err)
+		return 1
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+
+	Program = filepath.Join(dir, "headcount")
+	if err := buildHeadcount(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	return m.Run()
+}

@@ -1,0 +1,25 @@
+//go:build linux
+
+// Package workload writes to a cluster, remembers what was acknowledged, and compares the cluster with that.
+//
+// [Start] runs a load of mixed writes over all nodes. Each writer owns its users, sends one write at a time, and
+// repeats it on the next node until it is acknowledged, so at the end the plain map of acknowledged writes, the
+// [Model], is the truth. [Verify] then checks on every node that the counts equal the model's, that sampled users
+// have the model's memberships, that replicas at equal index have equal digests, and that the table in PostgreSQL
+// equals the model row for row.
+//
+// One rule keeps the model exact. A write without a reply may take effect at any later time (a stopped node finds
+// it in its socket when it goes on). Writes that only ever lengthen an expiry do not mind; deletes do. So a user
+// with a write of unknown outcome is never deleted from, and a user with a delete of unknown outcome is never
+// written again.
+//
+// Three more checks run beside a load:
+//
+//   - [StartHistories] has clients write and read the same users at the same time, each operation once. Their
+//     histories must be linearizable; an operation of unknown outcome may take effect at any time after its call,
+//     or never.
+//   - [WatchCounts] wants every count of a ready node to have been true within its stated age.
+//   - [Load.WantProgress] wants the healthy nodes to serve while a fault lasts.
+//
+// [MustWrite] and [WriteMany] make writes without a load.
+package workload
