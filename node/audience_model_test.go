@@ -66,7 +66,7 @@ func (p plainSets) audience(users map[string]bool, titles []string, at int64, ra
 	for _, title := range slices.Sorted(maps.Keys(p)) {
 		both := p.members(title, at)
 		if maps.DeleteFunc(both, func(id string, _ bool) bool { return !users[id] }); rank && len(both) > 0 {
-			a.Segments = append(a.Segments, SegmentCount{title, int64(len(both))})
+			a.Segments = append(a.Segments, SegmentCount{Title: title, UsersCount: int64(len(both))})
 		}
 	}
 	slices.SortStableFunc(a.Segments, func(a, b SegmentCount) int { return cmp.Compare(b.UsersCount, a.UsersCount) })
@@ -216,8 +216,8 @@ func TestAudiencesAndLookupsEqualPlainSets(t *testing.T) {
 	}
 	eventually(t, "the shards have split and moved", func() bool {
 		round()
-		core := first.core.Load()
-		return len(core.established()) == shards && !slices.ContainsFunc(core.placed, cluster.Shard.IsMoving)
+		core := first.shards.Core()
+		return len(core.Established()) == shards && !slices.ContainsFunc(core.Placed, cluster.Shard.IsMoving)
 	}, func() any { return first.document.Newest().Shards })
 	rounds()
 }

@@ -4,15 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 
+	"headcount/cluster"
 	"headcount/fsm"
-	"headcount/internal/audience"
 	"headcount/node/internal/peers"
-	"headcount/node/internal/replica"
 	"headcount/transport"
 )
 
@@ -23,12 +23,12 @@ func startWithEmptyNode(t *testing.T, replicas int) (holders []*Node, empty *Nod
 	c.replicas, c.election = replicas, steady
 	c.startAll()
 	for id, n := range c.nodes {
-		if !n.core.Load().placed[0].IsOn(id) {
+		if !n.shards.Core().Placed[0].IsOn(id) {
 			empty = n
 		}
 	}
 	c.upload(empty, "a", 10)
-	for _, id := range empty.core.Load().shards[0].others() {
+	for _, id := range empty.shards.Core().Shards[0].Others() {
 		holders = append(holders, c.nodes[id])
 		c.count(id, "a")
 	}
@@ -77,38 +77,9 @@ func TestEightClientsSeeTheOldListOrTheNew(t *testing.T) {
 	}
 }
 
-func TestAScanOutlastsReplacementsOfOtherSegments(t *testing.T) {
-	c := newTestCluster(t, 1, 1)
-	c.startAll()
-	n := c.nodes["n1"]
-	disturbed := audienceQuery
-	disturbed.answer = func(ctx context.Context, n *Node, r *replica.Replica, q audienceOf) (audience.Result, error) {
-		c.upload(n, "new", 1)
-		if _, err := n.Replace([]byte("list"), []byte("new"), nil); err != nil {
-			t.Fatal(err)
-		}
-		return audienceQuery.answer(ctx, n, r, q)
-	}
-	for _, read := range []struct {
-		q    audienceOf
-		want error
-	}{
-		{audienceOf{Expr: parse(t, "other")}, nil},
-		{audienceOf{Expr: parse(t, "other OR list")}, errInFlux},
-		{audienceOf{Expr: parse(t, "other"), Rank: true}, errInFlux},
-	} {
-		if _, err := disturbed.ask(t.Context(), n.core.Load().shards[0], 0, read.q); !errors.Is(err, read.want) {
-			t.Errorf("%+v: %v, want %v", read.q, err, read.want)
-		}
-	}
-}
-
 func TestAClientThatLeavesEndsItsWaitOnAnotherNode(t *testing.T) {
 	holders, empty := startWithEmptyNode(t, 1)
-	there := holders[0].scans
-	for range cap(there.places) {
-		there.places <- struct{}{}
-	}
+	holdScans(t, holders[0])
 	ctx, leave := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
 	defer clients.Wait()
@@ -122,12 +93,10 @@ func TestAClientThatLeavesEndsItsWaitOnAnotherNode(t *testing.T) {
 		_, err := empty.Overlap(ctx, Read{}, []string{"a", "b"})
 		wantBusy(t, err, "given up")
 	})
-	seen := func() any { return scanMetrics(there) }
-	eventually(t, "both wait at the replica", func() bool { return there.waiting.Load() == 2 }, seen)
-	wantMetrics(t, empty.scans, "scans_running 0", "audiences_in_progress 1", "overlaps_in_progress 1")
+	awaitScans(t, holders[0], "scans_waiting 2")
+	awaitScans(t, empty, "scans_running 0", "audiences_in_progress 1", "overlaps_in_progress 1")
 	leave()
-	eventually(t, "both have ended there", func() bool { return there.admitted.Load() == 0 }, seen)
-	wantMetrics(t, there, `audiences_total{outcome="given-up"} 1`, `overlaps_total{outcome="given-up"} 1`)
+	awaitScans(t, holders[0], "scans_waiting 0", `audiences_total{outcome="given-up"} 1`, `overlaps_total{outcome="given-up"} 1`)
 }
 
 func TestReplicasOfAnOlderProgramArePassedOver(t *testing.T) {
@@ -179,7 +148,7 @@ func TestTheLargestRepliesFitBetweenNodes(t *testing.T) {
 	settings.SegmentsMax = segments
 	holder.TakeFile(settings)
 	empty.TakeFile(settings)
-	machine := holder.core.Load().shards[0].replica.Load().Machine
+	machine := holder.shards.Core().Shards[0].Replica.Load().Machine
 	eventually(t, "the limit is raised", func() bool { return machine.Stats().Settings.SegmentsMax == segments }, func() any { return machine.Stats() })
 	records := []fsm.Record{put("ann", "a", nextWeek)}
 	for i := range segments - 1 {
@@ -211,7 +180,7 @@ func TestTheLargestRepliesFitBetweenNodes(t *testing.T) {
 }
 
 func TestALookupIsBoundedOverAllShards(t *testing.T) {
-	const segments = 500
+	const segments, membershipsMax = 500, 100_000
 	c := newTestCluster(t, 1, 2)
 	c.startAll()
 	n := c.nodes["n1"]
@@ -219,7 +188,7 @@ func TestALookupIsBoundedOverAllShards(t *testing.T) {
 	var records []fsm.Record
 	for shard := range uint32(2) {
 		id := userOf(n, shard)
-		ids = append(ids, slices.Repeat([][]byte{[]byte(id)}, lookupMembershipsMax/2/segments)...)
+		ids = append(ids, slices.Repeat([][]byte{[]byte(id)}, membershipsMax/2/segments)...)
 		for i := range segments {
 			records = append(records, put(id, fmt.Sprint(i), nextWeek))
 		}
@@ -238,8 +207,73 @@ func TestALookupIsBoundedOverAllShards(t *testing.T) {
 
 func TestABusyReplicaIsBusyThroughAnotherNode(t *testing.T) {
 	holders, empty := startWithEmptyNode(t, 1)
-	holders[0].scans.admitted.Add(heavyPeerReadsMax)
+	holdScans(t, holders[0])
+	ctx, leave := context.WithCancel(t.Context())
+	var others sync.WaitGroup
+	defer others.Wait()
+	defer leave()
+	answer := holders[0].reader.Handlers()[peers.KindAudience]
+	for range 64 {
+		others.Go(func() { _, _ = answer(ctx, []byte(`{"Question":{"Expr":"a"}}`)) })
+	}
+	awaitScans(t, holders[0], "audiences_in_progress 64")
 	_, err := empty.Audience(t.Context(), Read{}, parse(t, "a"), 0, false)
 	wantBusy(t, err, "64 overlaps and audiences")
-	wantMetrics(t, empty.scans, `audiences_total{outcome="disturbed"} 1`)
+	awaitScans(t, empty, `audiences_total{outcome="disturbed"} 1`)
+}
+
+func wantBusy(t *testing.T, err error, words string) {
+	t.Helper()
+	if busy, ok := errors.AsType[*Busy](err); !ok || !strings.Contains(busy.Reason, words) || busy.RetryAfter == 0 {
+		t.Errorf("%v, want a *Busy that says %q", err, words)
+	}
+}
+
+// awaitScans waits until the metrics of a node's heavy reads have these lines.
+func awaitScans(t *testing.T, n *Node, lines ...string) {
+	t.Helper()
+	var text strings.Builder
+	eventually(t, fmt.Sprint(n.options.Self.ID, " has the metrics ", lines), func() bool {
+		text.Reset()
+		n.reader.Scans.WriteMetrics(&text)
+		return !slices.ContainsFunc(lines, func(line string) bool { return !strings.Contains(text.String(), "headcount_"+line+"\n") })
+	}, func() any { return text.String() })
+}
+
+// holdScans takes all places of a node's queue, so that every scan waits.
+func holdScans(t *testing.T, n *Node) {
+	for range max(1, runtime.GOMAXPROCS(0)/2) {
+		if err := n.reader.Scans.Enter(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// A node takes longer to hear of a split than other reads wait, which is five seconds.
+func TestAHeavyReadStartsAgainForAllOfItsTime(t *testing.T) {
+	long(t)
+	c := startPlaced(t, 3, 1)
+	n, late := c.nodes["n1"], c.nodes["n3"]
+	c.upload(n, "s", 100)
+	parent := late.shards.Core().Shards[0].Replica.Load()
+	late.shards.Renewing.Lock()
+	follow := sync.OnceFunc(late.shards.Renewing.Unlock)
+	defer follow()
+	if err := n.members.Propose(t.Context(), cluster.Command{Split: &cluster.Split{Child: 1}}); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the parent has split", func() bool { return parent.Machine.Shape().HasChild(1) }, func() any { return parent.Machine.Index() })
+	var client sync.WaitGroup
+	e := parse(t, "s")
+	client.Go(func() {
+		if a, err := late.Audience(t.Context(), Read{}, e, 0, false); err != nil || a.UsersCount != 100 {
+			t.Errorf("%+v, %v", a, err)
+		}
+	})
+	defer client.Wait()
+	defer follow()
+	awaitScans(t, late, "audiences_in_progress 1")
+	if _, err := late.Count(Read{}, []byte("s")); !errors.As(err, new(*Behind)) {
+		t.Errorf("a count that began later: %v", err)
+	}
 }

@@ -213,7 +213,7 @@ func (c *testCluster) sameEverywhere() {
 			indexes := make(map[uint64]bool)
 			digests := make(map[string]bool)
 			for id, n := range c.nodes {
-				status := n.core.Load().shards[shard].replica.Load().Report().Replica
+				status := n.shards.Core().Shards[shard].Replica.Load().Report().Replica
 				indexes[status.Index], digests[status.Digest] = true, true
 				seen = append(seen, fmt.Sprintf("%s: %d %s", id, status.Index, status.Digest))
 			}
@@ -234,10 +234,10 @@ func startShard(t *testing.T) (c *testCluster, replicas []*replica.Replica) {
 	c.startAll()
 	preferred := c.nodes["n1"].document.Applied().Holders(0)[0]
 	leader := c.nodes[preferred]
-	replicas = []*replica.Replica{leader.core.Load().shards[0].replica.Load()}
+	replicas = []*replica.Replica{leader.shards.Core().Shards[0].Replica.Load()}
 	for id, n := range c.nodes {
 		if id != preferred {
-			replicas = append(replicas, n.core.Load().shards[0].replica.Load())
+			replicas = append(replicas, n.shards.Core().Shards[0].Replica.Load())
 		}
 	}
 	eventually(t, "the preferred leader leads", func() bool { return replicas[0].SettledTerm() != 0 }, func() any { return preferred })

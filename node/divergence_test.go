@@ -29,7 +29,7 @@ func TestReplicaThatDiffersFromAMajorityHeals(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.sameEverywhere()
-		altered := c.nodes[id].core.Load().shards[0].replica.Load()
+		altered := c.nodes[id].shards.Core().Shards[0].Replica.Load()
 		alter(altered)
 		eventually(t, id+" is found to differ", func() bool { return altered.Damage() != nil }, func() any { return c.nodes[id].Status().Shards })
 		c.awaitReady()
@@ -52,7 +52,7 @@ func TestNoWritesWhileReplicasDifferWithoutAMajority(t *testing.T) {
 	}
 	c.stop("n3")
 	c.awaitReady()
-	alter(c.nodes["n1"].core.Load().shards[0].replica.Load())
+	alter(c.nodes["n1"].shards.Core().Shards[0].Replica.Load())
 	for _, n := range c.nodes {
 		wantReason(t, n, "no majority that agrees")
 	}

@@ -1,5 +1,5 @@
-// Package node is one running node of a cluster. It wires the parts under node/internal together, routes writes to
-// their shards, and answers reads, readiness, status and backups from them.
+// Package node is one running node of a cluster. It wires the parts under node/internal together, admits writes and
+// routes them to their shards, and forwards reads and questions of health to the part that answers them.
 //
 // # Parts
 //
@@ -17,28 +17,27 @@
 //	groups      opening the node's Raft groups, and healing damaged ones
 //	members     changes to the document: creating the cluster, joins, leaves, settings, moves
 //	replica     one shard's copy, and what its leader does
+//	shards      a replica or a mirror of every shard, and the routing of users to them
+//	read        all reads and backups, with a file for each question
+//	capacity    the memory of all nodes: refusing writes, room for moves, asking for splits
+//	resync      making the cluster equal to PostgreSQL
+//	health      readiness, findings and vitals
 //
-// # Shards
+// # Requests
 //
-// A node has a [shard] for each one of the cluster, and in it a replica, a mirror, or for a while both. The [core] is
-// the list of them by one document.
+//	a write       write.go ─> shards.Core.ShardOf ─> write.Batcher ─> the leader's write.Proposer ─> Raft ─> fsm.Machine
+//	a count       read.go ─> read/counts.go ─> a replica or a mirror of each shard, in this node's memory
+//	an audience   read.go ─> read/audience.go ─> read/query.go ─> a replica of each shard, here or on another node
 //
-//	holding.go, split.go    open, heal and delete the replica as the document says; make a child's at a split
-//	mirror.go               keeps the mirror whenever the replica does not serve
+// # Files
 //
-// docs/SHARDING.md says how replicas move and shards split.
-//
-// # Writes
-//
-//	Node.Write ─> core.shardOf ─> the shard's write.Batcher ─> its leader's write.Proposer ─> Raft ─> every fsm.Machine
-//
-// # Reads
-//
-//	freshness.go, readindex.go   wait until the node is as fresh as a [Read] asks; waiting.go says for what
-//	sum.go                       chooses shards that hold every user once, also during a split
-//	counts.go, read.go           counts, from memory
-//	query.go                     all that needs the users themselves, from this node's replica or another's
-//	scans.go                     the queue of the heavy ones among them: overlaps and audiences
+//	node.go, options.go                    the order of start-up and shutdown
+//	lists.go, drafts.go                    emptying and replacing a segment in all shards
+//	membership.go, settings.go, split.go   changes to the cluster
+//	version.go, rounded.go                 what waits until all nodes are upgraded
+//	status.go, metrics.go, report.go       what the node tells operators, and other nodes
+//	copy.go, resync.go                     PostgreSQL
+//	rebuild.go, recover.go                 a new cluster from a backup or from data directories
 //
 // # Failures
 //

@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/fsm"
 	"headcount/internal/draft"
 	"headcount/internal/finding"
 	"headcount/internal/wait"
+	"headcount/node/internal/resync"
 )
 
 // An import fills a draft, and then replaces a segment with it or empties it. A request that the import has given up on may
@@ -45,29 +47,29 @@ func (n *Node) spend(id draft.ID, title string) error {
 
 // tidyDrafts is a duty of the cluster group's leader.
 func (n *Node) tidyDrafts(ctx context.Context) {
-	defer n.leftDrafts.Store(nil)
+	defer n.health.LeftDrafts.Store(nil)
 	var idle idleDrafts
 	wait.Every(ctx, draftsEvery, func() {
-		c, err := n.writable() // not during a resync, which has a draft of its own
+		_, err := n.writable() // not during a resync, which has a draft of its own
 		if err != nil {
-			n.leftDrafts.Store(nil)
+			n.health.LeftDrafts.Store(nil)
 			return
 		}
-		counts, err := c.unsortedCounts(nil)
+		counts, err := n.reader.UnsortedCounts()
 		if err != nil {
 			return
 		}
 		state, drafts := n.document.Applied(), make(map[string]int64)
 		for _, s := range counts {
-			if _, ok := draft.Parse(s.Title); !ok && !isDraftTitle(s.Title) {
+			if _, ok := draft.Parse(s.Title); !ok && !resync.IsDraft(s.Title) {
 				continue
 			}
 			if drafts[s.Title] = s.UsersCount; isSpent(state, s.Title) {
-				_, _, err := n.writeEverywhere(ctx, emptying(s.Title))
+				_, _, err := n.writeEverywhere(ctx, fsm.Record{Op: fsm.OpEmpty, Segment: []byte(s.Title)})
 				n.logger.Info("emptying a draft that a late write has made again", "segment", s.Title, "err", err)
 			}
 		}
-		n.leftDrafts.Store(draftsFinding(idle.look(drafts, time.Now())))
+		n.health.LeftDrafts.Store(draftsFinding(idle.look(drafts, time.Now())))
 	})
 }
 
@@ -101,7 +103,7 @@ func draftsFinding(titles []string) *finding.Finding {
 		return nil
 	}
 	f := finding.New(finding.DraftLeft, "an import or a resync has left temporary segments, %d in all: %q", len(titles), titles[:min(len(titles), draftsNamedMax)])
-	if slices.ContainsFunc(titles, isDraftTitle) {
+	if slices.ContainsFunc(titles, resync.IsDraft) {
 		f = f.Advise("run headcount resync again, because the last one was cut off; remove those of an import with headcount empty")
 	}
 	return &f

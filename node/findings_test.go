@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"headcount/cluster"
 	"headcount/internal/finding"
 )
 
@@ -75,7 +74,7 @@ func TestDamageIsShownUntilItIsDismissed(t *testing.T) {
 	damage := func() Finding {
 		c.upload(c.nodes["n1"], "s", 1)
 		c.sameEverywhere()
-		alter(c.nodes["n2"].core.Load().shards[0].replica.Load())
+		alter(c.nodes["n2"].shards.Core().Shards[0].Replica.Load())
 		found := c.awaitFinding(finding.ReplicaDamaged, "n2")
 		c.awaitStrength()
 		return found
@@ -113,7 +112,7 @@ func TestASlowReplicaIsAFinding(t *testing.T) {
 	n := c.nodes["n1"]
 	c.upload(n, "s", 1)
 	c.count("n3", "s")
-	first, slow := n.core.Load().shards[0].replica.Load(), c.nodes["n3"].core.Load().shards[0].replica.Load()
+	first, slow := n.shards.Core().Shards[0].Replica.Load(), c.nodes["n3"].shards.Core().Shards[0].Replica.Load()
 	slowly, end := context.WithCancel(t.Context())
 	var busy sync.WaitGroup
 	t.Cleanup(busy.Wait)
@@ -187,10 +186,9 @@ func TestFindingsOfThePlacement(t *testing.T) {
 	c.awaitNoFinding(finding.ReleasesDiffer)
 }
 
-func TestJoiningAndLeavingAreNoCauseForAlarm(t *testing.T) {
-	for state, want := range map[cluster.NodeState]finding.Severity{cluster.Joining: finding.Info, cluster.Leaving: finding.Info, cluster.Member: finding.Warning} {
-		if got := notReady(state, []string{"a", "b", "c", "d"}); got.Severity != want || !strings.Contains(got.Message, "a; b; c; and more") {
-			t.Errorf("%s: %#v", state, got)
-		}
-	}
+func TestANodeThatIsAboutToStopIsAWeakness(t *testing.T) {
+	c := startPlaced(t, 3, 1)
+	c.nodes["n2"].Retire()
+	n := c.nodes["n1"]
+	eventually(t, "the others know", func() bool { return slices.Contains(n.Weaknesses(), "node n2 is not ready: it is stopping") }, func() any { return n.Weaknesses() })
 }

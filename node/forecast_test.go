@@ -5,11 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 	"testing"
 	"time"
-
-	"headcount/fsm"
 )
 
 // Users of many shards, each in its own segments until its own day: every node adds
@@ -48,7 +45,7 @@ func TestEveryNodeLooksAhead(t *testing.T) {
 			t.Errorf("%s: %s, %v", id, view.Body, err)
 		}
 		overlap, err := n.Overlap(t.Context(), at, []string{"c", "a,b"})
-		want := Overlap{[]SegmentCount{{"c", 20}, {"a,b", 30}}, 10, 40}
+		want := Overlap{Segments: []SegmentCount{{Title: "c", UsersCount: 20}, {Title: "a,b", UsersCount: 30}}, Intersection: 10, Union: 40}
 		if err != nil || !reflect.DeepEqual(overlap, want) {
 			t.Errorf("%s: %+v, %v, want %+v", id, overlap, err, want)
 		}
@@ -66,34 +63,6 @@ func TestEveryNodeLooksAhead(t *testing.T) {
 	for _, err := range []error{countsErr, forecastErr, overlapErr, historyErr} {
 		if !errors.As(err, &invalid) {
 			t.Errorf("a version of another cluster: %v", err)
-		}
-	}
-}
-
-func TestHistoryLeavesOutTicksThatNotAllShardsHave(t *testing.T) {
-	for _, c := range []struct {
-		shards [][]Point
-		want   []Point
-	}{
-		{[][]Point{{{1, 5, 0}, {2, 0, 0}}}, []Point{{1, 5, 0}, {2, 0, 0}}},
-		{[][]Point{{{1, 5, 0}, {2, 6, 0}}, {{1, 10, 0}, {2, 0, 0}}}, []Point{{1, 15, 0}, {2, 6, 0}}},
-		{[][]Point{{{1, 5, 0}, {2, 6, 0}, {3, 7, 0}}, {{1, 10, 0}, {2, 20, 0}}}, []Point{{1, 15, 0}, {2, 26, 0}}},  // has not ticked yet
-		{[][]Point{{{2, 6, 0}, {3, 7, 0}}, {{1, 10, 0}, {2, 20, 0}, {3, 30, 0}}}, []Point{{2, 26, 0}, {3, 37, 0}}}, // keeps fewer
-		{[][]Point{{{1, 1, 0}, {3, 3, 0}}, {{1, 10, 0}, {2, 20, 0}, {3, 30, 0}}, {{2, 200, 0}, {3, 300, 0}}}, []Point{{3, 333, 0}}},
-		{[][]Point{{{1, 1, 0}, {2, 2, 9}}, {{1, 1, 7}, {2, 2, 8}}}, []Point{{1, 2, 7}, {2, 4, 9}}}, // counted late
-		{[][]Point{{{1, 1, 0}}, {}, {{1, 1, 0}}}, nil},
-		{[][]Point{{}, {{1, 1, 0}}}, nil},
-	} {
-		var shards [][]fsm.HistoryCount
-		for _, points := range c.shards {
-			var counts []fsm.HistoryCount
-			for _, p := range points {
-				counts = append(counts, fsm.HistoryCount{At: p.At, Count: p.UsersCount, CountedAt: p.CountedAt})
-			}
-			shards = append(shards, counts)
-		}
-		if got := sumHistory(shards); !slices.Equal(got, c.want) {
-			t.Errorf("%v: %v, want %v", c.shards, got, c.want)
 		}
 	}
 }

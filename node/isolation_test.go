@@ -54,7 +54,7 @@ func (c *testCluster) stopShard() (stopped []string) {
 // userOf returns one that belongs to a shard.
 func userOf(n *Node, shard uint32) string {
 	for i := 0; ; i++ {
-		if id := fmt.Sprint("user", i); n.core.Load().shardOf([]byte(id)).number == shard {
+		if id := fmt.Sprint("user", i); n.shards.Core().ShardOf([]byte(id)).Number == shard {
 			return id
 		}
 	}
@@ -76,7 +76,7 @@ func TestOneShardDownCostsThatShard(t *testing.T) {
 	check := func() {
 		t.Helper()
 		for id, n := range c.nodes {
-			eventually(t, id+" refuses the shard's writes at once", func() bool { return n.core.Load().shards[0].checkUp() != nil }, func() any { return n.Warnings() })
+			eventually(t, id+" refuses the shard's writes at once", func() bool { return n.shards.Core().Shards[0].CheckUp() != nil }, func() any { return n.Warnings() })
 		}
 		c.awaitReady()
 		for id, n := range c.nodes {
@@ -113,7 +113,7 @@ func TestOneShardDownCostsThatShard(t *testing.T) {
 		c.startAgain(id)
 	}
 	eventually(t, "they have opened their shards", func() bool {
-		return !slices.ContainsFunc(survivors, func(id string) bool { return c.nodes[id].core.Load() == nil })
+		return !slices.ContainsFunc(survivors, func(id string) bool { return c.nodes[id].shards.Core() == nil })
 	}, func() any { return nil })
 	check()
 	for _, id := range stopped {
@@ -132,10 +132,10 @@ func TestTheChildOfAShardThatIsDownRefusesWritesAtOnce(t *testing.T) {
 		for _, command := range []cluster.Command{{Split: split}, {Prepared: split}} { // as if the parent had gone down in between
 			_ = n.members.Propose(t.Context(), command) // the cluster group may be electing
 		}
-		return len(n.core.Load().shards) == 3
+		return len(n.shards.Core().Shards) == 3
 	}, func() any { return n.document.Newest().Shards })
 	eventually(t, "a write to the child is refused unsent", func() bool {
-		_, err := n.core.Load().shards[2].add(write.Small, put(userOf(n, 2), "s", nextWeek), nil, false)
+		_, err := n.shards.Core().Shards[2].Add(write.Small, put(userOf(n, 2), "s", nextWeek), nil, false)
 		return err != nil && strings.Contains(err.Error(), "shard 2 has had no leader")
 	}, func() any { return n.Warnings() })
 }
@@ -174,14 +174,14 @@ func TestTheDocumentSpreadsWithoutTheClusterGroup(t *testing.T) {
 	if err := n.Split(2); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "two shards", func() bool { return len(n.core.Load().established()) == 2 }, func() any { return n.document.Newest().Shards })
+	eventually(t, "two shards", func() bool { return len(n.shards.Core().Established()) == 2 }, func() any { return n.document.Newest().Shards })
 	c.stop("n4")
 	c.stop("n2")
 	eventually(t, "the cluster group has no leader", func() bool { return !n.groups.Cluster().IsLeader() }, func() any { return nil })
 	late := c.startAgain("n3")
 	eventually(t, "it knows the child", func() bool {
-		core := late.core.Load()
-		return core != nil && len(core.established()) == 2
+		core := late.shards.Core()
+		return core != nil && len(core.Established()) == 2
 	}, func() any { return late.document.Newest().Shards })
 }
 
@@ -190,19 +190,19 @@ func TestApplyingASplitDoesNotWaitForTheDocument(t *testing.T) {
 	n, late := c.nodes["n1"], c.nodes["n3"]
 	c.upload(n, "s", 100)
 	c.stop("n2") // so the child needs the half of the late one
-	parent := late.core.Load().shards[0].replica.Load()
-	late.renewing.Lock()
-	follow := sync.OnceFunc(late.renewing.Unlock)
+	parent := late.shards.Core().Shards[0].Replica.Load()
+	late.shards.Renewing.Lock()
+	follow := sync.OnceFunc(late.shards.Renewing.Unlock)
 	defer follow()
 	if err := n.members.Propose(t.Context(), cluster.Command{Split: &cluster.Split{Child: 1}}); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the parent has split", func() bool { return parent.Machine.Shape().HasChild(1) }, func() any { return parent.Machine.Index() })
-	if late.core.Load().inFlux(nil) == nil {
+	if _, err := late.reader.UnsortedCounts(); err == nil {
 		t.Error("it takes the parent for the whole")
 	}
 	follow()
-	if got := c.count("n3", "s"); got != 100 || late.core.Load().shards[1].replica.Load().Group.WasEmpty() {
+	if got := c.count("n3", "s"); got != 100 || late.shards.Core().Shards[1].Replica.Load().Group.WasEmpty() {
 		t.Errorf("%d of 100 users, or the child began empty", got)
 	}
 }
@@ -220,7 +220,8 @@ func TestAStuckReplacementCostsItsTwoTitles(t *testing.T) {
 	stopped := c.stopShard()
 	eventually(t, "one shard has the replacement", func() bool {
 		_ = n.members.Propose(t.Context(), cluster.Command{BeginReplacement: &cluster.Replacement{Title: "list", With: "new", Number: n.document.Newest().Revision + 1}})
-		return n.core.Load().inFlux(nil) != nil
+		_, err := n.reader.UnsortedCounts()
+		return err != nil
 	}, func() any { return n.document.Newest() })
 	count, countErr := n.Count(Read{}, []byte("other"))
 	_, forecastErr := n.Forecast(Read{}, []byte("other"), 0, 1)
@@ -230,10 +231,8 @@ func TestAStuckReplacementCostsItsTwoTitles(t *testing.T) {
 	if err := errors.Join(countErr, forecastErr, historyErr, overlapErr, audienceErr); count != 50 || err != nil {
 		t.Errorf("another segment: %d of 50, %v", count, err)
 	}
-	for _, titles := range [][]string{{"list"}, {"other", "new"}} {
-		if n.core.Load().inFlux(nil, titles...) == nil {
-			t.Errorf("%q would be read half replaced", titles)
-		}
+	if _, err := n.Overlap(t.Context(), Read{}, []string{"other", "new"}); !errors.As(err, new(*Behind)) {
+		t.Errorf("an overlap with the new list, which is half replaced: %v", err)
 	}
 	eventually(t, "a read of the list fails without waiting", func() bool {
 		_, err := n.Count(Read{}, []byte("list"))

@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -18,7 +17,6 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/listing"
-	"headcount/internal/schema"
 	"headcount/node/internal/peers"
 	"headcount/transport"
 )
@@ -46,7 +44,7 @@ func (c *testCluster) tick(shard int, at int64) {
 	var err error
 	eventually(c.t, "the tick is applied", func() bool {
 		for _, n := range c.nodes {
-			if r, _ := n.replica(uint32(shard)); r != nil && r.Group.IsLeader() {
+			if r, _ := n.shards.Replica(uint32(shard)); r != nil && r.Group.IsLeader() {
 				_, err = r.Group.Apply(c.t.Context(), fsm.AppendTick(nil, fsm.Tick{Now: at, Scheduled: at}))
 				return err == nil
 			}
@@ -194,8 +192,8 @@ func TestListOfSegmentsEqualsPlainSets(t *testing.T) {
 	}
 	eventually(t, "the shard has split and moved", func() bool {
 		round()
-		core := first.core.Load()
-		return len(core.established()) == shards && !slices.ContainsFunc(core.placed, cluster.Shard.IsMoving)
+		core := first.shards.Core()
+		return len(core.Established()) == shards && !slices.ContainsFunc(core.Placed, cluster.Shard.IsMoving)
 	}, func() any { return first.document.Newest().Shards })
 	for range 4 {
 		l.tickAll(shards)
@@ -208,7 +206,7 @@ func TestListOfSegmentsEqualsPlainSets(t *testing.T) {
 // holdersAndOutsider returns the nodes that have a replica of the only shard, and one that has none.
 func (c *testCluster) holdersAndOutsider() (holders []*Node, outsider *Node) {
 	for _, n := range c.nodes {
-		if r, _ := n.replica(0); r != nil {
+		if r, _ := n.shards.Replica(0); r != nil {
 			holders = append(holders, n)
 		} else {
 			outsider = n
@@ -249,11 +247,11 @@ func TestListKeepsItsCountsWhenNoReplicaGivesFigures(t *testing.T) {
 	}
 	wantCounts("beside older nodes")
 	for _, n := range holders {
-		n.peers.Handle(peers.KindTicks, ticksQuery.handler(n))
+		n.peers.Handle(peers.KindTicks, n.reader.Handlers()[peers.KindTicks])
 	}
 	wantCounts("when the second request fails")
 	for _, n := range holders {
-		n.peers.Handle(peers.KindFigures, figuresQuery.handler(n))
+		n.peers.Handle(peers.KindFigures, n.reader.Handlers()[peers.KindFigures])
 	}
 	for _, n := range holders {
 		wantFigures("while a replica is alive")
@@ -267,7 +265,7 @@ func TestListAsksByBatchesAndNotBySegment(t *testing.T) {
 	l := newListingRun(c)
 	holders, outsider := c.holdersAndOutsider()
 	var records []fsm.Record
-	for i := range figuresTitlesMax + 100 {
+	for i := range 16_384 + 100 { // more than one request takes
 		title := fmt.Sprintf("%05d", i)
 		l.sets[title] = map[string]int64{"u": time.Now().Unix() + 1800 + int64(i%14)*24*3600}
 		records = append(records, put("u", title, time.Unix(l.sets[title]["u"], 0)))
@@ -276,7 +274,7 @@ func TestListAsksByBatchesAndNotBySegment(t *testing.T) {
 		l.changed(outsider.WriteAll(chunk, make([]fsm.Status, len(chunk))))
 	}
 	var requests atomic.Int64
-	for kind, answer := range map[transport.Kind]transport.Handler{peers.KindTicks: ticksQuery.handler(holders[0]), peers.KindFigures: figuresQuery.handler(holders[0])} {
+	for kind, answer := range map[transport.Kind]transport.Handler{peers.KindTicks: holders[0].reader.Handlers()[peers.KindTicks], peers.KindFigures: holders[0].reader.Handlers()[peers.KindFigures]} {
 		holders[0].peers.Handle(kind, func(ctx context.Context, payload []byte) ([]byte, error) {
 			requests.Add(1)
 			return answer(ctx, payload)
@@ -300,26 +298,18 @@ func TestListAsksByBatchesAndNotBySegment(t *testing.T) {
 	}
 }
 
-func TestTheLongestTitlesFitOneRequest(t *testing.T) {
-	longest := strings.Repeat("<", schema.NameBytesMax) // JSON escapes every byte
-	q := figuresOf{Titles: slices.Repeat([]string{longest}, figuresTitlesMax), Ticks: slices.Repeat([]int64{nextWeek.Unix()}, listing.TrendTicks)}
-	if request, err := json.Marshal(queryRequest[figuresOf]{0, 0, q}); err != nil || len(request) > transport.RequestBytesMax {
-		t.Errorf("%d bytes (%v)", len(request), err)
-	}
-}
-
 func TestListWaitsForItsTurn(t *testing.T) {
 	n := startForListing(t, 1, 1, 1, 1).nodes["n1"]
 	q := listing.Query{Order: listing.Order{Key: listing.ByUsers}, Limit: 1}
-	for range listingsMax {
-		n.listings <- struct{}{}
+	for range cap(n.reader.Listings) {
+		n.reader.Listings <- struct{}{}
 	}
 	gone, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := n.ListSegments(gone, Read{}, q); !errors.As(err, new(*Busy)) {
 		t.Errorf("without a place: %v", err)
 	}
-	<-n.listings
+	<-n.reader.Listings
 	for range 2 {
 		if _, err := n.ListSegments(t.Context(), Read{}, q); err != nil {
 			t.Errorf("with one place: %v", err)

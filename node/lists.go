@@ -31,8 +31,8 @@ func (n *Node) Empty(title []byte) (fsm.Status, []ShardIndex, error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	for _, s := range c.shards {
-		if err := s.checkUp(); err != nil {
+	for _, s := range c.Shards {
+		if err := s.CheckUp(); err != nil {
 			return 0, nil, err
 		}
 	}
@@ -48,10 +48,10 @@ func (n *Node) Empty(title []byte) (fsm.Status, []ShardIndex, error) {
 // it is that in all of them.
 func (n *Node) writeEverywhere(ctx context.Context, r fsm.Record) (status fsm.Status, version []ShardIndex, err error) {
 	status = fsm.Absent
-	for shards := n.core.Load().shards; err == nil && len(version) < len(shards); shards = n.core.Load().shards {
+	for shards := n.shards.Core().Shards; err == nil && len(version) < len(shards); shards = n.shards.Core().Shards {
 		var tickets []write.Ticket
 		for _, s := range shards[len(version):] {
-			if t, failure := s.add(write.Small, r, nil, false); failure != nil {
+			if t, failure := s.Add(write.Small, r, nil, false); failure != nil {
 				err = firstOf(err, failure)
 			} else {
 				tickets = append(tickets, t)
@@ -70,11 +70,11 @@ func (n *Node) writeEverywhere(ctx context.Context, r fsm.Record) (status fsm.St
 			}
 		}
 		if err == nil { // a shard may have split before it got the record
-			err = n.syncDocument(ctx)
+			err = n.shards.SyncDocument(ctx)
 		}
 	}
 	if refusal, ok := errors.AsType[*NotApplied](err); ok && len(version) > 0 {
-		err = &Unknown{Reason: fmt.Sprintf("%d of %d shards have done it; repeat it to be sure of all: %s", len(version), len(n.core.Load().shards), refusal.Reason)}
+		err = &Unknown{Reason: fmt.Sprintf("%d of %d shards have done it; repeat it to be sure of all: %s", len(version), len(n.shards.Core().Shards), refusal.Reason)}
 	}
 	return status, version, err
 }
@@ -97,7 +97,7 @@ func (n *Node) Replace(title, with, key []byte) ([]ShardIndex, error) {
 	}
 	ctx, cancel := context.WithTimeout(n.ctx, n.options.WriteTimeout)
 	defer cancel()
-	for _, r := range c.replicas() {
+	for _, r := range c.Replicas() {
 		if err := r.CheckUndisputed(); err != nil { // readers would wait for it
 			return nil, err
 		}
@@ -111,7 +111,7 @@ func (n *Node) Replace(title, with, key []byte) ([]ShardIndex, error) {
 		return nil, err
 	}
 	// Every shard has applied it, so what their leaders have now includes it.
-	least, err := n.await(Read{Linearizable: true})
+	least, err := n.reader.Latest()
 	if err != nil {
 		return nil, &Unknown{Reason: "the segment was replaced, but the version to read is not known: " + err.Error()}
 	}
@@ -122,6 +122,9 @@ func (n *Node) Replace(title, with, key []byte) ([]ShardIndex, error) {
 	return version, nil
 }
 
+// carryOutPause is after how long a replacement that has failed is tried again.
+const carryOutPause = 100 * time.Millisecond
+
 // keyBytes is how much of its hash the key of a replacement has.
 const keyBytes = 12
 
@@ -131,7 +134,7 @@ func (n *Node) replaceSegment(ctx context.Context, r cluster.Replacement) error 
 	unmarked := r.Key[max(len(r.Key)-2*keyBytes, 0):] // as an earlier release stores it
 	isKey := func(key string) bool { return key == r.Key || key == unmarked }
 	for {
-		changed := n.core.Load().outdated
+		changed := n.shards.Core().Outdated
 		state := n.document.Newest()
 		if p := state.Replacement; slices.ContainsFunc(state.Replaced, isKey) && (p == nil || !isKey(p.Key)) {
 			return nil
@@ -181,7 +184,7 @@ func (n *Node) replaceSegment(ctx context.Context, r cluster.Replacement) error 
 // have on this node.
 func (n *Node) awaitReplacement(ctx context.Context, number uint64, mine bool) error {
 	for {
-		changed := n.core.Load().outdated
+		changed := n.shards.Core().Outdated
 		state := n.document.Newest()
 		if state.Revision >= number && (state.Replacement == nil || state.Replacement.Number != number) {
 			return nil
@@ -205,7 +208,7 @@ func (n *Node) finishReplacements(ctx context.Context) {
 		if r != nil {
 			if err := n.carryOut(ctx, *r); err != nil {
 				n.logger.Warn("segment not replaced in all shards yet", "segment", r.Title, "with", r.With, "err", err)
-				wait.Pause(ctx, retryPauseMax)
+				wait.Pause(ctx, carryOutPause)
 				continue
 			}
 			n.logger.Info("segment replaced", "segment", r.Title, "with", r.With)

@@ -27,10 +27,10 @@ func (n local) Commits() map[string]uint64 {
 func (n local) Report() peers.Report { return n.report() }
 
 // Load implements [members.Shards].
-func (n local) Load() (cluster.Load, bool) { return n.load() }
+func (n local) Load() (cluster.Load, bool) { return n.capacity.Load() }
 
 // Room implements [members.Shards].
-func (n local) Room() cluster.Room { return n.room(n.core.Load()) }
+func (n local) Room() cluster.Room { return n.capacity.Room(n.shards.Core()) }
 
 // UsesVersion3 implements [members.Shards].
 func (n local) UsesVersion3() bool { return n.usesVersion3() }

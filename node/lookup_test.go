@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 
 	"headcount/fsm"
 	"headcount/node/internal/peers"
@@ -29,7 +27,7 @@ func TestALookupThroughAnotherNode(t *testing.T) {
 	var replies []int // their sizes
 	var mu sync.Mutex
 	holders[0].peers.Handle(peers.KindUsers, func(ctx context.Context, payload []byte) ([]byte, error) {
-		reply, err := usersQuery.handler(holders[0])(ctx, payload)
+		reply, err := holders[0].reader.Handlers()[peers.KindUsers](ctx, payload)
 		mu.Lock()
 		defer mu.Unlock()
 		replies = append(replies, len(reply))
@@ -49,7 +47,7 @@ func TestALookupThroughAnotherNode(t *testing.T) {
 	if sizes := lookUp(ids, "ads-", 1); len(sizes) != 1 {
 		t.Errorf("segments beyond the prefix have caused replies of %v bytes", sizes)
 	}
-	if sizes := lookUp(ids[:120], "", segments); slices.Max(sizes) > lookupPartBytes {
+	if sizes := lookUp(ids[:120], "", segments); slices.Max(sizes) > 1<<20 {
 		t.Errorf("replies of %v bytes", sizes)
 	}
 	gone, leave := context.WithCancel(t.Context())
@@ -59,31 +57,4 @@ func TestALookupThroughAnotherNode(t *testing.T) {
 			t.Errorf("after the client has left: %v", err)
 		}
 	}
-}
-
-func TestFewLookupsOfOtherNodesAreAnsweredAtOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		finish := make(chan struct{})
-		answer := admitLookups(func(context.Context, []byte) ([]byte, error) {
-			<-finish
-			return nil, nil
-		})
-		ask := func() {
-			if _, err := answer(t.Context(), nil); err != nil {
-				t.Error(err)
-			}
-		}
-		var others sync.WaitGroup
-		for range peerLookupsMax {
-			others.Go(ask)
-		}
-		synctest.Wait()
-		if _, err := answer(t.Context(), nil); err == nil || !strings.HasPrefix(err.Error(), busyMark) {
-			t.Errorf("one more: %v", err)
-		}
-		others.Go(ask) // it waits for its turn
-		synctest.Wait()
-		close(finish)
-		others.Wait()
-	})
 }

@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -14,6 +13,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/finding"
+	"headcount/node/internal/shards"
 )
 
 // startFull starts nodes with one shard on three of them, and writes batches to "large" until memory is full.
@@ -26,7 +26,7 @@ func startFull(t *testing.T, nodes, batch int, expiry time.Time) *testCluster {
 	records, users := make([]fsm.Record, batch), 0
 	var err error
 	eventually(t, "memory is full", func() bool {
-		if used := c.nodes["n1"].core.Load().usedBytes()[0]; used > 1<<19 {
+		if used := c.nodes["n1"].shards.Core().Shards[0].Counts().UsedBytes(); used > 1<<19 {
 			return true
 		}
 		for i := range records {
@@ -67,7 +67,7 @@ func TestEveryReplicaFreesItsMemory(t *testing.T) {
 			c := startFull(t, 4, 80_000, soon) // the table alone exceeds the budget
 			holders := c.nodes["n1"].document.Newest().Holders(0)
 			follower := slices.Max(holders[1:])
-			machineOn := func(id string) *fsm.Machine { return c.nodes[id].core.Load().shards[0].replica.Load().Machine }
+			machineOn := func(id string) *fsm.Machine { return c.nodes[id].shards.Core().Shards[0].Replica.Load().Machine }
 			_, release := machineOn(follower).Freeze()
 			remove(c)
 			c.awaitFinding(finding.MemoryFull, follower)
@@ -97,7 +97,7 @@ func TestABackupEndsBeforeItFillsMemory(t *testing.T) {
 	c.adjust = func(o *Options) { o.MemoryLimit, o.Settings.OutboxBytesMax = 128<<20, 0 } // room for 32 MiB
 	c.startAll()
 	n, records, users := c.nodes["n1"], make([]fsm.Record, 10_000), 0
-	machine := n.core.Load().shards[0].replica.Load().Machine
+	machine := n.shards.Core().Shards[0].Replica.Load().Machine
 	write := func() {
 		for i := range records {
 			records[i], users = put(fmt.Sprint("u", users), "large", nextWeek), users+1
@@ -117,7 +117,7 @@ func TestABackupEndsBeforeItFillsMemory(t *testing.T) {
 	for write(); machine.ViewBytes() > 0; {
 		write()
 	}
-	if _, err := io.Copy(io.Discard, backup); !errors.Is(err, errGivenUp) || users < 1_000_000 {
+	if _, err := io.Copy(io.Discard, backup); !errors.Is(err, shards.ErrGivenUp) || users < 1_000_000 {
 		t.Errorf("after %d users: %v", users, err)
 	}
 }
@@ -131,7 +131,7 @@ func TestAFullClusterReplacesALostDisk(t *testing.T) {
 	}
 	n := c.start(lost, c.addresses[0].Peer)
 	eventually(t, "the new node votes in the shard", func() bool {
-		r, _ := n.replica(0)
+		r, _ := n.shards.Replica(0)
 		return r != nil && slices.Contains(r.Group.Voters(), lost.ID)
 	}, func() any { return n.Status().Placement })
 	if got := c.count(lost.ID, "large"); got < want {
@@ -143,7 +143,6 @@ func TestAReplicaThatHasMovedAwayLeavesMemory(t *testing.T) {
 	c := newTestCluster(t, 2, 1)
 	c.replicas, c.election = 2, steady
 	c.startAll()
-	var samples []writeSample // as the vitals keep them
 	var machines []weak.Pointer[fsm.Machine]
 	for _, n := range c.nodes {
 		c.putUsers(n.options.Self.ID, 0, 1) // so that the backup has an ID
@@ -155,8 +154,7 @@ func TestAReplicaThatHasMovedAwayLeavesMemory(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		samples = append(samples, n.core.Load().sampleWrites(time.Now()))
-		machines = append(machines, weak.Make(n.core.Load().shards[0].replica.Load().Machine))
+		machines = append(machines, weak.Make(n.shards.Core().Shards[0].Replica.Load().Machine))
 	}
 	for _, n := range c.nodes {
 		file := n.options.Settings
@@ -166,33 +164,4 @@ func TestAReplicaThatHasMovedAwayLeavesMemory(t *testing.T) {
 	eventually(t, "one of the replicas is freed", func() bool {
 		return machines[0].Value() == nil || machines[1].Value() == nil
 	}, func() any { return c.nodes["n1"].document.Newest().Shards })
-	runtime.KeepAlive(samples)
-}
-
-func TestAReportCorrectsTheEstimate(t *testing.T) {
-	for _, c := range []struct {
-		name           string
-		estimates      []int64 // one a second
-		lostShard      bool    // before the last
-		reported, want int64
-	}{
-		{"this node has not swept", []int64{90, 90}, false, 10, 10},
-		{"the other has not", []int64{90, 50, 10}, false, 90, 90},
-		{"writes since the report", []int64{50, 70, 90}, false, 70, 90},
-		{"the same, and this node has not swept", []int64{80, 85, 90}, false, 10, 20},
-		{"writes long ago", []int64{10, 90, 90, 90, 90}, false, 10, 10},
-		{"a move since the report", []int64{90, 45}, true, 90, 45},
-	} {
-		var g gauge
-		for second, bytes := range c.estimates {
-			e := estimate{time.Unix(int64(second), 0), bytes, 2}
-			if c.lostShard && second == len(c.estimates)-1 {
-				e.shards--
-			}
-			g.note(e)
-		}
-		if got := g.correct(c.reported); got != c.want {
-			t.Errorf("%s: %d, want %d", c.name, got, c.want)
-		}
-	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/VictoriaMetrics/metrics"
 
+	"headcount/node/internal/health"
 	"headcount/node/internal/peers"
 )
 
@@ -17,30 +18,30 @@ func (n *Node) WriteMetrics(w io.Writer) {
 	metrics.WriteGaugeUint64(w, "headcount_full_strength", flag(len(n.Weaknesses()) == 0))
 	metrics.WriteCounterUint64(w, "headcount_diverged_total", uint64(n.diverged.Load()))
 	metrics.WriteGaugeUint64(w, "headcount_peer_detours", uint64(len(n.peers.Transport.Detours())))
-	n.scans.writeMetrics(w)
-	n.writeFindingMetrics(w)
+	n.reader.Scans.WriteMetrics(w)
+	n.health.WriteMetrics(w)
 	metrics.WriteGaugeUint64(w, "headcount_version", peers.Version)
 	metrics.WriteGaugeUint64(w, fmt.Sprintf("headcount_build_info{version=%q,goversion=%q}", n.options.Release, runtime.Version()), 1)
-	if disk := measureDisk(n.options.DataDir); disk != nil {
+	if disk := health.MeasureDisk(n.options.DataDir); disk != nil {
 		metrics.WriteGaugeUint64(w, "headcount_disk_free_bytes", uint64(disk.FreeBytes))
 		metrics.WriteGaugeUint64(w, "headcount_disk_size_bytes", uint64(disk.SizeBytes))
 	}
-	if budget := n.memory.budget.Load(); budget > 0 {
+	if budget := n.capacity.Budget(); budget > 0 {
 		metrics.WriteGaugeUint64(w, "headcount_memory_budget_bytes", uint64(budget))
 	}
-	c := n.core.Load()
+	c := n.shards.Core()
 	if c == nil {
 		return
 	}
 	metrics.WriteGaugeUint64(w, "headcount_cluster_version", uint64(n.peers.LowestVersion()))
-	metrics.WriteGaugeUint64(w, "headcount_shards", uint64(len(c.shards)))
-	for i, shard := range c.shards {
+	metrics.WriteGaugeUint64(w, "headcount_shards", uint64(len(c.Shards)))
+	for i, shard := range c.Shards {
 		labels := fmt.Sprintf(`shard="%d"`, i)
-		shard.writes.Sizes.Write(w, "headcount_shard_batch_records", labels)
-		metrics.WriteGaugeUint64(w, "headcount_shard_queue_bytes{"+labels+"}", uint64(shard.writes.QueuedBytes()))
-		metrics.WriteGaugeUint64(w, "headcount_shard_moving{"+labels+"}", flag(c.placed[i].IsMoving() || c.placed[i].New || c.document.IsPreparing(i)))
-		metrics.WriteGaugeFloat64(w, "headcount_shard_age_seconds{"+labels+"}", shard.age().Seconds())
-		r := shard.whole()
+		shard.Writes.Sizes.Write(w, "headcount_shard_batch_records", labels)
+		metrics.WriteGaugeUint64(w, "headcount_shard_queue_bytes{"+labels+"}", uint64(shard.Writes.QueuedBytes()))
+		metrics.WriteGaugeUint64(w, "headcount_shard_moving{"+labels+"}", flag(c.Placed[i].IsMoving() || c.Placed[i].New || c.Document.IsPreparing(i)))
+		metrics.WriteGaugeFloat64(w, "headcount_shard_age_seconds{"+labels+"}", shard.Age().Seconds())
+		r := shard.Whole()
 		if r == nil {
 			continue
 		}

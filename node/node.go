@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -13,16 +12,19 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/finding"
-	"headcount/internal/wait"
+	"headcount/node/internal/capacity"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/datadir"
 	"headcount/node/internal/document"
 	"headcount/node/internal/groups"
+	"headcount/node/internal/health"
 	"headcount/node/internal/life"
 	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
+	"headcount/node/internal/read"
 	"headcount/node/internal/replica"
-	"headcount/node/internal/write"
+	"headcount/node/internal/resync"
+	"headcount/node/internal/shards"
 	"headcount/raftgroup"
 )
 
@@ -30,40 +32,24 @@ import (
 type Node struct {
 	options Options
 	logger  *slog.Logger
+	started time.Time
 
 	// Its parts, none of which knows the Node. Each may use those above it.
-	life       life.Cycle
-	clock      *clock.Clock
-	dir        *datadir.Dir
-	document   *document.Keeper
-	peers      *peers.Peers
-	groups     *groups.Groups
-	members    *members.Members
-	replicaEnv replica.Env
+	life     life.Cycle
+	clock    *clock.Clock
+	dir      *datadir.Dir
+	document *document.Keeper
+	peers    *peers.Peers
+	groups   *groups.Groups
+	members  *members.Members
+	shards   *shards.Set
+	reader   *read.Reader
+	capacity *capacity.Guard
+	resyncs  *resync.Runner
+	health   *health.Monitor
 
-	core     atomic.Pointer[core]                    // the shards; nil until this node is in a cluster
-	renewing sync.Mutex                              // held while a core is made
-	halves   [cluster.ShardsMax]atomic.Pointer[half] // by child: see [shard.Adopt]
 	schedule atomic.Pointer[Schedule]
-	rounds   write.ByLane[write.Rounds]
-	memory   memory
-	resyncs  resyncs
-	vitals   vitals
-
-	changed   wait.Signal // wakes reads that wait: see waiting.go
-	age       ageCache
-	scans     *scanQueue
-	listings  chan struct{} // holds one element for each list of segments that is being made
-	backingUp atomic.Bool
-	overdue   atomic.Pointer[[]finding.Finding] // see [Node.watchSetAside]
-	found     atomic.Pointer[[]finding.Finding] // see [Node.watchFindings]
-
-	leftDrafts atomic.Pointer[finding.Finding] // see [Node.tidyDrafts]
-
-	caughtUp  atomic.Bool // it has had the counts of all shards
-	wasReady  atomic.Bool // see [readinessView]
-	hasServed atomic.Bool
-	diverged  atomic.Int64 // replicas seen with another digest at the same index
+	diverged atomic.Int64 // replicas seen with another digest at the same index
 
 	ctx    context.Context // ends with [Node.Close]
 	cancel context.CancelFunc
@@ -78,8 +64,7 @@ func Open(o Options) (*Node, error) {
 	if err != nil {
 		return nil, errors.Join(err, o.Listener.Close())
 	}
-	n := &Node{options: o, logger: o.Logger, dir: dir, scans: newScanQueue(runtime.GOMAXPROCS(0)), listings: make(chan struct{}, listingsMax)}
-	n.memory.garbage, n.age.since = wait.NewWakeup(), time.Now()
+	n := &Node{options: o, logger: o.Logger, dir: dir, started: time.Now()}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	if err = n.assemble(); err == nil {
 		err = n.start()
@@ -100,7 +85,7 @@ func (n *Node) assemble() (err error) {
 		Dir: n.dir, Document: n.document, Life: &n.life, Clock: n.clock, Local: local{n}, Fatal: o.Fatal, Logger: o.Logger,
 	})
 	n.groups, err = groups.Open(groups.Options{
-		Raft: o.Raft, MoveRate: o.MoveRate, Shards: n.shardGroups,
+		Raft: o.Raft, MoveRate: o.MoveRate, Shards: func() []*raftgroup.Group { return n.shards.RaftGroups() },
 		Dir: n.dir, Document: n.document, Peers: n.peers, Fatal: o.Fatal, Logger: o.Logger,
 	})
 	if err != nil {
@@ -112,13 +97,29 @@ func (n *Node) assemble() (err error) {
 		Dir: n.dir, Document: n.document, Life: &n.life, Clock: n.clock, Peers: n.peers, Groups: n.groups, Shards: local{n},
 		Fatal: o.Fatal, Logger: o.Logger,
 	})
-	n.replicaEnv = replica.Env{
+	replicas := &replica.Env{
 		Self: o.Self.ID, Raft: o.Raft, OutboxMemoryBytes: o.OutboxMemoryBytes, Schedule: n.currentSchedule,
-		Duties: []func(context.Context, *replica.Replica){n.copyOutbox, n.askForSplits},
-		Dir:    n.dir, Document: n.document, Clock: n.clock, Peers: n.peers, Groups: n.groups, Cluster: n.members,
+		Dir: n.dir, Document: n.document, Clock: n.clock, Peers: n.peers, Groups: n.groups, Cluster: n.members,
 		Fatal: o.Fatal, Logger: o.Logger,
 	}
-	n.handleRequests()
+	n.shards = shards.New(n.ctx, shards.Env{Env: replicas, Life: &n.life, WriteTimeout: o.WriteTimeout, MirrorAgeMax: o.MirrorAgeMax, QueueBytesMax: o.QueueBytesMax})
+	n.reader = read.New(n.ctx, read.Env{
+		Self: o.Self.ID, Cluster: o.Cluster, Started: n.started, Clock: n.clock, Document: n.document, Peers: n.peers, Groups: n.groups, Shards: n.shards,
+	})
+	n.capacity = &capacity.Guard{Env: capacity.Env{
+		Self: o.Self.ID, Zone: o.Zone, Limit: o.MemoryLimit, QueueBytesMax: o.QueueBytesMax, OutboxMemoryBytes: o.OutboxMemoryBytes,
+		BudgetChanged: o.MemoryBudgetChanged, IsLow: func() bool { return finding.Has(n.health.Reported(n.document.Newest()), finding.MemoryLow) },
+		Clock: n.clock, Document: n.document, Peers: n.peers, Members: n.members, Shards: n.shards, Logger: o.Logger,
+	}}
+	n.resyncs = &resync.Runner{Env: resync.Env{
+		Database: o.Database, QueueBytesMax: o.QueueBytesMax, WriteEverywhere: n.writeEverywhere, ExplainStall: n.explainStall,
+		Clock: n.clock, Document: n.document, Peers: n.peers, Members: n.members, Shards: n.shards, Reader: n.reader, Capacity: n.capacity, Logger: o.Logger,
+	}}
+	n.health = &health.Monitor{Env: health.Env{
+		Self: o.Self.ID, Started: n.started, Life: &n.life, Clock: n.clock, Dir: n.dir, Document: n.document, Peers: n.peers, Groups: n.groups,
+		Members: n.members, Shards: n.shards, Capacity: n.capacity, Resyncs: n.resyncs, Logger: o.Logger,
+	}}
+	replicas.Duties = []func(context.Context, *replica.Replica){n.copyOutbox, n.capacity.AskForSplits}
 	return nil
 }
 
@@ -173,15 +174,36 @@ func (n *Node) run() {
 	n.life.Enter(life.Seeking, nil)
 	n.peers.Transport.Serve()
 	group := n.groups.Cluster()
-	lead := func(ctx context.Context) { n.members.Lead(ctx, n.finishReplacements, n.recordFindings, n.tidyDrafts) }
+	lead := func(ctx context.Context) {
+		n.members.Lead(ctx, n.finishReplacements, n.health.RecordFindings, n.tidyDrafts)
+	}
 	n.done.Go(func() { group.Run(n.ctx, lead) })
 	n.done.Go(func() { n.groups.Remember(n.ctx, group) })
 	n.done.Go(func() { raftgroup.TakeSnapshots(n.ctx, n.groups.All) })
 	for _, part := range []func(context.Context){
-		n.peers.Run, n.members.Run, n.keepClock, n.keepCore, n.watchShards, n.watchMemory, n.reclaim, n.memory.freeGarbage,
-		n.watchResyncs, n.watchSetAside, n.watchFindings, n.watchVitals, n.announceRounding, n.announceLeaves,
+		n.peers.Run, n.members.Run, n.keepClock, n.keepCore, n.shards.Watch, n.capacity.Watch, n.capacity.Reclaim, n.capacity.FreeGarbage,
+		n.resyncs.Watch, n.health.WatchSetAside, n.health.WatchFindings, n.health.WatchVitals, n.announceRounding, n.announceLeaves,
 	} {
 		n.done.Go(func() { part(n.ctx) })
+	}
+}
+
+// keepCore follows the cluster's document until ctx ends.
+func (n *Node) keepCore(ctx context.Context) {
+	err := n.document.Follow(ctx, func(s *cluster.State) {
+		n.followSchedule(s.Settings)
+		o, first := &n.options, n.shards.Core() == nil
+		if first && s.Nodes[o.Self.ID].Instance != n.dir.Instance {
+			return
+		}
+		if first && (o.Shards != s.Birth.Shards || o.BucketSeconds != s.Birth.BucketSeconds) {
+			n.logger.Warn("the cluster was created with other settings than this node's file has, and keeps them: correct cluster.shards and cluster.bucket_width",
+				"shards", s.Birth.Shards, "bucketSeconds", s.Birth.BucketSeconds)
+		}
+		n.shards.Renew()
+	})
+	if err != nil {
+		n.options.Fatal(err)
 	}
 }
 
@@ -197,16 +219,8 @@ func (n *Node) Close() error {
 	n.cancel()
 	n.done.Wait()
 	var errs []error
-	if c := n.core.Load(); c != nil {
-		for _, s := range c.shards { // parents first: one that splits opens its child
-			s.frozen.close()
-			if r := s.replica.Load(); r != nil {
-				errs = append(errs, r.Close())
-			}
-		}
-	}
-	if n.groups != nil {
-		errs = append(errs, n.groups.Close())
+	if n.groups != nil { // then all parts were made
+		errs = append(errs, n.shards.Close(), n.groups.Close())
 	}
 	errs = append(errs, n.peers.Transport.Close())
 	return errors.Join(append(errs, n.dir.Close())...)

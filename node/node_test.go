@@ -76,7 +76,7 @@ func TestBatchesTakeEffectOnceWhileLeadershipsMove(t *testing.T) {
 			case <-time.After(150 * time.Millisecond):
 			}
 			for _, n := range c.nodes {
-				for _, r := range n.core.Load().replicas() {
+				for _, r := range n.shards.Core().Replicas() {
 					if r.Group.IsLeader() && r.Group.TransferLeadership(t.Context(), "") == nil { // some fail: that is the point
 						moves.Add(1)
 					}
@@ -241,7 +241,7 @@ func TestNodeJoinsServesAndLeaves(t *testing.T) {
 	eventually(t, "n4 is a member", func() bool { return n4.document.Applied().Nodes["n4"].State == "member" }, func() any { return n4.Status() })
 	// What the leaders committed may reach n4 after it knows from the cluster group that it
 	// is a member: a majority is enough for that.
-	for _, r := range n4.core.Load().replicas() {
+	for _, r := range n4.shards.Core().Replicas() {
 		eventually(t, "n4 knows that it is a voter", func() bool { return len(r.Group.Voters()) == 4 }, func() any { return r.Group.Voters() })
 	}
 	if n := c.count("n4", "s"); n != 500 {

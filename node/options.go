@@ -8,6 +8,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/resync"
+	"headcount/node/internal/capacity"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
 	"headcount/raftgroup"
@@ -81,3 +82,9 @@ type Options struct {
 
 // Schedule says when ticks are due: its method Next returns the first instant after a time.
 type Schedule = replica.Schedule
+
+// MemoryBudget returns what memberships may take of a node's limit, once no node runs an older program.
+func (o *Options) MemoryBudget(limit int64) int64 {
+	env := capacity.Env{QueueBytesMax: o.QueueBytesMax, OutboxMemoryBytes: o.OutboxMemoryBytes}
+	return env.BudgetOf(limit, o.Shards)
+}

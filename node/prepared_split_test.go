@@ -35,8 +35,8 @@ func isPrepared(t *testing.T, n *Node, shard uint32) bool {
 func awaitShards(t *testing.T, n *Node, shards int) {
 	t.Helper()
 	eventually(t, fmt.Sprint(n.options.Self.ID, " has ", shards, " shards"), func() bool {
-		c := n.core.Load()
-		return len(c.established()) == shards && len(c.replicas()) == shards
+		c := n.shards.Core()
+		return len(c.Established()) == shards && len(c.Replicas()) == shards
 	}, func() any { return n.document.Newest() })
 }
 
@@ -79,7 +79,7 @@ func TestAParentMovesOnlyWhenItsVotersHaveSnapshotsOfItsHalf(t *testing.T) {
 	long(t)
 	c := startPlaced(t, 3, 1)
 	n := c.nodes["n1"]
-	groupOn := func(id string) *raftgroup.Group { return c.nodes[id].core.Load().shards[0].replica.Load().Group }
+	groupOn := func(id string) *raftgroup.Group { return c.nodes[id].shards.Core().Shards[0].Replica.Load().Group }
 	await := func(what string, f func() bool) {
 		eventually(t, what, f, func() any { return n.document.Newest().Shards })
 	}

@@ -22,7 +22,7 @@ func hold(t *testing.T, n *Node, r *replica.Replica) (release func()) {
 		}
 		close(held)
 		<-released
-		n.core.Load().shards[r.Shard].Adopt(r, child, build)
+		n.shards.Core().Shards[r.Shard].Adopt(r, child, build)
 	})
 	release = sync.OnceFunc(func() { close(released) })
 	t.Cleanup(release)
@@ -37,7 +37,7 @@ func TestAStalledReplicaIsNamedStopsAnsweringAndIsReplaced(t *testing.T) {
 	long(t)
 	c := startPlaced(t, 3, 3)
 	n, leader := c.nodes["n3"], c.nodes["n1"]
-	stalled := n.core.Load().shards[0].replica.Load()
+	stalled := n.shards.Core().Shards[0].Replica.Load()
 	release := hold(t, n, stalled)
 	c.upload(leader, "s", 100)
 	written := time.Now()
@@ -67,7 +67,7 @@ func TestAStalledReplicaIsNamedStopsAnsweringAndIsReplaced(t *testing.T) {
 func TestAStalledLeaderHandsOver(t *testing.T) {
 	long(t)
 	c := startPlaced(t, 3, 3)
-	stalled := c.nodes["n1"].core.Load().shards[0].replica.Load()
+	stalled := c.nodes["n1"].shards.Core().Shards[0].Replica.Load()
 	hold(t, c.nodes["n1"], stalled)
 	eventually(t, "another leads", func() bool { return !stalled.Group.IsLeader() }, func() any { return nil })
 	if stalled.Damage() != nil {
@@ -86,7 +86,7 @@ func TestAMachineThatStaysLockedEndsTheProcess(t *testing.T) {
 	c.nodes["n1"], c.gossips["n1"] = n, gossip
 	c.awaitReady()
 	c.upload(n, "s", 1)
-	n.core.Load().shards[0].replica.Load().Machine.Counts(0, func(string, int64) {
+	n.shards.Core().Shards[0].Replica.Load().Machine.Counts(0, func(string, int64) {
 		n.Submit(put("ann", "s", nextWeek), func(fsm.Status, ShardIndex, error) {}) // waits for this reader, and all others for it
 		eventually(t, "the process ends", func() bool { return len(ended) > 0 }, func() any { return nil })
 	})

@@ -2,8 +2,11 @@ package node
 
 import (
 	"testing"
+	"time"
 
 	"headcount/cluster"
+	"headcount/internal/fields"
+	"headcount/node/internal/shards"
 )
 
 func setPurgeWithin(t *testing.T, n *Node, seconds int64) {
@@ -46,16 +49,23 @@ func TestABackupWithUserIDsEndsBeforeTheDeadline(t *testing.T) {
 	c := newTestCluster(t, 1, 1)
 	c.startAll()
 	n := c.nodes["n1"]
-	backup := &frozenShards{node: n, backup: "slow"}
+	shard := n.shards.Core().Shards[0]
 	freeze := func() {
 		t.Helper()
-		if _, err := fresh(n, Read{}, backup.take); err != nil {
+		if err := shard.Frozen.Take(shard.Serving(), "slow"); err != nil {
 			t.Fatal(err)
 		}
 	}
+	keep := func() error {
+		_, err := n.shards.AnswerFrozen(t.Context(), fields.AppendText(fields.Append(nil, 0, shards.FrozenKeep), "slow"))
+		return err
+	}
 	setPurgeWithin(t, n, 1)
-	if freeze(); n.core.Load().shards[0].frozen.left() != frozenFor {
-		t.Error("a backup without IDs has a deadline")
+	freeze()
+	for deadline := time.Now().Add(2 * shard.Serving().CopyMax()); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+		if err := keep(); err != nil {
+			t.Fatalf("a backup without IDs has a deadline: %v", err)
+		}
 	}
 
 	setPurgeWithin(t, n, cluster.PurgeWithinDefault)
@@ -63,13 +73,13 @@ func TestABackupWithUserIDsEndsBeforeTheDeadline(t *testing.T) {
 		t.Fatal(err)
 	}
 	freeze()
-	_, err := backup.call(0, frozenKeep)
+	err := keep()
 	if err != nil {
 		t.Fatal(err)
 	}
 	setPurgeWithin(t, n, 1)
 	eventually(t, "the backup is given up", func() bool {
-		_, err = backup.call(0, frozenKeep)
-		return err == errGivenUp
+		err = keep()
+		return err == shards.ErrGivenUp
 	}, func() any { return err })
 }

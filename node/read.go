@@ -1,55 +1,105 @@
 package node
 
 import (
+	"context"
+	"io"
 	"time"
 
+	"headcount/fsm"
+	"headcount/internal/audience"
+	"headcount/internal/listing"
+	"headcount/node/internal/read"
 	"headcount/node/internal/write"
-)
-
-// readTimeout bounds how long a read waits for a leader and for this node to catch up: a little
-// longer than a change of leader takes.
-const readTimeout = 5 * time.Second
-
-// What has failed is tried again after retryPause if somebody waits for it, and otherwise after retryPauseMax.
-const (
-	retryPause    = 5 * time.Millisecond
-	retryPauseMax = 100 * time.Millisecond
 )
 
 // ShardIndex says that a shard's entry has been applied. It has the fields Shard and Index.
 type ShardIndex = write.ShardIndex
 
-// Read says how fresh a read must be.
-type Read struct {
-	Linearizable bool         // as of this moment, by any node
-	Min          []ShardIndex // at least these: what a write returned
-}
-
-// isLocal reports whether the read takes what this node has.
-func (r Read) isLocal() bool { return !r.Linearizable && len(r.Min) == 0 }
+// What reads take and return.
+type (
+	// Read says how fresh a read must be: Linearizable, or at least the Min that a write returned.
+	Read = read.Freshness
+	// SegmentCount is the UsersCount of the segment with a Title.
+	SegmentCount = read.SegmentCount
+	// CountsView is the counts of all Segments, largest first, and the same as a JSON Body. It is immutable.
+	CountsView = read.CountsView
+	// Point is the UsersCount of a segment At an instant. CountedAt is when a tick that was late was counted.
+	Point = read.Point
+	// Overlap has the counts of some Segments, and those of their Intersection and their Union.
+	Overlap = read.Overlap
+	// Audience is the UsersCount of an expression, its titles that are Empty, and the Segments of a ranking.
+	Audience = read.Audience
+)
 
 // Counts returns the live memberships of every segment.
-func (n *Node) Counts(r Read) (*CountsView, error) { return fresh(n, r, (*core).counts) }
+func (n *Node) Counts(r Read) (*CountsView, error) { return n.reader.Counts(r) }
 
 // ReadyCounts returns what Counts would for an empty Read, if nothing has to be counted for it.
-func (n *Node) ReadyCounts() (view *CountsView, ready bool) {
-	c, err := n.born()
-	if err != nil || n.behind() != nil {
-		return nil, false
-	}
-	view = c.view.Load()
-	return view, c.serves(view, nil)
-}
+func (n *Node) ReadyCounts() (view *CountsView, ready bool) { return n.reader.ReadyCounts() }
 
 // Count returns the live memberships of one segment, 0 if there is no such
 // segment.
-func (n *Node) Count(r Read, title []byte) (int64, error) {
-	return fresh(n, r, func(c *core, least floor) (sum int64, err error) {
-		now := n.clock.Now()
-		err = c.coverCounts(least, func(of counted) {
-			count, _ := of.Count(now, title)
-			sum += count
-		}, string(title))
-		return sum, err
-	})
+func (n *Node) Count(r Read, title []byte) (int64, error) { return n.reader.Count(r, title) }
+
+// ListSegments returns a page of the segments that have members.
+//
+// Which segments match, and their counts, come from this node's memory. The figures take a replica of every shard. If
+// they cannot be had, the page has the counts alone and says why.
+func (n *Node) ListSegments(ctx context.Context, r Read, q listing.Query) (listing.Page, error) {
+	return n.reader.ListSegments(ctx, r, q)
 }
+
+// User returns the live memberships of a user, sorted by segment. It needs only the user's shard, however fresh
+// the read must be.
+func (n *Node) User(r Read, id []byte) ([]fsm.Membership, error) { return n.reader.User(r, id) }
+
+// Users returns what [Node.User] would for each of some users, in the order of ids, but only the segments whose
+// titles begin with prefix. The error is an *Invalid if those are more than 100,000 memberships together. The read
+// is given up when ctx ends.
+func (n *Node) Users(ctx context.Context, r Read, ids [][]byte, prefix string) ([][]fsm.Membership, error) {
+	return n.reader.Users(ctx, r, ids, prefix)
+}
+
+// History returns what a segment counted at the ticks kept whose scheduled instants
+// (Unix seconds) lie in [from, to], oldest first. It leaves out a tick that not all shards have.
+func (n *Node) History(r Read, title []byte, from, to int64) ([]Point, error) {
+	return n.reader.History(r, title, from, to)
+}
+
+// CountsAt returns the memberships of every segment that will still be live at the
+// instant at (Unix seconds) if nobody renews. One before now reads as now.
+func (n *Node) CountsAt(r Read, at int64) (*CountsView, error) { return n.reader.CountsAt(r, at) }
+
+// Forecast returns how many of a segment's live memberships will still be live now,
+// and at every step (in seconds, at least 1) from now on up to until (Unix seconds)
+// if nobody renews. now is when the node has become as fresh as asked. The caller
+// bounds the number of points.
+func (n *Node) Forecast(r Read, title []byte, until, step int64) ([]Point, error) {
+	return n.reader.Forecast(r, title, until, step)
+}
+
+// Overlap counts the live memberships of 2 to [fsm.OverlapTitlesMax] distinct
+// segments, together and each. It waits and fails as [Node.Audience] does.
+func (n *Node) Overlap(ctx context.Context, r Read, titles []string) (Overlap, error) {
+	return n.reader.Overlap(ctx, r, titles)
+}
+
+// Audience counts the users of an expression by the memberships that will still be live at the instant at (Unix
+// seconds) if nobody renews. One before now reads as now. With rank, it also counts those users in every segment.
+//
+// It takes one shard after the other, and waits for its turn among the node's other audiences and overlaps. It is
+// given up when ctx ends. The error is then, and when too many are waiting already, a *Busy.
+func (n *Node) Audience(ctx context.Context, r Read, e audience.Expr, at int64, rank bool) (Audience, error) {
+	return n.reader.Audience(ctx, r, e, at, rank)
+}
+
+// Backup returns a backup of a replica of each shard as it is now, while writes go on. It must be closed: until
+// then the replicas keep what writes overwrite, so a node makes one at a time, and refuses more with a *Busy.
+func (n *Node) Backup(r Read) (io.ReadCloser, error) { return n.reader.Backup(r) }
+
+// Age returns how old a local read may be now: it includes every write that was committed so long ago, in all
+// shards. It is an upper bound.
+func (n *Node) Age(now time.Time) time.Duration { return n.reader.Age(now) }
+
+// UserAge is [Node.Age] for a read of one user, which only that user's shard answers.
+func (n *Node) UserAge(id []byte) time.Duration { return n.reader.UserAge(id) }

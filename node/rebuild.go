@@ -16,6 +16,7 @@ import (
 	"headcount/fsm"
 	"headcount/node/internal/datadir"
 	"headcount/node/internal/groups"
+	"headcount/node/internal/read"
 	"headcount/node/internal/replica"
 	"headcount/raftgroup"
 )
@@ -26,13 +27,8 @@ import (
 // The cluster has a new incarnation, and the directory a new instance. So no node of the old cluster can
 // exchange a Raft message with it, and PostgreSQL gives it cursors of its own, which begin where the two logs
 // part ([cluster.Ancestor]).
-const (
-	// forkGap is added to indexes and the revision. It is more than the old cluster can have gone on for, so
-	// the versions that clients hold do not lie in the future.
-	forkGap = 1 << 32
 
-	rebuildOutboxBytes = 64 << 20 // in memory
-)
+const rebuildOutboxBytes = 64 << 20 // in memory
 
 // Survey is told of each shard that was read.
 type Survey func(shard int, s fsm.Stats)
@@ -140,7 +136,7 @@ func seedSuccessor(o Options, groupsDir string, from origin, tell Survey) (*data
 		parent.Indexes, who.Groups = append(parent.Indexes, shared), append(who.Groups, name)
 		m.LimitOutboxAfter(lastRows)
 		lastRows = append(lastRows, m.OutboxLast())
-		m.Fork(incarnation, m.Index()+forkGap, pending.Number)
+		m.Fork(incarnation, m.Index()+read.ForkGap, pending.Number)
 		return raftgroup.Seed(offlineGroup(o, groupsDir, name, m), m.Index(), o.Self.ID)
 	})
 	for _, old := range from.document.Shards { // now: loading may have found one more
@@ -164,7 +160,7 @@ func successor(o Options, s cluster.State, incarnation, instance string) *cluste
 	if !s.IsPlaced() { // the same
 		file.Growth = cluster.Growth{}
 	}
-	s.Birth, s.Revision, s.FromFile, s.Shards, s.Preparing = &birth, s.Revision+forkGap, &file, nil, nil
+	s.Birth, s.Revision, s.FromFile, s.Shards, s.Preparing = &birth, s.Revision+read.ForkGap, &file, nil, nil
 	s.StoresLeaves = true
 	s.Resynced, s.Findings, s.NeedsResync = nil, nil, s.NeedsResync || s.Settings.OutboxBytesMax > 0
 	s.Nodes = map[string]cluster.Node{

@@ -16,7 +16,7 @@ func TestAReplicaStaysUntilItsSuccessorFollows(t *testing.T) {
 	if err := n.members.Propose(t.Context(), cluster.Command{Move: &cluster.Move{Voters: []string{"n1", "n2", "n4"}}}); err != nil {
 		t.Fatal(err)
 	}
-	group := n.core.Load().shards[0].replica.Load().Group
+	group := n.shards.Core().Shards[0].Replica.Load().Group
 	if err := group.AddVoter(t.Context(), "n4"); err != nil {
 		t.Fatal(err)
 	}

@@ -24,7 +24,7 @@ func TestOnlyAMajorityConfirmsATerm(t *testing.T) {
 	c.election = steady
 	c.startAll()
 	preferred := c.nodes["n1"].document.Applied().Holders(0)[0]
-	leader := c.nodes[preferred].core.Load().shards[0].replica.Load()
+	leader := c.nodes[preferred].shards.Core().Shards[0].Replica.Load()
 	eventually(t, "the preferred leader leads", func() bool { return leader.SettledTerm() != 0 }, func() any { return preferred })
 	term := leader.SettledTerm()
 	confirm := func(term uint64) error {
@@ -55,7 +55,7 @@ func TestOnlyAMajorityConfirmsATerm(t *testing.T) {
 	}
 	follower := c.nodes[others[1]]
 	sendHeartbeat(t, follower, term+1)
-	eventually(t, "the follower knows of the later term", func() bool { return follower.core.Load().shards[0].replica.Load().Group.Term() > term }, func() any { return nil })
+	eventually(t, "the follower knows of the later term", func() bool { return follower.shards.Core().Shards[0].Replica.Load().Group.Term() > term }, func() any { return nil })
 	wantRefused(confirm(term), "no majority")
 }
 
@@ -128,5 +128,15 @@ func TestANodeAloneAnswersCounts(t *testing.T) {
 	}, func() any { return nil })
 	if got, err := c.nodes["n1"].Count(Read{}, []byte("s")); got != 1 || err != nil {
 		t.Errorf("it counts %d, %v", got, err)
+	}
+}
+
+func TestLeaderAnswersWithWhatItsMachineHas(t *testing.T) {
+	_, replicas := startShard(t)
+	if index, err := replicas[0].ReadIndex(t.Context()); err != nil || index != replicas[0].Machine.Index() {
+		t.Errorf("the leader answers %d (%v), want %d", index, err, replicas[0].Machine.Index())
+	}
+	if _, err := replicas[1].ReadIndex(t.Context()); err == nil {
+		t.Error("a follower answers for the shard")
 	}
 }

@@ -3,7 +3,6 @@ package node
 import (
 	"slices"
 
-	"headcount/cluster"
 	"headcount/internal/finding"
 	"headcount/node/internal/groups"
 	"headcount/node/internal/life"
@@ -12,20 +11,20 @@ import (
 
 // report says how this node fares, and what its groups have.
 func (n *Node) report() peers.Report {
-	r := peers.Report{Groups: make(map[string]peers.GroupReport), MemoryLimit: n.options.MemoryLimit, LogTime: n.logTime(), Vitals: n.vitals.current()}
+	r := peers.Report{Groups: make(map[string]peers.GroupReport), MemoryLimit: n.options.MemoryLimit, LogTime: n.logTime(), Vitals: n.health.Vitals()}
 	if n.options.Notices != nil {
 		r.Notices = n.options.Notices()
 	}
-	r.Findings = slices.Concat(r.Findings, n.ownFindings())
-	r.Found, r.Resyncing = n.ownReported(), n.resyncs.here.Load()
-	reasons, warnings := n.assess()
+	r.Findings = slices.Concat(r.Findings, n.health.OwnFindings())
+	r.Found, r.Resyncing = n.health.OwnReported(), n.resyncs.IsLoading()
+	reasons, warnings := n.health.Assess()
 	r.NotReady, r.Warnings = reasons, slices.Concat(r.Warnings, warningsOf(r.Findings), warnings)
 	if n.life.State().Exit >= life.Retiring {
 		r.NotReady = append(r.NotReady, "it is stopping")
 	}
 	r.Groups[groups.ClusterName] = peers.ReportGroup(n.groups.Cluster())
-	if c := n.core.Load(); c != nil {
-		for _, held := range c.replicas() {
+	if c := n.shards.Core(); c != nil {
+		for _, held := range c.Replicas() {
 			g := held.Report()
 			if g.Copied != nil {
 				n.explainCopy(held.Shard, g.Copied)
@@ -44,21 +43,10 @@ func warningsOf(found []finding.Finding) []string {
 	}))
 }
 
-// reports returns those of the nodes that answer, this one included.
-func (n *Node) reports(state *cluster.State) map[string]peers.Report {
-	reports := make(map[string]peers.Report)
-	for id := range state.Nodes {
-		if r, heard := n.peers.ReportOf(id); heard {
-			reports[id] = r
-		}
-	}
-	return reports
-}
-
 // heard acts on another node's report.
 func (n *Node) heard(theirs peers.Report) {
-	if c := n.core.Load(); c != nil {
-		for _, r := range c.replicas() {
+	if c := n.shards.Core(); c != nil {
+		for _, r := range c.Replicas() {
 			r.Serves() // it may know by now that it has caught up, and then wakes its readers
 			if r.Differs(theirs) {
 				n.diverged.Add(1)

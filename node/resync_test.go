@@ -18,7 +18,8 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/finding"
-	"headcount/internal/resync"
+	shared "headcount/internal/resync"
+	"headcount/node/internal/resync"
 	"headcount/node/internal/write"
 	"headcount/pglocal"
 	"headcount/pgsink"
@@ -29,7 +30,7 @@ const resyncSegmentsMax = 12
 // copiedCluster is three nodes with a real PostgreSQL.
 type copiedCluster struct {
 	*testCluster
-	resync.Database
+	shared.Database
 	sql *pgx.Conn
 
 	afterMembers func(title string)                            // nil, or called when they were read and are not in place yet
@@ -76,7 +77,7 @@ func startCopiedCluster(t *testing.T) *copiedCluster {
 	return c
 }
 
-func (c *copiedCluster) Members(ctx context.Context, at resync.Mark, title string, visit func([]byte, int64) error) error {
+func (c *copiedCluster) Members(ctx context.Context, at shared.Mark, title string, visit func([]byte, int64) error) error {
 	err := c.Database.Members(ctx, at, title, visit)
 	if err == nil && c.afterMembers != nil {
 		c.afterMembers(title)
@@ -87,7 +88,7 @@ func (c *copiedCluster) Members(ctx context.Context, at resync.Mark, title strin
 	return err
 }
 
-func (c *copiedCluster) Count(ctx context.Context, at resync.Mark, alive func()) (map[string]int64, error) {
+func (c *copiedCluster) Count(ctx context.Context, at shared.Mark, alive func()) (map[string]int64, error) {
 	sizes, err := c.Database.Count(ctx, at, alive)
 	if err == nil && c.afterCount != nil {
 		c.afterCount()
@@ -103,7 +104,7 @@ func (c *copiedCluster) execute(sql string, arguments ...any) {
 }
 
 // resync runs one on n1 to its end.
-func (c *copiedCluster) resync(force bool) (last resync.Progress) {
+func (c *copiedCluster) resync(force bool) (last shared.Progress) {
 	c.t.Helper()
 	var refused error
 	eventually(c.t, "a resync begins", func() bool {
@@ -122,7 +123,7 @@ func (c *copiedCluster) resync(force bool) (last resync.Progress) {
 // slipIn writes as a node does that has not heard of the run yet. It may be called from any goroutine.
 func (c *copiedCluster) slipIn(r fsm.Record) {
 	for range 100 {
-		if t, err := c.nodes["n2"].core.Load().shardOf(r.ID).add(write.Bulk, r, nil, false); err == nil {
+		if t, err := c.nodes["n2"].shards.Core().ShardOf(r.ID).Add(write.Bulk, r, nil, false); err == nil {
 			if _, _, err = t.Wait(); err == nil {
 				return
 			}
@@ -174,15 +175,15 @@ func (c *copiedCluster) scramble(random *rand.Rand) {
 func TestResync(t *testing.T) {
 	long(t)
 	c, random := startCopiedCluster(t), rand.New(rand.NewPCG(1, 0))
-	wantDone := func(p resync.Progress) {
+	wantDone := func(p shared.Progress) {
 		t.Helper()
-		if p.Step != resync.Done {
+		if p.Step != shared.Done {
 			t.Fatalf("%+v", p)
 		}
 	}
-	wantFailed := func(p resync.Progress, words string) {
+	wantFailed := func(p shared.Progress, words string) {
 		t.Helper()
-		if p.Step != resync.Failed || !strings.Contains(p.Error, words) {
+		if p.Step != shared.Failed || !strings.Contains(p.Error, words) {
 			t.Fatalf("%+v, want a failure with %q", p, words)
 		}
 	}
@@ -210,10 +211,10 @@ func TestResync(t *testing.T) {
 		func(string) {
 			for id, n := range c.nodes {
 				var err error
-				for deadline := time.Now().Add(30 * time.Second); err != errResyncing && time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+				for deadline := time.Now().Add(30 * time.Second); !isResyncing(err) && time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 					_, _, err = n.Write(fsm.Record{Op: fsm.OpErase, ID: []byte("nobody")})
 				}
-				if _, second := n.Resync(false); err != errResyncing || !errors.As(second, new(*Busy)) {
+				if _, second := n.Resync(false); !isResyncing(err) || !errors.As(second, new(*Busy)) {
 					t.Errorf("%s answers a write with %v, and another resync with %v", id, err, second)
 				}
 				for deadline := time.Now().Add(30 * time.Second); len(shown(n, finding.ResyncRunning)) != 1; time.Sleep(10 * time.Millisecond) {
@@ -228,7 +229,7 @@ func TestResync(t *testing.T) {
 		func(title string) { c.slipIn(put("u2", title, nextWeek.AddDate(0, 1, 0))) },
 		func(string) {
 			n, deadline := c.nodes["n1"], time.Now().Add(30*time.Second)
-			for ; len(n.core.Load().established()) < 3 && time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+			for ; len(n.shards.Core().Established()) < 3 && time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
 				_ = n.Split(3) // the loop tries again
 			}
 		},
@@ -241,7 +242,7 @@ func TestResync(t *testing.T) {
 		}
 	}
 	wantDone(c.resync(false))
-	if shards := len(c.nodes["n1"].core.Load().shards); len(events) > 0 || shards != 3 {
+	if shards := len(c.nodes["n1"].shards.Core().Shards); len(events) > 0 || shards != 3 {
 		t.Fatalf("%d events are left, and there are %d shards", len(events), shards)
 	}
 	c.awaitNoFinding(finding.ResyncRunning)
@@ -252,7 +253,7 @@ func TestResync(t *testing.T) {
 	wantDone(c.resync(false))
 	c.execute(`TRUNCATE users, headcount_suppressions; INSERT INTO users SELECT id, segment, now() + length::interval FROM (VALUES
 		('u3', 'a', '1 day'), ('u4', 'a', '1 day'), ('', 'a', '1 day'), ('u4', E'\t', '1 day'), ('u5', 'a', '200 years')) AS v (id, segment, length)`)
-	if p := c.resync(false); p.Step != resync.Done || p.Erased != 1 || p.Skipped != 3 || p.Memberships != 1 {
+	if p := c.resync(false); p.Step != shared.Done || p.Erased != 1 || p.Skipped != 3 || p.Memberships != 1 {
 		t.Fatalf("%+v", p)
 	}
 	c.execute(`DELETE FROM users WHERE id IN ('', 'u5') OR segment <> 'a'`)
@@ -269,7 +270,7 @@ func TestResync(t *testing.T) {
 	if n := c.count("n2", "large"); n != 20000 {
 		t.Errorf("%d members are left", n)
 	}
-	if p := c.resync(true); p.Step != resync.Done || len(p.Warnings) != 2 || c.count("n2", "large") != 0 {
+	if p := c.resync(true); p.Step != shared.Done || len(p.Warnings) != 2 || c.count("n2", "large") != 0 {
 		t.Errorf("%+v", p)
 	}
 
@@ -278,7 +279,7 @@ func TestResync(t *testing.T) {
 	c.afterCount = func() { c.execute(`INSERT INTO headcount_cursor VALUES ('an ancestor', -1, 7)`) }
 	wantFailed(c.resync(false), "nothing was changed: PostgreSQL has a gap")
 	c.afterCount = nil
-	if p := c.resync(true); p.Step != resync.Done || len(p.Warnings) != 1 {
+	if p := c.resync(true); p.Step != shared.Done || len(p.Warnings) != 1 {
 		t.Errorf("%+v", p)
 	}
 
@@ -287,7 +288,7 @@ func TestResync(t *testing.T) {
 	c.afterCount = func() {
 		c.afterCount = nil
 		c.slipIn(put("u7", "unknown", nextWeek))
-		err := error(errResyncing)
+		err := errors.New("not tried yet")
 		for deadline := time.Now().Add(30 * time.Second); err != nil && time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 			_, err = c.nodes["n1"].Replace([]byte("renamed"), []byte("unknown"), []byte("key"))
 		}
@@ -303,7 +304,7 @@ func TestResync(t *testing.T) {
 	t.Log("with segments for which memory has no room")
 	c.execute(`TRUNCATE users; INSERT INTO users SELECT 'u' || (10 + i), segment, now() + interval '1 day'
 		FROM (VALUES ('a', 3), ('b', 4), ('c', 2)) AS v (segment, size), generate_series(1, size) AS i`)
-	c.failMembers = func(_ context.Context, title string) error { return map[string]error{"a": errNoRoom}[title] }
+	c.failMembers = func(_ context.Context, title string) error { return map[string]error{"a": resync.ErrNoRoom}[title] }
 	wantFailed(c.resync(false), `no room for a second copy of 2 of the segments, such as ["a" "b"]`)
 	if a, last := c.count("n2", "a"), c.count("n2", "c"); a != 1 || last != 2 {
 		t.Errorf("the segments have %d and %d members", a, last)
@@ -311,9 +312,9 @@ func TestResync(t *testing.T) {
 
 	t.Log("with a database that stops answering, and one that takes nothing")
 	n1 := c.nodes["n1"]
-	n1.resyncs.patience = time.Second
+	n1.resyncs.Patience = time.Second
 	c.failMembers = func(ctx context.Context, _ string) error { <-ctx.Done(); return ctx.Err() }
-	wantFailed(c.resync(false), errStalled.Error())
+	wantFailed(c.resync(false), "neither a cursor nor a row of PostgreSQL has advanced")
 	c.execute(`CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'no space left' USING ERRCODE = '53100'; END $$;
 		CREATE TRIGGER refuse BEFORE UPDATE ON headcount_cursor FOR EACH ROW WHEN (NEW.shard = 1) EXECUTE FUNCTION refuse()`)
 	eventually(t, "the copy's failure is quoted", func() bool {
@@ -321,7 +322,7 @@ func TestResync(t *testing.T) {
 		return strings.Contains(p.Error, "the copy of shard 1 fails") && strings.Contains(p.Error, "no space left")
 	}, func() any { return p })
 	c.execute(`DROP FUNCTION refuse CASCADE`)
-	n1.resyncs.patience, c.failMembers = 0, nil
+	n1.resyncs.Patience, c.failMembers = 0, nil
 
 	t.Log("with too many segments")
 	c.execute(`TRUNCATE users; INSERT INTO users SELECT 'u4', 's' || i, now() + interval '1 day' FROM generate_series(1, 20) AS i`)
@@ -336,10 +337,14 @@ func TestOnlyASuccessorOfACopiedClusterAsksForAResync(t *testing.T) {
 	earlier := &cluster.State{Birth: &cluster.Birth{Ancestors: []cluster.Ancestor{{}}}, Settings: copying}
 	uncopied := successor(Options{}, cluster.State{Birth: &cluster.Birth{}}, "", "")
 	uncopied.Settings = copying // it gets a URL
-	if warnings := append(resyncFindings(earlier), resyncFindings(uncopied)...); len(warnings) > 0 {
+	if warnings := append(resync.Findings(earlier), resync.Findings(uncopied)...); len(warnings) > 0 {
 		t.Error(warnings)
 	}
-	if len(resyncFindings(successor(Options{}, *earlier, "", ""))) == 0 {
+	if len(resync.Findings(successor(Options{}, *earlier, "", ""))) == 0 {
 		t.Error("a restored cluster does not ask")
 	}
+}
+
+func isResyncing(err error) bool {
+	return errors.As(err, new(*NotApplied)) && strings.Contains(err.Error(), "headcount resync is making")
 }

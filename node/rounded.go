@@ -2,11 +2,8 @@ package node
 
 import (
 	"context"
-	"slices"
 
 	"headcount/cluster"
-	"headcount/fsm"
-	"headcount/internal/finding"
 	"headcount/internal/wait"
 	"headcount/node/internal/peers"
 )
@@ -17,24 +14,6 @@ func (n *Node) BucketSeconds() int64 {
 		return birth.BucketSeconds
 	}
 	return 0
-}
-
-// sendRounded turns an [fsm.OpPutRounded] into a plain put if an older program may have to apply it, or if PostgreSQL
-// needs its repeats.
-func sendRounded(r *fsm.Record, state *cluster.State) {
-	switch {
-	case state.Settings.OutboxBytesMax == 0:
-		r.Op = fsm.OpPut
-	case slices.ContainsFunc(state.Findings, mayLackRows):
-		r.Op, r.Expiry = fsm.OpPut, fsm.RoundedExpiry(r.Expiry, state.Birth.BucketSeconds)
-	case !state.RoundsExpiries:
-		r.Op = fsm.OpPut
-	}
-}
-
-// mayLackRows reports whether a finding says that a membership may have no row, which writing it again must repair.
-func mayLackRows(r finding.Record) bool {
-	return !r.Dismissed && (r.Code == finding.PostgresGap || r.Code == finding.RowsRefused || r.Code == finding.ResyncNeeded)
 }
 
 // announceRounding sets [cluster.State.RoundsExpiries] if this node rounds, as soon as the cluster copies to PostgreSQL

@@ -71,7 +71,7 @@ func TestAnOlderDiskHasNoVoteInAnyShard(t *testing.T) {
 	n1 := c.nodes["n1"]
 	eventually(t, "the split is done", func() bool {
 		_ = n1.Split(2) // it is refused until all nodes are heard
-		return len(n1.core.Load().established()) == 2
+		return len(n1.shards.Core().Established()) == 2
 	}, func() any { return n1.document.Newest().Shards })
 	c.awaitStrength()
 	c.stop("n3")

@@ -25,8 +25,8 @@ func TestAParentGivesBackTheRoomOfOldEntries(t *testing.T) {
 	if err := n.Split(2); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "two shards", func() bool { return len(n.core.Load().established()) == 2 }, func() any { return n.document.Newest().Shards })
-	parent := n.core.Load().shards[0].replica.Load()
+	eventually(t, "two shards", func() bool { return len(n.shards.Core().Established()) == 2 }, func() any { return n.document.Newest().Shards })
+	parent := n.shards.Core().Shards[0].Replica.Load()
 	awaitLimit := func() {
 		t.Helper()
 		eventually(t, "half the limit, and room for what is owed", func() bool {

@@ -59,8 +59,8 @@ func TestReadsStayExactThroughSplits(t *testing.T) {
 	}
 	for id, n := range c.nodes {
 		eventually(t, id+" holds its share", func() bool {
-			core := n.core.Load()
-			return len(core.established()) == shards && len(core.replicas()) == shards/3 && !slices.ContainsFunc(core.placed, cluster.Shard.IsMoving)
+			core := n.shards.Core()
+			return len(core.Established()) == shards && len(core.Replicas()) == shards/3 && !slices.ContainsFunc(core.Placed, cluster.Shard.IsMoving)
 		}, func() any { return n.document.Newest().Shards })
 	}
 }
@@ -76,7 +76,9 @@ func wantEveryRead(t *testing.T, n *Node, r Read, title string, want int64) {
 		t.Errorf("%s: %v", n.options.Self.ID, err)
 		return
 	}
-	listed := func(v *CountsView) bool { return slices.Contains(v.Segments, SegmentCount{title, want}) || want == 0 }
+	listed := func(v *CountsView) bool {
+		return slices.Contains(v.Segments, SegmentCount{Title: title, UsersCount: want}) || want == 0
+	}
 	isIn := slices.ContainsFunc(user, func(m fsm.Membership) bool { return m.Segment == title })
 	if count != want || !listed(now) || !listed(later) || points[0].UsersCount != want || isIn != (want > 0) {
 		t.Errorf("%s of %s: %d, %v, %v, %v, a user in %v; want %d", n.options.Self.ID, title, count, now.Segments, later.Segments, points, user, want)
@@ -98,17 +100,17 @@ func TestMovedWritesAreSentOn(t *testing.T) {
 	if err := n.Split(4); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "four shards", func() bool { return len(n.core.Load().established()) == 4 }, func() any { return n.document.Newest().Shards })
-	core := n.core.Load()
-	settings := func() fsm.Settings { return core.shards[3].replica.Load().Machine.Stats().Settings }
+	eventually(t, "four shards", func() bool { return len(n.shards.Core().Established()) == 4 }, func() any { return n.document.Newest().Shards })
+	core := n.shards.Core()
+	settings := func() fsm.Settings { return core.Shards[3].Replica.Load().Machine.Stats().Settings }
 	eventually(t, "each has a quarter of the outbox", func() bool { return settings().OutboxBytesMax == 1<<28 }, func() any { return settings() })
 	var writing sync.WaitGroup
 	for i := range 100 {
 		r := put(fmt.Sprint("u", i), "s", nextWeek)
 		writing.Add(1)
-		if _, err := core.shards[0].add(write.Small, r, func(status fsm.Status, at ShardIndex, err error) {
+		if _, err := core.Shards[0].Add(write.Small, r, func(status fsm.Status, at ShardIndex, err error) {
 			defer writing.Done()
-			if err != nil || status != fsm.Created || at.Shard != core.shardOf(r.ID).number {
+			if err != nil || status != fsm.Created || at.Shard != core.ShardOf(r.ID).Number {
 				t.Errorf("%s: %v at %v, %v", r.ID, status, at, err)
 			}
 		}, false); err != nil {
@@ -137,7 +139,7 @@ func TestAnExistingClusterGetsAPlacement(t *testing.T) {
 		n.TakeFile(file)
 	}
 	for id, n := range c.nodes {
-		eventually(t, id+" holds one shard", func() bool { return len(n.core.Load().replicas()) == 1 }, func() any { return n.document.Newest().Shards })
+		eventually(t, id+" holds one shard", func() bool { return len(n.shards.Core().Replicas()) == 1 }, func() any { return n.document.Newest().Shards })
 		if got := c.count(id, "s"); got != 20 {
 			t.Errorf("%s counts %d users, want 20", id, got)
 		}
@@ -154,10 +156,10 @@ func TestAReplicaThatMayBeDeletedGetsNoVote(t *testing.T) {
 	n, late := c.nodes["n1"], c.nodes["n3"]
 	placed := func() cluster.Shard { return n.document.Newest().Shard(0) }
 	await := func(what string, f func() bool) { eventually(t, what, f, func() any { return placed() }) }
-	group := n.core.Load().shards[0].replica.Load().Group
+	group := n.shards.Core().Shards[0].Replica.Load().Group
 	await("n1 leads", func() bool { return !placed().New && group.IsLeader() })
-	late.renewing.Lock()
-	follow := sync.OnceFunc(late.renewing.Unlock)
+	late.shards.Renewing.Lock()
+	follow := sync.OnceFunc(late.shards.Renewing.Unlock)
 	defer follow()
 	if err := n.members.Propose(t.Context(), cluster.Command{Move: &cluster.Move{Voters: []string{"n1", "n2"}}}); err != nil {
 		t.Fatal(err)

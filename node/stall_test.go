@@ -26,7 +26,7 @@ func TestALeaderThatReplaysItsLogHandsOver(t *testing.T) {
 	n := c.nodes["n1"]
 	c.upload(n, "s", 1)
 	c.count("n3", "s")
-	first, slow := n.core.Load().shards[0].replica.Load(), c.nodes["n3"].core.Load().shards[0].replica.Load()
+	first, slow := n.shards.Core().Shards[0].Replica.Load(), c.nodes["n3"].shards.Core().Shards[0].Replica.Load()
 	slowDown(t, slow)
 	for i := 0; first.Machine.Index() < slow.Machine.Index()+400; i++ {
 		if _, _, err := n.Write(put(fmt.Sprint(i), "s", nextWeek)); err != nil {
@@ -36,7 +36,7 @@ func TestALeaderThatReplaysItsLogHandsOver(t *testing.T) {
 	replayed := first.Machine.Index()
 	eventually(t, "the slow one is elected", func() bool {
 		for _, id := range []string{"n1", "n2"} { // whichever leads
-			_ = c.nodes[id].core.Load().shards[0].replica.Load().Group.TransferLeadership(t.Context(), "n3")
+			_ = c.nodes[id].shards.Core().Shards[0].Replica.Load().Group.TransferLeadership(t.Context(), "n3")
 		}
 		return slow.Group.IsLeader()
 	}, func() any { return first.Group.Status() })

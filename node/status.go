@@ -6,6 +6,7 @@ import (
 	"headcount/node/internal/groups"
 	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
+	"headcount/node/internal/resync"
 	"headcount/raftgroup"
 )
 
@@ -96,7 +97,7 @@ func (n *Node) Status() Status {
 	s := Status{
 		Cluster:    ClusterStatus{Name: n.options.Cluster, Diverged: n.diverged.Load()},
 		AnsweredBy: n.options.Self.ID,
-		Findings:   n.findings(state),
+		Findings:   n.health.Findings(state),
 		Nodes:      []NodeStatus{},
 		Shards:     []ShardStatus{},
 		Tick:       TickStatus{Schedule: state.Settings.TickSchedule, TimeZone: state.Settings.TickTimeZone},
@@ -111,12 +112,12 @@ func (n *Node) Status() Status {
 	s.Cluster.Version = n.peers.LowestVersion()
 	gossiping := n.options.Gossip.Alive()
 	clocks := n.clock.Problems(state)
-	s.Warnings = append(clocks.All(), finding.Texts(resyncFindings(state))...)
+	s.Warnings = append(clocks.All(), finding.Texts(resync.Findings(state))...)
 	if state.IsPlaced() {
-		s.Placement = finding.Texts(members.PlacementFindings(state, n.peers.Missing(state.NodeIDs()), nil, n.presentRoom))
+		s.Placement = finding.Texts(members.PlacementFindings(state, n.peers.Missing(state.NodeIDs()), nil, n.capacity.PresentRoom))
 	}
-	s.Placement = append(s.Placement, finding.Texts(n.splitFindings())...)
-	reports := n.reports(state)
+	s.Placement = append(s.Placement, finding.Texts(n.capacity.SplitFindings())...)
+	reports := n.health.Reports(state)
 	for _, id := range state.NodeIDs() {
 		known := state.Nodes[id]
 		heardVersion := 0
@@ -174,3 +175,6 @@ func (n *Node) shardStatus(state *cluster.State, shard int, reports map[string]p
 	}
 	return s
 }
+
+// Vitals are how hard a node works, and how much room it has left.
+type Vitals = peers.Vitals

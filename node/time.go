@@ -17,7 +17,7 @@ func (n *Node) keepClock(ctx context.Context) {
 			wasKnown := n.clock.IsKnown()
 			n.clock.Follow(n.clock.Read(), s, n.logTime())
 			if !wasKnown && n.clock.IsKnown() {
-				n.changed.Notify()
+				n.shards.Changed.Notify()
 			}
 		}
 	})
@@ -26,18 +26,18 @@ func (n *Node) keepClock(ctx context.Context) {
 // logTime returns the latest time in the logs of this node's shards and in the others' reports, since 1970; 0
 // until it has caught up with those that are not down.
 func (n *Node) logTime() (latest time.Duration) {
-	c := n.core.Load()
+	c := n.shards.Core()
 	if c == nil || n.clock.IsCertain() {
 		return 0
 	}
-	for _, s := range c.established() {
-		if r := s.serving(); r != nil {
+	for _, s := range c.Established() {
+		if r := s.Serving(); r != nil {
 			latest = max(latest, time.Duration(r.Machine.Stats().Time)*time.Second)
-		} else if c.placed[s.number].StaysOn(n.options.Self.ID) && s.health.leaderlessFor() <= replica.AgeMax {
+		} else if c.Placed[s.Number].StaysOn(n.options.Self.ID) && s.Health.LeaderlessFor() <= replica.AgeMax {
 			return 0
 		}
 	}
-	for id := range c.document.Nodes {
+	for id := range c.Document.Nodes {
 		if r, heard := n.peers.Latest(id); heard {
 			latest = max(latest, r.LogTime)
 		}

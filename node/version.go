@@ -20,9 +20,9 @@ func (n *Node) allHaveVersion3() error {
 }
 
 func (n *Node) usesVersion3() bool {
-	c, s := n.core.Load(), n.document.Newest()
+	c, s := n.shards.Core(), n.document.Newest()
 	return s.IsPlaced() || s.FromFile != nil || len(s.Replaced) > 0 ||
-		c != nil && slices.ContainsFunc(c.replicas(), func(r *replica.Replica) bool { return r.Machine.HasListOps() })
+		c != nil && slices.ContainsFunc(c.Replicas(), func(r *replica.Replica) bool { return r.Machine.HasListOps() })
 }
 
 // announceLeaves sets [cluster.State.StoresLeaves] as soon as all nodes understand it. From then on no older program

@@ -1,89 +1,146 @@
 package node
 
 import (
+	"context"
+	"errors"
 	"fmt"
-	"math/rand/v2"
+	"net"
 	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
-	"weak"
 
 	"headcount/fsm"
-	"headcount/internal/metric"
-	"headcount/raftgroup"
+	"headcount/internal/finding"
+	"headcount/internal/wait"
 )
 
-// The model lists what happened in each second. Shards appear, and replicas are closed and opened again.
-func TestAWindowHasTheLastTenSeconds(t *testing.T) {
-	type second struct {
-		records [4]int64
-		commits [4]uint64
+// awaitVitalFindings waits until the findings of vitals on every node are these, written as "code@node".
+func (c *testCluster) awaitVitalFindings(want ...string) (found []Finding) {
+	c.t.Helper()
+	codes := []finding.Code{finding.MemoryFull, finding.MemoryLow, finding.WritesSlow}
+	for id, n := range c.nodes {
+		eventually(c.t, fmt.Sprint(id, " shows ", want), func() bool {
+			found = slices.DeleteFunc(n.Status().Findings, func(f Finding) bool { return !slices.Contains(codes, f.Code) })
+			return slices.EqualFunc(found, want, func(f Finding, name string) bool { return string(f.Code)+"@"+f.Node == name })
+		}, func() any { return found })
 	}
-	for seed := range uint64(50) {
-		rng := rand.New(rand.NewPCG(seed, 0))
-		var (
-			window     writeWindow
-			model      []second
-			counted    = make([]shardWrites, 1)
-			histograms [4]*metric.Durations
-		)
-		window.add(writeSample{time.Unix(0, 0), make([]shardWrites, 1)})
-		for now := int64(1); now < 40; now++ {
-			if len(counted) < 4 && rng.IntN(10) == 0 {
-				counted = append(counted, shardWrites{})
-			}
-			var s second
-			for i := range counted {
-				switch rng.IntN(10) {
-				case 0:
-					counted[i].group, counted[i].commits = weak.Pointer[raftgroup.Group]{}, metric.Tally{}
-				case 1, 2:
-					counted[i].group, histograms[i] = weak.Make(new(raftgroup.Group)), new(metric.Durations)
-				}
-				s.records[i] = rng.Int64N(1000)
-				counted[i].records += s.records[i]
-				if counted[i].group != (weak.Pointer[raftgroup.Group]{}) {
-					s.commits[i] = rng.Uint64N(20)
-					for range s.commits[i] {
-						histograms[i].Observe(time.Duration(rng.IntN(1e8)))
-					}
-					counted[i].commits = histograms[i].Tally()
-				}
-			}
-			model = append(model, s)
-			window.add(writeSample{time.Unix(now, 0), append([]shardWrites(nil), counted...)})
-
-			recent := model[max(len(model)-10, 0):]
-			if window.length() != time.Duration(len(recent))*time.Second {
-				t.Fatalf("seed %d: the window is %v long after %d s", seed, window.length(), now)
-			}
-			for i, got := range window.shards() {
-				records, commits := int64(0), uint64(0)
-				for _, s := range recent {
-					records, commits = records+s.records[i], commits+s.commits[i]
-				}
-				if got.records != records || got.commits.Count() != commits {
-					t.Fatalf("seed %d, after %d s: shard %d has %+v, want %d records and %d commits", seed, now, i, got, records, commits)
-				}
-			}
-		}
-	}
+	return found
 }
 
-func TestRatesAndLatenciesAreOfAllShards(t *testing.T) {
-	var fast, slow metric.Durations
-	for range 98 {
-		fast.Observe(1500 * time.Microsecond)
+// Only n2 has a limit. Nothing is written after a segment is emptied.
+func TestMemoryIsLowBeforeItIsFull(t *testing.T) {
+	long(t)
+	c := newTestCluster(t, 3, 1)
+	c.election = steady
+	c.adjust = func(o *Options) {
+		if o.Self.ID == "n2" {
+			o.MemoryLimit = 32 << 20
+		}
 	}
-	slow.Observe(20 * time.Millisecond)
-	slow.Observe(20 * time.Millisecond)
-	rate, commit := summarize([]shardWrites{{records: 20, commits: fast.Tally()}, {records: 5, commits: slow.Tally()}}, 10*time.Second)
-	if rate != 2.5 || commit.MedianMs != 1.51 || commit.P99Ms != 17.5 {
-		t.Errorf("%g writes a second, %+v", rate, commit)
+	c.startAll()
+	n, users := c.nodes["n2"], 0
+	fillTo := func(percent int64) {
+		for m := n.capacity.Use(n.shards.Core()); 100*m.MembershipsBytes <= percent*m.BudgetBytes; m = n.capacity.Use(n.shards.Core()) {
+			records := make([]fsm.Record, 1000)
+			for i := range records {
+				records[i], users = put(fmt.Sprint("u", users), "large", nextWeek), users+1
+			}
+			if _, err := n.WriteAll(records, make([]fsm.Status, len(records))); err != nil {
+				t.Log(err) // further users take their place
+			}
+			c.count("n2", "large")
+		}
 	}
-	if rate, commit := summarize(make([]shardWrites, 2), time.Second); rate != 0 || commit != nil {
-		t.Errorf("an idle node has %g writes a second, %+v", rate, commit)
+	empty := func() {
+		if _, _, err := n.Empty([]byte("large")); err != nil {
+			t.Fatal(err)
+		}
+		c.awaitVitalFindings()
 	}
+	fillTo(86)
+	c.awaitVitalFindings("memory-low@n2")
+	empty()
+	fillTo(86)
+	c.awaitVitalFindings("memory-low@n2")
+	fillTo(100)
+	c.awaitVitalFindings("memory-full@n2")
+	empty()
+}
+
+// The leader's commits wait for a slow network, and so does the queue of a follower that is given more than it can send.
+func TestWritesAreSlowOverASlowNetwork(t *testing.T) {
+	long(t)
+	c := newTestCluster(t, 3, 1)
+	c.election = 3 * time.Second
+	var delay atomic.Int64
+	c.adjust = func(o *Options) {
+		o.QueueBytesMax = 16 << 10
+		o.Secure = func(_ context.Context, conn net.Conn, _ string) (net.Conn, error) { return delayed(conn, &delay), nil }
+	}
+	c.startAll()
+	leader, follower := c.nodes["n1"].document.Applied().Holders(0)[0], c.nodes["n1"].document.Applied().Holders(0)[1]
+	eventually(t, "the preferred leader leads", func() bool { return c.nodes[leader].Status().Shards[0].Leader == leader }, func() any { return leader })
+
+	ctx, stop := context.WithCancel(t.Context())
+	var writing sync.WaitGroup
+	defer writing.Wait()
+	defer stop()
+	writing.Go(func() {
+		wait.Every(ctx, 20*time.Millisecond, func() {
+			for range 1 + 100*min(delay.Load(), 1) {
+				c.nodes[follower].Submit(put(strings.Repeat("u", 120), "s", nextWeek), func(fsm.Status, ShardIndex, error) {})
+			}
+		})
+	})
+
+	delay.Store(int64(300 * time.Millisecond))
+	for _, id := range []string{leader, follower} {
+		found := c.nodes[id].health.OwnFindings
+		eventually(t, id+" finds writes slow", func() bool {
+			return slices.ContainsFunc(found(), func(f Finding) bool { return f.Code == finding.WritesSlow })
+		}, func() any { return found() })
+	}
+	wait.Pause(ctx, finding.WritesSlow.Kind().After/2) // all of it would leave eventually no time to spare
+	for _, f := range c.awaitVitalFindings("writes-slow@"+min(leader, follower), "writes-slow@"+max(leader, follower)) {
+		if want := map[string]string{leader: "commits take", follower: "queue"}[f.Node]; !strings.Contains(f.Message, want) || !slices.Equal(f.Shards, []int{0}) {
+			t.Errorf("%#v, want %q and shard 0", f, want)
+		}
+	}
+	delay.Store(0)
+	c.awaitVitalFindings()
+}
+
+// lateConn delivers what is written after a delay, in order, and without holding up the writer.
+type lateConn struct {
+	net.Conn
+	delay *atomic.Int64
+	last  chan struct{} // closed when the latest write is delivered
+	mu    sync.Mutex
+}
+
+func delayed(conn net.Conn, delay *atomic.Int64) net.Conn {
+	c := &lateConn{Conn: conn, delay: delay, last: make(chan struct{})}
+	close(c.last)
+	return c
+}
+
+func (c *lateConn) Write(b []byte) (int, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	late, before, done := slices.Clone(b), c.last, make(chan struct{})
+	c.last = done
+	time.AfterFunc(time.Duration(c.delay.Load()), func() {
+		defer close(done)
+		<-before
+		if _, err := c.Conn.Write(late); err != nil && !errors.Is(err, net.ErrClosed) {
+			_ = c.Close() // the reader learns of it
+		}
+	})
+	return len(b), nil
 }
 
 // One follower takes the writes, and the other is asked. Nothing copies the outbox.
@@ -125,12 +182,4 @@ func TestEveryNodeShowsTheVitalsOfAll(t *testing.T) {
 
 	c.stop(writer)
 	eventually(t, "a dead node has no vitals", func() bool { return vitalsOf(writer) == nil }, func() any { return vitalsOf(writer) })
-}
-
-func TestOldVitalsAreNotShown(t *testing.T) {
-	var v vitals
-	v.latest.Store(&reading{at: time.Now().Add(-vitalsFreshFor)})
-	if v.current() != nil {
-		t.Error("vitals are shown that nothing has renewed")
-	}
 }

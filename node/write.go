@@ -8,6 +8,7 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/node/internal/clock"
+	"headcount/node/internal/shards"
 	"headcount/node/internal/write"
 )
 
@@ -35,8 +36,8 @@ func (n *Node) Submit(r fsm.Record, then Then) {
 }
 
 // writable returns the core if this node may take the writes of clients.
-func (n *Node) writable() (*core, error) {
-	if err := n.resyncs.admit(); err != nil {
+func (n *Node) writable() (*shards.Core, error) {
+	if err := n.resyncs.Admit(); err != nil {
 		return nil, err
 	}
 	return n.timely()
@@ -44,8 +45,8 @@ func (n *Node) writable() (*core, error) {
 
 // timely returns the core if this node has the cluster's time. Without that it cannot say when a
 // membership without an expiry ends.
-func (n *Node) timely() (*core, error) {
-	c, err := n.born()
+func (n *Node) timely() (*shards.Core, error) {
+	c, err := n.shards.Born()
 	if err == nil && !n.clock.IsKnown() {
 		return nil, &NotApplied{Reason: "this node " + clock.NoTime, RetryAfter: time.Second}
 	}
@@ -63,7 +64,7 @@ func (n *Node) CheckTime() (err error) {
 func (n *Node) add(r fsm.Record, then Then) (write.Ticket, error) {
 	c, err := n.writable()
 	if err == nil {
-		err = n.memory.admit(r)
+		err = n.capacity.Admit(r)
 	}
 	if err == nil && r.Op == fsm.OpSuppress {
 		err = n.allHaveVersion3()
@@ -71,7 +72,7 @@ func (n *Node) add(r fsm.Record, then Then) (write.Ticket, error) {
 	if err != nil {
 		return write.Ticket{}, err
 	}
-	return c.shardOf(r.ID).add(write.Small, r, then, false)
+	return c.ShardOf(r.ID).Add(write.Small, r, then, false)
 }
 
 // WriteAll makes many changes and waits for all of them. The result is that of their order:
@@ -82,7 +83,7 @@ func (n *Node) add(r fsm.Record, then Then) (write.Ticket, error) {
 func (n *Node) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]ShardIndex, error) {
 	c, err := n.writable()
 	for i := 0; err == nil && i < len(records); i++ {
-		err = n.memory.admit(records[i])
+		err = n.capacity.Admit(records[i])
 	}
 	if err != nil {
 		for i := range records {
@@ -94,7 +95,7 @@ func (n *Node) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]ShardInd
 	lane, tickets := write.LaneFor(len(records)), make([]write.Ticket, len(records))
 	var first error
 	for i, r := range records {
-		if tickets[i], err = c.shardOf(r.ID).add(lane, r, nil, mixed); err != nil {
+		if tickets[i], err = c.ShardOf(r.ID).Add(lane, r, nil, mixed); err != nil {
 			statuses[i] = statusOf(err)
 			first = firstOf(first, err)
 		}

@@ -1,0 +1,28 @@
+package node
+
+import "headcount/internal/finding"
+
+// Ready reports whether clients should ask this node, and why not.
+//
+// They should unless another node may serve them better. So a shard that is down, which costs all nodes the same,
+// is only one of [Node.Warnings]. To become ready takes more than to stay so: the node's own replicas must have
+// caught up, and vote. [Node.Weaknesses] answers the stricter question whether a node may be stopped.
+func (n *Node) Ready() (ready bool, reasons []string) { return n.health.Ready() }
+
+// Warnings say what an operator should look at although this node may be ready.
+func (n *Node) Warnings() []string {
+	_, warnings := n.health.Assess()
+	if s := n.document.Newest(); s.Birth != nil {
+		warnings = append(warnings, n.clock.Problems(s).Warnings...)
+	}
+	return append(warnings, finding.Texts(n.peers.DetourFindings())...)
+}
+
+// Weaknesses say why the cluster is not at full strength, by this node's knowledge. Without any, every node is
+// ready, nothing moves or splits, and every replica votes and has caught up: a rollout may stop the next node.
+func (n *Node) Weaknesses() []string { return n.health.Weaknesses() }
+
+// Dismiss hides the findings of a code that are about lost or refused data: those that concern one node, or all if node
+// is "". Each comes back if its cause occurs again. Repeating it is safe. The error is a *Refused, a *NotApplied or an
+// *Unknown.
+func (n *Node) Dismiss(code, node string) error { return n.health.Dismiss(n.ctx, code, node) }

@@ -1,0 +1,70 @@
+// Package capacity keeps the memberships within the memory that each node can restart with (memory.go), tells the
+// planning of moves what room the nodes have (room.go), and has shards split that are too large or too busy (splits.go).
+//
+// A follower cannot refuse what is committed, so the node that a client asks refuses for all: every shard has users
+// of every segment.
+package capacity
+
+import (
+	"log/slog"
+	"sync/atomic"
+
+	"headcount/cluster"
+	"headcount/internal/finding"
+	"headcount/node/internal/clock"
+	"headcount/node/internal/document"
+	"headcount/node/internal/members"
+	"headcount/node/internal/peers"
+	"headcount/node/internal/shards"
+)
+
+// Env is what a [Guard] is given.
+type Env struct {
+	Self, Zone        string // of the node
+	Limit             int64  // bytes of this process; 0: none
+	QueueBytesMax     int
+	OutboxMemoryBytes int64
+	BudgetChanged     func(budget int64) // nil, or told the [Env.BudgetOf] the shards that this node holds
+	IsLow             func() bool        // whether any node reports that its memory is low
+
+	Clock    *clock.Clock
+	Document *document.Keeper
+	Peers    *peers.Peers
+	Members  *members.Members
+	Shards   *shards.Set
+	Logger   *slog.Logger
+}
+
+// Guard is what one node knows of the memory of all. Its methods may be called from any goroutine.
+type Guard struct {
+	Env
+	budget  atomic.Int64
+	full    atomic.Pointer[fullMemory] // nil: puts are taken
+	refused finding.Refusals
+
+	busy [cluster.ShardsMax]atomic.Bool // the shards that this node leads, and whose rate asks for the memory of a split
+}
+
+// Budget returns that of this node, 0 if it has no limit.
+func (gd *Guard) Budget() int64 { return gd.budget.Load() }
+
+// IsFull reports whether puts are refused.
+func (gd *Guard) IsFull() bool { return gd.full.Load() != nil }
+
+// Findings says so while they are.
+func (gd *Guard) Findings() []finding.Finding {
+	if full := gd.full.Load(); full != nil {
+		return []finding.Finding{full.finding.At(gd.refused.Latest(gd.Clock.Now()))}
+	}
+	return nil
+}
+
+// Use counts this node's memberships as [Guard.whoIsFull] does. It leaves out the size of the process.
+func (gd *Guard) Use(c *shards.Core) peers.MemoryUse {
+	used, held := usedBy(c, gd.Self, usedBytes(c))
+	m := peers.MemoryUse{MembershipsBytes: used, LimitBytes: gd.Limit}
+	if m.LimitBytes > 0 {
+		m.BudgetBytes = gd.budgetFor(m.LimitBytes, held)
+	}
+	return m
+}

@@ -1,0 +1,188 @@
+package health
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/VictoriaMetrics/metrics"
+
+	"headcount/cluster"
+	"headcount/internal/finding"
+	"headcount/internal/wait"
+	"headcount/node/internal/fault"
+	"headcount/node/internal/peers"
+	"headcount/node/internal/resync"
+)
+
+// findingsEvery is how often a node looks for findings, and the cluster's leader at its records of them.
+const findingsEvery = time.Second
+
+// WatchFindings keeps what this node reports as its findings, until ctx ends.
+func (mn *Monitor) WatchFindings(ctx context.Context) {
+	var watch finding.Watch
+	wait.Every(ctx, findingsEvery, func() {
+		state := mn.Document.Newest()
+		if state.Birth == nil {
+			return
+		}
+		reports := mn.Reports(state)
+		seen := slices.Concat(reports[mn.Self].Notices.Findings, mn.clusterFindings(state, reports))
+		if left := mn.LeftDrafts.Load(); left != nil {
+			seen = append(seen, *left)
+		}
+		found := watch.Look(seen, finding.Moment{Unix: mn.findingTime(), Steady: time.Now()})
+		mn.found.Store(&found)
+	})
+}
+
+// findingTime is the cluster's time, or this machine's until that is known.
+func (mn *Monitor) findingTime() int64 {
+	if mn.Clock.IsKnown() {
+		return mn.Clock.Now()
+	}
+	return time.Now().Unix()
+}
+
+// Reported returns the findings of all nodes that answer. Every node takes them in the same order, and so shows the
+// same words.
+func (mn *Monitor) Reported(state *cluster.State) []finding.Finding {
+	var all []finding.Finding
+	for _, id := range state.NodeIDs() {
+		if id == mn.Self {
+			all = append(all, mn.OwnReported()...)
+		} else if r, heard := mn.Peers.Latest(id); heard {
+			all = append(all, r.Found...)
+		}
+	}
+	return slices.DeleteFunc(finding.Merge(all), func(f finding.Finding) bool {
+		return f.Code == finding.NodeDown && mn.Peers.Alive(f.Node)
+	})
+}
+
+// OwnReported returns what [Monitor.WatchFindings] has last found.
+func (mn *Monitor) OwnReported() []finding.Finding {
+	if found := mn.found.Load(); found != nil {
+		return *found
+	}
+	return nil
+}
+
+// Findings returns what is wrong with the cluster. A node that has not been ready yet knows too little to say that
+// nothing is.
+func (mn *Monitor) Findings(state *cluster.State) []finding.Finding {
+	list := state.Findings.Show(mn.Reported(state))
+	if mn.hasServed.Load() {
+		return list
+	}
+	_, reasons := mn.Ready()
+	if len(reasons) == 0 {
+		return list
+	}
+	starting := notReady(state.Nodes[mn.Self].State, reasons).On(mn.Self)
+	starting.Since = mn.Started.Unix()
+	return finding.Merge(list, []finding.Finding{starting})
+}
+
+// RecordFindings is a duty of the cluster group's leader: see [finding.Records].
+func (mn *Monitor) RecordFindings(ctx context.Context) {
+	var recorder finding.Recorder
+	wait.Every(ctx, findingsEvery, func() {
+		state := mn.Document.Applied()
+		if state.Birth == nil || mn.Peers.LowestVersion() < peers.VersionFindings {
+			return
+		}
+		evidence := finding.Evidence{Reported: mn.Reported(state), Resynced: resync.Reached(mn.Document.Newest(), 0)}
+		if len(state.Findings) > 0 {
+			reports := mn.Reports(state)
+			evidence.ShardsLed, evidence.AllHeard = allShardsLed(state, reports), len(reports) == len(state.Nodes)
+			evidence.Unsure = reports[mn.Self].Unsure
+		}
+		for _, change := range recorder.Changes(state.Findings, evidence, time.Now()) {
+			if err := mn.Members.Apply(ctx, cluster.Command{Finding: &change}); err != nil {
+				mn.Logger.Warn("a finding is not recorded yet", "err", err)
+				return
+			}
+		}
+	})
+}
+
+// Dismiss hides the lasting findings of a code: those that concern one node, or all if node is "".
+func (mn *Monitor) Dismiss(ctx context.Context, code, node string) error {
+	if err := checkDismissible(finding.Code(code)); err != nil {
+		return err
+	}
+	if _, err := mn.Shards.Born(); err != nil {
+		return err
+	}
+	if err := mn.Members.CheckMajority(ctx); err != nil {
+		return err
+	}
+	if mn.Peers.LowestVersion() < peers.VersionFindings {
+		if err := mn.Peers.AllHave(peers.VersionFindings); err != nil {
+			return err
+		}
+	}
+	if err := mn.Members.Sync(ctx); err != nil {
+		return err
+	}
+	isMeant := func(f finding.Finding) bool { return string(f.Code) == code && (node == "" || f.Node == node) }
+	state := mn.Document.Newest()
+	found := slices.ContainsFunc(state.Findings, func(r finding.Record) bool { return isMeant(r.Finding) })
+	for _, f := range state.Findings.Show(mn.Reported(state)) {
+		if !isMeant(f) {
+			continue
+		}
+		found = true
+		if err := mn.Members.Propose(ctx, cluster.Command{Finding: &finding.Change{Dismiss: &f}}); err != nil {
+			return err
+		}
+		mn.Logger.Info("finding dismissed", "code", f.Code, "concerns", f.Node, "message", f.Message)
+	}
+	if !found {
+		return &fault.Refused{Reason: "there is no such finding, so nothing was dismissed: headcount status lists them"}
+	}
+	return nil
+}
+
+func checkDismissible(code finding.Code) error {
+	var lasting []string
+	for _, kind := range finding.Kinds {
+		if kind.Lasts {
+			lasting = append(lasting, string(kind.Code))
+		}
+	}
+	switch kind := code.Kind(); {
+	case kind.Lasts:
+		return nil
+	case kind.Code == "":
+		return &fault.Refused{Reason: fmt.Sprintf("%.80q is not the code of a finding: those that can be dismissed are %s", code, strings.Join(lasting, ", "))}
+	}
+	return &fault.Refused{Reason: fmt.Sprintf("%s cannot be dismissed: it ends by itself when its cause does", code)}
+}
+
+// WriteMetrics appends the findings in the Prometheus text format.
+func (mn *Monitor) WriteMetrics(w io.Writer) {
+	counts := make(map[finding.Severity]uint64)
+	for _, f := range mn.Findings(mn.Document.Newest()) {
+		counts[f.Severity]++
+		metrics.WriteGaugeUint64(w, fmt.Sprintf("headcount_finding{code=%q,severity=%q,node_id=%q}", f.Code, f.Severity, f.Node), 1)
+	}
+	for _, severity := range []finding.Severity{finding.Critical, finding.Warning, finding.Info} {
+		metrics.WriteGaugeUint64(w, fmt.Sprintf("headcount_findings{severity=%q}", severity), counts[severity])
+	}
+}
+
+// Reports returns those of the nodes that answer, this one included.
+func (mn *Monitor) Reports(state *cluster.State) map[string]peers.Report {
+	reports := make(map[string]peers.Report)
+	for id := range state.Nodes {
+		if r, heard := mn.Peers.ReportOf(id); heard {
+			reports[id] = r
+		}
+	}
+	return reports
+}

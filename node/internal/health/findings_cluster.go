@@ -1,0 +1,132 @@
+package health
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"headcount/cluster"
+	"headcount/internal/finding"
+	"headcount/node/internal/groups"
+	"headcount/node/internal/members"
+	"headcount/node/internal/peers"
+	"headcount/node/internal/resync"
+)
+
+// copyBehindSeconds is the age of a row in an outbox at which PostgreSQL counts as behind.
+const copyBehindSeconds = 60
+
+// clusterFindings returns what any node can see, by the document and the reports, as it is now.
+func (mn *Monitor) clusterFindings(state *cluster.State, reports map[string]peers.Report) []finding.Finding {
+	missing := slices.DeleteFunc(state.NodeIDs(), func(id string) bool { _, heard := reports[id]; return heard })
+	return slices.Concat(
+		nodeFindings(state, reports),
+		members.PlacementFindings(state, missing, mn.shardsDown(), mn.Capacity.PresentRoom),
+		shardFindings(state, reports),
+		mn.Capacity.SplitFindings(),
+		mn.Clock.Problems(state).Findings,
+		resync.Findings(state),
+	)
+}
+
+func nodeFindings(state *cluster.State, reports map[string]peers.Report) (found []finding.Finding) {
+	var releases []string
+	for _, id := range state.NodeIDs() {
+		r, heard := reports[id]
+		if !heard {
+			found = append(found, nodeDown(state.Nodes[id], 2*len(reports) > len(state.Nodes)))
+			continue
+		}
+		if len(r.NotReady) > 0 {
+			found = append(found, notReady(state.Nodes[id].State, r.NotReady).On(id))
+		}
+		if r.Understands() < peers.VersionFindings && len(r.Warnings) > 0 {
+			found = append(found, finding.New(finding.OlderNode, "it runs an older release, which warns: %s", strings.Join(r.Warnings, "; ")).On(id))
+		}
+		releases = append(releases, releaseOf(r))
+	}
+	if releases = slices.Compact(slices.Sorted(slices.Values(releases))); len(releases) > 1 {
+		found = append(found, finding.New(finding.ReleasesDiffer, "the nodes run different releases: %s", strings.Join(releases, ", ")))
+	}
+	return found
+}
+
+func releaseOf(r peers.Report) string {
+	if r.Release == "" {
+		return "one without a name"
+	}
+	return r.Release
+}
+
+func nodeDown(node cluster.Node, hasMajority bool) finding.Finding {
+	f := finding.New(finding.NodeDown, "it does not answer").On(node.ID)
+	if node.Silent {
+		f.Message = "it has not answered for cluster.replace_after, so its replicas move where they can"
+	}
+	if hasMajority { // or no node can leave
+		f.Advice += "; if it is gone for good, run headcount leave --force " + node.ID
+	}
+	return f
+}
+
+// notReady is no cause for alarm while a node joins or leaves, which takes minutes at full size.
+func notReady(state cluster.NodeState, reasons []string) finding.Finding {
+	const reasonsMax = 3
+	text := strings.Join(reasons[:min(len(reasons), reasonsMax)], "; ")
+	if len(reasons) > reasonsMax {
+		text += "; and more, which its /readyz lists"
+	}
+	f := finding.New(finding.NodeNotReady, "it is not ready: %s", text)
+	if state == cluster.Joining || state == cluster.Leaving {
+		f.Severity = finding.Info
+	}
+	return f
+}
+
+// shardFindings judges the shards that have a leader which has caught up. The others are down, or soon will be either.
+func shardFindings(state *cluster.State, reports map[string]peers.Report) (found []finding.Finding) {
+	for number := range state.ShardCount() {
+		placed, name := state.Shard(number), groups.ShardName(uint32(number))
+		leader, led := currentLeader(placed, name, reports)
+		if !led {
+			continue
+		}
+		for _, id := range placed.Voters {
+			r, heard := reports[id]
+			if heard && len(r.NotReady) == 0 && !placed.New && !slices.Contains(placed.Arriving, id) && !r.Groups[name].IsFitVoter() {
+				found = append(found, finding.New(finding.ReplicaBehind, "its replica has not caught up with the leader, so the shard has one less to rely on").On(id).In(number))
+			}
+		}
+		switch copied := leader.Copied; {
+		case copied == nil:
+		case copied.PostgresFailure != "":
+			found = append(found, finding.New(finding.PostgresDown, "PostgreSQL takes no writes, which wait in the outbox: %s", copied.PostgresFailure).In(number))
+		case copied.OutboxOldestSeconds > copyBehindSeconds:
+			message := "PostgreSQL is " + (time.Duration(copied.OutboxOldestSeconds) * time.Second).String() + " behind"
+			if copied.PostgresWait != "" {
+				message += ": " + copied.PostgresWait
+			}
+			found = append(found, finding.New(finding.PostgresBehind, "%s", message).In(number))
+		}
+	}
+	return found
+}
+
+// currentLeader returns what the leader of a shard reports, if it has one that has caught up.
+func currentLeader(placed cluster.Shard, name string, reports map[string]peers.Report) (leader peers.GroupReport, led bool) {
+	for _, id := range placed.Nodes() {
+		if g := reports[id].Groups[name]; g.IsCurrent() && g.Term >= leader.Term {
+			leader, led = g, true
+		}
+	}
+	return leader, led
+}
+
+func allShardsLed(state *cluster.State, reports map[string]peers.Report) bool {
+	for number := range state.ShardCount() {
+		if _, led := currentLeader(state.Shard(number), groups.ShardName(uint32(number)), reports); !led {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,56 @@
+// Package health judges a node and its cluster, by the document, the shards and the reports of all nodes.
+//
+//	readiness.go, strength.go   whether clients should ask this node; whether a rollout may stop the next one
+//	findings.go                 collects what is wrong, records it in the document, and dismisses it
+//	findings_own.go             what only this node can see, with setaside.go and vitals_findings.go
+//	findings_cluster.go         what any node can see
+//	vitals.go                   how hard this node works, over the seconds of vitals_window.go
+package health
+
+import (
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"headcount/internal/finding"
+	"headcount/node/internal/capacity"
+	"headcount/node/internal/clock"
+	"headcount/node/internal/datadir"
+	"headcount/node/internal/document"
+	"headcount/node/internal/groups"
+	"headcount/node/internal/life"
+	"headcount/node/internal/members"
+	"headcount/node/internal/peers"
+	"headcount/node/internal/resync"
+	"headcount/node/internal/shards"
+)
+
+// Env is what a [Monitor] is given.
+type Env struct {
+	Self    string    // the node's ID
+	Started time.Time // the node
+
+	Life     *life.Cycle
+	Clock    *clock.Clock
+	Dir      *datadir.Dir
+	Document *document.Keeper
+	Peers    *peers.Peers
+	Groups   *groups.Groups
+	Members  *members.Members
+	Shards   *shards.Set
+	Capacity *capacity.Guard
+	Resyncs  *resync.Runner
+	Logger   *slog.Logger
+}
+
+// Monitor is what one node has last found. Its methods may be called from any goroutine.
+type Monitor struct {
+	Env
+	LeftDrafts atomic.Pointer[finding.Finding] // set by the cluster group's leader, which tidies them
+
+	latest    atomic.Pointer[reading]           // so that neither a report nor a write waits for a measurement
+	overdue   atomic.Pointer[[]finding.Finding] // see [Monitor.WatchSetAside]
+	found     atomic.Pointer[[]finding.Finding] // see [Monitor.WatchFindings]
+	wasReady  atomic.Bool                       // see [readinessView]
+	hasServed atomic.Bool
+}

@@ -1,0 +1,90 @@
+package read
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"headcount/internal/audience"
+	"headcount/node/internal/fault"
+	"headcount/node/internal/peers"
+	"headcount/node/internal/replica"
+)
+
+// Audience is the users that an expression describes, summed over the shards, each as it was at one moment.
+type Audience struct {
+	UsersCount int64
+	Empty      []string       // titles of the expression without members at that instant, in its order
+	Segments   []SegmentCount // of a ranking: every segment with users of the audience, most first, then by title
+}
+
+// Audience adds up what [audienceQuery] finds in each shard. It is a heavy read.
+func (rd *Reader) Audience(ctx context.Context, r Freshness, e audience.Expr, at int64, rank bool) (Audience, error) {
+	return heavyRead(ctx, rd, &rd.Scans.audiences, r, func(ctx context.Context, c *core, least floor) (a Audience, _ error) {
+		q := audienceOf{Expr: e, Now: rd.Clock.Now(), At: at, Rank: rank}
+		sizes, segments := make([]int64, len(e.Titles)), make(map[string]int64)
+		err := audienceQuery.askAll(ctx, c, least, q, func(part audience.Result) {
+			a.UsersCount += part.Users
+			for i := range min(len(part.Sizes), len(sizes)) {
+				sizes[i] += part.Sizes[i]
+			}
+			for title, users := range part.Segments {
+				segments[title] += users
+			}
+		}, q.scanned()...)
+		if err != nil {
+			return Audience{}, err
+		}
+		for i, size := range sizes {
+			if size == 0 {
+				a.Empty = append(a.Empty, e.Titles[i])
+			}
+		}
+		if rank {
+			a.Segments = largestFirst(segments)
+		}
+		return a, nil
+	})
+}
+
+var audienceQuery = query[audienceOf, audience.Result]{peers.KindAudience, heavyTimeout, func(ctx context.Context, _ *Reader, r *replica.Replica, q audienceOf) (audience.Result, error) {
+	if len(q.Expr.Titles) == 0 {
+		return audience.Result{}, &fault.Invalid{Reason: "the audience names no segment"}
+	}
+	return r.Machine.Audience(ctx, audience.Query(q))
+}}
+
+type audienceOf audience.Query
+
+// scanned returns no titles for a ranking, which reads all segments.
+func (q audienceOf) scanned() []string {
+	if q.Rank {
+		return nil
+	}
+	return q.Expr.Titles
+}
+
+// audienceText is an [audienceOf] between nodes. The expression travels as text, so that the parser's checks
+// and limits hold for what another node sends.
+type audienceText struct {
+	Expr    string
+	Now, At int64
+	Rank    bool
+}
+
+func (q audienceOf) MarshalJSON() ([]byte, error) {
+	return json.Marshal(audienceText{q.Expr.String(), q.Now, q.At, q.Rank})
+}
+
+func (q *audienceOf) UnmarshalJSON(data []byte) error {
+	var text audienceText
+	if err := json.Unmarshal(data, &text); err != nil {
+		return err
+	}
+	e, err := audience.Parse(text.Expr)
+	if err != nil {
+		return fmt.Errorf("reading the audience: %w", err)
+	}
+	*q = audienceOf{Expr: e, Now: text.Now, At: text.At, Rank: text.Rank}
+	return nil
+}

@@ -1,0 +1,149 @@
+package read
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"headcount/backup"
+	"headcount/cluster"
+	"headcount/internal/fields"
+	"headcount/internal/wait"
+	"headcount/node/internal/fault"
+	"headcount/node/internal/peers"
+	"headcount/node/internal/replica"
+	"headcount/node/internal/shards"
+)
+
+// backupRest is how many times as long as it has worked a backup pauses, to leave the processor to writes.
+const backupRest = 3
+
+// Backup freezes a replica of each shard, and streams them one after the other.
+func (rd *Reader) Backup(r Freshness) (io.ReadCloser, error) {
+	if _, err := rd.Shards.Born(); err != nil {
+		return nil, err
+	}
+	if r.Linearizable {
+		if err := rd.Shards.SyncDocument(rd.ctx); err != nil {
+			return nil, &fault.Behind{Reason: "no linearizable read now: " + err.Error()}
+		}
+	}
+	if !rd.backingUp.CompareAndSwap(false, true) {
+		return nil, shards.ErrBackingUp
+	}
+	frozen := &frozenShards{reader: rd, backup: rand.Text()}
+	end := func() {
+		frozen.tell(shards.FrozenRelease)
+		rd.backingUp.Store(false)
+	}
+	document, err := fresh(rd, r, frozen.take)
+	if err != nil {
+		end()
+		return nil, err
+	}
+	document.Replacement, document.Replaced = nil, nil // all of these shards have it, or none
+	header := backup.Header{Cluster: rd.Cluster, At: rd.Clock.Time().UTC().Truncate(time.Second), Document: &document}
+
+	from, to := io.Pipe()
+	stream := &backupStream{PipeReader: from}
+	writing, done := context.WithCancel(rd.ctx)
+	stream.writing.Go(func() { wait.Every(writing, shards.FrozenFor/6, func() { frozen.tell(shards.FrozenKeep) }) })
+	stream.writing.Go(func() {
+		err := backup.Write(&resting{to, time.Now()}, header, frozen.writes())
+		done()
+		end()
+		to.CloseWithError(err)
+	})
+	return stream, nil
+}
+
+// frozenShards are the shards of one backup.
+type frozenShards struct {
+	reader *Reader
+	backup string   // its name
+	at     []string // by shard: the node that has it frozen
+}
+
+// take freezes a replica of each shard, and returns the document that has these shards.
+func (f *frozenShards) take(c *core, least floor) (cluster.State, error) {
+	f.tell(shards.FrozenRelease)
+	f.at = nil
+	needed := make(floor, len(c.Shards))
+	copy(needed, least)
+	for number := range c.Established() {
+		needed[number] = max(needed[number], 1)
+	}
+	err := freezeQuery.askAll(context.Background(), c, needed, f.backup, func(node string) { f.at = append(f.at, node) })
+	document := *c.Document
+	document.Preparing = nil
+	if document.IsPlaced() {
+		document.Shards = document.Shards[:len(f.at)] // without a child that its parent has not made yet
+	}
+	return document, err
+}
+
+func (f *frozenShards) call(shard int, what uint64) ([]byte, error) {
+	rd, request := f.reader, fields.AppendText(fields.Append(nil, uint64(shard), what), f.backup)
+	ctx, cancel := context.WithTimeout(rd.ctx, readTimeout)
+	defer cancel()
+	if f.at[shard] == rd.Self {
+		return rd.Shards.AnswerFrozen(ctx, request)
+	}
+	return rd.Peers.Call(ctx, f.at[shard], peers.KindFrozen, request)
+}
+
+// tell tells all shards. One that does not hear it is released in time, or fails when it is read.
+func (f *frozenShards) tell(what uint64) {
+	var telling sync.WaitGroup
+	for shard := range f.at {
+		telling.Go(func() { _, _ = f.call(shard, what) })
+	}
+	telling.Wait()
+}
+
+func (f *frozenShards) writes() (all []func(io.Writer) error) {
+	for shard, node := range f.at {
+		all = append(all, func(w io.Writer) error {
+			for {
+				piece, err := f.call(shard, shards.FrozenRead)
+				if err != nil {
+					return fmt.Errorf("shard %d on node %s: %w", shard, node, err)
+				}
+				if _, err := w.Write(piece); err != nil || len(piece) < shards.FrozenPieceBytes {
+					return err
+				}
+			}
+		})
+	}
+	return all
+}
+
+type backupStream struct {
+	*io.PipeReader
+	writing sync.WaitGroup
+}
+
+func (s *backupStream) Close() error {
+	defer s.writing.Wait()
+	return s.PipeReader.Close()
+}
+
+// resting is a writer that slows its caller down by backupRest.
+type resting struct {
+	to    io.Writer
+	since time.Time // the last write
+}
+
+func (r *resting) Write(p []byte) (int, error) {
+	time.Sleep(min(backupRest*time.Since(r.since), 100*time.Millisecond))
+	defer func() { r.since = time.Now() }()
+	return r.to.Write(p)
+}
+
+// freezeQuery takes the name of a backup, and returns the node that has frozen the shard for it.
+var freezeQuery = query[string, string]{peers.KindFreeze, peers.AttemptTimeout, func(_ context.Context, rd *Reader, r *replica.Replica, backup string) (string, error) {
+	return r.Self, rd.core().Shards[r.Shard].Frozen.Take(r, backup)
+}}

@@ -1,0 +1,207 @@
+package read
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"headcount/fsm"
+	"headcount/node/internal/fault"
+	"headcount/node/internal/peers"
+	"headcount/node/internal/replica"
+	"headcount/node/internal/shards"
+	"headcount/transport"
+)
+
+const (
+	// lookupMembershipsMax bounds the result of [Reader.Users]. A shard has no more segments than this, so any one user
+	// fits. With the longest titles, such a user still fits into one message between nodes.
+	lookupMembershipsMax = 100_000
+	// lookupTimeout gives another node the time to send a message of that size.
+	lookupTimeout = 3 * peers.AttemptTimeout
+	// lookupPartBytes is where a reply between nodes is cut. Forwarded writes wait behind it on the connection.
+	lookupPartBytes = 1 << 20
+	// lookupOverheadBytes is about what a membership takes in such a reply, besides its title.
+	lookupOverheadBytes = 12
+	// peerLookupsMax is how many lookups of many users a node answers for other nodes at once.
+	peerLookupsMax = 8
+)
+
+var userQuery = query[[]byte, []fsm.Membership]{peers.KindUser, peers.AttemptTimeout, func(_ context.Context, rd *Reader, r *replica.Replica, id []byte) ([]fsm.Membership, error) {
+	if !r.Machine.Owned(math.MaxUint64, id) {
+		return nil, errInFlux
+	}
+	return r.Machine.User(rd.Clock.Now(), id), nil
+}}
+
+type usersOf struct {
+	IDs    [][]byte
+	Prefix string // of the segments that count
+}
+
+// usersQuery answers for the first users only, as many as fit into lookupPartBytes, and for at least one.
+var usersQuery = query[usersOf, [][]fsm.Membership]{peers.KindUsers, lookupTimeout, func(ctx context.Context, rd *Reader, r *replica.Replica, q usersOf) (users [][]fsm.Membership, _ error) {
+	room := lookupPartBytes
+	for _, id := range q.IDs {
+		all, err := userQuery.answer(ctx, rd, r, id)
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return nil, err
+		}
+		held := slices.DeleteFunc(all, func(m fsm.Membership) bool { return !strings.HasPrefix(m.Segment, q.Prefix) })
+		if q.Prefix != "" {
+			held = append([]fsm.Membership(nil), held...) // so that the memory of the others is freed
+		}
+		for _, m := range held {
+			room -= len(m.Segment) + lookupOverheadBytes
+		}
+		if room < 0 && len(users) > 0 {
+			break
+		}
+		users = append(users, held)
+	}
+	return users, nil
+}}
+
+// admitLookups lets a handler answer peerLookupsMax requests at once. Others wait briefly, and then get a *Busy.
+func admitLookups(answer transport.Handler) transport.Handler {
+	places := make(chan struct{}, peerLookupsMax)
+	return func(ctx context.Context, payload []byte) ([]byte, error) {
+		select {
+		case places <- struct{}{}:
+			defer func() { <-places }()
+			return answer(ctx, payload)
+		case <-time.After(peers.AttemptTimeout):
+			return nil, markBusy(busyf("it is answering %d lookups for other nodes already: ask fewer at once", peerLookupsMax))
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// User asks the user's shard for the user's memberships.
+func (rd *Reader) User(r Freshness, id []byte) ([]fsm.Membership, error) {
+	return lookUp(rd.ctx, rd, r, func(ctx context.Context, c *core, least floor) ([]fsm.Membership, error) {
+		s := c.holderOf(id, least)
+		index, err := rd.awaitFresh(ctx, s, r, least.of(s))
+		if err != nil {
+			return nil, err
+		}
+		reply, err := userQuery.ask(ctx, rd, s, index, id)
+		return reply.Answer, err
+	})
+}
+
+// Users asks each shard for its share of some users.
+func (rd *Reader) Users(ctx context.Context, r Freshness, ids [][]byte, prefix string) ([][]fsm.Membership, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(rd.ctx, cancel)()
+	return lookUp(ctx, rd, r, func(ctx context.Context, c *core, least floor) ([][]fsm.Membership, error) {
+		asked, places := make([][][]byte, len(c.Shards)), make([][]int, len(c.Shards)) // by shard
+		for place, id := range ids {
+			number := c.holderOf(id, least).Number
+			asked[number], places[number] = append(asked[number], id), append(places[number], place)
+		}
+		indexes, failures := make([]uint64, len(c.Shards)), make([]error, len(c.Shards))
+		var waiting sync.WaitGroup
+		for number, s := range c.Shards {
+			if len(asked[number]) > 0 {
+				waiting.Go(func() { indexes[number], failures[number] = rd.awaitFresh(ctx, s, r, least.of(s)) })
+			}
+		}
+		waiting.Wait()
+		if err := cmp.Or(failures...); err != nil {
+			return nil, err
+		}
+		users, room := make([][]fsm.Membership, len(ids)), lookupMembershipsMax
+		for number, s := range c.Shards {
+			for done := 0; done < len(asked[number]); {
+				found, err := rd.usersAt(ctx, s, indexes[number], usersOf{asked[number][done:], prefix})
+				if err != nil {
+					return nil, err
+				}
+				for _, held := range found {
+					users[places[number][done]], room = held, room-len(held)
+					done++
+				}
+				if room < 0 {
+					return nil, &fault.Invalid{Reason: fmt.Sprintf("these users have more than %d memberships together: look up fewer users at once", lookupMembershipsMax)}
+				}
+			}
+		}
+		return users, nil
+	})
+}
+
+// usersAt answers as usersQuery does, at an index or later.
+func (rd *Reader) usersAt(ctx context.Context, s *shards.Shard, index uint64, q usersOf) ([][]fsm.Membership, error) {
+	reply, err := usersQuery.ask(ctx, rd, s, index, q)
+	if err == nil && (len(reply.Answer) == 0 || len(reply.Answer) > len(q.IDs)) {
+		err = fmt.Errorf("a replica has answered for %d of %d users", len(reply.Answer), len(q.IDs))
+	}
+	return reply.Answer, err
+}
+
+// lookUp calls read, again while it finds that a shard has given a user away, for readTimeout in all. Unlike [fresh],
+// it leaves it to read to wait for the shards that it needs.
+func lookUp[T any](ctx context.Context, rd *Reader, r Freshness, read func(context.Context, *core, floor) (T, error)) (none T, _ error) {
+	if _, err := rd.Shards.Born(); err != nil {
+		return none, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	least, err := rd.floorOf(ctx, r.Min)
+	if err != nil {
+		return none, err
+	}
+	result, err := outOfFlux(ctx, rd, func() (T, error) { return read(ctx, rd.core(), least) })
+	if err != nil && errors.Is(err, ctx.Err()) {
+		return none, &fault.Behind{Reason: fmt.Sprintf("the lookup was given up, or not done within %v: ask again, for fewer users, or another node", readTimeout)}
+	}
+	return result, err
+}
+
+// holderOf returns the shard to ask for a user. During a split that is the parent, unless this node has the child's
+// counts or the read must include an entry of the child.
+func (c *core) holderOf(id []byte, least floor) *shards.Shard {
+	s := c.ShardOf(id)
+	if least.of(s) == 0 {
+		return c.Answerer(s)
+	}
+	return s
+}
+
+// awaitFresh waits until the shard is as fresh as a read asks, and at an index or later. It returns the index that
+// the answer must include.
+func (rd *Reader) awaitFresh(ctx context.Context, s *shards.Shard, r Freshness, index uint64) (uint64, error) {
+	if why := s.WhyDamaged(); why != "" {
+		return 0, &fault.Behind{Reason: why}
+	}
+	if r.Linearizable {
+		now, err := s.ReadIndex(ctx)
+		if err != nil {
+			return 0, &fault.Behind{Reason: "no linearizable read now: " + noReadIndex(s, err)}
+		}
+		index = max(index, now)
+	}
+	err := s.Behind()
+	if err != nil && !r.isLocal() {
+		err = rd.awaitNoError(ctx, s.Behind)
+	}
+	if err != nil {
+		return 0, err
+	}
+	if err := reachIndex(ctx, s, index); err != nil {
+		return 0, err
+	}
+	if s.Counts() == nil {
+		return 0, errInFlux
+	}
+	return index, nil
+}

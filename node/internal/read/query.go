@@ -1,0 +1,178 @@
+package read
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/gob"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"headcount/node/internal/fault"
+	"headcount/node/internal/peers"
+	"headcount/node/internal/replica"
+	"headcount/node/internal/shards"
+	"headcount/transport"
+)
+
+// query is a read that takes a replica: this node's, or else another's. Q travels as JSON, and A as JSON or gob.
+type query[Q, A any] struct {
+	kind    transport.Kind
+	timeout time.Duration // for one other node
+	answer  func(ctx context.Context, rd *Reader, r *replica.Replica, q Q) (A, error)
+}
+
+// scan is a question that visits the users of segments. It needs a place in the [ScanQueue].
+type scan interface {
+	// scanned returns the titles of those segments, or none for all.
+	scanned() []string
+}
+
+type queryRequest[Q any] struct {
+	Shard    uint32
+	Index    uint64 // that the answer must include
+	Question Q
+}
+
+type queryReply[A any] struct {
+	Stamp  stamp
+	Answer A
+}
+
+// askAll asks shards that hold every user once, one after the other. titles are those of [core.cover].
+func (k query[Q, A]) askAll(ctx context.Context, c *core, least floor, q Q, add func(A), titles ...string) error {
+	if err := c.inFlux(least, titles...); err != nil {
+		return err
+	}
+	return c.cover(least, func(s *shards.Shard) (stamp, error) {
+		reply, err := k.ask(ctx, c.reader, s, least.of(s), q)
+		if err == nil {
+			add(reply.Answer)
+		}
+		return reply.Stamp, err
+	}, titles...)
+}
+
+// busyMark begins the text of a *Busy between nodes, where errors travel as text.
+const busyMark = "busy: "
+
+// markBusy prepares the error of a handler for [query.ask] on another node.
+func markBusy(err error) error {
+	if errors.As(err, new(*fault.Busy)) {
+		return fmt.Errorf("%s%w", busyMark, err)
+	}
+	return err
+}
+
+// ask asks one replica after the other until one answers. If none does, and one was busy, the error is a *Busy.
+func (k query[Q, A]) ask(ctx context.Context, rd *Reader, s *shards.Shard, index uint64, q Q) (reply queryReply[A], err error) {
+	if mirrored := s.Mirror.Tally(); mirrored != nil {
+		index = max(index, mirrored.Index())
+	}
+	if r := s.Serving(); r != nil && r.Machine.Index() >= index {
+		if reply, err := k.askReplica(ctx, rd, r, q); !errors.Is(err, errInstalling) {
+			return reply, err
+		}
+	}
+	request, err := json.Marshal(queryRequest[Q]{s.Number, index, q})
+	if err != nil {
+		return reply, err
+	}
+	var failures []string
+	busy := false
+	for _, id := range s.Others() {
+		asking, cancel := context.WithTimeout(ctx, k.timeout)
+		answer, err := rd.Peers.Call(asking, id, k.kind, request)
+		cancel()
+		switch {
+		case err == nil:
+			return k.decode(answer)
+		case ctx.Err() != nil:
+			return reply, ctx.Err()
+		case err.Error() == errInFlux.Reason:
+			return reply, errInFlux
+		}
+		busy = busy || strings.HasPrefix(err.Error(), busyMark)
+		failures = append(failures, fmt.Sprintf("%s: %v", id, fault.Brief(err)))
+	}
+	if busy {
+		return reply, busyf("no replica of shard %d has room for the read (%s)", s.Number, strings.Join(failures, "; "))
+	}
+	return reply, &fault.Behind{Reason: fmt.Sprintf("no replica of shard %d answers (%s): ask again, and see /cluster", s.Number, strings.Join(failures, "; "))}
+}
+
+var errInstalling = errors.New("its replica is installing a snapshot")
+
+func (k query[Q, A]) askReplica(ctx context.Context, rd *Reader, r *replica.Replica, q Q) (reply queryReply[A], err error) {
+	heavy, isScan := any(q).(scan)
+	if isScan {
+		if err := rd.Scans.Enter(ctx); err != nil {
+			return reply, err
+		}
+		defer rd.Scans.Leave()
+	}
+	installs := r.Installs()
+	at, changed := stamped(r.Machine, func(shards.Counted) { reply.Answer, err = k.answer(ctx, rd, r, q) })
+	if r.Installs() != installs&^1 {
+		return reply, errInstalling
+	}
+	if isScan && changed != nil {
+		// Scans take so long that a series of replacements of other segments could keep them from ever finishing.
+		if now := r.Machine.Shape(); now.Children == at.Children && rd.agree(at.Replaced, now.Replaced, heavy.scanned()) {
+			changed = nil
+		}
+	}
+	reply.Stamp = at
+	return reply, cmp.Or(err, changed)
+}
+
+// handler answers other nodes.
+func (k query[Q, A]) handler(rd *Reader) transport.Handler {
+	return func(ctx context.Context, payload []byte) ([]byte, error) {
+		var request queryRequest[Q]
+		if err := json.Unmarshal(payload, &request); err != nil {
+			return nil, err
+		}
+		ctx, cancel := context.WithTimeout(ctx, k.timeout)
+		defer cancel()
+		r, err := rd.Shards.ServingReplica(request.Shard)
+		if err != nil {
+			return nil, err
+		}
+		reaching, stop := context.WithTimeout(ctx, readTimeout) // then another replica has a chance
+		defer stop()
+		if err := r.Machine.WaitIndex(reaching, request.Index); err != nil {
+			return nil, cmp.Or[error](ctx.Err(), &fault.Behind{Reason: fmt.Sprintf("it has not reached index %d within %v", request.Index, readTimeout)})
+		}
+		reply, err := k.askReplica(ctx, rd, r, request.Question)
+		if err != nil {
+			return nil, err
+		}
+		return k.encode(reply)
+	}
+}
+
+// repliesInGob reports whether replies travel as gob. In JSON, the titles of all segments of a shard may take
+// several times [transport.RequestBytesMax], but older nodes expect it for the kinds that they know.
+func (k query[Q, A]) repliesInGob() bool { return k.kind >= peers.KindAudience }
+
+func (k query[Q, A]) encode(reply queryReply[A]) ([]byte, error) {
+	if !k.repliesInGob() {
+		return json.Marshal(reply)
+	}
+	var encoded bytes.Buffer
+	err := gob.NewEncoder(&encoded).Encode(reply)
+	return encoded.Bytes(), err
+}
+
+func (k query[Q, A]) decode(encoded []byte) (reply queryReply[A], err error) {
+	if k.repliesInGob() {
+		err = gob.NewDecoder(bytes.NewReader(encoded)).Decode(&reply)
+	} else {
+		err = json.Unmarshal(encoded, &reply)
+	}
+	return reply, err
+}

@@ -1,0 +1,96 @@
+// Package read answers a node's reads. Each question has a file: counts.go, listing.go (with figures.go), lookup.go,
+// history.go, forecast.go, overlap.go, audience.go and backup.go. Counts come from this node's memory; all others are
+// a [query] to a replica of each shard. A question takes these steps, and only overlaps and audiences the second:
+//
+//	freshness.go   waits until this node is as fresh as the read asks
+//	scans.go       admits the read to the queue of heavy reads, or refuses it
+//	waiting.go     repeats the steps below while a split or a replacement keeps the shards from adding up
+//	sum.go         chooses shards that hold every user once
+//	query.go       asks this node's replica of one shard, or else another node's, which runs the question's answer
+package read
+
+import (
+	"context"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"headcount/node/internal/clock"
+	"headcount/node/internal/document"
+	"headcount/node/internal/groups"
+	"headcount/node/internal/peers"
+	"headcount/node/internal/shards"
+	"headcount/transport"
+)
+
+// Env is what a [Reader] is given.
+type Env struct {
+	Self, Cluster string    // the node's ID, and the cluster's name
+	Started       time.Time // the node
+
+	Clock    *clock.Clock
+	Document *document.Keeper
+	Peers    *peers.Peers
+	Groups   *groups.Groups
+	Shards   *shards.Set
+}
+
+// Reader answers the reads of one node. Its methods may be called from any goroutine. Those of the same names in
+// package node say what clients may rely on.
+type Reader struct {
+	Env
+	Scans    *ScanQueue
+	Listings chan struct{} // holds one element for each list of segments that is being made
+
+	last      atomic.Pointer[core]
+	age       ageCache
+	backingUp atomic.Bool
+	ctx       context.Context
+}
+
+// New returns a Reader that answers other nodes too. Reads are given up when ctx ends.
+func New(ctx context.Context, env Env) *Reader {
+	rd := &Reader{Env: env, Scans: newScanQueue(runtime.GOMAXPROCS(0)), Listings: make(chan struct{}, listingsMax), ctx: ctx}
+	for kind, handler := range rd.Handlers() {
+		rd.Peers.Handle(kind, handler)
+		rd.Peers.Transport.MakeCancelable(kind)
+	}
+	return rd
+}
+
+// Handlers returns what answers the questions of other nodes.
+func (rd *Reader) Handlers() map[transport.Kind]transport.Handler {
+	return map[transport.Kind]transport.Handler{
+		peers.KindUser:     userQuery.handler(rd),
+		peers.KindUsers:    admitLookups(usersQuery.handler(rd)),
+		peers.KindCountsAt: countsAtQuery.handler(rd),
+		peers.KindForecast: forecastQuery.handler(rd),
+		peers.KindHistory:  historyQuery.handler(rd),
+		peers.KindTicks:    ticksQuery.handler(rd),
+		peers.KindFigures:  figuresQuery.handler(rd),
+		peers.KindOverlap:  rd.Scans.handler(&rd.Scans.overlaps, overlapQuery.handler(rd)),
+		peers.KindAudience: rd.Scans.handler(&rd.Scans.audiences, audienceQuery.handler(rd)),
+		peers.KindFreeze:   freezeQuery.handler(rd),
+	}
+}
+
+// core is a [shards.Core] with the counts that were last added up by it.
+type core struct {
+	*shards.Core
+	reader   *Reader
+	view     atomic.Pointer[CountsView]
+	building sync.Mutex
+	adder    adder
+}
+
+// core returns the present one. The node must be in a cluster.
+func (rd *Reader) core() *core {
+	for {
+		last, present := rd.last.Load(), rd.Shards.Core() // in this order, so that an older one never replaces a newer
+		if last != nil && last.Core == present {
+			return last
+		}
+		rd.last.CompareAndSwap(last, &core{Core: present, reader: rd})
+	}
+}

@@ -1,0 +1,176 @@
+package read
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/VictoriaMetrics/metrics"
+
+	"headcount/fsm"
+	"headcount/node/internal/fault"
+	"headcount/transport"
+)
+
+const (
+	// heavyReadsMax is how many heavy reads a node has under way before it refuses those of its clients.
+	// Each may hold a count for every segment.
+	heavyReadsMax = 32
+	// heavyPeerReadsMax is the same for those of other nodes. It is higher, so that nodes that are full of their
+	// clients' reads still finish each other's. It is far below the number of requests that the peer port
+	// handles at once, which forwarded writes need too.
+	heavyPeerReadsMax = 2 * heavyReadsMax
+	// heavyTimeout bounds one heavy read, with its waiting.
+	heavyTimeout = 30 * time.Second
+	// heavyRetryAfter is when the queue may have room again.
+	heavyRetryAfter = time.Second
+)
+
+// ScanQueue bounds the heavy reads, overlaps and audiences, which scan the users of every shard.
+//
+// A read is admitted once, or refused. It then takes a place for each of this node's replicas that it scans, in the
+// order of arrival. It holds none while it waits for another node, so nodes that ask each other cannot deadlock.
+type ScanQueue struct {
+	places   chan struct{} // holds one element for each scan that runs
+	admitted atomic.Int64
+	waiting  atomic.Int64 // for a place
+	waited   atomic.Int64 // nanoseconds, by all together
+
+	overlaps, audiences heavyStats
+}
+
+// heavyStats counts the heavy reads of one kind.
+type heavyStats struct {
+	underWay atomic.Int64
+	ended    [heavyOutcomes]atomic.Uint64
+}
+
+// newScanQueue returns a queue that leaves half of so many processors to writes.
+func newScanQueue(processors int) *ScanQueue {
+	return &ScanQueue{places: make(chan struct{}, max(1, processors/2))}
+}
+
+// admit calls read, for at most heavyTimeout, unless limit reads are under way. It turns the failures that come
+// from load into a *Busy.
+func (q *ScanQueue) admit(ctx context.Context, stats *heavyStats, limit int64, read func(context.Context) error) error {
+	defer q.admitted.Add(-1)
+	if q.admitted.Add(1) > limit {
+		stats.ended[heavyFull].Add(1)
+		return busyf("this node has %d overlaps and audiences to count already: ask fewer at once, or another node", limit)
+	}
+	stats.underWay.Add(1)
+	defer stats.underWay.Add(-1)
+	ctx, cancel := context.WithTimeout(ctx, heavyTimeout)
+	defer cancel()
+	outcome, err := judgeHeavy(read(ctx))
+	stats.ended[outcome].Add(1)
+	return err
+}
+
+// handler admits the requests of other nodes.
+func (q *ScanQueue) handler(stats *heavyStats, answer transport.Handler) transport.Handler {
+	return func(ctx context.Context, payload []byte) (reply []byte, err error) {
+		err = q.admit(ctx, stats, heavyPeerReadsMax, func(ctx context.Context) (err error) {
+			reply, err = answer(ctx, payload)
+			return err
+		})
+		return reply, markBusy(err)
+	}
+}
+
+// Enter waits for a place, until ctx ends. Unless it fails, the caller must call Leave.
+func (q *ScanQueue) Enter(ctx context.Context) error {
+	began := time.Now()
+	q.waiting.Add(1)
+	defer func() {
+		q.waiting.Add(-1)
+		q.waited.Add(int64(time.Since(began)))
+	}()
+	select {
+	case q.places <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Leave gives a place back.
+func (q *ScanQueue) Leave() { <-q.places }
+
+// heavyRead is [fresh] for a client's heavy read. The context of read also ends when the node stops.
+func heavyRead[T any](ctx context.Context, rd *Reader, stats *heavyStats, r Freshness, read func(context.Context, *core, floor) (T, error)) (result T, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(rd.ctx, cancel)()
+	least, err := rd.await(r)
+	if err != nil {
+		return result, err
+	}
+	err = rd.Scans.admit(ctx, stats, heavyReadsMax, func(ctx context.Context) (err error) {
+		result, err = outOfFlux(ctx, rd, func() (none T, _ error) {
+			if err := ctx.Err(); err != nil {
+				return none, err
+			}
+			return read(ctx, rd.core(), least)
+		})
+		return err
+	})
+	return result, err
+}
+
+// heavyOutcome is how a heavy read ended.
+type heavyOutcome int
+
+const (
+	heavyDone      heavyOutcome = iota
+	heavyFull                   // it was not admitted
+	heavyDisturbed              // too much was written meanwhile, or a shard did not answer or was busy
+	heavyTimedOut
+	heavyGivenUp // the client has gone, or this node stops
+	heavyFailed  // a bug
+
+	heavyOutcomes // how many there are
+)
+
+var heavyOutcomeNames = [heavyOutcomes]string{"done", "full", "disturbed", "timeout", "given-up", "failed"}
+
+// judgeHeavy returns the outcome of a read that ended with err, and what its client is told.
+func judgeHeavy(err error) (heavyOutcome, error) {
+	switch {
+	case err == nil:
+		return heavyDone, nil
+	case errors.As(err, new(*fault.Behind)), errors.As(err, new(*fault.Busy)):
+		return heavyDisturbed, err
+	case errors.Is(err, fsm.ErrOverlapBusy):
+		return heavyDisturbed, busyf("%v: ask again, or another node", err)
+	case errors.Is(err, context.DeadlineExceeded):
+		return heavyTimedOut, busyf("the users were not counted within %v: ask for fewer or smaller segments, or when the node has less to do", heavyTimeout)
+	case errors.Is(err, context.Canceled):
+		return heavyGivenUp, busyf("the count was given up, because the client has gone or this node stops: ask again, or another node")
+	default:
+		return heavyFailed, err
+	}
+}
+
+func busyf(format string, args ...any) error {
+	return &fault.Busy{Reason: fmt.Sprintf(format, args...), RetryAfter: heavyRetryAfter}
+}
+
+// WriteMetrics appends those of the queue in the Prometheus text format.
+func (q *ScanQueue) WriteMetrics(w io.Writer) {
+	q.overlaps.writeMetrics(w, "headcount_overlaps")
+	q.audiences.writeMetrics(w, "headcount_audiences")
+	metrics.WriteGaugeUint64(w, "headcount_scans_running", uint64(len(q.places)))
+	metrics.WriteGaugeUint64(w, "headcount_scans_waiting", uint64(q.waiting.Load()))
+	metrics.WriteCounterFloat64(w, "headcount_scans_wait_seconds_total", time.Duration(q.waited.Load()).Seconds())
+}
+
+func (s *heavyStats) writeMetrics(w io.Writer, prefix string) {
+	metrics.WriteGaugeUint64(w, prefix+"_in_progress", uint64(s.underWay.Load()))
+	for outcome, name := range heavyOutcomeNames {
+		metrics.WriteCounterUint64(w, fmt.Sprintf("%s_total{outcome=%q}", prefix, name), s.ended[outcome].Load())
+	}
+}

@@ -1,0 +1,192 @@
+package resync
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"headcount/fsm"
+	"headcount/internal/wait"
+	"headcount/node/internal/capacity"
+	"headcount/node/internal/shards"
+	"headcount/node/internal/write"
+)
+
+const (
+	draftPrefix      = ".resync-"
+	draftRandomBytes = 8
+
+	// loadsInFlightMax fill a few batches of each shard. loadBytesMax is above the size of each in a queue.
+	loadsInFlightMax = 16 << 10
+	loadBytesMax     = 256
+)
+
+func newDraftTitle() string { return draftPrefix + rand.Text()[:draftRandomBytes] }
+
+// IsDraft reports whether a title is that of a run's temporary segment.
+func IsDraft(title string) bool {
+	return strings.HasPrefix(title, draftPrefix) && len(title) == len(draftPrefix)+draftRandomBytes
+}
+
+// isName reports whether the API takes a name. Others than Headcount may have written rows.
+func isName(name []byte) bool {
+	return len(name) > 0 && len(name) <= fsm.NameBytesMax && utf8.Valid(name) && !bytes.ContainsFunc(name, unicode.IsControl)
+}
+
+var (
+	errOutdated = errors.New("clients keep writing to the cluster, or its shards keep splitting")
+	// ErrNoRoom makes a run skip a segment.
+	ErrNoRoom = hopelessf("memory is full")
+)
+
+// loader writes the records of one attempt, several at a time.
+type loader struct {
+	*run
+	core     *shards.Core
+	inFlight []load
+
+	suppressed []string // users who have rows in PostgreSQL all the same; at most as many as the shards suppress
+}
+
+type load struct {
+	write.Ticket
+	id string // of a member
+}
+
+func (r *run) newLoader() (*loader, error) {
+	c := r.runner.Shards.Core()
+	if len(c.Shards) != len(r.mark.Indexes) {
+		return nil, errOutdated
+	}
+	return &loader{run: r, core: c}, nil
+}
+
+func (r *run) loadSuppressions(ctx context.Context) error {
+	l, err := r.newLoader()
+	if err != nil {
+		return err
+	}
+	err = r.runner.Database.Suppressions(ctx, *r.mark, func(user fsm.UserHash, until int64) error {
+		r.progress.Suppressions++
+		return l.add(ctx, l.core.ShardOfHash(user), fsm.Record{Op: fsm.OpLoadSuppression, ID: user[:], Expiry: until}, "")
+	})
+	return l.settle(err)
+}
+
+func (r *run) loadSegment(ctx context.Context, title string) error {
+	l, err := r.newLoader()
+	if err != nil {
+		return err
+	}
+	r.draft = newDraftTitle() // so that its seed is not that of the segments before
+	draft, before := []byte(r.draft), r.progress.Memberships
+	err = r.runner.Database.Members(ctx, *r.mark, title, func(id []byte, expiry int64) error {
+		if !isName(id) {
+			r.progress.Skipped++
+			return nil
+		}
+		user := fsm.HashUser(r.mark.HashKey, id)
+		return l.add(ctx, l.core.ShardOfHash(user), fsm.Record{Op: fsm.OpLoadMember, ID: user[:], Segment: draft, Expiry: expiry}, string(id))
+	})
+	if err = l.settle(err); err != nil {
+		return err
+	}
+	for i := 0; err == nil && i < len(l.core.Shards); i++ {
+		err = l.add(ctx, l.core.Shards[i], fsm.Record{Op: fsm.OpLoadSegment, Segment: []byte(title), With: draft}, "")
+	}
+	if err = l.settle(err); err != nil {
+		return err
+	}
+	if r.progress.Segments++; r.progress.Memberships == before {
+		r.progress.Emptied++
+	}
+	return l.eraseSuppressed(ctx)
+}
+
+// eraseSuppressed is the only change that a run makes to PostgreSQL. Such rows come from writes that a restored
+// cluster took before it had the suppression again.
+func (l *loader) eraseSuppressed(ctx context.Context) (err error) {
+	if len(l.suppressed) == 0 {
+		return nil
+	}
+	for i := 0; err == nil && i < len(l.suppressed); i++ {
+		id := []byte(l.suppressed[i])
+		err = l.add(ctx, l.core.ShardOf(id), fsm.Record{Op: fsm.OpErase, ID: id}, "")
+	}
+	err = l.settle(err)
+	l.progress.Erased += int64(len(l.suppressed))
+	l.mark = nil // these are writes
+	return err
+}
+
+// add queues a record, and waits for all once there are many.
+func (l *loader) add(ctx context.Context, to *shards.Shard, r fsm.Record, id string) error {
+	l.advance()
+	if r.Op == fsm.OpLoadMember {
+		if err := l.awaitMemory(ctx); err != nil {
+			return err
+		}
+	}
+	r.Number = l.mark.Indexes[to.Number]
+	t, err := to.Add(write.Bulk, r, nil, false)
+	if err != nil {
+		return err
+	}
+	l.inFlight = append(l.inFlight, load{t, id})
+	if len(l.inFlight) < min(loadsInFlightMax, l.runner.QueueBytesMax/loadBytesMax) {
+		return nil
+	}
+	return l.settle(nil)
+}
+
+func (l *loader) awaitMemory(ctx context.Context) error {
+	for waited := time.Duration(0); ; waited += capacity.CheckEvery {
+		switch {
+		case !l.runner.Capacity.IsFull() || ctx.Err() != nil:
+			return ctx.Err()
+		case waited > l.patience:
+			return ErrNoRoom
+		}
+		l.advance() // this wait has its own end
+		wait.Pause(ctx, capacity.CheckEvery)
+	}
+}
+
+// settle waits for the records in flight, also after a failure. It returns the first one.
+func (l *loader) settle(failure error) error {
+	for _, x := range l.inFlight {
+		status, _, err := x.Wait()
+		if err == nil {
+			err = l.note(x, status)
+		}
+		if failure == nil {
+			failure = err
+		}
+	}
+	l.inFlight = l.inFlight[:0]
+	l.tell(l.progress)
+	return failure
+}
+
+func (l *loader) note(x load, status fsm.Status) error {
+	switch status {
+	case fsm.Created, fsm.Renewed, fsm.Unchanged:
+		l.progress.Memberships++
+	case fsm.Suppressed:
+		l.suppressed = append(l.suppressed, x.id)
+	case fsm.OutOfRange:
+		l.progress.Skipped++
+	case fsm.Outdated:
+		return errOutdated
+	case fsm.SegmentsFull:
+		return hopelessf("there would be more segments than cluster.segments_max: raise it with headcount set")
+	case fsm.SuppressionsFull:
+		return hopelessf("a shard has as many suppressed users as it can hold: add shards with headcount split")
+	}
+	return nil
+}

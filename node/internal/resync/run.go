@@ -1,0 +1,237 @@
+package resync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"headcount/cluster"
+	shared "headcount/internal/resync"
+	"headcount/node/internal/read"
+)
+
+const (
+	// A cluster that would lose more than half of its memberships, and more than so many, likely has the wrong database.
+	lossMin = 1000
+
+	// titlesMax is how many an error names.
+	titlesMax = 20
+)
+
+// run makes the cluster equal to PostgreSQL:
+//
+//  1. It sets a mark: it empties its draft, which is an entry for PostgreSQL in every shard, and waits until
+//     PostgreSQL has those entries. PostgreSQL then has all that the cluster has acknowledged.
+//  2. It counts PostgreSQL's rows, and decides whether to trust them. Only then are writes refused.
+//  3. It sets another mark, and loads the suppressions.
+//  4. It loads one segment after the other into a draft, which then takes the segment's place.
+//
+// Loads bypass the outbox, and a shard refuses them once it has had a write after the mark. The run then sets a new
+// mark and repeats its step. The segments that are done stay equal, because a write reaches both sides.
+//
+// In each shard, a segment is either as it was or as in PostgreSQL. A run that is cut off leaves one draft, which the
+// next one empties. That is a write, so of two runs neither can use a draft that the other has touched.
+type run struct {
+	runner   *Runner
+	nodeCtx  context.Context // outlasts a client that goes away
+	force    bool
+	tell     func(shared.Progress)
+	progress shared.Progress
+
+	patience time.Duration // see [patienceDefault]
+	advanced atomic.Bool   // since [run.watch] has last looked
+
+	mark  *shared.Mark // nil: the next step needs a new one
+	flaws shared.Flaws // as of the mark
+	draft string       // the title that was used last
+
+	// The plan.
+	titles    []string
+	sizes     map[string]int64 // in PostgreSQL
+	held      int64            // memberships of the cluster
+	leftovers []string         // drafts of other runs
+	replaced  []string         // [cluster.State.Replaced] when it was made
+	gapNotes  string           // likewise [shared.Flaws.GapNotes]: a later gap may be in a segment that is done
+}
+
+func (r *run) do(ctx context.Context) error {
+	ctx, stop := r.watch(ctx)
+	defer stop()
+	if err := r.prepare(ctx); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	if err := r.carryOut(ctx); err != nil {
+		_, _, _ = r.runner.WriteEverywhere(r.nodeCtx, emptying(r.draft)) // or the next run does
+		return fmt.Errorf("the cluster is only partly equal to PostgreSQL: %w. Run headcount resync again", err)
+	}
+	return nil
+}
+
+// prepare makes the plan, and then has writes refused. Those in between leave the plan right: a segment that it does not
+// have is new to both sides. Only a replacement moves what the sides differ in to another title.
+func (r *run) prepare(ctx context.Context) error {
+	if err := r.step(ctx, shared.Comparing, r.plan); err != nil {
+		return err
+	}
+	if r.runner.anotherResyncs() {
+		return errors.New("another node has begun a resync meanwhile: wait for its end")
+	}
+	r.runner.Logger.Warn("resync refuses writes until it ends")
+	r.runner.here.Store(true)
+	r.mark = nil
+	return r.step(ctx, shared.Comparing, func(ctx context.Context) error {
+		if replaced, err := r.wasReplaced(ctx); err != nil {
+			return err
+		} else if replaced {
+			return r.plan(ctx)
+		}
+		return r.judge()
+	})
+}
+
+func (r *run) carryOut(ctx context.Context) error {
+	for _, r.draft = range r.leftovers {
+		r.mark = nil // setting it empties the draft
+		if err := r.step(ctx, shared.Comparing, func(context.Context) error { return nil }); err != nil {
+			return err
+		}
+	}
+	if err := r.step(ctx, shared.Suppressions, r.judged(r.loadSuppressions)); err != nil {
+		return fmt.Errorf("the suppressions: %w", err)
+	}
+	if err := r.loadSegments(ctx); err != nil {
+		return err
+	}
+	return r.step(ctx, shared.Segments, r.judged(r.finish))
+}
+
+// loadSegments goes on after one for which memory has no room, so that the others lose their erased users. Each such
+// segment costs the run's patience, so those that are no smaller are not tried.
+func (r *run) loadSegments(ctx context.Context) error {
+	var left []string
+	tooLarge := int64(math.MaxInt64)
+	for _, title := range r.titles {
+		if r.sizes[title] >= tooLarge {
+			left = append(left, title)
+			continue
+		}
+		err := r.step(ctx, shared.Segments, r.judged(func(ctx context.Context) error { return r.loadSegment(ctx, title) }))
+		if errors.Is(err, ErrNoRoom) {
+			left, tooLarge = append(left, title), r.sizes[title] // the next mark empties the draft
+		} else if err != nil {
+			return fmt.Errorf("segment %q: %w", title, err)
+		}
+	}
+	if len(left) == 0 {
+		return nil
+	}
+	return fmt.Errorf("memory has no room for a second copy of %d of the segments, such as %q. They are as they were, erased users included, "+
+		"and the others are done. Give the nodes more memory, or add nodes and split", len(left), left[:min(len(left), titlesMax)])
+}
+
+// plan lists the segments of both sides: first those that only the cluster has, which make room for the others.
+func (r *run) plan(ctx context.Context) error {
+	rn := r.runner
+	document := rn.Document.Newest()
+	if document.Replacement != nil {
+		return fmt.Errorf("segment %q is being replaced", document.Replacement.Title)
+	}
+	counts, err := rn.Reader.Counts(read.Freshness{Linearizable: true})
+	if err != nil {
+		return err
+	}
+	if err := r.setMark(ctx); err != nil { // so that PostgreSQL has what was counted
+		return err
+	}
+	if r.sizes, err = rn.Database.Count(ctx, *r.mark, r.advance); err != nil {
+		return err
+	}
+	r.titles, r.leftovers, r.held, r.replaced, r.gapNotes = nil, nil, 0, document.Replaced, r.flaws.GapNotes
+	r.progress.MembershipsTotal, r.progress.Skipped = 0, 0
+	for _, s := range counts.Segments {
+		if r.sizes[s.Title] > 0 {
+			r.held += s.UsersCount
+		} else if IsDraft(s.Title) {
+			r.leftovers = append(r.leftovers, s.Title)
+		} else {
+			r.titles, r.held = append(r.titles, s.Title), r.held+s.UsersCount
+		}
+	}
+	for _, title := range slices.Sorted(maps.Keys(r.sizes)) {
+		if isName([]byte(title)) {
+			r.titles = append(r.titles, title)
+			r.progress.MembershipsTotal += r.sizes[title]
+		} else {
+			r.progress.Skipped += r.sizes[title]
+		}
+	}
+	r.progress.SegmentsTotal = int64(len(r.titles))
+	return r.judge()
+}
+
+// judge fails if there are doubts about PostgreSQL, unless the run is forced.
+func (r *run) judge() error {
+	doubts := doubtsOf(r.flaws, r.held, r.progress.MembershipsTotal)
+	if len(doubts) > 0 && !r.force {
+		return hopelessf("%s. To go on all the same, add --force", strings.Join(doubts, ". "))
+	}
+	r.progress.Warnings = doubts
+	return nil
+}
+
+// judged judges before a step, because any new mark may have found new flaws.
+func (r *run) judged(do func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if err := r.judge(); err != nil {
+			return err
+		}
+		return do(ctx)
+	}
+}
+
+// doubtsOf says what would be lost by trusting PostgreSQL, given the memberships of the cluster and of the copy.
+func doubtsOf(s shared.Flaws, held, copied int64) (doubts []string) {
+	if s.Gaps > 0 {
+		doubts = append(doubts, fmt.Sprintf("PostgreSQL has a gap in %d shards, because it was set back further than the window reached. "+
+			"A resync undoes the writes of that time, erasures too: restore PostgreSQL to a later time first, see docs/POSTGRES.md", s.Gaps))
+	}
+	if s.Foreign > 0 {
+		doubts = append(doubts, fmt.Sprintf("PostgreSQL has %d suppressions that were made under another hash key, so this cluster cannot refuse those users: "+
+			"a cluster from headcount restore --from postgres has the key", s.Foreign))
+	}
+	if s.Quarantined > 0 {
+		doubts = append(doubts, fmt.Sprintf("PostgreSQL has %d writes in the table quarantine, which a resync undoes, erasures too: "+
+			"release them first, see docs/POSTGRES.md", s.Quarantined))
+	}
+	if held-copied > max(held/2, lossMin) {
+		doubts = append(doubts, fmt.Sprintf("PostgreSQL has only %d memberships and the cluster has %d: check that it is the right database", copied, held))
+	}
+	return doubts
+}
+
+// wasReplaced reports whether a client has replaced a segment since the plan was made.
+func (r *run) wasReplaced(ctx context.Context) (bool, error) {
+	err := r.runner.Shards.SyncDocument(ctx)
+	return !slices.Equal(r.runner.Document.Newest().Replaced, r.replaced), err
+}
+
+// finish notes the run in PostgreSQL and in the cluster's document.
+func (r *run) finish(ctx context.Context) error {
+	if replaced, err := r.wasReplaced(ctx); err != nil {
+		return err
+	} else if replaced { // it may have renamed a segment that was still to come
+		return hopelessf("a client has replaced a segment meanwhile")
+	}
+	if r.gapNotes != "" {
+		if err := r.runner.Database.ForgetGaps(ctx, r.gapNotes); err != nil {
+			return err
+		}
+	}
+	return r.runner.Members.Propose(ctx, cluster.Command{Resynced: &cluster.Resync{Indexes: r.mark.Indexes}})
+}

@@ -1,0 +1,138 @@
+// Package resync makes the cluster equal to PostgreSQL: run.go has the order of the steps, step.go repeats each until
+// it succeeds, and load.go writes the records.
+package resync
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"headcount/cluster"
+	"headcount/fsm"
+	"headcount/internal/finding"
+	shared "headcount/internal/resync"
+	"headcount/internal/wait"
+	"headcount/node/internal/capacity"
+	"headcount/node/internal/clock"
+	"headcount/node/internal/document"
+	"headcount/node/internal/fault"
+	"headcount/node/internal/members"
+	"headcount/node/internal/peers"
+	"headcount/node/internal/read"
+	"headcount/node/internal/shards"
+	"headcount/node/internal/write"
+)
+
+// Env is what a [Runner] is given.
+type Env struct {
+	Database      shared.Database // nil: there is none
+	QueueBytesMax int
+	Patience      time.Duration // 0: [patienceDefault]
+	// WriteEverywhere writes a record to all shards, and returns its entry in each.
+	WriteEverywhere func(context.Context, fsm.Record) (fsm.Status, []write.ShardIndex, error)
+	// ExplainStall says why PostgreSQL may not advance.
+	ExplainStall func() string
+
+	Clock    *clock.Clock
+	Document *document.Keeper
+	Peers    *peers.Peers
+	Members  *members.Members
+	Shards   *shards.Set
+	Reader   *read.Reader
+	Capacity *capacity.Guard
+	Logger   *slog.Logger
+}
+
+// Runner runs one node's resyncs, and knows where one is loading. Each write would make the run repeat a segment, so
+// all nodes refuse writes meanwhile. They learn of it from reports, so the refusal ends with the node that runs it,
+// and needs no undoing. A write that gets through is safe: see [fsm.Outdated].
+type Runner struct {
+	Env
+	here, elsewhere atomic.Bool // one is loading
+	running         atomic.Bool // on this node, which may still be planning
+}
+
+// Start begins a run on a node that has the cluster's time, and returns its progress: see [shared.Start].
+func (rn *Runner) Start(nodeCtx context.Context, c *shards.Core, force bool) (io.ReadCloser, error) {
+	var err error
+	if rn.Peers.LowestVersion() < peers.VersionPurges {
+		err = rn.Peers.AllHave(peers.VersionPurges)
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case rn.Database == nil:
+		return nil, &fault.Refused{Reason: "this node has no PostgreSQL: set postgres.url or HEADCOUNT_POSTGRES_URL on every node"}
+	case c.Document.Settings.OutboxBytesMax == 0:
+		return nil, &fault.NotApplied{Reason: "the cluster does not copy to PostgreSQL yet: see that every node has the URL", RetryAfter: time.Second}
+	}
+	if rn.anotherResyncs() || !rn.running.CompareAndSwap(false, true) {
+		return nil, &fault.Busy{Reason: "a resync is running already: wait for its end", RetryAfter: peers.ReportFreshFor}
+	}
+	return shared.Start(nodeCtx, func(ctx context.Context, tell func(shared.Progress)) error {
+		defer rn.end(ctx)
+		rn.Logger.Warn("resync begins", "forced", force)
+		r := &run{runner: rn, nodeCtx: nodeCtx, force: force, tell: tell, draft: newDraftTitle(), patience: cmp.Or(rn.Patience, patienceDefault)}
+		if err := r.do(ctx); err != nil {
+			rn.Logger.Warn("resync failed", "err", err)
+			return err
+		}
+		rn.Logger.Info("resync done", "segments", r.progress.Segments, "memberships", r.progress.Memberships, "suppressions", r.progress.Suppressions)
+		return nil
+	}), nil
+}
+
+// end lets writes through again, and gives the other nodes the time to hear of that before the client does.
+func (rn *Runner) end(ctx context.Context) {
+	defer rn.running.Store(false)
+	if rn.here.Swap(false) && len(rn.Document.Newest().Nodes) > 1 {
+		wait.Pause(ctx, 2*peers.ReportEvery)
+	}
+}
+
+// Reached returns an index up to which a resync has given a shard all that PostgreSQL has; 0 if there was none.
+func Reached(s *cluster.State, shard uint32) uint64 {
+	if last := s.Resynced; last != nil && int(shard) < len(last.Indexes) {
+		return last.Indexes[shard]
+	}
+	return 0
+}
+
+// Findings says that a cluster which was restored or recovered has not been compared with PostgreSQL.
+func Findings(s *cluster.State) []finding.Finding {
+	if !s.NeedsResync || s.Settings.OutboxBytesMax == 0 {
+		return nil
+	}
+	return []finding.Finding{finding.New(finding.ResyncNeeded, "this cluster was restored or recovered, so it may lack later writes, and have users who were erased since")}
+}
+
+var errResyncing = &fault.NotApplied{Reason: "headcount resync is making the cluster equal to PostgreSQL: write again when it has ended", RetryAfter: 5 * time.Second}
+
+// Admit refuses a client's write while one is loading.
+func (rn *Runner) Admit() error {
+	if rn.here.Load() || rn.elsewhere.Load() {
+		return errResyncing
+	}
+	return nil
+}
+
+// anotherResyncs reports whether another node says that its run is loading.
+func (rn *Runner) anotherResyncs() bool {
+	for id := range rn.Document.Newest().Nodes {
+		if r, heard := rn.Peers.Latest(id); heard && r.Resyncing {
+			return true
+		}
+	}
+	return false
+}
+
+// Watch follows the runs of other nodes until ctx ends.
+func (rn *Runner) Watch(ctx context.Context) {
+	wait.Every(ctx, peers.ReportEvery/2, func() { rn.elsewhere.Store(rn.anotherResyncs()) })
+}
+
+// IsLoading reports whether this node's run has all nodes refuse writes.
+func (rn *Runner) IsLoading() bool { return rn.here.Load() }

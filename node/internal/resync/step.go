@@ -1,0 +1,144 @@
+package resync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"headcount/fsm"
+	shared "headcount/internal/resync"
+	"headcount/internal/wait"
+	"headcount/node/internal/fault"
+)
+
+const (
+	// A step is given up after so many failures in a row, which outlast an election and the reports of the run.
+	attemptsMax = 20
+	retryPause  = 500 * time.Millisecond
+
+	// patienceDefault is how long a run goes on, and keeps writes refused, while neither a cursor nor a row advances. It
+	// waits as long for the sweep to free the memory of the segments before.
+	patienceDefault = time.Minute
+
+	// behindPause is how often PostgreSQL is asked whether it has a mark.
+	behindPause = 50 * time.Millisecond
+	// markPatience is how long the cursors may stand still before the mark is set anew. The answer to a repeated batch
+	// may name a later entry, which PostgreSQL never hears of.
+	markPatience = 10 * time.Second
+)
+
+// hopeless is a failure that another attempt would meet again.
+type hopeless struct{ error }
+
+func hopelessf(format string, args ...any) error { return hopeless{fmt.Errorf(format, args...)} }
+
+// step calls do with a mark until it succeeds, or there is no hope.
+func (r *run) step(ctx context.Context, name string, do func(context.Context) error) error {
+	before := r.progress
+	for failures := 0; ; failures++ {
+		var err error
+		if r.mark == nil {
+			err = r.setMark(ctx)
+		}
+		if err == nil {
+			r.progress.Step = name
+			r.tell(r.progress)
+			err = do(ctx)
+		}
+		if err == nil {
+			r.advance()
+			r.tell(r.progress)
+			return nil
+		}
+		r.progress, r.mark = before, nil
+		r.progress.Step = shared.Waiting
+		r.tell(r.progress)
+		switch {
+		case context.Cause(ctx) == errStalled:
+			return fmt.Errorf("%w for %.0f seconds: %s", errStalled, r.patience.Seconds(), r.runner.ExplainStall())
+		case ctx.Err() != nil:
+			return errors.New("it was interrupted, or its node is stopping")
+		case errors.As(err, new(hopeless)), failures == attemptsMax:
+			return err
+		}
+		r.runner.Logger.Info("resync repeats a step", "step", name, "err", err)
+		wait.Pause(ctx, retryPause)
+	}
+}
+
+func emptying(title string) fsm.Record { return fsm.Record{Op: fsm.OpEmpty, Segment: []byte(title)} }
+
+// setMark writes one, and waits until PostgreSQL has it.
+func (r *run) setMark(ctx context.Context) error {
+	mark, err := r.writeMark(ctx)
+	// Only what moves towards the first mark is an advance: later ones move the other cursors while one is stuck.
+	first, moved := mark.Indexes, make(map[int]time.Time)
+	for still := time.Now(); err == nil; {
+		if r.flaws, err = r.runner.Database.Flaws(ctx, mark); err == nil {
+			r.mark = &mark
+			return nil
+		}
+		behind, ok := errors.AsType[*shared.Behind](err)
+		if !ok {
+			break
+		}
+		for shard, index := range first {
+			if cursor := behind.Cursors[shard]; cursor.Index < index && !cursor.Moved.Equal(moved[shard]) {
+				moved[shard], still = cursor.Moved, time.Now()
+				r.advance()
+			}
+		}
+		wait.Pause(ctx, behindPause)
+		if err = ctx.Err(); err == nil && time.Since(still) > markPatience {
+			mark, err = r.writeMark(ctx)
+			still = time.Now()
+		}
+	}
+	return err
+}
+
+// writeMark waits while an outbox is full.
+func (r *run) writeMark(ctx context.Context) (shared.Mark, error) {
+	for rn := r.runner; ; {
+		_, version, err := rn.WriteEverywhere(ctx, emptying(r.draft))
+		if refusal, ok := errors.AsType[*fault.NotApplied](err); ok && refusal.OutboxFull && ctx.Err() == nil {
+			wait.Pause(ctx, retryPause)
+			continue
+		} else if err != nil {
+			return shared.Mark{}, err
+		}
+		birth := rn.Shards.Core().Document.Birth
+		mark := shared.Mark{Incarnation: birth.Incarnation, HashKey: [16]byte(birth.HashKey), Indexes: make([]uint64, len(version)), Now: rn.Clock.Now()}
+		for _, at := range version {
+			mark.Indexes[at.Shard] = at.Index
+		}
+		return mark, nil
+	}
+}
+
+var errStalled = errors.New("neither a cursor nor a row of PostgreSQL has advanced")
+
+// advance tells [run.watch] that the run is not stalled.
+func (r *run) advance() { r.advanced.Store(true) }
+
+// watch returns a context that ends with [errStalled] once the run has not advanced for its patience.
+func (r *run) watch(ctx context.Context) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		last := time.Now()
+		wait.Every(ctx, r.patience/10, func() {
+			if r.advanced.Swap(false) {
+				last = time.Now()
+			} else if time.Since(last) >= r.patience {
+				cancel(errStalled)
+			}
+		})
+	})
+	return ctx, func() {
+		cancel(nil)
+		watching.Wait()
+	}
+}

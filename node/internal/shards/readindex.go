@@ -1,0 +1,103 @@
+package shards
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"headcount/internal/wait"
+	"headcount/node/internal/peers"
+)
+
+// retryPause is after how long a request that somebody waits for is tried again.
+const retryPause = 5 * time.Millisecond
+
+// readRounds finds the index that this node's machine must reach before it answers a
+// linearizable read.
+//
+// A round asks the shard's leader, which asks its voters. Reads that come while one is under
+// way share the next: the present one may have missed a write that was acknowledged before
+// them. So however many read, a node has one such request to a shard's leader on its way.
+type readRounds struct {
+	mu   sync.Mutex
+	next *readRound    // for those who come now; nil: nobody waits for it
+	wake chan struct{} // capacity 1: one note that there is a round to begin is enough
+}
+
+type readRound struct {
+	done  chan struct{} // closed when what follows is set
+	index uint64
+	err   error
+}
+
+func newReadRounds() *readRounds { return &readRounds{wake: make(chan struct{}, 1)} }
+
+// join returns the index of a round that begins after the call, or why there was none until
+// ctx ended.
+func (r *readRounds) join(ctx context.Context) (uint64, error) {
+	last := errors.New("its leader has confirmed nothing")
+	for ctx.Err() == nil {
+		round := r.nextRound()
+		select {
+		case <-round.done:
+			if round.err == nil {
+				return round.index, nil
+			}
+			last = round.err
+		case <-ctx.Done():
+		}
+	}
+	return 0, last
+}
+
+func (r *readRounds) nextRound() *readRound {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.next == nil {
+		r.next = &readRound{done: make(chan struct{})}
+		r.wake <- struct{}{} // there is room: the last note was taken before the last round
+	}
+	return r.next
+}
+
+// run runs the rounds, one after the other, until ctx ends.
+func (r *readRounds) run(ctx context.Context, ask func(context.Context) (uint64, error)) {
+	for {
+		select {
+		case <-r.wake:
+		case <-ctx.Done():
+			return
+		}
+		r.mu.Lock()
+		round := r.next
+		r.next = nil
+		r.mu.Unlock()
+		asking, cancel := context.WithTimeout(ctx, peers.AttemptTimeout)
+		round.index, round.err = ask(asking)
+		cancel()
+		close(round.done)
+		if round.err != nil {
+			wait.Pause(ctx, retryPause)
+		}
+	}
+}
+
+// ReadIndex returns the index that this moment stands for, or why the leader has told none until ctx ended.
+func (s *Shard) ReadIndex(ctx context.Context) (uint64, error) { return s.reads.join(ctx) }
+
+// askReadIndex asks the shard's leader, whoever it is, as long as it leads.
+func (s *Shard) askReadIndex(ctx context.Context) (uint64, error) {
+	leader, until := s.Leader()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(until, cancel)()
+	switch r := s.Whole(); {
+	case leader == "":
+		return 0, errors.New("no leader is known")
+	case r != nil && leader == r.Self:
+		return r.ReadIndex(ctx)
+	default:
+		return s.set.Peers.AskNumber(ctx, leader, peers.KindReadIndex, s.Number)
+	}
+}
