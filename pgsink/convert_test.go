@@ -120,7 +120,7 @@ func TestConversionKeepsTheRowsAndRewritesFew(t *testing.T) {
 	}
 }
 
-// Earlier releases and the statements in docs/POSTGRES.md know nothing of the column.
+// Earlier releases and the statements in the manual know nothing of the column.
 func TestStatementsThatDoNotSetTheColumnAreListed(t *testing.T) {
 	t.Parallel()
 	url := releasedDatabase(t, 19, "")

@@ -66,7 +66,7 @@ func TestMigrateUpDownUp(t *testing.T) {
 	}
 }
 
-// Whoever builds the index before the update, as docs/POSTGRES.md says, and is cut off, leaves one
+// Whoever builds the index before the update, as docs/UPGRADING.md says, and is cut off, leaves one
 // that PostgreSQL does not use.
 func TestBrokenIndexIsBuiltAgain(t *testing.T) {
 	t.Parallel()

@@ -95,7 +95,7 @@ func requireMetrics(t *testing.T, s *Sink, lines ...string) {
 	}
 }
 
-// TestRoleThatMayNotMigrate needs no more than docs/POSTGRES.md says.
+// TestRoleThatMayNotMigrate needs no more than docs/POSTGRES_SETUP.md says.
 func TestRoleThatMayNotMigrate(t *testing.T) {
 	t.Parallel()
 	url := newDatabase(t)

@@ -67,7 +67,7 @@ func route(c *pgconn.Config) string {
 
 // The names are those that PQconndefaults of libpq 18 returns.
 func TestEveryParameterOfLibpqIsKnownAndDocumented(t *testing.T) {
-	docs, err := os.ReadFile("../../docs/POSTGRES.md")
+	docs, err := os.ReadFile("../../docs/POSTGRES_SETUP.md")
 	must(t, err)
 	for name := range strings.FieldsSeq(`service user password passfile channel_binding connect_timeout dbname host hostaddr port
 		client_encoding options application_name fallback_application_name keepalives keepalives_idle keepalives_interval
@@ -81,7 +81,7 @@ func TestEveryParameterOfLibpqIsKnownAndDocumented(t *testing.T) {
 	}
 	for name := range parameters {
 		if !strings.Contains(string(docs), "`"+name+"`") {
-			t.Errorf("docs/POSTGRES.md lacks %s", name)
+			t.Errorf("docs/POSTGRES_SETUP.md lacks %s", name)
 		}
 	}
 }
