@@ -186,7 +186,7 @@ func (g *Gossip) Close() error {
 	return run.list.Shutdown()
 }
 
-// metadata is the delegate that adds a node's ID to its gossip. Versions up to commit 700991f ignore
+// metadata is the delegate that adds a node's ID to its gossip. Release 0.1.0 ignores
 // nodes without it.
 type metadata []byte
 

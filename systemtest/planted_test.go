@@ -103,8 +103,8 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "during a split, the child's users count twice",
-		file: "node/sum.go", old: "Children: 1<<c.document.Birth.Shards - 1", new: "Children: 1<<len(c.shards) - 1",
-		test: "./node -run TestASumHasEveryUserOnce",
+		file: "node/internal/read/sum.go", old: "Children: 1<<c.Document.Birth.Shards - 1", new: "Children: 1<<len(c.Shards) - 1",
+		test: "./node/internal/read -run TestASumHasEveryUserOnce",
 	},
 	{
 		name: "after a split, the parent takes the child's writes",
@@ -143,7 +143,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "a half replaced segment is counted",
-		file: "node/sum.go", old: "max(one, other), titles)", new: "max(one, other), nil)",
+		file: "node/internal/read/sum.go", old: "max(one, other), titles)", new: "max(one, other), nil)",
 		test: "./node -run TestAStuckReplacement",
 	},
 }

@@ -1,5 +1,5 @@
 // Package metric adds what Prometheus' conventions ask for to VictoriaMetrics/metrics: histograms with fixed
-// bounds, and HELP and TYPE for every name.
+// bounds, and HELP and TYPE for every name. [Sums] reads what a node exposes.
 package metric
 
 import (

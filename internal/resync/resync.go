@@ -1,5 +1,5 @@
-// Package resync has what the parts of `headcount resync` share. Package node does the work, reads PostgreSQL through
-// a [Database] of package pgsink, and streams its [Progress] through packages api and client.
+// Package resync has what the parts of `headcount resync` share. Package node/internal/resync does the work,
+// reads PostgreSQL through a [Database] of package pgsink, and streams its [Progress] through packages api and client.
 package resync
 
 import (

@@ -10,7 +10,7 @@ import (
 // Version is the newest set of messages between nodes and of log entries that this node understands.
 // Raise it with each new kind of either, and use what is new only while [Peers.LowestVersion] allows it.
 //
-//	1  commit 700991f, whose reports have no version
+//	1  release 0.1.0, whose reports have no version
 //	2  KindDemote
 //	3  KindSet, KindReplace, and the records that empty and replace segments and suppress users
 //	4  KindCommand to KindFreeze; placement and splits
