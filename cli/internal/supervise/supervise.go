@@ -34,10 +34,10 @@ type Node struct {
 
 // Run keeps the node running until ctx ends, then stops it. The error is nil unless it could not be started.
 func (n Node) Run(ctx context.Context, say func(format string, args ...any)) error {
-	if err := os.MkdirAll(filepath.Dir(n.Log), 0o700); err != nil {
-		return fmt.Errorf("starting node %s: %w", n.ID, err)
-	}
 	for ; ctx.Err() == nil; wait.Pause(ctx, restartAfter) {
+		if err := os.MkdirAll(filepath.Dir(n.Log), 0o700); err != nil {
+			return fmt.Errorf("starting node %s: %w", n.ID, err)
+		}
 		command := exec.Command(n.Command[0], n.Command[1:]...)
 		command.Env = n.Env
 		p, err := child.StartLogged(command, syscall.SIGINT, n.Log, 0o600)

@@ -13,11 +13,13 @@ func shell(t *testing.T, script string) Node {
 	return Node{ID: "n1", Command: []string{"sh", "-c", script}, Env: os.Environ(), Log: filepath.Join(t.TempDir(), "n1", "node.log")}
 }
 
-func TestANodeThatFailsIsStartedAgain(t *testing.T) {
+func TestANodeThatFailsIsStartedAgainEvenWithoutItsDirectory(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var said []string
-	err := shell(t, "exit 3").Run(ctx, func(format string, args ...any) {
+	n := shell(t, `rm -r "$0"; exit 3`)
+	n.Command = append(n.Command, filepath.Dir(n.Log))
+	err := n.Run(ctx, func(format string, args ...any) {
 		if said = append(said, fmt.Sprintf(format, args...)); len(said) == 3 {
 			cancel()
 		}
