@@ -135,7 +135,9 @@ func (s Settings) WithOutboxOf(other Settings) Settings {
 
 // Differences lists the keys that have other values there.
 func (s Settings) Differences(other Settings) []string {
-	other.Replicas = cmp.Or(other.Replicas, s.Replicas) // 0 asks for no change
+	if other.Replicas = cmp.Or(other.Replicas, s.Replicas); other == s { // 0 replicas ask for no change
+		return nil
+	}
 	ours, theirs := s.entries(), other.entries()
 	return slices.DeleteFunc(SettingKeys(), func(key string) bool { return ours[key].value == theirs[key].value })
 }
@@ -185,6 +187,9 @@ func (s *Settings) entries() map[string]entry { return s.table(new(config.Config
 
 // with returns the settings with the chosen ones taken from others.
 func (s Settings) with(other Settings, chosen func(key string, e entry) bool) Settings {
+	if other == s {
+		return s
+	}
 	theirs := other.entries()
 	for key, e := range s.entries() {
 		if chosen(key, e) {

@@ -69,6 +69,9 @@ func (p *Peers) LowestVersion() int {
 			lowest = min(lowest, r.Understands())
 		}
 	}
+	if lowest == Version {
+		return lowest
+	}
 	return max(lowest, VersionToRead(p.Document.Newest()))
 }
 
