@@ -7,6 +7,7 @@ import (
 
 	"github.com/VictoriaMetrics/metrics"
 
+	"headcount/internal/fields"
 	"headcount/node/internal/health"
 	"headcount/node/internal/peers"
 )
@@ -14,8 +15,8 @@ import (
 // WriteMetrics appends this node's metrics in the Prometheus text format.
 func (n *Node) WriteMetrics(w io.Writer) {
 	ready, _ := n.Ready()
-	metrics.WriteGaugeUint64(w, "headcount_ready", flag(ready))
-	metrics.WriteGaugeUint64(w, "headcount_full_strength", flag(len(n.Weaknesses()) == 0))
+	metrics.WriteGaugeUint64(w, "headcount_ready", fields.Flag(ready))
+	metrics.WriteGaugeUint64(w, "headcount_full_strength", fields.Flag(len(n.Weaknesses()) == 0))
 	metrics.WriteCounterUint64(w, "headcount_diverged_total", uint64(n.diverged.Load()))
 	metrics.WriteGaugeUint64(w, "headcount_peer_detours", uint64(len(n.peers.Transport.Detours())))
 	n.reader.Scans.WriteMetrics(w)
@@ -39,7 +40,7 @@ func (n *Node) WriteMetrics(w io.Writer) {
 		labels := fmt.Sprintf(`shard="%d"`, i)
 		shard.Writes.Sizes.Write(w, "headcount_shard_batch_records", labels)
 		metrics.WriteGaugeUint64(w, "headcount_shard_queue_bytes{"+labels+"}", uint64(shard.Writes.QueuedBytes()))
-		metrics.WriteGaugeUint64(w, "headcount_shard_moving{"+labels+"}", flag(c.Placed[i].IsMoving() || c.Placed[i].New || c.Document.IsPreparing(i)))
+		metrics.WriteGaugeUint64(w, "headcount_shard_moving{"+labels+"}", fields.Flag(c.Placed[i].IsMoving() || c.Placed[i].New || c.Document.IsPreparing(i)))
 		metrics.WriteGaugeFloat64(w, "headcount_shard_age_seconds{"+labels+"}", shard.Age().Seconds())
 		r := shard.Whole()
 		if r == nil {
@@ -51,7 +52,7 @@ func (n *Node) WriteMetrics(w io.Writer) {
 			name  string
 			value uint64
 		}{
-			{"leader", flag(r.Group.IsLeader())},
+			{"leader", fields.Flag(r.Group.IsLeader())},
 			{"index", s.Index},
 			{"memberships", uint64(s.Memberships)},
 			{"segments", uint64(s.Segments)},
@@ -70,11 +71,4 @@ func (n *Node) WriteMetrics(w io.Writer) {
 		}
 	}
 	metrics.WriteProcessMetrics(w)
-}
-
-func flag(b bool) uint64 {
-	if b {
-		return 1
-	}
-	return 0
 }

@@ -13,9 +13,11 @@ import (
 	"headcount/tools/internal/verify"
 )
 
-// The options of the commands.
+// The options of the commands. The packages below internal describe their fields, and what each command guarantees:
+// see `go doc ./tools/internal/importer Options` and the like.
 type (
-	Credentials           = dial.Credentials // what a command shows to nodes, and whom it trusts
+	// Credentials are what a command shows to nodes, and whom it trusts. Their methods are Dial, Status, StatusJSON and Check.
+	Credentials           = dial.Credentials
 	ImportOptions         = importer.Options
 	ExportOptions         = export.ExportOptions
 	AudienceExportOptions = export.AudienceOptions

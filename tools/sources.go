@@ -6,7 +6,7 @@ import (
 	"headcount/tools/internal/source"
 )
 
-// What an import reads.
+// What an import reads. Package internal/source describes the fields.
 type (
 	Source  = source.Source  // gives memberships in order, from a mark on
 	Found   = source.Found   // one of them, or why a record is none

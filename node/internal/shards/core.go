@@ -72,7 +72,7 @@ func (c *Core) ShardOf(id []byte) *Shard {
 	return c.descend(number, fsm.PositionOf([16]byte(c.Document.Birth.HashKey), id))
 }
 
-// ShardOfHash is shardOf without the ID.
+// ShardOfHash is [Core.ShardOf] without the ID.
 func (c *Core) ShardOfHash(user fsm.UserHash) *Shard {
 	return c.descend(int(user.Spread()%uint64(c.Document.Birth.Shards)), user.Position())
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/fields"
 	"headcount/internal/wait"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/mirror"
@@ -118,15 +119,7 @@ func (s *Shard) WaitIndex(ctx context.Context, index uint64) bool {
 func (s *Shard) Others() []string {
 	set := s.set
 	leader, _ := s.Leader()
-	rank := func(id string) (rank int) {
-		if !set.Peers.Alive(id) {
-			rank = 2
-		}
-		if id != leader {
-			rank++
-		}
-		return rank
-	}
+	rank := func(id string) uint64 { return 2*fields.Flag(!set.Peers.Alive(id)) + fields.Flag(id != leader) }
 	ids := slices.DeleteFunc(set.Core().Placed[s.Number].Nodes(), func(id string) bool { return id == set.Self })
 	slices.SortStableFunc(ids, func(a, b string) int { return cmp.Compare(rank(a), rank(b)) })
 	return ids
