@@ -19,7 +19,7 @@ func (x *exchange) checkAge(users ...[]byte) bool {
 		return true
 	}
 	age := x.server.service.Age(time.Now())
-	if s, ok := x.server.service.(sharded); ok && len(users) > 0 && age > ageUntold {
+	if s := x.server.sharded; s != nil && len(users) > 0 && age > ageUntold {
 		age = 0
 		for _, id := range users {
 			age = max(age, s.UserAge(id))

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"headcount/api/fastpath"
+	"headcount/api/internal/decode"
 	"headcount/internal/audience"
 	"headcount/node"
 )
@@ -48,8 +49,7 @@ func (x *exchange) getAudienceSegments() {
 // audience counts the expression of the request, or refuses the request. That may take a while, so it ends when the
 // client disconnects.
 func (x *exchange) audience(rank bool) (e audience.Expr, counted node.Audience, ok bool) {
-	service, ok := x.audiences()
-	if !ok || !x.checkAt("an audience can be counted now or later") {
+	if !x.offered(x.server.audiences) || !x.checkAt("an audience can be counted now or later") {
 		return e, counted, false
 	}
 	if e, ok = x.expression(); !ok {
@@ -57,17 +57,21 @@ func (x *exchange) audience(rank bool) (e audience.Expr, counted node.Audience, 
 	}
 	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())
 	defer stop()
-	counted, err := service.Audience(ctx, x.read, e, x.asked.at, rank)
+	counted, err := x.server.audiences.Audience(ctx, x.read, e, x.asked.at, rank)
 	if err != nil {
 		x.failure(err, problemInternal)
 	}
 	return e, counted, err == nil
 }
 
-// expression parses q, if the token covers all of its titles.
+// expression parses q, from the body of a POST and otherwise from the query, if the token covers all of its titles.
 func (x *exchange) expression() (audience.Expr, bool) {
-	text, ok := x.expressionText()
-	if !ok {
+	text := x.asked.expression
+	switch {
+	case x.route.body && !x.readQuestion(reasonAudienceKey, decode.Text("q", &text, nil)):
+		return audience.Expr{}, false
+	case !x.route.body && x.asked.given&queryExpression == 0:
+		x.problem(problemBadRequest, reasonNoExpression)
 		return audience.Expr{}, false
 	}
 	e, err := audience.Parse(text)
@@ -76,27 +80,6 @@ func (x *exchange) expression() (audience.Expr, bool) {
 		return e, false
 	}
 	return e, !slices.ContainsFunc(e.Titles, func(title string) bool { return !x.covers([]byte(title)) })
-}
-
-// expressionText returns q: from the body of a POST, and otherwise from the query.
-func (x *exchange) expressionText() (string, bool) {
-	if !x.route.body {
-		if x.asked.given&queryExpression == 0 {
-			x.problem(problemBadRequest, reasonNoExpression)
-			return "", false
-		}
-		return x.asked.expression, true
-	}
-	if !x.readQuestion() {
-		return "", false
-	}
-	var text []byte
-	s := scanner{data: x.text}
-	s.only("q", reasonAudienceKey, func() { text = s.text("q") })
-	if s.failed() {
-		x.problem(problemBadRequest, s.fault.text())
-	}
-	return string(text), !s.failed()
 }
 
 // replyAudience answers with an audience, and with its ranking unless that is nil.

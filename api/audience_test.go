@@ -15,6 +15,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/audience"
+	"headcount/internal/schema"
 	"headcount/node"
 )
 
@@ -85,12 +86,12 @@ func TestTheProblemOfAnExpressionHasItsPosition(t *testing.T) {
 }
 
 func TestExpressionsTakeTheTitlesThatWritesTake(t *testing.T) {
-	titles := []string{"", strings.Repeat("é", nameBytesMax/2), strings.Repeat("a", nameBytesMax+1), "\uFFFD", "\u2028"}
+	titles := []string{"", strings.Repeat("é", schema.NameBytesMax/2), strings.Repeat("a", schema.NameBytesMax+1), "\uFFFD", "\u2028"}
 	for r := range rune(0x100) {
 		titles = append(titles, string(r))
 	}
 	for _, title := range titles {
-		if _, err := audience.Parse(jsonText(t, title)); (err == nil) != (checkName([]byte(title)) == "") {
+		if _, err := audience.Parse(jsonText(t, title)); (err == nil) != (schema.CheckName([]byte(title)) == "") {
 			t.Errorf("%q: %v", title, err)
 		}
 	}

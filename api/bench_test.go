@@ -45,22 +45,6 @@ func newInstantServer() *Server {
 
 const benchRecord = `{"ID":"fsas42aa3af","segment":"1aa1x","expiredSegment":1760086400}`
 
-func BenchmarkDecodeRecord(b *testing.B) {
-	for name, text := range map[string]string{"plain": benchRecord, "escaped": `{"ID":"fsas\u00e942aa3af","segment":"1\/aa1x"}`} {
-		b.Run(name, func(b *testing.B) {
-			data := make([]byte, len(text))
-			b.SetBytes(int64(len(text)))
-			b.ReportAllocs()
-			for b.Loop() {
-				copy(data, text)
-				if _, f := decodeRecord(data, nil); f.found() {
-					b.Fatal(f.text())
-				}
-			}
-		})
-	}
-}
-
 // prepared is a request that a handler can be given again and again.
 func prepared(method, uri, contentType, body string) *fasthttp.RequestCtx {
 	ctx := new(fasthttp.RequestCtx)

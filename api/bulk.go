@@ -4,16 +4,13 @@ import (
 	"io"
 
 	"headcount/access"
+	"headcount/api/internal/decode"
 	"headcount/fsm"
 	"headcount/internal/schema"
 )
 
-// The bounds of what is handed to [Service.WriteAll] at once, and so of what one
-// bulk request holds in memory.
-const (
-	chunkRecordsMax = 4096
-	chunkBytesMax   = 512 << 10
-)
+// chunkRecordsMax bounds what is handed to [Service.WriteAll] at once, as [decode.ChunkBytesMax] does.
+const chunkRecordsMax = 4096
 
 // bulk reads one bulk body chunk by chunk: a chunk is committed before the next is
 // read, which is what slows a client down that is faster than the cluster.
@@ -29,7 +26,7 @@ type bulk struct {
 	who         *access.Token
 	tally       tally
 
-	window   window
+	window   decode.Window
 	records  []fsm.Record
 	numbers  []uint64 // numbers[i] is the number of records[i] in the body
 	statuses []fsm.Status
@@ -41,7 +38,7 @@ type bulk struct {
 func (b *bulk) reset(service Service, source io.Reader, declared int) {
 	b.service = service
 	b.tally.reset()
-	b.window.reset(source, declared)
+	b.window.Reset(source, declared)
 	b.forget()
 }
 
@@ -51,22 +48,22 @@ func (b *bulk) forget() {
 }
 
 // run reads the whole body. What became of it is in the tally.
-func (b *bulk) run(next framer) {
+func (b *bulk) run(next decode.Framer) {
 	b.begin()
 	for !b.tally.stopped() {
-		text, found, f := next.next(&b.window)
+		text, found, f := next.Next(&b.window)
 		switch found {
-		case frameRecord:
+		case decode.FrameRecord:
 			b.add(text)
-		case frameLong:
+		case decode.FrameLong:
 			b.tally.number++
-			b.tally.reject(b.tally.number, reasonRecordLong)
-		case frameShort:
+			b.tally.reject(b.tally.number, decode.ReasonRecordLong)
+		case decode.FrameShort:
 			b.readOn()
-		case frameEnd:
+		case decode.FrameEnd:
 			b.flush()
 			return
-		case frameBroken:
+		case decode.FrameBroken:
 			b.flush()
 			b.tally.breakOff(f)
 		}
@@ -87,8 +84,8 @@ func (b *bulk) begin() {
 func (b *bulk) add(text []byte) {
 	b.tally.number++
 	b.titles = b.titles[:0]
-	change, f := decodeChange(text, b.bounds, &b.titles)
-	if f.found() {
+	change, f := decode.Change(text, b.bounds, &b.titles)
+	if f.Found() {
 		b.tally.rejectFault(b.tally.number, f)
 		return
 	}
@@ -124,15 +121,15 @@ func (b *bulk) add(text []byte) {
 // first, and so ends the chunk.
 func (b *bulk) readOn() {
 	switch {
-	case b.window.err != nil:
+	case b.window.Err != nil:
 		b.flush()
-		b.tally.readError(b.window.err)
-	case b.window.full():
+		b.tally.readError(b.window.Err)
+	case b.window.Full():
 		b.flush()
-		b.window.slide()
+		b.window.Slide()
 		b.begin()
 	default:
-		b.window.fill()
+		b.window.Fill()
 	}
 }
 

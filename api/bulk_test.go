@@ -9,7 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"headcount/api/internal/decode"
 	"headcount/fsm"
+	"headcount/internal/schema"
 	"headcount/node"
 )
 
@@ -36,7 +38,7 @@ func TestNDJSONCountsEachRecord(t *testing.T) {
 		`{"ID":"u2","segment":"sports","expiredSegment":1700000000}`,
 		`{"ID":"u3","segment":`,
 		`[{"ID":"u3","segment":"sports"}]`,
-		`{"ID":"` + strings.Repeat("x", recordBytesMax) + `","segment":"sports"}`,
+		`{"ID":"` + strings.Repeat("x", schema.BytesMax) + `","segment":"sports"}`,
 		`{"ID":"u3","segment":"sports","expiredSegment":99999999999999}`,
 		`{"ID":"u4","segment":"sports"}`,
 	}, "\n")
@@ -44,7 +46,7 @@ func TestNDJSONCountsEachRecord(t *testing.T) {
 	const want = `{"created":2,"renewed":1,"unchanged":1,"expired":1,"rejected":4,"rejections":[` +
 		`{"record":5,"reason":"segment must be a string in double quotes (at byte 22)"},` +
 		`{"record":6,"reason":"this is not a JSON object: send one in braces (at byte 1)"},` +
-		`{"record":7,"reason":"` + reasonRecordLong + `"},` +
+		`{"record":7,"reason":"` + decode.ReasonRecordLong + `"},` +
 		`{"record":8,"reason":"expiredSegment is too far ahead: give Unix seconds, not milliseconds, within the longest lifetime (400 days unless set otherwise) (at byte 48)"}]}`
 	if got.status != 200 || got.body != want {
 		t.Errorf("%v\nwant %s", got, want)
@@ -134,7 +136,7 @@ func TestBulkIsHandedOverInChunks(t *testing.T) {
 				}
 				sum += size
 			}
-			if least := max(len(body.body)/chunkBytesMax, body.records/chunkRecordsMax); len(chunks) < least || sum != body.records {
+			if least := max(len(body.body)/decode.ChunkBytesMax, body.records/chunkRecordsMax); len(chunks) < least || sum != body.records {
 				t.Errorf("%d records in the chunks %v", body.records, chunks)
 			}
 		})

@@ -4,11 +4,12 @@ import (
 	"fmt"
 	"time"
 
+	"headcount/api/internal/decode"
 	"headcount/fsm"
 )
 
 // postMany writes the records of a bulk body, whose beginning is in x.text.
-func (x *exchange) postMany(newFramer func() framer) {
+func (x *exchange) postMany(newFramer func() decode.Framer) {
 	s := x.server
 	if !s.bulkSlots.take() {
 		x.problem(problemNotApplied, "too many bulk requests are being read at once: repeat it")
@@ -36,7 +37,8 @@ func (x *exchange) postMany(newFramer func() framer) {
 	}
 	x.replyTally(&b.tally)
 	// Only a bulk that did not panic is used again.
-	b.service, b.window.source, b.expiries, b.beforeChunk = nil, nil, nil, nil
+	b.service, b.expiries, b.beforeChunk = nil, nil, nil
+	b.window.Reset(nil, 0)
 	s.bulks.Put(b)
 }
 
@@ -100,7 +102,7 @@ func (t *tally) problem() (problemKind, string) {
 		return kind, fmt.Sprintf("%s; of the %d records before, %s were applied, and it is safe to send them again", detail, t.number, t.counted(t.applied()))
 	default:
 		return problemBadRequest, fmt.Sprintf("record %d: %s; of the %d records before, %s were applied, and it is safe to send them again",
-			t.number+1, t.fault.text(), t.number, t.counted(t.applied()))
+			t.number+1, t.fault.Text(), t.number, t.counted(t.applied()))
 	}
 }
 

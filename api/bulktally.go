@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"headcount/api/internal/decode"
 	"headcount/fsm"
 	"headcount/node"
 )
@@ -37,9 +38,9 @@ type tally struct {
 	memoryFull bool
 
 	// At most one of these stops the reading.
-	odd    error // the service broke its contract
-	fault  fault // the body is broken from here on
-	broken error // the body could not be read
+	odd    error        // the service broke its contract
+	fault  decode.Fault // the body is broken from here on
+	broken error        // the body could not be read
 }
 
 func (t *tally) reset() {
@@ -53,18 +54,18 @@ func (t *tally) reject(record uint64, reason string) {
 	}
 }
 
-func (t *tally) rejectFault(record uint64, f fault) {
+func (t *tally) rejectFault(record uint64, f decode.Fault) {
 	t.rejected++
 	if len(t.rejections) < rejectionsMax {
-		t.rejections = append(t.rejections, rejection{record, f.text()})
+		t.rejections = append(t.rejections, rejection{record, f.Text()})
 	}
 }
 
-func (t *tally) breakOff(f fault)    { t.fault = f }
-func (t *tally) readError(err error) { t.broken = err }
-func (t *tally) incomplete() uint64  { return t.notApplied() + t.unknown() }
-func (t *tally) notApplied() uint64  { return t.counts[fsm.NotApplied] + t.counts[fsm.OutboxFull] }
-func (t *tally) unknown() uint64     { return t.counts[fsm.Unknown] }
+func (t *tally) breakOff(f decode.Fault) { t.fault = f }
+func (t *tally) readError(err error)     { t.broken = err }
+func (t *tally) incomplete() uint64      { return t.notApplied() + t.unknown() }
+func (t *tally) notApplied() uint64      { return t.counts[fsm.NotApplied] + t.counts[fsm.OutboxFull] }
+func (t *tally) unknown() uint64         { return t.counts[fsm.Unknown] }
 func (t *tally) applied() (sum uint64) {
 	for status := fsm.Created; status <= fsm.Erased; status++ {
 		sum += t.counts[status]
@@ -74,7 +75,7 @@ func (t *tally) applied() (sum uint64) {
 
 // stopped reports whether there is no point in reading on.
 func (t *tally) stopped() bool {
-	return t.incomplete() > 0 || t.odd != nil || t.fault.found() || t.broken != nil
+	return t.incomplete() > 0 || t.odd != nil || t.fault.Found() || t.broken != nil
 }
 
 // count adds the statuses of a chunk, whose changes are of the records with these numbers.

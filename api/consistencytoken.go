@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"headcount/api/internal/decode"
 	"headcount/node"
 )
 
@@ -55,11 +56,11 @@ var (
 func parseToken(dst consistencyToken, text []byte) (consistencyToken, error) {
 	dst = dst[:0]
 	for {
-		shard, rest, ok := cutNumber(text, 1<<32-1)
+		shard, rest, ok := decode.CutNumber(text, 1<<32-1)
 		if !ok || len(rest) == 0 || rest[0] != ':' {
 			return nil, errTokenForm
 		}
-		index, rest, ok := cutNumber(rest[1:], 1<<64-1)
+		index, rest, ok := decode.CutNumber(rest[1:], 1<<64-1)
 		if !ok {
 			return nil, errTokenForm
 		}
@@ -78,20 +79,4 @@ func parseToken(dst consistencyToken, text []byte) (consistencyToken, error) {
 		}
 		text = rest[1:]
 	}
-}
-
-// cutNumber cuts a decimal number without leading zeros off the front of text.
-func cutNumber(text []byte, most uint64) (n uint64, rest []byte, ok bool) {
-	i := 0
-	for ; i < len(text) && isDigit(text[i]); i++ {
-		digit := uint64(text[i] - '0')
-		if n > (most-digit)/10 {
-			return 0, nil, false
-		}
-		n = n*10 + digit
-	}
-	if i == 0 || (text[0] == '0' && i > 1) {
-		return 0, nil, false
-	}
-	return n, text[i:], true
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 	"github.com/valyala/fasthttp"
+
+	"headcount/api/internal/decode"
 )
 
 // zstdWindowMax is what RFC 9659 allows for HTTP.
@@ -94,4 +96,28 @@ func readZstd(r io.Reader) (io.ReadCloser, error) {
 		return nil, err
 	}
 	return decoder.IOReadCloser(), nil
+}
+
+// readFields reads a small body by [decode.Object], or refuses the request.
+func (x *exchange) readFields(unknown string, fields ...decode.Field) bool {
+	return x.readObject(x.server.options.BodyBytesMax, unknown, fields...)
+}
+
+func (x *exchange) readObject(limit int, unknown string, fields ...decode.Field) bool {
+	if !x.openBody(limit) {
+		return false
+	}
+	var err error
+	if x.body.read < x.body.declared || x.body.declared < 0 {
+		x.text, err = x.body.readAll(x.text)
+	}
+	if err != nil {
+		x.problem(bodyProblem(err))
+		return false
+	}
+	f := decode.Object(x.text, unknown, fields...)
+	if f.Found() {
+		x.problem(problemBadRequest, f.Text())
+	}
+	return !f.Found()
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"headcount/api/fastpath"
+	"headcount/api/internal/decode"
 	"headcount/fsm"
 	"headcount/node"
 )
@@ -25,7 +26,7 @@ var ErrServerClosed = fastpath.ErrServerClosed
 // Deprecated: A service should take any number of records.
 const (
 	ChunkRecordsMax = chunkRecordsMax
-	ChunkBytesMax   = chunkBytesMax
+	ChunkBytesMax   = decode.ChunkBytesMax
 )
 
 // Write is one requested change.

@@ -8,7 +8,9 @@ import (
 
 	"headcount/access"
 	"headcount/api/fastpath"
+	"headcount/api/internal/decode"
 	"headcount/internal/failpoint"
+	"headcount/internal/schema"
 	"headcount/node"
 )
 
@@ -147,11 +149,11 @@ func (s *Server) release(x *exchange) {
 // name unescapes and checks a name of the path. The result lives as long as x.
 func (x *exchange) name(param int, what string) ([]byte, bool) {
 	start := len(x.names)
-	names, ok := unescapePath(x.names, x.params[param])
+	names, ok := decode.UnescapePath(x.names, x.params[param])
 	x.names = names
-	reason := reasonNamePercent
+	reason := decode.ReasonPercent
 	if ok {
-		reason = checkName(names[start:])
+		reason = schema.CheckName(names[start:])
 	}
 	if reason != "" {
 		x.problem(problemBadRequest, "the "+what+" in the path "+reason)

@@ -18,9 +18,7 @@ const (
 
 // getSegments answers with a page of the list of segments, or with all of it as CSV.
 func (x *exchange) getSegments() {
-	service, ok := x.server.service.(lister)
-	if !ok {
-		x.problem(problemNotFound, reasonNotOffered)
+	if !x.offered(x.server.lister) {
 		return
 	}
 	q, reason := x.asked.listing(x.who.Prefix)
@@ -30,7 +28,7 @@ func (x *exchange) getSegments() {
 	}
 	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())
 	defer stop()
-	page, err := service.ListSegments(ctx, x.read, q)
+	page, err := x.server.lister.ListSegments(ctx, x.read, q)
 	switch {
 	case err != nil:
 		x.failure(err, problemInternal)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"headcount/internal/listing"
+	"headcount/internal/schema"
 	"headcount/node"
 )
 
@@ -124,7 +125,7 @@ func FuzzTitleCell(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, title string) {
-		if checkName([]byte(title)) != "" {
+		if schema.CheckName([]byte(title)) != "" {
 			return
 		}
 		for _, separator := range ",;" {

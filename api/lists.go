@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 
+	"headcount/api/internal/decode"
 	"headcount/fsm"
 	"headcount/internal/schema"
 )
@@ -21,14 +22,12 @@ func (x *exchange) deleteSegment() {
 
 // postReplace has another segment take the place of this one.
 func (x *exchange) postReplace() {
+	var other string
 	title, ok := x.title(0)
-	if !ok || !x.openBody(x.server.options.BodyBytesMax) || !x.readText() {
+	if !ok || !x.readFields("there is an unknown key: give with, written exactly so", decode.Name("with", &other)) {
 		return
 	}
-	given, f := decodeNames(x.text, "with")
-	switch with := given[0]; {
-	case f.found():
-		x.problem(problemBadRequest, f.text())
+	switch with := []byte(other); {
 	case schema.CheckUse(title, false) != "":
 		x.problem(problemBadRequest, "the segment in the path "+schema.ReasonNameDots)
 	case bytes.Equal(with, title):

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"headcount/api/fastpath"
+	"headcount/api/internal/decode"
 	"headcount/fsm"
 )
 
@@ -19,9 +20,6 @@ const (
 // The reasons for which such a lookup is refused.
 const (
 	reasonLookupKey   = "there is an unknown key: give IDs, written exactly so"
-	reasonIDsArray    = `must be an array, such as ["u1","u2"]`
-	reasonIDsComma    = "a comma or a closing bracket must follow the ID"
-	reasonIDsMany     = "names more than 1000 users: ask for 1000 at most"
 	reasonLookupLarge = "these users are in so many segments that the reply would be larger than 16 MiB: ask for fewer at once"
 )
 
@@ -76,16 +74,8 @@ func (x *exchange) memberships(id []byte) ([]fsm.Membership, bool) {
 
 // postLookup answers with the memberships of many users, in the order of their IDs in the body.
 func (x *exchange) postLookup() {
-	service, ok := x.audiences()
-	if !ok || !x.readQuestion() {
-		return
-	}
-	ids, f := decodeIDs(x.text)
-	if f.found() {
-		x.problem(problemBadRequest, f.text())
-		return
-	}
-	if !x.checkAge(ids...) {
+	var ids [][]byte
+	if !x.offered(x.server.audiences) || !x.readQuestion(reasonLookupKey, decode.IDs("IDs", &ids, lookupUsersMax)) || !x.checkAge(ids...) {
 		return
 	}
 	if x.lookingUp = x.server.lookupSlots.take(); !x.lookingUp {
@@ -94,7 +84,7 @@ func (x *exchange) postLookup() {
 	}
 	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())
 	defer stop()
-	users, err := service.Users(ctx, x.read, ids, x.who.Prefix)
+	users, err := x.server.audiences.Users(ctx, x.read, ids, x.who.Prefix)
 	if err != nil {
 		x.failure(err, problemInternal)
 		return
@@ -129,28 +119,6 @@ type largeReply struct {
 func (r largeReply) Close() error {
 	r.slots.release()
 	return nil
-}
-
-// decodeIDs reads the body of a lookup. The IDs alias data.
-func decodeIDs(data []byte) (ids [][]byte, _ fault) {
-	s := scanner{data: data}
-	s.only("IDs", reasonLookupKey, func() {
-		if !s.take('[') {
-			s.fail("IDs", reasonIDsArray)
-		}
-		s.space()
-		for more := !s.take(']'); more && !s.failed(); {
-			if s.space(); len(ids) == lookupUsersMax {
-				s.fail("IDs", reasonIDsMany)
-			}
-			ids = append(ids, s.name("an ID"))
-			s.space()
-			if more = s.take(','); !more && !s.take(']') {
-				s.fail("", reasonIDsComma)
-			}
-		}
-	})
-	return ids, s.fault
 }
 
 // appendUser appends a user with the memberships of the segments that have a prefix.

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
+
+	"headcount/internal/schema"
 )
 
 func TestLookups(t *testing.T) {
@@ -35,7 +37,7 @@ func TestLookups(t *testing.T) {
 }
 
 func TestTheLongestLookupFits(t *testing.T) {
-	id := strings.Repeat("<", nameBytesMax) // encoding/json writes six bytes for each
+	id := strings.Repeat("<", schema.NameBytesMax) // encoding/json writes six bytes for each
 	body := jsonText(t, map[string]any{"IDs": slices.Repeat([]string{id}, lookupUsersMax)})
 	var got struct{ Users []struct{ ID string } }
 	serve(t, newTown(), Options{}).do(t, "POST", "/users/lookup", body).decode(t, &got)
@@ -64,7 +66,7 @@ func TestTheReplyToALookupIsBounded(t *testing.T) {
 }
 
 func TestLookupsAreBoundedUntilTheirRepliesAreSent(t *testing.T) {
-	town := newTown().members(60, map[string]string{strings.Repeat("a", nameBytesMax): "u1"})
+	town := newTown().members(60, map[string]string{strings.Repeat("a", schema.NameBytesMax): "u1"})
 	body := jsonText(t, map[string]any{"IDs": slices.Repeat([]string{"u1"}, lookupUsersMax)})
 	synctest.Test(t, func(t *testing.T) {
 		server := New(town, town, Options{}.withDefaults())
@@ -109,22 +111,4 @@ func TestALookupIsAsOldAsItsOldestUser(t *testing.T) {
 			t.Errorf("%s: %v, want the age %q", body, &ctx.Response, want)
 		}
 	}
-}
-
-// The IDs of a body that is accepted are those that encoding/json reads.
-func FuzzLookup(f *testing.F) {
-	for _, seed := range []string{`{"IDs":[]}`, `{"IDs":["u1","\u00e9\"" ]}`, `{"IDs":["u1",]}`, `{"IDs":[`, `{"IDs":[],"IDs":[]}`, `{"IDs":null}`} {
-		f.Add(seed)
-	}
-	f.Fuzz(func(t *testing.T, body string) {
-		ids, fault := decodeIDs([]byte(body))
-		if fault.found() {
-			return
-		}
-		var want struct{ IDs []string }
-		err := json.Unmarshal([]byte(body), &want)
-		if err != nil || !slices.EqualFunc(ids, want.IDs, func(got []byte, want string) bool { return string(got) == want && checkName(got) == "" }) {
-			t.Fatalf("%q is read as %q, want %q, %v", body, ids, want.IDs, err)
-		}
-	})
 }

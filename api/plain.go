@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headcount/api/fastpath"
+	"headcount/api/internal/decode"
 	"headcount/fsm"
 	"headcount/node"
 )
@@ -52,9 +53,9 @@ func (x *plainExchange) Accept(r fastpath.Request) bool {
 	if r.Body[0] != '{' || bytes.IndexByte(r.Body, '\\') >= 0 {
 		return false
 	}
-	var f fault
-	x.put, f = decodeChange(r.Body, x.server.expiries(), nil)
-	return !f.found() && x.put.Segment != nil && who.Roles&x.route.role != 0 && who.Covers(x.put.Segment)
+	var f decode.Fault
+	x.put, f = decode.Change(r.Body, x.server.expiries(), nil)
+	return !f.Found() && x.put.Segment != nil && who.Roles&x.route.role != 0 && who.Covers(x.put.Segment)
 }
 
 // Serve implements [fastpath.Handler].

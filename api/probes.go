@@ -28,7 +28,7 @@ func (x *exchange) getReadiness() { x.replyReadiness(x.server.reporter.Ready()) 
 // getStrength says whether every shard is at full strength, so that a node may be stopped, and if not, why.
 func (x *exchange) getStrength() {
 	readiness := x.server.reporter.Ready()
-	if s, ok := x.server.service.(sharded); ok && readiness.Ready {
+	if s := x.server.sharded; s != nil && readiness.Ready {
 		readiness.Reasons = s.Weaknesses()
 		readiness.Ready = len(readiness.Reasons) == 0
 	}

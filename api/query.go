@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"strconv"
 	"strings"
+
+	"headcount/api/internal/decode"
 )
 
 // queryParams is the set of query parameters that a route knows.
@@ -134,7 +136,7 @@ func (x *exchange) parseParam(key string, value []byte) (param queryParams, reas
 		}
 		return queryConsistency, reason
 	case "limit":
-		n, rest, ok := cutNumber(unescaped(value), limitMax)
+		n, rest, ok := decode.CutNumber(unescaped(value), limitMax)
 		if !ok || len(rest) > 0 || n == 0 {
 			reason = "limit must be a whole number from 1 to 1000000"
 		}
@@ -189,7 +191,7 @@ func unescaped(value []byte) []byte {
 	if bytes.IndexByte(value, '%') < 0 {
 		return value
 	}
-	if text, ok := unescapePath(nil, value); ok {
+	if text, ok := decode.UnescapePath(nil, value); ok {
 		return text
 	}
 	return value

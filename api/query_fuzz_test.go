@@ -13,6 +13,7 @@ import (
 	"headcount/internal/corpus"
 	"headcount/internal/instant"
 	"headcount/internal/listing"
+	"headcount/internal/schema"
 )
 
 // An instant that is read is the one that the text names, and is read again from
@@ -109,7 +110,7 @@ func checkAsked(t *testing.T, route *route, x *exchange) {
 		}
 	}
 	for i, title := range a.titles {
-		if checkName(title) != "" || slices.ContainsFunc(a.titles[:i], func(other []byte) bool { return bytes.Equal(title, other) }) {
+		if schema.CheckName(title) != "" || slices.ContainsFunc(a.titles[:i], func(other []byte) bool { return bytes.Equal(title, other) }) {
 			t.Fatalf("%q", a.titles)
 		}
 	}
@@ -129,7 +130,7 @@ func FuzzTitles(f *testing.F) {
 		}
 		var escaped []string
 		for _, title := range titles {
-			if checkName([]byte(title)) != "" {
+			if schema.CheckName([]byte(title)) != "" {
 				t.Skip()
 			}
 			escaped = append(escaped, url.QueryEscape(title))

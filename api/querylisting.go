@@ -3,6 +3,7 @@ package api
 import (
 	"strconv"
 
+	"headcount/api/internal/decode"
 	"headcount/internal/listing"
 )
 
@@ -37,7 +38,7 @@ func (a *askedListing) parseParam(key string, value []byte) (param queryParams, 
 		}
 		return queryOrder, reason
 	case "offset":
-		n, rest, ok := cutNumber([]byte(text), listingAll)
+		n, rest, ok := decode.CutNumber([]byte(text), listingAll)
 		if a.offset = int(n); !ok || len(rest) > 0 {
 			reason = "offset must be a whole number from 0 to 100000000"
 		}

@@ -1,13 +1,18 @@
 package api
 
-import "net/url"
+import (
+	"net/url"
+
+	"headcount/api/internal/decode"
+	"headcount/internal/schema"
+)
 
 // queryText reads the value of a parameter that is free text. A plus sign is a space, as forms and most libraries
 // write it.
 func queryText(name string, raw []byte) (text, reason string) {
 	text, err := url.QueryUnescape(string(raw))
 	if err != nil {
-		return "", name + " " + reasonNamePercent
+		return "", name + " " + decode.ReasonPercent
 	}
 	return text, ""
 }
@@ -17,7 +22,7 @@ func queryBound(name string, raw []byte) (text, reason string) {
 	if text, reason = queryText(name, raw); text == "" {
 		return "", reason
 	}
-	if reason = checkName([]byte(text)); reason != "" {
+	if reason = schema.CheckName([]byte(text)); reason != "" {
 		return "", name + " " + reason
 	}
 	return text, ""

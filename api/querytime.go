@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"headcount/api/internal/decode"
 	"headcount/internal/instant"
 )
 
@@ -26,7 +27,7 @@ func queryInstant(name string, raw []byte, r rounding) (seconds int64, reason st
 	text := unescaped(plusAsMeant(raw))
 	at, err := instant.Parser{}.Parse(string(text))
 	if errors.Is(err, instant.ErrLength) { // as the bound of a range, 1970 does no harm
-		if n, rest, ok := cutNumber(text, instant.Earliest); ok && len(rest) == 0 {
+		if n, rest, ok := decode.CutNumber(text, instant.Earliest); ok && len(rest) == 0 {
 			return int64(n), ""
 		}
 	}
@@ -45,7 +46,7 @@ func queryInstant(name string, raw []byte, r rounding) (seconds int64, reason st
 func plusAsMeant(raw []byte) []byte {
 	text := bytes.Clone(raw)
 	for i, b := range text {
-		if b == '+' && (i == len(time.DateOnly) || i+1 == len(text) || !isDigit(text[i+1])) {
+		if b == '+' && (i == len(time.DateOnly) || i+1 == len(text) || text[i+1] < '0' || text[i+1] > '9') {
 			text[i] = ' '
 		}
 	}

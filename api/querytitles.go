@@ -5,6 +5,9 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"headcount/api/internal/decode"
+	"headcount/internal/schema"
 )
 
 // overlapTitlesMax bounds the segments of one overlap.
@@ -39,8 +42,8 @@ func (x *exchange) decodeTitles() (reason string) {
 	for i, raw := range a.titles {
 		text, err := url.QueryUnescape(string(raw)) // a plus sign is a space, as forms and most libraries write it
 		title := []byte(text)
-		if reason = checkName(title); err != nil {
-			reason = reasonNamePercent
+		if reason = schema.CheckName(title); err != nil {
+			reason = decode.ReasonPercent
 		}
 		switch {
 		case reason != "":

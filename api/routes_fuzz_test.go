@@ -4,21 +4,9 @@ import (
 	"net/url"
 	"testing"
 
+	"headcount/api/internal/decode"
 	"headcount/internal/corpus"
 )
-
-func FuzzUnescapePath(f *testing.F) {
-	for _, seed := range []string{"", "u1", "a%2Fb", "%", "%4", "%zz", "100%25", "a+b", "%c3%A9", "%00", "é"} {
-		f.Add(seed)
-	}
-	f.Fuzz(func(t *testing.T, raw string) {
-		want, err := url.PathUnescape(raw)
-		got, ok := unescapePath([]byte("kept"), []byte(raw))
-		if ok != (err == nil) || (ok && string(got) != "kept"+want) {
-			t.Fatalf("%q: %q, %v, want %q, %v", raw, got, ok, want, err)
-		}
-	})
-}
 
 // Any two names, escaped as a client does it, reach the route as they were.
 func FuzzNamesInPaths(f *testing.F) {
@@ -37,7 +25,7 @@ func FuzzNamesInPaths(f *testing.F) {
 				t.Fatalf("%s: %+v", uri, got)
 			}
 			for i, want := range []string{id, title} {
-				if name, ok := unescapePath(nil, got.params[i]); !ok || string(name) != want {
+				if name, ok := decode.UnescapePath(nil, got.params[i]); !ok || string(name) != want {
 					t.Fatalf("%s: name %d is %q, want %q", uri, i, name, want)
 				}
 			}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"headcount/api/internal/decode"
 	"headcount/internal/schema"
 )
 
@@ -71,15 +72,15 @@ func TestTheLongestListFitsEveryKindOfBody(t *testing.T) {
 func TestTheBoundOfARecord(t *testing.T) {
 	for excess := range 2 {
 		const begin = `{"ID":"u1","segments":["a"]`
-		record := begin + strings.Repeat(" ", recordBytesMax+excess-len(begin)-1) + "}"
-		for body, newFramer := range map[string]func() framer{
-			record:                   func() framer { return &whole{} },
-			"\n\n" + record + "\n\n": func() framer { return &lines{} },
-			" [ " + record + " ] ":   func() framer { return &array{} },
+		record := begin + strings.Repeat(" ", schema.BytesMax+excess-len(begin)-1) + "}"
+		for body, newFramer := range map[string]func() decode.Framer{
+			record:                   func() decode.Framer { return &decode.Whole{} },
+			"\n\n" + record + "\n\n": func() decode.Framer { return &decode.Lines{} },
+			" [ " + record + " ] ":   func() decode.Framer { return &decode.Array{} },
 		} {
 			for _, piece := range []int{1, 4093, len(body)} {
 				town, got := readBulk([]byte(body), piece, piece == 1, newFramer())
-				if len(town.snapshot()) != 1-excess || strings.Contains(account(town, got), reasonRecordLong) != (excess == 1) {
+				if len(town.snapshot()) != 1-excess || strings.Contains(account(town, got), decode.ReasonRecordLong) != (excess == 1) {
 					t.Errorf("%T, %d bytes too many, in pieces of %d: %s", newFramer(), excess, piece, account(town, got))
 				}
 			}

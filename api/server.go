@@ -16,6 +16,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"headcount/api/fastpath"
+	"headcount/api/internal/decode"
 	"headcount/internal/schema"
 )
 
@@ -56,7 +57,8 @@ const bulkWaitMax = 5 * time.Second
 
 // Server serves the API.
 type Server struct {
-	service  Service
+	service Service
+	extras
 	reporter Reporter
 	options  Options
 	logger   *slog.Logger
@@ -81,12 +83,12 @@ type Server struct {
 
 // New returns a server that does nothing until [Server.Serve] is called.
 func New(service Service, reporter Reporter, options Options) *Server {
-	s := &Server{service: service, reporter: reporter, options: options, routes: newRouteTable()}
+	s := &Server{service: service, extras: extrasOf(service), reporter: reporter, options: options, routes: newRouteTable()}
 	s.logger = s.options.Logger
 	s.SetPolicy(Policy{})
 	s.exchanges.New = func() any { return &exchange{server: s} }
 	s.bulks.New = func() any { return new(bulk) }
-	s.bulkSlots, s.heldSlots = options.slots(bulkRequestsMax, windowBytesMax+chunkBytesMax), options.slots(heldBodiesMax, 3*options.BulkBodyBytesMax)
+	s.bulkSlots, s.heldSlots = options.slots(bulkRequestsMax, decode.WindowBytesMax+decode.ChunkBytesMax), options.slots(heldBodiesMax, 3*options.BulkBodyBytesMax)
 	s.questionSlots = options.slots(questionsMax, 2*questionBytesMax)
 	s.lookupSlots = options.slots(lookupsMax, 2*lookupReplyBytesMax)
 	s.http = &fasthttp.Server{
@@ -134,10 +136,8 @@ func (o Options) slots(most, bytes int) slots {
 // expiries returns the bounds of an expiry now.
 func (s *Server) expiries() schema.Bounds {
 	bounds := schema.BoundsAt(s.options.Now(), s.options.DefaultLifetime, s.options.LifetimeMax)
-	if s.options.ExpiryStep > 0 {
-		if service, ok := s.service.(rounder); ok {
-			bounds.Step = schema.Step{Seconds: int64(s.options.ExpiryStep / time.Second), BucketSeconds: service.BucketSeconds()}
-		}
+	if s.options.ExpiryStep > 0 && s.rounder != nil {
+		bounds.Step = schema.Step{Seconds: int64(s.options.ExpiryStep / time.Second), BucketSeconds: s.rounder.BucketSeconds()}
 	}
 	return bounds
 }

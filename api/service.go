@@ -45,45 +45,48 @@ type Service interface {
 	Backup(r node.Read) (io.ReadCloser, error)
 }
 
-// sharded is a [Service] whose parts may fail one by one. Any other is as old, and as ready, as its whole.
-type sharded interface {
-	Service
-	UserAge(id []byte) time.Duration
-	Weaknesses() []string
-}
-
-// audiences is a [Service] that counts audiences and looks up many users at once.
-type audiences interface {
-	Audience(ctx context.Context, r node.Read, e audience.Expr, at int64, rank bool) (node.Audience, error)
-	Users(ctx context.Context, r node.Read, ids [][]byte, prefix string) ([][]fsm.Membership, error)
-}
-
-// lister is a [Service] that searches, sorts and pages its segments.
-type lister interface {
-	ListSegments(ctx context.Context, r node.Read, q listing.Query) (listing.Page, error)
-}
-
-// rounder is a [Service] that takes [fsm.OpPutRounded]. Any other gets exact expiries.
-type rounder interface {
-	BucketSeconds() int64
-}
-
-const reasonNotOffered = "the service behind this server does not offer the path: ask a Headcount node"
-
-var (
-	_ lister    = (*node.Node)(nil)
-	_ rounder   = (*node.Node)(nil)
-	_ sharded   = (*node.Node)(nil)
-	_ audiences = (*node.Node)(nil)
-)
-
-// audiences returns the service, or refuses the request if it lacks those methods.
-func (x *exchange) audiences() (audiences, bool) {
-	service, ok := x.server.service.(audiences)
-	if !ok {
-		x.problem(problemNotFound, reasonNotOffered)
+// extras are the methods that a [*node.Node] has gained since [Service] was released. Each group is nil if the
+// service lacks it.
+type extras struct {
+	// Its parts may fail one by one. Any other service is as old, and as ready, as its whole.
+	sharded interface {
+		UserAge(id []byte) time.Duration
+		Weaknesses() []string
 	}
-	return service, ok
+	audiences interface {
+		Audience(ctx context.Context, r node.Read, e audience.Expr, at int64, rank bool) (node.Audience, error)
+		Users(ctx context.Context, r node.Read, ids [][]byte, prefix string) ([][]fsm.Membership, error)
+	}
+	lister interface {
+		ListSegments(ctx context.Context, r node.Read, q listing.Query) (listing.Page, error)
+	}
+	resyncing interface {
+		Resync(force bool) (io.ReadCloser, error)
+	}
+	dismissing interface{ Dismiss(code, node string) error }
+	// It takes [fsm.OpPutRounded]. Any other service gets exact expiries.
+	rounder interface{ BucketSeconds() int64 }
+}
+
+// extrasOf finds out what a service offers.
+func extrasOf(service Service) (e extras) {
+	offer(service, &e.sharded)
+	offer(service, &e.audiences)
+	offer(service, &e.lister)
+	offer(service, &e.resyncing)
+	offer(service, &e.dismissing)
+	offer(service, &e.rounder)
+	return e
+}
+
+func offer[T any](service Service, methods *T) { *methods, _ = service.(T) }
+
+// offered refuses the request if the service lacks a group of its extras.
+func (x *exchange) offered(methods any) bool {
+	if methods == nil {
+		x.problem(problemNotFound, "the service behind this server does not offer the path: ask a Headcount node")
+	}
+	return methods != nil
 }
 
 // Reporter tells operators how the node and its copying to PostgreSQL fare.

@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"headcount/api/internal/decode"
 	"headcount/fsm"
 	"headcount/internal/instant"
 )
@@ -49,9 +50,9 @@ func (x *exchange) postUsers() {
 	case err != nil:
 		x.problem(bodyProblem(err))
 	case first == '[':
-		x.postMany(func() framer { return &array{} })
+		x.postMany(func() decode.Framer { return &decode.Array{} })
 	case isNDJSON(x.ctx.Request.Header.ContentType()):
-		x.postMany(func() framer { return &lines{} })
+		x.postMany(func() decode.Framer { return &decode.Lines{} })
 	default:
 		x.postOne()
 	}
@@ -92,36 +93,21 @@ func (x *exchange) postOne() {
 	case err != nil && err != io.EOF:
 		x.problem(bodyProblem(err))
 		return
-	case beginsList(x.text[:min(len(x.text), limit)]):
-		x.postMany(func() framer { return &whole{} })
+	case decode.BeginsList(x.text[:min(len(x.text), limit)]):
+		x.postMany(func() decode.Framer { return &decode.Whole{} })
 		return
 	case len(x.text) > limit:
 		x.problem(bodyProblem(bodyTooLarge(limit)))
 		return
 	}
-	change, f := decodeChange(x.text, x.server.expiries(), nil)
-	if f.found() {
-		x.problem(problemBadRequest, f.text())
+	change, f := decode.Change(x.text, x.server.expiries(), nil)
+	if f.Found() {
+		x.problem(problemBadRequest, f.Text())
 		return
 	}
 	if x.covers(change.Segment) {
 		x.write(change)
 	}
-}
-
-// readText brings the rest of the body into x.text, or refuses the request.
-func (x *exchange) readText() bool {
-	var err error
-	if x.body.tooLarge() || x.body.read > x.body.limit {
-		err = bodyTooLarge(x.body.limit)
-	} else if x.body.read < x.body.declared || x.body.declared < 0 {
-		x.text, err = x.body.readAll(x.text)
-	}
-	if err != nil {
-		x.problem(bodyProblem(err))
-		return false
-	}
-	return true
 }
 
 // write has the service do the write, and answers.

@@ -1,4 +1,4 @@
-package api
+package decode
 
 import (
 	"bytes"
@@ -24,9 +24,6 @@ var malformed = []string{
 // Whatever is accepted, encoding/json accepts with equal values. Whatever only it
 // accepts is refused for what it means.
 func FuzzRecord(f *testing.F) {
-	for _, bad := range readBadRequests(f) {
-		f.Add([]byte(expand(bad.Body)))
-	}
 	for _, good := range []string{
 		`{"ID":"u1","segment":"s"}`,
 		` { "expiredSegment" : 1999999999 , "segment" : "\u00e9\ud83d\ude00" , "ID" : "a\/b\"" } `,
@@ -50,15 +47,15 @@ func FuzzRecord(f *testing.F) {
 		err := cmp.Or(json.Unmarshal(data, new(json.RawMessage)), decoder.Decode(&want))
 		var titles [][]byte
 		text := slices.Clone(data)
-		listed := beginsList(text)
+		listed := BeginsList(text)
 		got, fault := decodeRecord(text, &titles)
-		if !fault.found() && listed != got.listed {
-			t.Fatalf("%q: beginsList is %v for %+v", data, listed, got)
+		if !fault.Found() && listed != got.listed {
+			t.Fatalf("%q: BeginsList is %v for %+v", data, listed, got)
 		}
 		switch {
-		case !fault.found() && err != nil:
+		case !fault.Found() && err != nil:
 			t.Fatalf("%q is accepted as %+v, but encoding/json says: %v", data, got, err)
-		case !fault.found():
+		case !fault.Found():
 			number, isNumber := want[schema.KeyExpiry].(json.Number)
 			expiry, _ := number.Float64()
 			if string(got.id) != want[schema.KeyID] || !sameSegments(got, titles, want) || got.remove != (want[schema.KeyRemove] == true) ||
@@ -66,9 +63,9 @@ func FuzzRecord(f *testing.F) {
 				t.Fatalf("%q: %+v, want %v", data, got, want)
 			}
 		case err == nil && slices.Contains(malformed, fault.reason):
-			t.Fatalf("%q is refused: %s", data, fault.text())
+			t.Fatalf("%q is refused: %s", data, fault.Text())
 		}
-		if fault.found() && (fault.at < 0 || fault.at > len(data)) {
+		if fault.Found() && (fault.at < 0 || fault.at > len(data)) {
 			t.Fatalf("%q: fault at byte %d", data, fault.at)
 		}
 	})
@@ -88,23 +85,24 @@ func FuzzName(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, name []byte) {
 		want := len(name) >= 1 && len(name) <= 128 && utf8.Valid(name) && !bytes.ContainsFunc(name, unicode.IsControl)
-		if got := checkName(name); (got == "") != want {
+		if got := schema.CheckName(name); (got == "") != want {
 			t.Fatalf("%q: %q, want accepted: %v", name, got, want)
 		}
 	})
 }
 
-// A reply holds names as encoding/json would read them back.
-func FuzzQuote(f *testing.F) {
-	f.Add("a\"b\\c\n\x00\xff\u2028é")
-	f.Fuzz(func(t *testing.T, text string) {
-		var back string
-		quoted := appendText([]byte("x"), text)[1:]
-		if err := json.Unmarshal(quoted, &back); err != nil {
-			t.Fatalf("%q: %s: %v", text, quoted, err)
-		}
-		if utf8.ValidString(text) && back != text {
-			t.Fatalf("%q came back as %q", text, back)
-		}
-	})
+func BenchmarkDecodeRecord(b *testing.B) {
+	for name, text := range map[string]string{"plain": `{"ID":"fsas42aa3af","segment":"1aa1x","expiredSegment":1760086400}`, "escaped": `{"ID":"fsas\u00e942aa3af","segment":"1\/aa1x"}`} {
+		b.Run(name, func(b *testing.B) {
+			data := make([]byte, len(text))
+			b.SetBytes(int64(len(text)))
+			b.ReportAllocs()
+			for b.Loop() {
+				copy(data, text)
+				if _, f := decodeRecord(data, nil); f.Found() {
+					b.Fatal(f.Text())
+				}
+			}
+		})
+	}
 }

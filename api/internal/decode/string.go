@@ -1,4 +1,4 @@
-package api
+package decode
 
 import (
 	"unicode/utf16"

@@ -1,4 +1,4 @@
-package api
+package decode
 
 import (
 	"bytes"
@@ -8,18 +8,19 @@ import (
 	"headcount/internal/schema"
 )
 
-// fault says what is wrong with a JSON text, and where. The zero fault is none. It
+// Fault says what is wrong with a JSON text, and where. The zero fault is none. It
 // is a value, so that refusing a record costs no memory.
-type fault struct {
+type Fault struct {
 	field  string // the key it is about; "" for the text as a whole
 	reason string // what to change; "" for no fault
 	at     int    // offset in bytes
 }
 
-func (f fault) found() bool { return f.reason != "" }
+// Found reports whether there is a fault.
+func (f Fault) Found() bool { return f.reason != "" }
 
-// text gives the fault in words; bytes are counted from 1.
-func (f fault) text() string {
+// Text gives the fault in words; bytes are counted from 1.
+func (f Fault) Text() string {
 	text := make([]byte, 0, 128)
 	if f.field != "" {
 		text = append(text, f.field...)
@@ -68,18 +69,18 @@ var byteOrderMark = []byte("\xef\xbb\xbf")
 type scanner struct {
 	data  []byte
 	at    int
-	fault fault
+	fault Fault
 }
 
 func (s *scanner) fail(field, reason string) { s.failAt(s.at, field, reason) }
 
 func (s *scanner) failAt(at int, field, reason string) {
-	if !s.fault.found() {
-		s.fault = fault{field: field, reason: reason, at: at}
+	if !s.fault.Found() {
+		s.fault = Fault{field: field, reason: reason, at: at}
 	}
 }
 
-func (s *scanner) failed() bool { return s.fault.found() }
+func (s *scanner) failed() bool { return s.fault.Found() }
 
 // space skips the whitespace of JSON.
 func (s *scanner) space() {
@@ -157,24 +158,6 @@ func (s *scanner) failObject() {
 	}
 }
 
-// only reads an object that has one key, and calls value with the scanner at its value. unknown is the reason for
-// which any other key is refused.
-func (s *scanner) only(field, unknown string, value func()) {
-	seen := false
-	s.object(func(key []byte) {
-		if string(key) != field {
-			s.fail("", unknown)
-			return
-		}
-		s.once(field, seen)
-		seen = true
-		value()
-	})
-	if !seen {
-		s.fail(field, reasonMissing)
-	}
-}
-
 // once notes that field is being read, and fails if it was before.
 func (s *scanner) once(field string, seen bool) {
 	if seen {
@@ -189,7 +172,7 @@ func (s *scanner) name(field string) []byte {
 	if s.failed() {
 		return nil
 	}
-	if reason := checkName(value); reason != "" {
+	if reason := schema.CheckName(value); reason != "" {
 		s.at = start
 		s.fail(field, reason)
 		return nil

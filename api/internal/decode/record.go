@@ -1,4 +1,7 @@
-package api
+// Package decode reads what clients send: records, the bulk bodies that frame them, the small objects of other
+// requests, and the names and numbers of URLs. A text is understood exactly, or refused with a [Fault] that names
+// the byte. Escapes in JSON are replaced in place, so a text can be read once only, and what is returned aliases it.
+package decode
 
 import (
 	"bytes"
@@ -33,7 +36,7 @@ type record struct {
 // Log shippers add keys of their own. These are ignored if the record is complete without them:
 // otherwise one may be a misspelt expiry, and the membership would get the default. Beside segment,
 // segments is such a key, so a list is read only once the whole object is known.
-func decodeRecord(data []byte, titles *[][]byte) (record, fault) {
+func decodeRecord(data []byte, titles *[][]byte) (record, Fault) {
 	var r record
 	s := scanner{data: data}
 	removeGiven, unknownAt, listAt, secondListAt := false, 0, 0, 0
@@ -122,9 +125,9 @@ func (s *scanner) titles(into *[][]byte) {
 	}
 }
 
-// beginsList reports whether an object has a list of segments, which need not end within text, and no single segment.
+// BeginsList reports whether an object has a list of segments, which need not end within text, and no single segment.
 // It leaves text as it is.
-func beginsList(text []byte) (listed bool) {
+func BeginsList(text []byte) (listed bool) {
 	if bytes.IndexByte(text, '[') < 0 {
 		return false
 	}
@@ -185,41 +188,41 @@ func (s *scanner) lifetime() int64 {
 }
 
 // change returns what a record asks for. That of a list has no segment.
-func (r *record) change(bounds schema.Bounds) (fsm.Record, fault) {
+func (r *record) change(bounds schema.Bounds) (fsm.Record, Fault) {
 	change := fsm.Record{Op: fsm.OpPut, ID: r.id, Segment: r.segment}
 	if reason := schema.CheckUse(r.id, r.remove); reason != "" {
-		return change, fault{schema.KeyID, reason, r.idAt}
+		return change, Fault{schema.KeyID, reason, r.idAt}
 	}
 	if reason := schema.CheckUse(r.segment, r.remove); reason != "" {
-		return change, fault{schema.KeySegment, reason, r.segmentAt}
+		return change, Fault{schema.KeySegment, reason, r.segmentAt}
 	}
 	if r.remove {
 		change.Op = fsm.OpDelete
-		return change, fault{}
+		return change, Fault{}
 	}
 	expiry, key, reason := bounds.Expiry(r.end)
 	if change.Expiry = expiry; reason != "" {
-		return change, fault{key, reason, r.endAt}
+		return change, Fault{key, reason, r.endAt}
 	}
 	if bounds.Step.Seconds > 0 && r.end.Expiry == 0 {
 		if rounded, ok := bounds.Round(r.id, expiry); ok {
 			change.Op, change.Expiry = fsm.OpPutRounded, rounded
 		}
 	}
-	return change, fault{}
+	return change, Fault{}
 }
 
-// decodeChange returns the change that the text of a record asks for. That of a list has no segment: it is for each of
-// the titles, which [decodeRecord] collects.
-func decodeChange(text []byte, bounds schema.Bounds, titles *[][]byte) (fsm.Record, fault) {
+// Change returns the change that the text of a record asks for. That of a list has no segment: it is for each of
+// the titles, which are appended to titles, unless that is nil.
+func Change(text []byte, bounds schema.Bounds, titles *[][]byte) (fsm.Record, Fault) {
 	r, f := decodeRecord(text, titles)
-	if f.found() {
+	if f.Found() {
 		return fsm.Record{}, f
 	}
 	if r.listed && titles != nil {
 		for _, title := range *titles {
 			if reason := schema.CheckUse(title, r.remove); reason != "" {
-				return fsm.Record{}, fault{fieldTitle, reason, r.segmentAt}
+				return fsm.Record{}, Fault{fieldTitle, reason, r.segmentAt}
 			}
 		}
 	}

@@ -1,9 +1,11 @@
-package api
+package decode
 
-// array frames a JSON array: its elements are the records. It checks that each is
+import "headcount/internal/schema"
+
+// Array frames a JSON array: its elements are the records. It checks that each is
 // well-formed JSON, because nothing else tells where it ends; what it holds is for
-// [decodeRecord] to judge.
-type array struct {
+// [Change] to judge.
+type Array struct {
 	place place
 	tried int // bytes in which the next element did not end
 }
@@ -34,7 +36,8 @@ const (
 	reasonDeep       = "the element is nested deeper than 16 levels"
 )
 
-func (a *array) next(w *window) ([]byte, frame, fault) {
+// Next implements [Framer].
+func (a *Array) Next(w *Window) ([]byte, Frame, Fault) {
 	for {
 		for w.start < w.end && isSpace(w.buf[w.start]) {
 			w.start++
@@ -53,22 +56,22 @@ func (a *array) next(w *window) ([]byte, frame, fault) {
 		case a.place == beforeFirst, a.place == beforeElement:
 			return a.element(w)
 		default:
-			return nil, frameBroken, fault{reason: a.unexpected(), at: w.offset()}
+			return nil, FrameBroken, Fault{reason: a.unexpected(), at: w.offset()}
 		}
 		w.start++
 	}
 }
 
 // starved is what there is to find when nothing but whitespace is unread.
-func (a *array) starved(w *window) ([]byte, frame, fault) {
+func (a *Array) starved(w *Window) ([]byte, Frame, Fault) {
 	if w.ended() && a.place != afterArray {
-		return nil, frameBroken, fault{reason: reasonArrayEnds, at: w.offset()}
+		return nil, FrameBroken, Fault{reason: reasonArrayEnds, at: w.offset()}
 	}
-	return nil, w.starved(), fault{}
+	return nil, w.starved(), Fault{}
 }
 
 // unexpected says what is wrong with a byte that fits no rule of its place.
-func (a *array) unexpected() string {
+func (a *Array) unexpected() string {
 	switch a.place {
 	case beforeArray:
 		return reasonArrayOpen
@@ -80,30 +83,30 @@ func (a *array) unexpected() string {
 }
 
 // element finds the end of the element at the front of the window.
-func (a *array) element(w *window) ([]byte, frame, fault) {
+func (a *Array) element(w *Window) ([]byte, Frame, Fault) {
 	// One byte beyond the bound, so that a longer element is known as such.
 	data := w.unread()
-	data = data[:min(len(data), recordBytesMax+1)]
+	data = data[:min(len(data), schema.BytesMax+1)]
 	// Waiting for twice as much keeps the time linear for an element that arrives in many pieces.
-	if len(data) < 2*a.tried && len(data) <= recordBytesMax && w.err == nil {
-		return nil, frameShort, fault{}
+	if len(data) < 2*a.tried && len(data) <= schema.BytesMax && w.Err == nil {
+		return nil, FrameShort, Fault{}
 	}
 	s := scanner{data: data}
 	s.skipValue(arrayDepthMax)
 	cut := s.failed() && s.fault.at == len(data)
 	switch {
-	case cut && len(data) > recordBytesMax, !s.failed() && s.at > recordBytesMax:
-		return nil, frameBroken, fault{reason: reasonRecordLong, at: w.offset()}
+	case cut && len(data) > schema.BytesMax, !s.failed() && s.at > schema.BytesMax:
+		return nil, FrameBroken, Fault{reason: ReasonRecordLong, at: w.offset()}
 	case cut && w.ended():
-		return nil, frameBroken, fault{reason: reasonArrayEnds, at: w.offset() + len(data)}
+		return nil, FrameBroken, Fault{reason: reasonArrayEnds, at: w.offset() + len(data)}
 	case cut:
 		a.tried = len(data)
-		return nil, frameShort, fault{}
+		return nil, FrameShort, Fault{}
 	case s.failed():
 		s.fault.at += w.offset()
-		return nil, frameBroken, s.fault
+		return nil, FrameBroken, s.fault
 	}
 	w.start += s.at
 	a.place, a.tried = afterElement, 0
-	return data[:s.at], frameRecord, fault{}
+	return data[:s.at], FrameRecord, Fault{}
 }

@@ -1,0 +1,92 @@
+package decode
+
+import (
+	"fmt"
+	"slices"
+
+	"headcount/internal/schema"
+)
+
+// Field is one key of a small object, and how its value is read.
+type Field struct {
+	key      string
+	read     func(s *scanner)
+	optional bool
+	usage    string // if not "", the reason for which a wrong value, or none, is refused
+}
+
+// Object reads an object that has each of the fields once. unknown is the reason for which any other key is refused.
+func Object(data []byte, unknown string, fields ...Field) Fault {
+	s, seen := scanner{data: data}, make([]bool, len(fields))
+	s.object(func(key []byte) {
+		i := slices.IndexFunc(fields, func(f Field) bool { return f.key == string(key) })
+		if i < 0 {
+			s.fail("", unknown)
+			return
+		}
+		s.once(fields[i].key, seen[i])
+		seen[i] = true
+		fields[i].read(&s)
+	})
+	for i, f := range fields {
+		switch {
+		case seen[i] || f.optional:
+		case f.usage != "":
+			s.fail("", f.usage)
+		default:
+			s.fail(f.key, reasonMissing)
+		}
+	}
+	return s.fault
+}
+
+// Optional returns a field that may be left out.
+func (f Field) Optional() Field {
+	f.optional = true
+	return f
+}
+
+// Name is a string that follows the rules of a user ID or a segment title.
+func Name(key string, into *string) Field { return Text(key, into, schema.CheckName) }
+
+// Text is a string. check, unless it is nil, returns why the value is refused, or "".
+func Text(key string, into *string, check func(value []byte) (reason string)) Field {
+	return Field{key: key, read: func(s *scanner) {
+		start := s.at
+		value := s.text(key)
+		if check != nil {
+			s.failAt(start, key, check(value)) // no reason is no fault
+		}
+		*into = string(value)
+	}}
+}
+
+// Literal is a number, true or false. take gets it as it is written, and reports whether it is good.
+func Literal(key, usage string, take func(literal string) bool) Field {
+	return Field{key: key, usage: usage, read: func(s *scanner) {
+		start := s.at
+		if s.skipValue(0); !take(string(s.data[start:s.at])) {
+			s.failAt(start, "", usage)
+		}
+	}}
+}
+
+// IDs is an array of at most so many user IDs.
+func IDs(key string, into *[][]byte, most int) Field {
+	return Field{key: key, read: func(s *scanner) {
+		if !s.take('[') {
+			s.fail(key, `must be an array, such as ["u1","u2"]`)
+		}
+		s.space()
+		for more := !s.take(']'); more && !s.failed(); {
+			if s.space(); len(*into) == most {
+				s.fail(key, fmt.Sprintf("names more than %d users: ask for %[1]d at most", most))
+			}
+			*into = append(*into, s.name("an ID"))
+			s.space()
+			if more = s.take(','); !more && !s.take(']') {
+				s.fail("", "a comma or a closing bracket must follow the ID")
+			}
+		}
+	}}
+}
