@@ -9,6 +9,7 @@ import (
 
 	"headcount/api/fastpath"
 	"headcount/api/internal/decode"
+	"headcount/api/internal/encode"
 	"headcount/internal/audience"
 	"headcount/node"
 )
@@ -84,18 +85,9 @@ func (x *exchange) expression() (audience.Expr, bool) {
 
 // replyAudience answers with an audience, and with its ranking unless that is nil.
 func (x *exchange) replyAudience(counted node.Audience, ranking []node.SegmentCount) {
-	reply := append(x.scratch[:0], `{"usersCount":`...)
-	reply = strconv.AppendInt(reply, counted.UsersCount, 10)
-	if ranking != nil {
-		reply = appendSegments(append(reply, `,"segments":`...), ranking)
-	}
-	reply = append(reply, `,"emptySegments":[`...)
-	for i, title := range counted.Empty {
-		if i > 0 {
-			reply = append(reply, ',')
-		}
-		reply = appendText(reply, title)
-	}
-	x.scratch = append(reply, "]}"...)
-	x.replyScratch(200)
+	x.reply(200, encode.JSON(struct {
+		UsersCount int64           `json:"usersCount"`
+		Segments   encode.Segments `json:"segments,omitzero"`
+		Empty      encode.Strings  `json:"emptySegments"`
+	}{counted.UsersCount, ranking, counted.Empty}))
 }

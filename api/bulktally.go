@@ -6,7 +6,9 @@ import (
 	"strconv"
 	"time"
 
+	"headcount/api/internal/consistency"
 	"headcount/api/internal/decode"
+	"headcount/api/internal/encode"
 	"headcount/fsm"
 	"headcount/node"
 )
@@ -30,7 +32,7 @@ type tally struct {
 	rejected   uint64
 	forbidden  bool        // some of them, for their titles
 	rejections []rejection // the first of them, in order of their records
-	token      consistencyToken
+	token      consistency.Token
 
 	// Why records were not applied, or may not have been.
 	reason     string
@@ -83,7 +85,7 @@ func (t *tally) count(changes []fsm.Record, statuses []fsm.Status, numbers []uin
 	full, last := 0, uint64(0)
 	for i, status := range statuses {
 		switch {
-		case isDone(status), status == fsm.NotApplied, status == fsm.OutboxFull:
+		case encode.IsDone(status), status == fsm.NotApplied, status == fsm.OutboxFull:
 			t.counts[status]++
 		case status == fsm.SegmentsFull:
 			if numbers[i] == last {
@@ -129,7 +131,7 @@ func (t *tally) orderRejections() {
 // finish takes what a chunk reached and what went wrong with it.
 func (t *tally) finish(reached []node.ShardIndex, err error) {
 	for _, part := range reached {
-		t.token = t.token.merge(part)
+		t.token = t.token.Merge(part)
 	}
 	if err == nil {
 		return
@@ -171,7 +173,7 @@ func (t *tally) appendCounts(dst []byte) []byte {
 		dst = append(dst, `{"record":`...)
 		dst = strconv.AppendUint(dst, r.record, 10)
 		dst = append(dst, `,"reason":`...)
-		dst = append(appendText(dst, r.reason), '}')
+		dst = append(encode.Text(dst, r.reason), '}')
 	}
 	return append(dst, ']')
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"headcount/api/internal/decode"
+	"headcount/api/internal/encode"
 	"headcount/cluster"
 	"headcount/internal/schema"
 )
@@ -94,7 +95,7 @@ func (x *exchange) replyChanged(status string, err error) {
 		x.failure(err, problemUnknown)
 		return
 	}
-	x.reply(200, statusBody(status))
+	x.reply(200, encode.Status(status))
 }
 
 // checkNodeID has the rule of a node's configuration.

@@ -6,6 +6,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"headcount/api/fastpath"
+	"headcount/api/internal/consistency"
 	"headcount/api/internal/decode"
 	"headcount/fsm"
 	"headcount/node"
@@ -81,13 +82,13 @@ type ShardIndex = node.ShardIndex
 type Version []ShardIndex
 
 // String returns the text of the header Headcount-Version, such as "0:1042,3:77".
-func (v Version) String() string { return string(consistencyToken(v).append(nil)) }
+func (v Version) String() string { return string(consistency.Token(v).Append(nil)) }
 
 // ParseVersion reads what [Version.String] returns.
 //
 // Deprecated: Clients pass the text on as it is, and the server parses it for its service.
 func ParseVersion(text []byte) (Version, error) {
-	token, err := parseToken(nil, text)
+	token, err := consistency.Parse(nil, text)
 	return Version(token), err
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"headcount/access"
 	"headcount/api/fastpath"
+	"headcount/api/internal/consistency"
 	"headcount/api/internal/decode"
 	"headcount/internal/failpoint"
 	"headcount/internal/schema"
@@ -33,7 +34,7 @@ type exchange struct {
 
 	read  node.Read
 	asked asked
-	token consistencyToken // what read.Min aliases
+	token consistency.Token // what read.Min aliases
 
 	text    []byte // the body, unless it is a bulk request
 	names   []byte // unescaped names of the path and the query

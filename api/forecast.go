@@ -2,8 +2,8 @@ package api
 
 import (
 	"fmt"
-	"strconv"
 
+	"headcount/api/internal/encode"
 	"headcount/internal/instant"
 	"headcount/node"
 )
@@ -62,23 +62,17 @@ func (x *exchange) replyPoints(title []byte, points []node.Point, err error) {
 		x.failure(err, problemInternal)
 		return
 	}
-	reply := append(x.scratch[:0], `{"title":`...)
-	reply = appendText(reply, string(title))
-	reply = append(reply, `,"points":[`...)
-	for i, p := range points {
-		if i > 0 {
-			reply = append(reply, ',')
-		}
-		reply = append(reply, `{"at":`...)
-		reply = strconv.AppendInt(reply, p.At, 10)
-		reply = append(reply, `,"usersCount":`...)
-		reply = strconv.AppendInt(reply, p.UsersCount, 10)
-		if p.CountedAt != 0 {
-			reply = append(reply, `,"countedAt":`...)
-			reply = strconv.AppendInt(reply, p.CountedAt, 10)
-		}
-		reply = append(reply, '}')
+	type point struct {
+		At         int64 `json:"at"`
+		UsersCount int64 `json:"usersCount"`
+		CountedAt  int64 `json:"countedAt,omitzero"`
 	}
-	x.scratch = append(reply, "]}"...)
-	x.replyScratch(200)
+	tagged := make([]point, len(points))
+	for i, p := range points {
+		tagged[i] = point(p)
+	}
+	x.reply(200, encode.JSON(struct {
+		Title  encode.String `json:"title"`
+		Points []point       `json:"points"`
+	}{encode.String(title), tagged}))
 }

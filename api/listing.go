@@ -2,9 +2,11 @@ package api
 
 import (
 	"cmp"
-	"strconv"
+
+	"github.com/valyala/fasthttp"
 
 	"headcount/api/fastpath"
+	"headcount/api/internal/encode"
 	"headcount/internal/listing"
 )
 
@@ -33,9 +35,11 @@ func (x *exchange) getSegments() {
 	case err != nil:
 		x.failure(err, problemInternal)
 	case x.asked.csv:
-		x.replyCSV(page)
+		x.reply(fasthttp.StatusOK, encode.CSV(page))
+		x.ctx.SetContentType("text/csv; charset=utf-8")
+		x.ctx.Response.Header.Set(fasthttp.HeaderContentDisposition, `attachment; filename="segments.csv"`)
 	default:
-		x.scratch = appendPage(x.scratch[:0], page, q.Prefix)
+		x.scratch = encode.Page(x.scratch[:0], page, q.Prefix)
 		x.replyScratch(200)
 	}
 }
@@ -57,56 +61,4 @@ func (a *asked) listing(prefix string) (q listing.Query, reason string) {
 		}
 	}
 	return q, ""
-}
-
-func appendPage(dst []byte, page listing.Page, prefix string) []byte {
-	dst = appendNumber(dst, `{"total":`, int64(page.Total))
-	dst = appendNumber(dst, `,"matches":`, int64(page.Matches))
-	if prefix != "" {
-		dst = appendText(append(dst, `,"prefix":`...), prefix)
-	}
-	dst = appendText(append(dst, `,"sort":`...), string(page.Order.Key))
-	if page.Order.Descending {
-		dst = append(dst, `,"order":"desc"`...)
-	} else {
-		dst = append(dst, `,"order":"asc"`...)
-	}
-	if page.Missing != "" {
-		dst = appendText(append(dst, `,"figuresMissing":`...), page.Missing)
-	}
-	if page.Detail != listing.Counts {
-		dst = appendNumbers(dst, `,"ticks":`, page.Ticks)
-		dst = appendNumber(dst, `,"expiringBy":`, page.ExpiringBy)
-	}
-	dst = append(dst, `,"segments":[`...)
-	for i, row := range page.Rows {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
-		dst = appendText(append(dst, `{"title":`...), row.Title)
-		dst = appendNumber(dst, `,"usersCount":`, row.UsersCount)
-		if page.Detail != listing.Counts {
-			if dst = appendNumbers(dst, `,"trend":`, row.Trend); len(page.Ticks) > 0 {
-				dst = appendNumber(dst, `,"change":`, row.Change)
-			}
-			dst = appendNumber(dst, `,"expiring":`, row.Expiring)
-		}
-		dst = append(dst, '}')
-	}
-	return append(dst, "]}"...)
-}
-
-func appendNumber(dst []byte, before string, n int64) []byte {
-	return strconv.AppendInt(append(dst, before...), n, 10)
-}
-
-func appendNumbers(dst []byte, before string, numbers []int64) []byte {
-	dst = append(append(dst, before...), '[')
-	for i, n := range numbers {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
-		dst = strconv.AppendInt(dst, n, 10)
-	}
-	return append(dst, ']')
 }

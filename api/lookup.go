@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"slices"
 	"strconv"
-	"strings"
 
 	"headcount/api/fastpath"
 	"headcount/api/internal/decode"
+	"headcount/api/internal/encode"
 	"headcount/fsm"
 )
 
@@ -30,7 +30,7 @@ func (x *exchange) getUser() {
 		return
 	}
 	if memberships, ok := x.memberships(id); ok {
-		x.scratch = appendUser(x.scratch[:0], id, memberships, x.who.Prefix)
+		x.scratch = encode.User(x.scratch[:0], id, memberships, x.who.Prefix)
 		x.replyScratch(200)
 	}
 }
@@ -49,8 +49,8 @@ func (x *exchange) getMembership() {
 	if !ok {
 		return
 	}
-	reply := appendText(append(x.scratch[:0], `{"ID":`...), string(id))
-	reply = appendText(append(reply, `,"segment":`...), string(title))
+	reply := encode.Text(append(x.scratch[:0], `{"ID":`...), string(id))
+	reply = encode.Text(append(reply, `,"segment":`...), string(title))
 	if i := slices.IndexFunc(memberships, func(m fsm.Membership) bool { return m.Segment == string(title) }); i >= 0 {
 		reply = strconv.AppendInt(append(reply, `,"member":true,"expiredSegment":`...), memberships[i].Expiry, 10)
 	} else {
@@ -94,7 +94,7 @@ func (x *exchange) postLookup() {
 		if i > 0 {
 			reply = append(reply, ',')
 		}
-		if reply = appendUser(reply, ids[i], memberships, x.who.Prefix); len(reply)+len("]}\n") > lookupReplyBytesMax {
+		if reply = encode.User(reply, ids[i], memberships, x.who.Prefix); len(reply)+len("]}\n") > lookupReplyBytesMax {
 			x.problem(problemBadRequest, reasonLookupLarge)
 			return
 		}
@@ -119,23 +119,4 @@ type largeReply struct {
 func (r largeReply) Close() error {
 	r.slots.release()
 	return nil
-}
-
-// appendUser appends a user with the memberships of the segments that have a prefix.
-func appendUser(dst, id []byte, memberships []fsm.Membership, prefix string) []byte {
-	dst = appendText(append(dst, `{"ID":`...), string(id))
-	dst = append(dst, `,"segments":[`...)
-	empty := len(dst)
-	for _, m := range memberships {
-		if !strings.HasPrefix(m.Segment, prefix) {
-			continue
-		}
-		if len(dst) > empty {
-			dst = append(dst, ',')
-		}
-		dst = appendText(append(dst, `{"title":`...), m.Segment)
-		dst = strconv.AppendInt(append(dst, `,"expiredSegment":`...), m.Expiry, 10)
-		dst = append(dst, '}')
-	}
-	return append(dst, "]}"...)
 }

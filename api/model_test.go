@@ -13,6 +13,8 @@ import (
 	"sync"
 	"time"
 
+	"headcount/api/internal/consistency"
+	"headcount/api/internal/encode"
 	"headcount/fsm"
 	"headcount/internal/audience"
 	"headcount/node"
@@ -92,13 +94,13 @@ func (t *town) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]node.Sha
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.mu.chunks = append(t.mu.chunks, len(records))
-	var reached consistencyToken
+	var reached consistency.Token
 	var first error
 	for i, r := range records {
 		status, err := t.apply(r)
 		statuses[i] = status
 		if part := t.shardIndex(r, status, err); part.Index > 0 {
-			reached = reached.merge(part)
+			reached = reached.Merge(part)
 		}
 		first = cmp.Or(first, err)
 	}
@@ -128,7 +130,7 @@ func (t *town) Replace(title, with, _ []byte) ([]node.ShardIndex, error) {
 }
 
 func (t *town) shardIndex(r fsm.Record, status fsm.Status, err error) node.ShardIndex {
-	if err != nil || !isDone(status) {
+	if err != nil || !encode.IsDone(status) {
 		return node.ShardIndex{}
 	}
 	shard := r.ID[len(r.ID)-1] % 2

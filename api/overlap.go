@@ -1,9 +1,8 @@
 package api
 
 import (
-	"strconv"
-
 	"headcount/api/fastpath"
+	"headcount/api/internal/encode"
 )
 
 // getOverlap answers with how many users some segments have in common. It takes a while, so it
@@ -27,11 +26,9 @@ func (x *exchange) getOverlap() {
 		x.failure(err, problemInternal)
 		return
 	}
-	reply := appendSegments(append(x.scratch[:0], `{"segments":`...), overlap.Segments)
-	reply = append(reply, `,"intersection":`...)
-	reply = strconv.AppendInt(reply, overlap.Intersection, 10)
-	reply = append(reply, `,"union":`...)
-	reply = strconv.AppendInt(reply, overlap.Union, 10)
-	x.scratch = append(reply, '}')
-	x.replyScratch(200)
+	x.reply(200, encode.JSON(struct {
+		Segments     encode.Segments `json:"segments"`
+		Intersection int64           `json:"intersection"`
+		Union        int64           `json:"union"`
+	}{overlap.Segments, overlap.Intersection, overlap.Union}))
 }

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"headcount/api/fastpath"
+	"headcount/api/internal/consistency"
 	"headcount/api/internal/decode"
+	"headcount/api/internal/encode"
 	"headcount/fsm"
 	"headcount/node"
 )
@@ -100,11 +102,11 @@ func (x *plainExchange) replyWrite(status fsm.Status, at node.ShardIndex, err er
 	defer x.recover()
 	if at.Index > 0 {
 		x.fields = append(append(x.fields, headerVersion...), ": "...)
-		x.fields = append(appendShardIndex(x.fields, at), "\r\n"...)
+		x.fields = append(consistency.AppendPart(x.fields, at), "\r\n"...)
 	}
-	if err == nil && isDone(status) {
-		reply := &writeReplies[status]
-		x.finish(fastpath.Response{Status: reply.status, ContentType: jsonType, Fields: x.fields, Body: reply.body})
+	if err == nil && encode.IsDone(status) {
+		reply := &encode.WriteReplies[status]
+		x.finish(fastpath.Response{Status: reply.Status, ContentType: jsonType, Fields: x.fields, Body: reply.Body})
 		return
 	}
 	x.replyProblem(x.server.writeProblem(status, err))

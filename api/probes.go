@@ -6,6 +6,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"headcount/api/internal/encode"
 	"headcount/internal/metric"
 )
 
@@ -15,7 +16,7 @@ import (
 var openAPI []byte
 
 var (
-	replyAlive  = statusBody("alive")
+	replyAlive  = encode.Status("alive")
 	metricsType = []byte("text/plain; version=0.0.4; charset=utf-8")
 )
 
@@ -44,32 +45,16 @@ func (x *exchange) replyReadiness(readiness Readiness) {
 			readiness.Reasons = []string{"this node gives its reasons only over TLS: use https://"}
 		}
 	}
-	reply := append(x.scratch[:0], `{"ready":`...)
-	if readiness.Ready {
-		reply = append(reply, "true"...)
-	} else {
-		reply = append(reply, "false"...)
+	status := 200
+	if !readiness.Ready {
+		status = 503
+		x.ctx.Response.Header.Set(fasthttp.HeaderRetryAfter, "1")
 	}
-	reply = appendTexts(append(reply, `,"reasons":`...), readiness.Reasons)
-	reply = appendTexts(append(reply, `,"warnings":`...), readiness.Warnings)
-	x.scratch = append(reply, '}')
-	if readiness.Ready {
-		x.replyScratch(200)
-		return
-	}
-	x.ctx.Response.Header.Set(fasthttp.HeaderRetryAfter, "1")
-	x.replyScratch(503)
-}
-
-func appendTexts(dst []byte, texts []string) []byte {
-	dst = append(dst, '[')
-	for i, text := range texts {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
-		dst = appendText(dst, text)
-	}
-	return append(dst, ']')
+	x.reply(status, encode.JSON(struct {
+		Ready    bool           `json:"ready"`
+		Reasons  encode.Strings `json:"reasons"`
+		Warnings encode.Strings `json:"warnings"`
+	}{readiness.Ready, readiness.Reasons, readiness.Warnings}))
 }
 
 // getMetrics answers with the metrics of the API and of the node.

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
+
+	"headcount/api/internal/encode"
 )
 
 // problemKind is one kind of refusal: a URI that clients may compare, a title, and
@@ -103,7 +105,7 @@ func appendProblem(dst []byte, kind problemKind, detail string, members []byte) 
 	dst = append(dst, `","status":`...)
 	dst = strconv.AppendInt(dst, int64(kind.status), 10)
 	dst = append(dst, `,"detail":`...)
-	dst = appendText(dst, detail)
+	dst = encode.Text(dst, detail)
 	dst = append(dst, members...)
 	return append(dst, "}\n"...)
 }

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"headcount/api/internal/consistency"
 	"headcount/api/internal/decode"
 )
 
@@ -226,7 +227,7 @@ func (x *exchange) parseMinVersion() bool {
 		x.problem(problemBadRequest, headerMinVersion+" is given twice: give it once")
 		return false
 	}
-	token, err := parseToken(x.token, values[0])
+	token, err := consistency.Parse(x.token, values[0])
 	if err != nil {
 		x.problem(problemBadRequest, headerMinVersion+" "+err.Error())
 		return false

@@ -2,9 +2,9 @@ package api
 
 import (
 	"cmp"
-	"strconv"
 	"strings"
 
+	"headcount/api/internal/encode"
 	"headcount/node"
 )
 
@@ -22,7 +22,7 @@ func (x *exchange) getCounts() {
 	}
 	limit := cmp.Or(x.asked.limit, len(counts.Segments))
 	if x.asked.given&queryPage != 0 {
-		x.scratch = appendSegments(x.scratch[:0], page(counts.Segments, x.asked.prefix, x.who.Prefix, x.asked.after, limit))
+		x.scratch = encode.Segments(page(counts.Segments, x.asked.prefix, x.who.Prefix, x.asked.after, limit)).Append(x.scratch[:0])
 		x.replyScratch(200)
 		return
 	}
@@ -45,7 +45,7 @@ func (x *exchange) getCounts() {
 		if len(reply) > 1 {
 			reply = append(reply, ',')
 		}
-		reply = appendSegment(reply, segment)
+		reply = encode.Segment(reply, segment)
 	}
 	x.scratch = append(reply, ']')
 	x.replyScratch(200)
@@ -78,25 +78,6 @@ func (x *exchange) getCount() {
 		x.failure(err, problemInternal)
 		return
 	}
-	x.scratch = appendSegment(x.scratch[:0], node.SegmentCount{Title: string(title), UsersCount: count})
+	x.scratch = encode.Segment(x.scratch[:0], node.SegmentCount{Title: string(title), UsersCount: count})
 	x.replyScratch(200)
-}
-
-func appendSegments(dst []byte, segments []node.SegmentCount) []byte {
-	dst = append(dst, '[')
-	for i, segment := range segments {
-		if i > 0 {
-			dst = append(dst, ',')
-		}
-		dst = appendSegment(dst, segment)
-	}
-	return append(dst, ']')
-}
-
-func appendSegment(dst []byte, s node.SegmentCount) []byte {
-	dst = append(dst, `{"title":`...)
-	dst = appendText(dst, s.Title)
-	dst = append(dst, `,"usersCount":`...)
-	dst = strconv.AppendInt(dst, s.UsersCount, 10)
-	return append(dst, '}')
 }

@@ -5,40 +5,15 @@ import (
 	"io"
 	"time"
 
+	"headcount/api/internal/consistency"
 	"headcount/api/internal/decode"
+	"headcount/api/internal/encode"
 	"headcount/fsm"
 	"headcount/internal/instant"
 )
 
 // headerVersion is in the form that fasthttp keeps header names in.
 var headerVersion = []byte("Headcount-Version")
-
-// writeReply is the reply to a write that was done.
-type writeReply struct {
-	status int
-	body   []byte
-}
-
-// writeReplies are by [fsm.Status]; the other statuses are problems.
-var writeReplies = [...]writeReply{
-	fsm.Created:    {201, statusBody("created")},
-	fsm.Renewed:    {200, statusBody("renewed")},
-	fsm.Unchanged:  {200, statusBody("unchanged")},
-	fsm.Expired:    {200, statusBody("expired")},
-	fsm.Deleted:    {200, statusBody("deleted")},
-	fsm.Absent:     {200, statusBody("absent")},
-	fsm.Erased:     {200, statusBody("erased")},
-	fsm.Suppressed: {200, statusBody("suppressed")},
-	fsm.Emptied:    {200, statusBody("emptied")},
-	fsm.Replaced:   {200, statusBody("replaced")},
-}
-
-func statusBody(status string) []byte { return []byte(`{"status":"` + status + "\"}\n") }
-
-// isDone reports whether a write without an error was done: there is a reply for it.
-func isDone(status fsm.Status) bool {
-	return int(status) < len(writeReplies) && writeReplies[status].body != nil
-}
 
 // postUsers puts one membership, or many.
 func (x *exchange) postUsers() {
@@ -114,24 +89,24 @@ func (x *exchange) postOne() {
 func (x *exchange) write(r fsm.Record) {
 	status, at, err := x.server.service.Write(r)
 	if at.Index > 0 {
-		x.scratch = appendShardIndex(x.scratch[:0], at)
+		x.scratch = consistency.AppendPart(x.scratch[:0], at)
 		x.ctx.Response.Header.SetCanonical(headerVersion, x.scratch)
 	}
 	x.replyWritten(status, err)
 }
 
 // setVersion tells how far a write to several shards reached.
-func (x *exchange) setVersion(reached consistencyToken) {
+func (x *exchange) setVersion(reached consistency.Token) {
 	if len(reached) > 0 {
-		x.scratch = reached.append(x.scratch[:0])
+		x.scratch = reached.Append(x.scratch[:0])
 		x.ctx.Response.Header.SetCanonical(headerVersion, x.scratch)
 	}
 }
 
 func (x *exchange) replyWritten(status fsm.Status, err error) {
-	if err == nil && isDone(status) {
-		reply := writeReplies[status]
-		x.reply(reply.status, reply.body)
+	if err == nil && encode.IsDone(status) {
+		reply := encode.WriteReplies[status]
+		x.reply(reply.Status, reply.Body)
 		return
 	}
 	kind, detail, retryAfter := x.server.writeProblem(status, err)

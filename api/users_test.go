@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"headcount/api/internal/consistency"
 	"headcount/fsm"
 	"headcount/node"
 )
@@ -34,7 +35,7 @@ func TestPutAnswersWithWhatItDid(t *testing.T) {
 		if got.status != step.status || got.body != step.want {
 			t.Errorf("%s: %v, want %d %s", step.name, got, step.status, step.want)
 		}
-		token, err := parseToken(nil, []byte(got.header.Get("Headcount-Version")))
+		token, err := consistency.Parse(nil, []byte(got.header.Get("Headcount-Version")))
 		if err != nil || len(token) != 1 || token[0].Index == 0 {
 			t.Errorf("%s (%d): token %v, %v", step.name, i, token, err)
 		}

@@ -1,4 +1,4 @@
-package api
+package encode
 
 import (
 	"strconv"
@@ -6,19 +6,17 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/valyala/fasthttp"
-
 	"headcount/internal/listing"
 )
 
 // csvHeader begins with a byte order mark, without which Excel does not read UTF-8.
 const csvHeader = "\uFEFFtitle,usersCount,change,expiring\r\n"
 
-// replyCSV answers with a file for spreadsheets (RFC 4180). A figure that is not known is an empty cell.
-func (x *exchange) replyCSV(page listing.Page) {
+// CSV returns a page as a file for spreadsheets (RFC 4180). A figure that is not known is an empty cell.
+func CSV(page listing.Page) []byte {
 	file := []byte(csvHeader)
 	for _, row := range page.Rows {
-		file = append(appendNumber(appendTitleCell(file, row.Title), ",", row.UsersCount), ',')
+		file = append(Number(appendTitleCell(file, row.Title), ",", row.UsersCount), ',')
 		if len(page.Ticks) > 0 {
 			file = strconv.AppendInt(file, row.Change, 10)
 		}
@@ -27,9 +25,7 @@ func (x *exchange) replyCSV(page listing.Page) {
 		}
 		file = append(file, "\r\n"...)
 	}
-	x.reply(fasthttp.StatusOK, file)
-	x.ctx.SetContentType("text/csv; charset=utf-8")
-	x.ctx.Response.Header.Set(fasthttp.HeaderContentDisposition, `attachment; filename="segments.csv"`)
+	return file
 }
 
 // appendTitleCell writes a title so that a spreadsheet keeps it as text. Quotes alone do not do that, but they keep a

@@ -1,4 +1,6 @@
-package api
+// Package consistency has the consistency token. Replies to writes carry one in Headcount-Version; a read that sends
+// it back in Headcount-Min-Version sees the write.
+package consistency
 
 import (
 	"errors"
@@ -9,32 +11,32 @@ import (
 	"headcount/node"
 )
 
-// A consistency token says how far a write reached: one index for each shard it touched, shards
-// in ascending order, such as "0:1042,3:77". Replies to writes carry one in Headcount-Version; a
-// read that sends it back in Headcount-Min-Version sees the write.
-type consistencyToken []node.ShardIndex
+// Token says how far a write reached: one index for each shard it touched, shards in ascending order.
+type Token []node.ShardIndex
 
 // tokenPartsMax bounds a token that a client sends.
 const tokenPartsMax = 64
 
-func (t consistencyToken) append(dst []byte) []byte {
+// Append appends the text form, such as "0:1042,3:77".
+func (t Token) Append(dst []byte) []byte {
 	for i, part := range t {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = appendShardIndex(dst, part)
+		dst = AppendPart(dst, part)
 	}
 	return dst
 }
 
-func appendShardIndex(dst []byte, part node.ShardIndex) []byte {
+// AppendPart appends the token of a write to one shard.
+func AppendPart(dst []byte, part node.ShardIndex) []byte {
 	dst = strconv.AppendUint(dst, uint64(part.Shard), 10)
 	dst = append(dst, ':')
 	return strconv.AppendUint(dst, part.Index, 10)
 }
 
-// merge returns t with part included: the higher index of a shard wins.
-func (t consistencyToken) merge(part node.ShardIndex) consistencyToken {
+// Merge returns t with part included: the higher index of a shard wins.
+func (t Token) Merge(part node.ShardIndex) Token {
 	at, found := slices.BinarySearchFunc(t, part.Shard, func(s node.ShardIndex, shard uint32) int {
 		return int(int64(s.Shard) - int64(shard))
 	})
@@ -51,9 +53,9 @@ var (
 	errTokenParts = errors.New("has more than 64 parts")
 )
 
-// parseToken reads the text form and nothing else: no spaces, no signs, no leading zeros, each
+// Parse reads the text form and nothing else: no spaces, no signs, no leading zeros, each
 // shard once and in ascending order, 1 to 64 parts. It reuses dst.
-func parseToken(dst consistencyToken, text []byte) (consistencyToken, error) {
+func Parse(dst Token, text []byte) (Token, error) {
 	dst = dst[:0]
 	for {
 		shard, rest, ok := decode.CutNumber(text, 1<<32-1)

@@ -1,0 +1,71 @@
+// Package encode writes the bodies of replies: JSON, and CSV for spreadsheets. All JSON strings are written by [Text],
+// so a title has the same bytes in every reply.
+package encode
+
+import (
+	"bytes"
+	"encoding/json"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+)
+
+// Text appends text as a JSON string. Bytes that are not UTF-8 would make the
+// reply invalid, so they become U+FFFD.
+func Text(dst []byte, text string) []byte {
+	if !utf8.ValidString(text) {
+		text = strings.ToValidUTF8(text, "\uFFFD")
+	}
+	const hex = "0123456789abcdef"
+	dst = append(dst, '"')
+	for i := range len(text) {
+		switch b := text[i]; {
+		case b == '"' || b == '\\':
+			dst = append(dst, '\\', b)
+		case b < ' ':
+			dst = append(dst, '\\', 'u', '0', '0', hex[b>>4], hex[b&15])
+		default:
+			dst = append(dst, b)
+		}
+	}
+	return append(dst, '"')
+}
+
+// JSON returns a value as one line, by encoding/json. It panics if that cannot marshal the value's type.
+func JSON(value any) []byte {
+	var line bytes.Buffer
+	encoder := json.NewEncoder(&line)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(value); err != nil {
+		panic(err)
+	}
+	return line.Bytes()
+}
+
+// String and Strings are written like [Text] by encoding/json, whose own escapes differ. Nil is an empty array.
+type (
+	String  string
+	Strings []string
+)
+
+// MarshalJSON implements [json.Marshaler].
+func (s String) MarshalJSON() ([]byte, error) { return Text(nil, string(s)), nil }
+
+// MarshalJSON implements [json.Marshaler].
+func (s Strings) MarshalJSON() ([]byte, error) { return array(nil, s, Text), nil }
+
+func array[T any](dst []byte, elements []T, appendOne func([]byte, T) []byte) []byte {
+	dst = append(dst, '[')
+	for i, element := range elements {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		dst = appendOne(dst, element)
+	}
+	return append(dst, ']')
+}
+
+func appendInt(dst []byte, n int64) []byte { return strconv.AppendInt(dst, n, 10) }
+
+// Number appends some text, such as a key, and a number.
+func Number(dst []byte, before string, n int64) []byte { return appendInt(append(dst, before...), n) }

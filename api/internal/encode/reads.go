@@ -1,0 +1,78 @@
+package encode
+
+import (
+	"strconv"
+	"strings"
+
+	"headcount/fsm"
+	"headcount/internal/listing"
+	"headcount/node"
+)
+
+// Segments are the counts of some segments.
+type Segments []node.SegmentCount
+
+// Append appends them as an array.
+func (s Segments) Append(dst []byte) []byte { return array(dst, s, Segment) }
+
+// MarshalJSON implements [json.Marshaler].
+func (s Segments) MarshalJSON() ([]byte, error) { return s.Append(nil), nil }
+
+// Segment appends the count of one segment.
+func Segment(dst []byte, s node.SegmentCount) []byte {
+	dst = Text(append(dst, `{"title":`...), s.Title)
+	return append(Number(dst, `,"usersCount":`, s.UsersCount), '}')
+}
+
+// User appends a user with the memberships of the segments that have a prefix.
+func User(dst, id []byte, memberships []fsm.Membership, prefix string) []byte {
+	dst = Text(append(dst, `{"ID":`...), string(id))
+	dst = append(dst, `,"segments":[`...)
+	empty := len(dst)
+	for _, m := range memberships {
+		if !strings.HasPrefix(m.Segment, prefix) {
+			continue
+		}
+		if len(dst) > empty {
+			dst = append(dst, ',')
+		}
+		dst = Text(append(dst, `{"title":`...), m.Segment)
+		dst = strconv.AppendInt(append(dst, `,"expiredSegment":`...), m.Expiry, 10)
+		dst = append(dst, '}')
+	}
+	return append(dst, "]}"...)
+}
+
+// Page appends a page of the list of segments, for a token with a prefix or none.
+func Page(dst []byte, page listing.Page, prefix string) []byte {
+	dst = Number(dst, `{"total":`, int64(page.Total))
+	dst = Number(dst, `,"matches":`, int64(page.Matches))
+	if prefix != "" {
+		dst = Text(append(dst, `,"prefix":`...), prefix)
+	}
+	dst = Text(append(dst, `,"sort":`...), string(page.Order.Key))
+	if page.Order.Descending {
+		dst = append(dst, `,"order":"desc"`...)
+	} else {
+		dst = append(dst, `,"order":"asc"`...)
+	}
+	if page.Missing != "" {
+		dst = Text(append(dst, `,"figuresMissing":`...), page.Missing)
+	}
+	if page.Detail != listing.Counts {
+		dst = array(append(dst, `,"ticks":`...), page.Ticks, appendInt)
+		dst = Number(dst, `,"expiringBy":`, page.ExpiringBy)
+	}
+	dst = array(append(dst, `,"segments":`...), page.Rows, func(dst []byte, row listing.Row) []byte {
+		dst = Text(append(dst, `{"title":`...), row.Title)
+		dst = Number(dst, `,"usersCount":`, row.UsersCount)
+		if page.Detail != listing.Counts {
+			if dst = array(append(dst, `,"trend":`...), row.Trend, appendInt); len(page.Ticks) > 0 {
+				dst = Number(dst, `,"change":`, row.Change)
+			}
+			dst = Number(dst, `,"expiring":`, row.Expiring)
+		}
+		return append(dst, '}')
+	})
+	return append(dst, '}')
+}
