@@ -12,6 +12,8 @@ import (
 
 	"headcount/access"
 	"headcount/api/fastpath"
+	"headcount/api/internal/body"
+	"headcount/api/internal/problem"
 )
 
 // Policy says who is let in. The zero value: everybody but the pages of other sites.
@@ -71,11 +73,11 @@ func (x *exchange) admit() bool {
 		return true
 	case verdict == connLacksTLS:
 		x.ctx.SetConnectionClose()
-		x.problem(problemBadRequest, "this node requires TLS: use https://")
+		x.problem(problem.BadRequest, "this node requires TLS: use https://")
 		return false
 	case verdict == connOutdated && !route.open:
 		x.ctx.SetConnectionClose()
-		x.problem(problemNotApplied, "the authorities of clients have changed since this connection was made: repeat the request on a new one")
+		x.problem(problem.NotApplied, "the authorities of clients have changed since this connection was made: repeat the request on a new one")
 		return false
 	}
 	if !x.admitBrowser(policy) {
@@ -87,18 +89,19 @@ func (x *exchange) admit() bool {
 	authorization := x.ctx.Request.Header.Peek(fasthttp.HeaderAuthorization)
 	switch x.who = policy.Tokens.Find(authorization); {
 	case verdict != connAdmitted:
-		x.problem(problemForbidden, "this node requires a client certificate: headcount cert client makes one")
+		x.problem(problem.Forbidden, "this node requires a client certificate: headcount cert client makes one")
 	case x.who == nil && len(authorization) == 0:
-		x.problem(problemUnauthorized, "there is no token: send Authorization: Bearer and a token, or set HEADCOUNT_TOKEN for commands")
+		x.problem(problem.Unauthorized, "there is no token: send Authorization: Bearer and a token, or set HEADCOUNT_TOKEN for commands")
 	case x.who == nil:
-		x.problem(problemUnauthorized, "this node does not know the token: send Authorization: Bearer and one whose hash is in its files")
+		x.problem(problem.Unauthorized, "this node does not know the token: send Authorization: Bearer and one whose hash is in its files")
 	case x.who.Roles&route.role == 0:
 		roles := strings.ReplaceAll(route.role.String(), ", ", " or ")
-		x.problem(problemForbidden, fmt.Sprintf("the token %q lacks the role %s: use another", x.who.Name, roles))
+		x.problem(problem.Forbidden, fmt.Sprintf("the token %q lacks the role %s: use another", x.who.Name, roles))
 	case route.global && x.who.Prefix != "":
-		x.problem(problemForbidden, reasonPrefix(x.who)+", and this concerns all segments: use a token without a prefix")
+		x.problem(problem.Forbidden, problem.ReasonPrefix(x.who)+", and this concerns all segments: use a token without a prefix")
 	default:
-		x.body.grant = grant{x.server, policy, authorization, x.who, route.role}
+		x.grant = grant{x.server, policy, authorization, x.who, route.role}
+		x.body.Grant = &x.grant
 		return true
 	}
 	return false
@@ -113,15 +116,11 @@ func (x *exchange) challenge() {
 	x.ctx.Response.Header.Set(fasthttp.HeaderWWWAuthenticate, challenge)
 }
 
-func reasonPrefix(t *access.Token) string {
-	return fmt.Sprintf("the token %q is limited to titles that begin with %q", t.Name, t.Prefix)
-}
-
 // covers refuses the request if a title is beyond its token.
 func (x *exchange) covers(titles ...[]byte) bool {
 	for _, title := range titles {
 		if !x.who.Covers(title) {
-			x.problem(problemForbidden, reasonPrefix(x.who))
+			x.problem(problem.Forbidden, problem.ReasonPrefix(x.who))
 			return false
 		}
 	}
@@ -154,4 +153,34 @@ func (x *exchange) audit(status int) {
 		args = append(args, "forwardedFor", fmt.Sprintf("%.200s", claimed[len(claimed)-1]))
 	}
 	access.Audit(x.server.logger, action, args...)
+}
+
+// grant is what a request was admitted with. Tokens can be revoked at any time, so a request that lasts checks its
+// grant again for each piece that it receives or sends. The zero value always holds.
+type grant struct {
+	server        *Server
+	policy        *Policy // the last one under which it held
+	authorization []byte  // the request's header
+	who           *access.Token
+	role          access.Roles // of the route
+}
+
+// Check returns a [*body.Revoked] unless the token still allows all that it did for this request. While the policy stays
+// the same, that costs one atomic load.
+func (g *grant) Check() error {
+	if g.server == nil {
+		return nil
+	}
+	policy := g.server.policy.Load()
+	if policy == g.policy {
+		return nil
+	}
+	switch who := policy.Tokens.Find(g.authorization); {
+	case who == nil:
+		return &body.Revoked{Kind: problem.Unauthorized, Why: "this node has ceased to accept the token during the request"}
+	case who.Roles&g.role == 0 || !strings.HasPrefix(g.who.Prefix, who.Prefix):
+		return &body.Revoked{Kind: problem.Forbidden, Why: "the token has lost a role or titles during the request"}
+	}
+	g.policy = policy
+	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"time"
+
+	"headcount/api/internal/problem"
 )
 
 const (
@@ -33,6 +35,6 @@ func (x *exchange) checkAge(users ...[]byte) bool {
 	if x.asked.given&queryMaxAge == 0 || seconds <= x.asked.maxAge {
 		return true
 	}
-	x.problem(problemStale, fmt.Sprintf("this node may lack the writes of the last %d s: ask another one, or allow a larger max_age while a shard is down", seconds))
+	x.problem(problem.Stale, fmt.Sprintf("this node may lack the writes of the last %d s: ask another one, or allow a larger max_age while a shard is down", seconds))
 	return false
 }

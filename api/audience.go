@@ -10,6 +10,7 @@ import (
 	"headcount/api/fastpath"
 	"headcount/api/internal/decode"
 	"headcount/api/internal/encode"
+	"headcount/api/internal/problem"
 	"headcount/internal/audience"
 	"headcount/node"
 )
@@ -60,7 +61,7 @@ func (x *exchange) audience(rank bool) (e audience.Expr, counted node.Audience, 
 	defer stop()
 	counted, err := x.server.audiences.Audience(ctx, x.read, e, x.asked.at, rank)
 	if err != nil {
-		x.failure(err, problemInternal)
+		x.failure(err, problem.Internal)
 	}
 	return e, counted, err == nil
 }
@@ -72,12 +73,12 @@ func (x *exchange) expression() (audience.Expr, bool) {
 	case x.route.body && !x.readQuestion(reasonAudienceKey, decode.Text("q", &text, nil)):
 		return audience.Expr{}, false
 	case !x.route.body && x.asked.given&queryExpression == 0:
-		x.problem(problemBadRequest, reasonNoExpression)
+		x.problem(problem.BadRequest, reasonNoExpression)
 		return audience.Expr{}, false
 	}
 	e, err := audience.Parse(text)
 	if wrong, ok := errors.AsType[*audience.Error](err); ok {
-		x.problemWith(problemBadRequest, "q: "+wrong.Error(), 0, strconv.AppendInt([]byte(`,"position":`), int64(wrong.Position), 10))
+		x.problemWith(problem.BadRequest, "q: "+wrong.Error(), 0, strconv.AppendInt([]byte(`,"position":`), int64(wrong.Position), 10))
 		return e, false
 	}
 	return e, !slices.ContainsFunc(e.Titles, func(title string) bool { return !x.covers([]byte(title)) })

@@ -13,6 +13,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"headcount/api/internal/problem"
 	"headcount/fsm"
 	"headcount/internal/audience"
 	"headcount/internal/schema"
@@ -139,7 +140,7 @@ func TestQuestionsAreReads(t *testing.T) {
 		if got := s.do(t, "POST", path, body); got.status != 200 || got.header.Get(headerAge) != "5" {
 			t.Errorf("%s, while no write is taken: %v", path, got)
 		}
-		if p := s.do(t, "POST", path+"?max_age=2", body).problem(t, 503); p.Type != problemURN+"stale" {
+		if p := s.do(t, "POST", path+"?max_age=2", body).problem(t, 503); p.Type != problem.URN+"stale" {
 			t.Errorf("%s: %+v", path, p)
 		}
 		s.do(t, "POST", path+"?consistency=linearizable", body, "Headcount-Min-Version: 1:7")

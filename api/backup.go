@@ -6,13 +6,15 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"headcount/api/internal/problem"
 )
 
 // getBackup streams a backup.
 func (x *exchange) getBackup() {
 	stream, err := x.server.service.Backup(x.read)
 	if err != nil {
-		x.failure(err, problemInternal)
+		x.failure(err, problem.Internal)
 		return
 	}
 	x.replyStream("application/zstd", stream)
@@ -21,7 +23,7 @@ func (x *exchange) getBackup() {
 // replyStream answers with a body that takes long, and closes it.
 func (x *exchange) replyStream(contentType string, stream io.ReadCloser) {
 	x.ctx.SetContentType(contentType)
-	granted := x.body.grant
+	granted := x.grant
 	granted.authorization = bytes.Clone(granted.authorization)                                       // the stream outlives the handler
 	x.ctx.SetBodyStream(&longBody{stream, x.ctx.Conn(), x.server.options.WriteTimeout, granted}, -1) // fasthttp closes it
 }
@@ -37,7 +39,7 @@ type longBody struct {
 
 func (b *longBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	if err := b.grant.check(); err != nil {
+	if err := b.grant.Check(); err != nil {
 		return 0, fmt.Errorf("a download was cut off: %w", err)
 	}
 	_ = b.conn.SetWriteDeadline(time.Now().Add(b.timeout)) // fails if it is closed, as the writing will

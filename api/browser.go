@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/valyala/fasthttp"
+
+	"headcount/api/internal/problem"
 )
 
 // admitBrowser refuses what a page of another site has a browser send, reads included. To the pages of
@@ -25,9 +27,9 @@ func (x *exchange) admitBrowser(policy *Policy) bool {
 	}
 	switch {
 	case foreign:
-		x.problem(problemForbidden, "the request comes from a page of another site: to allow that, add its origin to http.origins")
+		x.problem(problem.Forbidden, "the request comes from a page of another site: to allow that, add its origin to http.origins")
 	case policy.Tokens == nil && isBrowser(header) && x.isRebound(policy):
-		x.problem(problemForbidden, "a browser asks this node on loopback under another name: use localhost, or add that origin to http.origins")
+		x.problem(problem.Forbidden, "a browser asks this node on loopback under another name: use localhost, or add that origin to http.origins")
 	default:
 		return true
 	}

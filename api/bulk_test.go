@@ -9,7 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"headcount/api/internal/bulk"
 	"headcount/api/internal/decode"
+	"headcount/api/internal/problem"
 	"headcount/fsm"
 	"headcount/internal/schema"
 	"headcount/node"
@@ -131,12 +133,12 @@ func TestBulkIsHandedOverInChunks(t *testing.T) {
 			}
 			chunks, sum := s.town.chunkSizes(), 0
 			for _, size := range chunks {
-				if size > chunkRecordsMax {
+				if size > bulk.ChunkRecordsMax {
 					t.Errorf("a chunk of %d records", size)
 				}
 				sum += size
 			}
-			if least := max(len(body.body)/decode.ChunkBytesMax, body.records/chunkRecordsMax); len(chunks) < least || sum != body.records {
+			if least := max(len(body.body)/decode.ChunkBytesMax, body.records/bulk.ChunkRecordsMax); len(chunks) < least || sum != body.records {
 				t.Errorf("%d records in the chunks %v", body.records, chunks)
 			}
 		})
@@ -228,7 +230,7 @@ func TestBulkStopsWhereItWasNotApplied(t *testing.T) {
 			s := serve(t, c.town, Options{})
 			got := s.post(t, asNDJSON, strings.Join(many(20_000, "u"), "\n"))
 			p := got.problem(t, c.status)
-			if p.Type != problemURN+c.kind || !strings.Contains(p.Detail, "safe to send the whole body again") {
+			if p.Type != problem.URN+c.kind || !strings.Contains(p.Detail, "safe to send the whole body again") {
 				t.Errorf("%v, want %s", got, c.kind)
 			}
 			if p.Created != c.applied || p.NotApplied != c.notApplied || p.Unknown != c.unknown {

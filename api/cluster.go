@@ -9,6 +9,7 @@ import (
 
 	"headcount/api/internal/decode"
 	"headcount/api/internal/encode"
+	"headcount/api/internal/problem"
 	"headcount/cluster"
 	"headcount/internal/schema"
 )
@@ -30,7 +31,7 @@ const (
 func (x *exchange) getCluster() {
 	body, err := json.Marshal(x.server.reporter.Cluster())
 	if err != nil {
-		x.failure(err, problemInternal)
+		x.failure(err, problem.Internal)
 		return
 	}
 	x.reply(200, append(body, '\n'))
@@ -92,7 +93,7 @@ func (x *exchange) postDismiss() {
 // replyChanged answers a request to change the cluster.
 func (x *exchange) replyChanged(status string, err error) {
 	if err != nil {
-		x.failure(err, problemUnknown)
+		x.failure(err, problem.Unknown)
 		return
 	}
 	x.reply(200, encode.Status(status))

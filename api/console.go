@@ -3,6 +3,7 @@ package api
 import (
 	"github.com/valyala/fasthttp"
 
+	"headcount/api/internal/representation"
 	"headcount/console"
 )
 
@@ -13,7 +14,7 @@ func (x *exchange) getConsole() {
 		x.replyUnknownPath()
 		return
 	}
-	x.replyRepresentation(represent(content))
+	representation.New(content).Reply(x.ctx, nil)
 	x.ctx.SetContentType(contentType)
 	x.ctx.Response.Header.Set(fasthttp.HeaderContentSecurityPolicy, console.Policy)
 }

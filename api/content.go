@@ -1,101 +1,48 @@
 package api
 
 import (
-	"bytes"
-	"fmt"
-	"io"
 	"strings"
 
-	"github.com/klauspost/compress/gzip"
-	"github.com/klauspost/compress/zstd"
 	"github.com/valyala/fasthttp"
 
+	"headcount/api/internal/body"
 	"headcount/api/internal/decode"
+	"headcount/api/internal/problem"
 )
-
-// zstdWindowMax is what RFC 9659 allows for HTTP.
-const zstdWindowMax = 8 << 20
-
-var ndjsonTypes = [...][]byte{
-	[]byte("application/x-ndjson"), []byte("application/ndjson"), []byte("application/jsonl"), []byte("application/x-jsonlines"),
-}
-
-// isNDJSON reports whether a Content-Type announces one record on each line. Every other body is read as
-// JSON in UTF-8: the types that clients declare by default say nothing about what they send.
-func isNDJSON(contentType []byte) bool {
-	name, _, _ := bytes.Cut(contentType, []byte(";"))
-	name = bytes.TrimSpace(name)
-	for _, known := range ndjsonTypes {
-		if len(name) == len(known) && bytes.EqualFold(name, known) {
-			return true
-		}
-	}
-	return false
-}
 
 // openBody makes the body ready to be read within limit bytes, or refuses the request.
 func (x *exchange) openBody(limit int) bool {
-	x.body.open(&x.ctx.Request, x.ctx.RequestBodyStream(), limit)
-	if x.body.tooLarge() {
-		x.problem(bodyProblem(bodyTooLarge(limit)))
+	if err := x.body.Open(x.ctx, limit); err != nil {
+		x.problem(body.Problem(err))
 		return false
 	}
 	switch encoding := strings.ToLower(string(x.ctx.Request.Header.Peek(fasthttp.HeaderContentEncoding))); encoding {
 	case "", "identity":
 		return !x.asked.strict || x.hold(nil)
 	case "gzip", "x-gzip":
-		return x.hold(readGzip)
+		return x.hold(body.Gzip)
 	case "zstd":
-		return x.hold(readZstd)
+		return x.hold(body.Zstd)
 	default:
 		x.ctx.Response.Header.Set(fasthttp.HeaderAcceptEncoding, "gzip, zstd")
-		x.problem(problemMediaType, "this Content-Encoding is not read here: use gzip, zstd or none")
+		x.problem(problem.MediaType, "this Content-Encoding is not read here: use gzip, zstd or none")
 		return false
 	}
 }
 
-// hold brings the whole body into memory, inflated if there is a function for that. So nothing is
-// applied of one that fails its checksum or is too large, and it can be read twice.
-func (x *exchange) hold(inflate func(io.Reader) (io.ReadCloser, error)) bool {
+// hold takes a slot for [body.Reader.Hold], or refuses the request.
+func (x *exchange) hold(inflate body.Inflate) bool {
 	if !x.asking { // a read has a slot of its own, and must not keep writes waiting
 		if x.holding = x.server.heldSlots.take(); !x.holding {
-			x.problem(problemNotApplied, "too many compressed or strict requests are being read at once: repeat it")
+			x.problem(problem.NotApplied, "too many compressed or strict requests are being read at once: repeat it")
 			return false
 		}
 	}
-	content, err := x.body.readAll(nil)
-	if err != nil {
-		x.problem(bodyProblem(err))
-		return false
+	kind, detail := x.body.Hold(inflate)
+	if detail != "" {
+		x.problem(kind, detail)
 	}
-	if inflate != nil {
-		reader, err := inflate(bytes.NewReader(content))
-		if err == nil {
-			content, err = io.ReadAll(io.LimitReader(reader, int64(x.body.limit)+1))
-			_ = reader.Close() // only repeats an error of reading
-		}
-		if err != nil {
-			x.problem(problemBadRequest, fmt.Sprintf("the body is not what its Content-Encoding says (%v), and nothing was applied: with curl, use --data-binary", err))
-			return false
-		}
-	}
-	if len(content) > x.body.limit {
-		x.problem(problemTooLarge, fmt.Sprintf("inflated, the body is larger than the %d bytes that this node accepts here, and nothing was applied: send less at once", x.body.limit))
-		return false
-	}
-	x.body.held = content
-	x.body.rewind()
-	return true
-}
-
-func readGzip(r io.Reader) (io.ReadCloser, error) { return gzip.NewReader(r) }
-
-func readZstd(r io.Reader) (io.ReadCloser, error) {
-	decoder, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(zstdWindowMax))
-	if err != nil {
-		return nil, err
-	}
-	return decoder.IOReadCloser(), nil
+	return detail == ""
 }
 
 // readFields reads a small body by [decode.Object], or refuses the request.
@@ -108,16 +55,34 @@ func (x *exchange) readObject(limit int, unknown string, fields ...decode.Field)
 		return false
 	}
 	var err error
-	if x.body.read < x.body.declared || x.body.declared < 0 {
-		x.text, err = x.body.readAll(x.text)
+	if x.body.More() {
+		x.text, err = x.body.ReadAll(x.text)
 	}
 	if err != nil {
-		x.problem(bodyProblem(err))
+		x.problem(body.Problem(err))
 		return false
 	}
 	f := decode.Object(x.text, unknown, fields...)
 	if f.Found() {
-		x.problem(problemBadRequest, f.Text())
+		x.problem(problem.BadRequest, f.Text())
 	}
 	return !f.Found()
+}
+
+// questionBytesMax bounds the body of a POST that only reads. The longest expression and the longest list of IDs
+// fit, even if every character in them is escaped.
+const questionBytesMax = 1 << 20
+
+// readQuestion is [exchange.readFields] for a POST that only reads. A body that may be large takes one of the
+// server's questionSlots until the request ends. It takes none of the slots of writes.
+func (x *exchange) readQuestion(unknown string, fields ...decode.Field) bool {
+	header := &x.ctx.Request.Header
+	length := header.ContentLength()
+	if length == -1 || length > x.server.options.BodyBytesMax || len(header.Peek(fasthttp.HeaderContentEncoding)) > 0 {
+		if x.asking = x.server.questionSlots.take(); !x.asking {
+			x.problem(problem.Busy, "too many large lookups or expressions are being answered at once: ask again, or another node")
+			return false
+		}
+	}
+	return x.readObject(questionBytesMax, unknown, fields...)
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/valyala/fasthttp"
+
+	"headcount/api/internal/bulk"
 )
 
 func TestCompressedBodies(t *testing.T) {
@@ -33,7 +35,7 @@ func TestCompressedBodies(t *testing.T) {
 
 func TestStrictAppliesAllOrNothing(t *testing.T) {
 	s := serve(t, newTown(), Options{})
-	good := append(many(3*chunkRecordsMax, "u"), `{"ID":"\u00e9\\n","segment":"s"}`) // decoding overwrites escapes
+	good := append(many(3*bulk.ChunkRecordsMax, "u"), `{"ID":"\u00e9\\n","segment":"s"}`) // decoding overwrites escapes
 	for _, body := range []string{strings.Join(good, "\n") + "\n{}", "[" + strings.Join(good, ",") + ",{}]", "[" + strings.Join(good, ",")} {
 		s.do(t, "POST", "/users?strict=true", body, asNDJSON).problem(t, 400)
 		if held := len(s.town.snapshot()); held > 0 {

@@ -6,8 +6,10 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"headcount/api/fastpath"
+	"headcount/api/internal/bulk"
 	"headcount/api/internal/consistency"
 	"headcount/api/internal/decode"
+	"headcount/api/internal/problem"
 	"headcount/fsm"
 	"headcount/node"
 )
@@ -26,7 +28,7 @@ var ErrServerClosed = fastpath.ErrServerClosed
 //
 // Deprecated: A service should take any number of records.
 const (
-	ChunkRecordsMax = chunkRecordsMax
+	ChunkRecordsMax = bulk.ChunkRecordsMax
 	ChunkBytesMax   = decode.ChunkBytesMax
 )
 
@@ -120,9 +122,9 @@ const (
 )
 
 func (f *Failure) Error() string {
-	title := problemInternal.title
-	if known, ok := failureOf(f); ok {
-		title = known.kind.title
+	title := problem.Internal.Title
+	if known, ok := problem.Of(f); ok {
+		title = known.Kind.Title
 	}
 	if f.Detail == "" {
 		return title

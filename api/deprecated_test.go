@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
+
+	"headcount/api/internal/problem"
 )
 
 func TestDeprecatedHandlerWorksInAnotherServer(t *testing.T) {
@@ -110,7 +112,7 @@ func TestDeprecatedFailuresDecideTheReply(t *testing.T) {
 		town.readErr = &Failure{Kind: c.kind, RetryAfter: 7 * time.Second, Detail: "the reason"}
 		r := serve(t, town, Options{}).do(t, "GET", "/users/ann", "")
 		p := r.problem(t, c.status)
-		if p.Type != problemURN+c.problem || c.kind != 0 && !strings.Contains(p.Detail, "the reason") {
+		if p.Type != problem.URN+c.problem || c.kind != 0 && !strings.Contains(p.Detail, "the reason") {
 			t.Errorf("kind %d: %v, want %s with the reason", c.kind, r, c.problem)
 		}
 		if c.retryAfter != "" && r.header.Get("Retry-After") != c.retryAfter {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"headcount/api/internal/problem"
 	"headcount/node"
 )
 
@@ -62,7 +63,7 @@ func TestOverlapAnswersAClientThatWaits(t *testing.T) {
 	for range 2 { // the connection is whole afterwards
 		io.WriteString(conn, requestText("GET", "/segments/overlap?titles=a,b", ""))
 		got := readReply(t, replies, "GET")
-		if p := got.problem(t, 503); p.Type != problemURN+"busy" || got.header.Get("Retry-After") != "3" {
+		if p := got.problem(t, 503); p.Type != problem.URN+"busy" || got.header.Get("Retry-After") != "3" {
 			t.Errorf("%v", got)
 		}
 	}

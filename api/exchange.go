@@ -8,8 +8,10 @@ import (
 
 	"headcount/access"
 	"headcount/api/fastpath"
+	"headcount/api/internal/body"
 	"headcount/api/internal/consistency"
 	"headcount/api/internal/decode"
+	"headcount/api/internal/problem"
 	"headcount/internal/failpoint"
 	"headcount/internal/schema"
 	"headcount/node"
@@ -21,16 +23,17 @@ type exchange struct {
 	server *Server
 	ctx    *fasthttp.RequestCtx
 	target
-	body    body
+	body    body.Reader
 	holding bool // it has one of the server's heldSlots
 	asking  bool // it has one of the questionSlots
 
 	lookingUp bool // it has one of the lookupSlots
 
 	who         *access.Token // nil: not known, or not asked for
-	subject     string        // for the audit log: a node, a segment or a setting, never a user
-	overstepped bool          // records were beyond the token
-	statusOnly  bool          // a probe in plain text, although TLS is required
+	grant       grant
+	subject     string // for the audit log: a node, a segment or a setting, never a user
+	overstepped bool   // records were beyond the token
+	statusOnly  bool   // a probe in plain text, although TLS is required
 
 	read  node.Read
 	asked asked
@@ -67,7 +70,7 @@ func (x *exchange) dispatch() {
 	}
 	if x.route.role == access.Write || x.route.query&queryUntil != 0 || x.asked.given&queryAt != 0 {
 		if err := x.server.service.CheckTime(); err != nil {
-			x.failure(err, problemInternal)
+			x.failure(err, problem.Internal)
 			return
 		}
 	}
@@ -79,13 +82,13 @@ func (x *exchange) dispatch() {
 func (x *exchange) refuseBody() bool {
 	length := x.ctx.Request.Header.ContentLength()
 	if length == -1 { // some clients and proxies send even nothing in chunks
-		x.body.open(&x.ctx.Request, x.ctx.RequestBodyStream(), 0)
-		if _, err := x.body.readAll(x.text); err == nil {
+		_ = x.body.Open(x.ctx, 0) // fails only for a declared length
+		if _, err := x.body.ReadAll(x.text); err == nil {
 			return true
 		}
 	}
 	if length > 0 || length == -1 {
-		x.problem(problemBadRequest, "this request takes no body: leave it out")
+		x.problem(problem.BadRequest, "this request takes no body: leave it out")
 		return false
 	}
 	return true
@@ -111,7 +114,7 @@ func (s *Server) finish(x *exchange, started time.Time) {
 	if cause != nil {
 		s.notePanic(string(ctx.Method()), x.route, cause)
 		ctx.Response.Reset()
-		writeProblem(ctx, problemInternal, detailInternal, 0, nil)
+		problem.Write(ctx, problem.Internal, problem.Internal.Detail, 0, nil)
 	}
 	if cause != nil /* how much of the body was read is not known */ || s.retiring.Load() {
 		ctx.SetConnectionClose()
@@ -136,8 +139,8 @@ func (s *Server) finish(x *exchange, started time.Time) {
 
 func (s *Server) release(x *exchange) {
 	x.ctx, x.target = nil, target{}
-	x.who, x.subject, x.overstepped, x.statusOnly = nil, "", false, false
-	x.body.close()
+	x.who, x.grant, x.subject, x.overstepped, x.statusOnly = nil, grant{}, "", false, false
+	x.body.Close()
 	x.read, x.asked = node.Read{}, asked{}
 	for _, buffer := range [...]*[]byte{&x.text, &x.names, &x.scratch} {
 		if *buffer = (*buffer)[:0]; cap(*buffer) > scratchKeptMax {
@@ -157,7 +160,7 @@ func (x *exchange) name(param int, what string) ([]byte, bool) {
 		reason = schema.CheckName(names[start:])
 	}
 	if reason != "" {
-		x.problem(problemBadRequest, "the "+what+" in the path "+reason)
+		x.problem(problem.BadRequest, "the "+what+" in the path "+reason)
 		return nil, false
 	}
 	return names[start:len(names):len(names)], true

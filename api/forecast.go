@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"headcount/api/internal/encode"
+	"headcount/api/internal/problem"
 	"headcount/internal/instant"
 	"headcount/node"
 )
@@ -28,7 +29,7 @@ func (x *exchange) getForecast() {
 	}
 	until, step, reason := x.asked.forecast(x.server.options.Now().Unix())
 	if reason != "" {
-		x.problem(problemBadRequest, reason)
+		x.problem(problem.BadRequest, reason)
 		return
 	}
 	points, err := x.server.service.Forecast(x.read, title, until, step)
@@ -59,7 +60,7 @@ func (a *asked) forecast(now int64) (until, step int64, reason string) {
 // replyPoints answers with a segment over time, in the same shape for past and future.
 func (x *exchange) replyPoints(title []byte, points []node.Point, err error) {
 	if err != nil {
-		x.failure(err, problemInternal)
+		x.failure(err, problem.Internal)
 		return
 	}
 	type point struct {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"headcount/access"
+	"headcount/api/internal/bulk"
 	"headcount/node"
 )
 
@@ -27,7 +28,7 @@ func TestUploadWhileTokensChange(t *testing.T) {
 		}
 		return b.String()
 	}
-	first, second := lines("u", chunkRecordsMax), lines("v", 10)
+	first, second := lines("u", bulk.ChunkRecordsMax), lines("v", 10)
 	for name, c := range map[string]struct {
 		before, after access.Tokens
 		status        int
@@ -47,19 +48,19 @@ func TestUploadWhileTokensChange(t *testing.T) {
 			defer conn.Close()
 			request := requestText("POST", "/users", first+second, asNDJSON, "Authorization: Bearer "+secret)
 			fmt.Fprint(conn, strings.TrimSuffix(request, second))
-			waitFor(t, "the first chunk is applied", func() bool { return len(s.town.snapshot()) == chunkRecordsMax })
+			waitFor(t, "the first chunk is applied", func() bool { return len(s.town.snapshot()) == bulk.ChunkRecordsMax })
 			s.SetPolicy(Policy{Tokens: c.after})
 			fmt.Fprint(conn, second)
 
 			got, held := readReply(t, bufio.NewReader(conn), "POST"), len(s.town.snapshot())
 			if c.status == 200 {
-				if got.status != 200 || held != chunkRecordsMax+10 {
+				if got.status != 200 || held != bulk.ChunkRecordsMax+10 {
 					t.Errorf("%v, with %d memberships", got, held)
 				}
 				return
 			}
 			p := got.problem(t, c.status)
-			if held != chunkRecordsMax || p.Created != chunkRecordsMax || !strings.Contains(p.Detail, fmt.Sprint(chunkRecordsMax, " were applied")) {
+			if held != bulk.ChunkRecordsMax || p.Created != bulk.ChunkRecordsMax || !strings.Contains(p.Detail, fmt.Sprint(bulk.ChunkRecordsMax, " were applied")) {
 				t.Errorf("%v, with %d memberships", got, held)
 			}
 			if challenged := strings.Contains(got.header.Get("WWW-Authenticate"), "invalid_token"); challenged != (c.status == 401) {

@@ -1,6 +1,9 @@
 package api
 
-import "headcount/internal/instant"
+import (
+	"headcount/api/internal/problem"
+	"headcount/internal/instant"
+)
 
 const reasonHistoryRange = "from is after to: exchange them"
 
@@ -16,7 +19,7 @@ func (x *exchange) getHistory() {
 		to = x.asked.to
 	}
 	if from > to {
-		x.problem(problemBadRequest, reasonHistoryRange)
+		x.problem(problem.BadRequest, reasonHistoryRange)
 		return
 	}
 	points, err := x.server.service.History(x.read, title, from, to)

@@ -7,6 +7,7 @@ import (
 
 	"headcount/api/fastpath"
 	"headcount/api/internal/encode"
+	"headcount/api/internal/problem"
 	"headcount/internal/listing"
 )
 
@@ -25,7 +26,7 @@ func (x *exchange) getSegments() {
 	}
 	q, reason := x.asked.listing(x.who.Prefix)
 	if reason != "" {
-		x.problem(problemBadRequest, reason)
+		x.problem(problem.BadRequest, reason)
 		return
 	}
 	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())
@@ -33,7 +34,7 @@ func (x *exchange) getSegments() {
 	page, err := x.server.lister.ListSegments(ctx, x.read, q)
 	switch {
 	case err != nil:
-		x.failure(err, problemInternal)
+		x.failure(err, problem.Internal)
 	case x.asked.csv:
 		x.reply(fasthttp.StatusOK, encode.CSV(page))
 		x.ctx.SetContentType("text/csv; charset=utf-8")

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"headcount/api/internal/decode"
+	"headcount/api/internal/problem"
 	"headcount/fsm"
 	"headcount/internal/schema"
 )
@@ -29,9 +30,9 @@ func (x *exchange) postReplace() {
 	}
 	switch with := []byte(other); {
 	case schema.CheckUse(title, false) != "":
-		x.problem(problemBadRequest, "the segment in the path "+schema.ReasonNameDots)
+		x.problem(problem.BadRequest, "the segment in the path "+schema.ReasonNameDots)
 	case bytes.Equal(with, title):
-		x.problem(problemBadRequest, "with is the segment itself: write the new list under another title first")
+		x.problem(problem.BadRequest, "with is the segment itself: write the new list under another title first")
 	case x.covers(with):
 		x.subject = string(title)
 		reached, err := x.server.service.Replace(title, with, x.ctx.Request.Header.Peek("Idempotency-Key"))

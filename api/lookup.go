@@ -8,6 +8,7 @@ import (
 	"headcount/api/fastpath"
 	"headcount/api/internal/decode"
 	"headcount/api/internal/encode"
+	"headcount/api/internal/problem"
 	"headcount/fsm"
 )
 
@@ -67,7 +68,7 @@ func (x *exchange) memberships(id []byte) ([]fsm.Membership, bool) {
 	}
 	memberships, err := x.server.service.User(x.read, id)
 	if err != nil {
-		x.failure(err, problemInternal)
+		x.failure(err, problem.Internal)
 	}
 	return memberships, err == nil
 }
@@ -79,14 +80,14 @@ func (x *exchange) postLookup() {
 		return
 	}
 	if x.lookingUp = x.server.lookupSlots.take(); !x.lookingUp {
-		x.problem(problemBusy, "too many lookups of many users are being answered at once: ask again, or another node")
+		x.problem(problem.Busy, "too many lookups of many users are being answered at once: ask again, or another node")
 		return
 	}
 	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())
 	defer stop()
 	users, err := x.server.audiences.Users(ctx, x.read, ids, x.who.Prefix)
 	if err != nil {
-		x.failure(err, problemInternal)
+		x.failure(err, problem.Internal)
 		return
 	}
 	reply := append(x.scratch[:0], `{"users":[`...)
@@ -95,7 +96,7 @@ func (x *exchange) postLookup() {
 			reply = append(reply, ',')
 		}
 		if reply = encode.User(reply, ids[i], memberships, x.who.Prefix); len(reply)+len("]}\n") > lookupReplyBytesMax {
-			x.problem(problemBadRequest, reasonLookupLarge)
+			x.problem(problem.BadRequest, reasonLookupLarge)
 			return
 		}
 	}

@@ -429,11 +429,3 @@ func (t *town) lastRead() node.Read {
 	defer t.mu.Unlock()
 	return t.mu.reads[len(t.mu.reads)-1]
 }
-
-// chunkedReader gives a body in pieces of the given size.
-type chunkedReader struct {
-	body  *bytes.Reader
-	piece int
-}
-
-func (r *chunkedReader) Read(p []byte) (int, error) { return r.body.Read(p[:min(len(p), r.piece)]) }

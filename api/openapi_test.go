@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"headcount/api/internal/problem"
 )
 
 // openAPIDocument is the part of openapi.json that the routes must agree with.
@@ -161,16 +163,16 @@ func TestProblemTypesAreDescribed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, kind := range []problemKind{
-		problemBadRequest, problemNotFound, problemMethod, problemTimeout, problemRefused, problemTooLarge, problemMediaType,
-		problemSegmentsFull, problemHeaderTooLarge, problemInternal, problemNotApplied, problemOutboxFull, problemStale, problemBusy,
-		problemUnknown, problemPartly, problemUnauthorized, problemForbidden, problemMemoryFull,
+	for _, kind := range []problem.Kind{
+		problem.BadRequest, problem.NotFound, problem.Method, problem.Timeout, problem.Refused, problem.TooLarge, problem.MediaType,
+		problem.SegmentsFull, problem.HeaderTooLarge, problem.Internal, problem.NotApplied, problem.OutboxFull, problem.Stale, problem.Busy,
+		problem.Unknown, problem.Partly, problem.Unauthorized, problem.Forbidden, problem.MemoryFull,
 	} {
-		if !strings.Contains(string(openAPI), `"`+problemURN+kind.name+`"`) {
-			t.Errorf("openapi.json lacks %s", kind.name)
+		if !strings.Contains(string(openAPI), `"`+problem.URN+kind.Name+`"`) {
+			t.Errorf("openapi.json lacks %s", kind.Name)
 		}
-		if !strings.Contains(string(manual), "`"+kind.name+"`") {
-			t.Errorf("docs/API.md lacks %s", kind.name)
+		if !strings.Contains(string(manual), "`"+kind.Name+"`") {
+			t.Errorf("docs/API.md lacks %s", kind.Name)
 		}
 	}
 	for _, r := range newRouteTable().served {

@@ -3,13 +3,14 @@ package api
 import (
 	"headcount/api/fastpath"
 	"headcount/api/internal/encode"
+	"headcount/api/internal/problem"
 )
 
 // getOverlap answers with how many users some segments have in common. It takes a while, so it
 // ends when the client disconnects.
 func (x *exchange) getOverlap() {
 	if len(x.asked.titles) < 2 {
-		x.problem(problemBadRequest, reasonTitlesFew)
+		x.problem(problem.BadRequest, reasonTitlesFew)
 		return
 	}
 	if !x.covers(x.asked.titles...) {
@@ -23,7 +24,7 @@ func (x *exchange) getOverlap() {
 	}
 	overlap, err := x.server.service.Overlap(ctx, x.read, titles)
 	if err != nil {
-		x.failure(err, problemInternal)
+		x.failure(err, problem.Internal)
 		return
 	}
 	x.reply(200, encode.JSON(struct {

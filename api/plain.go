@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"headcount/api/fastpath"
+	"headcount/api/internal/body"
 	"headcount/api/internal/consistency"
 	"headcount/api/internal/decode"
 	"headcount/api/internal/encode"
+	"headcount/api/internal/problem"
 	"headcount/fsm"
 	"headcount/node"
 )
@@ -48,7 +50,7 @@ func (x *plainExchange) Accept(r fastpath.Request) bool {
 			x.server.service.Age(x.began) <= ageUntold // otherwise the reply has to tell it
 	}
 	x.route = x.server.routes.write
-	if len(r.Body) > x.server.options.BodyBytesMax || isNDJSON(r.ContentType) || x.server.service.CheckTime() != nil {
+	if len(r.Body) > x.server.options.BodyBytesMax || body.IsNDJSON(r.ContentType) || x.server.service.CheckTime() != nil {
 		return false
 	}
 	// An escape would be decoded in place; anything but an object with one segment is for postMany.
@@ -78,7 +80,7 @@ func (x *plainExchange) count() {
 	defer x.recover()
 	counts, err := x.server.service.Counts(node.Read{})
 	if err != nil {
-		x.replyProblem(x.server.problemOf(err, problemInternal, x.route))
+		x.replyProblem(x.server.problemOf(err, problem.Internal, x.route))
 		return
 	}
 	x.replyCounts(counts)
@@ -92,8 +94,8 @@ func (x *plainExchange) recover() {
 	}
 	x.server.notePanic(x.route.method, x.route, cause)
 	x.finish(fastpath.Response{
-		Status: problemInternal.status, ContentType: problemType,
-		Body: appendProblem(nil, problemInternal, detailInternal, nil), Close: true,
+		Status: problem.Internal.Status, ContentType: problem.ContentType,
+		Body: problem.Append(nil, problem.Internal, problem.Internal.Detail, nil), Close: true,
 	})
 }
 
@@ -113,16 +115,16 @@ func (x *plainExchange) replyWrite(status fsm.Status, at node.ShardIndex, err er
 }
 
 func (x *plainExchange) replyCounts(counts *node.CountsView) {
-	r := x.server.counts.of(counts.Body)
-	x.finish(fastpath.Response{Status: http.StatusOK, ContentType: jsonType, Fields: r.fields, Body: r.body})
+	r := x.server.counts.Of(counts.Body)
+	x.finish(fastpath.Response{Status: http.StatusOK, ContentType: jsonType, Fields: r.Fields, Body: r.Plain})
 }
 
-func (x *plainExchange) replyProblem(kind problemKind, detail string, retryAfter time.Duration) {
-	if seconds := retrySeconds(kind, retryAfter); seconds > 0 {
+func (x *plainExchange) replyProblem(kind problem.Kind, detail string, retryAfter time.Duration) {
+	if seconds := problem.RetrySeconds(kind, retryAfter); seconds > 0 {
 		x.fields = append(x.fields, "Retry-After: "...)
 		x.fields = append(strconv.AppendInt(x.fields, seconds, 10), "\r\n"...)
 	}
-	x.finish(fastpath.Response{Status: kind.status, ContentType: problemType, Fields: x.fields, Body: appendProblem(nil, kind, detail, nil)})
+	x.finish(fastpath.Response{Status: kind.Status, ContentType: problem.ContentType, Fields: x.fields, Body: problem.Append(nil, kind, detail, nil)})
 }
 
 // finish sends the reply. After it, x is about the next request.

@@ -7,6 +7,7 @@ import (
 
 	"headcount/api/internal/consistency"
 	"headcount/api/internal/decode"
+	"headcount/api/internal/problem"
 )
 
 // queryParams is the set of query parameters that a route knows.
@@ -110,7 +111,7 @@ func (x *exchange) parseQuery() bool {
 			reason = "a query parameter is given twice: give it once"
 		}
 		if reason != "" {
-			x.problem(problemBadRequest, reason)
+			x.problem(problem.BadRequest, reason)
 			return false
 		}
 		x.asked.given |= param
@@ -119,7 +120,7 @@ func (x *exchange) parseQuery() bool {
 		return false
 	}
 	if reason := x.decodeTitles(); reason != "" {
-		x.problem(problemBadRequest, reason)
+		x.problem(problem.BadRequest, reason)
 		return false
 	}
 	return true
@@ -224,12 +225,12 @@ func (x *exchange) parseMinVersion() bool {
 		return true
 	}
 	if len(values) > 1 {
-		x.problem(problemBadRequest, headerMinVersion+" is given twice: give it once")
+		x.problem(problem.BadRequest, headerMinVersion+" is given twice: give it once")
 		return false
 	}
 	token, err := consistency.Parse(x.token, values[0])
 	if err != nil {
-		x.problem(problemBadRequest, headerMinVersion+" "+err.Error())
+		x.problem(problem.BadRequest, headerMinVersion+" "+err.Error())
 		return false
 	}
 	x.token, x.read.Min = token, token

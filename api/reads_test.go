@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"headcount/api/internal/problem"
 	"headcount/fsm"
 	"headcount/node"
 )
@@ -113,7 +114,7 @@ func TestOldReadsSayHowOldTheyMayBe(t *testing.T) {
 			}
 			for _, refused := range c.tooOld {
 				got := s.do(t, "GET", with+"max_age="+refused, "")
-				if p := got.problem(t, 503); p.Type != problemURN+"stale" || got.header.Get("Retry-After") == "" || got.header.Get(headerAge) != c.told {
+				if p := got.problem(t, 503); p.Type != problem.URN+"stale" || got.header.Get("Retry-After") == "" || got.header.Get(headerAge) != c.told {
 					t.Errorf("GET %s at age %v with max_age=%s: %v", path, c.age, refused, got)
 				}
 			}

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"compress/gzip"
 	"fmt"
 	"io"
@@ -95,17 +94,5 @@ func TestCountsAreNotSentToWhoHasThem(t *testing.T) {
 	town.people(map[string]int{"one more": 1})
 	if got := s.do(t, "GET", "/segments/count", "", "If-None-Match: "+tag); got.status != 200 || got.header.Get("ETag") == tag {
 		t.Errorf("after a change: %v, tag %s", got.status, got.header.Get("ETag"))
-	}
-}
-
-func TestTheSameBodyIsRepresentedOnce(t *testing.T) {
-	var last lastRepresentation
-	body := bytes.Repeat([]byte("x"), 5000)
-	first := last.of(body)
-	if last.of(body) != first || last.of(body[:4999]) == first || last.of(bytes.Clone(body)).tag != first.tag {
-		t.Error("representations are not of their bodies")
-	}
-	if last.of(nil).tag == "" {
-		t.Error("an empty body has no tag")
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"headcount/api/internal/decode"
+	"headcount/api/internal/problem"
 )
 
 const reasonForce = `the body is {}, or {"force":true} to go on although PostgreSQL does not look like a whole copy`
@@ -21,7 +22,7 @@ func (x *exchange) postResync() {
 	x.subject = "force=" + strconv.FormatBool(force)
 	progress, err := x.server.resyncing.Resync(force)
 	if err != nil {
-		x.failure(err, problemInternal)
+		x.failure(err, problem.Internal)
 		return
 	}
 	x.replyStream("application/x-ndjson", progress)

@@ -5,9 +5,10 @@ import (
 	"cmp"
 	"strings"
 
-	"headcount/access"
-
 	"github.com/valyala/fasthttp"
+
+	"headcount/access"
+	"headcount/api/internal/problem"
 )
 
 // route is one line of the API: a method and a path, and what answers them. HEAD is
@@ -201,10 +202,10 @@ func (r *route) match(parts [][]byte, params *[routeParamsMax][]byte) bool {
 }
 
 func (x *exchange) replyUnknownPath() {
-	x.problem(problemNotFound, "there is no such path: GET /openapi.json lists them. None ends with a slash, and a slash in a name is written %2F")
+	x.problem(problem.NotFound, "there is no such path: GET /openapi.json lists them. None ends with a slash, and a slash in a name is written %2F")
 }
 
 func (x *exchange) replyUnknownMethod() {
 	x.ctx.Response.Header.Set(fasthttp.HeaderAllow, x.allow)
-	x.problem(problemMethod, "the path does not know this method: use "+x.allow)
+	x.problem(problem.Method, "the path does not know this method: use "+x.allow)
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"headcount/api/internal/decode"
+	"headcount/api/internal/bulk"
 	"headcount/internal/schema"
 )
 
@@ -63,26 +63,6 @@ func TestTheLongestListFitsEveryKindOfBody(t *testing.T) {
 			p := s.do(t, "POST", target, c.before+tooMany+c.after, c.contentType).problem(t, 400)
 			if !strings.Contains(p.Detail, "more than 2000 titles") || len(town.snapshot()) != schema.SegmentsMax {
 				t.Errorf("%s: %+v", name, p)
-			}
-		}
-	}
-}
-
-// A record of 1 MiB is read however it arrives, and one of a byte more is not.
-func TestTheBoundOfARecord(t *testing.T) {
-	for excess := range 2 {
-		const begin = `{"ID":"u1","segments":["a"]`
-		record := begin + strings.Repeat(" ", schema.BytesMax+excess-len(begin)-1) + "}"
-		for body, newFramer := range map[string]func() decode.Framer{
-			record:                   func() decode.Framer { return &decode.Whole{} },
-			"\n\n" + record + "\n\n": func() decode.Framer { return &decode.Lines{} },
-			" [ " + record + " ] ":   func() decode.Framer { return &decode.Array{} },
-		} {
-			for _, piece := range []int{1, 4093, len(body)} {
-				town, got := readBulk([]byte(body), piece, piece == 1, newFramer())
-				if len(town.snapshot()) != 1-excess || strings.Contains(account(town, got), decode.ReasonRecordLong) != (excess == 1) {
-					t.Errorf("%T, %d bytes too many, in pieces of %d: %s", newFramer(), excess, piece, account(town, got))
-				}
 			}
 		}
 	}
@@ -150,7 +130,7 @@ func TestListsAgreeWithSingleRecords(t *testing.T) {
 	if !maps.Equal(town.snapshot(), model.snapshot()) || fmt.Sprint(got) != fmt.Sprint(want) || !slices.Equal(numbers, rejected) {
 		t.Errorf("%+v, rejected %v; want %+v, %v", got, numbers, want, rejected)
 	}
-	if chunks := town.chunkSizes(); slices.Max(chunks) > chunkRecordsMax {
+	if chunks := town.chunkSizes(); slices.Max(chunks) > bulk.ChunkRecordsMax {
 		t.Errorf("chunks of %v", chunks)
 	}
 }

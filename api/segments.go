@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"headcount/api/internal/encode"
+	"headcount/api/internal/problem"
 	"headcount/node"
 )
 
@@ -17,7 +18,7 @@ func (x *exchange) getCounts() {
 	}
 	counts, err := x.counts(ahead)
 	if err != nil {
-		x.failure(err, problemInternal)
+		x.failure(err, problem.Internal)
 		return
 	}
 	limit := cmp.Or(x.asked.limit, len(counts.Segments))
@@ -30,7 +31,7 @@ func (x *exchange) getCounts() {
 		if ahead {
 			x.reply(200, counts.Body)
 		} else {
-			x.replyRepresentation(x.server.counts.of(counts.Body))
+			x.server.counts.Of(counts.Body).Reply(x.ctx, jsonType)
 		}
 		return
 	}
@@ -55,7 +56,7 @@ func (x *exchange) getCounts() {
 func (x *exchange) checkAt(advice string) bool {
 	past := x.asked.given&queryAt != 0 && x.asked.at < x.server.options.Now().Unix()-justPassed
 	if past {
-		x.problem(problemBadRequest, "at is in the past: "+advice)
+		x.problem(problem.BadRequest, "at is in the past: "+advice)
 	}
 	return !past
 }
@@ -75,7 +76,7 @@ func (x *exchange) getCount() {
 	}
 	count, err := x.server.service.Count(x.read, title)
 	if err != nil {
-		x.failure(err, problemInternal)
+		x.failure(err, problem.Internal)
 		return
 	}
 	x.scratch = encode.Segment(x.scratch[:0], node.SegmentCount{Title: string(title), UsersCount: count})

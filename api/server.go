@@ -16,7 +16,10 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"headcount/api/fastpath"
+	"headcount/api/internal/bulk"
 	"headcount/api/internal/decode"
+	"headcount/api/internal/problem"
+	"headcount/api/internal/representation"
 	"headcount/internal/schema"
 )
 
@@ -68,8 +71,8 @@ type Server struct {
 	front    *fastpath.Server // before http
 
 	exchanges sync.Pool // of *exchange
-	counts    lastRepresentation
-	bulks     sync.Pool // of *bulk
+	counts    representation.Last
+	bulks     sync.Pool // of *bulk.Reader
 	bulkSlots slots     // for bulk bodies being read
 	heldSlots slots     // for bodies that are in memory as a whole
 
@@ -87,7 +90,7 @@ func New(service Service, reporter Reporter, options Options) *Server {
 	s.logger = s.options.Logger
 	s.SetPolicy(Policy{})
 	s.exchanges.New = func() any { return &exchange{server: s} }
-	s.bulks.New = func() any { return new(bulk) }
+	s.bulks.New = func() any { return new(bulk.Reader) }
 	s.bulkSlots, s.heldSlots = options.slots(bulkRequestsMax, decode.WindowBytesMax+decode.ChunkBytesMax), options.slots(heldBodiesMax, 3*options.BulkBodyBytesMax)
 	s.questionSlots = options.slots(questionsMax, 2*questionBytesMax)
 	s.lookupSlots = options.slots(lookupsMax, 2*lookupReplyBytesMax)
@@ -163,20 +166,20 @@ func (s *Server) Shutdown(ctx context.Context) error {
 // refuseMalformed answers what fasthttp could not read as a request. The connection
 // is closed afterwards.
 func (s *Server) refuseMalformed(ctx *fasthttp.RequestCtx, err error) {
-	kind, detail := problemBadRequest, "this is not a request of HTTP/1.1: correct the request line or the headers"
+	kind, detail := problem.BadRequest, "this is not a request of HTTP/1.1: correct the request line or the headers"
 	var small *fasthttp.ErrSmallBuffer
 	var timeout net.Error
 	switch {
 	case errors.As(err, &small):
-		kind, detail = problemHeaderTooLarge, "the request line and the headers are larger than 8 KiB: send less"
+		kind, detail = problem.HeaderTooLarge, "the request line and the headers are larger than 8 KiB: send less"
 	case errors.As(err, &timeout) && timeout.Timeout():
-		kind, detail = problemTimeout, "the request did not arrive in time: send it faster"
+		kind, detail = problem.Timeout, "the request did not arrive in time: send it faster"
 	}
 	s.renewWriteDeadline(ctx)
-	writeProblem(ctx, kind, detail, 0, nil)
+	problem.Write(ctx, kind, detail, 0, nil)
 	forbidStoring(&ctx.Response.Header)
-	s.metrics.count(s.routes.malformed, kind.status)
-	if kind != problemTimeout {
+	s.metrics.count(s.routes.malformed, kind.Status)
+	if kind != problem.Timeout {
 		fastpath.Linger(ctx.Conn())
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"headcount/api/fastpath"
+	"headcount/api/internal/bulk"
 	"headcount/fsm"
 )
 
@@ -220,13 +221,13 @@ func TestSlowCommitsDoNotTimeOutTheBody(t *testing.T) {
 	town := newTown()
 	writes := 0
 	town.refuse = func(fsm.Record) (fsm.Status, error) {
-		if writes++; writes%chunkRecordsMax == 1 {
+		if writes++; writes%bulk.ChunkRecordsMax == 1 {
 			time.Sleep(readTimeout) // the slow commit itself, not a wait for something
 		}
 		return fsm.Created, nil
 	}
 	s := serve(t, town, Options{ReadTimeout: readTimeout})
-	body := strings.Join(many(4*chunkRecordsMax, "u"), "\n")
+	body := strings.Join(many(4*bulk.ChunkRecordsMax, "u"), "\n")
 	started := time.Now()
 	if got := s.post(t, asNDJSON, body); got.status != 200 {
 		t.Errorf("%v", got)

@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"headcount/api/internal/problem"
 	"headcount/fsm"
 	"headcount/internal/audience"
 	"headcount/internal/listing"
@@ -84,7 +85,7 @@ func offer[T any](service Service, methods *T) { *methods, _ = service.(T) }
 // offered refuses the request if the service lacks a group of its extras.
 func (x *exchange) offered(methods any) bool {
 	if methods == nil {
-		x.problem(problemNotFound, "the service behind this server does not offer the path: ask a Headcount node")
+		x.problem(problem.NotFound, "the service behind this server does not offer the path: ask a Headcount node")
 	}
 	return methods != nil
 }

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
+
+	"headcount/api/internal/problem"
 )
 
 // served is a server of the API on a loopback port, with a town behind it.
@@ -163,7 +165,7 @@ func (r reply) problem(t testing.TB, status int) problemDocument {
 	}
 	var p problemDocument
 	r.decode(t, &p)
-	if p.Status != status || p.Title == "" || p.Detail == "" || !strings.HasPrefix(p.Type, problemURN) {
+	if p.Status != status || p.Title == "" || p.Detail == "" || !strings.HasPrefix(p.Type, problem.URN) {
 		t.Errorf("incomplete problem document: %v", r)
 	}
 	return p

@@ -5,9 +5,11 @@ import (
 	"io"
 	"time"
 
+	"headcount/api/internal/body"
 	"headcount/api/internal/consistency"
 	"headcount/api/internal/decode"
 	"headcount/api/internal/encode"
+	"headcount/api/internal/problem"
 	"headcount/fsm"
 	"headcount/internal/instant"
 )
@@ -23,10 +25,10 @@ func (x *exchange) postUsers() {
 	first, err := x.firstByte()
 	switch {
 	case err != nil:
-		x.problem(bodyProblem(err))
+		x.problem(body.Problem(err))
 	case first == '[':
 		x.postMany(func() decode.Framer { return &decode.Array{} })
-	case isNDJSON(x.ctx.Request.Header.ContentType()):
+	case body.IsNDJSON(x.ctx.Request.Header.ContentType()):
 		x.postMany(func() decode.Framer { return &decode.Lines{} })
 	default:
 		x.postOne()
@@ -38,7 +40,7 @@ func (x *exchange) postUsers() {
 func (x *exchange) firstByte() (byte, error) {
 	for {
 		var err error
-		x.text, err = x.body.readSome(x.text)
+		x.text, err = x.body.ReadSome(x.text)
 		if err != nil && err != io.EOF { // a broken chunk may come with bytes
 			return 0, err
 		}
@@ -49,7 +51,7 @@ func (x *exchange) firstByte() (byte, error) {
 		case err == io.EOF:
 			return 0, nil
 		case len(x.text) > x.server.options.BodyBytesMax:
-			return 0, bodyTooLarge(x.server.options.BodyBytesMax)
+			return 0, body.TooLarge(x.server.options.BodyBytesMax)
 		}
 	}
 }
@@ -61,23 +63,23 @@ func (x *exchange) firstByte() (byte, error) {
 func (x *exchange) postOne() {
 	limit := x.server.options.BodyBytesMax
 	var err error
-	for err == nil && len(x.text) <= limit && (x.body.read < x.body.declared || x.body.declared < 0) {
-		x.text, err = x.body.readSome(x.text)
+	for err == nil && len(x.text) <= limit && x.body.More() {
+		x.text, err = x.body.ReadSome(x.text)
 	}
 	switch {
 	case err != nil && err != io.EOF:
-		x.problem(bodyProblem(err))
+		x.problem(body.Problem(err))
 		return
 	case decode.BeginsList(x.text[:min(len(x.text), limit)]):
 		x.postMany(func() decode.Framer { return &decode.Whole{} })
 		return
 	case len(x.text) > limit:
-		x.problem(bodyProblem(bodyTooLarge(limit)))
+		x.problem(body.Problem(body.TooLarge(limit)))
 		return
 	}
 	change, f := decode.Change(x.text, x.server.expiries(), nil)
 	if f.Found() {
-		x.problem(problemBadRequest, f.Text())
+		x.problem(problem.BadRequest, f.Text())
 		return
 	}
 	if x.covers(change.Segment) {
@@ -114,21 +116,21 @@ func (x *exchange) replyWritten(status fsm.Status, err error) {
 }
 
 // writeProblem returns the problem of a write that was not done, or whose outcome is unknown.
-func (s *Server) writeProblem(status fsm.Status, err error) (kind problemKind, detail string, retryAfter time.Duration) {
+func (s *Server) writeProblem(status fsm.Status, err error) (kind problem.Kind, detail string, retryAfter time.Duration) {
 	switch {
 	case err != nil:
-		return s.problemOf(err, problemUnknown, s.routes.write)
+		return s.problemOf(err, problem.Unknown, s.routes.write)
 	case status == fsm.SegmentsFull:
-		kind = problemSegmentsFull
+		kind = problem.SegmentsFull
 	case status == fsm.SuppressionsFull:
-		return problemRefused, "as many users are suppressed as may be, and this one was not erased: erase it without suppress, or wait until suppressions end", 0
+		return problem.Refused, "as many users are suppressed as may be, and this one was not erased: erase it without suppress, or wait until suppressions end", 0
 	case status == fsm.OutOfRange: // not with a lifetime that the configuration allows
-		kind = problemNotApplied
+		kind = problem.NotApplied
 	default:
 		s.logger.Error("the service returned no outcome for a write", "outcome", status)
-		kind = problemUnknown
+		kind = problem.Unknown
 	}
-	return kind, kind.explain(""), 0
+	return kind, kind.Explain(""), 0
 }
 
 func (x *exchange) deleteUser() {
@@ -140,7 +142,7 @@ func (x *exchange) deleteUser() {
 	case x.asked.suppress == 0:
 		x.write(fsm.Record{Op: fsm.OpErase, ID: id})
 	case x.asked.suppress > bounds.Latest-bounds.Now:
-		x.problem(problemBadRequest, "suppress is longer than write.lifetime_max, and nobody was erased: give at most "+instant.FormatLength(bounds.Latest-bounds.Now))
+		x.problem(problem.BadRequest, "suppress is longer than write.lifetime_max, and nobody was erased: give at most "+instant.FormatLength(bounds.Latest-bounds.Now))
 	default:
 		x.write(fsm.Record{Op: fsm.OpSuppress, ID: id, Expiry: bounds.Now + x.asked.suppress})
 	}

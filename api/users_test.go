@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headcount/api/internal/consistency"
+	"headcount/api/internal/problem"
 	"headcount/fsm"
 	"headcount/node"
 )
@@ -164,7 +165,7 @@ func TestWritesThatWereNotDoneSaySo(t *testing.T) {
 				s.do(t, "DELETE", "/users/u1", ""),
 			} {
 				p := got.problem(t, c.status)
-				if p.Type != problemURN+c.kind || !strings.Contains(p.Detail, c.detail) {
+				if p.Type != problem.URN+c.kind || !strings.Contains(p.Detail, c.detail) {
 					t.Errorf("%v, want %s and %q", got, c.kind, c.detail)
 				}
 				if retry := got.header.Get("Retry-After"); retry != c.retryAfter {

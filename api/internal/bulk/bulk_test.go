@@ -1,9 +1,10 @@
-package api
+package bulk
 
 import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -11,31 +12,64 @@ import (
 
 	"headcount/access"
 	"headcount/api/internal/decode"
+	"headcount/fsm"
 	"headcount/internal/corpus"
 	"headcount/internal/schema"
+	"headcount/node"
 )
 
 var fuzzBounds = schema.BoundsAt(time.Unix(1_760_000_000, 0), 1e9, 1e18)
 
+// memberships is a writer that is a plain map, with room for few segments.
+type memberships map[string]map[string]int64
+
+func (m memberships) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]node.ShardIndex, error) {
+	for i, r := range records {
+		id, title := string(r.ID), string(r.Segment)
+		if m[title] == nil && len(m) < 3 {
+			m[title] = map[string]int64{}
+		}
+		switch _, held := m[title][id]; {
+		case m[title] == nil:
+			statuses[i] = fsm.SegmentsFull
+		case r.Op == fsm.OpDelete:
+			statuses[i] = fsm.Deleted
+			delete(m[title], id)
+		case held:
+			statuses[i], m[title][id] = fsm.Renewed, r.Expiry
+		default:
+			statuses[i], m[title][id] = fsm.Created, r.Expiry
+		}
+	}
+	return nil, nil
+}
+
+// pieces gives at most so many bytes at each read.
+type pieces struct {
+	io.Reader
+	size int
+}
+
+func (r pieces) Read(p []byte) (int, error) { return r.Reader.Read(p[:min(len(p), r.size)]) }
+
 // readBulk reads a body that arrives in pieces of the given size, through the
 // smallest window or the largest.
-func readBulk(body []byte, piece int, small bool, next decode.Framer) (*town, *tally) {
-	town, b := newTown(), &bulk{who: access.Anybody}
-	declared := -1
-	if small {
-		declared = 0
+func readBulk(text []byte, piece int, small bool, next decode.Framer) (memberships, *tally) {
+	r := Request{
+		Body: pieces{bytes.NewReader(text), piece}, Declared: -1, Who: access.Anybody, BeforeChunk: func() {},
+		NewFramer: func() decode.Framer { return next }, Expiries: func() schema.Bounds { return fuzzBounds },
 	}
-	b.reset(town, &chunkedReader{bytes.NewReader(body), piece}, declared)
-	b.expiries = func() schema.Bounds { return fuzzBounds }
-	b.beforeChunk = func() {}
-	b.run(next)
-	return town, &b.tally
+	if small {
+		r.Declared = 0
+	}
+	held := memberships{}
+	return held, new(Reader).Run(r, held).tally
 }
 
 // account is all that a tally says, but for the version: how many entries a body
 // becomes depends on how it arrives.
-func account(town *town, t *tally) string {
-	return fmt.Sprintf("%d records, %s, fault %q, %v, %v", t.number, t.appendCounts(nil), t.fault.Text(), t.broken, town.snapshot())
+func account(held memberships, t *tally) string {
+	return fmt.Sprintf("%d records, %s, fault %q, %v, %v", t.number, t.appendCounts(nil), t.fault.Text(), t.broken, held)
 }
 
 // fuzzBytesMax keeps a run quick. It is twice the smallest window, so that bodies
@@ -45,8 +79,8 @@ const fuzzBytesMax = 16 << 10
 // checkPieces checks that how a body arrives never changes what becomes of it.
 func checkPieces(t *testing.T, body []byte, newFramer func() decode.Framer) *tally {
 	t.Helper()
-	town, whole := readBulk(body, max(len(body), 1), false, newFramer())
-	want := account(town, whole)
+	held, whole := readBulk(body, max(len(body), 1), false, newFramer())
+	want := account(held, whole)
 	for _, piece := range []int{1, 7, fuzzBytesMax / 4, fuzzBytesMax} {
 		if got := account(readBulk(body, piece, true, newFramer())); got != want {
 			t.Fatalf("%.200q in pieces of %d:\n%.1000s\nwant\n%.1000s", body, piece, got, want)
@@ -123,4 +157,24 @@ func FuzzArray(f *testing.F) {
 			t.Fatalf("%.200q: %+v, want %d elements", body, got, len(elements))
 		}
 	})
+}
+
+// A record of 1 MiB is read however it arrives, and one of a byte more is not.
+func TestTheBoundOfARecord(t *testing.T) {
+	for excess := range 2 {
+		const begin = `{"ID":"u1","segments":["a"]`
+		record := begin + strings.Repeat(" ", schema.BytesMax+excess-len(begin)-1) + "}"
+		for body, newFramer := range map[string]func() decode.Framer{
+			record:                   func() decode.Framer { return &decode.Whole{} },
+			"\n\n" + record + "\n\n": func() decode.Framer { return &decode.Lines{} },
+			" [ " + record + " ] ":   func() decode.Framer { return &decode.Array{} },
+		} {
+			for _, piece := range []int{1, 4093, len(body)} {
+				held, got := readBulk([]byte(body), piece, piece == 1, newFramer())
+				if len(held) != 1-excess || strings.Contains(account(held, got), decode.ReasonRecordLong) != (excess == 1) {
+					t.Errorf("%T, %d bytes too many, in pieces of %d: %s", newFramer(), excess, piece, account(held, got))
+				}
+			}
+		}
+	}
 }

@@ -1,4 +1,4 @@
-package api
+package bulk
 
 import (
 	"fmt"
@@ -9,14 +9,13 @@ import (
 	"headcount/api/internal/consistency"
 	"headcount/api/internal/decode"
 	"headcount/api/internal/encode"
+	"headcount/api/internal/problem"
 	"headcount/fsm"
 	"headcount/node"
 )
 
 // rejectionsMax bounds the rejections that a bulk reply names; it counts them all.
 const rejectionsMax = 100
-
-const reasonSegmentsFull = "the segment would be one more than cluster.segments_max: use an existing segment, or raise the limit"
 
 // rejection is a record that was refused; the same record would be refused again.
 type rejection struct {
@@ -63,11 +62,9 @@ func (t *tally) rejectFault(record uint64, f decode.Fault) {
 	}
 }
 
-func (t *tally) breakOff(f decode.Fault) { t.fault = f }
-func (t *tally) readError(err error)     { t.broken = err }
-func (t *tally) incomplete() uint64      { return t.notApplied() + t.unknown() }
-func (t *tally) notApplied() uint64      { return t.counts[fsm.NotApplied] + t.counts[fsm.OutboxFull] }
-func (t *tally) unknown() uint64         { return t.counts[fsm.Unknown] }
+func (t *tally) incomplete() uint64 { return t.notApplied() + t.unknown() }
+func (t *tally) notApplied() uint64 { return t.counts[fsm.NotApplied] + t.counts[fsm.OutboxFull] }
+func (t *tally) unknown() uint64    { return t.counts[fsm.Unknown] }
 func (t *tally) applied() (sum uint64) {
 	for status := fsm.Created; status <= fsm.Erased; status++ {
 		sum += t.counts[status]
@@ -115,7 +112,7 @@ func whyFull(changes []fsm.Record, statuses []fsm.Status, numbers []uint64, firs
 		}
 	}
 	if titles == 1 {
-		return reasonSegmentsFull
+		return problem.SegmentsFull.Detail
 	}
 	return fmt.Sprintf("%d of its %d segments, the first being %q, would be more than cluster.segments_max, and only the others were written: use existing segments, or raise the limit",
 		full, titles, changes[first].Segment)
@@ -136,8 +133,8 @@ func (t *tally) finish(reached []node.ShardIndex, err error) {
 	if err == nil {
 		return
 	}
-	if f, ok := failureOf(err); ok && t.incomplete() > 0 {
-		t.reason, t.retryAfter, t.memoryFull = f.reason, f.retryAfter, f.kind == problemMemoryFull
+	if f, ok := problem.Of(err); ok && t.incomplete() > 0 {
+		t.reason, t.retryAfter, t.memoryFull = f.Reason, f.RetryAfter, f.Kind == problem.MemoryFull
 	} else {
 		t.odd = err
 	}
@@ -176,12 +173,4 @@ func (t *tally) appendCounts(dst []byte) []byte {
 		dst = append(encode.Text(dst, r.reason), '}')
 	}
 	return append(dst, ']')
-}
-
-// appendShortfall appends the members that only a problem document has.
-func (t *tally) appendShortfall(dst []byte) []byte {
-	dst = append(dst, `,"notApplied":`...)
-	dst = strconv.AppendUint(dst, t.notApplied(), 10)
-	dst = append(dst, `,"unknown":`...)
-	return strconv.AppendUint(dst, t.unknown(), 10)
 }

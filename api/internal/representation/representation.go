@@ -1,4 +1,6 @@
-package api
+// Package representation answers many requests with one body, in the forms in which it may be asked for: with an
+// entity tag, and compressed (RFC 9110, sections 8.8.3 and 12.5.3).
+package representation
 
 import (
 	"crypto/sha256"
@@ -13,73 +15,74 @@ import (
 // gzipBytesMin is from which size on compressing pays: less goes out in one packet.
 const gzipBytesMin = 1400
 
-// representationVary is one line, because some caches read only one. See [exchange.setCaching] for Origin.
-const representationVary = "Accept-Encoding, Origin"
+// vary is one line, because some caches read only one. Every reply of the API depends on Origin.
+const vary = "Accept-Encoding, Origin"
 
-// representation is a body that many requests are answered with, in the forms in which
-// it may be asked for (RFC 9110, sections 8.8.3 and 12.5.3). It is immutable.
-type representation struct {
-	body   []byte
-	tag    string // strong, with its quotes: the same bytes have the same on every node
-	fields []byte // of the reply's header, as [exchange.replyRepresentation] sets them
+// Body is a body with its forms. It is immutable.
+type Body struct {
+	Plain  []byte
+	Fields []byte // of the header of a reply with Plain, as [Body.Reply] sets them
 
+	tag       string // strong, with its quotes: the same bytes have the same on every node
 	zip       sync.Once
 	zipped    []byte
 	zippedTag string
 }
 
-func represent(body []byte) *representation {
+// New returns the forms of a body, which nobody may change.
+func New(body []byte) *Body {
 	sum := sha256.Sum256(body)
 	text := hex.EncodeToString(sum[:16])
-	return &representation{
-		body: body, tag: `"` + text + `"`, zippedTag: `"` + text + `-gzip"`,
-		fields: []byte("Vary: " + representationVary + "\r\nCache-Control: no-cache\r\nEtag: \"" + text + "\"\r\n"),
+	return &Body{
+		Plain: body, tag: `"` + text + `"`, zippedTag: `"` + text + `-gzip"`,
+		Fields: []byte("Vary: " + vary + "\r\nCache-Control: no-cache\r\nEtag: \"" + text + "\"\r\n"),
 	}
 }
 
 // gzip returns the body compressed. Whoever asks first does the work, the others wait.
-func (r *representation) gzip() []byte {
-	r.zip.Do(func() { r.zipped = fasthttp.AppendGzipBytesLevel(nil, r.body, fasthttp.CompressBestSpeed) })
+func (r *Body) gzip() []byte {
+	r.zip.Do(func() { r.zipped = fasthttp.AppendGzipBytesLevel(nil, r.Plain, fasthttp.CompressBestSpeed) })
 	return r.zipped
 }
 
-// lastRepresentation keeps the representation of a body that is served again and again.
-type lastRepresentation struct {
-	last atomic.Pointer[representation]
+// Last keeps the representation of a body that is served again and again.
+type Last struct {
+	last atomic.Pointer[Body]
 }
 
-// of returns the representation of a body, which nobody may change.
-func (l *lastRepresentation) of(body []byte) *representation {
+// Of returns the representation of a body, which nobody may change.
+func (l *Last) Of(body []byte) *Body {
 	// The last one keeps its body alive: the same place is the same body.
-	if r := l.last.Load(); r != nil && len(r.body) == len(body) && len(body) > 0 && &r.body[0] == &body[0] {
+	if r := l.last.Load(); r != nil && len(r.Plain) == len(body) && len(body) > 0 && &r.Plain[0] == &body[0] {
 		return r
 	}
-	r := represent(body)
+	r := New(body)
 	l.last.Store(r)
 	return r
 }
 
-// replyRepresentation answers with a body, or that the client has it.
-func (x *exchange) replyRepresentation(r *representation) {
-	header := &x.ctx.Response.Header
-	header.Set(fasthttp.HeaderVary, representationVary)
+// Reply answers with the body, or that the client has it.
+func (r *Body) Reply(ctx *fasthttp.RequestCtx, contentType []byte) {
+	header := &ctx.Response.Header
+	header.Set(fasthttp.HeaderVary, vary)
 	header.Set(fasthttp.HeaderCacheControl, "no-cache") // a cache may keep it, and asks each time
-	asked := &x.ctx.Request.Header
-	body, tag := r.body, r.tag
-	zip := len(r.body) >= gzipBytesMin && acceptsGzip(string(asked.Peek(fasthttp.HeaderAcceptEncoding)))
+	asked := &ctx.Request.Header
+	body, tag := r.Plain, r.tag
+	zip := len(r.Plain) >= gzipBytesMin && acceptsGzip(string(asked.Peek(fasthttp.HeaderAcceptEncoding)))
 	if zip {
 		tag = r.zippedTag
 	}
 	header.Set(fasthttp.HeaderETag, tag)
 	if has := asked.Peek(fasthttp.HeaderIfNoneMatch); len(has) > 0 && namesTag(string(has), tag) {
-		x.ctx.SetStatusCode(fasthttp.StatusNotModified)
+		ctx.SetStatusCode(fasthttp.StatusNotModified)
 		return
 	}
 	if zip {
 		body = r.gzip()
 		header.Set(fasthttp.HeaderContentEncoding, "gzip")
 	}
-	x.reply(fasthttp.StatusOK, body)
+	header.SetContentTypeBytes(contentType)
+	ctx.Response.SetBodyRaw(body)
 }
 
 // namesTag reports whether If-None-Match names the tag. A weak tag matches the

@@ -1,0 +1,72 @@
+package body
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/zstd"
+
+	"headcount/api/internal/problem"
+)
+
+// zstdWindowMax is what RFC 9659 allows for HTTP.
+const zstdWindowMax = 8 << 20
+
+var ndjsonTypes = [...][]byte{
+	[]byte("application/x-ndjson"), []byte("application/ndjson"), []byte("application/jsonl"), []byte("application/x-jsonlines"),
+}
+
+// IsNDJSON reports whether a Content-Type announces one record on each line. Every other body is read as
+// JSON in UTF-8: the types that clients declare by default say nothing about what they send.
+func IsNDJSON(contentType []byte) bool {
+	name, _, _ := bytes.Cut(contentType, []byte(";"))
+	name = bytes.TrimSpace(name)
+	for _, known := range ndjsonTypes {
+		if len(name) == len(known) && bytes.EqualFold(name, known) {
+			return true
+		}
+	}
+	return false
+}
+
+// Inflate undoes a Content-Encoding.
+type Inflate func(io.Reader) (io.ReadCloser, error)
+
+// Hold brings the whole body into memory, inflated unless inflate is nil. So nothing is applied of one that fails its
+// checksum or is too large, and it can be read twice. detail is "" unless the body is refused.
+func (b *Reader) Hold(inflate Inflate) (kind problem.Kind, detail string) {
+	content, err := b.ReadAll(nil)
+	if err != nil {
+		return Problem(err)
+	}
+	if inflate != nil {
+		reader, err := inflate(bytes.NewReader(content))
+		if err == nil {
+			content, err = io.ReadAll(io.LimitReader(reader, int64(b.limit)+1))
+			_ = reader.Close() // only repeats an error of reading
+		}
+		if err != nil {
+			return problem.BadRequest, fmt.Sprintf("the body is not what its Content-Encoding says (%v), and nothing was applied: with curl, use --data-binary", err)
+		}
+	}
+	if len(content) > b.limit {
+		return problem.TooLarge, fmt.Sprintf("inflated, the body is larger than the %d bytes that this node accepts here, and nothing was applied: send less at once", b.limit)
+	}
+	b.held = content
+	b.Rewind()
+	return kind, ""
+}
+
+// Gzip is an [Inflate].
+func Gzip(r io.Reader) (io.ReadCloser, error) { return gzip.NewReader(r) }
+
+// Zstd is an [Inflate].
+func Zstd(r io.Reader) (io.ReadCloser, error) {
+	decoder, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(zstdWindowMax))
+	if err != nil {
+		return nil, err
+	}
+	return decoder.IOReadCloser(), nil
+}

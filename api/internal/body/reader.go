@@ -1,0 +1,159 @@
+// Package body reads the body of a request: within a limit, while the sender's token holds, and inflated if it is
+// compressed.
+package body
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+
+	"github.com/valyala/fasthttp"
+
+	"headcount/api/internal/problem"
+)
+
+// TooLarge is the error of a body with more bytes than this.
+type TooLarge int
+
+func (limit TooLarge) Error() string {
+	return fmt.Sprintf("the body has more than %d bytes", int(limit))
+}
+
+// Revoked says why a grant has ceased to hold.
+type Revoked struct {
+	Kind problem.Kind
+	Why  string
+}
+
+func (r *Revoked) Error() string { return r.Why }
+
+// Reader reads the body of one request, within a limit, to its declared end, and while its grant holds.
+type Reader struct {
+	Grant interface{ Check() error } // fails with a [*Revoked]; nil always holds
+	Again []byte                     // already taken from stream, to be read again
+
+	stream   io.Reader
+	declared int    // Content-Length in bytes; -1 for a chunked body
+	limit    int    // bytes; the first byte beyond is [TooLarge]
+	read     int    // bytes so far
+	held     []byte // all of it, after [Reader.Hold]
+	whole    bytes.Reader
+}
+
+// Open points b at the body of the request. It fails if the header alone tells that the limit is passed.
+func (b *Reader) Open(ctx *fasthttp.RequestCtx, limit int) error {
+	request, stream := &ctx.Request, ctx.RequestBodyStream()
+	b.stream, b.limit, b.read, b.Again = stream, limit, 0, nil
+	b.declared = max(request.Header.ContentLength(), -1)
+	if stream == nil {
+		// Only outside a fasthttp server, without a body, or before the client was told to
+		// send it, is there no stream.
+		b.whole.Reset(request.Body())
+		b.stream, b.declared = &b.whole, max(b.declared, b.whole.Len())
+	}
+	if b.declared > limit {
+		return TooLarge(limit)
+	}
+	return nil
+}
+
+// Rewind has a body that is held read from its beginning.
+func (b *Reader) Rewind() {
+	b.whole.Reset(b.held)
+	b.stream, b.declared, b.read, b.Again = &b.whole, len(b.held), 0, nil
+}
+
+// Close lets go of the request's memory.
+func (b *Reader) Close() {
+	b.Grant, b.stream, b.Again, b.held = nil, nil, nil, nil
+	b.whole.Reset(nil)
+}
+
+// Declared returns the length in bytes, or -1 for a chunked body.
+func (b *Reader) Declared() int { return b.declared }
+
+// More reports whether there may be bytes left in the stream.
+func (b *Reader) More() bool { return b.read < b.declared || b.declared < 0 }
+
+// Read implements [io.Reader]. A body that ends before its declared length is
+// [io.ErrUnexpectedEOF]: fasthttp reports a client that hung up as the plain end.
+func (b *Reader) Read(p []byte) (int, error) {
+	if len(b.Again) > 0 {
+		n := copy(p, b.Again)
+		b.Again = b.Again[n:]
+		return n, nil
+	}
+	if b.read > b.limit {
+		return 0, TooLarge(b.limit)
+	}
+	// One byte more than is allowed, so that a larger body is noticed.
+	p = p[:min(len(p), b.limit-b.read+1)]
+	n, err := b.stream.Read(p)
+	if n > 0 && b.Grant != nil { // checked after the wait, so that nothing is taken that was sent after a revocation
+		if err := b.Grant.Check(); err != nil {
+			return 0, err
+		}
+	}
+	b.read += n
+	switch {
+	case b.read > b.limit:
+		return n - 1, TooLarge(b.limit)
+	case err == io.EOF && b.declared > b.read:
+		return n, io.ErrUnexpectedEOF
+	}
+	return n, err
+}
+
+// ReadAll appends the rest of the body to dst.
+func (b *Reader) ReadAll(dst []byte) ([]byte, error) {
+	for {
+		var err error
+		if dst, err = b.ReadSome(dst); err == io.EOF {
+			return dst, nil
+		} else if err != nil {
+			return dst, err
+		}
+	}
+}
+
+// ReadSome appends what one read brings.
+func (b *Reader) ReadSome(dst []byte) ([]byte, error) {
+	if len(dst) == cap(dst) {
+		dst = grow(dst, b.declared-b.read)
+	}
+	n, err := b.Read(dst[len(dst):cap(dst)])
+	return dst[:len(dst)+n], err
+}
+
+// growBytesMax is how much room is made for a body at once, whatever length it declares.
+const growBytesMax = 64 << 10
+
+// grow returns dst with room for more bytes, or for as many again where that is
+// more or the rest is unknown.
+func grow(dst []byte, more int) []byte {
+	more = max(min(more, growBytesMax), len(dst), 512)
+	grown := make([]byte, len(dst), len(dst)+more)
+	copy(grown, dst)
+	return grown
+}
+
+// Problem says which problem an error of reading a body is.
+func Problem(err error) (problem.Kind, string) {
+	var large TooLarge
+	var timeout net.Error
+	var lost *Revoked
+	switch {
+	case errors.As(err, &lost):
+		return lost.Kind, lost.Why + ", and the rest of the body was not applied: use another token"
+	case errors.As(err, &large):
+		return problem.TooLarge, fmt.Sprintf("the body is larger than the %d bytes that this node accepts here: send less at once", int(large))
+	case errors.As(err, &timeout) && timeout.Timeout():
+		return problem.Timeout, "the body did not arrive in time: send it faster, or less at once"
+	case errors.Is(err, io.ErrUnexpectedEOF):
+		return problem.BadRequest, "the body ends before its Content-Length: send all of it"
+	default:
+		return problem.BadRequest, "the body is not framed as HTTP asks for: correct its chunks"
+	}
+}

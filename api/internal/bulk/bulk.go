@@ -1,0 +1,171 @@
+// Package bulk writes a bulk body chunk by chunk: a chunk is committed before the next is
+// read, which is what slows a client down that is faster than the cluster.
+//
+// A record with a list of segments becomes a change for each, all in one chunk. It is checked whole before that.
+//
+// It stops at the first chunk that was not applied in full. Waiting for the rest to
+// fail too would take long and help nobody: the client repeats the whole.
+package bulk
+
+import (
+	"io"
+
+	"headcount/access"
+	"headcount/api/internal/decode"
+	"headcount/api/internal/problem"
+	"headcount/fsm"
+	"headcount/internal/schema"
+	"headcount/node"
+)
+
+// ChunkRecordsMax bounds what is handed to a [Writer] at once, as [decode.ChunkBytesMax] does.
+const ChunkRecordsMax = 4096
+
+// Writer applies a chunk, as [node.Node.WriteAll] does.
+type Writer interface {
+	WriteAll(records []fsm.Record, statuses []fsm.Status) ([]node.ShardIndex, error)
+}
+
+// Request is a body, and what it is judged by.
+type Request struct {
+	Body        io.Reader
+	Declared    int // its length in bytes; -1 if that is not known
+	NewFramer   func() decode.Framer
+	Who         *access.Token
+	Strict      bool                 // a rejection makes it a problem
+	Expiries    func() schema.Bounds // called once for each chunk
+	BeforeChunk func()               // called before a chunk is read; grants it its time
+}
+
+// Reader reads one body at a time, and uses its memory again for the next. The zero value is ready.
+type Reader struct {
+	request Request
+	writer  Writer
+	tally   tally
+
+	window   decode.Window
+	records  []fsm.Record
+	numbers  []uint64 // numbers[i] is the number of records[i] in the body
+	statuses []fsm.Status
+	titles   [][]byte      // of the last record
+	bounds   schema.Bounds // of the chunk being read
+}
+
+// Run reads a body and writes its records. Without a writer they are only checked.
+func (b *Reader) Run(r Request, w Writer) Outcome {
+	b.request, b.writer = r, w
+	b.tally.reset()
+	b.window.Reset(r.Body, r.Declared)
+	b.forget()
+	b.run(r.NewFramer())
+	b.request, b.writer = Request{}, nil
+	b.window.Reset(nil, 0)
+	return b.tally.outcome(r.Strict)
+}
+
+// forget empties the chunk.
+func (b *Reader) forget() {
+	b.records, b.numbers = b.records[:0], b.numbers[:0]
+}
+
+// run reads the whole body. What became of it is in the tally.
+func (b *Reader) run(next decode.Framer) {
+	b.begin()
+	for !b.tally.stopped() {
+		text, found, f := next.Next(&b.window)
+		switch found {
+		case decode.FrameRecord:
+			b.add(text)
+		case decode.FrameLong:
+			b.tally.number++
+			b.tally.reject(b.tally.number, decode.ReasonRecordLong)
+		case decode.FrameShort:
+			b.readOn()
+		case decode.FrameEnd:
+			b.flush()
+			return
+		case decode.FrameBroken:
+			b.flush()
+			b.tally.fault = f
+		}
+		if len(b.records) == ChunkRecordsMax {
+			b.flush()
+			b.begin()
+		}
+	}
+}
+
+// begin starts a chunk.
+func (b *Reader) begin() {
+	b.bounds = b.request.Expiries()
+	b.request.BeforeChunk()
+}
+
+// add takes one record into the chunk, or rejects it.
+func (b *Reader) add(text []byte) {
+	b.tally.number++
+	b.titles = b.titles[:0]
+	change, f := decode.Change(text, b.bounds, &b.titles)
+	if f.Found() {
+		b.tally.rejectFault(b.tally.number, f)
+		return
+	}
+	if change.Segment != nil {
+		b.titles = append(b.titles, change.Segment)
+	} else {
+		b.tally.listed = true
+	}
+	for _, title := range b.titles {
+		if !b.request.Who.Covers(title) {
+			b.tally.forbidden = true
+			b.tally.reject(b.tally.number, problem.ReasonPrefix(b.request.Who))
+			return
+		}
+	}
+	if b.writer == nil {
+		return
+	}
+	if len(b.records)+len(b.titles) > ChunkRecordsMax {
+		if b.flush(); b.tally.stopped() {
+			b.tally.number-- // it counts as not read
+			return
+		}
+		b.begin()
+	}
+	for _, change.Segment = range b.titles {
+		b.records = append(b.records, change)
+		b.numbers = append(b.numbers, b.tally.number)
+	}
+}
+
+// readOn brings more of the body into the window. A full window has to be emptied
+// first, and so ends the chunk.
+func (b *Reader) readOn() {
+	switch {
+	case b.window.Err != nil:
+		b.flush()
+		b.tally.broken = b.window.Err
+	case b.window.Full():
+		b.flush()
+		b.window.Slide()
+		b.begin()
+	default:
+		b.window.Fill()
+	}
+}
+
+// flush hands the chunk over and waits for what becomes of it.
+func (b *Reader) flush() {
+	if len(b.records) == 0 {
+		return
+	}
+	if cap(b.statuses) < len(b.records) {
+		b.statuses = make([]fsm.Status, ChunkRecordsMax)
+	}
+	statuses := b.statuses[:len(b.records)]
+	clear(statuses)
+	reached, err := b.writer.WriteAll(b.records, statuses)
+	b.tally.count(b.records, statuses, b.numbers)
+	b.tally.finish(reached, err)
+	b.forget()
+}

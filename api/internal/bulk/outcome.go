@@ -1,0 +1,96 @@
+package bulk
+
+import (
+	"fmt"
+	"time"
+
+	"headcount/api/internal/body"
+	"headcount/api/internal/consistency"
+	"headcount/api/internal/encode"
+	"headcount/api/internal/problem"
+	"headcount/fsm"
+)
+
+// Outcome is what became of a body. It is valid until the next run of its [Reader].
+type Outcome struct {
+	Problem    problem.Kind // its Status is 0 if the body was read to its end, and is not refused
+	Detail     string
+	RetryAfter time.Duration
+	Reached    consistency.Token
+	Forbidden  bool  // records were beyond the token
+	Odd        error // the writer broke its contract
+
+	tally *tally
+}
+
+// outcome refuses a strict body for any rejection, and another if all of its records were rejected.
+func (t *tally) outcome(strict bool) Outcome {
+	o := Outcome{RetryAfter: t.retryAfter, Reached: t.token, Forbidden: t.forbidden, Odd: t.odd, tally: t}
+	if t.stopped() || t.rejected > 0 && (strict || t.rejected == t.number && t.applied() == 0) {
+		o.Problem, o.Detail = t.problem()
+	}
+	return o
+}
+
+// AppendMembers appends the counts to the object of a reply or of a problem.
+func (o Outcome) AppendMembers(dst []byte) []byte {
+	if dst = o.tally.appendCounts(dst); o.Problem.Status == 0 {
+		return dst
+	}
+	dst = encode.Number(dst, `,"notApplied":`, int64(o.tally.notApplied()))
+	return encode.Number(dst, `,"unknown":`, int64(o.tally.unknown()))
+}
+
+// problem says which problem a body is that is refused, or was not read to its end.
+func (t *tally) problem() (problem.Kind, string) {
+	switch {
+	case !t.stopped() && t.applied() > 0: // what a strict request cannot be checked for beforehand
+		return problem.SegmentsFull, fmt.Sprintf("record %d: %s; the records that are not rejected were applied", t.rejections[0].record, t.rejections[0].reason)
+	case !t.stopped():
+		kind := problem.BadRequest
+		if t.forbidden {
+			kind = problem.Forbidden
+		}
+		return kind, fmt.Sprintf("record %d: %s; nothing was applied (rejected: %d of %d)", t.rejections[0].record, t.rejections[0].reason, t.rejected, t.number)
+	case t.incomplete() > 0:
+		return t.shortfall()
+	case t.odd != nil:
+		return problem.Unknown, "the last records read may have been applied, or may yet be: it is safe to send the whole body again"
+	case t.broken != nil:
+		kind, detail := body.Problem(t.broken)
+		return kind, fmt.Sprintf("%s; of the %d records before, %s were applied, and it is safe to send them again", detail, t.number, t.counted(t.applied()))
+	default:
+		return problem.BadRequest, fmt.Sprintf("record %d: %s; of the %d records before, %s were applied, and it is safe to send them again",
+			t.number+1, t.fault.Text(), t.number, t.counted(t.applied()))
+	}
+}
+
+// shortfall says what kind of problem it is that some records were not applied, or
+// may not have been. 503 promises that nothing was: so it takes a body of which
+// nothing was.
+func (t *tally) shortfall() (problem.Kind, string) {
+	kind, cause := problem.NotApplied, ""
+	switch {
+	case t.unknown() > 0:
+		kind = problem.Unknown
+	case t.applied() > 0:
+		kind = problem.Partly
+	case t.counts[fsm.OutboxFull] > 0:
+		kind = problem.OutboxFull
+	case t.memoryFull:
+		kind = problem.MemoryFull
+	}
+	if t.reason != "" {
+		cause = t.reason + "; "
+	}
+	return kind, fmt.Sprintf("%sof the first %d records, %s were applied, %d were not, and of %d it is not known; the rest was not read: it is safe to send the whole body again",
+		cause, t.number, t.counted(t.applied()), t.notApplied(), t.unknown())
+}
+
+// counted writes a number of memberships, with that word if it is not one of records too.
+func (t *tally) counted(memberships uint64) string {
+	if t.listed {
+		return fmt.Sprint(memberships, " memberships")
+	}
+	return fmt.Sprint(memberships)
+}

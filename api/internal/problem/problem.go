@@ -1,0 +1,114 @@
+// Package problem has the kinds of refusal, their documents (RFC 9457), and which of them an error of a node is.
+package problem
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"headcount/access"
+	"headcount/api/internal/encode"
+)
+
+// Kind is one kind of refusal: a URI that clients may compare, a title, and
+// the HTTP status that goes with it.
+type Kind struct {
+	Name   string // completes urn:headcount:problem:
+	Title  string
+	Status int
+	Detail string // where nobody knows better
+}
+
+// URN begins the type of every problem.
+const URN = "urn:headcount:problem:"
+
+// The kinds of problem.
+var (
+	BadRequest     = Kind{"bad-request", "The request is malformed", 400, ""}
+	Unauthorized   = Kind{"unauthorized", "A valid token is needed", 401, ""}
+	Forbidden      = Kind{"forbidden", "The sender may not do that", 403, ""}
+	NotFound       = Kind{"not-found", "There is no such thing", 404, ""}
+	Method         = Kind{"method-not-allowed", "The path does not know the method", 405, ""}
+	Timeout        = Kind{"request-timeout", "The request did not arrive in time", 408, ""}
+	Refused        = Kind{"refused", "The cluster cannot do that now", 409, ""}
+	TooLarge       = Kind{"body-too-large", "The body is too large", 413, ""}
+	MediaType      = Kind{"unsupported-media-type", "The body is in an encoding that is not read here", 415, ""}
+	SegmentsFull   = Kind{"segments-full", "There are as many segments as may be", 422, detailSegmentsFull}
+	HeaderTooLarge = Kind{"header-too-large", "The header is too large", 431, ""}
+	Internal       = Kind{"internal", "There is a bug in this node", 500, detailInternal}
+	NotApplied     = Kind{"not-applied", "Not applied", 503, detailNotApplied}
+	OutboxFull     = Kind{"outbox-full", "Not applied: PostgreSQL is too far behind", 503, detailOutboxFull}
+	MemoryFull     = Kind{"memory-full", "Not applied: the nodes have no memory for it", 503, ""}
+	Stale          = Kind{"stale", "The node is not as fresh as asked", 503, ""}
+	Busy           = Kind{"busy", "Not done: the node has too much to do", 503, ""}
+	Unknown        = Kind{"outcome-unknown", "Outcome unknown", 504, detailUnknown}
+	Partly         = Kind{"partly-applied", "Applied in part", 504, ""}
+)
+
+// The details of problems that come without one.
+const (
+	detailNotApplied   = "nothing of the request was applied: repeat it"
+	detailUnknown      = "the request may have taken effect, or may yet: it is safe to repeat it"
+	detailOutboxFull   = "nothing of the request was applied, because PostgreSQL has not taken enough of what was before it: repeat it later"
+	detailSegmentsFull = "the segment would be one more than cluster.segments_max: use an existing segment, or raise the limit"
+	detailInternal     = "a write may have taken effect, and is safe to repeat; the node's log says more"
+)
+
+// retryAfterDefault is what a 503 asks for when nobody knows better.
+const retryAfterDefault = time.Second
+
+// ContentType is the media type of a document.
+var ContentType = []byte("application/problem+json")
+
+// Write answers with a document. See [Append] and [RetrySeconds].
+func Write(ctx *fasthttp.RequestCtx, kind Kind, detail string, retryAfter time.Duration, members []byte) {
+	ctx.SetStatusCode(kind.Status)
+	ctx.Response.Header.SetContentTypeBytes(ContentType)
+	ctx.Response.SetBodyRaw(Append(nil, kind, detail, members))
+	if seconds := RetrySeconds(kind, retryAfter); seconds > 0 {
+		ctx.Response.Header.Set(fasthttp.HeaderRetryAfter, strconv.FormatInt(seconds, 10))
+	}
+}
+
+// Append appends the document of a problem. members are further ones: each begins with a comma.
+func Append(dst []byte, kind Kind, detail string, members []byte) []byte {
+	dst = slices.Grow(dst, 256+len(detail)+len(members))
+	dst = append(dst, `{"type":"`+URN...)
+	dst = append(dst, kind.Name...)
+	dst = append(dst, `","title":"`...)
+	dst = append(dst, kind.Title...)
+	dst = append(dst, `","status":`...)
+	dst = strconv.AppendInt(dst, int64(kind.Status), 10)
+	dst = append(dst, `,"detail":`...)
+	dst = encode.Text(dst, detail)
+	dst = append(dst, members...)
+	return append(dst, "}\n"...)
+}
+
+// RetrySeconds is what Retry-After says, 0 for no such header.
+func RetrySeconds(kind Kind, retryAfter time.Duration) int64 {
+	if kind.Status == fasthttp.StatusServiceUnavailable {
+		retryAfter = max(retryAfter, retryAfterDefault)
+	}
+	return int64((retryAfter + time.Second - 1) / time.Second)
+}
+
+// Explain returns the detail of a problem for which the service gave a reason, or none.
+func (k Kind) Explain(why string) string {
+	switch {
+	case why == "":
+		return cmp.Or(k.Detail, k.Title)
+	case k == Unknown:
+		return why + "; " + detailUnknown
+	}
+	return why
+}
+
+// ReasonPrefix is why a title is beyond a token.
+func ReasonPrefix(t *access.Token) string {
+	return fmt.Sprintf("the token %q is limited to titles that begin with %q", t.Name, t.Prefix)
+}
