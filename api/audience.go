@@ -11,6 +11,7 @@ import (
 	"headcount/api/internal/decode"
 	"headcount/api/internal/encode"
 	"headcount/api/internal/problem"
+	"headcount/api/internal/query"
 	"headcount/internal/audience"
 	"headcount/node"
 )
@@ -36,7 +37,7 @@ func (x *exchange) getAudienceSegments() {
 	if !ok {
 		return
 	}
-	ranking, limit := []node.SegmentCount{}, cmp.Or(x.asked.limit, rankingLimitDefault)
+	ranking, limit := []node.SegmentCount{}, cmp.Or(x.asked.Limit, rankingLimitDefault)
 	for _, segment := range counted.Segments {
 		if len(ranking) == limit {
 			break
@@ -59,7 +60,7 @@ func (x *exchange) audience(rank bool) (e audience.Expr, counted node.Audience, 
 	}
 	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())
 	defer stop()
-	counted, err := x.server.audiences.Audience(ctx, x.read, e, x.asked.at, rank)
+	counted, err := x.server.audiences.Audience(ctx, x.read, e, x.asked.At, rank)
 	if err != nil {
 		x.failure(err, problem.Internal)
 	}
@@ -68,11 +69,11 @@ func (x *exchange) audience(rank bool) (e audience.Expr, counted node.Audience, 
 
 // expression parses q, from the body of a POST and otherwise from the query, if the token covers all of its titles.
 func (x *exchange) expression() (audience.Expr, bool) {
-	text := x.asked.expression
+	text := x.asked.Expression
 	switch {
 	case x.route.body && !x.readQuestion(reasonAudienceKey, decode.Text("q", &text, nil)):
 		return audience.Expr{}, false
-	case !x.route.body && x.asked.given&queryExpression == 0:
+	case !x.route.body && !x.asked.Has(query.Expression):
 		x.problem(problem.BadRequest, reasonNoExpression)
 		return audience.Expr{}, false
 	}

@@ -19,7 +19,7 @@ func (x *exchange) postMany(newFramer func() decode.Framer) {
 	x.body.Again = x.text
 	b := s.bulks.Get().(*bulk.Reader)
 	request := bulk.Request{
-		Body: &x.body, Declared: x.body.Declared(), NewFramer: newFramer, Who: x.who, Strict: x.asked.strict, Expiries: s.expiries,
+		Body: &x.body, Declared: x.body.Declared(), NewFramer: newFramer, Who: x.who, Strict: x.asked.Strict, Expiries: s.expiries,
 		// Committing the chunk before took time that the client is not to blame
 		// for. Without a connection there is no deadline, and nothing to set.
 		BeforeChunk: func() { _ = x.ctx.SetReadDeadline(time.Now().Add(s.options.ReadTimeout)) },

@@ -18,7 +18,7 @@ func (x *exchange) openBody(limit int) bool {
 	}
 	switch encoding := strings.ToLower(string(x.ctx.Request.Header.Peek(fasthttp.HeaderContentEncoding))); encoding {
 	case "", "identity":
-		return !x.asked.strict || x.hold(nil)
+		return !x.asked.Strict || x.hold(nil)
 	case "gzip", "x-gzip":
 		return x.hold(body.Gzip)
 	case "zstd":

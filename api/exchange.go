@@ -12,6 +12,7 @@ import (
 	"headcount/api/internal/consistency"
 	"headcount/api/internal/decode"
 	"headcount/api/internal/problem"
+	"headcount/api/internal/query"
 	"headcount/internal/failpoint"
 	"headcount/internal/schema"
 	"headcount/node"
@@ -36,7 +37,7 @@ type exchange struct {
 	statusOnly  bool   // a probe in plain text, although TLS is required
 
 	read  node.Read
-	asked asked
+	asked query.Asked
 	token consistency.Token // what read.Min aliases
 
 	text    []byte // the body, unless it is a bulk request
@@ -68,13 +69,29 @@ func (x *exchange) dispatch() {
 	if !x.parseQuery() || !x.route.byUser && !x.checkAge() {
 		return
 	}
-	if x.route.role == access.Write || x.route.query&queryUntil != 0 || x.asked.given&queryAt != 0 {
+	if x.route.role == access.Write || x.route.query&query.Until != 0 || x.asked.Has(query.At) {
 		if err := x.server.service.CheckTime(); err != nil {
 			x.failure(err, problem.Internal)
 			return
 		}
 	}
 	x.route.serve(x)
+}
+
+// parseQuery reads the parameters of a request into x, or refuses the request.
+func (x *exchange) parseQuery() bool {
+	reason := x.asked.Parse(x.route.query, x.query)
+	x.read.Linearizable = x.asked.Linearizable
+	if reason == "" && x.route.query&query.Version != 0 {
+		reason = x.parseMinVersion()
+	}
+	if reason == "" && x.asked.Has(query.Titles) { // last, because it may read
+		reason = x.asked.DecodeTitles(x.mayExist)
+	}
+	if reason != "" {
+		x.problem(problem.BadRequest, reason)
+	}
+	return reason == ""
 }
 
 // refuseBody refuses a body that the route would ignore: a DELETE whose body says
@@ -141,7 +158,7 @@ func (s *Server) release(x *exchange) {
 	x.ctx, x.target = nil, target{}
 	x.who, x.grant, x.subject, x.overstepped, x.statusOnly = nil, grant{}, "", false, false
 	x.body.Close()
-	x.read, x.asked = node.Read{}, asked{}
+	x.read, x.asked = node.Read{}, query.Asked{}
 	for _, buffer := range [...]*[]byte{&x.text, &x.names, &x.scratch} {
 		if *buffer = (*buffer)[:0]; cap(*buffer) > scratchKeptMax {
 			*buffer = nil

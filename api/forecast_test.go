@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"headcount/fsm"
-	"headcount/internal/instant"
 )
 
 // townNow is the town's fixed clock: 2025-10-09T08:53:20Z.
@@ -79,25 +78,6 @@ func TestForecast(t *testing.T) {
 		got := s.do(t, "GET", "/segments/a/forecast?"+target, "")
 		if p := got.problem(t, 400); !strings.Contains(p.Detail, want) {
 			t.Errorf("%s: %v, want %q", target, got, want)
-		}
-	}
-	// The step that a refusal names fits.
-	for _, ahead := range []int64{1000, 1001, 1999, 2000, 86400, 1_000_000, 123_456_789, instant.Max - townNow} {
-		a := asked{given: queryUntil | queryStep, until: townNow + ahead, step: 1}
-		_, _, reason := a.forecast(townNow)
-		_, rest, _ := strings.Cut(reason, "at least ")
-		named, _, _ := strings.Cut(rest, ",")
-		var bad string
-		if a.step, bad = queryLength("step", []byte(named)); bad != "" {
-			t.Fatalf("%s: %q does not read: %s", reason, named, bad)
-		}
-		if _, _, reason := a.forecast(townNow); reason != "" {
-			t.Errorf("%d s ahead: a step of %s does not fit: %s", ahead, named, reason)
-		}
-		if a.step--; a.step > 0 {
-			if _, _, reason := a.forecast(townNow); reason == "" {
-				t.Errorf("%d s ahead: a step of %ds would fit, but %s is named", ahead, a.step, named)
-			}
 		}
 	}
 }

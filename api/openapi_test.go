@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"headcount/api/internal/problem"
+	"headcount/api/internal/query"
 )
 
 // openAPIDocument is the part of openapi.json that the routes must agree with.
@@ -64,22 +65,22 @@ func TestOpenAPIDescribesWhatEachRouteReads(t *testing.T) {
 			t.Errorf("%s %s: body described: %v, read: %v", r.method, r.pattern, described, r.body)
 		}
 		text := string(document.Paths[r.pattern][strings.ToLower(r.method)])
-		for param, described := range map[queryParams]bool{
-			queryConsistency: strings.Contains(text, "/parameters/consistency"),
-			queryMaxAge:      strings.Contains(text, "/parameters/maxAge"),
-			queryVersion:     strings.Contains(text, "/parameters/minVersion"),
-			queryLimit:       strings.Contains(text, `"limit"`),
-			queryAt:          strings.Contains(text, `"name": "at"`),
-			queryUntil:       strings.Contains(text, `"name": "until"`),
-			queryStep:        strings.Contains(text, `"name": "step"`),
-			queryFrom:        strings.Contains(text, `"name": "from"`),
-			queryTo:          strings.Contains(text, `"name": "to"`),
-			queryStrict:      strings.Contains(text, `"name": "strict"`),
-			querySuppress:    strings.Contains(text, `"name": "suppress"`),
-			queryTitles:      strings.Contains(text, `"name": "titles"`),
-			queryExpression:  strings.Contains(text, `"name": "q"`),
-			queryPrefix:      strings.Contains(text, `"name": "prefix"`),
-			queryAfter:       strings.Contains(text, `"name": "after"`),
+		for param, described := range map[query.Params]bool{
+			query.Consistency: strings.Contains(text, "/parameters/consistency"),
+			query.MaxAge:      strings.Contains(text, "/parameters/maxAge"),
+			query.Version:     strings.Contains(text, "/parameters/minVersion"),
+			query.Limit:       strings.Contains(text, `"limit"`),
+			query.At:          strings.Contains(text, `"name": "at"`),
+			query.Until:       strings.Contains(text, `"name": "until"`),
+			query.Step:        strings.Contains(text, `"name": "step"`),
+			query.From:        strings.Contains(text, `"name": "from"`),
+			query.To:          strings.Contains(text, `"name": "to"`),
+			query.Strict:      strings.Contains(text, `"name": "strict"`),
+			query.Suppress:    strings.Contains(text, `"name": "suppress"`),
+			query.Titles:      strings.Contains(text, `"name": "titles"`),
+			query.Expression:  strings.Contains(text, `"name": "q"`),
+			query.Prefix:      strings.Contains(text, `"name": "prefix"`),
+			query.After:       strings.Contains(text, `"name": "after"`),
 		} {
 			if (r.query&param != 0) != described {
 				t.Errorf("%s %s: parameter %d described: %v", r.method, r.pattern, param, described)

@@ -9,6 +9,7 @@ import (
 
 	"headcount/access"
 	"headcount/api/internal/problem"
+	"headcount/api/internal/query"
 )
 
 // route is one line of the API: a method and a path, and what answers them. HEAD is
@@ -17,10 +18,10 @@ type route struct {
 	method  string
 	pattern string // as in openapi.json; a part in braces stands for any name
 	serve   func(x *exchange)
-	body    bool        // reads a body
-	query   queryParams // the parameters it knows
-	byUser  bool        // it reads only the shards of some users, and checks the age of those itself
-	number  int         // in the order of [routes]; for the metrics
+	body    bool         // reads a body
+	query   query.Params // the parameters it knows
+	byUser  bool         // it reads only the shards of some users, and checks the age of those itself
+	number  int          // in the order of [routes]; for the metrics
 
 	role   access.Roles // a token needs one of them
 	open   bool         // needs no token
@@ -52,30 +53,30 @@ type routeTable struct {
 
 func newRouteTable() *routeTable {
 	all := []route{
-		{method: "POST", pattern: "/users", serve: (*exchange).postUsers, role: access.Write, body: true, query: queryStrict},
-		{method: "GET", pattern: "/segments/count", serve: (*exchange).getCounts, role: access.Read, query: queryRead | queryLimit | queryAt | queryPage},
-		{method: "GET", pattern: "/segments", serve: (*exchange).getSegments, role: access.Read, query: queryRead | queryListing},
-		{method: "GET", pattern: "/segments/overlap", serve: (*exchange).getOverlap, role: access.Read, query: queryRead | queryTitles},
-		{method: "GET", pattern: "/segments/{title}/count", serve: (*exchange).getCount, role: access.Read, query: queryRead},
-		{method: "GET", pattern: "/segments/{title}/forecast", serve: (*exchange).getForecast, role: access.Read, query: queryRead | queryUntil | queryStep},
-		{method: "GET", pattern: "/segments/{title}/history", serve: (*exchange).getHistory, role: access.Read, query: queryRead | queryFrom | queryTo},
+		{method: "POST", pattern: "/users", serve: (*exchange).postUsers, role: access.Write, body: true, query: query.Strict},
+		{method: "GET", pattern: "/segments/count", serve: (*exchange).getCounts, role: access.Read, query: query.Read | query.Limit | query.At | query.Page},
+		{method: "GET", pattern: "/segments", serve: (*exchange).getSegments, role: access.Read, query: query.Read | query.Listing},
+		{method: "GET", pattern: "/segments/overlap", serve: (*exchange).getOverlap, role: access.Read, query: query.Read | query.Titles},
+		{method: "GET", pattern: "/segments/{title}/count", serve: (*exchange).getCount, role: access.Read, query: query.Read},
+		{method: "GET", pattern: "/segments/{title}/forecast", serve: (*exchange).getForecast, role: access.Read, query: query.Read | query.Until | query.Step},
+		{method: "GET", pattern: "/segments/{title}/history", serve: (*exchange).getHistory, role: access.Read, query: query.Read | query.From | query.To},
 		{method: "DELETE", pattern: "/segments/{title}", serve: (*exchange).deleteSegment, role: access.Write, audit: "empty"},
 		{method: "POST", pattern: "/segments/{title}/replace", serve: (*exchange).postReplace, role: access.Write, audit: "replace", body: true},
-		{method: "GET", pattern: "/audience/count", serve: (*exchange).getAudienceCount, role: access.Read, query: queryRead | queryAt | queryExpression},
-		{method: "POST", pattern: "/audience/count", serve: (*exchange).getAudienceCount, role: access.Read, body: true, query: queryRead | queryAt},
-		{method: "GET", pattern: "/audience/segments", serve: (*exchange).getAudienceSegments, role: access.Read, query: queryRead | queryAt | queryLimit | queryExpression},
-		{method: "POST", pattern: "/audience/segments", serve: (*exchange).getAudienceSegments, role: access.Read, body: true, query: queryRead | queryAt | queryLimit},
-		{method: "POST", pattern: "/users/lookup", serve: (*exchange).postLookup, role: access.Read, body: true, query: queryRead, byUser: true},
-		{method: "GET", pattern: "/users/{ID}", serve: (*exchange).getUser, role: access.Read, query: queryRead, byUser: true},
-		{method: "GET", pattern: "/users/{ID}/segments/{title}", serve: (*exchange).getMembership, role: access.Read, query: queryRead, byUser: true},
-		{method: "DELETE", pattern: "/users/{ID}", serve: (*exchange).deleteUser, role: access.Write, global: true, audit: "erase", query: querySuppress},
+		{method: "GET", pattern: "/audience/count", serve: (*exchange).getAudienceCount, role: access.Read, query: query.Read | query.At | query.Expression},
+		{method: "POST", pattern: "/audience/count", serve: (*exchange).getAudienceCount, role: access.Read, body: true, query: query.Read | query.At},
+		{method: "GET", pattern: "/audience/segments", serve: (*exchange).getAudienceSegments, role: access.Read, query: query.Read | query.At | query.Limit | query.Expression},
+		{method: "POST", pattern: "/audience/segments", serve: (*exchange).getAudienceSegments, role: access.Read, body: true, query: query.Read | query.At | query.Limit},
+		{method: "POST", pattern: "/users/lookup", serve: (*exchange).postLookup, role: access.Read, body: true, query: query.Read, byUser: true},
+		{method: "GET", pattern: "/users/{ID}", serve: (*exchange).getUser, role: access.Read, query: query.Read, byUser: true},
+		{method: "GET", pattern: "/users/{ID}/segments/{title}", serve: (*exchange).getMembership, role: access.Read, query: query.Read, byUser: true},
+		{method: "DELETE", pattern: "/users/{ID}", serve: (*exchange).deleteUser, role: access.Write, global: true, audit: "erase", query: query.Suppress},
 		{method: "DELETE", pattern: "/users/{ID}/segments/{title}", serve: (*exchange).deleteMembership, role: access.Write},
 		{method: "GET", pattern: "/cluster", serve: (*exchange).getCluster, role: access.Monitor | access.Operate},
 		{method: "POST", pattern: "/cluster/join", serve: (*exchange).postJoin, role: access.Operate, global: true, audit: "join", body: true},
 		{method: "POST", pattern: "/cluster/leave", serve: (*exchange).postLeave, role: access.Operate, global: true, audit: "leave", body: true},
 		{method: "POST", pattern: "/cluster/split", serve: (*exchange).postSplit, role: access.Operate, global: true, audit: "split", body: true},
 		{method: "POST", pattern: "/cluster/settings", serve: (*exchange).postSetting, role: access.Operate, global: true, audit: "set", body: true},
-		{method: "GET", pattern: "/cluster/backup", serve: (*exchange).getBackup, role: access.Operate, global: true, audit: "backup", query: queryRead},
+		{method: "GET", pattern: "/cluster/backup", serve: (*exchange).getBackup, role: access.Operate, global: true, audit: "backup", query: query.Read},
 		{method: "POST", pattern: "/cluster/resync", serve: (*exchange).postResync, role: access.Operate, global: true, audit: "resync", body: true},
 		{method: "POST", pattern: "/cluster/dismiss", serve: (*exchange).postDismiss, role: access.Operate, global: true, audit: "dismiss", body: true},
 		{method: "GET", pattern: "/healthz", serve: (*exchange).getHealth, open: true, probe: true},
@@ -86,8 +87,8 @@ func newRouteTable() *routeTable {
 		{method: "GET", pattern: "/console", serve: (*exchange).getConsole, open: true},
 		{method: "GET", pattern: "/console/{file}", serve: (*exchange).getConsole, open: true},
 
-		{pattern: "unknown-path", serve: (*exchange).replyUnknownPath, role: anyRole, body: true, query: queryAny},
-		{pattern: "unknown-method", serve: (*exchange).replyUnknownMethod, role: anyRole, body: true, query: queryAny},
+		{pattern: "unknown-path", serve: (*exchange).replyUnknownPath, role: anyRole, body: true, query: query.Any},
+		{pattern: "unknown-method", serve: (*exchange).replyUnknownMethod, role: anyRole, body: true, query: query.Any},
 		{pattern: "malformed"},
 	}
 	for i := range all {

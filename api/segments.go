@@ -6,13 +6,14 @@ import (
 
 	"headcount/api/internal/encode"
 	"headcount/api/internal/problem"
+	"headcount/api/internal/query"
 	"headcount/node"
 )
 
 // getCounts answers with all segments, the largest of them or a page of them, as they are or
 // as they will be at an instant if nobody renews.
 func (x *exchange) getCounts() {
-	ahead := x.asked.given&queryAt != 0
+	ahead := x.asked.Has(query.At)
 	if !x.checkAt("GET /segments/{title}/history has the counts kept at ticks") {
 		return
 	}
@@ -21,9 +22,9 @@ func (x *exchange) getCounts() {
 		x.failure(err, problem.Internal)
 		return
 	}
-	limit := cmp.Or(x.asked.limit, len(counts.Segments))
-	if x.asked.given&queryPage != 0 {
-		x.scratch = encode.Segments(page(counts.Segments, x.asked.prefix, x.who.Prefix, x.asked.after, limit)).Append(x.scratch[:0])
+	limit := cmp.Or(x.asked.Limit, len(counts.Segments))
+	if x.asked.Has(query.Page) {
+		x.scratch = encode.Segments(page(counts.Segments, x.asked.Prefix, x.who.Prefix, x.asked.After, limit)).Append(x.scratch[:0])
 		x.replyScratch(200)
 		return
 	}
@@ -54,7 +55,7 @@ func (x *exchange) getCounts() {
 
 // checkAt refuses an at that is in the past.
 func (x *exchange) checkAt(advice string) bool {
-	past := x.asked.given&queryAt != 0 && x.asked.at < x.server.options.Now().Unix()-justPassed
+	past := x.asked.Has(query.At) && query.IsPast(x.asked.At, x.server.options.Now().Unix())
 	if past {
 		x.problem(problem.BadRequest, "at is in the past: "+advice)
 	}
@@ -63,7 +64,7 @@ func (x *exchange) checkAt(advice string) bool {
 
 func (x *exchange) counts(ahead bool) (*node.CountsView, error) {
 	if ahead {
-		return x.server.service.CountsAt(x.read, x.asked.at)
+		return x.server.service.CountsAt(x.read, x.asked.At)
 	}
 	return x.server.service.Counts(x.read)
 }

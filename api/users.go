@@ -139,12 +139,12 @@ func (x *exchange) deleteUser() {
 		return
 	}
 	switch bounds := x.server.expiries(); {
-	case x.asked.suppress == 0:
+	case x.asked.Suppress == 0:
 		x.write(fsm.Record{Op: fsm.OpErase, ID: id})
-	case x.asked.suppress > bounds.Latest-bounds.Now:
+	case x.asked.Suppress > bounds.Latest-bounds.Now:
 		x.problem(problem.BadRequest, "suppress is longer than write.lifetime_max, and nobody was erased: give at most "+instant.FormatLength(bounds.Latest-bounds.Now))
 	default:
-		x.write(fsm.Record{Op: fsm.OpSuppress, ID: id, Expiry: bounds.Now + x.asked.suppress})
+		x.write(fsm.Record{Op: fsm.OpSuppress, ID: id, Expiry: bounds.Now + x.asked.Suppress})
 	}
 }
 

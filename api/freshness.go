@@ -5,11 +5,14 @@ import (
 	"strconv"
 	"time"
 
+	"headcount/api/internal/consistency"
 	"headcount/api/internal/problem"
+	"headcount/api/internal/query"
 )
 
 const (
-	headerAge = "Headcount-Age"
+	headerMinVersion = "Headcount-Min-Version"
+	headerAge        = "Headcount-Age"
 	// ageUntold is up to what age a local read has no Headcount-Age.
 	ageUntold = time.Second
 )
@@ -17,7 +20,7 @@ const (
 // checkAge says in the reply to a local read how old it may be, if that is much. It refuses the read if the
 // client accepts less. users are those that are read; without any, the read is of all shards.
 func (x *exchange) checkAge(users ...[]byte) bool {
-	if x.route.query&queryMaxAge == 0 || x.read.Linearizable {
+	if x.route.query&query.MaxAge == 0 || x.read.Linearizable {
 		return true
 	}
 	age := x.server.service.Age(time.Now())
@@ -32,9 +35,26 @@ func (x *exchange) checkAge(users ...[]byte) bool {
 	}
 	seconds := int64((age + time.Second - 1) / time.Second)
 	x.ctx.Response.Header.Set(headerAge, strconv.FormatInt(seconds, 10))
-	if x.asked.given&queryMaxAge == 0 || seconds <= x.asked.maxAge {
+	if !x.asked.Has(query.MaxAge) || seconds <= x.asked.MaxAge {
 		return true
 	}
 	x.problem(problem.Stale, fmt.Sprintf("this node may lack the writes of the last %d s: ask another one, or allow a larger max_age while a shard is down", seconds))
 	return false
+}
+
+// parseMinVersion reads which writes the client wants to see into x.read. It returns why that is refused, or "".
+func (x *exchange) parseMinVersion() (reason string) {
+	values := x.ctx.Request.Header.PeekAll(headerMinVersion)
+	if len(values) == 0 {
+		return ""
+	}
+	if len(values) > 1 {
+		return headerMinVersion + " is given twice: give it once"
+	}
+	token, err := consistency.Parse(x.token, values[0])
+	if err != nil {
+		return headerMinVersion + " " + err.Error()
+	}
+	x.token, x.read.Min = token, token
+	return ""
 }

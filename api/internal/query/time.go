@@ -1,4 +1,4 @@
-package api
+package query
 
 import (
 	"bytes"
@@ -13,6 +13,9 @@ import (
 // differs, and its request took a while.
 const justPassed = 5
 
+// IsPast reports whether an instant is too long ago to mean now.
+func IsPast(at, now int64) bool { return at < now-justPassed }
+
 // rounding says which whole second stands for an instant with a fraction. Nothing
 // changes within a second, so rounding the right way is exact.
 type rounding bool
@@ -22,8 +25,8 @@ const (
 	roundUp   rounding = true  // the beginning of a range
 )
 
-// queryInstant reads the value of a parameter that is an instant.
-func queryInstant(name string, raw []byte, r rounding) (seconds int64, reason string) {
+// parseInstant reads the value of a parameter that is an instant.
+func parseInstant(name string, raw []byte, r rounding) (seconds int64, reason string) {
 	text := unescaped(plusAsMeant(raw))
 	at, err := instant.Parser{}.Parse(string(text))
 	if errors.Is(err, instant.ErrLength) { // as the bound of a range, 1970 does no harm
@@ -53,8 +56,8 @@ func plusAsMeant(raw []byte) []byte {
 	return text
 }
 
-// queryLength reads the value of a parameter that is a length of time.
-func queryLength(name string, raw []byte) (seconds int64, reason string) {
+// parseLength reads the value of a parameter that is a length of time.
+func parseLength(name string, raw []byte) (seconds int64, reason string) {
 	seconds, ok := instant.ParseLength(string(unescaped(raw)))
 	if !ok {
 		return 0, name + " must be a length of time from one second up, such as 1d, 12h, 1h30m or 90 (seconds)"

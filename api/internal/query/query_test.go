@@ -1,7 +1,8 @@
-package api
+package query
 
 import (
 	"bytes"
+	"cmp"
 	"net/url"
 	"slices"
 	"strconv"
@@ -9,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"headcount/access"
 	"headcount/internal/corpus"
 	"headcount/internal/instant"
 	"headcount/internal/listing"
@@ -29,8 +29,8 @@ func FuzzInstant(f *testing.F) {
 	}
 	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, raw string) {
-		down, reason := queryInstant("at", []byte(raw), roundDown)
-		up, upReason := queryInstant("at", []byte(raw), roundUp)
+		down, reason := parseInstant("at", []byte(raw), roundDown)
+		up, upReason := parseInstant("at", []byte(raw), roundUp)
 		if (reason == "") != (upReason == "") {
 			t.Fatalf("%q: %q and %q", raw, reason, upReason)
 		}
@@ -56,7 +56,7 @@ func FuzzInstant(f *testing.F) {
 			}
 		}
 		for _, again := range []string{strconv.FormatInt(down, 10), time.Unix(down, 0).UTC().Format(time.RFC3339)} {
-			if got, reason := queryInstant("at", []byte(again), roundUp); got != down && !strings.Contains(reason, "is in the year") {
+			if got, reason := parseInstant("at", []byte(again), roundUp); got != down && !strings.Contains(reason, "is in the year") {
 				t.Fatalf("%q is %d, and %q is %d, %s", raw, down, again, got, reason)
 			}
 		}
@@ -73,45 +73,38 @@ func FuzzQuery(f *testing.F) {
 	} {
 		f.Add(seed)
 	}
-	server := newTown().server()
 	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, query string) {
-		for i := range server.routes.served {
-			route := &server.routes.served[i]
-			x := &exchange{who: access.Anybody, server: server, ctx: prepared("GET", "/", "", "")}
-			x.route, x.query = route, []byte(query)
-			ok := x.parseQuery()
-			status := x.ctx.Response.StatusCode()
-			if (status == 400) == ok {
-				t.Fatalf("%s %q: read: %v, status %d", route.pattern, query, ok, status)
-			}
-			if ok {
-				checkAsked(t, route, x)
+		for _, known := range []Params{0, Read | Limit | At | Page, Read | Listing, Read | Titles, Read | Until | Step, Any - 1} {
+			for _, exists := range []bool{false, true} {
+				var a Asked
+				if a.Parse(known, []byte(query)) == "" && a.DecodeTitles(func([]byte) bool { return exists }) == "" {
+					checkAsked(t, known, a)
+				}
 			}
 		}
 	})
 }
 
-func checkAsked(t *testing.T, route *route, x *exchange) {
+func checkAsked(t *testing.T, known Params, a Asked) {
 	t.Helper()
-	a := x.asked
-	for _, at := range []int64{a.at, a.until, a.from, a.to} {
+	for _, at := range []int64{a.At, a.until, a.From, a.To} {
 		if at < 0 || at > instant.Max {
 			t.Fatalf("%+v", a)
 		}
 	}
-	if a.given&^route.query != 0 || a.limit < 0 || a.limit > limitMax || a.step < 0 || len(a.titles) > overlapTitlesMax {
-		t.Fatalf("%s: %+v", route.pattern, a)
+	if a.given&^known != 0 || a.Limit < 0 || a.Limit > limitMax || a.step < 0 || len(a.Titles) > overlapTitlesMax {
+		t.Fatalf("%b: %+v", known, a)
 	}
-	if q, reason := a.listing(""); reason == "" {
+	if q, reason := a.Listing(""); reason == "" {
 		_, known := listing.Natural(q.Order.Key)
 		if !known || q.Offset < 0 || q.Offset > listingAll || q.Limit < 1 || q.Detail == listing.Trends && q.Limit > listing.TrendRowsMax {
 			t.Fatalf("%+v", q)
 		}
 	}
-	for i, title := range a.titles {
-		if schema.CheckName(title) != "" || slices.ContainsFunc(a.titles[:i], func(other []byte) bool { return bytes.Equal(title, other) }) {
-			t.Fatalf("%q", a.titles)
+	for i, title := range a.Titles {
+		if schema.CheckName(title) != "" || slices.ContainsFunc(a.Titles[:i], func(other []byte) bool { return bytes.Equal(title, other) }) {
+			t.Fatalf("%q", a.Titles)
 		}
 	}
 }
@@ -136,14 +129,13 @@ func FuzzTitles(f *testing.F) {
 			escaped = append(escaped, url.QueryEscape(title))
 		}
 		for _, query := range []string{"titles=" + strings.Join(escaped, ","), url.Values{"titles": titles}.Encode()} {
-			x := &exchange{server: nil, ctx: prepared("GET", "/", "", "")}
-			x.route, x.query = &route{query: queryTitles}, []byte(query)
-			if !x.parseQuery() {
-				t.Fatalf("%q: %s", query, x.ctx.Response.Body())
+			var a Asked
+			if reason := cmp.Or(a.Parse(Titles, []byte(query)), a.DecodeTitles(func([]byte) bool { return false })); reason != "" {
+				t.Fatalf("%q: %s", query, reason)
 			}
 			for i, title := range titles {
-				if i >= len(x.asked.titles) || string(x.asked.titles[i]) != title {
-					t.Fatalf("%q is read as %q", query, x.asked.titles)
+				if i >= len(a.Titles) || string(a.Titles[i]) != title {
+					t.Fatalf("%q is read as %q", query, a.Titles)
 				}
 			}
 		}

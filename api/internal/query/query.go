@@ -1,0 +1,211 @@
+// Package query reads the query parameters of a request. An unknown or a repeated one is refused, and so is a value
+// out of its bounds, each with a reason that says what to change.
+package query
+
+import (
+	"bytes"
+	"strconv"
+	"strings"
+
+	"headcount/api/internal/decode"
+)
+
+// Params is a set of parameters, such as those that a route knows.
+type Params uint32
+
+// The parameters, and the sets that several routes know.
+const (
+	Consistency Params = 1 << iota // consistency=local or linearizable
+	Limit                          // limit=N
+	At                             // at=<instant>
+	Until                          // until=<instant>
+	Step                           // step=<length of time>
+	From                           // from=<instant>
+	To                             // to=<instant>
+	Titles                         // titles=a,b; may be given several times
+	MaxAge                         // max_age=<length of time>
+	Strict                         // strict=true
+	Suppress                       // suppress=<length of time>
+	Expression                     // q=<audience>
+	Prefix                         // prefix=<beginning of a title>
+	After                          // after=<title>
+	Search                         // search=<part of a title>
+	Sort                           // sort=<key>
+	Order                          // order=asc or desc
+	Offset                         // offset=N
+	Figures                        // figures=false
+	Format                         // format=json or csv
+	Version                        // no parameter, but the header Headcount-Min-Version
+	Any                            // whatever: there is nothing to read
+
+	Read    = Consistency | MaxAge | Version
+	Page    = Prefix | After
+	Listing = Search | Sort | Order | Offset | Limit | Figures | Format
+)
+
+// names are the parameters in the order in which a refusal lists them.
+var names = [...]struct {
+	param Params
+	name  string
+}{
+	{Expression, "q"},
+	{At, "at"},
+	{Until, "until"},
+	{Step, "step"},
+	{From, "from"},
+	{To, "to"},
+	{Titles, "titles"},
+	{Search, "search"},
+	{Sort, "sort"},
+	{Order, "order"},
+	{Offset, "offset"},
+	{Figures, "figures"},
+	{Format, "format"},
+	{Consistency, "consistency"},
+	{MaxAge, "max_age"},
+	{Limit, "limit"},
+	{Prefix, "prefix"},
+	{After, "after"},
+	{Strict, "strict"},
+	{Suppress, "suppress"},
+}
+
+// limitMax bounds ?limit=.
+const limitMax = 1_000_000
+
+// Asked is what the parameters of a request say. Those that were not given are zero. Instants are Unix seconds.
+type Asked struct {
+	Linearizable bool
+	MaxAge       int64 // seconds, >= 1
+	Limit        int
+	At           int64
+	From, To     int64
+	Suppress     int64 // seconds, >= 1
+	Strict       bool
+	Titles       [][]byte // distinct names, at most overlapTitlesMax
+
+	Expression    string // not yet parsed
+	Prefix, After string
+
+	given Params
+	until int64
+	step  int64 // seconds, >= 1
+	askedListing
+}
+
+// Parse reads a query as it was sent, without its question mark, into an empty a. It returns why the query is
+// refused, or "". The titles are not ready before [Asked.DecodeTitles].
+func (a *Asked) Parse(known Params, raw []byte) (reason string) {
+	for rest := raw; len(rest) > 0 && known&Any == 0; {
+		var pair []byte
+		pair, rest, _ = bytes.Cut(rest, []byte("&"))
+		key, value, _ := bytes.Cut(pair, []byte("="))
+		param, reason := a.parseParam(string(unescaped(key)), value)
+		switch {
+		case param&known == 0:
+			return known.unknown()
+		case a.Has(param &^ Titles):
+			return "a query parameter is given twice: give it once"
+		case reason != "":
+			return reason
+		}
+		a.given |= param
+	}
+	return ""
+}
+
+// Has reports whether any of the parameters was given.
+func (a *Asked) Has(p Params) bool { return a.given&p != 0 }
+
+func (a *Asked) parseParam(key string, value []byte) (param Params, reason string) {
+	switch key {
+	case "consistency":
+		switch string(unescaped(value)) {
+		case "linearizable":
+			a.Linearizable = true
+		case "local":
+		default:
+			reason = "consistency must be local or linearizable"
+		}
+		return Consistency, reason
+	case "limit":
+		n, rest, ok := decode.CutNumber(unescaped(value), limitMax)
+		if !ok || len(rest) > 0 || n == 0 {
+			reason = "limit must be a whole number from 1 to 1000000"
+		}
+		a.Limit = int(n)
+		return Limit, reason
+	case "at":
+		a.At, reason = parseInstant(key, value, roundDown)
+		return At, reason
+	case "until":
+		a.until, reason = parseInstant(key, value, roundDown)
+		return Until, reason
+	case "from":
+		a.From, reason = parseInstant(key, value, roundUp)
+		return From, reason
+	case "to":
+		a.To, reason = parseInstant(key, value, roundDown)
+		return To, reason
+	case "step":
+		a.step, reason = parseLength(key, value)
+		return Step, reason
+	case "max_age":
+		a.MaxAge, reason = parseLength(key, value)
+		return MaxAge, reason
+	case "suppress":
+		a.Suppress, reason = parseLength(key, value)
+		return Suppress, reason
+	case "strict":
+		var err error
+		if a.Strict, err = strconv.ParseBool(string(value)); err != nil {
+			reason = "strict must be true or false"
+		}
+		return Strict, reason
+	case "q":
+		a.Expression, reason = parseText(key, value)
+		return Expression, reason
+	case "prefix":
+		a.Prefix, reason = parseBound(key, value)
+		return Prefix, reason
+	case "after":
+		a.After, reason = parseBound(key, value)
+		return After, reason
+	case "titles", "titles[]":
+		a.Titles = append(a.Titles, value)
+		return Titles, ""
+	default:
+		return a.askedListing.parseParam(key, value)
+	}
+}
+
+// unescaped returns a name or a value without escapes; as it is, to be refused, if they are wrong.
+func unescaped(value []byte) []byte {
+	if bytes.IndexByte(value, '%') < 0 {
+		return value
+	}
+	if text, ok := decode.UnescapePath(nil, value); ok {
+		return text
+	}
+	return value
+}
+
+// unknown says what a route knows, to a client that asked for something else.
+func (p Params) unknown() string {
+	var listed []string
+	for _, q := range names {
+		if p&q.param != 0 {
+			listed = append(listed, q.name)
+		}
+	}
+	knows := "none"
+	if n := len(listed); n > 1 {
+		knows = strings.Join(listed[:n-1], ", ") + " and " + listed[n-1]
+	} else if n == 1 {
+		knows = listed[0]
+	}
+	if p&Titles != 0 {
+		knows += "; to exclude segments, count an expression such as a AND NOT b at /audience/count"
+	}
+	return "there is an unknown query parameter: the path knows " + knows
+}

@@ -1,0 +1,65 @@
+package api
+
+import (
+	"headcount/api/internal/encode"
+	"headcount/api/internal/problem"
+	"headcount/api/internal/query"
+	"headcount/internal/instant"
+	"headcount/node"
+)
+
+// getForecast answers with how many of today's users will still be in a segment, step
+// by step, if nobody renews.
+func (x *exchange) getForecast() {
+	title, ok := x.title(0)
+	if !ok {
+		return
+	}
+	until, step, reason := x.asked.Forecast(x.server.options.Now().Unix())
+	if reason != "" {
+		x.problem(problem.BadRequest, reason)
+		return
+	}
+	points, err := x.server.service.Forecast(x.read, title, until, step)
+	x.replyPoints(title, points, err)
+}
+
+// getHistory answers with what a segment counted at the ticks kept: of all of them,
+// where the client names no bounds.
+func (x *exchange) getHistory() {
+	title, ok := x.title(0)
+	if !ok {
+		return
+	}
+	from, to := x.asked.From, int64(instant.Max)
+	if x.asked.Has(query.To) {
+		to = x.asked.To
+	}
+	if from > to {
+		x.problem(problem.BadRequest, "from is after to: exchange them")
+		return
+	}
+	points, err := x.server.service.History(x.read, title, from, to)
+	x.replyPoints(title, points, err)
+}
+
+// replyPoints answers with a segment over time, in the same shape for past and future.
+func (x *exchange) replyPoints(title []byte, points []node.Point, err error) {
+	if err != nil {
+		x.failure(err, problem.Internal)
+		return
+	}
+	type point struct {
+		At         int64 `json:"at"`
+		UsersCount int64 `json:"usersCount"`
+		CountedAt  int64 `json:"countedAt,omitzero"`
+	}
+	tagged := make([]point, len(points))
+	for i, p := range points {
+		tagged[i] = point(p)
+	}
+	x.reply(200, encode.JSON(struct {
+		Title  encode.String `json:"title"`
+		Points []point       `json:"points"`
+	}{encode.String(title), tagged}))
+}
