@@ -184,7 +184,7 @@ func TestOverlap(t *testing.T) {
 
 // A segment may be named like a path, and a path like a segment.
 func TestSegmentsNamedLikePaths(t *testing.T) {
-	routes := newRouteTable()
+	routes := newRouteTable(servedRoutes())
 	names := []string{"count", "overlap", "forecast", "history", "segments", "users"}
 	for _, title := range names {
 		for _, what := range []string{"count", "forecast", "history"} {

@@ -44,7 +44,7 @@ func TestOpenAPIDescribesTheRoutes(t *testing.T) {
 			}
 		}
 	}
-	for _, r := range newRouteTable().served {
+	for _, r := range servedRoutes() {
 		served = append(served, r.method+" "+r.pattern)
 	}
 	slices.Sort(described)
@@ -56,7 +56,7 @@ func TestOpenAPIDescribesTheRoutes(t *testing.T) {
 
 func TestOpenAPIDescribesWhatEachRouteReads(t *testing.T) {
 	document := readOpenAPI(t)
-	for _, r := range newRouteTable().served {
+	for _, r := range servedRoutes() {
 		var operation openAPIOperation
 		if err := json.Unmarshal(document.Paths[r.pattern][strings.ToLower(r.method)], &operation); err != nil {
 			t.Fatalf("%s %s: %v", r.method, r.pattern, err)
@@ -97,7 +97,7 @@ func TestOpenAPIDescribesWhatEachRouteReads(t *testing.T) {
 // A status that openapi.json does not have must not be sent: every bad request of
 // the table that reaches a route is described.
 func TestOpenAPIDescribesEveryRefusal(t *testing.T) {
-	document, routes := readOpenAPI(t), newRouteTable()
+	document, routes := readOpenAPI(t), newRouteTable(servedRoutes())
 	checked := 0
 	for _, bad := range readBadRequests(t) {
 		if bad.Raw != "" || bad.Status == 404 || bad.Status == 405 {
@@ -176,7 +176,7 @@ func TestProblemTypesAreDescribed(t *testing.T) {
 			t.Errorf("docs/API.md lacks %s", kind.Name)
 		}
 	}
-	for _, r := range newRouteTable().served {
+	for _, r := range servedRoutes() {
 		if !strings.Contains(string(manual), "`"+r.method+" "+r.pattern+"`") {
 			t.Errorf("docs/API.md lacks %s %s", r.method, r.pattern)
 		}

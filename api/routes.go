@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -21,7 +22,7 @@ type route struct {
 	body    bool         // reads a body
 	query   query.Params // the parameters it knows
 	byUser  bool         // it reads only the shards of some users, and checks the age of those itself
-	number  int          // in the order of [routes]; for the metrics
+	number  int          // in [routeTable.all]; for the metrics
 
 	role   access.Roles // a token needs one of them
 	open   bool         // needs no token
@@ -42,17 +43,10 @@ const (
 	routeParamsMax = 2
 )
 
-// routeTable is every route, and three that stand for requests that match none.
-type routeTable struct {
-	all    []route // the last three match no path
-	served []route
-
-	write, counts                         *route // POST /users, GET /segments/count
-	unknownPath, unknownMethod, malformed *route
-}
-
-func newRouteTable() *routeTable {
-	all := []route{
+// servedRoutes is the API. A request goes to the first route that matches it, so a fixed path stands before a pattern
+// that would match it too, and the frequent requests stand first.
+func servedRoutes() []route {
+	return []route{
 		{method: "POST", pattern: "/users", serve: (*exchange).postUsers, role: access.Write, body: true, query: query.Strict},
 		{method: "GET", pattern: "/segments/count", serve: (*exchange).getCounts, role: access.Read, query: query.Read | query.Limit | query.At | query.Page},
 		{method: "GET", pattern: "/segments", serve: (*exchange).getSegments, role: access.Read, query: query.Read | query.Listing},
@@ -86,19 +80,34 @@ func newRouteTable() *routeTable {
 		{method: "GET", pattern: "/openapi.json", serve: (*exchange).getOpenAPI, role: anyRole},
 		{method: "GET", pattern: "/console", serve: (*exchange).getConsole, open: true},
 		{method: "GET", pattern: "/console/{file}", serve: (*exchange).getConsole, open: true},
+	}
+}
 
+// routeTable is the routes of one server.
+type routeTable struct {
+	served []route
+	all    []route // also those that stand for requests that match none
+
+	write, counts                         *route // those that the fast path answers too
+	unknownPath, unknownMethod, malformed *route
+}
+
+func newRouteTable(served []route) *routeTable {
+	all := slices.Concat(served, []route{
 		{pattern: "unknown-path", serve: (*exchange).replyUnknownPath, role: anyRole, body: true, query: query.Any},
 		{pattern: "unknown-method", serve: (*exchange).replyUnknownMethod, role: anyRole, body: true, query: query.Any},
 		{pattern: "malformed"},
-	}
+	})
 	for i := range all {
 		all[i].prepare(all)
 		all[i].number = i
 	}
-	served := len(all) - 3
+	named := func(method, pattern string) *route {
+		return &all[slices.IndexFunc(all, func(r route) bool { return r.method == method && r.pattern == pattern })]
+	}
 	return &routeTable{
-		all: all, served: all[:served], write: &all[0], counts: &all[1],
-		unknownPath: &all[served], unknownMethod: &all[served+1], malformed: &all[served+2],
+		served: all[:len(served)], all: all, write: named("POST", "/users"), counts: named("GET", "/segments/count"),
+		unknownPath: named("", "unknown-path"), unknownMethod: named("", "unknown-method"), malformed: named("", "malformed"),
 	}
 }
 

@@ -86,7 +86,7 @@ type Server struct {
 
 // New returns a server that does nothing until [Server.Serve] is called.
 func New(service Service, reporter Reporter, options Options) *Server {
-	s := &Server{service: service, extras: extrasOf(service), reporter: reporter, options: options, routes: newRouteTable()}
+	s := &Server{service: service, extras: extrasOf(service), reporter: reporter, options: options, routes: newRouteTable(servedRoutes())}
 	s.logger = s.options.Logger
 	s.SetPolicy(Policy{})
 	s.exchanges.New = func() any { return &exchange{server: s} }
