@@ -21,7 +21,12 @@ func Object(data []byte, unknown string, fields ...Field) Fault {
 	s.object(func(key []byte) {
 		i := slices.IndexFunc(fields, func(f Field) bool { return f.key == string(key) })
 		if i < 0 {
-			s.fail("", unknown)
+			start := s.at
+			if only := fields[0]; only.usage != "" { // any key is judged as the literal's first
+				s.once(only.key, seen[0])
+				s.skipValue(0)
+			}
+			s.failAt(start, "", unknown)
 			return
 		}
 		s.once(fields[i].key, seen[i])
@@ -61,7 +66,8 @@ func Text(key string, into *string, check func(value []byte) (reason string)) Fi
 	}}
 }
 
-// Literal is a number, true or false. take gets it as it is written, and reports whether it is good.
+// Literal is a number, true or false, as the only field of its object. take gets it as it is written, and reports
+// whether it is good.
 func Literal(key, usage string, take func(literal string) bool) Field {
 	return Field{key: key, usage: usage, read: func(s *scanner) {
 		start := s.at

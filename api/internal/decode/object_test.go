@@ -38,6 +38,17 @@ func TestObject(t *testing.T) {
 	}
 }
 
+func TestOtherKeysBesideALiteral(t *testing.T) {
+	for body, want := range map[string]string{
+		`{"x":4}`:          "unknown (at byte 6)",
+		`{"size":4,"x":4}`: "size is given twice: give it once (at byte 15)",
+	} {
+		if got := Object([]byte(body), "unknown", Literal("size", "usage", func(string) bool { return true })).Text(); got != want {
+			t.Errorf("%s: %s, want %s", body, got, want)
+		}
+	}
+}
+
 // The IDs of a body that is accepted are those that encoding/json reads.
 func FuzzLookup(f *testing.F) {
 	for _, seed := range []string{`{"IDs":[]}`, `{"IDs":["u1","\u00e9\"" ]}`, `{"IDs":["u1",]}`, `{"IDs":[`, `{"IDs":[],"IDs":[]}`, `{"IDs":null}`} {
