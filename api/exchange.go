@@ -52,7 +52,7 @@ const scratchKeptMax = 64 << 10
 // panic recovery around the route.
 func (s *Server) serve(ctx *fasthttp.RequestCtx) {
 	started := time.Now()
-	s.metrics.inFlight.Add(1)
+	s.metrics.InFlight.Add(1)
 	x := s.exchanges.Get().(*exchange)
 	x.ctx = ctx
 	x.target = s.routes.find(ctx.Method(), ctx.Request.Header.RequestURI())
@@ -146,8 +146,8 @@ func (s *Server) finish(x *exchange, started time.Time) {
 	if hasBody && status >= http.StatusBadRequest && status != http.StatusRequestTimeout {
 		fastpath.Linger(ctx.Conn())
 	}
-	s.metrics.observe(x.route, status, time.Since(started))
-	s.metrics.inFlight.Add(-1)
+	s.metrics.Observe(x.route.number, status, time.Since(started))
+	s.metrics.InFlight.Add(-1)
 	if cause == nil {
 		// After a panic, somebody may still hold a part of it.
 		s.release(x)

@@ -65,7 +65,7 @@ func (x *plainExchange) Accept(r fastpath.Request) bool {
 // Serve implements [fastpath.Handler].
 func (x *plainExchange) Serve() {
 	x.fields = x.fields[:0]
-	x.server.metrics.inFlight.Add(1)
+	x.server.metrics.InFlight.Add(1)
 	defer x.recover()
 	if x.route == x.server.routes.write {
 		x.server.service.Submit(x.put, x.wrote)
@@ -132,7 +132,7 @@ func (x *plainExchange) finish(r fastpath.Response) {
 	s := x.server
 	r.Time = time.Now()
 	r.Close = r.Close || s.retiring.Load()
-	s.metrics.observe(x.route, r.Status, r.Time.Sub(x.began))
-	s.metrics.inFlight.Add(-1)
+	s.metrics.Observe(x.route.number, r.Status, r.Time.Sub(x.began))
+	s.metrics.InFlight.Add(-1)
 	x.reply(r)
 }

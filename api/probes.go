@@ -61,7 +61,7 @@ func (x *exchange) replyReadiness(readiness Readiness) {
 func (x *exchange) getMetrics() {
 	x.ctx.Response.Header.SetContentTypeBytes(metricsType)
 	var samples strings.Builder
-	x.server.metrics.write(&samples)
+	x.server.metrics.Write(&samples)
 	x.server.reporter.WriteMetrics(&samples)
 	metric.Describe(x.ctx, samples.String())
 }

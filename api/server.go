@@ -20,6 +20,7 @@ import (
 	"headcount/api/internal/decode"
 	"headcount/api/internal/problem"
 	"headcount/api/internal/representation"
+	"headcount/api/internal/traffic"
 	"headcount/internal/schema"
 )
 
@@ -66,7 +67,7 @@ type Server struct {
 	options  Options
 	logger   *slog.Logger
 	routes   *routeTable
-	metrics  *serverMetrics
+	metrics  *traffic.Metrics
 	http     *fasthttp.Server
 	front    *fastpath.Server // before http
 
@@ -122,7 +123,11 @@ func New(service Service, reporter Reporter, options Options) *Server {
 		s.http.MaxConnsPerIP = s.options.ConnectionsPerIPMax
 	}
 	s.front = fastpath.New(s.http, s.newPlainExchange, s.logger)
-	s.metrics = newServerMetrics(s.routes.all,
+	var labels []string
+	for _, r := range s.routes.all {
+		labels = append(labels, fmt.Sprintf("method=%q,route=%q", r.method, r.pattern))
+	}
+	s.metrics = traffic.New(labels,
 		func() float64 { return float64(s.http.GetOpenConnectionsCount()) },
 		func() float64 { return float64(s.http.GetRejectedConnectionsCount()) })
 	return s
@@ -178,7 +183,7 @@ func (s *Server) refuseMalformed(ctx *fasthttp.RequestCtx, err error) {
 	s.renewWriteDeadline(ctx)
 	problem.Write(ctx, kind, detail, 0, nil)
 	forbidStoring(&ctx.Response.Header)
-	s.metrics.count(s.routes.malformed, kind.Status)
+	s.metrics.Count(s.routes.malformed.number, kind.Status)
 	if kind != problem.Timeout {
 		fastpath.Linger(ctx.Conn())
 	}

@@ -259,7 +259,7 @@ func TestTooManyBulkRequestsWaitTheirTurn(t *testing.T) {
 	}
 	done := make(chan reply, 1) // the one request below
 	go func() { done <- s.post(t, asNDJSON, many(1, "u")[0]) }()
-	waitFor(t, "the request is served", func() bool { return s.metrics.inFlight.Load() == 1 })
+	waitFor(t, "the request is served", func() bool { return s.metrics.InFlight.Load() == 1 })
 	select {
 	case got := <-done:
 		t.Fatalf("did not wait: %v", got)
