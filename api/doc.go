@@ -20,6 +20,19 @@
 // and reuses a request's memory as soon as its handler returns: so whatever is handed to the Service
 // is borrowed for the call.
 //
+// A route is one line of servedRoutes in routes.go, and its handler a method of exchange, in the file of its
+// subject. What needs neither an exchange nor the server is under internal:
+//
+//	query           the query parameters
+//	body            reading a body: within a limit, while the token holds, inflated
+//	decode          JSON records, their framing in a bulk body, small objects, and escapes in URLs
+//	bulk            writing a bulk body chunk by chunk, and what became of it
+//	consistency     the token of Headcount-Version
+//	encode          the bodies of replies: JSON and CSV
+//	problem         the kinds of refusal, their documents, and which of them an error of the node is
+//	representation  one body for many requests, with its entity tag and its compressed form
+//	traffic         the metrics of requests
+//
 // # Concurrency
 //
 // [Server.Serve] blocks and may be called once per listener; [Server.Shutdown] may be called from any
