@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"slices"
-	"strconv"
 	"strings"
 
 	"headcount/api/fastpath"
@@ -71,7 +70,7 @@ func (x *exchange) audience(rank bool) (e audience.Expr, counted node.Audience, 
 func (x *exchange) expression() (audience.Expr, bool) {
 	text := x.asked.Expression
 	switch {
-	case x.route.body && !x.readQuestion(reasonAudienceKey, decode.Text("q", &text, nil)):
+	case x.route.body && (!x.readQuestion() || !x.faultless(decode.Object(x.text, reasonAudienceKey, decode.Text("q", &text, nil)))):
 		return audience.Expr{}, false
 	case !x.route.body && !x.asked.Has(query.Expression):
 		x.problem(problem.BadRequest, reasonNoExpression)
@@ -79,7 +78,7 @@ func (x *exchange) expression() (audience.Expr, bool) {
 	}
 	e, err := audience.Parse(text)
 	if wrong, ok := errors.AsType[*audience.Error](err); ok {
-		x.problemWith(problem.BadRequest, "q: "+wrong.Error(), 0, strconv.AppendInt([]byte(`,"position":`), int64(wrong.Position), 10))
+		x.problemWith(problem.BadRequest, "q: "+wrong.Error(), 0, encode.Number(nil, `,"position":`, int64(wrong.Position)))
 		return e, false
 	}
 	return e, !slices.ContainsFunc(e.Titles, func(title string) bool { return !x.covers([]byte(title)) })

@@ -47,10 +47,10 @@ func (x *exchange) hold(inflate body.Inflate) bool {
 
 // readFields reads a small body by [decode.Object], or refuses the request.
 func (x *exchange) readFields(unknown string, fields ...decode.Field) bool {
-	return x.readObject(x.server.options.BodyBytesMax, unknown, fields...)
+	return x.readText(x.server.options.BodyBytesMax) && x.faultless(decode.Object(x.text, unknown, fields...))
 }
 
-func (x *exchange) readObject(limit int, unknown string, fields ...decode.Field) bool {
+func (x *exchange) readText(limit int) bool {
 	if !x.openBody(limit) {
 		return false
 	}
@@ -60,9 +60,12 @@ func (x *exchange) readObject(limit int, unknown string, fields ...decode.Field)
 	}
 	if err != nil {
 		x.problem(body.Problem(err))
-		return false
 	}
-	f := decode.Object(x.text, unknown, fields...)
+	return err == nil
+}
+
+// faultless refuses the request if its body has a fault.
+func (x *exchange) faultless(f decode.Fault) bool {
 	if f.Found() {
 		x.problem(problem.BadRequest, f.Text())
 	}
@@ -73,9 +76,9 @@ func (x *exchange) readObject(limit int, unknown string, fields ...decode.Field)
 // fit, even if every character in them is escaped.
 const questionBytesMax = 1 << 20
 
-// readQuestion is [exchange.readFields] for a POST that only reads. A body that may be large takes one of the
+// readQuestion brings the body of a POST that only reads into x.text. A body that may be large takes one of the
 // server's questionSlots until the request ends. It takes none of the slots of writes.
-func (x *exchange) readQuestion(unknown string, fields ...decode.Field) bool {
+func (x *exchange) readQuestion() bool {
 	header := &x.ctx.Request.Header
 	length := header.ContentLength()
 	if length == -1 || length > x.server.options.BodyBytesMax || len(header.Peek(fasthttp.HeaderContentEncoding)) > 0 {
@@ -84,5 +87,5 @@ func (x *exchange) readQuestion(unknown string, fields ...decode.Field) bool {
 			return false
 		}
 	}
-	return x.readObject(questionBytesMax, unknown, fields...)
+	return x.readText(questionBytesMax)
 }

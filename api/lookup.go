@@ -3,7 +3,6 @@ package api
 import (
 	"bytes"
 	"slices"
-	"strconv"
 
 	"headcount/api/fastpath"
 	"headcount/api/internal/decode"
@@ -18,11 +17,7 @@ const (
 	lookupReplyBytesMax = 16 << 20 // what the Go client accepts
 )
 
-// The reasons for which such a lookup is refused.
-const (
-	reasonLookupKey   = "there is an unknown key: give IDs, written exactly so"
-	reasonLookupLarge = "these users are in so many segments that the reply would be larger than 16 MiB: ask for fewer at once"
-)
+const reasonLookupLarge = "these users are in so many segments that the reply would be larger than 16 MiB: ask for fewer at once"
 
 // getUser answers with the memberships of one user.
 func (x *exchange) getUser() {
@@ -53,7 +48,7 @@ func (x *exchange) getMembership() {
 	reply := encode.Text(append(x.scratch[:0], `{"ID":`...), string(id))
 	reply = encode.Text(append(reply, `,"segment":`...), string(title))
 	if i := slices.IndexFunc(memberships, func(m fsm.Membership) bool { return m.Segment == string(title) }); i >= 0 {
-		reply = strconv.AppendInt(append(reply, `,"member":true,"expiredSegment":`...), memberships[i].Expiry, 10)
+		reply = encode.Number(reply, `,"member":true,"expiredSegment":`, memberships[i].Expiry)
 	} else {
 		reply = append(reply, `,"member":false`...)
 	}
@@ -75,8 +70,11 @@ func (x *exchange) memberships(id []byte) ([]fsm.Membership, bool) {
 
 // postLookup answers with the memberships of many users, in the order of their IDs in the body.
 func (x *exchange) postLookup() {
-	var ids [][]byte
-	if !x.offered(x.server.audiences) || !x.readQuestion(reasonLookupKey, decode.IDs("IDs", &ids, lookupUsersMax)) || !x.checkAge(ids...) {
+	if !x.offered(x.server.audiences) || !x.readQuestion() {
+		return
+	}
+	ids, fault := decode.IDs(x.text, lookupUsersMax)
+	if !x.faultless(fault) || !x.checkAge(ids...) {
 		return
 	}
 	if x.lookingUp = x.server.lookupSlots.take(); !x.lookingUp {

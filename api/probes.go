@@ -15,10 +15,7 @@ import (
 //go:embed openapi.json
 var openAPI []byte
 
-var (
-	replyAlive  = encode.Status("alive")
-	metricsType = []byte("text/plain; version=0.0.4; charset=utf-8")
-)
+var replyAlive = encode.Status("alive")
 
 // getHealth says that the process answers; nothing else.
 func (x *exchange) getHealth() { x.reply(200, replyAlive) }
@@ -59,7 +56,7 @@ func (x *exchange) replyReadiness(readiness Readiness) {
 
 // getMetrics answers with the metrics of the API and of the node.
 func (x *exchange) getMetrics() {
-	x.ctx.Response.Header.SetContentTypeBytes(metricsType)
+	x.ctx.SetContentType("text/plain; version=0.0.4; charset=utf-8")
 	var samples strings.Builder
 	x.server.metrics.Write(&samples)
 	x.server.reporter.WriteMetrics(&samples)

@@ -78,11 +78,7 @@ func (x *exchange) postOne() {
 		return
 	}
 	change, f := decode.Change(x.text, x.server.expiries(), nil)
-	if f.Found() {
-		x.problem(problem.BadRequest, f.Text())
-		return
-	}
-	if x.covers(change.Segment) {
+	if x.faultless(f) && x.covers(change.Segment) {
 		x.write(change)
 	}
 }

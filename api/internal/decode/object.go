@@ -77,22 +77,32 @@ func Literal(key, usage string, take func(literal string) bool) Field {
 	}}
 }
 
-// IDs is an array of at most so many user IDs.
-func IDs(key string, into *[][]byte, most int) Field {
-	return Field{key: key, read: func(s *scanner) {
-		if !s.take('[') {
+// IDs reads the body of a lookup: at most so many user IDs, which alias data. It is no [Field], because those allocate.
+func IDs(data []byte, most int) (ids [][]byte, _ Fault) {
+	const key = "IDs"
+	s, seen := scanner{data: data}, false
+	s.object(func(given []byte) {
+		if string(given) != key {
+			s.fail("", "there is an unknown key: give IDs, written exactly so")
+		}
+		s.once(key, seen)
+		if seen = true; !s.take('[') {
 			s.fail(key, `must be an array, such as ["u1","u2"]`)
 		}
 		s.space()
 		for more := !s.take(']'); more && !s.failed(); {
-			if s.space(); len(*into) == most {
+			if s.space(); len(ids) == most {
 				s.fail(key, fmt.Sprintf("names more than %d users: ask for %[1]d at most", most))
 			}
-			*into = append(*into, s.name("an ID"))
+			ids = append(ids, s.name("an ID"))
 			s.space()
 			if more = s.take(','); !more && !s.take(']') {
 				s.fail("", "a comma or a closing bracket must follow the ID")
 			}
 		}
-	}}
+	})
+	if !seen {
+		s.fail(key, reasonMissing)
+	}
+	return ids, s.fault
 }

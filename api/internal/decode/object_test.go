@@ -55,8 +55,7 @@ func FuzzLookup(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, body string) {
-		var ids [][]byte
-		fault := Object([]byte(body), "unknown", IDs("IDs", &ids, 1000))
+		ids, fault := IDs([]byte(body), 1000)
 		if fault.Found() {
 			return
 		}

@@ -1,7 +1,6 @@
 package encode
 
 import (
-	"strconv"
 	"strings"
 
 	"headcount/fsm"
@@ -37,8 +36,7 @@ func User(dst, id []byte, memberships []fsm.Membership, prefix string) []byte {
 			dst = append(dst, ',')
 		}
 		dst = Text(append(dst, `{"title":`...), m.Segment)
-		dst = strconv.AppendInt(append(dst, `,"expiredSegment":`...), m.Expiry, 10)
-		dst = append(dst, '}')
+		dst = append(Number(dst, `,"expiredSegment":`, m.Expiry), '}')
 	}
 	return append(dst, "]}"...)
 }
