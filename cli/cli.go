@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -168,12 +169,34 @@ func versionCommand() *cobra.Command {
 	}
 }
 
-// release is the version that -ldflags=-X gives to builds without the repository's history.
+// releaseNumber is the release that this source is, or with -dev the one that it leads to. scripts/version.sh
+// reads this line. The commit after a release raises it, because a number without -dev names one commit.
+const releaseNumber = "0.4.0-dev"
+
+// release replaces the whole version if -ldflags=-X sets it, as builds without the repository's history may.
 var release string
 
 func version() string {
-	if info, ok := debug.ReadBuildInfo(); ok && release == "" {
-		return info.Main.Version
+	var build []debug.BuildSetting
+	if info, ok := debug.ReadBuildInfo(); ok {
+		build = info.Settings
 	}
-	return release
+	return cmp.Or(release, versionOf(releaseNumber, build))
+}
+
+// versionOf adds the commit to a number with -dev, if the build knows it: 0.4.0-dev+1a2b3c4. scripts/version.sh
+// does the same, so that nodes from one commit do not differ by how they were built.
+func versionOf(number string, build []debug.BuildSetting) string {
+	var commit, dirty string
+	for _, s := range build {
+		if s.Key == "vcs.revision" {
+			commit = s.Value
+		} else if s.Key == "vcs.modified" && s.Value == "true" {
+			dirty = ".dirty"
+		}
+	}
+	if commit == "" || !strings.HasSuffix(number, "-dev") {
+		return number
+	}
+	return fmt.Sprintf("%s+%.7s%s", number, commit, dirty)
 }

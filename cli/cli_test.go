@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"testing"
 
@@ -71,8 +72,8 @@ func TestHelpIsNoError(t *testing.T) {
 		"help verify":    "headcount verify [flags]",
 		"verify -h":      "--wait duration",
 		"verify -help":   "--wait duration",
-		"version":        "headcount ",
-		"--version":      "headcount ",
+		"version":        "headcount " + releaseNumber,
+		"--version":      "headcount " + releaseNumber,
 		"completion zsh": "#compdef headcount",
 	} {
 		var out, errs bytes.Buffer
@@ -82,6 +83,30 @@ func TestHelpIsNoError(t *testing.T) {
 		}
 		if strings.Contains(out.String(), "secret") {
 			t.Errorf("headcount %s shows a password", args)
+		}
+	}
+}
+
+func TestVersionIsANumberAndThenTheCommit(t *testing.T) {
+	from := func(modified string) []debug.BuildSetting {
+		return []debug.BuildSetting{
+			{Key: "CGO_ENABLED", Value: "0"},
+			{Key: "vcs.revision", Value: "1a2b3c4d5e6f7a8b9c0d1a2b3c4d5e6f7a8b9c0d"},
+			{Key: "vcs.modified", Value: modified},
+		}
+	}
+	for _, c := range []struct {
+		number string
+		build  []debug.BuildSetting
+		want   string
+	}{
+		{"0.4.0-dev", nil, "0.4.0-dev"},
+		{"0.4.0-dev", from("false"), "0.4.0-dev+1a2b3c4"},
+		{"0.4.0-dev", from("true"), "0.4.0-dev+1a2b3c4.dirty"},
+		{"0.4.0", from("false"), "0.4.0"},
+	} {
+		if got := versionOf(c.number, c.build); got != c.want {
+			t.Errorf("%s built with %v: %s, want %s", c.number, c.build, got, c.want)
 		}
 	}
 }
