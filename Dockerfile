@@ -3,8 +3,8 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN --mount=type=cache,target=/go/pkg/mod go mod download
 COPY . .
-# What `headcount version` says: docker build --build-arg VERSION=$(scripts/version.sh)
-ARG VERSION=unknown
+# `headcount version` says the number in the source. To add the commit: docker build --build-arg VERSION=$(scripts/version.sh)
+ARG VERSION=
 RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache/go-build \
     CGO_ENABLED=0 go build -trimpath -ldflags="-s -w -X headcount/cli.release=$VERSION" -o /out/headcount .
 # An empty directory: volumes mounted over it get its owner.

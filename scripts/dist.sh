@@ -3,7 +3,9 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-export VERSION=$1
+VERSION=$1
+PACKAGE_VERSION=$(scripts/version.sh --package "$VERSION")
+export PACKAGE_VERSION
 shift
 rm -rf dist
 scripts/manual.sh dist/manual

@@ -1,7 +1,7 @@
 # For scripts/dist.sh.
 name: headcount
 arch: ${ARCH}
-version: ${VERSION}
+version: ${PACKAGE_VERSION}
 version_schema: none
 section: database
 maintainer: The Headcount authors
