@@ -21,6 +21,9 @@ SYSTEMS = linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 # the test cache, because go cannot see that they depend on the built command.
 UNIT = $$($(GO) list ./... | grep -v '/systemtest$$')
 
+# The tests of the manual drive other programs, which the race detector does not see.
+RACE_UNIT = $$($(GO) list ./... | grep -Ev '/(systemtest|internal/manual)$$')
+
 # default.pgo has every package compiled a second time, which takes minutes. Only test-all pays for that.
 NO_PGO = -pgo=off
 
@@ -34,7 +37,7 @@ RACE_WRITES_full = 20000
 RACE_WRITES_short = 8000
 RACE_FLAGS_short = -short
 
-.PHONY: help run seed build dist test test-all race matrix files chaos planted lint fuzz bench profile migrate-up migrate-down deps clean
+.PHONY: help run seed build dist test test-all race matrix files chaos planted lint fuzz bench profile commands migrate-up migrate-down deps clean
 .DEFAULT_GOAL := help
 
 help:
@@ -53,12 +56,13 @@ build: ## build ./headcount, one static file
 dist: ## archives, .deb and .rpm packages and checksums, into dist (SYSTEMS=linux/amd64: only that)
 	@scripts/dist.sh $(VERSION) $(SYSTEMS)
 
-test: deps ## the quick tests, with real processes, kills and PostgreSQL (about five minutes)
+test: deps ## the quick tests, with real processes, kills, PostgreSQL and the tutorial
+	$(OPTIONAL)@scripts/deps.sh curl node python
 	$(GO) test -short $(NO_PGO) -timeout 15m $(UNIT)
 	$(GO) test -short -count=1 -timeout 15m ./systemtest
 
 test-all: deps ## all tests, also those with proxies, a browser, older releases, and faults of networks and disks
-	$(OPTIONAL)@scripts/deps.sh pgbouncer nginx haproxy prometheus chromium curl ext4
+	$(OPTIONAL)@scripts/deps.sh pgbouncer nginx haproxy prometheus chromium curl node python ext4
 	$(OPTIONAL)@scripts/deps.sh redis
 	$(OPTIONAL)@scripts/deps.sh etcd
 	$(GO) test -timeout 20m $(UNIT)
@@ -66,7 +70,7 @@ test-all: deps ## all tests, also those with proxies, a browser, older releases,
 
 race: deps ## the tests under the race detector (RACE=short: fewer faults)
 	@scripts/deps.sh compiler
-	CGO_ENABLED=1 $(GO) test -race $(NO_PGO) $(RACE_FLAGS_$(RACE)) -parallel 2 -timeout 20m $(UNIT)
+	CGO_ENABLED=1 $(GO) test -race $(NO_PGO) $(RACE_FLAGS_$(RACE)) -parallel 2 -timeout 20m $(RACE_UNIT)
 	CGO_ENABLED=1 HEADCOUNT_RACE=1 HEADCOUNT_SYSTEMTEST_WRITES=$(RACE_WRITES_$(RACE)) \
 		$(GO) test -race -count=1 -parallel 1 -timeout 20m -run '$(RACE_FAULTS_$(RACE))' ./systemtest
 
@@ -85,7 +89,7 @@ chaos: deps ## a cluster that splits and moves shards under faults of networks, 
 planted: deps ## plant bugs, and want each to be caught (PLANTED=vote: those whose names have the word)
 	HEADCOUNT_SYSTEMTEST_PLANTED='$(PLANTED)' $(GO) test -count=1 -timeout 0 -v -run TestPlantedBugs ./systemtest
 
-lint: ## formatting, go.mod, vet, staticcheck, errors that nobody looks at, the console's types, and builds for other systems
+lint: ## formatting, go.mod, vet, staticcheck, errors that nobody looks at, the console's types, the GitHub workflow, and builds for other systems
 	@scripts/lint.sh
 
 fuzz: ## every fuzz target, FUZZTIME each
@@ -100,6 +104,9 @@ bench: ## a short form of every measurement, into bench/results (LONG=1: hours, 
 profile: ## renew default.pgo, the profile that headcount is compiled with, from clusters under load
 	@scripts/deps.sh postgresql
 	@scripts/profile.sh
+
+commands: ## renew docs/COMMANDS.md from the help of the commands
+	$(GO) test -count=1 -run TestCommandsPageIsCurrent ./internal/manual -renew
 
 migrate-up: ## bring the database at HEADCOUNT_POSTGRES_URL to the newest schema
 	$(GO) run . migrate up --dsn "$(HEADCOUNT_POSTGRES_URL)"

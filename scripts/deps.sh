@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what the Go toolchain cannot bring itself, where it is missing.
 #
-#   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy] [prometheus] [chromium] [curl] [npm] [ext4]
+#   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy] [prometheus] [chromium] [curl] [npm] [node] [python] [ext4]
 #
 #   postgresql  PostgreSQL's server programs: for `headcount dev` and the tests
 #   compiler    a C compiler: for the race detector
@@ -11,8 +11,9 @@
 #   nginx, haproxy  to test clients through proxies
 #   prometheus  Prometheus and promtool: to test the metrics, alerts and dashboard
 #   chromium    to test the console
-#   curl        to run the lines that the console offers
-#   npm         Node.js and npm: to check the console's types
+#   curl        to run the lines that the console and the tutorial offer
+#   npm         Node.js and npm: to check the types of the console and of the example client
+#   node, python  to run the example clients
 #   ext4        mkfs.ext4: to test full disks and power loss
 #
 # Without arguments: postgresql. Touches nothing that is already there. Needs
@@ -129,7 +130,9 @@ for wanted in "$@"; do
     chromium) command -v chromium >/dev/null || apt_install Chromium chromium ;;
     curl) command -v curl >/dev/null || apt_install curl curl ;;
     npm) command -v npm >/dev/null || apt_install "Node.js with npm" npm ;;
+    node) command -v node >/dev/null || apt_install Node.js nodejs ;;
+    python) command -v python3 >/dev/null || apt_install Python python3 ;;
     ext4) command -v mkfs.ext4 >/dev/null || [[ -x /usr/sbin/mkfs.ext4 ]] || apt_install mkfs.ext4 e2fsprogs ;;
-    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx, haproxy, prometheus, chromium, curl, npm or ext4" ;;
+    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx, haproxy, prometheus, chromium, curl, npm, node, python or ext4" ;;
   esac
 done

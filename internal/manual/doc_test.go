@@ -1,0 +1,8 @@
+// Package manual has the tests that keep the manual true. They run the commands of docs/TUTORIAL.md and the
+// programs of docs/CLIENTS.md against real clusters, and compare docs/COMMANDS.md with the program's help.
+// Package deploy checks the links, and that no page names a commit.
+//
+// In a page, a block of code is followed by a block "text" with what it prints, or else prints nothing. In that
+// block, … stands for any text within a line, and a line that has only … for any number of lines. The amount of
+// space between words is not compared. The tests move the ports 8000 to 8039 to free ones.
+package manual
