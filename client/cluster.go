@@ -41,7 +41,7 @@ type NodeStatus struct {
 	Peer          string   `json:"peer"`
 	Gossip        string   `json:"gossip"`
 	State         string   `json:"state"`   // member, joining or leaving
-	Release       string   `json:"release"` // of its program, such as v1.2.0; "": not known
+	Release       string   `json:"release"` // of its program, such as 0.4.0; "": not known
 	Version       int      `json:"version"` // of its messages and log entries; 0: not known
 	Alive         bool     `json:"alive"`   // it has reported lately
 	ClockOffsetMs float64  `json:"clockOffsetMs"`

@@ -42,9 +42,7 @@ func TestInstallFromAGitURL(t *testing.T) {
 	}
 	shell(strings.Replace(install, "<url>", `"$URL"`, 1))
 
-	// Go takes the commit's tag for the version, or makes one up that ends with the commit.
-	want := shell(`cd headcount && { git describe --tags --exact-match --match 'v[0-9]*' 2>/dev/null || git rev-parse --short=12 HEAD; }`)
-	if got := shell("bin/headcount version"); !strings.HasPrefix(got, "headcount v") || !strings.HasSuffix(got, want) {
-		t.Errorf("the installed program says %q, want a version that ends with %s", got, want)
+	if got, want := shell("bin/headcount version"), "headcount "+shell("headcount/scripts/version.sh"); got != want {
+		t.Errorf("the installed program says %q, want %q", got, want)
 	}
 }

@@ -4,8 +4,8 @@
 // The file is testdata/corpus/<target>.txt. Each line is one input: its values as Go's fuzzer writes them,
 // separated by tabs. This packs what the fuzzer has cached for a target:
 //
-//	cd api
-//	for input in "$(go env GOCACHE)"/fuzz/headcount/api/FuzzQuery/*; do
+//	cd api/internal/query
+//	for input in "$(go env GOCACHE)"/fuzz/headcount/api/internal/query/FuzzQuery/*; do
 //		tail -n +2 "$input" | paste -s -
 //	done | LC_ALL=C sort -u -o testdata/corpus/FuzzQuery.txt - testdata/corpus/FuzzQuery.txt
 //
