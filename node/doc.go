@@ -26,8 +26,9 @@
 // # Requests
 //
 //	a write       write.go ─> shards.Core.ShardOf ─> write.Batcher ─> the leader's write.Proposer ─> Raft ─> fsm.Machine
-//	a count       read.go ─> read/counts.go ─> a replica or a mirror of each shard, in this node's memory
-//	an audience   read.go ─> read/audience.go ─> read/query.go ─> a replica of each shard, here or on another node
+//	a count       read.go ─> internal/read/counts.go ─> a replica or a mirror of each shard, in this node's memory
+//	an audience   read.go ─> internal/read/audience.go ─> internal/read/query.go ─> a replica of each shard, here or
+//	              on another node (peers.KindAudience) ─> fsm.Machine.Audience
 //
 // # Files
 //
