@@ -188,7 +188,7 @@ func (l *lister) addFile(ctx context.Context, part Part) error {
 	_, _ = file.ReadAt(head[:], 0) // a short file is text, and who reads it meets any other error
 	_, _ = file.ReadAt(tail[:], part.Size-int64(len(tail)))
 	if isZip(head[:]) {
-		l.Single, l.closers = false, append(l.closers, file)
+		l.closers = append(l.closers, file)
 		if err := l.addZip(ctx, part, file); err != nil {
 			return fmt.Errorf("%s: %w", part.Name, err)
 		}

@@ -32,6 +32,7 @@ func (l *lister) addZip(ctx context.Context, archive Part, from io.ReaderAt) err
 	if err != nil {
 		return fmt.Errorf("%w: is the archive complete?", err)
 	}
+	l.Single = false
 	files, err := l.wantedIn(archive.Name, directory.File)
 	if err != nil {
 		return err
