@@ -19,13 +19,13 @@ import (
 var errPageSize = errors.New("a page does not have the size that it claims")
 
 // decompress returns the size bytes of a page. The codecs of parquet-go would grow to whatever the data inflates to.
-func decompress(codec format.CompressionCodec, stored []byte, size int) (_ []byte, err error) {
+func decompress(into *buffer, codec format.CompressionCodec, stored []byte, size int) (_ []byte, err error) {
 	if codec == format.Uncompressed {
 		return stored, nil
 	} else if size == 0 { // a page of nulls, which not every writer compresses
 		return nil, nil
 	}
-	data, n := make([]byte, size), 0
+	data, n := into.take(size), 0
 	switch codec {
 	case format.Snappy:
 		if n, err = snappy.DecodedLen(stored); err == nil && n == size {

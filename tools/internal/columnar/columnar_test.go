@@ -54,11 +54,18 @@ func read(from io.ReaderAt, size int, skip int64, columns ...int) (all [][][]str
 		}
 		var row [][]string
 		for _, cell := range rows.Cells() {
-			row = append(row, append([]string(nil), cell.Texts...))
+			row = append(row, textsOf(cell))
 		}
 		all = append(all, row)
 	}
 	return all, err
+}
+
+func textsOf(cell columnar.Cell) (texts []string) {
+	for _, seconds := range cell.Times {
+		texts = append(texts, fmt.Sprint(seconds))
+	}
+	return append(texts, cell.Texts...)
 }
 
 func readAll(file []byte) ([][][]string, error) { return read(bytes.NewReader(file), len(file), 0) }
@@ -132,7 +139,11 @@ func TestEveryTypeHasItsText(t *testing.T) {
 		kind  columnar.Kind
 	}{
 		{parquet.String(), "é", "é", columnar.Text},
-		{parquet.Leaf(parquet.ByteArrayType), []byte("u1"), "u1", columnar.Text},
+		{parquet.Leaf(parquet.ByteArrayType), []byte("u1"), "u1", columnar.Binary},
+		{parquet.JSON(), `["a"]`, `["a"]`, columnar.JSON},
+		{parquet.Int(8), int32(-128), "-128", columnar.Other},
+		{parquet.Uint(8), int32(255), "255", columnar.Other},
+		{parquet.Leaf(parquet.FloatType), float32(-1.5), "-1.5", columnar.Float},
 		{parquet.UUID(), [16]byte{0: 0xab, 15: 1}, "ab000000-0000-0000-0000-000000000001", columnar.Text},
 		{parquet.Int(16), int32(-7), "-7", columnar.Other},
 		{parquet.Int(32), int32(-7), "-7", columnar.Other},
@@ -142,7 +153,7 @@ func TestEveryTypeHasItsText(t *testing.T) {
 		{parquet.Decimal(0, 38, parquet.FixedLenByteArrayType(16)), [16]byte{7: 1}, "18446744073709551616", columnar.Other},
 		{parquet.Decimal(0, 4, parquet.FixedLenByteArrayType(2)), [2]byte{0xff, 0xfe}, "-2", columnar.Other},
 		{parquet.Decimal(3, 18, parquet.Int64Type), at*1000 + 5, "1830000000.005", columnar.Other},
-		{parquet.Leaf(parquet.DoubleType), 17.0, "17.0", columnar.Other},
+		{parquet.Leaf(parquet.DoubleType), 17.0, "17.0", columnar.Float},
 		{parquet.Date(), int32(at / 86400), "2027-12-28", columnar.Other},
 		{parquet.Date(), int32(math.MaxInt32), "9999-12-31", columnar.Other},
 		{parquet.Timestamp(parquet.Millisecond), at*1e3 - 999, "1830000000", columnar.Instant},
@@ -164,7 +175,7 @@ func TestEveryTypeHasItsText(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", c.node.Type(), err)
 		}
-		if cell := rows.Cells()[0]; !slices.Equal(cell.Texts, []string{c.want}) || cell.Kind != c.kind {
+		if cell := rows.Cells()[0]; !slices.Equal(textsOf(cell), []string{c.want}) || cell.Kind != c.kind {
 			t.Errorf("%s: %+v, want %q of kind %d", c.node.Type(), cell, c.want, c.kind)
 		}
 	}
@@ -177,6 +188,8 @@ func TestWhatHasNoTextIsRefused(t *testing.T) {
 		parquet.List(parquet.List(parquet.String())),
 		parquet.List(parquet.Group{"id": parquet.String(), "name": parquet.String()}),
 		parquet.Time(parquet.Millisecond),
+		parquet.List(parquet.JSON()),
+		parquet.BSON(),
 	} {
 		if _, err := readAll(write(t, parquet.Group{"a": node}, nil)); err == nil || !strings.HasPrefix(err.Error(), `the column "a" is`) {
 			t.Errorf("%v: %v", node, err)

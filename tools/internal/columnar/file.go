@@ -1,4 +1,4 @@
-// Package columnar reads some columns of a Parquet file row by row, with each value as text.
+// Package columnar reads some columns of a Parquet file row by row, with each value as text or as a time.
 //
 // parquet-go decodes the footer, the page headers and the values. Its own reader of pages allocates whatever size a header claims, and
 // panics on some damaged files, so this package walks the pages itself: it checks each size against the footer and a
@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/format"
@@ -30,6 +31,10 @@ type File struct {
 	columns []*parquet.Column // at the top of the schema
 	groups  []format.RowGroup
 	rows    int64
+
+	elements   []*format.SchemaElement // of the leaves
+	arrowTimes func() (map[string]reading, error)
+	timedeltas func() map[string]bool
 }
 
 // Open reads the footer of a file.
@@ -44,6 +49,15 @@ func Open(from io.ReaderAt, size int64) (_ *File, err error) {
 	}
 	footer := file.Metadata()
 	f := &File{from: from, size: size, columns: file.Root().Columns(), groups: footer.RowGroups}
+	for i := 1; i < len(footer.Schema); i++ {
+		if e := &footer.Schema[i]; e.Type.Valid {
+			f.elements = append(f.elements, e)
+		}
+	}
+	arrow, _ := file.Lookup("ARROW:schema")
+	pandas, _ := file.Lookup("pandas")
+	f.arrowTimes = sync.OnceValues(func() (map[string]reading, error) { return arrowTimes(arrow) })
+	f.timedeltas = sync.OnceValue(func() map[string]bool { return timedeltas(pandas) })
 	for i, g := range f.groups {
 		if f.rows += g.NumRows; g.NumRows < 0 || f.rows < 0 {
 			return nil, damaged(fmt.Errorf("row group %d claims %d rows", i+1, g.NumRows))

@@ -16,12 +16,13 @@ type Cell struct {
 	Kind   Kind
 	IsList bool
 	Texts  []string // the value, or those of the list; nulls are left out
+	Times  []int64  // in place of Texts, if [Kind.IsTime]
 }
 
 // Rows reads the rows of a file in order. It is of no use after an error.
 type Rows struct {
 	file    *File
-	cursors []cursor
+	columns []pages
 	cells   []Cell
 	group   int   // the next row group
 	left    int64 // rows of the one before it
@@ -29,15 +30,16 @@ type Rows struct {
 }
 
 // Rows returns a reader of the columns with these positions in [File.Names]. It leaves out the first skip rows.
-func (f *File) Rows(columns []int, skip int64) (*Rows, error) {
+func (f *File) Rows(columns []int, skip int64) (_ *Rows, err error) {
+	defer survive(&err)
 	r := &Rows{file: f, skip: skip}
 	for _, at := range columns {
-		c, err := newColumn(f.columns[at])
+		c, err := f.newColumn(f.columns[at])
 		if err != nil {
 			return nil, err
 		}
-		r.cursors = append(r.cursors, cursor{column: c})
-		r.cells = append(r.cells, Cell{Kind: c.kind(), IsList: c.leaf.MaxRepetitionLevel() > 0})
+		r.columns = append(r.columns, pages{column: c})
+		r.cells = append(r.cells, Cell{Kind: c.kind, IsList: c.leaf.MaxRepetitionLevel() > 0})
 	}
 	for ; r.group < len(f.groups) && f.groups[r.group].NumRows <= r.skip; r.group++ {
 		r.skip -= f.groups[r.group].NumRows
@@ -45,7 +47,8 @@ func (f *File) Rows(columns []int, skip int64) (*Rows, error) {
 	return r, nil
 }
 
-// Cells returns those of the current row, which have no texts before the first. The slices are valid until the next.
+// Cells returns those of the current row, which have no values before the first. The slices are valid until the next
+// row. The strings may be kept, and hold no page in memory.
 func (r *Rows) Cells() []Cell { return r.cells }
 
 // Next goes on to the next row, or returns io.EOF.
@@ -60,85 +63,75 @@ func (r *Rows) Next() (err error) {
 	return nil
 }
 
-func (r *Rows) read() (err error) {
+func (r *Rows) read() error {
 	for ; r.left == 0; r.group++ {
 		if r.group == len(r.file.groups) {
 			return io.EOF
 		}
 		r.left = r.file.groups[r.group].NumRows
-		for i := 0; i < len(r.cursors) && r.left > 0; i++ {
-			c := &r.cursors[i]
-			if c.pages, err = r.file.openPages(c.column, &r.file.groups[r.group]); err != nil {
+		for i := 0; i < len(r.columns) && r.left > 0; i++ {
+			if err := r.columns[i].open(r.file, &r.file.groups[r.group]); err != nil {
 				return err
 			}
 		}
 	}
 	r.left--
-	for i := range r.cursors {
-		c := &r.cursors[i]
-		if r.cells[i].Texts, err = c.row(r.cells[i].Texts[:0], r.left == 0); err != nil {
-			return fmt.Errorf("column %q: %w", c.column.name, err)
+	for i := range r.columns {
+		if err := r.columns[i].row(&r.cells[i], r.left == 0); err != nil {
+			return fmt.Errorf("column %q: %w", r.columns[i].name, err)
 		}
 	}
 	return nil
 }
 
-// cursor is a place in one column.
-type cursor struct {
-	column column
-	pages  *pages
-	page   page
-	at     int // the next entry of the page
-}
-
-// row appends the values of the next row. A list may continue on the next page.
-func (c *cursor) row(texts []string, isLast bool) ([]string, error) {
+// row puts the values of the next row into a cell. A list may continue on the next page.
+func (p *pages) row(cell *Cell, isLast bool) error {
+	cell.Texts, cell.Times = cell.Texts[:0], cell.Times[:0]
 	for size := 0; size <= cellBytesMax; size++ { // it is 0 only before the first entry
-		switch err := c.turn(); {
-		case err == io.EOF && size > 0 && isLast:
-			return texts, nil
-		case err == io.EOF:
-			return nil, damaged(errors.New("it has fewer rows than its row group"))
-		case err != nil:
-			return nil, err
-		}
-		switch begins := c.page.repetitions == nil || c.page.repetitions[c.at] == 0; {
-		case begins && size > 0 && isLast:
-			return nil, damaged(errors.New("it has more rows than its row group"))
-		case begins && size > 0:
-			return texts, nil
-		case !begins && size == 0:
-			return nil, damaged(errors.New("it begins in the middle of a list"))
-		}
-		if c.page.definitions == nil || int(c.page.definitions[c.at]) == c.column.leaf.MaxDefinitionLevel() {
-			text, err := c.value()
-			if err != nil {
-				return nil, damaged(err)
+		if p.entry == p.entries {
+			switch err := p.turn(); {
+			case err == io.EOF && size > 0 && isLast:
+				return nil
+			case err == io.EOF:
+				return damaged(errors.New("it has fewer rows than its row group"))
+			case err != nil:
+				return err
 			}
-			texts, size = append(texts, text), size+len(text)
 		}
-		c.at++
+		switch begins := p.repetitions == nil || p.repetitions[p.entry] == 0; {
+		case begins && size > 0 && isLast:
+			return damaged(errors.New("it has more rows than its row group"))
+		case begins && size > 0:
+			return nil
+		case !begins && size == 0:
+			return damaged(errors.New("it begins in the middle of a list"))
+		}
+		if p.definitions == nil || int(p.definitions[p.entry]) == p.leaf.MaxDefinitionLevel() {
+			n, err := p.appendValue(cell)
+			if err != nil {
+				return damaged(err)
+			}
+			size += n
+		}
+		p.entry++
 	}
-	return nil, errCellTooLarge
+	return errCellTooLarge
 }
 
-// turn goes on to a page that has an entry left, or returns io.EOF.
-func (c *cursor) turn() error {
-	for c.at == c.page.entries {
-		next, err := c.pages.next()
-		if err != nil {
-			return err
-		}
-		c.page, c.at = *next, 0
+// appendValue adds the next value of the page to a cell, and returns its size.
+func (p *pages) appendValue(cell *Cell) (size int, err error) {
+	from, at, text := &p.values, p.value, new("")
+	if p.value++; len(p.indexes) > 0 {
+		at = int(p.indexes[at])
+		from, text = &p.dictionary, &p.texts[at]
 	}
-	return nil
-}
-
-func (c *cursor) value() (string, error) {
-	if c.page.values != nil {
-		return c.pages.readText(c.page.values)
+	if p.time != nil {
+		cell.Times = append(cell.Times, p.time(from.at(at)))
+		return 8, nil
 	}
-	text := c.pages.dictionary[c.page.indexes[0]]
-	c.page.indexes = c.page.indexes[1:]
-	return text, nil
+	if *text == "" {
+		*text, err = p.text(from.at(at))
+	}
+	cell.Texts = append(cell.Texts, *text)
+	return len(*text), err
 }

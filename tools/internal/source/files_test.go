@@ -315,7 +315,7 @@ func TestWhatCannotBeReadIsNamed(t *testing.T) {
 		"there is no file with records in out":              {"out/_SUCCESS": ""},
 		"out/a is empty":                                    {"out/a": "", "out/b": ""},
 		"out/b: line 2: the ID 17.0":                        {"out/a": "id\nu1\n", "out/b": "id\n17.0\n"},
-		"out/a: row 1: the ID 17.0":                         {"out/a": asParquet(t, struct{ ID float64 }{17})},
+		`out/a: the column "ID" has floats`:                 {"out/a": asParquet(t, struct{ ID float64 }{17})},
 		`out/a: the column "ID" is a list`:                  {"out/a": asParquet(t, struct{ ID []string }{})},
 		`out/a: the column "ID" is a timestamp`:             {"out/a": asParquet(t, struct{ ID time.Time }{fileEnd})},
 		"out/b: it begins like a Parquet file":              {"out/a": sound, "out/b": sound[:len(sound)-1]},

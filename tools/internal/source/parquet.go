@@ -2,10 +2,13 @@ package source
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
-	"strconv"
+	"slices"
+	"strings"
 	"time"
+	"unicode/utf8"
 
 	"headcount/internal/instant"
 	"headcount/tools/internal/columnar"
@@ -49,22 +52,38 @@ func (f *File) parquetRows(table *columnar.File, skip int64) (rows *columnar.Row
 		return nil, nil, err
 	}
 	for i, cell := range rows.Cells() {
-		name := table.Names()[columns[i]]
-		if cell.IsList && roles[i] != roleSegment {
-			return nil, nil, fmt.Errorf("the column %q is a list, and only the segment may be one: write one %s in each row", name, roles[i])
+		if cell.Kind == columnar.Duration && roles[i] == roleExpiry && !slices.Contains(roles, roleLifetime) {
+			roles[i] = roleLifetime
 		}
-		if (cell.Kind == columnar.Instant || cell.Kind == columnar.WallClock) && roles[i] != roleExpiry {
-			return nil, nil, fmt.Errorf("the column %q is a timestamp, so it is not the %s: say which is with --columns ID,SEGMENT,EXPIRY", name, roles[i])
+		if reason := f.unfit(cell, roles[i]); reason != "" {
+			return nil, nil, fmt.Errorf("the column %q %s", table.Names()[columns[i]], reason)
 		}
 	}
 	return rows, roles, nil
 }
 
-// warnOfTimestamps warns of one that may be the expiry, and is not read.
+// unfit returns why a column of this type cannot have a role, or "".
+func (f *File) unfit(cell columnar.Cell, what role) string {
+	const choose = "is a %s, so it is not the %s: say which is with --columns ID,SEGMENT,EXPIRY"
+	switch {
+	case cell.IsList && what != roleSegment:
+		return fmt.Sprintf("is a list, and only the segment may be one: write one %s in each row", what)
+	case cell.Kind.IsTime() && what != roleExpiry:
+		return fmt.Sprintf(choose, "timestamp", what)
+	case cell.Kind == columnar.Duration && what != roleLifetime:
+		return fmt.Sprintf(choose, "length of time", what)
+	// With --segment, other titles stop the import anyway, and pandas makes floats of a column that is empty.
+	case cell.Kind == columnar.Float && !f.Verbatim && (what == roleID || what == roleSegment && f.Segment == ""):
+		return fmt.Sprintf("has floats, which round long numbers and make 17.0 of 17: write the %ss as text or integers, or say --verbatim if they are like that", what)
+	}
+	return ""
+}
+
+// warnOfTimestamps warns of one, or of a length of time, that may be the expiry, and is not read.
 func (f *File) warnOfTimestamps(table *columnar.File, at layout) {
 	for i := 0; i < len(table.Names()) && f.mayMissExpiry(at); i++ {
 		if rows, err := table.Rows([]int{i}, 0); err == nil { // else it is of a type that is not read
-			if kind := rows.Cells()[0].Kind; kind == columnar.Instant || kind == columnar.WallClock {
+			if kind := rows.Cells()[0].Kind; kind.IsTime() || kind == columnar.Duration {
 				f.warnOfTimes(table.Names()[i])
 			}
 		}
@@ -87,15 +106,17 @@ func (f *File) readParquet(ctx context.Context, part parts.Part, mark string, ta
 		return err
 	}
 	out := f.emitter("row", take)
+	cells := rows.Cells()
+	var r record
 	for number := after + 1; ; number++ {
 		if err := rows.Next(); err == io.EOF {
 			return ctx.Err()
 		} else if err != nil {
 			return fmt.Errorf("row %d: %w", number, err)
 		}
-		r := record{line: int(number)}
-		for i, cell := range rows.Cells() {
-			f.fill(&r, roles[i], cell)
+		r = record{line: int(number)}
+		for i, what := range roles {
+			f.fill(&r, what, &cells[i])
 		}
 		if err := out.emit(&r, number); err != nil {
 			return err
@@ -109,18 +130,46 @@ func (f *File) readParquet(ctx context.Context, part parts.Part, mark string, ta
 }
 
 // fill gives a record the value of a role.
-func (f *File) fill(r *record, what role, cell columnar.Cell) {
+func (f *File) fill(r *record, what role, cell *columnar.Cell) {
 	switch {
 	case cell.IsList:
 		r.listed, r.titles = true, cell.Texts
-	case len(cell.Texts) == 0:
-	case cell.Kind == columnar.Instant || cell.Kind == columnar.WallClock:
-		seconds, _ := strconv.ParseInt(cell.Texts[0], 10, 64) // it is a number
+	case len(cell.Times) > 0:
 		r.hasInstant = true
-		if r.expiresAt = time.Unix(seconds, 0).UTC(); cell.Kind == columnar.WallClock {
+		if r.expiresAt = time.Unix(cell.Times[0], 0).UTC(); cell.Kind == columnar.WallClock {
 			r.expiresAt = instant.In(r.expiresAt, f.Instants.Zone)
 		}
+	case len(cell.Texts) == 0:
+	case (cell.Kind == columnar.Binary || cell.Kind == columnar.JSON) && !utf8.ValidString(cell.Texts[0]):
+		r.problem = fmt.Sprintf("its %s is binary data, and not UTF-8: write it as text, such as in hex", what)
+	case cell.Kind == columnar.JSON:
+		fillFromJSON(r, what, strings.TrimSpace(cell.Texts[0]))
 	default:
-		r.texts[what], r.isText[what] = cell.Texts[0], cell.Kind == columnar.Text
+		r.texts[what], r.isText[what] = cell.Texts[0], cell.Kind == columnar.Text || cell.Kind == columnar.Binary
+	}
+}
+
+// fillFromJSON takes a string without its quotes, and a number or an array of titles as a CSV would have it.
+func fillFromJSON(r *record, what role, written string) {
+	var value any
+	err := json.Unmarshal([]byte(written), &value)
+	elements, isArray := value.([]any)
+	if !isArray || what != roleSegment {
+		elements = []any{value}
+	}
+	isNested := slices.ContainsFunc(elements, func(element any) bool {
+		_, isArray := element.([]any)
+		_, isObject := element.(map[string]any)
+		return isArray || isObject
+	})
+	switch text, isText := value.(string); {
+	case err != nil || isNested:
+		r.problem = fmt.Sprintf("its %s %.100q is no string or number of JSON: select the value that is meant when you write the file", what, written)
+	case isText && replaced([]byte(written), text):
+		r.problem = problemSurrogate
+	case isText:
+		r.texts[what], r.isText[what] = text, true
+	case value != nil:
+		r.texts[what] = written
 	}
 }
