@@ -55,6 +55,10 @@ func readFile(path string) ([]byte, error) {
 // the file's in messages. The error joins a [*Problem] for each thing found
 // wrong, in the order of their lines.
 func Parse(name string, data []byte) (*Config, error) {
+	return explained(name, data, parse)
+}
+
+func parse(name string, data []byte) (*Config, []*Problem) {
 	c := Default()
 	r := newReader(name)
 	if root := r.document(data); root != nil {
@@ -62,10 +66,7 @@ func Parse(name string, data []byte) (*Config, error) {
 		r.rules(c)
 		c.Retired = r.retired
 	}
-	if err := r.err(); err != nil {
-		return nil, err
-	}
-	return c, nil
+	return c, r.problems
 }
 
 // DefaultWith returns the defaults, but for one key of a section, such as tick.schedule.

@@ -76,8 +76,6 @@ func (r *reader) refuse(line int, path, format string, args ...any) {
 	r.problems = append(r.problems, &Problem{r.file, max(line, 1), path, fmt.Sprintf(format, args...)})
 }
 
-func (r *reader) err() error { return joined(r.problems) }
-
 // mapping reads the keys under path. Each may be given once.
 func (r *reader) mapping(path string, node *yaml.Node, keys []key) {
 	if node.Kind != yaml.MappingNode {

@@ -59,12 +59,16 @@ func (s Security) LoadTokens() ([]access.Token, error) {
 	if err != nil {
 		return nil, fmt.Errorf("security.tokens_file: %w", err)
 	}
-	var more []access.Token
-	r := newReader(s.TokensFile)
+	more, err := explained(s.TokensFile, data, parseTokens)
+	return slices.Concat(s.Tokens, more), err
+}
+
+func parseTokens(name string, data []byte) (more []access.Token, _ []*Problem) {
+	r := newReader(name)
 	if root := r.document(data); root != nil && (len(root.Content) > 0 || root.Value != "") {
 		tokens(&more).read(r, "tokens", root)
 	}
-	return slices.Concat(s.Tokens, more), r.err()
+	return more, r.problems
 }
 
 func tokens(target *[]access.Token) key {
