@@ -1,4 +1,4 @@
-package encode
+package sheet
 
 import (
 	"encoding/csv"
@@ -34,7 +34,7 @@ func FuzzTitleCell(f *testing.F) {
 			return
 		}
 		for _, separator := range ",;" {
-			r := csv.NewReader(strings.NewReader(string(appendTitleCell(nil, title))))
+			r := csv.NewReader(strings.NewReader(string(AppendCell(nil, title))))
 			r.Comma = separator
 			cells, err := r.Read()
 			if err != nil || len(cells) != 1 || strings.TrimPrefix(cells[0], "'") != title || strings.ContainsAny(cells[0][:1], "=+-@ 0123456789") {
