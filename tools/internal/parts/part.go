@@ -14,6 +14,7 @@ type Part struct {
 	Name       string // for people: "out/part-0.csv", or "list.zip: users.csv"
 	Size       int64  // in bytes; 0 for a pipe
 	IsParquet  bool
+	IsWorkbook bool        // .xlsx, within the limits on archives
 	Partitions []Partition // of the folders that it is in
 
 	// Open returns its bytes. Those of a pipe can be read once. It is an [io.ReaderAt] too if OnDisk is set.
@@ -32,7 +33,7 @@ type RandomAccess interface {
 	io.Closer
 }
 
-// OpenAt opens a Parquet file. One in an archive is unpacked to a temporary file.
+// OpenAt opens a Parquet file or a workbook. One in an archive is unpacked to a temporary file.
 func (p Part) OpenAt() (RandomAccess, error) {
 	from, err := p.Open()
 	if err != nil {

@@ -5,11 +5,17 @@ import (
 	"bufio"
 	"compress/gzip"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding/charmap"
 
 	"headcount/tools/internal/columnar"
 )
@@ -21,30 +27,60 @@ const (
 	inflatedFree = 16 << 20
 )
 
-var errBomb = fmt.Errorf("it inflates to more than %d times its size, like a zip bomb, so nothing was posted: if you trust it, unpack it and import the folder", inflationMax)
+var errBomb = fmt.Errorf("it inflates to more than %d times its size, like a zip bomb, so nothing was posted: if you trust it, unpack it and import the folder, or save a workbook as CSV", inflationMax)
 
-func isZip(head []byte) bool { return string(head) == "PK\x03\x04" || string(head) == "PK\x05\x06" }
+const (
+	fileMagic  = "PK\x03\x04"
+	endMagic   = "PK\x05\x06"
+	splitMagic = "PK\x07\x08" // of an archive that was to be split, even if one part was enough
+
+	joinAdvice = "unpack it with all its parts, and import the folder"
+)
+
+func isZip(head []byte) bool {
+	return string(head) == fileMagic || string(head) == endMagic || string(head) == splitMagic
+}
+
+// endsSplitZip reports whether a file is the last of several parts of an archive without a comment. It may begin with
+// any bytes.
+func endsSplitZip(from io.ReaderAt, size int64) bool {
+	var end [22]byte
+	_, _ = from.ReadAt(end[:], size-int64(len(end))) // a short file is none
+	number := binary.LittleEndian.Uint16(end[4:])
+	return string(end[:4]) == endMagic && number != 0 && number != 0xffff // which stands for a number in the record of Zip64
+}
 
 // addZip adds the files of an archive in the order of their names. It inflates them once to check them, because their
-// headers may lie and their checksums come last.
+// headers may lie and their checksums come last. A workbook is checked alike, and is one part.
 func (l *lister) addZip(ctx context.Context, archive Part, from io.ReaderAt) error {
+	if endsSplitZip(from, archive.Size) {
+		return errors.New("it is the last part of a split zip archive: " + joinAdvice)
+	}
 	directory, err := zip.NewReader(from, archive.Size)
 	if err != nil {
-		return fmt.Errorf("%w: is the archive complete?", err)
+		return fmt.Errorf("%w: is the archive complete? If it is a part of a split zip archive, %s", err, joinAdvice)
+	}
+	room := max(inflationMax*archive.Size, inflatedFree)
+	if archive.IsWorkbook = isWorkbook(directory); archive.IsWorkbook {
+		l.Parts = append(l.Parts, archive)
+		return checkWorkbook(ctx, directory, archive.Size, &room)
 	}
 	l.Single = false
 	files, err := l.wantedIn(archive.Name, directory.File)
 	if err != nil {
 		return err
 	}
-	room := max(inflationMax*archive.Size, inflatedFree)
 	if !claimsFit(files, uint64(archive.Size), uint64(room)) {
 		return errBomb
 	}
 	for _, f := range files {
 		part := Part{Name: archive.Name + ": " + shown(f.Name), Size: int64(f.UncompressedSize64), Open: f.Open}
 		part.Partitions = slices.Concat(archive.Partitions, partitionsOf(f.Name))
-		if part.IsParquet, err = inflate(ctx, f, &room); err != nil {
+		head, err := inflate(ctx, f, &room)
+		if part.IsParquet, part.IsWorkbook = string(head) == columnar.Magic, isZip(head); err == nil && part.IsWorkbook {
+			err = checkInner(ctx, part, &room)
+		}
+		if err != nil {
 			return fmt.Errorf("%s: %w", shown(f.Name), err)
 		}
 		l.Parts = append(l.Parts, part)
@@ -52,16 +88,70 @@ func (l *lister) addZip(ctx context.Context, archive Part, from io.ReaderAt) err
 	return nil
 }
 
-func (l *lister) wantedIn(archive string, all []*zip.File) (files []*zip.File, err error) {
-	for _, f := range all {
-		f.Name = strings.ReplaceAll(f.Name, `\`, "/") // as PowerShell writes it
+var workbookFile = regexp.MustCompile(`(?i)^xl[/\\]workbook\d*\.xml$`)
+
+func isWorkbook(directory *zip.Reader) bool {
+	return slices.ContainsFunc(directory.File, func(f *zip.File) bool { return workbookFile.MatchString(f.Name) })
+}
+
+func checkWorkbook(ctx context.Context, directory *zip.Reader, size int64, room *int64) error {
+	if !claimsFit(directory.File, uint64(size), uint64(*room)) {
+		return errBomb
 	}
+	for _, f := range directory.File {
+		if _, err := inflate(ctx, f, room); err != nil {
+			return fmt.Errorf("%s: %w", shown(f.Name), err)
+		}
+	}
+	return nil
+}
+
+// checkInner accepts an archive within an archive if it is a workbook that fits into the room of the outer one.
+func checkInner(ctx context.Context, inner Part, room *int64) error {
+	file, err := inner.OpenAt()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }() // it was only read
+	directory, err := zip.NewReader(file, inner.Size)
+	if err != nil || !isWorkbook(directory) {
+		return errors.New("it is an archive or a workbook within an archive, and no complete .xlsx: unpack the outer one")
+	}
+	return checkWorkbook(ctx, directory, inner.Size, room)
+}
+
+// nameOf returns the name of a file in UTF-8. Without a flag it should be in code page 437, but many tools write UTF-8,
+// and some write their own code page and add a field with the Unicode path.
+func nameOf(f *zip.File) string {
+	const utf8Flag, unicodePath = 1 << 11, 0x7075
+	current := binary.LittleEndian.AppendUint32([]byte{1}, crc32.ChecksumIEEE([]byte(f.Name))) // a version, and whose path it is
+	for extra := f.Extra; len(extra) >= 4; {
+		end := min(4+int(binary.LittleEndian.Uint16(extra[2:])), len(extra))
+		name, ok := strings.CutPrefix(string(extra[4:end]), string(current))
+		if ok && name != "" && binary.LittleEndian.Uint16(extra) == unicodePath {
+			return name
+		}
+		extra = extra[end:]
+	}
+	if f.Flags&utf8Flag != 0 || utf8.ValidString(f.Name) {
+		return f.Name
+	}
+	name, _ := charmap.CodePage437.NewDecoder().String(f.Name) // every byte is a character
+	return name
+}
+
+// splitPath also splits at backslashes, which PowerShell writes.
+func splitPath(name string) []string { return strings.Split(strings.ReplaceAll(name, `\`, "/"), "/") }
+
+func (l *lister) wantedIn(archive string, all []*zip.File) (files []*zip.File, err error) {
+	// By the names as they are written: state files count records in this order.
 	slices.SortStableFunc(all, func(a, b *zip.File) int {
-		return slices.Compare(strings.Split(a.Name, "/"), strings.Split(b.Name, "/"))
+		return slices.Compare(splitPath(a.Name), splitPath(b.Name))
 	})
 	for _, f := range all {
+		f.Name = strings.Join(splitPath(nameOf(f)), "/")
 		if f.Name == "[Content_Types].xml" || f.Name == "mimetype" {
-			return nil, errors.New("it is a workbook or another document: save the sheet as CSV (UTF-8)")
+			return nil, errors.New("it is a workbook other than .xlsx, or another document: save the sheet as .xlsx or as CSV (UTF-8)")
 		}
 		wanted, names := !strings.HasSuffix(f.Name, "/"), strings.Split(f.Name, "/")
 		for i := 0; wanted && i < len(names); i++ {
@@ -91,27 +181,24 @@ func claimsFit(files []*zip.File, packed, inflated uint64) bool {
 }
 
 // inflate reads a file to its end, through gzip if an import would, and takes what comes out from room. Package zip
-// fails at the first byte beyond the size that a header claims.
-func inflate(ctx context.Context, f *zip.File, room *int64) (isParquet bool, err error) {
+// fails at the first byte beyond the size that a header claims. It returns the first bytes.
+func inflate(ctx context.Context, f *zip.File, room *int64) (head []byte, err error) {
 	if f.Flags&1 != 0 {
-		return false, errors.New("it is encrypted: unpack the archive, and import the folder")
+		return nil, errors.New("it is encrypted: unpack the archive, and import the folder")
 	}
 	file, err := f.Open()
 	if errors.Is(err, zip.ErrAlgorithm) {
-		return false, fmt.Errorf("it is compressed by method %d, and only deflate is read: unpack the archive, and import the folder", f.Method)
+		return nil, fmt.Errorf("it is compressed by method %d, and only deflate is read: unpack the archive, and import the folder", f.Method)
 	} else if err != nil {
-		return false, damaged(err)
+		return nil, damaged(err)
 	}
 	defer func() { _ = file.Close() }() // it was only read
 	buffered := bufio.NewReader(file)
-	head, err := buffered.Peek(len(columnar.Magic))
+	head, err = buffered.Peek(len(columnar.Magic))
 	if err != nil && err != io.EOF {
-		return false, damaged(err)
+		return nil, damaged(err)
 	}
-	if isZip(head) {
-		return false, errors.New("it is an archive or a workbook within an archive: unpack the outer one")
-	}
-	isParquet = string(head) == columnar.Magic
+	head = slices.Clone(head)
 	var from io.Reader = buffered
 	if err = nil; strings.HasPrefix(string(head), "\x1f\x8b") {
 		from, err = gzip.NewReader(buffered)
@@ -123,11 +210,11 @@ func inflate(ctx context.Context, f *zip.File, room *int64) (isParquet bool, err
 	}
 	switch {
 	case *room < 0:
-		return false, errBomb
+		return nil, errBomb
 	case err == nil || err == io.EOF:
-		return isParquet, ctx.Err()
+		return head, ctx.Err()
 	}
-	return false, damaged(err)
+	return nil, damaged(err)
 }
 
 func damaged(err error) error {
