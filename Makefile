@@ -61,10 +61,11 @@ test: deps ## the quick tests, with real processes, kills, PostgreSQL and the tu
 	$(GO) test -short $(NO_PGO) -timeout 15m $(UNIT)
 	$(GO) test -short -count=1 -timeout 15m ./systemtest
 
-test-all: deps ## all tests, also those with proxies, a browser, older releases, and faults of networks and disks
+test-all: deps ## all tests, also those with proxies, a browser, S3, older releases, and faults of networks and disks
 	$(OPTIONAL)@scripts/deps.sh pgbouncer nginx haproxy prometheus chromium curl node python ext4
 	$(OPTIONAL)@scripts/deps.sh redis
 	$(OPTIONAL)@scripts/deps.sh etcd
+	$(OPTIONAL)@scripts/deps.sh minio
 	$(GO) test -timeout 20m $(UNIT)
 	$(GO) test -count=1 -timeout 45m ./systemtest
 

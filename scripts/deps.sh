@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what the Go toolchain cannot bring itself, where it is missing.
 #
-#   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy] [prometheus] [chromium] [curl] [npm] [node] [python] [ext4]
+#   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy] [prometheus] [chromium] [curl] [npm] [node] [python] [ext4] [minio]
 #
 #   postgresql  PostgreSQL's server programs: for `headcount dev` and the tests
 #   compiler    a C compiler: for the race detector
@@ -15,6 +15,7 @@
 #   npm         Node.js and npm: to check the types of the console and of the example client
 #   node, python  to run the example clients
 #   ext4        mkfs.ext4: to test full disks and power loss
+#   minio       MinIO: to test S3. It goes to ~/.cache/headcount, without root
 #
 # Without arguments: postgresql. Touches nothing that is already there. Needs
 # apt-get, and root or sudo; ends with status 1 and a word on what to install
@@ -116,6 +117,19 @@ install_program() {
   fi
 }
 
+# Debian has no MinIO. conda-forge's takes seconds; building it takes minutes, but needs only Go.
+# internal/testenv/minio looks for it in the same place.
+install_minio() {
+  local prefix=$HOME/.cache/headcount/minio
+  command -v minio >/dev/null || [[ -x $prefix/bin/minio ]] && return
+  echo "deps: installing MinIO in $prefix"
+  if command -v micromamba >/dev/null && micromamba create -q -y -p "$prefix" -c conda-forge minio-server; then
+    return
+  fi
+  CGO_ENABLED=0 GOBIN=$prefix/bin go install github.com/minio/minio@v0.0.0-20260212201848-7aac2a2c5b7c ||
+    give_up "MinIO could not be built: put the program minio in PATH"
+}
+
 [[ $# -gt 0 ]] || set -- postgresql
 for wanted in "$@"; do
   case $wanted in
@@ -133,6 +147,7 @@ for wanted in "$@"; do
     node) command -v node >/dev/null || apt_install Node.js nodejs ;;
     python) command -v python3 >/dev/null || apt_install Python python3 ;;
     ext4) command -v mkfs.ext4 >/dev/null || [[ -x /usr/sbin/mkfs.ext4 ]] || apt_install mkfs.ext4 e2fsprogs ;;
-    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx, haproxy, prometheus, chromium, curl, npm, node, python or ext4" ;;
+    minio) install_minio ;;
+    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx, haproxy, prometheus, chromium, curl, npm, node, python, ext4 or minio" ;;
   esac
 done

@@ -1,0 +1,118 @@
+// Package s3 reads and writes objects in Amazon S3 and compatible stores, with the settings of AWS's own tools.
+//
+// A reader gets all of one version of an object, or an error. An object that is written appears whole or not at all.
+// Memory does not depend on an object's size, a silent store is given up, and no error shows credentials or the endpoint.
+package s3
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	neturl "net/url"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
+	"github.com/aws/aws-sdk-go-v2/config"
+	sdk "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/smithy-go/logging"
+)
+
+// silenceMax is how long a connection may pass no byte. Tests shorten it.
+var silenceMax = 30 * time.Second
+
+// Bucket is safe for concurrent use. It needs no closing: its idle connections end after silenceMax.
+type Bucket struct {
+	name    string
+	client  *sdk.Client
+	secrets []string // to take out of errors
+}
+
+// Check finds what is wrong with a URL or with AWS's settings, without asking the store or for credentials.
+func Check(ctx context.Context, url string) error {
+	_, _, err := configure(ctx, url)
+	return err
+}
+
+// Connect returns the bucket and the key of a URL.
+func Connect(ctx context.Context, url string) (b *Bucket, key string, err error) {
+	if b, key, err = configure(ctx, url); err != nil {
+		return nil, "", err
+	}
+	identity, err := b.client.Options().Credentials.Retrieve(ctx)
+	if err != nil {
+		return nil, "", fmt.Errorf("no credentials for S3 (%s): set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE", b.cause(err))
+	}
+	b.secrets = append(b.secrets, identity.SessionToken, identity.SecretAccessKey, identity.AccessKeyID)
+
+	// Unlike AWS's command, the SDK does not follow a bucket to its region. Even a refusal names that.
+	_, err = b.client.HeadBucket(ctx, &sdk.HeadBucketInput{Bucket: &b.name})
+	switch reply := replyOf(err); {
+	case err == nil:
+	case reply.StatusCode == 0:
+		return nil, "", fmt.Errorf("%s: %w", b.URL(""), b.explain(err))
+	default:
+		b.client = sdk.New(b.client.Options(), func(o *sdk.Options) {
+			o.Region, o.HTTPClient = cmp.Or(reply.Header.Get("X-Amz-Bucket-Region"), o.Region), b.client.Options().HTTPClient
+		})
+	}
+	return b, key, nil
+}
+
+func configure(ctx context.Context, url string) (b *Bucket, key string, err error) {
+	b = new(Bucket)
+	if b.name, key, err = parse(url); err != nil {
+		return nil, "", err
+	}
+	settings, err := config.LoadDefaultConfig(ctx, config.WithDefaultRegion("us-east-1"), config.WithLogger(logging.Nop{}),
+		config.WithHTTPClient(awshttp.NewBuildableClient().WithTimeout(silenceMax))) // for the services that issue credentials
+	if err != nil {
+		return nil, "", fmt.Errorf("AWS's settings: %w", err)
+	}
+	b.client = sdk.NewFromConfig(settings, func(o *sdk.Options) {
+		o.UsePathStyle = o.BaseEndpoint != nil // few other stores have a host name for each bucket
+		// The SDK's default checksums come in trailers, which R2, Ceph and others have refused or stored as data.
+		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
+		o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
+		o.HTTPClient = o.HTTPClient.(*awshttp.BuildableClient).WithTimeout(0).WithReadTimeout(0).WithTransportOptions(limitSilence)
+	})
+	if endpoint := b.client.Options().BaseEndpoint; endpoint != nil {
+		at, err := neturl.Parse(*endpoint)
+		if err != nil || at.Scheme != "http" && at.Scheme != "https" || at.Host == "" || at.User != nil {
+			return nil, "", errors.New("the endpoint of S3 is not like https://HOST:PORT: correct AWS_ENDPOINT_URL, or endpoint_url in the profile")
+		}
+		b.secrets = []string{*endpoint, at.Host, at.Hostname()}
+	}
+	return b, key, nil
+}
+
+func limitSilence(t *http.Transport) {
+	dial, limit := t.DialContext, silenceMax
+	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return watchedConn{conn, limit}, nil
+	}
+}
+
+// watchedConn moves both deadlines with every call, because the read of a reply is pending while a request is written.
+// The SDK's read timeout does not, and would end an upload that is slow.
+type watchedConn struct {
+	net.Conn
+	limit time.Duration
+}
+
+func (c watchedConn) Read(p []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(c.limit)) // if it is closed, the call says so
+	return c.Conn.Read(p)
+}
+
+func (c watchedConn) Write(p []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(c.limit))
+	return c.Conn.Write(p)
+}

@@ -1,0 +1,153 @@
+package s3
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	sdk "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+)
+
+const (
+	partBytes = 8 << 20 // of all parts but the last: R2 refuses parts of different sizes
+	partsMax  = 10_000  // S3's limit
+
+	abortTimeout = 5 * time.Second // a node that stops waits for it
+)
+
+// Replace is [Bucket.Replace] for a URL.
+func Replace(ctx context.Context, url string, write func(io.Writer) error) error {
+	b, key, err := Connect(ctx, url)
+	if err != nil {
+		return err
+	}
+	if IsFolder(key) {
+		return fmt.Errorf("%s is a folder, so nothing was written: add a name for the object", url)
+	}
+	return b.Replace(ctx, key, write)
+}
+
+// Replace creates or replaces an object once write has succeeded. Otherwise it aborts the upload, also after ctx has ended.
+func (b *Bucket) Replace(ctx context.Context, key string, write func(io.Writer) error) error {
+	u := &upload{ctx: ctx, bucket: b, key: key, part: make([]byte, 0, partBytes)}
+	outcome := "was not written"
+	err := write(u)
+	if err == nil && u.failure == nil && u.id != nil {
+		u.failure = u.sendPart()
+	}
+	if err = cmp.Or(b.explain(ctx.Err()), u.failure, err); err == nil {
+		if err = u.complete(); err == nil {
+			return nil
+		}
+		if replyOf(err).StatusCode != http.StatusForbidden && !isCode(err, "NoSuchBucket") { // a reply may have been lost
+			outcome = "was written whole or not at all"
+		}
+		err = b.explain(err)
+	}
+	if u.id != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
+		defer cancel()
+		if b.abort(ctx, key, u.id) != nil {
+			outcome += ", and its multipart upload could not be aborted"
+		}
+	}
+	return fmt.Errorf("%s %s: %w", b.URL(key), outcome, err)
+}
+
+// upload holds one part in memory. What fits into that takes a single request.
+type upload struct {
+	ctx    context.Context
+	bucket *Bucket
+	key    string
+
+	part    []byte
+	id      *string // nil until a part is sent
+	sent    []types.CompletedPart
+	failure error
+}
+
+func (u *upload) Write(p []byte) (n int, err error) {
+	for n < len(p) && u.failure == nil {
+		if fits := min(len(p)-n, partBytes-len(u.part)); fits > 0 {
+			u.part, n = append(u.part, p[n:n+fits]...), n+fits
+		} else {
+			u.failure = u.sendPart()
+		}
+	}
+	return n, u.failure
+}
+
+func (u *upload) sendPart() error {
+	b, number := u.bucket, int32(len(u.sent)+1)
+	if number > partsMax {
+		return fmt.Errorf("it has more than %d GiB: write it to a file or a pipe", partsMax*partBytes>>30)
+	}
+	if u.id == nil {
+		begun, err := b.client.CreateMultipartUpload(u.ctx, &sdk.CreateMultipartUploadInput{Bucket: &b.name, Key: &u.key})
+		if err != nil {
+			return b.explain(err)
+		}
+		u.id = begun.UploadId
+	}
+	got, err := b.client.UploadPart(u.ctx, &sdk.UploadPartInput{
+		Bucket: &b.name, Key: &u.key, UploadId: u.id, PartNumber: &number, Body: bytes.NewReader(u.part), ContentMD5: checksum(u.part),
+	})
+	if err != nil {
+		return b.explain(err)
+	}
+	u.part, u.sent = u.part[:0], append(u.sent, types.CompletedPart{ETag: got.ETag, PartNumber: &number})
+	return nil
+}
+
+func (u *upload) complete() (err error) {
+	if b := u.bucket; u.id == nil {
+		_, err = b.client.PutObject(u.ctx, &sdk.PutObjectInput{Bucket: &b.name, Key: &u.key, Body: bytes.NewReader(u.part), ContentMD5: checksum(u.part)})
+	} else {
+		_, err = b.client.CompleteMultipartUpload(u.ctx, &sdk.CompleteMultipartUploadInput{
+			Bucket: &b.name, Key: &u.key, UploadId: u.id, MultipartUpload: &types.CompletedMultipartUpload{Parts: u.sent},
+		})
+	}
+	return err
+}
+
+// checksum is the one that all stores know. A bucket with Object Lock takes no upload without one.
+func checksum(data []byte) *string {
+	sum := md5.Sum(data)
+	return new(base64.StdEncoding.EncodeToString(sum[:]))
+}
+
+func (b *Bucket) abort(ctx context.Context, key string, id *string) error {
+	_, err := b.client.AbortMultipartUpload(ctx, &sdk.AbortMultipartUploadInput{Bucket: &b.name, Key: &key, UploadId: id})
+	if err != nil && replyOf(err).StatusCode != http.StatusNotFound {
+		return fmt.Errorf("aborting an upload to %s: %w", b.URL(key), b.explain(err))
+	}
+	return nil
+}
+
+// AbortUploads frees the parts that killed processes have left. It does nothing where uploads may not or cannot be listed.
+func (b *Bucket) AbortUploads(ctx context.Context, abandoned func(key string) bool) error {
+	// Without a prefix, which MinIO would take for a whole key.
+	for pages := sdk.NewListMultipartUploadsPaginator(b.client, &sdk.ListMultipartUploadsInput{Bucket: &b.name}); pages.HasMorePages(); {
+		page, err := pages.NextPage(ctx)
+		if status := replyOf(err).StatusCode; status/100 == 4 || status == http.StatusNotImplemented {
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("listing the uploads to %s: %w", b.URL(""), b.explain(err))
+		}
+		for _, u := range page.Uploads {
+			if u.Key != nil && abandoned(*u.Key) {
+				if err := b.abort(ctx, *u.Key, u.UploadId); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
