@@ -15,7 +15,8 @@ func isMarker(name string) bool { return marker.MatchString(name) }
 
 // isUnfinished reports whether a name is that of what a job or a copy is writing, or has left behind.
 func isUnfinished(name string) bool {
-	return name == "_temporary" || strings.HasPrefix(name, "_tmp.") || strings.HasSuffix(name, "._COPYING_")
+	return name == "_temporary" || strings.HasPrefix(name, "_tmp.") || strings.HasSuffix(name, "._COPYING_") ||
+		strings.HasPrefix(name, "__magic") // Hadoop's committer for S3
 }
 
 // isHidden reports whether Spark would not read what has this name.

@@ -1,5 +1,5 @@
-// Package parts turns the paths that an import is given into the files to read: it looks into folders and zip
-// archives, and leaves out what Spark, Hive and desktops write beside the data.
+// Package parts turns the paths that an import is given into the files to read: it looks into folders, also of S3,
+// and zip archives, and leaves out what Spark, Hive and desktops write beside the data.
 package parts
 
 import (
@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"headcount/internal/s3"
 	"headcount/tools/internal/columnar"
 )
 
@@ -37,7 +38,7 @@ type Set struct {
 // Stdin is the path that stands for standard input.
 const Stdin = "-"
 
-// List finds the parts. guard wraps what is read from a pipe, which may block.
+// List finds the parts. guard wraps what is read from a pipe, which may block. Objects of S3 can be read until ctx ends.
 func List(ctx context.Context, paths []string, guard func(io.Reader) io.Reader) (_ *Set, err error) {
 	l := lister{Set: &Set{Single: len(paths) == 1}, guard: guard}
 	defer func() {
@@ -95,6 +96,9 @@ type lister struct {
 func (l *lister) add(ctx context.Context, path string, above []fs.FileInfo) error {
 	if err := ctx.Err(); err != nil {
 		return err
+	}
+	if s3.IsURL(path) {
+		return l.addS3(ctx, path)
 	}
 	info, err := os.Stat(path)
 	if path == Stdin && above == nil {
@@ -177,7 +181,7 @@ func (l *lister) wants(name, shown string) (bool, error) {
 	return true, nil
 }
 
-// addFile adds a file on disk, or what is in it if it is an archive.
+// addFile adds a file that can be read at any place, or what is in it if it is an archive.
 func (l *lister) addFile(ctx context.Context, part Part) error {
 	part.OnDisk = true
 	file, err := part.OpenAt()
@@ -186,7 +190,9 @@ func (l *lister) addFile(ctx context.Context, part Part) error {
 	}
 	var head, tail [len(columnar.Magic)]byte
 	_, _ = file.ReadAt(head[:], 0) // a short file is text, and who reads it meets any other error
-	_, _ = file.ReadAt(tail[:], part.Size-int64(len(tail)))
+	if string(head[:]) == columnar.EncryptedMagic {
+		_, _ = file.ReadAt(tail[:], part.Size-int64(len(tail)))
+	}
 	if isZip(head[:]) {
 		l.closers = append(l.closers, file)
 		if err := l.addZip(ctx, part, file); err != nil {
