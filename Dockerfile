@@ -10,7 +10,7 @@ RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache
 # An empty directory: volumes mounted over it get its owner.
 RUN mkdir -p /out/data
 
-# One static binary, which carries its time zones. Certificates are for a
+# One static binary, which carries its time zones. Certificates are for S3, and for a
 # PostgreSQL that is reached with TLS.
 FROM scratch
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/

@@ -249,6 +249,8 @@ backup:
   # Scheduled backups. "to" is the directory that they are written to; if it is empty, there
   # are none. A backup is due at each multiple of "every" in UTC, and is written by the
   # first node, in order of ID, that is ready. "keep" is the number of backups to retain.
+  # "to" may also be s3://BUCKET/PREFIX/. Credentials and the endpoint then come from the
+  # node's environment, as for AWS's tools: see docs/S3.md.
   to: ""
   every: 6h
   keep: 28

@@ -27,7 +27,18 @@ type File struct {
 	At   int64  `json:"at"` // Unix seconds
 }
 
-func (d Dir) prefix() string { return fmt.Sprintf("headcount-%.8s-", d.Incarnation) }
+// Prefix returns what the names of the cluster's backups begin with.
+func (d Dir) Prefix() string { return fmt.Sprintf("headcount-%.8s-", d.Incarnation) }
+
+// Name returns that of the backup of an instant. Names sort by their instants.
+func (d Dir) Name(at time.Time) string { return d.Prefix() + at.UTC().Format(timeInName) }
+
+// TimeOf returns the instant in a name, if it is that of one of the cluster's backups.
+func (d Dir) TimeOf(name string) (at time.Time, ours bool) {
+	rest, ours := strings.CutPrefix(name, d.Prefix())
+	at, err := time.Parse(timeInName, rest)
+	return at, ours && err == nil
+}
 
 // List returns the backups, the oldest first.
 func (d Dir) List() []File {
@@ -38,11 +49,10 @@ func (d Dir) List() []File {
 func (d Dir) list() (whole []File, unfinished []string) {
 	entries, _ := os.ReadDir(d.Path) // Add tells what is wrong with it
 	for _, entry := range entries {
-		rest, ours := strings.CutPrefix(entry.Name(), d.prefix())
 		path := filepath.Join(d.Path, entry.Name())
-		if at, err := time.Parse(timeInName, rest); ours && err == nil {
+		if at, ours := d.TimeOf(entry.Name()); ours {
 			whole = append(whole, File{path, at.Unix()})
-		} else if ours && strings.HasSuffix(rest, ".part") {
+		} else if strings.HasPrefix(entry.Name(), d.Prefix()) && strings.HasSuffix(path, ".part") {
 			unfinished = append(unfinished, path)
 		}
 	}
@@ -59,7 +69,7 @@ func (d Dir) Add(at time.Time, keep int, write func(io.Writer) error) error {
 	for _, path := range unfinished {
 		errs = append(errs, os.Remove(path))
 	}
-	if err := durable.Replace(filepath.Join(d.Path, d.prefix()+at.UTC().Format(timeInName)), 0o600, write); err != nil {
+	if err := durable.Replace(filepath.Join(d.Path, d.Name(at)), 0o600, write); err != nil {
 		return err
 	}
 	for _, file := range older[:max(len(older)+1-keep, 0)] {

@@ -17,6 +17,7 @@ import (
 	"headcount/fsm"
 	"headcount/internal/durable"
 	"headcount/internal/instant"
+	"headcount/internal/s3"
 	"headcount/node"
 )
 
@@ -29,25 +30,21 @@ func backupCommand() *cobra.Command {
 	c = ask("backup", "write a backup of a running cluster", client.Options{},
 		func(ctx context.Context, headcount *client.Client, _ []string) (any, error) {
 			if to == "" || to == "-" && term.IsTerminal(int(os.Stdout.Fd())) {
-				return nil, wrongUsage("say where to: --to FILE, or --to - and a pipe")
+				return nil, wrongUsage("say where to: --to FILE, --to s3://BUCKET/KEY, or --to - and a pipe")
 			}
-			stream, err := headcount.Backup(ctx, freshness(local)...)
-			if err != nil && strings.Contains(err.Error(), "no linearizable read") {
-				err = fmt.Errorf("%w; without a majority, --local works if a replica of every shard answers", err)
+			write := func(file io.Writer) error { return downloadBackup(ctx, headcount, local, file) }
+			switch {
+			case to == "-":
+				return nil, write(c.OutOrStdout())
+			case s3.IsURL(to):
+				return "wrote " + to, s3.Replace(ctx, to, write)
 			}
-			if err != nil {
-				return nil, err
-			}
-			defer stream.Close()
-			if to == "-" {
-				return nil, copyBackup(c.OutOrStdout(), stream)
-			}
-			return "wrote " + to, durable.Replace(to, 0o600, func(file io.Writer) error { return copyBackup(file, stream) })
+			return "wrote " + to, durable.Replace(to, 0o600, write)
 		})
-	c.Flags().StringVar(&to, "to", "", "`file` to write, or to replace once all is written; - for standard output")
+	c.Flags().StringVar(&to, "to", "", "`file` or s3://BUCKET/KEY to write, or to replace once all is written; - for standard output")
 	c.Flags().BoolVar(&local, "local", false, "back up the replicas as they are: works without a majority, but may lack the latest writes")
 	c.AddCommand(&cobra.Command{
-		Use: "verify FILE", Short: "load a backup (- for standard input) as restore would, and print a summary", Args: asInUse,
+		Use: "verify FILE", Short: "load a backup (a file, s3://BUCKET/KEY, or - for standard input) as restore would, and print a summary", Args: asInUse,
 		RunE: func(c *cobra.Command, path []string) error {
 			out := c.OutOrStdout()
 			err := readBackup(c.Context(), path[0], out, func(r *backup.Reader) error { return node.VerifyBackup(r, tellShards(out)) })
@@ -60,9 +57,17 @@ func backupCommand() *cobra.Command {
 	return c
 }
 
-// copyBackup compares the checksum on the way.
-func copyBackup(to io.Writer, from io.Reader) error {
-	r, err := backup.NewReader(io.TeeReader(from, to))
+// downloadBackup compares the checksum on the way.
+func downloadBackup(ctx context.Context, headcount *client.Client, local bool, to io.Writer) error {
+	stream, err := headcount.Backup(ctx, freshness(local)...)
+	if err != nil && strings.Contains(err.Error(), "no linearizable read") {
+		err = fmt.Errorf("%w; without a majority, --local works if a replica of every shard answers", err)
+	}
+	if err != nil {
+		return err
+	}
+	defer stream.Close()
+	r, err := backup.NewReader(io.TeeReader(stream, to))
 	if err != nil {
 		return err
 	}
@@ -71,13 +76,14 @@ func copyBackup(to io.Writer, from io.Reader) error {
 
 // readBackup opens a backup for a call, and says which it is.
 func readBackup(ctx context.Context, path string, out io.Writer, use func(*backup.Reader) error) error {
-	file, err := openInput(path)
+	file, err := openInput(ctx, path)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = file.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = file.Close() })()
-	r, err := backup.NewReader(file)
+	input := &watchedInput{from: file}
+	r, err := backup.NewReader(input)
 	if err == nil {
 		birth := r.Document.Birth
 		fmt.Fprintf(out, "cluster %s (incarnation %s) at %s; shards: %d, bucket_width: %s\n",
@@ -87,7 +93,36 @@ func readBackup(ctx context.Context, path string, out io.Writer, use func(*backu
 	if err != nil && ctx.Err() != nil {
 		return errors.New("interrupted")
 	}
+	if err != nil && input.failure != nil {
+		return fmt.Errorf("reading the backup: %w", input.failure)
+	}
 	return err
+}
+
+// openInput opens a file, an object of S3, or standard input for -.
+func openInput(ctx context.Context, path string) (io.ReadCloser, error) {
+	switch {
+	case path == "-":
+		return os.Stdin, nil
+	case s3.IsURL(path):
+		object, err := s3.Open(ctx, path)
+		return io.NopCloser(object), err
+	}
+	return os.Open(path)
+}
+
+// watchedInput keeps a backup that could not be read from being called damaged.
+type watchedInput struct {
+	from    io.Reader
+	failure error
+}
+
+func (w *watchedInput) Read(p []byte) (int, error) {
+	n, err := w.from.Read(p)
+	if err != nil && err != io.EOF {
+		w.failure = err
+	}
+	return n, err
 }
 
 func tellShards(out io.Writer) node.Survey {

@@ -11,6 +11,7 @@ import (
 
 	"headcount/access"
 	"headcount/backup"
+	"headcount/cli/internal/retention"
 	"headcount/internal/finding"
 	"headcount/node"
 )
@@ -31,7 +32,7 @@ type scheduledBackups struct {
 }
 
 type backupState struct {
-	last     backup.File // in this node's directory
+	last     backup.File // in this node's backup.to
 	failure  error       // of its last attempt, unless another node has made up for it
 	failedAt time.Time   // by the cluster's clock
 
@@ -56,7 +57,7 @@ func (s *scheduledBackups) findings(f *files) []finding.Finding {
 		return []finding.Finding{finding.New(finding.BackupFailed, "its last backup failed: %s", oneLine(state.failure)).On(f.self.ID)}
 	case !state.overdueAt.IsZero() && time.Now().After(state.overdueAt):
 		return []finding.Finding{finding.New(finding.BackupFailed, "a scheduled backup is overdue").
-			Advise("it is up to the first node that is ready: see that there is one, that its cluster.yml has backup.to, and that the directory does not hang")}
+			Advise("it is up to the first node that is ready: see that there is one, that its cluster.yml has backup.to, and that the directory or the store does not hang")}
 	}
 	return nil
 }
@@ -70,7 +71,7 @@ func overdueAfter(t time.Time, every time.Duration) time.Time {
 
 func (s *scheduledBackups) run(ctx context.Context, n *node.Node, f *files, logger *slog.Logger) {
 	var (
-		dir       backup.Dir
+		dir       retention.Place
 		every     time.Duration
 		since     time.Time // this node has followed the schedule; it may not have heard of a backup from before
 		elsewhere int64     // the latest backup of another node, also of one that has ended since
@@ -85,13 +86,13 @@ func (s *scheduledBackups) run(ctx context.Context, n *node.Node, f *files, logg
 		schedule := f.current.Load().config.Backup
 		if schedule.To == "" {
 			s.current.Store(nil)
-			dir = backup.Dir{}
+			dir = retention.Place{}
 			continue
 		}
 		status, now := n.Status(), n.Now()
-		if here := (backup.Dir{Path: schedule.To, Incarnation: status.Cluster.Incarnation}); here != dir {
+		if here := (retention.Place{Path: schedule.To, Incarnation: status.Cluster.Incarnation}); here != dir {
 			dir, since, elsewhere, retryAt = here, now, 0, time.Time{}
-			s.current.Store(&backupState{last: lastIn(dir)})
+			s.current.Store(&backupState{last: dir.Last(ctx)})
 			continue // until the nodes have told each other
 		}
 		if schedule.Every != every {
@@ -119,8 +120,10 @@ func (s *scheduledBackups) run(ctx context.Context, n *node.Node, f *files, logg
 		if due := latest < now.Truncate(every).Unix(); writer != f.self.ID || !due || now.Before(retryAt) {
 			continue
 		}
-		err := dir.Add(now, schedule.Keep, func(file io.Writer) error { return writeBackup(ctx, n, file) })
-		s.current.Store(&backupState{last: lastIn(dir), failure: err, failedAt: now})
+		upload, cancel := context.WithTimeout(ctx, max(every, backupGraceMax)) // for a store that is slow, but never silent
+		last, err := dir.Add(upload, now, schedule.Keep, func(file io.Writer) error { return writeBackup(ctx, n, file) })
+		cancel()
+		s.current.Store(&backupState{last: cmp.Or(last, s.state().last), failure: err, failedAt: now})
 		if err != nil {
 			retryAt = now.Add(min(backupRetry, every))
 			logger.Error("a backup failed", "err", err)
@@ -128,14 +131,6 @@ func (s *scheduledBackups) run(ctx context.Context, n *node.Node, f *files, logg
 			access.Audit(logger, "backup", "subject", s.state().last.Path)
 		}
 	}
-}
-
-// lastIn returns the latest backup in a directory, or the zero value.
-func lastIn(dir backup.Dir) backup.File {
-	if files := dir.List(); len(files) > 0 {
-		return files[len(files)-1]
-	}
-	return backup.File{}
 }
 
 func writeBackup(ctx context.Context, n *node.Node, to io.Writer) error {

@@ -1,13 +1,18 @@
 package cli
 
 import (
+	"context"
 	"errors"
+	"fmt"
+	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"headcount/client"
 	"headcount/internal/audience"
+	"headcount/internal/s3"
 	"headcount/tools"
 )
 
@@ -43,13 +48,12 @@ func exportCommand() *cobra.Command {
 			case o.Expression == "" && (given("url") || given("wait")):
 				return wrongUsage("--url and --wait go with --segment or --audience: to wait before exporting all memberships, run headcount verify")
 			case o.Expression == "":
-				return tools.Export(c.Context(), o.ExportOptions)
 			case o.All:
 				return wrongUsage("--all does not go with --segment or --audience, which are about the present users")
 			case o.NoWait && given("wait"):
 				return wrongUsage("give --wait or --no-wait, not both")
 			}
-			return tools.ExportAudience(c.Context(), o)
+			return export(c.Context(), o)
 		},
 	}
 	c.Long = c.Short + "\n\n" + exportHelp
@@ -62,9 +66,28 @@ func exportCommand() *cobra.Command {
 	f.BoolVar(&o.NoWait, "no-wait", false, "with --segment or --audience: export what PostgreSQL has, without asking the cluster")
 	f.StringVar(&format, "format", "ndjson", "ndjson or csv")
 	f.BoolVar(&o.ForSpreadsheets, "for-spreadsheets", false, "with --format csv: put an apostrophe before names that a spreadsheet would evaluate or round")
-	f.StringVar(&o.Path, "to", "", "`file` to write, or to replace once all is written (default: standard output)")
+	f.StringVar(&o.Path, "to", "", "`file` or s3://BUCKET/KEY to write, or to replace once all is written (default: standard output)")
 	f.BoolVar(&o.All, "all", false, "include expired memberships")
 	return c
+}
+
+func export(ctx context.Context, o tools.AudienceExportOptions) error {
+	switch {
+	case s3.IsURL(o.Path):
+		var summary strings.Builder // is true only once the upload is complete
+		url, out := o.Path, o.Out
+		err := s3.Replace(ctx, url, func(object io.Writer) error {
+			o.Path, o.To, o.Out = "", object, &summary
+			return export(ctx, o)
+		})
+		if err == nil {
+			fmt.Fprint(out, &summary)
+		}
+		return err
+	case o.Expression == "":
+		return tools.Export(ctx, o.ExportOptions)
+	}
+	return tools.ExportAudience(ctx, o)
 }
 
 // exportedExpression returns the expression that --segment or --audience gives, and "" if neither is given. An empty

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"headcount/access"
+	"headcount/cli/internal/retention"
 	"headcount/cluster"
 	"headcount/config"
 	"headcount/internal/finding"
@@ -144,7 +145,7 @@ func fixedPart(c config.Config, id string) config.Config {
 }
 
 // checkFiles reads what a node would at its start, or what all nodes share if id is "".
-func checkFiles(path, id string, out io.Writer) error {
+func checkFiles(ctx context.Context, path, id string, out io.Writer) error {
 	c, err := config.Load(path)
 	if err == nil {
 		_, err = c.Security.LoadTokens()
@@ -153,6 +154,11 @@ func checkFiles(path, id string, out io.Writer) error {
 		err = checkPostgres(c.Postgres.URL)
 		if _, ofFile := errors.AsType[*fs.PathError](err); ofFile && id == "" {
 			err = nil // only the nodes need have the files that the URL names
+		}
+	}
+	if err == nil {
+		if err = retention.Check(ctx, c.Backup.To); err != nil {
+			err = fmt.Errorf("backup.to: %w", err)
 		}
 	}
 	if err == nil && id != "" {

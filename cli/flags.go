@@ -74,11 +74,3 @@ func zoneFlag(c *cobra.Command) func() (*time.Location, error) {
 		return at, nil
 	}
 }
-
-// openInput opens the file, or standard input for -.
-func openInput(path string) (*os.File, error) {
-	if path == "-" {
-		return os.Stdin, nil
-	}
-	return os.Open(path)
-}

@@ -43,6 +43,7 @@ func restoreCommand() *cobra.Command {
 			}
 			return resyncNext, readBackup(c.Context(), path[0], out, func(r *backup.Reader) error { return node.Restore(o, r, tellShards(out)) })
 		})
+	c.Long = c.Short + "\n\nFILE may be s3://BUCKET/KEY."
 	c.Args = func(c *cobra.Command, args []string) error {
 		switch {
 		case from == "" && len(args) == 0:

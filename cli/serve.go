@@ -34,7 +34,7 @@ func serveCommand() *cobra.Command {
 		Use: "serve", Short: "run one node of a cluster",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if check {
-				return checkFiles(path, id, c.OutOrStdout())
+				return checkFiles(c.Context(), path, id, c.OutOrStdout())
 			}
 			return serve(c.Context(), path, id, join, c.ErrOrStderr())
 		},
@@ -42,7 +42,7 @@ func serveCommand() *cobra.Command {
 	c.Flags().StringVar(&path, "config", "cluster.yml", "the cluster's configuration `file`")
 	c.Flags().StringVar(&id, "node", "", "which of the file's nodes to run")
 	c.Flags().StringVar(&join, "join", "", "peer `address` of a member: ask it to admit this node to its cluster")
-	c.Flags().BoolVar(&check, "check", false, "only test the file, its tokens and postgres.url, and with --node that node's certificates")
+	c.Flags().BoolVar(&check, "check", false, "only test the file, its tokens, postgres.url and backup.to, and with --node that node's certificates")
 	return c
 }
 

@@ -108,7 +108,7 @@ type Postgres struct {
 
 // Backup says when one of the nodes writes a backup.
 type Backup struct {
-	To    string // directory; empty: never
+	To    string // directory, or s3://BUCKET/PREFIX; empty: never
 	Every time.Duration
 	Keep  int // files
 }
