@@ -65,10 +65,14 @@ func (p Parser) Parse(text string) (time.Time, error) {
 }
 
 func (p Parser) parse(text string) (time.Time, error) {
-	if at, found, err := parseUnix(text); found {
-		return at, err
+	numbered := text
+	if !beginsWithISODate(text) {
+		if at, found, err := parseUnix(text); found {
+			return at, err
+		}
+		numbered = withMonthNumber(text)
 	}
-	clock, offset, found := cutOffset(withMonthNumber(text))
+	clock, offset, found := cutOffset(numbered)
 	shown, err := p.parseClock(clock)
 	switch {
 	case errors.Is(err, ErrOrder):
