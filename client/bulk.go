@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"net/http"
+	"slices"
 )
 
 // Bounds of the requests that PutAll makes of a stream.
@@ -55,12 +56,12 @@ func (c *Client) PutAll(ctx context.Context, memberships iter.Seq[Membership]) (
 func (c *Client) WriteAll(ctx context.Context, changes iter.Seq[Change]) (BulkResult, error) {
 	s := stream{client: c, bytesMax: bulkBytesMax}
 	var (
-		body    []byte
-		records int64 // in body
+		body, line []byte
+		records    int64 // in body
+		err        error
 	)
 	for m := range changes {
-		line, err := m.encode()
-		if err != nil {
+		if line, err = m.appendTo(line[:0]); err != nil {
 			err = fmt.Errorf("record %d: %w", s.sent+records+1, err)
 			return s.total, notSent(fmt.Sprintf("put records %d to %d", s.sent+1, s.sent+records+1), err)
 		}
@@ -70,10 +71,13 @@ func (c *Client) WriteAll(ctx context.Context, changes iter.Seq[Change]) (BulkRe
 			}
 			body, records = nil, 0 // a new one: net/http may still read the old one after the reply
 		}
+		if len(body)+len(line) >= cap(body) { // append grows by a quarter, and would copy a full body four times
+			body = slices.Grow(body, min(15*len(body), s.bytesMax-min(len(body), s.bytesMax)))
+		}
 		body = append(append(body, line...), '\n')
 		records++
 	}
-	err := s.send(ctx, body)
+	err = s.send(ctx, body)
 	return s.total, err
 }
 

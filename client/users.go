@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strconv"
 	"time"
 	"unicode/utf8"
 )
@@ -70,7 +71,7 @@ type UserSegment struct {
 // Put records the membership, or renews it: the later expiry wins.
 func (c *Client) Put(ctx context.Context, m Membership) (Written, error) {
 	doing := fmt.Sprintf("put %q into %q", m.ID, m.Segment)
-	body, err := Change{Membership: m}.encode()
+	body, err := Change{Membership: m}.appendTo(nil)
 	if err != nil {
 		return Written{}, notSent(doing, err)
 	}
@@ -123,13 +124,31 @@ func (c *Client) write(ctx context.Context, r request) (Written, error) {
 	return written, nil
 }
 
-// encode returns the change as JSON. It refuses invalid UTF-8, which encoding/json would
+// appendTo appends the change as JSON. It refuses invalid UTF-8, which encoding/json would
 // replace, so that it would name another user.
-func (m Change) encode() ([]byte, error) {
+func (m Change) appendTo(b []byte) ([]byte, error) {
 	if !utf8.ValidString(m.ID) || !utf8.ValidString(m.Segment) {
 		return nil, fmt.Errorf("ID %q or segment %q is not valid UTF-8", m.ID, m.Segment)
 	}
-	return json.Marshal(m)
+	b = appendString(append(b, `{"ID":`...), m.ID)
+	b = appendString(append(b, `,"segment":`...), m.Segment)
+	if m.Expiry != 0 {
+		b = strconv.AppendInt(append(b, `,"expiredSegment":`...), int64(m.Expiry), 10)
+	}
+	if m.Remove {
+		b = append(append(b, ','), removal...)
+	}
+	return append(b, '}'), nil
+}
+
+func appendString(b []byte, text string) []byte {
+	for i := range len(text) {
+		if c := text[i]; c < ' ' || c == '"' || c == '\\' {
+			quoted, _ := json.Marshal(text) // a string cannot fail
+			return append(b, quoted...)
+		}
+	}
+	return append(append(append(b, '"'), text...), '"')
 }
 
 // escape returns an ID or a title as a path segment. It escapes "." and ".." too, which proxies
