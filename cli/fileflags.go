@@ -20,6 +20,8 @@ type fileFlags struct {
 	segment, expiresIn, dateOrder string
 	separators, escapes           string
 	expiryUnit, capExpiry         string
+	sheet                         string
+	where                         []tools.Condition
 	lowerCase, verbatim           bool
 }
 
@@ -43,13 +45,26 @@ func (r *fileFlags) define(f *pflag.FlagSet) {
 	f.StringVar(&r.escapes, "escapes", "", "`style` of the backslash escapes in a CSV: mysql, spark, snowflake or none (default: detected)")
 	f.StringVar(&r.expiryUnit, "expiry-unit", "", "`unit` of expiries that are numbers: s, or ms, us or ns for milliseconds and less (default: s)")
 	f.StringVar(&r.capExpiry, "cap-expiry", "", "`lifetime`, such as 365d, to which later expiries and \"never\" are shortened")
+	f.StringVar(&r.sheet, "sheet", "", "`name` of the sheet to read in a workbook (default: the first)")
+	f.Func("where", "`condition` that a record must meet: COLUMN=VALUE or COLUMN!=VALUE; may be repeated", r.addCondition)
 	f.BoolVar(&r.lowerCase, "lower-case", false, "convert IDs to lower case, as for email addresses")
-	f.BoolVar(&r.verbatim, "verbatim", false, "take IDs and titles as they are: keep surrounding spaces, and accept names such as 17.0 or NULL")
+	f.BoolVar(&r.verbatim, "verbatim", false, "take IDs and titles as they are: keep surrounding spaces and invisible characters, and accept names such as 17.0, NULL or undefined")
+}
+
+func (r *fileFlags) addCondition(text string) error {
+	column, value, found := strings.Cut(text, "=")
+	column, not := strings.CutSuffix(column, "!")
+	c := tools.Condition{Column: strings.TrimSpace(column), Value: strings.TrimSpace(value), Not: not}
+	if !found || c.Column == "" || c.Column == "-" || strings.IndexAny(c.Value, `='"`) == 0 { // as SQL and JavaScript would have it
+		return errors.New("write it like status=active or 'status!=unsubscribed', with one = and no quotes around the value alone")
+	}
+	r.where = append(r.where, c)
+	return nil
 }
 
 // source returns the options by which each file is read.
 func (r *fileFlags) source(from string, zone *time.Location) (*tools.File, error) {
-	s := &tools.File{Format: tools.Format(from), Escapes: tools.Escapes(r.escapes), Notes: new(tools.Notes)}
+	s := &tools.File{Format: tools.Format(from), Escapes: tools.Escapes(r.escapes), Where: r.where, Sheet: r.sheet, Notes: new(tools.Notes)}
 	s.Values = tools.Values{Instants: instant.Parser{Zone: zone}, Segment: r.segment, LowerCase: r.lowerCase, Verbatim: r.verbatim, Separators: r.separators}
 	if r.columns != "" {
 		if s.Columns = strings.Split(r.columns, ","); len(s.Columns) > 5 {

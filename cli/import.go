@@ -2,7 +2,11 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"reflect"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -38,6 +42,14 @@ func importCommand() *cobra.Command {
 	dsnFlag(c, &flags.dsn, "with --from postgres: PostgreSQL's `URL`")
 	f.StringVar(&flags.query, "query", "", "with --from postgres: `SQL` that gives ID, segment and expiry (default: the table users, by ID)")
 	f.BoolVar(&o.Replace, "replace", false, "replace the members of each imported segment atomically, after all input is read")
+	f.Func("max-shrink", "with --replace: replace nothing if the count of a segment would fall by more than this `percentage`, such as 20%", func(text string) error {
+		number, found := strings.CutSuffix(text, "%")
+		percent, err := strconv.ParseFloat(number, 64)
+		if o.MaxShrink = &percent; found && err == nil && percent >= 0 && percent <= 100 {
+			return nil
+		}
+		return errors.New("give 0% to 100%, with the percent sign")
+	})
 	f.BoolVar(&o.DryRun, "dry-run", false, "read and check everything, show the first records, and post nothing")
 	flags.file.define(f)
 	flags.zone = zoneFlag(c)
@@ -52,6 +64,9 @@ func importUsers(ctx context.Context, o tools.ImportOptions, flags importFlags, 
 	if o.Replace && o.State != "" {
 		return wrongUsage("--replace starts from the beginning after an interruption: leave out --state")
 	}
+	if o.MaxShrink != nil && !o.Replace {
+		return wrongUsage("--max-shrink limits what --replace removes: add --replace, or leave it out")
+	}
 	if flags.from == "postgres" {
 		if len(path) > 0 {
 			return wrongUsage("unexpected %q: --from postgres reads no file", path[0])
@@ -59,7 +74,7 @@ func importUsers(ctx context.Context, o tools.ImportOptions, flags importFlags, 
 		if err := needDSN(flags.dsn); err != nil {
 			return err
 		}
-		if flags.file != (fileFlags{}) {
+		if !reflect.ValueOf(flags.file).IsZero() {
 			return wrongUsage("--from postgres goes without the flags for files: name and convert the columns with --query")
 		}
 		o.From = &tools.Table{DSN: flags.dsn, Query: flags.query, Zone: at}

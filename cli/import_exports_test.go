@@ -6,7 +6,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -213,10 +212,7 @@ u4,sports,LATERT10:00:00.000Z
 				args[i] = strings.ReplaceAll(args[i], "~", " ")
 			}
 			status, said := importText(t, dated(c.text), args...)
-			unsaid := func(words string) bool { return !strings.Contains(said, words) }
-			if status != c.status || slices.ContainsFunc(c.says, unsaid) || unsaid("warning") == slices.Contains(c.says, "warning") {
-				t.Errorf("status %d, want %d and %q:\n%s", status, c.status, c.says, said)
-			}
+			wantSaid(t, status, said, c.status, c.says...)
 			for id, want := range c.lives {
 				user, err := node.User(t.Context(), id, client.Linearizable())
 				if err != nil || len(user.Segments) == 0 || (time.Until(user.Segments[0].Expiry.Time())-want).Abs() > 20*time.Minute {

@@ -99,7 +99,7 @@ func TestNoDraftStaysUnnoticed(t *testing.T) {
 	err := tools.Import(t.Context(), tools.ImportOptions{
 		URL: frozen.Base + "," + leader.Base, From: &tools.File{From: strings.NewReader(text)}, Replace: true,
 		Out: watcher(func(line string) {
-			if line == "replaced \"ads-0000\"\n" {
+			if strings.HasPrefix(line, `replaced "ads-0000"`) {
 				c.Pause(frozen)
 			}
 		}),

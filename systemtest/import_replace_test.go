@@ -96,6 +96,8 @@ func TestReplaceWithLittleRoom(t *testing.T) {
 	}
 	text, want := manySegments(10, 3)
 	replace(text).Want(t, 0, "30 created")
+	replace(text).Want(t, 0, "counts were not compared")
+	as(writer, "import", "--replace", "--max-shrink", "50%", harness.WriteInput(t, "new.csv", text)).Want(t, 1, "needs a token that may read")
 	wantCounts(t, n, admin, want)
 
 	t.Log("what is wrong with the last record replaces nothing, even if only the cluster knows")

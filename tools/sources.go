@@ -8,15 +8,16 @@ import (
 
 // What an import reads. Package internal/source describes the fields.
 type (
-	Source  = source.Source  // gives memberships in order, from a mark on
-	Found   = source.Found   // one of them, or why a record is none
-	File    = source.File    // a Source in CSV, JSON or the format of COPY
-	Files   = source.Files   // a Source in files, folders and zip archives, also in Parquet
-	Table   = source.Table   // a Source in PostgreSQL
-	Format  = source.Format  // how a file is written
-	Escapes = source.Escapes // what a backslash means in a CSV
-	Values  = source.Values  // how the values of a file's records are read
-	Notes   = source.Notes   // what the files of one import have told about how they are read
+	Source    = source.Source    // gives memberships in order, from a mark on
+	Found     = source.Found     // one of them, or why a record is none
+	File      = source.File      // a Source in CSV, JSON or the format of COPY
+	Files     = source.Files     // a Source in files, folders and zip archives, also in Parquet
+	Table     = source.Table     // a Source in PostgreSQL
+	Format    = source.Format    // how a file is written
+	Escapes   = source.Escapes   // what a backslash means in a CSV
+	Values    = source.Values    // how the values of a file's records are read
+	Condition = source.Condition // what a record must meet to be read
+	Notes     = source.Notes     // what the files of one import have told about how they are read
 )
 
 // The formats, and the styles of escapes. Those that begin with Any are found out from the file.

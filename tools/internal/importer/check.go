@@ -19,27 +19,24 @@ type checks struct {
 }
 
 // check prints what a source has to tell, and finds the problems that any source may have.
-func (m *importer) check(f source.Found) source.Found {
+func (m *importer) check(f *source.Found) {
 	if f.Note != "" {
-		m.bar.Clear()
-		fmt.Fprintln(m.o.Out, f.Note)
+		m.say("%s", f.Note)
 	}
 	if f.Warning != "" {
-		m.bar.Clear()
-		fmt.Fprintf(m.o.Out, "warning: %v\n", m.o.named(fmt.Errorf("%s: %s", f.Place, f.Warning)))
+		m.say("warning: %v", m.o.named(fmt.Errorf("%s: %s", f.Place, f.Warning)))
 	}
-	if source.CheckNames(&f); f.Problem == "" {
+	if source.CheckNames(f); f.Problem == "" {
 		m.trimmed += f.Trimmed
 		if f.Expiry == 0 && !f.Remove {
 			m.noExpiry++
 		}
 		m.checkFar(f)
 	}
-	return f
 }
 
 // checkFar counts a record that a cluster refuses unless its write.lifetime_max is raised. Only the cluster knows.
-func (c *checks) checkFar(f source.Found) {
+func (c *checks) checkFar(f *source.Found) {
 	if int64(f.Expiry) <= c.latest || f.Remove {
 		return
 	}
@@ -47,7 +44,7 @@ func (c *checks) checkFar(f source.Found) {
 	c.latest = bounds.Latest
 	if _, _, reason := bounds.Expiry(schema.End{Expiry: int64(f.Expiry)}); reason != "" {
 		if c.far++; c.far == 1 {
-			c.firstFar = f
+			c.firstFar = *f
 		}
 	}
 }

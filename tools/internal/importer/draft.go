@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -29,41 +28,26 @@ func (m *importer) beginDraft(segment string) {
 	m.draft, m.nextDraft = m.nextDraft.Title(segment), m.nextDraft.Next()
 }
 
-// fillDraft writes the records of a segment. It begins no request after ctx has ended.
-func (m *importer) fillDraft(ctx, requests context.Context, lists *lists, title string) error {
-	flush := func() error {
-		batch := m.batch
-		if m.batch = m.batch[:0]; ctx.Err() != nil {
-			return ctx.Err()
-		}
-		m.bar.Add(len(batch))
-		return m.writeDraft(requests, batch)
+// fillDraft writes the records that read gives. It begins no request after ctx has ended.
+func (m *importer) fillDraft(ctx, requests context.Context, read func(take func(*source.Found) error) error) error {
+	w := window{
+		post: func(entries []entry) (client.BulkResult, error) {
+			if err := ctx.Err(); err != nil {
+				return client.BulkResult{}, err
+			}
+			return m.post(requests, entries)
+		},
+		settle: func(b *batch) error {
+			if err := m.count(b); err != nil || m.refused == 0 {
+				return err
+			}
+			return fmt.Errorf("refused records: %d, and there may be more", m.refused)
+		},
 	}
-	err := lists.read(title, func(f source.Found) error {
-		if m.batch = append(m.batch, f); len(m.batch) < importRecordsMax {
-			return nil
-		}
-		return flush()
-	})
-	if err == nil && len(m.batch) > 0 {
-		err = flush()
-	}
-	return err
+	return interrupted(ctx, w.close(read(w.add)))
 }
 
-func (m *importer) writeDraft(ctx context.Context, batch []source.Found) error {
-	result, err := m.put(ctx, batch)
-	if err != nil {
-		return err
-	}
-	if slices.ContainsFunc(result.Rejections, isSegmentsFull) {
-		return errors.New("there is no room for one more segment, which holds the new users until they replace the old: raise cluster.segments_max, or empty a segment")
-	}
-	if err := m.count(ctx, batch, result); err != nil || m.refused == 0 {
-		return err
-	}
-	return fmt.Errorf("refused records: %d, and there may be more", m.refused)
-}
+var errNoRoomForDraft = errors.New("there is no room for one more segment, which holds the new users until they replace the old: raise cluster.segments_max, or empty a segment")
 
 // isSegmentsFull goes by the name of the setting, since a rejection has only a text.
 func isSegmentsFull(r client.Rejection) bool {
@@ -73,7 +57,11 @@ func isSegmentsFull(r client.Rejection) bool {
 // putInPlace has the draft replace a segment.
 func (m *importer) putInPlace(ctx context.Context, title string) error {
 	draft := m.draft
-	_, err := m.headcount.Replace(ctx, title, draft)
+	change, err := m.compare(ctx, title, func() (uint64, error) { return m.headcount.Count(ctx, draft, client.Linearizable()) })
+	if err != nil {
+		return err
+	}
+	_, err = m.headcount.Replace(ctx, title, draft)
 	problem, _ := errors.AsType[*client.Problem](err)
 	noDraft := problem != nil && problem.Status == http.StatusNotFound
 	switch refused := errors.Is(err, client.ErrNotApplied); {
@@ -86,9 +74,8 @@ func (m *importer) putInPlace(ctx context.Context, title string) error {
 	if err != nil && !noDraft { // else an earlier attempt has used it
 		return fmt.Errorf("%w; if headcount count still lists %q in a minute, it has not replaced the segment: remove it with headcount empty", err, draft)
 	}
-	m.waiting.over()
-	m.bar.Clear()
-	fmt.Fprintf(m.o.Out, "replaced %q\n", title)
+	m.goesOn()
+	m.tellReplaced(change)
 	return nil
 }
 

@@ -1,4 +1,4 @@
-// Package importer posts the memberships of a source, for `headcount import`. It holds one request of at most 10,000
+// Package importer posts the memberships of a source, for `headcount import`. It holds five batches of at most 10,000
 // records. One that replaces segments also holds up to 16 MiB of records, and the titles of at most 100,000 segments.
 package importer
 
@@ -37,10 +37,13 @@ type Options struct {
 	Replace bool      // each segment of the source has its users afterwards, and no others; not with State
 	DryRun  bool      // reads all, and posts nothing
 	Out     io.Writer // takes the report, and the progress bar if it is a terminal
+
+	// MaxShrink is the percentage of its count that a segment may lose by Replace; nil: any.
+	MaxShrink *float64
 }
 
-// Run posts the memberships of a source, in one request of 10,000 after the other, and retries
-// while the cluster cannot take them.
+// Run posts the memberships of a source, in several requests of 10,000 at once, and retries while the cluster cannot
+// take them. Additions and removals take effect in the order of the source.
 //
 // It may be interrupted and started again: posting a membership twice changes nothing. With a
 // state file it continues near the point where it ended, and may report some refused records
@@ -53,8 +56,8 @@ func Run(ctx context.Context, o Options) (err error) {
 	if o.DryRun {
 		return dryRun(ctx, o)
 	}
-	waiting := waiting{out: o.Out}
-	headcount, err := o.As.Dial(o.URL, client.Options{RetriesMax: importRetriesMax, Waiting: waiting.tell})
+	out := &output{to: o.Out}
+	headcount, err := o.As.Dial(o.URL, client.Options{RetriesMax: importRetriesMax, Waiting: out.waits})
 	if err != nil {
 		return err
 	}
@@ -80,7 +83,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	} else {
 		fmt.Fprintf(o.Out, "going on after %s, as %s says\n", display.Counted(state.Records, "record"), o.State)
 	}
-	m := &importer{o: o, headcount: headcount, waiting: &waiting, file: file, state: state, refused: state.Refused}
+	m := &importer{o: o, headcount: headcount, output: out, file: file, state: state, refused: state.Refused}
 	if o.Refused != "" {
 		if m.refusals, err = openRefusals(o.Refused, state.Mark != ""); err != nil {
 			return err
@@ -96,18 +99,19 @@ func Run(ctx context.Context, o Options) (err error) {
 // add posts the records as they are read.
 func (m *importer) add(ctx context.Context) error {
 	began := time.Now()
-	err := m.readAll(ctx, "importing", func(f source.Found) error {
-		if m.batch = append(m.batch, f); len(m.batch) < importRecordsMax {
-			return nil
+	reading, stop := context.WithCancel(ctx)
+	defer stop()
+	m.window = window{settle: m.settle, post: func(entries []entry) (client.BulkResult, error) {
+		result, err := m.post(ctx, entries)
+		if err != nil {
+			stop() // a pipe may give nothing for long
 		}
-		return m.flush(ctx)
-	})
-	if err == nil {
-		err = m.flush(ctx)
-	}
+		return result, err
+	}}
+	err := m.window.close(m.readAll(reading, "importing", m.window.add))
 	m.bar.Clear()
 	err = m.o.named(interrupted(ctx, err))
-	if err != nil && !m.sent && m.read == 0 {
+	if err != nil && m.window.err == nil && m.read == 0 {
 		return err // nothing has happened
 	}
 	m.report(time.Since(began))
@@ -121,7 +125,7 @@ func (m *importer) add(ctx context.Context) error {
 	switch m.refused {
 	case 0:
 		return nil
-	case m.state.Records + m.problems:
+	case m.state.Records + m.window.filling.problems:
 		return fmt.Errorf("refused records: %d; nothing was imported", m.refused)
 	}
 	return fmt.Errorf("refused records: %d; all others are there", m.refused)
@@ -156,80 +160,69 @@ func openRefusals(path string, continues bool) (*os.File, error) {
 	return file, nil
 }
 
-// importer is the state of one import. It is used by one goroutine.
+// importer is the state of one import. It is used by one goroutine, but for [importer.post].
 type importer struct {
+	*output
 	o         Options
 	headcount *client.Client
-	waiting   *waiting
 	file      stateFile
 	state     importState
-	bar       display.Bar
 	refusals  *os.File // nil: none
 	draft     string   // takes the records in place of their segment; "": none
 	nextDraft draft.ID
 
-	batch    []source.Found
-	problems int64 // records since the last batch that were refused here
-	total    client.BulkResult
-	read     int64 // records, refused ones included
-	refused  int64 // by this import, and by those that it continues
+	window  window
+	total   client.BulkResult
+	read    int64 // records, refused ones included
+	refused int64 // by this import, and by those that it continues
 
 	answered bool // a node has answered
-	sent     bool // a part of the source, whether it was applied or not
 	checks
+	losses
 }
 
 // readAll refuses the source's bad records, and calls take with the others.
-func (m *importer) readAll(ctx context.Context, doing string, take func(source.Found) error) error {
-	m.show(m.newBar(ctx, doing))
-	return m.o.From.Read(ctx, m.state.Mark, func(f source.Found) error {
+func (m *importer) readAll(ctx context.Context, doing string, take func(*source.Found) error) error {
+	m.bar = m.newBar(ctx, doing)
+	f := new(source.Found) // one for all, since it escapes
+	return m.o.From.Read(ctx, m.state.Mark, func(found source.Found) error {
 		if !m.answered { // only now, so that a file that cannot be read needs no cluster
 			if err := firstAnswer(ctx, m.headcount, firstAnswerMax); err != nil {
 				return err
 			}
 			m.answered = true
 		}
-		if f = m.check(f); f.Problem == "" {
+		*f = found
+		if m.check(f); f.Problem == "" {
 			return take(f)
 		}
 		m.read++
-		m.problems++
-		m.bar.Add(1)
-		return m.refuse(f, f.Problem)
+		m.window.filling.problems++
+		m.advance(1)
+		return m.refuse(entryOf(f), f.Problem)
 	})
 }
 
-func (m *importer) show(bar display.Bar) { m.bar, m.waiting.bar = bar, bar }
-
-// flush writes the batch.
-func (m *importer) flush(ctx context.Context) error {
-	if len(m.batch) == 0 {
-		return nil
-	}
-	m.sent = true
-	if err := m.write(ctx, m.batch); err != nil {
+// settle moves the state behind a batch that is acknowledged.
+func (m *importer) settle(b *batch) error {
+	if err := m.count(b); err != nil {
 		return err
 	}
-	n := int64(len(m.batch))
-	m.read += n
-	m.state.Records += n + m.problems
-	m.problems = 0
-	m.state.Refused = m.refused
-	m.state.Mark = m.batch[n-1].Mark
-	m.bar.Add(int(n))
-	m.batch = m.batch[:0]
+	m.read += int64(len(b.entries))
+	m.state.Records += int64(len(b.entries)) + b.problems
+	m.state.Refused += int64(len(b.result.Rejections)) + b.problems
+	m.state.Mark = b.mark
 	return m.file.write(m.state)
 }
 
 // refuse reports one record.
-func (m *importer) refuse(f source.Found, why string) error {
+func (m *importer) refuse(e entry, why string) error {
 	if m.refused++; m.refused <= importRefusedShown {
-		m.bar.Clear()
-		place := f.Place
+		place := e.place
 		if m.o.File != "" {
 			place = m.o.File + ": " + place
 		}
-		fmt.Fprintf(m.o.Out, "refused: %s: ID %q, segment %q: %s\n", place, f.ID, f.Segment, why)
+		m.say("refused: %s: ID %q, segment %q: %s", place, e.ID, e.Segment, why)
 	}
 	if m.refusals == nil {
 		return nil
@@ -238,7 +231,7 @@ func (m *importer) refuse(f source.Found, why string) error {
 		Place  string `json:"place"`
 		Reason string `json:"reason"`
 		client.Change
-	}{f.Place, why, client.Change{Membership: f.Membership, Remove: f.Remove}})
+	}{e.place, why, e.Change})
 	if err == nil {
 		_, err = m.refusals.Write(append(line, '\n'))
 	}

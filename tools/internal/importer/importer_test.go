@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -203,13 +204,13 @@ func TestImportGoesThroughAProxy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	forward, largest := httputil.NewSingleHostReverseProxy(to), int64(0)
+	forward, large := httputil.NewSingleHostReverseProxy(to), atomic.Bool{}
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ContentLength > 100_000 {
 			w.WriteHeader(http.StatusRequestEntityTooLarge)
 			return
 		}
-		largest = max(largest, r.ContentLength)
+		large.CompareAndSwap(false, r.ContentLength >= 40_000)
 		forward.ServeHTTP(w, r)
 	}))
 	defer proxy.Close()
@@ -222,8 +223,8 @@ func TestImportGoesThroughAProxy(t *testing.T) {
 	if !strings.Contains(out.String(), "24995 created") || !strings.Contains(out.String(), "refused: numbers.csv: number 20007:") {
 		t.Errorf("want what happened to each record:\n%s", out.String())
 	}
-	if largest < 40_000 {
-		t.Errorf("requests have become as small as %d bytes", largest)
+	if !large.Load() {
+		t.Error("all requests have become smaller than 40,000 bytes")
 	}
 }
 

@@ -3,6 +3,8 @@ package importer
 import (
 	"encoding/binary"
 	"fmt"
+	"hash/maphash"
+	"strconv"
 	"time"
 
 	"headcount/client"
@@ -13,6 +15,7 @@ import (
 const (
 	listsMemoryMax = 16 << 20 // bytes of records; the rest is in a temporary file
 	listsMax       = 100_000  // the most that cluster.segments_max allows
+	shareRecords   = 250_000  // whose users [lists.members] holds at once
 )
 
 // lists holds the records of an import by segment, until all are read.
@@ -25,6 +28,7 @@ type lists struct {
 }
 
 type list struct {
+	records uint64
 	peopled bool   // it has a membership that lasts
 	place   string // of its last record
 }
@@ -32,7 +36,7 @@ type list struct {
 func newLists() *lists { return &lists{spool: spool.New(listsMemoryMax), byTitle: map[string]*list{}} }
 
 // add keeps a record. Of its place it keeps only what differs from the last, which leaves out the name of the file.
-func (l *lists) add(f source.Found) error {
+func (l *lists) add(f *source.Found) error {
 	to := l.byTitle[f.Segment]
 	if to == nil {
 		if len(l.byTitle) == listsMax {
@@ -41,15 +45,16 @@ func (l *lists) add(f source.Found) error {
 		to = &list{}
 		l.byTitle[f.Segment] = to
 	}
-	to.peopled = to.peopled || !f.Remove && (f.Expiry == 0 || f.Expiry.Time().After(time.Now()))
+	to.peopled = to.peopled || lasts(f, client.At(time.Now()))
 	if !f.Remove && f.Expiry > l.latest.Expiry {
-		l.latest = f
+		l.latest = *f
 	}
 	shared := 0
 	for shared < min(len(f.Place), len(to.place)) && f.Place[shared] == to.place[shared] {
 		shared++
 	}
 	to.place = f.Place
+	to.records++
 	l.records++
 
 	b := append(l.encoded[:0], 0)
@@ -77,8 +82,8 @@ func (l *lists) checkPeopled() error {
 }
 
 // read calls take with the records of a segment, in the order of the source.
-func (l *lists) read(title string, take func(source.Found) error) error {
-	f := source.Found{Membership: client.Membership{Segment: title}}
+func (l *lists) read(title string, take func(*source.Found) error) error {
+	f := &source.Found{Membership: client.Membership{Segment: title}}
 	return l.spool.Read(title, func(b []byte) error {
 		f.Remove, b = b[0] == 1, b[1:]
 		number := func() int64 {
@@ -90,4 +95,38 @@ func (l *lists) read(title string, take func(source.Found) error) error {
 		f.Expiry, f.ID, f.Place = client.UnixSeconds(expiry), string(b[:idBytes]), f.Place[:shared]+string(b[idBytes:])
 		return take(f)
 	})
+}
+
+func lasts(f *source.Found, now client.UnixSeconds) bool {
+	return !f.Remove && (f.Expiry == 0 || f.Expiry > now)
+}
+
+// members counts the distinct users that the records of a segment leave in it, one share of the users at a time.
+func (l *lists) members(title string) (n uint64, err error) {
+	shares, seed, now := spool.New(listsMemoryMax), maphash.MakeSeed(), client.At(time.Now())
+	defer shares.Close()
+	count := l.byTitle[title].records/shareRecords + 1
+	err = l.read(title, func(f *source.Found) error {
+		sign := "+"
+		if f.Remove {
+			sign = "-"
+		} else if !lasts(f, now) {
+			return nil
+		}
+		return shares.Add(strconv.FormatUint(maphash.String(seed, f.ID)%count, 10), []byte(sign+f.ID))
+	})
+	users := map[string]struct{}{}
+	for keys := shares.Keys(); len(keys) > 0 && err == nil; keys = keys[1:] {
+		clear(users)
+		err = shares.Read(keys[0], func(record []byte) error {
+			if id := string(record[1:]); record[0] == '+' {
+				users[id] = struct{}{}
+			} else {
+				delete(users, id)
+			}
+			return nil
+		})
+		n += uint64(len(users))
+	}
+	return n, err
 }

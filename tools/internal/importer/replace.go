@@ -30,13 +30,14 @@ func (m *importer) replace(ctx context.Context) error {
 	m.nextDraft = draft.First()
 	lists := newLists()
 	defer lists.spool.Close()
-	err := m.readAll(ctx, "reading", func(f source.Found) error {
+	err := m.readAll(ctx, "reading", func(f *source.Found) error {
 		if m.read++; m.read%importRecordsMax == 0 {
-			m.bar.Add(importRecordsMax)
+			m.advance(importRecordsMax)
 		}
 		return lists.add(f)
 	})
 	m.bar.Clear()
+	m.bar = display.Bar{}
 	titles := lists.spool.Keys()
 	if err = m.o.named(interrupted(ctx, err)); err == nil {
 		err = m.checkLists(ctx, lists, titles)
@@ -45,7 +46,7 @@ func (m *importer) replace(ctx context.Context) error {
 		m.remarks()
 		return fmt.Errorf("%w; nothing was replaced", err)
 	}
-	m.show(display.NewBar(m.o.Out, "replacing", lists.records))
+	m.bar = display.NewBar(m.o.Out, "replacing", lists.records)
 	err = m.replaceAll(ctx, lists, titles)
 	m.bar.Clear()
 	m.report(time.Since(began))
@@ -59,6 +60,11 @@ func (m *importer) checkLists(ctx context.Context, lists *lists, titles []string
 	}
 	if err := lists.checkPeopled(); err != nil {
 		return err
+	}
+	for i := 0; i < len(titles) && m.o.MaxShrink != nil; i++ {
+		if _, err := m.compare(ctx, titles[i], func() (uint64, error) { return lists.members(titles[i]) }); err != nil {
+			return interrupted(ctx, err)
+		}
 	}
 	if len(titles) == 1 {
 		return nil // its draft shows what the cluster refuses
@@ -86,9 +92,9 @@ func (m *importer) tryLimits(ctx context.Context, titles []string, latest source
 	requests, done := lingering(ctx)
 	defer done()
 	m.beginDraft(latest.Segment)
-	err := m.writeDraft(requests, []source.Found{latest})
+	err := m.fillDraft(ctx, requests, func(take func(*source.Found) error) error { return take(&latest) })
 	m.total = client.BulkResult{}
-	return errors.Join(interrupted(ctx, err), m.discard(ctx))
+	return errors.Join(err, m.discard(ctx))
 }
 
 // replaceAll replaces the segments in order. Its error says which were replaced.
@@ -98,7 +104,7 @@ func (m *importer) replaceAll(ctx context.Context, lists *lists, titles []string
 	var kept []string // because of errNobodyLeft
 	for i, title := range titles {
 		m.beginDraft(title)
-		err := interrupted(ctx, m.fillDraft(ctx, requests, lists, title))
+		err := m.fillDraft(ctx, requests, func(take func(*source.Found) error) error { return lists.read(title, take) })
 		if err == nil {
 			err = m.putInPlace(requests, title)
 		}

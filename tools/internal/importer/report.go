@@ -52,7 +52,11 @@ func (m *importer) counted(n int64) string {
 }
 
 func (m *importer) remarks() {
-	if n := source.ProgressOf(m.o.From).EmptyLists; n > 0 {
+	p := source.ProgressOf(m.o.From)
+	if p.Unwanted > 0 {
+		fmt.Fprintf(m.o.Out, "skipped %s because of --where\n", display.Counted(p.Unwanted, "record"))
+	}
+	if n := p.EmptyLists; n > 0 {
 		fmt.Fprintf(m.o.Out, "skipped %s with an empty list of segments\n", display.Counted(n, "record"))
 	}
 	if m.total.Deleted+m.total.Absent > 0 {
@@ -64,6 +68,10 @@ func (m *importer) remarks() {
 	if m.trimmed > 0 {
 		fmt.Fprintf(m.o.Out, "cut the spaces around %s: --verbatim keeps them\n", display.Counted(m.trimmed, "name"))
 	}
+	if p.Cleaned > 0 {
+		fmt.Fprintf(m.o.Out, "cut the invisible characters %U around %s, such as %+.130q: the cluster may have the untrimmed names too, from the API or an earlier import; --verbatim keeps them\n",
+			p.Invisible, display.Counted(p.Cleaned, "name"), p.FirstCleaned)
+	}
 	if m.noExpiry > 0 {
 		fmt.Fprintf(m.o.Out, "%s had no expiry and got the cluster's default: --expires-in gives another\n", m.counted(int64(m.noExpiry)))
 	}
@@ -74,6 +82,7 @@ func (m *importer) remarks() {
 	if m.refused > importRefusedShown && m.refusals == nil {
 		fmt.Fprintf(m.o.Out, "and %s: --refused FILE takes all of them\n", display.Counted(m.refused-importRefusedShown, "more refused record"))
 	}
+	m.tellLosses()
 }
 
 // defaultSegmentsMax is the default of cluster.segments_max.
@@ -85,7 +94,7 @@ const dryRunShown = 10
 // dryRun reads a source as [Run] does, and prints the first memberships. It asks no cluster, so it
 // warns of what one with the default settings refuses.
 func dryRun(ctx context.Context, o Options) (err error) {
-	m := &importer{o: o}
+	m := &importer{o: o, output: &output{to: o.Out}}
 	if o.Refused != "" {
 		if m.refusals, err = openRefusals(o.Refused, false); err != nil {
 			return err
@@ -97,11 +106,11 @@ func dryRun(ctx context.Context, o Options) (err error) {
 	shown, titles := 0, map[string]bool{}
 	err = o.From.Read(ctx, "", func(f source.Found) error {
 		m.read++
-		if f = m.check(f); f.Problem != "" {
-			return m.refuse(f, f.Problem)
+		if m.check(&f); f.Problem != "" {
+			return m.refuse(entryOf(&f), f.Problem)
 		}
 		if o.Replace {
-			if err := lists.add(f); err != nil {
+			if err := lists.add(&f); err != nil {
 				return err
 			}
 		}

@@ -35,6 +35,7 @@ func (b *bounded) Read(p []byte) (int, error) {
 type row struct {
 	fields  []string
 	line    int
+	plain   bool   // see [cut]
 	problem string // why it cannot be read; "": it can
 }
 
@@ -43,7 +44,7 @@ func (r row) empty() bool { return r.problem == "" && filled(r.fields) == 0 }
 // filled counts the fields that hold something.
 func filled(fields []string) (n int) {
 	for _, field := range fields {
-		if strings.TrimSpace(field) != "" {
+		if trim(field) != "" {
 			n++
 		}
 	}
@@ -89,7 +90,9 @@ func (c *csvRows) next() (row, error) {
 		r, text := row{fields: cut.fields, line: c.line}, c.unread[:cut.length]
 		c.unread, c.line = c.unread[cut.length:], c.line+bytes.Count(text, []byte("\n"))
 		if len(text) > len("\r\n") || len(bytes.Trim(text, "\r\n")) > 0 { // an empty line is no record
-			r.problem, err = c.judge(cut, r.line)
+			if r.plain = cut.plain; !r.plain {
+				r.problem, err = c.judge(cut, r.line)
+			}
 			return r, err
 		}
 	}

@@ -1,6 +1,9 @@
 package source
 
-import "bytes"
+import (
+	"bytes"
+	"strings"
+)
 
 // A flaw is what is wrong with the way a field is written.
 type flaw uint8
@@ -18,6 +21,7 @@ type cut struct {
 	flaws    []flaw // of each field
 	length   int    // of the row in bytes, with its line end
 	unclosed bool   // the file ends within quotes
+	plain    bool   // it is one line without quotes or backslashes
 
 	text []byte // the values of all fields
 	ends []int  // of each field in text
@@ -27,7 +31,13 @@ type cut struct {
 // data.
 func (c *cut) parse(data, delimiter []byte, s style, last bool) (whole bool) {
 	c.fields, c.flaws, c.text, c.ends, c.unclosed = c.fields[:0], c.flaws[:0], c.text[:0], c.ends[:0], false
+	if c.plain = c.parsePlain(data, delimiter); c.plain {
+		return true
+	}
 	at := 0
+	if bytes.HasPrefix(data, []byte(byteOrderMark+`"`)) { // where two files were joined
+		at = len(byteOrderMark)
+	}
 	for {
 		c.flaws = append(c.flaws, 0)
 		at = c.field(data, at, delimiter, s)
@@ -45,6 +55,20 @@ func (c *cut) parse(data, delimiter []byte, s style, last bool) (whole bool) {
 	for _, end := range c.ends {
 		c.fields, start = append(c.fields, text[start:end]), end
 	}
+	return true
+}
+
+// parsePlain cuts a row that only needs to be split, as most do.
+func (c *cut) parsePlain(data, delimiter []byte) bool {
+	end := bytes.IndexByte(data, '\n')
+	line := bytes.TrimSuffix(data[:max(end, 0)], []byte("\r"))
+	if end < 0 || bytes.IndexByte(line, '"') >= 0 || bytes.IndexByte(line, '\\') >= 0 || bytes.IndexByte(line, '\r') >= 0 {
+		return false
+	}
+	for field := range strings.SplitSeq(string(line), string(delimiter)) {
+		c.fields, c.flaws = append(c.fields, field), append(c.flaws, 0)
+	}
+	c.length = end + 1
 	return true
 }
 

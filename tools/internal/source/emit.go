@@ -1,7 +1,9 @@
 package source
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 )
@@ -12,6 +14,7 @@ type emitter struct {
 	unit   string // what record.line counts, and a space
 	take   func(Found) error
 	titles []string // of the last record
+	text   []byte
 }
 
 // emitter returns one whose places are called by a unit, such as "line" or "row".
@@ -19,13 +22,36 @@ func (f *File) emitter(unit string, take func(Found) error) *emitter {
 	return &emitter{file: f, unit: unit + " ", take: take}
 }
 
+// emitAll hands over the records after the first so many. For halved, see [plainText].
+func (e *emitter) emitAll(ctx context.Context, from records, after int64, halved bool) (err error) {
+	for number := int64(1); err == nil; number++ {
+		var r record
+		r, err = from.next()
+		if ctx.Err() != nil {
+			return ctx.Err() // the record may be incomplete
+		}
+		if err != nil || number <= after || r.empty {
+			continue
+		}
+		r.mayBeHalved = halved
+		err = e.emit(&r, number)
+	}
+	if err == io.EOF {
+		return nil
+	}
+	return err
+}
+
 // emit hands over a [Found] for each segment of a record, or one with its problem. number counts the file's records
 // from 1. Only the last has it as its mark, so that an import that resumes within the record reads all of it again.
 func (e *emitter) emit(r *record, number int64) error {
+	if r.unwanted || e.file.unwanted {
+		e.file.Notes.countUnwanted()
+		return nil
+	}
 	found, titles, err := e.file.read(r, e.titles[:0])
-	e.titles, found.Place = titles, e.unit+strconv.Itoa(r.line)
-	if err != nil {
-		return fmt.Errorf("%s: %w", found.Place, err)
+	if e.titles = titles; err != nil {
+		return fmt.Errorf("%s%d: %w", e.unit, r.line, err)
 	}
 	if found.Problem != "" {
 		titles = append(titles[:0], found.Segment)
@@ -33,11 +59,11 @@ func (e *emitter) emit(r *record, number int64) error {
 		e.warnOfLists(titles)
 	}
 	if e.file.Notes.count(len(titles)); len(titles) > 1 {
-		found.Mark = strconv.FormatInt(number-1, 10)
+		found.Place, found.Mark = e.locate(r.line, number-1)
 	}
 	for i, title := range titles {
 		if found.Segment = title; i == len(titles)-1 {
-			found.Mark = strconv.FormatInt(number, 10)
+			found.Place, found.Mark = e.locate(r.line, number)
 		}
 		e.file.Notes.handOver(&found)
 		if err := e.take(found); err != nil {
@@ -46,6 +72,14 @@ func (e *emitter) emit(r *record, number int64) error {
 		found.Trimmed = 0
 	}
 	return nil
+}
+
+// locate makes both texts with one allocation.
+func (e *emitter) locate(line int, number int64) (place, mark string) {
+	b := strconv.AppendInt(append(append(e.text[:0], e.file.placePrefix...), e.unit...), int64(line), 10)
+	e.text = strconv.AppendInt(append(b, e.file.markPrefix...), number, 10)
+	both := string(e.text)
+	return both[:len(b)], both[len(b):]
 }
 
 func (e *emitter) warnOfLists(titles []string) {

@@ -53,7 +53,7 @@ func (v *Values) expiry(r *record) (at client.UnixSeconds, problem string, err e
 
 // valueOf returns a cell without the spaces around it, and "" if it stands for no value.
 func valueOf(cell string) string {
-	if text := strings.TrimSpace(cell); !noValue[text] {
+	if text := trim(cell); !noValue(text) {
 		return text
 	}
 	return ""

@@ -28,14 +28,21 @@ type File struct {
 	From      io.Reader
 	Path      string // for Name
 	Format    Format
-	Columns   []string // names of those with the ID, the segment, the expiry and the removal; see [File.findColumns]
-	Header    []string // the names of the columns of a file that does not name them; nil: it does
-	Delimiter rune     // between two fields of a CSV; 0: found out from the file
-	Escapes   Escapes  // what a backslash means in a CSV
-	Notes     *Notes   // shared by the files of an import; nil: no [Found] has a note or a warning
+	Columns   []string    // names of those with the ID, the segment, the expiry and the removal; see [File.findColumns]
+	Header    []string    // the names of the columns of a file that does not name them; nil: it does
+	Delimiter rune        // between two fields of a CSV; 0: found out from the file
+	Escapes   Escapes     // what a backslash means in a CSV
+	Where     []Condition // that a record must meet to be read
+	Sheet     string      // of a workbook; "": the first
+	Notes     *Notes      // shared by the files of an import; nil: no [Found] has a note or a warning
 	Values
 
-	endsByFolder bool // the name of its folder gives the expiry, or a removal
+	// What the names of its folders say.
+	endsByFolder bool // they give the expiry, or a removal
+	removed      bool // all records are removals
+	unwanted     bool // they do not meet Where
+
+	placePrefix, markPrefix string // of one of several files
 }
 
 // Name implements [Source]. State files keep it, so an option that is not set must not change it.
@@ -45,6 +52,9 @@ func (f *File) Name() string {
 		f.Format, f.Path, f.Columns, f.Header, f.Delimiter, f.Instants.Zone, f.Instants, f.Segment, expiry, f.LowerCase, f.Verbatim)
 	if f.Escapes != AnyEscapes || f.Separators != "" || f.ExpiryUnit != 0 || capped != 0 {
 		name += fmt.Sprintf(" {Escapes:%s Separators:%q ExpiryUnit:%s ExpiryMax:%d}", f.Escapes, f.Separators, f.ExpiryUnit, capped)
+	}
+	if len(f.Where) > 0 || f.Sheet != "" {
+		name += fmt.Sprintf(" {Where:%+v Sheet:%q}", f.Where, f.Sheet)
 	}
 	return name
 }
@@ -74,23 +84,10 @@ func (f *File) Read(ctx context.Context, mark string, take func(Found) error) er
 	}
 	head, _ := text.Peek(headBytes) // plainText has read it
 	from, err := f.open(text, head)
-	out := f.emitter("line", take)
-	for number := int64(1); err == nil; number++ {
-		var r record
-		r, err = from.next()
-		if ctx.Err() != nil {
-			return ctx.Err() // the record may be incomplete
-		}
-		if err != nil || number <= after || r.empty {
-			continue
-		}
-		r.mayBeHalved = halved
-		err = out.emit(&r, number)
+	if err != nil {
+		return err
 	}
-	if err == io.EOF {
-		return nil
-	}
-	return err
+	return f.emitter("line", take).emitAll(ctx, from, after, halved)
 }
 
 var errEmptyFile = errors.New("the file is empty")

@@ -92,10 +92,8 @@ func (f *Files) Read(ctx context.Context, mark string, take func(Found) error) e
 		if behind += part.Size; int64(i) < first {
 			continue
 		}
-		place, number := part.Name+": ", strconv.Itoa(i)+":"
 		var refusal error // of take, which names its own places
 		err := f.readPart(ctx, part, mark, func(found Found) error {
-			found.Place, found.Mark = place+found.Place, number+found.Mark
 			refusal = take(found)
 			return refusal
 		})
@@ -151,6 +149,9 @@ func (f *Files) partitionsOf(part parts.Part) []parts.Partition {
 
 func (f *Files) readPart(ctx context.Context, part parts.Part, mark string, take func(Found) error) error {
 	file := f.like
+	if !f.set.Single {
+		file.placePrefix, file.markPrefix = part.Name+": ", strconv.Itoa(f.part)+":"
+	}
 	take, err := file.inPartitions(f.partitionsOf(part), take)
 	if err != nil {
 		return err

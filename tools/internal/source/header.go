@@ -18,10 +18,14 @@ type header struct {
 	at    layout
 	skip  int // rows up to and including it
 	line  int
+
+	tested []int // the columns of [File.Where]
 }
 
-// reads reports whether a column has a role.
-func (h *header) reads(column int) bool { return slices.Contains(h.at[:], column) }
+// reads reports whether a column has a role, or decides which records are wanted.
+func (h *header) reads(column int) bool {
+	return slices.Contains(h.at[:], column) || slices.Contains(h.tested, column)
+}
 
 // isOfExport reports whether a file begins as Headcount's exports do, which have no escapes.
 func (h *header) isOfExport() bool {
@@ -95,7 +99,7 @@ func (f *File) isData(field string) bool {
 func trimmed(fields []string) []string {
 	names := make([]string, len(fields))
 	for i, field := range fields {
-		names[i] = strings.Clone(strings.TrimSpace(field))
+		names[i] = strings.Clone(trim(field))
 	}
 	return names
 }

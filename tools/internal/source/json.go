@@ -34,7 +34,7 @@ func (l *lines) next() (record, error) {
 	l.number++
 	switch {
 	case l.from.Scan():
-		return l.decode(l.from.Bytes(), l.number), nil
+		return l.decode(bytes.TrimPrefix(l.from.Bytes(), []byte(byteOrderMark)), l.number), nil // files may have been joined
 	case errors.Is(l.from.Err(), bufio.ErrTooLong):
 		return record{}, fmt.Errorf("line %d has more than %d bytes: is it an object a line?", l.number, recordBytesMax)
 	case l.from.Err() != nil:

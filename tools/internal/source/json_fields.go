@@ -13,7 +13,7 @@ const searchBytesMax = 16 << 20
 
 var errSearchedEnough = errors.New("no more can be kept")
 
-// withFieldsFound returns the file's bytes, once it has seen each field that [File.Columns] names in some object.
+// withFieldsFound returns the file's bytes, once it has seen each field that [File.Columns] or [File.Where] names in some object.
 //
 // JSON has no header, and an object may leave out a field that has no value. So a misspelt name shows only at the end
 // of the file, when all records would have been posted with the default in its place. The search ends at the first
@@ -21,7 +21,7 @@ var errSearchedEnough = errors.New("no more can be kept")
 // one that lacks them gets only a warning, since all their values may be null there.
 func (f *File) withFieldsFound(ctx context.Context, resumed bool) (io.Reader, error) {
 	input := untilDone(ctx, f.From)
-	sought := absent(f.Columns, nil)
+	sought := absent(append(f.whereColumns(), f.Columns...), nil)
 	if resumed {
 		f.Notes.foundFields()
 	}
@@ -72,12 +72,12 @@ func (f *File) findFields(input io.Reader, sought []string) error {
 	case err == io.EOF && first == nil:
 		return nil
 	case f.Notes.hasFields() && (err == io.EOF || errors.Is(err, errSearchedEnough)):
-		f.Notes.warn(warnAbsentField, "the field %q that --columns names is in an earlier file, but was not found in this one, whose first record has %.200q", sought[0], first)
+		f.Notes.warn(warnAbsentField, "the field %q that --columns or --where names is in an earlier file, but was not found in this one, whose first record has %.200q", sought[0], first)
 		return nil
 	case err == io.EOF:
-		return fmt.Errorf("there is no field %q in any record, and nothing of the file was posted: correct --columns; the first record has %.200q", sought[0], first)
+		return fmt.Errorf("there is no field %q in any record, and nothing of the file was posted: correct --columns or --where; the first record has %.200q", sought[0], first)
 	case errors.Is(err, errSearchedEnough):
-		return fmt.Errorf("there is no field %q in the first %d MiB, and nothing of them was posted: correct --columns, or import a plain file, which is searched to its end; the first record has %.200q", sought[0], searchBytesMax>>20, first)
+		return fmt.Errorf("there is no field %q in the first %d MiB, and nothing of them was posted: correct --columns or --where, or import a plain file, which is searched to its end; the first record has %.200q", sought[0], searchBytesMax>>20, first)
 	}
 	return err
 }

@@ -29,6 +29,7 @@ type objects struct {
 	names  []string                   // theirs
 	at     layout                     // where they are
 	twice  error
+	sieve  sieve
 }
 
 const exampleObject = `{"ID":"u1","segment":"sports","expiredSegment":1830000000}`
@@ -50,7 +51,9 @@ func (o *objects) read(object []byte, r *record) (problem string) {
 		}
 		return fmt.Sprintf("it is not a membership (%v): write %s", err, exampleObject)
 	}
-	if o.find(); o.twice != nil {
+	o.find()
+	defer o.sieve.sift(r, o.text) // a record that is not wanted may have any problem
+	if o.twice != nil {
 		return o.twice.Error()
 	}
 	if name := o.repeated(object); name != "" {
@@ -92,10 +95,22 @@ func (o *objects) find() {
 		if o.at, o.twice = o.file.findColumns(o.names); o.twice == nil {
 			o.file.took(o.names, o.at)
 		}
+		o.sieve = o.file.newSieve(o.names, o.at, true)
 	}
 }
 
-// repeated returns a field with a role that a well-formed object has twice, or "". encoding/json keeps the last.
+// text returns a field's value, or its JSON if that is not one value.
+func (o *objects) text(at int) string {
+	value := o.fields[o.names[at]]
+	if value[0] != '{' && value[0] != '[' {
+		if text, problem := textOf(roleID, value); problem == "" {
+			return text
+		}
+	}
+	return string(value)
+}
+
+// repeated returns a field with a role or a condition that a well-formed object has twice, or "". encoding/json keeps the last.
 func (o *objects) repeated(object []byte) string {
 	colons := len(o.fields)
 	for _, value := range o.fields {
@@ -109,7 +124,7 @@ func (o *objects) repeated(object []byte) string {
 	for err == nil && decoder.More() {
 		key, _ := decoder.Token() // an error shows in Decode too
 		name, _ := key.(string)
-		if seen[name] && slices.Contains(o.at[:], slices.Index(o.names, name)) {
+		if seen[name] && (slices.Contains(o.at[:], slices.Index(o.names, name)) || slices.Contains(o.file.whereColumns(), name)) {
 			return name
 		}
 		seen[name], err = true, decoder.Decode(new(json.RawMessage))

@@ -2,6 +2,7 @@ package source
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -11,6 +12,7 @@ import (
 type Notes struct {
 	taken  map[column]bool
 	warned [warningCount]bool
+	saidNo []string // the columns that [sieve] has warned of
 
 	fieldsFound bool // an earlier file had those of [File.Columns], so that a later one may lack them
 
@@ -35,6 +37,12 @@ const (
 	warnUnreadExpiry
 	warnUnreadList
 	warnAbsentField
+	warnInvisible
+	warnPlaceholderID
+	warnPlaceholderTitle
+	warnListOfIDs
+	warnOtherSheets
+	warnHiddenRow
 	warningCount
 )
 
@@ -75,6 +83,28 @@ func (n *Notes) count(memberships int) {
 		n.progress.EmptyLists++
 	} else if memberships > 1 {
 		n.progress.LongLists++
+	}
+}
+
+func (n *Notes) countUnwanted() {
+	if n != nil {
+		n.progress.Unwanted++
+	}
+}
+
+// cleaned counts a name that had invisible characters around it.
+func (n *Notes) cleaned(written, name string) {
+	if n == nil {
+		return
+	}
+	p := &n.progress
+	if p.Cleaned++; p.Cleaned == 1 {
+		p.FirstCleaned = written
+	}
+	for _, r := range strings.Replace(written, name, "", 1) {
+		if isInvisible(r) && !slices.Contains(p.Invisible, r) {
+			p.Invisible = append(p.Invisible, r)
+		}
 	}
 }
 

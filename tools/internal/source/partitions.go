@@ -20,13 +20,13 @@ func (f *File) inPartitions(partitions []parts.Partition, take func(Found) error
 		return take, err
 	}
 	var all Found // what every record gets
-	if text := folder.texts[roleRemove]; text != "" {
+	if text := valueOf(folder.texts[roleRemove]); text != "" {
 		if all.Remove, err = strconv.ParseBool(text); err != nil {
 			return nil, fmt.Errorf("its folder says that the removal is %q: write true or false", text)
 		}
 	}
 	f.endsByFolder = all.Remove || at[roleExpiry] >= 0 || at[roleLifetime] >= 0
-	if all.Remove {
+	if f.removed = all.Remove; all.Remove {
 		f.Expiry = 1 // so that none is missed
 	} else if f.endsByFolder {
 		if all.Expiry, all.Problem, err = f.expiry(&folder); err != nil {
@@ -35,8 +35,9 @@ func (f *File) inPartitions(partitions []parts.Partition, take func(Found) error
 		f.Expiry = max(all.Expiry, 1)
 	}
 	if at[roleSegment] >= 0 {
-		title := f.name(&all, &folder, roleSegment, folder.texts[roleSegment], true)
+		title := f.name(&all, &folder, roleSegment, folder.texts[roleSegment], false) // DuckDB 1.4 writes segment=NULL
 		switch {
+		case f.unwanted:
 		case f.Segment != "" && title != "" && title != f.Segment:
 			return nil, fmt.Errorf("its folder says that the segment is %q, and --segment says %q: leave the folder's name out with \"--columns ,-\", or leave out --segment", title, f.Segment)
 		case strings.ContainsAny(title, f.Separators):
@@ -77,7 +78,23 @@ func (f *File) recordOf(partitions []parts.Partition) (folder record, at layout,
 			f.Columns[chosen] = "-"
 		}
 	}
+	f.siftFolders(partitions, &folder, names, at)
 	return folder, at, nil
+}
+
+// siftFolders applies the conditions on partitions, and leaves the others to the file. names are those with roles.
+func (f *File) siftFolders(partitions []parts.Partition, folder *record, names []string, at layout) {
+	values := map[string]string{}
+	for _, p := range partitions {
+		if values[p.Column] = p.Value; !slices.Contains(names, p.Column) {
+			names = append(names, p.Column)
+		}
+	}
+	s := f.newSieve(names, at, true)
+	s.columns = slices.DeleteFunc(s.columns, func(c sieveColumn) bool { return c.at < 0 })
+	s.sift(folder, func(at int) string { return values[names[at]] })
+	f.unwanted = folder.unwanted
+	f.Where = slices.DeleteFunc(slices.Clone(f.Where), func(c Condition) bool { return slices.Contains(names, c.Column) })
 }
 
 // otherSegment is the error of a record whose segment is not the one that --segment, or its folder, gives to all.

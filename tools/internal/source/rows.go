@@ -11,6 +11,9 @@ import (
 	"headcount/tools/internal/display"
 )
 
+// sharedRowBytesMax is the longest row that its names may keep in memory. They are copied out of a longer one.
+const sharedRowBytesMax = 200
+
 // namedRows reads memberships from rows whose columns have names.
 type namedRows struct {
 	rows
@@ -18,6 +21,8 @@ type namedRows struct {
 	isCSV  bool
 	file   *File
 	unread unread
+	sieve  sieve
+	needed int  // fields of a row, up to the last that is read
 	begun  bool // a row of data was read
 }
 
@@ -34,17 +39,29 @@ func (f *File) table(text io.Reader, head []byte, format Format) (records, error
 	if err != nil {
 		return nil, err
 	}
-	from, err := f.rowsBelow(h, text, format, delimiter)
+	t, err := f.newNamedRows(h)
 	if err != nil {
 		return nil, err
 	}
-	if csv, ok := from.(*csvRows); ok && csv.detecting && delimiter == ',' && h.isOfExport() {
+	if t.rows, err = f.rowsBelow(t.header, text, format, delimiter); err != nil {
+		return nil, err
+	}
+	if csv, ok := t.rows.(*csvRows); ok && csv.detecting && delimiter == ',' && h.isOfExport() {
 		csv.detecting, csv.styles = false, NoEscapes.styles()
 	} else if ok && csv.detecting {
-		csv.styles = f.stylesOf(head, h, delimiter)
+		csv.styles = f.stylesOf(head, t.header, delimiter)
 	}
+	t.isCSV = format == CSV
+	return t, nil
+}
+
+// newNamedRows leaves the rows for the caller to set.
+func (f *File) newNamedRows(h header) (t *namedRows, err error) {
+	t = &namedRows{header: h, file: f, unread: unread{}, sieve: f.newSieve(h.names, h.at, true)}
+	t.tested, err = t.sieve.tested(h.names)
+	t.needed = slices.Max(slices.Concat(h.at[:], t.tested)) + 1
 	f.took(h.names, h.at)
-	return &namedRows{rows: from, header: h, isCSV: format == CSV, file: f, unread: unread{}}, nil
+	return t, err
 }
 
 func (f *File) newRows(text io.Reader, format Format, delimiter rune) rows {
@@ -117,21 +134,33 @@ func (t *namedRows) next() (record, error) {
 	case from.empty() || slices.EqualFunc(fields, t.names, isTrimmed): // two files in one have the header twice
 		r.empty = true
 		return r, nil
-	case swallows(fields, t.at, len(t.names)):
+	case !from.plain && swallows(fields, t.at, len(t.names)):
 		return r, openQuote(r.line)
-	case len(fields) <= slices.Max(t.at[:]):
+	case len(fields) < t.needed:
 		r.problem = fmt.Sprintf("it has only %s: %.100q", display.Counted(len(fields), "field"), fields)
 		return r, nil
 	case len(fields) > len(t.names):
 		r.problem = fmt.Sprintf("it has %d fields, and the header has %d: quote those that contain the delimiter", len(fields), len(t.names))
 		return r, nil
 	}
+	size := 0
+	for _, field := range from.fields {
+		size += len(field) + 1
+	}
 	for i, at := range t.at {
-		if at >= 0 {
-			r.texts[i] = strings.Clone(fields[at]) // else it would keep the whole row in memory
+		if at >= 0 && size > sharedRowBytesMax {
+			r.texts[i] = strings.Clone(fields[at])
+		} else if at >= 0 {
+			r.texts[i] = fields[at]
 		}
 	}
-	if id := strings.TrimSpace(r.texts[roleID]); !t.begun && t.skip == 0 && mayNameIDs(id) {
+	t.sieve.sift(&r, func(at int) string {
+		if at >= len(fields) {
+			return ""
+		}
+		return fields[at]
+	})
+	if id := trim(r.texts[roleID]); !t.begun && t.skip == 0 && mayNameIDs(id) {
 		t.file.Notes.warn(warnHeader, "the first ID, %q, looks like the name of a column, and is taken for a user: if this line names the columns, leave out --header, and say --columns where needed", id)
 	}
 	if t.file.mayMissExpiry(t.at) {
@@ -145,4 +174,4 @@ func (t *namedRows) next() (record, error) {
 	return r, nil
 }
 
-func isTrimmed(field, name string) bool { return strings.TrimSpace(field) == name }
+func isTrimmed(field, name string) bool { return trim(field) == name }

@@ -43,6 +43,11 @@ type Progress struct {
 	Records    int64
 	EmptyLists int64 // records without a segment
 	LongLists  int64 // records with several
+	Unwanted   int64 // records that do not meet [File.Where]; they are not among the others
+
+	Cleaned      int64  // names that had invisible characters around them
+	FirstCleaned string // as it was written
+	Invisible    []rune // those characters
 
 	File, Files int   // of [Files]: the one that is being read, from 1, and how many there are
 	Read, Size  int64 // their bytes

@@ -19,7 +19,7 @@ type Values struct {
 	Segment   string             // of records without one; "": there must be one
 	Expiry    client.UnixSeconds // of records without one; 0: there must be one
 	LowerCase bool               // IDs, because they are e-mail addresses
-	Verbatim  bool               // names keep surrounding spaces, and look as they like
+	Verbatim  bool               // names keep the spaces and invisible characters around them, and look as they like
 
 	Separators string             // each of these characters divides the titles in a cell; "": a cell is one title
 	ExpiryUnit time.Duration      // of an expiry that is a number: a millisecond, microsecond or nanosecond; 0: a second
@@ -30,6 +30,7 @@ type Values struct {
 type record struct {
 	line     int
 	empty    bool
+	unwanted bool // by [File.Where]
 	texts    [roleCount]string
 	isText   [roleCount]bool // it cannot be a number, or stand for no value: the file has types and says so
 	noExpiry bool            // it has no such field, so the cluster gives it an expiry
@@ -45,40 +46,42 @@ type record struct {
 	mayBeHalved       bool // U+FFFD in a name may stand for half a character
 }
 
-// noValue is what spreadsheets, databases and programs write where there is none.
-var noValue = map[string]bool{
-	`\N`: true, "NULL": true, "null": true, "None": true, "NaN": true, "nan": true, "NaT": true,
-	"#N/A": true, "#REF!": true, "#VALUE!": true, "#NAME?": true, "#DIV/0!": true, "#NUM!": true, "#NULL!": true,
-}
-
-var roundedNumber = regexp.MustCompile(`^\d(\.\d+)?[Ee]\+\d+$|^\d+\.0+$`)
+var roundedNumber = regexp.MustCompile(`^-?(\d([.,]\d+)?[Ee]\+\d+|\d+\.0+)$`)
 
 // rounded reports whether a text is a long number as spreadsheets and data frames write it once they
 // hold it as a float.
 func rounded(text string) bool {
-	return strings.ContainsAny(text, "+.") && roundedNumber.MatchString(text)
+	i := len(text) - 1
+	for i >= 0 && text[i] >= '0' && text[i] <= '9' {
+		i--
+	}
+	mayBe := i > 0 && (text[i] == '+' && text[i-1]|' ' == 'e' || text[i] == '.' && text[len(text)-1] == '0') // the expression is slow
+	return mayBe && roundedNumber.MatchString(text)
 }
 
 // read reads the values of a record: all but the segment into found, and the titles into titles. An error means
 // that other records are likely to have the same fault, or that they would be mixed up, so that nothing should be
 // written.
-func (v *Values) read(r *record, titles []string) (found Found, _ []string, err error) {
+func (f *File) read(r *record, titles []string) (found Found, _ []string, err error) {
 	if r.problem != "" {
 		return Found{Problem: r.problem}, titles, nil
 	}
-	found.ID = v.name(&found, r, roleID, r.texts[roleID], r.isText[roleID])
-	if !v.Verbatim && !r.isText[roleID] && rounded(strings.TrimSpace(r.texts[roleID])) {
+	found.ID = f.name(&found, r, roleID, r.texts[roleID], r.isText[roleID])
+	if !f.Verbatim && !r.isText[roleID] && rounded(trim(r.texts[roleID])) {
 		return found, titles, fmt.Errorf("the ID %s is a number that a spreadsheet or a data frame has rounded or made a decimal, so that different users may share it: write the IDs as text, or say --verbatim if they are like that", found.ID)
 	}
-	if v.LowerCase && utf8.ValidString(found.ID) { // ToLower would mend it into another user's
+	if f.LowerCase && utf8.ValidString(found.ID) { // ToLower would mend it into another user's
 		found.ID = strings.ToLower(found.ID)
 	}
-	titles = v.titles(&found, r, titles)
-	if text := strings.TrimSpace(r.texts[roleRemove]); text != "" {
+	titles = f.titles(&found, r, titles)
+	if text := trim(r.texts[roleRemove]); text != "" {
 		var wrong error
 		if found.Remove, wrong = strconv.ParseBool(text); wrong != nil {
 			found.refuse(fmt.Sprintf("its removal is %q: write true or false", text))
 		}
+	}
+	if !f.Verbatim && !found.Remove { // to remove what is no user does no harm
+		f.doubtID(&found)
 	}
 	// The import checks the names of every source. A list has to be checked before, to be refused whole.
 	check := func(what role, name string) {
@@ -88,8 +91,8 @@ func (v *Values) read(r *record, titles []string) (found Found, _ []string, err 
 	}
 	check(roleID, found.ID)
 	for _, title := range titles {
-		if v.Segment != "" && title != v.Segment {
-			return found, titles, &otherSegment{title, v.Segment}
+		if f.Segment != "" && title != f.Segment {
+			return found, titles, &otherSegment{title, f.Segment}
 		}
 		if found.Problem == "" {
 			found.Segment = title
@@ -100,7 +103,7 @@ func (v *Values) read(r *record, titles []string) (found Found, _ []string, err 
 		found.Segment = titles[0]
 	}
 	if found.Problem == "" && !found.Remove {
-		found.Expiry, found.Problem, err = v.expiry(r)
+		found.Expiry, found.Problem, err = f.expiry(r)
 	}
 	return found, titles, err
 }
@@ -113,73 +116,31 @@ func (f *Found) refuse(problem string) {
 }
 
 // titles appends the titles of a record. A list may have none.
-func (v *Values) titles(found *Found, r *record, titles []string) []string {
+func (f *File) titles(found *Found, r *record, titles []string) []string {
 	cell, isText := r.texts[roleSegment], r.isText[roleSegment]
 	switch {
 	case r.listed:
 		for _, title := range r.titles {
-			titles = append(titles, v.name(found, r, roleSegment, title, true))
+			titles = append(titles, f.name(found, r, roleSegment, title, true))
 		}
-	case v.Separators == "":
-		if title := v.name(found, r, roleSegment, cell, isText); title != "" || v.Segment == "" {
+	case f.Separators == "":
+		if title := f.name(found, r, roleSegment, cell, isText); title != "" || f.Segment == "" {
 			titles = append(titles, title)
 		}
-	case !isText && !v.Verbatim && noValue[strings.TrimSpace(cell)]:
+	case !isText && !f.Verbatim && noValue(trim(cell)):
 		if strings.Contains(cell, "#") { // a spreadsheet's error, unlike a null, is no empty list
-			titles = append(titles, v.name(found, r, roleSegment, cell, false))
+			titles = append(titles, f.name(found, r, roleSegment, cell, false))
 		}
 	default:
-		found.refuse(splitCell(cell, v.Separators, func(title string, quoted bool) {
-			titles = append(titles, v.name(found, r, roleSegment, title, isText || quoted))
+		found.refuse(splitCell(cell, f.Separators, func(title string, quoted bool) {
+			titles = append(titles, f.name(found, r, roleSegment, title, isText || quoted))
 		}))
 	}
 	if len(titles) > schema.SegmentsMax {
 		found.refuse("its list of segments " + schema.ReasonSegmentsMany)
 	}
-	if len(titles) == 0 && v.Segment != "" {
-		titles = append(titles, v.Segment)
+	if len(titles) == 0 && f.Segment != "" {
+		titles = append(titles, f.Segment)
 	}
 	return titles
-}
-
-// name reads the ID or a title.
-func (v *Values) name(found *Found, r *record, what role, written string, isText bool) string {
-	text := written
-	if !v.Verbatim {
-		text = strings.TrimSpace(text)
-		if len(text) < len(written) && text != "" {
-			found.Trimmed++
-		}
-		if !isText && noValue[text] {
-			found.refuse(fmt.Sprintf("its %s is %s, which stands for no value: --verbatim takes it for a name", what, text))
-		}
-	}
-	if r.mayBeHalved && strings.ContainsRune(text, utf8.RuneError) {
-		found.refuse(problemSurrogate)
-	}
-	if r.mayHaveApostrophe {
-		text = fromSheetText(text)
-	}
-	return text
-}
-
-// CheckNames gives a record a problem if the cluster would refuse its ID or its segment.
-func CheckNames(f *Found) {
-	f.refuse(nameProblem(roleID, f.ID, f.Remove))
-	f.refuse(nameProblem(roleSegment, f.Segment, f.Remove))
-}
-
-// nameProblem returns why the cluster would refuse a name, or "".
-func nameProblem(what role, name string, remove bool) string {
-	reason := schema.CheckName([]byte(name))
-	if reason == "" {
-		reason = schema.CheckUse([]byte(name), remove)
-	}
-	switch reason {
-	case "":
-		return ""
-	case schema.ReasonNameUTF8:
-		return problemNotUTF8
-	}
-	return fmt.Sprintf("its %s %s", what, reason)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"sync"
 	"time"
 
 	"headcount/client"
@@ -17,28 +18,51 @@ const (
 	waitingEvery  = time.Minute     // between two lines
 )
 
-// waiting reports why an import has to wait. It is used by one goroutine.
-type waiting struct {
-	out   io.Writer
+// output is what an import prints while it runs. Requests tell from their own goroutines why they have to wait.
+type output struct {
+	mu    sync.Mutex
+	to    io.Writer
 	bar   display.Bar
-	since time.Time // zero: it does not wait
+	since time.Time // zero: nothing waits
 	told  time.Time
 }
 
-func (w *waiting) tell(err error, _ time.Duration) {
-	now := time.Now()
-	if w.since.IsZero() {
-		w.since = now
-	}
-	if now.Sub(w.since) < waitingSilent || now.Sub(w.told) < waitingEvery {
-		return
-	}
-	w.told = now
-	w.bar.Clear()
-	fmt.Fprintf(w.out, "waiting: %v\n", err)
+// say prints a line in the place of the bar.
+func (o *output) say(format string, args ...any) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.bar.Clear()
+	fmt.Fprintf(o.to, format+"\n", args...)
 }
 
-func (w *waiting) over() { w.since, w.told = time.Time{}, time.Time{} }
+func (o *output) advance(records int) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.bar.Add(records)
+}
+
+// waits is [client.Options.Waiting].
+func (o *output) waits(err error, _ time.Duration) {
+	o.mu.Lock()
+	now := time.Now()
+	if o.since.IsZero() {
+		o.since = now
+	}
+	due := now.Sub(o.since) >= waitingSilent && now.Sub(o.told) >= waitingEvery
+	if due {
+		o.told = now
+	}
+	o.mu.Unlock()
+	if due {
+		o.say("waiting: %v", err)
+	}
+}
+
+func (o *output) goesOn() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.since, o.told = time.Time{}, time.Time{}
+}
 
 const firstAnswerMax = 8 * time.Second
 

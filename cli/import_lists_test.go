@@ -1,0 +1,202 @@
+package cli
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+	"time"
+
+	"github.com/parquet-go/parquet-go"
+
+	"headcount/client"
+)
+
+// wantSaid checks the end of an import. It may warn only if one of the words is "warning".
+func wantSaid(t *testing.T, status int, said string, want int, says ...string) {
+	t.Helper()
+	unsaid := func(words string) bool { return !strings.Contains(said, words) }
+	if status != want || slices.ContainsFunc(says, unsaid) || unsaid("warning") == slices.Contains(says, "warning") {
+		t.Errorf("status %d, want %d and %q:\n%s", status, want, says, said)
+	}
+}
+
+// members are the IDs in each segment, between spaces.
+type members map[string]string
+
+// wantMembers compares all segments, and empties them.
+func (n emptyNode) wantMembers(t *testing.T, want members) {
+	t.Helper()
+	counts := map[string]uint64{}
+	for title, ids := range want {
+		for id := range strings.SplitSeq(ids, " ") {
+			user, err := n.User(t.Context(), id, client.Linearizable())
+			if counts[title]++; err != nil || !slices.ContainsFunc(user.Segments, func(s client.UserSegment) bool { return s.Title == title }) {
+				t.Errorf("%+q is not in %+q: %+v, %v", id, title, user, err)
+			}
+		}
+	}
+	if got := n.takeCounts(t); !maps.Equal(got, counts) {
+		t.Errorf("%v, want %v", got, counts)
+	}
+}
+
+func parquetOf[Row any](t *testing.T, rows ...Row) string {
+	t.Helper()
+	var file bytes.Buffer
+	if err := parquet.Write(&file, rows); err != nil {
+		t.Fatal(err)
+	}
+	return file.String()
+}
+
+func TestListsAddTheRightPeople(t *testing.T) {
+	node := serveEmpty(t)
+	const (
+		invisible = "email,segment\nada,optout\n\ufeffada,optout\nben\u200b,optout\n\u202a+15550100001\u202c,optout\ncy,optout\u200b\n"
+		scotland  = "🏴\U000e0067\U000e0062\U000e0073\U000e0063\U000e0074\U000e007f"
+		status    = "Email,First name,Status\nada,Ada,active\nben,Ben,Unsubscribed\ncy,Cy,unreachable\n"
+		deleted   = "ppid,list_id,delete,process_consent\na,44,0,\nb,44,1,\nc,44,0,\n"
+		objects   = `{"id":"a","opt_in":true}` + "\n" + `{"id":"b","opt_in":false}` + "\n" + `{"id":"c"}`
+		nobody    = "user_id,segment\nu1,s\nundefined,s\n[object Object],s\n00000000-0000-0000-0000-000000000000,s\n" +
+			"e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855,s\nNA,s\n(null),s\nnull,s\nD41D8CD98F00B204E9800998ECF8427E,s\n"
+		s = "--segment s "
+	)
+	type contact struct {
+		ID      string   `parquet:"id"`
+		Status  string   `parquet:"status"`
+		Country int32    `parquet:"country"`
+		Deleted int64    `parquet:"deleted_at,optional,timestamp"`
+		Tags    []string `parquet:"statuses,list"`
+	}
+	contacts := parquetOf(t, contact{"a", "active", 49, 0, nil}, contact{"b", "bounced", 1, 0, nil}, contact{"c", "active", 1, 1e12, nil})
+	for _, c := range []struct {
+		name, args, text string
+		folders          map[string]string // the text of a file in each, in place of text
+		status           int
+		says             []string
+		want             members
+	}{
+		{
+			name: "invisible characters", text: invisible, want: members{"optout": "ada ben +15550100001 cy"},
+			says: []string{`[U+FEFF U+200B U+202A U+202C] around 4 names, such as "\ufeffada"`, "earlier import"},
+		},
+		{
+			name: "those verbatim", args: "--verbatim", text: invisible,
+			want: members{"optout": "ada \ufeffada ben\u200b \u202a+15550100001\u202c", "optout\u200b": "cy"},
+		},
+		{name: "those in JSON", args: s, text: `{"id":"\u200e a\u2060"}`, says: []string{"U+2060"}, want: members{"s": "a"}},
+		{name: "joiners and emoji", text: "id,segment\nمی\u200cرود,👩\u200d💻\n❤️," + scotland, want: members{"👩\u200d💻": "می\u200cرود", scotland: "❤️"}},
+		{name: "one within a name", args: s, text: "id\na\u200bb", says: []string{"warning", `"a\u200bb"`}, want: members{"s": "a\u200bb"}},
+		{name: "nothing but one", text: "id,segment\n\u200b,s", status: exitFailed, says: []string{"ID is empty"}},
+		{name: "joined files", text: "\ufeffemail,segment\r\nada,s\r\n\ufeffemail,segment\r\ncy,s\r\n\ufeff\"email\",\"segment\"\r\nben,s\r\n", says: []string{"read 3 records"}, want: members{"s": "ada ben cy"}},
+		{name: "joined JSON", args: s, text: "\ufeff{\"id\":\"a\"}\n\ufeff{\"id\":\"b\"}\n", want: members{"s": "a b"}},
+
+		{name: "placeholders", text: nobody, status: exitFailed, says: []string{"refused records: 7", "warning", `ID "NA" may`}, want: members{"s": "u1 NA"}},
+		{name: "one as a string", args: s, text: `{"id":"undefined"}`, status: exitFailed, says: []string{"placeholder"}},
+		{name: "one verbatim", args: s + "--verbatim", text: "id\nundefined\nNA", want: members{"s": "undefined NA"}},
+		{name: "one removed", args: s, text: "id,remove\nundefined,true", says: []string{"1 more were not there"}},
+		{name: "one as a title", text: "id,segment\na,undefined", says: []string{"warning"}, want: members{"undefined": "a"}},
+		{name: "North America", text: "id,segment\noauth2|github|17,NA", want: members{"NA": "oauth2|github|17"}},
+		{name: "IDs on one line", args: s + "--header id", text: "u1,u2,u3\n", says: []string{"warning", "looks like a list"}, want: members{"s": "u1,u2,u3"}},
+		{name: "a negative ID that was rounded", args: s, text: "id\n-1234567890123456800.0", status: exitFailed, says: []string{"rounded"}},
+		{name: "one with a decimal comma", text: "id;segment\n9,91214E+15;s", status: exitFailed, says: []string{"rounded"}},
+		{name: "a null partition", folders: map[string]string{"segment=NULL": "id\nb", "segment=s": "id\na"}, status: exitFailed, says: []string{"no value"}, want: members{"s": "a"}},
+		{name: "that verbatim", args: "--verbatim", folders: map[string]string{"segment=NULL": "id\nb"}, want: members{"NULL": "b"}},
+
+		{name: "a status", args: s, text: status, says: []string{"warning", "line 3", `"Status" says "Unsubscribed"`, "--where"}, want: members{"s": "ada ben cy"}},
+		{name: "one far down", args: s, text: "id,Zustand\n" + strings.Repeat("a,ok\n", 20_000) + "b,opted-out", says: []string{"warning", "line 20002"}, want: members{"s": "a b"}},
+		{name: "a status chosen", args: s + "--where Status=active", text: status, says: []string{"skipped 2 records because of --where"}, want: members{"s": "ada"}},
+		{name: "two chosen", args: s + "--where Status=unsubscribed --where Status=unreachable", text: status, want: members{"s": "ben cy"}},
+		{name: "one left out", args: s + "--where Status!=unsubscribed", text: status, says: []string{"warning", "unreachable"}, want: members{"s": "ada cy"}},
+		{name: "two columns", args: s + "--where Status!=unsubscribed --where Email!=cy --where Email!=ADA", text: status, want: members{"s": "ada"}},
+		{name: "a misspelt column", args: s + "--where state!=x", text: status, status: exitFailed, says: []string{`no column "state"`}},
+		{name: "a row without it", args: s + "--where x!=no", text: "id,x\na,yes\nb", status: exitFailed, says: []string{"only 1 field"}, want: members{"s": "a"}},
+		{name: "bad rows that are not wanted", args: s + "--where x=", text: "id,x\na,\nb,NULL\n17.0,no\n,no", want: members{"s": "a b"}},
+		{name: "a condition as in JavaScript", args: s + "--where Status!==active", text: status, status: exitUsage},
+		{name: "delete", args: "--columns ppid,list_id", text: deleted, says: []string{"warning", "'delete!=1'", ",,delete"}, want: members{"44": "a b c"}},
+		{name: "delete left out", args: "--columns ppid,list_id --where delete!=1", text: deleted, want: members{"44": "a c"}},
+		{name: "delete as the removal", args: "--columns ppid,list_id,,delete", text: deleted, want: members{"44": "a c"}},
+		{name: "a removal with its reason", args: s, text: "id,remove,status\na,true,unsubscribed"},
+		{name: "no consent in JSON", args: s, text: objects, says: []string{"warning", `"opt_in" says "false"`}, want: members{"s": "a b c"}},
+		{name: "consent in JSON", args: s + "--where opt_in=true", text: objects, want: members{"s": "a"}},
+		{name: "a misspelt field", args: s + "--where optin!=false", text: objects, status: exitFailed, says: []string{`no field "optin"`}},
+		{name: "Parquet", args: s + "--columns ,,-", text: contacts, says: []string{"warning", `"bounced"`, `"deleted_at" says "2001-09-09T01:46:40Z"`}, want: members{"s": "a b c"}},
+		{name: "Parquet chosen", args: s + "--columns ,,- --where deleted_at= --where country=1 --where status=bounced", text: contacts, want: members{"s": "b"}},
+		{name: "Parquet by its ID", args: s + "--columns ,,- --where id=a", text: contacts, want: members{"s": "a"}},
+		{name: "Parquet by a list", args: s + "--where statuses!=x", text: contacts, status: exitFailed, says: []string{"is a list"}},
+		{name: "a folder that says no", args: s, folders: map[string]string{"status=deleted": "id\nb"}, says: []string{"warning", `"deleted"`}, want: members{"s": "b"}},
+		{
+			name: "folders chosen", args: s + "--where status=active --where x=1", says: []string{"skipped 2 records"}, want: members{"s": "a"},
+			folders: map[string]string{"status=active": "id,x\na,1\nc,2", "status=deleted": "id,x\nb,1"},
+		},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			path := t.TempDir()
+			if c.folders == nil {
+				c.folders = map[string]string{"list": c.text}
+			}
+			for folder, text := range c.folders {
+				if err := os.CopyFS(path, fstest.MapFS{folder + "/input": {Data: []byte(text)}}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			var out strings.Builder
+			status := Main(t.Context(), append([]string{"import", path, "--expires-in", "30d"}, strings.Fields(c.args)...), &out, &out)
+			wantSaid(t, status, out.String(), c.status, c.says...)
+			node.wantMembers(t, c.want)
+		})
+	}
+}
+
+func TestAFileThatWasCutOff(t *testing.T) {
+	node := serveEmpty(t)
+	rows := func(title string, users int) (text string) {
+		for i := range users {
+			text += fmt.Sprintf("u%d,%s\n", i, title)
+		}
+		return text
+	}
+	replace := func(text, limit string, want int, says ...string) {
+		t.Helper()
+		status, said := importText(t, "user_id,segment\n"+text, strings.Fields("--replace --expires-in 1d "+limit)...)
+		wantSaid(t, status, said, want, says...)
+	}
+	const limit, cutOff = "--max-shrink 20%", "u0,nightly\nu1,nightly\nu2,nightly\nu3,nightly\nu4,nig"
+	replace(rows("nightly", 1000), limit, 0, `replaced "nightly": 0 members before, 1000 now`)
+	replace(cutOff, limit, exitFailed, `"nightly" would go from 1000 members to 4`, "nothing was replaced")
+	replace(rows("a", 1)+rows("nightly", 799)+rows("nightly", 799), limit, exitFailed, "to 799", "nothing was replaced")
+	replace(cutOff, "--max-shrink 0.2", exitUsage, "percent sign")
+	replace(rows("nightly", 800), limit, 0, "1000 members before, 800 now")
+	if _, err := node.Suppress(t.Context(), "gone", time.Hour); err != nil {
+		t.Fatal(err)
+	}
+	replace(rows("nightly", 639)+"gone,nightly", limit, exitFailed, "to 639", "nothing was replaced")
+	replace(cutOff, "", 0, `"nig": 0 members before, 1 now`, "800 members before, 4 now", "warning", "--max-shrink")
+	node.wantMembers(t, members{"nightly": "u0 u1 u2 u3", "nig": "u4"})
+}
+
+func TestTheManualConvertsXandrsFile(t *testing.T) {
+	node := serveEmpty(t)
+	manual, err := os.ReadFile(filepath.Join("..", "docs", "IMPORT.md"))
+	line := regexp.MustCompile(`(?s)\n(awk .*?) segments.txt \|\s+headcount import (.*?) -\n`).FindSubmatch(manual)
+	if line == nil {
+		t.Fatalf("the line is not in the manual: %v", err)
+	}
+	awk := exec.CommandContext(t.Context(), "sh", "-c", string(line[1]))
+	awk.Stdin = strings.NewReader("5727816213491965430;7001:1440,7002:0\n31;7001:60\n31;7001:-1\r\n32;7001:43200\n")
+	text, err := awk.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	status, said := importText(t, string(text), strings.Fields(string(line[2]))...)
+	wantSaid(t, status, said, 0, "ended 1 membership")
+	node.wantMembers(t, members{"7001": "5727816213491965430 32", "7002": "5727816213491965430"})
+}

@@ -1,0 +1,76 @@
+package source
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// saidNoMax is how many columns that say no are warned of.
+const saidNoMax = 10
+
+// The names, as [plainName] has them, of columns that may say that a user is no member.
+var (
+	namesNo     = regexp.MustCompile(`unsub|opt(ed)?out|donot|^(is|has|to|hard|email)?(delete|remove|erase|suppress|block|blocklist|blacklist|bounce|disable|archive|inactive|exclude)(e?d)?(at|on|date|time|flag)?$`)
+	namesYes    = regexp.MustCompile(`consent|opt(ed)?in$|subscribed$|^(is)?(active|enabled|member)$|^accepts`)
+	namesStatus = regexp.MustCompile(`status|state$|subscription|action$|operation|^op$`)
+)
+
+// wayToSayNo returns how to tell that a value of a column does. It is nil for a name that suggests nothing, unless all
+// columns are of interest.
+func wayToSayNo(column string, all bool) func(value string) bool {
+	switch name := plainName(column); {
+	case namesNo.MatchString(name): // delete = 1, unsubscribed_at = 2027-01-02
+		return func(value string) bool { return value != "" && !isFalse(value) && !strings.Contains(value, "://") }
+	case namesYes.MatchString(name):
+		return func(value string) bool { return isFalse(value) || isRefusal(value) }
+	case all || namesStatus.MatchString(name):
+		return isRefusal
+	}
+	return nil
+}
+
+func isFalse(value string) bool {
+	return slices.ContainsFunc([]string{"0", "0.0", "f", "false", "n", "no", "off"}, func(no string) bool { return strings.EqualFold(value, no) })
+}
+
+// isRefusal reports whether a value is a status of somebody who has left a list. It sees most cells of a wide file, so it
+// allocates nothing.
+func isRefusal(value string) bool {
+	word := make([]byte, 0, len("never_subscribed"))
+	if len(value) > cap(word) {
+		return false
+	}
+	for i := range len(value) {
+		if c := value[i]; c != ' ' && c != '_' && c != '-' {
+			word = append(word, c|' ') // lower case
+		}
+	}
+	switch string(word) {
+	case "unsubscribe", "unsubscribed", "notsubscribed", "nonsubscribed", "neversubscribed", "optout", "optedout", "donotcontact",
+		"unreachable", "bounced", "cleaned", "complained", "suppressed", "blocked", "blocklisted", "blacklisted",
+		"delete", "deleted", "remove", "removed", "erased", "inactive", "disabled", "revoked", "denied", "exited":
+		return true
+	}
+	return false
+}
+
+// removes reports whether a record ends its memberships.
+func (f *File) removes(r *record) bool {
+	remove, _ := strconv.ParseBool(trim(r.texts[roleRemove]))
+	return remove || f.removed
+}
+
+func (n *Notes) warnOfNo(column, value string) {
+	if slices.Contains(n.saidNo, column) || len(n.saidNo) == saidNoMax {
+		return
+	}
+	advice := fmt.Sprintf("choose the records with --where '%.100s=VALUE' or --where '%.100[1]s!=%.40s'", column, value)
+	if remove, _ := strconv.ParseBool(value); remove {
+		advice += fmt.Sprintf(", or end such memberships with --columns ID,SEGMENT,,%.100s", column)
+	}
+	n.saidNo = append(n.saidNo, column)
+	n.warning = joined(n.warning, fmt.Sprintf("the column %.100q says %.40q, and the user is added all the same: %s", column, value, advice))
+}
