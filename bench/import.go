@@ -13,11 +13,13 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/parquet-go/parquet-go"
 
+	"headcount/bench/internal/drive"
 	"headcount/bench/internal/report"
 	"headcount/bench/local"
 	"headcount/client"
@@ -30,20 +32,22 @@ const (
 	importLook     = 20 * time.Millisecond // between two looks at an import
 )
 
-// importCommand measures `headcount import` from folders of CSV and of Parquet files.
+// importCommand measures `headcount import` from folders of CSV and of Parquet files, beside a fill by the load generator.
 type importCommand struct {
 	nodes      local.Options
+	against    string
 	rows, runs int
 }
 
 func (c *importCommand) define(flags *flag.FlagSet) {
 	defineNodes(flags, &c.nodes)
+	definePostgres(flags, &c.nodes)
+	flags.StringVar(&c.against, "against", "", "another headcount `program`, which imports the large folders too, into clusters of the first")
 	flags.IntVar(&c.rows, "rows", 10_000_000, "rows of the large folders; the small ones have a tenth")
-	flags.IntVar(&c.runs, "runs", 3, "imports of each folder, each into a new node")
+	flags.IntVar(&c.runs, "runs", 3, "imports of each folder, each into a new cluster")
 }
 
 func (c *importCommand) validate() error {
-	c.nodes.Nodes, c.nodes.Postgres = 1, "none"
 	return errors.Join(within("rows", c.rows, 100_000, heldMax), within("runs", c.runs, 1, runsMax))
 }
 
@@ -66,7 +70,7 @@ type importReport struct {
 func (r *importReport) Failure() string { return "" }
 
 func (r *importReport) Print(out io.Writer) {
-	fmt.Fprintf(out, "%d files in a folder, one node, %d processors; processor time and memory are the importer's\n", importParts, runtime.NumCPU())
+	fmt.Fprintf(out, "%d files in a folder, three nodes, %d processors; processor time and memory are the importer's\n", importParts, runtime.NumCPU())
 	rows := [][]string{{"", "created", "seconds", "rows/s", "processor s", "peak MiB"}}
 	for _, run := range r.Runs {
 		rows = append(rows, []string{
@@ -83,23 +87,56 @@ func (c *importCommand) run(ctx context.Context, errs io.Writer) (report.Report,
 		if err := writeParts(c.folder("CSV", rows), c.folder("Parquet", rows), rows); err != nil {
 			return nil, err
 		}
-		for turn := range 2 * c.runs {
-			format := [...]string{"CSV", "Parquet", "Parquet", "CSV"}[turn%4]
-			fmt.Fprintf(errs, "importing %d rows of %s\n", rows, format)
-			if err := c.fill(ctx, found, format, rows, false); err != nil {
+		for range c.runs {
+			fmt.Fprintf(errs, "importing %d rows\n", rows)
+			if err := c.turn(ctx, found, rows); err != nil {
 				return nil, err
 			}
 		}
 	}
-	return found, c.fill(ctx, found, "Parquet", c.rows, true)
+	return found, c.fill(ctx, found, c.nodes.Program, "Parquet", c.rows, true)
+}
+
+// turn imports both folders of a size.
+func (c *importCommand) turn(ctx context.Context, found *importReport, rows int) (err error) {
+	for _, format := range []string{"CSV", "Parquet"} {
+		if err == nil {
+			err = c.fill(ctx, found, c.nodes.Program, format, rows, false)
+		}
+		if err == nil && rows == c.rows && format == "CSV" { // between the two that it is compared with
+			err = c.generate(ctx, found)
+		}
+	}
+	for _, format := range []string{"CSV", "Parquet"} {
+		if err == nil && rows == c.rows && c.against != "" {
+			err = c.fill(ctx, found, c.against, format, rows, false)
+		}
+	}
+	return err
+}
+
+// generate fills a new cluster with such rows as the other benchmarks do, without reading any.
+func (c *importCommand) generate(ctx context.Context, found *importReport) error {
+	s, _, err := drive.StartCluster(ctx, c.nodes)
+	if err != nil {
+		return err
+	}
+	var next atomic.Int64
+	began := time.Now()
+	created, err := drive.Fill(ctx, s, drive.Workload{Users: c.rows, Segments: importSegments, Bulk: bulkRecords, Prefix: "import-", Source: func() drive.Membership {
+		i := int(next.Add(1))
+		return drive.Membership{User: uint32(i), Segment: uint32(i % importSegments), Expiry: began.Unix() + 24*60*60 + int64(importSpread(i)>>44)}
+	}}, c.rows)
+	found.Runs = append(found.Runs, importRun{Name: "load generator", Created: int(created), Seconds: time.Since(began).Seconds()})
+	return errors.Join(err, s.Stop())
 }
 
 func (c *importCommand) folder(format string, rows int) string {
 	return filepath.Join(c.nodes.Dir, fmt.Sprint(format, "-", rows))
 }
 
-// fill imports a folder into a new node, and checks that all its rows are counted.
-func (c *importCommand) fill(ctx context.Context, found *importReport, format string, rows int, killHalfway bool) (err error) {
+// fill imports a folder into a new cluster, and checks that all its rows are counted.
+func (c *importCommand) fill(ctx context.Context, found *importReport, program, format string, rows int, killHalfway bool) (err error) {
 	cluster, err := local.Start(ctx, c.nodes)
 	if err != nil {
 		return err
@@ -119,15 +156,18 @@ func (c *importCommand) fill(ctx context.Context, found *importReport, format st
 	}
 	args := []string{"import", "--url", cluster.URLs()[0], "--state", filepath.Join(c.nodes.Dir, "state"), c.folder(format, rows)}
 	name, before := format, 0
+	if program == c.against {
+		name += ", " + otherProgram
+	}
 	if killHalfway {
-		run, err := c.watch(ctx, args, func() bool { return held() >= rows/2 })
+		run, err := watchImport(ctx, program, args, func() bool { return held() >= rows/2 })
 		if err != nil {
 			return err
 		}
 		run.Name, run.Created = format+", until kill -9", held()
 		name, before, found.Runs = format+", resumed", run.Created, append(found.Runs, run)
 	}
-	run, err := c.watch(ctx, args, func() bool { return false })
+	run, err := watchImport(ctx, program, args, func() bool { return false })
 	run.Name, run.Created = name, held()-before
 	found.Runs = append(found.Runs, run)
 	if err == nil && (before+run.Created != rows || killHalfway != strings.Contains(run.Said, "going on after")) {
@@ -136,10 +176,10 @@ func (c *importCommand) fill(ctx context.Context, found *importReport, format st
 	return err
 }
 
-// watch runs headcount until it ends, or is to be killed.
-func (c *importCommand) watch(ctx context.Context, args []string, kill func() bool) (run importRun, err error) {
+// watchImport runs headcount until it ends, or is to be killed.
+func watchImport(ctx context.Context, program string, args []string, kill func() bool) (run importRun, err error) {
 	var said bytes.Buffer
-	command := exec.CommandContext(ctx, c.nodes.Program, args...)
+	command := exec.CommandContext(ctx, program, args...)
 	command.Stdout, command.Stderr = &said, &said
 	began := time.Now()
 	ended, err := child.Start(command, syscall.SIGKILL)
@@ -161,6 +201,9 @@ func (c *importCommand) watch(ctx context.Context, args []string, kill func() bo
 	return run, err
 }
 
+// importSpread gives a row its ID, and by its upper 20 bits its lifetime. The factor is odd, so no two are equal.
+func importSpread(row int) uint64 { return uint64(row) * 0x9e3779b97f4a7c15 }
+
 // writeParts writes the same rows to two folders, as Spark would.
 func writeParts(csvFolder, parquetFolder string, rows int) error {
 	type row struct {
@@ -173,7 +216,7 @@ func writeParts(csvFolder, parquetFolder string, rows int) error {
 	for part := 0; part < importParts && err == nil; part++ {
 		text, table := []byte("user_id,segment,expires_at\n"), []row(nil)
 		for i := part * rows / importParts; i < (part+1)*rows/importParts; i++ {
-			spread := uint64(i) * 0x9e3779b97f4a7c15 // odd, so no two are equal
+			spread := importSpread(i)
 			r := row{strconv.FormatUint(spread, 16), fmt.Sprint("segment-", i%importSegments), tomorrow.Add(time.Duration(spread>>44) * time.Second)}
 			text, table = fmt.Appendf(text, "%s,%s,%s\n", r.ID, r.Segment, r.Expiry.Format("2006-01-02T15:04:05.000Z")), append(table, r)
 		}
