@@ -28,14 +28,14 @@ func importCommand() *cobra.Command {
 		flags importFlags
 	)
 	c := &cobra.Command{
-		Use: "import [FILE...]", Short: "post the memberships of a PostgreSQL table, or of files, folders and zip archives",
+		Use: "import [FILE...]", Short: "post the memberships of a PostgreSQL table, or of files, folders and zip archives, also in S3",
 		RunE: func(c *cobra.Command, path []string) error {
 			o.Out = c.OutOrStdout()
 			return importUsers(c.Context(), o, flags, path)
 		},
 	}
 	f := c.Flags()
-	f.StringVar(&flags.from, "from", "", "`source`: postgres, or the format of FILE (- for standard input): csv, parquet, ndjson or copy (default: detected, except copy)")
+	f.StringVar(&flags.from, "from", "", "`source`: postgres, or the format of FILE (- for standard input): csv, xlsx, parquet, ndjson or copy (default: detected, except copy)")
 	urlFlag(c, &o.URL, &o.As)
 	f.StringVar(&o.State, "state", "", "record progress in this `file`, so that an interrupted import can resume")
 	f.StringVar(&o.Refused, "refused", "", "write the refused records to this `file`, with the reasons")
@@ -85,9 +85,9 @@ func importUsers(ctx context.Context, o tools.ImportOptions, flags importFlags, 
 
 func importFiles(ctx context.Context, o tools.ImportOptions, flags importFlags, zone *time.Location, paths []string) error {
 	switch tools.Format(flags.from) {
-	case tools.AnyFormat, tools.CSV, tools.Parquet, tools.JSON, tools.Copy:
+	case tools.AnyFormat, tools.CSV, tools.Workbook, tools.Parquet, tools.JSON, tools.Copy:
 	default:
-		return wrongUsage("--from %q: say postgres, csv, parquet, ndjson or copy, or leave it out", flags.from)
+		return wrongUsage("--from %q: say postgres, csv, xlsx, parquet, ndjson or copy, or leave it out", flags.from)
 	}
 	if len(paths) == 0 {
 		return wrongUsage("no file: name files or a folder, or - for standard input")

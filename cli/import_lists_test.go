@@ -200,3 +200,30 @@ func TestTheManualConvertsXandrsFile(t *testing.T) {
 	wantSaid(t, status, said, 0, "ended 1 membership")
 	node.wantMembers(t, members{"7001": "5727816213491965430 32", "7002": "5727816213491965430"})
 }
+
+func TestImportOfAWorkbook(t *testing.T) {
+	const campaign, cells = "testdata/campaign.xlsx", "../tools/internal/workbook/testdata/xlsxwriter.xlsx"
+	const all = `"ada@example.com" in "vip" until 2027-06-01T00:00:00Z
+"ben@example.com" in "vip" until 2027-06-02T00:00:00Z
+"zoe@example.com" in "Café & bar" until 2027-06-03T00:00:00Z
+dry run: 3 records`
+	for _, c := range []struct {
+		args   string
+		status int
+		says   []string
+	}{
+		{campaign, 0, []string{all, "warning", `only the sheet "Members"`}},
+		{campaign + " --from xlsx --sheet Members", 0, []string{all}},
+		{campaign + " --sheet Members --where Segment!=vip --timezone Europe/Berlin", 0, []string{"2027-06-02T22:00:00Z\ndry run: 1 record"}},
+		{campaign + " --sheet Leads", exitFailed, []string{`["Members" "Notes"]`}},
+		{campaign + " --sheet Notes", exitFailed, []string{"no column"}},
+		{campaign + " --from csv", exitFailed, []string{"it is a workbook"}},
+		{cells + " --sheet Users --header a,id,expiry --segment s --expires-in 1d", 0, []string{`"007" in "s" until 2027-06-01T10:00:00Z`, `"u1" in`, "warning", "row 3 is hidden"}},
+		{cells + " --sheet Users --header a,b,expiry,d,e,f,id,segment --where b=007", 0, []string{`"123456789012345" in "00123"`}},
+		{cells + " --sheet Users --header a,b,expiry,d,e,f,g,segment,id", exitFailed, []string{"row 1", "rounded"}},
+	} {
+		var out strings.Builder
+		status := Main(t.Context(), strings.Fields("import --dry-run "+c.args), &out, &out)
+		wantSaid(t, status, out.String(), c.status, c.says...)
+	}
+}

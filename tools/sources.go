@@ -11,7 +11,7 @@ type (
 	Source    = source.Source    // gives memberships in order, from a mark on
 	Found     = source.Found     // one of them, or why a record is none
 	File      = source.File      // a Source in CSV, JSON or the format of COPY
-	Files     = source.Files     // a Source in files, folders and zip archives, also in Parquet
+	Files     = source.Files     // a Source in files, folders and zip archives, also in Parquet and workbooks
 	Table     = source.Table     // a Source in PostgreSQL
 	Format    = source.Format    // how a file is written
 	Escapes   = source.Escapes   // what a backslash means in a CSV
@@ -27,6 +27,7 @@ const (
 	Copy      = source.Copy
 	JSON      = source.JSON
 	Parquet   = source.Parquet
+	Workbook  = source.Workbook
 
 	AnyEscapes       = source.AnyEscapes
 	NoEscapes        = source.NoEscapes

@@ -35,7 +35,7 @@ func (b *bounded) Read(p []byte) (int, error) {
 type row struct {
 	fields  []string
 	line    int
-	plain   bool   // see [cut]
+	plain   bool   // no quote can have been left open in it
 	problem string // why it cannot be read; "": it can
 }
 

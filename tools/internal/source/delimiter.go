@@ -39,13 +39,9 @@ func (f *File) findDelimiter(head []byte, format Format) (rune, header, error) {
 // fitDelimiter returns the delimiter of a table whose header is given: the one that divides the rows of its head into
 // these columns. Commas, semicolons and bars may be parts of names too, but tabs cannot.
 func (f *File) fitDelimiter(head []byte, format Format) (rune, header, error) {
-	h := header{names: f.Header}
-	var err error
-	if h.at, err = f.findColumns(h.names); err != nil {
+	h, err := f.givenHeader()
+	if err != nil {
 		return 0, h, err
-	}
-	if missing := f.lacking(h.names, h.at); missing != "" {
-		return 0, h, fmt.Errorf("--header %s names no column %s", strings.Join(f.Header, ","), missing)
 	}
 	var best, rival rune
 	var bestRows, rivalRows int

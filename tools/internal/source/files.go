@@ -121,6 +121,10 @@ func (f *Files) check(part parts.Part) error {
 		return errors.New("it is Parquet, which names its columns: choose among them with --columns, and leave out --header")
 	case asParquet && !part.IsParquet && (part.Size > 0 || f.set.Single):
 		return errors.New("it is not Parquet: leave out --from")
+	case part.IsWorkbook && f.like.Format != Workbook && f.like.Format != AnyFormat:
+		return fmt.Errorf("it is a workbook, and --from says %s: leave out --from", f.like.Format)
+	case !part.IsWorkbook && (f.like.Format == Workbook || f.like.Sheet != "" && f.set.Single):
+		return errors.New("it is not an .xlsx workbook: leave out --from and --sheet")
 	}
 	file := f.like
 	file.Notes = nil
@@ -132,7 +136,7 @@ func (f *Files) check(part parts.Part) error {
 		return err
 	}
 	defer done()
-	_, _, err = file.parquetRows(table, 0)
+	_, err = file.parquetRows(table, 0)
 	return err
 }
 
@@ -167,6 +171,9 @@ func (f *Files) readAs(ctx context.Context, file *File, part parts.Part, mark st
 	begin := f.position.Load()
 	if part.IsParquet {
 		return file.readParquet(ctx, part, mark, take, func(share float64) { f.position.Store(begin + int64(share*float64(part.Size))) })
+	}
+	if part.IsWorkbook {
+		return file.readWorkbook(ctx, part, mark, take)
 	}
 	from, err := part.Open()
 	if err != nil {

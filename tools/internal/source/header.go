@@ -32,6 +32,18 @@ func (h *header) isOfExport() bool {
 	return h.skip == 1 && (slices.Equal(h.names, DefaultColumns) || slices.Equal(h.names, AudienceColumns))
 }
 
+// givenHeader returns that of [File.Header].
+func (f *File) givenHeader() (h header, err error) {
+	h.names = f.Header
+	if h.at, err = f.findColumns(h.names); err != nil {
+		return h, err
+	}
+	if missing := f.lacking(h.names, h.at); missing != "" {
+		return h, fmt.Errorf("--header %s names no column %s", strings.Join(f.Header, ","), missing)
+	}
+	return h, nil
+}
+
 // findHeader returns the first row that names the columns, or that comes nearest to it, and then why
 // it is not enough.
 func (f *File) findHeader(from rows) (best header, err error) {

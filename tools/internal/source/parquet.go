@@ -33,33 +33,94 @@ func openParquet(part parts.Part) (table *columnar.File, done func(), err error)
 	return table, done, err
 }
 
-// parquetRows returns a reader of the columns that have roles, and those roles.
-func (f *File) parquetRows(table *columnar.File, skip int64) (rows *columnar.Rows, roles []role, err error) {
+// parquetRows reads the columns that have roles, and those that a sieve looks at.
+type parquetRows struct {
+	*columnar.Rows
+	roles  []role // of its cells
+	sieve  sieve
+	sifted []*columnar.Rows // by column; each has its own reader, since one that is only watched may be unreadable
+}
+
+func (f *File) parquetRows(table *columnar.File, skip int64) (p parquetRows, err error) {
 	var columns []int
 	if table.NumRows() > 0 { // a task without rows may know of no columns
 		at, err := f.layoutOf(table.Names())
 		if err != nil {
-			return nil, nil, err
+			return p, err
 		}
 		for r, column := range at {
 			if column >= 0 {
-				columns, roles = append(columns, column), append(roles, role(r))
+				columns, p.roles = append(columns, column), append(p.roles, role(r))
 			}
 		}
 		f.warnOfTimestamps(table, at)
+		p.sieve = f.newSieve(table.Names(), at, false)
 	}
-	if rows, err = table.Rows(columns, skip); err != nil {
-		return nil, nil, err
+	if p.Rows, err = table.Rows(columns, skip); err != nil {
+		return p, err
 	}
-	for i, cell := range rows.Cells() {
-		if cell.Kind == columnar.Duration && roles[i] == roleExpiry && !slices.Contains(roles, roleLifetime) {
-			roles[i] = roleLifetime
+	for i, cell := range p.Cells() {
+		if cell.Kind == columnar.Duration && p.roles[i] == roleExpiry && !slices.Contains(p.roles, roleLifetime) {
+			p.roles[i] = roleLifetime
 		}
-		if reason := f.unfit(cell, roles[i]); reason != "" {
-			return nil, nil, fmt.Errorf("the column %q %s", table.Names()[columns[i]], reason)
+		if reason := f.unfit(cell, p.roles[i]); reason != "" {
+			return p, fmt.Errorf("the column %q %s", table.Names()[columns[i]], reason)
 		}
 	}
-	return rows, roles, nil
+	err = p.openSifted(table, skip)
+	return p, err
+}
+
+func (p *parquetRows) openSifted(table *columnar.File, skip int64) error {
+	if _, err := p.sieve.tested(table.Names()); err != nil {
+		return err
+	}
+	p.sifted = make([]*columnar.Rows, len(table.Names()))
+	watched := 0
+	for _, c := range p.sieve.columns {
+		switch rows, err := table.Rows([]int{c.at}, skip); {
+		case !c.tested():
+			if err == nil && watched < saidNoMax { // each holds a page
+				p.sifted[c.at], watched = rows, watched+1
+			}
+		case err != nil:
+			return err
+		case rows.Cells()[0].IsList:
+			return fmt.Errorf("the column %q is a list, which --where does not compare: choose the rows when you write the file", c.name)
+		default:
+			p.sifted[c.at] = rows
+		}
+	}
+	return nil
+}
+
+func (p *parquetRows) next() error {
+	err := p.Next()
+	for i := 0; i < len(p.sieve.columns) && err == nil; i++ {
+		if c := &p.sieve.columns[i]; c.tested() {
+			err = p.sifted[c.at].Next()
+		} else if rows := p.sifted[c.at]; rows != nil && (c.saysNo == nil || rows.Next() != nil) {
+			p.sifted[c.at] = nil
+		}
+	}
+	return err
+}
+
+// text returns the value of a column for the sieve.
+func (p *parquetRows) text(at int) string {
+	if p.sifted[at] == nil {
+		return ""
+	}
+	switch cell := &p.sifted[at].Cells()[0]; {
+	case len(cell.Times) > 0:
+		return time.Unix(cell.Times[0], 0).UTC().Format(time.RFC3339)
+	case len(cell.Texts) == 0:
+		return ""
+	case cell.Kind == columnar.JSON:
+		return strings.Trim(cell.Texts[0], `"`)
+	default:
+		return cell.Texts[0]
+	}
 }
 
 // unfit returns why a column of this type cannot have a role, or "".
@@ -101,7 +162,7 @@ func (f *File) readParquet(ctx context.Context, part parts.Part, mark string, ta
 		return err
 	}
 	defer done()
-	rows, roles, err := f.parquetRows(table, after)
+	rows, err := f.parquetRows(table, after)
 	if err != nil {
 		return err
 	}
@@ -109,15 +170,16 @@ func (f *File) readParquet(ctx context.Context, part parts.Part, mark string, ta
 	cells := rows.Cells()
 	var r record
 	for number := after + 1; ; number++ {
-		if err := rows.Next(); err == io.EOF {
+		if err := rows.next(); err == io.EOF {
 			return ctx.Err()
 		} else if err != nil {
 			return fmt.Errorf("row %d: %w", number, err)
 		}
 		r = record{line: int(number)}
-		for i, what := range roles {
+		for i, what := range rows.roles {
 			f.fill(&r, what, &cells[i])
 		}
+		rows.sieve.sift(&r, rows.text)
 		if err := out.emit(&r, number); err != nil {
 			return err
 		}

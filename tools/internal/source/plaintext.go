@@ -16,8 +16,8 @@ const headBytes = 64 << 10
 
 // otherKinds are the first bytes of files that hold no text, and what to do with them.
 var otherKinds = []struct{ begin, what string }{
-	{"PK\x03\x04", "a workbook or a zip archive: save the sheet as CSV (UTF-8), or import the archive without gzip around it"},
-	{"\xd0\xcf\x11\xe0", "an old Excel workbook: save the sheet as CSV (UTF-8)"},
+	{"PK\x03\x04", "a workbook or a zip archive: import that file itself, without gzip around it"},
+	{"\xd0\xcf\x11\xe0", "an old Excel workbook, or one with a password: save it as .xlsx without one, or save the sheet as CSV (UTF-8)"},
 	{"\x28\xb5\x2f\xfd", "compressed by zstd: pipe it in with zstd -dc FILE | headcount import … -"},
 	{"\xfd7zXZ", "compressed by xz: pipe it in with xz -dc FILE | headcount import … -"},
 	{"BZh", "compressed by bzip2: pipe it in with bzip2 -dc FILE | headcount import … -"},

@@ -1,4 +1,4 @@
-// Package source reads memberships from CSV, COPY, JSON and Parquet files, folders and archives of them, and PostgreSQL.
+// Package source reads memberships from CSV, COPY, JSON, Parquet and .xlsx files, folders and archives of them, and PostgreSQL.
 //
 // [Files] opens each part. [File] finds out its format, delimiter, header and escapes, and cuts it into records. [Values]
 // reads their names and expiries, which go to the caller as a [Found] each. It holds one record at a time, and of
