@@ -236,11 +236,11 @@ func (o AudienceOptions) write(ctx context.Context, m *members, tx pgx.Tx, to io
 	encoder := lineEncoder(to)
 	write := func(user member) error { return encoder.Encode(user) }
 	if o.CSV {
-		w, err := beginCSV(to, o.ForSpreadsheets, source.AudienceColumns...)
+		row, err := beginCSV(to, o.ForSpreadsheets, source.AudienceColumns...)
 		if err != nil {
 			return 0, err
 		}
-		write = func(user member) error { return w.write(user.Until, user.ID) }
+		write = func(user member) error { return row(user.Until, user.ID) }
 	}
 	err = m.read(ctx, tx, func(user member) error {
 		n++

@@ -106,40 +106,44 @@ func lineEncoder(to io.Writer) *json.Encoder {
 }
 
 func writeCSV(to io.Writer, forSpreadsheets bool) (func(source.Found) error, error) {
-	w, err := beginCSV(to, forSpreadsheets, source.DefaultColumns...)
-	return func(f source.Found) error { return w.write(f.Expiry, f.ID, f.Segment) }, err
+	row, err := beginCSV(to, forSpreadsheets, source.DefaultColumns...)
+	return func(f source.Found) error { return row(f.Expiry, f.ID, f.Segment) }, err
 }
 
-// csvExport writes rows of names with an expiry.
-type csvExport struct {
-	to              *csv.Writer
-	forSpreadsheets bool
-}
+// csvExport writes a row of names with an expiry.
+type csvExport func(expiry client.UnixSeconds, names ...string) error
 
 // beginCSV writes the header at once, so that it is there without rows too.
 func beginCSV(to io.Writer, forSpreadsheets bool, columns ...string) (csvExport, error) {
-	w := csvExport{csv.NewWriter(struct{ io.Writer }{to}), forSpreadsheets} // it would adopt a bufio.Writer, and flush that
+	header, write := strings.Join(columns, ",")+"\n", plainRows(to)
 	if forSpreadsheets {
-		if _, err := io.WriteString(to, "\ufeff"); err != nil { // Excel takes it for UTF-8 then
-			return w, err
-		}
+		header, write = "\ufeff"+header, sheetRows(to) // Excel takes it for UTF-8 then
 	}
-	return w, w.row(columns)
+	_, err := io.WriteString(to, header)
+	return write, err
 }
 
-func (w csvExport) write(expiry client.UnixSeconds, names ...string) error {
-	for i, name := range names {
-		if w.forSpreadsheets || strings.HasPrefix(name, "'") {
-			names[i] = source.SheetText(name)
+func plainRows(to io.Writer) csvExport {
+	w := csv.NewWriter(struct{ io.Writer }{to}) // it would adopt a bufio.Writer, and flush that
+	return func(expiry client.UnixSeconds, names ...string) error {
+		for i, name := range names {
+			if strings.HasPrefix(name, "'") {
+				names[i] = source.SheetText(name)
+			}
 		}
+		return w.WriteAll([][]string{append(names, strconv.FormatInt(int64(expiry), 10))}) // it flushes into the destination's buffer
 	}
-	return w.row(append(names, strconv.FormatInt(int64(expiry), 10)))
 }
 
-func (w csvExport) row(fields []string) error {
-	if err := w.to.Write(fields); err != nil {
+func sheetRows(to io.Writer) csvExport {
+	var row []byte
+	return func(expiry client.UnixSeconds, names ...string) error {
+		row = row[:0]
+		for _, name := range names {
+			row = fmt.Appendf(row, `"%s",`, strings.ReplaceAll(source.SheetText(name), `"`, `""`))
+		}
+		row = append(strconv.AppendInt(row, int64(expiry), 10), '\n')
+		_, err := to.Write(row)
 		return err
 	}
-	w.to.Flush() // into the destination's buffer
-	return w.to.Error()
 }

@@ -61,6 +61,14 @@ func TestAnExportForSpreadsheetsIsReadBack(t *testing.T) {
 	}
 }
 
+// A spreadsheet that also separates cells by semicolons would calculate the formula.
+func TestAnExportForSpreadsheetsQuotesEveryName(t *testing.T) {
+	var b strings.Builder
+	if err := sheetRows(&b)(1830000000, "a;=1+1", "b"); err != nil || b.String() != `"a;=1+1","b",1830000000`+"\n" {
+		t.Errorf("%q, %v", b.String(), err)
+	}
+}
+
 // An export takes the place of another, with its permissions, once it is whole.
 func TestExportReplacesAFile(t *testing.T) {
 	dir := t.TempDir()
