@@ -138,7 +138,7 @@ func TestAFileThatMayMeanTwoThingsStopsAnImport(t *testing.T) {
 		head + "u1,a,01.02.2028\n":                           {"line 2", "01.02.2028", "--date-order"},
 		"id\tsegment\texpiry\nCORP\\\\anna\ta\t1830000000\n": {"line 2", "CORP", "--from copy"},
 		"":                                       {"empty"},
-		"PK\x03\x04…":                            {"workbook", "workbook"},
+		"PK\x03\x04…":                            {"workbook", "itself"},
 		"i\x00d\x00,\x00":                        {"line 1", "UTF-16"},
 		gzipped(head + "u1,a,1830000000\n")[:50]: {"gzip", "complete"},
 		"[{\"id\":\"u1\",\"segment\":\"a\"},\n{]": {"line 1, or soon after", "malformed"},
