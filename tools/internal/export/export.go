@@ -15,6 +15,7 @@ import (
 
 	"headcount/client"
 	"headcount/internal/durable"
+	"headcount/internal/sheet"
 	"headcount/tools/internal/display"
 	"headcount/tools/internal/source"
 )
@@ -117,7 +118,7 @@ type csvExport func(expiry client.UnixSeconds, names ...string) error
 func beginCSV(to io.Writer, forSpreadsheets bool, columns ...string) (csvExport, error) {
 	header, write := strings.Join(columns, ",")+"\n", plainRows(to)
 	if forSpreadsheets {
-		header, write = "\ufeff"+header, sheetRows(to) // Excel takes it for UTF-8 then
+		header, write = "\ufeff"+source.SheetMark+header, sheetRows(to) // Excel needs a byte order mark to read UTF-8
 	}
 	_, err := io.WriteString(to, header)
 	return write, err
@@ -127,9 +128,7 @@ func plainRows(to io.Writer) csvExport {
 	w := csv.NewWriter(struct{ io.Writer }{to}) // it would adopt a bufio.Writer, and flush that
 	return func(expiry client.UnixSeconds, names ...string) error {
 		for i, name := range names {
-			if strings.HasPrefix(name, "'") {
-				names[i] = source.SheetText(name)
-			}
+			names[i] = source.CSVText(name)
 		}
 		return w.WriteAll([][]string{append(names, strconv.FormatInt(int64(expiry), 10))}) // it flushes into the destination's buffer
 	}
@@ -140,7 +139,7 @@ func sheetRows(to io.Writer) csvExport {
 	return func(expiry client.UnixSeconds, names ...string) error {
 		row = row[:0]
 		for _, name := range names {
-			row = fmt.Appendf(row, `"%s",`, strings.ReplaceAll(source.SheetText(name), `"`, `""`))
+			row = append(sheet.AppendCell(row, name), ',')
 		}
 		row = append(strconv.AppendInt(row, int64(expiry), 10), '\n')
 		_, err := to.Write(row)

@@ -19,6 +19,7 @@ type header struct {
 	skip  int // rows up to and including it
 	line  int
 
+	marked bool  // see [SheetMark]
 	tested []int // the columns of [File.Where]
 }
 
@@ -60,7 +61,7 @@ func (f *File) findHeader(from rows) (best header, err error) {
 		if r.problem != "" || r.empty() || strings.HasPrefix(r.fields[0], "sep=") { // for Excel
 			continue
 		}
-		h := header{names: trimmed(r.fields), skip: skip, line: r.line}
+		h := header{names: trimmed(r.fields), skip: skip, line: r.line}.withoutMark()
 		if ids, _ := f.findColumns([]string{"id"}); skip == 1 && len(h.names) == 1 && f.Columns == nil && f.lacking(nil, ids) == "" && surelyAnID.MatchString(h.names[0]) {
 			return header{names: []string{"id"}, at: ids}, nil
 		}

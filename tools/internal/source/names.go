@@ -90,6 +90,9 @@ func (f *File) name(found *Found, r *record, what role, written string, isText b
 	if r.mayHaveApostrophe {
 		text = fromSheetText(text)
 	}
+	if !isText && !f.Verbatim && strings.HasPrefix(text, "'") {
+		f.Notes.warn(warnApostrophe, "the %s %.130q keeps its apostrophe: if the file was exported with --for-spreadsheets, call the column of its IDs 'id again", what, text)
+	}
 	return text
 }
 

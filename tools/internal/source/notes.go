@@ -43,6 +43,7 @@ const (
 	warnListOfIDs
 	warnOtherSheets
 	warnHiddenRow
+	warnApostrophe
 	warningCount
 )
 

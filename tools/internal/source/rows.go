@@ -128,6 +128,9 @@ func (t *namedRows) next() (record, error) {
 	}
 	r := record{line: from.line, problem: from.problem, mayHaveApostrophe: t.isCSV}
 	fields := withoutSurplus(from.fields, len(t.names))
+	if t.marked {
+		t.unmark(&r, fields)
+	}
 	switch {
 	case r.problem != "":
 		return r, nil

@@ -42,7 +42,7 @@ type record struct {
 	hasInstant bool // expiresAt takes the place of texts[roleExpiry]
 	expiresAt  time.Time
 
-	mayHaveApostrophe bool // in front of names; see [SheetText]
+	mayHaveApostrophe bool // in front of names; see [fromSheetText]
 	mayBeHalved       bool // U+FFFD in a name may stand for half a character
 }
 
