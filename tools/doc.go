@@ -12,7 +12,7 @@
 //
 // The commands share these:
 //
-//	source     reads memberships from files and tables, with parts (folders, archives) and columnar (Parquet)
+//	source     reads memberships from files and tables, with parts (folders, archives), columnar (Parquet) and workbook
 //	dial       connects to nodes with [Credentials]
 //	pgread     reads PostgreSQL in one snapshot, and waits until it has caught up
 //	display    tables, and a progress bar on a terminal

@@ -2,6 +2,7 @@ package source
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -25,9 +26,12 @@ type objects struct {
 	file   *File
 	unread unread
 
-	fields map[string]json.RawMessage // of the last object
-	names  []string                   // theirs
-	at     layout                     // where they are
+	// Of the last object.
+	pairs  [][]byte // keys and values by turns, as they are written
+	keys   []string // as they are written
+	names  []string // of its fields, sorted, each once
+	values []int    // for each name, where its value is in pairs
+	at     layout   // where the roles are among the names
 	twice  error
 	sieve  sieve
 }
@@ -44,24 +48,19 @@ func (o *objects) decode(object []byte, line int) record {
 
 // read returns why an object is no record, or "".
 func (o *objects) read(object []byte, r *record) (problem string) {
-	clear(o.fields)
-	if err := json.Unmarshal(object, &o.fields); err != nil {
-		if wrong := (*json.UnmarshalTypeError)(nil); errors.As(err, &wrong) {
-			err = errors.New("it is no object")
-		}
+	if object = bytes.Trim(object, " \t\r\n"); object[0] != '{' || !json.Valid(object) {
+		err := cmp.Or(json.Unmarshal(object, new(json.RawMessage)), errors.New("it is no object"))
 		return fmt.Sprintf("it is not a membership (%v): write %s", err, exampleObject)
 	}
+	o.pairs = appendPairs(o.pairs[:0], object)
 	o.find()
-	defer o.sieve.sift(r, o.text) // a record that is not wanted may have any problem
 	if o.twice != nil {
 		return o.twice.Error()
 	}
-	if name := o.repeated(object); name != "" {
-		return fmt.Sprintf("it has the field %q twice: give it once", name)
-	}
+	defer o.sieve.sift(r, o.text) // a record that is not wanted may have any value
 	for what, at := range o.at {
 		if at >= 0 {
-			if problem := r.set(role(what), o.fields[o.names[at]]); problem != "" {
+			if problem := r.set(role(what), o.value(at)); problem != "" {
 				return problem
 			}
 		}
@@ -73,7 +72,7 @@ func (o *objects) read(object []byte, r *record) (problem string) {
 	case f.mayMissExpiry(o.at):
 		for i, name := range o.names {
 			if !slices.Contains(o.at[:], i) {
-				o.unread.look(f, name, string(bytes.Trim(o.fields[name], `"`)))
+				o.unread.look(f, name, string(bytes.Trim(o.value(i), `"`)))
 			}
 		}
 	case r.noExpiry && len(o.names) > o.at.found() && o.at[roleRemove] < 0 && f.Expiry == 0 && isOpen(f.Columns, roleExpiry):
@@ -83,53 +82,69 @@ func (o *objects) read(object []byte, r *record) (problem string) {
 	return ""
 }
 
-// find finds the roles of the fields, unless they have the names that the last object's had.
-func (o *objects) find() {
-	same := len(o.names) == len(o.fields) && o.names != nil
-	for _, name := range o.names {
-		_, found := o.fields[name]
-		same = same && found
-	}
-	if !same {
-		o.names = slices.Sorted(maps.Keys(o.fields))
-		if o.at, o.twice = o.file.findColumns(o.names); o.twice == nil {
-			o.file.took(o.names, o.at)
+// appendPairs cuts a well-formed object into its keys and values. Decoding it into a map takes several times as long, and
+// hides a key that is repeated.
+func appendPairs(pairs [][]byte, object []byte) [][]byte {
+	for i, begin, depth := 1, 1, 0; i < len(object); i++ {
+		switch c := object[i]; {
+		case c == '"':
+			for i++; object[i] != '"'; i++ {
+				if object[i] == '\\' {
+					i++
+				}
+			}
+		case depth == 0 && (c == ':' || c == ',' || c == '}' && len(pairs) > 0):
+			pairs, begin = append(pairs, bytes.TrimSpace(object[begin:i])), i+1
+		case c == '{' || c == '[':
+			depth++
+		case c == '}' || c == ']':
+			depth--
 		}
-		o.sieve = o.file.newSieve(o.names, o.at, true)
+	}
+	return pairs
+}
+
+// find finds the roles of the fields, unless they have the keys that the last object's had.
+func (o *objects) find() {
+	same := 2*len(o.keys) == len(o.pairs) && o.names != nil
+	for i := 0; same && i < len(o.keys); i++ {
+		same = o.keys[i] == string(o.pairs[2*i])
+	}
+	if same {
+		return
+	}
+	o.keys, o.values = o.keys[:0], o.values[:0]
+	values, repeated := map[string]int{}, map[string]bool{}
+	for i := 0; i < len(o.pairs); i += 2 {
+		name, _ := textOf(roleID, o.pairs[i]) // one that cannot be read has no role
+		repeated[name] = values[name] > 0
+		o.keys, values[name] = append(o.keys, string(o.pairs[i])), i+1
+	}
+	if names := slices.Sorted(maps.Keys(values)); names == nil || o.twice != nil || !slices.Equal(names, o.names) {
+		if o.at, o.twice = o.file.findColumns(names); o.twice == nil {
+			o.file.took(names, o.at)
+		}
+		o.names, o.sieve = names, o.file.newSieve(names, o.at, true)
+	}
+	for i, name := range o.names {
+		o.values = append(o.values, values[name])
+		if repeated[name] && (slices.Contains(o.at[:], i) || slices.Contains(o.file.whereColumns(), name)) {
+			o.twice = fmt.Errorf("it has the field %q twice: give it once", name)
+		}
 	}
 }
 
+func (o *objects) value(at int) []byte { return o.pairs[o.values[at]] }
+
 // text returns a field's value, or its JSON if that is not one value.
 func (o *objects) text(at int) string {
-	value := o.fields[o.names[at]]
+	value := o.value(at)
 	if value[0] != '{' && value[0] != '[' {
 		if text, problem := textOf(roleID, value); problem == "" {
 			return text
 		}
 	}
 	return string(value)
-}
-
-// repeated returns a field with a role or a condition that a well-formed object has twice, or "". encoding/json keeps the last.
-func (o *objects) repeated(object []byte) string {
-	colons := len(o.fields)
-	for _, value := range o.fields {
-		colons += bytes.Count(value, []byte(":"))
-	}
-	if colons == bytes.Count(object, []byte(":")) { // nothing was dropped
-		return ""
-	}
-	decoder, seen := json.NewDecoder(bytes.NewReader(object)), map[string]bool{}
-	_, err := decoder.Token() // the brace
-	for err == nil && decoder.More() {
-		key, _ := decoder.Token() // an error shows in Decode too
-		name, _ := key.(string)
-		if seen[name] && (slices.Contains(o.at[:], slices.Index(o.names, name)) || slices.Contains(o.file.whereColumns(), name)) {
-			return name
-		}
-		seen[name], err = true, decoder.Decode(new(json.RawMessage))
-	}
-	return ""
 }
 
 // set takes the value of a field, and returns why it cannot be read, or "".

@@ -12,7 +12,8 @@ import (
 type Notes struct {
 	taken  map[column]bool
 	warned [warningCount]bool
-	saidNo []string // the columns that [sieve] has warned of
+	saidNo []string                     // the columns that [sieve] has warned of
+	ways   map[string]func(string) bool // see [Notes.wayToSayNo]
 
 	fieldsFound bool // an earlier file had those of [File.Columns], so that a later one may lack them
 

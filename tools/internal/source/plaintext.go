@@ -29,7 +29,7 @@ var otherKinds = []struct{ begin, what string }{
 // a newline. Gzip is unpacked. At least headBytes of it, or all, can be peeked at. halved says that
 // U+FFFD may stand for half a character.
 func plainText(from io.Reader) (text *bufio.Reader, halved bool, err error) {
-	packed := bufio.NewReaderSize(from, 4*headBytes) // each read costs a goroutine: see [untilDone]
+	packed := bufio.NewReaderSize(from, 4*headBytes)             // each read costs a goroutine: see [untilDone]
 	if begin, _ := packed.Peek(2); string(begin) == "\x1f\x8b" { // a short file is no error
 		unpacked, err := gzip.NewReader(packed)
 		if err != nil {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"headcount/internal/schema"
 )
 
 // saidNoMax is how many columns that say no are warned of.
@@ -18,15 +20,27 @@ var (
 	namesStatus = regexp.MustCompile(`status|state$|subscription|action$|operation|^op$`)
 )
 
-// wayToSayNo returns how to tell that a value of a column does. It is nil for a name that suggests nothing, unless all
-// columns are of interest.
-func wayToSayNo(column string, all bool) func(value string) bool {
+// wayToSayNo returns how to tell that a value of a column does, or nil for a name that suggests nothing. It remembers the
+// answers, since each object of a file may have other fields.
+func (n *Notes) wayToSayNo(column string) func(value string) bool {
+	way, known := n.ways[column]
+	if !known && len(column) <= schema.NameBytesMax {
+		if n.ways == nil || len(n.ways) == unreadNamesMax {
+			n.ways = map[string]func(string) bool{}
+		}
+		way = wayByName(column)
+		n.ways[column] = way
+	}
+	return way
+}
+
+func wayByName(column string) func(value string) bool {
 	switch name := plainName(column); {
 	case namesNo.MatchString(name): // delete = 1, unsubscribed_at = 2027-01-02
 		return func(value string) bool { return value != "" && !isFalse(value) && !strings.Contains(value, "://") }
 	case namesYes.MatchString(name):
 		return func(value string) bool { return isFalse(value) || isRefusal(value) }
-	case all || namesStatus.MatchString(name):
+	case namesStatus.MatchString(name):
 		return isRefusal
 	}
 	return nil

@@ -52,7 +52,10 @@ func (f *File) newSieve(names []string, at layout, all bool) sieve {
 		if i >= len(names) {
 			c.at = -1
 		} else if c.anyOf == nil && !slices.Contains(at[:], i) && f.Notes != nil {
-			c.saysNo = wayToSayNo(name, all || c.tested())
+			c.saysNo = f.Notes.wayToSayNo(name)
+			if c.saysNo == nil && (all || c.tested()) {
+				c.saysNo = isRefusal
+			}
 		}
 		if c.tested() || c.saysNo != nil {
 			s.columns = append(s.columns, c)
