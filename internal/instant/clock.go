@@ -32,9 +32,6 @@ func cutOffset(text string) (clock string, offset time.Duration, found bool) {
 
 // parseClock reads a date, and a time of day if there is one, as if they were in UTC.
 func (p Parser) parseClock(text string) (time.Time, error) {
-	if shown, ok := parseISOClock(text); ok {
-		return shown, nil
-	}
 	date, clock := text, "00:00:00"
 	if i := strings.IndexAny(text, "Tt "); i >= 0 {
 		date, clock = text[:i], strings.TrimSpace(text[i+1:])
@@ -52,25 +49,6 @@ func (p Parser) parseClock(text string) (time.Time, error) {
 		}
 	}
 	return time.Parse(form+" "+clockForm, date+" "+clock)
-}
-
-func beginsWithISODate(text string) bool {
-	return len(text) >= len(time.DateOnly) && text[4] == '-' && text[7] == '-' && isDigits(text[:4])
-}
-
-// parseISOClock reads what most programs write as RFC 3339, for which package time needs no layout and no allocation.
-func parseISOClock(text string) (shown time.Time, ok bool) {
-	if !beginsWithISODate(text) {
-		return shown, false
-	}
-	full := append(make([]byte, 0, len(time.RFC3339Nano)), text...)
-	if len(text) == len(time.DateOnly) {
-		full = append(full, "T00:00:00"...)
-	} else if full[len(time.DateOnly)] == ' ' {
-		full[len(time.DateOnly)] = 'T'
-	}
-	err := shown.UnmarshalText(append(full, 'Z'))
-	return shown, err == nil
 }
 
 var hyphens = strings.NewReplacer("/", "-", ".", "-")

@@ -65,15 +65,16 @@ func (p Parser) Parse(text string) (time.Time, error) {
 }
 
 func (p Parser) parse(text string) (time.Time, error) {
-	numbered := text
-	if !beginsWithISODate(text) {
+	clock, offset, found := cutOffset(text)
+	shown, ok := parseISO(clock)
+	var err error
+	if !ok {
 		if at, found, err := parseUnix(text); found {
 			return at, err
 		}
-		numbered = withMonthNumber(text)
+		clock, offset, found = cutOffset(withMonthNumber(text))
+		shown, err = p.parseClock(clock)
 	}
-	clock, offset, found := cutOffset(numbered)
-	shown, err := p.parseClock(clock)
 	switch {
 	case errors.Is(err, ErrOrder):
 		return time.Time{}, refuse(ErrOrder, text, "may begin with the day or the month: write the year first, as in 2027-12-28")
@@ -115,4 +116,4 @@ func CheckExpiry(seconds int64) error {
 }
 
 // RoundUp returns the first whole second that is not before an instant.
-func RoundUp(at time.Time) int64 { return at.Add(time.Second - time.Nanosecond).Unix() }
+func RoundUp(at time.Time) int64 { return at.Unix() + int64(min(at.Nanosecond(), 1)) }

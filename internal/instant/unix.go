@@ -19,8 +19,7 @@ func parseUnix(text string) (at time.Time, found bool, err error) {
 	if err := checkUnix(text, whole, seconds); err != nil {
 		return at, true, err
 	}
-	nanoseconds, _ := strconv.ParseInt((fraction + "000000000")[:9], 10, 64) // digits only
-	return time.Unix(seconds, nanoseconds).UTC(), true, nil
+	return time.Unix(seconds, int64(nanoseconds(fraction))).UTC(), true, nil
 }
 
 // checkUnix refuses a number that means something else. Zero does not: it stands for the beginning
