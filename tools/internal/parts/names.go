@@ -9,7 +9,7 @@ import (
 
 // marker matches the files and folders that are written beside the data, and never hold records.
 var marker = regexp.MustCompile(`^(_SUCCESS|_(common_)?metadata|_(started|committed)_\w+|.*\.crc|.*_\$folder\$|` +
-	`__MACOSX|\._.*|\.DS_Store|Thumbs\.db|desktop\.ini)$`)
+	`~\$.*\.xls[xm]|__MACOSX|\._.*|\.DS_Store|Thumbs\.db|desktop\.ini)$`)
 
 func isMarker(name string) bool { return marker.MatchString(name) }
 

@@ -193,7 +193,7 @@ func (l *lister) addFile(ctx context.Context, part Part) error {
 	if string(head[:]) == columnar.EncryptedMagic {
 		_, _ = file.ReadAt(tail[:], part.Size-int64(len(tail)))
 	}
-	if isZip(head[:]) {
+	if isZip(head[:]) || strings.HasSuffix(part.Name, ".zip") && endsSplitZip(file, part.Size) {
 		l.closers = append(l.closers, file)
 		if err := l.addZip(ctx, part, file); err != nil {
 			return fmt.Errorf("%s: %w", part.Name, err)

@@ -172,7 +172,7 @@ func TestASplitArchiveIsReadIfItHasOnePart(t *testing.T) {
 		t.Errorf("one part: %+v, %v", set, err)
 	}
 	whole[len(whole)-18] = 1 // the number of the last part
-	for what, part := range map[string][]byte{"the first": whole[:40], "the last": whole[4:]} {
+	for what, part := range map[string][]byte{"the first": whole[:40], "the last": whole[40:]} {
 		if _, err := listArchive(t, part); err == nil || !strings.Contains(err.Error(), "part of a split zip archive") {
 			t.Errorf("%s of two parts: %v", what, err)
 		}
