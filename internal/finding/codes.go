@@ -107,7 +107,7 @@ var Kinds = []Kind{
 	{Code: DataSetAside, Severity: Warning, Advice: "delete it"},
 	{Code: DraftLeft, Severity: Warning, Advice: "unless the import still runs, remove them with headcount empty, and start it again"},
 	{Code: PurgeOverdue, Severity: Warning, Advice: `see "Erased users" in docs/SECURITY.md`},
-	{Code: BackupFailed, Severity: Warning, After: 2 * time.Second, Advice: "see that the directory of the backups can be written and has room"},
+	{Code: BackupFailed, Severity: Warning, After: 2 * time.Second, Advice: "see that the directory or bucket of the backups can be written and has room"},
 	{Code: CertificateOld, Severity: Warning, Advice: "renew it, or find out why its automatic renewal has failed"},
 	{Code: FilesRefused, Severity: Warning, Advice: "correct them; the node goes on with what it had"},
 	{Code: ReplicasFew, Severity: Warning, After: 5 * time.Second, Advice: "add nodes; a shard needs three replicas to outlive a node, so lower cluster.replicas only if you accept that risk"},
