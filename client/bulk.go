@@ -71,8 +71,8 @@ func (c *Client) WriteAll(ctx context.Context, changes iter.Seq[Change]) (BulkRe
 			}
 			body, records = nil, 0 // a new one: net/http may still read the old one after the reply
 		}
-		if len(body)+len(line) >= cap(body) { // append grows by a quarter, and would copy a full body four times
-			body = slices.Grow(body, min(15*len(body), s.bytesMax-min(len(body), s.bytesMax)))
+		if records == bulkRecordsMax/100 { // append grows by a quarter, and would copy a full body four times
+			body = slices.Grow(body, min(105*len(body), s.bytesMax))
 		}
 		body = append(append(body, line...), '\n')
 		records++

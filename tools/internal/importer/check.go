@@ -13,9 +13,9 @@ type checks struct {
 	trimmed  int // names that had spaces around them
 	noExpiry int // records that the cluster gives one
 
-	far      int          // records beyond the default of write.lifetime_max
-	firstFar source.Found // of them
-	latest   int64        // the default's bound when it was last worked out
+	far      int   // records beyond the default of write.lifetime_max
+	firstFar entry // of them
+	latest   int64 // the default's bound when it was last worked out
 }
 
 // check prints what a source has to tell, and finds the problems that any source may have.
@@ -24,7 +24,7 @@ func (m *importer) check(f *source.Found) {
 		m.say("%s", f.Note)
 	}
 	if f.Warning != "" {
-		m.say("warning: %v", m.o.named(fmt.Errorf("%s: %s", f.Place, f.Warning)))
+		m.say("warning: %v", m.o.named(fmt.Errorf("%s: %s", entryOf(f).place, f.Warning)))
 	}
 	if source.CheckNames(f); f.Problem == "" {
 		m.trimmed += f.Trimmed
@@ -44,7 +44,7 @@ func (c *checks) checkFar(f *source.Found) {
 	c.latest = bounds.Latest
 	if _, _, reason := bounds.Expiry(schema.End{Expiry: int64(f.Expiry)}); reason != "" {
 		if c.far++; c.far == 1 {
-			c.firstFar = *f
+			c.firstFar = entryOf(f)
 		}
 	}
 }

@@ -185,7 +185,7 @@ type importer struct {
 func (m *importer) readAll(ctx context.Context, doing string, take func(*source.Found) error) error {
 	m.bar = m.newBar(ctx, doing)
 	f := new(source.Found) // one for all, since it escapes
-	return m.o.From.Read(ctx, m.state.Mark, func(found source.Found) error {
+	return source.ReadLabelled(ctx, m.o.From, m.state.Mark, func(found source.Found) error {
 		if !m.answered { // only now, so that a file that cannot be read needs no cluster
 			if err := firstAnswer(ctx, m.headcount, firstAnswerMax); err != nil {
 				return err
@@ -211,14 +211,14 @@ func (m *importer) settle(b *batch) error {
 	m.read += int64(len(b.entries))
 	m.state.Records += int64(len(b.entries)) + b.problems
 	m.state.Refused += int64(len(b.result.Rejections)) + b.problems
-	m.state.Mark = b.mark
+	m.state.Mark = b.mark.String()
 	return m.file.write(m.state)
 }
 
 // refuse reports one record.
 func (m *importer) refuse(e entry, why string) error {
 	if m.refused++; m.refused <= importRefusedShown {
-		place := e.place
+		place := e.place.String()
 		if m.o.File != "" {
 			place = m.o.File + ": " + place
 		}
@@ -231,7 +231,7 @@ func (m *importer) refuse(e entry, why string) error {
 		Place  string `json:"place"`
 		Reason string `json:"reason"`
 		client.Change
-	}{e.place, why, e.Change})
+	}{e.place.String(), why, e.Change})
 	if err == nil {
 		_, err = m.refusals.Write(append(line, '\n'))
 	}

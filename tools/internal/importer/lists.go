@@ -37,10 +37,10 @@ func newLists() *lists { return &lists{spool: spool.New(listsMemoryMax), byTitle
 
 // add keeps a record. Of its place it keeps only what differs from the last, which leaves out the name of the file.
 func (l *lists) add(f *source.Found) error {
-	to := l.byTitle[f.Segment]
+	to, place := l.byTitle[f.Segment], entryOf(f).place.String()
 	if to == nil {
 		if len(l.byTitle) == listsMax {
-			return fmt.Errorf("%s: there are more than %d segments, which no cluster holds: see with --dry-run which column is taken for the segment", f.Place, listsMax)
+			return fmt.Errorf("%s: there are more than %d segments, which no cluster holds: see with --dry-run which column is taken for the segment", place, listsMax)
 		}
 		to = &list{}
 		l.byTitle[f.Segment] = to
@@ -50,10 +50,10 @@ func (l *lists) add(f *source.Found) error {
 		l.latest = *f
 	}
 	shared := 0
-	for shared < min(len(f.Place), len(to.place)) && f.Place[shared] == to.place[shared] {
+	for shared < min(len(place), len(to.place)) && place[shared] == to.place[shared] {
 		shared++
 	}
-	to.place = f.Place
+	to.place = place
 	to.records++
 	l.records++
 
@@ -64,7 +64,7 @@ func (l *lists) add(f *source.Found) error {
 	for _, n := range [...]int64{int64(f.Expiry), int64(shared), int64(len(f.ID))} {
 		b = binary.AppendVarint(b, n)
 	}
-	l.encoded = append(append(b, f.ID...), f.Place[shared:]...)
+	l.encoded = append(append(b, f.ID...), place[shared:]...)
 	return l.spool.Add(f.Segment, l.encoded)
 }
 

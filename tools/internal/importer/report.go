@@ -77,7 +77,7 @@ func (m *importer) remarks() {
 	}
 	if m.far > 0 && (m.o.DryRun || m.refused > 0) {
 		fmt.Fprintf(m.o.Out, "warning: the expiry of %s is more than 400 days ahead, first in %s (%s): a cluster refuses that unless write.lifetime_max is raised; for a file, --cap-expiry 365d shortens it\n",
-			m.counted(int64(m.far)), m.firstFar.Place, m.firstFar.Expiry.Time().Format(time.DateOnly))
+			m.counted(int64(m.far)), m.firstFar.place, m.firstFar.Expiry.Time().Format(time.DateOnly))
 	}
 	if m.refused > importRefusedShown && m.refusals == nil {
 		fmt.Fprintf(m.o.Out, "and %s: --refused FILE takes all of them\n", display.Counted(m.refused-importRefusedShown, "more refused record"))

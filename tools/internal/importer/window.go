@@ -15,19 +15,20 @@ const windowMax = 4
 // entry is what a batch keeps of a record.
 type entry struct {
 	client.Change
-	place string
+	place source.Label
 }
 
 func entryOf(f *source.Found) entry {
-	return entry{client.Change{Membership: f.Membership, Remove: f.Remove}, f.Place}
+	place, _ := source.Labels(f)
+	return entry{client.Change{Membership: f.Membership, Remove: f.Remove}, place}
 }
 
 // batch is the records of one request.
 type batch struct {
 	entries       []entry
 	adds, removes bool
-	mark          string // of the last entry
-	problems      int64  // records since the batch before that were refused without asking the cluster
+	mark          source.Label // of the last entry
+	problems      int64        // records since the batch before that were refused without asking the cluster
 
 	done   chan struct{} // closed when the rest is set
 	result client.BulkResult
@@ -55,7 +56,8 @@ type window struct {
 // add takes a record, and waits while the window is full.
 func (w *window) add(f *source.Found) error {
 	b := &w.filling
-	b.entries, b.mark = append(b.entries, entryOf(f)), f.Mark
+	b.entries = append(b.entries, entryOf(f))
+	_, b.mark = source.Labels(f)
 	b.adds, b.removes = b.adds || !f.Remove, b.removes || f.Remove
 	if len(b.entries) == importRecordsMax {
 		w.send()

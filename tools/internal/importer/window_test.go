@@ -69,7 +69,7 @@ func TestAWindowEndsAsIfRecordsCameOneByOne(t *testing.T) {
 			}
 			for mark < len(all) {
 				w := window{post: post, settle: func(b *batch) (err error) {
-					mark, err = strconv.Atoi(b.mark)
+					mark, err = strconv.Atoi(b.mark.String())
 					return err
 				}}
 				var err error

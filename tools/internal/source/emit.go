@@ -12,21 +12,22 @@ import (
 type emitter struct {
 	file   *File
 	unit   string // what record.line counts, and a space
+	place  string // the unit, behind the name of one of several files
 	take   func(Found) error
 	titles []string // of the last record
-	text   []byte
 }
 
 // emitter returns one whose places are called by a unit, such as "line" or "row".
 func (f *File) emitter(unit string, take func(Found) error) *emitter {
-	return &emitter{file: f, unit: unit + " ", take: take}
+	return &emitter{file: f, unit: unit + " ", place: f.placePrefix + unit + " ", take: take}
 }
 
 // emitAll hands over the records after the first so many. For halved, see [plainText].
 func (e *emitter) emitAll(ctx context.Context, from records, after int64, halved bool) (err error) {
+	var r record
 	for number := int64(1); err == nil; number++ {
-		var r record
-		r, err = from.next()
+		r = record{}
+		err = from.next(&r)
 		if ctx.Err() != nil {
 			return ctx.Err() // the record may be incomplete
 		}
@@ -49,7 +50,8 @@ func (e *emitter) emit(r *record, number int64) error {
 		e.file.Notes.countUnwanted()
 		return nil
 	}
-	found, titles, err := e.file.read(r, e.titles[:0])
+	var found Found
+	titles, err := e.file.read(&found, r, e.titles[:0])
 	if e.titles = titles; err != nil {
 		return fmt.Errorf("%s%d: %w", e.unit, r.line, err)
 	}
@@ -58,12 +60,12 @@ func (e *emitter) emit(r *record, number int64) error {
 	} else if !r.listed {
 		e.warnOfLists(titles)
 	}
-	if e.file.Notes.count(len(titles)); len(titles) > 1 {
-		found.Place, found.Mark = e.locate(r.line, number-1)
-	}
+	e.file.Notes.count(len(titles))
 	for i, title := range titles {
 		if found.Segment = title; i == len(titles)-1 {
-			found.Place, found.Mark = e.locate(r.line, number)
+			e.locate(&found, r.line, number)
+		} else if i == 0 {
+			e.locate(&found, r.line, number-1)
 		}
 		e.file.Notes.handOver(&found)
 		if err := e.take(found); err != nil {
@@ -74,12 +76,13 @@ func (e *emitter) emit(r *record, number int64) error {
 	return nil
 }
 
-// locate makes both texts with one allocation.
-func (e *emitter) locate(line int, number int64) (place, mark string) {
-	b := strconv.AppendInt(append(append(e.text[:0], e.file.placePrefix...), e.unit...), int64(line), 10)
-	e.text = strconv.AppendInt(append(b, e.file.markPrefix...), number, 10)
-	both := string(e.text)
-	return both[:len(b)], both[len(b):]
+func (e *emitter) locate(found *Found, line int, number int64) {
+	if found.Place, found.Mark = e.place, e.file.markPrefix; e.file.labelled && line > 0 {
+		found.line, found.number = int64(line), number
+		return
+	}
+	found.Place += strconv.Itoa(line)
+	found.Mark += strconv.FormatInt(number, 10)
 }
 
 func (e *emitter) warnOfLists(titles []string) {

@@ -43,6 +43,7 @@ type File struct {
 	unwanted     bool // they do not meet Where
 
 	placePrefix, markPrefix string // of one of several files
+	labelled                bool   // see [ReadLabelled]
 }
 
 // Name implements [Source]. State files keep it, so an option that is not set must not change it.
@@ -65,8 +66,8 @@ func (f *File) notes() *Notes { return f.Notes }
 func (f *File) Estimate(context.Context) int64 { return -1 }
 
 // records gives the records of a file in order, and io.EOF at the end. Any other error ends the
-// import.
-type records interface{ next() (record, error) }
+// import. The record must be zero.
+type records interface{ next(into *record) error }
 
 // Read implements [Source]. A mark is a record's number, counted without the header.
 func (f *File) Read(ctx context.Context, mark string, take func(Found) error) error {

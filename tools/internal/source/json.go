@@ -30,17 +30,18 @@ func newLines(text io.Reader, o *objects) *lines {
 	return l
 }
 
-func (l *lines) next() (record, error) {
+func (l *lines) next(r *record) error {
 	l.number++
 	switch {
 	case l.from.Scan():
-		return l.decode(bytes.TrimPrefix(l.from.Bytes(), []byte(byteOrderMark)), l.number), nil // files may have been joined
+		l.decode(r, bytes.TrimPrefix(l.from.Bytes(), []byte(byteOrderMark)), l.number) // files may have been joined
+		return nil
 	case errors.Is(l.from.Err(), bufio.ErrTooLong):
-		return record{}, fmt.Errorf("line %d has more than %d bytes: is it an object a line?", l.number, recordBytesMax)
+		return fmt.Errorf("line %d has more than %d bytes: is it an object a line?", l.number, recordBytesMax)
 	case l.from.Err() != nil:
-		return record{}, l.from.Err()
+		return l.from.Err()
 	}
-	return record{}, io.EOF
+	return io.EOF
 }
 
 // inOneDocument reports whether objects are in an array, or have several lines each.
@@ -74,17 +75,18 @@ func newDocument(text io.Reader, array bool, o *objects) (*document, error) {
 	return d, nil
 }
 
-func (d *document) next() (record, error) {
+func (d *document) next(r *record) error {
 	d.bounded.left = recordBytesMax
 	if !d.from.More() {
-		return record{}, d.end()
+		return d.end()
 	}
 	var object json.RawMessage
 	before := d.from.InputOffset()
 	if err := d.from.Decode(&object); err != nil {
-		return record{}, fmt.Errorf("line %d, or soon after: the JSON is malformed or incomplete: %w", d.lines.at(before), err)
+		return fmt.Errorf("line %d, or soon after: the JSON is malformed or incomplete: %w", d.lines.at(before), err)
 	}
-	return d.decode(object, d.lines.at(d.from.InputOffset()-int64(len(object)))), nil
+	d.decode(r, object, d.lines.at(d.from.InputOffset()-int64(len(object))))
+	return nil
 }
 
 // end returns io.EOF if the document ends as it should.

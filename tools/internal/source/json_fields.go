@@ -60,7 +60,7 @@ func (f *File) findFields(input io.Reader, sought []string) error {
 	from, err := openObjects(text, head, o)
 	var first []string
 	for err == nil && len(sought) > 0 {
-		_, err = from.next()
+		err = from.next(new(record))
 		if sought = absent(sought, o.names); first == nil {
 			first = o.names
 		}

@@ -38,12 +38,10 @@ type objects struct {
 
 const exampleObject = `{"ID":"u1","segment":"sports","expiredSegment":1830000000}`
 
-func (o *objects) decode(object []byte, line int) record {
-	r := record{line: line, empty: len(bytes.TrimSpace(object)) == 0}
-	if !r.empty {
-		r.problem = o.read(object, &r)
+func (o *objects) decode(r *record, object []byte, line int) {
+	if r.line, r.empty = line, len(bytes.TrimSpace(object)) == 0; !r.empty {
+		r.problem = o.read(object, r)
 	}
-	return r
 }
 
 // read returns why an object is no record, or "".

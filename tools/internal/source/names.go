@@ -122,10 +122,9 @@ func (f *File) doubtID(found *Found) {
 func mayListIDs(id string) bool {
 	gaps := 0
 	for i := range len(id) {
-		switch id[i] {
-		case ',', ';':
+		if c := id[i]; c == ',' || c == ';' {
 			return listSeparator(id) != ""
-		case '|', ' ':
+		} else if c == '|' || c == ' ' {
 			gaps++
 		}
 	}

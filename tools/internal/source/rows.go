@@ -121,30 +121,30 @@ func withoutSurplus(fields []string, columns int) []string {
 	return fields
 }
 
-func (t *namedRows) next() (record, error) {
+func (t *namedRows) next(r *record) error {
 	from, err := t.rows.next()
 	if err != nil {
-		return record{}, err
+		return err
 	}
-	r := record{line: from.line, problem: from.problem, mayHaveApostrophe: t.isCSV}
+	r.line, r.problem, r.mayHaveApostrophe = from.line, from.problem, t.isCSV
 	fields := withoutSurplus(from.fields, len(t.names))
 	if t.marked {
-		t.unmark(&r, fields)
+		t.unmark(r, fields)
 	}
 	switch {
 	case r.problem != "":
-		return r, nil
+		return nil
 	case from.empty() || slices.EqualFunc(fields, t.names, isTrimmed): // two files in one have the header twice
 		r.empty = true
-		return r, nil
+		return nil
 	case !from.plain && swallows(fields, t.at, len(t.names)):
-		return r, openQuote(r.line)
+		return openQuote(r.line)
 	case len(fields) < t.needed:
 		r.problem = fmt.Sprintf("it has only %s: %.100q", display.Counted(len(fields), "field"), fields)
-		return r, nil
+		return nil
 	case len(fields) > len(t.names):
 		r.problem = fmt.Sprintf("it has %d fields, and the header has %d: quote those that contain the delimiter", len(fields), len(t.names))
-		return r, nil
+		return nil
 	}
 	size := 0
 	for _, field := range from.fields {
@@ -157,7 +157,7 @@ func (t *namedRows) next() (record, error) {
 			r.texts[i] = fields[at]
 		}
 	}
-	t.sieve.sift(&r, func(at int) string {
+	t.sieve.sift(r, func(at int) string {
 		if at >= len(fields) {
 			return ""
 		}
@@ -174,7 +174,7 @@ func (t *namedRows) next() (record, error) {
 		}
 	}
 	t.begun = true
-	return r, nil
+	return nil
 }
 
 func isTrimmed(field, name string) bool { return trim(field) == name }

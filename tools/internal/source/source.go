@@ -7,6 +7,7 @@ package source
 
 import (
 	"context"
+	"strconv"
 
 	"headcount/client"
 )
@@ -36,6 +37,40 @@ type Found struct {
 
 	Note    string // how the source is read, from here on; "": as before
 	Warning string // why this record, and others like it, may be misread; "": nothing new
+
+	// The numbers that end Place and Mark, while [ReadLabelled] leaves them out. Else line is 0.
+	line, number int64
+}
+
+// Label is a place or a mark.
+type Label struct {
+	text   string
+	number int64 // follows the text; -1: none
+}
+
+func (l Label) String() string {
+	if l.number < 0 {
+		return l.text
+	}
+	return l.text + strconv.FormatInt(l.number, 10)
+}
+
+// Labels returns the place and the mark of a record.
+func Labels(f *Found) (place, mark Label) {
+	if f.line == 0 {
+		return Label{f.Place, -1}, Label{f.Mark, -1}
+	}
+	return Label{f.Place, f.line}, Label{f.Mark, f.number}
+}
+
+// ReadLabelled is [Source.Read] for a caller that takes places and marks from [Labels]. Few are ever looked at, and writing
+// all of them out would be a tenth of an import's work.
+func ReadLabelled(ctx context.Context, from Source, mark string, take func(Found) error) error {
+	if f, ok := from.(*Files); ok {
+		f.like.labelled = true
+		defer func() { f.like.labelled = false }()
+	}
+	return from.Read(ctx, mark, take)
 }
 
 // Progress is how far files are read. Records are counted only by those that have [Notes].

@@ -62,18 +62,19 @@ func rounded(text string) bool {
 // read reads the values of a record: all but the segment into found, and the titles into titles. An error means
 // that other records are likely to have the same fault, or that they would be mixed up, so that nothing should be
 // written.
-func (f *File) read(r *record, titles []string) (found Found, _ []string, err error) {
+func (f *File) read(found *Found, r *record, titles []string) (_ []string, err error) {
 	if r.problem != "" {
-		return Found{Problem: r.problem}, titles, nil
+		found.Problem = r.problem
+		return titles, nil
 	}
-	found.ID = f.name(&found, r, roleID, r.texts[roleID], r.isText[roleID])
+	found.ID = f.name(found, r, roleID, r.texts[roleID], r.isText[roleID])
 	if !f.Verbatim && !r.isText[roleID] && rounded(trim(r.texts[roleID])) {
-		return found, titles, fmt.Errorf("the ID %s is a number that a spreadsheet or a data frame has rounded or made a decimal, so that different users may share it: write the IDs as text, or say --verbatim if they are like that", found.ID)
+		return titles, fmt.Errorf("the ID %s is a number that a spreadsheet or a data frame has rounded or made a decimal, so that different users may share it: write the IDs as text, or say --verbatim if they are like that", found.ID)
 	}
 	if f.LowerCase && utf8.ValidString(found.ID) { // ToLower would mend it into another user's
 		found.ID = strings.ToLower(found.ID)
 	}
-	titles = f.titles(&found, r, titles)
+	titles = f.titles(found, r, titles)
 	if text := trim(r.texts[roleRemove]); text != "" {
 		var wrong error
 		if found.Remove, wrong = strconv.ParseBool(text); wrong != nil {
@@ -81,7 +82,7 @@ func (f *File) read(r *record, titles []string) (found Found, _ []string, err er
 		}
 	}
 	if !f.Verbatim && !found.Remove { // to remove what is no user does no harm
-		f.doubtID(&found)
+		f.doubtID(found)
 	}
 	// The import checks the names of every source. A list has to be checked before, to be refused whole.
 	check := func(what role, name string) {
@@ -92,7 +93,7 @@ func (f *File) read(r *record, titles []string) (found Found, _ []string, err er
 	check(roleID, found.ID)
 	for _, title := range titles {
 		if f.Segment != "" && title != f.Segment {
-			return found, titles, &otherSegment{title, f.Segment}
+			return titles, &otherSegment{title, f.Segment}
 		}
 		if found.Problem == "" {
 			found.Segment = title
@@ -105,7 +106,7 @@ func (f *File) read(r *record, titles []string) (found Found, _ []string, err er
 	if found.Problem == "" && !found.Remove {
 		found.Expiry, found.Problem, err = f.expiry(r)
 	}
-	return found, titles, err
+	return titles, err
 }
 
 // refuse keeps the first problem of a record.
