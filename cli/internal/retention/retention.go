@@ -29,7 +29,7 @@ func Check(ctx context.Context, path string) error {
 		return s3.Check(ctx, path)
 	}
 	if scheme := anyURL.FindString(path); scheme != "" {
-		return fmt.Errorf("%s would be taken for a local directory: write s3://, and name the store in AWS_ENDPOINT_URL", scheme)
+		return fmt.Errorf("%s is taken for a local directory: write s3://, and name the store in AWS_ENDPOINT_URL", scheme)
 	}
 	return nil
 }
@@ -56,7 +56,7 @@ func (p Place) Last(ctx context.Context) (last backup.File) {
 // backup that it has come to know of.
 func (p Place) Add(ctx context.Context, at time.Time, keep int, write func(io.Writer) error) (last backup.File, err error) {
 	if !s3.IsURL(p.Path) {
-		err = backup.Dir(p).Add(at, keep, write)
+		err = errors.Join(Check(ctx, p.Path), backup.Dir(p).Add(at, keep, write)) // a misplaced backup is better than none
 		return p.Last(ctx), err
 	}
 	f, err := p.connect(ctx)

@@ -55,3 +55,11 @@ func TestOnlyOurOlderBackupsArePrunedAndOnlyAfterASuccess(t *testing.T) {
 		}
 	}
 }
+
+func TestABackupToAnotherSchemeIsKeptAndReported(t *testing.T) {
+	t.Chdir(t.TempDir())
+	last, err := Place{Path: "gs://bucket", Incarnation: "11111111"}.Add(t.Context(), time.Unix(7, 0), 1, func(io.Writer) error { return nil })
+	if last.At != 7 || err == nil || !strings.Contains(err.Error(), "local directory") {
+		t.Errorf("%+v, %v", last, err)
+	}
+}
