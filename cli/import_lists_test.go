@@ -132,10 +132,23 @@ func TestListsAddTheRightPeople(t *testing.T) {
 		{name: "Parquet chosen", args: s + "--columns ,,- --where deleted_at= --where country=1 --where status=bounced", text: contacts, want: members{"s": "b"}},
 		{name: "Parquet by its ID", args: s + "--columns ,,- --where id=a", text: contacts, want: members{"s": "a"}},
 		{name: "Parquet by a list", args: s + "--where statuses!=x", text: contacts, status: exitFailed, says: []string{"is a list"}},
+		{name: "a list in JSON", args: s + "--where tags!=optout", text: `{"id":"a","tags":["optout"]}`, status: exitFailed, says: []string{"single values"}},
+		{name: "a list of segments", args: "--split-segments | --where segment!=t", text: "id,segment\na,s|t", status: exitFailed, says: []string{"single values"}},
+		{name: "a spreadsheet's error", args: s + "--where left=", text: "id,left\na,#REF!", status: exitFailed, says: []string{"single values"}},
+		{name: "IDs as they are posted", args: s + "--lower-case --where id!=ada --where id!=+49", text: "id\nAda\n'+49\nBen", want: members{"s": "ben"}},
+		{
+			name: "a segment that all have left", args: "--replace --where left=no --where segment!=u", text: "id,segment,left\na,s,no\nb,s,yes\nb,t,yes\nb,u,no",
+			says: []string{"warning", `1 segment, such as "t"`}, want: members{"s": "a"},
+		},
+		{
+			name: "a last file without the field", args: s + "--where x=1", folders: map[string]string{"1": `{"id":"a","x":1}`, "2": `{"id":"b","X":1}`},
+			says: []string{"warning", "2/input"}, want: members{"s": "a"},
+		},
+		{name: "a placeholder removed by its folder", args: s, folders: map[string]string{"remove=true": "id\nundefined"}},
 		{name: "a folder that says no", args: s, folders: map[string]string{"status=deleted": "id\nb"}, says: []string{"warning", `"deleted"`}, want: members{"s": "b"}},
 		{
-			name: "folders chosen", args: s + "--where status=active --where x=1", says: []string{"skipped 2 records"}, want: members{"s": "a"},
-			folders: map[string]string{"status=active": "id,x\na,1\nc,2", "status=deleted": "id,x\nb,1"},
+			name: "folders chosen", args: s + "--where status=active --where x=1", says: []string{"skipped 1 record", "skipped 1 file"}, want: members{"s": "a"},
+			folders: map[string]string{"status=active": "id,x\na,1\nc,2", "status=deleted": "other,columns\nb,1"},
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -219,7 +232,8 @@ dry run: 3 records`
 		{campaign + " --sheet Notes", exitFailed, []string{"no column"}},
 		{campaign + " --from csv", exitFailed, []string{"it is a workbook"}},
 		{cells + " --sheet Users --header a,id,expiry --segment s --expires-in 1d", 0, []string{`"007" in "s" until 2027-06-01T10:00:00Z`, `"u1" in`, "warning", "row 3 is hidden"}},
-		{cells + " --sheet Users --header a,b,expiry,d,e,f,id,segment --where b=007", 0, []string{`"123456789012345" in "00123"`}},
+		{cells + " --sheet Users --header a,b,expiry,d,e,f,id,segment --where b=007", 0, []string{`"123456789012345" in "00123"`, "warning", "beyond the last column"}},
+		{cells + " --sheet Users --header a,id,segment,expiry", exitFailed, []string{"its segment is the date", "warning"}},
 		{cells + " --sheet Users --header a,b,expiry,d,e,f,g,segment,id", exitFailed, []string{"row 1", "rounded"}},
 	} {
 		var out strings.Builder

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -50,7 +51,16 @@ func (m *importer) replace(ctx context.Context) error {
 	err = m.replaceAll(ctx, lists, titles)
 	m.bar.Clear()
 	m.report(time.Since(began))
+	m.warnOfSkipped(lists)
 	return err
+}
+
+// warnOfSkipped tells of segments that keep their members, though the source may say that all have left.
+func (m *importer) warnOfSkipped(lists *lists) {
+	titles := slices.Sorted(maps.Keys(source.ProgressOf(m.o.From).Skipped))
+	if titles = slices.DeleteFunc(titles, func(title string) bool { return lists.byTitle[title] != nil }); len(titles) > 0 {
+		m.say("warning: --where skipped all records of %s, such as %q, so the old members stay: %s", display.Counted(len(titles), "segment"), titles[0], adviceEmpty)
+	}
 }
 
 // checkLists says why the lists should not replace their segments.

@@ -53,6 +53,12 @@ func (m *importer) counted(n int64) string {
 
 func (m *importer) remarks() {
 	p := source.ProgressOf(m.o.From)
+	if p.Warning != "" {
+		fmt.Fprintf(m.o.Out, "warning: %s\n", p.Warning)
+	}
+	if p.UnwantedFiles > 0 {
+		fmt.Fprintf(m.o.Out, "skipped %s because of --where\n", display.Counted(p.UnwantedFiles, "file"))
+	}
 	if p.Unwanted > 0 {
 		fmt.Fprintf(m.o.Out, "skipped %s because of --where\n", display.Counted(p.Unwanted, "record"))
 	}
@@ -141,6 +147,7 @@ func dryRun(ctx context.Context, o Options) (err error) {
 		return fmt.Errorf("refused records: %d", m.refused)
 	}
 	if o.Replace {
+		m.warnOfSkipped(lists)
 		return lists.checkPeopled()
 	}
 	return nil

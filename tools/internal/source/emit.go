@@ -46,7 +46,8 @@ func (e *emitter) emitAll(ctx context.Context, from records, after int64, halved
 // emit hands over a [Found] for each segment of a record, or one with its problem. number counts the file's records
 // from 1. Only the last has it as its mark, so that an import that resumes within the record reads all of it again.
 func (e *emitter) emit(r *record, number int64) error {
-	if r.unwanted || e.file.unwanted {
+	if r.unwanted {
+		e.file.skip(r)
 		e.file.Notes.countUnwanted()
 		return nil
 	}

@@ -22,6 +22,7 @@ type Files struct {
 	size     int64        // bytes of all parts
 	position atomic.Int64 // bytes of them that were read; see [untilDone]
 	part     int
+	unwanted int // parts
 }
 
 // OpenFiles finds the files under the paths, of which "-" is standard input. Each will be read with the options of like.
@@ -128,7 +129,7 @@ func (f *Files) check(part parts.Part) error {
 	}
 	file := f.like
 	file.Notes = nil
-	if _, err := file.inPartitions(f.partitionsOf(part), nil); err != nil || !part.IsParquet || !part.OnDisk {
+	if _, err := file.inPartitions(f.partitionsOf(part), nil); err != nil || file.unwanted || !part.IsParquet || !part.OnDisk {
 		return err
 	}
 	table, done, err := openParquet(part)
@@ -159,6 +160,10 @@ func (f *Files) readPart(ctx context.Context, part parts.Part, mark string, take
 	take, err := file.inPartitions(f.partitionsOf(part), take)
 	if err != nil {
 		return err
+	}
+	if file.unwanted {
+		f.unwanted++
+		return nil
 	}
 	err = f.readAs(ctx, &file, part, mark, take)
 	if other, ok := errors.AsType[*otherSegment](err); ok && f.like.Segment == "" {

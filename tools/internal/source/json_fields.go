@@ -2,10 +2,12 @@ package source
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 )
 
 // searchBytesMax is how much of a pipe is kept in memory while it is searched for fields.
@@ -72,7 +74,7 @@ func (f *File) findFields(input io.Reader, sought []string) error {
 	case err == io.EOF && first == nil:
 		return nil
 	case f.Notes.hasFields() && (err == io.EOF || errors.Is(err, errSearchedEnough)):
-		f.Notes.warn(warnAbsentField, "the field %q that --columns or --where names is in an earlier file, but was not found in this one, whose first record has %.200q", sought[0], first)
+		f.Notes.warn(warnAbsentField, "the field %q that --columns or --where names is in an earlier file, but was not found in %s, whose first record has %.200q", sought[0], cmp.Or(strings.TrimSuffix(f.placePrefix, ": "), "this one"), first)
 		return nil
 	case err == io.EOF:
 		return fmt.Errorf("there is no field %q in any record, and nothing of the file was posted: correct --columns or --where; the first record has %.200q", sought[0], first)

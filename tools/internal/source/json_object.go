@@ -40,7 +40,8 @@ const exampleObject = `{"ID":"u1","segment":"sports","expiredSegment":1830000000
 
 func (o *objects) decode(r *record, object []byte, line int) {
 	if r.line, r.empty = line, len(bytes.TrimSpace(object)) == 0; !r.empty {
-		r.problem = o.read(object, r)
+		problem := o.read(object, r)
+		r.problem = cmp.Or(problem, r.problem)
 	}
 }
 

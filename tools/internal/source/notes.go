@@ -44,6 +44,7 @@ const (
 	warnListOfIDs
 	warnOtherSheets
 	warnHiddenRow
+	warnBesideTable
 	warnApostrophe
 	warningCount
 )

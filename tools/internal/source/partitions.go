@@ -16,7 +16,10 @@ import (
 // Their values become those for records that have none. Where one is no valid value, each record is refused.
 func (f *File) inPartitions(partitions []parts.Partition, take func(Found) error) (func(Found) error, error) {
 	folder, at, err := f.recordOf(partitions)
-	if err != nil || at.found() == 0 {
+	if f.unwanted = folder.unwanted; f.unwanted {
+		f.skip(&folder)
+	}
+	if err != nil || f.unwanted || at.found() == 0 {
 		return take, err
 	}
 	var all Found // what every record gets
@@ -37,7 +40,6 @@ func (f *File) inPartitions(partitions []parts.Partition, take func(Found) error
 	if at[roleSegment] >= 0 {
 		title := f.name(&all, &folder, roleSegment, folder.texts[roleSegment], false) // DuckDB 1.4 writes segment=NULL
 		switch {
-		case f.unwanted:
 		case f.Segment != "" && title != "" && title != f.Segment:
 			return nil, fmt.Errorf("its folder says that the segment is %q, and --segment says %q: leave the folder's name out with \"--columns ,-\", or leave out --segment", title, f.Segment)
 		case strings.ContainsAny(title, f.Separators):
@@ -79,7 +81,10 @@ func (f *File) recordOf(partitions []parts.Partition) (folder record, at layout,
 		}
 	}
 	f.siftFolders(partitions, &folder, names, at)
-	return folder, at, nil
+	if folder.problem != "" && !folder.unwanted {
+		err = fmt.Errorf("the name of its folder: %s", folder.problem)
+	}
+	return folder, at, err
 }
 
 // siftFolders applies the conditions on partitions, and leaves the others to the file. names are those with roles.
@@ -93,7 +98,6 @@ func (f *File) siftFolders(partitions []parts.Partition, folder *record, names [
 	s := f.newSieve(names, at, true)
 	s.columns = slices.DeleteFunc(s.columns, func(c sieveColumn) bool { return c.at < 0 })
 	s.sift(folder, func(at int) string { return values[names[at]] })
-	f.unwanted = folder.unwanted
 	f.Where = slices.DeleteFunc(slices.Clone(f.Where), func(c Condition) bool { return slices.Contains(names, c.Column) })
 }
 

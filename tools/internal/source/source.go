@@ -78,7 +78,12 @@ type Progress struct {
 	Records    int64
 	EmptyLists int64 // records without a segment
 	LongLists  int64 // records with several
-	Unwanted   int64 // records that do not meet [File.Where]; they are not among the others
+
+	// What does not meet [File.Where], and is not counted above.
+	Unwanted      int64           // records
+	UnwantedFiles int             // by the names of their folders
+	Skipped       map[string]bool // their titles, as far as they are known and no condition excludes them
+	Warning       string          // that no record has handed over
 
 	Cleaned      int64  // names that had invisible characters around them
 	FirstCleaned string // as it was written
@@ -92,9 +97,11 @@ type Progress struct {
 func ProgressOf(from Source) (p Progress) {
 	if files, ok := from.(interface{ notes() *Notes }); ok && files.notes() != nil {
 		p = files.notes().progress
+		p.Warning = files.notes().warning
 	}
 	if f, ok := from.(*Files); ok {
 		p.File, p.Files, p.Read, p.Size = f.part+1, len(f.set.Parts), f.position.Load(), f.size
+		p.UnwantedFiles = f.unwanted
 	}
 	return p
 }

@@ -28,13 +28,14 @@ type Values struct {
 
 // record is one record of a file as it is written.
 type record struct {
-	line     int
-	empty    bool
-	unwanted bool // by [File.Where]
-	texts    [roleCount]string
-	isText   [roleCount]bool // it cannot be a number, or stand for no value: the file has types and says so
-	noExpiry bool            // it has no such field, so the cluster gives it an expiry
-	problem  string          // why it has no values; "": it has
+	line       int
+	empty      bool
+	unwanted   bool // by [File.Where]
+	otherTitle bool // because of a condition on the segment
+	texts      [roleCount]string
+	isText     [roleCount]bool // it cannot be a number, or stand for no value: the file has types and says so
+	noExpiry   bool            // it has no such field, so the cluster gives it an expiry
+	problem    string          // why it has no values; "": it has
 
 	listed bool // titles take the place of texts[roleSegment]
 	titles []string
@@ -81,7 +82,7 @@ func (f *File) read(found *Found, r *record, titles []string) (_ []string, err e
 			found.refuse(fmt.Sprintf("its removal is %q: write true or false", text))
 		}
 	}
-	if !f.Verbatim && !found.Remove { // to remove what is no user does no harm
+	if !f.Verbatim && !found.Remove && !f.removed { // to remove what is no user does no harm
 		f.doubtID(found)
 	}
 	// The import checks the names of every source. A list has to be checked before, to be refused whole.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"headcount/tools/internal/parts"
 	"headcount/tools/internal/workbook"
@@ -43,7 +44,7 @@ func (f *File) readWorkbook(ctx context.Context, part parts.Part, mark string, t
 
 // openSheet finds the header.
 func (f *File) openSheet(sheet *workbook.Sheet) (records, error) {
-	from := &sheetRows{sheet: sheet}
+	from := &sheetRows{sheet: sheet, file: f}
 	first, err := from.next()
 	if err == io.EOF {
 		return nil, errEmptyFile
@@ -63,16 +64,16 @@ func (f *File) openSheet(sheet *workbook.Sheet) (records, error) {
 		from.again = &first
 	}
 	t, err := f.newNamedRows(h)
-	t.rows, from.width, from.notes = from, len(h.names), f.Notes
+	t.rows, from.header = from, &h
 	return t, err
 }
 
 // sheetRows gives the rows of a sheet as a CSV of it would have them.
 type sheetRows struct {
-	sheet *workbook.Sheet
-	again *row // comes next, though it was read
-	width int  // of the header; 0: not found yet
-	notes *Notes
+	sheet  *workbook.Sheet
+	again  *row    // comes next, though it was read
+	header *header // nil: not found yet
+	file   *File
 }
 
 func (s *sheetRows) next() (r row, err error) {
@@ -81,11 +82,23 @@ func (s *sheetRows) next() (r row, err error) {
 	} else if r.fields, r.line, err = s.sheet.Next(); err != nil {
 		return r, err
 	}
-	if s.sheet.Hidden() {
-		s.notes.warn(warnHiddenRow, "row %d is hidden or filtered out, and such rows are read all the same: choose the records with --where", r.line)
+	if r.plain = true; s.header == nil {
+		return r, nil
 	}
-	if r.plain = true; s.width > 0 { // what stands beside a table is no part of it
-		r.fields = slices.Concat(r.fields, make([]string, max(s.width-len(r.fields), 0)))[:s.width]
+	if s.sheet.Hidden() {
+		s.file.Notes.warn(warnHiddenRow, "row %d is hidden or filtered out, and such rows are read all the same: choose the records with --where", r.line)
+	}
+	width := len(s.header.names)
+	if len(r.fields) > width {
+		s.file.Notes.warn(warnBesideTable, "row %d has %.40q beyond the last column that has a name, and such cells are not read", r.line, r.fields[len(r.fields)-1])
+	}
+	r.fields = slices.Concat(r.fields, make([]string, max(width-len(r.fields), 0)))[:width]
+	for _, what := range [...]role{roleID, roleSegment} {
+		if at := s.header.at[what]; at >= 0 && !s.file.Verbatim && len(r.fields[at]) == len(time.DateTime) {
+			if _, err := time.Parse(time.DateTime, r.fields[at]); err == nil {
+				r.problem = fmt.Sprintf("its %s is the date %s, as a spreadsheet makes of 3-1 or MARCH1: write it as text, or say --verbatim", what, r.fields[at])
+			}
+		}
 	}
 	return r, nil
 }
