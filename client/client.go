@@ -35,6 +35,10 @@ type Options struct {
 	// the round before it and how long the wait takes.
 	Waiting func(err error, pause time.Duration)
 
+	// Unanswered, if not nil, is called when the client or a proxy stops waiting for a write that was sent. A frozen node may
+	// apply that write whenever it resumes, even after a repetition has succeeded.
+	Unanswered func()
+
 	// AttemptTimeout bounds one attempt at one URL, reply included. 0: 15 seconds. A frozen node
 	// among several is given up sooner: see the package comment.
 	AttemptTimeout time.Duration

@@ -16,6 +16,13 @@ const patienceMax = time.Second
 
 var errFrozen = errors.New("it does not answer, while another node does")
 
+// wasGivenUp reports whether an attempt ended without a sign of the node, not even a closed connection.
+func wasGivenUp(err error) bool {
+	problem, _ := errors.AsType[*Problem](err)
+	return errors.Is(err, errFrozen) || errors.Is(err, context.DeadlineExceeded) ||
+		problem != nil && problem.foreign && problem.Status == http.StatusGatewayTimeout
+}
+
 // probesOf returns the HTTP client for probes. They must not wait for the connection of the request that they are about.
 func probesOf(requests http.Client, transport *http.Transport) http.Client {
 	if transport.MaxConnsPerHost > 0 {

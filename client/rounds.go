@@ -63,6 +63,9 @@ func (c *Client) round(ctx context.Context, r request, value any) (http.Header, 
 			return header, nil
 		}
 		errs = append(errs, fmt.Errorf("%s: %w", redacted(c.urls[at]), err))
+		if c.options.Unanswered != nil && !r.isRead() && outcomeOf(r, err) == ErrUnknown && wasGivenUp(err) {
+			c.options.Unanswered()
+		}
 		if !transient(err) {
 			return nil, errs
 		}

@@ -11,6 +11,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"headcount/client"
@@ -56,8 +57,8 @@ func Run(ctx context.Context, o Options) (err error) {
 	if o.DryRun {
 		return dryRun(ctx, o)
 	}
-	out := &output{to: o.Out}
-	headcount, err := o.As.Dial(o.URL, client.Options{RetriesMax: importRetriesMax, Waiting: out.waits})
+	m := &importer{o: o, output: &output{to: o.Out}}
+	headcount, err := o.As.Dial(o.URL, client.Options{RetriesMax: importRetriesMax, Waiting: m.waits, Unanswered: func() { m.unanswered.Store(true) }})
 	if err != nil {
 		return err
 	}
@@ -83,7 +84,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	} else {
 		fmt.Fprintf(o.Out, "going on after %s, as %s says\n", display.Counted(state.Records, "record"), o.State)
 	}
-	m := &importer{o: o, headcount: headcount, output: out, file: file, state: state, refused: state.Refused}
+	m.headcount, m.file, m.state, m.refused = headcount, file, state, state.Refused
 	if o.Refused != "" {
 		if m.refusals, err = openRefusals(o.Refused, state.Mark != ""); err != nil {
 			return err
@@ -119,7 +120,7 @@ func (m *importer) add(ctx context.Context) error {
 		err = errors.Join(err, m.file.save(m.state))
 		return fmt.Errorf("%w (start the import again: nothing is counted twice)", err)
 	}
-	if err := m.file.remove(); err != nil {
+	if err := errors.Join(m.file.remove(), m.checkOrder(&m.window)); err != nil {
 		return err
 	}
 	switch m.refused {
@@ -176,7 +177,8 @@ type importer struct {
 	read    int64 // records, refused ones included
 	refused int64 // by this import, and by those that it continues
 
-	answered bool // a node has answered
+	unanswered atomic.Bool // a request was given up, and may be applied at any later time
+	answered   bool        // a node has answered
 	checks
 	losses
 }

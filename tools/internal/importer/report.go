@@ -62,6 +62,9 @@ func (m *importer) remarks() {
 	if p.Unwanted > 0 {
 		fmt.Fprintf(m.o.Out, "skipped %s because of --where\n", display.Counted(p.Unwanted, "record"))
 	}
+	if p.Records == 0 && (p.Unwanted > 0 || p.UnwantedFiles > 0) {
+		fmt.Fprintln(m.o.Out, "warning: no record meets --where: check the spelling of its values, and repeat the flag to give several")
+	}
 	if n := p.EmptyLists; n > 0 {
 		fmt.Fprintf(m.o.Out, "skipped %s with an empty list of segments\n", display.Counted(n, "record"))
 	}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"time"
 
 	"headcount/internal/durable"
@@ -39,6 +40,9 @@ func (f *stateFile) read(source, cluster string) (importState, error) {
 	}
 	data, err := os.ReadFile(f.path)
 	if errors.Is(err, fs.ErrNotExist) {
+		if _, err := os.Stat(filepath.Dir(f.path)); err != nil {
+			return state, fmt.Errorf("--state needs a local folder that exists, so nothing was posted: %w", err)
+		}
 		return state, nil
 	}
 	if err != nil {

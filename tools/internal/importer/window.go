@@ -47,6 +47,8 @@ type window struct {
 	post   func([]entry) (client.BulkResult, error)
 	settle func(*batch) error
 
+	adds, removes bool // of any batch
+
 	filling  batch
 	underWay []*batch // the oldest first
 	spare    []entry
@@ -73,6 +75,7 @@ func (w *window) send() {
 	if w.err != nil || len(b.entries) == 0 {
 		return
 	}
+	w.adds, w.removes = w.adds || b.adds, w.removes || b.removes
 	b.done = make(chan struct{})
 	w.underWay, w.filling, w.spare = append(w.underWay, &b), batch{entries: w.spare}, nil
 	go func() {

@@ -3,6 +3,7 @@ package importer
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -43,6 +44,14 @@ func (m *importer) post(ctx context.Context, entries []entry) (client.BulkResult
 		before += int64(len(half))
 	}
 	return result, nil
+}
+
+// checkOrder fails if a request that was given up could undo a later one.
+func (m *importer) checkOrder(w *window) error {
+	if m.unanswered.Load() && w.adds && w.removes {
+		return errors.New("a node left a request unanswered and may apply it later, which would undo additions or removals that follow it in the input: once that node answers again or is restarted, run the whole import again")
+	}
+	return nil
 }
 
 // count adds what became of a batch to the total, and reports its rejections.
