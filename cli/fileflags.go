@@ -26,7 +26,7 @@ type fileFlags struct {
 }
 
 func (r *fileFlags) define(f *pflag.FlagSet) {
-	f.StringVar(&r.columns, "columns", "", "`names` of the columns with ID, segment and expiry, if they are not recognized; - skips one")
+	f.StringVar(&r.columns, "columns", "", "`names` of the columns with ID, segment, expiry, removal and lifetime, if they are not recognized; - skips one")
 	f.StringVar(&r.header, "header", "", "`names` of all columns in their order, if the file does not name them: id,segment,expired_segment")
 	f.StringVar(&r.delimiter, "delimiter", "", "`character` between two fields of a CSV, or tab (default: detected)")
 	f.StringVar(&r.segment, "segment", "", "`title` of the segment, for records that name none")

@@ -43,7 +43,7 @@ func (b *Bucket) cause(err error) string {
 		return "looking up the host: " + lookup.Err
 	}
 	if refusal, ok := errors.AsType[smithy.APIError](err); ok {
-		err = fmt.Errorf("%s (%s)", refusal.ErrorCode(), refusal.ErrorMessage())
+		err = errors.New(strings.TrimSuffix(fmt.Sprintf("%s (%s)", refusal.ErrorCode(), refusal.ErrorMessage()), " ()"))
 	}
 	for errors.Unwrap(err) != nil {
 		err = errors.Unwrap(err)

@@ -44,6 +44,8 @@ func noValue(text string) bool {
 	return false
 }
 
+func isSheetError(text string) bool { return strings.HasPrefix(text, "#") && noValue(text) }
+
 // placeholders are what programs send for a user without an ID. Those that are false may also be somebody's.
 var placeholders = func() map[string]bool {
 	all := map[string]bool{}

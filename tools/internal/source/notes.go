@@ -44,6 +44,7 @@ const (
 	warnListOfIDs
 	warnOtherSheets
 	warnHiddenRow
+	warnErrorAsExpiry
 	warnBesideTable
 	warnApostrophe
 	warningCount

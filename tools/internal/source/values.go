@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -106,6 +107,9 @@ func (f *File) read(found *Found, r *record, titles []string) (_ []string, err e
 	}
 	if found.Problem == "" && !found.Remove {
 		found.Expiry, found.Problem, err = f.expiry(r)
+		if text := cmp.Or(r.texts[roleExpiry], r.texts[roleLifetime]); isSheetError(text) && found.Problem == "" {
+			f.Notes.warn(warnErrorAsExpiry, "its expiry is %s, the error of a formula or one that was never calculated, and counts as missing: correct the sheet, and save it again", text)
+		}
 	}
 	return titles, err
 }

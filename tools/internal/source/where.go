@@ -102,9 +102,10 @@ func (s sieve) test(r *record, c *sieveColumn, value string) {
 	if r.mayHaveApostrophe {
 		value = fromSheetText(value)
 	}
-	isError := noValue(value) && value[0] == '#'
+	isError := isSheetError(value)
+	day := strings.TrimSuffix(value, " 00:00:00") // a workbook does not tell a date from its midnight
 	equals := func(given string) bool {
-		return value == given || !c.exact && strings.EqualFold(value, given) || given == "" && noValue(value) && !isError
+		return value == given || day == given || !c.exact && strings.EqualFold(value, given) || given == "" && noValue(value) && !isError
 	}
 	switch excluded := slices.ContainsFunc(c.noneOf, equals); {
 	case !excluded && slices.ContainsFunc(c.anyOf, equals):
