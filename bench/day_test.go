@@ -12,7 +12,7 @@ import (
 
 // The run checks the counts and the tables itself.
 func TestDay(t *testing.T) {
-	if missing := cmp.Or(peers.PostgresMissing(), peers.RedisMissing()); missing != "" {
+	if missing := cmp.Or(peers.PostgresMissing(), peers.RedisMissing()); missing != "" && !testing.Short() {
 		testenv.LeaveOut(t, "the workload day", errors.New("it needs "+missing))
 		return
 	}
