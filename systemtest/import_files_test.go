@@ -2,6 +2,7 @@ package systemtest
 
 import (
 	"archive/zip"
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -13,7 +14,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"testing"
 	"time"
 
@@ -93,7 +94,7 @@ func testExports(t *testing.T, n *harness.Node) {
 	}
 }
 
-// testImportKilled kills an import of eight requests while it waits for the reply to the fifth.
+// testImportKilled kills an import of eight requests while it waits for the fifth, which later ones have overtaken.
 func testImportKilled(t *testing.T, n *harness.Node) {
 	const files, each = 5, 16_000
 	folder, dir := t.TempDir(), t.TempDir()
@@ -108,23 +109,25 @@ func testImportKilled(t *testing.T, n *harness.Node) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var written atomic.Int32
-	halfway, killed := make(chan struct{}), make(chan struct{})
-	forward := httputil.NewSingleHostReverseProxy(target)
-	forward.ModifyResponse = func(r *http.Response) error {
-		if r.Request.Method != http.MethodPost || r.StatusCode != http.StatusOK {
-			return nil
-		}
-		switch written.Add(1) {
-		case 4:
-			time.Sleep(time.Second) // the least time between two states
-		case 5:
-			close(halfway)
-			<-killed
-		}
-		return nil
+	// Four requests are under way at once, so the seventh shows that the third is settled, and the eighth that the fourth is.
+	seventh, halfway, killed := make(chan struct{}), make(chan struct{}), make(chan struct{})
+	byFirstID := map[string]func(){
+		"30000": func() { <-seventh; time.Sleep(time.Second) }, // the least time between two states
+		"40000": func() { <-killed },
+		"60000": sync.OnceFunc(func() { close(seventh) }),
+		"70000": sync.OnceFunc(func() { close(halfway) }),
 	}
-	proxy := httptest.NewServer(forward)
+	forward := httputil.NewSingleHostReverseProxy(target)
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body) // the kill may cut it off
+		for id, step := range byFirstID {
+			if bytes.HasPrefix(body, []byte(`{"ID":"`+id+`"`)) {
+				step()
+			}
+		}
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		forward.ServeHTTP(w, r)
+	}))
 	defer proxy.Close()
 
 	log := filepath.Join(dir, "log")
