@@ -39,7 +39,7 @@ func TestGrowMeasuresUpkeep(t *testing.T) {
 }
 
 func TestGrowMeasuresSnapshots(t *testing.T) {
-	parts, want := "snapshots,heal", map[string]float64{"snapshots that the paused replica installed": 1, "nodes whose counts are all exact": 3}
+	parts, want := "snapshots,heal", map[string]float64{"nodes whose counts are all exact": 3}
 	if missing := peers.RedisMissing(); missing == "" {
 		parts, want["Redis, memberships after the restart"] = parts+",redis", 50_000
 	} else if !testing.Short() {
@@ -50,6 +50,10 @@ func TestGrowMeasuresSnapshots(t *testing.T) {
 		"--set", "raft.snapshot_bytes=2MiB")
 	wantRows(t, found, map[string]int{"single renewals, 64 connections": 2})
 	wantFacts(t, found, want)
+	// A small snapshot fits into the socket of a paused node, which may so get an earlier one before the last.
+	if factsOf(found)["snapshots that the paused replica installed"] < 1 {
+		t.Errorf("the paused replica has installed no snapshot:\n%s", printed)
+	}
 	for _, name := range []string{
 		"filling, p99 of a local count / p99 of /readyz", "snapshot, processor s", "cat of the snapshot, s",
 		"restart just after a snapshot, until full strength, s", "restart just before a snapshot is due, until full strength, s",
@@ -64,12 +68,17 @@ func TestGrowMeasuresSnapshots(t *testing.T) {
 	}
 }
 
-func wantFacts(t *testing.T, found *report.Jobs, want map[string]float64) {
-	t.Helper()
+func factsOf(found *report.Jobs) map[string]float64 {
 	got := map[string]float64{}
 	for _, f := range found.Facts {
 		got[f.Name] = f.Value
 	}
+	return got
+}
+
+func wantFacts(t *testing.T, found *report.Jobs, want map[string]float64) {
+	t.Helper()
+	got := factsOf(found)
 	for name, value := range want {
 		if stated, ok := got[name]; !ok || stated != value {
 			t.Errorf("%s: %v, want %v in %v", name, stated, value, got)
