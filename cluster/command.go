@@ -32,6 +32,7 @@ type Command struct {
 	Finding          *finding.Change `json:"finding,omitempty"`
 	RoundExpiries    bool            `json:"roundExpiries,omitempty"` // see [State.RoundsExpiries]
 	StoreLeaves      bool            `json:"storeLeaves,omitempty"`   // see [State.StoresLeaves]
+	Upgraded         int             `json:"upgraded,omitempty"`      // see [State.Version]
 
 	// These need a placement.
 	Move       *Move    `json:"move,omitempty"`
@@ -56,6 +57,7 @@ type Begin struct {
 
 	KeepsFindings bool `json:"keepsFindings,omitempty"` // see [State.KeepsFindings]
 	StoresLeaves  bool `json:"storesLeaves,omitempty"`  // see [State.StoresLeaves]
+	Version       int  `json:"version,omitempty"`       // see [State.Version]
 }
 
 // Encode returns the command as an entry.
@@ -125,6 +127,8 @@ func (s *State) apply(c Command) (*State, error) {
 		n.RoundsExpiries = true
 	case c.StoreLeaves:
 		n.StoresLeaves = true
+	case c.Upgraded != 0:
+		n.Version, n.StoresLeaves = max(n.Version, c.Upgraded), true
 	case c.Move != nil:
 		err = n.move(*c.Move)
 	case c.Settled != nil:
@@ -158,7 +162,7 @@ func (s *State) begin(b Begin) error {
 	if s.Birth != nil {
 		return refuse("the cluster is created already, as %s", s.Birth.Incarnation)
 	}
-	s.Birth, s.Settings, s.KeepsFindings, s.StoresLeaves = &b.Birth, b.Settings, b.KeepsFindings, b.StoresLeaves
+	s.Birth, s.Settings, s.KeepsFindings, s.StoresLeaves, s.Version = &b.Birth, b.Settings, b.KeepsFindings, b.StoresLeaves, b.Version
 	s.Nodes = make(map[string]Node, len(b.Nodes))
 	for _, n := range b.Nodes {
 		s.Nodes[n.ID] = n

@@ -50,6 +50,10 @@ type State struct {
 	// StoresLeaves says that snapshots are written in format 9, and that no node needs memory for two states. Older
 	// programs refuse it.
 	StoresLeaves bool `json:"storesLeaves,omitempty"`
+
+	// Version is that of the protocol which all nodes have had, from 10 on. What it brings may be in use, so no older
+	// program joins or comes back.
+	Version int `json:"version,omitempty"`
 }
 
 // Resync is a run of headcount resync that has come to its end.

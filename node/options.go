@@ -61,7 +61,7 @@ type Options struct {
 	// MemoryBudgetChanged, if set, is told the [Options.MemoryBudget] of MemoryLimit for the shards that the node holds.
 	MemoryBudgetChanged func(budget int64)
 
-	keepsWayBack bool // for tests of what older programs need: see [Node.announceLeaves]
+	keepsWayBack bool // for tests of what older programs need: see [Node.announceVersion]
 	// Schedule parses a schedule in a time zone.
 	Schedule func(expression, timeZone string) (Schedule, error)
 	Copy     Copier // nil: nothing is copied to PostgreSQL

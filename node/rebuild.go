@@ -16,6 +16,7 @@ import (
 	"headcount/fsm"
 	"headcount/node/internal/datadir"
 	"headcount/node/internal/groups"
+	"headcount/node/internal/peers"
 	"headcount/node/internal/read"
 	"headcount/node/internal/replica"
 	"headcount/raftgroup"
@@ -161,7 +162,7 @@ func successor(o Options, s cluster.State, incarnation, instance string) *cluste
 		file.Growth = cluster.Growth{}
 	}
 	s.Birth, s.Revision, s.FromFile, s.Shards, s.Preparing = &birth, s.Revision+read.ForkGap, &file, nil, nil
-	s.StoresLeaves = true
+	s.StoresLeaves, s.Version = true, peers.Version
 	s.Resynced, s.Findings, s.NeedsResync = nil, nil, s.NeedsResync || s.Settings.OutboxBytesMax > 0
 	s.Nodes = map[string]cluster.Node{
 		self.ID: {ID: self.ID, Instance: instance, HTTP: self.HTTP, Peer: self.Peer, Gossip: self.Gossip, State: cluster.Member},

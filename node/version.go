@@ -25,13 +25,12 @@ func (n *Node) usesVersion3() bool {
 		c != nil && slices.ContainsFunc(c.Replicas(), func(r *replica.Replica) bool { return r.Machine.HasListOps() })
 }
 
-// announceLeaves sets [cluster.State.StoresLeaves] as soon as all nodes understand it. From then on no older program
-// joins or comes back.
-func (n *Node) announceLeaves(ctx context.Context) {
-	for ; ctx.Err() == nil && !n.options.keepsWayBack && !n.document.Newest().StoresLeaves; wait.Pause(ctx, peers.ReportEvery) {
-		if n.document.Newest().Birth != nil && n.peers.AllHave(peers.VersionLeaves) == nil {
-			if err := n.members.Propose(ctx, cluster.Command{StoreLeaves: true}); err != nil {
-				n.logger.Debug("snapshots are still written for older programs", "err", err)
+// announceVersion raises [cluster.State.Version] as soon as all nodes have this one.
+func (n *Node) announceVersion(ctx context.Context) {
+	for ; ctx.Err() == nil && !n.options.keepsWayBack && n.document.Newest().Version < peers.Version; wait.Pause(ctx, peers.ReportEvery) {
+		if n.document.Newest().Birth != nil && n.peers.AllHave(peers.Version) == nil {
+			if err := n.members.Propose(ctx, cluster.Command{Upgraded: peers.Version}); err != nil {
+				n.logger.Debug("the upgrade is not in the document yet", "err", err)
 			}
 		}
 	}

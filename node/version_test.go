@@ -47,7 +47,7 @@ func TestClusterHasTheVersionOfItsOldestNode(t *testing.T) {
 	eventually(t, "no older program can come back", func() bool { return n.document.Stored().StoresLeaves }, lowest)
 	c.stop("n2")
 	eventually(t, "n2 is missed", func() bool { return !n.peers.Alive("n2") }, lowest)
-	if got := n.peers.LowestVersion(); got != peers.VersionLeaves {
+	if got := n.peers.LowestVersion(); got != peers.Version {
 		t.Errorf("version %d", got)
 	}
 }

@@ -88,7 +88,7 @@ func TestUpgrade(t *testing.T) {
 		for _, n := range c.Nodes {
 			replace(n, harness.Program)
 		}
-		wantVersion(9)
+		wantVersion(10)
 		c.AwaitNoFinding(finding.OlderNode)
 		c.Settings.Cluster = map[string]string{"replicas": "3"}
 		replace(c.Nodes[1], harness.Program)

@@ -138,6 +138,9 @@ func (m *Members) firstDocument(hellos []peers.Hello, now int64) (*cluster.Begin
 		b.Nodes[i].Zone = h.Zone
 	}
 	b.KeepsFindings, b.StoresLeaves = lowest >= peers.VersionFindings, lowest >= peers.VersionLeaves
+	if lowest >= peers.VersionSaved {
+		b.Version = lowest
+	}
 	b.Voters = cluster.FirstVoters(b.Nodes, b.Birth.Shards, b.Settings.Replicas)
 	return b, nil
 }

@@ -1,7 +1,9 @@
 package peers
 
 import (
+	"cmp"
 	"fmt"
+	"time"
 
 	"headcount/cluster"
 	"headcount/node/internal/fault"
@@ -19,10 +21,11 @@ import (
 //	7  findings, in reports and in the document
 //	8  rounded puts, for write.expiry_step
 //	9  snapshot format 9
+//	10 saved audiences; memberships that do not expire; snapshot format 10
 //
 // KindIdentify, KindAudience, KindUsers, KindTicks, KindFigures and tunnels need no version: a node that lacks them
 // refuses, and the asker turns to another or does without.
-const Version = 9
+const Version = 10
 
 // VersionHealing is the first one whose leaders take the vote of a damaged replica.
 const VersionHealing = 2
@@ -50,6 +53,9 @@ const VersionRounding = 8
 
 // VersionLeaves is the first one whose nodes read snapshots of format 9, and free their state before they install one.
 const VersionLeaves = 9
+
+// VersionSaved is the first one whose nodes keep saved audiences, and memberships that do not expire.
+const VersionSaved = 10
 
 // LowestVersion returns the version that all nodes of the cluster have.
 //
@@ -79,7 +85,7 @@ func (p *Peers) LowestVersion() int {
 func VersionToRead(s *cluster.State) int {
 	file := s.FileSettings()
 	file.PurgeWithinSeconds = 0 // it counts once it is in force
-	return max(versionBesideSettings(s), s.Settings.Version(), file.Version())
+	return max(s.Version, versionBesideSettings(s), s.Settings.Version(), file.Version())
 }
 
 func versionBesideSettings(s *cluster.State) int {
@@ -120,6 +126,14 @@ func (p *Peers) AllHave(version int) error {
 		}
 	}
 	return nil
+}
+
+// InForce returns a *NotApplied unless [cluster.State.Version] has reached a version. From then on it needs no other node.
+func (p *Peers) InForce(version int) error {
+	if p.Document.Newest().Version >= version {
+		return nil
+	}
+	return cmp.Or[error](p.AllHave(version), &fault.NotApplied{Reason: "the cluster has not noted yet that all nodes are upgraded: try again", RetryAfter: time.Second})
 }
 
 // Understands returns the [Version] of the node that reports.
