@@ -107,6 +107,10 @@ func (st *state) apply(index, term uint64, entry []byte) (*Result, error) {
 		if before := d.seconds(); d.err == nil {
 			st.outbox.trim(before)
 		}
+	case kindNote:
+		if at, note := d.seconds(), d.note(); d.err == nil {
+			st.keepNote(at, note)
+		}
 	case kindSplit:
 		d.shard() // Machine.halve has done the work
 	case kindSettings:

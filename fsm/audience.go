@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"context"
+	"time"
 
 	"headcount/internal/audience"
 )
@@ -25,4 +26,20 @@ func (m *Machine) Audience(ctx context.Context, q audience.Query) (audience.Resu
 		}
 	}
 	return result, nil
+}
+
+// Audiences counts many terms over the same titles in one scan, and fails as [Machine.Audience] does. known is the
+// Content of an earlier result for them. If that has not changed, nothing is scanned, and the result has no counts.
+func (m *Machine) Audiences(ctx context.Context, now int64, titles []string, terms []audience.Term, known uint64) (audience.Pass, error) {
+	s := m.beginScan(now, 0, titles, false, func([]int64) []audience.Term { return terms })
+	if s.content == known {
+		for _, p := range s.parts {
+			p.view.close()
+		}
+		return audience.Pass{Content: known}, nil
+	}
+	if err := s.run(ctx); err != nil {
+		return audience.Pass{}, err
+	}
+	return audience.Pass{Users: s.users, Sizes: s.sizes, Content: s.content, Worked: time.Duration(s.worked.Load())}, nil
 }

@@ -18,6 +18,7 @@ const (
 	kindSettings = 4
 	kindSplit    = 5
 	kindTrim     = 6
+	kindNote     = 7
 )
 
 // OriginBytesMax bounds the name of an origin: whose it is, and the number of the sender.

@@ -58,6 +58,9 @@ func (p *HistoryPoint) digest() uint64 {
 	for i, title := range p.Titles {
 		h = mixAll(h, titleDigest(title), uint64(p.Counts[i]))
 	}
+	if len(p.Note) > 0 {
+		h = mixAll(h, bytesDigest(p.Note))
+	}
 	return h
 }
 

@@ -7,6 +7,7 @@ type HistoryPoint struct {
 	At     int64    // Unix seconds: the scheduled instant
 	Titles []string // sorted
 	Counts []int64  // Counts[i] belongs to Titles[i], > 0
+	Note   []byte   // see [AppendNote]
 }
 
 // keptPoint is a point with its digest, which takes long to compute.

@@ -129,8 +129,8 @@ func (x *restorer) expects(kind byte) bool {
 
 func (x *restorer) header(d *decoder) error {
 	v := d.byte()
-	if v < snapshotVersion || v > snapshotLeaves {
-		return fmt.Errorf("version %d: this program reads versions %d to %d", v, snapshotVersion, snapshotLeaves)
+	if v < snapshotVersion || v > snapshotNewest {
+		return fmt.Errorf("version %d: this program reads versions %d to %d", v, snapshotVersion, snapshotNewest)
 	}
 	if x.first == snapshotPrepared && v != snapshotSplit || x.first == snapshotLeaves && v > snapshotSplit {
 		return errors.New("out of place")
@@ -140,7 +140,7 @@ func (x *restorer) header(d *decoder) error {
 		return errors.New("it is of another cluster or shard")
 	}
 	if v >= snapshotPrepared {
-		x.first = v
+		x.first = min(v, snapshotLeaves) // the frames of later versions are in the same order
 		return x.beginMembers(d)
 	}
 	st := x.state
@@ -298,6 +298,7 @@ func (x *restorer) addHistoryPoint(d *decoder) error {
 			return d.err
 		}
 	}
+	p.Note = d.note()
 	x.state.addHistory(p)
 	x.seen[4]++
 	return d.end()

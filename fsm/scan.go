@@ -30,6 +30,8 @@ type scan struct {
 	turn    sync.Mutex  // see pacer
 	lost    atomic.Bool // the view of one is
 	index   uint64
+	content uint64       // see [audience.Pass.Content]
+	worked  atomic.Int64 // nanoseconds, by all parts
 	terms   []audience.Term
 	after   uint32         // only memberships that end after this bucket count
 	numbers int            // above that of every segment
@@ -58,10 +60,12 @@ func (m *Machine) beginScan(now, at int64, titles []string, rank bool, terms fun
 	}
 
 	segments := make([]*segment, len(titles))
+	s.content = mixAll(st.memberSum)
 	for i, title := range titles {
 		if seg := st.segments[title]; seg != nil {
 			segments[i], s.watched[i] = seg, seg.number
 			s.sizes[i] = seg.live - seg.histogram.Sum(st.histograms, st.readWatermark, s.after)
+			s.content = mixAll(s.content, uint64(i), seg.seed, uint64(s.sizes[i]))
 		}
 	}
 	s.terms = terms(s.sizes)

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"context"
+	"time"
 
 	"headcount/fsm/internal/table"
 )
@@ -49,6 +50,7 @@ func (p *scanPart) run(ctx context.Context) error {
 func (p *scanPart) step() (more bool, err error) {
 	p.view.lock()
 	defer p.view.unlock()
+	defer func(began time.Time) { p.scan.worked.Add(int64(time.Since(began))) }(time.Now())
 	if p.view.Lost() || p.scan.lost.Load() {
 		p.scan.lost.Store(true)
 		return false, ErrOverlapBusy

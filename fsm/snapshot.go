@@ -16,10 +16,11 @@ import (
 // The versions of a snapshot. docs/SNAPSHOTS.md specifies them.
 const (
 	snapshotVersion  = 5
-	snapshotExtended = 6 // adds the number of the last replacement, seeds, suppressed users and frameEmptied
-	snapshotSplit    = 7 // adds the lineage, once there was a split
-	snapshotPrepared = 8 // a child's first: the members as they came and changed, then version 7 without members
-	snapshotLeaves   = 9 // one of versions 5 to 7 with leaves in place of members, and with histograms or changes
+	snapshotExtended = 6  // adds the number of the last replacement, seeds, suppressed users and frameEmptied
+	snapshotSplit    = 7  // adds the lineage, once there was a split
+	snapshotPrepared = 8  // a child's first: the members as they came and changed, then version 7 without members
+	snapshotLeaves   = 9  // one of versions 5 to 7 with leaves in place of members, and with histograms or changes
+	snapshotNewest   = 10 // version 9 with the notes of ticks
 )
 
 // The kinds of frame. older_write.go has two more.
@@ -121,7 +122,7 @@ func (m *Machine) snapshot(older bool) *snapshot {
 	if older {
 		s.segments = olderSegments(s.segments)
 	} else {
-		s.opening, s.histograms = m.config.opening(snapshotLeaves, st.watermark, st.table.Leaves()), st.holdHistograms()
+		s.opening, s.histograms = m.config.opening(st.snapshotVersion(), st.watermark, st.table.Leaves()), st.holdHistograms()
 	}
 	for name, o := range st.origins {
 		c := *o
@@ -131,7 +132,15 @@ func (m *Machine) snapshot(older bool) *snapshot {
 	return s
 }
 
-// opening returns the first header of version 8 or 9. The size of the table is in bytes or in leaves.
+// snapshotVersion returns the oldest version with leaves that can hold the state.
+func (st *state) snapshotVersion() byte {
+	if slices.ContainsFunc(st.history, keptPoint.hasNote) {
+		return snapshotNewest
+	}
+	return snapshotLeaves
+}
+
+// opening returns the first header of version 8 or later. The size of the table is in bytes or in leaves.
 func (c Config) opening(version byte, watermark uint32, size int64) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(c.append([]byte{version}), uint64(watermark)), uint64(size))
 }
@@ -283,5 +292,5 @@ func (p HistoryPoint) append(b []byte) []byte {
 		b = append(b, title...)
 		b = binary.AppendUvarint(b, uint64(p.Counts[i]))
 	}
-	return b
+	return append(b, p.Note...)
 }

@@ -6,6 +6,8 @@
 // counting.
 package audience
 
+import "time"
+
 // Op says what a [Term] is.
 type Op uint8
 
@@ -45,4 +47,14 @@ type Result struct {
 
 	// Segments is set for [Query.Rank]: how many users of the audience are in each segment that has any.
 	Segments map[string]int64
+}
+
+// Pass is what one scan of a shard has found for many terms.
+type Pass struct {
+	Users []int64 // by term
+	Sizes []int64 // by title
+
+	// Content changes with every write that changes a membership, and when one of these titles expires.
+	Content uint64
+	Worked  time.Duration // without its pauses
 }
