@@ -14,6 +14,9 @@ import (
 // UnixSeconds is an instant as the API writes it. 0 is none.
 type UnixSeconds int64
 
+// Never is the expiry of a permanent membership, in writes and in replies: the last second of the year 9999.
+const Never UnixSeconds = 253402300799
+
 // At returns the instant, cut to the second.
 func At(t time.Time) UnixSeconds { return UnixSeconds(t.Unix()) }
 
@@ -24,7 +27,7 @@ func (s UnixSeconds) Time() time.Time { return time.Unix(int64(s), 0).UTC() }
 type Membership struct {
 	ID      string      `json:"ID"`                       // 1 to 128 bytes of UTF-8 without control characters
 	Segment string      `json:"segment"`                  // the same
-	Expiry  UnixSeconds `json:"expiredSegment,omitempty"` // by default at most 400 days ahead; 0: in 14 days
+	Expiry  UnixSeconds `json:"expiredSegment,omitempty"` // by default at most 400 days ahead, or [Never]; 0: in 14 days
 }
 
 // Change puts a membership, or ends it.

@@ -17,6 +17,13 @@ const (
 	ReasonLifetimeFar  = "is above the longest lifetime (400 days unless set otherwise): give a shorter one"
 )
 
+// Never is the expiry of a permanent membership: the last second of the year 9999, in Unix seconds. Being an instant,
+// it needs no rule of its own wherever the later expiry wins, as in the outbox and in PostgreSQL.
+const Never = 253402300799
+
+// NeverText is the lifetime of a permanent membership, and what files and commands have in place of its expiry.
+const NeverText = "never"
+
 // End is what a record says about the end of its memberships. The zero End asks for the default lifetime.
 type End struct {
 	Expiry   int64 // Unix seconds; 0: not given
