@@ -25,6 +25,7 @@ const (
 	headerVersion    = "Headcount-Version"
 	headerMinVersion = "Headcount-Min-Version"
 	headerAge        = "Headcount-Age"
+	headerCopyAge    = "Headcount-Copy-Age"
 )
 
 // problemURN begins the type of every problem document of a node.
@@ -39,11 +40,14 @@ type request struct {
 	contentType string         // of the body
 	minVersion  string         // for a read: wait until the node has it
 	age         *time.Duration // of a read: see Age
+	silence     time.Duration  // of a stream: how long each wait may take, if longer than AttemptTimeout
 	body        []byte
 	idempotent  bool   // a repetition changes nothing
 	key         string // by which the node knows a repetition
 	bulk        bool   // the records before a refused one may have been applied
 	question    bool   // a POST that only reads
+	ifMatch     string // the entity tag that a write requires
+	ifAbsent    bool   // the write only creates
 }
 
 func (r request) isRead() bool { return r.method == http.MethodGet || r.question }
@@ -64,7 +68,7 @@ func (c *Client) attempt(ctx context.Context, at int, r request, value any) (htt
 		return nil, &transportError{sent: false, err: errFrozen}
 	}
 	if stream, ok := value.(*io.ReadCloser); ok {
-		return nil, c.open(ctx, at, r, stream)
+		return c.open(ctx, at, r, stream)
 	}
 	watched, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
@@ -129,6 +133,12 @@ func (r request) message(ctx context.Context, base, token string) (*http.Request
 	}
 	if r.minVersion != "" {
 		m.Header.Set(headerMinVersion, r.minVersion)
+	}
+	if r.ifMatch != "" {
+		m.Header.Set("If-Match", r.ifMatch)
+	}
+	if r.ifAbsent {
+		m.Header.Set("If-None-Match", "*")
 	}
 	if r.key != "" {
 		m.Header.Set("Idempotency-Key", r.key)

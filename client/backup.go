@@ -19,9 +19,9 @@ func (c *Client) Backup(ctx context.Context, options ...ReadOption) (stream io.R
 }
 
 // open is an attempt at a request whose reply is streamed.
-func (c *Client) open(ctx context.Context, at int, r request, stream *io.ReadCloser) (err error) {
+func (c *Client) open(ctx context.Context, at int, r request, stream *io.ReadCloser) (_ http.Header, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	limit := c.options.AttemptTimeout
+	limit := max(c.options.AttemptTimeout, r.silence)
 	silence := time.AfterFunc(limit, func() { cancel(fmt.Errorf("nothing has come for %s", limit)) })
 	defer func() {
 		if silence.Stop(); err != nil {
@@ -32,19 +32,19 @@ func (c *Client) open(ctx context.Context, at int, r request, stream *io.ReadClo
 	var connected atomic.Bool
 	message, err := r.message(c.traced(ctx, at, &connected), c.urls[at], c.options.Token)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	reply, err := c.http.Do(message)
 	if err != nil {
-		return &transportError{sent: connected.Load(), err: errors.Unwrap(err)}
+		return nil, &transportError{sent: connected.Load(), err: errors.Unwrap(err)}
 	}
 	if reply.StatusCode != http.StatusOK {
 		defer reply.Body.Close()
 		body, _ := io.ReadAll(io.LimitReader(reply.Body, replyBytesMax)) // the status says enough
-		return problemOf(reply.StatusCode, reply.Header, body)
+		return nil, problemOf(reply.StatusCode, reply.Header, body)
 	}
 	*stream = watchedBody{reply.Body, silence, limit, cancel}
-	return nil
+	return reply.Header, nil
 }
 
 type watchedBody struct {

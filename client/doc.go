@@ -34,7 +34,7 @@
 //
 // Any other write is preceded by a probe, and so is a put to a node that has not answered for a
 // second. So they are not sent to a node that is frozen already. If the node freezes during such
-// another write, its outcome is unknown, and only a further round repeats it. A stream, of Backup
+// another write, its outcome is unknown, and only a further round repeats it. A stream, of Backup, AllMembers
 // or Resync, fails if its node freezes after it has begun.
 //
 // # Failures
@@ -54,7 +54,8 @@
 //
 // # Bounds
 //
-// A reply has at most 16 MiB. An attempt takes at most [Options.AttemptTimeout], and so does a probe before it.
+// Except for streams, a reply has at most 16 MiB, and an attempt takes at most [Options.AttemptTimeout].
+// So does a probe before it.
 // [Client.PutAll] holds one request of at most 10,000 memberships and less than 1 MiB, which is what
 // nginx takes by default. If less is allowed (413), it sends less at once.
 //

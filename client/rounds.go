@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,7 +24,7 @@ const (
 func (c *Client) do(ctx context.Context, r request, value any) (http.Header, error) {
 	header, err := c.rounds(ctx, r, value, c.options.RetriesMax)
 	if err == nil && r.age != nil {
-		seconds, _ := strconv.ParseUint(header.Get(headerAge), 10, 31) // none: up to one
+		seconds, _ := strconv.ParseUint(cmp.Or(header.Get(headerCopyAge), header.Get(headerAge)), 10, 31) // none: up to one
 		*r.age = time.Duration(seconds) * time.Second
 	}
 	return header, err

@@ -1,0 +1,67 @@
+package client
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"iter"
+	"slices"
+	"time"
+)
+
+// membersSilence is how long a stream of members may be silent: PostgreSQL may read many rows between two members.
+const membersSilence = 10 * time.Minute
+
+// Members returns a page of the IDs of an expression's users, in the order of the IDs. Give next to [After] for the
+// following page; it is empty on the last. A page has 1,000 IDs, or as many as [Limit] says. For a segment, [Quote] its title.
+//
+// Members are read from PostgreSQL: [Age] tells how far that is behind, and [AtLeast] waits for it. A token needs the
+// role members.
+func (c *Client) Members(ctx context.Context, expression string, options ...ReadOption) (ids []string, next string, err error) {
+	var page struct {
+		Users []struct{ ID string }
+		Next  string
+	}
+	err = c.audience(ctx, "list the members", "/audience/users", expression, options, &page)
+	for _, user := range page.Users {
+		ids = append(ids, user.ID)
+	}
+	return ids, page.Next, err
+}
+
+// AllMembers is [Client.Members] without pages: it yields all IDs as they arrive. If the list is incomplete, it ends with
+// an error. Only ctx bounds the whole, and the node may be silent for ten minutes at a time. But a node drops a reader
+// that stalls for 30 seconds, so use pages for slow work.
+func (c *Client) AllMembers(ctx context.Context, expression string, options ...ReadOption) iter.Seq2[string, error] {
+	options = append(slices.Clip(options), func(r *request) {
+		r.query.Set("format", "ndjson")
+		r.silence = membersSilence
+	})
+	return func(yield func(string, error) bool) {
+		var stream io.ReadCloser
+		if err := c.audience(ctx, "list the members", "/audience/users", expression, options, &stream); err != nil {
+			yield("", err)
+			return
+		}
+		defer stream.Close()
+		for n, lines := 0, bufio.NewReader(stream); ; n++ {
+			var user struct{ ID string }
+			line, err := lines.ReadSlice('\n') // the buffer holds the longest ID, however it is escaped
+			if err == io.EOF && len(line) == 0 {
+				return
+			}
+			if err == nil {
+				err = json.Unmarshal(line, &user)
+			}
+			if err != nil {
+				yield("", fmt.Errorf("the list is incomplete, ask for it again: it broke off after %d of the members: %w", n, err))
+				return
+			}
+			if !yield(user.ID, nil) {
+				return
+			}
+		}
+	}
+}
