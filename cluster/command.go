@@ -33,6 +33,7 @@ type Command struct {
 	RoundExpiries    bool            `json:"roundExpiries,omitempty"` // see [State.RoundsExpiries]
 	StoreLeaves      bool            `json:"storeLeaves,omitempty"`   // see [State.StoresLeaves]
 	Upgraded         int             `json:"upgraded,omitempty"`      // see [State.Version]
+	Save             *Save           `json:"save,omitempty"`
 
 	// These need a placement.
 	Move       *Move    `json:"move,omitempty"`
@@ -129,6 +130,8 @@ func (s *State) apply(c Command) (*State, error) {
 		n.StoresLeaves = true
 	case c.Upgraded != 0:
 		n.Version, n.StoresLeaves = max(n.Version, c.Upgraded), true
+	case c.Save != nil:
+		err = n.save(*c.Save)
 	case c.Move != nil:
 		err = n.move(*c.Move)
 	case c.Settled != nil:

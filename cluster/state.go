@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"headcount/internal/finding"
+	"headcount/internal/saved"
 )
 
 // State is the cluster's document. It is immutable.
@@ -54,6 +55,10 @@ type State struct {
 	// Version is that of the protocol which all nodes have had, from 10 on. What it brings may be in use, so no older
 	// program joins or comes back.
 	Version int `json:"version,omitempty"`
+
+	// Audiences are the saved ones, sorted by name. One of them has last changed in AudiencesRevision.
+	Audiences         []saved.Definition `json:"audiences,omitempty"`
+	AudiencesRevision uint64             `json:"audiencesRevision,omitempty"`
 }
 
 // Resync is a run of headcount resync that has come to its end.

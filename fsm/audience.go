@@ -30,16 +30,19 @@ func (m *Machine) Audience(ctx context.Context, q audience.Query) (audience.Resu
 
 // Audiences counts many terms over the same titles in one scan, and fails as [Machine.Audience] does. known is the
 // Content of an earlier result for them. If that has not changed, nothing is scanned, and the result has no counts.
-func (m *Machine) Audiences(ctx context.Context, now int64, titles []string, terms []audience.Term, known uint64) (audience.Pass, error) {
-	s := m.beginScan(now, 0, titles, false, func([]int64) []audience.Term { return terms })
+func (m *Machine) Audiences(ctx context.Context, now int64, titles []string, terms []audience.Term, known uint64) (_ audience.Pass, at Shape, _ error) {
+	s := m.beginScan(now, 0, titles, false, func([]int64) []audience.Term {
+		at = m.Shape() // under the lock, so it is that of the views
+		return terms
+	})
 	if s.content == known {
 		for _, p := range s.parts {
 			p.view.close()
 		}
-		return audience.Pass{Content: known}, nil
+		return audience.Pass{Content: known}, at, nil
 	}
 	if err := s.run(ctx); err != nil {
-		return audience.Pass{}, err
+		return audience.Pass{}, at, err
 	}
-	return audience.Pass{Users: s.users, Sizes: s.sizes, Content: s.content, Worked: time.Duration(s.worked.Load())}, nil
+	return audience.Pass{Users: s.users, Sizes: s.sizes, Content: s.content, Worked: time.Duration(s.worked.Load())}, at, nil
 }

@@ -20,6 +20,7 @@ func (n *Node) WriteMetrics(w io.Writer) {
 	metrics.WriteCounterUint64(w, "headcount_diverged_total", uint64(n.diverged.Load()))
 	metrics.WriteGaugeUint64(w, "headcount_peer_detours", uint64(len(n.peers.Transport.Detours())))
 	n.reader.Scans.WriteMetrics(w)
+	n.audiences.WriteMetrics(w)
 	n.health.WriteMetrics(w)
 	metrics.WriteGaugeUint64(w, "headcount_version", peers.Version)
 	metrics.WriteGaugeUint64(w, fmt.Sprintf("headcount_build_info{version=%q,goversion=%q}", n.options.Release, runtime.Version()), 1)

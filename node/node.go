@@ -12,6 +12,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/finding"
+	"headcount/node/internal/audiences"
 	"headcount/node/internal/capacity"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/datadir"
@@ -35,18 +36,19 @@ type Node struct {
 	started time.Time
 
 	// Its parts, none of which knows the Node. Each may use those above it.
-	life     life.Cycle
-	clock    *clock.Clock
-	dir      *datadir.Dir
-	document *document.Keeper
-	peers    *peers.Peers
-	groups   *groups.Groups
-	members  *members.Members
-	shards   *shards.Set
-	reader   *read.Reader
-	capacity *capacity.Guard
-	resyncs  *resync.Runner
-	health   *health.Monitor
+	life      life.Cycle
+	clock     *clock.Clock
+	dir       *datadir.Dir
+	document  *document.Keeper
+	peers     *peers.Peers
+	groups    *groups.Groups
+	members   *members.Members
+	shards    *shards.Set
+	reader    *read.Reader
+	audiences *audiences.Keeper
+	capacity  *capacity.Guard
+	resyncs   *resync.Runner
+	health    *health.Monitor
 
 	schedule atomic.Pointer[Schedule]
 	diverged atomic.Int64 // replicas seen with another digest at the same index
@@ -106,6 +108,7 @@ func (n *Node) assemble() (err error) {
 	n.reader = read.New(n.ctx, read.Env{
 		Self: o.Self.ID, Cluster: o.Cluster, Started: n.started, Clock: n.clock, Document: n.document, Peers: n.peers, Groups: n.groups, Shards: n.shards,
 	})
+	n.audiences = audiences.New(n.reader, n.members, o.Logger)
 	n.capacity = &capacity.Guard{Env: capacity.Env{
 		Self: o.Self.ID, Zone: o.Zone, Limit: o.MemoryLimit, QueueBytesMax: o.QueueBytesMax, OutboxMemoryBytes: o.OutboxMemoryBytes,
 		BudgetChanged: o.MemoryBudgetChanged, IsLow: func() bool { return finding.Has(n.health.Reported(n.document.Newest()), finding.MemoryLow) },
@@ -119,7 +122,7 @@ func (n *Node) assemble() (err error) {
 		Self: o.Self.ID, Started: n.started, Life: &n.life, Clock: n.clock, Dir: n.dir, Document: n.document, Peers: n.peers, Groups: n.groups,
 		Members: n.members, Shards: n.shards, Capacity: n.capacity, Resyncs: n.resyncs, Logger: o.Logger,
 	}}
-	replicas.Duties = []func(context.Context, *replica.Replica){n.copyOutbox, n.capacity.AskForSplits}
+	replicas.Duties = []func(context.Context, *replica.Replica){n.copyOutbox, n.capacity.AskForSplits, n.audiences.Lead}
 	return nil
 }
 
@@ -182,7 +185,7 @@ func (n *Node) run() {
 	n.done.Go(func() { raftgroup.TakeSnapshots(n.ctx, n.groups.All) })
 	for _, part := range []func(context.Context){
 		n.peers.Run, n.members.Run, n.keepClock, n.keepCore, n.shards.Watch, n.capacity.Watch, n.capacity.Reclaim, n.capacity.FreeGarbage,
-		n.resyncs.Watch, n.health.WatchSetAside, n.health.WatchFindings, n.health.WatchVitals, n.announceRounding, n.announceVersion,
+		n.resyncs.Watch, n.health.WatchSetAside, n.health.WatchFindings, n.health.WatchVitals, n.announceRounding, n.announceVersion, n.audiences.Follow,
 	} {
 		n.done.Go(func() { part(n.ctx) })
 	}

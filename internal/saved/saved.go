@@ -7,7 +7,7 @@ package saved
 const (
 	AudiencesMax        = 1000
 	DescriptionBytesMax = 1024
-	BytesMax            = 1 << 20 // of names, expressions and descriptions
+	BytesMax            = 1 << 20 // of names, expressions and descriptions, as JSON
 	TitlesMax           = 20_000  // a title counts each time that it is named
 )
 
@@ -30,6 +30,9 @@ type Count struct {
 	Empty []string // the titles without members, in the order of the expression
 	AsOf  int64    // Unix seconds: it has every write that was acknowledged before
 }
+
+// LateSecondsMax is for how long after a tick its counts may still be taken.
+const LateSecondsMax = 600
 
 // History is the sizes of a saved audience at ticks, the oldest first.
 type History struct {

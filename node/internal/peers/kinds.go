@@ -38,10 +38,14 @@ const (
 	KindIdentify transport.Kind = 21 // say hello for me to a node that wants to join
 
 	// These are queries too.
-	KindAudience transport.Kind = 22
-	KindUsers    transport.Kind = 23
-	KindTicks    transport.Kind = 24
-	KindFigures  transport.Kind = 25
+	KindAudience     transport.Kind = 22
+	KindUsers        transport.Kind = 23
+	KindTicks        transport.Kind = 24
+	KindFigures      transport.Kind = 25
+	KindPass         transport.Kind = 26
+	KindSavedHistory transport.Kind = 27
+
+	KindSavedCounts transport.Kind = 28 // the last counts of the saved audiences; to the leader of shard 0
 
 	// Those from 32 on belong to package raftgroup.
 )

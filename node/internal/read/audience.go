@@ -25,9 +25,7 @@ func (rd *Reader) Audience(ctx context.Context, r Freshness, e audience.Expr, at
 		sizes, segments := make([]int64, len(e.Titles)), make(map[string]int64)
 		err := audienceQuery.askAll(ctx, c, least, q, func(part audience.Result) {
 			a.UsersCount += part.Users
-			for i := range min(len(part.Sizes), len(sizes)) {
-				sizes[i] += part.Sizes[i]
-			}
+			addTo(sizes, part.Sizes)
 			for title, users := range part.Segments {
 				segments[title] += users
 			}

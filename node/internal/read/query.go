@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"headcount/fsm"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
@@ -30,6 +31,9 @@ type scan interface {
 	// scanned returns the titles of those segments, or none for all.
 	scanned() []string
 }
+
+// selfStamped is an answer that knows of which state it is, so that no change while it was read outdates it.
+type selfStamped interface{ shape() fsm.Shape }
 
 type queryRequest[Q any] struct {
 	Shard    uint32
@@ -124,6 +128,9 @@ func (k query[Q, A]) askReplica(ctx context.Context, rd *Reader, r *replica.Repl
 		if now := r.Machine.Shape(); now.Children == at.Children && rd.agree(at.Replaced, now.Replaced, heavy.scanned()) {
 			changed = nil
 		}
+	}
+	if exact, ok := any(reply.Answer).(selfStamped); ok {
+		at.Shape, changed = exact.shape(), nil
 	}
 	reply.Stamp = at
 	return reply, cmp.Or(err, changed)

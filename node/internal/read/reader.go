@@ -1,5 +1,5 @@
 // Package read answers a node's reads. Each question has a file: counts.go, listing.go (with figures.go), lookup.go,
-// history.go, forecast.go, overlap.go, audience.go and backup.go. Counts come from this node's memory; all others are
+// history.go, forecast.go, overlap.go, audience.go, saved.go and backup.go. Counts come from this node's memory; all others are
 // a [query] to a replica of each shard. A question takes these steps, and only overlaps and audiences the second:
 //
 //	freshness.go   waits until this node is as fresh as the read asks
@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"headcount/internal/saved"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/document"
 	"headcount/node/internal/groups"
@@ -47,6 +48,11 @@ type Reader struct {
 	age       ageCache
 	backingUp atomic.Bool
 	ctx       context.Context
+
+	catalog struct {
+		sync.Mutex
+		last *saved.Catalog
+	}
 }
 
 // New returns a Reader that answers other nodes too. Reads are given up when ctx ends.
@@ -72,6 +78,9 @@ func (rd *Reader) Handlers() map[transport.Kind]transport.Handler {
 		peers.KindOverlap:  rd.Scans.handler(&rd.Scans.overlaps, overlapQuery.handler(rd)),
 		peers.KindAudience: rd.Scans.handler(&rd.Scans.audiences, audienceQuery.handler(rd)),
 		peers.KindFreeze:   freezeQuery.handler(rd),
+
+		peers.KindPass:         passQuery.handler(rd),
+		peers.KindSavedHistory: savedHistoryQuery.handler(rd),
 	}
 }
 

@@ -1,0 +1,45 @@
+package saved
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"headcount/internal/audience"
+)
+
+// Check returns the definition that would replace the audience of its name, with 0 for the revisions that change. It
+// fails if the expression is wrong, or the catalog would be out of bounds.
+func (c *Catalog) Check(d Definition) (Definition, error) {
+	e, err := audience.Parse(d.Q)
+	if err != nil {
+		return d, fmt.Errorf("q: %w", err)
+	}
+	d.Created, d.Defined, d.Revision = 0, 0, 0
+	texts, titles := [][3]string{{d.Name, d.Q, d.Description}}, mentions(e.Root)
+	for _, a := range c.Audiences {
+		if a.Name != d.Name {
+			texts, titles = append(texts, [3]string{a.Name, a.Q, a.Description}), titles+mentions(a.Expr.Root)
+		} else if d.Created = a.Created; a.Expr.String() == e.String() {
+			d.Defined = a.Defined
+		}
+	}
+	stored, err := json.Marshal(texts)
+	switch {
+	case len(d.Description) > DescriptionBytesMax:
+		err = fmt.Errorf("the description is longer than %d bytes: shorten it", DescriptionBytesMax)
+	case len(texts) > AudiencesMax:
+		err = fmt.Errorf("%d audiences are saved already: delete one first", AudiencesMax)
+	case titles > TitlesMax:
+		err = fmt.Errorf("the saved audiences would name more than %d titles together: shorten or delete some", TitlesMax)
+	case len(stored) > BytesMax:
+		err = fmt.Errorf("the saved audiences would take more than %d bytes together: shorten or delete some", BytesMax)
+	}
+	return d, err
+}
+
+func mentions(t audience.Term) (n int) {
+	for _, arg := range t.Args {
+		n += mentions(arg)
+	}
+	return max(n, 1)
+}

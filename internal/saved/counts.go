@@ -1,0 +1,62 @@
+package saved
+
+import "headcount/internal/fields"
+
+// Counts are those of all audiences of a catalog, in the form that travels between nodes and is kept with ticks. For
+// each audience they have its revisions Created and Defined, its users, and a text that holds its empty titles.
+type Counts []byte
+
+// Counts takes the users of each of its Terms, and the sizes of its Titles.
+func (c *Catalog) Counts(users, sizes []int64) (counts Counts) {
+	for i, a := range c.Audiences {
+		var empty []byte
+		for _, title := range a.Expr.Titles {
+			if sizes[c.numbers[title]] == 0 {
+				empty = fields.AppendText(empty, title)
+			}
+		}
+		counts = fields.AppendText(fields.Append(counts, a.Created, a.Defined, uint64(users[i])), empty)
+	}
+	return counts
+}
+
+// Of returns the count of the audience that was created in a revision, and the revision of the expression that was
+// counted. That is 0 if the audience is missing.
+func (counts Counts) Of(created uint64) (c Count, defined uint64) {
+	for r := (fields.Reader{Rest: counts}); len(r.Rest) > 0; {
+		if its, defined, users, empty := r.Number(), r.Number(), r.Number(), r.Bytes(); its == created {
+			return newCount(users, empty), defined
+		}
+	}
+	return c, 0
+}
+
+// ByExpression returns all counts, by the revision Defined.
+func (counts Counts) ByExpression() map[uint64]Count {
+	all := map[uint64]Count{}
+	for r := (fields.Reader{Rest: counts}); len(r.Rest) > 0; {
+		_, defined, users, empty := r.Number(), r.Number(), r.Number(), r.Bytes()
+		all[defined] = newCount(users, empty)
+	}
+	return all
+}
+
+func newCount(users uint64, empty []byte) Count {
+	c := Count{Users: int64(users)}
+	for r := (fields.Reader{Rest: empty}); len(r.Rest) > 0; {
+		c.Empty = append(c.Empty, r.Text())
+	}
+	return c
+}
+
+// Note returns what a tick keeps of counts that were taken at an instant.
+func Note(asOf int64, counts Counts) []byte {
+	return append(fields.Append(nil, uint64(asOf)), counts...)
+}
+
+// ReadNote undoes [Note]. An empty one has the instant 0.
+func ReadNote(note []byte) (asOf int64, counts Counts) {
+	r := fields.Reader{Rest: note}
+	asOf = int64(r.Number())
+	return asOf, r.Rest
+}

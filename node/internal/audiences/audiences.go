@@ -1,0 +1,52 @@
+// Package audiences keeps the saved audiences of a cluster: change.go writes their definitions to the document, pass.go
+// counts them on the leader of shard 0, and latest.go brings the counts to every node. See docs/SAVED_AUDIENCES.md.
+package audiences
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+
+	"headcount/internal/saved"
+	"headcount/node/internal/fault"
+	"headcount/node/internal/members"
+	"headcount/node/internal/peers"
+	"headcount/node/internal/read"
+)
+
+// Keeper is one node's part in that. Its methods may be called from any goroutine.
+type Keeper struct {
+	read.Env
+	reader  *read.Reader
+	members *members.Members
+	logger  *slog.Logger
+
+	changing chan struct{} // holds an element while this node changes a definition
+	latest   atomic.Pointer[latest]
+	worked   atomic.Int64 // nanoseconds, by the passes of this node
+}
+
+// New returns a Keeper that answers other nodes.
+func New(reader *read.Reader, m *members.Members, logger *slog.Logger) *Keeper {
+	k := &Keeper{Env: reader.Env, reader: reader, members: m, logger: logger, changing: make(chan struct{}, 1)}
+	k.latest.Store(new(latest))
+	k.Peers.Handle(peers.KindSavedCounts, k.tellLatest)
+	return k
+}
+
+// Catalog returns all definitions. name, unless empty, is one that the caller expects: it may have been saved through
+// another node a moment ago.
+func (k *Keeper) Catalog(ctx context.Context, linearizable bool, name string) (*saved.Catalog, error) {
+	if _, err := k.Shards.Born(); err != nil {
+		return nil, err
+	}
+	if c := k.reader.Catalog(); !linearizable && (name == "" || c.Find(name) != nil) {
+		return c, nil
+	}
+	if err := k.members.Sync(ctx); err != nil {
+		return nil, &fault.Behind{Reason: "this node cannot learn which audiences are saved now: " + err.Error()}
+	}
+	return k.reader.Catalog(), nil
+}
+
+func (k *Keeper) anySaved() bool { return len(k.Document.Newest().Audiences) > 0 }

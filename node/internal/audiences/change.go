@@ -1,0 +1,73 @@
+package audiences
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"headcount/cluster"
+	"headcount/internal/saved"
+	"headcount/node/internal/fault"
+	"headcount/node/internal/members"
+	"headcount/node/internal/peers"
+)
+
+// Change replaces the definition that has the revision was, 0 for none, and returns the new one. One without Q deletes
+// the audience.
+func (k *Keeper) Change(ctx context.Context, d saved.Definition, was uint64) (saved.Definition, error) {
+	if err := k.Peers.InForce(peers.VersionSaved); err != nil {
+		return d, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, members.ChangeTimeout)
+	defer cancel()
+	select {
+	case k.changing <- struct{}{}:
+		defer func() { <-k.changing }()
+	case <-ctx.Done():
+		return d, &fault.NotApplied{Reason: "too many audiences are being saved at once: try again", RetryAfter: time.Second}
+	}
+	if err := k.members.Sync(ctx); err != nil {
+		return d, &fault.NotApplied{Reason: "this node cannot learn which audiences are saved now: " + err.Error(), RetryAfter: time.Second}
+	}
+	for d.UpdatedAt = k.Clock.Now(); ; {
+		command, err := commandFor(k.reader.Catalog(), d, was)
+		if err != nil {
+			return d, err
+		}
+		err = k.members.Propose(ctx, cluster.Command{Save: command})
+		if err != nil && !errors.As(err, new(*fault.Refused)) {
+			return d, err
+		}
+		// A refusal may be that of a repetition, if the leader's first reply was lost. Only the document tells.
+		if !k.Document.Until(ctx, func() bool { return k.Document.Newest().AudiencesRevision > command.After }) {
+			return d, &fault.Unknown{Reason: "this node has not learned whether the audience was changed: read it"}
+		}
+		if now := definitionOf(k.reader.Catalog(), d.Name); now.Q == d.Q && now.Description == d.Description {
+			return now, nil
+		}
+		if err == nil { // and changed again since. Without a revision, the caller cannot overwrite that
+			return command.Definition, nil
+		}
+	}
+}
+
+func commandFor(c *saved.Catalog, d saved.Definition, was uint64) (_ *cluster.Save, err error) {
+	if definitionOf(c, d.Name).Revision != was {
+		return nil, &fault.Refused{Reason: fmt.Sprintf("audience %q has been saved or deleted meanwhile: read it again", d.Name)}
+	}
+	if d.Q != "" {
+		if d, err = c.Check(d); err != nil {
+			return nil, &fault.Invalid{Reason: "nothing was saved: " + err.Error()}
+		}
+	}
+	return &cluster.Save{After: c.Revision, Definition: d}, nil
+}
+
+// definitionOf returns the zero value for an unknown name.
+func definitionOf(c *saved.Catalog, name string) (d saved.Definition) {
+	if a := c.Find(name); a != nil {
+		d = a.Definition
+	}
+	return d
+}

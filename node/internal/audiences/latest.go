@@ -1,0 +1,78 @@
+package audiences
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"io"
+	"time"
+
+	"github.com/VictoriaMetrics/metrics"
+
+	"headcount/internal/saved"
+	"headcount/internal/wait"
+	"headcount/node/internal/peers"
+)
+
+// latest is the result of a pass. It is immutable.
+type latest struct {
+	asOf         int64 // 0: there is none
+	counts       saved.Counts
+	sum          [sha256.Size]byte // of counts
+	byExpression map[uint64]saved.Count
+}
+
+// with returns the result of a later pass. Counts that are empty have not changed.
+func (l latest) with(asOf int64, counts saved.Counts) *latest {
+	if l.asOf = asOf; len(counts) > 0 && !bytes.Equal(counts, l.counts) {
+		l.counts, l.sum, l.byExpression = counts, sha256.Sum256(counts), counts.ByExpression()
+	}
+	return &l
+}
+
+// Count returns what the last pass has found, if it has counted the audience's present expression.
+func (k *Keeper) Count(a *saved.Audience) (c saved.Count, counted bool) {
+	l := k.latest.Load()
+	c, counted = l.byExpression[a.Defined]
+	c.AsOf = l.asOf
+	return c, counted
+}
+
+// Follow fetches the results of passes from the leader of shard 0, until ctx ends.
+func (k *Keeper) Follow(ctx context.Context) {
+	for ; ctx.Err() == nil && k.Document.Until(ctx, k.anySaved); wait.Pause(ctx, intervalMin) {
+		if c := k.Shards.Core(); c != nil {
+			if leader, _ := c.Shards[0].Leader(); leader != "" && leader != k.Self {
+				k.fetchLatest(ctx, leader)
+			}
+		}
+	}
+}
+
+// fetchLatest leaves the counts as they are if it fails. Their age shows that.
+func (k *Keeper) fetchLatest(ctx context.Context, from string) {
+	ctx, cancel := context.WithTimeout(ctx, peers.AttemptTimeout)
+	defer cancel()
+	had := k.latest.Load()
+	reply, err := k.Peers.Call(ctx, from, peers.KindSavedCounts, had.sum[:])
+	// A new leader may have older ones at first. The cluster's time may have been set back, too.
+	if asOf, counts := saved.ReadNote(reply); err == nil && asOf > 0 && (asOf >= had.asOf || had.asOf > k.Clock.Now()) {
+		k.latest.CompareAndSwap(had, had.with(asOf, counts))
+	}
+}
+
+// tellLatest leaves out the counts if the other node has their sum.
+func (k *Keeper) tellLatest(_ context.Context, sum []byte) ([]byte, error) {
+	l := k.latest.Load()
+	if bytes.Equal(sum, l.sum[:]) {
+		return saved.Note(l.asOf, nil), nil
+	}
+	return saved.Note(l.asOf, l.counts), nil
+}
+
+// WriteMetrics appends those of saved audiences in the Prometheus text format.
+func (k *Keeper) WriteMetrics(w io.Writer) {
+	metrics.WriteGaugeUint64(w, "headcount_saved_audiences", uint64(len(k.Document.Newest().Audiences)))
+	metrics.WriteGaugeUint64(w, "headcount_saved_audiences_as_of_seconds", uint64(k.latest.Load().asOf))
+	metrics.WriteCounterFloat64(w, "headcount_saved_audiences_scan_seconds_total", time.Duration(k.worked.Load()).Seconds())
+}

@@ -1,0 +1,74 @@
+package audiences
+
+import (
+	"context"
+	"time"
+
+	"headcount/fsm"
+	"headcount/internal/saved"
+	"headcount/internal/seldom"
+	"headcount/internal/wait"
+	"headcount/node/internal/read"
+	"headcount/node/internal/replica"
+)
+
+const lookEvery = 200 * time.Millisecond
+
+// counter runs the passes of one leadership of shard 0.
+type counter struct {
+	*Keeper
+	shard  *replica.Replica
+	passes *read.Passes
+	budget budget
+	failed bool  // the last pass has
+	noted  int64 // the last tick that needs no pass
+}
+
+// Lead is a duty of a shard's leader. That of shard 0 counts the saved audiences, and keeps their history.
+func (k *Keeper) Lead(ctx context.Context, r *replica.Replica) {
+	c, log := counter{Keeper: k, shard: r, passes: read.NewPasses(nil)}, seldom.New(k.logger)
+	for ; r.Shard == 0 && ctx.Err() == nil; wait.Pause(ctx, lookEvery) {
+		catalog := k.reader.Catalog()
+		if len(catalog.Audiences) == 0 {
+			k.Document.Until(ctx, k.anySaved)
+			c.noted = r.Machine.Stats().LastTick
+		} else if err := c.passIfDue(ctx, catalog); err != nil && ctx.Err() == nil && catalog == k.reader.Catalog() {
+			log.Warn("the saved audiences keep their last counts for now", "a pass has failed", "err", err)
+		}
+	}
+}
+
+func (c *counter) passIfDue(ctx context.Context, catalog *saved.Catalog) error {
+	tick, began, now := c.shard.Machine.Stats().LastTick, time.Now(), c.Clock.Now()
+	due, forTick := c.budget.usual, tick != c.noted && c.isCurrent(tick, now)
+	if forTick {
+		due = c.budget.tick
+	} else if c.failed || catalog != c.passes.Catalog {
+		due = c.budget.changed
+	}
+	if began.Before(due) {
+		return nil
+	}
+	if catalog != c.passes.Catalog {
+		c.passes = read.NewPasses(catalog)
+	}
+	counts, worked, err := c.reader.Pass(ctx, c.passes, now)
+	c.worked.Add(int64(worked))
+	if c.budget, c.failed = c.budget.after(began, worked), err != nil; c.failed {
+		return err
+	}
+	c.latest.Store(c.latest.Load().with(now, counts))
+	if forTick {
+		if _, err := c.shard.Group.Apply(ctx, fsm.AppendNote(nil, tick, saved.Note(now, counts))); err != nil {
+			return err
+		}
+		c.noted = tick
+	}
+	return nil
+}
+
+// isCurrent reports whether counts that are taken now can stand for a tick.
+func (c *counter) isCurrent(tick, now int64) bool {
+	schedule := c.shard.Schedule()
+	return schedule != nil && tick <= now && now-tick <= saved.LateSecondsMax && now < schedule.Next(time.Unix(tick, 0)).Unix()
+}
