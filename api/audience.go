@@ -48,22 +48,30 @@ func (x *exchange) getAudienceSegments() {
 	x.replyAudience(counted, ranking)
 }
 
-// audience counts the expression of the request, or refuses the request. That may take a while, so it ends when the
-// client disconnects.
+// audience counts the expression of the request, or refuses the request.
 func (x *exchange) audience(rank bool) (e audience.Expr, counted node.Audience, ok bool) {
-	if !x.offered(x.server.audiences) || !x.checkAt("an audience can be counted now or later") {
+	if !x.mayScan() {
 		return e, counted, false
 	}
-	if e, ok = x.expression(); !ok {
-		return e, counted, false
+	if e, ok = x.expression(); ok {
+		counted, ok = x.scan(e, rank)
 	}
+	return e, counted, ok
+}
+
+func (x *exchange) mayScan() bool {
+	return x.offered(x.server.audiences) && x.checkAt("an audience can be counted now or later")
+}
+
+// scan counts an expression, or refuses the request. That may take a while, so it ends when the client disconnects.
+func (x *exchange) scan(e audience.Expr, rank bool) (node.Audience, bool) {
 	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())
 	defer stop()
 	counted, err := x.server.audiences.Audience(ctx, x.read, e, x.asked.At, rank)
 	if err != nil {
 		x.failure(err, problem.Internal)
 	}
-	return e, counted, err == nil
+	return counted, err == nil
 }
 
 // expression parses q, from the body of a POST and otherwise from the query, if the token covers all of its titles.
@@ -76,6 +84,10 @@ func (x *exchange) expression() (audience.Expr, bool) {
 		x.problem(problem.BadRequest, reasonNoExpression)
 		return audience.Expr{}, false
 	}
+	return x.parseExpression(text)
+}
+
+func (x *exchange) parseExpression(text string) (audience.Expr, bool) {
 	e, err := audience.Parse(text)
 	if wrong, ok := errors.AsType[*audience.Error](err); ok {
 		x.problemWith(problem.BadRequest, "q: "+wrong.Error(), 0, encode.Number(nil, `,"position":`, int64(wrong.Position)))

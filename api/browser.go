@@ -65,11 +65,11 @@ func (x *exchange) shareWith(origin []byte) (goesOn bool) {
 	header := &x.ctx.Response.Header
 	header.SetBytesV(fasthttp.HeaderAccessControlAllowOrigin, origin)
 	if !x.ctx.IsOptions() {
-		header.Set(fasthttp.HeaderAccessControlExposeHeaders, "ETag, Headcount-Age, Headcount-Version, Retry-After")
+		header.Set(fasthttp.HeaderAccessControlExposeHeaders, "Content-Disposition, ETag, Headcount-Age, Headcount-Copy-Age, Headcount-Version, Retry-After")
 		return true
 	}
-	header.Set(fasthttp.HeaderAccessControlAllowMethods, "GET, POST, DELETE")
-	header.Set(fasthttp.HeaderAccessControlAllowHeaders, "Authorization, Content-Encoding, Content-Type, Headcount-Min-Version, Idempotency-Key, If-None-Match")
+	header.Set(fasthttp.HeaderAccessControlAllowMethods, "GET, POST, PUT, DELETE")
+	header.Set(fasthttp.HeaderAccessControlAllowHeaders, "Authorization, Content-Encoding, Content-Type, Headcount-Min-Version, Idempotency-Key, If-Match, If-None-Match")
 	header.Set(fasthttp.HeaderAccessControlMaxAge, "600")
 	x.ctx.SetStatusCode(fasthttp.StatusNoContent)
 	return false

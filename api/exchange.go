@@ -32,8 +32,8 @@ type exchange struct {
 
 	who         *access.Token // nil: not known, or not asked for
 	grant       grant
-	subject     string // for the audit log: a node, a segment or a setting, never a user
-	overstepped bool   // records were beyond the token
+	subject     string // for the audit log: a node, a segment, an audience or a setting, never a user
+	overstepped bool   // records, or the audience to be changed, were beyond the token
 	statusOnly  bool   // a probe in plain text, although TLS is required
 
 	read  node.Read

@@ -9,6 +9,7 @@ import (
 	"headcount/fsm"
 	"headcount/internal/audience"
 	"headcount/internal/listing"
+	"headcount/internal/saved"
 	"headcount/node"
 )
 
@@ -58,6 +59,13 @@ type extras struct {
 		Audience(ctx context.Context, r node.Read, e audience.Expr, at int64, rank bool) (node.Audience, error)
 		Users(ctx context.Context, r node.Read, ids [][]byte, prefix string) ([][]fsm.Membership, error)
 	}
+	saving interface {
+		SavedAudiences(r node.Read, name string) (*saved.Catalog, error)
+		SavedCount(a *saved.Audience) (c saved.Count, counted bool)
+		SavedHistory(r node.Read, a *saved.Audience, from, to int64) (saved.History, error)
+		SaveAudience(d saved.Definition, was uint64) (saved.Definition, error)
+		DeleteAudience(name string, was uint64) error
+	}
 	lister interface {
 		ListSegments(ctx context.Context, r node.Read, q listing.Query) (listing.Page, error)
 	}
@@ -73,6 +81,7 @@ type extras struct {
 func extrasOf(service Service) (e extras) {
 	offer(service, &e.sharded)
 	offer(service, &e.audiences)
+	offer(service, &e.saving)
 	offer(service, &e.lister)
 	offer(service, &e.resyncing)
 	offer(service, &e.dismissing)

@@ -31,16 +31,22 @@ func (x *exchange) getHistory() {
 	if !ok {
 		return
 	}
-	from, to := x.asked.From, int64(instant.Max)
+	if from, to, ok := x.period(); ok {
+		points, err := x.server.service.History(x.read, title, from, to)
+		x.replyPoints(title, points, err)
+	}
+}
+
+// period returns the bounds of a history, or refuses the request.
+func (x *exchange) period() (from, to int64, ok bool) {
+	from, to = x.asked.From, instant.Max
 	if x.asked.Has(query.To) {
 		to = x.asked.To
 	}
 	if from > to {
 		x.problem(problem.BadRequest, "from is after to: exchange them")
-		return
 	}
-	points, err := x.server.service.History(x.read, title, from, to)
-	x.replyPoints(title, points, err)
+	return from, to, from <= to
 }
 
 // replyPoints answers with a segment over time, in the same shape for past and future.

@@ -97,6 +97,20 @@ func namesTag(header, tag string) bool {
 	return false
 }
 
+// NamesVersion reports whether the lines of If-Match or If-None-Match name the tag with a text, which has no hyphen.
+// Proxies that compress a reply weaken its tag, or append the likes of -gzip. It still stands for the same version.
+func NamesVersion(lines [][]byte, version string) bool {
+	for _, line := range lines {
+		for listed := range strings.SplitSeq(string(line), ",") {
+			listed = strings.TrimSpace(listed)
+			if text, _, _ := strings.Cut(strings.Trim(strings.TrimPrefix(listed, "W/"), `"`), "-"); listed == "*" || text == version {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // acceptsGzip reports whether Accept-Encoding allows gzip.
 func acceptsGzip(header string) bool {
 	others := false

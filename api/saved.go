@@ -1,0 +1,183 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"unicode/utf8"
+
+	"github.com/valyala/fasthttp"
+
+	"headcount/api/internal/decode"
+	"headcount/api/internal/encode"
+	"headcount/api/internal/problem"
+	"headcount/api/internal/representation"
+	"headcount/internal/saved"
+	"headcount/internal/schema"
+	"headcount/node"
+)
+
+// changeAttemptsMax bounds how often a change of a saved audience begins again because another came first.
+const changeAttemptsMax = 16
+
+const (
+	reasonSavedKey     = "there is an unknown key: the keys are q and description, written exactly so"
+	reasonSavedUnknown = "no saved audience has this name: GET /audiences lists them"
+)
+
+// getSaved answers with the definition alone, so that its entity tag does not change with the count.
+func (x *exchange) getSaved() {
+	a, ok := x.savedAudience()
+	if !ok {
+		return
+	}
+	status := http.StatusOK
+	if representation.NamesVersion(x.ctx.Request.Header.PeekAll(fasthttp.HeaderIfNoneMatch), versionOf(a.Definition)) {
+		status = http.StatusNotModified // fasthttp leaves out the body
+	}
+	x.replyDefinition(status, a.Definition)
+}
+
+// putSaved creates or replaces a saved audience.
+func (x *exchange) putSaved() {
+	name, ok := x.savedName()
+	if !ok || !x.readQuestion() {
+		return
+	}
+	d := saved.Definition{Name: name}
+	description := decode.Text("description", &d.Description, checkDescription).Optional()
+	if !x.faultless(decode.Object(x.text, reasonSavedKey, decode.Text("q", &d.Q, nil), description)) {
+		return
+	}
+	if _, ok := x.parseExpression(d.Q); !ok {
+		return
+	}
+	x.changeSaved(name, func(was uint64) error {
+		stored, err := x.server.saving.SaveAudience(d, was)
+		switch {
+		case err != nil:
+		case was == 0:
+			x.replyDefinition(http.StatusCreated, stored)
+		default:
+			x.replyDefinition(http.StatusOK, stored)
+		}
+		return err
+	})
+}
+
+func checkDescription(text []byte) (reason string) {
+	switch {
+	case len(text) > saved.DescriptionBytesMax:
+		return fmt.Sprintf("is longer than %d bytes: shorten it", saved.DescriptionBytesMax)
+	case !utf8.Valid(text):
+		return schema.ReasonNameUTF8
+	}
+	return ""
+}
+
+func (x *exchange) deleteSaved() {
+	if name, ok := x.savedName(); ok {
+		x.ctx.SetStatusCode(http.StatusNoContent) // unless a problem replaces it
+		x.changeSaved(name, func(was uint64) error { return x.server.saving.DeleteAudience(name, was) })
+	}
+}
+
+// changeSaved calls change with the newest revision of an audience, 0 if there is none, or refuses the request. The node
+// changes only that revision, so the token and the preconditions are judged by the very definition that is replaced.
+func (x *exchange) changeSaved(name string, change func(was uint64) error) {
+	for range changeAttemptsMax {
+		catalog, err := x.server.saving.SavedAudiences(node.Read{Linearizable: true}, name)
+		if err != nil {
+			x.problem(problem.NotApplied, "nothing was changed, because the saved audiences could not be read: "+err.Error())
+			return
+		}
+		was, ok := x.mayChange(catalog.Find(name))
+		if !ok {
+			return
+		}
+		if err = change(was); err == nil {
+			return
+		}
+		if _, overtaken := errors.AsType[*node.Refused](err); !overtaken {
+			x.failure(err, problem.Unknown)
+			return
+		}
+	}
+	x.problem(problem.NotApplied, "nothing was changed, because other requests keep changing this audience: repeat it")
+}
+
+// mayChange returns the revision of an audience, which may be nil, if the token and the preconditions allow the request.
+func (x *exchange) mayChange(a *saved.Audience) (revision uint64, ok bool) {
+	header, version := &x.ctx.Request.Header, ""
+	if a != nil {
+		revision, version = a.Revision, versionOf(a.Definition)
+		x.overstepped = !a.Within(x.who.Prefix)
+	}
+	names := func(field string) bool { return a != nil && representation.NamesVersion(header.PeekAll(field), version) }
+	switch {
+	case header.IsDelete() && (a == nil || x.overstepped):
+		x.problem(problem.NotFound, reasonSavedUnknown)
+	case x.overstepped:
+		x.problem(problem.Forbidden, problem.ReasonPrefix(x.who)+", and may not use this name: choose another")
+	case len(header.PeekAll(fasthttp.HeaderIfMatch)) > 0 && !names(fasthttp.HeaderIfMatch):
+		x.problem(problem.Precondition, "nothing was changed, because the audience was edited or deleted since it had that ETag: read it again")
+	case names(fasthttp.HeaderIfNoneMatch):
+		x.problem(problem.Precondition, "nothing was changed, because an audience has this name already: choose another, or replace that one")
+	default:
+		return revision, true
+	}
+	return 0, false
+}
+
+// savedName returns the name in the path, if the token covers it.
+func (x *exchange) savedName() (string, bool) {
+	name, ok := x.name(0, "audience")
+	if !ok || !x.offered(x.server.saving) || !x.covers(name) {
+		return "", false
+	}
+	if reason := schema.CheckUse(name, false); reason != "" {
+		x.problem(problem.BadRequest, "the audience in the path "+reason)
+		return "", false
+	}
+	x.subject = string(name)
+	return x.subject, true
+}
+
+// savedAudience returns the audience in the path. One with a title beyond the token is answered like none.
+func (x *exchange) savedAudience() (*saved.Audience, bool) {
+	name, ok := x.savedName()
+	if !ok {
+		return nil, false
+	}
+	catalog, ok := x.catalog(name)
+	if !ok {
+		return nil, false
+	}
+	if a := catalog.Find(name); a != nil && a.Within(x.who.Prefix) {
+		return a, true
+	}
+	x.problem(problem.NotFound, reasonSavedUnknown)
+	return nil, false
+}
+
+// catalog returns all saved audiences, also those beyond the token. name is the one that is needed, or "".
+func (x *exchange) catalog(name string) (*saved.Catalog, bool) {
+	if !x.offered(x.server.saving) {
+		return nil, false
+	}
+	catalog, err := x.server.saving.SavedAudiences(x.read, name)
+	if err != nil {
+		x.failure(err, problem.Internal)
+	}
+	return catalog, err == nil
+}
+
+func (x *exchange) replyDefinition(status int, d saved.Definition) {
+	x.ctx.Response.Header.Set(fasthttp.HeaderETag, `"`+versionOf(d)+`"`)
+	x.ctx.Response.Header.Set(fasthttp.HeaderCacheControl, "no-cache")
+	x.scratch = append(encode.Definition(append(x.scratch[:0], '{'), d), '}')
+	x.replyScratch(status)
+}
+
+// versionOf returns the text of an entity tag. It has the time, because a restored cluster may use a revision again.
+func versionOf(d saved.Definition) string { return fmt.Sprintf("%d.%d", d.Revision, d.UpdatedAt) }

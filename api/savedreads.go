@@ -1,0 +1,117 @@
+package api
+
+import (
+	"slices"
+	"time"
+
+	"headcount/api/internal/encode"
+	"headcount/api/internal/problem"
+	"headcount/api/internal/query"
+	"headcount/internal/instant"
+	"headcount/internal/saved"
+)
+
+// getSavedList answers with the saved audiences and the counts that are kept of them. It never scans.
+func (x *exchange) getSavedList() {
+	catalog, ok := x.catalog("")
+	if !ok {
+		return
+	}
+	x.scratch = encode.Audiences(x.scratch[:0], x.visible(slices.Clone(catalog.Audiences)), x.server.saving.SavedCount)
+	x.replyScratch(200)
+}
+
+// getUserAudiences answers with the saved audiences that a user is in.
+func (x *exchange) getUserAudiences() {
+	id, ok := x.name(0, "user ID")
+	if !ok {
+		return
+	}
+	catalog, ok := x.catalog("")
+	if !ok {
+		return
+	}
+	memberships, ok := x.memberships(id)
+	if !ok {
+		return
+	}
+	found := catalog.Of(func(yield func(string) bool) {
+		for _, m := range memberships {
+			if !yield(m.Segment) {
+				return
+			}
+		}
+	})
+	x.scratch = encode.UserAudiences(x.scratch[:0], id, x.visible(found))
+	x.replyScratch(200)
+}
+
+// visible removes, in place, the audiences that are beyond the token.
+func (x *exchange) visible(all []*saved.Audience) []*saved.Audience {
+	return slices.DeleteFunc(all, func(a *saved.Audience) bool { return !a.Within(x.who.Prefix) })
+}
+
+// getSavedCount answers with the count that is kept, and scans if that is not what the client asks for.
+func (x *exchange) getSavedCount() {
+	a, ok := x.savedAudience()
+	if !ok {
+		return
+	}
+	now := x.server.options.Now()
+	count, kept := x.server.saving.SavedCount(a)
+	tooOld := x.asked.Has(query.MaxAge) && now.Unix()-count.AsOf > x.asked.MaxAge
+	if !kept || tooOld || x.read.Linearizable || len(x.read.Min) > 0 || x.asked.Has(query.At) {
+		if !x.mayScan() {
+			return
+		}
+		if !x.read.Linearizable {
+			now = now.Add(-x.server.service.Age(time.Now()))
+		}
+		scanned, ok := x.scan(a.Expr, false)
+		if !ok {
+			return
+		}
+		count = saved.Count{Users: scanned.UsersCount, Empty: scanned.Empty, AsOf: max(now.Unix(), 0)}
+	}
+	x.scratch = encode.AudienceCount(x.scratch[:0], a.Name, count)
+	x.replyScratch(200)
+}
+
+// getSavedHistory answers with what an audience counted at the ticks kept.
+func (x *exchange) getSavedHistory() {
+	from, to, ok := x.period()
+	if !ok {
+		return
+	}
+	a, ok := x.savedAudience()
+	if !ok {
+		return
+	}
+	var history saved.History
+	var err error
+	if x.who.Prefix != "" && a.Defined != a.Created { // an earlier expression may have had titles beyond the token
+		history, err = x.server.saving.SavedHistory(x.read, a, from, instant.Max)
+		from = presentSince(a, history.Points)
+	}
+	if err == nil {
+		history, err = x.server.saving.SavedHistory(x.read, a, from, to)
+	}
+	if err != nil {
+		x.failure(err, problem.Internal)
+		return
+	}
+	x.scratch = encode.AudienceHistory(x.scratch[:0], a.Name, history)
+	x.replyScratch(200)
+}
+
+// presentSince returns the tick from which the points are known to be of the audience's present expression.
+func presentSince(a *saved.Audience, points []saved.Point) int64 {
+	i := len(points) - 1
+	if i < 0 || points[i].At <= a.UpdatedAt {
+		return instant.Max
+	}
+	for i > 0 && !points[i].Changed {
+		i--
+	}
+	return points[i].At
+}
