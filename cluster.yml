@@ -140,6 +140,10 @@ http:
   # [https://dash.example.com].
   origins: []
 
+  # Whether anybody who can reach this node may list the IDs of the users in a segment or an
+  # audience. It has no effect if there are tokens: then that takes the role members.
+  member_lists: false
+
 # See docs/SECURITY.md. Paths are relative to the working directory.
 security:
   # The directory that holds ca.crt, node-ID.crt, node-ID.key and gossip.keys. The command

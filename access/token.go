@@ -25,24 +25,25 @@ const (
 	Write                     // memberships
 	Operate                   // the cluster: its state, its changes and its backups
 	Monitor                   // the cluster's state and metrics, which have no user's ID
+	Members                   // the lists of the IDs in a segment or an audience
 
-	// All allows every request: whatever Monitor allows, Operate allows too.
+	// All allows every request but those of Members: whatever Monitor allows, Operate allows too.
 	All = Read | Write | Operate
 )
 
-var roleNames = []string{"read", "write", "operate", "monitor"}
+var roleNames = []string{"read", "write", "operate", "monitor", "members"}
 
 // ParseRoles reads the names of at least one role.
 func ParseRoles(names []string) (roles Roles, err error) {
 	for _, name := range names {
 		i := slices.Index(roleNames, name)
 		if i < 0 {
-			return 0, fmt.Errorf("%.40q is no role: write read, write, monitor or operate", name)
+			return 0, fmt.Errorf("%.40q is no role: write read, write, members, monitor or operate", name)
 		}
 		roles |= 1 << i
 	}
 	if roles == 0 {
-		return 0, errors.New("there is no role: write read, write, monitor or operate")
+		return 0, errors.New("there is no role: write read, write, members, monitor or operate")
 	}
 	return roles, nil
 }
@@ -102,7 +103,7 @@ func (t *Token) Covers(title []byte) bool {
 // Anybody stands for every client where there are no tokens.
 var Anybody = &Token{Roles: All}
 
-// Tokens are those that are valid. nil lets anybody do everything; an empty set lets nobody in.
+// Tokens are those that are valid. nil makes every client [Anybody]; an empty set lets nobody in.
 type Tokens map[Hash]*Token
 
 // NewTokens returns a set that is not nil.

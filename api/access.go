@@ -21,6 +21,7 @@ type Policy struct {
 	Tokens      access.Tokens
 	OpenMetrics bool     // they need no token
 	Origins     []string // of pages that may call the API, such as https://dash.example.com
+	MemberLists bool     // without Tokens, everybody has the role [access.Members] too
 
 	RequireTLS bool
 	ClientCAs  *x509.CertPool // clients need a certificate that the listener has verified by these; nil: none
@@ -29,6 +30,16 @@ type Policy struct {
 // SetPolicy puts a policy in force, from the next request on. If it revokes the token of an upload or a backup that is
 // under way, that ends at its next piece.
 func (s *Server) SetPolicy(p Policy) { s.policy.Store(&p) }
+
+var anybodyWithMembers = &access.Token{Roles: access.All | access.Members}
+
+// find returns the token of an Authorization header, nil if there is none.
+func (p *Policy) find(authorization []byte) *access.Token {
+	if p.Tokens == nil && p.MemberLists {
+		return anybodyWithMembers
+	}
+	return p.Tokens.Find(authorization)
+}
 
 // connVerdict is what a policy says of a client's connection.
 type connVerdict int
@@ -87,13 +98,15 @@ func (x *exchange) admit() bool {
 		return true
 	}
 	authorization := x.ctx.Request.Header.Peek(fasthttp.HeaderAuthorization)
-	switch x.who = policy.Tokens.Find(authorization); {
+	switch x.who = policy.find(authorization); {
 	case verdict != connAdmitted:
 		x.problem(problem.Forbidden, "this node requires a client certificate: headcount cert client makes one")
 	case x.who == nil && len(authorization) == 0:
 		x.problem(problem.Unauthorized, "there is no token: send Authorization: Bearer and a token, or set HEADCOUNT_TOKEN for commands")
 	case x.who == nil:
 		x.problem(problem.Unauthorized, "this node does not know the token: send Authorization: Bearer and one whose hash is in its files")
+	case x.who == access.Anybody && route.role == access.Members:
+		x.problem(problem.Forbidden, "member lists are off, because IDs are personal data: use tokens and the role members, or set http.member_lists: true to let everybody read them")
 	case x.who.Roles&route.role == 0:
 		roles := strings.ReplaceAll(route.role.String(), ", ", " or ")
 		x.problem(problem.Forbidden, fmt.Sprintf("the token %q lacks the role %s: use another", x.who.Name, roles))
@@ -133,7 +146,7 @@ func (x *exchange) title(param int) ([]byte, bool) {
 	return title, ok && x.covers(title)
 }
 
-// audit logs a request that changes the cluster or erases, or that was refused for who sent it.
+// audit logs a request that changes the cluster, erases or lists members, or that was refused for who sent it.
 // The route stands for the path, which may have a user's ID.
 func (x *exchange) audit(status int) {
 	action := x.route.audit
@@ -175,7 +188,7 @@ func (g *grant) Check() error {
 	if policy == g.policy {
 		return nil
 	}
-	switch who := policy.Tokens.Find(g.authorization); {
+	switch who := policy.find(g.authorization); {
 	case who == nil:
 		return &body.Revoked{Kind: problem.Unauthorized, Why: "this node has ceased to accept the token during the request"}
 	case who.Roles&g.role == 0 || !strings.HasPrefix(g.who.Prefix, who.Prefix):

@@ -35,7 +35,7 @@ type route struct {
 }
 
 // anyRole admits every token.
-const anyRole = access.All | access.Monitor
+const anyRole = access.All | access.Monitor | access.Members
 
 // The bounds of a path that can match a route.
 const (

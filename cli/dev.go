@@ -95,6 +95,8 @@ func dev(ctx context.Context, o devFlags, out io.Writer) error {
 			return err
 		}
 		file = append(file, sections...)
+	} else {
+		file = append(file, "http:\n  member_lists: true\n"...)
 	}
 	if err := os.WriteFile(d.configPath(), file, 0o644); err != nil {
 		return fmt.Errorf("the cluster's configuration: %w", err)
@@ -143,7 +145,7 @@ func (d *devCluster) secure() (sections string, _ error) {
 	if err := certs.MakeLocal("n1", "n2", "n3"); err != nil {
 		return "", fmt.Errorf("the certificates: %w", err)
 	}
-	token, secret := access.NewToken("dev", access.All, "")
+	token, secret := access.NewToken("dev", access.All|access.Members, "")
 	d.as = tools.Credentials{Token: secret, CA: certs.Authority().Cert}
 	d.out.printf("export HEADCOUNT_URL=%s HEADCOUNT_CA=%q HEADCOUNT_TOKEN=%s", d.url(0), d.as.CA, secret)
 	return fmt.Sprintf("http:\n  tls: require\nsecurity:\n  certs: %q\n  peer_tls: require\n  tokens:\n    - %s\n", certs, token.Entry()), nil

@@ -140,6 +140,7 @@ func fixedPart(c config.Config, id string) config.Config {
 	self, _ := c.Node(id)
 	c.Nodes, c.Retired, c.Security, c.Backup = []config.Node{self}, nil, config.Security{}, config.Backup{}
 	c.HTTP.TLS, c.HTTP.CertFile, c.HTTP.KeyFile, c.HTTP.Origins = config.Off, "", "", nil
+	c.HTTP.MemberLists = false
 	_, c = cluster.SettingsOf(c)
 	return c
 }

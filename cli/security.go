@@ -84,6 +84,7 @@ type locks struct {
 // or replaced by mistake would ask for just that.
 func (l *locks) load(c *config.Config, id string) error {
 	l.policy.Origins, l.policy.OpenMetrics = c.HTTP.Origins, c.Security.Metrics == "open"
+	l.policy.MemberLists = c.HTTP.MemberLists && !c.Security.HasTokens() // also if those cannot be read
 	tokens, tokensErr := c.Security.LoadTokens()
 	if tokensErr == nil && (c.Security.HasTokens() || l.policy.Tokens != nil) {
 		l.policy.Tokens = access.NewTokens(tokens...)

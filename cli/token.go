@@ -46,7 +46,7 @@ func tokenCommand() *cobra.Command {
 		},
 	}
 	f := c.Flags()
-	f.StringSliceVar(&roleNames, "role", nil, "`roles`, separated by commas: read, write, monitor, operate")
+	f.StringSliceVar(&roleNames, "role", nil, "`roles`, separated by commas: read, write, members, monitor, operate")
 	f.StringVar(&prefix, "prefix", "", "limit it to titles that begin with this `text`")
 	f.StringVar(&name, "name", "", "`name` of the token in the audit log (default: its first role and some digits)")
 	f.StringVar(&path, "add-to", "", "add the line to this `file` of tokens, and print only the token")

@@ -72,6 +72,7 @@ type HTTP struct {
 	TLS               Mode     // off, accept, require or mutual
 	CertFile, KeyFile string   // "": the node's own in Security.Certs
 	Origins           []string // of pages that may call the API
+	MemberLists       bool     // anybody may list members, where there are no tokens
 }
 
 // Write bounds one write and what it may carry.

@@ -162,6 +162,7 @@ http:
   cert_file: a.crt
   key_file: a.key
   origins: ["https://Dash.example:443/"]
+  member_lists: true
 security:
   certs: /etc/a
   peer_tls: dial

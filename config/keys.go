@@ -38,6 +38,7 @@ func keys(c *Config) []key {
 			text("cert_file", &c.HTTP.CertFile, anyText),
 			text("key_file", &c.HTTP.KeyFile, anyText),
 			words("origins", &c.HTTP.Origins, parseOrigins),
+			truth("member_lists", &c.HTTP.MemberLists),
 		),
 		section("security",
 			text("certs", &c.Security.Certs, anyText),

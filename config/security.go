@@ -75,7 +75,7 @@ func tokens(target *[]access.Token) key {
 	return list("tokens", target, func(t *access.Token) []key {
 		return []key{
 			text("name", &t.Name, checkName).required("what the log is to call it"),
-			words("roles", &t.Roles, parseRoles).required("some of [read, write, monitor, operate]"),
+			words("roles", &t.Roles, parseRoles).required("some of [read, write, members, monitor, operate]"),
 			text("prefix", &t.Prefix, checkPrefix),
 			value("hash", &t.Hash, func(node *yaml.Node) (access.Hash, error) { return access.ParseHash(node.Value) }).required("what headcount token new prints"),
 		}

@@ -57,6 +57,14 @@ func isOff(node *yaml.Node) bool {
 	return strings.EqualFold(node.Value, "off") || strings.EqualFold(node.Value, "false")
 }
 
+// truth is true or false.
+func truth(name string, target *bool) key {
+	return value(name, target, func(node *yaml.Node) (bool, error) {
+		word, err := inAcceptedCase(node.Value, oneOf("true", "false"))
+		return word == "true", err
+	})
+}
+
 // words is a list of texts.
 func words[T any](name string, target *T, parse func([]string) (T, error)) key {
 	return value(name, target, func(node *yaml.Node) (none T, _ error) {
