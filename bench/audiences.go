@@ -38,9 +38,9 @@ type audiencesCommand struct {
 func (c *audiencesCommand) define(flags *flag.FlagSet) {
 	c.storeOptions.define(flags)
 	definePopulation(flags, &c.population, &c.scale)
-	flags.Float64Var(&c.rate, "rate", 5000, "`writes` per second in the part latency")
-	flags.StringVar(&c.parts, "only", "questions,latency,writes", "the `parts` to measure, separated by commas: fill (with memory; the next three imply it), "+
-		"questions (the time of audiences), latency (of writes, without and with clients asking), writes (single and bulk), postgresql (its time for the questions)")
+	flags.Float64Var(&c.rate, "rate", 5000, "`writes` per second in the parts latency and saved")
+	flags.StringVar(&c.parts, "only", "questions,latency,writes", "the `parts` to measure, separated by commas: fill (with memory; the next four imply it), "+
+		"questions (the time of audiences), latency (of writes, without and with clients asking), saved (the cost of saved audiences), writes (single and bulk), postgresql (its time for the questions)")
 }
 
 func (c *audiencesCommand) validate() error {
@@ -48,7 +48,7 @@ func (c *audiencesCommand) validate() error {
 		return fmt.Errorf("--only postgresql: install %s", missing)
 	}
 	return errors.Join(
-		c.storeOptions.validate("fill", "questions", "latency", "writes", "postgresql"),
+		c.storeOptions.validate("fill", "questions", "latency", "saved", "writes", "postgresql"),
 		validatePopulation(c.population, c.scale), within("rate", c.rate, 1, rateMax),
 	)
 }
@@ -62,7 +62,7 @@ func (c *audiencesCommand) run(ctx context.Context, errs io.Writer) (report.Repo
 	if err != nil {
 		return nil, err
 	}
-	if c.has("fill", "questions", "latency", "writes") {
+	if c.has("fill", "questions", "latency", "saved", "writes") {
 		found.Note(c.measureClusters(ctx, held, questions, found))
 	}
 	if c.has("postgresql") {
@@ -95,6 +95,9 @@ func (c *audiencesCommand) measureClusters(ctx context.Context, held holding, qu
 	}
 	if c.has("latency") {
 		c.measureLatency(ctx, clusters, questions, found)
+	}
+	if c.has("saved") {
+		found.Note(c.measureSaved(ctx, clusters[0], found))
 	}
 	if c.has("writes") {
 		c.measureWrites(ctx, clusters, "single writes", 0, found)

@@ -83,6 +83,14 @@ func TestAudiences(t *testing.T) {
 	}
 }
 
+func TestSavedAudiences(t *testing.T) {
+	found, printed := benchProgram(t, "audiences", "--population", "wide", "--scale", "0.0005", "--rate", "200", "--only", "saved")
+	wantRows(t, found, map[string]int{"saved audiences": 5, "a user's audiences": 8})
+	if factsOf(found)["1000 saved, oldest count, s"] <= 0 {
+		t.Errorf("no age of a count in:\n%s", printed)
+	}
+}
+
 func TestLookups(t *testing.T) {
 	stores := 6
 	if missing := peers.RedisMissing(); missing != "" && !testing.Short() {
