@@ -1,0 +1,57 @@
+package saved
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func catalogOf(n int, q func() string, description string) *Catalog {
+	all := make([]Definition, n)
+	for i := range all {
+		all[i] = Definition{Name: fmt.Sprintf("a%04d", i), Q: q(), Description: description, Created: 1, Defined: 2, Revision: 3}
+	}
+	return NewCatalog(3, all)
+}
+
+func TestAUserIsInTheAudiencesThatIncludeThem(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	title := func() string { return fmt.Sprint("s", r.IntN(150)) }
+	forms := []string{"%s OR %s OR %s", "NOT %s AND (%s OR %s)", "%s AND %s OR %s", "NOT (NOT %s OR %s AND %s)"}
+	c := catalogOf(200, func() string { return fmt.Sprintf(forms[r.IntN(len(forms))], title(), title(), title()) }, "")
+	for segments := range 100 {
+		titles := []string{"unnamed"}
+		for range segments {
+			titles = append(titles, title())
+		}
+		want := slices.DeleteFunc(slices.Clone(c.Audiences), func(a *Audience) bool {
+			return !a.Expr.Root.Includes(func(i int) bool { return slices.Contains(titles, a.Expr.Titles[i]) })
+		})
+		if got := c.Of(slices.Values(titles)); !slices.Equal(got, want) {
+			t.Fatalf("a user of %v is in %d audiences, want %d", titles, len(got), len(want))
+		}
+	}
+}
+
+func TestAFullCatalogTakesChangesButNoAdditions(t *testing.T) {
+	for _, full := range []struct {
+		audiences            int
+		q, description, want string
+	}{
+		{AudiencesMax, "a", "", "delete one first"},
+		{TitlesMax / 200, "a" + strings.Repeat(" OR a", 199), "", "titles together"},
+		{174, "a", strings.Repeat("<", 1000), "bytes together"},
+	} {
+		c := catalogOf(full.audiences, func() string { return full.q }, full.description)
+		if _, err := c.Check(Definition{Name: "new", Q: full.q, Description: full.description}); err == nil || !strings.Contains(err.Error(), full.want) {
+			t.Errorf("an addition: %v, want %q", err, full.want)
+		}
+		for q, defined := range map[string]uint64{"(" + full.q + ")": 2, "b": 0} {
+			if d, err := c.Check(Definition{Name: "a0000", Q: q, Description: full.description}); err != nil || d.Created != 1 || d.Defined != defined || d.Revision != 0 {
+				t.Errorf("a change to %.10s: revisions %d, %d, %d; %v", q, d.Created, d.Defined, d.Revision, err)
+			}
+		}
+	}
+}
