@@ -26,11 +26,17 @@ export class Failure extends Error {
   }
 }
 
+/** @type {(error: unknown, ...statuses: number[]) => boolean} */
+export const hasStatus = (error, ...statuses) => error instanceof Failure && statuses.includes(error.status);
+
 /**
  * @typedef {object} Options
  * @property {number} [seconds] how long to wait for the whole reply
  * @property {AbortSignal} [signal] gives the request up: once it is aborted, no reply is returned
- * @property {object} [question] is posted as JSON, to one of the paths that read by POST
+ * @property {object} [question] is sent as JSON, by POST unless a method is given
+ * @property {string} [method]
+ * @property {Record<string, string>} [headers]
+ * @property {(bytes: number) => void} [arrived] is told the size of each part of the reply
  */
 
 /**
@@ -40,30 +46,30 @@ export class Failure extends Error {
  * @returns {Promise<any>}
  */
 export async function get(path, options) {
-  const text = await (await getBlob(path, options)).text();
+  const text = await (await send(path, options)).body.text();
   options?.signal?.throwIfAborted();
   return JSON.parse(text);
 }
 
 /**
- * getBlob reads a path of the API as it is, or throws a {@link Failure}.
+ * send returns a reply once all of it has arrived, or throws a {@link Failure}.
  * @param {string} path
  * @param {Options} [options]
  */
-export async function getBlob(path, { seconds = 6, signal, question } = {}) {
-  const headers = token.get() ? { Authorization: "Bearer " + token.get() } : undefined;
+export async function send(path, { seconds = 6, signal, question, method = question && "POST", headers, arrived } = {}) {
+  if (token.get()) headers = { ...headers, Authorization: "Bearer " + token.get() };
   const timeout = AbortSignal.timeout(seconds * 1000);
-  const post = question && { method: "POST", body: JSON.stringify(question) };
   let reply, body;
   try {
-    reply = await fetch(path, { ...post, headers, signal: signal ? AbortSignal.any([signal, timeout]) : timeout });
-    body = await reply.blob();
+    reply = await fetch(path, { method, headers, body: JSON.stringify(question), signal: signal ? AbortSignal.any([signal, timeout]) : timeout });
+    const meter = arrived && new TransformStream({ transform: (part, out) => (arrived(part.length), out.enqueue(part)) });
+    body = await (meter ? new Response(reply.body?.pipeThrough(meter)) : reply).blob();
   } catch {
-    throw new Failure("The node does not answer", 0);
+    throw new Failure(reply ? "The reply broke off" : "The node does not answer", 0);
   }
   signal?.throwIfAborted();
-  if (reply.ok) return body;
-  throw new Failure(explanation(body.type, await body.text()) ?? `A proxy answers with status ${reply.status}`, reply.status);
+  if (reply.ok) return { body, headers: reply.headers };
+  throw new Failure(explanation(reply.headers.get("Content-Type") ?? "", await body.text()) ?? `A proxy answers with status ${reply.status}`, reply.status);
 }
 
 /**

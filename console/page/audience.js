@@ -1,10 +1,12 @@
-import { Failure, get, live, scanSeconds, token } from "./api.js";
+import { get, hasStatus, live, scanSeconds, token } from "./api.js";
 import { titleField } from "./combobox.js";
 import { copyable, countCommand, exportCommand } from "./commands.js";
 import { failed, h, named, segmentLink, show, table } from "./dom.js";
 import { audienceOf, expressionOf, groups, stateOf } from "./expression.js";
 import { figure, shareBar } from "./figures.js";
+import { memberList } from "./members.js";
 import { didYouMean, nearTitles } from "./names.js";
+import { saveForm } from "./saved-forms.js";
 
 /** @typedef {import("./expression.js").Group} Group */
 /** @typedef {{usersCount: number, emptySegments: string[], segments?: import("./names.js").Segment[]}} Counted */
@@ -54,13 +56,15 @@ export function audienceView(state, changed) {
   const link = copyable("link", "Link to this audience");
   const curl = copyable("curl", "Count it now, from a shell");
   const exported = copyable("export", "Export its users from PostgreSQL");
+  const members = memberList("audience", "audience");
   const results = h("div", { hidden: "" },
     h("div", { class: "figures" }, now, later,
       h("div", { class: "toolbar" }, h("label", {}, "Day", day), h("button", { id: "again", onclick: countAgain }, "Count again"))),
     problem, unknown,
     h("div", { class: "columns" },
       h("section", {}, h("h2", {}, "Its users are also in"), ranking),
-      h("section", {}, h("h2", {}, "Share and export"), link.element, curl.element, exported.element, environment())));
+      h("section", {}, h("h2", {}, "Share and export"), link.element, curl.element, exported.element, environment()),
+      h("section", {}, h("h2", {}, "Save"), saveForm(state.get("name") ?? "", () => expressionOf(audience))), members.element));
 
   function chooseDay() {
     audience.day = day.value;
@@ -105,7 +109,7 @@ export function audienceView(state, changed) {
 
       show(ranking, rankingTable(present.usersCount ? await scan(`audience/segments${live}&limit=${rankingRows}`, q, signal) : present));
     } catch (error) {
-      if (signal.aborted || (error instanceof Failure && error.status === 401)) throw error;
+      if (signal.aborted || hasStatus(error, 401)) throw error;
       for (const [element, label] of waiting) show(element, figure(label, "–", "not counted"));
       show(ranking, h("p", { class: "faint" }, "Not counted."));
       show(problem, failed(error));
@@ -128,6 +132,7 @@ export function audienceView(state, changed) {
     title: "Audience",
     content: [h("div", { class: "groups" }, editors.map((e) => e.element)), hint, results],
     expensive: true,
+    close: members.close,
     async refresh(signal) {
       const q = expressionOf(audience);
       for (const key of answers.keys()) if (key.slice(key.indexOf(" ") + 1) !== q) answers.delete(key);
@@ -140,6 +145,7 @@ export function audienceView(state, changed) {
       if (end) curl.set(countCommand(q, end), `Count it at the end of ${dayName(day.value)}, from a shell`);
       else curl.set(countCommand(q));
       exported.set(exportCommand(q));
+      members.about(q);
       if (q) await count(q, signal);
     },
   };

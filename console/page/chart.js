@@ -1,6 +1,7 @@
 import { h, instant, show } from "./dom.js";
 
 /** @typedef {{at: number, usersCount: number, countedAt?: number}} Point */
+/** @typedef {{at: number, usersCount: number | null, changed?: boolean}} Plotted A null breaks the line, and a change is marked. */
 
 const height = 260;
 const dotsMax = 40; // a line with more points is drawn without dots
@@ -37,6 +38,8 @@ export function newChart(name, forecast) {
   let spanMin = 1; // zooming ends while a few points are in view
   /** @type {[number, number] | undefined} */
   let zoomed;
+  /** @type {Plotted[]} */
+  let drawn = [];
 
   const hint = "Drag to zoom, or use the keys + − ← → 0.";
   const canvas = h("div", { class: "chart", tabindex: 0, role: "application", "aria-label": `${name}. ${hint} The table below has the numbers.`, onkeydown });
@@ -75,18 +78,36 @@ export function newChart(name, forecast) {
       stroke: colour("--accent"),
       width: 2,
       ...(forecast && { dash: [8, 6], fill: colour("--tint") }),
-      points: { size: 6, fill: colour("--accent"), show: (_plot, _series, first, last) => !forecast && last - first < dotsMax },
+      points: { size: 6, fill: colour("--accent"), show: (_plot, _series, first, last) => !forecast && last - first < dotsMax, filter: (_plot, _series, all) => (all ? null : alone()) },
     }],
     hooks: {
+      drawAxes: [markChanges],
       setSelect: [({ select: { left, width } }) => {
         if (width > 0) zoom(plot.posToVal(left, "x"), plot.posToVal(left + width, "x"));
         plot.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
       }],
       setCursor: [({ cursor: { idx }, data: [times, counts] }) => {
-        show(reading, idx == null ? [] : [h("strong", {}, counts[idx]?.toLocaleString() ?? ""), " on " + instant(times[idx])]);
+        show(reading, idx == null ? [] : [h("strong", {}, counts[idx]?.toLocaleString() ?? "Not counted"), " on " + instant(times[idx]), drawn[idx]?.changed ? ", changed" : ""]);
       }],
     },
   }, [[], []], canvas);
+
+  // alone returns the points between two gaps, which no line would show.
+  function alone() {
+    return drawn.flatMap((p, i) => (p.usersCount !== null && drawn[i - 1]?.usersCount == null && drawn[i + 1]?.usersCount == null ? [i] : []));
+  }
+
+  /** @param {import("uplot")} plot */
+  function markChanges(plot) {
+    const { ctx, bbox } = plot;
+    ctx.save();
+    ctx.fillStyle = colour("--warn")();
+    for (const { at } of drawn.filter((p) => p.changed)) {
+      const x = plot.valToPos(at, "x", true);
+      if (x >= bbox.left && x <= bbox.left + bbox.width) ctx.fillRect(Math.round(x), bbox.top, Math.ceil(devicePixelRatio), bbox.height);
+    }
+    ctx.restore();
+  }
 
   /**
    * zoom shows a stretch of time, moved or cut to lie within the points.
@@ -132,8 +153,9 @@ export function newChart(name, forecast) {
 
   return {
     element,
-    /** @param {Point[]} points two or more, oldest first; the zoom stays */
+    /** @param {Plotted[]} points two or more, oldest first; the zoom stays */
     draw(points) {
+      drawn = points;
       whole = [points[0].at, points[points.length - 1].at];
       const gaps = points.slice(1).map((p, i) => p.at - points[i].at).sort((a, b) => a - b);
       spanMin = 2 * gaps[gaps.length >> 1];

@@ -65,7 +65,7 @@ export const row = (cells) => h("tr", {}, cells.map((c) => h("td", cellClass(c),
  * @param {Cell[][]} rows
  */
 export function table(name, headings, rows) {
-  const head = h("tr", {}, headings.map((text, i) => h("th", cellClass(rows[0]?.[i]), text)));
+  const head = h("tr", {}, headings.map((text, i) => h("th", cellClass(rows.find((cells) => cells[i] !== "")?.[i]), text)));
   return h("div", { class: "table", role: "region", "aria-label": name, tabindex: 0 },
     h("table", {}, h("thead", {}, head), h("tbody", {}, rows.map(row))));
 }
@@ -101,8 +101,15 @@ export const named = (text) => h("code", { class: "name" }, text);
 /** @param {string} clause */
 export const sentence = (clause) => clause.charAt(0).toUpperCase() + clause.slice(1) + ".";
 
-/** @param {unknown} error */
-export const failed = (error) => h("p", { class: "notice bad" }, sentence(error instanceof Error ? error.message : `${error}`));
+/** @type {(error: unknown, lead?: string) => HTMLElement} The lead is a sentence about what follows from the error. */
+export const failed = (error, lead) => h("p", { class: "notice bad" }, lead ? lead + " " : [], sentence(error instanceof Error ? error.message : `${error}`));
+
+/** @type {(name: string, content: Blob) => void} */
+export function saveFile(name, content) {
+  const url = URL.createObjectURL(content);
+  h("a", { href: url, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(url), 120_000); // nothing tells when the browser has taken it
+}
 
 /** @type {(n: number, noun: string) => string} */
 export const counted = (n, noun) => `${n.toLocaleString()} ${noun}${n === 1 ? "" : "s"}`;

@@ -39,3 +39,21 @@ export function expressionOf({ all, any, none }) {
   const grouped = any.length > 1 && all.length + none.length > 0 ? `(${either})` : either;
   return [...all.map(spelled), grouped, ...none.map((title) => "NOT " + spelled(title))].filter(Boolean).join(" AND ");
 }
+
+/**
+ * parsed returns the audience of a valid expression, unless the builder cannot hold it.
+ * @param {string} q
+ * @returns {Audience | undefined}
+ */
+export function parsed(q) {
+  const words = q.match(/"(?:[^"\\]|\\.)*"|[()]|[^\s()"]+/g) ?? [];
+  // The shape has a letter for each word: "a AND NOT b" is tANt.
+  const shape = words.map((word) => (/^(and|or|not|[()])$/i.test(word) ? word[0].toUpperCase() : "t")).join("");
+  if (!/^(t(Ot)+|(N?tA)*(N?t|\(t(Ot)*\))(AN?t)*)$/.test(shape)) return undefined;
+  const state = new URLSearchParams();
+  for (const [i, word] of words.entries()) {
+    const group = shape[i - 1] === "N" ? "none" : shape[i - 1] === "O" || shape[i + 1] === "O" ? "any" : "all";
+    if (shape[i] === "t") state.append(group, word.startsWith('"') ? JSON.parse(word) : word);
+  }
+  return audienceOf(state);
+}

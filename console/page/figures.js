@@ -28,17 +28,24 @@ export const shareBar = (part, whole) => h("span", { class: "share" },
 // A trend line's height stands for at least this share of its largest value, so that noise looks flat.
 const trendSpanMin = 0.05;
 
-/** @param {number[]} values two or more, oldest first */
-export function trendLine(values) {
+/**
+ * @param {(number | null)[]} values two or more, oldest first. A null is a gap, and not all are null.
+ * @param {boolean[]} [marked] by value
+ */
+export function trendLine(values, marked = []) {
   const [width, height, margin] = [120, 24, 3];
-  const [least, most] = [Math.min(...values), Math.max(...values)];
+  const known = values.filter((value) => value !== null);
+  const [least, most, last] = [Math.min(...known), Math.max(...known), known[known.length - 1]];
   const span = Math.max(most - least, trendSpanMin * most, 1);
-  const points = values.map((value, i) => [
-    (margin + (i / (values.length - 1)) * (width - 2 * margin)).toFixed(1),
-    (height / 2 - ((value - (least + most) / 2) / span) * (height - 2 * margin)).toFixed(1),
-  ]);
-  const [cx, cy] = points[points.length - 1];
-  const label = `From ${values[0].toLocaleString()} to ${values[values.length - 1].toLocaleString()}`;
+  const x = (/** @type {number} */ i) => (margin + (i / (values.length - 1)) * (width - 2 * margin)).toFixed(1);
+  const y = (/** @type {number} */ value) => (height / 2 - ((value - (least + most) / 2) / span) * (height - 2 * margin)).toFixed(1);
+  /** @type {string[][]} */
+  const runs = [[]];
+  values.forEach((value, i) => (value === null ? runs.push([]) : runs[runs.length - 1].push(`${x(i)},${y(value)}`)));
   return svg("svg", { class: "trend", viewBox: `0 0 ${width} ${height}`, role: "img" },
-    svg("title", {}, label), svg("polyline", { points: points.join(" ") }), svg("circle", { cx, cy, r: 2 }));
+    svg("title", {}, `From ${known[0].toLocaleString()} to ${last.toLocaleString()}`),
+    marked.flatMap((is, i) => (is ? [svg("line", { x1: x(i), x2: x(i), y2: height })] : [])),
+    // A line from a point to itself is drawn as a dot.
+    runs.filter((run) => run.length).map((run) => svg("polyline", { points: (run.length > 1 ? run : [run, run]).join(" ") })),
+    svg("circle", { cx: x(values.lastIndexOf(last)), cy: y(last), r: 2 }));
 }

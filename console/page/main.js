@@ -6,6 +6,8 @@ import { clusterView } from "./cluster.js";
 import { failed, h, question, sentence, show } from "./dom.js";
 import { watchHealth } from "./health.js";
 import { pause } from "./pause.js";
+import { savedListView } from "./saved-list.js";
+import { savedView } from "./saved-page.js";
 import { segmentView } from "./segment.js";
 import { segmentsView } from "./segments.js";
 import { userView } from "./user.js";
@@ -17,6 +19,7 @@ import { userView } from "./user.js";
  * @property {(signal: AbortSignal) => Promise<unknown>} [refresh] is called again and again, and what it throws is
  *   shown above the page. The signal tells it that its answer is outdated.
  * @property {boolean} [expensive] refresh is called only when the view's state changes
+ * @property {number} [refreshMs] the pause after a refresh that succeeds, if it is not the usual one
  * @property {() => void} [close]
  */
 
@@ -60,7 +63,7 @@ async function keepFresh(view) {
     if (!error) refreshedAt = new Date().toLocaleTimeString();
     show(trouble, error ? `${sentence(error.message)}${refreshedAt && ` What you see is from ${refreshedAt}.`} Trying again.` : []);
     if (view.expensive) return;
-    await pause(refreshMs);
+    await pause(error ? refreshMs : view.refreshMs ?? refreshMs);
   }
 }
 
@@ -78,6 +81,7 @@ function route() {
   if (name === "cluster") open(clusterView());
   else if (name === "user") open(userView());
   else if (name === "audience") open(audienceView(state, changed));
+  else if (name === "audiences") open(title ? savedView(decoded(title), state, changed) : savedListView(state, changed));
   else if (title) open(segmentView(decoded(title), state, changed));
   else open(segmentsView(state, changed));
 }
@@ -101,7 +105,7 @@ function askForToken() {
     return [];
   });
   const why = token.get() ? "This node does not know that token." : "This cluster needs a token.";
-  const roles = "Segments, audiences and users require the role read. The cluster requires the role monitor or operate.";
+  const roles = "Segments, audiences and users require the role read. Saving an audience also requires write, and listing its users members. The cluster requires the role monitor or operate.";
   open({ title: "Sign in", content: [h("p", {}, why), form, h("p", { class: "faint" }, roles)] });
 }
 

@@ -1,30 +1,15 @@
 import { get, live, scanSeconds } from "./api.js";
-import { newChart } from "./chart.js";
 import { titleField } from "./combobox.js";
 import { counted, failed, h, instant, named, segmentLink, show, table } from "./dom.js";
 import { figure, percent, shareBar, signed } from "./figures.js";
+import { memberList } from "./members.js";
 import { didYouMean, nearTitles } from "./names.js";
+import { day, panel } from "./panel.js";
 import { userQuestion } from "./user.js";
 
 /** @typedef {import("./chart.js").Point} Point */
-/** @typedef {{key: string, name: string, days: number}} Range */
 
-const day = 86400;
 const forecastSteps = 96;
-
-/** @type {Record<"history" | "forecast", {name: string, usual: string, ranges: Range[]}>} */
-const kinds = {
-  history: {
-    name: "History",
-    usual: "all",
-    ranges: [{ key: "1d", name: "Day", days: 1 }, { key: "7d", name: "Week", days: 7 }, { key: "30d", name: "Month", days: 30 }, { key: "all", name: "All", days: Infinity }],
-  },
-  forecast: {
-    name: "If nobody renews",
-    usual: "14d",
-    ranges: [{ key: "1d", name: "Day", days: 1 }, { key: "14d", name: "2 weeks", days: 14 }, { key: "90d", name: "Quarter", days: 90 }, { key: "365d", name: "Year", days: 365 }],
-  },
-};
 
 /**
  * A segment's history and its forecast have a chart each, so that an hour of history is not lost beside two weeks of
@@ -41,12 +26,13 @@ export function segmentView(title, state, changed) {
   const past = panel("history", state, changed);
   const future = panel("forecast", state, changed);
   const overlap = overlapQuestion(title);
+  const members = memberList(path, title);
   const details = h("div", { hidden: "" }, figures,
     h("div", { class: "columns" }, past.element, future.element),
     h("div", { class: "columns" },
       h("section", {}, h("h2", {}, "Overlap"), overlap.element,
         h("p", {}, h("a", { href: "#audience?" + new URLSearchParams({ all: title }) }, "Build an audience from this segment"))),
-      h("section", {}, h("h2", {}, "Look up a user"), userQuestion(title))));
+      h("section", {}, h("h2", {}, "Look up a user"), userQuestion(title)), members.element));
   /** @type {string[] | undefined} */
   let near;
 
@@ -82,47 +68,7 @@ export function segmentView(title, state, changed) {
       past.draw([...before, now], lack, (p) => (p === now ? "now" : p.countedAt ? "tick, counted late" : "tick"));
       future.draw(forecast, "", (p) => (p === forecast[0] ? "now" : "forecast"));
     },
-    close: () => [past, future, overlap].forEach((part) => part.close()),
-  };
-}
-
-/**
- * panel is a chart with its ranges and its numbers.
- * @param {keyof typeof kinds} kind
- * @param {URLSearchParams} state
- * @param {import("./main.js").Changed} changed
- */
-function panel(kind, state, changed) {
-  const { name, usual, ranges } = kinds[kind];
-  const range = () => ranges.find((r) => r.key === state.get(kind)) ?? ranges.filter((r) => r.key === usual)[0];
-  const chart = newChart(name, kind === "forecast");
-  const lacking = h("p", { class: "no-chart" });
-  const numbers = h("div");
-  const buttons = ranges.map((r) => h("button", { id: `${kind}-${r.key}`, onclick: () => choose(r) }, r.name));
-  const mark = () => buttons.forEach((button, i) => (button.ariaPressed = `${ranges[i] === range()}`));
-
-  /** @param {Range} chosen */
-  function choose(chosen) {
-    state.set(kind, chosen.key);
-    mark();
-    chart.unzoom();
-    changed(state);
-  }
-
-  mark();
-  return {
-    element: h("section", { id: kind },
-      h("div", { class: "heading" }, h("h2", {}, name), h("div", { class: "choices", role: "group", "aria-label": "Range of the " + kind }, buttons)),
-      chart.element, lacking, h("details", {}, h("summary", {}, "As a table"), numbers)),
-    range,
-    /** @type {(points: Point[], lack: string, what: (p: Point) => string) => void} One point makes no line: lack says why. */
-    draw(points, lack, what) {
-      [chart.element.hidden, lacking.hidden] = [points.length < 2, points.length >= 2];
-      if (points.length >= 2) chart.draw(points);
-      show(lacking, lack);
-      show(numbers, table(name, ["When", "What", "Users"], points.map((p) => [instant(p.at), what(p), p.usersCount])));
-    },
-    close: chart.close,
+    close: () => [past, future, overlap, members].forEach((part) => part.close()),
   };
 }
 

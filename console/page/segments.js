@@ -1,5 +1,5 @@
-import { get, getBlob, live } from "./api.js";
-import { counted, failed, h, instant, segmentLink, show } from "./dom.js";
+import { get, live, send } from "./api.js";
+import { counted, failed, h, instant, saveFile, segmentLink, show } from "./dom.js";
 import { whyEmpty } from "./empty.js";
 import { signed, trendLine } from "./figures.js";
 import { searchable } from "./names.js";
@@ -105,9 +105,7 @@ export function segmentsView(state, changed) {
     download.ariaDisabled = "true";
     show(problem);
     try {
-      const url = URL.createObjectURL(await getBlob(`segments${live}&format=csv${selection()}`, { seconds: downloadSeconds }));
-      h("a", { href: url, download: "segments.csv" }).click();
-      setTimeout(() => URL.revokeObjectURL(url), downloadSeconds * 1000);
+      saveFile("segments.csv", (await send(`segments${live}&format=csv${selection()}`, { seconds: downloadSeconds })).body);
     } catch (error) {
       show(problem, failed(error));
     }
@@ -148,7 +146,7 @@ export function segmentsView(state, changed) {
 /** @param {Page} page */
 function aboutFigures({ ticks, figuresMissing }) {
   if (figuresMissing) return h("span", { class: "warn" }, `Only the counts are available: ${figuresMissing}.`);
-  const expiry = "Memberships expire unless they are renewed.";
+  const expiry = "Memberships expire unless they are renewed or permanent.";
   if (!ticks?.length) return `Trends begin with the first tick, at which the cluster records every count. ${expiry}`;
   return `The cluster records every count at each tick, last on ${instant(ticks.at(-1))}. A trend covers ${counted(ticks.length, "tick")} and the present. ${expiry}`;
 }

@@ -4,6 +4,9 @@ import { isName } from "./names.js";
 
 /** @typedef {{ID: string, segments: {title: string, expiredSegment: number}[]}} User */
 
+// never is the expiry that replies give for a permanent membership.
+const never = 253402300799;
+
 /** @returns {import("./main.js").View} */
 export const userView = () => ({ title: "Look up a user", content: [h("div", { class: "narrow" }, userQuestion())] });
 
@@ -36,6 +39,6 @@ function describe({ ID, segments }, title, lead = "") {
   const here = !title ? "" : segments.some((s) => s.title === title) ? ", this one included" : ", and not in this one";
   return [
     h("p", {}, lead, named(ID), ` is in ${counted(segments.length, "segment")}${here}.`),
-    table("The user's segments", ["Segment", "Until"], segments.map((s) => [segmentLink(s.title), instant(s.expiredSegment)])),
+    table("The user's segments", ["Segment", "Expires"], segments.map((s) => [segmentLink(s.title), s.expiredSegment === never ? "never" : instant(s.expiredSegment)])),
   ];
 }

@@ -1,0 +1,108 @@
+// The console's writes. Each names the version that the user has seen, or says that there is none, so nobody's work is
+// overwritten unseen. The controls have no id: another site could give one the focus with a link's fragment, and have
+// the user press Enter.
+import { Failure, hasStatus, send } from "./api.js";
+import { failed, h, instant, named } from "./dom.js";
+import { checkName, described, pathOf, versionOf } from "./saved.js";
+
+/** @typedef {import("./saved.js").Version} Version */
+/** @typedef {{q: string, description: string}} Content */
+
+const writeSeconds = 30;
+
+/**
+ * write saves an audience in place of a version, or deletes it if there is no content. If the cluster has another
+ * version, or none any more, write changes nothing and returns that.
+ * @type {(name: string, content?: Content, was?: Version) => Promise<{theirs?: Version} | undefined>}
+ */
+async function write(name, content, was) {
+  checkName(name);
+  try {
+    await send(pathOf(name), { method: content ? "PUT" : "DELETE", question: content, headers: was ? { "If-Match": was.tag } : { "If-None-Match": "*" }, seconds: writeSeconds });
+    return undefined;
+  } catch (error) {
+    if (!hasStatus(error, 412) && (content || !hasStatus(error, 404))) throw error;
+  }
+  const theirs = await versionOf(name, "?consistency=linearizable").catch((error) => {
+    throw new Failure(`The cluster has another version of this audience, which cannot be shown: ${error.message}`, 412);
+  });
+  // The other version may be the user's own, from an attempt whose reply was lost.
+  const asWanted = theirs?.q === content?.q && (theirs?.description ?? "") === (content?.description ?? "");
+  return asWanted ? undefined : { theirs };
+}
+
+/**
+ * @param {object} form
+ * @param {HTMLElement[]} form.fields
+ * @param {() => string} form.name
+ * @param {(replaced?: Version) => Content} [form.content] without it, the form deletes
+ * @param {Version} [form.was]
+ * @param {(name: string) => void} form.done
+ * @param {() => void} [form.cancel]
+ */
+function writeForm({ fields, name, content, was, done, cancel }) {
+  const [action, past, insist] = content ? ["Save", "saved", "Replace it with mine"] : ["Delete", "deleted", "Delete it anyway"];
+  const submit = h("button", { name: "write" }, action);
+  const outcome = h("div", { role: "alert" });
+  const form = h("form", { class: "editor", onsubmit: (e) => (e.preventDefault(), attempt(was)) }, fields,
+    h("div", { class: "actions" }, submit, cancel ? h("button", { type: "button", name: "cancel", onclick: cancel }, "Cancel") : []), outcome);
+
+  /** @param {Version} [seen] */
+  async function attempt(seen) {
+    if (submit.ariaDisabled) return;
+    submit.ariaDisabled = "true";
+    if (outcome.contains(document.activeElement)) submit.focus();
+    outcome.replaceChildren();
+    try {
+      const target = name();
+      const replaced = seen?.name === target ? seen : undefined; // the user may have typed another name since
+      const conflict = await write(target, content?.(replaced), replaced);
+      if (conflict) outcome.append(wayOn(conflict.theirs));
+      else if (form.isConnected) done(target);
+    } catch (error) {
+      outcome.append(failed(error, hasStatus(error, 0, 500, 502, 504) ? `It may or may not have been ${past}: try again.` : `Not ${past}.`));
+    }
+    submit.ariaDisabled = null;
+  }
+
+  /** @param {Version} [theirs] */
+  function wayOn(theirs) {
+    const why = !theirs ? ["Somebody has deleted this audience."]
+      : was ? [`Somebody changed this audience on ${instant(theirs.updatedAt)}. It is now:`]
+      : [named(theirs.name), ` already exists, last changed on ${instant(theirs.updatedAt)}. Choose another name, or replace this:`];
+    return h("div", { class: "notice warn" }, h("p", {}, `Not ${past}. `, why), theirs ? described(theirs) : [],
+      h("p", {}, h("button", { type: "button", name: "insist", onclick: () => attempt(theirs) }, theirs ? insist : "Save it again")));
+  }
+
+  return form;
+}
+
+const verbatim = { required: "", autocomplete: "off", autocapitalize: "off", spellcheck: "false" };
+
+/**
+ * saveForm gives the builder's expression a name, and opens its page. If that replaces an audience, its description
+ * stays unless another is given.
+ * @type {(suggested: string, q: () => string) => HTMLElement}
+ */
+export function saveForm(suggested, q) {
+  const [name, description] = [h("input", { name: "audience", value: suggested, ...verbatim }), h("input", { name: "description", autocomplete: "off" })];
+  return writeForm({
+    fields: [h("label", {}, "Name", name), h("label", {}, "Description (optional)", description)],
+    name: () => name.value,
+    content: (replaced) => ({ q: q(), description: description.value || (replaced?.description ?? "") }),
+    done: (name) => (location.hash = pathOf(name)),
+  });
+}
+
+/** @type {(was: Version, close: () => void) => HTMLElement} */
+export function changeForm(was, close) {
+  const [q, description] = [h("textarea", { name: "q", rows: 3, ...verbatim }, was.q), h("textarea", { name: "description" }, was.description ?? "")];
+  const fields = [h("label", {}, "Expression, of titles with AND, OR, NOT and parentheses", q), h("label", {}, "Description (optional)", description)];
+  return writeForm({ fields, name: () => was.name, content: () => ({ q: q.value, description: description.value }), was, done: close, cancel: close });
+}
+
+/** @type {(was: Version, close: () => void) => HTMLElement} */
+export function deleteForm(was, close) {
+  const fields = [h("p", { class: "notice warn", role: "alert" }, "Delete ", named(was.name), " and its history, for everybody? Its segments and users stay.")];
+  return writeForm({ fields, name: () => was.name, was, done: () => (location.hash = "audiences"), cancel: close });
+}

@@ -1,0 +1,93 @@
+import { get, scanSeconds } from "./api.js";
+import { h, instant, named, show } from "./dom.js";
+import { parsed, stateOf } from "./expression.js";
+import { figure } from "./figures.js";
+import { memberList } from "./members.js";
+import { day, panel } from "./panel.js";
+import { changeForm, deleteForm } from "./saved-forms.js";
+import { described, pathOf, someTitles, ticksOf, versionOf } from "./saved.js";
+
+/**
+ * @param {string} name
+ * @param {URLSearchParams} state the range of the history
+ * @param {import("./main.js").Changed} changed
+ * @returns {import("./main.js").View}
+ */
+export function savedView(name, state, changed) {
+  /** @type {import("./saved.js").Version | undefined} */
+  let shown;
+
+  const definition = h("div", { id: "definition" });
+  const inBuilder = h("a", { id: "in-builder" }, "Open in the builder");
+  const actions = h("div", { class: "actions", hidden: "" }, opener("Change", changeForm), opener("Delete", deleteForm), inBuilder);
+  const editor = h("div"); // a refresh leaves it alone, also when the audience is gone
+  const figures = h("div", { class: "figures" });
+  const unknown = h("div", { id: "without-members", role: "status" });
+  const past = panel("history", state, changed);
+  past.element.append(h("small", {}, "A vertical line marks a change of the expression. A break is a tick that was not counted."));
+  const members = memberList(pathOf(name), name);
+  const details = h("div", { hidden: "" }, figures, unknown, h("div", { class: "columns" }, past.element, members.element));
+
+  /** @type {(label: string, form: typeof changeForm) => HTMLElement} */
+  function opener(label, form) {
+    const button = h("button", { name: label.toLowerCase(), onclick: open }, label);
+    function open() {
+      if (!shown) return;
+      editor.replaceChildren(form(shown, close));
+      actions.hidden = true;
+      /** @type {HTMLElement} */ (editor.querySelector("textarea, [name=cancel]")).focus();
+    }
+    function close() {
+      editor.replaceChildren();
+      actions.hidden = !shown;
+      button.focus();
+      changed(state);
+    }
+    return button;
+  }
+
+  /** @param {AbortSignal} signal */
+  async function drawCount(signal) {
+    /** @type {import("./saved.js").Count} Without a freshness option, which would cost a scan. */
+    const { usersCount, asOf, emptySegments } = await get(pathOf(name) + "/count", { seconds: scanSeconds, signal });
+    show(figures, figure("Users", usersCount.toLocaleString(), "exact as of " + instant(asOf)));
+    show(unknown, emptySegments?.length ? h("p", { class: "notice warn" }, "No members in ", someTitles(emptySegments, Infinity), ". A misspelled or expired title after NOT leaves nobody out.") : []);
+  }
+
+  /** @param {AbortSignal} signal */
+  async function drawHistory(signal) {
+    const ticks = await ticksOf(name, signal);
+    const lack = ticks.length < 2 ? "No history yet. The cluster records the count at each tick, once a day unless configured otherwise, and a line takes two." : "Fewer than two ticks in this range.";
+    past.draw(ticks.filter((t) => t.at >= Date.now() / 1000 - past.range().days * day), lack, aboutTick);
+  }
+
+  return {
+    title: name,
+    content: [definition, actions, editor, details],
+    refreshMs: 10_000,
+    async refresh(signal) {
+      const version = await versionOf(name, "", signal);
+      if (version?.q !== shown?.q) {
+        show(figures, figure("Users", "…"));
+        show(unknown);
+      }
+      shown = version;
+      [details.hidden, actions.hidden] = [!shown, !shown || editor.hasChildNodes()];
+      if (!shown) return show(definition, h("p", { class: "notice warn" }, "No saved audience is named ", named(name), ". ", h("a", { href: "#audiences" }, "See all")));
+      show(definition, described(shown), h("small", {}, "Last changed on " + instant(shown.updatedAt)));
+      const built = parsed(shown.q);
+      inBuilder.hidden = !built;
+      if (built) inBuilder.href = `#audience?${stateOf(built)}&name=${encodeURIComponent(name)}`;
+      members.about(shown.q);
+      // Both end before the next refresh, or a failing history would pile up counts.
+      for (const result of await Promise.allSettled([drawCount(signal), drawHistory(signal)])) if (result.status === "rejected") throw result.reason;
+    },
+    close: () => [past, members].forEach((part) => part.close()),
+  };
+}
+
+/** @param {import("./saved.js").Tick} tick */
+function aboutTick({ usersCount, changed, countedAt, emptySegments }) {
+  if (usersCount === null) return "not counted";
+  return ["tick", countedAt ? ", counted late" : "", changed ? ", expression changed" : "", ...(emptySegments?.length ? [", no members in ", ...someTitles(emptySegments, 10)] : [])];
+}

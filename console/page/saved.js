@@ -1,0 +1,60 @@
+// What the views of saved audiences share.
+import { Failure, get, hasStatus, send } from "./api.js";
+import { counted, h, named } from "./dom.js";
+import { isName } from "./names.js";
+
+/** @typedef {{name: string, q: string, description?: string, updatedAt: number}} Definition */
+/** @typedef {Definition & {tag: string}} Version A definition with its entity tag. */
+/** @typedef {{usersCount: number, asOf: number, emptySegments?: string[]}} Count */
+/** @typedef {import("./chart.js").Plotted & {countedAt?: number, emptySegments?: string[]}} Tick */
+
+const oldSeconds = 300; // a count is normally renewed within a minute
+
+/** @param {string} name The path of the API is also the fragment of the audience's page. */
+export const pathOf = (name) => "audiences/" + encodeURIComponent(name);
+
+/** @param {string} name is refused here, because a browser would take dots for a step to another path */
+export function checkName(name) {
+  if (!isName(name) || /^\.\.?$/.test(name)) throw new Failure("A name has 1 to 128 bytes and no control characters, and is not “.” or “..”", 400);
+}
+
+/**
+ * versionOf returns undefined if no audience has the name.
+ * @type {(name: string, query: string, signal?: AbortSignal) => Promise<Version | undefined>}
+ */
+export async function versionOf(name, query, signal) {
+  checkName(name);
+  try {
+    const { body, headers } = await send(pathOf(name) + query, { signal });
+    // A proxy that compresses makes the tag weak, and a weak tag never matches.
+    return { ...JSON.parse(await body.text()), tag: headers.get("ETag")?.replace(/^W\//, "") ?? '""' };
+  } catch (error) {
+    if (hasStatus(error, 404)) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * ticksOf returns a history with its gaps, oldest first.
+ * @type {(name: string, signal: AbortSignal) => Promise<Tick[]>}
+ */
+export async function ticksOf(name, signal) {
+  /** @type {{points: Tick[], gaps: number[]}} */
+  const { points, gaps } = await get(pathOf(name) + "/history", { signal });
+  return [...points, ...gaps.map((at) => ({ at, usersCount: null }))].sort((a, b) => a.at - b.at);
+}
+
+/** @param {number} asOf seconds since 1970 */
+export function age(asOf) {
+  const seconds = Math.max(0, Math.floor(Date.now() / 1000 - asOf));
+  const [size, unit] = seconds < 120 ? [1, "second"] : seconds < 7200 ? [60, "minute"] : [3600, "hour"];
+  return h("span", { class: seconds > oldSeconds ? "warn" : "faint" }, counted(Math.floor(seconds / size), unit) + " ago");
+}
+
+/** @type {(titles: string[], most: number) => import("./dom.js").Child[]} */
+export const someTitles = (titles, most) =>
+  [...titles.slice(0, most).flatMap((title, i) => [i ? ", " : "", named(title)]), titles.length > most ? ` and ${titles.length - most} more` : ""];
+
+/** @param {Definition} definition */
+export const described = ({ q, description }) =>
+  [h("p", { class: "definition" }, h("code", {}, q)), ...(description ? [h("p", { class: "definition faint" }, description)] : [])];
