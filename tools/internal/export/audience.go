@@ -13,6 +13,7 @@ import (
 	"headcount/client"
 	"headcount/internal/audience"
 	"headcount/internal/pgurl"
+	"headcount/internal/roster"
 	"headcount/internal/wait"
 	"headcount/tools/internal/dial"
 	"headcount/tools/internal/display"
@@ -38,6 +39,20 @@ type AudienceOptions struct {
 	As     dial.Credentials
 	Wait   time.Duration // for PostgreSQL to catch up
 	NoWait bool          // do without the cluster: PostgreSQL is taken as it is, and its clock decides
+}
+
+// members is where the users of an audience come from.
+type members struct {
+	expression audience.Expr
+	database   *pgx.Conn
+	headcount  *client.Client // nil: PostgreSQL alone decides
+	view       roster.View
+}
+
+// member is a user of an audience, in the form of a record without a segment.
+type member struct {
+	ID    string             `json:"ID"`
+	Until client.UnixSeconds `json:"expiredSegment"`
 }
 
 // Audience writes the users of an expression in the order of their IDs, each with the time at which it leaves
@@ -164,9 +179,10 @@ func (e unreached) Unwrap() error { return e.error }
 
 // followPostgres takes the time from PostgreSQL.
 func (m *members) followPostgres(ctx context.Context) error {
-	m.bucketSeconds = 1
+	var now int64
+	m.view = roster.View{BucketSeconds: 1, Now: func() int64 { return now }}
 	err := pgread.Snapshot(ctx, m.database, time.UTC, func(tx pgx.Tx) error {
-		return tx.QueryRow(ctx, `SELECT floor(date_part('epoch', now()))::bigint`, pgx.QueryExecModeExec).Scan(&m.now)
+		return tx.QueryRow(ctx, `SELECT floor(date_part('epoch', now()))::bigint`, pgx.QueryExecModeExec).Scan(&now)
 	})
 	if err != nil {
 		return fmt.Errorf("reading the time of PostgreSQL: %w", err)
@@ -186,16 +202,16 @@ func (m *members) followCluster(ctx context.Context, deadline time.Time) (expect
 	case !status.Postgres.Configured:
 		return expected, errors.New("the cluster copies its users to no PostgreSQL: check --url, or " + adviceNoWait)
 	}
-	m.bucketSeconds = status.Cluster.BucketWidthSeconds
+	m.view.BucketSeconds = status.Cluster.BucketWidthSeconds
 
 	// After a linearizable read, some replica of each shard has applied every acknowledged write.
 	counts, err := m.headcount.Counts(ctx, client.Linearizable())
 	if err != nil {
 		return expected, err
 	}
-	m.sizes = make(map[string]int64, len(counts))
+	m.view.Sizes = make(map[string]int64, len(counts))
 	for _, c := range counts {
-		m.sizes[c.Title] = int64(c.UsersCount)
+		m.view.Sizes[c.Title] = int64(c.UsersCount)
 	}
 	if err := m.waitForCopy(ctx, len(status.Nodes), deadline); err != nil {
 		return expected, err
@@ -211,7 +227,12 @@ func (m *members) followCluster(ctx context.Context, deadline time.Time) (expect
 	if len(forecast.Points) == 0 {
 		return expected, errors.New("the node has not told the cluster's time: check --url")
 	}
-	m.now, m.nowAt = int64(forecast.Points[0].At), time.Now()
+	asked := time.Now()
+	m.view.Now = func() int64 { return int64(forecast.Points[0].At) + int64(time.Since(asked)/time.Second) }
+	m.view.IsMember = func(ctx context.Context, id, title string) (bool, error) {
+		_, is, err := m.headcount.Member(ctx, id, title, client.Linearizable())
+		return is, err
+	}
 	return expected, nil
 }
 
@@ -242,9 +263,9 @@ func (o AudienceOptions) write(ctx context.Context, m *members, tx pgx.Tx, to io
 		}
 		write = func(user member) error { return row(user.Until, user.ID) }
 	}
-	err = m.read(ctx, tx, func(user member) error {
+	err = roster.Each(ctx, tx, m.expression, m.view, func(id []byte, until int64) error {
 		n++
-		return write(user)
+		return write(member{string(id), client.UnixSeconds(until)})
 	})
 	return n, err
 }

@@ -11,6 +11,7 @@ import (
 
 	"headcount/client"
 	"headcount/internal/pgurl"
+	"headcount/internal/roster"
 )
 
 const lookEvery = 250 * time.Millisecond
@@ -19,11 +20,6 @@ const lookEvery = 250 * time.Millisecond
 func Snapshot(ctx context.Context, c *pgx.Conn, zone *time.Location, read func(pgx.Tx) error) error {
 	return pgurl.Transact(ctx, c, pgurl.Tx{Snapshot: true, Unlimited: true, Settings: map[string]string{"timezone": zone.String()}}, read)
 }
-
-// cursorsQuery reads how far PostgreSQL is. A negative cursor is in the middle of an entry, whose index it
-// has above its lowest 16 bits.
-const cursorsQuery = `SELECT shard, CASE WHEN index < 0 THEN (-index >> 16) - 1 ELSE index END
-FROM headcount_cursor WHERE incarnation = $1`
 
 // AwaitCopy waits until PostgreSQL has what the cluster has now, and reports whether it does by the deadline. A
 // table that the cluster does not write to is taken as it is.
@@ -80,26 +76,20 @@ func copied(then, now client.ClusterStatus) bool {
 // setBack reports whether PostgreSQL lacks what the cluster has copied, because it was restored or
 // failed over. The cluster will copy that again. A database without the cluster's cursors is not its copy.
 func setBack(ctx context.Context, database *pgx.Conn, now client.ClusterStatus) (bool, error) {
-	cursors := map[int]uint64{}
-	err := Snapshot(ctx, database, time.UTC, func(tx pgx.Tx) error {
+	var cursors roster.Progress
+	err := Snapshot(ctx, database, time.UTC, func(tx pgx.Tx) (err error) {
 		var copies bool
 		if err := tx.QueryRow(ctx, `SELECT coalesce(has_table_privilege(to_regclass('headcount_cursor'), 'SELECT'), false)`).Scan(&copies); err != nil || !copies {
 			return err
 		}
-		rows, _ := tx.Query(ctx, cursorsQuery, now.Cluster.Incarnation)
-		var shard int
-		var index int64
-		_, err := pgx.ForEachRow(rows, []any{&shard, &index}, func() error {
-			cursors[shard] = uint64(index)
-			return nil
-		})
+		cursors, _, err = roster.ReadProgress(ctx, tx, now.Cluster.Incarnation)
 		return err
 	})
 	if err != nil {
-		return false, fmt.Errorf("reading the cursors in PostgreSQL: %w", err)
+		return false, fmt.Errorf("checking whether the copy was set back: %w", err)
 	}
 	for _, shard := range now.Shards {
-		if len(cursors) > 0 && cursors[shard.Shard] < shard.PostgresIndex {
+		if len(cursors) > 0 && cursors[uint32(shard.Shard)].Done < shard.PostgresIndex {
 			return true, nil
 		}
 	}

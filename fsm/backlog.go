@@ -1,0 +1,91 @@
+package fsm
+
+import (
+	"context"
+	"sync"
+)
+
+// Backlog is what a database lacks of a shard's outbox.
+type Backlog struct {
+	Dropped bool   // some of it has left the outbox, so nothing more is known
+	First   uint64 // the index of its first entry; 0: it lacks nothing
+	Since   int64  // when that was applied, Unix seconds
+	Changes bool   // it empties or replaces one of the segments that were asked about
+}
+
+const (
+	backlogStepRows  = 1 << 16 // read between two looks at the context
+	backlogTitlesMax = 1 << 16
+)
+
+// BacklogReader remembers where one shard's outbox changes whole segments, so that a backlog of gigabytes is read only
+// once. The zero value is ready, and any goroutine may use it.
+type BacklogReader struct {
+	mu       sync.Mutex
+	from, to uint64            // the entries in (from, to] have been read
+	changed  map[string]uint64 // by title: the last of them that changes it
+	unnamed  uint64            // the same for titles that changed had no room for
+}
+
+// Read returns the backlog of a database that has the entries up to cursor. It may read from disk. If ctx ends, the
+// next call goes on from there.
+func (r *BacklogReader) Read(ctx context.Context, m *Machine, cursor uint64, titles []string) (b Backlog, _ error) {
+	b.Dropped = !m.visitOutbox(cursor, 0, func(e outboxEntry) {
+		if b.First == 0 {
+			b.First, b.Since = e.index, e.time
+		}
+	})
+	if b.First == 0 {
+		return b, nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.changed == nil || cursor < r.from || cursor >= r.to {
+		r.from, r.to, r.changed = cursor, cursor, map[string]uint64{}
+	}
+	for last := m.OutboxLast(); r.to < last && !b.Dropped; {
+		if err := ctx.Err(); err != nil {
+			return b, err
+		}
+		b.Dropped = !m.visitOutbox(r.to, backlogStepRows, r.note)
+	}
+	for _, title := range titles {
+		b.Changes = b.Changes || max(r.changed[title], r.unnamed) > cursor
+	}
+	return b, nil
+}
+
+func (r *BacklogReader) note(e outboxEntry) {
+	for data := e.records; len(data) > 0; {
+		record, rest, err := NextRecord(data)
+		if err != nil {
+			panic("fsm: the outbox holds a record that was not validated: " + err.Error())
+		}
+		if data = rest; record.Op.IsWholeSegment() {
+			r.changed[string(record.Segment)], r.changed[string(record.With)] = e.index, e.index
+		}
+	}
+	if r.to = e.index; len(r.changed) > backlogTitlesMax {
+		clear(r.changed)
+		r.unnamed = e.index
+	}
+}
+
+// visitOutbox visits the first entries above an index: more than so many rows, if there are. It reports false, and
+// visits none, if some have left.
+func (m *Machine) visitOutbox(index uint64, rows int, visit func(outboxEntry)) bool {
+	m.mu.RLock()
+	blocks, dropped := m.mu.state.outbox.after(index, rows+1), m.mu.state.outbox.dropped
+	m.mu.RUnlock()
+	if dropped > index {
+		return false
+	}
+	for i := range blocks {
+		for e := range entriesOf(blocks[i].read()) {
+			if e.index > index {
+				visit(e)
+			}
+		}
+	}
+	return true
+}

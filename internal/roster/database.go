@@ -1,0 +1,173 @@
+package roster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"headcount/internal/pgurl"
+	"headcount/internal/wait"
+)
+
+// The bounds of one node. Those of time matter because a snapshot keeps PostgreSQL from renewing rows in place.
+const (
+	connectionsMax = 6
+	streamsMax     = 3  // so that pages always have connections
+	pagesMax       = 64 // with those that wait
+
+	waitMax   = 5 * time.Second  // for the copy; also for a new connection, and for a lock
+	pageMax   = 30 * time.Second // also for a stream to begin
+	streamMax = 15 * time.Minute
+	stallMax  = 30 * time.Second // for a stream's reader to take one batch
+
+	lookEvery = 100 * time.Millisecond
+)
+
+// Errors of [Database.List].
+var (
+	ErrAfter  = errors.New("after is no ID: give the next of the page before")
+	ErrBusy   = errors.New("this node is listing members for too many others: ask again, or ask another node")
+	ErrBehind = errors.New("PostgreSQL has not caught up")
+
+	errGap = errors.New("PostgreSQL has lost writes that cannot be copied again, so a list could lack members and show erased users: " +
+		"close the gap as docs/POSTGRES.md says, or take what is there with headcount export")
+)
+
+// Database is a node's connections for lists, which are not those of the copy. Any goroutine may use it.
+type Database struct {
+	pool           *pgxpool.Pool
+	begin          pgx.TxOptions
+	pages, streams chan struct{} // hold an element for each
+	stallMax       time.Duration
+
+	ctx  context.Context // of the streams
+	stop context.CancelFunc
+}
+
+// Open does not connect, so PostgreSQL need not be up.
+func Open(url string) (*Database, error) {
+	config, err := pgurl.Parse(url)
+	if err != nil {
+		return nil, err
+	}
+	config.MaxConns, config.MinConns, config.MinIdleConns, config.MaxConnIdleTime = connectionsMax, 0, 0, time.Minute
+	config.ConnConfig.ConnectTimeout = cmp.Or(config.ConnConfig.ConnectTimeout, waitMax)
+	session, err := pgurl.SetUp(config.ConnConfig, pgurl.Limits{Lock: waitMax, Statement: pageMax})
+	if err != nil {
+		return nil, err
+	}
+	db := &Database{pages: make(chan struct{}, pagesMax), streams: make(chan struct{}, streamsMax), stallMax: stallMax}
+	db.begin = session.Begin(pgurl.Tx{Snapshot: true, Settings: map[string]string{ // in case this node hangs
+		"statement_timeout":                   strconv.FormatInt(streamMax.Milliseconds(), 10),
+		"idle_in_transaction_session_timeout": strconv.FormatInt(2*stallMax.Milliseconds(), 10),
+	}})
+	if db.pool, err = pgxpool.NewWithConfig(context.Background(), config); err != nil {
+		return nil, fmt.Errorf("preparing the connections to PostgreSQL: %w", err)
+	}
+	db.ctx, db.stop = context.WithCancel(context.Background())
+	return db, nil
+}
+
+// Close breaks off all lists, and waits for their connections.
+func (db *Database) Close() {
+	db.stop()
+	db.pool.Close()
+}
+
+// Judge returns the age of a snapshot, or an [ErrBehind] to have a later one.
+type Judge func(context.Context, Progress) (time.Duration, error)
+
+// List is a page, or a stream that has yet to be read.
+type List struct {
+	Age time.Duration // it may lack the writes of so long
+
+	IDs  []string // of a page
+	More bool     // there are users after them
+
+	stream *stream
+}
+
+// List answers from the first snapshot in which judge accepts the cursors of a cluster. ctx does not bound a stream.
+func (db *Database) List(ctx context.Context, q Query, v View, incarnation string, judge Judge) (*List, error) {
+	if !utf8.ValidString(q.After) || strings.ContainsRune(q.After, 0) {
+		return nil, ErrAfter
+	}
+	places := db.pages
+	if q.Limit == 0 {
+		places = db.streams
+	}
+	select {
+	case places <- struct{}{}:
+	default:
+		return nil, ErrBusy
+	}
+	ctx, cancel := context.WithTimeout(ctx, pageMax)
+	defer cancel()
+	defer context.AfterFunc(db.ctx, cancel)()
+
+	tx, age, err := db.await(ctx, incarnation, judge)
+	if err != nil {
+		<-places
+		return nil, err
+	}
+	release := func() { end(tx); <-places }
+	l := &List{Age: age}
+	s, err := newSelection(ctx, tx, q, v)
+	if err == nil && q.Limit > 0 {
+		err = s.page(ctx, l)
+	} else if err == nil {
+		l.stream, err = db.newStream(ctx, s, release)
+	}
+	if l.stream == nil {
+		release()
+	}
+	if errors.Is(err, context.DeadlineExceeded) || isSlow(err) {
+		return nil, errors.New("PostgreSQL has not found the page in time: ask for fewer users, or for all with format=csv")
+	} else if err != nil {
+		return nil, err
+	}
+	return l, nil
+}
+
+// await returns a snapshot that judge accepts. It holds no connection between its attempts.
+func (db *Database) await(ctx context.Context, incarnation string, judge Judge) (_ pgx.Tx, age time.Duration, _ error) {
+	for began := time.Now(); ; {
+		tx, err := db.pool.BeginTx(ctx, db.begin)
+		if err != nil {
+			return nil, 0, fmt.Errorf("no connection to PostgreSQL: ask again, and see headcount status: %w", err)
+		}
+		progress, gap, err := ReadProgress(ctx, tx, incarnation)
+		switch {
+		case hasState(err, undefinedTable):
+			err = fmt.Errorf("%w: it has no tables yet", ErrBehind)
+		case gap:
+			err = errGap
+		case err == nil:
+			age, err = judge(ctx, progress)
+		}
+		if err == nil {
+			return tx, age, nil
+		}
+		if end(tx); !errors.Is(err, ErrBehind) {
+			return nil, 0, err
+		}
+		if wait.Pause(ctx, lookEvery); ctx.Err() != nil || time.Since(began) > waitMax {
+			return nil, 0, fmt.Errorf("%w; ask again, and see headcount status", err)
+		}
+	}
+}
+
+// end gives a snapshot's connection back.
+func end(tx pgx.Tx) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	_ = tx.Rollback(ctx) // if it fails, the pool closes the connection
+}

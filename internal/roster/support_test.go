@@ -1,0 +1,88 @@
+package roster
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"headcount/internal/audience"
+	"headcount/pglocal"
+	"headcount/pgsink"
+)
+
+var server *pglocal.Server
+
+func TestMain(m *testing.M) {
+	dir, err := os.MkdirTemp("", "roster-test-")
+	if err == nil {
+		defer func() { _ = os.RemoveAll(dir) }()
+		err = os.Chmod(dir, 0o755) // for PostgreSQL's user
+	}
+	if err == nil {
+		server, err = pglocal.Start(context.Background(), pglocal.Options{Dir: filepath.Join(dir, "postgres")})
+	}
+	if err != nil {
+		panic(fmt.Sprintf("these tests need a real PostgreSQL: %v", err))
+	}
+	defer server.Stop()
+	m.Run()
+}
+
+// must panics on a failure of what a test builds on.
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+// fixture is a database with Headcount's tables, and the view of a cluster whose clock stands in the middle of a bucket.
+type fixture struct {
+	*testing.T
+	url  string
+	conn *pgx.Conn
+	db   *Database
+	view View
+}
+
+func newFixture(t *testing.T) *fixture {
+	address := must(url.Parse(server.URL()))
+	address.Path = "test_" + strings.ToLower(rand.Text())
+	admin := must(pgx.Connect(t.Context(), server.URL()))
+	must(admin.Exec(t.Context(), "CREATE DATABASE "+address.Path))
+	must(0, admin.Close(t.Context()))
+	now := time.Now().Unix()/60*60 + 86400 + 30
+	f := &fixture{T: t, url: address.String(), view: View{Now: func() int64 { return now }, BucketSeconds: 60, Sizes: map[string]int64{}}}
+	must(0, pgsink.MigrateUp(t.Context(), f.url))
+	f.conn = must(pgx.Connect(t.Context(), f.url))
+	t.Cleanup(func() { _ = f.conn.Close(context.Background()) })
+	f.open(f.url)
+	return f
+}
+
+func (f *fixture) open(url string) {
+	f.db = must(Open(url))
+	f.Cleanup(f.db.Close)
+}
+
+func (f *fixture) exec(sql string, args ...any) { must(f.conn.Exec(f.Context(), sql, args...)) }
+
+// fill gives a segment so many users, from u100001 on.
+func (f *fixture) fill(title string, users int64) {
+	f.exec(`INSERT INTO users (id, segment, expired_segment) SELECT 'u' || 100000 + n, $1, now() + '9 days' FROM generate_series(1, $2) AS n`, title, users)
+	f.view.Sizes[title] = users
+	f.view.Memberships += users
+}
+
+func (f *fixture) list(expression, after string, limit int) (*List, error) {
+	takeAny := func(context.Context, Progress) (time.Duration, error) { return 0, nil }
+	return f.db.List(f.Context(), Query{must(audience.Parse(expression)), after, limit}, f.view, "cluster", takeAny)
+}

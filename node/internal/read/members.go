@@ -1,0 +1,128 @@
+package read
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"headcount/fsm"
+	"headcount/internal/roster"
+	"headcount/node/internal/fault"
+	"headcount/node/internal/peers"
+	"headcount/node/internal/replica"
+	"headcount/node/internal/write"
+)
+
+// Members lists users from a snapshot of PostgreSQL, once the shards' outboxes show that the snapshot will do.
+func (rd *Reader) Members(ctx context.Context, db *roster.Database, r Freshness, q roster.Query) (*roster.List, error) {
+	if db == nil {
+		return nil, errNoCopy
+	}
+	least, err := rd.await(r)
+	if err != nil {
+		return nil, err
+	}
+	counts, err := steadily(rd, func() (*CountsView, error) { return rd.core().counts(least) })
+	if err != nil {
+		return nil, err
+	}
+	needed := slices.Clone(r.Min) // least lacks the versions from before a restore, whose writes may still be in the outbox
+	for shard, index := range least {
+		needed = append(needed, write.ShardIndex{Shard: uint32(shard), Index: index})
+	}
+	birth := rd.Document.Newest().Birth
+	view := roster.View{BucketSeconds: birth.BucketSeconds, Now: rd.Clock.Now, Sizes: make(map[string]int64)}
+	for _, title := range q.Expr.Titles {
+		view.Sizes[title] = 0
+	}
+	for _, s := range counts.Segments {
+		if _, asked := view.Sizes[s.Title]; asked {
+			view.Sizes[s.Title] = s.UsersCount
+		}
+		view.Memberships += s.UsersCount
+	}
+	view.IsMember = func(_ context.Context, id, title string) (bool, error) {
+		held, err := rd.User(Freshness{}, []byte(id)) // judge has brought this node as far as the snapshot
+		return slices.ContainsFunc(held, func(m fsm.Membership) bool { return m.Segment == title }), err
+	}
+	list, err := db.List(ctx, q, view, birth.Incarnation, func(ctx context.Context, at roster.Progress) (time.Duration, error) {
+		return rd.judge(ctx, backlogOf{at, q.Expr.Titles}, needed)
+	})
+	switch {
+	case err == nil, errors.Is(err, errNoCopy):
+		return list, err
+	case errors.Is(err, roster.ErrAfter):
+		return nil, &fault.Invalid{Reason: err.Error()}
+	case errors.Is(err, roster.ErrBusy):
+		return nil, &fault.Busy{Reason: err.Error(), RetryAfter: time.Second}
+	}
+	return nil, &fault.Behind{Reason: "nobody was listed: " + err.Error()}
+}
+
+var errNoCopy = &fault.Refused{Reason: "members are listed from PostgreSQL, because the cluster keeps no IDs, and this node copies to none: " +
+	"set postgres.url on all nodes, and write the memberships again"}
+
+// judge is a [roster.Judge]. A cursor stops at the last entry that had rows, so it cannot be compared with a version:
+// the question is whether the first entry that the snapshot lacks is a needed one.
+//
+// If the snapshot has a replacement from one shard, that shard's answer includes it, and [core.cover] makes all others
+// include it too. So each shard from which the snapshot lacks it finds it in its backlog.
+func (rd *Reader) judge(ctx context.Context, q backlogOf, needed []write.ShardIndex) (age time.Duration, _ error) {
+	seen := slices.Clone(needed)
+	for shard, at := range q.Progress {
+		seen = append(seen, write.ShardIndex{Shard: shard, Index: at.Begun})
+	}
+	backlogs, err := fresh(rd, Freshness{Min: seen}, func(c *core, least floor) (map[uint32]backlog, error) {
+		all := make(map[uint32]backlog)
+		age = max(0, rd.Age(time.Now()))
+		return all, backlogQuery.askAll(ctx, c, least, q, func(b backlog) { all[b.Shard] = b }, q.Titles...)
+	})
+	if err != nil {
+		return 0, err
+	}
+	for _, b := range backlogs {
+		switch {
+		case b.Off:
+			return 0, errNoCopy
+		case b.Dropped:
+			return 0, fmt.Errorf("%w: it has lost writes of shard %d", roster.ErrBehind, b.Shard)
+		case b.Changes:
+			return 0, fmt.Errorf("%w: a segment of this list is still being emptied or replaced there", roster.ErrBehind)
+		case b.First > 0:
+			age = max(age, time.Duration(rd.Clock.Now()-b.Since)*time.Second)
+		}
+	}
+	lacks := func(shard uint32, index uint64) bool {
+		return backlogs[shard].First > 0 && backlogs[shard].First <= index
+	}
+	for _, n := range needed {
+		missing := lacks(n.Shard, n.Index)
+		for parent, index := range backlogs[n.Shard].Parents {
+			missing = missing || n.Index > 0 && lacks(parent, index)
+		}
+		if missing {
+			return 0, fmt.Errorf("%w: it lacks writes of shard %d that this read asks for", roster.ErrBehind, n.Shard)
+		}
+	}
+	return age, nil
+}
+
+// backlogOf asks a shard what a snapshot of PostgreSQL lacks.
+type backlogOf struct {
+	Progress roster.Progress
+	Titles   []string
+}
+
+type backlog struct {
+	fsm.Backlog
+	Shard   uint32
+	Off     bool              // the shard keeps no outbox
+	Parents map[uint32]uint64 // see [fsm.Machine.OutboxAfter]
+}
+
+var backlogQuery = query[backlogOf, backlog]{29, 3 * peers.AttemptTimeout, func(ctx context.Context, rd *Reader, r *replica.Replica, q backlogOf) (backlog, error) {
+	b, err := new(fsm.BacklogReader).Read(ctx, r.Machine, q.Progress[r.Shard].Done, q.Titles)
+	return backlog{b, r.Shard, r.Machine.Stats().Settings.OutboxBytesMax == 0, r.Machine.OutboxAfter()}, err
+}}
