@@ -184,7 +184,7 @@ write:
   # default_lifetime is how long a membership lasts if it is written without an expiry.
   # lifetime_max is how far in the future an expiry may be; a later one is refused. The
   # upper limit is ten years (3653d), or 400d for each second of cluster.bucket_width if
-  # that is less.
+  # that is less. It does not limit memberships that never expire.
   default_lifetime: 14d
   lifetime_max: 400d
 

@@ -162,6 +162,7 @@ func (x *exchange) audit(status int) {
 	if x.subject != "" {
 		args = append(args, "subject", x.subject)
 	}
+	args = append(args, x.details...)
 	if claimed := x.ctx.Request.Header.PeekAll(fasthttp.HeaderXForwardedFor); len(claimed) > 0 {
 		args = append(args, "forwardedFor", fmt.Sprintf("%.200s", claimed[len(claimed)-1]))
 	}

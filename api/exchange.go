@@ -33,6 +33,7 @@ type exchange struct {
 	who         *access.Token // nil: not known, or not asked for
 	grant       grant
 	subject     string // for the audit log: a node, a segment, an audience or a setting, never a user
+	details     []any  // further keys and values for the audit log
 	overstepped bool   // records, or the audience to be changed, were beyond the token
 	statusOnly  bool   // a probe in plain text, although TLS is required
 
@@ -156,7 +157,7 @@ func (s *Server) finish(x *exchange, started time.Time) {
 
 func (s *Server) release(x *exchange) {
 	x.ctx, x.target = nil, target{}
-	x.who, x.grant, x.subject, x.overstepped, x.statusOnly = nil, grant{}, "", false, false
+	x.who, x.grant, x.subject, x.details, x.overstepped, x.statusOnly = nil, grant{}, "", nil, false, false
 	x.body.Close()
 	x.read, x.asked = node.Read{}, query.Asked{}
 	for _, buffer := range [...]*[]byte{&x.text, &x.names, &x.scratch} {

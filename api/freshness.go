@@ -33,7 +33,7 @@ func (x *exchange) checkAge(users ...[]byte) bool {
 	if age <= ageUntold {
 		return true
 	}
-	seconds := int64((age + time.Second - 1) / time.Second)
+	seconds := wholeSeconds(age)
 	x.ctx.Response.Header.Set(headerAge, strconv.FormatInt(seconds, 10))
 	if !x.asked.Has(query.MaxAge) || seconds <= x.asked.MaxAge {
 		return true
@@ -41,6 +41,9 @@ func (x *exchange) checkAge(users ...[]byte) bool {
 	x.problem(problem.Stale, fmt.Sprintf("this node may lack the writes of the last %d s: ask another one, or allow a larger max_age while a shard is down", seconds))
 	return false
 }
+
+// wholeSeconds rounds an age up.
+func wholeSeconds(age time.Duration) int64 { return int64((age + time.Second - 1) / time.Second) }
 
 // parseMinVersion reads which writes the client wants to see into x.read. It returns why that is refused, or "".
 func (x *exchange) parseMinVersion() (reason string) {

@@ -49,9 +49,11 @@ func (x *exchange) putSaved() {
 	if !x.faultless(decode.Object(x.text, reasonSavedKey, decode.Text("q", &d.Q, nil), description)) {
 		return
 	}
-	if _, ok := x.parseExpression(d.Q); !ok {
+	e, ok := x.parseExpression(d.Q)
+	if !ok {
 		return
 	}
+	x.details = append(x.details, "q", e.String())
 	x.changeSaved(name, func(was uint64) error {
 		stored, err := x.server.saving.SaveAudience(d, was)
 		switch {

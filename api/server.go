@@ -21,6 +21,7 @@ import (
 	"headcount/api/internal/problem"
 	"headcount/api/internal/representation"
 	"headcount/api/internal/traffic"
+	"headcount/internal/roster"
 	"headcount/internal/schema"
 )
 
@@ -40,6 +41,8 @@ type Options struct {
 	DefaultLifetime time.Duration // of a membership without an expiry
 	LifetimeMax     time.Duration // how far ahead an expiry may be
 	ExpiryStep      time.Duration // to which expiries that come from a lifetime are rounded up; 0: they are exact
+
+	Members *roster.Database // where lists of members are read; nil: there is no PostgreSQL
 
 	Now    func() time.Time // the clock against which expiries are judged
 	Logger *slog.Logger

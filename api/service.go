@@ -9,6 +9,7 @@ import (
 	"headcount/fsm"
 	"headcount/internal/audience"
 	"headcount/internal/listing"
+	"headcount/internal/roster"
 	"headcount/internal/saved"
 	"headcount/node"
 )
@@ -66,6 +67,9 @@ type extras struct {
 		SaveAudience(d saved.Definition, was uint64) (saved.Definition, error)
 		DeleteAudience(name string, was uint64) error
 	}
+	members interface {
+		Members(ctx context.Context, db *roster.Database, r node.Read, q roster.Query) (*roster.List, error)
+	}
 	lister interface {
 		ListSegments(ctx context.Context, r node.Read, q listing.Query) (listing.Page, error)
 	}
@@ -82,6 +86,7 @@ func extrasOf(service Service) (e extras) {
 	offer(service, &e.sharded)
 	offer(service, &e.audiences)
 	offer(service, &e.saving)
+	offer(service, &e.members)
 	offer(service, &e.lister)
 	offer(service, &e.resyncing)
 	offer(service, &e.dismissing)

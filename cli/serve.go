@@ -20,6 +20,7 @@ import (
 	"headcount/api"
 	"headcount/cluster"
 	"headcount/config"
+	"headcount/internal/roster"
 	"headcount/node"
 	"headcount/secure"
 )
@@ -138,12 +139,19 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 	state.node = n
 	defer func() { err = errors.Join(err, n.Close()) }()
 
+	var members *roster.Database
+	if sink != nil {
+		if members, err = roster.Open(c.Postgres.URL); err != nil {
+			return fmt.Errorf("postgres.url: %w", err)
+		}
+		defer members.Close()
+	}
 	server := api.New(n, state, api.Options{
 		BodyBytesMax: c.HTTP.BodyBytesMax, BulkBodyBytesMax: c.HTTP.BulkBodyBytesMax, BulkMemoryBytes: spare / 4,
 		ReadTimeout: c.HTTP.ReadTimeout, WriteTimeout: c.HTTP.WriteTimeout, IdleTimeout: c.HTTP.IdleTimeout,
 		ConnectionsMax: c.HTTP.ConnectionsMax, ConnectionsPerIPMax: c.HTTP.ConnectionsPerIPMax,
 		DefaultLifetime: c.Write.DefaultLifetime, LifetimeMax: c.Write.LifetimeMax, ExpiryStep: c.Write.ExpiryStep,
-		Now: n.Now, Logger: logger,
+		Members: members, Now: n.Now, Logger: logger,
 	})
 	server.SetPolicy(first.policy)
 	state.panics.server.Store(server)

@@ -28,19 +28,21 @@ const (
 	Suppress                       // suppress=<length of time>
 	Expression                     // q=<audience>
 	Prefix                         // prefix=<beginning of a title>
-	After                          // after=<title>
+	After                          // after=<title or user ID>
 	Search                         // search=<part of a title>
 	Sort                           // sort=<key>
 	Order                          // order=asc or desc
 	Offset                         // offset=N
 	Figures                        // figures=false
 	Format                         // format=json or csv
+	MemberFormat                   // format=json, csv, spreadsheet or ndjson
 	Version                        // no parameter, but the header Headcount-Min-Version
 	Any                            // whatever: there is nothing to read
 
 	Read    = Consistency | MaxAge | Version
 	Page    = Prefix | After
 	Listing = Search | Sort | Order | Offset | Limit | Figures | Format
+	Members = Read | Limit | After | MemberFormat
 )
 
 // names are the parameters in the order in which a refusal lists them.
@@ -60,7 +62,7 @@ var names = [...]struct {
 	{Order, "order"},
 	{Offset, "offset"},
 	{Figures, "figures"},
-	{Format, "format"},
+	{Format | MemberFormat, "format"},
 	{Consistency, "consistency"},
 	{MaxAge, "max_age"},
 	{Limit, "limit"},
@@ -91,6 +93,7 @@ type Asked struct {
 	until int64
 	step  int64 // seconds, >= 1
 	askedListing
+	memberFormat string // not yet checked
 }
 
 // Parse reads a query as it was sent, without its question mark, into an empty a. It returns why the query is
@@ -101,6 +104,9 @@ func (a *Asked) Parse(known Params, raw []byte) (reason string) {
 		pair, rest, _ = bytes.Cut(rest, []byte("&"))
 		key, value, _ := bytes.Cut(pair, []byte("="))
 		param, reason := a.parseParam(string(unescaped(key)), value)
+		if param == Format && known&MemberFormat != 0 {
+			param, reason, a.memberFormat = MemberFormat, "", string(unescaped(value))
+		}
 		switch {
 		case param&known == 0:
 			return known.unknown()

@@ -1,0 +1,105 @@
+package api
+
+import (
+	"fmt"
+	"strconv"
+
+	"github.com/valyala/fasthttp"
+
+	"headcount/api/fastpath"
+	"headcount/api/internal/encode"
+	"headcount/api/internal/problem"
+	"headcount/api/internal/query"
+	"headcount/internal/audience"
+	"headcount/internal/roster"
+)
+
+const headerCopyAge = "Headcount-Copy-Age"
+
+const reasonDownloadHTTP10 = "HTTP/1.0 cannot tell a download that broke off from a whole one: " +
+	"use HTTP/1.1, also from a proxy to the node (nginx: proxy_http_version 1.1), or read pages of JSON"
+
+// downloads are the values of format that stream a whole list.
+var downloads = map[string]struct {
+	format                 roster.Format
+	contentType, extension string
+}{
+	"csv":         {roster.CSV, "text/csv; charset=utf-8", ".csv"},
+	"spreadsheet": {roster.Spreadsheet, "text/csv; charset=utf-8", ".csv"},
+	"ndjson":      {roster.NDJSON, "application/x-ndjson", ".ndjson"},
+}
+
+func (x *exchange) getSegmentMembers() {
+	if title, ok := x.title(0); ok {
+		x.subject = string(title)
+		x.replyMembers(x.subject, audience.Expr{Titles: []string{x.subject}})
+	}
+}
+
+func (x *exchange) getAudienceMembers() {
+	if e, ok := x.expression(); ok {
+		x.subject = e.String()
+		x.replyMembers("audience", e)
+	}
+}
+
+func (x *exchange) getSavedMembers() {
+	if a, ok := x.savedAudience(); ok {
+		x.details = append(x.details, "q", a.Expr.String()) // the name may stand for another one later
+		x.replyMembers(a.Name, a.Expr)
+	}
+}
+
+// replyMembers answers with a page of the users of an expression, or with all of them as a file of that name.
+func (x *exchange) replyMembers(name string, e audience.Expr) {
+	format, limit, reason := x.asked.Members()
+	download, whole := downloads[format]
+	if whole && !x.ctx.Request.Header.IsHTTP11() {
+		reason = reasonDownloadHTTP10
+	}
+	if reason != "" {
+		x.problem(problem.BadRequest, reason)
+		return
+	}
+	x.details = append(x.details, "format", format)
+	list, ok := x.members(roster.Query{Expr: e, After: x.asked.After, Limit: limit})
+	if !ok {
+		return
+	}
+	header := &x.ctx.Response.Header
+	header.Set(fasthttp.HeaderXContentTypeOptions, "nosniff") // a column of IDs is a valid script, which any site could load
+	header.Set("X-Accel-Buffering", "no")                     // or nginx writes the IDs to its disk
+	if x.ctx.IsHead() {
+		x.details = append(x.details, "head", true)
+	}
+	if whole {
+		header.Set(fasthttp.HeaderContentDisposition, encode.Attachment(name, "-users"+download.extension))
+		x.replyStream(download.contentType, list.Stream(download.format))
+		return
+	}
+	x.details = append(x.details, "users", len(list.IDs))
+	x.scratch = encode.Members(x.scratch[:0], list.IDs, list.More)
+	x.replyScratch(200)
+}
+
+// members begins a list and tells its age, or refuses the request.
+func (x *exchange) members(q roster.Query) (*roster.List, bool) {
+	if !x.offered(x.server.members) {
+		return nil, false
+	}
+	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())
+	defer stop()
+	list, err := x.server.members.Members(ctx, x.server.options.Members, x.read, q)
+	if err != nil {
+		x.failure(err, problem.Internal)
+		return nil, false
+	}
+	age := wholeSeconds(list.Age)
+	x.ctx.Response.Header.Set(headerCopyAge, strconv.FormatInt(age, 10))
+	if x.asked.Has(query.MaxAge) && !x.read.Linearizable && age > x.asked.MaxAge {
+		list.Close()
+		x.problem(problem.Stale, fmt.Sprintf("PostgreSQL may lack the writes of the last %d s: allow a larger max_age, or wait for them with consistency=linearizable", age))
+		return nil, false
+	}
+	return list, true
+}
