@@ -13,7 +13,7 @@ import (
 func (s *served) withTokens() map[string]string {
 	headers := map[string]string{"none": "Accept: */*", "wrong": "Authorization: Bearer hc_WRONG"}
 	var tokens []access.Token
-	for name, roles := range map[string]access.Roles{"read": access.Read, "write": access.Write, "operate": access.Operate, "monitor": access.Monitor, "ads": access.All} {
+	for name, roles := range map[string]access.Roles{"read": access.Read, "write": access.Write, "operate": access.Operate, "monitor": access.Monitor, "members": access.Members, "ads": access.All | access.Members} {
 		token, secret := access.NewToken(name, roles, map[string]string{"ads": "ads-"}[name])
 		tokens, headers[name] = append(tokens, token), "Authorization: Bearer "+secret
 	}
@@ -53,6 +53,25 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		{"GET /users/secret-user/segments/news", "", "read"},
 		{"GET /users/secret-user/segments/ads-1", "", "read ads"},
 		{"POST /users/lookup", `{"IDs":["secret-user"]}`, "read ads"},
+		{"GET /audiences", "", "read ads"},
+		{"GET /users/secret-user/audiences", "", "read ads"},
+		{"GET /audiences/news", "", "read"},
+		{"GET /audiences/ads-a", "", "read ads"},
+		{"GET /audiences/news/count", "", "read"},
+		{"GET /audiences/ads-a/count", "", "read ads"},
+		{"GET /audiences/news/history", "", "read"},
+		{"GET /audiences/ads-a/history", "", "read ads"},
+		{"GET /audiences/news/users", "", "members"},
+		{"GET /audiences/ads-a/users", "", "members ads"},
+		{"PUT /audiences/news", `{"q":"ads-1"}`, "write"},
+		{"PUT /audiences/ads-a", `{"q":"ads-1"}`, "write ads"},
+		{"DELETE /audiences/news", "", "write"},
+		{"DELETE /audiences/ads-a", "", "write ads"},
+		{"PUT /audiences/ads-a", `{"q":"ads-1 OR news"}`, "write"},
+		{"GET /segments/news/users", "", "members"},
+		{"GET /segments/ads-1/users?after=secret-user", "", "members ads"},
+		{"GET /audience/users?q=ads-1+AND+NOT+news", "", "members"},
+		{"POST /audience/users", `{"q":"ads-1"}`, "members ads"},
 		{"DELETE /users/secret-user/segments/news", "", "write"},
 		{"DELETE /users/secret-user/segments/ads-1", "", "write ads"},
 		{"DELETE /users/secret-user", "", "write"},
@@ -70,21 +89,22 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		{"POST /cluster/resync", `{}`, "operate"},
 		{"POST /cluster/dismiss", `{"code":"postgres-gap"}`, "operate"},
 		{"GET /metrics", "", "monitor operate ads"},
-		{"GET /openapi.json", "", "read write monitor operate ads"},
-		{"GET /console", "", "none wrong read write monitor operate ads"},
-		{"GET /console/main.js", "", "none wrong read write monitor operate ads"},
-		{"GET /healthz", "", "none wrong read write monitor operate ads"},
-		{"GET /readyz", "", "none wrong read write monitor operate ads"},
-		{"GET /readyz/full", "", "none wrong read write monitor operate ads"},
+		{"GET /openapi.json", "", "read write members monitor operate ads"},
+		{"GET /console", "", "none wrong read write members monitor operate ads"},
+		{"GET /console/main.js", "", "none wrong read write members monitor operate ads"},
+		{"GET /healthz", "", "none wrong read write members monitor operate ads"},
+		{"GET /readyz", "", "none wrong read write members monitor operate ads"},
+		{"GET /readyz/full", "", "none wrong read write members monitor operate ads"},
 	} {
 		method, target, _ := strings.Cut(c.request, " ")
 		tried[s.routes.find([]byte(method), []byte(target)).route] = true
 		for name, header := range headers {
 			t.Run(c.request+" as "+name, func(t *testing.T) {
+				s.town.saves("news", "ads-1").saves("ads-a", "ads-1")
 				before, logged := s.town.snapshot(), s.log.String()
 				got := s.do(t, method, target, c.body, header)
 				if strings.Contains(c.allowed, name) {
-					if got.status > 201 || name == "ads" && target != "/openapi.json" && strings.Contains(got.body, "news") {
+					if got.status > 204 || name == "ads" && target != "/openapi.json" && strings.Contains(got.body, "news") {
 						t.Errorf("%v", got)
 					}
 					return
@@ -109,7 +129,7 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		t.Errorf("%d of %d routes were tried: add a request for each new route to the table of this test", len(tried), len(s.routes.served))
 	}
 	log := s.log.String()
-	for _, line := range []string{"erase token=write address=127.0.0.1:", "empty token=ads", "replace token=write", "join token=operate", "leave token=operate", "set token=operate", "backup token=operate", "resync token=operate", "dismiss token=operate"} {
+	for _, line := range []string{"erase token=write address=127.0.0.1:", "empty token=ads", "save-audience token=ads", "delete-audience token=write", "members token=members", "replace token=write", "join token=operate", "leave token=operate", "set token=operate", "backup token=operate", "resync token=operate", "dismiss token=operate"} {
 		if !strings.Contains(log, "msg=audit action="+line) {
 			t.Errorf("the log lacks %q", line)
 		}

@@ -17,6 +17,7 @@ import (
 	"headcount/api/internal/encode"
 	"headcount/fsm"
 	"headcount/internal/audience"
+	"headcount/internal/saved"
 	"headcount/node"
 )
 
@@ -51,6 +52,7 @@ type town struct {
 		reads       []node.Read
 		ticks       []townTick // oldest first
 		nodes       map[string]string
+		saved       townSaved
 	}
 }
 
@@ -68,6 +70,7 @@ func newTown() *town {
 	t := &town{now: time.Unix(1_760_000_000, 0), segmentsMax: 1000}
 	t.mu.memberships = map[membershipKey]int64{}
 	t.mu.counts = map[string]int64{}
+	t.mu.saved.definitions = map[string]saved.Definition{}
 	t.mu.nodes = map[string]string{}
 	return t
 }

@@ -86,10 +86,8 @@ func TestOpenAPIDescribesWhatEachRouteReads(t *testing.T) {
 				t.Errorf("%s %s: parameter %d described: %v", r.method, r.pattern, param, described)
 			}
 		}
-		for _, status := range []string{"200", "500"} {
-			if _, described := operation.Responses[status]; !described {
-				t.Errorf("%s %s: status %s is not described", r.method, r.pattern, status)
-			}
+		if has := operation.Responses; has["200"] == nil && has["204"] == nil || has["500"] == nil {
+			t.Errorf("%s %s: describe 200 or 204, and 500", r.method, r.pattern)
 		}
 	}
 }
@@ -167,7 +165,7 @@ func TestProblemTypesAreDescribed(t *testing.T) {
 	for _, kind := range []problem.Kind{
 		problem.BadRequest, problem.NotFound, problem.Method, problem.Timeout, problem.Refused, problem.TooLarge, problem.MediaType,
 		problem.SegmentsFull, problem.HeaderTooLarge, problem.Internal, problem.NotApplied, problem.OutboxFull, problem.Stale, problem.Busy,
-		problem.Unknown, problem.Partly, problem.Unauthorized, problem.Forbidden, problem.MemoryFull,
+		problem.Unknown, problem.Partly, problem.Unauthorized, problem.Forbidden, problem.MemoryFull, problem.Precondition,
 	} {
 		if !strings.Contains(string(openAPI), `"`+problem.URN+kind.Name+`"`) {
 			t.Errorf("openapi.json lacks %s", kind.Name)

@@ -1,0 +1,58 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"headcount/access"
+	"headcount/internal/roster"
+	"headcount/node"
+)
+
+// Members gives pages only. Downloads are tested with PostgreSQL, in systemtest.
+func (t *town) Members(_ context.Context, _ *roster.Database, _ node.Read, q roster.Query) (*roster.List, error) {
+	var ids []string
+	all := t.snapshot()
+	for key := range all {
+		if key.id > q.After && q.Expr.Root.Includes(func(i int) bool { return all[membershipKey{key.id, q.Expr.Titles[i]}] > 0 }) {
+			ids = append(ids, key.id)
+		}
+	}
+	slices.Sort(ids)
+	ids = slices.Compact(ids)
+	return &roster.List{Age: 2500 * time.Millisecond, IDs: ids[:min(len(ids), q.Limit)], More: len(ids) > q.Limit}, t.readErr
+}
+
+func TestPagesOfMembers(t *testing.T) {
+	s := serve(t, newTown().members(60, map[string]string{"a": "secret+1 secret2 secret3", "b": "secret2"}).saves("c", "a and not b"), Options{})
+	s.SetPolicy(Policy{MemberLists: true})
+	for request, want := range map[string]string{
+		"GET /segments/none/users":                        `{"users":[],"next":null}`,
+		"GET /audiences/c/users?limit=1":                  `{"users":[{"ID":"secret+1"}],"next":"secret+1"}`,
+		"GET /audiences/c/users?limit=1&after=secret%2B1": `{"users":[{"ID":"secret3"}],"next":null}`,
+		`POST /audience/users?max_age=3 {"q":"a AND b"}`:  `{"users":[{"ID":"secret2"}],"next":null}`,
+	} {
+		if got := s.wants(t, request, 200, want); got.header.Get(headerCopyAge) != "3" {
+			t.Errorf("%s: %v", request, got)
+		}
+	}
+	for query, words := range map[string]string{"limit=10001": "to 10000:", "format=": "ndjson", "format=csv&limit=5": "all members", "format=csv&format=csv": "twice", "after=%00": "control"} {
+		s.wants(t, "GET /segments/a/users?"+query, 400, words)
+	}
+	s.wants(t, "GET /segments/a/users?max_age=2", 503, "stale")
+	if log := s.log.String(); strings.Count(log, `subject=c q="a AND NOT b" format=json users=1`) != 2 || strings.Contains(log, "secret") {
+		t.Errorf("the log must say what was listed, but no ID: %s", log)
+	}
+}
+
+func TestNobodyGainsMemberListsUnasked(t *testing.T) {
+	s := serve(t, newTown(), Options{})
+	s.wants(t, "GET /segments/a/users", 403, "http.member_lists")
+	token, secret := access.NewToken("admin", access.All|access.Monitor, "")
+	s.SetPolicy(Policy{Tokens: access.NewTokens(token), MemberLists: true})
+	s.wants(t, "GET /segments/a/users", 401, "")
+	s.wants(t, "GET /segments/a/users", 403, "lacks the role members", "Authorization: Bearer "+secret)
+}
