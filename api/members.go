@@ -74,6 +74,7 @@ func (x *exchange) replyMembers(name string, e audience.Expr) {
 	}
 	if whole {
 		header.Set(fasthttp.HeaderContentDisposition, encode.Attachment(name, "-users"+download.extension))
+		x.ctx.Response.ImmediateHeaderFlush = true // the first user comes only when PostgreSQL has sorted all
 		x.replyStream(download.contentType, list.Stream(download.format))
 		return
 	}
