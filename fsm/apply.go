@@ -233,8 +233,8 @@ func (st *state) keyOf(id []byte) table.Key { return table.KeyOf(st.hashKey[0], 
 
 // put holds the membership until expiry, or longer if it already is.
 func (st *state) put(u *upcoming) (s Status, isNews bool) {
-	bucket := u.bucket
-	if !u.inReach {
+	bucket, inReach := u.bucketOfPut()
+	if !inReach {
 		return OutOfRange, false
 	}
 	if st.suppressed != nil && st.isSuppressed(u.key) {

@@ -39,7 +39,7 @@ func drawExpr(below func(int) int, titles []string) audience.Expr {
 
 // audienceOf answers a query from plain sets: ends has, by title and user, when each membership ends.
 func audienceOf(q audience.Query, ends map[string]map[string]int64) audience.Result {
-	at, users := max(q.Now, q.At), map[string]bool{}
+	at, users := min(max(q.Now, q.At), endless-1), map[string]bool{}
 	want := audience.Result{Sizes: make([]int64, len(q.Expr.Titles))}
 	for i, title := range q.Expr.Titles {
 		for id, end := range ends[title] {
@@ -109,6 +109,7 @@ func (c *meddling) Err() error {
 func TestAudienceIsOfOneIndex(t *testing.T) {
 	t.Parallel()
 	c, steps := newLargeModel(t, 1, 30_000, 9), 0
+	c.permanent = true
 	ctx := meddle(t, func() {
 		steps++
 		c.clock += int64(c.r.IntN(20 * minute))

@@ -13,8 +13,9 @@ import (
 // end in it, whatever their segment: what a tick subtracts from the digest. It takes
 // eight bytes for each bucket of a span in which anything ends.
 type bucketSums struct {
-	first uint32 // the span that spans[0] is
-	spans []*sumSpan
+	first     uint32 // the span that spans[0] is
+	spans     []*sumSpan
+	permanent uint64 // the sum of neverBucket, which the spans need not reach
 }
 
 type sumSpan [histogram.SpanBuckets]uint64
@@ -22,6 +23,9 @@ type sumSpan [histogram.SpanBuckets]uint64
 func (b *bucketSums) add(bucket uint32, sum uint64) {
 	span := bucket / histogram.SpanBuckets
 	switch {
+	case bucket == neverBucket:
+		b.permanent += sum
+		return
 	case len(b.spans) == 0:
 		b.first = span
 	case span < b.first:
@@ -86,11 +90,14 @@ func (b *bucketSums) all() iter.Seq2[uint32, uint64] {
 				}
 			}
 		}
+		if b.permanent != 0 {
+			yield(neverBucket, b.permanent)
+		}
 	}
 }
 
 func (b *bucketSums) clone() bucketSums {
-	c := bucketSums{b.first, slices.Clone(b.spans)}
+	c := bucketSums{b.first, slices.Clone(b.spans), b.permanent}
 	for i, s := range c.spans {
 		if s != nil {
 			copied := *s

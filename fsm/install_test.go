@@ -35,7 +35,7 @@ func TestInstallFreesTheOldTableFirst(t *testing.T) {
 func TestInstallKeepsTheStateUntilItHasAcceptedTheHeader(t *testing.T) {
 	s, twin := busyShard(t), busyShard(t)
 	newer := splitFrames(snapshotOf(t, s.Machine))
-	newer[0].payload[0]++
+	newer[0].payload[0] = 100
 	seal(newer)
 	for what, from := range map[string]io.Reader{
 		"a newer version": bytes.NewReader(joinFrames(newer)),

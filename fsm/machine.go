@@ -3,7 +3,6 @@ package fsm
 import (
 	"context"
 	"encoding/binary"
-	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -139,14 +138,14 @@ func (st *state) bucketOf(expiry int64) (bucket uint32, ok bool) {
 	if expiry%st.bucketSeconds != 0 {
 		b++
 	}
-	return uint32(b), expiry >= 0 && b <= min(int64(st.watermark)+reach, math.MaxUint32)
+	return uint32(b), expiry >= 0 && b <= min(int64(st.watermark)+reach, neverBucket-1)
 }
 
 // endedBucket returns the last bucket that has ended at an instant.
 func (st *state) endedBucket(at int64) uint32 { return endedBucket(at, st.bucketSeconds) }
 
 func endedBucket(at, bucketSeconds int64) uint32 {
-	return uint32(min(max(at, 0)/bucketSeconds, math.MaxUint32))
+	return uint32(min(max(at, 0)/bucketSeconds, neverBucket-1))
 }
 
 // setTime moves the machine's time.

@@ -123,9 +123,11 @@ func (tr *modelRun) drawExpiry(who membership) int64 {
 			0, 1, tr.model.drained + reach*width, tr.model.drained + reach*width + 1, math.MaxUint32*width + 1, 1 << 62,
 		})
 	case 1, 2, 3: // in the bucket it ends in already
-		if end, held := tr.model.ends[who]; held {
+		if end, held := tr.model.ends[who]; held && end != endless {
 			return end - int64(tr.draw.below(int(width)))
 		}
+	case 4, 5:
+		return pick(tr.draw, []int64{fsm.Never, fsm.Never, fsm.NeverLoaded})
 	}
 	return tr.near()
 }

@@ -24,6 +24,8 @@ type largeModel struct {
 	banned map[string]int64 // suppressed users
 	log    []logged
 	held   []*heldLargeModel
+
+	permanent bool // some of its puts never expire
 }
 
 // heldLargeModel is a snapshot that is not persisted yet, and what it must hold.
@@ -48,7 +50,7 @@ func newLargeModel(t *testing.T, seed uint64, users, segments int) *largeModel {
 }
 
 func (c *largeModel) put(id, title string, expiry int64) fsm.Status {
-	end, held := roundUp(expiry, minute), c.ends[title]
+	end, held := min(roundUp(expiry, minute), fsm.Never), c.ends[title]
 	old := held[id]
 	switch {
 	case c.banned[id] > c.time:
@@ -107,6 +109,9 @@ func (c *largeModel) write(records int) {
 			list, want = append(list, remove(id, title)), append(want, c.remove(id, title))
 		default:
 			expiry := c.clock - 5*minute + int64(c.r.IntN(2*day))
+			if c.permanent && expiry%32 == 0 {
+				expiry = fsm.Never
+			}
 			list, want = append(list, put(id, title, expiry)), append(want, c.put(id, title, expiry))
 		}
 	}

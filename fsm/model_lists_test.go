@@ -34,7 +34,7 @@ func (m *model) applyToList(r fsm.Record) (status fsm.Status, isNews bool) {
 	switch r.Op {
 	case fsm.OpSuppress:
 		end := roundUp(r.Expiry, m.width)
-		if end/m.width > min(m.drained/m.width+reach, math.MaxUint32) {
+		if end/m.width > min(m.drained/m.width+reach, math.MaxUint32-1) {
 			return fsm.OutOfRange, false
 		}
 		if r.Expiry > m.time {

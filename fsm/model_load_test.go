@@ -23,7 +23,7 @@ func (m *model) load(r fsm.Record, heard *news) (status fsm.Status) {
 	}
 	id := modelIDs[slices.IndexFunc(modelIDs, func(id string) bool { return fsm.HashUser(m.hashKey, []byte(id)) == fsm.UserHash(r.ID) })]
 	if r.Op == fsm.OpLoadMember {
-		status, _ = m.put(membership{id, segment}, r.Expiry, math.MaxUint64)
+		status, _ = m.put(membership{id, segment}, r.Expiry, r.Expiry == fsm.NeverLoaded, math.MaxUint64)
 	} else {
 		status, _ = m.applyToList(suppress(id, r.Expiry))
 	}

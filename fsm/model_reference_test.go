@@ -165,7 +165,7 @@ func (m *model) applyRecord(r fsm.Record, heard *news) (status fsm.Status, isNew
 	who := membership{string(r.ID), string(r.Segment)}
 	switch r.Op {
 	case fsm.OpPut:
-		return m.put(who, r.Expiry, m.settings.SegmentsMax)
+		return m.put(who, r.Expiry, r.Expiry == fsm.Never, m.settings.SegmentsMax)
 	case fsm.OpDelete:
 		end, held := m.ends[who]
 		delete(m.ends, who)
@@ -190,12 +190,18 @@ func (m *model) erase(id string) {
 // reach is how many buckets above the drained ones a membership may end.
 const reach = 1<<26 - 1
 
-func (m *model) put(who membership, expiry int64, segmentsMax uint64) (status fsm.Status, isNews bool) {
+// endless is the end of a permanent membership.
+const endless = math.MaxInt64
+
+func (m *model) put(who membership, expiry int64, permanent bool, segmentsMax uint64) (status fsm.Status, isNews bool) {
 	end := roundUp(expiry, m.width)
 	old, held := m.ends[who]
 	counted := held && old > m.time
+	if permanent {
+		end = endless
+	}
 	switch {
-	case end/m.width > min(m.drained/m.width+reach, math.MaxUint32):
+	case !permanent && end/m.width > min(m.drained/m.width+reach, math.MaxUint32-1):
 		return fsm.OutOfRange, false
 	case m.suppressed[who.id] > m.time:
 		return fsm.Suppressed, false
@@ -346,7 +352,7 @@ func (m *model) outboxIsFull() bool {
 func (m *model) counts(readAt int64) map[string]int64 {
 	counts := map[string]int64{}
 	for who, end := range m.ends {
-		if end > readAt {
+		if end > readAt || end == endless {
 			counts[who.segment]++
 		}
 	}

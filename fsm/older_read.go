@@ -85,5 +85,5 @@ func (x *restorer) isInBounds(bucket uint32) bool {
 	if !x.begun {
 		highest += reach
 	}
-	return bucket > x.state.watermark && uint64(bucket) <= highest
+	return bucket > x.state.watermark && uint64(bucket) <= highest || bucket == neverBucket
 }

@@ -104,6 +104,7 @@ func TestPreparedSplitEqualsUnprepared(t *testing.T) {
 	trials := rounds(120, 16, 8)
 	for seed := range uint64(trials) {
 		c := newLargeModel(t, seed, []int{20_000, 2_000, 20_000, 10}[seed%4], 9)
+		c.permanent = seed%5 < 3
 		c.WriteOlderWhile(func() bool { return seed%3 == 0 })
 		for range 6 {
 			c.write(3_000)

@@ -12,7 +12,7 @@ import (
 // Membership is one segment of a user.
 type Membership struct {
 	Segment string
-	Expiry  int64 // Unix seconds, rounded up to the end of its bucket
+	Expiry  int64 // Unix seconds, rounded up to the end of its bucket, or [Never]
 }
 
 // Counts calls visit with the number of live memberships of every segment that
@@ -60,7 +60,7 @@ func (m *Machine) row(now int64, id []byte) []Membership {
 	var held []Membership
 	for i, x := range row {
 		if s := st.segmentOf(x, st.readWatermark); s != nil {
-			held = append(slices.Grow(held, len(row)-i), Membership{s.title, int64(x.Bucket) * st.bucketSeconds})
+			held = append(slices.Grow(held, len(row)-i), Membership{s.title, st.expiryOf(x.Bucket)})
 		}
 	}
 	return held

@@ -142,7 +142,7 @@ func (m *model) view(readAt int64, ids []string) view {
 func (m *model) user(readAt int64, id string) (held []fsm.Membership) {
 	for who, end := range m.ends {
 		if who.id == id && end > readAt {
-			held = append(held, fsm.Membership{Segment: who.segment, Expiry: end})
+			held = append(held, fsm.Membership{Segment: who.segment, Expiry: min(end, fsm.Never)})
 		}
 	}
 	slices.SortFunc(held, func(a, b fsm.Membership) int { return strings.Compare(a.Segment, b.Segment) })

@@ -225,7 +225,7 @@ func (x *restorer) addEmptied(d *decoder) error {
 			return d.err
 		}
 		bucket, sum := binary.LittleEndian.Uint32(entry), binary.LittleEndian.Uint64(entry[4:])
-		if !x.extended || bucket <= st.watermark || uint64(bucket) > uint64(st.watermark)+reach {
+		if !x.extended || !st.mayHold(bucket) {
 			return errors.New("bucket out of bounds or drained")
 		}
 		st.sums.add(bucket, sum)

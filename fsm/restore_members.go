@@ -19,7 +19,7 @@ var errMember = errors.New("member out of bounds or drained")
 // beginMembers reads the rest of the first header of versions 8 and 9.
 func (x *restorer) beginMembers(d *decoder) error {
 	watermark, size := d.uvarint(), d.seconds()
-	if watermark > math.MaxUint32 {
+	if watermark >= neverBucket {
 		return errors.New("watermark out of bounds")
 	}
 	if x.first == snapshotPrepared {
@@ -147,7 +147,7 @@ func (x *restorer) removeOthers(more bool) (err error) {
 	st := x.state
 	for from := uint64(0); more; more = from != 0 {
 		from, _ = st.table.Sweep(from, func(m table.Membership) bool {
-			if uint64(m.Bucket) > uint64(st.watermark)+reach {
+			if m.Bucket > st.watermark && !st.mayHold(m.Bucket) {
 				err = errMember
 			}
 			return !st.isStored(&m)
@@ -158,7 +158,7 @@ func (x *restorer) removeOthers(more bool) (err error) {
 
 // isStored reports whether a membership of a table that is being restored counts.
 func (st *state) isStored(x *table.Membership) bool {
-	return x.Bucket > st.watermark && x.Bucket-st.watermark <= reach && int(x.Segment) < len(st.numbered) && st.numbered[x.Segment] != nil
+	return st.mayHold(x.Bucket) && int(x.Segment) < len(st.numbered) && st.numbered[x.Segment] != nil
 }
 
 // visitStored visits all such memberships of a range, some at a time, and reports whether the table has others.

@@ -20,7 +20,7 @@ const (
 	snapshotSplit    = 7  // adds the lineage, once there was a split
 	snapshotPrepared = 8  // a child's first: the members as they came and changed, then version 7 without members
 	snapshotLeaves   = 9  // one of versions 5 to 7 with leaves in place of members, and with histograms or changes
-	snapshotNewest   = 10 // version 9 with the notes of ticks
+	snapshotNewest   = 10 // version 9 with the notes of ticks, and permanent memberships
 )
 
 // The kinds of frame. older_write.go has two more.
@@ -134,7 +134,7 @@ func (m *Machine) snapshot(older bool) *snapshot {
 
 // snapshotVersion returns the oldest version with leaves that can hold the state.
 func (st *state) snapshotVersion() byte {
-	if slices.ContainsFunc(st.history, keptPoint.hasNote) {
+	if slices.ContainsFunc(st.history, keptPoint.hasNote) || st.sums.permanent != 0 {
 		return snapshotNewest
 	}
 	return snapshotLeaves

@@ -1,9 +1,14 @@
 package histogram
 
 import (
+	"math"
 	"slices"
 	"unsafe"
 )
+
+// Never is the bucket of the memberships that do not end. It has a counter of its own, so the groups need not reach
+// it. It is in no sum, and is not dropped.
+const Never = math.MaxUint32
 
 const groupCells = 8
 
@@ -11,8 +16,9 @@ type group [groupCells]cell
 
 // Histogram is the counts of one segment. The zero Histogram is empty.
 type Histogram struct {
-	first  uint32   // the span group that groups[0] is
-	groups []uint32 // numbers of groups, 0: nothing ends there
+	first     uint32   // the span group that groups[0] is
+	permanent uint32   // the count of Never
+	groups    []uint32 // numbers of groups, 0: nothing ends there
 }
 
 // place says where a bucket is counted.
@@ -23,6 +29,10 @@ func place(bucket uint32) (group uint32, cell, position uint32) {
 
 // Add counts a membership that ends in bucket.
 func (t *Histogram) Add(m *Memory, bucket uint32) {
+	if bucket == Never {
+		t.permanent++
+		return
+	}
 	number, cell, position := place(bucket)
 	c := &t.groupFor(m, number)[cell]
 	*c = m.add(*c, position)
@@ -32,7 +42,7 @@ func (t *Histogram) Add(m *Memory, bucket uint32) {
 func (t *Histogram) AddAll(m *Memory, buckets []uint32) {
 	for _, bucket := range buckets {
 		number, cell, position := place(bucket)
-		if i := number - t.first; i < uint32(len(t.groups)) && t.groups[i] != 0 {
+		if i := number - t.first; i < uint32(len(t.groups)) && t.groups[i] != 0 && bucket != Never {
 			if c := &m.groups.At(t.groups[i])[cell]; *c&form == block {
 				width := c.width()
 				bit := position << (width + 1)
@@ -50,6 +60,10 @@ func (t *Histogram) AddAll(m *Memory, buckets []uint32) {
 
 // Remove takes back an Add.
 func (t *Histogram) Remove(m *Memory, bucket uint32) {
+	if bucket == Never && t.permanent > 0 {
+		t.permanent--
+		return
+	}
 	number, cell, position := place(bucket)
 	if number-t.first >= uint32(len(t.groups)) || t.groups[number-t.first] == 0 {
 		panic("histogram: a membership is removed that was not counted")
@@ -147,6 +161,7 @@ func (t *Histogram) dropCells(m *Memory, cells uint32) (n int64) {
 
 // Clear forgets everything.
 func (t *Histogram) Clear(m *Memory) {
+	t.permanent = 0
 	for len(t.groups) > 0 {
 		t.dropGroup(m)
 	}

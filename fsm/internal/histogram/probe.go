@@ -25,7 +25,7 @@ func (t *Histogram) Prefetch(bucket uint32) {
 func (b *Probe) Cell(t *Histogram, m *Memory, bucket uint32) {
 	number, cell, _ := place(bucket)
 	*b = Probe{bucket: bucket}
-	if i := number - t.first; i < uint32(len(t.groups)) && t.groups[i] != 0 {
+	if i := number - t.first; i < uint32(len(t.groups)) && t.groups[i] != 0 && bucket != Never {
 		b.cell = &m.groups.At(t.groups[i])[cell]
 		prefetch.Of(b.cell)
 	}

@@ -1,6 +1,7 @@
 package histogram
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"math"
@@ -12,11 +13,19 @@ import (
 //	step    a varint: the number of the span, less that of the span after the last cell
 //	cell    8 bytes, as in memory; a block's number is 0
 //	block   if the cell refers to one: its 64 numbers, in words of 8 bytes, from the lowest bit up
+//
+// If there are permanent memberships, permanentMark and their count in 4 bytes come first.
+
+// permanentMark is a step, and the beginning of a cell in a form that none has.
+const permanentMark = "\x00\x03"
 
 var errStored = errors.New("a histogram is cut short or out of bounds")
 
 // Store appends the histogram in the form that [Histogram.Load] reads.
 func (t *Histogram) Store(m *Memory, dst []byte) []byte {
+	if t.permanent > 0 {
+		dst = binary.LittleEndian.AppendUint32(append(dst, permanentMark...), t.permanent)
+	}
 	next := uint32(0)
 	for i, ref := range t.groups {
 		for j := 0; ref != 0 && j < groupCells; j++ {
@@ -44,6 +53,10 @@ type Weight func(bucket uint32) uint64
 // Load fills an empty histogram with one that was stored, and whose spans have buckets in (low, high]. It returns how
 // many memberships it counts, and the sum of their weights.
 func (t *Histogram) Load(m *Memory, data []byte, low, high uint32, weight Weight) (count int64, sum uint64, err error) {
+	if rest, found := bytes.CutPrefix(data, []byte(permanentMark)); found && len(rest) >= 4 {
+		t.permanent, data = binary.LittleEndian.Uint32(rest), rest[4:]
+		count, sum = int64(t.permanent), uint64(t.permanent)*weight(Never)
+	}
 	for span := uint64(0); len(data) > 0; span++ {
 		step, n := binary.Uvarint(data)
 		if span += min(step, math.MaxUint32); n <= 0 || len(data) < n+8 || span < uint64(low/SpanBuckets) || span > uint64(high/SpanBuckets) {

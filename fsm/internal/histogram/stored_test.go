@@ -22,7 +22,12 @@ func TestLoadedHistogramHasItsBuckets(t *testing.T) {
 	for seed, count := range []int{0, 1, 30, 3_000, 400_000} {
 		m, buckets, want := NewMemory(), drawn(uint64(seed), count), uint64(0)
 		var stored, loaded Histogram
-		stored.AddAll(m, buckets)
+		for i := 0; i < count; i += 20 {
+			buckets[i] = Never
+		}
+		if stored.AddAll(m, buckets); stored.Bytes() > 1<<10 {
+			t.Errorf("the list of groups takes %d bytes", stored.Bytes())
+		}
 		for _, b := range buckets {
 			want += weigh(b)
 		}
@@ -62,7 +67,11 @@ func FuzzLoad(f *testing.F) {
 			return
 		}
 		for _, b := range buckets {
-			for range h.Sum(m, b-1, b) {
+			n := h.Sum(m, b-1, b)
+			if b == Never {
+				n = int64(h.permanent)
+			}
+			for range n {
 				h.Remove(m, b)
 				count--
 			}

@@ -112,12 +112,12 @@ func (l Leaf) search(h *header, value uint64) (i int) {
 // appendRange appends the memberships of the words in [from, to).
 func (l Leaf) appendRange(dst []Membership, from, to int) []Membership {
 	h, keys := *l.header(), l.keys()
-	mask, segments, buckets := h.mask(), h.segmentMask(), h.bucketMask() // the compiler would compute them for each word
+	mask, segments, buckets, finite := h.mask(), h.segmentMask(), h.bucketMask(), h.finite() // the compiler would compute them for each word
 	dst = slices.Grow(dst, to-from)
 	added := dst[len(dst) : len(dst)+to-from]
 	for i, at := 0, h.offset(from); i < len(added); i, at = i+1, at+int(h.width) {
 		word := l.load(at) & mask
-		added[i] = Membership{Key{keys[len(keys)-1-h.userOf(word)], h.head}, uint32(word >> (h.segmentShift & 63) & segments), h.base + uint32(word&buckets)}
+		added[i] = Membership{Key{keys[len(keys)-1-h.userOf(word)], h.head}, uint32(word >> (h.segmentShift & 63) & segments), bucketAt(h.base, word&buckets, finite)}
 	}
 	return dst[:len(dst)+len(added)]
 }

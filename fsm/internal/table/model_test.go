@@ -87,6 +87,8 @@ func (w *world) write(changes, removePercent int) {
 	for range changes {
 		k, segment := w.keys[w.r.IntN(len(w.keys))], w.r.Uint32N(w.segments)
 		switch n := w.r.IntN(100); {
+		case n >= 97:
+			w.set(k, segment, Never)
 		case n >= removePercent:
 			w.set(k, segment, 1+w.r.Uint32N(w.buckets))
 		case n%8 == 0:
@@ -105,7 +107,7 @@ var ballast = Key{Hi: 1<<headBits - 1}
 
 func (w *world) addBallast(segments uint32) {
 	for segment := range segments {
-		w.set(ballast, segment, 1+segment%2*(math.MaxUint32-1))
+		w.set(ballast, segment, 1+segment%2*(Never-2))
 	}
 }
 

@@ -50,7 +50,7 @@ func (s *Sieve) begin(l Leaf) (end int) {
 	h := l.header()
 	s.mask, s.buckets, s.segments = h.mask(), h.bucketMask(), h.segmentMask()
 	s.segmentShift, s.userShift, s.width = uint64(h.segmentShift), uint64(h.userShift), uint64(h.width)
-	s.least = uint64(max(int64(s.after)+1-int64(h.base), 0))
+	s.least = min(uint64(max(int64(s.after)+1-int64(h.base), 0)), h.finite())
 	return h.offset(int(h.words))
 }
 

@@ -13,7 +13,7 @@ import (
 //	users         2 bytes, how many
 //	head          2 bytes, Hi of all keys
 //	base          4 bytes
-//	width         1 byte
+//	width         1 byte; its highest bit is format.permanent
 //	segmentShift  1 byte
 //	userShift     1 byte
 //	the words     width bytes each, ascending
@@ -38,7 +38,11 @@ const (
 // Admits reports whether a membership from a file is one that leaves can hold together with all others that are admitted
 // around the same bucket. [Table.ExpectAbove] must not be told a lower one.
 func Admits(around uint32, segment uint32, bucket uint64) bool {
-	return segment < segmentsMax && bucket <= math.MaxUint32 && bucket+bucketsAway > uint64(around) && bucket < uint64(around)+bucketsAway
+	return segment < segmentsMax && (bucket == Never || isNear(around, bucket))
+}
+
+func isNear(around uint32, bucket uint64) bool {
+	return bucket < Never && bucket+bucketsAway > uint64(around) && bucket < uint64(around)+bucketsAway
 }
 
 // Store appends the leaf in the form that [Table.Load] reads. An empty leaf takes no bytes.
@@ -48,7 +52,7 @@ func (l Leaf) Store(dst []byte) []byte {
 	}
 	h, le := l.header(), binary.LittleEndian
 	dst = le.AppendUint32(le.AppendUint16(le.AppendUint16(le.AppendUint32(dst, h.words), h.users), h.head), h.base)
-	dst = append(append(dst, h.width, h.segmentShift, h.userShift), l[headerBytes:h.offset(int(h.words))]...)
+	dst = append(append(dst, h.width|h.permanent<<7, h.segmentShift, h.userShift), l[headerBytes:h.offset(int(h.words))]...)
 	if keys := l[len(l)-int(h.users)*keyBytes:]; binary.NativeEndian.Uint16([]byte{1, 0}) == 1 {
 		return append(dst, keys...)
 	}
@@ -92,7 +96,7 @@ func (t *Table) unpack(data []byte) (l Leaf, rest []byte, err error) {
 		return nil, nil, errLeafHeader
 	}
 	le := binary.LittleEndian
-	h := header{le.Uint32(data), le.Uint16(data[4:]), le.Uint16(data[6:]), format{le.Uint32(data[8:]), data[12], data[13], data[14]}}
+	h := header{le.Uint32(data), le.Uint16(data[4:]), le.Uint16(data[6:]), format{le.Uint32(data[8:]), data[12] & 0x7f, data[13], data[14], data[12] >> 7}}
 	data = data[storedHeaderBytes:]
 	wordBytes := int64(h.words) * int64(h.width)
 	if h.words == 0 || h.users == 0 || h.users > LeafUsersMax || h.head >= 1<<headBits || h.width == 0 || h.width > 8 ||
@@ -114,19 +118,19 @@ func (t *Table) unpack(data []byte) (l Leaf, rest []byte, err error) {
 func (t *Table) check(l Leaf, around uint32) (Range, error) {
 	h := *l.header()
 	var wrong, segments, latest uint64
-	earliest := uint64(math.MaxUint64)
+	earliest, permanent := uint64(math.MaxUint64), uint64(h.permanent) // adding it turns the value for Never into 0
 	lastPlace, lastUser, mask, bucketMask := -int64(1), 0, h.mask(), h.bucketMask()
 	for at, end := headerBytes, h.offset(int(h.words)); at < end; at += int(h.width) {
 		word := l.load(at) & mask
 		place, user := int64(word>>(h.segmentShift&63)), h.userOf(word)
 		// Without branches: the places ascend, no user is left out, and the highest bit is clear.
 		wrong |= uint64(place-lastPlace-1) | uint64(lastUser+1-user) | word
-		segments, earliest, latest = segments|uint64(place), min(earliest, word&bucketMask), max(latest, word&bucketMask)
+		segments, earliest, latest = segments|uint64(place), min(earliest, word&bucketMask), max(latest, (word+permanent)&bucketMask)
 		lastPlace, lastUser = place, user
 	}
 	segment := uint32(segments & h.segmentMask()) // it has the bits of all
-	if wrong>>63 != 0 || h.userOf(l.word(&h, 0)) != 0 || lastUser != int(h.users)-1 ||
-		!Admits(around, segment, uint64(h.base)+earliest) || !Admits(around, segment, uint64(h.base)+latest) {
+	if wrong>>63 != 0 || h.userOf(l.word(&h, 0)) != 0 || lastUser != int(h.users)-1 || segment >= segmentsMax ||
+		earliest < h.finite() && !(isNear(around, uint64(h.base)+earliest) && isNear(around, uint64(h.base)+latest-permanent)) {
 		return Range{}, errLeafWords
 	}
 	t.expected.segment = max(t.expected.segment, segment)

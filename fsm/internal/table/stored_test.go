@@ -98,3 +98,18 @@ func FuzzLoad(f *testing.F) {
 		w.check()
 	})
 }
+
+// The highest value of the bucket's field is a bucket like any other, unless the leaf says that it has permanent
+// memberships. No leaf of format 9 does.
+func TestTheHighestOffsetIsNeverOnlyInAMarkedLeaf(t *testing.T) {
+	for width, want := range map[byte]uint32{1: 100 + 15, 0x81: Never} {
+		table := New()
+		if err := table.Load([]byte{1, 0, 0, 0, 1, 0, 0, 0, 100, 0, 0, 0, width, 4, 5, 0b1111, 0, 0, 0, 0, 0, 0, 0, 0}, 100); err != nil {
+			t.Fatal(err)
+		}
+		table.AddAll([]Membership{{Key{}, 1, Never}})
+		if got := table.AppendRow(nil, Key{}); !slices.Equal(got, []Membership{{Key{}, 0, want}, {Key{}, 1, Never}}) {
+			t.Errorf("width %#x: %v", width, got)
+		}
+	}
+}

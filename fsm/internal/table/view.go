@@ -228,7 +228,7 @@ func patch(l Leaf, undone []Membership) Leaf {
 			return nil
 		case x.Bucket == 0:
 			l.remove(p.word)
-		case h.fits(p.user, x.Segment, x.Bucket):
+		case h.fits(p.user, x.Segment) && h.reaches(x.Bucket):
 			l.setWord(h, p.word, h.pack(p.user, x.Segment, x.Bucket))
 		default:
 			return nil
