@@ -1,6 +1,7 @@
 package api
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -40,6 +41,34 @@ func TestOnlyLifetimesAreRoundedToTheStep(t *testing.T) {
 		}
 		if got := serve(t, town, Options{ExpiryStep: c.step}).post(t, "Content-Type: application/json", c.body); len(town.snapshot()) == 0 {
 			t.Errorf("%s: %v", c.body, got)
+		}
+	}
+}
+
+func TestNeverIsNeitherRoundedNorTooFar(t *testing.T) {
+	for body, want := range map[string]int32{
+		`{"ID":"u1","segment":"a","expiresIn":"never"}`:                     1,
+		`{"ID":"u1","segments":["a","b"],"expiresIn":"never"}`:              2,
+		`[{"ID":"u1","segment":"a","expiresIn":"never"}]`:                   1,
+		`{"ID":"u1","segment":"a","expiredSegment":253402300799}`:           1,
+		`{"ID":"u1","segment":"a","expiredSegment":"9999-12-31T23:59:59Z"}`: 1,
+
+		`{"ID":"u1","segment":"a","expiredSegment":253402300798}`:                   0,
+		`{"ID":"u1","segment":"a","expiredSegment":1760864000000}`:                  0,
+		`{"ID":"u1","segment":"a","expiresIn":-1}`:                                  0,
+		`{"ID":"u1","segment":"a","expiresIn":251642300799}`:                        0, // from now to that instant
+		`{"ID":"u1","segment":"a","expiresIn":"never","expiredSegment":1760864000}`: 0,
+	} {
+		var written atomic.Int32
+		town := newTown()
+		town.refuse = func(r fsm.Record) (fsm.Status, error) {
+			if written.Add(1); !r.IsPermanent() {
+				t.Errorf("%s: %+v", body, r)
+			}
+			return 0, nil
+		}
+		if got := serve(t, town, Options{ExpiryStep: time.Hour}).post(t, "Content-Type: application/json", body); written.Load() != want {
+			t.Errorf("%s: %d written, %v", body, written.Load(), got)
 		}
 	}
 }

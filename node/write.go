@@ -8,6 +8,7 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/node/internal/clock"
+	"headcount/node/internal/peers"
 	"headcount/node/internal/shards"
 	"headcount/node/internal/write"
 )
@@ -61,10 +62,21 @@ func (n *Node) CheckTime() (err error) {
 	return err
 }
 
+// admit returns a *NotApplied unless all nodes can store a record.
+func (n *Node) admit(r *fsm.Record) error {
+	if r.IsPermanent() {
+		var refusal *NotApplied
+		if errors.As(n.peers.InForce(peers.VersionSaved), &refusal) {
+			return &NotApplied{Reason: "a membership that never expires cannot be stored yet: " + refusal.Reason, RetryAfter: refusal.RetryAfter}
+		}
+	}
+	return n.capacity.Admit(*r)
+}
+
 func (n *Node) add(r fsm.Record, then Then) (write.Ticket, error) {
 	c, err := n.writable()
 	if err == nil {
-		err = n.capacity.Admit(r)
+		err = n.admit(&r)
 	}
 	if err == nil && r.Op == fsm.OpSuppress {
 		err = n.allHaveVersion3()
@@ -83,7 +95,7 @@ func (n *Node) add(r fsm.Record, then Then) (write.Ticket, error) {
 func (n *Node) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]ShardIndex, error) {
 	c, err := n.writable()
 	for i := 0; err == nil && i < len(records); i++ {
-		err = n.capacity.Admit(records[i])
+		err = n.admit(&records[i])
 	}
 	if err != nil {
 		for i := range records {

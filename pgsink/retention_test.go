@@ -125,3 +125,21 @@ func TestRetentionBesideFlushes(t *testing.T) {
 		t.Error("the leader of another shard deletes too")
 	}
 }
+
+// Rows become permanent before and after the table is converted, as new ones and by renewal.
+func TestPermanentRowsAreListedAndRetained(t *testing.T) {
+	t.Parallel()
+	url, now := releasedDatabase(t, 19, ""), time.Now().Unix()
+	execute(t, url, plainPuts.upsert, []string{"before", "renewed"}, []string{"s0", "s0"}, []int64{fsm.Never, now})
+	mustMigrate(t, url)
+	execute(t, url, expiresByPuts.upsert, []string{"before", "renewed", "new"}, []string{"s0", "s0", "s0"}, []int64{now, fsm.Never, fsm.Never})
+	o := testOptions(t)
+	o.Retention = time.Hour
+	if _, _, err := mustOpen(t, url, o).retainOnce(soon(t), time.Microsecond); err != nil {
+		t.Fatal(err)
+	}
+	const permanent = `SELECT count(*) FROM users WHERE expired_segment = '9999-12-31 23:59:59+00' AND expires_by = expired_segment AND `
+	if n := query[int](t, url, permanent+layoutOf(t, url).Unexpired("now()")); n != 3 {
+		t.Errorf("%d permanent rows, want 3", n)
+	}
+}

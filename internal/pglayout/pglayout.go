@@ -2,7 +2,8 @@
 //
 // PostgreSQL updates a row without touching any index only if no indexed column changes. So the table is not indexed by
 // the expiry, but by the column expires_by, which is up to four weeks later. It changes only when a renewal passes it,
-// and still lets a query pass over what expired long ago.
+// and still lets a query pass over what expired long ago. In a permanent row it is the expiry itself, because many
+// drivers cannot read the year 10000.
 //
 // Earlier releases indexed the day of the expiry. Package pgsink converts such a table while it is in use. A trigger
 // sets the column for every statement that does not, so those releases and a user's own SQL keep working, and the
@@ -14,6 +15,8 @@ import (
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
+
+	"headcount/internal/schema"
 )
 
 // The names of the indexes by segment.
@@ -25,7 +28,7 @@ const (
 // First returns the SQL that computes the column of a new row from that of its expiry in Unix seconds. It is a midnight
 // two weeks later, so the new rows of a segment go to one place in the index.
 func First(seconds string) string {
-	return fmt.Sprintf(`to_timestamp(%[1]s - %[1]s %% 86400 + 15 * 86400)`, seconds)
+	return fmt.Sprintf(`to_timestamp(least(%[1]s - %[1]s %% 86400 + 15 * 86400, %[2]d))`, seconds, int64(schema.Never))
 }
 
 // Next returns the SQL that computes the column of a row whose expiry has passed it: the end of a period of four weeks. Each user's periods
@@ -33,7 +36,7 @@ func First(seconds string) string {
 // it does not matter that another server may hash differently.
 func Next(row string) string {
 	seconds := `ceil(date_part('epoch', ` + row + `.expired_segment))::bigint`
-	return fmt.Sprintf(`to_timestamp(%[2]s + 2419200 - (%[2]s + (hashtext(%[1]s.id) & 1048575)::bigint * 86400) %% 2419200)`, row, seconds)
+	return fmt.Sprintf(`to_timestamp(least(%[2]s + 2419200 - (%[2]s + (hashtext(%[1]s.id) & 1048575)::bigint * 86400) %% 2419200, %[3]d))`, row, seconds, int64(schema.Never))
 }
 
 // slack is a period and a day to spare, in hours because days depend on the time zone.

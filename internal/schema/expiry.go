@@ -13,7 +13,7 @@ const (
 	ReasonExpiryTwice  = "and expiredSegment are both given: give one of them"
 	ReasonExpiryFar    = "is too far ahead: give one within the longest lifetime (400 days unless set otherwise)"
 	ReasonMilliseconds = "is too far ahead: give Unix seconds, not milliseconds, within the longest lifetime (400 days unless set otherwise)"
-	ReasonLifetime     = `must be a length of time from one second up, such as 3600 (seconds) or "30d"`
+	ReasonLifetime     = `must be a length of time from one second up, such as 3600 (seconds) or "30d", or be "never"`
 	ReasonLifetimeFar  = "is above the longest lifetime (400 days unless set otherwise): give a shorter one"
 )
 
@@ -24,10 +24,13 @@ const Never = 253402300799
 // NeverText is the lifetime of a permanent membership, and what files and commands have in place of its expiry.
 const NeverText = "never"
 
+// Forever is the [End.Lifetime] that NeverText stands for. No number that a client writes is read as it.
+const Forever = -1
+
 // End is what a record says about the end of its memberships. The zero End asks for the default lifetime.
 type End struct {
 	Expiry   int64 // Unix seconds; 0: not given
-	Lifetime int64 // seconds; 0: not given
+	Lifetime int64 // seconds, or Forever; 0: not given
 }
 
 // Twice reports whether the record gives both, which is refused.
@@ -35,10 +38,13 @@ func (e End) Twice() bool { return e.Expiry != 0 && e.Lifetime != 0 }
 
 // At returns the expiry of a record that is read at now, 0 if it gives none.
 func (e End) At(now int64) int64 {
-	if e.Lifetime != 0 {
-		return now + min(e.Lifetime, instant.Max)
+	switch e.Lifetime {
+	case 0:
+		return e.Expiry
+	case Forever:
+		return Never
 	}
-	return e.Expiry
+	return min(now+min(e.Lifetime, instant.Max), Never-1) // no length of time is permanent
 }
 
 // Bounds are those of an expiry at one moment, in Unix seconds.
@@ -59,7 +65,7 @@ func (b Bounds) Expiry(e End) (expiry int64, key, reason string) {
 	switch expiry = e.At(b.Now); {
 	case expiry == 0:
 		return b.Standard, "", ""
-	case expiry <= b.Latest:
+	case expiry <= b.Latest, expiry == Never:
 		return expiry, "", ""
 	case e.Lifetime != 0:
 		return 0, KeyLifetime, ReasonLifetimeFar

@@ -173,10 +173,13 @@ func (s *scanner) expiry() int64 {
 	return seconds
 }
 
-// lifetime reads a length of time: a number of seconds, or a string such as "30d".
+// lifetime reads a length of time: a number of seconds, or a string such as "30d" or "never".
 func (s *scanner) lifetime() int64 {
 	start := s.at
 	seconds, text := s.numberOrText(schema.KeyLifetime)
+	if string(text) == schema.NeverText {
+		return schema.Forever
+	}
 	ok := seconds > 0
 	if text != nil {
 		seconds, ok = instant.ParseLength(string(text))

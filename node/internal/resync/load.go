@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 	"unicode"
@@ -13,6 +14,7 @@ import (
 	"headcount/fsm"
 	"headcount/internal/wait"
 	"headcount/node/internal/capacity"
+	"headcount/node/internal/peers"
 	"headcount/node/internal/shards"
 	"headcount/node/internal/write"
 )
@@ -89,6 +91,12 @@ func (r *run) loadSegment(ctx context.Context, title string) error {
 		if !isName(id) {
 			r.progress.Skipped++
 			return nil
+		}
+		if expiry >= fsm.Never { // a later row, such as infinity, stays as it is when its membership is made permanent
+			if err := r.runner.Peers.InForce(peers.VersionSaved); err != nil {
+				return fmt.Errorf("a row never expires: %w", err)
+			}
+			expiry = fsm.NeverLoaded
 		}
 		user := fsm.HashUser(r.mark.HashKey, id)
 		return l.add(ctx, l.core.ShardOfHash(user), fsm.Record{Op: fsm.OpLoadMember, ID: user[:], Segment: draft, Expiry: expiry}, string(id))
