@@ -11,6 +11,7 @@ import (
 
 	"headcount/client"
 	"headcount/internal/instant"
+	"headcount/internal/schema"
 	"headcount/tools"
 )
 
@@ -30,7 +31,7 @@ func (r *fileFlags) define(f *pflag.FlagSet) {
 	f.StringVar(&r.header, "header", "", "`names` of all columns in their order, if the file does not name them: id,segment,expired_segment")
 	f.StringVar(&r.delimiter, "delimiter", "", "`character` between two fields of a CSV, or tab (default: detected)")
 	f.StringVar(&r.segment, "segment", "", "`title` of the segment, for records that name none")
-	f.StringVar(&r.expiresIn, "expires-in", "", "`lifetime`, such as 30d, of the memberships whose records have no expiry")
+	f.StringVar(&r.expiresIn, "expires-in", "", "`lifetime`, such as 30d or never, of the memberships whose records have no expiry")
 	f.StringVar(&r.dateOrder, "date-order", "", "`order` of dates like 01/02/2028: dmy or mdy")
 	f.Func("split-segments", "`characters`, such as ',|' or tab, each of which separates the titles in a cell; lists in brackets are read too", func(more string) error {
 		if more = strings.ReplaceAll(more, `\t`, "\t"); more == "tab" {
@@ -91,6 +92,9 @@ func (r *fileFlags) expiries(v *tools.Values) (err error) {
 	if v.Expiry, err = fromNow("--expires-in", r.expiresIn); err != nil {
 		return err
 	}
+	if r.capExpiry == schema.NeverText {
+		return wrongUsage("--cap-expiry never would shorten nothing: leave it out, or write it like 365d")
+	}
 	if v.ExpiryMax, err = fromNow("--cap-expiry", r.capExpiry); err != nil {
 		return err
 	}
@@ -119,8 +123,11 @@ func (r *fileFlags) expiries(v *tools.Values) (err error) {
 
 // fromNow returns the end of a lifetime that a flag gives, 0 if it gives none.
 func fromNow(flag, lifetime string) (client.UnixSeconds, error) {
-	if lifetime == "" {
+	switch lifetime {
+	case "":
 		return 0, nil
+	case schema.NeverText:
+		return client.Never, nil
 	}
 	seconds, ok := instant.ParseLength(lifetime)
 	if !ok {

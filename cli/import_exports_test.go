@@ -67,7 +67,7 @@ func TestExportsOfOtherPrograms(t *testing.T) {
 		headed  = "--header id,segment,expiry "
 		validTo = `{"user_id":"u1","segment":"trial","valid_to":"LATERT00:00:00Z"}` + "\n" + `{"user_id":"u2","segment":"trial","valid_to":"2020-06-01T10:00:00Z"}`
 		cells   = "user_id,segment\nu1,\"sports,news\"\nu2,sports\nu3,news|garden\nu4,\"{sports,garden}\"\nu5,\"[\"\"news\"\",\"\"sports\"\"]\"\n"
-		forever = "id,segment,expiry\nu1,forever,9999-12-31 00:00:00\n"
+		forever = "id,segment,expiry\nu1,forever,2999-12-31 00:00:00\n"
 		millis  = "id,segment,expiry\nu1,sports,MILLIS\n"
 	)
 	type counts = map[string]uint64
@@ -198,11 +198,12 @@ u4,sports,LATERT10:00:00.000Z
 		{name: "milliseconds", text: millis, status: exitFailed, says: []string{"--expiry-unit ms"}},
 		{name: "milliseconds by option", args: "--expiry-unit ms", text: millis, counts: counts{"sports": 1}, lives: lives{"u1": time.Until(later)}},
 		{name: "a month's name", text: "id,segment,expiry\nu1,sports,NAMED\n", counts: counts{"sports": 1}, lives: lives{"u1": time.Until(later)}},
-		{name: "never, in a dry run", args: "--dry-run", text: forever, says: []string{"warning", "line 2", "--cap-expiry"}},
-		{name: "never", text: forever, status: exitFailed, says: []string{": its expiry is too far ahead", "otherwise)\n", "nothing was imported", "warning", "--cap-expiry"}},
-		{name: "never, capped", args: "--cap-expiry 400d", text: forever, counts: counts{"forever": 1}, lives: lives{"u1": 400 * day}},
+		{name: "far ahead, in a dry run", args: "--dry-run", text: forever, says: []string{"warning", "line 2", "--cap-expiry"}},
+		{name: "far ahead", text: forever, status: exitFailed, says: []string{": its expiry is too far ahead", "otherwise)\n", "nothing was imported", "warning", "--cap-expiry"}},
+		{name: "never, in a dry run", args: "--dry-run --expires-in never", text: "id,segment\nu1,optout\n", says: []string{`"optout" never expires`, "1 record will never expire"}},
+		{name: "far ahead, capped", args: "--cap-expiry 400d", text: forever, counts: counts{"forever": 1}, lives: lives{"u1": 400 * day}},
 		{ // a reply names 100
-			name: "many that the cluster rejects", text: forever + strings.Repeat("u2,forever,9999-12-31\n", 249) + "u3,sports,LATER\n",
+			name: "many that the cluster rejects", text: forever + strings.Repeat("u2,forever,2999-12-31\n", 249) + "u3,sports,LATER\n",
 			status: exitFailed, says: []string{"refused records: 250;", "warning"}, counts: counts{"sports": 1},
 		},
 	} {

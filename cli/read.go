@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headcount/client"
+	"headcount/internal/schema"
 )
 
 func countCommand() (c *cobra.Command) {
@@ -98,4 +99,9 @@ func lookupCommand() (c *cobra.Command) {
 	return c
 }
 
-func showExpiry(expiry client.UnixSeconds) string { return expiry.Time().Format(time.RFC3339) }
+func showExpiry(expiry client.UnixSeconds) string {
+	if expiry == client.Never {
+		return schema.NeverText
+	}
+	return expiry.Time().Format(time.RFC3339)
+}

@@ -88,7 +88,10 @@ func decimals(scale int, inIntegers bool) reading {
 }
 
 func dateText(b []byte) (string, error) {
-	return time.Unix(min(signed(b)*daySeconds, instant.Max), 0).UTC().Format(time.DateOnly), nil
+	if signed(b) == math.MaxInt32 { // DuckDB's infinity
+		return "9999-12-31", nil
+	}
+	return time.Unix(min(signed(b)*daySeconds, secondsMax), 0).UTC().Format(time.DateOnly), nil
 }
 
 // roundUp returns the seconds that n units take.
@@ -99,18 +102,27 @@ func roundUp(n, perSecond int64) int64 {
 	return n / perSecond
 }
 
-// timestamps reads what is later than the year 9999, such as DuckDB's infinity, as the end of that year.
+// secondsMax bounds instants. It is well after the year 9999, so that a wrong one is not taken for the end of that year,
+// which means never.
+const secondsMax = 2 * instant.Max
+
+// timestamps reads the largest number, which is DuckDB's infinity, as the end of the year 9999.
 func timestamps(unit time.Duration, isUTC bool) reading {
 	kind, perSecond := WallClock, int64(time.Second/unit)
 	if isUTC {
 		kind = Instant
 	}
-	return reading{kind: kind, time: func(b []byte) int64 { return max(-instant.Max, min(roundUp(signed(b), perSecond), instant.Max)) }}
+	return reading{kind: kind, time: func(b []byte) int64 {
+		if signed(b) == math.MaxInt64 {
+			return instant.Max
+		}
+		return max(-instant.Max, min(roundUp(signed(b), perSecond), secondsMax))
+	}}
 }
 
 // int96Time reads the timestamp of Spark and Hive: nanoseconds of the day in UTC, and the Julian day.
 func int96Time(b []byte) int64 {
-	return min((signed(b[8:])-julianDayEpoch)*daySeconds+roundUp(signed(b[:8]), 1e9), instant.Max)
+	return min((signed(b[8:])-julianDayEpoch)*daySeconds+roundUp(signed(b[:8]), 1e9), secondsMax)
 }
 
 func durations(unit time.Duration) reading {

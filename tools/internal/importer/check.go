@@ -10,8 +10,9 @@ import (
 
 // checks is what [importer.check] has counted.
 type checks struct {
-	trimmed  int // names that had spaces around them
-	noExpiry int // records that the cluster gives one
+	trimmed   int // names that had spaces around them
+	noExpiry  int // records that the cluster gives one
+	permanent int // records that never expire
 
 	far      int   // records beyond the default of write.lifetime_max
 	firstFar entry // of them
@@ -31,7 +32,11 @@ func (m *importer) check(f *source.Found) {
 		if f.Expiry == 0 && !f.Remove {
 			m.noExpiry++
 		}
-		m.checkFar(f)
+		if f.Expiry == schema.Never && !f.Remove {
+			m.permanent++
+		} else {
+			m.checkFar(f)
+		}
 	}
 }
 

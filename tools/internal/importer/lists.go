@@ -46,7 +46,7 @@ func (l *lists) add(f *source.Found) error {
 		l.byTitle[f.Segment] = to
 	}
 	to.peopled = to.peopled || lasts(f, client.At(time.Now()))
-	if !f.Remove && f.Expiry > l.latest.Expiry {
+	if !f.Remove && f.Expiry > l.latest.Expiry && f.Expiry != client.Never {
 		l.latest = *f
 	}
 	shared := 0

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"headcount/client"
 	"headcount/tools/internal/display"
 	"headcount/tools/internal/source"
 )
@@ -84,6 +85,9 @@ func (m *importer) remarks() {
 	if m.noExpiry > 0 {
 		fmt.Fprintf(m.o.Out, "%s had no expiry and got the cluster's default: --expires-in gives another\n", m.counted(int64(m.noExpiry)))
 	}
+	if m.permanent > 0 {
+		fmt.Fprintf(m.o.Out, "%s will never expire\n", m.counted(int64(m.permanent)))
+	}
 	if m.far > 0 && (m.o.DryRun || m.refused > 0) {
 		fmt.Fprintf(m.o.Out, "warning: the expiry of %s is more than 400 days ahead, first in %s (%s): a cluster refuses that unless write.lifetime_max is raised; for a file, --cap-expiry 365d shortens it\n",
 			m.counted(int64(m.far)), m.firstFar.place, m.firstFar.Expiry.Time().Format(time.DateOnly))
@@ -132,6 +136,8 @@ func dryRun(ctx context.Context, o Options) (err error) {
 		until := "for the cluster's default"
 		if f.Remove {
 			until = "ends"
+		} else if f.Expiry == client.Never {
+			until = "never expires"
 		} else if f.Expiry != 0 {
 			until = "until " + f.Expiry.Time().Format(time.RFC3339)
 		}

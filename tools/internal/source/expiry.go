@@ -16,8 +16,23 @@ import (
 
 const problemNoExpiry = "it has no expiry: give each membership one, or a repeated import would extend it"
 
-// never is how programs write that there is no end, other than by a date in the year 9999.
+// never is how programs write that there is no end, other than by a date: see orNever.
 var never = map[string]bool{"never": true, "infinity": true, "inf": true, "+inf": true, "9223372036854775807": true}
+
+// orNever returns [schema.Never] for the last day of the year 9999 in any time zone, which warehouses write for no end.
+// A later instant stays one that is refused: it comes of milliseconds that were taken for seconds.
+func orNever(expiry int64) int64 {
+	const hour = 3600
+	if expiry > schema.Never-(24+14)*hour && expiry <= schema.Never+13*hour {
+		return schema.Never
+	}
+	return expiry
+}
+
+// meansNever reports whether a text that package instant has refused stands for no end.
+func meansNever(text string, refusal error) bool {
+	return never[strings.ToLower(text)] || errors.Is(refusal, instant.ErrLate)
+}
 
 // dayNumber is a date from 2009 to 2064 as spreadsheets count the days.
 var dayNumber = regexp.MustCompile(`^[45]\d{4}(\.\d+)?$`)
@@ -36,6 +51,7 @@ func (v *Values) expiry(r *record) (at client.UnixSeconds, problem string, err e
 	if problem != "" || err != nil {
 		return 0, problem, err
 	}
+	end.Expiry = orNever(end.Expiry)
 	now := int64(0)
 	if text := valueOf(r.texts[roleLifetime]); text != "" && end.Expiry == 0 {
 		if end.Lifetime, now = lifetime(text), time.Now().Unix(); end.Lifetime == 0 {
@@ -59,9 +75,12 @@ func valueOf(cell string) string {
 	return ""
 }
 
-// lifetime reads a length of time in seconds, 0 if the text is none.
+// lifetime reads a length of time in seconds or [schema.Forever], 0 if the text is none.
 func lifetime(text string) int64 {
 	seconds, ok := instant.ParseLength(text)
+	if !ok && never[strings.ToLower(text)] {
+		return schema.Forever
+	}
 	if !ok && isDecimal(text) {
 		seconds, ok = schema.Seconds(text)
 	}
@@ -87,11 +106,8 @@ func (v *Values) instant(text string) (seconds int64, problem string, err error)
 	switch {
 	case err == nil:
 		return seconds, "", nil
-	case never[strings.ToLower(text)] || errors.Is(err, instant.ErrLate):
-		if v.ExpiryMax != 0 {
-			return int64(v.ExpiryMax), "", nil
-		}
-		return 0, fmt.Sprintf("its expiry %v; if it means never, say --cap-expiry 365d", err), nil
+	case meansNever(text, err):
+		return schema.Never, "", nil
 	case scaled:
 		return 0, fmt.Sprintf("its expiry %.40s is not between the years 2000 and 9999 in the unit of --expiry-unit: say another, or leave it out for seconds", text), nil
 	case errors.Is(err, instant.ErrOrder):

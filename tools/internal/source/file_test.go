@@ -166,7 +166,7 @@ func TestARecordWithoutMeaningIsRefused(t *testing.T) {
 		"u1,a,20271228":           "write 2027-12-28",
 		"u1,a,46749":              "as dates",
 		"u1,a,1.83E+09":           "rounded",
-		"u1,a,never":              `"never" is not an instant`,
+		"u1,a,soon":               `"soon" is not an instant`,
 		"u1,a,1830000000000":      "milliseconds",
 		"#N/A,a,1830000000":       "its ID is #N/A",
 		"NULL,a,1830000000":       "its ID is NULL",

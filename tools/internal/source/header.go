@@ -106,7 +106,7 @@ func (f *File) noHeader(h header) error {
 // isData reports whether a field is an instant or a number, which no column is called.
 func (f *File) isData(field string) bool {
 	_, err := f.Instants.Expiry(field)
-	return err == nil || strings.Trim(field, "0123456789.") == "" && field != ""
+	return err == nil || meansNever(field, err) || strings.Trim(field, "0123456789.") == "" && field != ""
 }
 
 func trimmed(fields []string) []string {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"headcount/client"
 	"headcount/internal/instant"
 	"headcount/internal/pgurl"
+	"headcount/internal/schema"
 	"headcount/tools/internal/pgread"
 )
 
@@ -173,8 +175,14 @@ func (t *Table) expiry(value any, oid uint32) (seconds int64, problem string, er
 			problem = "its expiry is before the year 2000: select when the membership ends"
 		}
 	case pgtype.InfinityModifier:
-		problem = "its expiry is infinite: select one at most 400 days ahead"
+		if v == pgtype.Infinity {
+			return schema.Never, "", nil
+		}
+		problem = "its expiry is -infinity: select when the membership ends"
 	case int64:
+		if v == math.MaxInt64 {
+			return schema.Never, "", nil
+		}
 		seconds, refused = v, instant.CheckExpiry(v)
 	case int32:
 		seconds, refused = int64(v), instant.CheckExpiry(int64(v))
@@ -183,11 +191,14 @@ func (t *Table) expiry(value any, oid uint32) (seconds int64, problem string, er
 			return 0, problemNoExpiry, nil
 		}
 		seconds, refused = instant.Parser{Zone: t.Zone}.Expiry(v)
+		if refused != nil && meansNever(strings.TrimSpace(v), refused) {
+			return schema.Never, "", nil
+		}
 	default:
 		err = errors.New("the expiry has a type that is not a time: make it a timestamp, a date, Unix seconds as bigint, or text")
 	}
 	if refused != nil {
 		problem = "its expiry " + refused.Error()
 	}
-	return seconds, problem, err
+	return orNever(seconds), problem, err
 }

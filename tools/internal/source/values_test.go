@@ -87,6 +87,19 @@ func TestUnitsAndTheCapOfExpiries(t *testing.T) {
 	}
 }
 
+func TestWhatMeansNever(t *testing.T) {
+	for cells, want := range map[string]bool{
+		"never,": true, "Infinity,": true, "9223372036854775807,": true, "253402300799,": true, ",never": true, ",inf": true,
+		"9999-12-31,": true, "9999-12-31 00:00+14,": true, "9999-12-31 23:59:59.999999,": true, "9999-12-31 23:59:59-08,": true,
+		"-infinity,": false, "2999-12-31,": false, "59960-05-01,": false, "1830000000000,": false, ",253402300799": false, ",-1": false, "1830000000,never": false,
+	} {
+		got := readAll(t, headless("u1,a,"+cells, "id", "segment", "expiry", "expires_in"), "")[0]
+		if (got.Expiry == client.Never && got.Problem == "") != want {
+			t.Errorf("%s: %+v", cells, got)
+		}
+	}
+}
+
 func TestAFieldThatIsNamedMustBeInSomeRecord(t *testing.T) {
 	without := `{"id":"u1","segment":"a","more":"` + strings.Repeat("x", 1<<18) + `"}` + "\n"
 	const with = `{"id":"u2","segment":"a","until":1830000000}`

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/client"
+	"headcount/internal/schema"
 	"headcount/internal/wait"
 	"headcount/tools/internal/display"
 	"headcount/tools/internal/pgread"
@@ -102,6 +103,7 @@ func (c rowComparison) read(ctx context.Context, sql string, args ...any) (page 
 		rows, _ := tx.Query(ctx, sql, args...) // an error is in the rows too
 		var r comparedRow
 		_, err := pgx.ForEachRow(rows, []any{&r.id, &r.segment, &r.table}, func() error {
+			r.table = min(r.table, schema.Never)
 			page = append(page, r)
 			return nil
 		})
@@ -140,8 +142,11 @@ func (c rowComparison) differing(ctx context.Context, rows []comparedRow) (diffe
 
 func (c rowComparison) show(rows []comparedRow) {
 	until := func(expiry int64) string {
-		if expiry == 0 {
+		switch expiry {
+		case 0:
 			return "none"
+		case schema.Never:
+			return schema.NeverText
 		}
 		return time.Unix(expiry, 0).UTC().Format(time.RFC3339)
 	}
