@@ -115,7 +115,9 @@ func (x *exchange) mayChange(a *saved.Audience) (revision uint64, ok bool) {
 		revision, version = a.Revision, versionOf(a.Definition)
 		x.overstepped = !a.Within(x.who.Prefix)
 	}
-	names := func(field string) bool { return a != nil && representation.NamesVersion(header.PeekAll(field), version) }
+	names := func(field string) bool {
+		return a != nil && representation.NamesVersion(header.PeekAll(field), version)
+	}
 	switch {
 	case header.IsDelete() && (a == nil || x.overstepped):
 		x.problem(problem.NotFound, reasonSavedUnknown)

@@ -15,29 +15,29 @@ type Params uint32
 
 // The parameters, and the sets that several routes know.
 const (
-	Consistency Params = 1 << iota // consistency=local or linearizable
-	Limit                          // limit=N
-	At                             // at=<instant>
-	Until                          // until=<instant>
-	Step                           // step=<length of time>
-	From                           // from=<instant>
-	To                             // to=<instant>
-	Titles                         // titles=a,b; may be given several times
-	MaxAge                         // max_age=<length of time>
-	Strict                         // strict=true
-	Suppress                       // suppress=<length of time>
-	Expression                     // q=<audience>
-	Prefix                         // prefix=<beginning of a title>
-	After                          // after=<title or user ID>
-	Search                         // search=<part of a title>
-	Sort                           // sort=<key>
-	Order                          // order=asc or desc
-	Offset                         // offset=N
-	Figures                        // figures=false
-	Format                         // format=json or csv
-	MemberFormat                   // format=json, csv, spreadsheet or ndjson
-	Version                        // no parameter, but the header Headcount-Min-Version
-	Any                            // whatever: there is nothing to read
+	Consistency  Params = 1 << iota // consistency=local or linearizable
+	Limit                           // limit=N
+	At                              // at=<instant>
+	Until                           // until=<instant>
+	Step                            // step=<length of time>
+	From                            // from=<instant>
+	To                              // to=<instant>
+	Titles                          // titles=a,b; may be given several times
+	MaxAge                          // max_age=<length of time>
+	Strict                          // strict=true
+	Suppress                        // suppress=<length of time>
+	Expression                      // q=<audience>
+	Prefix                          // prefix=<beginning of a title>
+	After                           // after=<title or user ID>
+	Search                          // search=<part of a title>
+	Sort                            // sort=<key>
+	Order                           // order=asc or desc
+	Offset                          // offset=N
+	Figures                         // figures=false
+	Format                          // format=json or csv
+	MemberFormat                    // format=json, csv, spreadsheet or ndjson
+	Version                         // no parameter, but the header Headcount-Min-Version
+	Any                             // whatever: there is nothing to read
 
 	Read    = Consistency | MaxAge | Version
 	Page    = Prefix | After
