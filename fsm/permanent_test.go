@@ -50,7 +50,7 @@ func TestPermanentMembershipsTakeNoMoreMemory(t *testing.T) {
 	for _, percent := range []int{1, 5, 100} {
 		with := bytesWith(percent)
 		t.Logf("%d bytes with %d%% permanent, %d without", with, percent, without)
-		if with > without+without/100 { // leaves are encoded anew at other moments
+		if with > without {
 			t.Errorf("%d%% permanent memberships take memory from the others", percent)
 		}
 	}

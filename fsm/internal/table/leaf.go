@@ -143,6 +143,19 @@ func (l Leaf) encode(h header, members []Membership) {
 	}
 }
 
+// markPermanent reserves the highest value of the bucket's field for [Never], unless a word has it. That spares
+// encoding the leaf anew, which may widen its words to leave room for more users.
+func (l Leaf) markPermanent() bool {
+	h := l.header()
+	for i := range l.Len() {
+		if l.word(h, i)&h.bucketMask() == h.bucketMask() {
+			return false
+		}
+	}
+	h.permanent = 1
+	return true
+}
+
 // copyTo copies the leaf into one of another size.
 func (l Leaf) copyTo(to Leaf) {
 	h := l.header()

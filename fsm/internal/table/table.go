@@ -112,7 +112,7 @@ func (t *Table) Set(p *Place, bucket uint32) bool {
 	t.note(p.Membership)
 	t.expected.segment = max(t.expected.segment, p.Segment)
 	l := p.leaf
-	if l == nil || !l.header().fits(p.user, p.Segment) || !l.header().reaches(bucket) {
+	if l == nil || !l.header().fits(p.user, p.Segment) || !(l.header().reaches(bucket) || bucket == Never && l.markPermanent()) {
 		return t.setAnew(p, bucket)
 	}
 	h := l.header()
