@@ -44,5 +44,6 @@ type History struct {
 type Point struct {
 	At int64 // the scheduled instant, in Unix seconds
 	Count
-	Changed bool // the point before it was counted by another expression
+	Defined uint64 // the revision of the expression that was counted
+	Changed bool   // the point before it was counted by another expression
 }

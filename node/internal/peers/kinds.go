@@ -46,6 +46,7 @@ const (
 	KindSavedHistory transport.Kind = 27
 
 	KindSavedCounts transport.Kind = 28 // the last counts of the saved audiences; to the leader of shard 0
+	KindBacklog     transport.Kind = 29 // a query: what a snapshot of PostgreSQL lacks
 
 	// Those from 32 on belong to package raftgroup.
 )

@@ -122,7 +122,7 @@ type backlog struct {
 	Parents map[uint32]uint64 // see [fsm.Machine.OutboxAfter]
 }
 
-var backlogQuery = query[backlogOf, backlog]{29, 3 * peers.AttemptTimeout, func(ctx context.Context, rd *Reader, r *replica.Replica, q backlogOf) (backlog, error) {
-	b, err := new(fsm.BacklogReader).Read(ctx, r.Machine, q.Progress[r.Shard].Done, q.Titles)
+var backlogQuery = query[backlogOf, backlog]{peers.KindBacklog, 3 * peers.AttemptTimeout, func(ctx context.Context, rd *Reader, r *replica.Replica, q backlogOf) (backlog, error) {
+	b, err := rd.backlogs[r.Shard].Read(ctx, r.Machine, q.Progress[r.Shard].Done, q.Titles)
 	return backlog{b, r.Shard, r.Machine.Stats().Settings.OutboxBytesMax == 0, r.Machine.OutboxAfter()}, err
 }}

@@ -39,7 +39,7 @@ func (q savedPeriod) in(ticks []fsm.HistoryPoint) (h saved.History) {
 		case tick.At < q.From || tick.At > q.To:
 		case defined != 0:
 			count.AsOf = asOf
-			h.Points = append(h.Points, saved.Point{At: tick.At, Count: count, Changed: before != 0 && before != defined})
+			h.Points = append(h.Points, saved.Point{At: tick.At, Count: count, Defined: defined, Changed: before != 0 && before != defined})
 		case before != 0 && !awaited:
 			h.Gaps = append(h.Gaps, tick.At)
 		}
