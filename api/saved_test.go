@@ -200,8 +200,8 @@ func TestAPrefixHidesAudiences(t *testing.T) {
 
 func TestAPrefixHidesTheHistoryOfEarlierExpressions(t *testing.T) {
 	points := []saved.Point{
-		{At: 1759999990, Count: saved.Count{Users: 1, AsOf: 1759999990, Empty: []string{"news"}}},
-		{At: 1760000010, Count: saved.Count{Users: 2, AsOf: 1760000011}, Changed: true},
+		{At: 1759999990, Count: saved.Count{Users: 1, AsOf: 1759999990, Empty: []string{"news"}}, Defined: 1},
+		{At: 1760000010, Count: saved.Count{Users: 2, AsOf: 1760000011}, Defined: 2, Changed: true},
 	}
 	const earlier, present = `{"at":1759999990,"usersCount":1,"emptySegments":["news"]}`, `{"at":1760000010,"usersCount":2,"countedAt":1760000011,"changed":true}`
 	for i, want := range []struct{ all, own string }{{earlier, ""}, {earlier + "," + present, present}} {

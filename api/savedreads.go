@@ -7,7 +7,6 @@ import (
 	"headcount/api/internal/encode"
 	"headcount/api/internal/problem"
 	"headcount/api/internal/query"
-	"headcount/internal/instant"
 	"headcount/internal/saved"
 )
 
@@ -87,31 +86,14 @@ func (x *exchange) getSavedHistory() {
 	if !ok {
 		return
 	}
-	var history saved.History
-	var err error
-	if x.who.Prefix != "" && a.Defined != a.Created { // an earlier expression may have had titles beyond the token
-		history, err = x.server.saving.SavedHistory(x.read, a, from, instant.Max)
-		from = presentSince(a, history.Points)
-	}
-	if err == nil {
-		history, err = x.server.saving.SavedHistory(x.read, a, from, to)
-	}
+	history, err := x.server.saving.SavedHistory(x.read, a, from, to)
 	if err != nil {
 		x.failure(err, problem.Internal)
 		return
 	}
+	if x.who.Prefix != "" { // an earlier expression may have had titles beyond the token
+		history.Points = slices.DeleteFunc(history.Points, func(p saved.Point) bool { return p.Defined != a.Defined })
+	}
 	x.scratch = encode.AudienceHistory(x.scratch[:0], a.Name, history)
 	x.replyScratch(200)
-}
-
-// presentSince returns the tick from which the points are known to be of the audience's present expression.
-func presentSince(a *saved.Audience, points []saved.Point) int64 {
-	i := len(points) - 1
-	if i < 0 || points[i].At <= a.UpdatedAt {
-		return instant.Max
-	}
-	for i > 0 && !points[i].Changed {
-		i--
-	}
-	return points[i].At
 }
