@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +16,8 @@ import (
 	"headcount/bench/internal/drive"
 	"headcount/bench/internal/peers"
 	"headcount/bench/internal/report"
+	"headcount/bench/local"
+	"headcount/client"
 	"headcount/internal/audience"
 	"headcount/internal/population"
 	"headcount/pglocal"
@@ -24,11 +27,11 @@ import (
 // postgresTuning lets joins and sorts stay in memory, and tells the planner that the table is cached.
 const postgresTuning = `SET work_mem = '2GB'; SET effective_cache_size = '16GB'; SET statement_timeout = '10min'`
 
-// measurePostgres loads the population into the table that Headcount copies to, and times the questions in SQL.
-func (c *audiencesCommand) measurePostgres(ctx context.Context, held holding, questions []question, found *report.Jobs) (err error) {
+// withTable fills the table that Headcount copies to, in a PostgreSQL that runs until use returns.
+func (c *audiencesCommand) withTable(ctx context.Context, held holding, found *report.Jobs, use func(*pglocal.Server, *pgx.Conn) error) (err error) {
 	dir := filepath.Join(c.nodes.Dir, "postgresql")
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	server, err := pglocal.Start(ctx, pglocal.Options{Dir: dir, Port: c.nodes.Port})
+	server, err := pglocal.Start(ctx, pglocal.Options{Dir: dir, Port: c.nodes.Port + dayPostgresPorts})
 	if err != nil {
 		return err
 	}
@@ -40,27 +43,113 @@ func (c *audiencesCommand) measurePostgres(ctx context.Context, held holding, qu
 	if err != nil {
 		return err
 	}
-	defer func() { _ = conn.Close(ctx) }() // the server ends next
-	fmt.Fprintf(found.Progress, "filling PostgreSQL with %s memberships\n", report.Grouped(float64(held.people.Memberships)))
+	defer func() { _ = conn.Close(ctx) }()                                      // the server ends next
 	if _, err := conn.Exec(ctx, `ALTER TABLE users SET UNLOGGED`); err != nil { // only to shorten the load
 		return err
 	}
-	err = peers.WithoutIndexes(ctx, conn, func(ctx context.Context) error {
+	fmt.Fprintf(found.Progress, "filling PostgreSQL with %s memberships\n", report.Grouped(float64(held.people.Memberships)))
+	fill := func(ctx context.Context) error {
 		return peers.CopyPopulation(ctx, conn, held.people, func(m population.Membership) int64 { return held.filled + m.Lifetime })
-	})
-	if err != nil {
+	}
+	if err := peers.WithoutIndexes(ctx, conn, fill); err != nil {
 		return fmt.Errorf("filling PostgreSQL: %w", err)
 	}
-	if _, err := conn.Exec(ctx, postgresTuning); err != nil {
+	return use(server, conn)
+}
+
+// measurePostgres loads the population into the table, and times the questions in SQL.
+func (c *audiencesCommand) measurePostgres(ctx context.Context, held holding, questions []question, found *report.Jobs) error {
+	return c.withTable(ctx, held, found, func(server *pglocal.Server, conn *pgx.Conn) error {
+		if _, err := conn.Exec(ctx, postgresTuning); err != nil {
+			return err
+		}
+		s := &store{Service: &drive.Service{Pids: []int{server.Pid()}}, holding: held}
+		for _, q := range questions {
+			j := s.job(fmt.Sprintf("%s: postgresql", q), func(context.Context, int, drive.Workload) (drive.Sender, error) { return sqlAsker{ctx, conn, q}, nil }, 1)
+			j.Most = askTimes
+			found.Measure(ctx, "questions", 1, askTime, drive.Turn{j})
+		}
+		return nil
+	})
+}
+
+// measureMembers times lists of members at a cluster whose copy is on. Cluster and table are filled apart, which is faster.
+func (c *audiencesCommand) measureMembers(ctx context.Context, found *report.Jobs) (err error) {
+	people := population.Graded(c.scale)
+	if c.parts == "members" {
+		found.About = fmt.Sprintf("members: %s rows, %d processors", report.Grouped(float64(people.Memberships)), runtime.NumCPU())
+	}
+	w, err := startWatched(ctx, "members", c.nodes, holding{people, time.Now().Unix()}, found)
+	if err != nil {
 		return err
 	}
-	s := &store{Service: &drive.Service{Pids: []int{server.Pid()}}, holding: held}
-	for _, q := range questions {
-		j := s.job(fmt.Sprintf("%s: postgresql", q), func(context.Context, int, drive.Workload) (drive.Sender, error) { return sqlAsker{ctx, conn, q}, nil }, 1)
-		j.Most = askTimes
-		found.Measure(ctx, "questions", 1, askTime, drive.Turn{j})
+	defer func() { err = errors.Join(err, w.close()) }()
+	if err := w.fill(ctx, "", found); err != nil {
+		return err
 	}
+	return c.withTable(ctx, w.holding, found, func(server *pglocal.Server, _ *pgx.Conn) error {
+		var settings local.Settings
+		listing := dayContender{cluster: w, table: &dayTable{server: server}}
+		if err := settings.Set("http.member_lists=true"); err != nil {
+			return err
+		}
+		if err := listing.restart(ctx, settings); err != nil {
+			return err
+		}
+		node, err := client.New(client.Options{AttemptTimeout: time.Minute}, w.cluster.URLs()[0])
+		if err != nil {
+			return err
+		}
+		defer node.Close()
+		for _, q := range []string{"s5m", "s500k", "s50k", "s30k", "s20k", "s100", "last", "s5m AND NOT s500k", "s5m AND s20k", "s5m OR s50k OR s100"} {
+			found.Note(w.timePages(ctx, node, q))
+		}
+		return errors.Join(w.timeStream(ctx, node, "s50k"), w.timeStream(ctx, node, "s5m"))
+	})
+}
+
+// timePages times the first page of an expression, which nobody has asked for before, and up to 200 later ones.
+func (w *watched) timePages(ctx context.Context, node *client.Client, q string) error {
+	var times []float64
+	for after := []client.ReadOption(nil); len(times) <= 200; {
+		began := time.Now()
+		_, next, err := node.Members(ctx, q, after...)
+		if err != nil {
+			return err
+		}
+		if times = append(times, time.Since(began).Seconds()*1000); next == "" {
+			break
+		}
+		after = []client.ReadOption{client.After(next)}
+	}
+	w.found.State(q+", first page, ms", times[0])
+	w.found.State(fmt.Sprintf("%s, slowest of %d pages, ms", q, len(times)), slices.Max(times))
 	return nil
+}
+
+// timeStream reads a whole segment from the first node, watches that node's memory, and compares with the count.
+func (w *watched) timeStream(ctx context.Context, node *client.Client, title string) error {
+	began, before := time.Now(), w.resident()[0]
+	peak, users, last := before, uint64(0), ""
+	for id, err := range node.AllMembers(ctx, title) {
+		if err != nil {
+			return err
+		} else if id <= last {
+			return fmt.Errorf("%s lists %q after %q", title, id, last)
+		}
+		if last, users = id, users+1; users%10_000 == 1 {
+			peak = max(peak, w.resident()[0])
+		}
+	}
+	w.found.State(title+", stream, s", time.Since(began).Seconds())
+	w.found.State(title+", stream, members", float64(users))
+	w.found.State(title+", stream, resident before, MiB", before)
+	w.found.State(title+", stream, resident at most, MiB", peak)
+	counted, err := node.Audience(ctx, title)
+	if err == nil && counted.UsersCount != users {
+		return fmt.Errorf("%s lists %d members, and counts %d", title, users, counted.UsersCount)
+	}
+	return err
 }
 
 // sqlAsker asks PostgreSQL one question again and again.

@@ -39,6 +39,8 @@ type Population struct {
 	// In a skewed population, (segments+1)^u is the product of three entries, one for each digit of u in base 1,024.
 	// That is several times quicker than math.Pow. It is nil in a pair.
 	powers *[3][1024]float64
+	// In a [Graded] population, this gives each of a user's memberships.
+	graded func(user, place int) Membership
 }
 
 // Pair is two large segments. At scale 1, RU has 50,052,132 users, z12XTowIA2 has 45,235,009, and 20,052,132 are in both.
@@ -93,6 +95,8 @@ func (p *Population) At(i int) Membership {
 	switch {
 	case p.powers != nil:
 		return p.numbered(n)
+	case p.graded != nil:
+		return p.graded(n/gradedPlaces, n%gradedPlaces)
 	case n < p.firstEnd:
 		return membership(n, 0)
 	default:
@@ -115,6 +119,12 @@ func (p *Population) AppendOf(to []Membership, user int) []Membership {
 		p.draw(segments[:], user)
 		for _, segment := range segments {
 			to = append(to, membership(user, int(segment)))
+		}
+		return to
+	}
+	if p.graded != nil {
+		for place := range gradedPlaces {
+			to = append(to, p.graded(user, place))
 		}
 		return to
 	}
