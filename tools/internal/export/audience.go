@@ -49,12 +49,6 @@ type members struct {
 	view       roster.View
 }
 
-// member is a user of an audience, in the form of a record without a segment.
-type member struct {
-	ID    string             `json:"ID"`
-	Until client.UnixSeconds `json:"expiredSegment"`
-}
-
 // Audience writes the users of an expression in the order of their IDs, each with the time at which it leaves
 // the audience if nothing more is written. An import reads that into a segment.
 //
@@ -255,17 +249,17 @@ func (m *members) waitForCopy(ctx context.Context, nodes int, deadline time.Time
 // write returns how many users there were.
 func (o AudienceOptions) write(ctx context.Context, m *members, tx pgx.Tx, to io.Writer) (n int, err error) {
 	encoder := lineEncoder(to)
-	write := func(user member) error { return encoder.Encode(user) }
+	write := func(user client.Membership) error { return encoder.Encode(lineOf(user)) }
 	if o.CSV {
 		row, err := beginCSV(to, o.ForSpreadsheets, source.AudienceColumns...)
 		if err != nil {
 			return 0, err
 		}
-		write = func(user member) error { return row(user.Until, user.ID) }
+		write = func(user client.Membership) error { return row(user.Expiry, user.ID) }
 	}
 	err = roster.Each(ctx, tx, m.expression, m.view, func(id []byte, until int64) error {
 		n++
-		return write(member{string(id), client.UnixSeconds(until)})
+		return write(client.Membership{ID: string(id), Expiry: client.UnixSeconds(until)})
 	})
 	return n, err
 }

@@ -15,6 +15,7 @@ import (
 
 	"headcount/client"
 	"headcount/internal/durable"
+	"headcount/internal/schema"
 	"headcount/internal/sheet"
 	"headcount/tools/internal/display"
 	"headcount/tools/internal/source"
@@ -97,7 +98,29 @@ func (o ExportOptions) write(ctx context.Context, to io.Writer) (n int, err erro
 
 func writeLines(to io.Writer) func(source.Found) error {
 	encoder := lineEncoder(to)
-	return func(f source.Found) error { return encoder.Encode(f.Membership) }
+	return func(f source.Found) error { return encoder.Encode(lineOf(f.Membership)) }
+}
+
+// line is a record as an import and the API read it. That of an audience's user has no segment.
+type line struct {
+	ID        string             `json:"ID"`
+	Segment   string             `json:"segment,omitempty"`
+	Expiry    client.UnixSeconds `json:"expiredSegment,omitempty"`
+	ExpiresIn string             `json:"expiresIn,omitempty"`
+}
+
+func lineOf(m client.Membership) line {
+	if m.Expiry >= client.Never {
+		return line{ID: m.ID, Segment: m.Segment, ExpiresIn: schema.NeverText}
+	}
+	return line{ID: m.ID, Segment: m.Segment, Expiry: m.Expiry}
+}
+
+func expiryCell(expiry client.UnixSeconds) string {
+	if expiry >= client.Never {
+		return schema.NeverText
+	}
+	return strconv.FormatInt(int64(expiry), 10)
 }
 
 func lineEncoder(to io.Writer) *json.Encoder {
@@ -130,7 +153,7 @@ func plainRows(to io.Writer) csvExport {
 		for i, name := range names {
 			names[i] = source.CSVText(name)
 		}
-		return w.WriteAll([][]string{append(names, strconv.FormatInt(int64(expiry), 10))}) // it flushes into the destination's buffer
+		return w.WriteAll([][]string{append(names, expiryCell(expiry))}) // it flushes into the destination's buffer
 	}
 }
 
@@ -141,7 +164,7 @@ func sheetRows(to io.Writer) csvExport {
 		for _, name := range names {
 			row = append(sheet.AppendCell(row, name), ',')
 		}
-		row = append(strconv.AppendInt(row, int64(expiry), 10), '\n')
+		row = append(append(row, expiryCell(expiry)...), '\n')
 		_, err := to.Write(row)
 		return err
 	}

@@ -100,3 +100,25 @@ func TestExportReplacesAFile(t *testing.T) {
 		t.Errorf("%q is left, of %v (%v)", kept, files, err)
 	}
 }
+
+func TestPermanentMembershipsAreReadBack(t *testing.T) {
+	dated, permanent := client.Membership{ID: "u1", Segment: "a", Expiry: 1830000000}, client.Membership{ID: "u2", Segment: "a", Expiry: client.Never}
+	for _, want := range [][]client.Membership{{dated, permanent}, {permanent, dated}} {
+		for _, format := range []string{"ndjson", "csv", "spreadsheet"} {
+			var b strings.Builder
+			write, err := writeLines(&b), error(nil)
+			if format != "ndjson" {
+				write, err = writeCSV(&b, format == "spreadsheet")
+			}
+			err = errors.Join(err, write(source.Found{Membership: want[0]}), write(source.Found{Membership: want[1]}))
+			var got []client.Membership
+			err = errors.Join(err, (&source.File{From: strings.NewReader(b.String())}).Read(t.Context(), "", func(f source.Found) error {
+				got = append(got, f.Membership)
+				return nil
+			}))
+			if err != nil || !slices.Equal(got, want) || !strings.Contains(b.String(), "never") {
+				t.Errorf("%s is read as %v: %v", &b, got, err)
+			}
+		}
+	}
+}
