@@ -1,0 +1,19 @@
+package main
+
+import (
+	"errors"
+	"testing"
+
+	"headcount/bench/internal/peers"
+	"headcount/internal/testenv"
+)
+
+func TestMembers(t *testing.T) {
+	if missing := peers.PostgresMissing(); missing != "" && !testing.Short() {
+		testenv.Unavailable(t, errors.New("it needs "+missing))
+	}
+	found, printed := benchProgram(t, "audiences", "--scale", "0.001", "--only", "members")
+	if facts := factsOf(found); facts["s5m, stream, members"] != 5000 || facts["s5m, slowest of 5 pages, ms"] <= 0 {
+		t.Errorf("not 5,000 members in five pages:\n%s", printed)
+	}
+}
