@@ -62,9 +62,9 @@ export function audienceView(state, changed) {
       h("div", { class: "toolbar" }, h("label", {}, "Day", day), h("button", { id: "again", onclick: countAgain }, "Count again"))),
     problem, unknown,
     h("div", { class: "columns" },
+      h("section", {}, h("h2", {}, "Save"), saveForm(state.get("name") ?? "", () => expressionOf(audience))), members.element,
       h("section", {}, h("h2", {}, "Its users are also in"), ranking),
-      h("section", {}, h("h2", {}, "Share and export"), link.element, curl.element, exported.element, environment()),
-      h("section", {}, h("h2", {}, "Save"), saveForm(state.get("name") ?? "", () => expressionOf(audience))), members.element));
+      h("section", {}, h("h2", {}, "Share and export"), link.element, curl.element, exported.element, environment())));
 
   function chooseDay() {
     audience.day = day.value;

@@ -84,5 +84,5 @@ export function memberList(path, name) {
 /** @param {Headers} headers */
 function lag(headers) {
   const seconds = Math.ceil(Number(headers.get("Headcount-Copy-Age")));
-  return seconds ? ` The list comes from PostgreSQL, and may lack the last ${counted(seconds, "second")} of writes.` : "";
+  return seconds ? ` The list comes from PostgreSQL, and may lack up to ${counted(seconds, "second")} of writes.` : "";
 }

@@ -45,7 +45,7 @@ function writeForm({ fields, name, content, was, done, cancel }) {
   const submit = h("button", { name: "write" }, action);
   const outcome = h("div", { role: "alert" });
   const form = h("form", { class: "editor", onsubmit: (e) => (e.preventDefault(), attempt(was)) }, fields,
-    h("div", { class: "actions" }, submit, cancel ? h("button", { type: "button", name: "cancel", onclick: cancel }, "Cancel") : []), outcome);
+    h("div", { class: "actions" }, submit, cancel ? h("button", { type: "button", name: "cancel", onclick: () => submit.ariaDisabled || cancel() }, "Cancel") : []), outcome);
 
   /** @param {Version} [seen] */
   async function attempt(seen) {
@@ -63,6 +63,7 @@ function writeForm({ fields, name, content, was, done, cancel }) {
       outcome.append(failed(error, hasStatus(error, 0, 500, 502, 504) ? `It may or may not have been ${past}: try again.` : `Not ${past}.`));
     }
     submit.ariaDisabled = null;
+    outcome.firstElementChild?.scrollIntoView({ block: "nearest" });
   }
 
   /** @param {Version} [theirs] */

@@ -27,7 +27,7 @@ export function savedListView(state, changed) {
   /** @type {Map<string, {due: number, ticks?: import("./saved.js").Tick[]}>} By name; without ticks after a failure. */
   const trends = new Map();
 
-  const search = h("input", { id: "search", type: "search", placeholder: "Name, expression or description", autocomplete: "off", spellcheck: "false", value: state.get("search") ?? "", oninput: () => go(1) });
+  const search = h("input", { id: "search", type: "search", placeholder: "Name or title", autocomplete: "off", spellcheck: "false", value: state.get("search") ?? "", oninput: () => go(1) });
   const summary = h("p", { class: "faint", role: "status" }, "Loading…");
   const body = h("tbody");
   const previous = h("button", { id: "previous", onclick: () => turn(-1) }, "Previous");

@@ -24,7 +24,7 @@ export function savedView(name, state, changed) {
   const figures = h("div", { class: "figures" });
   const unknown = h("div", { id: "without-members", role: "status" });
   const past = panel("history", state, changed);
-  past.element.append(h("small", {}, "A vertical line marks a change of the expression. A break is a tick that was not counted."));
+  past.element.querySelector(".plot")?.append(h("small", {}, "A vertical line marks a change of the expression. A break is a tick that was not counted."));
   const members = memberList(pathOf(name), name);
   const details = h("div", { hidden: "" }, figures, unknown, h("div", { class: "columns" }, past.element, members.element));
 

@@ -26,8 +26,7 @@ export async function versionOf(name, query, signal) {
   checkName(name);
   try {
     const { body, headers } = await send(pathOf(name) + query, { signal });
-    // A proxy that compresses makes the tag weak, and a weak tag never matches.
-    return { ...JSON.parse(await body.text()), tag: headers.get("ETag")?.replace(/^W\//, "") ?? '""' };
+    return { ...JSON.parse(await body.text()), tag: headers.get("ETag") ?? '""' };
   } catch (error) {
     if (hasStatus(error, 404)) return undefined;
     throw error;
