@@ -133,4 +133,10 @@ func TestConsoleSegment(t *testing.T) {
 	b.Press("#user-id", "padded\r")
 	b.Sees("This ID is stored with a space")
 	b.Shows("tbody a", "news")
+
+	if err := harness.WantReply("POST", n.Base+"/users", `{"ID":"left","segment":"optout","expiresIn":"never"}`, 201, ""); err != nil {
+		t.Fatal(err)
+	}
+	b.Press("#user-id", "left\r")
+	b.Shows("tbody td", "optout", "never")
 }

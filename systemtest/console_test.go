@@ -3,6 +3,7 @@ package systemtest
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -30,9 +31,21 @@ func underPrefix(n *harness.Node) http.Handler {
 
 // openConsole opens the console through a handler of [underPrefix].
 func openConsole(t *testing.T, handler http.Handler) browser.Tab {
-	proxy := httptest.NewServer(handler)
-	t.Cleanup(proxy.Close)
-	return browser.Open(t, proxy.URL+"/tools/console")
+	b := browser.Open(t, serveSite(t, handler)+"/tools/console")
+	b.Until(`document.querySelector("h1")`) // a view that is opened before the first one would be opened twice
+	return b
+}
+
+// serveSite serves on loopback until the test ends, and returns the origin.
+func serveSite(t *testing.T, handler http.Handler) string {
+	listener, err := net.Listen("tcp", harness.Loopback(harness.FreePorts(t, 1)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	site := &httptest.Server{Listener: listener, Config: &http.Server{Handler: handler}}
+	site.Start()
+	t.Cleanup(site.Close)
+	return site.URL
 }
 
 // lifetimes has the days that each membership lasts, by title and user.

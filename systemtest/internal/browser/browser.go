@@ -146,7 +146,7 @@ func (b Tab) Download(name string, start func()) (content []byte) {
 // Look checks a view narrow and wide, light and dark. go test -artifacts keeps its pictures.
 func (b Tab) Look(view string) {
 	b.T.Helper()
-	b.Until(`[...document.querySelectorAll("input")].every(e => e.labels.length)`)
+	b.Until(`[...document.querySelectorAll("input, textarea")].every(e => e.labels.length)`)
 	for _, scheme := range []string{"light", "dark"} {
 		media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}}
 		if _, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, media); err != nil {
