@@ -40,7 +40,7 @@ func (c *audiencesCommand) define(flags *flag.FlagSet) {
 	definePopulation(flags, &c.population, &c.scale)
 	flags.Float64Var(&c.rate, "rate", 5000, "`writes` per second in the parts latency and saved")
 	flags.StringVar(&c.parts, "only", "questions,latency,writes", "the `parts` to measure, separated by commas: fill (with memory; the next four imply it), "+
-		"questions (the time of audiences), latency (of writes, without and with clients asking), saved (the cost of saved audiences), writes (single and bulk), postgresql (its time for the questions)")
+		"questions (the time of audiences), latency (of writes, without and with clients asking), saved (the cost of saved audiences), writes (single and bulk), postgresql (its time for the questions), members (lists, from 30 million rows of its own)")
 }
 
 func (c *audiencesCommand) validate() error {
@@ -48,7 +48,7 @@ func (c *audiencesCommand) validate() error {
 		return fmt.Errorf("--only postgresql: install %s", missing)
 	}
 	return errors.Join(
-		c.storeOptions.validate("fill", "questions", "latency", "saved", "writes", "postgresql"),
+		c.storeOptions.validate("fill", "questions", "latency", "saved", "writes", "postgresql", "members"),
 		validatePopulation(c.population, c.scale), within("rate", c.rate, 1, rateMax),
 	)
 }
@@ -67,6 +67,9 @@ func (c *audiencesCommand) run(ctx context.Context, errs io.Writer) (report.Repo
 	}
 	if c.has("postgresql") {
 		found.Note(c.measurePostgres(ctx, held, questions, found))
+	}
+	if c.has("members") {
+		found.Note(c.measureMembers(ctx, found))
 	}
 	found.Note(ctx.Err())
 	return found, nil

@@ -1,3 +1,113 @@
+// Command bench measures what a cluster takes, beside what this machine could give.
+//
+//	go run ./bench load                 writes to a cluster, by turns with a handler that does nothing
+//	go run ./bench load --headcount OLD --against NEW --runs 5
+//	go run ./bench load --against-set cluster.shards=16 --idle 10s
+//	go run ./bench check                writes, and compares what is there with what was acknowledged
+//	go run ./bench compare              the same job, with Redis, PostgreSQL and etcd
+//	go run ./bench compare --workload day --scale 0.3 --against OLD --runs 3 --duration 20s
+//	go run ./bench failover --times 20  kills, pauses and stops leaders
+//	go run ./bench audiences --population wide --against OLD
+//	go run ./bench lookups --against OLD
+//	go run ./bench import
+//	go run ./bench grow --postgres auto
+//	go run ./bench grow --only snapshots,heal,joins --to 4 --logs DIR
+//	go run ./bench grow --only redis
+//
+// It is a client of the HTTP API. load and check drive the cluster at --url, or start one, as the
+// others do: three `headcount serve` processes with the defaults of cluster.yml, see package local.
+//
+// This package has the commands, and the stores that they fill. Below internal, drive sends load and counts
+// the replies, peers has Redis, PostgreSQL, etcd and the handler that does nothing, audit is the comparison of check,
+// and report writes the figures.
+//
+// # How the load is made
+//
+// Each connection has one request under way. In a closed loop it sends the next after the reply.
+// With --rate, an open loop, requests are due at fixed instants; see [drive.Pace]. Users are drawn
+// uniformly, segments by Zipf's law, expiries uniformly within 14 days. The generator shares the
+// processors with what it measures.
+//
+// # How the figures are made comparable
+//
+// Writes per second say as much about the machine as about the cluster. So the same run drives a
+// handler that does nothing, in as many processes as there are nodes, and the two take turns of two
+// seconds: what travels between machines is the ratio. Two builds are best compared by the processor
+// time that a write takes on all nodes together. It too depends on what else the machine does, since
+// a busy one makes smaller batches: repeat a comparison until the runs agree.
+//
+// # Populations
+//
+// audiences and lookups fill their clusters with a population of package population, and compare
+// every answer that they time with the one computed from it. What they compare runs side by side
+// and takes turns, and each turn ends when the processes have come to rest. They report every turn
+// on the standard error output as it ends, and go on after a request has failed.
+//
+// grow fills one cluster in the same way, and takes it through a tick, restarts, a restore and joins.
+// All other writes are for new users, or renewals, so that it can check every count at the end.
+// Beside the fill, it times 100 single writes, local counts and /readyz a second each. After each
+// part, it states the most that each node has had resident so far (VmHWM).
+//
+// # Snapshots
+//
+// The parts snapshots and heal of grow see the first shard from outside, so they measure any release: a node is
+// writing a snapshot while it has a directory for one that ends in .tmp. Bulk renewals make snapshots due.
+//
+//	a snapshot             the load ends when it begins; the processor time is that of its node's process
+//	restart just after     kill -9 of that node; the page cache stays as it is, also for cat
+//	single renewals        while any node writes a snapshot, and while none does; each for at most
+//	                       three times --runs times --duration
+//	restart just before    kill -9 of the same node as it begins a later snapshot
+//	a paused replica       SIGSTOP of a follower until the others have cut their logs; timed from SIGCONT
+//	a replica heals        kill -9 of that follower, which loses the shard's directory
+//
+// The other nodes are idle during a restart. The time until a node is ready has a resolution of 10 ms, and that until
+// full strength one of 50 ms, but rests on reports that may be half a second old. No wait of these parts is over 30 minutes.
+//
+// The part redis fills a server with the same population, scaled down to 5 million memberships if it has more, as a
+// sorted set for each segment. It times SAVE, and a restart until the first acknowledged write.
+//
+// # The workload "day"
+//
+// compare --workload day measures the rate that can be sustained with the copy to PostgreSQL on. The
+// population wide is held, with expiries 12 to 13 days ahead. It is written to as [population.Day] says,
+// with the default lifetime: first in bulk, then singly. These take turns:
+//
+//	headcount, against   a cluster each, with a PostgreSQL of its own whose schema its program has made
+//	postgresql           upserts into a table that has no index but its primary key
+//	redis+postgresql     ZADD to a Redis that keeps nothing on disk, then the same upsert into the same table
+//
+// Writes to a cluster wait while its outbox has more than [backlogMax] rows, and its turn ends when the
+// outbox is empty. The rate is the writes divided by that whole time. Latencies leave out the wait. The
+// processor time is that of the nodes, or of Redis, and PostgreSQL together. Rows, heap-only (HOT)
+// updates and WAL are from PostgreSQL's own counters.
+//
+// The clusters also get renewals alone, and new users alone, in bulk.
+// With --repeats 10, they then get each draw ten times, 200,000 writes apart. Before that,
+// headcount alone is restarted with --repeats-set, such as write.expiry_step=1d.
+//
+// A cluster is filled with the copy off, and restarted with it on. A table is loaded by COPY without its
+// indexes, and renewed once: UPDATEs move every expiry by a day, 64 MB of the table at a time, in ten
+// transactions that each take a random tenth of those rows. Then it is vacuumed, and its indexes are
+// built. So its pages are as renewals leave them, but its indexes have no bloat yet.
+//
+// At the end, every count of every node and of Redis must be exact, `headcount verify` must end equal,
+// and each table must have as many rows, and as many renewed ones, as were written.
+//
+// # Failures
+//
+//	503 with a problem document     counted; the connection pauses for Retry-After
+//	504 with a problem document     counted
+//	any other status, a cut, a      counted, and the exit status is 1
+//	timeout, a rejected record,
+//	a wrong answer
+//	not one write acknowledged      the exit status is 1
+//	wrong arguments                 the exit status is 2, nothing is sent
+//
+// # Bounds
+//
+// A request that has no reply within 15 seconds is a timeout. Latencies are kept to within 1 %. A
+// reply has at most 1 MiB. A check writes at most 20 million records.
 package main
 
 import (
