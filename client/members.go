@@ -11,8 +11,9 @@ import (
 	"time"
 )
 
-// membersSilence is how long a stream of members may be silent: PostgreSQL may read many rows between two members.
-const membersSilence = 10 * time.Minute
+// membersSilence is how long a stream of members may be silent: PostgreSQL may read many rows between two members. A node
+// gives a whole stream no more.
+const membersSilence = 15 * time.Minute
 
 // Members returns a page of the IDs of an expression's users, in the order of the IDs. Give next to [After] for the
 // following page; it is empty on the last. A page has 1,000 IDs, or as many as [Limit] says. For a segment, [Quote] its title.
@@ -32,8 +33,8 @@ func (c *Client) Members(ctx context.Context, expression string, options ...Read
 }
 
 // AllMembers is [Client.Members] without pages: it yields all IDs as they arrive. If the list is incomplete, it ends with
-// an error. Only ctx bounds the whole, and the node may be silent for ten minutes at a time. But a node drops a reader
-// that stalls for 30 seconds, so use pages for slow work.
+// an error. [Options.AttemptTimeout] does not cut it. But a node ends a stream after 15 minutes, or if its reader stalls
+// for 30 seconds, so use pages for slow work.
 func (c *Client) AllMembers(ctx context.Context, expression string, options ...ReadOption) iter.Seq2[string, error] {
 	options = append(slices.Clip(options), func(r *request) {
 		r.query.Set("format", "ndjson")
