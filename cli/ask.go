@@ -12,6 +12,7 @@ import (
 
 	"headcount/client"
 	"headcount/internal/instant"
+	"headcount/internal/schema"
 	"headcount/tools"
 )
 
@@ -51,6 +52,14 @@ func aligned(rows []string) string {
 	return table.String()
 }
 
+// oneOnEachLine returns what [ask] prints for a list: nothing at all if it is empty.
+func oneOnEachLine(names []string) any {
+	if len(names) == 0 {
+		return nil
+	}
+	return strings.Join(names, "\n")
+}
+
 func putCommand() *cobra.Command {
 	var in, at string
 	c := ask("put ID SEGMENT", "put a user into a segment", client.Options{},
@@ -61,7 +70,7 @@ func putCommand() *cobra.Command {
 			}
 			return statusOf(headcount.Put(ctx, client.Membership{ID: args[0], Segment: args[1], Expiry: expiry}))
 		})
-	c.Flags().StringVar(&in, "expires-in", "", "`length` of the membership, such as 30d or 1h30m (default: the cluster's write.default_lifetime)")
+	c.Flags().StringVar(&in, "expires-in", "", "`length` of the membership, such as 30d or 1h30m, or never (default: the cluster's write.default_lifetime)")
 	c.Flags().StringVar(&at, "expires-at", "", "`instant` when it ends, such as 2027-12-28T13:20:00Z, or in Unix seconds")
 	return c
 }
@@ -71,10 +80,12 @@ func expiryOf(in, at string) (client.UnixSeconds, error) {
 	switch {
 	case in != "" && at != "":
 		return 0, wrongUsage("--expires-in and --expires-at: give one of them")
+	case in == schema.NeverText, at == schema.NeverText:
+		return client.Never, nil
 	case in != "":
 		seconds, ok := instant.ParseLength(in)
 		if !ok {
-			return 0, wrongUsage("--expires-in %q is no length of time: write it like 30d, or 1h30m", in)
+			return 0, wrongUsage("--expires-in %q is no length of time: write it like 30d or 1h30m, or never", in)
 		}
 		return client.At(time.Now()) + client.UnixSeconds(seconds), nil
 	case at != "":

@@ -73,7 +73,7 @@ func headcount() *cobra.Command {
 		commands []*cobra.Command
 	}{
 		{"Nodes:", []*cobra.Command{serveCommand(), devCommand(), statusCommand(), dismissCommand(), joinCommand(), leaveCommand(), splitCommand(), setCommand(), healthcheckCommand()}},
-		{"Users and segments:", []*cobra.Command{countCommand(), audienceCommand(), rankCommand(), getCommand(), lookupCommand(), putCommand(), rmCommand(), emptyCommand(), replaceCommand(), seedCommand()}},
+		{"Users and segments:", []*cobra.Command{countCommand(), audienceCommand(), rankCommand(), savedCommand(), membersCommand(), getCommand(), lookupCommand(), putCommand(), rmCommand(), emptyCommand(), replaceCommand(), seedCommand()}},
 		{"PostgreSQL and files:", []*cobra.Command{importCommand(), exportCommand(), verifyCommand(), migrateCommand()}},
 		{"Backup and recovery:", []*cobra.Command{backupCommand(), restoreCommand(), recoverCommand(), resyncCommand()}},
 		{"Security:", []*cobra.Command{certCommand(), tokenCommand()}},
@@ -99,7 +99,9 @@ func headcount() *cobra.Command {
 func parent(use, short string, commands ...*cobra.Command) *cobra.Command {
 	c := &cobra.Command{Use: use, Short: short, RunE: func(c *cobra.Command, _ []string) error { return c.Help() }}
 	for _, command := range commands {
-		command.Args = asInUse
+		if command.Args == nil {
+			command.Args = asInUse
+		}
 		c.AddCommand(command)
 	}
 	return c

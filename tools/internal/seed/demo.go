@@ -2,8 +2,10 @@ package seed
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"net/url"
 	"strings"
 	"time"
@@ -15,7 +17,15 @@ import (
 // demoAudience is the expression that the report suggests.
 const demoAudience = "(interest:running OR interest:fitness) AND intent:running-shoes AND NOT consent:opted-out"
 
-// seedDemo posts the memberships of the demonstration's users, and says what to try.
+var demoSaved = []client.SavedAudience{
+	{Name: "running-shoes-campaign", Expression: demoAudience, Description: "Runners who look for shoes and may be contacted"},
+	{Name: "cart-reminder", Expression: "customer:abandoned-cart AND customer:registered AND NOT consent:opted-out", Description: "Registered users who have left a cart"},
+	{Name: "flight-without-hotel", Expression: "intent:flights AND NOT intent:hotels AND NOT consent:opted-out", Description: "Travellers who still need a room"},
+	{Name: "german-newsletter", Expression: "consent:newsletter AND (country:germany OR country:austria)", Description: "Who gets the German edition"},
+	{Name: "mobile-visitors", Expression: "device:android OR device:iphone", Description: "Everybody who comes by phone"},
+}
+
+// seedDemo posts the memberships of the demonstration's users, saves its audiences, and says what to try.
 func seedDemo(ctx context.Context, headcount *client.Client, o Options) error {
 	bar := display.NewBar(o.Out, "posting users", int64(o.Users))
 	began := time.Now()
@@ -40,6 +50,17 @@ func seedDemo(ctx context.Context, headcount *client.Client, o Options) error {
 	}
 	fmt.Fprintf(o.Out, "posted %s of %s in %s, in %s\n", display.Counted(posted, "membership"), display.Counted(o.Users, "user"),
 		display.Counted(len(segments), "segment"), time.Since(began).Round(time.Millisecond))
+	for _, a := range demoSaved {
+		_, err := headcount.SaveAudience(ctx, a) // without an ETag, it only creates
+		switch problem, _ := errors.AsType[*client.Problem](err); {
+		case err == nil:
+			fmt.Fprintf(o.Out, "saved the audience %s\n", a.Name)
+		case problem != nil && problem.Status == http.StatusPreconditionFailed:
+			fmt.Fprintf(o.Out, "the audience %s exists, and stays as it is\n", a.Name)
+		default:
+			return fmt.Errorf("the demonstration lacks saved audiences, and is safe to repeat: %w", err)
+		}
+	}
 	suggest(o.Out, o.URL)
 	return nil
 }
@@ -54,11 +75,12 @@ func suggest(out io.Writer, urls string) {
 	}
 	fmt.Fprintf(out, `
 Things to try:
-  Browse the segments. Their history begins at the next tick.
+  Browse the segments and the saved audiences. Their history begins at the next tick.
     %[1]s/console
   Count the runners who look for shoes and may be contacted.
     curl -G %[1]s/audience/count --data-urlencode 'q=%[2]s'
-  Look up a user.
+  Look up a user's segments, and saved audiences.
     curl %[1]s/users/%[3]s
+    curl %[1]s/users/%[3]s/audiences
 `, node, demoAudience, demoID(1))
 }

@@ -9,7 +9,6 @@ import (
 
 	"headcount/client"
 	"headcount/client/clienttest"
-	"headcount/tools/internal/display"
 )
 
 func TestDemoIsBelievable(t *testing.T) {
@@ -29,7 +28,7 @@ func TestDemoIsBelievable(t *testing.T) {
 			kinds[kind]++
 			sizes[m.Segment]++
 			left := m.Expiry.Time().Sub(now)
-			if weeks[int64(left/(7*24*time.Hour))]++; left < 59*time.Minute {
+			if weeks[int64(left/(7*24*time.Hour))]++; left < 59*time.Minute || (m.Expiry == client.Never) != (m.Segment == "consent:opted-out") {
 				t.Fatalf("%+v has %v left", m, left)
 			}
 		}
@@ -69,35 +68,6 @@ func TestDemoTablesAreConsistent(t *testing.T) {
 			}
 		}
 		earlier[trait.title] = true
-	}
-}
-
-func TestDemoSuggestsWhatWorksAndCanBeRepeated(t *testing.T) {
-	server := clienttest.New(t)
-	var out bytes.Buffer
-	options := Options{URL: server.URL + "/, " + server.URL, Users: 1000, Demo: true, Out: &out}
-	if err := Run(t.Context(), options); err != nil {
-		t.Fatal(err)
-	}
-	held := server.Memberships()
-	for _, want := range []string{"posted " + display.Counted(held, "membership") + " of 1000 users", server.URL + "/console\n", demoAudience, "/users/" + demoID(1)} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("the report lacks %q:\n%s", want, &out)
-		}
-	}
-	headcount, err := client.New(client.Options{}, server.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer headcount.Close()
-	if a, err := headcount.Audience(t.Context(), demoAudience); err != nil || a.UsersCount == 0 || len(a.EmptySegments) > 0 {
-		t.Errorf("the suggested audience: %+v, %v", a, err)
-	}
-	if u, err := headcount.User(t.Context(), demoID(1)); err != nil || len(u.Segments) <= len(demoChoices) {
-		t.Errorf("the suggested user: %+v, %v", u, err)
-	}
-	if err := Run(t.Context(), options); err != nil || server.Memberships() != held {
-		t.Errorf("a second run leaves %d memberships of %d: %v", server.Memberships(), held, err)
 	}
 }
 

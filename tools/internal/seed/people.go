@@ -42,6 +42,9 @@ var demoChoices = [][]share{
 // demoChoiceDays is for how long after a user's last visit the segments of demoChoices last.
 const demoChoiceDays = 60
 
+// forever stands for the days of a permanent membership.
+const forever = 0
+
 // trait is a segment that a user is in by chance.
 type trait struct {
 	title   string
@@ -86,7 +89,7 @@ var demoTraits = []trait{
 	{"customer:vip", 90, 0, []share{{"customer:repeat-buyer", 12}}},
 	{"customer:abandoned-cart", 5, 1, []share{{"intent:running-shoes", 29}, {"intent:laptop", 24}, {"customer:registered", 8}}},
 	{"consent:newsletter", 90, 2, []share{{"customer:buyer", 62}, {"customer:registered", 31}}},
-	{"consent:opted-out", 90, 7, []share{{"consent:newsletter", 0}, {"country:germany", 13}}},
+	{"consent:opted-out", forever, 7, []share{{"consent:newsletter", 0}, {"country:germany", 13}}},
 }
 
 func demoID(number int) string { return fmt.Sprint("user-", number) }
@@ -99,7 +102,11 @@ func demoMemberships(number int, now time.Time) (held []client.Membership) {
 	id := demoID(number)
 	join := func(title string, days int) {
 		left := time.Hour + time.Duration((1-passed)*float64(days)*float64(24*time.Hour))
-		held = append(held, client.Membership{ID: id, Segment: title, Expiry: client.At(now.Add(left))})
+		expiry := client.At(now.Add(left))
+		if days == forever {
+			expiry = client.Never
+		}
+		held = append(held, client.Membership{ID: id, Segment: title, Expiry: expiry})
 	}
 	isIn := func(s share) bool {
 		return slices.ContainsFunc(held, func(m client.Membership) bool { return m.Segment == s.title })

@@ -1,0 +1,137 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/spf13/cobra"
+
+	"headcount/client"
+	"headcount/internal/audience"
+)
+
+func savedCommand() *cobra.Command {
+	return parent("saved", "keep audiences under names, with their counts and history",
+		savedPutCommand(), savedListCommand(), savedCountCommand(), savedHistoryCommand(), savedOfCommand(), savedRmCommand())
+}
+
+func savedPutCommand() (c *cobra.Command) {
+	var description string
+	var replace bool
+	c = ask("put NAME EXPRESSION", "save an audience; EXPRESSION is as for headcount audience", client.Options{AttemptTimeout: changeTimeout},
+		func(ctx context.Context, headcount *client.Client, args []string) (_ any, err error) {
+			if _, err := audience.Parse(args[1]); err != nil {
+				return nil, wrongUsage("%v", err)
+			}
+			var a client.SavedAudience
+			if replace {
+				if a, err = headcount.SavedAudience(ctx, args[0], client.Linearizable()); err != nil && !hasStatus(err, http.StatusNotFound) {
+					return nil, err
+				}
+			}
+			if a.Name, a.Expression = args[0], args[1]; c.Flags().Changed("description") {
+				a.Description = description
+			}
+			if _, err = headcount.SaveAudience(ctx, a); !replace && hasStatus(err, http.StatusPreconditionFailed) {
+				err = fmt.Errorf("nothing was saved, because the audience %q exists: give --replace, or another name", a.Name)
+			}
+			return "saved", err
+		})
+	c.Args = endsInExpression
+	c.Example = `  headcount saved put reachable '(sports OR news) AND NOT optout'`
+	c.Flags().StringVar(&description, "description", "", "`text` that says what it is for")
+	c.Flags().BoolVar(&replace, "replace", false, "change it if it exists; it keeps its history, and its description unless one is given")
+	return c
+}
+
+func hasStatus(err error, status int) bool {
+	problem, ok := errors.AsType[*client.Problem](err)
+	return ok && problem.Status == status
+}
+
+func savedListCommand() (c *cobra.Command) {
+	var local bool
+	c = ask("list", "print the saved audiences with their latest counts", client.Options{},
+		func(ctx context.Context, headcount *client.Client, _ []string) (any, error) {
+			all, err := headcount.SavedAudiences(ctx, freshness(local)...)
+			rows := []string{"NAME\tUSERS\tAS OF\tEXPRESSION\tDESCRIPTION"}
+			for _, a := range all {
+				count := "-\t-"
+				if a.AsOf != 0 {
+					count = fmt.Sprintf("%d\t%s", a.UsersCount, a.AsOf.Time().Format(time.RFC3339))
+				}
+				warnOfEmpty(c, a.EmptySegments, fmt.Sprintf(", and %q names it", a.Name))
+				rows = append(rows, strings.Join([]string{a.Name, count, cell(a.Expression), cell(a.Description)}, "\t"))
+			}
+			return aligned(rows), err
+		})
+	localFlag(c, &local)
+	return c
+}
+
+// cell keeps somebody's text from breaking a table or controlling the terminal.
+func cell(text string) string { return strings.Join(strings.FieldsFunc(text, unicode.IsControl), " ") }
+
+func savedCountCommand() *cobra.Command {
+	c := askCount("count NAME", "print how many users a saved audience has",
+		func(ctx context.Context, headcount *client.Client, name string, options []client.ReadOption) (client.Audience, any, error) {
+			counted, err := headcount.SavedCount(ctx, name, options...)
+			return counted.Audience, counted.UsersCount, err
+		})
+	c.Long = c.Short + "\n\nIt counts anew. With --local it prints the latest count at once, which is normally less than a minute old."
+	return c
+}
+
+func savedHistoryCommand() *cobra.Command {
+	var local bool
+	c := ask("history NAME", "print how many users a saved audience had at each tick", client.Options{},
+		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
+			history, err := headcount.SavedHistory(ctx, args[0], freshness(local)...)
+			return showHistory(history), err
+		})
+	localFlag(c, &local)
+	return c
+}
+
+func showHistory(h client.SavedHistory) string {
+	rows := []string{"TICK\tUSERS\tNOTE"}
+	for _, at := range h.Gaps {
+		rows = append(rows, at.Time().Format(time.RFC3339)+"\t-\tnot counted")
+	}
+	for _, p := range h.Points {
+		var notes []string
+		if p.Changed {
+			notes = append(notes, "the expression has changed")
+		}
+		for _, title := range p.EmptySegments {
+			notes = append(notes, fmt.Sprintf("%q has no members", title))
+		}
+		rows = append(rows, fmt.Sprintf("%s\t%d\t%s", p.At.Time().Format(time.RFC3339), p.UsersCount, strings.Join(notes, "; ")))
+	}
+	slices.Sort(rows[1:]) // instants in UTC sort as text
+	return aligned(rows)
+}
+
+func savedOfCommand() *cobra.Command {
+	var local bool
+	c := ask("of ID", "print the saved audiences that a user is in, one on each line", client.Options{},
+		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
+			names, err := headcount.UserAudiences(ctx, args[0], freshness(local)...)
+			return oneOnEachLine(names), err
+		})
+	localFlag(c, &local)
+	return c
+}
+
+func savedRmCommand() *cobra.Command {
+	return ask("rm NAME", "delete a saved audience and its history; no membership changes", client.Options{AttemptTimeout: changeTimeout},
+		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
+			return client.Deleted, headcount.DeleteAudience(ctx, args[0], "")
+		})
+}
