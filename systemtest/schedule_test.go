@@ -11,6 +11,7 @@ var quickTests = []func(*testing.T){
 	TestBadRequests,
 	TestOrdinaryInputs,
 	TestListsByCommands,
+	TestPermanentMemberships,
 	TestImportOfPartFiles,
 	TestReplaceWithLittleRoom,
 	TestAudiencesOnEveryNode,

@@ -3,6 +3,7 @@ package systemtest
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -70,10 +71,23 @@ func TestUpgrade(t *testing.T) {
 				})
 			}
 		}
+		// An older node could store neither a permanent membership nor a saved audience.
+		writeNewKinds := func(status int, words string) {
+			t.Helper()
+			for _, r := range [][3]string{
+				{http.MethodPost, "/users", `{"ID":"for-good","segment":"permanent","expiresIn":"never"}`},
+				{http.MethodPut, "/audiences/kept", `{"q":"permanent"}`},
+			} {
+				harness.Eventually(t, 30*time.Second, r[0]+" "+r[1], func() error { // a leader may be missing
+					return harness.WantReply(r[0], c.Nodes[0].Base+r[1], r[2], status, words)
+				})
+			}
+		}
 		load.Reach(load.Share(20))
 		replace(c.Nodes[0], harness.Program)
 		load.Reach(load.Share(35))
 		wantAudience(c.Nodes[0])
+		writeNewKinds(http.StatusServiceUnavailable, "upgrade")
 		switch release {
 		case firstRelease:
 			wantVersion(1)
@@ -111,6 +125,13 @@ func TestUpgrade(t *testing.T) {
 		c.StartAll()
 		c.WaitReady(c.Nodes...)
 		workload.Verify(t, c.Nodes, result.Model, 60, database)
+
+		harness.WaitSaying(t, "404 Not Found", "saved", "count", "kept", "--url", c.Nodes[0].Base)
+		writeNewKinds(http.StatusOK, "") // the reply to a repetition, so a lost reply does not matter
+		for _, n := range c.Nodes {
+			harness.WaitSaying(t, "never\n", "get", "for-good", "permanent", "--url", n.Base)
+			harness.WaitSaying(t, "kept\n", "saved", "of", "for-good", "--url", n.Base)
+		}
 	})
 }
 
