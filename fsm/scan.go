@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"headcount/fsm/internal/table"
 	"headcount/internal/audience"
@@ -101,6 +102,8 @@ func (s *scan) run(ctx context.Context) error {
 	}
 	return cmp.Or(errs...)
 }
+
+func (s *scan) noteWork(since time.Time) { s.worked.Add(int64(min(time.Since(since), pacerWorkMax))) }
 
 func addTo(sums, more []int64) {
 	for i, n := range more {

@@ -29,7 +29,7 @@ type scanPart struct {
 
 // run reads the view until that or ctx ends, and closes it.
 func (p *scanPart) run(ctx context.Context) error {
-	s := p.scan
+	s, began := p.scan, time.Now()
 	defer p.view.close()
 	p.hints = s.hintsIn(p.view.Unread())
 	p.sieve, p.sets = table.NewSieve(len(s.sizes), s.numbers, s.after), newUserSets(len(s.sizes))
@@ -37,6 +37,7 @@ func (p *scanPart) run(ctx context.Context) error {
 		p.sieve.Watch(title, number)
 	}
 	p.users, p.counts = make([]int64, len(s.terms)), make([]int64, len(s.titles))
+	s.noteWork(began)
 	pace := newPacer(s.machine, &s.turn)
 	defer pace.stop()
 	for ; ctx.Err() == nil; pace.yield(ctx) {
@@ -50,7 +51,7 @@ func (p *scanPart) run(ctx context.Context) error {
 func (p *scanPart) step() (more bool, err error) {
 	p.view.lock()
 	defer p.view.unlock()
-	defer func(began time.Time) { p.scan.worked.Add(int64(time.Since(began))) }(time.Now())
+	defer p.scan.noteWork(time.Now())
 	if p.view.Lost() || p.scan.lost.Load() {
 		p.scan.lost.Store(true)
 		return false, ErrOverlapBusy

@@ -277,19 +277,23 @@ func TestSweepMakesTheIndexesAfterARestore(t *testing.T) {
 	}
 }
 
-var update = flag.Bool("update", false, "write the snapshots of version 9 in testdata anew")
+var update = flag.Bool("update", false, "write the snapshot of version 10 in testdata anew")
 
 // A program that was upgraded restores what its predecessor wrote.
 func TestRestoreOfKeptSnapshot(t *testing.T) {
-	child, prepared := preparedChild(t, false)
+	child, _ := preparedChild(t, false)
+	newest := newShard(t)
+	newest.write(noon, put("ann", "RU", noon+minute), put("ann", "optout", fsm.Never), put("bob", "RU", fsm.Never))
+	newest.tick(noon, noon)
+	newest.propose(tickNote{noon, "a note"})
 	if *update {
-		err := os.WriteFile("testdata/snapshot.v9", snapshotOf(t, listShard(t).Machine), 0o644)
-		if err := errors.Join(err, os.WriteFile("testdata/child.v9", prepared, 0o644)); err != nil {
+		if err := os.WriteFile("testdata/snapshot.v10", snapshotOf(t, newest.Machine), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for name, s := range map[string]*shard{
 		"snapshot.v5": busyShard(t), "snapshot.v6": listShard(t), "snapshot.v8": child, "snapshot.v9": listShard(t), "child.v9": child,
+		"snapshot.v10": newest,
 	} {
 		data, err := os.ReadFile(filepath.Join("testdata", name))
 		if err != nil {

@@ -13,8 +13,10 @@ const SieveUsers = 1 << 10
 
 const (
 	setUsers = SieveUsers + LeafUsersMax + 1
-	// marksBytes is a line more than needed, or the marks of all sets would compete for the same lines of the cache.
-	marksBytes = setUsers + 64
+	// The marks of a set take an odd number of lines, or those of all sets would compete for the same lines of the
+	// cache. The usual size is enough for all but a rare leaf.
+	marksBytesUsual = SieveUsers + 3*64
+	marksBytesMax   = setUsers + 64
 )
 
 // Set is a bit for each user of a sieve.
@@ -26,6 +28,7 @@ type Sieve struct {
 	leaves []Leaf   // that it has taken
 	users  int      // of those
 	marks  []byte   // for each set, 1 for each user in it; a byte is written in fewer instructions than a bit
+	stride int      // the bytes of marks that each set has
 	offset []uint32 // in marks, by the number of a segment
 
 	// Of the leaf that is being read. There are too few registers to keep these in variables.
@@ -36,11 +39,11 @@ type Sieve struct {
 // if they end after a bucket.
 func NewSieve(sets, numbers int, after uint32) *Sieve {
 	// The segments that are in no set share the first marks, which nobody reads.
-	return &Sieve{after: after, marks: make([]byte, (1+sets)*marksBytes), offset: make([]uint32, numbers)}
+	return &Sieve{after: after, marks: make([]byte, (1+sets)*marksBytesUsual), stride: marksBytesUsual, offset: make([]uint32, numbers)}
 }
 
 // Watch makes one of the sets that of a segment.
-func (s *Sieve) Watch(set int, segment uint32) { s.offset[segment] = uint32((1 + set) * marksBytes) }
+func (s *Sieve) Watch(set int, segment uint32) { s.offset[segment] = uint32((1 + set) * s.stride) }
 
 // Users returns how many users the sieve has.
 func (s *Sieve) Users() int { return s.users }
@@ -59,8 +62,23 @@ func (s *Sieve) Take(l Leaf) {
 	if s.users > SieveUsers {
 		panic("table: a sieve is full")
 	}
+	if s.users+l.Users() > s.stride {
+		s.widen()
+	}
 	s.mark(l, unsafe.Pointer(&s.marks[s.users]))
 	s.leaves, s.users = append(s.leaves, l), s.users+l.Users()
+}
+
+// widen makes room for the largest leaf.
+func (s *Sieve) widen() {
+	marks := make([]byte, len(s.marks)/s.stride*marksBytesMax)
+	for set := range len(s.marks) / s.stride {
+		copy(marks[set*marksBytesMax:], s.marks[set*s.stride:][:s.stride])
+	}
+	for segment, offset := range s.offset {
+		s.offset[segment] = offset / uint32(s.stride) * marksBytesMax
+	}
+	s.marks, s.stride = marks, marksBytesMax
 }
 
 // mark reads four words before it writes their marks, because a processor may hold a load back until it knows the
@@ -82,7 +100,7 @@ func (s *Sieve) counts(word uint64) bool { return word&s.buckets >= s.least }
 
 // Drain moves the users of a set into a bit set. It must be called for every set that is watched, before Reset.
 func (s *Sieve) Drain(set int, to *Set) {
-	marks := s.marks[(1+set)*marksBytes:][:(s.users+63)&^63]
+	marks := s.marks[(1+set)*s.stride:][:(s.users+63)&^63]
 	for i := range len(marks) / 64 {
 		some, bits := (*[64]byte)(marks[64*i:]), uint64(0)
 		for j := 0; j < len(some); j += 8 {
