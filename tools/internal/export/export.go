@@ -110,14 +110,14 @@ type line struct {
 }
 
 func lineOf(m client.Membership) line {
-	if m.Expiry >= client.Never {
+	if m.Expiry == client.Never {
 		return line{ID: m.ID, Segment: m.Segment, ExpiresIn: schema.NeverText}
 	}
 	return line{ID: m.ID, Segment: m.Segment, Expiry: m.Expiry}
 }
 
 func expiryCell(expiry client.UnixSeconds) string {
-	if expiry >= client.Never {
+	if expiry == client.Never {
 		return schema.NeverText
 	}
 	return strconv.FormatInt(int64(expiry), 10)
