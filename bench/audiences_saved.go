@@ -79,7 +79,10 @@ func (c *audiencesCommand) measureBesidePasses(ctx context.Context, s *store, na
 	}
 	counts, scanned := s.asking(name+", counts", len(s.addresses), calls...), s.secondsOfPasses()
 	counts.Rate, counts.Pids = 20, nil
-	found.Measure(ctx, subject, 1, savedTurns*c.duration, drive.Turn{writes, counts})
+	asked := make(chan drive.Figures) // in one turn, the writes would get no processor time
+	go func() { asked <- drive.Turn{counts}.Run(ctx, savedTurns*c.duration, 0)[0] }()
+	found.Measure(ctx, subject, 1, savedTurns*c.duration, drive.Turn{writes})
+	found.Add(subject, counts, <-asked)
 	found.State(name+", oldest count, s", oldest.age.Seconds())
 	found.State(name+", passes, % of a processor", 100*(s.secondsOfPasses()-scanned)/(savedTurns*c.duration).Seconds())
 
