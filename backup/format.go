@@ -26,7 +26,7 @@ import (
 
 const (
 	magic          = "headcount backup 1\n"
-	headerBytesMax = 4 << 20   // saved audiences take up to a third
+	headerBytesMax = 2 << 20   // saved audiences take up to a third
 	windowBytes    = 128 << 10 // hashes do not repeat, so a larger one finds little more
 )
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headcount/internal/saved"
+	"headcount/node/internal/read"
 )
 
 // awaitSaved waits until every node has a count of an audience that is as of now, and wants it to be users.
@@ -49,10 +50,19 @@ func TestSavedAudiencesAreCountedAcrossNodesAndLeaders(t *testing.T) {
 
 	c.stop(leader)
 	c.awaitSaved("both", 31)
+	if same, err := n.SaveAudience(d, d.Revision); err != nil || same != d {
+		t.Fatalf("saved again as it is: %+v, %v", same, err)
+	}
+	outdated := read.NewPasses(n.reader.Catalog())
 	if _, err := n.SaveAudience(saved.Definition{Name: "both", Q: "b"}, d.Revision); err != nil {
 		t.Fatal(err)
 	}
 	c.awaitSaved("both", 1)
+	eventually(t, "a pass outlasts a change of the definitions", func() bool {
+		var counts saved.Counts
+		counts, _, err = n.reader.Pass(t.Context(), outdated, n.clock.Now())
+		return counts.ByExpression()[d.Defined].Users == 31
+	}, func() any { return err })
 }
 
 func TestEditorsOfAnAudienceLoseNoChange(t *testing.T) {

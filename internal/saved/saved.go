@@ -2,13 +2,15 @@
 // says how they are kept and counted.
 package saved
 
-// The bounds of definitions. The last two are for all audiences together: they limit the cluster's document, and the
-// work of a pass.
+// The bounds of definitions. The last three are for all audiences together: they limit the cluster's document, and
+// the work and the memory of a pass.
 const (
 	AudiencesMax        = 1000
 	DescriptionBytesMax = 1024
-	BytesMax            = 1 << 20 // of names, expressions and descriptions, as JSON
-	TitlesMax           = 20_000  // a title counts each time that it is named
+	ExpressionBytesMax  = 64 << 10
+	BytesMax            = 512 << 10 // of names, expressions and descriptions, as JSON
+	TitlesMax           = 20_000    // a title counts each time that it is named
+	SegmentsMax         = 5000      // distinct titles
 )
 
 // Definition is a saved audience, as the cluster's document has it.

@@ -42,7 +42,7 @@ func TestAFullCatalogTakesChangesButNoAdditions(t *testing.T) {
 	}{
 		{AudiencesMax, "a", "", "delete one first"},
 		{TitlesMax / 200, "a" + strings.Repeat(" OR a", 199), "", "titles together"},
-		{174, "a", strings.Repeat("<", 1000), "bytes together"},
+		{87, "a", strings.Repeat("<", 1000), "bytes together"},
 	} {
 		c := catalogOf(full.audiences, func() string { return full.q }, full.description)
 		if _, err := c.Check(Definition{Name: "new", Q: full.q, Description: full.description}); err == nil || !strings.Contains(err.Error(), full.want) {
@@ -52,6 +52,19 @@ func TestAFullCatalogTakesChangesButNoAdditions(t *testing.T) {
 			if d, err := c.Check(Definition{Name: "a0000", Q: q, Description: full.description}); err != nil || d.Created != 1 || d.Defined != defined || d.Revision != 0 {
 				t.Errorf("a change to %.10s: revisions %d, %d, %d; %v", q, d.Created, d.Defined, d.Revision, err)
 			}
+		}
+	}
+}
+
+func TestOnlyNewSegmentsCountAgainstTheirBound(t *testing.T) {
+	n := 0
+	c := catalogOf(SegmentsMax/10, func() string {
+		n++
+		return strings.ReplaceAll("a# OR b# OR c# OR d# OR e# OR f# OR g# OR h# OR i# OR j#", "#", fmt.Sprint(n))
+	}, "")
+	for q, want := range map[string]string{"a1": "<nil>", "new": "different segments", "a1" + strings.Repeat(" ", ExpressionBytesMax): "expression is longer"} {
+		if _, err := c.Check(Definition{Name: "new", Q: q}); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%.5q: %v, want %s", q, err, want)
 		}
 	}
 }

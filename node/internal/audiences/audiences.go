@@ -5,7 +5,9 @@ package audiences
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
+	"time"
 
 	"headcount/internal/saved"
 	"headcount/node/internal/fault"
@@ -24,6 +26,12 @@ type Keeper struct {
 	changing chan struct{} // holds an element while this node changes a definition
 	latest   atomic.Pointer[latest]
 	worked   atomic.Int64 // nanoseconds, by the passes of this node
+
+	lastSync struct {
+		sync.Mutex
+		began time.Time
+		err   error
+	}
 }
 
 // New returns a Keeper that answers other nodes.
@@ -43,10 +51,22 @@ func (k *Keeper) Catalog(ctx context.Context, linearizable bool, name string) (*
 	if c := k.reader.Catalog(); !linearizable && (name == "" || c.Find(name) != nil) {
 		return c, nil
 	}
-	if err := k.members.Sync(ctx); err != nil {
+	if err := k.sync(ctx); err != nil {
 		return nil, &fault.Behind{Reason: "this node cannot learn which audiences are saved now: " + err.Error()}
 	}
 	return k.reader.Catalog(), nil
+}
+
+// sync is [members.Members.Sync]. That costs the cluster group an entry, so all who wait for one share the next.
+func (k *Keeper) sync(ctx context.Context) error {
+	asked, s := time.Now(), &k.lastSync
+	s.Lock()
+	defer s.Unlock()
+	if !s.began.After(asked) {
+		s.began = time.Now()
+		s.err = k.members.Sync(ctx)
+	}
+	return s.err
 }
 
 func (k *Keeper) anySaved() bool { return len(k.Document.Newest().Audiences) > 0 }

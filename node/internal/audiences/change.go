@@ -14,7 +14,7 @@ import (
 )
 
 // Change replaces the definition that has the revision was, 0 for none, and returns the new one. One without Q deletes
-// the audience.
+// the audience. The caller has read was from this node.
 func (k *Keeper) Change(ctx context.Context, d saved.Definition, was uint64) (saved.Definition, error) {
 	if err := k.Peers.InForce(peers.VersionSaved); err != nil {
 		return d, err
@@ -27,8 +27,8 @@ func (k *Keeper) Change(ctx context.Context, d saved.Definition, was uint64) (sa
 	case <-ctx.Done():
 		return d, &fault.NotApplied{Reason: "too many audiences are being saved at once: try again", RetryAfter: time.Second}
 	}
-	if err := k.members.Sync(ctx); err != nil {
-		return d, &fault.NotApplied{Reason: "this node cannot learn which audiences are saved now: " + err.Error(), RetryAfter: time.Second}
+	if now := definitionOf(k.reader.Catalog(), d.Name); now.Revision == was && isSame(now, d) {
+		return now, nil
 	}
 	for d.UpdatedAt = k.Clock.Now(); ; {
 		command, err := commandFor(k.reader.Catalog(), d, was)
@@ -43,7 +43,7 @@ func (k *Keeper) Change(ctx context.Context, d saved.Definition, was uint64) (sa
 		if !k.Document.Until(ctx, func() bool { return k.Document.Newest().AudiencesRevision > command.After }) {
 			return d, &fault.Unknown{Reason: "this node has not learned whether the audience was changed: read it"}
 		}
-		if now := definitionOf(k.reader.Catalog(), d.Name); now.Q == d.Q && now.Description == d.Description {
+		if now := definitionOf(k.reader.Catalog(), d.Name); isSame(now, d) {
 			return now, nil
 		}
 		if err == nil { // and changed again since. Without a revision, the caller cannot overwrite that
@@ -51,6 +51,8 @@ func (k *Keeper) Change(ctx context.Context, d saved.Definition, was uint64) (sa
 		}
 	}
 }
+
+func isSame(a, b saved.Definition) bool { return a.Q == b.Q && a.Description == b.Description }
 
 func commandFor(c *saved.Catalog, d saved.Definition, was uint64) (_ *cluster.Save, err error) {
 	if definitionOf(c, d.Name).Revision != was {

@@ -12,6 +12,9 @@ import (
 	"headcount/node/internal/replica"
 )
 
+// failedWorkMax is the most that is put down for a scan that fails. It does not tell its work, and may have only waited.
+const failedWorkMax = 2 * time.Second
+
 // Catalog returns the saved audiences of this node's document.
 func (rd *Reader) Catalog() *saved.Catalog {
 	rd.catalog.Lock()
@@ -32,7 +35,7 @@ type Passes struct {
 func NewPasses(of *saved.Catalog) *Passes { return &Passes{of, map[uint32]audience.Pass{}} }
 
 // Pass counts all audiences by a linearizable read at the instant now. It scans only the shards that have changed since
-// the last pass, and says for how long, also if it fails.
+// the last pass, and says for how long.
 func (rd *Reader) Pass(ctx context.Context, p *Passes, now int64) (_ saved.Counts, worked time.Duration, _ error) {
 	least, err := rd.await(Freshness{Linearizable: true})
 	if err != nil {
@@ -42,6 +45,12 @@ func (rd *Reader) Pass(ctx context.Context, p *Passes, now int64) (_ saved.Count
 	for shard, found := range p.shards {
 		q.Known[shard] = found.Content
 	}
+	if len(p.shards) == 0 {
+		for _, a := range p.Catalog.Audiences {
+			q.Definitions = append(q.Definitions, a.Definition)
+		}
+	}
+	began := time.Now()
 	users, sizes := make([]int64, len(p.Catalog.Terms)), make([]int64, len(p.Catalog.Titles))
 	err = passQuery.askAll(ctx, rd.core(), least, q, func(part shardPass) {
 		if worked += part.Worked; part.Content != q.Known[part.Shard] {
@@ -51,7 +60,7 @@ func (rd *Reader) Pass(ctx context.Context, p *Passes, now int64) (_ saved.Count
 		addTo(sizes, p.shards[part.Shard].Sizes)
 	}, p.Catalog.Titles...)
 	if err != nil {
-		return nil, worked, err
+		return nil, max(worked, min(time.Since(began), failedWorkMax)), err
 	}
 	return p.Catalog.Counts(users, sizes), worked, nil
 }
@@ -67,6 +76,25 @@ type passOf struct {
 	Revision uint64 // of the catalog
 	Now      int64
 	Known    map[uint32]uint64 // by shard: see [audience.Pass.Content]
+
+	// Definitions come with the first pass of a catalog, so that it succeeds however often they change.
+	Definitions []saved.Definition
+}
+
+// catalog returns the one that is asked about, which is this node's own as a rule.
+func (q passOf) catalog(own *saved.Catalog) (*saved.Catalog, error) {
+	if own.Revision == q.Revision {
+		return own, nil
+	}
+	if q.Definitions == nil {
+		return nil, &fault.Behind{Reason: "an audience has just been saved or deleted"}
+	}
+	for _, d := range q.Definitions {
+		if _, err := audience.Parse(d.Q); err != nil {
+			return nil, err
+		}
+	}
+	return saved.NewCatalog(q.Revision, q.Definitions), nil
 }
 
 type shardPass struct {
@@ -78,9 +106,9 @@ type shardPass struct {
 func (p shardPass) shape() fsm.Shape { return p.Shape }
 
 var passQuery = query[passOf, shardPass]{peers.KindPass, heavyTimeout, func(ctx context.Context, rd *Reader, r *replica.Replica, q passOf) (shardPass, error) {
-	c := rd.Catalog()
-	if c.Revision != q.Revision {
-		return shardPass{}, &fault.Behind{Reason: "an audience has just been saved or deleted"}
+	c, err := q.catalog(rd.Catalog())
+	if err != nil {
+		return shardPass{}, err
 	}
 	found, shape, err := r.Machine.Audiences(ctx, q.Now, c.Titles, c.Terms, q.Known[r.Shard])
 	return shardPass{r.Shard, shape, found}, err
