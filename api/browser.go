@@ -9,6 +9,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"headcount/access"
 	"headcount/api/internal/problem"
 )
 
@@ -22,7 +23,7 @@ func (x *exchange) admitBrowser(policy *Policy) bool {
 	}
 	foreign := len(origin) > 0 && !isOriginOf(string(origin), string(header.Host()))
 	if len(site) > 0 { // it is right behind a proxy that changes Host too
-		isLink := header.IsGet() && string(header.Peek("Sec-Fetch-Dest")) == "document"
+		isLink := header.IsGet() && string(header.Peek("Sec-Fetch-Dest")) == "document" && x.route.role != access.Members // not to IDs
 		foreign = string(site) != "same-origin" && string(site) != "none" && !isLink
 	}
 	switch {

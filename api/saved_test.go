@@ -130,6 +130,7 @@ func TestWhatIsNotSaved(t *testing.T) {
 	const put = `PUT /audiences/a {"q":"x"}`
 	s.wants(t, put, 403, "another site", "Origin: https://other.example")
 	s.wants(t, put, 403, "another site", "Sec-Fetch-Site: cross-site", "Sec-Fetch-Dest: document")
+	s.wants(t, "GET /segments/a/users?format=csv", 403, "another site", "Sec-Fetch-Site: cross-site", "Sec-Fetch-Dest: document")
 	s.wants(t, `POST /audiences/a {"q":"x"}`, 405, "PUT") // all that a form can send
 	s.wants(t, "OPTIONS /audiences/a", 403, "", "Origin: https://other.example")
 	s.wants(t, "GET /audiences", 200, `{"audiences":[]}`)
