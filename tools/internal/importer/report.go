@@ -85,7 +85,9 @@ func (m *importer) remarks() {
 	if m.noExpiry > 0 {
 		fmt.Fprintf(m.o.Out, "%s had no expiry and got the cluster's default: --expires-in gives another\n", m.counted(int64(m.noExpiry)))
 	}
-	if m.permanent > 0 {
+	if m.permanent > 0 && m.refused > 0 {
+		fmt.Fprintf(m.o.Out, "%s will never expire, unless refused: nodes before release 0.4.0 say that never is too far ahead\n", m.counted(int64(m.permanent)))
+	} else if m.permanent > 0 {
 		fmt.Fprintf(m.o.Out, "%s will never expire\n", m.counted(int64(m.permanent)))
 	}
 	if m.far > 0 && (m.o.DryRun || m.refused > 0) {

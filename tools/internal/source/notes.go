@@ -47,6 +47,7 @@ const (
 	warnErrorAsExpiry
 	warnBesideTable
 	warnApostrophe
+	warnHeaderAgain
 	warningCount
 )
 

@@ -135,6 +135,9 @@ func (t *namedRows) next(r *record) error {
 	case r.problem != "":
 		return nil
 	case from.empty() || slices.EqualFunc(fields, t.names, isTrimmed): // two files in one have the header twice
+		if len(fields) == 1 && !from.empty() {
+			t.file.Notes.warn(warnHeaderAgain, "the row %.130q before it is skipped as a repeated header: if it is a user, give the column another name", fields[0])
+		}
 		r.empty = true
 		return nil
 	case !from.plain && swallows(fields, t.at, len(t.names)):
