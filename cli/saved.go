@@ -41,6 +41,10 @@ func savedPutCommand() (c *cobra.Command) {
 			if _, err = headcount.SaveAudience(ctx, a); !replace && hasStatus(err, http.StatusPreconditionFailed) {
 				err = fmt.Errorf("nothing was saved, because the audience %q exists: give --replace, or another name", a.Name)
 			}
+			if err == nil {
+				counted, _ := headcount.SavedCount(ctx, a.Name, client.Linearizable()) // it is saved even if this fails
+				warnOfEmpty(c, counted.EmptySegments, "")
+			}
 			return "saved", err
 		})
 	c.Args = endsInExpression

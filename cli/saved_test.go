@@ -29,7 +29,7 @@ func TestSavedAudiencesOfARealNode(t *testing.T) {
 	serveWith(t, "id,segment\nann,sports\nbob,sports\n")
 	wantPrinted(t, "put|bob|optout|--expires-in|never", exitOK, `created\n`)
 	wantPrinted(t, "get|bob|optout", exitOK, `never\n`)
-	wantPrinted(t, "saved|put|a/b ü|sports AND NOT optuot|--description|for May", exitOK, `saved\n`)
+	wantPrinted(t, "saved|put|a/b ü|sports AND NOT optuot|--description|for May", exitOK, `.*"optuot" has no members\nsaved\n`)
 	wantPrinted(t, "saved|count|a/b ü", exitOK, `.*"optuot" has no members\n2\n`)
 	wantPrinted(t, "saved|put|a/b ü|sports", exitFailed, `.*give --replace.*`)
 	wantPrinted(t, "saved|put|a/b ü|sports\nAND NOT optout|--replace", exitOK, `saved\n`)
@@ -84,7 +84,7 @@ func TestTheClientRepeatsAChangeWhoseReplyWasLost(t *testing.T) {
 			return nil
 		}
 		if q := <-lose; q != "" {
-			wantPrinted(t, "saved|put|--replace|a|"+q, exitOK, `saved\n`)
+			wantPrinted(t, "saved|put|--replace|a|"+q, exitOK, `.*saved\n`)
 		}
 		return errors.New("the reply is lost")
 	}

@@ -14,7 +14,7 @@ const (
 	ReasonExpiryFar    = "is too far ahead: give one within the longest lifetime (400 days unless set otherwise)"
 	ReasonMilliseconds = "is too far ahead: give Unix seconds, not milliseconds, within the longest lifetime (400 days unless set otherwise)"
 	ReasonLifetime     = `must be a length of time from one second up, such as 3600 (seconds) or "30d", or be "never"`
-	ReasonLifetimeFar  = "is above the longest lifetime (400 days unless set otherwise): give a shorter one"
+	ReasonLifetimeFar  = "is above the longest lifetime (400 days unless set otherwise): give a shorter one, or never"
 )
 
 // Never is the expiry of a permanent membership: the last second of the year 9999, in Unix seconds. Being an instant,

@@ -8,6 +8,8 @@ const (
 	membersLimitMax     = 10_000
 )
 
+const reasonMembersLimit = "limit must be a whole number from 1 to 10000: read further pages with after, or all members with format=csv"
+
 // Members returns the format of a list of members, and the size of its page: 0 for a download, which has all of them.
 func (a *Asked) Members() (format string, limit int, reason string) {
 	if format = a.memberFormat; !a.Has(MemberFormat) {
@@ -16,7 +18,7 @@ func (a *Asked) Members() (format string, limit int, reason string) {
 	switch format {
 	case "json":
 		if limit = cmp.Or(a.Limit, membersLimitDefault); limit > membersLimitMax {
-			reason = "limit must be a whole number from 1 to 10000: read further pages with after, or all members with format=csv"
+			reason = reasonMembersLimit
 		}
 	case "csv", "spreadsheet", "ndjson":
 		if a.Has(Limit) {

@@ -112,6 +112,8 @@ func (a *Asked) Parse(known Params, raw []byte) (reason string) {
 			return known.unknown()
 		case a.Has(param &^ Titles):
 			return "a query parameter is given twice: give it once"
+		case reason != "" && param == Limit && known&MemberFormat != 0:
+			return reasonMembersLimit
 		case reason != "":
 			return reason
 		}
