@@ -96,7 +96,8 @@ func dev(ctx context.Context, o devFlags, out io.Writer) error {
 		}
 		file = append(file, sections...)
 	} else {
-		file = append(file, "http:\n  member_lists: true\n"...)
+		// The list of nodes stays last, so that one can be appended, as in the tutorial.
+		file = []byte(strings.Replace(string(file), "\nnodes:", "\nhttp:\n  member_lists: true\nnodes:", 1))
 	}
 	if err := os.WriteFile(d.configPath(), file, 0o644); err != nil {
 		return fmt.Errorf("the cluster's configuration: %w", err)
