@@ -3,6 +3,7 @@ package client_test
 import (
 	"context"
 	"io"
+	"iter"
 	"net/http"
 	"net/http/httptest"
 	"reflect"
@@ -37,7 +38,7 @@ func newFreezable(t *testing.T, onWork func(*freezable)) *freezable {
 		case r.URL.Path == "/cluster/resync":
 			io.WriteString(w, `{"step":"done"}`)
 		default:
-			io.WriteString(w, "null")
+			io.WriteString(w, "null\n")
 		}
 	}))
 	t.Cleanup(func() { close(ended); server.Close() })
@@ -67,6 +68,11 @@ func callMethod(ctx context.Context, c *client.Client, name string) error {
 	if stream, ok := results[0].Interface().(io.Closer); ok {
 		stream.Close()
 	}
+	if members, ok := results[0].Interface().(iter.Seq2[string, error]); ok {
+		for _, err := range members {
+			return err
+		}
+	}
 	err, _ := results[len(results)-1].Interface().(error)
 	return err
 }
@@ -75,7 +81,7 @@ func callMethod(ctx context.Context, c *client.Client, name string) error {
 func TestNoCallIsDefeatedByAFrozenNode(t *testing.T) {
 	t.Parallel()
 	repeatable := []string{"Put", "PutAll", "Replace"}
-	others := []string{"WriteAll", "Delete", "Erase", "Suppress", "Empty", "Join", "Leave", "Set", "Split", "Dismiss", "Resync"}
+	others := []string{"WriteAll", "Delete", "Erase", "Suppress", "Empty", "Join", "Leave", "Set", "Split", "Dismiss", "Resync", "SaveAudience", "DeleteAudience"}
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	for method := range reflect.TypeFor[*client.Client]().Methods() {
