@@ -22,7 +22,7 @@ import (
 func TestNoCommandIsDefeatedByAFrozenNode(t *testing.T) {
 	harness.ParallelLight(t)
 	database := postgres.NewDatabase(t)
-	c := harness.StartCluster(t, harness.Settings{PostgresURL: database, BucketWidth: "1s"})
+	c := harness.StartCluster(t, harness.Settings{PostgresURL: database, BucketWidth: "1s", More: "http: {member_lists: true}\n"})
 	harness.Command(t, "import", "--url", c.Nodes[0].Base, "--expires-in", "1d", harness.WriteInput(t, "old.csv", "id,segment\nu1,a\nu2,a\nu2,b\nu3,c\nu4,d\nu5,e\n")).Want(t, 0, "6 created")
 	frozen := c.LeaderOf(0)
 	others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *harness.Node) bool { return n == frozen })
@@ -61,6 +61,7 @@ func TestNoCommandIsDefeatedByAFrozenNode(t *testing.T) {
 			{"export --segment a --dsn " + database, 0, "exported 2 users"},
 			{"verify --dsn " + database, 0, " 0 different"},
 		},
+		{{"members a", 0, "u1\nu2\n"}, {"saved put kept a", 0, "saved"}},
 		{{"resync", 0, "the cluster is equal"}},
 		{{"split", 0, "3 shards"}, {"status --check", 2, "node-down"}},
 		{{fmt.Sprint("join ", added.ID, " ", added.Peer), 0, "joined"}},
