@@ -10,7 +10,6 @@ import (
 	"sync"
 	"testing"
 
-	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/node/internal/peers"
 	"headcount/transport"
@@ -255,14 +254,7 @@ func TestAHeavyReadStartsAgainForAllOfItsTime(t *testing.T) {
 	c := startPlaced(t, 3, 1)
 	n, late := c.nodes["n1"], c.nodes["n3"]
 	c.upload(n, "s", 100)
-	parent := late.shards.Core().Shards[0].Replica.Load()
-	late.shards.Renewing.Lock()
-	follow := sync.OnceFunc(late.shards.Renewing.Unlock)
-	defer follow()
-	if err := n.members.Propose(t.Context(), cluster.Command{Split: &cluster.Split{Child: 1}}); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the parent has split", func() bool { return parent.Machine.Shape().HasChild(1) }, func() any { return parent.Machine.Index() })
+	follow := splitAheadOf(t, n, late)
 	var client sync.WaitGroup
 	e := parse(t, "s")
 	client.Go(func() {

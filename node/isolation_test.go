@@ -185,19 +185,31 @@ func TestTheDocumentSpreadsWithoutTheClusterGroup(t *testing.T) {
 	}, func() any { return late.document.Newest().Shards })
 }
 
+// splitAheadOf splits shard 0, while the late node routes by a document from before until follow is called.
+func splitAheadOf(t *testing.T, n, late *Node) (follow func()) {
+	t.Helper()
+	parent, split := late.shards.Core().Shards[0].Replica.Load(), &cluster.Split{Child: 1}
+	late.shards.Renewing.Lock()
+	follow = sync.OnceFunc(late.shards.Renewing.Unlock)
+	t.Cleanup(follow)
+	if err := n.members.Propose(t.Context(), cluster.Command{Split: split}); err != nil {
+		t.Fatal(err)
+	}
+	// The late node stops at the first change of the document. If that is another one, it never prepares, and the leader
+	// would wait for it. A refusal says that the leader was sooner.
+	if err := n.members.Propose(t.Context(), cluster.Command{Prepared: split}); err != nil && !errors.As(err, new(*Refused)) {
+		t.Fatal(err)
+	}
+	eventually(t, "the parent has split", func() bool { return parent.Machine.Shape().HasChild(1) }, func() any { return parent.Machine.Index() })
+	return follow
+}
+
 func TestApplyingASplitDoesNotWaitForTheDocument(t *testing.T) {
 	c := startPlaced(t, 3, 1)
 	n, late := c.nodes["n1"], c.nodes["n3"]
 	c.upload(n, "s", 100)
 	c.stop("n2") // so the child needs the half of the late one
-	parent := late.shards.Core().Shards[0].Replica.Load()
-	late.shards.Renewing.Lock()
-	follow := sync.OnceFunc(late.shards.Renewing.Unlock)
-	defer follow()
-	if err := n.members.Propose(t.Context(), cluster.Command{Split: &cluster.Split{Child: 1}}); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the parent has split", func() bool { return parent.Machine.Shape().HasChild(1) }, func() any { return parent.Machine.Index() })
+	follow := splitAheadOf(t, n, late)
 	if _, err := late.reader.UnsortedCounts(); err == nil {
 		t.Error("it takes the parent for the whole")
 	}
