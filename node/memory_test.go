@@ -6,10 +6,11 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
-	"weak"
 
 	"headcount/fsm"
 	"headcount/internal/finding"
@@ -143,7 +144,7 @@ func TestAReplicaThatHasMovedAwayLeavesMemory(t *testing.T) {
 	c := newTestCluster(t, 2, 1)
 	c.replicas, c.election = 2, steady
 	c.startAll()
-	var machines []weak.Pointer[fsm.Machine]
+	var freed atomic.Bool // asking a weak pointer during a collection would keep the machine alive
 	for _, n := range c.nodes {
 		c.putUsers(n.options.Self.ID, 0, 1) // so that the backup has an ID
 		backup, err := n.Backup(Read{Linearizable: true})
@@ -154,14 +155,12 @@ func TestAReplicaThatHasMovedAwayLeavesMemory(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		machines = append(machines, weak.Make(n.shards.Core().Shards[0].Replica.Load().Machine))
+		runtime.AddCleanup(n.shards.Core().Shards[0].Replica.Load().Machine, freed.Store, true)
 	}
 	for _, n := range c.nodes {
 		file := n.options.Settings
 		file.Replicas = 1
 		n.TakeFile(file)
 	}
-	eventually(t, "one of the replicas is freed", func() bool {
-		return machines[0].Value() == nil || machines[1].Value() == nil
-	}, func() any { return c.nodes["n1"].document.Newest().Shards })
+	eventually(t, "one of the replicas is freed", freed.Load, func() any { return c.nodes["n1"].document.Newest().Shards })
 }
