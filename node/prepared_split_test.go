@@ -92,22 +92,29 @@ func TestAParentMovesOnlyWhenItsVotersHaveSnapshotsOfItsHalf(t *testing.T) {
 		})
 	}
 
-	follower, leader := groupOn("n2"), groupOn("n1")
-	await("n1 leads", leader.IsLeader)
+	var voters []string
+	await("the leader of either half has moved", func() bool {
+		s := n.document.Newest()
+		voters = s.Shard(0).Voters
+		return voters[0] != s.Shard(1).Voters[0]
+	})
+	n = c.nodes[voters[0]]
+	follower, leader := groupOn(voters[1]), groupOn(voters[0])
+	await("the preferred one leads", leader.IsLeader)
 	follower.RequireSnapshot(math.MaxUint64)
-	await("n1 knows that n2 lacks one", func() bool { theirs, _, _ := n.peers.Group("n2", leader.Name()); return theirs.Undivided })
-	if err := n.members.Propose(t.Context(), cluster.Command{Move: &cluster.Move{Voters: []string{"n1", "n2"}}}); err != nil {
+	await("the leader knows that the follower lacks one", func() bool { theirs, _, _ := n.peers.Group(voters[1], leader.Name()); return theirs.Undivided })
+	if err := n.members.Propose(t.Context(), cluster.Command{Move: &cluster.Move{Voters: voters[:2]}}); err != nil {
 		t.Fatal(err)
 	}
-	await("n3 is to arrive again", func() bool { return len(n.document.Newest().Shard(0).Arriving) == 1 })
+	await("the third is to arrive again", func() bool { return len(n.document.Newest().Shard(0).Arriving) == 1 })
 	c.awaitLogged("a new replica waits until the voters have snapshots from after the split", 1)
 	waiting := leader.CommitIndex()
-	await("n1 has looked again", func() bool { return leader.CommitIndex() >= waiting+3 }) // it commits a barrier each time
+	await("the leader has looked again", func() bool { return leader.CommitIndex() >= waiting+3 }) // it commits a barrier each time
 	if len(leader.Servers()) != 2 {
-		t.Error("n3 was added")
+		t.Error("the third was added")
 	}
 	follower.RequireSnapshot(0)
-	await("n3 votes", func() bool { return len(leader.Voters()) == 3 })
+	await("the third votes", func() bool { return len(leader.Voters()) == 3 })
 }
 
 // The document holds the shard in place for as long as its leader cannot begin, so somebody has to be told.
