@@ -17,7 +17,7 @@ import (
 
 // startWithEmptyNode starts a cluster of one shard. It returns the nodes that hold it, in the order in which they
 // are asked, and one that holds nothing.
-func startWithEmptyNode(t *testing.T, replicas int) (holders []*Node, empty *Node) {
+func startWithEmptyNode(t testing.TB, replicas int) (holders []*Node, empty *Node) {
 	c := newTestCluster(t, replicas+1, 1)
 	c.replicas, c.election = replicas, steady
 	c.startAll()
@@ -35,7 +35,7 @@ func startWithEmptyNode(t *testing.T, replicas int) (holders []*Node, empty *Nod
 }
 
 func TestEightClientsSeeTheOldListOrTheNew(t *testing.T) {
-	c := newTestCluster(t, 3, 4)
+	c := newTestCluster(alone{t}, 3, 4)
 	c.replicas, c.election = 1, steady
 	c.startAll()
 	c.awaitLists()
@@ -141,7 +141,7 @@ func TestQuestionsOfOtherNodesAreChecked(t *testing.T) {
 func TestTheLargestRepliesFitBetweenNodes(t *testing.T) {
 	long(t)
 	const segments = 100_000
-	holders, empty := startWithEmptyNode(t, 1)
+	holders, empty := startWithEmptyNode(alone{t}, 1)
 	holder := holders[0]
 	settings := holder.options.Settings
 	settings.SegmentsMax = segments

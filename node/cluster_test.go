@@ -44,7 +44,10 @@ func (everyMinute) Next(t time.Time) time.Time { return t.Truncate(time.Minute).
 // machine holds all nodes up at times.
 const steady = time.Second
 
-// newTestCluster makes a test a parallel one: clusters mostly wait.
+// alone is a test that keeps the processors busy. Beside it, the nodes of other tests would miss heartbeats.
+type alone struct{ *testing.T }
+
+// newTestCluster makes a test a parallel one, unless it runs [alone]: clusters mostly wait.
 func newTestCluster(t testing.TB, founders, shards int) *testCluster {
 	if t, ok := t.(*testing.T); ok {
 		t.Parallel()

@@ -28,9 +28,11 @@ func TestDamagedReplicasHeal(t *testing.T) {
 			c.awaitVoters()
 			c.stop("n3")
 			for i := range 50 {
-				if _, _, err := c.nodes["n1"].Write(put(fmt.Sprint(i), "s", nextWeek)); err != nil {
-					t.Fatal(err)
-				}
+				var err error
+				eventually(t, "the write is acknowledged", func() bool { // with one follower, a leader is quick to step down
+					_, _, err = c.nodes["n1"].Write(put(fmt.Sprint(i), "s", nextWeek))
+					return err == nil
+				}, func() any { return err })
 			}
 			c.stop("n1")
 			c.stop("n2")

@@ -20,7 +20,7 @@ import (
 // they carry. With one replica of each shard, most reads go to other nodes.
 func TestReadsStayExactThroughSplits(t *testing.T) {
 	const users, shards = 300, 6
-	c := newTestCluster(t, 3, 1)
+	c := newTestCluster(alone{t}, 3, 1)
 	c.replicas, c.election = 1, steady
 	c.startAll()
 	writeList := func(n *Node, title string) ([]ShardIndex, error) {
