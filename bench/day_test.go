@@ -7,8 +7,25 @@ import (
 	"testing"
 
 	"headcount/bench/internal/peers"
+	"headcount/bench/internal/report"
+	"headcount/internal/population"
 	"headcount/internal/testenv"
 )
+
+// firstRenewals returns the share of the writers' writes that renewed a membership for the first time. Only these are sure
+// to update a row: in a small population, a fast machine renews a membership again within the same second or flush.
+func firstRenewals(people *population.Population, results report.Results, writers []string) float64 {
+	day, writes := people.Day(), uint64(0)
+	for _, name := range writers {
+		for _, run := range results.Find(name).Runs {
+			writes += run.Acknowledged
+		}
+	}
+	for range writes {
+		day.Next()
+	}
+	return float64(day.Renewed) / float64(writes)
+}
 
 // The run checks the counts and the tables itself.
 func TestDay(t *testing.T) {
@@ -20,15 +37,13 @@ func TestDay(t *testing.T) {
 		"--repeats", "10", "--repeats-set", "write.expiry_step=1d")
 	const repeats = "each 10 times write.expiry_step=1d"
 	wantRows(t, found, map[string]int{"fill": 3, "100 writes a request": 4, "single writes": 4, "renewals alone": 2, "new users alone": 2, repeats: 2})
-	facts := map[string]float64{}
-	for _, f := range found.Facts {
-		facts[f.Name] = f.Value
-	}
-	for _, table := range []string{thisProgram, otherProgram, "peers"} {
+	facts := factsOf(found)
+	for table, writers := range map[string][]string{thisProgram: {thisProgram}, otherProgram: {otherProgram}, "peers": {postgresAlone, postgresAndRedis}} {
+		least := firstRenewals(population.Wide(0.0005), found.Table("100 writes a request").Results, writers)
 		of := "100 writes a request, " + table + ", "
 		inserted, updated := facts[of+"rows inserted per write"], facts[of+"rows updated per write"]
-		if inserted < 0.099 || inserted > 0.101 || updated < 0.8 || updated > 0.901 || facts[of+"WAL bytes per write"] < 50 {
-			t.Errorf("%s: not one new row and nine renewals in ten writes:\n%s", table, printed)
+		if inserted < 0.099 || inserted > 0.101 || updated < least-0.001 || updated > 0.901 || facts[of+"WAL bytes per write"] < 50 {
+			t.Errorf("%s: want 0.1 rows inserted and %.2f to 0.9 updated per write:\n%s", table, least, printed)
 		}
 	}
 	if hot := facts["100 writes a request, peers, HOT share of updates"]; hot < 0.9 {
