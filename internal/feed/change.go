@@ -1,0 +1,64 @@
+package feed
+
+import (
+	"errors"
+	"time"
+)
+
+// Change is one event, as readers and webhooks get it.
+type Change struct {
+	// Event is unique, and greater, as text, than that of every event before it.
+	Event   string `json:"id"`
+	Time    int64  `json:"time"` // of the write or the expiry, in Unix seconds
+	User    string `json:"ID"`
+	Segment string `json:"segment"`
+	Change  string `json:"change"`           // entered, left or erased
+	Reason  string `json:"reason,omitempty"` // for left: removed, expired, emptied or replaced
+}
+
+// Query asks for a [Page].
+type Query struct {
+	After    string        // a [Page.Next] or [Now]; empty for the oldest event that is kept
+	Segments []string      // none: all
+	Prefix   string        // of the titles
+	Limit    int           // from 1 to [LimitMax]
+	Wait     time.Duration // for an event, if there is none
+}
+
+// Now is the cursor after the latest event.
+const Now = "now"
+
+// Bounds.
+const (
+	LimitMax   = 10_000
+	WatchesMax = 2_000
+)
+
+// Page is a piece of the feed.
+type Page struct {
+	Changes []Change `json:"changes"` // never nil
+	Next    string   `json:"next"`    // it also moves over the events of other segments
+	More    bool     `json:"more"`    // the feed goes on after Next; then Changes may still be empty
+
+	Age time.Duration `json:"-"` // since the first of Changes was stored
+}
+
+// Watch is a watched segment.
+type Watch struct {
+	Title string `json:"title"`
+	Since int64  `json:"since"` // Unix seconds
+}
+
+// Day counts the events of a segment on a day in UTC.
+type Day struct {
+	At      int64 `json:"at"` // its first second
+	Entered int64 `json:"entered"`
+	Left    int64 `json:"left"`
+}
+
+// Errors of [Feed.Read].
+var (
+	ErrCursor = errors.New("after is no cursor: give the next of an earlier reply, or now")
+	ErrBusy   = errors.New("this node has too many readers of the feed: ask again, or ask another node")
+	ErrGone   = errors.New("the feed cannot go on from this cursor") // wrapped, with the cause and advice
+)
