@@ -249,6 +249,20 @@ postgres:
   # for example 90d. 0s keeps them forever.
   retention: 0s
 
+changes:
+  # How long PostgreSQL keeps the events of watched segments. A reader that falls further
+  # behind must list the members anew. From 10s to 400d.
+  keep: 7d
+
+  # Up to 16 receivers that the events are posted to: see docs/WEBHOOKS.md. An entry is:
+  #   - name: crm                  # its position in the feed is stored under this name
+  #     url: https://crm.example.com/headcount
+  #     secret: whsec_...          # or secret_file, the path of a file that holds it
+  #     segments: [sports, news]   # leave it out for all watched segments
+  #     timeout: 15s               # for one request; 100ms to 1m
+  #     batch_max: 1000            # events in one request; 1 to 10000
+  webhooks: []
+
 backup:
   # Scheduled backups. "to" is the directory that they are written to; if it is empty, there
   # are none. A backup is due at each multiple of "every" in UTC, and is written by the

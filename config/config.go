@@ -16,6 +16,7 @@ type Config struct {
 	Write    Write
 	Tick     Tick
 	Postgres Postgres
+	Changes  Changes
 	Backup   Backup
 	Raft     Raft
 	Log      Log
@@ -184,7 +185,8 @@ func Default() *Config {
 			WindowMax:         day,
 			OutboxMemoryBytes: 4 * mib,
 		},
-		Backup: Backup{Every: 6 * time.Hour, Keep: 28},
+		Changes: Changes{Keep: 7 * day},
+		Backup:  Backup{Every: 6 * time.Hour, Keep: 28},
 		Raft: Raft{
 			HeartbeatTimeout:   time.Second,
 			ElectionTimeout:    time.Second,

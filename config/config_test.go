@@ -169,6 +169,7 @@ security:
   tokens: [{name: a, roles: [read], prefix: a-, hash: "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"}]
   tokens_file: a.yml
   metrics: open
+changes: {keep: 1d, webhooks: [{name: a, url: "https://h/a", secret_file: a, segments: [a, 1], timeout: 1s, batch_max: 5}]}
 backup: {to: /var/a, every: 1d, keep: 3}
 write: {timeout: 250ms, queue_bytes_max: 1MiB, memory_bytes_max: 1GiB, default_lifetime: 1d12h, lifetime_max: 30d, expiry_step: 1h}
 tick: {schedule: "@every 30s", time_zone: Europe/Berlin, skew_max: 1s}

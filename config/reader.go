@@ -72,8 +72,12 @@ func newReader(file string) *reader {
 
 func (r *reader) refuse(line int, path, format string, args ...any) {
 	r.refused[path] = true
+	what := fmt.Sprintf(format, args...)
+	if strings.HasPrefix(path, "changes") {
+		path, what = withoutSecrets(path), withoutSecrets(what)
+	}
 	// A document without content has no line: it is missed on the first.
-	r.problems = append(r.problems, &Problem{r.file, max(line, 1), path, fmt.Sprintf(format, args...)})
+	r.problems = append(r.problems, &Problem{r.file, max(line, 1), path, what})
 }
 
 // mapping reads the keys under path. Each may be given once.

@@ -12,6 +12,7 @@ func (r *reader) rules(c *Config) {
 		r.refuse(r.lines["nodes"], "nodes", "no node: write at least one, with id, http, peer and gossip")
 	}
 	r.distinct(c.Nodes)
+	r.webhookRules(c.Changes.Webhooks)
 	if (c.HTTP.CertFile == "") != (c.HTTP.KeyFile == "") {
 		r.refuse(r.lines["http"], "http", "has one of cert_file and key_file: give both, or neither")
 	}

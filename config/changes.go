@@ -1,0 +1,135 @@
+package config
+
+import (
+	"cmp"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"headcount/internal/schema"
+)
+
+// webhooksMax bounds the readers that share a node's connections to the feed.
+const webhooksMax = 16
+
+// Changes says how long the feed keeps its events, and where they are sent.
+type Changes struct {
+	Keep     time.Duration
+	Webhooks []Webhook
+}
+
+// Webhook is a receiver of the feed.
+type Webhook struct {
+	Name       string   // its position is stored under it
+	URL        string   // may hold a password or a token: never log it
+	Secrets    [][]byte // decoded; each gives a signature. Never log them
+	SecretFile string   // has them instead, see [Changes.LoadWebhooks]
+	Segments   []string // none: all that are watched
+	Timeout    time.Duration
+	BatchMax   int // events in a request
+}
+
+// LoadWebhooks returns the webhooks with the secrets from their files.
+func (c Changes) LoadWebhooks() ([]Webhook, error) {
+	hooks := slices.Clone(c.Webhooks)
+	for i, w := range hooks {
+		if w.SecretFile == "" {
+			continue
+		}
+		data, err := readFile(w.SecretFile)
+		if err == nil {
+			hooks[i].Secrets, err = parseSecrets(string(data))
+		}
+		if err != nil {
+			return nil, fmt.Errorf("changes.webhooks[%d].secret_file: %s", i, withoutSecrets(err.Error()))
+		}
+	}
+	return hooks, nil
+}
+
+func webhookKeys(w *Webhook) []key {
+	return []key{
+		text("name", &w.Name, checkName).required("a name of its own, such as crm"),
+		text("url", &w.URL, checkWebhookURL).required("where the changes are sent"),
+		value("secret", &w.Secrets, func(node *yaml.Node) ([][]byte, error) { return parseSecrets(node.Value) }),
+		text("secret_file", &w.SecretFile, anyText),
+		words("segments", &w.Segments, parseTitles),
+		span("timeout", &w.Timeout, 100*time.Millisecond, time.Minute),
+		number("batch_max", &w.BatchMax, 1, 10_000),
+	}
+}
+
+func finishWebhook(w *Webhook) {
+	w.Timeout, w.BatchMax = cmp.Or(w.Timeout, 15*time.Second), cmp.Or(w.BatchMax, 1000)
+}
+
+func (r *reader) webhookRules(hooks []Webhook) {
+	const list = "changes.webhooks"
+	if len(hooks) > webhooksMax {
+		r.refuse(r.lines[list], list, "has %d entries: keep at most %d, and let other receivers read GET /changes", len(hooks), webhooksMax)
+		return
+	}
+	for i, w := range hooks {
+		if w.Name == "" {
+			continue // it was refused
+		}
+		path := fmt.Sprintf("%s[%d]", list, i)
+		line := r.lines[path+".name"]
+		if slices.ContainsFunc(hooks[:i], func(other Webhook) bool { return other.Name == w.Name }) {
+			r.refuse(line, path+".name", "%s is there twice: give each webhook a name of its own", w.Name)
+		}
+		if _, inline := r.lines[path+".secret"]; inline == (w.SecretFile != "") {
+			r.refuse(line, path, "needs either secret or secret_file: give exactly one")
+		}
+	}
+}
+
+func checkWebhookURL(s string) error {
+	if u, err := url.Parse(s); err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return errors.New("is not an HTTP URL: begin with https:// or http:// and a host, and write special characters as %40 and the like")
+	}
+	return nil
+}
+
+var errSecret = errors.New("has no valid secret: write whsec_ and then 24 to 64 bytes in base64, as from openssl rand -base64 32; " +
+	"a second secret may follow after a space")
+
+// parseSecrets reads a secret in the form of Standard Webhooks, or two while one replaces the other.
+func parseSecrets(s string) (secrets [][]byte, _ error) {
+	for word := range strings.FieldsSeq(s) {
+		encoded, marked := strings.CutPrefix(word, "whsec_")
+		secret, err := base64.StdEncoding.DecodeString(encoded)
+		if !marked || err != nil || len(secret) < 24 || len(secret) > 64 {
+			return nil, errSecret
+		}
+		secrets = append(secrets, secret)
+	}
+	if len(secrets) < 1 || len(secrets) > 2 {
+		return nil, errSecret
+	}
+	return secrets, nil
+}
+
+func parseTitles(titles []string) ([]string, error) {
+	if len(titles) == 0 {
+		return nil, errors.New("is empty: leave it out for all watched segments")
+	}
+	for _, title := range titles {
+		if reason := schema.CheckName([]byte(title)); reason != "" {
+			return nil, fmt.Errorf("%q %s", shown(title), reason)
+		}
+	}
+	return titles, nil
+}
+
+var secretText = regexp.MustCompile(`(://|whsec_)[^\s"]+`)
+
+// withoutSecrets is for messages that repeat what stands in the wrong place, since they reach logs and findings.
+func withoutSecrets(message string) string { return secretText.ReplaceAllString(message, "${1}...") }
