@@ -44,6 +44,10 @@ const (
 	PostgresDown   Code = "postgres-failing"
 	PostgresBehind Code = "postgres-behind"
 	CheckFailed    Code = "postgres-unchecked"
+	ChangesLate    Code = "changes-late"
+	WebhookFailing Code = "webhook-failing"
+	WebhookBehind  Code = "webhook-behind"
+	WebhookLost    Code = "webhook-lost-changes"
 	ClockWrong     Code = "clock-wrong"
 	TimeInDoubt    Code = "time-in-doubt"
 	DataSetAside   Code = "data-set-aside"
@@ -91,6 +95,7 @@ var Kinds = []Kind{
 	{Code: RowsRefused, Severity: Critical, Lasts: true, Advice: "read the errors in that table, remove their cause, and release the rows; see docs/POSTGRES.md"},
 	{Code: ResyncNeeded, Severity: Critical, Lasts: true, Event: true, Advice: "run headcount resync"},
 	{Code: ResyncRunning, Severity: Critical, Advice: "wait for it, or stop the command headcount resync"},
+	{Code: WebhookLost, Severity: Critical, Lasts: true, Event: true, Advice: "see that the receiver lists the members anew and forgets all other users, who may have been erased; then dismiss this"},
 
 	{Code: NodeNotReady, Severity: Warning, After: 10 * time.Second, Advice: "if this lasts, read its log"},
 	{Code: LinkDown, Severity: Warning, Advice: "check the network between these nodes"},
@@ -102,6 +107,9 @@ var Kinds = []Kind{
 	{Code: PostgresDown, Severity: Warning, After: 5 * time.Second, Advice: "repair this before the outbox is full; nothing is lost meanwhile"},
 	{Code: PostgresBehind, Severity: Warning, Advice: "if the outbox keeps growing, look at PostgreSQL's disk and locks"},
 	{Code: CheckFailed, Severity: Warning, After: 7 * time.Second, Advice: "see that every node reaches PostgreSQL, and can read headcount_cursor and quarantine"},
+	{Code: ChangesLate, Severity: Warning, After: 5 * time.Second, Advice: "see that the copy of every shard keeps up, and look at PostgreSQL's disk and locks"},
+	{Code: WebhookFailing, Severity: Warning, Lasts: true, Advice: "repair this before the feed drops the changes that wait, or take the webhook out of cluster.yml"},
+	{Code: WebhookBehind, Severity: Warning, Advice: "if the lag keeps growing, make the receiver faster or raise batch_max, and see that all nodes have the webhook in cluster.yml"},
 	{Code: ClockWrong, Severity: Warning, After: 2 * time.Second, Advice: "set it right"},
 	{Code: TimeInDoubt, Severity: Warning, After: 5 * time.Second, Advice: "start all nodes, and see that their clocks are right"},
 	{Code: DataSetAside, Severity: Warning, Advice: "delete it"},
