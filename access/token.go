@@ -25,7 +25,7 @@ const (
 	Write                     // memberships
 	Operate                   // the cluster: its state, its changes and its backups
 	Monitor                   // the cluster's state and metrics, which have no user's ID
-	Members                   // the lists of the IDs in a segment or an audience
+	Members                   // the lists of the IDs in a segment or an audience, and the feed of changes
 
 	// All allows every request but those of Members: whatever Monitor allows, Operate allows too.
 	All = Read | Write | Operate

@@ -106,7 +106,7 @@ func (x *exchange) admit() bool {
 	case x.who == nil:
 		x.problem(problem.Unauthorized, "this node does not know the token: send Authorization: Bearer and one whose hash is in its files")
 	case x.who == access.Anybody && route.role == access.Members:
-		x.problem(problem.Forbidden, "member lists are off, because IDs are personal data: use tokens and the role members, or set http.member_lists: true to let everybody read them")
+		x.problem(problem.Forbidden, "member lists are off, and so is the feed of changes, because IDs are personal data: use tokens and the role members, or set http.member_lists: true to let everybody read them")
 	case x.who.Roles&route.role == 0:
 		roles := strings.ReplaceAll(route.role.String(), ", ", " or ")
 		x.problem(problem.Forbidden, fmt.Sprintf("the token %q lacks the role %s: use another", x.who.Name, roles))
@@ -153,9 +153,12 @@ func (x *exchange) audit(status int) {
 	if status == http.StatusUnauthorized || status == http.StatusForbidden || x.overstepped {
 		action = "refused"
 	}
-	if action == "" {
-		return
+	if action != "" {
+		x.auditAs(action, status)
 	}
+}
+
+func (x *exchange) auditAs(action string, status int) {
 	args := []any{
 		"token", cmp.Or(x.who, access.Anybody).Name, "address", x.ctx.RemoteAddr().String(), "route", x.route.method + " " + x.route.pattern, "status", status,
 	}

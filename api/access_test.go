@@ -80,6 +80,15 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		{"POST /segments/ads-1/replace", `{"with":"news"}`, "write"},
 		{"POST /segments/news/replace", `{"with":"ads-1"}`, "write"},
 		{"POST /segments/ads-1/replace", `{"with":"ads-2"}`, "write ads"},
+		{"GET /changes", "", "members ads"},
+		{"GET /changes?segment=ads-1&segment=news", "", "members"},
+		{"GET /watches", "", "read ads"},
+		{"GET /segments/news/watch", "", "read"},
+		{"GET /segments/ads-1/watch", "", "read ads"},
+		{"PUT /segments/news/watch", "", "write"},
+		{"PUT /segments/ads-1/watch", "", "write ads"},
+		{"DELETE /segments/news/watch", "", "write"},
+		{"DELETE /segments/ads-1/watch", "", "write ads"},
 		{"GET /cluster", "", "monitor operate ads"},
 		{"POST /cluster/join", `{"id":"n4","address":"n4:8010"}`, "operate"},
 		{"POST /cluster/leave", `{"id":"n4"}`, "operate"},
@@ -129,7 +138,7 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		t.Errorf("%d of %d routes were tried: add a request for each new route to the table of this test", len(tried), len(s.routes.served))
 	}
 	log := s.log.String()
-	for _, line := range []string{"erase token=write address=127.0.0.1:", "empty token=ads", "save-audience token=ads", "delete-audience token=write", "members token=members", "replace token=write", "join token=operate", "leave token=operate", "set token=operate", "backup token=operate", "resync token=operate", "dismiss token=operate"} {
+	for _, line := range []string{"erase token=write address=127.0.0.1:", "empty token=ads", "save-audience token=ads", "delete-audience token=write", "members token=members", "changes token=members", "watch token=ads", "unwatch token=write", "replace token=write", "join token=operate", "leave token=operate", "set token=operate", "backup token=operate", "resync token=operate", "dismiss token=operate"} {
 		if !strings.Contains(log, "msg=audit action="+line) {
 			t.Errorf("the log lacks %q", line)
 		}

@@ -17,6 +17,7 @@ import (
 	"headcount/api/internal/encode"
 	"headcount/fsm"
 	"headcount/internal/audience"
+	"headcount/internal/feed"
 	"headcount/internal/saved"
 	"headcount/node"
 )
@@ -35,10 +36,12 @@ type town struct {
 	timeErr error
 	// age is how old local reads may be.
 	age time.Duration
-	// nodesErr is returned by Join and Leave.
+	// nodesErr is returned by Join, Leave, Watch and Unwatch.
 	nodesErr error
 	// overlapping, if set, is called by Overlap and Audience, and fails them.
 	overlapping func(ctx context.Context) error
+	// polling, if set, is called by Changes.
+	polling func(ctx context.Context, q feed.Query)
 	// panicking users make the town panic.
 	panicking string
 

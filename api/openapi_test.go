@@ -80,6 +80,8 @@ func TestOpenAPIDescribesWhatEachRouteReads(t *testing.T) {
 			query.Titles:      strings.Contains(text, `"name": "titles"`),
 			query.Expression:  strings.Contains(text, `"name": "q"`),
 			query.Prefix:      strings.Contains(text, `"name": "prefix"`),
+			query.Segment:     strings.Contains(text, `"name": "segment"`),
+			query.Wait:        strings.Contains(text, `"name": "wait"`),
 			query.After:       strings.Contains(text, `"name": "after"`),
 		} {
 			if (r.query&param != 0) != described {
@@ -165,7 +167,7 @@ func TestProblemTypesAreDescribed(t *testing.T) {
 	for _, kind := range []problem.Kind{
 		problem.BadRequest, problem.NotFound, problem.Method, problem.Timeout, problem.Refused, problem.TooLarge, problem.MediaType,
 		problem.SegmentsFull, problem.HeaderTooLarge, problem.Internal, problem.NotApplied, problem.OutboxFull, problem.Stale, problem.Busy,
-		problem.Unknown, problem.Partly, problem.Unauthorized, problem.Forbidden, problem.MemoryFull, problem.Precondition,
+		problem.Unknown, problem.Partly, problem.Unauthorized, problem.Forbidden, problem.MemoryFull, problem.Precondition, problem.Gone,
 	} {
 		if !strings.Contains(string(openAPI), `"`+problem.URN+kind.Name+`"`) {
 			t.Errorf("openapi.json lacks %s", kind.Name)

@@ -76,6 +76,11 @@ func servedRoutes() []route {
 		{method: "GET", pattern: "/audience/users", serve: (*exchange).getAudienceMembers, role: access.Members, audit: "members", query: query.Members | query.Expression},
 		{method: "POST", pattern: "/audience/users", serve: (*exchange).getAudienceMembers, role: access.Members, audit: "members", body: true, query: query.Members},
 		{method: "GET", pattern: "/audiences/{name}/users", serve: (*exchange).getSavedMembers, role: access.Members, audit: "members", query: query.Members},
+		{method: "GET", pattern: "/changes", serve: (*exchange).getChanges, role: access.Members, query: query.Changes}, // it audits pages with events
+		{method: "GET", pattern: "/watches", serve: (*exchange).getWatches, role: access.Read, query: query.Read},
+		{method: "GET", pattern: "/segments/{title}/watch", serve: (*exchange).getWatch, role: access.Read, query: query.Read},
+		{method: "PUT", pattern: "/segments/{title}/watch", serve: (*exchange).putWatch, role: access.Write, audit: "watch"},
+		{method: "DELETE", pattern: "/segments/{title}/watch", serve: (*exchange).deleteWatch, role: access.Write, audit: "unwatch"},
 		{method: "GET", pattern: "/cluster", serve: (*exchange).getCluster, role: access.Monitor | access.Operate},
 		{method: "POST", pattern: "/cluster/join", serve: (*exchange).postJoin, role: access.Operate, global: true, audit: "join", body: true},
 		{method: "POST", pattern: "/cluster/leave", serve: (*exchange).postLeave, role: access.Operate, global: true, audit: "leave", body: true},

@@ -159,8 +159,8 @@ func (s *Server) expiries() schema.Bounds {
 func (s *Server) Serve(ln net.Listener) error { return s.front.Serve(ln) }
 
 // Retire has clients leave: /readyz says that the node is stopping, and each reply ends its
-// connection. All requests are answered as before. Call it some time before [Server.Shutdown],
-// which load balancers need to learn that they are to send requests elsewhere.
+// connection. All requests but long polls are answered as before. Call it some time before
+// [Server.Shutdown], which load balancers need to learn that they are to send requests elsewhere.
 func (s *Server) Retire() { s.retiring.Store(true) }
 
 // Shutdown stops accepting, lets requests that are being served end, and returns when all

@@ -8,6 +8,7 @@ import (
 	"headcount/api/internal/problem"
 	"headcount/fsm"
 	"headcount/internal/audience"
+	"headcount/internal/feed"
 	"headcount/internal/listing"
 	"headcount/internal/roster"
 	"headcount/internal/saved"
@@ -70,6 +71,13 @@ type extras struct {
 	members interface {
 		Members(ctx context.Context, db *roster.Database, r node.Read, q roster.Query) (*roster.List, error)
 	}
+	watching interface {
+		Watch(title string) (w feed.Watch, created bool, err error)
+		Unwatch(title string) error
+		Watches(r node.Read) ([]feed.Watch, error)
+		ChangesPerDay(ctx context.Context, title string) ([]feed.Day, error)
+		Changes(ctx context.Context, q feed.Query) (feed.Page, error)
+	}
 	lister interface {
 		ListSegments(ctx context.Context, r node.Read, q listing.Query) (listing.Page, error)
 	}
@@ -87,6 +95,7 @@ func extrasOf(service Service) (e extras) {
 	offer(service, &e.audiences)
 	offer(service, &e.saving)
 	offer(service, &e.members)
+	offer(service, &e.watching)
 	offer(service, &e.lister)
 	offer(service, &e.resyncing)
 	offer(service, &e.dismissing)

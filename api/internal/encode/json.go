@@ -1,5 +1,5 @@
-// Package encode writes the bodies of replies: JSON, and CSV for spreadsheets. All JSON strings are written by [Text],
-// so a title has the same bytes in every reply.
+// Package encode writes the bodies of replies: JSON, and CSV for spreadsheets. JSON strings are written by [Text],
+// so a title has the same bytes in every reply. The types of package feed, which webhooks share, are left to encoding/json.
 package encode
 
 import (

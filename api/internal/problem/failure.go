@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"headcount/internal/feed"
 	"headcount/node"
 )
 
@@ -24,6 +25,8 @@ func Of(err error) (Failure, bool) {
 	var notFound *node.NotFound
 	var busy *node.Busy
 	switch {
+	case errors.Is(err, feed.ErrGone):
+		return Failure{Gone, err.Error(), 0}, true
 	case errors.As(err, &notApplied) && notApplied.OutboxFull:
 		return Failure{OutboxFull, notApplied.Reason, notApplied.RetryAfter}, true
 	case errors.As(err, &notApplied) && notApplied.MemoryFull:

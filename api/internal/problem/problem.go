@@ -35,6 +35,7 @@ var (
 	Method         = Kind{"method-not-allowed", "The path does not know the method", 405, ""}
 	Timeout        = Kind{"request-timeout", "The request did not arrive in time", 408, ""}
 	Refused        = Kind{"refused", "The cluster cannot do that now", 409, ""}
+	Gone           = Kind{"gone", "The feed cannot go on from the cursor", 410, ""}
 	Precondition   = Kind{"precondition-failed", "Not applied: the precondition does not hold", 412, ""}
 	TooLarge       = Kind{"body-too-large", "The body is too large", 413, ""}
 	MediaType      = Kind{"unsupported-media-type", "The body is in an encoding that is not read here", 415, ""}

@@ -6,8 +6,10 @@ import (
 	"bytes"
 	"strconv"
 	"strings"
+	"time"
 
 	"headcount/api/internal/decode"
+	"headcount/internal/feed"
 )
 
 // Params is a set of parameters, such as those that a route knows.
@@ -28,7 +30,7 @@ const (
 	Suppress                        // suppress=<length of time>
 	Expression                      // q=<audience>
 	Prefix                          // prefix=<beginning of a title>
-	After                           // after=<title or user ID>
+	After                           // after=<title, user ID or cursor>
 	Search                          // search=<part of a title>
 	Sort                            // sort=<key>
 	Order                           // order=asc or desc
@@ -36,6 +38,8 @@ const (
 	Figures                         // figures=false
 	Format                          // format=json or csv
 	MemberFormat                    // format=json, csv, spreadsheet or ndjson
+	Segment                         // segment=<title>; may be given several times
+	Wait                            // wait=<length of time>
 	Version                         // no parameter, but the header Headcount-Min-Version
 	Any                             // whatever: there is nothing to read
 
@@ -43,6 +47,7 @@ const (
 	Page    = Prefix | After
 	Listing = Search | Sort | Order | Offset | Limit | Figures | Format
 	Members = Read | Limit | After | MemberFormat
+	Changes = Limit | After | Segment | Wait
 )
 
 // names are the parameters in the order in which a refusal lists them.
@@ -68,6 +73,8 @@ var names = [...]struct {
 	{Limit, "limit"},
 	{Prefix, "prefix"},
 	{After, "after"},
+	{Segment, "segment"},
+	{Wait, "wait"},
 	{Strict, "strict"},
 	{Suppress, "suppress"},
 }
@@ -94,6 +101,8 @@ type Asked struct {
 	step  int64 // seconds, >= 1
 	askedListing
 	memberFormat string // not yet checked
+	segments     []string
+	wait         time.Duration
 }
 
 // Parse reads a query as it was sent, without its question mark, into an empty a. It returns why the query is
@@ -110,10 +119,12 @@ func (a *Asked) Parse(known Params, raw []byte) (reason string) {
 		switch {
 		case param&known == 0:
 			return known.unknown()
-		case a.Has(param &^ Titles):
+		case a.Has(param &^ (Titles | Segment)):
 			return "a query parameter is given twice: give it once"
 		case reason != "" && param == Limit && known&MemberFormat != 0:
 			return reasonMembersLimit
+		case param == Limit && known == Changes && (reason != "" || a.Limit > feed.LimitMax):
+			return reasonChangesLimit
 		case reason != "":
 			return reason
 		}
@@ -179,6 +190,13 @@ func (a *Asked) parseParam(key string, value []byte) (param Params, reason strin
 	case "after":
 		a.After, reason = parseBound(key, value)
 		return After, reason
+	case "segment":
+		title, reason := parseSegment(value)
+		a.segments = append(a.segments, title)
+		return Segment, reason
+	case "wait":
+		a.wait, reason = parseWait(value)
+		return Wait, reason
 	case "titles", "titles[]":
 		a.Titles = append(a.Titles, value)
 		return Titles, ""

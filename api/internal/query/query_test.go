@@ -68,7 +68,7 @@ func FuzzQuery(f *testing.F) {
 	for _, seed := range []string{
 		"", "&", "&&", "=", "titles=a,b", "titles=a&titles=b%2C,c+d", "titles=%", "titles=,", "at=1&at=2", "at=2026-12-06T10:00:00+01:00&limit=3",
 		"until=9&step=1h", "from=1&to=2&consistency=linearizable", "titles=a,b,c,d,e,f,g,h,i", "consistency=local&limit=0", "x=1", "at", "%61t=1",
-		"q=a+OR+%22b%22", "prefix=&after=%ff",
+		"q=a+OR+%22b%22", "prefix=&after=%ff", "segment=a&segment=b+c&wait=30s",
 		"search=%C3%89+x&sort=match&order=desc&offset=7&limit=9&figures=false", "format=csv&sort=change&limit=5000",
 	} {
 		f.Add(seed)

@@ -15,7 +15,7 @@ import (
 
 // statuses are the HTTP statuses that are counted each for itself, the most frequent first.
 var statuses = [...]int{
-	200, 201, 503, 400, 404, 504, 415, 422, 413, 405, 408, 409, 431, 500, 401, 403, 429, 204, 412,
+	200, 201, 503, 400, 404, 504, 415, 422, 413, 405, 408, 409, 431, 500, 401, 403, 429, 204, 412, 410,
 }
 
 // Metrics are the metrics of one server, in a set of their own. All methods

@@ -1,0 +1,129 @@
+package api
+
+import (
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+
+	"headcount/api/fastpath"
+	"headcount/api/internal/body"
+	"headcount/api/internal/encode"
+	"headcount/api/internal/problem"
+	"headcount/internal/feed"
+	"headcount/internal/schema"
+)
+
+// getChanges answers with a page of the feed. It may wait longer than [Options.WriteTimeout], which begins with the reply.
+func (x *exchange) getChanges() {
+	q := x.asked.Changes(x.who.Prefix)
+	if !x.offered(x.server.watching) || slices.ContainsFunc(q.Segments, func(title string) bool { return !x.covers([]byte(title)) }) {
+		return
+	}
+	retired := x.server.retiring.Load()
+	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())
+	defer stop()
+	page, err := x.server.watching.Changes(ctx, q)
+	switch lost, revoked := errors.AsType[*body.Revoked](x.grant.Check()); {
+	case revoked:
+		x.problem(lost.Kind, lost.Why+": use another token")
+	case err != nil && ctx.Err() != nil:
+		x.problem(problem.Busy, "the client has closed the connection: keep both directions open until the reply")
+	case err != nil:
+		x.failure(err, problem.Internal)
+	case retired && q.Wait > 0 && len(page.Changes) == 0 && !page.More:
+		// The node waits no more, so with empty pages its readers would spin until the port closes.
+		x.problem(problem.Busy, "this node is stopping, and waits for no events: ask another one")
+	default:
+		x.reply(http.StatusOK, encode.JSON(page))
+		if len(page.Changes) > 0 { // a poll that discloses nobody is not worth a line
+			x.subject, x.details = strings.Join(q.Segments, ","), append(x.details, "events", len(page.Changes))
+			x.auditAs("changes", http.StatusOK)
+		}
+	}
+}
+
+func (x *exchange) putWatch() {
+	title, ok := x.watchTitle()
+	if !ok {
+		return
+	}
+	if reason := schema.CheckUse([]byte(title), false); reason != "" {
+		x.problem(problem.BadRequest, "the segment in the path "+reason)
+		return
+	}
+	switch w, created, err := x.server.watching.Watch(title); {
+	case err != nil:
+		x.failure(err, problem.Unknown)
+	case created:
+		x.reply(http.StatusCreated, encode.JSON(w))
+	default:
+		x.reply(http.StatusOK, encode.JSON(w))
+	}
+}
+
+func (x *exchange) deleteWatch() {
+	title, ok := x.watchTitle()
+	if !ok {
+		return
+	}
+	if err := x.server.watching.Unwatch(title); err != nil {
+		x.failure(err, problem.Unknown)
+		return
+	}
+	x.ctx.SetStatusCode(http.StatusNoContent)
+}
+
+// getWatch answers with a watched segment's entries and exits per day.
+func (x *exchange) getWatch() {
+	title, ok := x.watchTitle()
+	if !ok {
+		return
+	}
+	watches, ok := x.watches()
+	if !ok {
+		return
+	}
+	i := slices.IndexFunc(watches, func(w feed.Watch) bool { return w.Title == title })
+	if i < 0 {
+		x.problem(problem.NotFound, "the segment is not watched: a PUT to this path starts that")
+		return
+	}
+	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())
+	defer stop()
+	days, err := x.server.watching.ChangesPerDay(ctx, title)
+	if err != nil {
+		x.failure(err, problem.Internal)
+		return
+	}
+	x.reply(http.StatusOK, encode.JSON(struct {
+		feed.Watch
+		Days []feed.Day `json:"days"`
+	}{watches[i], append([]feed.Day{}, days...)}))
+}
+
+func (x *exchange) getWatches() {
+	if watches, ok := x.watches(); ok {
+		x.reply(http.StatusOK, encode.JSON(map[string]any{"watches": watches}))
+	}
+}
+
+// watches returns those that the token covers, never nil, or refuses the request.
+func (x *exchange) watches() ([]feed.Watch, bool) {
+	if !x.offered(x.server.watching) {
+		return nil, false
+	}
+	all, err := x.server.watching.Watches(x.read)
+	if err != nil {
+		x.failure(err, problem.Internal)
+		return nil, false
+	}
+	return slices.DeleteFunc(append([]feed.Watch{}, all...), func(w feed.Watch) bool { return !x.who.Covers([]byte(w.Title)) }), true
+}
+
+// watchTitle returns the title in the path, or refuses the request.
+func (x *exchange) watchTitle() (string, bool) {
+	title, ok := x.title(0)
+	x.subject = string(title)
+	return x.subject, ok && x.offered(x.server.watching)
+}
