@@ -3,12 +3,15 @@ package api
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"errors"
 	"io"
+	"runtime"
 	"testing"
 	"time"
 
 	"headcount/api/internal/problem"
+	"headcount/internal/feed"
 	"headcount/node"
 )
 
@@ -67,4 +70,23 @@ func TestOverlapAnswersAClientThatWaits(t *testing.T) {
 			t.Errorf("%v", got)
 		}
 	}
+}
+
+// A client of TLS sends an alert before it closes, which nobody reads during the request.
+func TestAPollEndsWhenAClientOfTLSDisconnects(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("needs POLLRDHUP")
+	}
+	town, waiting := newTown(), make(chan context.Context)
+	town.polling = func(ctx context.Context, _ feed.Query) {
+		waiting <- ctx
+		<-t.Context().Done()
+	}
+	s := serveTLS(t, town)
+	s.SetPolicy(Policy{MemberLists: true})
+	conn := s.connect(t, &tls.Config{})
+	io.WriteString(conn, requestText("GET", "/changes?wait=60", ""))
+	ctx := <-waiting
+	conn.Close()
+	waitFor(t, "the poll ends", func() bool { return ctx.Err() != nil })
 }

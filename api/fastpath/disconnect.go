@@ -14,9 +14,9 @@ import (
 const disconnectInterval = 50 * time.Millisecond
 
 // UntilDisconnect returns a context that ends soon after the client has closed the connection, or
-// its sending half. fasthttp does not tell: it reads a connection between requests only. A client
-// that has sent its next request already goes unnoticed. stop must be called before the request's
-// handler returns.
+// its sending half. fasthttp does not tell: it reads a connection between requests only. Except on
+// Linux, a client goes unnoticed that has sent more before, such as the last alert of TLS. stop must
+// be called before the request's handler returns.
 func UntilDisconnect(c net.Conn) (ctx context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	socket, ok := socketOf(c)

@@ -17,7 +17,7 @@ func disconnected(socket syscall.Conn) bool {
 		n, _, err := syscall.Recvfrom(int(fd), peeked[:], syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
 		switch err {
 		case nil:
-			ended = n == 0
+			ended = n == 0 || hungUp(fd)
 		case syscall.EAGAIN, syscall.EINTR:
 		default:
 			ended = true
