@@ -41,6 +41,7 @@ type request struct {
 	minVersion  string         // for a read: wait until the node has it
 	age         *time.Duration // of a read: see Age
 	silence     time.Duration  // of a stream: how long each wait may take, if longer than AttemptTimeout
+	wait        time.Duration  // of a long poll: how much longer than AttemptTimeout it may take
 	body        []byte
 	idempotent  bool   // a repetition changes nothing
 	key         string // by which the node knows a repetition
@@ -73,7 +74,7 @@ func (c *Client) attempt(ctx context.Context, at int, r request, value any) (htt
 	watched, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	defer c.watch(watched, at, r, giveUp)()
-	attemptCtx, cancel := context.WithTimeout(watched, c.options.AttemptTimeout)
+	attemptCtx, cancel := context.WithTimeout(watched, c.options.AttemptTimeout+r.wait)
 	defer cancel()
 	var connected atomic.Bool
 	message, err := r.message(c.traced(attemptCtx, at, &connected), c.urls[at], c.options.Token)
@@ -88,7 +89,7 @@ func (c *Client) attempt(ctx context.Context, at int, r request, value any) (htt
 	case err != nil && watched.Err() != nil:
 		return nil, &transportError{sent: connected.Load(), err: errFrozen}
 	case err != nil && attemptCtx.Err() != nil:
-		err = fmt.Errorf("no reply within %s: %w", c.options.AttemptTimeout, attemptCtx.Err())
+		err = fmt.Errorf("no reply within %s: %w", c.options.AttemptTimeout+r.wait, attemptCtx.Err())
 		return nil, &transportError{sent: connected.Load(), err: err}
 	case err != nil:
 		return nil, &transportError{sent: connected.Load(), err: err}

@@ -55,7 +55,7 @@
 // # Bounds
 //
 // Except for streams, a reply has at most 16 MiB, and an attempt takes at most [Options.AttemptTimeout].
-// So does a probe before it.
+// So does a probe before it. [ChangesQuery.Wait] is added to that.
 // [Client.PutAll] holds one request of at most 10,000 memberships and less than 1 MiB, which is what
 // nginx takes by default. If less is allowed (413), it sends less at once.
 //

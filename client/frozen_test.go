@@ -73,6 +73,11 @@ func callMethod(ctx context.Context, c *client.Client, name string) error {
 			return err
 		}
 	}
+	if pages, ok := results[0].Interface().(iter.Seq2[client.ChangesPage, error]); ok {
+		for _, err := range pages {
+			return err
+		}
+	}
 	err, _ := results[len(results)-1].Interface().(error)
 	return err
 }
@@ -81,7 +86,7 @@ func callMethod(ctx context.Context, c *client.Client, name string) error {
 func TestNoCallIsDefeatedByAFrozenNode(t *testing.T) {
 	t.Parallel()
 	repeatable := []string{"Put", "PutAll", "Replace"}
-	others := []string{"WriteAll", "Delete", "Erase", "Suppress", "Empty", "Join", "Leave", "Set", "Split", "Dismiss", "Resync", "SaveAudience", "DeleteAudience"}
+	others := []string{"WriteAll", "Delete", "Erase", "Suppress", "Empty", "Join", "Leave", "Set", "Split", "Dismiss", "Resync", "SaveAudience", "DeleteAudience", "Watch", "Unwatch"}
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	for method := range reflect.TypeFor[*client.Client]().Methods() {

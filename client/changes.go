@@ -1,0 +1,103 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+// followWaitDefault is below the timeouts of proxies: deploy/haproxy.cfg allows 20 seconds.
+const followWaitDefault = 10 * time.Second
+
+// CursorNow is the cursor after the latest event.
+const CursorNow = "now"
+
+// ErrGone says that events after a cursor are no longer kept, or were lost. To start again, take the Next of a page
+// after [CursorNow], list the members with [Linearizable], and follow from that cursor. Match it with [errors.Is].
+var ErrGone = errors.New("the cursor is gone")
+
+// Event is one change of a watched segment.
+type Event struct {
+	// EventID is unique, and greater, as text, than that of every event before it.
+	EventID string      `json:"id"`
+	Time    UnixSeconds `json:"time"` // of the write or the expiry
+	ID      string      `json:"ID"`   // of the user
+	Segment string      `json:"segment"`
+	Change  string      `json:"change"`           // entered, left, or erased: the reader must forget the user
+	Reason  string      `json:"reason,omitempty"` // with left: removed, expired, emptied or replaced
+}
+
+// ChangesQuery says which events to read. The zero value begins at the oldest that is kept.
+type ChangesQuery struct {
+	After    string        // a [ChangesPage.Next], or [CursorNow]
+	Segments []string      // none: all that the token covers
+	Limit    int           // of the events in a page, up to 10,000. 0: 1,000
+	Wait     time.Duration // for an event if there is none: whole seconds, up to 60. It is added to [Options.AttemptTimeout]
+}
+
+// ChangesPage is a piece of the feed of changes.
+type ChangesPage struct {
+	Changes []Event `json:"changes"`
+	Next    string  `json:"next"` // the cursor to store once Changes are handled, also if there are none
+	More    bool    `json:"more"` // the feed goes on after Next
+}
+
+// Changes returns one page of the feed of changes. A token needs the role members. See [Client.Watch] and [ErrGone].
+func (c *Client) Changes(ctx context.Context, q ChangesQuery) (ChangesPage, error) {
+	return c.changes(ctx, q, c.options.RetriesMax)
+}
+
+// Follow yields the pages of the feed as they come: the first without waiting, then each that moves the cursor. A caller
+// that stores Next after it has handled a page, and resumes from there, misses no event.
+//
+// While nodes or PostgreSQL are down it keeps trying, whatever [Options.RetriesMax] says, and tells [Options.Waiting]. It
+// ends only with an error: that of ctx, [ErrGone], or another that the client never retries. A Wait of 0 is 10 seconds.
+func (c *Client) Follow(ctx context.Context, q ChangesQuery) iter.Seq2[ChangesPage, error] {
+	return func(yield func(ChangesPage, error) bool) {
+		next := q
+		next.Wait = 0 // a wait after CursorNow that is retried would begin at a later now
+		for first := true; ; first = false {
+			page, err := c.awaitChanges(ctx, next)
+			if err != nil {
+				yield(ChangesPage{}, err)
+				return
+			}
+			if (first || page.Next != next.After) && !yield(page, nil) {
+				return
+			}
+			next.After, next.Wait = page.Next, cmp.Or(q.Wait, followWaitDefault)
+		}
+	}
+}
+
+// awaitChanges asks for a page in as many rounds as it takes.
+func (c *Client) awaitChanges(ctx context.Context, q ChangesQuery) (ChangesPage, error) {
+	for retry := 0; ; retry++ {
+		page, err := c.changes(ctx, q, 0)
+		if !transient(err) {
+			return page, err
+		}
+		if ctx.Err() != nil || !c.wait(ctx, err, min(pause(retry, []error{err}), c.options.RetryWaitMax)) {
+			<-ctx.Done() // its deadline is nearer than the next round
+			return page, fmt.Errorf("%w: %w", ctx.Err(), err)
+		}
+	}
+}
+
+func (c *Client) changes(ctx context.Context, q ChangesQuery, retriesMax int) (page ChangesPage, err error) {
+	r := request{doing: "read the changes", method: http.MethodGet, path: "/changes", wait: max(q.Wait, 0)}
+	r.query = url.Values{"after": {q.After}, "segment": q.Segments}
+	length("wait", q.Wait)(&r)
+	if q.Limit != 0 {
+		Limit(q.Limit)(&r)
+	}
+	if _, err = c.rounds(ctx, r, &page, retriesMax); hasStatus(err, http.StatusGone) {
+		err = fmt.Errorf("%w: %w", ErrGone, err)
+	}
+	return page, err
+}
