@@ -10,6 +10,7 @@ import (
 	"runtime/debug"
 	"strings"
 
+	"headcount/client"
 	"headcount/pgsink"
 
 	"github.com/spf13/cobra"
@@ -22,6 +23,7 @@ const (
 	exitUsage  = 2
 
 	exitUnknown = 2 // of verify: it could not compare
+	exitGone    = 3 // of changes: running it again does not help
 )
 
 // Main runs the command with args (without the program's name) and returns its exit
@@ -57,6 +59,8 @@ func Main(ctx context.Context, args []string, out, errs io.Writer) int {
 		return exitUsage
 	case errors.As(err, &unknown):
 		return exitUnknown
+	case errors.Is(err, client.ErrGone):
+		return exitGone
 	default:
 		return exitFailed
 	}
@@ -74,6 +78,7 @@ func headcount() *cobra.Command {
 	}{
 		{"Nodes:", []*cobra.Command{serveCommand(), devCommand(), statusCommand(), dismissCommand(), joinCommand(), leaveCommand(), splitCommand(), setCommand(), healthcheckCommand()}},
 		{"Users and segments:", []*cobra.Command{countCommand(), audienceCommand(), rankCommand(), savedCommand(), membersCommand(), getCommand(), lookupCommand(), putCommand(), rmCommand(), emptyCommand(), replaceCommand(), seedCommand()}},
+		{"The feed of changes:", []*cobra.Command{watchCommand(), unwatchCommand(), watchesCommand(), changesCommand()}},
 		{"PostgreSQL and files:", []*cobra.Command{importCommand(), exportCommand(), verifyCommand(), migrateCommand()}},
 		{"Backup and recovery:", []*cobra.Command{backupCommand(), restoreCommand(), recoverCommand(), resyncCommand()}},
 		{"Security:", []*cobra.Command{certCommand(), tokenCommand()}},

@@ -1,0 +1,187 @@
+package cli
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"headcount/client"
+	"headcount/internal/durable"
+)
+
+const changesHelp = `It begins at the oldest event that is kept, and ends after the latest. A token needs the role members.
+
+The file of --cursor-file is renewed after each page has been printed. So a command that is killed misses nothing when it
+runs again with the same --segment, but may repeat a page: skip events whose id is not greater than the last one handled.
+What is in a pipe counts as printed, even if its reader dies.
+
+The exit status is 3 if events after the cursor are no longer kept, or were lost. Then delete the file, and start again
+as in the example.`
+
+const (
+	cursorBytesMax = 128
+	// atomicWriteBytes is how much a pipe takes whole or not at all.
+	atomicWriteBytes = 4096
+)
+
+func watchCommand() *cobra.Command {
+	return ask("watch SEGMENT", "start the feed of changes for a segment", client.Options{AttemptTimeout: changeTimeout},
+		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
+			_, err := headcount.Watch(ctx, args[0])
+			return "watched", err
+		})
+}
+
+func unwatchCommand() *cobra.Command {
+	return ask("unwatch SEGMENT", "end the feed of changes for a segment", client.Options{AttemptTimeout: changeTimeout},
+		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
+			return "unwatched", headcount.Unwatch(ctx, args[0])
+		})
+}
+
+func watchesCommand() *cobra.Command {
+	var local bool
+	c := ask("watches", "print the watched segments", client.Options{},
+		func(ctx context.Context, headcount *client.Client, _ []string) (any, error) {
+			all, err := headcount.Watches(ctx, freshness(local)...)
+			rows := []string{"SEGMENT\tSINCE"}
+			for _, w := range all {
+				rows = append(rows, w.Title+"\t"+w.Since.Time().Format(time.RFC3339))
+			}
+			return aligned(rows), err
+		})
+	localFlag(c, &local)
+	return c
+}
+
+func changesCommand() (c *cobra.Command) {
+	var q client.ChangesQuery
+	var follow bool
+	var path string
+	waiting := func(err error, _ time.Duration) { complain(c.ErrOrStderr(), "trying again", err) }
+	c = ask("changes", "print who entered and who left the watched segments, as NDJSON", client.Options{Waiting: waiting},
+		func(ctx context.Context, headcount *client.Client, _ []string) (any, error) {
+			stored, err := readCursor(path)
+			if err != nil {
+				return nil, fmt.Errorf("--cursor-file: %w", err)
+			}
+			q.After = cmp.Or(stored, q.After)
+			warnOfUnwatched(c, headcount, q.Segments)
+			if follow {
+				return nil, followChanges(ctx, headcount, q, c.OutOrStdout(), path)
+			}
+			for {
+				page, err := headcount.Changes(ctx, q)
+				if err == nil {
+					err = deliverChanges(page, c.OutOrStdout(), path)
+				}
+				if q.After = page.Next; err != nil || !page.More {
+					return nil, err
+				}
+			}
+		})
+	c.Long = c.Short + "\n\n" + changesHelp
+	c.Example = `  headcount watch sports
+  headcount changes --after now --cursor-file sports.cursor
+  headcount members sports > sports.txt
+  headcount changes --segment sports --follow --cursor-file sports.cursor >> sports.ndjson`
+	f := c.Flags()
+	f.BoolVar(&follow, "follow", false, "wait for further events until interrupted, also while nodes or PostgreSQL are down")
+	f.StringArrayVar(&q.Segments, "segment", nil, "print only the events of this `title`; may be repeated")
+	f.StringVar(&q.After, "after", "", "begin after this `cursor`, or id of an event, or now, unless --cursor-file has a cursor")
+	f.StringVar(&path, "cursor-file", "", "`file` to resume from, and to keep the cursor in")
+	return c
+}
+
+// warnOfUnwatched explains a feed that will stay silent. A token without the role read gets no warning.
+func warnOfUnwatched(c *cobra.Command, headcount *client.Client, titles []string) {
+	watches, err := headcount.Watches(c.Context(), client.Linearizable())
+	if err != nil {
+		return
+	}
+	if len(watches) == 0 && len(titles) == 0 {
+		fmt.Fprintln(c.ErrOrStderr(), "warning: no segment is watched: see headcount watch")
+	}
+	for _, title := range titles {
+		if !slices.ContainsFunc(watches, func(w client.Watch) bool { return w.Title == title }) {
+			fmt.Fprintf(c.ErrOrStderr(), "warning: %q is not watched: see headcount watch\n", title)
+		}
+	}
+}
+
+func followChanges(ctx context.Context, headcount *client.Client, q client.ChangesQuery, out io.Writer, path string) error {
+	for page, err := range headcount.Follow(ctx, q) {
+		if err == nil {
+			err = deliverChanges(page, out, path)
+		} else if ctx.Err() != nil {
+			break // a signal is how following ends
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// deliverChanges prints a page, and only then stores its cursor, unless path is empty.
+func deliverChanges(page client.ChangesPage, out io.Writer, path string) error {
+	lines := bufio.NewWriterSize(out, atomicWriteBytes)
+	for _, event := range page.Changes {
+		line, _ := json.Marshal(event) // strings and a number cannot fail
+		if len(line) >= lines.Available() {
+			_ = lines.Flush() // each write ends a line, in case it is the last before a kill; an error stays
+		}
+		fmt.Fprintf(lines, "%s\n", line)
+	}
+	if err := lines.Flush(); err != nil || path == "" {
+		return err
+	}
+	err := syncOutput(out)
+	if err == nil {
+		err = durable.Replace(path, 0o644, func(w io.Writer) error {
+			_, err := fmt.Fprintln(w, page.Next)
+			return err
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("the cursor was not stored, so go on with --after %s: %w", page.Next, err)
+	}
+	return nil
+}
+
+// syncOutput keeps a loss of power from leaving the cursor ahead of the events in a file.
+func syncOutput(out io.Writer) error {
+	if file, ok := out.(*os.File); ok {
+		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
+			return file.Sync()
+		}
+	}
+	return nil
+}
+
+// readCursor returns "" if there is no such file, or it is empty.
+func readCursor(path string) (string, error) {
+	file, err := os.Open(path)
+	if errors.Is(err, os.ErrNotExist) {
+		return "", nil
+	} else if err != nil {
+		return "", err
+	}
+	defer func() { _ = file.Close() }()
+	text, err := io.ReadAll(io.LimitReader(file, 2*cursorBytesMax))
+	cursor := strings.TrimSpace(string(text))
+	if len(cursor) > cursorBytesMax || strings.ContainsAny(cursor, " \n") {
+		return "", fmt.Errorf("%s has something other than a cursor: name a new file", path)
+	}
+	return cursor, err
+}
