@@ -74,7 +74,7 @@ func nodeOptions(c *config.Config, self config.Node, join string, peer net.Liste
 				logger.Error("copying to PostgreSQL ended: users of this shard wait in the outbox", "shard", shard, "err", err)
 			}
 		}
-		o.CopyFailure, o.CopyWait, o.Database = sink.Failure, sink.Wait, sink.Database()
+		o.CopyFailure, o.CopyWait, o.Database, o.Feed = sink.Failure, sink.Wait, sink.Database(), sink.Feed()
 	}
 	return o
 }

@@ -34,6 +34,7 @@ type Command struct {
 	StoreLeaves      bool            `json:"storeLeaves,omitempty"`   // see [State.StoresLeaves]
 	Upgraded         int             `json:"upgraded,omitempty"`      // see [State.Version]
 	Save             *Save           `json:"save,omitempty"`
+	Watch            *Watch          `json:"watch,omitempty"`
 
 	// These need a placement.
 	Move       *Move    `json:"move,omitempty"`
@@ -132,6 +133,8 @@ func (s *State) apply(c Command) (*State, error) {
 		n.Version, n.StoresLeaves = max(n.Version, c.Upgraded), true
 	case c.Save != nil:
 		err = n.save(*c.Save)
+	case c.Watch != nil:
+		n.watch(*c.Watch)
 	case c.Move != nil:
 		err = n.move(*c.Move)
 	case c.Settled != nil:

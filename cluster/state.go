@@ -59,6 +59,9 @@ type State struct {
 	// Audiences are the saved ones, sorted by name. One of them has last changed in AudiencesRevision.
 	Audiences         []saved.Definition `json:"audiences,omitempty"`
 	AudiencesRevision uint64             `json:"audiencesRevision,omitempty"`
+
+	// Watches says, by title, since when segments have a feed of changes, in Unix seconds.
+	Watches map[string]int64 `json:"watches,omitempty"`
 }
 
 // Resync is a run of headcount resync that has come to its end.

@@ -35,7 +35,7 @@ func (r *BacklogReader) Read(ctx context.Context, m *Machine, cursor uint64, tit
 			b.First, b.Since = e.index, e.time
 		}
 	})
-	if b.First == 0 {
+	if b.First == 0 || len(titles) == 0 {
 		return b, nil
 	}
 	r.mu.Lock()

@@ -235,6 +235,7 @@ type OutboxBatch struct {
 	Rows    int
 	Records [][]byte // encoded records, to be read with [NextRecord]; shared, never written
 	Indexes []uint64 // of the entries, one for each element of Records
+	Times   []int64  // when each was applied, in Unix seconds
 }
 
 // OutboxNext returns the entries above index that are still here, whole, stopping before
@@ -254,7 +255,7 @@ func (m *Machine) OutboxNext(index uint64, rowsMax int) (b OutboxBatch, ok bool)
 			}
 			b.Index = e.index
 			b.Rows += e.rows
-			b.Records, b.Indexes = append(b.Records, e.records), append(b.Indexes, e.index)
+			b.Records, b.Indexes, b.Times = append(b.Records, e.records), append(b.Indexes, e.index), append(b.Times, e.time)
 		}
 	}
 	return b, b.Rows > 0

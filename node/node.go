@@ -50,8 +50,9 @@ type Node struct {
 	resyncs   *resync.Runner
 	health    *health.Monitor
 
-	schedule atomic.Pointer[Schedule]
-	diverged atomic.Int64 // replicas seen with another digest at the same index
+	feedReaders atomic.Int64
+	schedule    atomic.Pointer[Schedule]
+	diverged    atomic.Int64 // replicas seen with another digest at the same index
 
 	ctx    context.Context // ends with [Node.Close]
 	cancel context.CancelFunc
@@ -122,6 +123,9 @@ func (n *Node) assemble() (err error) {
 		Self: o.Self.ID, Started: n.started, Life: &n.life, Clock: n.clock, Dir: n.dir, Document: n.document, Peers: n.peers, Groups: n.groups,
 		Members: n.members, Shards: n.shards, Capacity: n.capacity, Resyncs: n.resyncs, Logger: o.Logger,
 	}}
+	if o.Feed != nil {
+		o.Feed.Cluster = feedCluster{n}
+	}
 	replicas.Duties = []func(context.Context, *replica.Replica){n.copyOutbox, n.capacity.AskForSplits, n.audiences.Lead}
 	return nil
 }

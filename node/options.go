@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/feed"
 	"headcount/internal/resync"
 	"headcount/node/internal/capacity"
 	"headcount/node/internal/peers"
@@ -71,6 +72,8 @@ type Options struct {
 	CopyWait func(shard uint32) string
 	// Database is what Copy writes to, for [Node.Resync]. nil: there is none.
 	Database resync.Database
+	// Feed is the feed of changes in that database. nil: there is none.
+	Feed *feed.Feed
 	// OutboxMemoryBytes is what memory keeps, per shard, of what is or may have to be
 	// copied; the rest is spooled to disk. 0: memory keeps it all.
 	OutboxMemoryBytes int64

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/feed"
 )
 
 // batch is a run of outbox entries, decoded.
@@ -20,9 +21,11 @@ type entry struct {
 	index   uint64
 	rows    int // that it has in the outbox
 	records int // that it has in the batch: see [run.expand]
+	time    int64
+	steps   []feed.Step
 }
 
-func decode(b fsm.OutboxBatch) (batch, error) {
+func decode(b fsm.OutboxBatch, w feed.Watches) (batch, error) {
 	decoded := batch{records: make([]fsm.Record, 0, b.Rows), entries: make([]entry, len(b.Records))}
 	for i, data := range b.Records {
 		rows := 0
@@ -36,7 +39,12 @@ func decode(b fsm.OutboxBatch) (batch, error) {
 			}
 			decoded.records, data = append(decoded.records, r), rest
 		}
-		decoded.entries[i] = entry{index: b.Indexes[i], rows: rows, records: rows}
+		e := entry{index: b.Indexes[i], rows: rows, records: rows}
+		if i < len(b.Times) {
+			e.time = b.Times[i]
+		}
+		e.steps = appendSteps(nil, w, e.time, decoded.records[len(decoded.records)-rows:]...)
+		decoded.entries[i] = e
 	}
 	return decoded, nil
 }
@@ -50,6 +58,13 @@ func (b batch) rows() (rows int) {
 		rows += e.rows
 	}
 	return rows
+}
+
+func (b batch) steps() (all []feed.Step) {
+	for _, e := range b.entries {
+		all = append(all, e.steps...)
+	}
+	return all
 }
 
 // cut returns the first n entries, and the others.
@@ -87,7 +102,7 @@ func (r *run) next(ctx context.Context, cursor uint64, rowsMax int, idle time.Du
 	if r.outbox.Dropped() > cursor {
 		return batch{}, errTrimmed
 	}
-	decoded, err := decode(b)
+	decoded, err := decode(b, r.watches)
 	if err == nil {
 		err = r.admitSuppressions(ctx, decoded)
 	}

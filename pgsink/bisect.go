@@ -56,7 +56,10 @@ func (s *Sink) writeBisecting(ctx context.Context, f flush) (refused int, err er
 	if err := b.quarantine(ctx, f); err != nil {
 		return 0, err
 	}
-	if err := s.roundTrip(ctx, b.tx.Commit); err != nil {
+	last := &pgx.Batch{}
+	f.events.queue(last)
+	last.Queue(`COMMIT AND CHAIN`) // the deferred rollback ends the empty transaction that follows
+	if err := b.send(ctx, last); err != nil {
 		return 0, err
 	}
 	if len(b.refused) > 0 {

@@ -254,7 +254,7 @@ func (s *Sink) keepConverted(ctx context.Context) {
 	note := func(what string) { s.converting.Store(&what) }
 	var attempts shortcut
 	wait.Every(ctx, s.o.LossesEvery, func() {
-		if !s.schema.known.Load() { // the copy says why
+		if !s.schema.has(versionReleased) { // the copy says why
 			return
 		}
 		if state, err := s.readLayout(ctx); err == nil && state.Done() {

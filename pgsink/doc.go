@@ -36,6 +36,8 @@
 // A suppression is an erasure whose flush also stores the user's hash: see suppressions.go. [Sink.Database] reads
 // everything back, for a cluster that is to be made equal to PostgreSQL.
 //
+// A flush also writes the events of watched segments: see changes.go and package feed.
+//
 // Package pglayout says how the table is indexed. The leader of shard 0 converts that of an earlier release: see convert.go.
 //
 // What could not be copied is noted in the database itself, so every node can report it: see [Losses].
@@ -45,7 +47,7 @@
 // An [Outbox] per shard led, and PostgreSQL 12 or newer, reached directly or through
 // a pooler (in transaction mode: with default_query_exec_mode=exec). It need not be up:
 // [Open] does not connect, and [Sink.Run] waits for it with jittered backoff. The schema
-// is brought up to date before the first flush, or before the first suppression: see versionReleased.
+// is brought up to date before the first flush, or before the first suppression or watch: see versionReleased.
 //
 // # Concurrency
 //

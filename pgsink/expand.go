@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"headcount/fsm"
+	"headcount/internal/feed"
 )
 
 // expandSegmentsMax bounds the segments that are read for one batch, each in a round trip.
@@ -20,15 +21,16 @@ func (r *run) expand(ctx context.Context, cursor place, b batch) (batch, error) 
 	if err != nil {
 		return batch{}, fmt.Errorf("list the members of small segments: %w", err)
 	}
-	x := expansion{segments: known, owns: r.outbox.Owns, room: r.rowsMax}
+	x := expansion{segments: known, owns: r.outbox.Owns, room: r.rowsMax, watches: r.watches}
 	var expanded batch
 	for _, e := range b.entries {
 		var one batch
 		one, b = b.cut(1)
+		x.time, x.steps = e.time, nil
 		if !x.addEntry(e.index, one.records) {
 			break
 		}
-		e.records = len(x.records) - len(expanded.records)
+		e.records, e.steps = len(x.records)-len(expanded.records), x.steps
 		expanded = batch{x.records, append(expanded.entries, e)}
 	}
 	return expanded, nil
@@ -102,6 +104,10 @@ type expansion struct {
 	owns     func(entry uint64, id []byte) bool
 	room     int          // for the records of further changes
 	records  []fsm.Record // none of them about a whole segment
+
+	watches feed.Watches
+	time    int64       // of the entry that is being added
+	steps   []feed.Step // of the same
 }
 
 // addEntry reports whether it could add all of the records. If not, the expansion is of no further use.
@@ -109,6 +115,7 @@ func (x *expansion) addEntry(index uint64, records []fsm.Record) bool {
 	for _, r := range records {
 		if !r.Op.IsWholeSegment() {
 			x.add(r)
+			x.steps = appendSteps(x.steps, x.watches, x.time, r)
 		} else if !x.addChange(index, r) {
 			return false
 		}
@@ -122,15 +129,21 @@ func (x *expansion) addChange(index uint64, change fsm.Record) bool {
 	if x.room < 0 || ended == nil || renamed == nil && change.Op == fsm.OpReplace {
 		return false
 	}
+	op := feed.Empty
+	if change.Op == fsm.OpReplace {
+		op = feed.Replace
+	}
 	for id := range ended {
 		if id := []byte(id); x.owns(index, id) {
 			x.add(fsm.Record{Op: fsm.OpDelete, ID: id, Segment: change.Segment})
+			x.steps = x.watches.Append(x.steps, feed.Step{Op: op, ID: text(id), Segment: text(change.Segment), Time: x.time, Expiry: renamed[text(id)]})
 		}
 	}
 	for id, expiry := range renamed {
 		if id := []byte(id); x.owns(index, id) {
 			x.add(fsm.Record{Op: fsm.OpDelete, ID: id, Segment: change.With})
 			x.add(fsm.Record{Op: fsm.OpPut, ID: id, Segment: change.Segment, Expiry: expiry})
+			x.steps = appendRenaming(x.steps, x.watches, x.time, change, member{text(id), expiry})
 		}
 	}
 	return true

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -11,7 +12,16 @@ import (
 	"headcount/fsm"
 )
 
-const sqlAdvance = `SELECT headcount_advance($1, $2, $3, $4)`
+const (
+	sqlAdvance        = `SELECT headcount_advance($1, $2, $3, $4)`
+	sqlAdvanceWatched = `SELECT headcount_advance($1, $2, $3, $4, $5)`
+
+	// The pieces of a step of a [sweep] leave the cursor where it is. Their rows may be written twice, but not their events.
+	sqlCursorWritten = `SELECT updated_at FROM headcount_cursor WHERE incarnation = $1 AND shard = $2`
+	sqlAdvancePiece  = `
+SELECT headcount_advance($1, $2,
+    (SELECT index FROM headcount_cursor WHERE incarnation = $1 AND shard = $2 AND index = $3 AND updated_at = $6 FOR UPDATE), $4, $5)`
+)
 
 // flush moves a stream's cursor, with the effect of the entries in between.
 type flush struct {
@@ -20,6 +30,9 @@ type flush struct {
 	entry    uint64 // the last one with rows in this flush
 	work     folded
 	finally  statement     // after the rows, in their transaction
+	events   statement     // last of all, because it locks the feed
+	watches  int64         // their revision
+	written  time.Time     // unless zero, the cursor must not have been written since
 	rowsMax  int           // of one statement, each of which has a time limit of its own
 	inserts  *shortcut     // of the run; nil if there are no rows
 	trips    *atomic.Int64 // of the run; nil if there are no rows
@@ -32,9 +45,22 @@ type statement struct {
 	arguments []any
 }
 
+func (s statement) queue(to *pgx.Batch) {
+	if s.sql != "" {
+		to.Queue(s.sql, s.arguments...)
+	}
+}
+
 // advance is the compare-and-set of the cursor.
 func (f flush) advance() (sql string, arguments []any) {
-	return sqlAdvance, []any{f.stream.Incarnation, int32(f.stream.Shard), int64(f.from), int64(f.to)}
+	arguments = []any{f.stream.Incarnation, int32(f.stream.Shard), int64(f.from), int64(f.to)}
+	switch {
+	case !f.written.IsZero():
+		return sqlAdvancePiece, append(arguments, f.watches, f.written)
+	case f.watches != 0:
+		return sqlAdvanceWatched, append(arguments, f.watches)
+	}
+	return sqlAdvance, arguments
 }
 
 // write does the flush and returns how many rows PostgreSQL refused. Unless it is
@@ -142,9 +168,8 @@ func (p *pipeline) commit(ctx context.Context, f flush) error {
 		return err
 	}
 	f.queueSuppressions(p.batch)
-	if f.finally.sql != "" {
-		p.batch.Queue(f.finally.sql, f.finally.arguments...)
-	}
+	f.finally.queue(p.batch)
+	f.events.queue(p.batch)
 	p.batch.Queue(`COMMIT`) // not reached after an error
 	return p.send(ctx)
 }

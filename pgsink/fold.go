@@ -144,8 +144,6 @@ func (f *folded) addKey(records []fsm.Record, history []position) {
 
 func (f folded) len() int { return f.erases.len() + f.deletes.len() + f.puts.len() }
 
-func (f folded) isEmpty() bool { return f.len() == 0 }
-
 // inOrder lists what is to be done, in the order in which it must be.
 func (f folded) inOrder() []rows {
 	return slices.DeleteFunc([]rows{f.erases, f.deletes, f.puts}, func(r rows) bool { return r.len() == 0 })

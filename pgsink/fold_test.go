@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"headcount/fsm"
+	"headcount/internal/feed"
 )
 
 // asDatabase does to a table what the statements of a flush do.
@@ -31,7 +32,7 @@ func (f folded) asDatabase(table memberships) {
 
 func mustFold(t testing.TB, b fsm.OutboxBatch) folded {
 	t.Helper()
-	decoded, err := decode(b)
+	decoded, err := decode(b, feed.Watches{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -147,7 +148,7 @@ func TestFoldCases(t *testing.T) {
 }
 
 func TestUnknownOpIsNotSkipped(t *testing.T) {
-	if _, err := decode(outboxBatch(1, []fsm.Record{{Op: 9, ID: []byte("u"), Segment: []byte("s")}})); !errors.Is(err, errOutbox) {
+	if _, err := decode(outboxBatch(1, []fsm.Record{{Op: 9, ID: []byte("u"), Segment: []byte("s")}}), feed.Watches{}); !errors.Is(err, errOutbox) {
 		t.Fatalf("a row with an unknown op: %v", err)
 	}
 }

@@ -17,6 +17,7 @@ type log struct {
 	entriesMax int                                           // in one batch; 0: drawn each time
 	owns       func(id []byte) bool                          // nil: every user
 	older      atomic.Bool                                   // a node is
+	now        atomic.Int64                                  // the time of new entries
 
 	mu      sync.Mutex
 	entries []fsm.OutboxBatch // each of one entry
@@ -40,6 +41,7 @@ func (l *log) append(rows ...fsm.Record) uint64 {
 	defer l.mu.Unlock()
 	l.last += 1 + uint64(l.draw.IntN(3))
 	l.entries = append(l.entries, outboxBatch(l.last, rows))
+	l.entries[len(l.entries)-1].Times = []int64{l.now.Load()}
 	close(l.changed)
 	l.changed = make(chan struct{})
 	return l.last
@@ -74,7 +76,7 @@ func (l *log) cut(after uint64, rowsMax int) (b fsm.OutboxBatch) {
 			break
 		}
 		b.Index = e.Index
-		b.Rows += e.Rows
+		b.Rows, b.Times = b.Rows+e.Rows, append(b.Times, e.Times...)
 		b.Records, b.Indexes = append(b.Records, e.Records...), append(b.Indexes, e.Index)
 	}
 	return b

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/fsm"
+	"headcount/internal/feed"
 )
 
 // slice is a run of entries for one flush. A connection keeps one of PostgreSQL's processors busy, and waits for
@@ -28,13 +29,15 @@ type slice struct {
 	rows        int    // that its entries have in the outbox
 	effect      folded
 	early, late folded // the effect again, for all slices but the first
+	steps       []feed.Step
+	events      statement // of the steps, once the cursor is before the first slice
 }
 
 // slice cuts a batch without changes of whole segments into up to n slices of about the same size. If many users
 // recur, it returns a single one, in which their rows fold.
 func (b batch) slice(n int) []slice {
 	if n == 1 {
-		return []slice{{index: b.index(), rows: b.rows(), effect: fold(b.records)}}
+		return []slice{{index: b.index(), rows: b.rows(), effect: fold(b.records), steps: b.steps()}}
 	}
 	var all []slice
 	before := make(map[string]bool, len(b.records))
@@ -119,6 +122,17 @@ func (r *run) setBehind(behind bool) {
 // left is written one slice after the other, which also finds refused rows, and is fenced if a COMMIT took effect
 // without an answer.
 func (r *run) writeSlices(ctx context.Context, cursor place, all []slice) error {
+	steps := make([][]feed.Step, len(all))
+	for i, s := range all {
+		steps[i] = s.steps
+	}
+	events, err := r.events(ctx, cursor, steps...)
+	if err != nil {
+		return err
+	}
+	for i := range all {
+		all[i].events = events[i]
+	}
 	if len(all) > 1 && r.connections() >= len(all) {
 		done, err := r.overlap(ctx, cursor, all)
 		if done == 0 {
@@ -137,7 +151,7 @@ func (r *run) writeSlices(ctx context.Context, cursor place, all []slice) error 
 
 func (r *run) writeSlice(ctx context.Context, cursor place, s slice) error {
 	begun := time.Now()
-	refused, err := r.write(ctx, flush{from: cursor, to: place(s.index), entry: s.index, work: s.effect})
+	refused, err := r.write(ctx, flush{from: cursor, to: place(s.index), entry: s.index, work: s.effect, events: s.events})
 	if err == nil {
 		r.flushed(s.index, s.rows, refused, begun)
 	}
@@ -153,7 +167,7 @@ func (r *run) overlap(ctx context.Context, cursor place, all []slice) (done int,
 	turns, outcomes := make([]chan struct{}, len(all)), make([]chan error, len(all))
 	for i := 1; i < len(all); i++ {
 		turns[i], outcomes[i] = make(chan struct{}), make(chan error, 1)
-		f := flush{stream: r.stream, from: place(all[i-1].index), to: place(all[i].index), work: all[i].late, rowsMax: r.rowsMax, inserts: &r.inserts, trips: &r.trips, hashKey: r.hashKey}
+		f := r.own(flush{from: place(all[i-1].index), to: place(all[i].index), work: all[i].late, events: all[i].events})
 		writing.Go(func() {
 			err := r.sink.writeAhead(ahead, cursor, all[i].early, turns[i], f)
 			if err != nil {

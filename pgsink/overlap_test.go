@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/feed"
 	"headcount/pglocal/pgproxy"
 )
 
@@ -174,7 +175,7 @@ func TestSlicesEqualTheirBatch(t *testing.T) {
 			model.apply(rows)
 			at[l.append(rows...)] = fmt.Sprint(model)
 		}
-		b, err := decode(l.cut(0, 1000))
+		b, err := decode(l.cut(0, 1000), feed.Watches{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -208,7 +209,7 @@ func TestRecurringUsersAreFoldedAndNotOverlapped(t *testing.T) {
 		entries = append(entries, four(put("u", "s", int64(i)), "same"))
 	}
 	outbox, o, _ := backlog(t, entries...)
-	b, err := decode(outbox.cut(0, o.FlushRowsMax))
+	b, err := decode(outbox.cut(0, o.FlushRowsMax), feed.Watches{})
 	if all := b.slice(4); err != nil || len(all) != 1 || all[0].effect.len() != 4 {
 		t.Errorf("%+v, %v", all, err)
 	}

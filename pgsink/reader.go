@@ -25,7 +25,7 @@ type reader struct{ *Sink }
 // read calls do in a transaction that sees everything up to a mark. Rows are streamed at the pace of their reader, so
 // there is no time limit.
 func (r reader) read(ctx context.Context, at resync.Mark, do func(pgx.Tx) error) error {
-	if err := r.ensureMigrated(ctx, true); err != nil {
+	if err := r.ensureMigrated(ctx, versionSuppressions); err != nil {
 		return err
 	}
 	err := r.transact(ctx, pgurl.Tx{Snapshot: true, Unlimited: true, Settings: map[string]string{"jit": "off"}}, func(tx pgx.Tx) error {

@@ -3,6 +3,8 @@ package pgsink
 import (
 	"context"
 	"fmt"
+
+	"headcount/internal/feed"
 )
 
 // sqlCursor creates a stream's cursor, or reads it. Either way it locks the row, and so
@@ -23,6 +25,9 @@ func (r *run) recoverCursor(ctx context.Context) (cursor place, err error) {
 	// acknowledgement must not be compared with an older cursor.
 	acked, dropped := r.outbox.Acked(), r.outbox.Dropped()
 	if cursor, err = r.readCursor(ctx); err != nil {
+		return 0, err
+	}
+	if err := r.readWatches(ctx); err != nil {
 		return 0, err
 	}
 	if cursor == 0 && acked == 0 && r.stream.Shard == 0 && len(r.forks) == 0 {
@@ -91,7 +96,7 @@ func (r *run) recoverAhead(ctx context.Context, cursor place, acked uint64) (pla
 		return 0, errSetBackAgain
 	}
 	r.reportAhead(Gap{From: reach, To: cursor.index()})
-	if _, err := r.sink.write(ctx, flush{stream: r.stream, from: cursor, to: place(acked)}); err != nil {
+	if _, err := r.sink.write(ctx, r.own(flush{from: cursor, to: place(acked)})); err != nil {
 		return 0, fmt.Errorf("take the cursor back: %w", err)
 	}
 	r.tookBack = true
@@ -145,7 +150,11 @@ func (r *run) skipGap(ctx context.Context, cursor place, dropped uint64) error {
 			"from", cursor.index(), "to", dropped)
 	}
 	note := statement{sqlNoteGap, []any{r.stream.Incarnation, int32(r.stream.Shard), int64(dropped)}}
-	if _, err := r.sink.write(ctx, flush{stream: r.stream, from: cursor, to: place(dropped), finally: note}); err != nil {
+	f := r.own(flush{from: cursor, to: place(dropped), finally: note})
+	if f.watches != 0 {
+		f.events.sql = feed.SQLGap
+	}
+	if _, err := r.sink.write(ctx, f); err != nil {
 		return fmt.Errorf("move the cursor over a gap: %w", err)
 	}
 	r.sink.stats.gapNoted(r.stream)

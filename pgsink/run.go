@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"headcount/internal/feed"
 )
 
 // errTrimmed: entries that we had not flushed have left the outbox. Recovery tells whether
@@ -39,9 +41,10 @@ type run struct {
 	gap      Gap // reported, while the cursor is still before it
 	ahead    Gap // reported, while the cursor is still beyond the log
 
-	acks     *acker    // of the session
-	checkDue time.Time // see checkCursor
-	behind   bool      // it counts in [Sink.behind]
+	watches  feed.Watches // of the session
+	acks     *acker       // of the session
+	checkDue time.Time    // see checkCursor
+	behind   bool         // it counts in [Sink.behind]
 
 	tookBack bool // the cursor, from beyond the log
 	shared   bool // it was beyond the log again: somebody else moves the cursor too
@@ -165,6 +168,7 @@ type prepared struct {
 	rows    int    // that were in it
 	slices  []slice
 	parts   []part // of an entry that changes large segments
+	time    int64  // of that entry
 	changes *batch // it changes whole segments, so its effect depends on what PostgreSQL has: see [run.resolve]
 }
 
@@ -206,7 +210,7 @@ func (r *run) resolve(ctx context.Context, cursor place, b batch) (prepared, err
 		}
 	}
 	first, _ := b.cut(1)
-	return prepared{index: first.index(), rows: first.rows(), parts: split(first.records)}, nil
+	return prepared{index: first.index(), rows: first.rows(), parts: split(first.records), time: first.entries[0].time}, nil
 }
 
 // checkCursor makes sure, while there is nothing to flush, that PostgreSQL works and has not
@@ -237,7 +241,7 @@ func (r *run) flush(ctx context.Context, cursor place, work prepared) error {
 		return r.writeSlices(ctx, cursor, work.slices)
 	}
 	begun := time.Now()
-	refused, err := r.sweep(ctx, cursor, work.index, work.parts)
+	refused, err := r.sweep(ctx, cursor, work)
 	if err == nil {
 		r.flushed(work.index, work.rows, refused, begun)
 	}
@@ -253,18 +257,27 @@ func (r *run) flushed(index uint64, rows, refused int, begun time.Time) {
 // write does a flush of this stream, and fits the next ones to how long it takes.
 func (r *run) write(ctx context.Context, f flush) (refused int, err error) {
 	begun := time.Now()
-	f.stream, f.rowsMax, f.inserts, f.trips, f.hashKey = r.stream, r.rowsMax, &r.inserts, &r.trips, r.hashKey
-	refused, err = r.sink.write(ctx, f)
+	refused, err = r.sink.write(ctx, r.own(f))
 	if err != nil {
-		if tooSlow(err) { // PostgreSQL did answer when the cursor was read
-			r.rowsMax = max(min(r.rowsMax, pieceRows)/2, 1)
-		}
+		r.shrinkIfSlow(err)
 		return 0, err
 	}
 	r.works()
 	r.pause.reset()
 	r.resize(time.Since(begun))
 	return refused, nil
+}
+
+// own fills in what all flushes of the run share.
+func (r *run) own(f flush) flush {
+	f.stream, f.rowsMax, f.inserts, f.trips, f.hashKey, f.watches = r.stream, r.rowsMax, &r.inserts, &r.trips, r.hashKey, r.watches.Revision
+	return f
+}
+
+func (r *run) shrinkIfSlow(err error) {
+	if tooSlow(err) { // PostgreSQL did answer when the cursor was read
+		r.rowsMax = max(min(r.rowsMax, pieceRows)/2, 1)
+	}
 }
 
 // resize fits the next batches to how long one took. A statement that is too slow costs its

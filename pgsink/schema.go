@@ -6,15 +6,18 @@ import (
 	"sync/atomic"
 )
 
-// versionReleased is the schema of the earlier releases, whose nodes copy to no newer one. A database stays at it until
-// the cluster needs more, so that those nodes can take part in an upgrade, and can be gone back to.
-const versionReleased = 6
+// Nodes copy to no schema that is newer than their own. So a database stays at one of these until the cluster needs
+// more, and older nodes can take part in an upgrade, and can be gone back to.
+const (
+	versionReleased     = 6
+	versionSuppressions = 7
+	versionFeed         = 8
+)
 
 // schema remembers that the database's schema was brought up to date.
 type schema struct {
-	turn  chan struct{} // capacity 1: a lock, held by the Run that migrates
-	known atomic.Bool   // it has versionReleased at least
-	whole atomic.Bool   // it has all migrations
+	turn    chan struct{} // capacity 1: a lock, held by the Run that migrates
+	version atomic.Int64  // that it has at least
 
 	expiresBy atomic.Bool // the table users was last seen with that column
 }
@@ -29,19 +32,16 @@ func (s *schema) puts() *puts {
 func newSchema() schema { return schema{turn: make(chan struct{}, 1)} }
 
 // forget is called when the schema turns out to be missing: a new database.
-func (s *schema) forget() {
-	s.known.Store(false)
-	s.whole.Store(false)
-}
+func (s *schema) forget() { s.version.Store(0) }
 
-func (s *schema) isKnown(whole bool) bool { return s.known.Load() && (s.whole.Load() || !whole) }
+func (s *schema) has(version int) bool { return s.version.Load() >= int64(version) }
 
 // ensureSchema migrates, once for all Runs of the Sink.
-func (s *Sink) ensureSchema(ctx context.Context) error { return s.ensureMigrated(ctx, false) }
+func (s *Sink) ensureSchema(ctx context.Context) error { return s.ensureMigrated(ctx, versionReleased) }
 
-// ensureMigrated is ensureSchema, which goes beyond [versionReleased] if whole.
-func (s *Sink) ensureMigrated(ctx context.Context, whole bool) error {
-	if s.schema.isKnown(whole) {
+// ensureMigrated is ensureSchema, for a version that is needed.
+func (s *Sink) ensureMigrated(ctx context.Context, needed int) error {
+	if s.schema.has(needed) {
 		return nil
 	}
 	select {
@@ -50,14 +50,16 @@ func (s *Sink) ensureMigrated(ctx context.Context, whole bool) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if s.schema.isKnown(whole) {
+	if s.schema.has(needed) {
 		return nil
 	}
 	version, err := currentVersion(ctx, s.config)
 	if err != nil {
 		return err
 	}
-	if whole = whole || version != versionReleased; whole {
+	now := version
+	if version < needed || version > versionFeed { // the second is refused
+		now = versionFeed
 		if err := migrateFrom(ctx, s.config, version, s.o.Logger); err != nil {
 			return err
 		}
@@ -76,8 +78,7 @@ func (s *Sink) ensureMigrated(ctx context.Context, whole bool) error {
 	if err := s.checkEncoding(ctx); err != nil {
 		return err
 	}
-	s.schema.whole.Store(whole)
-	s.schema.known.Store(true)
+	s.schema.version.Store(int64(now))
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"headcount/internal/feed"
 	"headcount/internal/pgurl"
 )
 
@@ -43,6 +44,9 @@ type Options struct {
 	// pauses for RetentionPause after each page (default 50 ms).
 	Retention                      time.Duration
 	RetentionEvery, RetentionPause time.Duration
+
+	// ChangesKeep is how long the feed keeps its events. Default 7 days.
+	ChangesKeep time.Duration
 
 	// How often the cursor is written while there is nothing to flush, to see that PostgreSQL works. Default 1 min.
 	IdleCheck time.Duration
@@ -93,6 +97,7 @@ type Sink struct {
 	config  *pgx.ConnConfig // for connections outside of the pool
 	pool    *pgxpool.Pool
 	session *pgurl.Session
+	feed    *feed.Feed
 	schema  schema
 	stats   stats
 	losses  atomic.Pointer[lossesReading] // the last one
@@ -126,12 +131,23 @@ func Open(url string, o Options) (*Sink, error) {
 	if err != nil {
 		return nil, fmt.Errorf("prepare the PostgreSQL connections: %w", err)
 	}
+	migrate := func(ctx context.Context) error {
+		s.schema.version.CompareAndSwap(versionFeed, 0) // the database was set back
+		return s.ensureMigrated(ctx, versionFeed)
+	}
+	if s.feed, err = feed.Open(url, feed.Options{Migrate: migrate, Keep: o.ChangesKeep, Dir: o.Dir, Logger: o.Logger}); err != nil {
+		s.pool.Close()
+		return nil, err
+	}
 	s.stats.init(s.pool)
 	return s, nil
 }
 
 // Close closes the connections. Every Run must have returned.
-func (s *Sink) Close() { s.pool.Close() }
+func (s *Sink) Close() {
+	s.feed.Close()
+	s.pool.Close()
+}
 
 // statementMax is how long PostgreSQL lets a statement take, or an hour.
 func (s *Sink) statementMax() time.Duration {

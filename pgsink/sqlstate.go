@@ -9,9 +9,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// errFenced: the cursor is not where this flush expected it, so another leader flushed.
-// Nothing of the flush took effect.
-var errFenced = errors.New("another leader moved the cursor")
+// errFenced: the cursor is not where this flush expected it, so another leader flushed; or the feed is not as
+// it was read. Nothing of the flush took effect.
+var errFenced = errors.New("another leader moved the cursor, or the feed of changes has moved on")
 
 // errOutbox: what failed is not PostgreSQL.
 var errOutbox = errors.New("read the outbox")

@@ -37,7 +37,11 @@ func (r *run) admitSuppressions(ctx context.Context, b batch) error {
 		return nil
 	}
 	if cluster, ok := r.outbox.(hashing); ok {
-		if err := r.sink.ensureMigrated(ctx, !cluster.HasOlderNodes()); err != nil || r.sink.schema.whole.Load() {
+		needed := versionSuppressions
+		if cluster.HasOlderNodes() {
+			needed = versionReleased
+		}
+		if err := r.sink.ensureMigrated(ctx, needed); err != nil || r.sink.schema.has(versionSuppressions) {
 			return err
 		}
 		r.logger.Warn("users are suppressed in the cluster, but PostgreSQL keeps no suppressions until all nodes are upgraded: repeat them then")

@@ -5,11 +5,12 @@ import (
 	"fmt"
 
 	"headcount/fsm"
+	"headcount/internal/feed"
 )
 
 // part is a piece of an entry: rows, and then a change of a whole segment.
 type part struct {
-	rows   folded
+	rows   []fsm.Record
 	change fsm.Record // none in the last part
 }
 
@@ -18,11 +19,11 @@ func split(records []fsm.Record) (parts []part) {
 	begin := 0
 	for i, r := range records {
 		if r.Op == fsm.OpEmpty || r.Op == fsm.OpReplace {
-			parts = append(parts, part{fold(records[begin:i]), r})
+			parts = append(parts, part{records[begin:i], r})
 			begin = i + 1
 		}
 	}
-	return append(parts, part{rows: fold(records[begin:])})
+	return append(parts, part{rows: records[begin:]})
 }
 
 // sweep works off an entry that changes whole segments and that [run.expand] does not take. These may have millions
@@ -38,6 +39,7 @@ func split(records []fsm.Record) (parts []part) {
 type sweep struct {
 	*run
 	entry   uint64 // its index
+	time    int64  // of the entry
 	at      place  // of the cursor
 	done    int    // steps, of all parts
 	all     int    // steps: the last one moves the cursor over the entry
@@ -50,12 +52,12 @@ const (
 )
 
 // sweep moves the cursor over the entry and returns how many rows PostgreSQL refused.
-func (r *run) sweep(ctx context.Context, at place, entry uint64, parts []part) (refused int, err error) {
-	s := &sweep{run: r, entry: entry, at: at, done: at.steps(entry)}
+func (r *run) sweep(ctx context.Context, at place, work prepared) (refused int, err error) {
+	s, parts := &sweep{run: r, entry: work.index, time: work.time, at: at, done: at.steps(work.index)}, work.parts
 	defer r.sink.stats.waits(r.stream, "")
 	changes, after := parts[:len(parts)-1], parts[len(parts)-1].rows
 	s.all = len(changes)*partSteps + 1
-	if after.isEmpty() {
+	if len(after) == 0 {
 		s.all = (len(changes)-1)*partSteps + changes[len(changes)-1].steps()
 	}
 	for i, p := range changes {
@@ -64,7 +66,7 @@ func (r *run) sweep(ctx context.Context, at place, entry uint64, parts []part) (
 		}
 	}
 	if s.done < s.all {
-		err = s.write(ctx, s.all, flush{work: after})
+		err = s.writeRows(ctx, s.all, after)
 	}
 	return s.refused, err
 }
@@ -79,26 +81,31 @@ func (p part) steps() int {
 // change does what is left of a part, before which there are so many steps.
 func (s *sweep) change(ctx context.Context, before int, p part) error {
 	title, with := text(p.change.Segment), text(p.change.With)
-	if s.done <= before && !p.rows.isEmpty() {
-		if err := s.write(ctx, before+1, flush{work: p.rows}); err != nil {
+	if s.done <= before && len(p.rows) > 0 {
+		if err := s.writeRows(ctx, before+1, p.rows); err != nil {
 			return err
 		}
 	}
 	if s.done <= before+1 {
-		end := func(m members) folded { return folded{deletes: m.ended(title)} }
+		end := func(m members) (folded, []feed.Step, error) {
+			steps, err := s.ending(ctx, p.change, m)
+			return folded{deletes: m.ended(title)}, steps, err
+		}
 		if err := s.members(ctx, before+2, title, end, s.quarantine(p.change)); err != nil {
 			return err
 		}
 	}
 	if s.done <= before+2 && p.change.Op == fsm.OpReplace {
-		rename := func(m members) folded { return folded{deletes: m.ended(with), puts: m.put(title)} }
+		rename := func(m members) (folded, []feed.Step, error) {
+			return folded{deletes: m.ended(with), puts: m.put(title)}, appendRenaming(nil, s.watches, s.time, p.change, m...), nil
+		}
 		return s.members(ctx, before+3, with, rename, statement{})
 	}
 	return nil
 }
 
 // members does the same to all members of a segment, with which so many steps are done.
-func (s *sweep) members(ctx context.Context, done int, title string, effect func(members) folded, quarantine statement) error {
+func (s *sweep) members(ctx context.Context, done int, title string, effect func(members) (folded, []feed.Step, error), quarantine statement) error {
 	s.sink.stats.waits(s.stream, "a segment is being emptied or replaced")
 	list, err := newMemberList(s.sink.o.Dir)
 	if err != nil {
@@ -117,23 +124,42 @@ func (s *sweep) members(ctx context.Context, done int, title string, effect func
 		if err != nil {
 			return fmt.Errorf("%w: read the list of a segment's members: %w", errOutbox, err)
 		}
+		work, steps, err := effect(m)
+		if err != nil {
+			return err
+		}
 		if list.left == 0 && !first && s.sink.pool.Stat().NewConnsCount() != connections {
 			// A standby may have taken over that lacks earlier pieces. The cursor does not count them.
 			return s.members(ctx, done, title, effect, quarantine)
 		}
 		if list.left == 0 {
-			return s.write(ctx, done, flush{work: effect(m), finally: quarantine})
+			return s.write(ctx, done, flush{work: work, finally: quarantine}, steps)
 		}
 		s.sink.stats.waits(s.stream, fmt.Sprintf("a segment is being emptied or replaced: %d rows are left", list.left))
-		if err := s.write(ctx, done-1, flush{work: effect(m)}); err != nil {
+		if err := s.write(ctx, done-1, flush{work: work}, steps); err != nil {
 			return err
 		}
 	}
 }
 
+func (s *sweep) writeRows(ctx context.Context, done int, rows []fsm.Record) error {
+	return s.write(ctx, done, flush{work: fold(rows)}, appendSteps(nil, s.watches, s.time, rows...))
+}
+
 // write does a flush with which so many steps are done.
-func (s *sweep) write(ctx context.Context, done int, f flush) error {
-	f.from, f.to, f.entry = s.at, s.at, s.entry
+func (s *sweep) write(ctx context.Context, done int, f flush, watched []feed.Step) error {
+	if len(watched) > 0 {
+		if err := s.sink.roundTrip(ctx, func(ctx context.Context) error {
+			return s.sink.queryRow(ctx, sqlCursorWritten, s.stream.Incarnation, int32(s.stream.Shard)).Scan(&f.written)
+		}); err != nil {
+			return fmt.Errorf("read the cursor: %w", err)
+		}
+	}
+	events, err := s.events(ctx, s.at, watched)
+	if err != nil {
+		return err
+	}
+	f.from, f.to, f.entry, f.events = s.at, s.at, s.entry, events[0]
 	switch {
 	case done == s.all:
 		f.to = place(s.entry)

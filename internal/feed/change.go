@@ -23,6 +23,7 @@ type Query struct {
 	Prefix   string        // of the titles
 	Limit    int           // from 1 to [LimitMax]
 	Wait     time.Duration // for an event, if there is none
+	Stop     func() bool   // ends the wait early; may be nil
 }
 
 // Now is the cursor after the latest event.

@@ -9,6 +9,7 @@
 package roster
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/jackc/pgx/v5"
@@ -27,6 +28,7 @@ type Query struct {
 // View is what the cluster knows better than PostgreSQL.
 type View struct {
 	Now           func() int64 // Unix seconds
+	At            int64        // the instant whose members are listed; 0: that of the snapshot
 	BucketSeconds int64        // a membership counts until its bucket ends
 
 	Sizes       map[string]int64 // of the expression's segments; nil leaves the plan to PostgreSQL
@@ -64,7 +66,7 @@ type selection struct {
 
 func newSelection(ctx context.Context, tx pgx.Tx, q Query, v View) (*selection, error) {
 	table, err := pglayout.Read(ctx, tx)
-	return &selection{q, v, tx, table, v.Now()}, err
+	return &selection{q, v, tx, table, cmp.Or(v.At, v.Now())}, err
 }
 
 func (v View) bucketBegan(at int64) int64 { return at - at%v.BucketSeconds }

@@ -22,10 +22,11 @@ import (
 //	8  rounded puts, for write.expiry_step
 //	9  snapshot format 9
 //	10 saved audiences; memberships that do not expire; snapshot format 10
+//	11 watched segments
 //
 // KindIdentify, KindAudience, KindUsers, KindTicks, KindFigures and tunnels need no version: a node that lacks them
 // refuses, and the asker turns to another or does without.
-const Version = 10
+const Version = 11
 
 // VersionHealing is the first one whose leaders take the vote of a damaged replica.
 const VersionHealing = 2
@@ -56,6 +57,9 @@ const VersionLeaves = 9
 
 // VersionSaved is the first one whose nodes keep saved audiences, and memberships that do not expire.
 const VersionSaved = 10
+
+// VersionFeed is the first one whose nodes write the feed of changes.
+const VersionFeed = 11
 
 // LowestVersion returns the version that all nodes of the cluster have.
 //

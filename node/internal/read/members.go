@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -20,6 +21,7 @@ func (rd *Reader) Members(ctx context.Context, db *roster.Database, r Freshness,
 	if db == nil {
 		return nil, errNoCopy
 	}
+	began := rd.Clock.Now()
 	least, err := rd.await(r)
 	if err != nil {
 		return nil, err
@@ -34,6 +36,9 @@ func (rd *Reader) Members(ctx context.Context, db *roster.Database, r Freshness,
 	}
 	birth := rd.Document.Newest().Birth
 	view := roster.View{BucketSeconds: birth.BucketSeconds, Now: rd.Clock.Now, Sizes: make(map[string]int64)}
+	if r.Linearizable {
+		view.At = began // at a later instant, it would miss those whose renewals the copy still lacks
+	}
 	for _, title := range q.Expr.Titles {
 		view.Sizes[title] = 0
 	}
@@ -107,6 +112,22 @@ func (rd *Reader) judge(ctx context.Context, q backlogOf, needed []write.ShardIn
 		}
 	}
 	return age, nil
+}
+
+// OldestUncopied returns the time of the first acknowledged write that a database lacks, or math.MaxInt64.
+func (rd *Reader) OldestUncopied(ctx context.Context, at roster.Progress) (int64, error) {
+	return fresh(rd, Freshness{Linearizable: true}, func(c *core, least floor) (int64, error) {
+		oldest, known := int64(math.MaxInt64), true
+		err := backlogQuery.askAll(ctx, c, least, backlogOf{Progress: at}, func(b backlog) {
+			if known = known && !b.Off && !b.Dropped; b.First > 0 {
+				oldest = min(oldest, b.Since)
+			}
+		})
+		if err == nil && !known {
+			err = errors.New("PostgreSQL lacks writes that are in no outbox")
+		}
+		return oldest, err
+	})
 }
 
 // backlogOf asks a shard what a snapshot of PostgreSQL lacks.

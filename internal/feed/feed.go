@@ -1,0 +1,133 @@
+package feed
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"headcount/internal/pgurl"
+	"headcount/internal/roster"
+)
+
+const (
+	readingMax     = 3              // connections of readers
+	connectionsMax = readingMax + 5 // with one for each chore, and one to begin a watch
+
+	waitMax      = 5 * time.Second // for a new connection, a lock, or the copy
+	statementMax = 30 * time.Second
+)
+
+// Options of [Open].
+type Options struct {
+	Migrate func(context.Context) error // gives the database the feed's tables
+	Keep    time.Duration               // how long events are kept; default 7 days
+	Dir     string                      // takes the list of a segment's members while they are seeded
+	Logger  *slog.Logger
+}
+
+// Cluster is what the feed needs of a node.
+type Cluster interface {
+	// Facts returns what the node knows now.
+	Facts() Facts
+	// Sync waits until that includes all that the cluster has decided.
+	Sync(context.Context) error
+	// Oldest returns the time of the first acknowledged write that a database lacks, or math.MaxInt64.
+	Oldest(context.Context, roster.Progress) (int64, error)
+}
+
+// Facts are those of a cluster. Times are in seconds.
+type Facts struct {
+	Incarnation         string
+	Watches             map[string]int64 // since when, by title; never written
+	Bucket, PurgeWithin int64
+	Now                 int64
+	Certain             bool // of Now
+}
+
+// Feed is a node's access to the feed, by connections that are not those of the copy. Any goroutine may use it.
+type Feed struct {
+	// Cluster is set once, before any use. Without it, flushes follow the watches that the database has.
+	Cluster Cluster
+
+	o        Options
+	pool     *pgxpool.Pool
+	session  *pgurl.Session
+	reading  chan struct{} // holds an element for each connection of a reader
+	aligning chan struct{} // a lock
+	keeper   atomic.Pointer[keeper]
+	inUse    atomic.Bool // a keeper has found that the database has had a watch
+}
+
+// Open does not connect, so PostgreSQL need not be up.
+func Open(url string, o Options) (*Feed, error) {
+	config, err := pgurl.Parse(url)
+	if err != nil {
+		return nil, err
+	}
+	o.Keep = cmp.Or(o.Keep, 7*24*time.Hour)
+	config.MaxConns, config.MinConns, config.MinIdleConns, config.MaxConnIdleTime = connectionsMax, 0, 0, 30*time.Second
+	config.ConnConfig.ConnectTimeout = cmp.Or(config.ConnConfig.ConnectTimeout, waitMax)
+	f := &Feed{o: o, reading: make(chan struct{}, readingMax), aligning: make(chan struct{}, 1)}
+	if f.session, err = pgurl.SetUp(config.ConnConfig, pgurl.Limits{Lock: waitMax, Statement: statementMax}); err != nil {
+		return nil, err
+	}
+	if f.pool, err = pgxpool.NewWithConfig(context.Background(), config); err != nil {
+		return nil, fmt.Errorf("preparing the connections to PostgreSQL: %w", err)
+	}
+	return f, nil
+}
+
+// Close waits for the connections that are in use.
+func (f *Feed) Close() { f.pool.Close() }
+
+// The kinds of transaction. The tables grow faster than their statistics and prepared plans follow.
+var (
+	byIndex  = map[string]string{"enable_seqscan": "off", "enable_bitmapscan": "off", "jit": "off"}
+	writing  = pgurl.Tx{Settings: byIndex}
+	snapshot = pgurl.Tx{Settings: byIndex, Snapshot: true}
+)
+
+func (f *Feed) transact(ctx context.Context, kind pgurl.Tx, do func(context.Context, pgx.Tx) error) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*statementMax)
+	defer cancel()
+	return pgx.BeginTxFunc(ctx, f.pool, f.session.Begin(kind), func(tx pgx.Tx) error { return do(ctx, tx) })
+}
+
+// commit sends statements with their COMMIT, so that no lock of theirs waits for this node. tx goes on, empty.
+func commit(ctx context.Context, tx pgx.Tx, b *pgx.Batch) error {
+	b.Queue(`COMMIT AND CHAIN`)
+	return tx.SendBatch(ctx, b).Close()
+}
+
+// do commits a statement that returns one boolean.
+func (f *Feed) do(ctx context.Context, sql string, arguments ...any) (yes bool, err error) {
+	var b pgx.Batch
+	b.Queue(sql, arguments...).QueryRow(func(row pgx.Row) error { return row.Scan(&yes) })
+	err = f.transact(ctx, writing, func(ctx context.Context, tx pgx.Tx) error { return commit(ctx, tx, &b) })
+	return yes, err
+}
+
+// state is the row of headcount_feed, or zero if the database is not migrated.
+type state struct {
+	revision, bucket, horizon, purged int64
+	head, tail                        place
+	tailIsGap                         bool
+}
+
+const sqlIsMigrated = `SELECT to_regclass('headcount_feed') IS NOT NULL`
+
+func readState(ctx context.Context, tx pgx.Tx) (s state, err error) {
+	var migrated bool
+	if err := tx.QueryRow(ctx, sqlIsMigrated).Scan(&migrated); err != nil || !migrated {
+		return s, err
+	}
+	err = tx.QueryRow(ctx, `SELECT revision, bucket, horizon, purged, head, head_stamp, tail, tail_stamp, tail_is_gap FROM headcount_feed`).
+		Scan(&s.revision, &s.bucket, &s.horizon, &s.purged, &s.head.number, &s.head.stamp, &s.tail.number, &s.tail.stamp, &s.tailIsGap)
+	return s, err
+}

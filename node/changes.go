@@ -1,0 +1,162 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"headcount/cluster"
+	"headcount/internal/feed"
+	"headcount/internal/roster"
+	"headcount/node/internal/life"
+	"headcount/node/internal/peers"
+)
+
+const (
+	watchTimeout   = 25 * time.Second
+	feedReadersMax = 64
+)
+
+var errNoFeed = &Refused{Reason: "the feed of changes is kept in PostgreSQL, because the cluster keeps no IDs, and this node copies to none: " +
+	"set postgres.url on all nodes"}
+
+// Watch begins the feed of a segment, unless it has begun. Every write after it gives its events. The error is a
+// *Refused, an *Invalid, a *NotApplied or an *Unknown.
+func (n *Node) Watch(title string) (_ feed.Watch, created bool, _ error) {
+	ctx, cancel := context.WithTimeout(n.ctx, watchTimeout)
+	defer cancel()
+	if err := n.mayChangeWatches(ctx); err != nil {
+		return feed.Watch{}, false, err
+	}
+	s := n.document.Newest()
+	if n.options.Feed == nil || s.Settings.OutboxBytesMax == 0 {
+		return feed.Watch{}, false, errNoFeed
+	}
+	if created = s.Watches[title] == 0; created {
+		if err := n.beginWatch(ctx, title); err != nil {
+			return feed.Watch{}, false, err
+		}
+	}
+	if err := n.options.Feed.Align(ctx); err != nil {
+		return feed.Watch{}, false, &Unknown{Reason: "the segment is watched, but its events may not have begun, because PostgreSQL has not confirmed that: " + err.Error()}
+	}
+	return feed.Watch{Title: title, Since: n.document.Newest().Watches[title]}, created, nil
+}
+
+// mayChangeWatches also brings the node's document up to date.
+func (n *Node) mayChangeWatches(ctx context.Context) error {
+	if err := n.checkMajority(ctx); err != nil {
+		return err
+	}
+	if err := n.peers.InForce(peers.VersionFeed); err != nil {
+		return err
+	}
+	if err := n.members.Sync(ctx); err != nil {
+		return &NotApplied{Reason: "this node cannot learn which segments are watched: " + err.Error(), RetryAfter: time.Second}
+	}
+	return nil
+}
+
+func (n *Node) beginWatch(ctx context.Context, title string) error {
+	switch err := n.options.Feed.Prepare(ctx); {
+	case errors.Is(err, feed.ErrUnfit):
+		return &Refused{Reason: "the segment is not watched: " + err.Error()}
+	case err != nil:
+		return &NotApplied{Reason: "the segment is not watched, because PostgreSQL is not ready for it: " + err.Error(), RetryAfter: time.Second}
+	case len(n.document.Newest().Watches) >= feed.WatchesMax:
+		return &Invalid{Reason: fmt.Sprintf("the segment is not watched, because %d are already: end another watch first", feed.WatchesMax)}
+	case !n.clock.IsCertain():
+		return &NotApplied{Reason: "the segment is not watched, because the cluster's time is in doubt: see headcount status", RetryAfter: time.Second}
+	}
+	return n.members.Propose(ctx, cluster.Command{Watch: &cluster.Watch{Title: title, Since: n.clock.Now()}})
+}
+
+// Unwatch ends the feed of a segment, if it has one. It does not need PostgreSQL. The error is a *NotApplied or an *Unknown.
+func (n *Node) Unwatch(title string) error {
+	if err := n.mayChangeWatches(n.ctx); err != nil || n.document.Newest().Watches[title] == 0 {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(n.ctx, watchTimeout/2)
+	defer cancel()
+	f := n.options.Feed
+	if f != nil {
+		f.AwaitCopy(ctx)
+	}
+	if err := n.members.Propose(n.ctx, cluster.Command{Watch: &cluster.Watch{Title: title}}); err != nil || f == nil {
+		return err
+	}
+	if err := f.Align(ctx); err != nil {
+		n.logger.Info("PostgreSQL will learn later that a watch has ended", "err", err)
+	}
+	return nil
+}
+
+// Watches returns the watched segments by title. It first catches up with the cluster if the read is linearizable.
+func (n *Node) Watches(r Read) ([]feed.Watch, error) {
+	if _, err := n.shards.Born(); err != nil {
+		return nil, err
+	}
+	if r.Linearizable {
+		if err := n.members.Sync(n.ctx); err != nil {
+			return nil, &Behind{Reason: "this node cannot learn which segments are watched: " + err.Error()}
+		}
+	}
+	since, all := n.document.Newest().Watches, []feed.Watch{}
+	for _, title := range slices.Sorted(maps.Keys(since)) {
+		all = append(all, feed.Watch{Title: title, Since: since[title]})
+	}
+	return all, nil
+}
+
+// Changes reads the feed. The error is a *Refused, an *Invalid, a *Busy or a *Behind, or it wraps [feed.ErrGone].
+func (n *Node) Changes(ctx context.Context, q feed.Query) (feed.Page, error) {
+	if n.options.Feed == nil {
+		return feed.Page{}, errNoFeed
+	}
+	defer n.feedReaders.Add(-1)
+	if n.feedReaders.Add(1) > feedReadersMax {
+		return feed.Page{}, &Busy{Reason: feed.ErrBusy.Error(), RetryAfter: time.Second}
+	}
+	q.Stop = func() bool { return n.life.State().Exit != life.Staying }
+	p, err := n.options.Feed.Read(ctx, q)
+	return p, feedFault(err)
+}
+
+// ChangesPerDay counts the events of a segment. The error is a *Refused or a *Behind.
+func (n *Node) ChangesPerDay(ctx context.Context, title string) ([]feed.Day, error) {
+	if n.options.Feed == nil {
+		return nil, errNoFeed
+	}
+	days, err := n.options.Feed.Days(ctx, title)
+	return days, feedFault(err)
+}
+
+func feedFault(err error) error {
+	switch {
+	case err == nil, errors.Is(err, feed.ErrGone):
+		return err
+	case errors.Is(err, feed.ErrCursor):
+		return &Invalid{Reason: err.Error()}
+	}
+	return &Behind{Reason: "the feed cannot be read from PostgreSQL now: ask again, and see headcount status: " + err.Error()}
+}
+
+// feedCluster is the node as a [feed.Cluster].
+type feedCluster struct{ n *Node }
+
+func (c feedCluster) Facts() feed.Facts {
+	s, certain := c.n.document.Newest(), c.n.clock.IsCertain()
+	return feed.Facts{
+		Incarnation: s.Birth.Incarnation, Watches: s.Watches, Bucket: s.Birth.BucketSeconds, PurgeWithin: s.Settings.PurgeWithin(),
+		Now: c.n.clock.Now(), Certain: certain,
+	}
+}
+
+func (c feedCluster) Sync(ctx context.Context) error { return c.n.members.Sync(ctx) }
+
+func (c feedCluster) Oldest(ctx context.Context, p roster.Progress) (int64, error) {
+	return c.n.reader.OldestUncopied(ctx, p)
+}
