@@ -41,7 +41,8 @@ type Page struct {
 	Next    string   `json:"next"`    // it also moves over the events of other segments
 	More    bool     `json:"more"`    // the feed goes on after Next; then Changes may still be empty
 
-	Age time.Duration `json:"-"` // since the first of Changes was stored
+	From string        `json:"-"` // the cursor from which this page is read again
+	Age  time.Duration `json:"-"` // since the first of Changes was stored
 }
 
 // Watch is a watched segment.

@@ -99,6 +99,7 @@ ORDER BY number LIMIT $5`
 func (s state) page(ctx context.Context, tx pgx.Tx, q Query) (Page, error) {
 	p := Page{Changes: []Change{}}
 	at, err := s.resume(ctx, tx, q.After)
+	p.From = cursor{at, s.purged}.String()
 	if end := min(at.number+scanRows, s.head.number); err == nil && at.number < end {
 		var c Change
 		var what Op
