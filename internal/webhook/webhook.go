@@ -1,0 +1,75 @@
+// Package webhook sends the feed of changes to the receivers in cluster.yml: in order, at least once, and signed as
+// Standard Webhooks specifies.
+//
+// A webhook is a reader of the feed like any other, whose cursor is stored in PostgreSQL. There is no queue: the leader
+// of shard 0 reads a page, posts it, and moves the cursor by compare-and-set. So a receiver holds up nothing but itself,
+// and a deposed leader can repeat a batch, but never skip one.
+package webhook
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"headcount/config"
+	"headcount/internal/feed"
+	"headcount/internal/wait"
+)
+
+// Feed is a [feed.Feed].
+type Feed interface {
+	Read(ctx context.Context, q feed.Query) (feed.Page, error)
+	Position(ctx context.Context, name string) (cursor string, err error)
+	Move(ctx context.Context, name, from, to string) (moved bool, err error)
+}
+
+// Set is the webhooks of one node.
+type Set struct {
+	feed      Feed
+	hooks     func() []config.Webhook
+	logger    *slog.Logger
+	transport http.RoundTripper // no client, which would follow redirects and put URLs in errors
+
+	failing, behind, lost troubles
+}
+
+// New returns a set that follows what hooks returns.
+func New(f Feed, hooks func() []config.Webhook, logger *slog.Logger) *Set {
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.MaxResponseHeaderBytes = replyBytesMax
+	return &Set{feed: f, hooks: hooks, logger: logger, transport: transport}
+}
+
+// Send runs a sender for each webhook until ctx ends. It is a duty of the leader of shard 0.
+func (s *Set) Send(ctx context.Context) {
+	running := make(map[string]*sender)
+	wait.Every(ctx, time.Second, func() {
+		hooks := s.hooks()
+		for name, old := range running {
+			if !slices.ContainsFunc(hooks, func(hook config.Webhook) bool { return reflect.DeepEqual(hook, old.hook) }) {
+				old.stop()
+				delete(running, name)
+			}
+		}
+		for _, hook := range hooks {
+			if running[hook.Name] == nil {
+				running[hook.Name] = s.start(ctx, hook)
+			}
+		}
+	})
+	for _, old := range running {
+		old.stop()
+	}
+}
+
+func (s *Set) start(ctx context.Context, hook config.Webhook) *sender {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	started := &sender{Set: s, hook: hook, stop: func() { cancel(); running.Wait() }}
+	running.Go(func() { started.run(ctx) })
+	return started
+}
