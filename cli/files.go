@@ -40,8 +40,9 @@ type digest [sha256.Size]byte
 // inForce is what a node has taken from its files. It is immutable.
 type inForce struct {
 	locks
-	config  *config.Config
-	failure error // why it is not all that they say
+	config   *config.Config
+	webhooks []config.Webhook // with their secrets
+	failure  error            // why it is not all that they say
 }
 
 func loadNode(path, id string) (c *config.Config, self config.Node, err error) {
@@ -76,10 +77,16 @@ func (f *files) reload() *inForce {
 	} else {
 		next.config, next.failure = c, nil
 	}
-	next.failure = errors.Join(next.failure, next.load(next.config, f.self.ID))
+	hooks, err := next.config.Changes.LoadWebhooks()
+	if err == nil {
+		next.webhooks = hooks
+	}
+	next.failure = errors.Join(next.failure, err, next.load(next.config, f.self.ID))
 	f.current.Store(&next)
 	return &next
 }
+
+func (f *files) webhooks() []config.Webhook { return f.current.Load().webhooks }
 
 func (f *files) digest() digest {
 	sum := sha256.New()
@@ -140,7 +147,7 @@ func fixedPart(c config.Config, id string) config.Config {
 	self, _ := c.Node(id)
 	c.Nodes, c.Retired, c.Security, c.Backup = []config.Node{self}, nil, config.Security{}, config.Backup{}
 	c.HTTP.TLS, c.HTTP.CertFile, c.HTTP.KeyFile, c.HTTP.Origins = config.Off, "", "", nil
-	c.HTTP.MemberLists = false
+	c.HTTP.MemberLists, c.Changes.Webhooks = false, nil
 	_, c = cluster.SettingsOf(c)
 	return c
 }
@@ -150,6 +157,9 @@ func checkFiles(ctx context.Context, path, id string, out io.Writer) error {
 	c, err := config.Load(path)
 	if err == nil {
 		_, err = c.Security.LoadTokens()
+	}
+	if err == nil {
+		_, err = c.Changes.LoadWebhooks()
 	}
 	if err == nil {
 		err = checkPostgres(c.Postgres.URL)

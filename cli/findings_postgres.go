@@ -31,6 +31,21 @@ func (r reporter) addPostgresFindings(n *node.Notices) {
 	}
 }
 
+// feedFindings are those of the feed of changes and its webhooks.
+func (r reporter) feedFindings() (found []finding.Finding) {
+	switch {
+	case r.sink != nil:
+		found = r.hooks.Findings()
+		if trouble := r.sink.Feed().Trouble(); trouble != "" {
+			found = append(found, finding.New(finding.ChangesLate, "%s", trouble))
+		}
+	case len(r.files.webhooks()) > 0:
+		idle := finding.New(finding.WebhookFailing, "it has webhooks, but no PostgreSQL to keep the feed in")
+		found = append(found, idle.On(r.files.self.ID).Advise("set postgres.url, or take the webhooks out of cluster.yml"))
+	}
+	return found
+}
+
 // aheadFindings names the shards of which this process has found writes in PostgreSQL alone, unless a resync has
 // covered them since.
 func aheadFindings(streams []pgsink.StreamStatus, resynced func(shard uint32) uint64) []finding.Finding {

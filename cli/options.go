@@ -5,11 +5,13 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"sync"
 	"time"
 
 	"headcount/cluster"
 	"headcount/config"
 	"headcount/internal/pgurl"
+	"headcount/internal/webhook"
 	"headcount/node"
 	"headcount/pgsink"
 	"headcount/raftgroup"
@@ -30,12 +32,12 @@ func checkPostgres(url string) error {
 	return err
 }
 
-func openSink(c config.Postgres, dir string, logger *slog.Logger) (*pgsink.Sink, error) {
+func openSink(c config.Postgres, keep time.Duration, dir string, logger *slog.Logger) (*pgsink.Sink, error) {
 	if c.URL == "" {
 		logger.Warn("users are not copied to PostgreSQL: set postgres.url or " + config.PostgresURLEnv + " to change that")
 		return nil, nil
 	}
-	return pgsink.Open(c.URL, pgsink.Options{Shards: cluster.ShardsMax, Connections: c.Connections, FlushRowsMax: c.FlushRowsMax, Retention: c.Retention, Dir: dir, Logger: logger})
+	return pgsink.Open(c.URL, pgsink.Options{Shards: cluster.ShardsMax, Connections: c.Connections, FlushRowsMax: c.FlushRowsMax, Retention: c.Retention, ChangesKeep: keep, Dir: dir, Logger: logger})
 }
 
 func nodeOptions(c *config.Config, self config.Node, join string, peer net.Listener, gossip *cluster.Gossip, sink *pgsink.Sink, logger *slog.Logger) node.Options {
@@ -77,6 +79,18 @@ func nodeOptions(c *config.Config, self config.Node, join string, peer net.Liste
 		o.CopyFailure, o.CopyWait, o.Database, o.Feed = sink.Failure, sink.Wait, sink.Database(), sink.Feed()
 	}
 	return o
+}
+
+// withWebhooks adds their sending to the duties of the leader of shard 0, which every cluster has.
+func withWebhooks(copier node.Copier, hooks *webhook.Set) node.Copier {
+	return func(ctx context.Context, incarnation string, shard uint32, outbox *node.Outbox) {
+		var sending sync.WaitGroup
+		defer sending.Wait()
+		if shard == 0 {
+			sending.Go(func() { hooks.Send(ctx) })
+		}
+		copier(ctx, incarnation, shard, outbox)
+	}
 }
 
 func addresses(n config.Node) node.Addresses {

@@ -11,6 +11,7 @@ import (
 
 	"headcount/api"
 	"headcount/internal/finding"
+	"headcount/internal/webhook"
 	"headcount/node"
 	"headcount/pgsink"
 )
@@ -19,6 +20,7 @@ import (
 type reporter struct {
 	node    *node.Node
 	sink    *pgsink.Sink // nil: users are not copied
+	hooks   *webhook.Set // nil without a sink
 	files   *files
 	backups *scheduledBackups
 	panics  *panics
@@ -35,7 +37,7 @@ type postgresStatus struct {
 func (r reporter) notices() node.Notices {
 	n := r.files.notices()
 	n.Backup = r.backups.state().last
-	n.Findings = slices.Concat(n.Findings, r.backups.findings(r.files), r.panics.findings(r.files.self.ID))
+	n.Findings = slices.Concat(n.Findings, r.backups.findings(r.files), r.panics.findings(r.files.self.ID), r.feedFindings())
 	r.addPostgresFindings(&n)
 	return n
 }

@@ -70,7 +70,11 @@ func loadEncryption(c *config.Config, id string) (e encryption, err error) {
 // securityFiles lists the files that a node may read beside cluster.yml.
 func securityFiles(c *config.Config, id string) []string {
 	dir := secure.Dir(c.Security.Certs)
-	return []string{dir.Authority().Cert, dir.Node(id).Cert, dir.Node(id).Key, dir.GossipKeys(), c.HTTP.CertFile, c.HTTP.KeyFile, c.Security.TokensFile}
+	paths := []string{dir.Authority().Cert, dir.Node(id).Cert, dir.Node(id).Key, dir.GossipKeys(), c.HTTP.CertFile, c.HTTP.KeyFile, c.Security.TokensFile}
+	for _, hook := range c.Changes.Webhooks {
+		paths = append(paths, hook.SecretFile)
+	}
+	return paths
 }
 
 // locks are what guards a node at one moment.

@@ -21,6 +21,7 @@ import (
 	"headcount/cluster"
 	"headcount/config"
 	"headcount/internal/roster"
+	"headcount/internal/webhook"
 	"headcount/node"
 	"headcount/secure"
 )
@@ -114,7 +115,7 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 	}
 	defer func() { err = errors.Join(err, gossip.Close()) }()
 
-	sink, err := openSink(c.Postgres, self.Data, logger)
+	sink, err := openSink(c.Postgres, c.Changes.Keep, self.Data, logger)
 	if err != nil {
 		return errors.Join(err, peer.Close())
 	}
@@ -129,6 +130,10 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 	ports.Update(first.tls)
 	options := nodeOptions(c, self, join, ports.Peers(peer), gossip, sink, logger)
 	state := reporter{sink: sink, files: f, backups: new(scheduledBackups), panics: new(panics), opened: &opened}
+	if sink != nil {
+		state.hooks = webhook.New(sink.Feed(), f.webhooks, logger)
+		options.Copy = withWebhooks(options.Copy, state.hooks)
+	}
 	options.Secure, options.Notices = ports.Dialled, state.notices
 	spare := limitMemory(&options, c.Write.MemoryBytesMax)
 	n, err := node.Open(options)
@@ -163,6 +168,7 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 	following.Go(func() { state.backups.run(ctx, n, f, logger) })
 	if sink != nil {
 		following.Go(func() { sink.WatchLosses(ctx) })
+		following.Go(func() { state.hooks.WatchLag(ctx) })
 	}
 	following.Go(func() {
 		defer stop()
