@@ -10,7 +10,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/feed"
-	"headcount/internal/roster"
+	"headcount/internal/pglayout"
 	"headcount/node/internal/life"
 	"headcount/node/internal/peers"
 )
@@ -157,6 +157,6 @@ func (c feedCluster) Facts() feed.Facts {
 
 func (c feedCluster) Sync(ctx context.Context) error { return c.n.members.Sync(ctx) }
 
-func (c feedCluster) Oldest(ctx context.Context, p roster.Progress) (int64, error) {
+func (c feedCluster) Oldest(ctx context.Context, p pglayout.Progress) (int64, error) {
 	return c.n.reader.OldestUncopied(ctx, p)
 }

@@ -56,10 +56,7 @@ func (s *Sink) writeBisecting(ctx context.Context, f flush) (refused int, err er
 	if err := b.quarantine(ctx, f); err != nil {
 		return 0, err
 	}
-	last := &pgx.Batch{}
-	f.events.queue(last)
-	last.Queue(`COMMIT AND CHAIN`) // the deferred rollback ends the empty transaction that follows
-	if err := b.send(ctx, last); err != nil {
+	if err := b.commit(ctx, f); err != nil {
 		return 0, err
 	}
 	if len(b.refused) > 0 {
@@ -67,6 +64,16 @@ func (s *Sink) writeBisecting(ctx context.Context, f flush) (refused int, err er
 			"shard", f.stream.Shard, "rows", len(b.refused), "sqlstate", b.refused[0].reason.Code)
 	}
 	return len(b.refused), nil
+}
+
+func (b *bisection) commit(ctx context.Context, f flush) error {
+	if f.events.sql == "" {
+		return b.sink.roundTrip(ctx, b.tx.Commit)
+	}
+	last := &pgx.Batch{}
+	f.events.queue(last)
+	last.Queue(`COMMIT AND CHAIN`) // at once, for the feed's lock. The rollback ends the empty transaction that follows
+	return b.send(ctx, last)
 }
 
 // rollback does nothing after a commit.

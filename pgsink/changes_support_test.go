@@ -14,7 +14,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/feed"
-	"headcount/internal/roster"
+	"headcount/internal/pglayout"
 )
 
 const (
@@ -57,7 +57,7 @@ func (w *watching) change(do func(*feed.Facts)) {
 
 func (w *watching) Sync(context.Context) error { return nil }
 
-func (w *watching) Oldest(_ context.Context, at roster.Progress) (int64, error) {
+func (w *watching) Oldest(_ context.Context, at pglayout.Progress) (int64, error) {
 	oldest := int64(math.MaxInt64)
 	for i, l := range w.shards {
 		l.mu.Lock()

@@ -43,7 +43,7 @@ func MigrateUpReporting(ctx context.Context, url string, report func(doing strin
 	if err != nil {
 		return err
 	}
-	if err := migrateFrom(ctx, s.config, at, s.o.Logger); err != nil {
+	if err := migrateFrom(ctx, s.config, at, versionNewest, s.o.Logger); err != nil {
 		return err
 	}
 	if at == 0 {
@@ -97,13 +97,13 @@ func parseForMigration(url string) (*pgx.ConnConfig, error) {
 	return config.ConnConfig, err
 }
 
-// migrateFrom brings a database that was found at a version to the newest.
-func migrateFrom(ctx context.Context, config *pgx.ConnConfig, at int, logger *slog.Logger) error {
-	if all, err := migrations(); err != nil || at == len(all) {
-		return err
+// migrateFrom brings a database that was found at a version to another, or leaves it at a later one.
+func migrateFrom(ctx context.Context, config *pgx.ConnConfig, at, to int, logger *slog.Logger) error {
+	if to <= at && at <= versionNewest {
+		return nil
 	}
 	return migrating(ctx, config, func(tx pgx.Tx, version int, all []migration) (done bool, err error) {
-		if version == len(all) {
+		if version >= to {
 			return true, nil
 		}
 		m := all[version]

@@ -12,6 +12,7 @@ const (
 	versionReleased     = 6
 	versionSuppressions = 7
 	versionFeed         = 8
+	versionNewest       = versionFeed
 )
 
 // schema remembers that the database's schema was brought up to date.
@@ -57,12 +58,11 @@ func (s *Sink) ensureMigrated(ctx context.Context, needed int) error {
 	if err != nil {
 		return err
 	}
-	now := version
-	if version < needed || version > versionFeed { // the second is refused
-		now = versionFeed
-		if err := migrateFrom(ctx, s.config, version, s.o.Logger); err != nil {
-			return err
-		}
+	if version < versionReleased {
+		needed = versionNewest
+	}
+	if err := migrateFrom(ctx, s.config, version, needed, s.o.Logger); err != nil {
+		return err
 	}
 	if version == 0 { // the table is new: see keepConverted for all others
 		if err := s.addColumn(ctx); err != nil {
@@ -78,7 +78,7 @@ func (s *Sink) ensureMigrated(ctx context.Context, needed int) error {
 	if err := s.checkEncoding(ctx); err != nil {
 		return err
 	}
-	s.schema.version.Store(int64(now))
+	s.schema.version.Store(int64(max(version, needed)))
 	return nil
 }
 

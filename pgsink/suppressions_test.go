@@ -83,7 +83,7 @@ func TestSchemaOfTheReleasesStaysUntilSuppressionsCanBeKept(t *testing.T) {
 	outbox.older.Store(true)
 	write(versionReleased, suppress("ann", farOff))
 	outbox.older.Store(false)
-	write(newest(t), suppress("bob", farOff))
+	write(versionSuppressions, suppress("bob", farOff))
 	outbox.older.Store(true)
 	write(newest(t), suppress("cid", farOff))
 	requireEqual(t, usersTable(t, url), memberships{})

@@ -11,8 +11,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"headcount/internal/pglayout"
 	"headcount/internal/pgurl"
-	"headcount/internal/roster"
 )
 
 const (
@@ -38,7 +38,7 @@ type Cluster interface {
 	// Sync waits until that includes all that the cluster has decided.
 	Sync(context.Context) error
 	// Oldest returns the time of the first acknowledged write that a database lacks, or math.MaxInt64.
-	Oldest(context.Context, roster.Progress) (int64, error)
+	Oldest(context.Context, pglayout.Progress) (int64, error)
 }
 
 // Facts are those of a cluster. Times are in seconds.

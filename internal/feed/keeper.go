@@ -50,7 +50,7 @@ func (f *Feed) Keep(ctx context.Context) {
 		{name: "following the watches", do: k.follow},
 		{name: "reporting expiries", do: k.expire},
 		{name: "deleting old events and erased IDs", do: k.tidy},
-		{name: "taking in the members of a new watch, whose expiries wait for that,", do: k.seed},
+		{name: "registering the members of a new watch, whose expiries wait for that,", do: k.seed},
 	}
 	var running sync.WaitGroup
 	for i, c := range k.chores {

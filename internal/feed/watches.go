@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/internal/roster"
+	"headcount/internal/pglayout"
 	"headcount/internal/wait"
 )
 
@@ -87,7 +87,7 @@ func (f *Feed) AwaitCopy(ctx context.Context) {
 }
 
 func (f *Feed) oldest(ctx context.Context, tx pgx.Tx) (int64, error) {
-	progress, _, err := roster.ReadProgress(ctx, tx, f.Cluster.Facts().Incarnation)
+	progress, _, err := pglayout.ReadProgress(ctx, tx, f.Cluster.Facts().Incarnation)
 	if err != nil {
 		return 0, err
 	}

@@ -1,4 +1,4 @@
-// Package pglayout says how the table users is indexed, for those who read and write it.
+// Package pglayout says how the table users is indexed, and how far it is written, for those who read and write it.
 //
 // PostgreSQL updates a row without touching any index only if no indexed column changes. So the table is not indexed by
 // the expiry, but by the column expires_by, which is up to four weeks later. It changes only when a renewal passes it,

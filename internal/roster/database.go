@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"headcount/internal/pglayout"
 	"headcount/internal/pgurl"
 	"headcount/internal/wait"
 )
@@ -83,7 +84,7 @@ func (db *Database) Close() {
 }
 
 // Judge returns the age of a snapshot, or an [ErrBehind] to have a later one.
-type Judge func(context.Context, Progress) (time.Duration, error)
+type Judge func(context.Context, pglayout.Progress) (time.Duration, error)
 
 // List is a page, or a stream that has yet to be read.
 type List struct {
@@ -144,7 +145,7 @@ func (db *Database) await(ctx context.Context, incarnation string, judge Judge) 
 		if err != nil {
 			return nil, 0, fmt.Errorf("no connection to PostgreSQL: ask again, and see headcount status: %w", err)
 		}
-		progress, gap, err := ReadProgress(ctx, tx, incarnation)
+		progress, gap, err := pglayout.ReadProgress(ctx, tx, incarnation)
 		switch {
 		case hasState(err, undefinedTable):
 			err = fmt.Errorf("%w: it has no tables yet", ErrBehind)

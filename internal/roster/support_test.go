@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/internal/audience"
+	"headcount/internal/pglayout"
 	"headcount/pglocal"
 	"headcount/pgsink"
 )
@@ -83,6 +84,6 @@ func (f *fixture) fill(title string, users int64) {
 }
 
 func (f *fixture) list(expression, after string, limit int) (*List, error) {
-	takeAny := func(context.Context, Progress) (time.Duration, error) { return 0, nil }
+	takeAny := func(context.Context, pglayout.Progress) (time.Duration, error) { return 0, nil }
 	return f.db.List(f.Context(), Query{must(audience.Parse(expression)), after, limit}, f.view, "cluster", takeAny)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/pglayout"
 	"headcount/internal/roster"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
@@ -52,7 +53,7 @@ func (rd *Reader) Members(ctx context.Context, db *roster.Database, r Freshness,
 		held, err := rd.User(Freshness{}, []byte(id)) // judge has brought this node as far as the snapshot
 		return slices.ContainsFunc(held, func(m fsm.Membership) bool { return m.Segment == title }), err
 	}
-	list, err := db.List(ctx, q, view, birth.Incarnation, func(ctx context.Context, at roster.Progress) (time.Duration, error) {
+	list, err := db.List(ctx, q, view, birth.Incarnation, func(ctx context.Context, at pglayout.Progress) (time.Duration, error) {
 		return rd.judge(ctx, backlogOf{at, q.Expr.Titles}, needed)
 	})
 	switch {
@@ -115,7 +116,7 @@ func (rd *Reader) judge(ctx context.Context, q backlogOf, needed []write.ShardIn
 }
 
 // OldestUncopied returns the time of the first acknowledged write that a database lacks, or math.MaxInt64.
-func (rd *Reader) OldestUncopied(ctx context.Context, at roster.Progress) (int64, error) {
+func (rd *Reader) OldestUncopied(ctx context.Context, at pglayout.Progress) (int64, error) {
 	return fresh(rd, Freshness{Linearizable: true}, func(c *core, least floor) (int64, error) {
 		oldest, known := int64(math.MaxInt64), true
 		err := backlogQuery.askAll(ctx, c, least, backlogOf{Progress: at}, func(b backlog) {
@@ -132,7 +133,7 @@ func (rd *Reader) OldestUncopied(ctx context.Context, at roster.Progress) (int64
 
 // backlogOf asks a shard what a snapshot of PostgreSQL lacks.
 type backlogOf struct {
-	Progress roster.Progress
+	Progress pglayout.Progress
 	Titles   []string
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/client"
+	"headcount/internal/pglayout"
 	"headcount/internal/pgurl"
-	"headcount/internal/roster"
 )
 
 const lookEvery = 250 * time.Millisecond
@@ -76,13 +76,13 @@ func copied(then, now client.ClusterStatus) bool {
 // setBack reports whether PostgreSQL lacks what the cluster has copied, because it was restored or
 // failed over. The cluster will copy that again. A database without the cluster's cursors is not its copy.
 func setBack(ctx context.Context, database *pgx.Conn, now client.ClusterStatus) (bool, error) {
-	var cursors roster.Progress
+	var cursors pglayout.Progress
 	err := Snapshot(ctx, database, time.UTC, func(tx pgx.Tx) (err error) {
 		var copies bool
 		if err := tx.QueryRow(ctx, `SELECT coalesce(has_table_privilege(to_regclass('headcount_cursor'), 'SELECT'), false)`).Scan(&copies); err != nil || !copies {
 			return err
 		}
-		cursors, _, err = roster.ReadProgress(ctx, tx, now.Cluster.Incarnation)
+		cursors, _, err = pglayout.ReadProgress(ctx, tx, now.Cluster.Incarnation)
 		return err
 	})
 	if err != nil {
