@@ -85,7 +85,7 @@ func TestSchemaOfTheReleasesStaysUntilSuppressionsCanBeKept(t *testing.T) {
 	outbox.older.Store(false)
 	write(versionSuppressions, suppress("bob", farOff))
 	outbox.older.Store(true)
-	write(newest(t), suppress("cid", farOff))
+	write(versionSuppressions, suppress("cid", farOff))
 	requireEqual(t, usersTable(t, url), memberships{})
 	requireSuppressions(t, s, suppressions{"bob": farOff, "cid": farOff})
 }
