@@ -16,6 +16,7 @@ import (
 	"headcount/internal/testenv"
 	"headcount/pglocal/pgproxy"
 	"headcount/systemtest/internal/disk"
+	"headcount/systemtest/internal/follow"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/netns"
 	"headcount/systemtest/internal/postgres"
@@ -34,6 +35,10 @@ type chaos struct {
 	load      *workload.Load
 	histories *workload.Histories
 	counts    *workload.CountWatch
+	database  *postgres.Own
+	churn     *workload.Churn // nil: nothing is watched
+	reader    *follow.Reader
+	receiver  *follow.Receiver
 	began     time.Time
 	length    time.Duration
 
@@ -71,6 +76,9 @@ func TestChaos(t *testing.T) {
 			break
 		}
 		c.check("")
+	}
+	if wanted == "" {
+		c.wantEveryEvent()
 	}
 	c.check(c.Settings.PostgresURL)
 	c.load.Finish()
@@ -146,19 +154,23 @@ func newChaos(t *testing.T, seed uint64, inside bool) *chaos {
 			t.Fatal(err)
 		}
 	}
-	database := postgres.NewDatabase(t)
+	c.database = postgres.StartOwn(t)
+	database, host := c.database.Database, "127.0.0.1"
 	if inside {
-		database = c.reachFromHosts(t, database)
+		database, host = c.reachFromHosts(t, database), c.network.Hosts[0].Address
 	}
+	c.receiver = follow.StartReceiver(t, host, seed)
 	const nodes = 5
 	c.Cluster = harness.NewCluster(t, 0, harness.Settings{
 		Shards: chaosShards(seed, nodes), PostgresURL: database, TickSchedule: "@every " + chaosTickEvery.String(),
 		Cluster:  map[string]string{"split_at": "off", "purge_within": chaosPurgeWithin}, // the run counts the splits that it asks for
 		Postgres: map[string]string{"window_bytes_max": "1MiB"},                          // or snapshots would grow with the length of the run
 		Raft:     map[string]string{"snapshot_bytes": "256KiB", "trailing_bytes": "64KiB"},
+		More:     follow.Allowed + c.receiver.Section,
 	})
 	c.KeepLogs("chaos")
 	c.program = harness.BuildWithClock(t)
+	t.Setenv("NO_PROXY", "*") // the webhook and the reader do not use loopback
 	for range nodes {
 		c.addNode()
 	}
@@ -170,6 +182,7 @@ func newChaos(t *testing.T, seed uint64, inside bool) *chaos {
 	c.histories = workload.StartHistories(c.load, seed)
 	t.Cleanup(c.histories.Stop)
 	c.counts = workload.WatchCounts(c.load, c.Nodes)
+	c.followFeed(seed)
 	return c
 }
 
@@ -258,6 +271,9 @@ func (c *chaos) check(databaseURL string) {
 	workload.Verify(c.T, c.members(), c.load.Model(), 60, databaseURL)
 	if c.histories != nil {
 		c.histories.Check(c.T)
+	}
+	if c.churn != nil {
+		c.checkFeed()
 	}
 	if c.T.Failed() {
 		c.T.FailNow()

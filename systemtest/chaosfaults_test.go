@@ -31,6 +31,7 @@ func (c *chaos) kinds(wanted string) []chaosKind {
 		{name: "join and leave", begin: c.joinOne},
 		{name: "split", begin: c.splitOne},
 		{name: "backup", begin: c.backUpOne},
+		{name: "PostgreSQL restart", begin: c.restartPostgres},
 		{name: "full memory", begin: c.fillMemory, alone: true},
 		{name: "broken minority", begin: c.breakMinority, alone: true},
 		{name: "lost node", begin: c.loseOne, alone: true},

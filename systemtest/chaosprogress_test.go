@@ -133,7 +133,7 @@ func (c *chaos) logTotals() {
 		moves += len(replicaRemoved.FindAllIndex(log, -1))
 	}
 	c.T.Logf("in %v: %d acknowledged writes, %d faults, %d splits, %d moves, %d progress checks (slowest recovery: %v), "+
-		"%d counts judged, %d linearizable histories\n%v\n%v",
+		"%d counts judged, %d linearizable histories\n%v\n%v\nthe feed: %v",
 		time.Since(c.began).Round(time.Second), c.load.Acknowledged(), faults, c.splits, moves, c.progressChecks, c.slowestRecovery,
-		c.counts.Judged(), c.histories.Checked, c.upkeep(), c.made)
+		c.counts.Judged(), c.histories.Checked, c.upkeep(), c.made, c.feedTotals())
 }

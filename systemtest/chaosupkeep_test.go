@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"headcount/internal/finding"
+	"headcount/systemtest/internal/follow"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/workload"
 )
@@ -113,7 +114,7 @@ func (c *chaos) relieve(byTick bool) error {
 }
 
 func (c *chaos) restartAllWith(sections string) {
-	c.Settings.More = sections
+	c.Settings.More = follow.Allowed + c.receiver.Section + sections
 	c.Kill(c.members()...)
 	c.restart(c.members())()
 	c.waitWell()

@@ -13,6 +13,7 @@
 //
 //	harness   builds the command; nodes, clusters, commands, requests, proxies, clocks, failpoints; waiting
 //	workload  loads, the model of acknowledged writes, and the checks: equality, linearizability, progress
+//	follow    readers of the feed of changes that fail, and the members that they rebuild
 //	postgres  databases on a shared server, and servers of a test's own
 //	netns     hosts in network namespaces, with links that are cut, lossy or slow
 //	disk      file systems that lose power or fill up; damage to files
@@ -24,7 +25,7 @@
 // By the names of their files, without _test.go:
 //
 //	first steps    dev, install, elsewhere
-//	the API        badrequests, inputs, clusterreply, lists, audience, ahead, consistency, mirror
+//	the API        badrequests, inputs, clusterreply, lists, audience, changes, ahead, consistency, mirror
 //	time           tick, clocks
 //	commands       import*, export, verify_token, operate, frozen, copystatus
 //	the console    console*

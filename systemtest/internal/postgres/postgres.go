@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package postgres gives tests real PostgreSQL databases: [NewDatabase] on a server that they share, and [Start]
+// Package postgres gives tests real PostgreSQL databases: [NewDatabase] on a server that they share, and [StartOwn]
 // for a test that stops or breaks its server.
 package postgres
 
@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -144,4 +145,27 @@ func TryExecute(databaseURL, sql string) error {
 	defer func() { _ = connection.Close(ctx) }()
 	_, err = connection.Exec(ctx, sql)
 	return err
+}
+
+// Dump returns the rows of all tables as pg_dump prints them. That program may be missing, or of another version.
+func Dump(t testing.TB, databaseURL string) string {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	connection, err := pgx.Connect(ctx, databaseURL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = connection.Close(ctx) }()
+	var statements []string
+	if err := connection.QueryRow(ctx, `select array(select format('copy %s to stdout', relid::regclass) from pg_stat_user_tables)`).Scan(&statements); err != nil {
+		t.Fatal(err)
+	}
+	var dump strings.Builder
+	for _, sql := range statements {
+		if _, err := connection.PgConn().CopyTo(ctx, &dump, sql); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dump.String()
 }

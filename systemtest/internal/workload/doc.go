@@ -21,5 +21,7 @@
 //   - [WatchCounts] wants every count of a ready node to have been true within its stated age.
 //   - [Load.WantProgress] wants the healthy nodes to serve while a fault lasts.
 //
+// [StartChurn] changes further segments beside a load, for readers of the feed.
+//
 // [MustWrite] and [WriteMany] make writes without a load.
 package workload
