@@ -16,6 +16,7 @@ var quickTests = []func(*testing.T){
 	TestReplaceWithLittleRoom,
 	TestAudiencesOnEveryNode,
 	TestExportedAudiencesEqualTheirCounts,
+	TestChangesAfterAList,
 	TestTickEveryTwoSeconds,
 	TestClientsOfASecuredNode,
 	TestSettingsByCommandAndFile,

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"headcount/internal/finding"
+	"headcount/systemtest/internal/follow"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/postgres"
 	"headcount/systemtest/internal/workload"
@@ -71,12 +72,13 @@ func TestUpgrade(t *testing.T) {
 				})
 			}
 		}
-		// An older node could store neither a permanent membership nor a saved audience.
+		// An older node could store no permanent membership, saved audience or watch.
 		writeNewKinds := func(status int, words string) {
 			t.Helper()
 			for _, r := range [][3]string{
 				{http.MethodPost, "/users", `{"ID":"for-good","segment":"permanent","expiresIn":"never"}`},
 				{http.MethodPut, "/audiences/kept", `{"q":"permanent"}`},
+				{http.MethodPut, "/segments/permanent/watch", ""},
 			} {
 				harness.Eventually(t, 30*time.Second, r[0]+" "+r[1], func() error { // a leader may be missing
 					return harness.WantReply(r[0], c.Nodes[0].Base+r[1], r[2], status, words)
@@ -102,9 +104,10 @@ func TestUpgrade(t *testing.T) {
 		for _, n := range c.Nodes {
 			replace(n, harness.Program)
 		}
-		wantVersion(10)
+		wantVersion(11)
 		c.AwaitNoFinding(finding.OlderNode)
 		c.Settings.Cluster = map[string]string{"replicas": "3"}
+		c.Settings.More = follow.Allowed
 		replace(c.Nodes[1], harness.Program)
 		harness.WaitSaying(t, "cluster.split_at", "set", "--url", c.Nodes[0].Base)
 		if release == secondRelease { // it has kept its default
@@ -132,6 +135,10 @@ func TestUpgrade(t *testing.T) {
 			harness.WaitSaying(t, "never\n", "get", "for-good", "permanent", "--url", n.Base)
 			harness.WaitSaying(t, "kept\n", "saved", "of", "for-good", "--url", n.Base)
 		}
+		workload.VerifySettled(t, c.Nodes, true)
+		cursor := awaitChanges(t, c.Nodes[0], "now")
+		harness.Command(t, "rm", "for-good", "permanent", "--url", c.Nodes[0].Base).Want(t, 0, "")
+		awaitChanges(t, c.Nodes[0], cursor, "for-good left removed")
 	})
 }
 
