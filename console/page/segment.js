@@ -1,4 +1,5 @@
 import { get, live, scanSeconds } from "./api.js";
+import { dailyChanges } from "./changes.js";
 import { titleField } from "./combobox.js";
 import { counted, failed, h, instant, named, segmentLink, show, table } from "./dom.js";
 import { figure, percent, shareBar, signed } from "./figures.js";
@@ -27,18 +28,18 @@ export function segmentView(title, state, changed) {
   const future = panel("forecast", state, changed);
   const overlap = overlapQuestion(title);
   const members = memberList(path, title);
-  const details = h("div", { hidden: "" }, figures,
-    h("div", { class: "columns" }, past.element, future.element),
-    h("div", { class: "columns" },
-      h("section", {}, h("h2", {}, "Overlap"), overlap.element,
-        h("p", {}, h("a", { href: "#audience?" + new URLSearchParams({ all: title }) }, "Build an audience from this segment"))),
-      h("section", {}, h("h2", {}, "Look up a user"), userQuestion(title)), members.element));
+  const changes = dailyChanges(path, title);
+  const details = h("div", { hidden: "" }, figures, h("div", { class: "columns" }, past.element, future.element));
+  const questions = h("div", { class: "columns", hidden: "" },
+    h("section", {}, h("h2", {}, "Overlap"), overlap.element,
+      h("p", {}, h("a", { href: "#audience?" + new URLSearchParams({ all: title }) }, "Build an audience from this segment"))),
+    h("section", {}, h("h2", {}, "Look up a user"), userQuestion(title)), members.element);
   /** @type {string[] | undefined} */
   let near;
 
   return {
     title,
-    content: [absence, details],
+    content: [absence, details, changes.element, questions],
     async refresh(signal) {
       /** @type {(what: string) => Promise<Point[]>} */
       const points = async (what) => (await get(`${path}/${what}`, { signal })).points;
@@ -46,7 +47,7 @@ export function segmentView(title, state, changed) {
       const step = (future.range().days * day) / forecastSteps;
       const forecast = await points(`forecast${live}&step=${step}&until=${now.at + (forecastSteps + 0.5) * step}`);
 
-      details.hidden = [now, ...ticks].every((p) => p.usersCount === 0);
+      details.hidden = questions.hidden = [now, ...ticks].every((p) => p.usersCount === 0);
       if (details.hidden) {
         near ??= await nearTitles(title, signal);
         return show(absence, h("p", { class: "notice warn" }, "No segment with users is titled ", named(title), ".", didYouMean(near.map(segmentLink))),
@@ -68,7 +69,7 @@ export function segmentView(title, state, changed) {
       past.draw([...before, now], lack, (p) => (p === now ? "now" : p.countedAt ? "tick, counted late" : "tick"));
       future.draw(forecast, "", (p) => (p === forecast[0] ? "now" : "forecast"));
     },
-    close: () => [past, future, overlap, members].forEach((part) => part.close()),
+    close: () => [past, future, changes, overlap, members].forEach((part) => part.close()),
   };
 }
 
