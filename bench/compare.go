@@ -41,7 +41,7 @@ type compareCommand struct {
 
 func (c *compareCommand) define(flags *flag.FlagSet) {
 	defineNodes(flags, &c.nodes)
-	flags.StringVar(&c.only, "only", "", "measure these `peers` alone, separated by commas: "+strings.Join(peerNames(), ", ")+"; with --workload day: "+strings.Join(dayPeers, ", "))
+	flags.StringVar(&c.only, "only", "", "measure these `peers` alone, separated by commas: "+strings.Join(peerNames(), ", ")+"; with --workload day: "+strings.Join(dayPeers, ", ")+" (only if named)")
 	flags.IntVar(&c.runs, "runs", 1, "how often each is measured; the medians are printed")
 	flags.DurationVar(&c.duration, "duration", 5*time.Second, "how long single writes, and then requests of many, are sent in each run")
 	flags.IntVar(&c.connections, "connections", 64, "connections in all; each has one request under way")
@@ -62,7 +62,7 @@ func peerNames() (names []string) {
 
 // has reports whether a peer is to be measured.
 func (c *compareCommand) has(name string) bool {
-	return c.only == "" || slices.Contains(strings.Split(c.only, ","), name)
+	return c.only == "" && name != watching || slices.Contains(strings.Split(c.only, ","), name)
 }
 
 func (c *compareCommand) validate() error {
@@ -75,8 +75,8 @@ func (c *compareCommand) validate() error {
 		}
 	case c.workload != "uniform":
 		return fmt.Errorf("--workload: there is no %q: give uniform or day", c.workload)
-	case c.day.against != "" || c.day.scale != 1 || c.day.repeats != 1 || c.day.repeatsSettings != nil:
-		return errors.New("--against, --scale, --repeats and --repeats-set need --workload day")
+	case c.day.against != "" || c.day.scale != 1 || c.day.repeats != 1 || c.day.repeatsSettings != nil || c.day.bulkOnly || c.day.expiries != 0:
+		return errors.New("--against, --scale, --bulk-only, --expiries, --repeats and --repeats-set need --workload day")
 	}
 	for name := range strings.SplitSeq(c.only, ",") {
 		if c.only != "" && !slices.Contains(names, name) {

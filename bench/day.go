@@ -22,6 +22,7 @@ import (
 const (
 	postgresAlone    = "postgresql"
 	postgresAndRedis = "redis+postgresql"
+	watching         = "watching"
 
 	daySeconds      = 24 * 3600
 	defaultLifetime = 14 * daySeconds // as in cluster.yml
@@ -32,7 +33,7 @@ const (
 	heldLifetimeMax = defaultLifetime - daySeconds
 )
 
-var dayPeers = []string{thisProgram, otherProgram, postgresAlone, postgresAndRedis}
+var dayPeers = []string{thisProgram, otherProgram, postgresAlone, postgresAndRedis, watching}
 
 // dayOptions are the flags of compare that only the workload "day" has.
 type dayOptions struct {
@@ -40,13 +41,17 @@ type dayOptions struct {
 	scale           float64
 	repeats         int
 	repeatsSettings local.Settings
+	bulkOnly        bool
+	expiries        int
 }
 
 func (o *dayOptions) define(flags *flag.FlagSet) {
 	flags.StringVar(&o.against, "against", "", "day: another headcount `program`, which is measured in the same way")
 	flags.Float64Var(&o.scale, "scale", 1, "day: `factor` for the 100 million memberships that are held")
 	flags.IntVar(&o.repeats, "repeats", 1, "day: above 1, the clusters are also measured with each membership written so many `times`")
-	flags.Var(&o.repeatsSettings, "repeats-set", "day: a `key` that headcount alone gets before the repeats, like write.expiry_step=1d; may be repeated")
+	flags.Var(&o.repeatsSettings, "repeats-set", "day: a `key` that headcount and watching get before the repeats, like write.expiry_step=1d; may be repeated")
+	flags.BoolVar(&o.bulkOnly, "bulk-only", false, "day: leave out single writes, renewals alone and new users alone")
+	flags.IntVar(&o.expiries, "expiries", 0, "day: at the end, so many `memberships` of watching expire together, and are read from its feed")
 }
 
 func (c *compareCommand) validateDay() error {
@@ -61,8 +66,10 @@ func (c *compareCommand) validateDay() error {
 		return errors.New("--only against needs --against")
 	case c.day.repeatsSettings != nil && c.day.repeats == 1:
 		return errors.New("--repeats-set needs --repeats")
+	case c.day.expiries != 0 && !c.has(watching):
+		return errors.New("--expiries needs watching in --only")
 	}
-	return errors.Join(validatePopulation("wide", c.day.scale), within("repeats", c.day.repeats, 1, 100))
+	return errors.Join(validatePopulation("wide", c.day.scale), within("repeats", c.day.repeats, 1, 100), within("expiries", c.day.expiries, 0, expiriesMax))
 }
 
 // dayRun is one run of the workload "day": see the package's comment.
@@ -72,6 +79,7 @@ type dayRun struct {
 	found      *report.Jobs
 	tables     []*dayTable
 	contenders []*dayContender
+	feed       *dayFeed       // nil: nothing is watched
 	stops      []func() error // of what was started, in that order
 }
 
@@ -92,11 +100,20 @@ func (c *compareCommand) runDay(ctx context.Context, errs io.Writer) *report.Job
 	} else {
 		r.found.State("set-up, s", float64(time.Now().Unix()-r.filled))
 		r.measure(ctx, fmt.Sprintf("%d writes a request", c.bulk), c.bulk, r.contenders)
-		r.measure(ctx, "single writes", 0, r.contenders)
-		r.measureMix(ctx, "renewals alone", 0)
-		r.measureMix(ctx, "new users alone", 10)
+		if !c.day.bulkOnly {
+			r.measure(ctx, "single writes", 0, r.contenders)
+			r.measureMix(ctx, "renewals alone", 0)
+			r.measureMix(ctx, "new users alone", 10)
+		}
 		r.found.Note(r.measureRepeats(ctx))
 		r.check(ctx)
+		if r.feed != nil {
+			r.found.Note(r.feed.checkDay(ctx))
+			if c.day.expiries > 0 {
+				r.found.Note(r.feed.measureExpiries(ctx, c.day.expiries))
+			}
+			r.found.Note(r.feed.unwatch(ctx))
+		}
 	}
 	for _, stop := range slices.Backward(r.stops) {
 		r.found.Note(stop())
@@ -116,8 +133,8 @@ func (r *dayRun) at(i int) drive.Membership {
 }
 
 func (r *dayRun) setUp(ctx context.Context) error {
-	for _, name := range []string{thisProgram, otherProgram} {
-		if r.has(name) && (name == thisProgram || r.day.against != "") {
+	for _, name := range []string{watching, thisProgram, otherProgram} { // each takes its turns next to its base
+		if r.has(name) && (name != otherProgram || r.day.against != "") {
 			if err := r.addCluster(ctx, name); err != nil {
 				return fmt.Errorf("%s: %w", name, err)
 			}
@@ -140,6 +157,9 @@ func (r *dayRun) setUp(ctx context.Context) error {
 		if one.cluster != nil && err == nil {
 			err = one.restart(ctx, nil)
 		}
+	}
+	if r.feed != nil && err == nil {
+		err = r.feed.watch(ctx)
 	}
 	return err
 }
@@ -182,7 +202,7 @@ func (r *dayRun) measureRepeats(ctx context.Context) error {
 	}
 	for _, one := range clusters {
 		one.table.day.Repeat(r.day.repeats)
-		if one.Name == thisProgram && r.day.repeatsSettings != nil {
+		if one.Name != otherProgram && r.day.repeatsSettings != nil {
 			if err := one.restart(ctx, r.day.repeatsSettings); err != nil {
 				return err
 			}

@@ -25,8 +25,11 @@ const (
 func (r *dayRun) addCluster(ctx context.Context, name string) error {
 	nodes := r.nodes
 	nodes.Port += len(r.tables) * local.Nodes
-	if name == otherProgram {
+	switch name {
+	case otherProgram:
 		nodes.Program = r.day.against
+	case watching:
+		nodes.Settings = nodes.Settings.With(local.Settings{"http": {"member_lists: true"}})
 	}
 	table, err := r.addTable(ctx, name)
 	if err != nil {
@@ -46,8 +49,11 @@ func (r *dayRun) addCluster(ctx context.Context, name string) error {
 		return err
 	}
 	one := &dayContender{Job: drive.Job{Name: name}, table: table, cluster: w}
-	if name == thisProgram {
+	switch name {
+	case thisProgram:
 		one.Base = otherProgram
+	case watching:
+		one.Base, r.feed = thisProgram, &dayFeed{watched: w, table: table}
 	}
 	outbox := &backlog{node: drive.NewConnection(w.addresses[0], drive.Workload{}, drive.ReplyTimeout)}
 	one.Open, one.CatchUp = outbox.pacing(drive.Repeating(w.Open)), outbox.awaitNone

@@ -53,3 +53,22 @@ func TestDay(t *testing.T) {
 		t.Errorf("no ratios in:\n%s", printed)
 	}
 }
+
+// The run checks the events itself.
+func TestDayWithWatchedSegments(t *testing.T) {
+	if missing := peers.PostgresMissing(); missing != "" && !testing.Short() {
+		testenv.LeaveOut(t, "the workload day", errors.New("it needs "+missing))
+		return
+	}
+	found, printed := benchProgram(t, "compare", "--workload", "day", "--scale", "0.0005", "--bulk", "100", "--connections", "4",
+		"--only", "headcount,watching", "--bulk-only", "--expiries", "2500", "--set", "cluster.bucket_width=1s")
+	wantRows(t, found, map[string]int{"100 writes a request": 2, "single writes": 0})
+	if members := factsOf(found)["watched memberships"]; members < 5000 || members > 5500 {
+		t.Errorf("%.0f of 50,000 memberships are watched, want a tenth", members)
+	}
+	for _, row := range []string{"watching / headcount", "seeding the timers", "expiries, all read", "clearing the timers"} {
+		if !strings.Contains(printed, "| "+row) {
+			t.Errorf("no row %q in:\n%s", row, printed)
+		}
+	}
+}

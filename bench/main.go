@@ -6,6 +6,7 @@
 //	go run ./bench check                writes, and compares what is there with what was acknowledged
 //	go run ./bench compare              the same job, with Redis, PostgreSQL and etcd
 //	go run ./bench compare --workload day --scale 0.3 --against OLD --runs 3 --duration 20s
+//	go run ./bench compare --workload day --scale 0.1 --only headcount,watching --bulk-only --expiries 1000000
 //	go run ./bench failover --times 20  kills, pauses and stops leaders
 //	go run ./bench audiences --population wide --against OLD
 //	go run ./bench lookups --against OLD
@@ -76,6 +77,7 @@
 //	headcount, against   a cluster each, with a PostgreSQL of its own whose schema its program has made
 //	postgresql           upserts into a table that has no index but its primary key
 //	redis+postgresql     ZADD to a Redis that keeps nothing on disk, then the same upsert into the same table
+//	watching             if --only names it: like headcount, with a tenth of the memberships in watched segments
 //
 // Writes to a cluster wait while its outbox has more than [backlogMax] rows, and its turn ends when the
 // outbox is empty. The rate is the writes divided by that whole time. Latencies leave out the wait. The
@@ -84,7 +86,7 @@
 //
 // The clusters also get renewals alone, and new users alone, in bulk.
 // With --repeats 10, they then get each draw ten times, 200,000 writes apart. Before that,
-// headcount alone is restarted with --repeats-set, such as write.expiry_step=1d.
+// headcount and watching are restarted with --repeats-set, such as write.expiry_step=1d.
 //
 // A cluster is filled with the copy off, and restarted with it on. A table is loaded by COPY without its
 // indexes, and renewed once: UPDATEs move every expiry by a day, 64 MB of the table at a time, in ten
@@ -93,6 +95,15 @@
 //
 // At the end, every count of every node and of Redis must be exact, `headcount verify` must end equal,
 // and each table must have as many rows, and as many renewed ones, as were written.
+//
+// # The feed of changes
+//
+// The segments of watching are s10, s11 and so on. The turns begin when their present members have timers. No timer
+// is due during a turn, and nobody reads the feed. Afterwards it must have as many entries as these segments got new users.
+//
+// With --expiries, so many new users then enter these segments, and expire from the start of a bucket on. One reader
+// of GET /changes must get each user's entry and then the expiry, once each. Its times include the wait for the end
+// of the bucket, 59 seconds by default. At last the watches are ended, and the removal of their timers is timed.
 //
 // # Failures
 //
