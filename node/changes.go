@@ -149,6 +149,9 @@ type feedCluster struct{ n *Node }
 
 func (c feedCluster) Facts() feed.Facts {
 	s, certain := c.n.document.Newest(), c.n.clock.IsCertain()
+	if s.Birth == nil {
+		return feed.Facts{Now: c.n.clock.Now()}
+	}
 	return feed.Facts{
 		Incarnation: s.Birth.Incarnation, Watches: s.Watches, Bucket: s.Birth.BucketSeconds, PurgeWithin: s.Settings.PurgeWithin(),
 		Now: c.n.clock.Now(), Certain: certain,

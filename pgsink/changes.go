@@ -26,9 +26,10 @@ func (r *run) readWatches(ctx context.Context) error {
 	}
 	err := r.sink.roundTrip(ctx, read)
 	if err == nil && r.sink.feed.Lacks(r.watches) {
-		if err = r.sink.feed.Align(ctx); err == nil {
-			err = r.sink.roundTrip(ctx, read)
+		if err := r.sink.feed.Align(ctx); err != nil {
+			return fmt.Errorf("give PostgreSQL a watch that it lacks (if this lasts, run headcount migrate up as the tables' owner, or headcount unwatch): %w", err)
 		}
+		err = r.sink.roundTrip(ctx, read)
 	}
 	if err != nil {
 		return fmt.Errorf("learn which segments are watched: %w", err)
@@ -61,7 +62,7 @@ func (r *run) events(ctx context.Context, cursor place, flushes ...[]feed.Step) 
 		replay, err := r.watches.Begin(ctx, tx, all)
 		for i, steps := range flushes {
 			if err == nil && len(steps) > 0 {
-				statements[i].sql, statements[i].arguments = replay.Record(steps)
+				statements[i].sql, statements[i].arguments = replay.Record(steps, r.sink.feed.Now())
 			}
 		}
 		return err
@@ -82,7 +83,7 @@ func (r *run) readAt(ctx context.Context, cursor place, read func(context.Contex
 }
 
 const sqlExpiries = `
-SELECT array_agg(coalesce((SELECT headcount_seconds(expired_segment) FROM users WHERE id = k.id AND segment = k.segment), 0) ORDER BY place)
+SELECT array_agg(coalesce((SELECT * FROM headcount_expiry(k.id, k.segment)), 0) ORDER BY place)
 FROM unnest($1::text[], $2::text[]) WITH ORDINALITY AS k (id, segment, place)`
 
 // ending returns the steps for members whose rows a change deletes. Those who are in the replacement too stay members,

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"headcount/fsm"
 	"headcount/internal/feed"
@@ -100,10 +99,10 @@ func runFeedModel(t *testing.T, seed uint64) {
 }
 
 // watchOne returns a cluster of one shard that watches the segment s.
-func watchOne(t *testing.T, o Options) (w *watching, s *Sink, stopCopy func()) {
+func watchOne(t *testing.T) (w *watching, s *Sink, stopCopy func()) {
 	t.Parallel()
 	w = newWatching(t, 1)
-	s = w.open(w.url, o)
+	s = w.open(w.url, testOptions(t))
 	w.watch(s, "s")
 	w.keep(s)
 	w.await(`seeding IS NULL FROM headcount_watches`)
@@ -111,7 +110,7 @@ func watchOne(t *testing.T, o Options) (w *watching, s *Sink, stopCopy func()) {
 }
 
 func TestRenewalInTheOutboxPreventsTheExpiry(t *testing.T) {
-	w, s, stop := watchOne(t, testOptions(t))
+	w, s, stop := watchOne(t)
 	w.write(put("early", "s", feedEpoch+10), put("ann", "s", feedEpoch+50), put("bob", "s", feedEpoch+50))
 	after := w.expect(s, "", "early entered", "ann entered", "bob entered")
 	stop()
@@ -128,7 +127,7 @@ func TestRenewalInTheOutboxPreventsTheExpiry(t *testing.T) {
 }
 
 func TestRenewalWritesNoTimer(t *testing.T) {
-	w, _, _ := watchOne(t, testOptions(t))
+	w, _, _ := watchOne(t)
 	w.write(put("ann", "s", feedEpoch+50))
 	w.drain()
 	const version = `SELECT xmin || ' ' || xmax FROM headcount_timers`
@@ -144,7 +143,7 @@ func TestRenewalWritesNoTimer(t *testing.T) {
 func TestTimerGoesOffDuringAFlush(t *testing.T) {
 	for name, written := range map[string]int64{"a write after the expiry": 100, "a write with an old time": 0} {
 		t.Run(name, func(t *testing.T) {
-			w, s, _ := watchOne(t, testOptions(t))
+			w, s, _ := watchOne(t)
 			w.write(put("ann", "s", feedEpoch+50))
 			w.drain()
 			holder := connect(t, w.url)
@@ -164,13 +163,13 @@ func TestTimerGoesOffDuringAFlush(t *testing.T) {
 }
 
 func TestErasedUserLeavesTheFeed(t *testing.T) {
-	w, s, _ := watchOne(t, testOptions(t))
+	w, s, _ := watchOne(t)
 	w.write(put("bob", "s", farOff), put("ann", "s", farOff), end("ann", "s"))
 	slow := w.expect(s, "", "bob entered", "ann entered", "ann left removed")
 	w.watch(s)
 	w.write(erase("stranger"), erase("ann"))
 	quick := w.expect(s, slow, "ann erased")
-	w.change(func(f *feed.Facts) { f.PurgeWithin = 0 })
+	w.pass(w.Facts().PurgeWithin)
 	w.await(`NOT EXISTS (SELECT FROM headcount_changes WHERE id = 'ann') AND NOT EXISTS (TABLE headcount_watches) AND NOT EXISTS (TABLE headcount_timers)`)
 	w.expect(s, quick)
 	w.expectGone(s, slow, "erasure")
@@ -182,13 +181,12 @@ func TestErasedUserLeavesTheFeed(t *testing.T) {
 }
 
 func TestOldEventsAreDeleted(t *testing.T) {
-	o := testOptions(t)
-	o.ChangesKeep = time.Millisecond
-	w, s, _ := watchOne(t, o)
+	w, s, _ := watchOne(t)
 	old := w.expect(s, "")
 	w.write(put("ann", "s", farOff))
 	w.drain()
 	current := w.expect(s, feed.Now)
+	w.pass(7*86400 + 1)
 	w.await(`NOT EXISTS (TABLE headcount_changes)`)
 	w.expectGone(s, old, "changes.keep")
 	w.expect(s, current)
@@ -233,7 +231,7 @@ func TestFeedOfADatabaseThatWasReplaced(t *testing.T) {
 }
 
 func TestRefusedRowsStillGiveEvents(t *testing.T) {
-	w, s, _ := watchOne(t, testOptions(t))
+	w, s, _ := watchOne(t)
 	execute(t, w.url, `ALTER TABLE users ADD CHECK (id <> 'bad')`)
 	w.write(put("bad", "s", feedEpoch+50), put("ann", "s", farOff))
 	w.pass(100)
@@ -260,4 +258,37 @@ func TestFirstWatchMigratesAndSeeds(t *testing.T) {
 	w.keep(s)
 	w.pass(5000)
 	w.await(`(SELECT count(*) FROM headcount_changes WHERE what = 'expired') = 4500 AND (SELECT count(*) FROM headcount_timers) = 2`)
+}
+
+func TestFeedOfARestoredCluster(t *testing.T) {
+	w, s, _ := watchOne(t)
+	w.write(put("ann", "s", feedEpoch+500))
+	w.pass(1000)
+	after := w.expect(s, "", "ann entered", "ann left expired")
+
+	w.pass(-1000)
+	w.await(`EXISTS (TABLE headcount_timers)`)
+	w.expectGone(s, after, "restored")
+	w.write(end("ann", "s"))
+	after = w.expect(s, "", "ann left removed")
+
+	w.change(func(f *feed.Facts) { f.Incarnation = "with the watch" })
+	w.await(`incarnation = 'with the watch' FROM headcount_feed`)
+	w.expect(s, after)
+	w.change(func(f *feed.Facts) { f.Incarnation, f.Watches = "without", nil })
+	w.await(`incarnation = 'without' FROM headcount_feed`)
+	w.expectGone(s, after, "restored")
+}
+
+func TestRowIsFoundByItsKeyDespiteStaleStatistics(t *testing.T) {
+	t.Parallel()
+	url := newDatabase(t)
+	mustMigrate(t, url)
+	execute(t, url, `ALTER TABLE users SET (autovacuum_enabled = off); ANALYZE users;
+		INSERT INTO users (id, segment, expired_segment) SELECT i, 's', now() FROM generate_series(1, 20000) AS i`)
+	plan := query[string](t, url+"&enable_seqscan=off", `EXPLAIN (FORMAT JSON)
+		SELECT (SELECT * FROM headcount_expiry(id, segment)) FROM unnest('{1}'::text[], '{s}'::text[]) AS k (id, segment)`)
+	if !strings.Contains(plan, "users_pkey") {
+		t.Error(plan)
+	}
 }

@@ -17,7 +17,7 @@ import (
 
 const (
 	readingMax     = 3              // connections of readers
-	connectionsMax = readingMax + 5 // with one for each chore, and one to begin a watch
+	connectionsMax = readingMax + 6 // with one for each chore, and one to begin a watch
 
 	waitMax      = 5 * time.Second // for a new connection, a lock, or the copy
 	statementMax = 30 * time.Second
@@ -83,6 +83,14 @@ func Open(url string, o Options) (*Feed, error) {
 	return f, nil
 }
 
+// Now returns the cluster's time, by which events age, in Unix seconds.
+func (f *Feed) Now() int64 {
+	if f.Cluster == nil {
+		return time.Now().Unix()
+	}
+	return f.Cluster.Facts().Now
+}
+
 // Close waits for the connections that are in use.
 func (f *Feed) Close() { f.pool.Close() }
 
@@ -117,6 +125,7 @@ func (f *Feed) do(ctx context.Context, sql string, arguments ...any) (yes bool, 
 type state struct {
 	revision, bucket, horizon, purged int64
 	head, tail                        place
+	incarnation                       string
 	tailIsGap                         bool
 }
 
@@ -127,7 +136,7 @@ func readState(ctx context.Context, tx pgx.Tx) (s state, err error) {
 	if err := tx.QueryRow(ctx, sqlIsMigrated).Scan(&migrated); err != nil || !migrated {
 		return s, err
 	}
-	err = tx.QueryRow(ctx, `SELECT revision, bucket, horizon, purged, head, head_stamp, tail, tail_stamp, tail_is_gap FROM headcount_feed`).
-		Scan(&s.revision, &s.bucket, &s.horizon, &s.purged, &s.head.number, &s.head.stamp, &s.tail.number, &s.tail.stamp, &s.tailIsGap)
+	err = tx.QueryRow(ctx, `SELECT revision, bucket, horizon, purged, head, head_stamp, tail, tail_stamp, tail_is_gap, incarnation FROM headcount_feed`).
+		Scan(&s.revision, &s.bucket, &s.horizon, &s.purged, &s.head.number, &s.head.stamp, &s.tail.number, &s.tail.stamp, &s.tailIsGap, &s.incarnation)
 	return s, err
 }

@@ -21,7 +21,6 @@ const (
 
 	// horizonMargin, in seconds, lets the writes arrive that have their time already. It spares them a fence.
 	horizonMargin = 2
-	daysKept      = 90
 )
 
 // keeper does what no write causes. One node runs it, but a second does no harm.
@@ -30,7 +29,7 @@ type keeper struct {
 	chores  []*chore
 	expired atomic.Int64 // the horizon up to which all timers are checked; 0: unknown
 
-	looked, trimmed time.Time // each belongs to one chore
+	looked, tidied time.Time // each belongs to one chore
 }
 
 // chore is done again and again, beside the others.
@@ -50,6 +49,7 @@ func (f *Feed) Keep(ctx context.Context) {
 		{name: "following the watches", do: k.follow},
 		{name: "reporting expiries", do: k.expire},
 		{name: "deleting old events and erased IDs", do: k.tidy},
+		{name: "clearing up after a watch", do: func(ctx context.Context) error { return k.repeat(ctx, sqlClear) }},
 		{name: "registering the members of a new watch, whose expiries wait for that,", do: k.seed},
 	}
 	var running sync.WaitGroup
@@ -103,8 +103,7 @@ func (f *Feed) Trouble() string {
 }
 
 func (k *keeper) follow(ctx context.Context) error {
-	want := k.Cluster.Facts().Watches
-	if len(want) == 0 && !k.inUse.Load() && time.Since(k.looked) < idleEvery {
+	if len(k.Cluster.Facts().Watches) == 0 && !k.inUse.Load() && time.Since(k.looked) < idleEvery {
 		return nil
 	}
 	k.looked = time.Now()
@@ -116,14 +115,13 @@ func (k *keeper) follow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if k.inUse.Store(have.Revision != 0); len(have.numbers) == len(want) && !k.Lacks(have) {
+	if k.inUse.Store(have.Revision != 0); have.fit(k.Cluster.Facts()) {
 		return nil
 	}
 	return k.Align(ctx)
 }
 
-// The horizon goes back only from a future that the cluster has left by a restore.
-const sqlHorizon = `UPDATE headcount_feed SET horizon = $1 WHERE horizon < $1 OR horizon > $2::bigint + 600`
+var errDoubt = errors.New("the cluster's time is in doubt")
 
 func (k *keeper) expire(ctx context.Context) error {
 	facts := k.Cluster.Facts() // before the outboxes are asked, so they have all that was acknowledged by then
@@ -132,7 +130,7 @@ func (k *keeper) expire(ctx context.Context) error {
 		return nil
 	}
 	if !facts.Certain {
-		return errors.New("the cluster's time is in doubt")
+		return errDoubt
 	}
 	var horizon int64
 	err := k.transact(ctx, writing, func(ctx context.Context, tx pgx.Tx) error {
@@ -142,11 +140,11 @@ func (k *keeper) expire(ctx context.Context) error {
 		}
 		horizon = min(oldest, facts.Now-horizonMargin)
 		var b pgx.Batch
-		b.Queue(sqlHorizon, horizon, facts.Now)
+		b.Queue(`UPDATE headcount_feed SET horizon = $1 WHERE horizon < $1`, horizon)
 		return commit(ctx, tx, &b)
 	})
 	if err == nil {
-		err = k.repeat(ctx, `SELECT headcount_expire($1) = $1`)
+		err = k.repeat(ctx, `SELECT headcount_expire($1, $2) = $1`, facts.Now)
 	}
 	if err == nil {
 		k.expired.Store(horizon)
@@ -161,51 +159,4 @@ func (k *keeper) repeat(ctx context.Context, sql string, arguments ...any) error
 			return err
 		}
 	}
-}
-
-const (
-	sqlPurge = `
-WITH erasures AS MATERIALIZED (
-    SELECT number, id, segment FROM headcount_changes
-    WHERE what = 'erased' AND id IS NOT NULL AND stamp < headcount_stamp(0) - $2::bigint ORDER BY stamp, number LIMIT $1
-), purged AS (
-    UPDATE headcount_changes SET id = NULL WHERE number = ANY (ARRAY(
-        SELECT c.number FROM erasures AS e, LATERAL (SELECT * FROM headcount_changes WHERE id = e.id OFFSET 0) AS c
-        WHERE c.segment = e.segment AND c.number <= e.number))
-    RETURNING number
-), noted AS (
-    UPDATE headcount_feed SET purged = (SELECT max(number) FROM purged) WHERE purged < (SELECT max(number) FROM purged)
-)
-SELECT EXISTS (TABLE erasures)`
-
-	sqlTrim = `
-WITH old AS (
-    DELETE FROM headcount_changes
-    WHERE number < (SELECT min(number) FROM headcount_changes) + $1::bigint
-      AND (stamp < headcount_stamp(0) - $2::bigint OR number <= (SELECT tail FROM headcount_feed))
-    RETURNING number, stamp
-), noted AS (
-    UPDATE headcount_feed SET tail = number, tail_stamp = stamp, tail_is_gap = false
-    FROM (TABLE old ORDER BY number DESC LIMIT 1) AS last WHERE tail < number
-)
-SELECT EXISTS (TABLE old)`
-
-	sqlTrimDays = `
-WITH old AS (DELETE FROM headcount_change_days WHERE at <= (SELECT horizon FROM headcount_feed) - $1::bigint * 86400) SELECT true`
-)
-
-func (k *keeper) tidy(ctx context.Context) error {
-	deadline := time.Duration(k.Cluster.Facts().PurgeWithin) * time.Second
-	if err := k.repeat(ctx, sqlPurge, (deadline - min(deadline/2, time.Hour)).Microseconds()); err != nil {
-		return err
-	}
-	if time.Since(k.trimmed) < min(k.o.Keep/10, 10*time.Minute) { // seldom, so that a reader gets away from the oldest event
-		return nil
-	}
-	if err := k.repeat(ctx, sqlTrim, k.o.Keep.Microseconds()); err != nil {
-		return err
-	}
-	k.trimmed = time.Now()
-	_, err := k.do(ctx, sqlTrimDays, daysKept)
-	return err
 }

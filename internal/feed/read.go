@@ -72,7 +72,7 @@ func (f *Feed) view(ctx context.Context, do func(context.Context, pgx.Tx, state)
 func (f *Feed) Read(ctx context.Context, q Query) (p Page, err error) {
 	for began := time.Now(); ; q.After = p.Next {
 		err = f.view(ctx, func(ctx context.Context, tx pgx.Tx, s state) (err error) {
-			p, err = s.page(ctx, tx, q)
+			p, err = s.page(ctx, tx, q, f.Now())
 			return err
 		})
 		switch spent := time.Since(began); {
@@ -91,26 +91,27 @@ func (f *Feed) Read(ctx context.Context, q Query) (p Page, err error) {
 
 // No index serves coalesce, so that of the numbers is used.
 const sqlPage = `
-SELECT stamp, number, at, id, segment, what FROM headcount_changes
+SELECT stamp, number, stored, at, id, segment, what FROM headcount_changes
 WHERE number > $1 AND number <= $2 AND coalesce(id, '') <> '' AND starts_with(segment, $3)
   AND (coalesce(cardinality($4::text[]), 0) = 0 OR segment = ANY ($4))
 ORDER BY number LIMIT $5`
 
-func (s state) page(ctx context.Context, tx pgx.Tx, q Query) (Page, error) {
+func (s state) page(ctx context.Context, tx pgx.Tx, q Query, now int64) (Page, error) {
 	p := Page{Changes: []Change{}}
 	at, err := s.resume(ctx, tx, q.After)
 	p.From = cursor{at, s.purged}.String()
 	if end := min(at.number+scanRows, s.head.number); err == nil && at.number < end {
 		var c Change
 		var what Op
+		var stored int64
 		rows, _ := tx.Query(ctx, sqlPage, at.number, end, q.Prefix, q.Segments, q.Limit)
-		_, err = pgx.ForEachRow(rows, []any{&at.stamp, &at.number, &c.Time, &c.User, &c.Segment, &what}, func() error {
+		_, err = pgx.ForEachRow(rows, []any{&at.stamp, &at.number, &stored, &c.Time, &c.User, &c.Segment, &what}, func() error {
 			c.Event, c.Change, c.Reason = at.String(), string(what), ""
 			if what != Put && what != Erase {
 				c.Change, c.Reason = "left", string(what)
 			}
 			if p.Changes = append(p.Changes, c); len(p.Changes) == 1 {
-				p.Age = time.Since(time.UnixMicro(at.stamp))
+				p.Age = time.Duration(now-stored) * time.Second
 			}
 			return nil
 		})
@@ -142,7 +143,7 @@ func (s state) resume(ctx context.Context, tx pgx.Tx, after string) (place, erro
 	case c.number < s.tail.number && !s.tailIsGap:
 		cause = "the events after it are older than changes.keep"
 	case c.place != found:
-		cause = "PostgreSQL has been restored or replaced, and has lost events"
+		cause = "events were lost when PostgreSQL or the cluster was restored"
 	case s.purged > max(c.number, c.purged):
 		cause = "an erasure after it has left the feed, as cluster.purge_within demands"
 	default:

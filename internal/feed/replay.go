@@ -68,16 +68,15 @@ SELECT k.id, found.* FROM unnest($1::text[]) AS k (id), LATERAL (
 	sqlMemberships = `
 SELECT coalesce(t.due, 0), coalesce(CASE
     WHEN t.due = 0 OR t.due > $3 THEN t.due
-    WHEN t.due > 0 OR w.seeding IS NOT NULL THEN greatest(t.due, (
-        SELECT headcount_seconds(expired_segment) FROM users AS u
-        WHERE u.id = k.id AND u.segment = w.segment AND (t.due > 0 OR headcount_seconds(expired_segment) > w.since)))
+    WHEN t.due > 0 OR w.seeding IS NOT NULL THEN greatest(t.due,
+        (SELECT expiry FROM headcount_expiry(k.id, w.segment) AS expiry WHERE t.due > 0 OR expiry > w.since))
     END, 0)
 FROM unnest($1::text[], $2::bigint[]) WITH ORDINALITY AS k (id, watch, place)
 LEFT JOIN headcount_watches AS w ON w.number = k.watch
 LEFT JOIN LATERAL (SELECT due FROM headcount_timers WHERE id = k.id AND watch = k.watch LIMIT 1) AS t ON true
 ORDER BY k.place`
 
-	sqlRecord = `SELECT headcount_record($1, $2, $3, $4, $5, $6, $7, $8, $9)`
+	sqlRecord = `SELECT headcount_record($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)`
 )
 
 // Begin reads what some steps, at least one, depend on. The shard's cursor must be just before them.
@@ -148,7 +147,7 @@ func (r *Replay) time(s Step) int64 { return max(s.Time, r.state.horizon) }
 func (r *Replay) ended(s Step) int64 { return r.time(s) / r.state.bucket * r.state.bucket }
 
 // Record takes the next of the steps, at least one, and returns the last statement of their flush.
-func (r *Replay) Record(steps []Step) (sql string, arguments []any) {
+func (r *Replay) Record(steps []Step, now int64) (sql string, arguments []any) {
 	e := events{Replay: r}
 	for _, s := range steps {
 		if s.Op != Erase {
@@ -171,7 +170,7 @@ func (r *Replay) Record(steps []Step) (sql string, arguments []any) {
 		}
 		m.touched, m.told = false, false
 	}
-	return sqlRecord, []any{r.time(steps[0]), e.ids, e.segments, e.whats, e.ats, e.guards, ids, watches, dues}
+	return sqlRecord, []any{now, r.time(steps[0]), e.ids, e.segments, e.whats, e.ats, e.guards, ids, watches, dues}
 }
 
 // events are those of one flush, by column.
@@ -217,7 +216,7 @@ func (e *events) tell(m *membership, what Op, at int64) {
 	e.ats, e.guards = append(e.ats, at), append(e.guards, guard)
 }
 
-// SQLGap ends a flush that passes over lost writes. No cursor is valid after it.
+// SQLGap ends a transaction that has found events to be lost. No cursor is valid after it.
 const SQLGap = `
 UPDATE headcount_feed SET head = f.head + 1, head_stamp = headcount_stamp(f.head_stamp),
     tail = f.head + 1, tail_stamp = headcount_stamp(f.head_stamp), tail_is_gap = true

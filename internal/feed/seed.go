@@ -18,23 +18,13 @@ import (
 // listMax ends the listing of a segment on a network that has died.
 const listMax = 2 * time.Hour
 
-// sqlClear deletes timers of a watch that has ended, and at last the watch.
-const sqlClear = `
-WITH w AS MATERIALIZED (SELECT number FROM headcount_watches WHERE segment IS NULL LIMIT 1),
-timers AS (
-    DELETE FROM headcount_timers WHERE ctid = ANY (ARRAY(
-        SELECT ctid FROM headcount_timers WHERE watch = (TABLE w) AND due >= 0 ORDER BY due LIMIT $1))
-    RETURNING 1
-), watch AS (DELETE FROM headcount_watches WHERE number = (TABLE w) AND NOT EXISTS (TABLE timers))
-SELECT EXISTS (TABLE w)`
-
 // seeding is a watch whose members after an ID may lack their timers.
 type seeding struct {
 	Number, Since int64
 	Title, After  string
 }
 
-// seed gives new watches their timers, and takes those of ended ones.
+// seed gives new watches their timers.
 func (k *keeper) seed(ctx context.Context) error {
 	var all []seeding
 	err := k.transact(ctx, snapshot, func(ctx context.Context, tx pgx.Tx) (err error) {
@@ -47,10 +37,7 @@ func (k *keeper) seed(ctx context.Context) error {
 			return err
 		}
 	}
-	if err != nil {
-		return err
-	}
-	return k.repeat(ctx, sqlClear)
+	return err
 }
 
 // seedOne goes by way of a file, because a snapshot that stayed open would keep PostgreSQL from renewing rows in place.

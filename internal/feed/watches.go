@@ -15,6 +15,7 @@ import (
 type Watches struct {
 	Revision int64            // 0: nothing was ever watched
 	numbers  map[string]int64 // by title
+	state    state
 }
 
 // ReadWatches needs a snapshot, or the lock of [Feed.Align].
@@ -23,7 +24,7 @@ func ReadWatches(ctx context.Context, tx pgx.Tx) (Watches, error) {
 	if err != nil || s.revision == 0 {
 		return Watches{}, err
 	}
-	w := Watches{s.revision, map[string]int64{}}
+	w := Watches{s.revision, map[string]int64{}, s}
 	var title string
 	var number int64
 	rows, _ := tx.Query(ctx, `SELECT segment, number FROM headcount_watches WHERE segment IS NOT NULL`)
@@ -37,6 +38,21 @@ func ReadWatches(ctx context.Context, tx pgx.Tx) (Watches, error) {
 // Lacks reports whether the cluster watches a segment that is not among w.
 func (f *Feed) Lacks(w Watches) bool {
 	return f.Cluster != nil && missing(f.Cluster.Facts().Watches, w.numbers) != nil
+}
+
+// fit reports whether [Feed.Align] has nothing to do.
+func (w Watches) fit(c Facts) bool {
+	return len(w.numbers) == len(c.Watches) && missing(c.Watches, w.numbers) == nil && !w.areInherited(c) && !w.areAhead(c)
+}
+
+// areInherited: the cluster was restored or created since they last changed.
+func (w Watches) areInherited(c Facts) bool {
+	return w.Revision != 0 && w.state.incarnation != c.Incarnation
+}
+
+// areAhead: timers have gone off at a time in the future, which the cluster has left again.
+func (w Watches) areAhead(c Facts) bool {
+	return c.Certain && w.state.horizon > c.Now+int64(lateAfter.Seconds())
 }
 
 func missing(these, from map[string]int64) (titles []string) {
@@ -111,25 +127,40 @@ func (f *Feed) Align(ctx context.Context) error {
 			return err
 		}
 		have, err := ReadWatches(ctx, tx)
-		if err == nil && missing(have.numbers, f.Cluster.Facts().Watches) != nil {
-			err = f.Cluster.Sync(ctx) // another node may have begun that watch a moment ago
-		}
-		facts := f.Cluster.Facts()
-		begun, ended := missing(facts.Watches, have.numbers), missing(have.numbers, facts.Watches)
-		if err != nil || begun == nil && ended == nil {
+		if err != nil || have.fit(f.Cluster.Facts()) {
 			return err
 		}
-		f.o.Logger.Info("the feed's watches change", "begun", begun, "ended", ended)
-		var b pgx.Batch
-		b.Queue(`SET LOCAL lock_timeout = 0`) // a large flush takes longer
-		b.Queue(`LOCK TABLE headcount_cursor IN SHARE MODE`)
-		b.Queue(`UPDATE headcount_watches SET segment = NULL, seeding = NULL WHERE segment = ANY ($1::text[])`, ended)
-		for _, title := range begun {
-			b.Queue(`INSERT INTO headcount_watches (segment, since) VALUES ($1, $2)`, title, facts.Watches[title]/facts.Bucket*facts.Bucket)
+		if err := f.Cluster.Sync(ctx); err != nil { // it may be this node that is behind
+			return err
 		}
-		b.Queue(`UPDATE headcount_feed SET revision = headcount_stamp(revision), bucket = $1`, facts.Bucket)
-		return commit(ctx, tx, &b)
+		return commit(ctx, tx, f.alignment(have, f.Cluster.Facts()))
 	})
+}
+
+func (f *Feed) alignment(have Watches, c Facts) *pgx.Batch {
+	b := new(pgx.Batch)
+	if have.fit(c) {
+		return b
+	}
+	begun, ended := missing(c.Watches, have.numbers), missing(have.numbers, c.Watches)
+	b.Queue(`SET LOCAL lock_timeout = 0`) // a large flush takes longer
+	b.Queue(`LOCK TABLE headcount_cursor IN SHARE MODE`)
+	if have.areAhead(c) || have.areInherited(c) && len(begun)+len(ended) > 0 {
+		f.o.Logger.Warn("readers of the feed must start anew: the cluster has gone back to other watches or to an earlier time")
+		b.Queue(SQLGap)
+	}
+	if have.areAhead(c) {
+		begun, ended = missing(c.Watches, nil), missing(have.numbers, nil)
+		b.Queue(`UPDATE headcount_feed SET horizon = $1`, c.Now)
+	}
+	f.o.Logger.Info("the feed's watches change", "begun", begun, "ended", ended)
+	b.Queue(`UPDATE headcount_watches SET segment = NULL, seeding = NULL WHERE segment = ANY ($1::text[])`, ended)
+	b.Queue(`UPDATE headcount_feed SET revision = headcount_stamp(revision), incarnation = $1, bucket = $2`, c.Incarnation, c.Bucket)
+	for _, title := range begun {
+		b.Queue(`INSERT INTO headcount_watches (segment, since) SELECT $1, greatest($2, horizon) / bucket * bucket FROM headcount_feed`,
+			title, min(c.Watches[title], c.Now))
+	}
+	return b
 }
 
 func (f *Feed) migrate(ctx context.Context) error {

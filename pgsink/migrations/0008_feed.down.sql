@@ -1,4 +1,4 @@
-DROP FUNCTION headcount_seed, headcount_expire, headcount_record, headcount_lock_feed, headcount_stamp, headcount_seconds,
+DROP FUNCTION headcount_seed, headcount_expire, headcount_record, headcount_lock_feed, headcount_stamp, headcount_expiry,
     headcount_advance(text, integer, bigint, bigint, bigint);
 DROP TABLE headcount_feed, headcount_watches, headcount_timers, headcount_changes, headcount_change_days, headcount_webhooks;
 
