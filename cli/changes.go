@@ -45,6 +45,10 @@ func watchCommand() *cobra.Command {
 func unwatchCommand() *cobra.Command {
 	return ask("unwatch SEGMENT", "end the feed of changes for a segment", client.Options{AttemptTimeout: changeTimeout},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
+			all, err := headcount.Watches(ctx, client.Linearizable()) // the token may lack the role read
+			if err == nil && !isWatched(all, args[0]) {
+				return "was not watched", headcount.Unwatch(ctx, args[0])
+			}
 			return "unwatched", headcount.Unwatch(ctx, args[0])
 		})
 }
@@ -68,7 +72,13 @@ func changesCommand() (c *cobra.Command) {
 	var q client.ChangesQuery
 	var follow bool
 	var path string
-	waiting := func(err error, _ time.Duration) { complain(c.ErrOrStderr(), "trying again", err) }
+	var complained time.Time
+	waiting := func(err error, _ time.Duration) {
+		if time.Since(complained) > time.Minute {
+			complained = time.Now()
+			complain(c.ErrOrStderr(), "trying again", err)
+		}
+	}
 	c = ask("changes", "print who entered and who left the watched segments, as NDJSON", client.Options{Waiting: waiting},
 		func(ctx context.Context, headcount *client.Client, _ []string) (any, error) {
 			stored, err := readCursor(path)
@@ -98,7 +108,7 @@ func changesCommand() (c *cobra.Command) {
 	f := c.Flags()
 	f.BoolVar(&follow, "follow", false, "wait for further events until interrupted, also while nodes or PostgreSQL are down")
 	f.StringArrayVar(&q.Segments, "segment", nil, "print only the events of this `title`; may be repeated")
-	f.StringVar(&q.After, "after", "", "begin after this `cursor`, or id of an event, or now, unless --cursor-file has a cursor")
+	f.StringVar(&q.After, "after", "", "begin after this `cursor`, or now, unless --cursor-file has a cursor")
 	f.StringVar(&path, "cursor-file", "", "`file` to resume from, and to keep the cursor in")
 	return c
 }
@@ -113,10 +123,14 @@ func warnOfUnwatched(c *cobra.Command, headcount *client.Client, titles []string
 		fmt.Fprintln(c.ErrOrStderr(), "warning: no segment is watched: see headcount watch")
 	}
 	for _, title := range titles {
-		if !slices.ContainsFunc(watches, func(w client.Watch) bool { return w.Title == title }) {
-			fmt.Fprintf(c.ErrOrStderr(), "warning: %q is not watched: see headcount watch\n", title)
+		if !isWatched(watches, title) {
+			fmt.Fprintf(c.ErrOrStderr(), "warning: %q is not watched, or not for this token: see headcount watch\n", title)
 		}
 	}
+}
+
+func isWatched(all []client.Watch, title string) bool {
+	return slices.ContainsFunc(all, func(w client.Watch) bool { return w.Title == title })
 }
 
 func followChanges(ctx context.Context, headcount *client.Client, q client.ChangesQuery, out io.Writer, path string) error {

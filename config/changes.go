@@ -98,7 +98,7 @@ func checkWebhookURL(s string) error {
 	return nil
 }
 
-var errSecret = errors.New("has no valid secret: write whsec_ and then 24 to 64 bytes in base64, as from openssl rand -base64 32; " +
+var errSecret = errors.New("has no valid secret: write whsec_ and then 24 to 64 bytes in base64 on one line, as from openssl rand -base64 32; " +
 	"a second secret may follow after a space")
 
 // parseSecrets reads a secret in the form of Standard Webhooks, or two while one replaces the other.

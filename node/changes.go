@@ -18,6 +18,7 @@ import (
 const (
 	watchTimeout   = 25 * time.Second
 	feedReadersMax = 64
+	feedUnread     = "the feed cannot be read from PostgreSQL now: ask again, and see headcount status"
 )
 
 var errNoFeed = &Refused{Reason: "the feed of changes is kept in PostgreSQL, because the cluster keeps no IDs, and this node copies to none: " +
@@ -122,7 +123,13 @@ func (n *Node) Changes(ctx context.Context, q feed.Query) (feed.Page, error) {
 	}
 	q.Stop = func() bool { return n.life.State().Exit != life.Staying }
 	p, err := n.options.Feed.Read(ctx, q)
-	return p, feedFault(err)
+	switch {
+	case err == nil, errors.Is(err, feed.ErrGone):
+		return p, err
+	case errors.Is(err, feed.ErrCursor):
+		return p, &Invalid{Reason: err.Error()}
+	}
+	return p, &Behind{Reason: feedUnread + ": " + err.Error()}
 }
 
 // ChangesPerDay counts the events of a segment. The error is a *Refused or a *Behind.
@@ -131,17 +138,10 @@ func (n *Node) ChangesPerDay(ctx context.Context, title string) ([]feed.Day, err
 		return nil, errNoFeed
 	}
 	days, err := n.options.Feed.Days(ctx, title)
-	return days, feedFault(err)
-}
-
-func feedFault(err error) error {
-	switch {
-	case err == nil, errors.Is(err, feed.ErrGone):
-		return err
-	case errors.Is(err, feed.ErrCursor):
-		return &Invalid{Reason: err.Error()}
+	if err != nil { // it has the address of PostgreSQL, which is not for all who may count
+		return nil, &Behind{Reason: feedUnread}
 	}
-	return &Behind{Reason: "the feed cannot be read from PostgreSQL now: ask again, and see headcount status: " + err.Error()}
+	return days, nil
 }
 
 // feedCluster is the node as a [feed.Cluster].

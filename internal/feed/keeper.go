@@ -46,7 +46,7 @@ type chore struct {
 func (f *Feed) Keep(ctx context.Context) {
 	k := &keeper{Feed: f}
 	k.chores = []*chore{
-		{name: "following the watches", do: k.follow},
+		{name: "telling PostgreSQL which segments are watched", do: k.follow},
 		{name: "reporting expiries", do: k.expire},
 		{name: "deleting old events and erased IDs", do: k.tidy},
 		{name: "clearing up after a watch", do: func(ctx context.Context) error { return k.repeat(ctx, sqlClear) }},
