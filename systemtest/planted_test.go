@@ -102,6 +102,16 @@ var plantedBugs = []plantedBug{
 		test: "./systemtest -run TestPostgresFollowsSplitsInOrder",
 	},
 	{
+		name: "the feed has all members of a large replacement leave and enter",
+		file: "pgsink/changes.go", old: "= feed.Replace, expiry", new: "= feed.Replace, expiry*0",
+		test: "./systemtest -run TestChaos$", chaos: "split,PostgreSQL",
+	},
+	{
+		name: "the feed reports expiries ahead of the outbox",
+		file: "internal/feed/keeper.go", old: "min(oldest, ", new: "min(oldest|1<<40, ",
+		test: "./systemtest -run TestChangesAwaitARenewalInTheOutbox",
+	},
+	{
 		name: "during a split, the child's users count twice",
 		file: "node/internal/read/sum.go", old: "Children: 1<<c.Document.Birth.Shards - 1", new: "Children: 1<<len(c.Shards) - 1",
 		test: "./node/internal/read -run TestASumHasEveryUserOnce",
