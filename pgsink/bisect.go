@@ -72,7 +72,7 @@ func (b *bisection) commit(ctx context.Context, f flush) error {
 	}
 	last := &pgx.Batch{}
 	f.events.queue(last)
-	last.Queue(`COMMIT AND CHAIN`) // at once, for the feed's lock. The rollback ends the empty transaction that follows
+	b.sink.session.QueueCommit(last) // at once, for the feed's lock
 	return b.send(ctx, last)
 }
 

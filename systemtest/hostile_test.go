@@ -12,6 +12,7 @@ import (
 
 	"headcount/internal/finding"
 	"headcount/internal/testenv/bouncer"
+	"headcount/systemtest/internal/follow"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/postgres"
 	"headcount/systemtest/internal/workload"
@@ -59,7 +60,7 @@ func withHostileDefaults(t *testing.T, idleSession string, route func(testing.TB
 	owner.User = url.UserPassword(role, "p")
 	postgres.Execute(t, database, fmt.Sprintf(`CREATE ROLE %[1]s LOGIN PASSWORD 'p'; ALTER DATABASE %[1]s OWNER TO %[1]s;`+hostileDefaults, role, idleSession))
 	dsn := route(t, owner.String(), harness.FreePorts(t, 1))
-	c := harness.StartCluster(t, harness.Settings{PostgresURL: dsn})
+	c := harness.StartCluster(t, harness.Settings{PostgresURL: dsn, More: follow.Allowed})
 	n, want := c.Nodes[0], workload.Model{}
 	headcount := func(args ...string) harness.Result { return harness.Command(t, append(args, "--url", n.Base)...) }
 	expiry := time.Now().Add(48 * time.Hour).Unix()
@@ -78,6 +79,7 @@ func withHostileDefaults(t *testing.T, idleSession string, route func(testing.TB
 	write("sticky-0", "NULL")
 	write("suppressed", "NULL")
 	workload.VerifySettled(t, c.Nodes, true)
+	follow.Watch(t, n, "München")
 	postgres.Execute(t, database, slowUser+";"+refuseSticky)
 	write("slow", "NULL")
 	write("unwanted", "NULL")
@@ -117,6 +119,11 @@ func withHostileDefaults(t *testing.T, idleSession string, route func(testing.TB
 	if err := harness.WantReply("GET", n.Base+"/users/"+url.PathEscape("Zoë"), "", 200, "München"); err != nil {
 		t.Error(err)
 	}
+
+	// The feed.
+	erase("José", "")
+	write("NULL", "München")
+	awaitChanges(t, n, "", "José left removed", "José erased", "NULL entered")
 }
 
 // whileLocked keeps the table users locked until somebody has waited for it for 1.2 s.

@@ -107,9 +107,9 @@ func (f *Feed) transact(ctx context.Context, kind pgurl.Tx, do func(context.Cont
 	return pgx.BeginTxFunc(ctx, f.pool, f.session.Begin(kind), func(tx pgx.Tx) error { return do(ctx, tx) })
 }
 
-// commit sends statements with their COMMIT, so that no lock of theirs waits for this node. tx goes on, empty.
+// commit sends statements with their COMMIT, so that no lock of theirs waits for this node.
 func commit(ctx context.Context, tx pgx.Tx, b *pgx.Batch) error {
-	b.Queue(`COMMIT AND CHAIN`)
+	pgurl.Of(tx.Conn()).QueueCommit(b)
 	return tx.SendBatch(ctx, b).Close()
 }
 

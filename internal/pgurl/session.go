@@ -121,6 +121,12 @@ func (s *Session) Queue(batch *pgx.Batch) {
 	batch.Queue(s.ordinary)
 }
 
+// QueueCommit commits a [pgx.Tx] in a batch. It begins an empty transaction, which pgx then ends in place of its own.
+func (s *Session) QueueCommit(batch *pgx.Batch) {
+	batch.Queue(`COMMIT`)
+	s.Queue(batch)
+}
+
 // Of returns the Session of a connection from [Connect], or from a configuration that [SetUp] has changed.
 func Of(conn *pgx.Conn) *Session { return conn.PgConn().CustomData()[sessionKey].(*Session) }
 
