@@ -36,7 +36,7 @@ type bisection struct {
 func (s *Sink) writeBisecting(ctx context.Context, f flush) (refused int, err error) {
 	b := bisection{sink: s}
 	begin := func(ctx context.Context) (err error) {
-		b.tx, err = s.pool.BeginTx(ctx, s.session.Begin(pgurl.Tx{}))
+		b.tx, err = s.pool.BeginTx(ctx, s.pool.Session.Begin(pgurl.Tx{}))
 		return err
 	}
 	if err := s.roundTrip(ctx, begin); err != nil {
@@ -72,7 +72,7 @@ func (b *bisection) commit(ctx context.Context, f flush) error {
 	}
 	last := &pgx.Batch{}
 	f.events.queue(last)
-	b.sink.session.QueueCommit(last) // at once, for the feed's lock
+	b.sink.pool.Session.QueueCommit(last) // at once, for the feed's lock
 	return b.send(ctx, last)
 }
 

@@ -19,7 +19,7 @@ func (s *Sink) Feed() *feed.Feed { return s.feed }
 // so that the writes with which it is refilled give their events.
 func (r *run) readWatches(ctx context.Context) error {
 	read := func(ctx context.Context) error {
-		return r.sink.transact(ctx, pgurl.Tx{Snapshot: true}, func(tx pgx.Tx) (err error) {
+		return r.sink.pool.Transact(ctx, pgurl.Tx{Snapshot: true}, func(tx pgx.Tx) (err error) {
 			r.watches, err = feed.ReadWatches(ctx, tx)
 			return err
 		})

@@ -91,7 +91,7 @@ ALTER TABLE users ENABLE ALWAYS TRIGGER zz_expires_by`
 // readLayout also tells the flushes whether they can set the column.
 func (s *Sink) readLayout(ctx context.Context) (state pglayout.State, err error) {
 	err = s.roundTrip(ctx, func(ctx context.Context) error {
-		return s.transact(ctx, pgurl.Tx{Snapshot: true}, func(tx pgx.Tx) error {
+		return s.pool.Transact(ctx, pgurl.Tx{Snapshot: true}, func(tx pgx.Tx) error {
 			state, err = pglayout.Read(ctx, tx)
 			return err
 		})
@@ -176,7 +176,7 @@ func (s *Sink) swapIndexes(ctx context.Context) error {
 
 // changeTable calls do under the lock of the migrations.
 func (s *Sink) changeTable(ctx context.Context, do func(pgx.Tx, pglayout.State) error) error {
-	return s.transact(ctx, briefLock, func(tx pgx.Tx) error {
+	return s.pool.Transact(ctx, briefLock, func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, sqlLockSchema, migrationLock); err != nil {
 			return err
 		}
@@ -223,7 +223,7 @@ SELECT count(*), count(*) FILTER (WHERE wrong) FROM updated`
 // buildIndex waits for its turn. The transaction only holds the lock, and no snapshot while the index is built.
 func (s *Sink) buildIndex(ctx context.Context) (err error) {
 	for mine := false; !mine && err == nil; {
-		err = s.transact(ctx, pgurl.Tx{Unlimited: true}, func(tx pgx.Tx) error {
+		err = s.pool.Transact(ctx, pgurl.Tx{Unlimited: true}, func(tx pgx.Tx) error {
 			if err := tx.QueryRow(ctx, sqlMayBuild, pgx.QueryExecModeExec, migrationLock+1).Scan(&mine); err != nil || !mine {
 				return err
 			}

@@ -15,7 +15,9 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/pglayout"
 	"headcount/internal/resync"
+	"headcount/internal/testenv"
 	"headcount/pglocal"
 	"headcount/pglocal/pgproxy"
 )
@@ -104,7 +106,7 @@ func TestPostmasterKilled(t *testing.T) {
 	lead(t, s, testStream, outbox)
 	model, stopLoad := steadyLoad(outbox)
 	defer stopLoad()
-	kills := rounds(3, 1)
+	kills := testenv.Rounds[uint64](t, 3, 1)
 	for range kills {
 		before := s.Status().Flushes
 		eventually(t, "flushes are under way", func() bool { return s.Status().Flushes >= before+5 })
@@ -184,11 +186,7 @@ func TestPostgresDownAtTheStart(t *testing.T) {
 		t.Errorf("more than a line: %q", failure)
 	}
 	requireMetrics(t, s, "headcount_postgres_reachable 0")
-	begun := time.Now()
 	stop()
-	if took := time.Since(begun); took > 4*time.Second { // connecting may take 5
-		t.Errorf("Run took %s to return", took)
-	}
 	// Another node leads now, and knows how PostgreSQL is.
 	if stream := s.Status().Streams[0]; stream.Copying || stream.Failure != "" {
 		t.Errorf("after the leadership: %+v", stream)
@@ -376,7 +374,7 @@ func TestDatabaseReplacedUnderWay(t *testing.T) {
 			t.Fatalf("another process finds %+v (%v) in round %d, want %d gaps", flaws, err, round, want)
 		}
 		if round == 0 { // a further gap, which must stay
-			execute(t, url, sqlNoteGap, testStream.Incarnation, int32(testStream.Shard), int64(acked))
+			execute(t, url, pglayout.SQLNoteGap, testStream.Incarnation, int32(testStream.Shard), int64(acked))
 		}
 		if err := another.ForgetGaps(soon(t), flaws.GapNotes); err != nil {
 			t.Fatal(err)

@@ -116,7 +116,7 @@ type pipeline struct {
 
 func (s *Sink) newPipeline(ctx context.Context, f flush) (*pipeline, error) {
 	p := &pipeline{sink: s, batch: &pgx.Batch{}, rowsMax: min(f.rowsMax, pieceRows), inserts: f.inserts, trips: f.trips}
-	s.session.Queue(p.batch)
+	s.pool.Session.Queue(p.batch)
 	return p, s.roundTrip(ctx, func(ctx context.Context) (err error) { // it may ping an idle connection
 		p.conn, err = s.pool.Acquire(ctx)
 		return err

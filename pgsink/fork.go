@@ -27,13 +27,13 @@ func (r *run) inheritCursor(ctx context.Context) (place, error) {
 		case errors.Is(err, pgx.ErrNoRows):
 		case err != nil:
 			return 0, fmt.Errorf("read the cursor from before the restore: %w", err)
-		case theirs.index() < fork.Index || theirs == place(fork.Index):
-			if later.index() > fork.Index {
-				r.reportAhead(Gap{From: fork.Index, To: later.index()})
+		case theirs.Index() < fork.Index || theirs == place(fork.Index):
+			if later.Index() > fork.Index {
+				r.reportAhead(Gap{From: fork.Index, To: later.Index()})
 			}
 			return theirs, nil
 		default:
-			r.reportAhead(Gap{From: fork.Index, To: theirs.index()})
+			r.reportAhead(Gap{From: fork.Index, To: theirs.Index()})
 			return place(fork.Index), nil
 		}
 	}

@@ -3,16 +3,18 @@ package pgsink
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
+	"headcount/internal/pglayout"
 	"headcount/internal/pgurl"
 	"headcount/internal/wait"
 )
 
 const (
-	// lossesReadMax bounds one reading, with connecting. The server gives up sooner: see [Sink.glance].
+	// lossesReadMax bounds one reading, with connecting. The server gives up sooner.
 	lossesReadMax = 10 * time.Second
 
 	// quarantineCountMax is how many rows are counted. That takes milliseconds, however large the table is.
@@ -33,38 +35,37 @@ type Quarantine struct {
 	Latest                    time.Time // by the database's clock
 }
 
-const (
-	sqlGaps = `
-SELECT array_agg(DISTINCT -1 - shard ORDER BY -1 - shard), coalesce(max(updated_at), 'epoch')
-FROM headcount_cursor WHERE shard < 0`
-
-	sqlSumQuarantine = `
+const sqlSumQuarantine = `
 SELECT count(*), count(*) FILTER (WHERE op = 'erase'), count(*) FILTER (WHERE op = 'delete'), coalesce(max(at), 'epoch'),
   EXISTS (SELECT FROM quarantine ORDER BY number DESC OFFSET $1)
 FROM (SELECT op, at FROM quarantine ORDER BY number DESC LIMIT $1) AS newest`
-)
 
 // readLosses does not migrate: only the copy knows when a database without tables is the right one.
 func (s *Sink) readLosses(ctx context.Context) (l Losses, err error) {
 	ctx, cancel := context.WithTimeout(ctx, lossesReadMax)
 	defer cancel()
-	if err := s.glance(ctx, sqlGaps, nil, &l.GapShards, &l.LatestGap); err != nil {
+	// Each table gets its own transaction, which thus cannot deadlock with somebody who locks both.
+	brief := pgurl.Tx{Snapshot: true, Settings: map[string]string{"statement_timeout": "3s"}} // a locked table must not tie up a connection
+	err = s.pool.Transact(ctx, brief, func(tx pgx.Tx) error {
+		has, err := pglayout.ReadCopy(ctx, tx, "")
+		for _, gap := range has.Gaps {
+			if l.GapShards = slices.Compact(append(l.GapShards, gap.Shard)); gap.Noted.After(l.LatestGap) {
+				l.LatestGap = gap.Noted
+			}
+		}
+		return err
+	})
+	if err != nil {
 		return l, fmt.Errorf("read the gaps: %w", err)
 	}
-	q := &l.Quarantine
-	if err := s.glance(ctx, sqlSumQuarantine, []any{quarantineCountMax}, &q.Rows, &q.Erasures, &q.Deletions, &q.Latest, &q.More); err != nil {
+	err = s.pool.Transact(ctx, brief, func(tx pgx.Tx) error {
+		q := &l.Quarantine // not prepared, because a plan from when the table was small would sort all of it
+		return tx.QueryRow(ctx, sqlSumQuarantine, pgx.QueryExecModeExec, quarantineCountMax).Scan(&q.Rows, &q.Erasures, &q.Deletions, &q.Latest, &q.More)
+	})
+	if err != nil {
 		return l, fmt.Errorf("count the quarantine: %w", err)
 	}
 	return l, nil
-}
-
-// glance reads one row. Each table gets its own transaction, which thus cannot deadlock with somebody who locks both.
-// The query is not prepared, because a plan from when a table was small would sort all of it.
-func (s *Sink) glance(ctx context.Context, sql string, arguments []any, targets ...any) error {
-	brief := pgurl.Tx{Snapshot: true, Settings: map[string]string{"statement_timeout": "3s"}} // a locked table must not tie up a connection
-	return s.transact(ctx, brief, func(tx pgx.Tx) error {
-		return tx.QueryRow(ctx, sql, append([]any{pgx.QueryExecModeExec}, arguments...)...).Scan(targets...)
-	})
 }
 
 // lossesReading is the outcome of [Sink.readLosses].

@@ -93,7 +93,7 @@ func parseForMigration(url string) (*pgx.ConnConfig, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, err = setUp(config.ConnConfig, Options{}.withDefaults())
+	_, err = pgurl.SetUp(config.ConnConfig, Options{}.withDefaults().limits())
 	return config.ConnConfig, err
 }
 

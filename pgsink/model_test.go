@@ -11,13 +11,14 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"headcount/fsm"
+	"headcount/internal/testenv"
 )
 
 // TestModel: random entries flow while leaders come, go and overlap. At any time an
 // acknowledgement is covered by PostgreSQL's cursor; in the end the rows are the model's.
 func TestModel(t *testing.T) {
 	t.Parallel()
-	for seed := uint64(1); seed <= rounds(3, 1); seed++ {
+	for seed := uint64(1); seed <= testenv.Rounds[uint64](t, 3, 1); seed++ {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
 			t.Parallel()
 			url := newDatabase(t)
@@ -45,7 +46,7 @@ func runModel(t *testing.T, seed uint64, url, sinkURL string) {
 	for i, node := range nodes {
 		leaders.Go(func() { comeAndGo(ctx, t, node, outbox, rand.New(rand.NewPCG(seed, uint64(i)))) })
 	}
-	for round := range rounds(600, 200) {
+	for round := range testenv.Rounds[uint64](t, 600, 200) {
 		rows := randomEntry(draw, 1+draw.IntN(12))
 		if round%100 >= 50 { // users recur seldom enough for flushes to overlap
 			rows = randomRows(draw, 1+draw.IntN(12))
@@ -115,7 +116,7 @@ func ackedAtMostCursor(t *testing.T, url string, st Stream) func(context.Context
 		var cursor int64
 		err := pool.QueryRow(ctx, `SELECT index FROM headcount_cursor WHERE incarnation = $1 AND shard = $2`,
 			st.Incarnation, int32(st.Shard)).Scan(&cursor)
-		if err == nil && place(cursor).index() < index {
+		if err == nil && place(cursor).Index() < index {
 			t.Errorf("acknowledged %d, PostgreSQL is at %d", index, cursor)
 		}
 		return err

@@ -19,12 +19,12 @@ func (r *run) awaitParents(ctx context.Context) error {
 			if err != nil {
 				return fmt.Errorf("read the cursor of shard %d, which this one was split from: %w", shard, err)
 			}
-			if theirs.index() >= index {
+			if theirs.Index() >= index {
 				break
 			}
 			r.sink.stats.waits(r.stream, fmt.Sprintf("shard %d must first copy the writes from before the split", shard))
 			if looks%int(time.Minute/parentsEvery) == 0 {
-				r.logger.Warn("the copy waits for that of the shard which this one was split from", "parent", shard, "cursor", theirs.index(), "until", index)
+				r.logger.Warn("the copy waits for that of the shard which this one was split from", "parent", shard, "cursor", theirs.Index(), "until", index)
 			}
 			sleep(ctx, parentsEvery)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -28,7 +29,7 @@ func (r reader) read(ctx context.Context, at resync.Mark, do func(pgx.Tx) error)
 	if err := r.ensureMigrated(ctx, versionSuppressions); err != nil {
 		return err
 	}
-	err := r.transact(ctx, pgurl.Tx{Snapshot: true, Unlimited: true, Settings: map[string]string{"jit": "off"}}, func(tx pgx.Tx) error {
+	err := r.pool.Transact(ctx, pgurl.Tx{Snapshot: true, Unlimited: true, Settings: map[string]string{"jit": "off"}}, func(tx pgx.Tx) error {
 		if err := requireMark(ctx, tx, at); err != nil {
 			return err
 		}
@@ -42,19 +43,13 @@ func (r reader) read(ctx context.Context, at resync.Mark, do func(pgx.Tx) error)
 
 // requireMark returns a [*resync.Behind] unless every cursor has reached a mark.
 func requireMark(ctx context.Context, tx pgx.Tx, at resync.Mark) error {
-	var (
-		cursors = make(map[int]resync.Cursor)
-		shard   int
-		cursor  place
-		moved   time.Time
-	)
-	rows, _ := tx.Query(ctx, `SELECT shard, index, updated_at FROM headcount_cursor WHERE incarnation = $1 AND shard >= 0`, at.Incarnation)
-	_, err := pgx.ForEachRow(rows, []any{&shard, &cursor, &moved}, func() error { // the rows have the query's error too
-		cursors[shard] = resync.Cursor{Index: cursor.index(), Moved: moved}
-		return nil
-	})
+	has, err := pglayout.ReadCopy(ctx, tx, at.Incarnation)
 	if err != nil {
 		return err
+	}
+	cursors := make(map[int]resync.Cursor)
+	for shard, p := range has.Progress {
+		cursors[int(shard)] = resync.Cursor{Index: p.Done, Moved: p.Moved}
 	}
 	for shard, index := range at.Indexes {
 		if cursors[shard].Index < index {
@@ -96,22 +91,20 @@ FROM users WHERE segment = $2 AND `
 SELECT user_hash, ceil(date_part('epoch', least(until, '294276-01-01 UTC')))::bigint
 FROM headcount_suppressions WHERE until > to_timestamp($1::bigint) AND fingerprint = $2`
 
-	// A further gap changes the text of its shard's note. No setting of the session does.
-	sqlGapNote = `concat_ws(' ', incarnation, shard, index, date_part('epoch', updated_at - 'epoch')::numeric)`
-
-	sqlForgetGaps = `DELETE FROM headcount_cursor WHERE shard < 0 AND ` + sqlGapNote + ` = ANY(string_to_array($1, ','))`
-
 	sqlFlaws = `
 SELECT (SELECT count(*) FROM headcount_suppressions WHERE until > to_timestamp($1::bigint) AND fingerprint <> $2),
-       (SELECT count(*) FROM quarantine WHERE op <> 'put' OR expiry > $1::bigint),
-       count(*), coalesce(string_agg(` + sqlGapNote + `, ','), '')
-FROM headcount_cursor WHERE shard < 0`
+       (SELECT count(*) FROM quarantine WHERE op <> 'put' OR expiry > $1::bigint)`
 )
 
 // Flaws implements [resync.Database].
 func (r reader) Flaws(ctx context.Context, at resync.Mark) (f resync.Flaws, err error) {
 	err = r.read(ctx, at, func(tx pgx.Tx) error {
-		return tx.QueryRow(ctx, sqlFlaws, at.Now, fingerprintOf(at.HashKey)).Scan(&f.Foreign, &f.Quarantined, &f.Gaps, &f.GapNotes)
+		has, err := pglayout.ReadCopy(ctx, tx, at.Incarnation)
+		if err != nil {
+			return err
+		}
+		f.Gaps, f.GapNotes = int64(len(has.Gaps)), strings.Join(has.GapIDs(), ",")
+		return tx.QueryRow(ctx, sqlFlaws, at.Now, fingerprintOf(at.HashKey)).Scan(&f.Foreign, &f.Quarantined)
 	})
 	return f, err
 }
@@ -173,10 +166,12 @@ func (r reader) Members(ctx context.Context, at resync.Mark, title string, visit
 	})
 }
 
-// ForgetGaps implements [resync.Database]: see [sqlNoteGap].
+// ForgetGaps implements [resync.Database].
 func (r reader) ForgetGaps(ctx context.Context, notes string) error {
-	_, err := r.exec(ctx, sqlForgetGaps, notes)
-	return Explain(err)
+	return Explain(r.pool.Transact(ctx, pgurl.Tx{}, func(tx pgx.Tx) error {
+		_, err := pglayout.CloseGaps(ctx, tx, strings.Split(notes, ","))
+		return err
+	}))
 }
 
 // Remains is what a database tells of a cluster whose nodes and backups are lost.
@@ -206,8 +201,7 @@ func ReadRemains(ctx context.Context, url string) (r Remains, err error) {
 		return r, fmt.Errorf("read the cursors: %w", err)
 	}
 	defer rollback(tx)
-	err = tx.QueryRow(ctx, `SELECT incarnation FROM headcount_cursor ORDER BY updated_at DESC LIMIT 1`).Scan(&r.Incarnation)
-	if errors.Is(err, pgx.ErrNoRows) || schemaMissing(err) {
+	if r.Incarnation, err = pglayout.LastIncarnation(ctx, tx); err == nil && r.Incarnation == "" || schemaMissing(err) {
 		return r, errors.New("no cluster has copied to this database: check the URL. To count the rows of another table, start the nodes and run headcount import")
 	} else if err != nil {
 		return r, fmt.Errorf("read the cursors: %w", err)

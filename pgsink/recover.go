@@ -5,7 +5,10 @@ import (
 	"fmt"
 
 	"headcount/internal/feed"
+	"headcount/internal/pglayout"
 )
+
+type place = pglayout.Cursor
 
 // sqlCursor creates a stream's cursor, or reads it. Either way it locks the row, and so
 // waits for the outcome of a transaction that is about to move it: a COMMIT of ours that
@@ -35,23 +38,23 @@ func (r *run) recoverCursor(ctx context.Context) (cursor place, err error) {
 			return 0, err
 		}
 	}
-	if cursor.index() > acked {
+	if cursor.Index() > acked {
 		return r.recoverAhead(ctx, cursor, acked)
 	}
 	r.shared = false // whoever else moved the cursor has gone back
-	if cursor.index() == acked {
+	if cursor.Index() == acked {
 		return cursor, nil
 	}
 	// PostgreSQL was set back. What is still in the outbox goes there again.
-	if cursor.index() < dropped {
+	if cursor.Index() < dropped {
 		if err := r.skipGap(ctx, cursor, dropped); err != nil {
 			return 0, err
 		}
 		cursor = place(dropped)
 	}
-	if cursor.index() < acked {
+	if cursor.Index() < acked {
 		r.sink.stats.refill(r.stream, acked)
-		r.logger.Warn("PostgreSQL was set back: it gets again what the outbox has kept", "from", cursor.index(), "to", acked)
+		r.logger.Warn("PostgreSQL was set back: it gets again what the outbox has kept", "from", cursor.Index(), "to", acked)
 	}
 	return cursor, nil
 }
@@ -89,13 +92,13 @@ func (r *run) recoverAhead(ctx context.Context, cursor place, acked uint64) (pla
 	switch {
 	case err != nil:
 		return 0, fmt.Errorf("%w: %w", errOutbox, err)
-	case cursor.index() <= reach && !r.shared:
+	case cursor.Index() <= reach && !r.shared:
 		return cursor, nil
 	case r.tookBack:
 		r.shared = true // also when the log has grown beyond the cursor
 		return 0, errSetBackAgain
 	}
-	r.reportAhead(Gap{From: reach, To: cursor.index()})
+	r.reportAhead(Gap{From: reach, To: cursor.Index()})
 	if _, err := r.sink.write(ctx, r.own(flush{from: cursor, to: place(acked)})); err != nil {
 		return 0, fmt.Errorf("take the cursor back: %w", err)
 	}
@@ -131,25 +134,19 @@ func (r *run) readCursor(ctx context.Context) (place, error) {
 	return place(index), nil
 }
 
-// sqlNoteGap leaves a row whose shard is -1 minus the one with the gap. The table of the cursors takes it because every
-// schema has that, and every node may write there. Earlier releases pass such a row over.
-const sqlNoteGap = `
-INSERT INTO headcount_cursor (incarnation, shard, index) VALUES ($1, -1 - $2::integer, $3)
-ON CONFLICT (incarnation, shard) DO UPDATE SET index = excluded.index, updated_at = now()`
-
 // skipGap moves the cursor over entries that have left the outbox and that PostgreSQL no
 // longer has. Nothing here can restore them, so the gap is reported, and before the cursor
 // moves: if the answer to the COMMIT is lost, this node does not find the gap again.
 // The database itself keeps a note, so that a resync does not trust it.
 func (r *run) skipGap(ctx context.Context, cursor place, dropped uint64) error {
-	if gap := (Gap{From: cursor.index(), To: dropped}); gap != r.gap {
+	if gap := (Gap{From: cursor.Index(), To: dropped}); gap != r.gap {
 		r.gap = gap
 		r.sink.stats.gap(r.stream, gap)
 		r.logger.Error("PostgreSQL lacks memberships that it once had: it was restored from an older backup, or is a new database. "+
 			"What was written between these indexes is missing there until it is written again",
-			"from", cursor.index(), "to", dropped)
+			"from", cursor.Index(), "to", dropped)
 	}
-	note := statement{sqlNoteGap, []any{r.stream.Incarnation, int32(r.stream.Shard), int64(dropped)}}
+	note := statement{pglayout.SQLNoteGap, []any{r.stream.Incarnation, int32(r.stream.Shard), int64(dropped)}}
 	f := r.own(flush{from: cursor, to: place(dropped), finally: note})
 	if f.watches != 0 {
 		f.events.sql = feed.SQLGap

@@ -27,7 +27,7 @@ func sqlListed(condition string) string {
 
 // listPlaces returns where up to [reviseListRows] rows are that meet a condition. That may take a scan of the table.
 func (s *Sink) listPlaces(ctx context.Context, condition string) (places []string, err error) {
-	err = s.transact(ctx, pgurl.Tx{Snapshot: true, Unlimited: true}, func(tx pgx.Tx) error {
+	err = s.pool.Transact(ctx, pgurl.Tx{Snapshot: true, Unlimited: true}, func(tx pgx.Tx) error {
 		rows, _ := tx.Query(ctx, `SELECT ctid::text FROM users WHERE `+condition+` LIMIT $1`, pgx.QueryExecModeExec, reviseListRows)
 		places, err = pgx.CollectRows(rows, pgx.RowTo[string]) // they have the query's error too
 		return err
@@ -42,7 +42,7 @@ func (s *Sink) revise(ctx context.Context, places []string, pause time.Duration,
 	for rows := revisePieceRows; len(places) > 0; {
 		began, piece := time.Now(), places[:min(rows, len(places))]
 		err := s.roundTrip(ctx, func(ctx context.Context) error {
-			return s.transact(ctx, byPlace, func(tx pgx.Tx) error { return do(ctx, tx, piece) })
+			return s.pool.Transact(ctx, byPlace, func(tx pgx.Tx) error { return do(ctx, tx, piece) })
 		})
 		switch {
 		case timedOut(err) && len(piece) > 1:

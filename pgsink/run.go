@@ -106,11 +106,11 @@ func (r *run) session(ctx context.Context) error {
 		return err
 	}
 	r.gap, r.ahead = Gap{}, Gap{}
-	r.sink.stats.reached(r.stream, cursor.index())
+	r.sink.stats.reached(r.stream, cursor.Index())
 	defer r.setBehind(false)
 
 	r.acks = newAcker(r.outbox, r.sink, r.logger)
-	r.acks.flushed(cursor.index(), 0)
+	r.acks.flushed(cursor.Index(), 0)
 	if err := r.acks.ack(ctx); err != nil { // before the first flush: see Outbox.Reach
 		return fmt.Errorf("%w: acknowledge the cursor: %w", errOutbox, err)
 	}
@@ -123,14 +123,14 @@ func (r *run) session(ctx context.Context) error {
 
 	r.checkDue = time.Now()
 	idle := min(idlePeek, r.sink.o.IdleCheck)
-	work, err := r.prepare(ctx, cursor.index(), r.limits(), min(firstIdleCheck, idle))
+	work, err := r.prepare(ctx, cursor.Index(), r.limits(), min(firstIdleCheck, idle))
 	for {
 		if err == errIdle {
 			r.setBehind(false)
 			if err := r.checkCursor(ctx, cursor); err != nil {
 				return err
 			}
-			work, err = r.prepare(ctx, cursor.index(), r.limits(), idle)
+			work, err = r.prepare(ctx, cursor.Index(), r.limits(), idle)
 			continue
 		}
 		if err == nil && work.changes != nil {
@@ -200,7 +200,7 @@ func (l limits) plan(b batch) prepared {
 
 // resolve prepares the first entries of a batch that changes whole segments, once the cursor is before it.
 func (r *run) resolve(ctx context.Context, cursor place, b batch) (prepared, error) {
-	if cursor.steps(b.entries[0].index) == 0 { // or a sweep has begun
+	if cursor.Steps(b.entries[0].index) == 0 { // or a sweep has begun
 		expanded, err := r.expand(ctx, cursor, b)
 		if err != nil {
 			return prepared{}, err
@@ -231,7 +231,7 @@ func (r *run) checkCursor(ctx context.Context, cursor place) error {
 	case found != cursor:
 		return errFenced
 	}
-	r.sink.stats.reached(r.stream, cursor.index())
+	r.sink.stats.reached(r.stream, cursor.Index())
 	r.works()
 	return nil
 }
@@ -309,10 +309,8 @@ func (r *run) fail(err error) {
 	case schemaMissing(err):
 		r.sink.schema.forget()
 	}
-	// What broke one connection likely broke the others; and one that survives may lead to
-	// a server that has become a read-only standby.
 	if !errors.Is(err, errOutbox) {
-		r.sink.pool.Reset()
+		r.sink.pool.Reset() // the remedy may be a setting of the role, which only new connections get
 	}
 	r.failures.note(err)
 }

@@ -6,25 +6,10 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-
-	"headcount/internal/pgurl"
 )
 
-// setUp gives the connections of a configuration their session. The limits hold where the URL has none.
-func setUp(config *pgx.ConnConfig, o Options) (*pgurl.Session, error) {
-	if config.ConnectTimeout == 0 {
-		config.ConnectTimeout = o.ConnectTimeout
-	}
-	return pgurl.SetUp(config, pgurl.Limits{Lock: o.LockTimeout, Statement: o.StatementTimeout})
-}
-
-// transact calls do in a transaction of the pool, and commits unless that fails. A statement that is sent to the pool
-// itself would lack the session's settings.
-func (s *Sink) transact(ctx context.Context, kind pgurl.Tx, do func(pgx.Tx) error) error {
-	return pgx.BeginTxFunc(ctx, s.pool, s.session.Begin(kind), do)
-}
-
-// exec runs a statement in a transaction of its own, in one round trip.
+// exec runs a statement in a transaction of its own, in one round trip. One that is sent to the pool itself would lack
+// the session's settings.
 func (s *Sink) exec(ctx context.Context, sql string, arguments ...any) (tag pgconn.CommandTag, err error) {
 	err = s.sendOne(ctx, sql, arguments, func(results pgx.BatchResults) (err error) {
 		tag, err = results.Exec()
@@ -56,7 +41,7 @@ func (scan scanner) Scan(targets ...any) error { return scan(targets...) }
 
 func (s *Sink) sendOne(ctx context.Context, sql string, arguments []any, read func(pgx.BatchResults) error) error {
 	batch := &pgx.Batch{}
-	s.session.Queue(batch)
+	s.pool.Session.Queue(batch)
 	batch.Queue(sql, arguments...).Fn = read
 	batch.Queue(`COMMIT`) // not reached after an error: the pool then closes the connection
 	return s.pool.SendBatch(ctx, batch).Close()

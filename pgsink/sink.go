@@ -3,13 +3,11 @@ package pgsink
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"headcount/internal/feed"
 	"headcount/internal/pgurl"
@@ -85,6 +83,10 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
+func (o Options) limits() pgurl.Limits {
+	return pgurl.Limits{Connect: o.ConnectTimeout, Lock: o.LockTimeout, Statement: o.StatementTimeout}
+}
+
 func fill[T int | time.Duration](value *T, otherwise T) {
 	if *value <= 0 {
 		*value = otherwise
@@ -93,14 +95,13 @@ func fill[T int | time.Duration](value *T, otherwise T) {
 
 // Sink writes to one PostgreSQL database.
 type Sink struct {
-	o       Options
-	config  *pgx.ConnConfig // for connections outside of the pool
-	pool    *pgxpool.Pool
-	session *pgurl.Session
-	feed    *feed.Feed
-	schema  schema
-	stats   stats
-	losses  atomic.Pointer[lossesReading] // the last one
+	o      Options
+	config *pgx.ConnConfig // for connections outside of the pool
+	pool   *pgurl.Pool
+	feed   *feed.Feed
+	schema schema
+	stats  stats
+	losses atomic.Pointer[lossesReading] // the last one
 
 	converting atomic.Pointer[string] // see [Sink.Conversion]
 
@@ -111,26 +112,11 @@ type Sink struct {
 // be up. The error does not repeat the URL's password. The caller closes the Sink.
 func Open(url string, o Options) (*Sink, error) {
 	o = o.withDefaults()
-	config, err := pgurl.Parse(url)
+	pool, err := pgurl.OpenPool(url, pgurl.PoolOptions{Limits: o.limits(), Connections: min(o.Shards, 10_000) + 2, IdleMax: 5 * time.Minute, Connected: encodeColumns})
 	if err != nil {
 		return nil, err
 	}
-	config.MaxConns = int32(min(o.Shards, 10_000)) + 2
-	config.MinConns, config.MinIdleConns = 0, 0
-	config.MaxConnIdleTime = 5 * time.Minute
-	session, err := setUp(config.ConnConfig, o)
-	if err != nil {
-		return nil, err
-	}
-	s := &Sink{o: o, config: config.ConnConfig.Copy(), session: session, schema: newSchema()}
-	config.AfterConnect = func(_ context.Context, conn *pgx.Conn) error {
-		encodeColumns(conn)
-		return nil
-	}
-	s.pool, err = pgxpool.NewWithConfig(context.Background(), config)
-	if err != nil {
-		return nil, fmt.Errorf("prepare the PostgreSQL connections: %w", err)
-	}
+	s := &Sink{o: o, config: pool.Config().ConnConfig, pool: pool, schema: newSchema()}
 	migrate := func(ctx context.Context) error {
 		s.schema.version.CompareAndSwap(versionFeed, 0) // the database was set back
 		return s.ensureMigrated(ctx, versionFeed)
@@ -139,7 +125,7 @@ func Open(url string, o Options) (*Sink, error) {
 		s.pool.Close()
 		return nil, err
 	}
-	s.stats.init(s.pool)
+	s.stats.init(pool.Pool)
 	return s, nil
 }
 
@@ -151,7 +137,7 @@ func (s *Sink) Close() {
 
 // statementMax is how long PostgreSQL lets a statement take, or an hour.
 func (s *Sink) statementMax() time.Duration {
-	return cmp.Or(s.session.StatementTimeout, time.Hour)
+	return cmp.Or(s.pool.Session.StatementTimeout, time.Hour)
 }
 
 // roundTripMax ends what would wait forever on a dead network. It is twice as long as

@@ -6,6 +6,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/feed"
+	"headcount/internal/pglayout"
 )
 
 // part is a piece of an entry: rows, and then a change of a whole segment.
@@ -53,7 +54,7 @@ const (
 
 // sweep moves the cursor over the entry and returns how many rows PostgreSQL refused.
 func (r *run) sweep(ctx context.Context, at place, work prepared) (refused int, err error) {
-	s, parts := &sweep{run: r, entry: work.index, time: work.time, at: at, done: at.steps(work.index)}, work.parts
+	s, parts := &sweep{run: r, entry: work.index, time: work.time, at: at, done: at.Steps(work.index)}, work.parts
 	defer r.sink.stats.waits(r.stream, "")
 	changes, after := parts[:len(parts)-1], parts[len(parts)-1].rows
 	s.all = len(changes)*partSteps + 1
@@ -164,7 +165,7 @@ func (s *sweep) write(ctx context.Context, done int, f flush, watched []feed.Ste
 	case done == s.all:
 		f.to = place(s.entry)
 	case done > s.done:
-		f.to = inside(s.entry, done)
+		f.to = pglayout.Inside(s.entry, done)
 	}
 	refused, err := s.run.write(ctx, f)
 	s.at, s.done, s.refused = f.to, done, s.refused+refused

@@ -3,13 +3,11 @@ package feed
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"headcount/internal/pglayout"
 	"headcount/internal/pgurl"
@@ -56,8 +54,7 @@ type Feed struct {
 	Cluster Cluster
 
 	o        Options
-	pool     *pgxpool.Pool
-	session  *pgurl.Session
+	pool     *pgurl.Pool
 	reading  chan struct{} // holds an element for each connection of a reader
 	aligning chan struct{} // a lock
 	keeper   atomic.Pointer[keeper]
@@ -66,21 +63,13 @@ type Feed struct {
 
 // Open does not connect, so PostgreSQL need not be up.
 func Open(url string, o Options) (*Feed, error) {
-	config, err := pgurl.Parse(url)
+	limits := pgurl.Limits{Connect: waitMax, Lock: waitMax, Statement: statementMax}
+	pool, err := pgurl.OpenPool(url, pgurl.PoolOptions{Limits: limits, Connections: connectionsMax, IdleMax: 30 * time.Second})
 	if err != nil {
 		return nil, err
 	}
 	o.Keep = cmp.Or(o.Keep, 7*24*time.Hour)
-	config.MaxConns, config.MinConns, config.MinIdleConns, config.MaxConnIdleTime = connectionsMax, 0, 0, 30*time.Second
-	config.ConnConfig.ConnectTimeout = cmp.Or(config.ConnConfig.ConnectTimeout, waitMax)
-	f := &Feed{o: o, reading: make(chan struct{}, readingMax), aligning: make(chan struct{}, 1)}
-	if f.session, err = pgurl.SetUp(config.ConnConfig, pgurl.Limits{Lock: waitMax, Statement: statementMax}); err != nil {
-		return nil, err
-	}
-	if f.pool, err = pgxpool.NewWithConfig(context.Background(), config); err != nil {
-		return nil, fmt.Errorf("preparing the connections to PostgreSQL: %w", err)
-	}
-	return f, nil
+	return &Feed{o: o, pool: pool, reading: make(chan struct{}, readingMax), aligning: make(chan struct{}, 1)}, nil
 }
 
 // Now returns the cluster's time, by which events age, in Unix seconds.
@@ -104,7 +93,7 @@ var (
 func (f *Feed) transact(ctx context.Context, kind pgurl.Tx, do func(context.Context, pgx.Tx) error) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*statementMax)
 	defer cancel()
-	return pgx.BeginTxFunc(ctx, f.pool, f.session.Begin(kind), func(tx pgx.Tx) error { return do(ctx, tx) })
+	return f.pool.Transact(ctx, kind, func(tx pgx.Tx) error { return do(ctx, tx) })
 }
 
 // commit sends statements with their COMMIT, so that no lock of theirs waits for this node.

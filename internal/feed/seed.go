@@ -73,7 +73,7 @@ func (k *keeper) list(ctx context.Context, s seeding, to *gob.Encoder) error {
 	ctx, cancel := context.WithTimeout(ctx, listMax)
 	defer cancel()
 	whole := pgurl.Tx{Snapshot: true, Settings: map[string]string{"statement_timeout": "0", "cursor_tuple_fraction": "1"}}
-	return pgx.BeginTxFunc(ctx, k.pool, k.session.Begin(whole), func(tx pgx.Tx) error {
+	return k.pool.Transact(ctx, whole, func(tx pgx.Tx) error {
 		table, err := pglayout.Read(ctx, tx)
 		if err != nil {
 			return err

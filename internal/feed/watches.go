@@ -103,11 +103,11 @@ func (f *Feed) AwaitCopy(ctx context.Context) {
 }
 
 func (f *Feed) oldest(ctx context.Context, tx pgx.Tx) (int64, error) {
-	progress, _, err := pglayout.ReadProgress(ctx, tx, f.Cluster.Facts().Incarnation)
+	has, err := pglayout.ReadCopy(ctx, tx, f.Cluster.Facts().Incarnation)
 	if err != nil {
 		return 0, err
 	}
-	return f.Cluster.Oldest(ctx, progress)
+	return f.Cluster.Oldest(ctx, has.Progress)
 }
 
 // Align gives the database the cluster's watches. It waits for the flushes that have moved their cursors, and all others
@@ -144,7 +144,7 @@ func (f *Feed) alignment(have Watches, c Facts) *pgx.Batch {
 	}
 	begun, ended := missing(c.Watches, have.numbers), missing(have.numbers, c.Watches)
 	b.Queue(`SET LOCAL lock_timeout = 0`) // a large flush takes longer
-	b.Queue(`LOCK TABLE headcount_cursor IN SHARE MODE`)
+	b.Queue(pglayout.SQLHoldCursors)
 	if have.areAhead(c) || have.areInherited(c) && len(begun)+len(ended) > 0 {
 		f.o.Logger.Warn("readers of the feed must start anew: the cluster has gone back to other watches or to an earlier time")
 		b.Queue(SQLGap)

@@ -1,5 +1,5 @@
 // Package pgurl turns the address of a PostgreSQL database into a configuration of pgx, and sets up the [Session] of its
-// connections. Every command goes through it.
+// connections. Every command goes through it, and a node's connections are in its [Pool]s.
 //
 // An address is a URL or a list of keyword=value, as for libpq, and is completed from a service file and the PG*
 // environment variables. pgx knows only some of libpq's parameters. It sends the others to the server as settings, or

@@ -1,6 +1,7 @@
 package pgurl
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -32,6 +33,7 @@ type Session struct {
 
 // Limits hold where the address gives none. Zero is no limit.
 type Limits struct {
+	Connect   time.Duration
 	Lock      time.Duration
 	Statement time.Duration // also for a pause within a transaction
 }
@@ -63,6 +65,7 @@ const sessionKey = "headcount.session"
 
 // SetUp changes a configuration so that its connections have the returned Session.
 func SetUp(config *pgx.ConnConfig, l Limits) (*Session, error) {
+	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, l.Connect)
 	s := &Session{
 		limits: map[string]string{
 			"lock_timeout":                        milliseconds(l.Lock),

@@ -1,7 +1,6 @@
 package roster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"headcount/internal/pglayout"
 	"headcount/internal/pgurl"
@@ -44,7 +42,7 @@ var (
 
 // Database is a node's connections for lists, which are not those of the copy. Any goroutine may use it.
 type Database struct {
-	pool           *pgxpool.Pool
+	pool           *pgurl.Pool
 	begin          pgx.TxOptions
 	pages, streams chan struct{} // hold an element for each
 	stallMax       time.Duration
@@ -55,24 +53,16 @@ type Database struct {
 
 // Open does not connect, so PostgreSQL need not be up.
 func Open(url string) (*Database, error) {
-	config, err := pgurl.Parse(url)
+	limits := pgurl.Limits{Connect: waitMax, Lock: waitMax, Statement: pageMax}
+	pool, err := pgurl.OpenPool(url, pgurl.PoolOptions{Limits: limits, Connections: connectionsMax, IdleMax: time.Minute})
 	if err != nil {
 		return nil, err
 	}
-	config.MaxConns, config.MinConns, config.MinIdleConns, config.MaxConnIdleTime = connectionsMax, 0, 0, time.Minute
-	config.ConnConfig.ConnectTimeout = cmp.Or(config.ConnConfig.ConnectTimeout, waitMax)
-	session, err := pgurl.SetUp(config.ConnConfig, pgurl.Limits{Lock: waitMax, Statement: pageMax})
-	if err != nil {
-		return nil, err
-	}
-	db := &Database{pages: make(chan struct{}, pagesMax), streams: make(chan struct{}, streamsMax), stallMax: stallMax}
-	db.begin = session.Begin(pgurl.Tx{Snapshot: true, Settings: map[string]string{ // in case this node hangs
+	db := &Database{pool: pool, pages: make(chan struct{}, pagesMax), streams: make(chan struct{}, streamsMax), stallMax: stallMax}
+	db.begin = pool.Session.Begin(pgurl.Tx{Snapshot: true, Settings: map[string]string{ // in case this node hangs
 		"statement_timeout":                   strconv.FormatInt(streamMax.Milliseconds(), 10),
 		"idle_in_transaction_session_timeout": strconv.FormatInt(2*stallMax.Milliseconds(), 10),
 	}})
-	if db.pool, err = pgxpool.NewWithConfig(context.Background(), config); err != nil {
-		return nil, fmt.Errorf("preparing the connections to PostgreSQL: %w", err)
-	}
 	db.ctx, db.stop = context.WithCancel(context.Background())
 	return db, nil
 }
@@ -133,7 +123,7 @@ func (db *Database) List(ctx context.Context, q Query, v View, incarnation strin
 	if errors.Is(err, context.DeadlineExceeded) || isSlow(err) {
 		return nil, errors.New("PostgreSQL has not found the page in time: ask for fewer users, or for all with format=csv")
 	} else if err != nil {
-		return nil, err
+		return nil, db.pool.Recover(err)
 	}
 	return l, nil
 }
@@ -143,22 +133,22 @@ func (db *Database) await(ctx context.Context, incarnation string, judge Judge) 
 	for began := time.Now(); ; {
 		tx, err := db.pool.BeginTx(ctx, db.begin)
 		if err != nil {
-			return nil, 0, fmt.Errorf("no connection to PostgreSQL: ask again, and see headcount status: %w", err)
+			return nil, 0, fmt.Errorf("no connection to PostgreSQL: ask again, and see headcount status: %w", db.pool.Recover(err))
 		}
-		progress, gap, err := pglayout.ReadProgress(ctx, tx, incarnation)
+		has, err := pglayout.ReadCopy(ctx, tx, incarnation)
 		switch {
 		case hasState(err, undefinedTable):
 			err = fmt.Errorf("%w: it has no tables yet", ErrBehind)
-		case gap:
+		case len(has.Gaps) > 0:
 			err = errGap
 		case err == nil:
-			age, err = judge(ctx, progress)
+			age, err = judge(ctx, has.Progress)
 		}
 		if err == nil {
 			return tx, age, nil
 		}
 		if end(tx); !errors.Is(err, ErrBehind) {
-			return nil, 0, err
+			return nil, 0, db.pool.Recover(err)
 		}
 		if wait.Pause(ctx, lookEvery); ctx.Err() != nil || time.Since(began) > waitMax {
 			return nil, 0, fmt.Errorf("%w; ask again, and see headcount status", err)

@@ -12,6 +12,7 @@ import (
 
 	"headcount/client"
 	"headcount/internal/audience"
+	"headcount/internal/pglayout"
 	"headcount/internal/pgurl"
 	"headcount/internal/roster"
 	"headcount/internal/wait"
@@ -129,30 +130,25 @@ var (
 		"headcount status shows how many rows are left. Export again after that, or give a longer --wait")
 )
 
-// halfChanged asks about the cluster that has copied last. Earlier ones may have left their cursors anywhere.
-const halfChanged = `SELECT EXISTS (SELECT FROM headcount_cursor WHERE index < 0
-	AND incarnation = (SELECT incarnation FROM headcount_cursor ORDER BY updated_at DESC LIMIT 1))`
-
 // requireWholeSegments returns [errHalfChanged] if a snapshot is from the middle of a change to a large segment: NOT would
 // let users through who are in both the old list and the new one. If the role may not know, it says so to out.
 func requireWholeSegments(ctx context.Context, tx pgx.Tx, out io.Writer) error {
-	const mayRead = `SELECT has_table_privilege(to_regclass('headcount_cursor'), 'SELECT')`
-	var may *bool // nil: no cluster copies here
-	var half bool
-	err := tx.QueryRow(ctx, mayRead, pgx.QueryExecModeExec).Scan(&may)
-	switch {
-	case err != nil || may == nil:
-	case *may:
-		err = tx.QueryRow(ctx, halfChanged, pgx.QueryExecModeExec).Scan(&half)
-	default:
+	exists, granted, err := pglayout.Privilege(ctx, tx, "SELECT")
+	if exists && !granted {
 		fmt.Fprintln(out, "warning: if a large segment is being emptied or replaced, only a part of it is read: to have that checked, grant SELECT on headcount_cursor to this role")
 	}
+	if err != nil || !granted {
+		return err
+	}
+	last, err := pglayout.LastIncarnation(ctx, tx)
 	if err != nil {
-		return fmt.Errorf("reading the cursors in PostgreSQL: %w", err)
-	} else if half {
+		return err
+	}
+	has, err := pglayout.ReadCopy(ctx, tx, last)
+	if has.HalfChanged {
 		return errHalfChanged
 	}
-	return nil
+	return err
 }
 
 // adviceOn completes an error of a request that the cluster did not get, or did not allow.

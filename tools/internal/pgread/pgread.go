@@ -76,20 +76,19 @@ func copied(then, now client.ClusterStatus) bool {
 // setBack reports whether PostgreSQL lacks what the cluster has copied, because it was restored or
 // failed over. The cluster will copy that again. A database without the cluster's cursors is not its copy.
 func setBack(ctx context.Context, database *pgx.Conn, now client.ClusterStatus) (bool, error) {
-	var cursors pglayout.Progress
+	var has pglayout.Copy
 	err := Snapshot(ctx, database, time.UTC, func(tx pgx.Tx) (err error) {
-		var copies bool
-		if err := tx.QueryRow(ctx, `SELECT coalesce(has_table_privilege(to_regclass('headcount_cursor'), 'SELECT'), false)`).Scan(&copies); err != nil || !copies {
+		if _, granted, err := pglayout.Privilege(ctx, tx, "SELECT"); err != nil || !granted {
 			return err
 		}
-		cursors, _, err = pglayout.ReadProgress(ctx, tx, now.Cluster.Incarnation)
+		has, err = pglayout.ReadCopy(ctx, tx, now.Cluster.Incarnation)
 		return err
 	})
 	if err != nil {
 		return false, fmt.Errorf("checking whether the copy was set back: %w", err)
 	}
 	for _, shard := range now.Shards {
-		if len(cursors) > 0 && cursors[uint32(shard.Shard)].Done < shard.PostgresIndex {
+		if len(has.Progress) > 0 && has.Progress[uint32(shard.Shard)].Done < shard.PostgresIndex {
 			return true, nil
 		}
 	}

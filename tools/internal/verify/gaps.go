@@ -7,22 +7,11 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
+	"headcount/internal/pglayout"
 	"headcount/internal/pgurl"
 	"headcount/tools/internal/display"
 	"headcount/tools/internal/pgread"
-)
-
-// The nodes note a gap as a row of headcount_cursor with a negative shard. Another gap changes that row, so one that
-// arises during the comparison stays. The rows are compared as text, in which no setting of the session may take part.
-const (
-	gapNote = `concat_ws(' ', incarnation, shard, index, date_part('epoch', updated_at - 'epoch')::numeric)`
-
-	gapsRead = `SELECT array_agg(` + gapNote + `) FILTER (WHERE shard < 0), coalesce(bool_or(incarnation = $1), false),
-	has_table_privilege('headcount_cursor', 'DELETE') FROM headcount_cursor`
-
-	gapsDelete = `DELETE FROM headcount_cursor WHERE shard < 0 AND ` + gapNote + ` = ANY($1::text[])`
 )
 
 // closeGaps deletes the notes of gaps if PostgreSQL has the cluster's memberships and no others. Equal counts do not
@@ -39,9 +28,9 @@ func (v *verifier) closeGaps(ctx context.Context) error {
 	if err := v.compareAll(ctx); err != nil {
 		return fmt.Errorf("the gaps stay open: %w", err)
 	}
-	var deleted pgconn.CommandTag
+	var closed int64
 	err = pgurl.Transact(ctx, v.database, pgurl.Tx{}, func(tx pgx.Tx) (err error) {
-		deleted, err = tx.Exec(ctx, gapsDelete, pgx.QueryExecModeExec, notes)
+		closed, err = pglayout.CloseGaps(ctx, tx, notes)
 		return err
 	})
 	if err != nil {
@@ -52,7 +41,7 @@ func (v *verifier) closeGaps(ctx context.Context) error {
 	} else if len(left) > 0 {
 		return errors.New("PostgreSQL has got another gap meanwhile, which stays open: run this again")
 	}
-	fmt.Fprintf(v.o.Out, "every membership is equal: closed %s\n", display.Counted(deleted.RowsAffected(), "gap"))
+	fmt.Fprintf(v.o.Out, "every membership is equal: closed %s\n", display.Counted(closed, "gap"))
 	return nil
 }
 
@@ -77,17 +66,21 @@ func (v *verifier) readGaps(ctx context.Context) (notes []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	var copies, mayDelete bool
-	err = pgread.Snapshot(ctx, v.database, time.UTC, func(tx pgx.Tx) error {
-		return tx.QueryRow(ctx, gapsRead, pgx.QueryExecModeExec, status.Cluster.Incarnation).Scan(&notes, &copies, &mayDelete)
+	var has pglayout.Copy
+	var mayDelete bool
+	err = pgread.Snapshot(ctx, v.database, time.UTC, func(tx pgx.Tx) (err error) {
+		if has, err = pglayout.ReadCopy(ctx, tx, status.Cluster.Incarnation); err == nil {
+			_, mayDelete, err = pglayout.Privilege(ctx, tx, "DELETE")
+		}
+		return err
 	})
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("reading the gaps: %w: give --dsn the database and the role of the nodes", err)
-	case !copies:
+	case len(has.Progress) == 0:
 		return nil, errors.New("the cluster does not copy to this database: check --dsn and --url")
 	case !mayDelete:
 		return nil, errors.New("this role may not delete from headcount_cursor: give --dsn the role of the nodes")
 	}
-	return notes, nil
+	return has.GapIDs(), nil
 }

@@ -1,0 +1,102 @@
+package pglayout
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// Copy says whether a snapshot of the database is whole, and as of when.
+type Copy struct {
+	Progress    Progress // empty if the cluster has never copied here
+	HalfChanged bool     // a segment is being emptied or replaced, and only a part of it is done
+	Gaps        []Gap    // by shard, whichever cluster has noted them
+}
+
+// Progress says, by shard, how far a snapshot has the cluster's logs.
+type Progress map[uint32]Position
+
+// Position is two indexes of a log. They differ in the middle of an entry that changes a large segment.
+type Position struct {
+	Done, Begun uint64
+	Moved       time.Time `json:"-"` // by the database's clock
+}
+
+// Gap says that the database has lost writes of a shard that cannot be copied again.
+type Gap struct {
+	Shard int
+	Noted time.Time // by the database's clock
+	ID    string    // a further gap of the shard changes it; it has no comma
+}
+
+const (
+	// SQLNoteGap takes an incarnation, a shard and an index. It leaves a row whose shard is -1 minus that one. The table
+	// of the cursors takes it because every schema has that, and every node may write there. Earlier releases pass it over.
+	SQLNoteGap = `
+INSERT INTO headcount_cursor (incarnation, shard, index) VALUES ($1, -1 - $2::integer, $3)
+ON CONFLICT (incarnation, shard) DO UPDATE SET index = excluded.index, updated_at = now()`
+
+	// SQLHoldCursors waits for the flushes that have moved their cursors, and holds up all others until the commit.
+	SQLHoldCursors = `LOCK TABLE headcount_cursor IN SHARE MODE`
+
+	sqlGapID = `concat_ws(' ', incarnation, shard, index, date_part('epoch', updated_at - 'epoch')::numeric)` // no setting changes it
+
+	sqlCopy = `SELECT shard, index, updated_at, ` + sqlGapID + ` FROM headcount_cursor WHERE incarnation = $1 OR shard < 0 ORDER BY shard DESC`
+)
+
+// ReadCopy returns what the transaction's snapshot has of a cluster.
+func ReadCopy(ctx context.Context, tx pgx.Tx, incarnation string) (Copy, error) {
+	var (
+		c      = Copy{Progress: make(Progress)}
+		shard  int
+		cursor Cursor
+		moved  time.Time
+		id     string
+	)
+	rows, _ := tx.Query(ctx, sqlCopy, pgx.QueryExecModeExec, incarnation) // the rows have the error too
+	_, err := pgx.ForEachRow(rows, []any{&shard, &cursor, &moved, &id}, func() error {
+		switch done := cursor.Index(); {
+		case shard < 0:
+			c.Gaps = append(c.Gaps, Gap{-1 - shard, moved, id})
+		case cursor < 0:
+			c.Progress[uint32(shard)], c.HalfChanged = Position{done, done + 1, moved}, true
+		default:
+			c.Progress[uint32(shard)] = Position{done, done, moved}
+		}
+		return nil
+	})
+	if err != nil {
+		return Copy{}, fmt.Errorf("reading the cursors in PostgreSQL: %w", err)
+	}
+	return c, nil
+}
+
+// GapIDs returns what [CloseGaps] takes.
+func (c Copy) GapIDs() (ids []string) {
+	for _, gap := range c.Gaps {
+		ids = append(ids, gap.ID)
+	}
+	return ids
+}
+
+// CloseGaps deletes the notes of gaps. One that has arisen since the IDs were read stays.
+func CloseGaps(ctx context.Context, tx pgx.Tx, ids []string) (closed int64, _ error) {
+	tag, err := tx.Exec(ctx, `DELETE FROM headcount_cursor WHERE shard < 0 AND `+sqlGapID+` = ANY($1::text[])`, pgx.QueryExecModeExec, ids)
+	return tag.RowsAffected(), err
+}
+
+// LastIncarnation returns that of the cluster which has copied last, or "". Earlier ones may have left their cursors anywhere.
+func LastIncarnation(ctx context.Context, tx pgx.Tx) (incarnation string, err error) {
+	const sql = `SELECT coalesce((SELECT incarnation FROM headcount_cursor ORDER BY updated_at DESC LIMIT 1), '')`
+	err = tx.QueryRow(ctx, sql, pgx.QueryExecModeExec).Scan(&incarnation)
+	return incarnation, err
+}
+
+// Privilege reports whether the database has the table of the cursors, and whether the role has a privilege on that.
+func Privilege(ctx context.Context, tx pgx.Tx, name string) (exists, granted bool, err error) {
+	const sql = `SELECT t IS NOT NULL, coalesce(has_table_privilege(t, $1::text), false) FROM to_regclass('headcount_cursor') AS t`
+	err = tx.QueryRow(ctx, sql, pgx.QueryExecModeExec, name).Scan(&exists, &granted)
+	return exists, granted, err
+}
