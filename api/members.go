@@ -90,7 +90,7 @@ func (x *exchange) members(q roster.Query) (*roster.List, bool) {
 	}
 	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())
 	defer stop()
-	list, err := x.server.members.Members(ctx, x.server.options.Members, x.read, q)
+	list, err := x.server.members.ListMembers(ctx, x.read, q)
 	if err != nil {
 		x.failure(err, problem.Internal)
 		return nil, false

@@ -12,8 +12,8 @@ import (
 	"headcount/node"
 )
 
-// Members gives pages only. Downloads are tested with PostgreSQL, in systemtest.
-func (t *town) Members(_ context.Context, _ *roster.Database, _ node.Read, q roster.Query) (*roster.List, error) {
+// ListMembers gives pages only. Downloads are tested with PostgreSQL, in systemtest.
+func (t *town) ListMembers(_ context.Context, _ node.Read, q roster.Query) (*roster.List, error) {
 	var ids []string
 	all := t.snapshot()
 	for key := range all {

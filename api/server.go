@@ -42,7 +42,8 @@ type Options struct {
 	LifetimeMax     time.Duration // how far ahead an expiry may be
 	ExpiryStep      time.Duration // to which expiries that come from a lifetime are rounded up; 0: they are exact
 
-	Members *roster.Database // where lists of members are read; nil: there is no PostgreSQL
+	// Deprecated: The node has the database of member lists: see [node.Options.MembersURL].
+	Members *roster.Database
 
 	Now    func() time.Time // the clock against which expiries are judged
 	Logger *slog.Logger

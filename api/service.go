@@ -69,7 +69,7 @@ type extras struct {
 		DeleteAudience(name string, was uint64) error
 	}
 	members interface {
-		Members(ctx context.Context, db *roster.Database, r node.Read, q roster.Query) (*roster.List, error)
+		ListMembers(ctx context.Context, r node.Read, q roster.Query) (*roster.List, error)
 	}
 	watching interface {
 		Watch(title string) (w feed.Watch, created bool, err error)

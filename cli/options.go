@@ -5,13 +5,11 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"sync"
 	"time"
 
 	"headcount/cluster"
 	"headcount/config"
 	"headcount/internal/pgurl"
-	"headcount/internal/webhook"
 	"headcount/node"
 	"headcount/pgsink"
 	"headcount/raftgroup"
@@ -48,7 +46,7 @@ func nodeOptions(c *config.Config, self config.Node, join string, peer net.Liste
 		Replicas: min(replicasDefault, c.Cluster.VotersMax),
 		Settings: fileSettings(c, sink != nil), ParseSetting: parseSetting,
 		Join: join, VotersMax: c.Cluster.VotersMax, Zone: self.Zone, MoveRate: c.Cluster.MoveBytesPerSecond, MirrorAgeMax: c.Cluster.MirrorAgeMax,
-		WriteTimeout: c.Write.Timeout, QueueBytesMax: c.Write.QueueBytesMax, SkewMax: c.Tick.SkewMax, RoundsExpiries: c.Write.ExpiryStep > 0,
+		WriteTimeout: c.Write.Timeout, QueueBytesMax: c.Write.QueueBytesMax, SkewMax: c.Tick.SkewMax,
 		Raft: raftgroup.Config{
 			HeartbeatTimeout: c.Raft.HeartbeatTimeout, ElectionTimeout: c.Raft.ElectionTimeout,
 			LeaderLeaseTimeout: c.Raft.LeaderLeaseTimeout, SnapshotBytes: c.Raft.SnapshotBytes, ReplayMax: c.Raft.ReplayMax,
@@ -76,21 +74,9 @@ func nodeOptions(c *config.Config, self config.Node, join string, peer net.Liste
 				logger.Error("copying to PostgreSQL ended: users of this shard wait in the outbox", "shard", shard, "err", err)
 			}
 		}
-		o.CopyFailure, o.CopyWait, o.Database, o.Feed = sink.Failure, sink.Wait, sink.Database(), sink.Feed()
+		o.CopyFailure, o.CopyWait, o.Database, o.Feed, o.MembersURL = sink.Failure, sink.Wait, sink.Database(), sink.Feed(), c.Postgres.URL
 	}
 	return o
-}
-
-// withWebhooks adds their sending to the duties of the leader of shard 0, which every cluster has.
-func withWebhooks(copier node.Copier, hooks *webhook.Set) node.Copier {
-	return func(ctx context.Context, incarnation string, shard uint32, outbox *node.Outbox) {
-		var sending sync.WaitGroup
-		defer sending.Wait()
-		if shard == 0 {
-			sending.Go(func() { hooks.Send(ctx) })
-		}
-		copier(ctx, incarnation, shard, outbox)
-	}
 }
 
 func addresses(n config.Node) node.Addresses {

@@ -20,7 +20,6 @@ import (
 	"headcount/api"
 	"headcount/cluster"
 	"headcount/config"
-	"headcount/internal/roster"
 	"headcount/internal/webhook"
 	"headcount/node"
 	"headcount/secure"
@@ -132,7 +131,7 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 	state := reporter{sink: sink, files: f, backups: new(scheduledBackups), panics: new(panics), opened: &opened}
 	if sink != nil {
 		state.hooks = webhook.New(sink.Feed(), f.webhooks, logger)
-		options.Copy = withWebhooks(options.Copy, state.hooks)
+		options.SendWebhooks = state.hooks.Send
 	}
 	options.Secure, options.Notices = ports.Dialled, state.notices
 	spare := limitMemory(&options, c.Write.MemoryBytesMax)
@@ -144,19 +143,12 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 	state.node = n
 	defer func() { err = errors.Join(err, n.Close()) }()
 
-	var members *roster.Database
-	if sink != nil {
-		if members, err = roster.Open(c.Postgres.URL); err != nil {
-			return fmt.Errorf("postgres.url: %w", err)
-		}
-		defer members.Close()
-	}
 	server := api.New(n, state, api.Options{
 		BodyBytesMax: c.HTTP.BodyBytesMax, BulkBodyBytesMax: c.HTTP.BulkBodyBytesMax, BulkMemoryBytes: spare / 4,
 		ReadTimeout: c.HTTP.ReadTimeout, WriteTimeout: c.HTTP.WriteTimeout, IdleTimeout: c.HTTP.IdleTimeout,
 		ConnectionsMax: c.HTTP.ConnectionsMax, ConnectionsPerIPMax: c.HTTP.ConnectionsPerIPMax,
 		DefaultLifetime: c.Write.DefaultLifetime, LifetimeMax: c.Write.LifetimeMax, ExpiryStep: c.Write.ExpiryStep,
-		Members: members, Now: n.Now, Logger: logger,
+		Now: n.Now, Logger: logger,
 	})
 	server.SetPolicy(first.policy)
 	state.panics.server.Store(server)

@@ -45,7 +45,7 @@ type State struct {
 	// KeepsFindings says that the cluster began with programs that know Findings, or has had one. Older programs refuse it.
 	KeepsFindings bool `json:"keepsFindings,omitempty"`
 
-	// RoundsExpiries says that the logs of shards may have the puts of write.expiry_step. Older programs refuse it.
+	// RoundsExpiries says that the logs of shards may have the puts of write.expiry_step. Release 0.4.0 sets it, and Version implies it.
 	RoundsExpiries bool `json:"roundsExpiries,omitempty"`
 
 	// StoresLeaves says that snapshots are written in format 9, and that no node needs memory for two states. Older

@@ -22,9 +22,6 @@ func (n *Node) copyOutbox(ctx context.Context, r *replica.Replica) {
 		var beside sync.WaitGroup
 		defer beside.Wait()
 		beside.Go(func() { r.MeasureOutbox(ctx) })
-		if r.Shard == 0 && n.options.Feed != nil {
-			beside.Go(func() { n.options.Feed.Keep(ctx) })
-		}
 		n.options.Copy(ctx, n.document.Newest().Birth.Incarnation, r.Shard, r.Outbox())
 	case r.Machine.Stats().Settings.OutboxBytesMax > 0:
 		n.logger.Error("this node has no PostgreSQL (postgres.url, HEADCOUNT_POSTGRES_URL), but the cluster copies to one: "+

@@ -12,6 +12,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/finding"
+	"headcount/internal/roster"
 	"headcount/node/internal/audiences"
 	"headcount/node/internal/capacity"
 	"headcount/node/internal/clock"
@@ -44,6 +45,7 @@ type Node struct {
 	groups    *groups.Groups
 	members   *members.Members
 	shards    *shards.Set
+	roster    *roster.Database // nil: there is no PostgreSQL
 	reader    *read.Reader
 	audiences *audiences.Keeper
 	capacity  *capacity.Guard
@@ -87,6 +89,11 @@ func (n *Node) assemble() (err error) {
 		Self: o.Self, Cluster: o.Cluster, Zone: o.Zone, Release: o.Release, Founders: o.Founders, Listener: o.Listener, Secure: o.Secure,
 		Dir: n.dir, Document: n.document, Life: &n.life, Clock: n.clock, Local: local{n}, Fatal: o.Fatal, Logger: o.Logger,
 	})
+	if o.MembersURL != "" {
+		if n.roster, err = roster.Open(o.MembersURL); err != nil {
+			return err
+		}
+	}
 	n.groups, err = groups.Open(groups.Options{
 		Raft: o.Raft, MoveRate: o.MoveRate, Shards: func() []*raftgroup.Group { return n.shards.RaftGroups() },
 		Dir: n.dir, Document: n.document, Peers: n.peers, Fatal: o.Fatal, Logger: o.Logger,
@@ -108,6 +115,7 @@ func (n *Node) assemble() (err error) {
 	n.shards = shards.New(n.ctx, shards.Env{Env: replicas, Life: &n.life, WriteTimeout: o.WriteTimeout, MirrorAgeMax: o.MirrorAgeMax, QueueBytesMax: o.QueueBytesMax})
 	n.reader = read.New(n.ctx, read.Env{
 		Self: o.Self.ID, Cluster: o.Cluster, Started: n.started, Clock: n.clock, Document: n.document, Peers: n.peers, Groups: n.groups, Shards: n.shards,
+		Roster: n.roster,
 	})
 	n.audiences = audiences.New(n.reader, n.members, o.Logger)
 	n.capacity = &capacity.Guard{Env: capacity.Env{
@@ -126,7 +134,8 @@ func (n *Node) assemble() (err error) {
 	if o.Feed != nil {
 		o.Feed.Cluster = feedCluster{n}
 	}
-	replicas.Duties = []func(context.Context, *replica.Replica){n.copyOutbox, n.capacity.AskForSplits, n.audiences.Lead}
+	replicas.Duties = []replica.Duty{n.copyOutbox, n.capacity.AskForSplits}
+	replicas.ShardZeroDuties = []replica.Duty{n.audiences.Lead, n.keepFeed, n.sendWebhooks}
 	return nil
 }
 
@@ -189,7 +198,7 @@ func (n *Node) run() {
 	n.done.Go(func() { raftgroup.TakeSnapshots(n.ctx, n.groups.All) })
 	for _, part := range []func(context.Context){
 		n.peers.Run, n.members.Run, n.keepClock, n.keepCore, n.shards.Watch, n.capacity.Watch, n.capacity.Reclaim, n.capacity.FreeGarbage,
-		n.resyncs.Watch, n.health.WatchSetAside, n.health.WatchFindings, n.health.WatchVitals, n.announceRounding, n.announceVersion, n.audiences.Follow,
+		n.resyncs.Watch, n.health.WatchSetAside, n.health.WatchFindings, n.health.WatchVitals, n.announceVersion, n.audiences.Follow,
 	} {
 		n.done.Go(func() { part(n.ctx) })
 	}
@@ -220,6 +229,9 @@ func (n *Node) Retire() { n.life.Approach(life.Retiring) }
 // Close stops the node and waits for everything it started.
 func (n *Node) Close() error {
 	n.life.Approach(life.Stopping)
+	if n.roster != nil {
+		n.roster.Close()
+	}
 	if n.groups != nil {
 		groups.HandOver(n.ctx, n.groups.All()...)
 	}

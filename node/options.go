@@ -57,7 +57,7 @@ type Options struct {
 	MirrorAgeMax  time.Duration // after which counts are refused if no replica of a shard answers; 0: never
 	SkewMax       time.Duration
 	Raft          raftgroup.Config
-	// RoundsExpiries says that this node is given rounded puts. Until one node says so, they are applied as plain ones.
+	// Deprecated: Rounded puts are applied as such once all nodes understand them.
 	RoundsExpiries bool
 	// MemoryBudgetChanged, if set, is told the [Options.MemoryBudget] of MemoryLimit for the shards that the node holds.
 	MemoryBudgetChanged func(budget int64)
@@ -74,6 +74,10 @@ type Options struct {
 	Database resync.Database
 	// Feed is the feed of changes in that database. nil: there is none.
 	Feed *feed.Feed
+	// MembersURL is the address of that database, for lists of members. "": there are none.
+	MembersURL string
+	// SendWebhooks runs while this node leads shard 0. nil: nothing is sent.
+	SendWebhooks func(context.Context)
 	// OutboxMemoryBytes is what memory keeps, per shard, of what is or may have to be
 	// copied; the rest is spooled to disk. 0: memory keeps it all.
 	OutboxMemoryBytes int64

@@ -68,7 +68,7 @@ func startCopiedCluster(t *testing.T) *copiedCluster {
 	})
 	c.Database, c.election, c.replicas = sink.Database(), steady, 3
 	c.adjust = func(o *Options) {
-		o.Settings.SegmentsMax, o.Database, o.CopyFailure = resyncSegmentsMax, c, sink.Failure
+		o.Settings.SegmentsMax, o.Database, o.CopyFailure, o.MembersURL = resyncSegmentsMax, c, sink.Failure, server.URL()
 		o.Copy = func(ctx context.Context, incarnation string, shard uint32, outbox *Outbox) {
 			_ = sink.Run(ctx, pgsink.Stream{Incarnation: incarnation, Shard: shard}, outbox) // the stream is valid
 		}

@@ -11,28 +11,19 @@ import (
 	"headcount/fsm"
 	"headcount/internal/audience"
 	"headcount/internal/roster"
+	"headcount/internal/testenv"
 )
 
 // listingCluster has a fourth node, so that some node lacks a replica.
-type listingCluster struct {
-	*copiedCluster
-	db *roster.Database
-}
+type listingCluster struct{ *copiedCluster }
 
 func startListingCluster(t *testing.T) listingCluster {
-	if testing.Short() {
-		t.Skip("waits until a list gives up")
-	}
+	testenv.Long(t, "waits until a list gives up")
 	c := startCopiedCluster(t)
 	c.start(c.newAddresses("n4"), c.addresses[0].Peer)
 	c.awaitReady()
 	c.awaitStrength()
-	db, err := roster.Open(c.sql.Config().ConnString())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(db.Close)
-	return listingCluster{c, db}
+	return listingCluster{c}
 }
 
 // add writes enough users for every shard to have some.
@@ -51,7 +42,7 @@ func (c listingCluster) add(title, prefix string, expiry time.Time) (ids []strin
 }
 
 func (c listingCluster) list(n *Node, r Read, title string) (*roster.List, error) {
-	return n.Members(c.t.Context(), c.db, r, roster.Query{Expr: audience.Expr{Titles: []string{title}}, Limit: 1000})
+	return n.ListMembers(c.t.Context(), r, roster.Query{Expr: audience.Expr{Titles: []string{title}}, Limit: 1000})
 }
 
 // want checks the first list that each node gives.

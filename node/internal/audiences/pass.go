@@ -24,10 +24,10 @@ type counter struct {
 	noted  int64 // the last tick that needs no pass
 }
 
-// Lead is a duty of a shard's leader. That of shard 0 counts the saved audiences, and keeps their history.
+// Lead is a duty of the leader of shard 0. It counts the saved audiences, and keeps their history.
 func (k *Keeper) Lead(ctx context.Context, r *replica.Replica) {
 	c, log := counter{Keeper: k, shard: r, passes: read.NewPasses(nil)}, seldom.New(k.logger)
-	for ; r.Shard == 0 && ctx.Err() == nil; wait.Pause(ctx, lookEvery) {
+	for ; ctx.Err() == nil; wait.Pause(ctx, lookEvery) {
 		catalog := k.reader.Catalog()
 		if len(catalog.Audiences) == 0 {
 			k.Document.Until(ctx, k.anySaved)

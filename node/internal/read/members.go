@@ -18,8 +18,8 @@ import (
 )
 
 // Members lists users from a snapshot of PostgreSQL, once the shards' outboxes show that the snapshot will do.
-func (rd *Reader) Members(ctx context.Context, db *roster.Database, r Freshness, q roster.Query) (*roster.List, error) {
-	if db == nil {
+func (rd *Reader) Members(ctx context.Context, r Freshness, q roster.Query) (*roster.List, error) {
+	if rd.Roster == nil {
 		return nil, errNoCopy
 	}
 	began := rd.Clock.Now()
@@ -53,7 +53,7 @@ func (rd *Reader) Members(ctx context.Context, db *roster.Database, r Freshness,
 		held, err := rd.User(Freshness{}, []byte(id)) // judge has brought this node as far as the snapshot
 		return slices.ContainsFunc(held, func(m fsm.Membership) bool { return m.Segment == title }), err
 	}
-	list, err := db.List(ctx, q, view, birth.Incarnation, func(ctx context.Context, at pglayout.Progress) (time.Duration, error) {
+	list, err := rd.Roster.List(ctx, q, view, birth.Incarnation, func(ctx context.Context, at pglayout.Progress) (time.Duration, error) {
 		return rd.judge(ctx, backlogOf{at, q.Expr.Titles}, needed)
 	})
 	switch {

@@ -18,6 +18,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/roster"
 	"headcount/internal/saved"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/document"
@@ -37,6 +38,7 @@ type Env struct {
 	Peers    *peers.Peers
 	Groups   *groups.Groups
 	Shards   *shards.Set
+	Roster   *roster.Database // nil: there is no PostgreSQL
 }
 
 // Reader answers the reads of one node. Its methods may be called from any goroutine. Those of the same names in

@@ -31,13 +31,18 @@ type Env struct {
 
 	// Schedule returns that of the ticks, nil if there is none.
 	Schedule func() Schedule
-	// Duties run on a shard's leader beside its own, each until its context ends with the leadership.
-	Duties []func(context.Context, *Replica)
+	// Duties run on every shard's leader, beside its own. ShardZeroDuties are what one node does for the whole cluster:
+	// the leader of shard 0, which every cluster has.
+	Duties, ShardZeroDuties []Duty
+
 	Fatal  func(error)
 	Logger *slog.Logger
 
 	gate write.ByLane[write.Gate]
 }
+
+// Duty runs until its context ends with the leadership.
+type Duty func(context.Context, *Replica)
 
 // Cluster is the way to the cluster group's leader: a *members.Members.
 type Cluster interface {

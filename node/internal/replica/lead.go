@@ -30,7 +30,11 @@ func (r *Replica) lead(ctx context.Context) {
 	parts.Go(func() { r.keepServers(ctx) })
 	parts.Go(func() { r.announceSplits(ctx) })
 	parts.Go(func() { r.proposeSplits(ctx) })
-	for _, duty := range r.Duties {
+	duties := r.Duties
+	if r.Shard == 0 {
+		duties = slices.Concat(duties, r.ShardZeroDuties)
+	}
+	for _, duty := range duties {
 		parts.Go(func() { duty(ctx, r) })
 	}
 	<-ctx.Done()

@@ -6,6 +6,7 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/finding"
+	"headcount/node/internal/peers"
 )
 
 // sendRounded turns an [fsm.OpPutRounded] into a plain put if an older program may have to apply it, or if PostgreSQL
@@ -16,7 +17,7 @@ func sendRounded(r *fsm.Record, state *cluster.State) {
 		r.Op = fsm.OpPut
 	case slices.ContainsFunc(state.Findings, mayLackRows):
 		r.Op, r.Expiry = fsm.OpPut, fsm.RoundedExpiry(r.Expiry, state.Birth.BucketSeconds)
-	case !state.RoundsExpiries:
+	case !state.RoundsExpiries && state.Version < peers.VersionRounding:
 		r.Op = fsm.OpPut
 	}
 }

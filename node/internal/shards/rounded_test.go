@@ -6,6 +6,7 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/finding"
+	"headcount/node/internal/peers"
 )
 
 func TestRoundedPutIsPlainUnlessRepeatsMayBeDropped(t *testing.T) {
@@ -21,6 +22,7 @@ func TestRoundedPutIsPlainUnlessRepeatsMayBeDropped(t *testing.T) {
 	}{
 		"all is well":      {func(*cluster.State) {}, fsm.OpPutRounded, 600},
 		"older programs":   {func(s *cluster.State) { s.RoundsExpiries = false }, fsm.OpPut, 600},
+		"all upgraded":     {func(s *cluster.State) { s.RoundsExpiries, s.Version = false, peers.VersionSaved }, fsm.OpPutRounded, 600},
 		"no copy":          {func(s *cluster.State) { s.Settings.OutboxBytesMax = 0 }, fsm.OpPut, 600},
 		"a gap":            {found(finding.PostgresGap, false), fsm.OpPut, 601},
 		"quarantined rows": {found(finding.RowsRefused, false), fsm.OpPut, 601},
