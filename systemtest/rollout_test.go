@@ -1,7 +1,6 @@
 package systemtest
 
 import (
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -9,13 +8,9 @@ import (
 	"headcount/systemtest/internal/workload"
 )
 
-// releasedWithPlacement is the first released version whose shards move and split.
-const releasedWithPlacement = "9df4fd8"
-
 // A cluster with a placement is upgraded as the manual says, under load, and splits while its versions differ.
 func TestRolloutWaitsForFullStrength(t *testing.T) {
-	old := filepath.Join(t.TempDir(), "headcount")
-	harness.BuildIn(t, harness.SourceOf(t, releasedWithPlacement), old)
+	old := harness.ReleasedProgram(t, secondRelease) // the first whose shards move and split
 	harness.ParallelLight(t)
 	c := harness.NewCluster(t, 4, harness.Settings{Shards: 2, Raft: map[string]string{"snapshot_bytes": "256KiB", "trailing_bytes": "64KiB"}})
 	for _, n := range c.Nodes {

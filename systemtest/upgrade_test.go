@@ -1,6 +1,7 @@
 package systemtest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -35,8 +36,9 @@ func startReleased(t *testing.T, program string, s harness.Settings) *harness.Cl
 // placement if it has none, a split and a fourth node. Nothing is lost, in memory or in PostgreSQL.
 func TestUpgrade(t *testing.T) {
 	forEachRelease(t, func(t *testing.T, release, old string) {
-		database := postgres.NewDatabase(t)
-		c := startReleased(t, old, harness.Settings{PostgresURL: database})
+		database, list := postgres.NewDatabase(t), newFollowedList(t, release)
+		c := startReleased(t, old, harness.Settings{PostgresURL: database, More: list.sections()})
+		list.begin(c.Nodes[0])
 		load := workload.Start(t, harness.Bases(c.Nodes), workload.Usual(t))
 		replace := func(n *harness.Node, program string) {
 			t.Helper()
@@ -46,6 +48,7 @@ func TestUpgrade(t *testing.T) {
 			n.Program = program
 			c.Start(n)
 			c.WaitReady(n)
+			list.change(n)
 		}
 		wantVersion := func(want int) {
 			t.Helper()
@@ -89,7 +92,9 @@ func TestUpgrade(t *testing.T) {
 		replace(c.Nodes[0], harness.Program)
 		load.Reach(load.Share(35))
 		wantAudience(c.Nodes[0])
-		writeNewKinds(http.StatusServiceUnavailable, "upgrade")
+		if list.verify(c.Nodes[0]); list == nil {
+			writeNewKinds(http.StatusServiceUnavailable, "upgrade")
+		}
 		switch release {
 		case firstRelease:
 			wantVersion(1)
@@ -107,7 +112,7 @@ func TestUpgrade(t *testing.T) {
 		wantVersion(11)
 		c.AwaitNoFinding(finding.OlderNode)
 		c.Settings.Cluster = map[string]string{"replicas": "3"}
-		c.Settings.More = follow.Allowed
+		c.Settings.More = cmp.Or(c.Settings.More, follow.Allowed)
 		replace(c.Nodes[1], harness.Program)
 		harness.WaitSaying(t, "cluster.split_at", "set", "--url", c.Nodes[0].Base)
 		if release == secondRelease { // it has kept its default
@@ -128,6 +133,7 @@ func TestUpgrade(t *testing.T) {
 		c.StartAll()
 		c.WaitReady(c.Nodes...)
 		workload.Verify(t, c.Nodes, result.Model, 60, database)
+		list.verify(c.Nodes[0])
 
 		harness.WaitSaying(t, "404 Not Found", "saved", "count", "kept", "--url", c.Nodes[0].Base)
 		writeNewKinds(http.StatusOK, "") // the reply to a repetition, so a lost reply does not matter
@@ -162,23 +168,28 @@ func TestUpgradeOfDirectories(t *testing.T) {
 
 // A backup that a release has written is restored into a new cluster of today's program.
 func TestUpgradeFromABackup(t *testing.T) {
-	old := harness.ReleasedProgram(t, secondRelease)
-	harness.ParallelHeavy(t)
-	released, data := fillReleased(t, secondRelease, old)
-	file := filepath.Join(t.TempDir(), "backup")
-	harness.RunReleased(t, old, "backup", "--url", released.Nodes[0].Base, "--to", file)
-	released.Kill(released.Nodes...)
+	for _, release := range []string{secondRelease, fourthRelease} {
+		t.Run(release, func(t *testing.T) {
+			old := harness.ReleasedProgram(t, release)
+			harness.ParallelHeavy(t)
+			released, data := fillReleased(t, release, old)
+			file := filepath.Join(t.TempDir(), "backup")
+			harness.RunReleased(t, old, "backup", "--url", released.Nodes[0].Base, "--to", file)
+			released.Kill(released.Nodes...)
 
-	harness.Command(t, "backup", "verify", file).Want(t, 0, "intact")
-	c := harness.NewCluster(t, 3, harness.Settings{PostgresURL: data.database})
-	c.Offline(c.Nodes[0], "restore", file).Want(t, 0, "done")
-	data.startAndVerify(t, c)
+			harness.Command(t, "backup", "verify", file).Want(t, 0, "intact")
+			c := harness.NewCluster(t, 3, harness.Settings{PostgresURL: data.database, More: data.list.sections()})
+			c.Offline(c.Nodes[0], "restore", file).Want(t, 0, "done")
+			data.startAndVerify(t, c)
+		})
+	}
 }
 
 // releasedData is what a cluster of a release holds.
 type releasedData struct {
 	release, database string
 	memberships       workload.Model
+	list              *followedList
 	at                int64  // Unix seconds
 	pastAndFuture     string // its history and forecasts at that instant
 }
@@ -188,9 +199,10 @@ type releasedData struct {
 // changed setting.
 func fillReleased(t *testing.T, release, program string) (*harness.Cluster, releasedData) {
 	t.Helper()
-	d := releasedData{release: release, database: postgres.NewDatabase(t)}
-	c := startReleased(t, program, harness.Settings{PostgresURL: d.database, TickSchedule: "@every 1s"})
+	d := releasedData{release: release, database: postgres.NewDatabase(t), list: newFollowedList(t, release)}
+	c := startReleased(t, program, harness.Settings{PostgresURL: d.database, TickSchedule: "@every 1s", More: d.list.sections()})
 	first := c.Nodes[0]
+	d.list.begin(first)
 	d.memberships = workload.Start(t, harness.Bases(c.Nodes), workload.Options{Writers: 8, Writes: 3000, PerSecond: 2000, BucketSeconds: 60, Seed: 1}).Finish().Model
 	workload.WriteMany(t, first, "many", 10_000, d.memberships) // several times snapshot_bytes in each shard
 	harness.Eventually(t, time.Minute, "a snapshot of a shard", func() error {
@@ -209,6 +221,7 @@ func fillReleased(t *testing.T, release, program string) (*harness.Cluster, rele
 	postgres.Execute(t, d.database, `create function refuse() returns trigger language plpgsql as 'begin raise disk_full; end';
 		create trigger refuse before insert or update on headcount_cursor execute function refuse()`)
 	workload.WriteMany(t, first, "waits", 100, d.memberships)
+	d.list.change(first)
 	d.at = time.Now().Unix() - 2
 	d.pastAndFuture = pastAndFuture(t, first, d.at)
 	return c, d
@@ -229,7 +242,9 @@ func (d releasedData) startAndVerify(t *testing.T, c *harness.Cluster) {
 		harness.Command(t, "set", "--url", n.Base).Want(t, 0, " 777\n")
 	}
 	workload.WriteMany(t, n, "new", 100, d.memberships)
+	d.list.change(n)
 	workload.Verify(t, c.Nodes, d.memberships, 60, d.database)
+	d.list.verify(n)
 }
 
 // A program written against the first release's Go client compiles with today's, and works: here,

@@ -11,11 +11,12 @@ const (
 	firstRelease  = "700991f" // has every shard on every node, and no backups
 	secondRelease = "9df4fd8"
 	thirdRelease  = "caf7fc0"
+	fourthRelease = "5b56fea"
 )
 
 // forEachRelease runs a test with the program of each release.
 func forEachRelease(t *testing.T, test func(t *testing.T, release, program string)) {
-	releases, programs := []string{firstRelease, secondRelease, thirdRelease}, map[string]string{}
+	releases, programs := []string{firstRelease, secondRelease, thirdRelease, fourthRelease}, map[string]string{}
 	for _, release := range releases {
 		programs[release] = harness.ReleasedProgram(t, release)
 	}
