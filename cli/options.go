@@ -23,10 +23,7 @@ func checkPostgres(url string) error {
 	if url == "" {
 		return nil
 	}
-	parsed, err := pgurl.Parse(url)
-	if err == nil {
-		_, err = pgurl.SetUp(parsed.ConnConfig, pgurl.Limits{})
-	}
+	_, err := pgurl.Configure(url, pgurl.Limits{})
 	return err
 }
 

@@ -13,7 +13,6 @@ import (
 	"headcount/internal/pglayout"
 	"headcount/node/internal/life"
 	"headcount/node/internal/peers"
-	"headcount/node/internal/replica"
 )
 
 const (
@@ -143,18 +142,6 @@ func (n *Node) ChangesPerDay(ctx context.Context, title string) ([]feed.Day, err
 		return nil, &Behind{Reason: feedUnread}
 	}
 	return days, nil
-}
-
-func (n *Node) keepFeed(ctx context.Context, _ *replica.Replica) {
-	if n.options.Feed != nil {
-		n.options.Feed.Keep(ctx)
-	}
-}
-
-func (n *Node) sendWebhooks(ctx context.Context, _ *replica.Replica) {
-	if n.options.SendWebhooks != nil {
-		n.options.SendWebhooks(ctx)
-	}
 }
 
 // feedCluster is the node as a [feed.Cluster].

@@ -131,11 +131,15 @@ func (n *Node) assemble() (err error) {
 		Self: o.Self.ID, Started: n.started, Life: &n.life, Clock: n.clock, Dir: n.dir, Document: n.document, Peers: n.peers, Groups: n.groups,
 		Members: n.members, Shards: n.shards, Capacity: n.capacity, Resyncs: n.resyncs, Logger: o.Logger,
 	}}
+	replicas.Duties = []replica.Duty{n.copyOutbox, n.capacity.AskForSplits}
+	replicas.ShardZeroDuties = []replica.Duty{n.audiences.Lead}
 	if o.Feed != nil {
 		o.Feed.Cluster = feedCluster{n}
+		replicas.ShardZeroDuties = append(replicas.ShardZeroDuties, func(ctx context.Context, _ *replica.Replica) { o.Feed.Keep(ctx) })
 	}
-	replicas.Duties = []replica.Duty{n.copyOutbox, n.capacity.AskForSplits}
-	replicas.ShardZeroDuties = []replica.Duty{n.audiences.Lead, n.keepFeed, n.sendWebhooks}
+	if o.SendWebhooks != nil {
+		replicas.ShardZeroDuties = append(replicas.ShardZeroDuties, func(ctx context.Context, _ *replica.Replica) { o.SendWebhooks(ctx) })
+	}
 	return nil
 }
 

@@ -116,7 +116,7 @@ func (write plainSQL) writer(connections int) func(*testing.B, string, []fsm.Rec
 		var writing sync.WaitGroup
 		for _, mine := range work {
 			conn := connect(b, url)
-			encodeColumns(conn)
+			registerColumns(conn.TypeMap())
 			writing.Go(func() {
 				for _, r := range mine {
 					if err := write(b.Context(), conn, r); err != nil {

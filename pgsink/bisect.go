@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -42,7 +41,7 @@ func (s *Sink) writeBisecting(ctx context.Context, f flush) (refused int, err er
 	if err := s.roundTrip(ctx, begin); err != nil {
 		return 0, err
 	}
-	defer rollback(b.tx)
+	defer pgurl.End(b.tx.Rollback)
 	if err := b.prepare(ctx, f); err != nil {
 		return 0, err
 	}
@@ -74,13 +73,6 @@ func (b *bisection) commit(ctx context.Context, f flush) error {
 	f.events.queue(last)
 	b.sink.pool.Session.QueueCommit(last) // at once, for the feed's lock
 	return b.send(ctx, last)
-}
-
-// rollback does nothing after a commit.
-func rollback(tx pgx.Tx) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	_ = tx.Rollback(ctx) // without an answer the connection is closed, which rolls back too
 }
 
 // prepare moves the cursor, has deferred constraints checked with each statement, where the

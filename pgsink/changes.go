@@ -74,7 +74,7 @@ func (r *run) readAt(ctx context.Context, cursor place, read func(context.Contex
 	if err != nil {
 		return err
 	}
-	defer rollback(tx)
+	defer pgurl.End(tx.Rollback)
 	if err := r.sink.roundTrip(ctx, func(ctx context.Context) error { return read(ctx, tx) }); err != nil {
 		r.shrinkIfSlow(err)
 		return fmt.Errorf("read the members of watched segments: %w", err)

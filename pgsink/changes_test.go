@@ -12,12 +12,15 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/feed"
+	"headcount/internal/pgurl"
+	"headcount/internal/testenv"
 )
 
 // Two shards with two leaders each, a keeper and a reader run at once. Every membership gets exactly the model's events.
 func TestFeedEqualsTheModel(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
-	for seed := uint64(1); seed <= rounds(4, 1); seed++ {
+	for seed := uint64(1); seed <= testenv.Rounds[uint64](t, 4, 1); seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { runFeedModel(t, seed) })
 	}
 }
@@ -127,6 +130,7 @@ func TestRenewalInTheOutboxPreventsTheExpiry(t *testing.T) {
 }
 
 func TestRenewalWritesNoTimer(t *testing.T) {
+	testenv.Slow(t)
 	w, _, _ := watchOne(t)
 	w.write(put("ann", "s", feedEpoch+50))
 	w.drain()
@@ -155,7 +159,7 @@ func TestTimerGoesOffDuringAFlush(t *testing.T) {
 			w.await(`EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'transactionid' AND query LIKE '%INTO users%')`)
 			execute(t, w.url, `UPDATE headcount_feed SET horizon = $1`, feedEpoch+100)
 			after := w.expect(s, "", "ann entered", "ann left expired")
-			closeConn(holder)
+			pgurl.End(holder.Close)
 			w.drain()
 			w.expect(s, after, "ann entered")
 		})
@@ -240,6 +244,7 @@ func TestRefusedRowsStillGiveEvents(t *testing.T) {
 
 // Another node migrates the database, of which the leader knows nothing.
 func TestFirstWatchMigratesAndSeeds(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	w := newWatching(t, 1)
 	mustMigrate(t, w.url)

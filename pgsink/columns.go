@@ -1,6 +1,7 @@
 package pgsink
 
 import (
+	"context"
 	"encoding/binary"
 	"slices"
 
@@ -9,7 +10,10 @@ import (
 )
 
 // encodeColumns has a connection encode the columns of rows as columnCodec does.
-func encodeColumns(conn *pgx.Conn) { registerColumns(conn.TypeMap()) }
+func encodeColumns(_ context.Context, conn *pgx.Conn) error {
+	registerColumns(conn.TypeMap())
+	return nil
+}
 
 func registerColumns(types *pgtype.Map) {
 	for _, oid := range []uint32{pgtype.TextArrayOID, pgtype.Int8ArrayOID} {

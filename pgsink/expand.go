@@ -6,6 +6,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/feed"
+	"headcount/internal/pgurl"
 )
 
 // expandSegmentsMax bounds the segments that are read for one batch, each in a round trip.
@@ -69,7 +70,7 @@ func (r *run) readSmallSegments(ctx context.Context, cursor place, titles []stri
 	if err != nil {
 		return nil, err
 	}
-	defer rollback(tx)
+	defer pgurl.End(tx.Rollback)
 	quarantined := make(map[string]bool)
 	var title []byte
 	err = r.sink.forEachRow(ctx, tx, sqlQuarantinedSegments, []any{asBytes(titles)}, []any{&title}, func() { quarantined[string(title)] = true })

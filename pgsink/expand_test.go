@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"headcount/fsm"
+	"headcount/internal/pgurl"
+	"headcount/internal/testenv"
 )
 
 // TestSmallSegmentsFold: hundreds of changes of whole segments, with erasures and puts between them, are one flush.
@@ -83,13 +85,14 @@ func TestASplitBetweenChanges(t *testing.T) {
 
 // TestSmallAndLargeSegmentsKeepTheirOrder: in a backlog, changes that fold alternate with those that need a sweep.
 func TestSmallAndLargeSegmentsKeepTheirOrder(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	url, o := newDatabase(t), testOptions(t)
 	o.FlushRowsMax = 16
 	s, outbox, model := mustOpen(t, url, o), newLog(1), memberships{}
 	outbox.entriesMax = 16
 	draw := rand.New(rand.NewPCG(3, 4))
-	for range rounds(60, 20) {
+	for range testenv.Rounds[uint64](t, 60, 20) {
 		for range 20 {
 			rows := randomEntry(draw, 1+draw.IntN(4))
 			model.apply(rows)
@@ -117,5 +120,5 @@ func TestMembersAreListedOnlyAtTheCursor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	rollback(tx)
+	pgurl.End(tx.Rollback)
 }

@@ -3,7 +3,6 @@ package pgsink
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -48,11 +47,7 @@ func (s *Sink) readLosses(ctx context.Context) (l Losses, err error) {
 	brief := pgurl.Tx{Snapshot: true, Settings: map[string]string{"statement_timeout": "3s"}} // a locked table must not tie up a connection
 	err = s.pool.Transact(ctx, brief, func(tx pgx.Tx) error {
 		has, err := pglayout.ReadCopy(ctx, tx, "")
-		for _, gap := range has.Gaps {
-			if l.GapShards = slices.Compact(append(l.GapShards, gap.Shard)); gap.Noted.After(l.LatestGap) {
-				l.LatestGap = gap.Noted
-			}
-		}
+		l.GapShards, l.LatestGap = has.GapShards, has.LatestGap
 		return err
 	})
 	if err != nil {

@@ -130,7 +130,7 @@ func (r *run) beginListing(ctx context.Context, at place) (tx pgx.Tx, err error)
 			err = errFenced
 		}
 		if err != nil {
-			rollback(tx)
+			pgurl.End(tx.Rollback)
 		}
 		return err
 	})
@@ -155,7 +155,7 @@ func (s *sweep) readMembers(ctx context.Context, segment string, to *memberList)
 	if err != nil {
 		return err
 	}
-	defer rollback(tx)
+	defer pgurl.End(tx.Rollback)
 	err = s.sink.roundTrip(ctx, func(ctx context.Context) error {
 		_, err := tx.Exec(ctx, sqlAllMembers, segment)
 		return err

@@ -89,12 +89,7 @@ func SchemaVersion(ctx context.Context, url string) (int, error) {
 }
 
 func parseForMigration(url string) (*pgx.ConnConfig, error) {
-	config, err := pgurl.Parse(url)
-	if err != nil {
-		return nil, err
-	}
-	_, err = pgurl.SetUp(config.ConnConfig, Options{}.withDefaults().limits())
-	return config.ConnConfig, err
+	return pgurl.Configure(url, Options{}.withDefaults().limits())
 }
 
 // migrateFrom brings a database that was found at a version to another, or leaves it at a later one.
@@ -127,11 +122,11 @@ func migrating(ctx context.Context, config *pgx.ConnConfig, do func(tx pgx.Tx, v
 	if err != nil {
 		return err
 	}
-	conn, err := connectToMigrate(ctx, config)
+	conn, err := pgurl.Dial(ctx, config)
 	if err != nil {
 		return err
 	}
-	defer closeConn(conn)
+	defer pgurl.End(conn.Close)
 	for done := false; !done; {
 		err := pgurl.Transact(ctx, conn, pgurl.Tx{}, func(tx pgx.Tx) error {
 			// Waiting for another node's migration, and migrating a large table, may take
@@ -160,34 +155,19 @@ func migrating(ctx context.Context, config *pgx.ConnConfig, do func(tx pgx.Tx, v
 }
 
 // currentVersion returns the schema's version. It only reads.
-func currentVersion(ctx context.Context, config *pgx.ConnConfig) (int, error) {
+func currentVersion(ctx context.Context, config *pgx.ConnConfig) (version int, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, versionMax)
 	defer cancel()
-	conn, err := connectToMigrate(ctx, config)
+	conn, err := pgurl.Dial(ctx, config)
 	if err != nil {
 		return 0, err
 	}
-	defer closeConn(conn)
-	tx, err := conn.BeginTx(ctx, pgurl.Of(conn).Begin(pgurl.Tx{Snapshot: true}))
-	if err != nil {
-		return 0, fmt.Errorf("look for the schema version: %w", err)
-	}
-	defer rollback(tx)
-	return readVersion(ctx, tx)
-}
-
-func connectToMigrate(ctx context.Context, config *pgx.ConnConfig) (*pgx.Conn, error) {
-	conn, err := pgx.ConnectConfig(ctx, config)
-	if err != nil {
-		return nil, fmt.Errorf("connect to PostgreSQL: %w", err)
-	}
-	return conn, nil
-}
-
-func closeConn(conn *pgx.Conn) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	_ = conn.Close(ctx)
+	defer pgurl.End(conn.Close)
+	err = pgurl.Transact(ctx, conn, pgurl.Tx{Snapshot: true}, func(tx pgx.Tx) (err error) {
+		version, err = readVersion(ctx, tx)
+		return err
+	})
+	return version, err
 }
 
 // asker is a connection or a transaction.

@@ -25,38 +25,26 @@ type reader struct{ *Sink }
 
 // read calls do in a transaction that sees everything up to a mark. Rows are streamed at the pace of their reader, so
 // there is no time limit.
-func (r reader) read(ctx context.Context, at resync.Mark, do func(pgx.Tx) error) error {
+func (r reader) read(ctx context.Context, at resync.Mark, do func(pgx.Tx, pglayout.Copy) error) error {
 	if err := r.ensureMigrated(ctx, versionSuppressions); err != nil {
 		return err
 	}
 	err := r.pool.Transact(ctx, pgurl.Tx{Snapshot: true, Unlimited: true, Settings: map[string]string{"jit": "off"}}, func(tx pgx.Tx) error {
-		if err := requireMark(ctx, tx, at); err != nil {
+		has, err := pglayout.ReadCopy(ctx, tx, at.Incarnation)
+		if err != nil {
 			return err
 		}
-		return do(tx)
+		for shard, index := range at.Indexes {
+			if has.Progress[uint32(shard)].Done < index {
+				return &resync.Behind{Cursors: has.Progress}
+			}
+		}
+		return do(tx, has)
 	})
 	if schemaMissing(err) {
 		r.schema.forget()
 	}
 	return Explain(err)
-}
-
-// requireMark returns a [*resync.Behind] unless every cursor has reached a mark.
-func requireMark(ctx context.Context, tx pgx.Tx, at resync.Mark) error {
-	has, err := pglayout.ReadCopy(ctx, tx, at.Incarnation)
-	if err != nil {
-		return err
-	}
-	cursors := make(map[int]resync.Cursor)
-	for shard, p := range has.Progress {
-		cursors[int(shard)] = resync.Cursor{Index: p.Done, Moved: p.Moved}
-	}
-	for shard, index := range at.Indexes {
-		if cursors[shard].Index < index {
-			return &resync.Behind{Cursors: cursors}
-		}
-	}
-	return nil
 }
 
 // stream scans each row of a query into the targets, and then calls visit. After an error, it does not read the rest.
@@ -98,12 +86,8 @@ SELECT (SELECT count(*) FROM headcount_suppressions WHERE until > to_timestamp($
 
 // Flaws implements [resync.Database].
 func (r reader) Flaws(ctx context.Context, at resync.Mark) (f resync.Flaws, err error) {
-	err = r.read(ctx, at, func(tx pgx.Tx) error {
-		has, err := pglayout.ReadCopy(ctx, tx, at.Incarnation)
-		if err != nil {
-			return err
-		}
-		f.Gaps, f.GapNotes = int64(len(has.Gaps)), strings.Join(has.GapIDs(), ",")
+	err = r.read(ctx, at, func(tx pgx.Tx, has pglayout.Copy) error {
+		f.Gaps, f.GapNotes = int64(len(has.Gaps)), strings.Join(has.Gaps, ",")
 		return tx.QueryRow(ctx, sqlFlaws, at.Now, fingerprintOf(at.HashKey)).Scan(&f.Foreign, &f.Quarantined)
 	})
 	return f, err
@@ -123,7 +107,7 @@ func (r reader) Count(ctx context.Context, at resync.Mark, alive func()) (map[st
 		})
 	})
 	segments := make(map[string]int64)
-	err := r.read(ctx, at, func(tx pgx.Tx) error {
+	err := r.read(ctx, at, func(tx pgx.Tx, _ pglayout.Copy) error {
 		var title string
 		var members int64
 		return stream(ctx, tx, sqlLiveSegments, []any{at.Now}, []any{&title, &members}, func() error {
@@ -136,7 +120,7 @@ func (r reader) Count(ctx context.Context, at resync.Mark, alive func()) (map[st
 
 // Suppressions implements [resync.Database].
 func (r reader) Suppressions(ctx context.Context, at resync.Mark, visit func(fsm.UserHash, int64) error) error {
-	return r.read(ctx, at, func(tx pgx.Tx) error {
+	return r.read(ctx, at, func(tx pgx.Tx, _ pglayout.Copy) error {
 		var hash []byte
 		var until int64
 		return stream(ctx, tx, sqlLiveSuppressions, []any{at.Now, fingerprintOf(at.HashKey)}, []any{&hash, &until}, func() error {
@@ -151,7 +135,7 @@ func (r reader) Suppressions(ctx context.Context, at resync.Mark, visit func(fsm
 
 // Members implements [resync.Database].
 func (r reader) Members(ctx context.Context, at resync.Mark, title string, visit func([]byte, int64) error) error {
-	return r.read(ctx, at, func(tx pgx.Tx) error {
+	return r.read(ctx, at, func(tx pgx.Tx, _ pglayout.Copy) error {
 		if _, err := tx.Exec(ctx, sqlPlanMembers); err != nil {
 			return err
 		}
@@ -191,16 +175,16 @@ func ReadRemains(ctx context.Context, url string) (r Remains, err error) {
 	if err != nil {
 		return r, err
 	}
-	conn, err := connectToMigrate(ctx, config)
+	conn, err := pgurl.Dial(ctx, config)
 	if err != nil {
 		return r, err
 	}
-	defer closeConn(conn)
+	defer pgurl.End(conn.Close)
 	tx, err := conn.BeginTx(ctx, pgurl.Of(conn).Begin(pgurl.Tx{Snapshot: true}))
 	if err != nil {
 		return r, fmt.Errorf("read the cursors: %w", err)
 	}
-	defer rollback(tx)
+	defer pgurl.End(tx.Rollback)
 	if r.Incarnation, err = pglayout.LastIncarnation(ctx, tx); err == nil && r.Incarnation == "" || schemaMissing(err) {
 		return r, errors.New("no cluster has copied to this database: check the URL. To count the rows of another table, start the nodes and run headcount import")
 	} else if err != nil {

@@ -17,7 +17,7 @@ func TestDatabaseIsReadOnlyOnceItHasTheMark(t *testing.T) {
 	eventually(t, "the outbox drained", outbox.isDrained)
 	for _, indexes := range [][]uint64{{last + 1}, {last, 1}} {
 		_, err := s.Database().Count(soon(t), resync.Mark{Incarnation: "2f6c", Indexes: indexes}, func() {})
-		if behind, ok := errors.AsType[*resync.Behind](err); !ok || behind.Cursors[0].Index != last {
+		if behind, ok := errors.AsType[*resync.Behind](err); !ok || behind.Cursors[0].Done != last {
 			t.Errorf("at %v: %v", indexes, err)
 		}
 	}

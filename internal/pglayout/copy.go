@@ -3,6 +3,7 @@ package pglayout
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -12,7 +13,11 @@ import (
 type Copy struct {
 	Progress    Progress // empty if the cluster has never copied here
 	HalfChanged bool     // a segment is being emptied or replaced, and only a part of it is done
-	Gaps        []Gap    // by shard, whichever cluster has noted them
+
+	// A gap says that the database has lost writes of a shard that cannot be copied again, whichever cluster has noted it.
+	Gaps      []string  // their IDs, which have no comma; a further gap of a shard changes its ID
+	GapShards []int     // in order
+	LatestGap time.Time // by the database's clock
 }
 
 // Progress says, by shard, how far a snapshot has the cluster's logs.
@@ -21,14 +26,7 @@ type Progress map[uint32]Position
 // Position is two indexes of a log. They differ in the middle of an entry that changes a large segment.
 type Position struct {
 	Done, Begun uint64
-	Moved       time.Time `json:"-"` // by the database's clock
-}
-
-// Gap says that the database has lost writes of a shard that cannot be copied again.
-type Gap struct {
-	Shard int
-	Noted time.Time // by the database's clock
-	ID    string    // a further gap of the shard changes it; it has no comma
+	Moved       time.Time `json:"-"` // by the last flush, which may have been a piece of an entry
 }
 
 const (
@@ -48,18 +46,19 @@ ON CONFLICT (incarnation, shard) DO UPDATE SET index = excluded.index, updated_a
 
 // ReadCopy returns what the transaction's snapshot has of a cluster.
 func ReadCopy(ctx context.Context, tx pgx.Tx, incarnation string) (Copy, error) {
-	var (
-		c      = Copy{Progress: make(Progress)}
-		shard  int
-		cursor Cursor
-		moved  time.Time
-		id     string
-	)
+	c := Copy{Progress: make(Progress)}
+	var shard int
+	var cursor Cursor
+	var moved time.Time
+	var id string
 	rows, _ := tx.Query(ctx, sqlCopy, pgx.QueryExecModeExec, incarnation) // the rows have the error too
 	_, err := pgx.ForEachRow(rows, []any{&shard, &cursor, &moved, &id}, func() error {
 		switch done := cursor.Index(); {
 		case shard < 0:
-			c.Gaps = append(c.Gaps, Gap{-1 - shard, moved, id})
+			c.Gaps, c.GapShards = append(c.Gaps, id), slices.Compact(append(c.GapShards, -1-shard))
+			if moved.After(c.LatestGap) {
+				c.LatestGap = moved
+			}
 		case cursor < 0:
 			c.Progress[uint32(shard)], c.HalfChanged = Position{done, done + 1, moved}, true
 		default:
@@ -71,14 +70,6 @@ func ReadCopy(ctx context.Context, tx pgx.Tx, incarnation string) (Copy, error) 
 		return Copy{}, fmt.Errorf("reading the cursors in PostgreSQL: %w", err)
 	}
 	return c, nil
-}
-
-// GapIDs returns what [CloseGaps] takes.
-func (c Copy) GapIDs() (ids []string) {
-	for _, gap := range c.Gaps {
-		ids = append(ids, gap.ID)
-	}
-	return ids
 }
 
 // CloseGaps deletes the notes of gaps. One that has arisen since the IDs were read stays.

@@ -1,6 +1,6 @@
 // Package pglayout says how the table users is indexed, and how far it is written, for those who read and write it.
 //
-// How far is in the table headcount_cursor: a [Cursor] for each shard, and a row for each [Gap]. Package pgsink moves the
+// How far is in the table headcount_cursor: a [Cursor] for each shard, and a row for each gap. Package pgsink moves the
 // cursors. Everybody else learns from [ReadCopy] whether a snapshot is whole, and as of when.
 //
 // PostgreSQL updates a row without touching any index only if no indexed column changes. So the table is not indexed by

@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"io/fs"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -31,20 +32,40 @@ func Parse(address string) (*pgxpool.Config, error) {
 	return config, nil
 }
 
-// Connect opens one connection for [Transact], with no limits but those of the address.
-func Connect(ctx context.Context, address string) (*pgx.Conn, error) {
+// Configure is [Parse] and [SetUp], for connections outside of a [Pool].
+func Configure(address string, l Limits) (*pgx.ConnConfig, error) {
 	config, err := Parse(address)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := SetUp(config.ConnConfig, Limits{}); err != nil {
+	_, err = SetUp(config.ConnConfig, l)
+	return config.ConnConfig, err
+}
+
+// Connect opens one connection for [Transact], with no limits but those of the address.
+func Connect(ctx context.Context, address string) (*pgx.Conn, error) {
+	config, err := Configure(address, Limits{})
+	if err != nil {
 		return nil, err
 	}
-	conn, err := pgx.ConnectConfig(ctx, config.ConnConfig)
+	return Dial(ctx, config)
+}
+
+// Dial opens one connection for [Transact].
+func Dial(ctx context.Context, config *pgx.ConnConfig) (*pgx.Conn, error) {
+	conn, err := pgx.ConnectConfig(ctx, config)
 	if err != nil {
 		return nil, fmt.Errorf("connecting to PostgreSQL: %w", err)
 	}
 	return conn, nil
+}
+
+// End calls a connection's Close or a transaction's Rollback, and waits a second at most. Without an answer the
+// connection is closed, which rolls back too.
+func End(end func(context.Context) error) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	_ = end(ctx)
 }
 
 // IsPooled reports whether the address says that a pooler such as PgBouncer may give every transaction another

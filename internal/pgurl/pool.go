@@ -26,7 +26,7 @@ type PoolOptions struct {
 	Limits
 	Connections int           // at most
 	IdleMax     time.Duration // after which a connection is closed
-	Connected   func(*pgx.Conn)
+	Connected   func(context.Context, *pgx.Conn) error
 }
 
 // OpenPool does not connect, so PostgreSQL need not be up.
@@ -36,12 +36,10 @@ func OpenPool(address string, o PoolOptions) (*Pool, error) {
 		return nil, err
 	}
 	config.MaxConns, config.MinConns, config.MinIdleConns, config.MaxConnIdleTime = int32(o.Connections), 0, 0, o.IdleMax
+	config.AfterConnect = o.Connected
 	p := new(Pool)
 	if p.Session, err = SetUp(config.ConnConfig, o.Limits); err != nil {
 		return nil, err
-	}
-	if o.Connected != nil {
-		config.AfterConnect = func(_ context.Context, conn *pgx.Conn) error { o.Connected(conn); return nil }
 	}
 	if p.Pool, err = pgxpool.NewWithConfig(context.Background(), config); err != nil {
 		return nil, fmt.Errorf("preparing the connections to PostgreSQL: %w", err)
@@ -57,10 +55,10 @@ func (p *Pool) Transact(ctx context.Context, kind Tx, do func(pgx.Tx) error) err
 // Recover drops all connections after an error that a failover may have caused, and returns that error. What broke one
 // connection has likely broken the others, and one that survives may lead to a server that has become a standby.
 func (p *Pool) Recover(err error) error {
-	said, ofServer := errors.AsType[*pgconn.PgError](err)
-	_, ofNetwork := errors.AsType[net.Error](err) // also a deadline
 	const readOnly, shutDown = "25006", "57P"
-	if ofServer && (said.Code == readOnly || strings.HasPrefix(said.Code, shutDown)) || ofNetwork || errors.Is(err, io.ErrUnexpectedEOF) {
+	said, ofServer := errors.AsType[*pgconn.PgError](err)
+	broken := errors.As(err, new(*net.OpError)) || errors.Is(err, io.ErrUnexpectedEOF) || pgconn.Timeout(err) && !errors.Is(err, context.Canceled)
+	if broken || ofServer && (said.Code == readOnly || strings.HasPrefix(said.Code, shutDown)) {
 		p.Reset()
 	}
 	return err

@@ -143,15 +143,11 @@ func Transact(ctx context.Context, conn *pgx.Conn, tx Tx, do func(pgx.Tx) error)
 // because a setting would not reach the statement and would stay for other clients. Write the statement in ASCII and
 // without backslashes.
 func ExecAlone(ctx context.Context, config *pgx.ConnConfig, sql string) error {
-	conn, err := pgx.ConnectConfig(ctx, config)
+	conn, err := Dial(ctx, config)
 	if err != nil {
-		return fmt.Errorf("connecting to PostgreSQL: %w", err)
+		return err
 	}
-	defer func() {
-		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-		defer cancel()
-		_ = conn.Close(closing) // the statement's outcome is known
-	}()
+	defer End(conn.Close)
 	if !IsPooled(config) {
 		unlimited := map[string]string{"lock_timeout": "0", "statement_timeout": "0", "transaction_timeout": "0"}
 		if _, err := conn.Exec(ctx, sqlSet(unlimited, false)); err != nil {

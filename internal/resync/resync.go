@@ -4,9 +4,9 @@ package resync
 
 import (
 	"context"
-	"time"
 
 	"headcount/fsm"
+	"headcount/internal/pglayout"
 )
 
 // Mark is a moment in the life of a cluster.
@@ -18,17 +18,9 @@ type Mark struct {
 }
 
 // Behind is the error of a database that lacks writes from before a [Mark].
-type Behind struct {
-	Cursors map[int]Cursor // by shard
-}
+type Behind struct{ Cursors pglayout.Progress }
 
 func (*Behind) Error() string { return "PostgreSQL does not have the whole outbox yet" }
-
-// Cursor is how far the database has a shard.
-type Cursor struct {
-	Index uint64
-	Moved time.Time // by the last flush, which may have been a piece of an entry
-}
 
 // Database is the copy in PostgreSQL. Each method with a mark reads one snapshot, which has all writes up to that, or
 // fails with a [*Behind]. None has a time limit. An error of a visitor ends the reading, and is returned.

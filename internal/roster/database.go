@@ -109,7 +109,7 @@ func (db *Database) List(ctx context.Context, q Query, v View, incarnation strin
 		<-places
 		return nil, err
 	}
-	release := func() { end(tx); <-places }
+	release := func() { pgurl.End(tx.Rollback); <-places }
 	l := &List{Age: age}
 	s, err := newSelection(ctx, tx, q, v)
 	if err == nil && q.Limit > 0 {
@@ -120,10 +120,10 @@ func (db *Database) List(ctx context.Context, q Query, v View, incarnation strin
 	if l.stream == nil {
 		release()
 	}
-	if errors.Is(err, context.DeadlineExceeded) || isSlow(err) {
+	if errors.Is(db.pool.Recover(err), context.DeadlineExceeded) || isSlow(err) {
 		return nil, errors.New("PostgreSQL has not found the page in time: ask for fewer users, or for all with format=csv")
 	} else if err != nil {
-		return nil, db.pool.Recover(err)
+		return nil, err
 	}
 	return l, nil
 }
@@ -147,18 +147,11 @@ func (db *Database) await(ctx context.Context, incarnation string, judge Judge) 
 		if err == nil {
 			return tx, age, nil
 		}
-		if end(tx); !errors.Is(err, ErrBehind) {
+		if pgurl.End(tx.Rollback); !errors.Is(err, ErrBehind) {
 			return nil, 0, db.pool.Recover(err)
 		}
 		if wait.Pause(ctx, lookEvery); ctx.Err() != nil || time.Since(began) > waitMax {
 			return nil, 0, fmt.Errorf("%w; ask again, and see headcount status", err)
 		}
 	}
-}
-
-// end gives a snapshot's connection back.
-func end(tx pgx.Tx) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	_ = tx.Rollback(ctx) // if it fails, the pool closes the connection
 }

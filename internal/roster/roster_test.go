@@ -17,6 +17,7 @@ import (
 
 	"headcount/internal/audience"
 	"headcount/internal/pglayout"
+	"headcount/internal/pgurl"
 	"headcount/internal/schema"
 	"headcount/internal/testenv/bouncer"
 )
@@ -113,7 +114,7 @@ func TestPostgresFollowsThePlan(t *testing.T) {
 		if got := [3]int{strings.Count(plan, "users_pkey"), strings.Count(plan, pglayout.Index), strings.Count(plan, "Sort  (")}; got != want {
 			t.Errorf("%s: %v, want %v:\n%s", expression, got, want, plan)
 		}
-		end(tx)
+		pgurl.End(tx.Rollback)
 	}
 }
 

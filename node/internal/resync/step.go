@@ -85,7 +85,7 @@ func (r *run) setMark(ctx context.Context) error {
 			break
 		}
 		for shard, index := range first {
-			if cursor := behind.Cursors[shard]; cursor.Index < index && !cursor.Moved.Equal(moved[shard]) {
+			if cursor := behind.Cursors[uint32(shard)]; cursor.Done < index && !cursor.Moved.Equal(moved[shard]) {
 				moved[shard], still = cursor.Moved, time.Now()
 				r.advance()
 			}

@@ -68,11 +68,7 @@ func Audience(ctx context.Context, o AudienceOptions) error {
 	if err != nil {
 		return err
 	}
-	defer func() {
-		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-		defer cancel()
-		_ = database.Close(closing) // it has only read
-	}()
+	defer pgurl.End(database.Close)
 
 	m := &members{expression: expression, database: database}
 	if !o.NoWait {

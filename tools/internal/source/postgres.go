@@ -87,12 +87,7 @@ func (t *Table) Read(ctx context.Context, mark string, take func(Found) error) e
 	if err != nil {
 		return err
 	}
-	defer func() {
-		// A row may be half read, so the connection cannot be used again.
-		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-		defer cancel()
-		_ = c.Close(closing)
-	}()
+	defer pgurl.End(c.Close) // a row may be half read, so the connection cannot be used again
 	return pgread.Snapshot(ctx, c, t.Zone, func(tx pgx.Tx) error { return t.read(ctx, tx, mark, take) })
 }
 

@@ -82,5 +82,5 @@ func (v *verifier) readGaps(ctx context.Context) (notes []string, err error) {
 	case !mayDelete:
 		return nil, errors.New("this role may not delete from headcount_cursor: give --dsn the role of the nodes")
 	}
-	return has.GapIDs(), nil
+	return has.Gaps, nil
 }
