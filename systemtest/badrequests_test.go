@@ -131,7 +131,7 @@ func exchange(address, method, raw string) (harness.Reply, error) {
 		return harness.Reply{}, fmt.Errorf("connecting: %w", err)
 	}
 	defer connection.Close()
-	if err := connection.SetDeadline(time.Now().Add(harness.Scaled(10 * time.Second))); err != nil {
+	if err := connection.SetDeadline(time.Now().Add(harness.Deadline(10 * time.Second))); err != nil {
 		return harness.Reply{}, err
 	}
 	_, writeErr := io.WriteString(connection, raw)

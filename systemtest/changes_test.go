@@ -1,7 +1,6 @@
 package systemtest
 
 import (
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"net/http"
@@ -106,6 +105,9 @@ func TestChangesAwaitARenewalInTheOutbox(t *testing.T) {
 	server := postgres.StartOwn(t)
 	n := harness.StartOneNode(t, harness.Settings{PostgresURL: server.Database, BucketWidth: "1s", More: follow.Allowed})
 	follow.Watch(t, n, "vip")
+	postgres.Execute(t, server.Database, `create table searches ();
+		create function note() returns trigger language plpgsql as 'begin insert into searches default values; return null; end';
+		create trigger note after update of horizon on headcount_feed execute function note()`)
 	for lifetime := int64(4); ; lifetime *= 2 {
 		lapses, stays := fmt.Sprint("lapses", lifetime), fmt.Sprint("stays", lifetime)
 		expiry := time.Now().Unix() + lifetime
@@ -119,9 +121,12 @@ func TestChangesAwaitARenewalInTheOutbox(t *testing.T) {
 		server.Stop()
 		putInVIP(t, n, stays)
 		inTime := time.Now().Unix() < expiry-1
-		time.Sleep(time.Until(time.Unix(expiry+1, 0)))
+		time.Sleep(time.Until(time.Unix(expiry+4, 0))) // with its bucket, and the margin of the search
 		server.Start()
-		time.Sleep(6 * time.Second) // twice what a report of an expiry takes
+		postgres.Execute(t, server.Database, `delete from searches`)
+		harness.Eventually(t, time.Minute, "a whole search for expiries", func() error {
+			return postgres.TryExecute(server.Database, `do $$ begin assert count(*) >= 2 from searches; end $$`)
+		})
 		postgres.Execute(t, server.Database, `drop trigger refuse on users`)
 		waitCopied(t, n)
 		if inTime {
@@ -160,29 +165,39 @@ func TestChangesAfterARestoreOfPostgres(t *testing.T) {
 	}
 }
 
+// The feed's connections are opened while PostgreSQL is read-only, and stay so.
+func TestChangesGoOnAfterPostgresWasReadOnly(t *testing.T) {
+	harness.ParallelLight(t)
+	server := postgres.StartOwn(t)
+	n := harness.StartOneNode(t, harness.Settings{PostgresURL: server.Database, BucketWidth: "1s", More: follow.Allowed})
+	follow.Watch(t, n, "vip")
+	postgres.Execute(t, server.URL(), `alter database systemtest set default_transaction_read_only = on`)
+	server.Stop()
+	server.Start()
+	awaitChanges(t, n, "")
+	harness.WaitSaying(t, "read-only transaction", "watch", "other", "--url", n.Base)
+	postgres.Execute(t, server.URL(), `alter database systemtest reset default_transaction_read_only`)
+	workload.MustWriteEventually(t, n, workload.NewRecord("lapses", "vip", time.Now().Unix()+5))
+	awaitChanges(t, n, "", "lapses entered", "lapses left expired")
+}
+
 func TestChangesForgetAnErasedUser(t *testing.T) {
 	harness.ParallelLight(t)
 	const id = "forget-me@example.com"
 	database := postgres.NewDatabase(t)
 	n := harness.StartOneNode(t, harness.Settings{PostgresURL: database, More: follow.Allowed})
-	isInDump := func() bool {
-		dump := postgres.Dump(t, database)
-		return strings.Contains(dump, id) || strings.Contains(dump, hex.EncodeToString([]byte(id)))
-	}
 	follow.Watch(t, n, "vip")
 	putInVIP(t, n, id, "stays")
 	behind := awaitChanges(t, n, "", id+" entered", "stays entered")
 	harness.Command(t, "rm", id, "--url", n.Base).Want(t, 0, "erased")
 	informed := awaitChanges(t, n, behind, id+" left removed", id+" erased")
-	if !isInDump() {
+	if !isInDump(t, id, database) {
 		t.Fatal("a dump lacks the ID while the feed has it")
 	}
 
 	harness.Command(t, "set", "cluster.purge_within", purgeWithin.String(), "--url", n.Base).Want(t, 0, "set")
-	time.Sleep(purgeWithin)
-	harness.Eventually(t, purgeWithin, "the purge", func() error { // as in wantNoTraces
-		if isInDump() {
-			t.Log("LATE: a dump has the ID after the deadline")
+	harness.Eventually(t, time.Minute, "the purge", func() error {
+		if isInDump(t, id, database) {
 			return errors.New("a dump has the ID")
 		}
 		return nil

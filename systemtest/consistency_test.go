@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -100,9 +101,12 @@ func TestOldReadsAreRecognised(t *testing.T) {
 		}
 		return got
 	}
-	if got := counts("?max_age=5s"); got.Status != 200 || got.Header.Get("Headcount-Age") != "" {
-		t.Errorf("with leaders: %v", got)
-	}
+	harness.Eventually(t, time.Minute, "no age while there are leaders", func() error {
+		if got := counts("?max_age=5s"); got.Status != 200 || got.Header.Get("Headcount-Age") != "" {
+			return errors.New(got.String())
+		}
+		return nil
+	})
 	c.Kill(c.Nodes[:2]...)
 	harness.Eventually(t, 20*time.Second, "an age of 3 s", func() error {
 		got := counts("")

@@ -42,21 +42,21 @@
 // # Quick and long tests
 //
 // With -short (make test), only the tests in quickTests run, with shorter loads. They need
-// PostgreSQL and nothing else. Without it (make test-all), all tests run. A test that lacks a
-// program, namespaces or loop devices is skipped, unless CI is set. A new test is a long one
-// until it is added to that list.
+// PostgreSQL and nothing else, and no wait of theirs ends before two minutes. Without it (make test-all),
+// all tests run. A test that lacks a program, namespaces or loop devices is skipped, unless CI is set.
+// A new test is a long one until it is added to that list.
 //
 // # Tests side by side
 //
 // Each test has its own cluster, ports and database. A test runs alone unless it calls
 // harness.ParallelLight (it mostly waits) or harness.ParallelHeavy (it keeps up to a processor
-// busy), of which two each run at once. Those that run alone come first: they need both
+// busy), of which four and two run at once. Those that run alone come first: they need both
 // processors, have tight time limits, or allow no request to fail. With -parallel 1, all run one
 // after the other.
 //
 // # Settings
 //
-//	HEADCOUNT_SYSTEMTEST_WRITES  writes in each load with a fault (50000; with -short 20000)
+//	HEADCOUNT_SYSTEMTEST_WRITES  writes in each load with a fault (50000; with -short 8000)
 //	HEADCOUNT_SYSTEMTEST_FAULTS  faults on the way to PostgreSQL (21); half an hour for 200
 //	HEADCOUNT_SYSTEMTEST_OUTAGE  how long PostgreSQL is away under 20,000 writes/s; without it 15s under fewer
 //	HEADCOUNT_SYSTEMTEST_CHAOS   how long TestChaos makes faults; without it, one of each kind

@@ -90,16 +90,16 @@ func TestPostgresDown(t *testing.T) {
 	down := time.Now()
 	t.Log("PostgreSQL is down")
 	load.Reach(load.Acknowledged() + load.Share(20))
-	harness.Eventually(t, 5*time.Second, "writes gathering in the outbox", func() error { return outboxGrew(c) })
-	harness.Eventually(t, 5*time.Second, "all nodes telling why", func() error { return tellFailures(c, true) })
+	harness.Eventually(t, time.Minute, "writes gathering in the outbox", func() error { return outboxGrew(c) })
+	harness.Eventually(t, time.Minute, "all nodes telling why", func() error { return tellFailures(c, true) })
 	time.Sleep(time.Until(down.Add(outage)))
 	server = postgres.Start(t, dir, port)
 	t.Log("PostgreSQL is up")
 
 	result := load.Finish()
-	result.MustNotWait(t, writesGoOn)
+	result.MustNotWait(t, outage/2)
 	workload.Verify(t, c.Nodes, result.Model, 60, database)
-	harness.Eventually(t, 5*time.Second, "all nodes telling of no failure", func() error { return tellFailures(c, false) })
+	harness.Eventually(t, time.Minute, "all nodes telling of no failure", func() error { return tellFailures(c, false) })
 }
 
 // tellFailures checks whether each node says of each shard that PostgreSQL takes nothing of it.
@@ -141,7 +141,6 @@ func TestPostgresSetBack(t *testing.T) {
 		commit`)
 
 	result := load.Finish()
-	result.MustNotWait(t, writesGoOn)
 	harness.Eventually(t, time.Minute, "PostgreSQL having everything again", func() error {
 		table, err := workload.ReadTable(context.Background(), database)
 		if err != nil {

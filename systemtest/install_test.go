@@ -8,15 +8,14 @@ import (
 	"strings"
 	"testing"
 
+	"headcount/internal/testenv"
 	"headcount/systemtest/internal/harness"
 )
 
 // The command in README.md leads from a git URL to an installed program that names its commit. A clone has only
 // what is committed, so changes in the work tree are not tested.
 func TestInstallFromAGitURL(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds the program from a clone")
-	}
+	testenv.Long(t, "builds the program from a clone")
 	const install = "git clone <url> headcount && cd headcount && go install ."
 	if readme, err := os.ReadFile("../README.md"); err != nil || !strings.Contains(string(readme), install) {
 		t.Errorf("README.md lacks %q: %v", install, err)

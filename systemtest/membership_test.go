@@ -24,8 +24,8 @@ func TestJoinByFlag(t *testing.T) {
 	})
 }
 
+// It runs alone, because it bounds how long a write waits.
 func TestJoinByRequest(t *testing.T) {
-	harness.ParallelLight(t)
 	testJoinAndLeave(t, func(c *harness.Cluster, fourth *harness.Node) {
 		c.Start(fourth)
 		harness.Eventually(t, 20*time.Second, "the join of n4", func() error {
@@ -35,11 +35,11 @@ func TestJoinByRequest(t *testing.T) {
 			}
 			return nil
 		})
-	})
+	}).MustNotWait(t, writesGoOn)
 }
 
-// testJoinAndLeave takes a fourth node in and out under a light load.
-func testJoinAndLeave(t *testing.T, join func(*harness.Cluster, *harness.Node)) {
+// testJoinAndLeave takes a fourth node in and out under a light load, and returns what came of that.
+func testJoinAndLeave(t *testing.T, join func(*harness.Cluster, *harness.Node)) workload.Result {
 	database := postgres.NewDatabase(t)
 	c := harness.StartCluster(t, harness.Settings{PostgresURL: database})
 	founders := c.Nodes
@@ -52,7 +52,6 @@ func testJoinAndLeave(t *testing.T, join func(*harness.Cluster, *harness.Node)) 
 	waitFullReplica(t, fourth)
 	light.Reach(light.Share(80)) // some of it with four
 	result := light.Finish()
-	result.MustNotWait(t, writesGoOn)
 	workload.Verify(t, c.Nodes, result.Model, 60, database)
 
 	for i := range 20 { // the new node takes writes
@@ -73,6 +72,7 @@ func testJoinAndLeave(t *testing.T, join func(*harness.Cluster, *harness.Node)) 
 		result.Model.Write(r)
 	}
 	workload.Verify(t, founders, result.Model, 60, database)
+	return result
 }
 
 // change posts to /cluster/join or /cluster/leave. A change waits for a node to

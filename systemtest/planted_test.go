@@ -98,7 +98,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "after a split, the child copies before its parent",
-		file: "pgsink/parents.go", old: "if theirs.index() >= index {", new: "if theirs.index() >= index*0 {",
+		file: "pgsink/parents.go", old: "if theirs.Index() >= index {", new: "if theirs.Index() >= index*0 {",
 		test: "./systemtest -run TestPostgresFollowsSplitsInOrder",
 	},
 	{
@@ -155,6 +155,26 @@ var plantedBugs = []plantedBug{
 		name: "a half replaced segment is counted",
 		file: "node/internal/read/sum.go", old: "max(one, other), titles)", new: "max(one, other), nil)",
 		test: "./node -run TestAStuckReplacement",
+	},
+	{
+		name: "a purge leaves the entries in the log",
+		file: "raftgroup/purge.go", old: "g.log.DeleteRange(first, end)", new: "g.log.DeleteRange(first, end-1)",
+		test: "./raftgroup -run TestGroupGoesOnWithEmptyLogs",
+	},
+	{
+		name: "a member list shows half of a replacement",
+		file: "node/internal/read/members.go", old: "case b.Changes:", new: "case b.Changes && b.Off:",
+		test: "./node -run TestMembersShowNoHalfOfAReplacement",
+	},
+	{
+		name: "saving an audience overwrites another editor's change",
+		file: "node/internal/audiences/change.go", old: "d.Name).Revision != was {", new: "d.Name).Revision < was {",
+		test: "./node -run TestEditorsOfAnAudienceLoseNoChange",
+	},
+	{
+		name: "a webhook skips a batch that its receiver has refused",
+		file: "internal/webhook/sender.go", old: "err = s.sendChanges(ctx, page)", new: "_ = s.sendChanges(ctx, page)",
+		test: "./internal/webhook",
 	},
 }
 

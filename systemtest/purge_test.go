@@ -2,6 +2,7 @@ package systemtest
 
 import (
 	"bytes"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"os"
@@ -14,6 +15,7 @@ import (
 
 	"headcount/internal/finding"
 	"headcount/internal/testenv"
+	"headcount/systemtest/internal/follow"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/postgres"
 	"headcount/systemtest/internal/workload"
@@ -48,6 +50,11 @@ func isInBackup(t *testing.T, id string, n *harness.Node) bool {
 	return bytes.Contains(content, []byte(id))
 }
 
+func isInDump(t *testing.T, id, database string) bool {
+	dump := postgres.Dump(t, database)
+	return strings.Contains(dump, id) || strings.Contains(dump, hex.EncodeToString([]byte(id)))
+}
+
 func waitOutOfBackups(t *testing.T, id string, n *harness.Node) {
 	t.Helper()
 	harness.Eventually(t, 30*time.Second, "the window to be trimmed", func() error {
@@ -59,29 +66,31 @@ func waitOutOfBackups(t *testing.T, id string, n *harness.Node) {
 	})
 }
 
-// wantNoTraces looks at a deadline. A machine that is busy with other tests gets as much time again, and the log says so.
-func wantNoTraces(t *testing.T, deadline time.Time, id string, nodes ...*harness.Node) {
-	t.Helper()
-	time.Sleep(time.Until(deadline))
-	harness.Eventually(t, purgeWithin, "the purge", func() error {
-		if traces := tracesOf(t, id, nodes...); len(traces) > 0 {
-			t.Logf("LATE: %v after the deadline, %s is in %v", time.Since(deadline).Round(time.Second), id, traces)
-			return fmt.Errorf("%s is in %v", id, traces)
-		}
-		return nil
-	})
-}
-
 // The user is written before the splits that make four shards, so parents have the ID too. Nothing is written after
-// the erasure.
+// the erasure. With the default store, the test runs alone, and looks once, at the deadline. With the other, it waits.
 func TestErasedUserLeavesAllFiles(t *testing.T) {
 	for _, store := range []string{"wal", "bolt"} {
 		t.Run(store, func(t *testing.T) {
-			harness.ParallelLight(t)
+			var grace time.Duration
+			if store != "wal" {
+				harness.ParallelLight(t)
+				grace = time.Minute
+			}
 			const id = "forget-me@example.com"
 			database, want := postgres.NewDatabase(t), workload.Model{}
-			c := harness.StartCluster(t, harness.Settings{Shards: 1, PostgresURL: database, Raft: map[string]string{"log_store": store}})
+			wantNoTraces := func(deadline time.Time, nodes ...*harness.Node) {
+				t.Helper()
+				time.Sleep(time.Until(deadline))
+				harness.Eventually(t, grace, "the purge", func() error {
+					if inDump, traces := isInDump(t, id, database), tracesOf(t, id, nodes...); inDump || len(traces) > 0 {
+						return fmt.Errorf("%s is in %v; in a dump: %t", id, traces, inDump)
+					}
+					return nil
+				})
+			}
+			c := harness.StartCluster(t, harness.Settings{Shards: 1, PostgresURL: database, Raft: map[string]string{"log_store": store}, More: follow.Allowed})
 			up, down, base := c.Nodes[:2], c.Nodes[2], c.Nodes[0].Base
+			follow.Watch(t, up[0], "vip")
 			harness.Command(t, "put", id, "vip", "--url", base).Want(t, 0, "created")
 			workload.WriteMany(t, up[0], "stays", 5000, want)
 			harness.Command(t, "split", "4", "--url", base).Want(t, 0, "4 shards")
@@ -91,23 +100,23 @@ func TestErasedUserLeavesAllFiles(t *testing.T) {
 			harness.Command(t, "rm", id, "--suppress", "30d", "--url", base).Want(t, 0, "erased")
 			workload.VerifySettled(t, up, true)
 			traces := strings.Join(tracesOf(t, id, up...), " ")
-			if !strings.Contains(traces, "a new backup") || !strings.Contains(traces, "snapshots") || store == "wal" && !strings.Contains(traces, "journal") {
+			if !isInDump(t, id, database) || !strings.Contains(traces, "a new backup") || !strings.Contains(traces, "snapshots") || store == "wal" && !strings.Contains(traces, "journal") {
 				t.Fatalf("before the purge, the ID is only in %s", traces)
 			}
 
 			deadline := time.Now().Add(purgeWithin)
 			harness.Command(t, "set", "cluster.purge_within", purgeWithin.String(), "--url", base).Want(t, 0, "set")
-			wantNoTraces(t, deadline, id, up...)
+			wantNoTraces(deadline, up...)
 
 			c.Start(down)
 			c.WaitReady(down)
-			wantNoTraces(t, time.Now().Add(purgeWithin), id, down)
+			wantNoTraces(time.Now().Add(purgeWithin), down)
 
 			// With the setting in force from the start. A write that is refused has the ID too.
 			harness.Command(t, "put", id, "vip", "--url", base).Want(t, 0, "suppressed")
 			harness.Command(t, "put", "too-"+id, "vip", "--url", base).Want(t, 0, "created")
 			harness.Command(t, "rm", "too-"+id, "--url", base).Want(t, 0, "erased")
-			wantNoTraces(t, time.Now().Add(purgeWithin), id, c.Nodes...)
+			wantNoTraces(time.Now().Add(purgeWithin), c.Nodes...)
 			workload.Verify(t, c.Nodes, want, 60, database)
 		})
 	}

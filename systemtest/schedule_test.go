@@ -3,7 +3,7 @@ package systemtest
 import "testing"
 
 // quickTests are the tests that go test -short runs, chosen for what they cover in little time. They
-// need PostgreSQL, but no other program, no namespaces and no root. All others, new ones too, run only
+// need PostgreSQL, but no other program, no namespaces and no root, and they bound no time. All others, new ones too, run only
 // without -short or when -run names them.
 var quickTests = []func(*testing.T){
 	// The first minute, and the API.
@@ -15,7 +15,6 @@ var quickTests = []func(*testing.T){
 	TestImportOfPartFiles,
 	TestReplaceWithLittleRoom,
 	TestAudiencesOnEveryNode,
-	TestExportedAudiencesEqualTheirCounts,
 	TestChangesAfterAList,
 	TestTickEveryTwoSeconds,
 	TestClientsOfASecuredNode,
@@ -28,19 +27,13 @@ var quickTests = []func(*testing.T){
 	TestALeaderAloneAnswersNoLinearizableRead,
 	TestOldReadsAreRecognised,
 
-	// SIGKILL under load, to nodes and to PostgreSQL.
-	TestLeaderKilled,
+	// SIGKILL under load.
 	TestWholeClusterKilled,
-	TestSnapshotRestore,
-	TestOutboxFull,
 
-	// Joins, splits, moves, backups and recovery.
+	// Joins and splits.
 	TestJoinByFlag,
 	TestPostgresFollowsSplitsInOrder,
 	TestAChildCopiesWhileItsParentIsIdle,
-	TestBackupAndRecoveryOfDividedData,
-	TestRecoverFromOneSurvivor,
-	TestResyncAfterARestore,
 
 	// Lists that must follow the source.
 	TestEveryStepIsInTheMatrix,

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -118,15 +119,28 @@ func TestReplicaHealsAfterASnapshotThatIsRefusedLate(t *testing.T) {
 	harness.ParallelHeavy(t)
 	c := harness.StartCluster(t, harness.Settings{Shards: 1, Raft: map[string]string{"snapshot_bytes": "64KiB", "trailing_bytes": "64KiB"}})
 	away, others, want := c.Nodes[2], c.Nodes[:2], workload.Model{}
-	write := func(prefix string) { workload.WriteMany(t, others[0], prefix, 100, want) }
+	// One entry that makes a snapshot due. It has the same users each time, or the snapshot's size would put off the next.
+	write := func(string) { workload.WriteMany(t, others[0], strings.Repeat("x", 100), 1000, want) }
 	outrun(t, write, c.Nodes...)
 	c.Kill(away)
 	outrun(t, write, others...)
 	for range 80 { // more than the entries that are kept behind a snapshot
-		write(fmt.Sprint("last", len(want)))
+		workload.WriteMany(t, others[0], fmt.Sprint("last", len(want)), 10, want)
 	}
 	outrun(t, write, others...)
-	time.Sleep(3 * time.Second) // for the snapshots that are due by now
+	// None is due after one that has every entry.
+	harness.Eventually(t, time.Minute, "snapshots that have every entry", func() error {
+		write("")
+		return harness.Poll(3*time.Second, harness.PollEvery, func() error {
+			last := max(indexes(t, others[0])[0], indexes(t, others[1])[0])
+			for _, n := range others {
+				if _, index := newestSnapshot(n); index < last {
+					return fmt.Errorf("that of %s ends at %d of %d", n.ID, index, last)
+				}
+			}
+			return nil
+		})
+	})
 	for _, n := range others {
 		dir, _ := newestSnapshot(n)
 		cutSnapshot(t, dir)

@@ -2,7 +2,9 @@ package systemtest
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"testing"
 	"time"
 
@@ -14,18 +16,30 @@ import (
 func TestTickEveryTwoSeconds(t *testing.T) {
 	harness.ParallelLight(t)
 	c := harness.StartCluster(t, harness.Settings{BucketWidth: "1s", TickSchedule: "@every 2s"})
-	before := watermarks(t, c)
-	posted := time.Now()
-	expiry := posted.Unix() + 8
-	workload.MustWrite(t, c.Nodes[0], workload.NewRecord("u104010", "sports", expiry))
-
-	time.Sleep(time.Until(posted.Add(time.Second)))
-	wantCount(t, c, "sports", 1)
-	time.Sleep(time.Until(time.Unix(expiry, 0).Add(2 * time.Second)))
+	var expiry int64
+	for lifetime := int64(3); ; lifetime *= 2 {
+		expiry = time.Now().Unix() + lifetime
+		workload.MustWrite(t, c.Nodes[0], workload.NewRecord("u104010", "sports", expiry))
+		err := everyNodeCounts(c, "sports", 1)
+		if err == nil {
+			break
+		} else if time.Now().Unix() < expiry { // or the machine was too slow
+			t.Fatal(err)
+		}
+	}
+	harness.Eventually(t, time.Minute, "the expiry", func() error { return everyNodeCounts(c, "sports", 0) })
+	if now := time.Now().Unix(); now < expiry {
+		t.Errorf("it is gone %d s early", expiry-now)
+	}
+	awaitTick(t, c, watermarks(t, c))
 	wantCount(t, c, "sports", 0)
+}
 
-	awaitTick(t, c, before)
-	wantCount(t, c, "sports", 0)
+func everyNodeCounts(c *harness.Cluster, segment string, want int) (err error) {
+	for _, n := range c.Nodes {
+		err = errors.Join(err, harness.WantReply(http.MethodGet, n.Base+"/segments/"+segment+"/count?consistency=linearizable", "", http.StatusOK, fmt.Sprintf(`"usersCount":%d}`, want)))
+	}
+	return err
 }
 
 // Without a tick near, a membership stops counting within a bucket width.

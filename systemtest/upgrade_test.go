@@ -92,7 +92,8 @@ func TestUpgrade(t *testing.T) {
 		replace(c.Nodes[0], harness.Program)
 		load.Reach(load.Share(35))
 		wantAudience(c.Nodes[0])
-		if list.verify(c.Nodes[0]); list == nil {
+		list.verify(c.Nodes[0])
+		if list == nil {
 			writeNewKinds(http.StatusServiceUnavailable, "upgrade")
 		}
 		switch release {
@@ -133,7 +134,10 @@ func TestUpgrade(t *testing.T) {
 		c.StartAll()
 		c.WaitReady(c.Nodes...)
 		workload.Verify(t, c.Nodes, result.Model, 60, database)
-		list.verify(c.Nodes[0])
+		if list != nil { // it has had the new kinds all along
+			list.verify(c.Nodes[0])
+			return
+		}
 
 		harness.WaitSaying(t, "404 Not Found", "saved", "count", "kept", "--url", c.Nodes[0].Base)
 		writeNewKinds(http.StatusOK, "") // the reply to a repetition, so a lost reply does not matter

@@ -88,7 +88,7 @@ func (l *followedList) verify(n *harness.Node) {
 			err = fmt.Errorf("%d events are read and %d sent, want %d", read, sent, 3*l.changes)
 		}
 		return errors.Join(err, l.receiver.Compare(l.t.Context(), n, followedTitle),
-			harness.WantReply(http.MethodGet, n.Base+"/segments/"+followedTitle+"/count?at=9999-12-31T23:59:59Z", "", http.StatusOK, count),
+			harness.WantReply(http.MethodGet, n.Base+"/segments/count?at=9999-12-31T23:59:59Z", "", http.StatusOK, followedTitle+`",`+count+"}"),
 			harness.WantReply(http.MethodGet, n.Base+"/audiences/excluded/count?consistency=linearizable", "", http.StatusOK, count))
 	})
 }

@@ -18,8 +18,8 @@ var Program string
 // RaceBuild says that the command was built with the race detector.
 var RaceBuild = os.Getenv("HEADCOUNT_RACE") == "1"
 
-// buildHeadcount builds the command under test. A full run compiles it with default.pgo, as a release
-// does. Quick runs and the race detector do without, because the profile has every package compiled again.
+// buildHeadcount builds the command under test. A full run compiles it with default.pgo, as a release does,
+// unless GOFLAGS says otherwise. Quick runs and the race detector do without: the profile has every package compiled again.
 func buildHeadcount() error {
 	flags := []string{fmt.Sprint("-race=", RaceBuild)}
 	if testing.Short() || RaceBuild {

@@ -54,7 +54,7 @@ func StartDev(t testing.TB, port int, dir, run string) *Dev {
 // End interrupts dev, and kills what it may have left.
 func (d *Dev) End() {
 	if d.Running() {
-		if err := d.Stop(syscall.SIGINT, Scaled(30*time.Second)); err != nil {
+		if err := d.Stop(syscall.SIGINT, Deadline(30*time.Second)); err != nil {
 			d.t.Error(err)
 		}
 	}

@@ -24,7 +24,9 @@ const (
 
 // httpClient is shared by all tests; every request has its own deadline.
 var httpClient = &http.Client{Transport: &http.Transport{
-	DialContext:         (&net.Dialer{Timeout: time.Second}).DialContext,
+	DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+		return (&net.Dialer{Timeout: Deadline(time.Second)}).DialContext(ctx, network, address)
+	},
 	MaxIdleConnsPerHost: 64,
 	IdleConnTimeout:     5 * time.Second,
 }}
@@ -55,7 +57,7 @@ func Send(ctx context.Context, r Request) (Reply, error) {
 
 // SendWithin is [Send] with another time limit than [AttemptTimeout].
 func SendWithin(ctx context.Context, limit time.Duration, r Request) (Reply, error) {
-	ctx, cancel := context.WithTimeout(ctx, Scaled(limit))
+	ctx, cancel := context.WithTimeout(ctx, Deadline(limit))
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, r.Method, r.URL, bytes.NewReader(r.Body))
 	if err != nil {

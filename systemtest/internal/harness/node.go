@@ -30,7 +30,7 @@ type Node struct {
 
 // Stop ends a node in order, without a delay for load balancers, and reports anything but a
 // clean exit.
-func (n *Node) Stop() error { return n.Process.Stop(syscall.SIGINT, Scaled(20*time.Second)) }
+func (n *Node) Stop() error { return n.Process.Stop(syscall.SIGINT, Deadline(20*time.Second)) }
 
 // Ready says why a node is not ready.
 func Ready(n *Node) error {

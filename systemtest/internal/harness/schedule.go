@@ -4,6 +4,7 @@ package harness
 
 import (
 	"flag"
+	"fmt"
 	"path"
 	"reflect"
 	"runtime"
@@ -36,7 +37,7 @@ type places chan struct{}
 // With all places taken, two processors must still have time to spare: a node that is starved for half
 // a second loses its leadership, which many tests do not expect.
 var (
-	lightPlaces = make(places, 2)
+	lightPlaces = make(places, 4)
 	heavyPlaces = make(places, 2)
 )
 
@@ -70,10 +71,10 @@ func (p places) take(t *testing.T) {
 	t.Cleanup(func() { <-p })
 }
 
-// logRunTime logs how long a test takes from now on. The time that go test prints includes the wait
+// logRunTime notes how long a test takes from now on. The time that go test prints includes the wait
 // for a place.
 func logRunTime(t *testing.T) {
 	t.Helper()
 	began := time.Now()
-	t.Cleanup(func() { t.Logf("ran for %.1fs", time.Since(began).Seconds()) })
+	t.Cleanup(func() { t.Attr("seconds", fmt.Sprintf("%.1f", time.Since(began).Seconds())) })
 }

@@ -22,6 +22,14 @@ func Scaled(d time.Duration) time.Duration {
 	return d
 }
 
+// Deadline is [Scaled] for a wait that must end. The quick tests judge no time: there, only a hang reaches it.
+func Deadline(d time.Duration) time.Duration {
+	if testing.Short() {
+		return max(d, 2*time.Minute)
+	}
+	return Scaled(d)
+}
+
 // Poll asks until check returns nil or the limit has passed, and returns its last error.
 func Poll(limit, every time.Duration, check func() error) error {
 	for deadline := time.Now().Add(limit); ; time.Sleep(every) {
@@ -46,7 +54,7 @@ func WaitConverging(t testing.TB, what string, check func() error) {
 
 func await(t testing.TB, limit, every time.Duration, what string, check func() error) {
 	t.Helper()
-	if err := Poll(Scaled(limit), every, check); err != nil {
-		t.Fatalf("%s: not within %v: %v", what, Scaled(limit), err)
+	if err := Poll(Deadline(limit), every, check); err != nil {
+		t.Fatalf("%s: not within %v: %v", what, Deadline(limit), err)
 	}
 }

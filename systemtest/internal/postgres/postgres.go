@@ -55,7 +55,7 @@ func NewDatabase(t testing.TB) string {
 // CreateDatabase returns the URL of a new, empty database on a server.
 func CreateDatabase(t testing.TB, serverURL, name string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), startMax)
 	defer cancel()
 	connection, err := pgx.Connect(ctx, serverURL)
 	if err != nil {

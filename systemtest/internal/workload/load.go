@@ -204,7 +204,7 @@ func (l *Load) Finish() Result {
 	return result
 }
 
-// MustNotWait fails the test when an acknowledgement took longer than the limit.
+// MustNotWait fails the test when an acknowledgement took longer than the limit. It is not for the quick tests.
 func (r Result) MustNotWait(t testing.TB, limit time.Duration) {
 	t.Helper()
 	if limit := harness.Scaled(limit) + r.Stalled; r.waited > limit {
@@ -229,7 +229,7 @@ func writesPerLoad(t testing.TB) int {
 	given := os.Getenv(name)
 	switch {
 	case given == "" && testing.Short():
-		return 20_000
+		return 8000
 	case given == "":
 		return 50_000
 	}

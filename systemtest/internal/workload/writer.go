@@ -53,7 +53,7 @@ func (w *writer) perform(ctx context.Context, op operation) error {
 	started := time.Now()
 	certain := w.certain(op)
 	for attempt := 0; ; attempt++ {
-		if limit := harness.Scaled(cmp.Or(w.load.options.AcknowledgeMax, acknowledgeMax)); time.Since(started) > limit {
+		if limit := harness.Deadline(cmp.Or(w.load.options.AcknowledgeMax, acknowledgeMax)); time.Since(started) > limit {
 			return fmt.Errorf("%s %s: not acknowledged within %v by any node", op.method, op.path, limit)
 		}
 		got, outcome, err := w.attempt(ctx, op)
