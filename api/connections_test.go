@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"headcount/internal/testenv"
 )
 
 // Clients send requests of every kind over the same connections, whole, in parts, and before they
@@ -130,6 +132,7 @@ func TestPolledConnectionsEndWhenIdle(t *testing.T) {
 
 // A parked connection ends with its client, and with the server.
 func TestPolledConnectionsEnd(t *testing.T) {
+	testenv.Timed(t)
 	s := serve(t, newTown(), Options{})
 	var conns []net.Conn
 	for range 20 {

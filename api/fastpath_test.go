@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/testenv"
 	"headcount/node"
 )
 
@@ -235,7 +236,7 @@ func TestABodyIsNotTakenForARequest(t *testing.T) {
 }
 
 func TestTimesAreKeptAfterPlainRequests(t *testing.T) {
-	t.Parallel()
+	testenv.Timed(t)
 	s := serve(t, newTown(), Options{ReadTimeout: 500 * time.Millisecond, IdleTimeout: time.Second})
 	write := requestText("POST", "/users", `{"ID":"u1","segment":"s"}`)
 
@@ -267,7 +268,7 @@ func TestTimesAreKeptAfterPlainRequests(t *testing.T) {
 
 // The idle time begins with the reply, though the connection is read meanwhile.
 func TestASlowWriteLeavesTheIdleTime(t *testing.T) {
-	t.Parallel()
+	testenv.Timed(t)
 	const idle = 200 * time.Millisecond
 	town := newTown()
 	written := make(chan time.Time, 1)
@@ -324,7 +325,7 @@ func TestNothingIsDoneAfterTheLastReply(t *testing.T) {
 
 // fasthttp's write deadline of long ago does not cut the reply to a plain request.
 func TestTheFastPathHeedsNoDeadlineButItsOwn(t *testing.T) {
-	t.Parallel()
+	testenv.Timed(t)
 	const timeout = 500 * time.Millisecond
 	s := serve(t, newTown(), Options{WriteTimeout: timeout})
 	conn := s.dial(t)
@@ -357,7 +358,7 @@ func TestAResetIsNoRequest(t *testing.T) {
 
 // fasthttp sends these under the write deadline of the last reply, unless it is renewed.
 func TestWhatComesLateIsAnswered(t *testing.T) {
-	t.Parallel()
+	testenv.Timed(t)
 	const timeout = 500 * time.Millisecond
 	for request, want := range map[string]string{
 		"what?\r\n\r\n": "HTTP/1.1 400 ",

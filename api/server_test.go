@@ -14,6 +14,7 @@ import (
 	"headcount/api/fastpath"
 	"headcount/api/internal/bulk"
 	"headcount/fsm"
+	"headcount/internal/testenv"
 )
 
 func TestPanicCostsItsRequestOnly(t *testing.T) {
@@ -174,7 +175,7 @@ func TestLingeringEnds(t *testing.T) {
 }
 
 func TestSlowAndCutRequests(t *testing.T) {
-	t.Parallel()
+	testenv.Timed(t)
 	s := serve(t, newTown(), Options{ReadTimeout: 500 * time.Millisecond})
 	first := many(1, "u")[0] + "\n"
 	cases := []struct {
@@ -216,7 +217,7 @@ func TestSlowAndCutRequests(t *testing.T) {
 
 // A bulk body may take longer than ReadTimeout if each of its chunks does not.
 func TestSlowCommitsDoNotTimeOutTheBody(t *testing.T) {
-	t.Parallel()
+	testenv.Timed(t)
 	const readTimeout = 500 * time.Millisecond
 	town := newTown()
 	writes := 0

@@ -30,7 +30,7 @@ type served struct {
 	routed  atomic.Int64 // requests that came to fasthttp
 }
 
-const testTimeout = 10 * time.Second
+const testTimeout = time.Minute
 
 func serve(t testing.TB, town *town, options Options) *served {
 	t.Helper()

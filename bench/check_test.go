@@ -10,14 +10,13 @@ import (
 	"time"
 
 	"headcount/bench/local"
+	"headcount/internal/testenv"
 	"headcount/pglocal"
 )
 
 // A real cluster with a real PostgreSQL, whose leader is killed meanwhile.
 func TestCheckFindsEverythingAcknowledged(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds the program and waits for elections")
-	}
+	testenv.Long(t, "builds the program and waits for elections")
 	t.Parallel()
 	database, err := pglocal.Start(t.Context(), pglocal.Options{Dir: t.TempDir()})
 	if err != nil {

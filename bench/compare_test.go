@@ -15,9 +15,7 @@ import (
 
 // Every peer whose program is on this machine, really started, filled and measured.
 func TestCompare(t *testing.T) {
-	if testing.Short() {
-		t.Skip("needs Redis and etcd")
-	}
+	testenv.Long(t, "needs Redis and etcd")
 	dir := t.TempDir()
 	if err := os.Chmod(filepath.Dir(dir), 0o755); err != nil { // as compare does for what is below
 		t.Fatal(err)

@@ -11,13 +11,12 @@ import (
 	"time"
 
 	"headcount/bench/internal/drive"
+	"headcount/internal/testenv"
 )
 
 // Real nodes, really killed and stopped, and not one write lost.
 func TestNothingIsLostWhenALeaderEnds(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds the program and waits for elections")
-	}
+	testenv.Long(t, "builds the program and waits for elections")
 	t.Parallel()
 	var found failoverReport
 	exit, printed := bench(t, &found, "failover", "--kind", "kill,stop", "--times", "1", "--rate", "200", "--connections", "8", "--data", t.TempDir())
@@ -69,7 +68,9 @@ func TestWritersRepeatAndALossShows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(time.Second)
+	for held.Load() < 10 {
+		time.Sleep(10 * time.Millisecond)
+	}
 	w.Stop()
 	var f failoverFigures
 	f.Figures, f.Sent, _ = w.Figures(nil)

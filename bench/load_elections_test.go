@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"headcount/client"
+	"headcount/internal/testenv"
 )
 
 func TestElectionsAreCounted(t *testing.T) {
@@ -32,9 +33,7 @@ func TestElectionsAreCounted(t *testing.T) {
 }
 
 func TestTLSIsMeasuredBesideAnEmptyHandlerWithTLS(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds the program and starts clusters")
-	}
+	testenv.Long(t, "builds the program and starts clusters")
 	exit, printed, found := benchLoad(t, "--secure", "tls", "--nodes", "1", "--data", t.TempDir())
 	if exit != exitGood || len(found.Results) != 4 {
 		t.Fatalf("exit status %d, %d results:\n%s", exit, len(found.Results), printed)

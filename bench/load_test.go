@@ -19,6 +19,7 @@ import (
 	"headcount/bench/internal/drive"
 	"headcount/bench/internal/peers"
 	"headcount/client/clienttest"
+	"headcount/internal/testenv"
 	"headcount/tools"
 )
 
@@ -41,6 +42,7 @@ func (r *loadReport) runsOf(name string) []drive.Figures {
 func nothing(http.ResponseWriter, *http.Request) {}
 
 func TestLoadMeasuresTheClusterBesideTheEmptyHandler(t *testing.T) {
+	testenv.Timed(t)
 	url := serve(t, nothing).URL
 	exit, printed, found := benchLoad(t, "--url", url+","+url, "--runs", "2", "--users", "1000")
 	if exit != exitGood {
@@ -80,9 +82,7 @@ func TestLoadRemovesItsOwnSegments(t *testing.T) {
 
 // Two real clusters, by turns.
 func TestTwoBuildsAreCompared(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds the program and starts clusters")
-	}
+	testenv.Long(t, "builds the program and starts clusters")
 	program := filepath.Join(t.TempDir(), "headcount")
 	if said, err := exec.Command("go", "build", "-o", program, "headcount").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, said)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"headcount/client"
+	"headcount/internal/testenv"
 )
 
 // freezable is a node that succeeds in everything until it is frozen.
@@ -84,7 +85,7 @@ func callMethod(ctx context.Context, c *client.Client, name string) error {
 
 // The deadline is shorter than an attempt may take. The calls run at once, since they only wait.
 func TestNoCallIsDefeatedByAFrozenNode(t *testing.T) {
-	t.Parallel()
+	testenv.Timed(t)
 	repeatable := []string{"Put", "PutAll", "Replace"}
 	others := []string{"WriteAll", "Delete", "Erase", "Suppress", "Empty", "Join", "Leave", "Set", "Split", "Dismiss", "Resync", "SaveAudience", "DeleteAudience", "Watch", "Unwatch"}
 	var calls sync.WaitGroup
@@ -117,7 +118,7 @@ func TestNoCallIsDefeatedByAFrozenNode(t *testing.T) {
 }
 
 func TestOutcomesWithAFrozenNode(t *testing.T) {
-	t.Parallel()
+	testenv.Timed(t)
 	member := client.Membership{ID: "u1", Segment: "a"}
 	options := client.Options{AttemptTimeout: 2 * time.Second}
 	t.Run("a removal is not sent to a node that has just answered and frozen", func(t *testing.T) {
@@ -164,7 +165,7 @@ func TestOutcomesWithAFrozenNode(t *testing.T) {
 
 // The node answers once it has been probed twice, which is later than a frozen one is given up.
 func TestALongCallIsNotTakenForAFrozenNode(t *testing.T) {
-	t.Parallel()
+	testenv.Timed(t)
 	probes := make(chan struct{}, 2)
 	slow := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodHead {

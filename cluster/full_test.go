@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"headcount/internal/testenv"
 )
 
 // filling is a cluster of equal nodes with the default reserves. Its leader decides as the real one does, and splits
@@ -126,7 +128,7 @@ func (f filling) possible() float64 {
 // Clusters of every size become full, by way of growing at once or node by node. Then nodes join, or lose their disks.
 func TestAFullClusterCanBeHelped(t *testing.T) {
 	limits := []int64{256, 4096, 512, 1024, 65536}
-	if testing.Short() {
+	if testenv.Short(t) {
 		limits = limits[:2]
 	}
 	for _, mebibytes := range limits {

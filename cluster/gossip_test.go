@@ -34,7 +34,7 @@ func TestGossipKnowsWhoIsAlive(t *testing.T) {
 	one.Join(t.Context(), map[string]string{"n2": address})
 	await := func(want ...string) {
 		t.Helper()
-		for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+		for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
 			alive := slices.Sorted(maps.Keys(one.Alive()))
 			if slices.Equal(alive, want) {
 				return

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"headcount/internal/testenv"
 )
 
 // simulation is a cluster whose moves take some rounds.
@@ -128,7 +130,7 @@ func (s *simulation) wantThreeZones() {
 
 func TestAThousandNodesComeAndGo(t *testing.T) {
 	nodes := 1000
-	if testing.Short() {
+	if testenv.Short(t) {
 		nodes = 200
 	}
 	for _, zones := range [][]string{{"a", "b", "c"}, {"a", "b", "c", "d", "e"}} {

@@ -9,6 +9,7 @@ import (
 
 	"headcount/config"
 	"headcount/internal/corpus"
+	"headcount/internal/testenv"
 )
 
 func schedule(t testing.TB, expr, timeZone string) config.Schedule {
@@ -93,7 +94,7 @@ func TestNextMatchesAWallClock(t *testing.T) {
 	seed := rand.Uint64()
 	random := rand.New(rand.NewPCG(seed, 0))
 	timeZones := []string{"Europe/Berlin", "America/Santiago", "UTC", "Africa/Cairo", "Australia/Lord_Howe", "Asia/Kathmandu"}
-	if testing.Short() {
+	if testenv.Short(t) {
 		timeZones = timeZones[:2]
 	}
 	for _, timeZone := range timeZones {

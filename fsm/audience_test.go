@@ -11,6 +11,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/audience"
+	"headcount/internal/testenv"
 )
 
 // drawExpr returns a random expression over some of these titles.
@@ -107,6 +108,7 @@ func (c *meddling) Err() error {
 
 // Whatever is applied while an audience is counted, the result is that of the moment at which it was asked for.
 func TestAudienceIsOfOneIndex(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	c, steps := newLargeModel(t, 1, 30_000, 9), 0
 	c.permanent = true
@@ -122,7 +124,7 @@ func TestAudienceIsOfOneIndex(t *testing.T) {
 		}
 		c.note(batches{now: c.clock}) // sweeps, if it may
 	})
-	asked := rounds(60, 20, 10)
+	asked := rounds(t, 60, 20, 10)
 	for range asked {
 		for range 5 {
 			c.write(3_000)

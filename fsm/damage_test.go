@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"headcount/fsm"
+	"headcount/internal/testenv"
 )
 
 // frame is one frame of a snapshot, as the format is documented.
@@ -166,9 +167,10 @@ func saysTheSame(a, b []byte) bool {
 // Whatever is done to a snapshot, it is refused, nothing panics, and the machine
 // is as it was.
 func TestDamagedSnapshotIsRefused(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const seed = 1
-	tries := rounds(10_000, 10_000, 2_000)
+	tries := rounds(t, 10_000, 10_000, 2_000)
 	r := rand.New(rand.NewPCG(seed, 0))
 	small := newShard(t)
 	small.write(noon, put("ann", "RU", noon+minute))

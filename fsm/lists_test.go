@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"headcount/fsm"
+	"headcount/internal/testenv"
 )
 
 func TestEmptiedSegmentTakesNewMembersAtOnce(t *testing.T) {
@@ -69,6 +70,7 @@ func TestSuppressedUserStaysAway(t *testing.T) {
 }
 
 func TestSuppressionsAreBounded(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const most = 1_000_000
 	s := newShard(t)

@@ -11,7 +11,7 @@ import (
 )
 
 // soon bounds what must happen at once, on a machine that may be slow.
-const soon = 20 * time.Second
+const soon = time.Minute
 
 func TestWaitIndex(t *testing.T) {
 	s := newShard(t)

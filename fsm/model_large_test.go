@@ -271,7 +271,7 @@ func TestLargeMachineBehavesLikeMap(t *testing.T) {
 		t.Run(numbered("users", users), func(t *testing.T) {
 			t.Parallel()
 			c := newLargeModel(t, uint64(seed), users, 9)
-			for range rounds(150, 40, 40) {
+			for range rounds(t, 150, 40, 40) {
 				c.clock += int64(c.r.IntN(20 * minute))
 				c.write(1 + c.r.IntN(3_000))
 				switch c.r.IntN(10) {

@@ -5,12 +5,14 @@ import (
 	"os"
 	"strconv"
 	"testing"
+
+	"headcount/internal/testenv"
 )
 
 // rounds chooses how long a random test goes on: in the full run, under the race detector, and under -short.
-func rounds(full, race, short int) int {
+func rounds(t testing.TB, full, race, short int) int {
 	switch {
-	case testing.Short():
+	case testenv.Short(t):
 		return short
 	case raceDetector:
 		return race
@@ -22,7 +24,7 @@ func rounds(full, race, short int) int {
 // seed first+i, so that HEADCOUNT_FSM_SEED=<seed> HEADCOUNT_FSM_SEQUENCES=1 runs
 // one that failed again.
 func sequences(t *testing.T) (first uint64, count int) {
-	first, count = 1, rounds(2000, 300, 150)
+	first, count = 1, rounds(t, 2000, 300, 150)
 	if s := os.Getenv("HEADCOUNT_FSM_SEED"); s != "" {
 		n, err := strconv.ParseUint(s, 10, 64)
 		if err != nil {
@@ -41,6 +43,7 @@ func sequences(t *testing.T) (first uint64, count int) {
 }
 
 func TestMachineBehavesLikeModel(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const stepsEach = 72
 	first, count := sequences(t)

@@ -11,6 +11,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/audience"
+	"headcount/internal/testenv"
 )
 
 const childNumber = 8
@@ -101,7 +102,7 @@ func (c *largeModel) checkHalf(s *shard, number uint32, ends map[string]map[stri
 func TestPreparedSplitEqualsUnprepared(t *testing.T) {
 	t.Parallel()
 	ready := 0
-	trials := rounds(120, 16, 8)
+	trials := rounds(t, 120, 16, 8)
 	for seed := range uint64(trials) {
 		c := newLargeModel(t, seed, []int{20_000, 2_000, 20_000, 10}[seed%4], 9)
 		c.permanent = seed%5 < 3
@@ -275,6 +276,7 @@ func TestSegmentsAreEmptiedDuringAPreparation(t *testing.T) {
 }
 
 func TestSplitGoesOnWithoutItsPreparedSnapshot(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, prepare := range map[string]func(*testing.T, *shard) *fsm.Preparation{
 		"the disk is full": func(t *testing.T, s *shard) *fsm.Preparation {

@@ -41,7 +41,7 @@ type readersAhead struct {
 // all the time, and each answer must be the model's at the index that it names. Run
 // with -race.
 func TestReadsAheadAreExactBesideApply(t *testing.T) {
-	entries := rounds(3_000, 1_000, 500)
+	entries := rounds(t, 3_000, 1_000, 500)
 	s, m := newShard(t), newModel(shardConfig)
 	m.apply(s.index, 0, shardSettings)
 	r := &readersAhead{

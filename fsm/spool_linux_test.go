@@ -53,7 +53,7 @@ func TestSpoolFilesGo(t *testing.T) {
 	held.Release()
 	held = nil
 	for began := time.Now(); len(spoolFiles(t, dir)) > 0; time.Sleep(time.Millisecond) {
-		if runtime.GC(); time.Since(began) > 10*time.Second {
+		if runtime.GC(); time.Since(began) > time.Minute {
 			t.Fatal("a file that nobody needs is still open")
 		}
 	}

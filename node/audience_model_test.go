@@ -2,13 +2,13 @@ package node
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"strconv"
 	"testing"
+	"time"
 
 	"headcount/cluster"
 	"headcount/fsm"
@@ -159,7 +159,7 @@ func (a *audienceRun) compare(n *Node, r Read) {
 	at, rank := []int64{0, now - 100, now + 3600*a.rand.Int64N(12)}[a.rand.IntN(3)], a.rand.IntN(2) == 0
 	var titles []string
 	text, users := a.sets.draw(a.rand, 3, max(at, now), &titles)
-	got, err := n.Audience(a.t.Context(), r, parse(a.t, text), at, rank)
+	got, err := answered(a.t, func() (Audience, error) { return n.Audience(a.t.Context(), r, parse(a.t, text), at, rank) })
 	want := a.sets.audience(users, titles, max(at, now), rank)
 	if err != nil || got.UsersCount != want.UsersCount || !slices.Equal(got.Empty, want.Empty) || !slices.Equal(got.Segments, want.Segments) {
 		a.t.Fatalf("%s, %s at %d:\n got %+v, %v\nwant %+v", n.options.Self.ID, text, at, got, err, want)
@@ -170,7 +170,8 @@ func (a *audienceRun) compare(n *Node, r Read) {
 		id := a.anyUser()
 		ids, wantHeld = append(ids, []byte(id)), append(wantHeld, a.sets.user(id, now))
 	}
-	if held, err := n.Users(context.Background(), r, ids, ""); err != nil || !slices.EqualFunc(held, wantHeld, slices.Equal) {
+	held, err := answered(a.t, func() ([][]fsm.Membership, error) { return n.Users(a.t.Context(), r, ids, "") })
+	if err != nil || !slices.EqualFunc(held, wantHeld, slices.Equal) {
 		a.t.Fatalf("%s, users %s:\n got %v, %v\nwant %v", n.options.Self.ID, ids, held, err, wantHeld)
 	}
 }
@@ -188,7 +189,8 @@ func parse(t testing.TB, text string) audience.Expr {
 func TestAudiencesAndLookupsEqualPlainSets(t *testing.T) {
 	const shards = 4
 	c := newTestCluster(t, shards+1, 2)
-	c.replicas, c.election, c.bucketSeconds = 1, steady, 1
+	c.replicas, c.bucketSeconds = 1, 1
+	c.adjust = func(o *Options) { o.WriteTimeout = time.Minute }
 	c.startAll()
 	c.awaitLists()
 	seed := rand.Uint64()
@@ -206,7 +208,7 @@ func TestAudiencesAndLookupsEqualPlainSets(t *testing.T) {
 	}
 	rounds := func() {
 		a.expire()
-		for range repeats(40) {
+		for range repeats(t, 40) {
 			round()
 		}
 	}

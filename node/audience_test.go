@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"headcount/fsm"
+	"headcount/internal/testenv"
 	"headcount/node/internal/peers"
 	"headcount/transport"
 )
@@ -19,7 +20,7 @@ import (
 // are asked, and one that holds nothing.
 func startWithEmptyNode(t testing.TB, replicas int) (holders []*Node, empty *Node) {
 	c := newTestCluster(t, replicas+1, 1)
-	c.replicas, c.election = replicas, steady
+	c.replicas = replicas
 	c.startAll()
 	for id, n := range c.nodes {
 		if !n.shards.Core().Placed[0].IsOn(id) {
@@ -36,7 +37,7 @@ func startWithEmptyNode(t testing.TB, replicas int) (holders []*Node, empty *Nod
 
 func TestEightClientsSeeTheOldListOrTheNew(t *testing.T) {
 	c := newTestCluster(alone{t}, 3, 4)
-	c.replicas, c.election = 1, steady
+	c.replicas = 1
 	c.startAll()
 	c.awaitLists()
 	writer := c.nodes["n1"]
@@ -68,7 +69,7 @@ func TestEightClientsSeeTheOldListOrTheNew(t *testing.T) {
 			}
 		})
 	}
-	for round := range repeats(48) {
+	for round := range repeats(t, 48) {
 		upload("new", 100*(1+round%2))
 		if _, err := writer.Replace([]byte("list"), []byte("new"), nil); err != nil {
 			t.Fatal(err)
@@ -99,6 +100,7 @@ func TestAClientThatLeavesEndsItsWaitOnAnotherNode(t *testing.T) {
 }
 
 func TestReplicasOfAnOlderProgramArePassedOver(t *testing.T) {
+	testenv.Slow(t)
 	holders, empty := startWithEmptyNode(t, 3)
 	for i, n := range holders {
 		n.peers.Transport.Handle(peers.KindAudience, nil)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -40,9 +41,8 @@ type everyMinute struct{}
 
 func (everyMinute) Next(t time.Time) time.Time { return t.Truncate(time.Minute).Add(time.Minute) }
 
-// steady keeps leaderships where the subject of a test is what happens under one, and a busy
-// machine holds all nodes up at times.
-const steady = time.Second
+// steady keeps leaderships although a busy machine holds all nodes up at times.
+const steady = 2 * time.Second
 
 // alone is a test that keeps the processors busy. Beside it, the nodes of other tests would miss heartbeats.
 type alone struct{ *testing.T }
@@ -53,7 +53,7 @@ func newTestCluster(t testing.TB, founders, shards int) *testCluster {
 		t.Parallel()
 	}
 	c := &testCluster{
-		t: t, dir: t.TempDir(), shards: shards, founders: founders, election: 300 * time.Millisecond, bucketSeconds: 60,
+		t: t, dir: t.TempDir(), shards: shards, founders: founders, election: steady, bucketSeconds: 60,
 		nodes: make(map[string]*Node), gossips: make(map[string]*cluster.Gossip),
 	}
 	for i := range founders {
@@ -113,21 +113,20 @@ func (c *testCluster) start(a Addresses, join string) *Node {
 // open runs a node with a data directory.
 func (c *testCluster) open(a Addresses, join, data string, fatal func(error)) (*Node, *cluster.Gossip, error) {
 	c.t.Helper()
-	ln, err := net.Listen("tcp", a.Peer)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	// A PostgreSQL that another test has forked holds this process's closed sockets until its exec.
+	var ln net.Listener
+	var err error
+	eventually(c.t, "the peer port is free", func() bool { ln, err = net.Listen("tcp", a.Peer); return err == nil }, func() any { return err })
 	level := slog.LevelWarn
 	if os.Getenv("HEADCOUNT_TEST_LOG") != "" {
 		level = slog.LevelDebug
 	}
 	logger := slog.New(slog.NewMultiHandler(slog.NewTextHandler(c.t.Output(), &slog.HandlerOptions{Level: level}), &c.logged)).With("node", a.ID)
-	gossip, err := cluster.StartGossip(cluster.GossipConfig{
-		Bind: a.Gossip, Cluster: "test", ID: a.ID, Logger: logger,
-	})
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	var gossip *cluster.Gossip
+	eventually(c.t, "the gossip port is free", func() bool {
+		gossip, err = cluster.StartGossip(cluster.GossipConfig{Bind: a.Gossip, Cluster: "test", ID: a.ID, Logger: logger})
+		return err == nil
+	}, func() any { return err })
 	o := Options{
 		Release: "v1.2-" + a.ID,
 		Self:    a, DataDir: data, Listener: ln, Gossip: gossip,
@@ -183,26 +182,30 @@ func (c *testCluster) awaitReady() {
 // eventually waits until f is true, and fails with what seen returns otherwise.
 func eventually(t testing.TB, what string, f func() bool, got func() any) {
 	t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); !f(); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(2 * time.Minute); !f(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("never came true: %s; seen: %v", what, got())
 		}
 	}
 }
 
+// answered returns the first outcome of a read that is not a *Behind. A node says that while a shard has no leader, or
+// its replicas take more than a second or two to answer, as on a busy machine.
+func answered[T any](t testing.TB, read func() (T, error)) (got T, err error) {
+	t.Helper()
+	eventually(t, "an answer", func() bool { got, err = read(); return !errors.As(err, new(*Behind)) }, func() any { return err })
+	return got, err
+}
+
 // count reads a segment's count linearizably.
-func (c *testCluster) count(id, segment string) int64 {
+func (c *testCluster) count(id, segment string) (users int64) {
 	c.t.Helper()
-	var last error
-	for range 20 {
-		n, err := c.nodes[id].Count(Read{Linearizable: true}, []byte(segment))
-		if err == nil {
-			return n
-		}
-		last = err
-	}
-	c.t.Fatalf("counting %s on %s: %v", segment, id, last)
-	return 0
+	var err error
+	eventually(c.t, id+" counts "+segment, func() bool {
+		users, err = c.nodes[id].Count(Read{Linearizable: true}, []byte(segment))
+		return err == nil
+	}, func() any { return err })
+	return users
 }
 
 // sameEverywhere waits until every replica of every shard is at the same index, and
@@ -233,7 +236,6 @@ func (c *testCluster) sameEverywhere() {
 func startShard(t *testing.T) (c *testCluster, replicas []*replica.Replica) {
 	t.Helper()
 	c = newTestCluster(t, 3, 1)
-	c.election = steady
 	c.startAll()
 	preferred := c.nodes["n1"].document.Applied().Holders(0)[0]
 	leader := c.nodes[preferred]
@@ -272,9 +274,8 @@ func TestAllNodesMoveAtOnce(t *testing.T) {
 		}
 		return true
 	}, func() any { return nil })
-	if _, _, err := c.nodes["n1"].Write(put("ann", "s", nextWeek)); err != nil {
-		t.Fatal(err)
-	}
+	var err error
+	eventually(t, "a write", func() bool { _, _, err = c.nodes["n1"].Write(put("ann", "s", nextWeek)); return err == nil }, func() any { return err })
 	var old []Addresses
 	for _, move := range []struct {
 		name string

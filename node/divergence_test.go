@@ -10,6 +10,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/finding"
+	"headcount/internal/testenv"
 	"headcount/node/internal/replica"
 )
 
@@ -21,8 +22,8 @@ func alter(r *replica.Replica) {
 
 // A replica with another state than a majority's stops answering and gets theirs, be it the leader or not.
 func TestReplicaThatDiffersFromAMajorityHeals(t *testing.T) {
+	testenv.Slow(t)
 	c := newTestCluster(t, 3, 1)
-	c.election = steady
 	c.startAll()
 	for i, id := range c.nodes["n1"].document.Applied().Holders(0)[:2] { // the preferred leader first
 		if _, _, err := c.nodes[id].Write(put(fmt.Sprint(i), "s", nextWeek)); err != nil {
@@ -44,8 +45,8 @@ func TestReplicaThatDiffersFromAMajorityHeals(t *testing.T) {
 
 // While two of three replicas are there and differ, nobody knows which one is wrong. The third decides.
 func TestNoWritesWhileReplicasDifferWithoutAMajority(t *testing.T) {
+	testenv.Slow(t)
 	c := newTestCluster(t, 3, 1)
-	c.election = steady
 	c.startAll()
 	if _, _, err := c.nodes["n1"].Write(put("ann", "s", nextWeek)); err != nil {
 		t.Fatal(err)

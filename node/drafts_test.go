@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"headcount/internal/draft"
+	"headcount/internal/testenv"
 )
 
 func TestLateWritesToSpentDraftsAreRemoved(t *testing.T) {
+	testenv.Slow(t)
 	c := newTestCluster(t, 3, 2)
 	c.startAll()
 	c.awaitLists()

@@ -141,7 +141,7 @@ func TestASlowReplicaIsAFinding(t *testing.T) {
 func TestFindingsOfThePlacement(t *testing.T) {
 	long(t)
 	c := newTestCluster(t, 2, 1)
-	c.replicas, c.election = 3, steady
+	c.replicas = 3
 	zones := map[string]string{"n1": "a", "n2": "a", "n3": "b", "n4": "c"}
 	c.adjust = func(o *Options) { o.Zone, o.Release = zones[o.Self.ID], "v1" }
 	c.startAll()

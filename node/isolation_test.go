@@ -11,6 +11,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/testenv"
 	"headcount/node/internal/replica"
 	"headcount/node/internal/write"
 )
@@ -168,6 +169,7 @@ func TestShardsOpenWithoutTheClusterGroup(t *testing.T) {
 
 // A node has missed a split, and the cluster group cannot tell it.
 func TestTheDocumentSpreadsWithoutTheClusterGroup(t *testing.T) {
+	testenv.Slow(t)
 	c := startPlaced(t, 4, 1)
 	n := c.nodes["n1"]
 	c.stop("n3")

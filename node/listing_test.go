@@ -29,7 +29,7 @@ func (byHand) Next(t time.Time) time.Time { return t.AddDate(1, 0, 0) }
 // startForListing starts a cluster that ticks by hand, and has room for many segments.
 func startForListing(t testing.TB, nodes, shards, replicas int, bucketSeconds int64) *testCluster {
 	c := newTestCluster(t, nodes, shards)
-	c.replicas, c.election, c.bucketSeconds = replicas, steady, bucketSeconds
+	c.replicas, c.bucketSeconds = replicas, bucketSeconds
 	c.adjust = func(o *Options) {
 		o.Schedule = func(string, string) (Schedule, error) { return byHand{}, nil }
 		o.Settings.SegmentsMax, o.WriteTimeout = 100_000, time.Minute
@@ -142,11 +142,17 @@ func (l *listingRun) page(q listing.Query, expiringBy int64) listing.Page {
 	return page
 }
 
-// difference says how a node's page differs from that of the plain sets, "" if it does not.
+// difference says how a node's page differs from that of the plain sets, "" if it does not. A replica has a second or
+// two for its figures, so the node may say that they are missing: that is no answer yet.
 func (l *listingRun) difference(n *Node, r Read, q listing.Query) string {
 	const week = 7 * 24 * 3600
 	before := n.clock.Now()
-	got, err := n.ListSegments(l.t.Context(), r, q)
+	var got listing.Page
+	var err error
+	eventually(l.t, "a page with all its figures", func() bool {
+		got, err = n.ListSegments(l.t.Context(), r, q)
+		return got.Missing == "" && !errors.As(err, new(*Behind))
+	}, func() any { return fmt.Sprint(got.Missing, err) })
 	want := l.page(q, min(max(got.ExpiringBy, before+week), n.clock.Now()+week))
 	if len(got.Ticks) == 0 {
 		got.Ticks = nil

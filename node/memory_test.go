@@ -14,13 +14,14 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/finding"
+	"headcount/internal/testenv"
 	"headcount/node/internal/shards"
 )
 
 // startFull starts nodes with one shard on three of them, and writes batches to "large" until memory is full.
 func startFull(t *testing.T, nodes, batch int, expiry time.Time) *testCluster {
 	c := newTestCluster(t, nodes, 1)
-	c.replicas, c.election = 3, steady
+	c.replicas = 3
 	c.adjust = func(o *Options) { o.MemoryLimit, o.Settings.OutboxBytesMax = 3<<20, 0 } // a budget of half a MiB
 	c.startAll()
 	c.awaitLists()
@@ -124,6 +125,7 @@ func TestABackupEndsBeforeItFillsMemory(t *testing.T) {
 }
 
 func TestAFullClusterReplacesALostDisk(t *testing.T) {
+	testenv.Slow(t)
 	c := startFull(t, 3, 5000, nextWeek)
 	lost, want := c.addresses[2], c.count("n1", "large")
 	c.stop(lost.ID)
@@ -142,7 +144,7 @@ func TestAFullClusterReplacesALostDisk(t *testing.T) {
 
 func TestAReplicaThatHasMovedAwayLeavesMemory(t *testing.T) {
 	c := newTestCluster(t, 2, 1)
-	c.replicas, c.election = 2, steady
+	c.replicas = 2
 	c.startAll()
 	var freed atomic.Bool // asking a weak pointer during a collection would keep the machine alive
 	for _, n := range c.nodes {

@@ -15,6 +15,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/testenv"
 )
 
 var nextWeek = time.Now().Add(7 * 24 * time.Hour)
@@ -45,7 +46,7 @@ func TestAnyNodeTakesWritesAndAllNodesCountThem(t *testing.T) {
 func TestWriteReturnsAVersionThatOtherNodesWaitFor(t *testing.T) {
 	c := newTestCluster(t, 3, 2)
 	c.startAll()
-	for i := range repeats(200) {
+	for i := range repeats(t, 200) {
 		_, at, err := c.nodes["n1"].Write(put(fmt.Sprintf("u%d", i), "s", nextWeek))
 		if err != nil {
 			t.Fatal(err)
@@ -64,7 +65,7 @@ func TestBatchesTakeEffectOnceWhileLeadershipsMove(t *testing.T) {
 	c := newTestCluster(t, 3, 2)
 	c.startAll()
 	const writers = 16
-	each := repeats(400)
+	each := repeats(t, 400)
 	stop := make(chan struct{})
 	var moving, writing sync.WaitGroup
 	var moves, written atomic.Int64
@@ -172,6 +173,7 @@ func TestWipedNodeIsRefused(t *testing.T) {
 // starts from one again: the shards must not take its batches for those of its former
 // life, nor may it begin a shard that it founded once.
 func TestNodeRejoinsWithANewDisk(t *testing.T) {
+	testenv.Slow(t)
 	c := newTestCluster(t, 3, 3) // n3 was to begin the last shard
 	c.startAll()
 	write := func(round string) {

@@ -14,6 +14,7 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/finding"
+	"headcount/internal/testenv"
 	"headcount/node/internal/groups"
 	"headcount/raftgroup"
 )
@@ -42,9 +43,10 @@ func awaitShards(t *testing.T, n *Node, shards int) {
 
 // Every replica that is up prepares, and one that is down holds nobody up. All start again from what that has left.
 func TestSplitsArePreparedByTheReplicasThatAreUp(t *testing.T) {
+	testenv.Slow(t)
 	const users = 5_000
 	c := newTestCluster(t, 3, 1)
-	c.replicas, c.election = 3, steady
+	c.replicas = 3
 	c.startAll()
 	records := make([]fsm.Record, users)
 	for i := range records {
@@ -121,7 +123,7 @@ func TestAParentMovesOnlyWhenItsVotersHaveSnapshotsOfItsHalf(t *testing.T) {
 func TestAPreparationThatCannotBeginIsAFinding(t *testing.T) {
 	long(t)
 	c := newTestCluster(t, 1, 1)
-	c.replicas, c.election = 1, steady
+	c.replicas = 1
 	c.startAll()
 	n := c.nodes["n1"]
 	if _, _, err := n.Write(put("ann", "s", nextWeek)); err != nil {

@@ -19,7 +19,6 @@ func setPurgeWithin(t *testing.T, n *Node, seconds int64) {
 // A replica that starts in an old cluster begins a purge, which by default gives followers a quarter of an hour.
 func TestAShorterDeadlineEndsThePurgesWait(t *testing.T) {
 	c := newTestCluster(t, 1, 1)
-	c.election = steady
 	c.startAll()
 	if _, _, err := c.nodes["n1"].Write(put("ann", "s", nextWeek)); err != nil {
 		t.Fatal(err)

@@ -21,7 +21,6 @@ import (
 // majority of the voters, asked just then, knows of no later term.
 func TestOnlyAMajorityConfirmsATerm(t *testing.T) {
 	c := newTestCluster(t, 3, 1)
-	c.election = steady
 	c.startAll()
 	preferred := c.nodes["n1"].document.Applied().Holders(0)[0]
 	leader := c.nodes[preferred].shards.Core().Shards[0].Replica.Load()
@@ -38,7 +37,7 @@ func TestOnlyAMajorityConfirmsATerm(t *testing.T) {
 			t.Errorf("%v, want an error that says %q", err, words)
 		}
 	}
-	if err := confirm(term); err != nil {
+	if err := leader.ConfirmTerm(t.Context(), term); err != nil {
 		t.Error(err)
 	}
 	wantRefused(confirm(term-1), "no majority of 3 voters agrees")
@@ -50,7 +49,7 @@ func TestOnlyAMajorityConfirmsATerm(t *testing.T) {
 		}
 	}
 	c.stop(others[0])
-	if err := confirm(term); err != nil {
+	if err := leader.ConfirmTerm(t.Context(), term); err != nil {
 		t.Errorf("with two of three: %v", err)
 	}
 	follower := c.nodes[others[1]]

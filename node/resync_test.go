@@ -66,7 +66,7 @@ func startCopiedCluster(t *testing.T) *copiedCluster {
 		}
 		_ = c.sql.Close(context.Background())
 	})
-	c.Database, c.election, c.replicas = sink.Database(), steady, 3
+	c.Database, c.replicas = sink.Database(), 3
 	c.adjust = func(o *Options) {
 		o.Settings.SegmentsMax, o.Database, o.CopyFailure, o.MembersURL = resyncSegmentsMax, c, sink.Failure, server.URL()
 		o.Copy = func(ctx context.Context, incarnation string, shard uint32, outbox *Outbox) {

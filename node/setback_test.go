@@ -13,6 +13,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/finding"
+	"headcount/internal/testenv"
 	"headcount/node/internal/datadir"
 	"headcount/node/internal/peers"
 )
@@ -63,6 +64,7 @@ func TestStampsAdvanceWithTheLog(t *testing.T) {
 
 // The copy is from before a split, so the node has nothing of the child, in which it votes.
 func TestAnOlderDiskHasNoVoteInAnyShard(t *testing.T) {
+	testenv.Slow(t)
 	c := newTestCluster(t, 3, 1)
 	c.replicas = 3
 	c.startAll()

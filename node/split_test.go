@@ -12,6 +12,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/testenv"
 	"headcount/internal/wait"
 	"headcount/node/internal/write"
 )
@@ -19,9 +20,10 @@ import (
 // While shards split and move, no node ever counts a user twice or not at all, and all reads see the versions that
 // they carry. With one replica of each shard, most reads go to other nodes.
 func TestReadsStayExactThroughSplits(t *testing.T) {
+	testenv.Slow(t)
 	const users, shards = 300, 6
 	c := newTestCluster(alone{t}, 3, 1)
-	c.replicas, c.election = 1, steady
+	c.replicas = 1
 	c.startAll()
 	writeList := func(n *Node, title string) ([]ShardIndex, error) {
 		var records []fsm.Record
@@ -126,7 +128,6 @@ func TestMovedWritesAreSentOn(t *testing.T) {
 func TestAnExistingClusterGetsAPlacement(t *testing.T) {
 	long(t)
 	c := newTestCluster(t, 4, 2)
-	c.election = steady
 	c.startAll()
 	for i := range 20 {
 		if _, _, err := c.nodes["n1"].Write(put(fmt.Sprint("u", i), "s", nextWeek)); err != nil {
@@ -151,7 +152,7 @@ func TestAnExistingClusterGetsAPlacement(t *testing.T) {
 func TestAReplicaThatMayBeDeletedGetsNoVote(t *testing.T) {
 	long(t)
 	c := newTestCluster(t, 3, 1)
-	c.replicas, c.election = 3, steady
+	c.replicas = 3
 	c.startAll()
 	n, late := c.nodes["n1"], c.nodes["n3"]
 	placed := func() cluster.Shard { return n.document.Newest().Shard(0) }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"headcount/internal/testenv"
 	"headcount/node/internal/replica"
 )
 
@@ -22,6 +23,7 @@ func slowDown(t *testing.T, r *replica.Replica) {
 }
 
 func TestALeaderThatReplaysItsLogHandsOver(t *testing.T) {
+	testenv.Timed(t)
 	c := startPlaced(t, 3, 1)
 	n := c.nodes["n1"]
 	c.upload(n, "s", 1)

@@ -15,6 +15,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/finding"
+	"headcount/internal/testenv"
 	"headcount/internal/wait"
 )
 
@@ -35,7 +36,6 @@ func (c *testCluster) awaitVitalFindings(want ...string) (found []Finding) {
 func TestMemoryIsLowBeforeItIsFull(t *testing.T) {
 	long(t)
 	c := newTestCluster(t, 3, 1)
-	c.election = steady
 	c.adjust = func(o *Options) {
 		if o.Self.ID == "n2" {
 			o.MemoryLimit = 32 << 20
@@ -145,8 +145,8 @@ func (c *lateConn) Write(b []byte) (int, error) {
 
 // One follower takes the writes, and the other is asked. Nothing copies the outbox.
 func TestEveryNodeShowsTheVitalsOfAll(t *testing.T) {
+	testenv.Slow(t)
 	c := newTestCluster(t, 3, 1)
-	c.election = steady
 	c.adjust = func(o *Options) { o.MemoryLimit = 4 << 30 }
 	c.startAll()
 	holders := c.nodes["n1"].document.Applied().Holders(0)

@@ -28,6 +28,7 @@ func TestDirectoryHasOneOwner(t *testing.T) {
 }
 
 func TestOwnerKilled(t *testing.T) {
+	testenv.Slow(t)
 	dir := reachable(t)
 	owner := exec.Command(os.Args[0])
 	owner.Env = append(os.Environ(), ownerDir+"="+dir)
@@ -69,6 +70,7 @@ func TestOwnerKilled(t *testing.T) {
 }
 
 func TestServerLeftBehindIsStopped(t *testing.T) {
+	testenv.Slow(t)
 	o := Options{Dir: reachable(t)}
 	left := mustStart(t, o)
 	makeTable(t, left)
@@ -83,9 +85,7 @@ func TestServerLeftBehindIsStopped(t *testing.T) {
 }
 
 func TestUnreachableDirectory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs initdb twice")
-	}
+	testenv.Long(t, "runs initdb twice")
 	if os.Geteuid() != 0 {
 		testenv.Unavailable(t, errors.New("only root runs PostgreSQL as another user"))
 	}

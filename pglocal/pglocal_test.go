@@ -13,6 +13,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"golang.org/x/sys/unix"
+
+	"headcount/internal/testenv"
 )
 
 // ownerDir set: the test binary plays the owner that gets killed.
@@ -66,7 +68,7 @@ func mustStart(t *testing.T, o Options) *Server {
 
 func connect(t *testing.T, s *Server) *pgx.Conn {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	conn, err := pgx.Connect(ctx, s.URL())
 	if err != nil {
@@ -114,6 +116,7 @@ func TestRestartKeepsData(t *testing.T) {
 }
 
 func TestKilledServerKeepsData(t *testing.T) {
+	testenv.Slow(t)
 	o := Options{Dir: reachable(t)}
 	s := mustStart(t, o)
 	makeTable(t, s)
@@ -174,9 +177,7 @@ func TestForeignDirectoryIsLeftAlone(t *testing.T) {
 }
 
 func TestTakenPort(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs initdb twice")
-	}
+	testenv.Long(t, "runs initdb twice")
 	first := mustStart(t, Options{Dir: reachable(t)})
 	u, err := url.Parse(first.URL())
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"headcount/fsm"
 	"headcount/internal/pglayout"
 	"headcount/internal/resync"
+	"headcount/internal/testenv"
 )
 
 const day = 86_400
@@ -91,6 +92,7 @@ func rowsRead(t *testing.T, url, condition string) (rows int) {
 }
 
 func TestConversionKeepsTheRowsAndRewritesFew(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		expired int
@@ -191,6 +193,7 @@ func TestRenewalsAreHeapOnly(t *testing.T) {
 
 // Whoever converts is cut off again and again while flushes go on, in the end also within the build of the index.
 func TestConversionGoesOnWhereItWasCutOff(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	url := releasedDatabase(t, 10, "")
 	model, outbox, draw := usersTable(t, url), newLog(1), rand.New(rand.NewPCG(3, 4))
@@ -240,6 +243,7 @@ func TestConversionGoesOnWhereItWasCutOff(t *testing.T) {
 
 // Several converters reach the index at once, and its build takes longer than PostgreSQL's check for deadlocks.
 func TestConvertersTakeTurnsAtTheIndex(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	url := releasedDatabase(t, 19, "")
 	holder := connect(t, url)
@@ -270,6 +274,7 @@ func TestConvertersTakeTurnsAtTheIndex(t *testing.T) {
 
 // Rows that were changed without the trigger are listed all the same, and then corrected.
 func TestLostTriggerIsNoticed(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const renew = `; UPDATE users SET expired_segment = now() + interval '50 days' WHERE id = 'u0';`
 	for _, sql := range []string{
@@ -297,6 +302,7 @@ func TestLostTriggerIsNoticed(t *testing.T) {
 
 // The copy goes on in the old layout, and the leader says why.
 func TestConversionThatFailsIsReported(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	role := uniqueName("copier_")
 	for name, c := range map[string]struct{ role, cause, says, remedy string }{

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"headcount/internal/resync"
+	"headcount/internal/testenv"
 )
 
 const inUTF8 = "&client_encoding=UTF8"
@@ -56,6 +57,7 @@ func TestNamesInTheWrongEncodingStopTheCopyUntilTheyAreRepaired(t *testing.T) {
 }
 
 func TestWhichDatabasesHaveNamesInTheWrongEncoding(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for encoding, clients := range map[string]map[string]bool{
 		"UTF8":      {"": false, "SQL_ASCII": false, "LATIN1": true},

@@ -35,6 +35,7 @@ CREATE TRIGGER audit AFTER INSERT OR UPDATE OR DELETE ON users FOR EACH ROW EXEC
 
 // TestConnectionCutAtCommit: the flush has an unknown outcome, and takes effect once.
 func TestConnectionCutAtCommit(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, harm := range map[string]*pgproxy.Harm{
 		"before the commit":                    {},
@@ -90,6 +91,7 @@ func TestConnectionCutAtCommit(t *testing.T) {
 
 // TestPostmasterKilled: kill -9 of PostgreSQL in the middle of the load, several times.
 func TestPostmasterKilled(t *testing.T) {
+	testenv.Slow(t)
 	dir, err := reachableDir()
 	if err != nil {
 		t.Fatal(err)

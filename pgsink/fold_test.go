@@ -12,6 +12,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/feed"
+	"headcount/internal/testenv"
 )
 
 // asDatabase does to a table what the statements of a flush do.
@@ -40,6 +41,7 @@ func mustFold(t testing.TB, b fsm.OutboxBatch) folded {
 }
 
 func TestFoldedBatchEqualsItsRows(t *testing.T) {
+	testenv.Slow(t)
 	draw := rand.New(rand.NewPCG(1, 2))
 	for range 3000 {
 		one, other := memberships{}, memberships{}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"headcount/fsm"
+	"headcount/internal/testenv"
 )
 
 // statements counts the statements that began to write to users. A sequence is not rolled back, and an upsert fires
@@ -16,6 +17,7 @@ CREATE TRIGGER inserts BEFORE INSERT ON users EXECUTE FUNCTION statement('insert
 CREATE TRIGGER upserts BEFORE UPDATE ON users EXECUTE FUNCTION statement('upserts')`
 
 func TestNewRowsAreInsertedAndOthersUpserted(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, options := range map[string]string{"prepared": "", "as for a pooler": "&default_query_exec_mode=exec"} {
 		t.Run(name, func(t *testing.T) {

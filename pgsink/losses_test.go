@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"headcount/internal/testenv"
 )
 
 // watchLosses opens a Sink that copies nothing, as on a node that leads no shard.
@@ -97,6 +99,7 @@ func TestAGapLeavesTheStatusWithItsNote(t *testing.T) {
 }
 
 func TestLossesAreUnknownWithoutAnAnswer(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	url := newDatabase(t)
 	mustMigrate(t, url)

@@ -11,6 +11,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/feed"
+	"headcount/internal/testenv"
 	"headcount/pglocal/pgproxy"
 )
 
@@ -136,9 +137,7 @@ GRANT ALL ON ALL TABLES IN SCHEMA public TO copier`, "copier", role))
 
 // The first flush takes longer than the second would wait for one that stands still.
 func TestOverlapWaitsForASlowFlush(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes six seconds")
-	}
+	testenv.Long(t, "takes six seconds")
 	t.Parallel()
 	url := newDatabase(t)
 	mustMigrate(t, url)
@@ -162,6 +161,7 @@ CREATE TRIGGER slow BEFORE INSERT ON users FOR EACH ROW WHEN (NEW.id LIKE 'a%000
 // TestSlicesEqualTheirBatch, even if all early rows are written first. After each slice in order, the table is that
 // of the log up to its index.
 func TestSlicesEqualTheirBatch(t *testing.T) {
+	testenv.Slow(t)
 	draw, overlapped := rand.New(rand.NewPCG(5, 6)), 0
 	for range 1000 {
 		l, users := newLog(draw.Uint64()), 1+draw.IntN(400)

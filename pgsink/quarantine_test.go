@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/testenv"
 )
 
 // hostile makes PostgreSQL refuse rows in every way it knows.
@@ -198,6 +199,7 @@ func TestEverythingRefused(t *testing.T) {
 
 // TestTroubleIsNotRefusal: what is not about the data is tried again, never quarantined.
 func TestTroubleIsNotRefusal(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	lock := func(t *testing.T, url string) (release func()) {
 		conn := connect(t, url)

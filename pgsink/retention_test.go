@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/testenv"
 )
 
 // Of twelve thousand rows, all that expired longer ago than is kept are deleted, over
@@ -44,6 +45,7 @@ func TestRetentionDeletesWhatExpiredLongAgo(t *testing.T) {
 }
 
 func TestRetentionTakesSmallerPagesWhereDeletingIsSlow(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	url := newDatabase(t)
 	mustMigrate(t, url)
@@ -69,8 +71,9 @@ func TestRetentionTakesSmallerPagesWhereDeletingIsSlow(t *testing.T) {
 
 // A row that another table needs stays, and keeps no other.
 func TestRetentionLeavesWhatIsRefused(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
-	for _, checked := range []string{"NOT DEFERRABLE", "DEFERRABLE INITIALLY DEFERRED"}[:rounds(2, 1)] {
+	for _, checked := range []string{"NOT DEFERRABLE", "DEFERRABLE INITIALLY DEFERRED"}[:testenv.Rounds[uint64](t, 2, 1)] {
 		t.Run(checked, func(t *testing.T) {
 			url := newDatabase(t)
 			mustMigrate(t, url)
@@ -95,6 +98,7 @@ func TestRetentionLeavesWhatIsRefused(t *testing.T) {
 // Retention runs on the leader of one shard, beside its flushes, and never takes what is
 // renewed.
 func TestRetentionBesideFlushes(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	url := newDatabase(t)
 	o := testOptions(t)

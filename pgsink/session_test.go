@@ -7,6 +7,7 @@ import (
 
 	"headcount/internal/pgurl"
 	"headcount/internal/resync"
+	"headcount/internal/testenv"
 	"headcount/internal/testenv/bouncer"
 )
 
@@ -29,6 +30,7 @@ func alterDatabase(t *testing.T, url string, settings ...string) {
 }
 
 func TestAFlushHasTheLimitsOfTheURLAndNotOfTheDatabase(t *testing.T) {
+	testenv.Slow(t)
 	for name, route := range routes {
 		t.Run(name, func(t *testing.T) {
 			url := newDatabase(t)

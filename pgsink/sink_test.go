@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/testenv"
 )
 
 func TestOpenRefusesWhatIsNoURLAndKeepsThePassword(t *testing.T) {
@@ -174,6 +175,7 @@ func TestStatementTimeoutIsPostgreSQLs(t *testing.T) {
 // TestTooSlowForLargeBatches: PostgreSQL takes smaller ones, and an entry that is too large by
 // itself in several statements.
 func TestTooSlowForLargeBatches(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	url := newDatabase(t)
 	mustMigrate(t, url)

@@ -57,14 +57,6 @@ func soon(t testing.TB) context.Context {
 	return ctx
 }
 
-// rounds chooses how long a test goes on: in the full run, and under -short.
-func rounds(full, short uint64) uint64 {
-	if testing.Short() {
-		return short
-	}
-	return full
-}
-
 // eventually polls until the condition holds.
 func eventually(t testing.TB, what string, condition func() bool) {
 	t.Helper()

@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/testenv"
 )
 
 // TestShardsChangeTheirOwnUsersOnly: each shard empties and replaces segments at a time of its own,
 // while the others' users are in them.
 func TestShardsChangeTheirOwnUsersOnly(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	const shards = 3
 	url := newDatabase(t)
@@ -112,6 +114,7 @@ func TestExpiriesBySomebodyElse(t *testing.T) {
 // TestSegmentsChangeOnceThroughFailures: a third of all transactions fails, and what is done of an
 // entry is not done again.
 func TestSegmentsChangeOnceThroughFailures(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	url := newDatabase(t)
 	mustMigrate(t, url)

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"headcount/internal/testenv"
 	"headcount/raftgroup/internal/rafttest"
 )
 
@@ -36,37 +37,39 @@ func newCable(t *testing.T) *cable {
 		t.Fatal(err)
 	}
 	c := &cable{Listener: ln, t: t}
-	c.add(ln.(*net.TCPListener))
+	must(t, c.addConn(ln.(*net.TCPListener)))
 	return c
 }
 
-func (c *cable) add(socket syscall.Conn) {
-	if raw, err := socket.SyscallConn(); err == nil {
-		c.mu.Lock()
-		c.sockets = append(c.sockets, raw)
-		c.mu.Unlock()
+// add also cuts a socket that the kernel had accepted before the cut, and the program only after it.
+func (c *cable) add(socket syscall.RawConn) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.sockets = append(c.sockets, socket); c.cut {
+		return setDropping(socket, true)
 	}
+	return nil
+}
+
+func (c *cable) addConn(conn syscall.Conn) error {
+	socket, err := conn.SyscallConn()
+	if err != nil {
+		return err
+	}
+	return c.add(socket)
 }
 
 // Accept implements [net.Listener].
 func (c *cable) Accept() (net.Conn, error) {
 	conn, err := c.Listener.Accept()
 	if err == nil {
-		c.add(conn.(*net.TCPConn))
+		err = c.addConn(conn.(*net.TCPConn))
 	}
 	return conn, err
 }
 
 func (c *cable) dial(ctx context.Context, address string) (net.Conn, error) {
-	dialer := net.Dialer{Control: func(_, _ string, socket syscall.RawConn) error {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.sockets = append(c.sockets, socket)
-		if c.cut {
-			return setDropping(socket, true)
-		}
-		return nil
-	}}
+	dialer := net.Dialer{Control: func(_, _ string, socket syscall.RawConn) error { return c.add(socket) }}
 	return dialer.DialContext(ctx, "tcp", address)
 }
 
@@ -100,7 +103,7 @@ func setDropping(socket syscall.RawConn, drop bool) (err error) {
 // A follower that was cut off has everything again within two seconds, however long TCP would wait
 // until it sends again.
 func TestFollowerCatchesUpSoonAfterACut(t *testing.T) {
-	t.Parallel()
+	testenv.Timed(t)
 	g := startReplicas(t, 2)
 	leader, cable := g.all[0], newCable(t)
 	follower := g.run(g.optionsAt("n3", cable, cable.dial))
@@ -110,13 +113,13 @@ func TestFollowerCatchesUpSoonAfterACut(t *testing.T) {
 	}
 	g.awaitSame(leader.mustApply(t, "x") - 1)
 	cable.set(true)
-	time.Sleep(50 * time.Millisecond) // for what had arrived
-	last, reached := uint64(0), follower.machine.Index()
+	first := leader.mustApply(t, "x")
+	last := first
 	for end := time.Now().Add(3900 * time.Millisecond); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 		last = leader.mustApply(t, "x")
 	}
-	if index := follower.machine.Index(); index != reached {
-		t.Fatalf("the follower was not cut off: it went from %d to %d of %d", reached, index, last)
+	if index := follower.machine.Index(); index >= first {
+		t.Fatalf("the follower was not cut off: it has index %d, and the cut came before %d", index, first)
 	}
 	cable.set(false)
 	joined := time.Now()

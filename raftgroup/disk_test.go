@@ -19,8 +19,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"headcount/internal/testenv"
 	"headcount/raftgroup/internal/disk"
-	"headcount/raftgroup/internal/rafttest"
 )
 
 const testSegmentBytes = 32 << 10 // so that the log has many segments
@@ -205,7 +205,7 @@ func damage(random *rand.Rand, path string) (what string, err error) {
 // not open, however often that is tried. It keeps the disk busy, so it does not run beside the tests
 // that have timeouts.
 func TestDamageToOneFileLosesNothingSilently(t *testing.T) {
-	seed, rounds := uint64(time.Now().UnixNano()), rafttest.Rounds(50, 6)
+	seed, rounds := uint64(time.Now().UnixNano()), testenv.Rounds(t, 50, 6)
 	if n, err := strconv.Atoi(os.Getenv("HEADCOUNT_TEST_DAMAGES")); err == nil {
 		rounds = n
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"headcount/internal/testenv"
 	"headcount/raftgroup/internal/rafttest"
 )
 
@@ -42,7 +43,7 @@ func TestCheckLeaderKeepsTheTimeouts(t *testing.T) {
 
 // By itself Raft checks after one to two timeouts, at random: hardly ever in time on all six replicas.
 func TestASilentLeaderIsNoticedWhenTheTimeoutIsOver(t *testing.T) {
-	t.Parallel()
+	testenv.Timed(t)
 	const timeout = 4 * time.Second
 	g := noReplicas(t, testLogger(t))
 	for i := range 6 {

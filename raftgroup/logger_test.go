@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"headcount/internal/testenv"
 )
 
 func TestRaftsErrorsGetTheLevelOfTheirMeaning(t *testing.T) {
@@ -41,6 +43,7 @@ func TestRaftsErrorsGetTheLevelOfTheirMeaning(t *testing.T) {
 
 // Whoever watches the log for errors sees none when a leader stops and comes back.
 func TestAStopAndANewLeaderAreNoErrors(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	var log syncBuffer
 	g := startReplicasLogging(t, 3, slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelError})))

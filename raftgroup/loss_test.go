@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"headcount/internal/testenv"
 	"headcount/raftgroup/internal/disk"
 	"headcount/raftgroup/internal/rafttest"
 )
@@ -111,6 +112,7 @@ func TestACandidateThatLacksACommittedEntryGetsNoVote(t *testing.T) {
 }
 
 func TestOnlyCandidatesThatWereMetGetAVote(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := noReplicas(t, testLogger(t))
 	var met atomic.Bool

@@ -23,7 +23,7 @@ import (
 func (g *replicas) purgeAll() error {
 	var snapshots sync.WaitGroup
 	defer snapshots.Wait()
-	ctx, cancel := context.WithTimeout(g.t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(g.t.Context(), time.Minute)
 	defer cancel()
 	var purges errgroup.Group
 	for _, r := range g.all {

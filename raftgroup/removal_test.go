@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"headcount/internal/testenv"
 )
 
 // The last step of a move: of four voters one is removed, and the leader fails before those that stay have the entry.
@@ -32,7 +34,7 @@ func TestARemovalThatIsNotCommittedLeavesAMajorityThatElects(t *testing.T) {
 // Raft sends a server its removal only if no other request to it is under way at that moment (raft v1.8.0,
 // replicateTo). So the test may need another attempt, but a removal that is held back for good fails them all.
 func TestARemovedVoterIsToldOnceThatIsCommitted(t *testing.T) {
-	t.Parallel()
+	testenv.Timed(t)
 	g := startSeeded(t, "n1", "n2", "n3", "n4")
 	leader, departing := g.all[0], g.all[1]
 	id := departing.options.Node

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"headcount/internal/testenv"
 	"headcount/raftgroup/internal/disk"
 	"headcount/raftgroup/internal/rafttest"
 )
@@ -34,7 +35,7 @@ func (s *scripted) freezeSnapshot(h history) {
 }
 
 func TestAFrozenSenderDoesNotHoldItsReceiver(t *testing.T) {
-	t.Parallel()
+	testenv.Timed(t)
 	s, h := startScripted(t, LogInWAL), seeded().then(seedIndex, 20)
 	s.mustAppend(h, seedIndex, 10, 10)
 	s.awaitState(h, 10)
@@ -50,7 +51,7 @@ func TestAFrozenSenderDoesNotHoldItsReceiver(t *testing.T) {
 }
 
 func TestCloseDoesNotWaitForAFrozenSender(t *testing.T) {
-	t.Parallel()
+	testenv.Timed(t)
 	s := startScripted(t, LogInWAL)
 	s.freezeSnapshot(seeded().then(seedIndex, 20))
 	s.group.all = nil
@@ -91,6 +92,7 @@ func TestASnapshotWaitsForItsReceiverAndIsSentOnlyIfNeeded(t *testing.T) {
 }
 
 func TestARestoreMayOutlastTheStream(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	s := startScripted(t, LogInWAL)
 	s.machine.mu.Lock()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"headcount/internal/testenv"
 	"headcount/raftgroup/internal/rafttest"
 )
 
@@ -136,7 +137,7 @@ func (g *firewalled) wantLeader(id string, term uint64) {
 func TestALeaderThatEndsIsReplacedWithoutTheTimeout(t *testing.T) {
 	t.Parallel()
 	for _, voters := range []int{3, 5} {
-		for range rafttest.Rounds(5, 1) {
+		for range testenv.Rounds(t, 5, 1) {
 			g := startFirewalled(t, voters, never)
 			term := g.all[0].Term()
 			g.end("n1")
@@ -160,6 +161,7 @@ func TestTheVoterWithTheLongestLogSucceeds(t *testing.T) {
 }
 
 func TestAMajoritySucceedsWithoutAVoterThatIsDown(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	g := startFirewalled(t, 5, 40*time.Second) // longer than a test waits for a leader
 	term := g.all[0].Term()

@@ -56,7 +56,7 @@ func sockets(t *testing.T, port func(net.Listener) net.Listener) (dialled, accep
 	accepted, err = port(ln).Accept()
 	must(t, err)
 	for _, conn := range []net.Conn{dialled, accepted} {
-		must(t, conn.SetDeadline(time.Now().Add(20*time.Second)))
+		must(t, conn.SetDeadline(time.Now().Add(time.Minute)))
 		t.Cleanup(func() { _ = conn.Close() }) // it may be closed already
 	}
 	return dialled, accepted

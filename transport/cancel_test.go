@@ -5,7 +5,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 )
 
 func TestOnlyACancelableCallEndsItsHandler(t *testing.T) {
@@ -63,7 +62,7 @@ func TestKindZeroReachesItsHandler(t *testing.T) {
 	b, address := startPeer(t, peerOptions{})
 	b.Handle(0, func(_ context.Context, payload []byte) ([]byte, error) { return payload, nil })
 	a, _ := startPeer(t, peerOptions{})
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	if reply, err := a.Call(ctx, address, 0, []byte("zero")); err != nil || string(reply) != "zero" {
 		t.Errorf("reply %q, %v", reply, err)

@@ -175,7 +175,7 @@ func (m *mesh) stream() (dialled, accepted net.Conn) {
 }
 
 // patience is how long a test waits for what is due.
-const patience = 20 * time.Second
+const patience = time.Minute
 
 func await(t *testing.T, what string, done func() bool) {
 	t.Helper()

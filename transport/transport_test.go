@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"headcount/internal/corpus"
+	"headcount/internal/testenv"
 )
 
 const kindEcho Kind = 1
@@ -96,12 +97,11 @@ func TestFailuresSayWhetherThePeerSawTheRequest(t *testing.T) {
 	if _, err := a.Call(t.Context(), address, KindRaft-1, nil); !errors.As(err, &remote) {
 		t.Errorf("a request of no known kind: %v", err)
 	}
-	brief, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
-	defer cancel()
+	brief, cancel := context.WithCancel(t.Context())
+	go func() { <-hanging; cancel() }()
 	if _, err := a.Call(brief, address, kindEcho, []byte("hang")); !errors.Is(err, ErrNoReply) {
 		t.Fatalf("a reply that does not come: %v", err)
 	}
-	<-hanging
 	ended := make(chan error, 1)
 	go func() {
 		_, err := a.Call(t.Context(), address, kindEcho, []byte("hang"))
@@ -131,6 +131,7 @@ func TestFailuresSayWhetherThePeerSawTheRequest(t *testing.T) {
 // A frozen peer accepts connections and says nothing. Nobody waits for it for longer than they
 // want to, and all wait for the same connection.
 func TestFrozenPeerHoldsUpNobody(t *testing.T) {
+	testenv.Timed(t)
 	frozen, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		t.Fatal(err)
@@ -169,7 +170,7 @@ func TestFrozenPeerHoldsUpNobody(t *testing.T) {
 
 // Who gives a request up at once has not learnt that the peer is silent; who waited long has.
 func TestOnlyASilentPeerLosesItsConnection(t *testing.T) {
-	t.Parallel()
+	testenv.Timed(t)
 	_, address := startPeer(t, peerOptions{handle: func(ctx context.Context, _ []byte) ([]byte, error) {
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -259,7 +260,7 @@ func TestPeerThatComesBackIsReachedAgain(t *testing.T) {
 	again.Handle(kindEcho, echo)
 	again.Serve()
 	defer again.Close()
-	for deadline := time.Now().Add(10 * time.Second); ; {
+	for deadline := time.Now().Add(patience); ; {
 		if _, err = a.Call(t.Context(), address, kindEcho, []byte("2")); err == nil {
 			return
 		}

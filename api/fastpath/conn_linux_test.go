@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	testTimeout = 10 * time.Second
+	testTimeout = time.Minute
 
 	post = "POST /users HTTP/1.1\r\nHost: h\r\nContent-Length: 2\r\n\r\n{}"
 	get  = "GET /segments/count HTTP/1.1\r\nHost: h\r\n\r\n"

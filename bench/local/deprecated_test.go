@@ -10,12 +10,12 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"headcount/internal/testenv"
 )
 
 func TestDeprecatedCluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds the program")
-	}
+	testenv.Long(t, "builds the program")
 	const port = 11_300 // below the ports of outgoing connections, and apart from those of other packages' tests
 	program := filepath.Join(t.TempDir(), "headcount")
 	if err := Build(t.Context(), program); err != nil {

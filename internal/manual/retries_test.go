@@ -19,14 +19,13 @@ import (
 
 	"headcount/bench/local"
 	"headcount/client"
+	"headcount/internal/testenv"
 )
 
 // The example clients follow the table in docs/CLIENTS.md. They reach real nodes through a proxy, which
 // treats each attempt as a case says.
 func TestClientsRetryOnlyWhatIsSafe(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for timeouts and backoffs")
-	}
+	testenv.Long(t, "waits for timeouts and backoffs")
 	cluster, o := startCluster(t, local.Options{Secure: "tokens"})
 	pass, notApplied := forwardTo(o.Port), startLoneNode(t, o.Program, o.Port+5)
 	instead := func(reply http.HandlerFunc) http.HandlerFunc {

@@ -1,12 +1,15 @@
 package testenv
 
-import "testing"
+import (
+	"os"
+	"testing"
+)
 
 // Short is [testing.Short] for a test that does less then. It marks the test, so that .ci/run runs it again in full:
 // after the quick tests, that runs only those with the mark.
 func Short(t testing.TB) bool {
 	if testing.Short() {
-		t.Attr("short", "true")
+		t.Attr("short", "long")
 	}
 	return testing.Short()
 }
@@ -19,18 +22,21 @@ func Long(t testing.TB, why string) {
 	}
 }
 
-// Timed is [Long] for a test that bounds wall time, because its subject is which of two timeouts ends a wait on a real
-// socket. It does not call [testing.T.Parallel].
-func Timed(t testing.TB) {
+// Slow is [Long] for a test that takes a few seconds. make race, which sets HEADCOUNT_RACE, runs it also under -short.
+func Slow(t testing.TB) {
 	t.Helper()
-	Long(t, "it bounds wall time")
+	if os.Getenv("HEADCOUNT_RACE") == "" {
+		Long(t, "it takes seconds")
+	}
 }
 
-// Weekly is [Long] without the mark, so that only make test-all runs the test.
-func Weekly(t testing.TB, why string) {
+// Timed is [Long] for a test that bounds wall time, such as which of two timeouts ends a wait on a real socket. It does
+// not call [testing.T.Parallel], and .ci/run runs it alone, under the race detector.
+func Timed(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip(why)
+		t.Attr("short", "timed")
+		t.Skip("it bounds wall time")
 	}
 }
 

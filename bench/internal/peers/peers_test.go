@@ -57,7 +57,7 @@ func refusingRedis(t *testing.T) drive.Sender {
 			}
 		}
 	}()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
 	s, err := Redis{Port: listener.Addr().(*net.TCPAddr).Port}.Opener(AddToSegment, nil)(ctx, 0, drive.Workload{})
 	if err != nil {

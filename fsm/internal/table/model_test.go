@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"headcount/internal/testenv"
 )
 
 type pair struct {
@@ -231,7 +233,7 @@ func TestTableBehavesLikeMap(t *testing.T) {
 		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			t.Parallel()
 			w := newWorld(t, uint64(seed), c.users, c.shared)
-			if testing.Short() {
+			if testenv.Short(t) {
 				w.run(10)
 			} else {
 				w.run(48)

@@ -3,6 +3,8 @@ package table
 import (
 	"slices"
 	"testing"
+
+	"headcount/internal/testenv"
 )
 
 func (w *world) stored() (data []byte) {
@@ -14,6 +16,7 @@ func (w *world) stored() (data []byte) {
 
 // The directory that takes the leaves is as large as theirs, or smaller or larger.
 func TestLoadedTableBehavesLikeMap(t *testing.T) {
+	testenv.Slow(t)
 	for seed, shared := range []int{0, 0, 0, 6, depthMin} {
 		w := newWorld(t, uint64(seed), 2_000, shared)
 		w.segments, w.buckets = 1<<w.r.IntN(18), (bucketsAway-1)>>w.r.IntN(27)

@@ -40,9 +40,7 @@ func start(t testing.TB, database string, port int, mode string) string {
 			t.Fatal(err)
 		}
 	}
-	if testing.Short() {
-		t.Skip("needs PgBouncer")
-	}
+	testenv.Long(t, "needs PgBouncer")
 	program, err := exec.LookPath("pgbouncer")
 	if err != nil {
 		if program, err = exec.LookPath("/usr/sbin/pgbouncer"); err != nil {

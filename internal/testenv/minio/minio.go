@@ -117,9 +117,7 @@ func Start(t testing.TB) *Server {
 
 func installed(t testing.TB) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("needs MinIO")
-	}
+	testenv.Long(t, "needs MinIO")
 	program, err := exec.LookPath("minio")
 	if err != nil {
 		if program, err = exec.LookPath(os.ExpandEnv("$HOME/.cache/headcount/minio/bin/minio")); err != nil {

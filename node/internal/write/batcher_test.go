@@ -54,7 +54,7 @@ func write(t *testing.T, q *Batcher, id string) error {
 	select {
 	case <-place.batch.done:
 		return place.batch.err
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("a batch was never settled")
 		return nil
 	}

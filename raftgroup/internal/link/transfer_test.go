@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"headcount/internal/testenv"
 	"headcount/raftgroup/internal/rafttest"
 )
 
@@ -20,7 +21,7 @@ func TestAQuietGroupTransfersItsLeadership(t *testing.T) {
 
 // Raft takes no writes until TimeoutNow returns.
 func TestTimeoutNowDoesNotWaitForAPausedTarget(t *testing.T) {
-	t.Parallel()
+	testenv.Timed(t)
 	ln := rafttest.Listen(t)
 	standalone(t, t.Context(), ln, "n2", nil) // nobody takes its requests
 	leader, x := standalone(t, t.Context(), rafttest.Listen(t), "n1", ln.Addr()), new(transfer)

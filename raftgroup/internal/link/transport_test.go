@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"headcount/internal/testenv"
 	"headcount/raftgroup/internal/logstore"
 	"headcount/raftgroup/internal/rafttest"
 )
@@ -64,7 +65,7 @@ func TestADeposedLeaderStopsRepeatingItsRequests(t *testing.T) {
 
 // A follower may be paused: its port takes requests, and nothing answers them.
 func TestStopDoesNotWaitForASilentFollower(t *testing.T) {
-	t.Parallel()
+	testenv.Timed(t)
 	stopped, stop := context.WithCancel(t.Context())
 	ln := rafttest.Listen(t)
 	follower := standalone(t, t.Context(), ln, "n2", nil)
@@ -85,6 +86,7 @@ func TestStopDoesNotWaitForASilentFollower(t *testing.T) {
 
 // A host may be gone without a word: connecting to it takes as long as it may.
 func TestStopDoesNotWaitForAConnection(t *testing.T) {
+	testenv.Timed(t)
 	stopped, stop := context.WithCancel(t.Context())
 	ln := rafttest.Listen(t)
 	candidate := standalone(t, stopped, rafttest.Listen(t), "n1", ln.Addr())

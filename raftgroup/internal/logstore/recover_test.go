@@ -12,8 +12,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"headcount/internal/testenv"
 	"headcount/raftgroup/internal/disk"
-	"headcount/raftgroup/internal/rafttest"
 )
 
 // savedLog is a closed log over many segments, and what was synced to it.
@@ -108,7 +108,7 @@ func TestTornAppendIsNoDamage(t *testing.T) {
 		}
 		last = d.last
 	}
-	for round := range rafttest.Rounds(150, 25) {
+	for round := range testenv.Rounds(t, 150, 25) {
 		if err := d.open(d.dir, func(s *Store) {
 			for range random.IntN(3) {
 				logs := batch()

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft-wal/fs"
 	"github.com/hashicorp/raft-wal/types"
 
-	"headcount/raftgroup/internal/rafttest"
+	"headcount/internal/testenv"
 )
 
 // A segment reads as what was appended, and zeros to its end, whatever the sizes, and
@@ -19,7 +19,7 @@ func TestSegmentIsItsAppendsAndZeros(t *testing.T) {
 	t.Parallel()
 	const size = 2 << 20
 	random := rand.New(rand.NewPCG(1, 2))
-	for round := range rafttest.Rounds(20, 4) {
+	for round := range testenv.Rounds(t, 20, 4) {
 		dir, files := t.TempDir(), segmentFiles{FS: fs.New()}
 		f, err := files.Create(dir, "s", size)
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"headcount/internal/testenv"
 	"headcount/raftgroup/internal/rafttest"
 )
 
@@ -113,7 +114,7 @@ func TestWALIsWhatWasStored(t *testing.T) {
 	m := &walModel{t: t, random: rand.New(rand.NewPCG(seed, 0)), first: 1}
 	m.open(t.TempDir())
 	restarts := t.TempDir()
-	for step := range rafttest.Rounds(1000, 250) {
+	for step := range testenv.Rounds(t, 1000, 250) {
 		switch n := m.random.IntN(20); {
 		case n < 12 || len(m.entries) < 2:
 			m.append()

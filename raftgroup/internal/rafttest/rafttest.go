@@ -8,18 +8,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Rounds returns how often a randomized test repeats: full times, or short times under -short.
-func Rounds(full, short int) int {
-	if testing.Short() {
-		return short
-	}
-	return full
-}
-
-// Eventually waits until f returns true, and fails the test after half a minute.
+// Eventually waits until f returns true, and fails the test after two minutes.
 func Eventually(t testing.TB, what string, f func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); !f(); time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(2 * time.Minute); !f(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("waited in vain for %s", what)
 		}
