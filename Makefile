@@ -17,15 +17,25 @@ PROGRAM = headcount
 VERSION = $(shell scripts/version.sh)
 SYSTEMS = linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
-# The system tests run by themselves, because they measure time, and never from
-# the test cache, because go cannot see that they depend on the built command.
+# .ci/run puts a command here that also records the results.
+GOTEST ?= $(GO) test
+
+# The long system tests run by themselves, because some measure time. No system test runs
+# from the test cache, because go cannot see that they depend on the built command.
 UNIT = $$($(GO) list ./... | grep -v '/systemtest$$')
 
-# The tests of the manual drive other programs, which the race detector does not see.
-RACE_UNIT = $$($(GO) list ./... | grep -Ev '/(systemtest|internal/manual)$$')
+# The quick tests mostly wait, so four packages run at once, and the slowest begin first.
+SLOWEST = ./systemtest ./node ./pgsink ./internal/manual
 
-# default.pgo has every package compiled a second time, which takes minutes. Only test-all pays for that.
-NO_PGO = -pgo=off
+# The tests of the manual drive other programs, which the race detector does not see, and these packages start no goroutine.
+SEQUENTIAL = config|deploy|fsm/internal/.*|internal/(apicheck|population|schema)|tools/internal/(parts|spool|workbook)
+RACE_UNIT = ./node $$($(GO) list ./... | grep -Ev '^headcount/(systemtest|internal/manual|$(SEQUENTIAL))$$')
+
+# Each set of flags has every package compiled anew, which takes minutes. So these targets share those of
+# build, which the tutorial runs, and only test-all pays for default.pgo.
+SHARED = test test-long race lint
+$(SHARED): export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -pgo=off
+$(SHARED): export CGO_ENABLED := 0
 
 # Tests skip what needs a program that could not be installed, unless CI is set.
 OPTIONAL = $(if $(CI),,-)
@@ -37,7 +47,7 @@ RACE_WRITES_full = 20000
 RACE_WRITES_short = 8000
 RACE_FLAGS_short = -short
 
-.PHONY: help run seed build dist test test-all race matrix files chaos planted lint fuzz bench profile commands migrate-up migrate-down deps clean
+.PHONY: help run seed build dist test test-long test-all test-programs race matrix files chaos planted lint fuzz bench profile commands migrate-up migrate-down deps clean
 .DEFAULT_GOAL := help
 
 help:
@@ -58,22 +68,30 @@ dist: ## archives, .deb and .rpm packages and checksums, into dist (SYSTEMS=linu
 
 test: deps ## the quick tests, with real processes, kills, PostgreSQL and the tutorial
 	$(OPTIONAL)@scripts/deps.sh curl node python
-	$(GO) test -short $(NO_PGO) -timeout 15m $(UNIT)
-	$(GO) test -short -count=1 -timeout 15m ./systemtest
+	$(GOTEST) -short -count=1 -p 4 -timeout 30m $(SLOWEST) ./...
 
-test-all: deps ## all tests, also those with proxies, a browser, S3, older releases, and faults of networks and disks
+# For .ci/run, which knows from the results of test what is left.
+test-long: test-programs
+	left=$$(scripts/test-results.sh marked long) && $(GOTEST) -count=1 -p 3 -timeout 20m $$left
+	@scripts/deps.sh compiler
+	left=$$(scripts/test-results.sh marked timed) && CGO_ENABLED=1 $(GOTEST) -race -count=1 -p 1 -timeout 20m $$left
+	left=$$(scripts/test-results.sh system-tests-left) && $(GOTEST) -count=1 -timeout 45m $$left
+
+test-all: test-programs ## all tests, with default.pgo; also those with proxies, a browser, S3, older releases, and faults of networks and disks
+	$(GO) test -timeout 20m $(UNIT)
+	$(GO) test -count=1 -timeout 45m ./systemtest
+
+test-programs: deps
 	$(OPTIONAL)@scripts/deps.sh pgbouncer nginx haproxy prometheus chromium curl node python ext4
 	$(OPTIONAL)@scripts/deps.sh redis
 	$(OPTIONAL)@scripts/deps.sh etcd
 	$(OPTIONAL)@scripts/deps.sh minio
-	$(GO) test -timeout 20m $(UNIT)
-	$(GO) test -count=1 -timeout 45m ./systemtest
 
 race: deps ## the tests under the race detector (RACE=short: fewer faults)
 	@scripts/deps.sh compiler
-	CGO_ENABLED=1 $(GO) test -race $(NO_PGO) $(RACE_FLAGS_$(RACE)) -parallel 2 -timeout 20m $(RACE_UNIT)
+	CGO_ENABLED=1 HEADCOUNT_RACE=1 $(GOTEST) -race -count=1 $(RACE_FLAGS_$(RACE)) -parallel 2 -timeout 20m $(RACE_UNIT)
 	CGO_ENABLED=1 HEADCOUNT_RACE=1 HEADCOUNT_SYSTEMTEST_WRITES=$(RACE_WRITES_$(RACE)) \
-		$(GO) test -race -count=1 -parallel 1 -timeout 20m -run '$(RACE_FAULTS_$(RACE))' ./systemtest
+		$(GOTEST) -race -count=1 -parallel 1 -timeout 20m -run '$(RACE_FAULTS_$(RACE))' ./systemtest
 
 matrix: ## every fault at every step of splits, moves and the like (CASE=split-built: by name, CLUSTERS=2: fewer at once)
 	HEADCOUNT_SYSTEMTEST_MATRIX='$(value CASE)' HEADCOUNT_SYSTEMTEST_CLUSTERS=$(CLUSTERS) \
@@ -90,7 +108,7 @@ chaos: deps ## a cluster that splits and moves shards under faults of networks, 
 planted: deps ## plant bugs, and want each to be caught (PLANTED=vote: those whose names have the word)
 	HEADCOUNT_SYSTEMTEST_PLANTED='$(PLANTED)' $(GO) test -count=1 -timeout 0 -v -run TestPlantedBugs ./systemtest
 
-lint: ## formatting, go.mod, vet, staticcheck, errors that nobody looks at, the console's types, the GitHub workflow, and builds for other systems
+lint: ## formatting, go.mod, vet, staticcheck, errors that nobody looks at, the console's types, the GitHub workflow, and a build for another system
 	@scripts/lint.sh
 
 fuzz: ## every fuzz target, FUZZTIME each

@@ -20,7 +20,9 @@ go vet -tags failpoints ./internal/failpoint
 go tool staticcheck -tags failpoints ./internal/failpoint
 go tool errcheck -tags failpoints -exclude scripts/errcheck.txt ./internal/failpoint
 go run ./internal/apicheck scripts/api/*.txt
-for system in linux/arm64 darwin/arm64; do
-  echo "lint: building for $system"
-  CGO_ENABLED=0 GOOS=${system%/*} GOARCH=${system#*/} go build -pgo=off -o /dev/null .
-done
+if git grep -n 'testing\.Short()' -- '*.go' ':!bench' ':!internal/testenv/short.go' ':!systemtest/internal/harness' ':!systemtest/internal/workload'; then
+  echo "lint: use testenv.Short, or .ci/run never runs the test in full" >&2
+  exit 1
+fi
+echo "lint: building for another system and processor"
+CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 go build -pgo=off -o /dev/null .

@@ -4,6 +4,8 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 3 * * 1"
 
 permissions:
   contents: read
@@ -31,3 +33,7 @@ jobs:
       # The runner's user owns the checkout, and git refuses root a repository of another user.
       - run: chown -R root:root .
       - run: .ci/run
+        if: github.event_name != 'schedule'
+      # What .ci/run leaves out: the program as compiled with default.pgo, and the packages of all systems.
+      - run: CI=1 make test-all dist
+        if: github.event_name == 'schedule'
