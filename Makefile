@@ -24,8 +24,9 @@ GOTEST ?= $(GO) test
 # from the test cache, because go cannot see that they depend on the built command.
 UNIT = $$($(GO) list ./... | grep -v '/systemtest$$')
 
-# The quick tests mostly wait, so four packages run at once, and the slowest begin first.
-SLOWEST = ./systemtest ./node ./pgsink ./internal/manual
+# The quick tests mostly wait, so four packages run at once, and the slowest begin first. Only then comes node,
+# whose clusters share one process, and would starve beside all their PostgreSQL servers.
+SLOWEST = ./systemtest ./pgsink ./internal/manual ./api ./cli ./node
 
 # The tests of the manual drive other programs, which the race detector does not see, and these packages start no goroutine.
 SEQUENTIAL = config|deploy|fsm/internal/.*|internal/(apicheck|population|schema)|tools/internal/(parts|spool|workbook)

@@ -19,7 +19,7 @@ import (
 // startPlaced starts a cluster with three replicas of each shard, and waits until the preferred leaders lead.
 func startPlaced(t *testing.T, nodes, shards int) *testCluster {
 	c := newTestCluster(t, nodes, shards)
-	c.replicas, c.election = 3, 700*time.Millisecond
+	c.replicas = 3
 	c.startAll()
 	c.awaitStrength()
 	n := c.nodes["n1"]
@@ -194,9 +194,12 @@ func splitAheadOf(t *testing.T, n, late *Node) (follow func()) {
 	late.shards.Renewing.Lock()
 	follow = sync.OnceFunc(late.shards.Renewing.Unlock)
 	t.Cleanup(follow)
-	if err := n.members.Propose(t.Context(), cluster.Command{Split: split}); err != nil {
-		t.Fatal(err)
-	}
+	var err error
+	eventually(t, "the split begins", func() bool { // a repetition is refused, so only the document tells
+		err = n.members.Propose(t.Context(), cluster.Command{Split: split})
+		s := n.document.Newest()
+		return s.Preparing != nil || len(s.Shards) > 1
+	}, func() any { return err })
 	// The late node stops at the first change of the document. If that is another one, it never prepares, and the leader
 	// would wait for it. A refusal says that the leader was sooner.
 	if err := n.members.Propose(t.Context(), cluster.Command{Prepared: split}); err != nil && !errors.As(err, new(*Refused)) {
