@@ -14,8 +14,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// Pool is connections with one [Session]. Any goroutine may use it. Pass the error of whatever does not go through
-// [Pool.Transact] to [Pool.Recover].
+// Pool is connections with one [Session]. Any goroutine may use it. [Pool.Transact] recovers from a failover by itself.
+// Whoever begins a transaction in another way calls [Pool.Recover] or Reset if that fails.
 type Pool struct {
 	*pgxpool.Pool
 	Session *Session
