@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"headcount/internal/pgurl"
 	"headcount/internal/resync"
 	"headcount/internal/testenv"
@@ -105,6 +107,28 @@ func TestAStatementOutsideOfATransactionHasNoLimit(t *testing.T) {
 		t.Error(err)
 	}
 	if err := <-built; err != nil {
+		t.Error(err)
+	}
+}
+
+// A connection that was opened while the database was read-only stays so.
+func TestAPoolDropsItsReadOnlyConnections(t *testing.T) {
+	t.Parallel()
+	url := newDatabase(t)
+	alter := "ALTER DATABASE " + mustParseURL(t, url).Path[1:]
+	pool := mustOpen(t, url, testOptions(t)).pool
+	write := func() error {
+		return pool.Transact(soon(t), pgurl.Tx{}, func(tx pgx.Tx) error {
+			_, err := tx.Exec(soon(t), `CREATE TABLE written ()`)
+			return err
+		})
+	}
+	execute(t, shared.URL(), alter+" SET default_transaction_read_only = on")
+	if write() == nil {
+		t.Fatal("the database is not read-only")
+	}
+	execute(t, shared.URL(), alter+" RESET default_transaction_read_only")
+	if err := write(); err != nil {
 		t.Error(err)
 	}
 }

@@ -165,22 +165,6 @@ func TestChangesAfterARestoreOfPostgres(t *testing.T) {
 	}
 }
 
-// The feed's connections are opened while PostgreSQL is read-only, and stay so.
-func TestChangesGoOnAfterPostgresWasReadOnly(t *testing.T) {
-	harness.ParallelLight(t)
-	server := postgres.StartOwn(t)
-	n := harness.StartOneNode(t, harness.Settings{PostgresURL: server.Database, BucketWidth: "1s", More: follow.Allowed})
-	follow.Watch(t, n, "vip")
-	postgres.Execute(t, server.URL(), `alter database systemtest set default_transaction_read_only = on`)
-	server.Stop()
-	server.Start()
-	awaitChanges(t, n, "")
-	harness.WaitSaying(t, "read-only transaction", "watch", "other", "--url", n.Base)
-	postgres.Execute(t, server.URL(), `alter database systemtest reset default_transaction_read_only`)
-	workload.MustWriteEventually(t, n, workload.NewRecord("lapses", "vip", time.Now().Unix()+5))
-	awaitChanges(t, n, "", "lapses entered", "lapses left expired")
-}
-
 func TestChangesForgetAnErasedUser(t *testing.T) {
 	harness.ParallelLight(t)
 	const id = "forget-me@example.com"
