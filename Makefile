@@ -71,9 +71,9 @@ test: deps ## the quick tests, with real processes, kills, PostgreSQL and the tu
 	$(OPTIONAL)@scripts/deps.sh curl node python
 	$(GOTEST) -short -count=1 -p 4 -timeout 30m $(SLOWEST) ./...
 
-# For .ci/run, which knows from the results of test what is left.
+# For .ci/run, which knows from the results of test what is left. node takes longest, so it begins first.
 test-long: test-programs
-	left=$$(scripts/test-results.sh marked long) && $(GOTEST) -count=1 -p 3 -timeout 20m $$left
+	left=$$(scripts/test-results.sh marked long) && $(GOTEST) -count=1 -p 3 -timeout 20m ./node $$left
 	@scripts/deps.sh compiler
 	left=$$(scripts/test-results.sh marked timed) && CGO_ENABLED=1 $(GOTEST) -race -count=1 -p 1 -timeout 20m $$left
 	left=$$(scripts/test-results.sh system-tests-left) && $(GOTEST) -count=1 -timeout 45m $$left

@@ -4,6 +4,9 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
+# By default the compiler and the linters spend much of their time collecting garbage.
+export GOGC=400 GOMEMLIMIT=2GiB
+
 unformatted=$(go tool gofumpt -l .)
 if [[ -n $unformatted ]]; then
   echo "lint: not formatted (run: go tool gofumpt -w .):" $unformatted >&2

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Keeps the results of go test in the directory TEST_RESULTS, and answers questions about them, for .ci/run.
 #
-#   record ARGUMENTS   runs go test
+#   record ARGUMENTS   runs go test, without the vet that make lint has run
 #   marked long|timed  the arguments for the tests that -short has skipped or shortened: see package testenv
 #   system-tests-left  the arguments for the system tests that have not run
 #   slowest, totals
@@ -26,11 +26,11 @@ case $1 in
   record)
     shift
     exec go run gotest.tools/gotestsum@v1.13.0 --format pkgname --format-hide-empty-pkg --hide-summary skipped \
-      --jsonfile "$(mktemp -p "$TEST_RESULTS")" -- "$@"
+      --jsonfile "$(mktemp -p "$TEST_RESULTS")" -- -vet=off "$@"
     ;;
   marked)
     marked=$(events | awk -v mark="$2" '$1 == "attr" && $4 == "short" && $5 == mark')
-    echo "-run $(names <<<"$marked")" "$(awk '{ print $2 }' <<<"$marked" | sort -u)"
+    echo "$(awk '{ print $2 }' <<<"$marked" | sort -u)" "-run $(names <<<"$marked")"
     ;;
   system-tests-left)
     echo "-skip $(events | awk '$1 == "pass" && $2 == "headcount/systemtest"' | names) ./systemtest"

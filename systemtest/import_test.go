@@ -28,6 +28,7 @@ from generate_series(1, 150000) i`
 // An old service's table is imported, also when the import is killed half-way; the counts
 // are those of the old table and of the cluster's own; what is exported is the same again.
 func TestImportVerifyExport(t *testing.T) {
+	harness.ParallelHeavy(t)
 	database, old := postgres.NewDatabase(t), postgres.NewDatabase(t)
 	postgres.Execute(t, old, oldTable)
 	c := harness.StartCluster(t, harness.Settings{PostgresURL: database})

@@ -38,7 +38,7 @@ type places chan struct{}
 // a second loses its leadership, which many tests do not expect.
 var (
 	lightPlaces = make(places, 4)
-	heavyPlaces = make(places, 2)
+	heavyPlaces = make(places, 3)
 )
 
 // ParallelLight replaces t.Parallel in a test that mostly waits: it writes a few hundred records a
