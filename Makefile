@@ -33,9 +33,9 @@ SEQUENTIAL = config|deploy|fsm/internal/.*|internal/(apicheck|population|schema)
 RACE_UNIT = ./node $$($(GO) list ./... | grep -Ev '^headcount/(systemtest|internal/manual|$(SEQUENTIAL))$$')
 
 # Each set of flags has every package compiled anew, which takes minutes. So these targets share those of
-# build, which the tutorial runs, and only test-all pays for default.pgo.
+# build, which the tutorial runs, and only test-all pays for default.pgo and for what debuggers need.
 SHARED = test test-long race lint
-$(SHARED): export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -pgo=off
+$(SHARED): export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -pgo=off -gcflags=all=-dwarf=false
 $(SHARED): export CGO_ENABLED := 0
 
 # Tests skip what needs a program that could not be installed, unless CI is set.

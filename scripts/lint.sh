@@ -4,9 +4,6 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-# By default the compiler and the linters spend much of their time collecting garbage.
-export GOGC=400 GOMEMLIMIT=2GiB
-
 unformatted=$(go tool gofumpt -l .)
 if [[ -n $unformatted ]]; then
   echo "lint: not formatted (run: go tool gofumpt -w .):" $unformatted >&2
@@ -28,4 +25,4 @@ if git grep -n 'testing\.Short()' -- '*.go' ':!bench' ':!internal/testenv/short.
   exit 1
 fi
 echo "lint: building for another system and processor"
-CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 go build -pgo=off -o /dev/null .
+CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 go build -pgo=off -gcflags='all=-N -l -dwarf=false' -o /dev/null .
