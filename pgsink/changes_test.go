@@ -234,6 +234,20 @@ func TestFeedOfADatabaseThatWasReplaced(t *testing.T) {
 	}
 }
 
+// The session is older than the watch, and so is the database, as after a restore.
+func TestAFlushDoesNotPassAWatchThatTheDatabaseLacks(t *testing.T) {
+	t.Parallel()
+	w := newWatching(t, 1)
+	s := w.open(w.url, testOptions(t))
+	w.lead(s, 0)
+	w.write(put("ann", "s", farOff))
+	w.drain()
+	w.change(func(f *feed.Facts) { f.Watches = map[string]int64{"s": f.Now} })
+	w.write(end("ann", "s"))
+	w.drain()
+	w.expect(s, "", "ann left removed")
+}
+
 func TestRefusedRowsStillGiveEvents(t *testing.T) {
 	w, s, _ := watchOne(t)
 	execute(t, w.url, `ALTER TABLE users ADD CHECK (id <> 'bad')`)

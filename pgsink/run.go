@@ -237,6 +237,9 @@ func (r *run) checkCursor(ctx context.Context, cursor place) error {
 }
 
 func (r *run) flush(ctx context.Context, cursor place, work prepared) error {
+	if r.sink.feed.Lacks(r.watches) { // a database that was set back to before that watch would not fence the flush
+		return errFenced
+	}
 	if work.parts == nil {
 		return r.writeSlices(ctx, cursor, work.slices)
 	}
