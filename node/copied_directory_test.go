@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"headcount/internal/testenv"
 )
 
 // copyNode copies a stopped node's data directory. It returns the copy, and addresses for it.
@@ -34,6 +36,7 @@ func (c *testCluster) wantOther(a Addresses, data, at string) {
 }
 
 func TestSecondProcessWithTheSameDataIsRefused(t *testing.T) {
+	testenv.Timed(t) // the first process must answer within half a second
 	c := newTestCluster(t, 3, 1)
 	c.startAll()
 	original := c.addresses[2]
