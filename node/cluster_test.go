@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -195,6 +196,16 @@ func answered[T any](t testing.TB, read func() (T, error)) (got T, err error) {
 	t.Helper()
 	eventually(t, "an answer", func() bool { got, err = read(); return !errors.As(err, new(*Behind)) }, func() any { return err })
 	return got, err
+}
+
+// admit returns what a member says to a join, once the node at the address has answered it in time.
+func (c *testCluster) admit(by, id, address string) (err error) {
+	c.t.Helper()
+	eventually(c.t, "an answer of "+id, func() bool {
+		err = c.nodes[by].Join(id, address)
+		return err == nil || !strings.Contains(err.Error(), "no answer in time")
+	}, func() any { return err })
+	return err
 }
 
 // count reads a segment's count linearizably.

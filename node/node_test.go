@@ -233,10 +233,10 @@ func TestNodeJoinsServesAndLeaves(t *testing.T) {
 		t.Errorf("joining a node that does not run: %v", err)
 	}
 	n4 := c.start(a, "")
-	if err := c.nodes["n2"].Join("n9", a.Peer); !errors.As(err, &refusal) {
+	if err := c.admit("n2", "n9", a.Peer); !errors.As(err, &refusal) {
 		t.Errorf("joining a node under another's ID: %v", err)
 	}
-	if err := c.nodes["n2"].Join("n4", a.Peer); err != nil {
+	if err := c.admit("n2", "n4", a.Peer); err != nil {
 		t.Fatalf("joining: %v", err)
 	}
 	c.awaitReady()

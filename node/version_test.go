@@ -69,7 +69,7 @@ func TestAProgramThatCannotReadTheDocumentDoesNotJoin(t *testing.T) {
 		return json.Marshal(peers.Hello{ID: a.ID, Instance: datadir.NewInstance(), HTTP: a.HTTP, Peer: a.Peer, Gossip: a.Gossip, Version: peers.VersionFindings - 1})
 	})
 	older.Serve()
-	if err := c.nodes["n1"].Join(a.ID, a.Peer); !errors.As(err, new(*Refused)) || !strings.Contains(err.Error(), "upgrade it first") {
+	if err := c.admit("n1", a.ID, a.Peer); !errors.As(err, new(*Refused)) || !strings.Contains(err.Error(), "upgrade it first") {
 		t.Errorf("joining: %v", err)
 	}
 }
