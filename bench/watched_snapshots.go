@@ -15,6 +15,7 @@ import (
 	"headcount/bench/internal/drive"
 	"headcount/bench/internal/report"
 	"headcount/bench/local"
+	"headcount/internal/wait"
 )
 
 const (
@@ -118,7 +119,7 @@ func (w *watched) renewUntil(ctx context.Context, renewals *drive.Workers, what 
 	var running sync.WaitGroup
 	p, before := drive.NewPace(0, drive.UntilStopped), w.renewed.Load()
 	running.Go(func() { renewals.Run(ctx, p) })
-	defer running.Wait()
+	defer wait.For(&running)
 	defer p.Stop()
 	return w.look(ctx, what, func() bool { return w.renewed.Load() > before && holds() })
 }

@@ -20,6 +20,7 @@ import (
 	"headcount/api"
 	"headcount/cluster"
 	"headcount/config"
+	"headcount/internal/wait"
 	"headcount/internal/webhook"
 	"headcount/node"
 	"headcount/secure"
@@ -154,7 +155,7 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 	state.panics.server.Store(server)
 
 	var following sync.WaitGroup
-	defer following.Wait()
+	defer wait.For(&following)
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	following.Go(func() { state.backups.run(ctx, n, f, logger) })

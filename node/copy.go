@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"headcount/internal/wait"
 	"headcount/node/internal/replica"
 )
 
@@ -20,7 +21,7 @@ func (n *Node) copyOutbox(ctx context.Context, r *replica.Replica) {
 	switch {
 	case n.options.Copy != nil:
 		var beside sync.WaitGroup
-		defer beside.Wait()
+		defer wait.For(&beside)
 		beside.Go(func() { r.MeasureOutbox(ctx) })
 		n.options.Copy(ctx, n.document.Newest().Birth.Incarnation, r.Shard, r.Outbox())
 	case r.Machine.Stats().Settings.OutboxBytesMax > 0:

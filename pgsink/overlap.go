@@ -10,6 +10,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/feed"
+	"headcount/internal/wait"
 )
 
 // slice is a run of entries for one flush. A connection keeps one of PostgreSQL's processors busy, and waits for
@@ -162,7 +163,7 @@ func (r *run) writeSlice(ctx context.Context, cursor place, s slice) error {
 func (r *run) overlap(ctx context.Context, cursor place, all []slice) (done int, err error) {
 	ahead, stop := context.WithCancelCause(ctx)
 	var writing sync.WaitGroup
-	defer writing.Wait()
+	defer wait.For(&writing)
 	defer stop(nil)
 	turns, outcomes := make([]chan struct{}, len(all)), make([]chan error, len(all))
 	for i := 1; i < len(all); i++ {

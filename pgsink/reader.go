@@ -97,7 +97,7 @@ func (r reader) Flaws(ctx context.Context, at resync.Mark) (f resync.Flaws, err 
 func (r reader) Count(ctx context.Context, at resync.Mark, alive func()) (map[string]int64, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var pinging sync.WaitGroup
-	defer pinging.Wait()
+	defer wait.For(&pinging)
 	defer cancel()
 	pinging.Go(func() {
 		wait.Every(ctx, time.Second, func() {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headcount/internal/feed"
+	"headcount/internal/wait"
 )
 
 // errTrimmed: entries that we had not flushed have left the outbox. Recovery tells whether
@@ -85,7 +86,7 @@ func (s *Sink) Run(ctx context.Context, st Stream, ob Outbox, forks ...Fork) err
 		if s.o.Retention > 0 {
 			retaining.Go(func() { s.retain(ctx, logger) })
 		}
-		defer retaining.Wait()
+		defer wait.For(&retaining)
 	}
 	s.stats.run(st, 1)
 	defer s.stats.run(st, -1)
@@ -117,8 +118,8 @@ func (r *run) session(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var acking, preparing sync.WaitGroup
 	acking.Go(func() { r.acks.run(ctx) })
-	defer acking.Wait()
-	defer preparing.Wait()
+	defer wait.For(&acking)
+	defer wait.For(&preparing)
 	defer cancel()
 
 	r.checkDue = time.Now()

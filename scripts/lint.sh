@@ -24,5 +24,9 @@ if git grep -n 'testing\.Short()' -- '*.go' ':!bench' ':!internal/testenv/short.
   echo "lint: use testenv.Short, or .ci/run never runs the test in full" >&2
   exit 1
 fi
+if git grep -nE 'defer .*\.Wait\(\)' -- '*.go' ':!*_test.go'; then
+  echo "lint: use wait.For, or a panic stays hidden until the goroutines end" >&2
+  exit 1
+fi
 echo "lint: building for another system and processor"
 CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 go build -pgo=off -gcflags='all=-N -l -dwarf=false' -o /dev/null .

@@ -8,6 +8,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"headcount/internal/wait"
 )
 
 // Kind says what a request asks for.
@@ -219,7 +221,7 @@ func (c *caller) ended() bool {
 func (t *Transport) serveRequests(conn net.Conn, carries byte) {
 	ctx, cancel := context.WithCancel(t.ctx)
 	var handlers sync.WaitGroup
-	defer handlers.Wait()
+	defer wait.For(&handlers)
 	defer cancel()
 
 	slots := make(chan struct{}, requestsPerConn)

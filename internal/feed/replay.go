@@ -2,6 +2,7 @@ package feed
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/jackc/pgx/v5"
@@ -134,6 +135,9 @@ func (r *Replay) read(ctx context.Context, tx pgx.Tx, ended int64) error {
 	var due, expiry int64
 	rows, _ := tx.Query(ctx, sqlMemberships, ids, watches, ended)
 	_, err := pgx.ForEachRow(rows, []any{&due, &expiry}, func() error {
+		if len(all) == 0 {
+			return errors.New("the table headcount_watches has a number twice: delete one of the rows")
+		}
 		all[0].due, all[0].expiry = due, expiry
 		all = all[1:]
 		return nil

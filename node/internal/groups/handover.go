@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"headcount/internal/wait"
 	"headcount/raftgroup"
 )
 
@@ -17,7 +18,7 @@ func HandOver(ctx context.Context, groups ...*raftgroup.Group) {
 	ctx, cancel := context.WithTimeout(ctx, HandOverTimeout)
 	defer cancel()
 	var moving sync.WaitGroup
-	defer moving.Wait()
+	defer wait.For(&moving)
 	for _, g := range groups {
 		if g.IsLeader() && len(g.Voters()) > 1 {
 			moving.Go(func() { _ = g.TransferLeadership(ctx, "") })

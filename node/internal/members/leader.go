@@ -20,7 +20,7 @@ func (m *Members) Lead(ctx context.Context, duties ...func(context.Context)) {
 		return
 	}
 	var beside sync.WaitGroup
-	defer beside.Wait()
+	defer wait.For(&beside)
 	for _, duty := range duties {
 		beside.Go(func() { duty(ctx) })
 	}

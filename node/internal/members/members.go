@@ -96,7 +96,7 @@ func New(o Options) *Members {
 // Run brings this node into its cluster and keeps it known there, until ctx ends.
 func (m *Members) Run(ctx context.Context) {
 	var parts sync.WaitGroup
-	defer parts.Wait()
+	defer wait.For(&parts)
 	parts.Go(func() { m.admitInvited(ctx) })
 	parts.Go(func() { m.keepGossip(ctx) })
 	parts.Go(func() { wait.Every(ctx, reconcile.Every, func() { m.noteNodes() }) })

@@ -41,7 +41,7 @@ type askedGroups struct {
 // Run exchanges reports until ctx ends.
 func (p *Peers) Run(ctx context.Context) {
 	var exchanges sync.WaitGroup
-	defer exchanges.Wait()
+	defer wait.For(&exchanges)
 	exchanges.Go(func() { p.keepStamps(ctx) })
 	wait.Every(ctx, ReportEvery, func() {
 		mine := p.own()

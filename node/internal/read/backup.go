@@ -127,7 +127,7 @@ type backupStream struct {
 }
 
 func (s *backupStream) Close() error {
-	defer s.writing.Wait()
+	defer wait.For(&s.writing)
 	return s.PipeReader.Close()
 }
 

@@ -15,7 +15,7 @@ import (
 func (r *Replica) watchLock() {
 	var waited atomic.Int64 // checks
 	var reading sync.WaitGroup
-	defer reading.Wait()
+	defer wait.For(&reading)
 	reading.Go(func() {
 		wait.Every(r.ctx, peers.ReportEvery, func() {
 			r.Machine.Stats()

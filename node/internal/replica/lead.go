@@ -20,7 +20,7 @@ func (r *Replica) lead(ctx context.Context) {
 	}
 	r.logger.Info("leads", "term", term)
 	var parts sync.WaitGroup
-	defer parts.Wait()
+	defer wait.For(&parts)
 	r.settled.Store(term)
 	r.owner.Changed()
 	parts.Go(func() { r.proposer.Run(ctx) })

@@ -111,7 +111,7 @@ func (r *Replica) purge(schedule purgeSchedule) {
 	}
 	// A purge waits by the schedule that it began with, so a shorter one has it begin again.
 	var watching sync.WaitGroup
-	defer watching.Wait()
+	defer wait.For(&watching)
 	ctx, stop := context.WithCancel(r.ctx)
 	defer stop()
 	watching.Go(func() {

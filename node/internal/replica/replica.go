@@ -145,7 +145,7 @@ func (r *Replica) firstVoters() (ids []string) {
 func (r *Replica) Run(ctx context.Context) {
 	defer context.AfterFunc(ctx, r.stop)()
 	var parts sync.WaitGroup
-	defer parts.Wait()
+	defer wait.For(&parts)
 	parts.Go(r.spoolOutbox)
 	parts.Go(r.judgeDigests)
 	parts.Go(r.watchProgress)

@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"headcount/internal/wait"
 )
 
 // Consumer implements [raft.Transport].
@@ -24,7 +26,7 @@ func (t *Transport) admit(command any) error {
 // that has to wait for its sender gets a goroutine, so there is at most one for each stream.
 func (t *Transport) Serve() {
 	var waiting sync.WaitGroup
-	defer waiting.Wait()
+	defer wait.For(&waiting)
 	defer t.options.Hub.leave(t)
 	for {
 		var rpc raft.RPC

@@ -108,7 +108,7 @@ func (t *Transport) stands(own *bid) bool { return t.LastHeartbeat().Before(own.
 // majority, it waits for the rest only until its bid is a tenth of the heartbeat timeout old: they may be down too.
 func (t *Transport) wins(ctx context.Context, own *bid, leader raft.ServerID) bool {
 	var asking sync.WaitGroup
-	defer asking.Wait()
+	defer wait.For(&asking)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	voters := t.voters()

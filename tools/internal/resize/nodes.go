@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"headcount/client"
+	"headcount/internal/wait"
 	"headcount/tools/internal/display"
 )
 
@@ -96,7 +97,7 @@ func Leave(ctx context.Context, headcount *client.Client, id string, force bool,
 		return fmt.Errorf("%s does not answer, or has lost its data, and was not removed: if that is for good, say --force, which needs a majority of the nodes too", id)
 	}
 	var watching sync.WaitGroup
-	defer watching.Wait()
+	defer wait.For(&watching)
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	watching.Go(func() { // only for the progress: the request decides
