@@ -249,6 +249,10 @@ postgres:
   # for example 90d. 0s keeps them forever.
   retention: 0s
 
+  # How often the cluster compares every row of the copy with its own memory, in the
+  # background. A difference becomes the finding postgres-differs. 0s turns that off.
+  check_every: 1d
+
 changes:
   # How long PostgreSQL keeps the events of watched segments. A reader that falls further
   # behind must list the members anew. From 10s to 400d.
@@ -258,6 +262,7 @@ changes:
   #   - name: crm                  # its position in the feed is stored under this name
   #     url: https://crm.example.com/headcount
   #     secret: whsec_...          # or secret_file, the path of a file that holds it
+  #     headers: {X-Api-Key: abc}  # optional; or headers_file, with one header on each line
   #     segments: [sports, news]   # leave it out for all watched segments
   #     timeout: 15s               # for one request; 100ms to 1m
   #     batch_max: 1000            # events in one request; 1 to 10000

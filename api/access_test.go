@@ -96,6 +96,7 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		{"POST /cluster/settings", `{"key":"tick.schedule","value":"@daily"}`, "operate"},
 		{"GET /cluster/backup", "", "operate"},
 		{"POST /cluster/resync", `{}`, "operate"},
+		{"POST /cluster/census", `{"cursors":"1,2"}`, "operate"},
 		{"POST /cluster/dismiss", `{"code":"postgres-gap"}`, "operate"},
 		{"GET /metrics", "", "monitor operate ads"},
 		{"GET /openapi.json", "", "read write members monitor operate ads"},

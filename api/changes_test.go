@@ -34,7 +34,7 @@ func (t *town) Changes(ctx context.Context, q feed.Query) (feed.Page, error) {
 	}
 	page := feed.Page{Changes: []feed.Change{}, Next: "1"}
 	if q.After == "" && strings.HasPrefix("news", q.Prefix) {
-		page.Changes = append(page.Changes, feed.Change{Event: "1", Time: 7, User: "secret-user", Segment: "news", Change: "entered"})
+		page.Changes = append(page.Changes, feed.Change{Event: "1", Time: 7, User: "secret-user", Segment: "news", Change: "entered", EventID: "1", UserID: "secret-user"})
 	}
 	if q.After == "old" {
 		return page, fmt.Errorf("%w: list the members anew", feed.ErrGone)
@@ -63,7 +63,7 @@ func TestPagesOfChanges(t *testing.T) {
 	s := serve(t, newTown(), Options{})
 	s.wants(t, "GET /changes", 403, "http.member_lists")
 	s.SetPolicy(Policy{MemberLists: true})
-	got := s.wants(t, "GET /changes?segment=news", 200, `{"changes":[{"id":"1","time":7,"ID":"secret-user","segment":"news","change":"entered"}],"next":"1","more":false}`)
+	got := s.wants(t, "GET /changes?segment=news", 200, `{"changes":[{"id":"1","time":7,"ID":"secret-user","segment":"news","change":"entered","eventId":"1","userId":"secret-user"}],"next":"1","more":false}`)
 	if got.header.Get("Cache-Control") != "no-store" {
 		t.Errorf("%v", got)
 	}

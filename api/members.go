@@ -14,7 +14,10 @@ import (
 	"headcount/internal/roster"
 )
 
-const headerCopyAge = "Headcount-Copy-Age"
+const (
+	headerCopyAge     = "Headcount-Copy-Age"
+	headerCopyDiffers = "Headcount-Copy-Differs"
+)
 
 const reasonDownloadHTTP10 = "HTTP/1.0 cannot tell a download that broke off from a whole one: " +
 	"use HTTP/1.1, also from a proxy to the node (nginx: proxy_http_version 1.1), or read pages of JSON"
@@ -80,6 +83,9 @@ func (x *exchange) replyMembers(name string, e audience.Expr) {
 	}
 	x.details = append(x.details, "users", len(list.IDs))
 	x.scratch = encode.Members(x.scratch[:0], list.IDs, list.More)
+	if list.Differs {
+		x.scratch = append(x.scratch[:len(x.scratch)-1], `,"differs":true}`...)
+	}
 	x.replyScratch(200)
 }
 
@@ -97,6 +103,9 @@ func (x *exchange) members(q roster.Query) (*roster.List, bool) {
 	}
 	age := wholeSeconds(list.Age)
 	x.ctx.Response.Header.Set(headerCopyAge, strconv.FormatInt(age, 10))
+	if list.Differs {
+		x.ctx.Response.Header.Set(headerCopyDiffers, "true")
+	}
 	if x.asked.Has(query.MaxAge) && !x.read.Linearizable && age > x.asked.MaxAge {
 		list.Close()
 		x.problem(problem.Stale, fmt.Sprintf("PostgreSQL may lack the writes of the last %d s: allow a larger max_age, or wait for them with consistency=linearizable", age))

@@ -88,6 +88,7 @@ func servedRoutes() []route {
 		{method: "POST", pattern: "/cluster/settings", serve: (*exchange).postSetting, role: access.Operate, global: true, audit: "set", body: true},
 		{method: "GET", pattern: "/cluster/backup", serve: (*exchange).getBackup, role: access.Operate, global: true, audit: "backup", query: query.Read},
 		{method: "POST", pattern: "/cluster/resync", serve: (*exchange).postResync, role: access.Operate, global: true, audit: "resync", body: true},
+		{method: "POST", pattern: "/cluster/census", serve: (*exchange).postCensus, role: access.Operate, global: true, audit: "census", body: true},
 		{method: "POST", pattern: "/cluster/dismiss", serve: (*exchange).postDismiss, role: access.Operate, global: true, audit: "dismiss", body: true},
 		{method: "GET", pattern: "/healthz", serve: (*exchange).getHealth, open: true, probe: true},
 		{method: "GET", pattern: "/readyz", serve: (*exchange).getReadiness, open: true, probe: true},

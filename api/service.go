@@ -8,6 +8,7 @@ import (
 	"headcount/api/internal/problem"
 	"headcount/fsm"
 	"headcount/internal/audience"
+	"headcount/internal/compare"
 	"headcount/internal/feed"
 	"headcount/internal/listing"
 	"headcount/internal/roster"
@@ -84,6 +85,9 @@ type extras struct {
 	resyncing interface {
 		Resync(force bool) (io.ReadCloser, error)
 	}
+	checking interface {
+		Census(ctx context.Context, cursors []uint64) (compare.Census, error)
+	}
 	dismissing interface{ Dismiss(code, node string) error }
 	// It takes [fsm.OpPutRounded]. Any other service gets exact expiries.
 	rounder interface{ BucketSeconds() int64 }
@@ -98,6 +102,7 @@ func extrasOf(service Service) (e extras) {
 	offer(service, &e.watching)
 	offer(service, &e.lister)
 	offer(service, &e.resyncing)
+	offer(service, &e.checking)
 	offer(service, &e.dismissing)
 	offer(service, &e.rounder)
 	return e

@@ -85,6 +85,13 @@ func membersCommand() (c *cobra.Command) {
 					warnOfEmpty(c, []string{title}, "")
 				}
 			}
+			var differs bool
+			options = append(options, client.Differs(&differs))
+			defer func() {
+				if differs {
+					fmt.Fprintln(c.ErrOrStderr(), "warning: this list may be wrong, because PostgreSQL differs from the cluster in its segments: see headcount status")
+				}
+			}()
 			if limit > 0 {
 				ids, _, err := headcount.Members(ctx, expression, append(options, client.Limit(limit))...)
 				return oneOnEachLine(ids), err

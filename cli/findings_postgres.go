@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"headcount/internal/finding"
+	"headcount/internal/pglayout"
 	"headcount/node"
 	"headcount/pgsink"
 )
@@ -14,7 +15,10 @@ func (r reporter) addPostgresFindings(n *node.Notices) {
 	known := false // without a URL too: taking it away repairs nothing
 	if r.sink != nil {
 		losses, known = r.sink.Losses()
-		if err := r.sink.LossesError(); err != nil {
+		if err, facts := r.sink.LossesError(), r.sink.Feed().Facts(); pglayout.IsForeign(err) && facts.Owners != nil { // else it was dismissed since
+			replaced := finding.New(finding.PostgresReplaced, "its PostgreSQL is empty, or is not the database that the cluster has copied to, so writes wait in the outbox, and lists and the feed are refused")
+			n.Findings = append(n.Findings, replaced.On(r.files.self.ID).At(facts.Now))
+		} else if err != nil {
 			n.Findings = append(n.Findings, finding.New(finding.CheckFailed, "PostgreSQL may have gaps or quarantined rows, because the check for them fails: %v", err))
 		}
 		if opened := r.opened.Load(); opened != nil {
@@ -27,7 +31,7 @@ func (r reporter) addPostgresFindings(n *node.Notices) {
 	if known {
 		n.Findings = append(n.Findings, lossFindings(losses)...)
 	} else {
-		n.Unsure = append(n.Unsure, finding.PostgresGap, finding.RowsRefused)
+		n.Unsure = append(n.Unsure, finding.PostgresGap, finding.RowsRefused, finding.PostgresReplaced)
 	}
 }
 
@@ -64,7 +68,7 @@ func aheadFindings(streams []pgsink.StreamStatus, resynced func(shard uint32) ui
 
 func lossFindings(l pgsink.Losses) (found []finding.Finding) {
 	if len(l.GapShards) > 0 {
-		gap := finding.New(finding.PostgresGap, "PostgreSQL has lost writes that the cluster cannot copy again, so it may lack members and have users who were erased")
+		gap := finding.New(finding.PostgresGap, "PostgreSQL lacks writes that the cluster cannot copy any more, so it may lack members and have users who were erased")
 		found = append(found, gap.In(l.GapShards...).At(l.LatestGap.Unix()))
 	}
 	if q := l.Quarantine; q.Rows > 0 {

@@ -108,6 +108,9 @@ func rebuildCommand(use, short string, rebuild func(*cobra.Command, *config.Conf
 				return err
 			}
 			fmt.Fprintf(command.OutOrStdout(), "done. Do not repeat this on other nodes: start %s, and the other nodes of %s with empty data directories; they join by themselves\n%s", id, path, next)
+			if len(c.Changes.Webhooks) > 0 {
+				fmt.Fprintln(command.OutOrStdout(), "No webhook is sent until you run headcount dismiss webhooks-held. Each then begins with a reset. In a rehearsal, leave them held.")
+			}
 			return nil
 		},
 	}

@@ -72,7 +72,7 @@ func securityFiles(c *config.Config, id string) []string {
 	dir := secure.Dir(c.Security.Certs)
 	paths := []string{dir.Authority().Cert, dir.Node(id).Cert, dir.Node(id).Key, dir.GossipKeys(), c.HTTP.CertFile, c.HTTP.KeyFile, c.Security.TokensFile}
 	for _, hook := range c.Changes.Webhooks {
-		paths = append(paths, hook.SecretFile)
+		paths = append(paths, hook.SecretFile, hook.HeadersFile)
 	}
 	return paths
 }

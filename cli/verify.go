@@ -15,7 +15,7 @@ func verifyCommand() *cobra.Command {
 		zone func() (*time.Location, error)
 	)
 	c := &cobra.Command{
-		Use: "verify", Short: "compare the counts with PostgreSQL's: exit status 0 equal, 1 different, 2 unknown",
+		Use: "verify", Short: "compare members and expiries with PostgreSQL's: exit status 0 equal, 1 different, 2 unknown",
 		RunE: func(c *cobra.Command, _ []string) (err error) {
 			if err := needDSN(o.DSN); err != nil {
 				return err
@@ -33,7 +33,9 @@ func verifyCommand() *cobra.Command {
 	urlFlag(c, &o.URL, &o.As)
 	dsnFlag(c, &o.DSN, "`URL` of the PostgreSQL with the table users: the cluster's copy, or what was imported")
 	c.Flags().DurationVar(&o.Wait, "wait", time.Minute, "how long to wait for PostgreSQL to catch up and for segments to stop changing")
-	c.Flags().BoolVar(&o.CloseGaps, "close-gaps", false, "if PostgreSQL had a gap, compare each membership too, and if all are equal, end the finding postgres-gap")
+	c.Flags().BoolVar(&o.CloseGaps, "close-gaps", false, "if all is equal, end the finding postgres-gap")
+	c.Flags().BoolVar(&o.CountsOnly, "counts", false, "compare only the counts, which is faster, but misses exchanged members and wrong expiries")
+	c.Flags().StringVar(&o.Query, "query", "", "`SQL` that selects ID, segment and expiry, in place of the table users")
 	zone = zoneFlag(c)
 	return c
 }

@@ -22,10 +22,11 @@ const (
 )
 
 const (
-	headerVersion    = "Headcount-Version"
-	headerMinVersion = "Headcount-Min-Version"
-	headerAge        = "Headcount-Age"
-	headerCopyAge    = "Headcount-Copy-Age"
+	headerVersion     = "Headcount-Version"
+	headerMinVersion  = "Headcount-Min-Version"
+	headerAge         = "Headcount-Age"
+	headerCopyAge     = "Headcount-Copy-Age"
+	headerCopyDiffers = "Headcount-Copy-Differs"
 )
 
 // problemURN begins the type of every problem document of a node.
@@ -40,6 +41,7 @@ type request struct {
 	contentType string         // of the body
 	minVersion  string         // for a read: wait until the node has it
 	age         *time.Duration // of a read: see Age
+	differs     *bool          // of a list: see Differs
 	silence     time.Duration  // of a stream: how long each wait may take, if longer than AttemptTimeout
 	wait        time.Duration  // of a long poll: how much longer than AttemptTimeout it may take
 	body        []byte

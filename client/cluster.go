@@ -115,6 +115,10 @@ type CopyStatus struct {
 	CopiedPerSecond  int64 `json:"copiedPerSecond"`
 
 	CatchUpSeconds int64 `json:"catchUpSeconds"` // at these rates; 0 unless it is catching up
+
+	// When the cluster has last compared itself with the copy, and has last found it equal; 0: it has not.
+	CheckedAt UnixSeconds `json:"checkedAt"`
+	EqualAt   UnixSeconds `json:"equalAt"`
 }
 
 // PostgresStatus is what the node that answered has copied to PostgreSQL: a node copies the

@@ -32,6 +32,12 @@ func (c *Client) Members(ctx context.Context, expression string, options ...Read
 	return ids, page.Next, err
 }
 
+// Differs has a list of members set *differs to whether the cluster's last check has found PostgreSQL wrong in one of
+// its segments. The list may then lack members, and have users who were removed or erased.
+func Differs(differs *bool) ReadOption {
+	return func(r *request) { r.differs = differs }
+}
+
 // AllMembers is [Client.Members] without pages: it yields all IDs as they arrive. If the list is incomplete, it ends with
 // an error. [Options.AttemptTimeout] does not cut it. But a node ends a stream after 15 minutes, or if its reader stalls
 // for 30 seconds, so use pages for slow work.

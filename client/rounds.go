@@ -27,6 +27,9 @@ func (c *Client) do(ctx context.Context, r request, value any) (http.Header, err
 		seconds, _ := strconv.ParseUint(cmp.Or(header.Get(headerCopyAge), header.Get(headerAge)), 10, 31) // none: up to one
 		*r.age = time.Duration(seconds) * time.Second
 	}
+	if err == nil && r.differs != nil {
+		*r.differs = header.Get(headerCopyDiffers) != ""
+	}
 	return header, err
 }
 

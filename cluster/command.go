@@ -35,6 +35,7 @@ type Command struct {
 	Upgraded         int             `json:"upgraded,omitempty"`      // see [State.Version]
 	Save             *Save           `json:"save,omitempty"`
 	Watch            *Watch          `json:"watch,omitempty"`
+	Copy             *CopyChange     `json:"copy,omitempty"`
 
 	// These need a placement.
 	Move       *Move    `json:"move,omitempty"`
@@ -123,8 +124,10 @@ func (s *State) apply(c Command) (*State, error) {
 	case c.Resynced != nil:
 		n.Resynced, n.NeedsResync = c.Resynced, false
 		n.Findings = n.Findings.DismissAll(finding.ResyncNeeded)
+		n.Copy.askForCheck()
 	case c.Finding != nil:
 		n.Findings, n.KeepsFindings = n.Findings.Apply(*c.Finding), true
+		n.Copy.dismiss(c.Finding.Dismiss)
 	case c.RoundExpiries:
 		n.RoundsExpiries = true
 	case c.StoreLeaves:
@@ -135,6 +138,8 @@ func (s *State) apply(c Command) (*State, error) {
 		err = n.save(*c.Save)
 	case c.Watch != nil:
 		n.watch(*c.Watch)
+	case c.Copy != nil:
+		n.Copy.apply(*c.Copy)
 	case c.Move != nil:
 		err = n.move(*c.Move)
 	case c.Settled != nil:

@@ -62,11 +62,22 @@ type State struct {
 
 	// Watches says, by title, since when segments have a feed of changes, in Unix seconds.
 	Watches map[string]int64 `json:"watches,omitempty"`
+
+	Copy Copy `json:"copy,omitzero"`
 }
 
 // Resync is a run of headcount resync that has come to its end.
 type Resync struct {
-	Indexes []uint64 `json:"indexes"` // by shard: an entry at which the cluster had all that PostgreSQL had
+	Indexes []uint64 `json:"indexes"`         // by shard: an entry at which the cluster had all that PostgreSQL had
+	Noted   bool     `json:"noted,omitempty"` // PostgreSQL has a note of them; from version 12 on
+}
+
+// ResyncedAt returns an index up to which a resync has given a shard all that PostgreSQL has; 0 if there was none.
+func (s *State) ResyncedAt(shard uint32) uint64 {
+	if last := s.Resynced; last != nil && int(shard) < len(last.Indexes) {
+		return last.Indexes[shard]
+	}
+	return 0
 }
 
 // Replacement gives the segment Title the memberships of the segment With.

@@ -34,24 +34,39 @@ type Webhook struct {
 	Segments   []string // none: all that are watched
 	Timeout    time.Duration
 	BatchMax   int // events in a request
+
+	Headers     map[string]string // of every request. Never log their values
+	HeadersFile string            // has them instead, see [Changes.LoadWebhooks]
 }
 
-// LoadWebhooks returns the webhooks with the secrets from their files.
+// LoadWebhooks returns the webhooks with the secrets and headers from their files.
 func (c Changes) LoadWebhooks() ([]Webhook, error) {
 	hooks := slices.Clone(c.Webhooks)
-	for i, w := range hooks {
-		if w.SecretFile == "" {
-			continue
+	for i := range hooks {
+		w := &hooks[i]
+		if err := load(w.SecretFile, &w.Secrets, parseSecrets); err != nil {
+			return nil, fmt.Errorf("changes.webhooks[%d].secret_file: %w", i, err)
 		}
-		data, err := readFile(w.SecretFile)
-		if err == nil {
-			hooks[i].Secrets, err = parseSecrets(string(data))
-		}
-		if err != nil {
-			return nil, fmt.Errorf("changes.webhooks[%d].secret_file: %s", i, withoutSecrets(err.Error()))
+		if err := load(w.HeadersFile, &w.Headers, parseHeaderLines); err != nil {
+			return nil, fmt.Errorf("changes.webhooks[%d].headers_file: %w", i, err)
 		}
 	}
 	return hooks, nil
+}
+
+// load reads a value from a file, if one is named.
+func load[T any](path string, target *T, parse func(string) (T, error)) error {
+	if path == "" {
+		return nil
+	}
+	data, err := readFile(path)
+	if err == nil {
+		*target, err = parse(string(data))
+	}
+	if err != nil {
+		return errors.New(withoutSecrets(err.Error()))
+	}
+	return nil
 }
 
 func webhookKeys(w *Webhook) []key {
@@ -60,6 +75,8 @@ func webhookKeys(w *Webhook) []key {
 		text("url", &w.URL, checkWebhookURL).required("where the changes are sent"),
 		value("secret", &w.Secrets, func(node *yaml.Node) ([][]byte, error) { return parseSecrets(node.Value) }),
 		text("secret_file", &w.SecretFile, anyText),
+		value("headers", &w.Headers, parseHeaders),
+		text("headers_file", &w.HeadersFile, anyText),
 		words("segments", &w.Segments, parseTitles),
 		span("timeout", &w.Timeout, 100*time.Millisecond, time.Minute),
 		number("batch_max", &w.BatchMax, 1, 10_000),
@@ -87,6 +104,9 @@ func (r *reader) webhookRules(hooks []Webhook) {
 		}
 		if _, inline := r.lines[path+".secret"]; inline == (w.SecretFile != "") {
 			r.refuse(line, path, "needs either secret or secret_file: give exactly one")
+		}
+		if w.Headers != nil && w.HeadersFile != "" {
+			r.refuse(line, path, "has headers and headers_file: keep one of them")
 		}
 	}
 }

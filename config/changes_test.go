@@ -50,6 +50,11 @@ func TestWrongWebhooksAreRefusedWithoutTheirSecrets(t *testing.T) {
 		"[" + strings.Repeat(good, 17) + "]":  "at most 16",
 
 		"[{name: a, url: URL, secret: KEY, secret_file: a}]": "exactly one",
+		"[{name: a, headers: 'X: geheim'}]":                  "no header",
+		"[{name: a, headers: {Bearer geheim: a}}]":           "no header",
+		`[{name: a, headers: {X: "geheim\n"}}]`:              "no header",
+		"[{name: a, headers: {Webhook-id: geheim}}]":         "sets itself",
+		"[{name: a, headers: {X: geheim}, headers_file: a}]": "keep one",
 		"[{name: a, url: URL, secret_file: KEY}]":            "no such file",
 	} {
 		c, err := config.Parse("cluster.yml", []byte(oneNode+"changes:\n  webhooks: "+fill.Replace(hooks)))
@@ -58,6 +63,20 @@ func TestWrongWebhooksAreRefusedWithoutTheirSecrets(t *testing.T) {
 		}
 		if got := fmt.Sprint(err); !strings.Contains(got, want) || strings.Contains(got, "geheim") {
 			t.Errorf("%s: got %s, want %q and no secret", hooks, got, want)
+		}
+	}
+}
+
+func TestWebhookHeadersInlineOrInAFile(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "headers")
+	if err := os.WriteFile(file, []byte("\ufeffAuthorization: Bearer a:b\r\n\r\nX-Tenant:  7"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, headers := range []string{`headers: {Authorization: "Bearer a:b", X-Tenant: 7}`, fmt.Sprintf("headers_file: %q", file)} {
+		c := mustParse(t, oneNode+fmt.Sprintf("changes: {webhooks: [{name: crm, url: 'https://h', secret: whsec_%s, %s}]}", strings.Repeat("YWFh", 8), headers))
+		want := map[string]string{"Authorization": "Bearer a:b", "X-Tenant": "7"}
+		if got, err := c.Changes.LoadWebhooks(); err != nil || !reflect.DeepEqual(got[0].Headers, want) {
+			t.Errorf("%s: got %+v, %v", headers, got, err)
 		}
 	}
 }

@@ -105,7 +105,8 @@ type Postgres struct {
 	// is, the more there is to do at each garbage collection.
 	OutboxMemoryBytes int64
 
-	Retention time.Duration // rows that expired longer ago are deleted; 0: they stay
+	Retention  time.Duration // rows that expired longer ago are deleted; 0: they stay
+	CheckEvery time.Duration // how often the cluster compares itself with the copy; 0: never
 }
 
 // Backup says when one of the nodes writes a backup.
@@ -180,6 +181,7 @@ func Default() *Config {
 		Postgres: Postgres{
 			FlushRowsMax:      100_000,
 			Connections:       4,
+			CheckEvery:        day,
 			OutboxBytesMax:    4 * gib,
 			WindowBytesMax:    1 * gib,
 			WindowMax:         day,

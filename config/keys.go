@@ -70,6 +70,7 @@ func keys(c *Config) []key {
 			size("window_bytes_max", &c.Postgres.WindowBytesMax, 0, 64*gib),
 			span("window_max", &c.Postgres.WindowMax, time.Second, 400*day),
 			span("retention", &c.Postgres.Retention, 0, 3650*day),
+			span("check_every", &c.Postgres.CheckEvery, 0, 400*day),
 		),
 		section("changes",
 			span("keep", &c.Changes.Keep, 10*time.Second, 400*day),

@@ -117,6 +117,10 @@ func (st *state) apply(index, term uint64, entry []byte) (*Result, error) {
 		if s := d.settings(); d.err == nil {
 			st.applySettings(s)
 		}
+	case kindCopy:
+		if s := d.settings(); d.err == nil {
+			st.beginCopy(s, index)
+		}
 	default:
 		return nil, fmt.Errorf("%w: kind %d", errCommand, kind)
 	}
@@ -131,6 +135,13 @@ func (st *state) applySettings(s Settings) {
 		st.settings = s
 		st.trimHistory()
 		st.narrowWindow()
+	}
+}
+
+func (st *state) beginCopy(s Settings, index uint64) {
+	wasOff := st.settings.OutboxBytesMax == 0
+	if st.applySettings(s); wasOff && st.settings.OutboxBytesMax > 0 && st.members > 0 && st.outbox.last() == 0 {
+		st.outbox.acked, st.outbox.dropped, st.outbox.reach = index, index, index
 	}
 }
 

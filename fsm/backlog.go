@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"context"
+	"iter"
 	"sync"
 )
 
@@ -55,13 +56,24 @@ func (r *BacklogReader) Read(ctx context.Context, m *Machine, cursor uint64, tit
 	return b, nil
 }
 
-func (r *BacklogReader) note(e outboxEntry) {
-	for data := e.records; len(data) > 0; {
-		record, rest, err := NextRecord(data)
-		if err != nil {
-			panic("fsm: the outbox holds a record that was not validated: " + err.Error())
+// all yields the records of an entry.
+func (e outboxEntry) all() iter.Seq[Record] {
+	return func(yield func(Record) bool) {
+		for data := e.records; len(data) > 0; {
+			record, rest, err := NextRecord(data)
+			if err != nil {
+				panic("fsm: the outbox holds a record that was not validated: " + err.Error())
+			}
+			if data = rest; !yield(record) {
+				return
+			}
 		}
-		if data = rest; record.Op.IsWholeSegment() {
+	}
+}
+
+func (r *BacklogReader) note(e outboxEntry) {
+	for record := range e.all() {
+		if record.Op.IsWholeSegment() {
 			r.changed[string(record.Segment)], r.changed[string(record.With)] = e.index, e.index
 		}
 	}

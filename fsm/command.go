@@ -19,6 +19,7 @@ const (
 	kindSplit    = 5
 	kindTrim     = 6
 	kindNote     = 7
+	kindCopy     = 8
 )
 
 // OriginBytesMax bounds the name of an origin: whose it is, and the number of the sender.
@@ -140,6 +141,12 @@ type Settings struct {
 func AppendSettings(dst []byte, s Settings) []byte {
 	dst = append(dst, commandVersion, kindSettings)
 	return s.append(dst)
+}
+
+// AppendBeginCopy is [AppendSettings] for those that turn the outbox on. If the shard has memberships then, the outbox
+// begins as if it had dropped all earlier entries, which no database has.
+func AppendBeginCopy(dst []byte, s Settings) []byte {
+	return s.append(append(dst, commandVersion, kindCopy))
 }
 
 func (s Settings) append(dst []byte) []byte {

@@ -152,10 +152,20 @@ func (c feedCluster) Facts() feed.Facts {
 	if s.Birth == nil {
 		return feed.Facts{Now: c.n.clock.Now()}
 	}
-	return feed.Facts{
-		Incarnation: s.Birth.Incarnation, Watches: s.Watches, Bucket: s.Birth.BucketSeconds, PurgeWithin: s.Settings.PurgeWithin(),
-		Now: c.n.clock.Now(), Certain: certain,
+	facts := feed.Facts{
+		Name: c.n.options.Cluster, Incarnation: s.Birth.Incarnation, Owners: s.Owners(), Watches: s.Watches,
+		Bucket: s.Birth.BucketSeconds, PurgeWithin: s.Settings.PurgeWithin(), Now: c.n.clock.Now(), Certain: certain,
+		WebhooksHeld: s.Copy.WebhooksHeld, WebhooksAnew: s.Copy.WebhooksAnew,
 	}
+	if s.Version >= peers.VersionChecks {
+		facts.Stamp = c.n.clock.Time().UnixMicro() + s.Copy.FeedAhead*1e6
+	}
+	return facts
+}
+
+func (c feedCluster) Advance(ctx context.Context, by time.Duration) error {
+	ahead := c.n.document.Newest().Copy.FeedAhead + int64(by/time.Second) + 1
+	return c.n.members.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{FeedAhead: ahead}})
 }
 
 func (c feedCluster) Sync(ctx context.Context) error { return c.n.members.Sync(ctx) }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"headcount/internal/compare"
 	"headcount/internal/wait"
 	"headcount/node/internal/replica"
 )
@@ -28,6 +29,12 @@ func (n *Node) copyOutbox(ctx context.Context, r *replica.Replica) {
 		n.logger.Error("this node has no PostgreSQL (postgres.url, HEADCOUNT_POSTGRES_URL), but the cluster copies to one: "+
 			"users of this shard wait in the outbox while this node leads it", "shard", r.Shard)
 	}
+}
+
+// Census returns the counts that a snapshot of a table must have, if that was taken before the call and has the shards' logs up
+// to some cursors. Without cursors, it is taken to lack nothing. The error is a *Refused or a *Behind.
+func (n *Node) Census(ctx context.Context, cursors []uint64) (compare.Census, error) {
+	return n.checks.Census(ctx, cursors)
 }
 
 // explainCopy adds why a shard that this node leads is not being copied, if it is not.

@@ -9,6 +9,10 @@ type CopyStatus struct {
 	CopiedPerSecond  int64 `json:"copiedPerSecond,omitempty"`
 
 	CatchUpSeconds int64 `json:"catchUpSeconds,omitempty"` // at these rates; only while it is catching up
+
+	// When the last check of the copy has ended, and the last that found it equal; 0: none has.
+	CheckedAt int64 `json:"checkedAt,omitempty"`
+	EqualAt   int64 `json:"equalAt,omitempty"`
 }
 
 // currentSecondsMax is the age of a row that only waits for its flush to fill, and for the one before.

@@ -21,6 +21,7 @@
 //	read        all reads and backups, with a file for each question
 //	capacity    the memory of all nodes: refusing writes, room for moves, asking for splits
 //	resync      making the cluster equal to PostgreSQL
+//	checks      comparing it with its copy there
 //	health      readiness, findings and vitals
 //
 // # Requests

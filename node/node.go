@@ -12,9 +12,11 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/finding"
+	"headcount/internal/pglayout"
 	"headcount/internal/roster"
 	"headcount/node/internal/audiences"
 	"headcount/node/internal/capacity"
+	"headcount/node/internal/checks"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/datadir"
 	"headcount/node/internal/document"
@@ -50,6 +52,7 @@ type Node struct {
 	audiences *audiences.Keeper
 	capacity  *capacity.Guard
 	resyncs   *resync.Runner
+	checks    *checks.Checker
 	health    *health.Monitor
 
 	feedReaders atomic.Int64
@@ -87,10 +90,11 @@ func (n *Node) assemble() (err error) {
 	n.document = document.NewKeeper(n.dir)
 	n.peers = peers.New(peers.Options{
 		Self: o.Self, Cluster: o.Cluster, Zone: o.Zone, Release: o.Release, Founders: o.Founders, Listener: o.Listener, Secure: o.Secure,
-		Dir: n.dir, Document: n.document, Life: &n.life, Clock: n.clock, Local: local{n}, Fatal: o.Fatal, Logger: o.Logger,
+		Outbox: cluster.Settings{}.WithOutboxOf(o.Settings),
+		Dir:    n.dir, Document: n.document, Life: &n.life, Clock: n.clock, Local: local{n}, Fatal: o.Fatal, Logger: o.Logger,
 	})
 	if o.MembersURL != "" {
-		if n.roster, err = roster.Open(o.MembersURL); err != nil {
+		if n.roster, err = roster.Open(o.MembersURL, func() string { return pglayout.Guard(n.document.Newest().Owners()) }); err != nil {
 			return err
 		}
 	}
@@ -127,12 +131,16 @@ func (n *Node) assemble() (err error) {
 		Database: o.Database, QueueBytesMax: o.QueueBytesMax, WriteEverywhere: n.writeEverywhere, ExplainStall: n.explainStall,
 		Clock: n.clock, Document: n.document, Peers: n.peers, Members: n.members, Shards: n.shards, Reader: n.reader, Capacity: n.capacity, Logger: o.Logger,
 	}}
+	n.checks = &checks.Checker{
+		Every: o.CheckEvery, Database: n.roster,
+		Clock: n.clock, Document: n.document, Members: n.members, Reader: n.reader, Resyncs: n.resyncs, Logger: o.Logger,
+	}
 	n.health = &health.Monitor{Env: health.Env{
 		Self: o.Self.ID, Started: n.started, Life: &n.life, Clock: n.clock, Dir: n.dir, Document: n.document, Peers: n.peers, Groups: n.groups,
-		Members: n.members, Shards: n.shards, Capacity: n.capacity, Resyncs: n.resyncs, Logger: o.Logger,
+		Members: n.members, Shards: n.shards, Capacity: n.capacity, Resyncs: n.resyncs, Checks: n.checks, Logger: o.Logger,
 	}}
 	replicas.Duties = []replica.Duty{n.copyOutbox, n.capacity.AskForSplits}
-	replicas.ShardZeroDuties = []replica.Duty{n.audiences.Lead}
+	replicas.ShardZeroDuties = []replica.Duty{n.audiences.Lead, n.checks.Lead}
 	if o.Feed != nil {
 		o.Feed.Cluster = feedCluster{n}
 		replicas.ShardZeroDuties = append(replicas.ShardZeroDuties, func(ctx context.Context, _ *replica.Replica) { o.Feed.Keep(ctx) })
@@ -233,13 +241,12 @@ func (n *Node) Retire() { n.life.Approach(life.Retiring) }
 // Close stops the node and waits for everything it started.
 func (n *Node) Close() error {
 	n.life.Approach(life.Stopping)
-	if n.roster != nil {
-		n.roster.Close()
-	}
 	if n.groups != nil {
 		groups.HandOver(n.ctx, n.groups.All()...)
 	}
-	n.cancel()
+	if n.cancel(); n.roster != nil { // it waits for the connection of a check
+		n.roster.Close()
+	}
 	n.done.Wait()
 	var errs []error
 	if n.groups != nil { // then all parts were made

@@ -76,6 +76,8 @@ type Options struct {
 	Feed *feed.Feed
 	// MembersURL is the address of that database, for lists of members. "": there are none.
 	MembersURL string
+	// CheckEvery is how often the cluster compares itself with that database. 0: never.
+	CheckEvery time.Duration
 	// SendWebhooks runs while this node leads shard 0. nil: nothing is sent.
 	SendWebhooks func(context.Context)
 	// OutboxMemoryBytes is what memory keeps, per shard, of what is or may have to be

@@ -163,6 +163,7 @@ func successor(o Options, s cluster.State, incarnation, instance string) *cluste
 	}
 	s.Birth, s.Revision, s.FromFile, s.Shards, s.Preparing = &birth, s.Revision+read.ForkGap, &file, nil, nil
 	s.StoresLeaves, s.Version = true, peers.Version
+	s.Copy.WebhooksHeld, s.Copy.WebhooksAnew = true, true
 	s.Resynced, s.Findings, s.NeedsResync = nil, nil, s.NeedsResync || s.Settings.OutboxBytesMax > 0
 	s.Nodes = map[string]cluster.Node{
 		self.ID: {ID: self.ID, Instance: instance, HTTP: self.HTTP, Peer: self.Peer, Gossip: self.Gossip, State: cluster.Member},

@@ -3,8 +3,6 @@ package node
 import (
 	"fmt"
 	"io"
-
-	"headcount/node/internal/resync"
 )
 
 // Resync makes the cluster equal to PostgreSQL, and returns its progress as lines of JSON. Closing that ends the run.
@@ -19,7 +17,7 @@ func (n *Node) Resync(force bool) (io.ReadCloser, error) {
 }
 
 // Resynced returns an index up to which a resync has given a shard all that PostgreSQL has; 0 if there was none.
-func (n *Node) Resynced(shard uint32) uint64 { return resync.Reached(n.document.Newest(), shard) }
+func (n *Node) Resynced(shard uint32) uint64 { return n.document.Newest().ResyncedAt(shard) }
 
 // explainStall quotes what the shards' leaders say of their copy: a failure, or else a wait.
 func (n *Node) explainStall() string {

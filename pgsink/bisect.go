@@ -35,7 +35,7 @@ type bisection struct {
 func (s *Sink) writeBisecting(ctx context.Context, f flush) (refused int, err error) {
 	b := bisection{sink: s}
 	begin := func(ctx context.Context) (err error) {
-		b.tx, err = s.pool.BeginTx(ctx, s.pool.Session.Begin(pgurl.Tx{}))
+		b.tx, err = s.pool.Start(ctx, pgurl.Tx{})
 		return err
 	}
 	if err := s.roundTrip(ctx, begin); err != nil {
@@ -70,7 +70,7 @@ func (b *bisection) commit(ctx context.Context, f flush) error {
 		return b.sink.roundTrip(ctx, b.tx.Commit)
 	}
 	last := &pgx.Batch{}
-	f.events.queue(last)
+	f.queueEvents(last)
 	b.sink.pool.Session.QueueCommit(last) // at once, for the feed's lock
 	return b.send(ctx, last)
 }

@@ -62,7 +62,7 @@ func (r *run) events(ctx context.Context, cursor place, flushes ...[]feed.Step) 
 		replay, err := r.watches.Begin(ctx, tx, all)
 		for i, steps := range flushes {
 			if err == nil && len(steps) > 0 {
-				statements[i].sql, statements[i].arguments = replay.Record(steps, r.sink.feed.Now())
+				statements[i].sql, statements[i].arguments = replay.Record(steps, r.sink.feed.Facts().Now)
 			}
 		}
 		return err

@@ -33,7 +33,7 @@ type watching struct {
 }
 
 func newWatching(t *testing.T, shards int) *watching {
-	w := &watching{T: t, url: newDatabase(t), facts: feed.Facts{Incarnation: testStream.Incarnation, Bucket: feedBucket, PurgeWithin: 86400, Certain: true}}
+	w := &watching{T: t, url: newDatabase(t), facts: feed.Facts{Incarnation: testStream.Incarnation, Bucket: feedBucket, PurgeWithin: 86400, Certain: true, Stamp: 1}}
 	for i := range shards {
 		l := newLog(uint64(i))
 		l.owns = func(id []byte) bool { return int(id[len(id)-1])%shards == i }
@@ -56,6 +56,11 @@ func (w *watching) change(do func(*feed.Facts)) {
 }
 
 func (w *watching) Sync(context.Context) error { return nil }
+
+func (w *watching) Advance(_ context.Context, by time.Duration) error {
+	w.change(func(f *feed.Facts) { f.Stamp += (by + time.Hour).Microseconds() }) // it does not run by itself
+	return nil
+}
 
 func (w *watching) Oldest(_ context.Context, at pglayout.Progress) (int64, error) {
 	oldest := int64(math.MaxInt64)

@@ -27,6 +27,7 @@ func TestFeedEqualsTheModel(t *testing.T) {
 
 func runFeedModel(t *testing.T, seed uint64) {
 	w, draw := newWatching(t, 2), rand.New(rand.NewPCG(seed, 67))
+	mustMigrate(t, w.url)
 	var s *Sink
 	for _, rowsMax := range []int{3, 60} { // with sweeps, and with flushes that overlap
 		o := testOptions(t)
@@ -194,7 +195,7 @@ func TestOldEventsAreDeleted(t *testing.T) {
 	w.await(`NOT EXISTS (TABLE headcount_changes)`)
 	w.expectGone(s, old, "changes.keep")
 	w.expect(s, current)
-	for _, bad := range []string{"1", "-", current + "-0", current + "-f-f", "\x00"} {
+	for _, bad := range []string{"1", "-", current + "-0", current + "-f-f-f", "\x00"} {
 		if _, err := s.Feed().Read(soon(t), feed.Query{After: bad}); !errors.Is(err, feed.ErrCursor) {
 			t.Errorf("after %q: %v", bad, err)
 		}

@@ -69,8 +69,8 @@ const (
 
 	// sqlMayBuild takes the builders' lock. A build goes on without it when its client is killed. Nobody may wait in a
 	// statement, because the build would wait for that statement's snapshot.
-	sqlMayBuild = `
-SELECT pg_try_advisory_xact_lock($1) AND NOT EXISTS (SELECT FROM pg_stat_progress_create_index WHERE datname = current_database())`
+	sqlMayBuild     = `SELECT pg_try_advisory_xact_lock($1) AND ` + sqlNobodyBuilds
+	sqlNobodyBuilds = `NOT EXISTS (SELECT FROM pg_stat_progress_create_index WHERE datname = current_database())`
 
 	// sqlBuilds returns the statements that are left. A build that was cut off has left an index of no use.
 	sqlBuilds = `
@@ -131,7 +131,10 @@ func (s *Sink) convert(ctx context.Context, report func(doing string)) error {
 func (s *Sink) addColumn(ctx context.Context) error {
 	return s.changeTable(ctx, func(tx pgx.Tx, state pglayout.State) (err error) {
 		if !state.Column {
-			_, err = tx.Exec(ctx, sqlAddColumn)
+			err = s.sparingSubscribers(ctx, tx, func() error {
+				_, err := tx.Exec(ctx, sqlAddColumn)
+				return err
+			})
 		}
 		if state.Trigger || err != nil {
 			return err
@@ -253,13 +256,16 @@ func (s *Sink) keepConverted(ctx context.Context) {
 	defer s.converting.Store(nil)
 	note := func(what string) { s.converting.Store(&what) }
 	var attempts shortcut
+	var before pglayout.State // at the last look
 	wait.Every(ctx, s.o.LossesEvery, func() {
 		if !s.schema.has(versionReleased) { // the copy says why
 			return
 		}
-		if state, err := s.readLayout(ctx); err == nil && state.Done() {
+		state, err := s.readLayout(ctx)
+		defer func() { before = state }()
+		if err == nil && state.Done() {
 			s.converting.Store(nil)
-		} else if err == nil && attempts.isDue() {
+		} else if err == nil && attempts.isDue() && (state.Old || state == before && s.nobodyBuilds(ctx)) {
 			err := s.convert(ctx, func(doing string) {
 				s.o.Logger.Info("converting the table users", "step", doing)
 				note("a node is " + doing)
@@ -271,6 +277,11 @@ func (s *Sink) keepConverted(ctx context.Context) {
 			}
 		}
 	})
+}
+
+// nobodyBuilds is false while a dump adds its indexes. Whoever added one of them, or the trigger, would make it fail.
+func (s *Sink) nobodyBuilds(ctx context.Context) (nobody bool) {
+	return s.roundTrip(ctx, func(ctx context.Context) error { return s.queryRow(ctx, `SELECT `+sqlNobodyBuilds).Scan(&nobody) }) == nil && nobody
 }
 
 // Conversion says how far the conversion of the table users from an earlier release's layout has come. It is empty if

@@ -28,7 +28,7 @@ func releasedDatabase(t *testing.T, expired int, before string) string {
 	t.Helper()
 	url := newDatabase(t)
 	s := mustOpen(t, url, Options{})
-	if err := migrateFrom(soon(t), s.config, 0, versionNewest, s.o.Logger); err != nil {
+	if err := s.migrateFrom(soon(t), 0, versionNewest); err != nil {
 		t.Fatal(err)
 	}
 	execute(t, url, before+fmt.Sprintf(`;

@@ -74,7 +74,8 @@
 //	21, 22, 23, 27, 44, P0; 54000)         table quarantine in the same transaction
 //	flushes that overlap get in each       they are rolled back and written one after the other;
 //	other's way, or lack connections       the Run keeps to one connection for a while
-//	tables missing                         the migrations run again
+//	tables or keys missing, or no cursor   nothing is written: see pglayout.Guard. Only an empty database
+//	of this cluster                        that the cluster has not used, or was told to use, is migrated
 //	schema newer than this program         refused until the program is updated; the outbox waits
 //	cursor behind the acknowledgement      PostgreSQL was set back or replaced: what the outbox
 //	                                       still has is flushed again, in order; what it no longer

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"headcount/fsm"
+	"headcount/internal/feed"
 )
 
 const (
@@ -31,6 +32,7 @@ type flush struct {
 	work     folded
 	finally  statement     // after the rows, in their transaction
 	events   statement     // last of all, because it locks the feed
+	stamp    int64         // see [feed.SQLRaise]
 	watches  int64         // their revision
 	written  time.Time     // unless zero, the cursor must not have been written since
 	rowsMax  int           // of one statement, each of which has a time limit of its own
@@ -48,6 +50,13 @@ type statement struct {
 func (s statement) queue(to *pgx.Batch) {
 	if s.sql != "" {
 		to.Queue(s.sql, s.arguments...)
+	}
+}
+
+func (f flush) queueEvents(to *pgx.Batch) {
+	if f.events.sql != "" {
+		to.Queue(feed.SQLRaise, f.stamp)
+		f.events.queue(to)
 	}
 }
 
@@ -116,7 +125,7 @@ type pipeline struct {
 
 func (s *Sink) newPipeline(ctx context.Context, f flush) (*pipeline, error) {
 	p := &pipeline{sink: s, batch: &pgx.Batch{}, rowsMax: min(f.rowsMax, pieceRows), inserts: f.inserts, trips: f.trips}
-	s.pool.Session.Queue(p.batch)
+	s.pool.Queue(p.batch)
 	return p, s.roundTrip(ctx, func(ctx context.Context) (err error) { // it may ping an idle connection
 		p.conn, err = s.pool.Acquire(ctx)
 		return err
@@ -169,7 +178,7 @@ func (p *pipeline) commit(ctx context.Context, f flush) error {
 	}
 	f.queueSuppressions(p.batch)
 	f.finally.queue(p.batch)
-	f.events.queue(p.batch)
+	f.queueEvents(p.batch)
 	p.batch.Queue(`COMMIT`) // not reached after an error
 	return p.send(ctx)
 }

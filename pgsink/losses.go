@@ -43,7 +43,7 @@ FROM (SELECT op, at FROM quarantine ORDER BY number DESC LIMIT $1) AS newest`
 func (s *Sink) readLosses(ctx context.Context) (l Losses, err error) {
 	ctx, cancel := context.WithTimeout(ctx, lossesReadMax)
 	defer cancel()
-	// Each table gets its own transaction, which thus cannot deadlock with somebody who locks both.
+	// Each table gets its own transaction, so that the error names what has failed.
 	brief := pgurl.Tx{Snapshot: true, Settings: map[string]string{"statement_timeout": "3s"}} // a locked table must not tie up a connection
 	err = s.pool.Transact(ctx, brief, func(tx pgx.Tx) error {
 		has, err := pglayout.ReadCopy(ctx, tx, "")

@@ -51,7 +51,7 @@ func TestLossesAreThoseThatAreStored(t *testing.T) {
 			execute(t, url, hostile)
 			as, role := mustParseURL(t, url), uniqueName("copier_")
 			execute(t, url, strings.ReplaceAll(`CREATE ROLE copier LOGIN PASSWORD 'p';
-				GRANT SELECT, INSERT, UPDATE, DELETE ON users, headcount_cursor, quarantine TO copier`, "copier", role))
+				GRANT SELECT, INSERT, UPDATE, DELETE ON users, headcount_cursor, quarantine TO copier; GRANT SELECT ON headcount_schema TO copier`, "copier", role))
 			as.User = neturl.UserPassword(role, "p")
 			watcher := watchLosses(t, route(t, as.String()))
 			awaitLosses(t, watcher, "no losses", isWhole)

@@ -120,9 +120,9 @@ FROM users WHERE segment = $1`
 func (r *run) beginListing(ctx context.Context, at place) (tx pgx.Tx, err error) {
 	// Right after millions of rows were deleted, PostgreSQL takes the segment for larger than it is. The cost that the
 	// first setting gives to a query without an index would have that compiled.
-	begin := r.sink.pool.Session.Begin(pgurl.Tx{Settings: map[string]string{"enable_seqscan": "off", "jit": "off"}})
+	kind := pgurl.Tx{Settings: map[string]string{"enable_seqscan": "off", "jit": "off"}}
 	err = r.sink.roundTrip(ctx, func(ctx context.Context) error {
-		if tx, err = r.sink.pool.BeginTx(ctx, begin); err != nil {
+		if tx, err = r.sink.pool.Start(ctx, kind); err != nil {
 			return err
 		}
 		var found place

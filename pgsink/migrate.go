@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -32,18 +31,20 @@ func MigrateUp(ctx context.Context, url string) error {
 	return MigrateUpReporting(ctx, url, func(string) {})
 }
 
-// MigrateUpReporting is [MigrateUp], which reports each step of a conversion as it begins.
+// MigrateUpReporting is [MigrateUp], which reports each step of a conversion as it begins, and what subscribers
+// of the database now need.
 func MigrateUpReporting(ctx context.Context, url string, report func(doing string)) error {
 	s, err := Open(url, Options{})
 	if err != nil {
 		return err
 	}
 	defer s.Close()
+	s.warn = report
 	at, err := currentVersion(ctx, s.config)
 	if err != nil {
 		return err
 	}
-	if err := migrateFrom(ctx, s.config, at, versionNewest, s.o.Logger); err != nil {
+	if err := s.migrateFrom(ctx, at, versionNewest); err != nil {
 		return err
 	}
 	if at == 0 {
@@ -93,23 +94,31 @@ func parseForMigration(url string) (*pgx.ConnConfig, error) {
 }
 
 // migrateFrom brings a database that was found at a version to another, or leaves it at a later one.
-func migrateFrom(ctx context.Context, config *pgx.ConnConfig, at, to int, logger *slog.Logger) error {
+func (s *Sink) migrateFrom(ctx context.Context, at, to int) error {
 	if to <= at && at <= versionNewest {
 		return nil
 	}
-	return migrating(ctx, config, func(tx pgx.Tx, version int, all []migration) (done bool, err error) {
+	guard := func(ctx context.Context) error {
+		return s.pool.Transact(ctx, pgurl.Tx{}, func(pgx.Tx) error { return nil })
+	}
+	if err := s.roundTrip(ctx, guard); err != nil && !schemaMissing(err) {
+		return err
+	}
+	return migrating(ctx, s.config, func(tx pgx.Tx, version int, all []migration) (done bool, err error) {
 		if version >= to {
 			return true, nil
 		}
 		m := all[version]
-		err = step(ctx, tx, m.up, `INSERT INTO headcount_schema (version, name) VALUES ($1, $2)`, m.version, m.name)
+		err = s.sparingSubscribers(ctx, tx, func() error {
+			return step(ctx, tx, m.up, `INSERT INTO headcount_schema (version, name) VALUES ($1, $2)`, m.version, m.name)
+		})
 		if tableThere(err) {
 			err = fmt.Errorf("%w: it is not Headcount's: give Headcount a database of its own, or rename that table", err)
 		}
 		if err != nil {
 			return false, fmt.Errorf("migrate up to version %d (%s): %w", m.version, m.name, err)
 		}
-		logger.Info("PostgreSQL's schema migrates", "version", m.version, "name", m.name)
+		s.o.Logger.Info("PostgreSQL's schema migrates", "version", m.version, "name", m.name)
 		return false, nil
 	})
 }

@@ -84,7 +84,7 @@ func TestBrokenIndexIsBuiltAgain(t *testing.T) {
 		t.Fatal("the index is not broken")
 	}
 	s := mustOpen(t, url, Options{})
-	if err := migrateFrom(soon(t), s.config, 3, versionNewest, s.o.Logger); err != nil {
+	if err := s.migrateFrom(soon(t), 3, versionNewest); err != nil {
 		t.Fatal(err)
 	}
 	if !query[bool](t, url, usable) {

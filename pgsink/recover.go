@@ -38,6 +38,13 @@ func (r *run) recoverCursor(ctx context.Context) (cursor place, err error) {
 			return 0, err
 		}
 	}
+	resync, err := r.lostResync(ctx)
+	if resync > 0 {
+		err = r.noteGap(ctx, cursor, cursor, resync, sqlNoteGapAndResync)
+	}
+	if err != nil {
+		return 0, err
+	}
 	if cursor.Index() > acked {
 		return r.recoverAhead(ctx, cursor, acked)
 	}
@@ -47,7 +54,7 @@ func (r *run) recoverCursor(ctx context.Context) (cursor place, err error) {
 	}
 	// PostgreSQL was set back. What is still in the outbox goes there again.
 	if cursor.Index() < dropped {
-		if err := r.skipGap(ctx, cursor, dropped); err != nil {
+		if err := r.noteGap(ctx, cursor, place(dropped), dropped, pglayout.SQLNoteGap); err != nil {
 			return 0, err
 		}
 		cursor = place(dropped)
@@ -134,25 +141,25 @@ func (r *run) readCursor(ctx context.Context) (place, error) {
 	return place(index), nil
 }
 
-// skipGap moves the cursor over entries that have left the outbox and that PostgreSQL no
-// longer has. Nothing here can restore them, so the gap is reported, and before the cursor
+// noteGap records that PostgreSQL lacks writes up to the index lost, which no outbox has, and moves the cursor.
+// Nothing here can restore them, so the gap is reported, and before the cursor
 // moves: if the answer to the COMMIT is lost, this node does not find the gap again.
 // The database itself keeps a note, so that a resync does not trust it.
-func (r *run) skipGap(ctx context.Context, cursor place, dropped uint64) error {
-	if gap := (Gap{From: cursor.Index(), To: dropped}); gap != r.gap {
+func (r *run) noteGap(ctx context.Context, from, to place, lost uint64, sqlNote string) error {
+	if gap := (Gap{From: min(from.Index(), lost), To: lost}); gap != r.gap {
 		r.gap = gap
 		r.sink.stats.gap(r.stream, gap)
-		r.logger.Error("PostgreSQL lacks memberships that it once had: it was restored from an older backup, or is a new database. "+
+		r.logger.Error("PostgreSQL lacks memberships: it was restored from an older backup, is a new database, or the copy began after the first writes. "+
 			"What was written between these indexes is missing there until it is written again",
-			"from", cursor.Index(), "to", dropped)
+			"from", gap.From, "to", gap.To)
 	}
-	note := statement{pglayout.SQLNoteGap, []any{r.stream.Incarnation, int32(r.stream.Shard), int64(dropped)}}
-	f := r.own(flush{from: cursor, to: place(dropped), finally: note})
+	note := statement{sqlNote, []any{r.stream.Incarnation, int32(r.stream.Shard), int64(lost)}}
+	f := r.own(flush{from: from, to: to, finally: note})
 	if f.watches != 0 {
 		f.events.sql = feed.SQLGap
 	}
 	if _, err := r.sink.write(ctx, f); err != nil {
-		return fmt.Errorf("move the cursor over a gap: %w", err)
+		return fmt.Errorf("note a gap: %w", err)
 	}
 	r.sink.stats.gapNoted(r.stream)
 	return nil

@@ -69,7 +69,7 @@ func (s *Sink) retainOnce(ctx context.Context, pause time.Duration) (deleted int
 		return 0, stay, err
 	}
 	table, err := s.readLayout(ctx)
-	limit := fmt.Sprintf(`(now() - %d * interval '1 second')`, s.o.Retention/time.Second)
+	limit := fmt.Sprintf(`(least(now(), to_timestamp(%d)) - %d * interval '1 second')`, s.feed.Facts().Now, s.o.Retention/time.Second) // either clock may be wrong
 	for more := err == nil; more; {
 		var places []string
 		if places, err = s.listPlaces(ctx, table.Expired(limit)); err != nil {

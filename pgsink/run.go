@@ -275,6 +275,7 @@ func (r *run) write(ctx context.Context, f flush) (refused int, err error) {
 // own fills in what all flushes of the run share.
 func (r *run) own(f flush) flush {
 	f.stream, f.rowsMax, f.inserts, f.trips, f.hashKey, f.watches = r.stream, r.rowsMax, &r.inserts, &r.trips, r.hashKey, r.watches.Revision
+	f.stamp = r.sink.feed.Facts().Stamp
 	return f
 }
 

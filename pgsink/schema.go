@@ -61,7 +61,7 @@ func (s *Sink) ensureMigrated(ctx context.Context, needed int) error {
 	if version < versionReleased {
 		needed = versionNewest
 	}
-	if err := migrateFrom(ctx, s.config, version, needed, s.o.Logger); err != nil {
+	if err := s.migrateFrom(ctx, version, needed); err != nil {
 		return err
 	}
 	if version == 0 { // the table is new: see keepConverted for all others

@@ -41,7 +41,7 @@ func (scan scanner) Scan(targets ...any) error { return scan(targets...) }
 
 func (s *Sink) sendOne(ctx context.Context, sql string, arguments []any, read func(pgx.BatchResults) error) error {
 	batch := &pgx.Batch{}
-	s.pool.Session.Queue(batch)
+	s.pool.Queue(batch)
 	batch.Queue(sql, arguments...).Fn = read
 	batch.Queue(`COMMIT`) // not reached after an error: the pool then closes the connection
 	return s.pool.SendBatch(ctx, batch).Close()

@@ -115,6 +115,7 @@ func TestAStatementOutsideOfATransactionHasNoLimit(t *testing.T) {
 func TestAPoolDropsItsReadOnlyConnections(t *testing.T) {
 	t.Parallel()
 	url := newDatabase(t)
+	mustMigrate(t, url)
 	alter := "ALTER DATABASE " + mustParseURL(t, url).Path[1:]
 	pool := mustOpen(t, url, testOptions(t)).pool
 	write := func() error {

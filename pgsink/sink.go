@@ -103,6 +103,8 @@ type Sink struct {
 	stats  stats
 	losses atomic.Pointer[lossesReading] // the last one
 
+	warn func(string) // of a change that stops logical replication; nil: such a change is refused
+
 	converting atomic.Pointer[string] // see [Sink.Conversion]
 
 	behind atomic.Int64 // Runs whose last batch was large: they share the connections
@@ -112,11 +114,15 @@ type Sink struct {
 // be up. The error does not repeat the URL's password. The caller closes the Sink.
 func Open(url string, o Options) (*Sink, error) {
 	o = o.withDefaults()
-	pool, err := pgurl.OpenPool(url, pgurl.PoolOptions{Limits: o.limits(), Connections: min(o.Shards, 10_000) + 2, IdleMax: 5 * time.Minute, Connected: encodeColumns})
+	s := &Sink{o: o, schema: newSchema()}
+	pool, err := pgurl.OpenPool(url, pgurl.PoolOptions{
+		Limits: o.limits(), Connections: min(o.Shards, 10_000) + 2, IdleMax: 5 * time.Minute, Connected: encodeColumns,
+		Guard: func() string { return s.feed.Guard() },
+	})
 	if err != nil {
 		return nil, err
 	}
-	s := &Sink{o: o, config: pool.Config().ConnConfig, pool: pool, schema: newSchema()}
+	s.config, s.pool = pool.Config().ConnConfig, pool
 	migrate := func(ctx context.Context) error {
 		s.schema.version.CompareAndSwap(versionFeed, 0) // the database was set back
 		return s.ensureMigrated(ctx, versionFeed)

@@ -91,8 +91,8 @@ func (f flush) queueSuppressions(to *pgx.Batch) {
 
 // A row that is renewed meanwhile stays: PostgreSQL looks at the outer condition again once it has the lock.
 const sqlExpireSuppressions = `
-DELETE FROM headcount_suppressions WHERE until < now()
-AND ctid = ANY (ARRAY(SELECT ctid FROM headcount_suppressions WHERE until < now() LIMIT $1))`
+DELETE FROM headcount_suppressions WHERE until < least(now(), to_timestamp($2::bigint))
+AND ctid = ANY (ARRAY(SELECT ctid FROM headcount_suppressions WHERE until < least(now(), to_timestamp($2::bigint)) LIMIT $1))`
 
 // expireSuppressions deletes those that are over, soon after a leadership begins and then every
 // [Options.RetentionEvery], until ctx ends.
@@ -112,7 +112,7 @@ func (s *Sink) expireSuppressionsOnce(ctx context.Context) error {
 	})
 	for more && err == nil {
 		err = s.roundTrip(ctx, func(ctx context.Context) error {
-			deleted, err := s.exec(ctx, sqlExpireSuppressions, revisePieceRows)
+			deleted, err := s.exec(ctx, sqlExpireSuppressions, revisePieceRows, s.feed.Facts().Now)
 			more = deleted.RowsAffected() > 0
 			return err
 		})

@@ -164,7 +164,7 @@ func newChaos(t *testing.T, seed uint64, inside bool) *chaos {
 	c.Cluster = harness.NewCluster(t, 0, harness.Settings{
 		Shards: chaosShards(seed, nodes), PostgresURL: database, TickSchedule: "@every " + chaosTickEvery.String(),
 		Cluster:  map[string]string{"split_at": "off", "purge_within": chaosPurgeWithin}, // the run counts the splits that it asks for
-		Postgres: map[string]string{"window_bytes_max": "1MiB"},                          // or snapshots would grow with the length of the run
+		Postgres: map[string]string{"window_bytes_max": "1MiB", "check_every": "1s"},     // or snapshots would grow with the length of the run
 		Raft:     map[string]string{"snapshot_bytes": "256KiB", "trailing_bytes": "64KiB"},
 		More:     follow.Allowed + c.receiver.Section,
 	})

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -152,6 +153,10 @@ func (c *chaos) upkeep() map[string]int {
 	for _, n := range c.Nodes {
 		log, _ := os.ReadFile(n.Log) // harness.ReportLog tells of an error
 		counts["purges"] += strings.Count(string(log), `msg="files purged"`)
+		counts["checks of the copy"] += strings.Count(string(log), " differing=0 ")
+		if found := regexp.MustCompile(`.* differing=[1-9].*`).Find(log); found != nil {
+			c.T.Errorf("a false finding: %s", found)
+		}
 	}
 	var view upkeepView
 	if harness.Get(c.T.Context(), c.Nodes[0].Base+"/cluster", &view) == nil {

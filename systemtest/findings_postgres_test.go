@@ -115,7 +115,7 @@ func TestFindingsOfLostAndRefusedRows(t *testing.T) {
 	if gap := c.AwaitFinding(finding.PostgresGap, ""); !slices.Equal(gap.Shards, []int{0}) || !strings.Contains(gap.Advice, "headcount verify --close-gaps") {
 		t.Errorf("%#v: want the shard and the command", gap)
 	}
-	headcount("verify", "--dsn", database).Want(t, 0, "1 equal")
+	headcount("verify", "--dsn", database, "--counts").Want(t, 0, "1 equal")
 	differing := headcount("verify", "--dsn", database, "--close-gaps")
 	for _, words := range []string{"was-0", "was-1", "at least 2 rows", "the gaps stay open"} {
 		differing.Want(t, 1, words)

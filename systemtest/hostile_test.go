@@ -101,7 +101,7 @@ func withHostileDefaults(t *testing.T, idleSession string, route func(testing.TB
 	c.AwaitNoFinding(finding.RowsRefused)
 	postgres.Execute(t, database, `ALTER TABLE quarantine RENAME TO away`)
 	c.AwaitFinding(finding.CheckFailed, "")
-	if got := headcount("status", "--check"); got.Status == 0 || !strings.Contains(got.Stdout, `"quarantine" does not exist`) {
+	if got := headcount("status", "--check"); got.Status == 0 || !strings.Contains(got.Stdout, "the table quarantine or its primary key is missing") {
 		t.Errorf("status %d:\n%s", got.Status, got.Stdout)
 	}
 	postgres.Execute(t, database, `ALTER TABLE away RENAME TO quarantine`)

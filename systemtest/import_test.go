@@ -93,7 +93,8 @@ func TestImportVerifyExport(t *testing.T) {
 		t.Fatal(err)
 	}
 	harness.Command(t, "import", "--from", "ndjson", file, "--url", urls).Want(t, 0, " 1 created")
-	harness.Command(t, "verify", "--url", urls, "--dsn", database, "--wait", "1s").Want(t, 2, "18 equal, 0 different, 3 not decided")
+	harness.Command(t, "verify", "--url", urls, "--dsn", database, "--wait", "1s").Want(t, 2, "does not catch up")
+	harness.Command(t, "verify", "--url", urls, "--dsn", database, "--wait", "1s", "--counts").Want(t, 2, "18 equal, 0 different, 3 not decided")
 
 	harness.Command(t, "verify", "--url", "http://"+harness.Loopback(1), "--dsn", database).Want(t, 2, "refused")
 }

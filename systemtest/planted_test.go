@@ -57,6 +57,21 @@ var plantedBugs = []plantedBug{
 		test: "./raftgroup/internal/logstore -run TestVoteOutlives",
 	},
 	{
+		name: "a database that is half loaded is written",
+		file: "internal/pglayout/guard.go", old: "    IF FOUND THEN", new: "    IF false THEN",
+		test: "./pgsink -run TestAnErasureWaits",
+	},
+	{
+		name: "a database that is set back stamps events by its own clock",
+		file: "pgsink/flush.go", old: "to.Queue(feed.SQLRaise, f.stamp)", new: "to.Queue(feed.SQLRaise, 0)",
+		test: "./systemtest -run TestAReceiverSkipsNothing",
+	},
+	{
+		name: "a database from before a resync has no gap",
+		file: "pgsink/resynced.go", old: "Resynced >= index", new: "Resynced <= index",
+		test: "./systemtest -run TestADatabaseFromBeforeAResync",
+	},
+	{
 		name: "a renewal counts twice",
 		file: "fsm/segment.go", old: "st.count(s, p.Key, p.Bucket, -1)", new: "st.count(s, p.Key, p.Bucket, 0)",
 		test: "./fsm",

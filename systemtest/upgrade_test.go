@@ -110,7 +110,7 @@ func TestUpgrade(t *testing.T) {
 		for _, n := range c.Nodes {
 			replace(n, harness.Program)
 		}
-		wantVersion(11)
+		wantVersion(12)
 		c.AwaitNoFinding(finding.OlderNode)
 		c.Settings.Cluster = map[string]string{"replicas": "3"}
 		c.Settings.More = cmp.Or(c.Settings.More, follow.Allowed)
@@ -184,6 +184,9 @@ func TestUpgradeFromABackup(t *testing.T) {
 			harness.Command(t, "backup", "verify", file).Want(t, 0, "intact")
 			c := harness.NewCluster(t, 3, harness.Settings{PostgresURL: data.database, More: data.list.sections()})
 			c.Offline(c.Nodes[0], "restore", file).Want(t, 0, "done")
+			if data.list != nil {
+				data.list.held = c
+			}
 			data.startAndVerify(t, c)
 		})
 	}

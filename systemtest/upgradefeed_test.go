@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headcount/internal/feed"
+	"headcount/internal/finding"
 	"headcount/systemtest/internal/follow"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/workload"
@@ -22,6 +23,7 @@ type followedList struct {
 	receiver *follow.Receiver
 	cursor   string // that the release has handed out before the first event
 	changes  int
+	held     *harness.Cluster // that was restored, and sends nothing
 }
 
 func newFollowedList(t *testing.T, release string) *followedList {
@@ -74,20 +76,26 @@ func (l *followedList) send(n *harness.Node, method, path, body string) {
 	})
 }
 
-// verify wants every event at the webhook and after the first cursor, and every member for good.
+// verify wants every event at the webhook, unless that is held, and after the first cursor, and every member for good.
 func (l *followedList) verify(n *harness.Node) {
 	if l == nil {
 		return
 	}
 	l.t.Helper()
+	if l.held != nil {
+		l.held.AwaitFinding(finding.WebhooksHeld, "")
+	}
 	count := fmt.Sprintf(`"usersCount":%d`, l.changes)
 	harness.Eventually(l.t, time.Minute, "the feed, the webhook and the saved audience", func() error {
 		var page feed.Page
 		err := harness.Get(l.t.Context(), changesURL(n, l.cursor), &page)
-		if read, sent := len(page.Changes), len(l.receiver.Events()); err == nil && (read != 3*l.changes || sent != read) {
+		if read, sent := len(page.Changes), len(l.receiver.Events()); err == nil && (read != 3*l.changes || (sent == read) != (l.held == nil)) {
 			err = fmt.Errorf("%d events are read and %d sent, want %d", read, sent, 3*l.changes)
 		}
-		return errors.Join(err, l.receiver.Compare(l.t.Context(), n, followedTitle),
+		if err == nil && l.held == nil {
+			err = l.receiver.Compare(l.t.Context(), n, followedTitle)
+		}
+		return errors.Join(err,
 			harness.WantReply(http.MethodGet, n.Base+"/segments/count?at=9999-12-31T23:59:59Z", "", http.StatusOK, followedTitle+`",`+count+"}"),
 			harness.WantReply(http.MethodGet, n.Base+"/audiences/excluded/count?consistency=linearizable", "", http.StatusOK, count))
 	})

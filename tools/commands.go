@@ -45,7 +45,7 @@ func ExportAudience(ctx context.Context, o AudienceExportOptions) error {
 	return export.Audience(ctx, o)
 }
 
-// Verify compares the count of each segment in the cluster with that in PostgreSQL.
+// Verify compares the members of each segment, and their expiries, in the cluster and in PostgreSQL.
 func Verify(ctx context.Context, o VerifyOptions) error { return verify.Run(ctx, o) }
 
 // Seed posts random users, or those of the demonstration.

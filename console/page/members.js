@@ -83,6 +83,7 @@ export function memberList(path, name) {
 
 /** @param {Headers} headers */
 function lag(headers) {
+  if (headers.has("Headcount-Copy-Differs")) return " This list may be wrong: PostgreSQL, where it comes from, differs from the cluster in its segments.";
   const seconds = Math.ceil(Number(headers.get("Headcount-Copy-Age")));
   return seconds ? ` The list comes from PostgreSQL, and may lack up to ${counted(seconds, "second")} of writes.` : "";
 }

@@ -14,6 +14,10 @@ type Change struct {
 	Segment string `json:"segment"`
 	Change  string `json:"change"`           // entered, left or erased
 	Reason  string `json:"reason,omitempty"` // for left: removed, expired, emptied or replaced
+
+	// The same as Event and User, for decoders that ignore the case of keys.
+	EventID string `json:"eventId"`
+	UserID  string `json:"userId"`
 }
 
 // Query asks for a [Page].

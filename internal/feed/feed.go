@@ -37,15 +37,23 @@ type Cluster interface {
 	Sync(context.Context) error
 	// Oldest returns the time of the first acknowledged write that a database lacks, or math.MaxInt64.
 	Oldest(context.Context, pglayout.Progress) (int64, error)
+	// Advance has the cluster make [Facts.Stamp] greater for good.
+	Advance(context.Context, time.Duration) error
 }
 
 // Facts are those of a cluster. Times are in seconds.
 type Facts struct {
-	Incarnation         string
+	Name, Incarnation   string
+	Owners              []string         // see [pglayout.Guard]
 	Watches             map[string]int64 // since when, by title; never written
 	Bucket, PurgeWithin int64
 	Now                 int64
 	Certain             bool // of Now
+
+	// Stamp is a clock in microseconds that is kept ahead of the stamps of all events. It is 0 while older nodes take part.
+	Stamp int64
+
+	WebhooksHeld, WebhooksAnew bool // see the cluster's document
 }
 
 // Feed is a node's access to the feed, by connections that are not those of the copy. Any goroutine may use it.
@@ -62,23 +70,26 @@ type Feed struct {
 }
 
 // Open does not connect, so PostgreSQL need not be up.
-func Open(url string, o Options) (*Feed, error) {
+func Open(url string, o Options) (_ *Feed, err error) {
 	limits := pgurl.Limits{Connect: waitMax, Lock: waitMax, Statement: statementMax}
-	pool, err := pgurl.OpenPool(url, pgurl.PoolOptions{Limits: limits, Connections: connectionsMax, IdleMax: 30 * time.Second})
-	if err != nil {
+	o.Keep = cmp.Or(o.Keep, 7*24*time.Hour)
+	f := &Feed{o: o, reading: make(chan struct{}, readingMax), aligning: make(chan struct{}, 1)}
+	if f.pool, err = pgurl.OpenPool(url, pgurl.PoolOptions{Limits: limits, Connections: connectionsMax, IdleMax: 30 * time.Second, Guard: f.Guard}); err != nil {
 		return nil, err
 	}
-	o.Keep = cmp.Or(o.Keep, 7*24*time.Hour)
-	return &Feed{o: o, pool: pool, reading: make(chan struct{}, readingMax), aligning: make(chan struct{}, 1)}, nil
+	return f, nil
 }
 
-// Now returns the cluster's time, by which events age, in Unix seconds.
-func (f *Feed) Now() int64 {
+// Facts returns the cluster's, or only this machine's time if there is none.
+func (f *Feed) Facts() Facts {
 	if f.Cluster == nil {
-		return time.Now().Unix()
+		return Facts{Now: time.Now().Unix()}
 	}
-	return f.Cluster.Facts().Now
+	return f.Cluster.Facts()
 }
+
+// Guard is that of [pgurl.PoolOptions].
+func (f *Feed) Guard() string { return pglayout.Guard(f.Facts().Owners) }
 
 // Close waits for the connections that are in use.
 func (f *Feed) Close() { f.pool.Close() }
@@ -113,7 +124,9 @@ func (f *Feed) do(ctx context.Context, sql string, arguments ...any) (yes bool, 
 // state is the row of headcount_feed, or zero if the database is not migrated.
 type state struct {
 	revision, bucket, horizon, purged int64
-	head, tail                        place
+	head                              int64 // the number of the latest event
+	tail                              place
+	stamp, clock                      int64 // in microseconds: the least that the next event gets, and the database's time
 	incarnation                       string
 	tailIsGap                         bool
 }
@@ -125,7 +138,10 @@ func readState(ctx context.Context, tx pgx.Tx) (s state, err error) {
 	if err := tx.QueryRow(ctx, sqlIsMigrated).Scan(&migrated); err != nil || !migrated {
 		return s, err
 	}
-	err = tx.QueryRow(ctx, `SELECT revision, bucket, horizon, purged, head, head_stamp, tail, tail_stamp, tail_is_gap, incarnation FROM headcount_feed`).
-		Scan(&s.revision, &s.bucket, &s.horizon, &s.purged, &s.head.number, &s.head.stamp, &s.tail.number, &s.tail.stamp, &s.tailIsGap, &s.incarnation)
+	const sql = `
+SELECT revision, bucket, horizon, purged, head, tail, tail_stamp, tail_is_gap, incarnation,
+    head_stamp, (date_part('epoch', statement_timestamp()) * 1e6)::bigint FROM headcount_feed`
+	err = tx.QueryRow(ctx, sql).
+		Scan(&s.revision, &s.bucket, &s.horizon, &s.purged, &s.head, &s.tail.number, &s.tail.stamp, &s.tailIsGap, &s.incarnation, &s.stamp, &s.clock)
 	return s, err
 }

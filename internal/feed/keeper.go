@@ -115,10 +115,16 @@ func (k *keeper) follow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if k.inUse.Store(have.Revision != 0); have.fit(k.Cluster.Facts()) {
-		return nil
+	k.inUse.Store(have.Revision != 0)
+	facts := k.Cluster.Facts()
+	if !have.fit(facts) {
+		return k.Align(ctx)
 	}
-	return k.Align(ctx)
+	// Another node's stamps may be a little ahead of this one's. Following those would move them further ahead too.
+	if s := have.state; facts.Stamp != 0 && max(s.clock, s.stamp-lateAfter.Microseconds()) > facts.Stamp {
+		return k.Cluster.Advance(ctx, time.Duration(max(s.clock, s.stamp)-facts.Stamp)*time.Microsecond)
+	}
+	return nil
 }
 
 var errDoubt = errors.New("the cluster's time is in doubt")
@@ -140,6 +146,7 @@ func (k *keeper) expire(ctx context.Context) error {
 		}
 		horizon = min(oldest, facts.Now-horizonMargin)
 		var b pgx.Batch
+		b.Queue(SQLRaise, k.Cluster.Facts().Stamp)
 		b.Queue(`UPDATE headcount_feed SET horizon = $1 WHERE horizon < $1`, horizon)
 		return commit(ctx, tx, &b)
 	})

@@ -220,6 +220,10 @@ func (e *events) tell(m *membership, what Op, at int64) {
 	e.ats, e.guards = append(e.ats, at), append(e.guards, guard)
 }
 
+// SQLRaise goes before every statement that adds events, and takes [Facts.Stamp]. Their stamps are then greater than those
+// of events that the database has lost, whatever its clock says.
+const SQLRaise = `UPDATE headcount_feed SET head_stamp = $1 FROM headcount_lock_feed() AS f WHERE f.head_stamp < $1`
+
 // SQLGap ends a transaction that has found events to be lost. No cursor is valid after it.
 const SQLGap = `
 UPDATE headcount_feed SET head = f.head + 1, head_stamp = headcount_stamp(f.head_stamp),

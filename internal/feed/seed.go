@@ -40,6 +40,9 @@ func (k *keeper) seed(ctx context.Context) error {
 	return err
 }
 
+// sqlSeed does nothing if the number has gone to another watch.
+const sqlSeed = `SELECT coalesce((SELECT headcount_seed(number, $2, $3) FROM headcount_watches WHERE number = $1 AND segment = $4 AND since = $5), false)`
+
 // seedOne goes by way of a file, because a snapshot that stayed open would keep PostgreSQL from renewing rows in place.
 func (k *keeper) seedOne(ctx context.Context, s seeding) (err error) {
 	file, err := os.CreateTemp(k.o.Dir, "members-")
@@ -61,7 +64,7 @@ func (k *keeper) seedOne(ctx context.Context, s seeding) (err error) {
 		if err := pieces.Decode(&ids); err != nil {
 			return err
 		}
-		if moved, err := k.do(ctx, `SELECT headcount_seed($1, $2, $3)`, s.Number, s.After, ids); err != nil || !moved || len(ids) == 0 {
+		if moved, err := k.do(ctx, sqlSeed, s.Number, s.After, ids, s.Title, s.Since); err != nil || !moved || len(ids) == 0 {
 			return err
 		}
 		s.After = ids[len(ids)-1]

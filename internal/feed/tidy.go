@@ -46,7 +46,10 @@ WITH old AS (
 )
 SELECT EXISTS (TABLE old)`
 
-	sqlTrimDays = `WITH old AS (DELETE FROM headcount_change_days WHERE at <= $1) SELECT true`
+	// The last day of a segment stays: see sqlRemember.
+	sqlTrimDays = `
+WITH old AS (DELETE FROM headcount_change_days AS d WHERE at <= $1 AND at < (SELECT max(at) FROM headcount_change_days WHERE segment = d.segment))
+SELECT true`
 )
 
 // tidy works in rounds, so that a reader has time to get away from the oldest events.

@@ -96,16 +96,20 @@ func (f *Feed) AwaitCopy(ctx context.Context) {
 			oldest, err = f.oldest(ctx, tx)
 			return err
 		})
-		if err == nil && oldest > began {
+		if err == nil && oldest > began || errors.Is(err, errGap) {
 			return
 		}
 	}
 }
 
+var errGap = errors.New("PostgreSQL has a gap, so it may lack renewals")
+
 func (f *Feed) oldest(ctx context.Context, tx pgx.Tx) (int64, error) {
 	has, err := pglayout.ReadCopy(ctx, tx, f.Cluster.Facts().Incarnation)
 	if err != nil {
 		return 0, err
+	} else if len(has.Gaps) > 0 {
+		return 0, errGap
 	}
 	return f.Cluster.Oldest(ctx, has.Progress)
 }
@@ -145,6 +149,7 @@ func (f *Feed) alignment(have Watches, c Facts) *pgx.Batch {
 	begun, ended := missing(c.Watches, have.numbers), missing(have.numbers, c.Watches)
 	b.Queue(`SET LOCAL lock_timeout = 0`) // a large flush takes longer
 	b.Queue(pglayout.SQLHoldCursors)
+	b.Queue(SQLRaise, c.Stamp)
 	if have.areAhead(c) || have.areInherited(c) && len(begun)+len(ended) > 0 {
 		f.o.Logger.Warn("readers of the feed must start anew: the cluster has gone back to other watches or to an earlier time")
 		b.Queue(SQLGap)
@@ -156,16 +161,40 @@ func (f *Feed) alignment(have Watches, c Facts) *pgx.Batch {
 	f.o.Logger.Info("the feed's watches change", "begun", begun, "ended", ended)
 	b.Queue(`UPDATE headcount_watches SET segment = NULL, seeding = NULL WHERE segment = ANY ($1::text[])`, ended)
 	b.Queue(`UPDATE headcount_feed SET revision = headcount_stamp(revision), incarnation = $1, bucket = $2`, c.Incarnation, c.Bucket)
+	b.Queue(sqlRemember, ended, c.Now)
 	for _, title := range begun {
-		b.Queue(`INSERT INTO headcount_watches (segment, since) SELECT $1, greatest($2, horizon) / bucket * bucket FROM headcount_feed`,
-			title, min(c.Watches[title], c.Now))
+		if c.Stamp == 0 { // older nodes use the sequence, and refuse the cursors that pass a hole
+			b.Queue(`INSERT INTO headcount_watches (segment, since) SELECT `+sqlWatch, title, min(c.Watches[title], c.Now))
+			continue
+		}
+		b.Queue(sqlBegin, title, min(c.Watches[title], c.Now))
+		b.Queue(sqlResume, title, c.Now)
 	}
 	return b
 }
 
+const (
+	// sqlRemember gives each segment a day, by which sqlResume knows that it was watched before.
+	sqlRemember = `INSERT INTO headcount_change_days SELECT unnest($1::text[]), $2::bigint / 86400 * 86400, 0, 0 ON CONFLICT DO NOTHING`
+
+	// sqlBegin does without the sequence, which logical replication leaves behind.
+	sqlBegin = `
+INSERT INTO headcount_watches (number, segment, since) OVERRIDING SYSTEM VALUE
+SELECT (SELECT coalesce(max(number), 0) + 1 FROM headcount_watches), ` + sqlWatch
+	sqlWatch = `$1, greatest($2, horizon) / bucket * bucket FROM headcount_feed`
+
+	// sqlResume marks where the feed of a segment goes on after a hole. Only these rows have an empty ID.
+	sqlResume = `
+WITH feed AS (
+    UPDATE headcount_feed SET head = head + 1, head_stamp = headcount_stamp(head_stamp)
+    WHERE EXISTS (SELECT FROM headcount_change_days WHERE segment = $1) RETURNING head, head_stamp
+)
+INSERT INTO headcount_changes SELECT head, head_stamp, $2, $2, '', $1, 'resumed' FROM feed`
+)
+
 func (f *Feed) migrate(ctx context.Context) error {
-	if migrated, err := f.do(ctx, sqlIsMigrated); err != nil || migrated {
-		return err
+	if migrated, _ := f.do(ctx, sqlIsMigrated); migrated { // an empty database gives an error, and Migrate reports any other
+		return nil
 	}
 	return f.o.Migrate(ctx)
 }

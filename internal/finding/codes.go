@@ -69,6 +69,12 @@ const (
 	NodeOpen       Code = "node-unprotected"
 	ReleasesDiffer Code = "releases-differ"
 	LayoutOld      Code = "postgres-layout-old"
+
+	PostgresReplaced Code = "postgres-replaced"
+	PostgresDiffers  Code = "postgres-differs"
+	PostgresUnset    Code = "postgres-url-missing"
+	CheckOverdue     Code = "postgres-check-overdue"
+	WebhooksHeld     Code = "webhooks-held"
 )
 
 // Kind is what all findings of one code have in common.
@@ -78,6 +84,7 @@ type Kind struct {
 	After    time.Duration // a condition that ends sooner is part of normal work, and is not shown
 	Lasts    bool          // see [Records]
 	Event    bool          // that nobody reports it any more proves nothing: it lasts until it is dismissed
+	Acts     bool          // dismissing it does more than hide it, which Advice explains
 	Advice   string
 }
 
@@ -91,8 +98,10 @@ var Kinds = []Kind{
 	{Code: MemoryFull, Severity: Critical, Lasts: true, Advice: "give the nodes more, add nodes and split, empty segments, or wait for a tick to remove what has expired"},
 	{Code: SegmentsFull, Severity: Critical, Lasts: true, Advice: "raise cluster.segments_max with headcount set, or empty segments that are not needed"},
 	{Code: OutboxFull, Severity: Critical, Lasts: true, Advice: "bring PostgreSQL back, or raise postgres.outbox_bytes_max with headcount set"},
+	{Code: PostgresReplaced, Severity: Critical, After: 3 * time.Second, Lasts: true, Acts: true, Advice: "restore the database, or correct postgres.url; if all nodes show this, and you want to begin anew in that database, run headcount dismiss postgres-replaced"},
 	{Code: PostgresGap, Severity: Critical, Lasts: true, Advice: "restore PostgreSQL to a later time, or repeat those writes and run headcount verify --close-gaps; see docs/POSTGRES.md"},
 	{Code: RowsRefused, Severity: Critical, Lasts: true, Advice: "read the errors in that table, remove their cause, and release the rows; see docs/POSTGRES.md"},
+	{Code: PostgresDiffers, Severity: Critical, Lasts: true, Acts: true, Advice: "headcount verify names rows; repair them as docs/POSTGRES.md says, and run headcount dismiss postgres-differs to have the copy checked again"},
 	{Code: ResyncNeeded, Severity: Critical, Lasts: true, Event: true, Advice: "run headcount resync"},
 	{Code: ResyncRunning, Severity: Critical, Advice: "wait for it, or stop the command headcount resync"},
 	{Code: WebhookLost, Severity: Critical, Lasts: true, Event: true, Advice: "see that the receiver lists the members anew and forgets all other users, who may have been erased; then dismiss this"},
@@ -104,10 +113,13 @@ var Kinds = []Kind{
 	{Code: WritesSlow, Severity: Warning, After: 30 * time.Second, Advice: "look at the disks, processors and network, write less, or add nodes"},
 	{Code: MemoryLow, Severity: Warning, After: 5 * time.Second, Advice: "give the nodes more memory, add nodes, or empty segments, before writes are refused"},
 	{Code: DiskLow, Severity: Warning, Advice: "make room, because a node ends when it cannot write"},
+	{Code: PostgresUnset, Severity: Warning, After: 2 * time.Second, Advice: "set postgres.url or HEADCOUNT_POSTGRES_URL there, and restart it"},
 	{Code: PostgresDown, Severity: Warning, After: 5 * time.Second, Advice: "repair this before the outbox is full; nothing is lost meanwhile"},
 	{Code: PostgresBehind, Severity: Warning, Advice: "if the outbox keeps growing, look at PostgreSQL's disk and locks"},
 	{Code: CheckFailed, Severity: Warning, After: 7 * time.Second, Advice: "see that every node reaches PostgreSQL, and can read headcount_cursor and quarantine"},
+	{Code: CheckOverdue, Severity: Warning, Advice: "see that the copy keeps up, and read the log of the node that leads shard 0"},
 	{Code: ChangesLate, Severity: Warning, After: 5 * time.Second, Advice: "see that the copy of every shard keeps up, and look at PostgreSQL's disk and locks"},
+	{Code: WebhooksHeld, Severity: Warning, Lasts: true, Acts: true, Advice: "unless this is a rehearsal, run headcount resync, and then headcount dismiss webhooks-held"},
 	{Code: WebhookFailing, Severity: Warning, Lasts: true, Advice: "repair this before the feed drops the changes that wait, or take the webhook out of cluster.yml"},
 	{Code: WebhookBehind, Severity: Warning, Advice: "if the lag keeps growing, make the receiver faster or raise batch_max, and see that all nodes have the webhook in cluster.yml"},
 	{Code: ClockWrong, Severity: Warning, After: 2 * time.Second, Advice: "set it right"},

@@ -27,6 +27,7 @@ type Progress map[uint32]Position
 type Position struct {
 	Done, Begun uint64
 	Moved       time.Time `json:"-"` // by the last flush, which may have been a piece of an entry
+	Resynced    uint64    `json:"-"` // see [SQLNoteResync]
 }
 
 const (
@@ -36,23 +37,33 @@ const (
 INSERT INTO headcount_cursor (incarnation, shard, index) VALUES ($1, -1 - $2::integer, $3)
 ON CONFLICT (incarnation, shard) DO UPDATE SET index = excluded.index, updated_at = now()`
 
+	// SQLNoteResync takes the same. What a resync loads is in no outbox, so a database that goes back to before it has a
+	// gap. The cursors do not show that: they may be those of a log that the cluster has lost. This row does. It is older
+	// than any cursor, so nobody takes its incarnation for the latest.
+	SQLNoteResync = `
+INSERT INTO headcount_cursor VALUES ($1::text || ' resynced', $2::integer, $3, 'epoch')
+ON CONFLICT (incarnation, shard) DO UPDATE SET index = excluded.index`
+
 	// SQLHoldCursors waits for the flushes that have moved their cursors, and holds up all others until the commit.
 	SQLHoldCursors = `LOCK TABLE headcount_cursor IN SHARE MODE`
 
 	sqlGapID = `concat_ws(' ', incarnation, shard, index, date_part('epoch', updated_at - 'epoch')::numeric)` // no setting changes it
 
-	sqlCopy = `SELECT shard, index, updated_at, ` + sqlGapID + ` FROM headcount_cursor WHERE incarnation = $1 OR shard < 0 ORDER BY shard DESC`
+	sqlCopy = `
+SELECT shard, index, updated_at, ` + sqlGapID + `,
+    (SELECT coalesce(max(index), 0) FROM headcount_cursor WHERE incarnation = $1::text || ' resynced' AND shard = c.shard)
+FROM headcount_cursor AS c WHERE incarnation = $1 OR shard < 0 ORDER BY shard DESC`
 )
 
 // ReadCopy returns what the transaction's snapshot has of a cluster.
 func ReadCopy(ctx context.Context, tx pgx.Tx, incarnation string) (Copy, error) {
 	c := Copy{Progress: make(Progress)}
 	var shard int
-	var cursor Cursor
+	var cursor, resynced Cursor
 	var moved time.Time
 	var id string
 	rows, _ := tx.Query(ctx, sqlCopy, pgx.QueryExecModeExec, incarnation) // the rows have the error too
-	_, err := pgx.ForEachRow(rows, []any{&shard, &cursor, &moved, &id}, func() error {
+	_, err := pgx.ForEachRow(rows, []any{&shard, &cursor, &moved, &id, &resynced}, func() error {
 		switch done := cursor.Index(); {
 		case shard < 0:
 			c.Gaps, c.GapShards = append(c.Gaps, id), slices.Compact(append(c.GapShards, -1-shard))
@@ -60,9 +71,9 @@ func ReadCopy(ctx context.Context, tx pgx.Tx, incarnation string) (Copy, error) 
 				c.LatestGap = moved
 			}
 		case cursor < 0:
-			c.Progress[uint32(shard)], c.HalfChanged = Position{done, done + 1, moved}, true
+			c.Progress[uint32(shard)], c.HalfChanged = Position{done, done + 1, moved, resynced.Index()}, true
 		default:
-			c.Progress[uint32(shard)] = Position{done, done, moved}
+			c.Progress[uint32(shard)] = Position{done, done, moved, resynced.Index()}
 		}
 		return nil
 	})

@@ -1,7 +1,8 @@
 // Package pglayout says how the table users is indexed, and how far it is written, for those who read and write it.
 //
 // How far is in the table headcount_cursor: a [Cursor] for each shard, and a row for each gap. Package pgsink moves the
-// cursors. Everybody else learns from [ReadCopy] whether a snapshot is whole, and as of when.
+// cursors. Everybody else learns from [ReadCopy] whether a snapshot is whole, and as of when. [Guard] keeps all of
+// them away from a database that is being restored, or is not the cluster's.
 //
 // PostgreSQL updates a row without touching any index only if no indexed column changes. So the table is not indexed by
 // the expiry, but by the column expires_by, which is up to four weeks later. It changes only when a renewal passes it,

@@ -19,6 +19,7 @@ import (
 type Pool struct {
 	*pgxpool.Pool
 	Session *Session
+	guard   func() string
 }
 
 // PoolOptions are those of [OpenPool].
@@ -27,6 +28,7 @@ type PoolOptions struct {
 	Connections int           // at most
 	IdleMax     time.Duration // after which a connection is closed
 	Connected   func(context.Context, *pgx.Conn) error
+	Guard       func() string // returns a statement with which each transaction begins
 }
 
 // OpenPool does not connect, so PostgreSQL need not be up.
@@ -37,7 +39,7 @@ func OpenPool(address string, o PoolOptions) (*Pool, error) {
 	}
 	config.MaxConns, config.MinConns, config.MinIdleConns, config.MaxConnIdleTime = int32(o.Connections), 0, 0, o.IdleMax
 	config.AfterConnect = o.Connected
-	p := new(Pool)
+	p := &Pool{guard: o.Guard}
 	if p.Session, err = SetUp(config.ConnConfig, o.Limits); err != nil {
 		return nil, err
 	}
@@ -47,9 +49,26 @@ func OpenPool(address string, o PoolOptions) (*Pool, error) {
 	return p, nil
 }
 
+func (p *Pool) options(kind Tx) pgx.TxOptions {
+	o := p.Session.Begin(kind)
+	o.BeginQuery += "; " + p.guard()
+	return o
+}
+
+// Start begins a transaction.
+func (p *Pool) Start(ctx context.Context, kind Tx) (pgx.Tx, error) {
+	return p.BeginTx(ctx, p.options(kind))
+}
+
+// Queue begins an ordinary transaction in a batch.
+func (p *Pool) Queue(batch *pgx.Batch) {
+	p.Session.Queue(batch)
+	batch.Queue(p.guard())
+}
+
 // Transact calls do in a transaction, and commits unless that fails.
 func (p *Pool) Transact(ctx context.Context, kind Tx, do func(pgx.Tx) error) error {
-	return p.Recover(pgx.BeginTxFunc(ctx, p.Pool, p.Session.Begin(kind), do))
+	return p.Recover(pgx.BeginTxFunc(ctx, p.Pool, p.options(kind), do))
 }
 
 // Recover drops all connections after an error that a failover may have caused, and returns that error. What broke one

@@ -35,6 +35,8 @@ type Database interface {
 	Members(ctx context.Context, at Mark, title string, visit func(id []byte, expiry int64) error) error
 	// ForgetGaps is for a cluster that lacks the same writes. It takes [Flaws.GapNotes], and later gaps stay.
 	ForgetGaps(ctx context.Context, notes string) error
+	// NoteResync leaves a note by which the copy later knows whether the database has gone back to before a mark.
+	NoteResync(ctx context.Context, at Mark) error
 }
 
 // Flaws are how a [Database] is known not to be a whole copy.

@@ -84,14 +84,14 @@ func (c *cursor) finish(take Take) error {
 
 // counts decides about a membership that reached PostgreSQL after its expiry, in a bucket that has not ended. If
 // the copy was late, it counts. If it had expired when it was written, it never did. Only the cluster knows which.
-func (v View) counts(ctx context.Context, id, title string, expiry int64) (bool, error) {
-	if v.IsMember == nil {
+func (s *selection) counts(ctx context.Context, id, title string, expiry int64) (bool, error) {
+	if s.IsMember == nil {
 		return true, nil
 	}
-	if expiry <= v.bucketBegan(v.Now()) {
+	if expiry <= s.bucketBegan(s.Now()-s.lag) {
 		return false, nil // its bucket has ended meanwhile, which bounds the time spent on asking
 	}
-	return v.IsMember(ctx, id, title)
+	return s.IsMember(ctx, id, title)
 }
 
 // holdings are the memberships of one user in the segments of an expression.

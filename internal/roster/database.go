@@ -36,14 +36,13 @@ var (
 	ErrBusy   = errors.New("this node is listing members for too many others: ask again, or ask another node")
 	ErrBehind = errors.New("PostgreSQL has not caught up")
 
-	errGap = errors.New("PostgreSQL has lost writes that cannot be copied again, so a list could lack members and show erased users: " +
+	errGap = errors.New("PostgreSQL lacks writes that cannot be copied any more, so a list could lack members and show erased users: " +
 		"close the gap as docs/POSTGRES.md says, or take what is there with headcount export")
 )
 
 // Database is a node's connections for lists, which are not those of the copy. Any goroutine may use it.
 type Database struct {
 	pool           *pgurl.Pool
-	begin          pgx.TxOptions
 	pages, streams chan struct{} // hold an element for each
 	stallMax       time.Duration
 
@@ -51,18 +50,20 @@ type Database struct {
 	stop context.CancelFunc
 }
 
-// Open does not connect, so PostgreSQL need not be up.
-func Open(url string) (*Database, error) {
+// listing has limits in case this node hangs.
+var listing = pgurl.Tx{Snapshot: true, Settings: map[string]string{
+	"statement_timeout":                   strconv.FormatInt(streamMax.Milliseconds(), 10),
+	"idle_in_transaction_session_timeout": strconv.FormatInt(2*stallMax.Milliseconds(), 10),
+}}
+
+// Open does not connect, so PostgreSQL need not be up. guard is that of [pgurl.PoolOptions].
+func Open(url string, guard func() string) (*Database, error) {
 	limits := pgurl.Limits{Connect: waitMax, Lock: waitMax, Statement: pageMax}
-	pool, err := pgurl.OpenPool(url, pgurl.PoolOptions{Limits: limits, Connections: connectionsMax, IdleMax: time.Minute})
+	pool, err := pgurl.OpenPool(url, pgurl.PoolOptions{Limits: limits, Connections: connectionsMax, IdleMax: time.Minute, Guard: guard})
 	if err != nil {
 		return nil, err
 	}
 	db := &Database{pool: pool, pages: make(chan struct{}, pagesMax), streams: make(chan struct{}, streamsMax), stallMax: stallMax}
-	db.begin = pool.Session.Begin(pgurl.Tx{Snapshot: true, Settings: map[string]string{ // in case this node hangs
-		"statement_timeout":                   strconv.FormatInt(streamMax.Milliseconds(), 10),
-		"idle_in_transaction_session_timeout": strconv.FormatInt(2*stallMax.Milliseconds(), 10),
-	}})
 	db.ctx, db.stop = context.WithCancel(context.Background())
 	return db, nil
 }
@@ -73,12 +74,19 @@ func (db *Database) Close() {
 	db.pool.Close()
 }
 
-// Judge returns the age of a snapshot, or an [ErrBehind] to have a later one.
-type Judge func(context.Context, pglayout.Progress) (time.Duration, error)
+// Start begins a transaction with a snapshot, which the caller rolls back.
+func (db *Database) Start(ctx context.Context) (pgx.Tx, error) {
+	tx, err := db.pool.Start(ctx, listing)
+	return tx, db.pool.Recover(err)
+}
+
+// Judge returns the age of a snapshot and the instant up to which it has all writes, or an [ErrBehind] to have a later one.
+type Judge func(context.Context, pglayout.Progress) (age time.Duration, at int64, _ error)
 
 // List is a page, or a stream that has yet to be read.
 type List struct {
-	Age time.Duration // it may lack the writes of so long
+	Age     time.Duration // it may lack the writes of so long
+	Differs bool          // the last check has found one of its segments to differ from the cluster
 
 	IDs  []string // of a page
 	More bool     // there are users after them
@@ -104,13 +112,16 @@ func (db *Database) List(ctx context.Context, q Query, v View, incarnation strin
 	defer cancel()
 	defer context.AfterFunc(db.ctx, cancel)()
 
-	tx, age, err := db.await(ctx, incarnation, judge)
+	l := new(List)
+	tx, err := db.await(ctx, incarnation, func(p pglayout.Progress) (err error) {
+		l.Age, v.At, err = judge(ctx, p)
+		return err
+	})
 	if err != nil {
 		<-places
 		return nil, err
 	}
 	release := func() { pgurl.End(tx.Rollback); <-places }
-	l := &List{Age: age}
 	s, err := newSelection(ctx, tx, q, v)
 	if err == nil && q.Limit > 0 {
 		err = s.page(ctx, l)
@@ -129,29 +140,33 @@ func (db *Database) List(ctx context.Context, q Query, v View, incarnation strin
 }
 
 // await returns a snapshot that judge accepts. It holds no connection between its attempts.
-func (db *Database) await(ctx context.Context, incarnation string, judge Judge) (_ pgx.Tx, age time.Duration, _ error) {
+func (db *Database) await(ctx context.Context, incarnation string, judge func(pglayout.Progress) error) (pgx.Tx, error) {
 	for began := time.Now(); ; {
-		tx, err := db.pool.BeginTx(ctx, db.begin)
-		if err != nil {
-			return nil, 0, fmt.Errorf("no connection to PostgreSQL: ask again, and see headcount status: %w", db.pool.Recover(err))
+		var has pglayout.Copy
+		tx, err := db.Start(ctx)
+		if err == nil {
+			has, err = pglayout.ReadCopy(ctx, tx, incarnation)
 		}
-		has, err := pglayout.ReadCopy(ctx, tx, incarnation)
 		switch {
 		case hasState(err, undefinedTable):
 			err = fmt.Errorf("%w: it has no tables yet", ErrBehind)
+		case tx == nil:
+			return nil, fmt.Errorf("PostgreSQL cannot be read: ask again, and see headcount status: %w", err)
 		case len(has.Gaps) > 0:
 			err = errGap
 		case err == nil:
-			age, err = judge(ctx, has.Progress)
+			err = judge(has.Progress)
 		}
 		if err == nil {
-			return tx, age, nil
+			return tx, nil
+		} else if tx != nil {
+			pgurl.End(tx.Rollback)
 		}
-		if pgurl.End(tx.Rollback); !errors.Is(err, ErrBehind) {
-			return nil, 0, db.pool.Recover(err)
+		if !errors.Is(err, ErrBehind) {
+			return nil, db.pool.Recover(err)
 		}
 		if wait.Pause(ctx, lookEvery); ctx.Err() != nil || time.Since(began) > waitMax {
-			return nil, 0, fmt.Errorf("%w; ask again, and see headcount status", err)
+			return nil, fmt.Errorf("%w; ask again, and see headcount status", err)
 		}
 	}
 }

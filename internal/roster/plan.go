@@ -69,10 +69,10 @@ const (
 	// With these settings, ORDER BY id means the primary key, and ORDER BY id || '' the index of segments and a sort.
 	sqlForce = `SET LOCAL enable_sort = off; SET LOCAL enable_seqscan = off; SET LOCAL jit = off`
 
-	// sqlColumns ends with whether a row may have expired before it arrived. It takes only the row's age from
-	// PostgreSQL's clock.
+	// sqlColumns ends with whether a row that has expired may have done so before it arrived. It takes only the row's age
+	// from PostgreSQL's clock.
 	sqlColumns = `segment, ceil(least(date_part('epoch', expired_segment), @never::bigint))::bigint,
-	date_part('epoch', expired_segment) <= @arrived::bigint + date_part('epoch', updated_at - now())`
+	date_part('epoch', expired_segment) <= least(@at::bigint, @arrived::bigint + date_part('epoch', updated_at - now()))`
 
 	// sqlWalk takes one title: before version 17, an ordered scan checks a list of them in the table, not in the index.
 	sqlWalk = `(SELECT id, ` + sqlColumns + ` FROM users WHERE segment = (@walked::text[])[%d] AND id > @after::text AND %s ORDER BY 1)`
@@ -95,7 +95,7 @@ func (s *selection) sql(p plan) (string, pgx.NamedArgs) {
 	live, cover := s.table.Unexpired(`to_timestamp(@began::bigint)`), s.cover()
 	args := pgx.NamedArgs{
 		"titles": s.Expr.Titles, "cover": cover, "walked": p.walked, "sorted": p.sorted, "after": s.After,
-		"began": s.bucketBegan(s.at), "arrived": s.at + arrivalSlack, "never": int64(schema.Never),
+		"began": s.bucketBegan(s.at), "at": s.at, "arrived": s.Now() + arrivalSlack, "never": int64(schema.Never),
 	}
 	if s.Sizes == nil && len(cover) < len(s.Expr.Titles) {
 		live += fmt.Sprintf(sqlInCover, live)

@@ -28,7 +28,7 @@ type Query struct {
 // View is what the cluster knows better than PostgreSQL.
 type View struct {
 	Now           func() int64 // Unix seconds
-	At            int64        // the instant whose members are listed; 0: that of the snapshot
+	At            int64        // the instant whose members are listed: the snapshot has all earlier writes. 0: now
 	BucketSeconds int64        // a membership counts until its bucket ends
 
 	Sizes       map[string]int64 // of the expression's segments; nil leaves the plan to PostgreSQL
@@ -62,11 +62,14 @@ type selection struct {
 	tx    pgx.Tx
 	table pglayout.State
 	at    int64 // Unix seconds
+	lag   int64 // by how many that was in the past at first
 }
 
 func newSelection(ctx context.Context, tx pgx.Tx, q Query, v View) (*selection, error) {
 	table, err := pglayout.Read(ctx, tx)
-	return &selection{q, v, tx, table, cmp.Or(v.At, v.Now())}, err
+	now := v.Now()
+	at := cmp.Or(v.At, now)
+	return &selection{q, v, tx, table, at, now - at}, err
 }
 
 func (v View) bucketBegan(at int64) int64 { return at - at%v.BucketSeconds }

@@ -70,7 +70,7 @@ func newFixture(t *testing.T) *fixture {
 }
 
 func (f *fixture) open(url string) {
-	f.db = must(Open(url))
+	f.db = must(Open(url, func() string { return pglayout.Guard(nil) }))
 	f.Cleanup(f.db.Close)
 }
 
@@ -84,6 +84,6 @@ func (f *fixture) fill(title string, users int64) {
 }
 
 func (f *fixture) list(expression, after string, limit int) (*List, error) {
-	takeAny := func(context.Context, pglayout.Progress) (time.Duration, error) { return 0, nil }
+	takeAny := func(context.Context, pglayout.Progress) (time.Duration, int64, error) { return 0, f.view.At, nil }
 	return f.db.List(f.Context(), Query{must(audience.Parse(expression)), after, limit}, f.view, "cluster", takeAny)
 }

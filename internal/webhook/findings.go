@@ -24,6 +24,9 @@ const (
 // Findings returns what this node knows to be wrong with the webhooks.
 func (s *Set) Findings() []finding.Finding {
 	hooks := s.hooks()
+	if len(hooks) > 0 && s.feed.Facts().WebhooksHeld {
+		return []finding.Finding{finding.New(finding.WebhooksHeld, "this cluster was restored or recovered, and sends no webhook until it is told to")}
+	}
 	return slices.Concat(
 		s.lost.finding(finding.WebhookLost, hooks, 0),
 		s.failing.finding(finding.WebhookFailing, hooks, failingAfter),
@@ -35,7 +38,7 @@ func (s *Set) Findings() []finding.Finding {
 // nobody sends, as under a leader whose file lacks the webhook.
 func (s *Set) WatchLag(ctx context.Context) {
 	wait.Every(ctx, lagEvery, func() {
-		for _, hook := range s.hooks() {
+		for _, hook := range s.released() {
 			switch lag, err := s.lag(ctx, hook); {
 			case errors.Is(err, feed.ErrGone):
 				s.behind.set(hook.Name, time.Now(), "is at a position that the feed no longer has")
@@ -61,6 +64,10 @@ func (s *Set) lag(ctx context.Context, hook config.Webhook) (time.Duration, erro
 		q.Segments = hook.Segments
 	}
 	page, err := s.feed.Read(ctx, q)
+	if errors.Is(err, feed.ErrGone) { // the hole may be in another segment
+		q.Segments = hook.Segments
+		page, err = s.feed.Read(ctx, q)
+	}
 	return page.Age, err
 }
 

@@ -6,6 +6,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -30,12 +32,15 @@ type data struct {
 	Detail  string        `json:"detail,omitempty"`
 }
 
-func encode(kind string, at time.Time, d data) ([]byte, error) {
+func (s *sender) encode(kind string, at time.Time, d data) ([]byte, error) {
+	from := s.feed.Facts()
 	return json.Marshal(struct {
-		Type      string    `json:"type"`
-		Timestamp time.Time `json:"timestamp"`
-		Data      data      `json:"data"`
-	}{kind, at.UTC(), d})
+		Type        string    `json:"type"`
+		Timestamp   time.Time `json:"timestamp"`
+		Cluster     string    `json:"cluster"`
+		Incarnation string    `json:"incarnation"`
+		Data        data      `json:"data"`
+	}{kind, at.UTC(), from.Name, from.Incarnation, d})
 }
 
 // post makes one request. Its error repeats nothing of the URL but the host, and nothing of the reply but the status.
@@ -51,12 +56,18 @@ func (s *sender) post(ctx context.Context, body []byte) error {
 		password, _ := user.Password()
 		request.SetBasicAuth(user.Username(), password)
 	}
-	reply, err := s.transport.RoundTrip(request)
+	reply, err := s.connections.RoundTrip(request)
+	if err != nil { // HTTP/2 would use a dead connection again
+		s.connections.CloseIdleConnections()
+		s.connections = s.transport.Clone()
+	}
 	switch {
 	case err == nil:
 	case ctx.Err() != nil:
 		return fmt.Errorf("the receiver has not answered within %v", s.hook.Timeout)
-	case errors.As(err, new(*net.OpError)), errors.As(err, new(*tls.CertificateVerificationError)), errors.As(err, new(tls.RecordHeaderError)):
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return fmt.Errorf("%w; a node reads its authorities only once, so restart it after adding one", err)
+	case errors.Is(err, errProxy), errors.As(err, new(*net.OpError)), errors.As(err, new(*tls.CertificateVerificationError)), errors.As(err, new(tls.RecordHeaderError)):
 		return err
 	default: // it may quote the reply, and that the request
 		return errors.New("the connection has ended without a valid HTTP reply")
@@ -65,6 +76,15 @@ func (s *sender) post(ctx context.Context, body []byte) error {
 	_, _ = io.CopyN(io.Discard, reply.Body, replyBytesMax) // only so that the connection is used again
 	if reply.StatusCode/100 != 2 {
 		return &refusal{reply.StatusCode, min(retryAfter(reply), retryAfterMax)}
+	}
+	return nil
+}
+
+var errProxy = errors.New("the proxy refuses a tunnel")
+
+func judgeProxy(_ context.Context, proxy *url.URL, _ *http.Request, reply *http.Response) error {
+	if reply.StatusCode != http.StatusOK {
+		return fmt.Errorf("%w: %s answers %d", errProxy, proxy.Host, reply.StatusCode)
 	}
 	return nil
 }
@@ -79,10 +99,14 @@ func (s *sender) header(body []byte) http.Header {
 		fmt.Fprintf(mac, "%s.%s.%s", id, now, body)
 		signatures = append(signatures, "v1,"+base64.StdEncoding.EncodeToString(mac.Sum(nil)))
 	}
-	return http.Header{
+	header := http.Header{
 		"Content-Type": {"application/json"}, "User-Agent": {"headcount"},
 		"Webhook-Id": {id}, "Webhook-Timestamp": {now}, "Webhook-Signature": {strings.Join(signatures, " ")},
 	}
+	for name, value := range s.hook.Headers {
+		header.Set(name, value)
+	}
+	return header
 }
 
 // refusal is a reply other than 2xx.
@@ -97,7 +121,7 @@ func (r *refusal) Error() string {
 	case r.status/100 == 3:
 		text += ", and redirects are not followed"
 	case r.status == http.StatusRequestEntityTooLarge:
-		text += ", so batch_max is too high for it"
+		text += ", so batches are halved"
 	case r.retryAfter > 0:
 		text += fmt.Sprint(", and gets a pause of ", r.retryAfter.Round(time.Second))
 	}

@@ -36,6 +36,7 @@ type rig struct {
 	got        []request
 	events     []feed.Change // a cursor is an index
 	deleted    int
+	held       bool
 	positions  map[string]string
 }
 
@@ -48,10 +49,10 @@ func withRig(t *testing.T, test func(*testing.T, *rig)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &rig{t: t, conns: make(pipes), answer: status(204), positions: map[string]string{}, hooks: []config.Webhook{{
 			Name: "crm", URL: "http://u:geheim@127.0.0.1/geheim?geheim", Timeout: 15 * time.Second, BatchMax: 3,
-			Secrets: [][]byte{[]byte("old"), []byte("new")},
+			Secrets: [][]byte{[]byte("old"), []byte("new")}, Headers: map[string]string{"x-api-key": "geheim"},
 		}}}
 		r.set = New(r, func() []config.Webhook { r.Lock(); defer r.Unlock(); return slices.Clone(r.hooks) }, slog.New(slog.DiscardHandler))
-		r.set.transport.(*http.Transport).DialContext = r.conns.dial
+		r.set.transport.DialContext = r.conns.dial
 		server := &http.Server{Handler: r}
 		go server.Serve(r.conns)
 		t.Cleanup(func() { server.Close() })
@@ -115,11 +116,14 @@ func (r *rig) ServeHTTP(w http.ResponseWriter, q *http.Request) {
 		}
 	}
 	var m struct {
-		Type string
-		Data data
+		Type, Cluster, Incarnation string
+		Data                       data
 	}
 	if _, password, _ := q.BasicAuth(); json.Unmarshal(body, &m) != nil || password != "geheim" || q.RequestURI != "/geheim?geheim" {
 		r.t.Errorf("a request for %s with the password %q and %s", q.RequestURI, password, body)
+	}
+	if m.Cluster != "test" || m.Incarnation != "first" || q.Header.Get("X-Api-Key") != "geheim" {
+		r.t.Errorf("a request with %v and %s", q.Header, body)
 	}
 	for _, c := range m.Data.Changes {
 		m.Type += " " + c.User
@@ -149,7 +153,7 @@ func (r *rig) Read(ctx context.Context, q feed.Query) (feed.Page, error) {
 	from, _ := strconv.Atoi(cmp.Or(q.After, strconv.Itoa(deleted)))
 	if q.After == feed.Now {
 		from = len(events)
-	} else if from < deleted {
+	} else if from < deleted || q.After == feed.Anew {
 		return feed.Page{}, feed.ErrGone
 	}
 	to := min(from+q.Limit, len(events))
@@ -160,6 +164,12 @@ func (r *rig) Read(ctx context.Context, q feed.Query) (feed.Page, error) {
 		page.Age = time.Since(time.Unix(events[from].Time, 0))
 	}
 	return page, ctx.Err()
+}
+
+func (r *rig) Facts() feed.Facts {
+	r.Lock()
+	defer r.Unlock()
+	return feed.Facts{Name: "test", Incarnation: "first", WebhooksHeld: r.held}
 }
 
 func (r *rig) Position(_ context.Context, name string) (string, error) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"time"
 
 	"headcount/config"
@@ -30,6 +31,9 @@ type sender struct {
 	hook config.Webhook
 	stop func()
 
+	connections *http.Transport
+	batchMax    int // halved whenever the receiver finds a batch too large
+
 	tried   bool   // an attempt has ended
 	reached string // stands in for a position that PostgreSQL does not have yet, or has lost
 	pending int    // events of the batch that is being retried, which must not grow
@@ -45,6 +49,7 @@ type reset struct {
 
 func (s *sender) run(ctx context.Context) {
 	defer s.failing.end(s.hook.Name)
+	defer func() { s.connections.CloseIdleConnections() }()
 	backoff := backoffMin
 	for ctx.Err() == nil {
 		began := time.Now()
@@ -75,7 +80,7 @@ func (s *sender) attempt(ctx context.Context) error {
 		return fmt.Errorf("read its position: %w", err)
 	}
 	after := cmp.Or(stored, s.reached)
-	page, err := s.feed.Read(ctx, feed.Query{After: after, Segments: s.hook.Segments, Limit: cmp.Or(s.pending, s.hook.BatchMax), Wait: pollFor})
+	page, err := s.feed.Read(ctx, feed.Query{After: after, Segments: s.hook.Segments, Limit: cmp.Or(s.pending, s.batchMax), Wait: pollFor})
 	switch {
 	case errors.Is(err, feed.ErrGone), errors.Is(err, feed.ErrCursor):
 		err = s.sendReset(ctx, after, err)
@@ -111,23 +116,29 @@ func (s *sender) sendChanges(ctx context.Context, page feed.Page) error {
 		s.failing.extend(s.hook.Name, time.Now().Add(-page.Age), "has yet to take changes that were waiting when this sender began")
 	}
 	s.pending = len(page.Changes)
-	body, err := encode("changes", time.Unix(page.Changes[0].Time, 0), data{Changes: page.Changes})
+	body, err := s.encode("changes", time.Unix(page.Changes[0].Time, 0), data{Changes: page.Changes})
 	if err != nil {
 		return err
 	}
-	return s.post(ctx, body)
+	err = s.post(ctx, body)
+	if refused, ok := errors.AsType[*refusal](err); ok && refused.status == http.StatusRequestEntityTooLarge && s.pending > 1 {
+		s.batchMax, s.pending = s.pending/2, 0
+	}
+	return err
 }
 
 func (s *sender) sendReset(ctx context.Context, from string, cause error) error {
 	if s.reset.body == nil || s.reset.from != from {
-		s.logger.Error("a webhook has lost changes, and is sent a reset", "webhook", s.hook.Name, "err", cause)
-		s.lost.set(s.hook.Name, time.Now(), "has missed changes that the feed no longer has")
-		wait.Pause(ctx, recordWithin)
+		if from != feed.Anew { // then an operator has asked for it
+			s.logger.Error("a webhook has lost changes, and is sent a reset", "webhook", s.hook.Name, "err", cause)
+			s.lost.set(s.hook.Name, time.Now(), "has missed changes that the feed no longer has")
+			wait.Pause(ctx, recordWithin)
+		}
 		end, err := s.feed.Read(ctx, feed.Query{After: feed.Now, Limit: 1})
 		if err != nil {
 			return fmt.Errorf("read the feed: %w", err)
 		}
-		body, err := encode("reset", time.Now(), data{Detail: "changes were lost: list the members anew, and forget all other users"})
+		body, err := s.encode("reset", time.Now(), data{Detail: "changes were lost: list the members anew, and forget all other users"})
 		if err != nil {
 			return err
 		}

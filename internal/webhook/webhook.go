@@ -22,6 +22,7 @@ import (
 
 // Feed is a [feed.Feed].
 type Feed interface {
+	Facts() feed.Facts
 	Read(ctx context.Context, q feed.Query) (feed.Page, error)
 	Position(ctx context.Context, name string) (cursor string, err error)
 	Move(ctx context.Context, name, from, to string) (moved bool, err error)
@@ -32,7 +33,7 @@ type Set struct {
 	feed      Feed
 	hooks     func() []config.Webhook
 	logger    *slog.Logger
-	transport http.RoundTripper // no client, which would follow redirects and put URLs in errors
+	transport *http.Transport // of which each sender has a clone. No client, which would follow redirects and put URLs in errors
 
 	failing, behind, lost troubles
 }
@@ -41,6 +42,7 @@ type Set struct {
 func New(f Feed, hooks func() []config.Webhook, logger *slog.Logger) *Set {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.MaxResponseHeaderBytes = replyBytesMax
+	transport.OnProxyConnectResponse = judgeProxy
 	return &Set{feed: f, hooks: hooks, logger: logger, transport: transport}
 }
 
@@ -48,7 +50,7 @@ func New(f Feed, hooks func() []config.Webhook, logger *slog.Logger) *Set {
 func (s *Set) Send(ctx context.Context) {
 	running := make(map[string]*sender)
 	wait.Every(ctx, time.Second, func() {
-		hooks := s.hooks()
+		hooks := s.released()
 		for name, old := range running {
 			if !slices.ContainsFunc(hooks, func(hook config.Webhook) bool { return reflect.DeepEqual(hook, old.hook) }) {
 				old.stop()
@@ -66,10 +68,18 @@ func (s *Set) Send(ctx context.Context) {
 	}
 }
 
+// released returns the webhooks, unless the cluster holds them.
+func (s *Set) released() []config.Webhook {
+	if s.feed.Facts().WebhooksHeld {
+		return nil
+	}
+	return s.hooks()
+}
+
 func (s *Set) start(ctx context.Context, hook config.Webhook) *sender {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	started := &sender{Set: s, hook: hook, stop: func() { cancel(); running.Wait() }}
+	started := &sender{Set: s, hook: hook, batchMax: hook.BatchMax, connections: s.transport.Clone(), stop: func() { cancel(); running.Wait() }}
 	running.Go(func() { started.run(ctx) })
 	return started
 }

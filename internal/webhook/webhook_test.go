@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"headcount/internal/feed"
 	"headcount/internal/finding"
 )
 
@@ -45,7 +46,7 @@ func TestPausesAndReasonsOfFailures(t *testing.T) {
 		{status(503, "Retry-After", "99999999999999999999999"), time.Hour, "503"},
 		{status(503, "Retry-After", "-1"), 0, "503"},
 		{status(410), time.Hour, "410"},
-		{status(413), 0, "batch_max"},
+		{status(413), 0, "halved"},
 		{status(307, "Location", "/geheim/other"), 0, "redirects"},
 		{hang, 15 * time.Second, "within 15s"},
 		{echo, 0, "valid HTTP reply"},
@@ -129,5 +130,40 @@ func TestAReloadTouchesOnlyWhatHasChanged(t *testing.T) {
 		r.add("c")
 		r.pass(time.Minute)
 		r.wantMessages("changes a b", "changes a b", "changes a", "changes b")
+	})
+}
+
+func TestABatchThatIsTooLargeIsHalved(t *testing.T) {
+	withRig(t, func(_ *testing.T, r *rig) {
+		r.hooks[0].BatchMax = 8
+		r.answer = func(w http.ResponseWriter, _ *http.Request) {
+			r.Lock()
+			defer r.Unlock()
+			if len(r.got[len(r.got)-1].what) > len("changes a b") {
+				w.WriteHeader(http.StatusRequestEntityTooLarge)
+			}
+		}
+		r.add("a", "b", "c", "d", "e")
+		r.start(r.set.Send)
+		r.pass(time.Second)
+		r.wantMessages("changes a b c d e", "changes a b", "changes c d", "changes e")
+	})
+}
+
+func TestHeldWebhooksBeginWithAReset(t *testing.T) {
+	withRig(t, func(_ *testing.T, r *rig) {
+		r.held, r.positions["crm"] = true, feed.Anew
+		r.add("a")
+		r.start(r.set.Send)
+		r.start(r.set.WatchLag)
+		r.pass(time.Hour)
+		r.wantMessages()
+		r.wantFindings("restored", finding.WebhooksHeld)
+		r.held = false
+		r.pass(2 * time.Second)
+		r.add("b")
+		r.pass(time.Minute)
+		r.wantMessages("reset", "changes b")
+		r.wantFindings("")
 	})
 }

@@ -207,5 +207,7 @@ DO $$ DECLARE who text; BEGIN
     LOOP
         EXECUTE format('GRANT SELECT, INSERT, UPDATE, DELETE ON headcount_feed, headcount_watches, headcount_timers,
             headcount_changes, headcount_change_days, headcount_webhooks TO %s', who);
+        EXECUTE format('GRANT EXECUTE ON FUNCTION headcount_advance(text, integer, bigint, bigint, bigint), headcount_expiry,
+            headcount_stamp, headcount_lock_feed, headcount_record, headcount_expire, headcount_seed TO %s', who);
     END LOOP;
 END $$;

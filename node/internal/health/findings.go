@@ -15,7 +15,6 @@ import (
 	"headcount/internal/wait"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
-	"headcount/node/internal/resync"
 )
 
 // findingsEvery is how often a node looks for findings, and the cluster's leader at its records of them.
@@ -95,7 +94,7 @@ func (mn *Monitor) RecordFindings(ctx context.Context) {
 		if state.Birth == nil || mn.Peers.LowestVersion() < peers.VersionFindings {
 			return
 		}
-		evidence := finding.Evidence{Reported: mn.Reported(state), Resynced: resync.Reached(mn.Document.Newest(), 0)}
+		evidence := finding.Evidence{Reported: mn.Reported(state), Resynced: mn.Document.Newest().ResyncedAt(0)}
 		if len(state.Findings) > 0 {
 			reports := mn.Reports(state)
 			evidence.ShardsLed, evidence.AllHeard = allShardsLed(state, reports), len(reports) == len(state.Nodes)

@@ -21,11 +21,13 @@ func (mn *Monitor) clusterFindings(state *cluster.State, reports map[string]peer
 	missing := slices.DeleteFunc(state.NodeIDs(), func(id string) bool { _, heard := reports[id]; return heard })
 	return slices.Concat(
 		nodeFindings(state, reports),
+		urlFindings(state, reports),
 		members.PlacementFindings(state, missing, mn.shardsDown(), mn.Capacity.PresentRoom),
 		shardFindings(state, reports),
 		mn.Capacity.SplitFindings(),
 		mn.Clock.Problems(state).Findings,
 		resync.Findings(state),
+		mn.Checks.Findings(state),
 	)
 }
 
@@ -47,6 +49,20 @@ func nodeFindings(state *cluster.State, reports map[string]peers.Report) (found 
 	}
 	if releases = slices.Compact(slices.Sorted(slices.Values(releases))); len(releases) > 1 {
 		found = append(found, finding.New(finding.ReleasesDiffer, "the nodes run different releases: %s", strings.Join(releases, ", ")))
+	}
+	return found
+}
+
+// urlFindings names the nodes that have no PostgreSQL although the cluster copies to one, or another node would.
+func urlFindings(state *cluster.State, reports map[string]peers.Report) (found []finding.Finding) {
+	copies := state.Settings.OutboxBytesMax > 0
+	for id, r := range reports {
+		if copies = copies || r.Copies; !r.Copies && r.Understands() >= peers.VersionChecks {
+			found = append(found, finding.New(finding.PostgresUnset, "it has no PostgreSQL URL, so it lists no members, and copies nothing of the shards that it leads").On(id))
+		}
+	}
+	if !copies {
+		return nil
 	}
 	return found
 }

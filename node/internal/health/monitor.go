@@ -14,6 +14,7 @@ import (
 
 	"headcount/internal/finding"
 	"headcount/node/internal/capacity"
+	"headcount/node/internal/checks"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/datadir"
 	"headcount/node/internal/document"
@@ -40,6 +41,7 @@ type Env struct {
 	Shards   *shards.Set
 	Capacity *capacity.Guard
 	Resyncs  *resync.Runner
+	Checks   *checks.Checker
 	Logger   *slog.Logger
 }
 

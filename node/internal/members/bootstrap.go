@@ -123,6 +123,9 @@ func (m *Members) firstDocument(hellos []peers.Hello, now int64) (*cluster.Begin
 	}}
 	hellos[0] = peers.Hello{Instance: m.Dir.Instance, Version: peers.Version, Zone: m.Zone} // this node is the first
 	for i, f := range m.Founders {
+		if b.Settings.OutboxBytesMax == 0 && hellos[i].Outbox.OutboxBytesMax > 0 { // or the first writes would never be copied
+			b.Settings = b.Settings.WithOutboxOf(hellos[i].Outbox)
+		}
 		b.Birth.Founders = append(b.Birth.Founders, cluster.Founder{ID: f.ID, Instance: hellos[i].Instance})
 		b.Nodes = append(b.Nodes, cluster.Node{
 			ID: f.ID, Instance: hellos[i].Instance, HTTP: f.HTTP, Peer: f.Peer, Gossip: f.Gossip, State: cluster.Joining,

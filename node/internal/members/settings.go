@@ -6,6 +6,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/finding"
+	"headcount/node/internal/peers"
 )
 
 // TakeFile notes what this node's cluster.yml says now.
@@ -26,7 +27,8 @@ func (m *Members) wantedSettings(have cluster.Settings) cluster.Settings {
 	if want.PurgeWithin() == have.PurgeWithin() {
 		want.PurgeWithinSeconds = have.PurgeWithinSeconds
 	}
-	if want.SplitUnstated = false; want.OutboxBytesMax == 0 {
+	isEarly := have.OutboxBytesMax == 0 && m.Document.Newest().Version < peers.VersionChecks // the copy's gap could not be noted yet
+	if want.SplitUnstated = false; want.OutboxBytesMax == 0 || isEarly {
 		return want.WithOutboxOf(have)
 	}
 	return want

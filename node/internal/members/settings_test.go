@@ -34,6 +34,7 @@ func TestWhichSettingsAreWanted(t *testing.T) {
 	}{
 		"what every version knows":            {none, plain, unheard, plain},
 		"a file with PostgreSQL":              {none, copying, unheard, copying},
+		"no copy begins before the upgrade":   {none, copying, peers.VersionChecks - 1, none},
 		"a file without does not end copying": {copying, none, peers.Version, copying},
 		"a placement before all know it":      {none, replaces, peers.VersionPlacement - 1, none},
 		"a placement while a node is away":    {none, replaces, unheard, none},
@@ -57,7 +58,9 @@ func TestWhichSettingsAreWanted(t *testing.T) {
 			if c.have.Replicas > 0 {
 				placeOn(s, "n1", "n2")
 			}
-			s.Settings = c.have
+			if s.Settings = c.have; c.want == copying {
+				s.Version = peers.VersionChecks
+			}
 			must(t, n.Dir.Store(s))
 			if c.version != unheard {
 				n.hear("n2", c.version)

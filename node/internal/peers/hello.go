@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"headcount/cluster"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/datadir"
 	"headcount/transport"
@@ -35,6 +36,8 @@ type Hello struct {
 	Other   string `json:"other,omitempty"` // where another process runs with the data of the one to be registered
 
 	Seen datadir.Stamp `json:"seen,omitzero"` // of the one to be registered
+
+	Outbox cluster.Settings `json:"outbox,omitzero"` // those of the copy, if it has a PostgreSQL URL
 }
 
 // NotLoaded stands for the incarnation of a node that has data of a cluster, but has not read
@@ -57,7 +60,7 @@ func (p *Peers) answerHello(ctx context.Context, payload []byte) ([]byte, error)
 	h := Hello{
 		Report: p.Clock.Report(), Ancestry: p.Ancestry(),
 		ID: self.ID, Instance: p.Dir.Instance, HTTP: self.HTTP, Peer: self.Peer, Gossip: self.Gossip,
-		Process: p.Process, Running: p.Life.State().IsRegistered(), Version: Version, Zone: p.Zone,
+		Process: p.Process, Running: p.Life.State().IsRegistered(), Version: Version, Zone: p.Zone, Outbox: p.Outbox,
 	}
 	if asking.Register != nil {
 		if err := p.meet(asking.ID, asking.Seen); err != nil {

@@ -47,6 +47,7 @@ const (
 
 	KindSavedCounts transport.Kind = 28 // the last counts of the saved audiences; to the leader of shard 0
 	KindBacklog     transport.Kind = 29 // a query: what a snapshot of PostgreSQL lacks
+	KindCensus      transport.Kind = 30 // a query: the counts that such a snapshot should have
 
 	// Those from 32 on belong to package raftgroup.
 )

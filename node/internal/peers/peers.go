@@ -20,6 +20,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"headcount/cluster"
 	"headcount/internal/finding"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/datadir"
@@ -47,6 +48,7 @@ type Local interface {
 type Options struct {
 	Self                   Addresses
 	Cluster, Zone, Release string
+	Outbox                 cluster.Settings // see [Hello.Outbox]
 	Founders               []Addresses
 	Listener               net.Listener
 	Secure                 func(ctx context.Context, conn net.Conn, node string) (net.Conn, error)

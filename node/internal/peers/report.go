@@ -52,6 +52,7 @@ type Report struct {
 	Found []finding.Finding `json:"found,omitempty"`
 
 	Resyncing bool `json:"resyncing,omitempty"` // it is making the cluster equal to PostgreSQL: refuse writes
+	Copies    bool `json:"copies,omitempty"`    // it has a PostgreSQL URL; from version 12 on
 }
 
 // GroupReport is what a node says of its replica of one Raft group.

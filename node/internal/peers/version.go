@@ -23,10 +23,11 @@ import (
 //	9  snapshot format 9
 //	10 saved audiences; memberships that do not expire; snapshot format 10
 //	11 watched segments
+//	12 what the document has of the copy; the entry that begins a copy; KindCensus
 //
 // KindIdentify, KindAudience, KindUsers, KindTicks, KindFigures and tunnels need no version: a node that lacks them
 // refuses, and the asker turns to another or does without.
-const Version = 11
+const Version = 12
 
 // VersionHealing is the first one whose leaders take the vote of a damaged replica.
 const VersionHealing = 2
@@ -60,6 +61,9 @@ const VersionSaved = 10
 
 // VersionFeed is the first one whose nodes write the feed of changes.
 const VersionFeed = 11
+
+// VersionChecks is the first one whose nodes keep evidence about the copy in PostgreSQL, and check it.
+const VersionChecks = 12
 
 // LowestVersion returns the version that all nodes of the cluster have.
 //

@@ -1,6 +1,7 @@
 package read
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,7 +23,8 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q roster.Query) (*ro
 	if rd.Roster == nil {
 		return nil, errNoCopy
 	}
-	began := rd.Clock.Now()
+	began, certain := rd.Clock.Certain()
+	r.Linearizable = r.Linearizable || !certain // entries have no time then, so nothing says how old a copy is that lacks them
 	least, err := rd.await(r)
 	if err != nil {
 		return nil, err
@@ -37,9 +39,6 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q roster.Query) (*ro
 	}
 	birth := rd.Document.Newest().Birth
 	view := roster.View{BucketSeconds: birth.BucketSeconds, Now: rd.Clock.Now, Sizes: make(map[string]int64)}
-	if r.Linearizable {
-		view.At = began // at a later instant, it would miss those whose renewals the copy still lacks
-	}
 	for _, title := range q.Expr.Titles {
 		view.Sizes[title] = 0
 	}
@@ -53,12 +52,22 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q roster.Query) (*ro
 		held, err := rd.User(Freshness{}, []byte(id)) // judge has brought this node as far as the snapshot
 		return slices.ContainsFunc(held, func(m fsm.Membership) bool { return m.Segment == title }), err
 	}
-	list, err := rd.Roster.List(ctx, q, view, birth.Incarnation, func(ctx context.Context, at pglayout.Progress) (time.Duration, error) {
-		return rd.judge(ctx, backlogOf{at, q.Expr.Titles}, needed)
+	acked := make(map[uint32]uint64)
+	list, err := rd.Roster.List(ctx, q, view, birth.Incarnation, func(ctx context.Context, at pglayout.Progress) (time.Duration, int64, error) {
+		now := rd.Clock.Now()
+		age, err := rd.judge(ctx, backlogOf{at, q.Expr.Titles}, needed, acked)
+		if r.Linearizable {
+			return age, began, err
+		}
+		return age, now - int64(age/time.Second), err // at a later instant, it would miss those whose renewals the copy still lacks
 	})
 	switch {
-	case err == nil, errors.Is(err, errNoCopy):
-		return list, err
+	case err == nil:
+		check := rd.Document.Newest().Copy.Check
+		list.Differs = check.More || slices.ContainsFunc(check.Differing, func(title string) bool { _, asked := view.Sizes[title]; return asked })
+		return list, nil
+	case errors.Is(err, errNoCopy):
+		return nil, err
 	case errors.Is(err, roster.ErrAfter):
 		return nil, &fault.Invalid{Reason: err.Error()}
 	case errors.Is(err, roster.ErrBusy):
@@ -75,7 +84,10 @@ var errNoCopy = &fault.Refused{Reason: "members are listed from PostgreSQL, beca
 //
 // If the snapshot has a replacement from one shard, that shard's answer includes it, and [core.cover] makes all others
 // include it too. So each shard from which the snapshot lacks it finds it in its backlog.
-func (rd *Reader) judge(ctx context.Context, q backlogOf, needed []write.ShardIndex) (age time.Duration, _ error) {
+//
+// acked keeps what the shards have first said that PostgreSQL has. The first snapshot may be a moment older than that,
+// but a later one only if PostgreSQL was set back.
+func (rd *Reader) judge(ctx context.Context, q backlogOf, needed []write.ShardIndex, acked map[uint32]uint64) (age time.Duration, _ error) {
 	seen := slices.Clone(needed)
 	for shard, at := range q.Progress {
 		seen = append(seen, write.ShardIndex{Shard: shard, Index: at.Begun})
@@ -89,10 +101,13 @@ func (rd *Reader) judge(ctx context.Context, q backlogOf, needed []write.ShardIn
 		return 0, err
 	}
 	for _, b := range backlogs {
+		acked[b.Shard] = cmp.Or(acked[b.Shard], b.Acked)
+	}
+	for _, b := range backlogs {
 		switch {
 		case b.Off:
 			return 0, errNoCopy
-		case b.Dropped:
+		case b.Dropped, q.Progress[b.Shard].Done < acked[b.Shard], q.Progress[b.Shard].Resynced < rd.Document.Newest().NotedResync(b.Shard):
 			return 0, fmt.Errorf("%w: it has lost writes of shard %d", roster.ErrBehind, b.Shard)
 		case b.Changes:
 			return 0, fmt.Errorf("%w: a segment of this list is still being emptied or replaced there", roster.ErrBehind)
@@ -140,11 +155,12 @@ type backlogOf struct {
 type backlog struct {
 	fsm.Backlog
 	Shard   uint32
+	Acked   uint64
 	Off     bool              // the shard keeps no outbox
 	Parents map[uint32]uint64 // see [fsm.Machine.OutboxAfter]
 }
 
 var backlogQuery = query[backlogOf, backlog]{peers.KindBacklog, 3 * peers.AttemptTimeout, func(ctx context.Context, rd *Reader, r *replica.Replica, q backlogOf) (backlog, error) {
 	b, err := rd.backlogs[r.Shard].Read(ctx, r.Machine, q.Progress[r.Shard].Done, q.Titles)
-	return backlog{b, r.Shard, r.Machine.Stats().Settings.OutboxBytesMax == 0, r.Machine.OutboxAfter()}, err
+	return backlog{b, r.Shard, r.Machine.OutboxAcked(), r.Machine.Stats().Settings.OutboxBytesMax == 0, r.Machine.OutboxAfter()}, err
 }}

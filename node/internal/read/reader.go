@@ -1,5 +1,5 @@
 // Package read answers a node's reads. Each question has a file: counts.go, listing.go (with figures.go), lookup.go,
-// history.go, forecast.go, overlap.go, audience.go, saved.go, members.go and backup.go. Counts come from this node's memory; all others are
+// history.go, forecast.go, overlap.go, audience.go, saved.go, members.go, census.go and backup.go. Counts come from this node's memory; all others are
 // a [query] to a replica of each shard. A question takes these steps, and only overlaps and audiences the second:
 //
 //	freshness.go   waits until this node is as fresh as the read asks
@@ -86,6 +86,7 @@ func (rd *Reader) Handlers() map[transport.Kind]transport.Handler {
 
 		peers.KindPass:         passQuery.handler(rd),
 		peers.KindBacklog:      backlogQuery.handler(rd),
+		peers.KindCensus:       censusQuery.handler(rd),
 		peers.KindSavedHistory: savedHistoryQuery.handler(rd),
 	}
 }

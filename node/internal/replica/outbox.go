@@ -103,6 +103,9 @@ func (o *Outbox) Ancestors() []cluster.Ancestor {
 	return o.of.birth().Ancestors
 }
 
+// Resynced is [cluster.State.NotedResync] for this shard.
+func (o *Outbox) Resynced() uint64 { return o.of.Document.Newest().NotedResync(o.of.Shard) }
+
 // Owns reports whether a user belonged to this shard at an entry.
 func (o *Outbox) Owns(entry uint64, id []byte) bool {
 	s, first := o.of.Document.Stored(), int(o.of.Shard)

@@ -7,6 +7,7 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/wait"
+	"headcount/node/internal/peers"
 )
 
 // firstSettings waits until the shard has settings: a machine without any takes no segment and
@@ -68,7 +69,11 @@ func (r *Replica) replicateSettings(ctx context.Context) bool {
 	if want.Revision <= have.Revision || want == same {
 		return true
 	}
-	if _, err := r.Group.Apply(ctx, fsm.AppendSettings(nil, want)); err != nil {
+	entry := fsm.AppendSettings(nil, want)
+	if have.Revision > 0 && have.OutboxBytesMax == 0 && want.OutboxBytesMax > 0 && r.Document.Newest().Version >= peers.VersionChecks {
+		entry = fsm.AppendBeginCopy(nil, want)
+	}
+	if _, err := r.Group.Apply(ctx, entry); err != nil {
 		r.logger.Warn("settings not replicated yet", "err", err)
 		wait.Pause(ctx, 100*time.Millisecond)
 		return false

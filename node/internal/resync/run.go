@@ -13,6 +13,7 @@ import (
 
 	"headcount/cluster"
 	shared "headcount/internal/resync"
+	"headcount/node/internal/peers"
 	"headcount/node/internal/read"
 )
 
@@ -233,5 +234,9 @@ func (r *run) finish(ctx context.Context) error {
 			return err
 		}
 	}
-	return r.runner.Members.Propose(ctx, cluster.Command{Resynced: &cluster.Resync{Indexes: r.mark.Indexes}})
+	if err := r.runner.Database.NoteResync(ctx, *r.mark); err != nil {
+		return err
+	}
+	done := cluster.Resync{Indexes: r.mark.Indexes, Noted: r.runner.Document.Newest().Version >= peers.VersionChecks}
+	return r.runner.Members.Propose(ctx, cluster.Command{Resynced: &done})
 }

@@ -93,14 +93,6 @@ func (rn *Runner) end(ctx context.Context) {
 	}
 }
 
-// Reached returns an index up to which a resync has given a shard all that PostgreSQL has; 0 if there was none.
-func Reached(s *cluster.State, shard uint32) uint64 {
-	if last := s.Resynced; last != nil && int(shard) < len(last.Indexes) {
-		return last.Indexes[shard]
-	}
-	return 0
-}
-
 // Findings says that a cluster which was restored or recovered has not been compared with PostgreSQL.
 func Findings(s *cluster.State) []finding.Finding {
 	if !s.NeedsResync || s.Settings.OutboxBytesMax == 0 {

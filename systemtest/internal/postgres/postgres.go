@@ -169,3 +169,17 @@ func Dump(t testing.TB, databaseURL string) string {
 	}
 	return dump.String()
 }
+
+// Number returns what a query selects.
+func Number(t testing.TB, databaseURL, sql string) (n int64) {
+	t.Helper()
+	connection, err := pgx.Connect(t.Context(), databaseURL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = connection.Close(t.Context()) }()
+	if err := connection.QueryRow(t.Context(), sql).Scan(&n); err != nil {
+		t.Fatal(err)
+	}
+	return n
+}

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"headcount/client"
 	"headcount/internal/audience"
+	"headcount/internal/finding"
 	"headcount/internal/pglayout"
 	"headcount/internal/pgurl"
 	"headcount/internal/roster"
@@ -48,6 +50,7 @@ type members struct {
 	database   *pgx.Conn
 	headcount  *client.Client // nil: PostgreSQL alone decides
 	view       roster.View
+	doubts     []client.Finding // about the copy
 }
 
 // Audience writes the users of an expression in the order of their IDs, each with the time at which it leaves
@@ -85,6 +88,9 @@ func Audience(ctx context.Context, o AudienceOptions) error {
 	}
 	if err != nil {
 		return err
+	}
+	for _, f := range m.doubts {
+		fmt.Fprintln(o.Out, "warning:", f.Message)
 	}
 	for _, title := range expected.EmptySegments {
 		fmt.Fprintf(o.Out, "the segment %q has no members\n", title)
@@ -189,6 +195,11 @@ func (m *members) followCluster(ctx context.Context, deadline time.Time) (expect
 		return expected, errors.New("the cluster copies its users to no PostgreSQL: check --url, or " + adviceNoWait)
 	}
 	m.view.BucketSeconds = status.Cluster.BucketWidthSeconds
+	m.doubts = slices.DeleteFunc(status.Findings, func(f client.Finding) bool {
+		return f.Code != string(finding.PostgresDiffers) && f.Code != string(finding.PostgresGap)
+	})
+
+	whole := time.Now() // the copy will have all earlier writes
 
 	// After a linearizable read, some replica of each shard has applied every acknowledged write.
 	counts, err := m.headcount.Counts(ctx, client.Linearizable())
@@ -215,6 +226,7 @@ func (m *members) followCluster(ctx context.Context, deadline time.Time) (expect
 	}
 	asked := time.Now()
 	m.view.Now = func() int64 { return int64(forecast.Points[0].At) + int64(time.Since(asked)/time.Second) }
+	m.view.At = m.view.Now() - int64(time.Since(whole)/time.Second)
 	m.view.IsMember = func(ctx context.Context, id, title string) (bool, error) {
 		_, is, err := m.headcount.Member(ctx, id, title, client.Linearizable())
 		return is, err

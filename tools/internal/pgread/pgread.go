@@ -18,7 +18,16 @@ const lookEvery = 250 * time.Millisecond
 
 // Snapshot calls read in one snapshot, without a time limit. The zone is that of timestamps without one.
 func Snapshot(ctx context.Context, c *pgx.Conn, zone *time.Location, read func(pgx.Tx) error) error {
-	return pgurl.Transact(ctx, c, pgurl.Tx{Snapshot: true, Unlimited: true, Settings: map[string]string{"timezone": zone.String()}}, read)
+	return pgurl.Transact(ctx, c, snapshot(zone), read)
+}
+
+// Start begins such a snapshot, which the caller rolls back.
+func Start(ctx context.Context, c *pgx.Conn, zone *time.Location) (pgx.Tx, error) {
+	return c.BeginTx(ctx, pgurl.Of(c).Begin(snapshot(zone)))
+}
+
+func snapshot(zone *time.Location) pgurl.Tx {
+	return pgurl.Tx{Snapshot: true, Unlimited: true, Settings: map[string]string{"timezone": zone.String()}}
 }
 
 // AwaitCopy waits until PostgreSQL has what the cluster has now, and reports whether it does by the deadline. A

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"headcount/client"
@@ -88,20 +90,35 @@ func (t *Table) Read(ctx context.Context, mark string, take func(Found) error) e
 		return err
 	}
 	defer pgurl.End(c.Close) // a row may be half read, so the connection cannot be used again
-	return pgread.Snapshot(ctx, c, t.Zone, func(tx pgx.Tx) error { return t.read(ctx, tx, mark, take) })
-}
-
-func (t *Table) read(ctx context.Context, tx pgx.Tx, mark string, take func(Found) error) error {
-	ctx, stop := context.WithCancel(ctx)
-	args := []any{pgx.QueryExecModeExec} // the mark is sent as text, and PostgreSQL converts it to an ID
+	var args []any           // the mark is sent as text, and PostgreSQL converts it to an ID
 	if mark = t.markIn(mark); mark != "" {
 		args = append(args, mark)
 	}
-	rows, err := tx.Query(ctx, t.query(mark != ""), args...)
-	if err != nil {
-		stop()
-		return fmt.Errorf("reading the table: %w", err)
+	return pgread.Snapshot(ctx, c, t.Zone, func(tx pgx.Tx) error { return t.read(ctx, tx, t.query(mark != ""), args, mark, take) })
+}
+
+// Sorted streams the rows by ID and segment: those of some users, or all if ids is nil.
+func (t *Table) Sorted(ctx context.Context, tx pgx.Tx, ids []string, take func(Found) error) error {
+	query := strings.TrimRight(cmp.Or(t.Query, `SELECT id, segment, expired_segment FROM users`), "; \t\r\n")
+	sql := `SELECT id::text COLLATE "C", segment::text COLLATE "C", expiry FROM (` + query + "\n) AS q (id, segment, expiry) "
+	if ids == nil {
+		return t.read(ctx, tx, sql+`ORDER BY 1, 2`, nil, "", take)
 	}
+	return t.read(ctx, tx, sql+`WHERE id::text = ANY ($1::text[]) ORDER BY 1, 2`, []any{ids}, "", take)
+}
+
+// unreadable completes the error of a query.
+func (t *Table) unreadable(err error) error {
+	const undefinedTable, undefinedColumn = "42P01", "42703"
+	if said, ok := errors.AsType[*pgconn.PgError](err); ok && t.Query == "" && (said.Code == undefinedTable || said.Code == undefinedColumn) {
+		return fmt.Errorf("reading the table: %w: unless it is users (id, segment, expired_segment), select its ID, segment and expiry with --query", err)
+	}
+	return fmt.Errorf("reading the table: %w", err)
+}
+
+func (t *Table) read(ctx context.Context, tx pgx.Tx, sql string, args []any, mark string, take func(Found) error) error {
+	ctx, stop := context.WithCancel(ctx)
+	rows, _ := tx.Query(ctx, sql, append([]any{pgx.QueryExecModeExec}, args...)...) // the rows have the error too
 	defer rows.Close()
 	defer stop() // first: Close would read the rest
 	for number := 1; rows.Next(); number++ {
@@ -123,7 +140,7 @@ func (t *Table) read(ctx context.Context, tx pgx.Tx, mark string, take func(Foun
 		}
 	}
 	if err := rows.Err(); err != nil {
-		return fmt.Errorf("reading the table: %w", err)
+		return t.unreadable(err)
 	}
 	return nil
 }

@@ -40,9 +40,9 @@ func writeFindings(out io.Writer, findings []client.Finding) {
 			fmt.Fprintf(out, ", last at %s", timeOrNever(f.Latest))
 		}
 		fmt.Fprintf(out, "\n  %s\n  what to do: %s\n", f.Message, f.Advice)
-		if f.Dismissible && f.Node != "" {
+		if hides := f.Dismissible && !finding.Code(f.Code).Kind().Acts; hides && f.Node != "" {
 			fmt.Fprintf(out, "  to hide it: headcount dismiss %s --node %s\n", f.Code, f.Node)
-		} else if f.Dismissible {
+		} else if hides {
 			fmt.Fprintf(out, "  to hide it: headcount dismiss %s\n", f.Code)
 		}
 		fmt.Fprintln(out)

@@ -55,6 +55,11 @@ func writeCopy(out io.Writer, c client.CopyStatus) {
 	case "behind":
 		fmt.Fprintln(out, "postgres: the copy is behind, and there is no estimate of when it will have caught up")
 	}
+	if c.EqualAt != 0 {
+		fmt.Fprintf(out, "postgres: the copy was last found equal to the cluster at %s\n", c.EqualAt.Time().UTC().Format(time.RFC3339))
+	} else if c.CheckedAt != 0 {
+		fmt.Fprintln(out, "postgres: no check has found the copy equal to the cluster")
+	}
 }
 
 // roughly returns a duration in the largest unit of which it has two.

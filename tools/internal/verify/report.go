@@ -2,40 +2,32 @@ package verify
 
 import (
 	"fmt"
-	"slices"
+	"io"
 	"time"
 
+	"headcount/internal/compare"
+	"headcount/internal/schema"
 	"headcount/tools/internal/display"
 )
 
-// open returns how many segments are not decided, and how many are different.
-func (v *verifier) open() (undecided, different int) {
-	for _, c := range v.compared {
-		switch {
-		case c.equal:
-		case c.differed >= verifyRounds:
-			different++
-		default:
-			undecided++
-		}
-	}
-	return undecided, different
-}
+const segmentsShown = 50
 
-func (v *verifier) report(undecided, different int) error {
-	if v.at.IsZero() {
-		return fmt.Errorf("the counts %w: PostgreSQL does not catch up, or takes too long to count; give a longer --wait", ErrUndecided)
+// report writes a result, and returns its error.
+func report(out io.Writer, r compare.Result) error {
+	var total int64
+	for _, s := range r.Segments {
+		total += s.Cluster
 	}
-	var total uint64
-	for _, c := range v.compared {
-		total += c.cluster
-	}
-	fmt.Fprintf(v.o.Out, "%s with %s at %s: %d equal, %d different, %d not decided\n",
-		display.Counted(len(v.compared), "segment"), display.Counted(total, "user"), v.at.Format(time.RFC3339), len(v.compared)-undecided-different, different, undecided)
+	different, undecided := len(r.Titles(compare.Different)), len(r.Titles(compare.Undecided))
+	fmt.Fprintf(out, "%s with %s at %s: %d equal, %d different, %d not decided\n",
+		display.Counted(len(r.Segments), "segment"), display.Counted(total, "user"), until(r.At), len(r.Segments)-undecided-different, different, undecided)
 	if undecided+different > 0 {
-		v.table()
+		showSegments(out, r)
 	}
 	switch {
+	case r.Rows > 0:
+		showRows(out, r)
+		return fmt.Errorf("%w in %s, and in at least %s", ErrDifferent, display.Counted(different, "segment"), display.Counted(r.Rows, "row"))
 	case different > 0:
 		return fmt.Errorf("%w in %s", ErrDifferent, display.Counted(different, "segment"))
 	case undecided > 0:
@@ -44,26 +36,40 @@ func (v *verifier) report(undecided, different int) error {
 	return nil
 }
 
-// table shows what is not equal.
-func (v *verifier) table() {
-	var titles []string
-	for title, c := range v.compared {
-		if !c.equal {
-			titles = append(titles, title)
-		}
-	}
-	slices.Sort(titles)
-	display.Table(v.o.Out, "SEGMENT\tCLUSTER\tPOSTGRESQL\tDIFFERENCE\t", func(row func(...any)) {
-		for _, title := range titles[:min(len(titles), verifyShown)] {
-			c := v.compared[title]
-			word := "not decided"
-			if c.differed >= verifyRounds {
+// showSegments shows those that are not equal.
+func showSegments(out io.Writer, r compare.Result) {
+	titles := r.Titles(compare.Different, compare.Undecided)
+	display.Table(out, "SEGMENT\tCLUSTER\tPOSTGRESQL\tDIFFERENCE\t", func(row func(...any)) {
+		for _, title := range titles[:min(len(titles), segmentsShown)] {
+			s, word := r.Segments[title], "not decided"
+			if s.Verdict == compare.Different {
 				word = "DIFFERENT"
 			}
-			row(title, c.cluster, c.table, fmt.Sprintf("%+d", int64(c.cluster)-int64(c.table)), word)
+			row(title, s.Cluster, s.Table, fmt.Sprintf("%+d", s.Cluster-s.Table), word)
 		}
 	})
-	if len(titles) > verifyShown {
-		fmt.Fprintf(v.o.Out, "and %d more\n", len(titles)-verifyShown)
+	if len(titles) > segmentsShown {
+		fmt.Fprintf(out, "and %d more\n", len(titles)-segmentsShown)
 	}
+}
+
+func showRows(out io.Writer, r compare.Result) {
+	display.Table(out, "ID\tSEGMENT\tCLUSTER\tPOSTGRESQL", func(row func(...any)) {
+		for _, d := range r.Examples {
+			row(d.ID, d.Segment, until(d.Cluster), until(d.Expiry))
+		}
+	})
+	if r.Rows > len(r.Examples) {
+		fmt.Fprintf(out, "and %d more\n", r.Rows-len(r.Examples))
+	}
+}
+
+func until(expiry int64) string {
+	switch expiry {
+	case 0:
+		return "none"
+	case schema.Never:
+		return schema.NeverText
+	}
+	return time.Unix(expiry, 0).UTC().Format(time.RFC3339)
 }

@@ -1,0 +1,86 @@
+package cluster
+
+import "headcount/internal/finding"
+
+// Copy is what the cluster remembers of its copy in PostgreSQL, because the database may forget it. It is zero before
+// version 12.
+type Copy struct {
+	// Claimed is when the database was first seen with the cluster's cursors, in Unix seconds. From then on, one without
+	// them is not touched.
+	Claimed int64 `json:"claimed,omitempty"`
+
+	Check Check `json:"check,omitzero"` // the last that has ended
+	Asks  int   `json:"asks,omitempty"` // counts the reasons for which a check was needed at once
+
+	// The webhooks of a cluster that was restored are held until an operator releases them, and then begin anew.
+	WebhooksHeld bool `json:"webhooksHeld,omitempty"`
+	WebhooksAnew bool `json:"webhooksAnew,omitempty"`
+
+	// FeedAhead is by how many seconds the ids of events are ahead of the cluster's time. It only grows.
+	FeedAhead int64 `json:"feedAhead,omitempty"`
+}
+
+// Check is a comparison of the cluster with its copy. Times are Unix seconds.
+type Check struct {
+	Asks      int      `json:"asks,omitempty"` // [Copy.Asks] when it began
+	At        int64    `json:"at,omitempty"`
+	EqualAt   int64    `json:"equalAt,omitempty"`   // of this check or an earlier one
+	Differing []string `json:"differing,omitempty"` // titles
+	More      bool     `json:"more,omitempty"`      // other segments differ too
+}
+
+// CopyChange has exactly one field set.
+type CopyChange struct {
+	Claim     int64  `json:"claim,omitempty"`
+	Checked   *Check `json:"checked,omitempty"`
+	FeedAhead int64  `json:"feedAhead,omitempty"`
+}
+
+func (c *Copy) apply(change CopyChange) {
+	switch {
+	case change.Claim != 0 && c.Claimed == 0:
+		c.Claimed = change.Claim
+	case change.Checked != nil && change.Checked.Asks == c.Asks:
+		c.Check = *change.Checked
+	}
+	c.FeedAhead = max(c.FeedAhead, change.FeedAhead)
+}
+
+// dismiss carries out what an operator means by dismissing a finding.
+func (c *Copy) dismiss(f *finding.Finding) {
+	switch {
+	case f == nil:
+	case f.Code == finding.WebhooksHeld:
+		c.WebhooksHeld = false
+	case f.Code == finding.PostgresDiffers:
+		c.askForCheck()
+	case f.Code == finding.PostgresReplaced:
+		c.askForCheck()
+		c.Claimed, c.Check = 0, Check{}
+	}
+}
+
+func (c *Copy) askForCheck() {
+	if c.Claimed != 0 {
+		c.Asks++
+	}
+}
+
+// Owners returns the incarnations of which the database must have a cursor. There are none while any database will do.
+func (s *State) Owners() (incarnations []string) {
+	if s.Copy.Claimed == 0 {
+		return nil
+	}
+	for _, a := range s.Birth.Ancestors {
+		incarnations = append(incarnations, a.Incarnation)
+	}
+	return append(incarnations, s.Birth.Incarnation)
+}
+
+// NotedResync is [State.ResyncedAt] if PostgreSQL was given a note of that, and otherwise 0.
+func (s *State) NotedResync(shard uint32) uint64 {
+	if s.Resynced == nil || !s.Resynced.Noted {
+		return 0
+	}
+	return s.ResyncedAt(shard)
+}

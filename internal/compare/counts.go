@@ -1,0 +1,72 @@
+package compare
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"headcount/internal/wait"
+)
+
+func (c *comparison) compareCounts(ctx context.Context) error {
+	for round, deadline := 1, time.Now().Add(c.Wait); ; round++ {
+		var table map[string]int64
+		if err := c.look(ctx, nothing, func(s Snapshot) (err error) { table, err = c.count(ctx, s); return err }); err != nil {
+			return err
+		}
+		c.judge(table)
+		if c.Titles(Undecided) == nil || round >= c.Rounds && time.Now().After(deadline) {
+			return nil
+		}
+		wait.Pause(ctx, roundPause)
+	}
+}
+
+// count counts a snapshot as the census has counted the cluster.
+func (c *comparison) count(ctx context.Context, s Snapshot) (map[string]int64, error) {
+	counts, err := s.Counts(ctx, c.census.At)
+	if err != nil || len(c.census.Written) == 0 {
+		return counts, err
+	}
+	rows, err := s.Rows(ctx, slices.Collect(maps.Keys(c.census.Written)))
+	for _, r := range rows {
+		if r.Expiry > c.census.At && c.census.hasWritten(r) {
+			counts[r.Segment]--
+		}
+	}
+	return counts, err
+}
+
+// judge takes the counts of one round. A verdict is final.
+func (c *comparison) judge(table map[string]int64) {
+	titles := maps.Clone(table)
+	maps.Copy(titles, c.census.Counts)
+	maps.DeleteFunc(c.Segments, func(title string, s *Segment) bool {
+		_, exists := titles[title]
+		return !exists && s.Verdict == Undecided // it has gone from both sides, as the draft of an import does
+	})
+	unsteady := make(map[string]bool)
+	for _, title := range slices.Concat(c.census.Changed, c.census.Moving) {
+		unsteady[title] = true
+	}
+	c.At = c.census.At
+	for title := range titles {
+		s := c.Segments[title]
+		if s == nil {
+			s = new(Segment)
+			c.Segments[title] = s
+		}
+		switch s.Cluster, s.Table = c.census.Counts[title], table[title]; {
+		case s.Verdict != Undecided:
+		case s.Cluster == s.Table && !unsteady[title]:
+			s.Verdict = Equal
+		case unsteady[title] || c.census.Behind:
+			s.differed = 0
+		default:
+			if s.differed++; s.differed == c.Rounds {
+				s.Verdict = Different
+			}
+		}
+	}
+}

@@ -1,0 +1,152 @@
+package compare
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"headcount/internal/schema"
+	"headcount/internal/wait"
+)
+
+const (
+	lookupUsers = 1000
+	examplesMax = 50
+
+	// writtenRounds is how many more rounds a row gets if it is being written. If that never stops, the copy keeps it right.
+	writtenRounds = 2
+)
+
+type key struct{ id, segment string }
+
+// suspects are rows that seem to differ, with the rounds in which they have done so beyond doubt.
+type suspects map[key]int
+
+func (c *comparison) compareRows(ctx context.Context) error {
+	if err := c.look(ctx, nothing, func(Snapshot) error { return nil }); err != nil { // for the time
+		return err
+	}
+	var page []Row
+	for found, more := (suspects{}), true; more; {
+		page = slices.DeleteFunc(page, func(r Row) bool { return r.Expiry <= c.census.At || c.Segments[r.Segment] != nil })
+		held, next, err := c.turn(ctx, page)
+		if err != nil {
+			return err
+		}
+		for _, r := range page {
+			if c.differs(r, held) {
+				found[key{r.ID, r.Segment}] = 0
+			}
+		}
+		if page, more = next, len(next) > 0; len(found) >= PageRows || !more {
+			if err := c.settle(ctx, found); err != nil {
+				return err
+			}
+			clear(found)
+		}
+	}
+	return nil
+}
+
+// turn looks up the users of a page, and reads the next one meanwhile.
+func (c *comparison) turn(ctx context.Context, page []Row) (held map[key]int64, next []Row, err error) {
+	ids, isRead := make([]string, len(page)), false
+	for i, r := range page {
+		ids[i] = r.ID
+	}
+	err = c.step(ctx, func() error {
+		var both errgroup.Group
+		if !isRead {
+			both.Go(func() (err error) { next, err = c.Table.Next(ctx); isRead = err == nil; return err })
+		}
+		both.Go(func() (err error) { held, err = c.lookUp(ctx, ids, false); return err })
+		return both.Wait()
+	})
+	return held, next, err
+}
+
+// lookUp returns the expiries that the cluster has for some users, whose IDs are in order.
+func (c *comparison) lookUp(ctx context.Context, ids []string, latest bool) (map[key]int64, error) {
+	ids = slices.DeleteFunc(slices.Compact(slices.Clone(ids)), func(id string) bool { return schema.CheckName([]byte(id)) != "" })
+	held := make(map[key]int64, len(ids))
+	for len(ids) > 0 {
+		some := ids[:min(len(ids), c.users)]
+		rows, err := c.Cluster.Rows(ctx, some, latest)
+		if errors.Is(err, ErrTooMany) && c.users > 1 {
+			c.users /= 2
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		for _, r := range rows {
+			held[key{r.ID, r.Segment}] = r.Expiry
+		}
+		if ids = ids[len(some):]; len(rows) < PageRows {
+			c.users = min(2*c.users, lookupUsers)
+		}
+	}
+	return held, nil
+}
+
+// differs reports whether a row that counts ends in another bucket than its membership.
+func (c *comparison) differs(r Row, held map[key]int64) bool {
+	bucket := func(expiry int64) int64 { return (expiry + c.census.BucketSeconds - 1) / c.census.BucketSeconds }
+	return r.Expiry > c.census.At && bucket(r.Expiry) != bucket(held[key{r.ID, r.Segment}])
+}
+
+// settle looks at the suspects again and again, so that writes on their way are not the cause.
+func (c *comparison) settle(ctx context.Context, left suspects) error {
+	for round := 0; round < c.Rounds+writtenRounds && len(left) > 0; round++ {
+		wait.Pause(ctx, roundPause)
+		differences, err := c.lookAgain(ctx, left)
+		if err != nil {
+			return err
+		}
+		next := suspects{}
+		for _, d := range differences {
+			k := key{d.ID, d.Segment}
+			if next[k] = left[k]; c.census.hasWritten(d.Row) || slices.Contains(c.census.Changed, d.Segment) {
+				continue
+			}
+			if next[k]++; next[k] == c.Rounds {
+				delete(next, k)
+				c.Segments[d.Segment] = &Segment{Verdict: Different}
+				if c.Rows++; c.Rows <= examplesMax {
+					c.Examples = append(c.Examples, d)
+				}
+			}
+		}
+		left = next
+	}
+	return nil
+}
+
+// lookAgain returns the suspects that still differ.
+func (c *comparison) lookAgain(ctx context.Context, these suspects) (differences []Difference, _ error) {
+	var ids []string
+	for k := range these {
+		ids = append(ids, k.id)
+	}
+	slices.Sort(ids)
+	var held map[key]int64
+	var rows []Row
+	err := c.look(ctx, func() (err error) { held, err = c.lookUp(ctx, ids, true); return err }, func(s Snapshot) (err error) {
+		if c.census.Behind {
+			return ErrBehind
+		}
+		rows, err = s.Rows(ctx, ids)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range rows {
+		k := key{r.ID, r.Segment}
+		if _, suspect := these[k]; suspect && c.differs(r, held) {
+			differences = append(differences, Difference{r, held[k]})
+		}
+	}
+	return differences, nil
+}

@@ -1,0 +1,57 @@
+package pglayout
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+const stateForeign = "ZHC04"
+
+// A dump creates all tables, loads them, and only then adds their keys. So a database is whole if every table of its
+// version has a key. Reading headcount_schema locks it, and thus keeps a restore from beginning before the transaction ends.
+const sqlGuard = `
+DO $$ DECLARE
+    owners  text[] := '{%s}';
+    other   text := 'this is not the database that the cluster has copied to, so nothing is written there: see headcount status';
+    lacking text;
+BEGIN
+    IF owners <> '{}' AND (to_regclass('headcount_schema') IS NULL OR to_regclass('headcount_cursor') IS NULL) THEN
+        RAISE SQLSTATE '` + stateForeign + `' USING MESSAGE = other;
+    END IF;
+    SELECT name INTO lacking FROM (VALUES ('headcount_schema', 0), ('users', 1), ('headcount_cursor', 2), ('quarantine', 3),
+        ('headcount_hash_keys', 7), ('headcount_suppressions', 7), ('headcount_feed', 8), ('headcount_watches', 8),
+        ('headcount_timers', 8), ('headcount_changes', 8), ('headcount_change_days', 8), ('headcount_webhooks', 8)) AS t (name, since)
+    WHERE since <= (SELECT coalesce(max(version), 0) FROM headcount_schema)
+      AND (SELECT true FROM pg_index WHERE indrelid = to_regclass(name) AND indisunique LIMIT 1) IS NULL
+      AND (SELECT relkind FROM pg_class WHERE oid = to_regclass(name)) IS DISTINCT FROM 'v';
+    IF FOUND THEN
+        RAISE SQLSTATE 'ZHC03' USING MESSAGE = 'the table ' || lacking || ' or its primary key is missing, as while a dump is being loaded: '
+            || 'Headcount leaves the database alone until it is whole';
+    END IF;
+    IF owners <> '{}' THEN
+        PERFORM FROM headcount_cursor WHERE encode(convert_to(incarnation, 'UTF8'), 'hex') = ANY (owners) LIMIT 1;
+        IF NOT FOUND THEN
+            RAISE SQLSTATE '` + stateForeign + `' USING MESSAGE = other;
+        END IF;
+    END IF;
+END $$`
+
+// Guard returns the statement with which every transaction of a node begins. It fails while the database is half loaded,
+// and, if there are owners, unless the database has a cursor of one of these incarnations. Without owners, an empty
+// database gives the error of a missing table.
+func Guard(owners []string) string {
+	encoded := make([]string, len(owners))
+	for i, owner := range owners {
+		encoded[i] = fmt.Sprintf("%x", owner) // a statement of this kind takes no arguments
+	}
+	return fmt.Sprintf(sqlGuard, strings.Join(encoded, ","))
+}
+
+// IsForeign reports whether a [Guard] has found no cursor of its owners.
+func IsForeign(err error) bool {
+	said, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && said.Code == stateForeign
+}

@@ -1,0 +1,205 @@
+// Package checks has the cluster compare itself with its copy in PostgreSQL, by package compare. That is the net for
+// every cause of a wrong copy that nothing else notices. The leader of shard 0 does it, and the document keeps the result.
+package checks
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"headcount/cluster"
+	"headcount/internal/compare"
+	"headcount/internal/finding"
+	"headcount/internal/pglayout"
+	"headcount/internal/pgurl"
+	"headcount/internal/roster"
+	"headcount/internal/seldom"
+	"headcount/internal/wait"
+	"headcount/node/internal/clock"
+	"headcount/node/internal/document"
+	"headcount/node/internal/fault"
+	"headcount/node/internal/members"
+	"headcount/node/internal/peers"
+	"headcount/node/internal/read"
+	"headcount/node/internal/replica"
+	"headcount/node/internal/resync"
+)
+
+const (
+	lookEvery  = time.Second
+	firstAfter = 10 * time.Minute // from the claim: an upgrade is over by then
+	againAfter = time.Hour        // a difference
+	patience   = 6 * time.Hour    // for the copy to catch up, as after a nightly import
+	rest       = 9                // a check works a tenth of the time
+
+	titlesKept, titlesShown = 200, 10
+)
+
+// Checker is a node's part in the checks.
+type Checker struct {
+	Every    time.Duration    // 0: never
+	Database *roster.Database // nil: there is none
+
+	Clock    *clock.Clock
+	Document *document.Keeper
+	Members  *members.Members
+	Reader   *read.Reader
+	Resyncs  *resync.Runner
+	Logger   *slog.Logger
+}
+
+// Lead is a duty of the leader of shard 0. It claims the database, and checks it whenever that is due.
+func (k *Checker) Lead(ctx context.Context, _ *replica.Replica) {
+	for ; ctx.Err() == nil && k.Database != nil; wait.Pause(ctx, lookEvery) {
+		switch s := k.Document.Newest(); {
+		case s.Version < peers.VersionChecks:
+		case s.Copy.Claimed == 0:
+			if err := k.claim(ctx, s); err != nil {
+				k.Logger.Debug("the database is not claimed yet", "err", err) // the copy says why
+			}
+		case k.isDue(s.Copy) && !awaitsResync(s):
+			if err := k.check(ctx, s); err != nil && ctx.Err() == nil {
+				k.Logger.Warn("the check of the copy in PostgreSQL has not come to an end, and begins again", "err", err)
+			}
+		}
+	}
+}
+
+func (k *Checker) claim(ctx context.Context, s *cluster.State) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	tx, err := k.Database.Start(ctx)
+	if err != nil {
+		return err
+	}
+	has, err := pglayout.ReadCopy(ctx, tx, s.Birth.Incarnation)
+	if pgurl.End(tx.Rollback); len(has.Progress) == 0 {
+		return err
+	}
+	return k.Members.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{Claim: k.Clock.Now()}})
+}
+
+func (k *Checker) isDue(c cluster.Copy) bool {
+	pause := k.Every
+	if c.Check.At == 0 {
+		pause = min(pause, firstAfter)
+	} else if len(c.Check.Differing) > 0 {
+		pause = min(pause, againAfter)
+	}
+	return c.Check.Asks != c.Asks && (k.Every > 0 || len(c.Check.Differing) > 0) || k.Every > 0 && k.unchecked(c) >= pause
+}
+
+// awaitsResync reports whether the cluster may be the wrong side. Repairing the copy by it would then lose writes for good.
+func awaitsResync(s *cluster.State) bool {
+	if i := slices.IndexFunc(s.Findings, func(r finding.Record) bool { return r.Code == finding.ResyncNeeded }); i >= 0 {
+		return !s.Findings[i].Dismissed
+	}
+	return s.NeedsResync
+}
+
+func (k *Checker) unchecked(c cluster.Copy) time.Duration {
+	return time.Duration(k.Clock.Now()-max(c.Claimed, c.Check.At)) * time.Second
+}
+
+// check ends early if a new one is asked for.
+func (k *Checker) check(ctx context.Context, s *cluster.State) error {
+	var watching sync.WaitGroup
+	defer wait.For(&watching)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	watching.Go(func() {
+		defer cancel()
+		k.Document.Until(ctx, func() bool { return k.Document.Newest().Copy.Asks != s.Copy.Asks })
+	})
+	began, log := time.Now(), seldom.New(k.Logger)
+	result, err := compare.Run(ctx, compare.Options{
+		Cluster: own{k}, Table: &compare.Copy{Start: k.Database.Start, Incarnation: s.Birth.Incarnation}, Rounds: 2, Wait: patience, Rest: rest,
+		Transient: func(err error) bool {
+			if ctx.Err() == nil {
+				log.Warn("the check of the copy in PostgreSQL waits", "a step has failed", "err", err)
+			}
+			return true
+		},
+	})
+	differing, undecided := result.Titles(compare.Different), result.Titles(compare.Undecided)
+	if err == nil && len(undecided) > 0 && len(differing) == 0 {
+		err = fmt.Errorf("segments such as %q are being replaced all the time", undecided[0])
+	}
+	if err != nil {
+		return err
+	}
+	c := cluster.Check{
+		Asks: s.Copy.Asks, At: k.Clock.Now(), EqualAt: s.Copy.Check.EqualAt,
+		Differing: differing[:min(len(differing), titlesKept)], More: len(differing) > titlesKept,
+	}
+	if len(differing) == 0 {
+		c.EqualAt = c.At
+	}
+	k.Logger.Info("the copy in PostgreSQL is checked", "segments", len(result.Segments), "differing", len(differing), "took", time.Since(began).Round(time.Second))
+	for k.Members.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{Checked: &c}}) != nil && ctx.Err() == nil {
+		wait.Pause(ctx, lookEvery)
+	}
+	return nil
+}
+
+// Findings say what the last check has found, and whether it is too long ago.
+func (k *Checker) Findings(s *cluster.State) (found []finding.Finding) {
+	if c := s.Copy.Check; len(c.Differing) > 0 && !awaitsResync(s) {
+		titles := fmt.Sprintf("%q", c.Differing[:min(len(c.Differing), titlesShown)])
+		if len(c.Differing) > titlesShown {
+			titles += " and more"
+		}
+		found = append(found, finding.New(finding.PostgresDiffers, "PostgreSQL and the cluster differ in the segments %s, so their lists and events may be wrong", titles).At(c.At))
+	}
+	if since := k.unchecked(s.Copy); s.Copy.Claimed != 0 && k.Every > 0 && since > 2*k.Every+time.Hour {
+		found = append(found, finding.New(finding.CheckOverdue, "the copy in PostgreSQL has not been compared with the cluster for %v", since.Round(time.Hour)))
+	}
+	return found
+}
+
+// Census is [read.Reader.Census] of a cluster whose changes all pass the outbox.
+func (k *Checker) Census(ctx context.Context, cursors []uint64) (c compare.Census, err error) {
+	if s := k.Document.Newest(); s.Birth != nil && s.Settings.OutboxBytesMax == 0 {
+		return c, &fault.Refused{Reason: "this cluster copies nothing to PostgreSQL, so it does not know whom it has written lately"}
+	} else if s.Version < peers.VersionChecks {
+		return c, &fault.Refused{Reason: "not all nodes are upgraded yet"}
+	} else if k.Resyncs.Admit() != nil {
+		return c, &fault.Behind{Reason: "a resync is running: wait for its end"}
+	}
+	c, err = k.Reader.Census(ctx, cursors)
+	maps.DeleteFunc(c.Counts, func(title string, _ int64) bool { return resync.IsDraft(title) })
+	return c, err
+}
+
+// own is the node as a [compare.Cluster].
+type own struct{ *Checker }
+
+func (o own) Census(ctx context.Context, begin func() ([]uint64, error)) (compare.Census, error) {
+	cursors, err := begin()
+	if err != nil {
+		return compare.Census{}, err
+	}
+	return o.Checker.Census(ctx, cursors)
+}
+
+func (o own) Rows(ctx context.Context, ids []string, latest bool) (rows []compare.Row, _ error) {
+	asked := make([][]byte, len(ids))
+	for i, id := range ids {
+		asked[i] = []byte(id)
+	}
+	users, err := o.Reader.Users(ctx, read.Freshness{Linearizable: latest}, asked, "")
+	if errors.As(err, new(*fault.Invalid)) {
+		return nil, compare.ErrTooMany
+	}
+	for i, held := range users {
+		for _, m := range held {
+			rows = append(rows, compare.Row{ID: ids[i], Segment: m.Segment, Expiry: m.Expiry})
+		}
+	}
+	return rows, err
+}
