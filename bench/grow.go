@@ -45,18 +45,21 @@ func (c *growCommand) define(flags *flag.FlagSet) {
 	flags.StringVar(&c.nodes.Logs, "logs", "", "`directory` that keeps the nodes' logs; it is made, and files in it are appended to")
 	flags.StringVar(&c.parts, "only", "writes,tick,restart,backup,joins", "the `parts` to measure, separated by commas: fill (with memory and the final check; "+
 		"all others but redis imply it), writes (beside an empty cluster), tick, restart, snapshots (their cost, and restarts after kill -9), "+
-		"heal, backup (and restore), joins, redis (its restart from an RDB file)")
+		"heal, backup (and restore), verify (needs --postgres), joins, redis (its restart from an RDB file)")
 }
 
 func (c *growCommand) validate() error {
 	if missing := peers.PostgresMissing(); c.nodes.Postgres == "auto" && missing != "" {
 		return fmt.Errorf("--postgres auto: install %s", missing)
 	}
+	if c.has("verify") && c.nodes.Postgres == "" {
+		return errors.New("--only verify: give --postgres")
+	}
 	if missing := peers.RedisMissing(); c.has("redis") && missing != "" {
 		return fmt.Errorf("--only redis: install %s", missing)
 	}
 	return errors.Join(
-		c.storeOptions.validate("fill", "writes", "tick", "restart", "snapshots", "heal", "backup", "joins", "redis"), validatePopulation(c.population, c.scale),
+		c.storeOptions.validate("fill", "writes", "tick", "restart", "snapshots", "heal", "backup", "verify", "joins", "redis"), validatePopulation(c.population, c.scale),
 		within("rate", c.rate, 1, rateMax), within("to", c.to, local.Nodes+1, local.NodesMax),
 	)
 }
@@ -95,6 +98,7 @@ func (c *growCommand) run(ctx context.Context, errs io.Writer) (_ report.Report,
 		{"snapshots", c.measureSnapshots},
 		{"heal", c.measureHealing},
 		{"backup", c.measureBackup},
+		{"verify", c.measureVerify},
 		{"joins", c.measureJoins},
 	} {
 		if c.has(part.name) && ctx.Err() == nil {
