@@ -48,7 +48,7 @@ RACE_WRITES_full = 20000
 RACE_WRITES_short = 8000
 RACE_FLAGS_short = -short
 
-.PHONY: help run seed build dist test test-long test-all test-programs race matrix files chaos planted lint fuzz bench profile commands migrate-up migrate-down deps clean
+.PHONY: help run seed build dist test test-long test-all test-programs race matrix life files chaos planted lint fuzz bench profile commands migrate-up migrate-down deps clean
 .DEFAULT_GOAL := help
 
 help:
@@ -83,7 +83,7 @@ test-all: test-programs ## all tests, with default.pgo; also those with proxies,
 	$(GO) test -count=1 -timeout 45m ./systemtest
 
 test-programs: deps
-	$(OPTIONAL)@scripts/deps.sh pgbouncer nginx haproxy prometheus chromium curl node python ext4
+	$(OPTIONAL)@scripts/deps.sh pgbouncer nginx haproxy prometheus chromium curl node python ext4 faketime
 	$(OPTIONAL)@scripts/deps.sh redis
 	$(OPTIONAL)@scripts/deps.sh etcd
 	$(OPTIONAL)@scripts/deps.sh minio
@@ -97,6 +97,10 @@ race: deps ## the tests under the race detector (RACE=short: fewer faults)
 matrix: ## every fault at every step of splits, moves and the like (CASE=split-built: by name, CLUSTERS=2: fewer at once)
 	HEADCOUNT_SYSTEMTEST_MATRIX='$(value CASE)' HEADCOUNT_SYSTEMTEST_CLUSTERS=$(CLUSTERS) \
 		$(GO) test -count=1 -timeout 0 -v -run 'TestMatrix$$' ./systemtest
+
+life: deps ## restores, failovers and other faults of PostgreSQL, in every state of the cluster (CASE=dump,split: by fault and state)
+	$(OPTIONAL)@scripts/deps.sh faketime
+	HEADCOUNT_SYSTEMTEST_LIFE='$(value CASE)' $(GO) test -count=1 -timeout 0 -v -run 'TestLifeOfTheDatabase$$' ./systemtest
 
 files: ## lose, truncate and set back every file of a data directory, in every state (CASE=purge/lose: by state and fault)
 	HEADCOUNT_SYSTEMTEST_FILES=1 HEADCOUNT_SYSTEMTEST_CLUSTERS=$(CLUSTERS) \

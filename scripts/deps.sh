@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what the Go toolchain cannot bring itself, where it is missing.
 #
-#   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy] [prometheus] [chromium] [curl] [npm] [node] [python] [ext4] [minio]
+#   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy] [prometheus] [chromium] [curl] [npm] [node] [python] [ext4] [faketime] [minio]
 #
 #   postgresql  PostgreSQL's server programs: for `headcount dev` and the tests
 #   compiler    a C compiler: for the race detector
@@ -15,6 +15,7 @@
 #   npm         Node.js and npm: to check the types of the console and of the example client
 #   node, python  to run the example clients
 #   ext4        mkfs.ext4: to test full disks and power loss
+#   faketime    libfaketime: to give PostgreSQL a wrong clock
 #   minio       MinIO: to test S3. It goes to ~/.cache/headcount, without root
 #
 # Without arguments: postgresql. Touches nothing that is already there. Needs
@@ -147,7 +148,8 @@ for wanted in "$@"; do
     node) command -v node >/dev/null || apt_install Node.js nodejs ;;
     python) command -v python3 >/dev/null || apt_install Python python3 ;;
     ext4) command -v mkfs.ext4 >/dev/null || [[ -x /usr/sbin/mkfs.ext4 ]] || apt_install mkfs.ext4 e2fsprogs ;;
+    faketime) compgen -G '/usr/lib/*/faketime/libfaketime.so.1' >/dev/null || apt_install libfaketime libfaketime ;;
     minio) install_minio ;;
-    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx, haproxy, prometheus, chromium, curl, npm, node, python, ext4 or minio" ;;
+    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx, haproxy, prometheus, chromium, curl, npm, node, python, ext4, faketime or minio" ;;
   esac
 done

@@ -1,0 +1,130 @@
+package systemtest
+
+import (
+	"math/rand/v2"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"headcount/internal/finding"
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
+)
+
+// databaseFaults each prepare early in a trial, and strike at its end.
+var databaseFaults = map[string]func(*life) (strike func()){
+	"dump": func(l *life) func() {
+		script := postgres.Script(l.t, l.database)
+		return func() { postgres.LoadSlowly(l.t, l.database, script, func(int) { l.step() }) }
+	},
+	"physical": func(l *life) func() { return l.server.BackUp() },
+	"no-window": func(l *life) func() {
+		l.run("set", "postgres.window_bytes_max", "0").Want(l.t, 0, "set")
+		return l.server.BackUp()
+	},
+	"standby":      func(l *life) func() { return l.server.Standby(0) },
+	"clock-behind": func(l *life) func() { return l.server.Standby(-time.Hour) },
+	"clock-ahead":  func(l *life) func() { return l.server.Standby(60 * 24 * time.Hour) },
+	"read-only": func(l *life) func() {
+		return func() {
+			postgres.Execute(l.t, l.database, `ALTER DATABASE systemtest SET default_transaction_read_only = on`)
+			l.server.Stop()
+			l.server.Start()
+			l.steps(3)
+			postgres.Execute(l.t, l.database, `BEGIN READ WRITE; ALTER DATABASE systemtest RESET default_transaction_read_only; COMMIT`)
+		}
+	},
+	"empty": func(l *life) func() {
+		return func() {
+			harness.Eventually(l.t, time.Minute, "dropping all", func() error { // it may lose a deadlock
+				return postgres.TryExecute(l.database, `DROP SCHEMA public CASCADE; CREATE SCHEMA public`)
+			})
+		}
+	},
+	"by-hand": func(l *life) func() {
+		return func() {
+			postgres.Execute(l.t, l.database, `UPDATE users SET id = 'stranger' WHERE id = 'constant'`)
+			if named := l.AwaitFinding(finding.PostgresDiffers, ""); !strings.Contains(named.Message, `["constants"]`) {
+				l.t.Error(named.Message)
+			}
+			l.run("rm", "stranger").Want(l.t, 0, "")
+			l.put("constants", "never", "constant")
+			l.AwaitNoFinding(finding.PostgresDiffers)
+		}
+	},
+}
+
+// clusterStates each prepare before a fault does, and are entered before it strikes.
+var clusterStates = map[string]func(*life) (enter func()){
+	"idle":      func(l *life) func() { return func() { l.write = func() {} } },
+	"writing":   func(l *life) func() { return func() { l.keepWriting("busy", "") } },
+	"replacing": func(l *life) func() { return func() { l.write = l.replace } },
+	"split":     func(l *life) func() { return func() { l.run("split").Want(l.t, 0, "3 shards") } },
+	"restored": func(l *life) func() {
+		restore := l.backUp()
+		return func() {
+			restore()
+			l.run("dismiss", string(finding.WebhooksHeld)).Want(l.t, 0, "")
+		}
+	},
+	"older-disks": func(l *life) func() {
+		n, older := l.Nodes[0], l.t.TempDir()
+		l.awaitEmptyOutboxes()
+		l.Kill(n)
+		if err := os.CopyFS(older, os.DirFS(n.Data)); err != nil {
+			l.t.Fatal(err)
+		}
+		l.Start(n)
+		return func() {
+			l.Kill(n)
+			n.Data = older
+			l.Start(n)
+			l.AwaitFinding(finding.ResyncNeeded, "")
+			l.resync()
+		}
+	},
+}
+
+// TestLifeOfTheDatabase crosses what happens to a database with what the cluster is doing. HEADCOUNT_SYSTEMTEST_LIFE is a
+// regular expression for the cases. Without it, there are three by HEADCOUNT_SYSTEMTEST_CHAOS_SEED.
+func TestLifeOfTheDatabase(t *testing.T) {
+	t.Parallel()
+	var cases []string
+	pattern := os.Getenv("HEADCOUNT_SYSTEMTEST_LIFE")
+	for fault := range databaseFaults {
+		for state := range clusterStates {
+			if name := fault + "," + state; regexp.MustCompile(pattern).MatchString(name) {
+				cases = append(cases, name)
+			}
+		}
+	}
+	if slices.Sort(cases); pattern == "" {
+		rand.New(rand.NewPCG(chaosSeed(t), 0)).Shuffle(len(cases), func(a, b int) { cases[a], cases[b] = cases[b], cases[a] })
+		cases = cases[:3]
+	} else if cases == nil {
+		t.Fatalf("no case matches %q: names are like dump,idle", pattern)
+	}
+	for _, name := range cases {
+		t.Run(name, func(t *testing.T) {
+			harness.ParallelLight(t)
+			fault, state, _ := strings.Cut(name, ",")
+			l := startLife(t)
+			l.live()
+			enter := clusterStates[state](l)
+			l.live()
+			strike := databaseFaults[fault](l)
+			l.live()
+			enter()
+			strike()
+			l.steps(3)
+			l.repair()
+			l.write = l.change
+			l.live()
+			l.run("verify", "--dsn", l.database).Want(t, 0, " 0 different, 0 not decided")
+			t.Log(l.outcomes)
+		})
+	}
+}
