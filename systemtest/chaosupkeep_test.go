@@ -1,6 +1,7 @@
 package systemtest
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -163,6 +164,17 @@ func (c *chaos) upkeep() map[string]int {
 		counts["ticks"] = max(int(time.Unix(view.Tick.Last, 0).Sub(c.began)/chaosTickEvery), 0)
 	}
 	return counts
+}
+
+// awaitCheckOfCopy lets the cluster's check come to an end under writes. The faults leave few of them the time.
+func (c *chaos) awaitCheckOfCopy() {
+	before := c.upkeep()["checks of the copy"]
+	harness.Eventually(c.T, 3*time.Minute, "a check of the copy", func() error {
+		if time.Sleep(time.Second); c.upkeep()["checks of the copy"] == before && !c.T.Failed() {
+			return errors.New("none has ended")
+		}
+		return nil
+	})
 }
 
 // wantUpkeep fails a run in which any of that has not happened.

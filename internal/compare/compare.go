@@ -28,7 +28,10 @@ import (
 // PageRows is how many rows a [Table] should return at once.
 const PageRows = 10_000
 
-const roundPause = time.Second
+const (
+	roundPause = time.Second
+	restMax    = 10 * time.Second // a step that takes longer has mostly waited
+)
 
 // Row is a membership. Its expiry is in Unix seconds.
 type Row struct {
@@ -165,7 +168,7 @@ func (c *comparison) step(ctx context.Context, do func() error) error {
 	for deadline := time.Now().Add(c.Wait); ctx.Err() == nil; wait.Pause(ctx, roundPause) {
 		began := time.Now()
 		if err := do(); err == nil || !c.Transient(err) || time.Now().After(deadline) {
-			c.rested = time.Now().Add(time.Duration(c.Rest) * time.Since(began))
+			c.rested = time.Now().Add(min(time.Duration(c.Rest)*time.Since(began), restMax))
 			return err
 		}
 	}
