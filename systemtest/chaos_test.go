@@ -263,7 +263,9 @@ func (c *chaos) run(n *harness.Node) {
 func (c *chaos) check(databaseURL string) {
 	c.T.Helper()
 	c.settle()
-	c.awaitCheckOfCopy()
+	if c.Settings.PostgresURL != "" {
+		c.awaitCheckOfCopy()
+	}
 	c.load.Pause()
 	defer c.load.Resume()
 	if err := c.load.Failure(); err != nil {

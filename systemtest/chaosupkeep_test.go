@@ -169,7 +169,7 @@ func (c *chaos) upkeep() map[string]int {
 // awaitCheckOfCopy lets the cluster's check come to an end under writes. The faults leave few of them the time.
 func (c *chaos) awaitCheckOfCopy() {
 	before := c.upkeep()["checks of the copy"]
-	harness.Eventually(c.T, 3*time.Minute, "a check of the copy", func() error {
+	harness.Eventually(c.T, harness.CheckWithin, "a check of the copy", func() error {
 		if time.Sleep(time.Second); c.upkeep()["checks of the copy"] == before && !c.T.Failed() {
 			return errors.New("none has ended")
 		}

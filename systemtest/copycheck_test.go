@@ -85,7 +85,7 @@ func TestChangedRowsAreFoundUnderWrites(t *testing.T) {
 	for _, words := range []string{"1 equal, 3 different, 0 not decided", "stranger", "shortened", "optout"} {
 		differing.Want(t, 1, words)
 	}
-	c.AwaitFindings(time.Minute, "the segments being named", func(list []finding.Finding) bool {
+	c.AwaitFindings(harness.CheckWithin, "the segments being named", func(list []finding.Finding) bool {
 		return strings.Contains(fmt.Sprint(list), `["news" "optout" "vip"]`)
 	})
 	s.await(http.MethodPost, "/audience/users", `{"q":"right AND NOT optout"}`, http.StatusOK, `"differs":true`)

@@ -51,7 +51,7 @@ func (s *site) put(segment, lifetime string, ids ...string) {
 // await repeats a request until its reply has some words, and a status unless that is 0.
 func (s *site) await(method, path, body string, status int, words string) {
 	s.t.Helper()
-	harness.Eventually(s.t, time.Minute, method+" "+path, func() error {
+	harness.Eventually(s.t, harness.CheckWithin, method+" "+path, func() error {
 		got, err := harness.SendWithin(s.t.Context(), time.Minute, harness.Request{Method: method, URL: s.Running()[0].Base + path, Body: []byte(body)})
 		if err == nil && (status != 0 && got.Status != status || !strings.Contains(string(got.Body), words)) {
 			err = fmt.Errorf("%v, want %d and %q", got, status, words)

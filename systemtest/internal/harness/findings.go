@@ -14,6 +14,16 @@ import (
 // FindingWithin is far more than a finding takes, beyond the time for which its kind waits.
 const FindingWithin = 40 * time.Second
 
+// CheckWithin is more than two checks of the copy take if each of their steps is followed by the longest rest.
+const CheckWithin = 5 * time.Minute
+
+func patienceFor(code finding.Code) time.Duration {
+	if code == finding.PostgresDiffers {
+		return CheckWithin
+	}
+	return FindingWithin
+}
+
 // FindingsOf returns the findings that a node shows.
 func FindingsOf(n *Node) ([]finding.Finding, error) {
 	var status struct{ Findings []finding.Finding }
@@ -30,7 +40,7 @@ func FindingsOf(n *Node) ([]finding.Finding, error) {
 // concerns, or "".
 func (c *Cluster) AwaitFinding(code finding.Code, node string) (found finding.Finding) {
 	c.T.Helper()
-	c.AwaitFindings(FindingWithin+code.Kind().After, fmt.Sprintf("%s of %q being shown once", code, node), func(list []finding.Finding) bool {
+	c.AwaitFindings(patienceFor(code)+code.Kind().After, fmt.Sprintf("%s of %q being shown once", code, node), func(list []finding.Finding) bool {
 		list = slices.DeleteFunc(slices.Clone(list), func(f finding.Finding) bool { return f.Code != code || f.Node != node })
 		if len(list) == 1 {
 			found = list[0]
@@ -46,7 +56,7 @@ func (c *Cluster) AwaitFinding(code finding.Code, node string) (found finding.Fi
 // AwaitNoFinding waits until no running node shows a finding of a code.
 func (c *Cluster) AwaitNoFinding(code finding.Code) {
 	c.T.Helper()
-	c.AwaitFindings(FindingWithin, string(code)+" ending", func(list []finding.Finding) bool {
+	c.AwaitFindings(patienceFor(code), string(code)+" ending", func(list []finding.Finding) bool {
 		return !slices.ContainsFunc(list, func(f finding.Finding) bool { return f.Code == code })
 	})
 }

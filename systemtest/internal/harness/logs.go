@@ -8,7 +8,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 )
 
 // Complaint returns what no run may log, and the lines after it; nil if there is
@@ -59,7 +58,7 @@ func WaitLogged(t *testing.T, nodes []*Node, words string, do func()) {
 	}
 	do()
 	for _, n := range nodes {
-		Eventually(t, 20*time.Second, n.ID+" logging "+words, func() error {
+		Eventually(t, CheckWithin, n.ID+" logging "+words, func() error {
 			if strings.Count(ReadText(t, n.Log), words) == before[n] {
 				return errors.New("it has not")
 			}
