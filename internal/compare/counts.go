@@ -15,7 +15,7 @@ func (c *comparison) compareCounts(ctx context.Context) error {
 		if err := c.look(ctx, nothing, func(s Snapshot) (err error) { table, err = c.count(ctx, s); return err }); err != nil {
 			return err
 		}
-		c.judge(table)
+		c.judge(table, round == 1)
 		if c.Titles(Undecided) == nil || round >= c.Rounds && time.Now().After(deadline) {
 			return nil
 		}
@@ -38,8 +38,9 @@ func (c *comparison) count(ctx context.Context, s Snapshot) (map[string]int64, e
 	return counts, err
 }
 
-// judge takes the counts of one round. A verdict is final.
-func (c *comparison) judge(table map[string]int64) {
+// judge takes the counts of one round. A verdict is final. Segments that come after the first round are left out,
+// because a job that replaces one list after another has a new draft on its way in each.
+func (c *comparison) judge(table map[string]int64, first bool) {
 	titles := maps.Clone(table)
 	maps.Copy(titles, c.census.Counts)
 	maps.DeleteFunc(c.Segments, func(title string, s *Segment) bool {
@@ -53,7 +54,9 @@ func (c *comparison) judge(table map[string]int64) {
 	c.At = c.census.At
 	for title := range titles {
 		s := c.Segments[title]
-		if s == nil {
+		if s == nil && !first {
+			continue
+		} else if s == nil {
 			s = new(Segment)
 			c.Segments[title] = s
 		}

@@ -1,0 +1,48 @@
+package compare
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// replacing is a cluster with one steady segment, whose table always lacks the replacement of another draft.
+type replacing struct{ rounds int }
+
+func (*replacing) Rows(context.Context, []string, bool) ([]Row, error) { return nil, nil }
+
+func (r *replacing) Census(_ context.Context, begin func() ([]uint64, error)) (Census, error) {
+	_, err := begin()
+	r.rounds++
+	return Census{Counts: map[string]int64{"vip": 1}, Changed: []string{r.draft()}}, err
+}
+
+func (r *replacing) draft() string { return fmt.Sprint("draft", r.rounds) }
+
+// lagging is that table.
+type lagging struct {
+	Table
+	Snapshot
+	of *replacing
+}
+
+func (l lagging) Begin(context.Context) (Snapshot, error) { return l, nil }
+func (lagging) Cursors() []uint64                         { return nil }
+func (lagging) Close()                                    {}
+
+func (l lagging) Counts(context.Context, int64) (map[string]int64, error) {
+	return map[string]int64{"vip": 1, l.of.draft(): 5}, nil
+}
+
+func TestNewDraftsDoNotKeepAComparisonFromEnding(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := new(replacing)
+		found, err := Run(t.Context(), Options{Cluster: cluster, Table: lagging{of: cluster}, CountsOnly: true, Rounds: 2, Wait: time.Hour})
+		if err != nil || cluster.rounds != 2 || len(found.Segments) != 1 || !slices.Equal(found.Titles(Equal), []string{"vip"}) {
+			t.Errorf("after %d rounds, %q are equal and %q not decided: %v", cluster.rounds, found.Titles(Equal), found.Titles(Undecided), err)
+		}
+	})
+}
