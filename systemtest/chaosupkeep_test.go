@@ -167,9 +167,10 @@ func (c *chaos) upkeep() map[string]int {
 }
 
 // awaitCheckOfCopy lets the cluster's check come to an end under writes. The faults leave few of them the time.
+// The table grows with the run, and so does the time of a check.
 func (c *chaos) awaitCheckOfCopy() {
 	before := c.upkeep()["checks of the copy"]
-	harness.Eventually(c.T, harness.CheckWithin, "a check of the copy", func() error {
+	harness.Eventually(c.T, harness.CheckWithin+time.Since(c.began), "a check of the copy", func() error {
 		if time.Sleep(time.Second); c.upkeep()["checks of the copy"] == before && !c.T.Failed() {
 			return errors.New("none has ended")
 		}
