@@ -46,6 +46,7 @@ func newWatching(t *testing.T, shards int) *watching {
 func (w *watching) Facts() feed.Facts {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.facts.Stamp++ // it is a clock, and passes the events that were raised to it
 	return w.facts
 }
 
@@ -58,7 +59,7 @@ func (w *watching) change(do func(*feed.Facts)) {
 func (w *watching) Sync(context.Context) error { return nil }
 
 func (w *watching) Advance(_ context.Context, by time.Duration) error {
-	w.change(func(f *feed.Facts) { f.Stamp += (by + time.Hour).Microseconds() }) // it does not run by itself
+	w.change(func(f *feed.Facts) { f.Stamp += (by + time.Hour).Microseconds() }) // it hardly runs by itself
 	return nil
 }
 
