@@ -30,7 +30,7 @@ const PageRows = 10_000
 
 const (
 	roundPause = time.Second
-	restMax    = 10 * time.Second // a step that takes longer has mostly waited
+	restMax    = 10 * time.Second // or a step that has waited out a fault would be followed by minutes of rest
 )
 
 // Row is a membership. Its expiry is in Unix seconds.
@@ -97,7 +97,7 @@ type Options struct {
 	Rounds    int              // that a difference must last, a second apart
 	Wait      time.Duration    // for a failure to pass, and for the counts to be decided
 	Transient func(error) bool // says which failures may pass
-	Rest      int              // how many times as long as it works it pauses
+	Rest      int              // how many times as long as it works it pauses, up to restMax
 }
 
 // Result is what a comparison has found.

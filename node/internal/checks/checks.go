@@ -35,7 +35,7 @@ const (
 	firstAfter = 10 * time.Minute // from the claim: an upgrade is over by then
 	againAfter = time.Hour        // a difference
 	patience   = 6 * time.Hour    // for the copy to catch up, as after a nightly import
-	rest       = 9                // a check works a tenth of the time
+	rest       = 9                // times as long as a step of a check has taken
 
 	titlesKept, titlesShown = 200, 10
 )
