@@ -48,7 +48,7 @@ RACE_WRITES_full = 20000
 RACE_WRITES_short = 8000
 RACE_FLAGS_short = -short
 
-.PHONY: help run seed build dist test test-long test-all test-programs race matrix life files chaos planted lint fuzz bench profile commands migrate-up migrate-down deps clean
+.PHONY: help run seed build dist test test-long test-all test-programs race matrix life night files chaos planted lint fuzz bench profile commands migrate-up migrate-down deps clean
 .DEFAULT_GOAL := help
 
 help:
@@ -101,6 +101,9 @@ matrix: ## every fault at every step of splits, moves and the like (CASE=split-b
 life: deps ## restores, failovers and other faults of PostgreSQL, in every state of the cluster (CASE=dump,split: by fault and state)
 	$(OPTIONAL)@scripts/deps.sh faketime
 	HEADCOUNT_SYSTEMTEST_LIFE='$(value CASE)' $(GO) test -count=1 -timeout 0 -v -run 'TestLifeOfTheDatabase$$' ./systemtest
+
+night: deps ## kills, restarts, failovers and splits at every step of a large replacement (CASE=split,half: by fault and step)
+	HEADCOUNT_SYSTEMTEST_NIGHT='$(value CASE)' $(GO) test -count=1 -timeout 0 -v -run 'TestNight$$' ./systemtest
 
 files: ## lose, truncate and set back every file of a data directory, in every state (CASE=purge/lose: by state and fault)
 	HEADCOUNT_SYSTEMTEST_FILES=1 HEADCOUNT_SYSTEMTEST_CLUSTERS=$(CLUSTERS) \

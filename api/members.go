@@ -89,6 +89,19 @@ func (x *exchange) replyMembers(name string, e audience.Expr) {
 	x.replyScratch(200)
 }
 
+func (x *exchange) getCopy() {
+	if !x.offered(x.server.copying) {
+		return
+	}
+	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())
+	defer stop()
+	if stage, err := x.server.copying.Copied(ctx, x.read); err != nil {
+		x.failure(err, problem.Internal)
+	} else {
+		x.reply(200, encode.JSON(map[string]roster.Stage{"stage": stage}))
+	}
+}
+
 // members begins a list and tells its age, or refuses the request.
 func (x *exchange) members(q roster.Query) (*roster.List, bool) {
 	if !x.offered(x.server.members) {

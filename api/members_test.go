@@ -26,6 +26,11 @@ func (t *town) ListMembers(_ context.Context, _ node.Read, q roster.Query) (*ros
 	return &roster.List{Age: 2500 * time.Millisecond, IDs: ids[:min(len(ids), q.Limit)], More: len(ids) > q.Limit}, t.readErr
 }
 
+// Copied is tested with PostgreSQL too.
+func (t *town) Copied(context.Context, node.Read) (roster.Stage, error) {
+	return roster.Copied, t.readErr
+}
+
 func TestPagesOfMembers(t *testing.T) {
 	s := serve(t, newTown().members(60, map[string]string{"a": "secret+1 secret2 secret3", "b": "secret2"}).saves("c", "a and not b"), Options{})
 	s.SetPolicy(Policy{MemberLists: true})

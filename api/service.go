@@ -72,6 +72,9 @@ type extras struct {
 	members interface {
 		ListMembers(ctx context.Context, r node.Read, q roster.Query) (*roster.List, error)
 	}
+	copying interface {
+		Copied(ctx context.Context, r node.Read) (roster.Stage, error)
+	}
 	watching interface {
 		Watch(title string) (w feed.Watch, created bool, err error)
 		Unwatch(title string) error
@@ -99,6 +102,7 @@ func extrasOf(service Service) (e extras) {
 	offer(service, &e.audiences)
 	offer(service, &e.saving)
 	offer(service, &e.members)
+	offer(service, &e.copying)
 	offer(service, &e.watching)
 	offer(service, &e.lister)
 	offer(service, &e.resyncing)

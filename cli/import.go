@@ -42,7 +42,17 @@ func importCommand() *cobra.Command {
 	dsnFlag(c, &flags.dsn, "with --from postgres: PostgreSQL's `URL`")
 	f.StringVar(&flags.query, "query", "", "with --from postgres: `SQL` that gives ID, segment and expiry (default: the table users, by ID)")
 	f.BoolVar(&o.Replace, "replace", false, "replace the members of each imported segment atomically, after all input is read")
-	f.Func("max-shrink", "with --replace: replace nothing if the count of a segment would fall by more than this `percentage`, such as 20%", func(text string) error {
+	shrinkFlag(c, &o, "with --replace: replace nothing if the count of a segment would fall by more than this `percentage`, such as 20%")
+	f.BoolVar(&o.FullSpeed, "full-speed", false, "do not slow down to the rate of the copy in PostgreSQL, behind which other writes then wait")
+	f.BoolVar(&o.WaitForCopy, "wait-for-copy", false, "end only when PostgreSQL has all of it, so that the members can be listed")
+	f.BoolVar(&o.DryRun, "dry-run", false, "read and check everything, show the first records, and post nothing")
+	flags.file.define(f)
+	flags.zone = zoneFlag(c)
+	return c
+}
+
+func shrinkFlag(c *cobra.Command, o *tools.ImportOptions, usage string) {
+	c.Flags().Func("max-shrink", usage, func(text string) error {
 		number, found := strings.CutSuffix(text, "%")
 		percent, err := strconv.ParseFloat(number, 64)
 		if o.MaxShrink = &percent; found && err == nil && percent >= 0 && percent <= 100 {
@@ -50,10 +60,6 @@ func importCommand() *cobra.Command {
 		}
 		return errors.New("give 0% to 100%, with the percent sign")
 	})
-	f.BoolVar(&o.DryRun, "dry-run", false, "read and check everything, show the first records, and post nothing")
-	flags.file.define(f)
-	flags.zone = zoneFlag(c)
-	return c
 }
 
 func importUsers(ctx context.Context, o tools.ImportOptions, flags importFlags, path []string) error {

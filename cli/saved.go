@@ -14,11 +14,13 @@ import (
 
 	"headcount/client"
 	"headcount/internal/audience"
+	"headcount/internal/wait"
+	"headcount/tools"
 )
 
 func savedCommand() *cobra.Command {
 	return parent("saved", "keep audiences under names, with their counts and history",
-		savedPutCommand(), savedListCommand(), savedCountCommand(), savedHistoryCommand(), savedOfCommand(), savedRmCommand())
+		savedPutCommand(), savedListCommand(), savedCountCommand(), savedHistoryCommand(), savedOfCommand(), savedSyncCommand(), savedRmCommand())
 }
 
 func savedPutCommand() (c *cobra.Command) {
@@ -130,6 +132,37 @@ func savedOfCommand() *cobra.Command {
 			return oneOnEachLine(names), err
 		})
 	localFlag(c, &local)
+	return c
+}
+
+func savedSyncCommand() *cobra.Command {
+	var o tools.ImportOptions
+	var title string
+	var every time.Duration
+	c := &cobra.Command{
+		Use: "sync NAME", Short: "make a segment equal to a saved audience, so that it can be watched",
+		Example: "  headcount saved sync reachable --to reachable-now --every 5m",
+		RunE: func(c *cobra.Command, args []string) error {
+			if title == "" || every < 0 {
+				return wrongUsage("give --to SEGMENT, and no negative --every")
+			}
+			o.Out, o.WaitForCopy = c.OutOrStdout(), every > 0 // so that rounds do not pile up
+			for ctx := c.Context(); ctx.Err() == nil; {
+				began, err := time.Now(), tools.Sync(ctx, o, args[0], title)
+				if every == 0 {
+					return err
+				} else if err != nil && ctx.Err() == nil {
+					c.PrintErrf("this round has failed: %v\n", err)
+				}
+				wait.Pause(ctx, every-time.Since(began))
+			}
+			return nil
+		},
+	}
+	urlFlag(c, &o.URL, &o.As)
+	c.Flags().StringVar(&title, "to", "", "the `segment` whose members are replaced")
+	c.Flags().DurationVar(&every, "every", 0, "repeat at this `interval` until interrupted, also after a failure")
+	shrinkFlag(c, &o, "change nothing if the segment's count would fall by more than this `percentage`, such as 20%")
 	return c
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"net/http"
 	"slices"
 	"time"
 )
@@ -71,4 +72,23 @@ func (c *Client) AllMembers(ctx context.Context, expression string, options ...R
 			}
 		}
 	}
+}
+
+// CopyStage is how far PostgreSQL is with some writes.
+type CopyStage string
+
+// The stages.
+const (
+	CopyOff         CopyStage = "off"         // the cluster copies nothing
+	CopyUnavailable CopyStage = "unavailable" // PostgreSQL cannot be read, or has a gap
+	CopyBehind      CopyStage = "behind"
+	CopyChanging    CopyStage = "changing" // it has them, except in large segments that are being emptied or replaced
+	CopyDone        CopyStage = "copied"
+)
+
+// Copied says how far PostgreSQL is with the writes that [AtLeast] or [Linearizable] ask for. It does not wait for them.
+func (c *Client) Copied(ctx context.Context, options ...ReadOption) (CopyStage, error) {
+	var reply struct{ Stage CopyStage }
+	_, err := c.do(ctx, request{doing: "ask how far the copy is", method: http.MethodGet, path: "/copy"}.with(options), &reply)
+	return reply.Stage, err
 }

@@ -61,7 +61,7 @@ func (n *Node) tidyDrafts(ctx context.Context) {
 		}
 		state, drafts := n.document.Applied(), make(map[string]int64)
 		for _, s := range counts {
-			if _, ok := draft.Parse(s.Title); !ok && !resync.IsDraft(s.Title) {
+			if !draft.Is(s.Title) && !resync.IsDraft(s.Title) {
 				continue
 			}
 			if drafts[s.Title] = s.UsersCount; isSpent(state, s.Title) {

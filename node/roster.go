@@ -14,6 +14,11 @@ func (n *Node) ListMembers(ctx context.Context, r Read, q roster.Query) (*roster
 	return n.reader.Members(ctx, r, q)
 }
 
+// Copied says how far PostgreSQL is with the writes that a read asks for.
+func (n *Node) Copied(ctx context.Context, r Read) (roster.Stage, error) {
+	return n.reader.Copied(ctx, r)
+}
+
 // Members lists from the node's own database.
 //
 // Deprecated: Use [Node.ListMembers].

@@ -3,8 +3,10 @@ package pgsink
 import (
 	"context"
 	"fmt"
+	"iter"
 	"math"
 	"slices"
+	"sort"
 	"time"
 
 	"headcount/fsm"
@@ -74,6 +76,37 @@ func (b batch) cut(n int) (first, rest batch) {
 		records += e.records
 	}
 	return batch{b.records[:records], b.entries[:n]}, batch{b.records[records:], b.entries[n:]}
+}
+
+// until returns the entries up to an index.
+func (b batch) until(index uint64) batch {
+	n := sort.Search(len(b.entries), func(i int) bool { return b.entries[i].index > index })
+	b, _ = b.cut(n)
+	return b
+}
+
+// all yields each entry with its records.
+func (b batch) all() iter.Seq2[entry, []fsm.Record] {
+	return func(yield func(entry, []fsm.Record) bool) {
+		for i, at := 0, 0; i < len(b.entries) && yield(b.entries[i], b.records[at:at+b.entries[i].records]); i++ {
+			at += b.entries[i].records
+		}
+	}
+}
+
+// only returns all entries, with the records that are to be kept. keep gets each with those that follow it in its entry.
+func (b batch) only(w feed.Watches, keep func(entry uint64, from []fsm.Record) bool) (kept batch) {
+	for e, records := range b.all() {
+		before := len(kept.records)
+		for i, r := range records {
+			if keep(e.index, records[i:]) {
+				kept.records = append(kept.records, r)
+			}
+		}
+		e.records, e.steps = len(kept.records)-before, appendSteps(nil, w, e.time, kept.records[before:]...)
+		kept.entries = append(kept.entries, e)
+	}
+	return kept
 }
 
 func (b batch) changesSegments() bool {

@@ -76,13 +76,15 @@ func (b *bisection) commit(ctx context.Context, f flush) error {
 }
 
 // prepare moves the cursor, has deferred constraints checked with each statement, where the
-// row is known, stores the suppressions, and clears the quarantine of what this flush ends.
+// row is known, stores the suppressions and chunks, and clears the quarantine of what this flush ends.
 func (b *bisection) prepare(ctx context.Context, f flush) error {
 	batch := &pgx.Batch{}
-	sql, arguments := f.advance()
-	batch.Queue(sql, arguments...)
+	f.queueAdvance(batch)
 	batch.Queue(`SET CONSTRAINTS ALL IMMEDIATE`)
 	f.queueSuppressions(batch)
+	for s := range f.appending() {
+		s.queue(batch)
+	}
 	for _, r := range f.work.inOrder() {
 		if sql, arguments, ok := r.cleanup(); ok {
 			batch.Queue(sql, arguments...)

@@ -81,36 +81,3 @@ func (r *run) readAt(ctx context.Context, cursor place, read func(context.Contex
 	}
 	return nil
 }
-
-const sqlExpiries = `
-SELECT array_agg(coalesce((SELECT * FROM headcount_expiry(k.id, k.segment)), 0) ORDER BY place)
-FROM unnest($1::text[], $2::text[]) WITH ORDINALITY AS k (id, segment, place)`
-
-// ending returns the steps for members whose rows a change deletes. Those who are in the replacement too stay members,
-// although they have no row until that is renamed.
-func (s *sweep) ending(ctx context.Context, change fsm.Record, all members) (steps []feed.Step, err error) {
-	for _, m := range all {
-		steps = s.watches.Append(steps, feed.Step{Op: feed.Empty, ID: m.id, Segment: text(change.Segment), Time: s.time})
-	}
-	if len(steps) == 0 || change.Op != fsm.OpReplace {
-		return steps, nil
-	}
-	var expiries []int64
-	err = s.readAt(ctx, s.at, func(ctx context.Context, tx pgx.Tx) error {
-		keys := all.ended(text(change.With))
-		return tx.QueryRow(ctx, sqlExpiries, keys.ids, keys.segments).Scan(&expiries)
-	})
-	for i, expiry := range expiries {
-		steps[i].Op, steps[i].Expiry = feed.Replace, expiry
-	}
-	return steps, err
-}
-
-// appendRenaming adds the steps for members whose rows a replacement renames.
-func appendRenaming(to []feed.Step, w feed.Watches, time int64, change fsm.Record, all ...member) []feed.Step {
-	for _, m := range all {
-		to = w.Append(to, feed.Step{Op: feed.Empty, ID: m.id, Segment: text(change.With), Time: time})
-		to = w.Append(to, feed.Step{Op: feed.Replace, ID: m.id, Segment: text(change.Segment), Time: time, Expiry: m.expiry})
-	}
-	return to
-}

@@ -67,7 +67,7 @@ func (w *watching) Oldest(_ context.Context, at pglayout.Progress) (int64, error
 	oldest := int64(math.MaxInt64)
 	for i, l := range w.shards {
 		l.mu.Lock()
-		b, dropped := l.cut(at[uint32(i)].Done, 1), l.dropped
+		b, dropped := l.cut(at[uint32(i)].Reached(), 1), l.dropped
 		l.mu.Unlock()
 		if dropped > at[uint32(i)].Done {
 			return 0, errors.New("the outbox has moved on")

@@ -5,7 +5,7 @@
 //
 // # Promise
 //
-// Every entry of the outbox takes effect in PostgreSQL exactly once, in log order,
+// Every entry of the outbox takes effect in PostgreSQL exactly once, and for each membership in log order,
 // whatever fails in between: this node, PostgreSQL, the connection, the leadership.
 // Rows and cursor are written in one transaction, and the cursor is moved by
 // compare-and-set:
@@ -30,8 +30,8 @@
 //
 // A small segment that is emptied or replaced becomes deletions and puts of its members, which fold with
 // the other rows: see run.expand. A large one has more rows than a transaction should. Its entry
-// is worked off alone, in many transactions. The cursor stays before it, or counts the steps of it that
-// are done, so each takes effect once too: see sweep and place.
+// is worked off in many transactions, while other writes overtake it. The cursor stays before it, and counts the steps of it that
+// are done, so each takes effect once too: see aside and sweep. The members of a large draft wait outside the table: see drafts.go.
 //
 // A suppression is an erasure whose flush also stores the user's hash: see suppressions.go. [Sink.Database] reads
 // everything back, for a cluster that is to be made equal to PostgreSQL.
@@ -59,7 +59,7 @@
 //
 // Connections: shards + 2, and one to migrate. Rows in memory: two batches per Run, the one that is being
 // written and the next, each of FlushRowsMax rows or a single entry, and as many members
-// of small segments. On disk: one list of a segment's members per Run. Acknowledgements in
+// of small segments. On disk: the differences of up to three segments per Run. Acknowledgements in
 // flight: one per Run. Time: connecting, waiting for a lock, a statement and a round trip
 // each have a limit ([Options]).
 //

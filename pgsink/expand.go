@@ -3,6 +3,7 @@ package pgsink
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"headcount/fsm"
 	"headcount/internal/feed"
@@ -18,7 +19,8 @@ const expandSegmentsMax = 1_000
 // It returns the entries before the first one for which that would take too much memory, or leave the
 // quarantine wrong. There may be none: that entry needs a [sweep].
 func (r *run) expand(ctx context.Context, cursor place, b batch) (batch, error) {
-	known, err := r.readSmallSegments(ctx, cursor, b.changedSegments())
+	titles := b.changedSegments()
+	known, err := r.readSmallSegments(ctx, cursor, titles[:min(len(titles), expandSegmentsMax)])
 	if err != nil {
 		return batch{}, fmt.Errorf("list the members of small segments: %w", err)
 	}
@@ -37,7 +39,7 @@ func (r *run) expand(ctx context.Context, cursor place, b batch) (batch, error) 
 	return expanded, nil
 }
 
-// changedSegments returns the titles of the first segments that the batch changes whole, in log order.
+// changedSegments returns the titles of the segments that the batch changes whole, in log order.
 func (b batch) changedSegments() (titles []string) {
 	seen := map[string]bool{"": true} // what is only emptied has no With
 	for _, r := range b.records {
@@ -45,8 +47,8 @@ func (b batch) changedSegments() (titles []string) {
 			continue
 		}
 		for _, title := range [...]string{text(r.Segment), text(r.With)} {
-			if !seen[title] && len(titles) < expandSegmentsMax {
-				seen[title], titles = true, append(titles, title)
+			if !seen[title] {
+				seen[title], titles = true, append(titles, strings.Clone(title))
 			}
 		}
 	}
@@ -61,9 +63,11 @@ const (
 
 	sqlQuarantinedSegments = `
 SELECT DISTINCT segment FROM quarantine WHERE segment = ANY ($1::bytea[])`
+
+	sqlAlsoChunked = ` UNION SELECT convert_to(segment, 'UTF8') FROM headcount_drafts WHERE expiries IS NOT NULL`
 )
 
-// readSmallSegments reads the segments in order. It stops at one that has rows in the quarantine, or more than one
+// readSmallSegments reads the segments in order. It stops at one that has chunks or rows in the quarantine, or more than one
 // transaction of a sweep takes, or with which all would have more than a flush, or whose title the database cannot store.
 func (r *run) readSmallSegments(ctx context.Context, cursor place, titles []string) (segments, error) {
 	tx, err := r.beginListing(ctx, cursor)
@@ -73,7 +77,11 @@ func (r *run) readSmallSegments(ctx context.Context, cursor place, titles []stri
 	defer pgurl.End(tx.Rollback)
 	quarantined := make(map[string]bool)
 	var title []byte
-	err = r.sink.forEachRow(ctx, tx, sqlQuarantinedSegments, []any{asBytes(titles)}, []any{&title}, func() { quarantined[string(title)] = true })
+	sql := sqlQuarantinedSegments
+	if r.hasDrafts.Load() {
+		sql += sqlAlsoChunked
+	}
+	err = r.sink.forEachRow(ctx, tx, sql, []any{asBytes(titles)}, []any{&title}, func() { quarantined[string(title)] = true })
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +152,8 @@ func (x *expansion) addChange(index uint64, change fsm.Record) bool {
 		if id := []byte(id); x.owns(index, id) {
 			x.add(fsm.Record{Op: fsm.OpDelete, ID: id, Segment: change.With})
 			x.add(fsm.Record{Op: fsm.OpPut, ID: id, Segment: change.Segment, Expiry: expiry})
-			x.steps = appendRenaming(x.steps, x.watches, x.time, change, member{text(id), expiry})
+			x.steps = x.watches.Append(x.steps, feed.Step{Op: feed.Empty, ID: text(id), Segment: text(change.With), Time: x.time})
+			x.steps = x.watches.Append(x.steps, feed.Step{Op: feed.Replace, ID: text(id), Segment: text(change.Segment), Time: x.time, Expiry: expiry})
 		}
 	}
 	return true

@@ -17,11 +17,9 @@ const (
 	sqlAdvance        = `SELECT headcount_advance($1, $2, $3, $4)`
 	sqlAdvanceWatched = `SELECT headcount_advance($1, $2, $3, $4, $5)`
 
-	// The pieces of a step of a [sweep] leave the cursor where it is. Their rows may be written twice, but not their events.
-	sqlCursorWritten = `SELECT updated_at FROM headcount_cursor WHERE incarnation = $1 AND shard = $2`
-	sqlAdvancePiece  = `
-SELECT headcount_advance($1, $2,
-    (SELECT index FROM headcount_cursor WHERE incarnation = $1 AND shard = $2 AND index = $3 AND updated_at = $6 FOR UPDATE), $4, $5)`
+	sqlFenceByTime = `
+SELECT headcount_advance($1, $2, NULL, NULL) WHERE NOT EXISTS (
+    SELECT FROM headcount_cursor WHERE incarnation = $1 AND shard = $2 AND updated_at = $3 FOR UPDATE)`
 )
 
 // flush moves a stream's cursor, with the effect of the entries in between.
@@ -31,14 +29,19 @@ type flush struct {
 	entry    uint64 // the last one with rows in this flush
 	work     folded
 	finally  statement     // after the rows, in their transaction
+	result   any           // unless nil, what that returns is scanned into it
 	events   statement     // last of all, because it locks the feed
 	stamp    int64         // see [feed.SQLRaise]
 	watches  int64         // their revision
-	written  time.Time     // unless zero, the cursor must not have been written since
+	since    time.Time     // the cursor must not have been written since, unless written is nil
+	written  *time.Time    // gets the time of this flush
+	aside    statement     // stores what goes with the cursor
 	rowsMax  int           // of one statement, each of which has a time limit of its own
 	inserts  *shortcut     // of the run; nil if there are no rows
 	trips    *atomic.Int64 // of the run; nil if there are no rows
 	hashKey  [16]byte      // for the suppressions
+
+	hasDrafts bool // the database has their table
 }
 
 // statement may be none.
@@ -60,16 +63,18 @@ func (f flush) queueEvents(to *pgx.Batch) {
 	}
 }
 
-// advance is the compare-and-set of the cursor.
-func (f flush) advance() (sql string, arguments []any) {
-	arguments = []any{f.stream.Incarnation, int32(f.stream.Shard), int64(f.from), int64(f.to)}
-	switch {
-	case !f.written.IsZero():
-		return sqlAdvancePiece, append(arguments, f.watches, f.written)
-	case f.watches != 0:
-		return sqlAdvanceWatched, append(arguments, f.watches)
+// queueAdvance adds the compare-and-set of the cursor.
+func (f flush) queueAdvance(to *pgx.Batch) {
+	if f.written != nil {
+		to.Queue(sqlFenceByTime, f.stream.Incarnation, int32(f.stream.Shard), f.since)
+		to.Queue(`SELECT now()`).QueryRow(func(row pgx.Row) error { return row.Scan(f.written) })
 	}
-	return sqlAdvance, arguments
+	if arguments := []any{f.stream.Incarnation, int32(f.stream.Shard), int64(f.from), int64(f.to)}; f.watches != 0 {
+		to.Queue(sqlAdvanceWatched, append(arguments, f.watches)...)
+	} else {
+		to.Queue(sqlAdvance, arguments...)
+	}
+	f.aside.queue(to)
 }
 
 // write does the flush and returns how many rows PostgreSQL refused. Unless it is
@@ -171,13 +176,20 @@ func (p *pipeline) add(ctx context.Context, work folded) error {
 
 // commit ends the transaction with a flush.
 func (p *pipeline) commit(ctx context.Context, f flush) error {
-	sql, arguments := f.advance()
-	p.batch.Queue(sql, arguments...)
+	f.queueAdvance(p.batch)
 	if err := p.add(ctx, f.work); err != nil {
 		return err
 	}
+	for s := range f.appending() {
+		s.queue(p.batch)
+		if err := p.send(ctx); err != nil {
+			return err
+		}
+	}
 	f.queueSuppressions(p.batch)
-	f.finally.queue(p.batch)
+	if f.finally.queue(p.batch); f.result != nil {
+		p.batch.QueuedQueries[p.batch.Len()-1].QueryRow(func(row pgx.Row) error { return row.Scan(f.result) })
+	}
 	f.queueEvents(p.batch)
 	p.batch.Queue(`COMMIT`) // not reached after an error
 	return p.send(ctx)

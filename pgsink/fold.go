@@ -23,6 +23,7 @@ type folded struct {
 	puts    rows
 
 	suppressions suppressions // of some of the erased users; their order does not matter
+	chunks       []chunk      // for the drafts, in order
 }
 
 // fold computes the effect of a batch without changes of whole segments. Its rows are sorted by key, so that transactions
@@ -62,6 +63,7 @@ func fold(records []fsm.Record) folded {
 		f.addKey(records, live[begin:end])
 		begin = end
 	}
+	f.chunks = f.departures()
 	return f
 }
 

@@ -73,7 +73,7 @@ func TestOnlyAnOperatorAddsToAPublication(t *testing.T) {
 	t.Parallel()
 	w := newWatching(t, 1)
 	mustMigrate(t, w.url)
-	if err := MigrateDown(soon(t), w.url, 1); err != nil {
+	if err := MigrateDown(soon(t), w.url, newest(t)-versionSuppressions); err != nil {
 		t.Fatal(err)
 	}
 	execute(t, w.url, `CREATE PUBLICATION everything FOR ALL TABLES`)
@@ -94,7 +94,7 @@ func TestTheFeedsFunctionsAreGrantedToTheNodes(t *testing.T) {
 	t.Parallel()
 	w, role := newWatching(t, 1), uniqueName("copier_")
 	mustMigrate(t, w.url)
-	if err := MigrateDown(soon(t), w.url, 1); err != nil {
+	if err := MigrateDown(soon(t), w.url, newest(t)-versionSuppressions); err != nil {
 		t.Fatal(err)
 	}
 	execute(t, w.url, strings.ReplaceAll(`CREATE ROLE copier LOGIN PASSWORD 'p'; GRANT ALL ON ALL TABLES IN SCHEMA public TO copier;

@@ -17,6 +17,7 @@ type log struct {
 	entriesMax int                                           // in one batch; 0: drawn each time
 	owns       func(id []byte) bool                          // nil: every user
 	older      atomic.Bool                                   // a node is
+	inTurn     bool                                          // not all nodes know large lists
 	now        atomic.Int64                                  // the time of new entries
 
 	mu      sync.Mutex
@@ -87,6 +88,8 @@ func (l *log) Acked() uint64 {
 	defer l.mu.Unlock()
 	return l.acked
 }
+
+func (l *log) TakesLargeLists() bool { return !l.older.Load() && !l.inTurn }
 
 func (l *log) After() map[uint32]uint64 { return nil }
 

@@ -6,41 +6,38 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"headcount/fsm"
+	"headcount/internal/draft"
 	"headcount/internal/pgurl"
 )
 
-// members are rows of one segment, sorted by ID.
+// members are of one segment, and sorted by ID.
 type members []member
 
+// member is one in which a segment differs from what it is to be.
 type member struct {
-	id     string
-	expiry int64
+	id          string
+	had, expiry int64 // of its row, and the one that it is to get; -1: none
 }
 
-// ended returns the rows that delete the members from a segment.
-func (all members) ended(segment string) rows {
-	r := rows{op: fsm.OpDelete, ids: make([]string, len(all)), segments: make([]string, len(all))}
-	for i, m := range all {
-		r.ids[i], r.segments[i] = m.id, segment
+// rows returns what gives the members their expiries in a segment.
+func (all members) rows(segment string) (deletes, puts rows) {
+	for _, m := range all {
+		if m.expiry < 0 {
+			deletes.add(fsm.OpDelete, m.id, segment, 0)
+		} else {
+			puts.add(fsm.OpPut, m.id, segment, m.expiry)
+		}
 	}
-	return r
-}
-
-// put returns the rows that put the members into a segment.
-func (all members) put(segment string) rows {
-	r := all.ended(segment)
-	r.op, r.expiries = fsm.OpPut, make([]int64, len(all))
-	for i, m := range all {
-		r.expiries[i] = m.expiry
-	}
-	return r
+	return deletes, puts
 }
 
 // memberList has the members of a segment, in a file without a name. No index of the table has them in
@@ -68,7 +65,7 @@ func (l *memberList) close() { _ = l.file.Close() } // nobody needs what is in i
 
 // add appends a member. The writer keeps an error for rewind.
 func (l *memberList) add(m member) {
-	head := binary.AppendUvarint(l.out.AvailableBuffer(), uint64(m.expiry))
+	head := binary.AppendVarint(binary.AppendVarint(l.out.AvailableBuffer(), m.had), m.expiry)
 	_, _ = l.out.Write(binary.AppendUvarint(head, uint64(len(m.id))))
 	_, _ = l.out.WriteString(m.id)
 	l.left++
@@ -83,11 +80,12 @@ func (l *memberList) rewind() error {
 	return err
 }
 
-// next returns up to rowsMax members, none at the end.
-func (l *memberList) next(rowsMax int) (members, error) {
-	all := make(members, min(rowsMax, l.left))
-	for i := range all {
-		expiry, _ := binary.ReadUvarint(l.in)
+// deal takes the next members, and deals them in turn to up to so many pieces of up to rowsMax.
+func (l *memberList) deal(piecesMax, rowsMax int) ([]members, error) {
+	pieces := make([]members, min(piecesMax, (l.left+rowsMax-1)/rowsMax))
+	for i := range min(len(pieces)*rowsMax, l.left) {
+		had, _ := binary.ReadVarint(l.in)
+		expiry, _ := binary.ReadVarint(l.in)
 		length, err := binary.ReadUvarint(l.in)
 		if err != nil {
 			return nil, err
@@ -96,37 +94,61 @@ func (l *memberList) next(rowsMax int) (members, error) {
 		if _, err := io.ReadFull(l.in, id); err != nil {
 			return nil, err
 		}
-		all[i] = member{text(id), int64(expiry)}
+		pieces[i%len(pieces)] = append(pieces[i%len(pieces)], member{text(id), had, expiry})
+		l.left--
 	}
-	l.left -= len(all)
-	slices.SortFunc(all, func(a, b member) int { return cmp.Compare(a.id, b.id) })
-	return all, nil
+	for _, piece := range pieces {
+		slices.SortFunc(piece, func(a, b member) int { return cmp.Compare(a.id, b.id) })
+	}
+	return pieces, nil
 }
 
-// Somebody else may have written an expiry that has a fraction or is infinite.
 const (
-	sqlMembers = `
-SELECT id, floor(extract(epoch FROM greatest('epoch', least(expired_segment, '294276-01-01 UTC'))))::bigint
-FROM users WHERE segment = $1`
+	// Somebody else may have written an expiry that has a fraction or is infinite.
+	sqlExpiry  = `floor(date_part('epoch', greatest('epoch', least(expired_segment, '294276-01-01 UTC'))))::bigint`
+	sqlMembers = `SELECT id, ` + sqlExpiry + ` FROM users WHERE segment = $1`
 
-	sqlAllMembers  = `DECLARE members NO SCROLL CURSOR FOR` + sqlMembers
-	sqlNextMembers = `FETCH 10000 FROM members` // so that each statement is short
+	sqlAllMembers = `SELECT id, ` + sqlExpiry + `, -1 FROM users WHERE segment = $1 AND $2::text = ''`
+
+	// sqlDifferences returns them in the order of the rows in the table, so that each page is written at one time. The
+	// hash makes sorting fast if IDs begin alike.
+	sqlDifferences = `
+SELECT id, max(had), max(expiry) FROM (
+    SELECT id, ctid, ` + sqlExpiry + `, -1 FROM users WHERE segment = $1
+    UNION ALL SELECT id, NULL, -1, ` + sqlExpiry + ` FROM users WHERE segment = $2 %s
+) AS k (id, place, had, expiry) GROUP BY hashtext(id), id HAVING max(had) <> max(expiry) ORDER BY min(place), id`
+
+	sqlAlsoDrafted = `UNION ALL SELECT id, NULL, -1, expiry FROM (` + sqlDrafted + `) AS drafted`
+
+	sqlPeekWritten = `SELECT coalesce(max(index), 0), coalesce(max(updated_at), 'epoch') FROM headcount_cursor WHERE incarnation = $1 AND shard = $2`
 )
 
 // beginListing begins a transaction that reads segments as they are with the cursor at a place. The caller rolls it back.
 //
 // The flush that follows compares the cursor too. But PostgreSQL may have been behind while it was read, and have been
 // refilled since by another leader.
-func (r *run) beginListing(ctx context.Context, at place) (tx pgx.Tx, err error) {
+func (r *run) beginListing(ctx context.Context, at place) (pgx.Tx, error) {
 	// Right after millions of rows were deleted, PostgreSQL takes the segment for larger than it is. The cost that the
 	// first setting gives to a query without an index would have that compiled.
-	kind := pgurl.Tx{Settings: map[string]string{"enable_seqscan": "off", "jit": "off"}}
+	return r.begin(ctx, at, pgurl.Tx{Settings: map[string]string{"enable_seqscan": "off", "jit": "off"}})
+}
+
+// beginReading is beginListing for a job, which may read its snapshot for long while others write.
+func (a *aside) beginReading(ctx context.Context) (pgx.Tx, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.begin(ctx, a.at, pgurl.Tx{Snapshot: true, Unlimited: true, Settings: byWholeLists})
+}
+
+func (r *run) begin(ctx context.Context, at place, kind pgurl.Tx) (tx pgx.Tx, err error) {
 	err = r.sink.roundTrip(ctx, func(ctx context.Context) error {
 		if tx, err = r.sink.pool.Start(ctx, kind); err != nil {
 			return err
 		}
 		var found place
-		if err = tx.QueryRow(ctx, sqlPeekCursor, r.stream.Incarnation, int32(r.stream.Shard)).Scan(&found); err == nil && found != at {
+		var written time.Time
+		err = tx.QueryRow(ctx, sqlPeekWritten, r.stream.Incarnation, int32(r.stream.Shard)).Scan(&found, &written)
+		if err == nil && (found != at || !r.written.IsZero() && !written.Equal(r.written)) {
 			err = errFenced
 		}
 		if err != nil {
@@ -149,29 +171,40 @@ func (s *Sink) forEachRow(ctx context.Context, tx pgx.Tx, sql string, arguments,
 	})
 }
 
-// readMembers adds the members that belong to this shard to the list.
-func (s *sweep) readMembers(ctx context.Context, segment string, to *memberList) error {
-	tx, err := s.beginListing(ctx, s.at)
+// readMembers adds the members of this shard to the list in which a segment differs from another, or from none.
+func (s *sweep) readMembers(ctx context.Context, title, other string, to *memberList) error {
+	titles := []any{title, other}
+	for i := range titles {
+		err := s.sink.roundTrip(ctx, func(ctx context.Context) error { return s.sink.queryRow(ctx, `SELECT $1::text`, titles[i]).Scan(nil) })
+		if unstorable(err) { // no row has that title
+			titles[i] = ""
+		} else if err != nil {
+			return err
+		}
+	}
+	sql, also := sqlAllMembers, ""
+	if s.hasDrafts.Load() && draft.Is(other) {
+		also = sqlAlsoDrafted
+	}
+	if titles[1] != "" {
+		sql = fmt.Sprintf(sqlDifferences, also)
+		select {
+		case s.sink.sorting <- struct{}{}:
+			defer func() { <-s.sink.sorting }()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	tx, err := s.beginReading(ctx)
 	if err != nil {
 		return err
 	}
 	defer pgurl.End(tx.Rollback)
-	err = s.sink.roundTrip(ctx, func(ctx context.Context) error {
-		_, err := tx.Exec(ctx, sqlAllMembers, segment)
-		return err
-	})
-	if unstorable(err) { // no row has that title
+	var m member
+	return stream(ctx, tx, sql, titles, []any{&m.id, &m.had, &m.expiry}, func() error {
+		if s.outbox.Owns(s.entry, []byte(m.id)) {
+			to.add(m)
+		}
 		return nil
-	}
-	for more := true; more && err == nil; {
-		var m member
-		more = false
-		err = s.sink.forEachRow(ctx, tx, sqlNextMembers, nil, []any{&m.id, &m.expiry}, func() {
-			more = true
-			if s.outbox.Owns(s.entry, []byte(m.id)) {
-				to.add(m)
-			}
-		})
-	}
-	return err
+	})
 }

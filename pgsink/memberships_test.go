@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/fsm"
+	"headcount/internal/draft"
 )
 
 // membership is a key of the model; its value is the expiry in Unix seconds.
@@ -46,12 +47,16 @@ func (m memberships) apply(rows []fsm.Record) {
 	}
 }
 
-// usersTable reads what PostgreSQL holds, to the second; a fraction fails the test.
+// usersTable reads what PostgreSQL holds, to the second and with the chunks of drafts; a fraction fails the test.
 func usersTable(t *testing.T, url string) memberships {
 	t.Helper()
 	conn := connect(t, url)
 	defer func() { _ = conn.Close(t.Context()) }()
-	rows, err := conn.Query(soon(t), `SELECT id, segment, extract(epoch FROM expired_segment)::text FROM users`)
+	sql := `SELECT id, segment, extract(epoch FROM expired_segment)::text FROM users`
+	if query[bool](t, url, `SELECT to_regclass('headcount_drafts') IS NOT NULL`) {
+		sql += ` UNION ALL SELECT id, segment, expiry::text FROM ` + sqlChunked + ` WHERE NOT ` + sqlHasLeft
+	}
+	rows, err := conn.Query(soon(t), sql)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +71,7 @@ func usersTable(t *testing.T, url string) memberships {
 		if strings.Trim(fraction, "0") != "" {
 			return fmt.Errorf("expiry %s is not whole seconds", expiry)
 		}
-		held[membership{id, segment}] = seconds
+		held[membership{id, segment}] = max(held[membership{id, segment}], seconds)
 		return nil
 	})
 	if err != nil {
@@ -107,7 +112,15 @@ func randomEntry(draw *rand.Rand, count int) []fsm.Record {
 	return rows
 }
 
-func segmentName(i int) string { return fmt.Sprintf("сегмент-%d", i) }
+// testDraft is the title of one.
+var testDraft = draft.ID{}.Title("list")
+
+func segmentName(i int) string {
+	if i == 3 {
+		return testDraft
+	}
+	return fmt.Sprintf("сегмент-%d", i)
+}
 
 // randomRows draws from few names, so that rows meet.
 func randomRows(draw *rand.Rand, count int) []fsm.Record {

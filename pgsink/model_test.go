@@ -18,7 +18,7 @@ import (
 // acknowledgement is covered by PostgreSQL's cursor; in the end the rows are the model's.
 func TestModel(t *testing.T) {
 	t.Parallel()
-	for seed := uint64(1); seed <= testenv.Rounds[uint64](t, 3, 1); seed++ {
+	for seed := uint64(1); seed <= testenv.Rounds[uint64](t, 4, 1); seed++ {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
 			t.Parallel()
 			url := newDatabase(t)
@@ -30,7 +30,7 @@ func TestModel(t *testing.T) {
 // runModel has the Sinks write to sinkURL, and looks at the same database at url.
 func runModel(t *testing.T, seed uint64, url, sinkURL string) {
 	outbox, model, suppressed := newLog(seed), memberships{}, suppressions{}
-	outbox.ackHook = ackedAtMostCursor(t, url, testStream)
+	outbox.ackHook, outbox.inTurn = ackedAtMostCursor(t, url, testStream), seed == 4
 	nodes := [2]*Sink{}
 	for i := range nodes {
 		o := testOptions(t)

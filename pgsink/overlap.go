@@ -8,7 +8,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/fsm"
 	"headcount/internal/feed"
 	"headcount/internal/wait"
 )
@@ -79,7 +78,7 @@ func (f folded) apart(users map[string]bool) (others, theirs folded) {
 	others.erases, theirs.erases = f.erases.apart(users)
 	others.deletes, theirs.deletes = f.deletes.apart(users)
 	others.puts, theirs.puts = f.puts.apart(users)
-	theirs.suppressions = f.suppressions // they are written with the cursor
+	theirs.suppressions, theirs.chunks = f.suppressions, f.chunks // they are written with the cursor
 	return others, theirs
 }
 
@@ -90,13 +89,7 @@ func (r rows) apart(users map[string]bool) (others, theirs rows) {
 		if users[id] {
 			to = &theirs
 		}
-		to.ids = append(to.ids, id)
-		if r.op != fsm.OpErase {
-			to.segments = append(to.segments, r.segments[i])
-		}
-		if r.op == fsm.OpPut {
-			to.expiries = append(to.expiries, r.expiries[i])
-		}
+		to.take(r, i)
 	}
 	return others, theirs
 }
@@ -134,7 +127,10 @@ func (r *run) writeSlices(ctx context.Context, cursor place, all []slice) error 
 	for i := range all {
 		all[i].events = events[i]
 	}
-	if len(all) > 1 && r.connections() >= len(all) {
+	write := r.writeSlice
+	if r.renewsPages(ctx, all[0].effect.puts) {
+		write = r.writeRenewing
+	} else if len(all) > 1 && r.connections() >= len(all) {
 		done, err := r.overlap(ctx, cursor, all)
 		if done == 0 {
 			return err
@@ -142,7 +138,7 @@ func (r *run) writeSlices(ctx context.Context, cursor place, all []slice) error 
 		cursor, all = place(all[done-1].index), all[done:]
 	}
 	for _, s := range all {
-		if err := r.writeSlice(ctx, cursor, s); err != nil {
+		if err := write(ctx, cursor, s); err != nil {
 			return err
 		}
 		cursor = place(s.index)

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"headcount/fsm"
+	"headcount/internal/draft"
 	"headcount/internal/pglayout"
 	"headcount/internal/pgurl"
 	"headcount/internal/resync"
@@ -73,7 +74,7 @@ FROM users WHERE segment = $2 AND `
 
 	// A scan of the table may find nothing for minutes, which looks like a stall. And with the default memory, the
 	// bitmap of a segment on more than 65,000 pages names whole pages, all of whose rows are then read.
-	sqlPlanMembers = `SET LOCAL enable_seqscan = off; SET LOCAL work_mem = '256MB'`
+	sqlPlanMembers = `SET LOCAL enable_seqscan = off; SET LOCAL enable_nestloop = off; SET LOCAL work_mem = '256MB'`
 
 	sqlLiveSuppressions = `
 SELECT user_hash, ceil(date_part('epoch', least(until, '294276-01-01 UTC')))::bigint
@@ -110,8 +111,14 @@ func (r reader) Count(ctx context.Context, at resync.Mark, alive func()) (map[st
 	err := r.read(ctx, at, func(tx pgx.Tx, _ pglayout.Copy) error {
 		var title string
 		var members int64
-		return stream(ctx, tx, sqlLiveSegments, []any{at.Now}, []any{&title, &members}, func() error {
-			segments[title] = members
+		sql := sqlLiveSegments
+		if has, err := hasDrafts(ctx, tx); err != nil {
+			return err
+		} else if has { // perhaps too many
+			sql += ` UNION ALL SELECT segment, cardinality(ids) FROM headcount_drafts WHERE expiries IS NOT NULL`
+		}
+		return stream(ctx, tx, sql, []any{at.Now}, []any{&title, &members}, func() error {
+			segments[title] += members
 			return nil
 		})
 	})
@@ -144,6 +151,11 @@ func (r reader) Members(ctx context.Context, at resync.Mark, title string, visit
 			return err
 		}
 		sql := sqlLiveMembers + table.Unexpired(`to_timestamp($1::bigint)`)
+		if has, err := hasDrafts(ctx, tx); err != nil {
+			return err
+		} else if has && draft.Is(title) {
+			sql += ` UNION ALL ` + sqlDrafted + ` AND expiry > $1::bigint`
+		}
 		var id pgtype.DriverBytes
 		var expiry int64
 		return stream(ctx, tx, sql, []any{at.Now, title}, []any{&id, &expiry}, func() error { return visit(id, expiry) })

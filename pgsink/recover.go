@@ -14,9 +14,12 @@ type place = pglayout.Cursor
 // waits for the outcome of a transaction that is about to move it: a COMMIT of ours that
 // got no answer, or a flush of a leader before us.
 const sqlCursor = `
-INSERT INTO headcount_cursor AS c (incarnation, shard, index) VALUES ($1, $2, $3)
-ON CONFLICT (incarnation, shard) DO UPDATE SET index = c.index
-RETURNING index`
+INSERT INTO headcount_cursor AS c (incarnation, shard, index) VALUES ($1, $2, $3)` + sqlOrRead
+
+const (
+	sqlCursorAside = `INSERT INTO headcount_cursor AS c (incarnation, shard, index, aside) VALUES ($1, $2, $3, $4::text::jsonb)` + sqlOrRead
+	sqlOrRead      = ` ON CONFLICT (incarnation, shard) DO UPDATE SET index = c.index RETURNING index`
+)
 
 // recoverCursor finds out where PostgreSQL stands and returns the cursor from which to go on. Only
 // PostgreSQL itself knows: it is asked at the start and after every failure.
@@ -45,8 +48,17 @@ func (r *run) recoverCursor(ctx context.Context) (cursor place, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if cursor.Index() > acked {
-		return r.recoverAhead(ctx, cursor, acked)
+	aside, _, err := r.readAside(ctx, cursor)
+	if err == nil {
+		err = r.lookForDrafts(ctx)
+	}
+	if err != nil {
+		return 0, err
+	}
+	if aside.Through > acked {
+		if cursor, err = r.recoverAhead(ctx, cursor, aside, acked); err != nil || cursor.Index() >= acked {
+			return cursor, err
+		}
 	}
 	r.shared = false // whoever else moved the cursor has gone back
 	if cursor.Index() == acked {
@@ -92,25 +104,29 @@ var errSetBackAgain = fmt.Errorf("%w: PostgreSQL's cursor is ahead of the shard'
 // present or future, are not those that PostgreSQL has. Then the cursor goes back to what
 // the log says is in PostgreSQL, and no further: the window may hold deletions of what only
 // PostgreSQL still has.
-func (r *run) recoverAhead(ctx context.Context, cursor place, acked uint64) (place, error) {
+func (r *run) recoverAhead(ctx context.Context, cursor place, aside pglayout.Aside, acked uint64) (place, error) {
 	// Asked after the cursor was read: so a leader that has been deposed without knowing it
 	// gets an error, and does not take the next leader's cursor for one beyond the log.
 	reach, err := r.outbox.Reach(ctx)
 	switch {
 	case err != nil:
 		return 0, fmt.Errorf("%w: %w", errOutbox, err)
-	case cursor.Index() <= reach && !r.shared:
+	case aside.Through <= reach && !r.shared:
 		return cursor, nil
 	case r.tookBack:
 		r.shared = true // also when the log has grown beyond the cursor
 		return 0, errSetBackAgain
 	}
-	r.reportAhead(Gap{From: reach, To: cursor.Index()})
-	if _, err := r.sink.write(ctx, r.own(flush{from: cursor, to: place(acked)})); err != nil {
+	r.reportAhead(Gap{From: reach, To: aside.Through})
+	back := flush{from: cursor, to: place(acked)}
+	if aside = aside.Until(reach); len(aside.Jobs) > 0 && aside.Cursor().Index() >= acked { // a replacement must not be done twice
+		back.to, back.aside = aside.Cursor(), r.storing(aside)
+	}
+	if _, err := r.sink.write(ctx, r.own(back)); err != nil {
 		return 0, fmt.Errorf("take the cursor back: %w", err)
 	}
 	r.tookBack = true
-	return place(acked), nil
+	return back.to, nil
 }
 
 func (r *run) reportAhead(ahead Gap) {
@@ -129,13 +145,16 @@ func (r *run) readCursor(ctx context.Context) (place, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.sink.roundTripMax())
 	defer cancel()
-	first, err := r.inheritCursor(ctx)
+	first, aside, err := r.inheritCursor(ctx)
 	if err != nil {
 		return 0, err
 	}
 	var index int64
-	err = r.sink.queryRow(ctx, sqlCursor, r.stream.Incarnation, int32(r.stream.Shard), int64(first)).Scan(&index)
-	if err != nil {
+	sql, arguments := sqlCursor, []any{r.stream.Incarnation, int32(r.stream.Shard), int64(first)}
+	if aside != nil {
+		sql, arguments = sqlCursorAside, append(arguments, aside)
+	}
+	if err := r.sink.queryRow(ctx, sql, arguments...).Scan(&index); err != nil {
 		return 0, fmt.Errorf("read the cursor: %w", err)
 	}
 	return place(index), nil

@@ -14,9 +14,25 @@ type rows struct {
 	ids      []string
 	segments []string // not for erases
 	expiries []int64  // Unix seconds; puts only
+	exact    bool     // the puts also make an expiry earlier
 }
 
 func (r rows) len() int { return len(r.ids) }
+
+func (r *rows) add(op fsm.Op, id, segment string, expiry int64) {
+	if r.op, r.ids = op, append(r.ids, id); op != fsm.OpErase {
+		r.segments = append(r.segments, segment)
+	}
+	if op == fsm.OpPut {
+		r.expiries = append(r.expiries, expiry)
+	}
+}
+
+// take adds one of other rows.
+func (r *rows) take(other rows, i int) {
+	one := other.part(i, i+1)
+	r.ids, r.segments, r.expiries = append(r.ids, one.ids...), append(r.segments, one.segments...), append(r.expiries, one.expiries...)
+}
 
 // part returns the rows from index from up to, but not including, index to.
 func (r rows) part(from, to int) rows {
@@ -54,6 +70,8 @@ WHERE u.id = k.id AND u.segment = k.segment`
 type puts struct {
 	insert string // fails if a row exists
 	upsert string // the later expiry wins, and a row that stays as it is is not written
+	set    string // the new expiry wins
+	renew  string // see [sqlRenewals]; it returns the places of the puts that it has done, from 1
 }
 
 // plainPuts are right in either layout. But a trigger that sets expires_by costs a quarter of a new row.
@@ -68,10 +86,12 @@ func newPuts(column, value, assignment string) *puts {
 INSERT INTO users AS u (id, segment, expired_segment` + column + `)
 SELECT k.id, k.segment, to_timestamp(k.expiry)` + value + `
 FROM unnest($1::text[], $2::text[], $3::bigint[]) AS k (id, segment, expiry)`
-	return &puts{insert: insert, upsert: insert + `
-ON CONFLICT (id, segment) DO UPDATE
-SET expired_segment = excluded.expired_segment, updated_at = now()` + assignment + `
-WHERE excluded.expired_segment > u.expired_segment`}
+	set := ` SET expired_segment = excluded.expired_segment, updated_at = now()` + assignment
+	upsert := insert + ` ON CONFLICT (id, segment) DO UPDATE` + set
+	return &puts{
+		insert: insert, upsert: upsert + ` WHERE excluded.expired_segment > u.expired_segment`, set: upsert,
+		renew: `WITH done AS (UPDATE users AS u` + set + ` FROM ` + sqlRenewals + ` RETURNING excluded.place) SELECT ARRAY(SELECT place::integer FROM done)`,
+	}
 }
 
 // statement applies the rows to the table users.
@@ -81,9 +101,11 @@ func (r rows) statement(p *puts) (sql string, arguments []any) {
 		return sqlErase, []any{r.ids}
 	case fsm.OpDelete:
 		return sqlDelete, []any{r.ids, r.segments}
-	default:
-		return p.upsert, []any{r.ids, r.segments, r.expiries}
 	}
+	if sql = p.upsert; r.exact {
+		sql = p.set
+	}
+	return sql, []any{r.ids, r.segments, r.expiries}
 }
 
 const (

@@ -1,6 +1,7 @@
 package pgsink
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"headcount/internal/draft"
 	"headcount/internal/feed"
 	"headcount/internal/wait"
 )
@@ -56,6 +58,10 @@ type run struct {
 
 	overlaps shortcut // see [slice]
 	inserts  shortcut // see [pipeline.tryInsert]
+	renewals shortcut // see [run.writeRenewing]
+
+	hasDrafts atomic.Bool // see [sqlHasDrafts]; as of the session's cursor or later
+	written   time.Time   // of the cursor, while there is an [aside]
 
 	trips atomic.Int64 // that its flushes have made to PostgreSQL: see [errNoTurn]
 }
@@ -83,6 +89,7 @@ func (s *Sink) Run(ctx context.Context, st Stream, ob Outbox, forks ...Fork) err
 		var retaining sync.WaitGroup
 		retaining.Go(func() { s.expireSuppressions(ctx, logger) })
 		retaining.Go(func() { s.keepConverted(ctx) })
+		retaining.Go(func() { s.scrubDrafts(ctx, logger) })
 		if s.o.Retention > 0 {
 			retaining.Go(func() { s.retain(ctx, logger) })
 		}
@@ -124,8 +131,21 @@ func (r *run) session(ctx context.Context) error {
 
 	r.checkDue = time.Now()
 	idle := min(idlePeek, r.sink.o.IdleCheck)
-	work, err := r.prepare(ctx, cursor.Index(), r.limits(), min(firstIdleCheck, idle))
+	work, err := prepared{}, errLarge
+	if cursor >= 0 {
+		work, err = r.prepare(ctx, cursor.Index(), r.limits(), min(firstIdleCheck, idle))
+	}
 	for {
+		if err == nil && work.changes != nil {
+			work, err = r.resolve(ctx, cursor, *work.changes)
+		}
+		if err == errLarge {
+			if cursor, err = r.setAside(ctx, cursor); err != nil {
+				return err
+			}
+			work, err = r.prepare(ctx, cursor.Index(), r.limits(), idle)
+			continue
+		}
 		if err == errIdle {
 			r.setBehind(false)
 			if err := r.checkCursor(ctx, cursor); err != nil {
@@ -133,9 +153,6 @@ func (r *run) session(ctx context.Context) error {
 			}
 			work, err = r.prepare(ctx, cursor.Index(), r.limits(), idle)
 			continue
-		}
-		if err == nil && work.changes != nil {
-			work, err = r.resolve(ctx, cursor, *work.changes)
 		}
 		if err != nil {
 			return err
@@ -162,14 +179,12 @@ func (r *run) session(ctx context.Context) error {
 	}
 }
 
-// prepared is what is to be done for a batch: one of slices, parts and changes. The batch itself is not kept while
+// prepared is what is to be done for a batch: slices or changes. The batch itself is not kept while
 // PostgreSQL works, so that the garbage collector need not scan it.
 type prepared struct {
 	index   uint64 // of the batch
 	rows    int    // that were in it
 	slices  []slice
-	parts   []part // of an entry that changes large segments
-	time    int64  // of that entry
 	changes *batch // it changes whole segments, so its effect depends on what PostgreSQL has: see [run.resolve]
 }
 
@@ -188,30 +203,29 @@ func (r *run) prepare(ctx context.Context, cursor uint64, l limits, idle time.Du
 	case b.changesSegments():
 		return prepared{changes: &b}, nil
 	}
-	return l.plan(b), nil
+	return r.plan(ctx, b, l), nil
 }
 
 // plan is for a batch without changes of whole segments. A small one shows that one connection keeps up.
-func (l limits) plan(b batch) prepared {
-	if len(b.records) < l.rows/2 {
+func (r *run) plan(ctx context.Context, b batch, l limits) prepared {
+	middle := b.records[len(b.records)/2:]
+	if len(b.records) < l.rows/2 || len(middle) > 0 && draft.Is(text(middle[0].Segment)) { // chunks need no more
 		l.connections = 1
 	}
-	return prepared{index: b.index(), rows: b.rows(), slices: b.slice(l.connections)}
+	slices := b.slice(l.connections)
+	if len(slices) == 1 {
+		slices[0].effect = r.withChunks(ctx, slices[0].effect)
+	}
+	return prepared{index: b.index(), rows: b.rows(), slices: slices}
 }
 
-// resolve prepares the first entries of a batch that changes whole segments, once the cursor is before it.
+// resolve prepares the first entries of a batch that changes whole segments, once the cursor is before it: or [errLarge].
 func (r *run) resolve(ctx context.Context, cursor place, b batch) (prepared, error) {
-	if cursor.Steps(b.entries[0].index) == 0 { // or a sweep has begun
-		expanded, err := r.expand(ctx, cursor, b)
-		if err != nil {
-			return prepared{}, err
-		}
-		if len(expanded.entries) > 0 {
-			return r.limits().plan(expanded), nil
-		}
+	expanded, err := r.expand(ctx, cursor, b)
+	if err != nil || len(expanded.entries) == 0 {
+		return prepared{}, cmp.Or(err, errLarge)
 	}
-	first, _ := b.cut(1)
-	return prepared{index: first.index(), rows: first.rows(), parts: split(first.records), time: first.entries[0].time}, nil
+	return r.plan(ctx, expanded, r.limits()), nil
 }
 
 // checkCursor makes sure, while there is nothing to flush, that PostgreSQL works and has not
@@ -241,15 +255,7 @@ func (r *run) flush(ctx context.Context, cursor place, work prepared) error {
 	if r.sink.feed.Lacks(r.watches) { // a database that was set back to before that watch would not fence the flush
 		return errFenced
 	}
-	if work.parts == nil {
-		return r.writeSlices(ctx, cursor, work.slices)
-	}
-	begun := time.Now()
-	refused, err := r.sweep(ctx, cursor, work)
-	if err == nil {
-		r.flushed(work.index, work.rows, refused, begun)
-	}
-	return err
+	return r.writeSlices(ctx, cursor, work.slices)
 }
 
 // flushed notes that PostgreSQL has committed everything up to an index.
@@ -275,7 +281,7 @@ func (r *run) write(ctx context.Context, f flush) (refused int, err error) {
 // own fills in what all flushes of the run share.
 func (r *run) own(f flush) flush {
 	f.stream, f.rowsMax, f.inserts, f.trips, f.hashKey, f.watches = r.stream, r.rowsMax, &r.inserts, &r.trips, r.hashKey, r.watches.Revision
-	f.stamp = r.sink.feed.Facts().Stamp
+	f.stamp, f.hasDrafts = r.sink.feed.Facts().Stamp, r.hasDrafts.Load()
 	return f
 }
 

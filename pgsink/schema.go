@@ -12,7 +12,8 @@ const (
 	versionReleased     = 6
 	versionSuppressions = 7
 	versionFeed         = 8
-	versionNewest       = versionFeed
+	versionLargeLists   = 9
+	versionNewest       = versionLargeLists
 )
 
 // schema remembers that the database's schema was brought up to date.

@@ -33,7 +33,7 @@ type Options struct {
 	AckInterval time.Duration
 	AckRows     int
 
-	// Dir takes the list of a segment's members while all of them change: some 20 bytes for each.
+	// Dir takes the list of a segment's members while all of them change: some 30 bytes for each.
 	// It is the system's for such files, if it is empty.
 	Dir string
 
@@ -107,6 +107,9 @@ type Sink struct {
 
 	converting atomic.Pointer[string] // see [Sink.Conversion]
 
+	migrations shortcut      // see [run.takesLargeLists]
+	sorting    chan struct{} // holds an element for each comparison of two segments, which takes PostgreSQL's disk
+
 	behind atomic.Int64 // Runs whose last batch was large: they share the connections
 }
 
@@ -114,7 +117,7 @@ type Sink struct {
 // be up. The error does not repeat the URL's password. The caller closes the Sink.
 func Open(url string, o Options) (*Sink, error) {
 	o = o.withDefaults()
-	s := &Sink{o: o, schema: newSchema()}
+	s := &Sink{o: o, schema: newSchema(), sorting: make(chan struct{}, 2)}
 	pool, err := pgurl.OpenPool(url, pgurl.PoolOptions{
 		Limits: o.limits(), Connections: min(o.Shards, 10_000) + 2, IdleMax: 5 * time.Minute, Connected: encodeColumns,
 		Guard: func() string { return s.feed.Guard() },
@@ -124,7 +127,7 @@ func Open(url string, o Options) (*Sink, error) {
 	}
 	s.config, s.pool = pool.Config().ConnConfig, pool
 	migrate := func(ctx context.Context) error {
-		s.schema.version.CompareAndSwap(versionFeed, 0) // the database was set back
+		s.schema.forget() // the database may have been set back
 		return s.ensureMigrated(ctx, versionFeed)
 	}
 	if s.feed, err = feed.Open(url, feed.Options{Migrate: migrate, Keep: o.ChangesKeep, Dir: o.Dir, Logger: o.Logger}); err != nil {

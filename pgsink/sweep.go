@@ -3,6 +3,7 @@ package pgsink
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"headcount/fsm"
 	"headcount/internal/feed"
@@ -28,23 +29,23 @@ func split(records []fsm.Record) (parts []part) {
 }
 
 // sweep works off an entry that changes whole segments and that [run.expand] does not take. These may have millions
-// of members, too many for one transaction. So each part has steps, and the cursor says how many of them are done:
+// of members, too many for one transaction. So each part has steps, and the job says how many of them are done:
 //
 //	1  the rows before the change are written
-//	2  the segment's members are deleted; one that is emptied is done then
-//	3  the members of the segment that takes its place are renamed
+//	2  the segment is made equal to the one that takes its place, by writing only what differs; one that is emptied is done then
+//	3  the members of that other segment are deleted
 //
-// Steps 2 and 3 take a transaction for every sweepRows members, each fenced by the cursor like a
-// flush. After a failure, such a step begins again with the members that are left. The first transaction puts
-// the cursor inside the entry even if step 1 had no rows, so a snapshot that has part of a segment shows that.
+// Steps 2 and 3 list what is to be done, and take a transaction for every sweepRows members. After a failure, such a step
+// begins again with what is left. Its first transaction puts the cursor inside the entry, so a snapshot that has part of
+// a segment shows that.
+//
+// Earlier releases deleted all members in step 2, and put the new ones in step 3. Either can go on with the work of the other.
 type sweep struct {
-	*run
-	entry   uint64 // its index
-	time    int64  // of the entry
-	at      place  // of the cursor
-	done    int    // steps, of all parts
-	all     int    // steps: the last one moves the cursor over the entry
-	refused int    // rows
+	*aside
+	job   pglayout.Job
+	entry uint64 // its index
+	time  int64  // of the entry
+	all   int    // steps
 }
 
 const (
@@ -52,24 +53,28 @@ const (
 	sweepRows = 5_000 // a tenth of a second for PostgreSQL
 )
 
-// sweep moves the cursor over the entry and returns how many rows PostgreSQL refused.
-func (r *run) sweep(ctx context.Context, at place, work prepared) (refused int, err error) {
-	s, parts := &sweep{run: r, entry: work.index, time: work.time, at: at, done: at.Steps(work.index)}, work.parts
-	defer r.sink.stats.waits(r.stream, "")
+// start begins the sweep of a job, which has these records of its entry.
+func (a *aside) start(ctx context.Context, j pglayout.Job, entry batch) {
+	s := &sweep{aside: a, job: j, entry: j.Entry, time: entry.entries[0].time}
+	a.started[j.Entry] = true
+	a.sweeps.Go(func() error { return s.work(ctx, split(entry.records)) })
+}
+
+func (s *sweep) work(ctx context.Context, parts []part) error {
 	changes, after := parts[:len(parts)-1], parts[len(parts)-1].rows
 	s.all = len(changes)*partSteps + 1
-	if len(after) == 0 {
+	if len(after) == 0 && len(changes) > 0 {
 		s.all = (len(changes)-1)*partSteps + changes[len(changes)-1].steps()
 	}
 	for i, p := range changes {
 		if err := s.change(ctx, i*partSteps, p); err != nil {
-			return 0, err
+			return err
 		}
 	}
-	if s.done < s.all {
-		err = s.writeRows(ctx, s.all, after)
+	if s.job.Through == 0 {
+		return s.writeRows(ctx, s.all, after)
 	}
-	return s.refused, err
+	return nil
 }
 
 func (p part) steps() int {
@@ -82,94 +87,104 @@ func (p part) steps() int {
 // change does what is left of a part, before which there are so many steps.
 func (s *sweep) change(ctx context.Context, before int, p part) error {
 	title, with := text(p.change.Segment), text(p.change.With)
-	if s.done <= before && len(p.rows) > 0 {
+	mayLack := !s.overtakes && s.job.Steps == before+2 // an earlier release may have done step 2
+	if s.job.Steps <= before && len(p.rows) > 0 {
 		if err := s.writeRows(ctx, before+1, p.rows); err != nil {
 			return err
 		}
 	}
-	if s.done <= before+1 {
-		end := func(m members) (folded, []feed.Step, error) {
-			steps, err := s.ending(ctx, p.change, m)
-			return folded{deletes: m.ended(title)}, steps, err
+	if s.job.Steps <= before+1 {
+		if err := s.write(ctx, before+1, nil, s.quarantine(sqlQuarantineEmpty, p.change.Segment)); err != nil {
+			return err
 		}
-		if err := s.members(ctx, before+2, title, end, s.quarantine(p.change)); err != nil {
+		op, finally := feed.Empty, statement{}
+		if p.change.Op == fsm.OpReplace {
+			op, finally = feed.Replace, s.quarantine(sqlQuarantineRename, p.change.Segment, p.change.With)
+		}
+		if err := s.members(ctx, before+2, title, with, finally, func(all members) (f folded, steps []feed.Step) {
+			now := s.sink.feed.Facts().Now
+			for _, m := range all {
+				if isRenewal := m.had > max(now, s.time) && m.expiry > m.had; !isRenewal {
+					steps = s.watches.Append(steps, feed.Step{Op: op, ID: m.id, Segment: title, Time: s.time, Expiry: max(m.expiry, 0)})
+				}
+			}
+			f.deletes, f.puts = all.rows(title)
+			f.puts.exact = true
+			return f, steps
+		}); err != nil {
 			return err
 		}
 	}
-	if s.done <= before+2 && p.change.Op == fsm.OpReplace {
-		rename := func(m members) (folded, []feed.Step, error) {
-			return folded{deletes: m.ended(with), puts: m.put(title)}, appendRenaming(nil, s.watches, s.time, p.change, m...), nil
-		}
-		return s.members(ctx, before+3, with, rename, statement{})
+	if s.job.Steps > before+2 || p.change.Op != fsm.OpReplace {
+		return nil
 	}
-	return nil
+	return s.members(ctx, before+3, with, "", statement{}, func(all members) (f folded, steps []feed.Step) {
+		f.deletes, _ = all.rows(with)
+		for _, m := range all {
+			if steps = s.watches.Append(steps, feed.Step{Op: feed.Empty, ID: m.id, Segment: with, Time: s.time}); mayLack {
+				steps = s.watches.Append(steps, feed.Step{Op: feed.Replace, ID: m.id, Segment: title, Time: s.time, Expiry: m.had})
+				f.puts.add(fsm.OpPut, m.id, title, m.had)
+			}
+		}
+		return f, steps
+	})
 }
 
-// members does the same to all members of a segment, with which so many steps are done.
-func (s *sweep) members(ctx context.Context, done int, title string, effect func(members) (folded, []feed.Step, error), quarantine statement) error {
+// members does a step with the members in which a segment differs from another, or from none.
+func (s *sweep) members(ctx context.Context, step int, title, other string, finally statement, effect func(members) (folded, []feed.Step)) error {
 	s.sink.stats.waits(s.stream, "a segment is being emptied or replaced")
+	if err := s.dropChunks(ctx, step, title); err != nil {
+		return err
+	}
 	list, err := newMemberList(s.sink.o.Dir)
 	if err != nil {
 		return fmt.Errorf("%w: list a segment's members: %w", errOutbox, err)
 	}
 	defer list.close()
-	if err := s.readMembers(ctx, title, list); err != nil {
+	if err := s.readMembers(ctx, title, other, list); err != nil {
 		return fmt.Errorf("list a segment's members: %w", err)
 	}
 	if err := list.rewind(); err != nil {
 		return fmt.Errorf("%w: list a segment's members: %w", errOutbox, err)
 	}
-	connections := s.sink.pool.Stat().NewConnsCount()
-	for first := true; ; first = false {
-		m, err := list.next(min(s.rowsMax, sweepRows))
+	for list.left > 0 {
+		s.sink.stats.waits(s.stream, fmt.Sprintf("a segment is being emptied or replaced: %d rows are left", list.left))
+		_, rowsMax := s.look()
+		pieces, err := list.deal(deals, min(rowsMax, sweepRows))
 		if err != nil {
 			return fmt.Errorf("%w: read the list of a segment's members: %w", errOutbox, err)
 		}
-		work, steps, err := effect(m)
-		if err != nil {
-			return err
-		}
-		if list.left == 0 && !first && s.sink.pool.Stat().NewConnsCount() != connections {
-			// A standby may have taken over that lacks earlier pieces. The cursor does not count them.
-			return s.members(ctx, done, title, effect, quarantine)
-		}
-		if list.left == 0 {
-			return s.write(ctx, done, flush{work: work, finally: quarantine}, steps)
-		}
-		s.sink.stats.waits(s.stream, fmt.Sprintf("a segment is being emptied or replaced: %d rows are left", list.left))
-		if err := s.write(ctx, done-1, flush{work: work}, steps); err != nil {
-			return err
+		for _, piece := range pieces {
+			if err := s.write(ctx, step-1, func() (folded, []feed.Step) {
+				return effect(slices.DeleteFunc(piece, func(m member) bool { return s.erased[m.id] > s.entry }))
+			}, statement{}); err != nil {
+				return err
+			}
 		}
 	}
+	return s.write(ctx, step, nil, finally)
 }
 
 func (s *sweep) writeRows(ctx context.Context, done int, rows []fsm.Record) error {
-	return s.write(ctx, done, flush{work: fold(rows)}, appendSteps(nil, s.watches, s.time, rows...))
+	return s.write(ctx, done, func() (folded, []feed.Step) {
+		rows = slices.DeleteFunc(rows, func(r fsm.Record) bool { return s.erased[text(r.ID)] > s.entry })
+		return fold(rows), appendSteps(nil, s.watches, s.time, rows...)
+	}, statement{})
 }
 
-// write does a flush with which so many steps are done.
-func (s *sweep) write(ctx context.Context, done int, f flush, watched []feed.Step) error {
-	if len(watched) > 0 {
-		if err := s.sink.roundTrip(ctx, func(ctx context.Context) error {
-			return s.sink.queryRow(ctx, sqlCursorWritten, s.stream.Incarnation, int32(s.stream.Shard)).Scan(&f.written)
-		}); err != nil {
-			return fmt.Errorf("read the cursor: %w", err)
-		}
+// write does a flush with which so many steps are done. Its effect, if it has one, is computed when its turn has come.
+func (s *sweep) write(ctx context.Context, done int, effect func() (folded, []feed.Step), finally statement) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f := flush{entry: s.entry, finally: finally}
+	var steps []feed.Step
+	if effect != nil {
+		f.work, steps = effect()
 	}
-	events, err := s.events(ctx, s.at, watched)
-	if err != nil {
-		return err
+	if s.job.Steps = done; done == s.all {
+		s.job.Through = s.entry
 	}
-	f.from, f.to, f.entry, f.events = s.at, s.at, s.entry, events[0]
-	switch {
-	case done == s.all:
-		f.to = place(s.entry)
-	case done > s.done:
-		f.to = pglayout.Inside(s.entry, done)
-	}
-	refused, err := s.run.write(ctx, f)
-	s.at, s.done, s.refused = f.to, done, s.refused+refused
-	return err
+	return s.commitJob(ctx, s.job, f, steps)
 }
 
 // What the quarantine has of a segment changes with it, so that nobody puts back what was ended. A
@@ -178,19 +193,14 @@ const (
 	sqlQuarantineEmpty = `
 DELETE FROM quarantine WHERE incarnation = ANY($1::text[]) AND shard = $2 AND segment = $3 AND op = 'put'`
 
-	sqlQuarantineReplace = `
-WITH ended AS (DELETE FROM quarantine WHERE incarnation = ANY($1::text[]) AND shard = $2 AND segment = $3 AND op = 'put')
+	sqlQuarantineRename = `
 UPDATE quarantine SET segment = $3 WHERE incarnation = ANY($1::text[]) AND shard = $2 AND segment = $4`
 )
 
-func (s *sweep) quarantine(change fsm.Record) statement {
+func (s *sweep) quarantine(sql string, titles ...any) statement {
 	incarnations := []string{s.stream.Incarnation}
 	for _, fork := range s.forks {
 		incarnations = append(incarnations, fork.Incarnation)
 	}
-	arguments := []any{incarnations, int32(s.stream.Shard), change.Segment}
-	if change.Op == fsm.OpReplace {
-		return statement{sqlQuarantineReplace, append(arguments, change.With)}
-	}
-	return statement{sqlQuarantineEmpty, arguments}
+	return statement{sql, append([]any{incarnations, int32(s.stream.Shard)}, titles...)}
 }

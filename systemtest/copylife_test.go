@@ -24,12 +24,14 @@ type site struct {
 	crm      *follow.CRM
 }
 
-func startSite(t *testing.T, s harness.Settings) *site {
+func startSite(t *testing.T, s harness.Settings) *site { return startSiteOf(t, 1, s) }
+
+func startSiteOf(t *testing.T, nodes int, s harness.Settings) *site {
 	crm := follow.StartCRM(t)
 	if s.More = follow.Allowed + crm.Section; s.PostgresURL == "" {
 		s.PostgresURL = postgres.NewDatabase(t)
 	}
-	c := harness.NewCluster(t, 1, s)
+	c := harness.NewCluster(t, nodes, s)
 	c.StartAll()
 	c.WaitReady(c.Nodes...)
 	follow.Watch(t, c.Nodes[0], "vip")

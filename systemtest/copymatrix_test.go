@@ -1,6 +1,7 @@
 package systemtest
 
 import (
+	"maps"
 	"math/rand/v2"
 	"os"
 	"regexp"
@@ -88,30 +89,33 @@ var clusterStates = map[string]func(*life) (enter func()){
 	},
 }
 
-// TestLifeOfTheDatabase crosses what happens to a database with what the cluster is doing. HEADCOUNT_SYSTEMTEST_LIFE is a
-// regular expression for the cases. Without it, there are three by HEADCOUNT_SYSTEMTEST_CHAOS_SEED.
-func TestLifeOfTheDatabase(t *testing.T) {
-	t.Parallel()
-	var cases []string
-	pattern := os.Getenv("HEADCOUNT_SYSTEMTEST_LIFE")
-	for fault := range databaseFaults {
-		for state := range clusterStates {
-			if name := fault + "," + state; regexp.MustCompile(pattern).MatchString(name) {
+// casesOf returns the pairs whose names match the regular expression in a variable. Without it, there are three by HEADCOUNT_SYSTEMTEST_CHAOS_SEED.
+func casesOf[A, B any](t *testing.T, variable string, first map[string]A, second map[string]B) (cases []string) {
+	pattern := os.Getenv(variable)
+	for a := range first {
+		for b := range second {
+			if name := a + "," + b; regexp.MustCompile(pattern).MatchString(name) {
 				cases = append(cases, name)
 			}
 		}
 	}
-	if slices.Sort(cases); pattern == "" {
+	if slices.Sort(cases); cases == nil {
+		t.Fatalf("no case matches %q: names are one of %q, a comma, and one of %q", pattern, slices.Sorted(maps.Keys(first)), slices.Sorted(maps.Keys(second)))
+	} else if pattern == "" {
 		rand.New(rand.NewPCG(chaosSeed(t), 0)).Shuffle(len(cases), func(a, b int) { cases[a], cases[b] = cases[b], cases[a] })
 		cases = cases[:3]
-	} else if cases == nil {
-		t.Fatalf("no case matches %q: names are like dump,idle", pattern)
 	}
-	for _, name := range cases {
+	return cases
+}
+
+// TestLifeOfTheDatabase crosses what happens to a database with what the cluster is doing.
+func TestLifeOfTheDatabase(t *testing.T) {
+	t.Parallel()
+	for _, name := range casesOf(t, "HEADCOUNT_SYSTEMTEST_LIFE", databaseFaults, clusterStates) {
 		t.Run(name, func(t *testing.T) {
 			harness.ParallelLight(t)
 			fault, state, _ := strings.Cut(name, ",")
-			l := startLife(t)
+			l := startLife(t, state == "replacing")
 			l.live()
 			enter := clusterStates[state](l)
 			l.live()

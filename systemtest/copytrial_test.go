@@ -44,10 +44,15 @@ type pastMembers struct {
 	until time.Time
 }
 
-func startLife(t *testing.T) *life {
+// startLife begins a case. If allLarge is set, even the smallest replacement is set aside.
+func startLife(t *testing.T, allLarge bool) *life {
 	server := postgres.StartOwn(t)
 	l := &life{server: server, random: rand.New(rand.NewPCG(chaosSeed(t), 1)), outcomes: map[string]int{}, members: follow.Set{}}
-	l.site = startSite(t, harness.Settings{PostgresURL: server.Database, Postgres: map[string]string{"check_every": "1s", "retention": "1h"}})
+	settings := map[string]string{"check_every": "1s", "retention": "1h"}
+	if allLarge {
+		settings["flush_rows_max"] = "2"
+	}
+	l.site = startSite(t, harness.Settings{PostgresURL: server.Database, Postgres: settings})
 	l.crm.Lists, l.write = true, l.change
 	l.put("constants", "never", "constant")
 	l.awaitClaim()

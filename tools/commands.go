@@ -37,6 +37,11 @@ func EnvironmentCredentials() Credentials { return dial.FromEnvironment() }
 // Import posts the memberships of a source. It may be interrupted and started again.
 func Import(ctx context.Context, o ImportOptions) error { return importer.Run(ctx, o) }
 
+// Sync makes a segment equal to a saved audience.
+func Sync(ctx context.Context, o ImportOptions, name, title string) error {
+	return importer.Sync(ctx, o, name, title)
+}
+
 // Export writes the memberships that PostgreSQL has, in the format of [Import].
 func Export(ctx context.Context, o ExportOptions) error { return export.Memberships(ctx, o) }
 

@@ -191,6 +191,9 @@ func (c *comparison) look(ctx context.Context, between func() error, read func(S
 		if err != nil {
 			return err
 		}
+		if own, ok := s.(copySnapshot); ok {
+			c.census.Changed = append(c.census.Changed, own.held...)
+		}
 		return read(s)
 	})
 }

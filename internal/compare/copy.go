@@ -56,21 +56,23 @@ func (c *Copy) Begin(ctx context.Context) (Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := copySnapshot{tx, make([]uint64, cluster.ShardsMax)}
+	s := copySnapshot{tx: tx, cursors: make([]uint64, cluster.ShardsMax)}
 	has, err := pglayout.ReadCopy(ctx, tx, c.Incarnation)
 	if err != nil {
 		s.Close()
 		return nil, err
 	}
 	for shard := range s.cursors {
-		s.cursors[shard] = has.Progress[uint32(shard)].Done
+		s.cursors[shard] = has.Progress[uint32(shard)].Reached()
 	}
+	s.held = has.Progress.Held()
 	return s, nil
 }
 
 type copySnapshot struct {
 	tx      pgx.Tx
 	cursors []uint64
+	held    []string
 }
 
 func (s copySnapshot) Cursors() []uint64 { return s.cursors }

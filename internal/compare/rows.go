@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"headcount/internal/draft"
 	"headcount/internal/schema"
 	"headcount/internal/wait"
 )
@@ -36,7 +37,7 @@ func (c *comparison) compareRows(ctx context.Context) error {
 			return err
 		}
 		for _, r := range page {
-			if c.differs(r, held) {
+			if c.differs(r, held) && !draft.Is(r.Segment) {
 				found[key{r.ID, r.Segment}] = 0
 			}
 		}

@@ -59,6 +59,12 @@ func Parse(title string) (id ID, ok bool) {
 	return id, id.Title(base) == title
 }
 
+// Is reports whether a title is that of a draft.
+func Is(title string) bool {
+	_, ok := Parse(title)
+	return ok
+}
+
 // Mark begins the key of the replacement that spends the draft. The marks of one import sort by their numbers.
 func (id ID) Mark() string { return fmt.Sprintf("%08x-%06x-", id.run, id.number) }
 

@@ -27,7 +27,8 @@
 // # Horizon
 //
 // Timers go off only up to the horizon, the time of the oldest write that PostgreSQL lacks. A write that is logged later
-// with an earlier time is replayed at the horizon, and is fenced if that has moved meanwhile.
+// with an earlier time is replayed at the horizon, and is fenced if that has moved meanwhile. The horizon does not wait for
+// the segments that a shard has set aside (see [pglayout.Aside]). Their timers wait instead.
 //
 // # Order
 //

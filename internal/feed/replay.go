@@ -3,6 +3,7 @@ package feed
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/jackc/pgx/v5"
@@ -27,6 +28,7 @@ type Step struct {
 	Op           Op
 	ID, Segment  string
 	Time, Expiry int64
+	Held         bool // its segment's timers wait for it, so the horizon does not concern it
 }
 
 // Append adds a step to a list if it concerns the feed. An erasure does even after the last watch has ended.
@@ -145,7 +147,12 @@ func (r *Replay) read(ctx context.Context, tx pgx.Tx, ended int64) error {
 	return err
 }
 
-func (r *Replay) time(s Step) int64 { return max(s.Time, r.state.horizon) }
+func (r *Replay) time(s Step) int64 {
+	if s.Held {
+		return s.Time
+	}
+	return max(s.Time, r.state.horizon)
+}
 
 // ended returns the latest expiry that is no longer counted at a step.
 func (r *Replay) ended(s Step) int64 { return r.time(s) / r.state.bucket * r.state.bucket }
@@ -174,7 +181,11 @@ func (r *Replay) Record(steps []Step, now int64) (sql string, arguments []any) {
 		}
 		m.touched, m.told = false, false
 	}
-	return sqlRecord, []any{now, r.time(steps[0]), e.ids, e.segments, e.whats, e.ats, e.guards, ids, watches, dues}
+	earliest := r.time(steps[0])
+	if steps[0].Held {
+		earliest = math.MaxInt64
+	}
+	return sqlRecord, []any{now, earliest, e.ids, e.segments, e.whats, e.ats, e.guards, ids, watches, dues}
 }
 
 // events are those of one flush, by column.
@@ -219,6 +230,9 @@ func (e *events) tell(m *membership, what Op, at int64) {
 	e.ids, e.segments, e.whats = append(e.ids, m.id), append(e.segments, m.segment), append(e.whats, string(what))
 	e.ats, e.guards = append(e.ats, at), append(e.guards, guard)
 }
+
+// SQLHold ends a transaction that begins to hold segments. None of their timers goes off after it.
+const SQLHold = `SELECT FROM headcount_lock_feed()`
 
 // SQLRaise goes before every statement that adds events, and takes [Facts.Stamp]. Their stamps are then greater than those
 // of events that the database has lost, whatever its clock says.

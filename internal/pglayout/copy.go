@@ -23,11 +23,25 @@ type Copy struct {
 // Progress says, by shard, how far a snapshot has the cluster's logs.
 type Progress map[uint32]Position
 
-// Position is two indexes of a log. They differ in the middle of an entry that changes a large segment.
+// Position is how far a snapshot has a log. Its indexes differ while a large segment is being changed.
 type Position struct {
-	Done, Begun uint64
-	Moved       time.Time `json:"-"` // by the last flush, which may have been a piece of an entry
-	Resynced    uint64    `json:"-"` // see [SQLNoteResync]
+	Done     uint64    // it has everything up to here
+	Begun    uint64    // and nothing after this
+	Through  uint64    `json:",omitempty"` // it has all but the segments Held up to here, if this is after Done
+	Held     []string  `json:"-"`
+	Moved    time.Time `json:"-"` // by the last flush, which may have been a piece of an entry
+	Resynced uint64    `json:"-"` // see [SQLNoteResync]
+}
+
+// Reached returns the index up to which the snapshot has the segments that are not held.
+func (p Position) Reached() uint64 { return max(p.Done, p.Through) }
+
+// Held returns the segments that any shard has set aside. The snapshot may have any part of their changes.
+func (p Progress) Held() (titles []string) {
+	for _, at := range p {
+		titles = append(titles, at.Held...)
+	}
+	return titles
 }
 
 const (
@@ -50,7 +64,7 @@ ON CONFLICT (incarnation, shard) DO UPDATE SET index = excluded.index`
 	sqlGapID = `concat_ws(' ', incarnation, shard, index, date_part('epoch', updated_at - 'epoch')::numeric)` // no setting changes it
 
 	sqlCopy = `
-SELECT shard, index, updated_at, ` + sqlGapID + `,
+SELECT shard, index, updated_at, ` + sqlGapID + `, ` + SQLAside + `,
     (SELECT coalesce(max(index), 0) FROM headcount_cursor WHERE incarnation = $1::text || ' resynced' AND shard = c.shard)
 FROM headcount_cursor AS c WHERE incarnation = $1 OR shard < 0 ORDER BY shard DESC`
 )
@@ -62,8 +76,9 @@ func ReadCopy(ctx context.Context, tx pgx.Tx, incarnation string) (Copy, error) 
 	var cursor, resynced Cursor
 	var moved time.Time
 	var id string
+	var text *string
 	rows, _ := tx.Query(ctx, sqlCopy, pgx.QueryExecModeExec, incarnation) // the rows have the error too
-	_, err := pgx.ForEachRow(rows, []any{&shard, &cursor, &moved, &id, &resynced}, func() error {
+	_, err := pgx.ForEachRow(rows, []any{&shard, &cursor, &moved, &id, &text, &resynced}, func() error {
 		switch done := cursor.Index(); {
 		case shard < 0:
 			c.Gaps, c.GapShards = append(c.Gaps, id), slices.Compact(append(c.GapShards, -1-shard))
@@ -71,9 +86,11 @@ func ReadCopy(ctx context.Context, tx pgx.Tx, incarnation string) (Copy, error) 
 				c.LatestGap = moved
 			}
 		case cursor < 0:
-			c.Progress[uint32(shard)], c.HalfChanged = Position{done, done + 1, moved, resynced.Index()}, true
+			a, err := ParseAside(cursor, text)
+			c.Progress[uint32(shard)], c.HalfChanged = Position{done, max(done+1, a.Through), a.Through, a.Held(), moved, resynced.Index()}, true
+			return err
 		default:
-			c.Progress[uint32(shard)] = Position{done, done, moved, resynced.Index()}
+			c.Progress[uint32(shard)] = Position{Done: done, Begun: done, Moved: moved, Resynced: resynced.Index()}
 		}
 		return nil
 	})

@@ -23,7 +23,8 @@ BEGIN
     END IF;
     SELECT name INTO lacking FROM (VALUES ('headcount_schema', 0), ('users', 1), ('headcount_cursor', 2), ('quarantine', 3),
         ('headcount_hash_keys', 7), ('headcount_suppressions', 7), ('headcount_feed', 8), ('headcount_watches', 8),
-        ('headcount_timers', 8), ('headcount_changes', 8), ('headcount_change_days', 8), ('headcount_webhooks', 8)) AS t (name, since)
+        ('headcount_timers', 8), ('headcount_changes', 8), ('headcount_change_days', 8), ('headcount_webhooks', 8),
+        ('headcount_drafts', 9)) AS t (name, since)
     WHERE since <= (SELECT coalesce(max(version), 0) FROM headcount_schema)
       AND (SELECT true FROM pg_index WHERE indrelid = to_regclass(name) AND indisunique LIMIT 1) IS NULL
       AND (SELECT relkind FROM pg_class WHERE oid = to_regclass(name)) IS DISTINCT FROM 'v';

@@ -80,6 +80,30 @@ func (db *Database) Start(ctx context.Context) (pgx.Tx, error) {
 	return tx, db.pool.Recover(err)
 }
 
+// Stage is how far the database is with some writes.
+type Stage string
+
+// The stages.
+const (
+	Off         Stage = "off"         // nothing is copied
+	Unavailable Stage = "unavailable" // it cannot be read, or has a gap
+	Behind      Stage = "behind"
+	Changing    Stage = "changing" // it has them, except in large segments that are being emptied or replaced
+	Copied      Stage = "copied"
+)
+
+// Copy returns what the database has of a cluster now.
+func (db *Database) Copy(ctx context.Context, incarnation string) (has pglayout.Copy, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, waitMax)
+	defer cancel()
+	tx, err := db.Start(ctx)
+	if err != nil {
+		return has, err
+	}
+	defer pgurl.End(tx.Rollback)
+	return pglayout.ReadCopy(ctx, tx, incarnation)
+}
+
 // Judge returns the age of a snapshot and the instant up to which it has all writes, or an [ErrBehind] to have a later one.
 type Judge func(context.Context, pglayout.Progress) (age time.Duration, at int64, _ error)
 

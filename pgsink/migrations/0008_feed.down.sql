@@ -1,5 +1,6 @@
 DROP FUNCTION headcount_seed, headcount_expire, headcount_record, headcount_lock_feed, headcount_stamp, headcount_expiry,
     headcount_advance(text, integer, bigint, bigint, bigint);
+DROP FUNCTION IF EXISTS headcount_held;
 DROP TABLE headcount_feed, headcount_watches, headcount_timers, headcount_changes, headcount_change_days, headcount_webhooks;
 
 CREATE OR REPLACE FUNCTION headcount_advance(of_incarnation text, of_shard integer, was bigint, becomes bigint)

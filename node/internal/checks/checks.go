@@ -15,8 +15,6 @@ import (
 	"headcount/cluster"
 	"headcount/internal/compare"
 	"headcount/internal/finding"
-	"headcount/internal/pglayout"
-	"headcount/internal/pgurl"
 	"headcount/internal/roster"
 	"headcount/internal/seldom"
 	"headcount/internal/wait"
@@ -73,12 +71,7 @@ func (k *Checker) Lead(ctx context.Context, _ *replica.Replica) {
 func (k *Checker) claim(ctx context.Context, s *cluster.State) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	tx, err := k.Database.Start(ctx)
-	if err != nil {
-		return err
-	}
-	has, err := pglayout.ReadCopy(ctx, tx, s.Birth.Incarnation)
-	if pgurl.End(tx.Rollback); len(has.Progress) == 0 {
+	if has, err := k.Database.Copy(ctx, s.Birth.Incarnation); len(has.Progress) == 0 {
 		return err
 	}
 	return k.Members.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{Claim: k.Clock.Now()}})

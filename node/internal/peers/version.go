@@ -24,10 +24,11 @@ import (
 //	10 saved audiences; memberships that do not expire; snapshot format 10
 //	11 watched segments
 //	12 what the document has of the copy; the entry that begins a copy; KindCensus
+//	13 the copy sets large changes aside, and keeps drafts out of the table users
 //
 // KindIdentify, KindAudience, KindUsers, KindTicks, KindFigures and tunnels need no version: a node that lacks them
 // refuses, and the asker turns to another or does without.
-const Version = 12
+const Version = 13
 
 // VersionHealing is the first one whose leaders take the vote of a damaged replica.
 const VersionHealing = 2
@@ -64,6 +65,9 @@ const VersionFeed = 11
 
 // VersionChecks is the first one whose nodes keep evidence about the copy in PostgreSQL, and check it.
 const VersionChecks = 12
+
+// VersionLargeLists is the first one whose nodes go on with a copy that has drafts, or changes that are set aside.
+const VersionLargeLists = 13
 
 // LowestVersion returns the version that all nodes of the cluster have.
 //

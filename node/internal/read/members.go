@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/draft"
 	"headcount/internal/pglayout"
 	"headcount/internal/roster"
 	"headcount/node/internal/fault"
@@ -23,6 +24,9 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q roster.Query) (*ro
 	if rd.Roster == nil {
 		return nil, errNoCopy
 	}
+	if slices.ContainsFunc(q.Expr.Titles, draft.Is) {
+		return nil, &fault.Invalid{Reason: "the draft of an import cannot be listed: list the segment once the import has replaced it"}
+	}
 	began, certain := rd.Clock.Certain()
 	r.Linearizable = r.Linearizable || !certain // entries have no time then, so nothing says how old a copy is that lacks them
 	least, err := rd.await(r)
@@ -33,10 +37,7 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q roster.Query) (*ro
 	if err != nil {
 		return nil, err
 	}
-	needed := slices.Clone(r.Min) // least lacks the versions from before a restore, whose writes may still be in the outbox
-	for shard, index := range least {
-		needed = append(needed, write.ShardIndex{Shard: uint32(shard), Index: index})
-	}
+	needed := neededFor(r, least)
 	birth := rd.Document.Newest().Birth
 	view := roster.View{BucketSeconds: birth.BucketSeconds, Now: rd.Clock.Now, Sizes: make(map[string]int64)}
 	for _, title := range q.Expr.Titles {
@@ -109,7 +110,7 @@ func (rd *Reader) judge(ctx context.Context, q backlogOf, needed []write.ShardIn
 			return 0, errNoCopy
 		case b.Dropped, q.Progress[b.Shard].Done < acked[b.Shard], q.Progress[b.Shard].Resynced < rd.Document.Newest().NotedResync(b.Shard):
 			return 0, fmt.Errorf("%w: it has lost writes of shard %d", roster.ErrBehind, b.Shard)
-		case b.Changes:
+		case b.Changes, slices.ContainsFunc(q.Progress[b.Shard].Held, func(title string) bool { return slices.Contains(q.Titles, title) }):
 			return 0, fmt.Errorf("%w: a segment of this list is still being emptied or replaced there", roster.ErrBehind)
 		case b.First > 0:
 			age = max(age, time.Duration(rd.Clock.Now()-b.Since)*time.Second)
@@ -161,6 +162,6 @@ type backlog struct {
 }
 
 var backlogQuery = query[backlogOf, backlog]{peers.KindBacklog, 3 * peers.AttemptTimeout, func(ctx context.Context, rd *Reader, r *replica.Replica, q backlogOf) (backlog, error) {
-	b, err := rd.backlogs[r.Shard].Read(ctx, r.Machine, q.Progress[r.Shard].Done, q.Titles)
+	b, err := rd.backlogs[r.Shard].Read(ctx, r.Machine, q.Progress[r.Shard].Reached(), q.Titles)
 	return backlog{b, r.Shard, r.Machine.OutboxAcked(), r.Machine.Stats().Settings.OutboxBytesMax == 0, r.Machine.OutboxAfter()}, err
 }}

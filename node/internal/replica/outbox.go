@@ -9,6 +9,7 @@ import (
 	"headcount/fsm"
 	"headcount/internal/wait"
 	"headcount/node/internal/document"
+	"headcount/node/internal/peers"
 )
 
 // Each flush costs PostgreSQL a transaction and a write to disk, whatever its size, and the
@@ -105,6 +106,11 @@ func (o *Outbox) Ancestors() []cluster.Ancestor {
 
 // Resynced is [cluster.State.NotedResync] for this shard.
 func (o *Outbox) Resynced() uint64 { return o.of.Document.Newest().NotedResync(o.of.Shard) }
+
+// TakesLargeLists reports whether [peers.VersionLargeLists] is in force.
+func (o *Outbox) TakesLargeLists() bool {
+	return o.of.Document.Newest().Version >= peers.VersionLargeLists
+}
 
 // Owns reports whether a user belonged to this shard at an entry.
 func (o *Outbox) Owns(entry uint64, id []byte) bool {

@@ -1,6 +1,7 @@
 package display
 
 import (
+	"cmp"
 	"io"
 	"os"
 	"time"
@@ -15,7 +16,9 @@ const progressPause = 100 * time.Millisecond // between two drawings
 type Bar struct {
 	bar *progressbar.ProgressBar // nil: not on a terminal
 
-	at func() (doing string, read int64) // nil: it counts steps. An empty doing leaves the label as it is
+	doing string
+	at    func() (doing string, read int64) // nil: it counts steps. An empty doing leaves the label as it is
+	More  func() string                     // follows the label; may be nil
 }
 
 // terminal returns nil if out is none.
@@ -31,7 +34,7 @@ func NewByteBar(out io.Writer, doing string, size int64, at func() (doing string
 	if terminal(out) == nil {
 		return Bar{}
 	}
-	return Bar{at: at, bar: progressbar.NewOptions64(size,
+	return Bar{doing: doing, at: at, bar: progressbar.NewOptions64(size,
 		progressbar.OptionSetWriter(out),
 		progressbar.OptionSetDescription(doing),
 		progressbar.OptionThrottle(progressPause),
@@ -44,7 +47,7 @@ func NewBar(out io.Writer, doing string, steps int64) Bar {
 	if file == nil {
 		return Bar{}
 	}
-	return Bar{bar: progressbar.NewOptions64(steps,
+	return Bar{doing: doing, bar: progressbar.NewOptions64(steps,
 		progressbar.OptionSetWriter(file),
 		progressbar.OptionSetDescription(doing),
 		progressbar.OptionShowCount(),
@@ -59,13 +62,19 @@ func (p Bar) Add(steps int) {
 	switch {
 	case p.at != nil:
 		doing, read := p.at()
-		if doing != "" {
-			p.bar.Describe(doing)
-		}
+		p.describe(cmp.Or(doing, p.doing))
 		_ = p.bar.Set64(min(read, p.bar.GetMax64()-1)) // a full bar could not be cleared
 	case p.bar != nil:
+		p.describe(p.doing)
 		_ = p.bar.Add(steps)
 	}
+}
+
+func (p Bar) describe(doing string) {
+	if p.More != nil {
+		doing += p.More()
+	}
+	p.bar.Describe(doing)
 }
 
 // Clear removes the bar, so that the next line replaces it.

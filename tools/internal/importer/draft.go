@@ -63,7 +63,8 @@ func (m *importer) putInPlace(ctx context.Context, title string) error {
 	if err != nil {
 		return err
 	}
-	_, err = m.headcount.Replace(ctx, title, draft)
+	written, err := m.headcount.Replace(ctx, title, draft)
+	m.pace.note(written.Version, 0)
 	problem, _ := errors.AsType[*client.Problem](err)
 	noDraft := problem != nil && problem.Status == http.StatusNotFound
 	switch refused := errors.Is(err, client.ErrNotApplied); {

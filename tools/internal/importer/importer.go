@@ -39,6 +39,9 @@ type Options struct {
 	DryRun  bool      // reads all, and posts nothing
 	Out     io.Writer // takes the report, and the progress bar if it is a terminal
 
+	FullSpeed   bool // it does not wait for the copy in PostgreSQL to keep up
+	WaitForCopy bool // it ends only when member lists have all of it
+
 	// MaxShrink is the percentage of its count that a segment may lose by Replace; nil: any.
 	MaxShrink *float64
 }
@@ -57,11 +60,11 @@ func Run(ctx context.Context, o Options) (err error) {
 	if o.DryRun {
 		return dryRun(ctx, o)
 	}
-	m := &importer{o: o, output: &output{to: o.Out}}
-	headcount, err := o.As.Dial(o.URL, client.Options{RetriesMax: importRetriesMax, Waiting: m.waits, Unanswered: func() { m.unanswered.Store(true) }})
+	m, err := dialImporter(o)
 	if err != nil {
 		return err
 	}
+	headcount := m.headcount
 	defer headcount.Close()
 	file := stateFile{path: o.State}
 	cluster := ""
@@ -84,7 +87,7 @@ func Run(ctx context.Context, o Options) (err error) {
 	} else {
 		fmt.Fprintf(o.Out, "going on after %s, as %s says\n", display.Counted(state.Records, "record"), o.State)
 	}
-	m.headcount, m.file, m.state, m.refused = headcount, file, state, state.Refused
+	m.file, m.state, m.refused = file, state, state.Refused
 	if o.Refused != "" {
 		if m.refusals, err = openRefusals(o.Refused, state.Mark != ""); err != nil {
 			return err
@@ -92,9 +95,15 @@ func Run(ctx context.Context, o Options) (err error) {
 		defer func() { err = errors.Join(err, m.refusals.Close()) }()
 	}
 	if o.Replace {
-		return m.replace(ctx)
+		return m.paced(ctx, m.replace)
 	}
-	return m.add(ctx)
+	return m.paced(ctx, m.add)
+}
+
+func dialImporter(o Options) (m *importer, err error) {
+	m = &importer{o: o, output: &output{to: o.Out}}
+	m.headcount, err = o.As.Dial(o.URL, client.Options{RetriesMax: importRetriesMax, Waiting: m.waits, Unanswered: func() { m.unanswered.Store(true) }})
+	return m, err
 }
 
 // add posts the records as they are read.
@@ -173,6 +182,7 @@ type importer struct {
 	nextDraft draft.ID
 
 	window  window
+	pace    pace
 	total   client.BulkResult
 	read    int64 // records, refused ones included
 	refused int64 // by this import, and by those that it continues
@@ -186,6 +196,7 @@ type importer struct {
 // readAll refuses the source's bad records, and calls take with the others.
 func (m *importer) readAll(ctx context.Context, doing string, take func(*source.Found) error) error {
 	m.bar = m.newBar(ctx, doing)
+	m.bar.More = m.pace.describe
 	f := new(source.Found) // one for all, since it escapes
 	return source.ReadLabelled(ctx, m.o.From, m.state.Mark, func(found source.Found) error {
 		if !m.answered { // only now, so that a file that cannot be read needs no cluster

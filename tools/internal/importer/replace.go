@@ -48,6 +48,7 @@ func (m *importer) replace(ctx context.Context) error {
 		return fmt.Errorf("%w; nothing was replaced", err)
 	}
 	m.bar = display.NewBar(m.o.Out, "replacing", lists.records)
+	m.bar.More = m.pace.describe
 	err = m.replaceAll(ctx, lists, titles)
 	m.bar.Clear()
 	m.report(time.Since(began))

@@ -10,11 +10,15 @@ import (
 
 	"headcount/client"
 	"headcount/internal/schema"
+	"headcount/internal/wait"
 )
 
 // post writes entries, to the draft if there is one. Its result has all rejections. A reply names at most 100, so entries
 // with more are posted again in halves, which changes nothing else. Several goroutines may call it.
 func (m *importer) post(ctx context.Context, entries []entry) (client.BulkResult, error) {
+	for !m.o.FullSpeed && m.pace.isAhead() && ctx.Err() == nil {
+		wait.Pause(ctx, askEvery/5)
+	}
 	result, err := m.headcount.WriteAll(ctx, func(yield func(client.Change) bool) {
 		for _, e := range entries {
 			if e.Segment = cmp.Or(m.draft, e.Segment); !yield(e.Change) {
@@ -25,6 +29,7 @@ func (m *importer) post(ctx context.Context, entries []entry) (client.BulkResult
 	if err != nil {
 		return result, fmt.Errorf("%s to %s: %w", entries[0].place, entries[len(entries)-1].place, err)
 	}
+	m.pace.note(result.Version, len(entries))
 	if m.goesOn(); m.draft != "" && slices.ContainsFunc(result.Rejections, isSegmentsFull) {
 		return result, errNoRoomForDraft
 	}

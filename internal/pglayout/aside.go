@@ -1,0 +1,80 @@
+package pglayout
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+)
+
+// Aside is what a negative [Cursor] may come with: the large changes of segments that other writes have overtaken.
+// The cursor stays inside the first of them, so whoever knows only the cursor errs on the safe side.
+type Aside struct {
+	Through uint64 `json:"through"` // up to here, the database has all erasures, and all writes that belong to no job
+	Jobs    []Job  `json:"jobs"`    // in log order
+}
+
+// Job is an entry that changes large segments, with the later writes to these.
+type Job struct {
+	Entry   uint64   `json:"entry"`
+	Titles  []string `json:"titles"`  // of all segments that the entry changes whole
+	Steps   int      `json:"steps"`   // of the entry that are done
+	Through uint64   `json:"through"` // up to here, the database has its writes; 0 until all steps are done
+}
+
+// SQLAside gives the argument of [ParseAside] for a row c of the cursors. It is NULL if the schema has no such column.
+const SQLAside = `(to_jsonb(c) -> 'aside')::text`
+
+// ParseAside returns what is set aside at a cursor. That may be nothing, also if the cursor is negative.
+func ParseAside(c Cursor, text *string) (a Aside, _ error) {
+	if c < 0 && text != nil {
+		if err := json.Unmarshal([]byte(*text), &a); err != nil {
+			return a, fmt.Errorf("somebody has changed the column aside of headcount_cursor: %w", err)
+		}
+	}
+	if len(a.Jobs) == 0 || a.Cursor() != c {
+		return Aside{Through: c.Index()}, nil
+	}
+	return a, nil
+}
+
+// Cursor returns the one that goes with a.
+func (a Aside) Cursor() Cursor {
+	if len(a.Jobs) == 0 {
+		return Cursor(a.Through)
+	}
+	return Inside(a.Jobs[0].Entry, a.Jobs[0].Steps)
+}
+
+// Owner returns the entry of the job that a write to a segment belongs to, or 0.
+func (a Aside) Owner(entry uint64, title string) uint64 {
+	for _, j := range slices.Backward(a.Jobs) {
+		if j.Entry <= entry && slices.Contains(j.Titles, title) {
+			return j.Entry
+		}
+	}
+	return 0
+}
+
+// Until returns a as a log would have it that ends at an index, without the jobs that are done then.
+func (a Aside) Until(index uint64) Aside {
+	a.Through = min(a.Through, index)
+	a.Jobs = slices.DeleteFunc(slices.Clone(a.Jobs), func(j Job) bool { return j.Entry > a.Through || j.Through >= a.Through })
+	return a
+}
+
+// Held returns the segments of all jobs.
+func (a Aside) Held() (titles []string) {
+	for _, j := range a.Jobs {
+		titles = append(titles, j.Titles...)
+	}
+	return titles
+}
+
+// Text returns the value of the column.
+func (a Aside) Text() *string {
+	if len(a.Jobs) == 0 {
+		return nil
+	}
+	text, _ := json.Marshal(a) // it has only numbers and strings
+	return new(string(text))
+}

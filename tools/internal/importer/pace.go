@@ -1,0 +1,142 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"headcount/client"
+	"headcount/internal/wait"
+)
+
+// Other writes reach PostgreSQL after those that an import has sent before them. So it stays this close to the copy.
+const (
+	aheadRecordsMax = 250_000 // two full flushes, and a little
+	aheadMax        = 3 * time.Second
+
+	stuckAfter = 30 * time.Second // a copy that shows no progress holds up no import
+	askEvery   = 50 * time.Millisecond
+)
+
+// pace follows how far PostgreSQL has the writes of an import. Any goroutine may use it.
+type pace struct {
+	mu           sync.Mutex
+	pending      []written // in the order of their replies
+	sent, copied int64     // records
+	all          client.Version
+	stage        client.CopyStage // the last that was heard
+	moved        time.Time        // when the copy last got further, or had nothing to do
+}
+
+// written is all that was acknowledged at some time.
+type written struct {
+	version client.Version
+	records int64
+	at      time.Time
+}
+
+// note takes an acknowledged request.
+func (p *pace) note(v client.Version, records int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.pending) == 0 {
+		p.moved = time.Now()
+	}
+	if p.all, p.sent = p.all.Merge(v), p.sent+int64(records); p.stage != client.CopyOff {
+		p.pending = append(p.pending, written{p.all, p.sent, time.Now()})
+	}
+}
+
+// isAhead reports whether the next request should wait.
+func (p *pace) isAhead() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.pending) > 0 && p.stage != client.CopyUnavailable && time.Since(p.moved) < stuckAfter &&
+		(p.sent-p.copied > aheadRecordsMax || time.Since(p.pending[0].at) > aheadMax)
+}
+
+// follow asks until ctx ends. It takes larger steps while the copy has what it asks for.
+func (p *pace) follow(ctx context.Context, headcount *client.Client) {
+	for step := 1; ctx.Err() == nil; {
+		p.mu.Lock()
+		asked := p.pending[:min(step, len(p.pending))]
+		p.mu.Unlock()
+		if len(asked) > 0 && p.heard(asked, stageOf(ctx, headcount, asked[len(asked)-1].version)) && len(asked) == step {
+			step *= 2
+			continue
+		}
+		step = 1
+		wait.Pause(ctx, askEvery)
+	}
+}
+
+// heard takes the stage of the first writes, and reports whether the copy has passed them.
+func (p *pace) heard(asked []written, stage client.CopyStage) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch p.stage = stage; stage {
+	case client.CopyOff:
+		p.pending = nil
+	case client.CopyChanging, client.CopyDone:
+		p.pending, p.copied, p.moved = p.pending[len(asked):], asked[len(asked)-1].records, time.Now()
+		return true
+	}
+	return false
+}
+
+// stageOf takes the copy for off if a node of an earlier release, or a proxy, does not know the question.
+func stageOf(ctx context.Context, headcount *client.Client, v client.Version) client.CopyStage {
+	stage, err := headcount.Copied(ctx, client.AtLeast(v))
+	if problem, ok := errors.AsType[*client.Problem](err); ok && (problem.Status == http.StatusNotFound || problem.Status == http.StatusForbidden) {
+		return client.CopyOff
+	} else if err != nil {
+		return client.CopyUnavailable
+	}
+	return stage
+}
+
+// describe is for the progress bar.
+func (p *pace) describe() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.stage == "" || p.stage == client.CopyOff {
+		return ""
+	}
+	return fmt.Sprintf(" (PostgreSQL has %d of %d)", p.copied, p.sent)
+}
+
+// paced runs an import beside its pace, and then waits for the copy if it should.
+func (m *importer) paced(ctx context.Context, do func(context.Context) error) error {
+	asking, err := m.o.As.Dial(m.o.URL, client.Options{}) // its requests may stay unanswered
+	if err != nil {
+		return err
+	}
+	defer asking.Close()
+	var following sync.WaitGroup
+	defer wait.For(&following)
+	beside, stop := context.WithCancel(ctx)
+	defer stop()
+	following.Go(func() { m.pace.follow(beside, asking) })
+	if err := do(ctx); err != nil || !m.o.WaitForCopy {
+		return err
+	}
+	return m.awaitCopy(ctx, asking)
+}
+
+func (m *importer) awaitCopy(ctx context.Context, asking *client.Client) error {
+	for began := time.Now(); ctx.Err() == nil; wait.Pause(ctx, 5*askEvery) {
+		switch stage := stageOf(ctx, asking, m.pace.all); stage {
+		case client.CopyDone:
+			m.say("PostgreSQL has all of it, %s later", time.Since(began).Round(time.Millisecond))
+			return nil
+		case client.CopyOff:
+			return errors.New("all is imported, but --wait-for-copy needs a cluster that copies to PostgreSQL, and whose nodes are all upgraded")
+		default:
+			m.waits(fmt.Errorf("the copy in PostgreSQL is %s%s", stage, m.pace.describe()), 0)
+		}
+	}
+	return errors.New("interrupted: all is imported, and the cluster goes on copying it to PostgreSQL")
+}

@@ -1,0 +1,131 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+
+	"headcount/client"
+	"headcount/internal/audience"
+	"headcount/internal/draft"
+	"headcount/tools/internal/source"
+)
+
+// Sync makes a segment equal to a saved audience, as an import replaces one. Of the options it takes URL, As, Out,
+// MaxShrink and WaitForCopy. The members never expire, so those who stay cost PostgreSQL nothing.
+//
+// A user who is erased between being listed and being written would be back. So it lists the audience again once
+// the draft is whole, and removes from that whoever is missing. A later erasure reaches the draft by itself.
+func Sync(ctx context.Context, o Options, name, title string) error {
+	m, err := dialImporter(o)
+	if err != nil {
+		return err
+	}
+	defer m.headcount.Close()
+	if err := firstAnswer(ctx, m.headcount, firstAnswerMax); err != nil {
+		return err
+	}
+	saved, err := m.headcount.SavedAudience(ctx, name, client.Linearizable())
+	if err != nil {
+		return err
+	}
+	if e, err := audience.Parse(saved.Expression); err == nil && slices.Contains(e.Titles, title) {
+		return fmt.Errorf("the audience %q is made from the segment %q, which would be overwritten: give --to another title", name, title)
+	}
+	return m.paced(ctx, func(ctx context.Context) error {
+		m.nextDraft = draft.First()
+		m.beginDraft(title)
+		err := m.sync(ctx, saved.Expression, title)
+		if err != nil && m.draft != "" {
+			err = fmt.Errorf("%w; %q is as it was", interrupted(ctx, err), title)
+		}
+		return errors.Join(err, m.discard(ctx))
+	})
+}
+
+func (m *importer) sync(ctx context.Context, expression, title string) error {
+	lists := newLists()
+	defer lists.spool.Close()
+	f := &source.Found{Membership: client.Membership{Segment: title, Expiry: client.Never}, Place: "the list"}
+	for id, err := range m.members(ctx, expression) {
+		if f.ID = id; err == nil {
+			err = lists.add(f)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	requests, done := lingering(ctx)
+	defer done()
+	left := lists.records
+	if left > 0 {
+		err := m.fillDraft(ctx, requests, func(take func(*source.Found) error) error { return lists.read(title, take) })
+		if err == nil {
+			err = m.fillDraft(ctx, requests, func(take func(*source.Found) error) error {
+				return missing(lists, title, m.members(ctx, expression), func(f *source.Found) error {
+					left--
+					return take(&source.Found{Membership: client.Membership{ID: f.ID, Segment: title}, Remove: true, Place: f.Place})
+				})
+			})
+		}
+		if err == nil {
+			err = m.checkOrder(&window{adds: true, removes: left < lists.records})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if left > 0 {
+		return m.putInPlace(requests, title)
+	}
+	change, err := m.compare(ctx, title, func() (uint64, error) { return 0, nil })
+	if err == nil {
+		err = m.discard(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	written, err := m.headcount.Empty(requests, title)
+	if m.pace.note(written.Version, 0); err == nil {
+		m.tellReplaced(change)
+	}
+	return err
+}
+
+// members yields the users of an expression in the order of their IDs, and then an error unless the list is whole and right.
+func (m *importer) members(ctx context.Context, expression string) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) {
+		var differs bool
+		for id, err := range m.headcount.AllMembers(ctx, expression, client.Linearizable(), client.Differs(&differs)) {
+			if !yield(id, err) {
+				return
+			}
+		}
+		if differs {
+			yield("", errors.New("the last check has found PostgreSQL wrong in a segment of this audience: see headcount status"))
+		}
+	}
+}
+
+// missing calls take with those of a sorted list who are not in another.
+func missing(lists *lists, title string, other iter.Seq2[string, error], take func(*source.Found) error) error {
+	next, stop := iter.Pull2(other)
+	defer stop()
+	id, failure, more := next()
+	err := lists.read(title, func(f *source.Found) error {
+		for more && failure == nil && id < f.ID {
+			id, failure, more = next()
+		}
+		if failure != nil || id == f.ID {
+			return failure
+		}
+		return take(f)
+	})
+	for more && failure == nil && err == nil {
+		_, failure, more = next()
+		err = failure
+	}
+	return err
+}
