@@ -36,6 +36,7 @@ type compareCommand struct {
 	nodes        local.Options
 	markdownPath string
 	workload     string
+	steps        string // of the night
 	day          dayOptions
 }
 
@@ -48,7 +49,9 @@ func (c *compareCommand) define(flags *flag.FlagSet) {
 	flags.IntVar(&c.held, "held", 1_000_000, "`memberships`, each of another user, that are put in before the measurement")
 	flags.IntVar(&c.bulk, "bulk", 1000, "`records` of a request of many")
 	flags.IntVar(&c.segments, "segments", 300, "segments, drawn by Zipf's law")
-	flags.StringVar(&c.workload, "workload", "uniform", "its `name`: uniform, or day, which is mostly renewals, has the copy to PostgreSQL on, and takes --scale in place of --held and --segments")
+	flags.StringVar(&c.workload, "workload", "uniform", "its `name`: uniform; day, which is mostly renewals, has the copy to PostgreSQL on, and takes --scale in place of --held and --segments; "+
+		"or night, which imports and replaces a list of --held members")
+	flags.StringVar(&c.steps, "steps", strings.Join(nightSteps, ","), "night: its `steps` in their order, separated by commas")
 	c.day.define(flags)
 	flags.StringVar(&c.markdownPath, "markdown", "", "write the tables to this `file` too")
 }
@@ -73,8 +76,16 @@ func (c *compareCommand) validate() error {
 		if err := c.validateDay(); err != nil {
 			return err
 		}
+	case c.workload == "night":
+		names = nightPeers
+		if missing := peers.PostgresMissing(); missing != "" {
+			return fmt.Errorf("--workload night: install %s", missing)
+		}
+		if slices.ContainsFunc(strings.Split(c.steps, ","), func(step string) bool { return !slices.Contains(nightSteps, step) }) {
+			return fmt.Errorf("--steps: give some of %s", strings.Join(nightSteps, ", "))
+		}
 	case c.workload != "uniform":
-		return fmt.Errorf("--workload: there is no %q: give uniform or day", c.workload)
+		return fmt.Errorf("--workload: there is no %q: give uniform, day or night", c.workload)
 	case c.day.against != "" || c.day.scale != 1 || c.day.repeats != 1 || c.day.repeatsSettings != nil || c.day.bulkOnly || c.day.expiries != 0:
 		return errors.New("--against, --scale, --bulk-only, --expiries, --repeats and --repeats-set need --workload day")
 	}
@@ -94,8 +105,8 @@ func (c *compareCommand) validate() error {
 func (c *compareCommand) starts() *local.Options { return &c.nodes }
 
 func (c *compareCommand) run(ctx context.Context, errs io.Writer) (report.Report, error) {
-	if c.workload == "day" {
-		found := c.runDay(ctx, errs)
+	if run := map[string]func(context.Context, io.Writer) *report.Jobs{"day": c.runDay, "night": c.runNight}[c.workload]; run != nil {
+		found := run(ctx, errs)
 		return found, report.WriteMarkdown(c.markdownPath, found)
 	}
 	found := newCompareReport(c)

@@ -67,7 +67,7 @@ func TestCompareRefusesOptions(t *testing.T) {
 		{"--connections", "100000"},
 		{"--duration", "1ms"},
 		{"more"},
-		{"--workload", "night"},
+		{"--workload", "noon"},
 		{"--repeats", "10"},
 		{"--expiries", "10"},
 		{"--workload", "day", "--expiries", "10"},

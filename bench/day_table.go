@@ -26,7 +26,7 @@ const (
 	statisticsDelay = 11 * time.Second
 
 	postgresCounters = `
-SELECT n_tup_ins, n_tup_upd, n_tup_hot_upd, (pg_current_wal_insert_lsn() - '0/0')::bigint
+SELECT n_tup_ins, n_tup_del, n_tup_upd, n_tup_hot_upd, (pg_current_wal_insert_lsn() - '0/0')::bigint
 FROM pg_stat_user_tables WHERE relid = 'users'::regclass`
 )
 
@@ -43,7 +43,7 @@ type dayTable struct {
 }
 
 // counters are PostgreSQL's own.
-type counters struct{ inserted, updated, hot, walBytes, microseconds float64 }
+type counters struct{ inserted, deleted, updated, hot, walBytes, microseconds float64 }
 
 func (r *dayRun) addTable(ctx context.Context, name string) (*dayTable, error) {
 	server, err := pglocal.Start(ctx, pglocal.Options{Dir: filepath.Join(r.nodes.Dir, "postgresql-"+name), Port: r.nodes.Port + dayPostgresPorts + len(r.tables)})
@@ -89,9 +89,14 @@ func (t *dayTable) next() drive.Membership {
 	return drive.Membership{User: uint32(m.User), Segment: uint32(m.Segment), Expiry: time.Now().Unix() + defaultLifetime}
 }
 
-func (t *dayTable) counters(ctx context.Context) (c counters, err error) {
+func (t *dayTable) counters(ctx context.Context) (counters, error) {
+	c, err := readCounters(ctx, t.conn)
 	c.microseconds = float64(local.ProcessorTime([]int{t.server.Pid()}).Microseconds())
-	err = t.conn.QueryRow(ctx, postgresCounters).Scan(&c.inserted, &c.updated, &c.hot, &c.walBytes)
+	return c, err
+}
+
+func readCounters(ctx context.Context, conn *pgx.Conn) (c counters, err error) {
+	err = conn.QueryRow(ctx, postgresCounters).Scan(&c.inserted, &c.deleted, &c.updated, &c.hot, &c.walBytes)
 	return c, err
 }
 

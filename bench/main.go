@@ -7,6 +7,7 @@
 //	go run ./bench compare              the same job, with Redis, PostgreSQL and etcd
 //	go run ./bench compare --workload day --scale 0.3 --against OLD --runs 3 --duration 20s
 //	go run ./bench compare --workload day --scale 0.1 --only headcount,watching --bulk-only --expiries 1000000
+//	go run ./bench compare --workload night --held 5000000 --against OLD
 //	go run ./bench failover --times 20  kills, pauses and stops leaders
 //	go run ./bench audiences --population wide --against OLD
 //	go run ./bench lookups --against OLD
@@ -95,6 +96,19 @@
 //
 // At the end, every count of every node and of Redis must be exact, `headcount verify` must end equal,
 // and each table must have as many rows, and as many renewed ones, as were written.
+//
+// # The workload "night"
+//
+// compare --workload night imports a list of --held members into a cluster with the copy on, while 1,000 single writes a
+// second go to other segments, of which ten are watched. Each step lasts until PostgreSQL has it. Meanwhile an event, an
+// erasure and a linearizable list of another segment are timed again and again. `headcount verify` must end equal. The steps:
+//
+//	import, renewal, emptying   of one list: a plain import, the same with a later expiry, and its end
+//	new                         import --replace of another list, which the next steps need
+//	same, later                 2% of its members are exchanged; the others keep their expiry, or get a later one
+//	sql                         the change of same by COPY and two anti-joins, which is rolled back
+//	watch, watched              the list is watched, and same is repeated; the feed must have exactly the difference
+//	small                       import --replace of as many members in lists of 2,500
 //
 // # The feed of changes
 //

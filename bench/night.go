@@ -1,0 +1,245 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"headcount/bench/internal/drive"
+	"headcount/bench/internal/report"
+	"headcount/bench/local"
+	"headcount/client"
+	"headcount/internal/population"
+	"headcount/tools"
+)
+
+const (
+	nightRate      = 1000 // single writes a second, to other segments
+	nightExchanged = 50   // one member in so many
+	smallList      = 2500
+)
+
+var (
+	nightPeers = []string{thisProgram, otherProgram}
+	nightSteps = []string{"import", "renewal", "emptying", "new", "same", "sql", "later", "watch", "watched", "small"}
+)
+
+// nightRun is the workload "night" on one cluster: see the package's comment.
+type nightRun struct {
+	*watched
+	nodes    local.Options
+	database *pgx.Conn
+	members  int
+	first    int   // the number of the list's first member
+	expiry   int64 // of the list
+}
+
+func (c *compareCommand) runNight(ctx context.Context, errs io.Writer) *report.Jobs {
+	found := &report.Jobs{Progress: errs, About: fmt.Sprintf("night: a list of %s members, %d processors", report.Grouped(float64(c.held)), runtime.NumCPU())}
+	for name, program := range map[string]string{thisProgram: c.nodes.Program, otherProgram: c.day.against} {
+		if c.has(name) && program != "" {
+			r := &nightRun{nodes: c.nodes, members: c.held, expiry: time.Now().Unix() + 7*daySeconds}
+			r.nodes.Program, r.nodes.Postgres, r.nodes.Dir = program, "auto", filepath.Join(c.nodes.Dir, "night-"+name)
+			r.nodes.Settings = r.nodes.Settings.With(local.Settings{"http": {"member_lists: true"}})
+			found.Note(r.run(ctx, name, strings.Split(c.steps, ","), found))
+		}
+	}
+	return found
+}
+
+func (r *nightRun) run(ctx context.Context, name string, steps []string, found *report.Jobs) (err error) {
+	if err := os.Mkdir(r.nodes.Dir, 0o755); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(r.nodes.Dir)) }()
+	if r.watched, err = startWatched(ctx, name, r.nodes, holding{population.Wide(0.001), time.Now().Unix()}, found); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, r.close()) }()
+	if r.database, err = pgx.Connect(ctx, r.cluster.PostgresURL()); err != nil {
+		return err
+	}
+	defer func() { _ = r.database.Close(ctx) }()
+	if _, err := r.awaitSettled(ctx); err != nil {
+		return err
+	}
+	for _, title := range append(r.people.Titles[:10:10], probed) {
+		if _, err := r.client.Watch(ctx, title); err != nil {
+			return err
+		}
+	}
+	for _, step := range steps {
+		if err := r.step(ctx, step); err != nil {
+			return fmt.Errorf("%s, %s: %w", name, step, err)
+		}
+	}
+	r.statePeaks(name + "'s night")
+	return tools.Verify(ctx, tools.VerifyOptions{URL: r.cluster.URLs()[0], DSN: r.cluster.PostgresURL(), Zone: time.UTC, Wait: awaitMax, Out: found.Progress})
+}
+
+func (r *nightRun) step(ctx context.Context, step string) error {
+	title, flags := func(int) string { return "list" }, []string{"--replace"}
+	switch step {
+	case "emptying":
+		return r.measure(ctx, step, func() error { _, err := r.client.Empty(ctx, "plain"); return err })
+	case "watch":
+		return r.measure(ctx, step, func() error { return r.watchList(ctx) })
+	case "import", "renewal":
+		title, flags, r.expiry = func(int) string { return "plain" }, nil, r.expiry+daySeconds
+	case "later":
+		r.first, r.expiry = r.first+r.members/nightExchanged, r.expiry+daySeconds
+	case "same", "watched", "sql":
+		r.first += r.members / nightExchanged
+	case "small":
+		title = func(i int) string { return fmt.Sprint("small-", i/smallList) }
+	}
+	file := filepath.Join(r.nodes.Dir, "list.csv")
+	if err := r.writeList(file, title); err != nil {
+		return err
+	}
+	if step == "sql" {
+		r.first -= r.members / nightExchanged
+		return r.measure(ctx, step, func() error { return r.replaceInSQL(ctx, file) })
+	}
+	page, err := r.client.Changes(ctx, client.ChangesQuery{After: "now"})
+	if err == nil {
+		err = r.measure(ctx, step, func() error {
+			said, err := exec.CommandContext(ctx, r.nodes.Program, slices.Concat([]string{"import", "--url", r.cluster.URLs()[0]}, flags, []string{file})...).CombinedOutput()
+			if err != nil {
+				return fmt.Errorf("import: %w: %s", err, said)
+			}
+			return nil
+		})
+	}
+	if err != nil || step != "watched" {
+		return err
+	}
+	return r.checkEvents(ctx, page.Next)
+}
+
+func nightID(i int) string { return fmt.Sprintf("u%016x", uint64(i)*0x9E3779B97F4A7C15) }
+
+func (r *nightRun) writeList(path string, title func(int) string) error {
+	file, err := os.Create(path)
+	if err != nil {
+		return err
+	}
+	out := bufio.NewWriter(file)
+	fmt.Fprintln(out, "id,segment,expiry")
+	for i := range r.members {
+		fmt.Fprintf(out, "%s,%s,%d\n", nightID(r.first+i), title(i), r.expiry)
+	}
+	return errors.Join(out.Flush(), file.Sync(), file.Close())
+}
+
+// measure states what a step costs until PostgreSQL has it, and how long others wait meanwhile.
+func (r *nightRun) measure(ctx context.Context, step string, do func() error) error {
+	of := r.name+", "+step
+	if _, err := r.database.Exec(ctx, "CHECKPOINT"); err != nil {
+		return err
+	}
+	before, err := readCounters(ctx, r.database)
+	if err != nil {
+		return err
+	}
+	err = r.beside(ctx, of, nightRate, func() error {
+		return r.probing(ctx, of, func() error {
+			began := time.Now()
+			if err := do(); err != nil {
+				return err
+			}
+			err := r.awaitCopyOfNow(ctx)
+			r.found.State(of+", s", time.Since(began).Seconds())
+			return err
+		})
+	})
+	if err == nil {
+		err = drive.Sleep(ctx, statisticsDelay)
+	}
+	if err != nil {
+		return err
+	}
+	after, err := readCounters(ctx, r.database)
+	updated := after.updated - before.updated
+	r.found.State(of+", WAL, MB", (after.walBytes-before.walBytes)/1e6)
+	r.found.State(of+", writes to users per member", (after.inserted-before.inserted+updated+after.deleted-before.deleted)/float64(r.members))
+	r.found.State(of+", HOT share of updates", (after.hot-before.hot)/max(1, updated))
+	return err
+}
+
+// awaitCopyOfNow is [watched.awaitCopy] for a cluster that goes on taking writes.
+func (r *nightRun) awaitCopyOfNow(ctx context.Context) error {
+	had := map[int]uint64{}
+	return r.await(ctx, "PostgreSQL has the list", func(s client.ClusterStatus) bool {
+		for _, shard := range s.Shards {
+			if _, known := had[shard.Shard]; !known {
+				for _, replica := range shard.Replicas {
+					had[shard.Shard] = max(had[shard.Shard], replica.Index)
+				}
+			}
+		}
+		return !slices.ContainsFunc(s.Shards, func(shard client.ShardStatus) bool { return shard.PostgresIndex < had[shard.Shard] })
+	})
+}
+
+// replaceInSQL makes the same change as a replacement, and takes it back.
+func (r *nightRun) replaceInSQL(ctx context.Context, path string) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if _, err := r.database.Exec(ctx, `BEGIN; CREATE TEMP TABLE list (id text COLLATE "C", segment text, expiry bigint)`); err != nil {
+		return err
+	}
+	if _, err := r.database.PgConn().CopyFrom(ctx, file, `COPY list FROM STDIN (FORMAT csv, HEADER)`); err != nil {
+		return err
+	}
+	_, err = r.database.Exec(ctx, `ANALYZE list;
+DELETE FROM users WHERE segment = 'list' AND NOT EXISTS (SELECT FROM list WHERE id = users.id);
+INSERT INTO users SELECT id, segment, to_timestamp(expiry) FROM list WHERE NOT EXISTS (SELECT FROM users WHERE id = list.id AND segment = 'list');
+ROLLBACK`)
+	return err
+}
+
+func (r *nightRun) watchList(ctx context.Context) error {
+	_, err := r.client.Watch(ctx, "list")
+	for seeded := false; !seeded && err == nil; time.Sleep(awaitEvery) {
+		err = r.database.QueryRow(ctx, `SELECT EXISTS (SELECT FROM headcount_watches WHERE segment = 'list' AND seeding IS NULL)`).Scan(&seeded)
+	}
+	return err
+}
+
+// checkEvents wants one for each member who was exchanged.
+func (r *nightRun) checkEvents(ctx context.Context, after string) error {
+	want, exchanged := map[string]string{}, r.members/nightExchanged
+	for i := range exchanged {
+		want[nightID(r.first-1-i)], want[nightID(r.first+r.members-1-i)] = "left", "entered"
+	}
+	for more := true; more; {
+		page, err := r.client.Changes(ctx, client.ChangesQuery{After: after, Segments: []string{"list"}, Limit: 10_000})
+		if err != nil {
+			return err
+		}
+		for _, e := range page.Changes {
+			if want[e.ID] != e.Change {
+				return fmt.Errorf("the event %+v is wrong or repeated", e)
+			}
+			delete(want, e.ID)
+		}
+		after, more = page.Next, page.More
+	}
+	r.found.WantNone(r.name+", watched, missing events", uint64(len(want)))
+	return nil
+}
