@@ -145,7 +145,7 @@ func (r *nightRun) writeList(path string, title func(int) string) error {
 
 // measure states what a step costs until PostgreSQL has it, and how long others wait meanwhile.
 func (r *nightRun) measure(ctx context.Context, step string, do func() error) error {
-	of := r.name+", "+step
+	of := r.name + ", " + step
 	if _, err := r.database.Exec(ctx, "CHECKPOINT"); err != nil {
 		return err
 	}
@@ -199,7 +199,7 @@ func (r *nightRun) replaceInSQL(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	defer file.Close()
+	defer func() { _ = file.Close() }()
 	if _, err := r.database.Exec(ctx, `BEGIN; CREATE TEMP TABLE list (id text COLLATE "C", segment text, expiry bigint)`); err != nil {
 		return err
 	}

@@ -117,9 +117,14 @@ var plantedBugs = []plantedBug{
 		test: "./systemtest -run TestPostgresFollowsSplitsInOrder",
 	},
 	{
-		name: "the feed has all members of a large replacement leave and enter",
-		file: "pgsink/changes.go", old: "= feed.Replace, expiry", new: "= feed.Replace, expiry*0",
-		test: "./systemtest -run TestChaos$", chaos: "split,PostgreSQL",
+		name: "the feed has the new members of a large replacement leave",
+		file: "pgsink/sweep.go", old: "Expiry: max(m.expiry, 0)", new: "Expiry: 0",
+		test: "./pgsink -short",
+	},
+	{
+		name: "a large replacement brings back a user whose erasure has overtaken it",
+		file: "pgsink/sweep.go", old: "s.erased[m.id] > s.entry", new: "s.erased[m.id] > s.entry<<32",
+		test: "./pgsink -short",
 	},
 	{
 		name: "the feed reports expiries ahead of the outbox",
@@ -178,7 +183,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "a member list shows half of a replacement",
-		file: "node/internal/read/members.go", old: "case b.Changes:", new: "case b.Changes && b.Off:",
+		file: "node/internal/read/members.go", old: "case b.Changes, ", new: "case b.Changes && b.Off, b.Off && ",
 		test: "./node -run TestMembersShowNoHalfOfAReplacement",
 	},
 	{
