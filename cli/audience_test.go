@@ -9,17 +9,24 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"headcount/config"
 )
 
+// The ports follow each other, since one that was handed out is still free until its node starts.
+var (
+	firstPort  = rand.IntN(10_000)
+	portsTried atomic.Int32
+)
+
 // freeAddress returns an address whose TCP port nobody has, below the range from which connections take theirs.
 func freeAddress(t *testing.T) string {
 	t.Helper()
 	for range 100 {
-		if ln, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", 10_000+rand.IntN(10_000))); err == nil {
+		if ln, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", 10_000+(firstPort+int(portsTried.Add(1)))%10_000)); err == nil {
 			defer ln.Close()
 			return ln.Addr().String()
 		}

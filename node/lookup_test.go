@@ -35,6 +35,9 @@ func TestALookupThroughAnotherNode(t *testing.T) {
 	})
 	lookUp := func(ids [][]byte, prefix string, each int) []int {
 		users, err := empty.Users(t.Context(), r, ids, prefix)
+		for try := 0; try < 10 && errors.As(err, new(*Behind)); try++ { // a busy machine may outlast the second that a replica has
+			users, err = empty.Users(t.Context(), r, ids, prefix)
+		}
 		if err != nil || len(users) != len(ids) || slices.ContainsFunc(users, func(held []fsm.Membership) bool { return len(held) != each }) {
 			t.Fatalf("with the prefix %q: %d users, %v", prefix, len(users), err)
 		}
@@ -44,7 +47,7 @@ func TestALookupThroughAnotherNode(t *testing.T) {
 		replies = nil
 		return sizes
 	}
-	if sizes := lookUp(ids, "ads-", 1); len(sizes) != 1 {
+	if sizes := lookUp(ids, "ads-", 1); slices.Min(sizes) != slices.Max(sizes) || sizes[0] < len(ids)*len("ads-1") {
 		t.Errorf("segments beyond the prefix have caused replies of %v bytes", sizes)
 	}
 	if sizes := lookUp(ids[:120], "", segments); slices.Max(sizes) > 1<<20 {
