@@ -158,6 +158,8 @@ func (c *importCommand) fill(ctx context.Context, found *importReport, program, 
 	name, before := format, 0
 	if program == c.against {
 		name += ", " + otherProgram
+	} else {
+		args = append(args, "--full-speed")
 	}
 	if killHalfway {
 		run, err := watchImport(ctx, program, args, func() bool { return held() >= rows/2 })
