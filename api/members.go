@@ -95,6 +95,7 @@ func (x *exchange) getCopy() {
 	}
 	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())
 	defer stop()
+	x.read.Linearizable = x.read.Linearizable || len(x.read.Min) == 0
 	if stage, err := x.server.copying.Copied(ctx, x.read); err != nil {
 		x.failure(err, problem.Internal)
 	} else {

@@ -143,13 +143,15 @@ func savedSyncCommand() *cobra.Command {
 		Use: "sync NAME", Short: "make a segment equal to a saved audience, so that it can be watched",
 		Example: "  headcount saved sync reachable --to reachable-now --every 5m",
 		RunE: func(c *cobra.Command, args []string) error {
-			if title == "" || every < 0 {
-				return wrongUsage("give --to SEGMENT, and no negative --every")
+			if title == "" {
+				return wrongUsage("give --to SEGMENT")
+			} else if every < 0 {
+				return wrongUsage("--every is negative: write it like 5m or 24h")
 			}
 			o.Out, o.WaitForCopy = c.OutOrStdout(), every > 0 // so that rounds do not pile up
-			for ctx := c.Context(); ctx.Err() == nil; {
+			for ctx, first := c.Context(), true; ctx.Err() == nil; first = false {
 				began, err := time.Now(), tools.Sync(ctx, o, args[0], title)
-				if every == 0 {
+				if problem, ok := errors.AsType[*client.Problem](err); every == 0 || first && ok && problem.Status < http.StatusInternalServerError {
 					return err
 				} else if err != nil && ctx.Err() == nil {
 					c.PrintErrf("this round has failed: %v\n", err)

@@ -47,6 +47,9 @@ func TestAnAudienceIsFollowed(t *testing.T) {
 	s.run("saved", "sync", "reachable", "--to", "buyers").Want(t, 1, "would be overwritten")
 	syncAt(base).Want(t, 0, "0 members before, 3 now")
 	s.crm.Await(0, "ann", "cy", "di")
+	s.run("saved", "sync", "misspelt", "--to", "other", "--every", "1s").Want(t, 1, "no saved audience")
+	s.run("saved", "put", "misspelt", "buyers AND NOT optuot").Want(t, 0, "saved")
+	s.run("saved", "sync", "misspelt", "--to", "other").Want(t, 0, `warning: the segment "optuot"`)
 
 	t.Log("a list breaks off")
 	syncAt(s.through(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
@@ -112,7 +115,7 @@ func TestOtherSegmentsGoOnDuringAReplacement(t *testing.T) {
 	s.stall(`OLD.index < 0 AND NEW.updated_at <> OLD.updated_at AND pg_sleep(0.5) IS NULL`)
 	file, members := listOf(t, 1, 8000) // two hundred pieces in each shard
 	s.run("import", "--expires-in", "30d", "--replace", "--segment", "list", "--full-speed", file).Want(t, 0, "replaced")
-	s.await(http.MethodGet, "/copy?consistency=linearizable", "", http.StatusOK, `"changing"`)
+	s.await(http.MethodGet, "/copy", "", http.StatusOK, `"changing"`)
 	s.put("vip", "30d", "cy")
 	s.run("rm", "bob").Want(t, 0, "")
 	s.awaitMembers("ann", "cy")

@@ -21,6 +21,8 @@ const (
 	askEvery   = 50 * time.Millisecond
 )
 
+var errAhead = errors.New("the copy in PostgreSQL is behind; --full-speed would not wait for it")
+
 // pace follows how far PostgreSQL has the writes of an import. Any goroutine may use it.
 type pace struct {
 	mu           sync.Mutex
@@ -134,6 +136,8 @@ func (m *importer) awaitCopy(ctx context.Context, asking *client.Client) error {
 			return nil
 		case client.CopyOff:
 			return errors.New("all is imported, but --wait-for-copy needs a cluster that copies to PostgreSQL, and whose nodes are all upgraded")
+		case client.CopyChanging:
+			m.waits(errors.New("PostgreSQL is still emptying or replacing a large segment, of this import or of an earlier change"), 0)
 		default:
 			m.waits(fmt.Errorf("the copy in PostgreSQL is %s%s", stage, m.pace.describe()), 0)
 		}

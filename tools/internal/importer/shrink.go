@@ -47,7 +47,7 @@ func (m *importer) compare(ctx context.Context, title string, countNew func() (u
 	case forbidden:
 		err = fmt.Errorf("--max-shrink needs a token that may read the segments too: %w", err)
 	case err == nil && m.o.MaxShrink != nil && c.exceeds(*m.o.MaxShrink):
-		err = fmt.Errorf("%q would go from %s to %d, and --max-shrink allows a loss of %g%%: check that the input is complete, or allow more",
+		err = fmt.Errorf("%q would go from %s to %d, and --max-shrink allows a loss of %g%%: check that the list is complete, or allow more",
 			title, display.Counted(int64(c.before), "member"), c.after, *m.o.MaxShrink)
 	}
 	return c, err

@@ -31,8 +31,14 @@ func Sync(ctx context.Context, o Options, name, title string) error {
 	if err != nil {
 		return err
 	}
-	if e, err := audience.Parse(saved.Expression); err == nil && slices.Contains(e.Titles, title) {
+	e, _ := audience.Parse(saved.Expression) // the cluster has parsed it
+	if slices.Contains(e.Titles, title) {
 		return fmt.Errorf("the audience %q is made from the segment %q, which would be overwritten: give --to another title", name, title)
+	}
+	for _, part := range e.Titles {
+		if count, err := m.headcount.Count(ctx, part, client.Linearizable()); err == nil && count == 0 {
+			m.say("warning: the segment %q, which the audience names, has no members", part)
+		}
 	}
 	return m.paced(ctx, func(ctx context.Context) error {
 		m.nextDraft = draft.First()
@@ -40,6 +46,9 @@ func Sync(ctx context.Context, o Options, name, title string) error {
 		err := m.sync(ctx, saved.Expression, title)
 		if err != nil && m.draft != "" {
 			err = fmt.Errorf("%w; %q is as it was", interrupted(ctx, err), title)
+		}
+		if m.shrunk > 0 {
+			m.say("warning: %q shrank by more than %d%%: --max-shrink %[2]d%% refuses that", title, largeLoss)
 		}
 		return errors.Join(err, m.discard(ctx))
 	})

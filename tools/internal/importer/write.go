@@ -17,6 +17,7 @@ import (
 // with more are posted again in halves, which changes nothing else. Several goroutines may call it.
 func (m *importer) post(ctx context.Context, entries []entry) (client.BulkResult, error) {
 	for !m.o.FullSpeed && m.pace.isAhead() && ctx.Err() == nil {
+		m.waits(errAhead, 0)
 		wait.Pause(ctx, askEvery/5)
 	}
 	result, err := m.headcount.WriteAll(ctx, func(yield func(client.Change) bool) {
