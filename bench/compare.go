@@ -86,8 +86,8 @@ func (c *compareCommand) validate() error {
 		}
 	case c.workload != "uniform":
 		return fmt.Errorf("--workload: there is no %q: give uniform, day or night", c.workload)
-	case c.day.against != "" || c.day.scale != 1 || c.day.repeats != 1 || c.day.repeatsSettings != nil || c.day.bulkOnly || c.day.expiries != 0:
-		return errors.New("--against, --scale, --bulk-only, --expiries, --repeats and --repeats-set need --workload day")
+	case c.day.against != "" || c.day.scale != 1 || c.day.repeats != 1 || c.day.repeatsSettings != nil || c.day.bulkOnly || c.day.dailyCheck || c.day.expiries != 0:
+		return errors.New("--against, --scale, --bulk-only, --daily-check, --expiries, --repeats and --repeats-set need --workload day")
 	}
 	for name := range strings.SplitSeq(c.only, ",") {
 		if c.only != "" && !slices.Contains(names, name) {

@@ -42,6 +42,7 @@ type dayOptions struct {
 	repeats         int
 	repeatsSettings local.Settings
 	bulkOnly        bool
+	dailyCheck      bool
 	expiries        int
 }
 
@@ -51,6 +52,7 @@ func (o *dayOptions) define(flags *flag.FlagSet) {
 	flags.IntVar(&o.repeats, "repeats", 1, "day: above 1, the clusters are also measured with each membership written so many `times`")
 	flags.Var(&o.repeatsSettings, "repeats-set", "day: a `key` that headcount and watching get before the repeats, like write.expiry_step=1d; may be repeated")
 	flags.BoolVar(&o.bulkOnly, "bulk-only", false, "day: leave out single writes, renewals alone and new users alone")
+	flags.BoolVar(&o.dailyCheck, "daily-check", false, "day: measure in bulk again twice while the copy is being checked, and then once more without")
 	flags.IntVar(&o.expiries, "expiries", 0, "day: at the end, so many `memberships` of watching expire together, and are read from its feed")
 }
 
@@ -104,6 +106,9 @@ func (c *compareCommand) runDay(ctx context.Context, errs io.Writer) *report.Job
 			r.measure(ctx, "single writes", 0, r.contenders)
 			r.measureMix(ctx, "renewals alone", 0)
 			r.measureMix(ctx, "new users alone", 10)
+		}
+		if r.day.dailyCheck {
+			r.found.Note(r.measureChecks(ctx))
 		}
 		r.found.Note(r.measureRepeats(ctx))
 		r.check(ctx)
@@ -193,6 +198,26 @@ func (r *dayRun) measureMix(ctx context.Context, subject string, tenths int) {
 		defer one.table.day.Mix(1)
 	}
 	r.measure(ctx, subject, r.bulk, r.clusters())
+}
+
+// measureChecks puts the turns with a check between those without, so that a machine that gets slower or faster favours neither.
+func (r *dayRun) measureChecks(ctx context.Context) error {
+	checkEvery := func(every string) (err error) {
+		for _, one := range r.clusters() {
+			err = errors.Join(err, one.restart(ctx, local.Settings{"postgres": {"check_every: " + every}}))
+		}
+		return err
+	}
+	if err := checkEvery("1s"); err != nil {
+		return err
+	}
+	r.measure(ctx, "checking", r.bulk, r.clusters())
+	r.measure(ctx, "still checking", r.bulk, r.clusters())
+	if err := checkEvery("0s"); err != nil {
+		return err
+	}
+	r.measure(ctx, "not checking", r.bulk, r.clusters())
+	return nil
 }
 
 func (r *dayRun) measureRepeats(ctx context.Context) error {
