@@ -123,7 +123,7 @@ func TestNight(t *testing.T) {
 	}
 }
 
-// awaitList wants the first linearizable list that is not refused to be right, and the webhook to follow.
+// awaitList waits until the segment can be listed and the webhook has these members. A list with other members fails the test.
 func (s *site) awaitList(members follow.Set) {
 	s.t.Helper()
 	harness.Eventually(s.t, 2*time.Minute, "the list", func() error {

@@ -18,7 +18,7 @@ CREATE OR REPLACE FUNCTION headcount_held() RETURNS text[] LANGUAGE sql SET jit 
                  FROM headcount_cursor AS c JOIN headcount_feed USING (incarnation) WHERE index < 0)
 $$;
 
--- As before, but the timers of those segments wait.
+-- Handles the timers that are due, except those of held segments, and returns how many it has looked at.
 CREATE OR REPLACE FUNCTION headcount_expire(timers_max integer, now bigint) RETURNS bigint LANGUAGE plpgsql
 SET jit = off SET enable_seqscan = off SET enable_bitmapscan = off AS $$
 DECLARE
