@@ -31,6 +31,7 @@ const PageRows = 10_000
 const (
 	roundPause = time.Second
 	restMax    = 10 * time.Second // or a step that has waited out a fault would be followed by minutes of rest
+	yieldMax   = time.Minute      // so that it also ends where it is always busy
 )
 
 // Row is a membership. Its expiry is in Unix seconds.
@@ -98,6 +99,7 @@ type Options struct {
 	Wait      time.Duration    // for a failure to pass, and for the counts to be decided
 	Transient func(error) bool // says which failures may pass
 	Rest      int              // how many times as long as it works it pauses, up to restMax
+	Busy      func() bool      // while it says so, each attempt at a step waits, up to yieldMax; nil: never
 }
 
 // Result is what a comparison has found.
@@ -166,6 +168,7 @@ func Run(ctx context.Context, o Options) (_ Result, err error) {
 func (c *comparison) step(ctx context.Context, do func() error) error {
 	wait.Pause(ctx, time.Until(c.rested))
 	for deadline := time.Now().Add(c.Wait); ctx.Err() == nil; wait.Pause(ctx, roundPause) {
+		c.yield(ctx)
 		began := time.Now()
 		if err := do(); err == nil || !c.Transient(err) || time.Now().After(deadline) {
 			c.rested = time.Now().Add(min(time.Duration(c.Rest)*time.Since(began), restMax))
@@ -173,6 +176,12 @@ func (c *comparison) step(ctx context.Context, do func() error) error {
 		}
 	}
 	return ctx.Err()
+}
+
+func (c *comparison) yield(ctx context.Context) {
+	for end := time.Now().Add(yieldMax); c.Busy != nil && c.Busy() && time.Now().Before(end) && ctx.Err() == nil; {
+		wait.Pause(ctx, roundPause)
+	}
 }
 
 // look is a step that takes a snapshot, calls between, takes the census, and then calls read.

@@ -46,3 +46,16 @@ func TestNewDraftsDoNotKeepAComparisonFromEnding(t *testing.T) {
 		}
 	})
 }
+
+func TestAComparisonYieldsAndStillEnds(t *testing.T) {
+	for busyFor, want := range map[time.Duration]time.Duration{0: roundPause, 7 * time.Second: 7*time.Second + roundPause, time.Hour: 2*yieldMax + roundPause} {
+		synctest.Test(t, func(t *testing.T) {
+			cluster, began := new(replacing), time.Now()
+			busy := func() bool { return time.Since(began) < busyFor }
+			_, err := Run(t.Context(), Options{Cluster: cluster, Table: lagging{of: cluster}, CountsOnly: true, Rounds: 2, Wait: time.Hour, Busy: busy})
+			if took := time.Since(began); err != nil || took != want {
+				t.Errorf("busy for %v, two rounds took %v, want %v: %v", busyFor, took, want, err)
+			}
+		})
+	}
+}

@@ -34,6 +34,7 @@ const (
 	againAfter = time.Hour        // a difference
 	patience   = 6 * time.Hour    // for the copy to catch up, as after a nightly import
 	rest       = 9                // times as long as a step of a check has taken
+	backlogMax = 20_000           // rows, two ordinary flushes: with more, the copy needs all that PostgreSQL can do
 
 	titlesKept, titlesShown = 200, 10
 )
@@ -52,7 +53,7 @@ type Checker struct {
 }
 
 // Lead is a duty of the leader of shard 0. It claims the database, and checks it whenever that is due.
-func (k *Checker) Lead(ctx context.Context, _ *replica.Replica) {
+func (k *Checker) Lead(ctx context.Context, r *replica.Replica) {
 	for ; ctx.Err() == nil && k.Database != nil; wait.Pause(ctx, lookEvery) {
 		switch s := k.Document.Newest(); {
 		case s.Version < peers.VersionChecks:
@@ -61,7 +62,7 @@ func (k *Checker) Lead(ctx context.Context, _ *replica.Replica) {
 				k.Logger.Debug("the database is not claimed yet", "err", err) // the copy says why
 			}
 		case k.isDue(s.Copy) && !awaitsResync(s):
-			if err := k.check(ctx, s); err != nil && ctx.Err() == nil {
+			if err := k.check(ctx, r, s); err != nil && ctx.Err() == nil {
 				k.Logger.Warn("the check of the copy in PostgreSQL has not come to an end, and begins again", "err", err)
 			}
 		}
@@ -100,7 +101,7 @@ func (k *Checker) unchecked(c cluster.Copy) time.Duration {
 }
 
 // check ends early if a new one is asked for.
-func (k *Checker) check(ctx context.Context, s *cluster.State) error {
+func (k *Checker) check(ctx context.Context, r *replica.Replica, s *cluster.State) error {
 	var watching sync.WaitGroup
 	defer wait.For(&watching)
 	ctx, cancel := context.WithCancel(ctx)
@@ -112,6 +113,7 @@ func (k *Checker) check(ctx context.Context, s *cluster.State) error {
 	began, log := time.Now(), seldom.New(k.Logger)
 	result, err := compare.Run(ctx, compare.Options{
 		Cluster: own{k}, Table: &compare.Copy{Start: k.Database.Start, Incarnation: s.Birth.Incarnation}, Rounds: 2, Wait: patience, Rest: rest,
+		Busy: func() bool { return r.Machine.Stats().OutboxRows*int64(len(s.Shards)) > backlogMax }, // shards are much alike
 		Transient: func(err error) bool {
 			if ctx.Err() == nil {
 				log.Warn("the check of the copy in PostgreSQL waits", "a step has failed", "err", err)
