@@ -9,9 +9,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/jackc/pgx/v5"
 )
 
 // Cluster is real processes on ports and files of their own.
@@ -21,6 +24,8 @@ type Cluster struct {
 	logs     string // directory
 	Settings Settings
 	Nodes    []*Node
+
+	firstReady sync.Once
 }
 
 // NewCluster lays out n nodes, n1 and so on, and starts none.
@@ -140,7 +145,7 @@ func (c *Cluster) Resume(n *Node) {
 	n.Process.Signal(syscall.SIGCONT)
 }
 
-// WaitReady waits until each node answers /readyz with 200.
+// WaitReady waits until each node answers /readyz with 200. The first time, it also lets the copy begin.
 func (c *Cluster) WaitReady(nodes ...*Node) {
 	c.T.Helper()
 	for _, n := range nodes {
@@ -150,6 +155,27 @@ func (c *Cluster) WaitReady(nodes ...*Node) {
 			}
 			return Ready(n)
 		})
+	}
+	if c.Settings.PostgresURL != "" {
+		c.firstReady.Do(c.letCopyBegin)
+	}
+}
+
+// letCopyBegin waits for the tables and a cursor. Nodes are ready without them, but tests read and change them at once.
+// Some tests begin with a database that is down or unusable, so that is no failure here.
+func (c *Cluster) letCopyBegin() {
+	ctx, cancel := context.WithTimeout(context.Background(), Scaled(20*time.Second))
+	defer cancel()
+	connection, err := pgx.Connect(ctx, c.Settings.PostgresURL)
+	for err == nil && connection.QueryRow(ctx, `SELECT FROM headcount_cursor LIMIT 1`).Scan() != nil {
+		time.Sleep(50 * time.Millisecond)
+		err = ctx.Err()
+	}
+	if connection != nil {
+		_ = connection.Close(ctx)
+	}
+	if err != nil {
+		c.T.Logf("the copy has not begun: %v", err)
 	}
 }
 
