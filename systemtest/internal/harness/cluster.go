@@ -162,18 +162,18 @@ func (c *Cluster) WaitReady(nodes ...*Node) {
 }
 
 // letCopyBegin waits for the tables and a cursor. Nodes are ready without them, but tests read and change them at once.
-// Some tests begin with a database that is down or unusable, so that is no failure here.
+// It only logs a failure, so that a test may begin with a database that is down or unusable.
 func (c *Cluster) letCopyBegin() {
-	ctx, cancel := context.WithTimeout(context.Background(), Scaled(20*time.Second))
-	defer cancel()
-	connection, err := pgx.Connect(ctx, c.Settings.PostgresURL)
-	for err == nil && connection.QueryRow(ctx, `SELECT FROM headcount_cursor LIMIT 1`).Scan() != nil {
-		time.Sleep(50 * time.Millisecond)
-		err = ctx.Err()
-	}
-	if connection != nil {
-		_ = connection.Close(ctx)
-	}
+	err := Poll(Scaled(20*time.Second), 50*time.Millisecond, func() error {
+		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		defer cancel()
+		connection, err := pgx.Connect(ctx, c.Settings.PostgresURL)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = connection.Close(ctx) }()
+		return connection.QueryRow(ctx, `SELECT FROM headcount_cursor LIMIT 1`).Scan()
+	})
 	if err != nil {
 		c.T.Logf("the copy has not begun: %v", err)
 	}
