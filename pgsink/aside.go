@@ -8,7 +8,7 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -39,10 +39,18 @@ type aside struct {
 	sweeps    *errgroup.Group
 	started   map[uint64]bool // the jobs that have had a sweep, by entry
 
-	mu     sync.Mutex // held for a transaction, and guards the run too
+	latest atomic.Pointer[view] // so that a look does not wait for a transaction
+
+	turns  chan struct{} // a lock, which is held for a transaction and guards the run too
 	at     place
 	state  pglayout.Aside
 	erased map[string]uint64 // by user ID, the last entry that erases it
+}
+
+// view is what the last turn has left.
+type view struct {
+	state   pglayout.Aside
+	rowsMax int
 }
 
 // Other writes wait at these bounds.
@@ -61,7 +69,7 @@ var errLarge = errors.New("an entry needs a sweep")
 
 // setAside works until no job is left, and returns the cursor then.
 func (r *run) setAside(ctx context.Context, cursor place) (_ place, err error) {
-	a := &aside{run: r, at: cursor, started: make(map[uint64]bool), erased: make(map[string]uint64)}
+	a := &aside{run: r, at: cursor, turns: make(chan struct{}, 1), started: make(map[uint64]bool), erased: make(map[string]uint64)}
 	a.overtakes = cursor >= 0 && r.takesLargeLists(ctx)
 	if a.state, r.written, err = r.readAside(ctx, cursor); err != nil {
 		return 0, err
@@ -70,6 +78,7 @@ func (r *run) setAside(ctx context.Context, cursor place) (_ place, err error) {
 	defer r.sink.stats.waits(r.stream, "")
 	r.setBehind(false)
 	a.overtakes = a.overtakes || len(a.state.Jobs) > 0
+	a.publish()
 	a.sweeps, ctx = errgroup.WithContext(ctx)
 	a.sweeps.Go(func() error { return a.takeTurns(ctx) })
 	err = a.sweeps.Wait()
@@ -84,6 +93,7 @@ func (a *aside) resume(ctx context.Context) error {
 			return cmp.Or(err, errFenced)
 		}
 		a.state = pglayout.Aside{Through: b.index(), Jobs: []pglayout.Job{{Entry: b.index(), Steps: a.at.Steps(b.index())}}}
+		a.publish()
 		a.start(ctx, a.state.Jobs[0], b)
 		return nil
 	}
@@ -112,10 +122,19 @@ func (a *aside) take(ctx context.Context, after, through uint64, rowsMax int) (b
 	return b.until(through), err
 }
 
+// lock gives the turns in the order of asking. A [sync.Mutex] would give a sweep two for each of the others.
+func (a *aside) lock() { a.turns <- struct{}{} }
+
+func (a *aside) unlock() {
+	a.publish()
+	<-a.turns
+}
+
+func (a *aside) publish() { a.latest.Store(&view{a.state, a.rowsMax}) }
+
 func (a *aside) look() (state pglayout.Aside, rowsMax int) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.state, a.rowsMax
+	v := a.latest.Load()
+	return v.state, v.rowsMax
 }
 
 func (a *aside) takeTurns(ctx context.Context) error {
@@ -168,9 +187,9 @@ func (a *aside) turn(ctx context.Context) error {
 		}
 	}
 	if len(state.Jobs) >= jobsMax || len(a.erased) >= erasedMax {
-		a.mu.Lock()
+		a.lock()
 		maps.DeleteFunc(a.erased, func(_ string, entry uint64) bool { return entry <= a.at.Index() })
-		a.mu.Unlock()
+		a.unlock()
 		sleep(ctx, idle)
 		return ctx.Err()
 	}
@@ -185,8 +204,8 @@ func (a *aside) turn(ctx context.Context) error {
 
 // overtake writes what belongs to no job of the first entries of a batch. If the very first needs a job, it makes that.
 func (a *aside) overtake(ctx context.Context, b batch) (err error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	a.lock()
+	defer a.unlock()
 	next, f := a.state, flush{}
 	free, held := b, next.Held()
 	for i, rest := 0, b; i < len(free.entries); i++ {
@@ -228,8 +247,8 @@ func (a *aside) catchUp(ctx context.Context, j pglayout.Job, through uint64, row
 	if err != nil {
 		return err
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	a.lock()
+	defer a.unlock()
 	b = a.share(b, a.state, j.Entry).only(a.watches, func(entry uint64, later []fsm.Record) bool { return a.erased[text(later[0].ID)] <= entry })
 	if j.Through = through; len(b.entries) > 0 { // after a restore, there may be no entry at that index
 		j.Through = b.index()

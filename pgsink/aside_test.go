@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"headcount/fsm"
 	"headcount/internal/feed"
@@ -264,4 +266,27 @@ func TestShardsShareTheChunksFromBeforeASplit(t *testing.T) {
 	if _, err := s.scrubOnce(soon(t)); err != nil || query[bool](t, w.url, `SELECT EXISTS (TABLE headcount_drafts)`) {
 		t.Errorf("chunks are left (%v)", err)
 	}
+}
+
+func TestOthersWaitForOnePieceOfASweep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := &aside{run: new(run), turns: make(chan struct{}, 1)}
+		a.publish()
+		go func() {
+			for range 3 {
+				a.lock()
+				time.Sleep(time.Second)
+				a.state.Through++
+				a.unlock()
+			}
+		}()
+		synctest.Wait()
+		before, _ := a.look()
+		a.lock()
+		if after, _ := a.look(); before.Through != 0 || after.Through != 1 {
+			t.Errorf("a look saw %d pieces, and the turn came after %d; want 0 and 1", before.Through, after.Through)
+		}
+		a.unlock()
+		time.Sleep(time.Minute)
+	})
 }

@@ -135,8 +135,8 @@ func (r *run) beginListing(ctx context.Context, at place) (pgx.Tx, error) {
 
 // beginReading is beginListing for a job, which may read its snapshot for long while others write.
 func (a *aside) beginReading(ctx context.Context) (pgx.Tx, error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	a.lock()
+	defer a.unlock()
 	return a.begin(ctx, a.at, pgurl.Tx{Snapshot: true, Unlimited: true, Settings: byWholeLists})
 }
 

@@ -174,8 +174,8 @@ func (s *sweep) writeRows(ctx context.Context, done int, rows []fsm.Record) erro
 
 // write does a flush with which so many steps are done. Its effect, if it has one, is computed when its turn has come.
 func (s *sweep) write(ctx context.Context, done int, effect func() (folded, []feed.Step), finally statement) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.lock()
+	defer s.unlock()
 	f := flush{entry: s.entry, finally: finally}
 	var steps []feed.Step
 	if effect != nil {
