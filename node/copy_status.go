@@ -21,7 +21,7 @@ const currentSecondsMax = 5
 // copyStatus adds up the shards that are behind, because they share PostgreSQL: what one no longer needs of it goes to
 // the others. That also covers a child that copies nothing until its parent has.
 func copyStatus(shards []ShardStatus) CopyStatus {
-	s, rows, stopped := CopyStatus{State: "current"}, int64(0), false
+	s, rows, stopped, heldUp := CopyStatus{State: "current"}, int64(0), false, false
 	for _, shard := range shards {
 		if shard.Leader != "" && shard.PostgresWait == "" && shard.PostgresFailure == "" && shard.OutboxOldestSeconds <= currentSecondsMax {
 			continue
@@ -31,9 +31,10 @@ func copyStatus(shards []ShardStatus) CopyStatus {
 		s.CopiedPerSecond += shard.CopiedPerSecond
 		rows += shard.OutboxRows
 		stopped = stopped || shard.Leader == "" || shard.PostgresFailure != ""
+		heldUp = heldUp || shard.PostgresWait != "" // the rate leaves out what overtakes a large replacement
 	}
 	switch gain := s.CopiedPerSecond - s.WrittenPerSecond; {
-	case gain < 0:
+	case gain < 0 && !heldUp:
 		s.State = "falling-behind"
 	case gain > 0 && !stopped:
 		s.State, s.CatchUpSeconds = "catching-up", rows/gain+1

@@ -20,6 +20,10 @@ func TestCopyStatus(t *testing.T) {
 			[]ShardStatus{draining, led(Copied{OutboxRows: 10_000, OutboxOldestSeconds: 9, WrittenPerSecond: 2000, CopiedPerSecond: 900})},
 			CopyStatus{"falling-behind", 2100, 2000, 0, 0, 0},
 		},
+		"a large segment is being replaced": {
+			[]ShardStatus{led(Copied{OutboxRows: 500_000, OutboxOldestSeconds: 500, WrittenPerSecond: 1000, PostgresWait: "1100000 rows are left"})},
+			CopyStatus{"behind", 1000, 0, 0, 0, 0},
+		},
 		"another shard fails": {
 			[]ShardStatus{draining, led(Copied{OutboxRows: 1, OutboxOldestSeconds: 9, PostgresFailure: "permission denied"})},
 			CopyStatus{"behind", 100, 1100, 0, 0, 0},
