@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"headcount/fsm"
 	"headcount/internal/feed"
@@ -35,7 +36,7 @@ func split(records []fsm.Record) (parts []part) {
 //	2  the segment is made equal to the one that takes its place, by writing only what differs; one that is emptied is done then
 //	3  the members of that other segment are deleted
 //
-// Steps 2 and 3 list what is to be done, and take a transaction for every sweepRows members. After a failure, such a step
+// Steps 2 and 3 list what is to be done, and take a transaction for every piece of that. After a failure, such a step
 // begins again with what is left. Its first transaction puts the cursor inside the entry, so a snapshot that has part of
 // a segment shows that.
 //
@@ -50,8 +51,18 @@ type sweep struct {
 
 const (
 	partSteps = 3
-	sweepRows = 5_000 // a tenth of a second for PostgreSQL
+
+	// Other writes wait for a piece. Its largest size takes PostgreSQL a tenth of a second, but several if it must read the disk.
+	sweepRows    = 5_000
+	sweepRowsMin = 500
+	pieceTime    = 500 * time.Millisecond
 )
+
+// fitPiece returns the size of the next pieces, when the slowest of the last ones has taken so long.
+func fitPiece(rows int, took time.Duration) int {
+	fitting := int(time.Duration(rows) * pieceTime / max(took, pieceTime/2))
+	return min(max(fitting, sweepRowsMin), sweepRows)
+}
 
 // start begins the sweep of a job, which has these records of its entry.
 func (a *aside) start(ctx context.Context, j pglayout.Job, entry batch) {
@@ -147,20 +158,25 @@ func (s *sweep) members(ctx context.Context, step int, title, other string, fina
 	if err := list.rewind(); err != nil {
 		return fmt.Errorf("%w: list a segment's members: %w", errOutbox, err)
 	}
-	for list.left > 0 {
+	for size := sweepRowsMin; list.left > 0; {
 		s.sink.stats.waits(s.stream, fmt.Sprintf("a segment is being emptied or replaced: %d rows are left", list.left))
 		_, rowsMax := s.look()
-		pieces, err := list.deal(deals, min(rowsMax, sweepRows))
+		pieces, err := list.deal(deals, min(rowsMax, size))
 		if err != nil {
 			return fmt.Errorf("%w: read the list of a segment's members: %w", errOutbox, err)
 		}
+		var slowest time.Duration
 		for _, piece := range pieces {
+			var begun time.Time
 			if err := s.write(ctx, step-1, func() (folded, []feed.Step) {
+				begun = time.Now()
 				return effect(slices.DeleteFunc(piece, func(m member) bool { return s.erased[m.id] > s.entry }))
 			}, statement{}); err != nil {
 				return err
 			}
+			slowest = max(slowest, time.Since(begun))
 		}
+		size = fitPiece(size, slowest)
 	}
 	return s.write(ctx, step, nil, finally)
 }

@@ -167,3 +167,21 @@ CREATE CONSTRAINT TRIGGER see AFTER UPDATE ON headcount_cursor INITIALLY DEFERRE
 		t.Error(query[string](t, url, `SELECT string_agg(seen::text, ' ') FROM seen`))
 	}
 }
+
+func TestPiecesFitTheTimeThatOthersWait(t *testing.T) {
+	for perRow, want := range map[time.Duration]int{
+		0: 5000, 20 * time.Microsecond: 5000, 250 * time.Microsecond: 2000, 50 * time.Millisecond: 500,
+	} {
+		for _, size := range []int{sweepRowsMin, sweepRows} {
+			for range 4 {
+				before := size
+				if size = fitPiece(size, time.Duration(size)*perRow); size > 2*before {
+					t.Errorf("a piece of %d rows follows one of %d", size, before)
+				}
+			}
+			if size != want {
+				t.Errorf("at %v a row, a piece has %d rows; want %d", perRow, size, want)
+			}
+		}
+	}
+}
