@@ -51,17 +51,18 @@ type sweep struct {
 
 const (
 	partSteps = 3
+	sweepRows = 5_000 // a tenth of a second for PostgreSQL
 
-	// Other writes wait for a piece. Its largest size takes PostgreSQL a tenth of a second, but several if it must read the disk.
-	sweepRows    = 5_000
-	sweepRowsMin = 500
-	pieceTime    = 500 * time.Millisecond
+	// Other writes wait for a piece, and a row takes ten times as long if PostgreSQL must read the disk.
+	sweepPieceTime = 500 * time.Millisecond
+	sweepPieceMin  = 500
+	sweepPieceMax  = 20_000
 )
 
 // fitPiece returns the size of the next pieces, when the slowest of the last ones has taken so long.
 func fitPiece(rows int, took time.Duration) int {
-	fitting := int(time.Duration(rows) * pieceTime / max(took, pieceTime/2))
-	return min(max(fitting, sweepRowsMin), sweepRows)
+	fitting := int(time.Duration(rows) * sweepPieceTime / max(took, sweepPieceTime/2))
+	return min(max(fitting, sweepPieceMin), sweepPieceMax)
 }
 
 // start begins the sweep of a job, which has these records of its entry.
@@ -158,7 +159,7 @@ func (s *sweep) members(ctx context.Context, step int, title, other string, fina
 	if err := list.rewind(); err != nil {
 		return fmt.Errorf("%w: list a segment's members: %w", errOutbox, err)
 	}
-	for size := sweepRowsMin; list.left > 0; {
+	for size := sweepPieceMin; list.left > 0; {
 		s.sink.stats.waits(s.stream, fmt.Sprintf("a segment is being emptied or replaced: %d rows are left", list.left))
 		_, rowsMax := s.look()
 		pieces, err := list.deal(deals, min(rowsMax, size))

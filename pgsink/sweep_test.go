@@ -170,10 +170,10 @@ CREATE CONSTRAINT TRIGGER see AFTER UPDATE ON headcount_cursor INITIALLY DEFERRE
 
 func TestPiecesFitTheTimeThatOthersWait(t *testing.T) {
 	for perRow, want := range map[time.Duration]int{
-		0: 5000, 20 * time.Microsecond: 5000, 250 * time.Microsecond: 2000, 50 * time.Millisecond: 500,
+		0: 20_000, 20 * time.Microsecond: 20_000, 250 * time.Microsecond: 2000, 50 * time.Millisecond: 500,
 	} {
-		for _, size := range []int{sweepRowsMin, sweepRows} {
-			for range 4 {
+		for _, size := range []int{sweepPieceMin, sweepPieceMax} {
+			for range 6 {
 				before := size
 				if size = fitPiece(size, time.Duration(size)*perRow); size > 2*before {
 					t.Errorf("a piece of %d rows follows one of %d", size, before)
