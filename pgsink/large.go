@@ -3,8 +3,10 @@ package pgsink
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
+	"headcount/internal/draft"
 	"headcount/internal/pglayout"
 )
 
@@ -43,6 +45,15 @@ func (r *run) lookForDrafts(ctx context.Context) error {
 		}
 		return err
 	})
+}
+
+// fillsDraft reports whether a batch seems to be mostly of one draft, which is not among the segments that it has changed whole.
+func (b batch) fillsDraft(changed []string) bool {
+	if len(b.records) == 0 {
+		return false
+	}
+	title := text(b.records[len(b.records)/2].Segment)
+	return draft.Is(title) && !slices.Contains(changed, title)
 }
 
 // withChunks moves the puts of large drafts to chunks.

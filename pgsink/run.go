@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"headcount/internal/draft"
 	"headcount/internal/feed"
 	"headcount/internal/wait"
 )
@@ -203,13 +202,12 @@ func (r *run) prepare(ctx context.Context, cursor uint64, l limits, idle time.Du
 	case b.changesSegments():
 		return prepared{changes: &b}, nil
 	}
-	return r.plan(ctx, b, l), nil
+	return r.plan(ctx, b, l, nil), nil
 }
 
 // plan is for a batch without changes of whole segments. A small one shows that one connection keeps up.
-func (r *run) plan(ctx context.Context, b batch, l limits) prepared {
-	middle := b.records[len(b.records)/2:]
-	if len(b.records) < l.rows/2 || len(middle) > 0 && draft.Is(text(middle[0].Segment)) { // chunks need no more
+func (r *run) plan(ctx context.Context, b batch, l limits, changed []string) prepared {
+	if len(b.records) < l.rows/2 || b.fillsDraft(changed) { // chunks need no more
 		l.connections = 1
 	}
 	slices := b.slice(l.connections)
@@ -225,7 +223,7 @@ func (r *run) resolve(ctx context.Context, cursor place, b batch) (prepared, err
 	if err != nil || len(expanded.entries) == 0 {
 		return prepared{}, cmp.Or(err, errLarge)
 	}
-	return r.plan(ctx, expanded, r.limits()), nil
+	return r.plan(ctx, expanded, r.limits(), b.changedSegments()), nil
 }
 
 // checkCursor makes sure, while there is nothing to flush, that PostgreSQL works and has not

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/draft"
 	"headcount/internal/testenv"
 )
 
@@ -183,5 +184,13 @@ func TestPiecesFitTheTimeThatOthersWait(t *testing.T) {
 				t.Errorf("at %v a row, a piece has %d rows; want %d", perRow, size, want)
 			}
 		}
+	}
+}
+
+func TestSmallReplacementsAreNotKeptToOneConnection(t *testing.T) {
+	title := draft.ID{}.Title("list")
+	b := batch{records: []fsm.Record{{Op: fsm.OpPut, Segment: []byte(title)}}}
+	if !b.fillsDraft([]string{"other"}) || b.fillsDraft([]string{"list", title}) || (batch{}).fillsDraft(nil) {
+		t.Error("only a draft that outlasts its batch can go to chunks")
 	}
 }
