@@ -67,8 +67,8 @@ SELECT DISTINCT segment FROM quarantine WHERE segment = ANY ($1::bytea[])`
 	sqlAlsoChunked = ` UNION SELECT convert_to(segment, 'UTF8') FROM headcount_drafts WHERE expiries IS NOT NULL`
 )
 
-// readSmallSegments reads the segments in order. It stops at one that has chunks or rows in the quarantine, or more than one
-// transaction of a sweep takes, or with which all would have more than a flush, or whose title the database cannot store.
+// readSmallSegments reads the segments in order. It stops at one that has chunks or rows in the quarantine, or more than
+// [sweepRows], or with which all would have more than a flush, or whose title the database cannot store.
 func (r *run) readSmallSegments(ctx context.Context, cursor place, titles []string) (segments, error) {
 	tx, err := r.beginListing(ctx, cursor)
 	if err != nil {

@@ -206,6 +206,7 @@ func (r *run) prepare(ctx context.Context, cursor uint64, l limits, idle time.Du
 }
 
 // plan is for a batch without changes of whole segments. A small one shows that one connection keeps up.
+// changed are the segments whose changes [run.expand] has turned into its rows.
 func (r *run) plan(ctx context.Context, b batch, l limits, changed []string) prepared {
 	if len(b.records) < l.rows/2 || b.fillsDraft(changed) { // chunks need no more
 		l.connections = 1

@@ -51,7 +51,7 @@ type sweep struct {
 
 const (
 	partSteps = 3
-	sweepRows = 5_000 // a tenth of a second for PostgreSQL
+	sweepRows = 5_000 // a segment with more is changed by a sweep, and not within a flush
 
 	// Other writes wait for a piece, and a row takes ten times as long if PostgreSQL must read the disk.
 	sweepPieceTime = 500 * time.Millisecond
