@@ -92,7 +92,7 @@ func (r *nightRun) step(ctx context.Context, step string) error {
 	title, flags := func(int) string { return "list" }, []string{"--replace"}
 	switch step {
 	case "emptying":
-		return r.measure(ctx, step, func() error { _, err := r.client.Empty(ctx, "plain"); return err })
+		return r.empty(ctx, step, "plain")
 	case "watch":
 		return r.measure(ctx, step, func() error { return r.watchList(ctx) })
 	case "import", "renewal":
@@ -178,17 +178,28 @@ func (r *nightRun) measure(ctx context.Context, step string, do func() error) er
 	return err
 }
 
-// awaitCopyOfNow is [watched.awaitCopy] for a cluster that goes on taking writes.
+// awaitCopyOfNow is [watched.awaitCopy] for a cluster that goes on taking writes. A status is up to date only about the
+// replicas of the node that gives it, so one node is asked, after a linearizable read has made it catch up.
 func (r *nightRun) awaitCopyOfNow(ctx context.Context) error {
+	node, err := client.New(client.Options{}, r.cluster.URLs()[0])
+	if err != nil {
+		return err
+	}
+	defer node.Close()
+	if _, err := node.Counts(ctx, client.Linearizable()); err != nil {
+		return err
+	}
+	then, err := node.Cluster(ctx)
+	if err != nil {
+		return err
+	}
 	had := map[int]uint64{}
-	return r.await(ctx, "PostgreSQL has the list", func(s client.ClusterStatus) bool {
-		for _, shard := range s.Shards {
-			if _, known := had[shard.Shard]; !known {
-				for _, replica := range shard.Replicas {
-					had[shard.Shard] = max(had[shard.Shard], replica.Index)
-				}
-			}
+	for _, shard := range then.Shards {
+		for _, replica := range shard.Replicas {
+			had[shard.Shard] = max(had[shard.Shard], replica.Index)
 		}
+	}
+	return r.await(ctx, "PostgreSQL has the list", func(s client.ClusterStatus) bool {
 		return !slices.ContainsFunc(s.Shards, func(shard client.ShardStatus) bool { return shard.PostgresIndex < had[shard.Shard] })
 	})
 }
@@ -210,6 +221,17 @@ func (r *nightRun) replaceInSQL(ctx context.Context, path string) error {
 DELETE FROM users WHERE segment = 'list' AND NOT EXISTS (SELECT FROM list WHERE id = users.id);
 INSERT INTO users SELECT id, segment, to_timestamp(expiry) FROM list WHERE NOT EXISTS (SELECT FROM users WHERE id = list.id AND segment = 'list');
 ROLLBACK`)
+	return err
+}
+
+// empty also checks that the time has not ended before the rows were gone.
+func (r *nightRun) empty(ctx context.Context, step, title string) error {
+	var left uint64
+	err := r.measure(ctx, step, func() error { _, err := r.client.Empty(ctx, title); return err })
+	if err == nil {
+		err = r.database.QueryRow(ctx, `SELECT count(*) FROM users WHERE segment = $1`, title).Scan(&left)
+	}
+	r.found.WantNone(r.name+", "+step+", rows left", left)
 	return err
 }
 
