@@ -15,6 +15,7 @@ import (
 // Other writes reach PostgreSQL after those that an import has sent before them. So it stays this close to the copy.
 const (
 	aheadRecordsMax = 250_000 // two full flushes, and a little
+	aheadRecordsMin = 50_000  // with fewer, a busy cluster would starve the import
 	aheadMax        = 3 * time.Second
 
 	stuckAfter = 30 * time.Second // a copy that shows no progress holds up no import
@@ -28,6 +29,7 @@ type pace struct {
 	mu           sync.Mutex
 	pending      []written // in the order of their replies
 	sent, copied int64     // records
+	room         int64     // the records that the copy has lately taken in aheadMax
 	all          client.Version
 	stage        client.CopyStage // the last that was heard
 	moved        time.Time        // when the copy last got further, or had nothing to do
@@ -37,6 +39,7 @@ type pace struct {
 type written struct {
 	version client.Version
 	records int64
+	lacked  int64 // of those, by PostgreSQL
 	at      time.Time
 }
 
@@ -48,7 +51,7 @@ func (p *pace) note(v client.Version, records int) {
 		p.moved = time.Now()
 	}
 	if p.all, p.sent = p.all.Merge(v), p.sent+int64(records); p.stage != client.CopyOff {
-		p.pending = append(p.pending, written{p.all, p.sent, time.Now()})
+		p.pending = append(p.pending, written{p.all, p.sent, p.sent - p.copied, time.Now()})
 	}
 }
 
@@ -57,7 +60,7 @@ func (p *pace) isAhead() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.pending) > 0 && p.stage != client.CopyUnavailable && time.Since(p.moved) < stuckAfter &&
-		(p.sent-p.copied > aheadRecordsMax || time.Since(p.pending[0].at) > aheadMax)
+		(p.sent-p.copied > min(max(p.room, aheadRecordsMin), aheadRecordsMax) || time.Since(p.pending[0].at) > aheadMax)
 }
 
 // follow asks until ctx ends. It takes larger steps while the copy has what it asks for.
@@ -83,7 +86,9 @@ func (p *pace) heard(asked []written, stage client.CopyStage) bool {
 	case client.CopyOff:
 		p.pending = nil
 	case client.CopyChanging, client.CopyDone:
-		p.pending, p.copied, p.moved = p.pending[len(asked):], asked[len(asked)-1].records, time.Now()
+		last := asked[len(asked)-1]
+		p.pending, p.copied, p.moved = p.pending[len(asked):], last.records, time.Now()
+		p.room = last.lacked * int64(aheadMax) / int64(max(time.Since(last.at), askEvery))
 		return true
 	}
 	return false
