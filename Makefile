@@ -83,7 +83,7 @@ test-all: test-programs ## all tests, with default.pgo; also those with proxies,
 	$(GO) test -count=1 -timeout 45m ./systemtest
 
 test-programs: deps
-	$(OPTIONAL)@scripts/deps.sh pgbouncer nginx haproxy prometheus chromium curl node python ext4 faketime
+	$(OPTIONAL)@scripts/deps.sh pgbouncer nginx haproxy syslog-ng prometheus chromium curl node python ext4 faketime
 	$(OPTIONAL)@scripts/deps.sh redis
 	$(OPTIONAL)@scripts/deps.sh etcd
 	$(OPTIONAL)@scripts/deps.sh minio

@@ -195,6 +195,11 @@ write:
   # take beyond lifetime_max stay exact. Whole seconds; 0s turns it off.
   expiry_step: 0s
 
+  # How long the values of order_by are remembered after they arrive (docs/ORDER.md). Keep it
+  # above the longest time by which one record can overtake another. Each value takes up to
+  # 32 bytes on every replica. Whole seconds, up to 7d.
+  order_window: 10m
+
 tick:
   # When expired memberships are removed from memory. Counts are correct regardless of this
   # schedule. Give five cron fields (minute, hour, day of month, month, day of week), or

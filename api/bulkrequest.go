@@ -20,6 +20,7 @@ func (x *exchange) postMany(newFramer func() decode.Framer) {
 	b := s.bulks.Get().(*bulk.Reader)
 	request := bulk.Request{
 		Body: &x.body, Declared: x.body.Declared(), NewFramer: newFramer, Who: x.who, Strict: x.asked.Strict, Expiries: s.expiries,
+		Order: s.order(x.asked.OrderBy),
 		// Committing the chunk before took time that the client is not to blame
 		// for. Without a connection there is no deadline, and nothing to set.
 		BeforeChunk: func() { _ = x.ctx.SetReadDeadline(time.Now().Add(s.options.ReadTimeout)) },
@@ -30,8 +31,12 @@ func (x *exchange) postMany(newFramer func() decode.Framer) {
 		x.body.Rewind()
 	}
 	if outcome.Problem.Status == 0 {
-		outcome = b.Run(request, s.service)
+		outcome = b.Run(request, x)
 	}
+	read, causes := outcome.Records()
+	s.rejected.Read.Add(read)
+	s.rejected.Add(causes, x.who.Name)
+	x.tellLateMax()
 	x.setVersion(outcome.Reached)
 	x.overstepped = outcome.Forbidden
 	if outcome.Odd != nil {

@@ -55,11 +55,13 @@ func (x *exchange) putWatch() {
 	switch w, created, err := x.server.watching.Watch(title); {
 	case err != nil:
 		x.failure(err, problem.Unknown)
+		return
 	case created:
 		x.reply(http.StatusCreated, encode.JSON(w))
 	default:
 		x.reply(http.StatusOK, encode.JSON(w))
 	}
+	x.warn(title)
 }
 
 func (x *exchange) deleteWatch() {

@@ -8,6 +8,7 @@
 //     after the object is refused.
 //   - A reply to a write says what became of it: done, not applied, or outcome unknown and safe to
 //     repeat. See the table below.
+//   - A write takes effect soon after its client has given up, or never: see timely.go.
 //   - A single POST allocates nothing.
 //   - A panic in a handler costs its request only.
 //
@@ -35,6 +36,7 @@
 //	problem         the kinds of refusal, their documents, and which of them an error of the node is
 //	representation  one body for many requests, with its entity tag and its compressed form
 //	traffic         the metrics of requests
+//	rejected        the counts of rejected records
 //
 // # Concurrency
 //

@@ -76,7 +76,9 @@ func (x *exchange) dispatch() {
 			return
 		}
 	}
-	x.route.serve(x)
+	if x.route.role != access.Write || x.route == x.server.routes.write || x.isTimely() { // that route checks each write
+		x.route.serve(x)
+	}
 }
 
 // parseQuery reads the parameters of a request into x, or refuses the request.

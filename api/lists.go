@@ -33,7 +33,7 @@ func (x *exchange) postReplace() {
 		x.problem(problem.BadRequest, "the segment in the path "+schema.ReasonNameDots)
 	case bytes.Equal(with, title):
 		x.problem(problem.BadRequest, "with is the segment itself: write the new list under another title first")
-	case x.covers(with):
+	case x.covers(with) && x.isTimely():
 		x.subject = string(title)
 		reached, err := x.server.service.Replace(title, with, x.ctx.Request.Header.Peek("Idempotency-Key"))
 		x.setVersion(reached)

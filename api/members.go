@@ -17,6 +17,7 @@ import (
 const (
 	headerCopyAge     = "Headcount-Copy-Age"
 	headerCopyDiffers = "Headcount-Copy-Differs"
+	headerWarning     = "Headcount-Warning"
 )
 
 const reasonDownloadHTTP10 = "HTTP/1.0 cannot tell a download that broke off from a whole one: " +
@@ -76,6 +77,9 @@ func (x *exchange) replyMembers(name string, e audience.Expr) {
 		x.details = append(x.details, "head", true)
 	}
 	if whole {
+		if warning := x.warningOf(e.Titles); warning != "" {
+			header.Set(headerWarning, fmt.Sprintf("%+.1000q", warning))
+		}
 		header.Set(fasthttp.HeaderContentDisposition, encode.Attachment(name, "-users"+download.extension))
 		x.ctx.Response.ImmediateHeaderFlush = true // the first user comes only when PostgreSQL has sorted all
 		x.replyStream(download.contentType, list.Stream(download.format))
@@ -87,6 +91,7 @@ func (x *exchange) replyMembers(name string, e audience.Expr) {
 		x.scratch = append(x.scratch[:len(x.scratch)-1], `,"differs":true}`...)
 	}
 	x.replyScratch(200)
+	x.warn(e.Titles...)
 }
 
 func (x *exchange) getCopy() {

@@ -57,8 +57,11 @@ func (x *plainExchange) Accept(r fastpath.Request) bool {
 	if r.Body[0] != '{' || bytes.IndexByte(r.Body, '\\') >= 0 {
 		return false
 	}
+	if t := x.server.timely; t != nil && t.CheckTimely(r.Sent, x.began) != nil || r.OrderBy != nil && decode.CheckOrderKey(r.OrderBy) != "" {
+		return false
+	}
 	var f decode.Fault
-	x.put, f = decode.Change(r.Body, x.server.expiries(), nil)
+	x.put, f = decode.Change(r.Body, x.server.expiries(), x.server.order(r.OrderBy), nil)
 	return !f.Found() && x.put.Segment != nil && who.Roles&x.route.role != 0 && who.Covers(x.put.Segment)
 }
 
@@ -68,6 +71,7 @@ func (x *plainExchange) Serve() {
 	x.server.metrics.InFlight.Add(1)
 	defer x.recover()
 	if x.route == x.server.routes.write {
+		x.server.rejected.Read.Add(1)
 		x.server.service.Submit(x.put, x.wrote)
 	} else if counts, ready := x.server.service.ReadyCounts(); ready {
 		x.replyCounts(counts)

@@ -58,6 +58,7 @@ func (x *exchange) replyReadiness(readiness Readiness) {
 func (x *exchange) getMetrics() {
 	x.ctx.SetContentType("text/plain; version=0.0.4; charset=utf-8")
 	var samples strings.Builder
+	x.server.rejected.WriteMetrics(&samples)
 	x.server.metrics.Write(&samples)
 	x.server.reporter.WriteMetrics(&samples)
 	metric.Describe(x.ctx, samples.String())

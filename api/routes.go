@@ -47,7 +47,7 @@ const (
 // that would match it too, and the frequent requests stand first.
 func servedRoutes() []route {
 	return []route{
-		{method: "POST", pattern: "/users", serve: (*exchange).postUsers, role: access.Write, body: true, query: query.Strict},
+		{method: "POST", pattern: "/users", serve: (*exchange).postUsers, role: access.Write, body: true, query: query.Strict | query.OrderBy},
 		{method: "GET", pattern: "/segments/count", serve: (*exchange).getCounts, role: access.Read, query: query.Read | query.Limit | query.At | query.Page},
 		{method: "GET", pattern: "/segments", serve: (*exchange).getSegments, role: access.Read, query: query.Read | query.Listing},
 		{method: "GET", pattern: "/segments/overlap", serve: (*exchange).getOverlap, role: access.Read, query: query.Read | query.Titles},

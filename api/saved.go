@@ -58,12 +58,14 @@ func (x *exchange) putSaved() {
 		stored, err := x.server.saving.SaveAudience(d, was)
 		switch {
 		case err != nil:
+			return err
 		case was == 0:
 			x.replyDefinition(http.StatusCreated, stored)
 		default:
 			x.replyDefinition(http.StatusOK, stored)
 		}
-		return err
+		x.warn(e.Titles...)
+		return nil
 	})
 }
 

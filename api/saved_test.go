@@ -97,12 +97,12 @@ func (s *served) wants(t *testing.T, request string, status int, part string, he
 func TestSavingWithPreconditions(t *testing.T) {
 	s := serve(t, newTown(), Options{})
 	const path, put = " /audiences/a%2F%22b", `PUT /audiences/a%2F%22b {"q":"x or y","description":"1\n2"}`
-	const definition = `{"name":"a/\"b","q":"x or y","description":"1\u000a2","updatedAt":1760000000}`
+	const definition = `{"name":"a/\"b","q":"x or y","description":"1\u000a2","updatedAt":1760000000`
 	s.wants(t, put, 412, "read it again", "If-Match: *")
-	first := s.wants(t, put, 201, definition, "If-None-Match: *").header.Get("ETag")
 	if !s.town.lastRead().Linearizable {
 		t.Error("the change was judged by a local read")
 	}
+	first := s.wants(t, put, 201, definition+`,"warning":"the segment \"x\" has no members; `, "If-None-Match: *").header.Get("ETag")
 	s.wants(t, put, 412, "already", "If-None-Match: *")
 	s.wants(t, put, 412, "", "If-Match: ") // a variable that was not set
 	s.wants(t, "GET"+path, 304, "", "If-None-Match: "+first)

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 	"headcount/api/internal/bulk"
 	"headcount/api/internal/decode"
 	"headcount/api/internal/problem"
+	"headcount/api/internal/rejected"
 	"headcount/api/internal/representation"
 	"headcount/api/internal/traffic"
 	"headcount/internal/roster"
@@ -41,6 +43,7 @@ type Options struct {
 	DefaultLifetime time.Duration // of a membership without an expiry
 	LifetimeMax     time.Duration // how far ahead an expiry may be
 	ExpiryStep      time.Duration // to which expiries that come from a lifetime are rounded up; 0: they are exact
+	OrderWindow     time.Duration // for which the values of order_by are remembered; 0: ten minutes
 
 	// Deprecated: The node has the database of member lists: see [node.Options.MembersURL].
 	Members *roster.Database
@@ -72,6 +75,7 @@ type Server struct {
 	logger   *slog.Logger
 	routes   *routeTable
 	metrics  *traffic.Metrics
+	rejected *rejected.Log
 	http     *fasthttp.Server
 	front    *fastpath.Server // before http
 
@@ -92,7 +96,7 @@ type Server struct {
 // New returns a server that does nothing until [Server.Serve] is called.
 func New(service Service, reporter Reporter, options Options) *Server {
 	s := &Server{service: service, extras: extrasOf(service), reporter: reporter, options: options, routes: newRouteTable(servedRoutes())}
-	s.logger = s.options.Logger
+	s.logger, s.rejected = options.Logger, rejected.New(options.Logger)
 	s.SetPolicy(Policy{})
 	s.exchanges.New = func() any { return &exchange{server: s} }
 	s.bulks.New = func() any { return new(bulk.Reader) }
@@ -152,6 +156,21 @@ func (s *Server) expiries() schema.Bounds {
 		bounds.Step = schema.Step{Seconds: int64(s.options.ExpiryStep / time.Second), BucketSeconds: s.rounder.BucketSeconds()}
 	}
 	return bounds
+}
+
+// order returns how the records of a request are ordered, by the key that it names, if any.
+func (s *Server) order(key []byte) decode.Order {
+	if key == nil {
+		return decode.Order{}
+	}
+	return decode.Order{Key: key, Window: uint32(max(cmp.Or(s.options.OrderWindow, schema.DefaultOrderWindow)/time.Second, 1))}
+}
+
+// RecentRejections returns how many records were posted and rejected in the last five to ten minutes, and the most
+// frequent cause. It must be called regularly.
+func (s *Server) RecentRejections() (read, rejected uint64, mostly string) {
+	read, rejected, cause := s.rejected.Recent(time.Now())
+	return read, rejected, cause.String()
 }
 
 // Serve answers the connections of ln, and closes it at the end. It returns nil after

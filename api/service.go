@@ -92,6 +92,10 @@ type extras struct {
 		Census(ctx context.Context, cursors []uint64) (compare.Census, error)
 	}
 	dismissing interface{ Dismiss(code, node string) error }
+	timely     interface {
+		CheckTimely(sent, now time.Time) error
+		LateMax() time.Duration
+	}
 	// It takes [fsm.OpPutRounded]. Any other service gets exact expiries.
 	rounder interface{ BucketSeconds() int64 }
 }
@@ -108,6 +112,7 @@ func extrasOf(service Service) (e extras) {
 	offer(service, &e.resyncing)
 	offer(service, &e.checking)
 	offer(service, &e.dismissing)
+	offer(service, &e.timely)
 	offer(service, &e.rounder)
 	return e
 }

@@ -10,6 +10,7 @@ import (
 	"headcount/api/internal/decode"
 	"headcount/api/internal/encode"
 	"headcount/api/internal/problem"
+	"headcount/api/internal/rejected"
 	"headcount/fsm"
 	"headcount/internal/instant"
 )
@@ -77,10 +78,17 @@ func (x *exchange) postOne() {
 		x.problem(body.Problem(body.TooLarge(limit)))
 		return
 	}
-	change, f := decode.Change(x.text, x.server.expiries(), nil)
-	if x.faultless(f) && x.covers(change.Segment) {
+	x.server.rejected.Read.Add(1)
+	var causes rejected.Counts
+	switch change, f := decode.Change(x.text, x.server.expiries(), x.server.order(x.asked.OrderBy), nil); {
+	case !x.faultless(f):
+		causes[f.Cause()]++
+	case !x.covers(change.Segment):
+		causes[rejected.Forbidden]++
+	case x.isTimely():
 		x.write(change)
 	}
+	x.server.rejected.Add(causes, x.who.Name)
 }
 
 // write has the service do the write, and answers.
@@ -118,6 +126,7 @@ func (s *Server) writeProblem(status fsm.Status, err error) (kind problem.Kind, 
 		return s.problemOf(err, problem.Unknown, s.routes.write)
 	case status == fsm.SegmentsFull:
 		kind = problem.SegmentsFull
+		s.rejected.Add(rejected.Counts{rejected.SegmentsFull: 1}, "")
 	case status == fsm.SuppressionsFull:
 		return problem.Refused, "as many users are suppressed as may be, and this one was not erased: erase it without suppress, or wait until suppressions end", 0
 	case status == fsm.OutOfRange: // not with a lifetime that the configuration allows

@@ -19,18 +19,19 @@ import (
 
 // loadCommand measures a cluster, beside handlers that do nothing or by turns with another.
 type loadCommand struct {
-	cluster     clusterOptions
-	against     local.Options // what differs in the second cluster of a comparison
-	fill        int           // memberships that are written first
-	idle        time.Duration // for which the cluster is measured at rest; 0: it is not
-	load        drive.Workload
-	connections int           // in all, spread over the nodes
-	duration    time.Duration // of each run
-	rate        float64       // requests/s of all connections; 0: a closed loop
-	beside      float64       // single POSTs/s to the cluster while the counts are read; 0: none
-	runs        int
-	alone       bool // without the handlers that do nothing
-	htmlPath    string
+	cluster      clusterOptions
+	against      local.Options // what differs in the second cluster of a comparison
+	againstOrder bool          // or only that its records have an order
+	fill         int           // memberships that are written first
+	idle         time.Duration // for which the cluster is measured at rest; 0: it is not
+	load         drive.Workload
+	connections  int           // in all, spread over the nodes
+	duration     time.Duration // of each run
+	rate         float64       // requests/s of all connections; 0: a closed loop
+	beside       float64       // single POSTs/s to the cluster while the counts are read; 0: none
+	runs         int
+	alone        bool // without the handlers that do nothing
+	htmlPath     string
 }
 
 func (c *loadCommand) define(flags *flag.FlagSet) {
@@ -41,6 +42,7 @@ func (c *loadCommand) define(flags *flag.FlagSet) {
 	flags.IntVar(&c.cluster.nodes.Nodes, "nodes", local.Nodes, "nodes of the cluster that is started")
 	flags.IntVar(&c.against.Nodes, "against-nodes", 0, "each run also measures a cluster of so many `nodes`, with connections in proportion")
 	flags.Var(&c.against.Settings, "against-set", "each run also measures a cluster in which this `key` differs, like cluster.shards=16; may be repeated")
+	flags.BoolVar(&c.againstOrder, "against-order", false, "each run also measures a cluster whose records are sent with order_by")
 	flags.IntVar(&c.fill, "fill", 0, "`memberships` that are written before anything is measured, in whole thousands")
 	flags.DurationVar(&c.idle, "idle", 0, "before the load, let the cluster settle for so `long`, then measure its processor time for as long again, and its memory")
 	flags.IntVar(&c.connections, "connections", 256, "connections in all, spread over the nodes")
@@ -55,7 +57,7 @@ func (c *loadCommand) define(flags *flag.FlagSet) {
 }
 
 func (c *loadCommand) validate() error {
-	c.alone = c.alone || c.against.Program != "" || c.against.Secure == "tokens" || c.reshapes()
+	c.alone = c.alone || c.againstOrder || c.against.Program != "" || c.against.Secure == "tokens" || c.reshapes()
 	if c.cluster.urls != "" {
 		c.load.Prefix = "bench-" // so that nobody else's segments are removed
 	}
@@ -66,6 +68,8 @@ func (c *loadCommand) validate() error {
 		return errors.New("--secure is tokens or tls, and goes without --against and --url")
 	case c.cluster.urls != "" && (c.reshapes() || c.idle > 0 || c.fill > 0 || c.cluster.nodes.Nodes != local.Nodes):
 		return errors.New("--nodes, --against-nodes, --against-set, --fill and --idle are for clusters that are started: leave out --url")
+	case c.againstOrder && (c.against.Program != "" || c.against.Secure != ""):
+		return errors.New("--against-order goes without --against and --secure")
 	case c.beside > 0 && !c.load.Counts:
 		return errors.New("--beside writes while --counts reads: give both of them")
 	case c.load.Counts && (c.load.Reads > 0 || c.load.Bulk > 0):
@@ -102,7 +106,7 @@ func (c *loadCommand) run(ctx context.Context, errs io.Writer) (report.Report, e
 				i = len(all) - 1 - i
 			}
 			fmt.Fprintf(errs, "run %d of %d: %s\n", number+1, c.runs, all[i].name)
-			c.cluster.nodes, c.connections = all[i].nodes, all[i].connections
+			c.cluster.nodes, c.connections, c.load.Ordered = all[i].nodes, all[i].connections, all[i].ordered
 			if err := c.measure(ctx, all[i].name, number, found); err != nil {
 				return nil, err
 			}

@@ -13,6 +13,7 @@ type contender struct {
 	name        string
 	nodes       local.Options
 	connections int
+	ordered     bool
 }
 
 // reshapes reports whether a second cluster has other nodes or settings.
@@ -20,7 +21,7 @@ func (c *loadCommand) reshapes() bool { return c.against.Nodes != 0 || c.against
 
 // contenders returns the cluster, and the one that it is compared with if there is one.
 func (c *loadCommand) contenders() []contender {
-	first := contender{"cluster", c.cluster.nodes, c.connections}
+	first := contender{"cluster", c.cluster.nodes, c.connections, false}
 	second := first
 	second.nodes.Program = cmp.Or(c.against.Program, first.nodes.Program)
 	second.nodes.Nodes = cmp.Or(c.against.Nodes, first.nodes.Nodes)
@@ -32,6 +33,8 @@ func (c *loadCommand) contenders() []contender {
 		first.name, second.name = "--headcount "+first.nodes.Program, "--against "+second.nodes.Program
 	case c.against.Secure != "":
 		first.name, second.name = "plain", c.against.Secure
+	case c.againstOrder:
+		first.name, second.name, second.ordered = "plain", "order_by", true
 	case c.reshapes():
 		second.name = strings.TrimSpace(fmt.Sprintf("%d nodes %s", second.nodes.Nodes, &c.against.Settings))
 	default:

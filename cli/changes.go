@@ -34,12 +34,16 @@ const (
 	atomicWriteBytes = 4096
 )
 
-func watchCommand() *cobra.Command {
-	return ask("watch SEGMENT", "start the feed of changes for a segment", client.Options{AttemptTimeout: changeTimeout},
+func watchCommand() (c *cobra.Command) {
+	c = ask("watch SEGMENT", "start the feed of changes for a segment", client.Options{AttemptTimeout: changeTimeout},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
-			_, err := headcount.Watch(ctx, args[0])
+			w, err := headcount.Watch(ctx, args[0])
+			if w.Warning != "" {
+				fmt.Fprintln(c.ErrOrStderr(), "warning:", w.Warning)
+			}
 			return "watched", err
 		})
+	return c
 }
 
 func unwatchCommand() *cobra.Command {

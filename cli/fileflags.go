@@ -21,7 +21,7 @@ type fileFlags struct {
 	segment, expiresIn, dateOrder string
 	separators, escapes           string
 	expiryUnit, capExpiry         string
-	sheet                         string
+	sheet, orderBy                string
 	where                         []tools.Condition
 	lowerCase, verbatim           bool
 }
@@ -48,6 +48,7 @@ func (r *fileFlags) define(f *pflag.FlagSet) {
 	f.StringVar(&r.capExpiry, "cap-expiry", "", "`lifetime`, such as 365d, to which later expiries and \"never\" are shortened")
 	f.StringVar(&r.sheet, "sheet", "", "`name` of the sheet to read in a workbook (default: the first)")
 	f.Func("where", "`condition` that a record must meet: COLUMN=VALUE or COLUMN!=VALUE; may be repeated", r.addCondition)
+	f.StringVar(&r.orderBy, "order-by", "", "`column` with the time or the sequence number of each record: the highest decides about a membership")
 	f.BoolVar(&r.lowerCase, "lower-case", false, "convert IDs to lower case, as for email addresses")
 	f.BoolVar(&r.verbatim, "verbatim", false, "take IDs and titles as they are: keep surrounding spaces and invisible characters, and accept names such as 17.0, NULL or undefined")
 }
@@ -65,7 +66,7 @@ func (r *fileFlags) addCondition(text string) error {
 
 // source returns the options by which each file is read.
 func (r *fileFlags) source(from string, zone *time.Location) (*tools.File, error) {
-	s := &tools.File{Format: tools.Format(from), Escapes: tools.Escapes(r.escapes), Where: r.where, Sheet: r.sheet, Notes: new(tools.Notes)}
+	s := &tools.File{Format: tools.Format(from), Escapes: tools.Escapes(r.escapes), Where: r.where, Sheet: r.sheet, OrderBy: r.orderBy, Notes: new(tools.Notes)}
 	s.Values = tools.Values{Instants: instant.Parser{Zone: zone}, Segment: r.segment, LowerCase: r.lowerCase, Verbatim: r.verbatim, Separators: r.separators}
 	if r.columns != "" {
 		if s.Columns = strings.Split(r.columns, ","); len(s.Columns) > 5 {

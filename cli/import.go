@@ -70,6 +70,9 @@ func importUsers(ctx context.Context, o tools.ImportOptions, flags importFlags, 
 	if o.Replace && o.State != "" {
 		return wrongUsage("--replace starts from the beginning after an interruption: leave out --state")
 	}
+	if o.Replace && flags.file.orderBy != "" {
+		return wrongUsage("--replace takes a whole list, and --order-by events: leave one out")
+	}
 	if o.MaxShrink != nil && !o.Replace {
 		return wrongUsage("--max-shrink limits what --replace removes: add --replace, or leave it out")
 	}

@@ -37,7 +37,7 @@ type postgresStatus struct {
 func (r reporter) notices() node.Notices {
 	n := r.files.notices()
 	n.Backup = r.backups.state().last
-	n.Findings = slices.Concat(n.Findings, r.backups.findings(r.files), r.panics.findings(r.files.self.ID), r.feedFindings())
+	n.Findings = slices.Concat(n.Findings, r.backups.findings(r.files), r.panics.findings(r.files.self.ID), r.rejections(), r.feedFindings())
 	r.addPostgresFindings(&n)
 	return n
 }
@@ -82,6 +82,22 @@ func (r reporter) WriteMetrics(w io.Writer) {
 	if r.sink != nil {
 		r.sink.WriteMetrics(w)
 	}
+}
+
+// A few bad records are normal. A finding takes so many, and one in so many of all.
+const rejectedMin, rejectedOneIn = 10, 20
+
+func (r reporter) rejections() []finding.Finding {
+	server := r.panics.server.Load()
+	if server == nil {
+		return nil
+	}
+	read, rejected, cause := server.RecentRejections()
+	if rejected < rejectedMin || rejected*rejectedOneIn < read {
+		return nil
+	}
+	f := finding.New(finding.RecordsRejected, "%d of the %d records of the last minutes were rejected, mostly with the cause %s", rejected, read, cause)
+	return []finding.Finding{f.On(r.files.self.ID)}
 }
 
 // panics reports the requests that have met a bug.

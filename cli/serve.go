@@ -149,7 +149,7 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 		ReadTimeout: c.HTTP.ReadTimeout, WriteTimeout: c.HTTP.WriteTimeout, IdleTimeout: c.HTTP.IdleTimeout,
 		ConnectionsMax: c.HTTP.ConnectionsMax, ConnectionsPerIPMax: c.HTTP.ConnectionsPerIPMax,
 		DefaultLifetime: c.Write.DefaultLifetime, LifetimeMax: c.Write.LifetimeMax, ExpiryStep: c.Write.ExpiryStep,
-		Now: n.Now, Logger: logger,
+		OrderWindow: c.Write.OrderWindow, Now: n.Now, Logger: logger,
 	})
 	server.SetPolicy(first.policy)
 	state.panics.server.Store(server)

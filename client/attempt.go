@@ -45,24 +45,22 @@ type request struct {
 	silence     time.Duration  // of a stream: how long each wait may take, if longer than AttemptTimeout
 	wait        time.Duration  // of a long poll: how much longer than AttemptTimeout it may take
 	body        []byte
-	idempotent  bool   // a repetition changes nothing
-	key         string // by which the node knows a repetition
-	bulk        bool   // the records before a refused one may have been applied
-	question    bool   // a POST that only reads
-	ifMatch     string // the entity tag that a write requires
-	ifAbsent    bool   // the write only creates
+	idempotent  bool    // a repetition changes nothing
+	key         string  // by which the node knows a repetition
+	bulk        bool    // the records before a refused one may have been applied
+	effects     effects // of a write of memberships
+	question    bool    // a POST that only reads
+	ifMatch     string  // the entity tag that a write requires
+	ifAbsent    bool    // the write only creates
 }
 
 func (r request) isRead() bool { return r.method == http.MethodGet || r.question }
 
-// isRepeatable reports whether the request may go to a second node without [Options.RetriesMax]. A removal may not: applied
-// late by the first, it would end a membership that was written in between.
+// isRepeatable reports whether the request may go to a second node without [Options.RetriesMax]. A removal without an
+// order may not: applied late by the first, it would end a membership that was written in between.
 func (r request) isRepeatable() bool {
-	return r.isRead() || r.key != "" || r.idempotent && !bytes.Contains(r.body, removal)
+	return r.isRead() || r.key != "" || r.idempotent && r.effects&(removes|isOrdered) != removes
 }
-
-// removal is in the encoding of every [Change] that removes, and of no other, since quotes in names are escaped.
-var removal = []byte(`"remove":true`)
 
 // attempt sends the request to one URL and decodes the reply into value, if any.
 // Its error is a *Problem or a *transportError, or says why the reply made no sense.
@@ -85,6 +83,9 @@ func (c *Client) attempt(ctx context.Context, at int, r request, value any) (htt
 	}
 
 	status, header, body, err := c.exchange(message)
+	if r.bulk {
+		c.late.learn(header)
+	}
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return nil, &transportError{sent: connected.Load(), err: ctx.Err()}

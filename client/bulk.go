@@ -28,6 +28,7 @@ type BulkResult struct {
 	Deleted    int64 `json:"deleted"`
 	Absent     int64 `json:"absent"`
 	Suppressed int64 `json:"suppressed"`
+	Superseded int64 `json:"superseded"`
 	Rejected   int64 `json:"rejected"` // not applied; the same record would be rejected again
 
 	Rejections []Rejection `json:"rejections"` // the first 100
@@ -52,7 +53,8 @@ func (c *Client) PutAll(ctx context.Context, memberships iter.Seq[Membership]) (
 	})
 }
 
-// WriteAll is [Client.PutAll] for a stream that may end memberships too. Its order is kept.
+// WriteAll is [Client.PutAll] for a stream that may end memberships too. Its order is kept, unless the changes
+// have an [Order] of their own. For that it may have to wait: see "Order" in the package comment.
 func (c *Client) WriteAll(ctx context.Context, changes iter.Seq[Change]) (BulkResult, error) {
 	s := stream{client: c, bytesMax: bulkBytesMax}
 	var (
@@ -65,17 +67,17 @@ func (c *Client) WriteAll(ctx context.Context, changes iter.Seq[Change]) (BulkRe
 			err = fmt.Errorf("record %d: %w", s.sent+records+1, err)
 			return s.total, notSent(fmt.Sprintf("put records %d to %d", s.sent+1, s.sent+records+1), err)
 		}
-		if records == bulkRecordsMax || records > 0 && len(body)+len(line) >= s.bytesMax {
+		if records == bulkRecordsMax || records > 0 && (len(body)+len(line) >= s.bytesMax || (m.effects()^s.effects)&isOrdered != 0) {
 			if err := s.send(ctx, body); err != nil {
 				return s.total, err
 			}
-			body, records = nil, 0 // a new one: net/http may still read the old one after the reply
+			body, records, s.effects = nil, 0, 0 // a new one: net/http may still read the old one after the reply
 		}
 		if records == bulkRecordsMax/100 { // append grows by a quarter, and would copy a full body four times
 			body = slices.Grow(body, min(105*len(body), s.bytesMax))
 		}
 		body = append(append(body, line...), '\n')
-		records++
+		records, s.effects = records+1, s.effects|m.effects()
 	}
 	err = s.send(ctx, body)
 	return s.total, err
@@ -85,8 +87,9 @@ func (c *Client) WriteAll(ctx context.Context, changes iter.Seq[Change]) (BulkRe
 type stream struct {
 	client   *Client
 	total    BulkResult
-	sent     int64 // records of the requests before
-	bytesMax int   // of the next requests' bodies, unless one record alone has more
+	sent     int64   // records of the requests before
+	effects  effects // of the lines that are sent next
+	bytesMax int     // of the next requests' bodies, unless one record alone has more
 }
 
 // send sends whole lines, in smaller requests if somebody on the way refuses a large one.
@@ -94,7 +97,7 @@ func (s *stream) send(ctx context.Context, lines []byte) error {
 	for len(lines) > 0 {
 		body := s.first(lines)
 		records := int64(bytes.Count(body, newline))
-		result, err := s.client.putRecords(ctx, s.sent, records, body)
+		result, err := s.client.putRecords(ctx, s.sent, records, body, s.effects)
 		var problem *Problem
 		if errors.As(err, &problem) && problem.Status == http.StatusRequestEntityTooLarge && records > 1 {
 			s.bytesMax = len(body) / 2
@@ -120,12 +123,9 @@ func (s *stream) first(lines []byte) []byte {
 }
 
 // putRecords sends one request of the stream, which begins after the records sent.
-func (c *Client) putRecords(ctx context.Context, sent, records int64, body []byte) (BulkResult, error) {
-	r := request{
-		doing:  fmt.Sprintf("put records %d to %d", sent+1, sent+records),
-		method: http.MethodPost, path: "/users",
-		contentType: "application/x-ndjson", body: body, idempotent: true, bulk: true,
-	}
+func (c *Client) putRecords(ctx context.Context, sent, records int64, body []byte, e effects) (BulkResult, error) {
+	r := posting(fmt.Sprintf("put records %d to %d", sent+1, sent+records), "application/x-ndjson", body, e)
+	r.bulk = true
 	var result BulkResult
 	header, err := c.do(ctx, r, &result)
 	var problem *Problem
@@ -152,6 +152,7 @@ func (b *BulkResult) add(result BulkResult, sent int64) {
 	b.Deleted += result.Deleted
 	b.Absent += result.Absent
 	b.Suppressed += result.Suppressed
+	b.Superseded += result.Superseded
 	b.Rejected += result.Rejected
 	b.Version = b.Version.Merge(result.Version)
 	for _, rejection := range result.Rejections {

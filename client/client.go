@@ -35,9 +35,13 @@ type Options struct {
 	// the round before it and how long the wait takes.
 	Waiting func(err error, pause time.Duration)
 
-	// Unanswered, if not nil, is called when the client or a proxy stops waiting for a write that was sent. A frozen node may
-	// apply that write whenever it resumes, even after a repetition has succeeded.
+	// Unanswered, if not nil, is called when the client or a proxy stops waiting for a write that was sent. That write may
+	// take effect even after a repetition has succeeded: see [Client.Settle].
 	Unanswered func()
+
+	// KeepOrder has every write of memberships wait while an earlier attempt could still undo it, as those of
+	// [Client.WriteAll] always do. See "Order" in the package comment.
+	KeepOrder bool
 
 	// AttemptTimeout bounds one attempt at one URL, reply included. 0: 15 seconds. A frozen node
 	// among several is given up sooner: see the package comment.
@@ -63,6 +67,8 @@ type Client struct {
 	urls    []string      // without a trailing slash; at least one
 	first   atomic.Uint32 // index into urls of the one that is asked first
 
+	late lateWrites
+
 	probes http.Client
 	epoch  time.Time      // so long ago that a URL which has never answered counts as silent
 	heard  []atomic.Int64 // by URL: when it last answered, as a time.Duration since epoch
@@ -77,7 +83,7 @@ func New(options Options, urls ...string) (*Client, error) {
 	if options.RetriesMax < 0 || options.RetryWaitMax < 0 || options.AttemptTimeout < 0 {
 		return nil, fmt.Errorf("negative retries or times in the options: give 0 or more")
 	}
-	c := &Client{options: options.withDefaults()}
+	c := &Client{options: options.withDefaults(), late: lateWrites{bound: lateMaxDefault}}
 	for _, u := range urls {
 		base, err := baseURL(u)
 		if err != nil {

@@ -29,13 +29,19 @@
 // as frozen. Both times are at most a quarter of what the context has left. A node that works on a
 // long request answers its probes, and gets its time.
 //
-// A read, a put and a Replace then go on to the next URL in the same round. The frozen node may
-// still apply its copy of a put when it resumes.
+// A read, a put, a change with an [Order] and a Replace then go on to the next URL in the same round.
 //
 // Any other write is preceded by a probe, and so is a put to a node that has not answered for a
 // second. So they are not sent to a node that is frozen already. If the node freezes during such
 // another write, its outcome is unknown, and only a further round repeats it. A stream, of Backup, AllMembers
 // or Resync, fails if its node freezes after it has begun.
+//
+// # Order
+//
+// An attempt whose outcome is unknown may take effect after later writes, for up to 25 seconds with the cluster's
+// defaults. [Client.WriteAll] waits that out before it sends what such an attempt could undo: a removal after an
+// addition, or the reverse. [Options.KeepOrder] has the other writes of memberships do the same, and [Client.Settle]
+// waits on behalf of other clients. Changes with an [Order] never wait for each other.
 //
 // # Failures
 //

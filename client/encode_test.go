@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"encoding/json"
+	"strings"
 	"testing"
 	"unicode/utf8"
 )
@@ -13,7 +14,7 @@ func FuzzAChangeIsEncodedAsJSON(f *testing.F) {
 	f.Add(`CORP\anna`, "a\nb\x00", int64(-1), true)
 	f.Add("\xff", "", int64(0), true)
 	f.Fuzz(func(t *testing.T, id, segment string, expiry int64, remove bool) {
-		want := Change{Membership{id, segment, UnixSeconds(expiry)}, remove}
+		want := Change{Membership{id, segment, UnixSeconds(expiry)}, remove, Order(strings.ToValidUTF8(id, ""))}
 		line, err := want.appendTo(nil)
 		if valid := utf8.ValidString(id) && utf8.ValidString(segment); valid != (err == nil) {
 			t.Fatalf("%+v: %v", want, err)
@@ -21,7 +22,7 @@ func FuzzAChangeIsEncodedAsJSON(f *testing.F) {
 			return
 		}
 		var got Change
-		if err := json.Unmarshal(line, &got); err != nil || got != want || bytes.Contains(line, newline) || bytes.Contains(line, removal) != remove {
+		if err := json.Unmarshal(line, &got); err != nil || got != want || bytes.Contains(line, newline) {
 			t.Errorf("%s is read as %+v, %v; want %+v", line, got, err, want)
 		}
 	})

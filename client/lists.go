@@ -12,7 +12,7 @@ import (
 
 // Empty ends every membership of a segment.
 func (c *Client) Empty(ctx context.Context, title string) (Written, error) {
-	return c.write(ctx, request{doing: fmt.Sprintf("empty %q", title), method: http.MethodDelete, path: "/segments/" + escape(title)})
+	return c.write(ctx, request{doing: fmt.Sprintf("empty %q", title), method: http.MethodDelete, path: "/segments/" + escape(title), effects: removes})
 }
 
 // Replace has the segment with take the place of the segment title, like a file that is renamed.

@@ -14,7 +14,8 @@ var (
 	// ErrNotApplied: nothing of the write took effect, and nothing will.
 	ErrNotApplied = errors.New("not applied")
 
-	// ErrUnknown: the write may have taken effect, or may yet. It is safe to repeat.
+	// ErrUnknown: the write may have taken effect, or may yet. It is safe to repeat, unless it
+	// removes what somebody has added since, or adds what somebody has removed: see [Order].
 	ErrUnknown = errors.New("outcome unknown, safe to repeat")
 )
 

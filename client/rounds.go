@@ -39,6 +39,12 @@ func (c *Client) rounds(ctx context.Context, r request, value any, retriesMax in
 		failed.outcome = ErrNotApplied
 	}
 	for retry := 0; ; retry++ {
+		if r.effects != 0 && (r.bulk || c.options.KeepOrder) {
+			if err := c.awaitLate(ctx, r.effects); err != nil {
+				failed.lastRound = append(failed.lastRound, err)
+				return nil, failed
+			}
+		}
 		header, errs := c.round(ctx, r, value)
 		if errs == nil {
 			return header, nil
@@ -72,6 +78,9 @@ func (c *Client) round(ctx context.Context, r request, value any) (http.Header, 
 		}
 		if !transient(err) {
 			return nil, errs
+		}
+		if r.effects != 0 && outcomeOf(r, err) == ErrUnknown {
+			c.late.note(r.effects)
 		}
 		// The next request begins at the next URL.
 		c.first.Store(uint32((at + 1) % len(c.urls)))

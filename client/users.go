@@ -33,7 +33,8 @@ type Membership struct {
 // Change puts a membership, or ends it.
 type Change struct {
 	Membership
-	Remove bool `json:"remove,omitempty"`
+	Remove bool  `json:"remove,omitempty"`
+	Order  Order `json:"order,omitempty"` // "": it takes effect when it arrives
 }
 
 // Status says what a write did.
@@ -51,6 +52,7 @@ const (
 	Suppressed Status = "suppressed" // of Put: the user is suppressed, and nothing was recorded
 	Emptied    Status = "emptied"    // of Empty
 	Replaced   Status = "replaced"   // of Replace
+	Superseded Status = "superseded" // of a change with an Order: it has lost against another write
 )
 
 // Written is the reply to a write of one membership, user or segment.
@@ -73,15 +75,42 @@ type UserSegment struct {
 
 // Put records the membership, or renews it: the later expiry wins.
 func (c *Client) Put(ctx context.Context, m Membership) (Written, error) {
+	return c.Write(ctx, Change{Membership: m})
+}
+
+// Write makes one change. With an [Order], it is safe to repeat even if it removes.
+func (c *Client) Write(ctx context.Context, m Change) (Written, error) {
 	doing := fmt.Sprintf("put %q into %q", m.ID, m.Segment)
-	body, err := Change{Membership: m}.appendTo(nil)
+	if m.Remove {
+		doing = fmt.Sprintf("delete %q from %q", m.ID, m.Segment)
+	}
+	body, err := m.appendTo(nil)
 	if err != nil {
 		return Written{}, notSent(doing, err)
 	}
-	return c.write(ctx, request{
-		doing: doing, method: http.MethodPost, path: "/users",
-		contentType: "application/json", body: body, idempotent: true,
-	})
+	r := posting(doing, "application/json", body, m.effects())
+	r.idempotent = r.isRepeatable()
+	return c.write(ctx, r)
+}
+
+// posting returns the request that posts records.
+func posting(doing, contentType string, body []byte, e effects) request {
+	r := request{doing: doing, method: http.MethodPost, path: "/users", contentType: contentType, body: body, idempotent: true, effects: e}
+	if e&isOrdered != 0 {
+		r.query = url.Values{"order_by": {orderKey}}
+	}
+	return r
+}
+
+func (m Change) effects() effects {
+	e := adds
+	if m.Remove {
+		e = removes
+	}
+	if m.Order != "" {
+		e |= isOrdered
+	}
+	return e
 }
 
 // User returns the user's memberships. It asks the shard that holds the user.
@@ -95,13 +124,13 @@ func (c *Client) User(ctx context.Context, id string, options ...ReadOption) (Us
 // Erase ends all memberships of the user and removes the user from PostgreSQL too.
 func (c *Client) Erase(ctx context.Context, id string) (Written, error) {
 	return c.write(ctx, request{
-		doing: fmt.Sprintf("erase user %q", id), method: http.MethodDelete, path: "/users/" + escape(id),
+		doing: fmt.Sprintf("erase user %q", id), method: http.MethodDelete, path: "/users/" + escape(id), effects: removes,
 	})
 }
 
 // Suppress erases the user, and has new memberships of that ID ignored for a time, of whole seconds.
 func (c *Client) Suppress(ctx context.Context, id string, d time.Duration) (Written, error) {
-	r := request{doing: fmt.Sprintf("erase and suppress user %q", id), method: http.MethodDelete, path: "/users/" + escape(id)}
+	r := request{doing: fmt.Sprintf("erase and suppress user %q", id), method: http.MethodDelete, path: "/users/" + escape(id), effects: removes}
 	return c.write(ctx, r.with([]ReadOption{length("suppress", d)}))
 }
 
@@ -109,7 +138,7 @@ func (c *Client) Suppress(ctx context.Context, id string, d time.Duration) (Writ
 func (c *Client) Delete(ctx context.Context, id, segment string) (Written, error) {
 	return c.write(ctx, request{
 		doing:  fmt.Sprintf("delete %q from %q", id, segment),
-		method: http.MethodDelete, path: "/users/" + escape(id) + "/segments/" + escape(segment),
+		method: http.MethodDelete, path: "/users/" + escape(id) + "/segments/" + escape(segment), effects: removes,
 	})
 }
 
@@ -139,7 +168,10 @@ func (m Change) appendTo(b []byte) ([]byte, error) {
 		b = strconv.AppendInt(append(b, `,"expiredSegment":`...), int64(m.Expiry), 10)
 	}
 	if m.Remove {
-		b = append(append(b, ','), removal...)
+		b = append(b, `,"remove":true`...)
+	}
+	if m.Order != "" {
+		b = appendString(append(b, `,"`+orderKey+`":`...), string(m.Order))
 	}
 	return append(b, '}'), nil
 }

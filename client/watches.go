@@ -10,6 +10,8 @@ import (
 type Watch struct {
 	Title string      `json:"title"`
 	Since UnixSeconds `json:"since"`
+
+	Warning string `json:"warning,omitempty"` // of [Client.Watch]: the title is a saved audience's, which gives no events
 }
 
 // ChangesDay counts the events of a segment on a day in UTC.

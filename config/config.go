@@ -84,6 +84,7 @@ type Write struct {
 	DefaultLifetime time.Duration // of a membership written without an expiry
 	LifetimeMax     time.Duration // the furthest expiry that is accepted
 	ExpiryStep      time.Duration // to which expiries that come from a lifetime are rounded up; 0: they are exact
+	OrderWindow     time.Duration // for which the values of order_by are remembered
 }
 
 // Tick says when expired memberships are drained.
@@ -176,6 +177,7 @@ func Default() *Config {
 			QueueBytesMax:   8 * mib,
 			DefaultLifetime: 14 * day,
 			LifetimeMax:     400 * day,
+			OrderWindow:     10 * time.Minute,
 		},
 		Tick: Tick{Schedule: "0 0 * * *", TimeZone: "UTC", SkewMax: 500 * time.Millisecond},
 		Postgres: Postgres{

@@ -54,6 +54,7 @@ func keys(c *Config) []key {
 			span("default_lifetime", &c.Write.DefaultLifetime, time.Second, tenYears),
 			span("lifetime_max", &c.Write.LifetimeMax, time.Second, tenYears),
 			value("expiry_step", &c.Write.ExpiryStep, wholeSeconds(0, tenYears)),
+			value("order_window", &c.Write.OrderWindow, wholeSeconds(time.Second, 7*day)),
 		),
 		section("tick",
 			text("schedule", &c.Tick.Schedule, checkSchedule),

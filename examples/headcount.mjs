@@ -33,19 +33,27 @@ export class Headcount {
    * @param {string} user
    * @param {string} segment
    * @param {string} expiresIn
+   * @param {number | string} [order] the time or the sequence number of the event
    */
-  async add(user, segment, expiresIn) {
-    return (await this.request("/users", { body: { ID: user, segment, expiresIn }, repeatable: true })).version;
+  add(user, segment, expiresIn, order) {
+    return this.#write({ ID: user, segment, expiresIn, order });
   }
 
   /**
    * Ends a membership, and returns the version of the write.
    * @param {string} user
    * @param {string} segment
+   * @param {number | string} [order]
    */
-  async remove(user, segment) {
-    // Not repeatable: a second removal would also end a membership that was added in between.
-    return (await this.request("/users", { body: { ID: user, segment, remove: true }, repeatable: false })).version;
+  remove(user, segment, order) {
+    return this.#write({ ID: user, segment, remove: true, order });
+  }
+
+  /** @param {{ID: string, segment: string, expiresIn?: string, remove?: boolean, order?: number | string}} body */
+  async #write(body) {
+    const ordered = body.order !== undefined;
+    // Without an order, a second removal would also end a membership that was added in between.
+    return (await this.request(ordered ? "/users?order_by=order" : "/users", { body, repeatable: ordered || !body.remove })).version;
   }
 
   /**

@@ -30,16 +30,19 @@ class Headcount:
         self.headers = {"Authorization": f"Bearer {token}"} if token else {}
         self.node = 0  # stays with a node for as long as it works
 
-    def add(self, user: str, segment: str, expires_in: str) -> str:
-        """Adds or renews a membership, and returns the version of the write."""
-        record = {"ID": user, "segment": segment, "expiresIn": expires_in}
-        return self.request("/users", record, repeatable=True)[1]
+    def add(self, user: str, segment: str, expires_in: str, order: float | str | None = None) -> str:
+        """Adds or renews a membership, and returns the version of the write. `order` is the event's time or number."""
+        return self._write({"ID": user, "segment": segment, "expiresIn": expires_in}, order)
 
-    def remove(self, user: str, segment: str) -> str:
+    def remove(self, user: str, segment: str, order: float | str | None = None) -> str:
         """Ends a membership, and returns the version of the write."""
-        # Not repeatable: a second removal would also end a membership that was added in between.
-        record = {"ID": user, "segment": segment, "remove": True}
-        return self.request("/users", record, repeatable=False)[1]
+        return self._write({"ID": user, "segment": segment, "remove": True}, order)
+
+    def _write(self, record: dict[str, object], order: float | str | None) -> str:
+        if order is not None:
+            return self.request("/users?order_by=order", {**record, "order": order}, repeatable=True)[1]
+        # Without an order, a second removal would also end a membership that was added in between.
+        return self.request("/users", record, repeatable="remove" not in record)[1]
 
     def count(self, segment: str, min_version: str = "") -> int:
         """Counts a segment. With the version of a write, the count includes that write."""

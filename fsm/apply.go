@@ -35,6 +35,8 @@ const (
 	Moved Status = 14 // not applied: a split has given the user to another shard
 
 	Outdated Status = 15 // a load is not applied: the shard has changed since PostgreSQL was read
+
+	Superseded Status = 16 // an ordered record has lost against another write: see ordered.go
 )
 
 // The statuses that only a node gives, to a record whose batch failed. No machine ever does, and
@@ -186,7 +188,7 @@ func (st *state) applyBatch(b Batch, index uint64, news *outboxEntry) Verdict {
 		}
 		for i := range next {
 			u := &next[i]
-			verbatim := u.record.Op != OpPutRounded
+			verbatim := u.record.Op != OpPutRounded && !u.record.IsOrdered()
 			s, isNews := st.applyRecord(u, news)
 			statuses = append(statuses, s)
 			if isNews = isNews && copies; isNews {
@@ -214,6 +216,9 @@ func (st *state) applyBatch(b Batch, index uint64, news *outboxEntry) Verdict {
 func (st *state) applyRecord(u *upcoming, news *outboxEntry) (s Status, isNews bool) {
 	if !st.lineage.had(u.key, len(st.lineage.cuts)) && u.record.Op.hasUser() {
 		return Moved, false
+	}
+	if u.record.IsOrdered() {
+		return st.applyOrdered(u, news)
 	}
 	switch u.record.Op {
 	case OpPut:
@@ -293,6 +298,9 @@ func (st *state) delete(u *upcoming) Status {
 
 // erase ends the user's memberships.
 func (st *state) erase(k table.Key) Status {
+	if st.order != nil {
+		st.order.Mark(orderKey(k, nil))
+	}
 	st.tableOf(k).RemoveOfUser(k, func(x table.Membership) bool {
 		s := st.segmentOf(x, st.watermark)
 		if s != nil {

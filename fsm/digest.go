@@ -81,6 +81,10 @@ func (st *state) digest() uint64 {
 	if len(st.lineage.cuts) > 0 {
 		digest = mixAll(digest, bytesDigest(st.lineage.append(nil)))
 	}
+	if st.order != nil {
+		header, sum := st.order.Digest()
+		digest = mixAll(digest, bytesDigest(header), sum)
+	}
 	return digest
 }
 

@@ -40,6 +40,9 @@ func (m *Machine) vacate() weak.Pointer[table.Table] {
 			s.index = segmentIndex{missing: true}
 		}
 	}
+	if vacant.order != nil {
+		vacant.order = vacant.order.Vacant()
+	}
 	m.mu.state = &vacant
 	return old
 }

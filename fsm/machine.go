@@ -9,6 +9,7 @@ import (
 
 	"headcount/fsm/internal/hints"
 	"headcount/fsm/internal/histogram"
+	"headcount/fsm/internal/order"
 	"headcount/fsm/internal/table"
 )
 
@@ -65,6 +66,8 @@ type state struct {
 
 	origins   map[string]*origin
 	originSum uint64
+
+	order *order.Store // nil until the first ordered record
 
 	outbox  *outbox
 	lineage lineage
@@ -148,9 +151,12 @@ func endedBucket(at, bucketSeconds int64) uint32 {
 	return uint32(min(max(at, 0)/bucketSeconds, neverBucket-1))
 }
 
-// setTime moves the machine's time.
+// setTime moves the machine's time, and has order values forgotten.
 func (st *state) setTime(now int64) {
 	st.time, st.current = now, st.endedBucket(now)
+	if st.order != nil {
+		st.order.Follow(now)
+	}
 }
 
 func (st *state) setWatermark(bucket uint32) {

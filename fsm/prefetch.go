@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"headcount/fsm/internal/histogram"
+	"headcount/fsm/internal/order"
 	"headcount/fsm/internal/prefetch"
 	"headcount/fsm/internal/table"
 )
@@ -25,6 +26,8 @@ type upcoming struct {
 	bucket  uint32   // in which a put ends
 	inReach bool     // see bucketOf
 	segment *segment // with that title when it was prefetched, nil: none
+
+	orderKey order.Key // of an ordered record
 }
 
 // prefetch decodes the next records, at most prefetchMax of count, and brings what they
@@ -47,6 +50,11 @@ func (st *state) prefetch(data []byte, count int) (next []upcoming, rest []byte,
 	for i := range next {
 		u := &next[i]
 		st.tableOf(u.key).PrefetchLeaf(u.key.First())
+		if u.record.IsOrdered() {
+			if u.orderKey = orderKey(u.key, u.record.Segment); st.order != nil {
+				st.order.Prefetch(u.orderKey)
+			}
+		}
 		u.bucket, u.inReach = st.bucketOf(u.record.Expiry)
 		if u.segment = st.segments[string(u.record.Segment)]; u.segment != nil {
 			prefetch.Of(u.segment)

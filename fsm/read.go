@@ -66,7 +66,7 @@ func (m *Machine) row(now int64, id []byte) []Membership {
 	return held
 }
 
-// MappedBytes returns the memory, in bytes, that the memberships, their counts and their indexes have
+// MappedBytes returns the memory, in bytes, that the memberships, their counts, indexes and order values have
 // touched, nearly all of it outside Go's heap. It hardly shrinks: what is freed waits for later ones.
 func (m *Machine) MappedBytes() int64 {
 	m.mu.RLock()
@@ -75,7 +75,7 @@ func (m *Machine) MappedBytes() int64 {
 }
 
 func (st *state) mappedBytes() int64 {
-	bytes := st.table.Bytes() + st.histograms.Bytes() + st.hints.Bytes()
+	bytes := st.table.Bytes() + st.histograms.Bytes() + st.hints.Bytes() + st.order.Totals().Bytes
 	for _, h := range st.halves() {
 		bytes += h.mappedBytes()
 	}
@@ -87,7 +87,7 @@ func (m *Machine) UsedBytes() int64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	st := m.mu.state
-	return st.tableBytes() + st.histograms.Used() + st.hints.Used()
+	return st.tableBytes() + st.histograms.Used() + st.hints.Used() + st.order.Totals().Bytes
 }
 
 // clockStep is in seconds. A reader's clock that is further behind the latest one has been set back.
@@ -160,6 +160,9 @@ type Stats struct {
 
 	OutboxWindowBytes int64 // of entries that PostgreSQL has
 	OutboxMemoryBytes int64 // of both, what is not on disk; differs between replicas
+
+	OrderValues int64 // that are remembered, or over and not swept yet
+	OrderBytes  int64 // their memory; differs between replicas
 }
 
 // Stats returns a consistent look at the machine. It is cheap: nothing is visited.
@@ -183,6 +186,9 @@ func (m *Machine) Stats() Stats {
 
 		OutboxWindowBytes: st.outbox.windowBytes(),
 		OutboxMemoryBytes: st.outbox.memory + st.outbox.open.bytes,
+
+		OrderValues: st.order.Totals().Values,
+		OrderBytes:  st.order.Totals().Bytes,
 	}
 	if st.suppressed != nil {
 		s.Suppressed = st.suppressed.stored

@@ -31,16 +31,21 @@ const (
 	// OpPutRounded is an OpPut that PostgreSQL hears of only if it changes the membership: see rounded.go. Nodes before
 	// version 8 do not know it. It is in no outbox and no snapshot.
 	OpPutRounded Op = 10
+
+	// opOrdered is in no [Record]. In the log it stands before a put or a delete, with an order value and a window: see
+	// ordered.go. Nodes before version 14 do not know it.
+	opOrdered Op = 11
 )
 
 // Record is one requested change. Its names alias the buffer they were decoded from.
 type Record struct {
 	Op      Op
+	Window  uint32 // of an ordered put or delete, whose value is Number: for how many seconds that is remembered; else 0
 	Expiry  int64  // Unix seconds, >= 0; puts and suppressions
 	ID      []byte // of the user, or the [UserHash] in a load; empty where the record is about a segment
 	Segment []byte // empty where it is about the whole user
 
-	// Replacements and loads only. A replacement takes effect if its Number is above the last one's. That of a load is
+	// Of replacements and loads. A replacement takes effect if its Number is above the last one's. That of a load is
 	// the index up to which PostgreSQL had the shard.
 	With   []byte // title of the segment that takes the place of Segment
 	Number uint64
@@ -51,6 +56,10 @@ var errRecord = errors.New("malformed record")
 // AppendRecord appends the record's encoding to dst. The caller has checked the
 // lengths against [NameBytesMax] and the expiry against zero.
 func AppendRecord(dst []byte, r Record) []byte {
+	if r.IsOrdered() {
+		dst = binary.LittleEndian.AppendUint64(append(dst, byte(opOrdered)), r.Number)
+		dst = binary.AppendUvarint(dst, uint64(r.Window))
+	}
 	dst = append(dst, byte(r.Op))
 	switch r.Op {
 	case OpPut, OpPutRounded, OpSuppress:
@@ -99,7 +108,7 @@ func (r *Record) decode(data []byte) (rest []byte, err error) {
 		return nil, errRecord
 	}
 	op := Op(data[0])
-	r.Op, r.Expiry, r.ID, r.Segment, data = op, 0, nil, nil, data[1:]
+	r.Op, r.Window, r.Expiry, r.ID, r.Segment, data = op, 0, 0, nil, nil, data[1:]
 	switch op {
 	case OpPut, OpPutRounded, OpSuppress:
 		expiry, n := nextExpiry(data)
@@ -120,6 +129,8 @@ func (r *Record) decode(data []byte) (rest []byte, err error) {
 		if r.With, data, err = nextName(data[n:]); err != nil {
 			return nil, err
 		}
+	case opOrdered:
+		return r.decodeOrdered(data)
 	case OpDelete, OpErase, OpEmpty:
 	default:
 		return nil, fmt.Errorf("%w: unknown op %d", errRecord, op)
@@ -135,6 +146,21 @@ func (r *Record) decode(data []byte) (rest []byte, err error) {
 		}
 	}
 	return data, nil
+}
+
+// windowMax bounds [Record.Window], in seconds.
+const windowMax = 1 << 24
+
+// decodeOrdered reads what follows an opOrdered.
+func (r *Record) decodeOrdered(data []byte) (rest []byte, err error) {
+	d := decoder{data: data}
+	value, window := d.uint64(), d.length(windowMax)
+	if window == 0 || len(d.data) == 0 || !Op(d.data[0]).IsPut() && Op(d.data[0]) != OpDelete { // also after any earlier error
+		return nil, fmt.Errorf("%w: order", errRecord)
+	}
+	rest, err = r.decode(d.data)
+	r.Number, r.Window = value, uint32(window)
+	return rest, err
 }
 
 // decodeHashed reads the fields of a load that is about one user, but for its segment.

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"sync"
+
+	"headcount/fsm/internal/order"
 )
 
 // Restore replaces the state by that of a snapshot. It builds the new state aside
@@ -71,7 +73,7 @@ func readSnapshot(r io.Reader, c Config, s Spool, accepted func()) (*state, erro
 	return x.state, frames.end()
 }
 
-func (x *restorer) frame(kind byte, payload []byte) error {
+func (x *restorer) frame(kind byte, payload []byte) (err error) {
 	if !x.expects(kind) {
 		return errors.New("out of place")
 	}
@@ -94,6 +96,9 @@ func (x *restorer) frame(kind byte, payload []byte) error {
 		return x.changeMembers(&d)
 	case frameEmptied:
 		return x.addEmptied(&d)
+	case frameOrder:
+		x.state.order, err = order.Load(x.state.order, payload)
+		return err
 	case frameOrigin:
 		return x.addOrigin(&d)
 	case frameOutbox:

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"headcount/fsm/internal/order"
 	"headcount/fsm/internal/table"
 )
 
@@ -20,7 +21,8 @@ const (
 	snapshotSplit    = 7  // adds the lineage, once there was a split
 	snapshotPrepared = 8  // a child's first: the members as they came and changed, then version 7 without members
 	snapshotLeaves   = 9  // one of versions 5 to 7 with leaves in place of members, and with histograms or changes
-	snapshotNewest   = 10 // version 9 with the notes of ticks, and permanent memberships
+	snapshotNotes    = 10 // version 9 with the notes of ticks, and permanent memberships
+	snapshotNewest   = 11 // version 10 with frameOrder
 )
 
 // The kinds of frame. older_write.go has two more.
@@ -31,6 +33,7 @@ const (
 	frameHistogram = 'N' // of the next segment, or a part of that: see [histogram.Histogram.Store]
 	frameSegment   = 'S' // its number, how many members it has (0: the number is free), its seed (version 6), its title
 	frameEmptied   = 'D' // buckets, and the sums of the digests that emptied segments left in them
+	frameOrder     = 'V' // see [order.View.Write]
 	frameOrigin    = 'O'
 	frameOutbox    = 'P' // a block; the last may be the open one
 	frameHistory   = 'T'
@@ -60,6 +63,7 @@ type snapshot struct {
 	header     []byte
 	segments   []heldSegment
 	histograms *heldHistograms // nil: it has none
+	order      *order.View     // nil: there are no order values
 	origins    map[string]origin
 	outbox     []outboxBlock
 	history    []keptPoint
@@ -124,6 +128,9 @@ func (m *Machine) snapshot(older bool) *snapshot {
 	} else {
 		s.opening, s.histograms = m.config.opening(st.snapshotVersion(), st.watermark, st.table.Leaves()), st.holdHistograms()
 	}
+	if st.order != nil {
+		s.order = st.order.View()
+	}
 	for name, o := range st.origins {
 		c := *o
 		c.statuses = slices.Clone(o.statuses)
@@ -134,8 +141,11 @@ func (m *Machine) snapshot(older bool) *snapshot {
 
 // snapshotVersion returns the oldest version with leaves that can hold the state.
 func (st *state) snapshotVersion() byte {
-	if slices.ContainsFunc(st.history, keptPoint.hasNote) || st.sums.permanent != 0 {
+	switch {
+	case st.order != nil:
 		return snapshotNewest
+	case slices.ContainsFunc(st.history, keptPoint.hasNote) || st.sums.permanent != 0:
+		return snapshotNotes
 	}
 	return snapshotLeaves
 }
@@ -213,9 +223,12 @@ func (s *snapshot) write(f *frameWriter) error {
 	return nil
 }
 
-// writeHead writes the header and the segments.
+// writeHead writes the header, the order values and the segments.
 func (s *snapshot) writeHead(f *frameWriter) error {
 	if err := f.frame(frameHeader, s.header); err != nil {
+		return err
+	}
+	if err := s.writeOrder(f); err != nil {
 		return err
 	}
 	return s.writeSegments(f)
@@ -268,7 +281,9 @@ func (s *snapshot) Release() {
 	for _, v := range s.views {
 		v.close()
 	}
-	s.views = nil
+	if s.views = nil; s.order != nil {
+		s.order.Close()
+	}
 	s.releaseHistograms()
 }
 

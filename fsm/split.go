@@ -57,6 +57,9 @@ func (m *Machine) stepToSplit(child uint32, index uint64) *division {
 	defer d.child.mu.Unlock()
 	h := d.halves[goes]
 	h.complete(st, newLineage(child, cuts))
+	if st.order != nil {
+		d.halves[stays].order, h.order = st.order.Split(d.depth)
+	}
 	h.index, d.child.config.Shard = index, child
 	for _, p := range st.history { // without their counts, so that the sums of the two histories are the old ones
 		h.addHistory(HistoryPoint{At: p.At})

@@ -57,6 +57,8 @@ func (n *Node) WriteMetrics(w io.Writer) {
 			{"index", s.Index},
 			{"memberships", uint64(s.Memberships)},
 			{"segments", uint64(s.Segments)},
+			{"order_values", uint64(s.OrderValues)},
+			{"order_bytes", uint64(s.OrderBytes)},
 			{"mapped_bytes", uint64(r.Machine.MappedBytes())},
 			{"used_bytes", uint64(r.Machine.UsedBytes())},
 			{"watermark_seconds", uint64(s.Watermark)},

@@ -41,6 +41,7 @@ type Node struct {
 	// Its parts, none of which knows the Node. Each may use those above it.
 	life      life.Cycle
 	clock     *clock.Clock
+	presence  *clock.Presence
 	dir       *datadir.Dir
 	document  *document.Keeper
 	peers     *peers.Peers
@@ -87,6 +88,7 @@ func Open(o Options) (*Node, error) {
 func (n *Node) assemble() (err error) {
 	o := &n.options
 	n.clock = clock.New(o.Self.ID, o.SkewMax, peers.ReportFreshFor, o.Logger)
+	n.presence = clock.NewPresence()
 	n.document = document.NewKeeper(n.dir)
 	n.peers = peers.New(peers.Options{
 		Self: o.Self, Cluster: o.Cluster, Zone: o.Zone, Release: o.Release, Founders: o.Founders, Listener: o.Listener, Secure: o.Secure,
@@ -116,7 +118,9 @@ func (n *Node) assemble() (err error) {
 		Dir: n.dir, Document: n.document, Clock: n.clock, Peers: n.peers, Groups: n.groups, Cluster: n.members,
 		Fatal: o.Fatal, Logger: o.Logger,
 	}
-	n.shards = shards.New(n.ctx, shards.Env{Env: replicas, Life: &n.life, WriteTimeout: o.WriteTimeout, MirrorAgeMax: o.MirrorAgeMax, QueueBytesMax: o.QueueBytesMax})
+	n.shards = shards.New(n.ctx, shards.Env{
+		Env: replicas, Life: &n.life, Present: n.checkPresent, WriteTimeout: o.WriteTimeout, MirrorAgeMax: o.MirrorAgeMax, QueueBytesMax: o.QueueBytesMax,
+	})
 	n.reader = read.New(n.ctx, read.Env{
 		Self: o.Self.ID, Cluster: o.Cluster, Started: n.started, Clock: n.clock, Document: n.document, Peers: n.peers, Groups: n.groups, Shards: n.shards,
 		Roster: n.roster,
@@ -209,7 +213,7 @@ func (n *Node) run() {
 	n.done.Go(func() { n.groups.Remember(n.ctx, group) })
 	n.done.Go(func() { raftgroup.TakeSnapshots(n.ctx, n.groups.All) })
 	for _, part := range []func(context.Context){
-		n.peers.Run, n.members.Run, n.keepClock, n.keepCore, n.shards.Watch, n.capacity.Watch, n.capacity.Reclaim, n.capacity.FreeGarbage,
+		n.peers.Run, n.members.Run, n.keepClock, n.keepPresence, n.keepCore, n.shards.Watch, n.capacity.Watch, n.capacity.Reclaim, n.capacity.FreeGarbage,
 		n.resyncs.Watch, n.health.WatchSetAside, n.health.WatchFindings, n.health.WatchVitals, n.announceVersion, n.audiences.Follow,
 	} {
 		n.done.Go(func() { part(n.ctx) })

@@ -70,6 +70,11 @@ func (n *Node) admit(r *fsm.Record) error {
 			return &NotApplied{Reason: "a membership that never expires cannot be stored yet: " + refusal.Reason, RetryAfter: refusal.RetryAfter}
 		}
 	}
+	if r.IsOrdered() {
+		if refusal, ok := errors.AsType[*NotApplied](n.peers.InForce(peers.VersionOrder)); ok {
+			return &NotApplied{Reason: "order_by cannot be used yet: " + refusal.Reason, RetryAfter: refusal.RetryAfter}
+		}
+	}
 	return n.capacity.Admit(*r)
 }
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what the Go toolchain cannot bring itself, where it is missing.
 #
-#   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy] [prometheus] [chromium] [curl] [npm] [node] [python] [ext4] [faketime] [minio]
+#   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy] [syslog-ng] [prometheus] [chromium] [curl] [npm] [node] [python] [ext4] [faketime] [minio]
 #
 #   postgresql  PostgreSQL's server programs: for `headcount dev` and the tests
 #   compiler    a C compiler: for the race detector
@@ -9,6 +9,7 @@
 #   etcd        etcd: to measure the cluster beside it
 #   pgbouncer   PgBouncer: to test the copy through a pooler
 #   nginx, haproxy  to test clients through proxies
+#   syslog-ng   to test the shipper of the manual
 #   prometheus  Prometheus and promtool: to test the metrics, alerts and dashboard
 #   chromium    to test the console
 #   curl        to run the lines that the console and the tutorial offer
@@ -110,7 +111,7 @@ install_program() {
   fi
   # In a subshell, so that giving up leaves no policy behind.
   local status=0
-  (apt_install "$1" "$3") || status=$?
+  (apt_install "$1" "${@:3}") || status=$?
   [[ $ours == no ]] || as_root rm -f "$policy"
   [[ $status -eq 0 ]] || exit "$status"
   if command -v update-rc.d >/dev/null; then
@@ -141,6 +142,7 @@ for wanted in "$@"; do
     pgbouncer) install_program PgBouncer pgbouncer pgbouncer ;;
     nginx) install_program nginx nginx nginx ;;
     haproxy) install_program HAProxy haproxy haproxy ;;
+    syslog-ng) install_program syslog-ng syslog-ng syslog-ng-core syslog-ng-mod-http ;;
     prometheus) install_program Prometheus prometheus prometheus ;;
     chromium) command -v chromium >/dev/null || apt_install Chromium chromium ;;
     curl) command -v curl >/dev/null || apt_install curl curl ;;
@@ -150,6 +152,6 @@ for wanted in "$@"; do
     ext4) command -v mkfs.ext4 >/dev/null || [[ -x /usr/sbin/mkfs.ext4 ]] || apt_install mkfs.ext4 e2fsprogs ;;
     faketime) compgen -G '/usr/lib/*/faketime/libfaketime.so.1' >/dev/null || apt_install libfaketime libfaketime ;;
     minio) install_minio ;;
-    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx, haproxy, prometheus, chromium, curl, npm, node, python, ext4, faketime or minio" ;;
+    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx, haproxy, syslog-ng, prometheus, chromium, curl, npm, node, python, ext4, faketime or minio" ;;
   esac
 done

@@ -34,6 +34,7 @@ func (c *chaos) kinds(wanted string) []chaosKind {
 		{name: "PostgreSQL restart", begin: c.restartPostgres},
 		{name: "full memory", begin: c.fillMemory, alone: true},
 		{name: "broken minority", begin: c.breakMinority, alone: true},
+		{name: "late writes", begin: c.lateWrites, alone: true},
 		{name: "lost node", begin: c.loseOne, alone: true},
 	}
 	if c.network != nil {

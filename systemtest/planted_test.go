@@ -196,6 +196,16 @@ var plantedBugs = []plantedBug{
 		file: "internal/webhook/sender.go", old: "err = s.sendChanges(ctx, page)", new: "_ = s.sendChanges(ctx, page)",
 		test: "./internal/webhook",
 	},
+	{
+		name: "a node that resumes takes late writes",
+		file: "node/presence.go", old: "if !n.presence.Vouches(sent, now) {", new: "if sent.After(now) {",
+		test: "./systemtest -run TestChaos$", chaos: "late",
+	},
+	{
+		name: "a leader takes late writes from behind a cut link",
+		file: "node/internal/peers/timed.go", old: "return kind == KindForward || kind == KindReplace", new: "return kind == KindReplace",
+		test: "./systemtest -run TestNoBatchArrivesLate",
+	},
 }
 
 // TestPlantedBugs plants each bug in a copy of the source, and wants the test that is named there

@@ -35,7 +35,7 @@ type conn struct {
 	push    func(fd uintptr) // pushReply
 	pulled  int              // what readNow said
 	pushed  int              // bytes of the reply that the socket, or TLS, has taken at once
-	replied time.Time        // when the last reply left
+	replied time.Time        // when the last reply left, or the connection was accepted
 	last    bool             // the connection ends after the reply
 
 	state atomic.Int32
@@ -57,7 +57,7 @@ const (
 )
 
 func newConn(c net.Conn, server *Server) *conn {
-	wrapped := &conn{Conn: c, server: server}
+	wrapped := &conn{Conn: c, server: server, replied: time.Now()}
 	below := c
 	secured, mayBeTLS := c.(secured)
 	if mayBeTLS {
@@ -113,7 +113,7 @@ func (c *conn) answers(data []byte) bool {
 // done nothing, where the bytes are anything else.
 func (c *conn) serve(data []byte) bool {
 	request, ok := parse(data)
-	request.Conn = c
+	request.Conn, request.Sent = c, c.replied
 	if !ok || !c.handler.Accept(request) {
 		return false
 	}
@@ -160,6 +160,7 @@ func (c *conn) cut() error {
 func (c *conn) note(active bool) {
 	c.start = c.poller != nil && !active
 	if !active {
+		c.replied = time.Now() // fasthttp has had the connection, so no plain request is being answered
 		c.state.CompareAndSwap(stateLingering, stateOpen)
 	}
 }

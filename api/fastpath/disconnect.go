@@ -45,6 +45,22 @@ func UntilDisconnect(c net.Conn) (ctx context.Context, stop func()) {
 	}
 }
 
+// HasLeft reports whether the client has closed the connection, or its sending half.
+func HasLeft(c net.Conn) bool {
+	socket, ok := socketOf(c)
+	return ok && disconnected(socket)
+}
+
+// SentAfter returns a time after which the client has sent the request that fasthttp has: when the connection had its
+// last reply, or was accepted. ok is false for a connection that is not of a [Server].
+func SentAfter(c net.Conn) (_ time.Time, ok bool) {
+	found, ok := connOf(c)
+	if !ok {
+		return time.Time{}, false
+	}
+	return found.replied, true
+}
+
 // socketOf returns the socket of a connection, below what it is wrapped in.
 func socketOf(c net.Conn) (syscall.Conn, bool) {
 	for c != nil {

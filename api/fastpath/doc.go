@@ -1,7 +1,8 @@
 // Package fastpath answers plain requests before fasthttp sees them. That takes a fifth of the
 // processor time off a write.
 //
-// A plain request is a POST /users with one JSON body, or a GET /segments/count without conditions,
+// A plain request is a POST /users with one JSON body and no parameter but order_by,
+// or a GET /segments/count without conditions,
 // that came with one read and of which every header is understood. [parse] is strict: whatever it
 // does not know goes on to fasthttp as it came, and fasthttp and the routes judge it. So a client
 // cannot tell who answered, and one connection may mix requests of every kind.

@@ -3,6 +3,7 @@ package fastpath
 import (
 	"bytes"
 	"net"
+	"time"
 )
 
 // Request is a plain request. Its bytes are borrowed until [Handler.Serve] returns.
@@ -10,9 +11,11 @@ type Request struct {
 	Target      Target
 	ContentType []byte // of a PostUsers; empty if it is not given
 	Body        []byte // of a PostUsers; not empty
+	OrderBy     []byte // of a PostUsers: the value of its only parameter; nil if it has none
 
 	Authorization []byte
-	Conn          net.Conn // for [TLS]; not to be read or written
+	Sent          time.Time // see [SentAfter]
+	Conn          net.Conn  // for [TLS]; not to be read or written
 }
 
 // Target is what a plain request is for.
@@ -25,15 +28,24 @@ const (
 )
 
 const (
-	postUsersLine = "POST /users HTTP/1.1\r\n"
-	getCountsLine = "GET /segments/count HTTP/1.1\r\n"
+	lineEnd       = " HTTP/1.1\r\n"
+	postUsersLine = "POST /users" + lineEnd
+	postOrdered   = "POST /users?order_by="
+	getCountsLine = "GET /segments/count" + lineEnd
 )
 
 // parse reads data that is exactly one plain request, or reports that it is not. What it takes,
 // fasthttp would read alike. It does not change data.
 func parse(data []byte) (Request, bool) {
-	if h, body, ok := parseHead(data, postUsersLine); ok {
-		return Request{Target: PostUsers, ContentType: h.contentType, Body: body, Authorization: h.authorization}, h.length > 0 && h.length == len(body)
+	h, body, ok := parseHead(data, postUsersLine)
+	var key []byte
+	if !ok && bytes.HasPrefix(data, []byte(postOrdered)) {
+		key, _, _ = bytes.Cut(data[len(postOrdered):], []byte(" "))
+		h, body, ok = parseHead(data[len(postOrdered)+len(key):], lineEnd)
+		ok = ok && isPlainKey(key)
+	}
+	if ok {
+		return Request{Target: PostUsers, ContentType: h.contentType, Body: body, OrderBy: key, Authorization: h.authorization}, h.length > 0 && h.length == len(body)
 	}
 	h, rest, ok := parseHead(data, getCountsLine)
 	return Request{Target: GetCounts, Authorization: h.authorization}, ok && len(rest) == 0 && h.length == 0 && !h.typed && !h.coded
@@ -154,6 +166,15 @@ func isPlainHost(host []byte) bool {
 		}
 	}
 	return len(name) > 0
+}
+
+func isPlainKey(key []byte) bool {
+	for _, b := range key {
+		if !isDigit(b) && !isLetter(b) && b != '-' && b != '_' && b != '.' && b != '@' {
+			return false
+		}
+	}
+	return len(key) > 0
 }
 
 func isToken(name []byte) bool {

@@ -75,6 +75,7 @@ const (
 	PostgresUnset    Code = "postgres-url-missing"
 	CheckOverdue     Code = "postgres-check-overdue"
 	WebhooksHeld     Code = "webhooks-held"
+	RecordsRejected  Code = "records-rejected"
 )
 
 // Kind is what all findings of one code have in common.
@@ -111,6 +112,7 @@ var Kinds = []Kind{
 	{Code: ReplicaBehind, Severity: Warning, After: 10 * time.Second, Advice: "look at the node's disk, processors and network"},
 	{Code: ReplicaDamaged, Severity: Warning, Lasts: true, Event: true, Advice: "the other nodes send it anew by themselves; test the disk and the memory of the node, then dismiss this"},
 	{Code: WritesSlow, Severity: Warning, After: 30 * time.Second, Advice: "look at the disks, processors and network, write less, or add nodes"},
+	{Code: RecordsRejected, Severity: Warning, Advice: "correct the sender, and send them again; its replies have the details, and the node's log names its token"},
 	{Code: MemoryLow, Severity: Warning, After: 5 * time.Second, Advice: "give the nodes more memory, add nodes, or empty segments, before writes are refused"},
 	{Code: DiskLow, Severity: Warning, Advice: "make room, because a node ends when it cannot write"},
 	{Code: PostgresUnset, Severity: Warning, After: 2 * time.Second, Advice: "set postgres.url or HEADCOUNT_POSTGRES_URL there, and restart it"},

@@ -13,6 +13,7 @@ import (
 	"headcount/access"
 	"headcount/api/internal/decode"
 	"headcount/api/internal/problem"
+	"headcount/api/internal/rejected"
 	"headcount/fsm"
 	"headcount/internal/schema"
 	"headcount/node"
@@ -32,7 +33,8 @@ type Request struct {
 	Declared    int // its length in bytes; -1 if that is not known
 	NewFramer   func() decode.Framer
 	Who         *access.Token
-	Strict      bool                 // a rejection makes it a problem
+	Strict      bool // a rejection makes it a problem
+	Order       decode.Order
 	Expiries    func() schema.Bounds // called once for each chunk
 	BeforeChunk func()               // called before a chunk is read; grants it its time
 }
@@ -78,7 +80,7 @@ func (b *Reader) run(next decode.Framer) {
 			b.add(text)
 		case decode.FrameLong:
 			b.tally.number++
-			b.tally.reject(b.tally.number, decode.ReasonRecordLong)
+			b.tally.reject(b.tally.number, rejected.Malformed, decode.ReasonRecordLong)
 		case decode.FrameShort:
 			b.readOn()
 		case decode.FrameEnd:
@@ -87,6 +89,7 @@ func (b *Reader) run(next decode.Framer) {
 		case decode.FrameBroken:
 			b.flush()
 			b.tally.fault = f
+			b.tally.causes[rejected.Malformed]++
 		}
 		if len(b.records) == ChunkRecordsMax {
 			b.flush()
@@ -105,7 +108,7 @@ func (b *Reader) begin() {
 func (b *Reader) add(text []byte) {
 	b.tally.number++
 	b.titles = b.titles[:0]
-	change, f := decode.Change(text, b.bounds, &b.titles)
+	change, f := decode.Change(text, b.bounds, b.request.Order, &b.titles)
 	if f.Found() {
 		b.tally.rejectFault(b.tally.number, f)
 		return
@@ -118,7 +121,7 @@ func (b *Reader) add(text []byte) {
 	for _, title := range b.titles {
 		if !b.request.Who.Covers(title) {
 			b.tally.forbidden = true
-			b.tally.reject(b.tally.number, problem.ReasonPrefix(b.request.Who))
+			b.tally.reject(b.tally.number, rejected.Forbidden, problem.ReasonPrefix(b.request.Who))
 			return
 		}
 	}

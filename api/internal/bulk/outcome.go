@@ -8,6 +8,7 @@ import (
 	"headcount/api/internal/consistency"
 	"headcount/api/internal/encode"
 	"headcount/api/internal/problem"
+	"headcount/api/internal/rejected"
 	"headcount/fsm"
 )
 
@@ -30,6 +31,11 @@ func (t *tally) outcome(strict bool) Outcome {
 		o.Problem, o.Detail = t.problem()
 	}
 	return o
+}
+
+// Records returns how many were read, and which of them were rejected.
+func (o Outcome) Records() (read uint64, causes rejected.Counts) {
+	return o.tally.number, o.tally.causes
 }
 
 // AppendMembers appends the counts to the object of a reply or of a problem.

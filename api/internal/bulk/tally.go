@@ -10,6 +10,7 @@ import (
 	"headcount/api/internal/decode"
 	"headcount/api/internal/encode"
 	"headcount/api/internal/problem"
+	"headcount/api/internal/rejected"
 	"headcount/fsm"
 	"headcount/node"
 )
@@ -29,6 +30,7 @@ type tally struct {
 	counts     [fsm.OutboxFull + 1]uint64 // by status
 	listed     bool                       // a record had a list of segments
 	rejected   uint64
+	causes     rejected.Counts
 	forbidden  bool        // some of them, for their titles
 	rejections []rejection // the first of them, in order of their records
 	token      consistency.Token
@@ -48,7 +50,8 @@ func (t *tally) reset() {
 	*t = tally{rejections: t.rejections[:0], token: t.token[:0]}
 }
 
-func (t *tally) reject(record uint64, reason string) {
+func (t *tally) reject(record uint64, cause rejected.Cause, reason string) {
+	t.causes[cause]++
 	t.rejected++
 	if len(t.rejections) < rejectionsMax {
 		t.rejections = append(t.rejections, rejection{record, reason})
@@ -56,6 +59,7 @@ func (t *tally) reject(record uint64, reason string) {
 }
 
 func (t *tally) rejectFault(record uint64, f decode.Fault) {
+	t.causes[f.Cause()]++
 	t.rejected++
 	if len(t.rejections) < rejectionsMax {
 		t.rejections = append(t.rejections, rejection{record, f.Text()})
@@ -69,7 +73,7 @@ func (t *tally) applied() (sum uint64) {
 	for status := fsm.Created; status <= fsm.Erased; status++ {
 		sum += t.counts[status]
 	}
-	return sum + t.counts[fsm.Suppressed]
+	return sum + t.counts[fsm.Suppressed] + t.counts[fsm.Superseded]
 }
 
 // stopped reports whether there is no point in reading on.
@@ -89,6 +93,7 @@ func (t *tally) count(changes []fsm.Record, statuses []fsm.Status, numbers []uin
 				continue
 			}
 			t.rejected++
+			t.causes[rejected.SegmentsFull]++
 			if full, last = full+1, numbers[i]; full <= rejectionsMax {
 				t.rejections = append(t.rejections, rejection{last, whyFull(changes, statuses, numbers, i)})
 			}
@@ -154,6 +159,7 @@ func (t *tally) appendCounts(dst []byte) []byte {
 		{`,"deleted":`, t.counts[fsm.Deleted], true},
 		{`,"absent":`, t.counts[fsm.Absent], true},
 		{`,"suppressed":`, t.counts[fsm.Suppressed], true},
+		{`,"superseded":`, t.counts[fsm.Superseded], true},
 		{`,"rejected":`, t.rejected, false},
 	} {
 		if member.rare && member.value == 0 {

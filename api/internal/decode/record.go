@@ -26,6 +26,8 @@ type record struct {
 	end         schema.End
 	remove      bool
 	listed      bool // it has a list of segments in place of one
+	order       uint64
+	ordered     bool // it has that
 
 	idAt, segmentAt, endAt int // offsets in the text
 }
@@ -36,7 +38,7 @@ type record struct {
 // Log shippers add keys of their own. These are ignored if the record is complete without them:
 // otherwise one may be a misspelt expiry, and the membership would get the default. Beside segment,
 // segments is such a key, so a list is read only once the whole object is known.
-func decodeRecord(data []byte, titles *[][]byte) (record, Fault) {
+func decodeRecord(data, orderKey []byte, titles *[][]byte) (record, Fault) {
 	var r record
 	s := scanner{data: data}
 	removeGiven, unknownAt, listAt, secondListAt := false, 0, 0, 0
@@ -71,6 +73,11 @@ func decodeRecord(data []byte, titles *[][]byte) (record, Fault) {
 			s.once(schema.KeyRemove, removeGiven)
 			r.remove, removeGiven = s.truth(schema.KeyRemove), true
 		default:
+			if len(orderKey) > 0 && bytes.Equal(key, orderKey) {
+				s.once(fieldOrder, r.ordered)
+				r.order, r.ordered = s.orderValue(), true
+				return
+			}
 			if bytes.EqualFold(key, []byte(schema.KeyRemove)) { // to ignore it would do the opposite
 				s.fail("", reasonRecordKey)
 			}
@@ -100,6 +107,8 @@ func decodeRecord(data []byte, titles *[][]byte) (record, Fault) {
 		s.fail(schema.KeySegment, reasonMissing)
 	case r.end.Twice():
 		s.failAt(r.endAt, schema.KeyLifetime, schema.ReasonExpiryTwice)
+	case len(orderKey) > 0 && !r.ordered:
+		s.fail(fieldOrder, reasonMissing)
 	}
 	return r, s.fault
 }
@@ -191,8 +200,8 @@ func (s *scanner) lifetime() int64 {
 }
 
 // change returns what a record asks for. That of a list has no segment.
-func (r *record) change(bounds schema.Bounds) (fsm.Record, Fault) {
-	change := fsm.Record{Op: fsm.OpPut, ID: r.id, Segment: r.segment}
+func (r *record) change(bounds schema.Bounds, window uint32) (fsm.Record, Fault) {
+	change := fsm.Record{Op: fsm.OpPut, ID: r.id, Segment: r.segment, Number: r.order, Window: window}
 	if reason := schema.CheckUse(r.id, r.remove); reason != "" {
 		return change, Fault{schema.KeyID, reason, r.idAt}
 	}
@@ -217,8 +226,8 @@ func (r *record) change(bounds schema.Bounds) (fsm.Record, Fault) {
 
 // Change returns the change that the text of a record asks for. That of a list has no segment: it is for each of
 // the titles, which are appended to titles, unless that is nil.
-func Change(text []byte, bounds schema.Bounds, titles *[][]byte) (fsm.Record, Fault) {
-	r, f := decodeRecord(text, titles)
+func Change(text []byte, bounds schema.Bounds, order Order, titles *[][]byte) (fsm.Record, Fault) {
+	r, f := decodeRecord(text, order.Key, titles)
 	if f.Found() {
 		return fsm.Record{}, f
 	}
@@ -229,5 +238,5 @@ func Change(text []byte, bounds schema.Bounds, titles *[][]byte) (fsm.Record, Fa
 			}
 		}
 	}
-	return r.change(bounds)
+	return r.change(bounds, order.Window)
 }

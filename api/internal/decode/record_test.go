@@ -48,7 +48,7 @@ func FuzzRecord(f *testing.F) {
 		var titles [][]byte
 		text := slices.Clone(data)
 		listed := BeginsList(text)
-		got, fault := decodeRecord(text, &titles)
+		got, fault := decodeRecord(text, nil, &titles)
 		if !fault.Found() && listed != got.listed {
 			t.Fatalf("%q: BeginsList is %v for %+v", data, listed, got)
 		}
@@ -99,7 +99,7 @@ func BenchmarkDecodeRecord(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				copy(data, text)
-				if _, f := decodeRecord(data, nil); f.Found() {
+				if _, f := decodeRecord(data, nil, nil); f.Found() {
 					b.Fatal(f.Text())
 				}
 			}

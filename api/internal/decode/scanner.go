@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"headcount/api/internal/rejected"
 	"headcount/internal/schema"
 )
 
@@ -18,6 +19,21 @@ type Fault struct {
 
 // Found reports whether there is a fault.
 func (f Fault) Found() bool { return f.reason != "" }
+
+// Cause returns what a record with this fault is rejected for.
+func (f Fault) Cause() rejected.Cause {
+	switch f.field {
+	case schema.KeyID:
+		return rejected.ID
+	case schema.KeySegment, schema.KeySegments, fieldTitle:
+		return rejected.Segment
+	case schema.KeyExpiry, schema.KeyLifetime:
+		return rejected.Expiry
+	case fieldOrder:
+		return rejected.Order
+	}
+	return rejected.Malformed
+}
 
 // Text gives the fault in words; bytes are counted from 1.
 func (f Fault) Text() string {

@@ -20,6 +20,7 @@ var WriteReplies = [...]WriteReply{
 	fsm.Suppressed: {200, Status("suppressed")},
 	fsm.Emptied:    {200, Status("emptied")},
 	fsm.Replaced:   {200, Status("replaced")},
+	fsm.Superseded: {200, Status("superseded")},
 }
 
 // Status returns a body that is one word.

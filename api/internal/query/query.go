@@ -40,6 +40,7 @@ const (
 	MemberFormat                    // format=json, csv, spreadsheet or ndjson
 	Segment                         // segment=<title>; may be given several times
 	Wait                            // wait=<length of time>
+	OrderBy                         // order_by=<key of the records>
 	Version                         // no parameter, but the header Headcount-Min-Version
 	Any                             // whatever: there is nothing to read
 
@@ -76,6 +77,7 @@ var names = [...]struct {
 	{Segment, "segment"},
 	{Wait, "wait"},
 	{Strict, "strict"},
+	{OrderBy, "order_by"},
 	{Suppress, "suppress"},
 }
 
@@ -91,6 +93,7 @@ type Asked struct {
 	From, To     int64
 	Suppress     int64 // seconds, >= 1
 	Strict       bool
+	OrderBy      []byte
 	Titles       [][]byte // distinct names, at most overlapTitlesMax
 
 	Expression    string // not yet parsed
@@ -181,6 +184,12 @@ func (a *Asked) parseParam(key string, value []byte) (param Params, reason strin
 			reason = "strict must be true or false"
 		}
 		return Strict, reason
+	case "order_by":
+		a.OrderBy = unescaped(value)
+		if reason = decode.CheckOrderKey(a.OrderBy); reason != "" {
+			reason = "order_by " + reason
+		}
+		return OrderBy, reason
 	case "q":
 		a.Expression, reason = parseText(key, value)
 		return Expression, reason

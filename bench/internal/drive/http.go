@@ -46,7 +46,9 @@ func NewConnection(address string, w Workload, timeout time.Duration) *Connectio
 	if w.Bulk > 0 {
 		c.add.Header.SetContentType("application/x-ndjson")
 	}
-	c.add.SetRequestURI("/users")
+	if c.add.SetRequestURI("/users"); w.Ordered {
+		c.add.SetRequestURI("/users?order_by=at")
+	}
 	return c
 }
 
@@ -77,13 +79,17 @@ func (c *Connection) Ready() error {
 // post writes memberships.
 func (c *Connection) post(batch []Membership) error {
 	c.body = c.body[:0]
+	end := []byte("}\n")
+	if c.Load.Ordered {
+		end = fmt.Appendf(nil, `,"at":%d}`+"\n", time.Now().UnixMilli())
+	}
 	for _, m := range batch {
 		c.body = c.Load.AppendID(append(c.body, `{"ID":"`...), m)
 		c.body = c.Load.AppendTitle(append(c.body, `","segment":"`...), m)
 		if c.body = append(c.body, '"'); !c.Load.DefaultLifetime {
 			c.body = strconv.AppendInt(append(c.body, `,"expiredSegment":`...), m.Expiry, 10)
 		}
-		c.body = append(c.body, "}\n"...)
+		c.body = append(c.body, end...)
 	}
 	c.add.SetBodyRaw(c.body)
 	return c.do(&c.add)

@@ -31,6 +31,7 @@ type Workload struct {
 	inOrder  bool    // users are not drawn: each comes once
 
 	DefaultLifetime bool // a cluster is sent no expiries
+	Ordered         bool // the records have their time, for order_by
 
 	People *population.Population // whose IDs and titles are used; nil: numbers behind the prefix
 	Source func() Membership      // what all workers send in place of what they draw; nil: nothing

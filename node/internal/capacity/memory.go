@@ -69,7 +69,7 @@ func newFullMemory(id string, budget, limit int64) *fullMemory {
 
 // Admit refuses what may need more memory while that is full.
 func (gd *Guard) Admit(r fsm.Record) error {
-	if full := gd.full.Load(); full != nil && r.Op.IsPut() {
+	if full := gd.full.Load(); full != nil && (r.Op.IsPut() || r.IsOrdered()) {
 		gd.refused.Note()
 		return full.refusal
 	}

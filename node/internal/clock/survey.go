@@ -44,6 +44,15 @@ type otherClock struct {
 	heard  time.Duration // when, by our monotonic clock
 }
 
+// TimeAt returns the cluster's time that another node has at least at an instant, as that node keeps it. So it holds
+// even if the two disagree about the time. ok is false unless the other has told it.
+func (c *Clock) TimeAt(node string, at time.Time) (theirs time.Time, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	o := c.mu.others[node]
+	return time.Unix(0, int64(o.time-o.margin+at.Sub(c.began))), o.time != 0
+}
+
 // Heard notes what another node told in answer to a question.
 func (c *Clock) Heard(node string, r Report, sent, received Reading) {
 	middle := (sent.monotonic + received.monotonic) / 2

@@ -48,12 +48,16 @@ const (
 	KindSavedCounts transport.Kind = 28 // the last counts of the saved audiences; to the leader of shard 0
 	KindBacklog     transport.Kind = 29 // a query: what a snapshot of PostgreSQL lacks
 	KindCensus      transport.Kind = 30 // a query: the counts that such a snapshot should have
+	KindTimed       transport.Kind = 31 // a request of another kind, with a deadline: see timed.go
 
 	// Those from 32 on belong to package raftgroup.
 )
 
 // Handle registers what is answered once the cluster group is open.
 func (p *Peers) Handle(kind transport.Kind, h transport.Handler) {
+	if isTimed(kind) {
+		p.timed.Store(kind, h)
+	}
 	p.Transport.Handle(kind, func(ctx context.Context, payload []byte) ([]byte, error) {
 		if !p.Life.State().IsOpen() {
 			return nil, errors.New("this node is starting")
@@ -62,12 +66,13 @@ func (p *Peers) Handle(kind transport.Kind, h transport.Handler) {
 	})
 }
 
-// Call sends a request to a node by its ID.
+// Call sends a request to a node by its ID. It may use the capacity behind payload.
 func (p *Peers) Call(ctx context.Context, id string, kind transport.Kind, payload []byte) ([]byte, error) {
 	address, err := p.Address(id)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", transport.ErrNotSent, err)
 	}
+	kind, payload = p.withDeadline(ctx, id, kind, payload)
 	return p.Transport.Call(ctx, transport.To(id, address), kind, payload)
 }
 

@@ -1,7 +1,7 @@
 // Package peers is what a node knows of the other nodes, and how it talks to them.
 //
 //	address.go, relay.go    where they are, and who relays when a link is cut
-//	kinds.go                the requests on the peer port
+//	kinds.go, timed.go      the requests on the peer port, and the deadlines of those that write
 //	hello.go                who is at an address, for those who are not in one cluster yet
 //	report.go, exchange.go  what all nodes tell each other twice a second; it carries clocks and the document too
 //	heard.go                who is alive, who leads, and who has caught up, by these reports
@@ -70,6 +70,7 @@ type Peers struct {
 
 	introduced sync.Map // the addresses of nodes that have registered this process
 	met        sync.Map // IDs: see [Peers.HasMet]
+	timed      sync.Map // handlers by kind: see [Peers.answerTimed]
 	processors processorMeter
 	setBack    atomic.Pointer[finding.Finding] // see [Peers.SetBackFindings]
 	mu         struct {
@@ -105,5 +106,6 @@ func New(o Options) *Peers {
 	p.Transport.Handle(KindHello, p.answerHello)
 	p.Handle(KindIdentify, p.answerIdentify)
 	p.Handle(KindReport, p.answer)
+	p.Handle(KindTimed, p.answerTimed)
 	return p
 }

@@ -25,10 +25,11 @@ import (
 //	11 watched segments
 //	12 what the document has of the copy; the entry that begins a copy; KindCensus
 //	13 the copy sets large changes aside, and keeps drafts out of the table users
+//	14 KindTimed; ordered records, and snapshot format 11
 //
 // KindIdentify, KindAudience, KindUsers, KindTicks, KindFigures and tunnels need no version: a node that lacks them
 // refuses, and the asker turns to another or does without.
-const Version = 13
+const Version = 14
 
 // VersionHealing is the first one whose leaders take the vote of a damaged replica.
 const VersionHealing = 2
@@ -68,6 +69,9 @@ const VersionChecks = 12
 
 // VersionLargeLists is the first one whose nodes go on with a copy that has drafts, or changes that are set aside.
 const VersionLargeLists = 13
+
+// VersionOrder is the first one whose nodes refuse a batch after its deadline, and apply ordered records.
+const VersionOrder = 14
 
 // LowestVersion returns the version that all nodes of the cluster have.
 //

@@ -76,9 +76,10 @@ func (r *Replica) markLate(ctx context.Context, due, now int64) {
 }
 
 // stampLog keeps the time in the log fresh while nobody writes: if all nodes go down, it tells for
-// how long.
+// how long. Order values are forgotten only as entries come, so there is one each second while the shard has any.
 func (r *Replica) stampLog(ctx context.Context, now int64) {
-	if time.Duration(now-r.Machine.Stats().Time)*time.Second < clock.StampEvery {
+	s := r.Machine.Stats()
+	if time.Duration(now-s.Time)*time.Second < clock.StampEvery && (s.OrderValues == 0 || now <= s.Time) {
 		return
 	}
 	if _, err := r.Group.Apply(ctx, fsm.AppendBatchHeader(nil, now)); err != nil {

@@ -27,6 +27,7 @@ import (
 type Env struct {
 	*replica.Env
 	Life                       *life.Cycle
+	Present                    func() error // see [write.BatcherOptions]
 	WriteTimeout, MirrorAgeMax time.Duration
 	QueueBytesMax              int
 }

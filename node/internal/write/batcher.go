@@ -51,6 +51,7 @@ type BatcherOptions struct {
 	Route    Route
 	Rounds   *ByLane[Rounds] // shared by all shards of the node
 	Shards   func() int      // how many the node's writes spread over
+	Present  func() error    // why this node must begin no batch now, or nil
 	Timeout  time.Duration   // from a batch's first write until it fails
 	BytesMax int             // of all that is queued
 }
@@ -72,7 +73,10 @@ func (q *Batcher) Add(lane Lane, r fsm.Record, then Then, ordered bool) (Ticket,
 	if q.mu.bytes+size > q.BytesMax {
 		return Ticket{}, &fault.NotApplied{Reason: fmt.Sprintf("more writes wait for shard %d than this node may hold (write.queue_bytes_max)", q.Shard), RetryAfter: time.Second}
 	}
-	b := q.filling(lane, size, r.Op.IsWholeSegment())
+	b, err := q.filling(lane, size, r.Op.IsWholeSegment())
+	if err != nil {
+		return Ticket{}, err
+	}
 	b.ordered = b.ordered || ordered
 	t := Ticket{b, b.count}
 	if then != nil {
@@ -90,25 +94,30 @@ func (q *Batcher) Add(lane Lane, r fsm.Record, then Then, ordered bool) (Ticket,
 }
 
 // recordSize is at least the size of the record's encoding.
-func recordSize(r fsm.Record) int { return 24 + len(r.ID) + len(r.Segment) + len(r.With) }
+func recordSize(r fsm.Record) int { return 32 + len(r.ID) + len(r.Segment) + len(r.With) }
 
 func stopping() error {
 	return &fault.NotApplied{Reason: "this node is stopping", RetryAfter: time.Second}
 }
 
 // filling returns the batch that takes a record of this size, or takes it alone. The caller holds mu.
-func (q *Batcher) filling(lane Lane, size int, alone bool) *batch {
+func (q *Batcher) filling(lane Lane, size int, alone bool) (*batch, error) {
 	l := &q.mu.queues[lane]
 	if n := len(l.waiting); n > 0 && !alone && !l.waiting[n-1].alone && len(l.waiting[n-1].records)+size <= batchBytesMax {
-		return l.waiting[n-1]
+		return l.waiting[n-1], nil
 	}
 	b := &batch{shard: q.Shard, lane: lane, alone: alone, due: time.Now().Add(q.Timeout), done: make(chan struct{})}
+	if q.Present != nil {
+		if err := q.Present(); err != nil { // after due is set, so that no pause lies between the two
+			return nil, err
+		}
+	}
 	if lane == Bulk && !alone {
 		b.records = make([]byte, 0, min(l.lastSize+l.lastSize/4, batchBytesMax)) // growing costs as much as encoding
 	}
 	q.Rounds[lane].join(q, b)
 	l.waiting = append(l.waiting, b)
-	return b
+	return b, nil
 }
 
 // ready reports whether a lane's first batch may be sent now. The caller holds mu.

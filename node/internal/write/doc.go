@@ -18,6 +18,11 @@
 // The epoch rises with each start of the node. It is kept on disk, so a restarted node is never taken
 // for its former self.
 //
+// # Soon or never
+//
+// A batch is due [BatcherOptions.Timeout] after its first write. That deadline travels with it, and no leader proposes
+// it later. A node that has just been suspended begins no batch, because the write may have waited meanwhile.
+//
 // # Failures
 //
 //	no leader, queue full, outbox full    fault.NotApplied: the write had no effect and never will

@@ -58,6 +58,9 @@ func (p *proposer) settle(group []*submission, applied any, err error) {
 // before may have ended between the two.
 func (p *proposer) turnedAway(s *submission) bool {
 	why := p.Refusal(s.batch)
+	if !s.due.IsZero() && time.Now().After(s.due) { // after a pause of the process, this may come before the timer of its context
+		why = notProposed("its deadline has passed")
+	}
 	if why == nil {
 		return false
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"headcount/fsm"
 	"headcount/internal/wait"
@@ -50,6 +51,7 @@ type proposer struct {
 type submission struct {
 	batch fsm.Batch
 	share Share
+	due   time.Time     // it is not proposed later; zero: at any time
 	round *round        // of the gate; nil if that does not hold it
 	done  chan struct{} // closed when what follows is set
 	Delivery
@@ -92,6 +94,7 @@ func (p *Proposer) Submit(ctx context.Context, b fsm.Batch, share Share) (Delive
 
 func (p *proposer) submit(ctx context.Context, b fsm.Batch, share Share) (Delivery, error) {
 	s := &submission{batch: b, share: share, done: make(chan struct{})}
+	s.due, _ = ctx.Deadline()
 	if err := p.enqueue(s); err != nil {
 		return Delivery{}, err
 	}

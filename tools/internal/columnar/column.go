@@ -37,7 +37,7 @@ type column struct {
 type reading struct {
 	kind Kind
 	text func([]byte) (string, error)
-	time func([]byte) int64
+	time func([]byte) (seconds, nanoseconds int64) // see [Cell.Nanoseconds]
 }
 
 func (f *File) newColumn(top *parquet.Column) (c column, err error) {

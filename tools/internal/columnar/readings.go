@@ -112,17 +112,19 @@ func timestamps(unit time.Duration, isUTC bool) reading {
 	if isUTC {
 		kind = Instant
 	}
-	return reading{kind: kind, time: func(b []byte) int64 {
+	return reading{kind: kind, time: func(b []byte) (int64, int64) {
 		if signed(b) == math.MaxInt64 {
-			return instant.Max
+			return instant.Max, 0
 		}
-		return max(-instant.Max, min(roundUp(signed(b), perSecond), secondsMax))
+		seconds := roundUp(signed(b), perSecond)
+		return max(-instant.Max, min(seconds, secondsMax)), (signed(b) - seconds*perSecond) * int64(unit)
 	}}
 }
 
 // int96Time reads the timestamp of Spark and Hive: nanoseconds of the day in UTC, and the Julian day.
-func int96Time(b []byte) int64 {
-	return min((signed(b[8:])-julianDayEpoch)*daySeconds+roundUp(signed(b[:8]), 1e9), secondsMax)
+func int96Time(b []byte) (seconds, nanoseconds int64) {
+	seconds = roundUp(signed(b[:8]), 1e9)
+	return min((signed(b[8:])-julianDayEpoch)*daySeconds+seconds, secondsMax), signed(b[:8]) - seconds*1e9
 }
 
 func durations(unit time.Duration) reading {

@@ -17,6 +17,8 @@ type Cell struct {
 	IsList bool
 	Texts  []string // the value, or those of the list; nulls are left out
 	Times  []int64  // in place of Texts, if [Kind.IsTime]
+
+	Nanoseconds int64 // to add to the last of Times, which are rounded up: 0 or less
 }
 
 // Rows reads the rows of a file in order. It is of no use after an error.
@@ -126,7 +128,8 @@ func (p *pages) appendValue(cell *Cell) (size int, err error) {
 		from, text = &p.dictionary, &p.texts[at]
 	}
 	if p.time != nil {
-		cell.Times = append(cell.Times, p.time(from.at(at)))
+		seconds, nanoseconds := p.time(from.at(at))
+		cell.Times, cell.Nanoseconds = append(cell.Times, seconds), nanoseconds
 		return 8, nil
 	}
 	if *text == "" {

@@ -1,7 +1,6 @@
 package importer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +26,6 @@ func lingering(ctx context.Context) (context.Context, func()) {
 // beginDraft has the records that follow go to a new draft for a segment.
 func (m *importer) beginDraft(segment string) {
 	m.draft, m.nextDraft = m.nextDraft.Title(segment), m.nextDraft.Next()
-	m.unanswered.Store(false) // earlier requests do not touch this one
 }
 
 // fillDraft writes the records that read gives. It begins no request after ctx has ended.
@@ -46,7 +44,7 @@ func (m *importer) fillDraft(ctx, requests context.Context, read func(take func(
 			return fmt.Errorf("refused records: %d, and there may be more", m.refused)
 		},
 	}
-	return interrupted(ctx, cmp.Or(w.close(read(w.add)), m.checkOrder(&w)))
+	return interrupted(ctx, w.close(read(w.add)))
 }
 
 var errNoRoomForDraft = errors.New("there is no room for one more segment, which holds the new users until they replace the old: raise cluster.segments_max, or empty a segment")

@@ -11,7 +11,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"sync/atomic"
 	"time"
 
 	"headcount/client"
@@ -102,7 +101,7 @@ func Run(ctx context.Context, o Options) (err error) {
 
 func dialImporter(o Options) (m *importer, err error) {
 	m = &importer{o: o, output: &output{to: o.Out}}
-	m.headcount, err = o.As.Dial(o.URL, client.Options{RetriesMax: importRetriesMax, Waiting: m.waits, Unanswered: func() { m.unanswered.Store(true) }})
+	m.headcount, err = o.As.Dial(o.URL, client.Options{RetriesMax: importRetriesMax, Waiting: m.waits})
 	return m, err
 }
 
@@ -119,6 +118,9 @@ func (m *importer) add(ctx context.Context) error {
 		return result, err
 	}}
 	err := m.window.close(m.readAll(reading, "importing", m.window.add))
+	if err == nil {
+		err = m.headcount.Settle(ctx) // or a request that was given up could undo what follows the import
+	}
 	m.bar.Clear()
 	err = m.o.named(interrupted(ctx, err))
 	if err != nil && m.window.err == nil && m.read == 0 {
@@ -129,7 +131,7 @@ func (m *importer) add(ctx context.Context) error {
 		err = errors.Join(err, m.file.save(m.state))
 		return fmt.Errorf("%w (start the import again: nothing is counted twice)", err)
 	}
-	if err := errors.Join(m.file.remove(), m.checkOrder(&m.window)); err != nil {
+	if err := m.file.remove(); err != nil {
 		return err
 	}
 	switch m.refused {
@@ -187,8 +189,7 @@ type importer struct {
 	read    int64 // records, refused ones included
 	refused int64 // by this import, and by those that it continues
 
-	unanswered atomic.Bool // a request was given up, and may be applied at any later time
-	answered   bool        // a node has answered
+	answered bool // a node has answered
 	checks
 	losses
 }

@@ -239,26 +239,6 @@ func TestImportEndsMemberships(t *testing.T) {
 	}
 }
 
-// The first node freezes with a request, which it may apply after the second has taken all.
-func TestImportTellsWhenALateRequestCouldUndoOthers(t *testing.T) {
-	for last, inDoubt := range map[string]bool{"u2,a,1830000000,": false, "u1,a,,true": true} {
-		server, resume := clienttest.New(t), make(chan struct{})
-		var frozen atomic.Bool
-		first := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-			if frozen.CompareAndSwap(false, r.Method == http.MethodPost); frozen.Load() {
-				<-resume
-			}
-		}))
-		from := csvFile("id,segment,expiry,remove\nu1,a,1830000000,\n" + last)
-		err := importer.Run(t.Context(), importer.Options{URL: first.URL + "," + server.URL, From: from, Out: &bytes.Buffer{}})
-		if !frozen.Load() || (err != nil) != inDoubt || inDoubt && !strings.Contains(err.Error(), "run the whole import again") {
-			t.Errorf("ending with %s: %v", last, err)
-		}
-		close(resume)
-		first.Close()
-	}
-}
-
 func TestADryRunPostsNothing(t *testing.T) {
 	var out bytes.Buffer
 	err := importer.Run(t.Context(), importer.Options{

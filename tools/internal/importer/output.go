@@ -42,13 +42,13 @@ func (o *output) advance(records int) {
 }
 
 // waits is [client.Options.Waiting].
-func (o *output) waits(err error, _ time.Duration) {
+func (o *output) waits(err error, pause time.Duration) {
 	o.mu.Lock()
 	now := time.Now()
 	if o.since.IsZero() {
 		o.since = now
 	}
-	due := now.Sub(o.since) >= waitingSilent && now.Sub(o.told) >= waitingEvery
+	due := now.Add(pause).Sub(o.since) >= waitingSilent && now.Sub(o.told) >= waitingEvery
 	if due {
 		o.told = now
 	}

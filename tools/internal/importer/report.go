@@ -75,6 +75,12 @@ func (m *importer) remarks() {
 	if m.total.Suppressed > 0 {
 		fmt.Fprintf(m.o.Out, "left out %s of suppressed users\n", m.counted(m.total.Suppressed))
 	}
+	if m.total.Superseded > 0 {
+		fmt.Fprintf(m.o.Out, "left out %s that newer writes have superseded\n", m.counted(m.total.Superseded))
+	}
+	if m.total.Expired > 0 && m.total.Created+m.total.Renewed+m.total.Unchanged == 0 {
+		fmt.Fprintln(m.o.Out, `warning: all memberships had expired, so none counts: if the column has the times of events, add the lifetime to them, or say "--columns ,,-" and --expires-in`)
+	}
 	if m.trimmed > 0 {
 		fmt.Fprintf(m.o.Out, "cut the spaces around %s: --verbatim keeps them\n", display.Counted(m.trimmed, "name"))
 	}

@@ -79,9 +79,6 @@ func (m *importer) sync(ctx context.Context, expression, title string) error {
 				})
 			})
 		}
-		if err == nil {
-			err = m.checkOrder(&window{adds: true, removes: left < lists.records})
-		}
 		if err != nil {
 			return err
 		}

@@ -20,7 +20,7 @@ type entry struct {
 
 func entryOf(f *source.Found) entry {
 	place, _ := source.Labels(f)
-	return entry{client.Change{Membership: f.Membership, Remove: f.Remove}, place}
+	return entry{client.Change{Membership: f.Membership, Remove: f.Remove, Order: f.Order}, place}
 }
 
 // batch is the records of one request.
@@ -35,9 +35,10 @@ type batch struct {
 	err    error
 }
 
-// commutes reports whether the order of two batches cannot matter. Among additions the later expiry wins in any order.
+// commutes reports whether the order of two batches cannot matter. Among additions the later expiry wins in any order, and
+// the cluster orders the records of --order-by.
 func (b *batch) commutes(other *batch) bool {
-	return !(b.adds && other.removes || b.removes && other.adds)
+	return other.entries[0].Order != "" || !(b.adds && other.removes || b.removes && other.adds)
 }
 
 // window posts batches while its user reads the next. Each is encoded and sent by a goroutine of its own, once all earlier
@@ -46,8 +47,6 @@ func (b *batch) commutes(other *batch) bool {
 type window struct {
 	post   func([]entry) (client.BulkResult, error)
 	settle func(*batch) error
-
-	adds, removes bool // of any batch
 
 	filling  batch
 	underWay []*batch // the oldest first
@@ -75,7 +74,6 @@ func (w *window) send() {
 	if w.err != nil || len(b.entries) == 0 {
 		return
 	}
-	w.adds, w.removes = w.adds || b.adds, w.removes || b.removes
 	b.done = make(chan struct{})
 	w.underWay, w.filling, w.spare = append(w.underWay, &b), batch{entries: w.spare}, nil
 	go func() {

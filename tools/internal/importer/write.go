@@ -3,7 +3,6 @@ package importer
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -52,14 +51,6 @@ func (m *importer) post(ctx context.Context, entries []entry) (client.BulkResult
 	return result, nil
 }
 
-// checkOrder fails if a request that was given up could undo a later one.
-func (m *importer) checkOrder(w *window) error {
-	if m.unanswered.Load() && w.adds && w.removes {
-		return errors.New("a node left a request unanswered and may apply it later, which would undo additions or removals that follow it in the input: once that node answers again or is restarted, run the whole import again")
-	}
-	return nil
-}
-
 // count adds what became of a batch to the total, and reports its rejections.
 func (m *importer) count(b *batch) error {
 	m.total.Created += b.result.Created
@@ -69,6 +60,7 @@ func (m *importer) count(b *batch) error {
 	m.total.Deleted += b.result.Deleted
 	m.total.Absent += b.result.Absent
 	m.total.Suppressed += b.result.Suppressed
+	m.total.Superseded += b.result.Superseded
 	for _, r := range b.result.Rejections {
 		if r.Record < 1 || r.Record > int64(len(b.entries)) {
 			return fmt.Errorf("the cluster rejects record %d of %d", r.Record, len(b.entries))

@@ -18,11 +18,12 @@ const (
 	roleExpiry
 	roleRemove
 	roleLifetime
+	roleOrder
 	roleCount
 )
 
 func (r role) String() string {
-	return [...]string{"ID", "segment", "expiry", "removal", "lifetime"}[r]
+	return [...]string{"ID", "segment", "expiry", "removal", "lifetime", "order"}[r]
 }
 
 // DefaultColumns are the names of the columns that an export writes, in the order of their roles.
@@ -62,7 +63,7 @@ func plainName(name string) string {
 // layout says in which column each role is, -1: in none.
 type layout [roleCount]int
 
-var nowhere = layout{-1, -1, -1, -1, -1}
+var nowhere = layout{-1, -1, -1, -1, -1, -1}
 
 func (l layout) found() (n int) {
 	for _, at := range l {
@@ -116,6 +117,9 @@ func (f *File) findColumns(names []string) (layout, error) {
 	var twice error
 	for i, name := range names {
 		r, ok := roleOf(name, chosen)
+		if name == f.OrderBy && name != "" {
+			r, ok = roleOrder, true
+		}
 		switch {
 		case !ok:
 		case hasSegment && namesList(name) && !slices.Contains(chosen, name):
@@ -173,7 +177,7 @@ func (f *File) layoutOf(names []string) (layout, error) {
 // that [File.Columns] names, and one for each role that no option fills for all records.
 func (f *File) lacking(names []string, at layout) string {
 	var missing []string
-	for _, name := range absent(f.Columns, names) {
+	for _, name := range absent(append([]string{f.OrderBy}, f.Columns...), names) {
 		missing = append(missing, fmt.Sprintf("%q", name))
 	}
 	if missing != nil {

@@ -33,6 +33,7 @@ type File struct {
 	Delimiter rune        // between two fields of a CSV; 0: found out from the file
 	Escapes   Escapes     // what a backslash means in a CSV
 	Where     []Condition // that a record must meet to be read
+	OrderBy   string      // the column with the time or the sequence number of each record; "": none
 	Sheet     string      // of a workbook; "": the first
 	Notes     *Notes      // shared by the files of an import; nil: no [Found] has a note or a warning
 	Values
@@ -56,6 +57,9 @@ func (f *File) Name() string {
 	}
 	if len(f.Where) > 0 || f.Sheet != "" {
 		name += fmt.Sprintf(" {Where:%+v Sheet:%q}", f.Where, f.Sheet)
+	}
+	if f.OrderBy != "" {
+		name += fmt.Sprintf(" {OrderBy:%q}", f.OrderBy)
 	}
 	return name
 }

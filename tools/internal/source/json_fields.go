@@ -23,7 +23,7 @@ var errSearchedEnough = errors.New("no more can be kept")
 // one that lacks them gets only a warning, since all their values may be null there.
 func (f *File) withFieldsFound(ctx context.Context, resumed bool) (io.Reader, error) {
 	input := untilDone(ctx, f.From)
-	sought := absent(append(f.whereColumns(), f.Columns...), nil)
+	sought := absent(append(append(f.whereColumns(), f.Columns...), f.OrderBy), nil)
 	if resumed {
 		f.Notes.foundFields()
 	}

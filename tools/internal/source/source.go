@@ -29,7 +29,8 @@ type Source interface {
 type Found struct {
 	client.Membership
 
-	Remove  bool   // the membership ends
+	Remove  bool // the membership ends
+	Order   client.Order
 	Trimmed int    // names that had spaces around them
 	Problem string // why it is not a valid membership; "": it is
 	Place   string // in the source, for people: "line 17"

@@ -105,6 +105,9 @@ func (f *File) read(found *Found, r *record, titles []string) (_ []string, err e
 	if found.Segment == "" && len(titles) == 1 {
 		found.Segment = titles[0]
 	}
+	if f.OrderBy != "" {
+		f.order(found, valueOf(r.texts[roleOrder]))
+	}
 	if found.Problem == "" && !found.Remove {
 		found.Expiry, found.Problem, err = f.expiry(r)
 		if text := cmp.Or(r.texts[roleExpiry], r.texts[roleLifetime]); isSheetError(text) && found.Problem == "" {
@@ -112,6 +115,19 @@ func (f *File) read(found *Found, r *record, titles []string) (_ []string, err e
 		}
 	}
 	return titles, err
+}
+
+// order reads the order value of a record. Unlike the API, it knows the zone of a time without an offset.
+func (v *Values) order(found *Found, text string) {
+	if strings.ContainsAny(text, ":/-") {
+		if at, err := v.Instants.Parse(text); err == nil {
+			text = string(client.EventTime(at))
+		}
+	}
+	if _, reason := schema.OrderValue([]byte(text)); reason != "" {
+		found.refuse(fmt.Sprintf("its order %.40q %s", text, reason))
+	}
+	found.Order = client.Order(text)
 }
 
 // refuse keeps the first problem of a record.

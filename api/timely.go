@@ -1,0 +1,66 @@
+package api
+
+import (
+	"strconv"
+	"time"
+
+	"headcount/api/fastpath"
+	"headcount/api/internal/problem"
+	"headcount/fsm"
+	"headcount/node"
+)
+
+// A write must take effect soon or never, because its client repeats it elsewhere and goes on. So it is checked right
+// before the node gets it. docs/ORDER.md adds up the bound.
+
+// leftAfter is the age from which a request ends if its client has closed the connection. A younger one does not,
+// because a client may close only its sending half, and wait for the reply.
+const leftAfter = 5 * time.Second
+
+// headerLateMax tells the sender of a bulk request the bound, in seconds.
+const headerLateMax = "Headcount-Late-Max"
+
+var errLeft = &node.NotApplied{Reason: "the client has closed the connection: keep both directions open until the reply"}
+
+// checkTimely returns a [*node.NotApplied] if the request's client may have given up long ago.
+func (x *exchange) checkTimely() (err error) {
+	conn, now := x.ctx.Conn(), time.Now()
+	if sent, known := fastpath.SentAfter(conn); known && x.server.timely != nil {
+		err = x.server.timely.CheckTimely(sent, now)
+	}
+	if err == nil && now.Sub(x.ctx.Time()) > leftAfter && fastpath.HasLeft(conn) {
+		err = errLeft
+	}
+	if err != nil {
+		x.ctx.SetConnectionClose() // further requests may wait behind this one
+	}
+	return err
+}
+
+// isTimely refuses the request unless it passes [exchange.checkTimely].
+func (x *exchange) isTimely() bool {
+	err := x.checkTimely()
+	if err != nil {
+		x.failure(err, problem.Internal)
+	}
+	return err == nil
+}
+
+// WriteAll writes a chunk of a bulk request, unless it is too late for that.
+func (x *exchange) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]node.ShardIndex, error) {
+	if err := x.checkTimely(); err != nil {
+		for i := range statuses {
+			statuses[i] = fsm.NotApplied
+		}
+		return nil, err
+	}
+	return x.server.service.WriteAll(records, statuses)
+}
+
+// tellLateMax adds to the node's bound what a request may wait here: until it is that old, and as long again for a slot.
+func (x *exchange) tellLateMax() {
+	if t := x.server.timely; t != nil {
+		x.scratch = strconv.AppendInt(x.scratch[:0], int64((t.LateMax()+leftAfter+bulkWaitMax+time.Second-1)/time.Second), 10)
+		x.ctx.Response.Header.SetBytesV(headerLateMax, x.scratch)
+	}
+}

@@ -1,0 +1,54 @@
+package clock
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// AbsentAfter is for how long a process may stand still, or hear no other node, before it distrusts what waits
+	// in its sockets. A busy machine runs every process far more often.
+	AbsentAfter = 5 * time.Second
+	// BeatEvery is how often [Presence.Beat] is to be called.
+	BeatEvery = 500 * time.Millisecond
+	// drainFor is what a process gets, when it runs again, to accept the connections that have waited meanwhile.
+	drainFor = time.Second
+)
+
+// Presence knows since when this node has been there for its clients. A request that was sent before that may have
+// waited for any time, in a socket or in its sender's retransmissions, while the client went on elsewhere.
+//
+// One goroutine calls Beat, and any may call Vouches.
+type Presence struct {
+	began time.Time    // the other times are after it
+	beat  atomic.Int64 // the last; 0: none yet
+	since atomic.Int64
+
+	heard, slept time.Duration // when another node was last heard, 0: never; and what [suspended] returned
+}
+
+// NewPresence returns that of a process that has just started.
+func NewPresence() *Presence { return &Presence{began: time.Now(), slept: suspended()} }
+
+// Beat notes that the process runs, and whether it hears another node. It returns for how long the process has stood
+// still, if that was an absence.
+func (p *Presence) Beat(now time.Time, hears bool) (absence time.Duration) {
+	at, last, slept := now.Sub(p.began), time.Duration(p.beat.Load()), suspended()
+	if gap := at - last + slept - p.slept; last > 0 && gap > AbsentAfter {
+		absence = gap
+		p.since.Store(int64(at + drainFor))
+	}
+	if p.slept = slept; hears {
+		p.heard = at
+	} else if p.heard > 0 && at-p.heard > AbsentAfter { // its clients may be cut off too
+		p.since.Store(max(p.since.Load(), int64(at-AbsentAfter)))
+	}
+	p.beat.Store(int64(at)) // last: until then, Vouches sees the gap itself
+	return absence
+}
+
+// Vouches reports whether the node has been present from some time until now.
+func (p *Presence) Vouches(from, now time.Time) bool {
+	last := time.Duration(p.beat.Load())
+	return (last == 0 || now.Sub(p.began)-last <= AbsentAfter) && from.Sub(p.began) >= time.Duration(p.since.Load())
+}
