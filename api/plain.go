@@ -25,6 +25,7 @@ type plainExchange struct {
 
 	route  *route
 	put    fsm.Record // of a write; borrowed until Serve returns
+	token  string     // its name
 	began  time.Time
 	fields []byte // further header fields of the reply
 }
@@ -49,7 +50,7 @@ func (x *plainExchange) Accept(r fastpath.Request) bool {
 		return who.Roles&x.route.role != 0 && who.Prefix == "" &&
 			x.server.service.Age(x.began) <= ageUntold // otherwise the reply has to tell it
 	}
-	x.route = x.server.routes.write
+	x.route, x.token = x.server.routes.write, who.Name
 	if len(r.Body) > x.server.options.BodyBytesMax || body.IsNDJSON(r.ContentType) || x.server.service.CheckTime() != nil {
 		return false
 	}
@@ -115,7 +116,7 @@ func (x *plainExchange) replyWrite(status fsm.Status, at node.ShardIndex, err er
 		x.finish(fastpath.Response{Status: reply.Status, ContentType: jsonType, Fields: x.fields, Body: reply.Body})
 		return
 	}
-	x.replyProblem(x.server.writeProblem(status, err))
+	x.replyProblem(x.server.writeProblem(status, err, x.token))
 }
 
 func (x *plainExchange) replyCounts(counts *node.CountsView) {

@@ -94,7 +94,7 @@ type extras struct {
 	dismissing interface{ Dismiss(code, node string) error }
 	timely     interface {
 		CheckTimely(sent, now time.Time) error
-		LateMax() time.Duration
+		LateMax() (_ time.Duration, holds bool)
 	}
 	// It takes [fsm.OpPutRounded]. Any other service gets exact expiries.
 	rounder interface{ BucketSeconds() int64 }

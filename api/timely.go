@@ -59,8 +59,11 @@ func (x *exchange) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]node
 
 // tellLateMax adds to the node's bound what a request may wait here: until it is that old, and as long again for a slot.
 func (x *exchange) tellLateMax() {
-	if t := x.server.timely; t != nil {
-		x.scratch = strconv.AppendInt(x.scratch[:0], int64((t.LateMax()+leftAfter+bulkWaitMax+time.Second-1)/time.Second), 10)
+	if x.server.timely == nil {
+		return
+	}
+	if bound, holds := x.server.timely.LateMax(); holds {
+		x.scratch = strconv.AppendInt(x.scratch[:0], int64((bound+leftAfter+bulkWaitMax+time.Second-1)/time.Second), 10)
 		x.ctx.Response.Header.SetBytesV(headerLateMax, x.scratch)
 	}
 }

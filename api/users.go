@@ -115,18 +115,18 @@ func (x *exchange) replyWritten(status fsm.Status, err error) {
 		x.reply(reply.Status, reply.Body)
 		return
 	}
-	kind, detail, retryAfter := x.server.writeProblem(status, err)
+	kind, detail, retryAfter := x.server.writeProblem(status, err, x.who.Name)
 	x.problemWith(kind, detail, retryAfter, nil)
 }
 
 // writeProblem returns the problem of a write that was not done, or whose outcome is unknown.
-func (s *Server) writeProblem(status fsm.Status, err error) (kind problem.Kind, detail string, retryAfter time.Duration) {
+func (s *Server) writeProblem(status fsm.Status, err error, token string) (kind problem.Kind, detail string, retryAfter time.Duration) {
 	switch {
 	case err != nil:
 		return s.problemOf(err, problem.Unknown, s.routes.write)
 	case status == fsm.SegmentsFull:
 		kind = problem.SegmentsFull
-		s.rejected.Add(rejected.Counts{rejected.SegmentsFull: 1}, "")
+		s.rejected.Add(rejected.Counts{rejected.SegmentsFull: 1}, token)
 	case status == fsm.SuppressionsFull:
 		return problem.Refused, "as many users are suppressed as may be, and this one was not erased: erase it without suppress, or wait until suppressions end", 0
 	case status == fsm.OutOfRange: // not with a lifetime that the configuration allows

@@ -11,7 +11,8 @@ import (
 )
 
 // warningOf says which titles of an expression or a watch are not what their sender may take them for; "" if none. An
-// opt-out list that is misspelt, or is really a saved audience, excludes nobody.
+// opt-out list that is misspelt, or is really a saved audience, excludes nobody. That a single segment is empty
+// needs no warning.
 func (x *exchange) warningOf(titles []string) string {
 	var warnings []string
 	for _, title := range titles {

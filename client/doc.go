@@ -41,7 +41,8 @@
 // An attempt whose outcome is unknown may take effect after later writes, for up to 25 seconds with the cluster's
 // defaults. [Client.WriteAll] waits that out before it sends what such an attempt could undo: a removal after an
 // addition, or the reverse. [Options.KeepOrder] has the other writes of memberships do the same, and [Client.Settle]
-// waits on behalf of other clients. Changes with an [Order] never wait for each other.
+// waits on behalf of other clients. Changes with an [Order] never wait for each other. The client learns a longer
+// bound from the replies to WriteAll. A Replace that fails with [ErrUnknown] may be finished at any later time.
 //
 // # Failures
 //

@@ -29,5 +29,6 @@ func (c *Client) Replace(ctx context.Context, title, with string) (Written, erro
 	}
 	return c.write(ctx, request{
 		doing: doing, method: http.MethodPost, path: "/segments/" + escape(title) + "/replace", contentType: "application/json", body: body, key: rand.Text(),
+		effects: removes,
 	})
 }

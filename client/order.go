@@ -47,6 +47,8 @@ func (e effects) commute(other effects) bool {
 type lateWrites struct {
 	mu      sync.Mutex
 	bound   time.Duration
+	told    bool                     // by a node
+	sent    effects                  // of all unordered bulk requests
 	givenUp [2 * isOrdered]time.Time // the last, by its effects
 }
 
@@ -56,13 +58,23 @@ func (l *lateWrites) note(e effects) {
 	l.givenUp[e] = time.Now()
 }
 
-// learn takes the bound from a reply.
-func (l *lateWrites) learn(header http.Header) {
-	if seconds, err := strconv.ParseUint(header.Get(headerLateMax), 10, 16); err == nil {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.bound = time.Duration(seconds) * time.Second
+// learn takes the bound from the reply to a bulk request, if there was one.
+func (l *lateWrites) learn(header http.Header, e effects) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if e&isOrdered == 0 {
+		l.sent |= e
 	}
+	if seconds, err := strconv.ParseUint(header.Get(headerLateMax), 10, 16); err == nil {
+		l.bound, l.told = time.Duration(seconds)*time.Second, true
+	}
+}
+
+// isUnbounded reports whether waiting may not have kept the order, because the cluster is of an older release.
+func (l *lateWrites) isUnbounded() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.told && l.sent == adds|removes && l.givenUp != [len(l.givenUp)]time.Time{}
 }
 
 // left returns for how long a write with these effects can still be undone by an earlier attempt.
@@ -96,4 +108,13 @@ func (c *Client) awaitLate(ctx context.Context, e effects) error {
 
 // Settle waits until none of the client's writes whose outcome is unknown can take effect any more: 25 seconds after
 // the last was given up, with the cluster's defaults. Whatever anybody writes afterwards comes after them.
-func (c *Client) Settle(ctx context.Context) error { return c.awaitLate(ctx, adds|removes) }
+//
+// A cluster with nodes of release 0.4.0 or earlier has no such bound. Settle then fails if [Client.WriteAll] has both
+// added and removed, and an outcome is unknown.
+func (c *Client) Settle(ctx context.Context) error {
+	if c.late.isUnbounded() {
+		return errors.New("a node left a request unanswered, and the cluster runs an older release that may apply it after later ones: " +
+			"once that node answers again or is restarted, send everything again")
+	}
+	return c.awaitLate(ctx, adds|removes)
+}

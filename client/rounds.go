@@ -79,7 +79,7 @@ func (c *Client) round(ctx context.Context, r request, value any) (http.Header, 
 		if !transient(err) {
 			return nil, errs
 		}
-		if r.effects != 0 && outcomeOf(r, err) == ErrUnknown {
+		if r.effects != 0 && r.key == "" && outcomeOf(r, err) == ErrUnknown {
 			c.late.note(r.effects)
 		}
 		// The next request begins at the next URL.

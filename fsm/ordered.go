@@ -11,7 +11,7 @@ import (
 // It is applied as a plain one, unless it is Superseded:
 //
 //   - A higher value has arrived within the window, or the same with a removal.
-//   - It repeats the highest value, and an unordered write has undone that since: an erasure, an emptying or the like.
+//   - It repeats the highest value, and that has been undone since: by an unordered write, an emptying, or the expiry.
 //   - It is a put, and its user was erased within the window. An erasure has no value to compare with, and the
 //     record's first attempt may have been lost before it.
 //
@@ -39,10 +39,9 @@ func (st *state) applyOrdered(u *upcoming, news *outboxEntry) (s Status, isNews 
 	arrived := order.Value{Order: r.Number, Removal: r.Op == OpDelete}
 	highest, known := st.order.Get(u.orderKey)
 	switch {
-	case known && arrived.Before(highest):
-		return Superseded, false
-	case known && arrived == highest && st.isCounted(u) == arrived.Removal,
-		!arrived.Removal && st.order.IsMarked(func() order.Key { return orderKey(u.key, nil) }):
+	case known && arrived.Before(highest), known && arrived == highest && st.isCounted(u) == arrived.Removal:
+		return Superseded, false // and its window is not renewed, or a sender that repeats itself would be kept out forever
+	case !arrived.Removal && st.order.IsMarked(func() order.Key { return orderKey(u.key, nil) }):
 		s = Superseded
 	default:
 		s, isNews = st.applyRecord(u, news)

@@ -81,6 +81,16 @@ func TestOrderValuesLastForTheWindowInWhichTheShardRuns(t *testing.T) {
 	}
 }
 
+func TestARepeatedRecordIsKeptOutOnlyForOneWindow(t *testing.T) {
+	s, add, now := newShard(t), at(1, put("ann", "cart", noon+day)), int64(noon)
+	s.write(now, add)
+	s.write(now, empty("cart"))
+	for ; now <= noon+orderWindow; now += 10 {
+		s.wantStatuses(s.write(now, add), fsm.Superseded)
+	}
+	s.wantStatuses(s.write(now, add), fsm.Created)
+}
+
 func TestAnyOrderOfArrivalGivesTheSameMembers(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {

@@ -69,7 +69,7 @@ func (m *Machine) ViewBytes() int64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	st := m.mu.state
-	bytes := st.table.UndoBytes()
+	bytes := st.table.UndoBytes() + st.order.ViewBytes()
 	if st.division != nil {
 		bytes += st.division.copied
 	}

@@ -41,7 +41,6 @@ type Node struct {
 	// Its parts, none of which knows the Node. Each may use those above it.
 	life      life.Cycle
 	clock     *clock.Clock
-	presence  *clock.Presence
 	dir       *datadir.Dir
 	document  *document.Keeper
 	peers     *peers.Peers
@@ -88,7 +87,6 @@ func Open(o Options) (*Node, error) {
 func (n *Node) assemble() (err error) {
 	o := &n.options
 	n.clock = clock.New(o.Self.ID, o.SkewMax, peers.ReportFreshFor, o.Logger)
-	n.presence = clock.NewPresence()
 	n.document = document.NewKeeper(n.dir)
 	n.peers = peers.New(peers.Options{
 		Self: o.Self, Cluster: o.Cluster, Zone: o.Zone, Release: o.Release, Founders: o.Founders, Listener: o.Listener, Secure: o.Secure,
@@ -119,7 +117,7 @@ func (n *Node) assemble() (err error) {
 		Fatal: o.Fatal, Logger: o.Logger,
 	}
 	n.shards = shards.New(n.ctx, shards.Env{
-		Env: replicas, Life: &n.life, Present: n.checkPresent, WriteTimeout: o.WriteTimeout, MirrorAgeMax: o.MirrorAgeMax, QueueBytesMax: o.QueueBytesMax,
+		Env: replicas, Life: &n.life, Timely: n.CheckTimely, WriteTimeout: o.WriteTimeout, MirrorAgeMax: o.MirrorAgeMax, QueueBytesMax: o.QueueBytesMax,
 	})
 	n.reader = read.New(n.ctx, read.Env{
 		Self: o.Self.ID, Cluster: o.Cluster, Started: n.started, Clock: n.clock, Document: n.document, Peers: n.peers, Groups: n.groups, Shards: n.shards,

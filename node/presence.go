@@ -2,11 +2,11 @@ package node
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"headcount/internal/wait"
 	"headcount/node/internal/clock"
+	"headcount/node/internal/peers"
 )
 
 var errWasAbsent = &NotApplied{
@@ -18,8 +18,8 @@ var errWasAbsent = &NotApplied{
 func (n *Node) keepPresence(ctx context.Context) {
 	wait.Every(ctx, clock.BeatEvery, func() {
 		ids := n.document.Newest().NodeIDs()
-		hears := len(ids) == 1 || slices.ContainsFunc(ids, func(id string) bool { return id != n.options.Self.ID && n.peers.Alive(id) })
-		if absence := n.presence.Beat(time.Now(), hears); absence > 0 {
+		hears := 2*len(n.peers.Missing(ids)) < len(ids)
+		if absence := n.clock.Presence.Beat(time.Now(), hears); absence > 0 {
 			n.logger.Warn("this process has stood still, and refuses the writes that may have waited meanwhile", "for", absence.Round(time.Second))
 		}
 	})
@@ -28,17 +28,15 @@ func (n *Node) keepPresence(ctx context.Context) {
 // CheckTimely returns a *NotApplied for a write that may have waited while this node was suspended or cut off. Its
 // client sent it at some time after sent.
 func (n *Node) CheckTimely(sent, now time.Time) error {
-	if !n.presence.Vouches(sent, now) {
+	if !n.clock.Presence.Vouches(sent, now) {
 		return errWasAbsent
 	}
 	return nil
 }
 
-func (n *Node) checkPresent() error {
-	now := time.Now()
-	return n.CheckTimely(now, now)
-}
-
 // LateMax returns for how long a write that has passed [Node.CheckTimely] may take effect. Beside an absence that is too
-// short to notice, it has the time of two batches, because a split sends it on in a second one.
-func (n *Node) LateMax() time.Duration { return clock.AbsentAfter + 2*n.options.WriteTimeout }
+// short to notice, it has the time of two batches, because a split sends it on in a second one. There is no such bound
+// while a node may run an older program.
+func (n *Node) LateMax() (_ time.Duration, holds bool) {
+	return clock.AbsentAfter + 2*n.options.WriteTimeout, n.document.Newest().Version >= peers.VersionOrder
+}

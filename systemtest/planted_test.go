@@ -198,7 +198,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "a node that resumes takes late writes",
-		file: "node/presence.go", old: "if !n.presence.Vouches(sent, now) {", new: "if sent.After(now) {",
+		file: "node/presence.go", old: "if !n.clock.Presence.Vouches(sent, now) {", new: "if sent.After(now) {",
 		test: "./systemtest -run TestChaos$", chaos: "late",
 	},
 	{

@@ -14,6 +14,7 @@ package order
 
 import (
 	"encoding/binary"
+	"sync/atomic"
 
 	"headcount/fsm/internal/prefetch"
 )
@@ -67,11 +68,12 @@ func (t *Totals) add(other Totals, sign int64) {
 type Store struct {
 	header header
 	totals Totals
-	parts  [parts]*part // nil: it has had no value
+	parts  [parts]*part  // nil: it has had no value
+	kept   *atomic.Int64 // values in its views, and in those of the store that it was split from
 }
 
 // New returns an empty store at a time of the log.
-func New(now int64) *Store { return &Store{header: header{Followed: now}} }
+func New(now int64) *Store { return &Store{header: header{Followed: now}, kept: new(atomic.Int64)} }
 
 // Totals returns those of a store, which may be nil.
 func (s *Store) Totals() Totals {
@@ -120,6 +122,7 @@ func (s *Store) Put(k Key, v Value) {
 	defer p.mu.Unlock()
 	s.totals.add(p.Totals, -1)
 	p.put(makeSlot(k.Hash, v, until))
+	p.due = min(p.due, until+s.header.Window/sweepsPerLife) // the window may have been longer
 	s.totals.add(p.Totals, 1)
 }
 
@@ -161,7 +164,7 @@ func (s *Store) Follow(now int64) {
 // Split returns the stores of the users whose positions have a 0 and a 1 at a depth. Only the totals of s stay valid
 // once one of them changes.
 func (s *Store) Split(depth int) (stays, goes *Store) {
-	stays, goes = &Store{header: s.header}, &Store{header: s.header}
+	stays, goes = &Store{header: s.header, kept: s.kept}, &Store{header: s.header, kept: new(atomic.Int64)}
 	for number, p := range s.parts {
 		switch {
 		case p == nil:
@@ -178,4 +181,4 @@ func (s *Store) Split(depth int) (stays, goes *Store) {
 }
 
 // Vacant returns a store with the same digest and totals, and without the memory of the values.
-func (s *Store) Vacant() *Store { return &Store{header: s.header, totals: s.totals} }
+func (s *Store) Vacant() *Store { return &Store{header: s.header, totals: s.totals, kept: s.kept} }

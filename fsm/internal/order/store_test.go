@@ -106,3 +106,20 @@ func TestAValueTakesAtMost32Bytes(t *testing.T) {
 		}
 	}
 }
+
+func TestMemoryFollowsAShorterWindowAndClosedViews(t *testing.T) {
+	t.Parallel()
+	s := order.New(0)
+	s.SetWindow(1_000_000)
+	s.Put(order.Key{Hash: 2}, order.Value{})
+	view := s.View()
+	s.SetWindow(8)
+	s.Put(order.Key{Hash: 4}, order.Value{})
+	for now := range int64(100) {
+		s.Follow(now)
+	}
+	kept := s.ViewBytes()
+	if view.Close(); s.Totals().Values != 1 || kept == 0 || s.ViewBytes() != 0 {
+		t.Errorf("%+v; the view kept %d bytes, and keeps %d", s.Totals(), kept, s.ViewBytes())
+	}
+}

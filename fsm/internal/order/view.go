@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+	"sync/atomic"
 )
 
 // View is a store as it was at one moment, for a snapshot. Until it has read a part, the part keeps for it what is
@@ -16,6 +17,7 @@ type View struct {
 type partView struct {
 	part        *part
 	number, due uint32
+	kept        *atomic.Int64   // see [Store.ViewBytes]
 	before      map[uint64]slot // by hash: what has changed since; a free slot if there was nothing
 }
 
@@ -25,7 +27,7 @@ func (s *Store) View() *View {
 	v.header, _ = s.Digest()
 	for number, p := range s.parts {
 		if p != nil {
-			pv := &partView{part: p, number: uint32(number), due: p.due, before: map[uint64]slot{}}
+			pv := &partView{part: p, number: uint32(number), due: p.due, kept: s.kept, before: map[uint64]slot{}}
 			v.parts = append(v.parts, pv)
 			p.mu.Lock()
 			p.views = append(p.views, pv)
@@ -35,11 +37,21 @@ func (s *Store) View() *View {
 	return v
 }
 
+// ViewBytes returns about how much memory the views of a store keep. The store may be nil.
+func (s *Store) ViewBytes() int64 {
+	const entryBytes = 56 // in a map
+	if s == nil {
+		return 0
+	}
+	return s.kept.Load() * entryBytes
+}
+
 // keep tells the views what a hash has had until now.
 func (p *part) keep(hash uint64, old slot) {
 	for _, v := range p.views {
 		if _, kept := v.before[hash]; !kept {
 			v.before[hash] = old
+			v.kept.Add(1)
 		}
 	}
 }
@@ -72,6 +84,7 @@ func (v *partView) close() {
 	p := v.part
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	v.kept.Add(-int64(len(v.before)))
 	p.views, v.before = slices.DeleteFunc(p.views, func(other *partView) bool { return other == v }), nil
 }
 
@@ -97,7 +110,7 @@ var errFrame = errors.New("order values out of bounds, or twice")
 // Load adds the next frame of [View.Write] to a store, which is nil before the first.
 func Load(s *Store, frame []byte) (*Store, error) {
 	if s == nil {
-		s = new(Store)
+		s = New(0)
 		if n, err := binary.Decode(frame, binary.LittleEndian, &s.header); err != nil || n != len(frame) || s.header.Next >= parts {
 			return nil, errFrame
 		}

@@ -38,6 +38,8 @@ import (
 
 // Clock is the cluster's time as one node keeps it. Its methods may be called from any goroutine.
 type Clock struct {
+	Presence *Presence
+
 	self     string
 	skewMax  time.Duration
 	freshFor time.Duration // how long what another node has told counts
@@ -91,7 +93,7 @@ type agreement struct{ zero, most, all time.Duration }
 
 // New returns the clock of a process that has just started. Clocks that differ by skewMax at most always agree.
 func New(self string, skewMax, freshFor time.Duration, logger *slog.Logger) *Clock {
-	c := &Clock{self: self, skewMax: skewMax, freshFor: freshFor, logger: logger, began: time.Now()}
+	c := &Clock{Presence: newPresence(), self: self, skewMax: skewMax, freshFor: freshFor, logger: logger, began: time.Now()}
 	c.zero.Store(c.began.UnixNano())
 	c.mu.others = make(map[string]otherClock)
 	c.mu.wrong = make(map[string]bool)

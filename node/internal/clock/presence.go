@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// AbsentAfter is for how long a process may stand still, or hear no other node, before it distrusts what waits
+	// AbsentAfter is for how long a process may stand still, or hear no majority of the nodes, before it distrusts what waits
 	// in its sockets. A busy machine runs every process far more often.
 	AbsentAfter = 5 * time.Second
 	// BeatEvery is how often [Presence.Beat] is to be called.
@@ -18,33 +18,38 @@ const (
 // Presence knows since when this node has been there for its clients. A request that was sent before that may have
 // waited for any time, in a socket or in its sender's retransmissions, while the client went on elsewhere.
 //
-// One goroutine calls Beat, and any may call Vouches.
+// One goroutine calls Beat, and any may call the other methods.
 type Presence struct {
 	began time.Time    // the other times are after it
 	beat  atomic.Int64 // the last; 0: none yet
 	since atomic.Int64
 
-	heard, slept time.Duration // when another node was last heard, 0: never; and what [suspended] returned
+	heard, slept time.Duration // when a majority was last heard, 0: never; and what [suspended] returned
 }
 
-// NewPresence returns that of a process that has just started.
-func NewPresence() *Presence { return &Presence{began: time.Now(), slept: suspended()} }
+func newPresence() *Presence { return &Presence{began: time.Now(), slept: suspended()} }
 
-// Beat notes that the process runs, and whether it hears another node. It returns for how long the process has stood
+// Beat notes that the process runs, and whether it hears a majority. It returns for how long the process has stood
 // still, if that was an absence.
 func (p *Presence) Beat(now time.Time, hears bool) (absence time.Duration) {
 	at, last, slept := now.Sub(p.began), time.Duration(p.beat.Load()), suspended()
 	if gap := at - last + slept - p.slept; last > 0 && gap > AbsentAfter {
 		absence = gap
-		p.since.Store(int64(at + drainFor))
+		p.beginAt(at + drainFor)
 	}
 	if p.slept = slept; hears {
 		p.heard = at
 	} else if p.heard > 0 && at-p.heard > AbsentAfter { // its clients may be cut off too
-		p.since.Store(max(p.since.Load(), int64(at-AbsentAfter)))
+		p.beginAt(at - AbsentAfter)
 	}
 	p.beat.Store(int64(at)) // last: until then, Vouches sees the gap itself
 	return absence
+}
+
+func (p *Presence) beginAt(at time.Duration) {
+	for old := p.since.Load(); int64(at) > old && !p.since.CompareAndSwap(old, int64(at)); {
+		old = p.since.Load()
+	}
 }
 
 // Vouches reports whether the node has been present from some time until now.

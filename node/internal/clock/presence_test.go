@@ -1,12 +1,13 @@
 package clock
 
 import (
+	"log/slog"
 	"testing"
 	"time"
 )
 
 func TestPresenceVouchesOnlyForTimesWithoutAnAbsence(t *testing.T) {
-	p := NewPresence()
+	p := newPresence()
 	at := func(seconds int) time.Time { return p.began.Add(time.Duration(seconds) * time.Second) }
 	run := func(from, to, every int, hears bool) {
 		for s := from; s <= to; s += every {
@@ -32,4 +33,15 @@ func TestPresenceVouchesOnlyForTimesWithoutAnAbsence(t *testing.T) {
 	run(91, 200, 1, true)
 	want("a connection that was silent during the cut", 70, 200, false)
 	want("one that was not", 89, 200, true)
+}
+
+func TestALeapOfAnotherNodesTimeIsAnAbsence(t *testing.T) {
+	c := New("n1", time.Second, time.Minute, slog.New(slog.DiscardHandler))
+	for _, ahead := range []time.Duration{0, time.Second, time.Minute} {
+		now := time.Now()
+		c.Heard("n2", Report{Time: now.Add(ahead).UnixNano()}, c.Read(), c.Read())
+		if got := c.Presence.Vouches(now, time.Now()); got != (ahead < time.Minute) {
+			t.Errorf("%v ahead: %v", ahead, got)
+		}
+	}
 }

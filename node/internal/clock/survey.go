@@ -61,6 +61,9 @@ func (c *Clock) Heard(node string, r Report, sent, received Reading) {
 		o.time = time.Duration(r.Time) - middle
 	}
 	c.mu.Lock()
+	if old := c.mu.others[node]; old.time != 0 && o.time-o.margin-old.time-old.margin > AbsentAfter {
+		c.Presence.beginAt(time.Since(c.Presence.began) + drainFor) // this machine was paused with all its clocks
+	}
 	c.mu.others[node] = o
 	c.mu.Unlock()
 }

@@ -27,7 +27,7 @@ import (
 type Env struct {
 	*replica.Env
 	Life                       *life.Cycle
-	Present                    func() error // see [write.BatcherOptions]
+	Timely                     write.Timely
 	WriteTimeout, MirrorAgeMax time.Duration
 	QueueBytesMax              int
 }

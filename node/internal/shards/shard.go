@@ -42,7 +42,7 @@ func newShard(set *Set, number uint32) *Shard {
 	s := &Shard{Number: number, set: set, Mirror: mirror.New(number), recheck: wait.NewWakeup(), reads: newReadRounds(), hurries: newReadRounds()}
 	s.Writes = write.NewBatcher(write.BatcherOptions{
 		Shard: number, Route: s, Rounds: &set.rounds, Shards: func() int { return len(set.Core().Shards) },
-		Present: set.Present, Timeout: set.WriteTimeout, BytesMax: set.QueueBytesMax,
+		Timely: set.Timely, Timeout: set.WriteTimeout, BytesMax: set.QueueBytesMax,
 	})
 	return s
 }

@@ -37,8 +37,9 @@ type batch struct {
 	share   Share // set before its round leaves
 	records []byte
 	count   int
-	alone   bool      // its record takes no others beside it
-	ordered bool      // it is sent when all before it are settled
+	alone   bool // its record takes no others beside it
+	ordered bool // it is sent when all before it are settled
+	began   time.Time
 	due     time.Time // it fails then
 
 	callbacks []callback    // of writers that do not wait

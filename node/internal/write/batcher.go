@@ -51,7 +51,7 @@ type BatcherOptions struct {
 	Route    Route
 	Rounds   *ByLane[Rounds] // shared by all shards of the node
 	Shards   func() int      // how many the node's writes spread over
-	Present  func() error    // why this node must begin no batch now, or nil
+	Timely   Timely          // nil: it always is
 	Timeout  time.Duration   // from a batch's first write until it fails
 	BytesMax int             // of all that is queued
 }
@@ -73,10 +73,7 @@ func (q *Batcher) Add(lane Lane, r fsm.Record, then Then, ordered bool) (Ticket,
 	if q.mu.bytes+size > q.BytesMax {
 		return Ticket{}, &fault.NotApplied{Reason: fmt.Sprintf("more writes wait for shard %d than this node may hold (write.queue_bytes_max)", q.Shard), RetryAfter: time.Second}
 	}
-	b, err := q.filling(lane, size, r.Op.IsWholeSegment())
-	if err != nil {
-		return Ticket{}, err
-	}
+	b := q.filling(lane, size, r.Op.IsWholeSegment())
 	b.ordered = b.ordered || ordered
 	t := Ticket{b, b.count}
 	if then != nil {
@@ -101,23 +98,19 @@ func stopping() error {
 }
 
 // filling returns the batch that takes a record of this size, or takes it alone. The caller holds mu.
-func (q *Batcher) filling(lane Lane, size int, alone bool) (*batch, error) {
+func (q *Batcher) filling(lane Lane, size int, alone bool) *batch {
 	l := &q.mu.queues[lane]
 	if n := len(l.waiting); n > 0 && !alone && !l.waiting[n-1].alone && len(l.waiting[n-1].records)+size <= batchBytesMax {
-		return l.waiting[n-1], nil
+		return l.waiting[n-1]
 	}
-	b := &batch{shard: q.Shard, lane: lane, alone: alone, due: time.Now().Add(q.Timeout), done: make(chan struct{})}
-	if q.Present != nil {
-		if err := q.Present(); err != nil { // after due is set, so that no pause lies between the two
-			return nil, err
-		}
-	}
+	now := time.Now()
+	b := &batch{shard: q.Shard, lane: lane, alone: alone, began: now, due: now.Add(q.Timeout), done: make(chan struct{})}
 	if lane == Bulk && !alone {
 		b.records = make([]byte, 0, min(l.lastSize+l.lastSize/4, batchBytesMax)) // growing costs as much as encoding
 	}
 	q.Rounds[lane].join(q, b)
 	l.waiting = append(l.waiting, b)
-	return b, nil
+	return b
 }
 
 // ready reports whether a lane's first batch may be sent now. The caller holds mu.
@@ -184,7 +177,7 @@ func (q *Batcher) Run(ctx context.Context, instance string, epoch uint64) {
 	var sending sync.WaitGroup
 	for lane := range lanes {
 		for i := range lane.senders() {
-			s := &sender{origin: lane.origin(instance, i), epoch: epoch, route: q.Route}
+			s := &sender{origin: lane.origin(instance, i), epoch: epoch, route: q.Route, timely: q.Timely}
 			sending.Go(func() { s.run(ctx, q, lane) })
 		}
 	}

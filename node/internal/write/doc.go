@@ -21,7 +21,7 @@
 // # Soon or never
 //
 // A batch is due [BatcherOptions.Timeout] after its first write. That deadline travels with it, and no leader proposes
-// it later. A node that has just been suspended begins no batch, because the write may have waited meanwhile.
+// it later. A node that was absent meanwhile, or just before, does not send it: see [Timely].
 //
 // # Failures
 //

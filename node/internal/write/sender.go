@@ -26,6 +26,10 @@ type Route interface {
 	Requeue(ctx context.Context, records []fsm.Record) []Ticket
 }
 
+// Timely returns a *fault.NotApplied if this node was absent at any time since a batch began. The batch's deadline does
+// not show that if the node's clocks were stopped too, or if its writes had waited before it began.
+type Timely func(began, now time.Time) error
+
 // sender delivers batches to a shard's leader, one after the other, each at most once.
 //
 // It is an origin of its own for the state machine, which remembers the last batch of each
@@ -37,6 +41,7 @@ type sender struct {
 	epoch    uint64
 	sequence uint64 // of the last batch
 	route    Route
+	timely   Timely
 }
 
 func (s *sender) run(ctx context.Context, q *Batcher, lane Lane) {
@@ -64,7 +69,7 @@ func (s *sender) deliver(ctx context.Context, b *batch) (Delivery, error) {
 	for delay := retryPause; ctx.Err() == nil && time.Now().Before(b.due); delay = min(2*delay, retryPauseMax) {
 		leader, until := s.route.Leader()
 		if leader != "" {
-			d, err := s.try(ctx, until, b.due, leader, sent, share)
+			d, err := s.try(ctx, until, b, leader, sent, share)
 			if err == nil && len(d.Statuses) != b.count {
 				err = fmt.Errorf("%d statuses came back for %d records", len(d.Statuses), b.count)
 			}
@@ -104,11 +109,16 @@ func whyOpen(err error) string {
 }
 
 // try makes one attempt, which ends when another node leads or the batch is due.
-func (s *sender) try(ctx, until context.Context, due time.Time, leader string, b fsm.Batch, share Share) (Delivery, error) {
-	attempt, cancel := context.WithDeadline(until, due)
+func (s *sender) try(ctx, until context.Context, b *batch, leader string, sent fsm.Batch, share Share) (Delivery, error) {
+	if s.timely != nil {
+		if err := s.timely(b.began, time.Now()); err != nil {
+			return Delivery{}, err
+		}
+	}
+	attempt, cancel := context.WithDeadline(until, b.due)
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
-	return s.route.Attempt(attempt, leader, b, share)
+	return s.route.Attempt(attempt, leader, sent, share)
 }
 
 // backOff waits for a moment, for another leader, or for the end.

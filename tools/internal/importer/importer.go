@@ -118,8 +118,9 @@ func (m *importer) add(ctx context.Context) error {
 		return result, err
 	}}
 	err := m.window.close(m.readAll(reading, "importing", m.window.add))
+	var unsettled error
 	if err == nil {
-		err = m.headcount.Settle(ctx) // or a request that was given up could undo what follows the import
+		unsettled = m.headcount.Settle(ctx) // or a request that was given up could undo what follows the import
 	}
 	m.bar.Clear()
 	err = m.o.named(interrupted(ctx, err))
@@ -131,7 +132,7 @@ func (m *importer) add(ctx context.Context) error {
 		err = errors.Join(err, m.file.save(m.state))
 		return fmt.Errorf("%w (start the import again: nothing is counted twice)", err)
 	}
-	if err := m.file.remove(); err != nil {
+	if err := errors.Join(m.file.remove(), unsettled); err != nil {
 		return err
 	}
 	switch m.refused {

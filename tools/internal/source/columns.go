@@ -118,7 +118,11 @@ func (f *File) findColumns(names []string) (layout, error) {
 	for i, name := range names {
 		r, ok := roleOf(name, chosen)
 		if name == f.OrderBy && name != "" {
-			r, ok = roleOrder, true
+			if ok {
+				twice = fmt.Errorf("the column %q is the %s, so it cannot give the order too: name another with --order-by, or leave it out of --columns with -", name, r)
+			} else {
+				r, ok = roleOrder, true
+			}
 		}
 		switch {
 		case !ok:
