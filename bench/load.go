@@ -42,6 +42,7 @@ func (c *loadCommand) define(flags *flag.FlagSet) {
 	flags.IntVar(&c.cluster.nodes.Nodes, "nodes", local.Nodes, "nodes of the cluster that is started")
 	flags.IntVar(&c.against.Nodes, "against-nodes", 0, "each run also measures a cluster of so many `nodes`, with connections in proportion")
 	flags.Var(&c.against.Settings, "against-set", "each run also measures a cluster in which this `key` differs, like cluster.shards=16; may be repeated")
+	flags.BoolVar(&c.load.Ordered, "order", false, "send the records with order_by")
 	flags.BoolVar(&c.againstOrder, "against-order", false, "each run also measures a cluster whose records are sent with order_by")
 	flags.IntVar(&c.fill, "fill", 0, "`memberships` that are written before anything is measured, in whole thousands")
 	flags.DurationVar(&c.idle, "idle", 0, "before the load, let the cluster settle for so `long`, then measure its processor time for as long again, and its memory")
@@ -68,8 +69,8 @@ func (c *loadCommand) validate() error {
 		return errors.New("--secure is tokens or tls, and goes without --against and --url")
 	case c.cluster.urls != "" && (c.reshapes() || c.idle > 0 || c.fill > 0 || c.cluster.nodes.Nodes != local.Nodes):
 		return errors.New("--nodes, --against-nodes, --against-set, --fill and --idle are for clusters that are started: leave out --url")
-	case c.againstOrder && (c.against.Program != "" || c.against.Secure != ""):
-		return errors.New("--against-order goes without --against and --secure")
+	case c.againstOrder && (c.load.Ordered || c.against.Program != "" || c.against.Secure != ""):
+		return errors.New("--against-order goes without --order, --against and --secure")
 	case c.beside > 0 && !c.load.Counts:
 		return errors.New("--beside writes while --counts reads: give both of them")
 	case c.load.Counts && (c.load.Reads > 0 || c.load.Bulk > 0):
@@ -210,7 +211,7 @@ func (c *loadCommand) prepare(ctx context.Context, cluster *drive.Service, load 
 	if load.Counts && c.cluster.urls == "" {
 		memberships = cmp.Or(memberships, load.Users)
 	}
-	load.Bulk, load.Reads, load.Users = 1000, 0, max(load.Users, memberships)
+	load.Bulk, load.Reads, load.Ordered, load.Users = 1000, 0, false, max(load.Users, memberships)
 	if _, err := drive.Fill(ctx, cluster, load, memberships); err != nil {
 		return drive.Rest{}, fmt.Errorf("filling the cluster: %w", err)
 	}

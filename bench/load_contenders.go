@@ -21,7 +21,7 @@ func (c *loadCommand) reshapes() bool { return c.against.Nodes != 0 || c.against
 
 // contenders returns the cluster, and the one that it is compared with if there is one.
 func (c *loadCommand) contenders() []contender {
-	first := contender{"cluster", c.cluster.nodes, c.connections, false}
+	first := contender{"cluster", c.cluster.nodes, c.connections, c.load.Ordered}
 	second := first
 	second.nodes.Program = cmp.Or(c.against.Program, first.nodes.Program)
 	second.nodes.Nodes = cmp.Or(c.against.Nodes, first.nodes.Nodes)

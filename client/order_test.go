@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"headcount/client"
+	"headcount/client/clienttest"
 )
 
 func TestAWriteWaitsOnlyForAttemptsThatCouldUndoIt(t *testing.T) {
@@ -75,5 +76,22 @@ func TestSettleFailsWhereAnOlderClusterHasNoBound(t *testing.T) {
 	}
 	if err := headcount.Settle(t.Context()); err == nil {
 		t.Error("it has settled")
+	}
+}
+
+func TestAnOrderedRemovalIsRepeatedAndStands(t *testing.T) {
+	t.Parallel()
+	node, ann := clienttest.New(t), client.Membership{ID: "ann", Segment: "cart"}
+	node.FailNext(clienttest.Fault{Status: http.StatusGatewayTimeout})
+	headcount, err := client.New(client.Options{RetriesMax: 1}, node.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := headcount.Write(t.Context(), client.Change{Membership: ann, Remove: true, Order: client.Sequence(2)}); err != nil {
+		t.Fatal(err)
+	}
+	late := []client.Change{{Membership: ann, Order: client.Sequence(1)}, {Membership: ann, Order: client.Sequence(2)}}
+	if result, err := headcount.WriteAll(t.Context(), slices.Values(late)); err != nil || result.Superseded != 2 || node.Memberships() != 0 {
+		t.Errorf("%+v, %v, and %d memberships", result, err, node.Memberships())
 	}
 }

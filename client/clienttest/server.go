@@ -26,6 +26,7 @@ type Server struct {
 	mu struct {
 		sync.Mutex
 		memberships map[membership]int64 // to the expiry, in Unix seconds
+		orders      map[membership]order // the highest
 		index       uint64               // of the last write
 		faults      []Fault
 		seen        []*http.Request // every request, in order, without its body
@@ -35,10 +36,15 @@ type Server struct {
 
 type membership struct{ id, segment string }
 
+type order struct {
+	value   uint64
+	removes bool
+}
+
 // New starts a server with nobody in any segment.
 func New(t testing.TB) *Server {
 	s := &Server{}
-	s.mu.memberships = map[membership]int64{}
+	s.mu.memberships, s.mu.orders = map[membership]int64{}, map[membership]order{}
 	s.mu.cluster = json.RawMessage(clusterJSON)
 
 	mux := http.NewServeMux()

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"headcount/internal/schema"
 )
 
 type record struct {
@@ -14,6 +16,7 @@ type record struct {
 	Segment string `json:"segment"`
 	Expiry  int64  `json:"expiredSegment"`
 	Remove  bool   `json:"remove"`
+	Order   string `json:"order"` // as the Go client sends it
 }
 
 func (s *Server) putUsers(w http.ResponseWriter, r *http.Request) {
@@ -75,6 +78,9 @@ func (s *Server) put(one record) string {
 	if one.ID == "" || one.Segment == "" || len(one.ID) > 128 || len(one.Segment) > 128 {
 		return "rejected"
 	}
+	if s.supersedes(one) {
+		return "superseded"
+	}
 	if one.Remove {
 		return s.remove(membership{one.ID, one.Segment})
 	}
@@ -95,6 +101,20 @@ func (s *Server) put(one record) string {
 	default:
 		return "unchanged"
 	}
+}
+
+// supersedes reports whether the record has an order that loses against an earlier one. It remembers orders for good.
+func (s *Server) supersedes(one record) bool {
+	value, reason := schema.OrderValue([]byte(one.Order))
+	if reason != "" {
+		return false
+	}
+	key := membership{one.ID, one.Segment}
+	if last := s.mu.orders[key]; value < last.value || value == last.value && last.removes && !one.Remove {
+		return true
+	}
+	s.mu.orders[key] = order{value, one.Remove}
+	return false
 }
 
 func (s *Server) getUser(w http.ResponseWriter, r *http.Request) {

@@ -54,6 +54,19 @@ func startCluster(t *testing.T, o local.Options) (*local.Cluster, local.Options)
 	return cluster, o
 }
 
+// lateAddition has programs that remove a member, and then count after an older and after a newer addition.
+var lateAddition = map[string]string{
+	"python": `import sys, headcount
+h = headcount.Headcount(sys.argv[1:])
+h.remove("u", "python/late", 2)
+for order in 1.5, "2027-12-28T13:20:00Z":
+    print(h.count("python/late", h.add("u", "python/late", "1d", order)))`,
+	"js": `import { Headcount } from "./headcount.mjs";
+const h = new Headcount(process.argv.slice(2));
+await h.remove("u", "js/late", 2);
+for (const order of [1.5, "2027-12-28T13:20:00Z"]) console.log(await h.count("js/late", await h.add("u", "js/late", "1d", order)));`,
+}
+
 func TestClientsPage(t *testing.T) {
 	cluster, o := startCluster(t, local.Options{})
 	examples := map[string]example{}
@@ -74,6 +87,13 @@ func TestClientsPage(t *testing.T) {
 		}
 	}
 	runAll("all nodes up")
+	for _, l := range languages {
+		t.Run("order/"+l.block, func(t *testing.T) {
+			if output := l.run(t, lateAddition[l.block], cluster.URLs()[0]); output != "0\n1\n" {
+				t.Errorf("the counts after an older and a newer addition are %q", output)
+			}
+		})
+	}
 	if err := cluster.Signal("n1", syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}

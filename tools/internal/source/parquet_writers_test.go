@@ -83,3 +83,18 @@ func TestAnUnreadDurationIsWarnedOf(t *testing.T) {
 		t.Errorf("%+v, %v", all, err)
 	}
 }
+
+// The first file has timestamps of the type INT96, and the second has microseconds.
+func TestTimestampsGiveTheOrderWithTheirFractions(t *testing.T) {
+	like := withEnd
+	like.Columns, like.OrderBy = []string{"", "", "-"}, "expires_at"
+	for _, path := range []string{"testdata/pyarrow_v1.parquet", "testdata/pyarrow_v2.parquet"} {
+		all, err := readFiles(t, like, "", path)
+		if err != nil || len(all) < 4 {
+			t.Fatal(all, err)
+		}
+		if all[0].Order != "1830000000.000000000" || all[2].Order != "1830000000.000001000" || !strings.Contains(all[len(all)-1].Problem, "its order") {
+			t.Errorf("%s: %+v", path, all)
+		}
+	}
+}
