@@ -168,7 +168,7 @@ security:
 
 write:
   # A write that takes longer than this is answered with 503 (not applied) or 504 (outcome
-  # unknown, safe to repeat).
+  # unknown). docs/ORDER.md says when to repeat it.
   timeout: 5s
 
   # The maximum size of the writes that wait on a node to be sent to one shard's leader.

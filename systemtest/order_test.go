@@ -111,6 +111,7 @@ func TestOrderByOfTheAPIAndTheImport(t *testing.T) {
 	} {
 		path := harness.WriteInput(t, name, text)
 		harness.Command(t, "import", "--url", n.Base, "--expires-in", "1d", "--order-by", "seen", path).Want(t, 0, "left out 1 record that newer")
+		harness.Command(t, "import", "--expires-in", "1d", "--order-by", "seen", "--dry-run", path).Want(t, 0, "ends, with the order ")
 		harness.Command(t, "import", "--url", n.Base, "--expires-in", "1d", "--order-by", "sen", path).Want(t, 1, `"sen"`)
 		harness.Command(t, "import", "--url", n.Base, "--expires-in", "1d", "--order-by", "segment", "--dry-run", path).Want(t, 1, "cannot give the order too")
 	}

@@ -54,10 +54,10 @@ var (
 // The details of problems that come without one.
 const (
 	detailNotApplied   = "nothing of the request was applied: repeat it"
-	detailUnknown      = "the request may have taken effect, or may yet: it is safe to repeat it"
+	detailUnknown      = "the request may have taken effect, or may yet: it is safe to repeat it, unless an opposite write may have come in between"
 	detailOutboxFull   = "nothing of the request was applied, because PostgreSQL has not taken enough of what was before it: repeat it later"
 	detailSegmentsFull = "the segment would be one more than cluster.segments_max: use an existing segment, or raise the limit"
-	detailInternal     = "a write may have taken effect, and is safe to repeat; the node's log says more"
+	detailInternal     = "a write may have taken effect, and is safe to repeat unless an opposite one came in between; the node's log says more"
 )
 
 // retryAfterDefault is what a 503 asks for when nobody knows better.

@@ -149,6 +149,9 @@ func dryRun(ctx context.Context, o Options) (err error) {
 		} else if f.Expiry != 0 {
 			until = "until " + f.Expiry.Time().Format(time.RFC3339)
 		}
+		if f.Order != "" {
+			until += ", with the order " + string(f.Order)
+		}
 		_, err := fmt.Fprintf(o.Out, "%q in %q %s\n", f.ID, f.Segment, until)
 		return err
 	})
