@@ -53,7 +53,8 @@ func freeze(n *freezable) { n.frozen.Store(true) }
 func callMethod(ctx context.Context, c *client.Client, name string) error {
 	method := reflect.ValueOf(c).MethodByName(name)
 	member := client.Membership{ID: "u1", Segment: "a"}
-	samples := []any{ctx, "a", []string{"a"}, member, slices.Values([]client.Membership{member}), slices.Values([]client.Change{{Membership: member, Remove: true}})}
+	removal := client.Change{Membership: member, Remove: true}
+	samples := []any{ctx, "a", []string{"a"}, member, removal, slices.Values([]client.Membership{member}), slices.Values([]client.Change{removal})}
 	var args []reflect.Value
 	for in := range method.Type().Ins() {
 		arg := reflect.Zero(in)
@@ -87,12 +88,12 @@ func callMethod(ctx context.Context, c *client.Client, name string) error {
 func TestNoCallIsDefeatedByAFrozenNode(t *testing.T) {
 	testenv.Timed(t)
 	repeatable := []string{"Put", "PutAll", "Replace"}
-	others := []string{"WriteAll", "Delete", "Erase", "Suppress", "Empty", "Join", "Leave", "Set", "Split", "Dismiss", "Resync", "SaveAudience", "DeleteAudience", "Watch", "Unwatch"}
+	others := []string{"Write", "WriteAll", "Delete", "Erase", "Suppress", "Empty", "Join", "Leave", "Set", "Split", "Dismiss", "Resync", "SaveAudience", "DeleteAudience", "Watch", "Unwatch"}
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	for method := range reflect.TypeFor[*client.Client]().Methods() {
 		name := method.Name
-		if name == "Close" {
+		if name == "Close" || name == "Settle" { // they send nothing
 			continue
 		}
 		try := func(when string, options client.Options, first *freezable, wantSent bool) {
