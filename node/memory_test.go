@@ -166,3 +166,35 @@ func TestAReplicaThatHasMovedAwayLeavesMemory(t *testing.T) {
 	}
 	eventually(t, "one of the replicas is freed", freed.Load, func() any { return c.nodes["n1"].document.Newest().Shards })
 }
+
+func TestOrderedRemovalsHaveAReserveInFullMemory(t *testing.T) {
+	testenv.Slow(t)
+	c := startFull(t, 3, 500, nextWeek)
+	n := c.nodes["n1"]
+	ordered := func(op fsm.Op, user string) fsm.Record {
+		return fsm.Record{Op: op, ID: []byte(user), Segment: []byte("large"), Expiry: nextWeek.Unix(), Number: 1, Window: 600}
+	}
+	isFull := func(err error) bool {
+		refusal, refused := errors.AsType[*NotApplied](err)
+		return refused && refusal.MemoryFull
+	}
+	if _, _, err := n.Write(ordered(fsm.OpPut, "bob")); !isFull(err) {
+		t.Errorf("an addition gets %v, want full memory", err)
+	}
+	if status, _, err := n.Write(ordered(fsm.OpDelete, "u1")); status != fsm.Deleted {
+		t.Fatalf("a removal gets %v, %v", status, err)
+	}
+
+	records, users := make([]fsm.Record, 1000), 0
+	var err error
+	eventually(t, "the reserve is spent", func() bool {
+		for i := range records {
+			records[i], users = ordered(fsm.OpDelete, fmt.Sprint("stranger", users)), users+1
+		}
+		_, err = n.WriteAll(records, make([]fsm.Status, len(records)))
+		return isFull(err)
+	}, func() any { return err })
+	if status, _, err := n.Write(fsm.Record{Op: fsm.OpDelete, ID: []byte("u2"), Segment: []byte("large")}); status != fsm.Deleted {
+		t.Errorf("a removal without an order gets %v, %v", status, err)
+	}
+}

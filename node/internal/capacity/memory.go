@@ -60,6 +60,7 @@ func (o *Env) ceilingFor(limit int64, shards int) int64 {
 type fullMemory struct {
 	refusal *fault.NotApplied
 	finding finding.Finding
+	spent   bool // some node has also used up the reserve for removals
 }
 
 func newFullMemory(id string, budget, limit int64) *fullMemory {
@@ -67,9 +68,12 @@ func newFullMemory(id string, budget, limit int64) *fullMemory {
 	return &fullMemory{refusal: &fault.NotApplied{MemoryFull: true, RetryAfter: 5 * time.Second, Reason: f.String()}, finding: f}
 }
 
+// reserveOf returns by how much the order values of removals may exceed a budget: an opt-out must not wait for memory.
+func reserveOf(budget int64) int64 { return budget / 4 }
+
 // Admit refuses what may need more memory while that is full.
 func (gd *Guard) Admit(r fsm.Record) error {
-	if full := gd.full.Load(); full != nil && (r.Op.IsPut() || r.IsOrdered()) {
+	if full := gd.full.Load(); full != nil && (r.Op.IsPut() || r.IsOrdered() && full.spent) {
 		gd.refused.Note()
 		return full.refusal
 	}
@@ -111,6 +115,7 @@ func (gd *Guard) endCostlyBackups(c *shards.Core) {
 // before one of which that is only estimated.
 func (gd *Guard) whoIsFull(c *shards.Core, gauges map[string]*gauge) *fullMemory {
 	var known, estimated *fullMemory
+	spent := false
 	bytes, now := sync.OnceValue(func() map[int]int64 { return usedBytes(c) }), time.Now()
 	for _, id := range c.Document.NodeIDs() {
 		if gauges[id] == nil {
@@ -138,8 +143,13 @@ func (gd *Guard) whoIsFull(c *shards.Core, gauges map[string]*gauge) *fullMemory
 		if used > budget && *first == nil && used > budget+gd.overdraft(c, g.limit, shards, gd.Peers.Alive) {
 			*first = newFullMemory(id, budget, g.limit)
 		}
+		spent = spent || used > budget+reserveOf(budget)
 	}
-	return cmp.Or(known, estimated)
+	full := cmp.Or(known, estimated)
+	if full != nil {
+		full.spent = spent
+	}
+	return full
 }
 
 // gauge is what is known of one node's memory. What that node reports is true, but too old to stop bulk writes in time.
