@@ -16,7 +16,7 @@ var (
 
 	// ErrUnknown: the write may have taken effect, or may yet. It is safe to repeat, unless it
 	// removes what somebody has added since, or adds what somebody has removed: see [Order].
-	ErrUnknown = errors.New("outcome unknown, safe to repeat")
+	ErrUnknown = errors.New("outcome unknown")
 )
 
 // Problem is a reply with an error status.

@@ -44,7 +44,7 @@
 // # Failures
 //
 //	no leader, queue full, outbox full    [NotApplied]: the write had no effect and never will
-//	leadership or reply lost, time over   [Unknown]: it may have had its effect; repeating is safe
+//	leadership or reply lost, time over   [Unknown]: it may have had its effect, or may yet
 //	a log write fails or stalls           the process ends: what is on disk is no longer known
 //	a replica falls behind                reads that ask for more wait, then fail with [Behind]
 //	another process has the same data     one of the two ends: see package peers

@@ -7,8 +7,8 @@ type (
 	// NotApplied is the failure of a write that had no effect and never will have. RetryAfter says when to try
 	// again. OutboxFull and MemoryFull name the two causes that need an operator.
 	NotApplied = fault.NotApplied
-	// Unknown is the failure of a write that may or may not have had its effect. Repeating it is safe: it cannot
-	// count twice.
+	// Unknown is the failure of a write that may or may not have had its effect. Repeating it cannot
+	// count twice, but without an order it undoes an opposite write that came in between.
 	Unknown = fault.Unknown
 	// Behind is the failure of a read that asked for more than this node could learn in time.
 	Behind = fault.Behind

@@ -23,10 +23,10 @@ type NotApplied struct {
 func (e *NotApplied) Error() string { return "not applied: " + e.Reason }
 
 // Unknown is the failure of a write that may or may not have had its effect.
-// Repeating it is safe: it cannot count twice.
+// Repeating it cannot count twice, but without an order it undoes an opposite write that came in between.
 type Unknown struct{ Reason string }
 
-func (e *Unknown) Error() string { return "outcome unknown, safe to repeat: " + e.Reason }
+func (e *Unknown) Error() string { return "outcome unknown: " + e.Reason }
 
 // Behind is the failure of a read that asked for more than this node could learn
 // in time.

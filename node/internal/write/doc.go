@@ -26,5 +26,5 @@
 // # Failures
 //
 //	no leader, queue full, outbox full    fault.NotApplied: the write had no effect and never will
-//	leadership or reply lost, time over   fault.Unknown: it may have had its effect; repeating is safe
+//	leadership or reply lost, time over   fault.Unknown: it may have had its effect, or may yet
 package write
