@@ -74,18 +74,27 @@ func TestEditorsOfAnAudienceLoseNoChange(t *testing.T) {
 	var editors sync.WaitGroup
 	for id, n := range c.nodes {
 		editors.Go(func() {
+			save := func(d saved.Definition, revision uint64) (err error) {
+				for range 100 { // a slow disk may cost the leader its office
+					if _, err = n.SaveAudience(d, revision); !errors.As(err, new(*NotApplied)) {
+						break
+					}
+					time.Sleep(100 * time.Millisecond)
+				}
+				return err
+			}
 			for done := 0; done < changes; {
 				all, err := n.SavedAudiences(Read{}, "shared")
 				if err == nil {
 					was := all.Find("shared")
 					number, _ := strconv.Atoi(was.Q)
-					_, err = n.SaveAudience(saved.Definition{Name: "shared", Q: fmt.Sprint(number + 1), Description: id}, was.Revision)
+					err = save(saved.Definition{Name: "shared", Q: fmt.Sprint(number + 1), Description: id}, was.Revision)
 				}
 				if errors.As(err, new(*Refused)) {
 					continue
 				}
 				done++
-				if _, ownErr := n.SaveAudience(saved.Definition{Name: fmt.Sprint(id, done), Q: "a"}, 0); err != nil || ownErr != nil {
+				if ownErr := save(saved.Definition{Name: fmt.Sprint(id, done), Q: "a"}, 0); err != nil || ownErr != nil {
 					t.Error(err, ownErr)
 				}
 			}
