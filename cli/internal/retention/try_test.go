@@ -1,0 +1,52 @@
+package retention
+
+import (
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+
+	"headcount/internal/testenv/minio"
+)
+
+func wantTry(t *testing.T, to, says string) {
+	t.Helper()
+	if err := Try(t.Context(), to); (err == nil) != (says == "") || err != nil && !strings.Contains(err.Error(), says) {
+		t.Errorf("%s: %v, want %q", to, err, says)
+	}
+}
+
+func TestTryingADirectoryLeavesNothing(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("file", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Mkdir("locked", 0o500); err != nil {
+		t.Fatal(err)
+	}
+	wantTry(t, ".", "")
+	wantTry(t, "not/yet/", "")
+	wantTry(t, "file", "not a directory")
+	wantTry(t, "file/below", "not a directory")
+	wantTry(t, "gs://bucket", "local directory")
+	if os.Geteuid() != 0 {
+		wantTry(t, "locked", "permission denied")
+		wantTry(t, "locked/below", "permission denied")
+	}
+	if left, err := os.ReadDir("."); err != nil || len(left) != 2 {
+		t.Errorf("left: %v, %v", left, err)
+	}
+}
+
+func TestTryingAFolderNeedsEveryPermissionAndLeavesNothing(t *testing.T) {
+	server := minio.Start(t)
+	wantTry(t, minio.URL+"a", "")
+	wantTry(t, "s3://absent/a", "NoSuchBucket")
+	for method, says := range map[string]string{http.MethodGet: "listing", http.MethodPut: "was not written", http.MethodDelete: "deleting"} {
+		server.Refuse(t, func(r *http.Request) bool { return r.Method == method })
+		wantTry(t, minio.URL+"a", says)
+	}
+	if left := server.Keys(t, ""); len(left) > 0 {
+		t.Errorf("left: %q", left)
+	}
+}
