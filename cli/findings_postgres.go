@@ -19,7 +19,8 @@ func (r reporter) addPostgresFindings(n *node.Notices) {
 			replaced := finding.New(finding.PostgresReplaced, "its PostgreSQL is empty, or is not the database that the cluster has copied to, so writes wait in the outbox, and lists and the feed are refused")
 			n.Findings = append(n.Findings, replaced.On(r.files.self.ID).At(facts.Now))
 		} else if err != nil {
-			n.Findings = append(n.Findings, finding.New(finding.CheckFailed, "PostgreSQL may have gaps or quarantined rows, because the check for them fails: %v", err))
+			unchecked := finding.New(finding.CheckFailed, "PostgreSQL may have gaps or quarantined rows, because the check for them fails: %v", err)
+			n.Findings = append(n.Findings, unchecked.MayFollow("the check for gaps and quarantined rows waits for PostgreSQL", finding.PostgresDown))
 		}
 		if opened := r.opened.Load(); opened != nil {
 			n.Findings = append(n.Findings, aheadFindings(r.sink.Status().Streams, opened.Resynced)...)
@@ -39,10 +40,7 @@ func (r reporter) addPostgresFindings(n *node.Notices) {
 func (r reporter) feedFindings() (found []finding.Finding) {
 	switch {
 	case r.sink != nil:
-		found = r.hooks.Findings()
-		if trouble := r.sink.Feed().Trouble(); trouble != "" {
-			found = append(found, finding.New(finding.ChangesLate, "%s", trouble))
-		}
+		found = append(r.hooks.Findings(), r.sink.Feed().Findings()...)
 	case len(r.files.webhooks()) > 0:
 		idle := finding.New(finding.WebhookFailing, "it has webhooks, but no PostgreSQL to keep the feed in")
 		found = append(found, idle.On(r.files.self.ID).Advise("set postgres.url, or take the webhooks out of cluster.yml"))

@@ -83,6 +83,9 @@ type ShardStatus struct {
 	Departing []string `json:"departing"` // others, which it leaves
 	New       bool     `json:"new"`       // it is being made
 	Splitting bool     `json:"splitting"` // it is preparing to split
+
+	OutboxBytesMax    int64 `json:"outboxBytesMax"`    // at which it refuses writes; 0: not known
+	OutboxFullSeconds int64 `json:"outboxFullSeconds"` // until then; 0: the outbox does not grow, or is full
 }
 
 // ReplicaStatus is one shard's copy. Replicas at the same index have the same digest.
@@ -119,6 +122,9 @@ type CopyStatus struct {
 	// When the cluster has last compared itself with the copy, and has last found it equal; 0: it has not.
 	CheckedAt UnixSeconds `json:"checkedAt"`
 	EqualAt   UnixSeconds `json:"equalAt"`
+
+	OutboxUsed        float64 `json:"outboxUsed"`        // the share of its limit that the fullest outbox has, from 0 to 1
+	OutboxFullSeconds int64   `json:"outboxFullSeconds"` // until the first is full, at the present rates; 0: none grows, or one is full
 }
 
 // PostgresStatus is what the node that answered has copied to PostgreSQL: a node copies the

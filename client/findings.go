@@ -15,6 +15,10 @@ type Finding struct {
 
 	Dismissible bool        `json:"dismissible,omitempty"` // see [Client.Dismiss]
 	Latest      UnixSeconds `json:"latest,omitempty"`      // when its cause last occurred, if that is an event
+
+	// Cause is the code of the finding of which this one is a consequence, or "". That finding is in the same list, and has no
+	// Cause. A consequence needs no action of its own.
+	Cause string `json:"cause,omitempty"`
 }
 
 // Dismiss hides the dismissible finding of this code that concerns the node, or all of the code if node is "". It

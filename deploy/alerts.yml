@@ -7,8 +7,9 @@ groups:
   - name: headcount
     rules:
       # Every node reports all findings, so the labels of the target are dropped. The severity is the finding's.
+      # One with a cause is a consequence of another, whose alert stands for both.
       - alert: HeadcountFinding
-        expr: max by (job, code, severity, node_id) (headcount_finding{job="headcount", severity!="info"})
+        expr: max by (job, code, severity, node_id) (headcount_finding{job="headcount", severity!="info", cause=""})
         for: 1m  # longer than a node is down in a restart
         annotations:
           summary: "{{ $labels.code }}{{ with $labels.node_id }} on node {{ . }}{{ end }}"

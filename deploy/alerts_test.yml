@@ -31,6 +31,22 @@ tests:
       - {expr: ALERTS, eval_time: 9m}
       - {expr: ALERTS, eval_time: 20m}
 
+  - name: an outage of PostgreSQL is one alert, and a receiver that fails afterwards is another
+    interval: 1m
+    input_series:
+      - {series: 'headcount_findings{job="headcount", instance="a", severity="warning"}', values: 1x30}
+      - {series: 'headcount_finding{job="headcount", instance="a", code="postgres-failing", severity="warning"}', values: 1x9 stale}
+      - {series: 'headcount_finding{job="headcount", instance="a", code="changes-late", severity="warning", cause="postgres-failing"}', values: 1x9 stale}
+      - {series: 'headcount_finding{job="headcount", instance="a", code="webhook-failing", severity="warning", cause="postgres-failing"}', values: 1x9 stale}
+      - {series: 'headcount_finding{job="headcount", instance="a", code="webhook-failing", severity="warning"}', values: _x10 1x9}
+    promql_expr_test:
+      - expr: count by (code) (ALERTS)
+        eval_time: 9m
+        exp_samples: [{labels: '{code="postgres-failing"}', value: 1}]
+      - expr: count by (code) (ALERTS)
+        eval_time: 15m
+        exp_samples: [{labels: '{code="webhook-failing"}', value: 1}]
+
   - name: a restart raises no alert
     interval: 15s
     input_series:

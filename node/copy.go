@@ -19,13 +19,14 @@ type Outbox = replica.Outbox
 
 // copyOutbox is a duty of a shard's leader.
 func (n *Node) copyOutbox(ctx context.Context, r *replica.Replica) {
+	var beside sync.WaitGroup
+	defer wait.For(&beside)
 	switch {
 	case n.options.Copy != nil:
-		var beside sync.WaitGroup
-		defer wait.For(&beside)
 		beside.Go(func() { r.MeasureOutbox(ctx) })
 		n.options.Copy(ctx, n.document.Newest().Birth.Incarnation, r.Shard, r.Outbox())
 	case r.Machine.Stats().Settings.OutboxBytesMax > 0:
+		beside.Go(func() { r.MeasureOutbox(ctx) })
 		n.logger.Error("this node has no PostgreSQL (postgres.url, HEADCOUNT_POSTGRES_URL), but the cluster copies to one: "+
 			"users of this shard wait in the outbox while this node leads it", "shard", r.Shard)
 	}

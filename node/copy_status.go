@@ -1,5 +1,7 @@
 package node
 
+import "headcount/node/internal/peers"
+
 // CopyStatus is how the copy in PostgreSQL keeps up with all shards together.
 type CopyStatus struct {
 	State string `json:"state"` // current, catching-up, falling-behind, or behind if that cannot be told
@@ -13,6 +15,9 @@ type CopyStatus struct {
 	// When the last check of the copy has ended, and the last that found it equal; 0: none has.
 	CheckedAt int64 `json:"checkedAt,omitempty"`
 	EqualAt   int64 `json:"equalAt,omitempty"`
+
+	OutboxUsed        float64 `json:"outboxUsed,omitempty"`        // the share of its limit that the fullest outbox has, up to 1
+	OutboxFullSeconds int64   `json:"outboxFullSeconds,omitempty"` // until the first is full; only while one grows, and none is full
 }
 
 // currentSecondsMax is the age of a row that only waits for its flush to fill, and for the one before.
@@ -22,7 +27,9 @@ const currentSecondsMax = 5
 // the others. That also covers a child that copies nothing until its parent has.
 func copyStatus(shards []ShardStatus) CopyStatus {
 	s, rows, stopped, heldUp := CopyStatus{State: "current"}, int64(0), false, false
+	var room peers.OutboxRoom
 	for _, shard := range shards {
+		room = room.With(shard.Copied)
 		if shard.Leader != "" && shard.PostgresWait == "" && shard.PostgresFailure == "" && shard.OutboxOldestSeconds <= currentSecondsMax {
 			continue
 		}
@@ -33,6 +40,7 @@ func copyStatus(shards []ShardStatus) CopyStatus {
 		stopped = stopped || shard.Leader == "" || shard.PostgresFailure != ""
 		heldUp = heldUp || shard.PostgresWait != "" // the rate leaves out what overtakes a large replacement
 	}
+	s.OutboxUsed, s.OutboxFullSeconds = room.Used, room.FullSeconds
 	switch gain := s.CopiedPerSecond - s.WrittenPerSecond; {
 	case gain < 0 && !heldUp:
 		s.State = "falling-behind"

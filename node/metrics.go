@@ -65,6 +65,7 @@ func (n *Node) WriteMetrics(w io.Writer) {
 			{"last_tick_seconds", uint64(s.LastTick)},
 			{"outbox_rows", uint64(s.OutboxRows)},
 			{"outbox_bytes", uint64(s.OutboxBytes)},
+			{"outbox_bytes_max", s.Settings.OutboxBytesMax},
 			{"outbox_window_bytes", uint64(s.OutboxWindowBytes)},
 			{"outbox_memory_bytes", uint64(s.OutboxMemoryBytes)},
 			{"outbox_since_seconds", uint64(s.OutboxSince)},

@@ -146,7 +146,7 @@ func TestRenewalInTheOutboxPreventsTheExpiry(t *testing.T) {
 	w.write(put("ann", "s", farOff))
 	w.pass(1000)
 	after = w.expect(s, after, "early left expired")
-	eventually(t, "the delay is reported", func() bool { return strings.Contains(s.Feed().Trouble(), "16m40s behind") })
+	eventually(t, "the delay is reported", func() bool { return strings.Contains(fmt.Sprint(s.Feed().Findings()), "16m40s behind") })
 	w.lead(s, 0)
 	w.expect(s, after, "bob left expired")
 	if days, err := s.Feed().Days(soon(t), "s"); err != nil || !slices.Equal(days, []feed.Day{{At: feedEpoch / 86400 * 86400, Entered: 3, Left: 2}}) {

@@ -3,13 +3,13 @@ package feed
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
+	"headcount/internal/finding"
 	"headcount/internal/wait"
 )
 
@@ -74,32 +74,35 @@ func (f *Feed) Keep(ctx context.Context) {
 	f.keeper.CompareAndSwap(k, nil)
 }
 
-// Trouble says what is overdue, if this node keeps the feed.
-func (f *Feed) Trouble() string {
+// Findings say what is overdue, if this node keeps the feed.
+func (f *Feed) Findings() []finding.Finding {
 	k := f.keeper.Load()
 	if k == nil {
-		return ""
+		return nil
 	}
 	facts := f.Cluster.Facts()
 	if len(facts.Watches) == 0 && !k.inUse.Load() {
-		return ""
+		return nil
 	}
+	const waits = "the feed of changes waits for PostgreSQL"
 	for _, c := range k.chores {
 		c.mu.Lock()
 		late, err := time.Since(c.done).Round(time.Second), c.err
 		c.mu.Unlock()
 		switch {
+		case late > lateAfter && errors.Is(err, errDoubt):
+			return []finding.Finding{finding.New(finding.ChangesLate, "%s has waited for %s, because %v", c.name, late, err).MayFollow("", finding.TimeInDoubt)}
 		case late > lateAfter && err != nil:
-			return fmt.Sprintf("%s has failed for %s: %v", c.name, late, err)
+			return []finding.Finding{finding.New(finding.ChangesLate, "%s has failed for %s: %v", c.name, late, err).MayFollow(waits, finding.PostgresDown)}
 		case late > lateAfter:
-			return fmt.Sprintf("%s has taken %s so far", c.name, late)
+			return []finding.Finding{finding.New(finding.ChangesLate, "%s has taken %s so far", c.name, late).MayFollow(waits, finding.PostgresDown)}
 		}
 	}
 	expired := k.expired.Load()
 	if late := time.Duration(facts.Now-expired) * time.Second; expired > 0 && late > lateAfter {
-		return fmt.Sprintf("events wait for the copy to PostgreSQL, which is %s behind", late)
+		return []finding.Finding{finding.New(finding.ChangesLate, "events wait for the copy to PostgreSQL, which is %s behind", late).MayFollow(waits, finding.PostgresDown, finding.PostgresBehind)}
 	}
-	return ""
+	return nil
 }
 
 func (k *keeper) follow(ctx context.Context) error {

@@ -116,7 +116,7 @@ var Kinds = []Kind{
 	{Code: MemoryLow, Severity: Warning, After: 5 * time.Second, Advice: "give the nodes more memory, add nodes, or empty segments, before writes are refused"},
 	{Code: DiskLow, Severity: Warning, Advice: "make room, because a node ends when it cannot write"},
 	{Code: PostgresUnset, Severity: Warning, After: 2 * time.Second, Advice: "set postgres.url or HEADCOUNT_POSTGRES_URL there, and restart it"},
-	{Code: PostgresDown, Severity: Warning, After: 5 * time.Second, Advice: "repair this before the outbox is full; nothing is lost meanwhile"},
+	{Code: PostgresDown, Severity: Warning, After: 5 * time.Second, Advice: "repair this before an outbox is full, or raise postgres.outbox_bytes_max with headcount set to gain time; nothing is lost meanwhile"},
 	{Code: PostgresBehind, Severity: Warning, Advice: "if the outbox keeps growing, look at PostgreSQL's disk and locks"},
 	{Code: CheckFailed, Severity: Warning, After: 7 * time.Second, Advice: "see that every node reaches PostgreSQL, and can read headcount_cursor and quarantine"},
 	{Code: CheckOverdue, Severity: Warning, Advice: "see that the copy keeps up, and read the log of the node that leads shard 0"},

@@ -4,6 +4,8 @@
 // Every node looks for findings once a second and tells the others in its report. A [Watch] notes since when each has
 // held, and keeps back those that have not lasted. [Merge] makes one list of the reports of all nodes that answer.
 //
+// A finding that follows from another has that one's code as its Cause. It is listed, but is no problem of its own.
+//
 // Findings about lost or refused data must not vanish with the process that saw them, so the leader of the cluster
 // group keeps them as [Records] in the cluster's document, until they are repaired or dismissed.
 package finding
@@ -29,6 +31,10 @@ type Finding struct {
 	// Latest is when data was last lost or refused, in Unix seconds, if that is known. A later such event brings a
 	// dismissed finding back.
 	Latest int64 `json:"latest,omitempty"`
+
+	// Cause is the code of the finding in the same list of which this one is a consequence.
+	Cause     Code `json:"cause,omitempty"`
+	suspicion suspicion
 }
 
 // New returns a finding with the severity and the advice of its code. The message is a clause without a full stop.
@@ -86,7 +92,8 @@ type key struct {
 func (f Finding) key() key { return key{f.Code, f.Node} }
 
 // Merge makes one list, the worst first, in which each code and node occurs once. Such a finding has the shards of all
-// that it stands for, their earliest Since, and the words of the first with the latest event.
+// that it stands for, their earliest Since, and the words of the first with the latest event among those that are
+// least in doubt to be a problem of their own.
 func Merge(lists ...[]Finding) []Finding {
 	merged := []Finding{}
 	places := make(map[key]int)
@@ -97,7 +104,7 @@ func Merge(lists ...[]Finding) []Finding {
 			merged = append(merged, f)
 		}
 		first := merged[place]
-		if f.Latest > first.Latest {
+		if cmp.Or(first.dependence()-f.dependence(), cmp.Compare(f.Latest, first.Latest)) > 0 {
 			merged[place] = f
 		}
 		merged[place].Since = min(first.Since, f.Since)

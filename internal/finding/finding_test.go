@@ -40,7 +40,7 @@ func TestWatchKeepsBackWhatHasNotLasted(t *testing.T) {
 		seen  []Finding
 		since int64 // 0: it is not shown
 	}{{down, 0}, {down, 0}, {nil, 0}, {down, 0}, {down, 0}, {down, 0}, {down, 103}, {down, 103}, {nil, 0}} {
-		got := w.Look(step.seen, Moment{100 + int64(second), start.Add(time.Duration(second) * time.Second)})
+		got := w.Look(step.seen, nil, Moment{100 + int64(second), start.Add(time.Duration(second) * time.Second)})
 		if (len(got) > 0) != (step.since > 0) || len(got) > 0 && got[0].Since != step.since {
 			t.Errorf("second %d: %#v", second, got)
 		}

@@ -3,7 +3,7 @@ package finding
 import "slices"
 
 // Record is a finding that the cluster keeps. It is part of the cluster's document, whose readers refuse a field that
-// they do not know: a new field of [Finding] needs a new node version.
+// they do not know: a new field of [Finding] needs a new node version, unless no record has it, as with Cause.
 type Record struct {
 	Finding
 	Dismissed bool `json:"dismissed,omitempty"` // with all events up to Latest
@@ -71,6 +71,10 @@ func (all Records) Show(reported []Finding) []Finding {
 	var shown []Finding
 	for _, f := range reported {
 		switch r, kept := all.find(f); {
+		case kept && !r.Dismissed && f.Cause != "": // it had a cause of its own, which nobody has seen end
+			f = r.Finding
+		case f.Cause != "" && !Has(reported, f.Cause): // one report is older than the other
+			continue
 		case !kept:
 		case !r.Dismissed: // the process that reports it may be younger than the last event
 			f.Since, f.Latest = r.Since, max(f.Latest, r.Latest)
@@ -89,7 +93,7 @@ func (all Records) Show(reported []Finding) []Finding {
 	if Has(shown, MemoryFull) { // "before writes are refused" would contradict it
 		shown = slices.DeleteFunc(shown, func(f Finding) bool { return f.Code == MemoryLow })
 	}
-	return Merge(shown)
+	return traced(Merge(shown))
 }
 
 func (r Record) isIn(list []Finding) bool {

@@ -3,7 +3,12 @@ package finding
 import "time"
 
 // Watch turns what a node sees at single moments into findings with a beginning. It is for one goroutine.
-type Watch struct{ began map[key]Moment }
+type Watch struct{ watched map[key]watched }
+
+type watched struct {
+	began Moment
+	alone time.Time // since when it has had no cause
+}
 
 // Moment is an instant by two clocks.
 type Moment struct {
@@ -11,19 +16,25 @@ type Moment struct {
 	Steady time.Time // by this process's monotonic clock, which measures
 }
 
-// Look takes all that is wrong now, and returns what has been wrong at every look for its [Kind.After].
-func (w *Watch) Look(seen []Finding, now Moment) (lasted []Finding) {
-	began := make(map[key]Moment)
+// Look takes all that is wrong now, and returns what has been wrong at every look for its [Kind.After]. The causes of
+// [Finding.MayFollow] are looked for in what the cluster has reported. Without one, such a finding waits for causeWithin.
+func (w *Watch) Look(seen, reported []Finding, now Moment) (lasted []Finding) {
+	all := make(map[key]watched)
 	for _, f := range Merge(seen) {
-		first, known := w.began[f.key()]
+		so, known := w.watched[f.key()]
 		if !known {
-			first = now
+			so = watched{now, now.Steady}
 		}
-		if began[f.key()] = first; now.Steady.Sub(first.Steady) >= f.Code.Kind().After {
-			f.Since = first.Unix
+		if f = f.explained(reported); f.Cause != "" {
+			so.alone = now.Steady
+		}
+		all[f.key()] = so
+		awaitsCause := f.Cause == "" && f.suspicion.causes != nil && now.Steady.Sub(so.alone) < causeWithin
+		if !awaitsCause && now.Steady.Sub(so.began.Steady) >= f.Code.Kind().After {
+			f.Since, f.suspicion = so.began.Unix, suspicion{}
 			lasted = append(lasted, f)
 		}
 	}
-	w.began = began
+	w.watched = all
 	return lasted
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -27,11 +26,24 @@ func (s *Set) Findings() []finding.Finding {
 	if len(hooks) > 0 && s.feed.Facts().WebhooksHeld {
 		return []finding.Finding{finding.New(finding.WebhooksHeld, "this cluster was restored or recovered, and sends no webhook until it is told to")}
 	}
-	return slices.Concat(
-		s.lost.finding(finding.WebhookLost, hooks, 0),
-		s.failing.finding(finding.WebhookFailing, hooks, failingAfter),
-		s.behind.finding(finding.WebhookBehind, hooks, 0),
-	)
+	var found []finding.Finding
+	if f, n := s.lost.finding(finding.WebhookLost, hooks, 0); n > 0 {
+		found = append(found, f)
+	}
+	if f, n := s.failing.finding(finding.WebhookFailing, hooks, failingAfter); n > 0 {
+		found = append(found, f)
+	} else if f, n := s.unfed.finding(finding.WebhookFailing, hooks, failingAfter); n > 0 {
+		f.Dismissible = false // so a record always stands for a receiver
+		f = f.Advise("see that the leader of shard 0 reaches PostgreSQL, and can use the tables of the feed")
+		found = append(found, f.MayFollow("the webhooks wait for PostgreSQL, which holds their events", finding.PostgresDown))
+	}
+	switch f, n := s.behind.finding(finding.WebhookBehind, hooks, 0); {
+	case n == 1: // a webhook that keeps failing is behind, so it is this one
+		found = append(found, f.MayFollow("", finding.WebhookFailing, finding.PostgresDown))
+	case n > 1:
+		found = append(found, f.MayFollow("", finding.PostgresDown))
+	}
+	return found
 }
 
 // WatchLag compares the positions with the feed until ctx ends. Every node does, so that it is also noticed when
@@ -99,8 +111,8 @@ func (t *troubles) extend(name string, since time.Time, what string) {
 
 func (t *troubles) end(name string) { t.byName.Delete(name) }
 
-// finding returns at most one, which names all webhooks whose trouble has lasted.
-func (t *troubles) finding(code finding.Code, hooks []config.Webhook, lasted time.Duration) []finding.Finding {
+// finding names all webhooks whose trouble has lasted, and returns how many they are.
+func (t *troubles) finding(code finding.Code, hooks []config.Webhook, lasted time.Duration) (finding.Finding, int) {
 	var clauses []string
 	var latest int64
 	for _, hook := range hooks {
@@ -108,12 +120,9 @@ func (t *troubles) finding(code finding.Code, hooks []config.Webhook, lasted tim
 			clauses, latest = append(clauses, "webhook "+hook.Name+" "+found.what), max(latest, found.since.Unix())
 		}
 	}
-	if clauses == nil {
-		return nil
-	}
 	f := finding.New(code, "%s", strings.Join(clauses, "; "))
 	if f.Dismissible {
 		f = f.At(latest)
 	}
-	return []finding.Finding{f}
+	return f, len(clauses)
 }

@@ -37,6 +37,7 @@ type rig struct {
 	events     []feed.Change // a cursor is an index
 	deleted    int
 	held       bool
+	outage     error // of PostgreSQL
 	positions  map[string]string
 }
 
@@ -175,7 +176,7 @@ func (r *rig) Facts() feed.Facts {
 func (r *rig) Position(_ context.Context, name string) (string, error) {
 	r.Lock()
 	defer r.Unlock()
-	return r.positions[name], nil
+	return r.positions[name], r.outage
 }
 
 func (r *rig) Move(_ context.Context, name, from, to string) (moved bool, _ error) {

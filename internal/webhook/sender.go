@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"time"
@@ -16,6 +15,9 @@ import (
 
 const (
 	backoffMin, backoffMax = 100 * time.Millisecond, 30 * time.Second
+
+	// feedBackoffMax lets a webhook go on soon after PostgreSQL is back.
+	feedBackoffMax = 5 * time.Second
 
 	// pollFor is short, so that the position passes the events of other segments before any of them is deleted.
 	pollFor = 2 * time.Second
@@ -47,7 +49,16 @@ type reset struct {
 	body     []byte
 }
 
+// feedError is a failure of PostgreSQL, which says nothing about the receiver.
+type feedError struct {
+	doing string
+	err   error
+}
+
+func (e *feedError) Error() string { return e.doing + ": " + e.err.Error() }
+
 func (s *sender) run(ctx context.Context) {
+	defer s.unfed.end(s.hook.Name)
 	defer s.failing.end(s.hook.Name)
 	defer func() { s.connections.CloseIdleConnections() }()
 	backoff := backoffMin
@@ -55,6 +66,16 @@ func (s *sender) run(ctx context.Context) {
 		began := time.Now()
 		err := s.attempt(ctx)
 		s.tried = true
+		if _, ok := errors.AsType[*feedError](err); ok && ctx.Err() == nil {
+			if _, known := s.unfed.get(s.hook.Name); !known {
+				s.logger.Warn("a webhook waits for PostgreSQL", "webhook", s.hook.Name, "err", err)
+			}
+			s.unfed.extend(s.hook.Name, began, "fails: "+err.Error())
+			wait.Pause(ctx, min(backoff, feedBackoffMax))
+			backoff = min(backoff*3/2, backoffMax)
+			continue
+		}
+		s.unfed.end(s.hook.Name)
 		if err == nil || ctx.Err() != nil {
 			s.failing.end(s.hook.Name)
 			backoff = backoffMin
@@ -77,7 +98,7 @@ func (s *sender) attempt(ctx context.Context) error {
 	defer cancel()
 	stored, err := s.feed.Position(ctx, s.hook.Name)
 	if err != nil {
-		return fmt.Errorf("read its position: %w", err)
+		return &feedError{"read its position", err}
 	}
 	after := cmp.Or(stored, s.reached)
 	page, err := s.feed.Read(ctx, feed.Query{After: after, Segments: s.hook.Segments, Limit: cmp.Or(s.pending, s.batchMax), Wait: pollFor})
@@ -86,7 +107,7 @@ func (s *sender) attempt(ctx context.Context) error {
 		err = s.sendReset(ctx, after, err)
 		page.Next = s.reset.to
 	case err != nil:
-		return fmt.Errorf("read the feed: %w", err)
+		return &feedError{"read the feed", err}
 	case len(page.Changes) > 0 && stored == "":
 		// Without a position, nobody would notice if these events were deleted before the receiver took them.
 		return s.move(ctx, stored, page.From)
@@ -99,13 +120,14 @@ func (s *sender) attempt(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s.failing.end(s.hook.Name) // even if the position cannot be stored
 	return s.move(ctx, stored, page.Next)
 }
 
 // move does nothing if another sender was faster: the next attempt goes on from that one's position.
 func (s *sender) move(ctx context.Context, from, to string) error {
 	if _, err := s.feed.Move(ctx, s.hook.Name, from, to); err != nil {
-		return fmt.Errorf("store its position: %w", err)
+		return &feedError{"store its position", err}
 	}
 	s.reached, s.pending, s.reset = to, 0, reset{}
 	return nil
@@ -136,7 +158,7 @@ func (s *sender) sendReset(ctx context.Context, from string, cause error) error 
 		}
 		end, err := s.feed.Read(ctx, feed.Query{After: feed.Now, Limit: 1})
 		if err != nil {
-			return fmt.Errorf("read the feed: %w", err)
+			return &feedError{"read the feed", err}
 		}
 		body, err := s.encode("reset", time.Now(), data{Detail: "changes were lost: list the members anew, and forget all other users"})
 		if err != nil {

@@ -35,7 +35,8 @@ type Set struct {
 	logger    *slog.Logger
 	transport *http.Transport // of which each sender has a clone. No client, which would follow redirects and put URLs in errors
 
-	failing, behind, lost troubles
+	failing, unfed troubles // because of the receiver, and of PostgreSQL
+	behind, lost   troubles
 }
 
 // New returns a set that follows what hooks returns.

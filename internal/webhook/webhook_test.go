@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"testing"
@@ -78,6 +79,27 @@ func TestTheNextLeaderGoesOnAndKnowsOfTheFailure(t *testing.T) {
 		r.pass(time.Second)
 		r.wantFindings("crm", finding.WebhookFailing)
 		r.wantMessages("changes a", "changes b")
+	})
+}
+
+func TestAnOutageOfPostgresIsToldFromAFailureOfTheReceiver(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		r.outage = errors.New("connection refused")
+		r.add("a")
+		r.start(r.set.Send)
+		r.pass(time.Hour)
+		r.wantFindings("connection refused: see that the leader of shard 0 reaches PostgreSQL", finding.WebhookFailing)
+		r.outage = nil
+		r.pass(feedBackoffMax)
+		r.wantFindings("")
+		r.wantMessages("changes a")
+
+		r.answer = status(500)
+		r.add("b")
+		r.pass(time.Minute)
+		r.outage = errors.New("connection refused")
+		r.pass(time.Hour)
+		r.wantFindings("the receiver answers 500", finding.WebhookFailing)
 	})
 }
 

@@ -152,7 +152,8 @@ func (k *Checker) Findings(s *cluster.State) (found []finding.Finding) {
 		found = append(found, finding.New(finding.PostgresDiffers, "PostgreSQL and the cluster differ in the segments %s, so their lists and events may be wrong", titles).At(c.At))
 	}
 	if since := k.unchecked(s.Copy); s.Copy.Claimed != 0 && k.Every > 0 && since > 2*k.Every+time.Hour {
-		found = append(found, finding.New(finding.CheckOverdue, "the copy in PostgreSQL has not been compared with the cluster for %v", since.Round(time.Hour)))
+		found = append(found, finding.New(finding.CheckOverdue, "the copy in PostgreSQL has not been compared with the cluster for %v", since.Round(time.Hour)).
+			MayFollow("", finding.PostgresDown, finding.PostgresBehind))
 	}
 	return found
 }

@@ -33,7 +33,7 @@ func (mn *Monitor) WatchFindings(ctx context.Context) {
 		if left := mn.LeftDrafts.Load(); left != nil {
 			seen = append(seen, *left)
 		}
-		found := watch.Look(seen, finding.Moment{Unix: mn.findingTime(), Steady: time.Now()})
+		found := watch.Look(seen, mn.Reported(state), finding.Moment{Unix: mn.findingTime(), Steady: time.Now()})
 		mn.found.Store(&found)
 	})
 }
@@ -135,6 +135,9 @@ func (mn *Monitor) Dismiss(ctx context.Context, code, node string) error {
 		if !isMeant(f) {
 			continue
 		}
+		if f.Cause != "" {
+			return &fault.Refused{Reason: fmt.Sprintf("%s follows from %s and ends with it, so it was not dismissed", code, f.Cause)}
+		}
 		found = true
 		if err := mn.Members.Propose(ctx, cluster.Command{Finding: &finding.Change{Dismiss: &f}}); err != nil {
 			return err
@@ -167,8 +170,13 @@ func checkDismissible(code finding.Code) error {
 func (mn *Monitor) WriteMetrics(w io.Writer) {
 	counts := make(map[finding.Severity]uint64)
 	for _, f := range mn.Findings(mn.Document.Newest()) {
-		counts[f.Severity]++
-		metrics.WriteGaugeUint64(w, fmt.Sprintf("headcount_finding{code=%q,severity=%q,node_id=%q}", f.Code, f.Severity, f.Node), 1)
+		labels := fmt.Sprintf("code=%q,severity=%q,node_id=%q", f.Code, f.Severity, f.Node)
+		if f.Cause == "" {
+			counts[f.Severity]++
+		} else {
+			labels += fmt.Sprintf(",cause=%q", f.Cause)
+		}
+		metrics.WriteGaugeUint64(w, "headcount_finding{"+labels+"}", 1)
 	}
 	for _, severity := range []finding.Severity{finding.Critical, finding.Warning, finding.Info} {
 		metrics.WriteGaugeUint64(w, fmt.Sprintf("headcount_findings{severity=%q}", severity), counts[severity])

@@ -3,7 +3,6 @@ package health
 import (
 	"slices"
 	"strings"
-	"time"
 
 	"headcount/cluster"
 	"headcount/internal/finding"
@@ -13,9 +12,6 @@ import (
 	"headcount/node/internal/resync"
 )
 
-// copyBehindSeconds is the age of a row in an outbox at which PostgreSQL counts as behind.
-const copyBehindSeconds = 60
-
 // clusterFindings returns what any node can see, by the document and the reports, as it is now.
 func (mn *Monitor) clusterFindings(state *cluster.State, reports map[string]peers.Report) []finding.Finding {
 	missing := slices.DeleteFunc(state.NodeIDs(), func(id string) bool { _, heard := reports[id]; return heard })
@@ -24,6 +20,7 @@ func (mn *Monitor) clusterFindings(state *cluster.State, reports map[string]peer
 		urlFindings(state, reports),
 		members.PlacementFindings(state, missing, mn.shardsDown(), mn.Capacity.PresentRoom),
 		shardFindings(state, reports),
+		copyFindings(state, reports),
 		mn.Capacity.SplitFindings(),
 		mn.Clock.Problems(state).Findings,
 		resync.Findings(state),
@@ -57,7 +54,7 @@ func nodeFindings(state *cluster.State, reports map[string]peers.Report) (found 
 func urlFindings(state *cluster.State, reports map[string]peers.Report) (found []finding.Finding) {
 	copies := state.Settings.OutboxBytesMax > 0
 	for id, r := range reports {
-		if copies = copies || r.Copies; !r.Copies && r.Understands() >= peers.VersionChecks {
+		if copies = copies || r.Copies; lacksURL(r) {
 			found = append(found, finding.New(finding.PostgresUnset, "it has no PostgreSQL URL, so it lists no members, and copies nothing of the shards that it leads").On(id))
 		}
 	}
@@ -66,6 +63,8 @@ func urlFindings(state *cluster.State, reports map[string]peers.Report) (found [
 	}
 	return found
 }
+
+func lacksURL(r peers.Report) bool { return !r.Copies && r.Understands() >= peers.VersionChecks }
 
 func releaseOf(r peers.Report) string {
 	if r.Release == "" {
@@ -103,8 +102,7 @@ func notReady(state cluster.NodeState, reasons []string) finding.Finding {
 func shardFindings(state *cluster.State, reports map[string]peers.Report) (found []finding.Finding) {
 	for number := range state.ShardCount() {
 		placed, name := state.Shard(number), groups.ShardName(uint32(number))
-		leader, led := currentLeader(placed, name, reports)
-		if !led {
+		if _, led := currentLeader(placed, name, reports); !led {
 			continue
 		}
 		for _, id := range placed.Voters {
@@ -112,17 +110,6 @@ func shardFindings(state *cluster.State, reports map[string]peers.Report) (found
 			if heard && len(r.NotReady) == 0 && !placed.New && !slices.Contains(placed.Arriving, id) && !r.Groups[name].IsFitVoter() {
 				found = append(found, finding.New(finding.ReplicaBehind, "its replica has not caught up with the leader, so the shard has one less to rely on").On(id).In(number))
 			}
-		}
-		switch copied := leader.Copied; {
-		case copied == nil:
-		case copied.PostgresFailure != "":
-			found = append(found, finding.New(finding.PostgresDown, "PostgreSQL takes no writes, which wait in the outbox: %s", copied.PostgresFailure).In(number))
-		case copied.OutboxOldestSeconds > copyBehindSeconds:
-			message := "PostgreSQL is " + (time.Duration(copied.OutboxOldestSeconds) * time.Second).String() + " behind"
-			if copied.PostgresWait != "" {
-				message += ": " + copied.PostgresWait
-			}
-			found = append(found, finding.New(finding.PostgresBehind, "%s", message).In(number))
 		}
 	}
 	return found

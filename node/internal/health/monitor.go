@@ -3,7 +3,7 @@
 //	readiness.go, strength.go   whether clients should ask this node; whether a rollout may stop the next one
 //	findings.go                 collects what is wrong, records it in the document, and dismisses it
 //	findings_own.go             what only this node can see, with setaside.go and vitals_findings.go
-//	findings_cluster.go         what any node can see
+//	findings_cluster.go         what any node can see, with findings_copy.go
 //	vitals.go                   how hard this node works, over the seconds of vitals_window.go
 package health
 

@@ -113,6 +113,9 @@ type Copied struct {
 	// Rows lately, while PostgreSQL is some seconds behind.
 	WrittenPerSecond int64 `json:"writtenPerSecond,omitempty"`
 	CopiedPerSecond  int64 `json:"copiedPerSecond,omitempty"`
+
+	OutboxBytesMax    int64 `json:"outboxBytesMax,omitempty"`    // at which the shard refuses writes
+	OutboxFullSeconds int64 `json:"outboxFullSeconds,omitempty"` // until then, while the outbox grows
 }
 
 // Replica is one shard's copy on one node.

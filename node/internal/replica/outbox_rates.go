@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -28,13 +29,16 @@ type outboxRates struct {
 
 type outboxSample struct {
 	fsm.OutboxProgress
-	at time.Time
+	bytes int64
+	at    time.Time
 }
 
 // MeasureOutbox is a duty of the leader. Meanwhile, [Replica.Report] has the rates.
 func (r *Replica) MeasureOutbox(ctx context.Context) {
 	defer r.rates.reset()
-	wait.Every(ctx, time.Second, func() { r.rates.add(outboxSample{r.Machine.OutboxProgress(), time.Now()}) })
+	wait.Every(ctx, time.Second, func() {
+		r.rates.add(outboxSample{r.Machine.OutboxProgress(), r.Machine.Stats().OutboxBytes, time.Now()})
+	})
 }
 
 func (o *outboxRates) reset() {
@@ -55,7 +59,8 @@ func (o *outboxRates) add(now outboxSample) {
 	})
 }
 
-// report adds the rates. It also corrects the age of the oldest row, which the machine knows only by the block.
+// report adds the rates, and when they fill the outbox. It also corrects the age of the oldest row, which the machine
+// knows only by the block.
 func (o *outboxRates) report(c *peers.Copied, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -67,5 +72,8 @@ func (o *outboxRates) report(c *peers.Copied, now time.Time) {
 	if over := last.at.Sub(first.at); over >= ratesAfter {
 		c.WrittenPerSecond = int64(float64(last.Written-first.Written) / over.Seconds())
 		c.CopiedPerSecond = int64(float64(max(last.Copied-first.Copied, 0)) / over.Seconds())
+		if room, grown := c.OutboxBytesMax-c.OutboxBytes, last.bytes-first.bytes; room > 0 && grown > 0 {
+			c.OutboxFullSeconds = int64(math.Ceil(over.Seconds() * float64(room) / float64(grown)))
+		}
 	}
 }

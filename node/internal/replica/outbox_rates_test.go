@@ -17,16 +17,17 @@ func TestOutboxRates(t *testing.T) {
 		for range seconds {
 			now, written = now.Add(time.Second), written+writes
 			copied = min(copied+copies, written)
-			rates.add(outboxSample{fsm.OutboxProgress{Last: uint64(written), Acked: uint64(copied), Written: written, Copied: copied}, now})
+			rates.add(outboxSample{fsm.OutboxProgress{Last: uint64(written), Acked: uint64(copied), Written: written, Copied: copied}, 10 * (written - copied), now})
 		}
-		got := peers.Copied{OutboxOldestSeconds: 100} // as the machine has it
+		want.OutboxBytes, want.OutboxBytesMax = 10*(written-copied), 8_480_000
+		got := peers.Copied{OutboxOldestSeconds: 100, OutboxBytes: want.OutboxBytes, OutboxBytesMax: want.OutboxBytesMax} // as the machine has it
 		if rates.report(&got, now); got != want {
 			t.Errorf("%+v, want %+v", got, want)
 		}
 	}
 	pass(2, 5000, 0, peers.Copied{OutboxOldestSeconds: 100}) // too early to tell
 	pass(60, 10, 1000, peers.Copied{OutboxOldestSeconds: 1})
-	pass(6, 9000, 1000, peers.Copied{OutboxOldestSeconds: 7, WrittenPerSecond: 9000, CopiedPerSecond: 1000})
+	pass(6, 9000, 1000, peers.Copied{OutboxOldestSeconds: 7, WrittenPerSecond: 9000, CopiedPerSecond: 1000, OutboxFullSeconds: 100})
 	pass(16, 100, 500, peers.Copied{OutboxOldestSeconds: 22, WrittenPerSecond: 100, CopiedPerSecond: 500})
 	pass(1, 0, 1_000_000, peers.Copied{OutboxOldestSeconds: 1})
 }

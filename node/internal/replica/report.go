@@ -27,7 +27,7 @@ func (r *Replica) Report() peers.GroupReport {
 		Memberships: s.Memberships, Segments: s.Segments, Watermark: s.Watermark,
 	}
 	if g.Role == raftgroup.Leader {
-		g.Copied = &peers.Copied{OutboxRows: s.OutboxRows, OutboxBytes: s.OutboxBytes, PostgresIndex: s.OutboxAcked}
+		g.Copied = &peers.Copied{OutboxRows: s.OutboxRows, OutboxBytes: s.OutboxBytes, OutboxBytesMax: int64(s.Settings.OutboxBytesMax), PostgresIndex: s.OutboxAcked}
 		if s.OutboxSince > 0 {
 			g.Copied.OutboxOldestSeconds = max(r.Clock.Now()-s.OutboxSince, 0)
 			r.rates.report(g.Copied, time.Now())

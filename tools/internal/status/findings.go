@@ -21,11 +21,11 @@ func Findings(status client.ClusterStatus) ([]client.Finding, error) {
 	return status.Findings, nil
 }
 
-// writeFindings writes a summary, and then each finding. Monitoring systems show the first line alone.
+// writeFindings writes a summary, and then each finding with its consequences. Monitoring systems show the first line alone.
 func writeFindings(out io.Writer, findings []client.Finding) {
 	var codes []string
 	for _, f := range findings {
-		if f.Severity != string(finding.Info) && !slices.Contains(codes, f.Code) {
+		if f.Severity != string(finding.Info) && f.Cause == "" && !slices.Contains(codes, f.Code) {
 			codes = append(codes, f.Code)
 		}
 	}
@@ -34,7 +34,10 @@ func writeFindings(out io.Writer, findings []client.Finding) {
 	} else {
 		fmt.Fprintf(out, "Needs attention: %s\n\n", strings.Join(codes, ", "))
 	}
-	for _, f := range findings {
+	for i, f := range findings {
+		if f.Cause != "" {
+			continue
+		}
 		fmt.Fprintf(out, "%s %s: %s, since %s", strings.ToUpper(f.Severity), f.Code, concerns(f), timeOrNever(f.Since))
 		if f.Latest > f.Since {
 			fmt.Fprintf(out, ", last at %s", timeOrNever(f.Latest))
@@ -44,6 +47,12 @@ func writeFindings(out io.Writer, findings []client.Finding) {
 			fmt.Fprintf(out, "  to hide it: headcount dismiss %s --node %s\n", f.Code, f.Node)
 		} else if hides {
 			fmt.Fprintf(out, "  to hide it: headcount dismiss %s\n", f.Code)
+		}
+		isLast := !slices.ContainsFunc(findings[i+1:], func(next client.Finding) bool { return next.Code == f.Code })
+		for _, effect := range findings {
+			if isLast && effect.Cause == f.Code {
+				fmt.Fprintf(out, "  as a result (%s): %s\n", effect.Code, effect.Message)
+			}
 		}
 		fmt.Fprintln(out)
 	}

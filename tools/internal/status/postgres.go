@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"headcount/client"
+	"headcount/internal/finding"
 	"headcount/tools/internal/display"
 )
 
@@ -29,7 +31,8 @@ func writePostgres(out io.Writer, status client.ClusterStatus) {
 		if failure != "" {
 			state = "does NOT take the outbox"
 		}
-		if reason := cmp.Or(failure, shard.PostgresWait); reason != "" {
+		told := failure != "" && slices.ContainsFunc(status.Findings, func(f client.Finding) bool { return strings.HasSuffix(f.Message, failure) })
+		if reason := cmp.Or(failure, shard.PostgresWait); reason != "" && !told {
 			fmt.Fprintf(&waits, "postgres: shard %d waits: %s\n", shard.Shard, reason)
 		}
 	}
@@ -49,28 +52,22 @@ func writeCopy(out io.Writer, c client.CopyStatus) {
 	case "current":
 		fmt.Fprintln(out, "postgres: the copy keeps up")
 	case "catching-up":
-		fmt.Fprintf(out, "postgres: the copy will have caught up in about %s: %s\n", roughly(c.CatchUpSeconds), rates)
+		fmt.Fprintf(out, "postgres: the copy will have caught up in about %s: %s\n", finding.Roughly(c.CatchUpSeconds), rates)
 	case "falling-behind":
 		fmt.Fprintf(out, "postgres: the copy is falling further behind: %s\n", rates)
 	case "behind":
 		fmt.Fprintln(out, "postgres: the copy is behind, and there is no estimate of when it will have caught up")
+	}
+	if c.State != "current" && c.OutboxUsed > 0 {
+		fmt.Fprintf(out, "postgres: the fullest outbox is %d%% full", int(100*c.OutboxUsed))
+		if c.OutboxFullSeconds > 0 {
+			fmt.Fprintf(out, ", and one will be full in about %s", finding.Roughly(c.OutboxFullSeconds))
+		}
+		fmt.Fprintln(out)
 	}
 	if c.EqualAt != 0 {
 		fmt.Fprintf(out, "postgres: the copy was last found equal to the cluster at %s\n", c.EqualAt.Time().UTC().Format(time.RFC3339))
 	} else if c.CheckedAt != 0 {
 		fmt.Fprintln(out, "postgres: no check has found the copy equal to the cluster")
 	}
-}
-
-// roughly returns a duration in the largest unit of which it has two.
-func roughly(seconds int64) string {
-	switch d := time.Duration(min(seconds, 1<<32)) * time.Second; {
-	case d >= 48*time.Hour:
-		return fmt.Sprintf("%.0f days", d.Hours()/24)
-	case d >= 2*time.Hour:
-		return fmt.Sprintf("%.0f hours", d.Hours())
-	case d >= 2*time.Minute:
-		return fmt.Sprintf("%.0f minutes", d.Minutes())
-	}
-	return display.Counted(seconds, "second")
 }

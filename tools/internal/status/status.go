@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"headcount/client"
+	"headcount/internal/finding"
 	"headcount/tools/internal/display"
 )
 
@@ -133,7 +134,7 @@ func expiresIn(left time.Duration) string {
 	case left < 0:
 		return "has expired"
 	case left < 48*time.Hour:
-		return "expires in " + roughly(int64(left/time.Second))
+		return "expires in " + finding.Roughly(int64(left/time.Second))
 	}
 	return "expires in " + display.Counted(int(left.Hours()/24), "day")
 }

@@ -1,0 +1,82 @@
+package finding
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// causeWithin is how long before or after its cause a consequence may be seen. An idle shard takes the longest to notice
+// an outage of PostgreSQL.
+const causeWithin = 12 * time.Second
+
+// suspicion is what a finding may be a consequence of. Only the node that has made the finding knows it.
+type suspicion struct {
+	causes []Code
+	effect string
+}
+
+// MayFollow returns the finding as one that a [Watch] makes a consequence of the first of the causes that holds. Its
+// message is then effect, unless that is "".
+func (f Finding) MayFollow(effect string, causes ...Code) Finding {
+	f.suspicion = suspicion{causes, effect}
+	return f
+}
+
+// explained returns the finding as a consequence, if one of its causes is in the list. A consequence is not dismissible,
+// and so never becomes a [Record].
+func (f Finding) explained(by []Finding) Finding {
+	for _, cause := range f.suspicion.causes {
+		if Has(by, cause) {
+			f.Message, f.Dismissible, f.Latest = cmp.Or(f.suspicion.effect, f.Message), false, 0
+			return f.following(cause)
+		}
+	}
+	return f
+}
+
+// dependence is 0 for a problem of its own, 1 if it may be a consequence, and 2 if it is one.
+func (f Finding) dependence() int {
+	if f.Cause != "" {
+		return 2
+	}
+	return min(len(f.suspicion.causes), 1)
+}
+
+func (f Finding) following(cause Code) Finding {
+	f.Cause = cause
+	return f.Advise("repair %s, from which this follows", cause)
+}
+
+// traced gives each consequence in a merged list a cause that is in the list and is no consequence itself. One whose cause
+// is dismissed stands alone.
+func traced(list []Finding) []Finding {
+	for i, f := range list { // causes stand first
+		if f.Cause == "" {
+			continue
+		}
+		switch at := slices.IndexFunc(list, func(c Finding) bool { return c.Code == f.Cause }); {
+		case at < 0:
+			list[i].Cause, list[i].Advice = "", f.Code.Kind().Advice
+		case list[at].Cause != "":
+			list[i] = f.following(list[at].Cause)
+		}
+	}
+	return list
+}
+
+// Roughly returns a duration in the largest unit of which it has two.
+func Roughly(seconds int64) string {
+	switch d := time.Duration(min(seconds, 1<<32)) * time.Second; {
+	case d >= 48*time.Hour:
+		return fmt.Sprintf("%.0f days", d.Hours()/24)
+	case d >= 2*time.Hour:
+		return fmt.Sprintf("%.0f hours", d.Hours())
+	case d >= 2*time.Minute:
+		return fmt.Sprintf("%.0f minutes", d.Minutes())
+	case seconds == 1:
+		return "1 second"
+	}
+	return fmt.Sprint(seconds, " seconds")
+}

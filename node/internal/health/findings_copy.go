@@ -1,0 +1,71 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"headcount/cluster"
+	"headcount/internal/finding"
+	"headcount/node/internal/groups"
+	"headcount/node/internal/peers"
+)
+
+// copyBehindSeconds is the age of a row in an outbox at which PostgreSQL counts as behind.
+const copyBehindSeconds = 60
+
+// copyFindings judges the copy of the shards that have a leader which has caught up.
+func copyFindings(state *cluster.State, reports map[string]peers.Report) []finding.Finding {
+	var room peers.OutboxRoom
+	var limited bool
+	var failing, behind []finding.Finding
+	for number := range state.ShardCount() {
+		leader, led := currentLeader(state.Shard(number), groups.ShardName(uint32(number)), reports)
+		if !led || leader.Copied == nil {
+			continue
+		}
+		copied := *leader.Copied
+		room, limited = room.With(copied), limited || copied.OutboxBytesMax > 0
+		switch {
+		case copied.PostgresFailure != "":
+			f := finding.New(finding.PostgresDown, "%s", copied.PostgresFailure).In(number)
+			switch node := reports[leader.Replica.Node]; {
+			case lacksURL(node):
+				f = f.MayFollow("", finding.PostgresUnset)
+			case finding.Has(node.Found, finding.PostgresReplaced):
+				f = f.MayFollow("", finding.PostgresReplaced)
+			}
+			failing = append(failing, f)
+		case copied.OutboxOldestSeconds > copyBehindSeconds:
+			message := "PostgreSQL is " + (time.Duration(copied.OutboxOldestSeconds) * time.Second).String() + " behind"
+			if copied.PostgresWait != "" {
+				message += ": " + copied.PostgresWait
+			}
+			behind = append(behind, finding.New(finding.PostgresBehind, "%s", message).In(number))
+		}
+	}
+	outlook := "so they wait in the outbox"
+	if limited {
+		outlook += "; " + describeRoom(room)
+	}
+	for i, f := range failing {
+		failing[i].Message = fmt.Sprintf("PostgreSQL takes no writes, %s; the error is: %s", outlook, f.Message)
+	}
+	if len(failing) > 0 {
+		for i, f := range behind {
+			behind[i] = f.MayFollow("", finding.PostgresDown)
+		}
+	}
+	return slices.Concat(failing, behind)
+}
+
+func describeRoom(room peers.OutboxRoom) string {
+	used := fmt.Sprintf("the fullest outbox is %d%% full", int(100*room.Used))
+	switch {
+	case room.Used == 1:
+		return "an outbox is full, and its shard refuses writes"
+	case room.FullSeconds == 0:
+		return used + " and has not grown lately; once one is full, its shard refuses writes"
+	}
+	return fmt.Sprintf("%s, and at the present rate one is full in about %s; then its shard refuses writes", used, finding.Roughly(room.FullSeconds))
+}
