@@ -103,4 +103,5 @@ func (x *exchange) replyAudience(counted node.Audience, ranking []node.SegmentCo
 		Segments   encode.Segments `json:"segments,omitzero"`
 		Empty      encode.Strings  `json:"emptySegments"`
 	}{counted.UsersCount, ranking, counted.Empty}))
+	x.warn(x.warningOf(counted.Empty...))
 }

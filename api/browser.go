@@ -66,7 +66,7 @@ func (x *exchange) shareWith(origin []byte) (goesOn bool) {
 	header := &x.ctx.Response.Header
 	header.SetBytesV(fasthttp.HeaderAccessControlAllowOrigin, origin)
 	if !x.ctx.IsOptions() {
-		header.Set(fasthttp.HeaderAccessControlExposeHeaders, "Content-Disposition, ETag, Headcount-Age, Headcount-Copy-Age, Headcount-Copy-Differs, Headcount-Version, Retry-After")
+		header.Set(fasthttp.HeaderAccessControlExposeHeaders, "Content-Disposition, ETag, Headcount-Age, Headcount-Copy-Age, Headcount-Copy-Differs, Headcount-Version, Headcount-Warning, Retry-After")
 		return true
 	}
 	header.Set(fasthttp.HeaderAccessControlAllowMethods, "GET, POST, PUT, DELETE")

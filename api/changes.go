@@ -1,10 +1,14 @@
 package api
 
 import (
+	"context"
 	"errors"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/valyala/fasthttp"
 
 	"headcount/api/fastpath"
 	"headcount/api/internal/body"
@@ -14,9 +18,17 @@ import (
 	"headcount/internal/schema"
 )
 
-// getChanges answers with a page of the feed. It may wait longer than [Options.WriteTimeout], which begins with the reply.
+// getChanges answers with a page of the feed, or with all further events as a file. It may wait longer than [Options.WriteTimeout], which begins with the reply.
 func (x *exchange) getChanges() {
-	q := x.asked.Changes(x.who.Prefix)
+	q, format, reason := x.asked.Changes(x.who.Prefix)
+	download, whole := downloads[format]
+	if whole && !x.ctx.Request.Header.IsHTTP11() {
+		reason = reasonDownloadHTTP10
+	}
+	if reason != "" {
+		x.problem(problem.BadRequest, reason)
+		return
+	}
 	if !x.offered(x.server.watching) || slices.ContainsFunc(q.Segments, func(title string) bool { return !x.covers([]byte(title)) }) {
 		return
 	}
@@ -34,6 +46,16 @@ func (x *exchange) getChanges() {
 	case retired && q.Wait > 0 && len(page.Changes) == 0 && !page.More:
 		// The node waits no more, so with empty pages its readers would spin until the port closes.
 		x.problem(problem.Busy, "this node is stopping, and waits for no events: ask another one")
+	case whole:
+		watching := x.server.watching // the stream outlives the exchange
+		x.guardIDs()
+		x.ctx.Response.Header.Set(fasthttp.HeaderContentDisposition, encode.Attachment("changes", download.extension))
+		x.replyStream(download.contentType, io.NopCloser(feed.NewFile(format, page, func(after string) (feed.Page, error) {
+			q.After = after
+			return watching.Changes(context.Background(), q)
+		})))
+		x.subject, x.details = strings.Join(q.Segments, ","), append(x.details, "format", format)
+		x.auditAs("changes", http.StatusOK)
 	default:
 		x.reply(http.StatusOK, encode.JSON(page))
 		if len(page.Changes) > 0 { // a poll that discloses nobody is not worth a line
@@ -61,7 +83,7 @@ func (x *exchange) putWatch() {
 	default:
 		x.reply(http.StatusOK, encode.JSON(w))
 	}
-	x.warn(title)
+	x.warn(x.warningOf(title).stressed())
 }
 
 func (x *exchange) deleteWatch() {

@@ -36,6 +36,10 @@ func (t *town) Changes(ctx context.Context, q feed.Query) (feed.Page, error) {
 	if q.After == "" && strings.HasPrefix("news", q.Prefix) {
 		page.Changes = append(page.Changes, feed.Change{Event: "1", Time: 7, User: "secret-user", Segment: "news", Change: "entered", EventID: "1", UserID: "secret-user"})
 	}
+	if q.After == "two pages" || q.After == "breaks off" {
+		page.Changes = []feed.Change{{Time: 8, User: "=a,b", Segment: "007", Change: "left", Reason: "expired"}}
+		page.More, page.Next = true, map[string]string{"breaks off": "old"}[q.After]
+	}
 	if q.After == "old" {
 		return page, fmt.Errorf("%w: list the members anew", feed.ErrGone)
 	}
@@ -44,8 +48,8 @@ func (t *town) Changes(ctx context.Context, q feed.Query) (feed.Page, error) {
 
 func TestWatching(t *testing.T) {
 	s := serve(t, newTown(), Options{})
-	s.wants(t, "PUT /segments/a%2Fb/watch", 201, `{"title":"a/b","since":5}`)
-	s.wants(t, "PUT /segments/news/watch", 200, `{"title":"news","since":5}`)
+	s.wants(t, "PUT /segments/a%2Fb/watch", 201, `{"title":"a/b","since":5,"warning":"the segment \"a/b\" has no members"}`)
+	s.wants(t, "PUT /segments/news/watch", 200, `{"title":"news","since":5,`)
 	s.wants(t, "PUT /segments/%2E/watch", 400, "the segment in the path")
 	s.wants(t, "GET /segments/news/watch", 200, `{"title":"news","since":5,"days":[]}`)
 	s.wants(t, "GET /segments/new/watch", 404, "not watched")
@@ -72,7 +76,9 @@ func TestPagesOfChanges(t *testing.T) {
 	s.wants(t, "GET /metrics", 200, `route="/changes",code="410"} 1`)
 	for query, words := range map[string]string{
 		"limit=10001": "to 10000:", "limit=0": "to 10000:", "wait=61": "0 to 60", "wait=-1": "0 to 60", "wait=": "0 to 60", "wait=1&wait=1": "twice",
-		"segment=": "is empty", "segment=%00": "control", "segments=a": "limit, after, segment and wait",
+		"segment=": "is empty", "segment=%00": "control", "segments=a": "order, format, limit, after, segment, wait, since and change",
+		"order=desc": "oldest or newest", "change=gone": "entered, left or erased", "since=x": "since", "format=xml": "ndjson",
+		"format=csv&limit=5": "leave out limit", "format=csv&wait=1": "leave out wait", "order=newest&wait=1": "leave out wait",
 	} {
 		s.wants(t, "GET /changes?"+query, 400, words)
 	}
@@ -85,13 +91,42 @@ func TestPagesOfChanges(t *testing.T) {
 	s.wants(t, "GET /changes?after=1&wait=1", 503, "stopping")
 }
 
+func TestFilesOfChanges(t *testing.T) {
+	s := serve(t, newTown(), Options{})
+	s.SetPolicy(Policy{MemberLists: true})
+	for format, want := range map[string]string{
+		"csv":         "id,segment,change,reason,time\n\"=a,b\",007,left,expired,1970-01-01T00:00:08Z\nsecret-user,news,entered,,1970-01-01T00:00:07Z",
+		"spreadsheet": "\ufeff'id,segment,change,reason,time\n\"'=a,b\",\"'007\",left,expired,1970-01-01T00:00:08Z\n\"secret-user\",",
+		"ndjson":      `"reason":"expired","eventId":"","userId":""}` + "\n" + `{"id":"1","time":7,"ID":"secret-user"`,
+	} {
+		if got := s.wants(t, "GET /changes?after=two+pages&format="+format, 200, want); !strings.Contains(got.header.Get("Content-Disposition"), `"changes.`) {
+			t.Errorf("%v", got)
+		}
+	}
+	if log := s.log.String(); strings.Count(log, "action=changes") != 3 {
+		t.Errorf("the log must have each file: %s", log)
+	}
+	s.wants(t, "GET /changes?after=old&format=csv", 410, "list the members anew")
+
+	conn := s.dial(t)
+	defer conn.Close()
+	io.WriteString(conn, requestText("GET", "/changes?after=breaks+off&format=csv", ""))
+	if all, _ := io.ReadAll(conn); strings.HasSuffix(string(all), "0\r\n\r\n") {
+		t.Errorf("a file that broke off has its last chunk: %q", all)
+	}
+}
+
 func TestTheQueryReachesTheFeed(t *testing.T) {
 	town, asked := newTown(), make(chan feed.Query, 1)
 	town.polling = func(_ context.Context, q feed.Query) { asked <- q }
 	s := serve(t, town, Options{})
 	ads := s.withTokens()["ads"]
 	for query, want := range map[string]feed.Query{
-		"after=&wait=0": {Prefix: "ads-", Limit: 1000},
+		"after=&wait=0":                 {Prefix: "ads-", Limit: 1000},
+		"order=oldest&since=1700000000": {Prefix: "ads-", Limit: 1000, Since: 1700000000},
+		"order=newest":                  {Prefix: "ads-", Limit: 1000, Newest: true, Discreet: true},
+		"change=left":                   {Prefix: "ads-", Limit: 1000, Change: "left", Discreet: true},
+		"format=ndjson":                 {Prefix: "ads-", Limit: feed.LimitMax, Discreet: true},
 		"after=now&segment=ads-a,b&segment=ads-+%2B&limit=10000&wait=1m": {After: "now", Segments: []string{"ads-a,b", "ads- +"}, Prefix: "ads-", Limit: 10000, Wait: time.Minute},
 	} {
 		if s.wants(t, "GET /changes?"+query, 200, "", ads).status != 200 {

@@ -18,3 +18,13 @@ func (x *exchange) getConsole() {
 	x.ctx.SetContentType(contentType)
 	x.ctx.Response.Header.Set(fasthttp.HeaderContentSecurityPolicy, console.Policy)
 }
+
+// leadToConsole answers at / and /console/. The location is relative, because a proxy may have put a prefix before the path.
+func (x *exchange) leadToConsole() {
+	location := "console"
+	if len(x.ctx.URI().PathOriginal()) > len("/") {
+		location = "../console"
+	}
+	x.ctx.Response.Header.Set(fasthttp.HeaderLocation, location)
+	x.ctx.SetStatusCode(fasthttp.StatusFound)
+}

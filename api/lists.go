@@ -16,9 +16,11 @@ func (x *exchange) deleteSegment() {
 		return
 	}
 	x.subject = string(title)
+	before := x.warningOf(x.subject)
 	status, reached, err := x.server.service.Empty(title)
 	x.setVersion(reached)
 	x.replyWritten(status, err)
+	x.warn(before)
 }
 
 // postReplace has another segment take the place of this one.

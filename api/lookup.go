@@ -51,6 +51,7 @@ func (x *exchange) getMembership() {
 		reply = encode.Number(reply, `,"member":true,"expiredSegment":`, memberships[i].Expiry)
 	} else {
 		reply = append(reply, `,"member":false`...)
+		defer x.warn(x.warningOf(string(title)))
 	}
 	x.scratch = append(reply, '}')
 	x.replyScratch(200)

@@ -17,7 +17,6 @@ import (
 const (
 	headerCopyAge     = "Headcount-Copy-Age"
 	headerCopyDiffers = "Headcount-Copy-Differs"
-	headerWarning     = "Headcount-Warning"
 )
 
 const reasonDownloadHTTP10 = "HTTP/1.0 cannot tell a download that broke off from a whole one: " +
@@ -70,17 +69,14 @@ func (x *exchange) replyMembers(name string, e audience.Expr) {
 	if !ok {
 		return
 	}
-	header := &x.ctx.Response.Header
-	header.Set(fasthttp.HeaderXContentTypeOptions, "nosniff") // a column of IDs is a valid script, which any site could load
-	header.Set("X-Accel-Buffering", "no")                     // or nginx writes the IDs to its disk
-	if x.ctx.IsHead() {
-		x.details = append(x.details, "head", true)
+	x.guardIDs()
+	w := x.warningOf(e.Titles...)
+	if len(e.Titles) > 1 {
+		w = w.stressed()
 	}
+	defer x.warn(w)
 	if whole {
-		if warning := x.warningOf(e.Titles); warning != "" {
-			header.Set(headerWarning, fmt.Sprintf("%+.1000q", warning))
-		}
-		header.Set(fasthttp.HeaderContentDisposition, encode.Attachment(name, "-users"+download.extension))
+		x.ctx.Response.Header.Set(fasthttp.HeaderContentDisposition, encode.Attachment(name, "-users"+download.extension))
 		x.ctx.Response.ImmediateHeaderFlush = true // the first user comes only when PostgreSQL has sorted all
 		x.replyStream(download.contentType, list.Stream(download.format))
 		return
@@ -91,7 +87,16 @@ func (x *exchange) replyMembers(name string, e audience.Expr) {
 		x.scratch = append(x.scratch[:len(x.scratch)-1], `,"differs":true}`...)
 	}
 	x.replyScratch(200)
-	x.warn(e.Titles...)
+}
+
+// guardIDs prepares a reply that may be a file of user IDs.
+func (x *exchange) guardIDs() {
+	header := &x.ctx.Response.Header
+	header.Set(fasthttp.HeaderXContentTypeOptions, "nosniff") // a column of IDs is a valid script, which any site could load
+	header.Set("X-Accel-Buffering", "no")                     // or nginx writes the IDs to its disk
+	if x.ctx.IsHead() {
+		x.details = append(x.details, "head", true)
+	}
 }
 
 func (x *exchange) getCopy() {

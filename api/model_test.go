@@ -430,8 +430,15 @@ func (t *town) chunkSizes() []int {
 	return slices.Clone(t.mu.chunks)
 }
 
-func (t *town) lastRead() node.Read {
+// lastRead returns the latest read since the last call that asked for any freshness. Those for a warning ask for none.
+func (t *town) lastRead() (last node.Read) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.mu.reads[len(t.mu.reads)-1]
+	for _, r := range t.mu.reads {
+		if r.Linearizable || len(r.Min) > 0 {
+			last = r
+		}
+	}
+	t.mu.reads = nil
+	return last
 }

@@ -82,6 +82,8 @@ func TestOpenAPIDescribesWhatEachRouteReads(t *testing.T) {
 			query.Prefix:      strings.Contains(text, `"name": "prefix"`),
 			query.Segment:     strings.Contains(text, `"name": "segment"`),
 			query.Wait:        strings.Contains(text, `"name": "wait"`),
+			query.Since:       strings.Contains(text, `"name": "since"`),
+			query.Change:      strings.Contains(text, `"name": "change"`),
 			query.After:       strings.Contains(text, `"name": "after"`),
 		} {
 			if (r.query&param != 0) != described {

@@ -32,6 +32,7 @@ func (x *exchange) getOverlap() {
 		Intersection int64           `json:"intersection"`
 		Union        int64           `json:"union"`
 	}{overlap.Segments, overlap.Intersection, overlap.Union}))
+	x.warn(x.warningOf(titles...))
 }
 
 // mayExist reports whether a segment has users, or the request cannot know that.

@@ -108,6 +108,7 @@ type routeTable struct {
 
 	write, counts                         *route // those that the fast path answers too
 	unknownPath, unknownMethod, malformed *route
+	nearConsole                           *route
 }
 
 func newRouteTable(served []route) *routeTable {
@@ -115,6 +116,7 @@ func newRouteTable(served []route) *routeTable {
 		{pattern: "unknown-path", serve: (*exchange).replyUnknownPath, role: anyRole, body: true, query: query.Any},
 		{pattern: "unknown-method", serve: (*exchange).replyUnknownMethod, role: anyRole, body: true, query: query.Any},
 		{pattern: "malformed"},
+		{pattern: "near-console", serve: (*exchange).leadToConsole, open: true, query: query.Any},
 	})
 	for i := range all {
 		all[i].prepare(all)
@@ -126,6 +128,7 @@ func newRouteTable(served []route) *routeTable {
 	return &routeTable{
 		served: all[:len(served)], all: all, write: named("POST", "/users"), counts: named("GET", "/segments/count"),
 		unknownPath: named("", "unknown-path"), unknownMethod: named("", "unknown-method"), malformed: named("", "malformed"),
+		nearConsole: named("", "near-console"),
 	}
 }
 
@@ -170,6 +173,9 @@ func (t *routeTable) find(method, uri []byte) target {
 			found.route = r
 			return found
 		}
+	}
+	if (string(path) == "/" || string(path) == "/console/") && (string(method) == "GET" || string(method) == "HEAD") {
+		found.route = t.nearConsole
 	}
 	return found
 }

@@ -64,7 +64,7 @@ func (x *exchange) putSaved() {
 		default:
 			x.replyDefinition(http.StatusOK, stored)
 		}
-		x.warn(e.Titles...)
+		x.warn(x.warningOf(e.Titles...).stressed())
 		return nil
 	})
 }

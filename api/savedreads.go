@@ -74,6 +74,7 @@ func (x *exchange) getSavedCount() {
 	}
 	x.scratch = encode.AudienceCount(x.scratch[:0], a.Name, count)
 	x.replyScratch(200)
+	x.warn(x.warningOf(count.Empty...))
 }
 
 // getSavedHistory answers with what an audience counted at the ticks kept.

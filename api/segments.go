@@ -85,7 +85,9 @@ func (x *exchange) getCount() {
 		return
 	}
 	x.scratch = encode.Segment(x.scratch[:0], node.SegmentCount{Title: string(title), UsersCount: count})
-	x.replyScratch(200)
+	if x.replyScratch(200); count == 0 {
+		x.warn(x.warningOf(string(title)))
+	}
 }
 
 // page returns the first limit segments, in the order of their titles, that come after a title and have both

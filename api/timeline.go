@@ -68,4 +68,5 @@ func (x *exchange) replyPoints(title []byte, points []node.Point, err error) {
 		Title  encode.String `json:"title"`
 		Points []point       `json:"points"`
 	}{encode.String(title), tagged}))
+	x.warn(x.warningOf(string(title)))
 }

@@ -160,5 +160,8 @@ func (x *exchange) deleteMembership() {
 	}
 	if segment, ok := x.title(1); ok {
 		x.write(fsm.Record{Op: fsm.OpDelete, ID: id, Segment: segment})
+		if bytes.Equal(x.ctx.Response.Body(), encode.WriteReplies[fsm.Absent].Body) {
+			x.warn(x.warningOf(string(segment)))
+		}
 	}
 }

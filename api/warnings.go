@@ -7,25 +7,49 @@ import (
 
 	"headcount/access"
 	"headcount/api/internal/encode"
+	"headcount/internal/audience"
 	"headcount/node"
 )
 
-// warningOf says which titles of an expression or a watch are not what their sender may take them for; "" if none. An
-// opt-out list that is misspelt, or is really a saved audience, excludes nobody. That a single segment is empty
-// needs no warning.
-func (x *exchange) warningOf(titles []string) string {
-	var warnings []string
+const headerWarning = "Headcount-Warning"
+
+// warning says which titles of a request are not what their sender may take them for. An opt-out list that is misspelt,
+// or is really a saved audience, excludes nobody.
+type warning struct {
+	text string // "": there is none
+	// inBody is false while it says only that segments are empty, which is usual, and which most replies show anyway.
+	inBody bool
+}
+
+func (x *exchange) warningOf(titles ...string) (w warning) {
+	var parts []string
 	for _, title := range titles {
-		switch users, err := x.server.service.Count(node.Read{}, []byte(title)); {
-		case err != nil || users > 0:
-		case x.isSavedName(title):
-			warnings = append(warnings, fmt.Sprintf("%q is a saved audience, but stands here for a segment without members: "+
-				"use its expression, or keep a segment equal to it with headcount saved sync", title))
-		case len(titles) > 1 && x.who.Roles&(access.Read|access.Members) != 0:
-			warnings = append(warnings, fmt.Sprintf("the segment %q has no members", title))
+		users, err := x.server.service.Count(node.Read{}, []byte(title))
+		if err == nil && users > 0 {
+			continue
+		}
+		if misread := x.misreading(title); misread != "" {
+			parts, w.inBody = append(parts, misread), true
+		} else if err == nil && x.who.Roles&(access.Read|access.Members) != 0 {
+			parts = append(parts, fmt.Sprintf("the segment %q has no members", title))
 		}
 	}
-	return strings.Join(warnings, "; ")
+	w.text = strings.Join(parts, "; ")
+	return w
+}
+
+// misreading says what else a title may have been meant as; "" if nothing.
+func (x *exchange) misreading(title string) string {
+	if x.isSavedName(title) {
+		return fmt.Sprintf("%q is a saved audience, but stands here for a segment without members: "+
+			"use its expression, or keep a segment equal to it with headcount saved sync", title)
+	}
+	if strings.ContainsAny(title, " (") {
+		if e, err := audience.Parse(title); err == nil && len(e.Titles) > 1 {
+			return fmt.Sprintf("%q looks like an expression, but stands here for a segment without members: ask for it as an audience", title)
+		}
+	}
+	return ""
 }
 
 func (x *exchange) isSavedName(title string) bool {
@@ -40,11 +64,19 @@ func (x *exchange) isSavedName(title string) bool {
 	return a != nil && a.Within(x.who.Prefix)
 }
 
-// warn adds [exchange.warningOf] to the reply, which is an object.
-func (x *exchange) warn(titles ...string) {
-	if warning := x.warningOf(titles); warning != "" {
-		body := x.ctx.Response.Body()
+// stressed is for a reply that does not show which segments are empty.
+func (w warning) stressed() warning { return warning{w.text, true} }
+
+// warn adds a warning to a reply that has succeeded, and is a JSON object or a stream.
+func (x *exchange) warn(w warning) {
+	reply := &x.ctx.Response
+	if w.text == "" || reply.StatusCode() >= 300 {
+		return
+	}
+	reply.Header.Set(headerWarning, fmt.Sprintf("%+.1000q", w.text))
+	if w.inBody && !reply.IsBodyStream() {
+		body := reply.Body()
 		end := bytes.LastIndexByte(body, '}')
-		x.ctx.Response.SetBodyRaw(append(encode.Text(append(body[:end:end], `,"warning":`...), warning), body[end:]...))
+		reply.SetBodyRaw(append(encode.Text(append(body[:end:end], `,"warning":`...), w.text), body[end:]...))
 	}
 }

@@ -10,6 +10,7 @@ if [[ -n $unformatted ]]; then
   exit 1
 fi
 scripts/lint-console.sh
+scripts/lint-openapi.sh
 # Without shellcheck and pyflakes, so that the result does not depend on what is installed.
 go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 -shellcheck= -pyflakes= .github/workflows/*.yml
 go mod tidy -diff

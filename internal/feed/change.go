@@ -28,6 +28,13 @@ type Query struct {
 	Limit    int           // from 1 to [LimitMax]
 	Wait     time.Duration // for an event, if there is none
 	Stop     func() bool   // ends the wait early; may be nil
+
+	Since  int64  // only events of this time or later
+	Change string // only events with this [Change.Change]; "": all
+	Newest bool   // go back from the latest event, or from After. Such a cursor is never gone
+	// Discreet leaves out those who were erased later, for a reader that looks at events and does not apply them all in
+	// order. It gets erasures only by asking for them with Change.
+	Discreet bool
 }
 
 // Now is the cursor after the latest event.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"headcount/internal/wait"
 )
@@ -57,10 +56,14 @@ func (f *Feed) Read(ctx context.Context, q Query) (p Page, err error) {
 	}
 }
 
-// No index serves coalesce, so that of the numbers is used.
-const sqlPage = `
-SELECT stamp, number, stored, at, id, segment, what FROM headcount_changes
-WHERE number > $3 AND number <= $4 AND coalesce(id, '') <> '' AND ` + sqlChosen + ` ORDER BY number LIMIT $5`
+const (
+	// No index serves coalesce, so that of the numbers is used.
+	sqlPage = `
+SELECT stamp, number, stored, at, id, segment, what FROM headcount_changes AS c
+WHERE number > $3 AND number <= $4 AND coalesce(id, '') <> '' AND ` + sqlChosen + ` AND at >= $6
+  AND $7 IN ('', CASE WHEN what IN ('entered', 'erased') THEN what ELSE 'left' END)`
+	sqlDiscreet = ` AND NOT EXISTS (SELECT FROM headcount_changes WHERE id = c.id AND what = 'erased' AND number >= c.number OFFSET 0)`
+)
 
 func (s state) page(ctx context.Context, tx pgx.Tx, q Query, now int64) (p Page, err error) {
 	var resumed map[string]int64
@@ -70,34 +73,72 @@ func (s state) page(ctx context.Context, tx pgx.Tx, q Query, now int64) (p Page,
 			return p, err
 		}
 	}
+	if q.Newest {
+		return s.pageBack(ctx, tx, q, resumed, now)
+	}
 	at, err := s.resume(ctx, tx, q, latest)
 	p.Changes, p.From = []Change{}, at.String()
 	if end := min(at.number+scanRows, s.head); err == nil && at.number < end {
-		var c Change
-		var what Op
-		var stored int64
-		var read pgconn.CommandTag
-		rows, _ := tx.Query(ctx, sqlPage, q.Prefix, q.Segments, at.number, end, q.Limit)
-		read, err = pgx.ForEachRow(rows, []any{&at.stamp, &at.number, &stored, &c.Time, &c.User, &c.Segment, &what}, func() error {
-			if at.number < resumed[c.Segment] { // a hole follows it
-				return nil
-			}
-			c.Event, c.Change, c.Reason = at.place.String(), string(what), ""
-			c.EventID, c.UserID = c.Event, c.User
-			if what != Put && what != Erase {
-				c.Change, c.Reason = "left", string(what)
-			}
-			if p.Changes = append(p.Changes, c); len(p.Changes) == 1 {
-				p.Age = time.Duration(now-stored) * time.Second
-			}
-			return nil
-		})
-		if err == nil && read.RowsAffected() < int64(q.Limit) {
+		var full bool
+		if at.place, full, err = p.fill(ctx, tx, q, at.number, end, resumed, now); err == nil && !full {
 			at.place, err = s.placeOf(ctx, tx, end)
 		}
 	}
 	p.Next, p.More = at.String(), at.number < s.head
 	return p, err
+}
+
+// pageBack reads the events before a cursor.
+func (s state) pageBack(ctx context.Context, tx pgx.Tx, q Query, resumed map[string]int64, now int64) (Page, error) {
+	p, end := Page{Changes: []Change{}}, s.head
+	if q.After != "" && q.After != Now {
+		c, err := parseCursor(q.After)
+		if err != nil {
+			return p, err
+		}
+		end = min(end, c.number-1)
+	}
+	begin := max(end-scanRows, s.tail.number)
+	oldest := place{number: begin + 1}
+	if begin < end {
+		if last, full, err := p.fill(ctx, tx, q, begin, end, resumed, now); err != nil {
+			return p, err
+		} else if full {
+			oldest = last
+		}
+	}
+	p.Next, p.More = oldest.String(), oldest.number > s.tail.number+1
+	return p, nil
+}
+
+// fill adds the events after the number begin, up to end. It returns the last that it has read, and whether the limit has stopped it.
+func (p *Page) fill(ctx context.Context, tx pgx.Tx, q Query, begin, end int64, resumed map[string]int64, now int64) (at place, full bool, _ error) {
+	sql := sqlPage
+	if q.Discreet && q.Change != string(Erase) {
+		sql += sqlDiscreet
+	}
+	if sql += " ORDER BY number"; q.Newest {
+		sql += " DESC"
+	}
+	var c Change
+	var what Op
+	var stored int64
+	rows, _ := tx.Query(ctx, sql+" LIMIT $5", q.Prefix, q.Segments, begin, end, q.Limit, q.Since, q.Change)
+	read, err := pgx.ForEachRow(rows, []any{&at.stamp, &at.number, &stored, &c.Time, &c.User, &c.Segment, &what}, func() error {
+		if at.number < resumed[c.Segment] { // a hole follows it
+			return nil
+		}
+		c.Event, c.Change, c.Reason = at.String(), string(what), ""
+		c.EventID, c.UserID = c.Event, c.User
+		if what != Put && what != Erase {
+			c.Change, c.Reason = "left", string(what)
+		}
+		if p.Changes = append(p.Changes, c); len(p.Changes) == 1 {
+			p.Age = time.Duration(now-stored) * time.Second
+		}
+		return nil
+	})
+	return at, read.RowsAffected() == int64(q.Limit), err
 }
 
 // Days returns the days on which a segment had events, the oldest first.

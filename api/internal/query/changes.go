@@ -15,9 +15,35 @@ const (
 
 const reasonChangesLimit = "limit must be a whole number from 1 to 10000: read further pages with after"
 
-// Changes returns the page of the feed that is asked for, of the titles with a prefix.
-func (a *Asked) Changes(prefix string) feed.Query {
-	return feed.Query{After: a.After, Segments: a.segments, Prefix: prefix, Limit: cmp.Or(a.Limit, changesLimitDefault), Wait: a.wait}
+// Changes returns the page of the feed that is asked for, of the titles with a prefix, and its format.
+func (a *Asked) Changes(prefix string) (q feed.Query, format, reason string) {
+	q = feed.Query{
+		After: a.After, Segments: a.segments, Prefix: prefix, Limit: cmp.Or(a.Limit, changesLimitDefault), Wait: a.wait,
+		Since: a.since, Change: a.change, Newest: a.newest,
+	}
+	format, limit, reason := a.Members()
+	if limit == 0 {
+		q.Limit = feed.LimitMax
+	}
+	if q.Discreet = q.Newest || q.Change != "" || limit == 0; q.Wait > 0 && (q.Newest || limit == 0) {
+		reason = "only a page in the order oldest can wait: leave out wait"
+	}
+	return q, format, reason
+}
+
+func parseChange(raw []byte) (change, reason string) {
+	if change = string(unescaped(raw)); change != "entered" && change != "left" && change != "erased" {
+		reason = "change must be entered, left or erased"
+	}
+	return change, reason
+}
+
+func parseFeedOrder(raw []byte) (newest bool, reason string) {
+	order := string(unescaped(raw))
+	if order != "oldest" && order != "newest" {
+		reason = "order must be oldest or newest"
+	}
+	return order == "newest", reason
 }
 
 func parseWait(raw []byte) (wait time.Duration, reason string) {

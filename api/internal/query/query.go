@@ -40,6 +40,9 @@ const (
 	MemberFormat                    // format=json, csv, spreadsheet or ndjson
 	Segment                         // segment=<title>; may be given several times
 	Wait                            // wait=<length of time>
+	Since                           // since=<instant>
+	Change                          // change=entered, left or erased
+	FeedOrder                       // order=oldest or newest
 	OrderBy                         // order_by=<key of the records>
 	Version                         // no parameter, but the header Headcount-Min-Version
 	Any                             // whatever: there is nothing to read
@@ -48,7 +51,7 @@ const (
 	Page    = Prefix | After
 	Listing = Search | Sort | Order | Offset | Limit | Figures | Format
 	Members = Read | Limit | After | MemberFormat
-	Changes = Limit | After | Segment | Wait
+	Changes = Limit | After | Segment | Wait | Since | Change | FeedOrder | MemberFormat
 )
 
 // names are the parameters in the order in which a refusal lists them.
@@ -65,7 +68,7 @@ var names = [...]struct {
 	{Titles, "titles"},
 	{Search, "search"},
 	{Sort, "sort"},
-	{Order, "order"},
+	{Order | FeedOrder, "order"},
 	{Offset, "offset"},
 	{Figures, "figures"},
 	{Format | MemberFormat, "format"},
@@ -76,6 +79,8 @@ var names = [...]struct {
 	{After, "after"},
 	{Segment, "segment"},
 	{Wait, "wait"},
+	{Since, "since"},
+	{Change, "change"},
 	{Strict, "strict"},
 	{OrderBy, "order_by"},
 	{Suppress, "suppress"},
@@ -106,6 +111,9 @@ type Asked struct {
 	memberFormat string // not yet checked
 	segments     []string
 	wait         time.Duration
+	since        int64
+	change       string
+	newest       bool
 }
 
 // Parse reads a query as it was sent, without its question mark, into an empty a. It returns why the query is
@@ -118,16 +126,19 @@ func (a *Asked) Parse(known Params, raw []byte) (reason string) {
 		param, reason := a.parseParam(string(unescaped(key)), value)
 		if param == Format && known&MemberFormat != 0 {
 			param, reason, a.memberFormat = MemberFormat, "", string(unescaped(value))
+		} else if param == Order && known&FeedOrder != 0 {
+			param = FeedOrder
+			a.newest, reason = parseFeedOrder(value)
 		}
 		switch {
 		case param&known == 0:
 			return known.unknown()
 		case a.Has(param &^ (Titles | Segment)):
 			return "a query parameter is given twice: give it once"
-		case reason != "" && param == Limit && known&MemberFormat != 0:
-			return reasonMembersLimit
 		case param == Limit && known == Changes && (reason != "" || a.Limit > feed.LimitMax):
 			return reasonChangesLimit
+		case reason != "" && param == Limit && known&MemberFormat != 0:
+			return reasonMembersLimit
 		case reason != "":
 			return reason
 		}
@@ -206,6 +217,12 @@ func (a *Asked) parseParam(key string, value []byte) (param Params, reason strin
 	case "wait":
 		a.wait, reason = parseWait(value)
 		return Wait, reason
+	case "since":
+		a.since, reason = parseInstant(key, value, roundUp)
+		return Since, reason
+	case "change":
+		a.change, reason = parseChange(value)
+		return Change, reason
 	case "titles", "titles[]":
 		a.Titles = append(a.Titles, value)
 		return Titles, ""
