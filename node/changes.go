@@ -10,6 +10,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/feed"
+	"headcount/internal/pgurl"
 	"headcount/internal/pglayout"
 	"headcount/node/internal/life"
 	"headcount/node/internal/peers"
@@ -42,7 +43,7 @@ func (n *Node) Watch(title string) (_ feed.Watch, created bool, _ error) {
 		}
 	}
 	if err := n.options.Feed.Align(ctx); err != nil {
-		return feed.Watch{}, false, &Unknown{Reason: "the segment is watched, but its events may not have begun, because PostgreSQL has not confirmed that: " + err.Error()}
+		return feed.Watch{}, false, &Unknown{Reason: "the segment is watched, but its events may not have begun, because PostgreSQL has not confirmed that: " + pgurl.Discreet(err)}
 	}
 	return feed.Watch{Title: title, Since: n.document.Newest().Watches[title]}, created, nil
 }
@@ -66,7 +67,7 @@ func (n *Node) beginWatch(ctx context.Context, title string) error {
 	case errors.Is(err, feed.ErrUnfit):
 		return &Refused{Reason: "the segment is not watched: " + err.Error()}
 	case err != nil:
-		return &NotApplied{Reason: "the segment is not watched, because PostgreSQL is not ready for it: " + err.Error(), RetryAfter: time.Second}
+		return &NotApplied{Reason: "the segment is not watched, because PostgreSQL is not ready for it: " + pgurl.Discreet(err), RetryAfter: time.Second}
 	case len(n.document.Newest().Watches) >= feed.WatchesMax:
 		return &Invalid{Reason: fmt.Sprintf("the segment is not watched, because %d are already: end another watch first", feed.WatchesMax)}
 	case !n.clock.IsCertain():
@@ -129,7 +130,7 @@ func (n *Node) Changes(ctx context.Context, q feed.Query) (feed.Page, error) {
 	case errors.Is(err, feed.ErrCursor):
 		return p, &Invalid{Reason: err.Error()}
 	}
-	return p, &Behind{Reason: feedUnread + ": " + err.Error()}
+	return p, &Behind{Reason: "the feed cannot be read now: " + pgurl.Discreet(err)}
 }
 
 // ChangesPerDay counts the events of a segment. The error is a *Refused or a *Behind.

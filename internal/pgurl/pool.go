@@ -71,6 +71,14 @@ func (p *Pool) Transact(ctx context.Context, kind Tx, do func(pgx.Tx) error) err
 	return p.Recover(pgx.BeginTxFunc(ctx, p.Pool, p.options(kind), do))
 }
 
+// Discreet returns the text of an error for those who need not know the database's address, user and name. The findings have them.
+func Discreet(err error) string {
+	if errors.As(err, new(*pgconn.ConnectError)) || errors.As(err, new(*net.OpError)) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return "PostgreSQL cannot be reached, so ask again later"
+	}
+	return err.Error()
+}
+
 // Recover drops all connections after an error that a failover may have caused, and returns that error. What broke one
 // connection has likely broken the others, and one that survives may lead to a server that has become a standby.
 func (p *Pool) Recover(err error) error {

@@ -12,6 +12,7 @@ import (
 	"headcount/fsm"
 	"headcount/internal/draft"
 	"headcount/internal/pglayout"
+	"headcount/internal/pgurl"
 	"headcount/internal/roster"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
@@ -74,7 +75,7 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q roster.Query) (*ro
 	case errors.Is(err, roster.ErrBusy):
 		return nil, &fault.Busy{Reason: err.Error(), RetryAfter: time.Second}
 	}
-	return nil, &fault.Behind{Reason: "nobody was listed: " + err.Error()}
+	return nil, &fault.Behind{Reason: "nobody was listed: " + pgurl.Discreet(err)}
 }
 
 var errNoCopy = &fault.Refused{Reason: "members are listed from PostgreSQL, because the cluster keeps no IDs, and this node copies to none: " +
