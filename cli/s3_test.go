@@ -52,7 +52,8 @@ func TestImportFromS3(t *testing.T) {
 		"order/a/0": `{"ID":"u1","segment":"gone"}`, "order/a-1": `{"ID":"u1","segment":"gone","remove":true}`,
 		"job/0.csv": one, "job/_temporary/": "", "magic/0.csv": one, "magic/__magic_job-1/0.pending": "{}",
 		"delta/0.csv": one, "delta/_delta_log/0.json": "{}", "_named/0.csv": one,
-		"cut/0.csv": one, "cut/segment=cut/1": table.String()[:table.Len()-1],
+		"odd/\x01 +.csv": one,
+		"cut/0.csv":      one, "cut/segment=cut/1": table.String()[:table.Len()-1],
 	} {
 		server.Put(t, key, []byte(content))
 	}
@@ -61,6 +62,7 @@ func TestImportFromS3(t *testing.T) {
 	imports("@a", exitOK, "", all)
 	imports("@a/0.csv", exitOK, "", counts{"one": 1})
 	imports("@_named/", exitOK, "", counts{"one": 1})
+	imports("@odd/", exitOK, "", counts{"one": 1})
 	imports("@order/", exitOK, "", nil)
 	imports("@job/ --replace", exitFailed, "@job/_temporary shows that a job", nil)
 	imports("@magic/ --replace", exitFailed, "has not finished", nil)

@@ -2,6 +2,7 @@
 //
 // A reader gets all of one version of an object, or an error. An object that is written appears whole or not at all.
 // Memory does not depend on an object's size, a silent store is given up, and no error shows credentials or the endpoint.
+// A request outlasts throttling, a short outage of the store, and the expiry of its credentials.
 package s3
 
 import (
@@ -16,19 +17,22 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
-	"github.com/aws/aws-sdk-go-v2/config"
 	sdk "github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/smithy-go/logging"
+	"github.com/aws/smithy-go/middleware"
 )
 
 // silenceMax is how long a connection may pass no byte. Tests shorten it.
 var silenceMax = 30 * time.Second
 
+const regionHeader = "X-Amz-Bucket-Region"
+
 // Bucket is safe for concurrent use. It needs no closing: its idle connections end after silenceMax.
 type Bucket struct {
-	name    string
-	client  *sdk.Client
-	secrets []string // to take out of errors
+	name     string
+	client   *sdk.Client
+	keys     keys
+	endpoint []string // its spellings, to take out of errors
+	answered bool     // the endpoint has proved to be a store
 }
 
 // Check finds what is wrong with a URL or with AWS's settings, without asking the store or for credentials.
@@ -42,24 +46,31 @@ func Connect(ctx context.Context, url string) (b *Bucket, key string, err error)
 	if b, key, err = configure(ctx, url); err != nil {
 		return nil, "", err
 	}
-	identity, err := b.client.Options().Credentials.Retrieve(ctx)
-	if err != nil {
-		return nil, "", fmt.Errorf("no credentials for S3 (%s): set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE", b.cause(err))
-	}
-	b.secrets = append(b.secrets, identity.SessionToken, identity.SecretAccessKey, identity.AccessKeyID)
-
-	// Unlike AWS's command, the SDK does not follow a bucket to its region. Even a refusal names that.
-	_, err = b.client.HeadBucket(ctx, &sdk.HeadBucketInput{Bucket: &b.name})
-	switch reply := replyOf(err); {
-	case err == nil:
-	case reply.StatusCode == 0:
-		return nil, "", fmt.Errorf("%s: %w", b.URL(""), b.explain(err))
-	default:
-		b.client = sdk.New(b.client.Options(), func(o *sdk.Options) {
-			o.Region, o.HTTPClient = cmp.Or(reply.Header.Get("X-Amz-Bucket-Region"), o.Region), b.client.Options().HTTPClient
-		})
+	if err := b.greet(ctx); err != nil {
+		return nil, "", err
 	}
 	return b, key, nil
+}
+
+// greet finds out whether there are credentials and a store, and the bucket's region.
+func (b *Bucket) greet(ctx context.Context) error {
+	if _, err := b.keys.Retrieve(ctx); err != nil {
+		return fmt.Errorf("no credentials for S3 (%s): set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE", b.cause(err))
+	}
+	// Unlike AWS's command, the SDK does not follow a bucket to its region. Even a refusal names that.
+	_, err := b.client.HeadBucket(ctx, &sdk.HeadBucketInput{Bucket: &b.name})
+	reply := replyOf(err)
+	switch {
+	case err == nil:
+	case reply.StatusCode == 0 || isThrottled(err):
+		return fmt.Errorf("%s: %w", b.URL(""), b.explain(err))
+	default:
+		b.client = sdk.New(b.client.Options(), func(o *sdk.Options) {
+			o.Region, o.HTTPClient = cmp.Or(reply.Header.Get(regionHeader), o.Region), b.client.Options().HTTPClient
+		})
+	}
+	b.answered = reply.StatusCode < http.StatusInternalServerError
+	return nil
 }
 
 func configure(ctx context.Context, url string) (b *Bucket, key string, err error) {
@@ -67,12 +78,16 @@ func configure(ctx context.Context, url string) (b *Bucket, key string, err erro
 	if b.name, key, err = parse(url); err != nil {
 		return nil, "", err
 	}
-	settings, err := config.LoadDefaultConfig(ctx, config.WithDefaultRegion("us-east-1"), config.WithLogger(logging.Nop{}),
-		config.WithHTTPClient(awshttp.NewBuildableClient().WithTimeout(silenceMax))) // for the services that issue credentials
+	settings, err := loadSettings(ctx)
 	if err != nil {
-		return nil, "", fmt.Errorf("AWS's settings: %w", err)
+		return nil, "", err
 	}
+	b.keys.source = settings.Credentials
 	b.client = sdk.NewFromConfig(settings, func(o *sdk.Options) {
+		o.Credentials, o.HTTPSignerV4 = &b.keys, signer{o.HTTPSignerV4}
+		o.APIOptions = append(o.APIOptions, func(stack *middleware.Stack) error {
+			return stack.Finalize.Insert(middleware.FinalizeMiddlewareFunc("Persist", b.persist), "Retry", middleware.Before)
+		})
 		o.UsePathStyle = o.BaseEndpoint != nil // few other stores have a host name for each bucket
 		// The SDK's default checksums come in trailers, which R2, Ceph and others have refused or stored as data.
 		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
@@ -84,7 +99,7 @@ func configure(ctx context.Context, url string) (b *Bucket, key string, err erro
 		if err != nil || at.Scheme != "http" && at.Scheme != "https" || at.Host == "" || at.User != nil {
 			return nil, "", errors.New("the endpoint of S3 is not like https://HOST:PORT: correct AWS_ENDPOINT_URL, or endpoint_url in the profile")
 		}
-		b.secrets = []string{*endpoint, at.Host, at.Hostname()}
+		b.endpoint = []string{*endpoint, at.Host, at.Hostname()}
 	}
 	return b, key, nil
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
@@ -26,6 +27,14 @@ func (b *Bucket) explain(err error) error {
 		return errors.New("interrupted")
 	case untrusted:
 		advice = "name the store's certificate authority in AWS_CA_BUNDLE"
+	case isThrottled(err):
+		advice = "the store is busy or limits the rate of requests: try again later"
+	case isExpired(err):
+		advice = "renew the credentials"
+	case isCode(err, "InvalidObjectState"):
+		advice = "the object is archived: restore it, as with aws s3api restore-object, and try again once that is done"
+	case isCode(err, "SignatureDoesNotMatch"):
+		advice = "check the credentials, and that no proxy changes the host, the path or the range of a request"
 	case status == http.StatusNotFound:
 		advice = "check the bucket and the key"
 	case status >= 300 && status < 500:
@@ -45,11 +54,14 @@ func (b *Bucket) cause(err error) string {
 	if refusal, ok := errors.AsType[smithy.APIError](err); ok {
 		err = errors.New(strings.TrimSuffix(fmt.Sprintf("%s (%s)", refusal.ErrorCode(), refusal.ErrorMessage()), " ()"))
 	}
+	if unsent, ok := errors.AsType[*smithyhttp.RequestSendError](err); ok {
+		err = unsent // the SDK may have joined it with the end of its quota of retries
+	}
 	for errors.Unwrap(err) != nil {
 		err = errors.Unwrap(err)
 	}
 	words := err.Error()
-	for _, secret := range b.secrets {
+	for _, secret := range append(b.keys.secrets(), b.endpoint...) {
 		if secret != "" {
 			words = strings.ReplaceAll(words, secret, "***")
 		}
@@ -65,7 +77,7 @@ func replyOf(err error) *http.Response {
 	return new(http.Response)
 }
 
-func isCode(err error, code string) bool {
+func isCode(err error, codes ...string) bool {
 	refusal, ok := errors.AsType[smithy.APIError](err)
-	return ok && refusal.ErrorCode() == code
+	return ok && slices.Contains(codes, refusal.ErrorCode())
 }

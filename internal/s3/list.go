@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	sdk "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
 
 // listedMax bounds the memory of a listing.
@@ -54,13 +56,13 @@ func (b *Bucket) Resolve(ctx context.Context, key string) (objects []Object, isF
 // List returns all objects whose keys have a prefix, in no certain order.
 func (b *Bucket) List(ctx context.Context, prefix string) (objects []Object, err error) {
 	// The SDK's paginator takes a page that is truncated and has no token for the last.
-	for ask := (sdk.ListObjectsV2Input{Bucket: &b.name, Prefix: &prefix}); len(objects) < listedMax; {
+	for ask := (sdk.ListObjectsV2Input{Bucket: &b.name, Prefix: &prefix, EncodingType: types.EncodingTypeUrl}); len(objects) < listedMax; {
 		page, err := b.client.ListObjectsV2(ctx, &ask)
 		if err != nil {
 			return nil, fmt.Errorf("listing %s: %w", b.URL(prefix), b.explain(err))
 		}
 		for _, o := range page.Contents {
-			objects = append(objects, Object{Key: aws.ToString(o.Key), Size: max(aws.ToInt64(o.Size), 0), ETag: aws.ToString(o.ETag)})
+			objects = append(objects, Object{Key: listedKey(o.Key, page.EncodingType), Size: max(aws.ToInt64(o.Size), 0), ETag: aws.ToString(o.ETag)})
 		}
 		if !aws.ToBool(page.IsTruncated) {
 			return objects, nil
@@ -71,6 +73,14 @@ func (b *Bucket) List(ctx context.Context, prefix string) (objects []Object, err
 		ask.ContinuationToken = page.NextContinuationToken
 	}
 	return nil, fmt.Errorf("%s has more than %d objects: name a folder within it", b.URL(prefix), listedMax)
+}
+
+// listedKey decodes a key, unless the store has ignored the request to encode it. XML cannot carry control characters.
+func listedKey(key *string, encoding types.EncodingType) string {
+	if plain, err := url.QueryUnescape(aws.ToString(key)); err == nil && encoding == types.EncodingTypeUrl {
+		return plain
+	}
+	return aws.ToString(key)
 }
 
 // Delete removes an object. It is no error if there is none.

@@ -20,7 +20,7 @@ const (
 	blocksMax  = 8        // in memory: the columns of a Parquet file are read side by side
 	tailBytes  = 64 << 10 // the last block is short, because a Parquet file is checked by its footer alone
 	headBytes  = 256
-	breaksMax  = 5 // of the connection within one block
+	breaksMax  = 5 // of the connection in a row, without a byte between them
 )
 
 var errChanged = errors.New("the object was replaced or deleted while it was read: run the command again once nothing writes to it")
@@ -111,14 +111,16 @@ func (b *blocks) from(at int64) ([]byte, error) {
 
 // fetch fills p. The SDK repeats a request that fails, but not one whose reply breaks off.
 func (b *Bucket) fetch(ctx context.Context, o Object, p []byte, at int64) error {
-	for breaks := 0; len(p) > 0; breaks++ {
+	for breaks := 0; len(p) > 0; {
 		body, err := b.get(ctx, o, at, int64(len(p)))
 		if err != nil {
 			return err
 		}
 		n, err := io.ReadFull(body, p)
 		_ = body.Close() // it was only read
-		if p, at = p[n:], at+int64(n); err != nil && breaks == breaksMax {
+		if p, at, breaks = p[n:], at+int64(n), breaks+1; n > 0 {
+			breaks = 0
+		} else if breaks > breaksMax {
 			return fmt.Errorf("the download keeps breaking off, at byte %d of %d: %w", at, o.Size, b.explain(err))
 		}
 	}
@@ -134,8 +136,10 @@ func (b *Bucket) get(ctx context.Context, o Object, at, length int64) (io.ReadCl
 		return nil, errChanged
 	case err != nil:
 		return nil, b.explain(err)
-	case strings.Trim(aws.ToString(got.ETag), `"`) != strings.Trim(o.ETag, `"`):
+	case bareTag(aws.ToString(got.ETag)) != bareTag(o.ETag):
 		err = errChanged
+	case got.ContentEncoding != nil && aws.ToInt64(got.ContentLength) != length && aws.ToInt64(got.ContentLength) != o.Size:
+		err = errors.New("the object was compressed or inflated on its way: the store, and any proxy before it, must send it as it is stored")
 	case aws.ToString(got.ContentRange) == fmt.Sprintf("bytes %s/%d", span, o.Size), at == 0 && aws.ToInt64(got.ContentLength) == o.Size:
 		return got.Body, nil
 	default:
@@ -144,3 +148,6 @@ func (b *Bucket) get(ctx context.Context, o Object, at, length int64) (io.ReadCl
 	_ = got.Body.Close()
 	return nil, err
 }
+
+// bareTag drops the quotes of an ETag, and the mark by which a proxy has made it weak.
+func bareTag(etag string) string { return strings.Trim(strings.TrimPrefix(etag, "W/"), `"`) }

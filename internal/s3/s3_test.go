@@ -134,9 +134,11 @@ func TestADownloadIsWholeOrFails(t *testing.T) {
 	server, data := minio.Start(t), noise(blockBytes+2*tailBytes)
 	server.Put(t, "key", data)
 	t.Run("breaks", func(t *testing.T) {
-		server.Intercept(t, func(w http.ResponseWriter, r *http.Request, store http.Handler) { sendSome(w, r, store, 1_000_000) })
+		server.Intercept(t, func(w http.ResponseWriter, r *http.Request, store http.Handler) { sendSome(w, r, store, 500_000) })
 		wantContent(t, open(t, "key"), data)
-		server.Intercept(t, func(w http.ResponseWriter, r *http.Request, store http.Handler) { sendSome(w, r, store, 10) })
+		server.Intercept(t, func(w http.ResponseWriter, r *http.Request, store http.Handler) {
+			sendSome(w, r, store, 60*strings.Count(r.Header.Get("Range"), "=0-"))
+		})
 		_, err := io.ReadAll(open(t, "key"))
 		wantError(t, err, "keeps breaking off, at byte 60 ")
 	})

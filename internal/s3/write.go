@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
 	sdk "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 )
@@ -18,6 +19,9 @@ import (
 const (
 	partBytes = 8 << 20 // of all parts but the last: R2 refuses parts of different sizes
 	partsMax  = 10_000  // S3's limit
+
+	heldUpMin  = 5 * time.Second // for one part; well below the default of http.write_timeout
+	uploadsMax = 3
 
 	abortTimeout = 5 * time.Second // a node that stops waits for it
 )
@@ -35,10 +39,25 @@ func Replace(ctx context.Context, url string, write func(io.Writer) error) error
 }
 
 // Replace creates or replaces an object once write has succeeded. Otherwise it aborts the upload, also after ctx has ended.
+//
+// If write fails after the store has held it up, it is called again for a new upload: its source may have given up
+// waiting, as a node does that sends a backup.
 func (b *Bucket) Replace(ctx context.Context, key string, write func(io.Writer) error) error {
-	u := &upload{ctx: ctx, bucket: b, key: key, part: make([]byte, 0, partBytes)}
-	outcome := "was not written"
-	err := write(u)
+	for uploads := 1; ; uploads++ {
+		u := &upload{ctx: ctx, bucket: b, key: key, part: make([]byte, 0, partBytes)}
+		err := write(u)
+		if err == nil || u.failure != nil || ctx.Err() != nil || u.slowest < heldUpMin {
+			return u.finish(err)
+		}
+		if uploads == uploadsMax || b.abort(ctx, key, u.id) != nil {
+			return u.finish(fmt.Errorf("%w (the store took %s for one part: if the link is slow, write a file and copy that)", err, u.slowest.Round(time.Second)))
+		}
+	}
+}
+
+// finish completes the upload, or aborts it if it or its source has failed.
+func (u *upload) finish(err error) error {
+	ctx, b, key, outcome := u.ctx, u.bucket, u.key, "was not written"
 	if err == nil && u.failure == nil && u.id != nil {
 		u.failure = u.sendPart()
 	}
@@ -70,6 +89,7 @@ type upload struct {
 	part    []byte
 	id      *string // nil until a part is sent
 	sent    []types.CompletedPart
+	slowest time.Duration // of the parts
 	failure error
 }
 
@@ -78,7 +98,9 @@ func (u *upload) Write(p []byte) (n int, err error) {
 		if fits := min(len(p)-n, partBytes-len(u.part)); fits > 0 {
 			u.part, n = append(u.part, p[n:n+fits]...), n+fits
 		} else {
+			start := time.Now()
 			u.failure = u.sendPart()
+			u.slowest = max(u.slowest, time.Since(start))
 		}
 	}
 	return n, u.failure
@@ -133,21 +155,24 @@ func (b *Bucket) abort(ctx context.Context, key string, id *string) error {
 
 // AbortUploads frees the parts that killed processes have left. It does nothing where uploads may not or cannot be listed.
 func (b *Bucket) AbortUploads(ctx context.Context, abandoned func(key string) bool) error {
-	// Without a prefix, which MinIO would take for a whole key.
-	for pages := sdk.NewListMultipartUploadsPaginator(b.client, &sdk.ListMultipartUploadsInput{Bucket: &b.name}); pages.HasMorePages(); {
-		page, err := pages.NextPage(ctx)
+	// Without a prefix, which MinIO would take for a whole key. The SDK's paginator would not decode the marker.
+	for ask := (sdk.ListMultipartUploadsInput{Bucket: &b.name, EncodingType: types.EncodingTypeUrl}); ; {
+		page, err := b.client.ListMultipartUploads(ctx, &ask)
 		if status := replyOf(err).StatusCode; status/100 == 4 || status == http.StatusNotImplemented {
 			return nil
 		} else if err != nil {
 			return fmt.Errorf("listing the uploads to %s: %w", b.URL(""), b.explain(err))
 		}
 		for _, u := range page.Uploads {
-			if u.Key != nil && abandoned(*u.Key) {
-				if err := b.abort(ctx, *u.Key, u.UploadId); err != nil {
+			if key := listedKey(u.Key, page.EncodingType); abandoned(key) {
+				if err := b.abort(ctx, key, u.UploadId); err != nil {
 					return err
 				}
 			}
 		}
+		if !aws.ToBool(page.IsTruncated) || aws.ToString(page.NextUploadIdMarker) == aws.ToString(ask.UploadIdMarker) {
+			return nil
+		}
+		ask.KeyMarker, ask.UploadIdMarker = new(listedKey(page.NextKeyMarker, page.EncodingType)), page.NextUploadIdMarker
 	}
-	return nil
 }

@@ -1,0 +1,73 @@
+package s3
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/aws/retry"
+	"github.com/aws/smithy-go/middleware"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
+)
+
+const (
+	patience    = 2 * time.Minute // with one request, from its first failure
+	pauseMin    = 250 * time.Millisecond
+	pauseMax    = 10 * time.Second
+	renewalsMax = 2 // in a row: then the source of the credentials has no better ones
+)
+
+// persist goes around the SDK's own retries, which end within seconds, and take expired credentials for final.
+func (b *Bucket) persist(ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler) (middleware.FinalizeOutput, middleware.Metadata, error) {
+	out, metadata, err := next.HandleFinalize(ctx, in)
+	end := time.Now().Add(patience)
+	for pause, renewals := pauseMin, 0; err != nil && time.Now().Before(end); pause = min(2*pause, pauseMax) {
+		switch {
+		case mayBeExpired(err) && renewals < renewalsMax && b.keys.reload(ctx) == nil:
+			renewals++
+		case b.mayPass(err):
+			renewals = 0
+		default:
+			return out, metadata, err
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(pause/2 + rand.N(pause/2)):
+		}
+		if in.Request.(*smithyhttp.Request).RewindStream() != nil {
+			break
+		}
+		last := err
+		if out, metadata, err = next.HandleFinalize(ctx, in); err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			return out, metadata, last // which says why the time ran out
+		}
+	}
+	return out, metadata, err
+}
+
+// mayPass reports whether to wait for a failure to end. Until a store has answered, the endpoint is more likely wrong.
+func (b *Bucket) mayPass(err error) bool {
+	if b.client.Options().RetryMaxAttempts > 0 { // the user has set the number
+		return false
+	}
+	return isThrottled(err) || b.answered && retry.IsErrorRetryables(retry.DefaultRetryables).IsErrorRetryable(err).Bool()
+}
+
+// isThrottled goes by the status too, since a reply to HEAD has no code. A page with 503 is from a proxy without a store.
+func isThrottled(err error) bool {
+	reply := replyOf(err)
+	return reply.StatusCode == http.StatusTooManyRequests ||
+		reply.StatusCode == http.StatusServiceUnavailable && !strings.HasPrefix(reply.Header.Get("Content-Type"), "text/html") ||
+		retry.IsErrorThrottles(retry.DefaultThrottles).IsErrorThrottle(err) == aws.TrueTernary
+}
+
+func isExpired(err error) bool { return isCode(err, "ExpiredToken", "TokenRefreshRequired") }
+
+// mayBeExpired takes in a bare 400, which is all that a reply to HEAD says of it. One for a wrong region names the right one.
+func mayBeExpired(err error) bool {
+	return isExpired(err) || isCode(err, "BadRequest") && replyOf(err).Header.Get(regionHeader) == ""
+}
