@@ -9,7 +9,8 @@ import (
 
 // marker matches the files and folders that are written beside the data, and never hold records.
 var marker = regexp.MustCompile(`^(_SUCCESS|_(common_)?metadata|_(started|committed)_\w+|.*\.crc|.*_\$folder\$|` +
-	`~\$.*\.xls[xm]|__MACOSX|\._.*|\.DS_Store|Thumbs\.db|desktop\.ini)$`)
+	`~\$.*\.xls[xm]|__MACOSX|\._.*|\.DS_Store|Thumbs\.db|desktop\.ini|` +
+	`.*\.(csv|txt)\.metadata|[[:xdigit:]]{8}-[[:xdigit:]-]{27}(\.metadata|-manifest\.csv))$`) // Athena's, after a query's ID
 
 func isMarker(name string) bool { return marker.MatchString(name) }
 

@@ -5,6 +5,8 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"regexp"
+	"strings"
 
 	"headcount/tools/internal/scratch"
 )
@@ -45,6 +47,22 @@ func (p Part) OpenAt() (RandomAccess, error) {
 	defer func() { _ = from.Close() }() // it was only read
 	file, _, err := copyAside(from)
 	return file, err
+}
+
+var manifestHead = regexp.MustCompile(`^\s*\{\s*"entries"\s*:\s*\[\s*(\{\s*"url"|\])`)
+
+// isManifest reports whether it is the list of files that Redshift unloads beside them. Records may have such a name too.
+func (p Part) isManifest() bool {
+	if p.Size == 0 || !strings.Contains(p.Name, "manifest") {
+		return false
+	}
+	file, err := p.Open()
+	if err != nil {
+		return false // who reads it meets the error
+	}
+	defer func() { _ = file.Close() }() // it was only read
+	head, _ := io.ReadAll(io.LimitReader(file, 128))
+	return manifestHead.Match(head)
 }
 
 func copyAside(from io.Reader) (*os.File, int64, error) {

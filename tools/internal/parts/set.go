@@ -1,5 +1,5 @@
 // Package parts turns the paths that an import is given into the files to read: it looks into folders, also of S3,
-// and zip archives, and leaves out what Spark, Hive and desktops write beside the data.
+// and zip archives, and leaves out what Spark, Hive, Redshift, Athena and desktops write beside the data.
 package parts
 
 import (
@@ -58,6 +58,7 @@ func List(ctx context.Context, paths []string, guard func(io.Reader) io.Reader) 
 			return nil, err
 		}
 	}
+	l.Parts = slices.DeleteFunc(l.Parts, Part.isManifest)
 	switch {
 	case len(l.Parts) == 0:
 		return nil, fmt.Errorf("there is no file with records in %s", strings.Join(paths, ", "))
