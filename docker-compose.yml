@@ -6,6 +6,13 @@
 #
 # Only the load balancer is published, on this machine alone. There is neither TLS nor
 # a token: deploy/secure/compose.yml adds both.
+#
+# These are off until you turn them on:
+#
+#   member lists and the feed of changes     http.member_lists: true in deploy/cluster.yml
+#   erasing, and import --replace            HEADCOUNT_FORWARD_ERASING=yes in the environment
+#   status, backup and all else in /cluster  HEADCOUNT_FORWARD_CLUSTER=yes in the environment
+#   scheduled backups                        backup.to in deploy/cluster.yml
 
 name: headcount
 

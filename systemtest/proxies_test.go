@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
 )
 
 // An import reads its users from a pipe, and each node is killed in turn while it sends them.
@@ -52,8 +53,14 @@ func TestImportThroughProxies(t *testing.T) {
 
 func TestHAProxyForwardsNoErasing(t *testing.T) {
 	harness.ParallelLight(t)
-	base := harness.StartHAProxy(t, harness.StartCluster(t, harness.Settings{}).Nodes)
-	for _, line := range []string{"GET /cluster", "POST /cluster/leave", "DELETE /users/u1", "DELETE /segments/vip", "POST /segments/vip/replace?"} {
+	base := harness.StartHAProxy(t, harness.StartCluster(t, harness.Settings{PostgresURL: postgres.NewDatabase(t)}).Nodes)
+	for _, args := range [][]string{{"saved", "put", "both", "a AND b"}, {"saved", "rm", "both"}, {"watch", "a/b"}, {"unwatch", "a/b"}} {
+		harness.Command(t, append(args, "--url", base)...).Want(t, 0, "")
+	}
+	for _, line := range []string{
+		"GET /cluster", "POST /cluster/leave", "DELETE /users/u1", "DELETE /segments/vip", "POST /segments/vip/replace?",
+		"DELETE /segments/watch", "DELETE /segments/vip%2Fwatch", "DELETE /segments/vip?/watch", "DELETE /users/audiences/segments/watch",
+	} {
 		method, path, _ := strings.Cut(line, " ")
 		if err := harness.WantReply(method, base+path, "", 403, "HEADCOUNT_FORWARD_"); err != nil {
 			t.Error(err)

@@ -7,6 +7,9 @@
 #   sudo chown 65532 certs/node-*.key certs/gossip.keys    # the user of the image; not ca.key
 #   docker compose -f docker-compose.yml -f deploy/secure/compose.yml up --build --detach --wait
 #   curl --cacert certs/ca.crt -H "Authorization: Bearer …" https://127.0.0.1:8000/cluster
+#
+# HAProxy then forwards everything, and a token's roles decide. Member lists and the feed of
+# changes take the role members, which neither of these tokens has.
 
 x-node: &node
   environment:
