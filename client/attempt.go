@@ -27,6 +27,7 @@ const (
 	headerAge         = "Headcount-Age"
 	headerCopyAge     = "Headcount-Copy-Age"
 	headerCopyDiffers = "Headcount-Copy-Differs"
+	headerWarning     = "Headcount-Warning"
 )
 
 // problemURN begins the type of every problem document of a node.
@@ -38,12 +39,14 @@ type request struct {
 	method      string
 	path        string // escaped
 	query       url.Values
-	contentType string         // of the body
-	minVersion  string         // for a read: wait until the node has it
-	age         *time.Duration // of a read: see Age
-	differs     *bool          // of a list: see Differs
-	silence     time.Duration  // of a stream: how long each wait may take, if longer than AttemptTimeout
-	wait        time.Duration  // of a long poll: how much longer than AttemptTimeout it may take
+	contentType string           // of the body
+	minVersion  string           // for a read: wait until the node has it
+	age         *time.Duration   // of a read: see Age
+	differs     *bool            // of a list: see Differs
+	reply       *json.RawMessage // of a read: see Reply
+	saved       bool             // of a list: see Saved
+	silence     time.Duration    // of a stream: how long each wait may take, if longer than AttemptTimeout
+	wait        time.Duration    // of a long poll: how much longer than AttemptTimeout it may take
 	body        []byte
 	idempotent  bool    // a repetition changes nothing
 	key         string  // by which the node knows a repetition
@@ -108,7 +111,26 @@ func (c *Client) attempt(ctx context.Context, at int, r request, value any) (htt
 			return nil, fmt.Errorf("decoding the reply: %w", err)
 		}
 	}
+	if r.reply != nil {
+		*r.reply = body
+	}
+	c.warn(header, body)
 	return header, nil
+}
+
+// warn passes on the warning of a reply, which is in a header. A field of the body has a long one uncut.
+func (c *Client) warn(header http.Header, body []byte) {
+	if c.options.Warned == nil {
+		return
+	}
+	var reply struct{ Warning string }
+	reply.Warning, _ = strconv.Unquote(header.Get(headerWarning)) // none: ""
+	if bytes.Contains(body, []byte(`"warning":`)) {
+		_ = json.Unmarshal(body, &reply) // what is no object has none
+	}
+	if reply.Warning != "" {
+		c.options.Warned(reply.Warning)
+	}
 }
 
 // traced returns the context for a request to a URL. It sets connected once the request may have been sent.

@@ -43,6 +43,7 @@ func (c *Client) open(ctx context.Context, at int, r request, stream *io.ReadClo
 		body, _ := io.ReadAll(io.LimitReader(reply.Body, replyBytesMax)) // the status says enough
 		return nil, problemOf(reply.StatusCode, reply.Header, body)
 	}
+	c.warn(reply.Header, nil)
 	*stream = watchedBody{reply.Body, silence, limit, cancel}
 	return reply.Header, nil
 }

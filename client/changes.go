@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"net/http"
 	"net/url"
@@ -38,6 +39,12 @@ type ChangesQuery struct {
 	Segments []string      // none: all that the token covers
 	Limit    int           // of the events in a page, up to 10,000. 0: 1,000
 	Wait     time.Duration // for an event if there is none: whole seconds, up to 60. It is added to [Options.AttemptTimeout]
+
+	// With Change or Newest, and in a download, users who were erased later are left out, and erasures come only if Change
+	// asks for them. So keep a copy of a segment without these.
+	Change string      // only the events with this [Event.Change]
+	Since  UnixSeconds // only those from this time on
+	Newest bool        // newest first, and After goes on to older ones. Not for [Client.Follow]
 }
 
 // ChangesPage is a piece of the feed of changes.
@@ -59,6 +66,10 @@ func (c *Client) Changes(ctx context.Context, q ChangesQuery) (ChangesPage, erro
 // ends only with an error: that of ctx, [ErrGone], or another that the client never retries. A Wait of 0 is 10 seconds.
 func (c *Client) Follow(ctx context.Context, q ChangesQuery) iter.Seq2[ChangesPage, error] {
 	return func(yield func(ChangesPage, error) bool) {
+		if q.Newest {
+			yield(ChangesPage{}, errors.New("follow the changes: the newest cannot come first"))
+			return
+		}
 		next := q
 		next.Wait = 0 // a wait after CursorNow that is retried would begin at a later now
 		for first := true; ; first = false {
@@ -79,7 +90,7 @@ func (c *Client) Follow(ctx context.Context, q ChangesQuery) iter.Seq2[ChangesPa
 func (c *Client) awaitChanges(ctx context.Context, q ChangesQuery) (ChangesPage, error) {
 	for retry := 0; ; retry++ {
 		page, err := c.changes(ctx, q, 0)
-		if !transient(err) {
+		if failed, ok := errors.AsType[*failure](err); !ok || !failed.worthRepeating() {
 			return page, err
 		}
 		if ctx.Err() != nil || !c.wait(ctx, err, min(pause(retry, []error{err}), c.options.RetryWaitMax)) {
@@ -89,15 +100,37 @@ func (c *Client) awaitChanges(ctx context.Context, q ChangesQuery) (ChangesPage,
 	}
 }
 
+// DownloadChanges returns all events of a query without Limit and Wait as a file, which the caller closes. Only a whole
+// file ends with [io.EOF].
+func (c *Client) DownloadChanges(ctx context.Context, q ChangesQuery, f Format) (file io.ReadCloser, err error) {
+	r := q.request()
+	f.ask(&r)
+	_, err = c.do(ctx, r, &file)
+	return file, markGone(err)
+}
+
 func (c *Client) changes(ctx context.Context, q ChangesQuery, retriesMax int) (page ChangesPage, err error) {
+	_, err = c.rounds(ctx, q.request(), &page, retriesMax)
+	return page, markGone(err)
+}
+
+func (q ChangesQuery) request() request {
 	r := request{doing: "read the changes", method: http.MethodGet, path: "/changes", wait: max(q.Wait, 0)}
-	r.query = url.Values{"after": {q.After}, "segment": q.Segments}
+	r.query = url.Values{"segment": q.Segments}
+	give(r.query, "after", q.After)
+	give(r.query, "limit", q.Limit)
 	length("wait", q.Wait)(&r)
-	if q.Limit != 0 {
-		Limit(q.Limit)(&r)
+	give(r.query, "change", q.Change)
+	give(r.query, "since", int64(q.Since))
+	if q.Newest {
+		r.query.Set("order", "newest")
 	}
-	if _, err = c.rounds(ctx, r, &page, retriesMax); hasStatus(err, http.StatusGone) {
-		err = fmt.Errorf("%w: %w", ErrGone, err)
+	return r
+}
+
+func markGone(err error) error {
+	if hasStatus(err, http.StatusGone) {
+		return fmt.Errorf("%w: %w", ErrGone, err)
 	}
-	return page, err
+	return err
 }

@@ -39,6 +39,10 @@ type Options struct {
 	// take effect even after a repetition has succeeded: see [Client.Settle].
 	Unanswered func()
 
+	// Warned, if not nil, is called with the warning of a reply: that a title has no members, or is really the name of
+	// a saved audience or an expression. An opt-out list that is misspelled excludes nobody.
+	Warned func(warning string)
+
 	// KeepOrder has every write of memberships wait while an earlier attempt could still undo it, as those of
 	// [Client.WriteAll] always do. See "Order" in the package comment.
 	KeepOrder bool

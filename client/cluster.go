@@ -202,3 +202,9 @@ func (c *Client) Ready(ctx context.Context) error {
 	_, err := c.rounds(ctx, request{doing: "ask whether a node is ready", method: http.MethodGet, path: "/readyz"}, nil, 0)
 	return err
 }
+
+// FullStrength is [Client.Ready] for a cluster in which every shard is at full strength, so that a node may be stopped.
+func (c *Client) FullStrength(ctx context.Context) error {
+	_, err := c.rounds(ctx, request{doing: "ask whether the cluster is at full strength", method: http.MethodGet, path: "/readyz/full"}, nil, 0)
+	return err
+}

@@ -33,8 +33,8 @@
 //
 // Any other write is preceded by a probe, and so is a put to a node that has not answered for a
 // second. So they are not sent to a node that is frozen already. If the node freezes during such
-// another write, its outcome is unknown, and only a further round repeats it. A stream, of Backup, AllMembers
-// or Resync, fails if its node freezes after it has begun.
+// another write, its outcome is unknown, and only a further round repeats it. A stream, of Backup, AllMembers,
+// Resync or a download, fails if its node freezes after it has begun.
 //
 // # Order
 //
@@ -47,6 +47,7 @@
 // # Failures
 //
 //	no URL was reached           not applied, next round
+//	no certificate is trusted    not applied, returned once every URL was asked
 //	503 of a node                not applied, next URL, then next round
 //	4xx                          not applied, returned at once; of PutAll: outcome unknown
 //	504, or the reply was lost   outcome unknown, next round

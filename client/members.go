@@ -26,11 +26,46 @@ func (c *Client) Members(ctx context.Context, expression string, options ...Read
 		Users []struct{ ID string }
 		Next  string
 	}
-	err = c.audience(ctx, "list the members", "/audience/users", expression, options, &page)
+	err = c.members(ctx, expression, options, &page)
 	for _, user := range page.Users {
 		ids = append(ids, user.ID)
 	}
 	return ids, page.Next, err
+}
+
+// Saved has a list of members take the name of a saved audience in place of an expression.
+func Saved() ReadOption {
+	return func(r *request) { r.saved = true }
+}
+
+func (c *Client) members(ctx context.Context, expression string, options []ReadOption, value any) error {
+	r := aboutSaved("list the members of", http.MethodGet, expression, "/users").with(options)
+	if !r.saved {
+		return c.audience(ctx, "list the members", "/audience/users", expression, options, value)
+	}
+	_, err := c.do(ctx, r, value)
+	return err
+}
+
+// Format is the encoding of a download.
+type Format string
+
+// The formats.
+const (
+	CSV         Format = "csv"         // with exact names
+	Spreadsheet Format = "spreadsheet" // CSV with an apostrophe before what a spreadsheet would evaluate or round
+	NDJSON      Format = "ndjson"
+)
+
+func (f Format) ask(r *request) {
+	r.query.Set("format", string(f))
+	r.silence = membersSilence
+}
+
+// DownloadMembers is [Client.AllMembers] as a file, which the caller closes. Only a whole file ends with [io.EOF].
+func (c *Client) DownloadMembers(ctx context.Context, expression string, f Format, options ...ReadOption) (file io.ReadCloser, err error) {
+	err = c.members(ctx, expression, append(slices.Clip(options), f.ask), &file)
+	return file, err
 }
 
 // Differs has a list of members set *differs to whether the cluster's last check has found PostgreSQL wrong in one of
@@ -43,13 +78,9 @@ func Differs(differs *bool) ReadOption {
 // an error. [Options.AttemptTimeout] does not cut it. But a node ends a stream after 15 minutes, or if its reader stalls
 // for 30 seconds, so use pages for slow work.
 func (c *Client) AllMembers(ctx context.Context, expression string, options ...ReadOption) iter.Seq2[string, error] {
-	options = append(slices.Clip(options), func(r *request) {
-		r.query.Set("format", "ndjson")
-		r.silence = membersSilence
-	})
 	return func(yield func(string, error) bool) {
-		var stream io.ReadCloser
-		if err := c.audience(ctx, "list the members", "/audience/users", expression, options, &stream); err != nil {
+		stream, err := c.DownloadMembers(ctx, expression, NDJSON, options...)
+		if err != nil {
 			yield("", err)
 			return
 		}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/http"
@@ -75,6 +76,15 @@ func transient(err error) bool {
 	}
 	var lost *transportError
 	return errors.As(err, &lost)
+}
+
+// worthRepeating reports whether another round may succeed where this one has failed. One node's certificate may be at
+// fault, but if no URL is trusted, it is the client's authorities.
+func (f *failure) worthRepeating() bool {
+	return transient(f.lastRound[len(f.lastRound)-1]) && slices.ContainsFunc(f.lastRound, func(err error) bool {
+		_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+		return !untrusted
+	})
 }
 
 // failure is why a request failed, all its attempts considered.

@@ -196,3 +196,20 @@ func TestARefusedTokenSaysWhetherRecordsWereApplied(t *testing.T) {
 		requireOutcome(t, err, want)
 	}
 }
+
+func TestAnUntrustedCertificateIsNotRetried(t *testing.T) {
+	untrusted := httptest.NewTLSServer(http.NotFoundHandler())
+	defer untrusted.Close()
+	o := client.Options{RetriesMax: 2, Waiting: func(err error, _ time.Duration) { t.Fatalf("it tries again after %v", err) }}
+	c := newClient(t, o, untrusted.URL, untrusted.URL)
+	_, err := c.Delete(t.Context(), "u1", "sports")
+	requireOutcome(t, err, client.ErrNotApplied)
+	for _, err := range c.Follow(t.Context(), client.ChangesQuery{}) {
+		if err == nil || !strings.Contains(err.Error(), "certificate") {
+			t.Errorf("following: %v", err)
+		}
+	}
+	if _, err := newClient(t, o, untrusted.URL, clienttest.New(t).URL).Delete(t.Context(), "u1", "sports"); err != nil {
+		t.Errorf("with another node: %v", err)
+	}
+}

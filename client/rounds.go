@@ -54,7 +54,7 @@ func (c *Client) rounds(ctx context.Context, r request, value any, retriesMax in
 		if !r.isRead() && slices.ContainsFunc(errs, func(err error) bool { return outcomeOf(r, err) == ErrUnknown }) {
 			failed.outcome = ErrUnknown // and stays so, whatever later rounds say
 		}
-		if retry == retriesMax || !transient(last) || !c.wait(ctx, last, pause(retry, errs)) {
+		if retry == retriesMax || !failed.worthRepeating() || !c.wait(ctx, last, pause(retry, errs)) {
 			return nil, failed
 		}
 	}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -54,6 +55,19 @@ func Prefix(text string) ReadOption {
 // reads a page: give "" for the first, and the last title of a page for the next. A short page is the last.
 func After(title string) ReadOption {
 	return func(r *request) { r.query.Set("after", title) }
+}
+
+// Reply has the read set *reply to the JSON as the node wrote it, with the fields that only the node knows. A stream
+// leaves it alone, and [Client.Users] sets it to the last of its replies.
+func Reply(reply *json.RawMessage) ReadOption {
+	return func(r *request) { r.reply = reply }
+}
+
+// give sets a parameter, unless its value is zero.
+func give[T comparable](query url.Values, name string, value T) {
+	if value != *new(T) {
+		query.Set(name, fmt.Sprint(value))
+	}
 }
 
 // with returns the request with the options.

@@ -11,7 +11,7 @@ type Watch struct {
 	Title string      `json:"title"`
 	Since UnixSeconds `json:"since"`
 
-	Warning string `json:"warning,omitempty"` // of [Client.Watch]: the title is a saved audience's, which gives no events
+	Warning string `json:"warning,omitempty"` // of [Client.Watch]: see [Options.Warned]
 }
 
 // ChangesDay counts the events of a segment on a day in UTC.
