@@ -1,6 +1,7 @@
 // A small Headcount client that needs only the fetch of Node.js 18 or later. docs/CLIENTS.md explains its retries.
 
 const RETRIED = [408, 429, 500, 502, 503, 504];
+const UNTRUSTED = /CERT|UNABLE_TO_VERIFY_LEAF_SIGNATURE|INVALID_CA|INVALID_PURPOSE/; // codes of a failed TLS handshake
 
 /** A request failed. If `unknown` is set, a write may have been applied, or may still be. */
 export class HeadcountError extends Error {
@@ -78,6 +79,7 @@ export class Headcount {
     if (minVersion) headers.set("Headcount-Min-Version", minVersion);
     const request = { method: body ? "POST" : "GET", headers, body: JSON.stringify(body) };
     let [unknown, detail, pause] = [false, "", 0];
+    const untrusted = new Set();
     for (let attempt = 0; attempt < this.attempts; attempt++) {
       if (pause) await new Promise((wake) => setTimeout(wake, 1000 * pause));
       pause = (0.5 + Math.random() / 2) * Math.min(0.1 * 2 ** attempt, 5);
@@ -96,10 +98,15 @@ export class Headcount {
       } catch (error) {
         const { cause } = /** @type {{cause?: {code?: string}}} */ (error);
         detail = `${this.urls[node]}: ${cause ?? error}`;
-        unknown ||= cause?.code !== "ECONNREFUSED";
+        if (UNTRUSTED.test(cause?.code ?? "")) {
+          untrusted.add(node); // nothing was sent, and waiting does not help
+          pause = 0;
+        } else if (cause?.code !== "ECONNREFUSED") {
+          unknown = true;
+        }
       }
       this.node = (node + 1) % this.urls.length;
-      if (unknown && !repeatable) break;
+      if ((unknown && !repeatable) || untrusted.size === this.urls.length) break;
     }
     throw new HeadcountError(detail, unknown);
   }

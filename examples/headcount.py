@@ -7,6 +7,7 @@ import random
 import time
 from email.message import Message
 from http.client import HTTPException
+from ssl import SSLCertVerificationError
 from typing import Any
 from urllib.error import HTTPError, URLError
 from urllib.parse import quote
@@ -56,6 +57,7 @@ class Headcount:
             headers["Headcount-Min-Version"] = min_version
         data = None if body is None else json.dumps(body).encode()
         unknown, detail, pause = False, "", 0.0
+        untrusted: set[int] = set()
         for attempt in range(self.attempts):
             time.sleep(pause)
             pause = random.uniform(0.5, 1) * min(0.1 * 2**attempt, 5)
@@ -65,7 +67,12 @@ class Headcount:
                 status, fields, text = self._send(Request(url + path, data, headers))
             except (OSError, HTTPException) as error:
                 detail = f"{url}: {error}"
-                unknown |= not (isinstance(error, URLError) and isinstance(error.reason, ConnectionRefusedError))
+                reason = error.reason if isinstance(error, URLError) else None
+                if isinstance(reason, SSLCertVerificationError):  # nothing was sent, and waiting does not help
+                    untrusted.add(node)
+                    pause = 0
+                elif not isinstance(reason, ConnectionRefusedError):
+                    unknown = True
             else:
                 if status in (200, 201):
                     return json.loads(text), fields.get("Headcount-Version", "")
@@ -78,7 +85,7 @@ class Headcount:
                 if fields.get("Retry-After", "").isdigit():
                     pause += int(fields["Retry-After"])
             self.node = (node + 1) % len(self.urls)
-            if unknown and not repeatable:
+            if (unknown and not repeatable) or len(untrusted) == len(self.urls):
                 break
         raise HeadcountError(detail, unknown)
 

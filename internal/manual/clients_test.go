@@ -13,9 +13,13 @@ import (
 )
 
 // A language has an example client.
-type language struct{ block, program, extension string }
+type language struct {
+	block, program, extension string
+	trust                     string   // the variable that names a file of authorities
+	variables                 []string // for run
+}
 
-var languages = []language{{"python", "python3", ".py"}, {"js", "node", ".mjs"}}
+var languages = []language{{"python", "python3", ".py", "SSL_CERT_FILE", nil}, {"js", "node", ".mjs", "NODE_EXTRA_CA_CERTS", nil}}
 
 // run runs a program that lies beside a copy of the example client, and returns what it prints.
 func (l language) run(t *testing.T, program string, args ...string) string {
@@ -31,6 +35,7 @@ func (l language) run(t *testing.T, program string, args ...string) string {
 	defer cancel()
 	command := exec.CommandContext(ctx, l.program, append([]string{"main" + l.extension}, args...)...)
 	command.Dir, command.Env = dir, append(environment(), "NODE_NO_WARNINGS=1") // Node.js 18 calls fetch experimental
+	command.Env = append(command.Env, l.variables...)
 	said, err := command.CombinedOutput()
 	if err != nil {
 		t.Fatalf("%s: %v\n%s", l.program, err, said)

@@ -2,6 +2,7 @@ package manual
 
 import (
 	"cmp"
+	"encoding/pem"
 	"fmt"
 	"io"
 	"net"
@@ -14,6 +15,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -105,6 +107,42 @@ func TestClientsRetryOnlyWhatIsSafe(t *testing.T) {
 			said := l.run(t, read(t, "internal/manual/testdata/call"+l.extension), "remove", "u1", "30", cluster.As.Token, down, cluster.URLs()[0])
 			if said != "done\n" {
 				t.Errorf("%q, want done", said)
+			}
+		})
+	}
+}
+
+// A certificate that is not trusted ends a call at once, and the variable in docs/CLIENTS.md has it trusted.
+func TestClientsDoNotRetryAnUntrustedCertificate(t *testing.T) {
+	for _, l := range languages {
+		t.Run(l.block, func(t *testing.T) {
+			var connections atomic.Int32
+			server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") }))
+			server.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+				if state == http.StateNew {
+					connections.Add(1)
+				}
+			}
+			server.StartTLS()
+			defer server.Close()
+			call := func(method string, urls ...string) string {
+				return l.run(t, read(t, "internal/manual/testdata/call"+l.extension), append([]string{method, "u1", "30", ""}, urls...)...)
+			}
+			if said := call("add", server.URL); !strings.HasPrefix(said, "not applied") || !strings.Contains(said, "certificate") || connections.Load() != 1 {
+				t.Errorf("%q after %d attempts", said, connections.Load())
+			}
+			plain := httptest.NewServer(server.Config.Handler)
+			defer plain.Close()
+			if said := call("remove", server.URL, plain.URL); said != "done\n" {
+				t.Errorf("with another node: %q", said)
+			}
+			authority := filepath.Join(t.TempDir(), "ca.crt")
+			if err := os.WriteFile(authority, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o644); err != nil {
+				t.Fatal(err)
+			}
+			l.variables = []string{l.trust + "=" + authority}
+			if said := call("add", server.URL); said != "done\n" || !strings.Contains(read(t, "docs/CLIENTS.md"), l.trust) {
+				t.Errorf("with %s, which docs/CLIENTS.md must name: %q", l.trust, said)
 			}
 		})
 	}
