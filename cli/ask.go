@@ -26,6 +26,9 @@ func ask(use, short string, o client.Options, do func(ctx context.Context, headc
 	c := &cobra.Command{
 		Use: use, Short: short,
 		RunE: func(c *cobra.Command, args []string) error {
+			if o.Warned == nil {
+				o.Warned = func(warning string) { warn(c, warning) }
+			}
 			headcount, err := as.Dial(url, o)
 			if err != nil {
 				return wrongUsage("%v", err)
@@ -42,6 +45,8 @@ func ask(use, short string, o client.Options, do func(ctx context.Context, headc
 	urlFlag(c, &url, &as)
 	return c
 }
+
+func warn(c *cobra.Command, warning string) { c.PrintErrln("warning:", cell(warning)) }
 
 // aligned returns rows with tabs between their cells as a table.
 func aligned(rows []string) string {

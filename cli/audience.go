@@ -1,33 +1,27 @@
 package cli
 
 import (
-	"bufio"
-	"cmp"
 	"context"
 	"fmt"
-	"io"
-	"iter"
+	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"headcount/client"
 	"headcount/internal/audience"
-	"headcount/internal/instant"
 )
 
-// audienceTimeout is longer than a node lets an audience wait and run, so that the node says what went wrong.
-const audienceTimeout = time.Minute
+const savedUsage = "the argument is the name of a saved audience"
 
 const expressionHelp = `EXPRESSION joins titles with AND, OR, NOT and parentheses. Put it in single quotes for the shell, and put a title
 in double quotes if it has spaces or symbols. Segments without members are named on standard error, and the exit status
 is still 0.`
 
 func audienceCommand() *cobra.Command {
-	c := askAudience("audience EXPRESSION", "print how many users a combination of segments has",
-		func(ctx context.Context, headcount *client.Client, expression string, options []client.ReadOption) (client.Audience, any, error) {
-			counted, err := headcount.Audience(ctx, expression, options...)
+	c := readAudience("audience EXPRESSION", "print how many users a combination of segments has",
+		func(ctx context.Context, r *reading, expression string) (client.Audience, any, error) {
+			counted, err := r.headcount.Audience(ctx, expression, r.options...)
 			return counted, counted.UsersCount, err
 		})
 	c.Example = `  headcount audience '(sports OR "New York") AND NOT optout'`
@@ -36,12 +30,12 @@ func audienceCommand() *cobra.Command {
 
 func rankCommand() *cobra.Command {
 	var limit int
-	c := askAudience("rank EXPRESSION", "print the other segments that most users of an audience are in",
-		func(ctx context.Context, headcount *client.Client, expression string, options []client.ReadOption) (client.Audience, any, error) {
-			if limit < 1 {
-				return client.Audience{}, nil, wrongUsage("--limit %d: give 1 or more", limit)
+	c := readAudience("rank EXPRESSION", "print the other segments that most users of an audience are in",
+		func(ctx context.Context, r *reading, expression string) (client.Audience, any, error) {
+			if err := checkLimit(r.Command, limit); err != nil {
+				return client.Audience{}, nil, err
 			}
-			ranking, err := headcount.AudienceSegments(ctx, expression, append(options, client.Limit(limit))...)
+			ranking, err := r.headcount.AudienceSegments(ctx, expression, append(r.options, client.Limit(limit))...)
 			rows := []string{"SEGMENT\tUSERS\tSHARE"}
 			for _, s := range ranking.Segments {
 				rows = append(rows, fmt.Sprintf("%s\t%d\t%.1f%%", s.Title, s.UsersCount, 100*float64(s.UsersCount)/float64(ranking.UsersCount)))
@@ -54,112 +48,50 @@ func rankCommand() *cobra.Command {
 	return c
 }
 
-const membersHelp = `EXPRESSION is as for headcount audience, and may be a single title. A node reads the list from PostgreSQL, once that has
-the latest writes. A token needs the role members, and for --saved also read. If the list breaks off, the exit status is 1.`
-
-func membersCommand() (c *cobra.Command) {
-	var local, saved bool
-	var limit int
-	c = ask("members EXPRESSION", "print the IDs of the users of a segment or an audience, one on each line", client.Options{AttemptTimeout: audienceTimeout},
-		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
-			expression, options := args[0], freshness(local)
-			if c.Flags().Changed("limit") && limit < 1 {
-				return nil, wrongUsage("--limit %d: give 1 or more", limit)
-			}
-			if saved {
-				a, err := headcount.SavedAudience(ctx, args[0], options...)
-				if err != nil {
-					return nil, err
-				}
-				expression = a.Expression
-			}
-			e, err := audience.Parse(expression)
-			if err != nil {
-				return nil, wrongUsage("%v", err)
-			}
-			// A misspelled opt-out list excludes nobody. A token without the role read gets no warning.
-			for _, title := range e.Titles {
-				if users, err := headcount.Count(ctx, title, options...); err != nil {
-					break
-				} else if users == 0 {
-					warnOfEmpty(c, []string{title}, "")
-				}
-			}
-			var differs bool
-			options = append(options, client.Differs(&differs))
-			defer func() {
-				if differs {
-					fmt.Fprintln(c.ErrOrStderr(), "warning: this list may be wrong, because PostgreSQL differs from the cluster in its segments: see headcount status")
-				}
-			}()
-			if limit > 0 {
-				ids, _, err := headcount.Members(ctx, expression, append(options, client.Limit(limit))...)
-				return oneOnEachLine(ids), err
-			}
-			return nil, printIDs(c.OutOrStdout(), headcount.AllMembers(ctx, expression, options...))
-		})
-	c.Args, c.Long = endsInExpression, c.Short+"\n\n"+membersHelp
-	c.Example = "  headcount members 'sports AND NOT optout' --limit 10\n  headcount members --saved reachable > ids.txt"
-	c.Flags().BoolVar(&saved, "saved", false, "the argument is the name of a saved audience")
-	c.Flags().IntVar(&limit, "limit", 0, "print only this many, up to 10,000: the first by ID")
-	c.Flags().BoolVar(&local, "local", false, "do not wait until PostgreSQL has the latest writes")
-	return c
-}
-
-// printIDs ends with a whole line also if the list breaks: half an ID may be another user's.
-func printIDs(to io.Writer, ids iter.Seq2[string, error]) error {
-	out := bufio.NewWriter(to)
-	for id, err := range ids {
-		if err == nil {
-			_, err = fmt.Fprintln(out, id)
-		}
-		if err != nil {
-			return cmp.Or(err, out.Flush())
-		}
-	}
-	return out.Flush()
-}
-
 // audienceRequest asks about an expression or a name. It returns the audience, and what to print.
-type audienceRequest func(ctx context.Context, headcount *client.Client, expression string, options []client.ReadOption) (client.Audience, any, error)
+type audienceRequest func(ctx context.Context, r *reading, expression string) (client.Audience, any, error)
 
-// askAudience is [askCount] for a command whose argument is an expression.
-func askAudience(use, short string, do audienceRequest) *cobra.Command {
-	c := askCount(use, short, func(ctx context.Context, headcount *client.Client, expression string, options []client.ReadOption) (client.Audience, any, error) {
-		if _, err := audience.Parse(expression); err != nil {
+// readAudience is [readCount] for a command whose argument is an expression.
+func readAudience(use, short string, do audienceRequest) *cobra.Command {
+	var saved bool
+	c := readCount(use, short, func(ctx context.Context, r *reading, expression string) (client.Audience, any, error) {
+		if saved {
+			a, err := r.headcount.SavedAudience(ctx, expression, freshness(r.local)...)
+			if err != nil {
+				return client.Audience{}, nil, err
+			}
+			expression = a.Expression
+		} else if _, err := audience.Parse(expression); err != nil {
 			return client.Audience{}, nil, wrongUsage("%v", err)
 		}
-		return do(ctx, headcount, expression, options)
+		return do(ctx, r, expression)
 	})
 	c.Args, c.Long = endsInExpression, short+"\n\n"+expressionHelp
+	c.Flags().BoolVar(&saved, "saved", false, savedUsage)
 	return c
 }
 
-// askCount is [ask] for a command that counts an audience, now or later.
-func askCount(use, short string, do audienceRequest) (c *cobra.Command) {
-	var local bool
-	var at string
-	c = ask(use, short, client.Options{AttemptTimeout: audienceTimeout}, func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
-		options, when := freshness(local), ""
-		if at != "" {
-			then, err := instant.Parser{}.Parse(at)
-			if err != nil {
-				return nil, wrongUsage("--at %v", err)
-			}
-			options, when = append(options, client.AsOf(client.At(then))), " at that time"
-		}
-		counted, reply, err := do(ctx, headcount, args[0], options)
-		warnOfEmpty(c, counted.EmptySegments, when)
-		return reply, err
+// readCount is [read] for a command that counts an audience, now or later.
+func readCount(use, short string, do audienceRequest) *cobra.Command {
+	var when string
+	r := readWithin(audienceTimeout, use, short, func(ctx context.Context, r *reading, args []string) (any, error) {
+		counted, shown, err := do(ctx, r, args[0])
+		r.warnOfEmpty(counted.EmptySegments, when)
+		return shown, err
 	})
-	c.Flags().StringVar(&at, "at", "", "count at a later `instant`, if nobody renews: such as 2027-12-28T13:20:00Z, or in Unix seconds")
-	localFlag(c, &local)
-	return c
+	instantFlag(r.Command, "at", atUsage, ahead, func(at client.UnixSeconds) {
+		when = " at that time"
+		r.add(client.AsOf(at))
+	})
+	return r.Command
 }
 
-func warnOfEmpty(c *cobra.Command, titles []string, more string) {
+// warnOfEmpty names the segments without members that the node's warning does not.
+func (r *reading) warnOfEmpty(titles []string, more string) {
 	for _, title := range titles {
-		fmt.Fprintf(c.ErrOrStderr(), "%s: the segment %q has no members%s\n", c.CommandPath(), title, more)
+		if !strings.Contains(r.warned, strconv.Quote(title)) {
+			warn(r.Command, fmt.Sprintf("the segment %q has no members%s", title, more))
+		}
 	}
 }
 

@@ -87,6 +87,14 @@ func TestAudiencesAndLookupsOfARealNode(t *testing.T) {
 		{"put|ann|sports|--expires-at|" + later, exitOK, "renewed\n", ""},
 		{"put|fay|news|--expires-at|" + later, exitOK, "created\n", ""},
 		{"audience|sports OR optout|--at|" + between, exitOK, "1\n", `"optout" has no members at that time`},
+		{"count|sports|--at|" + between, exitOK, "1\n", ""},
+		{"count|--at|40d", exitOK, "SEGMENT  USERS\nnews     1\nsports   1\n", ""},
+		{"count|--at|2027", exitUsage, "", "--at"},
+		{
+			"segments|--search|R12|--sort|title|--order|desc|--offset|1|--limit|2", exitOK,
+			"SEGMENT  USERS  CHANGE  EXPIRING\nr128     1      -       0\nr127     1      -       0\n", "8 more follow: give --offset 3",
+		},
+		{"overlap|sports|optout", exitOK, "SEGMENT  USERS\nsports   3\noptout   2\n\nin all  1\nin any  4\n", ""},
 		{"get|ann|sports", exitOK, later + "\n", ""},
 		{"get|ann|optout", exitOK, "absent\n", ""},
 		{"lookup|fay|nobody|ann", exitOK, "ID   SEGMENT  EXPIRES\nfay  news     " + later + "\nann  sports   " + later + "\n", `"nobody" is in no segment`},
@@ -97,6 +105,12 @@ func TestAudiencesAndLookupsOfARealNode(t *testing.T) {
 		{"audience|sports|--at|2020-01-01T00:00:00Z", exitFailed, "", "at is in the past"},
 		{"rank|sports|--limit|0", exitUsage, "", "give 1 or more"},
 		{"count|sports|--prefix|s", exitUsage, "", "leave out the segment"},
+		{"members|a|--format|xml", exitUsage, "", "say csv"},
+		{"members|a|--format|csv|--json", exitUsage, "", "not both"},
+		{"members|a|--format|csv|--limit|1", exitUsage, "", "leave out --limit"},
+		{"changes|--newest|--follow", exitUsage, "", "neither --newest"},
+		{"changes|--format|csv|--cursor-file|cursor", exitUsage, "", "nor CSV"},
+		{"changes|--format|csv|--limit|1", exitUsage, "", "nor CSV"},
 		{"lookup", exitUsage, "", "ID... is missing"},
 	} {
 		var out, errs bytes.Buffer

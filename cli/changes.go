@@ -8,8 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -20,9 +20,10 @@ import (
 )
 
 const changesHelp = `It begins at the oldest event that is kept, and ends after the latest. A token needs the role members.
+With --change, --newest or CSV, users who were erased later are left out, and only --change erased prints erasures.
 
 The file of --cursor-file is renewed after each page has been printed. So a command that is killed misses nothing when it
-runs again with the same --segment, but may repeat a page: skip events whose id is not greater than the last one handled.
+runs again with the same filters, but may repeat a page: skip events whose id is not greater than the last one handled.
 What is in a pipe counts as printed, even if its reader dies.
 
 The exit status is 3 if events after the cursor are no longer kept, or were lost. Then delete the file, and start again
@@ -30,52 +31,16 @@ as in the example.`
 
 const (
 	cursorBytesMax = 128
+	pageEventsMax  = 1000
 	// atomicWriteBytes is how much a pipe takes whole or not at all.
 	atomicWriteBytes = 4096
 )
 
-func watchCommand() (c *cobra.Command) {
-	c = ask("watch SEGMENT", "start the feed of changes for a segment", client.Options{AttemptTimeout: changeTimeout},
-		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
-			w, err := headcount.Watch(ctx, args[0])
-			if w.Warning != "" {
-				fmt.Fprintln(c.ErrOrStderr(), "warning:", w.Warning)
-			}
-			return "watched", err
-		})
-	return c
-}
-
-func unwatchCommand() *cobra.Command {
-	return ask("unwatch SEGMENT", "end the feed of changes for a segment", client.Options{AttemptTimeout: changeTimeout},
-		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
-			all, err := headcount.Watches(ctx, client.Linearizable()) // the token may lack the role read
-			if err == nil && !isWatched(all, args[0]) {
-				return "was not watched", headcount.Unwatch(ctx, args[0])
-			}
-			return "unwatched", headcount.Unwatch(ctx, args[0])
-		})
-}
-
-func watchesCommand() *cobra.Command {
-	var local bool
-	c := ask("watches", "print the watched segments", client.Options{},
-		func(ctx context.Context, headcount *client.Client, _ []string) (any, error) {
-			all, err := headcount.Watches(ctx, freshness(local)...)
-			rows := []string{"SEGMENT\tSINCE"}
-			for _, w := range all {
-				rows = append(rows, w.Title+"\t"+w.Since.Time().Format(time.RFC3339))
-			}
-			return aligned(rows), err
-		})
-	localFlag(c, &local)
-	return c
-}
-
 func changesCommand() (c *cobra.Command) {
 	var q client.ChangesQuery
-	var follow bool
-	var path string
+	var follow, asJSON bool
+	var path, format string
+	var limit int
 	var complained time.Time
 	waiting := func(err error, _ time.Duration) {
 		if time.Since(complained) > time.Minute {
@@ -83,8 +48,18 @@ func changesCommand() (c *cobra.Command) {
 			complain(c.ErrOrStderr(), "trying again", err)
 		}
 	}
-	c = ask("changes", "print who entered and who left the watched segments, as NDJSON", client.Options{Waiting: waiting},
+	c = ask("changes", "print who entered and who left the watched segments, as NDJSON or CSV", client.Options{Waiting: waiting},
 		func(ctx context.Context, headcount *client.Client, _ []string) (any, error) {
+			f, err := downloadFormat(format, asJSON)
+			isCSV := f != "" && f != client.NDJSON
+			switch err = cmp.Or(err, checkLimit(c, limit)); {
+			case err != nil:
+				return nil, err
+			case (follow || path != "") && (q.Newest || isCSV):
+				return nil, wrongUsage("--follow and --cursor-file go with neither --newest nor CSV")
+			case limit > 0 && (follow || isCSV):
+				return nil, wrongUsage("--limit goes with neither --follow nor CSV: --since makes a file shorter")
+			}
 			stored, err := readCursor(path)
 			if err != nil {
 				return nil, fmt.Errorf("--cursor-file: %w", err)
@@ -94,24 +69,32 @@ func changesCommand() (c *cobra.Command) {
 			if follow {
 				return nil, followChanges(ctx, headcount, q, c.OutOrStdout(), path)
 			}
-			for {
-				page, err := headcount.Changes(ctx, q)
-				if err == nil {
-					err = deliverChanges(page, c.OutOrStdout(), path)
-				}
-				if q.After = page.Next; err != nil || !page.More {
-					return nil, err
-				}
+			if !isCSV {
+				return nil, printChanges(ctx, headcount, q, limit, c.OutOrStdout(), path)
 			}
+			file, err := headcount.DownloadChanges(ctx, q, f)
+			if err != nil {
+				return nil, err
+			}
+			return nil, printFile(c.OutOrStdout(), file)
 		})
 	c.Long = c.Short + "\n\n" + changesHelp
 	c.Example = `  headcount watch sports
   headcount changes --after now --cursor-file sports.cursor
   headcount members sports > sports.txt
-  headcount changes --segment sports --follow --cursor-file sports.cursor >> sports.ndjson`
+  headcount changes --segment sports --follow --cursor-file sports.cursor >> sports.ndjson
+
+  headcount changes --newest --limit 20
+  headcount changes --segment sports --change left --since 7d --format csv > left.csv`
 	f := c.Flags()
 	f.BoolVar(&follow, "follow", false, "wait for further events until interrupted, also while nodes or PostgreSQL are down")
 	f.StringArrayVar(&q.Segments, "segment", nil, "print only the events of this `title`; may be repeated")
+	f.StringVar(&q.Change, "change", "", "print only the events of this `kind`: entered, left or erased")
+	instantFlag(c, "since", "print only the events from this `instant` on", ago, func(at client.UnixSeconds) { q.Since = at })
+	f.BoolVar(&q.Newest, "newest", false, "print the newest event first")
+	f.IntVar(&limit, "limit", 0, "end after this many events")
+	f.StringVar(&format, "format", "", formatUsage+" (default: ndjson)")
+	f.BoolVar(&asJSON, "json", false, "the same as --format ndjson")
 	f.StringVar(&q.After, "after", "", "begin after this `cursor`, or now, unless --cursor-file has a cursor")
 	f.StringVar(&path, "cursor-file", "", "`file` to resume from, and to keep the cursor in")
 	return c
@@ -133,8 +116,18 @@ func warnOfUnwatched(c *cobra.Command, headcount *client.Client, titles []string
 	}
 }
 
-func isWatched(all []client.Watch, title string) bool {
-	return slices.ContainsFunc(all, func(w client.Watch) bool { return w.Title == title })
+// printChanges ends after the latest event, or after limit events unless that is 0.
+func printChanges(ctx context.Context, headcount *client.Client, q client.ChangesQuery, limit int, out io.Writer, path string) error {
+	for left := cmp.Or(limit, math.MaxInt); ; {
+		q.Limit = min(left, pageEventsMax)
+		page, err := headcount.Changes(ctx, q)
+		if err == nil {
+			err = deliverChanges(page, out, path)
+		}
+		if q.After, left = page.Next, left-len(page.Changes); err != nil || !page.More || left <= 0 {
+			return err
+		}
+	}
 }
 
 func followChanges(ctx context.Context, headcount *client.Client, q client.ChangesQuery, out io.Writer, path string) error {

@@ -76,10 +76,10 @@ func headcount() *cobra.Command {
 		title    string
 		commands []*cobra.Command
 	}{
-		{"Nodes:", []*cobra.Command{serveCommand(), devCommand(), statusCommand(), dismissCommand(), joinCommand(), leaveCommand(), splitCommand(), setCommand(), healthcheckCommand()}},
-		{"Users and segments:", []*cobra.Command{countCommand(), audienceCommand(), rankCommand(), savedCommand(), membersCommand(), getCommand(), lookupCommand(), putCommand(), rmCommand(), emptyCommand(), replaceCommand(), seedCommand()}},
+		{"Nodes:", []*cobra.Command{serveCommand(), devCommand(), statusCommand(), dismissCommand(), joinCommand(), leaveCommand(), splitCommand(), setCommand(), healthcheckCommand(), metricsCommand()}},
+		{"Users and segments:", []*cobra.Command{countCommand(), segmentsCommand(), historyCommand(), forecastCommand(), overlapCommand(), audienceCommand(), rankCommand(), savedCommand(), membersCommand(), getCommand(), lookupCommand(), putCommand(), rmCommand(), emptyCommand(), replaceCommand(), seedCommand()}},
 		{"The feed of changes:", []*cobra.Command{watchCommand(), unwatchCommand(), watchesCommand(), changesCommand()}},
-		{"PostgreSQL and files:", []*cobra.Command{importCommand(), exportCommand(), verifyCommand(), migrateCommand()}},
+		{"PostgreSQL and files:", []*cobra.Command{importCommand(), exportCommand(), copiedCommand(), verifyCommand(), migrateCommand()}},
 		{"Backup and recovery:", []*cobra.Command{backupCommand(), restoreCommand(), recoverCommand(), resyncCommand()}},
 		{"Security:", []*cobra.Command{certCommand(), tokenCommand()}},
 		{"This program:", []*cobra.Command{versionCommand()}},
@@ -89,14 +89,12 @@ func headcount() *cobra.Command {
 			if c.GroupID = group.title; c.Args == nil {
 				c.Args = asInUse
 			}
-			if !strings.Contains(c.Use, "FILE") {
-				c.ValidArgsFunction = cobra.NoFileCompletions
-			}
 			root.AddCommand(c)
 		}
 		root.SetHelpCommandGroupID(group.title) // the last
 		root.SetCompletionCommandGroupID(group.title)
 	}
+	addCompletions(root)
 	return root
 }
 

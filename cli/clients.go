@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"headcount/client"
 	"headcount/pgsink"
 	"headcount/tools"
 )
@@ -71,6 +73,14 @@ func migrate(ctx context.Context, up bool, dsn string, steps int, out io.Writer)
 	}
 	_, err = fmt.Fprintf(out, "the schema is at version %d\n", at)
 	return err
+}
+
+func metricsCommand() *cobra.Command {
+	return ask("metrics", "print a node's metrics, in the text format of Prometheus", client.Options{},
+		func(ctx context.Context, headcount *client.Client, _ []string) (any, error) {
+			text, err := headcount.Metrics(ctx)
+			return strings.TrimSuffix(string(text), "\n"), err
+		})
 }
 
 const healthcheckEvery = 500 * time.Millisecond

@@ -16,14 +16,15 @@ import (
 	"headcount/tools"
 )
 
-const exportHelp = `With --segment or --audience, it writes one line for each user, which import --segment can read. It first waits until
-PostgreSQL has what the cluster has, so it needs --url too, and a token needs the roles read and monitor.`
+const exportHelp = `With --segment, --audience or --saved, it writes one line for each user, which import --segment can read. It first waits
+until PostgreSQL has what the cluster has, so it needs --url too, and a token needs the roles read and monitor.`
 
 func exportCommand() *cobra.Command {
 	var (
-		o                   tools.AudienceExportOptions
-		format              string
-		segments, audiences []string
+		o                          tools.AudienceExportOptions
+		format                     string
+		segments, audiences, saved []string
+		asJSON                     bool
 	)
 	c := &cobra.Command{
 		Use: "export", Short: "write all memberships, or the users of a segment or an audience, from PostgreSQL to a file",
@@ -37,21 +38,28 @@ func exportCommand() *cobra.Command {
 			if format != "ndjson" && format != "csv" {
 				return wrongUsage("--format %q: say ndjson or csv", format)
 			}
+			if asJSON && format != "ndjson" {
+				return wrongUsage("give --json or --format, not both")
+			}
 			if o.ForSpreadsheets && format != "csv" {
 				return wrongUsage("--for-spreadsheets goes with --format csv")
 			}
 			o.Out, o.To, o.CSV = c.ErrOrStderr(), c.OutOrStdout(), format == "csv"
-			if o.Expression, err = exportedExpression(segments, audiences); err != nil {
+			if o.Expression, err = exportedExpression(segments, audiences, saved); err != nil {
 				return err
 			}
-			switch given := c.Flags().Changed; {
-			case o.Expression == "" && (given("url") || given("wait")):
-				return wrongUsage("--url and --wait go with --segment or --audience: to wait before exporting all memberships, run headcount verify")
-			case o.Expression == "":
+			switch given, everybody := c.Flags().Changed, o.Expression == "" && saved == nil; {
+			case everybody && (given("url") || given("wait")):
+				return wrongUsage("--url and --wait go with --segment, --audience or --saved: to wait before exporting all memberships, run headcount verify")
+			case everybody:
 			case o.All:
-				return wrongUsage("--all does not go with --segment or --audience, which are about the present users")
+				return wrongUsage("--all does not go with --segment, --audience or --saved, which are about the present users")
 			case o.NoWait && given("wait"):
 				return wrongUsage("give --wait or --no-wait, not both")
+			case saved != nil:
+				if o.Expression, err = savedExpression(c.Context(), o, saved[0]); err != nil {
+					return fmt.Errorf("nothing was exported: %w", err)
+				}
 			}
 			return export(c.Context(), o)
 		},
@@ -62,9 +70,11 @@ func exportCommand() *cobra.Command {
 	f := c.Flags()
 	f.StringArrayVar(&segments, "segment", nil, "write the users of the segment with this `title`")
 	f.StringArrayVar(&audiences, "audience", nil, "write the users of this `expression`, as for headcount audience")
-	f.DurationVar(&o.Wait, "wait", time.Minute, "with --segment or --audience: how long to wait for PostgreSQL to catch up")
-	f.BoolVar(&o.NoWait, "no-wait", false, "with --segment or --audience: export what PostgreSQL has, without asking the cluster")
+	f.StringArrayVar(&saved, "saved", nil, "write the users of the saved audience with this `name`")
+	f.DurationVar(&o.Wait, "wait", time.Minute, "with --segment, --audience or --saved: how long to wait for PostgreSQL to catch up")
+	f.BoolVar(&o.NoWait, "no-wait", false, "with --segment, --audience or --saved: export what PostgreSQL has; only --saved still asks the cluster")
 	f.StringVar(&format, "format", "ndjson", "ndjson or csv")
+	f.BoolVar(&asJSON, "json", false, "the same as --format ndjson")
 	f.BoolVar(&o.ForSpreadsheets, "for-spreadsheets", false, "with --format csv: put an apostrophe before names that a spreadsheet would evaluate or round")
 	f.StringVar(&o.Path, "to", "", "`file` or s3://BUCKET/KEY to write, or to replace once all is written (default: standard output)")
 	f.BoolVar(&o.All, "all", false, "include expired memberships")
@@ -90,12 +100,28 @@ func export(ctx context.Context, o tools.AudienceExportOptions) error {
 	return tools.ExportAudience(ctx, o)
 }
 
+// savedExpression never returns an empty expression, which would export everybody.
+func savedExpression(ctx context.Context, o tools.AudienceExportOptions, name string) (string, error) {
+	headcount, err := o.As.Dial(o.URL, client.Options{})
+	if err != nil {
+		return "", err
+	}
+	defer headcount.Close()
+	a, err := headcount.SavedAudience(ctx, name, client.Linearizable())
+	if err == nil {
+		_, err = audience.Parse(a.Expression)
+	}
+	return a.Expression, err
+}
+
 // exportedExpression returns the expression that --segment or --audience gives, and "" if neither is given. An empty
 // value is refused: a variable that is not set must not export everybody.
-func exportedExpression(segments, audiences []string) (string, error) {
+func exportedExpression(segments, audiences, saved []string) (string, error) {
 	switch {
-	case len(segments)+len(audiences) > 1:
-		return "", wrongUsage("give one --segment or one --audience: to combine segments, write --audience 'a OR b'")
+	case len(segments)+len(audiences)+len(saved) > 1:
+		return "", wrongUsage("give one --segment, --audience or --saved: to combine segments, write --audience 'a OR b'")
+	case len(saved) == 1 && saved[0] == "":
+		return "", wrongUsage("--saved is empty: give the name of a saved audience")
 	case len(segments) == 1:
 		expression := client.Quote(segments[0])
 		_, err := audience.Parse(expression)

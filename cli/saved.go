@@ -20,7 +20,7 @@ import (
 
 func savedCommand() *cobra.Command {
 	return parent("saved", "keep audiences under names, with their counts and history",
-		savedPutCommand(), savedListCommand(), savedCountCommand(), savedHistoryCommand(), savedOfCommand(), savedSyncCommand(), savedRmCommand())
+		savedPutCommand(), savedListCommand(), savedGetCommand(), savedCountCommand(), savedHistoryCommand(), savedOfCommand(), savedSyncCommand(), savedRmCommand())
 }
 
 func savedPutCommand() (c *cobra.Command) {
@@ -43,10 +43,6 @@ func savedPutCommand() (c *cobra.Command) {
 			if _, err = headcount.SaveAudience(ctx, a); !replace && hasStatus(err, http.StatusPreconditionFailed) {
 				err = fmt.Errorf("nothing was saved, because the audience %q exists: give --replace, or another name", a.Name)
 			}
-			if err == nil {
-				counted, _ := headcount.SavedCount(ctx, a.Name, client.Linearizable()) // it is saved even if this fails
-				warnOfEmpty(c, counted.EmptySegments, "")
-			}
 			return "saved", err
 		})
 	c.Args = endsInExpression
@@ -61,33 +57,38 @@ func hasStatus(err error, status int) bool {
 	return ok && problem.Status == status
 }
 
-func savedListCommand() (c *cobra.Command) {
-	var local bool
-	c = ask("list", "print the saved audiences with their latest counts", client.Options{},
-		func(ctx context.Context, headcount *client.Client, _ []string) (any, error) {
-			all, err := headcount.SavedAudiences(ctx, freshness(local)...)
+func savedListCommand() *cobra.Command {
+	return read("list", "print the saved audiences with their latest counts",
+		func(ctx context.Context, r *reading, _ []string) (any, error) {
+			all, err := r.headcount.SavedAudiences(ctx, r.options...)
 			rows := []string{"NAME\tUSERS\tAS OF\tEXPRESSION\tDESCRIPTION"}
 			for _, a := range all {
 				count := "-\t-"
 				if a.AsOf != 0 {
-					count = fmt.Sprintf("%d\t%s", a.UsersCount, a.AsOf.Time().Format(time.RFC3339))
+					count = fmt.Sprintf("%d\t%s", a.UsersCount, showTime(a.AsOf))
 				}
-				warnOfEmpty(c, a.EmptySegments, fmt.Sprintf(", and %q names it", a.Name))
+				r.warnOfEmpty(a.EmptySegments, fmt.Sprintf(", and %q names it", a.Name))
 				rows = append(rows, strings.Join([]string{a.Name, count, cell(a.Expression), cell(a.Description)}, "\t"))
 			}
 			return aligned(rows), err
-		})
-	localFlag(c, &local)
-	return c
+		}).Command
+}
+
+func savedGetCommand() *cobra.Command {
+	return read("get NAME", "print the expression of a saved audience",
+		func(ctx context.Context, r *reading, args []string) (any, error) {
+			a, err := r.headcount.SavedAudience(ctx, args[0], r.options...)
+			return cell(a.Expression), err
+		}).Command
 }
 
 // cell keeps somebody's text from breaking a table or controlling the terminal.
 func cell(text string) string { return strings.Join(strings.FieldsFunc(text, unicode.IsControl), " ") }
 
 func savedCountCommand() *cobra.Command {
-	c := askCount("count NAME", "print how many users a saved audience has",
-		func(ctx context.Context, headcount *client.Client, name string, options []client.ReadOption) (client.Audience, any, error) {
-			counted, err := headcount.SavedCount(ctx, name, options...)
+	c := readCount("count NAME", "print how many users a saved audience has",
+		func(ctx context.Context, r *reading, name string) (client.Audience, any, error) {
+			counted, err := r.headcount.SavedCount(ctx, name, r.options...)
 			return counted.Audience, counted.UsersCount, err
 		})
 	c.Long = c.Short + "\n\nIt counts anew. With --local it prints the latest count at once, which is normally less than a minute old."
@@ -95,20 +96,17 @@ func savedCountCommand() *cobra.Command {
 }
 
 func savedHistoryCommand() *cobra.Command {
-	var local bool
-	c := ask("history NAME", "print how many users a saved audience had at each tick", client.Options{},
-		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
-			history, err := headcount.SavedHistory(ctx, args[0], freshness(local)...)
+	return withPeriod(read("history NAME", "print how many users a saved audience had at each tick",
+		func(ctx context.Context, r *reading, args []string) (any, error) {
+			history, err := r.headcount.SavedHistory(ctx, args[0], r.options...)
 			return showHistory(history), err
-		})
-	localFlag(c, &local)
-	return c
+		}))
 }
 
 func showHistory(h client.SavedHistory) string {
 	rows := []string{"TICK\tUSERS\tNOTE"}
 	for _, at := range h.Gaps {
-		rows = append(rows, at.Time().Format(time.RFC3339)+"\t-\tnot counted")
+		rows = append(rows, showTime(at)+"\t-\tnot counted")
 	}
 	for _, p := range h.Points {
 		var notes []string
@@ -118,21 +116,18 @@ func showHistory(h client.SavedHistory) string {
 		for _, title := range p.EmptySegments {
 			notes = append(notes, fmt.Sprintf("%q has no members", title))
 		}
-		rows = append(rows, fmt.Sprintf("%s\t%d\t%s", p.At.Time().Format(time.RFC3339), p.UsersCount, strings.Join(notes, "; ")))
+		rows = append(rows, fmt.Sprintf("%s\t%d\t%s", showTime(p.At), p.UsersCount, strings.Join(notes, "; ")))
 	}
 	slices.Sort(rows[1:]) // instants in UTC sort as text
 	return aligned(rows)
 }
 
 func savedOfCommand() *cobra.Command {
-	var local bool
-	c := ask("of ID", "print the saved audiences that a user is in, one on each line", client.Options{},
-		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
-			names, err := headcount.UserAudiences(ctx, args[0], freshness(local)...)
+	return read("of ID", "print the saved audiences that a user is in, one on each line",
+		func(ctx context.Context, r *reading, args []string) (any, error) {
+			names, err := r.headcount.UserAudiences(ctx, args[0], r.options...)
 			return oneOnEachLine(names), err
-		})
-	localFlag(c, &local)
-	return c
+		}).Command
 }
 
 func savedSyncCommand() *cobra.Command {

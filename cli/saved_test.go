@@ -42,7 +42,7 @@ func TestSavedAudiencesOfARealNode(t *testing.T) {
 	wantPrinted(t, "saved|rm|a/b ü", exitFailed, `.*404 Not Found.*`)
 	wantPrinted(t, "saved|put|a|sports|OR|news", exitUsage, `.*as 3 arguments.*`)
 	wantPrinted(t, "saved|put|a|NOT sports", exitUsage, `.*none of its segments.*`)
-	wantPrinted(t, "members|sports OR typo", exitFailed, `.*"typo" has no members.*member_lists.*`)
+	wantPrinted(t, "members|sports OR typo", exitFailed, `.*member_lists.*`)
 	wantPrinted(t, "members|sports|--limit|0", exitUsage, `.*give 1 or more\n`)
 }
 

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"maps"
 	"slices"
 
@@ -13,7 +14,8 @@ import (
 )
 
 func setCommand() *cobra.Command {
-	return ask("set [KEY] [VALUE]", "change a replicated setting on all nodes, or print them", client.Options{},
+	var asJSON bool
+	c := ask("set [KEY] [VALUE]", "change a replicated setting on all nodes, or print them", client.Options{},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
 			switch len(args) {
 			case 1:
@@ -22,12 +24,18 @@ func setCommand() *cobra.Command {
 				return "set", headcount.Set(ctx, args[0], args[1])
 			}
 			status, err := headcount.Cluster(ctx)
+			if asJSON {
+				text, _ := json.Marshal(status.Settings) // strings cannot fail
+				return string(text), err
+			}
 			rows := []string{"KEY\tVALUE"}
 			for _, key := range slices.Sorted(maps.Keys(status.Settings)) {
 				rows = append(rows, key+"\t"+status.Settings[key])
 			}
 			return aligned(rows), err
 		})
+	c.Flags().BoolVar(&asJSON, "json", false, "print the settings as an object")
+	return c
 }
 
 // fileSettings returns what is replicated of the file of a node that copies to PostgreSQL, or does not.

@@ -11,8 +11,9 @@ import (
 
 func verifyCommand() *cobra.Command {
 	var (
-		o    tools.VerifyOptions
-		zone func() (*time.Location, error)
+		o      tools.VerifyOptions
+		asJSON bool
+		zone   func() (*time.Location, error)
 	)
 	c := &cobra.Command{
 		Use: "verify", Short: "compare members and expiries with PostgreSQL's: exit status 0 equal, 1 different, 2 unknown",
@@ -23,7 +24,9 @@ func verifyCommand() *cobra.Command {
 			if o.Zone, err = zone(); err != nil {
 				return err
 			}
-			o.Out = c.OutOrStdout()
+			if o.Out = c.OutOrStdout(); asJSON {
+				o.Out, o.JSON = c.ErrOrStderr(), o.Out
+			}
 			if err = tools.Verify(c.Context(), o); err != nil && !errors.Is(err, tools.ErrDifferent) {
 				err = &undecided{err}
 			}
@@ -36,6 +39,7 @@ func verifyCommand() *cobra.Command {
 	c.Flags().BoolVar(&o.CloseGaps, "close-gaps", false, "if all is equal, end the finding postgres-gap")
 	c.Flags().BoolVar(&o.CountsOnly, "counts", false, "compare only the counts, which is faster, but misses exchanged members and wrong expiries")
 	c.Flags().StringVar(&o.Query, "query", "", "`SQL` that selects ID, segment and expiry, in place of the table users")
+	c.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON, and the report on standard error")
 	zone = zoneFlag(c)
 	return c
 }

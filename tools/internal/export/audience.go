@@ -7,6 +7,8 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -73,9 +75,16 @@ func Audience(ctx context.Context, o AudienceOptions) error {
 	}
 	defer pgurl.End(database.Close)
 
+	var warned string
+	warn := func(warning string) { // several requests name the same titles
+		if !strings.Contains(warned, warning) {
+			warned += warning
+			fmt.Fprintln(o.Out, "warning:", warning)
+		}
+	}
 	m := &members{expression: expression, database: database}
 	if !o.NoWait {
-		if m.headcount, err = o.As.Dial(o.URL, client.Options{RetriesMax: dial.RetriesMax, AttemptTimeout: audienceAttemptMax}); err != nil {
+		if m.headcount, err = o.As.Dial(o.URL, client.Options{RetriesMax: dial.RetriesMax, AttemptTimeout: audienceAttemptMax, Warned: warn}); err != nil {
 			return fmt.Errorf("nothing was exported: %w", err)
 		}
 		defer m.headcount.Close()
@@ -93,7 +102,9 @@ func Audience(ctx context.Context, o AudienceOptions) error {
 		fmt.Fprintln(o.Out, "warning:", f.Message)
 	}
 	for _, title := range expected.EmptySegments {
-		fmt.Fprintf(o.Out, "the segment %q has no members\n", title)
+		if !strings.Contains(warned, strconv.Quote(title)) {
+			warn(fmt.Sprintf("the segment %q has no members", title))
+		}
 	}
 	if !o.NoWait && uint64(n) != expected.UsersCount {
 		fmt.Fprintf(o.Out, "the cluster counted %s just before: if none were written or expired meanwhile, check --dsn and run headcount verify\n",
@@ -119,6 +130,11 @@ func (o AudienceOptions) attempt(ctx context.Context, m *members, deadline time.
 	err = pgread.Snapshot(ctx, m.database, time.UTC, func(tx pgx.Tx) error {
 		if err := requireWholeSegments(ctx, tx, o.Out); err != nil {
 			return fmt.Errorf("nothing was exported: %w", err)
+		}
+		if o.NoWait {
+			if expected.EmptySegments, err = m.emptySegments(ctx, tx); err != nil {
+				return fmt.Errorf("nothing was exported: %w", err)
+			}
 		}
 		n, err = o.deliver(func(to io.Writer) (int, error) { return o.write(ctx, m, tx, to) })
 		return err
@@ -180,6 +196,20 @@ func (m *members) followPostgres(ctx context.Context) error {
 		return fmt.Errorf("reading the time of PostgreSQL: %w", err)
 	}
 	return nil
+}
+
+// emptySegments returns the titles of the expression that have no members in PostgreSQL.
+func (m *members) emptySegments(ctx context.Context, tx pgx.Tx) (titles []string, err error) {
+	for _, title := range m.expression.Titles {
+		var has bool
+		err := tx.QueryRow(ctx, `SELECT EXISTS (SELECT FROM users WHERE segment = $1 AND expired_segment > now())`, pgx.QueryExecModeExec, title).Scan(&has)
+		if err != nil {
+			return nil, fmt.Errorf("looking for members of %q: %w", title, err)
+		} else if !has {
+			titles = append(titles, title)
+		}
+	}
+	return titles, nil
 }
 
 // followCluster waits for the copy, and takes the sizes of the segments and the time from the cluster. It returns the

@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"time"
@@ -34,6 +35,21 @@ func report(out io.Writer, r compare.Result) error {
 		return fmt.Errorf("%s %w: writes do not stop, or PostgreSQL does not catch up; stop them, or give a longer --wait", display.Counted(undecided, "segment"), ErrUndecided)
 	}
 	return nil
+}
+
+// reportJSON writes a result with all its segments. An expiry of 0 is no membership.
+func reportJSON(out io.Writer, r compare.Result) error {
+	type object = map[string]any
+	verdicts := map[compare.Verdict]string{compare.Equal: "equal", compare.Different: "different", compare.Undecided: "undecided"}
+	segments, rows := []object{}, []object{}
+	for _, title := range r.Titles(compare.Equal, compare.Different, compare.Undecided) {
+		s := r.Segments[title]
+		segments = append(segments, object{"title": title, "verdict": verdicts[s.Verdict], "cluster": s.Cluster, "postgres": s.Table})
+	}
+	for _, d := range r.Examples {
+		rows = append(rows, object{"ID": d.ID, "segment": d.Segment, "cluster": d.Cluster, "postgres": d.Expiry})
+	}
+	return json.NewEncoder(out).Encode(object{"at": r.At, "segments": segments, "rows": rows})
 }
 
 // showSegments shows those that are not equal.

@@ -37,6 +37,7 @@ type Options struct {
 	Zone  *time.Location
 	Wait  time.Duration // for PostgreSQL to catch up, and for segments to stop changing
 	Out   io.Writer
+	JSON  io.Writer // if not nil, it gets the result as well
 
 	CountsOnly bool
 	// CloseGaps deletes PostgreSQL's notes of gaps if all is equal. It goes with neither Query nor CountsOnly.
@@ -110,6 +111,11 @@ func (v *verifier) run(ctx context.Context) error {
 	}
 	if err := v.checkSeesAll(ctx, result.Titles(compare.Different, compare.Undecided)); err != nil {
 		return err
+	}
+	if v.o.JSON != nil {
+		if err := reportJSON(v.o.JSON, result); err != nil {
+			return err
+		}
 	}
 	return report(v.o.Out, result)
 }

@@ -1,0 +1,104 @@
+package cli
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"iter"
+
+	"github.com/spf13/cobra"
+
+	"headcount/client"
+	"headcount/internal/audience"
+)
+
+const membersHelp = `EXPRESSION is as for headcount audience, and may be a single title. A node reads the list from PostgreSQL, once that has
+the latest writes. A token needs the role members. If the list breaks off, the exit status is 1.`
+
+func membersCommand() *cobra.Command {
+	var saved, differs bool
+	var limit int
+	var format, after string
+	r := readWithin(audienceTimeout, "members EXPRESSION", "print the IDs of the users of a segment or an audience, one on each line",
+		func(ctx context.Context, r *reading, args []string) (any, error) {
+			f, err := downloadFormat(format, r.asJSON)
+			if err = cmp.Or(err, checkLimit(r.Command, limit)); err != nil {
+				return nil, err
+			}
+			if saved {
+				r.add(client.Saved())
+			} else if _, err := audience.Parse(args[0]); err != nil {
+				return nil, wrongUsage("%v", err)
+			}
+			if after != "" {
+				r.add(client.After(after))
+			}
+			r.add(client.Differs(&differs), client.Reply(nil)) // JSON is a line for each user, also with --limit
+			defer func() {
+				if differs {
+					warn(r.Command, "this list may be wrong, because PostgreSQL differs from the cluster in its segments: see headcount status")
+				}
+			}()
+			if limit > 0 {
+				return firstMembers(ctx, r, args[0], f, limit)
+			} else if f == "" {
+				return nil, printIDs(r.OutOrStdout(), r.headcount.AllMembers(ctx, args[0], r.options...))
+			}
+			file, err := r.headcount.DownloadMembers(ctx, args[0], f, r.options...)
+			if err != nil {
+				return nil, err
+			}
+			return nil, printFile(r.OutOrStdout(), file)
+		})
+	r.Args, r.Long = endsInExpression, r.Short+"\n\n"+membersHelp
+	r.Example = "  headcount members 'sports AND NOT optout' --limit 10\n  headcount members --saved reachable --format csv > reachable.csv"
+	f := r.Flags()
+	f.BoolVar(&saved, "saved", false, savedUsage)
+	f.IntVar(&limit, "limit", 0, "print only this many, up to 10,000: the first by ID")
+	f.StringVar(&after, "after", "", "begin after this `ID`")
+	f.StringVar(&format, "format", "", formatUsage+" (default: bare IDs)")
+	f.Lookup("local").Usage = "do not wait until PostgreSQL has the latest writes"
+	f.Lookup("json").Usage = "the same as --format ndjson"
+	return r.Command
+}
+
+func firstMembers(ctx context.Context, r *reading, expression string, f client.Format, limit int) (any, error) {
+	if f != "" && f != client.NDJSON {
+		return nil, wrongUsage("--format %s writes the whole list: leave out --limit", f)
+	}
+	lines, _, err := r.headcount.Members(ctx, expression, append(r.options, client.Limit(limit))...)
+	if f == client.NDJSON {
+		for i, id := range lines {
+			line, _ := json.Marshal(map[string]string{"ID": id}) // strings cannot fail
+			lines[i] = string(line)
+		}
+	}
+	return oneOnEachLine(lines), err
+}
+
+// printIDs ends with a whole line also if the list breaks: half an ID may be another user's.
+func printIDs(to io.Writer, ids iter.Seq2[string, error]) error {
+	out := bufio.NewWriter(to)
+	for id, err := range ids {
+		if err == nil {
+			_, err = fmt.Fprintln(out, id)
+		}
+		if err != nil {
+			return cmp.Or(err, out.Flush())
+		}
+	}
+	return out.Flush()
+}
+
+func copiedCommand() *cobra.Command {
+	r := read("copied", "print whether PostgreSQL has all acknowledged writes: copied, changing, behind, unavailable or off",
+		func(ctx context.Context, r *reading, _ []string) (any, error) {
+			return r.headcount.Copied(ctx, r.options...)
+		})
+	r.Long = r.Short + "\n\nchanging means that it has them, except in large segments that are being emptied or replaced."
+	r.Flags().Lookup("local").Hidden = true // only the leaders know the latest writes
+	return r.Command
+}

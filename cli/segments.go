@@ -1,0 +1,154 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"headcount/client"
+)
+
+const atUsage = "count at a later `instant`, if nobody renews"
+
+func countCommand() *cobra.Command {
+	var prefix, after string
+	var limit int
+	var later bool
+	r := read("count [SEGMENT]", "print how many users are in a segment, or in each",
+		func(ctx context.Context, r *reading, segment []string) (any, error) {
+			for flag, option := range map[string]client.ReadOption{"prefix": client.Prefix(prefix), "after": client.After(after), "limit": client.Limit(limit)} {
+				switch {
+				case !r.Flags().Changed(flag):
+				case len(segment) > 0:
+					return nil, wrongUsage("--prefix, --after and --limit are for the list of segments: leave out the segment")
+				default:
+					r.add(option)
+				}
+			}
+			switch err := checkLimit(r.Command, limit); {
+			case err != nil:
+				return nil, err
+			case len(segment) > 0 && later:
+				counted, err := r.headcount.Audience(ctx, client.Quote(segment[0]), r.options...)
+				return counted.UsersCount, err
+			case len(segment) > 0:
+				return r.headcount.Count(ctx, segment[0], r.options...)
+			}
+			counts, err := r.headcount.Counts(ctx, r.options...)
+			return aligned(countRows(counts)), err
+		})
+	r.Flags().StringVar(&prefix, "prefix", "", "list by title, and only the titles that begin with this `text`")
+	r.Flags().StringVar(&after, "after", "", "list by title, from after this `title`")
+	r.Flags().IntVar(&limit, "limit", 0, "list only this many segments: the largest, or the first by title")
+	instantFlag(r.Command, "at", atUsage, ahead, func(at client.UnixSeconds) {
+		later = true
+		r.add(client.AsOf(at))
+	})
+	return r.Command
+}
+
+func countRows(counts []client.SegmentCount) []string {
+	rows := []string{"SEGMENT\tUSERS"}
+	for _, c := range counts {
+		rows = append(rows, fmt.Sprintf("%s\t%d", c.Title, c.UsersCount))
+	}
+	return rows
+}
+
+func segmentsCommand() *cobra.Command {
+	var q client.SegmentsQuery
+	var format string
+	r := read("segments", "search and sort the segments, with their change since the last tick and what expires within a week",
+		func(ctx context.Context, r *reading, _ []string) (any, error) {
+			switch err := checkLimit(r.Command, q.Limit); {
+			case err != nil:
+				return nil, err
+			case format != "" && (format != "csv" || r.asJSON):
+				return nil, wrongUsage("--format %q: give either --format csv or --json", format)
+			case format != "":
+				file, err := r.headcount.DownloadSegments(ctx, q, r.options...)
+				if err != nil {
+					return nil, err
+				}
+				return nil, printFile(r.OutOrStdout(), file)
+			}
+			page, err := r.headcount.Segments(ctx, q, r.options...)
+			if page.FiguresMissing != "" {
+				warn(r.Command, "there are only counts: "+page.FiguresMissing)
+			}
+			if next := q.Offset + len(page.Segments); next < page.Matches {
+				r.PrintErrf("%s: %d more follow: give --offset %d, or a greater --limit\n", r.CommandPath(), page.Matches-next, next)
+			}
+			rows := []string{"SEGMENT\tUSERS\tCHANGE\tEXPIRING"}
+			for _, s := range page.Segments {
+				rows = append(rows, fmt.Sprintf("%s\t%d\t%s\t%s", s.Title, s.UsersCount, figure("%+d", s.Change), figure("%d", s.Expiring)))
+			}
+			return aligned(rows), err
+		})
+	r.Example = "  headcount segments --search sport --sort expiring\n  headcount segments --format csv > segments.csv"
+	f := r.Flags()
+	f.StringVar(&q.Search, "search", "", "only the titles that contain this `text`, in any case")
+	f.StringVar(&q.Sort, "sort", "", "`column` to sort by: users, title, change or expiring, or match for the best matches of --search (default: users)")
+	f.StringVar(&q.Order, "order", "", "`direction`: asc or desc (default: desc for numbers)")
+	f.IntVar(&q.Offset, "offset", 0, "skip this many segments")
+	f.IntVar(&q.Limit, "limit", 0, "print only this many, up to 1,000 unless as CSV (default: 50, or all as CSV)")
+	f.BoolVar(&q.CountsOnly, "counts", false, "print only the counts, which is faster")
+	f.StringVar(&format, "format", "", "`csv`: write a file for spreadsheets")
+	return r.Command
+}
+
+// figure shows a number that may be unknown.
+func figure[N int64 | uint64](format string, n *N) string {
+	if n == nil {
+		return "-"
+	}
+	return fmt.Sprintf(format, *n)
+}
+
+func historyCommand() *cobra.Command {
+	return withPeriod(read("history SEGMENT", "print how many users a segment had at each tick",
+		func(ctx context.Context, r *reading, args []string) (any, error) {
+			history, err := r.headcount.History(ctx, args[0], r.options...)
+			return showPoints("TICK", history), err
+		}))
+}
+
+// withPeriod defines the flags of a history.
+func withPeriod(r *reading) *cobra.Command {
+	r.instantOption("from", "leave out the ticks before this `instant`", ago, client.From)
+	r.instantOption("to", "leave out the ticks after this `instant`", ago, client.To)
+	return r.Command
+}
+
+func forecastCommand() *cobra.Command {
+	var step string
+	r := read("forecast SEGMENT", "print how many users a segment will have over the next 14 days, if nobody renews",
+		func(ctx context.Context, r *reading, args []string) (any, error) {
+			length, err := lengthOf("--step", step)
+			if err != nil {
+				return nil, err
+			}
+			forecast, err := r.headcount.Forecast(ctx, args[0], append(r.options, client.Step(length))...)
+			return showPoints("AT", forecast), err
+		})
+	r.instantOption("until", "end at this `instant`", ahead, client.Until)
+	r.Flags().StringVar(&step, "step", "1d", "`length` of time between two rows, of which there are at most 1,000")
+	return r.Command
+}
+
+func showPoints(column string, p client.Points) string {
+	rows := []string{column + "\tUSERS"}
+	for _, point := range p.Points {
+		rows = append(rows, fmt.Sprintf("%s\t%d", showTime(point.At), point.UsersCount))
+	}
+	return aligned(rows)
+}
+
+func overlapCommand() *cobra.Command {
+	return readWithin(audienceTimeout, "overlap SEGMENT SEGMENT...", "print how many users each of 2 to 8 segments has, and how many are in all and in any of them",
+		func(ctx context.Context, r *reading, titles []string) (any, error) {
+			o, err := r.headcount.Overlap(ctx, titles, r.options...)
+			return aligned(append(countRows(o.Segments), fmt.Sprint("\nin all\t", o.Intersection), fmt.Sprint("in any\t", o.Union))), err
+		}).Command
+}
