@@ -33,7 +33,7 @@
 //
 // # Files
 //
-//	node.go, options.go                    the order of start-up and shutdown
+//	node.go, options.go, diskfull.go       the order of start-up and shutdown
 //	lists.go, drafts.go                    emptying and replacing a segment in all shards
 //	membership.go, settings.go, split.go   changes to the cluster
 //	version.go, rounded.go                 what waits until all nodes are upgraded

@@ -65,7 +65,11 @@ type Node struct {
 }
 
 // Open starts a node. It returns while the node still looks for its cluster: see [Node.Ready].
-func Open(o Options) (*Node, error) {
+func Open(o Options) (_ *Node, err error) {
+	defer func() { err = explainFullDisk(o.DataDir, err) }()
+	if fatal := o.Fatal; fatal != nil {
+		o.Fatal = func(err error) { fatal(explainFullDisk(o.DataDir, err)) }
+	}
 	o.Founders = slices.Clone(o.Founders)
 	slices.SortFunc(o.Founders, func(a, b Addresses) int { return strings.Compare(a.ID, b.ID) })
 	dir, err := datadir.Open(o.DataDir, o.Self.ID, o.Cluster)

@@ -1,10 +1,14 @@
 package systemtest
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -15,7 +19,7 @@ import (
 	"headcount/systemtest/internal/netns"
 )
 
-// Another program fills the disk of n2 until a tenth is left.
+// Another program fills the disk of n2 until a tenth is left, and then until the node ends.
 func TestADiskRunsLow(t *testing.T) {
 	harness.ParallelLight(t)
 	inside, err := harness.InNamespaces(t)
@@ -39,18 +43,72 @@ func TestADiskRunsLow(t *testing.T) {
 		t.Fatalf("with an empty disk: %v, %v", list, err)
 	}
 
-	ballast := harness.AppendTo(t, filepath.Join(d.Dir, "ballast"))
+	ballast := harness.AppendTo(t, filepath.Join(d.Dir, "other"))
 	defer ballast.Close()
-	var fs unix.Statfs_t
-	if err := unix.Statfs(d.Dir, &fs); err != nil {
-		t.Fatal(err)
+	leave := func(bytes int64) {
+		var fs unix.Statfs_t
+		if err := unix.Statfs(d.Dir, &fs); err != nil {
+			t.Fatal(err)
+		}
+		if err := unix.Fallocate(int(ballast.Fd()), 0, 0, int64(fs.Bavail)*fs.Bsize-bytes); err != nil {
+			t.Fatal(err)
+		}
 	}
-	if err := unix.Fallocate(int(ballast.Fd()), 0, 0, int64(fs.Bavail-fs.Blocks/10)*fs.Bsize); err != nil {
-		t.Fatal(err)
-	}
+	leave(200 << 20)
 	c.AwaitFinding(finding.DiskLow, "n2")
 	if err := os.Truncate(ballast.Name(), 0); err != nil {
 		t.Fatal(err)
 	}
 	c.AwaitNoFinding(finding.DiskLow)
+
+	// What is left has no room for another segment of the log, but for all smaller writes.
+	leave(12 << 20)
+	c.AwaitFindings(harness.FindingWithin, "a full disk", func(list []finding.Finding) bool { return strings.Contains(fmt.Sprint(list), "its disk is full") })
+	n := c.Nodes[1]
+	wantEnd := func() {
+		t.Helper()
+		if last := harness.LastLines([]byte(harness.ReadText(t, n.Log)), 1); !strings.Contains(last, "the disk of "+n.Data+" is full") || strings.Contains(last, "sealed") {
+			t.Errorf("the last line of the log is %s", last)
+		}
+	}
+	var body strings.Builder
+	for i := range 10_000 {
+		fmt.Fprintf(&body, "{\"ID\":\"%0100d\",\"segment\":\"long\"}\n", i)
+	}
+	harness.Eventually(t, 2*time.Minute, "n2 ending", func() error {
+		if !n.Process.Running() {
+			return nil
+		}
+		got, err := harness.Send(t.Context(), harness.Request{Method: "POST", URL: c.Nodes[0].Base + "/users", ContentType: "application/x-ndjson", Body: []byte(body.String())})
+		if got.Status == 400 {
+			t.Fatal(got)
+		}
+		return fmt.Errorf("it runs, and a write gets %v, %v", got.Status, err)
+	})
+	wantEnd()
+	if down := c.AwaitFinding(finding.NodeDown, "n2"); !strings.Contains(down.Message, "its disk was full") || !strings.HasPrefix(down.Advice, "make room") {
+		t.Errorf("the others say: %v", down)
+	}
+
+	free, err := d.Fill()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Start(n)
+	harness.Eventually(t, time.Minute, "n2 ending again", func() error {
+		if n.Process.Running() {
+			return errors.New("it runs")
+		}
+		return nil
+	})
+	wantEnd()
+	if err := errors.Join(free(), os.Truncate(ballast.Name(), 0)); err != nil {
+		t.Fatal(err)
+	}
+	c.Start(n)
+	c.WaitReady(n)
+	c.AwaitNoFinding(finding.NodeDown)
+	if damaged, _ := filepath.Glob(filepath.Join(n.Data, "*", "damaged-*")); damaged != nil {
+		t.Errorf("a full disk was taken for damage: %v", damaged)
+	}
 }

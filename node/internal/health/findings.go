@@ -23,6 +23,7 @@ const findingsEvery = time.Second
 // WatchFindings keeps what this node reports as its findings, until ctx ends.
 func (mn *Monitor) WatchFindings(ctx context.Context) {
 	var watch finding.Watch
+	mn.fullDisks = make(map[string]bool)
 	wait.Every(ctx, findingsEvery, func() {
 		state := mn.Document.Newest()
 		if state.Birth == nil {

@@ -16,7 +16,7 @@ import (
 func (mn *Monitor) clusterFindings(state *cluster.State, reports map[string]peers.Report) []finding.Finding {
 	missing := slices.DeleteFunc(state.NodeIDs(), func(id string) bool { _, heard := reports[id]; return heard })
 	return slices.Concat(
-		nodeFindings(state, reports),
+		mn.nodeFindings(state, reports),
 		urlFindings(state, reports),
 		members.PlacementFindings(state, missing, mn.shardsDown(), mn.Capacity.PresentRoom),
 		shardFindings(state, reports),
@@ -28,13 +28,16 @@ func (mn *Monitor) clusterFindings(state *cluster.State, reports map[string]peer
 	)
 }
 
-func nodeFindings(state *cluster.State, reports map[string]peers.Report) (found []finding.Finding) {
+func (mn *Monitor) nodeFindings(state *cluster.State, reports map[string]peers.Report) (found []finding.Finding) {
 	var releases []string
 	for _, id := range state.NodeIDs() {
 		r, heard := reports[id]
 		if !heard {
-			found = append(found, nodeDown(state.Nodes[id], 2*len(reports) > len(state.Nodes)))
+			found = append(found, nodeDown(state.Nodes[id], mn.fullDisks[id], 2*len(reports) > len(state.Nodes)))
 			continue
+		}
+		if v := r.Vitals; v != nil && v.Disk != nil {
+			mn.fullDisks[id] = v.Disk.FreeBytes < diskFull
 		}
 		if len(r.NotReady) > 0 {
 			found = append(found, notReady(state.Nodes[id].State, r.NotReady).On(id))
@@ -73,10 +76,13 @@ func releaseOf(r peers.Report) string {
 	return r.Release
 }
 
-func nodeDown(node cluster.Node, hasMajority bool) finding.Finding {
+func nodeDown(node cluster.Node, diskWasFull, hasMajority bool) finding.Finding {
 	f := finding.New(finding.NodeDown, "it does not answer").On(node.ID)
 	if node.Silent {
 		f.Message = "it has not answered for cluster.replace_after, so its replicas move where they can"
+	}
+	if diskWasFull {
+		f.Message, f.Advice = f.Message+"; its disk was full when it was last heard", "make room on that disk, and start it"
 	}
 	if hasMajority { // or no node can leave
 		f.Advice += "; if it is gone for good, run headcount leave --force " + node.ID

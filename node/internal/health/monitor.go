@@ -55,4 +55,6 @@ type Monitor struct {
 	found     atomic.Pointer[[]finding.Finding] // see [Monitor.WatchFindings]
 	wasReady  atomic.Bool                       // see [readinessView]
 	hasServed atomic.Bool
+
+	fullDisks map[string]bool // by node, when it was last heard; belongs to [Monitor.WatchFindings]
 }

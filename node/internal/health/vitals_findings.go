@@ -15,6 +15,8 @@ const (
 	// nearly filled may still hold all that the node needs. Two more snapshots must fit beside diskSpare.
 	diskFreeShare = 0.15
 	diskSpare     = 2 << 30
+	// diskFull has no room for the next segment of a log.
+	diskFull = 16 << 20
 
 	// commitSlow is a bound of the histogram. It is held against the median, since a busy machine that keeps up has
 	// slow commits too.
@@ -59,7 +61,11 @@ func (a *alarms) update(node string, c condition) (found []finding.Finding) {
 	if d := c.disk; d != nil {
 		wanted := min(diskFreeShare*float64(d.SizeBytes), float64(diskSpare+2*c.snapshotBytes))
 		if a.disk.update(wanted/float64(max(d.FreeBytes, 1)), diskLevels) {
-			found = append(found, finding.New(finding.DiskLow, "its disk has only %d MiB free, of %d MiB", d.FreeBytes>>20, d.SizeBytes>>20).On(node))
+			f := finding.New(finding.DiskLow, "its disk has only %d MiB free, of %d MiB", d.FreeBytes>>20, d.SizeBytes>>20).On(node)
+			if d.FreeBytes < diskFull {
+				f.Message = fmt.Sprintf("its disk is full, with %d MiB free of %d MiB", d.FreeBytes>>20, d.SizeBytes>>20)
+			}
+			found = append(found, f)
 		}
 	}
 	if m := c.memory; m.BudgetBytes > 0 {

@@ -31,7 +31,11 @@ func (r *Replica) Findings() (found []finding.Finding) {
 		found = append(found, f.In(shard).At(r.refused.segments.Latest(r.Clock.Now())))
 	}
 	if r.Machine.OutboxIsFull() {
-		f := finding.New(finding.OutboxFull, "writes are refused, because the outbox is full or its leader's disk has no room for it")
+		f := finding.New(finding.OutboxFull, "writes are refused, because the outbox is full")
+		if s := r.Machine.Stats(); uint64(s.OutboxBytes) < s.Settings.OutboxBytesMax {
+			f.Message = "writes are refused, because the disk of node " + r.Self + " is full, or too slow to take the outbox"
+			f.Advice = "make room on that disk, and see that the copy to PostgreSQL keeps up"
+		}
 		found = append(found, f.In(shard).At(r.refused.outbox.Latest(r.Clock.Now())))
 	}
 	return found

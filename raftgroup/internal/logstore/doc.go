@@ -36,6 +36,7 @@
 //	  after a kill between two segments, no append succeeds    wal_meta.go
 //	  the first unreadable frame is taken for the log's end    wal_check.go
 //	  the remains of a torn append are read as entries         wal_check.go
+//	  a failure to begin a segment is only logged              wal.go
 //	  a gap in the log is refused                              wal.go
 //	  a segment ends only when it is full                      purge.go
 //	  entries that were cut off the front are still found      wal.go

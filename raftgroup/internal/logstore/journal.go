@@ -148,11 +148,11 @@ func (j *Journal) write(f *journalFrame) error {
 func (j *Journal) create() (err error) {
 	j.name, j.unsynced, j.marked = rand.Text(), make(map[*os.File]bool), make(map[string]bool)
 	j.file, err = os.OpenFile(filepath.Join(j.dir, journalFile), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err == nil {
-		err = j.zero(0, journalBytes)
-	}
 	if err != nil {
 		return err
+	}
+	if err := j.zero(0, journalBytes); err != nil { // no log relies on it yet, and a short file would pass for damage
+		return errors.Join(err, os.Remove(j.file.Name()))
 	}
 	return errors.Join(j.checkpoint(), durable.SyncDir(j.dir))
 }

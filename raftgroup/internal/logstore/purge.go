@@ -70,7 +70,7 @@ func (w segmentWriter) Sealed() (sealed bool, indexStart uint64, err error) {
 // Create implements [types.SegmentFiler].
 func (f segmentFiler) Create(info types.SegmentInfo) (types.SegmentWriter, error) {
 	w, err := f.Filer.Create(info)
-	return segmentWriter{w, info.ID, f.ending}, err
+	return segmentWriter{w, info.ID, f.ending}, f.failure.note(err)
 }
 
 // RecoverTail implements [types.SegmentFiler].

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -20,13 +21,32 @@ const walSegmentBytes = 16 << 20
 // where a commit in bbolt takes two and rewrites pages.
 //
 // An append that fails or cannot be synced returns an error, which ends the process. If raft-wal cannot
-// begin the next segment it only logs that, but the next append then finds its segment sealed and fails.
+// begin the next segment it only logs that, and the next append finds its segment sealed: see [firstFailure].
 type walLog struct {
 	*wal.WAL
 	meta  segmentMeta
 	files segmentFiler
 
 	mu sync.Mutex // held by appends and truncations: StoreLogs checks the end, then appends
+}
+
+// firstFailure is why a segment could not be listed or created, for example on a full disk.
+type firstFailure struct{ err atomic.Pointer[error] }
+
+// note returns its argument.
+func (f *firstFailure) note(err error) error {
+	if err != nil {
+		f.err.CompareAndSwap(nil, new(fmt.Errorf("changing the segments: %w", err)))
+	}
+	return err
+}
+
+// explain returns the first failure in place of a later error, which only follows from it.
+func (f *firstFailure) explain(err error) error {
+	if first := f.err.Load(); err != nil && first != nil {
+		return *first
+	}
+	return err
 }
 
 type walOptions struct {
@@ -44,7 +64,7 @@ func (o walOptions) metaPath() string { return filepath.Join(o.dir, metadb.FileN
 func openWAL(o walOptions) (*walLog, error) {
 	o.logger = o.logger.Named("wal")
 	files := newSegmentFiler(o.dir, o.journal, o.logger)
-	w := &walLog{meta: segmentMeta{files: files, options: o}, files: files}
+	w := &walLog{meta: segmentMeta{files: files, options: o, failure: files.failure}, files: files}
 	var err error
 	w.WAL, err = wal.Open(o.dir,
 		wal.WithLogger(o.logger),
@@ -85,7 +105,7 @@ func (w *walLog) StoreLogs(logs []*raft.Log) error {
 			return fmt.Errorf("emptying the log before a gap: %w", err)
 		}
 	}
-	return w.WAL.StoreLogs(logs)
+	return w.files.failure.explain(w.WAL.StoreLogs(logs))
 }
 
 // GetLog implements [raft.LogStore]. raft-wal still finds entries that were cut off the
@@ -106,12 +126,12 @@ func (w *walLog) empty(last uint64) error {
 	if err != nil {
 		return err
 	}
-	return w.WAL.DeleteRange(first, last)
+	return w.files.failure.explain(w.WAL.DeleteRange(first, last))
 }
 
 // DeleteRange implements [raft.LogStore]. The range is at an end of the log.
 func (w *walLog) DeleteRange(low, high uint64) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.WAL.DeleteRange(low, high)
+	return w.files.failure.explain(w.WAL.DeleteRange(low, high))
 }

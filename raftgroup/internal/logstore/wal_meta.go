@@ -27,6 +27,7 @@ type segmentMeta struct {
 	metadb.BoltMetaDB
 	files    types.SegmentFiler
 	options  walOptions
+	failure  *firstFailure
 	segments atomic.Pointer[[]types.SegmentInfo] // as they were last loaded or committed
 }
 
@@ -57,10 +58,10 @@ func (m *segmentMeta) CommitState(state types.PersistentState) error {
 	}
 	values := boltValues{metadb.MetaBucket: {metadb.MetaKey: encoded}, metadb.StableBucket: {}}
 	if err := m.options.control.set(m.options.metaPath(), values); err != nil {
-		return err
+		return m.failure.note(err)
 	}
 	m.segments.Store(new(slices.Clone(state.Segments)))
-	return m.BoltMetaDB.CommitState(state)
+	return m.failure.note(m.BoltMetaDB.CommitState(state))
 }
 
 // withoutDamage checks all segments. A damaged one that a snapshot covers is dropped, with all before it.

@@ -25,10 +25,11 @@ type segmentFiler struct {
 	logger   hclog.Logger
 	deleting *disk.Deleter
 	ending   *atomic.Uint64 // 1 + the ID of the segment that is to end early, see [segmentWriter]
+	failure  *firstFailure
 }
 
 func newSegmentFiler(dir string, journal *Journal, logger hclog.Logger) segmentFiler {
-	return segmentFiler{segment.NewFiler(dir, segmentFiles{fs.New(), journal}), dir, logger, disk.NewDeleter(), new(atomic.Uint64)}
+	return segmentFiler{segment.NewFiler(dir, segmentFiles{fs.New(), journal}), dir, logger, disk.NewDeleter(), new(atomic.Uint64), new(firstFailure)}
 }
 
 // Delete implements [types.SegmentFiler]. It works in the background, because raft-wal holds the log's
