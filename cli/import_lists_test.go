@@ -236,7 +236,7 @@ dry run: 3 records`
 		{campaign + " --sheet Notes", exitFailed, []string{"no column"}},
 		{campaign + " --from csv", exitFailed, []string{"it is a workbook"}},
 		{cells + " --sheet Users --header a,id,expiry --segment s --expires-in 1d", 0, []string{`"007" in "s" until 2027-06-01T10:00:00Z`, `"u1" in`, "warning", "row 3 is hidden"}},
-		{cells + " --sheet Users --header a,b,expiry,d,e,f,id,segment --where b=007", 0, []string{`"123456789012345" in "00123"`, "warning", "beyond the last column"}},
+		{cells + " --sheet Users --header a,b,expiry,d,e,f,id,segment --where b=007", 0, []string{`"123456789012345" in "00123"`, "warning", "beside the table"}},
 		{cells + " --sheet Users --header a,id,segment,expiry", exitFailed, []string{"its segment is the date", "warning"}},
 		{cells + " --sheet Users --header a,b,expiry,d,e,f,g,segment,id", exitFailed, []string{"row 1", "rounded"}},
 	} {

@@ -88,10 +88,29 @@ func (l *lister) addZip(ctx context.Context, archive Part, from io.ReaderAt) err
 	return nil
 }
 
-var workbookFile = regexp.MustCompile(`(?i)^xl[/\\]workbook\d*\.xml$`)
+const contentTypes = "[Content_Types].xml"
 
+var (
+	workbookFile = regexp.MustCompile(`(?i)^xl[/\\]workbook\d*\.xml$`)
+	workbookType = regexp.MustCompile(`(spreadsheetml|ms-excel)\.[\w.]+\.main\+xml`) // that of .xlsb lacks the end
+)
+
+// isWorkbook goes by the usual name of the main file, or else by its type, since it may have any name.
 func isWorkbook(directory *zip.Reader) bool {
-	return slices.ContainsFunc(directory.File, func(f *zip.File) bool { return workbookFile.MatchString(f.Name) })
+	if slices.ContainsFunc(directory.File, func(f *zip.File) bool { return workbookFile.MatchString(f.Name) }) {
+		return true
+	}
+	i := slices.IndexFunc(directory.File, func(f *zip.File) bool { return strings.EqualFold(f.Name, contentTypes) })
+	if i < 0 {
+		return false
+	}
+	file, err := directory.File[i].Open()
+	if err != nil {
+		return false
+	}
+	defer func() { _ = file.Close() }()                                            // it was only read
+	types, _ := io.ReadAll(io.LimitReader(file, 1<<20))                            // the archive is checked later
+	return workbookType.MatchString(strings.ReplaceAll(string(types), "\x00", "")) // it may be UTF-16
 }
 
 func checkWorkbook(ctx context.Context, directory *zip.Reader, size int64, room *int64) error {
@@ -150,7 +169,7 @@ func (l *lister) wantedIn(archive string, all []*zip.File) (files []*zip.File, e
 	})
 	for _, f := range all {
 		f.Name = strings.Join(splitPath(nameOf(f)), "/")
-		if f.Name == "[Content_Types].xml" || f.Name == "mimetype" {
+		if f.Name == contentTypes || f.Name == "mimetype" {
 			return nil, errors.New("it is a workbook other than .xlsx, or another document: save the sheet as .xlsx or as CSV (UTF-8)")
 		}
 		wanted, names := !strings.HasSuffix(f.Name, "/"), strings.Split(f.Name, "/")

@@ -84,31 +84,35 @@ func TestAnArchiveIsCheckedBeforeAnyOfItIsRead(t *testing.T) {
 	padding := deflated(t, ".padding", nil).with(func(e *entry) { e.packed = make([]byte, len(rows)/200) })
 	book := deflated(t, "xl/workbook.xml", nil)
 	inner := deflated(t, "b.xlsx", zipped(t, "", book, half))
+	types := func(all ...string) entry { return deflated(t, "[Content_Types].xml", fmt.Appendf(nil, "%q", all)) }
 
 	const tooLarge, falseHeader = "more than 200 times its size", "b.csv: it does not have the size or the checksum"
 	for what, c := range map[string]struct {
 		entries []entry
 		want    string
 	}{
-		"a small archive":      {[]entry{half}, ""},
-		"within the ratio":     {[]entry{bomb, padding}, ""},
-		"an honest bomb":       {[]entry{sound, bomb}, tooLarge},
-		"in two files":         {[]entry{half, half}, tooLarge},
-		"gzip within":          {[]entry{sound, deflated(t, "b.csv.gz", gzipped.Bytes())}, tooLarge},
-		"refused by its claim": {[]entry{sound.with(func(e *entry) { e.UncompressedSize64 = 1 << 63 })}, tooLarge},
-		"shared bytes":         {[]entry{half.with(func(e *entry) { e.CompressedSize64 *= 2 })}, tooLarge},
-		"a size that lies":     {[]entry{sound, bomb.with(func(e *entry) { e.UncompressedSize64 = 1 << 20 })}, falseHeader},
-		"a size of nothing":    {[]entry{sound, bomb.with(func(e *entry) { e.UncompressedSize64 = 0 })}, falseHeader},
-		"a wrong checksum":     {[]entry{sound, half.with(func(e *entry) { e.CRC32++ })}, falseHeader},
-		"a workbook's bomb":    {[]entry{book, bomb}, tooLarge},
-		"a damaged workbook":   {[]entry{book, half.with(func(e *entry) { e.CRC32++ })}, falseHeader},
-		"an embedded object":   {[]entry{book, inner}, ""},
-		"one workbook within":  {[]entry{inner}, ""},
-		"two workbooks within": {[]entry{inner, inner}, tooLarge},
-		"xlsb":                 {[]entry{deflated(t, "[Content_Types].xml", nil), deflated(t, "xl/workbook.bin", nil)}, "save the sheet as .xlsx"},
-		"ods":                  {[]entry{deflated(t, "mimetype", nil)}, "save the sheet as .xlsx"},
-		"encrypted":            {[]entry{sound.with(func(e *entry) { e.Flags = 1 })}, "a.csv: it is encrypted"},
-		"deflate64":            {[]entry{sound.with(func(e *entry) { e.Method = 9 })}, "only deflate is read"},
+		"a small archive":       {[]entry{half}, ""},
+		"within the ratio":      {[]entry{bomb, padding}, ""},
+		"an honest bomb":        {[]entry{sound, bomb}, tooLarge},
+		"in two files":          {[]entry{half, half}, tooLarge},
+		"gzip within":           {[]entry{sound, deflated(t, "b.csv.gz", gzipped.Bytes())}, tooLarge},
+		"refused by its claim":  {[]entry{sound.with(func(e *entry) { e.UncompressedSize64 = 1 << 63 })}, tooLarge},
+		"shared bytes":          {[]entry{half.with(func(e *entry) { e.CompressedSize64 *= 2 })}, tooLarge},
+		"a size that lies":      {[]entry{sound, bomb.with(func(e *entry) { e.UncompressedSize64 = 1 << 20 })}, falseHeader},
+		"a size of nothing":     {[]entry{sound, bomb.with(func(e *entry) { e.UncompressedSize64 = 0 })}, falseHeader},
+		"a wrong checksum":      {[]entry{sound, half.with(func(e *entry) { e.CRC32++ })}, falseHeader},
+		"a workbook's bomb":     {[]entry{book, bomb}, tooLarge},
+		"a damaged workbook":    {[]entry{book, half.with(func(e *entry) { e.CRC32++ })}, falseHeader},
+		"an embedded object":    {[]entry{book, inner}, ""},
+		"one workbook within":   {[]entry{inner}, ""},
+		"two workbooks within":  {[]entry{inner, inner}, tooLarge},
+		"xlsb":                  {[]entry{deflated(t, "[Content_Types].xml", nil), deflated(t, "xl/workbook.bin", nil)}, "save the sheet as .xlsx"},
+		"a main file elsewhere": {[]entry{types("application/vnd.openxmlformats-officedocument.spreadsheetml.sheet.main+xml")}, ""},
+		"xlsb by its type":      {[]entry{types("application/vnd.ms-excel.sheet.binary.macroEnabled.main")}, "save the sheet as .xlsx"},
+		"docx with a chart":     {[]entry{types("wordprocessingml.document.main+xml", "spreadsheetml.sheet")}, "save the sheet as .xlsx"},
+		"ods":                   {[]entry{deflated(t, "mimetype", nil)}, "save the sheet as .xlsx"},
+		"encrypted":             {[]entry{sound.with(func(e *entry) { e.Flags = 1 })}, "a.csv: it is encrypted"},
+		"deflate64":             {[]entry{sound.with(func(e *entry) { e.Method = 9 })}, "only deflate is read"},
 	} {
 		if _, err := listArchive(t, zipped(t, "", c.entries...)); (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", what, err, c.want)

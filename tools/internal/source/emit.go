@@ -94,7 +94,7 @@ func (e *emitter) warnOfLists(titles []string) {
 	for _, title := range titles {
 		// A title that has one of the separators was in quotes.
 		if separator := listSeparator(title); separator != "" && !strings.Contains(f.Separators, separator) {
-			f.Notes.warn(warnList, "the segment %q looks like a list, and is taken for one title: if it is a list, say --split-segments '%s'", title, f.Separators+separator)
+			f.Notes.warn(warnList, "the segment %.130q looks like a list, and is taken for one title: if it is a list, say --split-segments '%s'", title, f.Separators+separator)
 		}
 	}
 }

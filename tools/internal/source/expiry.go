@@ -95,7 +95,7 @@ func isDecimal(text string) bool { return strings.Trim(text, "0123456789.") == "
 // instant reads an expiry in Unix seconds.
 func (v *Values) instant(text string) (seconds int64, problem string, err error) {
 	if rounded(text) && strings.ContainsAny(text, "Ee") {
-		return 0, fmt.Sprintf("its expiry %s is a number that a spreadsheet has rounded: write it with all digits", text), nil
+		return 0, fmt.Sprintf("its expiry %.40s is a number that a spreadsheet has rounded: write it with all digits", text), nil
 	}
 	scaled := v.ExpiryUnit != 0 && isDecimal(text)
 	if scaled {

@@ -167,7 +167,7 @@ func (f *Files) readPart(ctx context.Context, part parts.Part, mark string, take
 	}
 	err = f.readAs(ctx, &file, part, mark, take)
 	if other, ok := errors.AsType[*otherSegment](err); ok && f.like.Segment == "" {
-		return fmt.Errorf("a record has the segment %q, and the name of its folder says %q: rename the folder, or the column", other.title, other.given)
+		return fmt.Errorf("a record has the segment %.130q, and the name of its folder says %q: rename the folder, or the column", other.title, other.given)
 	}
 	return err
 }

@@ -46,6 +46,8 @@ const (
 	warnHiddenRow
 	warnErrorAsExpiry
 	warnBesideTable
+	warnTotals
+	warnUncalculated
 	warnApostrophe
 	warnHeaderAgain
 	warningCount

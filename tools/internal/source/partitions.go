@@ -41,7 +41,7 @@ func (f *File) inPartitions(partitions []parts.Partition, take func(Found) error
 		title := f.name(&all, &folder, roleSegment, folder.texts[roleSegment], false) // DuckDB 1.4 writes segment=NULL
 		switch {
 		case f.Segment != "" && title != "" && title != f.Segment:
-			return nil, fmt.Errorf("its folder says that the segment is %q, and --segment says %q: leave the folder's name out with \"--columns ,-\", or leave out --segment", title, f.Segment)
+			return nil, fmt.Errorf("its folder says that the segment is %.130q, and --segment says %q: leave the folder's name out with \"--columns ,-\", or leave out --segment", title, f.Segment)
 		case strings.ContainsAny(title, f.Separators):
 			return nil, fmt.Errorf("its folder names the segment %q, which --split-segments does not split: write the segments into the files", title)
 		case title == "" && f.Segment == "":

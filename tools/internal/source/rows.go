@@ -167,7 +167,7 @@ func (t *namedRows) next(r *record) error {
 		return fields[at]
 	})
 	if id := trim(r.texts[roleID]); !t.begun && t.skip == 0 && mayNameIDs(id) {
-		t.file.Notes.warn(warnHeader, "the first ID, %q, looks like the name of a column, and is taken for a user: if this line names the columns, leave out --header, and say --columns where needed", id)
+		t.file.Notes.warn(warnHeader, "the first ID, %.130q, looks like the name of a column, and is taken for a user: if this line names the columns, leave out --header, and say --columns where needed", id)
 	}
 	if t.file.mayMissExpiry(t.at) {
 		for i, field := range fields {

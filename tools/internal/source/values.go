@@ -71,7 +71,7 @@ func (f *File) read(found *Found, r *record, titles []string) (_ []string, err e
 	}
 	found.ID = f.name(found, r, roleID, r.texts[roleID], r.isText[roleID])
 	if !f.Verbatim && !r.isText[roleID] && rounded(trim(r.texts[roleID])) {
-		return titles, fmt.Errorf("the ID %s is a number that a spreadsheet or a data frame has rounded or made a decimal, so that different users may share it: write the IDs as text, or say --verbatim if they are like that", found.ID)
+		return titles, fmt.Errorf("the ID %.130s is a number that a spreadsheet or a data frame has rounded or made a decimal, so that different users may share it: write the IDs as text, or say --verbatim if they are like that", found.ID)
 	}
 	if f.LowerCase && utf8.ValidString(found.ID) { // ToLower would mend it into another user's
 		found.ID = strings.ToLower(found.ID)
@@ -80,7 +80,7 @@ func (f *File) read(found *Found, r *record, titles []string) (_ []string, err e
 	if text := trim(r.texts[roleRemove]); text != "" {
 		var wrong error
 		if found.Remove, wrong = strconv.ParseBool(text); wrong != nil {
-			found.refuse(fmt.Sprintf("its removal is %q: write true or false", text))
+			found.refuse(fmt.Sprintf("its removal is %.40q: write true or false", text))
 		}
 	}
 	if !f.Verbatim && !found.Remove && !f.removed { // to remove what is no user does no harm

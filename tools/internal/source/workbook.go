@@ -1,11 +1,13 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
-	"time"
+	"strings"
 
 	"headcount/tools/internal/parts"
 	"headcount/tools/internal/workbook"
@@ -25,9 +27,9 @@ func (f *File) readWorkbook(ctx context.Context, part parts.Part, mark string, t
 		return err
 	}
 	defer func() { _ = file.Close() }() // it was only read
-	sheet, err := workbook.Open(file, part.Size, f.Sheet)
+	sheet, err := workbook.Open(interruptible{ctx, file}, part.Size, f.Sheet)
 	if err != nil {
-		return err
+		return cmp.Or(ctx.Err(), err)
 	}
 	defer sheet.Close()
 	from, err := f.openSheet(sheet)
@@ -39,66 +41,125 @@ func (f *File) readWorkbook(ctx context.Context, part parts.Part, mark string, t
 	case others:
 		f.Notes.warn(warnOtherSheets, "only the sheet %q is read, and not %.200q: say which to read with --sheet", sheet.Name, sheet.Others)
 	}
-	return f.emitter("row", take).emitAll(ctx, from, after, false)
+	return f.emitter("row", take).emitAll(ctx, from, after, sheet.HasUTF16)
+}
+
+// interruptible fails once a context has ended, since a large workbook is read for long before its first row.
+type interruptible struct {
+	ctx  context.Context
+	file io.ReaderAt
+}
+
+func (i interruptible) ReadAt(p []byte, at int64) (int, error) {
+	if err := i.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return i.file.ReadAt(p, at)
 }
 
 // openSheet finds the header.
 func (f *File) openSheet(sheet *workbook.Sheet) (records, error) {
 	from := &sheetRows{sheet: sheet, file: f}
-	first, err := from.next()
-	if err == io.EOF {
+	if _, err := from.next(); err == io.EOF {
 		return nil, errEmptyFile
 	} else if err != nil {
 		return nil, err
 	}
-	h := header{}
-	if from.again = &first; f.Header == nil {
+	var h header
+	var err error
+	if from.again = true; f.Header == nil {
 		h, err = f.findHeader(from)
 	} else {
 		h, err = f.givenHeader()
+		from.columns = firstColumns(len(h.names))
 	}
 	if err != nil {
 		return nil, err
 	}
-	if h.skip == 0 {
-		from.again = &first
-	}
 	t, err := f.newNamedRows(h)
-	t.rows, from.header = from, &h
-	return t, err
+	t.rows, from.table, from.again = from, t, h.skip == 0
+	from.fields, from.merges = make([]field, len(h.names)), make([]merge, len(h.names))
+	return sheetRecords{from}, err
 }
 
-// sheetRows gives the rows of a sheet as a CSV of it would have them.
-type sheetRows struct {
-	sheet  *workbook.Sheet
-	again  *row    // comes next, though it was read
-	header *header // nil: not found yet
-	file   *File
-}
+// sheetRecords refuses the records of a sheet that may not mean what their texts say.
+type sheetRecords struct{ *sheetRows }
 
-func (s *sheetRows) next() (r row, err error) {
-	if s.again != nil {
-		r, s.again = *s.again, nil
-	} else if r.fields, r.line, err = s.sheet.Next(); err != nil {
-		return r, err
+func (s sheetRecords) next(r *record) error {
+	if err := s.table.next(r); err != nil || r.unwanted {
+		return err
 	}
-	if r.plain = true; s.header == nil {
-		return r, nil
-	}
-	if s.sheet.Hidden() {
-		s.file.Notes.warn(warnHiddenRow, "row %d is hidden or filtered out, and such rows are read all the same: choose the records with --where", r.line)
-	}
-	width := len(s.header.names)
-	if len(r.fields) > width {
-		s.file.Notes.warn(warnBesideTable, "row %d has %.40q beyond the last column that has a name, and such cells are not read", r.line, r.fields[len(r.fields)-1])
-	}
-	r.fields = slices.Concat(r.fields, make([]string, max(width-len(r.fields), 0)))[:width]
-	for _, what := range [...]role{roleID, roleSegment} {
-		if at := s.header.at[what]; at >= 0 && !s.file.Verbatim && len(r.fields[at]) == len(time.DateTime) {
-			if _, err := time.Parse(time.DateTime, r.fields[at]); err == nil {
-				r.problem = fmt.Sprintf("its %s is the date %s, as a spreadsheet makes of 3-1 or MARCH1: write it as text, or say --verbatim", what, r.fields[at])
+	if r.empty {
+		for at := range s.merges {
+			if s.merges[at].first == s.line { // the names of a repeated header are no values
+				s.merges[at] = merge{}
 			}
 		}
+		return nil
 	}
-	return r, nil
+	for what, at := range s.table.at {
+		if at >= 0 {
+			r.problem = cmp.Or(s.mergeProblem(at), s.roleProblem(r, role(what), s.fields[at]), r.problem)
+		}
+	}
+	for _, c := range s.table.sieve.columns {
+		if c.tested() {
+			r.problem = cmp.Or(s.mergeProblem(c.at), spellingProblem(c, s.fields[c.at]), r.problem)
+		}
+	}
+	return nil
+}
+
+// mergeProblem says why merged cells leave a field that is read in doubt.
+func (s sheetRecords) mergeProblem(at int) string {
+	const advice = ": unmerge the cells, and give each its value"
+	switch f, name := s.fields[at], s.table.names[at]; {
+	case f.covered:
+		return fmt.Sprintf("its %.100q has a value of its own, %.40q, below a merged cell that shows another%s", name, f.Text, advice)
+	case f.Text != "" && f.Column != s.columns[at] && slices.Contains(s.table.at[:], at): // as by a heading across the table
+		return fmt.Sprintf("its %.100q is part of the merged cell %.40q, which begins in another column%s", name, f.Text, advice)
+	case f.Text == "" && s.fields[s.table.at[roleID]].fromAbove: // what a row above says of the user may hold here too
+		return fmt.Sprintf("its ID is merged with the row above, and its %.100q is empty%s", name, advice)
+	}
+	return ""
+}
+
+// retyped says what a spreadsheet has made of a name that was typed.
+var retyped = map[workbook.Kind]string{
+	workbook.Time:       "the date or time %.40s, as a spreadsheet makes of 3-1, MARCH1 or 16:9",
+	workbook.Duration:   "a duration of %s seconds, as a spreadsheet makes of 25:34",
+	workbook.Fraction:   "%s shown as a fraction, as a spreadsheet makes of 1 1/2",
+	workbook.Scientific: "%s shown with an exponent, as a spreadsheet makes of 12E5",
+}
+
+func (s sheetRecords) roleProblem(r *record, what role, f field) string {
+	switch {
+	case what > roleSegment || s.file.Verbatim || retyped[f.Kind] == "":
+	case what == roleID && f.Kind == workbook.Scientific && rounded(f.Alias):
+		r.texts[roleID] = f.Alias // which stops the import, as in a CSV
+	default:
+		return fmt.Sprintf("its %s is "+retyped[f.Kind]+": write it as text, or say --verbatim", what, f.Text)
+	}
+	return ""
+}
+
+var (
+	readTime   = regexp.MustCompile(`^(\d{4}-\d\d-\d\d|(\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d(\.\d+)?)$`)
+	readNumber = regexp.MustCompile(`^-?\d+(\.\d+)?$`)
+)
+
+// spellingProblem refuses a record that a condition may be meant to exclude by a text that only the sheet shows.
+func spellingProblem(c sieveColumn, f field) string {
+	spelling := readNumber
+	if f.Kind == workbook.Time {
+		spelling = readTime
+	} else if f.Kind != workbook.Duration && f.Kind != workbook.Fraction {
+		return ""
+	}
+	for _, given := range c.noneOf {
+		if strings.ContainsAny(given, "0123456789") && !spelling.MatchString(given) {
+			return fmt.Sprintf("its %.100q is read as %.40s, whatever the sheet shows, so --where cannot compare it with %.40q: write the value in that form", c.name, f.Text, given)
+		}
+	}
+	return ""
 }

@@ -4,7 +4,8 @@
 //	a date, in any format                   2027-06-01 10:00:00
 //	a time without a day                    10:00:00
 //	a duration, such as [h]:mm              its seconds
-//	a number                                1234567.5, or 00123 in a format such as 00000
+//	a number in a format with text          as it is shown: 30 days, 06 12 34 56 78, 50%
+//	another number                          all its digits: 1234567.5, or 00123 in a format such as 00000
 //	a number of more than 15 digits         1.23456789012346E+17, since a spreadsheet keeps no more
 //	a boolean                               TRUE or FALSE
 //	an error, a formula never calculated    #N/A
@@ -19,14 +20,17 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"slices"
 	"strings"
 )
 
 // book is what the sheets of a workbook share.
 type book struct {
-	files    []*zip.File
+	HasUTF16 bool // in one of its files, so that U+FFFD may stand for half a character
+
+	files    map[string]*zip.File
 	tabs     []tab
-	formats  []format // by a cell's style
+	formats  []*format // by a cell's style
 	shared   sharedStrings
 	from1904 bool // days are counted from 1904, not from 1900
 	stale    bool // its writer asks for all formulas to be calculated
@@ -44,7 +48,10 @@ func Open(from io.ReaderAt, size int64, name string) (*Sheet, error) {
 	if err != nil {
 		return nil, damaged(err)
 	}
-	s := &Sheet{book: book{files: archive.File}}
+	s := &Sheet{book: book{files: map[string]*zip.File{}}, room: max(workPerByte*size, workFree)}
+	for _, f := range slices.Backward(archive.File) { // the first of a name counts
+		s.files[keyOf(f.Name)] = f
+	}
 	related, err := s.readTabs()
 	if err != nil {
 		return nil, err
@@ -61,13 +68,20 @@ func Open(from io.ReaderAt, size int64, name string) (*Sheet, error) {
 	case file == "" && name == "":
 		return nil, errors.New("it has no visible sheet with cells")
 	case file == "":
-		return nil, fmt.Errorf("it has no sheet %q: choose one of %q", name, s.Others)
+		return nil, fmt.Errorf("it has no sheet %q: choose one of %.200q", name, s.Others)
 	}
-	if styles := related.byKind["styles"]; styles != "" {
+	// Some writers name these files, and leave out one that would be empty. A cell that needs it is an error.
+	if styles := related.byKind["styles"]; s.has(styles) {
 		err = s.readFormats(styles)
 	}
-	if shared := related.byKind["sharedStrings"]; shared != "" && err == nil {
+	if shared := related.byKind["sharedStrings"]; s.has(shared) && err == nil {
 		err = s.readShared(shared)
+	}
+	if err == nil {
+		err = s.readTotals(file)
+	}
+	if err == nil {
+		err = s.readMerges(file)
 	}
 	if err == nil {
 		s.xml, err = s.open(file)
@@ -113,9 +127,9 @@ type relations struct {
 
 // relationsOf returns the files that a file refers to, or the archive if the name is "".
 func (b *book) relationsOf(name string) (relations, error) {
-	folder, base := path.Split(name)
+	folder, _ := path.Split(name)
 	found := relations{map[string]relation{}, map[string]string{}}
-	return found, b.scan(folder+"_rels/"+base+".rels", visitors{{"Relationships", "Relationship"}: func(e element) {
+	return found, b.scan(relationsFile(name), visitors{{"Relationships", "Relationship"}: func(e element) {
 		file, absolute := strings.CutPrefix(e.attr("Target"), "/")
 		if !absolute {
 			file = path.Join(folder, file)
@@ -123,6 +137,11 @@ func (b *book) relationsOf(name string) (relations, error) {
 		kind := path.Base(e.attr("Type")) // the rest differs in Strict Open XML
 		found.byID[e.attr("Id")], found.byKind[kind] = relation{kind, file}, file
 	}})
+}
+
+func relationsFile(name string) string {
+	folder, base := path.Split(name)
+	return folder + "_rels/" + base + ".rels"
 }
 
 func damaged(err error) error {

@@ -71,7 +71,11 @@ func read(file []byte) (string, error) {
 		} else if err != nil {
 			return "", err
 		}
-		if all = append(all, fmt.Sprintf("%d:%s", row, strings.Join(cells, "|"))); sheet.Hidden() {
+		texts := make([]string, cells[len(cells)-1].Column+1)
+		for _, c := range cells {
+			texts[c.Column] = c.Text
+		}
+		if all = append(all, fmt.Sprintf("%d:%s", row, strings.Join(texts, "|"))); sheet.Hidden() {
 			all = append(all, "(hidden)")
 		}
 	}
@@ -112,14 +116,46 @@ func TestANumberMeansWhatItsFormatSays(t *testing.T) {
 		{`General`, "4111111111111110", "4.11111111111111E+15"},
 		{`General`, "NaN", "#N/A"},
 		{`0.00E+00`, "1830000000", "1830000000"},
-		{`#,##0.00\ "USD"`, "1234", "1234"},
+		{`#,##0.00\ "USD"`, "1234", "1,234.00 USD"},
+		{`#,##0.00`, "1234", "1234"},
+		{`_(* #,##0_);_(* \(#,##0\);_(* "-"_);_(@_)`, "1234", "1234"},
+		{`_(* #,##0_);_(* \(#,##0\);_(* "-"_);_(@_)`, "-1234", "(1,234)"},
+		{`_(* #,##0_);_(* \(#,##0\);_(* "-"_);_(@_)`, "0", "-"},
+		{`#,##0.00\ [$€-1]`, "-1234567.005", "-1,234,567.01 €"},
+		{`0.00`, "1.1", "1.10"},
+		{`0.0`, "-0.125", "-0.125"},
+		{`#`, "0.5", "0.5"},
+		{`0%`, "0.285", "29%"},
+		{`"v"0.0#`, "1", "v1.0"},
+		{`.00"x"`, "12.5", "12.50x"},
+		{`"n"??0`, "7", "n  7"},
+		{`0#" "##" "##" "##" "##`, "612345678", "06 12 34 56 78"},
+		{`000\.000\.000\-00`, "1234567890", "012.345.678-90"},
+		{`[<=99999]00000;00000\-0000`, "1234", "01234"},
+		{`[<=99999]00000;00000\-0000`, "12345678", "01234-5678"},
+		{`[<=9999999]###\-####;\(###\)\ ###\-####`, "2125550123", "(212) 555-0123"},
+		{`[>=1000000]0.0,,"M";[>=1000]0.0,"k";0`, "1250", "1.3k"},
+		{`[=1]"one";[=0]"none"`, "2", "2"},
+		{`[<-1]"a"0;"b"0;"c"0`, "5", "b5"},
+		{`\+#`, "4915112345678", "+4915112345678"},
+		{`"C"General`, "4915112345678", "C4915112345678"},
+		{`General" days"`, "-1.5", "-1.5 days"},
+		{`#,##0" days"`, "30", "30 days"},
+		{`"ID-"@`, "7", "ID-7"},
+		{`G/標準`, "7", "7"},
+		{`"Yes";;"No"`, "0", "No"},
+		{`;;;`, "7", "7"},
+		{`0;\-0;;@`, "0", ""},
+		{`# ?/?`, "1.5", "1.5"},
+		{`[$-404]e-mm-dd;@`, "46539", "2027-06-01 00:00:00"},
+		{`aaa`, "46539", "2027-06-01 00:00:00"},
 		{`[Red]0_s;\d`, "12", "12"},
 		{`00000`, "1234567", "1234567"},
-		{`00000`, "1.5", "1.5"},
+		{`00000`, "1.5", "00001.5"},
 		{`#000`, "7", "007"},
 		{`000\-00-0000`, "12345678", "012-34-5678"},
 		{`"id0;"000`, "7", "id0;007"},
-		{`"none"`, "7", "7"},
+		{`"none"`, "7", "none"},
 		{`[$-F800]dddd\,\ mmmm`, "46539.416666666664", "2027-06-01 10:00:00"},
 		{`YYYY"年"`, "46539.9999999999", "2027-06-02 00:00:00"},
 		{`h:mm:ss.000`, "46539.00000578704", "2027-06-01 00:00:00.5"},
@@ -147,6 +183,10 @@ func TestKindsOfCells(t *testing.T) {
 		{`<c t="e"><v>#SPILL!</v></c><c t="b"><v>0</v></c>`, "1:#N/A|FALSE"},
 		{`<x:c r="AB1"><x:v>1</x:v></x:c><c><v>2</v></c>`, "1:" + strings.Repeat("|", 27) + "1|2"},
 		{`<c s="1"/>`, ""},
+		{`<c r="b1"><v>1</v></c>`, "1:|1"},
+		{`<c r="A7"><v>1</v></c>`, "7:1"},
+		{`<c t="inlineStr"><is><t>東京</t><rPh><r><t>トウキョウ</t></r></rPh></is></c>`, "1:東京"},
+		{`<AlternateContent><Choice><c><v>1</v></c></Choice><Fallback><c><v>2</v></c></Fallback></AlternateContent>`, "1:2"},
 	} {
 		if got, err := read(files{"sheet": rows("<row>" + c[0] + "</row>")}.packed(t)); got != c[1] || err != nil {
 			t.Errorf("%s: %q, %v, want %q", c[0], got, err, c[1])
@@ -174,6 +214,13 @@ func TestDamageIsAnError(t *testing.T) {
 	} {
 		wantRefusal(t, cells, files{"sheet": rows("<row>" + cells + "</row>")}.packed(t), "damaged")
 	}
+	for what, sheet := range map[string]string{
+		"a merge without rows": `<w><sheetData/><mergeCells><mergeCell ref="A:B"/></mergeCells></w>`,
+		"merged rows out of order": `<w><sheetData><row r="3"><c><v>1</v></c></row><row r="2"><c><v>1</v></c></row></sheetData>` +
+			`<mergeCells><mergeCell ref="A2:A3"/></mergeCells></w>`,
+	} {
+		wantRefusal(t, what, files{"sheet": sheet}.packed(t), "damaged")
+	}
 	wantRefusal(t, "a changed digit", bytes.Replace(sound.packed(t), []byte("12345"), []byte("12346"), 1), "checksum")
 	wantRefusal(t, "a lost sheet", files{"xl/book": strings.Replace(sound["xl/book"], `"c"`, `"lost"`, 1)}.packed(t), "missing")
 }
@@ -184,7 +231,8 @@ func TestWhatWouldFillTheMemoryIsRefused(t *testing.T) {
 		"a tag":   {"sheet": rows("<row" + strings.Repeat(` a=""`, 1<<18) + "/>")},
 		"nesting": {"sheet": strings.Repeat("<a>", 100)},
 		"runs":    {"strings": "<sst><si>" + long + long + "</si></sst>"},
-		"a row":   {"strings": "<sst><si>" + long + "</si></sst>", "sheet": rows(`<row><c t="s"><v>0</v></c><c t="s"><v>0</v></c></row>`)},
+		"a row":   {"strings": "<sst><si>" + long[:100<<10] + "</t></si></sst>", "sheet": rows("<row>" + strings.Repeat(`<c t="s"><v>0</v></c>`, 11) + "</row>")},
+		"a cell":  {"strings": "<sst><si>" + long + "</si></sst>", "sheet": rows(`<row><c t="s"><v>0</v></c></row>`)},
 		"styles":  {"styles": "<cellXfs>" + strings.Repeat("<xf/>", 300_000) + "</cellXfs>"},
 	} {
 		wantRefusal(t, what, f.packed(t), "too large")
@@ -208,12 +256,39 @@ func TestManyStringsAreKeptInFilesWithoutNames(t *testing.T) {
 	must(t, err)
 	defer sheet.Close()
 	for i := range count {
-		if cells, _, err := sheet.Next(); err != nil || cells[0] != text(count-1-i) {
-			t.Fatalf("row %d: %q, %v", i+1, cells, err)
+		if cells, _, err := sheet.Next(); err != nil || cells[0].Text != text(count-1-i) {
+			t.Fatalf("row %d: %v, %v", i+1, cells, err)
 		}
 	}
 	if left, err := os.ReadDir(folder); len(left) > 0 || err != nil {
 		t.Errorf("the temporary folder has %v, %v", left, err)
+	}
+}
+
+// The search for them reads 64 KiB at a time.
+func TestMergedCellsAreFoundBehindTheRows(t *testing.T) {
+	for padding := 64<<10 - 150; padding < 64<<10; padding++ {
+		sheet, err := open(files{"sheet": `<w><sheetData><row><c r="B1"><v>1</v></c></row></sheetData>` + strings.Repeat(" ", padding) +
+			`<x:mergeCells><x:mergeCell ref="B1:C3"/></x:mergeCells></w>`}.packed(t), "")
+		must(t, err)
+		if cells, _, err := sheet.Next(); err != nil || cells[0].Down != 2 || cells[0].Right != 1 {
+			t.Fatalf("after %d spaces: %+v, %v", padding, cells, err)
+		}
+		sheet.Close()
+	}
+}
+
+func TestFormatsThatNoCellHasAreNotParsed(t *testing.T) {
+	allocations := func(code string) float64 {
+		file := files{"styles": "<s><numFmts>" + strings.Repeat(`<numFmt numFmtId="164" formatCode="`+code+`"/>`, 100) +
+			`</numFmts><cellXfs><xf/><xf/><xf numFmtId="164"/></cellXfs></s>`}.packed(t)
+		return testing.AllocsPerRun(1, func() {
+			_, err := read(file)
+			must(t, err)
+		})
+	}
+	if short, long := allocations("0"), allocations(strings.Repeat("[h]", 300)); long > 2*short {
+		t.Errorf("%v allocations with long formats, and %v with short ones", long, short)
 	}
 }
 

@@ -1,6 +1,7 @@
 package workbook
 
 import (
+	"bufio"
 	"encoding/xml"
 	"errors"
 	"fmt"
@@ -10,12 +11,15 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf16"
+
+	"golang.org/x/text/encoding/unicode"
 )
 
 // These bound the memory, far above what spreadsheets write.
 const (
-	textMax  = 1 << 20  // bytes of a tag, or of the text of a row; a cell has at most 32,767 characters
-	keptMax  = 16 << 20 // bytes of the tags of all sheets, or of all styles, of which there are at most 65,490
+	textMax  = 1 << 20   // bytes of a tag, or of the text of a row
+	cellMax  = 128 << 10 // bytes; a cell has at most 32,767 characters
+	keptMax  = 16 << 20  // bytes of the tags of all sheets, or of all styles, of which there are at most 65,490
 	depthMax = 64
 	nameMax  = 255 // of a file, whose folder is repeated in all that it refers to
 )
@@ -28,6 +32,7 @@ type document struct {
 	input   io.LimitedReader
 	decoder *xml.Decoder
 	open    []string // the elements that have begun and not ended
+	ignored int      // how many of them, from the last, are not read
 	hasRoot bool
 	err     error // io.EOF once the file has ended, well-formed and with the right checksum
 }
@@ -51,21 +56,42 @@ func (e element) attr(name string) string {
 
 func (e element) flag(name string) bool { return e.attr(name) == "1" || e.attr(name) == "true" }
 
+// keyOf returns the name of a file as [book.files] has it.
+func keyOf(name string) string { return strings.ToLower(strings.ReplaceAll(name, `\`, "/")) }
+
+func (b *book) has(name string) bool { return len(name) <= nameMax && b.files[keyOf(name)] != nil }
+
 func (b *book) open(name string) (*document, error) {
-	for _, f := range b.files {
-		if len(name) <= nameMax && strings.EqualFold(strings.ReplaceAll(f.Name, `\`, "/"), name) {
-			file, err := f.Open() // it holds only memory, so it need not be closed
-			if err != nil {
-				return nil, damaged(err)
-			}
-			d := &document{name: name, input: io.LimitedReader{R: file}, open: []string{""}}
-			d.decoder = xml.NewDecoder(&d.input)
-			return d, nil
-		}
+	if !b.has(name) {
+		return nil, damaged(fmt.Errorf("%.80q is missing", name))
 	}
-	return nil, damaged(fmt.Errorf("%.80q is missing", name))
+	file, err := b.files[keyOf(name)].Open() // it holds only memory, so it need not be closed
+	if err != nil {
+		return nil, damaged(err)
+	}
+	text := bufio.NewReader(file)
+	d := &document{name: name, input: io.LimitedReader{R: text}, open: []string{""}}
+	head, _ := text.Peek(2) // the decoder meets its error again
+	if order, ok := byteOrders[string(head)]; ok {
+		d.input.R, b.HasUTF16 = unicode.UTF16(order, unicode.UseBOM).NewDecoder().Reader(text), true
+	}
+	d.decoder = xml.NewDecoder(&d.input)
+	d.decoder.CharsetReader = func(label string, decoded io.Reader) (io.Reader, error) {
+		if !strings.HasPrefix(strings.ToLower(label), "utf-16") {
+			return nil, errors.New("a workbook is in UTF-8 or UTF-16")
+		}
+		return decoded, nil
+	}
+	return d, nil
 }
 
+// byteOrders are the ways in which XML in UTF-16 begins.
+var byteOrders = map[string]unicode.Endianness{
+	"\xff\xfe": unicode.LittleEndian, "<\x00": unicode.LittleEndian, "\xfe\xff": unicode.BigEndian, "\x00<": unicode.BigEndian,
+}
+
+// token returns nil within the pronunciation of a text, and within a choice that needs an extension of the format. The
+// fallback for such a choice counts as if it stood in its place.
 func (d *document) token() xml.Token {
 	d.input.N = textMax
 	token, err := d.decoder.Token()
@@ -75,13 +101,22 @@ func (d *document) token() xml.Token {
 	case err == io.EOF && d.hasRoot:
 		d.err = err
 	case err != nil:
-		d.err = damaged(fmt.Errorf("%q: %v", d.name, err))
+		d.err = damaged(fmt.Errorf("%q: %.200v", d.name, err))
 	}
 	switch t := token.(type) {
 	case xml.StartElement:
-		d.open, d.hasRoot = append(d.open, t.Name.Local), true
+		name := t.Name.Local
+		if d.ignored > 0 || name == "rPh" || name == "Choice" {
+			d.ignored++
+		} else if name == "AlternateContent" || name == "Fallback" {
+			name = d.open[len(d.open)-1]
+		}
+		d.open, d.hasRoot = append(d.open, name), true
 	case xml.EndElement:
-		d.open = d.open[:len(d.open)-1]
+		d.open, d.ignored = d.open[:len(d.open)-1], max(d.ignored-1, 0)
+	}
+	if d.ignored > 0 {
+		return nil
 	}
 	return token
 }
@@ -109,11 +144,11 @@ func (d *document) appendText(to []byte, e element) []byte {
 	return to
 }
 
-// richText joins the runs of a string, but for those that tell how it is pronounced.
+// richText joins the runs of a string.
 func (d *document) richText(outer element) string {
 	var text []byte
 	for e := range d.within(outer) {
-		if e.name == "t" && e.parent != "rPh" {
+		if e.name == "t" {
 			text = d.appendText(text, e)
 		}
 	}
