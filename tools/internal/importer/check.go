@@ -2,6 +2,7 @@ package importer
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"headcount/internal/schema"
@@ -17,6 +18,8 @@ type checks struct {
 	far      int   // records beyond the default of write.lifetime_max
 	firstFar entry // of them
 	latest   int64 // the default's bound when it was last worked out
+
+	farRefused, neverRefused bool // the cluster has found such an expiry too far ahead
 }
 
 // check prints what a source has to tell, and finds the problems that any source may have.
@@ -37,6 +40,18 @@ func (m *importer) check(f *source.Found) {
 		} else {
 			m.checkFar(f)
 		}
+	}
+}
+
+// rejected takes note of a record that has passed the checks, and that the cluster refuses. It goes by the words of the
+// reason, since a rejection has only a text.
+func (c *checks) rejected(e entry, reason string) {
+	tooFar := strings.Contains(reason, "is too far ahead")
+	if e.Expiry == schema.Never && !e.Remove {
+		c.permanent--
+		c.neverRefused = c.neverRefused || tooFar
+	} else {
+		c.farRefused = c.farRefused || tooFar
 	}
 }
 

@@ -23,9 +23,25 @@ func lingering(ctx context.Context) (context.Context, func()) {
 	return later, func() { stop(); cancel() }
 }
 
+// unusedDraft returns the title of a new draft for a segment.
+func (m *importer) unusedDraft(segment string) (title string) {
+	title, m.nextDraft = m.nextDraft.Title(segment), m.nextDraft.Next()
+	return title
+}
+
 // beginDraft has the records that follow go to a new draft for a segment.
-func (m *importer) beginDraft(segment string) {
-	m.draft, m.nextDraft = m.nextDraft.Title(segment), m.nextDraft.Next()
+func (m *importer) beginDraft(segment string) { m.draft = m.unusedDraft(segment) }
+
+// tryReplacing finds out whether a token or a proxy forbids replacing, before there is a draft that could not be removed
+// either. It offers a draft without members, which a node refuses by its name.
+func (m *importer) tryReplacing(ctx context.Context, title string) error {
+	draft := m.unusedDraft(title)
+	_, err := m.headcount.Replace(ctx, title, draft)
+	problem, _ := errors.AsType[*client.Problem](err)
+	if err == nil || problem != nil && problem.Status == http.StatusNotFound && strings.Contains(problem.Detail, draft[strings.LastIndexByte(draft, '.'):]) {
+		return nil
+	}
+	return interrupted(ctx, fmt.Errorf("trying a replacement before the upload: %w", err))
 }
 
 // fillDraft writes the records that read gives. It begins no request after ctx has ended.
@@ -88,9 +104,8 @@ func (m *importer) discard(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyTimeout)
 	defer cancel()
-	_, err := m.headcount.Empty(ctx, draft)
-	if problem, ok := errors.AsType[*client.Problem](err); err == nil || ok && problem.Status == http.StatusForbidden {
-		return nil // a token that may not empty it could not write it
+	if _, err := m.headcount.Empty(ctx, draft); err != nil {
+		return fmt.Errorf("the unfinished list %q may be left, and would show in counts and lookups: remove it with headcount empty: %w", draft, err)
 	}
-	return fmt.Errorf("remove the unfinished list %q with headcount empty: %w", draft, err)
+	return nil
 }

@@ -11,10 +11,12 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"strconv"
 	"time"
 
 	"headcount/client"
 	"headcount/internal/draft"
+	"headcount/internal/schema"
 	"headcount/tools/internal/dial"
 	"headcount/tools/internal/display"
 	"headcount/tools/internal/source"
@@ -230,6 +232,14 @@ func (m *importer) settle(b *batch) error {
 	return m.file.write(m.state)
 }
 
+// shortened quotes a name, and cuts one that is too long to be valid.
+func shortened(name string) string {
+	if len(name) > schema.NameBytesMax {
+		return fmt.Sprintf("%.40q… (%d bytes)", name, len(name))
+	}
+	return strconv.Quote(name)
+}
+
 // refuse reports one record.
 func (m *importer) refuse(e entry, why string) error {
 	if m.refused++; m.refused <= importRefusedShown {
@@ -237,7 +247,7 @@ func (m *importer) refuse(e entry, why string) error {
 		if m.o.File != "" {
 			place = m.o.File + ": " + place
 		}
-		m.say("refused: %s: ID %q, segment %q: %s", place, e.ID, e.Segment, why)
+		m.say("refused: %s: ID %s, segment %s: %s", place, shortened(e.ID), shortened(e.Segment), why)
 	}
 	if m.refusals == nil {
 		return nil

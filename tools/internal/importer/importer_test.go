@@ -259,3 +259,16 @@ cut the spaces around 1 name: --verbatim keeps them
 func csvFile(text string) *source.File {
 	return &source.File{From: strings.NewReader(text), Format: source.CSV, Values: source.Values{Instants: instant.Parser{Zone: time.UTC}}}
 }
+
+func TestMessagesShortenLongValues(t *testing.T) {
+	long := strings.Repeat("7", 100_000)
+	for _, row := range []string{"L,a,never,", "u1,\"L,L\",never,", "u1,a,xL,", "u1,a,L,", "u1,a,1E+L,", "u1,a,,L", "L.0,a,never,"} {
+		var out bytes.Buffer
+		from := csvFile("id,segment,expiry,remove\nu0,a,never,\n" + strings.ReplaceAll(row, "L", long))
+		from.Notes = &source.Notes{}
+		err := importer.Run(t.Context(), importer.Options{Out: &out, DryRun: true, From: from})
+		if said := fmt.Sprint(out.String(), err); err == nil || len(said) > 1000 {
+			t.Errorf("%s: %d bytes: %.600s", row, len(said), said)
+		}
+	}
+}

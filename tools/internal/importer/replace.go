@@ -78,13 +78,13 @@ func (m *importer) checkLists(ctx context.Context, lists *lists, titles []string
 		}
 	}
 	if len(titles) == 1 {
-		return nil // its draft shows what the cluster refuses
+		return m.tryReplacing(ctx, titles[0]) // its draft shows what else the cluster refuses
 	}
 	return m.tryLimits(ctx, titles, lists.latest)
 }
 
-// tryLimits asks the cluster what only it knows: whether the token covers all titles, and whether all expiries are
-// within write.lifetime_max. Neither question leaves anything behind.
+// tryLimits asks the cluster what only it knows: whether the token covers all titles and may replace them, and whether
+// all expiries are within write.lifetime_max. No question leaves anything behind.
 func (m *importer) tryLimits(ctx context.Context, titles []string, latest source.Found) error {
 	// A prefix of the first and the last title is one of all between them.
 	for _, title := range [...]string{titles[0], titles[len(titles)-1]} {
@@ -97,8 +97,11 @@ func (m *importer) tryLimits(ctx context.Context, titles []string, latest source
 			return fmt.Errorf("the segment %q is refused: %s", title, result.Rejections[0].Reason)
 		}
 	}
-	if latest.Expiry == 0 {
-		return nil
+	if err := m.tryReplacing(ctx, titles[0]); err != nil || latest.Expiry == 0 {
+		return err
+	}
+	if _, err := m.headcount.Empty(ctx, m.unusedDraft(latest.Segment)); err != nil {
+		return interrupted(ctx, fmt.Errorf("trying to remove a temporary segment before the upload: %w", err))
 	}
 	requests, done := lingering(ctx)
 	defer done()

@@ -91,12 +91,13 @@ func (m *importer) remarks() {
 	if m.noExpiry > 0 {
 		fmt.Fprintf(m.o.Out, "%s had no expiry and got the cluster's default: --expires-in gives another\n", m.counted(int64(m.noExpiry)))
 	}
-	if m.permanent > 0 && m.refused > 0 {
-		fmt.Fprintf(m.o.Out, "%s will never expire, unless refused: nodes before release 0.4.0 say that never is too far ahead\n", m.counted(int64(m.permanent)))
-	} else if m.permanent > 0 {
+	if m.neverRefused {
+		fmt.Fprintln(m.o.Out, "warning: nodes before release 0.4.0 say that never is too far ahead: upgrade them, or give an expiry")
+	}
+	if m.permanent > 0 {
 		fmt.Fprintf(m.o.Out, "%s will never expire\n", m.counted(int64(m.permanent)))
 	}
-	if m.far > 0 && (m.o.DryRun || m.refused > 0) {
+	if m.far > 0 && (m.o.DryRun || m.farRefused) {
 		fmt.Fprintf(m.o.Out, "warning: the expiry of %s is more than 400 days ahead, first in %s (%s): a cluster refuses that unless write.lifetime_max is raised; for a file, --cap-expiry 365d shortens it\n",
 			m.counted(int64(m.far)), m.firstFar.place, m.firstFar.Expiry.Time().Format(time.DateOnly))
 	}

@@ -65,6 +65,7 @@ func (m *importer) count(b *batch) error {
 		if r.Record < 1 || r.Record > int64(len(b.entries)) {
 			return fmt.Errorf("the cluster rejects record %d of %d", r.Record, len(b.entries))
 		}
+		m.rejected(b.entries[r.Record-1], r.Reason)
 		if err := m.refuse(b.entries[r.Record-1], reasonForSource(r.Reason)); err != nil {
 			return err
 		}
