@@ -5,8 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"log/slog"
 	"os"
 	"reflect"
@@ -15,7 +13,6 @@ import (
 	"time"
 
 	"headcount/access"
-	"headcount/cli/internal/retention"
 	"headcount/cluster"
 	"headcount/config"
 	"headcount/internal/finding"
@@ -150,33 +147,4 @@ func fixedPart(c config.Config, id string) config.Config {
 	c.HTTP.MemberLists, c.Changes.Webhooks = false, nil
 	_, c = cluster.SettingsOf(c)
 	return c
-}
-
-// checkFiles reads what a node would at its start, or what all nodes share if id is "".
-func checkFiles(ctx context.Context, path, id string, out io.Writer) error {
-	c, err := config.Load(path)
-	if err == nil {
-		_, err = c.Security.LoadTokens()
-	}
-	if err == nil {
-		_, err = c.Changes.LoadWebhooks()
-	}
-	if err == nil {
-		err = checkPostgres(c.Postgres.URL)
-		if _, ofFile := errors.AsType[*fs.PathError](err); ofFile && id == "" {
-			err = nil // only the nodes need have the files that the URL names
-		}
-	}
-	if err == nil {
-		if err = retention.Check(ctx, c.Backup.To); err != nil {
-			err = fmt.Errorf("backup.to: %w", err)
-		}
-	}
-	if err == nil && id != "" {
-		_, err = openFiles(path, id)
-	}
-	if err == nil {
-		_, err = fmt.Fprintln(out, path, "is valid")
-	}
-	return err
 }

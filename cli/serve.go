@@ -31,12 +31,15 @@ const drainTimeout = 5 * time.Second
 
 func serveCommand() *cobra.Command {
 	var path, id, join string
-	var check bool
+	var check, try bool
 	c := &cobra.Command{
 		Use: "serve", Short: "run one node of a cluster",
 		RunE: func(c *cobra.Command, _ []string) error {
-			if check {
-				return checkFiles(c.Context(), path, id, c.OutOrStdout())
+			if try && id == "" {
+				return wrongUsage("--try needs --node")
+			}
+			if check || try {
+				return checkNode(c.Context(), path, id, try, c.OutOrStdout(), c.ErrOrStderr())
 			}
 			return serve(c.Context(), path, id, join, c.ErrOrStderr())
 		},
@@ -44,7 +47,8 @@ func serveCommand() *cobra.Command {
 	c.Flags().StringVar(&path, "config", "cluster.yml", "the cluster's configuration `file`")
 	c.Flags().StringVar(&id, "node", "", "which of the file's nodes to run")
 	c.Flags().StringVar(&join, "join", "", "peer `address` of a member: ask it to admit this node to its cluster")
-	c.Flags().BoolVar(&check, "check", false, "only test the file, its tokens, postgres.url and backup.to, and with --node that node's certificates")
+	c.Flags().BoolVar(&check, "check", false, "only read the file and those that it names, with --node also that node's certificates and keys")
+	c.Flags().BoolVar(&try, "try", false, "like --check, and also try the data directory, PostgreSQL and backup.to, as the calling user")
 	return c
 }
 
