@@ -9,6 +9,10 @@ export PACKAGE_VERSION
 shift
 rm -rf dist
 scripts/manual.sh dist/manual
+mkdir dist/completion
+for shell in bash fish zsh; do
+  CGO_ENABLED=0 go run -trimpath . completion $shell >dist/completion/$shell
+done
 for system in "$@"; do
   name=headcount_${VERSION}_${system/\//_}
   export ARCH=${system#*/} PROGRAM=dist/$name/headcount
@@ -22,6 +26,6 @@ for system in "$@"; do
   fi
   rm -r "dist/$name"
 done
-rm -r dist/manual
+rm -r dist/manual dist/completion
 cd dist
 sha256sum headcount* >SHA256SUMS

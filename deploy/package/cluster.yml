@@ -1,6 +1,5 @@
-# One node on loopback, to try it. For a cluster, list all its nodes before the first start, the
-# same on every host. /usr/share/doc/headcount has every key (cluster.yml) and the steps
-# (docs/OPERATIONS.md).
+# One node on loopback, to try it. /usr/share/doc/headcount has every key (cluster.yml), and the
+# steps to a secured cluster (docs/PRODUCTION.md).
 
 nodes:
   - id: n1

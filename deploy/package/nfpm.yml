@@ -13,6 +13,10 @@ contents:
   - {src: deploy/package/cluster.yml, dst: /etc/headcount/cluster.yml, type: config|noreplace}
   - {src: deploy/package/environment, dst: /etc/headcount/environment, type: config|noreplace, file_info: {mode: 0600}}
   - {src: dist/manual, dst: /usr/share/doc/headcount, type: tree}
+  - {src: dist/completion/bash, dst: /usr/share/bash-completion/completions/headcount}
+  - {src: dist/completion/fish, dst: /usr/share/fish/vendor_completions.d/headcount.fish}
+  - {src: dist/completion/zsh, dst: /usr/share/zsh/vendor-completions/_headcount, packager: deb}
+  - {src: dist/completion/zsh, dst: /usr/share/zsh/site-functions/_headcount, packager: rpm}
   - {src: LICENSE, dst: /usr/share/doc/headcount/copyright}
 scripts:
   postinstall: deploy/package/postinstall.sh
