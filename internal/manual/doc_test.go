@@ -1,4 +1,4 @@
-// Package manual has the tests that keep the manual true. They run the commands of docs/TUTORIAL.md and the
+// Package manual has the tests that keep the manual true. They run the commands of docs/TUTORIAL.md and docs/PRODUCTION.md and the
 // programs of docs/CLIENTS.md against real clusters, and compare docs/COMMANDS.md with the program's help.
 // Package deploy checks the links, and that no page names a commit.
 //

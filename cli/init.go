@@ -1,0 +1,167 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"headcount/access"
+	"headcount/config"
+	"headcount/secure"
+)
+
+const initHelp = `It creates DIR, which must not exist, with cluster.yml, a certificate authority, tokens for you and for
+Prometheus, and a directory for each node to copy to /etc/headcount on its host. Each NODE is ID=HOST:PORT. The port is
+that of the clients; the nodes use the two that are 10 and 20 above it. The database is taken from
+$` + config.PostgresURLEnv + `. See docs/PRODUCTION.md.`
+
+const initSettings = `# The same on every host. /usr/share/doc/headcount/cluster.yml explains every key.
+cluster:
+  name: %q
+nodes:
+%shttp:
+  tls: require
+security:
+  certs: /etc/headcount/certs
+  peer_tls: require
+  tokens_file: /etc/headcount/tokens.yml
+write:
+  memory_bytes_max: %q
+backup:
+  to: %q
+log:
+  format: json
+`
+
+// site is what init is told about a cluster.
+type site struct {
+	name, memory, backupTo, postgres string
+	nodes, hosts                     []string
+}
+
+func initCommand() *cobra.Command {
+	var s site
+	var withoutCopy bool
+	c := &cobra.Command{
+		Use: "init DIR NODE...", Short: "write the files of a secured cluster",
+		Example: "  headcount init production n1=10.0.0.1:8000 n2=10.0.0.2:8000 n3=10.0.0.3:8000 --memory 8GiB --backup-to /mnt/backups/headcount",
+		RunE: func(c *cobra.Command, args []string) error {
+			if s.nodes = args[1:]; !withoutCopy {
+				s.postgres = os.Getenv(config.PostgresURLEnv)
+			}
+			switch {
+			case !c.Flags().Changed("memory") || !c.Flags().Changed("backup-to"):
+				return wrongUsage("give --memory and --backup-to")
+			case s.postgres == "" && !withoutCopy:
+				return wrongUsage("set %s, because what is written without a database is never copied, or give --no-postgres", config.PostgresURLEnv)
+			case strings.ContainsAny(s.postgres, "'\n"):
+				return wrongUsage("%s has an apostrophe or a line break: percent-encode it", config.PostgresURLEnv)
+			}
+			dir, err := filepath.Abs(args[0])
+			if err == nil {
+				err = os.Mkdir(dir, 0o700)
+			}
+			if err != nil {
+				return fmt.Errorf("%w: nothing was written. Name a new directory", err)
+			}
+			if err := s.write(dir); err != nil {
+				return errors.Join(fmt.Errorf("nothing was written: %w", err), os.RemoveAll(dir))
+			}
+			_, err = fmt.Fprintf(c.OutOrStdout(), "wrote %s: copy each node's directory to its host, and keep the rest secret\n", args[0])
+			return err
+		},
+	}
+	c.Long = c.Short + "\n\n" + initHelp
+	f := c.Flags()
+	f.StringVar(&s.memory, "memory", "", "the `size` of memory that each node may use; 0: the limit of its service, if any")
+	f.StringVar(&s.backupTo, "backup-to", "", "the `place` of scheduled backups: a directory of the hosts, or s3://BUCKET/PREFIX/; empty: none")
+	f.StringVar(&s.name, "name", "production", "the `name` of the cluster")
+	f.StringSliceVar(&s.hosts, "host", nil, "further `names` under which clients reach the nodes, such as a load balancer's")
+	f.BoolVar(&withoutCopy, "no-postgres", false, "copy to no database, and so have no member lists and no feed")
+	return c
+}
+
+func (s site) write(dir string) error {
+	c, err := s.writeSettings(filepath.Join(dir, "cluster.yml"))
+	if err != nil {
+		return err
+	}
+	certs := secure.Dir(filepath.Join(dir, "certs"))
+	if err := certs.MakeAuthority(secure.AuthorityLifetime); err != nil {
+		return err
+	}
+	admin, adminSecret := access.NewToken("admin", access.All|access.Members, "")
+	scraper, scraperSecret := access.NewToken("prometheus", access.Monitor, "")
+	database := fmt.Sprintf("%s='%s'\n", config.PostgresURLEnv, s.postgres)
+	quotedCA := strings.ReplaceAll(certs.Authority().Cert, "'", `'\''`)
+	var urls []string
+	for _, n := range c.Nodes {
+		urls = append(urls, "https://"+n.HTTP)
+	}
+	for name, text := range map[string]string{
+		"tokens.yml":       "- " + admin.Entry() + "\n- " + scraper.Entry() + "\n",
+		"prometheus.token": scraperSecret + "\n",
+		"admin.env":        fmt.Sprintf("export HEADCOUNT_URL='%s' HEADCOUNT_CA='%s' HEADCOUNT_TOKEN=%s\nexport %s", strings.Join(urls, ","), quotedCA, adminSecret, database),
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			return err
+		}
+	}
+	for _, n := range c.Nodes {
+		if err := s.writeHost(dir, n.ID, "HEADCOUNT_NODE="+n.ID+"\n"+database); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// writeSettings writes cluster.yml, and reads it as a node will.
+func (s site) writeSettings(path string) (*config.Config, error) {
+	var nodes strings.Builder
+	for _, n := range s.nodes {
+		id, address, _ := strings.Cut(n, "=")
+		host, text, _ := net.SplitHostPort(address) // an error leaves no port
+		port, err := strconv.Atoi(text)
+		if err != nil {
+			return nil, wrongUsage("%q is not ID=HOST:PORT, such as n1=10.0.0.1:8000", n)
+		}
+		above := func(by int) string { return net.JoinHostPort(host, strconv.Itoa(port+by)) }
+		fmt.Fprintf(&nodes, "  - {id: %q, http: %q, peer: %q, gossip: %q, data: /var/lib/headcount}\n", id, address, above(10), above(20))
+	}
+	if s.backupTo != "" && !filepath.IsAbs(s.backupTo) && !strings.HasPrefix(s.backupTo, "s3://") {
+		return nil, wrongUsage("--backup-to is neither an absolute path nor s3://BUCKET/PREFIX/")
+	}
+	if err := checkPostgres(s.postgres); err != nil && !errors.As(err, new(*fs.PathError)) { // only the hosts need have its files
+		return nil, err
+	}
+	if err := os.WriteFile(path, fmt.Appendf(nil, initSettings, s.name, &nodes, s.memory, s.backupTo), 0o644); err != nil {
+		return nil, err
+	}
+	return config.Load(path)
+}
+
+// writeHost makes a node's /etc/headcount. Its files are links, so that an edit or a renewal is made once.
+func (s site) writeHost(dir, id, environment string) error {
+	hosts, err := hostsOf(filepath.Join(dir, "cluster.yml"), id, s.hosts)
+	if err != nil {
+		return err
+	}
+	certs, own := secure.Dir("certs"), filepath.Join(dir, "hosts", id)
+	err = errors.Join(
+		secure.Dir(filepath.Join(dir, string(certs))).MakeNode(id, hosts, secure.Lifetime),
+		os.MkdirAll(filepath.Join(own, string(certs)), 0o755),
+		os.WriteFile(filepath.Join(own, "environment"), []byte(environment), 0o600),
+	)
+	for _, name := range []string{"cluster.yml", "tokens.yml", certs.Authority().Cert, certs.GossipKeys(), certs.Node(id).Cert, certs.Node(id).Key} {
+		up := strings.Repeat("../", 2+strings.Count(name, "/"))
+		err = errors.Join(err, os.Symlink(up+name, filepath.Join(own, name)))
+	}
+	return err
+}

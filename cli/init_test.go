@@ -1,0 +1,63 @@
+package cli
+
+import (
+	"bytes"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"headcount/config"
+)
+
+// internal/manual runs a cluster from what init writes.
+func TestInitWritesAllOrNothing(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const good = "init site n1=a:8000 n2=[::1]:8000 --memory 1GiB --backup-to /b"
+	t.Setenv(config.PostgresURLEnv, "")
+	wantExit(t, good, exitUsage, "--no-postgres")
+	t.Setenv(config.PostgresURLEnv, "postgres://u:p@db/d?sslmod=disable")
+	wantExit(t, good, exitFailed, "sslmod")
+	t.Setenv(config.PostgresURLEnv, "postgres://u:p@db/d?sslrootcert=/only/on/the/hosts")
+	wantExit(t, "init site n1=a:8000", exitUsage, "--memory")
+	wantExit(t, good+" n3=c", exitUsage, "ID=HOST:PORT")
+	wantExit(t, good+" --backup-to b", exitUsage, "absolute")
+	wantExit(t, good+" --host https://lb", exitUsage, "no host")
+	wantExit(t, good+" n1=c:8000", exitFailed, "n1")
+	wantExit(t, good+" ../n3=c:8000", exitFailed, "../n3")
+	wantExit(t, good+" --memory much", exitFailed, "memory_bytes_max")
+	if left, _ := os.ReadDir("."); len(left) > 0 {
+		t.Fatalf("left behind: %v", left)
+	}
+
+	wantExit(t, good, exitOK, "wrote site")
+	before, _ := os.ReadFile("site/admin.env")
+	wantExit(t, good, exitFailed, "nothing was written")
+	if after, _ := os.ReadFile("site/admin.env"); len(before) == 0 || !bytes.Equal(after, before) {
+		t.Errorf("admin.env was %q, and is %q", before, after)
+	}
+	var files []string
+	err := filepath.WalkDir("site/hosts/n2", func(path string, entry fs.DirEntry, _ error) error {
+		info, err := os.Stat(path)
+		if err == nil && !info.IsDir() {
+			files = append(files, entry.Name()+map[bool]string{true: " (secret)"}[info.Mode()&0o077 == 0])
+		}
+		return err
+	})
+	const want = "ca.crt, gossip.keys (secret), node-n2.crt, node-n2.key (secret), cluster.yml, environment (secret), tokens.yml (secret)"
+	if got := strings.Join(files, ", "); err != nil || got != want {
+		t.Errorf("a host gets %s, %v", got, err)
+	}
+}
+
+func wantExit(t *testing.T, command string, exit int, words ...string) {
+	t.Helper()
+	var out bytes.Buffer
+	got := Main(t.Context(), strings.Fields(command), &out, &out)
+	for _, want := range words {
+		if got != exit || !strings.Contains(out.String(), want) {
+			t.Errorf("%s: exit status %d, want %d and %q:\n%s", command, got, exit, want, &out)
+		}
+	}
+}
