@@ -20,6 +20,7 @@ var quickTests = []func(*testing.T){
 	TestClientsOfASecuredNode,
 	TestSettingsByCommandAndFile,
 	TestTheClusterReplyIsAsDescribed,
+	TestCommandsAndTheClientReachEveryRoute,
 
 	// Consistency.
 	TestReadYourWrites,
