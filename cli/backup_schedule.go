@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/VictoriaMetrics/metrics"
+
 	"headcount/access"
 	"headcount/backup"
 	"headcount/cli/internal/retention"
@@ -29,6 +31,9 @@ const (
 // leader, so that they lie on one host as a rule. If nodes disagree about who that is, there is one too many.
 type scheduledBackups struct {
 	current atomic.Pointer[backupState]
+
+	written, failed atomic.Uint64
+	took            atomic.Int64 // nanoseconds, of the last that this process has written
 }
 
 type backupState struct {
@@ -60,6 +65,15 @@ func (s *scheduledBackups) findings(f *files) []finding.Finding {
 			Advise("it is up to the first node that is ready: see that there is one, that its cluster.yml has backup.to, and that the directory or the store does not hang")}
 	}
 	return nil
+}
+
+func (s *scheduledBackups) writeMetrics(w io.Writer) {
+	metrics.WriteGaugeUint64(w, "headcount_backup_timestamp_seconds", uint64(s.state().last.At))
+	metrics.WriteCounterUint64(w, `headcount_backups_total{outcome="written"}`, s.written.Load())
+	metrics.WriteCounterUint64(w, `headcount_backups_total{outcome="failed"}`, s.failed.Load())
+	if took := s.took.Load(); took > 0 {
+		metrics.WriteGaugeFloat64(w, "headcount_backup_duration_seconds", time.Duration(took).Seconds())
+	}
 }
 
 func isFailedAttempt(f finding.Finding) bool { return f.Code == finding.BackupFailed && f.Node != "" }
@@ -120,14 +134,18 @@ func (s *scheduledBackups) run(ctx context.Context, n *node.Node, f *files, logg
 		if due := latest < now.Truncate(every).Unix(); writer != f.self.ID || !due || now.Before(retryAt) {
 			continue
 		}
+		began := time.Now()
 		upload, cancel := context.WithTimeout(ctx, max(every, backupGraceMax)) // for a store that is slow, but never silent
 		last, err := dir.Add(upload, now, schedule.Keep, func(file io.Writer) error { return writeBackup(ctx, n, file) })
 		cancel()
 		s.current.Store(&backupState{last: cmp.Or(last, s.state().last), failure: err, failedAt: now})
 		if err != nil {
+			s.failed.Add(1)
 			retryAt = now.Add(min(backupRetry, every))
 			logger.Error("a backup failed", "err", err)
 		} else {
+			s.written.Add(1)
+			s.took.Store(int64(time.Since(began)))
 			access.Audit(logger, "backup", "subject", s.state().last.Path)
 		}
 	}

@@ -39,6 +39,9 @@ func (r reporter) notices() node.Notices {
 	n.Backup = r.backups.state().last
 	n.Findings = slices.Concat(n.Findings, r.backups.findings(r.files), r.panics.findings(r.files.self.ID), r.rejections(), r.feedFindings())
 	r.addPostgresFindings(&n)
+	if r.hooks != nil {
+		n.Webhooks = r.hooks.Status()
+	}
 	return n
 }
 
@@ -74,13 +77,15 @@ func (r reporter) Ready() api.Readiness {
 func (r reporter) WriteMetrics(w io.Writer) {
 	r.node.WriteMetrics(w)
 	if r.files.current.Load().config.Backup.To != "" {
-		metrics.WriteGaugeUint64(w, "headcount_backup_timestamp_seconds", uint64(r.backups.state().last.At))
+		r.backups.writeMetrics(w)
 	}
 	if end := r.files.current.Load().expires; !end.IsZero() {
 		metrics.WriteGaugeFloat64(w, "headcount_certificate_remaining_seconds", time.Until(end).Seconds())
 	}
 	if r.sink != nil {
 		r.sink.WriteMetrics(w)
+		r.sink.Feed().WriteMetrics(w)
+		r.hooks.WriteMetrics(w)
 	}
 }
 

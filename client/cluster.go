@@ -53,6 +53,17 @@ type NodeStatus struct {
 	Backup             BackupStatus `json:"backup"`
 	PeerTLS            string       `json:"peerTLS"` // security.peer_tls, as it is in force
 	Warnings           []string     `json:"warnings"`
+
+	Webhooks []WebhookStatus `json:"webhooks"` // that it sends, as the leader of shard 0
+}
+
+// WebhookStatus is what the node that sends a webhook knows of it.
+type WebhookStatus struct {
+	Name        string      `json:"name"`
+	State       string      `json:"state"`       // delivering, failing (its receiver), or waiting (for PostgreSQL)
+	LagSeconds  int64       `json:"lagSeconds"`  // that its next event has waited
+	Events      int64       `json:"events"`      // that the node has delivered since its start
+	DeliveredAt UnixSeconds `json:"deliveredAt"` // the last of them; 0: none
 }
 
 // BackupStatus is the last backup that a node has written by the schedule.

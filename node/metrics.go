@@ -36,6 +36,13 @@ func (n *Node) WriteMetrics(w io.Writer) {
 		return
 	}
 	metrics.WriteGaugeUint64(w, "headcount_cluster_version", uint64(n.peers.LowestVersion()))
+	metrics.WriteGaugeUint64(w, "headcount_memory_memberships_bytes", uint64(n.capacity.Use(c).MembershipsBytes))
+	if state := n.document.Newest(); state.Settings.OutboxBytesMax > 0 {
+		check := state.Copy.Check
+		metrics.WriteGaugeUint64(w, "headcount_copy_checked_timestamp_seconds", uint64(check.At))
+		metrics.WriteGaugeUint64(w, "headcount_copy_equal_timestamp_seconds", uint64(check.EqualAt))
+		metrics.WriteGaugeUint64(w, "headcount_copy_differing_segments", uint64(len(check.Differing)))
+	}
 	metrics.WriteGaugeUint64(w, "headcount_shards", uint64(len(c.Shards)))
 	for i, shard := range c.Shards {
 		labels := fmt.Sprintf(`shard="%d"`, i)

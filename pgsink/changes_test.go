@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"headcount/fsm"
@@ -147,11 +148,34 @@ func TestRenewalInTheOutboxPreventsTheExpiry(t *testing.T) {
 	w.pass(1000)
 	after = w.expect(s, after, "early left expired")
 	eventually(t, "the delay is reported", func() bool { return strings.Contains(fmt.Sprint(s.Feed().Findings()), "16m40s behind") })
+	eventually(t, "the delay is a metric", feedExposes(s, "headcount_feed_lag_seconds 1000"))
 	w.lead(s, 0)
 	w.expect(s, after, "bob left expired")
 	if days, err := s.Feed().Days(soon(t), "s"); err != nil || !slices.Equal(days, []feed.Day{{At: feedEpoch / 86400 * 86400, Entered: 3, Left: 2}}) {
 		t.Errorf("days %v, %v", days, err)
 	}
+}
+
+func feedExposes(s *Sink, sample string) func() bool {
+	return func() bool {
+		var text strings.Builder
+		s.Feed().WriteMetrics(&text)
+		return strings.Contains(text.String(), sample+"\n")
+	}
+}
+
+func TestTheKeeperCountsEvents(t *testing.T) {
+	t.Parallel()
+	w := newWatching(t, 1)
+	s := w.open(w.url, testOptions(t))
+	w.watch(s, "s")
+	var keeping sync.WaitGroup
+	keeping.Go(func() { s.Feed().Keep(t.Context()) })
+	t.Cleanup(keeping.Wait)
+	w.await(`seeding IS NULL FROM headcount_watches`)
+	w.lead(s, 0)
+	w.write(put("ann", "s", farOff), put("bob", "s", farOff), put("ann", "other", farOff))
+	eventually(t, "two events", feedExposes(s, "headcount_feed_events_total 2"))
 }
 
 func TestRenewalWritesNoTimer(t *testing.T) {

@@ -67,6 +67,7 @@ func (s *Sink) readLosses(ctx context.Context) (l Losses, err error) {
 type lossesReading struct {
 	losses Losses
 	err    error
+	began  time.Time
 }
 
 // WatchLosses keeps [Sink.Losses] up to date until ctx ends. It takes one connection for a moment every few seconds.
@@ -85,7 +86,7 @@ func (s *Sink) WatchLosses(ctx context.Context) {
 			logged = true
 			s.o.Logger.Warn("this node cannot tell whether PostgreSQL has gaps or quarantined rows; trying again", "error", err)
 		}
-		s.losses.Store(&lossesReading{l, err})
+		s.losses.Store(&lossesReading{l, err, began})
 	})
 }
 

@@ -3,6 +3,7 @@ package pgsink
 import (
 	"context"
 	"fmt"
+	"net"
 	neturl "net/url"
 	"slices"
 	"strings"
@@ -114,11 +115,25 @@ func TestLossesAreUnknownWithoutAnAnswer(t *testing.T) {
 			t.Fatal(err)
 		}
 		eventually(t, "no answer after "+fault.begin, func() bool { _, known := s.Losses(); return !known && s.LossesError() != nil })
+		if failure := s.Failure(0); failure != "" {
+			t.Errorf("after %s the copy counts as failing: %s", fault.begin, failure)
+		}
 		if _, err := other.Exec(soon(t), fault.end); err != nil {
 			t.Fatal(err)
 		}
 	}
 	awaitLosses(t, s, "an answer", isWhole)
+}
+
+func TestASilentServerFailsTheCopyBeforeThatNotices(t *testing.T) {
+	t.Parallel()
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := watchLosses(t, "postgres://headcount@"+silent.Addr().String()+"/headcount?connect_timeout=1")
+	defer silent.Close()
+	eventually(t, "a failure", func() bool { return s.Failure(0) == "PostgreSQL does not answer in time" })
 }
 
 func TestOnlyTheNewestOfALargeQuarantineAreRead(t *testing.T) {

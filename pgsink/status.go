@@ -2,6 +2,7 @@ package pgsink
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"io"
 	"slices"
@@ -50,10 +51,15 @@ func (s *Sink) Status() Status { return s.stats.status() }
 
 // Failure says why the users of a shard that this node leads wait in the outbox, if they do.
 func (s *Sink) Failure(shard uint32) string {
-	for _, stream := range s.Status().Streams {
+	status := s.Status()
+	for _, stream := range status.Streams {
 		if stream.Shard == shard && stream.Failure != "" {
 			return stream.Failure
 		}
+	}
+	// The copy waits a minute for a server that is silent. The reading of the losses finds that out sooner.
+	if last := s.losses.Load(); last != nil && errors.Is(last.err, context.DeadlineExceeded) && status.LastFlush.Before(last.began) {
+		return "PostgreSQL does not answer in time"
 	}
 	return ""
 }

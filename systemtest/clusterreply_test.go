@@ -88,7 +88,8 @@ func TestTheClusterReplyIsAsDescribed(t *testing.T) {
 		t.Error("a field that is not described goes unnoticed")
 	}
 
-	c := harness.NewCluster(t, 3, harness.Settings{Shards: 3, PostgresURL: postgres.NewDatabase(t), More: "write: {memory_bytes_max: 2GiB}\n"})
+	c := harness.NewCluster(t, 3, harness.Settings{Shards: 3, PostgresURL: postgres.NewDatabase(t),
+		More: "write: {memory_bytes_max: 2GiB}\n" + webhookTo(t, func(http.ResponseWriter, *http.Request) {})})
 	first := c.Nodes[0]
 	c.Start(first)
 	awaitReply(first, `"incarnation":""`)
@@ -96,7 +97,7 @@ func TestTheClusterReplyIsAsDescribed(t *testing.T) {
 	c.Start(c.Nodes[2])
 	c.WaitReady(c.Nodes...)
 	harness.Command(t, "put", "u1", "sports", "--url", first.Base).Want(t, 0, "created")
-	awaitReply(first, `"findings":[]`, `"copy"`, `"streams":[{`, `"budgetBytes"`, `"postgres":{"rows"`)
+	awaitReply(first, `"findings":[]`, `"copy"`, `"streams":[{`, `"budgetBytes"`, `"postgres":{"rows"`, `"outboxBytesMax"`, `"webhooks":[{"name":"crm"`)
 	c.Kill(c.Nodes[2])
 	awaitReply(first, `"code":"node-down"`, `"alive":false`)
 }

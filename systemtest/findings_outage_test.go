@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -27,12 +26,10 @@ func webhookTo(t *testing.T, receive http.HandlerFunc) string {
 // PostgreSQL stops under an idle cluster, writes arrive, and it comes back.
 func TestAnOutageOfPostgresIsOneProblem(t *testing.T) {
 	harness.ParallelLight(t)
-	dir, port := filepath.Join(postgres.Dir(t), "postgres"), harness.FreePorts(t, 1)
-	server := postgres.Start(t, dir, port)
-	t.Cleanup(func() { server.Stop() }) // the last one started
+	server := postgres.StartOwn(t)
 	var delivered atomic.Int64
 	c := harness.StartCluster(t, harness.Settings{
-		Shards: 2, PostgresURL: postgres.CreateDatabase(t, server.URL(), "systemtest"), Postgres: map[string]string{"outbox_bytes_max": "1MiB"},
+		Shards: 2, PostgresURL: server.Database, Postgres: map[string]string{"outbox_bytes_max": "1MiB"},
 		More: webhookTo(t, func(http.ResponseWriter, *http.Request) { delivered.Add(1) }),
 	})
 	n := c.Nodes[0]
@@ -48,7 +45,7 @@ func TestAnOutageOfPostgresIsOneProblem(t *testing.T) {
 		return len(list) == 3 && list[0].Code == finding.PostgresDown && list[1].Cause == finding.PostgresDown && list[2].Cause == finding.PostgresDown
 	})
 	page := harness.Command(t, "status", "--check", "--url", n.Base)
-	for _, words := range []string{"is 0% full and has not grown lately", "as a result (postgres-unchecked)", "as a result (webhook-failing)"} {
+	for _, words := range []string{"is 0% full and has not grown lately", "as a result (postgres-unchecked)", "as a result (webhook-failing)", "webhook crm: waiting for PostgreSQL"} {
 		page.Want(t, 1, words)
 	}
 	if first, _, _ := strings.Cut(page.Stdout, "\n"); strings.Contains(first, "webhook") || strings.Count(page.Stdout, "the error is") != 1 || strings.Contains(page.Stdout, "cluster.yml") {
@@ -78,7 +75,7 @@ func TestAnOutageOfPostgresIsOneProblem(t *testing.T) {
 		return nil
 	})
 
-	server = postgres.Start(t, dir, port)
+	server.Start()
 	c.AwaitFindings(2*harness.FindingWithin, "a delivery, and the end of the findings", func(list []finding.Finding) bool {
 		for _, f := range list {
 			if f.Code == finding.WebhookFailing && f.Dismissible {

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"net/url"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -27,21 +29,35 @@ func promtool(t *testing.T, input []byte, args ...string) {
 	}
 }
 
-// Prometheus scrapes a cluster under load: every query of the dashboard has data, the alerts ask for
-// metrics that there are, and a finding that all nodes report is one alert.
+// Prometheus scrapes a cluster under load that uses every feature: every query of the dashboard has data, the alerts ask
+// for metrics that there are, and a finding that all nodes report is one alert.
 func TestPrometheus(t *testing.T) {
 	harness.ParallelLight(t)
 	promtool(t, nil, "test", "rules", "../deploy/alerts_test.yml")
 	certs := harness.MakeCerts(t)
-	harness.Command(t, "cert", "node", "n2", "n2", "--lifetime", "1h", "--certs", certs).Want(t, 0, "wrote")
+	certify := func(id string, more ...string) {
+		harness.Command(t, append([]string{"cert", "node", id, "127.0.0.1", "--certs", certs}, more...)...).Want(t, 0, "wrote")
+	}
+	certify("n1")
+	certify("n2", "--lifetime", "1h")
+	certify("n3")
+	var requests atomic.Int64
 	c := harness.StartCluster(t, harness.Settings{
-		PostgresURL: postgres.NewDatabase(t),
-		More:        fmt.Sprintf("write: {memory_bytes_max: 1GiB}\nbackup: {to: %q}\nsecurity: {certs: %q, peer_tls: require}\n", t.TempDir(), certs),
+		PostgresURL: postgres.NewDatabase(t), Postgres: checkingAlways,
+		More: fmt.Sprintf("write: {memory_bytes_max: 1GiB}\nbackup: {to: %q, every: 10s}\nhttp: {tls: accept}\nsecurity: {certs: %q, peer_tls: require}\n", t.TempDir(), certs) +
+			webhookTo(t, func(w http.ResponseWriter, _ *http.Request) {
+				if requests.Add(1) == 1 {
+					w.WriteHeader(http.StatusServiceUnavailable)
+				}
+			}),
 	})
+	harness.WaitSaying(t, "watched\n", "watch", "sports", "--url", c.Nodes[0].Base)
+	harness.WaitSaying(t, "saved", "saved", "put", "fans", "sports AND NOT RU", "--url", c.Nodes[0].Base)
 	workload.Start(t, harness.Bases(c.Nodes), workload.Light(t))
 	rules, address, log := harness.ReadText(t, "../deploy/alerts.yml"), harness.Loopback(harness.FreePorts(t, 1)), filepath.Join(t.ArtifactDir(), "prometheus.log")
-	config := fmt.Sprintf("global: {evaluation_interval: 1s}\nrule_files: [%q]\nscrape_configs: [{job_name: headcount, scrape_interval: 1s, static_configs: [{targets: [%q, %q, %q]}]}]",
-		harness.WriteInput(t, "alerts.yml", rules), c.Nodes[0].HTTP, c.Nodes[1].HTTP, c.Nodes[2].HTTP)
+	config := fmt.Sprintf("global: {evaluation_interval: 1s}\nrule_files: [%q]\nscrape_configs: [{job_name: headcount, scrape_interval: 1s, scheme: https, "+
+		"tls_config: {ca_file: %q}, static_configs: [{targets: [%q, %q, %q]}]}]",
+		harness.WriteInput(t, "alerts.yml", rules), filepath.Join(certs, "ca.crt"), c.Nodes[0].HTTP, c.Nodes[1].HTTP, c.Nodes[2].HTTP)
 	defer harness.StartProgram(t, harness.Installed(t, "prometheus"), "prometheus", log, log,
 		"--config.file", harness.WriteInput(t, "prometheus.yml", config), "--web.listen-address", address, "--storage.tsdb.path", t.TempDir()).Kill()
 
@@ -57,11 +73,15 @@ func TestPrometheus(t *testing.T) {
 			queries = append(queries, strings.NewReplacer("$job", "headcount", "$__rate_interval", "1m").Replace(target.Expr))
 		}
 	}
+	queries = append(queries, // and what some of them must be
+		"sum(up) == 3", "sum(headcount_feed_events_total) > 0", "sum(headcount_webhook_events_total) > 0", "sum(headcount_webhook_failures_total) > 0",
+		`sum(headcount_backups_total{outcome="written"}) > 0`, "headcount_feed_lag_seconds < 60", "headcount_memory_memberships_bytes > 0")
 	for _, query := range queries {
-		harness.Eventually(t, time.Minute, query, func() error { // NaN is not above anything
+		harness.Eventually(t, harness.CheckWithin, query, func() error { // NaN is not above anything
 			return harness.WantReply("GET", "http://"+address+"/api/v1/query?query="+url.QueryEscape("("+query+") > -Inf"), "", 200, `"value"`)
 		})
 	}
+	harness.WaitSaying(t, "webhook crm: delivering", "status", "--url", c.Nodes[1].Base)
 	awaitAlerts := func(want string) {
 		harness.Eventually(t, time.Minute, "the alerts", func() error {
 			var reply struct {
@@ -83,7 +103,7 @@ func TestPrometheus(t *testing.T) {
 	}
 	c.AwaitFinding(finding.CertificateOld, "n2")
 	awaitAlerts("warning certificate-expiring on node n2 docs/MONITORING.md#certificate-expiring\n")
-	harness.Command(t, "cert", "node", "n2", "n2", "--certs", certs).Want(t, 0, "wrote")
+	certify("n2")
 	awaitAlerts("")
 
 	got, err := harness.Send(t.Context(), harness.Request{Method: "GET", URL: c.LeaderOf(0).Base + "/metrics"})

@@ -66,7 +66,8 @@ type Feed struct {
 	reading  chan struct{} // holds an element for each connection of a reader
 	aligning chan struct{} // a lock
 	keeper   atomic.Pointer[keeper]
-	inUse    atomic.Bool // a keeper has found that the database has had a watch
+	inUse    atomic.Bool   // a keeper has found that the database has had a watch
+	events   atomic.Uint64 // that this node's keepers have seen added
 }
 
 // Open does not connect, so PostgreSQL need not be up.

@@ -26,9 +26,11 @@ const (
 // keeper does what no write causes. One node runs it, but a second does no harm.
 type keeper struct {
 	*Feed
-	chores  []*chore
-	expired atomic.Int64 // the horizon up to which all timers are checked; 0: unknown
+	chores   []*chore
+	expired  atomic.Int64 // the horizon up to which all timers are checked; 0: unknown
+	unneeded atomic.Int64 // when it began, or last had no watch
 
+	head           int64     // of the feed when follow last looked, or -1
 	looked, tidied time.Time // each belongs to one chore
 }
 
@@ -44,7 +46,8 @@ type chore struct {
 
 // Keep follows the watches, seeds them, reports expiries and deletes what is old, until ctx ends.
 func (f *Feed) Keep(ctx context.Context) {
-	k := &keeper{Feed: f}
+	k := &keeper{Feed: f, head: -1}
+	k.unneeded.Store(f.Facts().Now)
 	k.chores = []*chore{
 		{name: "telling PostgreSQL which segments are watched", do: k.follow},
 		{name: "reporting expiries", do: k.expire},
@@ -118,6 +121,7 @@ func (k *keeper) follow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	k.count(have.state.head)
 	k.inUse.Store(have.Revision != 0)
 	facts := k.Cluster.Facts()
 	if !have.fit(facts) {
@@ -135,6 +139,7 @@ var errDoubt = errors.New("the cluster's time is in doubt")
 func (k *keeper) expire(ctx context.Context) error {
 	facts := k.Cluster.Facts() // before the outboxes are asked, so they have all that was acknowledged by then
 	if len(facts.Watches) == 0 {
+		k.unneeded.Store(facts.Now)
 		k.expired.Store(0)
 		return nil
 	}

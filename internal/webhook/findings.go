@@ -51,7 +51,13 @@ func (s *Set) Findings() []finding.Finding {
 func (s *Set) WatchLag(ctx context.Context) {
 	wait.Every(ctx, lagEvery, func() {
 		for _, hook := range s.released() {
-			switch lag, err := s.lag(ctx, hook); {
+			lag, err := s.lag(ctx, hook)
+			if err == nil {
+				s.tallyOf(hook.Name).lag.Store(&lag)
+			} else {
+				s.tallyOf(hook.Name).lag.Store(nil)
+			}
+			switch {
 			case errors.Is(err, feed.ErrGone):
 				s.behind.set(hook.Name, time.Now(), "is at a position that the feed no longer has")
 			case err != nil: // what was last known stands; the sender reports the error

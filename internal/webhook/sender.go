@@ -30,8 +30,9 @@ const (
 // sender delivers to one webhook. It holds no event between attempts: a user may be erased meanwhile.
 type sender struct {
 	*Set
-	hook config.Webhook
-	stop func()
+	hook  config.Webhook
+	tally *tally
+	stop  func()
 
 	connections *http.Transport
 	batchMax    int // halved whenever the receiver finds a batch too large
@@ -58,6 +59,8 @@ type feedError struct {
 func (e *feedError) Error() string { return e.doing + ": " + e.err.Error() }
 
 func (s *sender) run(ctx context.Context) {
+	s.tally.sending.Store(true)
+	defer s.tally.sending.Store(false)
 	defer s.unfed.end(s.hook.Name)
 	defer s.failing.end(s.hook.Name)
 	defer func() { s.connections.CloseIdleConnections() }()
@@ -143,6 +146,7 @@ func (s *sender) sendChanges(ctx context.Context, page feed.Page) error {
 		return err
 	}
 	err = s.post(ctx, body)
+	s.tally.count(len(page.Changes), err)
 	if refused, ok := errors.AsType[*refusal](err); ok && refused.status == http.StatusRequestEntityTooLarge && s.pending > 1 {
 		s.batchMax, s.pending = s.pending/2, 0
 	}
@@ -166,5 +170,7 @@ func (s *sender) sendReset(ctx context.Context, from string, cause error) error 
 		}
 		s.reset = reset{from, end.Next, body}
 	}
-	return s.post(ctx, s.reset.body)
+	err := s.post(ctx, s.reset.body)
+	s.tally.count(0, err)
+	return err
 }

@@ -36,6 +36,7 @@ type Set struct {
 	transport *http.Transport // of which each sender has a clone. No client, which would follow redirects and put URLs in errors
 
 	failing, unfed troubles // because of the receiver, and of PostgreSQL
+	tallies        sync.Map // of *tally, by name
 	behind, lost   troubles
 }
 
@@ -80,7 +81,7 @@ func (s *Set) released() []config.Webhook {
 func (s *Set) start(ctx context.Context, hook config.Webhook) *sender {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	started := &sender{Set: s, hook: hook, batchMax: hook.BatchMax, connections: s.transport.Clone(), stop: func() { cancel(); running.Wait() }}
+	started := &sender{Set: s, hook: hook, tally: s.tallyOf(hook.Name), batchMax: hook.BatchMax, connections: s.transport.Clone(), stop: func() { cancel(); running.Wait() }}
 	running.Go(func() { started.run(ctx) })
 	return started
 }

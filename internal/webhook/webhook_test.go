@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -100,6 +102,38 @@ func TestAnOutageOfPostgresIsToldFromAFailureOfTheReceiver(t *testing.T) {
 		r.outage = errors.New("connection refused")
 		r.pass(time.Hour)
 		r.wantFindings("the receiver answers 500", finding.WebhookFailing)
+	})
+}
+
+func TestStatusAndMetricsCountWhatTheReceiverGot(t *testing.T) {
+	withRig(t, func(t *testing.T, r *rig) {
+		want := func(samples string, status ...Status) {
+			t.Helper()
+			r.Unlock()
+			defer r.Lock()
+			var text strings.Builder
+			r.set.WriteMetrics(&text)
+			got := strings.Join(strings.Fields(strings.NewReplacer("headcount_webhook_", "", `{webhook="crm"}`, "").Replace(text.String())), " ")
+			if got != samples || !slices.Equal(r.set.Status(), status) {
+				t.Errorf("got %s and %v, want %s and %v", got, r.set.Status(), samples, status)
+			}
+		}
+		want("deliveries_total 0 events_total 0 failures_total 0")
+		r.answer = status(429, "Retry-After", "62")
+		r.add("a", "b", "c", "d")
+		depose := r.start(r.set.Send)
+		r.pass(time.Minute)
+		r.start(r.set.WatchLag)
+		r.pass(0)
+		want("deliveries_total 0 events_total 0 failures_total 1 lag_seconds 60", Status{Name: "crm", State: "failing", LagSeconds: 60})
+		r.answer = status(200)
+		at := time.Now().Unix() + 2
+		r.pass(time.Minute)
+		want("deliveries_total 2 events_total 4 failures_total 1 lag_seconds 0", Status{Name: "crm", State: "delivering", Events: 4, DeliveredAt: at})
+		r.outage = errors.New("connection refused")
+		depose()
+		r.pass(lagEvery)
+		want("deliveries_total 2 events_total 4 failures_total 1")
 	})
 }
 

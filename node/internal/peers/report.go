@@ -6,6 +6,7 @@ import (
 	"headcount/backup"
 	"headcount/cluster"
 	"headcount/internal/finding"
+	"headcount/internal/webhook"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/datadir"
 	"headcount/raftgroup"
@@ -94,6 +95,8 @@ type Notices struct {
 	PeerTLS            string      `json:"peerTLS,omitempty"`            // security.peer_tls, as it is in force
 	Backup             backup.File `json:"backup,omitzero"`              // the last that it has written by the schedule
 	Warnings           []string    `json:"warnings,omitempty"`
+
+	Webhooks []webhook.Status `json:"webhooks,omitempty"` // that it sends
 
 	// Findings are what the process has found. Unsure are the lasting codes that it cannot judge at present, so that
 	// their absence is no sign of a repair.

@@ -60,6 +60,7 @@ func statusPage(ctx context.Context, headcount *client.Client, page *bytes.Buffe
 	}
 	writeTick(page, status.Tick)
 	writePostgres(page, status)
+	writeWebhooks(page, status.Nodes)
 	for _, warning := range status.Warnings {
 		fmt.Fprintf(page, "warning: %s\n", warning)
 	}
