@@ -250,6 +250,7 @@ func (d *devCluster) run(ctx context.Context) error {
 		})
 	}
 	if d.awaitReady(ctx) {
+		d.out.printf("console %s/console", d.url(0))
 		d.out.printf("ready %s %s %s (logs: %s)", d.url(0), d.url(1), d.url(2), filepath.Join(d.dir, "n*", "node.log"))
 	}
 	nodes.Wait()

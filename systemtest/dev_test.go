@@ -24,6 +24,9 @@ func TestReadmeExample(t *testing.T) {
 	dir, port := postgres.Dir(t), harness.FreePorts(t, 40)
 	d := harness.StartDev(t, port, dir, "first")
 	wantNodeLines(t, d)
+	if line := "\nconsole " + d.Base(0) + "/console\n"; !strings.Contains(d.Printed(), line) {
+		t.Errorf("dev does not print %q", line)
+	}
 
 	expiry := time.Now().Add(24 * time.Hour).Unix()
 	example := workload.NewRecord("fsas42aa3af", "1aa1x", expiry)
