@@ -1,6 +1,7 @@
 package seed
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,8 +26,14 @@ var demoSaved = []client.SavedAudience{
 	{Name: "mobile-visitors", Expression: "device:android OR device:iphone", Description: "Everybody who comes by phone"},
 }
 
-// seedDemo posts the memberships of the demonstration's users, saves its audiences, and says what to try.
+// seedDemo watches a segment, posts the memberships of the demonstration's users, saves its audiences, and says what to try.
 func seedDemo(ctx context.Context, headcount *client.Client, o Options) error {
+	// The watch comes first, so that the feed has the entries. The rest works without one, as without PostgreSQL.
+	_, unwatched := headcount.Watch(ctx, demoWatched)
+	refusal, refused := errors.AsType[*client.Problem](unwatched)
+	if unwatched != nil && (!refused || refusal.Status == http.StatusUnauthorized || refusal.Status == http.StatusForbidden) {
+		return fmt.Errorf("no users were posted: %w", unwatched)
+	}
 	bar := display.NewBar(o.Out, "posting users", int64(o.Users))
 	began := time.Now()
 	segments := make(map[string]bool)
@@ -61,6 +68,11 @@ func seedDemo(ctx context.Context, headcount *client.Client, o Options) error {
 			return fmt.Errorf("the demonstration lacks saved audiences, and is safe to repeat: %w", err)
 		}
 	}
+	if refused {
+		fmt.Fprintf(o.Out, "could not watch the segment %s: %s\n", demoWatched, cmp.Or(refusal.Detail, refusal.Error()))
+	} else {
+		fmt.Fprintf(o.Out, "watching the segment %s\n", demoWatched)
+	}
 	suggest(o.Out, o.URL)
 	return nil
 }
@@ -75,12 +87,16 @@ func suggest(out io.Writer, urls string) {
 	}
 	fmt.Fprintf(out, `
 Things to try:
-  Browse the segments and the saved audiences. Their history begins at the next tick.
+  Browse the segments and the saved audiences.
     %[1]s/console
+  See the visitors leave, from a minute from now and for half an hour.
+    %[1]s/console#segments/%[4]s
+  Trends get a point at each tick, which is daily by default. On a cluster for trials, make ticks frequent.
+    curl %[1]s/cluster/settings -d '{"key":"tick.schedule","value":"@every 30s"}'
   Count the runners who look for shoes and may be contacted.
     curl -G %[1]s/audience/count --data-urlencode 'q=%[2]s'
   Look up a user's segments, and saved audiences.
     curl %[1]s/users/%[3]s
     curl %[1]s/users/%[3]s/audiences
-`, node, demoAudience, demoID(1))
+`, node, demoAudience, demoID(demoExample), demoWatched)
 }

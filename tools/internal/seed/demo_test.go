@@ -28,7 +28,7 @@ func TestDemoIsBelievable(t *testing.T) {
 			kinds[kind]++
 			sizes[m.Segment]++
 			left := m.Expiry.Time().Sub(now)
-			if weeks[int64(left/(7*24*time.Hour))]++; left < 59*time.Minute || (m.Expiry == client.Never) != (m.Segment == "consent:opted-out") {
+			if weeks[int64(left/(7*24*time.Hour))]++; left < 59*time.Second || (m.Expiry == client.Never) != (m.Segment == "consent:opted-out") {
 				t.Fatalf("%+v has %v left", m, left)
 			}
 		}
@@ -47,6 +47,29 @@ func TestDemoIsBelievable(t *testing.T) {
 		if weeks[week] < users/10 {
 			t.Errorf("%d memberships expire in week %d", weeks[week], week)
 		}
+	}
+}
+
+func TestDemoCountsMoveWithinMinutes(t *testing.T) {
+	now := time.Now()
+	sizes, gone := map[string]int{}, map[string]int{}
+	for number := 1; number <= 5000; number++ {
+		for _, m := range demoMemberships(number, now) {
+			if sizes[m.Segment]++; m.Expiry.Time().Before(now.Add(5 * time.Minute)) {
+				if gone[m.Segment]++; number == demoExample {
+					t.Errorf("the user who is suggested soon loses %s", m.Segment)
+				}
+			}
+		}
+	}
+	moving := 0
+	for title, size := range sizes {
+		if 20*gone[title] > size {
+			moving++
+		}
+	}
+	if 2*moving < len(sizes) || 4*gone[demoWatched] < sizes[demoWatched] || gone["consent:opted-out"] > 0 {
+		t.Errorf("%d segments lose a twentieth in five minutes: %v of %v", moving, gone, sizes)
 	}
 }
 

@@ -15,6 +15,9 @@ import (
 // demoUsers is how many there are when no number is given.
 const demoUsers = 40_000
 
+// demoExample is the number of the user whom the report suggests to look up, and who therefore stays.
+const demoExample = 1
+
 // share is a segment with a percentage of some users.
 type share struct {
 	title   string
@@ -41,6 +44,14 @@ var demoChoices = [][]share{
 
 // demoChoiceDays is for how long after a user's last visit the segments of demoChoices last.
 const demoChoiceDays = 60
+
+// Some users are on the site at present, and their visits end one after another. Those who are not registered are then
+// forgotten, except for an opt-out. So most counts move from the first minutes on.
+const (
+	demoWatched      = "visit:on-site"
+	demoVisitPercent = 30
+	demoVisitMax     = 30 * time.Minute
+)
 
 // forever stands for the days of a permanent membership.
 const forever = 0
@@ -123,7 +134,18 @@ func demoMemberships(number int, now time.Time) (held []client.Membership) {
 			join(t.title, t.days)
 		}
 	}
-	return held
+	if number == demoExample || 100*random.Float64() >= demoVisitPercent {
+		return held
+	}
+	end := client.At(now.Add(seedLifetimeMin + time.Duration(random.Float64()*random.Float64()*float64(demoVisitMax-seedLifetimeMin))))
+	if !isIn(share{title: "customer:registered"}) {
+		for i, m := range held {
+			if m.Expiry != client.Never {
+				held[i].Expiry = end
+			}
+		}
+	}
+	return append(held, client.Membership{ID: id, Segment: demoWatched, Expiry: end})
 }
 
 // choose returns the segment in whose share a percentile lies.
