@@ -7,7 +7,7 @@ declare namespace Cluster {
     nodes: Node[];
     shards: Shard[];
     tick: { last: number; next: number };
-    copy?: { state: string; catchUpSeconds?: number };
+    copy?: { state: string; catchUpSeconds?: number; outboxUsed?: number; outboxFullSeconds?: number };
   }
 
   interface Finding {
@@ -19,6 +19,7 @@ declare namespace Cluster {
     message: string;
     advice: string;
     dismissible?: boolean;
+    cause?: string;
   }
 
   interface Node {

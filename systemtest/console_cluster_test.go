@@ -59,6 +59,33 @@ func TestConsoleShowsTheCluster(t *testing.T) {
 	b.Sees("headcount dismiss segments-full")
 }
 
+func TestConsoleShowsAnOutageOfPostgresAsOneProblem(t *testing.T) {
+	harness.ParallelHeavy(t)
+	server := postgres.StartOwn(t)
+	n := harness.StartCluster(t, harness.Settings{PostgresURL: server.Database}).Nodes[0]
+	b := browser.Open(t, n.Base+"/console#cluster")
+	const tile = ".totals > :last-child dd"
+	b.Shows(tile, "current")
+
+	server.Stop()
+	load := workload.Start(t, []string{n.Base}, workload.Options{Writers: 1, PerSecond: 50, Steady: true, BucketSeconds: 60, Seed: 1})
+	b.Shows(tile+" .bad", "failing")
+	b.SeesTexts(tile+" small", `^outbox <?[\d.]+% full\|room for about \d`)
+	b.TabTo(".findings summary", "\r")
+	b.Sees("postgres-unchecked")
+	b.Shows(".verdict.warn", "1 finding")
+	b.SeesTexts(".findings li", `^Warning[^|]*postgres-failing · since[^|]*$`)
+	const replies = `performance.getEntriesByType("resource").filter(e => e.name.endsWith("/cluster")).length`
+	b.Until(replies + " > 1 + " + b.Value(replies))
+	b.Sees("postgres-unchecked") // it stays unfolded
+	b.Look("cluster-without-postgres")
+
+	load.Finish()
+	server.Start()
+	b.Shows(tile, "current")
+	b.Sees("Nothing needs attention")
+}
+
 // No cluster of this release gives these replies, so real ones are altered in the page.
 func TestConsoleShowsTheRepliesOfOtherReleases(t *testing.T) {
 	harness.ParallelHeavy(t)

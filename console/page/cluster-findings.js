@@ -17,16 +17,20 @@ export function verdict(fresh) {
   if (!fresh) return line("warn", "The state of the cluster is not known.");
   if (!fresh.findings) return line("warn", `The state of the cluster is not known: ${fresh.answeredBy} runs a release without findings.`);
   if (!fresh.findings.length) return line("good", "Nothing needs attention.");
-  return line(colourOf(fresh.findings[0]), counted(fresh.findings.length, "finding")); // the worst is first
+  return line(colourOf(fresh.findings[0]), counted(problems(fresh.findings).length, "finding")); // the worst is first
 }
 
 /** @param {Cluster.Finding[]} findings */
-export const findingList = (findings) => h("ul", { class: "findings", "aria-label": "Findings" }, findings.map(item));
+const problems = (findings) => findings.filter((f) => !f.cause);
+
+/** @param {Cluster.Finding[]} findings Consequences are folded under the first finding that has their cause's code. */
+export const findingList = (findings) => h("ul", { class: "findings", "aria-label": "Findings" },
+  problems(findings).map((f) => item(f, findings.find((first) => first.code === f.code) === f ? findings.filter((c) => c.cause === f.code) : [])));
 
 const capital = (/** @type {string} */ text) => text.charAt(0).toUpperCase() + text.slice(1);
 
-/** @param {Cluster.Finding} f */
-function item(f) {
+/** @type {(f: Cluster.Finding, consequences: Cluster.Finding[]) => HTMLElement} */
+function item(f, consequences) {
   const shards = f.shards?.length ? `shard${f.shards.length > 1 ? "s" : ""} ${ranges(f.shards)}` : "";
   const concerns = [f.node ? `node ${f.node}` : "", shards].filter(Boolean).join(", ") || "cluster";
   return h("li", { class: colourOf(f) },
@@ -35,5 +39,7 @@ function item(f) {
       h("p", {}, h("strong", {}, capital(concerns), ": "), f.message, "."),
       h("p", {}, h("span", { class: "faint" }, "What to do: "), f.advice, "."),
       f.dismissible ? h("p", {}, h("span", { class: "faint" }, "To dismiss it: "), h("code", { class: "command" }, `headcount dismiss ${f.code}`)) : [],
-      h("p", { class: "note" }, h("code", {}, f.code), ` · since ${instant(f.since)}`)));
+      h("p", { class: "note" }, h("code", {}, f.code), ` · since ${instant(f.since)}`),
+      consequences.length ? h("details", {}, h("summary", {}, counted(consequences.length, "consequence")),
+        consequences.map((c) => h("p", {}, capital(c.message), ". ", h("code", { class: "note" }, c.code)))) : []));
 }

@@ -15,7 +15,8 @@ export const latency = (ms) => (ms < 995 ? `${rough.format(ms)} ms` : `${rough.f
 /** @param {number} seconds */
 export function duration(seconds) {
   if (seconds < 120) return `${seconds} s`;
-  return seconds < 7200 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3600)} h`;
+  if (seconds < 7200) return `${Math.round(seconds / 60)} min`;
+  return seconds < 172800 ? `${Math.round(seconds / 3600)} h` : `${whole(Math.round(seconds / 86400))} days`;
 }
 
 /** @param {number} n */

@@ -6,6 +6,7 @@ import { nodeTable } from "./cluster-nodes.js";
 import { membershipsOf, shardGrid } from "./cluster-shards.js";
 import { remember } from "./cluster-trends.js";
 import { h, instant, show } from "./dom.js";
+import { percent } from "./figures.js";
 
 // A reply is out of date after this long, also while a request hangs or the tab is hidden.
 const freshMs = 6000;
@@ -84,12 +85,22 @@ const outOf = (some, all) => h("span", some.length < all.length ? { class: "bad"
 /** @param {Cluster.Status} status */
 function totals({ nodes, shards, copy }) {
   const alive = nodes.filter((n) => n.alive);
-  const catchUp = copy?.catchUpSeconds ? h("small", {}, ` about ${duration(copy.catchUpSeconds)} to go`) : "";
   return {
     "Nodes that answer": outOf(alive, nodes),
     "Shards with a leader": outOf(shards.filter((s) => s.leader), shards),
     "Writes a second": sum(alive.map((n) => n.vitals?.writesPerSecond)),
     "Memberships stored": sum(shards.map(membershipsOf)),
-    "Copy in PostgreSQL": copy ? [copy.state.replaceAll("-", " "), catchUp] : h("span", { class: "faint" }, "none"),
+    "Copy in PostgreSQL": copy ? copyState(copy, shards.some((s) => s.postgresFailure)) : h("span", { class: "faint" }, "none"),
   };
+}
+
+/** @type {(copy: NonNullable<Cluster.Status["copy"]>, failing: boolean) => HTMLElement[]} */
+function copyState({ state, catchUpSeconds, outboxUsed = 0, outboxFullSeconds }, failing) {
+  if (state === "current" && !failing) return [h("span", {}, state)];
+  const remarks = [
+    catchUpSeconds && `about ${duration(catchUpSeconds)} to go`,
+    outboxUsed && `outbox ${percent(Math.min(outboxUsed, 1), 1)} full`,
+    outboxFullSeconds && `room for about ${duration(outboxFullSeconds)}`,
+  ];
+  return [h("span", { class: failing || outboxUsed >= 1 ? "bad" : "warn" }, failing ? "failing" : state.replaceAll("-", " ")), ...remarks.flatMap((text) => (text ? [h("small", {}, text)] : []))];
 }
