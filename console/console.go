@@ -3,8 +3,8 @@
 // behind a proxy's path prefix and sees only what its token may.
 //
 // Text from the cluster reaches the page as text nodes alone (dom.js), and [Policy] allows no inline script.
-// Its only writes are in saved-forms.js, and follow a key or a click in the page: no link causes one, and [Policy]
-// allows no frame around it.
+// Its only writes are in saved-forms.js and changes.js, and follow a key or a click in the page: no link causes one,
+// and [Policy] allows no frame around it.
 //
 // The scripts' comments state their types, which scripts/lint-console.sh checks. Start reading at main.js.
 package console

@@ -61,9 +61,9 @@ func TestConsoleMembers(t *testing.T) {
 	lists := func(a built, file string, first func()) {
 		t.Helper()
 		want := model.users(a, 0)
-		b.TabTo("[name=examples]", "\r")
+		b.TabTo("#members [name=examples]", "\r")
 		b.Shows(".examples li", want[:10]...)
-		got := slices.Concat(readCSV(t, b.Download(file, func() { first(); b.TabTo("[name=csv]", "\r") }))...)
+		got := slices.Concat(readCSV(t, b.Download(file, func() { first(); b.TabTo("#members [name=csv]", "\r") }))...)
 		if slices.Sort(got); !slices.Equal(got, want) {
 			t.Errorf("%s has %q, want %q", file, got, want)
 		}
@@ -82,18 +82,18 @@ func TestConsoleMembers(t *testing.T) {
 	lists(audience, "Frühling-26.csv", func() {
 		half := func() {
 			stall.Store(true)
-			b.TabTo("[name=csv]", "\r")
+			b.TabTo("#members [name=csv]", "\r")
 			b.Sees("MB so far")
 		}
 		half()
 		cut <- struct{}{}
 		b.Sees("No file was saved. The reply broke off.")
 		half()
-		b.TabTo("[name=stop]", "\r")
+		b.TabTo("#members [name=stop]", "\r")
 		b.Sees("Cancelled. No file was saved.")
 	})
 	b.Until("window.files === 1")
-	if rows := readCSV(t, b.Download("Frühling-26.csv", func() { b.TabTo("[name=spreadsheet]", "\r") })); !slices.Contains(slices.Concat(rows...), "'=1+1") {
+	if rows := readCSV(t, b.Download("Frühling-26.csv", func() { b.TabTo("#members [name=spreadsheet]", "\r") })); !slices.Contains(slices.Concat(rows...), "'=1+1") {
 		t.Errorf("a spreadsheet would calculate an ID of %q", rows)
 	}
 	if got := listings.Load(); got != 9 {
@@ -103,7 +103,7 @@ func TestConsoleMembers(t *testing.T) {
 	b.TabTo("#sign-out", "\r")
 	b.TabTo("#token", reader+"\r")
 	b.Shows(".figure strong", "502")
-	b.TabTo("[name=csv]", "\r")
+	b.TabTo("#members [name=csv]", "\r")
 	b.Sees(`No file was saved. The token "reader" lacks the role members`)
 	for button, outcome := range map[string]string{"[name=change]": "Not saved.", "[name=delete]": "Not deleted."} {
 		b.TabTo(button, "\r")
@@ -120,7 +120,7 @@ func TestConsoleMembers(t *testing.T) {
 	b.SeesTexts(".editor .bad", `^Not saved.*"ads-"`)
 	b.Press("[name=audience]", "ads-mine\r")
 	b.Shows("h1", "ads-mine")
-	b.TabTo("[name=examples]", "\r")
+	b.TabTo("#members [name=examples]", "\r")
 	b.Sees("There are no members.")
 	b.Follow("#audiences")
 	b.Shows("tbody a", "ads-mine")
@@ -132,7 +132,7 @@ func TestConsoleSaysWhyThereAreNoLists(t *testing.T) {
 		t.Run(missing, func(t *testing.T) {
 			b := openConsole(t, underPrefix(harness.StartOneNode(t, harness.Settings{More: more})))
 			b.Follow("#audience?all=sports")
-			b.TabTo("[name=examples]", "\r")
+			b.TabTo("#members [name=examples]", "\r")
 			b.SeesTexts("#members .bad", "^No members are shown.*"+missing)
 			t.Log(b.Text("#members .bad"))
 		})

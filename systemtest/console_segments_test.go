@@ -12,6 +12,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
+	"headcount/systemtest/internal/browser"
 	"headcount/systemtest/internal/harness"
 )
 
@@ -37,7 +38,7 @@ func TestConsoleList(t *testing.T) {
 	l.post(t, n)
 	b.Sees("120 segments")
 	b.Shows("tbody tr:first-child td:not(:nth-child(2))", markup, "1,200", "0", "300")
-	b.Until(`document.querySelector("tbody svg").textContent.endsWith(" to 1,200")`)
+	b.SeesTexts("tbody tr:first-child svg", `^From [1-9][\d,]* to 1,200$`)
 	b.Until(`!document.querySelector("img")`)
 	b.Look("segments")
 
@@ -139,4 +140,49 @@ func TestConsoleSegment(t *testing.T) {
 	}
 	b.Press("#user-id", "left\r")
 	b.Shows("tbody td", "optout", "never")
+	b.Sees("This user is in no saved audience.")
+
+	lifetimes{"sports": {markup: 3}}.post(t, n)
+	for name, q := range map[string]string{markup: "sports AND NOT optout", "readers": "news"} {
+		harness.Command(t, "saved", "put", name, q, "--url", n.Base).Want(t, 0, "saved")
+	}
+	b.Press("#user-id", markup+"\r")
+	b.Shows("tbody a", "sports", markup)
+	b.Look("user-audiences")
+	b.TabTo(`main [href^="#audiences/"]`, "\r")
+	b.Shows("#definition code", "sports AND NOT optout")
+}
+
+// The labels are drawn on a canvas, so the test listens to what is drawn.
+func TestConsoleChartsLabelTheirTimes(t *testing.T) {
+	harness.ParallelHeavy(t)
+	n := harness.StartOneNode(t, harness.Settings{})
+	b := browser.Open(t, n.Base+"/console#user")
+	b.Shows("h1", "Look up a user")
+	b.Value(`import("./console/chart.js").then(async ({newChart}) => {
+		const faults = [], context = CanvasRenderingContext2D.prototype;
+		let labels;
+		context.clearRect = () => (labels = []);
+		context.fillText = function (text, x, y) {
+			const half = this.measureText(text).width / 2;
+			if (this.textAlign === "center") labels.push({text, y, from: x - half, to: x + half});
+		};
+		for (const width of [328, 600]) {
+			const chart = newChart("History", false);
+			chart.element.style.width = width + "px";
+			document.body.append(chart.element);
+			while (chart.element.querySelector(".uplot").offsetWidth !== width) await new Promise(requestAnimationFrame);
+			for (let span = 1; span < 1e8; span = Math.ceil(span * 1.3)) for (const start of [1767225600, 1767268799, 1767311207]) {
+				chart.draw([{at: start, usersCount: 1}, {at: start + span, usersCount: 2}]);
+				await null;
+				const first = labels.filter(l => l.y === labels[0].y);
+				if (new Set(first.map(l => l.text)).size < 2 || labels.some(l => l.from < 0 || l.to > width) || first.some((l, i) => l.from < first[i - 1]?.to)) faults.push({width, span, labels});
+			}
+		}
+		window.faults = faults;
+	})`)
+	b.Until("window.faults")
+	if b.Value("faults.length") != "0" {
+		t.Error(b.Value(`faults.length + " charts have fewer than two labels, or clipped or overlapping ones: " + JSON.stringify(faults.slice(0, 3))`))
+	}
 }

@@ -11,6 +11,9 @@ export const live = "?max_age=5s";
 // scanSeconds is longer than a node allows a read that scans users.
 export const scanSeconds = 40;
 
+// writeSeconds is longer than a node takes to save an audience or begin a watch.
+export const writeSeconds = 30;
+
 // nodeURL is what the paths of the API follow: the node's address, with a proxy's path prefix if there is one.
 export const nodeURL = location.origin + location.pathname.replace(/\/[^/]*$/, "");
 
@@ -71,6 +74,13 @@ export async function send(path, { seconds = 6, signal, question, method = quest
   if (reply.ok) return { body, headers: reply.headers };
   throw new Failure(explanation(reply.headers.get("Content-Type") ?? "", await body.text()) ?? `A proxy answers with status ${reply.status}`, reply.status);
 }
+
+/**
+ * warningIn returns the warning of a download. The header has it in ASCII, as a quoted string of Go.
+ * @param {Headers} headers
+ */
+export const warningIn = (headers) => headers.get("Headcount-Warning")?.slice(1, -1)
+  .replace(/\\(?:u(\w{4})|U(\w{8})|(["\\]))/g, (_, short, long, plain) => plain ?? String.fromCodePoint(parseInt(short ?? long, 16)));
 
 /**
  * explanation finds a node's own words in the body of an error.

@@ -1,7 +1,7 @@
 import { get, hasStatus, live, scanSeconds, token } from "./api.js";
 import { titleField } from "./combobox.js";
 import { copyable, countCommand, exportCommand } from "./commands.js";
-import { failed, h, named, segmentLink, show, table } from "./dom.js";
+import { failed, h, named, segmentLink, show, table, warned } from "./dom.js";
 import { audienceOf, expressionOf, groups, stateOf } from "./expression.js";
 import { figure, shareBar } from "./figures.js";
 import { memberList } from "./members.js";
@@ -9,7 +9,7 @@ import { didYouMean, nearTitles } from "./names.js";
 import { saveForm } from "./saved-forms.js";
 
 /** @typedef {import("./expression.js").Group} Group */
-/** @typedef {{usersCount: number, emptySegments: string[], segments?: import("./names.js").Segment[]}} Counted */
+/** @typedef {{usersCount: number, emptySegments: string[], warning?: string, segments?: import("./names.js").Segment[]}} Counted */
 
 const labels = { all: "In all of", any: "In any of", none: "In none of" };
 const rankingRows = 10;
@@ -51,7 +51,7 @@ export function audienceView(state, changed) {
   const hint = h("p", { class: "notice" });
   const [now, later] = [h("div", { id: "count-now", role: "status" }), h("div", { id: "count-later", role: "status" })];
   const problem = h("div", { role: "alert" });
-  const unknown = h("div", { role: "status" });
+  const unknown = h("div", { id: "without-members", role: "status" });
   const ranking = h("div", { id: "ranking" });
   const link = copyable("link", "Link to this audience");
   const curl = copyable("curl", "Count it now, from a shell");
@@ -99,7 +99,7 @@ export function audienceView(state, changed) {
       const present = await scan("audience/count" + live, q, signal);
       show(now, figure("Users now", present.usersCount.toLocaleString(), `exact, as of ${present.at.toLocaleTimeString()}`));
       waiting.delete(now);
-      pointOut(present.emptySegments, signal);
+      pointOut(present, signal);
 
       if (end) {
         const { usersCount } = await scan(`audience/count${live}&at=${end}`, q, signal);
@@ -117,10 +117,10 @@ export function audienceView(state, changed) {
     ranking.ariaBusy = null;
   }
 
-  /** @type {(titles: string[], signal: AbortSignal) => Promise<void>} */
-  async function pointOut(titles, signal) {
+  /** @type {(counted: Counted, signal: AbortSignal) => Promise<void>} */
+  async function pointOut({ emptySegments: titles, warning }, signal) {
     const notes = titles.map((title) => h("p", { class: "notice warn" }, "No segment with users is titled ", named(title), "."));
-    unknown.replaceChildren(...notes);
+    unknown.replaceChildren(...notes, ...warned(warning));
     for (const [i, title] of titles.slice(0, suggestionsMax).entries()) {
       const near = await nearTitles(title, signal).catch(() => []); // the note stands without them
       const choice = (/** @type {string} */ meant) => h("button", { class: "link name", onclick: () => editors.forEach((e) => e.replace(title, meant)) }, meant);

@@ -1,5 +1,6 @@
-import { get, scanSeconds } from "./api.js";
-import { failed, h, instant, show, table } from "./dom.js";
+import { get, scanSeconds, send, writeSeconds } from "./api.js";
+import { failed, failedWrite, h, instant, show, table, warned } from "./dom.js";
+import { eventList } from "./events.js";
 import { signed } from "./figures.js";
 import { pause } from "./pause.js";
 
@@ -10,35 +11,92 @@ const name = "Entries and exits";
 const refreshMs = 5000;
 
 /**
- * dailyChanges is hidden unless the segment is watched. It refreshes itself, so that the rest of the page never waits
- * for PostgreSQL.
+ * watchSections begin and end a segment's watch, and show what it has recorded. They refresh themselves, so that the
+ * rest of the page never waits for PostgreSQL. As in saved-forms.js, the buttons have no id.
  * @param {string} path
  * @param {string} title
  */
-export function dailyChanges(path, title) {
+export function watchSections(path, title) {
+  let watched = false;
+  let refreshing = new AbortController();
+  let closed = false;
+
+  const toggle = h("button", { hidden: "", onclick });
+  const outcome = h("div", { role: "alert" });
   const trouble = h("div", { role: "status" });
   const numbers = h("div");
-  const element = h("section", { id: "changes", class: "narrow", hidden: "" }, h("h2", {}, name), trouble, numbers);
-  const closing = new AbortController();
-  const { signal } = closing;
+  const events = eventList(title);
 
-  async function refresh() {
-    // This list comes from memory, so it tells also while PostgreSQL is down whether a failure is worth showing.
-    /** @type {{watches: Watch[]}} */
-    const { watches } = await get("watches", { signal });
-    element.hidden = !watches.some((w) => w.title === title);
-    show(numbers, element.hidden ? [] : perDay(await get(path + "/watch", { seconds: scanSeconds, signal })));
+  function onclick() {
+    if (toggle.ariaDisabled) return;
+    if (watched) confirm();
+    else write("PUT");
   }
 
-  async function keepFresh() {
-    while (!signal.aborted) {
-      show(trouble, await refresh().then(() => [], (error) => failed(error, "The latest numbers are not available.")));
+  function confirm() {
+    const cancel = h("button", { name: "cancel", onclick: dismiss }, "Cancel");
+    outcome.replaceChildren(h("div", { class: "notice warn" },
+      h("p", {}, "Stop watching, for everybody? Webhooks and other readers get no more events of this segment, and are not told. A later watch starts without the events so far."),
+      h("div", { class: "actions" }, h("button", { name: "write", onclick: () => write("DELETE") }, "Stop watching"), cancel)));
+    cancel.focus();
+  }
+
+  function dismiss() {
+    toggle.focus();
+    outcome.replaceChildren();
+  }
+
+  /** @param {"PUT" | "DELETE"} method */
+  async function write(method) {
+    dismiss();
+    toggle.ariaDisabled = "true";
+    try {
+      const { body } = await send(path + "/watch", { method, seconds: writeSeconds });
+      if (method === "PUT") show(outcome, warned(JSON.parse(await body.text()).warning));
+      if (!closed) keepFresh("?consistency=linearizable"); // a load balancer may ask another node
+    } catch (error) {
+      show(outcome, failedWrite(error, method === "PUT" ? "watched" : "stopped"));
+    }
+    toggle.ariaDisabled = null;
+  }
+
+  /** @type {(freshness: string, signal: AbortSignal) => Promise<void>} */
+  async function refresh(freshness, signal) {
+    // This list comes from memory, so it tells also while PostgreSQL is down whether the segment is watched.
+    /** @type {{watches: Watch[]}} */
+    const { watches } = await get("watches" + freshness, { signal });
+    if (watched !== watches.some((w) => w.title === title)) {
+      watched = !watched;
+      show(numbers);
+      events.drop();
+    }
+    [toggle.hidden, toggle.name, events.element.hidden] = [false, watched ? "unwatch" : "watch", !watched];
+    show(toggle, watched ? "Unwatch" : "Watch");
+    show(numbers, watched ? perDay(await get(`${path}/watch${freshness}`, { seconds: scanSeconds, signal }))
+      : h("small", {}, "This segment is not watched. A watch records who enters and who leaves from then on, and why."));
+  }
+
+  /** @param {string} freshness of the first refresh */
+  async function keepFresh(freshness) {
+    refreshing.abort();
+    const { signal } = (refreshing = new AbortController());
+    for (; !signal.aborted; freshness = "") {
+      const notice = await refresh(freshness, signal).then(() => [], (error) => failed(error, "The latest numbers are not available."));
+      if (!signal.aborted) show(trouble, notice);
       await pause(refreshMs);
     }
   }
 
-  keepFresh();
-  return { element, close: () => closing.abort() };
+  keepFresh("");
+  return {
+    element: h("div", { class: "columns" },
+      h("section", { id: "changes" }, h("h2", {}, name), trouble, numbers, h("div", { class: "actions" }, toggle), outcome), events.element),
+    close() {
+      closed = true;
+      refreshing.abort();
+      events.drop();
+    },
+  };
 }
 
 /** @param {Watch & {days: Day[]}} watch */

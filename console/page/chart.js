@@ -4,6 +4,7 @@ import { h, instant, show } from "./dom.js";
 /** @typedef {{at: number, usersCount: number | null, changed?: boolean}} Plotted A null breaks the line, and a change is marked. */
 
 const height = 260;
+const margin = 44; // on both sides, for half of a time label
 const dotsMax = 40; // a line with more points is drawn without dots
 
 const colour = (/** @type {string} */ name) => () => getComputedStyle(document.documentElement).getPropertyValue(name);
@@ -53,14 +54,14 @@ export function newChart(name, forecast) {
   const plot = new uPlot({
     width: 300,
     height,
-    padding: [12, 44, 0, 0],
+    padding: [12, margin, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { setScale: false }, bind: { dblclick: () => () => (zoom(...whole), null) } },
     scales: {
       y: {
         range(_, least, most) {
-          const margin = Math.max(0.08 * (most - (forecast ? 0 : least)), 1);
-          return [forecast ? 0 : Math.max(0, least - margin), most + margin];
+          const room = Math.max(0.08 * (most - (forecast ? 0 : least)), 1);
+          return [forecast ? 0 : Math.max(0, least - room), most + room];
         },
       },
     },
@@ -70,7 +71,7 @@ export function newChart(name, forecast) {
         ...axis,
         incrs: Array.from({ length: 11 }, (_, power) => [1, 2, 5].map((n) => n * 10 ** power)).flat(),
         space: 40,
-        size: (_, labels) => 16 + 8 * Math.max(2, ...(labels ?? []).map((text) => text.length)),
+        size: (_, labels) => Math.max(margin, ...(labels ?? []).map((text) => 16 + 8 * text.length)),
         values: countLabels,
       },
     ],
@@ -91,6 +92,13 @@ export function newChart(name, forecast) {
       }],
     },
   }, [[], []], canvas);
+
+  // uPlot labels round times, of which fewer than two may be in view. Then both ends are labelled.
+  const roundTimes = /** @type {(...args: unknown[]) => number[]} */ (plot.axes[0].splits);
+  plot.axes[0].splits = (self, index, from, to, ...rest) => {
+    const times = roundTimes(self, index, from, to, ...rest).filter(Number.isInteger);
+    return times.length < 2 ? [from, to] : times;
+  };
 
   // alone returns the points between two gaps, which no line would show.
   function alone() {

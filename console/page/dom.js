@@ -1,3 +1,5 @@
+import { hasStatus } from "./api.js";
+
 /** @typedef {Node | string} Child */
 /** @typedef {Child | Child[]} Children */
 /** @typedef {Children | number} Cell A number is formatted, and aligned to the right. */
@@ -38,7 +40,7 @@ export const svg = (tag, attributes = {}, ...children) => fill(document.createEl
 
 /**
  * show gives an element these children, which have no handlers. It changes only what differs, so that
- * a refresh keeps the focus, the selection and a screen reader's place.
+ * a refresh keeps the focus, the selection, what is unfolded, and a screen reader's place.
  * @param {Node} element
  * @param {Children[]} children
  */
@@ -46,6 +48,7 @@ export function show(element, ...children) {
   const wanted = [...h("div", {}, ...children).childNodes];
   wanted.forEach((child, i) => {
     const old = element.childNodes[i];
+    if (old instanceof HTMLDetailsElement && child instanceof HTMLDetailsElement) child.open = old.open;
     if (!old) element.appendChild(child);
     else if (!old.cloneNode().isEqualNode(child.cloneNode())) old.replaceWith(child);
     else if (!old.isEqualNode(child)) show(old, ...child.childNodes);
@@ -103,6 +106,12 @@ export const sentence = (clause) => clause.charAt(0).toUpperCase() + clause.slic
 
 /** @type {(error: unknown, lead?: string) => HTMLElement} The lead is a sentence about what follows from the error. */
 export const failed = (error, lead) => h("p", { class: "notice bad" }, lead ? lead + " " : [], sentence(error instanceof Error ? error.message : `${error}`));
+
+/** @type {(error: unknown, done: string) => HTMLElement} failedWrite says whether the write was done, such as "saved". */
+export const failedWrite = (error, done) => failed(error, hasStatus(error, 0, 500, 502, 504) ? `It may or may not have been ${done}: try again.` : `Not ${done}.`);
+
+/** @param {string | undefined} warning of a reply */
+export const warned = (warning) => (warning ? [h("p", { class: "notice warn" }, sentence(warning))] : []);
 
 /** @type {(name: string, content: Blob) => void} */
 export function saveFile(name, content) {

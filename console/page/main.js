@@ -105,7 +105,7 @@ function askForToken() {
     return [];
   });
   const why = token.get() ? "This node does not know that token." : "This cluster needs a token.";
-  const roles = "Segments, audiences and users require the role read. Saving an audience also requires write, and listing its users members. The cluster requires the role monitor or operate.";
+  const roles = "Segments, audiences and users require the role read. Saving an audience or watching a segment also requires write, and listing users members. The cluster requires the role monitor or operate.";
   open({ title: "Sign in", content: [h("p", {}, why), form, h("p", { class: "faint" }, roles)] });
 }
 

@@ -1,14 +1,12 @@
-// The console's writes. Each names the version that the user has seen, or says that there is none, so nobody's work is
-// overwritten unseen. The controls have no id: another site could give one the focus with a link's fragment, and have
-// the user press Enter.
-import { Failure, hasStatus, send } from "./api.js";
-import { failed, h, instant, named } from "./dom.js";
+// The writes of saved audiences. Each names the version that the user has seen, or says that there is none, so nobody's
+// work is overwritten unseen. The controls have no id: another site could give one the focus with a link's fragment, and
+// have the user press Enter.
+import { Failure, hasStatus, send, writeSeconds } from "./api.js";
+import { failedWrite, h, instant, named } from "./dom.js";
 import { checkName, described, pathOf, versionOf } from "./saved.js";
 
 /** @typedef {import("./saved.js").Version} Version */
 /** @typedef {{q: string, description: string}} Content */
-
-const writeSeconds = 30;
 
 /**
  * write saves an audience in place of a version, or deletes it if there is no content. If the cluster has another
@@ -60,7 +58,7 @@ function writeForm({ fields, name, content, was, done, cancel }) {
       if (conflict) outcome.append(wayOn(conflict.theirs));
       else if (form.isConnected) done(target);
     } catch (error) {
-      outcome.append(failed(error, hasStatus(error, 0, 500, 502, 504) ? `It may or may not have been ${past}: try again.` : `Not ${past}.`));
+      outcome.append(failedWrite(error, past));
     }
     submit.ariaDisabled = null;
     outcome.firstElementChild?.scrollIntoView({ block: "nearest" });

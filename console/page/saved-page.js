@@ -1,5 +1,5 @@
 import { get, scanSeconds } from "./api.js";
-import { h, instant, named, show } from "./dom.js";
+import { h, instant, named, show, warned } from "./dom.js";
 import { parsed, stateOf } from "./expression.js";
 import { figure } from "./figures.js";
 import { memberList } from "./members.js";
@@ -49,9 +49,9 @@ export function savedView(name, state, changed) {
   /** @param {AbortSignal} signal */
   async function drawCount(signal) {
     /** @type {import("./saved.js").Count} Without a freshness option, which would cost a scan. */
-    const { usersCount, asOf, emptySegments } = await get(pathOf(name) + "/count", { seconds: scanSeconds, signal });
+    const { usersCount, asOf, emptySegments, warning } = await get(pathOf(name) + "/count", { seconds: scanSeconds, signal });
     show(figures, figure("Users", usersCount.toLocaleString(), "exact as of " + instant(asOf)));
-    show(unknown, emptySegments?.length ? h("p", { class: "notice warn" }, "No members in ", someTitles(emptySegments, Infinity), ". A misspelled or expired title after NOT leaves nobody out.") : []);
+    show(unknown, emptySegments?.length ? h("p", { class: "notice warn" }, "No members in ", someTitles(emptySegments, Infinity), ". A misspelled or expired title after NOT leaves nobody out.") : [], warned(warning));
   }
 
   /** @param {AbortSignal} signal */

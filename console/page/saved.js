@@ -5,7 +5,7 @@ import { isName } from "./names.js";
 
 /** @typedef {{name: string, q: string, description?: string, updatedAt: number}} Definition */
 /** @typedef {Definition & {tag: string}} Version A definition with its entity tag. */
-/** @typedef {{usersCount: number, asOf: number, emptySegments?: string[]}} Count */
+/** @typedef {{usersCount: number, asOf: number, emptySegments?: string[], warning?: string}} Count */
 /** @typedef {import("./chart.js").Plotted & {countedAt?: number, emptySegments?: string[]}} Tick */
 
 const oldSeconds = 300; // a count is normally renewed within a minute

@@ -1,7 +1,7 @@
 import { get, live, scanSeconds } from "./api.js";
-import { dailyChanges } from "./changes.js";
+import { watchSections } from "./changes.js";
 import { titleField } from "./combobox.js";
-import { counted, failed, h, instant, named, segmentLink, show, table } from "./dom.js";
+import { counted, failed, h, instant, named, segmentLink, show, table, warned } from "./dom.js";
 import { figure, percent, shareBar, signed } from "./figures.js";
 import { memberList } from "./members.js";
 import { didYouMean, nearTitles } from "./names.js";
@@ -28,7 +28,7 @@ export function segmentView(title, state, changed) {
   const future = panel("forecast", state, changed);
   const overlap = overlapQuestion(title);
   const members = memberList(path, title);
-  const changes = dailyChanges(path, title);
+  const changes = watchSections(path, title);
   const details = h("div", { hidden: "" }, figures, h("div", { class: "columns" }, past.element, future.element));
   const questions = h("div", { class: "columns", hidden: "" },
     h("section", {}, h("h2", {}, "Overlap"), overlap.element,
@@ -41,19 +41,19 @@ export function segmentView(title, state, changed) {
     title,
     content: [absence, details, changes.element, questions],
     async refresh(signal) {
-      /** @type {(what: string) => Promise<Point[]>} */
-      const points = async (what) => (await get(`${path}/${what}`, { signal })).points;
-      const [ticks, [now, inAWeek]] = await Promise.all([points("history"), points(`forecast${live}&step=7d`)]);
+      /** @type {(what: string) => Promise<{points: Point[], warning?: string}>} */
+      const read = (what) => get(`${path}/${what}`, { signal });
+      const [{ points: ticks, warning }, { points: [now, inAWeek] }] = await Promise.all([read("history"), read(`forecast${live}&step=7d`)]);
       const step = (future.range().days * day) / forecastSteps;
-      const forecast = await points(`forecast${live}&step=${step}&until=${now.at + (forecastSteps + 0.5) * step}`);
+      const { points: forecast } = await read(`forecast${live}&step=${step}&until=${now.at + (forecastSteps + 0.5) * step}`);
 
       details.hidden = questions.hidden = [now, ...ticks].every((p) => p.usersCount === 0);
       if (details.hidden) {
         near ??= await nearTitles(title, signal);
-        return show(absence, h("p", { class: "notice warn" }, "No segment with users is titled ", named(title), ".", didYouMean(near.map(segmentLink))),
+        return show(absence, h("p", { class: "notice warn" }, "No segment with users is titled ", named(title), ".", didYouMean(near.map(segmentLink))), warned(warning),
           h("p", { class: "faint" }, "Upper case, lower case and spaces all count. ", h("a", { href: "#segments" }, "See all segments")));
       }
-      show(absence, title === title.trim() ? [] : h("p", { class: "notice warn" }, "The title ", named(title), " begins or ends with a space."));
+      show(absence, title === title.trim() ? [] : h("p", { class: "notice warn" }, "The title ", named(title), " begins or ends with a space."), warned(warning));
 
       const last = ticks.at(-1);
       const expiring = now.usersCount - inAWeek.usersCount;
@@ -94,10 +94,11 @@ function overlapQuestion(title) {
 /** @type {(title: string, other: string, signal: AbortSignal) => Promise<import("./dom.js").Children>} */
 async function compare(title, other, signal) {
   if (other === title) return h("p", { class: "notice warn" }, "That is this segment. Choose another.");
-  /** @type {{segments: import("./names.js").Segment[], intersection: number, union: number}} */
+  /** @type {{segments: import("./names.js").Segment[], intersection: number, union: number, warning?: string}} */
   const o = await get(`segments/overlap${live}&` + new URLSearchParams([["titles", title], ["titles", other]]), { seconds: scanSeconds, signal });
   if (o.segments.some((s) => s.title === other && s.usersCount === 0)) {
-    return h("p", { class: "notice warn" }, "No segment with users is titled ", named(other), ".", didYouMean((await nearTitles(other, signal)).map(segmentLink)));
+    const near = await nearTitles(other, signal);
+    return [h("p", { class: "notice warn" }, "No segment with users is titled ", named(other), ".", didYouMean(near.map(segmentLink))), ...warned(o.warning)];
   }
   return [
     h("p", {}, `${counted(o.intersection, "user")} in both, ${o.union.toLocaleString()} in either.`),

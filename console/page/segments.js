@@ -26,7 +26,7 @@ const downloadSeconds = 120;
 /** @type {{name: string, sort?: string, class: string, cell: (s: Row) => import("./dom.js").Child}[]} */
 const columns = [
   { name: "Title", sort: "title", class: "text", cell: (s) => segmentLink(s.title) },
-  { name: "Trend", class: "drawing", cell: (s) => (s.trend?.length ? trendLine([...s.trend, s.usersCount]) : none()) },
+  { name: "Trend", class: "drawing", cell: (s) => (s.trend?.length ? trendLine([...sinceFirstUsers(s.trend), s.usersCount]) : none()) },
   { name: "Users", sort: "users", class: "number", cell: (s) => s.usersCount.toLocaleString() },
   { name: "Since last tick", sort: "change", class: "number", cell: (s) => quietZero(s.change, signed) },
   { name: "Expire within a week", sort: "expiring", class: "number", cell: (s) => quietZero(s.expiring, (n) => n.toLocaleString()) },
@@ -149,4 +149,9 @@ function aboutFigures({ ticks, figuresMissing }) {
   const expiry = "Memberships expire unless they are renewed or permanent.";
   if (!ticks?.length) return `Trends begin with the first tick, at which the cluster records every count. ${expiry}`;
   return `The cluster records every count at each tick, last on ${instant(ticks.at(-1))}. A trend covers ${counted(ticks.length, "tick")} and the present. ${expiry}`;
+}
+
+/** @param {number[]} counts The zeros before a segment's first users are dropped, because the jump would flatten the rest. */
+function sinceFirstUsers(counts) {
+  return counts.slice(Math.max(0, counts.findIndex((n) => n > 0)));
 }

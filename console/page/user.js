@@ -1,6 +1,7 @@
 import { get, live } from "./api.js";
-import { counted, h, instant, named, question, segmentLink, table } from "./dom.js";
+import { counted, failed, h, instant, named, question, segmentLink, table } from "./dom.js";
 import { isName } from "./names.js";
+import { pathOf } from "./saved.js";
 
 /** @typedef {{ID: string, segments: {title: string, expiredSegment: number}[]}} User */
 
@@ -14,8 +15,8 @@ export const userView = () => ({ title: "Look up a user", content: [h("div", { c
 const lookUp = async (IDs) => (await get("users/lookup" + live, { question: { IDs } })).users;
 
 /**
- * userQuestion lists a user's segments, and says whether title is among them. The ID stays out of the address bar, the
- * browser's history and the logs of proxies.
+ * userQuestion lists a user's segments, and says whether title is among them. Without a title, it adds the saved
+ * audiences. The ID stays out of the address bar and the browser's history.
  * @param {string} [title]
  */
 export function userQuestion(title) {
@@ -29,16 +30,27 @@ export function userQuestion(title) {
     const variants = [bare, " " + bare, bare + " "].filter((id) => id !== user.ID && isName(id));
     const others = variants.length ? (await lookUp(variants).catch(() => [])).filter((u) => u.segments.length > 0) : [];
     if (others.length > 0 && typed === bare) notes.push(h("p", { class: "notice warn" }, "This ID is stored with a space before or after it, which makes it another user."));
-    return [...notes, ...describe(user, title), ...others.flatMap((u) => describe(u, title, u.ID === bare ? "Without a space, " : "With a space, "))];
+    const found = await Promise.all([describe(user, title), ...others.map((u) => describe(u, title, u.ID === bare ? "Without a space, " : "With a space, "))]);
+    return [...notes, ...found.flat()];
   });
 }
 
-/** @type {(user: User, title?: string, lead?: string) => HTMLElement[]} */
-function describe({ ID, segments }, title, lead = "") {
+/** @type {(user: User, title?: string, lead?: string) => Promise<HTMLElement[]>} */
+async function describe({ ID, segments }, title, lead = "") {
   if (segments.length === 0) return [h("p", {}, named(ID), " is in no segment.")];
   const here = !title ? "" : segments.some((s) => s.title === title) ? ", this one included" : ", and not in this one";
   return [
     h("p", {}, lead, named(ID), ` is in ${counted(segments.length, "segment")}${here}.`),
     table("The user's segments", ["Segment", "Expires"], segments.map((s) => [segmentLink(s.title), s.expiredSegment === never ? "never" : instant(s.expiredSegment)])),
+    ...(title ? [] : await audiencesOf(ID).catch((error) => [failed(error, "The saved audiences are not available.")])),
   ];
+}
+
+/** @param {string} ID */
+async function audiencesOf(ID) {
+  if (/^\.\.?$/.test(ID)) return []; // a browser would take it for a step to another path
+  /** @type {{audiences: string[]}} */
+  const { audiences } = await get(`users/${encodeURIComponent(ID)}/audiences${live}`);
+  const rows = audiences.map((name) => [h("a", { class: "name", href: "#" + pathOf(name) }, name)]);
+  return [rows.length ? table("The user's saved audiences", ["Saved audience"], rows) : h("small", {}, "This user is in no saved audience.")];
 }
