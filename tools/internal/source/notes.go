@@ -48,6 +48,7 @@ const (
 	warnBesideTable
 	warnTotals
 	warnUncalculated
+	warnSpelling
 	warnApostrophe
 	warnHeaderAgain
 	warningCount

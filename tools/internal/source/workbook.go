@@ -86,8 +86,18 @@ func (f *File) openSheet(sheet *workbook.Sheet) (records, error) {
 type sheetRecords struct{ *sheetRows }
 
 func (s sheetRecords) next(r *record) error {
-	if err := s.table.next(r); err != nil || r.unwanted {
+	if err := s.table.next(r); err != nil {
 		return err
+	}
+	if r.unwanted {
+		for _, c := range s.table.sieve.columns {
+			if c.anyOf != nil && s.file.Notes.wants(warnSpelling) {
+				if problem := spellingProblem(c.name, c.anyOf, s.fields[c.at]); problem != "" {
+					s.file.Notes.warn(warnSpelling, "row %d is skipped, and %s", s.line, problem)
+				}
+			}
+		}
+		return nil
 	}
 	if r.empty {
 		for at := range s.merges {
@@ -104,7 +114,7 @@ func (s sheetRecords) next(r *record) error {
 	}
 	for _, c := range s.table.sieve.columns {
 		if c.tested() {
-			r.problem = cmp.Or(s.mergeProblem(c.at), spellingProblem(c, s.fields[c.at]), r.problem)
+			r.problem = cmp.Or(s.mergeProblem(c.at), spellingProblem(c.name, c.noneOf, s.fields[c.at]), r.problem)
 		}
 	}
 	return nil
@@ -148,17 +158,17 @@ var (
 	readNumber = regexp.MustCompile(`^-?\d+(\.\d+)?$`)
 )
 
-// spellingProblem refuses a record that a condition may be meant to exclude by a text that only the sheet shows.
-func spellingProblem(c sieveColumn, f field) string {
+// spellingProblem says that one of the values of a column's conditions may be a text that only the sheet shows.
+func spellingProblem(column string, values []string, f field) string {
 	spelling := readNumber
 	if f.Kind == workbook.Time {
 		spelling = readTime
 	} else if f.Kind != workbook.Duration && f.Kind != workbook.Fraction {
 		return ""
 	}
-	for _, given := range c.noneOf {
-		if strings.ContainsAny(given, "0123456789") && !spelling.MatchString(given) {
-			return fmt.Sprintf("its %.100q is read as %.40s, whatever the sheet shows, so --where cannot compare it with %.40q: write the value in that form", c.name, f.Text, given)
+	for _, given := range values {
+		if (f.InWords && given != "" || strings.ContainsAny(given, "0123456789")) && !spelling.MatchString(given) {
+			return fmt.Sprintf("its %.100q is read as %.40s, whatever the sheet shows, so --where cannot compare it with %.40q: write the value in that form", column, f.Text, given)
 		}
 	}
 	return ""

@@ -78,7 +78,7 @@ func readBook(t *testing.T, files tree, options string) (records, warnings strin
 	like := withEnd
 	like.Notes = &source.Notes{}
 	for option := range strings.FieldsSeq(options) {
-		switch name, value, _ := strings.Cut(option, "="); name {
+		switch name, value, _ := strings.Cut(strings.ReplaceAll(option, "␣", " "), "="); name {
 		case "--segment":
 			like.Segment = value
 		case "--header":
@@ -143,6 +143,27 @@ func TestWhatAFormatAddsIsRead(t *testing.T) {
 			book: book{rows: "id|day\nu1|46539~dd/mm/yyyy"}, options: "--segment=a day!=01/06/2027", want: `row 2: its "day" is read as 2027-06-01 00:00:00…`,
 		},
 		"a status by a format": {book: book{rows: "id|status\nu1|2~[=2]\"unsubscribed\";\"active\""}, options: "--segment=a", want: "u1 a", warning: `says "unsubscribed"`},
+	})
+}
+
+func TestConditionsOnTimesThatAreShownOtherwise(t *testing.T) {
+	one := func(cell string) book { return book{rows: "id|day\nu1|" + cell} }
+	const refused = `row 2: its "day" is read as…cannot compare…`
+	wantBooks(t, map[string]bookCase{
+		"a weekday":            {book: one("46538~dddd"), options: "--segment=a day!=Monday", want: refused},
+		"a month":              {book: one("46538~[$-407]MMM"), options: "--segment=a day!=Mai", want: refused},
+		"half a day":           {book: one("0.75~AM/PM"), options: "--segment=a day!=PM", want: refused},
+		"a Japanese weekday":   {book: one("46538~aaa"), options: "--segment=a day!=月", want: refused},
+		"a time without a day": {book: one("46538.5~hh:mm:ss"), options: "--segment=a day!=12:00:00"},
+		"a hidden fraction":    {book: one("46538.500002~yyyy-mm-dd hh:mm:ss"), options: "--segment=a day!=2027-05-31␣12:00:00"},
+		"hours":                {book: one("1.25~[h]"), options: "--segment=a day!=30"},
+		"seconds":              {book: one("1.25~[h]:mm"), options: "--segment=a day!=30", want: "u1 a"},
+		"a weekday as a date":  {book: one("46538~dddd"), options: "--segment=a day!=2027-05-31"},
+		"no empty day":         {book: one("46538~dddd"), options: "--segment=a day!=", want: "u1 a"},
+		"a word beside dates":  {book: one("46538~dddd, d mmmm"), options: "--segment=a day!=never", want: "u1 a"},
+		"a weekday is chosen":  {book: one("46538~dddd"), options: "--segment=a day=Monday", warning: "cannot compare"},
+		"a day is chosen":      {book: one("46538~dd/mm/yyyy"), options: "--segment=a day=31/05/2027", warning: "cannot compare"},
+		"another is chosen":    {book: one("46538~dddd"), options: "--segment=a day=2027-06-01"},
 	})
 }
 

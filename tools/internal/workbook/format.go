@@ -34,12 +34,15 @@ type section struct {
 	relation string // to bound, of the numbers that it is for: one or two of <, = and >; "": it is for all
 	bound    float64
 
-	kind     Kind
-	mask     string
-	power    int  // of ten, by which a number is multiplied to be shown
-	grouped  bool // by thousands
-	hasClock bool
-	isText   bool
+	kind    Kind
+	mask    string
+	power   int  // of ten, by which a number is multiplied to be shown
+	grouped bool // by thousands
+	isText  bool
+
+	// Of a time or a duration.
+	numerals string  // those letters of ymdhs that stand for digits, outside brackets
+	unit     float64 // the seconds of what is in brackets
 }
 
 // builtIn returns the code that a workbook need not spell out, or one with the same meaning. Currencies depend on the
@@ -49,7 +52,9 @@ func builtIn(id string) string {
 	switch {
 	case n == 46 || n == 79:
 		return "[h]"
-	case 18 <= n && n <= 22 || n == 32 || n == 33 || n == 45 || n == 47 || 75 <= n && n <= 80:
+	case n == 22 || n == 77:
+		return "d h"
+	case 18 <= n && n <= 21 || n == 32 || n == 33 || n == 45 || n == 47 || 75 <= n && n <= 80:
 		return "h"
 	case 14 <= n && n <= 17 || 27 <= n && n <= 36 || 50 <= n && n <= 58 || 71 <= n && n <= 81:
 		return "d"
@@ -143,11 +148,13 @@ var marks = map[string]string{"0": zeroPlace, "#": emptyPlace, "?": spacePlace, 
 
 // parse reads a code up to a semicolon, and returns what follows that.
 func (s *section) parse(code string) (rest string, more bool) {
-	var mask []byte
+	var mask, bare []byte
 	hasPlace, hasPoint, hasEra := false, false, false
 	for code != "" && !more {
 		token := firstToken(code)
-		code = code[len(token):]
+		if code = code[len(token):]; len(token) == 1 {
+			bare = append(bare, token...)
+		}
 		switch lower := strings.ToLower(token); {
 		case token == ";":
 			more = true
@@ -160,11 +167,10 @@ func (s *section) parse(code string) (rest string, more bool) {
 		case token[0] == '_':
 			mask = append(mask, ' ')
 		case token[0] == '*', s.kind != Plain: // padding, or the rest of what is not written as it is shown
-			s.hasClock = s.hasClock || lower == "h"
 		case marks[lower] != "":
 			mask, hasPlace, s.isText = append(mask, marks[lower]...), true, s.isText || token == "@"
 		case len(token) == 1 && strings.Contains("ymdhs", lower):
-			s.kind, s.hasClock = Time, lower == "h"
+			s.kind = Time
 		case hasPlace && (lower == "e+" || lower == "e-"):
 			s.kind = Scientific
 		case token == "/" && hasPlace && !s.isText:
@@ -184,6 +190,7 @@ func (s *section) parse(code string) (rest string, more bool) {
 			hasEra = hasEra || strings.Contains("abeg", lower) // or a weekday, in Asian calendars
 		}
 	}
+	s.numerals = noNumeral.ReplaceAllString(strings.ToLower(string(bare)), "")
 	if s.mask = strings.TrimSpace(string(mask)); !hasPlace && strings.HasPrefix(s.mask, "G/") { // General in East Asia
 		s.mask = general
 	} else if !hasPlace && hasEra && s.kind == Plain {
@@ -193,6 +200,7 @@ func (s *section) parse(code string) (rest string, more bool) {
 }
 
 var (
+	noNumeral = regexp.MustCompile(`d{3,}|m{3,}|am/pm|[^ymdhs]`)
 	elapsed   = regexp.MustCompile(`(?i)^(h+|m+|s+)$`)
 	condition = regexp.MustCompile(`^([<=>]{1,2}) *(.+)$`)
 )
@@ -204,7 +212,7 @@ func (s *section) readBrackets(within string) string {
 		return currency
 	}
 	if elapsed.MatchString(within) {
-		s.kind = Duration
+		s.kind, s.unit = Duration, map[byte]float64{'h': 3600, 'm': 60, 's': 1}[within[0]|' ']
 	} else if m := condition.FindStringSubmatch(within); m != nil {
 		s.relation = m[1]
 		s.bound, _ = strconv.ParseFloat(m[2], 64)

@@ -30,13 +30,13 @@ func (s section) number(number float64, from1904 bool) Cell {
 	case math.Abs(number) >= 1e15:
 		return Cell{Text: strconv.FormatFloat(number, 'E', 14, 64)}
 	case s.kind == Duration:
-		return Cell{Text: digitsOf(math.Round(number*millisPerDay) / 1000), Kind: Duration}
+		return s.duration(math.Round(number*millisPerDay) / 1000)
 	case s.kind == Time && number >= 0 && day < day10000:
 		at := time.UnixMilli(int64(math.Round((day - day1970) * millisPerDay))).UTC()
 		if number < 1 {
-			return Cell{Text: at.Format("15:04:05.999"), Kind: Time}
+			return s.time(at.Format("15:04:05.999"), at.Round(time.Second).Format(time.TimeOnly))
 		}
-		return s.date(at.Format("2006-01-02 15:04:05.999"))
+		return s.time(at.Format("2006-01-02 15:04:05.999"), at.Round(time.Second).Format(time.DateTime))
 	}
 	value := digitsOf(number)
 	switch {
@@ -60,11 +60,21 @@ func (s section) number(number float64, from1904 bool) Cell {
 	}
 }
 
-// date returns the cell of a day and a time.
-func (s section) date(text string) Cell {
-	c := Cell{Text: text, Kind: Time}
-	if !s.hasClock {
-		c.Alias, _, _ = strings.Cut(text, " ")
+// time returns the cell of a day and a time, or of one of them. Its alias is what the format shows of the rounded text.
+func (s section) time(text, rounded string) Cell {
+	c := Cell{Text: text, Alias: rounded, Kind: Time, InWords: s.kind == Time && s.numerals == ""}
+	if day, clock, both := strings.Cut(rounded, " "); both && !strings.Contains(s.numerals, "h") {
+		c.Alias = day
+	} else if both && !strings.ContainsAny(s.numerals, "yd") {
+		c.Alias = clock
+	}
+	return c
+}
+
+func (s section) duration(seconds float64) Cell {
+	c := Cell{Text: digitsOf(seconds), Kind: Duration}
+	if s.numerals == "" { // it is shown as one number
+		c.Alias = digitsOf(math.Trunc(seconds / s.unit))
 	}
 	return c
 }

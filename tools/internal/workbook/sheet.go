@@ -38,9 +38,10 @@ const (
 type Cell struct {
 	Column int // from 0
 	Text   string
-	Alias  string // the value as it is shown or as it is stored, whichever Text is not; of a date, only a day that is shown alone
+	Alias  string // the value as it is shown or as it is stored, whichever Text is not; of a date, the part that is shown, spelled like Text
 	Kind   Kind
 
+	InWords     bool // it is a time that is shown without digits, such as Monday
 	IsTotal     bool // it is in the row of totals below a table
 	Down, Right int  // how many more rows and columns it is merged over
 }
@@ -179,7 +180,7 @@ func (s *Sheet) readCell(cell element) (Cell, error) {
 		if day, clock, ok := strings.Cut(value, "T"); ok && len(day) == len("2027-06-01") {
 			value = day + " " + clock
 		}
-		return format.sectionOf(1).date(value), nil
+		return format.sectionOf(1).time(value, value), nil
 	case kind == "s":
 		if i, err := strconv.ParseUint(value, 10, 64); err == nil && i < s.shared.count {
 			text, err := s.shared.at(i)
