@@ -88,8 +88,10 @@ func TestTheClusterReplyIsAsDescribed(t *testing.T) {
 		t.Error("a field that is not described goes unnoticed")
 	}
 
-	c := harness.NewCluster(t, 3, harness.Settings{Shards: 3, PostgresURL: postgres.NewDatabase(t),
-		More: "write: {memory_bytes_max: 2GiB}\n" + webhookTo(t, func(http.ResponseWriter, *http.Request) {})})
+	c := harness.NewCluster(t, 3, harness.Settings{
+		Shards: 3, PostgresURL: postgres.NewDatabase(t),
+		More: "write: {memory_bytes_max: 2GiB}\n" + webhookTo(t, func(http.ResponseWriter, *http.Request) {}),
+	})
 	first := c.Nodes[0]
 	c.Start(first)
 	awaitReply(first, `"incarnation":""`)

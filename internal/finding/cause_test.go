@@ -58,7 +58,8 @@ func TestCausesAndRecords(t *testing.T) {
 		want     string
 	}{
 		"a chain leads to its beginning": {
-			nil, []Finding{unset, follow(down, unset), follow(failing, down), behind},
+			nil,
+			[]Finding{unset, follow(down, unset), follow(failing, down), behind},
 			"postgres-url-missing postgres-failing<postgres-url-missing webhook-failing<postgres-url-missing webhook-behind<postgres-url-missing",
 		},
 		"one shard fails for a reason of its own": {nil, []Finding{unset, follow(down, unset), down}, "postgres-url-missing postgres-failing"},
