@@ -67,7 +67,7 @@ func (r reporter) Ready() api.Readiness {
 	}
 	for _, stream := range r.sink.Status().Streams {
 		if stream.Failure != "" {
-			readiness.Warnings = append(readiness.Warnings, fmt.Sprintf("PostgreSQL does not take users of shard %d now, they wait in the outbox: %s", stream.Shard, stream.Failure))
+			readiness.Warnings = append(readiness.Warnings, fmt.Sprintf("PostgreSQL does not take users of shard %d now, they wait in the outbox: see headcount status", stream.Shard)) // the failure has its address, and this needs no token
 		}
 	}
 	return readiness

@@ -10,8 +10,8 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/feed"
-	"headcount/internal/pgurl"
 	"headcount/internal/pglayout"
+	"headcount/internal/pgurl"
 	"headcount/node/internal/life"
 	"headcount/node/internal/peers"
 )
