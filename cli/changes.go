@@ -64,7 +64,9 @@ func changesCommand() (c *cobra.Command) {
 			if err != nil {
 				return nil, fmt.Errorf("--cursor-file: %w", err)
 			}
-			q.After = cmp.Or(stored, q.After)
+			if stored != "" {
+				q.After, q.Since = stored, 0 // after a longer pause, --since 1h would skip exits and erasures
+			}
 			warnOfUnwatched(c, headcount, q.Segments)
 			if follow {
 				return nil, followChanges(ctx, headcount, q, c.OutOrStdout(), path)
@@ -90,7 +92,7 @@ func changesCommand() (c *cobra.Command) {
 	f.BoolVar(&follow, "follow", false, "wait for further events until interrupted, also while nodes or PostgreSQL are down")
 	f.StringArrayVar(&q.Segments, "segment", nil, "print only the events of this `title`; may be repeated")
 	f.StringVar(&q.Change, "change", "", "print only the events of this `kind`: entered, left or erased")
-	instantFlag(c, "since", "print only the events from this `instant` on", ago, func(at client.UnixSeconds) { q.Since = at })
+	instantFlag(c, "since", "unless --cursor-file has a cursor, print only the events from this `instant` on", ago, func(at client.UnixSeconds) { q.Since = at })
 	f.BoolVar(&q.Newest, "newest", false, "print the newest event first")
 	f.IntVar(&limit, "limit", 0, "end after this many events")
 	f.StringVar(&format, "format", "", formatUsage+" (default: ndjson)")

@@ -61,3 +61,17 @@ func TestACursorFileThatCannotBeUsedIsKept(t *testing.T) {
 		}
 	}
 }
+
+func TestAStoredCursorOutranksSince(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.Error(w, `{"type":"urn:headcount:problem:gone","detail":"since (`+r.FormValue("since")+`)"}`, http.StatusGone)
+	}))
+	defer server.Close()
+	path := filepath.Join(t.TempDir(), "cursor")
+	for cursor, since := range map[string]string{"": `\d+`, "17\n": ""} {
+		if err := os.WriteFile(path, []byte(cursor), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		wantPrinted(t, "changes|--since|1h|--url|"+server.URL+"|--cursor-file|"+path, exitGone, `.*since \(`+since+`\)\n`)
+	}
+}
