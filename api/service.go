@@ -91,6 +91,9 @@ type extras struct {
 	checking interface {
 		Census(ctx context.Context, cursors []uint64) (compare.Census, error)
 	}
+	glancing interface {
+		CountAtOnce(title []byte) (int64, error)
+	}
 	dismissing interface{ Dismiss(code, node string) error }
 	timely     interface {
 		CheckTimely(sent, now time.Time) error
@@ -111,6 +114,7 @@ func extrasOf(service Service) (e extras) {
 	offer(service, &e.lister)
 	offer(service, &e.resyncing)
 	offer(service, &e.checking)
+	offer(service, &e.glancing)
 	offer(service, &e.dismissing)
 	offer(service, &e.timely)
 	offer(service, &e.rounder)

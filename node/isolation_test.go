@@ -218,6 +218,9 @@ func TestApplyingASplitDoesNotWaitForTheDocument(t *testing.T) {
 	if _, err := late.reader.UnsortedCounts(); err == nil {
 		t.Error("it takes the parent for the whole")
 	}
+	if count, err := late.CountAtOnce([]byte("s")); err == nil {
+		t.Errorf("it counts %d in the parent alone", count)
+	}
 	follow()
 	if got := c.count("n3", "s"); got != 100 || late.shards.Core().Shards[1].Replica.Load().Group.WasEmpty() {
 		t.Errorf("%d of 100 users, or the child began empty", got)

@@ -41,6 +41,9 @@ func (n *Node) ReadyCounts() (view *CountsView, ready bool) { return n.reader.Re
 // segment.
 func (n *Node) Count(r Read, title []byte) (int64, error) { return n.reader.Count(r, title) }
 
+// CountAtOnce is a local [Node.Count] that fails instead of waiting for a split or a replacement.
+func (n *Node) CountAtOnce(title []byte) (int64, error) { return n.reader.CountAtOnce(title) }
+
 // ListSegments returns a page of the segments that have members.
 //
 // Which segments match, and their counts, come from this node's memory. The figures take a replica of every shard. If

@@ -141,14 +141,24 @@ func (rd *Reader) ReadyCounts() (view *CountsView, ready bool) {
 
 // Count adds up the counts of one segment.
 func (rd *Reader) Count(r Freshness, title []byte) (int64, error) {
-	return fresh(rd, r, func(c *core, least floor) (sum int64, err error) {
-		now := rd.Clock.Now()
-		err = c.coverCounts(least, func(of shards.Counted) {
-			count, _ := of.Count(now, title)
-			sum += count
-		}, string(title))
-		return sum, err
-	})
+	return fresh(rd, r, func(c *core, least floor) (int64, error) { return c.count(least, title) })
+}
+
+// CountAtOnce is a local [Reader.Count] that fails instead of waiting for a split or a replacement.
+func (rd *Reader) CountAtOnce(title []byte) (int64, error) {
+	if _, err := rd.await(Freshness{}); err != nil {
+		return 0, err
+	}
+	return rd.core().count(nil, title)
+}
+
+func (c *core) count(least floor, title []byte) (sum int64, err error) {
+	now := c.reader.Clock.Now()
+	err = c.coverCounts(least, func(of shards.Counted) {
+		count, _ := of.Count(now, title)
+		sum += count
+	}, string(title))
+	return sum, err
 }
 
 // unsortedCounts spares a list the sorting and encoding of a [CountsView], which under writes would serve it alone.
