@@ -28,7 +28,7 @@ func seedCommand() *cobra.Command {
 	}
 	urlFlag(c, &o.URL, &o.As)
 	c.Flags().IntVar(&o.Users, "users", 0, "how many users to post; 0: a random number up to 1,000, or 40,000 with --demo")
-	c.Flags().BoolVar(&o.Demo, "demo", false, "post believable users in named, overlapping segments, the same every time, and save some audiences")
+	c.Flags().BoolVar(&o.Demo, "demo", false, "post believable users in named, overlapping segments, the same every time, save some audiences, and watch a segment")
 	return c
 }
 

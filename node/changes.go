@@ -19,7 +19,7 @@ import (
 const (
 	watchTimeout   = 25 * time.Second
 	feedReadersMax = 64
-	feedUnread     = "the feed cannot be read from PostgreSQL now: ask again, and see headcount status"
+	feedUnread     = "the feed cannot be read now: "
 )
 
 var errNoFeed = &Refused{Reason: "the feed of changes is kept in PostgreSQL, because the cluster keeps no IDs, and this node copies to none: " +
@@ -130,7 +130,7 @@ func (n *Node) Changes(ctx context.Context, q feed.Query) (feed.Page, error) {
 	case errors.Is(err, feed.ErrCursor):
 		return p, &Invalid{Reason: err.Error()}
 	}
-	return p, &Behind{Reason: "the feed cannot be read now: " + pgurl.Discreet(err)}
+	return p, &Behind{Reason: feedUnread + pgurl.Discreet(err)}
 }
 
 // ChangesPerDay counts the events of a segment. The error is a *Refused or a *Behind.
@@ -139,8 +139,8 @@ func (n *Node) ChangesPerDay(ctx context.Context, title string) ([]feed.Day, err
 		return nil, errNoFeed
 	}
 	days, err := n.options.Feed.Days(ctx, title)
-	if err != nil { // it has the address of PostgreSQL, which is not for all who may count
-		return nil, &Behind{Reason: feedUnread}
+	if err != nil {
+		return nil, &Behind{Reason: feedUnread + pgurl.Discreet(err)}
 	}
 	return days, nil
 }
