@@ -7,9 +7,15 @@ import (
 	"time"
 )
 
-// causeWithin is how long before or after its cause a consequence may be seen. An idle shard takes the longest to notice
-// an outage of PostgreSQL.
-const causeWithin = 12 * time.Second
+const (
+	// causeWithin is how long before or after its cause a consequence may be seen. An idle shard takes the longest to
+	// notice an outage of PostgreSQL.
+	causeWithin = 12 * time.Second
+
+	// A cause that has held for causeSteady has raised an alert. One that comes and goes raises none, so it accounts for
+	// a consequence only for steadyWithin.
+	causeSteady, steadyWithin = 2 * time.Minute, 5 * time.Minute
+)
 
 // suspicion is what a finding may be a consequence of. Only the node that has made the finding knows it.
 type suspicion struct {

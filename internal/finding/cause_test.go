@@ -77,3 +77,36 @@ func TestCausesAndRecords(t *testing.T) {
 		t.Errorf("the document gets %s (%v)", text, err)
 	}
 }
+
+// A receiver takes a request now and then, so no alert of its failure lasts, while its webhook falls ever further behind.
+func TestACauseThatComesAndGoesHidesNothingForLong(t *testing.T) {
+	failing := New(WebhookFailing, "500")
+	behind := New(WebhookBehind, "2m").MayFollow("", WebhookFailing)
+	var w Watch
+	var reported []Finding
+	now := time.Now()
+	pass := func(seconds int, seen ...Finding) (alone int) {
+		for range seconds {
+			now = now.Add(time.Second)
+			reported = w.Look(seen, reported, Moment{now.Unix(), now})
+			if slices.ContainsFunc(Records{}.Show(reported), func(f Finding) bool { return f.Code == WebhookBehind && f.Cause == "" }) {
+				alone++
+			}
+		}
+		return alone
+	}
+	flap := func(minutes int) (alone int) {
+		for range 2 * minutes {
+			alone += pass(20, behind, failing) + pass(10, behind)
+		}
+		return alone
+	}
+	flap(6)
+	if alone := flap(10); alone != 600 {
+		t.Errorf("it is a problem of its own for %d of 600 seconds", alone)
+	}
+	pass(180, behind, failing)
+	if alone := pass(600, behind, failing) + pass(10, behind) + pass(600, behind, failing); alone != 0 {
+		t.Errorf("with a lasting cause that is interrupted once, it is a problem of its own for %d seconds", alone)
+	}
+}
