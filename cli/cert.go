@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,13 +18,17 @@ import (
 
 func certCommand() *cobra.Command {
 	var path string
-	node := issueCommand("node ID [HOST...]", "make or renew a node's certificate, for its hosts in cluster.yml, localhost, and those given", secure.Lifetime,
+	node := issueCommand("node ID [HOST...]", "make or renew a node's certificate, for its hosts in cluster.yml, localhost, and those given or else those that it had", secure.Lifetime,
 		func(dir secure.Dir, lifetime time.Duration, args []string) (secure.Pair, error) {
 			hosts, err := hostsOf(path, args[0], args[1:])
 			if err != nil {
 				return secure.Pair{}, err
 			}
-			return dir.Node(args[0]), dir.MakeNode(args[0], hosts, lifetime)
+			if len(args) == 1 {
+				hosts = append(hosts, hostsIn(dir.Node(args[0]))...)
+			}
+			slices.Sort(hosts)
+			return dir.Node(args[0]), dir.MakeNode(args[0], slices.Compact(hosts), lifetime)
 		})
 	node.Flags().StringVar(&path, "config", "cluster.yml", "the cluster's configuration `file`; not needed if hosts are given")
 	return parent("cert", "make certificates and keys",
@@ -71,6 +76,19 @@ func issueCommand(use, short string, usual time.Duration, issue func(secure.Dir,
 	c.Flags().StringVar(&dir, "certs", config.Default().Security.Certs, "`directory` of the files")
 	c.Flags().StringVar(&length, "lifetime", instant.FormatLength(int64(usual/time.Second)), "`length` of time for which it is valid")
 	return c
+}
+
+// hostsIn returns those of a certificate, if there is one that can be read.
+func hostsIn(files secure.Pair) []string {
+	old, err := files.Load()
+	if err != nil {
+		return nil
+	}
+	hosts := old.Leaf.DNSNames
+	for _, ip := range old.Leaf.IPAddresses {
+		hosts = append(hosts, ip.String())
+	}
+	return hosts
 }
 
 // hostsOf returns the names under which clients may reach a node.

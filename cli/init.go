@@ -40,6 +40,9 @@ log:
   format: json
 `
 
+// initMemoryMin is below what any node needs.
+const initMemoryMin = 64 << 20
+
 // site is what init is told about a cluster.
 type site struct {
 	name, memory, backupTo, postgres string
@@ -58,7 +61,7 @@ func initCommand() *cobra.Command {
 			}
 			switch {
 			case !c.Flags().Changed("memory") || !c.Flags().Changed("backup-to"):
-				return wrongUsage("give --memory and --backup-to")
+				return wrongUsage("both --memory and --backup-to are required")
 			case s.postgres == "" && !withoutCopy:
 				return wrongUsage("set %s, because what is written without a database is never copied, or give --no-postgres", config.PostgresURLEnv)
 			case strings.ContainsAny(s.postgres, "'\n"):
@@ -80,8 +83,8 @@ func initCommand() *cobra.Command {
 	}
 	c.Long = c.Short + "\n\n" + initHelp
 	f := c.Flags()
-	f.StringVar(&s.memory, "memory", "", "the `size` of memory that each node may use; 0: the limit of its service, if any")
-	f.StringVar(&s.backupTo, "backup-to", "", "the `place` of scheduled backups: a directory of the hosts, or s3://BUCKET/PREFIX/; empty: none")
+	f.StringVar(&s.memory, "memory", "", "the `size` of memory that each node may use, such as 8GiB (required). Give 0 for the limit of its service, if any")
+	f.StringVar(&s.backupTo, "backup-to", "", "the `place` of scheduled backups: a directory of the hosts, or s3://BUCKET/PREFIX/ (required). Give '' for none")
 	f.StringVar(&s.name, "name", "production", "the `name` of the cluster")
 	f.StringSliceVar(&s.hosts, "host", nil, "further `names` under which clients reach the nodes, such as a load balancer's")
 	f.BoolVar(&withoutCopy, "no-postgres", false, "copy to no database, and so have no member lists and no feed")
@@ -144,7 +147,13 @@ func (s site) writeSettings(path string) (*config.Config, error) {
 	if err := os.WriteFile(path, fmt.Appendf(nil, initSettings, s.name, &nodes, s.memory, s.backupTo), 0o644); err != nil {
 		return nil, err
 	}
-	return config.Load(path)
+	c, err := config.Load(path)
+	if err != nil {
+		return nil, wrongUsage("the arguments give a wrong setting: %s", strings.ReplaceAll(err.Error(), path, "cluster.yml"))
+	} else if limit := c.Write.MemoryBytesMax; limit > 0 && limit < initMemoryMin {
+		return nil, wrongUsage("--memory is only %d bytes: give a unit, as in 8GiB", limit)
+	}
+	return c, nil
 }
 
 // writeHost makes a node's /etc/headcount. Its files are links, so that an edit or a renewal is made once.

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"headcount/config"
+	"headcount/secure"
 )
 
 // internal/manual runs a cluster from what init writes.
@@ -24,9 +25,10 @@ func TestInitWritesAllOrNothing(t *testing.T) {
 	wantExit(t, good+" n3=c", exitUsage, "ID=HOST:PORT")
 	wantExit(t, good+" --backup-to b", exitUsage, "absolute")
 	wantExit(t, good+" --host https://lb", exitUsage, "no host")
-	wantExit(t, good+" n1=c:8000", exitFailed, "n1")
-	wantExit(t, good+" ../n3=c:8000", exitFailed, "../n3")
-	wantExit(t, good+" --memory much", exitFailed, "memory_bytes_max")
+	wantExit(t, good+" n1=c:8000", exitUsage, "n1")
+	wantExit(t, good+" ../n3=c:8000", exitUsage, "../n3")
+	wantExit(t, good+" --memory much", exitUsage, "memory_bytes_max")
+	wantExit(t, good+" --memory 8", exitUsage, "give a unit")
 	if left, _ := os.ReadDir("."); len(left) > 0 {
 		t.Fatalf("left behind: %v", left)
 	}
@@ -48,6 +50,18 @@ func TestInitWritesAllOrNothing(t *testing.T) {
 	const want = "ca.crt, gossip.keys (secret), node-n2.crt, node-n2.key (secret), cluster.yml, environment (secret), tokens.yml (secret)"
 	if got := strings.Join(files, ", "); err != nil || got != want {
 		t.Errorf("a host gets %s, %v", got, err)
+	}
+}
+
+func TestARenewedCertificateKeepsItsNames(t *testing.T) {
+	t.Chdir(t.TempDir())
+	wantExit(t, "init site n1=a:8000 --memory 0 --backup-to /b --no-postgres --host lb,10.0.0.9", exitOK, "wrote")
+	t.Chdir("site")
+	for _, c := range [][2]string{{"", "a lb localhost 10.0.0.9 127.0.0.1 ::1"}, {"other", "a localhost other 127.0.0.1 ::1"}} {
+		wantExit(t, "cert node n1 "+c[0], exitOK, "wrote")
+		if got := strings.Join(hostsIn(secure.Dir("hosts/n1/certs").Node("n1")), " "); got != c[1] {
+			t.Errorf("renewed with %q: %s", c[0], got)
+		}
 	}
 }
 
