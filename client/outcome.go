@@ -106,6 +106,9 @@ func (f *failure) Error() string {
 		text.WriteString(": " + f.outcome.Error())
 	}
 	for i, err := range f.lastRound {
+		if p, ok := errors.AsType[*Problem](err); ok && i > 0 && strings.HasSuffix(f.lastRound[i-1].Error(), p.Error()) {
+			continue // the nodes agree
+		}
 		separator := "; "
 		if i == 0 {
 			separator = ": "

@@ -3,6 +3,7 @@ package client_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -211,5 +212,26 @@ func TestAnUntrustedCertificateIsNotRetried(t *testing.T) {
 	}
 	if _, err := newClient(t, o, untrusted.URL, clienttest.New(t).URL).Delete(t.Context(), "u1", "sports"); err != nil {
 		t.Errorf("with another node: %v", err)
+	}
+}
+
+func TestNodesThatAgreeAreQuotedOnce(t *testing.T) {
+	var urls []string
+	for _, detail := range []string{"it is down", "it is down", "it is slow"} {
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(http.StatusServiceUnavailable)
+			fmt.Fprintf(w, `{"type":"urn:headcount:problem:stale","status":503,"detail":%q}`, detail)
+		}))
+		defer node.Close()
+		urls = append(urls, node.URL)
+	}
+	c, err := client.New(client.Options{}, urls...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.Counts(t.Context()); strings.Count(fmt.Sprint(err), "it is down") != 1 || !strings.Contains(fmt.Sprint(err), "it is slow") {
+		t.Error(err)
 	}
 }
