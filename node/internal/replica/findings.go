@@ -30,9 +30,9 @@ func (r *Replica) Findings() (found []finding.Finding) {
 		f := finding.New(finding.SegmentsFull, "writes to new segments are refused, because there are %d, and cluster.segments_max is %d", s.Segments, s.Settings.SegmentsMax)
 		found = append(found, f.In(shard).At(r.refused.segments.Latest(r.Clock.Now())))
 	}
-	if r.Machine.OutboxIsFull() {
+	if before := r.Machine.Stats(); r.Machine.OutboxIsFull() {
 		f := finding.New(finding.OutboxFull, "writes are refused, because the outbox is full")
-		if s := r.Machine.Stats(); uint64(s.OutboxBytes) < s.Settings.OutboxBytesMax {
+		if s := r.Machine.Stats(); uint64(max(before.OutboxBytes, s.OutboxBytes)) < s.Settings.OutboxBytesMax {
 			f.Message = "writes are refused, because the disk of node " + r.Self + " is full, or too slow to take the outbox"
 			f.Advice = "make room on that disk, and see that the copy to PostgreSQL keeps up"
 		}
