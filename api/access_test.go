@@ -52,6 +52,7 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		{"GET /users/secret-user", "", "read ads"},
 		{"GET /users/secret-user/segments/news", "", "read"},
 		{"GET /users/secret-user/segments/ads-1", "", "read ads"},
+		{"POST /users/lookup/audiences", `{"ID":"secret-user"}`, "read ads"},
 		{"POST /users/lookup", `{"IDs":["secret-user"]}`, "read ads"},
 		{"GET /audiences", "", "read ads"},
 		{"GET /users/secret-user/audiences", "", "read ads"},

@@ -110,7 +110,7 @@ func (x *exchange) getWatch() {
 	}
 	i := slices.IndexFunc(watches, func(w feed.Watch) bool { return w.Title == title })
 	if i < 0 {
-		x.problem(problem.NotFound, "the segment is not watched: a PUT to this path starts that")
+		x.problem(problem.NotFound, "the segment is not watched: headcount watch, or a PUT to this path, starts that")
 		return
 	}
 	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())

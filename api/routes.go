@@ -61,6 +61,7 @@ func servedRoutes() []route {
 		{method: "GET", pattern: "/audience/segments", serve: (*exchange).getAudienceSegments, role: access.Read, query: query.Read | query.At | query.Limit | query.Expression},
 		{method: "POST", pattern: "/audience/segments", serve: (*exchange).getAudienceSegments, role: access.Read, body: true, query: query.Read | query.At | query.Limit},
 		{method: "POST", pattern: "/users/lookup", serve: (*exchange).postLookup, role: access.Read, body: true, query: query.Read, byUser: true},
+		{method: "POST", pattern: "/users/lookup/audiences", serve: (*exchange).postUserAudiences, role: access.Read, body: true, query: query.Read, byUser: true},
 		{method: "GET", pattern: "/users/{ID}", serve: (*exchange).getUser, role: access.Read, query: query.Read, byUser: true},
 		{method: "GET", pattern: "/users/{ID}/audiences", serve: (*exchange).getUserAudiences, role: access.Read, query: query.Read, byUser: true},
 		{method: "GET", pattern: "/users/{ID}/segments/{title}", serve: (*exchange).getMembership, role: access.Read, query: query.Read, byUser: true},

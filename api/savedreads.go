@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"headcount/api/internal/decode"
 	"headcount/api/internal/encode"
 	"headcount/api/internal/problem"
 	"headcount/api/internal/query"
@@ -22,10 +23,20 @@ func (x *exchange) getSavedList() {
 
 // getUserAudiences answers with the saved audiences that a user is in.
 func (x *exchange) getUserAudiences() {
-	id, ok := x.name(0, "user ID")
-	if !ok {
-		return
+	if id, ok := x.name(0, "user ID"); ok {
+		x.replyUserAudiences(id)
 	}
+}
+
+// postUserAudiences does the same with the ID in the body, which proxies do not log.
+func (x *exchange) postUserAudiences() {
+	var id string
+	if x.readFields("there is an unknown key: give ID, written exactly so", decode.Name("ID", &id)) {
+		x.replyUserAudiences([]byte(id))
+	}
+}
+
+func (x *exchange) replyUserAudiences(id []byte) {
 	catalog, ok := x.catalog("")
 	if !ok {
 		return

@@ -24,15 +24,16 @@ import (
 
 // notForCommands are the operations and query parameters that no command needs, with the reasons.
 var notForCommands = map[string]string{
-	"GET /audience/count":         "POST does the same",
-	"GET /audience/segments":      "POST does the same",
-	"GET /audience/users":         "POST does the same",
-	"GET /segments/{title}/users": "a title is an expression",
-	"GET /openapi.json":           "it is for generators",
-	"GET /console":                "it is for browsers",
-	"GET /console/{file}":         "it is for browsers",
-	"max_age":                     "a command reads the latest, or with --local whatever there is",
-	"strict":                      "import writes the valid records, and reports the others",
+	"GET /audience/count":          "POST does the same",
+	"GET /audience/segments":       "POST does the same",
+	"GET /audience/users":          "POST does the same",
+	"GET /segments/{title}/users":  "a title is an expression",
+	"POST /users/lookup/audiences": "GET /users/{ID}/audiences does the same",
+	"GET /openapi.json":            "it is for generators",
+	"GET /console":                 "it is for browsers",
+	"GET /console/{file}":          "it is for browsers",
+	"max_age":                      "a command reads the latest, or with --local whatever there is",
+	"strict":                       "import writes the valid records, and reports the others",
 }
 
 // A routeRecorder is a proxy that notes the operations of api/openapi.json that pass it, and their query parameters.

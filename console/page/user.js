@@ -16,7 +16,7 @@ const lookUp = async (IDs) => (await get("users/lookup" + live, { question: { ID
 
 /**
  * userQuestion lists a user's segments, and says whether title is among them. Without a title, it adds the saved
- * audiences. The ID stays out of the address bar and the browser's history.
+ * audiences. The ID stays out of URLs, and so out of the browser's history and the logs of proxies.
  * @param {string} [title]
  */
 export function userQuestion(title) {
@@ -48,9 +48,8 @@ async function describe({ ID, segments }, title, lead = "") {
 
 /** @param {string} ID */
 async function audiencesOf(ID) {
-  if (/^\.\.?$/.test(ID)) return []; // a browser would take it for a step to another path
   /** @type {{audiences: string[]}} */
-  const { audiences } = await get(`users/${encodeURIComponent(ID)}/audiences${live}`);
+  const { audiences } = await get("users/lookup/audiences" + live, { question: { ID } });
   const rows = audiences.map((name) => [h("a", { class: "name", href: "#" + pathOf(name) }, name)]);
   return [rows.length ? table("The user's saved audiences", ["Saved audience"], rows) : h("small", {}, "This user is in no saved audience.")];
 }
