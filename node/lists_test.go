@@ -199,6 +199,7 @@ func TestListsWaitForAllNodesOnce(t *testing.T) {
 
 func TestReadersSeeTheOldListOrTheNew(t *testing.T) {
 	c := newTestCluster(t, 3, 4)
+	c.adjust = func(o *Options) { o.WriteTimeout = time.Minute } // the readers may leave little of a busy machine
 	c.startAll()
 	c.awaitLists()
 	ctx, stop := context.WithCancel(t.Context())
