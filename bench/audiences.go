@@ -37,10 +37,11 @@ type audiencesCommand struct {
 
 func (c *audiencesCommand) define(flags *flag.FlagSet) {
 	c.storeOptions.define(flags)
+	c.defineBeside(flags)
 	definePopulation(flags, &c.population, &c.scale)
 	flags.Float64Var(&c.rate, "rate", 5000, "`writes` per second in the parts latency and saved")
-	flags.StringVar(&c.parts, "only", "questions,latency,writes", "the `parts` to measure, separated by commas: fill (with memory; the next four imply it), "+
-		"questions (the time of audiences), latency (of writes, without and with clients asking), saved (the cost of saved audiences), writes (single and bulk), postgresql (its time for the questions), members (lists, from 30 million rows of its own)")
+	flags.StringVar(&c.parts, "only", "questions,latency,writes", "the `parts` to measure, separated by commas: fill (with memory; the next five imply it), "+
+		"questions (the time of audiences), beside (the same beside writes), latency (of writes, without and with clients asking), saved (the cost of saved audiences), writes (single and bulk), postgresql (its time for the questions), members (lists, from 30 million rows of its own)")
 }
 
 func (c *audiencesCommand) validate() error {
@@ -48,7 +49,7 @@ func (c *audiencesCommand) validate() error {
 		return fmt.Errorf("--only postgresql: install %s", missing)
 	}
 	return errors.Join(
-		c.storeOptions.validate("fill", "questions", "latency", "saved", "writes", "postgresql", "members"),
+		c.storeOptions.validate("fill", "questions", "beside", "latency", "saved", "writes", "postgresql", "members"),
 		validatePopulation(c.population, c.scale), within("rate", c.rate, 1, rateMax),
 	)
 }
@@ -62,7 +63,7 @@ func (c *audiencesCommand) run(ctx context.Context, errs io.Writer) (report.Repo
 	if err != nil {
 		return nil, err
 	}
-	if c.has("fill", "questions", "latency", "saved", "writes") {
+	if c.has("fill", "questions", "beside", "latency", "saved", "writes") {
 		found.Note(c.measureClusters(ctx, held, questions, found))
 	}
 	if c.has("postgresql") {
@@ -95,6 +96,9 @@ func (c *audiencesCommand) measureClusters(ctx context.Context, held holding, qu
 	}
 	if c.has("questions") {
 		measureQuestions(ctx, clusters, questions, found)
+	}
+	if c.has("beside") {
+		c.measureBeside(ctx, clusters, questions, found)
 	}
 	if c.has("latency") {
 		c.measureLatency(ctx, clusters, questions, found)

@@ -22,7 +22,7 @@ func TestGrow(t *testing.T) {
 }
 
 func TestGrowMeasuresUpkeep(t *testing.T) {
-	args := []string{"grow", "--population", "wide", "--scale", "0.0005", "--rate", "200", "--only", "tick,restart,backup", "--set", "cluster.bucket_width=1s"}
+	args := []string{"grow", "--population", "wide", "--scale", "0.0005", "--rate", "200", "--beside", "200", "--only", "beside,saved,tick,restart,backup", "--set", "cluster.bucket_width=1s"}
 	last := "nodes whose counts are all exact"
 	if missing := peers.PostgresMissing(); missing == "" {
 		args, last = append(args, "--postgres", "auto"), "verify ends equal, s"
@@ -31,7 +31,7 @@ func TestGrowMeasuresUpkeep(t *testing.T) {
 	}
 	found, printed := benchProgram(t, args...)
 	wantFacts(t, found, map[string]float64{"memberships that expire for the tick": 3571, "nodes whose counts are all exact": 3})
-	for _, name := range []string{"ticking, slowest single write, ms", "restart of 3 of 3 nodes, s", "headcount restore, s", last} {
+	for _, name := range []string{"full, beside 200 writes/s", "100 saved audiences have counts, s", "ticking, slowest single write, ms", "restart of 3 of 3 nodes, s", "headcount restore, s", last} {
 		if !strings.Contains(printed, "| "+name) {
 			t.Errorf("no %q in:\n%s", name, printed)
 		}

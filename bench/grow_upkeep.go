@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"headcount/bench/internal/drive"
-	"headcount/bench/local"
 	"headcount/client"
 )
 
@@ -55,7 +54,11 @@ func (c *growCommand) measureTick(ctx context.Context, w *watched) (err error) {
 
 // measureRestarts stops one node and then all, and measures the time from their start to full strength.
 func (c *growCommand) measureRestarts(ctx context.Context, w *watched) error {
-	for _, ids := range [][]string{{"n3"}, {"n1", "n2", "n3"}} {
+	rounds := [][]string{{"n3"}, {"n1", "n2", "n3"}}
+	if c.nodes.Nodes == 1 {
+		rounds = [][]string{{"n1"}}
+	}
+	for _, ids := range rounds {
 		for _, id := range ids {
 			if err := w.cluster.Signal(id, syscall.SIGINT); err != nil {
 				return err
@@ -77,7 +80,7 @@ func (c *growCommand) measureRestarts(ctx context.Context, w *watched) error {
 		if err != nil {
 			return err
 		}
-		w.found.State(fmt.Sprintf("restart of %d of %d nodes, s", len(ids), local.Nodes), settled.Sub(began).Seconds())
+		w.found.State(fmt.Sprintf("restart of %d of %d nodes, s", len(ids), c.nodes.Nodes), settled.Sub(began).Seconds())
 	}
 	return nil
 }

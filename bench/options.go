@@ -132,7 +132,7 @@ func validatePopulation(name string, scale float64) error {
 	if _, ok := populations[name]; !ok {
 		return fmt.Errorf("--population: there is no %q: give pair or wide", name)
 	}
-	return within("scale", scale, 0.0001, 2)
+	return within("scale", scale, 0.0001, 10)
 }
 
 // start returns the cluster at the URLs, or starts one.

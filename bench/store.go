@@ -43,6 +43,7 @@ type storeOptions struct {
 	parts    string
 	runs     int
 	duration time.Duration
+	beside   rates
 }
 
 func (o *storeOptions) define(flags *flag.FlagSet) {
@@ -54,6 +55,11 @@ func (o *storeOptions) define(flags *flag.FlagSet) {
 func (o *storeOptions) defineTurns(flags *flag.FlagSet) {
 	flags.IntVar(&o.runs, "runs", 5, "turns of each measurement; the medians are printed")
 	flags.DurationVar(&o.duration, "duration", 2*time.Second, "how long a turn lasts")
+}
+
+func (o *storeOptions) defineBeside(flags *flag.FlagSet) {
+	o.beside = rates{50, 5000}
+	flags.Var(&o.beside, "beside", "`rates` of writes per second in the part beside, separated by commas")
 }
 
 // validate checks the options of a command that has these parts.
