@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"headcount/fsm/internal/table"
+	"headcount/internal/pace"
 )
 
 // Status is what became of one record.
@@ -91,6 +92,7 @@ func (st *state) apply(index, term uint64, entry []byte) (*Result, error) {
 		var records int
 		result, records = st.applyBatches(index, &d)
 		toSweep = sweepMembersFor(records)
+		pace.Wrote(records)
 		if st.division != nil {
 			st.divide(dividedPerRecord * records)
 		}
@@ -128,6 +130,7 @@ func (st *state) apply(index, term uint64, entry []byte) (*Result, error) {
 	}
 	st.index = index
 	st.outbox.applied(index, term)
+	st.fitIndexes()
 	st.reclaim(toSweep)
 	return result, d.end()
 }

@@ -28,6 +28,11 @@ func (m *Machine) Audience(ctx context.Context, q audience.Query) (audience.Resu
 	return result, nil
 }
 
+// IsQuickAudience reports whether [Machine.Audience] would read only the users of small segments.
+func (m *Machine) IsQuickAudience(e audience.Expr) bool {
+	return m.isQuick(e.Titles, func([]int64) []audience.Term { return []audience.Term{e.Root} })
+}
+
 // Audiences counts many terms over the same titles in one scan, and fails as [Machine.Audience] does. known is the
 // Content of an earlier result for them. If that has not changed, nothing is scanned, and the result has no counts.
 func (m *Machine) Audiences(ctx context.Context, now int64, titles []string, terms []audience.Term, known uint64) (_ audience.Pass, at Shape, _ error) {

@@ -19,7 +19,7 @@ func (p *pass) isEmpty() bool { return !p.whole && len(p.hints) == 0 }
 // emptyTwin empties a segment of the half, and adds its leaves to the next pass.
 func (h *half) emptyTwin(twin *segment) {
 	h.census.settle(twin.number)
-	if h.owed.whole || twin.index.missing || len(h.owed.hints) > scanHintsMax {
+	if h.owed.whole || twin.index.missing || len(h.owed.hints) > h.scanHintsMax() {
 		h.owed = pass{whole: true}
 	} else {
 		h.owed.hints = twin.index.list.AppendTo(h.hints, h.owed.hints)

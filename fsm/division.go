@@ -56,7 +56,7 @@ func (m *Machine) beginDivision() {
 		h.setWatermark(st.watermark)
 		h.readWatermark = st.watermark
 		h.table.Reserve(table.LeavesFor(st.halfBytes()))
-		h.census.state = h.state
+		h.census.state, h.hints.ListMax = h.state, hintsMaxFor(st.members/2)
 		d.halves = append(d.halves, h)
 	}
 	d.child.spool, d.child.older, d.child.mu.state = m.spool, m.older, d.halves[goes].state

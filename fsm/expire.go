@@ -70,7 +70,7 @@ func (st *state) drainSegment(s *segment) {
 	n := s.histogram.Drop(st.histograms, st.watermark)
 	s.stored -= n
 	st.members -= n
-	if n > 0 || s.index.isStale(s.stored) {
+	if n > 0 || s.index.isStale(st.hints, s.stored) {
 		st.sweep.want()
 	}
 	if s.stored == 0 {

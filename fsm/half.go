@@ -27,7 +27,7 @@ func (h *half) twin(s *segment) *segment {
 	twin := h.numbered[s.number]
 	if twin == nil {
 		twin = &segment{number: s.number, seed: s.seed}
-		twin.index.expect(s.stored / 2)
+		twin.index.expect(h.hints, s.stored/2)
 		h.numbered[s.number], h.seeds[s.number] = twin, s.seed
 		h.name(twin, s.title)
 	}

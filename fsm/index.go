@@ -1,13 +1,33 @@
 package fsm
 
 import (
+	"slices"
+
 	"headcount/fsm/internal/hints"
 	"headcount/fsm/internal/table"
 )
 
-// hintsMax bounds the index of a segment. It is about where reading its leaves takes a tenth of the time of reading
-// all leaves of a large shard.
-const hintsMax = 1 << 16
+// The index of a segment may have a hint for every membersPerHint memberships of the shard, and at least hintsMin. That is
+// about where reading its leaves takes a tenth of the time of reading all.
+const hintsMin = 1 << 16
+
+var membersPerHint int64 = 1536 // tests lower it
+
+func hintsMaxFor(members int64) int { return int(max(hintsMin, members/membersPerHint)) }
+
+// fitIndexes has the bound of the indexes follow the shard's size. Whenever it has grown by a quarter, the sweep makes those
+// that it has come to admit.
+func (st *state) fitIndexes() {
+	bound := hintsMaxFor(st.members)
+	st.hints.ListMax, st.hintsTried = bound, max(hintsMin, min(st.hintsTried, bound))
+	if bound < st.hintsTried+st.hintsTried/4 {
+		return
+	}
+	st.hintsTried = bound
+	if slices.ContainsFunc(st.numbered, func(s *segment) bool { return s != nil && s.index.missing && s.stored <= int64(bound) }) {
+		st.sweep.wanted, st.sweep.clean = true, !st.sweep.hasGarbage()
+	}
+}
 
 // segmentIndex says in which leaves of the table the members of a small segment are, so that an audience of small
 // segments needs no scan of the whole table. It has a hint, the first 32 bits of the key, for every member.
@@ -27,11 +47,11 @@ func hintOf(k table.Key) uint32 { return uint32(k.First() >> 32) }
 func firstOf(hint uint32) uint64 { return uint64(hint) << 32 }
 
 // expect spares an empty segment the index that it would outgrow with so many members.
-func (x *segmentIndex) expect(members int64) { x.missing = members > hintsMax }
+func (x *segmentIndex) expect(m *hints.Memory, members int64) { x.missing = members > int64(m.ListMax) }
 
 // add takes note of a new member.
 func (x *segmentIndex) add(m *hints.Memory, k table.Key) {
-	if x.list.Len() == hintsMax {
+	if x.list.Len() >= m.ListMax {
 		x.list.Clear(m)
 		x.missing = true
 	}
@@ -43,7 +63,7 @@ func (x *segmentIndex) add(m *hints.Memory, k table.Key) {
 
 // addAll is add for the hints of many members, while no new list is being made.
 func (x *segmentIndex) addAll(m *hints.Memory, added []uint32) {
-	if x.missing || x.list.Len()+len(added) > hintsMax {
+	if x.missing || x.list.Len()+len(added) > m.ListMax {
 		x.abandon(m)
 		return
 	}
@@ -53,9 +73,9 @@ func (x *segmentIndex) addAll(m *hints.Memory, added []uint32) {
 }
 
 // isStale reports whether a segment with so many members should get a new index.
-func (x *segmentIndex) isStale(members int64) bool {
+func (x *segmentIndex) isStale(m *hints.Memory, members int64) bool {
 	if x.missing {
-		return members <= hintsMax*3/4
+		return members <= int64(m.ListMax)*3/4
 	}
 	return int64(x.list.Len()) > members+members/4+32
 }
@@ -64,7 +84,7 @@ func (x *segmentIndex) isStale(members int64) bool {
 func (x *segmentIndex) visit(m *hints.Memory, k table.Key) {
 	switch {
 	case !x.rebuilding:
-	case x.rebuilt.Len() < hintsMax:
+	case x.rebuilt.Len() < m.ListMax:
 		x.rebuilt.Add(m, hintOf(k))
 	default:
 		x.rebuilt.Clear(m)

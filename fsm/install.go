@@ -34,7 +34,7 @@ func (m *Machine) vacate() weak.Pointer[table.Table] {
 	defer m.mu.Unlock()
 	vacant := *m.mu.state // a preparation ends when it finds another state
 	old := weak.Make(vacant.table)
-	vacant.table, vacant.hints, vacant.division, vacant.sweep, vacant.held = table.New(), hints.NewMemory(), nil, sweep{}, nil
+	vacant.table, vacant.hints, vacant.division, vacant.sweep, vacant.held = table.New(), hints.NewMemory(hintsMin), nil, sweep{}, nil
 	for _, s := range vacant.numbered {
 		if s != nil {
 			s.index = segmentIndex{missing: true}

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"headcount/fsm/internal/hints"
 	"headcount/fsm/internal/histogram"
@@ -42,9 +41,8 @@ type Machine struct {
 
 	board atomic.Pointer[board] // of state, see post
 
-	index     atomic.Uint64 // of state, readable without the lock
-	changes   atomic.Uint64 // see Changes
-	changedAt atomic.Int64  // Unix nanoseconds of the last of them, for [pacer]
+	index   atomic.Uint64 // of state, readable without the lock
+	changes atomic.Uint64 // see Changes
 }
 
 // state is everything that is replicated, and what this replica needs beside it.
@@ -89,6 +87,7 @@ type state struct {
 	table         *table.Table
 	histograms    *histogram.Memory
 	hints         *hints.Memory
+	hintsTried    int // the bound at which fitIndexes has last looked for segments that it admits
 	sweep         sweep
 	held          []*heldHistograms // for the snapshots that are open
 	division      *division         // nil unless a split is being prepared
@@ -122,7 +121,7 @@ func newState(c Config, s Spool) *state {
 		segments:   make(map[string]*segment),
 		origins:    make(map[string]*origin),
 		table:      table.New(),
-		hints:      hints.NewMemory(),
+		hints:      hints.NewMemory(hintsMin),
 		histograms: histogram.NewMemory(),
 		outbox:     &outbox{blockBytes: int(c.BlockBytes), spool: spool{Spool: s}},
 	}
@@ -170,7 +169,6 @@ func (m *Machine) publish() {
 	m.post() // first: whoever sees the index finds it in the counts
 	m.index.Store(m.mu.state.index)
 	m.changes.Add(1)
-	m.changedAt.Store(time.Now().UnixNano())
 	if m.mu.changed != nil {
 		close(m.mu.changed)
 		m.mu.changed = nil

@@ -40,6 +40,11 @@ func (m *Machine) Overlap(ctx context.Context, now int64, titles []string) (Over
 	return Overlap{Index: s.index, Segments: s.sizes, Intersection: s.users[0], Union: slices.Max(s.sizes) + s.users[1]}, nil
 }
 
+// IsQuickOverlap reports whether [Machine.Overlap] would read only the users of small segments.
+func (m *Machine) IsQuickOverlap(titles []string) bool {
+	return len(titles) == 0 || m.isQuick(titles, overlapTerms)
+}
+
 // overlapTerms returns the intersection of segments with these sizes, and their union without the largest. Neither
 // needs a scan of the whole table if only one segment is large.
 func overlapTerms(sizes []int64) []audience.Term {

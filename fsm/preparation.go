@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"io"
-	"sync"
 
 	"headcount/fsm/internal/table"
+	"headcount/internal/pace"
 )
 
 // backlogMax bounds the memberships that wait for the disk: 48 MiB.
@@ -70,7 +70,7 @@ func (m *Machine) PrepareSplit(child uint32, w io.Writer) *Preparation {
 // bring a little more. It returns [ErrNotPreparing] or ctx's error. If the snapshot fails, it goes on without.
 func (p *Preparation) Advance(ctx context.Context) error {
 	p.mayPass = true
-	for pace := newPacer(p.machine, new(sync.Mutex)); ctx.Err() == nil; pace.yield(ctx) {
+	for pacer := pace.New(); ctx.Err() == nil; pacer.Yield(ctx) {
 		if more, err := p.step(); !more {
 			return err
 		}

@@ -70,6 +70,7 @@ func readSnapshot(r io.Reader, c Config, s Spool, accepted func()) (*state, erro
 		}
 		accepted()
 	}
+	x.state.fitIndexes()
 	return x.state, frames.end()
 }
 
@@ -207,7 +208,7 @@ func (x *restorer) addSegment(d *decoder) error {
 		return errors.New("segment twice")
 	}
 	seg.seed, seg.members, seg.named = seed, members, true
-	seg.index.expect(members)
+	seg.index.expect(x.state.hints, members)
 	x.state.name(seg.segment, title)
 	return x.loadHistogram(seg.segment)
 }

@@ -77,7 +77,7 @@ func (x *restorer) loadHistogram(s *segment) error {
 	n, weight, err := s.histogram.Load(st.histograms, x.stored, st.watermark, highest, func(b uint32) uint64 { return weightOf(s.number, b) })
 	s.stored, s.live, st.members = n, n, st.members+n
 	x.stored, x.weight = x.stored[:0], x.weight+weight
-	if s.index.missing = true; n <= hintsMax {
+	if s.index.missing = true; n <= hintsMin {
 		st.sweep.wanted, st.sweep.clean = true, true
 	}
 	return err

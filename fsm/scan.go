@@ -11,15 +11,18 @@ import (
 
 	"headcount/fsm/internal/table"
 	"headcount/internal/audience"
+	"headcount/internal/pace"
 )
 
-const (
-	// scanUndoMax bounds the undo records of a scan: 64 MiB. In a shard that is being divided, a scan has up to
-	// five views in place of two, and so up to 160 MiB.
-	scanUndoMax = 4 << 20
-	// scanHintsMax bounds the hints that a scan follows. With more, it reads the whole table.
-	scanHintsMax = 2 * hintsMax
-)
+// scanUndoMax bounds the undo records of a scan: 64 MiB. In a shard that is being divided, a scan has up to
+// five views in place of two, and so up to 160 MiB.
+const scanUndoMax = 4 << 20
+
+// scanWorkMax is the most that one step counts as work. More is waiting for a processor.
+const scanWorkMax = 5 * time.Millisecond
+
+// scanHintsMax bounds the hints that a scan follows. With more, it reads the whole table.
+func (st *state) scanHintsMax() int { return 2 * st.hints.ListMax }
 
 // scanRanges are read at the same time. A node runs one scan for every two processors.
 var scanRanges = [...]table.Range{{Last: 1<<63 - 1}, {First: 1 << 63, Last: math.MaxUint64}}
@@ -28,7 +31,7 @@ var scanRanges = [...]table.Range{{Last: 1<<63 - 1}, {First: 1 << 63, Last: math
 type scan struct {
 	machine *Machine
 	parts   []*scanPart
-	turn    sync.Mutex  // see pacer
+	team    pace.Team
 	lost    atomic.Bool // the view of one is
 	index   uint64
 	content uint64       // see [audience.Pass.Content]
@@ -48,7 +51,7 @@ type scan struct {
 
 // beginScan opens the views. The terms may depend on the sizes that the segments have in them.
 func (m *Machine) beginScan(now, at int64, titles []string, rank bool, terms func(sizes []int64) []audience.Term) *scan {
-	s := &scan{machine: m, sizes: make([]int64, len(titles)), watched: make(map[int]uint32, len(titles))}
+	s := &scan{machine: m, team: pace.Team{Size: len(scanRanges)}, sizes: make([]int64, len(titles)), watched: make(map[int]uint32, len(titles))}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	st := m.mu.state
@@ -70,7 +73,7 @@ func (m *Machine) beginScan(now, at int64, titles []string, rank bool, terms fun
 		}
 	}
 	s.terms = terms(s.sizes)
-	if c := coverOf(audience.Term{Op: audience.Or, Args: s.terms}, false, segments); c.hints <= scanHintsMax {
+	if c, indexed := st.indexesFor(s.terms, segments); indexed {
 		s.hinted, s.hints = true, make([]uint32, 0, c.hints)
 		for _, seg := range c.segments {
 			s.hints = seg.index.list.AppendTo(st.hints, s.hints)
@@ -85,6 +88,26 @@ func (m *Machine) beginScan(now, at int64, titles []string, rank bool, terms fun
 		}
 	}
 	return s
+}
+
+// indexesFor returns the segments whose indexes have all users of some terms, if following those is worthwhile.
+func (st *state) indexesFor(terms []audience.Term, segments []*segment) (c cover, ok bool) {
+	c = coverOf(audience.Term{Op: audience.Or, Args: terms}, false, segments)
+	return c, c.hints <= int64(st.scanHintsMax())
+}
+
+// isQuick reports whether a scan that began now would follow indexes. See [Machine.beginScan] for the terms.
+func (m *Machine) isQuick(titles []string, terms func(sizes []int64) []audience.Term) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	segments, sizes := make([]*segment, len(titles)), make([]int64, len(titles))
+	for i, title := range titles {
+		if segments[i] = m.mu.state.segments[title]; segments[i] != nil {
+			sizes[i] = segments[i].live
+		}
+	}
+	_, indexed := m.mu.state.indexesFor(terms(sizes), segments)
+	return indexed
 }
 
 // run runs the parts, and adds up what they have counted.
@@ -103,7 +126,7 @@ func (s *scan) run(ctx context.Context) error {
 	return cmp.Or(errs...)
 }
 
-func (s *scan) noteWork(since time.Time) { s.worked.Add(int64(min(time.Since(since), pacerWorkMax))) }
+func (s *scan) noteWork(since time.Time) { s.worked.Add(int64(min(time.Since(since), scanWorkMax))) }
 
 func addTo(sums, more []int64) {
 	for i, n := range more {

@@ -38,9 +38,9 @@ func (p *scanPart) run(ctx context.Context) error {
 	}
 	p.users, p.counts = make([]int64, len(s.terms)), make([]int64, len(s.titles))
 	s.noteWork(began)
-	pace := newPacer(s.machine, &s.turn)
-	defer pace.stop()
-	for ; ctx.Err() == nil; pace.yield(ctx) {
+	pacer := s.team.Join()
+	defer pacer.Stop()
+	for ; ctx.Err() == nil; pacer.Yield(ctx) {
 		if more, err := p.step(); !more {
 			return err
 		}

@@ -6,12 +6,12 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"sync"
 
 	"github.com/hashicorp/raft"
 
 	"headcount/fsm/internal/order"
 	"headcount/fsm/internal/table"
+	"headcount/internal/pace"
 )
 
 // The versions of a snapshot. docs/SNAPSHOTS.md specifies them.
@@ -44,10 +44,7 @@ const (
 	emptiedBytes    = 4 + 8 // bucket, sum
 	emptiedPerFrame = 4096
 
-	// snapshotRest is how many times as long as it has worked a paced snapshot rests, while entries are applied. One of
-	// an older version has so much more work that it rests only as long as it has worked.
-	snapshotRest = 4
-	// undoneWhilePacedMax is the number of undo records at which it stops resting. Single writes seldom leave so many. Beside
+	// undoneWhilePacedMax is the number of undo records at which a paced snapshot stops resting. Single writes seldom leave so many. Beside
 	// bulk writes, a slow snapshot would have to undo some in every leaf, and the next would be due before it ends.
 	undoneWhilePacedMax = 100_000
 )
@@ -55,11 +52,11 @@ const (
 // snapshot is the state at one index: views of the table, and copies of the rest.
 type snapshot struct {
 	machine    *Machine
-	views      []view // nil once released
-	pace       *pacer // nil: at full speed
-	hurried    bool   // see readMembers
-	older      bool   // see [Machine.WriteOlderWhile]
-	opening    []byte // the first of the two headers; nil if older
+	views      []view      // nil once released
+	pace       *pace.Pacer // nil: at full speed
+	hurried    bool        // see readMembers
+	older      bool        // see [Machine.WriteOlderWhile]
+	opening    []byte      // the first of the two headers; nil if older
 	header     []byte
 	segments   []heldSegment
 	histograms *heldHistograms // nil: it has none
@@ -87,9 +84,7 @@ func (m *Machine) Snapshot() (raft.FSMSnapshot, error) { return m.snapshot(m.Wri
 // PacedSnapshot is like [Machine.Snapshot], but its Persist yields to writes. It takes longer, so Apply keeps more.
 func (m *Machine) PacedSnapshot() raft.FSMSnapshot {
 	s := m.snapshot(m.WritesOlder())
-	if s.pace = newPacer(m, new(sync.Mutex)); !s.older {
-		s.pace.rest = snapshotRest
-	}
+	s.pace = pace.New()
 	return s
 }
 

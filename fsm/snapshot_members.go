@@ -75,7 +75,7 @@ func (s *snapshot) writeMembers(f *frameWriter) error {
 				return err
 			}
 			if s.pace != nil && !s.hurried {
-				s.pace.yield(context.Background())
+				s.pace.Yield(context.Background())
 			}
 		}
 	}

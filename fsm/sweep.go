@@ -2,17 +2,17 @@ package fsm
 
 import (
 	"context"
-	"sync"
 
 	"headcount/fsm/internal/table"
+	"headcount/internal/pace"
 )
 
 const (
 	// sweepMembers is how many memberships an entry sweeps at least, to the end of the leaf in which it gets there.
 	sweepMembers = 2048
 
-	// rebuiltHintsMax bounds the indexes that one pass replaces. They are in memory twice until it ends.
-	rebuiltHintsMax = 8 << 20
+	// rebuiltListsMax bounds the indexes that one pass replaces, counted in full ones. They are in memory twice until it ends.
+	rebuiltListsMax = 128
 )
 
 // sweepMembersFor returns how many memberships an entry with so many records sweeps. It is several for each, or bulk
@@ -29,7 +29,7 @@ func sweepMembersFor(records int) int {
 type sweep struct {
 	wanted  bool // there is work for another pass
 	running bool
-	clean   bool // that work is only to make the indexes after a restore
+	clean   bool // that work is only to make indexes that are missing, as after a restore
 
 	from      uint64 // where it goes on
 	watermark uint32 // when it began
@@ -64,7 +64,7 @@ func (m *Machine) IsReclaiming() bool {
 // an open snapshot may leave work for a later call. The machine's results are the same with and without it.
 func (m *Machine) Reclaim(ctx context.Context) {
 	m.unborn.Wait()
-	for pace := newPacer(m, new(sync.Mutex)); ctx.Err() == nil && m.IsReclaiming(); pace.yield(ctx) {
+	for pacer := pace.New(); ctx.Err() == nil && m.IsReclaiming(); pacer.Yield(ctx) {
 		m.mu.Lock()
 		m.mu.state.reclaim(sweepMembers)
 		m.mu.Unlock()
@@ -95,9 +95,9 @@ func (st *state) beginSweep() {
 		case s.stage == emptied:
 			s.stage = swept
 		case s.index.missing:
-			s.index.rebuilding = s.index.isStale(s.stored) || st.sweep.clean && s.stored <= hintsMax
-		case !s.index.isStale(s.stored):
-		case rebuilt < rebuiltHintsMax:
+			s.index.rebuilding = s.index.isStale(st.hints, s.stored) || st.sweep.clean && s.stored <= int64(st.hints.ListMax)
+		case !s.index.isStale(st.hints, s.stored):
+		case rebuilt < rebuiltListsMax*int64(st.hints.ListMax):
 			s.index.rebuilding = true
 			rebuilt += s.stored
 		default:

@@ -243,10 +243,40 @@ func awaitScans(t *testing.T, n *Node, lines ...string) {
 
 // holdScans takes all places of a node's queue, so that every scan waits.
 func holdScans(t *testing.T, n *Node) {
+	holdPlaces(t, n, false)
+	holdPlaces(t, n, true)
+}
+
+func holdPlaces(t *testing.T, n *Node, quick bool) {
 	for range max(1, runtime.GOMAXPROCS(0)/2) {
-		if err := n.reader.Scans.Enter(t.Context()); err != nil {
+		if _, err := n.reader.Scans.Enter(t.Context(), quick); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+func TestASmallQuestionDoesNotWaitForLargeOnes(t *testing.T) {
+	c := startPlaced(t, 1, 1)
+	n := c.nodes["n1"]
+	c.upload(n, "small", 100)
+	c.upload(n, "large", 70_000)
+	holdPlaces(t, n, false)
+	ctx, cancel := context.WithCancel(t.Context())
+	var client sync.WaitGroup
+	large := parse(t, "large OR small")
+	client.Go(func() {
+		if a, err := n.Audience(ctx, Read{}, large, 0, false); err == nil {
+			t.Errorf("a scan of the whole shard had no place, and counted %+v", a)
+		}
+	})
+	defer client.Wait()
+	defer cancel()
+	awaitScans(t, n, "scans_waiting 1")
+	if a, err := n.Audience(ctx, Read{}, parse(t, "small AND (large OR small)"), 0, false); err != nil || a.UsersCount != 100 {
+		t.Errorf("%+v, %v", a, err)
+	}
+	if o, err := n.Overlap(ctx, Read{}, []string{"large", "small"}); err != nil || o.Union+o.Intersection != 70_100 {
+		t.Errorf("%+v, %v", o, err)
 	}
 }
 

@@ -25,13 +25,17 @@ type List struct {
 
 // Memory is what the lists of one shard lie in. Make one with [NewMemory].
 type Memory struct {
+	ListMax int // the length within which its owner keeps each list
+
 	blocks slab.Slab[block]
 	free   uint32 // a chain of the blocks of cleared lists
 	held   int64  // blocks in lists
 }
 
 // NewMemory returns memory without lists.
-func NewMemory() *Memory { return &Memory{blocks: slab.New[block](chunkBlocks)} }
+func NewMemory(listMax int) *Memory {
+	return &Memory{ListMax: listMax, blocks: slab.New[block](chunkBlocks)}
+}
 
 // Bytes returns how much memory the lists have touched, in bytes.
 func (m *Memory) Bytes() int64 { return m.blocks.Bytes() }

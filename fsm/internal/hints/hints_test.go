@@ -7,7 +7,7 @@ import (
 )
 
 func TestListsBehaveLikeSlices(t *testing.T) {
-	r, m := rand.New(rand.NewPCG(1, 0)), NewMemory()
+	r, m := rand.New(rand.NewPCG(1, 0)), NewMemory(0)
 	var lists [8]List
 	var want [len(lists)][]uint32
 	most := int64(0)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"headcount/fsm"
 	"headcount/internal/audience"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
@@ -60,6 +61,10 @@ func (q audienceOf) scanned() []string {
 		return nil
 	}
 	return q.Expr.Titles
+}
+
+func (q audienceOf) isQuick(m *fsm.Machine) bool {
+	return len(q.Expr.Titles) == 0 || m.IsQuickAudience(q.Expr)
 }
 
 // audienceText is an [audienceOf] between nodes. The expression travels as text, so that the parser's checks

@@ -11,15 +11,13 @@ import (
 	"headcount/backup"
 	"headcount/cluster"
 	"headcount/internal/fields"
+	"headcount/internal/pace"
 	"headcount/internal/wait"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
 	"headcount/node/internal/shards"
 )
-
-// backupRest is how many times as long as it has worked a backup pauses, to leave the processor to writes.
-const backupRest = 3
 
 // Backup freezes a replica of each shard, and streams them one after the other.
 func (rd *Reader) Backup(r Freshness) (io.ReadCloser, error) {
@@ -52,7 +50,7 @@ func (rd *Reader) Backup(r Freshness) (io.ReadCloser, error) {
 	writing, done := context.WithCancel(rd.ctx)
 	stream.writing.Go(func() { wait.Every(writing, shards.FrozenFor/6, func() { frozen.tell(shards.FrozenKeep) }) })
 	stream.writing.Go(func() {
-		err := backup.Write(&resting{to, time.Now()}, header, frozen.writes())
+		err := backup.Write(paced{to, pace.New()}, header, frozen.writes())
 		done()
 		end()
 		to.CloseWithError(err)
@@ -131,16 +129,15 @@ func (s *backupStream) Close() error {
 	return s.PipeReader.Close()
 }
 
-// resting is a writer that slows its caller down by backupRest.
-type resting struct {
+// paced is a writer whose caller yields to writes.
+type paced struct {
 	to    io.Writer
-	since time.Time // the last write
+	pacer *pace.Pacer
 }
 
-func (r *resting) Write(p []byte) (int, error) {
-	time.Sleep(min(backupRest*time.Since(r.since), 100*time.Millisecond))
-	defer func() { r.since = time.Now() }()
-	return r.to.Write(p)
+func (w paced) Write(p []byte) (int, error) {
+	w.pacer.Yield(context.Background())
+	return w.to.Write(p)
 }
 
 // freezeQuery takes the name of a backup, and returns the node that has frozen the shard for it.

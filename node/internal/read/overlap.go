@@ -44,6 +44,8 @@ type overlapOf struct {
 
 func (q overlapOf) scanned() []string { return q.Titles }
 
+func (q overlapOf) isQuick(m *fsm.Machine) bool { return m.IsQuickOverlap(q.Titles) }
+
 var overlapQuery = query[overlapOf, fsm.Overlap]{peers.KindOverlap, heavyTimeout, func(ctx context.Context, _ *Reader, r *replica.Replica, q overlapOf) (fsm.Overlap, error) {
 	if len(q.Titles) < 2 || len(q.Titles) > fsm.OverlapTitlesMax {
 		return fsm.Overlap{}, &fault.Invalid{Reason: fmt.Sprintf("an overlap of %d segments: name 2 to %d", len(q.Titles), fsm.OverlapTitlesMax)}

@@ -30,6 +30,8 @@ type query[Q, A any] struct {
 type scan interface {
 	// scanned returns the titles of those segments, or none for all.
 	scanned() []string
+	// isQuick reports whether it reads only a small part of a shard.
+	isQuick(*fsm.Machine) bool
 }
 
 // selfStamped is an answer that knows of which state it is, so that no change while it was read outdates it.
@@ -113,10 +115,11 @@ var errInstalling = errors.New("its replica is installing a snapshot")
 func (k query[Q, A]) askReplica(ctx context.Context, rd *Reader, r *replica.Replica, q Q) (reply queryReply[A], err error) {
 	heavy, isScan := any(q).(scan)
 	if isScan {
-		if err := rd.Scans.Enter(ctx); err != nil {
+		leave, err := rd.Scans.Enter(ctx, heavy.isQuick(r.Machine))
+		if err != nil {
 			return reply, err
 		}
-		defer rd.Scans.Leave()
+		defer leave()
 	}
 	installs := r.Installs()
 	at, changed := stamped(r.Machine, func(shards.Counted) { reply.Answer, err = k.answer(ctx, rd, r, q) })

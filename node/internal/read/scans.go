@@ -32,9 +32,11 @@ const (
 // ScanQueue bounds the heavy reads, overlaps and audiences, which scan the users of every shard.
 //
 // A read is admitted once, or refused. It then takes a place for each of this node's replicas that it scans, in the
-// order of arrival. It holds none while it waits for another node, so nodes that ask each other cannot deadlock.
+// order of arrival. It holds none while it waits for another node, so nodes that ask each other cannot deadlock. Quick
+// scans have places of their own, so that they do not wait for those of whole shards.
 type ScanQueue struct {
 	places   chan struct{} // holds one element for each scan that runs
+	quick    chan struct{} // the same, for the quick ones
 	admitted atomic.Int64
 	waiting  atomic.Int64 // for a place
 	waited   atomic.Int64 // nanoseconds, by all together
@@ -50,7 +52,8 @@ type heavyStats struct {
 
 // newScanQueue returns a queue that leaves half of so many processors to writes.
 func newScanQueue(processors int) *ScanQueue {
-	return &ScanQueue{places: make(chan struct{}, max(1, processors/2))}
+	places := max(1, processors/2)
+	return &ScanQueue{places: make(chan struct{}, places), quick: make(chan struct{}, places)}
 }
 
 // admit calls read, for at most heavyTimeout, unless limit reads are under way. It turns the failures that come
@@ -81,8 +84,12 @@ func (q *ScanQueue) handler(stats *heavyStats, answer transport.Handler) transpo
 	}
 }
 
-// Enter waits for a place, until ctx ends. Unless it fails, the caller must call Leave.
-func (q *ScanQueue) Enter(ctx context.Context) error {
+// Enter waits for a place, until ctx ends. Unless it fails, the caller must call leave.
+func (q *ScanQueue) Enter(ctx context.Context, quick bool) (leave func(), _ error) {
+	places := q.places
+	if quick {
+		places = q.quick
+	}
 	began := time.Now()
 	q.waiting.Add(1)
 	defer func() {
@@ -90,15 +97,12 @@ func (q *ScanQueue) Enter(ctx context.Context) error {
 		q.waited.Add(int64(time.Since(began)))
 	}()
 	select {
-	case q.places <- struct{}{}:
-		return nil
+	case places <- struct{}{}:
+		return func() { <-places }, nil
 	case <-ctx.Done():
-		return ctx.Err()
+		return nil, ctx.Err()
 	}
 }
-
-// Leave gives a place back.
-func (q *ScanQueue) Leave() { <-q.places }
 
 // heavyRead is [fresh] for a client's heavy read. The context of read also ends when the node stops.
 func heavyRead[T any](ctx context.Context, rd *Reader, stats *heavyStats, r Freshness, read func(context.Context, *core, floor) (T, error)) (result T, err error) {
@@ -163,7 +167,7 @@ func busyf(format string, args ...any) error {
 func (q *ScanQueue) WriteMetrics(w io.Writer) {
 	q.overlaps.writeMetrics(w, "headcount_overlaps")
 	q.audiences.writeMetrics(w, "headcount_audiences")
-	metrics.WriteGaugeUint64(w, "headcount_scans_running", uint64(len(q.places)))
+	metrics.WriteGaugeUint64(w, "headcount_scans_running", uint64(len(q.places)+len(q.quick)))
 	metrics.WriteGaugeUint64(w, "headcount_scans_waiting", uint64(q.waiting.Load()))
 	metrics.WriteCounterFloat64(w, "headcount_scans_wait_seconds_total", time.Duration(q.waited.Load()).Seconds())
 }

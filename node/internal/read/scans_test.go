@@ -18,10 +18,11 @@ import (
 // scanFor is a client's audience that scans one replica for some time.
 func scanFor(ctx context.Context, q *ScanQueue, d time.Duration) error {
 	return q.admit(ctx, &q.audiences, heavyReadsMax, func(ctx context.Context) error {
-		if err := q.Enter(ctx); err != nil {
+		leave, err := q.Enter(ctx, false)
+		if err != nil {
 			return err
 		}
-		defer q.Leave()
+		defer leave()
 		select {
 		case <-time.After(d):
 			return nil

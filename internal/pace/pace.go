@@ -1,0 +1,109 @@
+// Package pace makes work in the background yield to writes, by as much as there are writes. Scans, the sweep, snapshots,
+// backups and the preparation of a split all use it.
+//
+// The measure is the rate of records that the process applies, in all its shards, because they share its processors. Each
+// record claims a millisecond of one. That is about ten times what it takes, since a write is answered soon only if a
+// processor is free whenever it needs one. A goroutine rests for its time of work times the claims on each processor:
+//
+//	records/s on two processors    50    1,000    2,000    6,000 or more
+//	share that it works            98%   67%      50%      25%
+package pace
+
+import (
+	"context"
+	"math"
+	"runtime"
+	"sync"
+	"time"
+
+	"headcount/internal/wait"
+)
+
+const (
+	claim   = time.Millisecond // of a record
+	restMin = 0.001            // less is an idle process
+	restMax = 3                // times the work, so that it ends under any load
+
+	// memory is the time in which the rate forgets two thirds. It is far above the gaps between entries under load: work
+	// that took all processors in one would make the next one longer.
+	memory = 250 * time.Millisecond
+
+	// slice is for how long a goroutine works before it looks at the rate.
+	slice = 500 * time.Microsecond
+	// sliceMax is the most that counts as work, or as rest in advance. More is waiting, for the disk or a processor.
+	sliceMax = 10 * slice
+)
+
+var writes meter
+
+// Wrote counts records that were applied.
+func Wrote(records int) { writes.add(records) }
+
+// meter is a rate that decays.
+type meter struct {
+	sync.Mutex
+	perSecond float64
+	at        time.Time
+}
+
+// add returns the rate with so many more records.
+func (m *meter) add(records int) float64 {
+	m.Lock()
+	defer m.Unlock()
+	now := time.Now()
+	m.perSecond = m.perSecond*math.Exp(-now.Sub(m.at).Abs().Seconds()/memory.Seconds()) + float64(records)/memory.Seconds()
+	m.at = now
+	return m.perSecond
+}
+
+// Team is goroutines that share a piece of work. If one processor is enough for their shares, they take turns, so that
+// the others are always free for writes.
+type Team struct {
+	Size int
+	turn sync.Mutex // held until the goroutine's work is done, or there are fewer writes
+}
+
+// Pacer paces one goroutine.
+type Pacer struct {
+	team    *Team
+	hasTurn bool
+	since   time.Time     // it has worked
+	owed    time.Duration // of rest. A pause takes longer than asked, which is set against the next ones
+}
+
+// New returns the pacer of a goroutine that works alone.
+func New() *Pacer { return (&Team{Size: 1}).Join() }
+
+// Join returns the pacer of one of the goroutines, which must call [Pacer.Stop].
+func (t *Team) Join() *Pacer { return &Pacer{team: t, since: time.Now()} }
+
+// Yield rests if that is due, at most until ctx ends. Call it often, and without a lock that writes need.
+func (p *Pacer) Yield(ctx context.Context) {
+	worked := time.Since(p.since)
+	if worked < slice {
+		return
+	}
+	rest := min(restMax, writes.add(0)*claim.Seconds()/float64(runtime.GOMAXPROCS(0)))
+	if inTurns := (1+rest)/float64(p.team.Size) - 1; inTurns < 0 {
+		p.Stop()
+	} else if rest = inTurns; !p.hasTurn {
+		p.team.turn.Lock()
+		p.hasTurn = true
+	}
+	if p.owed += time.Duration(rest * float64(min(worked, sliceMax))); p.owed >= slice {
+		began := time.Now()
+		wait.Pause(ctx, p.owed)
+		p.owed = max(p.owed-time.Since(began), -sliceMax)
+	} else if rest > restMin {
+		runtime.Gosched() // or each goroutine on the way of a write would wait until this one is preempted
+	}
+	p.since = time.Now()
+}
+
+// Stop leaves the turn to another goroutine.
+func (p *Pacer) Stop() {
+	if p.hasTurn {
+		p.hasTurn = false
+		p.team.turn.Unlock()
+	}
+}
