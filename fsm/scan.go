@@ -14,9 +14,9 @@ import (
 	"headcount/internal/pace"
 )
 
-// scanUndoMax bounds the undo records of a scan: 64 MiB. In a shard that is being divided, a scan has up to
-// five views in place of two, and so up to 160 MiB.
-const scanUndoMax = 4 << 20
+// scanUndoMax bounds the undo records of a scan: 64 MiB, or two thirds of a byte for each membership, since more is
+// written during a longer scan. In a shard that is being divided, a scan has up to five views in place of two, and so more.
+func scanUndoMax(members int64) int { return int(max(4<<20, members/24)) }
 
 // scanWorkMax is the most that one step counts as work. More is waiting for a processor.
 const scanWorkMax = 5 * time.Millisecond
@@ -58,7 +58,7 @@ func (m *Machine) beginScan(now, at int64, titles []string, rank bool, terms fun
 	m.readAt(now)
 	s.index, s.after, s.numbers = st.index, max(st.readWatermark, st.endedBucket(at)), len(st.numbered)
 	for _, keys := range scanRanges {
-		for _, v := range m.openViews(keys, scanUndoMax/len(scanRanges)) {
+		for _, v := range m.openViews(keys, scanUndoMax(st.members)/len(scanRanges)) {
 			s.parts = append(s.parts, &scanPart{scan: s, view: v})
 		}
 	}
