@@ -45,7 +45,9 @@ func (o *storeOptions) measureBeside(ctx context.Context, clusters []*store, que
 			for _, rate := range o.beside {
 				asking, writes := idle, fmt.Sprintf("%s writes/s", report.Grouped(rate))
 				asking.Name, asking.Base = s.name+", beside "+writes, idle.Name
-				turns = append(turns, drive.Turn{asking, s.renewals(s.name+", the "+writes, rate, min(steadyConnections, int(rate)))})
+				renewals := s.renewals(s.name+", the "+writes, rate, min(steadyConnections, int(rate)))
+				renewals.Beside = true
+				turns = append(turns, drive.Turn{asking, renewals})
 			}
 		}
 		found.Measure(ctx, q.String(), o.runs, o.duration, turns...)

@@ -2,11 +2,11 @@
 // backups and the preparation of a split all use it.
 //
 // The measure is the rate of records that the process applies, in all its shards, because they share its processors. Each
-// record claims a millisecond of one. That is about ten times what it takes, since a write is answered soon only if a
+// record claims half a millisecond of one. That is about five times what it takes, since a write is answered soon only if a
 // processor is free whenever it needs one. A goroutine rests for its time of work times the claims on each processor:
 //
-//	records/s on two processors    50    1,000    2,000    6,000 or more
-//	share that it works            98%   67%      50%      25%
+//	records/s on two processors    50    1,000    4,000    12,000 or more
+//	share that it works            99%   80%      50%      25%
 package pace
 
 import (
@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	claim   = time.Millisecond // of a record
-	restMin = 0.001            // less is an idle process
-	restMax = 3                // times the work, so that it ends under any load
+	claim   = time.Millisecond / 2 // of a record
+	restMin = 0.001                // less is an idle process
+	restMax = 3                    // times the work, so that it ends under any load
 
 	// memory is the time in which the rate forgets two thirds. It is far above the gaps between entries under load: work
 	// that took all processors in one would make the next one longer.

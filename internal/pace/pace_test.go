@@ -16,13 +16,13 @@ func TestWorkYieldsByTheRateOfWrites(t *testing.T) {
 		share           float64
 	}{
 		{0, 1, 1},
-		{50, 1, 0.98},
-		{1000, 1, 0.67},
-		{2000, 1, 0.5},
+		{50, 1, 0.99},
+		{1000, 1, 0.8},
+		{4000, 1, 0.5},
 		{500_000, 1, 0.25},
-		{50, 2, 0.98},
-		{1000, 2, 0.67},
-		{4000, 2, 0.67},
+		{50, 2, 0.99},
+		{1000, 2, 0.8},
+		{8000, 2, 0.67},
 		{500_000, 2, 0.5}, // for both
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -46,7 +46,7 @@ func TestWorkYieldsByTheRateOfWrites(t *testing.T) {
 			if got := share(); math.Abs(got-c.share) > 0.02 {
 				t.Errorf("%+v: it works %.2f of the time", c, got)
 			}
-			if othersWait := c.team > 1 && c.perSecond > 2000; c.team > 1 && p.hasTurn != othersWait {
+			if othersWait := c.team > 1 && c.perSecond > 4000; c.team > 1 && p.hasTurn != othersWait {
 				t.Errorf("%+v: the others wait: %v", c, p.hasTurn)
 			}
 			if p.Stop(); !team.turn.TryLock() {

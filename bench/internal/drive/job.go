@@ -28,9 +28,17 @@ type Job struct {
 	Connections int
 	Rate        float64 // requests/s; 0: a closed loop
 	Most        int     // requests of a turn; 0: any number
+	Beside      bool    // it goes on until the first job of its turn has its last reply
 
 	CatchUp func(context.Context) error // waits for work whose time counts as the turn's; nil: there is none
 	Finish  func(context.Context) error // waits for work that a turn has left outside of the pids; nil: there is none
+}
+
+func (j Job) lasts(turn time.Duration) time.Duration {
+	if j.Beside {
+		return UntilStopped
+	}
+	return turn
 }
 
 // Turn is jobs of one service that run at the same time.
@@ -44,7 +52,7 @@ func (t Turn) Run(ctx context.Context, long time.Duration, number int) []Figures
 	for i, j := range t {
 		j.Load.Seed += uint64(number)
 		var err error
-		if all[i], err = OpenWorkers(ctx, &Service{Open: j.Open}, j.Load, j.Connections, long); err != nil {
+		if all[i], err = OpenWorkers(ctx, &Service{Open: j.Open}, j.Load, j.Connections, j.lasts(long)); err != nil {
 			failed := NewTally()
 			failed.Failed(err)
 			found[i] = failed.Figures(long)
@@ -54,12 +62,21 @@ func (t Turn) Run(ctx context.Context, long time.Duration, number int) []Figures
 	}
 	before := local.ProcessorTime(t[0].Pids)
 	var running sync.WaitGroup
+	first, endFirst := context.WithCancel(ctx)
+	defer endFirst()
+	if all[0] == nil {
+		endFirst()
+	}
 	for i, w := range all {
 		if w != nil {
 			running.Go(func() {
-				p := NewPace(t[i].Rate, long)
-				p.Most = uint64(t[i].Most)
-				w.Run(ctx, p)
+				p := NewPace(t[i].Rate, t[i].lasts(long))
+				if p.Most = uint64(t[i].Most); t[i].Beside {
+					context.AfterFunc(first, p.Stop)
+				}
+				if w.Run(ctx, p); i == 0 {
+					endFirst()
+				}
 				if t[i].CatchUp != nil {
 					if err := t[i].CatchUp(ctx); err != nil {
 						w.list[0].tally.Failed(err)
