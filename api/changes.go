@@ -22,11 +22,7 @@ import (
 func (x *exchange) getChanges() {
 	q, format, reason := x.asked.Changes(x.who.Prefix)
 	download, whole := downloads[format]
-	if whole && !x.ctx.Request.Header.IsHTTP11() {
-		reason = reasonDownloadHTTP10
-	}
-	if reason != "" {
-		x.problem(problem.BadRequest, reason)
+	if !x.mayList(whole, reason) {
 		return
 	}
 	if !x.offered(x.server.watching) || slices.ContainsFunc(q.Segments, func(title string) bool { return !x.covers([]byte(title)) }) {

@@ -57,11 +57,7 @@ func (x *exchange) getSavedMembers() {
 func (x *exchange) replyMembers(name string, e audience.Expr) {
 	format, limit, reason := x.asked.Members()
 	download, whole := downloads[format]
-	if whole && !x.ctx.Request.Header.IsHTTP11() {
-		reason = reasonDownloadHTTP10
-	}
-	if reason != "" {
-		x.problem(problem.BadRequest, reason)
+	if !x.mayList(whole, reason) {
 		return
 	}
 	x.details = append(x.details, "format", format)
@@ -87,6 +83,17 @@ func (x *exchange) replyMembers(name string, e audience.Expr) {
 		x.scratch = append(x.scratch[:len(x.scratch)-1], `,"differs":true}`...)
 	}
 	x.replyScratch(200)
+}
+
+// mayList refuses a list whose parameters have given a reason, and a whole one that could break off unnoticed.
+func (x *exchange) mayList(whole bool, reason string) bool {
+	if whole && !x.ctx.Request.Header.IsHTTP11() {
+		reason = reasonDownloadHTTP10
+	}
+	if reason != "" {
+		x.problem(problem.BadRequest, reason)
+	}
+	return reason == ""
 }
 
 // guardIDs prepares a reply that may be a file of user IDs.
