@@ -12,6 +12,7 @@ type Backlog struct {
 	First   uint64 // the index of its first entry; 0: it lacks nothing
 	Since   int64  // when that was applied, Unix seconds
 	Changes bool   // it empties or replaces one of the segments that were asked about
+	Erasure uint64 // the index of its last entry that erases a user; 0: none, or no segment was asked about
 }
 
 const (
@@ -19,13 +20,14 @@ const (
 	backlogTitlesMax = 1 << 16
 )
 
-// BacklogReader remembers where one shard's outbox changes whole segments, so that a backlog of gigabytes is read only
-// once. The zero value is ready, and any goroutine may use it.
+// BacklogReader remembers where one shard's outbox changes whole segments or erases users, so that a backlog of gigabytes
+// is read only once. The zero value is ready, and any goroutine may use it.
 type BacklogReader struct {
 	mu       sync.Mutex
 	from, to uint64            // the entries in (from, to] have been read
 	changed  map[string]uint64 // by title: the last of them that changes it
 	unnamed  uint64            // the same for titles that changed had no room for
+	erasure  uint64            // the last of them that erases a user
 }
 
 // Read returns the backlog of a database that has the entries up to cursor. It may read from disk. If ctx ends, the
@@ -42,7 +44,7 @@ func (r *BacklogReader) Read(ctx context.Context, m *Machine, cursor uint64, tit
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.changed == nil || cursor < r.from || cursor >= r.to {
-		r.from, r.to, r.changed = cursor, cursor, map[string]uint64{}
+		r.from, r.to, r.changed, r.erasure = cursor, cursor, map[string]uint64{}, 0
 	}
 	for last := m.OutboxLast(); r.to < last && !b.Dropped; {
 		if err := ctx.Err(); err != nil {
@@ -52,6 +54,9 @@ func (r *BacklogReader) Read(ctx context.Context, m *Machine, cursor uint64, tit
 	}
 	for _, title := range titles {
 		b.Changes = b.Changes || max(r.changed[title], r.unnamed) > cursor
+	}
+	if r.erasure > cursor {
+		b.Erasure = r.erasure
 	}
 	return b, nil
 }
@@ -75,6 +80,8 @@ func (r *BacklogReader) note(e outboxEntry) {
 	for record := range e.all() {
 		if record.Op.IsWholeSegment() {
 			r.changed[string(record.Segment)], r.changed[string(record.With)] = e.index, e.index
+		} else if record.Op == OpErase || record.Op == OpSuppress {
+			r.erasure = e.index
 		}
 	}
 	if r.to = e.index; len(r.changed) > backlogTitlesMax {

@@ -16,7 +16,8 @@ func TestBacklogsEqualAPlainList(t *testing.T) {
 	for index := uint64(30); index < 2000; index++ {
 		if r := []Record{
 			{}, {Op: OpDelete, ID: title(), Segment: title()}, {Op: OpEmpty, Segment: title()}, {Op: OpReplace, Segment: title(), With: title(), Number: index},
-		}[random.IntN(4)]; r.Segment != nil {
+			{Op: OpErase, ID: title()}, {Op: OpSuppress, ID: title(), Expiry: 1},
+		}[random.IntN(6)]; r.Op != 0 {
 			log[index] = r
 			o.append(outboxEntry{index: index, rows: 1, time: int64(index), records: AppendRecord(nil, r)})
 		}
@@ -29,6 +30,9 @@ func TestBacklogsEqualAPlainList(t *testing.T) {
 			if r, ok := log[i]; ok {
 				want.First, want.Since = i, int64(i)
 				want.Changes = want.Changes || r.Op != OpDelete && (string(r.Segment) == asked || string(r.With) == asked)
+				if r.Segment == nil {
+					want.Erasure = max(want.Erasure, i)
+				}
 			}
 		}
 		if got, err := reader.Read(t.Context(), m, cursor, []string{asked}); err != nil || got != want {

@@ -123,6 +123,11 @@ func (n *Node) Changes(ctx context.Context, q feed.Query) (feed.Page, error) {
 		return feed.Page{}, &Busy{Reason: feed.ErrBusy.Error(), RetryAfter: time.Second}
 	}
 	q.Stop = func() bool { return n.life.State().Exit != life.Staying }
+	if q.Discreet {
+		if err := n.reader.AwaitErasures(ctx); err != nil {
+			return feed.Page{}, &Behind{Reason: feedUnread + pgurl.Discreet(err)}
+		}
+	}
 	p, err := n.options.Feed.Read(ctx, q)
 	switch {
 	case err == nil, errors.Is(err, feed.ErrGone):

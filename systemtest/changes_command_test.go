@@ -2,11 +2,15 @@ package systemtest
 
 import (
 	"fmt"
+	"io"
+	"net/http"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/jackc/pgx/v5"
 
 	"headcount/client"
 	"headcount/systemtest/internal/harness"
@@ -76,4 +80,49 @@ func TestChangesByCommands(t *testing.T) {
 	})
 	run("unwatch a,b").Want(t, 0, "unwatched")
 	run("changes --segment a,b").Want(t, 0, `"a,b" is not watched`)
+}
+
+func TestLookingBackWaitsForErasures(t *testing.T) {
+	harness.ParallelLight(t)
+	url := postgres.NewDatabase(t)
+	c := harness.NewCluster(t, 1, harness.Settings{PostgresURL: url, More: "http: {member_lists: true}\n"})
+	c.StartAll()
+	n := c.Nodes[0]
+	c.WaitReady(n)
+	args := func(line string) []string { return append(strings.Fields(line), "--url", n.Base) }
+	run := func(line string) harness.Result { return harness.Command(t, args(line)...) }
+	run("watch a").Want(t, 0, "watched")
+	run("put ann a").Want(t, 0, "created")
+	run("put bob a").Want(t, 0, "created")
+	harness.WaitSaying(t, "bob", args("changes")...)
+	harness.WaitSaying(t, "ann", args("changes")...)
+
+	db, err := pgx.Connect(t.Context(), url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = db.Close(t.Context()) }()
+	execute := func(sql string) {
+		t.Helper()
+		if _, err := db.Exec(t.Context(), sql); err != nil {
+			t.Fatal(err)
+		}
+	}
+	execute(`BEGIN; SELECT FROM headcount_cursor FOR UPDATE`) // stops the copy
+	run("put eve a").Want(t, 0, "created")
+	run("changes --newest").Want(t, 0, "ann")
+	run("rm ann").Want(t, 0, "erased")
+	response, err := http.Get(n.Base + "/changes?order=newest")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = response.Body.Close() }()
+	if text, _ := io.ReadAll(response.Body); response.StatusCode != http.StatusServiceUnavailable || !strings.Contains(string(text), "may lack an erasure") {
+		t.Errorf("while the erasure waits: %s: %s", response.Status, text)
+	}
+	execute(`COMMIT`)
+	list := run("changes --format csv")
+	if list.Want(t, 0, "bob"); strings.Contains(list.Stdout, "ann") {
+		t.Errorf("the erased user is listed: %s", list.Stdout)
+	}
 }

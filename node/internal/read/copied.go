@@ -3,8 +3,10 @@ package read
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
+	"headcount/internal/pglayout"
 	"headcount/internal/roster"
 	"headcount/node/internal/write"
 )
@@ -36,6 +38,46 @@ func (rd *Reader) Copied(ctx context.Context, r Freshness) (roster.Stage, error)
 		return roster.Changing, nil
 	}
 	return roster.Copied, nil
+}
+
+// AwaitErasures returns when PostgreSQL has every erasure that was acknowledged before the call, whatever else it lacks.
+func (rd *Reader) AwaitErasures(ctx context.Context) error {
+	if rd.Roster == nil {
+		return errNoCopy
+	}
+	if _, err := rd.Shards.Born(); err != nil {
+		return err
+	}
+	var needed map[uint32]uint64 // asked only once, or a stream of erasures would never let it return
+	return rd.Roster.Await(ctx, rd.Document.Newest().Birth.Incarnation, func(at pglayout.Progress) (err error) {
+		if needed == nil {
+			if needed, err = rd.lackingErasures(ctx, at); err != nil {
+				return err
+			}
+		}
+		for shard, index := range needed {
+			if at[shard].Reached() < index {
+				return fmt.Errorf("%w: it may lack an erasure in shard %d", roster.ErrBehind, shard)
+			}
+		}
+		return nil
+	})
+}
+
+// lackingErasures returns, by shard, the index up to which a database must have the log to have all erasures.
+func (rd *Reader) lackingErasures(ctx context.Context, at pglayout.Progress) (map[uint32]uint64, error) {
+	return fresh(rd, Freshness{Linearizable: true}, func(c *core, least floor) (map[uint32]uint64, error) {
+		last, dropped := make(map[uint32]uint64), false
+		err := backlogQuery.askAll(ctx, c, least, backlogOf{at, []string{""}}, func(b backlog) { // without a title, no entry is read
+			last[b.Shard], dropped = b.Erasure, dropped || b.Dropped
+		})
+		if err != nil {
+			return nil, err
+		} else if dropped {
+			return nil, fmt.Errorf("%w: it has lost writes", roster.ErrBehind)
+		}
+		return last, nil
+	})
 }
 
 // neededFor adds the versions from before a restore, which least lacks, and whose writes may still be in the outbox.
