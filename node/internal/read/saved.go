@@ -81,6 +81,11 @@ type passOf struct {
 	Definitions []saved.Definition
 }
 
+// timeout lets a large shard be counted beside writes, and still gives up soon on a node that has frozen with a small one.
+func (passOf) timeout(shardBytes int64) time.Duration {
+	return heavyTimeout * time.Duration(1+shardBytes/(256<<20))
+}
+
 // catalog returns the one that is asked about, which is this node's own as a rule.
 func (q passOf) catalog(own *saved.Catalog) (*saved.Catalog, error) {
 	if own.Revision == q.Revision {
@@ -105,7 +110,7 @@ type shardPass struct {
 
 func (p shardPass) shape() fsm.Shape { return p.Shape }
 
-var passQuery = query[passOf, shardPass]{peers.KindPass, heavyTimeout, func(ctx context.Context, rd *Reader, r *replica.Replica, q passOf) (shardPass, error) {
+var passQuery = query[passOf, shardPass]{peers.KindPass, saved.LateSecondsMax * time.Second, func(ctx context.Context, rd *Reader, r *replica.Replica, q passOf) (shardPass, error) {
 	c, err := q.catalog(rd.Catalog())
 	if err != nil {
 		return shardPass{}, err
