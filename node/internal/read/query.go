@@ -37,11 +37,6 @@ type scan interface {
 // selfStamped is an answer that knows of which state it is, so that no change while it was read outdates it.
 type selfStamped interface{ shape() fsm.Shape }
 
-// lengthy is a question whose time on another node depends on the size of the shard. That of the query is then the most.
-type lengthy interface {
-	timeout(shardBytes int64) time.Duration
-}
-
 type queryRequest[Q any] struct {
 	Shard    uint32
 	Index    uint64 // that the answer must include
@@ -92,14 +87,10 @@ func (k query[Q, A]) ask(ctx context.Context, rd *Reader, s *shards.Shard, index
 	if err != nil {
 		return reply, err
 	}
-	timeout, counts := k.timeout, s.Counts()
-	if long, ok := any(q).(lengthy); ok && counts != nil {
-		timeout = min(timeout, long.timeout(counts.UsedBytes()))
-	}
 	var failures []string
 	busy := false
 	for _, id := range s.Others() {
-		asking, cancel := context.WithTimeout(ctx, timeout)
+		asking, cancel := context.WithTimeout(ctx, k.timeout)
 		answer, err := rd.Peers.Call(asking, id, k.kind, request)
 		cancel()
 		switch {

@@ -81,11 +81,6 @@ type passOf struct {
 	Definitions []saved.Definition
 }
 
-// timeout lets a large shard be counted beside writes, and still gives up soon on a node that has frozen with a small one.
-func (passOf) timeout(shardBytes int64) time.Duration {
-	return heavyTimeout * time.Duration(1+shardBytes/(256<<20))
-}
-
 // catalog returns the one that is asked about, which is this node's own as a rule.
 func (q passOf) catalog(own *saved.Catalog) (*saved.Catalog, error) {
 	if own.Revision == q.Revision {
@@ -110,6 +105,7 @@ type shardPass struct {
 
 func (p shardPass) shape() fsm.Shape { return p.Shape }
 
+// A large shard takes minutes beside writes. A frozen node is given up long before, with its connection.
 var passQuery = query[passOf, shardPass]{peers.KindPass, saved.LateSecondsMax * time.Second, func(ctx context.Context, rd *Reader, r *replica.Replica, q passOf) (shardPass, error) {
 	c, err := q.catalog(rd.Catalog())
 	if err != nil {
