@@ -163,15 +163,6 @@ func (db *Database) List(ctx context.Context, q Query, v View, incarnation strin
 	return l, nil
 }
 
-// Await returns when judge has accepted the cursors of a cluster, or fails as [Database.List] does.
-func (db *Database) Await(ctx context.Context, incarnation string, judge func(pglayout.Progress) error) error {
-	tx, err := db.await(ctx, incarnation, judge)
-	if err == nil {
-		pgurl.End(tx.Rollback)
-	}
-	return err
-}
-
 // await returns a snapshot that judge accepts. It holds no connection between its attempts.
 func (db *Database) await(ctx context.Context, incarnation string, judge func(pglayout.Progress) error) (pgx.Tx, error) {
 	for began := time.Now(); ; {

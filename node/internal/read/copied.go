@@ -3,13 +3,16 @@ package read
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
+	"time"
 
-	"headcount/internal/pglayout"
 	"headcount/internal/roster"
+	"headcount/internal/wait"
+	"headcount/node/internal/peers"
 	"headcount/node/internal/write"
 )
+
+const erasuresWait = 5 * time.Second
 
 // Copied says how far PostgreSQL is with the writes that a read asks for. It does not wait for the copy.
 func (rd *Reader) Copied(ctx context.Context, r Freshness) (roster.Stage, error) {
@@ -42,42 +45,32 @@ func (rd *Reader) Copied(ctx context.Context, r Freshness) (roster.Stage, error)
 
 // AwaitErasures returns when PostgreSQL has every erasure that was acknowledged before the call, whatever else it lacks.
 func (rd *Reader) AwaitErasures(ctx context.Context) error {
-	if rd.Roster == nil {
-		return errNoCopy
-	}
-	if _, err := rd.Shards.Born(); err != nil {
+	ctx, cancel := context.WithTimeout(ctx, erasuresWait)
+	defer cancel()
+	erasures, err := fresh(rd, Freshness{Linearizable: true}, func(c *core, least floor) (last []write.ShardIndex, err error) {
+		if rd.Document.Newest().Version < peers.VersionOrder { // some node does not tell, so any write may be one
+			return neededFor(Freshness{}, least), nil
+		}
+		err = backlogQuery.askAll(ctx, c, least, backlogOf{Erasures: true}, func(b backlog) {
+			last = append(last, write.ShardIndex{Shard: b.Shard, Index: b.Erasure})
+		})
+		return last, err
+	})
+	if err != nil {
 		return err
 	}
-	var needed map[uint32]uint64 // asked only once, or a stream of erasures would never let it return
-	return rd.Roster.Await(ctx, rd.Document.Newest().Birth.Incarnation, func(at pglayout.Progress) (err error) {
-		if needed == nil {
-			if needed, err = rd.lackingErasures(ctx, at); err != nil {
-				return err
-			}
+	for ; ; wait.Pause(ctx, erasuresWait/100) {
+		switch stage, err := rd.Copied(ctx, Freshness{Min: erasures}); {
+		case err != nil:
+			return err
+		case stage == roster.Copied, stage == roster.Changing:
+			return nil
+		case stage == roster.Off:
+			return errNoCopy
+		case ctx.Err() != nil:
+			return errors.New("PostgreSQL may lack an erasure, so nobody was listed: ask again, and see headcount status")
 		}
-		for shard, index := range needed {
-			if at[shard].Reached() < index {
-				return fmt.Errorf("%w: it may lack an erasure in shard %d", roster.ErrBehind, shard)
-			}
-		}
-		return nil
-	})
-}
-
-// lackingErasures returns, by shard, the index up to which a database must have the log to have all erasures.
-func (rd *Reader) lackingErasures(ctx context.Context, at pglayout.Progress) (map[uint32]uint64, error) {
-	return fresh(rd, Freshness{Linearizable: true}, func(c *core, least floor) (map[uint32]uint64, error) {
-		last, dropped := make(map[uint32]uint64), false
-		err := backlogQuery.askAll(ctx, c, least, backlogOf{at, []string{""}}, func(b backlog) { // without a title, no entry is read
-			last[b.Shard], dropped = b.Erasure, dropped || b.Dropped
-		})
-		if err != nil {
-			return nil, err
-		} else if dropped {
-			return nil, fmt.Errorf("%w: it has lost writes", roster.ErrBehind)
-		}
-		return last, nil
-	})
+	}
 }
 
 // neededFor adds the versions from before a restore, which least lacks, and whose writes may still be in the outbox.

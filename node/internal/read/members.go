@@ -57,7 +57,7 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q roster.Query) (*ro
 	acked := make(map[uint32]uint64)
 	list, err := rd.Roster.List(ctx, q, view, birth.Incarnation, func(ctx context.Context, at pglayout.Progress) (time.Duration, int64, error) {
 		now := rd.Clock.Now()
-		age, err := rd.judge(ctx, backlogOf{at, q.Expr.Titles}, needed, acked)
+		age, err := rd.judge(ctx, backlogOf{Progress: at, Titles: q.Expr.Titles}, needed, acked)
 		if r.Linearizable {
 			return age, began, err
 		}
@@ -152,6 +152,7 @@ func (rd *Reader) OldestUncopied(ctx context.Context, at pglayout.Progress) (int
 type backlogOf struct {
 	Progress pglayout.Progress
 	Titles   []string
+	Erasures bool `json:",omitempty"` // in place of both: the last erasure that PostgreSQL has not acknowledged
 }
 
 type backlog struct {
@@ -163,6 +164,13 @@ type backlog struct {
 }
 
 var backlogQuery = query[backlogOf, backlog]{peers.KindBacklog, 3 * peers.AttemptTimeout, func(ctx context.Context, rd *Reader, r *replica.Replica, q backlogOf) (backlog, error) {
-	b, err := rd.backlogs[r.Shard].Read(ctx, r.Machine, q.Progress[r.Shard].Reached(), q.Titles)
+	cursor := q.Progress[r.Shard].Reached()
+	if q.Erasures {
+		cursor, q.Titles = r.Machine.OutboxAcked(), []string{""} // without a title, no entry is read
+	}
+	b, err := rd.backlogs[r.Shard].Read(ctx, r.Machine, cursor, q.Titles)
+	if q.Erasures && b.Dropped { // more was acknowledged meanwhile
+		b.Erasure = r.Machine.OutboxLast()
+	}
 	return backlog{b, r.Shard, r.Machine.OutboxAcked(), r.Machine.Stats().Settings.OutboxBytesMax == 0, r.Machine.OutboxAfter()}, err
 }}
