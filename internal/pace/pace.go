@@ -77,10 +77,15 @@ func New() *Pacer { return (&Team{Size: 1}).Join() }
 // Join returns the pacer of one of the goroutines, which must call [Pacer.Stop].
 func (t *Team) Join() *Pacer { return &Pacer{team: t, since: time.Now()} }
 
+type hurried struct{}
+
+// Hurry returns a context in which nothing rests, for work that writes are waiting for.
+func Hurry(ctx context.Context) context.Context { return context.WithValue(ctx, hurried{}, true) }
+
 // Yield rests if that is due, at most until ctx ends. Call it often, and without a lock that writes need.
 func (p *Pacer) Yield(ctx context.Context) {
 	worked := time.Since(p.since)
-	if worked < slice {
+	if worked < slice || ctx.Value(hurried{}) != nil {
 		return
 	}
 	rest := min(restMax, writes.add(0)*claim.Seconds()/float64(runtime.GOMAXPROCS(0)))

@@ -66,3 +66,19 @@ func TestTheRateForgets(t *testing.T) {
 		}
 	})
 }
+
+func TestHurriedWorkDoesNotRest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		writes = meter{}
+		Wrote(1_000_000)
+		p := New()
+		time.Sleep(time.Millisecond)
+		began := time.Now()
+		if p.Yield(Hurry(t.Context())); time.Since(began) > 0 {
+			t.Error("it has rested")
+		}
+		if p.Yield(t.Context()); time.Since(began) == 0 {
+			t.Error("other work has not rested either")
+		}
+	})
+}

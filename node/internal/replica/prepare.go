@@ -8,6 +8,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/failpoint"
+	"headcount/internal/pace"
 	"headcount/internal/wait"
 	"headcount/node/internal/groups"
 )
@@ -118,7 +119,7 @@ func (r *Replica) takeDraft() *groups.Draft {
 	p.taken.Store(true)
 	p.stop()
 	if <-p.stopped; p.draft != nil {
-		_ = p.draft.Advance(r.ctx) // what it leaves, the split does, but without writing the draft as it goes
+		_ = p.draft.Advance(pace.Hurry(r.ctx)) // what it leaves, the split does, but without writing the draft as it goes
 	}
 	return p.draft
 }
