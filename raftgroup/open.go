@@ -59,6 +59,7 @@ func Open(o Options) (_ *Group, err error) {
 	if g.log, err = raft.NewLogCache(logCacheEntries, writeBehindLog{g.store, g}); err != nil {
 		return nil, err
 	}
+	g.snapshots.Stopped = stopped.Done()
 	if g.transport, err = link.New(stopped, g.linkOptions(logger)); err != nil {
 		return nil, err
 	}

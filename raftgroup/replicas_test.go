@@ -71,8 +71,10 @@ func (m *testMachine) Restore(r io.ReadCloser) error {
 type testSnapshot []byte
 
 func (s testSnapshot) Persist(sink raft.SnapshotSink) error {
-	_, err := sink.Write(s)
-	return errors.Join(err, sink.Close())
+	if _, err := sink.Write(s); err != nil {
+		return errors.Join(err, sink.Cancel())
+	}
+	return sink.Close()
 }
 
 func (testSnapshot) Release() {}

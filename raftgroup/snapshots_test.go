@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // The next snapshot waits until the log has grown by as much as the last one has, or by half of that if a replay
@@ -127,5 +129,25 @@ func TestRestartKnowsHowMuchLogNoSnapshotCovers(t *testing.T) {
 	}
 	if got := string(g.all[0].machine.state()); got != state {
 		t.Errorf("after restarts the machine has %q, want %q", got, state)
+	}
+}
+
+// Raft's shutdown waits for a snapshot that is being written, which takes minutes in a large shard.
+func TestClosingEndsASnapshot(t *testing.T) {
+	t.Parallel()
+	r := startReplicas(t, 1).all[0]
+	sink, err := r.snapshots.Create(raft.SnapshotVersionMax, 1, 1, raft.Configuration{}, 1, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := sink.Write([]byte("before")); err != nil {
+		t.Fatal(err)
+	}
+	r.Group.stop()
+	if _, err := sink.Write([]byte("after")); err == nil {
+		t.Error("the snapshot goes on")
+	}
+	if err := sink.Cancel(); err != nil {
+		t.Error(err)
 	}
 }

@@ -52,6 +52,11 @@ type snapshotSink struct {
 func (s *snapshotSink) ID() string { return s.meta.ID }
 
 func (s *snapshotSink) Write(p []byte) (n int, err error) {
+	select {
+	case <-s.store.Stopped:
+		return 0, errors.New("the replica is closing")
+	default:
+	}
 	n, err = s.file.Write(p)
 	if s.sum.Write(p[:n]); s.olderSum != nil {
 		s.olderSum.Write(p[:n])

@@ -23,6 +23,8 @@ type Store struct {
 	// Upgraded reports whether no program will open the store that needs Raft's checksum; nil: one may. It is set before
 	// the first snapshot is created.
 	Upgraded func() bool
+	// Stopped is closed to end the snapshot that is being written, since Raft waits for it however large it is.
+	Stopped <-chan struct{}
 
 	files    *raft.FileSnapshotStore // only lists the snapshots
 	dir      string                  // has the snapshots
