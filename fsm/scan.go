@@ -14,7 +14,7 @@ import (
 	"headcount/internal/pace"
 )
 
-// scanUndoMax bounds the undo records of a scan: 64 MiB, or two thirds of a byte for each membership, since more is
+// scanUndoMax bounds the undo records of a scan: 96 MiB, or a byte for each membership, since more is
 // written during a longer scan. In a shard that is being divided, a scan has up to five views in place of two, and so more.
 func scanUndoMax(members int64) int { return int(max(4<<20, members/24)) }
 
