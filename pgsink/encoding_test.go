@@ -47,7 +47,7 @@ func TestNamesInTheWrongEncodingStopTheCopyUntilTheyAreRepaired(t *testing.T) {
 		t.Errorf("a resync: %v", err)
 	}
 
-	manual, err := os.ReadFile("../docs/POSTGRES.md")
+	manual, err := os.ReadFile("../docs/UPGRADING.md")
 	if err != nil {
 		t.Fatal(err)
 	}
