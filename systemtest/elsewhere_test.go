@@ -9,7 +9,7 @@ import (
 	"headcount/systemtest/internal/harness"
 )
 
-// A program of another module uses the client of a clone, by the line that the README has.
+// A program of another module uses the client of a clone, by the line that docs/CLIENTS.md has.
 func TestProgramBesideAClone(t *testing.T) {
 	harness.ParallelHeavy(t)
 	c, dir := harness.NewCluster(t, 1, harness.Settings{}), t.TempDir()
@@ -25,7 +25,7 @@ func main() {
 	fmt.Println(put.Status, err)
 }`, dir, "main.go")
 	script := `git clone -q .. "$1/headcount"; cd "$1"; mkdir app; mv main.go app; cd app; go mod init app; ` +
-		regexp.MustCompile(`go mod edit .*`).FindString(harness.ReadText(t, "../README.md")) + `; go run . "$2"`
+		regexp.MustCompile(`go mod edit .*`).FindString(harness.ReadText(t, "../docs/CLIENTS.md")) + `; go run . "$2"`
 	if said, err := exec.Command("sh", "-ec", script, "sh", dir, c.Nodes[0].Base).CombinedOutput(); !bytes.Contains(said, []byte("created <nil>")) {
 		t.Errorf("%v: %s", err, said)
 	}

@@ -12,13 +12,13 @@ import (
 	"headcount/systemtest/internal/harness"
 )
 
-// The command in README.md leads from a git URL to an installed program that names its commit. A clone has only
+// The command in docs/OPERATIONS.md leads from a git URL to an installed program that names its commit. A clone has only
 // what is committed, so changes in the work tree are not tested.
 func TestInstallFromAGitURL(t *testing.T) {
 	testenv.Long(t, "builds the program from a clone")
 	const install = "git clone <url> headcount && cd headcount && go install ."
-	if readme, err := os.ReadFile("../README.md"); err != nil || !strings.Contains(string(readme), install) {
-		t.Errorf("README.md lacks %q: %v", install, err)
+	if page, err := os.ReadFile("../docs/OPERATIONS.md"); err != nil || !strings.Contains(string(page), install) {
+		t.Errorf("docs/OPERATIONS.md lacks %q: %v", install, err)
 	}
 	repository, err := filepath.Abs("..")
 	if err != nil {
