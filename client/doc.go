@@ -6,8 +6,8 @@
 //
 // # Guarantees
 //
-// A nil error of a write means that the write is committed: a majority of the
-// nodes has it on disk. Every error of a write matches, with [errors.Is], exactly
+// A nil error of a write means that the write is committed: a majority of its
+// shard's replicas has it on disk. Every error of a write matches, with [errors.Is], exactly
 // one of [ErrNotApplied] and [ErrUnknown]; an error of a read matches neither.
 // Where a node gave a reason, [errors.As] finds it as a [*Problem].
 //

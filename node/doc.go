@@ -19,6 +19,7 @@
 //	replica     one shard's copy, and what its leader does
 //	shards      a replica or a mirror of every shard, and the routing of users to them
 //	read        all reads and backups, with a file for each question
+//	audiences   saving audiences, and the passes that count them
 //	capacity    the memory of all nodes: refusing writes, room for moves, asking for splits
 //	resync      making the cluster equal to PostgreSQL
 //	checks      comparing it with its copy there
@@ -36,7 +37,7 @@
 //	node.go, options.go, diskfull.go       the order of start-up and shutdown
 //	lists.go, drafts.go                    emptying and replacing a segment in all shards
 //	membership.go, settings.go, split.go   changes to the cluster
-//	version.go, rounded.go                 what waits until all nodes are upgraded
+//	version.go                             what waits until all nodes are upgraded
 //	status.go, metrics.go, report.go       what the node tells operators, and other nodes
 //	copy.go, resync.go                     PostgreSQL
 //	rebuild.go, recover.go                 a new cluster from a backup or from data directories

@@ -64,6 +64,7 @@
 //	HEADCOUNT_SYSTEMTEST_MATRIX  a regular expression for cases of TestMatrix; without it, six by _CHAOS_SEED
 //	HEADCOUNT_SYSTEMTEST_CLUSTERS how many of them run side by side (3)
 //	HEADCOUNT_SYSTEMTEST_LIFE    a regular expression for cases of TestLifeOfTheDatabase; without it, three by _CHAOS_SEED
+//	HEADCOUNT_SYSTEMTEST_NIGHT   the same for TestNight
 //	HEADCOUNT_SYSTEMTEST_FILES   1: TestFiles runs all cases, and not eight by _CHAOS_SEED
 //	HEADCOUNT_SYSTEMTEST_DAMAGES damages to files in TestRandomDamage (4); an hour for 500
 //	HEADCOUNT_SYSTEMTEST_MEMBERS members of the segment that TestWholeLists empties (60000)
