@@ -15,8 +15,12 @@ func TestBacklogsEqualAPlainList(t *testing.T) {
 	var reader BacklogReader
 	for index := uint64(30); index < 2000; index++ {
 		if r := []Record{
-			{}, {Op: OpDelete, ID: title(), Segment: title()}, {Op: OpEmpty, Segment: title()}, {Op: OpReplace, Segment: title(), With: title(), Number: index},
-			{Op: OpErase, ID: title()}, {Op: OpSuppress, ID: title(), Expiry: 1},
+			{},
+			{Op: OpDelete, ID: title(), Segment: title()},
+			{Op: OpEmpty, Segment: title()},
+			{Op: OpReplace, Segment: title(), With: title(), Number: index},
+			{Op: OpErase, ID: title()},
+			{Op: OpSuppress, ID: title(), Expiry: 1},
 		}[random.IntN(6)]; r.Op != 0 {
 			log[index] = r
 			o.append(outboxEntry{index: index, rows: 1, time: int64(index), records: AppendRecord(nil, r)})
