@@ -66,7 +66,6 @@ func (r *Reader) live(events int) error {
 		if err := json.Unmarshal(line, &change); err != nil {
 			return fmt.Errorf("%w in %q", err, line)
 		}
-		change.EventID, change.UserID = change.Event, change.User // the command leaves them out
 		switch back, err := r.apply(change); {
 		case err != nil:
 			return err
