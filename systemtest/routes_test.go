@@ -115,9 +115,9 @@ func TestCommandsAndTheClientReachEveryRoute(t *testing.T) {
 	run("watch|sports", 0, `watched\nwarning: .*"sports" has no members\n`)
 	run("import|INPUT|--order-by|seq|--expires-in|3d", 0, `.*5 created.*`)
 	run("saved|put|fans|sports AND NOT optout", 0, `saved\n`)
+	run("members|sports", 0, `007\nann\nbob\n`) // it waits for the copy of every shard, so that cem's events are the newest
 	run("put|cem|sports", 0, `created\n`)
 	run("rm|cem|sports", 0, `deleted\n`)
-	run("members|sports", 0, `007\nann\nbob\n`) // it waits for the copy
 	harness.WaitSaying(t, "removed", "changes", "--url", n.Base)
 	harness.WaitSaying(t, `"left":1`, "watches", "sports", "--json", "--url", n.Base)
 
