@@ -124,7 +124,8 @@ func (n *Node) Changes(ctx context.Context, q feed.Query) (feed.Page, error) {
 	}
 	q.Stop = func() bool { return n.life.State().Exit != life.Staying }
 	if q.Discreet {
-		if err := n.reader.AwaitErasures(ctx); err != nil {
+		var err error
+		if q.Least, err = n.reader.AwaitErasures(ctx); err != nil {
 			return feed.Page{}, &Behind{Reason: feedUnread + pgurl.Discreet(err)}
 		}
 	}

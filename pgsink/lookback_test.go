@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"headcount/internal/feed"
+	"headcount/internal/pglayout"
 )
 
 func TestLookingAtTheFeed(t *testing.T) {
@@ -38,6 +39,27 @@ func TestLookingAtTheFeed(t *testing.T) {
 			if strings.Join(got, ", ") != want {
 				t.Errorf("%+v: %q, want %s", q, got, want)
 			}
+		}
+	}
+}
+
+// PostgreSQL may be exchanged for a lagging standby after a node has seen that it has an erasure.
+func TestNoPageComesFromASnapshotThatIsTooOld(t *testing.T) {
+	w, s, _ := watchOne(t)
+	w.write(put("ann", "s", farOff))
+	w.expect(s, "", "ann entered")
+	for _, c := range []struct {
+		least   pglayout.Progress
+		refused bool
+	}{
+		{pglayout.Progress{0: {Done: 1}}, false},
+		{pglayout.Progress{0: {Done: 1000}}, true},
+		{pglayout.Progress{0: {Done: 1, Through: 1000}}, true},
+		{pglayout.Progress{0: {Done: 1}, 1: {Done: 1}}, true},
+	} {
+		page, err := s.Feed().Read(soon(t), feed.Query{Newest: true, Limit: 10, Least: c.least})
+		if (err != nil) != c.refused || (len(page.Changes) == 0) != c.refused {
+			t.Errorf("at least %v: %+v, %v", c.least, page, err)
 		}
 	}
 }

@@ -3,6 +3,8 @@ package feed
 import (
 	"errors"
 	"time"
+
+	"headcount/internal/pglayout"
 )
 
 // Change is one event, as readers and webhooks get it.
@@ -35,6 +37,8 @@ type Query struct {
 	// Discreet leaves out those who were erased later, for a reader that looks at events and does not apply them all in
 	// order. It gets erasures only by asking for them with Change.
 	Discreet bool
+	// Least is how far the snapshot of a page must be, without a gap. After a failover, it may be less far than an earlier one.
+	Least pglayout.Progress
 }
 
 // Now is the cursor after the latest event.

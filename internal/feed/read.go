@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"headcount/internal/pglayout"
 	"headcount/internal/wait"
 )
 
@@ -39,7 +40,9 @@ func (f *Feed) view(ctx context.Context, do func(context.Context, pgx.Tx, state)
 func (f *Feed) Read(ctx context.Context, q Query) (p Page, err error) {
 	for began := time.Now(); ; q.After = p.Next {
 		err = f.view(ctx, func(ctx context.Context, tx pgx.Tx, s state) (err error) {
-			p, err = s.page(ctx, tx, q, f.Facts().Now)
+			if err = f.require(ctx, tx, q.Least); err == nil {
+				p, err = s.page(ctx, tx, q, f.Facts().Now)
+			}
 			return err
 		})
 		switch spent := time.Since(began); {
@@ -54,6 +57,22 @@ func (f *Feed) Read(ctx context.Context, q Query) (p Page, err error) {
 			}
 		}
 	}
+}
+
+// require checks [Query.Least].
+func (f *Feed) require(ctx context.Context, tx pgx.Tx, least pglayout.Progress) error {
+	if least == nil {
+		return nil
+	}
+	has, err := pglayout.ReadCopy(ctx, tx, f.Facts().Incarnation)
+	setBack := len(has.Gaps) > 0
+	for shard, at := range least {
+		setBack = setBack || has.Progress[shard].Done < at.Done || has.Progress[shard].Reached() < at.Reached()
+	}
+	if err == nil && setBack {
+		return errors.New("PostgreSQL has just been set back and may lack an erasure, so nobody was listed: ask again")
+	}
+	return err
 }
 
 const (

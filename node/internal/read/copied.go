@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"headcount/internal/pglayout"
 	"headcount/internal/roster"
 	"headcount/internal/wait"
 	"headcount/node/internal/peers"
@@ -43,8 +44,12 @@ func (rd *Reader) Copied(ctx context.Context, r Freshness) (roster.Stage, error)
 	return roster.Copied, nil
 }
 
-// AwaitErasures returns when PostgreSQL has every erasure that was acknowledged before the call, whatever else it lacks.
-func (rd *Reader) AwaitErasures(ctx context.Context) error {
+// AwaitErasures returns how far PostgreSQL is once it has every erasure that was acknowledged before the call, whatever else it lacks.
+func (rd *Reader) AwaitErasures(ctx context.Context) (pglayout.Progress, error) {
+	if rd.Roster == nil {
+		return nil, errNoCopy
+	}
+	acked := make(map[uint32]uint64) // stands for the erasures that are in no outbox
 	ctx, cancel := context.WithTimeout(ctx, erasuresWait)
 	defer cancel()
 	erasures, err := fresh(rd, Freshness{Linearizable: true}, func(c *core, least floor) (last []write.ShardIndex, err error) {
@@ -52,23 +57,25 @@ func (rd *Reader) AwaitErasures(ctx context.Context) error {
 			return neededFor(Freshness{}, least), nil
 		}
 		err = backlogQuery.askAll(ctx, c, least, backlogOf{Erasures: true}, func(b backlog) {
-			last = append(last, write.ShardIndex{Shard: b.Shard, Index: b.Erasure})
+			last, acked[b.Shard] = append(last, write.ShardIndex{Shard: b.Shard, Index: b.Erasure}), b.Acked
 		})
 		return last, err
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for ; ; wait.Pause(ctx, erasuresWait/100) {
-		switch stage, err := rd.Copied(ctx, Freshness{Min: erasures}); {
-		case err != nil:
-			return err
-		case stage == roster.Copied, stage == roster.Changing:
-			return nil
-		case stage == roster.Off:
-			return errNoCopy
+		has, err := rd.Roster.Copy(ctx, rd.Document.Newest().Birth.Incarnation)
+		if err == nil {
+			_, err = rd.judge(ctx, backlogOf{Progress: has.Progress}, erasures, acked)
+		}
+		switch {
+		case len(has.Gaps) > 0:
+			return nil, errors.New("PostgreSQL has lost writes and may lack an erasure, so nobody was listed: close the gap as docs/POSTGRES.md says")
+		case err == nil, errors.Is(err, errNoCopy):
+			return has.Progress, err
 		case ctx.Err() != nil:
-			return errors.New("PostgreSQL may lack an erasure, so nobody was listed: ask again, and see headcount status")
+			return nil, errors.New("PostgreSQL may lack an erasure, so nobody was listed: ask again, and see headcount status")
 		}
 	}
 }
