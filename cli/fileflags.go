@@ -46,7 +46,7 @@ func (r *fileFlags) define(f *pflag.FlagSet) {
 	f.StringVar(&r.escapes, "escapes", "", "`style` of the backslash escapes in a CSV: mysql, spark, snowflake or none (default: detected)")
 	f.StringVar(&r.expiryUnit, "expiry-unit", "", "`unit` of expiries that are numbers: s, or ms, us or ns for milliseconds and less (default: s)")
 	f.StringVar(&r.capExpiry, "cap-expiry", "", "`lifetime`, such as 365d, to which later expiries and \"never\" are shortened")
-	f.StringVar(&r.sheet, "sheet", "", "`name` of the sheet to read in a workbook (default: the first)")
+	f.StringVar(&r.sheet, "sheet", "", "`name` of the sheet to read in a workbook (default: the first visible one)")
 	f.Func("where", "`condition` that a record must meet: COLUMN=VALUE or COLUMN!=VALUE; may be repeated", r.addCondition)
 	f.StringVar(&r.orderBy, "order-by", "", "`column` with the time or the sequence number of each record: the highest decides about a membership")
 	f.BoolVar(&r.lowerCase, "lower-case", false, "convert IDs to lower case, as for email addresses")
