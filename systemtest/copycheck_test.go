@@ -106,7 +106,7 @@ func TestVerifyDecidesBusySegmentsOfAnOldTable(t *testing.T) {
 	postgres.Execute(t, old, `CREATE TABLE tags (who text, tag text, until bigint)`)
 	s.keepWriting("vip", old)
 	s.run("verify", "--dsn", old).Want(t, 2, "--query")
-	s.run("verify", "--dsn", old, "--query", "TABLE tags;").Want(t, 0, "1 equal")
+	harness.WaitSaying(t, "1 equal", "verify", "--dsn", old, "--query", "TABLE tags;", "--url", s.Nodes[0].Base)
 	postgres.Execute(t, old, `INSERT INTO tags VALUES ('stranger', 'vip', 4e9), ('nobody', 'vip', NULL)`)
 	s.put("vip", "30d", "exchanged")
 	differing := s.run("verify", "--dsn", old, "--query", "TABLE tags")

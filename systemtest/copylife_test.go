@@ -166,7 +166,9 @@ func TestAnEmptyDatabaseIsFilledWhenTheOperatorSaysSo(t *testing.T) {
 	s.put("vip", "30d", "u1", "u2")
 	s.awaitClaim()
 	for range 2 { // the new one is claimed too
-		postgres.Execute(t, s.database, `DROP SCHEMA public CASCADE; CREATE SCHEMA public`)
+		harness.Eventually(t, time.Minute, "dropping all", func() error { // it may lose a deadlock
+			return postgres.TryExecute(s.database, `DROP SCHEMA public CASCADE; CREATE SCHEMA public`)
+		})
 		s.AwaitFinding(finding.PostgresReplaced, "n1")
 		s.awaitRefusedList("not the database")
 		s.run("dismiss", string(finding.PostgresReplaced)).Want(t, 0, "")
@@ -191,6 +193,7 @@ func TestALaggingListIsJudgedByItsOwnTime(t *testing.T) {
 	harness.ParallelLight(t)
 	s := startSite(t, harness.Settings{BucketWidth: "1s"})
 	s.put("vip", "30d", "u1", "u2")
+	s.awaitMembers("u1", "u2") // a database's first flush is slow, and must not count against these lifetimes
 	s.put("optout", "8s", "u1")
 	s.put("sign", "9s", "u1")
 	s.awaitMembers("u1", "u2")
@@ -217,8 +220,13 @@ func TestASetBackDatabaseListsNobodyUntilItIsRefilled(t *testing.T) {
 	unlock := lockUsers(t, s.database)
 	s.Resume(s.Nodes[0])
 	s.awaitRefusedList("it has lost writes")
+	if got, err := harness.SendWithin(t.Context(), time.Minute, harness.Request{Method: http.MethodGet, URL: s.Nodes[0].Base + "/changes?order=newest"}); err != nil ||
+		got.Status != http.StatusServiceUnavailable {
+		t.Errorf("a look back at the feed: %v, %v; want 503", got, err)
+	}
 	unlock()
 	s.awaitMembers("stays")
+	s.await(http.MethodGet, "/changes?order=newest", "", http.StatusOK, `"ID":"stays"`)
 }
 
 // Both go back to their backups, as in a rehearsal or after the loss of a site.

@@ -67,9 +67,10 @@ func TestNoCommandIsDefeatedByAFrozenNode(t *testing.T) {
 			{"forecast a", 0, " 2\n"},
 			{"overlap a b", 0, "in all  1"},
 			{"metrics", 0, "headcount_"},
-			{"copied", 0, "copied"},
 		},
-		{{"members a", 0, "u1\nu2\n"}, {"saved put kept a", 0, "saved"}},
+		{{"members a", 0, "u1\nu2\n"}},
+		{{"copied", 0, "copied"}}, // it does not wait for the copy, but members has
+		{{"saved put kept a", 0, "saved"}},
 		{{"resync", 0, "the cluster is equal"}},
 		{{"watch w", 0, "watched"}},
 		{{"watches", 0, "\nw "}, {"changes --segment x", 0, `"x" is not watched`}},

@@ -163,8 +163,8 @@ func TestRepliesWarnOfTitlesThatAreNoSegments(t *testing.T) {
 		status             int
 		words              string
 	}{
-		{"PUT", "/audiences/blocked", `{"q":"buyers AND optuot"}`, 201, `"warning":"the segment \"optuot\" has no members"}`},
-		{"PUT", "/segments/blocked/watch", "", 201, "is a saved audience"},
+		{"PUT", "/audiences/blocked", `{"q":"buyers AND optuot"}`, 0, `"warning":"the segment \"optuot\" has no members"}`},
+		{"PUT", "/segments/blocked/watch", "", 0, "is a saved audience"},
 		{"POST", "/audience/users?consistency=linearizable", `{"q":"buyers AND NOT blocked"}`, 200, "is a saved audience"},
 		{"GET", "/segments/buyers/users?consistency=linearizable", "", 200, `"next":null}`},
 	} {

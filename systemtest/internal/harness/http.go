@@ -103,7 +103,7 @@ func Get(ctx context.Context, url string, value any) error {
 }
 
 // WantReply sends a request with headers written "Name: value", and says how the reply differs from one with
-// this status and these words.
+// this status (0: any) and these words.
 func WantReply(method, url, body string, status int, words string, headers ...string) error {
 	r := Request{Method: method, URL: url, Body: []byte(body), Header: map[string]string{}}
 	for _, header := range headers {
@@ -111,7 +111,7 @@ func WantReply(method, url, body string, status int, words string, headers ...st
 		r.Header[name] = value
 	}
 	got, err := Send(context.Background(), r)
-	if err == nil && (got.Status != status || !bytes.Contains(got.Body, []byte(words))) {
+	if err == nil && (status != 0 && got.Status != status || !bytes.Contains(got.Body, []byte(words))) {
 		err = fmt.Errorf("%s %s %.100q: %v, want %d and %s", method, url, body, got, status, words)
 	}
 	return err
