@@ -87,13 +87,13 @@ func (c *audiencesCommand) measureMembers(ctx context.Context, found *report.Job
 	if err := w.fill(ctx, "", found); err != nil {
 		return err
 	}
-	return c.withTable(ctx, w.holding, found, func(server *pglocal.Server, _ *pgx.Conn) error {
+	return c.withTable(ctx, w.holding, found, func(server *pglocal.Server, conn *pgx.Conn) error {
 		var settings local.Settings
-		listing := dayContender{cluster: w, table: &dayTable{server: server}}
+		listing := dayContender{cluster: w, table: &dayTable{server: server, conn: conn}}
 		if err := settings.Set("http.member_lists=true"); err != nil {
 			return err
 		}
-		if err := listing.restart(ctx, settings); err != nil {
+		if err := listing.beginCopy(ctx, settings); err != nil {
 			return err
 		}
 		node, err := client.New(client.Options{AttemptTimeout: time.Minute}, w.cluster.URLs()[0])

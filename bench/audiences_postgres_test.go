@@ -9,7 +9,8 @@ import (
 )
 
 func TestMembers(t *testing.T) {
-	if missing := peers.PostgresMissing(); missing != "" && !testing.Short() {
+	testenv.Long(t, "it runs a whole benchmark") // .ci/run has this one, because a change of the copy can break how the tables are filled
+	if missing := peers.PostgresMissing(); missing != "" {
 		testenv.Unavailable(t, errors.New("it needs "+missing))
 	}
 	found, printed := benchProgram(t, "audiences", "--scale", "0.001", "--only", "members")

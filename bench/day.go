@@ -160,7 +160,7 @@ func (r *dayRun) setUp(ctx context.Context) error {
 	err := errors.Join(failures...)
 	for _, one := range r.contenders {
 		if one.cluster != nil && err == nil {
-			err = one.restart(ctx, nil)
+			err = one.beginCopy(ctx, nil)
 		}
 	}
 	if r.feed != nil && err == nil {

@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"sync"
 	"time"
 
 	"headcount/bench/internal/drive"
 	"headcount/bench/local"
 	"headcount/client"
+	"headcount/internal/finding"
 	"headcount/internal/metric"
 )
 
@@ -65,6 +67,26 @@ func (r *dayRun) addCluster(ctx context.Context, name string) error {
 	}
 	r.contenders = append(r.contenders, one)
 	return nil
+}
+
+// beginCopy turns the copy on in a cluster whose table was filled apart. The cluster cannot know that, and notes a gap,
+// with which it would list nobody and copy every repeat. So the gap is closed, without the minutes that verify takes.
+func (one *dayContender) beginCopy(ctx context.Context, settings local.Settings) error {
+	const firstToNote = 12 // the version of the nodes
+	hasGap := func(s client.ClusterStatus) bool {
+		return slices.ContainsFunc(s.Findings, func(f client.Finding) bool { return f.Code == string(finding.PostgresGap) })
+	}
+	err := one.restart(ctx, settings)
+	if err == nil {
+		err = one.cluster.await(ctx, "the gap is noted", func(s client.ClusterStatus) bool { return hasGap(s) || s.Nodes[0].Version < firstToNote })
+	}
+	if err != nil {
+		return err
+	}
+	return one.cluster.await(ctx, "the gap is closed", func(s client.ClusterStatus) bool {
+		_, err := one.table.conn.Exec(ctx, `DELETE FROM headcount_cursor WHERE shard < 0`) // each shard notes its own
+		return err == nil && !hasGap(s)
+	})
 }
 
 // restart restarts a contender's cluster with the copy on, and with further settings.
