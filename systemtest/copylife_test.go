@@ -166,15 +166,21 @@ func TestAnEmptyDatabaseIsFilledWhenTheOperatorSaysSo(t *testing.T) {
 	s.put("vip", "30d", "u1", "u2")
 	s.awaitClaim()
 	for range 2 { // the new one is claimed too
-		harness.Eventually(t, time.Minute, "dropping all", func() error { // it may lose a deadlock
-			return postgres.TryExecute(s.database, `DROP SCHEMA public CASCADE; CREATE SCHEMA public`)
-		})
+		dropAll(t, s.database)
 		s.AwaitFinding(finding.PostgresReplaced, "n1")
 		s.awaitRefusedList("not the database")
 		s.run("dismiss", string(finding.PostgresReplaced)).Want(t, 0, "")
 		s.awaitMembers("u1", "u2")
 		s.awaitClaim()
 	}
+}
+
+// dropAll empties a database that nodes are using. It may lose a deadlock, and tries again.
+func dropAll(t *testing.T, database string) {
+	t.Helper()
+	harness.Eventually(t, time.Minute, "dropping all", func() error {
+		return postgres.TryExecute(database, `DROP SCHEMA public CASCADE; CREATE SCHEMA public`)
+	})
 }
 
 // lockUsers holds the copy up, as CREATE INDEX does.

@@ -39,11 +39,7 @@ var databaseFaults = map[string]func(*life) (strike func()){
 		}
 	},
 	"empty": func(l *life) func() {
-		return func() {
-			harness.Eventually(l.t, time.Minute, "dropping all", func() error { // it may lose a deadlock
-				return postgres.TryExecute(l.database, `DROP SCHEMA public CASCADE; CREATE SCHEMA public`)
-			})
-		}
+		return func() { dropAll(l.t, l.database) }
 	},
 	"by-hand": func(l *life) func() {
 		return func() {

@@ -3,7 +3,6 @@ package systemtest
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -83,6 +82,10 @@ func recordRoutes(t *testing.T, node string) *routeRecorder {
 				r.mu.Lock()
 				r.unasked[operation] = slices.DeleteFunc(r.unasked[operation], func(name string) bool { return name == "" || asked.URL.Query().Has(name) })
 				r.mu.Unlock()
+				// Otherwise the first flush of a streamed reply closes the request's body, which the proxy may still be reading.
+				if err := http.NewResponseController(w).EnableFullDuplex(); err != nil {
+					t.Error(err)
+				}
 				proxy.ServeHTTP(w, asked)
 			})
 		}
@@ -98,7 +101,7 @@ func recordRoutes(t *testing.T, node string) *routeRecorder {
 func TestCommandsAndTheClientReachEveryRoute(t *testing.T) {
 	harness.ParallelLight(t)
 	database := postgres.NewDatabase(t)
-	n := harness.StartOneNode(t, harness.Settings{PostgresURL: database, TickSchedule: fmt.Sprintf("0 %d * * *", (time.Now().UTC().Hour()+12)%24), More: "http: {member_lists: true}\n"})
+	n := harness.StartOneNode(t, harness.Settings{PostgresURL: database, TickSchedule: farTick(), More: "http: {member_lists: true}\n"})
 	recorder := recordRoutes(t, n.Base)
 	files := strings.NewReplacer("DSN", database, "BACKUP", t.TempDir()+"/backup", "PEER", n.Peer,
 		"INPUT", harness.WriteInput(t, "in.csv", "id,segment,seq\nann,sports,1\nbob,sports,1\n007,sports,1\nbob,optout,1\nbob,news,1\n"))

@@ -42,11 +42,13 @@ func everyNodeCounts(c *harness.Cluster, segment string, want int) (err error) {
 	return err
 }
 
+// farTick is a daily schedule whose next tick is about twelve hours away.
+func farTick() string { return fmt.Sprintf("0 %d * * *", (time.Now().UTC().Hour()+12)%24) }
+
 // Without a tick near, a membership stops counting within a bucket width.
 func TestTickDaily(t *testing.T) {
 	harness.ParallelLight(t)
-	farHour := (time.Now().UTC().Hour() + 12) % 24
-	c := harness.StartCluster(t, harness.Settings{BucketWidth: "1s", TickSchedule: fmt.Sprintf("0 %d * * *", farHour)})
+	c := harness.StartCluster(t, harness.Settings{BucketWidth: "1s", TickSchedule: farTick()})
 	before := watermarks(t, c)
 	expiry := time.Now().Unix() + 8
 	workload.MustWrite(t, c.Nodes[1], workload.NewRecord("u104010", "sports", expiry))
