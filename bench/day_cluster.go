@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -83,10 +84,11 @@ func (one *dayContender) beginCopy(ctx context.Context, settings local.Settings)
 	if err != nil {
 		return err
 	}
-	return one.cluster.await(ctx, "the gap is closed", func(s client.ClusterStatus) bool {
-		_, err := one.table.conn.Exec(ctx, `DELETE FROM headcount_cursor WHERE shard < 0`) // each shard notes its own
-		return err == nil && !hasGap(s)
+	awaited := one.cluster.await(ctx, "the gap is closed", func(s client.ClusterStatus) bool {
+		_, err = one.table.conn.Exec(ctx, `DELETE FROM headcount_cursor WHERE shard < 0`) // each shard notes its own
+		return err != nil || !hasGap(s)
 	})
+	return errors.Join(err, awaited)
 }
 
 // restart restarts a contender's cluster with the copy on, and with further settings.
