@@ -37,7 +37,7 @@ type Query struct {
 	// Discreet leaves out those who were erased later, for a reader that looks at events and does not apply them all in
 	// order. It gets erasures only by asking for them with Change.
 	Discreet bool
-	// Least is how far the snapshot of a page must be, without a gap. After a failover, it may be less far than an earlier one.
+	// Least, unless nil, refuses a snapshot that is behind it or has a gap, as one of a promoted standby may be.
 	Least pglayout.Progress
 }
 
