@@ -6,8 +6,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -26,7 +24,7 @@ const markup = `<img src=x onerror="alert(1)"> a/b, 100% & #1+?`
 
 // underPrefix serves a node under the path /tools, as a proxy would.
 func underPrefix(n *harness.Node) http.Handler {
-	return http.StripPrefix("/tools", httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.HTTP}))
+	return http.StripPrefix("/tools", forwardTo(n))
 }
 
 // openConsole opens the console through a handler of [underPrefix].

@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -173,7 +172,7 @@ func TestExportedAudiencesEqualTheirCounts(t *testing.T) {
 // tellingTime returns the URL of a proxy of a node, in whose forecasts it is another time.
 func tellingTime(t *testing.T, n *harness.Node, now int64) string {
 	mux := http.NewServeMux()
-	mux.Handle("/", httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.HTTP}))
+	mux.Handle("/", forwardTo(n))
 	mux.HandleFunc("/segments/{title}/forecast", func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, `{"points":[{"at":%d}]}`, now)
 	})

@@ -2,9 +2,8 @@ package systemtest
 
 import (
 	"fmt"
+	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -122,19 +121,16 @@ func TestFindingsOfLostAndRefusedRows(t *testing.T) {
 	}
 
 	// The rows that differ are repaired during a comparison. The one that is missing must still keep the gap open.
-	target, err := url.Parse(n.Base)
-	if err != nil {
-		t.Fatal(err)
-	}
 	var repair sync.Once
-	relay := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
-		if r.SetURL(target); r.In.URL.Path == "/users/lookup" {
+	relay := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/users/lookup" {
 			repair.Do(func() {
 				postgres.Execute(t, database, fmt.Sprintf(`DELETE FROM users WHERE id = 'was-0';
 					UPDATE users SET expired_segment = to_timestamp(%d) WHERE id = 'was-1'`, renewed))
 			})
 		}
-	}})
+		forwardTo(n).ServeHTTP(w, r)
+	}))
 	defer relay.Close()
 	harness.Command(t, "verify", "--dsn", database, "--close-gaps", "--url", relay.URL).Want(t, 1, "the gaps stay open")
 

@@ -6,8 +6,6 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"path"
 	"regexp"
 	"slices"
@@ -44,7 +42,7 @@ type routeRecorder struct {
 	unasked map[string][]string // by operation: its query parameters, and "" for itself
 }
 
-func recordRoutes(t *testing.T, node string) *routeRecorder {
+func recordRoutes(t *testing.T, n *harness.Node) *routeRecorder {
 	type parameter struct {
 		Name, In string
 		Ref      string `json:"$ref"`
@@ -57,8 +55,6 @@ func recordRoutes(t *testing.T, node string) *routeRecorder {
 		t.Fatal(err)
 	}
 	r, routes := &routeRecorder{unasked: map[string][]string{}}, http.NewServeMux()
-	target, _ := url.Parse(node)
-	proxy := httputil.NewSingleHostReverseProxy(target)
 	for pattern, methods := range api.Paths {
 		delete(methods, "parameters") // those of the path
 		for method, text := range methods {
@@ -82,11 +78,7 @@ func recordRoutes(t *testing.T, node string) *routeRecorder {
 				r.mu.Lock()
 				r.unasked[operation] = slices.DeleteFunc(r.unasked[operation], func(name string) bool { return name == "" || asked.URL.Query().Has(name) })
 				r.mu.Unlock()
-				// Otherwise the first flush of a streamed reply closes the request's body, which the proxy may still be reading.
-				if err := http.NewResponseController(w).EnableFullDuplex(); err != nil {
-					t.Error(err)
-				}
-				proxy.ServeHTTP(w, asked)
+				forwardTo(n).ServeHTTP(w, asked)
 			})
 		}
 	}
@@ -102,7 +94,7 @@ func TestCommandsAndTheClientReachEveryRoute(t *testing.T) {
 	harness.ParallelLight(t)
 	database := postgres.NewDatabase(t)
 	n := harness.StartOneNode(t, harness.Settings{PostgresURL: database, TickSchedule: farTick(), More: "http: {member_lists: true}\n"})
-	recorder := recordRoutes(t, n.Base)
+	recorder := recordRoutes(t, n)
 	files := strings.NewReplacer("DSN", database, "BACKUP", t.TempDir()+"/backup", "PEER", n.Peer,
 		"INPUT", harness.WriteInput(t, "in.csv", "id,segment,seq\nann,sports,1\nbob,sports,1\n007,sports,1\nbob,optout,1\nbob,news,1\n"))
 	// run wants a pattern to match all of a command's output, followed by its errors. Arguments are separated by |.

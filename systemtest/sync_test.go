@@ -3,11 +3,7 @@ package systemtest
 import (
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -19,19 +15,7 @@ import (
 
 // through returns the URL of a proxy, whose handler may pass requests on to the node.
 func (s *site) through(handle func(w http.ResponseWriter, r *http.Request, node http.Handler)) string {
-	target, err := url.Parse(s.Nodes[0].Base)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	listener, err := net.Listen("tcp", harness.Loopback(harness.FreePorts(s.t, 1)))
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	node := httputil.NewSingleHostReverseProxy(target)
-	proxy := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handle(w, r, node) })}}
-	proxy.Start()
-	s.t.Cleanup(proxy.Close)
-	return proxy.URL
+	return serveSite(s.t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handle(w, r, forwardTo(s.Nodes[0])) }))
 }
 
 func TestAnAudienceIsFollowed(t *testing.T) {
