@@ -3,6 +3,7 @@
 package follow
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -69,6 +70,7 @@ func (c *CRM) serve(w http.ResponseWriter, request *http.Request) {
 		return
 	}
 	for _, e := range message.Data.Changes {
+		e.EventID, e.UserID = cmp.Or(e.EventID, e.Event), cmp.Or(e.UserID, e.User) // release 0.4.0 leaves them out
 		if e.EventID <= c.last {
 			continue
 		}
