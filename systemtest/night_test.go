@@ -39,14 +39,6 @@ CREATE TRIGGER stall BEFORE UPDATE ON headcount_cursor FOR EACH ROW EXECUTE FUNC
 SELECT setval('stalls', 0)`)
 }
 
-// awaitStall waits until [site.stall] has refused a transaction.
-func (s *site) awaitStall() {
-	s.t.Helper()
-	harness.Eventually(s.t, time.Minute, "the step", func() error {
-		return postgres.TryExecute(s.database, `SELECT 1 / last_value FROM stalls`)
-	})
-}
-
 // nightSteps are conditions on the cursor at which a replacement stops.
 var nightSteps = map[string]string{
 	"draft":    `EXISTS (TABLE headcount_drafts)`,
@@ -111,7 +103,9 @@ func TestNight(t *testing.T) {
 			}
 			meddle(100)
 			s.stall(nightSteps[step])
-			s.awaitStall()
+			harness.Eventually(t, time.Minute, "the step", func() error {
+				return postgres.TryExecute(s.database, `SELECT 1 / last_value FROM stalls`)
+			})
 			afterwards := nightFaults[fault](s, server)
 			meddle(102)
 			s.stall("false")

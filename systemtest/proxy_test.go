@@ -11,7 +11,7 @@ import (
 )
 
 // forwardTo passes requests on to a node. It reads each body first, because Go's server closes the body when a long
-// reply begins. A proxy that reads it only then takes that for an error, and cuts the reply off.
+// reply begins. If the proxy is still reading the body at that moment, it gets an error and cuts the reply off.
 func forwardTo(n *harness.Node) http.Handler {
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.HTTP})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -31,6 +31,7 @@ type CRM struct {
 	mu           sync.Mutex
 	members      Set
 	last         string // the id of an event
+	entries      int    // the events that were `entered`
 	resets       int
 	listed       int // of the resets, those after which Compare has given it the members
 	incarnations map[string]bool
@@ -76,6 +77,8 @@ func (c *CRM) serve(w http.ResponseWriter, request *http.Request) {
 		}
 		if c.last, c.members[e.UserID] = e.EventID, 1; e.Change != "entered" {
 			delete(c.members, e.UserID)
+		} else {
+			c.entries++
 		}
 	}
 }
@@ -101,6 +104,13 @@ func (c *CRM) Compare(listed Set) error {
 		c.listed, c.members = c.resets, maps.Clone(listed)
 	}
 	return workload.SameMap(c.members, listed)
+}
+
+// Entries returns how often it has been told that a user has entered.
+func (c *CRM) Entries() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.entries
 }
 
 // Senders returns from how many incarnations it has had a request.
