@@ -24,6 +24,8 @@ const benchEntryRows = 1000
 
 // BenchmarkCopy works off a backlog of random IDs on a large table. An iteration is -flush rows. Beside the sink is the
 // fastest plain SQL, which has no cursor and is told whether the rows exist, and the upsert, which need not be.
+//
+//	go test -run '^$' -bench Copy -benchtime 20x -timeout 3h ./pgsink -rows 10000000
 func BenchmarkCopy(b *testing.B) {
 	table := loadBenchTable(b)
 	for _, kind := range []struct {
