@@ -39,8 +39,13 @@ func TestUpgradeDuringAReplacement(t *testing.T) {
 		node, steps int // the steps of the replacement that are done
 		program     string
 	}{
-		{0, 1, harness.Program}, {0, 2, old}, {0, 2, harness.Program}, {0, 1, old},
-		{0, 1, harness.Program}, {1, 2, harness.Program}, {2, 1, harness.Program},
+		{0, 1, harness.Program},
+		{0, 2, old},
+		{0, 2, harness.Program},
+		{0, 1, old},
+		{0, 1, harness.Program},
+		{1, 2, harness.Program},
+		{2, 1, harness.Program},
 	}
 	for _, round := range rounds {
 		// Each shard gets one transaction of the next step through.
