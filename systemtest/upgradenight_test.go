@@ -48,7 +48,7 @@ func TestUpgradeDuringAReplacement(t *testing.T) {
 		{2, 1, harness.Program},
 	}
 	for _, round := range rounds {
-		// Each shard gets one transaction of the next step through.
+		// Each shard gets one transaction of the next step through. A negative pglayout.Cursor has the steps in its low 16 bits.
 		postgres.Execute(t, s.database, `DROP SEQUENCE IF EXISTS tries0, tries1, tries2; CREATE SEQUENCE tries0; CREATE SEQUENCE tries1; CREATE SEQUENCE tries2`)
 		s.stall(fmt.Sprintf(`OLD.index < 0 AND -OLD.index & 65535 = %d AND nextval('tries' || OLD.shard) > 1`, round.steps))
 		members := replace()
