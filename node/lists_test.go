@@ -231,8 +231,13 @@ func TestRepeatedReplacementIgnoresALateWrite(t *testing.T) {
 	for i, users := range []int{100, 1} {
 		n := c.nodes[fmt.Sprint("n", i+1)]
 		c.upload(n, "sports-new", users)
-		if _, err := n.Replace([]byte("sports"), []byte("sports-new"), []byte("key")); err != nil || c.count("n3", "sports") != 100 {
-			t.Fatalf("%d users, %v", c.count("n3", "sports"), err)
+		var err error
+		eventually(t, "the replacement", func() bool { // an election may fail an attempt, and the key makes the next one safe
+			_, err = n.Replace([]byte("sports"), []byte("sports-new"), []byte("key"))
+			return !errors.As(err, new(*Unknown)) && !errors.As(err, new(*NotApplied))
+		}, func() any { return err })
+		if got := c.count("n3", "sports"); err != nil || got != 100 {
+			t.Fatalf("%d users, %v", got, err)
 		}
 	}
 }
