@@ -26,10 +26,11 @@ import (
 //	12 what the document has of the copy; the entry that begins a copy; KindCensus
 //	13 the copy sets large changes aside, and keeps drafts out of the table users
 //	14 KindTimed; ordered records, and snapshot format 11
+//	15 KindHoldings; differences that member lists have noticed; postgres.lag_max
 //
 // KindIdentify, KindAudience, KindUsers, KindTicks, KindFigures and tunnels need no version: a node that lacks them
 // refuses, and the asker turns to another or does without.
-const Version = 14
+const Version = 15
 
 // VersionHealing is the first one whose leaders take the vote of a damaged replica.
 const VersionHealing = 2
@@ -72,6 +73,9 @@ const VersionLargeLists = 13
 
 // VersionOrder is the first one whose nodes refuse a batch after its deadline, and apply ordered records.
 const VersionOrder = 14
+
+// VersionCheckedLists is the first one whose nodes check member lists against memory, and note what differs.
+const VersionCheckedLists = 15
 
 // LowestVersion returns the version that all nodes of the cluster have.
 //
