@@ -81,6 +81,7 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		{"POST /segments/ads-1/replace", `{"with":"news"}`, "write"},
 		{"POST /segments/news/replace", `{"with":"ads-1"}`, "write"},
 		{"POST /segments/ads-1/replace", `{"with":"ads-2"}`, "write ads"},
+		{"GET /replacements", "", "read ads"},
 		{"GET /copy", "", "read write members ads"},
 		{"GET /changes", "", "members ads"},
 		{"GET /changes?segment=ads-1&segment=news", "", "members"},

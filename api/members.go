@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"io"
 	"strconv"
 
 	"github.com/valyala/fasthttp"
@@ -74,7 +75,7 @@ func (x *exchange) replyMembers(name string, e audience.Expr) {
 	if whole {
 		x.ctx.Response.Header.Set(fasthttp.HeaderContentDisposition, encode.Attachment(name, "-users"+download.extension))
 		x.ctx.Response.ImmediateHeaderFlush = true // the first user comes only when PostgreSQL has sorted all
-		x.replyStream(download.contentType, list.Stream(download.format))
+		x.replyStream(download.contentType, &listBody{list.Stream(download.format), list, &x.ctx.Response.Header})
 		return
 	}
 	x.details = append(x.details, "users", len(list.IDs))
@@ -83,6 +84,22 @@ func (x *exchange) replyMembers(name string, e audience.Expr) {
 		x.scratch = append(x.scratch[:len(x.scratch)-1], `,"differs":true}`...)
 	}
 	x.replyScratch(200)
+}
+
+// listBody says in a trailer that PostgreSQL differs, because a download may find that out after its header was sent.
+type listBody struct {
+	io.ReadCloser
+	list   *roster.List
+	header *fasthttp.ResponseHeader
+}
+
+func (b *listBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if err == io.EOF && b.list.Differs {
+		_ = b.header.SetTrailer(headerCopyDiffers) // it refuses only reserved names
+		b.header.Set(headerCopyDiffers, "true")
+	}
+	return n, err
 }
 
 // mayList refuses a list whose parameters have given a reason, and a whole one that could break off unnoticed.

@@ -31,6 +31,25 @@ func (t *town) Copied(context.Context, node.Read) (roster.Stage, error) {
 	return roster.Copied, t.readErr
 }
 
+// Replacements has one, with the number 7.
+func (t *town) Replacements(_ context.Context, after uint64) (roster.Replacements, error) {
+	since := roster.Replacements{Complete: true, Next: 8}
+	if after < 7 {
+		since.Titles = []string{"ads-1", "news"}
+	}
+	return since, t.readErr
+}
+
+func TestReplacements(t *testing.T) {
+	s := serve(t, newTown(), Options{})
+	s.wants(t, "GET /replacements", 200, `{"titles":[],"complete":true,"next":"8"}`)
+	s.wants(t, "GET /replacements?after=6", 200, `"titles":["ads-1","news"]`)
+	s.wants(t, "GET /replacements?after=now", 400, "the next of an earlier response")
+	token, secret := access.NewToken("ads", access.Read, "ads-")
+	s.SetPolicy(Policy{Tokens: access.NewTokens(token)})
+	s.wants(t, "GET /replacements?after=6", 200, `"titles":["ads-1"]`, "Authorization: Bearer "+secret)
+}
+
 func TestPagesOfMembers(t *testing.T) {
 	s := serve(t, newTown().members(60, map[string]string{"a": "secret+1 secret2 secret3", "b": "secret2"}).saves("c", "a and not b"), Options{})
 	s.SetPolicy(Policy{MemberLists: true})

@@ -39,7 +39,7 @@ func membersCommand() *cobra.Command {
 			r.add(client.Differs(&differs), client.Reply(nil)) // JSON is a line for each user, also with --limit
 			defer func() {
 				if differs {
-					warn(r.Command, "this list may be wrong, because PostgreSQL differs from the cluster in its segments: see headcount status")
+					warn(r.Command, "this list may lack members, because PostgreSQL differs from the cluster in its segments: see headcount status")
 				}
 			}()
 			if limit > 0 {
@@ -60,7 +60,7 @@ func membersCommand() *cobra.Command {
 	f.IntVar(&limit, "limit", 0, "print only this many, up to 10,000: the first by ID")
 	f.StringVar(&after, "after", "", "begin after this `ID`")
 	f.StringVar(&format, "format", "", formatUsage+" (default: bare IDs)")
-	f.Lookup("local").Usage = "do not wait until PostgreSQL has the latest writes"
+	f.Lookup("local").Usage = "do not wait until PostgreSQL has the latest additions; removals and opt-outs count at once"
 	f.Lookup("json").Usage = "the same as --format ndjson"
 	return r.Command
 }

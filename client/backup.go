@@ -44,12 +44,13 @@ func (c *Client) open(ctx context.Context, at int, r request, stream *io.ReadClo
 		return nil, problemOf(reply.StatusCode, reply.Header, body)
 	}
 	c.warn(reply.Header, nil)
-	*stream = watchedBody{reply.Body, silence, limit, cancel}
+	*stream = watchedBody{reply, r.differs, silence, limit, cancel}
 	return reply.Header, nil
 }
 
 type watchedBody struct {
-	body    io.ReadCloser
+	reply   *http.Response
+	differs *bool // of a list: see Differs
 	silence *time.Timer
 	limit   time.Duration
 	cancel  context.CancelCauseFunc
@@ -58,10 +59,14 @@ type watchedBody struct {
 func (b watchedBody) Read(p []byte) (int, error) {
 	b.silence.Reset(b.limit)
 	defer b.silence.Stop()
-	return b.body.Read(p)
+	n, err := b.reply.Body.Read(p)
+	if err == io.EOF && b.differs != nil && b.reply.Trailer.Get(headerCopyDiffers) != "" {
+		*b.differs = true
+	}
+	return n, err
 }
 
 func (b watchedBody) Close() error {
 	defer b.cancel(nil)
-	return b.body.Close()
+	return b.reply.Body.Close()
 }

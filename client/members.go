@@ -19,8 +19,8 @@ const membersSilence = 15 * time.Minute
 // Members returns a page of the IDs of an expression's users, in the order of the IDs. Give next to [After] for the
 // following page; it is empty on the last. A page has 1,000 IDs, or as many as [Limit] says. For a segment, [Quote] its title.
 //
-// Members are read from PostgreSQL: [Age] tells how far that is behind, and [AtLeast] waits for it. A token needs the
-// role members.
+// Members are read from PostgreSQL: [Age] tells how far that is behind, and [AtLeast] waits for it. Users who were
+// removed, erased or excluded before the call are never listed. A token needs the role members.
 func (c *Client) Members(ctx context.Context, expression string, options ...ReadOption) (ids []string, next string, err error) {
 	var page struct {
 		Users []struct{ ID string }
@@ -68,8 +68,8 @@ func (c *Client) DownloadMembers(ctx context.Context, expression string, f Forma
 	return file, err
 }
 
-// Differs has a list of members set *differs to whether the cluster's last check has found PostgreSQL wrong in one of
-// its segments. The list may then lack members, and have users who were removed or erased.
+// Differs has a list of members set *differs to whether PostgreSQL differs from the cluster in one of its segments, so that
+// the list may lack members. A download may find that out itself, so look when it has ended.
 func Differs(differs *bool) ReadOption {
 	return func(r *request) { r.differs = differs }
 }

@@ -1,6 +1,10 @@
 package cluster
 
-import "headcount/internal/finding"
+import (
+	"slices"
+
+	"headcount/internal/finding"
+)
 
 // Copy is what the cluster remembers of its copy in PostgreSQL, because the database may forget it. It is zero before
 // version 12.
@@ -27,12 +31,21 @@ type Check struct {
 	EqualAt   int64    `json:"equalAt,omitempty"`   // of this check or an earlier one
 	Differing []string `json:"differing,omitempty"` // titles
 	More      bool     `json:"more,omitempty"`      // other segments differ too
+
+	NoticedAt int64 `json:"noticedAt,omitempty"` // when a member list last added to Differing; from version 15 on
 }
+
+// DifferingMax bounds [Check.Differing].
+const DifferingMax = 200
+
+// Differs reports whether a segment may be among those that differ.
+func (c Check) Differs(title string) bool { return c.More || slices.Contains(c.Differing, title) }
 
 // CopyChange has exactly one field set.
 type CopyChange struct {
 	Claim     int64  `json:"claim,omitempty"`
 	Checked   *Check `json:"checked,omitempty"`
+	Noticed   *Check `json:"noticed,omitempty"` // by a member list: only At and Differing
 	FeedAhead int64  `json:"feedAhead,omitempty"`
 }
 
@@ -42,8 +55,23 @@ func (c *Copy) apply(change CopyChange) {
 		c.Claimed = change.Claim
 	case change.Checked != nil && change.Checked.Asks == c.Asks:
 		c.Check = *change.Checked
+	case change.Noticed != nil:
+		c.notice(*change.Noticed)
 	}
 	c.FeedAhead = max(c.FeedAhead, change.FeedAhead)
+}
+
+// notice asks for a new check, because one that is under way may have passed the rows before they went wrong.
+func (c *Copy) notice(found Check) {
+	added := slices.DeleteFunc(slices.Clone(found.Differing), c.Check.Differs)
+	if len(added) == 0 {
+		return
+	}
+	all := slices.Concat(c.Check.Differing, added)
+	slices.Sort(all)
+	c.Check.Differing, c.Check.More = all[:min(len(all), DifferingMax)], len(all) > DifferingMax
+	c.Check.NoticedAt = found.At
+	c.Asks++
 }
 
 // dismiss carries out what an operator means by dismissing a finding.
@@ -75,6 +103,14 @@ func (s *State) Owners() (incarnations []string) {
 		incarnations = append(incarnations, a.Incarnation)
 	}
 	return append(incarnations, s.Birth.Incarnation)
+}
+
+// AwaitsResync reports whether the cluster may be the wrong side. Repairing the copy by it would then lose writes for good.
+func (s *State) AwaitsResync() bool {
+	if i := slices.IndexFunc(s.Findings, func(r finding.Record) bool { return r.Code == finding.ResyncNeeded }); i >= 0 {
+		return !s.Findings[i].Dismissed
+	}
+	return s.NeedsResync
 }
 
 // NotedResync is [State.ResyncedAt] if PostgreSQL was given a note of that, and otherwise 0.

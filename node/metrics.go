@@ -19,6 +19,7 @@ func (n *Node) WriteMetrics(w io.Writer) {
 	metrics.WriteGaugeUint64(w, "headcount_full_strength", fields.Flag(len(n.Weaknesses()) == 0))
 	metrics.WriteCounterUint64(w, "headcount_diverged_total", uint64(n.diverged.Load()))
 	metrics.WriteGaugeUint64(w, "headcount_peer_detours", uint64(len(n.peers.Transport.Detours())))
+	metrics.WriteCounterUint64(w, "headcount_members_withheld_total", n.reader.Withheld.Load())
 	n.reader.Scans.WriteMetrics(w)
 	n.audiences.WriteMetrics(w)
 	n.health.WriteMetrics(w)

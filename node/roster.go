@@ -7,11 +7,17 @@ import (
 )
 
 // ListMembers lists the users of an expression from the copy in PostgreSQL. It waits until that is as fresh as asked, and
-// has all of every replacement of the expression's segments. ctx bounds this call, but not a stream.
+// has all of every replacement of the expression's segments. It leaves out whom the cluster excludes by a write that
+// was acknowledged before the call. ctx bounds this call, but not a stream.
 //
 // The error is a *Refused if there is no copy, an *Invalid, a *Busy or a *Behind.
 func (n *Node) ListMembers(ctx context.Context, r Read, q roster.Query) (*roster.List, error) {
-	return n.reader.Members(ctx, r, q)
+	return n.reader.Members(ctx, r, q, n.checks.Notice)
+}
+
+// Replacements says which segments were replaced after a [roster.Replacements.Next]. It is a linearizable read.
+func (n *Node) Replacements(ctx context.Context, after uint64) (roster.Replacements, error) {
+	return n.reader.Replacements(ctx, after)
 }
 
 // Copied says how far PostgreSQL is with the writes that a read asks for.

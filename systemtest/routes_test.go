@@ -160,7 +160,7 @@ func TestCommandsAndTheClientReachEveryRoute(t *testing.T) {
 	run("members|sports AND NOT typo|--format|spreadsheet", 0, "\ufeff'id\n\"'007\"\n.*warning: the segment \"typo\" has no members\n")
 	run("members|fans", 0, `warning: "fans" is a saved audience[^\n]*\n`)
 	run("export|--dsn|DSN|--segment|fans", 0, `warning: "fans" is a saved audience[^\n]*\nexported 0 users.*`)
-	run("export|--dsn|DSN|--audience|news AND NOT typo|--no-wait", 0, `[^\n]*bob[^\n]*\nwarning: the segment "typo" has no members\nexported 1 user.*`)
+	run("export|--dsn|DSN|--audience|news AND NOT typo|--no-wait", 0, `[^\n]*bob[^\n]*\nwarning: the segment "typo" has no members\nunchecked: [^\n]*\nexported 1 user.*`)
 	run("export|--dsn|DSN|--saved|typo", 1, `[^\n]*nothing was exported.*404.*`)
 	run("changes|--change|left|--format|csv", 0, `id,segment,change,reason,time\ncem,sports,left,removed,\S+\n`)
 	run("changes|--since|2099-01-01T00:00:00Z", 0, ``)

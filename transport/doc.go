@@ -11,7 +11,7 @@
 // Raft streams are connections of their own: hashicorp/raft's NetworkTransport
 // runs over a [StreamLayer] per group, so a snapshot never holds up a heartbeat.
 // Requests share one kept connection per peer, and are answered in any order; those
-// from [KindRaft] on share a second one.
+// from [KindRaft] to 127 share a second one.
 //
 // # Failures of a request
 //

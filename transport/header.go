@@ -27,7 +27,7 @@ var magic = [4]byte{'H', 'C', 'P', 2}
 const (
 	carriesRequests     = 1
 	carriesRaft         = 2
-	carriesRaftRequests = 3 // of [KindRaft] and above
+	carriesRaftRequests = 3 // of the kinds from [KindRaft] to 127
 	carriesTunnel       = 4 // a connection to another node
 
 	handshakeTimeout = 5 * time.Second

@@ -15,12 +15,15 @@ import (
 // Kind says what a request asks for.
 type Kind uint8
 
-// KindRaft is the first of the kinds that carry Raft's messages. They have a connection of their
+// KindRaft is the first of the kinds, up to 127, that carry Raft's messages. They have a connection of their
 // own, which is checked like a Raft stream.
 const KindRaft Kind = 32
 
+// kindRaftEnd is the first of the kinds that are ordinary ones again.
+const kindRaftEnd Kind = 128
+
 func (k Kind) carriedBy() byte {
-	if k >= KindRaft {
+	if k >= KindRaft && k < kindRaftEnd {
 		return carriesRaftRequests
 	}
 	return carriesRequests

@@ -46,7 +46,7 @@ export function memberList(path, name) {
 /** @type {(headers: Headers, warning?: string) => HTMLElement[]} */
 function doubts(headers, warning) {
   const seconds = Math.ceil(Number(headers.get("Headcount-Copy-Age")));
-  const copy = headers.has("Headcount-Copy-Differs") ? warned("this list may be wrong: PostgreSQL, where it comes from, differs from the cluster in its segments")
+  const copy = headers.has("Headcount-Copy-Differs") ? warned("this list may lack members: PostgreSQL, where it comes from, differs from the cluster in its segments")
     : seconds ? [h("p", { class: "faint" }, `The list comes from PostgreSQL, and may lack up to ${counted(seconds, "second")} of writes.`)] : [];
   return [...warned(warning), ...copy];
 }

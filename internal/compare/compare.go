@@ -147,14 +147,14 @@ func (r Result) Titles(verdicts ...Verdict) (titles []string) {
 type comparison struct {
 	Options
 	Result
-	census Census    // the latest
-	users  int       // of one lookup
-	rested time.Time // when the next step may begin
+	census  Census // the latest
+	lookups Lookups
+	rested  time.Time // when the next step may begin
 }
 
 // Run compares. After an error, the result has what was found until then.
 func Run(ctx context.Context, o Options) (_ Result, err error) {
-	c := &comparison{Options: o, Result: Result{Segments: make(map[string]*Segment)}, users: lookupUsers}
+	c := &comparison{Options: o, Result: Result{Segments: make(map[string]*Segment)}, lookups: Lookups{Rows: o.Cluster.Rows}}
 	if !o.CountsOnly {
 		err = c.compareRows(ctx)
 	}

@@ -2,18 +2,15 @@ package compare
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
 
 	"headcount/internal/draft"
-	"headcount/internal/schema"
 	"headcount/internal/wait"
 )
 
 const (
-	lookupUsers = 1000
 	examplesMax = 50
 
 	// writtenRounds is how many more rounds a row gets if it is being written. If that never stops, the copy keeps it right.
@@ -70,25 +67,8 @@ func (c *comparison) turn(ctx context.Context, page []Row) (held map[key]int64, 
 
 // lookUp returns the expiries that the cluster has for some users, whose IDs are in order.
 func (c *comparison) lookUp(ctx context.Context, ids []string, latest bool) (map[key]int64, error) {
-	ids = slices.DeleteFunc(slices.Compact(slices.Clone(ids)), func(id string) bool { return schema.CheckName([]byte(id)) != "" })
 	held := make(map[key]int64, len(ids))
-	for len(ids) > 0 {
-		some := ids[:min(len(ids), c.users)]
-		rows, err := c.Cluster.Rows(ctx, some, latest)
-		if errors.Is(err, ErrTooMany) && c.users > 1 {
-			c.users /= 2
-			continue
-		} else if err != nil {
-			return nil, err
-		}
-		for _, r := range rows {
-			held[key{r.ID, r.Segment}] = r.Expiry
-		}
-		if ids = ids[len(some):]; len(rows) < PageRows {
-			c.users = min(2*c.users, lookupUsers)
-		}
-	}
-	return held, nil
+	return held, c.lookups.Each(ctx, ids, latest, func(r Row) { held[key{r.ID, r.Segment}] = r.Expiry })
 }
 
 // differs reports whether a row that counts ends in another bucket than its membership.

@@ -4,12 +4,9 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 
 	"github.com/jackc/pgx/v5"
-
-	"headcount/internal/audience"
 )
 
 // fetchRowsMax bounds the memory of a stream.
@@ -19,8 +16,7 @@ const fetchRowsMax = 10_000
 type cursor struct {
 	*selection
 	numbers map[string]int // of the titles
-	user    holdings       // whose rows may go on in the next fetch
-	done    bool
+	batch   batch
 }
 
 // open prepares no statement, so a connection pooler does not matter.
@@ -35,88 +31,78 @@ func (s *selection) open(ctx context.Context, p plan) (c *cursor, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the table: %w", err)
 	}
-	c = &cursor{selection: s, numbers: make(map[string]int), user: holdings{expiries: make([]int64, len(s.Expr.Titles))}}
+	c = &cursor{selection: s, numbers: make(map[string]int)}
 	for i, title := range s.Expr.Titles {
 		c.numbers[title] = i
 	}
 	return c, nil
 }
 
-// fetch reads so many rows, and calls take for the users that they complete.
+// fetch reads count rows, checks the users that they complete, and calls take for those who are listed.
 func (c *cursor) fetch(ctx context.Context, count int, take Take) error {
+	b := &c.batch
+	b.reset()
 	rows, _ := c.tx.Query(ctx, fmt.Sprintf(`FETCH %d FROM members`, count), pgx.QueryExecModeExec) // an error is in the rows too
 	defer rows.Close()
 	for ; rows.Next(); count-- {
-		row := rows.RawValues() // as text, in this mode
-		id, title, late := row[0], row[1], string(row[3]) == "t"
-		expiry, err := strconv.ParseInt(string(row[2]), 10, 64)
-		if err == nil && !bytes.Equal(id, c.user.id) {
-			err = c.finish(take)
-			c.user.id = append(c.user.id[:0], id...)
-		}
-		counts := true
-		if err == nil && late {
-			counts, err = c.counts(ctx, string(id), string(title), expiry)
-		}
+		values := rows.RawValues() // as text, in this mode
+		expiry, err := strconv.ParseInt(string(values[2]), 10, 64)
 		if err != nil {
-			return err
+			return fmt.Errorf("reading an expiry: %w", err)
 		}
-		if counts {
-			c.user.add(c.numbers[string(title)], expiry)
-		}
+		b.add(values[0], row{c.numbers[string(values[1])], expiry})
 	}
 	if err := rows.Err(); err != nil {
 		return fmt.Errorf("reading the table: %w", err)
 	}
-	if c.done = count > 0; c.done {
-		return c.finish(take)
+	if count > 0 {
+		c.exhausted = true
+		b.completeUser()
 	}
-	return nil
-}
-
-func (c *cursor) finish(take Take) error {
-	defer c.user.clear()
-	if until, ok := c.user.until(c.Expr.Root); ok {
-		return take(c.user.id, until)
+	if len(b.ids) == 0 {
+		return nil
 	}
-	return nil
+	c.checked = string(b.ids[len(b.ids)-1])
+	return c.check(ctx, b, take)
 }
 
-// counts decides about a membership that reached PostgreSQL after its expiry, in a bucket that has not ended. If
-// the copy was late, it counts. If it had expired when it was written, it never did. Only the cluster knows which.
-func (s *selection) counts(ctx context.Context, id, title string, expiry int64) (bool, error) {
-	if s.IsMember == nil {
-		return true, nil
+// row is a membership in the segment whose title has this number.
+type row struct {
+	title  int
+	expiry int64
+}
+
+// batch holds the users whose rows are complete, and one more whose rows may go on in the next fetch.
+type batch struct {
+	ids    [][]byte // of the complete ones; parts of text
+	text   []byte
+	rows   []row
+	starts []int // in rows: of each complete user, and then of the last one
+	lastID []byte
+}
+
+func (b *batch) rowsOf(user int) []row { return b.rows[b.starts[user]:b.starts[user+1]] }
+
+func (b *batch) add(id []byte, r row) {
+	if !bytes.Equal(id, b.lastID) {
+		b.completeUser()
+		b.lastID = append(b.lastID[:0], id...)
 	}
-	if expiry <= s.bucketBegan(s.Now()-s.lag) {
-		return false, nil // its bucket has ended meanwhile, which bounds the time spent on asking
+	b.rows = append(b.rows, r)
+}
+
+func (b *batch) completeUser() {
+	if len(b.rows) > b.starts[len(b.ids)] {
+		b.text = append(b.text, b.lastID...)
+		b.ids = append(b.ids, b.text[len(b.text)-len(b.lastID):])
+		b.starts = append(b.starts, len(b.rows))
 	}
-	return s.IsMember(ctx, id, title)
 }
 
-// holdings are the memberships of one user in the segments of an expression.
-type holdings struct {
-	id       []byte
-	expiries []int64 // by the number of the title; 0: no member
-	ends     []int64 // those that are not 0
-}
-
-func (h *holdings) add(title int, expiry int64) {
-	h.expiries[title], h.ends = expiry, append(h.ends, expiry)
-}
-
-func (h *holdings) clear() {
-	clear(h.expiries)
-	h.ends = h.ends[:0]
-}
-
-// until reports whether the user is among those of a term, and at which expiry that first ends.
-func (h *holdings) until(t audience.Term) (end int64, included bool) {
-	includedAfter := func(at int64) bool { return t.Includes(func(title int) bool { return h.expiries[title] > at }) }
-	if !includedAfter(0) {
-		return 0, false
+// reset drops the complete users.
+func (b *batch) reset() {
+	if len(b.ids) > 0 {
+		b.rows = append(b.rows[:0], b.rows[b.starts[len(b.ids)]:]...)
 	}
-	slices.Sort(h.ends)
-	// There is one, because no audience includes users who are in none of its segments.
-	return h.ends[slices.IndexFunc(h.ends, func(at int64) bool { return !includedAfter(at) })], true
+	b.ids, b.text, b.starts = b.ids[:0], b.text[:0], append(b.starts[:0], 0)
 }

@@ -36,7 +36,7 @@ var (
 	ErrBusy   = errors.New("this node is listing members for too many others: ask again, or ask another node")
 	ErrBehind = errors.New("PostgreSQL has not caught up")
 
-	errGap = errors.New("PostgreSQL lacks writes that cannot be copied any more, so a list could lack members and show erased users: " +
+	errGap = errors.New("PostgreSQL lacks writes that cannot be copied any more, so a list could lack any number of members: " +
 		"close the gap as docs/POSTGRES.md says, or take what is there with headcount export")
 )
 
@@ -104,13 +104,13 @@ func (db *Database) Copy(ctx context.Context, incarnation string) (has pglayout.
 	return pglayout.ReadCopy(ctx, tx, incarnation)
 }
 
-// Judge returns the age of a snapshot and the instant up to which it has all writes, or an [ErrBehind] to have a later one.
-type Judge func(context.Context, pglayout.Progress) (age time.Duration, at int64, _ error)
+// Judge returns what the cluster knows about a snapshot, or an [ErrBehind] to have a later one.
+type Judge func(context.Context, pglayout.Progress) (View, error)
 
 // List is a page, or a stream that has yet to be read.
 type List struct {
-	Age     time.Duration // it may lack the writes of so long
-	Differs bool          // the last check has found one of its segments to differ from the cluster
+	Age     time.Duration // it may lack the members who were added in this time
+	Differs bool          // PostgreSQL differs from the cluster in one of its segments; the end of a stream may set it
 
 	IDs  []string // of a page
 	More bool     // there are users after them
@@ -119,7 +119,7 @@ type List struct {
 }
 
 // List answers from the first snapshot in which judge accepts the cursors of a cluster. ctx does not bound a stream.
-func (db *Database) List(ctx context.Context, q Query, v View, incarnation string, judge Judge) (*List, error) {
+func (db *Database) List(ctx context.Context, q Query, incarnation string, judge Judge) (*List, error) {
 	if !utf8.ValidString(q.After) || strings.ContainsRune(q.After, 0) {
 		return nil, ErrAfter
 	}
@@ -136,21 +136,22 @@ func (db *Database) List(ctx context.Context, q Query, v View, incarnation strin
 	defer cancel()
 	defer context.AfterFunc(db.ctx, cancel)()
 
-	l := new(List)
+	var v View
 	tx, err := db.await(ctx, incarnation, func(p pglayout.Progress) (err error) {
-		l.Age, v.At, err = judge(ctx, p)
+		v, err = judge(ctx, p)
 		return err
 	})
 	if err != nil {
 		<-places
 		return nil, err
 	}
+	l := &List{Age: v.Age, Differs: v.Differs}
 	release := func() { pgurl.End(tx.Rollback); <-places }
 	s, err := newSelection(ctx, tx, q, v)
 	if err == nil && q.Limit > 0 {
 		err = s.page(ctx, l)
 	} else if err == nil {
-		l.stream, err = db.newStream(ctx, s, release)
+		l.stream, err = db.newStream(ctx, s, l, release)
 	}
 	if l.stream == nil {
 		release()

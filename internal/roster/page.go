@@ -14,10 +14,20 @@ const patienceMin = 100 * time.Millisecond
 
 var errSlow = errors.New("the plan has used up its time")
 
-// page fills a list. The plan for a page is a bet: the members may lie together far ahead in the primary key, none may
+// page fills a list, and audits it.
+func (s *selection) page(ctx context.Context, l *List) error {
+	if err := s.search(ctx, l); err != nil {
+		return err
+	}
+	v, err := s.audit(ctx)
+	l.Differs = l.Differs || v.differing != nil
+	return err
+}
+
+// search fills a list. The plan for a page is a bet: the members may lie together far ahead in the primary key, none may
 // be left, or the expression may turn nearly all away. So it gets as long as the plan for all users would take, which
 // then goes on from there.
-func (s *selection) page(ctx context.Context, l *List) error {
+func (s *selection) search(ctx context.Context, l *List) error {
 	quick, sure := s.planPage(), s.planAll()
 	if len(quick.walked) == 0 && quick.lookUp == sure.lookUp {
 		return s.fill(ctx, l, sure, pageMax)
@@ -36,9 +46,6 @@ func (s *selection) page(ctx context.Context, l *List) error {
 	if err != nil {
 		return err
 	}
-	if len(l.IDs) > 0 {
-		s.After = l.IDs[len(l.IDs)-1]
-	}
 	return s.fill(ctx, l, sure, pageMax)
 }
 
@@ -47,7 +54,7 @@ func (s *selection) fill(ctx context.Context, l *List, p plan, patience time.Dur
 	began := time.Now()
 	c, err := s.open(ctx, p)
 	// One more user shows that there are more, and one more row that this user is complete.
-	for rows := s.Limit + 2; err == nil && !c.done && !l.More; rows = min(2*rows, fetchRowsMax) {
+	for rows := s.Limit + 2; err == nil && !s.exhausted && !l.More; rows = min(2*rows, fetchRowsMax) {
 		if time.Since(began) > patience {
 			return errSlow
 		}

@@ -64,15 +64,12 @@ func (s *selection) planPage() plan {
 	return p
 }
 
-// The query is made of constant texts, and [cursor] evaluates the expression. So no title becomes SQL.
+// The query is made of constant texts, and [selection.check] evaluates the expression. So no title becomes SQL.
 const (
 	// With these settings, ORDER BY id means the primary key, and ORDER BY id || '' the index of segments and a sort.
 	sqlForce = `SET LOCAL enable_sort = off; SET LOCAL enable_seqscan = off; SET LOCAL jit = off`
 
-	// sqlColumns ends with whether a row that has expired may have done so before it arrived. It takes only the row's age
-	// from PostgreSQL's clock.
-	sqlColumns = `segment, ceil(least(date_part('epoch', expired_segment), @never::bigint))::bigint,
-	date_part('epoch', expired_segment) <= least(@at::bigint, @arrived::bigint + date_part('epoch', updated_at - now()))`
+	sqlColumns = `segment, ceil(least(date_part('epoch', expired_segment), @never::bigint))::bigint`
 
 	// sqlWalk takes one title: before version 17, an ordered scan checks a list of them in the table, not in the index.
 	sqlWalk = `(SELECT id, ` + sqlColumns + ` FROM users WHERE segment = (@walked::text[])[%d] AND id > @after::text AND %s ORDER BY 1)`
@@ -85,17 +82,14 @@ const (
 	) AS one OFFSET 0) AS held ORDER BY c.id`
 
 	sqlInCover = ` AND id IN (SELECT id FROM users WHERE segment = ANY(@cover::text[]) AND %s)`
-
-	// arrivalSlack is in seconds. It allows for the time between reading the cluster's clock and PostgreSQL's.
-	arrivalSlack = 5
 )
 
 // sql selects, by ID, the unexpired memberships in the expression's segments of all who may be in the audience.
 func (s *selection) sql(p plan) (string, pgx.NamedArgs) {
 	live, cover := s.table.Unexpired(`to_timestamp(@began::bigint)`), s.cover()
 	args := pgx.NamedArgs{
-		"titles": s.Expr.Titles, "cover": cover, "walked": p.walked, "sorted": p.sorted, "after": s.After,
-		"began": s.bucketBegan(s.at), "at": s.at, "arrived": s.Now() + arrivalSlack, "never": int64(schema.Never),
+		"titles": s.Expr.Titles, "cover": cover, "walked": p.walked, "sorted": p.sorted, "after": s.checked,
+		"began": s.At - s.At%s.BucketSeconds, "never": int64(schema.Never),
 	}
 	if s.Sizes == nil && len(cover) < len(s.Expr.Titles) {
 		live += fmt.Sprintf(sqlInCover, live)

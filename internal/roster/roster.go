@@ -1,16 +1,19 @@
-// Package roster lists the users of an audience from the copy in PostgreSQL, in the order of their IDs and as the
-// cluster counts them. `headcount export` calls [Each], and a node [Database.List].
+// Package roster lists the users of an audience in the order of their IDs. PostgreSQL supplies the IDs, and the cluster's
+// memory decides who is listed. `headcount export` calls [Each], and a node [Database.List].
 //
 //	database.go  a node's connections, and the wait for a snapshot that will do
 //	plan.go      chooses the query from the sizes of the segments
-//	cursor.go    fetches its rows, and evaluates the expression user by user
+//	cursor.go    fetches its rows, a batch at a time
+//	check.go     evaluates the expression for each user of a batch, by the rows and by memory
+//	tally.go     finds out at the end whether lag explains where the two have differed
 //	page.go      a page, with a second plan if the first is slow
-//	stream.go    all users as CSV or NDJSON, a batch at a time
+//	stream.go    all users as CSV or NDJSON
 package roster
 
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -28,20 +31,31 @@ type Query struct {
 // View is what the cluster knows better than PostgreSQL.
 type View struct {
 	Now           func() int64 // Unix seconds
-	At            int64        // the instant whose members are listed: the snapshot has all earlier writes. 0: now
+	At            int64        // the snapshot has all earlier writes, so a row that had expired then is nobody's. 0: now
 	BucketSeconds int64        // a membership counts until its bucket ends
 
 	Sizes       map[string]int64 // of the expression's segments; nil leaves the plan to PostgreSQL
 	Memberships int64            // of all segments; only pages need it
 
-	// IsMember is asked about rows that arrived after their expiry; nil: they count.
-	IsMember func(ctx context.Context, id, title string) (bool, error)
+	Memory Memory // nil: PostgreSQL alone decides
+
+	// Only [Database.List] needs these.
+	Auditor Auditor
+	Age     time.Duration // see [List]
+	Differs bool
+}
+
+// Replacements are those after some number. Numbers rise, with gaps.
+type Replacements struct {
+	Titles   []string // that were replaced, or took the place of another
+	Complete bool     // otherwise the first of them are forgotten
+	Next     uint64   // all up to this number are finished: ask for those after it next
 }
 
 // Take gets a user, and the Unix time at which the user leaves the audience if nothing more is written. It must not keep id.
 type Take func(id []byte, until int64) error
 
-// Each calls take for each user of an expression, and holds one user at a time. It changes the planner's settings for
+// Each calls take for each user of an expression, and holds one batch at a time. It changes the planner's settings for
 // the rest of the transaction.
 func Each(ctx context.Context, tx pgx.Tx, e audience.Expr, v View, take Take) error {
 	s, err := newSelection(ctx, tx, Query{Expr: e}, v)
@@ -49,7 +63,7 @@ func Each(ctx context.Context, tx pgx.Tx, e audience.Expr, v View, take Take) er
 		return err
 	}
 	c, err := s.open(ctx, s.planAll())
-	for err == nil && !c.done {
+	for err == nil && !s.exhausted {
 		err = c.fetch(ctx, fetchRowsMax, take)
 	}
 	return err
@@ -61,15 +75,17 @@ type selection struct {
 	View
 	tx    pgx.Tx
 	table pglayout.State
-	at    int64 // Unix seconds
-	lag   int64 // by how many that was in the past at first
+	began int64 // Unix seconds: no write of the snapshot is later
+
+	checked   string // the last ID that was; a new cursor goes on after it
+	exhausted bool   // there are no more rows
+	tally     tally
 }
 
 func newSelection(ctx context.Context, tx pgx.Tx, q Query, v View) (*selection, error) {
 	table, err := pglayout.Read(ctx, tx)
-	now := v.Now()
-	at := cmp.Or(v.At, now)
-	return &selection{q, v, tx, table, at, now - at}, err
+	s := &selection{Query: q, View: v, tx: tx, table: table, began: v.Now(), checked: q.After}
+	s.At = cmp.Or(v.At, s.began)
+	s.tally.segments = make([]segmentTally, len(q.Expr.Titles))
+	return s, err
 }
-
-func (v View) bucketBegan(at int64) int64 { return at - at%v.BucketSeconds }

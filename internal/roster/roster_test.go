@@ -1,7 +1,6 @@
 package roster
 
 import (
-	"context"
 	"encoding/csv"
 	"encoding/json"
 	"errors"
@@ -55,12 +54,12 @@ func (f *fixture) compareWithSets(random *rand.Rand) {
 			expiry := []int64{0, now - 9e6, now - 30, now - 29, now + 100, schema.Never}[random.IntN(6)]
 			held[[2]string{id, title}] = expiry > now || expiry == now-29 && random.IntN(2) == 0 // or it was written too late
 			if expiry > 0 {
-				rows = append(rows, []any{id, title, time.Unix(expiry, 0), time.Now().Add(time.Minute)})
+				rows = append(rows, []any{id, title, time.Unix(expiry, 0)})
 			}
 		}
 	}
-	must(f.conn.CopyFrom(f.Context(), pgx.Identifier{"users"}, []string{"id", "segment", "expired_segment", "updated_at"}, pgx.CopyFromRows(rows)))
-	f.view.IsMember = func(_ context.Context, id, title string) (bool, error) { return held[[2]string{id, title}], nil }
+	must(f.conn.CopyFrom(f.Context(), pgx.Identifier{"users"}, []string{"id", "segment", "expired_segment"}, pgx.CopyFromRows(rows)))
+	f.cluster = &plainCluster{held: held, pending: map[string]audience.Pending{}}
 
 	expressions := []string{"a", "nobody", "a OR b OR NULL", "a AND b", "a AND NOT a", `(a OR "it's {@after}") AND NOT (b AND NULL)`}
 	for _, expression := range slices.Repeat(expressions, 6) {
@@ -90,6 +89,9 @@ func (f *fixture) compareWithSets(random *rand.Rand) {
 		if cells[0] != "id" || !slices.Equal(cells[1:], want) || !slices.Equal(lines, want) {
 			f.Fatalf("%s by %v: streamed %q and %q, want %q", expression, f.view.Sizes, cells, lines, want)
 		}
+	}
+	if c := f.cluster; c.withheld > 0 || c.differing != nil {
+		f.Errorf("of a table that is right, %d users were withheld, and %q differ", c.withheld, c.differing)
 	}
 }
 

@@ -60,6 +60,7 @@ func (l *List) Close() {
 // stream fetches a batch whenever its reader has taken the last. Its snapshot ends with its context, even if the reader
 // never comes back.
 type stream struct {
+	list   *List
 	format Format
 	batch  bytes.Buffer
 	err    error // follows the batch
@@ -79,12 +80,12 @@ var (
 	errTooLong = fmt.Errorf("the list was broken off after %v: go on with after, or use headcount export", streamMax)
 )
 
-func (db *Database) newStream(ctx context.Context, of *selection, release func()) (*stream, error) {
+func (db *Database) newStream(ctx context.Context, of *selection, l *List, release func()) (*stream, error) {
 	c, err := of.open(ctx, of.planAll())
 	if err != nil {
 		return nil, err
 	}
-	s := &stream{cursor: c, stallMax: db.stallMax, released: make(chan struct{})}
+	s := &stream{list: l, cursor: c, stallMax: db.stallMax, released: make(chan struct{})}
 	s.ctx, s.cancel = context.WithCancelCause(db.ctx)
 	s.stall = time.AfterFunc(s.stallMax, func() { s.cancel(errStalled) })
 	limit := time.AfterFunc(streamMax, func() { s.cancel(errTooLong) })
@@ -124,12 +125,25 @@ func (s *stream) fetch() error {
 		_, err := s.batch.Write(s.format.appendLine(s.batch.AvailableBuffer(), id))
 		return err
 	})
+	if err == nil && s.cursor.exhausted {
+		err = s.audit()
+	}
 	if err != nil { // not wrapped: the EOF of a lost connection must not pass for the end of the list
 		return fmt.Errorf("the list is incomplete: %v", cmp.Or(context.Cause(s.ctx), err))
-	} else if s.cursor.done {
+	} else if s.cursor.exhausted {
 		return io.EOF
 	}
 	return nil
+}
+
+// audit fails if the list is too short, unless its reader was told at the start that it may be.
+func (s *stream) audit() error {
+	v, err := s.cursor.audit(s.ctx)
+	if v.short && !s.list.Differs {
+		return fmt.Errorf("PostgreSQL differs from the cluster in the segments %q", v.differing)
+	}
+	s.list.Differs = s.list.Differs || v.differing != nil
+	return err
 }
 
 func (s *stream) Close() error {

@@ -52,6 +52,8 @@ type fixture struct {
 	conn *pgx.Conn
 	db   *Database
 	view View
+
+	cluster *plainCluster // nil: the rows decide
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -84,6 +86,60 @@ func (f *fixture) fill(title string, users int64) {
 }
 
 func (f *fixture) list(expression, after string, limit int) (*List, error) {
-	takeAny := func(context.Context, pglayout.Progress) (time.Duration, int64, error) { return 0, f.view.At, nil }
-	return f.db.List(f.Context(), Query{must(audience.Parse(expression)), after, limit}, f.view, "cluster", takeAny)
+	q, view := Query{must(audience.Parse(expression)), after, limit}, f.view
+	view.Auditor = new(plainCluster)
+	if f.cluster != nil {
+		f.cluster.titles = q.Expr.Titles
+		view.Memory, view.Auditor = f.cluster, f.cluster
+	}
+	return f.db.List(f.Context(), q, "cluster", func(context.Context, pglayout.Progress) (View, error) { return view, nil })
 }
+
+// plainCluster is a [Memory] and an [Auditor] made of a map.
+type plainCluster struct {
+	held     map[[2]string]bool          // by ID and title
+	pending  map[string]audience.Pending // without Members; nil: not known
+	replaced bool
+	down     error
+
+	titles    []string // of the present list
+	withheld  int
+	differing []string
+}
+
+func (c *plainCluster) Holdings(_ context.Context, ids [][]byte) (audience.Holdings, error) {
+	held := audience.NewHoldings(len(ids), len(c.titles))
+	for user, id := range ids {
+		for number, title := range c.titles {
+			if c.held[[2]string{string(id), title}] {
+				held.Add(user, number)
+			}
+		}
+	}
+	return held, c.down
+}
+
+func (c *plainCluster) size(title string) (members int64) {
+	for key, held := range c.held {
+		if held && key[1] == title {
+			members++
+		}
+	}
+	return members
+}
+
+func (c *plainCluster) Pending(context.Context, int) (all []audience.Pending, _ error) {
+	if c.pending == nil {
+		return nil, nil
+	}
+	for _, title := range c.titles {
+		p := c.pending[title]
+		p.Members = c.size(title)
+		all = append(all, p)
+	}
+	return all, nil
+}
+
+func (c *plainCluster) Replaced(context.Context) (bool, error)     { return c.replaced, nil }
+func (c *plainCluster) Withheld(users int)                         { c.withheld += users }
+func (c *plainCluster) Differs(_ context.Context, titles []string) { c.differing = titles }

@@ -4,7 +4,6 @@ package checks
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -36,7 +35,9 @@ const (
 	rest       = 9                // times as long as a step of a check has taken
 	backlogMax = 20_000           // rows, two ordinary flushes: with more, the copy needs all that PostgreSQL can do
 
-	titlesKept, titlesShown = 200, 10
+	noticeMax = 2 * time.Second // for which a list waits until the document has what it has found
+
+	titlesShown = 10
 )
 
 // Checker is a node's part in the checks.
@@ -61,7 +62,7 @@ func (k *Checker) Lead(ctx context.Context, r *replica.Replica) {
 			if err := k.claim(ctx, s); err != nil {
 				k.Logger.Debug("the database is not claimed yet", "err", err) // the copy says why
 			}
-		case k.isDue(s.Copy) && !awaitsResync(s):
+		case k.isDue(s.Copy) && !s.AwaitsResync():
 			if err := k.check(ctx, r, s); err != nil && ctx.Err() == nil {
 				k.Logger.Warn("the check of the copy in PostgreSQL has not come to an end, and begins again", "err", err)
 			}
@@ -86,14 +87,6 @@ func (k *Checker) isDue(c cluster.Copy) bool {
 		pause = min(pause, againAfter)
 	}
 	return c.Check.Asks != c.Asks && (k.Every > 0 || len(c.Check.Differing) > 0) || k.Every > 0 && k.unchecked(c) >= pause
-}
-
-// awaitsResync reports whether the cluster may be the wrong side. Repairing the copy by it would then lose writes for good.
-func awaitsResync(s *cluster.State) bool {
-	if i := slices.IndexFunc(s.Findings, func(r finding.Record) bool { return r.Code == finding.ResyncNeeded }); i >= 0 {
-		return !s.Findings[i].Dismissed
-	}
-	return s.NeedsResync
 }
 
 func (k *Checker) unchecked(c cluster.Copy) time.Duration {
@@ -130,7 +123,7 @@ func (k *Checker) check(ctx context.Context, r *replica.Replica, s *cluster.Stat
 	}
 	c := cluster.Check{
 		Asks: s.Copy.Asks, At: k.Clock.Now(), EqualAt: s.Copy.Check.EqualAt,
-		Differing: differing[:min(len(differing), titlesKept)], More: len(differing) > titlesKept,
+		Differing: differing[:min(len(differing), cluster.DifferingMax)], More: len(differing) > cluster.DifferingMax,
 	}
 	if len(differing) == 0 {
 		c.EqualAt = c.At
@@ -142,14 +135,34 @@ func (k *Checker) check(ctx context.Context, r *replica.Replica, s *cluster.Stat
 	return nil
 }
 
-// Findings say what the last check has found, and whether it is too long ago.
+// Notice is a [read.Notice]. The segments count as differing until a check, which begins at once, finds them equal.
+func (k *Checker) Notice(ctx context.Context, titles []string) {
+	s := k.Document.Newest()
+	titles = slices.DeleteFunc(slices.Clone(titles), s.Copy.Check.Differs)
+	if len(titles) == 0 || s.AwaitsResync() {
+		return
+	}
+	k.Logger.Warn("a member list has found that PostgreSQL differs from the cluster", "segments", titles)
+	if s.Version < peers.VersionCheckedLists {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, noticeMax)
+	defer cancel()
+	change := cluster.CopyChange{Noticed: &cluster.Check{At: k.Clock.Now(), Differing: titles}}
+	if err := k.Members.Propose(ctx, cluster.Command{Copy: &change}); err != nil {
+		k.Logger.Warn("that difference is no finding yet; the next list tries again", "err", err)
+	}
+}
+
+// Findings say what the last check and the lists since then have found, and whether that check is too long ago.
 func (k *Checker) Findings(s *cluster.State) (found []finding.Finding) {
-	if c := s.Copy.Check; len(c.Differing) > 0 && !awaitsResync(s) {
+	if c := s.Copy.Check; len(c.Differing) > 0 && !s.AwaitsResync() {
 		titles := fmt.Sprintf("%q", c.Differing[:min(len(c.Differing), titlesShown)])
 		if len(c.Differing) > titlesShown {
 			titles += " and more"
 		}
-		found = append(found, finding.New(finding.PostgresDiffers, "PostgreSQL and the cluster differ in the segments %s, so their lists and events may be wrong", titles).At(c.At))
+		found = append(found, finding.New(finding.PostgresDiffers, "PostgreSQL and the cluster differ in the segments %s, so their lists may lack members, and their events may be wrong", titles).
+			At(max(c.At, c.NoticedAt)))
 	}
 	if since := k.unchecked(s.Copy); s.Copy.Claimed != 0 && k.Every > 0 && since > 2*k.Every+time.Hour {
 		found = append(found, finding.New(finding.CheckOverdue, "the copy in PostgreSQL has not been compared with the cluster for %v", since.Round(time.Hour)).
@@ -183,19 +196,6 @@ func (o own) Census(ctx context.Context, begin func() ([]uint64, error)) (compar
 	return o.Checker.Census(ctx, cursors)
 }
 
-func (o own) Rows(ctx context.Context, ids []string, latest bool) (rows []compare.Row, _ error) {
-	asked := make([][]byte, len(ids))
-	for i, id := range ids {
-		asked[i] = []byte(id)
-	}
-	users, err := o.Reader.Users(ctx, read.Freshness{Linearizable: latest}, asked, "")
-	if errors.As(err, new(*fault.Invalid)) {
-		return nil, compare.ErrTooMany
-	}
-	for i, held := range users {
-		for _, m := range held {
-			rows = append(rows, compare.Row{ID: ids[i], Segment: m.Segment, Expiry: m.Expiry})
-		}
-	}
-	return rows, err
+func (o own) Rows(ctx context.Context, ids []string, latest bool) ([]compare.Row, error) {
+	return o.Reader.Rows(ctx, ids, latest)
 }

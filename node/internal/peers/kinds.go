@@ -50,7 +50,9 @@ const (
 	KindCensus      transport.Kind = 30 // a query: the counts that such a snapshot should have
 	KindTimed       transport.Kind = 31 // a request of another kind, with a deadline: see timed.go
 
-	// Those from 32 on belong to package raftgroup.
+	// Those from 32 to 127 belong to package raftgroup.
+
+	KindHoldings transport.Kind = 128 // a query: which segments of a list these users are in
 )
 
 // Handle registers what is answered once the cluster group is open.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/compare"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
@@ -87,7 +88,7 @@ func admitLookups(answer transport.Handler) transport.Handler {
 // User asks the user's shard for the user's memberships.
 func (rd *Reader) User(r Freshness, id []byte) ([]fsm.Membership, error) {
 	return lookUp(rd.ctx, rd, r, func(ctx context.Context, c *core, least floor) ([]fsm.Membership, error) {
-		s := c.holderOf(id, least)
+		s := c.holder(c.ShardOf(id), least)
 		index, err := rd.awaitFresh(ctx, s, r, least.of(s))
 		if err != nil {
 			return nil, err
@@ -105,7 +106,7 @@ func (rd *Reader) Users(ctx context.Context, r Freshness, ids [][]byte, prefix s
 	return lookUp(ctx, rd, r, func(ctx context.Context, c *core, least floor) ([][]fsm.Membership, error) {
 		asked, places := make([][][]byte, len(c.Shards)), make([][]int, len(c.Shards)) // by shard
 		for place, id := range ids {
-			number := c.holderOf(id, least).Number
+			number := c.holder(c.ShardOf(id), least).Number
 			asked[number], places[number] = append(asked[number], id), append(places[number], place)
 		}
 		indexes, failures := make([]uint64, len(c.Shards)), make([]error, len(c.Shards))
@@ -139,6 +140,24 @@ func (rd *Reader) Users(ctx context.Context, r Freshness, ids [][]byte, prefix s
 	})
 }
 
+// Rows is [Reader.Users] for a [compare.Cluster].
+func (rd *Reader) Rows(ctx context.Context, ids []string, latest bool) (rows []compare.Row, _ error) {
+	asked := make([][]byte, len(ids))
+	for i, id := range ids {
+		asked[i] = []byte(id)
+	}
+	users, err := rd.Users(ctx, Freshness{Linearizable: latest}, asked, "")
+	if errors.As(err, new(*fault.Invalid)) {
+		return nil, compare.ErrTooMany
+	}
+	for i, held := range users {
+		for _, m := range held {
+			rows = append(rows, compare.Row{ID: ids[i], Segment: m.Segment, Expiry: m.Expiry})
+		}
+	}
+	return rows, err
+}
+
 // usersAt answers as usersQuery does, at an index or later.
 func (rd *Reader) usersAt(ctx context.Context, s *shards.Shard, index uint64, q usersOf) ([][]fsm.Membership, error) {
 	reply, err := usersQuery.ask(ctx, rd, s, index, q)
@@ -167,10 +186,9 @@ func lookUp[T any](ctx context.Context, rd *Reader, r Freshness, read func(conte
 	return result, err
 }
 
-// holderOf returns the shard to ask for a user. During a split that is the parent, unless this node has the child's
+// holder returns the shard to ask for a user of s. During a split that is the parent, unless this node has the child's
 // counts or the read must include an entry of the child.
-func (c *core) holderOf(id []byte, least floor) *shards.Shard {
-	s := c.ShardOf(id)
+func (c *core) holder(s *shards.Shard, least floor) *shards.Shard {
 	if least.of(s) == 0 {
 		return c.Answerer(s)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/audience"
 	"headcount/internal/draft"
 	"headcount/internal/pglayout"
 	"headcount/internal/pgurl"
@@ -20,8 +21,9 @@ import (
 	"headcount/node/internal/write"
 )
 
-// Members lists users from a snapshot of PostgreSQL, once the shards' outboxes show that the snapshot will do.
-func (rd *Reader) Members(ctx context.Context, r Freshness, q roster.Query) (*roster.List, error) {
+// Members lists users from a snapshot of PostgreSQL, once the shards' outboxes show that the snapshot will do. However
+// old it is, memory checks them as a linearizable read would.
+func (rd *Reader) Members(ctx context.Context, r Freshness, q roster.Query, notice Notice) (*roster.List, error) {
 	if rd.Roster == nil {
 		return nil, errNoCopy
 	}
@@ -34,39 +36,27 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q roster.Query) (*ro
 	if err != nil {
 		return nil, err
 	}
-	counts, err := steadily(rd, func() (*CountsView, error) { return rd.core().counts(least) })
-	if err != nil {
-		return nil, err
-	}
-	needed := neededFor(r, least)
-	birth := rd.Document.Newest().Birth
-	view := roster.View{BucketSeconds: birth.BucketSeconds, Now: rd.Clock.Now, Sizes: make(map[string]int64)}
-	for _, title := range q.Expr.Titles {
-		view.Sizes[title] = 0
-	}
-	for _, s := range counts.Segments {
-		if _, asked := view.Sizes[s.Title]; asked {
-			view.Sizes[s.Title] = s.UsersCount
+	needed, acked := neededFor(r, least), make(map[uint32]uint64)
+	judge := func(ctx context.Context, snapshot pglayout.Progress) (roster.View, error) {
+		check := &listCheck{reader: rd, titles: q.Expr.Titles, snapshot: snapshot, notice: notice}
+		view, err := check.begin()
+		if err != nil {
+			return view, err
 		}
-		view.Memberships += s.UsersCount
-	}
-	view.IsMember = func(_ context.Context, id, title string) (bool, error) {
-		held, err := rd.User(Freshness{}, []byte(id)) // judge has brought this node as far as the snapshot
-		return slices.ContainsFunc(held, func(m fsm.Membership) bool { return m.Segment == title }), err
-	}
-	acked := make(map[uint32]uint64)
-	list, err := rd.Roster.List(ctx, q, view, birth.Incarnation, func(ctx context.Context, at pglayout.Progress) (time.Duration, int64, error) {
-		now := rd.Clock.Now()
-		age, err := rd.judge(ctx, backlogOf{Progress: at, Titles: q.Expr.Titles}, needed, acked)
+		view.Age, err = rd.judge(ctx, backlogOf{Progress: snapshot, Titles: q.Expr.Titles}, needed, acked)
+		view.At = check.at - int64(view.Age/time.Second) // at a later instant, it would miss those whose renewals the copy still lacks
 		if r.Linearizable {
-			return age, began, err
+			view.At = min(began, check.at)
 		}
-		return age, now - int64(age/time.Second), err // at a later instant, it would miss those whose renewals the copy still lacks
-	})
+		return view, err
+	}
+	incarnation := rd.Document.Newest().Birth.Incarnation
+	list, err := rd.Roster.List(ctx, q, incarnation, judge)
+	if errors.Is(err, roster.ErrReplaced) { // nothing of a page has been sent
+		list, err = rd.Roster.List(ctx, q, incarnation, judge)
+	}
 	switch {
 	case err == nil:
-		check := rd.Document.Newest().Copy.Check
-		list.Differs = check.More || slices.ContainsFunc(check.Differing, func(title string) bool { _, asked := view.Sizes[title]; return asked })
 		return list, nil
 	case errors.Is(err, errNoCopy):
 		return nil, err
@@ -153,6 +143,15 @@ type backlogOf struct {
 	Progress pglayout.Progress
 	Titles   []string
 	Erasures bool `json:",omitempty"` // in place of both: the last erasure that PostgreSQL has not acknowledged
+
+	Pending *pendingOf `json:",omitempty"` // in place of Titles; nodes before version 15 pass it over
+}
+
+// pendingOf has arguments of [fsm.Machine.Pending].
+type pendingOf struct {
+	Now     int64
+	Titles  []string
+	RowsMax int
 }
 
 type backlog struct {
@@ -161,10 +160,14 @@ type backlog struct {
 	Acked   uint64
 	Off     bool              // the shard keeps no outbox
 	Parents map[uint32]uint64 // see [fsm.Machine.OutboxAfter]
+	Pending []audience.Pending
 }
 
 var backlogQuery = query[backlogOf, backlog]{peers.KindBacklog, 3 * peers.AttemptTimeout, func(ctx context.Context, rd *Reader, r *replica.Replica, q backlogOf) (backlog, error) {
 	cursor := q.Progress[r.Shard].Reached()
+	if p := q.Pending; p != nil {
+		return backlog{Pending: r.Machine.Pending(p.Now, cursor, p.Titles, p.RowsMax)}, nil
+	}
 	if q.Erasures {
 		cursor, q.Titles = r.Machine.OutboxAcked(), []string{""} // without a title, no entry is read
 	}
@@ -172,5 +175,5 @@ var backlogQuery = query[backlogOf, backlog]{peers.KindBacklog, 3 * peers.Attemp
 	if q.Erasures && b.Dropped { // more was acknowledged meanwhile
 		b.Erasure = r.Machine.OutboxLast()
 	}
-	return backlog{b, r.Shard, r.Machine.OutboxAcked(), r.Machine.Stats().Settings.OutboxBytesMax == 0, r.Machine.OutboxAfter()}, err
+	return backlog{b, r.Shard, r.Machine.OutboxAcked(), r.Machine.Stats().Settings.OutboxBytesMax == 0, r.Machine.OutboxAfter(), nil}, err
 }}

@@ -1,6 +1,7 @@
 // Package read answers a node's reads. Each question has a file: counts.go, listing.go (with figures.go), lookup.go,
-// history.go, forecast.go, overlap.go, audience.go, saved.go, members.go, census.go and backup.go. Counts come from this node's memory; all others are
-// a [query] to a replica of each shard. A question takes these steps, and only overlaps and audiences the second:
+// history.go, forecast.go, overlap.go, audience.go, saved.go, members.go (with members_check.go and holdings.go), census.go
+// and backup.go. Counts come from this node's memory; all others are a [query] to a replica of each shard.
+// A question takes these steps, and only overlaps and audiences the second:
 //
 //	freshness.go   waits until this node is as fresh as the read asks
 //	scans.go       admits the read to the queue of heavy reads, or refuses it
@@ -47,6 +48,7 @@ type Reader struct {
 	Env
 	Scans    *ScanQueue
 	Listings chan struct{} // holds one element for each list of segments that is being made
+	Withheld atomic.Uint64 // users whom memory has kept out of member lists
 
 	last      atomic.Pointer[core]
 	age       ageCache
@@ -86,6 +88,7 @@ func (rd *Reader) Handlers() map[transport.Kind]transport.Handler {
 
 		peers.KindPass:         passQuery.handler(rd),
 		peers.KindBacklog:      backlogQuery.handler(rd),
+		peers.KindHoldings:     holdingsQuery.handler(rd),
 		peers.KindCensus:       censusQuery.handler(rd),
 		peers.KindSavedHistory: savedHistoryQuery.handler(rd),
 	}

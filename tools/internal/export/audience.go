@@ -51,6 +51,7 @@ type members struct {
 	expression audience.Expr
 	database   *pgx.Conn
 	headcount  *client.Client // nil: PostgreSQL alone decides
+	memory     *memory        // the same
 	view       roster.View
 	doubts     []client.Finding // about the copy
 }
@@ -59,7 +60,7 @@ type members struct {
 // the audience if nothing more is written. An import reads that into a segment.
 //
 // It waits until PostgreSQL has the writes that were acknowledged before the call, and streams from one snapshot
-// those users whom the cluster counts then. If their number is not the cluster's, it says so to Out.
+// those users whom the cluster confirms. If their number is not the cluster's, it says so to Out.
 func Audience(ctx context.Context, o AudienceOptions) error {
 	began := time.Now()
 	if o.All {
@@ -105,6 +106,11 @@ func Audience(ctx context.Context, o AudienceOptions) error {
 		if !strings.Contains(warned, strconv.Quote(title)) {
 			warn(fmt.Sprintf("the segment %q has no members", title))
 		}
+	}
+	if o.NoWait {
+		fmt.Fprintln(o.Out, noteUnchecked)
+	} else {
+		m.memory.report(o.Out)
 	}
 	if !o.NoWait && uint64(n) != expected.UsersCount {
 		fmt.Fprintf(o.Out, "the cluster counted %s just before: if none were written or expired meanwhile, check --dsn and run headcount verify\n",
@@ -229,6 +235,11 @@ func (m *members) followCluster(ctx context.Context, deadline time.Time) (expect
 		return f.Code != string(finding.PostgresDiffers) && f.Code != string(finding.PostgresGap)
 	})
 
+	if m.memory, err = newMemory(ctx, m.headcount, m.expression.Titles); err != nil {
+		return expected, err
+	}
+	m.view.Memory = m.memory
+
 	whole := time.Now() // the copy will have all earlier writes
 
 	// After a linearizable read, some replica of each shard has applied every acknowledged write.
@@ -257,10 +268,6 @@ func (m *members) followCluster(ctx context.Context, deadline time.Time) (expect
 	asked := time.Now()
 	m.view.Now = func() int64 { return int64(forecast.Points[0].At) + int64(time.Since(asked)/time.Second) }
 	m.view.At = m.view.Now() - int64(time.Since(whole)/time.Second)
-	m.view.IsMember = func(ctx context.Context, id, title string) (bool, error) {
-		_, is, err := m.headcount.Member(ctx, id, title, client.Linearizable())
-		return is, err
-	}
 	return expected, nil
 }
 

@@ -28,6 +28,8 @@ const (
 	exportAll = `SELECT id, segment, greatest(expired_segment, '2000-01-01Z') FROM users ORDER BY id, segment`
 )
 
+const noteUnchecked = "unchecked: this is what PostgreSQL has, which may include users whom the cluster has removed, erased or excluded"
+
 // ExportOptions says what [Memberships] writes. [AudienceOptions] has a field of this name.
 type ExportOptions struct {
 	DSN string // of the database that the cluster copies its users to
@@ -52,6 +54,7 @@ func Memberships(ctx context.Context, o ExportOptions) error {
 	if err != nil {
 		return err
 	}
+	fmt.Fprintln(o.Out, noteUnchecked)
 	fmt.Fprintf(o.Out, "exported %s in %s\n", display.Counted(n, "membership"), time.Since(began).Round(time.Millisecond))
 	return nil
 }

@@ -110,7 +110,7 @@ func (m *importer) members(ctx context.Context, expression string) iter.Seq2[str
 			}
 		}
 		if differs {
-			yield("", errors.New("the last check has found PostgreSQL wrong in a segment of this audience: see headcount status"))
+			yield("", errors.New("PostgreSQL differs from the cluster in a segment of this audience: see headcount status"))
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"headcount/client"
 	"headcount/internal/compare"
 	"headcount/internal/wait"
+	"headcount/tools/internal/dial"
 	"headcount/tools/internal/pgread"
 )
 
@@ -57,21 +58,8 @@ func (v *verifier) awaitCopy(ctx context.Context) error {
 }
 
 // Rows implements [compare.Cluster].
-func (v *verifier) Rows(ctx context.Context, ids []string, latest bool) (rows []compare.Row, _ error) {
-	var options []client.ReadOption
-	if latest {
-		options = append(options, client.Linearizable())
-	}
-	users, err := v.headcount.Users(ctx, ids, options...)
-	if statusOf(err) == http.StatusBadRequest {
-		return nil, fmt.Errorf("%w: %w", compare.ErrTooMany, err)
-	}
-	for _, user := range users {
-		for _, s := range user.Segments {
-			rows = append(rows, compare.Row{ID: user.ID, Segment: s.Title, Expiry: int64(s.Expiry)})
-		}
-	}
-	return rows, err
+func (v *verifier) Rows(ctx context.Context, ids []string, latest bool) ([]compare.Row, error) {
+	return dial.Rows(v.headcount)(ctx, ids, latest)
 }
 
 // exact is a cluster that says which memberships it has written lately.

@@ -1,0 +1,83 @@
+package read
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"headcount/fsm"
+	"headcount/internal/audience"
+	"headcount/node/internal/peers"
+	"headcount/node/internal/replica"
+)
+
+// holdingsOf has the arguments of [fsm.Machine.Holdings].
+type holdingsOf struct {
+	At     int64
+	Users  []byte // one [fsm.UserHash] after the other
+	Titles []string
+}
+
+const userHashBytes = len(fsm.UserHash{})
+
+var holdingsQuery = query[holdingsOf, audience.Holdings]{peers.KindHoldings, lookupTimeout, func(_ context.Context, _ *Reader, r *replica.Replica, q holdingsOf) (audience.Holdings, error) {
+	users := make([]fsm.UserHash, 0, len(q.Users)/userHashBytes)
+	for encoded := range slices.Chunk(q.Users, userHashBytes) {
+		user, ok := fsm.ParseUserHash(encoded)
+		if !ok {
+			return audience.Holdings{}, errors.New("the hash of a user is damaged")
+		}
+		users = append(users, user)
+	}
+	held, owned := r.Machine.Holdings(q.At, users, q.Titles)
+	if !owned {
+		return held, errInFlux
+	}
+	return held, nil
+}}
+
+// holdings asks all shards at once which of the segments their share of the users is in, at the entries least or later.
+func (rd *Reader) holdings(ctx context.Context, least floor, at int64, ids [][]byte, titles []string) (audience.Holdings, error) {
+	r := Freshness{Min: neededFor(Freshness{}, least)}
+	return lookUp(ctx, rd, r, func(ctx context.Context, c *core, _ floor) (audience.Holdings, error) {
+		hashes, positions := make([][]byte, len(c.Shards)), make([][]int, len(c.Shards)) // by shard
+		for position, id := range ids {
+			user := fsm.HashUser([16]byte(c.Document.Birth.HashKey), id)
+			number := c.holder(c.ShardOfHash(user), least).Number
+			hashes[number] = append(hashes[number], user[:]...)
+			positions[number] = append(positions[number], position)
+		}
+		held := audience.NewHoldings(len(ids), len(titles))
+		var asking errgroup.Group
+		for number, s := range c.Shards {
+			if len(positions[number]) == 0 {
+				continue
+			}
+			asking.Go(func() error {
+				index, err := rd.awaitFresh(ctx, s, r, least.of(s))
+				if err != nil {
+					return err
+				}
+				reply, err := holdingsQuery.ask(ctx, rd, s, index, holdingsOf{at, hashes[number], titles})
+				if err != nil {
+					return err
+				}
+				return scatter(held, positions[number], reply.Answer)
+			})
+		}
+		return held, asking.Wait()
+	})
+}
+
+// scatter copies the answer of one shard to its users' positions.
+func scatter(all audience.Holdings, positions []int, part audience.Holdings) error {
+	if part.Titles != all.Titles || len(part.Bits) != len(positions)*len(all.Row(0)) {
+		return errors.New("a replica has answered for other users than it was asked about")
+	}
+	for user, position := range positions {
+		copy(all.Row(position), part.Row(user))
+	}
+	return nil
+}
