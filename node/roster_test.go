@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"testing"
@@ -124,4 +125,47 @@ func TestMembersWaitForAVersion(t *testing.T) {
 	}, func() any { return nil })
 	c.execute(`DELETE FROM users; DELETE FROM headcount_cursor`)
 	c.wantBehind(Read{Min: version}, "b", "close the gap")
+}
+
+// beginDownload has its snapshot, but has checked nobody yet.
+func (c listingCluster) beginDownload(title string) io.Reader {
+	var list *roster.List
+	var err error
+	eventually(c.t, "a download", func() bool {
+		list, err = c.nodes["n4"].ListMembers(c.t.Context(), Read{Linearizable: true}, roster.Query{Expr: audience.Expr{Titles: []string{title}}})
+		return err == nil
+	}, func() any { return err })
+	c.t.Cleanup(list.Close)
+	return list.Stream(roster.CSV)
+}
+
+func TestDownloadsOutlastASplitButNotTheirOwnReplacement(t *testing.T) {
+	c := startListingCluster(t)
+	ids, _ := c.add("kept", "u", nextWeek)
+	c.add("list", "u", nextWeek)
+	c.add("next", "new", nextWeek)
+	kept, replaced := c.beginDownload("kept"), c.beginDownload("list")
+
+	var err error
+	n := c.nodes["n4"]
+	eventually(t, "an erasure, a replacement and a split", func() bool {
+		_, _, erasing := n.Write(fsm.Record{Op: fsm.OpErase, ID: []byte(ids[0])})
+		_, replacing := n.Replace([]byte("list"), []byte("next"), []byte("key"))
+		err = errors.Join(erasing, replacing, n.Split(3))
+		return err == nil
+	}, func() any { return err })
+	eventually(t, "three shards, all read", func() bool {
+		_, err = n.reader.Latest()
+		return err == nil && len(n.shards.Core().Established()) == 3
+	}, func() any { return err })
+
+	if text, err := io.ReadAll(kept); err != nil || !slices.Equal(strings.Fields(string(text))[1:], ids[1:]) {
+		t.Errorf("the segment that was not replaced: %q, %v", text, err)
+	}
+	if text, err := io.ReadAll(replaced); err == nil || !strings.Contains(err.Error(), "replaced") {
+		t.Errorf("the segment that was replaced: %q, %v", text, err)
+	}
+	if differing := n.document.Newest().Copy.Check.Differing; differing != nil {
+		t.Errorf("%q are said to differ", differing)
+	}
 }

@@ -1,0 +1,65 @@
+package fsm_test
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"headcount/fsm"
+	"headcount/internal/audience"
+)
+
+func TestHoldingsEqualAPlainMap(t *testing.T) {
+	random, s := rand.New(rand.NewPCG(1, 2)), &shard{t: t, replica: newReplica(shardConfig)}
+	s.propose(shardSettings)
+	users, titles := make([]fsm.UserHash, 600), make([]string, 11)
+	for i := range users {
+		users[i] = fsm.HashUser(shardConfig.HashKey, fmt.Append(nil, "u", i))
+	}
+	for i := range titles {
+		titles[i] = fmt.Sprint("s", i)
+	}
+	expiries := map[[2]int]int64{}
+	for range 3000 {
+		user, title, expiry := random.IntN(len(users)), random.IntN(len(titles)+2), noon+3600*(1+random.Int64N(4))
+		s.write(noon, put(fmt.Sprint("u", user), fmt.Sprint("s", title), expiry))
+		expiries[[2]int{user, title}] = max(expiries[[2]int{user, title}], expiry)
+	}
+	s.write(noon, fsm.Record{Op: fsm.OpEmpty, Segment: []byte("s3")})
+	s.write(noon, fsm.Record{Op: fsm.OpSuppress, ID: []byte("u7"), Expiry: noon + day})
+	maps.DeleteFunc(expiries, func(key [2]int, _ int64) bool { return key[0] == 7 || key[1] == 3 })
+
+	const at = noon + 2*3600 - 1
+	s.Count(at+2, []byte("s0")) // another read has seen the next bucket end
+	held, owned := s.Holdings(at, users, titles)
+	for user := range users {
+		for title := range titles {
+			if expiry := expiries[[2]int{user, title}]; !owned || held.Has(user, title) != (expiry > at) {
+				t.Fatalf("u%d is in s%d until %d, but at %d: %v, owned %v", user, title, expiry, at, held.Has(user, title), owned)
+			}
+		}
+	}
+}
+
+func TestPendingCountsTheWritesAfterACursor(t *testing.T) {
+	s := &shard{t: t, replica: newReplica(shardConfig)}
+	s.propose(shardSettings)
+	s.write(noon, put("u1", "a", noon+day), put("u2", "a", noon+day), put("u1", "next", noon+day))
+	cursor, titles := s.index, []string{"a", "list", "next"}
+	s.write(noon, put("u1", "a", noon+2*day), put("u3", "a", noon+day), put("u3", "other", noon+day), remove("u2", "a"))
+	s.write(noon, fsm.Record{Op: fsm.OpErase, ID: []byte("u9")})
+	s.write(noon, fsm.Record{Op: fsm.OpReplace, Segment: []byte("list"), With: []byte("next"), Number: 1})
+
+	want := []audience.Pending{{Members: 2, Additions: 2, Removals: 2}, {Members: 1, Removals: 1, Rewritten: true}, {Removals: 1, Rewritten: true}}
+	if got := s.Pending(noon, cursor, titles, 100); !slices.Equal(got, want) {
+		t.Errorf("%+v, want %+v", got, want)
+	}
+	if got := s.Pending(noon, cursor, titles, 0); got != nil {
+		t.Errorf("without reading a record: %+v", got)
+	}
+	if got := s.Pending(noon, s.index, titles, 0); !slices.Equal(got, []audience.Pending{{Members: 2}, {Members: 1}, {}}) {
+		t.Errorf("of a database that has all: %+v", got)
+	}
+}
