@@ -17,7 +17,8 @@ import (
 )
 
 const exportHelp = `With --segment, --audience or --saved, it writes one line for each user, which import --segment can read. It first waits
-until PostgreSQL has what the cluster has, so it needs --url too, and a token needs the roles read and monitor.`
+until PostgreSQL has what the cluster has, and then leaves out the users whom the cluster excludes. So it needs --url too,
+and a token needs the roles read and monitor.`
 
 func exportCommand() *cobra.Command {
 	var (
@@ -72,7 +73,7 @@ func exportCommand() *cobra.Command {
 	f.StringArrayVar(&audiences, "audience", nil, "write the users of this `expression`, as for headcount audience")
 	f.StringArrayVar(&saved, "saved", nil, "write the users of the saved audience with this `name`")
 	f.DurationVar(&o.Wait, "wait", time.Minute, "with --segment, --audience or --saved: how long to wait for PostgreSQL to catch up")
-	f.BoolVar(&o.NoWait, "no-wait", false, "with --segment, --audience or --saved: export what PostgreSQL has; only --saved still asks the cluster")
+	f.BoolVar(&o.NoWait, "no-wait", false, "with --segment, --audience or --saved: export what PostgreSQL has, unchecked; only --saved still asks the cluster")
 	f.StringVar(&format, "format", "ndjson", "ndjson or csv")
 	f.BoolVar(&asJSON, "json", false, "the same as --format ndjson")
 	f.BoolVar(&o.ForSpreadsheets, "for-spreadsheets", false, "with --format csv: put an apostrophe before names that a spreadsheet would evaluate or round")

@@ -47,6 +47,6 @@ export function memberList(path, name) {
 function doubts(headers, warning) {
   const seconds = Math.ceil(Number(headers.get("Headcount-Copy-Age")));
   const copy = headers.has("Headcount-Copy-Differs") ? warned("this list may lack members: PostgreSQL, where it comes from, differs from the cluster in its segments")
-    : seconds ? [h("p", { class: "faint" }, `The list comes from PostgreSQL, and may lack up to ${counted(seconds, "second")} of writes.`)] : [];
+    : seconds ? [h("p", { class: "faint" }, `The list comes from PostgreSQL, and may lack up to ${counted(seconds, "second")} of additions.`)] : [];
   return [...warned(warning), ...copy];
 }
