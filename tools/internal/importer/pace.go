@@ -5,53 +5,41 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
 	"headcount/client"
+	"headcount/internal/lag"
 	"headcount/internal/wait"
 )
 
 // Other writes reach PostgreSQL after those that an import has sent before them. So it stays this close to the copy.
-const (
-	aheadRecordsMax = 250_000 // two full flushes, and a little
-	aheadRecordsMin = 50_000  // with fewer, a busy cluster would starve the import
-	aheadMax        = 3 * time.Second
+var aheadMax = lag.Limit{
+	Age:        3 * time.Second,
+	RecordsMin: 50_000,  // with fewer, a busy cluster would starve the import
+	RecordsMax: 250_000, // two full flushes, and a little
+}
 
-	stuckAfter = 30 * time.Second // a copy that shows no progress holds up no import
-	askEvery   = 50 * time.Millisecond
-)
+const askEvery = 50 * time.Millisecond
 
 var errAhead = errors.New("the copy in PostgreSQL is behind; --full-speed would not wait for it")
 
 // pace follows how far PostgreSQL has the writes of an import. Any goroutine may use it.
 type pace struct {
-	mu           sync.Mutex
-	pending      []written // in the order of their replies
-	sent, copied int64     // records
-	room         int64     // the records that the copy has lately taken in aheadMax
-	all          client.Version
-	stage        client.CopyStage // the last that was heard
-	moved        time.Time        // when the copy last got further, or had nothing to do
-}
-
-// written is all that was acknowledged at some time.
-type written struct {
-	version client.Version
-	records int64
-	lacked  int64 // of those, by PostgreSQL
-	at      time.Time
+	mu     sync.Mutex
+	window lag.Window[client.Version] // each version covers all that was acknowledged before
+	all    client.Version
+	stage  client.CopyStage // the last that was heard
 }
 
 // note takes an acknowledged request.
 func (p *pace) note(v client.Version, records int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.pending) == 0 {
-		p.moved = time.Now()
-	}
-	if p.all, p.sent = p.all.Merge(v), p.sent+int64(records); p.stage != client.CopyOff {
-		p.pending = append(p.pending, written{p.all, p.sent, p.sent - p.copied, time.Now()})
+	p.all = p.all.Merge(v)
+	if p.stage != client.CopyOff {
+		p.window.Add(p.all, int64(records), time.Now())
 	}
 }
 
@@ -59,17 +47,16 @@ func (p *pace) note(v client.Version, records int) {
 func (p *pace) isAhead() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.pending) > 0 && p.stage != client.CopyUnavailable && time.Since(p.moved) < stuckAfter &&
-		(p.sent-p.copied > min(max(p.room, aheadRecordsMin), aheadRecordsMax) || time.Since(p.pending[0].at) > aheadMax)
+	return p.stage != client.CopyUnavailable && p.window.IsAhead(p.window.Sent, aheadMax, time.Now())
 }
 
 // follow asks until ctx ends. It takes larger steps while the copy has what it asks for.
 func (p *pace) follow(ctx context.Context, headcount *client.Client) {
 	for step := 1; ctx.Err() == nil; {
 		p.mu.Lock()
-		asked := p.pending[:min(step, len(p.pending))]
+		asked := slices.Clone(p.window.Pending[:min(step, len(p.window.Pending))])
 		p.mu.Unlock()
-		if len(asked) > 0 && p.heard(asked, stageOf(ctx, headcount, asked[len(asked)-1].version)) && len(asked) == step {
+		if len(asked) > 0 && p.heard(asked, stageOf(ctx, headcount, asked[len(asked)-1].Version)) && len(asked) == step {
 			step *= 2
 			continue
 		}
@@ -79,16 +66,14 @@ func (p *pace) follow(ctx context.Context, headcount *client.Client) {
 }
 
 // heard takes the stage of the first writes, and reports whether the copy has passed them.
-func (p *pace) heard(asked []written, stage client.CopyStage) bool {
+func (p *pace) heard(asked []lag.Write[client.Version], stage client.CopyStage) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch p.stage = stage; stage {
 	case client.CopyOff:
-		p.pending = nil
+		p.window.Pending = nil
 	case client.CopyChanging, client.CopyDone:
-		last := asked[len(asked)-1]
-		p.pending, p.copied, p.moved = p.pending[len(asked):], last.records, time.Now()
-		p.room = last.lacked * int64(aheadMax) / int64(max(time.Since(last.at), askEvery))
+		p.window.Pass(len(asked), time.Now())
 		return true
 	}
 	return false
@@ -112,7 +97,7 @@ func (p *pace) describe() string {
 	if p.stage == "" || p.stage == client.CopyOff {
 		return ""
 	}
-	return fmt.Sprintf(" (PostgreSQL has %d of %d)", p.copied, p.sent)
+	return fmt.Sprintf(" (PostgreSQL has %d of %d)", p.window.Copied, p.window.Sent)
 }
 
 // paced runs an import beside its pace, and then waits for the copy if it should.

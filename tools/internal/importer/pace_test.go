@@ -10,21 +10,23 @@ import (
 
 // The import could send a million records a second. A linearizable list waits for the copy for five seconds.
 func TestThePaceKeepsACopyOfAnySpeedBusyAndClose(t *testing.T) {
-	const step, steps = 10 * time.Millisecond, 6000
+	const step, steps, records = 10 * time.Millisecond, 6000, 10_000
 	for _, perSecond := range []int64{15_000, 30_000, 100_000, 500_000} {
 		synctest.Test(t, func(t *testing.T) {
 			var p pace
+			var sentAt []time.Time
 			var copied int64
 			var longest time.Duration
 			for range steps {
 				if !p.isAhead() {
-					p.note(client.Version{}, 10_000)
+					p.note(client.Version{}, records)
+					sentAt = append(sentAt, time.Now())
 				}
 				time.Sleep(step)
-				copied = min(copied+perSecond/int64(time.Second/step), p.sent)
-				for len(p.pending) > 0 && p.pending[0].records <= copied {
-					longest = max(longest, time.Since(p.pending[0].at))
-					p.heard(p.pending[:1], client.CopyDone)
+				copied = min(copied+perSecond/int64(time.Second/step), p.window.Sent)
+				for p.window.Copied+records <= copied {
+					longest = max(longest, time.Since(sentAt[p.window.Copied/records]))
+					p.heard(p.window.Pending[:1], client.CopyDone)
 				}
 			}
 			if could := perSecond * int64(step*steps/time.Second); copied < could*99/100 || longest > 4500*time.Millisecond {

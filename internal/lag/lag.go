@@ -1,0 +1,65 @@
+// Package lag has the rule that keeps a sender close to the copy in PostgreSQL. An import and postgres.lag_max share it.
+//
+// The age of the oldest write that the copy lacks is not enough: by the time that it shows, a sender that is five times
+// as fast has queued five times the limit. So the rule also bounds the records, by the rate at which the copy takes them.
+// Each sender measures its own share of that rate, so senders need not know of each other.
+package lag
+
+import "time"
+
+const (
+	// StuckAfter is for how long a copy may show no progress before it holds up nobody.
+	StuckAfter = 30 * time.Second
+
+	measuredMin = 50 * time.Millisecond // nobody asks more often, so a shorter time says nothing about the rate
+	pendingMax  = 1 << 14               // further writes are joined to the last
+)
+
+// Limit is how far a sender may be ahead: by Age, and by the records that the copy takes in that time.
+type Limit struct {
+	Age                    time.Duration
+	RecordsMin, RecordsMax int64 // whatever the rate
+}
+
+// Window has the writes of one sender that the copy lacks. V is the version of a write. The zero value is ready. It
+// reads no clock, and has no lock.
+type Window[V any] struct {
+	Pending      []Write[V] // oldest first
+	Sent, Copied int64      // records
+	Moved        time.Time  // when the copy last got further, or had nothing to do
+
+	rate float64 // records a second
+}
+
+// Write is an acknowledged request.
+type Write[V any] struct {
+	Version V
+	sent    int64 // records, up to and with its own
+	lacked  int64 // of those, by the copy at the time
+	at      time.Time
+}
+
+// Add notes an acknowledged request.
+func (w *Window[V]) Add(version V, records int64, now time.Time) {
+	if len(w.Pending) == 0 {
+		w.Moved = now
+	}
+	w.Sent += records
+	w.Pending = append(w.Pending[:min(len(w.Pending), pendingMax-1)], Write[V]{version, w.Sent, w.Sent - w.Copied, now})
+}
+
+// Pass notes that the copy has the first n pending writes.
+func (w *Window[V]) Pass(n int, now time.Time) {
+	last := w.Pending[n-1]
+	w.Pending, w.Copied, w.Moved = w.Pending[n:], last.sent, now
+	w.rate = float64(last.lacked) / max(now.Sub(last.at), measuredMin).Seconds()
+}
+
+// IsAhead reports whether the records up to position, a value that Sent has had, are further ahead than the limit.
+func (w *Window[V]) IsAhead(position int64, l Limit, now time.Time) bool {
+	if len(w.Pending) == 0 || position <= w.Copied || now.Sub(w.Moved) >= StuckAfter {
+		return false
+	}
+	room := min(max(int64(w.rate*l.Age.Seconds()), l.RecordsMin), l.RecordsMax)
+	return position-w.Copied > room || now.Sub(w.Pending[0].at) > l.Age
+}
