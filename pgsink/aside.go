@@ -76,6 +76,7 @@ func (r *run) setAside(ctx context.Context, cursor place) (_ place, err error) {
 	}
 	defer func() { r.written = time.Time{} }()
 	defer r.sink.stats.waits(r.stream, "")
+	defer a.tellOvertaken(0)
 	r.setBehind(false)
 	a.overtakes = a.overtakes || len(a.state.Jobs) > 0
 	a.publish()
@@ -130,7 +131,17 @@ func (a *aside) unlock() {
 	<-a.turns
 }
 
-func (a *aside) publish() { a.latest.Store(&view{a.state, a.rowsMax}) }
+func (a *aside) publish() {
+	a.latest.Store(&view{a.state, a.rowsMax})
+	a.tellOvertaken(a.state.Through)
+}
+
+// tellOvertaken tells the outbox how far the other writes are, which no acknowledgement shows while there are jobs.
+func (a *aside) tellOvertaken(index uint64) {
+	if outbox, ok := a.outbox.(interface{ Overtaken(index uint64) }); ok {
+		outbox.Overtaken(index)
+	}
+}
 
 func (a *aside) look() (state pglayout.Aside, rowsMax int) {
 	v := a.latest.Load()

@@ -124,6 +124,10 @@ func (o *Outbox) Owns(entry uint64, id []byte) bool {
 // After is [fsm.Machine.OutboxAfter].
 func (o *Outbox) After() map[uint32]uint64 { return o.of.Machine.OutboxAfter() }
 
+// Overtaken notes that PostgreSQL has the entries up to index, except for the large segments that it is still emptying
+// or replacing. 0: there are none.
+func (o *Outbox) Overtaken(index uint64) { o.of.overtaken.Store(index) }
+
 // Ack replicates that PostgreSQL has everything up to index.
 func (o *Outbox) Ack(ctx context.Context, index uint64) error {
 	if index > o.Acked() && index >= o.of.Machine.OutboxLast() {

@@ -65,7 +65,8 @@ type Replica struct {
 	rates     outboxRates
 
 	purges     purges
-	copyIdleAt atomic.Int64 // when PostgreSQL was last seen to have all of the outbox, in this leadership; Unix seconds
+	copyIdleAt atomic.Int64  // when PostgreSQL was last seen to have all of the outbox, in this leadership; Unix seconds
+	overtaken  atomic.Uint64 // see [Outbox.Overtaken]
 
 	preparation atomic.Pointer[preparation] // nil: no split is being prepared here
 	unprepared  atomic.Pointer[error]       // of the last attempt to begin one

@@ -28,6 +28,10 @@ func (r *Replica) Report() peers.GroupReport {
 	}
 	if g.Role == raftgroup.Leader {
 		g.Copied = &peers.Copied{OutboxRows: s.OutboxRows, OutboxBytes: s.OutboxBytes, OutboxBytesMax: int64(s.Settings.OutboxBytesMax), PostgresIndex: s.OutboxAcked}
+		g.Passed = max(s.OutboxAcked, r.overtaken.Load())
+		if g.Passed >= r.Machine.OutboxLast() { // later entries have no rows
+			g.Passed = s.Index
+		}
 		if s.OutboxSince > 0 {
 			g.Copied.OutboxOldestSeconds = max(r.Clock.Now()-s.OutboxSince, 0)
 			r.rates.report(g.Copied, time.Now())
