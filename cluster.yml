@@ -241,6 +241,12 @@ postgres:
   # each node needs 5 × (outbox_bytes_max + window_bytes_max) × cluster.shards of disk.
   outbox_bytes_max: 4GiB
 
+  # Senders of bulk additions are slowed so that the copy, and with it the feed of changes,
+  # stays about this far behind. Their writes take effect at once, but each reply may take up
+  # to 8s. Small requests, removals and erasures are never slowed, nor is anything while
+  # PostgreSQL is down. Whole seconds, for example 10s. 0s turns it off.
+  lag_max: 0s
+
   # The window holds recent writes that PostgreSQL already has, up to this size or this age,
   # whichever is reached first. They are copied again if PostgreSQL is restored from a
   # backup, or fails over to a standby that lacks them. A size of 0 disables the window.

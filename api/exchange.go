@@ -29,6 +29,7 @@ type exchange struct {
 	asking  bool // it has one of the questionSlots
 
 	lookingUp bool // it has one of the lookupSlots
+	delay     replyDelay
 
 	who         *access.Token // nil: not known, or not asked for
 	grant       grant
@@ -118,7 +119,7 @@ func (x *exchange) refuseBody() bool {
 // deferred directly.
 func (s *Server) finish(x *exchange, started time.Time) {
 	cause := recover()
-	ctx := x.ctx
+	ctx, delay := x.ctx, x.delay
 	if x.holding {
 		x.holding = false
 		s.heldSlots.release()
@@ -155,10 +156,13 @@ func (s *Server) finish(x *exchange, started time.Time) {
 		// After a panic, somebody may still hold a part of it.
 		s.release(x)
 	}
+	if delay.isAhead != nil {
+		s.delayReply(ctx, delay, started)
+	}
 }
 
 func (s *Server) release(x *exchange) {
-	x.ctx, x.target = nil, target{}
+	x.ctx, x.target, x.delay = nil, target{}, replyDelay{}
 	x.who, x.grant, x.subject, x.details, x.overstepped, x.statusOnly = nil, grant{}, "", nil, false, false
 	x.body.Close()
 	x.read, x.asked = node.Read{}, query.Asked{}

@@ -102,6 +102,9 @@ type extras struct {
 		CheckTimely(sent, now time.Time) error
 		LateMax() (_ time.Duration, holds bool)
 	}
+	throttling interface {
+		Throttle(version []node.ShardIndex, additions int) (isAhead func() bool)
+	}
 	// It takes [fsm.OpPutRounded]. Any other service gets exact expiries.
 	rounder interface{ BucketSeconds() int64 }
 }
@@ -121,6 +124,7 @@ func extrasOf(service Service) (e extras) {
 	offer(service, &e.glancing)
 	offer(service, &e.dismissing)
 	offer(service, &e.timely)
+	offer(service, &e.throttling)
 	offer(service, &e.rounder)
 	return e
 }

@@ -21,6 +21,8 @@ type Settings struct {
 	OutboxWindowBytesMax uint64 `json:"outboxWindowBytesMax"`          // per shard, of what PostgreSQL has
 	OutboxWindowSeconds  uint64 `json:"outboxWindowSeconds,omitempty"` // the same by age; 0: however old
 
+	LagSecondsMax int64 `json:"lagSecondsMax,omitempty"` // of the copy, beyond which bulk additions are slowed; 0: never
+
 	PurgeWithinSeconds int64 `json:"purgeWithinSeconds,omitempty"` // see [Settings.PurgeWithin]
 
 	TickSchedule string `json:"tickSchedule"`
@@ -42,6 +44,7 @@ func (s *Settings) table(c *config.Config) map[string]entry {
 		"postgres.outbox_bytes_max": size(&s.OutboxBytesMax, &c.Postgres.OutboxBytesMax),
 		"postgres.window_bytes_max": size(&s.OutboxWindowBytesMax, &c.Postgres.WindowBytesMax),
 		"postgres.window_max":       seconds(&s.OutboxWindowSeconds, &c.Postgres.WindowMax),
+		"postgres.lag_max":          seconds(&s.LagSecondsMax, &c.Postgres.LagMax).since(15),
 		"tick.schedule":             text(&s.TickSchedule, &c.Tick.Schedule),
 		"tick.time_zone":            text(&s.TickTimeZone, &c.Tick.TimeZone),
 	}

@@ -94,6 +94,7 @@ func TestAKeyChangesOnlyItsOwnSetting(t *testing.T) {
 		{"postgres.outbox_bytes_max", "3GiB", 0},
 		{"postgres.window_bytes_max", "0", 0},
 		{"postgres.window_max", "36h", 0},
+		{"postgres.lag_max", "5s", 15},
 		{"tick.schedule", "5 * * * *", 0},
 		{"tick.time_zone", "Europe/Berlin", 0},
 	} {

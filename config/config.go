@@ -108,6 +108,7 @@ type Postgres struct {
 
 	Retention  time.Duration // rows that expired longer ago are deleted; 0: they stay
 	CheckEvery time.Duration // how often the cluster compares itself with the copy; 0: never
+	LagMax     time.Duration // replicated setting: bulk additions are slowed while the copy is further behind; 0: never
 }
 
 // Backup says when one of the nodes writes a backup.

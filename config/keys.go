@@ -72,6 +72,7 @@ func keys(c *Config) []key {
 			span("window_max", &c.Postgres.WindowMax, time.Second, 400*day),
 			span("retention", &c.Postgres.Retention, 0, 3650*day),
 			span("check_every", &c.Postgres.CheckEvery, 0, 400*day),
+			value("lag_max", &c.Postgres.LagMax, wholeSeconds(0, day)),
 		),
 		section("changes",
 			span("keep", &c.Changes.Keep, 10*time.Second, 400*day),

@@ -3,9 +3,11 @@ package node
 import (
 	"context"
 	"sync"
+	"time"
 
 	"headcount/internal/compare"
 	"headcount/internal/wait"
+	"headcount/node/internal/groups"
 	"headcount/node/internal/replica"
 )
 
@@ -49,4 +51,29 @@ func (n *Node) explainCopy(shard uint32, c *Copied) {
 	if n.options.CopyWait != nil {
 		c.PostgresWait = n.options.CopyWait(shard)
 	}
+}
+
+// Throttle notes the additions of a request that was applied up to version. To keep to postgres.lag_max, its sender
+// should wait while isAhead, which is nil if it need not wait at all.
+func (n *Node) Throttle(version []ShardIndex, additions int) (isAhead func() bool) {
+	return n.throttle.Add(version, additions)
+}
+
+func (n *Node) lagMax() time.Duration {
+	return time.Duration(n.document.Newest().Settings.LagSecondsMax) * time.Second
+}
+
+// copyProgress returns what the shards' leaders have last reported.
+func (n *Node) copyProgress() (passed map[uint32]uint64, failing bool) {
+	state := n.document.Newest()
+	passed = make(map[uint32]uint64)
+	for _, report := range n.health.Reports(state) {
+		for shard := range uint32(state.ShardCount()) {
+			if g := report.Groups[groups.ShardName(shard)]; g.Copied != nil {
+				passed[shard] = max(passed[shard], g.Passed)
+				failing = failing || g.Copied.PostgresFailure != ""
+			}
+		}
+	}
+	return passed, failing
 }

@@ -24,6 +24,7 @@
 //	resync      making the cluster equal to PostgreSQL
 //	checks      comparing it with its copy there
 //	health      readiness, findings and vitals
+//	throttle    which bulk senders wait for the copy
 //
 // # Requests
 //

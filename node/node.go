@@ -29,6 +29,7 @@ import (
 	"headcount/node/internal/replica"
 	"headcount/node/internal/resync"
 	"headcount/node/internal/shards"
+	"headcount/node/internal/throttle"
 	"headcount/raftgroup"
 )
 
@@ -54,6 +55,7 @@ type Node struct {
 	resyncs   *resync.Runner
 	checks    *checks.Checker
 	health    *health.Monitor
+	throttle  *throttle.Throttle
 
 	feedReaders atomic.Int64
 	schedule    atomic.Pointer[Schedule]
@@ -145,6 +147,7 @@ func (n *Node) assemble() (err error) {
 		Self: o.Self.ID, Started: n.started, Life: &n.life, Clock: n.clock, Dir: n.dir, Document: n.document, Peers: n.peers, Groups: n.groups,
 		Members: n.members, Shards: n.shards, Capacity: n.capacity, Resyncs: n.resyncs, Checks: n.checks, Logger: o.Logger,
 	}}
+	n.throttle = &throttle.Throttle{LagMax: n.lagMax, Progress: n.copyProgress}
 	replicas.Duties = []replica.Duty{n.copyOutbox, n.capacity.AskForSplits}
 	replicas.ShardZeroDuties = []replica.Duty{n.audiences.Lead, n.checks.Lead}
 	if o.Feed != nil {

@@ -38,6 +38,12 @@ func (o Outcome) Records() (read uint64, causes rejected.Counts) {
 	return o.tally.number, o.tally.causes
 }
 
+// Additions returns how many were applied and may give a row in PostgreSQL.
+func (o Outcome) Additions() int {
+	counts := &o.tally.counts
+	return int(counts[fsm.Created] + counts[fsm.Renewed] + counts[fsm.Unchanged] + counts[fsm.Expired])
+}
+
 // AppendMembers appends the counts to the object of a reply or of a problem.
 func (o Outcome) AppendMembers(dst []byte) []byte {
 	if dst = o.tally.appendCounts(dst); o.Problem.Status == 0 {

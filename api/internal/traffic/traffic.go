@@ -21,8 +21,9 @@ var statuses = [...]int{
 // Metrics are the metrics of one server, in a set of their own. All methods
 // may be called from many goroutines at once.
 type Metrics struct {
-	InFlight atomic.Int64
-	Panics   *metrics.Counter
+	InFlight  atomic.Int64
+	Panics    *metrics.Counter
+	Throttled *metrics.FloatCounter // seconds
 
 	set    *metrics.Set
 	labels []string // by route number
@@ -42,6 +43,7 @@ func New(labels []string, connections, rejected func() float64) *Metrics {
 		durations: make([]metric.Durations, len(labels)),
 	}
 	m.Panics = m.set.NewCounter("headcount_http_panics_total")
+	m.Throttled = m.set.NewFloatCounter("headcount_http_throttled_seconds_total")
 	m.set.NewGauge("headcount_http_requests_in_flight", func() float64 { return float64(m.InFlight.Load()) })
 	m.set.NewGauge("headcount_http_connections", connections)
 	m.set.NewGauge("headcount_http_connections_rejected_total", rejected)
