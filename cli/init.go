@@ -34,6 +34,8 @@ security:
   tokens_file: /etc/headcount/tokens.yml
 write:
   memory_bytes_max: %q
+postgres:
+  lag_max: 10s
 backup:
   to: %q
 log:

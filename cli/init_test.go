@@ -34,6 +34,9 @@ func TestInitWritesAllOrNothing(t *testing.T) {
 	}
 
 	wantExit(t, good, exitOK, "wrote site")
+	if c, err := config.Load("site/cluster.yml"); err != nil || c.Postgres.LagMax == 0 {
+		t.Errorf("postgres.lag_max is not on: %v", err)
+	}
 	before, _ := os.ReadFile("site/admin.env")
 	wantExit(t, good, exitFailed, "nothing was written")
 	if after, _ := os.ReadFile("site/admin.env"); len(before) == 0 || !bytes.Equal(after, before) {
