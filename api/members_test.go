@@ -31,23 +31,17 @@ func (t *town) Copied(context.Context, node.Read) (roster.Stage, error) {
 	return roster.Copied, t.readErr
 }
 
-// Replacements has one, with the number 7.
-func (t *town) Replacements(_ context.Context, after uint64) (roster.Replacements, error) {
-	since := roster.Replacements{Complete: true, Next: 8}
-	if after < 7 {
-		since.Titles = []string{"ads-1", "news"}
-	}
-	return since, t.readErr
+// ReplacedSince has one replacement, of news at index 7.
+func (t *town) ReplacedSince(_ context.Context, version []node.ShardIndex, titles []string) (bool, []node.ShardIndex, error) {
+	return len(version) > 0 && version[0].Index < 7 && slices.Contains(titles, "news"), []node.ShardIndex{{Index: 8}}, t.readErr
 }
 
-func TestReplacements(t *testing.T) {
+func TestReplacedSinceAVersion(t *testing.T) {
 	s := serve(t, newTown(), Options{})
-	s.wants(t, "GET /replacements", 200, `{"titles":[],"complete":true,"next":"8"}`)
-	s.wants(t, "GET /replacements?after=6", 200, `"titles":["ads-1","news"]`)
-	s.wants(t, "GET /replacements?after=now", 400, "the next of an earlier response")
-	token, secret := access.NewToken("ads", access.Read, "ads-")
-	s.SetPolicy(Policy{Tokens: access.NewTokens(token)})
-	s.wants(t, "GET /replacements?after=6", 200, `"titles":["ads-1"]`, "Authorization: Bearer "+secret)
+	const request = `POST /audience/replaced {"q":"a AND NOT news"}`
+	s.wants(t, request, 200, `{"replaced":false,"version":"0:8"}`)
+	s.wants(t, request, 200, `"replaced":true`, "Headcount-Min-Version: 0:6")
+	s.wants(t, request, 200, `"replaced":false`, "Headcount-Min-Version: 0:8")
 }
 
 func TestPagesOfMembers(t *testing.T) {

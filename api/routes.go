@@ -77,7 +77,7 @@ func servedRoutes() []route {
 		{method: "GET", pattern: "/audience/users", serve: (*exchange).getAudienceMembers, role: access.Members, audit: "members", query: query.Members | query.Expression},
 		{method: "POST", pattern: "/audience/users", serve: (*exchange).getAudienceMembers, role: access.Members, audit: "members", body: true, query: query.Members},
 		{method: "GET", pattern: "/audiences/{name}/users", serve: (*exchange).getSavedMembers, role: access.Members, audit: "members", query: query.Members},
-		{method: "GET", pattern: "/replacements", serve: (*exchange).getReplacements, role: access.Read, query: query.After},
+		{method: "POST", pattern: "/audience/replaced", serve: (*exchange).postReplaced, role: access.Read, body: true, query: query.Version},
 		{method: "GET", pattern: "/copy", serve: (*exchange).getCopy, role: access.Read | access.Write | access.Members, query: query.Read},
 		{method: "GET", pattern: "/changes", serve: (*exchange).getChanges, role: access.Members, query: query.Changes}, // it audits pages with events
 		{method: "GET", pattern: "/watches", serve: (*exchange).getWatches, role: access.Read, query: query.Read},

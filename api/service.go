@@ -72,8 +72,8 @@ type extras struct {
 	members interface {
 		ListMembers(ctx context.Context, r node.Read, q roster.Query) (*roster.List, error)
 	}
-	replacements interface {
-		Replacements(ctx context.Context, after uint64) (roster.Replacements, error)
+	replaced interface {
+		ReplacedSince(ctx context.Context, version []node.ShardIndex, titles []string) (bool, []node.ShardIndex, error)
 	}
 	copying interface {
 		Copied(ctx context.Context, r node.Read) (roster.Stage, error)
@@ -115,7 +115,7 @@ func extrasOf(service Service) (e extras) {
 	offer(service, &e.audiences)
 	offer(service, &e.saving)
 	offer(service, &e.members)
-	offer(service, &e.replacements)
+	offer(service, &e.replaced)
 	offer(service, &e.copying)
 	offer(service, &e.watching)
 	offer(service, &e.lister)

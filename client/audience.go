@@ -50,6 +50,21 @@ func (c *Client) AudienceSegments(ctx context.Context, expression string, option
 	return ranking, err
 }
 
+// ReplacedSince reports whether a segment of an expression may have been emptied or replaced after a version that an earlier
+// call has returned. Begin with nil. It tells whether many reads of an audience were of the same lists.
+func (c *Client) ReplacedSince(ctx context.Context, expression string, v Version) (replaced bool, latest Version, err error) {
+	var reply struct {
+		Replaced bool
+		Version  string
+	}
+	err = c.audience(ctx, "ask whether a segment was replaced", "/audience/replaced", expression, []ReadOption{AtLeast(v)}, &reply)
+	if err != nil {
+		return false, nil, err
+	}
+	latest, err = ParseVersion(reply.Version)
+	return reply.Replaced, latest, err
+}
+
 func (c *Client) audience(ctx context.Context, doing, path, expression string, options []ReadOption, value any) error {
 	if !utf8.ValidString(expression) {
 		return fmt.Errorf("%s: the expression is not valid UTF-8", doing)

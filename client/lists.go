@@ -32,20 +32,3 @@ func (c *Client) Replace(ctx context.Context, title, with string) (Written, erro
 		effects: removes,
 	})
 }
-
-// Replacements says which segments were replaced in some time.
-type Replacements struct {
-	Titles   []string `json:"titles"`   // that were replaced, or took the place of another
-	Complete bool     `json:"complete"` // otherwise the node has forgotten the earliest
-	Next     string   `json:"next"`
-}
-
-// Replacements returns those since the call that has returned after as its Next. With "", it returns only a Next.
-func (c *Client) Replacements(ctx context.Context, after string) (since Replacements, err error) {
-	r := request{doing: "ask which segments were replaced", method: http.MethodGet, path: "/replacements"}
-	if after != "" {
-		r = r.with([]ReadOption{After(after)})
-	}
-	_, err = c.do(ctx, r, &since)
-	return since, err
-}

@@ -85,6 +85,7 @@ func (st *state) apply(index, term uint64, entry []byte) (*Result, error) {
 	if v := d.byte(); v != commandVersion {
 		return nil, fmt.Errorf("%w: version %d", errCommand, v)
 	}
+	st.rewrites.prepare(st.index)
 	var result *Result
 	toSweep := sweepMembers
 	switch kind := d.byte(); kind {
@@ -234,6 +235,9 @@ func (st *state) applyRecord(u *upcoming, news *outboxEntry) (s Status, isNews b
 		return st.erase(u.key), true
 	}
 	st.extended = true
+	if u.record.Op.IsWholeSegment() {
+		st.rewrites.note(news.index, &u.record)
+	}
 	switch u.record.Op {
 	case OpSuppress:
 		return st.suppress(u)

@@ -33,10 +33,10 @@ func TestHoldingsEqualAPlainMap(t *testing.T) {
 
 	const at = noon + 2*3600 - 1
 	s.Count(at+2, []byte("s0")) // another read has seen the next bucket end
-	held, owned := s.Holdings(at, users, titles)
+	held, owned := s.Holdings(at, noon+3*3600, users, titles)
 	for user := range users {
 		for title := range titles {
-			if expiry := expiries[[2]int{user, title}]; !owned || held.Has(user, title) != (expiry > at) {
+			if expiry := expiries[[2]int{user, title}]; !owned || held.Has(user, title) != (expiry > at) || held.Lasts(user, title) != (expiry > noon+3*3600) {
 				t.Fatalf("u%d is in s%d until %d, but at %d: %v, owned %v", user, title, expiry, at, held.Has(user, title), owned)
 			}
 		}
@@ -46,20 +46,47 @@ func TestHoldingsEqualAPlainMap(t *testing.T) {
 func TestPendingCountsTheWritesAfterACursor(t *testing.T) {
 	s := &shard{t: t, replica: newReplica(shardConfig)}
 	s.propose(shardSettings)
-	s.write(noon, put("u1", "a", noon+day), put("u2", "a", noon+day), put("u1", "next", noon+day))
+	s.write(noon, put("u1", "a", noon+day), put("u2", "a", noon+day), put("u4", "a", noon+3600), put("u1", "next", noon+day))
 	cursor, titles := s.index, []string{"a", "list", "next"}
 	s.write(noon, put("u1", "a", noon+2*day), put("u3", "a", noon+day), put("u3", "other", noon+day), remove("u2", "a"))
 	s.write(noon, fsm.Record{Op: fsm.OpErase, ID: []byte("u9")})
 	s.write(noon, fsm.Record{Op: fsm.OpReplace, Segment: []byte("list"), With: []byte("next"), Number: 1})
 
 	want := []audience.Pending{{Members: 2, Additions: 2, Removals: 2}, {Members: 1, Removals: 1, Rewritten: true}, {Removals: 1, Rewritten: true}}
-	if got := s.Pending(noon, cursor, titles, 100); !slices.Equal(got, want) {
+	if got, _ := s.Pending(noon+3600, cursor, titles, 100); !slices.Equal(got, want) {
 		t.Errorf("%+v, want %+v", got, want)
 	}
-	if got := s.Pending(noon, cursor, titles, 0); got != nil {
-		t.Errorf("without reading a record: %+v", got)
-	}
-	if got := s.Pending(noon, s.index, titles, 0); !slices.Equal(got, []audience.Pending{{Members: 2}, {Members: 1}, {}}) {
+	if got, _ := s.Pending(noon, s.index, titles, 0); !slices.Equal(got, []audience.Pending{{Members: 3}, {Members: 1}, {}}) {
 		t.Errorf("of a database that has all: %+v", got)
 	}
+	for range 50 {
+		s.write(noon, slices.Repeat([]fsm.Record{remove("nobody", "other")}, 1000)...)
+	}
+	if got, _ := s.Pending(noon, cursor, titles, 100); got != nil {
+		t.Errorf("beyond the limit: %+v", got)
+	}
+}
+
+func TestAReplicaKnowsOfRewritesUntilThereAreTooMany(t *testing.T) {
+	s := &shard{t: t, replica: newReplica(shardConfig)}
+	s.propose(shardSettings)
+	want := func(after uint64, title string, rewritten, known bool) {
+		t.Helper()
+		if r, k := s.Rewritten(after, []string{"other", title}); r != rewritten || k != known {
+			t.Errorf("%s after %d: %v, known %v", title, after, r, k)
+		}
+	}
+	first := s.index
+	s.write(noon, fsm.Record{Op: fsm.OpReplace, Segment: []byte("list"), With: []byte("next"), Number: 1})
+	second := s.index
+	s.write(noon, fsm.Record{Op: fsm.OpEmpty, Segment: []byte("a")})
+	want(first, "list", true, true)
+	want(first, "next", true, true)
+	want(second, "next", false, true)
+	want(second, "a", true, true)
+	for i := range 20_000 {
+		s.write(noon, fsm.Record{Op: fsm.OpEmpty, Segment: fmt.Append(nil, i)})
+	}
+	want(second, "a", false, false)
+	want(s.index, "a", false, true)
 }

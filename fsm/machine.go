@@ -100,6 +100,8 @@ type state struct {
 	postponedCount int
 	news           []byte   // the records of an entry that PostgreSQL must hear of
 	statuses       []Status // of the batch that is being applied
+
+	rewrites rewrites
 }
 
 // New returns an empty machine, as every replica begins.

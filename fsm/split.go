@@ -61,6 +61,7 @@ func (m *Machine) stepToSplit(child uint32, index uint64) *division {
 		d.halves[stays].order, h.order = st.order.Split(d.depth)
 	}
 	h.index, d.child.config.Shard = index, child
+	h.rewrites.prepare(0)          // the parent answers for the time before
 	for _, p := range st.history { // without their counts, so that the sums of the two histories are the old ones
 		h.addHistory(HistoryPoint{At: p.At})
 	}
@@ -89,6 +90,7 @@ func (m *Machine) switchTo(half *state) {
 	whole := m.mu.state
 	half.origins, half.originSum, half.outbox = whole.origins, whole.originSum, whole.outbox
 	half.history, half.historySum = whole.history, whole.historySum
+	half.rewrites = whole.rewrites
 	half.moveReadWatermark(whole.readWatermark)
 	m.mu.state = half
 	whole.division.child.unborn.Done()

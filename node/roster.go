@@ -15,9 +15,10 @@ func (n *Node) ListMembers(ctx context.Context, r Read, q roster.Query) (*roster
 	return n.reader.Members(ctx, r, q, n.checks.Notice)
 }
 
-// Replacements says which segments were replaced after a [roster.Replacements.Next]. It is a linearizable read.
-func (n *Node) Replacements(ctx context.Context, after uint64) (roster.Replacements, error) {
-	return n.reader.Replacements(ctx, after)
+// ReplacedSince reports whether one of the segments may have been emptied or replaced after a version that it has returned
+// before. It is a linearizable read.
+func (n *Node) ReplacedSince(ctx context.Context, version []ShardIndex, titles []string) (replaced bool, latest []ShardIndex, _ error) {
+	return n.reader.ReplacedSince(ctx, version, titles)
 }
 
 // Copied says how far PostgreSQL is with the writes that a read asks for.

@@ -144,14 +144,16 @@ func TestDownloadsOutlastASplitButNotTheirOwnReplacement(t *testing.T) {
 	ids, _ := c.add("kept", "u", nextWeek)
 	c.add("list", "u", nextWeek)
 	c.add("next", "new", nextWeek)
-	kept, replaced := c.beginDownload("kept"), c.beginDownload("list")
+	c.add("gone", "u", nextWeek)
+	kept, replaced, emptied := c.beginDownload("kept"), c.beginDownload("list"), c.beginDownload("gone")
 
 	var err error
 	n := c.nodes["n4"]
 	eventually(t, "an erasure, a replacement and a split", func() bool {
 		_, _, erasing := n.Write(fsm.Record{Op: fsm.OpErase, ID: []byte(ids[0])})
 		_, replacing := n.Replace([]byte("list"), []byte("next"), []byte("key"))
-		err = errors.Join(erasing, replacing, n.Split(3))
+		_, _, emptying := n.Empty([]byte("gone"))
+		err = errors.Join(erasing, replacing, emptying, n.Split(3))
 		return err == nil
 	}, func() any { return err })
 	eventually(t, "three shards, all read", func() bool {
@@ -162,8 +164,10 @@ func TestDownloadsOutlastASplitButNotTheirOwnReplacement(t *testing.T) {
 	if text, err := io.ReadAll(kept); err != nil || !slices.Equal(strings.Fields(string(text))[1:], ids[1:]) {
 		t.Errorf("the segment that was not replaced: %q, %v", text, err)
 	}
-	if text, err := io.ReadAll(replaced); err == nil || !strings.Contains(err.Error(), "replaced") {
-		t.Errorf("the segment that was replaced: %q, %v", text, err)
+	for how, download := range map[string]io.Reader{"replaced": replaced, "emptied": emptied} {
+		if text, err := io.ReadAll(download); err == nil || !strings.Contains(err.Error(), how) {
+			t.Errorf("the segment that was %s: %q, %v", how, text, err)
+		}
 	}
 	if differing := n.document.Newest().Copy.Check.Differing; differing != nil {
 		t.Errorf("%q are said to differ", differing)

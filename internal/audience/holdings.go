@@ -1,10 +1,10 @@
 package audience
 
-// Holdings says which of an expression's segments each user of a batch is in. Users are numbered by their position in
-// the batch, and titles as in [Expr.Titles].
+// Holdings says which of an expression's segments each user of a batch is in, and which of those memberships last beyond
+// some instant. Users are numbered by their position in the batch, and titles as in [Expr.Titles].
 type Holdings struct {
 	Titles int
-	Bits   []byte
+	Bits   []byte // two for each user and title
 }
 
 // NewHoldings returns holdings in which nobody is a member.
@@ -12,7 +12,7 @@ func NewHoldings(users, titles int) Holdings {
 	return Holdings{titles, make([]byte, users*rowBytes(titles))}
 }
 
-func rowBytes(titles int) int { return (titles + 7) / 8 }
+func rowBytes(titles int) int { return (titles + 3) / 4 }
 
 // Row returns the bits of one user, which share no byte with another's.
 func (h Holdings) Row(user int) []byte {
@@ -20,11 +20,24 @@ func (h Holdings) Row(user int) []byte {
 	return h.Bits[user*size:][:size]
 }
 
+const isMember, isLasting = 1, 2
+
 // Add makes a user a member.
-func (h Holdings) Add(user, title int) { h.Row(user)[title/8] |= 1 << (title % 8) }
+func (h Holdings) Add(user, title int, lasts bool) {
+	bits := byte(isMember)
+	if lasts {
+		bits |= isLasting
+	}
+	h.Row(user)[title/4] |= bits << (title % 4 * 2)
+}
+
+func (h Holdings) bits(user, title int) byte { return h.Row(user)[title/4] >> (title % 4 * 2) }
 
 // Has reports whether a user is a member.
-func (h Holdings) Has(user, title int) bool { return h.Row(user)[title/8]>>(title%8)&1 == 1 }
+func (h Holdings) Has(user, title int) bool { return h.bits(user, title)&isMember != 0 }
+
+// Lasts reports whether the user is one beyond the instant.
+func (h Holdings) Lasts(user, title int) bool { return h.bits(user, title)&isLasting != 0 }
 
 // Pending is a segment's size, and the writes to it that a snapshot of PostgreSQL lacks. They bound by how much the two
 // may differ.

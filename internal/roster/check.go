@@ -12,8 +12,8 @@ import (
 // Memory is the cluster, which has the last word on who is listed.
 type Memory interface {
 	// Holdings looks users up. The answer includes all writes of the snapshot, and all that were acknowledged before it.
-	Holdings(ctx context.Context, ids [][]byte) (audience.Holdings, error)
-	// Replaced reports whether a segment of the expression may have been replaced since the snapshot.
+	Holdings(ctx context.Context, ids [][]byte, horizon int64) (audience.Holdings, error)
+	// Replaced reports whether a segment of the expression may have been emptied or replaced since the snapshot.
 	Replaced(context.Context) (bool, error)
 	// Withheld is told of users whom PostgreSQL alone would have listed.
 	Withheld(users int)
@@ -22,7 +22,7 @@ type Memory interface {
 // ErrReplaced ends a list that would have only those users who are in both the old segment and the new one.
 var ErrReplaced = errors.New("a segment of this list was emptied or replaced while it was read: ask for the list again")
 
-// expirySlack is in seconds. A replica whose clock is that much ahead may have drained a membership already.
+// expirySlack is in seconds. It allows for a replica, or PostgreSQL, whose clock is ahead.
 const expirySlack = 30
 
 // check calls take for those users of a batch whom both their rows and memory put into the audience. Every list gets its
@@ -36,17 +36,18 @@ func (s *selection) check(ctx context.Context, b *batch, take Take) error {
 	withheld, soon := 0, s.Now()+expirySlack
 	for i, id := range b.ids {
 		inMemory := func(title int) bool { return held.Has(i, title) }
-		user.clear()
-		for _, r := range b.rowsOf(i) {
-			// A row that has expired counts if its bucket has not ended or its renewal is on the way, and not if it
-			// was written too late. Only memory knows which.
-			if r.expiry > s.began || inMemory(r.title) {
-				user.add(r.title, r.expiry)
-			}
+		// A row that has expired counts if its bucket has not ended or its renewal is on the way, and not if it was written
+		// too late. Only memory knows which.
+		user.load(b.rowsOf(i), func(r row) bool { return r.expiry > s.began || inMemory(r.title) })
+		for title, expiry := range user.expiries {
+			s.tally.segments[title].note(expiry > s.horizon, held.Lasts(i, title), expiry > soon && !inMemory(title))
 		}
-		s.tally.note(user.expiries, inMemory, soon)
 		until, byRows := user.until(s.Expr.Root)
 		byMemory := s.Expr.Root.Includes(inMemory)
+		if byMemory && !byRows { // in `trial OR paid`, the one may have ended while the other is on its way
+			user.load(b.rowsOf(i), func(row) bool { return true })
+			until, byRows = user.until(s.Expr.Root)
+		}
 		switch {
 		case byRows && byMemory:
 			if err := take(id, until); err != nil {
@@ -61,7 +62,6 @@ func (s *selection) check(ctx context.Context, b *batch, take Take) error {
 	if withheld == 0 {
 		return nil // so this part is the snapshot's own, whatever has happened since
 	}
-	s.tally.withheld += withheld
 	s.Memory.Withheld(withheld)
 	replaced, err := s.Memory.Replaced(ctx)
 	if replaced {
@@ -73,12 +73,12 @@ func (s *selection) check(ctx context.Context, b *batch, take Take) error {
 // holdings asks memory. A list that does without takes the rows at their word.
 func (s *selection) holdings(ctx context.Context, b *batch) (audience.Holdings, error) {
 	if s.Memory != nil {
-		return s.Memory.Holdings(ctx, b.ids)
+		return s.Memory.Holdings(ctx, b.ids, s.horizon)
 	}
 	held := audience.NewHoldings(len(b.ids), len(s.Expr.Titles))
 	for user := range b.ids {
 		for _, r := range b.rowsOf(user) {
-			held.Add(user, r.title)
+			held.Add(user, r.title, r.expiry > s.horizon)
 		}
 	}
 	return held, nil
@@ -90,13 +90,14 @@ type memberships struct {
 	ends     []int64 // those that are not 0
 }
 
-func (m *memberships) add(title int, expiry int64) {
-	m.expiries[title], m.ends = expiry, append(m.ends, expiry)
-}
-
-func (m *memberships) clear() {
+func (m *memberships) load(rows []row, counts func(row) bool) {
 	clear(m.expiries)
 	m.ends = m.ends[:0]
+	for _, r := range rows {
+		if counts(r) {
+			m.expiries[r.title], m.ends = r.expiry, append(m.ends, r.expiry)
+		}
+	}
 }
 
 // until reports whether the user is among those of a term, and at which expiry that first ends.

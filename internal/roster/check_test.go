@@ -86,15 +86,45 @@ func TestAListThatCannotBeConfirmedFails(t *testing.T) {
 	for name, cause := range map[string]func(*plainCluster){
 		"no replica": func(c *plainCluster) { c.down = errors.New("no replica") },
 		"replaced":   func(c *plainCluster) { c.replaced = true },
-		"emptied":    func(c *plainCluster) { c.pending = map[string]audience.Pending{"a": {Rewritten: true}} },
 	} {
 		f.hold("a1 a2", "a2 a3")
 		cause(f.cluster)
 		if page, err := f.list("a", "", 10); err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("%s: %+v, %v", name, page, err)
 		}
-		if _, ids, err := f.download("a", ""); err == nil || strings.Contains(ids, "1") || f.cluster.differing != nil {
+		if _, ids, err := f.download("a", ""); err == nil || ids != "" || f.cluster.differing != nil {
 			t.Errorf("%s: downloaded %q, %v, and %q differ", name, ids, err, f.cluster.differing)
 		}
+	}
+}
+
+func TestExpiredRowsMayBeDeletedBeforeTheirBucketEnds(t *testing.T) {
+	f := newFixture(t)
+	f.hold("a1 a3", "a1 a2 a3 o3")
+	f.cluster.pending = map[string]audience.Pending{}
+	f.cluster.ending = map[[2]string]bool{{"2", "a"}: true, {"3", "o"}: true}
+	if l, ids, err := f.download("a AND NOT o", ""); ids != "1" || l.Differs || err != nil {
+		t.Errorf("%q, differs %v, %v", ids, l.Differs, err)
+	}
+}
+
+func TestAMemberThroughoutIsListedByARowThatHasExpired(t *testing.T) {
+	f := newFixture(t)
+	f.hold("a1 a2", "b1")
+	f.view.At = f.view.Now() - 120
+	f.exec(`UPDATE users SET expired_segment = to_timestamp($1::bigint)`, f.view.Now()-40)
+	if page := must(f.list("a OR b", "", 10)); strings.Join(page.IDs, " ") != "1" || f.cluster.withheld != 0 {
+		t.Errorf("%+v, with %d withheld", page, f.cluster.withheld)
+	}
+}
+
+func TestWritesDuringADownloadExcuseNoMissingRow(t *testing.T) {
+	f := newFixture(t)
+	f.hold("a1", "a1 a2")
+	f.cluster.pending = map[string]audience.Pending{}
+	l := must(f.list("a", "", 0))
+	f.cluster.pending["a"] = audience.Pending{Additions: 1000}
+	if _, err := io.ReadAll(l.Stream(CSV)); err == nil || len(f.cluster.differing) != 1 {
+		t.Errorf("%v, and %q differ", err, f.cluster.differing)
 	}
 }

@@ -86,10 +86,10 @@ const (
 
 // sql selects, by ID, the unexpired memberships in the expression's segments of all who may be in the audience.
 func (s *selection) sql(p plan) (string, pgx.NamedArgs) {
-	live, cover := s.table.Unexpired(`to_timestamp(@began::bigint)`), s.cover()
+	live, cover := s.table.Unexpired(`to_timestamp(@ended::bigint)`), s.cover()
 	args := pgx.NamedArgs{
 		"titles": s.Expr.Titles, "cover": cover, "walked": p.walked, "sorted": p.sorted, "after": s.checked,
-		"began": s.At - s.At%s.BucketSeconds, "never": int64(schema.Never),
+		"ended": s.At - s.At%s.BucketSeconds, "never": int64(schema.Never),
 	}
 	if s.Sizes == nil && len(cover) < len(s.Expr.Titles) {
 		live += fmt.Sprintf(sqlInCover, live)

@@ -45,13 +45,6 @@ type View struct {
 	Differs bool
 }
 
-// Replacements are those after some number. Numbers rise, with gaps.
-type Replacements struct {
-	Titles   []string // that were replaced, or took the place of another
-	Complete bool     // otherwise the first of them are forgotten
-	Next     uint64   // all up to this number are finished: ask for those after it next
-}
-
 // Take gets a user, and the Unix time at which the user leaves the audience if nothing more is written. It must not keep id.
 type Take func(id []byte, until int64) error
 
@@ -77,7 +70,12 @@ type selection struct {
 	table pglayout.State
 	began int64 // Unix seconds: no write of the snapshot is later
 
-	checked   string // the last ID that was; a new cursor goes on after it
+	// horizon is the end of a bucket. Memberships that end by then are listed, but not compared with their rows: those may be
+	// deleted once they have expired.
+	horizon int64
+	atStart []audience.Pending // of a stream: see [selection.audit]
+
+	checked   string // the last ID that was checked; a new cursor goes on after it
 	exhausted bool   // there are no more rows
 	tally     tally
 }
@@ -86,6 +84,7 @@ func newSelection(ctx context.Context, tx pgx.Tx, q Query, v View) (*selection, 
 	table, err := pglayout.Read(ctx, tx)
 	s := &selection{Query: q, View: v, tx: tx, table: table, began: v.Now(), checked: q.After}
 	s.At = cmp.Or(v.At, s.began)
+	s.horizon = ((s.began+expirySlack)/v.BucketSeconds + 1) * v.BucketSeconds
 	s.tally.segments = make([]segmentTally, len(q.Expr.Titles))
 	return s, err
 }

@@ -47,19 +47,20 @@ func (f *fixture) compareWithSets(random *rand.Rand) {
 	}
 	slices.Sort(ids)
 	titles, now := []string{"a", "b", "NULL", "it's {@after}"}, f.view.Now()
-	held := map[[2]string]bool{}
+	held, ending := map[[2]string]bool{}, map[[2]string]bool{}
 	var rows [][]any
 	for _, id := range ids {
 		for _, title := range titles {
 			expiry := []int64{0, now - 9e6, now - 30, now - 29, now + 100, schema.Never}[random.IntN(6)]
 			held[[2]string{id, title}] = expiry > now || expiry == now-29 && random.IntN(2) == 0 // or it was written too late
+			ending[[2]string{id, title}] = expiry < now
 			if expiry > 0 {
 				rows = append(rows, []any{id, title, time.Unix(expiry, 0)})
 			}
 		}
 	}
 	must(f.conn.CopyFrom(f.Context(), pgx.Identifier{"users"}, []string{"id", "segment", "expired_segment"}, pgx.CopyFromRows(rows)))
-	f.cluster = &plainCluster{held: held, pending: map[string]audience.Pending{}}
+	f.cluster = &plainCluster{held: held, ending: ending, pending: map[string]audience.Pending{}}
 
 	expressions := []string{"a", "nobody", "a OR b OR NULL", "a AND b", "a AND NOT a", `(a OR "it's {@after}") AND NOT (b AND NULL)`}
 	for _, expression := range slices.Repeat(expressions, 6) {

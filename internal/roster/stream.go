@@ -82,6 +82,9 @@ var (
 
 func (db *Database) newStream(ctx context.Context, of *selection, l *List, release func()) (*stream, error) {
 	c, err := of.open(ctx, of.planAll())
+	if err == nil {
+		of.atStart, err = of.Auditor.Pending(ctx, of.horizon, pendingRowsMin)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +128,9 @@ func (s *stream) fetch() error {
 		_, err := s.batch.Write(s.format.appendLine(s.batch.AvailableBuffer(), id))
 		return err
 	})
-	if err == nil && s.cursor.exhausted {
+	if err != nil {
+		s.batch.Reset() // it may have only the users of both an old list and a new one
+	} else if s.cursor.exhausted {
 		err = s.audit()
 	}
 	if err != nil { // not wrapped: the EOF of a lost connection must not pass for the end of the list

@@ -98,6 +98,7 @@ func (f *fixture) list(expression, after string, limit int) (*List, error) {
 // plainCluster is a [Memory] and an [Auditor] made of a map.
 type plainCluster struct {
 	held     map[[2]string]bool          // by ID and title
+	ending   map[[2]string]bool          // those of them that end by the horizon
 	pending  map[string]audience.Pending // without Members; nil: not known
 	replaced bool
 	down     error
@@ -107,12 +108,12 @@ type plainCluster struct {
 	differing []string
 }
 
-func (c *plainCluster) Holdings(_ context.Context, ids [][]byte) (audience.Holdings, error) {
+func (c *plainCluster) Holdings(_ context.Context, ids [][]byte, _ int64) (audience.Holdings, error) {
 	held := audience.NewHoldings(len(ids), len(c.titles))
 	for user, id := range ids {
 		for number, title := range c.titles {
 			if c.held[[2]string{string(id), title}] {
-				held.Add(user, number)
+				held.Add(user, number, !c.ending[[2]string{string(id), title}])
 			}
 		}
 	}
@@ -121,14 +122,14 @@ func (c *plainCluster) Holdings(_ context.Context, ids [][]byte) (audience.Holdi
 
 func (c *plainCluster) size(title string) (members int64) {
 	for key, held := range c.held {
-		if held && key[1] == title {
+		if held && key[1] == title && !c.ending[key] {
 			members++
 		}
 	}
 	return members
 }
 
-func (c *plainCluster) Pending(context.Context, int) (all []audience.Pending, _ error) {
+func (c *plainCluster) Pending(context.Context, int64, int) (all []audience.Pending, _ error) {
 	if c.pending == nil {
 		return nil, nil
 	}

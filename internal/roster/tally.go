@@ -11,7 +11,7 @@ import (
 // Auditor tells the lag of the copy from a difference, and keeps track of the latter.
 type Auditor interface {
 	// Pending returns an element for each title of the expression, or nil if rowsMax records of the outboxes do not tell.
-	Pending(ctx context.Context, rowsMax int) ([]audience.Pending, error)
+	Pending(ctx context.Context, horizon int64, rowsMax int) ([]audience.Pending, error)
 	// Differs is told of segments in which PostgreSQL is wrong.
 	Differs(ctx context.Context, titles []string)
 }
@@ -25,28 +25,28 @@ const (
 // tally is how the rows that a list has read compare with memory.
 type tally struct {
 	segments   []segmentTally // by the number of the title
-	withheld   int            // users who are in the audience only by their rows
-	overlooked int            // and only by memory
+	overlooked int            // users who are in the audience by memory, but not by their rows
 }
 
-// segmentTally counts users.
+// segmentTally counts users. Except for surplus, it leaves out what ends by the horizon.
 type segmentTally struct {
+	rows      int64
 	confirmed int64 // have a row, and are members
-	surplus   int64 // have only the row
 	missing   int64 // are members without one, and were found through another segment
+	surplus   int64 // have an unexpired row, and are no members
 }
 
-// note counts one user. A row that ends before the Unix time soon is never surplus.
-func (t *tally) note(expiries []int64, isMember func(title int) bool, soon int64) {
-	for title, expiry := range expiries {
-		switch segment, member := &t.segments[title], isMember(title); {
-		case member && expiry > 0:
-			segment.confirmed++
-		case member:
-			segment.missing++
-		case expiry > soon:
-			segment.surplus++
-		}
+func (t *segmentTally) note(hasRow, isMember, isSurplus bool) {
+	if hasRow {
+		t.rows++
+	}
+	switch {
+	case isMember && hasRow:
+		t.confirmed++
+	case isMember:
+		t.missing++
+	case isSurplus:
+		t.surplus++
 	}
 }
 
@@ -56,45 +56,51 @@ type verdict struct {
 	short     bool     // the list may lack members for that reason
 }
 
-// judge allows each pending write to explain one difference. whole are the titles of which all rows were read.
-func (t *tally) judge(titles, whole []string, pending []audience.Pending) (v verdict) {
-	for i, p := range pending {
-		segment := t.segments[i]
-		tooFew := slices.Contains(whole, titles[i]) && p.Members-segment.confirmed > p.Additions
-		if !p.Rewritten && (tooFew || segment.missing > p.Additions || segment.surplus > p.Removals) {
-			v.differing = append(v.differing, titles[i])
-			v.short = v.short || tooFew || t.overlooked > 0
-		}
-	}
-	return v
-}
-
 // audit ends a list. Every member is in a segment of the cover, and everybody who has a row there was checked. So a
 // complete list needs only the sizes of those segments to know that it lacks nobody, and no count of the audience.
+//
+// The renewals during a long stream would excuse as many missing rows, so its sizes are also compared as of its start.
 func (s *selection) audit(ctx context.Context) (verdict, error) {
-	var whole []string
-	if s.After == "" && s.exhausted {
-		whole = s.cover()
-	}
-	withoutLag := make([]audience.Pending, len(s.Expr.Titles))
-	rowsMax := pendingRowsMin
+	withoutLag, rowsMax := make([]audience.Pending, len(s.Expr.Titles)), pendingRowsMin
 	for i, title := range s.Expr.Titles {
 		withoutLag[i].Members = s.Sizes[title]
-		rowsMax += pendingRowsPerRow * int(s.tally.segments[i].confirmed+s.tally.segments[i].surplus)
+		rowsMax += pendingRowsPerRow * int(s.tally.segments[i].rows)
 	}
-	if v := s.tally.judge(s.Expr.Titles, whole, withoutLag); v.differing == nil {
+	if v := s.judge(withoutLag); v.differing == nil {
 		return v, nil
 	}
-	pending, err := s.Auditor.Pending(ctx, rowsMax)
-	if err != nil {
+	pending, err := s.Auditor.Pending(ctx, s.horizon, rowsMax)
+	if err != nil && s.atStart == nil {
 		return verdict{}, fmt.Errorf("the cluster cannot confirm the list: %w", err)
 	}
-	if s.tally.withheld > 0 && slices.ContainsFunc(pending, func(p audience.Pending) bool { return p.Rewritten }) {
-		return verdict{}, ErrReplaced
-	}
-	v := s.tally.judge(s.Expr.Titles, whole, pending)
+	v := s.judge(pending)
 	if v.differing != nil {
 		s.Auditor.Differs(ctx, v.differing)
 	}
 	return v, nil
+}
+
+// judge allows each pending write to explain one difference.
+func (s *selection) judge(atEnd []audience.Pending) (v verdict) {
+	var whole []string // of which all rows were read
+	if s.After == "" && s.exhausted {
+		whole = s.cover()
+	}
+	for i, title := range s.Expr.Titles {
+		found := s.tally.segments[i]
+		var tooFew, wrong bool
+		if s.atStart != nil && !s.atStart[i].Rewritten {
+			tooFew = found.rows+s.atStart[i].Additions < s.atStart[i].Members
+		}
+		if atEnd != nil && !atEnd[i].Rewritten {
+			tooFew = tooFew || found.confirmed+atEnd[i].Additions < atEnd[i].Members
+			wrong = found.missing > atEnd[i].Additions || found.surplus > atEnd[i].Removals
+		}
+		tooFew = tooFew && slices.Contains(whole, title)
+		if tooFew || wrong {
+			v.differing = append(v.differing, title)
+			v.short = v.short || tooFew || s.tally.overlooked > 0
+		}
+	}
+	return v
 }

@@ -136,6 +136,7 @@ func (k *Checker) check(ctx context.Context, r *replica.Replica, s *cluster.Stat
 }
 
 // Notice is a [read.Notice]. The segments count as differing until a check, which begins at once, finds them equal.
+// It needs [peers.VersionCheckedLists].
 func (k *Checker) Notice(ctx context.Context, titles []string) {
 	s := k.Document.Newest()
 	titles = slices.DeleteFunc(slices.Clone(titles), s.Copy.Check.Differs)
@@ -143,9 +144,6 @@ func (k *Checker) Notice(ctx context.Context, titles []string) {
 		return
 	}
 	k.Logger.Warn("a member list has found that PostgreSQL differs from the cluster", "segments", titles)
-	if s.Version < peers.VersionCheckedLists {
-		return
-	}
 	ctx, cancel := context.WithTimeout(ctx, noticeMax)
 	defer cancel()
 	change := cluster.CopyChange{Noticed: &cluster.Check{At: k.Clock.Now(), Differing: titles}}

@@ -140,9 +140,6 @@ func TestReplacementsSpareOtherSegments(t *testing.T) {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}
-	if titles, complete := k.Replaced(first, second); !complete || len(titles) != 2 || titles[0] != "b" || titles[1] != "b-new" {
-		t.Errorf("after the first: %q, %v", titles, complete)
-	}
 	for range replacementsMax {
 		replace("b")
 	}

@@ -6,8 +6,8 @@ import (
 	"headcount/cluster"
 )
 
-// replacementsMax bounds those that are remembered. A download needs all that a nightly import makes while it lasts.
-const replacementsMax = 10_000
+// replacementsMax bounds those that are remembered. Shards that answer differ by one or two.
+const replacementsMax = 256
 
 // replacements remembers which segments the last replacements were about. Shards that differ in which of them
 // they have applied still add up for all other segments.
@@ -37,30 +37,10 @@ func (r *replacements) restored(s *cluster.State) {
 
 // Spares reports whether the replacements after one number and up to another are known to leave these segments alone.
 func (k *Keeper) Spares(after, upTo uint64, titles []string) bool {
-	replaced, complete := k.Replaced(after, upTo)
-	return complete && !slices.ContainsFunc(replaced, func(title string) bool { return slices.Contains(titles, title) })
-}
-
-// Replaced returns both titles of each replacement after one number and up to another, and whether it knows them all.
-func (k *Keeper) Replaced(after, upTo uint64) (titles []string, complete bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	r := &k.replacements
-	for _, one := range slices.Backward(r.list) {
-		if one.Number <= after {
-			break
-		} else if one.Number <= upTo {
-			titles = append(titles, one.Title, one.With)
-		}
-	}
-	return titles, after >= upTo || after >= r.from && upTo <= r.to
-}
-
-// ReplacedUpTo returns a number up to which every shard has committed all replacements.
-func (k *Keeper) ReplacedUpTo() uint64 {
-	s := k.Newest()
-	if s.Replacement != nil {
-		return s.Replacement.Number - 1
-	}
-	return s.Revision
+	return after >= r.from && upTo <= r.to && !slices.ContainsFunc(r.list, func(one cluster.Replacement) bool {
+		return after < one.Number && one.Number <= upTo && (slices.Contains(titles, one.Title) || slices.Contains(titles, one.With))
+	})
 }

@@ -53,6 +53,7 @@ const (
 	// Those from 32 to 127 belong to package raftgroup.
 
 	KindHoldings transport.Kind = 128 // a query: which segments of a list these users are in
+	KindPending  transport.Kind = 129 // a query: how many writes to those segments a snapshot of PostgreSQL lacks
 )
 
 // Handle registers what is answered once the cluster group is open.

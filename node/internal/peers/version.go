@@ -26,7 +26,7 @@ import (
 //	12 what the document has of the copy; the entry that begins a copy; KindCensus
 //	13 the copy sets large changes aside, and keeps drafts out of the table users
 //	14 KindTimed; ordered records, and snapshot format 11
-//	15 KindHoldings; differences that member lists have noticed; postgres.lag_max
+//	15 KindHoldings and KindPending; differences that member lists have noticed; postgres.lag_max
 //
 // KindIdentify, KindAudience, KindUsers, KindTicks, KindFigures and tunnels need no version: a node that lacks them
 // refuses, and the asker turns to another or does without.

@@ -82,9 +82,5 @@ func (rd *Reader) AwaitErasures(ctx context.Context) (pglayout.Progress, error) 
 
 // neededFor adds the versions from before a restore, which least lacks, and whose writes may still be in the outbox.
 func neededFor(r Freshness, least floor) []write.ShardIndex {
-	needed := slices.Clone(r.Min)
-	for shard, index := range least {
-		needed = append(needed, write.ShardIndex{Shard: uint32(shard), Index: index})
-	}
-	return needed
+	return slices.Concat(r.Min, least.version())
 }

@@ -15,9 +15,9 @@ import (
 
 // holdingsOf has the arguments of [fsm.Machine.Holdings].
 type holdingsOf struct {
-	At     int64
-	Users  []byte // one [fsm.UserHash] after the other
-	Titles []string
+	At, Horizon int64
+	Users       []byte // one [fsm.UserHash] after the other
+	Titles      []string
 }
 
 const userHashBytes = len(fsm.UserHash{})
@@ -31,17 +31,16 @@ var holdingsQuery = query[holdingsOf, audience.Holdings]{peers.KindHoldings, loo
 		}
 		users = append(users, user)
 	}
-	held, owned := r.Machine.Holdings(q.At, users, q.Titles)
+	held, owned := r.Machine.Holdings(q.At, q.Horizon, users, q.Titles)
 	if !owned {
 		return held, errInFlux
 	}
 	return held, nil
 }}
 
-// holdings asks all shards at once which of the segments their share of the users is in, at the entries least or later.
-func (rd *Reader) holdings(ctx context.Context, least floor, at int64, ids [][]byte, titles []string) (audience.Holdings, error) {
-	r := Freshness{Min: neededFor(Freshness{}, least)}
-	return lookUp(ctx, rd, r, func(ctx context.Context, c *core, _ floor) (audience.Holdings, error) {
+// holdings asks all shards at once which of the segments their share of the users is in. It sets q.Users.
+func (rd *Reader) holdings(ctx context.Context, r Freshness, ids [][]byte, q holdingsOf) (audience.Holdings, error) {
+	return lookUp(ctx, rd, r, func(ctx context.Context, c *core, least floor) (audience.Holdings, error) {
 		hashes, positions := make([][]byte, len(c.Shards)), make([][]int, len(c.Shards)) // by shard
 		for position, id := range ids {
 			user := fsm.HashUser([16]byte(c.Document.Birth.HashKey), id)
@@ -49,7 +48,7 @@ func (rd *Reader) holdings(ctx context.Context, least floor, at int64, ids [][]b
 			hashes[number] = append(hashes[number], user[:]...)
 			positions[number] = append(positions[number], position)
 		}
-		held := audience.NewHoldings(len(ids), len(titles))
+		held := audience.NewHoldings(len(ids), len(q.Titles))
 		var asking errgroup.Group
 		for number, s := range c.Shards {
 			if len(positions[number]) == 0 {
@@ -60,7 +59,7 @@ func (rd *Reader) holdings(ctx context.Context, least floor, at int64, ids [][]b
 				if err != nil {
 					return err
 				}
-				reply, err := holdingsQuery.ask(ctx, rd, s, index, holdingsOf{at, hashes[number], titles})
+				reply, err := holdingsQuery.ask(ctx, rd, s, index, holdingsOf{q.At, q.Horizon, hashes[number], q.Titles})
 				if err != nil {
 					return err
 				}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"headcount/fsm"
-	"headcount/internal/audience"
 	"headcount/internal/draft"
 	"headcount/internal/pglayout"
 	"headcount/internal/pgurl"
@@ -36,17 +35,22 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q roster.Query, noti
 	if err != nil {
 		return nil, err
 	}
+	at := rd.Clock.Now()
+	view, latest, err := rd.viewOf(q.Expr.Titles)
+	if err != nil {
+		return nil, err
+	}
+	if rd.Document.Newest().AwaitsResync() { // the cluster is the side that is wrong
+		view.Differs, notice = true, func(context.Context, []string) {}
+	}
 	needed, acked := neededFor(r, least), make(map[uint32]uint64)
-	judge := func(ctx context.Context, snapshot pglayout.Progress) (roster.View, error) {
-		check := &listCheck{reader: rd, titles: q.Expr.Titles, snapshot: snapshot, notice: notice}
-		view, err := check.begin()
-		if err != nil {
-			return view, err
-		}
+	judge := func(ctx context.Context, snapshot pglayout.Progress) (_ roster.View, err error) {
+		check := &listCheck{rd, q.Expr.Titles, snapshot, notice, at, including(latest, snapshot)}
+		view.Memory, view.Auditor = check, check
 		view.Age, err = rd.judge(ctx, backlogOf{Progress: snapshot, Titles: q.Expr.Titles}, needed, acked)
-		view.At = check.at - int64(view.Age/time.Second) // at a later instant, it would miss those whose renewals the copy still lacks
+		view.At = at - int64(view.Age/time.Second) // at a later instant, it would miss those whose renewals the copy still lacks
 		if r.Linearizable {
-			view.At = min(began, check.at)
+			view.At = min(began, at)
 		}
 		return view, err
 	}
@@ -68,10 +72,41 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q roster.Query, noti
 	return nil, &fault.Behind{Reason: "nobody was listed: " + pgurl.Discreet(err)}
 }
 
+// viewOf returns what the cluster knows about some segments, and a version with all acknowledged writes.
+func (rd *Reader) viewOf(titles []string) (view roster.View, latest []write.ShardIndex, _ error) {
+	counts, err := fresh(rd, Freshness{Linearizable: true}, func(c *core, least floor) ([]SegmentCount, error) {
+		latest = least.version()
+		return c.unsortedCounts(least)
+	})
+	state := rd.Document.Newest()
+	view = roster.View{
+		Now: rd.Clock.Now, BucketSeconds: state.Birth.BucketSeconds, Sizes: make(map[string]int64),
+		Differs: slices.ContainsFunc(titles, state.Copy.Check.Differs),
+	}
+	for _, s := range counts {
+		if slices.Contains(titles, s.Title) {
+			view.Sizes[s.Title] = s.UsersCount
+		}
+		view.Memberships += s.UsersCount
+	}
+	return view, latest, err
+}
+
+// including adds to a version all that a snapshot has.
+func including(version []write.ShardIndex, snapshot pglayout.Progress) []write.ShardIndex {
+	version = slices.Clone(version)
+	for shard, at := range snapshot {
+		version = append(version, write.ShardIndex{Shard: shard, Index: at.Begun})
+	}
+	return version
+}
+
 var errNoCopy = &fault.Refused{Reason: "members are listed from PostgreSQL, because the cluster keeps no IDs, and this node copies to none: " +
 	"set postgres.url on all nodes, and write the memberships again"}
 
-// judge is a [roster.Judge]. A cursor stops at the last entry that had rows, so it cannot be compared with a version:
+// judge returns the age of a snapshot, or a [roster.ErrBehind].
+//
+// A cursor stops at the last entry that had rows, so it cannot be compared with a version:
 // the question is whether the first entry that the snapshot lacks is a needed one.
 //
 // If the snapshot has a replacement from one shard, that shard's answer includes it, and [core.cover] makes all others
@@ -80,11 +115,7 @@ var errNoCopy = &fault.Refused{Reason: "members are listed from PostgreSQL, beca
 // acked keeps what the shards have first said that PostgreSQL has. The first snapshot may be a moment older than that,
 // but a later one only if PostgreSQL was set back.
 func (rd *Reader) judge(ctx context.Context, q backlogOf, needed []write.ShardIndex, acked map[uint32]uint64) (age time.Duration, _ error) {
-	seen := slices.Clone(needed)
-	for shard, at := range q.Progress {
-		seen = append(seen, write.ShardIndex{Shard: shard, Index: at.Begun})
-	}
-	backlogs, err := fresh(rd, Freshness{Min: seen}, func(c *core, least floor) (map[uint32]backlog, error) {
+	backlogs, err := fresh(rd, Freshness{Min: including(needed, q.Progress)}, func(c *core, least floor) (map[uint32]backlog, error) {
 		all := make(map[uint32]backlog)
 		age = max(0, rd.Age(time.Now()))
 		return all, backlogQuery.askAll(ctx, c, least, q, func(b backlog) { all[b.Shard] = b }, q.Titles...)
@@ -144,14 +175,7 @@ type backlogOf struct {
 	Titles   []string
 	Erasures bool `json:",omitempty"` // in place of both: the last erasure that PostgreSQL has not acknowledged
 
-	Pending *pendingOf `json:",omitempty"` // in place of Titles; nodes before version 15 pass it over
-}
-
-// pendingOf has arguments of [fsm.Machine.Pending].
-type pendingOf struct {
-	Now     int64
-	Titles  []string
-	RowsMax int
+	OnlyChanges bool `json:",omitempty"` // only Changes and Dropped are needed
 }
 
 type backlog struct {
@@ -160,13 +184,14 @@ type backlog struct {
 	Acked   uint64
 	Off     bool              // the shard keeps no outbox
 	Parents map[uint32]uint64 // see [fsm.Machine.OutboxAfter]
-	Pending []audience.Pending
 }
 
 var backlogQuery = query[backlogOf, backlog]{peers.KindBacklog, 3 * peers.AttemptTimeout, func(ctx context.Context, rd *Reader, r *replica.Replica, q backlogOf) (backlog, error) {
 	cursor := q.Progress[r.Shard].Reached()
-	if p := q.Pending; p != nil {
-		return backlog{Pending: r.Machine.Pending(p.Now, cursor, p.Titles, p.RowsMax)}, nil
+	if q.OnlyChanges {
+		if changes, known := r.Machine.Rewritten(cursor, q.Titles); known {
+			return backlog{Backlog: fsm.Backlog{Changes: changes}}, nil
+		}
 	}
 	if q.Erasures {
 		cursor, q.Titles = r.Machine.OutboxAcked(), []string{""} // without a title, no entry is read
@@ -175,5 +200,5 @@ var backlogQuery = query[backlogOf, backlog]{peers.KindBacklog, 3 * peers.Attemp
 	if q.Erasures && b.Dropped { // more was acknowledged meanwhile
 		b.Erasure = r.Machine.OutboxLast()
 	}
-	return backlog{b, r.Shard, r.Machine.OutboxAcked(), r.Machine.Stats().Settings.OutboxBytesMax == 0, r.Machine.OutboxAfter(), nil}, err
+	return backlog{b, r.Shard, r.Machine.OutboxAcked(), r.Machine.Stats().Settings.OutboxBytesMax == 0, r.Machine.OutboxAfter()}, err
 }}

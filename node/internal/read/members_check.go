@@ -2,15 +2,15 @@ package read
 
 import (
 	"context"
-	"slices"
 
+	"headcount/fsm"
 	"headcount/internal/audience"
 	"headcount/internal/compare"
 	"headcount/internal/pglayout"
 	"headcount/internal/roster"
-	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
-	"headcount/node/internal/shards"
+	"headcount/node/internal/replica"
+	"headcount/node/internal/write"
 )
 
 // listCheck is the [roster.Memory] and the [roster.Auditor] of one list, for one snapshot of PostgreSQL.
@@ -20,97 +20,91 @@ type listCheck struct {
 	snapshot pglayout.Progress
 	notice   Notice
 
-	at       int64  // Unix seconds: the instant at which expiry is judged
-	least    floor  // includes all writes that were acknowledged by then
-	replaced uint64 // the snapshot has all replacements of the titles up to this number
+	at int64 // Unix seconds: the instant at which expiry is judged
+	// version includes the snapshot, and all that was acknowledged by then. The snapshot lacks no replacement up to it.
+	version []write.ShardIndex
 }
 
 // Notice is told of segments in which a list has found PostgreSQL wrong.
 type Notice func(ctx context.Context, titles []string)
 
-// begin fixes the moment as of which the list is checked, and returns what the cluster knows then.
-func (l *listCheck) begin() (roster.View, error) {
-	rd := l.reader
-	l.at, l.replaced = rd.Clock.Now(), rd.Document.ReplacedUpTo()
-	counts, err := fresh(rd, Freshness{Linearizable: true}, func(c *core, least floor) ([]SegmentCount, error) {
-		l.least = least
-		return c.unsortedCounts(least)
-	})
-	state := rd.Document.Newest()
-	view := roster.View{
-		Now: rd.Clock.Now, BucketSeconds: state.Birth.BucketSeconds, Sizes: make(map[string]int64), Memory: l, Auditor: l,
-		Differs: state.AwaitsResync() || slices.ContainsFunc(l.titles, state.Copy.Check.Differs),
-	}
-	for _, s := range counts {
-		if slices.Contains(l.titles, s.Title) {
-			view.Sizes[s.Title] = s.UsersCount
-		}
-		view.Memberships += s.UsersCount
-	}
-	return view, err
+func (l *listCheck) isUpgraded() bool {
+	return l.reader.Document.Newest().Version >= peers.VersionCheckedLists
 }
 
-func (l *listCheck) Holdings(ctx context.Context, ids [][]byte) (audience.Holdings, error) {
-	if l.reader.Document.Newest().Version < peers.VersionCheckedLists {
-		return roster.ByLookups(ctx, &compare.Lookups{Rows: l.reader.Rows}, ids, l.titles)
+func (l *listCheck) Holdings(ctx context.Context, ids [][]byte, horizon int64) (audience.Holdings, error) {
+	if !l.isUpgraded() {
+		return roster.ByLookups(ctx, &compare.Lookups{Rows: l.reader.Rows}, ids, l.titles, horizon)
 	}
-	return l.reader.holdings(ctx, l.least, l.at, ids, l.titles)
+	return l.reader.holdings(ctx, Freshness{Min: l.version}, ids, holdingsOf{At: l.at, Horizon: horizon, Titles: l.titles})
 }
 
 func (l *listCheck) Replaced(ctx context.Context) (bool, error) {
-	since, err := l.reader.Replacements(ctx, l.replaced)
-	if err != nil {
-		return false, err
+	replaced, latest, err := l.reader.ReplacedSince(ctx, l.version, l.titles)
+	if err == nil {
+		l.version = latest
 	}
-	l.replaced = max(l.replaced, since.Next)
-	return !since.Complete || slices.ContainsFunc(l.titles, func(title string) bool { return slices.Contains(since.Titles, title) }), nil
+	return replaced, err
 }
 
 func (l *listCheck) Withheld(users int) { l.reader.Withheld.Add(uint64(users)) }
 
-func (l *listCheck) Pending(ctx context.Context, rowsMax int) ([]audience.Pending, error) {
+func (l *listCheck) Differs(ctx context.Context, titles []string) { l.notice(ctx, titles) }
+
+func (l *listCheck) Pending(ctx context.Context, horizon int64, rowsMax int) ([]audience.Pending, error) {
+	if !l.isUpgraded() {
+		return nil, nil
+	}
 	return fresh(l.reader, Freshness{Linearizable: true}, func(c *core, least floor) ([]audience.Pending, error) {
 		sum, known := make([]audience.Pending, len(l.titles)), true
-		q := backlogOf{Progress: l.snapshot, Pending: &pendingOf{max(l.at, l.reader.Clock.Now()), l.titles, rowsMax / len(c.Shards)}}
-		err := backlogQuery.askAll(ctx, c, least, q, func(b backlog) {
-			if len(b.Pending) != len(sum) {
-				known = false
-				return
-			}
-			for i, p := range b.Pending {
-				sum[i].Add(p)
+		q := pendingOf{l.snapshot, horizon, l.titles, rowsMax / len(c.Shards)}
+		err := pendingQuery.askAll(ctx, c, least, q, func(part pending) {
+			known = known && len(part.Segments) == len(sum)
+			for i := 0; known && i < len(sum); i++ {
+				sum[i].Add(part.Segments[i])
 			}
 		}, l.titles...)
-		if !known {
+		if err != nil || !known {
 			return nil, err
 		}
-		return sum, err
+		return sum, nil
 	})
 }
 
-func (l *listCheck) Differs(ctx context.Context, titles []string) { l.notice(ctx, titles) }
+// pendingOf has the arguments of [fsm.Machine.Pending].
+type pendingOf struct {
+	Progress pglayout.Progress
+	Horizon  int64
+	Titles   []string
+	RowsMax  int
+}
 
-// Replacements says which segments were replaced after the replacement with a number, in any shard, up to the call.
-func (rd *Reader) Replacements(ctx context.Context, after uint64) (roster.Replacements, error) {
-	settled := rd.Document.ReplacedUpTo()
-	last, err := fresh(rd, Freshness{Linearizable: true}, func(c *core, _ floor) (last uint64, _ error) {
-		for _, s := range c.Shards {
-			at, err := stamped(s.Counts(), func(shards.Counted) {})
-			if err != nil {
-				return 0, err
-			}
-			last = max(last, at.Replaced)
+// pending is [selfStamped], or the replacements of other segments could keep it from ever being counted.
+type pending struct {
+	Segments []audience.Pending
+	Shape    fsm.Shape
+}
+
+func (p pending) shape() fsm.Shape { return p.Shape }
+
+var pendingQuery = query[pendingOf, pending]{peers.KindPending, 3 * peers.AttemptTimeout, func(_ context.Context, _ *Reader, r *replica.Replica, q pendingOf) (p pending, _ error) {
+	p.Segments, p.Shape = r.Machine.Pending(q.Horizon, q.Progress[r.Shard].Reached(), q.Titles, q.RowsMax)
+	return p, nil
+}}
+
+// ReplacedSince reports whether any shard may have emptied or replaced one of the segments after a version, and returns the
+// latest version. Without a version, it returns only that.
+func (rd *Reader) ReplacedSince(ctx context.Context, version []write.ShardIndex, titles []string) (replaced bool, latest []write.ShardIndex, err error) {
+	q := backlogOf{Progress: make(pglayout.Progress), Titles: titles, OnlyChanges: true}
+	for _, at := range version {
+		q.Progress[at.Shard] = pglayout.Position{Done: max(q.Progress[at.Shard].Done, at.Index)}
+	}
+	replaced, err = fresh(rd, Freshness{Linearizable: true}, func(c *core, least floor) (replaced bool, err error) {
+		latest = least.version()
+		if len(version) > 0 {
+			err = backlogQuery.askAll(ctx, c, least, q, func(b backlog) { replaced = replaced || b.Changes || b.Dropped }, titles...)
 		}
-		return last, nil
+		return replaced, err
 	})
-	if err != nil {
-		return roster.Replacements{}, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	if last > after && !rd.Document.Until(ctx, func() bool { return rd.Document.Applied().Revision >= last }) {
-		return roster.Replacements{}, &fault.Behind{Reason: "this node has not heard which segment was replaced last: ask another node"}
-	}
-	titles, complete := rd.Document.Replaced(after, last)
-	return roster.Replacements{Titles: titles, Complete: complete, Next: settled}, nil
+	return replaced, latest, err
 }

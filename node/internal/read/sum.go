@@ -7,6 +7,7 @@ import (
 	"headcount/fsm"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/shards"
+	"headcount/node/internal/write"
 )
 
 // floor is, by shard, an entry that a read must include. It may be shorter than there are shards.
@@ -17,6 +18,13 @@ func (f floor) of(s *shards.Shard) uint64 {
 		return f[s.Number]
 	}
 	return 0
+}
+
+func (f floor) version() (v []write.ShardIndex) {
+	for shard, index := range f {
+		v = append(v, write.ShardIndex{Shard: uint32(shard), Index: index})
+	}
+	return v
 }
 
 // stamp says of which state of a shard an answer is.

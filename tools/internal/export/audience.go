@@ -51,7 +51,7 @@ type members struct {
 	expression audience.Expr
 	database   *pgx.Conn
 	headcount  *client.Client // nil: PostgreSQL alone decides
-	memory     *memory        // the same
+	memory     *memory        // nil without headcount
 	view       roster.View
 	doubts     []client.Finding // about the copy
 }
@@ -235,10 +235,11 @@ func (m *members) followCluster(ctx context.Context, deadline time.Time) (expect
 		return f.Code != string(finding.PostgresDiffers) && f.Code != string(finding.PostgresGap)
 	})
 
-	if m.memory, err = newMemory(ctx, m.headcount, m.expression.Titles); err != nil {
+	m.memory = newMemory(m.headcount, m.expression)
+	m.view.Memory = m.memory
+	if _, err := m.memory.Replaced(ctx); err != nil {
 		return expected, err
 	}
-	m.view.Memory = m.memory
 
 	whole := time.Now() // the copy will have all earlier writes
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 
 	"headcount/client"
 	"headcount/internal/audience"
@@ -18,42 +17,31 @@ import (
 
 // memory is the cluster as a [roster.Memory], through its API.
 type memory struct {
-	headcount *client.Client
-	titles    []string
-	lookups   compare.Lookups
-	after     string // the last replacement before the snapshot; "": the node does not tell
-	withheld  int
+	headcount  *client.Client
+	expression audience.Expr
+	lookups    compare.Lookups
+	version    client.Version // of the last answer to Replaced
+	unanswered bool           // a node of an earlier release, or a proxy, does not know that question
+	withheld   int
 }
 
-// newMemory must be called before the wait for the copy.
-func newMemory(ctx context.Context, headcount *client.Client, titles []string) (*memory, error) {
-	last, err := headcount.Replacements(ctx, "")
-	if isNotOffered(err) {
-		err = nil
-	}
-	return &memory{headcount: headcount, titles: titles, lookups: compare.Lookups{Rows: dial.Rows(headcount)}, after: last.Next}, err
+func newMemory(headcount *client.Client, e audience.Expr) *memory {
+	return &memory{headcount: headcount, expression: e, lookups: compare.Lookups{Rows: dial.Rows(headcount)}}
 }
 
-// isNotOffered reports whether a node of an earlier release, or a proxy, does not know a request.
-func isNotOffered(err error) bool {
-	p, ok := errors.AsType[*client.Problem](err)
-	return ok && (p.Status == http.StatusNotFound || p.Status == http.StatusForbidden)
+func (m *memory) Holdings(ctx context.Context, ids [][]byte, horizon int64) (audience.Holdings, error) {
+	return roster.ByLookups(ctx, &m.lookups, ids, m.expression.Titles, horizon)
 }
 
-func (m *memory) Holdings(ctx context.Context, ids [][]byte) (audience.Holdings, error) {
-	return roster.ByLookups(ctx, &m.lookups, ids, m.titles)
-}
-
+// Replaced is about the time since its last call, so the first must come before the wait for the copy.
 func (m *memory) Replaced(ctx context.Context) (bool, error) {
-	since, err := m.headcount.Replacements(ctx, m.after)
-	if m.after == "" || isNotOffered(err) {
-		m.after = ""
+	replaced, latest, err := m.headcount.ReplacedSince(ctx, m.expression.String(), m.version)
+	if p, ok := errors.AsType[*client.Problem](err); ok && (p.Status == http.StatusNotFound || p.Status == http.StatusForbidden) {
+		m.unanswered = true
 		return false, nil
-	} else if err != nil {
-		return false, err
 	}
-	m.after = since.Next
-	return !since.Complete || slices.ContainsFunc(m.titles, func(title string) bool { return slices.Contains(since.Titles, title) }), nil
+	m.version = latest
+	return replaced, err
 }
 
 func (m *memory) Withheld(users int) { m.withheld += users }
@@ -62,8 +50,8 @@ func (m *memory) report(out io.Writer) {
 	if m.withheld == 0 {
 		return
 	}
-	fmt.Fprintf(out, "left out %s whom PostgreSQL has, but the cluster excludes\n", display.Counted(m.withheld, "user"))
-	if m.after == "" {
-		fmt.Fprintln(out, "warning: GET /replacements is not answered, so if a segment was replaced meanwhile, export again")
+	fmt.Fprintf(out, "left out %s whom PostgreSQL has, but the cluster does not count\n", display.Counted(m.withheld, "user"))
+	if m.unanswered {
+		fmt.Fprintln(out, "warning: POST /audience/replaced is not answered, so if a segment was replaced meanwhile, export again")
 	}
 }
