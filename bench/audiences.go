@@ -15,6 +15,7 @@ import (
 	"headcount/bench/internal/drive"
 	"headcount/bench/internal/peers"
 	"headcount/bench/internal/report"
+	"headcount/bench/local"
 )
 
 const (
@@ -33,6 +34,7 @@ type audiencesCommand struct {
 	population string
 	scale      float64
 	rate       float64
+	perUser    int
 }
 
 func (c *audiencesCommand) define(flags *flag.FlagSet) {
@@ -40,6 +42,8 @@ func (c *audiencesCommand) define(flags *flag.FlagSet) {
 	c.defineBeside(flags)
 	definePopulation(flags, &c.population, &c.scale)
 	flags.Float64Var(&c.rate, "rate", 5000, "`writes` per second in the parts latency and saved")
+	flags.IntVar(&c.nodes.Nodes, "nodes", local.Nodes, "`nodes` of each cluster, with --only members; --against then has the ports from 60 above --port")
+	flags.IntVar(&c.perUser, "per-user", 5, "`memberships` of each of the 6 million users in the part members; with 1, only s5m is listed")
 	flags.StringVar(&c.parts, "only", "questions,latency,writes", "the `parts` to measure, separated by commas: fill (with memory; the next five imply it), "+
 		"questions (the time of audiences), beside (the same beside writes), latency (of writes, without and with clients asking), saved (the cost of saved audiences), writes (single and bulk), postgresql (its time for the questions), members (lists, from 30 million rows of its own)")
 }
@@ -48,9 +52,13 @@ func (c *audiencesCommand) validate() error {
 	if missing := peers.PostgresMissing(); c.has("postgresql") && missing != "" {
 		return fmt.Errorf("--only postgresql: install %s", missing)
 	}
+	if c.nodes.Nodes != local.Nodes && c.parts != "members" {
+		return errors.New("--nodes needs --only members")
+	}
 	return errors.Join(
 		c.storeOptions.validate("fill", "questions", "beside", "latency", "saved", "writes", "postgresql", "members"),
 		validatePopulation(c.population, c.scale), within("rate", c.rate, 1, rateMax),
+		within("nodes", c.nodes.Nodes, 1, local.NodesMax), within("per-user", c.perUser, 1, 5),
 	)
 }
 

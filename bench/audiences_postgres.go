@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +16,6 @@ import (
 	"headcount/bench/internal/peers"
 	"headcount/bench/internal/report"
 	"headcount/bench/local"
-	"headcount/client"
 	"headcount/internal/audience"
 	"headcount/internal/population"
 	"headcount/pglocal"
@@ -28,10 +26,10 @@ import (
 const postgresTuning = `SET work_mem = '2GB'; SET effective_cache_size = '16GB'; SET statement_timeout = '10min'`
 
 // withTable fills the table that Headcount copies to, in a PostgreSQL that runs until use returns.
-func (c *audiencesCommand) withTable(ctx context.Context, held holding, found *report.Jobs, use func(*pglocal.Server, *pgx.Conn) error) (err error) {
-	dir := filepath.Join(c.nodes.Dir, "postgresql")
+func withTable(ctx context.Context, nodes local.Options, held holding, found *report.Jobs, use func(*pglocal.Server, *pgx.Conn) error) (err error) {
+	dir := filepath.Join(nodes.Dir, fmt.Sprint("postgresql-", nodes.Port))
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	server, err := pglocal.Start(ctx, pglocal.Options{Dir: dir, Port: c.nodes.Port + dayPostgresPorts})
+	server, err := pglocal.Start(ctx, pglocal.Options{Dir: dir, Port: nodes.Port + dayPostgresPorts})
 	if err != nil {
 		return err
 	}
@@ -59,7 +57,7 @@ func (c *audiencesCommand) withTable(ctx context.Context, held holding, found *r
 
 // measurePostgres loads the population into the table, and times the questions in SQL.
 func (c *audiencesCommand) measurePostgres(ctx context.Context, held holding, questions []question, found *report.Jobs) error {
-	return c.withTable(ctx, held, found, func(server *pglocal.Server, conn *pgx.Conn) error {
+	return withTable(ctx, c.nodes, held, found, func(server *pglocal.Server, conn *pgx.Conn) error {
 		if _, err := conn.Exec(ctx, postgresTuning); err != nil {
 			return err
 		}
@@ -71,85 +69,6 @@ func (c *audiencesCommand) measurePostgres(ctx context.Context, held holding, qu
 		}
 		return nil
 	})
-}
-
-// measureMembers times lists of members at a cluster whose copy is on. Cluster and table are filled apart, which is faster.
-func (c *audiencesCommand) measureMembers(ctx context.Context, found *report.Jobs) (err error) {
-	people := population.Graded(c.scale)
-	if c.parts == "members" {
-		found.About = fmt.Sprintf("members: %s rows, %d processors", report.Grouped(float64(people.Memberships)), runtime.NumCPU())
-	}
-	w, err := startWatched(ctx, "members", c.nodes, holding{people, time.Now().Unix()}, found)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, w.close()) }()
-	if err := w.fill(ctx, "", found); err != nil {
-		return err
-	}
-	return c.withTable(ctx, w.holding, found, func(server *pglocal.Server, conn *pgx.Conn) error {
-		var settings local.Settings
-		listing := dayContender{cluster: w, table: &dayTable{server: server, conn: conn}}
-		if err := settings.Set("http.member_lists=true"); err != nil {
-			return err
-		}
-		if err := listing.beginCopy(ctx, settings); err != nil {
-			return err
-		}
-		node, err := client.New(client.Options{AttemptTimeout: time.Minute}, w.cluster.URLs()[0])
-		if err != nil {
-			return err
-		}
-		defer node.Close()
-		for _, q := range []string{"s5m", "s500k", "s50k", "s30k", "s20k", "s100", "last", "s5m AND NOT s500k", "s5m AND s20k", "s5m OR s50k OR s100"} {
-			found.Note(w.timePages(ctx, node, q))
-		}
-		return errors.Join(w.timeStream(ctx, node, "s50k"), w.timeStream(ctx, node, "s5m"))
-	})
-}
-
-// timePages times the first page of an expression, which nobody has asked for before, and up to 200 later ones.
-func (w *watched) timePages(ctx context.Context, node *client.Client, q string) error {
-	var times []float64
-	for after := []client.ReadOption(nil); len(times) <= 200; {
-		began := time.Now()
-		_, next, err := node.Members(ctx, q, after...)
-		if err != nil {
-			return err
-		}
-		if times = append(times, time.Since(began).Seconds()*1000); next == "" {
-			break
-		}
-		after = []client.ReadOption{client.After(next)}
-	}
-	w.found.State(q+", first page, ms", times[0])
-	w.found.State(fmt.Sprintf("%s, slowest of %d pages, ms", q, len(times)), slices.Max(times))
-	return nil
-}
-
-// timeStream reads a whole segment from the first node, watches that node's memory, and compares with the count.
-func (w *watched) timeStream(ctx context.Context, node *client.Client, title string) error {
-	began, before := time.Now(), w.resident()[0]
-	peak, users, last := before, uint64(0), ""
-	for id, err := range node.AllMembers(ctx, title) {
-		if err != nil {
-			return err
-		} else if id <= last {
-			return fmt.Errorf("%s lists %q after %q", title, id, last)
-		}
-		if last, users = id, users+1; users%10_000 == 1 {
-			peak = max(peak, w.resident()[0])
-		}
-	}
-	w.found.State(title+", stream, s", time.Since(began).Seconds())
-	w.found.State(title+", stream, members", float64(users))
-	w.found.State(title+", stream, resident before, MiB", before)
-	w.found.State(title+", stream, resident at most, MiB", peak)
-	counted, err := node.Audience(ctx, title)
-	if err == nil && counted.UsersCount != users {
-		return fmt.Errorf("%s lists %d members, and counts %d", title, users, counted.UsersCount)
-	}
-	return err
 }
 
 // sqlAsker asks PostgreSQL one question again and again.

@@ -10,6 +10,7 @@
 //	go run ./bench compare --workload night --held 5000000 --against OLD
 //	go run ./bench failover --times 20  kills, pauses and stops leaders
 //	go run ./bench audiences --population wide --against OLD
+//	go run ./bench audiences --only members --nodes 6 --set cluster.shards=6 --against OLD
 //	go run ./bench lookups --against OLD
 //	go run ./bench import
 //	go run ./bench grow --postgres auto

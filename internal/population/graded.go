@@ -2,13 +2,14 @@ package population
 
 import "strconv"
 
-// Graded has 30 million memberships at scale 1, five for each user. Its segments s5m, s500k, s50k, s30k, s20k and s100 then
+// Graded has 6 million users at scale 1, with perUser memberships each. Its segments s5m, s500k, s50k, s30k, s20k and s100 then
 // have so many users, and the small ones are parts of s5m. The segment last has the 32nd of the users with the greatest IDs.
-func Graded(scale float64) *Population {
+// The small segments are empty if perUser is less than 2, and last is if it is less than 3.
+func Graded(scale float64, perUser int) *Population {
 	const last, others = 6, 100 // the segment of that title, and how many more there are for each place
 	users := scaled(6_000_000, scale)
-	p := &Population{Users: users, Memberships: gradedPlaces * users, Titles: []string{"s5m", "s500k", "s50k", "s30k", "s20k", "s100", "last"}}
-	for i := range gradedPlaces * others {
+	p := &Population{Users: users, Memberships: perUser * users, Titles: []string{"s5m", "s500k", "s50k", "s30k", "s20k", "s100", "last"}}
+	for i := range perUser * others {
 		p.Titles = append(p.Titles, "other"+strconv.Itoa(i))
 	}
 	p.graded = func(user, place int) Membership {
@@ -28,5 +29,3 @@ func Graded(scale float64) *Population {
 	}
 	return p
 }
-
-const gradedPlaces = 5

@@ -96,7 +96,8 @@ func (p *Population) At(i int) Membership {
 	case p.powers != nil:
 		return p.numbered(n)
 	case p.graded != nil:
-		return p.graded(n/gradedPlaces, n%gradedPlaces)
+		perUser := p.Memberships / p.Users
+		return p.graded(n/perUser, n%perUser)
 	case n < p.firstEnd:
 		return membership(n, 0)
 	default:
@@ -123,7 +124,7 @@ func (p *Population) AppendOf(to []Membership, user int) []Membership {
 		return to
 	}
 	if p.graded != nil {
-		for place := range gradedPlaces {
+		for place := range p.Memberships / p.Users {
 			to = append(to, p.graded(user, place))
 		}
 		return to

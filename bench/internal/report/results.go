@@ -56,11 +56,11 @@ func (m Measured) Median(of func(drive.Figures) float64) float64 {
 	for _, f := range m.Runs {
 		numbers = append(numbers, of(f))
 	}
-	return median(numbers)
+	return Median(numbers)
 }
 
-// median of some numbers; 0 of none.
-func median(numbers []float64) float64 {
+// Median of some numbers; 0 of none.
+func Median(numbers []float64) float64 {
 	if len(numbers) == 0 {
 		return 0
 	}

@@ -10,7 +10,7 @@ func TestMedian(t *testing.T) {
 		numbers []float64
 		want    float64
 	}{{nil, 0}, {[]float64{3}, 3}, {[]float64{9, 1, 2}, 2}, {[]float64{4, 1, 3, 2}, 2.5}} {
-		if got := median(c.numbers); got != c.want {
+		if got := Median(c.numbers); got != c.want {
 			t.Errorf("median of %v is %v, want %v", c.numbers, got, c.want)
 		}
 	}

@@ -65,7 +65,7 @@ func (m Measured) Ratio(to Measured, of func(drive.Figures) float64) string {
 			all = append(all, of(m.Runs[i])/divisor)
 		}
 	}
-	return fmt.Sprintf("%.3f", median(all))
+	return fmt.Sprintf("%.3f", Median(all))
 }
 
 // PrintTable writes rows as a table in Markdown; the first is its heading, and the first

@@ -14,7 +14,11 @@ func TestMembers(t *testing.T) {
 		testenv.Unavailable(t, errors.New("it needs "+missing))
 	}
 	found, printed := benchProgram(t, "audiences", "--scale", "0.001", "--only", "members")
-	if facts := factsOf(found); facts["s5m, stream, members"] != 5000 || facts["s5m, slowest of 5 pages, ms"] <= 0 {
+	facts := factsOf(found)
+	if facts["s5m, stream, s: headcount / against"] <= 0 {
+		t.Errorf("the programs are not compared:\n%s", printed)
+	}
+	if facts["s5m, stream, members: headcount"] != 5000 || facts["s5m, slowest of 5 pages, ms: headcount"] <= 0 {
 		t.Errorf("not 5,000 members in five pages:\n%s", printed)
 	}
 }
