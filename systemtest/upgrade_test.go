@@ -110,7 +110,7 @@ func TestUpgrade(t *testing.T) {
 		for _, n := range c.Nodes {
 			replace(n, harness.Program)
 		}
-		wantVersion(14)
+		wantVersion(15)
 		c.AwaitNoFinding(finding.OlderNode)
 		c.Settings.Cluster = map[string]string{"replicas": "3"}
 		c.Settings.More = cmp.Or(c.Settings.More, follow.Allowed)
@@ -172,7 +172,7 @@ func TestUpgradeOfDirectories(t *testing.T) {
 
 // A backup that a release has written is restored into a new cluster of today's program.
 func TestUpgradeFromABackup(t *testing.T) {
-	for _, release := range []string{secondRelease, fourthRelease} {
+	for _, release := range []string{secondRelease, fourthRelease, fifthRelease} {
 		t.Run(release, func(t *testing.T) {
 			old := harness.ReleasedProgram(t, release)
 			harness.ParallelHeavy(t)
@@ -197,19 +197,23 @@ type releasedData struct {
 	release, database string
 	memberships       workload.Model
 	list              *followedList
-	at                int64  // Unix seconds
-	pastAndFuture     string // its history and forecasts at that instant
+	replacement       *stalledReplacement // nil before the fifth release
+	at                int64               // Unix seconds
+	pastAndFuture     string              // its history and forecasts at that instant
 }
 
 // fillReleased returns a running cluster of a release that has snapshots, log entries after them, a history,
 // and rows that PostgreSQL still lacks. That of a later release than the first also has a split, a suppressed user and a
-// changed setting.
+// changed setting. That of the fifth has order values, and a replacement that PostgreSQL has in part.
 func fillReleased(t *testing.T, release, program string) (*harness.Cluster, releasedData) {
 	t.Helper()
 	d := releasedData{release: release, database: postgres.NewDatabase(t), list: newFollowedList(t, release)}
 	c := startReleased(t, program, harness.Settings{PostgresURL: d.database, TickSchedule: "@every 1s", More: d.list.sections()})
 	first := c.Nodes[0]
 	d.list.begin(first)
+	if release == fifthRelease {
+		removeInOrder(t, first, "in-snapshot")
+	}
 	d.memberships = workload.Start(t, harness.Bases(c.Nodes), workload.Options{Writers: 8, Writes: 3000, PerSecond: 2000, BucketSeconds: 60, Seed: 1}).Finish().Model
 	workload.WriteMany(t, first, "many", 10_000, d.memberships) // several times snapshot_bytes in each shard
 	harness.Eventually(t, time.Minute, "a snapshot of a shard", func() error {
@@ -225,6 +229,10 @@ func fillReleased(t *testing.T, release, program string) (*harness.Cluster, rele
 		harness.RunReleased(t, program, "set", "cluster.history_points", "777", "--url", first.Base)
 	}
 	workload.VerifySettled(t, c.Nodes, true)
+	if release == fifthRelease {
+		d.replacement = stallReplacement(&site{Cluster: c, t: t, database: d.database}, program)
+		removeInOrder(t, first, "in-log")
+	}
 	postgres.Execute(t, d.database, `create function refuse() returns trigger language plpgsql as 'begin raise disk_full; end';
 		create trigger refuse before insert or update on headcount_cursor execute function refuse()`)
 	workload.WriteMany(t, first, "waits", 100, d.memberships)
@@ -247,6 +255,11 @@ func (d releasedData) startAndVerify(t *testing.T, c *harness.Cluster) {
 	if d.release != firstRelease {
 		harness.Command(t, "put", "gone", "vip", "--url", n.Base).Want(t, 0, "suppressed")
 		harness.Command(t, "set", "--url", n.Base).Want(t, 0, " 777\n")
+	}
+	if d.release == fifthRelease {
+		wantOrderRemembered(t, n, "in-snapshot")
+		wantOrderRemembered(t, n, "in-log")
+		d.replacement.finish(n)
 	}
 	workload.WriteMany(t, n, "new", 100, d.memberships)
 	d.list.change(n)

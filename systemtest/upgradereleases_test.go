@@ -12,11 +12,12 @@ const (
 	secondRelease = "9df4fd8"
 	thirdRelease  = "caf7fc0"
 	fourthRelease = "5b56fea"
+	fifthRelease  = "11812ef2"
 )
 
 // forEachRelease runs a test with the program of each release.
 func forEachRelease(t *testing.T, test func(t *testing.T, release, program string)) {
-	releases, programs := []string{firstRelease, secondRelease, thirdRelease, fourthRelease}, map[string]string{}
+	releases, programs := []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease}, map[string]string{}
 	for _, release := range releases {
 		programs[release] = harness.ReleasedProgram(t, release)
 	}
