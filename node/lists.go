@@ -130,7 +130,7 @@ const keyBytes = 12
 
 // replaceSegment has a replacement carried out, or joins it if it is under way.
 func (n *Node) replaceSegment(ctx context.Context, r cluster.Replacement) error {
-	joined, refusals := false, 0
+	joined, synced, refusals := false, false, 0
 	unmarked := r.Key[max(len(r.Key)-2*keyBytes, 0):] // as an earlier release stores it
 	isKey := func(key string) bool { return key == r.Key || key == unmarked }
 	for {
@@ -158,6 +158,12 @@ func (n *Node) replaceSegment(ctx context.Context, r cluster.Replacement) error 
 			return &Refused{Reason: fmt.Sprintf("%q is a temporary segment of an import, and has been used or emptied already: nothing was replaced", r.With)}
 		case count == 0 && refusals > 0:
 			return &Unknown{Reason: fmt.Sprintf("there is no segment %q any more: another request has used it, or an earlier attempt at this one", r.With)}
+		case count == 0 && !synced: // the shards may be ahead of this node's document, which then lacks the key
+			if err := n.shards.SyncDocument(ctx); err != nil {
+				return &NotApplied{Reason: "this attempt has replaced nothing: " + err.Error(), RetryAfter: time.Second}
+			}
+			synced = true
+			continue
 		case count == 0:
 			return &NotFound{Reason: fmt.Sprintf("there is no segment %q, or nobody is in it: nothing was replaced", r.With)}
 		}
