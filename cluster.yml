@@ -244,7 +244,7 @@ postgres:
   # Senders of bulk additions are slowed so that the copy, and with it the feed of changes,
   # stays about this far behind. Their writes take effect at once, but each reply may take up
   # to 8s. Small requests, removals and erasures are never slowed, nor is anything while
-  # PostgreSQL is down. Whole seconds, for example 10s. 0s turns it off.
+  # PostgreSQL is down. Whole seconds up to 1d, for example 10s. 0s turns it off.
   lag_max: 0s
 
   # The window holds recent writes that PostgreSQL already has, up to this size or this age,
@@ -261,7 +261,8 @@ postgres:
   retention: 0s
 
   # How often the cluster compares every row of the copy with its own memory, in the
-  # background. A difference becomes the finding postgres-differs. 0s turns that off.
+  # background. A difference becomes the finding postgres-differs. With 0s, it does so only
+  # after a member list has met a difference.
   check_every: 1d
 
 changes:
