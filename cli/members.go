@@ -16,7 +16,8 @@ import (
 )
 
 const membersHelp = `EXPRESSION is as for headcount audience, and may be a single title. A node reads the list from PostgreSQL, once that has
-the latest writes. A token needs the role members. If the list breaks off, the exit status is 1.`
+the latest writes, and checks it against memory. A token needs the role members. If the list breaks off, the exit status
+is 1, and the node's log says why.`
 
 func membersCommand() *cobra.Command {
 	var saved, differs bool

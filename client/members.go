@@ -95,7 +95,7 @@ func (c *Client) AllMembers(ctx context.Context, expression string, options ...R
 				err = json.Unmarshal(line, &user)
 			}
 			if err != nil {
-				yield("", fmt.Errorf("the list is incomplete, ask for it again: it broke off after %d of the members: %w", n, err))
+				yield("", fmt.Errorf("the list is incomplete, ask for it again: it broke off after %d of the members: %w (the node's log may say why)", n, err))
 				return
 			}
 			if !yield(user.ID, nil) {

@@ -235,7 +235,8 @@ func (st *state) applyRecord(u *upcoming, news *outboxEntry) (s Status, isNews b
 		return st.erase(u.key), true
 	}
 	st.extended = true
-	if u.record.Op.IsWholeSegment() {
+	isRepetition := u.record.Op == OpReplace && u.record.Number <= st.replaced
+	if u.record.Op.IsWholeSegment() && !isRepetition {
 		st.rewrites.note(news.index, &u.record)
 	}
 	switch u.record.Op {

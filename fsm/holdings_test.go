@@ -80,6 +80,7 @@ func TestAReplicaKnowsOfRewritesUntilThereAreTooMany(t *testing.T) {
 	s.write(noon, fsm.Record{Op: fsm.OpReplace, Segment: []byte("list"), With: []byte("next"), Number: 1})
 	second := s.index
 	s.write(noon, fsm.Record{Op: fsm.OpEmpty, Segment: []byte("a")})
+	s.write(noon, fsm.Record{Op: fsm.OpReplace, Segment: []byte("list"), With: []byte("next"), Number: 1}) // a repetition
 	want(first, "list", true, true)
 	want(first, "next", true, true)
 	want(second, "next", false, true)

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -76,6 +77,7 @@ type stream struct {
 }
 
 var (
+	errShort   = errors.New("it is too short, because PostgreSQL differs from the cluster: see headcount status")
 	errStalled = fmt.Errorf("the list was broken off because it was not read for %v", stallMax)
 	errTooLong = fmt.Errorf("the list was broken off after %v: go on with after, or use headcount export", streamMax)
 )
@@ -83,7 +85,7 @@ var (
 func (db *Database) newStream(ctx context.Context, of *selection, l *List, release func()) (*stream, error) {
 	c, err := of.open(ctx, of.planAll())
 	if err == nil {
-		of.atStart, err = of.Auditor.Pending(ctx, of.horizon, pendingRowsMin)
+		of.atStart, err = of.pending(ctx)
 	}
 	if err != nil {
 		return nil, err
@@ -145,7 +147,7 @@ func (s *stream) fetch() error {
 func (s *stream) audit() error {
 	v, err := s.cursor.audit(s.ctx)
 	if v.short && !s.list.Differs {
-		return fmt.Errorf("PostgreSQL differs from the cluster in the segments %q", v.differing)
+		return errShort
 	}
 	s.list.Differs = s.list.Differs || v.differing != nil
 	return err

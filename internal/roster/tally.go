@@ -16,11 +16,24 @@ type Auditor interface {
 	Differs(ctx context.Context, titles []string)
 }
 
-// A list has the outboxes read in proportion to its own work. The minimum is twice what an import is ahead of the copy.
+// How many records of the outboxes a list may have read, at some tens of nanoseconds each.
 const (
-	pendingRowsMin    = 500_000
-	pendingRowsPerRow = 10
+	pendingOfPage         = 50_000
+	pendingOfCompletePage = 500_000 // twice what an import is ahead of the copy
+	pendingOfStream       = 5_000_000
 )
+
+func (s *selection) pending(ctx context.Context) ([]audience.Pending, error) {
+	rowsMax := pendingOfPage
+	if s.Limit == 0 {
+		rowsMax = pendingOfStream
+	} else if s.isComplete() {
+		rowsMax = pendingOfCompletePage
+	}
+	return s.Auditor.Pending(ctx, s.horizon, rowsMax)
+}
+
+func (s *selection) isComplete() bool { return s.After == "" && s.exhausted }
 
 // tally is how the rows that a list has read compare with memory.
 type tally struct {
@@ -61,15 +74,14 @@ type verdict struct {
 //
 // The renewals during a long stream would excuse as many missing rows, so its sizes are also compared as of its start.
 func (s *selection) audit(ctx context.Context) (verdict, error) {
-	withoutLag, rowsMax := make([]audience.Pending, len(s.Expr.Titles)), pendingRowsMin
+	withoutLag := make([]audience.Pending, len(s.Expr.Titles))
 	for i, title := range s.Expr.Titles {
 		withoutLag[i].Members = s.Sizes[title]
-		rowsMax += pendingRowsPerRow * int(s.tally.segments[i].rows)
 	}
 	if v := s.judge(withoutLag); v.differing == nil {
 		return v, nil
 	}
-	pending, err := s.Auditor.Pending(ctx, s.horizon, rowsMax)
+	pending, err := s.pending(ctx)
 	if err != nil && s.atStart == nil {
 		return verdict{}, fmt.Errorf("the cluster cannot confirm the list: %w", err)
 	}
@@ -83,7 +95,7 @@ func (s *selection) audit(ctx context.Context) (verdict, error) {
 // judge allows each pending write to explain one difference.
 func (s *selection) judge(atEnd []audience.Pending) (v verdict) {
 	var whole []string // of which all rows were read
-	if s.After == "" && s.exhausted {
+	if s.isComplete() {
 		whole = s.cover()
 	}
 	for i, title := range s.Expr.Titles {

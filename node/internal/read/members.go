@@ -47,7 +47,7 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q roster.Query, noti
 	judge := func(ctx context.Context, snapshot pglayout.Progress) (_ roster.View, err error) {
 		check := &listCheck{rd, q.Expr.Titles, snapshot, notice, at, including(latest, snapshot)}
 		view.Memory, view.Auditor = check, check
-		view.Age, err = rd.judge(ctx, backlogOf{Progress: snapshot, Titles: q.Expr.Titles}, needed, acked)
+		view.Age, err = rd.judge(ctx, backlogOf{Progress: snapshot, Titles: q.Expr.Titles}, needed, acked, latest...)
 		view.At = at - int64(view.Age/time.Second) // at a later instant, it would miss those whose renewals the copy still lacks
 		if r.Linearizable {
 			view.At = min(began, at)
@@ -113,9 +113,9 @@ var errNoCopy = &fault.Refused{Reason: "members are listed from PostgreSQL, beca
 // include it too. So each shard from which the snapshot lacks it finds it in its backlog.
 //
 // acked keeps what the shards have first said that PostgreSQL has. The first snapshot may be a moment older than that,
-// but a later one only if PostgreSQL was set back.
-func (rd *Reader) judge(ctx context.Context, q backlogOf, needed []write.ShardIndex, acked map[uint32]uint64) (age time.Duration, _ error) {
-	backlogs, err := fresh(rd, Freshness{Min: including(needed, q.Progress)}, func(c *core, least floor) (map[uint32]backlog, error) {
+// but a later one only if PostgreSQL was set back. The shards' answers also include seen, which the snapshot may lack.
+func (rd *Reader) judge(ctx context.Context, q backlogOf, needed []write.ShardIndex, acked map[uint32]uint64, seen ...write.ShardIndex) (age time.Duration, _ error) {
+	backlogs, err := fresh(rd, Freshness{Min: including(slices.Concat(needed, seen), q.Progress)}, func(c *core, least floor) (map[uint32]backlog, error) {
 		all := make(map[uint32]backlog)
 		age = max(0, rd.Age(time.Now()))
 		return all, backlogQuery.askAll(ctx, c, least, q, func(b backlog) { all[b.Shard] = b }, q.Titles...)

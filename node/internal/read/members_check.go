@@ -99,7 +99,7 @@ func (rd *Reader) ReplacedSince(ctx context.Context, version []write.ShardIndex,
 	for _, at := range version {
 		q.Progress[at.Shard] = pglayout.Position{Done: max(q.Progress[at.Shard].Done, at.Index)}
 	}
-	replaced, err = fresh(rd, Freshness{Linearizable: true}, func(c *core, least floor) (replaced bool, err error) {
+	replaced, err = fresh(rd, Freshness{Linearizable: true, Min: version}, func(c *core, least floor) (replaced bool, err error) {
 		latest = least.version()
 		if len(version) > 0 {
 			err = backlogQuery.askAll(ctx, c, least, q, func(b backlog) { replaced = replaced || b.Changes || b.Dropped }, titles...)

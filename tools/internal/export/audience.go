@@ -125,7 +125,7 @@ func (o AudienceOptions) attempt(ctx context.Context, m *members, deadline time.
 	if o.NoWait {
 		err = m.followPostgres(ctx)
 	} else {
-		expected, err = m.followCluster(ctx, deadline)
+		expected, err = m.followReplacements(ctx, deadline)
 	}
 	if errors.Is(err, errNotCaughtUp) {
 		err = fmt.Errorf("%w within %s, and headcount status says why: give a longer --wait, or %s", err, o.Wait, adviceNoWait)
@@ -218,6 +218,19 @@ func (m *members) emptySegments(ctx context.Context, tx pgx.Tx) (titles []string
 	return titles, nil
 }
 
+// followReplacements is [members.followCluster], and once more if a segment was replaced during that wait. Otherwise the
+// export could fail for a replacement that its snapshot has.
+func (m *members) followReplacements(ctx context.Context, deadline time.Time) (client.Audience, error) {
+	expected, err := m.followCluster(ctx, deadline)
+	if err != nil {
+		return expected, err
+	}
+	if replaced, err := m.memory.Replaced(ctx); !replaced {
+		return expected, err
+	}
+	return m.followCluster(ctx, deadline)
+}
+
 // followCluster waits for the copy, and takes the sizes of the segments and the time from the cluster. It returns the
 // cluster's own count.
 func (m *members) followCluster(ctx context.Context, deadline time.Time) (expected client.Audience, _ error) {
@@ -232,7 +245,7 @@ func (m *members) followCluster(ctx context.Context, deadline time.Time) (expect
 	}
 	m.view.BucketSeconds = status.Cluster.BucketWidthSeconds
 	m.doubts = slices.DeleteFunc(status.Findings, func(f client.Finding) bool {
-		return f.Code != string(finding.PostgresDiffers) && f.Code != string(finding.PostgresGap)
+		return !slices.Contains([]finding.Code{finding.PostgresDiffers, finding.PostgresGap, finding.ResyncNeeded}, finding.Code(f.Code))
 	})
 
 	m.memory = newMemory(m.headcount, m.expression)
