@@ -88,9 +88,9 @@ func TestChangedRowsAreFoundUnderWrites(t *testing.T) {
 	c.AwaitFindings(harness.CheckWithin, "the segments being named", func(list []finding.Finding) bool {
 		return strings.Contains(fmt.Sprint(list), `["news" "optout" "vip"]`)
 	})
-	s.await(http.MethodPost, "/audience/users", `{"q":"right AND NOT optout"}`, http.StatusOK, `"differs":true`)
+	s.await(http.MethodPost, "/audience/users", `{"q":"right AND NOT optout"}`, http.StatusOK, `{"users":[],"next":null,"differs":true}`)
 	s.await(http.MethodGet, "/segments/right/users", "", http.StatusOK, `"next":null}`)
-	s.run("members", "news").Want(t, 0, "this list may be wrong")
+	s.run("members", "news").Want(t, 0, "this list may lack members")
 
 	s.run("rm", "stranger").Want(t, 0, "")
 	s.put("vip", "never", "exchanged")

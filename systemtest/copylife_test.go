@@ -209,6 +209,7 @@ func TestALaggingListIsJudgedByItsOwnTime(t *testing.T) {
 	if err := harness.WantReply(http.MethodPost, s.Nodes[0].Base+"/audience/users", `{"q":"vip AND NOT optout"}`, http.StatusOK, `[{"ID":"u2"}]`); err != nil {
 		t.Error(err)
 	}
+	s.await(http.MethodGet, "/segments/optout/users", "", http.StatusOK, `{"users":[{"ID":"u1"}],"next":null}`) // by a row that has expired
 }
 
 func TestASetBackDatabaseListsNobodyUntilItIsRefilled(t *testing.T) {

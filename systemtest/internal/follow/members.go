@@ -37,16 +37,20 @@ func Watch(t testing.TB, n *harness.Node, segment string) {
 // Set has 1 for the ID of each member, which is the form that [workload.SameMap] takes.
 type Set map[string]int64
 
-// List reads the members of a segment page by page.
+// List reads the members of a segment page by page. It fails if the node has found wrong rows, which the list itself would hide.
 func List(ctx context.Context, n *harness.Node, segment string, limit int) (Set, error) {
 	members := Set{}
 	for after := ""; ; {
 		var page struct {
-			Users []struct{ ID string }
-			Next  string
+			Users   []struct{ ID string }
+			Next    string
+			Differs bool
 		}
 		if err := harness.Get(ctx, fmt.Sprintf("%s/users?consistency=linearizable&limit=%d%s", segmentURL(n, segment), limit, after), &page); err != nil {
 			return nil, err
+		}
+		if page.Differs {
+			return nil, fmt.Errorf("PostgreSQL differs from the cluster in %s", segment)
 		}
 		for _, user := range page.Users {
 			members[user.ID] = 1
