@@ -33,7 +33,7 @@
 //	networks       cutlink, balanced, proxies
 //	disks          damage, disklow, snapshot*, files*, copied_directory, clustersetback, purge
 //	growth         membership, growth, spread, splitlimits
-//	PostgreSQL     outage, outboxfull, postgresfaults, hostile, step, resync
+//	PostgreSQL     outage, outboxfull, postgresfaults, hostile, step, resync, wrongtable*
 //	operations     recovery, security, findings*, prometheus, kubernetes
 //	releases       upgrade*, rollout
 //	all at once    matrix* (each fault at each step), chaos* (random faults): see docs/TESTING.md
@@ -70,7 +70,7 @@
 //	HEADCOUNT_SYSTEMTEST_MEMBERS members of the segment that TestWholeLists empties (60000)
 //	HEADCOUNT_SYSTEMTEST_LINKS   how many of the ten links are cut in turn behind HAProxy (2)
 //	HEADCOUNT_SYSTEMTEST_NODES   to which TestGrowAndShrink grows (5)
-//	HEADCOUNT_SYSTEMTEST_ROUNDS  of TestSplitsMovesAndKills (3), which takes _CHAOS_SEED too, as TestSavedAudiencesEqualPlainSets does
+//	HEADCOUNT_SYSTEMTEST_ROUNDS  of TestSplitsMovesAndKills (3) and TestListsOfADamagedTable (6), which take _CHAOS_SEED too, as TestSavedAudiencesEqualPlainSets does
 //	HEADCOUNT_SYSTEMTEST_PLANTED 1, or a part of a bug's name: TestPlantedBugs plants it
 //	HEADCOUNT_RACE               1: build the command with the race detector
 //	CI                           if set, a test that lacks namespaces or programs fails

@@ -28,13 +28,13 @@ import (
 var awkwardTitles = []string{"a", "A", `it's`, `"q"`, `x'); DELETE FROM users; --`, "$1", "%", "_", `b\`, "{a,b}", "NULL", "a OR b", "é"}
 
 // randomAudience draws an expression, with what it means for a user.
-func randomAudience(r *rand.Rand, depth int) (text string, has func(in func(title string) bool) bool) {
+func randomAudience(r *rand.Rand, titles []string, depth int) (text string, has func(in func(title string) bool) bool) {
 	if depth == 0 || r.IntN(5) == 0 {
-		title := append(slices.Clone(awkwardTitles), "nobody")[r.IntN(len(awkwardTitles)+1)]
+		title := append(slices.Clone(titles), "nobody")[r.IntN(len(titles)+1)]
 		return client.Quote(title), func(in func(string) bool) bool { return in(title) }
 	}
-	left, hasLeft := randomAudience(r, depth-1)
-	right, hasRight := randomAudience(r, depth-1)
+	left, hasLeft := randomAudience(r, titles, depth-1)
+	right, hasRight := randomAudience(r, titles, depth-1)
 	switch r.IntN(5) {
 	case 0:
 		return "NOT (" + left + ")", func(in func(string) bool) bool { return !hasLeft(in) }
@@ -140,7 +140,7 @@ func TestExportedAudiencesEqualTheirCounts(t *testing.T) {
 	release()
 
 	for compared := 0; compared < 40; {
-		text, has := randomAudience(r, 4)
+		text, has := randomAudience(r, awkwardTitles, 4)
 		if has(func(string) bool { return false }) {
 			continue // not an audience
 		}

@@ -187,6 +187,11 @@ var plantedBugs = []plantedBug{
 		test: "./node -run TestMembersShowNoHalfOfAReplacement",
 	},
 	{
+		name: "a member list takes PostgreSQL at its word",
+		file: "internal/roster/check.go", old: "case byRows && byMemory:", new: "case byRows:",
+		test: "./systemtest -run TestListsOfADamagedTable",
+	},
+	{
 		name: "saving an audience overwrites another editor's change",
 		file: "node/internal/audiences/change.go", old: "d.Name).Revision != was {", new: "d.Name).Revision < was {",
 		test: "./node -run TestEditorsOfAnAudienceLoseNoChange",

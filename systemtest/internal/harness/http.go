@@ -38,11 +38,11 @@ type Request struct {
 	Body                     []byte
 }
 
-// Reply is a complete answer of a node.
+// Reply is an answer of a node. Beside an error, it is what arrived before the answer broke off.
 type Reply struct {
-	Status int
-	Header http.Header
-	Body   []byte
+	Status          int
+	Header, Trailer http.Header
+	Body            []byte
 }
 
 // String returns the status and the start of the body.
@@ -76,9 +76,9 @@ func SendWithin(ctx context.Context, limit time.Duration, r Request) (Reply, err
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, ReplyBytesMax))
 	if err != nil {
-		return Reply{}, fmt.Errorf("reading the reply: %w", err)
+		err = fmt.Errorf("reading the reply: %w", err)
 	}
-	return Reply{Status: response.StatusCode, Header: response.Header, Body: body}, nil
+	return Reply{Status: response.StatusCode, Header: response.Header, Trailer: response.Trailer, Body: body}, err
 }
 
 // NeverSent tells an error before the first byte left from one after it.
