@@ -1,0 +1,163 @@
+package systemtest
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"headcount/internal/finding"
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
+)
+
+// wantDiffering wants a page and a download to have exactly these users, and to say that PostgreSQL differs.
+func (s *site) wantDiffering(expression string, ids ...string) {
+	s.t.Helper()
+	ctx, n := s.t.Context(), s.Running()[0]
+	for _, list := range []func() (harness.List, error){
+		func() (harness.List, error) { return harness.Download(ctx, n, expression) },
+		func() (harness.List, error) { return harness.GetPage(ctx, n, expression, "") },
+	} {
+		harness.Eventually(s.t, time.Minute, "a list of "+expression, func() error {
+			got, err := list()
+			if err == nil && (!got.Differs || !slices.Equal(got.IDs, ids)) {
+				s.t.Fatalf("%s: %+v, want %v and a warning", expression, got, ids)
+			}
+			return err
+		})
+	}
+}
+
+// startSyncedSite has ann, bob and cy in buyers, and by `saved sync` in vip. The next check of the copy is a day away.
+func startSyncedSite(t *testing.T, database string) *site {
+	s := startSite(t, harness.Settings{PostgresURL: database})
+	s.put("buyers", "30d", "ann", "bob", "cy")
+	s.run("saved", "put", "reachable", "buyers AND NOT optout").Want(t, 0, "saved")
+	s.awaitCopy()
+	s.run("saved", "sync", "reachable", "--to", "vip").Want(t, 0, "3 now")
+	s.awaitMembers("ann", "bob", "cy")
+	return s
+}
+
+func (s *site) wantSyncRefused(members int) {
+	s.t.Helper()
+	s.run("saved", "sync", "reachable", "--to", "vip").Want(s.t, 1, `"vip" is as it was`)
+	s.await(http.MethodGet, "/segments/vip/count?consistency=linearizable", "", http.StatusOK, fmt.Sprintf(`"usersCount":%d}`, members))
+	s.AwaitFinding(finding.PostgresDiffers, "")
+}
+
+// One foreign key refuses an erasure, and another an opt-out. The sync is the first to list, so no finding warns it.
+func TestListsHonourWritesInQuarantine(t *testing.T) {
+	harness.ParallelLight(t)
+	s := startSyncedSite(t, postgres.NewDatabase(t))
+	postgres.Execute(t, s.database, `CREATE TABLE sent (id text, segment text, FOREIGN KEY (id, segment) REFERENCES users);
+		INSERT INTO sent VALUES ('ann', 'buyers');
+		CREATE TABLE titles (title text PRIMARY KEY);
+		INSERT INTO titles VALUES ('buyers'), ('vip');
+		ALTER TABLE users ADD FOREIGN KEY (segment) REFERENCES titles NOT VALID`)
+	s.await(http.MethodDelete, "/users/ann", "", http.StatusOK, "")
+	s.put("optout", "never", "bob")
+	s.awaitCopy()
+	s.AwaitFinding(finding.RowsRefused, "")
+
+	s.wantSyncRefused(2)
+	s.await(http.MethodGet, "/users/ann?consistency=linearizable", "", http.StatusOK, `"segments":[]`)
+	s.wantDiffering("buyers AND NOT optout", "cy")
+	s.wantDiffering("vip", "bob", "cy")
+	if got := exportedBy(s.run("export", "--dsn", s.database, "--saved", "reachable"), t); len(got) != 1 || got[0].ID != "cy" {
+		t.Errorf("exported %v, want cy", got)
+	}
+	harness.Command(t, "export", "--dsn", s.database).Want(t, 0, "unchecked")
+	s.run("export", "--dsn", s.database, "--segment", "buyers", "--no-wait").Want(t, 0, "unchecked")
+	s.await(http.MethodGet, "/metrics", "", http.StatusOK, "\nheadcount_members_withheld_total ")
+	if harness.WantReply(http.MethodGet, s.Nodes[0].Base+"/metrics", "", http.StatusOK, "\nheadcount_members_withheld_total 0\n") == nil {
+		t.Error("the metric counts no withheld user")
+	}
+}
+
+// Without a policy for the nodes' role, lists find no rows, and an erasure deletes none.
+func TestListsUnderRowLevelSecurity(t *testing.T) {
+	harness.ParallelLight(t)
+	owner := postgres.NewDatabase(t)
+	restricted, err := url.Parse(owner)
+	if err != nil {
+		t.Fatal(err)
+	}
+	role := strings.TrimPrefix(restricted.Path, "/")
+	restricted.User = url.UserPassword(role, "p")
+	harness.Command(t, "migrate", "up", "--dsn", owner).Want(t, 0, "")
+	postgres.Execute(t, owner, fmt.Sprintf(`CREATE ROLE %[1]s LOGIN PASSWORD 'p'; GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO %[1]s`, role))
+	s := startSyncedSite(t, restricted.String())
+
+	postgres.Execute(t, owner, `ALTER TABLE users ENABLE ROW LEVEL SECURITY`)
+	s.await(http.MethodDelete, "/users/ann", "", http.StatusOK, "")
+	s.awaitCopy()
+	s.wantSyncRefused(2)
+	s.wantDiffering("buyers")
+	postgres.Execute(t, owner, `ALTER TABLE users DISABLE ROW LEVEL SECURITY`)
+	s.wantDiffering("buyers", "bob", "cy")
+}
+
+// Until the resync, each side has a user whom the other lacks. That is expected, and no further finding.
+func TestARestoredClusterListsOnlyWhomItCounts(t *testing.T) {
+	harness.ParallelLight(t)
+	s, file := startSite(t, harness.Settings{}), filepath.Join(t.TempDir(), "backup")
+	s.put("vip", "30d", "erased", "stays")
+	s.awaitMembers("erased", "stays")
+	s.run("backup", "--to", file).Want(t, 0, "wrote")
+	s.put("vip", "30d", "later")
+	s.await(http.MethodDelete, "/users/erased", "", http.StatusOK, "")
+	s.awaitMembers("later", "stays")
+	n := s.Nodes[0]
+	s.Kill(n)
+	n.Data = t.TempDir()
+	s.Offline(n, "restore", file).Want(t, 0, "done")
+	s.Start(n)
+	s.wantDiffering("vip", "stays")
+	s.AwaitFinding(finding.ResyncNeeded, "")
+	s.resync()
+	s.awaitMembers("later", "stays")
+	s.WantNothingRaisedByLists()
+}
+
+// The list has several batches, and each is more than a pipe holds. So an export that is not read stays under way.
+// Its last user is erased meanwhile, which must not be taken for the effect of another segment's replacement.
+func TestAnExportThatMeetsAReplacementIsWholeOrFails(t *testing.T) {
+	harness.ParallelLight(t)
+	const users = 35_000
+	s := startSite(t, harness.Settings{})
+	importList(t, s.Nodes[0].Base, "list", "u", users, "--wait-for-copy").Want(t, 0, "created")
+	for _, replaced := range []string{"other", "list"} {
+		export := exec.CommandContext(t.Context(), harness.Program, "export", "--segment", "list", "--dsn", s.database, "--url", s.Nodes[0].Base)
+		var said strings.Builder
+		export.Env, export.Stderr = harness.EnvironWithoutSettings(), &said
+		pipe, err := export.StdoutPipe()
+		if err := errors.Join(err, export.Start()); err != nil {
+			t.Fatal(err)
+		}
+		output := bufio.NewReader(pipe)
+		if _, err := output.Peek(1); err != nil {
+			t.Fatalf("nothing was exported: %v: %s", export.Wait(), &said)
+		}
+		s.await(http.MethodDelete, "/users/u9999", "", http.StatusOK, "")
+		importList(t, s.Nodes[0].Base, replaced, "u", 100, "--replace").Want(t, 0, "replaced")
+		text, err := io.ReadAll(output)
+		err = errors.Join(err, export.Wait())
+		lines := strings.Count(string(text), "\n")
+		outcome := fmt.Sprintf("%q was replaced: %d of %d users, %v: %s", replaced, lines, users, err, &said)
+		whole, refused := err == nil && lines == users-1, err != nil && replaced == "list" && strings.Contains(said.String(), "replaced")
+		if !whole && !refused {
+			t.Fatal(outcome)
+		}
+		t.Log(outcome)
+	}
+}
