@@ -35,6 +35,7 @@ type chaos struct {
 	load      *workload.Load
 	histories *workload.Histories
 	counts    *workload.CountWatch
+	lists     *workload.ListWatch // nil: there is no database
 	database  *postgres.Own
 	churn     *workload.Churn // nil: nothing is watched
 	reader    *follow.Reader
@@ -81,7 +82,9 @@ func TestChaos(t *testing.T) {
 		c.wantEveryEvent()
 	}
 	c.check(c.Settings.PostgresURL)
+	c.lists.Finish()
 	c.load.Finish()
+	c.WantNothingRaisedByLists()
 	if wanted == "" {
 		c.wantUpkeep()
 	}
@@ -182,6 +185,8 @@ func newChaos(t *testing.T, seed uint64, inside bool) *chaos {
 	c.histories = workload.StartHistories(c.load, seed)
 	t.Cleanup(c.histories.Stop)
 	c.counts = workload.WatchCounts(c.load, c.Nodes)
+	c.lists = workload.WatchLists(t, c.Nodes)
+	c.lists.KeepExcluding(c.load)
 	c.followFeed(seed)
 	return c
 }
@@ -265,6 +270,8 @@ func (c *chaos) check(databaseURL string) {
 	c.settle()
 	if c.Settings.PostgresURL != "" {
 		c.awaitCheckOfCopy()
+		c.lists.AwaitLists()
+		c.WantNothingRaisedByLists()
 	}
 	c.load.Pause()
 	defer c.load.Resume()

@@ -63,6 +63,7 @@ var clusterStates = map[string]func(*life) (enter func()){
 	"restored": func(l *life) func() {
 		restore := l.backUp()
 		return func() {
+			defer l.lists.Suspend()()
 			restore()
 			l.run("dismiss", string(finding.WebhooksHeld)).Want(l.t, 0, "")
 		}
@@ -76,6 +77,7 @@ var clusterStates = map[string]func(*life) (enter func()){
 		}
 		l.Start(n)
 		return func() {
+			defer l.lists.Suspend()()
 			l.Kill(n)
 			n.Data = older
 			l.Start(n)
@@ -123,6 +125,8 @@ func TestLifeOfTheDatabase(t *testing.T) {
 			l.repair()
 			l.write = l.change
 			l.live()
+			l.lists.Finish()
+			l.WantNothingRaisedByLists()
 			l.run("verify", "--dsn", l.database).Want(t, 0, " 0 different, 0 not decided")
 			t.Log(l.outcomes)
 		})

@@ -29,6 +29,7 @@ type life struct {
 	server   *postgres.Own
 	random   *rand.Rand
 	write    func()
+	lists    *workload.ListWatch // writes only together with write, so that an idle cluster stays idle
 	outcomes map[string]int
 
 	members follow.Set
@@ -56,6 +57,7 @@ func startLife(t *testing.T, allLarge bool) *life {
 	l.crm.Lists, l.write = true, l.change
 	l.put("constants", "never", "constant")
 	l.awaitClaim()
+	l.lists = workload.WatchLists(t, l.Nodes)
 	return l
 }
 
@@ -66,6 +68,7 @@ func (l *life) become(members follow.Set) {
 
 // change adds, removes or erases a user.
 func (l *life) change() {
+	l.lists.Exclude()
 	id, members := fmt.Sprint("u", l.random.IntN(lifeUsers)), maps.Clone(l.members)
 	if members[id] == 0 {
 		l.put("vip", "30d", id)
@@ -78,6 +81,7 @@ func (l *life) change() {
 }
 
 func (l *life) replace() {
+	l.lists.Exclude()
 	members := follow.Set{}
 	for range lifeUsers / 2 {
 		id := fmt.Sprint("u", l.random.IntN(lifeUsers))
@@ -166,13 +170,13 @@ func (l *life) look() error {
 	return l.crm.Compare(maps.Clone(l.members)) // it may be late, but live waits for it
 }
 
-// wantRecent wants each user as the cluster has had that user since some time.
+// wantRecent wants only members in a list, and all who have been members throughout since some time.
 func (l *life) wantRecent(listed follow.Set, since time.Time) {
 	for user := range lifeUsers {
 		id := fmt.Sprint("u", user)
 		right := listed[id] == l.members[id]
 		for _, past := range l.history {
-			right = right || past.until.After(since) && listed[id] == past.Set[id]
+			right = right || past.until.After(since) && listed[id] == 0 && past.Set[id] == 0
 		}
 		if !right {
 			l.t.Fatalf("a list that is no older than %v has %v, but the members are %v", time.Since(since), listed, l.members)
@@ -228,7 +232,7 @@ func (l *life) repair() {
 
 // writeAgain repeats all writes. The segments that the model does not have are emptied.
 func (l *life) writeAgain() {
-	for _, title := range []string{"busy", "next", "vip"} {
+	for _, title := range append([]string{"busy", "next", "vip"}, workload.ListWatchSegments...) {
 		l.await(http.MethodDelete, "/segments/"+title, "", http.StatusOK, "")
 	}
 	members := l.members

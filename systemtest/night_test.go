@@ -85,6 +85,8 @@ func TestNight(t *testing.T) {
 				s.run("import", "--replace", "--segment", "vip", "--expires-in", "never", flag, file).Want(t, 0, "replaced")
 				return members
 			}
+			lists := workload.WatchLists(t, s.Nodes)
+			lists.KeepExcluding(nil)
 			replace(100, 499, "--wait-for-copy")
 			s.awaitClaim()
 			s.stall("true")
@@ -112,6 +114,8 @@ func TestNight(t *testing.T) {
 			s.awaitList(members)
 			afterwards()
 			s.awaitList(members)
+			lists.Finish()
+			s.WantNothingRaisedByLists()
 			s.run("verify", "--dsn", s.database).Want(t, 0, " 0 different, 0 not decided")
 			if found, err := harness.FindingsOf(s.Nodes[0]); err != nil || finding.Has(found, finding.PostgresDiffers) {
 				t.Errorf("findings %v, %v", found, err)

@@ -13,12 +13,13 @@
 // with a write of unknown outcome is never deleted from, and a user with a delete of unknown outcome is never
 // written again.
 //
-// Three more checks run beside a load:
+// Four more checks run beside a load:
 //
 //   - [StartHistories] has clients write and read the same users at the same time, each operation once. Their
 //     histories must be linearizable; an operation of unknown outcome may take effect at any time after its call,
 //     or never.
 //   - [WatchCounts] wants every count of a ready node to have been true within its stated age.
+//   - [WatchLists] wants no member list to have a user who was erased, removed or opted out before the request.
 //   - [Load.WantProgress] wants the healthy nodes to serve while a fault lasts.
 //
 // [StartChurn] changes further segments beside a load, for readers of the feed.
