@@ -70,6 +70,7 @@ func TestSavedAudiencesEqualPlainSets(t *testing.T) {
 		events[event]()
 		s.compare()
 	}
+	s.c.WantNothingRaisedByLists()
 }
 
 func (s *savedTrial) must(err error) {
