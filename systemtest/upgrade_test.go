@@ -187,6 +187,7 @@ func TestUpgradeFromABackup(t *testing.T) {
 			if data.list != nil {
 				data.list.held = c
 			}
+			data.restored = true
 			data.startAndVerify(t, c)
 		})
 	}
@@ -197,6 +198,7 @@ type releasedData struct {
 	release, database string
 	memberships       workload.Model
 	list              *followedList
+	restored          bool                // from a backup
 	replacement       *stalledReplacement // nil before the fifth release
 	at                int64               // Unix seconds
 	pastAndFuture     string              // its history and forecasts at that instant
@@ -259,6 +261,10 @@ func (d releasedData) startAndVerify(t *testing.T, c *harness.Cluster) {
 	if d.release == fifthRelease {
 		wantOrderRemembered(t, n, "in-snapshot")
 		wantOrderRemembered(t, n, "in-log")
+		if d.restored { // the backup lacks nothing, but lists warn until an operator says so
+			c.AwaitFinding(finding.ResyncNeeded, "")
+			harness.WaitSaying(t, "dismissed", "dismiss", string(finding.ResyncNeeded), "--url", n.Base)
+		}
 		d.replacement.finish(n)
 	}
 	workload.WriteMany(t, n, "new", 100, d.memberships)
