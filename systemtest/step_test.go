@@ -135,6 +135,9 @@ func TestRepeatsWithinAStepCostPostgresNothing(t *testing.T) {
 	s.StartAll()
 	s.WaitReady(s.Nodes...)
 	s.awaitAllRows(n)
+	s.AwaitFinding(finding.PostgresGap, "") // of the late start; repeats are sent while it shows
+	harness.Command(t, "verify", "--dsn", s.database, "--url", n.Base, "--close-gaps").Want(t, 0, "closed")
+	s.AwaitNoFinding(finding.PostgresGap)
 	s.awaitFreeRepeats()
 	harness.Command(t, "verify", "--dsn", s.database, "--url", n.Base).Want(t, 0, "4 equal")
 
