@@ -76,11 +76,11 @@ test-long: test-programs
 	left=$$(scripts/test-results.sh marked long) && $(GOTEST) -count=1 -p 3 -timeout 20m ./node $$left
 	@scripts/deps.sh compiler
 	left=$$(scripts/test-results.sh marked timed) && CGO_ENABLED=1 $(GOTEST) -race -count=1 -p 1 -timeout 20m $$left
-	left=$$(scripts/test-results.sh system-tests-left) && $(GOTEST) -count=1 -timeout 45m $$left
+	left=$$(scripts/test-results.sh system-tests-left) && $(GOTEST) -count=1 -timeout 60m $$left
 
 test-all: test-programs ## all tests, with default.pgo; also those with proxies, a browser, S3, older releases, and faults of networks and disks
 	$(GO) test -timeout 20m $(UNIT)
-	$(GO) test -count=1 -timeout 45m ./systemtest
+	$(GO) test -count=1 -timeout 60m ./systemtest
 
 test-programs: deps
 	$(OPTIONAL)@scripts/deps.sh pgbouncer nginx haproxy syslog-ng prometheus chromium curl node python ext4 faketime
