@@ -135,7 +135,8 @@ type Node struct {
 	Gossip   string    `json:"gossip"`
 	State    NodeState `json:"state"`
 	Zone     string    `json:"zone,omitempty"`
-	Silent   bool      `json:"silent,omitempty"` // for Settings.ReplaceAfterSeconds
+	Silent   bool      `json:"silent,omitempty"`  // for Settings.ReplaceAfterSeconds
+	Drained  bool      `json:"drained,omitempty"` // by an operator: it leads only if no other can; from version 16 on
 }
 
 // NodeIDs lists the nodes, sorted.

@@ -27,10 +27,11 @@ import (
 //	13 the copy sets large changes aside, and keeps drafts out of the table users
 //	14 KindTimed; ordered records, and snapshot format 11
 //	15 KindHoldings and KindPending; differences that member lists have noticed; postgres.lag_max
+//	16 fitness in reports; drained nodes
 //
 // KindIdentify, KindAudience, KindUsers, KindTicks, KindFigures and tunnels need no version: a node that lacks them
 // refuses, and the asker turns to another or does without.
-const Version = 15
+const Version = 16
 
 // VersionHealing is the first one whose leaders take the vote of a damaged replica.
 const VersionHealing = 2
@@ -76,6 +77,9 @@ const VersionOrder = 14
 
 // VersionCheckedLists is the first one whose nodes check member lists against memory, and note what differs.
 const VersionCheckedLists = 15
+
+// VersionFitness is the first one whose nodes say whether they are fit to lead, and can be drained.
+const VersionFitness = 16
 
 // LowestVersion returns the version that all nodes of the cluster have.
 //
