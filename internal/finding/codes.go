@@ -33,6 +33,7 @@ const (
 	RowsRefused    Code = "rows-quarantined"
 	ResyncNeeded   Code = "resync-needed"
 	ResyncRunning  Code = "resync-running"
+	NodeUnfit      Code = "node-unfit"
 	NodeNotReady   Code = "node-not-ready"
 	ReplicaBehind  Code = "replica-behind"
 	ReplicaDamaged Code = "replica-damaged"
@@ -107,6 +108,7 @@ var Kinds = []Kind{
 	{Code: ResyncRunning, Severity: Critical, Advice: "wait for it, or stop the command headcount resync"},
 	{Code: WebhookLost, Severity: Critical, Lasts: true, Event: true, Advice: "see that the receiver lists the members anew and forgets all other users, who may have been erased; then dismiss this"},
 
+	{Code: NodeUnfit, Severity: Warning, Advice: "repair or replace its disk, processors or network; the other nodes lead meanwhile"},
 	{Code: NodeNotReady, Severity: Warning, After: 10 * time.Second, Advice: "if this lasts, read its log"},
 	{Code: LinkDown, Severity: Warning, Advice: "check the network between these nodes"},
 	{Code: ReplicaBehind, Severity: Warning, After: 10 * time.Second, Advice: "look at the node's disk, processors and network"},
