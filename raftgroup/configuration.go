@@ -45,10 +45,10 @@ func (g *Group) Status() Status {
 }
 
 func (g *Group) role(servers []raft.Server) Role {
-	switch g.raft.State() {
-	case raft.Leader:
+	switch {
+	case g.IsLeader():
 		return Leader
-	case raft.Candidate:
+	case g.raft.State() == raft.Candidate:
 		return Candidate
 	}
 	if slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == g.options.Node && s.Suffrage == raft.Voter }) {

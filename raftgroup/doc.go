@@ -77,6 +77,7 @@
 //
 //	a leader writes an entry before it sends it           log.go
 //	a silent leader is noticed up to two timeouts late    election_timeout.go
+//	an election among slow disks times out for ever       election_timeout.go
 //	a replay reads thousands of entries ahead             replay.go
 //
 // The others are listed where they are made: in [link] for requests between replicas, in [snapstore]

@@ -89,6 +89,28 @@ func (g *Group) checkLeader() {
 	}
 }
 
+const (
+	// electionSyncs is a few more than a candidate and a voter make, one after the other, to note the term and the vote.
+	electionSyncs = 16
+	// pacedTimeoutMax is enough for any vote that its request waits for.
+	pacedTimeoutMax = 15 * time.Second
+)
+
+// PaceElections lengthens the election timeout as far as voters need whose syncs take so long. Otherwise each
+// election would be given up before its votes are written. It is for one goroutine.
+func (g *Group) PaceElections(sync time.Duration) {
+	extra := max(min(electionSyncs*sync, pacedTimeoutMax)-g.options.ElectionTimeout, 0)
+	change := extra - g.electionExtra
+	if change == 0 {
+		return
+	}
+	g.electionExtra = extra
+	_ = g.reloadConfig(func(c *raft.ReloadableConfig) { c.ElectionTimeout += change }) // it is never below the valid one
+	if extra == 0 && g.raft.State() == raft.Candidate {
+		g.checkLeader() // which also has a candidate set its timer anew
+	}
+}
+
 func (g *Group) reloadConfig(change func(*raft.ReloadableConfig)) error {
 	g.configMu.Lock()
 	defer g.configMu.Unlock()

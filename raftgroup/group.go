@@ -68,6 +68,7 @@ type Options struct {
 	Logger    *slog.Logger
 
 	MayVoteFor func(node string) bool // nil: for any candidate
+	Declines   func(from string) bool // whether it refuses a leadership that a node transfers; nil: never
 	// ClaimOf returns another node's [Group.SnapshotClaim], and when it was asked. If it is nil, replicas take no turns.
 	ClaimOf func(node string) (claim uint64, asked time.Time, heard bool)
 	// Upgraded reports whether no node of version 8 or earlier can come back, so that snapshots are cheap; nil: one can.
@@ -94,6 +95,7 @@ type Group struct {
 	leadership       leadership
 	configChanges    atomic.Int32              // that may not be committed yet
 	configMu         sync.Mutex                // held while Raft's timeouts or trailing logs are changed
+	electionExtra    time.Duration             // by which [Group.PaceElections] has lengthened the election timeout
 	snapshotRetry    time.Time                 // belongs to the goroutine that takes snapshots
 	claimed          atomic.Pointer[time.Time] // since when it claims the turn for one; nil: it does not
 	snapshotWanted   atomic.Bool

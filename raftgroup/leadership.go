@@ -51,38 +51,39 @@ func (l *leadership) close(r *raft.Raft) {
 // Run follows who leads, and calls lead under a context that ends with this node's leadership.
 // Before the next one begins, lead has returned. Run returns when ctx has ended.
 func (g *Group) Run(ctx context.Context, lead func(ctx context.Context)) {
+	var leading sync.WaitGroup
 	endTerm := func() {}
-	defer func() { endTerm() }()
+	defer func() {
+		endTerm()
+		leading.Wait()
+	}()
 	for {
 		g.updateLeader()
+		if !g.IsLeader() { // Raft says so only once it has written the next term
+			endTerm()
+		}
 		select {
 		case leads := <-g.leadership.notify:
 			g.updateLeader()
 			endTerm()
-			endTerm = func() {}
 			if leads {
+				leading.Wait()
 				g.leadership.begin()
-				endTerm = beginTerm(ctx, lead)
+				endTerm = beginTerm(ctx, &leading, lead)
 			}
 		case <-g.leadership.changes:
+		case <-g.transport.LeaderChanged():
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// beginTerm calls lead in a goroutine. The function that it returns ends that, and waits for it.
-func beginTerm(ctx context.Context, lead func(ctx context.Context)) (end func()) {
+// beginTerm calls lead in a goroutine, and returns what ends its context.
+func beginTerm(ctx context.Context, leading *sync.WaitGroup, lead func(ctx context.Context)) (end func()) {
 	ctx, cancel := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		lead(ctx)
-	}()
-	return func() {
-		cancel()
-		<-done
-	}
+	leading.Go(func() { lead(ctx) })
+	return cancel
 }
 
 func (l *leadership) begin() {
@@ -92,7 +93,7 @@ func (l *leadership) begin() {
 }
 
 func (g *Group) updateLeader() {
-	_, id := g.raft.LeaderWithID()
+	id := g.transport.Leader()
 	l := &g.leadership
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -126,14 +127,26 @@ func (g *Group) SinceLeaderLost() time.Duration {
 
 // IsLeader reports whether this node believes that it leads. [Group.Barrier] makes sure that it
 // has all that was committed before.
-func (g *Group) IsLeader() bool { return g.raft.State() == raft.Leader }
+func (g *Group) IsLeader() bool { return g.transport.IsLeader() }
 
 // TransferLeadership asks a voter to lead in this node's place, "" for any that has caught up,
 // and waits until it does. A voter that is down or far behind holds up no write; one that fails
 // during the transfer does so for about an election timeout.
 func (g *Group) TransferLeadership(ctx context.Context, to string) error {
-	return g.transport.TransferLeadership(ctx, to, g.options.ElectionTimeout)
+	if to == "" {
+		return g.TransferLeadershipToAny(ctx, g.Voters())
+	}
+	return g.TransferLeadershipToAny(ctx, []string{to})
 }
+
+// TransferLeadershipToAny does the same with the first of some voters to catch up.
+func (g *Group) TransferLeadershipToAny(ctx context.Context, voters []string) error {
+	return g.transport.TransferLeadership(ctx, voters, g.options.ElectionTimeout)
+}
+
+// Resign ends this node's leadership of a term at once, even if its disk hangs. The group has no leader until the
+// heartbeat timeout has passed, and may elect this node again.
+func (g *Group) Resign(term uint64) { g.transport.Resign(term) }
 
 // LeaderFor says for how long this node has led. It is meaningful while it does.
 func (g *Group) LeaderFor() time.Duration {

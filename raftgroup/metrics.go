@@ -3,6 +3,7 @@ package raftgroup
 import (
 	"fmt"
 	"io"
+	"time"
 
 	"headcount/internal/metric"
 )
@@ -17,3 +18,6 @@ func (g *Group) WriteMetrics(w io.Writer, prefix, labels string) {
 
 // Commits returns how long the calls of [Group.Apply] have taken so far.
 func (g *Group) Commits() metric.Tally { return g.commits.Tally() }
+
+// WritingFor returns for how long an append to the log has been waiting for the disk, 0 if none is.
+func (g *Group) WritingFor() time.Duration { return g.store.WritingFor() }

@@ -40,4 +40,5 @@
 //	a voter that is being removed blocks elections             removal.go
 //	a transfer to a silent voter holds up writes               transfer.go
 //	a late TimeoutNow deposes the leader                       transfer.go
+//	a leader that waits for its disk cannot step down          leader.go
 package link

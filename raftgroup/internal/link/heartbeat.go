@@ -36,7 +36,7 @@ func (t *Transport) hear(heartbeat *raft.AppendEntriesRequest) (term uint64) {
 	if term = max(t.raft.Load().CurrentTerm(), t.options.Fence.Term); term > heartbeat.Term {
 		return term
 	}
-	t.noteHeartbeat()
+	t.noteHeartbeat(raft.ServerID(heartbeat.ID), heartbeat.Term)
 	select {
 	case t.heartbeats <- raft.RPC{Command: heartbeat, RespChan: make(chan raft.RPCResponse, 1)}: // nobody reads the response
 	default:
@@ -46,12 +46,12 @@ func (t *Transport) hear(heartbeat *raft.AppendEntriesRequest) (term uint64) {
 
 // sendHeartbeat sends a heartbeat with the next [pulse], or by itself while an earlier version may get it.
 func (t *Transport) sendHeartbeat(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if !t.options.Hub.shares() {
-		return t.NetworkTransport.AppendEntries(id, target, args, resp)
-	}
 	if !t.leads(args.Term) {
 		t.quiet.heard(id, 0) // Raft stops its heartbeats only once the held request has returned
 		return raft.ErrNotLeader
+	}
+	if !t.options.Hub.shares() {
+		return t.NetworkTransport.AppendEntries(id, target, args, resp)
 	}
 	term, commit, err := t.beat(id, args)
 	*resp = raft.AppendEntriesResponse{Term: term, Success: term == args.Term}
@@ -64,11 +64,19 @@ func (t *Transport) sendHeartbeat(id raft.ServerID, target raft.ServerAddress, a
 
 // LastHeartbeat returns when the last heartbeat arrived, or else when the transport was made. Raft may
 // learn of one much later, if it is waiting for the disk.
-func (t *Transport) LastHeartbeat() time.Time { return *t.lastHeartbeat.Load() }
+func (t *Transport) LastHeartbeat() time.Time { return t.lastHeartbeat.Load().at }
 
-func (t *Transport) noteHeartbeat() {
-	now := time.Now()
-	t.lastHeartbeat.Store(&now)
+type heardHeartbeat struct {
+	from raft.ServerID
+	term uint64
+	at   time.Time
+}
+
+func (t *Transport) noteHeartbeat(from raft.ServerID, term uint64) {
+	t.lastHeartbeat.Store(&heardHeartbeat{from, term, time.Now()})
+	if _, known := t.raft.Load().LeaderWithID(); known != from {
+		t.leaderChanged.Notify()
+	}
 }
 
 // confirmedTerms has each follower's reply to its last pulse. The zero value is ready.

@@ -36,15 +36,15 @@ const transferQueryTerm = 0
 
 var errNoTransfer = errors.New("the leadership is not being transferred to this replica")
 
-// TransferLeadership makes a voter the leader in this node's place; "" stands for any. The voter has
+// TransferLeadership makes one of some voters the leader in this node's place. That one has
 // catchUp to confirm the log as it is now.
-func (t *Transport) TransferLeadership(ctx context.Context, to string, catchUp time.Duration) error {
+func (t *Transport) TransferLeadership(ctx context.Context, to []string, catchUp time.Duration) error {
 	r := t.raft.Load()
 	if r.State() != raft.Leader {
 		return raft.ErrNotLeader
 	}
 	targets := slices.DeleteFunc(t.voters(), func(id raft.ServerID) bool {
-		return id == t.options.Node || to != "" && string(id) != to
+		return id == t.options.Node || !slices.Contains(to, string(id))
 	})
 	if len(targets) == 0 {
 		return errors.New("only another voter can take over the leadership")
@@ -107,6 +107,9 @@ func (t *Transport) takeOver(request *raft.TimeoutNowRequest) error {
 	address, leader := t.raft.Load().LeaderWithID()
 	if leader != raft.ServerID(request.ID) || !slices.Contains(t.voters(), t.options.Node) {
 		return errNoTransfer
+	}
+	if declines := t.options.Declines; declines != nil && declines(string(leader)) {
+		return errors.New("this node is unfit to lead")
 	}
 	ctx, cancel := context.WithTimeout(t.stopped, t.options.HeartbeatTimeout)
 	defer cancel()

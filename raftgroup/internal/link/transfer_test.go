@@ -15,7 +15,7 @@ func TestAQuietGroupTransfersItsLeadership(t *testing.T) {
 	t.Parallel()
 	g := startReplicas(t, "n1", "n2", "n3")
 	g.awaitQuiet()
-	must(t, g.all[0].transport.TransferLeadership(t.Context(), string(g.all[2].id), time.Second))
+	must(t, g.all[0].transport.TransferLeadership(t.Context(), []string{string(g.all[2].id)}, time.Second))
 	rafttest.Eventually(t, "the target to lead", g.all[2].leads)
 }
 

@@ -58,7 +58,8 @@ type Options struct {
 	Snapshots Snapshots
 	Verify    func(*raft.Log) error // checks an entry that arrives
 	Fence     Fence
-	Guard     Guard // may be nil
+	Guard     Guard                  // may be nil
+	Declines  func(from string) bool // whether a transfer of the leadership is refused; nil: never
 
 	HeartbeatTimeout time.Duration
 	Logger           hclog.Logger
@@ -72,19 +73,22 @@ type Transport struct {
 	stopped context.Context           // ends before Raft is shut down
 	raft    atomic.Pointer[raft.Raft] // nil until it runs
 
+	leaderChanged wait.Wakeup
+
 	// What a leader needs.
 	quiet    quiescence
 	transfer atomic.Pointer[transfer] // nil unless the leadership is being transferred
 	terms    confirmedTerms
+	resigned atomic.Uint64 // the last term in which it did
 
 	// What a follower needs.
-	requests      chan raft.RPC             // to Raft's main loop
-	turn          lock                      // held while a request is adapted to the replica's state and put into requests
-	heartbeats    chan raft.RPC             // on their way to requests; capacity 1, as one says as much as many
-	lastHeartbeat atomic.Pointer[time.Time] // see [Transport.LastHeartbeat]
-	bid           atomic.Pointer[bid]       // the last one that this replica has made
-	installing    atomic.Uint64             // see [Transport.Installing]
-	snapshotting  lock                      // held while a snapshot is taken or installed; taken before turn
+	requests      chan raft.RPC                  // to Raft's main loop
+	turn          lock                           // held while a request is adapted to the replica's state and put into requests
+	heartbeats    chan raft.RPC                  // on their way to requests; capacity 1, as one says as much as many
+	lastHeartbeat atomic.Pointer[heardHeartbeat] // see [Transport.LastHeartbeat]
+	bid           atomic.Pointer[bid]            // the last one that this replica has made
+	installing    atomic.Uint64                  // see [Transport.Installing]
+	snapshotting  lock                           // held while a snapshot is taken or installed; taken before turn
 }
 
 // New returns a transport that works until stopped ends.
@@ -104,9 +108,9 @@ func New(stopped context.Context, o Options) (*Transport, error) {
 		}),
 		options: o, stopped: stopped,
 		requests: make(chan raft.RPC), heartbeats: make(chan raft.RPC, 1),
-		turn: newLock(), snapshotting: newLock(),
+		turn: newLock(), snapshotting: newLock(), leaderChanged: wait.NewWakeup(),
 	}
-	t.noteHeartbeat()
+	t.lastHeartbeat.Store(&heardHeartbeat{at: time.Now()})
 	return t, nil
 }
 
@@ -134,6 +138,9 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 		*resp = raft.AppendEntriesResponse{Term: args.Term, LastLog: args.PrevLogEntry, Success: true}
 		return nil
 	}
+	if args.Term == t.resigned.Load() {
+		return raft.ErrNotLeader
+	}
 	if err := t.sendUntilAnswered(id, target, args, resp); err != nil || !resp.Success {
 		return err
 	}
@@ -147,7 +154,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 // leads reports whether this node, which led in term, still does.
 func (t *Transport) leads(term uint64) bool {
 	r := t.raft.Load()
-	return r == nil || r.State() == raft.Leader && r.CurrentTerm() == term
+	return r == nil || t.IsLeader() && r.CurrentTerm() == term
 }
 
 // sendUntilAnswered repeats a request while this node leads, for at most replicateTimeout.

@@ -35,6 +35,7 @@ type Store struct {
 	writes     *writeBehind
 	inProgress [writeKinds]atomic.Uint64 // counts each write's beginning and end, so it is odd during one
 	syncs      metric.Durations
+	writing    metric.Stopwatch
 }
 
 // Options are what [Open] needs.
@@ -132,8 +133,12 @@ func (s *Store) Wait(index uint64) { s.writes.wait(index) }
 // Syncs returns the histogram of how long appends took to become durable.
 func (s *Store) Syncs() *metric.Durations { return &s.syncs }
 
+// WritingFor returns how long the append in progress has taken so far, 0 if there is none.
+func (s *Store) WritingFor() time.Duration { return s.writing.Elapsed() }
+
 func (s *Store) write(logs []*raft.Log) error {
-	defer s.syncs.Since(time.Now())
+	s.writing.Start()
+	defer func() { s.syncs.Observe(s.writing.Stop()) }()
 	return s.mustWrite(writesLog, "writing the log", func() error {
 		if err := s.log.StoreLogs(logs); err != nil {
 			return err
