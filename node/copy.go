@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -51,6 +52,18 @@ func (n *Node) explainCopy(shard uint32, c *Copied) {
 	if n.options.CopyWait != nil {
 		c.PostgresWait = n.options.CopyWait(shard)
 	}
+}
+
+// postgresError says why this node could not copy a shard if it led one.
+func (n *Node) postgresError() error {
+	switch {
+	case n.document.Newest().Settings.OutboxBytesMax == 0:
+	case n.options.Copy == nil:
+		return errors.New("it has no URL")
+	case n.options.PostgresError != nil:
+		return n.options.PostgresError()
+	}
+	return nil
 }
 
 // Throttle notes the additions of a request that was applied up to version. To keep to postgres.lag_max, its sender

@@ -12,9 +12,11 @@
 //	document    the cluster's document, and which view of it a decision may use
 //	write       batching, forwarding and proposing writes, each at most once
 //	mirror      the counts of shards that other nodes hold
+//	fitness     whether a node is fit to lead, and who leads in its place
 //	reconcile   the next change to the voters of a Raft group
 //	peers       the other nodes: addresses, reports, versions
 //	groups      opening the node's Raft groups, and healing damaged ones
+//	handover    measuring this node, and taking leaderships and clients off it while it is unfit
 //	members     changes to the document: creating the cluster, joins, leaves, settings, moves
 //	replica     one shard's copy, and what its leader does
 //	shards      a replica or a mirror of every shard, and the routing of users to them

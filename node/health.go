@@ -7,7 +7,13 @@ import "headcount/internal/finding"
 // They should unless another node may serve them better. So a shard that is down, which costs all nodes the same,
 // is only one of [Node.Warnings]. To become ready takes more than to stay so: the node's own replicas must have
 // caught up, and vote. [Node.Weaknesses] answers the stricter question whether a node may be stopped.
-func (n *Node) Ready() (ready bool, reasons []string) { return n.health.Ready() }
+func (n *Node) Ready() (ready bool, reasons []string) {
+	_, reasons = n.health.Ready()
+	if why := n.handover.Unready(); why != "" {
+		reasons = append(reasons, why)
+	}
+	return len(reasons) == 0, reasons
+}
 
 // Warnings say what an operator should look at although this node may be ready.
 func (n *Node) Warnings() []string {
@@ -19,7 +25,7 @@ func (n *Node) Warnings() []string {
 }
 
 // Weaknesses say why the cluster is not at full strength, by this node's knowledge. Without any, every node is
-// ready, nothing moves or splits, and every replica votes and has caught up: a rollout may stop the next node.
+// ready or merely drained, nothing moves or splits, and every replica votes and has caught up: a rollout may stop the next node.
 func (n *Node) Weaknesses() []string { return n.health.Weaknesses() }
 
 // Dismiss hides the findings of a code that are about lost or refused data: those that concern one node, or all if node

@@ -11,6 +11,7 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/wait"
+	"headcount/node/internal/fitness"
 	"headcount/node/internal/groups"
 	"headcount/node/internal/peers"
 )
@@ -144,7 +145,7 @@ func TestListsAreReplacedWhileLeadershipsMove(t *testing.T) {
 			}
 			for _, n := range c.nodes {
 				if all := n.groups.All(); all[i%len(all)].IsLeader() {
-					groups.HandOver(t.Context(), all[i%len(all)])
+					n.groups.HandOver(t.Context(), all[i%len(all)], fitness.Unable, groups.AnyVoter)
 				}
 			}
 		}

@@ -20,6 +20,7 @@ func (n *Node) WriteMetrics(w io.Writer) {
 	metrics.WriteCounterUint64(w, "headcount_diverged_total", uint64(n.diverged.Load()))
 	metrics.WriteGaugeUint64(w, "headcount_peer_detours", uint64(len(n.peers.Transport.Detours())))
 	metrics.WriteCounterUint64(w, "headcount_members_withheld_total", n.reader.Withheld.Load())
+	metrics.WriteCounterUint64(w, "headcount_reads_hedged_total", n.reader.Hedged())
 	n.reader.Scans.WriteMetrics(w)
 	n.audiences.WriteMetrics(w)
 	n.health.WriteMetrics(w)

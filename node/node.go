@@ -21,6 +21,7 @@ import (
 	"headcount/node/internal/datadir"
 	"headcount/node/internal/document"
 	"headcount/node/internal/groups"
+	"headcount/node/internal/handover"
 	"headcount/node/internal/health"
 	"headcount/node/internal/life"
 	"headcount/node/internal/members"
@@ -46,6 +47,7 @@ type Node struct {
 	document  *document.Keeper
 	peers     *peers.Peers
 	groups    *groups.Groups
+	handover  *handover.Keeper
 	members   *members.Members
 	shards    *shards.Set
 	roster    *roster.Database // nil: there is no PostgreSQL
@@ -111,6 +113,9 @@ func (n *Node) assemble() (err error) {
 	if err != nil {
 		return err
 	}
+	n.handover = handover.New(handover.Env{
+		Self: o.Self.ID, PostgresError: n.postgresError, Dir: n.dir, Document: n.document, Peers: n.peers, Groups: n.groups, Logger: o.Logger,
+	})
 	first := members.First{Shards: o.Shards, Replicas: o.Replicas, BucketSeconds: o.BucketSeconds, Settings: o.Settings}
 	n.members = members.New(members.Options{
 		Self: o.Self, Zone: o.Zone, Founders: o.Founders, First: first, JoinAt: o.Join, VotersMax: o.VotersMax, Gossip: o.Gossip,
@@ -145,7 +150,7 @@ func (n *Node) assemble() (err error) {
 	}
 	n.health = &health.Monitor{Env: health.Env{
 		Self: o.Self.ID, Started: n.started, Life: &n.life, Clock: n.clock, Dir: n.dir, Document: n.document, Peers: n.peers, Groups: n.groups,
-		Members: n.members, Shards: n.shards, Capacity: n.capacity, Resyncs: n.resyncs, Checks: n.checks, Logger: o.Logger,
+		Members: n.members, Shards: n.shards, Capacity: n.capacity, Resyncs: n.resyncs, Checks: n.checks, Handover: n.handover, Logger: o.Logger,
 	}}
 	n.throttle = &throttle.Throttle{LagMax: n.lagMax, Progress: n.copyProgress}
 	replicas.Duties = []replica.Duty{n.copyOutbox, n.capacity.AskForSplits}
@@ -220,6 +225,7 @@ func (n *Node) run() {
 	for _, part := range []func(context.Context){
 		n.peers.Run, n.members.Run, n.keepClock, n.keepPresence, n.keepCore, n.shards.Watch, n.capacity.Watch, n.capacity.Reclaim, n.capacity.FreeGarbage,
 		n.resyncs.Watch, n.health.WatchSetAside, n.health.WatchFindings, n.health.WatchVitals, n.announceVersion, n.audiences.Follow,
+		n.handover.ProbeDisk, n.handover.Judge, n.handover.Act,
 	} {
 		n.done.Go(func() { part(n.ctx) })
 	}
@@ -251,7 +257,7 @@ func (n *Node) Retire() { n.life.Approach(life.Retiring) }
 func (n *Node) Close() error {
 	n.life.Approach(life.Stopping)
 	if n.groups != nil {
-		groups.HandOver(n.ctx, n.groups.All()...)
+		n.groups.HandOverAll(n.ctx)
 	}
 	if n.cancel(); n.roster != nil { // it waits for the connection of a check
 		n.roster.Close()

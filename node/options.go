@@ -70,6 +70,8 @@ type Options struct {
 	CopyFailure func(shard uint32) string // nil: that is not known
 	// CopyWait likewise says what holds the copy up although nothing has failed.
 	CopyWait func(shard uint32) string
+	// PostgresError says why this node cannot use that database now, whether it leads or not. nil: that is not known.
+	PostgresError func() error
 	// Database is what Copy writes to, for [Node.Resync]. nil: there is none.
 	Database resync.Database
 	// Feed is the feed of changes in that database. nil: there is none.

@@ -148,7 +148,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "a stalled leader keeps leading",
-		file: "node/internal/replica/stall.go", old: "groups.HandOver(r.ctx, r.Group)", new: "groups.HandOver(r.ctx)",
+		file: "node/internal/replica/stall.go", old: "fitness.Unable, groups.AnyVoter)", new: "fitness.Fit, groups.AnyVoter)",
 		test: "./node -run TestAStalledLeader",
 	},
 	{

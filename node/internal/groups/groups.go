@@ -106,7 +106,7 @@ func (g *Groups) open(o raftgroup.Options) (*raftgroup.Group, error) {
 func (g *Groups) options(number uint32, name string, machine raft.FSM, healed bool) raftgroup.Options {
 	return raftgroup.Options{
 		Config: g.Raft, Number: number, Name: name, Dir: g.Dir.Groups(), HadData: g.Dir.Knows(name) && !healed, Node: g.Dir.ID,
-		Witness: g.Dir.Witness(name), MayVoteFor: g.Peers.HasMet, Upgraded: g.Upgraded,
+		Witness: g.Dir.Witness(name), MayVoteFor: g.Peers.HasMet, Declines: g.declines, Upgraded: g.Upgraded,
 		ClaimOf: func(node string) (uint64, time.Time, bool) {
 			theirs, asked, heard := g.Peers.Group(node, name)
 			return theirs.Claim, asked, heard

@@ -151,7 +151,7 @@ func TestALeaderHandsOver(t *testing.T) {
 	}
 	eventually(t, "another node leads", func() bool { // a transfer may time out on a busy machine
 		leader := leaderOf(t, nodes...)
-		HandOver(t.Context(), leader.All()...)
+		leader.HandOverAll(t.Context())
 		return !leader.Cluster().IsLeader()
 	})
 }

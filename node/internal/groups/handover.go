@@ -6,22 +6,72 @@ import (
 	"time"
 
 	"headcount/internal/wait"
+	"headcount/node/internal/fitness"
+	"headcount/node/internal/peers"
 	"headcount/raftgroup"
 )
 
-// HandOverTimeout bounds how long a node waits for another to take a leadership.
-const HandOverTimeout = time.Second
+// handOverTimeout bounds how long a node waits for another to take a leadership.
+const handOverTimeout = time.Second
 
-// HandOver transfers the leaderships that this node has of groups, so that a planned stop costs no election timeout.
-// It tries for HandOverTimeout.
-func HandOver(ctx context.Context, groups ...*raftgroup.Group) {
-	ctx, cancel := context.WithTimeout(ctx, HandOverTimeout)
+// AnyVoter lets [Groups.HandOver] choose among all.
+func AnyVoter(string) bool { return true }
+
+// HandOver gives a group's leadership to one of the voters that may have it, if this node leads and
+// [fitness.Successors] says so. It reports whether it has tried in vain.
+func (g *Groups) HandOver(ctx context.Context, group *raftgroup.Group, grade fitness.Grade, mayLead func(id string) bool) (failed bool) {
+	term := group.Term()
+	if !group.IsLeader() {
+		return false
+	}
+	successors, _ := fitness.Successors(grade, g.otherVoters(group, mayLead))
+	if len(successors) == 0 {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
+	err := group.TransferLeadershipToAny(ctx, successors)
+	_, mayResign := fitness.Successors(grade, g.otherVoters(group, mayLead)) // one of them may have failed meanwhile
+	switch logger := g.Logger.With("group", group.Name()); {
+	case err == nil || !group.IsLeader():
+		logger.Info("leadership handed over", "toOneOf", successors)
+	case mayResign:
+		logger.Warn("this node is too slow to transfer the leadership, and resigns", "err", err)
+		group.Resign(term)
+	default:
+		logger.Info("leadership not handed over", "toOneOf", successors, "err", err)
+		return true
+	}
+	return false
+}
+
+// HandOverAll is called before the node stops, so that this costs no election timeout.
+func (g *Groups) HandOverAll(ctx context.Context) {
 	var moving sync.WaitGroup
 	defer wait.For(&moving)
-	for _, g := range groups {
-		if g.IsLeader() && len(g.Voters()) > 1 {
-			moving.Go(func() { _ = g.TransferLeadership(ctx, "") })
-		}
+	for _, group := range g.All() {
+		moving.Go(func() { g.HandOver(ctx, group, fitness.Unable, AnyVoter) })
 	}
+}
+
+func (g *Groups) otherVoters(group *raftgroup.Group, mayLead func(id string) bool) (others []fitness.Voter) {
+	for _, id := range group.Voters() {
+		if id == g.Dir.ID {
+			continue
+		}
+		theirs, _, isOpen := g.Peers.Group(id, group.Name())
+		v := fitness.Voter{ID: id, Grade: g.Peers.Grade(id), Behind: !theirs.IsFitVoter(), Excluded: !mayLead(id)}
+		if !isOpen {
+			v.Grade = fitness.Unable
+		}
+		others = append(others, v)
+	}
+	return others
+}
+
+// declines reports whether this node refuses a leadership that another offers. An older program offers it to the
+// preferred leader, however unfit that is.
+func (g *Groups) declines(from string) bool {
+	theirs, heard := g.Peers.Latest(from)
+	return heard && theirs.Understands() < peers.VersionFitness && len(theirs.NotReady) == 0 && g.Peers.Grade(g.Dir.ID) != fitness.Fit
 }

@@ -34,6 +34,7 @@ func (mn *Monitor) WatchFindings(ctx context.Context) {
 		if left := mn.LeftDrafts.Load(); left != nil {
 			seen = append(seen, *left)
 		}
+		suspectUnfitNodes(seen, reports, mn.Self)
 		found := watch.Look(seen, mn.Reported(state), finding.Moment{Unix: mn.findingTime(), Steady: time.Now()})
 		mn.found.Store(&found)
 	})

@@ -6,6 +6,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/finding"
+	"headcount/node/internal/fitness"
 	"headcount/node/internal/groups"
 	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
@@ -65,6 +66,28 @@ func urlFindings(state *cluster.State, reports map[string]peers.Report) (found [
 		return nil
 	}
 	return found
+}
+
+// suspectUnfitNodes ties together the findings that have one unfit node as their cause.
+func suspectUnfitNodes(seen []finding.Finding, reports map[string]peers.Report, self string) {
+	own := reports[self]
+	lacksPostgres := own.Fitness.Grade == fitness.NoPostgres
+	for i, f := range seen {
+		switch f.Code {
+		case finding.NodeNotReady, finding.ReplicaBehind, finding.WritesSlow:
+			if reports[f.Node].Fitness.Grade.IsSlow() {
+				seen[i] = f.MayFollow("", finding.NodeUnfit)
+			}
+		case finding.CheckFailed:
+			if lacksPostgres {
+				seen[i] = f.MayFollow("", finding.NodeUnfit)
+			}
+		case finding.NodeUnfit:
+			if lacksPostgres && (lacksURL(own) || finding.Has(own.Found, finding.PostgresReplaced)) {
+				seen[i] = f.MayFollow("", finding.PostgresUnset, finding.PostgresReplaced)
+			}
+		}
+	}
 }
 
 func lacksURL(r peers.Report) bool { return !r.Copies && r.Understands() >= peers.VersionChecks }

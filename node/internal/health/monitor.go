@@ -19,6 +19,7 @@ import (
 	"headcount/node/internal/datadir"
 	"headcount/node/internal/document"
 	"headcount/node/internal/groups"
+	"headcount/node/internal/handover"
 	"headcount/node/internal/life"
 	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
@@ -37,6 +38,7 @@ type Env struct {
 	Document *document.Keeper
 	Peers    *peers.Peers
 	Groups   *groups.Groups
+	Handover *handover.Keeper
 	Members  *members.Members
 	Shards   *shards.Set
 	Capacity *capacity.Guard

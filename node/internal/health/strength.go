@@ -42,6 +42,8 @@ func weaknesses(document *cluster.State, reports map[string]peers.Report) (found
 			found = append(found, fmt.Sprintf("node %s does not answer", id))
 		} else if len(r.NotReady) > 0 {
 			found = append(found, fmt.Sprintf("node %s is not ready: %s", id, r.NotReady[0]))
+		} else if r.Fitness.Grade.IsSlow() {
+			found = append(found, fmt.Sprintf("node %s is slow", id))
 		}
 	}
 	for number := range document.ShardCount() {

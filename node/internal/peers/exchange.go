@@ -27,6 +27,7 @@ const (
 type heardReport struct {
 	Report
 	at      time.Time
+	late    time.Time // see [Peers.NoteLate]
 	reply   askedGroups
 	before  map[string]GroupReport // of the report before it
 	commits map[string]uint64      // by group: this node's commit index when the report came
@@ -35,6 +36,7 @@ type heardReport struct {
 // askedGroups are those of the last report that this node has asked for. Of any other it cannot tell the age.
 type askedGroups struct {
 	asked  time.Time
+	took   time.Duration
 	groups map[string]GroupReport
 }
 
@@ -103,13 +105,13 @@ func (p *Peers) exchange(ctx context.Context, id string, mine Report) {
 		theirs.Groups = had.Groups
 	}
 	p.Clock.Heard(id, theirs.Report, sent, p.Clock.Read())
+	p.note(theirs, asked) // before the document is stored, which waits for the disk
 	if theirs.Document != nil {
 		if err := p.Document.Take(theirs.Document); err != nil {
 			p.Fatal(err)
 		}
 	}
 	p.noteStamp(id, theirs.Stamp)
-	p.note(theirs, asked)
 }
 
 // answer serves KindReport.
@@ -150,12 +152,12 @@ func (p *Peers) note(r Report, asked time.Time) {
 	p.mu.Lock()
 	last := p.mu.reports[r.Node]
 	if asked.After(last.reply.asked) {
-		last.reply = askedGroups{asked, r.Groups}
+		last.reply = askedGroups{asked, time.Since(asked), r.Groups}
 	}
 	if r.Stopping {
 		delete(p.mu.reports, r.Node)
 	} else {
-		p.mu.reports[r.Node] = heardReport{Report: r, at: time.Now(), reply: last.reply, before: last.Groups, commits: commits}
+		p.mu.reports[r.Node] = heardReport{Report: r, at: time.Now(), late: last.late, reply: last.reply, before: last.Groups, commits: commits}
 	}
 	p.mu.Unlock()
 	p.Local.Heard(r)

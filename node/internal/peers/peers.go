@@ -5,6 +5,7 @@
 //	hello.go                who is at an address, for those who are not in one cluster yet
 //	report.go, exchange.go  what all nodes tell each other twice a second; it carries clocks and the document too
 //	heard.go                who is alive, who leads, and who has caught up, by these reports
+//	fitness.go              who is fit to lead, and who answers quickly
 //	version.go              which messages and log entries all of them understand
 //	process.go              at most one process runs with a node's data
 //	stamps.go               a node that starts from an older copy of its disk is told so
@@ -72,6 +73,7 @@ type Peers struct {
 	met        sync.Map // IDs: see [Peers.HasMet]
 	timed      sync.Map // handlers by kind: see [Peers.answerTimed]
 	processors processorMeter
+	grade      atomic.Int64                    // see [Peers.SetGrade]
 	setBack    atomic.Pointer[finding.Finding] // see [Peers.SetBackFindings]
 	mu         struct {
 		sync.Mutex

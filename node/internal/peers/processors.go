@@ -65,10 +65,15 @@ func (t processorTimes) idleSince(before processorTimes, usable int) float64 {
 }
 
 func readProcessorTimes() processorTimes {
+	stat, _ := os.ReadFile("/proc/stat") // only Linux has it
+	return processorTimes{time.Now(), ProcessorTime(), hostIdleIn(string(stat))}
+}
+
+// ProcessorTime returns what this process has used so far.
+func ProcessorTime() time.Duration {
 	var usage syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // fails only for invalid arguments
-	stat, _ := os.ReadFile("/proc/stat")               // only Linux has it
-	return processorTimes{time.Now(), time.Duration(usage.Utime.Nano() + usage.Stime.Nano()), hostIdleIn(string(stat))}
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
 // hostIdleIn reads the first line of /proc/stat, whose columns are user, nice, system, idle, iowait and more, in

@@ -48,6 +48,7 @@ type Report struct {
 
 	Processors cluster.Processors `json:"processors,omitzero"`
 	Vitals     *Vitals            `json:"vitals,omitempty"`
+	Fitness    Fitness            `json:"fitness,omitzero"`
 
 	// Found is what this node has found wrong for long enough. Warnings says much the same to older programs.
 	Found []finding.Finding `json:"found,omitempty"`

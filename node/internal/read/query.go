@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -87,27 +88,60 @@ func (k query[Q, A]) ask(ctx context.Context, rd *Reader, s *shards.Shard, index
 	if err != nil {
 		return reply, err
 	}
+	others := s.Others()
+	var late <-chan time.Time
+	if len(others) > 1 && k.isCheap(rd, s, q) {
+		ticker := time.NewTicker(hedgeAfter + rd.Peers.RoundTrip(others[1]))
+		defer ticker.Stop()
+		late = ticker.C
+	}
+	call := func(ctx context.Context, id string) ([]byte, error) {
+		ctx, cancel := context.WithTimeout(ctx, k.timeout)
+		defer cancel()
+		return rd.Peers.Call(ctx, id, k.kind, slices.Clip(request))
+	}
 	var failures []string
 	busy := false
-	for _, id := range s.Others() {
-		asking, cancel := context.WithTimeout(ctx, k.timeout)
-		answer, err := rd.Peers.Call(asking, id, k.kind, request)
-		cancel()
+	for a := range rd.hedges.attempts(ctx, others, late, call) {
 		switch {
-		case err == nil:
-			return k.decode(answer)
+		case a.err == nil:
+			if a.overtook {
+				rd.Peers.NoteLate(others[0])
+			}
+			return k.decode(a.reply)
 		case ctx.Err() != nil:
 			return reply, ctx.Err()
-		case err.Error() == errInFlux.Reason:
+		case a.err.Error() == errInFlux.Reason:
 			return reply, errInFlux
 		}
-		busy = busy || strings.HasPrefix(err.Error(), busyMark)
-		failures = append(failures, fmt.Sprintf("%s: %v", id, fault.Brief(err)))
+		busy = busy || strings.HasPrefix(a.err.Error(), busyMark)
+		failures = append(failures, fmt.Sprintf("%s: %v", a.node, fault.Brief(a.err)))
 	}
 	if busy {
 		return reply, busyf("no replica of shard %d has room for the read (%s)", s.Number, strings.Join(failures, "; "))
 	}
 	return reply, &fault.Behind{Reason: fmt.Sprintf("no replica of shard %d answers (%s): ask again, and see /cluster", s.Number, strings.Join(failures, "; "))}
+}
+
+// cheapScanMax is how many memberships a replica scans well within [hedgeAfter].
+const cheapScanMax = 100_000
+
+// isCheap reports whether a question is answered at once, and leaves nothing behind, so that two replicas may be asked.
+func (k query[Q, A]) isCheap(rd *Reader, s *shards.Shard, q Q) bool {
+	heavy, isScan := any(q).(scan)
+	if !isScan {
+		return !slices.Contains([]transport.Kind{peers.KindFreeze, peers.KindPass, peers.KindCensus, peers.KindBacklog, peers.KindPending}, k.kind)
+	}
+	counts, titles := s.Counts(), heavy.scanned()
+	if counts == nil || len(titles) == 0 {
+		return false
+	}
+	var memberships int64
+	for _, title := range titles {
+		count, _ := counts.Count(rd.Clock.Now(), []byte(title))
+		memberships += count
+	}
+	return memberships <= cheapScanMax
 }
 
 var errInstalling = errors.New("its replica is installing a snapshot")

@@ -8,6 +8,7 @@
 //	waiting.go     repeats the steps below while a split or a replacement keeps the shards from adding up
 //	sum.go         chooses shards that hold every user once
 //	query.go       asks this node's replica of one shard, or else another node's, which runs the question's answer
+//	hedge.go       asks a second node if the first is late
 package read
 
 import (
@@ -52,6 +53,7 @@ type Reader struct {
 
 	last      atomic.Pointer[core]
 	age       ageCache
+	hedges    hedgeBudget
 	backingUp atomic.Bool
 	backlogs  [cluster.ShardsMax]fsm.BacklogReader
 	ctx       context.Context

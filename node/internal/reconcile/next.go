@@ -8,6 +8,8 @@ package reconcile
 import (
 	"slices"
 	"time"
+
+	"headcount/node/internal/fitness"
 )
 
 // preferenceAfter is how long a term lasts before the leadership is handed to the preferred leader: leaderships
@@ -40,6 +42,7 @@ type Server struct {
 	// may still have a replica from before the shard moved away and back. It is about to delete that, so it must not vote.
 	Kept       uint64
 	BackingOff bool // a transfer of the leadership to it has failed lately
+	Grade      fitness.Grade
 }
 
 // Action is a kind of change.
@@ -93,7 +96,8 @@ func Next(v View, want Want) Step {
 			return Step{} // until the others are back
 		}
 	}
-	if want.Preferred != v.Leader && v.LeaderFor >= preferenceAfter {
+	preferred, _ := v.server(want.Preferred)
+	if want.Preferred != v.Leader && preferred.Grade == fitness.Fit && v.LeaderFor >= preferenceAfter {
 		return v.transferTo(want.Preferred)
 	}
 	return Step{}
@@ -114,14 +118,15 @@ func (v View) SuccessorsFollow(want Want) bool {
 	})
 }
 
-// transferTo picks the first of some nodes that is fit to lead.
-func (v View) transferTo(candidates ...string) Step {
+// transferTo picks the first of the fittest among some nodes that have caught up.
+func (v View) transferTo(candidates ...string) (step Step) {
+	best := fitness.Unable
 	for _, id := range candidates {
-		if s, _ := v.server(id); s.Votes && s.CaughtUp && !s.BackingOff {
-			return Step{Transfer, id}
+		if s, _ := v.server(id); s.Votes && s.CaughtUp && !s.BackingOff && s.Grade < best {
+			step, best = Step{Transfer, id}, s.Grade
 		}
 	}
-	return Step{}
+	return step
 }
 
 // canLose reports whether the group could commit without a server: a majority of the voters that stay have caught up.

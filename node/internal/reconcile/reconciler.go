@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"headcount/internal/failpoint"
+	"headcount/node/internal/fitness"
 )
 
 const (
@@ -36,6 +37,7 @@ type Peers interface {
 	IsMember(id string) bool
 	Follows(id, group string, entry uint64) bool
 	Kept(id, group string) uint64
+	Grade(id string) fitness.Grade
 }
 
 // Reconciler takes the steps of one group for one term. It is for one goroutine.
@@ -68,7 +70,7 @@ func (r *Reconciler) View() View {
 		id, name := string(s.ID), r.group.Name()
 		v.Servers = append(v.Servers, Server{
 			ID: id, Votes: s.Suffrage == raft.Voter, CaughtUp: id == r.self || r.peers.Follows(id, name, r.changed),
-			Kept: r.peers.Kept(id, name), BackingOff: time.Now().Before(r.transfers[id].until),
+			Kept: r.peers.Kept(id, name), BackingOff: time.Now().Before(r.transfers[id].until), Grade: r.peers.Grade(id),
 		})
 	}
 	return v

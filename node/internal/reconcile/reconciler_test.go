@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"headcount/node/internal/fitness"
 )
 
 // stuck is a group of n1 and n2 in which no transfer succeeds, although all have caught up.
@@ -26,6 +28,7 @@ func (*stuck) Servers() []raft.Server              { return []raft.Server{{ID: "
 func (*stuck) IsMember(string) bool                { return true }
 func (*stuck) Follows(string, string, uint64) bool { return true }
 func (*stuck) Kept(string, string) uint64          { return 0 }
+func (*stuck) Grade(string) fitness.Grade          { return fitness.Fit }
 
 func (s *stuck) TransferLeadership(context.Context, string) error {
 	s.attempts = append(s.attempts, time.Since(s.began)/time.Second)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"headcount/node/internal/fitness"
 )
 
 // zoned is a real Raft group as n1 leads it. n3 and n4 share a zone, which fails as soon as a promotion is committed.
@@ -23,6 +25,7 @@ func (*zoned) Name() string                             { return "g" }
 func (*zoned) LeaderFor() time.Duration                 { return time.Hour }
 func (*zoned) IsMember(string) bool                     { return true }
 func (*zoned) Kept(string, string) uint64               { return 0 }
+func (*zoned) Grade(string) fitness.Grade               { return fitness.Fit }
 func (z *zoned) CommitIndex() uint64                    { return z.raft.CommitIndex() }
 func (z *zoned) Servers() []raft.Server                 { return z.raft.GetConfiguration().Configuration().Servers }
 func (z *zoned) Follows(_, _ string, entry uint64) bool { return z.heard >= entry }

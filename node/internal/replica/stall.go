@@ -1,11 +1,11 @@
 package replica
 
 import (
-	"context"
 	"slices"
 	"time"
 
 	"headcount/internal/wait"
+	"headcount/node/internal/fitness"
 	"headcount/node/internal/groups"
 	"headcount/node/internal/peers"
 )
@@ -32,6 +32,7 @@ type activity struct {
 	advances  bool // it has applied an entry since the last check, or installs a snapshot
 	splits    bool
 	overtaken bool // another voter has applied more. A split may take long, but not only here
+	slow      bool // the whole node is, so a new replica there would do no better
 }
 
 // remedy is what a replica does about a stall.
@@ -56,6 +57,9 @@ func (s *stall) note(a activity) remedy {
 		s.checks = 0
 		return noRemedy
 	}
+	if a.slow {
+		s.checks %= s.checksIn(stalledLeaderTimeouts)
+	}
 	switch s.checks++; {
 	case a.splits && s.checks == s.checksIn(stalledSplitTimeouts):
 		return endProcess
@@ -72,7 +76,7 @@ func (s *stall) note(a activity) remedy {
 //	older than lagMax, under a leader that is not    it stops answering, and a mirror does
 //	it was elected while it replays its log          it hands the leadership to a voter that has finished
 //	it leads, and applies nothing                    it hands the leadership over
-//	it applies nothing for long                      it counts as damaged, and is replaced
+//	it applies nothing for long                      it counts as damaged, and is replaced, unless the node is slow
 //	it does not finish a split that others have      the process ends
 func (r *Replica) watchProgress() {
 	applied, stalled := r.Machine.Index(), stall{checksIn: r.checksIn}
@@ -85,12 +89,13 @@ func (r *Replica) watchProgress() {
 		index := r.Machine.Index()
 		found := activity{
 			lacks: lacks || r.lastCommand() > index, advances: index > applied || r.Group.Installing() > index,
-			splits: r.halving.Load(), overtaken: r.voterWith(index+1) != "",
+			splits: r.halving.Load(), overtaken: slices.ContainsFunc(r.Group.Voters(), r.hasApplied(index+1)),
+			slow: r.Peers.Grade(r.Self).IsSlow(),
 		}
 		applied = index
 		switch stalled.note(found) {
 		case resign:
-			groups.HandOver(r.ctx, r.Group)
+			r.Groups.HandOver(r.ctx, r.Group, fitness.Unable, groups.AnyVoter)
 		case replaceMyself:
 			if r.isDispensable() {
 				r.giveUp("it stopped following its log at index %d", index)
@@ -115,11 +120,8 @@ func (r *Replica) yieldWhileReplaying() {
 	if !r.Group.IsLeader() || r.settled.Load() != 0 || r.Group.LeaderFor() < r.Raft.HeartbeatTimeout {
 		return
 	}
-	last := r.lastCommand()
-	if id := r.voterWith(last); id != "" && r.Machine.Index() < last {
-		ctx, cancel := context.WithTimeout(r.ctx, groups.HandOverTimeout)
-		defer cancel()
-		r.logger.Info("the replica is still applying its log, and hands the leadership over", "to", id, "err", r.Group.TransferLeadership(ctx, id))
+	if last := r.lastCommand(); r.Machine.Index() < last {
+		r.Groups.HandOver(r.ctx, r.Group, fitness.Unable, r.hasApplied(last))
 	}
 }
 
@@ -128,14 +130,12 @@ func (r *Replica) checksIn(timeouts int) int {
 	return max(int(time.Duration(timeouts)*r.Raft.HeartbeatTimeout/peers.ReportEvery), timeouts)
 }
 
-// voterWith returns another voter that has applied an entry, "" if none has said so.
-func (r *Replica) voterWith(index uint64) string {
-	for _, id := range r.Group.Voters() {
-		if theirs, _, _ := r.Peers.Group(id, r.Group.Name()); theirs.Replica != nil && theirs.Replica.Index >= index {
-			return id
-		}
+// hasApplied returns whether another node has said that it has applied an entry.
+func (r *Replica) hasApplied(index uint64) func(id string) bool {
+	return func(id string) bool {
+		theirs, _, _ := r.Peers.Group(id, r.Group.Name())
+		return theirs.Replica != nil && theirs.Replica.Index >= index
 	}
-	return ""
 }
 
 // isDispensable reports whether this replica is in the group, and the other voters are a majority that has

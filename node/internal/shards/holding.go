@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"headcount/internal/failpoint"
+	"headcount/node/internal/fitness"
 	"headcount/node/internal/groups"
 	"headcount/node/internal/replica"
 )
@@ -77,7 +78,7 @@ func (s *Shard) hold(ctx context.Context, r *replica.Replica) (err error) {
 			break
 		}
 		if r.Group != nil {
-			groups.HandOver(set.ctx, r.Group)
+			set.Groups.HandOver(set.ctx, r.Group, fitness.Unable, groups.AnyVoter)
 		}
 		if err = errors.Join(r.CloseDamaged(), set.Groups.Heal(ctx, d)); ctx.Err() != nil {
 			break

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"headcount/fsm"
-	"headcount/internal/fields"
 	"headcount/internal/wait"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/mirror"
@@ -115,12 +114,25 @@ func (s *Shard) WaitIndex(ctx context.Context, index uint64) bool {
 	})
 }
 
-// Others lists the other nodes that have a replica: the leader first, those that were not heard lately last.
+// Others lists the other nodes that have a replica, in the order in which to ask them: the leader first, unless it is
+// late or avoided, and last those that were not heard lately.
 func (s *Shard) Others() []string {
 	set := s.set
 	leader, _ := s.Leader()
-	rank := func(id string) uint64 { return 2*fields.Flag(!set.Peers.Alive(id)) + fields.Flag(id != leader) }
 	ids := slices.DeleteFunc(set.Core().Placed[s.Number].Nodes(), func(id string) bool { return id == set.Self })
+	rank := func(id string) int {
+		switch {
+		case !set.Peers.Alive(id):
+			return 4
+		case set.Peers.IsAvoided(id):
+			return 3
+		case set.Peers.IsLate(id):
+			return 2
+		case id != leader:
+			return 1
+		}
+		return 0
+	}
 	slices.SortStableFunc(ids, func(a, b string) int { return cmp.Compare(rank(a), rank(b)) })
 	return ids
 }

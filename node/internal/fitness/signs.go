@@ -1,0 +1,93 @@
+// Package fitness decides whether a node is fit to lead, and who leads in its place. All of it is pure functions:
+// package handover measures and acts.
+//
+//	signs.go       what a node measures, and when that is much worse than on its fellow voters
+//	record.go      how long that must last, and how long the node must be well again
+//	successors.go  to whom a leader hands over, for this and every other reason
+//
+// Each node judges only itself, and the others take its [Grade] from its report. So all go by one verdict, and no two
+// nodes hand a leadership back and forth.
+package fitness
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Signs are what a node has measured of itself within the last [Interval].
+type Signs struct {
+	Sync       time.Duration `json:"sync,omitempty"`       // of its disk, finished or not
+	Delay      time.Duration `json:"delay,omitempty"`      // the longest by which it was scheduled late
+	RoundTrip  time.Duration `json:"roundTrip,omitempty"`  // to the nearer half of its fellow voters
+	NoPostgres bool          `json:"noPostgres,omitempty"` // the cluster has a copy, which this node cannot reach
+
+	Processors int     `json:"processors,omitempty"` // that it may use
+	Used       float64 `json:"-"`                    // of those
+}
+
+// A figure is a symptom if it has reached its floor, and is worseBy times that of the others.
+const (
+	syncFloor      = 100 * time.Millisecond
+	delayFloor     = 50 * time.Millisecond
+	roundTripFloor = 200 * time.Millisecond
+	worseBy        = 4
+
+	// busyMax is the highest figure that a node's own work explains.
+	busyMax = 400 * time.Millisecond
+	// severeMin is the figure from which writes are about to fail.
+	severeMin = time.Second
+)
+
+// Assumed returns the signs of a node whose program reports none: well, but not by much.
+func Assumed(processors int, noPostgres bool) Signs {
+	return Signs{Sync: syncFloor / 2, Delay: delayFloor / 2, RoundTrip: roundTripFloor / 2, Processors: processors, NoPostgres: noPostgres}
+}
+
+// measures are the figures that are compared. A late process also sees its syncs and round trips end late, so that is first.
+var measures = []struct {
+	of    func(Signs) time.Duration
+	floor time.Duration
+	busy  float64 // a node that uses this share of another's processors would be no quicker there
+	text  string
+}{
+	{func(s Signs) time.Duration { return s.Delay }, delayFloor, 0.2, "it is scheduled %v late, the others %v"},
+	{func(s Signs) time.Duration { return s.Sync }, syncFloor, 0.75, "syncs take %v, on the others %v"},
+	{func(s Signs) time.Duration { return s.RoundTrip }, roundTripFloor, 0.75, "its round trips take %v, those of the others %v"},
+}
+
+// symptom returns the figure in which a node is much worse than more than half of the others, and says so. It returns
+// 0 if there is none.
+func symptom(own Signs, others []Signs) (worst time.Duration, why string) {
+	if len(others) == 0 {
+		return 0, ""
+	}
+	share := own.Used / float64(max(upperMedian(others, func(s Signs) int { return s.Processors }), 1))
+	for _, m := range measures {
+		mine, theirs := m.of(own), upperMedian(others, m.of)
+		isBusy := share >= m.busy && mine <= busyMax
+		isExplained := mine <= 3*worst // by an earlier measure
+		if mine >= max(m.floor, worseBy*theirs) && !isBusy && !isExplained {
+			worst, why = mine, fmt.Sprintf(m.text, rounded(mine), rounded(theirs))
+		}
+	}
+	return worst, why
+}
+
+func upperMedian[T int | time.Duration](all []Signs, of func(Signs) T) T {
+	figures := make([]T, len(all))
+	for i, s := range all {
+		figures[i] = of(s)
+	}
+	slices.Sort(figures)
+	return figures[len(figures)/2]
+}
+
+// rounded keeps two digits.
+func rounded(d time.Duration) time.Duration {
+	unit := time.Microsecond
+	for 100*unit <= d {
+		unit *= 10
+	}
+	return d.Round(unit)
+}

@@ -1,0 +1,163 @@
+// Package handover takes the leaderships and the clients off this node while it is unfit or drained. Package fitness
+// has the rules.
+//
+//	meter.go   measures the disk and the scheduler
+//	keeper.go  judges the node twice a second, and says what it has found
+//	act.go     hands over what the node leads, and gives elections the time that slow disks need
+//
+// Only the probe waits for the disk, and nothing here waits long for Raft's main loop, which may.
+package handover
+
+import (
+	"context"
+	"log/slog"
+	"runtime"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"headcount/cluster"
+	"headcount/internal/finding"
+	"headcount/internal/metric"
+	"headcount/internal/wait"
+	"headcount/node/internal/datadir"
+	"headcount/node/internal/document"
+	"headcount/node/internal/fitness"
+	"headcount/node/internal/groups"
+	"headcount/node/internal/peers"
+)
+
+// Env is what a [Keeper] is given.
+type Env struct {
+	Self          string       // the node's ID
+	PostgresError func() error // why this node cannot use the cluster's copy, if there is one
+
+	Dir      *datadir.Dir
+	Document *document.Keeper
+	Peers    *peers.Peers
+	Groups   *groups.Groups
+	Logger   *slog.Logger
+}
+
+// Keeper has this node's verdict on itself. Its methods may be called from any goroutine.
+type Keeper struct {
+	Env
+	latest atomic.Pointer[verdict]
+	judged wait.Signal
+
+	probing metric.Stopwatch
+	probed  atomic.Int64 // how long the last probe of the disk has taken
+}
+
+type verdict struct {
+	fitness.Record
+	signs fitness.Signs
+}
+
+// New returns the Keeper of a fit node. Run [Keeper.ProbeDisk], [Keeper.Judge] and [Keeper.Act].
+func New(env Env) *Keeper {
+	k := &Keeper{Env: env}
+	k.latest.Store(new(verdict))
+	return k
+}
+
+// Judge renews the verdict until ctx ends.
+func (k *Keeper) Judge(ctx context.Context) {
+	for ctx.Err() == nil {
+		delay, used := awaitInterval(ctx)
+		others, roundTrip := k.hearFellows()
+		own := fitness.Signs{
+			Sync: k.syncTime(), Delay: delay, RoundTrip: roundTrip, NoPostgres: k.PostgresError() != nil,
+			Processors: runtime.GOMAXPROCS(0), Used: used,
+		}
+		last := k.latest.Load()
+		next := last.Next(own, others)
+		k.latest.Store(&verdict{next, own})
+		k.Peers.SetGrade(next.Grade)
+		switch {
+		case last.Grade <= fitness.Recovering && next.Grade > fitness.Recovering:
+			k.Logger.Warn("this node is unfit to lead", "why", next.Why, "untilWellFor", next.Probation)
+		case last.Grade != fitness.Fit && next.Grade == fitness.Fit:
+			k.Logger.Info("this node is fit to lead again")
+		}
+		k.judged.Notify()
+	}
+}
+
+// hearFellows returns the signs of the fellow voters that answer, and the round trip to the nearer half of them.
+func (k *Keeper) hearFellows() (signs []fitness.Signs, roundTrip time.Duration) {
+	var trips []time.Duration
+	for _, id := range fellows(k.Document.Newest(), k.Self) {
+		if r, heard := k.Peers.Latest(id); heard {
+			signs, trips = append(signs, r.Signs()), append(trips, k.Peers.RoundTrip(id))
+		}
+	}
+	if len(trips) == 0 {
+		return nil, 0
+	}
+	slices.Sort(trips)
+	return signs, trips[(len(trips)-1)/2]
+}
+
+// fellows returns the other nodes that vote in a node's shards, and so have much the same work. If it has no shard,
+// it returns those of the cluster group.
+func fellows(s *cluster.State, self string) (ids []string) {
+	for _, shard := range s.Shards {
+		if shard.IsOn(self) {
+			ids = append(ids, shard.Voters...)
+		}
+	}
+	if len(ids) == 0 {
+		ids = s.NodeIDs()
+	}
+	slices.Sort(ids)
+	return slices.DeleteFunc(slices.Compact(ids), func(id string) bool { return id == self })
+}
+
+// Report returns what this node tells the others.
+func (k *Keeper) Report() peers.Fitness {
+	last := k.latest.Load()
+	f := peers.Fitness{Signs: last.signs, Grade: last.Grade, Unready: k.Unready()}
+	f.Sync = k.syncTime() // as it is now, or disks that stall together would each seem the first
+	return f
+}
+
+// Unready says why clients should use other nodes, "" unless a majority of all nodes would serve them better.
+func (k *Keeper) Unready() string {
+	if !k.Peers.IsAvoided(k.Self) {
+		return ""
+	}
+	nodes, better := k.Document.Newest().Nodes, 0
+	for id := range nodes {
+		if r, heard := k.Peers.Latest(id); heard && len(r.NotReady) == 0 && !k.Peers.IsAvoided(id) {
+			better++
+		}
+	}
+	switch {
+	case 2*better <= len(nodes):
+		return ""
+	case nodes[k.Self].Drained:
+		return "this node is drained"
+	}
+	return "this node is slow: " + k.latest.Load().Why
+}
+
+// Findings says why this node is not fit, if it is not.
+func (k *Keeper) Findings() []finding.Finding {
+	last := k.latest.Load()
+	f := finding.New(finding.NodeUnfit, "%s", last.Why).On(k.Self)
+	switch last.Grade {
+	case fitness.Fit:
+		return nil
+	case fitness.Recovering:
+		f.Message = "it was unfit to lead: " + last.Why
+		f = f.Advise("find the cause if this recurs; it may lead again once it has been well for %v", last.Probation)
+	case fitness.NoPostgres:
+		if err := k.PostgresError(); err != nil {
+			f.Message += ": " + strings.Join(strings.Fields(err.Error()), " ") // pgx's has several lines
+		}
+		f = f.Advise("check its postgres.url, and its way to the server; the other nodes copy meanwhile")
+	}
+	return []finding.Finding{f}
+}

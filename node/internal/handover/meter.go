@@ -1,0 +1,64 @@
+package handover
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"os"
+	"time"
+
+	"headcount/internal/wait"
+	"headcount/node/internal/fitness"
+	"headcount/node/internal/peers"
+)
+
+// napMin is half of the mean time between two samples of the scheduling delay.
+const napMin = 50 * time.Millisecond
+
+// awaitInterval returns when the next interval begins, with the longest delay by which this process was woken
+// meanwhile, and the number of processors that it has used.
+func awaitInterval(ctx context.Context) (delay time.Duration, used float64) {
+	began, usedBefore := time.Now(), peers.ProcessorTime()
+	end := began.Add(wait.UntilNext(fitness.Interval))
+	for now := began; now.Before(end) && ctx.Err() == nil; now = time.Now() {
+		nap := min(napMin+rand.N(2*napMin), end.Sub(now)) // at random, or it could keep step with the period of a quota
+		wait.Pause(ctx, nap)
+		delay = max(delay, time.Since(now)-nap)
+	}
+	return delay, float64(peers.ProcessorTime()-usedBefore) / float64(time.Since(began))
+}
+
+// ProbeDisk syncs a byte once in each interval, until ctx ends. The logs say nothing of a disk while nothing is
+// written, which is so on all followers of a leader that hangs.
+func (k *Keeper) ProbeDisk(ctx context.Context) {
+	for ; ctx.Err() == nil; wait.Pause(ctx, time.Minute) {
+		if err := k.probeDisk(ctx); err != nil {
+			k.Logger.Warn("the disk cannot be probed, and is judged by the writes to the logs alone", "err", err)
+		}
+	}
+}
+
+func (k *Keeper) probeDisk(ctx context.Context) error {
+	defer k.probed.Store(0)
+	file, err := os.CreateTemp(k.Dir.Spool(), "probe-")
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	for err = os.Remove(file.Name()); err == nil && ctx.Err() == nil; wait.Pause(ctx, wait.UntilNext(fitness.Interval)) {
+		k.probing.Start()
+		_, err = file.WriteAt([]byte{0}, 0)
+		err = errors.Join(err, file.Sync())
+		k.probed.Store(int64(k.probing.Stop()))
+	}
+	return err
+}
+
+// syncTime returns how long the last probe has taken, or a sync in progress if that is longer.
+func (k *Keeper) syncTime() time.Duration {
+	longest := max(k.probing.Elapsed(), time.Duration(k.probed.Load()))
+	for _, group := range k.Groups.All() {
+		longest = max(longest, group.WritingFor())
+	}
+	return longest
+}

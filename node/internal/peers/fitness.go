@@ -1,0 +1,74 @@
+package peers
+
+import (
+	"time"
+
+	"headcount/internal/finding"
+	"headcount/node/internal/fitness"
+)
+
+// lateFor is how long reads avoid a node after another has answered in its place.
+const lateFor = 2 * time.Second
+
+// Fitness is how a node has judged itself.
+type Fitness struct {
+	fitness.Signs
+	Grade fitness.Grade `json:"grade,omitempty"`
+	// Unready is why it sends clients to other nodes although it can serve, unlike [Report.NotReady].
+	Unready string `json:"unready,omitempty"`
+}
+
+// Signs returns what the node has measured, or what is assumed of an older program.
+func (r Report) Signs() fitness.Signs {
+	if r.Understands() < VersionFitness {
+		return fitness.Assumed(r.Processors.Usable, !r.Copies || finding.Has(r.Found, finding.CheckFailed))
+	}
+	return r.Fitness.Signs
+}
+
+// SetGrade notes the grade that this node has measured.
+func (p *Peers) SetGrade(g fitness.Grade) { p.grade.Store(int64(g)) }
+
+// Grade returns that of any node, this one included.
+func (p *Peers) Grade(id string) fitness.Grade {
+	grade := fitness.Unable
+	if id == p.Self.ID {
+		grade = fitness.Grade(p.grade.Load())
+	} else if r, heard := p.Latest(id); heard {
+		grade = r.Fitness.Grade
+	}
+	if p.Document.Newest().Nodes[id].Drained {
+		return max(grade, fitness.Drained)
+	}
+	return grade
+}
+
+// IsAvoided reports whether clients and other nodes should rather not ask a node.
+func (p *Peers) IsAvoided(id string) bool {
+	return p.Grade(id) >= fitness.Slow || p.Document.Newest().Nodes[id].Drained
+}
+
+// RoundTrip returns how long another node has taken to answer the last request for its report.
+func (p *Peers) RoundTrip(id string) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.reports[id].reply.took
+}
+
+// NoteLate notes that a node was asked first, and another has answered sooner.
+func (p *Peers) NoteLate(id string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if r, heard := p.mu.reports[id]; heard {
+		r.late = time.Now()
+		p.mu.reports[id] = r
+	}
+}
+
+// IsLate reports whether a node was late with a read a moment ago, or is with its report.
+func (p *Peers) IsLate(id string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r := p.mu.reports[id]
+	return time.Since(r.late) < lateFor || time.Since(r.at) >= followsFor
+}
