@@ -46,6 +46,7 @@ type Record struct {
 	Grade     Grade         // never Drained or Unable, which are not measured
 	Why       string        // it is or was last unfit
 	Probation time.Duration // for how long it must be well
+	WasNear   bool          // to its fellow voters, at any time. Otherwise it may be far away on purpose
 
 	score      int
 	noPostgres time.Duration // for how long only others have reached it
@@ -54,6 +55,7 @@ type Record struct {
 
 // Next returns the record after one more interval. others are the signs of the node's fellow voters that answer.
 func (r Record) Next(own Signs, others []Signs) Record {
+	r.WasNear = r.WasNear || own.RoundTrip > 0 && own.RoundTrip < roundTripFloor
 	figure, why := symptom(own, others)
 	points, slow := wellScore, Slow
 	switch {

@@ -134,13 +134,16 @@ func (k *Keeper) Unready() string {
 			better++
 		}
 	}
+	last := k.latest.Load()
 	switch {
 	case 2*better <= len(nodes):
 		return ""
 	case nodes[k.Self].Drained:
 		return "this node is drained"
+	case !last.WasNear: // so its clients may be near it
+		return ""
 	}
-	return "this node is slow: " + k.latest.Load().Why
+	return "this node is slow: " + last.Why
 }
 
 // Findings says why this node is not fit, if it is not.

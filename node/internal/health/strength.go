@@ -19,6 +19,12 @@ func (mn *Monitor) Weaknesses() []string {
 	document := mn.Document.Newest()
 	reports := mn.Reports(document)
 	found := weaknesses(document, reports)
+	for _, id := range document.NodeIDs() {
+		// To stop a slow node itself does no harm.
+		if theirs := reports[id].Fitness; id != mn.Self && theirs.Grade.IsSlow() && theirs.Unready != "" {
+			found = append(found, fmt.Sprintf("node %s is slow", id))
+		}
+	}
 	leader, _ := mn.Groups.Cluster().Leader()
 	return append(found, groupWeaknesses(groups.ClusterName, leader, reports)...)
 }
@@ -42,8 +48,6 @@ func weaknesses(document *cluster.State, reports map[string]peers.Report) (found
 			found = append(found, fmt.Sprintf("node %s does not answer", id))
 		} else if len(r.NotReady) > 0 {
 			found = append(found, fmt.Sprintf("node %s is not ready: %s", id, r.NotReady[0]))
-		} else if r.Fitness.Grade.IsSlow() {
-			found = append(found, fmt.Sprintf("node %s is slow", id))
 		}
 	}
 	for number := range document.ShardCount() {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
+
+	"headcount/node/internal/fitness"
 )
 
 // TestScenarios runs the files in testdata. Their commands are:
@@ -16,6 +18,7 @@ import (
 //	want voters=(…) [arriving=(…)] [revision=N] [unplaced]
 //	                                       the document; the first voter is preferred
 //	node ID [behind] [kept=N] [backoff]    what the leader knows of a server from now on
+//	grade ID is=N                          its [fitness.Grade]
 //	wait                                   the term has lasted for long
 //	leader-has-left                        the document no longer has the leader
 //	run                                    take steps until there is none; a node that is added is behind
@@ -51,6 +54,10 @@ func (s *scenario) do(t *testing.T, d *datadriven.TestData) string {
 		server := s.server(d.CmdArgs[0].Key)
 		server.CaughtUp, server.BackingOff = !d.HasArg("behind"), d.HasArg("backoff")
 		d.MaybeScanArgs(t, "kept", &server.Kept)
+	case "grade":
+		var grade int
+		d.ScanArgs(t, "is", &grade)
+		s.server(d.CmdArgs[0].Key).Grade = fitness.Grade(grade)
 	case "wait":
 		s.view.LeaderFor = preferenceAfter
 	case "leader-has-left":
