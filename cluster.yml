@@ -313,8 +313,8 @@ raft:
   replay_max: 10s
   trailing_bytes: 16MiB
 
-  # If a write to the log takes longer than this, the process exits, so that a node with a
-  # working disk can become the leader.
+  # If a write to the log takes longer than this, the process exits. It has handed over
+  # its leaderships long before: see "A slow node" in docs/FAULTS.md.
   disk_stall_max: 20s
 
   # How the Raft log is stored:
