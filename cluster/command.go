@@ -36,6 +36,8 @@ type Command struct {
 	Save             *Save           `json:"save,omitempty"`
 	Watch            *Watch          `json:"watch,omitempty"`
 	Copy             *CopyChange     `json:"copy,omitempty"`
+	Drain            string          `json:"drain,omitempty"` // see [Node.Drained]
+	Undrain          string          `json:"undrain,omitempty"`
 
 	// These need a placement.
 	Move       *Move    `json:"move,omitempty"`
@@ -140,6 +142,10 @@ func (s *State) apply(c Command) (*State, error) {
 		n.watch(*c.Watch)
 	case c.Copy != nil:
 		n.Copy.apply(*c.Copy)
+	case c.Drain != "":
+		err = n.markDrained(c.Drain, true)
+	case c.Undrain != "":
+		err = n.markDrained(c.Undrain, false)
 	case c.Move != nil:
 		err = n.move(*c.Move)
 	case c.Settled != nil:
@@ -226,6 +232,16 @@ func (s *State) mark(id string, to NodeState) error {
 		return refuse("node %s is the last one: without it the cluster is no more", id)
 	}
 	n.State = to
+	s.Nodes[id] = n
+	return nil
+}
+
+func (s *State) markDrained(id string, drained bool) error {
+	n, ok := s.Nodes[id]
+	if !ok {
+		return refuse("node %s is not known", id)
+	}
+	n.Drained = drained
 	s.Nodes[id] = n
 	return nil
 }

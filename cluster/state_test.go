@@ -50,6 +50,7 @@ func TestANodeIDStandsForOneDataDirectory(t *testing.T) {
 		{"address of another disk changed", Command{UpdateNode: &Node{ID: "n4", Instance: "y", Peer: "n4:3"}}, "not known"},
 		{"caught up", Command{MarkMember: "n4"}, ""},
 		{"removed without leaving", Command{RemoveNode: "n4"}, "not leaving"},
+		{"unknown is drained", Command{Drain: "n9"}, "not known"},
 		{"unknown leaves", Command{MarkLeaving: "n9"}, "not known"},
 		{"leaves", Command{MarkLeaving: "n4"}, ""},
 		{"joins while leaving", Command{AddNode: &Node{ID: "n4", Instance: "x", Peer: "n4:2"}}, "is leaving"},
@@ -79,6 +80,30 @@ func TestANodeIDStandsForOneDataDirectory(t *testing.T) {
 	}
 	if err := apply(m, Command{MarkLeaving: "n3"}); err == nil {
 		t.Error("the last node was let go")
+	}
+}
+
+func TestANodeIsDrainedUntilItIsUndrainedOrHasLeft(t *testing.T) {
+	m := born(t, "n1", "n2")
+	for _, step := range []struct {
+		command Command
+		drained bool
+	}{
+		{Command{Undrain: "n1"}, false},
+		{Command{Drain: "n1"}, true},
+		{Command{Drain: "n1"}, true},
+		{Command{MarkMember: "n1"}, true},
+		{Command{UpdateNode: &Node{ID: "n1", Instance: "of n1", Peer: "n1:2", Zone: "b"}}, true},
+		{Command{Undrain: "n1"}, false},
+		{Command{Drain: "n1"}, true},
+		{Command{MarkLeaving: "n1"}, true},
+		{Command{RemoveNode: "n1"}, false},
+		{Command{AddNode: &Node{ID: "n1", Instance: "new", Peer: "n1:1"}}, false},
+	} {
+		err := apply(m, step.command)
+		if nodes := m.State().Nodes; err != nil || nodes["n1"].Drained != step.drained || nodes["n2"].Drained {
+			t.Fatalf("after %s: %+v, %v", step.command.Encode(), nodes, err)
+		}
 	}
 }
 
