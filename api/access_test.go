@@ -101,6 +101,8 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		{"GET /cluster/backup", "", "operate"},
 		{"POST /cluster/resync", `{}`, "operate"},
 		{"POST /cluster/census", `{"cursors":"1,2"}`, "operate"},
+		{"POST /cluster/drain", `{"id":"n2"}`, "operate"},
+		{"POST /cluster/undrain", `{"id":"n2"}`, "operate"},
 		{"POST /cluster/dismiss", `{"code":"postgres-gap"}`, "operate"},
 		{"GET /metrics", "", "monitor operate ads"},
 		{"GET /openapi.json", "", "read write members monitor operate ads"},

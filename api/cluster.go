@@ -19,7 +19,7 @@ const (
 	addressBytesMax = 300 // a host name of 253 bytes, a colon and a port
 
 	reasonJoinKey    = "there is an unknown key: the keys are id and address, written exactly so"
-	reasonLeaveKey   = "there is an unknown key: the only key is id, written exactly so"
+	reasonIDKey      = "there is an unknown key: the only key is id, written exactly so"
 	reasonSettingKey = "there is an unknown key: give key and value, written exactly so"
 	reasonDismissKey = "there is an unknown key: the keys are code and node, written exactly so"
 	reasonNodeID     = "must be 1 to 64 of a-z A-Z 0-9 . _ - and neither . nor .. : give the id of the node's own configuration"
@@ -48,9 +48,20 @@ func (x *exchange) postJoin() {
 // postLeave takes any name: one that no node can have is not known, which is for the cluster to say.
 func (x *exchange) postLeave() {
 	var id string
-	if x.readFields(reasonLeaveKey, decode.Name("id", &id)) {
+	if x.readFields(reasonIDKey, decode.Name("id", &id)) {
 		x.subject = id
 		x.replyChanged("left", x.server.service.Leave(id))
+	}
+}
+
+func (x *exchange) postDrain()   { x.setDrained(true, "drained") }
+func (x *exchange) postUndrain() { x.setDrained(false, "undrained") }
+
+func (x *exchange) setDrained(drained bool, status string) {
+	var id string
+	if x.readFields(reasonIDKey, decode.Name("id", &id)) && x.offered(x.server.draining) {
+		x.subject = id
+		x.replyChanged(status, x.server.draining.SetDrained(id, drained))
 	}
 }
 

@@ -87,6 +87,8 @@ func servedRoutes() []route {
 		{method: "GET", pattern: "/cluster", serve: (*exchange).getCluster, role: access.Monitor | access.Operate},
 		{method: "POST", pattern: "/cluster/join", serve: (*exchange).postJoin, role: access.Operate, global: true, audit: "join", body: true},
 		{method: "POST", pattern: "/cluster/leave", serve: (*exchange).postLeave, role: access.Operate, global: true, audit: "leave", body: true},
+		{method: "POST", pattern: "/cluster/drain", serve: (*exchange).postDrain, role: access.Operate, global: true, audit: "drain", body: true},
+		{method: "POST", pattern: "/cluster/undrain", serve: (*exchange).postUndrain, role: access.Operate, global: true, audit: "undrain", body: true},
 		{method: "POST", pattern: "/cluster/split", serve: (*exchange).postSplit, role: access.Operate, global: true, audit: "split", body: true},
 		{method: "POST", pattern: "/cluster/settings", serve: (*exchange).postSetting, role: access.Operate, global: true, audit: "set", body: true},
 		{method: "GET", pattern: "/cluster/backup", serve: (*exchange).getBackup, role: access.Operate, global: true, audit: "backup", query: query.Read},

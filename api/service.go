@@ -97,6 +97,9 @@ type extras struct {
 	glancing interface {
 		CountAtOnce(title []byte) (int64, error)
 	}
+	draining interface {
+		SetDrained(id string, drained bool) error
+	}
 	dismissing interface{ Dismiss(code, node string) error }
 	timely     interface {
 		CheckTimely(sent, now time.Time) error
@@ -122,6 +125,7 @@ func extrasOf(service Service) (e extras) {
 	offer(service, &e.resyncing)
 	offer(service, &e.checking)
 	offer(service, &e.glancing)
+	offer(service, &e.draining)
 	offer(service, &e.dismissing)
 	offer(service, &e.timely)
 	offer(service, &e.throttling)

@@ -49,6 +49,7 @@ type NodeStatus struct {
 
 	Zone               string       `json:"zone"`
 	Silent             bool         `json:"silent"`             // for cluster.replace_after
+	Drained            bool         `json:"drained"`            // see [Client.Drain]
 	CertificateExpires UnixSeconds  `json:"certificateExpires"` // 0: it uses none
 	Backup             BackupStatus `json:"backup"`
 	PeerTLS            string       `json:"peerTLS"` // security.peer_tls, as it is in force
@@ -178,6 +179,17 @@ func (c *Client) Join(ctx context.Context, id, address string) error {
 // Leave removes the node from the cluster, once its shards are elsewhere.
 func (c *Client) Leave(ctx context.Context, id string) error {
 	return c.change(ctx, fmt.Sprintf("remove node %q", id), "/cluster/leave", map[string]string{"id": id})
+}
+
+// Drain has the node hand over all that it leads, until [Client.Undrain]. It returns when the node is marked, and
+// [Client.Cluster] shows when the leaderships have moved. Repeating it is safe.
+func (c *Client) Drain(ctx context.Context, id string) error {
+	return c.change(ctx, fmt.Sprintf("drain node %q", id), "/cluster/drain", map[string]string{"id": id})
+}
+
+// Undrain lets a drained node lead again. Repeating it is safe.
+func (c *Client) Undrain(ctx context.Context, id string) error {
+	return c.change(ctx, fmt.Sprintf("undrain node %q", id), "/cluster/undrain", map[string]string{"id": id})
 }
 
 // Set changes a replicated setting. Key and value are as in cluster.yml.

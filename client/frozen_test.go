@@ -88,7 +88,7 @@ func callMethod(ctx context.Context, c *client.Client, name string) error {
 func TestNoCallIsDefeatedByAFrozenNode(t *testing.T) {
 	testenv.Timed(t)
 	repeatable := []string{"Put", "PutAll", "Replace"}
-	others := []string{"Write", "WriteAll", "Delete", "Erase", "Suppress", "Empty", "Join", "Leave", "Set", "Split", "Dismiss", "Resync", "SaveAudience", "DeleteAudience", "Watch", "Unwatch"}
+	others := []string{"Write", "WriteAll", "Delete", "Erase", "Suppress", "Empty", "Join", "Leave", "Drain", "Undrain", "Set", "Split", "Dismiss", "Resync", "SaveAudience", "DeleteAudience", "Watch", "Unwatch"}
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	for method := range reflect.TypeFor[*client.Client]().Methods() {

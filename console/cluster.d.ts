@@ -29,6 +29,7 @@ declare namespace Cluster {
     zone?: string;
     release?: string;
     alive: boolean;
+    drained?: boolean;
     notReady?: string[];
     backup?: { at: number };
     vitals?: Vitals;

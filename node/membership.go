@@ -22,6 +22,16 @@ func (n *Node) Leave(id string) error {
 	return n.members.Leave(n.ctx, id)
 }
 
+// SetDrained marks a node as drained, or removes the mark. A drained node keeps its replicas and its votes, but leads only
+// what no other can. The node need not be up, and its leaderships move after the call. Repeating it is safe. The error
+// is a *Refused, a *NotFound, a *NotApplied or an *Unknown.
+func (n *Node) SetDrained(id string, drained bool) error {
+	if _, err := n.shards.Born(); err != nil {
+		return err
+	}
+	return n.members.SetDrained(n.ctx, id, drained)
+}
+
 // Knows reports whether a node is in the cluster, as far as this one knows.
 func (n *Node) Knows(id string) bool { return n.peers.IsMember(id) }
 

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"slices"
+
 	"headcount/cluster"
 	"headcount/internal/finding"
 	"headcount/node/internal/groups"
@@ -50,6 +52,7 @@ type NodeStatus struct {
 	State         cluster.NodeState `json:"state"`
 	Zone          string            `json:"zone,omitempty"`
 	Silent        bool              `json:"silent,omitempty"`   // for cluster.replace_after
+	Drained       bool              `json:"drained,omitempty"`  // see [Node.SetDrained]
 	Release       string            `json:"release,omitempty"`  // of its program
 	Version       int               `json:"version,omitempty"`  // of its messages and log entries; 0: it was not heard lately
 	Alive         bool              `json:"alive"`              // it reported lately
@@ -114,7 +117,8 @@ func (n *Node) Status() Status {
 	clocks := n.clock.Problems(state)
 	s.Warnings = append(clocks.All(), finding.Texts(resync.Findings(state))...)
 	if state.IsPlaced() {
-		s.Placement = finding.Texts(members.PlacementFindings(state, n.peers.Missing(state.NodeIDs()), nil, n.capacity.PresentRoom))
+		found := members.PlacementFindings(state, n.peers.Missing(state.NodeIDs()), nil, n.capacity.PresentRoom)
+		s.Placement = finding.Texts(slices.DeleteFunc(found, func(f Finding) bool { return f.Code == finding.NodeDrained })) // a drain moves no replica
 	}
 	s.Placement = append(s.Placement, finding.Texts(n.capacity.SplitFindings())...)
 	reports := n.health.Reports(state)
@@ -128,7 +132,7 @@ func (n *Node) Status() Status {
 			ID: id, HTTP: known.HTTP, Peer: known.Peer, Gossip: known.Gossip, State: known.State, Zone: known.Zone, Silent: known.Silent,
 			Release: reports[id].Release, Version: heardVersion, Notices: reports[id].Notices,
 			Alive: n.peers.Alive(id), Gossips: gossiping[id], ClockOffsetMs: clocks.Ahead[id].Milliseconds(), NotReady: reports[id].NotReady,
-			Vitals: reports[id].Vitals,
+			Vitals: reports[id].Vitals, Drained: known.Drained,
 		})
 	}
 	for shard := range state.ShardCount() {

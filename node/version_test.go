@@ -34,6 +34,10 @@ func TestClusterHasTheVersionOfItsOldestNode(t *testing.T) {
 		t.Errorf("the metrics do not name the release:\n%s", metrics.String())
 	}
 
+	if err := n.SetDrained("n2", true); !errors.As(err, new(*NotApplied)) || !strings.Contains(err.Error(), "upgraded") {
+		t.Errorf("a drain while an older program may come back: %v", err)
+	}
+
 	c.stop("n2")
 	eventually(t, "version 1 while a node is away", func() bool { return n.peers.LowestVersion() == 1 }, lowest)
 	for _, s := range n.Status().Nodes {

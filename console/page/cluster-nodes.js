@@ -30,8 +30,9 @@ export function nodeTable(status) {
 /** @param {Cluster.Node} n */
 function identity(n) {
   const [colour, health] = !n.alive ? ["bad", "no answer"] : n.notReady ? ["warn", "not ready"] : ["good", "ready"];
+  const states = [health, n.state !== "member" && n.state, n.drained && "drained"].filter(Boolean);
   return h("th", { scope: "row" },
-    h("div", {}, h("strong", {}, n.id), " ", h("span", { class: `health ${colour}` }, n.state === "member" ? health : `${health}, ${n.state}`)),
+    h("div", {}, h("strong", {}, n.id), " ", h("span", { class: `health ${colour}` }, states.join(", "))),
     note(n.zone ? `${n.http} · ${n.zone}` : n.http),
     note(n.release ?? ""));
 }

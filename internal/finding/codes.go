@@ -62,6 +62,7 @@ const (
 	SplitBlocked   Code = "split-blocked"
 	Panicked       Code = "request-panicked"
 	OlderNode      Code = "older-node-warning"
+	NodeDrained    Code = "node-drained"
 	RestartNeeded  Code = "restart-needed"
 	SettingsDiffer Code = "settings-differ"
 	NodeNotJoined  Code = "node-not-joined"
@@ -139,6 +140,7 @@ var Kinds = []Kind{
 	{Code: Panicked, Severity: Warning, Lasts: true, Event: true, Advice: "report it with the lines of the node's log, then dismiss this"},
 	{Code: OlderNode, Severity: Warning, Advice: "act on it, and finish the upgrade"},
 
+	{Code: NodeDrained, Severity: Info, Advice: "when its maintenance is over, run headcount undrain NODE"},
 	{Code: RestartNeeded, Severity: Info, Advice: "restart it when convenient"},
 	{Code: SettingsDiffer, Severity: Info, After: 5 * time.Second, Advice: "headcount set shows those in force; change the file or the cluster"},
 	{Code: NodeNotJoined, Severity: Info, After: 5 * time.Second, Advice: "start it with an empty data directory"},

@@ -60,7 +60,7 @@ func (m *Members) leave(ctx context.Context, id string) error {
 	state := m.Document.Newest()
 	leaver, ok := state.Nodes[id]
 	if !ok {
-		return &fault.NotFound{Reason: fmt.Sprintf("there is no node %s: the nodes are %s", id, strings.Join(state.NodeIDs(), ", "))}
+		return noSuchNode(state, id)
 	}
 	if leaver.State == cluster.Leaving {
 		return nil // asked before
@@ -106,4 +106,8 @@ func speaksHTTP(ctx context.Context, address string) bool {
 	fmt.Fprint(conn, "GET /healthz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
 	reply, _ := io.ReadAll(io.LimitReader(conn, int64(len("HTTP/"))))
 	return string(reply) == "HTTP/"
+}
+
+func noSuchNode(state *cluster.State, id string) error {
+	return &fault.NotFound{Reason: fmt.Sprintf("there is no node %s: the nodes are %s", id, strings.Join(state.NodeIDs(), ", "))}
 }

@@ -56,6 +56,27 @@ func (m *Members) Leave(ctx context.Context, id string) error {
 	}
 }
 
+// SetDrained sets or clears [cluster.Node.Drained], and waits until this node has stored that.
+func (m *Members) SetDrained(ctx context.Context, id string, drained bool) error {
+	if err := m.CheckMajority(ctx); err != nil {
+		return err
+	}
+	if err := m.Peers.InForce(peers.VersionFitness); err != nil {
+		return err
+	}
+	if err := m.Sync(ctx); err != nil { // the node may only just have joined
+		return &fault.NotApplied{Reason: "this node cannot learn which nodes the cluster has: " + err.Error(), RetryAfter: time.Second}
+	}
+	state := m.Document.Newest()
+	if _, known := state.Nodes[id]; !known {
+		return noSuchNode(state, id)
+	}
+	if drained {
+		return m.Propose(ctx, cluster.Command{Drain: id})
+	}
+	return m.Propose(ctx, cluster.Command{Undrain: id})
+}
+
 // Propose has the cluster group's leader commit a command, and waits until this node has it.
 func (m *Members) Propose(ctx context.Context, c cluster.Command) error {
 	ctx, cancel := context.WithTimeout(ctx, ChangeTimeout)

@@ -38,7 +38,18 @@ func PlacementFindings(s *cluster.State, missing []string, leaderless []int, roo
 	if crowded != nil {
 		found = append(found, finding.New(finding.ZoneCrowded, "shards %v would stop with one zone", crowded).In(crowded...))
 	}
-	return append(found, idleNodes(s, room)...)
+	return slices.Concat(found, idleNodes(s, room), drainedNodes(s))
+}
+
+// drainedNodes keeps a drain from being forgotten, since no restart ends it.
+func drainedNodes(s *cluster.State) (found []finding.Finding) {
+	for _, id := range s.NodeIDs() {
+		if s.Nodes[id].Drained {
+			found = append(found, finding.New(finding.NodeDrained, "it is drained, so it leads only what no other node can").On(id).
+				Advise("when its maintenance is over, run headcount undrain %s", id))
+		}
+	}
+	return found
 }
 
 // shardsDown has a finding for the shards without a majority, and then one for the others without a leader.
