@@ -163,6 +163,27 @@ func leaveCommand() (c *cobra.Command) {
 	return c
 }
 
+func drainCommand() *cobra.Command {
+	var patience time.Duration
+	c := ask("drain NODE", "have a node hand over all that it leads, before maintenance, and wait until it has", client.Options{AttemptTimeout: changeTimeout},
+		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
+			if patience < 0 {
+				return nil, wrongUsage("--wait is negative: write it like 30s")
+			}
+			return "drained: " + args[0] + " leads nothing", tools.Drain(ctx, headcount, args[0], patience)
+		})
+	c.Long = c.Short + "\n\nThe node keeps its data and its votes. It stays drained, also after a restart, until headcount undrain."
+	c.Flags().DurationVar(&patience, "wait", 30*time.Second, "fail if the node still leads after this long; it stays marked as drained")
+	return c
+}
+
+func undrainCommand() *cobra.Command {
+	return ask("undrain NODE", "let a drained node lead and serve clients again", client.Options{AttemptTimeout: changeTimeout},
+		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
+			return "undrained", headcount.Undrain(ctx, args[0])
+		})
+}
+
 func splitCommand() (c *cobra.Command) {
 	return ask("split [TOTAL]", "split shards until there are TOTAL (default: one more than now), and wait until done", client.Options{AttemptTimeout: changeTimeout},
 		func(ctx context.Context, headcount *client.Client, args []string) (_ any, err error) {

@@ -76,7 +76,7 @@ func headcount() *cobra.Command {
 		title    string
 		commands []*cobra.Command
 	}{
-		{"Nodes:", []*cobra.Command{initCommand(), serveCommand(), devCommand(), statusCommand(), dismissCommand(), joinCommand(), leaveCommand(), splitCommand(), setCommand(), healthcheckCommand(), metricsCommand()}},
+		{"Nodes:", []*cobra.Command{initCommand(), serveCommand(), devCommand(), statusCommand(), dismissCommand(), joinCommand(), leaveCommand(), drainCommand(), undrainCommand(), splitCommand(), setCommand(), healthcheckCommand(), metricsCommand()}},
 		{"Users and segments:", []*cobra.Command{countCommand(), segmentsCommand(), historyCommand(), forecastCommand(), overlapCommand(), audienceCommand(), rankCommand(), savedCommand(), membersCommand(), getCommand(), lookupCommand(), putCommand(), rmCommand(), emptyCommand(), replaceCommand(), seedCommand()}},
 		{"The feed of changes:", []*cobra.Command{watchCommand(), unwatchCommand(), watchesCommand(), changesCommand()}},
 		{"PostgreSQL and files:", []*cobra.Command{importCommand(), exportCommand(), copiedCommand(), verifyCommand(), migrateCommand()}},

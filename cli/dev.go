@@ -269,7 +269,7 @@ func (d *devCluster) awaitReady(ctx context.Context) bool {
 		defer node.Close()
 		for {
 			err := node.Ready(ctx)
-			if err == nil {
+			if err == nil || node.FullStrength(ctx) == nil { // a drained node passes only the latter
 				break
 			}
 			if why := err.Error(); time.Now().After(late) && why != told {

@@ -3,6 +3,7 @@ package tools
 import (
 	"context"
 	"io"
+	"time"
 
 	"headcount/client"
 	"headcount/tools/internal/dial"
@@ -74,6 +75,11 @@ func ReplaceNode(ctx context.Context, headcount *client.Client, old, id, address
 // Leave removes a node, and tells how far it is until it is out. One that does not answer needs force.
 func Leave(ctx context.Context, headcount *client.Client, id string, force bool, progress io.Writer) error {
 	return resize.Leave(ctx, headcount, id, force, progress)
+}
+
+// Drain marks a node as drained, and waits for at most patience until other nodes lead in its place.
+func Drain(ctx context.Context, headcount *client.Client, id string, patience time.Duration) error {
+	return resize.Drain(ctx, headcount, id, patience)
 }
 
 // Split has shards split until there are so many, or one more if that is 0. It returns how many there are, in words.

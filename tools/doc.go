@@ -8,6 +8,7 @@
 //	verify     headcount verify                [Verify]
 //	seed       headcount seed                  [Seed]
 //	resize     headcount join, leave, split    [Join], [ReplaceNode], [Leave], [Split]
+//	           headcount drain                 [Drain]
 //	status     headcount status                [Status]
 //
 // The commands share these:

@@ -1,4 +1,5 @@
-// Package resize adds and removes nodes and splits shards, and tells how far that is: `headcount join`, `leave` and `split`.
+// Package resize adds, drains and removes nodes and splits shards, and tells how far that is: `headcount join`, `drain`,
+// `leave` and `split`.
 package resize
 
 import (

@@ -104,6 +104,9 @@ func writeNodes(out io.Writer, nodes []client.NodeStatus) {
 			if n.Zone != "" {
 				n.ID += " (" + n.Zone + ")"
 			}
+			if n.Drained {
+				n.State += ", drained"
+			}
 			clock := "-"
 			if n.Alive {
 				clock = fmt.Sprintf("%+.0f ms", n.ClockOffsetMs)
