@@ -45,7 +45,7 @@ type NodeStatus struct {
 	Version       int      `json:"version"` // of its messages and log entries; 0: not known
 	Alive         bool     `json:"alive"`   // it has reported lately
 	ClockOffsetMs float64  `json:"clockOffsetMs"`
-	NotReady      []string `json:"notReady"` // why it cannot serve; empty while it is ready or does not answer
+	NotReady      []string `json:"notReady"` // why its /readyz fails; empty while it is ready or does not answer
 
 	Zone               string       `json:"zone"`
 	Silent             bool         `json:"silent"`             // for cluster.replace_after

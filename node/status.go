@@ -58,7 +58,7 @@ type NodeStatus struct {
 	Alive         bool              `json:"alive"`              // it reported lately
 	Gossips       bool              `json:"gossips"`            // gossip believes it alive
 	ClockOffsetMs int64             `json:"clockOffsetMs"`      // ahead of the cluster's time
-	NotReady      []string          `json:"notReady,omitempty"` // why it cannot serve
+	NotReady      []string          `json:"notReady,omitempty"` // why its /readyz fails
 	Vitals        *Vitals           `json:"vitals,omitempty"`   // nil: it is dead, of an older release, or has only just started
 	Notices
 }
@@ -131,7 +131,7 @@ func (n *Node) Status() Status {
 		s.Nodes = append(s.Nodes, NodeStatus{
 			ID: id, HTTP: known.HTTP, Peer: known.Peer, Gossip: known.Gossip, State: known.State, Zone: known.Zone, Silent: known.Silent,
 			Release: reports[id].Release, Version: heardVersion, Notices: reports[id].Notices,
-			Alive: n.peers.Alive(id), Gossips: gossiping[id], ClockOffsetMs: clocks.Ahead[id].Milliseconds(), NotReady: reports[id].NotReady,
+			Alive: n.peers.Alive(id), Gossips: gossiping[id], ClockOffsetMs: clocks.Ahead[id].Milliseconds(), NotReady: whyNotReady(reports[id]),
 			Vitals: reports[id].Vitals, Drained: known.Drained,
 		})
 	}
@@ -153,6 +153,14 @@ func (n *Node) Status() Status {
 		s.Tick.Next = schedule.Next(n.clock.Time()).Unix()
 	}
 	return s
+}
+
+// whyNotReady returns the reasons that [Node.Ready] gives on the node that reports.
+func whyNotReady(r peers.Report) []string {
+	if r.Fitness.Unready == "" {
+		return r.NotReady
+	}
+	return append(slices.Clip(r.NotReady), r.Fitness.Unready)
 }
 
 func (n *Node) shardStatus(state *cluster.State, shard int, reports map[string]peers.Report) ShardStatus {

@@ -56,7 +56,7 @@ func ReplaceNode(ctx context.Context, headcount *client.Client, old, id, address
 	}
 }
 
-// watchJoin waits until a node that was added is a member and ready, and then says what it has not helped with.
+// watchJoin waits until a node that was added is a member, and ready or drained, and then says what it has not helped with.
 func watchJoin(ctx context.Context, headcount *client.Client, id string, progress io.Writer) error {
 	heard := time.Now()
 	err := watchNode(ctx, headcount, id, progress, func(n client.NodeStatus) (bool, error) {
@@ -65,7 +65,7 @@ func watchJoin(ctx context.Context, headcount *client.Client, id string, progres
 		} else if time.Since(heard) > changeSilentMax {
 			return false, fmt.Errorf("%s was added, but does not answer: start it, or remove it with leave --force", id)
 		}
-		return n.State == "member" && n.Alive && len(n.NotReady) == 0, nil
+		return n.State == "member" && n.Alive && (len(n.NotReady) == 0 || n.Drained), nil
 	})
 	if err != nil {
 		return err
