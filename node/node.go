@@ -114,7 +114,8 @@ func (n *Node) assemble() (err error) {
 		return err
 	}
 	n.handover = handover.New(handover.Env{
-		Self: o.Self.ID, PostgresError: n.postgresError, Dir: n.dir, Document: n.document, Peers: n.peers, Groups: n.groups, Logger: o.Logger,
+		Self: o.Self.ID, PostgresError: n.postgresError, IsBackingUp: func() bool { return n.reader.IsBackingUp() },
+		Dir: n.dir, Document: n.document, Peers: n.peers, Groups: n.groups, Logger: o.Logger,
 	})
 	first := members.First{Shards: o.Shards, Replicas: o.Replicas, BucketSeconds: o.BucketSeconds, Settings: o.Settings}
 	n.members = members.New(members.Options{

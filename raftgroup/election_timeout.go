@@ -100,6 +100,9 @@ const (
 // election would be given up before its votes are written. It is for one goroutine.
 func (g *Group) PaceElections(sync time.Duration) {
 	extra := max(min(electionSyncs*sync, pacedTimeoutMax)-g.options.ElectionTimeout, 0)
+	if g.IsLeader() { // Raft also waits so long for a transfer, and takes no writes meanwhile
+		extra = 0
+	}
 	change := extra - g.electionExtra
 	if change == 0 {
 		return

@@ -63,6 +63,7 @@ func (g *Group) Run(ctx context.Context, lead func(ctx context.Context)) {
 			endTerm()
 		}
 		select {
+		case <-g.whileRaftLags():
 		case leads := <-g.leadership.notify:
 			g.updateLeader()
 			endTerm()
@@ -77,6 +78,15 @@ func (g *Group) Run(ctx context.Context, lead func(ctx context.Context)) {
 			return
 		}
 	}
+}
+
+// whileRaftLags returns a timer if the leader is known only from a heartbeat, since no event tells when that is outdated.
+func (g *Group) whileRaftLags() <-chan time.Time {
+	known, _ := g.Leader()
+	if _, id := g.raft.LeaderWithID(); string(id) == known {
+		return nil
+	}
+	return time.After(g.options.HeartbeatTimeout / 10)
 }
 
 // beginTerm calls lead in a goroutine, and returns what ends its context.

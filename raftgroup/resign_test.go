@@ -43,3 +43,20 @@ func TestALeaderResignsWhileRaftWaitsForTheDisk(t *testing.T) {
 	})
 	old.mustApply(t, "di")
 }
+
+func TestAReplicaThatWaitsForTheDiskKnowsWhoLeads(t *testing.T) {
+	t.Parallel()
+	g := startWithDisks(t, 3)
+	first, second, stuck := g.all[0], g.all[1], g.all[2]
+	stuck.blockDisk(t)
+	first.mustApply(t, "ann")
+	rafttest.Eventually(t, "the append to show", func() bool { return stuck.WritingFor() > 0 })
+	for _, move := range [][2]*replica{{first, second}, {second, first}} {
+		from, to := move[0], move[1].options.Node
+		rafttest.Eventually(t, "it to know of "+to, func() bool {
+			_ = from.TransferLeadership(t.Context(), to) // it may time out on a busy machine
+			known, _ := stuck.Leader()
+			return known == to
+		})
+	}
+}

@@ -13,9 +13,10 @@ const (
 	Fit        Grade = iota
 	Recovering       // it was unfit lately. It keeps what it leads, but is not preferred
 	Drained          // by an operator
+	Distant          // from the others ever since it started, which may be intended
 	NoPostgres       // which a fellow voter reaches
 	Slow
-	VerySlow // so that writes fail
+	VerySlow // so that writes fail, or for long
 	Unable   // to take any write: it is stopping or silent, or its replica does not apply the log
 )
 
@@ -46,26 +47,19 @@ type Record struct {
 	Grade     Grade         // never Drained or Unable, which are not measured
 	Why       string        // it is or was last unfit
 	Probation time.Duration // for how long it must be well
-	WasNear   bool          // to its fellow voters, at any time. Otherwise it may be far away on purpose
 
+	cause      cause
 	score      int
+	wasNear    bool          // to its fellow voters, at any time
 	noPostgres time.Duration // for how long only others have reached it
-	well       time.Duration
+	ill, well  time.Duration
 }
 
 // Next returns the record after one more interval. others are the signs of the node's fellow voters that answer.
 func (r Record) Next(own Signs, others []Signs) Record {
-	r.WasNear = r.WasNear || own.RoundTrip > 0 && own.RoundTrip < roundTripFloor
-	figure, why := symptom(own, others)
-	points, slow := wellScore, Slow
-	switch {
-	case figure >= severeMin:
-		points, slow = severeScore, VerySlow
-	case figure > 0:
-		points = symptomScore
-	}
-	r.score = min(max(r.score+points, 0), slowScore)
-
+	s := worstSymptom(own, others)
+	r.score = min(max(r.score+s.score(), 0), slowScore)
+	r.wasNear = r.wasNear || own.RoundTrip > 0 && own.RoundTrip < roundTripFloor
 	r.noPostgres += Interval
 	if !own.NoPostgres || !slices.ContainsFunc(others, func(s Signs) bool { return !s.NoPostgres }) {
 		r.noPostgres = 0
@@ -73,20 +67,43 @@ func (r Record) Next(own Signs, others []Signs) Record {
 
 	switch {
 	case r.score == slowScore:
-		return r.unfit(slow, why)
-	case r.score > 0 && r.Grade.IsSlow():
+		return r.unfit(r.gradeFor(s), s.cause, s.text)
+	case r.score > 0 && (r.Grade.IsSlow() || r.Grade == Distant):
 		return r
 	case r.noPostgres >= noPostgresAfter:
-		return r.unfit(NoPostgres, "it cannot use PostgreSQL, which other nodes can")
+		return r.unfit(NoPostgres, postgres, "it cannot use PostgreSQL, which other nodes can")
 	}
-	return r.recover(figure == 0 && own.Sync < syncFloor && !own.NoPostgres) // it is no better for the others being as bad
+	// A node is no better for the others having become as bad.
+	persists := r.cause == disk && own.Sync >= syncFloor || r.cause == postgres && own.NoPostgres
+	return r.recover(s.figure == 0 && !persists)
 }
 
-func (r Record) unfit(grade Grade, why string) Record {
+func (s symptom) score() int {
+	switch {
+	case s.figure >= severeMin:
+		return severeScore
+	case s.figure > 0:
+		return symptomScore
+	}
+	return wellScore
+}
+
+func (r Record) gradeFor(s symptom) Grade {
+	switch {
+	case s.cause == network && !r.wasNear:
+		return Distant
+	case s.figure >= severeMin || r.ill > r.Probation:
+		return VerySlow
+	}
+	return Slow
+}
+
+func (r Record) unfit(grade Grade, c cause, why string) Record {
 	if r.Grade == Fit {
 		r.Probation = min(max(2*r.Probation, probationMin), probationMax)
 	}
-	r.Grade, r.Why, r.well = grade, why, 0
+	r.Grade, r.cause, r.Why = grade, c, why
+	r.ill, r.well = r.ill+Interval, 0
 	return r
 }
 
@@ -97,7 +114,7 @@ func (r Record) recover(isWell bool) Record {
 	if r.well >= forgivenAfter {
 		r.Probation = 0
 	}
-	r.Grade = Recovering
+	r.Grade, r.ill = Recovering, 0
 	if r.well >= r.Probation {
 		r.Grade = Fit
 	}

@@ -34,15 +34,15 @@ func TestWhoIsUnfitAndHowSoon(t *testing.T) {
 		"a very slow disk":     {Signs{Sync: 3004 * ms, Delay: 60 * ms}, bothWell, 2 * time.Second, VerySlow, "syncs take 3s, on the others 2ms"},
 		"busy on a slow disk":  {Signs{Sync: 500 * ms, Used: 4}, bothWell, 5 * time.Second, Slow, "syncs take 500ms, on the others 2ms"},
 		"two of five are slow": {slowDisk, []Signs{slowDisk, well, well, well}, 5 * time.Second, Slow, "syncs take 500ms, on the others 2ms"},
-		"among older programs": {slowDisk, []Signs{Assumed(4, false)}, 5 * time.Second, Slow, "syncs take 500ms, on the others 50ms"},
+		"among older programs": {slowDisk, []Signs{Assumed(4, false)}, 5 * time.Second, Slow, "syncs take 500ms"},
 		"starved": {
 			Signs{Delay: 300 * ms, Sync: 400 * ms, RoundTrip: 400 * ms, Used: 4.0 / 9}, bothWell,
-			5 * time.Second, Slow, "it is scheduled 300ms late, the others 1ms",
+			5 * time.Second, Slow, "the process is scheduled 300ms late, on the others 1ms",
 		},
-		"slow links":    {Signs{RoundTrip: 300 * ms, Used: 2}, bothWell, 5 * time.Second, Slow, "its round trips take 300ms, those of the others 1ms"},
+		"slow links":    {Signs{RoundTrip: 300 * ms, Used: 2}, bothWell, 5 * time.Second, Slow, "round trips take 300ms, on the others 1ms"},
 		"no PostgreSQL": {cutOff, []Signs{cutOff, well}, 20 * time.Second, NoPostgres, "it cannot use PostgreSQL, which other nodes can"},
 	} {
-		r := Record{}.after(c.after-Interval, c.own, c.others)
+		r := Record{}.Next(well, bothWell).after(c.after-Interval, c.own, c.others)
 		if r.Grade != Fit {
 			t.Errorf("%s: unfit before %v", name, c.after)
 		}
@@ -59,6 +59,7 @@ func TestWhoStaysFit(t *testing.T) {
 		"a majority is slow":         {slowDisk, slowDisk, well},
 		"slower, but quick enough":   {{Sync: 90 * ms, Delay: 40 * ms, RoundTrip: 150 * ms}, well, well},
 		"merely busy":                {{Sync: 200 * ms, Delay: 200 * ms, RoundTrip: 300 * ms, Used: 3.9}, well, well},
+		"taking a snapshot":          {{Sync: 300 * ms, Saving: true}, well, well},
 		"PostgreSQL is down for all": {cutOff, cutOff, cutOff},
 	} {
 		if r := (Record{}).after(time.Hour, nodes[0], nodes[1:]); r.Grade != Fit {
@@ -125,10 +126,21 @@ func TestANodeDoesNotRecoverByTheOthersFailing(t *testing.T) {
 	}
 }
 
-func TestANodeKnowsWhetherItWasEverNear(t *testing.T) {
-	far := Signs{RoundTrip: 250 * ms}
-	r := Record{}.Next(Signs{}, nil).after(time.Minute, far, bothWell)
-	if r.WasNear || !r.Next(well, bothWell).after(time.Minute, far, bothWell).WasNear {
-		t.Errorf("%+v", r)
+func TestGradesOverTime(t *testing.T) {
+	far := Record{}.Next(Signs{}, nil).after(time.Hour, Signs{RoundTrip: 250 * ms}, bothWell)
+	slow := Record{}.after(20*time.Second, slowDisk, bothWell)
+	for name, c := range map[string]struct {
+		Record
+		want Grade
+	}{
+		"far away from the start":           {far, Distant},
+		"and then on a slow disk":           {far.after(10*time.Second, Signs{Sync: time.Second, RoundTrip: 250 * ms}, bothWell), VerySlow},
+		"slow for a while":                  {slow, Slow},
+		"slow for long":                     {slow.after(20*time.Second, slowDisk, bothWell), VerySlow},
+		"repaired while PostgreSQL is down": {slow.after(time.Minute, cutOff, []Signs{cutOff, cutOff}), Fit},
+	} {
+		if c.Grade != c.want {
+			t.Errorf("%s: grade %d, want %d", name, c.Grade, c.want)
+		}
 	}
 }

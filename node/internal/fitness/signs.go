@@ -24,6 +24,9 @@ type Signs struct {
 
 	Processors int     `json:"processors,omitempty"` // that it may use
 	Used       float64 `json:"-"`                    // of those
+	Saving     bool    `json:"-"`                    // it is writing a snapshot or a backup
+
+	assumed bool
 }
 
 // A figure is a symptom if it has reached its floor, and is worseBy times that of the others.
@@ -41,37 +44,58 @@ const (
 
 // Assumed returns the signs of a node whose program reports none: well, but not by much.
 func Assumed(processors int, noPostgres bool) Signs {
-	return Signs{Sync: syncFloor / 2, Delay: delayFloor / 2, RoundTrip: roundTripFloor / 2, Processors: processors, NoPostgres: noPostgres}
+	return Signs{Sync: syncFloor / 2, Delay: delayFloor / 2, RoundTrip: roundTripFloor / 2, Processors: processors, NoPostgres: noPostgres, assumed: true}
 }
+
+// cause is what makes a node unfit.
+type cause int
+
+const (
+	scheduler cause = iota + 1
+	disk
+	network
+	postgres
+)
 
 // measures are the figures that are compared. A late process also sees its syncs and round trips end late, so that is first.
 var measures = []struct {
+	cause cause
 	of    func(Signs) time.Duration
 	floor time.Duration
 	busy  float64 // a node that uses this share of another's processors would be no quicker there
 	text  string
 }{
-	{func(s Signs) time.Duration { return s.Delay }, delayFloor, 0.2, "it is scheduled %v late, the others %v"},
-	{func(s Signs) time.Duration { return s.Sync }, syncFloor, 0.75, "syncs take %v, on the others %v"},
-	{func(s Signs) time.Duration { return s.RoundTrip }, roundTripFloor, 0.75, "its round trips take %v, those of the others %v"},
+	{scheduler, func(s Signs) time.Duration { return s.Delay }, delayFloor, 0.2, "the process is scheduled %v late"},
+	{disk, func(s Signs) time.Duration { return s.Sync }, syncFloor, 0.75, "syncs take %v"},
+	{network, func(s Signs) time.Duration { return s.RoundTrip }, roundTripFloor, 0.75, "round trips take %v"},
 }
 
-// symptom returns the figure in which a node is much worse than more than half of the others, and says so. It returns
-// 0 if there is none.
-func symptom(own Signs, others []Signs) (worst time.Duration, why string) {
+// symptom is a figure in which a node is much worse than more than half of the others.
+type symptom struct {
+	cause  cause
+	figure time.Duration
+	text   string
+}
+
+// worstSymptom returns the zero value if there is none.
+func worstSymptom(own Signs, others []Signs) (worst symptom) {
 	if len(others) == 0 {
-		return 0, ""
+		return worst
 	}
 	share := own.Used / float64(max(upperMedian(others, func(s Signs) int { return s.Processors }), 1))
 	for _, m := range measures {
 		mine, theirs := m.of(own), upperMedian(others, m.of)
-		isBusy := share >= m.busy && mine <= busyMax
-		isExplained := mine <= 3*worst // by an earlier measure
-		if mine >= max(m.floor, worseBy*theirs) && !isBusy && !isExplained {
-			worst, why = mine, fmt.Sprintf(m.text, rounded(mine), rounded(theirs))
+		isBusy := share >= m.busy || m.cause == disk && own.Saving
+		isExplained := isBusy && mine <= busyMax || mine <= 3*worst.figure
+		if mine < max(m.floor, worseBy*theirs) || isExplained {
+			continue
+		}
+		worst = symptom{m.cause, mine, fmt.Sprintf(m.text, rounded(mine))}
+		if !slices.ContainsFunc(others, func(s Signs) bool { return s.assumed }) {
+			worst.text += fmt.Sprint(", on the others ", rounded(theirs))
 		}
 	}
-	return worst, why
+	return worst
 }
 
 func upperMedian[T int | time.Duration](all []Signs, of func(Signs) T) T {

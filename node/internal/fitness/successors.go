@@ -28,15 +28,15 @@ func Successors(leader Grade, others []Voter) (ids []string, mayResign bool) {
 			ids = append(ids, v.ID)
 		}
 	}
-	return ids, leader.IsSlow()
+	return ids, (leader.IsSlow() || leader == Distant) && hasQuickMajority(Unable, others)
 }
 
 // relieves reports whether it is worth an election to have the voter lead.
 func (v Voter) relieves(leader Grade) bool {
 	switch leader {
-	case Drained, NoPostgres:
+	case Drained, Distant, NoPostgres:
 		return v.Grade < leader && !v.Behind
-	case Slow: // if leading is what makes a node slow, the leadership must not go round and round
+	case Slow: // if leading is what makes a node slow, the leadership must not go round quickly
 		return v.Grade < Slow && v.Grade != Recovering && !v.Behind
 	case VerySlow: // under such a leader, all may seem to be behind
 		return v.Grade < Slow

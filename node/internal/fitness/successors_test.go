@@ -18,6 +18,8 @@ func TestSuccessors(t *testing.T) {
 		"so does a recovering one":          {Recovering, Voter{}, Voter{}, ""},
 		"a drained one never resigns":       {Drained, Voter{}, Voter{}, "a b"},
 		"a slow one does":                   {Slow, Voter{}, Voter{}, "a b or resign"},
+		"and a distant one":                 {Distant, Voter{}, Voter{}, "a b or resign"},
+		"unless its vote is needed":         {Distant, Voter{}, Voter{Grade: Unable}, "a"},
 		"the fittest is taken":              {NoPostgres, Voter{Grade: Drained}, Voter{Grade: Recovering}, "b"},
 		"a drained voter, if no other":      {Slow, Voter{Grade: Drained}, Voter{Excluded: true}, "a or resign"},
 		"all are drained":                   {Drained, Voter{Grade: Drained}, Voter{Grade: Drained}, ""},

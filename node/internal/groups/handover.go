@@ -2,8 +2,11 @@ package groups
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"headcount/internal/wait"
 	"headcount/node/internal/fitness"
@@ -18,7 +21,7 @@ const handOverTimeout = time.Second
 func AnyVoter(string) bool { return true }
 
 // HandOver gives a group's leadership to one of the voters that may have it, if this node leads and
-// [fitness.Successors] says so. It reports whether it has tried in vain.
+// [fitness.Successors] says so. It reports whether a transfer has failed.
 func (g *Groups) HandOver(ctx context.Context, group *raftgroup.Group, grade fitness.Grade, mayLead func(id string) bool) (failed bool) {
 	term := group.Term()
 	if !group.IsLeader() {
@@ -31,18 +34,29 @@ func (g *Groups) HandOver(ctx context.Context, group *raftgroup.Group, grade fit
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
 	err := group.TransferLeadershipToAny(ctx, successors)
-	_, mayResign := fitness.Successors(grade, g.otherVoters(group, mayLead)) // one of them may have failed meanwhile
-	switch logger := g.Logger.With("group", group.Name()); {
+	logger := g.Logger.With("group", group.Name())
+	switch {
 	case err == nil || !group.IsLeader():
 		logger.Info("leadership handed over", "toOneOf", successors)
-	case mayResign:
-		logger.Warn("this node is too slow to transfer the leadership, and resigns", "err", err)
+		return false
+	case !errors.Is(err, raft.ErrLeadershipTransferInProgress) && g.mayResign(grade, g.otherVoters(group, mayLead)):
 		group.Resign(term)
+		logger.Warn("this node is too slow to transfer the leadership, and has resigned", "err", err)
 	default:
 		logger.Info("leadership not handed over", "toOneOf", successors, "err", err)
-		return true
 	}
-	return false
+	return true
+}
+
+// mayResign counts only on voters that have just answered: the transfer may have failed because one has frozen.
+func (g *Groups) mayResign(grade fitness.Grade, others []fitness.Voter) bool {
+	for i, v := range others {
+		if g.Peers.IsLate(v.ID) {
+			others[i].Grade = fitness.Unable
+		}
+	}
+	_, may := fitness.Successors(grade, others)
+	return may
 }
 
 // HandOverAll is called before the node stops, so that this costs no election timeout.
@@ -60,7 +74,7 @@ func (g *Groups) otherVoters(group *raftgroup.Group, mayLead func(id string) boo
 			continue
 		}
 		theirs, _, isOpen := g.Peers.Group(id, group.Name())
-		v := fitness.Voter{ID: id, Grade: g.Peers.Grade(id), Behind: !theirs.IsFitVoter(), Excluded: !mayLead(id)}
+		v := fitness.Voter{ID: id, Grade: g.Peers.Grade(id), Behind: !theirs.IsCurrentVoter(), Excluded: !mayLead(id)}
 		if !isOpen {
 			v.Grade = fitness.Unable
 		}

@@ -1,13 +1,14 @@
 package handover
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/wait"
 	"headcount/node/internal/fitness"
 	"headcount/node/internal/groups"
 	"headcount/raftgroup"
@@ -19,38 +20,46 @@ const (
 	retryMax = time.Minute
 )
 
+// retry is when a group's leadership is next offered.
+type retry struct {
+	pause time.Duration
+	at    time.Time
+}
+
 // Act follows each verdict until ctx ends. It is no duty of a leader, because those begin with a write.
 func (k *Keeper) Act(ctx context.Context) {
 	var lastGrade fitness.Grade
-	var failedAt time.Time
-	var pause time.Duration
+	retries := make(map[string]*retry) // by group
 	k.judged.Until(ctx, func() bool {
 		k.paceElections()
 		grade := k.Peers.Grade(k.Self)
 		if grade != lastGrade {
-			lastGrade, pause = grade, 0
+			clear(retries)
 		}
-		if grade > fitness.Recovering && time.Since(failedAt) >= pause && k.handOver(ctx, grade) {
-			failedAt, pause = time.Now(), min(max(2*pause, retryMin), retryMax)
+		lastGrade = grade
+		if grade > fitness.Recovering {
+			k.handOver(ctx, grade, retries)
 		}
 		return false
 	})
 }
 
-// handOver gives away all that this node leads, and reports whether any transfer has failed.
-func (k *Keeper) handOver(ctx context.Context, grade fitness.Grade) (failed bool) {
+// handOver gives away all that this node leads.
+func (k *Keeper) handOver(ctx context.Context, grade fitness.Grade, retries map[string]*retry) {
 	state := k.Document.Newest()
 	var moving sync.WaitGroup
-	var anyFailed atomic.Bool
+	defer wait.For(&moving)
 	for _, group := range k.Groups.All() {
+		next := cmp.Or(retries[group.Name()], new(retry))
+		retries[group.Name()] = next
+		mayLead := func(id string) bool { return stays(state, group.Name(), id) }
 		moving.Go(func() {
-			if k.Groups.HandOver(ctx, group, grade, func(id string) bool { return stays(state, group.Name(), id) }) {
-				anyFailed.Store(true)
+			if time.Now().After(next.at) && k.Groups.HandOver(ctx, group, grade, mayLead) {
+				next.pause = min(max(2*next.pause, retryMin), retryMax)
+				next.at = time.Now().Add(next.pause)
 			}
 		})
 	}
-	moving.Wait()
-	return anyFailed.Load()
 }
 
 // stays reports whether a voter is to remain in a group. Any other would hand the leadership on, or back.

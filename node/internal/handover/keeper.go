@@ -32,6 +32,7 @@ import (
 type Env struct {
 	Self          string       // the node's ID
 	PostgresError func() error // why this node cannot use the cluster's copy, if there is one
+	IsBackingUp   func() bool
 
 	Dir      *datadir.Dir
 	Document *document.Keeper
@@ -47,7 +48,7 @@ type Keeper struct {
 	judged wait.Signal
 
 	probing metric.Stopwatch
-	probed  atomic.Int64 // how long the last probe of the disk has taken
+	probed  atomic.Int64 // the shorter time of the last two probes of the disk
 }
 
 type verdict struct {
@@ -69,19 +70,19 @@ func (k *Keeper) Judge(ctx context.Context) {
 		others, roundTrip := k.hearFellows()
 		own := fitness.Signs{
 			Sync: k.syncTime(), Delay: delay, RoundTrip: roundTrip, NoPostgres: k.PostgresError() != nil,
-			Processors: runtime.GOMAXPROCS(0), Used: used,
+			Processors: runtime.GOMAXPROCS(0), Used: used, Saving: k.isSaving(),
 		}
 		last := k.latest.Load()
 		next := last.Next(own, others)
 		k.latest.Store(&verdict{next, own})
 		k.Peers.SetGrade(next.Grade)
+		k.judged.Notify() // first, since the log may be on the disk that hangs
 		switch {
 		case last.Grade <= fitness.Recovering && next.Grade > fitness.Recovering:
 			k.Logger.Warn("this node is unfit to lead", "why", next.Why, "untilWellFor", next.Probation)
 		case last.Grade != fitness.Fit && next.Grade == fitness.Fit:
 			k.Logger.Info("this node is fit to lead again")
 		}
-		k.judged.Notify()
 	}
 }
 
@@ -90,7 +91,8 @@ func (k *Keeper) hearFellows() (signs []fitness.Signs, roundTrip time.Duration) 
 	var trips []time.Duration
 	for _, id := range fellows(k.Document.Newest(), k.Self) {
 		if r, heard := k.Peers.Latest(id); heard {
-			signs, trips = append(signs, r.Signs()), append(trips, k.Peers.RoundTrip(id))
+			signs = append(signs, r.Signs())
+			trips = append(trips, max(k.Peers.RoundTrip(id)-r.Fitness.Delay, time.Microsecond)) // less what that node is to blame for
 		}
 	}
 	if len(trips) == 0 {
@@ -125,25 +127,26 @@ func (k *Keeper) Report() peers.Fitness {
 
 // Unready says why clients should use other nodes, "" unless a majority of all nodes would serve them better.
 func (k *Keeper) Unready() string {
-	if !k.Peers.IsAvoided(k.Self) {
+	if !k.isAvoided(k.Self) || k.Peers.LowestVersion() < peers.VersionFitness { // an older program may be as slow
 		return ""
 	}
 	nodes, better := k.Document.Newest().Nodes, 0
 	for id := range nodes {
-		if r, heard := k.Peers.Latest(id); heard && len(r.NotReady) == 0 && !k.Peers.IsAvoided(id) {
+		if r, heard := k.Peers.Latest(id); heard && len(r.NotReady) == 0 && !k.isAvoided(id) {
 			better++
 		}
 	}
-	last := k.latest.Load()
 	switch {
 	case 2*better <= len(nodes):
 		return ""
 	case nodes[k.Self].Drained:
 		return "this node is drained"
-	case !last.WasNear: // so its clients may be near it
-		return ""
 	}
-	return "this node is slow: " + last.Why
+	return "this node is slow: " + k.latest.Load().Why
+}
+
+func (k *Keeper) isAvoided(id string) bool {
+	return k.Peers.Grade(id).IsSlow() || k.Document.Newest().Nodes[id].Drained
 }
 
 // Findings says why this node is not fit, if it is not.
@@ -156,6 +159,9 @@ func (k *Keeper) Findings() []finding.Finding {
 	case fitness.Recovering:
 		f.Message = "it was unfit to lead: " + last.Why
 		f = f.Advise("find the cause if this recurs; it may lead again once it has been well for %v", last.Probation)
+	case fitness.Distant:
+		f.Severity = finding.Info
+		f = f.Advise("check its network, unless it is meant to be far from the other nodes")
 	case fitness.NoPostgres:
 		if err := k.PostgresError(); err != nil {
 			f.Message += ": " + strings.Join(strings.Fields(err.Error()), " ") // pgx's has several lines

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"time"
 
 	"headcount/internal/wait"
 	"headcount/node/internal/fitness"
 	"headcount/node/internal/peers"
+	"headcount/raftgroup"
 )
 
 // napMin is half of the mean time between two samples of the scheduling delay.
@@ -45,20 +47,27 @@ func (k *Keeper) probeDisk(ctx context.Context) error {
 		return err
 	}
 	defer file.Close()
+	var last time.Duration
 	for err = os.Remove(file.Name()); err == nil && ctx.Err() == nil; wait.Pause(ctx, wait.UntilNext(fitness.Interval)) {
 		k.probing.Start()
 		_, err = file.WriteAt([]byte{0}, 0)
 		err = errors.Join(err, file.Sync())
-		k.probed.Store(int64(k.probing.Stop()))
+		took := k.probing.Stop()
+		k.probed.Store(int64(min(took, last))) // a single stall is no reason to act once it is over
+		last = took
 	}
 	return err
 }
 
-// syncTime returns how long the last probe has taken, or a sync in progress if that is longer.
+// syncTime returns how long the last probes have taken, or a sync in progress if that is longer.
 func (k *Keeper) syncTime() time.Duration {
 	longest := max(k.probing.Elapsed(), time.Duration(k.probed.Load()))
 	for _, group := range k.Groups.All() {
 		longest = max(longest, group.WritingFor())
 	}
 	return longest
+}
+
+func (k *Keeper) isSaving() bool {
+	return k.IsBackingUp() || slices.ContainsFunc(k.Groups.All(), func(g *raftgroup.Group) bool { return g.SnapshotClaim() != 0 })
 }

@@ -136,7 +136,7 @@ func shardFindings(state *cluster.State, reports map[string]peers.Report) (found
 		}
 		for _, id := range placed.Voters {
 			r, heard := reports[id]
-			if heard && len(r.NotReady) == 0 && !placed.New && !slices.Contains(placed.Arriving, id) && !r.Groups[name].IsFitVoter() {
+			if heard && len(r.NotReady) == 0 && !placed.New && !slices.Contains(placed.Arriving, id) && !r.Groups[name].IsCurrentVoter() {
 				found = append(found, finding.New(finding.ReplicaBehind, "its replica has not caught up with the leader, so the shard has one less to rely on").On(id).In(number))
 			}
 		}

@@ -19,10 +19,11 @@ func (mn *Monitor) Weaknesses() []string {
 	document := mn.Document.Newest()
 	reports := mn.Reports(document)
 	found := weaknesses(document, reports)
-	for _, id := range document.NodeIDs() {
-		// To stop a slow node itself does no harm.
-		if theirs := reports[id].Fitness; id != mn.Self && theirs.Grade.IsSlow() && theirs.Unready != "" {
-			found = append(found, fmt.Sprintf("node %s is slow", id))
+	if !mn.Peers.Grade(mn.Self).IsSlow() { // to stop a slow node itself does no harm
+		for _, id := range document.NodeIDs() {
+			if reports[id].Fitness.Grade.IsSlow() {
+				found = append(found, fmt.Sprintf("node %s is slow", id))
+			}
 		}
 	}
 	leader, _ := mn.Groups.Cluster().Leader()
@@ -52,7 +53,7 @@ func weaknesses(document *cluster.State, reports map[string]peers.Report) (found
 	}
 	for number := range document.ShardCount() {
 		placed, name := document.Shard(number), groups.ShardName(uint32(number))
-		unfit := slices.DeleteFunc(slices.Clone(placed.Voters), func(id string) bool { return reports[id].Groups[name].IsFitVoter() })
+		lacking := slices.DeleteFunc(slices.Clone(placed.Voters), func(id string) bool { return reports[id].Groups[name].IsCurrentVoter() })
 		switch {
 		case placed.New || placed.IsMoving():
 			found = append(found, fmt.Sprintf("shard %d is being made or moved", number))
@@ -62,8 +63,8 @@ func weaknesses(document *cluster.State, reports map[string]peers.Report) (found
 			found = append(found, fmt.Sprintf("shard %d has only %d of %d replicas", number, len(placed.Voters), document.Settings.Replicas))
 		case !slices.ContainsFunc(placed.Voters, func(id string) bool { return reports[id].Groups[name].IsCurrent() }):
 			found = append(found, fmt.Sprintf("shard %d has no leader", number))
-		case len(unfit) > 0:
-			found = append(found, fmt.Sprintf("shard %d is behind, missing or without a vote on %s", number, strings.Join(unfit, ", ")))
+		case len(lacking) > 0:
+			found = append(found, fmt.Sprintf("shard %d is behind, missing or without a vote on %s", number, strings.Join(lacking, ", ")))
 		}
 	}
 	return found

@@ -43,11 +43,6 @@ func (p *Peers) Grade(id string) fitness.Grade {
 	return grade
 }
 
-// IsAvoided reports whether clients and other nodes should rather not ask a node.
-func (p *Peers) IsAvoided(id string) bool {
-	return p.Grade(id) >= fitness.Slow || p.Document.Newest().Nodes[id].Drained
-}
-
 // RoundTrip returns how long another node has taken to answer the last request for its report.
 func (p *Peers) RoundTrip(id string) time.Duration {
 	p.mu.Lock()

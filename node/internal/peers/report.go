@@ -86,8 +86,8 @@ func (g GroupReport) IsCurrent() bool {
 	return g.Role == raftgroup.Leader && g.Settled && g.Replica != nil && !g.Behind
 }
 
-// IsFitVoter reports whether this is of a replica that votes and has caught up.
-func (g GroupReport) IsFitVoter() bool {
+// IsCurrentVoter reports whether this is of a replica that votes and has caught up.
+func (g GroupReport) IsCurrentVoter() bool {
 	return (g.Role == raftgroup.Leader || g.Role == raftgroup.Follower) && !g.Behind
 }
 

@@ -144,3 +144,6 @@ func (w paced) Write(p []byte) (int, error) {
 var freezeQuery = query[string, string]{peers.KindFreeze, peers.AttemptTimeout, func(_ context.Context, rd *Reader, r *replica.Replica, backup string) (string, error) {
 	return r.Self, rd.core().Shards[r.Shard].Frozen.Take(r, backup)
 }}
+
+// IsBackingUp reports whether this node is making a backup.
+func (rd *Reader) IsBackingUp() bool { return rd.backingUp.Load() }

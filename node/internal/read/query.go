@@ -90,7 +90,7 @@ func (k query[Q, A]) ask(ctx context.Context, rd *Reader, s *shards.Shard, index
 	}
 	others := s.Others()
 	var late <-chan time.Time
-	if len(others) > 1 && k.isCheap(rd, s, q) {
+	if len(others) > 1 && len(request) <= cheapRequestBytes && k.isCheap(rd, s, q) {
 		ticker := time.NewTicker(hedgeAfter + rd.Peers.RoundTrip(others[1]))
 		defer ticker.Stop()
 		late = ticker.C
@@ -121,27 +121,6 @@ func (k query[Q, A]) ask(ctx context.Context, rd *Reader, s *shards.Shard, index
 		return reply, busyf("no replica of shard %d has room for the read (%s)", s.Number, strings.Join(failures, "; "))
 	}
 	return reply, &fault.Behind{Reason: fmt.Sprintf("no replica of shard %d answers (%s): ask again, and see /cluster", s.Number, strings.Join(failures, "; "))}
-}
-
-// cheapScanMax is how many memberships a replica scans well within [hedgeAfter].
-const cheapScanMax = 100_000
-
-// isCheap reports whether a question is answered at once, and leaves nothing behind, so that two replicas may be asked.
-func (k query[Q, A]) isCheap(rd *Reader, s *shards.Shard, q Q) bool {
-	heavy, isScan := any(q).(scan)
-	if !isScan {
-		return !slices.Contains([]transport.Kind{peers.KindFreeze, peers.KindPass, peers.KindCensus, peers.KindBacklog, peers.KindPending}, k.kind)
-	}
-	counts, titles := s.Counts(), heavy.scanned()
-	if counts == nil || len(titles) == 0 {
-		return false
-	}
-	var memberships int64
-	for _, title := range titles {
-		count, _ := counts.Count(rd.Clock.Now(), []byte(title))
-		memberships += count
-	}
-	return memberships <= cheapScanMax
 }
 
 var errInstalling = errors.New("its replica is installing a snapshot")

@@ -40,7 +40,7 @@ type remedy int
 
 const (
 	noRemedy      remedy = iota
-	resign               // if it leads. It takes no writes anyway, so repeated attempts need no backoff
+	handOver             // if it leads. It takes no writes anyway, so repeated attempts need no backoff
 	replaceMyself        // if the others can do without it
 	endProcess
 )
@@ -64,7 +64,7 @@ func (s *stall) note(a activity) remedy {
 	case a.splits && s.checks == s.checksIn(stalledSplitTimeouts):
 		return endProcess
 	case s.checks%s.checksIn(stalledLeaderTimeouts) == 0:
-		return resign
+		return handOver
 	case !a.splits && s.checks >= s.checksIn(stalledReplicaTimeouts):
 		return replaceMyself
 	}
@@ -94,7 +94,7 @@ func (r *Replica) watchProgress() {
 		}
 		applied = index
 		switch stalled.note(found) {
-		case resign:
+		case handOver:
 			r.Groups.HandOver(r.ctx, r.Group, fitness.Unable, groups.AnyVoter)
 		case replaceMyself:
 			if r.isDispensable() {
@@ -148,6 +148,6 @@ func (r *Replica) isDispensable() bool {
 	leader, _, _ := r.leaderReport()
 	return slices.Contains(leader.Servers, r.Self) && !slices.ContainsFunc(voters, func(id string) bool {
 		theirs, _, _ := r.Peers.Group(id, r.Group.Name())
-		return id != r.Self && !theirs.IsFitVoter()
+		return id != r.Self && !theirs.IsCurrentVoter()
 	})
 }

@@ -13,9 +13,9 @@ func TestWhatAReplicaDoesAboutAStall(t *testing.T) {
 		"it has everything":           {activity{}, nil},
 		"it replays or installs":      {activity{lacks: true, advances: true, overtaken: true}, nil},
 		"all take long to split":      {activity{lacks: true, splits: true}, nil},
-		"it applies nothing":          {activity{lacks: true}, map[remedy]int{resign: 5, replaceMyself: 31}},
-		"its node is slow":            {activity{lacks: true, slow: true}, map[remedy]int{resign: 5}},
-		"it alone is still splitting": {activity{lacks: true, splits: true, overtaken: true}, map[remedy]int{resign: 5, endProcess: 600}},
+		"it applies nothing":          {activity{lacks: true}, map[remedy]int{handOver: 5, replaceMyself: 31}},
+		"its node is slow":            {activity{lacks: true, slow: true}, map[remedy]int{handOver: 5}},
+		"it alone is still splitting": {activity{lacks: true, splits: true, overtaken: true}, map[remedy]int{handOver: 5, endProcess: 600}},
 	} {
 		s, got := stall{checksIn: func(timeouts int) int { return timeouts }}, map[remedy]int{}
 		for check := 1; check <= 1000; check++ {

@@ -12,6 +12,7 @@ import (
 	"headcount/fsm"
 	"headcount/internal/wait"
 	"headcount/node/internal/fault"
+	"headcount/node/internal/fitness"
 	"headcount/node/internal/mirror"
 	"headcount/node/internal/replica"
 	"headcount/node/internal/write"
@@ -115,7 +116,7 @@ func (s *Shard) WaitIndex(ctx context.Context, index uint64) bool {
 }
 
 // Others lists the other nodes that have a replica, in the order in which to ask them: the leader first, unless it is
-// late or avoided, and last those that were not heard lately.
+// late, unfit or drained, and last those that were not heard lately.
 func (s *Shard) Others() []string {
 	set := s.set
 	leader, _ := s.Leader()
@@ -124,9 +125,9 @@ func (s *Shard) Others() []string {
 		switch {
 		case !set.Peers.Alive(id):
 			return 4
-		case set.Peers.IsAvoided(id):
+		case set.Peers.IsLate(id) || set.Peers.Grade(id).IsSlow():
 			return 3
-		case set.Peers.IsLate(id):
+		case set.Peers.Grade(id) > fitness.Recovering:
 			return 2
 		case id != leader:
 			return 1

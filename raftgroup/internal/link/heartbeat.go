@@ -73,6 +73,9 @@ type heardHeartbeat struct {
 }
 
 func (t *Transport) noteHeartbeat(from raft.ServerID, term uint64) {
+	if last := t.lastHeartbeat.Load(); term < last.term && time.Since(last.at) < t.options.HeartbeatTimeout {
+		return // of a deposed leader
+	}
 	t.lastHeartbeat.Store(&heardHeartbeat{from, term, time.Now()})
 	if _, known := t.raft.Load().LeaderWithID(); known != from {
 		t.leaderChanged.Notify()
