@@ -83,7 +83,7 @@ test-all: test-programs ## all tests, with default.pgo; also those with proxies,
 	$(GO) test -count=1 -timeout 60m ./systemtest
 
 test-programs: deps
-	$(OPTIONAL)@scripts/deps.sh pgbouncer nginx haproxy syslog-ng prometheus chromium curl node python ext4 faketime
+	$(OPTIONAL)@scripts/deps.sh pgbouncer nginx haproxy syslog-ng prometheus chromium curl node python ext4 faketime strace
 	$(OPTIONAL)@scripts/deps.sh redis
 	$(OPTIONAL)@scripts/deps.sh etcd
 	$(OPTIONAL)@scripts/deps.sh minio
@@ -110,6 +110,7 @@ files: ## lose, truncate and set back every file of a data directory, in every s
 		$(GO) test -count=1 -timeout 0 -v -run 'TestFiles$$/$(value CASE)' ./systemtest
 
 chaos: deps ## a cluster that splits and moves shards under faults of networks, disks, clocks and processes (DURATION=1h, SEED=7: the same faults again)
+	$(OPTIONAL)@scripts/deps.sh strace
 	HEADCOUNT_SYSTEMTEST_CHAOS=$(DURATION) HEADCOUNT_SYSTEMTEST_CHAOS_SEED=$(or $(SEED),$(shell date +%s)) \
 		$(GO) test -count=1 -timeout 0 -v -run 'TestChaos$$' ./systemtest
 
@@ -126,6 +127,7 @@ bench: ## a short form of every measurement, into bench/results (LONG=1: hours, 
 	-@scripts/deps.sh postgresql
 	-@scripts/deps.sh redis
 	-@scripts/deps.sh etcd
+	-@scripts/deps.sh strace
 	@scripts/bench.sh $(if $(LONG),long)
 
 profile: ## renew default.pgo, the profile that headcount is compiled with, from clusters under load

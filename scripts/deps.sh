@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what the Go toolchain cannot bring itself, where it is missing.
 #
-#   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy] [syslog-ng] [prometheus] [chromium] [curl] [npm] [node] [python] [ext4] [faketime] [minio]
+#   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy] [syslog-ng] [prometheus] [chromium] [curl] [npm] [node] [python] [ext4] [faketime] [strace] [minio]
 #
 #   postgresql  PostgreSQL's server programs: for `headcount dev` and the tests
 #   compiler    a C compiler: for the race detector
@@ -17,6 +17,7 @@
 #   node, python  to run the example clients
 #   ext4        mkfs.ext4: to test full disks and power loss
 #   faketime    libfaketime: to give PostgreSQL a wrong clock
+#   strace      to give a node a slow disk
 #   minio       MinIO: to test S3. It goes to ~/.cache/headcount, without root
 #
 # Without arguments: postgresql. Touches nothing that is already there. Needs
@@ -151,7 +152,8 @@ for wanted in "$@"; do
     python) command -v python3 >/dev/null || apt_install Python python3 ;;
     ext4) command -v mkfs.ext4 >/dev/null || [[ -x /usr/sbin/mkfs.ext4 ]] || apt_install mkfs.ext4 e2fsprogs ;;
     faketime) compgen -G '/usr/lib/*/faketime/libfaketime.so.1' >/dev/null || apt_install libfaketime libfaketime ;;
+    strace) command -v strace >/dev/null || apt_install strace strace ;;
     minio) install_minio ;;
-    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx, haproxy, syslog-ng, prometheus, chromium, curl, npm, node, python, ext4, faketime or minio" ;;
+    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx, haproxy, syslog-ng, prometheus, chromium, curl, npm, node, python, ext4, faketime, strace or minio" ;;
   esac
 done
