@@ -32,6 +32,7 @@
 //	processes      faults, failover, elections, signals, gossip
 //	networks       cutlink, balanced, proxies
 //	disks          damage, disklow, snapshot*, files*, copied_directory, clustersetback, purge
+//	slow nodes     limping*
 //	growth         membership, growth, spread, splitlimits
 //	PostgreSQL     outage, outboxfull, postgresfaults, hostile, step, resync, wrongtable*
 //	operations     recovery, security, findings*, prometheus, kubernetes

@@ -30,6 +30,7 @@ type ClusterView struct {
 type ShardView struct {
 	Shard       int             `json:"shard"`
 	Leader      string          `json:"leader"`
+	Term        uint64          `json:"term"`
 	OutboxRows  int64           `json:"outboxRows"`
 	OutboxBytes int64           `json:"outboxBytes"`
 	Failure     string          `json:"postgresFailure"`

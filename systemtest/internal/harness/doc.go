@@ -12,6 +12,7 @@
 //   - Ask: [Command], [Send], [WantReply], [GetCluster], [GetCount], [GetMemberships], [FindingsOf].
 //   - Cause faults: [Cluster.Kill], [Cluster.Pause], [SetClock], [Trap], [StartWired] and [WiredCluster.CutLink],
 //     [InNamespaces].
+//   - Make a node slow: [Cluster.SlowSyncs], [Cluster.Starve], [WiredCluster.DelayLinks].
 //   - Wait for evidence: [Eventually], [Cluster.WaitReady], [WaitPlaced], [Cluster.AwaitFinding], [WaitLogged],
 //     [WaitSaying].
 //   - Listen to the peer ports: [Wiretap].

@@ -60,6 +60,14 @@ func (c *WiredCluster) CutLink(a, b *Node) {
 	c.network.Set(b.Host, a.Host, netns.Cut)
 }
 
+// DelayLinks delays what a node sends to the other nodes, so each of its round trips takes that much longer.
+func (c *WiredCluster) DelayLinks(n *Node, delay time.Duration) {
+	c.T.Logf("%s: the links of %s have a delay of %v", time.Now().Format(TimeOfDay), n.ID, delay)
+	for _, other := range AllBut(c.Nodes, n) {
+		c.network.Set(n.Host, other.Host, netns.Link{Delay: delay})
+	}
+}
+
 // WaitDetour waits until both nodes are ready and warn of the link between them.
 func (c *WiredCluster) WaitDetour(a, b *Node) {
 	c.T.Helper()

@@ -24,5 +24,7 @@
 //
 // [StartChurn] changes further segments beside a load, for readers of the feed.
 //
+// [StartProbe] and [Probe] count the requests that fail, and measure how long they take.
+//
 // [MustWrite] and [WriteMany] make writes without a load.
 package workload
