@@ -288,6 +288,7 @@ func (c *chaos) check(databaseURL string) {
 	if c.T.Failed() {
 		c.T.FailNow()
 	}
+	c.endProbations()
 	c.waitFindingsEnd()
 	c.T.Logf("all is well after %d acknowledged writes", c.load.Acknowledged())
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"headcount/internal/testenv"
+	"headcount/internal/testenv/limp"
 	"headcount/systemtest/internal/disk"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/netns"
@@ -36,6 +38,12 @@ func (c *chaos) kinds(wanted string) []chaosKind {
 		{name: "broken minority", begin: c.breakMinority, alone: true},
 		{name: "late writes", begin: c.lateWrites, alone: true},
 		{name: "lost node", begin: c.loseOne, alone: true},
+		{name: "starved node", begin: c.starveOne, alone: true},
+	}
+	if err := limp.CanSlowSyncs(); err != nil {
+		testenv.LeaveOut(c.T, "slow disks", err)
+	} else {
+		kinds = append(kinds, chaosKind{name: "slow disk", begin: c.slowOneDisk, alone: true})
 	}
 	if c.network != nil {
 		kinds = append(kinds, chaosKind{name: "cut", begin: c.cutSome}, chaosKind{name: "loss and delay", begin: c.loseSome},
