@@ -47,6 +47,7 @@ type failoverCommand struct {
 	nodes       local.Options
 	kinds       string
 	faults      []fault
+	slowDisks   []string // keys of syncDelays
 	times       int
 	rate        float64
 	connections int
@@ -56,7 +57,8 @@ func (c *failoverCommand) define(flags *flag.FlagSet) {
 	defineNodes(flags, &c.nodes)
 	definePostgres(flags, &c.nodes)
 	flags.IntVar(&c.nodes.Nodes, "nodes", local.Nodes, "nodes of the cluster")
-	flags.StringVar(&c.kinds, "kind", "kill,pause,stop", "what happens to the leader, `kinds` separated by commas; each has a cluster of its own")
+	flags.StringVar(&c.kinds, "kind", "kill,pause,stop", "what happens to the leader, `kinds` separated by commas; each has a cluster of its own. "+
+		"disk-0.5s, disk-3s and disk-hung delay its syncs with strace, also in etcd, and ignore --rate and --connections")
 	flags.IntVar(&c.times, "times", 5, "how often each of them happens")
 	flags.Float64Var(&c.rate, "rate", 2000, "`writes` per second, due at fixed instants")
 	flags.IntVar(&c.connections, "connections", 64, "writers; each goes on to the next node where one fails")
@@ -64,6 +66,10 @@ func (c *failoverCommand) define(flags *flag.FlagSet) {
 
 func (c *failoverCommand) validate() error {
 	for kind := range strings.SplitSeq(c.kinds, ",") {
+		if syncDelays[kind] > 0 {
+			c.slowDisks = append(c.slowDisks, kind)
+			continue
+		}
 		before := len(c.faults)
 		for _, f := range faults {
 			if f.name == kind {
@@ -71,7 +77,7 @@ func (c *failoverCommand) validate() error {
 			}
 		}
 		if len(c.faults) == before {
-			return fmt.Errorf("--kind: there is no %q: give kill, pause or stop", kind)
+			return fmt.Errorf("--kind: there is no %q: give kill, pause, stop, disk-0.5s, disk-3s or disk-hung", kind)
 		}
 	}
 	return errors.Join(
@@ -83,7 +89,11 @@ func (c *failoverCommand) validate() error {
 func (c *failoverCommand) starts() *local.Options { return &c.nodes }
 
 func (c *failoverCommand) run(ctx context.Context, errs io.Writer) (report.Report, error) {
-	found := &failoverReport{Rate: c.rate, Connections: c.connections}
+	slowDisks, err := c.measureSlowDisks(ctx, errs)
+	if err != nil {
+		return nil, err
+	}
+	found := &failoverReport{Rate: c.rate, Connections: c.connections, SlowDisks: slowDisks}
 	for _, f := range c.faults {
 		figures, err := c.measure(ctx, f, errs)
 		if err != nil {

@@ -15,6 +15,7 @@ type failoverReport struct {
 	Rate        float64           `json:"rate"` // writes/s that were due
 	Connections int               `json:"connections"`
 	Kinds       []failoverFigures `json:"kinds"`
+	SlowDisks   []slowDiskFigures `json:"slowDisks,omitempty"`
 }
 
 // failoverFigures are those of one kind of fault. Latencies are from when a write was due until
@@ -44,6 +45,15 @@ func (r *failoverReport) Failure() string {
 
 // Print writes what a person reads.
 func (r *failoverReport) Print(out io.Writer) {
+	if len(r.Kinds) > 0 {
+		r.printSignals(out)
+	}
+	if len(r.SlowDisks) > 0 {
+		printSlowDisks(out, r.SlowDisks)
+	}
+}
+
+func (r *failoverReport) printSignals(out io.Writer) {
 	fmt.Fprintf(out, "%s writes/s due, %d writers\n", report.Grouped(r.Rate), r.Connections)
 	rows := [][]string{{"leader", "times", "gap p50 ms", "p95 ms", "max ms", "sent", "acknowledged", "lost"}}
 	latencies := [][]string{report.Heading("from when it was due")}

@@ -119,3 +119,25 @@ func TestQuantiles(t *testing.T) {
 		t.Error("a quantile of nothing")
 	}
 }
+
+func TestFiguresOfASlowDisk(t *testing.T) {
+	fault := time.Now()
+	at := func(second int) time.Time { return fault.Add(time.Duration(second) * time.Second) }
+	attempts := []drive.Attempt{
+		{Due: at(-9), Took: time.Second}, // warms up
+		{Due: at(-5), Took: 4 * time.Millisecond},
+		{Due: at(-1), Took: 1500 * time.Millisecond}, // runs into the fault
+		{Due: at(3), Took: time.Millisecond, Failed: true},
+		{Due: at(5), Took: time.Second},
+		{Due: at(14), Took: 100 * time.Millisecond},
+		{Due: at(16), Took: 6 * time.Millisecond},
+	}
+	want := slowDiskFigures{Sent: 5, Failed: 1, FailedSeconds: 3, StalledSeconds: 5, HealthyP99: 4, LaterP99: 6}
+	if got := sumUpSlowDisk(attempts, fault); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	attempts = append(attempts, drive.Attempt{Due: at(20), Took: time.Millisecond, Failed: true})
+	if got := sumUpSlowDisk(attempts, fault); got.LaterP99 != 2000 {
+		t.Errorf("a quick refusal passes for a quick write: %+v", got)
+	}
+}

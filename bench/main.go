@@ -163,7 +163,7 @@ const usage = `usage: bench COMMAND [flags]
   load       measures a cluster beside a handler that does nothing, or two builds by turns
   check      writes to a cluster, and compares what it has with what it acknowledged
   compare    measures Headcount beside Redis, PostgreSQL and etcd
-  failover   kills, pauses and stops the leaders of a cluster of its own
+  failover   kills, pauses, stops and slows the leaders of a cluster of its own
   audiences  fills a cluster with 100 million memberships, and measures memory, audiences and writes
   lookups    measures lookups and erasures of users among few and many segments
   import     imports 10 million rows from CSV and from Parquet, and kills and resumes an import

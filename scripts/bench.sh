@@ -9,9 +9,9 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-runs=1 duration=4s check=10s held=100000 times=1 scale=0.01 grown=0.03 memberships=400000
+runs=1 duration=4s check=10s held=100000 times=1 scale=0.01 grown=0.03 memberships=400000 disks=disk-3s
 if [[ ${1:-} == long ]]; then
-  runs=5 duration=10s check=2m held=1000000 times=20 scale=1 grown=1 memberships=8000000
+  runs=5 duration=10s check=2m held=1000000 times=20 scale=1 grown=1 memberships=8000000 disks=disk-0.5s,disk-3s,disk-hung
 fi
 
 results=bench/results
@@ -45,6 +45,7 @@ measure load-bulk load --connections 64 --bulk 1000 --runs "$runs" --duration "$
 measure counts load --connections 64 --counts --runs "$runs" --duration "$duration"
 measure check check --duration "$check" --postgres auto
 measure failover failover --times "$times"
+measure slow-disk failover --kind "$disks" --times "$runs"
 measure compare compare --held "$held" --runs "$runs" --duration "$duration"
 for population in pair wide; do
   measure "audiences-$population" audiences --population "$population" --scale "$scale" --runs "$runs"

@@ -114,9 +114,12 @@ func (c *Connection) Close() { c.client.CloseIdleConnections() }
 type httpSender struct{ *Connection }
 
 // OpenHTTP opens connections to the addresses in turn.
-func OpenHTTP(addresses []string) Opener {
+func OpenHTTP(addresses []string) Opener { return OpenHTTPWithin(addresses, ReplyTimeout) }
+
+// OpenHTTPWithin is [OpenHTTP] with another time limit for each reply.
+func OpenHTTPWithin(addresses []string, timeout time.Duration) Opener {
 	return func(_ context.Context, number int, w Workload) (Sender, error) {
-		c := NewConnection(addresses[number%len(addresses)], w, ReplyTimeout)
+		c := NewConnection(addresses[number%len(addresses)], w, timeout)
 		return httpSender{c}, c.Ready() // and no write waits for the connection
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -15,9 +16,9 @@ import (
 	"headcount/bench/local"
 )
 
-// etcdPeer is three nodes, each a process, with a key for each membership: segment and
+// Etcd is three nodes, each a process, with a key for each membership: segment and
 // user are the key, and the expiry is its value.
-func etcdPeer() Peer {
+func Etcd() Peer {
 	return Peer{
 		Name: "etcd", Durability: "synced by two of three", Copies: 3,
 		Missing: func() string { return programMissing("etcd", "etcd-server") },
@@ -29,7 +30,7 @@ func etcdPeer() Peer {
 				// requests are streams of it.
 				transport := &http.Transport{Protocols: new(http.Protocols)}
 				transport.Protocols.SetUnencryptedHTTP2(true)
-				clients[i] = &http.Client{Transport: transport}
+				clients[i] = &http.Client{Transport: transport, Timeout: o.Timeout}
 			}
 			open := func(ctx context.Context, number int, _ drive.Workload) (drive.Sender, error) {
 				at := number % len(endpoints)
@@ -38,6 +39,23 @@ func etcdPeer() Peer {
 			return drive.StartPrograms(ctx, open, commands...)
 		},
 	}
+}
+
+// EtcdLeader returns which of the nodes that were started with a setup leads, from 0.
+func EtcdLeader(o Setup) (int, error) {
+	_, endpoints := etcdCommands(o)
+	for i, endpoint := range endpoints {
+		node := drive.NewConnection(strings.TrimPrefix(endpoint, "http://"), drive.Workload{}, drive.ReplyTimeout)
+		err := node.Get("/metrics")
+		node.Close()
+		if err != nil {
+			return 0, err
+		}
+		if bytes.Contains(node.Reply.Body(), []byte("\netcd_server_is_leader 1\n")) {
+			return i, nil
+		}
+	}
+	return 0, errors.New("no node of etcd says that it leads")
 }
 
 // etcdCommands are the command lines of the nodes, and where they take requests.

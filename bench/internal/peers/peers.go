@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"headcount/bench/internal/drive"
 	"headcount/bench/local"
@@ -32,6 +33,8 @@ type Setup struct {
 	Nodes local.Options // of Headcount; the others take only the port
 	Dir   string        // exists, for the data
 	Bulk  int           // records of the largest request
+
+	Timeout time.Duration // of a request to etcd; 0: none
 }
 
 // All lists them in the order in which they are measured.
@@ -44,7 +47,7 @@ func All() []Peer {
 		redisPeer("redis", "none: lost with the process", "--appendonly", "no"),
 		redisPeer("redis+fsync", "synced by one", "--appendonly", "yes", "--appendfsync", "always"),
 		postgresPeer(),
-		etcdPeer(),
+		Etcd(),
 	}
 }
 
