@@ -127,12 +127,14 @@ func TestLimpingLeaderOfAnotherShardSlowsNoRead(t *testing.T) {
 	wantQuick(t, "reads before the fault", reads)
 	stalled := workload.WatchStalls(t)
 	c.Pause(frozen)
-	sample := workload.Probe(t, 2*sampleFor, reads)
-	wantNoneFailed(t, "reads beside a frozen leader", sample)
-	limit := harness.Scaled(2*time.Second) + stalled() // a read that waits for the frozen node takes 3 s
-	if sample.Percentile(100) > limit {
-		t.Errorf("a read took %v, want at most %v", sample.Percentile(100), limit)
+	// Nobody can know yet that it is frozen. A read that asks no second replica waits for about a second.
+	first := workload.Probe(t, 500*time.Millisecond, reads)
+	wantNoneFailed(t, "the first reads beside a frozen leader", first)
+	limit := harness.Scaled(2*quickRequest) + stalled()
+	if first.Percentile(50) > limit {
+		t.Errorf("half of the first reads took %v or more, want at most %v", first.Percentile(50), limit)
 	}
+	wantQuick(t, "later reads beside a frozen leader", reads)
 	c.Resume(frozen)
 	c.WaitReady(c.Nodes...)
 
