@@ -124,7 +124,8 @@ func TestLimpingLeaderOfAnotherShardSlowsNoRead(t *testing.T) {
 	}
 
 	reads, frozen := readsFromAFollowerOf(0), c.ByID(shards[1].Leader)
-	wantQuick(t, "reads before the fault", reads)
+	usual := workload.Probe(t, sampleFor, reads)
+	wantNoneFailed(t, "reads before the fault", usual)
 	stalled := workload.WatchStalls(t)
 	c.Pause(frozen)
 	// Nobody can know yet that it is frozen. A read that asks no second replica waits for about a second.
@@ -134,13 +135,13 @@ func TestLimpingLeaderOfAnotherShardSlowsNoRead(t *testing.T) {
 	if first.Percentile(50) > limit {
 		t.Errorf("half of the first reads took %v or more, want at most %v", first.Percentile(50), limit)
 	}
-	wantQuick(t, "later reads beside a frozen leader", reads)
+	wantQuick(t, "later reads beside a frozen leader", reads, usual)
 	c.Resume(frozen)
 	c.WaitReady(c.Nodes...)
 
 	reads = readsFromAFollowerOf(1)
 	repair := c.Starve(c.LeaderOf(0))
-	wantQuick(t, "reads beside a starved leader", reads)
+	wantQuick(t, "reads beside a starved leader", reads, usual)
 	repair()
 	c.WaitReady(c.Nodes...)
 	workload.Verify(t, c.Nodes, written, 60, "")

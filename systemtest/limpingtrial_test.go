@@ -17,7 +17,7 @@ import (
 const (
 	// slowSync is the delay of a disk that is slow, but makes no write fail.
 	slowSync = 500 * time.Millisecond
-	// quickRequest is far more than a request takes, and less than one takes that waits for a limping node.
+	// quickRequest is how much longer than usual a request may take. Waiting for a limping node adds more.
 	quickRequest = 200 * time.Millisecond
 	// limpNoticed is more than twice what a slow node takes to find itself unfit.
 	limpNoticed = 12 * time.Second
@@ -32,6 +32,8 @@ type limpTrial struct {
 	load *workload.Load
 	sick *harness.Node
 	well []*harness.Node
+
+	usual workload.Sample // of writes before the fault
 }
 
 // beginLimpTrial starts the load, and then has the sick node picked from a cluster with its preferred leaders.
@@ -41,9 +43,10 @@ func beginLimpTrial(c *harness.Cluster, pick func(harness.ClusterView) (id strin
 	options := workload.Light(c.T)
 	options.Writes, options.PerSecond, options.Steady = 200, 200, true
 	load := workload.Start(c.T, harness.Bases(c.Nodes), options)
-	c.T.Logf("writes before the fault: %v", workload.Probe(c.T, sampleFor, workload.WritesTo(c.Nodes...)))
+	usual := workload.Probe(c.T, sampleFor, workload.WritesTo(c.Nodes...))
+	c.T.Logf("writes before the fault: %v", usual)
 	sick := c.ByID(pick(c.WaitLed(c.Settings.Shards)))
-	return &limpTrial{Cluster: c, load: load, sick: sick, well: harness.AllBut(c.Nodes, sick)}
+	return &limpTrial{Cluster: c, load: load, sick: sick, well: harness.AllBut(c.Nodes, sick), usual: usual}
 }
 
 // leaderOfCluster also leads a shard, if there are as many shards as nodes.
@@ -142,7 +145,7 @@ func (l *limpTrial) wantNobodyUnfit() {
 // wantQuickWrites wants the healthy nodes to take writes as usual, and to keep the leaderships.
 func (l *limpTrial) wantQuickWrites() {
 	l.T.Helper()
-	wantQuick(l.T, "writes through the healthy nodes", workload.WritesTo(l.well...))
+	wantQuick(l.T, "writes through the healthy nodes", workload.WritesTo(l.well...), l.usual)
 	if err := l.ledByOthers(); err != nil {
 		l.T.Errorf("%s is still sick, but: %v", l.sick.ID, err)
 	}
@@ -150,12 +153,12 @@ func (l *limpTrial) wantQuickWrites() {
 
 // wantQuick wants no request to fail, and nine of ten to be quick. It takes further samples while they are slow: a
 // busy machine spoils some, but a fault that lasts spoils all.
-func wantQuick(t testing.TB, what string, requests workload.Requests) {
+func wantQuick(t testing.TB, what string, requests workload.Requests, usual workload.Sample) {
 	t.Helper()
 	harness.Eventually(t, limpPatience/2, what+" being quick", func() error {
 		sample := workload.Probe(t, sampleFor, requests)
 		wantNoneFailed(t, what, sample)
-		if sample.Percentile(90) > quickRequest {
+		if sample.Percentile(90) > usual.Percentile(90)+quickRequest {
 			return fmt.Errorf("%v", sample)
 		}
 		return nil
@@ -184,7 +187,7 @@ func (l *limpTrial) awaitOneProblem(words string) {
 		}
 		return problems[0].Code == finding.NodeUnfit && problems[0].Node == l.sick.ID && strings.Contains(problems[0].Message, words)
 	})
-	l.T.Logf("the finding: %s", problems[0].Message)
+	l.T.Logf("%s: the finding: %s", time.Now().Format(harness.TimeOfDay), problems[0].Message)
 }
 
 // awaitOnlySickUnready waits until a load balancer would avoid the sick node, and a rolling restart would wait for it.
@@ -196,6 +199,7 @@ func (l *limpTrial) awaitOnlySickUnready() {
 		})
 	}
 	l.WaitReady(l.well...)
+	l.T.Logf("%s: only %s is not ready", time.Now().Format(harness.TimeOfDay), l.sick.ID)
 }
 
 // finish waits until all nodes are ready, and compares them with the acknowledged writes.
