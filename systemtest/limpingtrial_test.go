@@ -190,10 +190,10 @@ func (l *limpTrial) awaitOneProblem(words string) {
 	l.T.Logf("%s: the finding: %s", time.Now().Format(harness.TimeOfDay), problems[0].Message)
 }
 
-// awaitOnlySickUnready waits until a load balancer would avoid the sick node, and a rolling restart would wait for it.
+// awaitOnlySickUnready waits until a load balancer would avoid the sick node, and a rolling restart would stop no other.
 func (l *limpTrial) awaitOnlySickUnready() {
 	l.T.Helper()
-	for _, url := range []string{l.sick.Base + "/readyz", l.sick.Base + "/readyz/full"} {
+	for _, url := range []string{l.sick.Base + "/readyz", l.well[0].Base + "/readyz/full"} {
 		harness.Eventually(l.T, limpPatience, url+" failing", func() error {
 			return harness.WantReply(http.MethodGet, url, "", http.StatusServiceUnavailable, "")
 		})
