@@ -170,7 +170,7 @@ func drainCommand() *cobra.Command {
 			if patience < 0 {
 				return nil, wrongUsage("--wait is negative: write it like 30s")
 			}
-			return "drained: " + args[0] + " leads nothing", tools.Drain(ctx, headcount, args[0], patience)
+			return "drained: " + args[0] + " leads nothing; stop it only while /readyz/full passes", tools.Drain(ctx, headcount, args[0], patience)
 		})
 	c.Long = c.Short + "\n\nThe node keeps its data and its votes. It stays drained, also after a restart, until headcount undrain."
 	c.Flags().DurationVar(&patience, "wait", 30*time.Second, "fail if the node still leads after this long; it stays marked as drained")

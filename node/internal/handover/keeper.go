@@ -86,14 +86,22 @@ func (k *Keeper) Judge(ctx context.Context) {
 	}
 }
 
+// excusedTrip stands for a round trip that was long because the other node was scheduled late.
+const excusedTrip = 10 * time.Millisecond
+
 // hearFellows returns the signs of the fellow voters that answer, and the round trip to the nearer half of them.
 func (k *Keeper) hearFellows() (signs []fitness.Signs, roundTrip time.Duration) {
 	var trips []time.Duration
 	for _, id := range fellows(k.Document.Newest(), k.Self) {
-		if r, heard := k.Peers.Latest(id); heard {
-			signs = append(signs, r.Signs())
-			trips = append(trips, max(k.Peers.RoundTrip(id)-r.Fitness.Delay, time.Microsecond)) // less what that node is to blame for
+		r, heard := k.Peers.Latest(id)
+		if !heard {
+			continue
 		}
+		trip := k.Peers.RoundTrip(id)
+		if r.Fitness.Delay > trip/2 {
+			trip = min(trip, excusedTrip)
+		}
+		signs, trips = append(signs, r.Signs()), append(trips, trip)
 	}
 	if len(trips) == 0 {
 		return nil, 0
@@ -157,7 +165,7 @@ func (k *Keeper) Findings() []finding.Finding {
 	case fitness.Fit:
 		return nil
 	case fitness.Recovering:
-		f.Message = "it was unfit to lead: " + last.Why
+		f.Message = "it is recovering; when it was last unfit to lead, the cause was: " + last.Why
 		f = f.Advise("find the cause if this recurs; it may lead again once it has been well for %v", last.Probation)
 	case fitness.Distant:
 		f.Severity = finding.Info

@@ -18,15 +18,18 @@ func (mn *Monitor) Weaknesses() []string {
 	}
 	document := mn.Document.Newest()
 	reports := mn.Reports(document)
-	found := weaknesses(document, reports)
-	if !mn.Peers.Grade(mn.Self).IsSlow() { // to stop a slow node itself does no harm
-		for _, id := range document.NodeIDs() {
-			if reports[id].Fitness.Grade.IsSlow() {
-				found = append(found, fmt.Sprintf("node %s is slow", id))
-			}
+	leader, _ := mn.Groups.Cluster().Leader()
+	if mn.Peers.Grade(mn.Self).IsSlow() { // it may never catch up, and to stop it is the remedy
+		found := weaknesses(document, reports, mn.Self)
+		delete(reports, mn.Self)
+		return append(found, groupWeaknesses(groups.ClusterName, leader, reports)...)
+	}
+	found := weaknesses(document, reports, "")
+	for _, id := range document.NodeIDs() {
+		if reports[id].Fitness.Grade.IsSlow() {
+			found = append(found, fmt.Sprintf("node %s is slow", id))
 		}
 	}
-	leader, _ := mn.Groups.Cluster().Leader()
 	return append(found, groupWeaknesses(groups.ClusterName, leader, reports)...)
 }
 
@@ -43,7 +46,8 @@ func groupWeaknesses(name, leader string, reports map[string]peers.Report) (foun
 	return found
 }
 
-func weaknesses(document *cluster.State, reports map[string]peers.Report) (found []string) {
+// weaknesses are those of the nodes and the shards. The replicas of one node, if it is not "", may lag.
+func weaknesses(document *cluster.State, reports map[string]peers.Report, mayLag string) (found []string) {
 	for _, id := range document.NodeIDs() {
 		if r, heard := reports[id]; !heard {
 			found = append(found, fmt.Sprintf("node %s does not answer", id))
@@ -53,7 +57,7 @@ func weaknesses(document *cluster.State, reports map[string]peers.Report) (found
 	}
 	for number := range document.ShardCount() {
 		placed, name := document.Shard(number), groups.ShardName(uint32(number))
-		lacking := slices.DeleteFunc(slices.Clone(placed.Voters), func(id string) bool { return reports[id].Groups[name].IsCurrentVoter() })
+		lacking := slices.DeleteFunc(slices.Clone(placed.Voters), func(id string) bool { return id == mayLag || reports[id].Groups[name].IsCurrentVoter() })
 		switch {
 		case placed.New || placed.IsMoving():
 			found = append(found, fmt.Sprintf("shard %d is being made or moved", number))
