@@ -63,6 +63,9 @@ func TestLimpingDiskOfThreeSeconds(t *testing.T) {
 		wantNoneFailed(t, "later writes", workload.Probe(t, limpNoticed, workload.WritesTo(l.well...)))
 	})
 	l.awaitOneProblem("syncs take")
+	harness.Eventually(t, limpPatience, "the slow node being safe to stop", func() error {
+		return harness.WantReply(http.MethodGet, l.sick.Base+"/readyz/full", "", http.StatusOK, "")
+	})
 	repair()
 	l.finish()
 }

@@ -36,7 +36,8 @@ func TestWhoIsUnfitAndHowSoon(t *testing.T) {
 		"two of five are slow": {slowDisk, []Signs{slowDisk, well, well, well}, 5 * time.Second, Slow, "syncs take 500ms, on the others 2ms"},
 		"among older programs": {slowDisk, []Signs{Assumed(4, false)}, 5 * time.Second, Slow, "syncs take 500ms"},
 		"starved": {
-			Signs{Delay: 300 * ms, Sync: 400 * ms, RoundTrip: 400 * ms, Used: 4.0 / 9}, bothWell,
+			Signs{Delay: 300 * ms, Sync: 400 * ms, RoundTrip: 400 * ms, Used: 4.0 / 9},
+			bothWell,
 			5 * time.Second, Slow, "the process is scheduled 300ms late, on the others 1ms",
 		},
 		"slow links":    {Signs{RoundTrip: 300 * ms, Used: 2}, bothWell, 5 * time.Second, Slow, "round trips take 300ms, on the others 1ms"},

@@ -46,7 +46,7 @@ func (k *Keeper) probeDisk(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer file.Close()
+	defer func() { _ = file.Close() }() // nothing in it is kept
 	var last time.Duration
 	for err = os.Remove(file.Name()); err == nil && ctx.Err() == nil; wait.Pause(ctx, wait.UntilNext(fitness.Interval)) {
 		k.probing.Start()
