@@ -72,9 +72,9 @@ func TestNoCommandIsDefeatedByAFrozenNode(t *testing.T) {
 		{{"copied", 0, "copied"}}, // it does not wait for the copy, but members has
 		{{"saved put kept a", 0, "saved"}},
 		{{"resync", 0, "the cluster is equal"}},
-		{{"watch w", 0, "watched"}},
+		{{"watch w", 0, "watched"}, {"drain " + frozen.ID, 0, "leads nothing"}},
 		{{"watches", 0, "\nw "}, {"changes --segment x", 0, `"x" is not watched`}},
-		{{"unwatch w", 0, "unwatched"}},
+		{{"unwatch w", 0, "unwatched"}, {"undrain " + frozen.ID, 0, "undrained"}},
 		{{"split", 0, "3 shards"}, {"status --check", 2, "node-down"}},
 		{{fmt.Sprint("join ", added.ID, " ", added.Peer), 0, "joined"}},
 		{{"leave --force " + frozen.ID, 0, "left"}},
