@@ -145,3 +145,13 @@ func TestGradesOverTime(t *testing.T) {
 		}
 	}
 }
+
+// One short round trip would end the allowance for a distant node, and a long one would blame a near node.
+func TestALateVoterMakesANodeNeitherNearNorFar(t *testing.T) {
+	late, trips := Signs{Delay: 400 * ms}, []time.Duration{250 * ms, 300 * ms}
+	for want, others := range map[time.Duration][]Signs{250 * ms: bothWell, 300 * ms: {late, well}, 0: {late, late}} {
+		if got := RoundTrip(trips, others); got != want {
+			t.Errorf("beside %+v: %v, want %v", others, got, want)
+		}
+	}
+}

@@ -47,6 +47,22 @@ func Assumed(processors int, noPostgres bool) Signs {
 	return Signs{Sync: syncFloor / 2, Delay: delayFloor / 2, RoundTrip: roundTripFloor / 2, Processors: processors, NoPostgres: noPostgres, assumed: true}
 }
 
+// RoundTrip returns [Signs.RoundTrip] from the round trip to each of the others, or 0 if that is not known. One that was
+// long because the other node was scheduled late says nothing of the network.
+func RoundTrip(trips []time.Duration, others []Signs) time.Duration {
+	var telling []time.Duration
+	for i, trip := range trips {
+		if trip < roundTripFloor || others[i].Delay <= trip/2 {
+			telling = append(telling, trip)
+		}
+	}
+	if len(telling) == 0 {
+		return 0
+	}
+	slices.Sort(telling)
+	return telling[(len(telling)-1)/2]
+}
+
 // cause is what makes a node unfit.
 type cause int
 

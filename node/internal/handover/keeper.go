@@ -86,28 +86,15 @@ func (k *Keeper) Judge(ctx context.Context) {
 	}
 }
 
-// excusedTrip stands for a round trip that was long because the other node was scheduled late.
-const excusedTrip = 10 * time.Millisecond
-
 // hearFellows returns the signs of the fellow voters that answer, and the round trip to the nearer half of them.
 func (k *Keeper) hearFellows() (signs []fitness.Signs, roundTrip time.Duration) {
 	var trips []time.Duration
 	for _, id := range fellows(k.Document.Newest(), k.Self) {
-		r, heard := k.Peers.Latest(id)
-		if !heard {
-			continue
+		if r, heard := k.Peers.Latest(id); heard {
+			signs, trips = append(signs, r.Signs()), append(trips, k.Peers.RoundTrip(id))
 		}
-		trip := k.Peers.RoundTrip(id)
-		if r.Fitness.Delay > trip/2 {
-			trip = min(trip, excusedTrip)
-		}
-		signs, trips = append(signs, r.Signs()), append(trips, trip)
 	}
-	if len(trips) == 0 {
-		return nil, 0
-	}
-	slices.Sort(trips)
-	return signs, trips[(len(trips)-1)/2]
+	return signs, fitness.RoundTrip(trips, signs)
 }
 
 // fellows returns the other nodes that vote in a node's shards, and so have much the same work. If it has no shard,

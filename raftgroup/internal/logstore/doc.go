@@ -30,7 +30,7 @@
 //
 //	hashicorp/raft v1.8.0
 //	  an empty log is compacted                                store.go
-//	  a leader whose disk hangs stays the leader               watchdog.go
+//	  a replica whose disk hangs passes for alive              watchdog.go
 //	  entries outlive the snapshot that replaces them          recover.go
 //	hashicorp/raft-wal v0.4.2
 //	  after a kill between two segments, no append succeeds    wal_meta.go

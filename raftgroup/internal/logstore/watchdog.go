@@ -36,8 +36,8 @@ const diskCheckEvery = time.Second
 
 // WatchWrites ends the process when a write takes longer than limit. It returns when ctx ends.
 //
-// A leader whose disk hangs still sends heartbeats, so it would keep the leadership and stall everyone
-// (hashicorp/raft issue 503).
+// A replica whose disk hangs still sends and answers heartbeats (hashicorp/raft issue 503). Even once it has resigned,
+// it would pass for alive, and no other node would get its shards.
 func (s *Store) WatchWrites(ctx context.Context, limit time.Duration) {
 	var checks stallChecks
 	wait.Every(ctx, diskCheckEvery, func() {
