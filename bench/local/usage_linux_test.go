@@ -11,7 +11,10 @@ import (
 
 // What a process's children take is counted, while they run and when they have ended.
 func TestUsageHasThatOfChildren(t *testing.T) {
-	p, err := StartProcess(filepath.Join(t.TempDir(), "log"), exec.Command("sh", "-c", "timeout 0.5 sh -c 'while :; do :; done'; sleep 0.5"))
+	// The child ends after a second of processor time, however busy the machine is.
+	ended := filepath.Join(t.TempDir(), "ended")
+	const script = `sh -c 'ulimit -t 1; while :; do :; done'; : > "$0"; exec sleep 600`
+	p, err := StartProcess(filepath.Join(t.TempDir(), "log"), exec.Command("sh", "-c", script, ended))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -21,6 +24,10 @@ func TestUsageHasThatOfChildren(t *testing.T) {
 		}
 	}()
 	await(t, "the child's processor time", func() bool { return ProcessorTime([]int{p.Pid()}) >= 100*time.Millisecond })
+	await(t, "the child to end", func() bool { _, err := os.Stat(ended); return err == nil })
+	if took := ProcessorTime([]int{p.Pid()}); took < 500*time.Millisecond {
+		t.Errorf("the child that has ended counts with %s, want a second", took)
+	}
 	if Memory([]int{os.Getpid()}) <= 0 || PeakMemory(os.Getpid()) <= 0 {
 		t.Error("this process has no memory")
 	}
@@ -55,7 +62,7 @@ func TestProcessesEndWithTheirOwner(t *testing.T) {
 
 func await(t *testing.T, what string, done func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !done(); time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(2 * time.Minute); !done(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("waited in vain for %s", what)
 		}
