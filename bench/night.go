@@ -155,12 +155,13 @@ func (r *nightRun) measure(ctx context.Context, step string, do func() error) er
 	}
 	err = r.beside(ctx, of, nightRate, func() error {
 		return r.probing(ctx, of, func() error {
-			began := time.Now()
+			began, used := time.Now(), r.postgresTime()
 			if err := do(); err != nil {
 				return err
 			}
 			err := r.awaitCopyOfNow(ctx)
 			r.found.State(of+", s", time.Since(began).Seconds())
+			r.found.State(of+", PostgreSQL's CPU time, s", (r.postgresTime() - used).Seconds())
 			return err
 		})
 	})
@@ -176,6 +177,12 @@ func (r *nightRun) measure(ctx context.Context, step string, do func() error) er
 	r.found.State(of+", writes to users per member", (after.inserted-before.inserted+updated+after.deleted-before.deleted)/float64(r.members))
 	r.found.State(of+", HOT share of updates", (after.hot-before.hot)/max(1, updated))
 	return err
+}
+
+// postgresTime is the processor time that the cluster's PostgreSQL has used.
+func (r *nightRun) postgresTime() time.Duration {
+	pids := r.cluster.Pids()
+	return local.ProcessorTime(pids[len(pids)-1:])
 }
 
 // awaitCopyOfNow is [watched.awaitCopy] for a cluster that goes on taking writes. A status is up to date only about the
