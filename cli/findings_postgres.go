@@ -31,6 +31,10 @@ func (r reporter) addPostgresFindings(n *node.Notices) {
 	}
 	if known {
 		n.Findings = append(n.Findings, lossFindings(losses)...)
+		for _, failure := range r.sink.UpkeepFailures() { // an outage has findings of its own
+			failing := finding.New(finding.UpkeepFailing, "%s", failure)
+			n.Findings = append(n.Findings, failing.MayFollow("deletions in the background wait for PostgreSQL", finding.PostgresDown))
+		}
 	} else {
 		n.Unsure = append(n.Unsure, finding.PostgresGap, finding.RowsRefused, finding.PostgresReplaced)
 	}

@@ -8,17 +8,20 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"headcount/internal/testenv/copytest"
+	"headcount/internal/testenv/pgtest"
 )
 
 // TestAcknowledgementsAreFewAndOneAtATime: each is a Raft entry.
 func TestAcknowledgementsAreFewAndOneAtATime(t *testing.T) {
 	t.Parallel()
-	url := newDatabase(t)
+	url := pgtest.NewDatabase(t)
 	o := testOptions(t)
 	o.AckInterval = 100 * time.Millisecond
-	s, outbox := mustOpen(t, url, o), newLog(1)
+	s, outbox := mustOpen(t, url, o), copytest.NewLog(1)
 	var underWay, overlaps atomic.Int64
-	outbox.ackHook = func(context.Context, uint64) error {
+	outbox.AckHook = func(context.Context, uint64) error {
 		if underWay.Add(1) > 1 {
 			overlaps.Add(1)
 		}
@@ -27,14 +30,14 @@ func TestAcknowledgementsAreFewAndOneAtATime(t *testing.T) {
 		return nil
 	}
 	for i := range 800 {
-		outbox.append(put(fmt.Sprintf("user-%d", i), "s", 1))
+		outbox.Append(put(fmt.Sprintf("user-%d", i), "s", 1))
 	}
 	begun := time.Now()
 	lead(t, s, testStream, outbox)
-	eventually(t, "the outbox drained", outbox.isDrained)
+	pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
 	intervals := int(time.Since(begun)/o.AckInterval) + 1
-	if flushes := s.Status().Flushes; flushes < 100 || outbox.acks > intervals+1 {
-		t.Errorf("%d acknowledgements for %d flushes in %d intervals", outbox.acks, flushes, intervals)
+	if flushes := s.Status().Flushes; flushes < 100 || outbox.Acks > intervals+1 {
+		t.Errorf("%d acknowledgements for %d flushes in %d intervals", outbox.Acks, flushes, intervals)
 	}
 	if overlaps.Load() > 0 {
 		t.Error("two acknowledgements in flight")
@@ -46,37 +49,37 @@ func TestManyRowsAreAcknowledgedEarly(t *testing.T) {
 	t.Parallel()
 	o := testOptions(t)
 	o.AckInterval, o.AckRows = time.Hour, 100
-	s, outbox := mustOpen(t, newDatabase(t), o), newLog(1)
+	s, outbox := mustOpen(t, pgtest.NewDatabase(t), o), copytest.NewLog(1)
 	draw := rand.New(rand.NewPCG(1, 1))
 	lead(t, s, testStream, outbox)
-	first := outbox.append(put("first", "s", 1))
-	eventually(t, "after a quiet time at once", func() bool { return outbox.Acked() == first })
-	outbox.append(randomRows(draw, 99)...)
-	eventually(t, "the flush is through", func() bool { return s.Status().RowsFlushed == 100 })
+	first := outbox.Append(put("first", "s", 1))
+	pgtest.Eventually(t, "after a quiet time at once", func() bool { return outbox.Acked() == first })
+	outbox.Append(copytest.RandomRows(draw, 99)...)
+	pgtest.Eventually(t, "the flush is through", func() bool { return s.Status().RowsFlushed == 100 })
 	if outbox.Acked() != first {
 		t.Error("acknowledged before its time")
 	}
-	last := outbox.append(put("last", "s", 1))
-	eventually(t, "after enough rows", func() bool { return outbox.Acked() == last })
+	last := outbox.Append(put("last", "s", 1))
+	pgtest.Eventually(t, "after enough rows", func() bool { return outbox.Acked() == last })
 }
 
 // TestRunWaitsForItsAcknowledgement: nothing of a leadership outlives it.
 func TestRunWaitsForItsAcknowledgement(t *testing.T) {
 	t.Parallel()
-	s, outbox := mustOpen(t, newDatabase(t), testOptions(t)), newLog(1)
-	outbox.ackHook = func(ctx context.Context, _ uint64) error {
+	s, outbox := mustOpen(t, pgtest.NewDatabase(t), testOptions(t)), copytest.NewLog(1)
+	outbox.AckHook = func(ctx context.Context, _ uint64) error {
 		<-ctx.Done()
 		time.Sleep(50 * time.Millisecond) // as slow to leave as a Raft future
 		return ctx.Err()
 	}
 	stop := lead(t, s, testStream, outbox)
-	outbox.append(put("u", "s", 1))
+	outbox.Append(put("u", "s", 1))
 	acking := func() bool {
-		outbox.mu.Lock()
-		defer outbox.mu.Unlock()
-		return outbox.acking > 0
+		outbox.Lock()
+		defer outbox.Unlock()
+		return outbox.Acking > 0
 	}
-	eventually(t, "an acknowledgement is in flight", acking)
+	pgtest.Eventually(t, "an acknowledgement is in flight", acking)
 	stop()
 	if acking() {
 		t.Fatal("Run returned before its acknowledgement")
@@ -86,9 +89,9 @@ func TestRunWaitsForItsAcknowledgement(t *testing.T) {
 // TestFailedAcknowledgementDoesNotStopFlushing, after the first, and is repeated.
 func TestFailedAcknowledgementDoesNotStopFlushing(t *testing.T) {
 	t.Parallel()
-	s, outbox := mustOpen(t, newDatabase(t), testOptions(t)), newLog(1)
+	s, outbox := mustOpen(t, pgtest.NewDatabase(t), testOptions(t)), copytest.NewLog(1)
 	var healthy atomic.Bool
-	outbox.ackHook = func(_ context.Context, index uint64) error {
+	outbox.AckHook = func(_ context.Context, index uint64) error {
 		if index > 0 && !healthy.Load() {
 			return errors.New("no quorum")
 		}
@@ -96,11 +99,11 @@ func TestFailedAcknowledgementDoesNotStopFlushing(t *testing.T) {
 	}
 	lead(t, s, testStream, outbox)
 	for i := range 50 {
-		outbox.append(put(fmt.Sprintf("user-%d", i), "s", 1))
+		outbox.Append(put(fmt.Sprintf("user-%d", i), "s", 1))
 	}
-	eventually(t, "everything is flushed", func() bool { return s.Status().RowsFlushed == 50 })
+	pgtest.Eventually(t, "everything is flushed", func() bool { return s.Status().RowsFlushed == 50 })
 	healthy.Store(true)
-	eventually(t, "everything is acknowledged", outbox.isDrained)
+	pgtest.Eventually(t, "everything is acknowledged", outbox.IsDrained)
 	if s.Status().Errors != 0 {
 		t.Errorf("status: %+v", s.Status())
 	}

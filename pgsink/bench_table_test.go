@@ -10,6 +10,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/population"
+	"headcount/internal/testenv/pgtest"
 )
 
 // benchTable is the table users with the population pair.
@@ -35,15 +36,15 @@ ALTER INDEX users_pkey RESET (fillfactor)`
 func loadBenchTable(b *testing.B) *benchTable {
 	t := &benchTable{url: *benchPostgres, people: population.Pair(float64(*benchRows) / float64(population.Pair(1).Memberships))}
 	if t.url == "" {
-		t.url = newDatabase(b)
+		t.url = pgtest.NewDatabase(b)
 	}
 	mustMigrate(b, t.url)
-	t.conn = connect(b, t.url)
+	t.conn = pgtest.Connect(b, t.url)
 	loaded := fmt.Sprintf("BenchmarkCopy -rows %d", *benchRows)
-	if query[string](b, t.url, `SELECT coalesce(obj_description('users'::regclass), '')`) == loaded {
+	if pgtest.Query[string](b, t.url, `SELECT coalesce(obj_description('users'::regclass), '')`) == loaded {
 		return t
 	}
-	if query[bool](b, t.url, `SELECT EXISTS (SELECT FROM users)`) {
+	if pgtest.Query[bool](b, t.url, `SELECT EXISTS (SELECT FROM users)`) {
 		b.Fatal("the table users has other rows: give -postgres an empty database")
 	}
 	now := time.Now().Unix()
@@ -60,7 +61,7 @@ func loadBenchTable(b *testing.B) *benchTable {
 	return t
 }
 
-// execute takes as long as it needs.
+// pgtest.Exec takes as long as it needs.
 func (t *benchTable) execute(b *testing.B, sql string) {
 	if _, err := t.conn.Exec(b.Context(), sql); err != nil {
 		b.Fatalf("%s: %v", sql, err)
@@ -70,7 +71,7 @@ func (t *benchTable) execute(b *testing.B, sql string) {
 // checkpoint returns the position of the WAL afterwards.
 func (t *benchTable) checkpoint(b *testing.B) int64 {
 	t.execute(b, `CHECKPOINT`)
-	return query[int64](b, t.url, sqlWALBytes)
+	return pgtest.Query[int64](b, t.url, sqlWALBytes)
 }
 
 func (t *benchTable) record(m population.Membership, from int64) fsm.Record {

@@ -11,6 +11,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/fsm"
+	"headcount/internal/testenv/copytest"
+	"headcount/internal/testenv/pgtest"
+	"headcount/pgsink/internal/batch"
 )
 
 var (
@@ -23,7 +26,7 @@ var (
 const benchEntryRows = 1000
 
 // BenchmarkCopy works off a backlog of random IDs on a large table. An iteration is -flush rows. Beside the sink is the
-// fastest plain SQL, which has no cursor and is told whether the rows exist, and the upsert, which need not be.
+// fastest plain SQL, which has no cursor and is told whether the rows exist.
 //
 //	go test -run '^$' -bench Copy -benchtime 20x -timeout 3h ./pgsink -rows 10000000
 func BenchmarkCopy(b *testing.B) {
@@ -39,7 +42,6 @@ func BenchmarkCopy(b *testing.B) {
 			write func(b *testing.B, url string, rows []fsm.Record)
 		}{
 			{"sink/1", sinkWriter(1)},
-			{"upsert/1", plainStatement(expiresByPuts.upsert).writer(1)},
 			{kind.best + "/1", kind.sql.writer(1)},
 			{"sink/4", sinkWriter(4)},
 			{kind.best + "/4", kind.sql.writer(4)},
@@ -53,7 +55,7 @@ func BenchmarkCopy(b *testing.B) {
 				by.write(b, table.url, rows)
 				b.StopTimer()
 				b.ReportMetric(float64(len(rows))/b.Elapsed().Seconds(), "rows/s")
-				b.ReportMetric(float64(query[int64](b, table.url, sqlWALBytes)-wal)/float64(len(rows)), "WAL-B/row")
+				b.ReportMetric(float64(pgtest.Query[int64](b, table.url, sqlWALBytes)-wal)/float64(len(rows)), "WAL-B/row")
 			})
 		}
 	}
@@ -61,15 +63,15 @@ func BenchmarkCopy(b *testing.B) {
 
 func sinkWriter(connections int) func(*testing.B, string, []fsm.Record) {
 	return func(b *testing.B, url string, rows []fsm.Record) {
-		outbox := newLog(1)
-		outbox.entriesMax = len(rows)
+		outbox := copytest.NewLog(1)
+		outbox.EntriesMax = len(rows)
 		for entry := range slices.Chunk(rows, benchEntryRows) {
-			outbox.append(entry...)
+			outbox.Append(entry...)
 		}
 		s := mustOpen(b, url, Options{Connections: connections, FlushRowsMax: *benchFlush, AckRows: 1})
 		b.ResetTimer()
-		lead(b, s, Stream{Incarnation: uniqueName("bench-")}, outbox)
-		for !outbox.isDrained() {
+		lead(b, s, Stream{Incarnation: pgtest.UniqueName("bench-")}, outbox)
+		for !outbox.IsDrained() {
 			if status := s.Status(); status.Errors > 0 {
 				b.Fatal(status.LastError)
 			}
@@ -79,7 +81,7 @@ func sinkWriter(connections int) func(*testing.B, string, []fsm.Record) {
 }
 
 // plainSQL writes sorted rows in one transaction.
-type plainSQL func(ctx context.Context, conn *pgx.Conn, r rows) error
+type plainSQL func(ctx context.Context, conn *pgx.Conn, r batch.Rows) error
 
 const sqlPlainUpdate = `
 UPDATE users AS u SET expired_segment = to_timestamp(k.expiry), updated_at = now()
@@ -87,18 +89,18 @@ FROM unnest($1::text[], $2::text[], $3::bigint[]) AS k (id, segment, expiry)
 WHERE u.id = k.id AND u.segment = k.segment`
 
 func plainStatement(sql string) plainSQL {
-	return func(ctx context.Context, conn *pgx.Conn, r rows) error {
-		batch := &pgx.Batch{}
-		for piece := range r.pieces(pieceRows) { // for many more, PostgreSQL would scan the table
-			batch.Queue(sql, piece.ids, piece.segments, piece.expiries)
+	return func(ctx context.Context, conn *pgx.Conn, r batch.Rows) error {
+		statements := &pgx.Batch{}
+		for piece := range r.Pieces(pieceRows) { // for many more, PostgreSQL would scan the table
+			statements.Queue(sql, piece.IDs, piece.Segments, piece.Expiries)
 		}
-		return conn.SendBatch(ctx, batch).Close()
+		return conn.SendBatch(ctx, statements).Close()
 	}
 }
 
-func plainCopy(ctx context.Context, conn *pgx.Conn, r rows) error {
-	source := pgx.CopyFromSlice(r.len(), func(i int) ([]any, error) {
-		return []any{r.ids[i], r.segments[i], time.Unix(r.expiries[i], 0)}, nil
+func plainCopy(ctx context.Context, conn *pgx.Conn, r batch.Rows) error {
+	source := pgx.CopyFromSlice(r.Len(), func(i int) ([]any, error) {
+		return []any{r.IDs[i], r.Segments[i], time.Unix(r.Expiries[i], 0)}, nil
 	})
 	_, err := conn.CopyFrom(ctx, pgx.Identifier{"users"}, []string{"id", "segment", "expired_segment"}, source)
 	return err
@@ -107,18 +109,17 @@ func plainCopy(ctx context.Context, conn *pgx.Conn, r rows) error {
 // writer sorts as many rows at a time as the sink does, before it is timed, and gives each connection a range of them.
 func (write plainSQL) writer(connections int) func(*testing.B, string, []fsm.Record) {
 	return func(b *testing.B, url string, records []fsm.Record) {
-		work := make([][]rows, connections)
-		for batch := range slices.Chunk(records, *benchFlush) {
-			puts := fold(batch).puts
+		work := make([][]batch.Rows, connections)
+		for some := range slices.Chunk(records, *benchFlush) {
+			puts := batch.Fold(some).Puts
 			for i := range work {
-				work[i] = append(work[i], puts.part(i*puts.len()/connections, (i+1)*puts.len()/connections))
+				work[i] = append(work[i], puts.Part(i*puts.Len()/connections, (i+1)*puts.Len()/connections))
 			}
 		}
 		b.ResetTimer()
 		var writing sync.WaitGroup
 		for _, mine := range work {
-			conn := connect(b, url)
-			registerColumns(conn.TypeMap())
+			conn := pgtest.Connect(b, url)
 			writing.Go(func() {
 				for _, r := range mine {
 					if err := write(b.Context(), conn, r); err != nil {

@@ -2,7 +2,6 @@ package pgsink
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/url"
@@ -18,6 +17,10 @@ import (
 	"headcount/internal/pglayout"
 	"headcount/internal/resync"
 	"headcount/internal/testenv"
+	"headcount/internal/testenv/copytest"
+	"headcount/internal/testenv/pgtest"
+	"headcount/internal/wait"
+	"headcount/pgsink/internal/migrate"
 )
 
 const day = 86_400
@@ -26,12 +29,12 @@ const day = 86_400
 // many expired months ago; the others expire within two weeks, but for a few odd ones.
 func releasedDatabase(t *testing.T, expired int, before string) string {
 	t.Helper()
-	url := newDatabase(t)
+	url := pgtest.NewDatabase(t)
 	s := mustOpen(t, url, Options{})
-	if err := s.migrateFrom(soon(t), 0, versionNewest); err != nil {
+	if err := s.schema.Apply(pgtest.Soon(t), 0, migrate.Newest); err != nil {
 		t.Fatal(err)
 	}
-	execute(t, url, before+fmt.Sprintf(`;
+	pgtest.Exec(t, url, before+fmt.Sprintf(`;
 		INSERT INTO users (id, segment, expired_segment)
 		SELECT 'u' || i / 4, 's' || i %% 4, date_trunc('second', now()) + CASE WHEN i / 4 %% 20 < %d THEN -100 - i %% 200 ELSE 1 + i %% 13 END * interval '1 day'
 		FROM generate_series(0, 19999) AS i;
@@ -39,6 +42,11 @@ func releasedDatabase(t *testing.T, expired int, before string) string {
 		ANALYZE users`, expired))
 	return url
 }
+
+// sqlReleasedUpsert knows nothing of the column expires_by.
+const sqlReleasedUpsert = `
+INSERT INTO users SELECT id, segment, to_timestamp(expiry) FROM unnest($1::text[], $2::text[], $3::bigint[]) AS k (id, segment, expiry)
+ON CONFLICT (id, segment) DO UPDATE SET expired_segment = excluded.expired_segment`
 
 const partitioned = `
 CREATE TABLE parts (LIKE users INCLUDING DEFAULTS) PARTITION BY HASH (id);
@@ -51,7 +59,7 @@ func layoutOf(t *testing.T, url string) pglayout.State {
 	t.Helper()
 	s := mustOpen(t, url, Options{})
 	defer s.Close()
-	state, err := s.readLayout(soon(t))
+	state, err := s.schema.ReadLayout(pgtest.Soon(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,11 +74,11 @@ func requireListed(t *testing.T, url string) {
 	const live = `SELECT count(*) FROM users WHERE segment = $1 AND expired_segment > to_timestamp($2::bigint)`
 	for _, title := range []string{"s0", "s1", "s2", "s3"} {
 		listed := 0
-		err := s.Database().Members(soon(t), resync.Mark{Now: now}, title, func([]byte, int64) error {
+		err := s.Database().Members(pgtest.Soon(t), resync.Mark{Now: now}, title, func([]byte, int64) error {
 			listed++
 			return nil
 		})
-		if want := query[int](t, url, live, title, now); err != nil || listed != want || want == 0 {
+		if want := pgtest.Query[int](t, url, live, title, now); err != nil || listed != want || want == 0 {
 			t.Fatalf("%s: %d members are listed (%v), and the table has %d", title, listed, err, want)
 		}
 	}
@@ -79,11 +87,11 @@ func requireListed(t *testing.T, url string) {
 // rowsRead returns how many rows of the table a query fetches.
 func rowsRead(t *testing.T, url, condition string) (rows int) {
 	t.Helper()
-	err := pgx.BeginFunc(soon(t), connect(t, url), func(tx pgx.Tx) error {
-		if _, err := tx.Exec(soon(t), `SET LOCAL enable_seqscan = off; SELECT id FROM users WHERE `+condition); err != nil {
+	err := pgx.BeginFunc(pgtest.Soon(t), pgtest.Connect(t, url), func(tx pgx.Tx) error {
+		if _, err := tx.Exec(pgtest.Soon(t), `SET LOCAL enable_seqscan = off; SELECT id FROM users WHERE `+condition); err != nil {
 			return err
 		}
-		return tx.QueryRow(soon(t), `SELECT sum(seq_tup_read + idx_tup_fetch) FROM pg_stat_xact_user_tables`).Scan(&rows)
+		return tx.QueryRow(pgtest.Soon(t), `SELECT sum(seq_tup_read + idx_tup_fetch) FROM pg_stat_xact_user_tables`).Scan(&rows)
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -99,18 +107,18 @@ func TestConversionKeepsTheRowsAndRewritesFew(t *testing.T) {
 		before  string
 	}{"live": {1, ""}, "expired": {19, ""}, "partitioned": {19, partitioned}} {
 		t.Run(name, func(t *testing.T) {
-			if c.before != "" && query[int](t, shared.URL(), `SELECT current_setting('server_version_num')::int`) < 13_00_00 {
+			if c.before != "" && pgtest.Query[int](t, pgtest.ServerURL(), `SELECT current_setting('server_version_num')::int`) < 13_00_00 {
 				t.Skip("such a table takes the trigger from PostgreSQL 13 on")
 			}
 			url := releasedDatabase(t, c.expired, c.before)
 			const all = `SELECT md5(string_agg(concat(id, segment, expired_segment, updated_at), '' ORDER BY id, segment)) FROM users`
-			want, written := query[string](t, url, all), query[string](t, url, `SELECT xmin::text FROM users WHERE id = 'u0' LIMIT 1`)
+			want, written := pgtest.Query[string](t, url, all), pgtest.Query[string](t, url, `SELECT xmin::text FROM users WHERE id = 'u0' LIMIT 1`)
 			requireListed(t, url)
 			mustMigrate(t, url)
-			if state := layoutOf(t, url); !state.Done() || query[string](t, url, all) != want {
+			if state := layoutOf(t, url); !state.Done() || pgtest.Query[string](t, url, all) != want {
 				t.Fatalf("the rows have changed, or the layout is %+v", state)
 			}
-			if n := query[int](t, url, `SELECT count(*) FROM users WHERE xmin::text <> $1`, written); n < 1000 || n > 1002 {
+			if n := pgtest.Query[int](t, url, `SELECT count(*) FROM users WHERE xmin::text <> $1`, written); n < 1000 || n > 1002 {
 				t.Errorf("%d rows were written, want the twentieth that is unlike the others", n)
 			}
 			requireListed(t, url)
@@ -128,24 +136,24 @@ func TestStatementsThatDoNotSetTheColumnAreListed(t *testing.T) {
 	url := releasedDatabase(t, 19, "")
 	mustMigrate(t, url)
 	now := time.Now().Unix()
-	execute(t, url, plainPuts.upsert, []string{"new", "u0", "u19"}, []string{"s0", "s1", "s2"}, []int64{now + 60, now + 60, now + 90*day})
-	execute(t, url, `SET session_replication_role = replica; SET search_path = '';
+	pgtest.Exec(t, url, sqlReleasedUpsert, []string{"new", "u0", "u19"}, []string{"s0", "s1", "s2"}, []int64{now + 60, now + 60, now + 90*day})
+	pgtest.Exec(t, url, `SET session_replication_role = replica; SET search_path = '';
 		INSERT INTO public.users VALUES ('a', 's0', 'infinity'), ('b', 's0', '-infinity'), ('c', 's0', '294276-12-31 UTC'), ('d', 's0', '1900-01-01');
 		UPDATE public.users SET expired_segment = now() + interval '100 days' WHERE segment = 's3';
 		UPDATE public.users SET expired_segment = now() - interval '100 days' WHERE id = 'far'`)
 	requireListed(t, url)
-	if n := query[int](t, url, `SELECT count(*) FROM users WHERE NOT `+pglayout.Right("users")); n != 0 {
+	if n := pgtest.Query[int](t, url, `SELECT count(*) FROM users WHERE NOT `+pglayout.Right("users")); n != 0 {
 		t.Errorf("%d rows are wrong", n)
 	}
 }
 
 func TestRetentionReadsLittleOfWhatItKeeps(t *testing.T) {
 	t.Parallel()
-	url := newDatabase(t)
+	url := pgtest.NewDatabase(t)
 	mustMigrate(t, url)
-	execute(t, url, `INSERT INTO users SELECT i, 's' || i % 7, now() - i / 10 * interval '1 day' FROM generate_series(1, 3700) AS i; ANALYZE users`)
+	pgtest.Exec(t, url, `INSERT INTO users SELECT i, 's' || i % 7, now() - i / 10 * interval '1 day' FROM generate_series(1, 3700) AS i; ANALYZE users`)
 	expired := layoutOf(t, url).Expired(`now() - interval '365 days'`)
-	if n := query[int](t, url, `SELECT count(*) FROM users WHERE `+expired); n != 51 {
+	if n := pgtest.Query[int](t, url, `SELECT count(*) FROM users WHERE `+expired); n != 51 {
 		t.Errorf("%d rows are found, want 51", n)
 	}
 	if n := rowsRead(t, url, expired); n > 51+300 {
@@ -153,41 +161,24 @@ func TestRetentionReadsLittleOfWhatItKeeps(t *testing.T) {
 	}
 }
 
-// A renewal touches no index, unless it passes expires_by. The rows that do are then spread over four weeks.
-func TestRenewalsAreHeapOnly(t *testing.T) {
+// The rows whose renewal passes expires_by are spread over four weeks.
+func TestRenewalsAreSpreadInTheIndex(t *testing.T) {
 	t.Parallel()
-	url, outbox, now := newDatabase(t), newLog(1), time.Now().Unix()
+	url, outbox, now := pgtest.NewDatabase(t), copytest.NewLog(1), time.Now().Unix()
 	mustMigrate(t, url)
-	execute(t, url, `ALTER TABLE users DISABLE TRIGGER zz_expires_by`) // the statements set the column themselves
+	pgtest.Exec(t, url, `ALTER TABLE users DISABLE TRIGGER zz_expires_by`) // the statements set the column themselves
 	s := mustOpen(t, url, testOptions(t))
 	lead(t, s, testStream, outbox)
-	puts := func(every int, expiry int64) (records []fsm.Record) {
-		for user := 0; user < 10_000; user += every {
-			records = append(records, put(fmt.Sprint("u", user), "s", expiry))
-		}
-		return records
-	}
 	writeAll := func(expiry int64, wantDays int) {
 		t.Helper()
-		outbox.append(puts(1, expiry)...)
-		eventually(t, "the outbox drained", outbox.isDrained)
-		days := query[[]int](t, url, `SELECT ARRAY(SELECT count(*) FROM users WHERE `+pglayout.Close("users")+` GROUP BY expires_by)`)
+		outbox.Append(copytest.Listing("s", 1, 10_000, expiry)...)
+		pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
+		days := pgtest.Query[[]int](t, url, `SELECT ARRAY(SELECT count(*) FROM users WHERE `+pglayout.Close("users")+` GROUP BY expires_by)`)
 		if len(days) != wantDays || slices.Min(days) < 10_000/wantDays*3/4 {
 			t.Errorf("the rows that are right are spread as %v, want %d even days", days, wantDays)
 		}
 	}
 	writeAll(now, 1)
-	var updated, heapOnly int
-	err := pgx.BeginFunc(soon(t), connect(t, url), func(tx pgx.Tx) error {
-		sql, arguments := fold(puts(50, now+14*day)).puts.statement(s.schema.puts())
-		if _, err := tx.Exec(soon(t), sql, arguments...); err != nil {
-			return err
-		}
-		return tx.QueryRow(soon(t), `SELECT n_tup_upd, n_tup_hot_upd FROM pg_stat_xact_user_tables WHERE relname = 'users'`).Scan(&updated, &heapOnly)
-	})
-	if err != nil || updated != 200 || heapOnly != updated {
-		t.Errorf("%d of %d updates are heap-only (%v)", heapOnly, updated, err)
-	}
 	writeAll(now+16*day, 28)
 }
 
@@ -196,47 +187,47 @@ func TestConversionGoesOnWhereItWasCutOff(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	url := releasedDatabase(t, 10, "")
-	model, outbox, draw := usersTable(t, url), newLog(1), rand.New(rand.NewPCG(3, 4))
+	model, outbox, draw := usersTable(t, url), copytest.NewLog(1), rand.New(rand.NewPCG(3, 4))
 	lead(t, mustOpen(t, url, testOptions(t)), testStream, outbox)
 	ctx, stop := context.WithCancel(t.Context())
 	var writing sync.WaitGroup
 	writing.Go(func() {
-		for now := time.Now().Unix(); ctx.Err() == nil; sleep(ctx, time.Millisecond) {
+		for now := time.Now().Unix(); ctx.Err() == nil; wait.Pause(ctx, time.Millisecond) {
 			renewal := []fsm.Record{put(fmt.Sprint("u", draw.IntN(6000)), fmt.Sprint("s", draw.IntN(4)), now+draw.Int64N(100*day))}
-			model.apply(renewal)
-			outbox.append(renewal...)
+			model.Apply(renewal)
+			outbox.Append(renewal...)
 		}
 	})
 	defer writing.Wait()
 	defer stop()
 
-	holder := connect(t, url) // the index is not valid before this snapshot ends
-	if _, err := holder.Exec(soon(t), `BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1`); err != nil {
+	holder := pgtest.Connect(t, url) // the index is not valid before this snapshot ends
+	if _, err := holder.Exec(pgtest.Soon(t), `BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1`); err != nil {
 		t.Fatal(err)
 	}
 	const isBuilding = `SELECT EXISTS (SELECT FROM pg_index WHERE indexrelid = to_regclass('` + pglayout.Index + `'))`
-	for patience := 5 * time.Millisecond; !query[bool](t, url, isBuilding); patience += patience / 2 {
-		brief, cancel := context.WithTimeout(soon(t), patience)
+	for patience := 5 * time.Millisecond; !pgtest.Query[bool](t, url, isBuilding); patience += patience / 2 {
+		brief, cancel := context.WithTimeout(pgtest.Soon(t), patience)
 		err := MigrateUp(brief, url)
-		if cancel(); err == nil || patience > testMax {
+		if cancel(); err == nil || patience > pgtest.Patience {
 			t.Fatalf("after %s: %v", patience, err)
 		}
 	}
-	execute(t, url, `SELECT pg_terminate_backend(pid) FROM pg_stat_progress_create_index WHERE datname = current_database()`)
-	if err := holder.Close(soon(t)); err != nil {
+	pgtest.Exec(t, url, `SELECT pg_terminate_backend(pid) FROM pg_stat_progress_create_index WHERE datname = current_database()`)
+	if err := holder.Close(pgtest.Soon(t)); err != nil {
 		t.Fatal(err)
 	}
 
 	s := mustOpen(t, url, Options{LossesEvery: time.Millisecond})
-	lead(t, s, Stream{"2f6c", retentionShard}, newLog(2))
+	lead(t, s, Stream{"2f6c", upkeepShard}, copytest.NewLog(2))
 	mustMigrate(t, url) // beside that leader
 	stop()
 	writing.Wait()
-	eventually(t, "the outbox drained", outbox.isDrained)
-	eventually(t, "the leader knows", func() bool { return s.Conversion() == "" })
-	requireEqual(t, usersTable(t, url), model)
+	pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
+	pgtest.Eventually(t, "the leader knows", func() bool { return s.Conversion() == "" })
+	copytest.RequireEqual(t, usersTable(t, url), model)
 	requireListed(t, url)
-	if n := query[int](t, url, `SELECT count(*) FROM pg_index WHERE indrelid = 'users'::regclass`); n != 2 || !layoutOf(t, url).Done() {
+	if n := pgtest.Query[int](t, url, `SELECT count(*) FROM pg_index WHERE indrelid = 'users'::regclass`); n != 2 || !layoutOf(t, url).Done() {
 		t.Errorf("%d indexes, and the layout %+v", n, layoutOf(t, url))
 	}
 }
@@ -246,26 +237,26 @@ func TestConvertersTakeTurnsAtTheIndex(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	url := releasedDatabase(t, 19, "")
-	holder := connect(t, url)
-	if _, err := holder.Exec(soon(t), `BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1`); err != nil {
+	holder := pgtest.Connect(t, url)
+	if _, err := holder.Exec(pgtest.Soon(t), `BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1`); err != nil {
 		t.Fatal(err)
 	}
 	var converting sync.WaitGroup
 	for range 3 {
 		converting.Go(func() {
-			if err := MigrateUp(soon(t), url); err != nil {
+			if err := MigrateUp(pgtest.Soon(t), url); err != nil {
 				t.Error(err)
 			}
 		})
 	}
-	eventually(t, "the build has waited", func() bool {
-		return query[bool](t, url, `SELECT EXISTS (SELECT FROM pg_stat_activity
+	pgtest.Eventually(t, "the build has waited", func() bool {
+		return pgtest.Query[bool](t, url, `SELECT EXISTS (SELECT FROM pg_stat_activity
 			WHERE datname = current_database() AND query LIKE 'CREATE INDEX%' AND query_start < now() - interval '2 s')`)
 	})
 	if state := layoutOf(t, url); !state.Old || state.Indexed {
 		t.Errorf("during the build, the layout is %+v", state)
 	}
-	_ = holder.Close(soon(t))
+	_ = holder.Close(pgtest.Soon(t))
 	converting.Wait()
 	if state := layoutOf(t, url); !state.Done() {
 		t.Errorf("the layout is %+v", state)
@@ -285,13 +276,8 @@ func TestLostTriggerIsNoticed(t *testing.T) {
 		t.Run("", func(t *testing.T) {
 			url := releasedDatabase(t, 19, "")
 			mustMigrate(t, url)
-			execute(t, url, sql)
+			pgtest.Exec(t, url, sql)
 			requireListed(t, url)
-			if state := layoutOf(t, url); !state.Trigger {
-				if err := mustOpen(t, url, Options{}).correctRows(soon(t)); !errors.Is(err, errNoTrigger) {
-					t.Errorf("correcting the rows without the trigger: %v", err)
-				}
-			}
 			mustMigrate(t, url)
 			if requireListed(t, url); !layoutOf(t, url).Done() {
 				t.Errorf("the layout is %+v", layoutOf(t, url))
@@ -304,7 +290,7 @@ func TestLostTriggerIsNoticed(t *testing.T) {
 func TestConversionThatFailsIsReported(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	role := uniqueName("copier_")
+	role := pgtest.UniqueName("copier_")
 	for name, c := range map[string]struct{ role, cause, says, remedy string }{
 		"restricted role": {
 			role, `CREATE ROLE ` + role + ` LOGIN PASSWORD 'secret'; GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO ` + role,
@@ -314,8 +300,8 @@ func TestConversionThatFailsIsReported(t *testing.T) {
 		"a constraint":      {"", `ALTER TABLE users ADD CONSTRAINT near CHECK (id <> 'far') NOT VALID`, "23514", `ALTER TABLE users DROP CONSTRAINT near`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			admin, outbox := releasedDatabase(t, 19, ""), newLog(1)
-			execute(t, admin, c.cause)
+			admin, outbox := releasedDatabase(t, 19, ""), copytest.NewLog(1)
+			pgtest.Exec(t, admin, c.cause)
 			nodes, err := url.Parse(admin)
 			if err != nil {
 				t.Fatal(err)
@@ -324,19 +310,19 @@ func TestConversionThatFailsIsReported(t *testing.T) {
 				nodes.User = url.UserPassword(c.role, "secret")
 			}
 			s := mustOpen(t, nodes.String(), Options{LossesEvery: 10 * time.Millisecond, AckRows: 1})
-			lead(t, s, Stream{"2f6c", retentionShard}, outbox)
-			eventually(t, "the reason shows", func() bool { return strings.Contains(s.Conversion(), c.says) })
-			outbox.append(put("u0", "s1", farOff))
-			eventually(t, "the outbox drained", outbox.isDrained)
+			lead(t, s, Stream{"2f6c", upkeepShard}, outbox)
+			pgtest.Eventually(t, "the reason shows", func() bool { return strings.Contains(s.Conversion(), c.says) })
+			outbox.Append(put("u0", "s1", farOff))
+			pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
 			requireListed(t, admin)
 
-			execute(t, admin, c.remedy)
+			pgtest.Exec(t, admin, c.remedy)
 			mustMigrate(t, admin)
-			eventually(t, "the report ends", func() bool { return s.Conversion() == "" })
-			outbox.append(put("u1", "s1", farOff))
-			eventually(t, "the outbox drained", outbox.isDrained)
+			pgtest.Eventually(t, "the report ends", func() bool { return s.Conversion() == "" })
+			outbox.Append(put("u1", "s1", farOff))
+			pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
 			requireListed(t, admin)
-			if s.schema.puts() != expiresByPuts || s.Status().Quarantined+s.Status().Errors > 0 {
+			if !s.schema.HasExpiresBy() || s.Status().Quarantined+s.Status().Errors > 0 {
 				t.Errorf("the column is not written, or %+v", s.Status())
 			}
 		})

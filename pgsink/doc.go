@@ -7,8 +7,7 @@
 //
 // Every entry of the outbox takes effect in PostgreSQL exactly once, and for each membership in log order,
 // whatever fails in between: this node, PostgreSQL, the connection, the leadership.
-// Rows and cursor are written in one transaction, and the cursor is moved by
-// compare-and-set:
+// Rows and cursor are written in one transaction, which moves the cursor by compare-and-set:
 //
 //	transaction: cursor(incarnation, shard) = from  ->  to
 //	             and the effect of the entries from+1 ... to
@@ -23,31 +22,28 @@
 //	                                  from this log
 //	cursor never goes back unless PostgreSQL itself was set back: see Gap
 //
-// The compare-and-set is the first statement of a flush, so that a fenced flush touches
-// no row. Only flushes that overlap to catch up write rows before it: see slice.
-// Deletions and insertions are separate statements, since all parts of one statement see the
-// same snapshot: it cannot delete and insert the same key.
+// Two things are committed ahead of the cursor: later expiries of unexpired rows, which may be written twice, and the work
+// of jobs, which is recorded beside the cursor. What could not be copied is noted in the database: see [Losses].
 //
-// A small segment that is emptied or replaced becomes deletions and puts of its members, which fold with
-// the other rows: see run.expand. A large one has more rows than a transaction should. Its entry
-// is worked off in many transactions, while other writes overtake it. The cursor stays before it, and counts the steps of it that
-// are done, so each takes effect once too: see aside and sweep. The members of a large draft wait outside the table: see drafts.go.
+// # Parts
 //
-// A suppression is an erasure whose flush also stores the user's hash: see suppressions.go. [Sink.Database] reads
-// everything back, for a cluster that is to be made equal to PostgreSQL.
+// This package runs the sessions of a leader, and recovers the cursor between them. The rest is under internal:
 //
-// A flush also writes the events of watched segments: see changes.go and package feed.
-//
-// Package pglayout says how the table is indexed. The leader of shard 0 converts that of an earlier release: see convert.go.
-//
-// What could not be copied is noted in the database itself, so every node can report it: see [Losses].
+//	outbox    reads entries, and acknowledges them
+//	batch     folds entries into rows, without I/O
+//	writer    builds every transaction, and owns the cursor; it lists the routes that a row can take
+//	jobs      changes large segments while other writes overtake them, with diff and drafts
+//	migrate   keeps the schema and the layout up to date
+//	upkeep    deletes what is no longer to be kept
+//	readback  reads everything back for a resync
+//	database, retry   time limits, errors and pauses
 //
 // # Needs
 //
 // An [Outbox] per shard led, and PostgreSQL 12 or newer, reached directly or through
 // a pooler (in transaction mode: with default_query_exec_mode=exec). It need not be up:
 // [Open] does not connect, and [Sink.Run] waits for it with jittered backoff. The schema
-// is brought up to date before the first flush, or before the first suppression or watch: see versionReleased.
+// is brought up to date before the first flush, or before the first suppression or watch.
 //
 // # Concurrency
 //
@@ -59,7 +55,7 @@
 //
 // Connections: shards + 2, and one to migrate. Rows in memory: two batches per Run, the one that is being
 // written and the next, each of FlushRowsMax rows or a single entry, and as many members
-// of small segments. On disk: the differences of up to three segments per Run. Acknowledgements in
+// of small segments. On disk: the members of up to three changes per Run. Acknowledgements in
 // flight: one per Run. Time: connecting, waiting for a lock, a statement and a round trip
 // each have a limit ([Options]).
 //

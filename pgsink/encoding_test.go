@@ -9,6 +9,9 @@ import (
 
 	"headcount/internal/resync"
 	"headcount/internal/testenv"
+	"headcount/internal/testenv/copytest"
+	"headcount/internal/testenv/pgtest"
+	"headcount/pgsink/internal/migrate"
 )
 
 const inUTF8 = "&client_encoding=UTF8"
@@ -16,21 +19,21 @@ const inUTF8 = "&client_encoding=UTF8"
 // newDatabaseIn returns the URL of a database with an encoding and the tables.
 func newDatabaseIn(t *testing.T, encoding string) string {
 	t.Helper()
-	name := uniqueName("test_")
-	execute(t, shared.URL(), `CREATE DATABASE `+name+` TEMPLATE template0 ENCODING `+encoding)
-	mustMigrate(t, databaseURL(t, name))
-	return databaseURL(t, name)
+	name := pgtest.UniqueName("test_")
+	pgtest.Exec(t, pgtest.ServerURL(), `CREATE DATABASE `+name+` TEMPLATE template0 ENCODING `+encoding)
+	mustMigrate(t, pgtest.DatabaseURL(t, name))
+	return pgtest.DatabaseURL(t, name)
 }
 
 // putAsBefore stores a row as earlier releases did: in UTF-8, whatever the connection's encoding is.
 func putAsBefore(t *testing.T, url, id, segment string, expiry int64) {
 	t.Helper()
-	execute(t, url, `INSERT INTO users (id, segment, expired_segment) VALUES ($1, $2, to_timestamp($3))`, id, segment, expiry)
+	pgtest.Exec(t, url, `INSERT INTO users (id, segment, expired_segment) VALUES ($1, $2, to_timestamp($3))`, id, segment, expiry)
 }
 
 func TestNamesInTheWrongEncodingStopTheCopyUntilTheyAreRepaired(t *testing.T) {
 	t.Parallel()
-	url := newDatabase(t)
+	url := pgtest.NewDatabase(t)
 	mustMigrate(t, url)
 	alterDatabase(t, url, `client_encoding = WIN1252`)
 	putAsBefore(t, url, "José", "München", 5)
@@ -39,11 +42,11 @@ func TestNamesInTheWrongEncodingStopTheCopyUntilTheyAreRepaired(t *testing.T) {
 	putAsBefore(t, url+inUTF8, "José", "München", 3)
 	putAsBefore(t, url+inUTF8, "Иван", "Köln", 1)
 
-	s, outbox := mustOpen(t, url, testOptions(t)), newLog(1)
+	s, outbox := mustOpen(t, url, testOptions(t)), copytest.NewLog(1)
 	lead(t, s, testStream, outbox)
-	outbox.append(erase("Zoë"), put("ann", "Köln", 2))
-	eventually(t, "the failure names the encoding", func() bool { return strings.Contains(s.Failure(testStream.Shard), "WIN1252") })
-	if _, err := s.Database().Count(soon(t), resync.Mark{}, func() {}); !errors.Is(err, errWrongEncoding) {
+	outbox.Append(erase("Zoë"), put("ann", "Köln", 2))
+	pgtest.Eventually(t, "the failure names the encoding", func() bool { return strings.Contains(s.Failure(testStream.Shard), "WIN1252") })
+	if _, err := s.Database().Count(pgtest.Soon(t), resync.Mark{}, func() {}); !errors.Is(err, migrate.ErrWrongEncoding) {
 		t.Errorf("a resync: %v", err)
 	}
 
@@ -51,9 +54,9 @@ func TestNamesInTheWrongEncodingStopTheCopyUntilTheyAreRepaired(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	execute(t, url, string(regexp.MustCompile("CREATE FUNCTION pg_temp.repaired[^`]*").Find(manual)))
-	eventually(t, "the outbox drained", outbox.isDrained)
-	requireEqual(t, usersTable(t, url+inUTF8), memberships{{"José", "München"}: 5, {"ann", "Köln"}: 2, {"Иван", "Köln"}: 1})
+	pgtest.Exec(t, url, string(regexp.MustCompile("CREATE FUNCTION pg_temp.repaired[^`]*").Find(manual)))
+	pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
+	copytest.RequireEqual(t, usersTable(t, url+inUTF8), memberships{{"José", "München"}: 5, {"ann", "Köln"}: 2, {"Иван", "Köln"}: 1})
 }
 
 func TestWhichDatabasesHaveNamesInTheWrongEncoding(t *testing.T) {
@@ -67,12 +70,12 @@ func TestWhichDatabasesHaveNamesInTheWrongEncoding(t *testing.T) {
 		url := newDatabaseIn(t, encoding)
 		for client, want := range clients {
 			url := strings.TrimSuffix(url+"&client_encoding="+client, "&client_encoding=")
-			execute(t, url, `DELETE FROM users`)
+			pgtest.Exec(t, url, `DELETE FROM users`)
 			putAsBefore(t, url, "José", "s", 1)
-			if wrong := query[bool](t, url+inUTF8, `SELECT id <> $1 FROM users`, "José"); wrong != want {
+			if wrong := pgtest.Query[bool](t, url+inUTF8, `SELECT id <> $1 FROM users`, "José"); wrong != want {
 				t.Fatalf("%q to %s: the name is wrong: %t", client, encoding, wrong)
 			}
-			if err := mustOpen(t, url, testOptions(t)).checkEncoding(soon(t)); want && !errors.Is(err, errWrongEncoding) || !want && err != nil {
+			if err := mustOpen(t, url, testOptions(t)).schema.Prepare(pgtest.Soon(t)); want && !errors.Is(err, migrate.ErrWrongEncoding) || !want && err != nil {
 				t.Errorf("%q to %s: %v", client, encoding, err)
 			}
 		}
@@ -81,13 +84,13 @@ func TestWhichDatabasesHaveNamesInTheWrongEncoding(t *testing.T) {
 
 // The second look shows that the first has not changed what a connection reports.
 func TestTheWrongEncodingIsFoundThroughAPooler(t *testing.T) {
-	url := newDatabase(t)
+	url := pgtest.NewDatabase(t)
 	mustMigrate(t, url)
 	alterDatabase(t, url, `client_encoding = WIN1252`)
 	putAsBefore(t, url, "ann", "Köln", 1)
 	s := mustOpen(t, throughBouncer(t, url), testOptions(t))
 	for range 2 {
-		if err := s.ensureSchema(soon(t)); !errors.Is(err, errWrongEncoding) {
+		if err := s.schema.Prepare(pgtest.Soon(t)); !errors.Is(err, migrate.ErrWrongEncoding) {
 			t.Error(err)
 		}
 	}
@@ -99,18 +102,18 @@ func TestANameIsStoredAsItIsOrQuarantined(t *testing.T) {
 		"LATIN1":    {{"José", "München"}: 1, {"bob", "Köln"}: 1},
 		"SQL_ASCII": {{"José", "München"}: 1, {"bob", "Köln"}: 1, {"Иван", "s"}: 1, {"eve", "Київ"}: 1},
 	} {
-		url, outbox := newDatabaseIn(t, encoding), newLog(1)
+		url, outbox := newDatabaseIn(t, encoding), copytest.NewLog(1)
 		stop := lead(t, mustOpen(t, url, testOptions(t)), testStream, outbox)
-		outbox.append(put("José", "München", 1), put("Иван", "s", 1), put("Пётр", "s", 1), put("ann", "Москва", 1), put("bob", "new", 1), put("eve", "newer", 1))
-		eventually(t, "the outbox drained", outbox.isDrained)
-		outbox.append(erase("Пётр"), empty("Москва"), replace("Köln", "new"), replace("Київ", "newer"))
-		eventually(t, "the outbox drained", outbox.isDrained)
+		outbox.Append(put("José", "München", 1), put("Иван", "s", 1), put("Пётр", "s", 1), put("ann", "Москва", 1), put("bob", "new", 1), put("eve", "newer", 1))
+		pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
+		outbox.Append(erase("Пётр"), empty("Москва"), replace("Köln", "new"), replace("Київ", "newer"))
+		pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
 		stop()
-		requireEqual(t, usersTable(t, url+inUTF8), want)
-		if got := query[int](t, url, `SELECT count(*) FROM quarantine`); got != 4-len(want) {
+		copytest.RequireEqual(t, usersTable(t, url+inUTF8), want)
+		if got := pgtest.Query[int](t, url, `SELECT count(*) FROM quarantine`); got != 4-len(want) {
 			t.Errorf("%s: the quarantine has\n%s", encoding, quarantined(t, url))
 		}
-		if err := mustOpen(t, url, testOptions(t)).checkEncoding(soon(t)); err != nil {
+		if err := mustOpen(t, url, testOptions(t)).schema.Prepare(pgtest.Soon(t)); err != nil {
 			t.Errorf("%s, after a restart: %v", encoding, err)
 		}
 	}

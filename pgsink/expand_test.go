@@ -2,44 +2,44 @@ package pgsink
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"testing"
 
 	"headcount/fsm"
-	"headcount/internal/pgurl"
 	"headcount/internal/testenv"
+	"headcount/internal/testenv/copytest"
+	"headcount/internal/testenv/pgtest"
 )
 
 // TestSmallSegmentsFold: hundreds of changes of whole segments, with erasures and puts between them, are one flush.
 func TestSmallSegmentsFold(t *testing.T) {
 	t.Parallel()
 	const segments = 300
-	url := newDatabase(t)
-	s, outbox, model := mustOpen(t, url, testOptions(t)), newLog(1), memberships{}
-	outbox.entriesMax = 10 * segments
+	url := pgtest.NewDatabase(t)
+	s, outbox, model := mustOpen(t, url, testOptions(t)), copytest.NewLog(1), memberships{}
+	outbox.EntriesMax = 10 * segments
 	write := func(rows ...fsm.Record) {
-		model.apply(rows)
-		outbox.append(rows...)
+		model.Apply(rows)
+		outbox.Append(rows...)
 	}
 	catchUp := func() {
 		stop := lead(t, s, testStream, outbox)
 		defer stop()
-		eventually(t, "the outbox drained", outbox.isDrained)
+		pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
 	}
 	for i := range segments {
-		write(put("u", segmentName(i), 9), put(fmt.Sprint("u", i), segmentName(i), 5), put(fmt.Sprint("v", i), fmt.Sprint("draft", i), 7))
+		write(put("u", copytest.SegmentName(i), 9), put(fmt.Sprint("u", i), copytest.SegmentName(i), 5), put(fmt.Sprint("v", i), fmt.Sprint("draft", i), 7))
 	}
 	catchUp()
 	for i := range segments {
-		title, draft := segmentName(i), fmt.Sprint("draft", i)
+		title, draft := copytest.SegmentName(i), fmt.Sprint("draft", i)
 		write(put("u", draft, 2), put(fmt.Sprint("v", i), draft, int64(i)))
 		write([]fsm.Record{empty(title), replace(title, draft)}[i%2])
 		write(erase(fmt.Sprint("v", i+i%3)), put("after", title, 1))
 	}
 	catchUp()
-	requireEqual(t, usersTable(t, url), model)
+	copytest.RequireEqual(t, usersTable(t, url), model)
 	if flushes := s.Status().Flushes; flushes != 2 {
 		t.Errorf("%d flushes, want one for the members and one for the changes", flushes)
 	}
@@ -47,7 +47,7 @@ func TestSmallSegmentsFold(t *testing.T) {
 
 // splitLog is the outbox of a shard that gave some users to another at an entry.
 type splitLog struct {
-	*log
+	*copytest.Log
 	at uint64
 }
 
@@ -67,18 +67,18 @@ func TestASplitBetweenChanges(t *testing.T) {
 	t.Parallel()
 	for _, numbered := range []bool{true, false} {
 		t.Run(fmt.Sprint("with indexes: ", numbered), func(t *testing.T) {
-			url, l := newDatabase(t), newLog(1)
-			l.entriesMax = 4
-			l.append(put("moved", "a", 1), put("moved", "b", 2), put("stays", "a", 3), put("stays", "b", 4))
-			l.append(empty("a"))
-			var outbox Outbox = splitLog{l, l.append(empty("b"))}
-			l.append(put("stays", "a", 5))
+			url, l := pgtest.NewDatabase(t), copytest.NewLog(1)
+			l.EntriesMax = 4
+			l.Append(put("moved", "a", 1), put("moved", "b", 2), put("stays", "a", 3), put("stays", "b", 4))
+			l.Append(empty("a"))
+			var outbox Outbox = splitLog{l, l.Append(empty("b"))}
+			l.Append(put("stays", "a", 5))
 			if !numbered {
 				outbox = unnumbered{outbox}
 			}
 			lead(t, mustOpen(t, url, testOptions(t)), testStream, outbox)
-			eventually(t, "the outbox drained", l.isDrained)
-			requireEqual(t, usersTable(t, url), memberships{{"moved", "b"}: 2, {"stays", "a"}: 5})
+			pgtest.Eventually(t, "the outbox drained", l.IsDrained)
+			copytest.RequireEqual(t, usersTable(t, url), memberships{{"moved", "b"}: 2, {"stays", "a"}: 5})
 		})
 	}
 }
@@ -87,38 +87,20 @@ func TestASplitBetweenChanges(t *testing.T) {
 func TestSmallAndLargeSegmentsKeepTheirOrder(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	url, o := newDatabase(t), testOptions(t)
+	url, o := pgtest.NewDatabase(t), testOptions(t)
 	o.FlushRowsMax = 16
-	s, outbox, model := mustOpen(t, url, o), newLog(1), memberships{}
-	outbox.entriesMax = 16
+	s, outbox, model := mustOpen(t, url, o), copytest.NewLog(1), memberships{}
+	outbox.EntriesMax = 16
 	draw := rand.New(rand.NewPCG(3, 4))
 	for range testenv.Rounds[uint64](t, 60, 20) {
 		for range 20 {
-			rows := randomEntry(draw, 1+draw.IntN(4))
-			model.apply(rows)
-			outbox.append(rows...)
+			rows := copytest.RandomEntry(draw, 1+draw.IntN(4))
+			model.Apply(rows)
+			outbox.Append(rows...)
 		}
 		stop := lead(t, s, testStream, outbox)
-		eventually(t, "the outbox drained", outbox.isDrained)
+		pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
 		stop()
-		requireEqual(t, usersTable(t, url), model)
+		copytest.RequireEqual(t, usersTable(t, url), model)
 	}
-}
-
-// A PostgreSQL that was set back lacks members, even if another leader refills it before the flush.
-func TestMembersAreListedOnlyAtTheCursor(t *testing.T) {
-	t.Parallel()
-	url := newDatabase(t)
-	if err := MigrateUp(t.Context(), url); err != nil {
-		t.Fatal(err)
-	}
-	r := &run{sink: mustOpen(t, url, testOptions(t)), stream: testStream}
-	if _, err := r.beginListing(t.Context(), 5); !errors.Is(err, errFenced) {
-		t.Errorf("a listing begins before the cursor: %v", err)
-	}
-	tx, err := r.beginListing(t.Context(), 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	pgurl.End(tx.Rollback)
 }

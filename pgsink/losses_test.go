@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"headcount/internal/testenv"
+	"headcount/internal/testenv/copytest"
+	"headcount/internal/testenv/pgtest"
 )
 
 // watchLosses opens a Sink that copies nothing, as on a node that leads no shard.
@@ -32,7 +34,7 @@ func watchLosses(t *testing.T, url string) *Sink {
 
 func awaitLosses(t *testing.T, s *Sink, what string, wanted func(Losses) bool) (l Losses) {
 	t.Helper()
-	eventually(t, what, func() (known bool) {
+	pgtest.Eventually(t, what, func() (known bool) {
 		l, known = s.Losses()
 		return known && wanted(l)
 	})
@@ -47,35 +49,35 @@ func TestLossesAreThoseThatAreStored(t *testing.T) {
 		"through PgBouncer": throughBouncer,
 	} {
 		t.Run(name, func(t *testing.T) {
-			url := newDatabase(t)
+			url := pgtest.NewDatabase(t)
 			mustMigrate(t, url)
-			execute(t, url, hostile)
-			as, role := mustParseURL(t, url), uniqueName("copier_")
-			execute(t, url, strings.ReplaceAll(`CREATE ROLE copier LOGIN PASSWORD 'p';
+			pgtest.Exec(t, url, hostile)
+			as, role := mustParseURL(t, url), pgtest.UniqueName("copier_")
+			pgtest.Exec(t, url, strings.ReplaceAll(`CREATE ROLE copier LOGIN PASSWORD 'p';
 				GRANT SELECT, INSERT, UPDATE, DELETE ON users, headcount_cursor, quarantine TO copier; GRANT SELECT ON headcount_schema TO copier`, "copier", role))
 			as.User = neturl.UserPassword(role, "p")
 			watcher := watchLosses(t, route(t, as.String()))
 			awaitLosses(t, watcher, "no losses", isWhole)
 
-			copier, outbox := mustOpen(t, url, testOptions(t)), newLog(1)
+			copier, outbox := mustOpen(t, url, testOptions(t)), copytest.NewLog(1)
 			stop := lead(t, copier, testStream, outbox)
-			outbox.append(put("sticky-1", "s", 1), put("sticky-2", "s", 1), put("check-1", "s", 1))
+			outbox.Append(put("sticky-1", "s", 1), put("sticky-2", "s", 1), put("check-1", "s", 1))
 			first := awaitLosses(t, watcher, "a refused put", func(l Losses) bool { return l.Quarantine.Rows == 1 })
-			outbox.append(erase("sticky-1"), end("sticky-2", "s"))
+			outbox.Append(erase("sticky-1"), end("sticky-2", "s"))
 			q := awaitLosses(t, watcher, "refused deletions", func(l Losses) bool { return l.Quarantine.Rows == 3 }).Quarantine
 			if q.Erasures != 1 || q.Deletions != 1 || q.More || !q.Latest.After(first.Quarantine.Latest) {
 				t.Errorf("%+v after %+v: want an erasure and a deletion, which are later", q, first.Quarantine)
 			}
-			eventually(t, "the outbox drained", outbox.isDrained)
+			pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
 			stop()
 
-			execute(t, url, `TRUNCATE users, quarantine, headcount_cursor`)
+			pgtest.Exec(t, url, `TRUNCATE users, quarantine, headcount_cursor`)
 			lead(t, copier, testStream, outbox)
 			gap := awaitLosses(t, watcher, "a gap", func(l Losses) bool { return slices.Equal(l.GapShards, []int{int(testStream.Shard)}) })
 			if gap.Quarantine.Rows != 0 || !gap.LatestGap.After(q.Latest) {
 				t.Errorf("%+v: want only a gap, after %s", gap, q.Latest)
 			}
-			execute(t, url, `DELETE FROM headcount_cursor WHERE shard < 0`)
+			pgtest.Exec(t, url, `DELETE FROM headcount_cursor WHERE shard < 0`)
 			awaitLosses(t, watcher, "no losses", isWhole)
 		})
 	}
@@ -83,42 +85,42 @@ func TestLossesAreThoseThatAreStored(t *testing.T) {
 
 func TestAGapLeavesTheStatusWithItsNote(t *testing.T) {
 	t.Parallel()
-	url := newDatabase(t)
-	s, outbox := watchLosses(t, url), newLog(1)
+	url := pgtest.NewDatabase(t)
+	s, outbox := watchLosses(t, url), copytest.NewLog(1)
 	lead(t, s, testStream, outbox)
-	outbox.append(put("lost", "s", 1))
-	eventually(t, "the outbox drained", outbox.isDrained)
-	execute(t, url, `UPDATE headcount_cursor SET index = 0`)
-	outbox.append(put("later", "s", 1))
-	eventually(t, "the outbox drained", outbox.isDrained)
+	outbox.Append(put("lost", "s", 1))
+	pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
+	pgtest.Exec(t, url, `UPDATE headcount_cursor SET index = 0`)
+	outbox.Append(put("later", "s", 1))
+	pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
 	awaitLosses(t, s, "a gap", func(l Losses) bool { return len(l.GapShards) == 1 })
 	if s.Status().Streams[0].Gap == nil {
 		t.Fatal("the status lacks a gap that is open")
 	}
-	execute(t, url, `DELETE FROM headcount_cursor WHERE shard < 0`)
-	eventually(t, "no gap in the status", func() bool { return s.Status().Streams[0].Gap == nil })
+	pgtest.Exec(t, url, `DELETE FROM headcount_cursor WHERE shard < 0`)
+	pgtest.Eventually(t, "no gap in the status", func() bool { return s.Status().Streams[0].Gap == nil })
 }
 
 func TestLossesAreUnknownWithoutAnAnswer(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	url := newDatabase(t)
+	url := pgtest.NewDatabase(t)
 	mustMigrate(t, url)
 	s := watchLosses(t, url+"&lock_timeout=0&statement_timeout=0")
-	other := connect(t, url)
+	other := pgtest.Connect(t, url)
 	for _, fault := range []struct{ begin, end string }{
 		{`ALTER TABLE quarantine RENAME TO away`, `ALTER TABLE away RENAME TO quarantine`},
 		{`BEGIN; LOCK quarantine`, `ROLLBACK`},
 	} {
 		awaitLosses(t, s, "an answer", isWhole)
-		if _, err := other.Exec(soon(t), fault.begin); err != nil {
+		if _, err := other.Exec(pgtest.Soon(t), fault.begin); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "no answer after "+fault.begin, func() bool { _, known := s.Losses(); return !known && s.LossesError() != nil })
+		pgtest.Eventually(t, "no answer after "+fault.begin, func() bool { _, known := s.Losses(); return !known && s.LossesError() != nil })
 		if failure := s.Failure(0); failure != "" {
 			t.Errorf("after %s the copy counts as failing: %s", fault.begin, failure)
 		}
-		if _, err := other.Exec(soon(t), fault.end); err != nil {
+		if _, err := other.Exec(pgtest.Soon(t), fault.end); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -133,19 +135,19 @@ func TestASilentServerFailsTheCopyBeforeThatNotices(t *testing.T) {
 	}
 	s := watchLosses(t, "postgres://headcount@"+silent.Addr().String()+"/headcount?connect_timeout=1")
 	defer silent.Close()
-	eventually(t, "a failure", func() bool { return s.Failure(0) == "PostgreSQL does not answer in time" })
+	pgtest.Eventually(t, "a failure", func() bool { return s.Failure(0) == "PostgreSQL does not answer in time" })
 }
 
 func TestOnlyTheNewestOfALargeQuarantineAreRead(t *testing.T) {
 	t.Parallel()
-	url := newDatabase(t)
+	url := pgtest.NewDatabase(t)
 	mustMigrate(t, url)
 	s := mustOpen(t, url, testOptions(t))
 	add := func(op string, rows int) Quarantine {
 		t.Helper()
-		execute(t, url, `INSERT INTO quarantine (op, id, segment, sqlstate, error, incarnation, shard, index)
+		pgtest.Exec(t, url, `INSERT INTO quarantine (op, id, segment, sqlstate, error, incarnation, shard, index)
 			SELECT $1, n::text::bytea, '', '', '', '', 0, 0 FROM generate_series(1, $2::integer) AS n`, op, rows)
-		l, err := s.readLosses(soon(t))
+		l, err := s.readLosses(pgtest.Soon(t))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -159,8 +161,8 @@ func TestOnlyTheNewestOfALargeQuarantineAreRead(t *testing.T) {
 	if got, want := add("erase", 2), (Quarantine{Rows: quarantineCountMax, Erasures: 2, More: true}); got != want {
 		t.Errorf("%+v, want %+v", got, want)
 	}
-	execute(t, url, `ANALYZE quarantine`)
-	plan := query[string](t, url, `EXPLAIN (FORMAT YAML) `+strings.ReplaceAll(sqlSumQuarantine, "$1", fmt.Sprint(quarantineCountMax)))
+	pgtest.Exec(t, url, `ANALYZE quarantine`)
+	plan := pgtest.Query[string](t, url, `EXPLAIN (FORMAT YAML) `+strings.ReplaceAll(sqlSumQuarantine, "$1", fmt.Sprint(quarantineCountMax)))
 	if strings.Contains(plan, "Seq Scan") || strings.Contains(plan, "Sort") {
 		t.Errorf("the whole table is read:\n%s", plan)
 	}

@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/VictoriaMetrics/metrics"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"headcount/pgsink/internal/writer"
 )
 
 // stats is what a Sink reports of itself: metrics, which need no lock, and under the lock
@@ -25,7 +28,10 @@ type stats struct {
 	retired     *metrics.Counter
 	acks        *metrics.Counter
 	ackErrors   *metrics.Counter
+	routes      map[writer.Route]*metrics.Counter
 	took        *metrics.FloatCounter // seconds spent in flushes; divided by flushes: their duration
+
+	runs atomic.Int64 // in progress
 
 	sync.Mutex
 	reachable   bool
@@ -62,6 +68,10 @@ func (s *stats) init(pool *pgxpool.Pool) {
 	s.acks = s.set.NewCounter("headcount_postgres_acks_total")
 	s.ackErrors = s.set.NewCounter("headcount_postgres_ack_errors_total")
 	s.took = s.set.NewFloatCounter("headcount_postgres_flush_seconds_total")
+	s.routes = make(map[writer.Route]*metrics.Counter)
+	for _, route := range writer.Routes {
+		s.routes[route] = s.set.NewCounter(fmt.Sprintf("headcount_postgres_routes_total{route=%q}", route))
+	}
 	s.streams = make(map[Stream]*streamState)
 	s.set.NewGauge("headcount_postgres_reachable", func() float64 {
 		s.Lock()
@@ -104,6 +114,7 @@ func (s *stats) run(st Stream, change int) {
 	defer s.Unlock()
 	state := s.stream(st)
 	state.runs += change
+	s.runs.Add(int64(change))
 	if state.runs == 0 {
 		state.failure, state.refill = "", 0 // whoever leads the shard now knows better
 	}
@@ -133,14 +144,11 @@ func (s *stats) refill(st Stream, to uint64) {
 
 // isReachable reports whether PostgreSQL answers. It is true while this node copies no stream,
 // since nothing is asked of PostgreSQL then. The caller holds the lock.
-func (s *stats) isReachable() bool {
-	for _, state := range s.streams {
-		if state.runs > 0 {
-			return s.reachable
-		}
-	}
-	return true
-}
+func (s *stats) isReachable() bool { return s.reachable || s.running() == 0 }
+
+func (s *stats) running() int { return int(s.runs.Load()) }
+
+func (s *stats) tookRoute(route writer.Route) { s.routes[route].Inc() }
 
 // reached records an answer from PostgreSQL that said where the cursor is.
 func (s *stats) reached(st Stream, cursor uint64) {
@@ -150,8 +158,7 @@ func (s *stats) reached(st Stream, cursor uint64) {
 	s.stream(st).cursor = cursor
 }
 
-func (s *stats) flushed(st Stream, index uint64, rows, refused int, took time.Duration) {
-	s.took.Add(took.Seconds())
+func (s *stats) flushed(st Stream, index uint64, rows, refused int) {
 	s.rows.Add(max(0, rows-refused))
 	s.flushes.Inc()
 	s.quarantined.Add(refused)

@@ -11,7 +11,10 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"headcount/fsm"
+	"headcount/internal/pglayout"
 	"headcount/internal/testenv"
+	"headcount/internal/testenv/copytest"
+	"headcount/internal/testenv/pgtest"
 )
 
 // TestModel: random entries flow while leaders come, go and overlap. At any time an
@@ -21,7 +24,7 @@ func TestModel(t *testing.T) {
 	for seed := uint64(1); seed <= testenv.Rounds[uint64](t, 4, 1); seed++ {
 		t.Run(fmt.Sprintf("seed %d", seed), func(t *testing.T) {
 			t.Parallel()
-			url := newDatabase(t)
+			url := pgtest.NewDatabase(t)
 			runModel(t, seed, url, url)
 		})
 	}
@@ -29,14 +32,13 @@ func TestModel(t *testing.T) {
 
 // runModel has the Sinks write to sinkURL, and looks at the same database at url.
 func runModel(t *testing.T, seed uint64, url, sinkURL string) {
-	outbox, model, suppressed := newLog(seed), memberships{}, suppressions{}
-	outbox.ackHook, outbox.inTurn = ackedAtMostCursor(t, url, testStream), seed == 4
-	nodes := [2]*Sink{}
-	for i := range nodes {
-		o := testOptions(t)
-		o.FlushRowsMax = []int{40, 3}[i] // a whole segment takes one transaction, and several
-		nodes[i] = mustOpen(t, sinkURL, o)
-	}
+	outbox, model, suppressed := copytest.NewLog(seed), memberships{}, suppressions{}
+	outbox.AckHook, outbox.InTurn = ackedAtMostCursor(t, url, testStream), seed == 4
+	mustMigrate(t, url)
+	pgtest.Exec(t, url, modelFaults)
+	defer pgtest.Exec(t, url, `DROP FUNCTION fail CASCADE`)
+	// A whole segment takes one transaction, and several.
+	nodes := []*Sink{mustOpen(t, sinkURL, modelOptions(t, 40)), mustOpen(t, sinkURL, modelOptions(t, 3))}
 
 	draw := rand.New(rand.NewPCG(seed, 7))
 	ctx, cancel := context.WithCancel(t.Context())
@@ -46,31 +48,29 @@ func runModel(t *testing.T, seed uint64, url, sinkURL string) {
 	for i, node := range nodes {
 		leaders.Go(func() { comeAndGo(ctx, t, node, outbox, rand.New(rand.NewPCG(seed, uint64(i)))) })
 	}
-	for round := range testenv.Rounds[uint64](t, 600, 200) {
-		rows := randomEntry(draw, 1+draw.IntN(12))
-		if round%100 >= 50 { // users recur seldom enough for flushes to overlap
-			rows = randomRows(draw, 1+draw.IntN(12))
-			for i := range rows {
-				rows[i].ID = fmt.Append(rows[i].ID, "-", draw.IntN(10))
-			}
+	for round := 0; modelGoesOn(t, round, testenv.Rounds(t, 300, 100), !outbox.InTurn, nodes); round++ {
+		rows, drainFirst := modelEntry(draw, round, func() int64 { return []int64{copytest.Epoch, farOff}[draw.IntN(2)] + draw.Int64N(1000) })
+		if drainFirst {
+			outbox.Drain(t)
 		}
-		model.apply(rows)
-		suppressed.apply(rows)
-		outbox.append(rows...)
+		if round%50 == 49 { // later changes of whole segments would hide a wrong row
+			copytest.RequireEqual(t, usersTable(t, url), model)
+		}
+		model.Apply(rows)
+		suppressed.Apply(rows)
+		outbox.Append(rows...)
 		if draw.IntN(8) == 0 {
 			time.Sleep(time.Duration(draw.IntN(10)) * time.Millisecond) // so that leaders catch up now and then
 		}
 	}
-	for acked := outbox.Acked(); acked < outbox.last; acked = outbox.Acked() {
-		eventually(t, "more is acknowledged", func() bool { return outbox.Acked() > acked })
-	}
+	outbox.Drain(t)
 	cancel()
 	leaders.Wait()
 
-	requireEqual(t, usersTable(t, url), model)
+	copytest.RequireEqual(t, usersTable(t, url), model)
 	requireSuppressions(t, nodes[0], suppressed)
-	if got := cursorOf(t, url, testStream); got != outbox.last {
-		t.Fatalf("cursor %d, want %d", got, outbox.last)
+	if got := cursorOf(t, url, testStream); got != outbox.Last {
+		t.Fatalf("cursor %d, want %d", got, outbox.Last)
 	}
 	var fenced, gaps uint64
 	for _, node := range nodes {
@@ -107,7 +107,7 @@ func comeAndGo(ctx context.Context, t *testing.T, s *Sink, ob Outbox, draw *rand
 // ackedAtMostCursor asks PostgreSQL at each acknowledgement whether it is true.
 func ackedAtMostCursor(t *testing.T, url string, st Stream) func(context.Context, uint64) error {
 	t.Helper()
-	pool, err := pgxpool.New(soon(t), url)
+	pool, err := pgxpool.New(pgtest.Soon(t), url)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +116,7 @@ func ackedAtMostCursor(t *testing.T, url string, st Stream) func(context.Context
 		var cursor int64
 		err := pool.QueryRow(ctx, `SELECT index FROM headcount_cursor WHERE incarnation = $1 AND shard = $2`,
 			st.Incarnation, int32(st.Shard)).Scan(&cursor)
-		if err == nil && place(cursor).Index() < index {
+		if err == nil && pglayout.Cursor(cursor).Index() < index {
 			t.Errorf("acknowledged %d, PostgreSQL is at %d", index, cursor)
 		}
 		return err
@@ -125,31 +125,31 @@ func ackedAtMostCursor(t *testing.T, url string, st Stream) func(context.Context
 
 func TestStreamsDoNotMeet(t *testing.T) {
 	t.Parallel()
-	url := newDatabase(t)
+	url := pgtest.NewDatabase(t)
 	o := testOptions(t)
 	o.Shards = 4
 	s := mustOpen(t, url, o)
-	model, outboxes := memberships{}, make([]*log, o.Shards)
+	model, outboxes := memberships{}, make([]*copytest.Log, o.Shards)
 	for shard := range outboxes {
-		outbox := newLog(uint64(shard))
+		outbox := copytest.NewLog(uint64(shard))
 		outboxes[shard] = outbox
 		for i := range 200 {
 			row := put(fmt.Sprintf("user-%d-%d", shard, i%50), "s", int64(i))
-			model.apply([]fsm.Record{row})
-			outbox.append(row)
+			model.Apply([]fsm.Record{row})
+			outbox.Append(row)
 		}
 		lead(t, s, Stream{"2f6c", uint32(shard)}, outbox)
 	}
 	for _, outbox := range outboxes {
-		eventually(t, "the outbox drained", outbox.isDrained)
+		pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
 	}
-	requireEqual(t, usersTable(t, url), model)
+	copytest.RequireEqual(t, usersTable(t, url), model)
 	status := s.Status()
 	if len(status.Streams) != o.Shards || status.RowsFlushed != 800 {
 		t.Fatalf("status: %+v", status)
 	}
 	for shard, stream := range status.Streams {
-		if want := outboxes[shard].last; stream.Shard != uint32(shard) || stream.Cursor != want {
+		if want := outboxes[shard].Last; stream.Shard != uint32(shard) || stream.Cursor != want {
 			t.Errorf("%+v, want shard %d at %d", stream, shard, want)
 		}
 	}

@@ -46,6 +46,31 @@ type Outbox interface {
 	Ack(ctx context.Context, index uint64) error
 }
 
+// ClusterOutbox is the [Outbox] of a node. With any other, suppressions are plain erasures, and a large change holds up
+// all later writes.
+type ClusterOutbox interface {
+	Outbox
+
+	// HashKey returns the key under which suppressed users are hashed.
+	HashKey() [16]byte
+	// HasOlderNodes reports whether a node says that it runs a program that does not keep suppressions.
+	HasOlderNodes() bool
+	// TakesLargeLists reports whether all nodes know chunks and jobs.
+	TakesLargeLists() bool
+	// Resynced returns the index that the last resync has noted for the shard; 0: none.
+	Resynced() uint64
+	// Overtaken says how far the other writes are while there are jobs, which no acknowledgement shows; 0: there are none.
+	Overtaken(index uint64)
+}
+
+type plainOutbox struct{ Outbox }
+
+func (plainOutbox) HashKey() [16]byte     { return [16]byte{} }
+func (plainOutbox) HasOlderNodes() bool   { return true }
+func (plainOutbox) TakesLargeLists() bool { return false }
+func (plainOutbox) Resynced() uint64      { return 0 }
+func (plainOutbox) Overtaken(uint64)      {}
+
 // Stream names what a cursor belongs to: one shard of one incarnation of a cluster.
 type Stream struct {
 	Incarnation string

@@ -3,25 +3,25 @@ package pgsink
 import (
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	neturl "net/url"
 	"strings"
 	"testing"
 	"time"
 
 	"headcount/fsm"
-	"headcount/internal/feed"
 	"headcount/internal/testenv"
+	"headcount/internal/testenv/copytest"
+	"headcount/internal/testenv/pgtest"
 	"headcount/pglocal/pgproxy"
 )
 
 // backlog returns an outbox with these entries, options with which they are one full batch, and the table afterwards.
-func backlog(t *testing.T, entries ...[]fsm.Record) (*log, Options, memberships) {
-	outbox, o, model := newLog(1), testOptions(t), memberships{}
-	outbox.entriesMax = len(entries)
+func backlog(t *testing.T, entries ...[]fsm.Record) (*copytest.Log, Options, memberships) {
+	outbox, o, model := copytest.NewLog(1), testOptions(t), memberships{}
+	outbox.EntriesMax = len(entries)
 	for _, rows := range entries {
-		outbox.append(rows...)
-		model.apply(rows)
+		outbox.Append(rows...)
+		model.Apply(rows)
 		o.FlushRowsMax += len(rows)
 	}
 	return outbox, o, model
@@ -36,33 +36,33 @@ func four(r fsm.Record, prefix string) []fsm.Record {
 // a user who is in an earlier one wait for it.
 func TestFlushesOverlapAndCommitInOrder(t *testing.T) {
 	t.Parallel()
-	url := newDatabase(t)
+	url := pgtest.NewDatabase(t)
 	mustMigrate(t, url)
-	execute(t, url, audit)
+	pgtest.Exec(t, url, audit)
 	outbox, o, model := backlog(t, four(put("u", "s", 9), "a"), four(end("u", "s"), "b"), four(put("u", "s", 5), "c"), four(erase("b1"), "d"))
-	o.LockTimeout = testMax
-	blocker := connect(t, url)
-	if _, err := blocker.Exec(soon(t), `BEGIN; INSERT INTO users VALUES ('a1', 's', now())`); err != nil {
+	o.LockTimeout = pgtest.Patience
+	blocker := pgtest.Connect(t, url)
+	if _, err := blocker.Exec(pgtest.Soon(t), `BEGIN; INSERT INTO users VALUES ('a1', 's', now())`); err != nil {
 		t.Fatal(err)
 	}
-	s, quiet, quietOutbox := mustOpen(t, url, o), testStream, newLog(1)
+	s, quiet, quietOutbox := mustOpen(t, url, o), testStream, copytest.NewLog(1)
 	quiet.Shard++ // a shard that keeps up takes none of the connections
-	quietOutbox.append(put("q", "s", 1))
-	model.apply([]fsm.Record{put("q", "s", 1)})
+	quietOutbox.Append(put("q", "s", 1))
+	model.Apply([]fsm.Record{put("q", "s", 1)})
 	lead(t, s, quiet, quietOutbox)
-	eventually(t, "the quiet shard is copied", quietOutbox.isDrained)
+	pgtest.Eventually(t, "the quiet shard is copied", quietOutbox.IsDrained)
 	before := usersTable(t, url)
 	lead(t, s, testStream, outbox)
-	eventually(t, "three flushes have written rows, and wait", func() bool {
-		return query[int](t, url, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database()
+	pgtest.Eventually(t, "three flushes have written rows, and wait", func() bool {
+		return pgtest.Query[int](t, url, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database()
 			AND application_name = 'headcount' AND state = 'idle in transaction' AND backend_xid IS NOT NULL`) == 3
 	})
-	requireEqual(t, usersTable(t, url), before)
+	copytest.RequireEqual(t, usersTable(t, url), before)
 
-	_ = blocker.Close(soon(t))
-	eventually(t, "the outbox drained", outbox.isDrained)
-	requireEqual(t, usersTable(t, url), model)
-	if got := query[string](t, url, `SELECT string_agg(op, ' ' ORDER BY op) FROM audit WHERE id = 'u'`); got != "DELETE INSERT INSERT" {
+	_ = blocker.Close(pgtest.Soon(t))
+	pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
+	copytest.RequireEqual(t, usersTable(t, url), model)
+	if got := pgtest.Query[string](t, url, `SELECT string_agg(op, ' ' ORDER BY op) FROM audit WHERE id = 'u'`); got != "DELETE INSERT INSERT" {
 		t.Errorf("PostgreSQL saw %q", got)
 	}
 	if status := s.Status(); status.Flushes != 5 || status.RowsFlushed != 17 || status.Errors+status.Fenced != 0 {
@@ -84,14 +84,14 @@ func TestOverlapGivesWay(t *testing.T) {
 		"a connection is cut before its rows":  cut(pgproxy.Harm{Mark: []byte("third1")}),
 		"a connection is cut after its commit": cut(pgproxy.Harm{Mark: []byte("recurs-late"), Answered: true}),
 		"a row is refused": func(t *testing.T, url string) string {
-			execute(t, url, `CREATE FUNCTION once() RETURNS trigger LANGUAGE plpgsql AS $$
+			pgtest.Exec(t, url, `CREATE FUNCTION once() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN ASSERT nextval('tries') > 1; RETURN NEW; END $$;
 CREATE SEQUENCE tries;
 CREATE TRIGGER once BEFORE INSERT ON users FOR EACH ROW WHEN (NEW.id = 'third1') EXECUTE FUNCTION once()`)
 			return url
 		},
 		"a trigger locks one row for all": func(t *testing.T, url string) string {
-			execute(t, url, `CREATE TABLE total AS SELECT 0 AS n;
+			pgtest.Exec(t, url, `CREATE TABLE total AS SELECT 0 AS n;
 CREATE FUNCTION total() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN UPDATE total SET n = n + 1; RETURN NEW; END $$;
 CREATE TRIGGER total AFTER INSERT ON users FOR EACH ROW EXECUTE FUNCTION total();
 CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS $$
@@ -106,8 +106,8 @@ CREATE TRIGGER slow BEFORE INSERT ON users FOR EACH ROW WHEN (NEW.id = 'first1')
 			return url
 		},
 		"the role has one connection": func(t *testing.T, url string) string {
-			role, as := uniqueName("copier_"), mustParseURL(t, url)
-			execute(t, url, strings.ReplaceAll(`CREATE ROLE copier LOGIN PASSWORD 'p' CONNECTION LIMIT 1;
+			role, as := pgtest.UniqueName("copier_"), mustParseURL(t, url)
+			pgtest.Exec(t, url, strings.ReplaceAll(`CREATE ROLE copier LOGIN PASSWORD 'p' CONNECTION LIMIT 1;
 GRANT ALL ON ALL TABLES IN SCHEMA public TO copier`, "copier", role))
 			as.User = neturl.UserPassword(role, "p")
 			return as.String()
@@ -115,17 +115,17 @@ GRANT ALL ON ALL TABLES IN SCHEMA public TO copier`, "copier", role))
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			url := newDatabase(t)
+			url := pgtest.NewDatabase(t)
 			mustMigrate(t, url)
-			execute(t, url, audit)
+			pgtest.Exec(t, url, audit)
 			outbox, o, model := backlog(t, four(put("u", "s", 1), "first"), four(put("u", "recurs-late", 1), "second"),
 				four(put("v", "s", 1), "third"), four(put("w", "s", 1), "fourth"))
 			logged := &warnings{}
 			o.Logger, o.LockTimeout = slog.New(slog.NewTextHandler(logged, nil)), 2*time.Second
 			lead(t, mustOpen(t, trouble(t, url), o), testStream, outbox)
-			eventually(t, "the outbox drained", outbox.isDrained)
-			requireEqual(t, usersTable(t, url), model)
-			if changes := query[int](t, url, `SELECT count(*) FROM audit`); changes != len(model) {
+			pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
+			copytest.RequireEqual(t, usersTable(t, url), model)
+			if changes := pgtest.Query[int](t, url, `SELECT count(*) FROM audit`); changes != len(model) {
 				t.Errorf("%d changes for %d rows", changes, len(model))
 			}
 			if !logged.contain("flushes cannot overlap") {
@@ -139,9 +139,9 @@ GRANT ALL ON ALL TABLES IN SCHEMA public TO copier`, "copier", role))
 func TestOverlapWaitsForASlowFlush(t *testing.T) {
 	testenv.Long(t, "takes six seconds")
 	t.Parallel()
-	url := newDatabase(t)
+	url := pgtest.NewDatabase(t)
 	mustMigrate(t, url)
-	execute(t, url, `CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep(0.25); RETURN NEW; END $$;
+	pgtest.Exec(t, url, `CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep(0.25); RETURN NEW; END $$;
 CREATE TRIGGER slow BEFORE INSERT ON users FOR EACH ROW WHEN (NEW.id LIKE 'a%000') EXECUTE FUNCTION slow()`)
 	var first, second []fsm.Record
 	for i := range 20_000 {
@@ -152,65 +152,8 @@ CREATE TRIGGER slow BEFORE INSERT ON users FOR EACH ROW WHEN (NEW.id LIKE 'a%000
 	o.Logger, o.LockTimeout, o.Connections = slog.New(slog.NewTextHandler(logged, nil)), 6*time.Second, 2
 	s := mustOpen(t, url, o)
 	lead(t, s, testStream, outbox)
-	eventually(t, "the outbox drained", outbox.isDrained)
+	pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
 	if logged.contain("flushes cannot overlap") || s.Status().Flushes != 2 {
 		t.Errorf("the two flushes did not overlap: %+v", s.Status())
-	}
-}
-
-// TestSlicesEqualTheirBatch, even if all early rows are written first. After each slice in order, the table is that
-// of the log up to its index.
-func TestSlicesEqualTheirBatch(t *testing.T) {
-	testenv.Slow(t)
-	draw, overlapped := rand.New(rand.NewPCG(5, 6)), 0
-	for range 1000 {
-		l, users := newLog(draw.Uint64()), 1+draw.IntN(400)
-		l.entriesMax = 1 + draw.IntN(12)
-		model, at := memberships{}, map[uint64]string{}
-		for range l.entriesMax {
-			rows := randomRows(draw, 1+draw.IntN(20))
-			for i := range rows {
-				rows[i].ID = fmt.Append(nil, draw.IntN(users))
-			}
-			model.apply(rows)
-			at[l.append(rows...)] = fmt.Sprint(model)
-		}
-		b, err := decode(l.cut(0, 1000), feed.Watches{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		all, inOrder, earlyFirst := b.slice(4), memberships{}, memberships{}
-		for i := range all {
-			all[len(all)-1-i].early.asDatabase(earlyFirst)
-		}
-		all[0].effect.asDatabase(earlyFirst)
-		for _, s := range all {
-			s.late.asDatabase(earlyFirst)
-			if s.effect.asDatabase(inOrder); fmt.Sprint(inOrder) != at[s.index] {
-				t.Fatalf("at %d: %v, want %s", s.index, inOrder, at[s.index])
-			}
-		}
-		requireEqual(t, earlyFirst, model)
-		if len(all) > 4 || users == 1 && len(all) > 1 && all[1].early.len() > 0 {
-			t.Fatalf("%d slices for %d users", len(all), users)
-		}
-		if len(all) > 1 {
-			overlapped++
-		}
-	}
-	if overlapped < 500 {
-		t.Errorf("only %d batches were cut", overlapped)
-	}
-}
-
-func TestRecurringUsersAreFoldedAndNotOverlapped(t *testing.T) {
-	var entries [][]fsm.Record
-	for i := range 8 {
-		entries = append(entries, four(put("u", "s", int64(i)), "same"))
-	}
-	outbox, o, _ := backlog(t, entries...)
-	b, err := decode(outbox.cut(0, o.FlushRowsMax), feed.Watches{})
-	if all := b.slice(4); err != nil || len(all) != 1 || all[0].effect.len() != 4 {
-		t.Errorf("%+v, %v", all, err)
 	}
 }

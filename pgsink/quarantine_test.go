@@ -9,6 +9,8 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/testenv"
+	"headcount/internal/testenv/copytest"
+	"headcount/internal/testenv/pgtest"
 )
 
 // hostile makes PostgreSQL refuse rows in every way it knows.
@@ -41,7 +43,7 @@ ALTER TABLE users ADD CHECK (length(id) < 5000)`
 
 func quarantined(t *testing.T, url string) string {
 	t.Helper()
-	return query[string](t, url, `
+	return pgtest.Query[string](t, url, `
 SELECT coalesce(string_agg(op || ' ' || encode(id, 'escape') || ' ' || encode(segment, 'escape') || ' ' || coalesce(expiry::text, '-') || ' ' || sqlstate, E'\n'
   ORDER BY op, id), '') FROM quarantine`)
 }
@@ -56,10 +58,10 @@ func requireQuarantine(t *testing.T, url, want string) {
 // TestRefusedRowsDoNotBlockTheRest: one flush with bad rows of every kind among good ones.
 func TestRefusedRowsDoNotBlockTheRest(t *testing.T) {
 	t.Parallel()
-	url := newDatabase(t)
+	url := pgtest.NewDatabase(t)
 	mustMigrate(t, url)
-	execute(t, url, hostile)
-	s, outbox := mustOpen(t, url, testOptions(t)), newLog(1)
+	pgtest.Exec(t, url, hostile)
+	s, outbox := mustOpen(t, url, testOptions(t)), copytest.NewLog(1)
 	lead(t, s, testStream, outbox)
 
 	model := memberships{}
@@ -67,7 +69,7 @@ func TestRefusedRowsDoNotBlockTheRest(t *testing.T) {
 	for i := range 300 {
 		row := put(fmt.Sprintf("good-%d", i), "s", int64(i))
 		batch = append(batch, row)
-		model.apply([]fsm.Record{row})
+		model.Apply([]fsm.Record{row})
 	}
 	batch = append(batch,
 		put("raise-1", "s", 7),
@@ -79,9 +81,9 @@ func TestRefusedRowsDoNotBlockTheRest(t *testing.T) {
 		put("far", "s", 1<<60),
 		erase("nul\x00elsewhere"), // cannot be there: nothing to do, nothing to keep
 	)
-	outbox.append(batch...)
-	eventually(t, "the outbox drained", outbox.isDrained)
-	requireEqual(t, usersTable(t, url), model)
+	outbox.Append(batch...)
+	pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
+	copytest.RequireEqual(t, usersTable(t, url), model)
 	requireQuarantine(t, url, `put assert-1 s 6 P0004
 put bytes\377 s 11 22021
 put check-1 s 8 23514
@@ -89,10 +91,10 @@ put far s 1152921504606846976 22008
 put late-1 s 9 23514
 put nul\000 s 10 22021
 put raise-1 s 7 P0001`)
-	if got := query[string](t, url, `SELECT DISTINCT incarnation || ' ' || shard || ' ' || index FROM quarantine`); got != fmt.Sprintf("2f6c 3 %d", outbox.last) {
+	if got := pgtest.Query[string](t, url, `SELECT DISTINCT incarnation || ' ' || shard || ' ' || index FROM quarantine`); got != fmt.Sprintf("2f6c 3 %d", outbox.Last) {
 		t.Errorf("where from: %q", got)
 	}
-	if got := query[string](t, url, `SELECT error FROM quarantine WHERE id = 'raise-1'`); got != "no raise-1" {
+	if got := pgtest.Query[string](t, url, `SELECT error FROM quarantine WHERE id = 'raise-1'`); got != "no raise-1" {
 		t.Errorf("why: %q", got)
 	}
 	status := s.Status()
@@ -104,15 +106,15 @@ put raise-1 s 7 P0001`)
 // TestErasedUserLeavesTheQuarantine, by bytes, and an ended membership does too.
 func TestErasedUserLeavesTheQuarantine(t *testing.T) {
 	t.Parallel()
-	url := newDatabase(t)
+	url := pgtest.NewDatabase(t)
 	mustMigrate(t, url)
-	execute(t, url, hostile)
-	s, outbox := mustOpen(t, url, testOptions(t)), newLog(1)
+	pgtest.Exec(t, url, hostile)
+	s, outbox := mustOpen(t, url, testOptions(t)), copytest.NewLog(1)
 	lead(t, s, testStream, outbox)
 	flush := func(rows ...fsm.Record) {
 		t.Helper()
-		outbox.append(rows...)
-		eventually(t, "the outbox drained", outbox.isDrained)
+		outbox.Append(rows...)
+		pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
 	}
 	flush(put("raise-1", "r", 7), put("raise-1", "s", 7), put("raise-2", "s", 7), put("nul\x00", "s", 7), put("sticky-1", "s", 7))
 	requireQuarantine(t, url, `put nul\000 s 7 22021
@@ -135,11 +137,11 @@ put raise-2 s 7 P0001`)
 	requireQuarantine(t, url, "delete sticky-1 s - P0001")
 	flush(erase("sticky-1"))
 	requireQuarantine(t, url, "erase sticky-1  - P0001")
-	requireEqual(t, usersTable(t, url), memberships{{"good", "s"}: 1, {"sticky-1", "s"}: 7})
-	execute(t, url, `DROP TRIGGER refuse ON users`)
+	copytest.RequireEqual(t, usersTable(t, url), memberships{{"good", "s"}: 1, {"sticky-1", "s"}: 7})
+	pgtest.Exec(t, url, `DROP TRIGGER refuse ON users`)
 	flush(erase("sticky-1"))
 	requireQuarantine(t, url, "")
-	requireEqual(t, usersTable(t, url), memberships{{"good", "s"}: 1})
+	copytest.RequireEqual(t, usersTable(t, url), memberships{{"good", "s"}: 1})
 }
 
 // putBack is what docs/POSTGRES.md tells to do once the cause is gone.
@@ -162,39 +164,39 @@ func TestQuarantinedRowsCanBePutBack(t *testing.T) {
 	if !strings.Contains(string(manual), strings.TrimSpace(putBack)) {
 		t.Error("the manual says something else")
 	}
-	url := newDatabase(t)
+	url := pgtest.NewDatabase(t)
 	mustMigrate(t, url)
-	execute(t, url, hostile)
-	s, outbox := mustOpen(t, url, testOptions(t)), newLog(1)
+	pgtest.Exec(t, url, hostile)
+	s, outbox := mustOpen(t, url, testOptions(t)), copytest.NewLog(1)
 	lead(t, s, testStream, outbox)
 	for _, expiry := range []int64{7, 9, 8} {
-		outbox.append(put("raise-1", "ч", expiry))
+		outbox.Append(put("raise-1", "ч", expiry))
 	}
-	eventually(t, "the outbox drained", outbox.isDrained)
-	execute(t, url, `DROP TRIGGER refuse ON users`)
-	execute(t, url, putBack)
+	pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
+	pgtest.Exec(t, url, `DROP TRIGGER refuse ON users`)
+	pgtest.Exec(t, url, putBack)
 	requireQuarantine(t, url, "")
-	requireEqual(t, usersTable(t, url), memberships{{"raise-1", "ч"}: 9})
+	copytest.RequireEqual(t, usersTable(t, url), memberships{{"raise-1", "ч"}: 9})
 }
 
 // TestEverythingRefused: even that gets through.
 func TestEverythingRefused(t *testing.T) {
 	t.Parallel()
-	url := newDatabase(t)
+	url := pgtest.NewDatabase(t)
 	mustMigrate(t, url)
-	execute(t, url, hostile)
-	s, outbox := mustOpen(t, url, testOptions(t)), newLog(1)
+	pgtest.Exec(t, url, hostile)
+	s, outbox := mustOpen(t, url, testOptions(t)), copytest.NewLog(1)
 	lead(t, s, testStream, outbox)
 	var batch []fsm.Record
 	for i := range 257 {
 		batch = append(batch, put(fmt.Sprintf("raise-%03d", i), "s", int64(i)))
 	}
-	outbox.append(batch...)
-	eventually(t, "the outbox drained", outbox.isDrained)
-	if rows := query[int64](t, url, `SELECT count(DISTINCT id) FROM quarantine`); rows != 257 {
+	outbox.Append(batch...)
+	pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
+	if rows := pgtest.Query[int64](t, url, `SELECT count(DISTINCT id) FROM quarantine`); rows != 257 {
 		t.Fatalf("%d rows in quarantine, want 257", rows)
 	}
-	requireEqual(t, usersTable(t, url), memberships{})
+	copytest.RequireEqual(t, usersTable(t, url), memberships{})
 }
 
 // TestTroubleIsNotRefusal: what is not about the data is tried again, never quarantined.
@@ -202,47 +204,47 @@ func TestTroubleIsNotRefusal(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	lock := func(t *testing.T, url string) (release func()) {
-		conn := connect(t, url)
-		if _, err := conn.Exec(soon(t), `BEGIN; LOCK TABLE users`); err != nil {
+		conn := pgtest.Connect(t, url)
+		if _, err := conn.Exec(pgtest.Soon(t), `BEGIN; LOCK TABLE users`); err != nil {
 			t.Fatal(err)
 		}
-		return func() { _ = conn.Close(soon(t)) }
+		return func() { _ = conn.Close(pgtest.Soon(t)) }
 	}
 	readOnly := func(t *testing.T, url string) (release func()) {
 		set := `ALTER DATABASE ` + mustParseURL(t, url).Path[1:] + ` SET default_transaction_read_only = `
-		execute(t, url, set+`on`)
-		return func() { execute(t, url+"&default_transaction_read_only=off", set+`off`) }
+		pgtest.Exec(t, url, set+`on`)
+		return func() { pgtest.Exec(t, url+"&default_transaction_read_only=off", set+`off`) }
 	}
 	brokenTrigger := func(t *testing.T, url string) (release func()) {
-		execute(t, url, `
+		pgtest.Exec(t, url, `
 CREATE FUNCTION broken() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN no_such_thing(); END $$;
 CREATE TRIGGER broken BEFORE INSERT ON users FOR EACH ROW EXECUTE FUNCTION broken()`)
-		return func() { execute(t, url, `DROP TRIGGER broken ON users`) }
+		return func() { pgtest.Exec(t, url, `DROP TRIGGER broken ON users`) }
 	}
 	for name, trouble := range map[string]func(*testing.T, string) func(){
 		"table locked": lock, "read only": readOnly, "broken trigger": brokenTrigger,
 	} {
 		t.Run(name, func(t *testing.T) {
-			url := newDatabase(t)
+			url := pgtest.NewDatabase(t)
 			mustMigrate(t, url)
 			o := testOptions(t)
 			o.LockTimeout = 20 * time.Millisecond
-			s, outbox := mustOpen(t, url, o), newLog(1)
+			s, outbox := mustOpen(t, url, o), copytest.NewLog(1)
 			lead(t, s, testStream, outbox)
-			outbox.append(put("before", "s", 1))
-			eventually(t, "the outbox drained", outbox.isDrained)
+			outbox.Append(put("before", "s", 1))
+			pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
 
 			release := trouble(t, url)
 			before := s.Status().Errors
-			s.pool.Reset() // "read only" is for new connections
-			outbox.append(put("u", "s", 1))
-			eventually(t, "it has tried a few times", func() bool { return s.Status().Errors >= before+3 })
+			s.db.Reset() // "read only" is for new connections
+			outbox.Append(put("u", "s", 1))
+			pgtest.Eventually(t, "it has tried a few times", func() bool { return s.Status().Errors >= before+3 })
 			if status := s.Status(); !status.Reachable || status.Quarantined != 0 || status.LastError == "" {
 				t.Fatalf("status: %+v", status)
 			}
 			release()
-			eventually(t, "the outbox drained", outbox.isDrained)
-			requireEqual(t, usersTable(t, url), memberships{{"before", "s"}: 1, {"u", "s"}: 1})
+			pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
+			copytest.RequireEqual(t, usersTable(t, url), memberships{{"before", "s"}: 1, {"u", "s"}: 1})
 			requireQuarantine(t, url, "")
 		})
 	}

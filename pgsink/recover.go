@@ -4,87 +4,90 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/jackc/pgx/v5"
+
 	"headcount/internal/feed"
 	"headcount/internal/pglayout"
+	"headcount/internal/pgurl"
+	"headcount/pgsink/internal/database"
+	"headcount/pgsink/internal/outbox"
+	"headcount/pgsink/internal/writer"
 )
 
-type place = pglayout.Cursor
+// recovery is what one attempt to recover the cursor tells the next.
+type recovery struct {
+	gap      Gap  // reported, while the cursor is still before it
+	ahead    Gap  // reported, while the cursor is still beyond the log
+	tookBack bool // the cursor, from beyond the log
+	shared   bool // it was beyond the log again: somebody else moves the cursor too
+}
 
-// sqlCursor creates a stream's cursor, or reads it. Either way it locks the row, and so
-// waits for the outcome of a transaction that is about to move it: a COMMIT of ours that
-// got no answer, or a flush of a leader before us.
-const sqlCursor = `
-INSERT INTO headcount_cursor AS c (incarnation, shard, index) VALUES ($1, $2, $3)` + sqlOrRead
-
-const (
-	sqlCursorAside = `INSERT INTO headcount_cursor AS c (incarnation, shard, index, aside) VALUES ($1, $2, $3, $4::text::jsonb)` + sqlOrRead
-	sqlOrRead      = ` ON CONFLICT (incarnation, shard) DO UPDATE SET index = c.index RETURNING index`
-)
-
-// recoverCursor finds out where PostgreSQL stands and returns the cursor from which to go on. Only
-// PostgreSQL itself knows: it is asked at the start and after every failure.
-func (r *run) recoverCursor(ctx context.Context) (cursor place, err error) {
-	if err := r.sink.ensureSchema(ctx); err != nil {
-		return 0, err
+// recoverCursor finds out where PostgreSQL stands, and moves the cursor to where the copy can go on. Only PostgreSQL
+// itself knows: it is asked at the start and after every failure.
+func (r *run) recoverCursor(ctx context.Context) error {
+	if err := r.sink.schema.Prepare(ctx); err != nil {
+		return err
 	}
 	// Read before the cursor: another leader may flush and acknowledge in between, and its
 	// acknowledgement must not be compared with an older cursor.
 	acked, dropped := r.outbox.Acked(), r.outbox.Dropped()
-	if cursor, err = r.readCursor(ctx); err != nil {
-		return 0, err
-	}
-	if err := r.readWatches(ctx); err != nil {
-		return 0, err
-	}
-	if cursor == 0 && acked == 0 && r.stream.Shard == 0 && len(r.forks) == 0 {
-		if err := r.lookForOthers(ctx); err != nil {
-			return 0, err
+	for _, step := range []func(context.Context) error{r.openCursor, r.writer.Refresh, r.lookForOthers, r.lookForResync} {
+		if err := step(ctx); err != nil {
+			return err
 		}
 	}
-	resync, err := r.lostResync(ctx)
-	if resync > 0 {
-		err = r.noteGap(ctx, cursor, cursor, resync, sqlNoteGapAndResync)
-	}
-	if err != nil {
-		return 0, err
-	}
-	aside, _, err := r.readAside(ctx, cursor)
-	if err == nil {
-		err = r.lookForDrafts(ctx)
-	}
-	if err != nil {
-		return 0, err
-	}
-	if aside.Through > acked {
-		if cursor, err = r.recoverAhead(ctx, cursor, aside, acked); err != nil || cursor.Index() >= acked {
-			return cursor, err
+	if r.writer.Cursor.Position().Aside.Through > acked {
+		if err := r.recoverAhead(ctx, acked); err != nil {
+			return err
 		}
 	}
-	r.shared = false // whoever else moved the cursor has gone back
-	if cursor.Index() == acked {
-		return cursor, nil
+	r.recovery.shared = false // whoever else moved the cursor has gone back
+	if err := r.recoverBehind(ctx, acked, dropped); err != nil {
+		return err
 	}
-	// PostgreSQL was set back. What is still in the outbox goes there again.
-	if cursor.Index() < dropped {
-		if err := r.noteGap(ctx, cursor, place(dropped), dropped, pglayout.SQLNoteGap); err != nil {
-			return 0, err
+	r.recovery.gap, r.recovery.ahead = Gap{}, Gap{}
+	return nil
+}
+
+// recoverBehind handles a PostgreSQL that was set back. What is still in the outbox goes there again.
+func (r *run) recoverBehind(ctx context.Context, acked, dropped uint64) error {
+	if r.writer.Cursor.Position().At.Index() < dropped {
+		if err := r.noteGap(ctx, writer.After(dropped), dropped, pglayout.SQLNoteGap); err != nil {
+			return err
 		}
-		cursor = place(dropped)
 	}
-	if cursor.Index() < acked {
+	if index := r.writer.Cursor.Position().At.Index(); index < acked {
 		r.sink.stats.refill(r.stream, acked)
-		r.logger.Warn("PostgreSQL was set back: it gets again what the outbox has kept", "from", cursor.Index(), "to", acked)
+		r.logger.Warn("PostgreSQL was set back: it gets again what the outbox has kept", "from", index, "to", acked)
 	}
-	return cursor, nil
+	return nil
+}
+
+// lookForResync notes a gap if the database is from before the last resync.
+func (r *run) lookForResync(ctx context.Context) error {
+	index := r.outbox.Resynced() // before the note is read, which is written first
+	if index == 0 {
+		return nil
+	}
+	var has pglayout.Copy
+	err := r.sink.db.Brief(ctx, pgurl.Tx{Snapshot: true}, func(ctx context.Context, tx pgx.Tx) (err error) {
+		has, err = pglayout.ReadCopy(ctx, tx, r.stream.Incarnation)
+		return err
+	})
+	if err != nil || has.Progress[r.stream.Shard].Resynced >= index {
+		return err
+	}
+	return r.noteGap(ctx, r.writer.Cursor.Position(), index, `WITH gap AS (`+pglayout.SQLNoteGap+`)`+pglayout.SQLNoteResync)
 }
 
 // lookForOthers warns a cluster that copies here for the first time of another one's rows.
 func (r *run) lookForOthers(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, r.sink.roundTripMax())
-	defer cancel()
+	if r.writer.Cursor.Position().At != 0 || r.outbox.Acked() != 0 || r.stream.Shard != 0 || len(r.forks) > 0 {
+		return nil
+	}
 	var others int
 	const sql = `SELECT count(DISTINCT incarnation) FROM headcount_cursor WHERE incarnation <> $1`
-	if err := r.sink.queryRow(ctx, sql, r.stream.Incarnation).Scan(&others); err != nil {
+	if err := r.sink.db.Get(ctx, database.SQL(sql, r.stream.Incarnation), &others); err != nil {
 		return fmt.Errorf("look for other clusters' cursors: %w", err)
 	}
 	if others > 0 {
@@ -96,7 +99,7 @@ func (r *run) lookForOthers(ctx context.Context) error {
 
 // errSetBackAgain: this cluster by itself is hardly the cause.
 var errSetBackAgain = fmt.Errorf("%w: PostgreSQL's cursor is ahead of the shard's log once more: another cluster of the same incarnation, "+
-	"such as one on copies of these disks, writes to this database, or it failed over to a standby that lags; see docs/POSTGRES.md", errOutbox)
+	"such as one on copies of these disks, writes to this database, or it failed over to a standby that lags; see docs/POSTGRES.md", outbox.Err)
 
 // recoverAhead handles a cursor that is ahead of what was acknowledged. Mostly, this leader
 // or one before it could not acknowledge its last flushes. But if the cursor is beyond
@@ -104,34 +107,35 @@ var errSetBackAgain = fmt.Errorf("%w: PostgreSQL's cursor is ahead of the shard'
 // present or future, are not those that PostgreSQL has. Then the cursor goes back to what
 // the log says is in PostgreSQL, and no further: the window may hold deletions of what only
 // PostgreSQL still has.
-func (r *run) recoverAhead(ctx context.Context, cursor place, aside pglayout.Aside, acked uint64) (place, error) {
+func (r *run) recoverAhead(ctx context.Context, acked uint64) error {
+	aside := r.writer.Cursor.Position().Aside
 	// Asked after the cursor was read: so a leader that has been deposed without knowing it
 	// gets an error, and does not take the next leader's cursor for one beyond the log.
 	reach, err := r.outbox.Reach(ctx)
 	switch {
 	case err != nil:
-		return 0, fmt.Errorf("%w: %w", errOutbox, err)
-	case aside.Through <= reach && !r.shared:
-		return cursor, nil
-	case r.tookBack:
-		r.shared = true // also when the log has grown beyond the cursor
-		return 0, errSetBackAgain
+		return fmt.Errorf("%w: %w", outbox.Err, err)
+	case aside.Through <= reach && !r.recovery.shared:
+		return nil
+	case r.recovery.tookBack:
+		r.recovery.shared = true // also when the log has grown beyond the cursor
+		return errSetBackAgain
 	}
 	r.reportAhead(Gap{From: reach, To: aside.Through})
-	back := flush{from: cursor, to: place(acked)}
-	if aside = aside.Until(reach); len(aside.Jobs) > 0 && aside.Cursor().Index() >= acked { // a replacement must not be done twice
-		back.to, back.aside = aside.Cursor(), r.storing(aside)
+	back := writer.With(aside.Until(reach)) // a replacement must not be done twice
+	if len(back.Aside.Jobs) == 0 || back.At.Index() < acked {
+		back = writer.After(acked)
 	}
-	if _, err := r.sink.write(ctx, r.own(back)); err != nil {
-		return 0, fmt.Errorf("take the cursor back: %w", err)
+	if err := r.writer.Write(ctx, writer.Flush{To: back}); err != nil {
+		return fmt.Errorf("take the cursor back: %w", err)
 	}
-	r.tookBack = true
-	return back.to, nil
+	r.recovery.tookBack = true
+	return nil
 }
 
 func (r *run) reportAhead(ahead Gap) {
-	if ahead != r.ahead {
-		r.ahead = ahead
+	if ahead != r.recovery.ahead {
+		r.recovery.ahead = ahead
 		r.sink.stats.ahead(r.stream, ahead)
 		r.logger.Error("the cluster lacks writes that PostgreSQL has: the nodes of this shard were restored to an earlier state. "+
 			"What PostgreSQL alone has does not count until headcount resync has run; see docs/RECOVERY.md",
@@ -139,45 +143,20 @@ func (r *run) reportAhead(ahead Gap) {
 	}
 }
 
-func (r *run) readCursor(ctx context.Context) (place, error) {
-	if err := r.awaitParents(ctx); err != nil {
-		return 0, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, r.sink.roundTripMax())
-	defer cancel()
-	first, aside, err := r.inheritCursor(ctx)
-	if err != nil {
-		return 0, err
-	}
-	var index int64
-	sql, arguments := sqlCursor, []any{r.stream.Incarnation, int32(r.stream.Shard), int64(first)}
-	if aside != nil {
-		sql, arguments = sqlCursorAside, append(arguments, aside)
-	}
-	if err := r.sink.queryRow(ctx, sql, arguments...).Scan(&index); err != nil {
-		return 0, fmt.Errorf("read the cursor: %w", err)
-	}
-	return place(index), nil
-}
-
 // noteGap records that PostgreSQL lacks writes up to the index lost, which no outbox has, and moves the cursor.
 // Nothing here can restore them, so the gap is reported, and before the cursor
 // moves: if the answer to the COMMIT is lost, this node does not find the gap again.
 // The database itself keeps a note, so that a resync does not trust it.
-func (r *run) noteGap(ctx context.Context, from, to place, lost uint64, sqlNote string) error {
-	if gap := (Gap{From: min(from.Index(), lost), To: lost}); gap != r.gap {
-		r.gap = gap
+func (r *run) noteGap(ctx context.Context, to writer.Position, lost uint64, sqlNote string) error {
+	if gap := (Gap{From: min(r.writer.Cursor.Position().At.Index(), lost), To: lost}); gap != r.recovery.gap {
+		r.recovery.gap = gap
 		r.sink.stats.gap(r.stream, gap)
 		r.logger.Error("PostgreSQL lacks memberships: it was restored from an older backup, is a new database, or the copy began after the first writes. "+
 			"What was written between these indexes is missing there until it is written again",
 			"from", gap.From, "to", gap.To)
 	}
-	note := statement{sqlNote, []any{r.stream.Incarnation, int32(r.stream.Shard), int64(lost)}}
-	f := r.own(flush{from: from, to: to, finally: note})
-	if f.watches != 0 {
-		f.events.sql = feed.SQLGap
-	}
-	if _, err := r.sink.write(ctx, f); err != nil {
+	note := database.SQL(sqlNote, r.stream.Incarnation, int32(r.stream.Shard), int64(lost))
+	if err := r.writer.Write(ctx, writer.Flush{To: to, Finally: note, FeedSQL: feed.SQLGap}); err != nil {
 		return fmt.Errorf("note a gap: %w", err)
 	}
 	r.sink.stats.gapNoted(r.stream)

@@ -1,48 +1,207 @@
 package pgsink
 
 import (
+	"cmp"
 	"context"
-	"errors"
+	"fmt"
+	"sync"
+	"time"
 
-	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
+	"golang.org/x/sync/errgroup"
+
+	"headcount/internal/wait"
+	"headcount/pgsink/internal/batch"
+	"headcount/pgsink/internal/jobs"
+	"headcount/pgsink/internal/migrate"
+	"headcount/pgsink/internal/outbox"
+	"headcount/pgsink/internal/writer"
 )
 
-// exec runs a statement in a transaction of its own, in one round trip. One that is sent to the pool itself would lack
-// the session's settings.
-func (s *Sink) exec(ctx context.Context, sql string, arguments ...any) (tag pgconn.CommandTag, err error) {
-	err = s.sendOne(ctx, sql, arguments, func(results pgx.BatchResults) (err error) {
-		tag, err = results.Exec()
+// session begins by reading the cursor, and ends with the first failure of any kind.
+type session struct {
+	run      *run
+	writer   *writer.Writer
+	reader   *outbox.Reader
+	writeDue time.Time // see [session.checkCursor]
+}
+
+// state says what a session does next.
+type state int
+
+const (
+	stateIdle   state = iota // check the cursor, since no entry has come
+	stateFlush               // write slices
+	stateExpand              // turn the changes of whole segments in a batch into rows
+	stateJobs                // change large segments
+)
+
+// work is a state with what that needs. Slices do not keep their batch, so the garbage collector need not scan it.
+type work struct {
+	state      state
+	batch      batch.Batch
+	slices     []batch.Slice
+	outboxRows int
+}
+
+// firstIdleCheck comes sooner than later ones: after a failure it shows, where nothing is left to flush, that PostgreSQL works again.
+const firstIdleCheck = time.Second
+
+// runSession never returns nil.
+func (r *run) runSession(ctx context.Context) error {
+	if err := r.recoverCursor(ctx); err != nil {
+		return err
+	}
+	cursor, o, stats := r.writer.Cursor.Position().At, r.sink.o, &r.sink.stats
+	stats.reached(r.stream, cursor.Index())
+	r.acker = outbox.NewAcker(r.outbox, outbox.AckOptions{
+		Interval: o.AckInterval, Rows: o.AckRows, Backoff: o.backoff(), Logger: r.logger, Succeeded: stats.acks.Inc, Failed: stats.ackErrors.Inc,
+	})
+	r.acker.Flushed(cursor.Index(), 0)
+	if err := r.acker.Ack(ctx); err != nil { // before the first flush: see Outbox.Reach
+		return fmt.Errorf("%w: acknowledge the cursor: %w", outbox.Err, err)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var acking sync.WaitGroup
+	acking.Go(func() { r.acker.Run(ctx) })
+	defer wait.For(&acking)
+	defer cancel()
+	defer r.writer.SetBehind(false)
+
+	s := &session{run: r, writer: r.writer}
+	s.reader = &outbox.Reader{Outbox: r.outbox, Watches: r.writer.Watches(), Linger: r.sink.linger, KeepsSuppressions: r.keepsSuppressions}
+	next := work{state: stateJobs}
+	var err error
+	if cursor >= 0 {
+		next, err = s.prepare(ctx, cursor.Index(), firstIdleCheck)
+	}
+	for err == nil {
+		next, err = s.do(ctx, next)
+	}
+	return err
+}
+
+func (s *session) do(ctx context.Context, w work) (next work, err error) {
+	isLarge := w.state == stateFlush && w.outboxRows >= s.writer.RowsMax()/2
+	s.writer.SetBehind(isLarge)
+	switch w.state {
+	case stateExpand:
+		return s.expand(ctx, w.batch)
+	case stateFlush:
+		if isLarge {
+			return s.flushAndPrepare(ctx, w.slices)
+		}
+		err = s.writer.WriteSlices(ctx, w.slices) // the next batch grows meanwhile, in the outbox
+	case stateJobs:
+		err = s.runJobs(ctx)
+	case stateIdle:
+		err = s.checkCursor(ctx)
+	}
+	if err != nil {
+		return work{}, err
+	}
+	return s.prepare(ctx, s.writer.Cursor.Position().At.Index(), writer.CheckEvery)
+}
+
+// prepare waits for entries, and folds them unless their effect depends on what PostgreSQL has.
+func (s *session) prepare(ctx context.Context, after uint64, timeout time.Duration) (work, error) {
+	b, err := s.reader.Await(ctx, after, s.writer.RowsMax(), min(timeout, s.run.sink.o.IdleCheck))
+	switch {
+	case b.IsEmpty():
+		return work{state: stateIdle}, err
+	case batch.ChangedSegments(b.Records) != nil:
+		return work{state: stateExpand, batch: b}, nil
+	}
+	return s.plan(b), nil
+}
+
+func (s *session) plan(b batch.Batch) work {
+	return work{state: stateFlush, slices: s.writer.Plan(b), outboxRows: b.OutboxRows()}
+}
+
+func (s *session) expand(ctx context.Context, b batch.Batch) (work, error) {
+	expanded, err := s.writer.Expand(ctx, b)
+	if expanded.IsEmpty() {
+		return work{state: stateJobs}, err
+	}
+	return s.plan(expanded), nil
+}
+
+// flushAndPrepare prepares the next batch while PostgreSQL works on a large one.
+func (s *session) flushAndPrepare(ctx context.Context, all []batch.Slice) (work, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var next work
+	var preparing errgroup.Group
+	preparing.Go(func() (err error) {
+		next, err = s.prepare(ctx, all[len(all)-1].Index, writer.CheckEvery)
 		return err
 	})
-	return tag, err
+	err := s.writer.WriteSlices(ctx, all)
+	if err != nil {
+		cancel()
+	}
+	err = cmp.Or(err, preparing.Wait())
+	return next, err
 }
 
-// queryRow is exec for a statement that returns a row. Scan runs it.
-func (s *Sink) queryRow(ctx context.Context, sql string, arguments ...any) pgx.Row {
-	return scanner(func(targets ...any) error {
-		var scanned error
-		err := s.sendOne(ctx, sql, arguments, func(results pgx.BatchResults) error {
-			if scanned = results.QueryRow().Scan(targets...); errors.Is(scanned, pgx.ErrNoRows) {
-				return nil // the connection is sound
-			}
-			return scanned
-		})
-		if err != nil {
-			return err
-		}
-		return scanned
+func (s *session) runJobs(ctx context.Context) error {
+	r := s.run
+	incarnations := []string{r.stream.Incarnation}
+	for _, fork := range r.forks {
+		incarnations = append(incarnations, fork.Incarnation)
+	}
+	notBefore := time.Now()
+	if r.isStuck() {
+		notBefore = notBefore.Add(r.sink.o.BackoffMax)
+	}
+	return jobs.Run(ctx, jobs.Options{
+		Node: r.sink.writers, Writer: s.writer, Reader: s.reader, Comparer: r.sink.comparer, Outbox: r.outbox,
+		Shard: r.stream.Shard, Incarnations: incarnations, NotBefore: notBefore,
+		Waits: func(reason string) { r.sink.stats.waits(r.stream, reason) }, Progressed: r.jobProgressed,
 	})
 }
 
-type scanner func(targets ...any) error
+// checkCursor makes sure that PostgreSQL works and has not been set back. It only reads, but for one write every
+// [Options.IdleCheck].
+func (s *session) checkCursor(ctx context.Context) error {
+	if time.Now().Before(s.writeDue) {
+		return s.writer.Cursor.Check(ctx)
+	}
+	s.writeDue = time.Now().Add(s.run.sink.o.IdleCheck)
+	before := s.writer.Cursor.Position()
+	if err := s.run.openCursor(ctx); err != nil {
+		return err
+	}
+	if !s.writer.Cursor.Position().Equal(before) {
+		return writer.ErrFenced
+	}
+	s.run.sink.stats.reached(s.run.stream, before.At.Index())
+	s.run.works()
+	return nil
+}
 
-func (scan scanner) Scan(targets ...any) error { return scan(targets...) }
+// linger is the time from one small flush of a shard to the next. A transaction costs PostgreSQL as much as a hundred
+// rows, so a node that leads many shards makes about as many as one that leads a single shard.
+func (s *Sink) linger() time.Duration {
+	const perShard, lingerMax = 40 * time.Millisecond, 250 * time.Millisecond
+	return min(time.Duration(s.stats.running()-1)*perShard, lingerMax)
+}
 
-func (s *Sink) sendOne(ctx context.Context, sql string, arguments []any, read func(pgx.BatchResults) error) error {
-	batch := &pgx.Batch{}
-	s.pool.Queue(batch)
-	batch.Queue(sql, arguments...).Fn = read
-	batch.Queue(`COMMIT`) // not reached after an error: the pool then closes the connection
-	return s.pool.SendBatch(ctx, batch).Close()
+// keepsSuppressions migrates the database for them, unless older nodes could not copy to it then.
+func (r *run) keepsSuppressions(ctx context.Context) (bool, error) {
+	if _, lacksKey := r.outbox.(plainOutbox); lacksKey {
+		return false, nil
+	}
+	needed := migrate.Suppressions
+	if r.outbox.HasOlderNodes() {
+		needed = migrate.Released
+	}
+	if err := r.sink.schema.Ensure(ctx, needed); err != nil {
+		return false, err
+	}
+	if needed == migrate.Suppressions || r.sink.schema.Has(migrate.Suppressions) {
+		return true, nil
+	}
+	r.logger.Warn("users are suppressed in the cluster, but PostgreSQL keeps no suppressions until all nodes are upgraded: repeat them then")
+	return false, nil
 }

@@ -1,16 +1,21 @@
 package pgsink
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"sync/atomic"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"headcount/internal/feed"
 	"headcount/internal/pgurl"
+	"headcount/internal/resync"
+	"headcount/pgsink/internal/database"
+	"headcount/pgsink/internal/diff"
+	"headcount/pgsink/internal/migrate"
+	"headcount/pgsink/internal/readback"
+	"headcount/pgsink/internal/retry"
+	"headcount/pgsink/internal/upkeep"
+	"headcount/pgsink/internal/writer"
 )
 
 // Options of [Open]. Zero values stand for the defaults.
@@ -33,8 +38,7 @@ type Options struct {
 	AckInterval time.Duration
 	AckRows     int
 
-	// Dir takes the list of a segment's members while all of them change: some 30 bytes for each.
-	// It is the system's for such files, if it is empty.
+	// Dir takes the members of large segments while they are compared. If it is empty, the system's temporary directory does.
 	Dir string
 
 	// Rows that expired longer ago than Retention are deleted; 0: never. The leader of shard 0
@@ -59,6 +63,8 @@ type Options struct {
 
 	// Wait after a failure. Defaults 50 ms, doubling up to 5 s.
 	BackoffMin, BackoffMax time.Duration
+
+	pieceRows int // of a round trip. Tests lower it, so that small flushes take the routes of large ones
 }
 
 func (o Options) withDefaults() Options {
@@ -68,8 +74,8 @@ func (o Options) withDefaults() Options {
 	fill(&o.FlushRowsMax, 100_000)
 	fill(&o.AckInterval, 200*time.Millisecond)
 	fill(&o.AckRows, 50_000)
-	fill(&o.RetentionEvery, retentionEvery)
-	fill(&o.RetentionPause, retentionPause)
+	fill(&o.RetentionEvery, 6*time.Hour)
+	fill(&o.RetentionPause, 50*time.Millisecond)
 	fill(&o.IdleCheck, time.Minute)
 	fill(&o.LossesEvery, 5*time.Second)
 	fill(&o.ConnectTimeout, 5*time.Second)
@@ -77,6 +83,7 @@ func (o Options) withDefaults() Options {
 	fill(&o.StatementTimeout, 30*time.Second)
 	fill(&o.BackoffMin, 50*time.Millisecond)
 	fill(&o.BackoffMax, 5*time.Second)
+	fill(&o.pieceRows, 2048) // some 100 KB, and 20 ms for PostgreSQL
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -87,6 +94,8 @@ func (o Options) limits() pgurl.Limits {
 	return pgurl.Limits{Connect: o.ConnectTimeout, Lock: o.LockTimeout, Statement: o.StatementTimeout}
 }
 
+func (o Options) backoff() retry.Backoff { return retry.Backoff{Min: o.BackoffMin, Max: o.BackoffMax} }
+
 func fill[T int | time.Duration](value *T, otherwise T) {
 	if *value <= 0 {
 		*value = otherwise
@@ -95,60 +104,63 @@ func fill[T int | time.Duration](value *T, otherwise T) {
 
 // Sink writes to one PostgreSQL database.
 type Sink struct {
-	o      Options
-	config *pgx.ConnConfig // for connections outside of the pool
-	pool   *pgurl.Pool
-	feed   *feed.Feed
-	schema schema
-	stats  stats
-	losses atomic.Pointer[lossesReading] // the last one
-
-	warn func(string) // of a change that stops logical replication; nil: such a change is refused
-
-	converting atomic.Pointer[string] // see [Sink.Conversion]
-
-	migrations shortcut      // see [run.takesLargeLists]
-	sorting    chan struct{} // holds an element for each comparison of two segments, which takes PostgreSQL's disk
-
-	behind atomic.Int64 // Runs whose last batch was large: they share the connections
+	o        Options
+	db       database.DB
+	feed     *feed.Feed
+	schema   *migrate.Schema
+	writers  *writer.Node
+	comparer *diff.Comparer
+	upkeep   *upkeep.Keeper
+	stats    stats
+	losses   atomic.Pointer[lossesReading] // the last one
 }
 
 // Open parses the URL and prepares the connections; it makes none, so PostgreSQL need not
 // be up. The error does not repeat the URL's password. The caller closes the Sink.
 func Open(url string, o Options) (*Sink, error) {
 	o = o.withDefaults()
-	s := &Sink{o: o, schema: newSchema(), sorting: make(chan struct{}, 2)}
+	s := &Sink{o: o}
 	pool, err := pgurl.OpenPool(url, pgurl.PoolOptions{
-		Limits: o.limits(), Connections: min(o.Shards, 10_000) + 2, IdleMax: 5 * time.Minute, Connected: encodeColumns,
+		Limits: o.limits(), Connections: min(o.Shards, 10_000) + 2, IdleMax: 5 * time.Minute,
 		Guard: func() string { return s.feed.Guard() },
 	})
 	if err != nil {
 		return nil, err
 	}
-	s.config, s.pool = pool.Config().ConnConfig, pool
-	migrate := func(ctx context.Context) error {
-		s.schema.forget() // the database may have been set back
-		return s.ensureMigrated(ctx, versionFeed)
+	s.db = database.DB{Pool: pool}
+	s.schema = migrate.New(s.db, o.Logger, o.RetentionPause)
+	migrateFeed := func(ctx context.Context) error {
+		s.schema.Forget() // the database may have been set back
+		return s.schema.Ensure(ctx, migrate.Feed)
 	}
-	if s.feed, err = feed.Open(url, feed.Options{Migrate: migrate, Keep: o.ChangesKeep, Dir: o.Dir, Logger: o.Logger}); err != nil {
-		s.pool.Close()
+	if s.feed, err = feed.Open(url, feed.Options{Migrate: migrateFeed, Keep: o.ChangesKeep, Dir: o.Dir, Logger: o.Logger}); err != nil {
+		pool.Close()
 		return nil, err
 	}
 	s.stats.init(pool.Pool)
+	s.comparer = diff.NewComparer(s.db, o.Dir, s.stats.running)
+	s.writers = &writer.Node{
+		DB: s.db, Schema: s.schema, Feed: s.feed, Took: s.stats.tookRoute,
+		RowsMax: o.FlushRowsMax, PieceRows: o.pieceRows, Connections: o.Connections, LockTimeout: o.LockTimeout,
+	}
+	s.upkeep = &upkeep.Keeper{
+		DB: s.db, Schema: s.schema, Logger: o.Logger, Now: func() int64 { return s.feed.Facts().Now },
+		Retention: o.Retention, Every: o.RetentionEvery, Pause: o.RetentionPause, Deleted: s.stats.retired.Add,
+	}
 	return s, nil
 }
 
 // Close closes the connections. Every Run must have returned.
 func (s *Sink) Close() {
 	s.feed.Close()
-	s.pool.Close()
+	s.db.Close()
 }
 
-// statementMax is how long PostgreSQL lets a statement take, or an hour.
-func (s *Sink) statementMax() time.Duration {
-	return cmp.Or(s.pool.Session.StatementTimeout, time.Hour)
-}
+// Feed returns the feed of changes that the Sink's flushes write. It is closed with the Sink.
+func (s *Sink) Feed() *feed.Feed { return s.feed }
 
-// roundTripMax ends what would wait forever on a dead network. It is twice as long as
-// PostgreSQL's own time limit, whose error says more.
-func (s *Sink) roundTripMax() time.Duration { return 2 * s.statementMax() }
+// Database returns the Sink's database for reading back what was copied to it.
+func (s *Sink) Database() resync.Database { return readback.Reader{DB: s.db, Schema: s.schema} }
+
+// Explain adds the remedy to an error that a pooler causes.
+func Explain(err error) error { return database.Explain(err) }

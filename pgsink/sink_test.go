@@ -15,6 +15,8 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/testenv"
+	"headcount/internal/testenv/copytest"
+	"headcount/internal/testenv/pgtest"
 )
 
 func TestOpenRefusesWhatIsNoURLAndKeepsThePassword(t *testing.T) {
@@ -25,9 +27,9 @@ func TestOpenRefusesWhatIsNoURLAndKeepsThePassword(t *testing.T) {
 }
 
 func TestRunRefusesAStreamWithoutCursor(t *testing.T) {
-	s := mustOpen(t, shared.URL(), Options{})
+	s := mustOpen(t, pgtest.ServerURL(), Options{})
 	for _, st := range []Stream{{}, {Incarnation: "\xff"}, {Incarnation: "2f6c", Shard: 1 << 31}} {
-		if err := s.Run(t.Context(), st, newLog(1)); err == nil {
+		if err := s.Run(t.Context(), st, copytest.NewLog(1)); err == nil {
 			t.Errorf("%+v was taken", st)
 		}
 	}
@@ -36,8 +38,8 @@ func TestRunRefusesAStreamWithoutCursor(t *testing.T) {
 // TestConnectionsAreBoundAndLimited as PostgreSQL sees them; what the URL says goes before.
 func TestConnectionsAreBoundAndLimited(t *testing.T) {
 	o := Options{Shards: 5, LockTimeout: 3 * time.Second}
-	s := mustOpen(t, shared.URL()+"&statement_timeout=7s&pool_max_conns=77", o)
-	if got := s.pool.Config().MaxConns; got != 7 {
+	s := mustOpen(t, pgtest.ServerURL()+"&statement_timeout=7s&pool_max_conns=77", o)
+	if got := s.db.Config().MaxConns; got != 7 {
 		t.Errorf("%d connections at most, want shards + 2", got)
 	}
 	for name, want := range map[string]string{
@@ -45,7 +47,7 @@ func TestConnectionsAreBoundAndLimited(t *testing.T) {
 		"application_name": "headcount",
 	} {
 		var got string
-		if err := s.pool.QueryRow(soon(t), "SHOW "+name).Scan(&got); err != nil || got != want {
+		if err := s.db.QueryRow(pgtest.Soon(t), "SHOW "+name).Scan(&got); err != nil || got != want {
 			t.Errorf("%s = %q (%v), want %q", name, got, err, want)
 		}
 	}
@@ -55,24 +57,24 @@ func TestStatusAndMetrics(t *testing.T) {
 	t.Parallel()
 	o := testOptions(t)
 	o.Shards = 1
-	s, outbox := mustOpen(t, newDatabase(t), o), newLog(1)
+	s, outbox := mustOpen(t, pgtest.NewDatabase(t), o), copytest.NewLog(1)
 	lead(t, s, testStream, outbox)
-	outbox.append(put("u", "s", 1), put("nul\x00", "s", 1))
-	eventually(t, "the outbox drained", outbox.isDrained)
+	outbox.Append(put("u", "s", 1), put("nul\x00", "s", 1))
+	pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
 
 	status := s.Status()
-	if time.Since(status.LastFlush) > testMax {
+	if time.Since(status.LastFlush) > pgtest.Patience {
 		t.Errorf("last flush at %s", status.LastFlush)
 	}
 	status.LastFlush = time.Time{}
 	text, err := json.Marshal(status)
 	want := fmt.Sprintf(`{"reachable":true,"rowsFlushed":1,"flushes":1,"errors":0,"fenced":0,"quarantined":1,`+
-		`"streams":[{"incarnation":"2f6c","shard":3,"copying":true,"cursor":%d}]}`, outbox.last)
+		`"streams":[{"incarnation":"2f6c","shard":3,"copying":true,"cursor":%d}]}`, outbox.Last)
 	if err != nil || string(text) != want {
 		t.Errorf("status: %s (%v)\nwant: %s", text, err, want)
 	}
 
-	eventually(t, "the acknowledgement counted", func() bool { return s.stats.acks.Get() == 1 })
+	pgtest.Eventually(t, "the acknowledgement counted", func() bool { return s.stats.acks.Get() == 1 })
 	requireMetrics(t, s,
 		"headcount_postgres_reachable 1",
 		"headcount_postgres_rows_flushed_total 1",
@@ -81,7 +83,7 @@ func TestStatusAndMetrics(t *testing.T) {
 		"headcount_postgres_errors_total 0",
 		"headcount_postgres_acks_total 1",
 		"headcount_postgres_connections_max 3",
-		fmt.Sprintf("headcount_postgres_cursor{shard=\"3\"} %d", outbox.last),
+		fmt.Sprintf("headcount_postgres_cursor{shard=\"3\"} %d", outbox.Last),
 	)
 }
 
@@ -99,19 +101,19 @@ func requireMetrics(t *testing.T, s *Sink, lines ...string) {
 // TestRoleThatMayNotMigrate needs no more than docs/POSTGRES_SETUP.md says.
 func TestRoleThatMayNotMigrate(t *testing.T) {
 	t.Parallel()
-	url := newDatabase(t)
+	url := pgtest.NewDatabase(t)
 	mustMigrate(t, url)
 	as := mustParseURL(t, url)
-	role := uniqueName("copier_")
-	execute(t, url, strings.ReplaceAll(`
+	role := pgtest.UniqueName("copier_")
+	pgtest.Exec(t, url, strings.ReplaceAll(`
 CREATE ROLE copier LOGIN PASSWORD 'p';
 GRANT SELECT, INSERT, UPDATE, DELETE ON users, headcount_cursor, quarantine TO copier;
 GRANT SELECT ON headcount_schema TO copier`, "copier", role))
 	as.User = neturl.UserPassword(role, "p")
-	s, outbox := mustOpen(t, as.String(), testOptions(t)), newLog(1)
+	s, outbox := mustOpen(t, as.String(), testOptions(t)), copytest.NewLog(1)
 	lead(t, s, testStream, outbox)
-	outbox.append(put("u", "s", 1), put("nul\x00", "s", 1), end("v", "s"), erase("w"))
-	eventually(t, "the outbox drained", outbox.isDrained)
+	outbox.Append(put("u", "s", 1), put("nul\x00", "s", 1), end("v", "s"), erase("w"))
+	pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
 	if status := s.Status(); status.Errors != 0 || status.Quarantined != 1 {
 		t.Errorf("status: %+v", status)
 	}
@@ -139,37 +141,25 @@ func TestLooseCommitIsWarnedOf(t *testing.T) {
 	t.Parallel()
 	logged, o := &warnings{}, testOptions(t)
 	o.Logger = slog.New(slog.NewTextHandler(logged, nil))
-	s := mustOpen(t, newDatabase(t)+"&synchronous_commit=off", o)
-	lead(t, s, testStream, newLog(1))
-	eventually(t, "the warning", func() bool { return logged.contain("synchronous_commit=off") })
+	s := mustOpen(t, pgtest.NewDatabase(t)+"&synchronous_commit=off", o)
+	lead(t, s, testStream, copytest.NewLog(1))
+	pgtest.Eventually(t, "the warning", func() bool { return logged.contain("synchronous_commit=off") })
 }
 
 func TestOtherClustersRowsAreWarnedOf(t *testing.T) {
 	t.Parallel()
-	logged, o, url := &warnings{}, testOptions(t), newDatabase(t)
+	logged, o, url := &warnings{}, testOptions(t), pgtest.NewDatabase(t)
 	o.Logger = slog.New(slog.NewTextHandler(logged, nil))
-	s, first := mustOpen(t, url, o), newLog(1)
+	s, first := mustOpen(t, url, o), copytest.NewLog(1)
 	stop := lead(t, s, Stream{"one", 0}, first)
-	first.append(put("u", "s", 1))
-	eventually(t, "the outbox drained", first.isDrained)
+	first.Append(put("u", "s", 1))
+	pgtest.Eventually(t, "the outbox drained", first.IsDrained)
 	stop()
 	if logged.contain("another cluster") {
 		t.Error("the first cluster is warned")
 	}
-	lead(t, s, Stream{"two", 0}, newLog(1))
-	eventually(t, "the warning", func() bool { return logged.contain("another cluster") })
-}
-
-// Whoever gives statements more time, in the URL or for the role, gives it to round trips too.
-func TestStatementTimeoutIsPostgreSQLs(t *testing.T) {
-	t.Parallel()
-	url := newDatabase(t)
-	for setting, want := range map[string]time.Duration{"": 60 * time.Second, "&statement_timeout=2min": 4 * time.Minute, "&statement_timeout=0": 2 * time.Hour} {
-		s, outbox := mustOpen(t, url+setting, testOptions(t)), newLog(1)
-		stop := lead(t, s, testStream, outbox)
-		eventually(t, fmt.Sprintf("%q gives a round trip %v", setting, want), func() bool { return s.roundTripMax() == want })
-		stop()
-	}
+	lead(t, s, Stream{"two", 0}, copytest.NewLog(1))
+	pgtest.Eventually(t, "the warning", func() bool { return logged.contain("another cluster") })
 }
 
 // TestTooSlowForLargeBatches: PostgreSQL takes smaller ones, and an entry that is too large by
@@ -177,32 +167,32 @@ func TestStatementTimeoutIsPostgreSQLs(t *testing.T) {
 func TestTooSlowForLargeBatches(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	url := newDatabase(t)
+	url := pgtest.NewDatabase(t)
 	mustMigrate(t, url)
-	execute(t, url, `
+	pgtest.Exec(t, url, `
 CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep(0.002); RETURN NEW; END $$;
 CREATE TRIGGER slow BEFORE INSERT ON users FOR EACH ROW EXECUTE FUNCTION slow()`)
 	o := testOptions(t)
 	o.FlushRowsMax, o.StatementTimeout = 480, 400*time.Millisecond
-	s, outbox, model := mustOpen(t, url, o), newLog(1), memberships{}
+	s, outbox, model := mustOpen(t, url, o), copytest.NewLog(1), memberships{}
 	for i := range 8 {
 		rows := make([]fsm.Record, 60)
 		for j := range rows {
 			rows[j] = put(fmt.Sprintf("user-%d-%d", i, j), "s", 1)
 		}
-		model.apply(rows)
-		outbox.append(rows...)
+		model.Apply(rows)
+		outbox.Append(rows...)
 	}
 	large := make([]fsm.Record, 480)
 	for i := range large {
 		large[i] = put(fmt.Sprint("large-", i), "s", 1)
 	}
-	model.apply(large)
-	outbox.append(large...)
-	outbox.entriesMax = 9
+	model.Apply(large)
+	outbox.Append(large...)
+	outbox.EntriesMax = 9
 	lead(t, s, testStream, outbox)
-	eventually(t, "the outbox drained", outbox.isDrained)
-	requireEqual(t, usersTable(t, url), model)
+	pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
+	copytest.RequireEqual(t, usersTable(t, url), model)
 	if status := s.Status(); status.Errors == 0 || status.Flushes < 2 {
 		t.Errorf("nothing was too slow: %+v", status)
 	}
@@ -210,46 +200,46 @@ CREATE TRIGGER slow BEFORE INSERT ON users FOR EACH ROW EXECUTE FUNCTION slow()`
 
 // asked notes up to where the entries are that its reader has had.
 type asked struct {
-	*log
+	*copytest.Log
 	after atomic.Uint64
 }
 
 func (a *asked) Next(ctx context.Context, after uint64, rowsMax int) (fsm.OutboxBatch, error) {
 	a.after.Store(after)
-	return a.log.Next(ctx, after, rowsMax)
+	return a.Log.Next(ctx, after, rowsMax)
 }
 
 // TestTheNextBatchIsMadeReadyMeanwhile: while PostgreSQL works on a large one, and only then.
 func TestTheNextBatchIsMadeReadyMeanwhile(t *testing.T) {
 	t.Parallel()
 	for _, rowsMax := range []int{4, 100} {
-		url := newDatabase(t)
+		url := pgtest.NewDatabase(t)
 		mustMigrate(t, url)
 		o := testOptions(t)
 		o.FlushRowsMax = rowsMax
-		s, outbox := mustOpen(t, url, o), &asked{log: newLog(1)}
-		outbox.entriesMax = 1
+		s, outbox := mustOpen(t, url, o), &asked{Log: copytest.NewLog(1)}
+		outbox.EntriesMax = 1
 		var indexes []uint64
 		for i := range 4 {
 			name := fmt.Sprint("u", i)
-			indexes = append(indexes, outbox.append(put(name, "a", 1), put(name, "b", 1)))
+			indexes = append(indexes, outbox.Append(put(name, "a", 1), put(name, "b", 1)))
 		}
-		conn := connect(t, url)
-		if _, err := conn.Exec(soon(t), `BEGIN; LOCK TABLE users`); err != nil {
+		conn := pgtest.Connect(t, url)
+		if _, err := conn.Exec(pgtest.Soon(t), `BEGIN; LOCK TABLE users`); err != nil {
 			t.Fatal(err)
 		}
 		lead(t, s, testStream, outbox)
-		eventually(t, "a flush waits for the lock", func() bool {
-			return query[int](t, url, `SELECT count(*) FROM pg_locks WHERE relation = 'users'::regclass AND NOT granted`) > 0
+		pgtest.Eventually(t, "a flush waits for the lock", func() bool {
+			return pgtest.Query[int](t, url, `SELECT count(*) FROM pg_locks WHERE relation = 'users'::regclass AND NOT granted`) > 0
 		})
 		if rowsMax == 4 {
-			eventually(t, "the second batch was asked for", func() bool { return outbox.after.Load() == indexes[0] })
+			pgtest.Eventually(t, "the second batch was asked for", func() bool { return outbox.after.Load() == indexes[0] })
 		} else if after := outbox.after.Load(); after != 0 {
 			t.Errorf("after a small batch, entries after %d were asked for before it was written", after)
 		}
-		_ = conn.Close(soon(t))
-		eventually(t, "the outbox drained", outbox.isDrained)
-		if rows := query[int](t, url, `SELECT count(*) FROM users`); rows != 8 {
+		_ = conn.Close(pgtest.Soon(t))
+		pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
+		if rows := pgtest.Query[int](t, url, `SELECT count(*) FROM users`); rows != 8 {
 			t.Errorf("%d rows of 8", rows)
 		}
 	}

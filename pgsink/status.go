@@ -80,6 +80,13 @@ func (s *Sink) Wait(shard uint32) string {
 	return ""
 }
 
+// Conversion says how far the conversion of the table users from an earlier release's layout has come. It is empty if
+// that is done, and on all nodes but the leader of shard 0.
+func (s *Sink) Conversion() string { return s.schema.Conversion() }
+
+// UpkeepFailures names the deletions in the background that fail, each with its error. Only the leader of shard 0 has any.
+func (s *Sink) UpkeepFailures() []string { return s.upkeep.Failures() }
+
 // WriteMetrics writes the headcount_postgres_* metrics in Prometheus' text form.
 func (s *Sink) WriteMetrics(w io.Writer) { s.stats.set.WritePrometheus(w) }
 
@@ -112,16 +119,12 @@ func (s *stats) status() Status {
 
 // failed records why a stream's session ended.
 func (s *stats) failed(st Stream, err error) {
-	if errors.Is(err, errFenced) || errors.Is(err, errTrimmed) {
-		s.fenced.Inc()
-		return
-	}
 	s.errors.Inc()
 	s.Lock()
 	defer s.Unlock()
 	s.lastError, s.lastErrorAt = strings.Join(strings.Fields(err.Error()), " "), time.Now() // pgx's has several lines
 	s.stream(st).failure = s.lastError
-	if lost(err) {
+	if isUnreachable(err) {
 		s.reachable = false
 	}
 }

@@ -5,110 +5,43 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"path/filepath"
-	"sync"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/pglocal"
+	"headcount/internal/testenv/copytest"
+	"headcount/internal/testenv/pgtest"
 )
 
-// shared is the PostgreSQL of all tests that do not kill theirs. They run in parallel, but for those that
-// let go of a port and need it again: another test's connection could take it.
-var shared *pglocal.Server
+// The tests run in parallel, but for those that let go of a port and need it again: another test's connection could take it.
+func TestMain(m *testing.M) { os.Exit(pgtest.Run(m)) }
 
-func TestMain(m *testing.M) {
-	os.Exit(withPostgres(m))
-}
+// Short names for the records.
+var (
+	put, end, erase, suppress = copytest.Put, copytest.Delete, copytest.Erase, copytest.Suppress
+	empty, replace            = copytest.Empty, copytest.Replace
+)
 
-func withPostgres(m *testing.M) int {
-	dir, err := reachableDir()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	shared, err = pglocal.Start(context.Background(), pglocal.Options{Dir: filepath.Join(dir, "postgres")})
-	if err != nil {
-		fmt.Fprintf(os.Stderr, "these tests need a real PostgreSQL: %v\n", err)
-		return 1
-	}
-	defer shared.Stop()
-	return m.Run()
-}
-
-// reachableDir makes a directory that PostgreSQL's user can reach too.
-func reachableDir() (string, error) {
-	dir, err := os.MkdirTemp("", "pgsink-test-")
-	if err != nil {
-		return "", err
-	}
-	return dir, os.Chmod(dir, 0o755)
-}
-
-const testMax = 60 * time.Second // for whatever a test waits for
-
-func soon(t testing.TB) context.Context {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), testMax)
-	t.Cleanup(cancel)
-	return ctx
-}
-
-// eventually polls until the condition holds.
-func eventually(t testing.TB, what string, condition func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(testMax)
-	for !condition() {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within %s: %s", testMax, what)
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
-}
-
-func connect(t testing.TB, url string) *pgx.Conn {
-	t.Helper()
-	conn, err := pgx.Connect(soon(t), url)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = conn.Close(context.Background()) })
-	return conn
-}
-
-func execute(t testing.TB, url, sql string, arguments ...any) {
-	t.Helper()
-	conn := connect(t, url)
-	if _, err := conn.Exec(soon(t), sql, arguments...); err != nil {
-		t.Fatalf("%s: %v", sql, err)
-	}
-	_ = conn.Close(context.Background())
-}
-
-func query[T any](t testing.TB, url, sql string, arguments ...any) (value T) {
-	t.Helper()
-	conn := connect(t, url)
-	if err := conn.QueryRow(soon(t), sql, arguments...).Scan(&value); err != nil {
-		t.Fatalf("%s: %v", sql, err)
-	}
-	_ = conn.Close(context.Background())
-	return value
-}
+type (
+	memberships = copytest.Memberships
+	membership  = copytest.Membership
+)
 
 func mustMigrate(t testing.TB, url string) {
 	t.Helper()
-	if err := MigrateUp(soon(t), url); err != nil {
+	if err := MigrateUp(pgtest.Soon(t), url); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func cursorOf(t *testing.T, url string, st Stream) uint64 {
 	t.Helper()
-	return uint64(query[int64](t, url, `SELECT index FROM headcount_cursor WHERE incarnation = $1 AND shard = $2`, st.Incarnation, int32(st.Shard)))
+	return uint64(pgtest.Query[int64](t, url, `SELECT index FROM headcount_cursor WHERE incarnation = $1 AND shard = $2`, st.Incarnation, int32(st.Shard)))
 }
+
+var pieceRows = Options{}.withDefaults().pieceRows
 
 var testStream = Stream{Incarnation: "2f6c", Shard: 3}
 
@@ -135,17 +68,40 @@ func mustOpen(t testing.TB, url string, o Options) *Sink {
 // lead runs the Sink on the stream, as a leader does, until the returned stop.
 func lead(t testing.TB, s *Sink, st Stream, ob Outbox) (stop func()) {
 	t.Helper()
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() {
-		if err := s.Run(ctx, st, ob); err != nil {
-			t.Errorf("Run: %v", err)
-		}
-	})
-	stop = func() {
-		cancel()
-		running.Wait()
+	return copytest.Go(t, func(ctx context.Context) error { return s.Run(ctx, st, ob) })
+}
+
+// usersTable reads what PostgreSQL holds, to the second and with the chunks of drafts; a fraction fails the test.
+func usersTable(t *testing.T, url string) memberships {
+	t.Helper()
+	conn := pgtest.Connect(t, url)
+	defer func() { _ = conn.Close(t.Context()) }()
+	sql := `SELECT id, segment, extract(epoch FROM expired_segment)::text FROM users`
+	if pgtest.Query[bool](t, url, `SELECT to_regclass('headcount_drafts') IS NOT NULL`) {
+		sql += ` UNION ALL SELECT id, segment, expiry::text FROM headcount_drafts AS c, unnest(ids, expiries) AS k (id, expiry)
+			WHERE expiry IS NOT NULL AND NOT EXISTS (SELECT FROM headcount_drafts
+				WHERE expiries IS NULL AND number > c.number AND segment IN ('', c.segment) AND k.id = ANY (ids))`
 	}
-	t.Cleanup(stop)
-	return stop
+	rows, err := conn.Query(pgtest.Soon(t), sql)
+	if err != nil {
+		t.Fatal(err)
+	}
+	held := memberships{}
+	var id, segment, expiry string
+	_, err = pgx.ForEachRow(rows, []any{&id, &segment, &expiry}, func() error {
+		var seconds int64
+		whole, fraction, _ := strings.Cut(expiry, ".")
+		if _, err := fmt.Sscan(whole, &seconds); err != nil {
+			return err
+		}
+		if strings.Trim(fraction, "0") != "" {
+			return fmt.Errorf("expiry %s is not whole seconds", expiry)
+		}
+		held[membership{id, segment}] = max(held[membership{id, segment}], seconds)
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return held
 }

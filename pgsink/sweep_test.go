@@ -8,8 +8,9 @@ import (
 	"time"
 
 	"headcount/fsm"
-	"headcount/internal/draft"
 	"headcount/internal/testenv"
+	"headcount/internal/testenv/copytest"
+	"headcount/internal/testenv/pgtest"
 )
 
 // TestShardsChangeTheirOwnUsersOnly: each shard empties and replaces segments at a time of its own,
@@ -18,7 +19,7 @@ func TestShardsChangeTheirOwnUsersOnly(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	const shards = 3
-	url := newDatabase(t)
+	url := pgtest.NewDatabase(t)
 	o := testOptions(t)
 	o.Shards, o.FlushRowsMax = shards, 20
 	s, all := mustOpen(t, url, o), memberships{}
@@ -28,11 +29,11 @@ func TestShardsChangeTheirOwnUsersOnly(t *testing.T) {
 		return h.Sum32() % shards
 	}
 	for shard := range uint32(shards) {
-		outbox, model := newLog(uint64(shard)), memberships{}
-		outbox.owns = func(id []byte) bool { return shardOf(id) == shard }
+		outbox, model := copytest.NewLog(uint64(shard)), memberships{}
+		outbox.OwnsUser = func(id []byte) bool { return shardOf(id) == shard }
 		write := func(rows ...fsm.Record) {
-			model.apply(rows)
-			outbox.append(rows...)
+			model.Apply(rows)
+			outbox.Append(rows...)
 		}
 		lead(t, s, Stream{"2f6c", shard}, outbox)
 		for round := range 3 {
@@ -42,12 +43,12 @@ func TestShardsChangeTheirOwnUsersOnly(t *testing.T) {
 				}
 			}
 			write([]fsm.Record{empty("a"), replace("b", "a"), replace("b", "c")}[(round+int(shard))%3])
-			eventually(t, "the outbox drained", outbox.isDrained)
+			pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
 		}
 		for key, expiry := range model {
 			all[key] = expiry
 		}
-		requireEqual(t, usersTable(t, url), all)
+		copytest.RequireEqual(t, usersTable(t, url), all)
 	}
 	if len(all) == 0 {
 		t.Fatal("nothing is left to compare")
@@ -55,34 +56,33 @@ func TestShardsChangeTheirOwnUsersOnly(t *testing.T) {
 }
 
 // TestQuarantineFollowsItsSegment: what was refused of an emptied segment is not there to be put back,
-// and what was refused of one that takes another's place has that title.
+// and what was refused of one that takes another's place is tried under that title.
 func TestQuarantineFollowsItsSegment(t *testing.T) {
 	t.Parallel()
-	url := newDatabase(t)
+	url := pgtest.NewDatabase(t)
 	mustMigrate(t, url)
-	execute(t, url, hostile)
-	s, outbox := mustOpen(t, url, testOptions(t)), newLog(1)
+	pgtest.Exec(t, url, hostile)
+	s, outbox := mustOpen(t, url, testOptions(t)), copytest.NewLog(1)
 	lead(t, s, testStream, outbox)
 	write := func(rows ...fsm.Record) {
 		t.Helper()
-		outbox.append(rows...)
-		eventually(t, "the outbox drained", outbox.isDrained)
+		outbox.Append(rows...)
+		pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
 	}
 	write(put("raise-1", "old", 1), put("raise-1", "new", 2), put("raise-2", "other", 3), put("sticky-1", "old", 4), put("sticky-2", "new", 5),
 		put("good", "old", 6), put("good", "new", 3), put("changed", "old", 9), put("nul\x00", "new", 7))
-	execute(t, url, `ALTER TABLE users ADD CHECK (id <> 'changed' OR segment <> 'new')`)
+	pgtest.Exec(t, url, `ALTER TABLE users ADD CHECK (id <> 'changed' OR segment <> 'new')`)
 	write(put("changed", "new", 8))
 
 	write(put("raise-3", "old", 1), replace("old", "new"), put("raise-4", "old", 2))
 	requireQuarantine(t, url, `delete sticky-1 old - P0001
 delete sticky-2 new - P0001
-put changed old 8 23514
 put nul\000 old 7 22021
 put raise-1 old 2 P0001
 put raise-2 other 3 P0001
 put raise-4 old 2 P0001`)
-	requireEqual(t, usersTable(t, url), memberships{
-		{"sticky-1", "old"}: 4, {"sticky-2", "new"}: 5, {"sticky-2", "old"}: 5, {"good", "old"}: 3,
+	copytest.RequireEqual(t, usersTable(t, url), memberships{
+		{"sticky-1", "old"}: 4, {"sticky-2", "new"}: 5, {"sticky-2", "old"}: 5, {"good", "old"}: 3, {"changed", "old"}: 8,
 	})
 
 	write(empty("old"))
@@ -90,7 +90,7 @@ put raise-4 old 2 P0001`)
 delete sticky-2 new - P0001
 delete sticky-2 old - P0001
 put raise-2 other 3 P0001`)
-	requireEqual(t, usersTable(t, url), memberships{
+	copytest.RequireEqual(t, usersTable(t, url), memberships{
 		{"sticky-1", "old"}: 4, {"sticky-2", "new"}: 5, {"sticky-2", "old"}: 5,
 	})
 }
@@ -98,15 +98,15 @@ put raise-2 other 3 P0001`)
 // TestExpiriesBySomebodyElse are replaced with the rest: those with a fraction, and infinite ones.
 func TestExpiriesBySomebodyElse(t *testing.T) {
 	t.Parallel()
-	url := newDatabase(t)
+	url := pgtest.NewDatabase(t)
 	mustMigrate(t, url)
-	execute(t, url, `INSERT INTO users (id, segment, expired_segment)
+	pgtest.Exec(t, url, `INSERT INTO users (id, segment, expired_segment)
 		VALUES ('never', 'new', 'infinity'), ('always', 'new', '-infinity'), ('half', 'new', to_timestamp(7.5)), (repeat('long', 300), 'new', 'epoch')`)
-	s, outbox := mustOpen(t, url, testOptions(t)), newLog(1)
+	s, outbox := mustOpen(t, url, testOptions(t)), copytest.NewLog(1)
 	lead(t, s, testStream, outbox)
-	outbox.append(replace("old", "new"))
-	eventually(t, "the outbox drained", outbox.isDrained)
-	if got := query[string](t, url, `SELECT string_agg(left(id, 6) || ' ' || segment || ' ' || extract(year FROM expired_segment), ', ' ORDER BY id) FROM users`); got !=
+	outbox.Append(replace("old", "new"))
+	pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
+	if got := pgtest.Query[string](t, url, `SELECT string_agg(left(id, 6) || ' ' || segment || ' ' || extract(year FROM expired_segment), ', ' ORDER BY id) FROM users`); got !=
 		"always old 1970, half old 1970, longlo old 1970, never old 294276" {
 		t.Error(got)
 	}
@@ -117,9 +117,9 @@ func TestExpiriesBySomebodyElse(t *testing.T) {
 func TestSegmentsChangeOnceThroughFailures(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	url := newDatabase(t)
+	url := pgtest.NewDatabase(t)
 	mustMigrate(t, url)
-	execute(t, url, `
+	pgtest.Exec(t, url, `
 CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
     IF random() < 0.33 THEN
@@ -130,15 +130,15 @@ END $$;
 CREATE TRIGGER fail BEFORE UPDATE ON headcount_cursor FOR EACH ROW EXECUTE FUNCTION fail()`)
 	o := testOptions(t)
 	o.FlushRowsMax, o.BackoffMax = 3, 3*time.Millisecond
-	s, outbox, model := mustOpen(t, url, o), newLog(1), memberships{}
+	s, outbox, model := mustOpen(t, url, o), copytest.NewLog(1), memberships{}
 	lead(t, s, testStream, outbox)
 	draw := rand.New(rand.NewPCG(1, 8))
 	for range 20 {
-		rows := append(randomRows(draw, 12), replace(segmentName(0), segmentName(1)), put("afterwards", segmentName(1), 1), empty(segmentName(2)))
-		model.apply(rows)
-		outbox.append(rows...)
-		eventually(t, "the outbox drained", outbox.isDrained)
-		requireEqual(t, usersTable(t, url), model)
+		rows := append(copytest.RandomRows(draw, 12), replace(copytest.SegmentName(0), copytest.SegmentName(1)), put("afterwards", copytest.SegmentName(1), 1), empty(copytest.SegmentName(2)))
+		model.Apply(rows)
+		outbox.Append(rows...)
+		pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
+		copytest.RequireEqual(t, usersTable(t, url), model)
 	}
 	if s.Status().Errors < 20 {
 		t.Errorf("only %d failures", s.Status().Errors)
@@ -148,9 +148,9 @@ CREATE TRIGGER fail BEFORE UPDATE ON headcount_cursor FOR EACH ROW EXECUTE FUNCT
 // TestCursorIsNegativeWhileASegmentIsIncomplete: a trigger notes what each transaction leaves for readers to see.
 func TestCursorIsNegativeWhileASegmentIsIncomplete(t *testing.T) {
 	t.Parallel()
-	url, outbox, o := newDatabase(t), newLog(1), testOptions(t)
+	url, outbox, o := pgtest.NewDatabase(t), copytest.NewLog(1), testOptions(t)
 	mustMigrate(t, url)
-	execute(t, url, `
+	pgtest.Exec(t, url, `
 INSERT INTO users SELECT 'u' || i, segment, now() FROM generate_series(1, 10) AS i, unnest('{old,new}'::text[]) AS segment;
 CREATE TABLE seen (index bigint, members bigint);
 CREATE FUNCTION see() RETURNS trigger LANGUAGE plpgsql AS $$
@@ -161,36 +161,10 @@ END $$;
 CREATE CONSTRAINT TRIGGER see AFTER UPDATE ON headcount_cursor INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION see()`)
 	o.FlushRowsMax = 3
 	lead(t, mustOpen(t, url, o), testStream, outbox)
-	outbox.append(replace("old", "new"))
-	outbox.append(empty("old"))
-	eventually(t, "the outbox drained", outbox.isDrained)
-	if !query[bool](t, url, `SELECT coalesce(bool_and(index < 0), false) FROM seen WHERE members NOT IN (0, 10)`) {
-		t.Error(query[string](t, url, `SELECT string_agg(seen::text, ' ') FROM seen`))
-	}
-}
-
-func TestPiecesFitTheTimeThatOthersWait(t *testing.T) {
-	for perRow, want := range map[time.Duration]int{
-		0: 20_000, 20 * time.Microsecond: 20_000, 250 * time.Microsecond: 2000, 50 * time.Millisecond: 500,
-	} {
-		for _, size := range []int{sweepPieceMin, sweepPieceMax} {
-			for range 6 {
-				before := size
-				if size = fitPiece(size, time.Duration(size)*perRow); size > 2*before {
-					t.Errorf("a piece of %d rows follows one of %d", size, before)
-				}
-			}
-			if size != want {
-				t.Errorf("at %v a row, a piece has %d rows; want %d", perRow, size, want)
-			}
-		}
-	}
-}
-
-func TestSmallReplacementsAreNotKeptToOneConnection(t *testing.T) {
-	title := draft.ID{}.Title("list")
-	b := batch{records: []fsm.Record{{Op: fsm.OpPut, Segment: []byte(title)}}}
-	if !b.fillsDraft([]string{"other"}) || b.fillsDraft([]string{"list", title}) || (batch{}).fillsDraft(nil) {
-		t.Error("only a draft that outlasts its batch can go to chunks")
+	outbox.Append(replace("old", "new"))
+	outbox.Append(empty("old"))
+	pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
+	if !pgtest.Query[bool](t, url, `SELECT coalesce(bool_and(index < 0), false) FROM seen WHERE members NOT IN (0, 10)`) {
+		t.Error(pgtest.Query[string](t, url, `SELECT string_agg(seen::text, ' ') FROM seen`))
 	}
 }

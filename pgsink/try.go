@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/internal/pgurl"
+	"headcount/pgsink/internal/migrate"
 )
 
 // sqlHindrance names what would stop the copy. $1 says whether the database has Headcount's tables.
@@ -30,7 +31,7 @@ func Try(ctx context.Context, url string) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, versionMax)
+	ctx, cancel := context.WithTimeout(ctx, migrate.VersionTimeout)
 	defer cancel()
 	conn, err := pgurl.Dial(ctx, config)
 	if err != nil {
@@ -38,10 +39,10 @@ func Try(ctx context.Context, url string) error {
 	}
 	defer pgurl.End(conn.Close)
 	return pgurl.Transact(ctx, conn, pgurl.Tx{Snapshot: true}, func(tx pgx.Tx) error {
-		version, err := readVersion(ctx, tx)
+		version, err := migrate.ReadVersion(ctx, tx)
 		if err != nil {
 			return err
-		} else if version > versionNewest {
+		} else if version > migrate.Newest {
 			return ErrSchemaNewer
 		}
 		var hindrance *string

@@ -5,11 +5,13 @@ import (
 	neturl "net/url"
 	"strings"
 	"testing"
+
+	"headcount/internal/testenv/pgtest"
 )
 
 func TestTryNamesWhatWouldStopTheCopy(t *testing.T) {
 	t.Parallel()
-	admin, role := newDatabase(t), uniqueName("trier_")
+	admin, role := pgtest.NewDatabase(t), pgtest.UniqueName("trier_")
 	as := mustParseURL(t, admin)
 	as.User = neturl.UserPassword(role, "p")
 	for _, step := range []struct{ sql, want string }{
@@ -26,14 +28,14 @@ func TestTryNamesWhatWouldStopTheCopy(t *testing.T) {
 		if step.sql == "migrate" {
 			mustMigrate(t, admin)
 		} else {
-			execute(t, admin, strings.ReplaceAll(step.sql, "trier", role))
+			pgtest.Exec(t, admin, strings.ReplaceAll(step.sql, "trier", role))
 		}
-		if err := Try(soon(t), as.String()); (err == nil) != (step.want == "") || err != nil && !strings.Contains(err.Error(), step.want) {
+		if err := Try(pgtest.Soon(t), as.String()); (err == nil) != (step.want == "") || err != nil && !strings.Contains(err.Error(), step.want) {
 			t.Errorf("after %s: %v, want %q", step.sql, err, step.want)
 		}
 	}
-	execute(t, admin, `UPDATE headcount_schema SET version = version + 100`)
-	if err := Try(soon(t), as.String()); !errors.Is(err, ErrSchemaNewer) {
+	pgtest.Exec(t, admin, `UPDATE headcount_schema SET version = version + 100`)
+	if err := Try(pgtest.Soon(t), as.String()); !errors.Is(err, ErrSchemaNewer) {
 		t.Errorf("with a newer schema: %v", err)
 	}
 }

@@ -63,12 +63,12 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "a database that is set back stamps events by its own clock",
-		file: "pgsink/flush.go", old: "to.Queue(feed.SQLRaise, f.stamp)", new: "to.Queue(feed.SQLRaise, 0)",
+		file: "pgsink/internal/writer/transaction.go", old: "t.w.node.Feed.Facts().Stamp", new: "0",
 		test: "./systemtest -run TestAReceiverSkipsNothing",
 	},
 	{
 		name: "a database from before a resync has no gap",
-		file: "pgsink/resynced.go", old: "Resynced >= index", new: "Resynced <= index",
+		file: "pgsink/recover.go", old: "Resynced >= index", new: "Resynced <= index",
 		test: "./systemtest -run TestADatabaseFromBeforeAResync",
 	},
 	{
@@ -108,22 +108,32 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "PostgreSQL's cursor stays where it is",
-		file: "pgsink/flush.go", old: "int64(f.from), int64(f.to)}", new: "int64(f.from), int64(f.from)}",
+		file: "pgsink/internal/writer/cursor.go", old: "int64(from.At), int64(to.At)", new: "int64(from.At), int64(from.At)",
 		test: "./pgsink",
 	},
 	{
+		name: "a row is renewed ahead of the flush that deletes it and puts it again",
+		file: "pgsink/internal/writer/renew.go", old: "removed[id] = true", new: "removed[id] = false",
+		test: "./pgsink -run TestModel",
+	},
+	{
+		name: "a standby that lacks renewals passes the fence",
+		file: "pgsink/internal/writer/cursor.go", old: "updated_at = $5", new: "updated_at <= $5",
+		test: "./pgsink/internal/writer",
+	},
+	{
 		name: "after a split, the child copies before its parent",
-		file: "pgsink/parents.go", old: "if theirs.Index() >= index {", new: "if theirs.Index() >= index*0 {",
+		file: "pgsink/ancestors.go", old: "if theirs.Index() >= index {", new: "if theirs.Index() >= index*0 {",
 		test: "./systemtest -run TestPostgresFollowsSplitsInOrder",
 	},
 	{
 		name: "the feed has the new members of a large replacement leave",
-		file: "pgsink/sweep.go", old: "Expiry: max(m.expiry, 0)", new: "Expiry: 0",
+		file: "pgsink/internal/jobs/sweep.go", old: "Expiry: max(m.New, 0)", new: "Expiry: 0",
 		test: "./pgsink -short",
 	},
 	{
 		name: "a large replacement brings back a user whose erasure has overtaken it",
-		file: "pgsink/sweep.go", old: "s.erased[m.id] > s.entry", new: "s.erased[m.id] > s.entry<<32",
+		file: "pgsink/internal/jobs/sweep.go", old: "erased[id] > s.job.Entry", new: "erased[id] > s.job.Entry<<32",
 		test: "./pgsink -short",
 	},
 	{

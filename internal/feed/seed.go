@@ -1,16 +1,16 @@
 package feed
 
 import (
+	"bytes"
 	"context"
-	"encoding/gob"
-	"errors"
 	"fmt"
 	"io"
-	"os"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
+	"headcount/internal/disksort"
 	"headcount/internal/pglayout"
 	"headcount/internal/pgurl"
 )
@@ -43,25 +43,17 @@ func (k *keeper) seed(ctx context.Context) error {
 // sqlSeed does nothing if the number has gone to another watch.
 const sqlSeed = `SELECT coalesce((SELECT headcount_seed(number, $2, $3) FROM headcount_watches WHERE number = $1 AND segment = $4 AND since = $5), false)`
 
-// seedOne goes by way of a file, because a snapshot that stayed open would keep PostgreSQL from renewing rows in place.
-func (k *keeper) seedOne(ctx context.Context, s seeding) (err error) {
-	file, err := os.CreateTemp(k.o.Dir, "members-")
-	if err != nil {
+// seedOne sorts the members on the node's disk. PostgreSQL may have no room for that, and a snapshot that stayed open
+// would keep it from renewing rows in place.
+func (k *keeper) seedOne(ctx context.Context, s seeding) error {
+	members := disksort.New(k.o.Dir)
+	defer members.Close()
+	if err := k.list(ctx, s, members); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, file.Close()) }()
-	if err := os.Remove(file.Name()); err != nil {
-		return err
-	}
-	if err := k.list(ctx, s, gob.NewEncoder(file)); err != nil {
-		return err
-	}
-	if _, err := file.Seek(0, io.SeekStart); err != nil {
-		return err
-	}
-	for pieces := gob.NewDecoder(file); ; {
-		var ids []string
-		if err := pieces.Decode(&ids); err != nil {
+	for {
+		ids, err := nextPiece(members)
+		if err != nil {
 			return err
 		}
 		if moved, err := k.do(ctx, sqlSeed, s.Number, s.After, ids, s.Title, s.Since); err != nil || !moved || len(ids) == 0 {
@@ -71,8 +63,26 @@ func (k *keeper) seedOne(ctx context.Context, s seeding) (err error) {
 	}
 }
 
-// list writes the IDs that are left, sorted and in pieces, of which the last is empty.
-func (k *keeper) list(ctx context.Context, s seeding, to *gob.Encoder) error {
+func nextPiece(members *disksort.Sorter) (ids []string, _ error) {
+	for len(ids) < pieceRows {
+		record, err := members.Next()
+		if err == io.EOF {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		_, id, _ := bytes.Cut(record, []byte{0})
+		ids = append(ids, string(id))
+	}
+	return ids, nil
+}
+
+// sqlStoredID gives the bytes by which PostgreSQL orders an ID, in whichever encoding.
+const sqlStoredID = `convert_to(id, 'SQL_ASCII')`
+
+// list adds a record for each member that is left: the ID as it is stored, a zero, and the ID.
+func (k *keeper) list(ctx context.Context, s seeding, to *disksort.Sorter) error {
 	ctx, cancel := context.WithTimeout(ctx, listMax)
 	defer cancel()
 	whole := pgurl.Tx{Snapshot: true, Settings: map[string]string{"statement_timeout": "0", "cursor_tuple_fraction": "1"}}
@@ -81,14 +91,13 @@ func (k *keeper) list(ctx context.Context, s seeding, to *gob.Encoder) error {
 		if err != nil {
 			return err
 		}
-		_, err = tx.Exec(ctx, `DECLARE members NO SCROLL CURSOR FOR SELECT id FROM users WHERE segment = $1 AND id > $2 AND `+
-			table.Unexpired(`to_timestamp($3::bigint)`)+` ORDER BY id`, pgx.QueryExecModeExec, s.Title, s.After, s.Since)
+		_, err = tx.Exec(ctx, `DECLARE members NO SCROLL CURSOR FOR SELECT `+sqlStoredID+`, id FROM users WHERE segment = $1 AND id > $2 AND `+
+			table.Unexpired(`to_timestamp($3::bigint)`), pgx.QueryExecModeExec, s.Title, s.After, s.Since)
 		for more := true; more && err == nil; {
-			var ids []string
+			var stored, id []byte
 			rows, _ := tx.Query(ctx, fmt.Sprintf(`FETCH %d FROM members`, pieceRows), pgx.QueryExecModeExec)
-			if ids, err = pgx.CollectRows(rows, pgx.RowTo[string]); err == nil {
-				more, err = len(ids) > 0, to.Encode(ids)
-			}
+			_, err = pgx.ForEachRow(rows, []any{&stored, &id}, func() error { return to.Add(0, slices.Concat(stored, []byte{0}, id)) })
+			more = rows.CommandTag().RowsAffected() > 0
 		}
 		return err
 	})

@@ -76,6 +76,7 @@ const (
 	PostgresDiffers  Code = "postgres-differs"
 	PostgresUnset    Code = "postgres-url-missing"
 	CheckOverdue     Code = "postgres-check-overdue"
+	UpkeepFailing    Code = "postgres-upkeep-failing"
 	WebhooksHeld     Code = "webhooks-held"
 	RecordsRejected  Code = "records-rejected"
 )
@@ -123,6 +124,7 @@ var Kinds = []Kind{
 	{Code: PostgresBehind, Severity: Warning, Advice: "if the outbox keeps growing, look at PostgreSQL's disk and locks"},
 	{Code: CheckFailed, Severity: Warning, After: 7 * time.Second, Advice: "see that every node reaches PostgreSQL, and can read headcount_cursor and quarantine"},
 	{Code: CheckOverdue, Severity: Warning, Advice: "see that the copy keeps up, and read the log of the node that leads shard 0"},
+	{Code: UpkeepFailing, Severity: Warning, After: 20 * time.Second, Advice: "remove the cause of that error; until then, PostgreSQL keeps rows that should be deleted"},
 	{Code: ChangesLate, Severity: Warning, After: 5 * time.Second, Advice: "see that the copy of every shard keeps up, and look at PostgreSQL's disk and locks"},
 	{Code: WebhooksHeld, Severity: Warning, Lasts: true, Acts: true, Advice: "unless this is a rehearsal, run headcount resync, and then headcount dismiss webhooks-held"},
 	{Code: WebhookFailing, Severity: Warning, Lasts: true, Advice: "repair this before the feed drops the changes that wait, or take the webhook out of cluster.yml"},

@@ -26,7 +26,7 @@ type Progress map[uint32]Position
 // Position is how far a snapshot has a log. Its indexes differ while a large segment is being changed.
 type Position struct {
 	Done     uint64    // it has everything up to here
-	Begun    uint64    // and nothing after this
+	Begun    uint64    // and nothing after this, but for later expiries of unexpired rows
 	Through  uint64    `json:",omitempty"` // it has all but the segments Held up to here, if this is after Done
 	Held     []string  `json:"-"`
 	Moved    time.Time `json:"-"` // by the last flush, which may have been a piece of an entry

@@ -1,0 +1,133 @@
+// Package batch decodes entries of an outbox, and computes the rows that they come to. It does no I/O.
+package batch
+
+import (
+	"iter"
+
+	"headcount/fsm"
+	"headcount/internal/feed"
+)
+
+// Batch is a run of outbox entries, decoded.
+type Batch struct {
+	Records []fsm.Record // of all entries, in log order
+	Entries []Entry
+
+	watches  feed.Watches
+	expanded []string // the segments whose changes [Batch.Expand] has turned into records
+}
+
+// Entry is one entry of the log.
+type Entry struct {
+	Index   uint64
+	Time    int64
+	rows    int // that it has in the outbox
+	records int // that it has in the batch
+	steps   []feed.Step
+}
+
+// Decode needs a batch with its Indexes. A suppression becomes an erasure with an expiry.
+func Decode(b fsm.OutboxBatch, w feed.Watches) (Batch, error) {
+	decoded := Batch{Records: make([]fsm.Record, 0, b.Rows), Entries: make([]Entry, len(b.Records)), watches: w}
+	for i, data := range b.Records {
+		rows := 0
+		for ; len(data) > 0; rows++ {
+			r, rest, err := fsm.NextRecord(data)
+			if err != nil {
+				return Batch{}, err
+			}
+			if r.Op == fsm.OpSuppress {
+				r.Op = fsm.OpErase
+			}
+			decoded.Records, data = append(decoded.Records, r), rest
+		}
+		e := Entry{Index: b.Indexes[i], rows: rows, records: rows}
+		if i < len(b.Times) {
+			e.Time = b.Times[i]
+		}
+		e.steps = AppendSteps(nil, w, e.Time, decoded.Records[len(decoded.Records)-rows:]...)
+		decoded.Entries[i] = e
+	}
+	return decoded, nil
+}
+
+// IsSuppression reports whether a decoded record is one.
+func IsSuppression(r fsm.Record) bool { return r.Op == fsm.OpErase && r.Expiry > 0 }
+
+var feedOps = [...]feed.Op{fsm.OpPut: feed.Put, fsm.OpDelete: feed.Remove, fsm.OpErase: feed.Erase}
+
+// AppendSteps adds what the feed must know of records, except of those that change whole segments.
+func AppendSteps(to []feed.Step, w feed.Watches, time int64, records ...fsm.Record) []feed.Step {
+	if w.Revision == 0 {
+		return to
+	}
+	for _, r := range records {
+		if !r.Op.IsWholeSegment() {
+			to = w.Append(to, feed.Step{Op: feedOps[r.Op], ID: Text(r.ID), Segment: Text(r.Segment), Time: time, Expiry: r.Expiry})
+		}
+	}
+	return to
+}
+
+// IsEmpty reports whether there is no entry.
+func (b Batch) IsEmpty() bool { return len(b.Entries) == 0 }
+
+// Index is that of the last entry.
+func (b Batch) Index() uint64 { return b.Entries[len(b.Entries)-1].Index }
+
+// OutboxRows counts what the entries have in the outbox.
+func (b Batch) OutboxRows() (rows int) {
+	for _, e := range b.Entries {
+		rows += e.rows
+	}
+	return rows
+}
+
+// Steps returns what the feed must know of the entries.
+func (b Batch) Steps() (all []feed.Step) {
+	for _, e := range b.Entries {
+		all = append(all, e.steps...)
+	}
+	return all
+}
+
+// Cut returns the entries up to an index, and the others.
+func (b Batch) Cut(index uint64) (first, rest Batch) {
+	entries, records := 0, 0
+	for ; entries < len(b.Entries) && b.Entries[entries].Index <= index; entries++ {
+		records += b.Entries[entries].records
+	}
+	first, rest = b, b
+	first.Entries, rest.Entries = b.Entries[:entries], b.Entries[entries:]
+	first.Records, rest.Records = b.Records[:records], b.Records[records:]
+	return first, rest
+}
+
+// All yields each entry with its records.
+func (b Batch) All() iter.Seq2[Entry, []fsm.Record] {
+	return func(yield func(Entry, []fsm.Record) bool) {
+		rest := b.Records
+		for _, e := range b.Entries {
+			if !yield(e, rest[:e.records]) {
+				return
+			}
+			rest = rest[e.records:]
+		}
+	}
+}
+
+// Filter returns all entries, with the records that are to be kept. keep also gets those that follow in the same entry.
+func (b Batch) Filter(keep func(entry uint64, r fsm.Record, later []fsm.Record) bool) Batch {
+	kept := Batch{watches: b.watches}
+	for e, records := range b.All() {
+		before := len(kept.Records)
+		for i, r := range records {
+			if keep(e.Index, r, records[i+1:]) {
+				kept.Records = append(kept.Records, r)
+			}
+		}
+		e.records, e.steps = len(kept.Records)-before, AppendSteps(nil, b.watches, e.Time, kept.Records[before:]...)
+		kept.Entries = append(kept.Entries, e)
+	}
+	return kept
+}

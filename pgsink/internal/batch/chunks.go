@@ -1,0 +1,61 @@
+package batch
+
+import (
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"headcount/internal/draft"
+)
+
+// Chunk is what a flush appends to the table of package drafts: puts, or the IDs of users who have left.
+type Chunk struct {
+	Title string // "": all drafts
+	Rows  Rows
+}
+
+// departures returns the chunks for the users who are erased, or deleted from drafts.
+func (f Effect) departures() []Chunk {
+	chunks, _ := f.Deletes.ChunkDrafts(func(string, int) bool { return true })
+	erased, _ := f.Erases.Partition(func(i int) bool { return isText(f.Erases.IDs[i]) })
+	return append(chunks, Chunk{Rows: erased})
+}
+
+func isText(name string) bool { return utf8.ValidString(name) && !strings.ContainsRune(name, 0) }
+
+// ChunkDrafts separates the rows of some drafts from the others. It asks chosen once for each draft.
+func (r Rows) ChunkDrafts(chosen func(title string, rows int) bool) (chunks []Chunk, others Rows) {
+	counts, byTitle := make(map[string]int), make(map[string]*Rows)
+	for _, title := range r.Segments {
+		counts[title]++
+	}
+	for title, rows := range counts {
+		if draft.Is(title) && chosen(title, rows) {
+			byTitle[title] = &Rows{Op: r.Op}
+		}
+	}
+	if len(byTitle) == 0 {
+		return nil, r
+	}
+	others.Op = r.Op
+	for i, id := range r.IDs {
+		to := byTitle[r.Segments[i]]
+		if to == nil || !isText(id) {
+			to = &others
+		}
+		to.take(r, i)
+	}
+	for title, rows := range byTitle {
+		chunks = append(chunks, Chunk{title, *rows})
+	}
+	return chunks, others
+}
+
+// FillsDraft reports whether a batch seems to be mostly of one draft that it does not change whole.
+func (b Batch) FillsDraft() bool {
+	if len(b.Records) == 0 {
+		return false
+	}
+	title := Text(b.Records[len(b.Records)/2].Segment)
+	return draft.Is(title) && !slices.Contains(b.expanded, title)
+}

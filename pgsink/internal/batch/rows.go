@@ -1,0 +1,70 @@
+package batch
+
+import (
+	"iter"
+
+	"headcount/fsm"
+)
+
+// Rows are of one op, by column, as PostgreSQL takes them. A key occurs once, because PostgreSQL refuses an upsert that
+// meets a row twice.
+type Rows struct {
+	Op       fsm.Op
+	IDs      []string
+	Segments []string // not for erases
+	Expiries []int64  // Unix seconds; puts only
+	Exact    bool     // the puts also make an expiry earlier
+}
+
+// Len counts the rows.
+func (r Rows) Len() int { return len(r.IDs) }
+
+// Add appends a put or a deletion.
+func (r *Rows) Add(op fsm.Op, id, segment string, expiry int64) {
+	r.Op, r.IDs, r.Segments = op, append(r.IDs, id), append(r.Segments, segment)
+	if op == fsm.OpPut {
+		r.Expiries = append(r.Expiries, expiry)
+	}
+}
+
+// take appends row i of other rows.
+func (r *Rows) take(other Rows, i int) {
+	one := other.Part(i, i+1)
+	r.IDs, r.Segments, r.Expiries = append(r.IDs, one.IDs...), append(r.Segments, one.Segments...), append(r.Expiries, one.Expiries...)
+}
+
+// Partition separates the rows whose indexes match from the others.
+func (r Rows) Partition(matches func(i int) bool) (matching, others Rows) {
+	matching.Op, others.Op = r.Op, r.Op
+	for i := range r.IDs {
+		if matches(i) {
+			matching.take(r, i)
+		} else {
+			others.take(r, i)
+		}
+	}
+	return matching, others
+}
+
+// Part returns the rows from index from up to, but not including, index to.
+func (r Rows) Part(from, to int) Rows {
+	r.IDs = r.IDs[from:to]
+	if r.Op != fsm.OpErase {
+		r.Segments = r.Segments[from:to]
+	}
+	if r.Op == fsm.OpPut {
+		r.Expiries = r.Expiries[from:to]
+	}
+	return r
+}
+
+// Pieces splits the rows into parts of at most rowsMax.
+func (r Rows) Pieces(rowsMax int) iter.Seq[Rows] {
+	return func(yield func(Rows) bool) {
+		for from := 0; from < r.Len(); from += rowsMax {
+			if !yield(r.Part(from, min(from+rowsMax, r.Len()))) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,108 @@
+package diff
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"headcount/pgsink/internal/database"
+)
+
+// Comparer serves all shards of a node. Any goroutine may use it.
+type Comparer struct {
+	db     database.DB
+	dir    string
+	shards func() int
+	slots  chan struct{} // holds an element for each scan that runs
+
+	mu      sync.Mutex
+	waiting map[Segments]*scan // that have not begun
+}
+
+const scansMax = 2
+
+// gatherMax is how long a scan waits for each further shard. Those that come later share the next one.
+const gatherMax = 200 * time.Millisecond
+
+// NewComparer returns one that keeps its files in dir. shards returns how many the node leads.
+func NewComparer(db database.DB, dir string, shards func() int) *Comparer {
+	return &Comparer{db: db, dir: dir, shards: shards, slots: make(chan struct{}, scansMax), waiting: make(map[Segments]*scan)}
+}
+
+// Segments are what is compared.
+type Segments struct {
+	Old, New  string // New is empty if Old is only emptied
+	HasDrafts bool   // see [drafts.SQLUsable]
+}
+
+// Shard takes part in a scan.
+type Shard struct {
+	Owns  func(id []byte) bool
+	Check func(context.Context, pgx.Tx) error // fails unless the snapshot has what the shard has written
+}
+
+// errAbandoned: the shard that ran a scan for the others has stopped.
+var errAbandoned = errors.New("the scan was abandoned")
+
+// Compare reads the segments from a snapshot that begins after the call. The caller closes the Diff.
+func (c *Comparer) Compare(ctx context.Context, segments Segments, shard Shard) (*Diff, error) {
+	for {
+		d := newDiff(c.dir)
+		err := c.fill(ctx, segments, participant{shard, d})
+		if err == nil {
+			err = d.merge(ctx)
+		}
+		if err == nil {
+			return d, nil
+		}
+		d.Close()
+		if err != errAbandoned {
+			return nil, err
+		}
+	}
+}
+
+// fill joins the next scan of the segments, and runs it if it is the first to do so.
+func (c *Comparer) fill(ctx context.Context, segments Segments, p participant) error {
+	c.mu.Lock()
+	s, exists := c.waiting[segments]
+	if !exists {
+		s = &scan{Segments: segments, done: make(chan struct{})}
+		c.waiting[segments] = s
+	}
+	s.join(p)
+	c.mu.Unlock()
+	defer s.leave(p)
+	if !exists {
+		s.err = c.run(ctx, s)
+		if ctx.Err() != nil {
+			s.err = errAbandoned
+		}
+		close(s.done)
+	}
+	select {
+	case <-s.done:
+		return cmp.Or(ctx.Err(), s.err)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (c *Comparer) run(ctx context.Context, s *scan) error {
+	gathering, cancel := context.WithTimeout(ctx, time.Duration(c.shards()-1)*gatherMax)
+	defer cancel()
+	s.joined.Until(gathering, func() bool { return len(s.present()) >= c.shards() })
+	select {
+	case c.slots <- struct{}{}:
+		defer func() { <-c.slots }()
+	case <-ctx.Done():
+	}
+	c.mu.Lock()
+	delete(c.waiting, s.Segments)
+	c.mu.Unlock()
+	return s.read(ctx, c.db)
+}

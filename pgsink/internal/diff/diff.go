@@ -1,0 +1,130 @@
+// Package diff finds the members in which a large segment differs from the one that replaces it.
+//
+// PostgreSQL only reads the rows, which takes it no room. The node sorts them on its own disk. PostgreSQL cannot tell
+// which shard a user belongs to, so the shards that a node leads share one scan, and each sorts only its own users.
+package diff
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"hash/maphash"
+	"io"
+	"math"
+	"slices"
+
+	"headcount/internal/disksort"
+)
+
+// Absent stands for the expiry of a user who is no member.
+const Absent = -1
+
+// Member is one in which two segments differ.
+type Member struct {
+	ID       string
+	Old, New int64 // expiries
+}
+
+// source says where a row is from. The rows of a user are merged in this order.
+type source byte
+
+const (
+	newChunk source = iota // its expiry is Absent if the user has left
+	newRow
+	oldRow
+)
+
+// Diff is the difference of two segments in one shard.
+type Diff struct {
+	Left int // members that [Diff.Take] has yet to return
+
+	// The numbers of the old segment's chunks that have only members of the shard, and of those that have others too.
+	OwnChunks, SharedChunks []int64
+
+	byUser, inOrder *disksort.Sorter
+	record          []byte
+}
+
+func newDiff(dir string) *Diff { return &Diff{byUser: disksort.New(dir), inOrder: disksort.New(dir)} }
+
+// Close frees the files.
+func (d *Diff) Close() {
+	d.byUser.Close()
+	d.inOrder.Close()
+}
+
+var seed = maphash.MakeSeed()
+
+// A record of byUser has the length of an ID, the ID, a source, an order and an expiry. One of inOrder has an ID and two expiries.
+const (
+	lengthBytes = 4
+	pairBytes   = 16
+)
+
+func appendPair(record []byte, a, b int64) []byte {
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(record, uint64(a)), uint64(b))
+}
+
+func cutPair(record []byte) (rest []byte, a, b int64) {
+	end := len(record) - pairBytes
+	return record[:end], int64(binary.BigEndian.Uint64(record[end:])), int64(binary.BigEndian.Uint64(record[end+8:]))
+}
+
+// add takes a row. order is the number of its chunk, or its location in the table.
+func (d *Diff) add(id []byte, from source, order, expiry int64) error {
+	d.record = append(binary.BigEndian.AppendUint32(d.record[:0], uint32(len(id))), id...)
+	d.record = appendPair(append(d.record, byte(from)), order, expiry)
+	return d.byUser.Add(maphash.Bytes(seed, id), d.record)
+}
+
+// merge finds the differences. It orders them as their rows lie in the table, so that each page is written at one time,
+// and new members last, by ID.
+func (d *Diff) merge(ctx context.Context) error {
+	defer d.byUser.Close()
+	var user []byte // the length and the ID
+	record, err := d.byUser.Next()
+	for err == nil {
+		user = append(user[:0], record[:len(record)-1-pairBytes]...)
+		m, location := Member{Old: Absent, New: Absent}, int64(math.MaxInt64)
+		for ; err == nil && bytes.HasPrefix(record, user); record, err = d.byUser.Next() {
+			switch _, order, expiry := cutPair(record); {
+			case source(record[len(user)]) == oldRow:
+				m.Old, location = max(m.Old, expiry), order
+			case expiry == Absent:
+				m.New = Absent
+			default:
+				m.New = max(m.New, expiry)
+			}
+		}
+		if m.Old != m.New {
+			d.Left++
+			if err := d.inOrder.Add(uint64(location), appendPair(user[lengthBytes:], m.Old, m.New)); err != nil {
+				return err
+			}
+		}
+		err = cmp.Or(err, ctx.Err())
+	}
+	if err == io.EOF {
+		return nil
+	}
+	return err
+}
+
+// Take distributes the next members in turn among up to piecesMax pieces of up to rowsMax. Each is sorted by ID.
+func (d *Diff) Take(piecesMax, rowsMax int) ([][]Member, error) {
+	pieces := make([][]Member, min(piecesMax, (d.Left+rowsMax-1)/rowsMax))
+	for i := range min(len(pieces)*rowsMax, d.Left) {
+		record, err := d.inOrder.Next()
+		if err != nil {
+			return nil, err
+		}
+		id, oldExpiry, newExpiry := cutPair(record)
+		pieces[i%len(pieces)] = append(pieces[i%len(pieces)], Member{string(id), oldExpiry, newExpiry})
+		d.Left--
+	}
+	for _, piece := range pieces {
+		slices.SortFunc(piece, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
+	}
+	return pieces, nil
+}

@@ -1,0 +1,292 @@
+// Package jobs copies the entries that empty or replace large segments. Such an entry becomes a job, which holds those
+// segments. Writes to all others commute with it, so they overtake it:
+//
+//	log     a  b  [replace S]  c  S+  d  erase  S+  e
+//	others  a  b               c      d  erase      e
+//	job           sweep ................... then S+ S+ from the outbox, which keeps everything until the cursor has passed
+//
+// An erasure overtakes too, so the job leaves out what it would have written of that user before. A further change of
+// a held segment is another job, which waits for the first. [pglayout.Aside] is the state, and is stored with the cursor.
+//
+// Without [writer.Writer.TakesLargeLists] nothing overtakes: one job has the whole entry, and the cursor is all its state.
+package jobs
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"headcount/fsm"
+	"headcount/internal/feed"
+	"headcount/internal/pglayout"
+	"headcount/internal/wait"
+	"headcount/pgsink/internal/batch"
+	"headcount/pgsink/internal/diff"
+	"headcount/pgsink/internal/outbox"
+	"headcount/pgsink/internal/writer"
+)
+
+// Options of [Run].
+type Options struct {
+	Node     *writer.Node
+	Writer   *writer.Writer
+	Reader   *outbox.Reader
+	Comparer *diff.Comparer
+	Outbox   Outbox
+
+	Shard        uint32
+	Incarnations []string // the cluster's, and those that it was restored from
+
+	NotBefore time.Time // until when the jobs rest, so that one which keeps failing does not stop the other writes
+
+	Waits      func(reason string) // for the status
+	Progressed func(entry uint64)  // of a job, in its turn at the writer
+}
+
+// Outbox is a part of pgsink.ClusterOutbox, which explains the methods.
+type Outbox interface {
+	Reach(ctx context.Context) (uint64, error)
+	Owns(entry uint64, id []byte) bool
+	Overtaken(index uint64)
+}
+
+// Error is the failure of one job.
+type Error struct {
+	Entry uint64
+	Err   error
+}
+
+func (e *Error) Error() string { return "empty or replace a large segment: " + e.Err.Error() }
+func (e *Error) Unwrap() error { return e.Err }
+
+// Other writes wait at these bounds.
+const (
+	jobsMax   = 64
+	erasedMax = 1_000_000
+)
+
+const (
+	sweepsMax  = 3                      // at once
+	roundEvery = 200 * time.Millisecond // while no writes come
+)
+
+// scheduler starts the sweeps, and writes all else. It belongs to one goroutine.
+type scheduler struct {
+	o       *Options
+	turns   *turns
+	sweeps  *errgroup.Group
+	started map[uint64]bool // the jobs that have had a sweep, by entry
+}
+
+// Run works until no job is left. The cursor is inside an entry, or before one that changes large segments.
+func Run(ctx context.Context, o Options) error {
+	defer o.Waits("")
+	defer o.Outbox.Overtaken(0)
+	position := o.Writer.Cursor.Position()
+	overtakes := len(position.Aside.Jobs) > 0 || position.At >= 0 && o.Writer.TakesLargeLists(ctx)
+	s := &scheduler{o: &o, turns: newTurns(o.Writer, o.Progressed, overtakes), started: make(map[uint64]bool)}
+	s.sweeps, ctx = errgroup.WithContext(ctx)
+	s.sweeps.Go(func() error { return s.run(ctx) })
+	return s.sweeps.Wait()
+}
+
+func (s *scheduler) position() writer.Position { return s.o.Writer.Cursor.Position() }
+
+func (s *scheduler) run(ctx context.Context) error {
+	begin, round := s.resume, s.round
+	if !s.turns.overtakes {
+		begin, round = s.startAlone, rest
+	}
+	if err := begin(ctx); err != nil {
+		return err
+	}
+	for checked := time.Now(); ; {
+		if err := round(ctx); err != nil || len(s.position().Aside.Jobs) == 0 {
+			return err
+		}
+		if time.Since(checked) > writer.CheckEvery { // a sweep may only read for minutes
+			if err := s.turns.take(func() error { return s.o.Writer.Cursor.Check(ctx) }); err != nil {
+				return err
+			}
+			checked = time.Now()
+		}
+	}
+}
+
+func rest(ctx context.Context) error {
+	wait.Pause(ctx, roundEvery/10)
+	return ctx.Err()
+}
+
+// startAlone starts the one job that nothing overtakes.
+func (s *scheduler) startAlone(ctx context.Context) error {
+	at := s.position().At
+	b, err := s.o.Reader.Between(ctx, at.Index(), math.MaxUint64, 1)
+	if b.IsEmpty() {
+		return cmp.Or(err, writer.ErrFenced)
+	}
+	job := pglayout.Job{Entry: b.Index(), Steps: at.Steps(b.Index())}
+	if err := s.o.Writer.Write(ctx, writer.Flush{To: writer.With(pglayout.Aside{Through: job.Entry, Jobs: []pglayout.Job{job}})}); err != nil {
+		return err
+	}
+	s.start(ctx, job, b)
+	return nil
+}
+
+// resume finds the erasures that have overtaken the stored jobs.
+func (s *scheduler) resume(ctx context.Context) error {
+	state := s.position().Aside
+	if len(state.Jobs) == 0 {
+		return nil
+	}
+	s.o.Outbox.Overtaken(state.Through)
+	if reach, err := s.o.Outbox.Reach(ctx); err != nil || reach < state.Through { // or this node may lack entries
+		return fmt.Errorf("%w: %w", outbox.Err, cmp.Or(err, writer.ErrFenced))
+	}
+	for after := s.position().At.Index(); ; {
+		b, err := s.o.Reader.Between(ctx, after, state.Through, s.o.Writer.RowsMax())
+		if b.IsEmpty() {
+			return err
+		}
+		s.turns.noteErasures(b)
+		after = b.Index()
+	}
+}
+
+// round moves each job on that has no sweep at work, and then the other writes.
+func (s *scheduler) round(ctx context.Context) error {
+	state, timeout := s.position().Aside, roundEvery
+	if resting := time.Until(s.o.NotBefore); resting > 0 {
+		timeout = min(timeout, resting)
+	} else {
+		if err := s.startSweeps(ctx, state); err != nil {
+			return err
+		}
+		for _, j := range state.Jobs {
+			if j.Through == 0 {
+				continue
+			}
+			if err := s.catchUp(ctx, j, state.Through); err != nil {
+				return &Error{j.Entry, err}
+			}
+			timeout = time.Millisecond
+		}
+	}
+	if len(state.Jobs) >= jobsMax || len(s.turns.erased) >= erasedMax {
+		wait.Pause(ctx, timeout)
+		return s.turns.take(func() error {
+			passed := s.position().At.Index()
+			maps.DeleteFunc(s.turns.erased, func(_ string, entry uint64) bool { return entry <= passed })
+			return ctx.Err()
+		})
+	}
+	b, err := s.o.Reader.Await(ctx, state.Through, max(s.o.Writer.RowsMax()/4, 1), timeout) // less than a job catches up with
+	if b.IsEmpty() {
+		return err
+	}
+	return s.turns.take(func() error { return s.overtake(ctx, b) })
+}
+
+// startSweeps starts those of the jobs that share no segment with an earlier one.
+func (s *scheduler) startSweeps(ctx context.Context, state pglayout.Aside) error {
+	running := 0
+	for _, j := range state.Jobs {
+		if s.started[j.Entry] && j.Through == 0 {
+			running++
+		}
+	}
+	for _, j := range state.Jobs {
+		waits := slices.ContainsFunc(j.Titles, func(title string) bool { return state.Owner(j.Entry-1, title) != 0 })
+		if waits || j.Through > 0 || s.started[j.Entry] || running >= sweepsMax {
+			continue
+		}
+		b, err := s.o.Reader.Between(ctx, j.Entry-1, j.Entry, 1)
+		if b.IsEmpty() {
+			return cmp.Or(err, outbox.ErrTrimmed)
+		}
+		s.start(ctx, j, s.recordsOf(j.Entry, b, state))
+		running++
+	}
+	return nil
+}
+
+// start begins the sweep of a job, which has these records of its entry.
+func (s *scheduler) start(ctx context.Context, j pglayout.Job, entry batch.Batch) {
+	s.started[j.Entry] = true
+	s.sweeps.Go(func() error {
+		sweep := &sweep{o: s.o, turns: s.turns, job: j, time: entry.Entries[0].Time}
+		if err := sweep.run(ctx, entry.Records); err != nil {
+			return &Error{j.Entry, err}
+		}
+		s.o.Node.Took(writer.Swept)
+		return nil
+	})
+}
+
+// overtake writes what belongs to no job of the first entries of a batch. If the very first needs a job, it makes that.
+func (s *scheduler) overtake(ctx context.Context, b batch.Batch) error {
+	next, free := s.position().Aside, b
+	for e, records := range b.All() {
+		if slices.ContainsFunc(batch.ChangedSegments(records), func(title string) bool { return next.Owner(e.Index, title) != 0 }) {
+			free, _ = b.Cut(e.Index - 1)
+			break
+		}
+	}
+	free, err := s.o.Writer.Expand(ctx, s.recordsOf(noJob, free, next))
+	if err != nil {
+		return err
+	}
+	var f writer.Flush
+	if free.IsEmpty() {
+		first, _ := b.Cut(b.Entries[0].Index)
+		next.Jobs = append(slices.Clip(next.Jobs), pglayout.Job{Entry: first.Index(), Titles: batch.ChangedSegments(first.Records)})
+		free, f.FeedSQL = s.recordsOf(noJob, first, next), feed.SQLHold
+	}
+	next.Through = free.Index()
+	f.To, f.Entry, f.OutboxRows = writer.With(next), free.Index(), free.OutboxRows()
+	f.Effect, f.Steps = s.o.Writer.ChunkDrafts(ctx, batch.Fold(free.Records)), free.Steps()
+	s.turns.noteErasures(free)
+	if err := s.o.Writer.Write(ctx, f); err != nil {
+		return err
+	}
+	s.o.Outbox.Overtaken(next.Through)
+	return nil
+}
+
+// catchUp writes the next of a job's later writes.
+func (s *scheduler) catchUp(ctx context.Context, j pglayout.Job, through uint64) error {
+	b, err := s.o.Reader.Between(ctx, j.Through, through, s.o.Writer.RowsMax())
+	if err != nil {
+		return err
+	}
+	j.Through = through // after a restore, there may be no entry at that index
+	if !b.IsEmpty() {
+		j.Through = b.Index()
+	}
+	return s.turns.take(func() error {
+		b = s.recordsOf(j.Entry, b, s.position().Aside)
+		f := writer.Flush{Entry: j.Through, Effect: s.o.Writer.ChunkDrafts(ctx, batch.Fold(b.Records)), Steps: b.Steps()}
+		return s.turns.writeJob(ctx, j, f)
+	})
+}
+
+const noJob = 0
+
+// recordsOf returns those that belong to the job of an entry, without those that an erasure has overtaken.
+func (s *scheduler) recordsOf(job uint64, b batch.Batch, state pglayout.Aside) batch.Batch {
+	return b.Filter(func(entry uint64, r fsm.Record, later []fsm.Record) bool {
+		if state.Owner(entry, batch.Text(r.Segment)) != job {
+			return false
+		}
+		erased := s.turns.erased[batch.Text(r.ID)]
+		erases := func(e fsm.Record) bool { return e.Op == fsm.OpErase && bytes.Equal(e.ID, r.ID) }
+		return job == noJob || erased < entry || erased == entry && !slices.ContainsFunc(later, erases)
+	})
+}

@@ -1,0 +1,269 @@
+package jobs
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"headcount/fsm"
+	"headcount/internal/feed"
+	"headcount/internal/pglayout"
+	"headcount/pgsink/internal/batch"
+	"headcount/pgsink/internal/database"
+	"headcount/pgsink/internal/diff"
+	"headcount/pgsink/internal/drafts"
+	"headcount/pgsink/internal/writer"
+)
+
+// part is a piece of an entry: rows, and then a change of a whole segment.
+type part struct {
+	rows   []fsm.Record
+	change fsm.Record // none in the last part
+}
+
+// split cuts an entry after each change of a whole segment.
+func split(records []fsm.Record) (parts []part) {
+	begin := 0
+	for i, r := range records {
+		if r.Op.IsWholeSegment() {
+			parts = append(parts, part{records[begin:i], r})
+			begin = i + 1
+		}
+	}
+	return append(parts, part{rows: records[begin:]})
+}
+
+// sweep works off an entry that changes large segments. These may have millions
+// of members, too many for one transaction. So each part has steps, and the job says how many of them are done:
+//
+//	1  the rows before the change are written
+//	2  the segment is made equal to the one that takes its place, by writing only what differs; one that is emptied is done then
+//	3  the members of that other segment are deleted
+//
+// Steps 2 and 3 list what is to be done, and take a transaction for every piece of that. After a failure, such a step
+// begins again with what is left. Its first transaction puts the cursor inside the entry, so a snapshot that has part of
+// a segment shows that.
+//
+// Earlier releases deleted all members in step 2, and put the new ones in step 3. Either can go on with the work of the other.
+type sweep struct {
+	o     *Options
+	turns *turns
+	job   pglayout.Job
+	time  int64 // of the entry
+	steps int   // in all
+}
+
+// The steps of a part.
+const (
+	rowsWritten = 1 + iota
+	segmentChanged
+	otherEmptied
+	partSteps = otherEmptied
+)
+
+// Other writes wait for a piece, and a row takes ten times as long if PostgreSQL must read the disk.
+const (
+	pieceTime    = 500 * time.Millisecond
+	pieceRowsMin = 500
+	pieceRowsMax = 20_000
+	pieceChunks  = 64
+)
+
+// fitPiece returns the size of the next pieces, from that of the last ones and the time that the slowest took.
+func fitPiece(rows int, took time.Duration) int {
+	fitting := int(time.Duration(rows) * pieceTime / max(took, pieceTime/2))
+	return min(max(fitting, pieceRowsMin), pieceRowsMax)
+}
+
+func (s *sweep) run(ctx context.Context, records []fsm.Record) error {
+	parts := split(records)
+	changes, after := parts[:len(parts)-1], parts[len(parts)-1].rows
+	s.steps = len(changes)*partSteps + rowsWritten
+	if len(after) == 0 && len(changes) > 0 {
+		s.steps = (len(changes)-1)*partSteps + changes[len(changes)-1].lastStep()
+	}
+	for i, p := range changes {
+		if err := s.runPart(ctx, i*partSteps, p); err != nil {
+			return err
+		}
+	}
+	if s.job.Through > 0 {
+		return nil
+	}
+	return s.writeRows(ctx, s.steps, after)
+}
+
+func (p part) lastStep() int {
+	if p.change.Op == fsm.OpReplace {
+		return otherEmptied
+	}
+	return segmentChanged
+}
+
+// runPart does what is left of a part. before counts the steps of the earlier ones.
+func (s *sweep) runPart(ctx context.Context, before int, p part) error {
+	done := s.job.Steps - before
+	if done < rowsWritten {
+		if err := s.writeRows(ctx, before+rowsWritten, p.rows); err != nil {
+			return err
+		}
+	}
+	if done < segmentChanged {
+		if err := s.changeSegment(ctx, p.change); err != nil {
+			return err
+		}
+	}
+	if done >= otherEmptied || p.change.Op != fsm.OpReplace {
+		return nil
+	}
+	return s.emptyOther(ctx, p.change, !s.turns.overtakes && done == segmentChanged)
+}
+
+func (s *sweep) writeRows(ctx context.Context, done int, rows []fsm.Record) error {
+	return s.write(ctx, done, func(f *writer.Flush) {
+		rows = slices.DeleteFunc(rows, func(r fsm.Record) bool { return s.isErased(batch.Text(r.ID)) })
+		f.Effect, f.Steps = batch.Fold(rows), batch.AppendSteps(nil, s.o.Writer.Watches(), s.time, rows...)
+	})
+}
+
+// The refused puts of the old segment go, so that nobody puts back what was ended. A refused deletion stays, as its row
+// does, and follows that row to a new title.
+const (
+	sqlQuarantineEmpty  = `DELETE FROM quarantine WHERE incarnation = ANY($1::text[]) AND shard = $2 AND segment = $3 AND op = 'put'`
+	sqlQuarantineRename = `UPDATE quarantine SET segment = $3 WHERE incarnation = ANY($1::text[]) AND shard = $2 AND segment = $4 AND op = 'delete'`
+)
+
+func (s *sweep) changeSegment(ctx context.Context, change fsm.Record) error {
+	title, shard := batch.Text(change.Segment), int32(s.o.Shard)
+	if err := s.exec(ctx, s.job.Steps, database.SQL(sqlQuarantineEmpty, s.o.Incarnations, shard, change.Segment)); err != nil {
+		return err
+	}
+	op, rename := feed.Empty, database.Statement{}
+	if change.Op == fsm.OpReplace {
+		op, rename = feed.Replace, database.SQL(sqlQuarantineRename, s.o.Incarnations, shard, change.Segment, change.With)
+	}
+	err := s.writeDifferences(ctx, title, batch.Text(change.With), func(f *writer.Flush, members []diff.Member) {
+		now := max(s.o.Node.Feed.Facts().Now, s.time)
+		f.Effect.Puts.Exact = true
+		for _, m := range members {
+			if m.New == diff.Absent {
+				f.Effect.Deletes.Add(fsm.OpDelete, m.ID, title, 0)
+			} else {
+				f.Effect.Puts.Add(fsm.OpPut, m.ID, title, m.New)
+			}
+			if isRenewal := m.Old > now && m.New > m.Old; !isRenewal {
+				s.addStep(f, feed.Step{Op: op, ID: m.ID, Segment: title, Expiry: max(m.New, 0)})
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return s.exec(ctx, s.job.Steps+1, rename)
+}
+
+// emptyOther also puts the members into the replaced segment if that mayLack them, since an earlier release may have changed it.
+func (s *sweep) emptyOther(ctx context.Context, change fsm.Record, mayLack bool) error {
+	title, other := batch.Text(change.Segment), batch.Text(change.With)
+	err := s.writeDifferences(ctx, other, "", func(f *writer.Flush, members []diff.Member) {
+		for _, m := range members {
+			f.Effect.Deletes.Add(fsm.OpDelete, m.ID, other, 0)
+			s.addStep(f, feed.Step{Op: feed.Empty, ID: m.ID, Segment: other})
+			if mayLack {
+				f.Effect.Puts.Add(fsm.OpPut, m.ID, title, m.Old)
+				s.addStep(f, feed.Step{Op: feed.Replace, ID: m.ID, Segment: title, Expiry: m.Old})
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return s.exec(ctx, s.job.Steps+1, database.Statement{})
+}
+
+func (s *sweep) addStep(f *writer.Flush, step feed.Step) {
+	step.Time = s.time
+	f.Steps = s.o.Writer.Watches().Append(f.Steps, step)
+}
+
+// writeDifferences does a flush for each piece of the members in which a segment differs from another, or from none.
+func (s *sweep) writeDifferences(ctx context.Context, title, other string, fill func(*writer.Flush, []diff.Member)) error {
+	const doing = "a segment is being emptied or replaced"
+	s.o.Waits(doing)
+	since := s.o.Writer.Cursor.Position()
+	check := func(ctx context.Context, tx pgx.Tx) error { return s.o.Writer.Cursor.Includes(ctx, tx, since) }
+	d, err := s.o.Comparer.Compare(ctx, diff.Segments{Old: title, New: other, HasDrafts: s.o.Writer.HasDrafts()}, diff.Shard{Owns: s.owns, Check: check})
+	if err != nil {
+		return fmt.Errorf("list its members: %w", err)
+	}
+	defer d.Close()
+	for size := pieceRowsMin; d.Left > 0; {
+		s.o.Waits(fmt.Sprintf("%s: %d rows are left", doing, d.Left))
+		pieces, err := d.Take(writer.Stripes, min(s.o.Writer.RowsMax(), size))
+		if err != nil {
+			return fmt.Errorf("read the list of its members: %w", err)
+		}
+		var slowest time.Duration
+		for _, piece := range pieces {
+			var began time.Time
+			err := s.write(ctx, s.job.Steps, func(f *writer.Flush) {
+				began = time.Now()
+				fill(f, slices.DeleteFunc(piece, func(m diff.Member) bool { return s.isErased(m.ID) }))
+			})
+			if err != nil {
+				return err
+			}
+			slowest = max(slowest, time.Since(began))
+		}
+		size = fitPiece(size, slowest)
+	}
+	return s.dropChunks(ctx, d)
+}
+
+// dropChunks removes the shard's members of a draft. A chunk from before a split has those of others too.
+func (s *sweep) dropChunks(ctx context.Context, d *diff.Diff) error {
+	for numbers := range slices.Chunk(d.OwnChunks, pieceChunks) {
+		if err := s.exec(ctx, s.job.Steps, database.SQL(drafts.SQLDrop, numbers)); err != nil {
+			return err
+		}
+	}
+	for _, number := range d.SharedChunks {
+		var ids []string
+		read := func(tx pgx.Tx) error {
+			return s.o.Node.DB.ForEach(ctx, tx, database.SQL(drafts.SQLIDs, number), []any{&ids}, func() {})
+		}
+		if err := s.turns.take(func() error { return s.o.Writer.Cursor.Read(ctx, read) }); err != nil {
+			return err
+		}
+		own := slices.DeleteFunc(ids, func(id string) bool { return !s.owns([]byte(id)) })
+		if err := s.exec(ctx, s.job.Steps, database.SQL(drafts.SQLRemove, number, own)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *sweep) owns(id []byte) bool { return s.o.Outbox.Owns(s.job.Entry, id) }
+
+// isErased reports whether an erasure has overtaken the job. It is the sweep's turn.
+func (s *sweep) isErased(id string) bool { return s.turns.erased[id] > s.job.Entry }
+
+func (s *sweep) exec(ctx context.Context, done int, statement database.Statement) error {
+	return s.write(ctx, done, func(f *writer.Flush) { f.Finally = statement })
+}
+
+// write waits for its turn, has a flush filled, and records with it that done steps are complete.
+func (s *sweep) write(ctx context.Context, done int, fill func(*writer.Flush)) error {
+	return s.turns.take(func() error {
+		f := writer.Flush{Entry: s.job.Entry}
+		fill(&f)
+		s.job.Steps = done
+		if done == s.steps {
+			s.job.Through = s.job.Entry
+		}
+		return s.turns.writeJob(ctx, s.job, f)
+	})
+}

@@ -1,0 +1,178 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"headcount/internal/pgurl"
+	"headcount/pgsink/internal/database"
+)
+
+// VersionTimeout bounds connecting and reading the schema's version, which all Runs of a node may
+// wait for: a server that is frozen takes connections and never answers.
+const VersionTimeout = 30 * time.Second
+
+// ErrNewer says that a newer version of this program has been at the database.
+var ErrNewer = errors.New("the database's schema is newer than this program: update the program, or migrate down with the newer one")
+
+// migrationLock is the key of the advisory lock, "headcnt" in ASCII: of nodes that start
+// together one migrates, the others wait and find it done.
+const migrationLock int64 = 0x68656164636e74
+
+const sqlLockSchema = `SELECT pg_advisory_xact_lock($1)`
+
+// Up brings the database to the newest schema and layout, for an operator. It reports steps and warnings.
+func (s *Schema) Up(ctx context.Context, report func(doing string)) error {
+	s.warn = report
+	at, err := Version(ctx, s.db.Config().ConnConfig)
+	if err != nil {
+		return err
+	}
+	if err := s.Apply(ctx, at, Newest); err != nil {
+		return err
+	}
+	if at == 0 {
+		report = func(string) {} // nothing is converted
+	}
+	if err := s.convert(ctx, report); err != nil {
+		return fmt.Errorf("convert the table users, which stays usable: %w", err)
+	}
+	return nil
+}
+
+// Down takes back up to steps migrations, newest first.
+func Down(ctx context.Context, config *pgx.ConnConfig, steps int) error {
+	return migrating(ctx, config, func(tx pgx.Tx, version int, all []migration) (done bool, err error) {
+		if steps == 0 || version == 0 {
+			return true, nil
+		}
+		steps--
+		m := all[version-1]
+		if err := step(ctx, tx, m.down, `DELETE FROM headcount_schema WHERE version = $1`, m.version); err != nil {
+			return false, fmt.Errorf("migrate down from version %d (%s): %w", m.version, m.name, err)
+		}
+		return false, nil
+	})
+}
+
+// Apply brings a database that was found at a version to another, or leaves it at a later one.
+func (s *Schema) Apply(ctx context.Context, at, to int) error {
+	if to <= at && at <= Newest {
+		return nil
+	}
+	err := s.db.Brief(ctx, pgurl.Tx{}, func(context.Context, pgx.Tx) error { return nil }) // for the pool's guard
+	if err != nil && !database.IsSchemaMissing(err) {
+		return err
+	}
+	return migrating(ctx, s.db.Config().ConnConfig, func(tx pgx.Tx, version int, all []migration) (done bool, err error) {
+		if version >= to {
+			return true, nil
+		}
+		m := all[version]
+		err = s.sparingSubscribers(ctx, tx, func() error {
+			return step(ctx, tx, m.up, `INSERT INTO headcount_schema (version, name) VALUES ($1, $2)`, m.version, m.name)
+		})
+		if database.IsDuplicateTable(err) {
+			err = fmt.Errorf("%w: it is not Headcount's: give Headcount a database of its own, or rename that table", err)
+		}
+		if err != nil {
+			return false, fmt.Errorf("migrate up to version %d (%s): %w", m.version, m.name, err)
+		}
+		s.logger.Info("PostgreSQL's schema migrates", "version", m.version, "name", m.name)
+		return false, nil
+	})
+}
+
+// migrating calls do with the version found, in one transaction after the other, until it
+// is done. Each holds the lock, which ends with it: so it is in good hands with a pooler
+// that gives every transaction another connection.
+func migrating(ctx context.Context, config *pgx.ConnConfig, do func(tx pgx.Tx, version int, all []migration) (done bool, err error)) error {
+	all, err := migrations()
+	if err != nil {
+		return err
+	}
+	conn, err := pgurl.Dial(ctx, config)
+	if err != nil {
+		return err
+	}
+	defer pgurl.End(conn.Close)
+	for done := false; !done; {
+		err := pgurl.Transact(ctx, conn, pgurl.Tx{}, func(tx pgx.Tx) error {
+			// Waiting for another node's migration, and migrating a large table, may take
+			// longer than any flush. ctx ends both.
+			if _, err := tx.Exec(ctx, `SET LOCAL lock_timeout = 0; SET LOCAL statement_timeout = 0`); err != nil {
+				return err
+			}
+			if _, err := tx.Exec(ctx, sqlLockSchema, migrationLock); err != nil {
+				return fmt.Errorf("lock the schema: %w", err)
+			}
+			version, err := ReadVersion(ctx, tx)
+			if err != nil {
+				return err
+			}
+			if version > len(all) {
+				return fmt.Errorf("schema version %d, this program knows %d: %w", version, len(all), ErrNewer)
+			}
+			done, err = do(tx, version, all)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Version returns the schema's version. It only reads.
+func Version(ctx context.Context, config *pgx.ConnConfig) (version int, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, VersionTimeout)
+	defer cancel()
+	conn, err := pgurl.Dial(ctx, config)
+	if err != nil {
+		return 0, err
+	}
+	defer pgurl.End(conn.Close)
+	err = pgurl.Transact(ctx, conn, pgurl.Tx{Snapshot: true}, func(tx pgx.Tx) (err error) {
+		version, err = ReadVersion(ctx, tx)
+		return err
+	})
+	return version, err
+}
+
+// ReadVersion is [Version] within a transaction.
+func ReadVersion(ctx context.Context, tx pgx.Tx) (version int, err error) {
+	var exists bool
+	if err := tx.QueryRow(ctx, `SELECT to_regclass('headcount_schema') IS NOT NULL`).Scan(&exists); err != nil {
+		return 0, fmt.Errorf("look for the schema version: %w", err)
+	}
+	if !exists {
+		return 0, nil
+	}
+	if err := tx.QueryRow(ctx, `SELECT coalesce(max(version), 0) FROM headcount_schema`).Scan(&version); err != nil {
+		return 0, fmt.Errorf("read the schema version: %w", err)
+	}
+	return version, nil
+}
+
+const sqlVersionTable = `
+CREATE TABLE IF NOT EXISTS headcount_schema (
+    version    integer PRIMARY KEY,
+    name       text NOT NULL,
+    applied_at timestamptz NOT NULL DEFAULT now()
+)`
+
+// step is one migration, up or down, and its record. A table's lock is not waited for as
+// long as the migration may run, because everybody else queues behind.
+func step(ctx context.Context, tx pgx.Tx, migration, record string, arguments ...any) error {
+	for _, sql := range []string{`SET LOCAL lock_timeout = '10s'`, sqlVersionTable, migration} {
+		if _, err := tx.Exec(ctx, sql); err != nil { // without arguments: many statements at once
+			return err
+		}
+	}
+	_, err := tx.Exec(ctx, record, arguments...)
+	return err
+}

@@ -1,0 +1,131 @@
+// Package migrate creates and changes the tables: by numbered migrations, and by converting the layout of users.
+package migrate
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"headcount/pgsink/internal/database"
+)
+
+// Nodes copy to no schema that is newer than their own. So a database stays at one of these until the cluster needs
+// more, and older nodes can take part in an upgrade, and can be gone back to.
+const (
+	Released     = 6
+	Suppressions = 7
+	Feed         = 8
+	LargeLists   = 9
+	Newest       = LargeLists
+)
+
+// Schema is what a node knows of the database's schema. Any goroutine may use it.
+type Schema struct {
+	db     database.DB
+	logger *slog.Logger
+	pause  time.Duration // between the transactions of a conversion
+	warn   func(string)  // of a change that stops logical replication; nil: such a change is refused
+
+	turn       chan struct{} // a lock, held by whoever migrates
+	version    atomic.Int64  // that the database has at least
+	expiresBy  atomic.Bool
+	converting atomic.Pointer[string]
+}
+
+// New returns a Schema that knows nothing yet. A conversion pauses after each of its transactions.
+func New(db database.DB, logger *slog.Logger, pause time.Duration) *Schema {
+	return &Schema{db: db, logger: logger, pause: pause, turn: make(chan struct{}, 1)}
+}
+
+// HasExpiresBy reports whether the table users was last seen with that column.
+func (s *Schema) HasExpiresBy() bool { return s.expiresBy.Load() }
+
+// Has reports whether the database was last seen with a version or a later one.
+func (s *Schema) Has(version int) bool { return s.version.Load() >= int64(version) }
+
+// Forget is for a database that may have been set back or replaced.
+func (s *Schema) Forget() { s.version.Store(0) }
+
+// sqlVersions returns the recorded version, and the latest of which a table exists.
+const sqlVersions = `
+SELECT (SELECT coalesce(max(version), 0) FROM headcount_schema), coalesce(max(since), 0)
+FROM (VALUES ('headcount_suppressions', 7), ('headcount_feed', 8), ('headcount_drafts', 9)) AS t (name, since)
+WHERE to_regclass(name) IS NOT NULL`
+
+// Prepare makes the database ready for the copy. A dump that is loaded over a newer schema leaves the tables that it
+// does not know. Their migrations are then repeated, so that such a table always proves its version.
+func (s *Schema) Prepare(ctx context.Context) error {
+	if err := s.Ensure(ctx, Released); err != nil {
+		return err
+	}
+	var recorded, found int
+	if err := s.db.Get(ctx, database.SQL(sqlVersions), &recorded, &found); err != nil {
+		return fmt.Errorf("read the schema version: %w", err)
+	}
+	if s.Has(recorded + 1) {
+		s.Forget()
+	}
+	if err := s.Ensure(ctx, max(Released, found)); err != nil {
+		return fmt.Errorf("an older dump was loaded (if this lasts, run headcount migrate up as the tables' owner): %w", err)
+	}
+	return nil
+}
+
+// Ensure migrates to a version that is needed, unless the database is known to have it.
+func (s *Schema) Ensure(ctx context.Context, needed int) error {
+	if s.Has(needed) {
+		return nil
+	}
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if s.Has(needed) {
+		return nil
+	}
+	version, err := Version(ctx, s.db.Config().ConnConfig)
+	if err != nil {
+		return err
+	}
+	if version < Released {
+		needed = Newest
+	}
+	if err := s.Apply(ctx, version, needed); err != nil {
+		return err
+	}
+	if version == 0 { // the table is new: see KeepConverted for all others
+		if err := s.addColumn(ctx); err != nil {
+			return err
+		}
+	}
+	if _, err := s.ReadLayout(ctx); err != nil {
+		return err
+	}
+	if err := s.checkDurability(ctx); err != nil {
+		return err
+	}
+	if err := s.checkEncoding(ctx); err != nil {
+		return err
+	}
+	s.version.Store(int64(max(version, needed)))
+	return nil
+}
+
+// checkDurability warns of settings under which PostgreSQL may forget what
+// the cluster has been told is safe. They are the administrator's choice: no more is done.
+func (s *Schema) checkDurability(ctx context.Context) error {
+	var commit, fsync string
+	err := s.db.Get(ctx, database.SQL(`SELECT current_setting('synchronous_commit'), current_setting('fsync')`), &commit, &fsync)
+	if err != nil {
+		return fmt.Errorf("read PostgreSQL's settings: %w", err)
+	}
+	if commit == "off" || fsync == "off" {
+		s.logger.Warn("a crash of PostgreSQL may lose memberships that were acknowledged: turn synchronous_commit and fsync on",
+			"synchronous_commit", commit, "fsync", fsync)
+	}
+	return nil
+}

@@ -1,0 +1,104 @@
+package outbox
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"headcount/internal/wait"
+	"headcount/pgsink/internal/retry"
+)
+
+// ackMax bounds one acknowledgement. Its outcome is then unknown, and it is repeated.
+const ackMax = 10 * time.Second
+
+// Acker acknowledges flushes while the next ones go on: one Raft entry at a time, each for
+// all flushes so far. It may lag behind the flushes, but is never ahead of them.
+type Acker struct {
+	outbox Outbox
+	o      AckOptions
+	wake   wait.Wakeup
+
+	pending struct {
+		sync.Mutex
+		index uint64 // flushed up to here; never decreases
+		rows  int    // flushed since the last acknowledgement was begun
+	}
+}
+
+// AckOptions are those of [NewAcker].
+type AckOptions struct {
+	Interval          time.Duration // between acknowledgements
+	Rows              int           // that are acknowledged earlier
+	Backoff           retry.Backoff
+	Logger            *slog.Logger
+	Succeeded, Failed func() // count the attempts
+}
+
+// NewAcker returns one that has nothing to acknowledge.
+func NewAcker(ob Outbox, o AckOptions) *Acker {
+	return &Acker{outbox: ob, o: o, wake: wait.NewWakeup()}
+}
+
+// Flushed reports that PostgreSQL has everything up to index. It does not block.
+func (a *Acker) Flushed(index uint64, rows int) {
+	a.pending.Lock()
+	a.pending.index = index
+	a.pending.rows += rows
+	a.pending.Unlock()
+	a.wake.Notify()
+}
+
+// Run acknowledges until ctx ends. The first flush after a quiet time is acknowledged at
+// once, so that an idle outbox is an empty one.
+func (a *Acker) Run(ctx context.Context) {
+	var begun time.Time // of the last acknowledgement
+	for a.due(ctx, begun) {
+		begun = time.Now()
+		if err := a.Ack(ctx); err != nil {
+			if ctx.Err() != nil {
+				return
+			}
+			a.o.Failed()
+			a.o.Logger.Warn("flushed rows are not acknowledged yet; trying again", "error", err)
+			a.o.Backoff.Wait(ctx)
+			continue
+		}
+		a.o.Succeeded()
+		a.o.Backoff.Reset()
+	}
+}
+
+// due waits until there is something to acknowledge and it is time to; false when ctx ends.
+func (a *Acker) due(ctx context.Context, begun time.Time) bool {
+	timer := time.NewTimer(max(0, a.o.Interval-time.Since(begun)))
+	defer timer.Stop()
+	rested := false
+	for {
+		a.pending.Lock()
+		index, rows := a.pending.index, a.pending.rows
+		a.pending.Unlock()
+		if index > a.outbox.Acked() && (rested || rows >= a.o.Rows) {
+			return true
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-a.wake:
+		case <-timer.C:
+			rested = true
+		}
+	}
+}
+
+// Ack acknowledges at once.
+func (a *Acker) Ack(ctx context.Context) error {
+	a.pending.Lock()
+	index := a.pending.index
+	a.pending.rows = 0
+	a.pending.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, ackMax)
+	defer cancel()
+	return a.outbox.Ack(ctx, index)
+}

@@ -1,0 +1,117 @@
+// Package outbox reads a shard's outbox without gaps, and acknowledges what PostgreSQL has of it.
+package outbox
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"headcount/fsm"
+	"headcount/internal/feed"
+	"headcount/internal/wait"
+	"headcount/pgsink/internal/batch"
+)
+
+// Outbox is a part of pgsink.ClusterOutbox, which explains the methods.
+type Outbox interface {
+	Next(ctx context.Context, after uint64, rowsMax int) (fsm.OutboxBatch, error)
+	Dropped() uint64
+	Acked() uint64
+	Ack(ctx context.Context, index uint64) error
+}
+
+var (
+	// Err marks a failure that is not PostgreSQL's.
+	Err = errors.New("read the outbox")
+
+	// ErrTrimmed says that entries have left the outbox which this leader has not flushed. The cursor tells whether
+	// another leader has, or PostgreSQL was set back.
+	ErrTrimmed = errors.New("the outbox was trimmed past the cursor")
+)
+
+// Reader takes batches from an outbox, for one goroutine at a time.
+type Reader struct {
+	Outbox  Outbox
+	Watches feed.Watches
+	Linger  func() time.Duration // from a small batch to the next
+
+	// KeepsSuppressions is asked for a batch that has some. If it says no, they become plain erasures.
+	KeepsSuppressions func(context.Context) (bool, error)
+
+	due time.Time
+}
+
+// Await returns entries after an index, or none once it has waited for timeout.
+func (r *Reader) Await(ctx context.Context, after uint64, rowsMax int, timeout time.Duration) (batch.Batch, error) {
+	wait.Pause(ctx, time.Until(r.due))
+	b, err := r.next(ctx, after, rowsMax, timeout)
+	if !b.IsEmpty() && len(b.Records) < rowsMax/2 {
+		r.due = time.Now().Add(r.Linger())
+	}
+	return b, err
+}
+
+// Between returns the first of the entries between two indexes, or none if the outbox has none.
+func (r *Reader) Between(ctx context.Context, after, through uint64, rowsMax int) (batch.Batch, error) {
+	b, err := r.next(ctx, after, rowsMax, time.Millisecond)
+	b, _ = b.Cut(through)
+	return b, err
+}
+
+func (r *Reader) next(ctx context.Context, after uint64, rowsMax int, timeout time.Duration) (none batch.Batch, _ error) {
+	waiting, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	b, err := r.Outbox.Next(waiting, after, rowsMax)
+	if err != nil && waiting.Err() != nil {
+		return none, ctx.Err()
+	}
+	if err == nil && b.Indexes == nil {
+		b.Indexes, err = r.findIndexes(ctx, after, b)
+	}
+	switch {
+	case err != nil:
+		return none, fmt.Errorf("%w: %w", Err, err)
+	case b.Index <= after || b.Index > math.MaxInt64:
+		return none, fmt.Errorf("%w: asked for entries after %d, got some up to %d", Err, after, b.Index)
+	case r.Outbox.Dropped() > after: // entries may leave at any time, so this is read after the batch
+		return none, ErrTrimmed
+	}
+	decoded, err := batch.Decode(b, r.Watches)
+	if err != nil {
+		return none, fmt.Errorf("%w: %w", Err, err)
+	}
+	if err := r.admitSuppressions(ctx, decoded.Records); err != nil {
+		return none, err
+	}
+	return decoded, nil
+}
+
+// findIndexes asks an outbox that leaves out [fsm.OutboxBatch.Indexes] for the entries one by one.
+func (r *Reader) findIndexes(ctx context.Context, after uint64, b fsm.OutboxBatch) (indexes []uint64, err error) {
+	for len(indexes) < len(b.Records)-1 && r.Outbox.Dropped() <= after {
+		one, err := r.Outbox.Next(ctx, after, 1)
+		if err != nil {
+			return nil, err
+		}
+		indexes, after = append(indexes, one.Index), one.Index
+	}
+	return append(indexes, b.Index), nil
+}
+
+func (r *Reader) admitSuppressions(ctx context.Context, records []fsm.Record) error {
+	if !slices.ContainsFunc(records, batch.IsSuppression) {
+		return nil
+	}
+	if kept, err := r.KeepsSuppressions(ctx); kept || err != nil {
+		return err
+	}
+	for i := range records {
+		if batch.IsSuppression(records[i]) {
+			records[i].Expiry = 0
+		}
+	}
+	return nil
+}

@@ -1,0 +1,52 @@
+package readback
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"headcount/internal/pglayout"
+	"headcount/internal/pgurl"
+	"headcount/pgsink/internal/database"
+)
+
+// Remains is pgsink.Remains.
+type Remains struct {
+	Incarnation  string
+	HashKey      [16]byte
+	Suppressions int64
+}
+
+const sqlCommonestKey = `
+SELECT hash_key, count(*) FROM headcount_hash_keys JOIN headcount_suppressions USING (fingerprint)
+WHERE until > now() AND length(hash_key) = 16 GROUP BY hash_key ORDER BY count(*) DESC, hash_key LIMIT 1`
+
+// ReadRemains returns those in the database. It changes nothing.
+func ReadRemains(ctx context.Context, config *pgx.ConnConfig) (r Remains, err error) {
+	conn, err := pgurl.Dial(ctx, config)
+	if err != nil {
+		return r, err
+	}
+	defer pgurl.End(conn.Close)
+	tx, err := conn.BeginTx(ctx, pgurl.Of(conn).Begin(pgurl.Tx{Snapshot: true}))
+	if err != nil {
+		return r, fmt.Errorf("read the cursors: %w", err)
+	}
+	defer pgurl.End(tx.Rollback)
+	r.Incarnation, err = pglayout.LastIncarnation(ctx, tx)
+	if err == nil && r.Incarnation == "" || database.IsSchemaMissing(err) {
+		return r, errors.New("no cluster has copied to this database: check the URL. To count the rows of another table, start the nodes and run headcount import")
+	}
+	if err != nil {
+		return r, fmt.Errorf("read the cursors: %w", err)
+	}
+	var key []byte
+	err = tx.QueryRow(ctx, sqlCommonestKey).Scan(&key, &r.Suppressions)
+	if err != nil && !errors.Is(err, pgx.ErrNoRows) && !database.IsSchemaMissing(err) {
+		return r, fmt.Errorf("read the hash key: %w", err)
+	}
+	copy(r.HashKey[:], key)
+	return r, nil
+}

@@ -1,0 +1,116 @@
+// Package upkeep deletes what PostgreSQL is no longer to keep. One node at a time does that: the leader of shard 0.
+package upkeep
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"headcount/internal/wait"
+	"headcount/pgsink/internal/database"
+	"headcount/pgsink/internal/drafts"
+	"headcount/pgsink/internal/migrate"
+)
+
+// Keeper does the chores. Its fields are set once; any goroutine may use it then.
+type Keeper struct {
+	DB     database.DB
+	Schema *migrate.Schema
+	Now    func() int64 // the cluster's time
+	Logger *slog.Logger
+
+	Retention time.Duration  // of expired rows; 0: for ever
+	Every     time.Duration  // between the passes over expired rows and suppressions
+	Pause     time.Duration  // after each transaction of such a pass
+	Deleted   func(rows int) // by such a transaction
+
+	failures sync.Map // errors, by the name of the chore
+}
+
+type chore struct {
+	name         string
+	first, every time.Duration
+	do           func(context.Context) error
+}
+
+const (
+	scrubEvery = 10 * time.Second
+	retryEvery = 5 * time.Second
+
+	// A chore works a tenth of the time at most, also while it fails.
+	restFactor = 9
+	restMax    = 30 * time.Minute
+)
+
+// Run works until ctx ends.
+func (k *Keeper) Run(ctx context.Context) {
+	scrub := func(ctx context.Context) error { return drafts.Scrub(ctx, k.DB, k.Now()) }
+	chores := []chore{
+		{"removing erased users from headcount_drafts", scrubEvery, scrubEvery, scrub},
+		{"deleting suppressions that are over", min(time.Minute, k.Every), k.Every, k.expireSuppressions},
+	}
+	if k.Retention > 0 {
+		chores = append(chores, chore{"deleting rows that expired long ago", 0, k.Every, k.retain})
+	}
+	var running sync.WaitGroup
+	for _, c := range chores {
+		running.Go(func() { k.repeat(ctx, c) })
+	}
+	running.Wait()
+}
+
+func (k *Keeper) repeat(ctx context.Context, c chore) {
+	defer k.failures.Delete(c.name)
+	wait.Pause(ctx, c.first)
+	for ctx.Err() == nil {
+		wait.Pause(ctx, k.attempt(ctx, c))
+	}
+}
+
+// attempt does a chore, and returns how long to wait then.
+func (k *Keeper) attempt(ctx context.Context, c chore) time.Duration {
+	if !k.Schema.Has(migrate.Released) { // the copy says why
+		return min(c.every, time.Second)
+	}
+	began := time.Now()
+	err := database.Explain(c.do(ctx))
+	rest := min(restFactor*time.Since(began), restMax)
+	if err == nil || ctx.Err() != nil {
+		k.failures.Delete(c.name)
+		return max(c.every, rest)
+	}
+	if _, known := k.failures.Swap(c.name, err); !known {
+		k.Logger.Warn(c.name+" has failed; trying again", "error", err)
+	}
+	if _, answered := database.ServerError(err); !answered { // the time went into waiting
+		return retryEvery
+	}
+	return max(retryEvery, rest)
+}
+
+// Failures names the chores whose last attempt has failed, each with its error.
+func (k *Keeper) Failures() (all []string) {
+	for name, err := range k.failures.Range {
+		all = append(all, fmt.Sprintf("%s fails: %s", name, err))
+	}
+	slices.Sort(all)
+	return all
+}
+
+// A row that is renewed meanwhile stays: PostgreSQL looks at the outer condition again once it has the lock.
+const sqlExpireSuppressions = `
+WITH deleted AS (DELETE FROM headcount_suppressions WHERE until < least(now(), to_timestamp($1::bigint))
+    AND ctid = ANY (ARRAY(SELECT ctid FROM headcount_suppressions WHERE until < least(now(), to_timestamp($1::bigint)) LIMIT 5000)) RETURNING 1)
+SELECT EXISTS (TABLE deleted)`
+
+func (k *Keeper) expireSuppressions(ctx context.Context) error {
+	var more bool
+	err := k.DB.Get(ctx, database.SQL(`SELECT to_regclass('headcount_suppressions') IS NOT NULL`), &more)
+	for more && err == nil {
+		err = k.DB.Get(ctx, database.SQL(sqlExpireSuppressions, k.Now()), &more)
+	}
+	return err
+}

@@ -1,0 +1,170 @@
+package writer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"headcount/internal/feed"
+	"headcount/internal/pglayout"
+	"headcount/internal/pgurl"
+	"headcount/pgsink/internal/database"
+)
+
+// ErrFenced says that the database is not as this leader has left it: another one has flushed, PostgreSQL was set back, or
+// the feed is not as it was read. Nothing of the transaction took effect.
+var ErrFenced = errors.New("another leader moved the cursor, or the feed of changes has moved on")
+
+// stateFenced is what headcount_advance raises.
+const stateFenced = "ZHC01"
+
+// Position is how much of a shard's log the database has.
+type Position struct {
+	At    pglayout.Cursor
+	Aside pglayout.Aside // is stored only if its jobs hold segments
+
+	written time.Time // by the transaction that has brought the database there
+}
+
+// After returns the position that has all entries up to an index.
+func After(index uint64) Position { return With(pglayout.Aside{Through: index}) }
+
+// With returns the position that goes with some jobs.
+func With(a pglayout.Aside) Position { return Position{At: a.Cursor(), Aside: a} }
+
+// Cursor owns a shard's row of headcount_cursor, and fences every transaction of its copy. One that writes succeeds only
+// if the row has the index and the time that the last one has left, and the same segments are watched. The time tells
+// apart the transactions that leave the index alone, some of which a standby may lack.
+//
+// Any goroutine may call Position and Includes.
+type Cursor struct {
+	db          database.DB
+	incarnation string
+	shard       int32
+	position    atomic.Pointer[Position]
+	watches     feed.Watches
+}
+
+// Position returns what the last transaction has left.
+func (c *Cursor) Position() Position { return *c.position.Load() }
+
+const (
+	sqlOpen      = `INSERT INTO headcount_cursor AS c (incarnation, shard, index) VALUES ($1, $2, $3)` + sqlOrRead
+	sqlOpenAside = `INSERT INTO headcount_cursor AS c (incarnation, shard, index, aside) VALUES ($1, $2, $3, $4::text::jsonb)` + sqlOrRead
+	sqlOrRead    = ` ON CONFLICT (incarnation, shard) DO UPDATE SET index = c.index RETURNING index, updated_at, ` + pglayout.SQLAside
+
+	sqlPeek = `SELECT coalesce(max(index), 0), coalesce(max(updated_at), 'epoch') FROM headcount_cursor WHERE incarnation = $1 AND shard = $2`
+
+	// If the time differs, the function gets NULL for the index that it is to find. Its last argument exists from migration 8 on.
+	sqlAdvanceFrom = `
+SELECT now() FROM headcount_advance($1, $2,
+    (SELECT $3::bigint FROM headcount_cursor WHERE incarnation = $1 AND shard = $2 AND updated_at = $5 FOR UPDATE), $4`
+	sqlAdvance        = sqlAdvanceFrom + `)`
+	sqlAdvanceWatched = sqlAdvanceFrom + `, $6)`
+
+	sqlSetAside = `UPDATE headcount_cursor SET aside = $3::text::jsonb WHERE incarnation = $1 AND shard = $2`
+)
+
+// Open reads the row, or creates it at first. Either way it locks it, and so waits for the outcome of a transaction that
+// is about to move it: a COMMIT of this leader that got no answer, or a flush of the one before.
+func (c *Cursor) Open(ctx context.Context, first Position) error {
+	s := database.SQL(sqlOpen, c.incarnation, c.shard, int64(first.At))
+	if text := first.Aside.Text(); text != nil {
+		s = database.SQL(sqlOpenAside, append(s.Arguments, text)...)
+	}
+	var found Position
+	var aside *string
+	err := c.db.Get(ctx, s, &found.At, &found.written, &aside)
+	if err == nil {
+		found.Aside, err = pglayout.ParseAside(found.At, aside)
+	}
+	if err != nil {
+		return fmt.Errorf("read the cursor: %w", err)
+	}
+	c.position.Store(&found)
+	return nil
+}
+
+// Peek returns the cursor of any shard without locking it; 0 if there is none.
+func (c *Cursor) Peek(ctx context.Context, shard uint32) (at pglayout.Cursor, err error) {
+	err = c.db.Get(ctx, database.SQL(sqlPeek, c.incarnation, int32(shard)), &at, nil)
+	return at, err
+}
+
+// queueAdvance adds the compare-and-set to a transaction. Call committed once that is.
+func (c *Cursor) queueAdvance(b *pgx.Batch, to Position) (committed func()) {
+	from := c.Position()
+	s := database.SQL(sqlAdvance, c.incarnation, c.shard, int64(from.At), int64(to.At), from.written)
+	if c.watches.Revision != 0 {
+		s = database.SQL(sqlAdvanceWatched, append(s.Arguments, c.watches.Revision)...)
+	}
+	b.Queue(s.SQL, s.Arguments...).QueryRow(func(row pgx.Row) error { return row.Scan(&to.written) })
+	if from.Aside.Held() != nil || to.Aside.Held() != nil {
+		b.Queue(sqlSetAside, c.incarnation, c.shard, to.Aside.Text())
+	}
+	return func() { c.position.Store(&to) }
+}
+
+// Querier is a transaction, or a connection that is in one.
+type Querier interface {
+	QueryRow(ctx context.Context, sql string, arguments ...any) pgx.Row
+}
+
+// Includes returns [ErrFenced] unless a transaction sees all that was written up to a position. It is for work that runs
+// beside later flushes, and does not depend on them.
+func (c *Cursor) Includes(ctx context.Context, tx Querier, since Position) error {
+	return c.require(ctx, tx, func(found Position) bool {
+		return found.At.Index() >= since.At.Index() && !found.written.Before(since.written)
+	})
+}
+
+func (c *Cursor) require(ctx context.Context, tx Querier, holds func(found Position) bool) error {
+	var found Position
+	err := c.db.RoundTrip(ctx, func(ctx context.Context) error {
+		return tx.QueryRow(ctx, sqlPeek, c.incarnation, c.shard).Scan(&found.At, &found.written)
+	})
+	if err == nil && !holds(found) {
+		return ErrFenced
+	}
+	return err
+}
+
+// Equal reports whether one transaction has left both positions.
+func (p Position) Equal(other Position) bool {
+	return p.At == other.At && p.written.Equal(other.written)
+}
+
+// Right after millions of rows were deleted, PostgreSQL takes a segment for larger than it is. The cost that the first
+// setting gives to a query without an index would have that compiled.
+var byIndex = pgurl.Tx{Settings: map[string]string{"enable_seqscan": "off", "jit": "off"}}
+
+// Read calls do in a transaction that finds the database at the Position. The flush that follows is fenced too, but
+// PostgreSQL may have been behind while it was read.
+func (c *Cursor) Read(ctx context.Context, do func(pgx.Tx) error) error {
+	var tx pgx.Tx
+	err := c.db.RoundTrip(ctx, func(ctx context.Context) (err error) {
+		tx, err = c.db.Start(ctx, byIndex)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	defer pgurl.End(tx.Rollback)
+	if err := c.require(ctx, tx, c.Position().Equal); err != nil {
+		return err
+	}
+	return do(tx)
+}
+
+// CheckEvery is how often a copy that writes nothing should call [Cursor.Check]. The shards that were split from its
+// own may be busy, and copy nothing until it has noticed that PostgreSQL was set back.
+const CheckEvery = 5 * time.Second
+
+// Check returns [ErrFenced] unless the database is at the Position.
+func (c *Cursor) Check(ctx context.Context) error {
+	return c.Read(ctx, func(pgx.Tx) error { return nil })
+}

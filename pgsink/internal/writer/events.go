@@ -1,0 +1,68 @@
+package writer
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"headcount/internal/feed"
+	"headcount/internal/pgurl"
+)
+
+// Watches returns the watched segments as of [Writer.Refresh].
+func (w *Writer) Watches() feed.Watches { return w.Cursor.watches }
+
+// readWatches first gives a database that was set back the watches that it lacks, so that the writes with which it is
+// refilled give their events.
+func (w *Writer) readWatches(ctx context.Context) error {
+	read := func(ctx context.Context, tx pgx.Tx) (err error) {
+		w.Cursor.watches, err = feed.ReadWatches(ctx, tx)
+		return err
+	}
+	err := w.node.DB.Brief(ctx, pgurl.Tx{Snapshot: true}, read)
+	if err == nil && w.node.Feed.Lacks(w.Watches()) {
+		if err := w.node.Feed.Align(ctx); err != nil {
+			return fmt.Errorf("give PostgreSQL a watch that it lacks (if this lasts, run headcount migrate up as the tables' owner, or headcount unwatch): %w", err)
+		}
+		err = w.node.DB.Brief(ctx, pgurl.Tx{Snapshot: true}, read)
+	}
+	if err != nil {
+		return fmt.Errorf("learn which segments are watched: %w", err)
+	}
+	return nil
+}
+
+// findEvents turns the steps of the next flushes into their events.
+func (w *Writer) findEvents(ctx context.Context, flushes ...*Flush) error {
+	if w.node.Feed.Lacks(w.Watches()) { // a database that was set back to before that watch would not fence the flush
+		return ErrFenced
+	}
+	var steps []feed.Step
+	for _, f := range flushes {
+		steps = append(steps, f.Steps...)
+		if w.Watches().Revision != 0 {
+			f.events.SQL = f.FeedSQL
+		}
+	}
+	if len(steps) == 0 {
+		return nil
+	}
+	var replay *feed.Replay
+	err := w.Cursor.Read(ctx, func(tx pgx.Tx) error {
+		return w.node.DB.RoundTrip(ctx, func(ctx context.Context) (err error) {
+			replay, err = w.Watches().Begin(ctx, tx, steps)
+			return err
+		})
+	})
+	if err != nil {
+		w.resize(0, err)
+		return fmt.Errorf("read the members of watched segments: %w", err)
+	}
+	for _, f := range flushes {
+		if len(f.Steps) > 0 {
+			f.events.SQL, f.events.Arguments = replay.Record(f.Steps, w.node.Feed.Facts().Now)
+		}
+	}
+	return nil
+}

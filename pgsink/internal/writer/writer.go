@@ -1,0 +1,198 @@
+// Package writer turns batches into transactions. Each is built by transaction.commit, and fenced by the [Cursor].
+//
+// A plain flush deletes and upserts its rows. A [Route] has the same result:
+//
+//	insert   many new rows take a plain INSERT                          insert.go
+//	renew    neighbouring rows are first renewed in small transactions  renew.go
+//	overlap  a large batch is written on several connections            overlap.go
+//	bisect   refused rows are found, and go to the quarantine           bisect.go
+//	chunk    the members of a large draft are appended elsewhere        segments.go
+//	expand   a change of small segments becomes rows                    segments.go
+//	sweep    a change of large segments takes many flushes              package jobs
+package writer
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"headcount/internal/feed"
+	"headcount/pgsink/internal/batch"
+	"headcount/pgsink/internal/database"
+	"headcount/pgsink/internal/drafts"
+	"headcount/pgsink/internal/migrate"
+	"headcount/pgsink/internal/retry"
+)
+
+// Node is what the writers of a node share. Its exported fields are set once.
+type Node struct {
+	DB     database.DB
+	Schema *migrate.Schema
+	Feed   *feed.Feed
+
+	RowsMax     int // of a batch
+	PieceRows   int // of a round trip; the least sizes for the routes follow from it
+	Connections int // for catching up
+	LockTimeout time.Duration
+	Took        func(Route) // counts
+
+	behind     atomic.Int64 // writers whose last batch was large: they share the Connections
+	drafts     drafts.Sizes
+	migrations retry.Breaker // see [Writer.TakesLargeLists]
+}
+
+// Route is a way in which rows reach the database, other than a plain flush.
+type Route string
+
+// The routes.
+const (
+	Inserted   Route = "insert"
+	Renewed    Route = "renew"
+	Overlapped Route = "overlap"
+	Bisected   Route = "bisect"
+	Chunked    Route = "chunk"
+	Expanded   Route = "expand"
+	Swept      Route = "sweep"
+)
+
+// Routes are all of them.
+var Routes = []Route{Inserted, Renewed, Overlapped, Bisected, Chunked, Expanded, Swept}
+
+// Shard is what a writer needs to know of its own.
+type Shard struct {
+	Incarnation string
+	Number      uint32
+	HashKey     [16]byte
+	Owns        batch.Owns
+	Upgraded    func() bool // all nodes know chunks and jobs
+	Committed   func(f Flush, refused int, took time.Duration)
+	Logger      *slog.Logger
+}
+
+// Writer writes the flushes of one shard, for one leadership. One goroutine at a time may write; any may ask.
+type Writer struct {
+	Cursor *Cursor
+
+	node      *Node
+	shard     Shard
+	rowsMax   atomic.Int64
+	hasDrafts atomic.Bool // see [drafts.SQLUsable]; as of the session's cursor or later
+	behind    atomic.Bool
+	trips     atomic.Int64 // to PostgreSQL: see [errNoTurn]
+
+	overlaps, inserts, renewals retry.Breaker
+}
+
+// New returns a Writer. Before it writes, and after every failure, call [Cursor.Open] and [Writer.Refresh].
+func New(n *Node, s Shard) *Writer {
+	w := &Writer{node: n, shard: s, Cursor: &Cursor{db: n.DB, incarnation: s.Incarnation, shard: int32(s.Number)}}
+	w.rowsMax.Store(int64(n.RowsMax))
+	return w
+}
+
+// Refresh learns which segments are watched, and whether there are chunks.
+func (w *Writer) Refresh(ctx context.Context) error {
+	if err := w.readWatches(ctx); err != nil {
+		return err
+	}
+	return w.lookForDrafts(ctx)
+}
+
+// Flush is one transaction.
+type Flush struct {
+	To         Position
+	Entry      uint64 // the last one with rows in it; 0 if it copies none
+	OutboxRows int    // that it passes
+	Effect     batch.Effect
+	Finally    database.Statement // after the rows
+	Steps      []feed.Step
+	FeedSQL    string // runs under the feed's lock, if there are watches but no steps
+
+	result any                // unless nil, the row of Finally is scanned into it
+	events database.Statement // of the steps
+}
+
+// Write does a flush. Unless it is [ErrFenced], an error leaves open what happened.
+func (w *Writer) Write(ctx context.Context, f Flush) error {
+	if err := w.findEvents(ctx, &f); err != nil {
+		return err
+	}
+	return w.write(ctx, f)
+}
+
+// write is Write for a flush whose events are known.
+func (w *Writer) write(ctx context.Context, f Flush) error {
+	began := time.Now()
+	err := w.transact(ctx, func(t *transaction) error { return t.commit(ctx, f, t.addRows) })
+	if _, refused := database.Refusal(err); refused {
+		w.node.Took(Bisected)
+		err = w.transact(ctx, func(t *transaction) error { return t.commit(ctx, f, t.bisectRows) })
+	}
+	w.resize(time.Since(began), err)
+	if err != nil {
+		return fmt.Errorf("flush: %w", err)
+	}
+	return nil
+}
+
+// RowsMax bounds a batch and a statement. It is less than the node's while PostgreSQL is too slow for that.
+func (w *Writer) RowsMax() int { return int(w.rowsMax.Load()) }
+
+func (w *Writer) pieceRows() int { return min(w.RowsMax(), w.node.PieceRows) }
+
+// resize fits the next batches to how one went. A statement that is too slow costs its whole time limit, so they double
+// only if that leaves room. A flush may also take long although no statement does, because many rows are refused.
+func (w *Writer) resize(took time.Duration, err error) {
+	rows := w.RowsMax()
+	switch limit := w.node.DB.StatementMax(); {
+	case database.IsTooSlow(err):
+		rows = w.pieceRows() / 2
+	case err != nil:
+	case took < limit/4:
+		rows = min(2*rows, w.node.RowsMax)
+	case took > limit:
+		rows /= 2
+	}
+	w.rowsMax.Store(int64(max(rows, 1)))
+}
+
+// Plan folds a batch without changes of whole segments. It does no I/O, and may run beside a flush.
+func (w *Writer) Plan(b batch.Batch) []batch.Slice {
+	if len(b.Records) < w.RowsMax()/2 || b.FillsDraft() { // one connection keeps up
+		return b.Slices(1)
+	}
+	return b.Slices(w.connections())
+}
+
+// WriteSlices moves the cursor over the slices of a [Writer.Plan], by the route that suits them.
+func (w *Writer) WriteSlices(ctx context.Context, all []batch.Slice) error {
+	if len(all) == 1 {
+		all[0].Effect = w.ChunkDrafts(ctx, all[0].Effect)
+	}
+	flushes := make([]*Flush, len(all))
+	for i, s := range all {
+		flushes[i] = &Flush{To: After(s.Index), Entry: s.Index, OutboxRows: s.OutboxRows, Effect: s.Effect, Steps: s.Steps}
+	}
+	if err := w.findEvents(ctx, flushes...); err != nil {
+		return err
+	}
+	renews := w.renewsPages(ctx, all[0].Effect.Puts)
+	if !renews && len(all) > 1 && w.connections() >= len(all) {
+		done, err := w.overlap(ctx, all, flushes)
+		if err != nil {
+			return err
+		}
+		flushes = flushes[done:]
+	}
+	for _, f := range flushes {
+		if renews {
+			f.Effect.Puts = w.renew(ctx, f.Effect)
+		}
+		if err := w.write(ctx, *f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
