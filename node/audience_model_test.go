@@ -213,9 +213,7 @@ func TestAudiencesAndLookupsEqualPlainSets(t *testing.T) {
 		}
 	}
 	rounds()
-	if err := first.Split(shards); err != nil {
-		t.Fatal(err)
-	}
+	mustSplit(t, first, shards)
 	eventually(t, "the shards have split and moved", func() bool {
 		round()
 		core := first.shards.Core()

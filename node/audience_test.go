@@ -46,9 +46,7 @@ func TestEightClientsSeeTheOldListOrTheNew(t *testing.T) {
 		for i := range records {
 			records[i] = put(fmt.Sprint("u", i), title, nextWeek)
 		}
-		if _, err := writer.WriteAll(records, make([]fsm.Status, users)); err != nil {
-			t.Fatal(err)
-		}
+		mustWriteAll(t, writer, records)
 	}
 	upload("all", 200)
 	ctx, stop := context.WithCancel(t.Context())
@@ -71,9 +69,7 @@ func TestEightClientsSeeTheOldListOrTheNew(t *testing.T) {
 	}
 	for round := range repeats(t, 48) {
 		upload("new", 100*(1+round%2))
-		if _, err := writer.Replace([]byte("list"), []byte("new"), nil); err != nil {
-			t.Fatal(err)
-		}
+		mustReplace(t, writer, "list", "new")
 	}
 }
 
@@ -156,9 +152,7 @@ func TestTheLargestRepliesFitBetweenNodes(t *testing.T) {
 		records = append(records, put("ann", fmt.Sprintf("%s%06d", strings.Repeat("<", fsm.NameBytesMax-6), i), nextWeek))
 	}
 	for chunk := range slices.Chunk(records, 5000) {
-		if _, err := holder.WriteAll(chunk, make([]fsm.Status, len(chunk))); err != nil {
-			t.Fatal(err)
-		}
+		mustWriteAll(t, holder, chunk)
 	}
 	for _, n := range []*Node{holder, empty} {
 		lookUp := func(times int) (users [][]fsm.Membership, err error) {

@@ -256,10 +256,12 @@ func startShard(t *testing.T) (c *testCluster, replicas []*replica.Replica) {
 			replicas = append(replicas, n.shards.Core().Shards[0].Replica.Load())
 		}
 	}
-	eventually(t, "the preferred leader leads", func() bool { return replicas[0].SettledTerm() != 0 }, func() any { return preferred })
-	if _, _, err := leader.Write(put("ann", "s", nextWeek)); err != nil {
-		t.Fatal(err)
+	awaitLeader := func() {
+		eventually(t, "the preferred leader leads", func() bool { return replicas[0].SettledTerm() != 0 }, func() any { return preferred })
 	}
+	awaitLeader()
+	mustWrite(t, leader, put("ann", "s", nextWeek))
+	awaitLeader() // the write may have outlasted an election
 	return c, replicas
 }
 
@@ -285,8 +287,7 @@ func TestAllNodesMoveAtOnce(t *testing.T) {
 		}
 		return true
 	}, func() any { return nil })
-	var err error
-	eventually(t, "a write", func() bool { _, _, err = c.nodes["n1"].Write(put("ann", "s", nextWeek)); return err == nil }, func() any { return err })
+	mustWrite(t, c.nodes["n1"], put("ann", "s", nextWeek))
 	var old []Addresses
 	for _, move := range []struct {
 		name string

@@ -26,9 +26,7 @@ func TestReplicaThatDiffersFromAMajorityHeals(t *testing.T) {
 	c := newTestCluster(t, 3, 1)
 	c.startAll()
 	for i, id := range c.nodes["n1"].document.Applied().Holders(0)[:2] { // the preferred leader first
-		if _, _, err := c.nodes[id].Write(put(fmt.Sprint(i), "s", nextWeek)); err != nil {
-			t.Fatal(err)
-		}
+		mustWrite(t, c.nodes[id], put(fmt.Sprint(i), "s", nextWeek))
 		c.sameEverywhere()
 		altered := c.nodes[id].shards.Core().Shards[0].Replica.Load()
 		alter(altered)
@@ -48,9 +46,7 @@ func TestNoWritesWhileReplicasDifferWithoutAMajority(t *testing.T) {
 	testenv.Slow(t)
 	c := newTestCluster(t, 3, 1)
 	c.startAll()
-	if _, _, err := c.nodes["n1"].Write(put("ann", "s", nextWeek)); err != nil {
-		t.Fatal(err)
-	}
+	mustWrite(t, c.nodes["n1"], put("ann", "s", nextWeek))
 	c.stop("n3")
 	c.awaitReady()
 	alter(c.nodes["n1"].shards.Core().Shards[0].Replica.Load())

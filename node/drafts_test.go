@@ -20,13 +20,9 @@ func TestLateWritesToSpentDraftsAreRemoved(t *testing.T) {
 	const lookalike = "vip.new-CUSTOMERSOFTODAY"
 	for _, with := range []string{lookalike, lookalike, used} {
 		c.upload(n, with, 30)
-		if _, err := n.Replace([]byte("vip"), []byte(with), nil); err != nil {
-			t.Fatal(err)
-		}
+		mustReplace(t, n, "vip", with)
 	}
-	if _, _, err := n.Empty([]byte(emptied)); err != nil {
-		t.Fatal(err)
-	}
+	mustEmpty(t, n, emptied)
 
 	for _, title := range []string{lookalike, open, used, emptied} {
 		c.upload(n, title, 10)

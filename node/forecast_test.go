@@ -24,9 +24,7 @@ func TestEveryNodeLooksAhead(t *testing.T) {
 				continue
 			}
 			// Half an hour beside the full day, as a bucket may end a minute late.
-			if _, _, err := c.nodes["n1"].Write(put(id, title, now.Add(time.Duration(u%days)*24*time.Hour+30*time.Minute))); err != nil {
-				t.Fatal(err)
-			}
+			mustWrite(t, c.nodes["n1"], put(id, title, now.Add(time.Duration(u%days)*24*time.Hour+30*time.Minute)))
 		}
 	}
 	const day = 24 * 60 * 60

@@ -28,11 +28,7 @@ func TestDamagedReplicasHeal(t *testing.T) {
 			c.awaitVoters()
 			c.stop("n3")
 			for i := range 50 {
-				var err error
-				eventually(t, "the write is acknowledged", func() bool { // with one follower, a leader is quick to step down
-					_, _, err = c.nodes["n1"].Write(put(fmt.Sprint(i), "s", nextWeek))
-					return err == nil
-				}, func() any { return err })
+				mustWrite(t, c.nodes["n1"], put(fmt.Sprint(i), "s", nextWeek))
 			}
 			c.stop("n1")
 			c.stop("n2")
@@ -60,9 +56,7 @@ func TestDamagedReplicasHeal(t *testing.T) {
 				}
 			}
 			c.awaitVoters()
-			if _, _, err := n2.Write(put("another", "s", nextWeek)); err != nil {
-				t.Error(err)
-			}
+			mustWrite(t, n2, put("another", "s", nextWeek))
 			c.sameEverywhere()
 		})
 	}
@@ -73,9 +67,7 @@ func TestDamagedReplicaWaitsForAnUpgrade(t *testing.T) {
 	c := newTestCluster(t, 3, 1)
 	c.startAll()
 	c.awaitVoters()
-	if _, _, err := c.nodes["n1"].Write(put("ann", "s", nextWeek)); err != nil {
-		t.Fatal(err)
-	}
+	mustWrite(t, c.nodes["n1"], put("ann", "s", nextWeek))
 	c.stop("n3")
 	if err := os.RemoveAll(filepath.Join(c.dir, "n3", "groups", "shard-0")); err != nil {
 		t.Fatal(err)

@@ -65,10 +65,7 @@ func TestOneShardDownCostsThatShard(t *testing.T) {
 	long(t)
 	c := startPlaced(t, 5, 2)
 	lost, kept := userOf(c.nodes["n1"], 0), userOf(c.nodes["n1"], 1)
-	version, err := c.nodes["n1"].WriteAll([]fsm.Record{put(lost, "s", nextWeek), put(kept, "s", nextWeek)}, make([]fsm.Status, 2))
-	if err != nil {
-		t.Fatal(err)
-	}
+	version := mustWriteAll(t, c.nodes["n1"], []fsm.Record{put(lost, "s", nextWeek), put(kept, "s", nextWeek)})
 	for id := range c.nodes {
 		c.count(id, "s")
 	}
@@ -90,9 +87,7 @@ func TestOneShardDownCostsThatShard(t *testing.T) {
 			if _, _, err := n.Empty([]byte("s")); !errors.As(err, new(*NotApplied)) {
 				t.Errorf("%s: emptying a segment in some shards only: %v", id, err)
 			}
-			if _, _, err := n.Write(put(kept, "s", nextWeek)); err != nil {
-				t.Errorf("%s: a write to the other shard: %v", id, err)
-			}
+			mustWrite(t, n, put(kept, "s", nextWeek))
 			for _, r := range []Read{{}, {Linearizable: true}, {Min: version}} {
 				if got, err := n.User(r, []byte(kept)); err != nil || len(got) != 1 {
 					t.Errorf("%s: %+v of the other shard: %v, %v", id, r, got, err)
@@ -158,9 +153,7 @@ func TestShardsOpenWithoutTheClusterGroup(t *testing.T) {
 			c.startAgain(id)
 		}
 		c.awaitReady()
-		if _, _, err := c.nodes[holders[0]].Write(put(fmt.Sprint(round), "s", nextWeek)); err != nil {
-			t.Fatal(err)
-		}
+		mustWrite(t, c.nodes[holders[0]], put(fmt.Sprint(round), "s", nextWeek))
 		if got := c.count(holders[1], "s"); got != int64(round+1) {
 			t.Errorf("%d users, want %d", got, round+1)
 		}
@@ -173,9 +166,7 @@ func TestTheDocumentSpreadsWithoutTheClusterGroup(t *testing.T) {
 	c := startPlaced(t, 4, 1)
 	n := c.nodes["n1"]
 	c.stop("n3")
-	if err := n.Split(2); err != nil {
-		t.Fatal(err)
-	}
+	mustSplit(t, n, 2)
 	eventually(t, "two shards", func() bool { return len(n.shards.Core().Established()) == 2 }, func() any { return n.document.Newest().Shards })
 	c.stop("n4")
 	c.stop("n2")

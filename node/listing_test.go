@@ -193,9 +193,7 @@ func TestListOfSegmentsEqualsPlainSets(t *testing.T) {
 			round()
 		}
 	}
-	if err := first.Split(shards); err != nil {
-		t.Fatal(err)
-	}
+	mustSplit(t, first, shards)
 	eventually(t, "the shard has split and moved", func() bool {
 		round()
 		core := first.shards.Core()

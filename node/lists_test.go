@@ -16,16 +16,19 @@ import (
 	"headcount/node/internal/peers"
 )
 
-// upload puts so many new users into a segment.
-func (c *testCluster) upload(on *Node, segment string, users int) {
-	c.t.Helper()
-	records := make([]fsm.Record, users)
+// newUsers returns records that put count new users into a segment.
+func newUsers(segment string, count int) []fsm.Record {
+	records := make([]fsm.Record, count)
 	for i := range records {
 		records[i] = put(fmt.Sprintf("%s-%d", segment, i), segment, nextWeek)
 	}
-	if _, err := on.WriteAll(records, make([]fsm.Status, users)); err != nil {
-		c.t.Fatal(err)
-	}
+	return records
+}
+
+// upload puts new users into a segment.
+func (c *testCluster) upload(on *Node, segment string, users int) {
+	c.t.Helper()
+	mustWriteAll(c.t, on, newUsers(segment, users))
 }
 
 // awaitLists waits until the nodes know of each other that they can change whole lists.
@@ -41,15 +44,25 @@ func TestListIsEmptiedInAllShards(t *testing.T) {
 	c.startAll()
 	c.awaitLists()
 	c.upload(c.nodes["n1"], "sports", 100)
-	status, at, err := c.nodes["n2"].Empty([]byte("sports"))
-	if err != nil || status != fsm.Emptied || len(at) != 4 {
-		t.Fatalf("emptying: %v, %v, %v", status, at, err)
+	var status fsm.Status
+	var at []ShardIndex
+	mayBeEmpty := false
+	empty := func() (err error) {
+		status, at, err = c.nodes["n2"].Empty([]byte("sports"))
+		mayBeEmpty = mayBeEmpty || errors.As(err, new(*Unknown))
+		return err
+	}
+	mustSucceed(t, empty)
+	emptied := status == fsm.Emptied || mayBeEmpty && status == fsm.Absent
+	if !emptied || len(at) != 4 {
+		t.Fatalf("emptying: %v, %v", status, at)
 	}
 	if n, err := c.nodes["n3"].Count(Read{Min: at}, []byte("sports")); n != 0 || err != nil {
 		t.Errorf("%d users are left, %v", n, err)
 	}
-	if status, _, err = c.nodes["n2"].Empty([]byte("sports")); err != nil || status != fsm.Absent {
-		t.Errorf("emptying again: %v, %v", status, err)
+	mustSucceed(t, empty)
+	if status != fsm.Absent {
+		t.Errorf("emptying again: %v", status)
 	}
 	c.sameEverywhere()
 }
@@ -185,17 +198,11 @@ func TestListsWaitForAllNodesOnce(t *testing.T) {
 	c.start(c.addresses[2], "")
 	c.awaitReady()
 	c.awaitLists()
-	if status, _, err := n.Write(suppress); err != nil || status != fsm.Erased {
-		t.Fatalf("suppressing a user: %v, %v", status, err)
-	}
-	if status, _, err := n.Write(put("ann", "sports", nextWeek)); err != nil || status != fsm.Suppressed {
-		t.Errorf("putting a suppressed user: %v, %v", status, err)
-	}
+	wantStatus(t, n, suppress, fsm.Erased, fsm.Erased)
+	wantStatus(t, n, put("ann", "sports", nextWeek), fsm.Suppressed, fsm.Suppressed)
 	c.stop("n3")
 	eventually(t, "n3 is missed", func() bool { return n.peers.LowestVersion() == 1 }, func() any { return n.peers.LowestVersion() })
-	if _, _, err := n.Empty([]byte("sports")); err != nil {
-		t.Errorf("emptying a segment while a node is away: %v", err)
-	}
+	mustEmpty(t, n, "sports") // although a node is away
 }
 
 func TestReadersSeeTheOldListOrTheNew(t *testing.T) {
@@ -219,9 +226,7 @@ func TestReadersSeeTheOldListOrTheNew(t *testing.T) {
 	}
 	for round := range 6 {
 		c.upload(c.nodes["n1"], "sports-new", 1000*(1+round%2))
-		if _, err := c.nodes["n2"].Replace([]byte("sports"), []byte("sports-new"), nil); err != nil {
-			t.Fatal(err)
-		}
+		mustReplace(t, c.nodes["n2"], "sports", "sports-new")
 	}
 }
 
@@ -232,13 +237,12 @@ func TestRepeatedReplacementIgnoresALateWrite(t *testing.T) {
 	for i, users := range []int{100, 1} {
 		n := c.nodes[fmt.Sprint("n", i+1)]
 		c.upload(n, "sports-new", users)
-		var err error
-		eventually(t, "the replacement", func() bool { // an election may fail an attempt, and the key makes the next one safe
-			_, err = n.Replace([]byte("sports"), []byte("sports-new"), []byte("key"))
-			return !errors.As(err, new(*Unknown)) && !errors.As(err, new(*NotApplied))
-		}, func() any { return err })
-		if got := c.count("n3", "sports"); err != nil || got != 100 {
-			t.Fatalf("%d users, %v", got, err)
+		mustSucceed(t, func() error {
+			_, err := n.Replace([]byte("sports"), []byte("sports-new"), []byte("key"))
+			return err
+		})
+		if got := c.count("n3", "sports"); got != 100 {
+			t.Fatalf("%d users, want 100", got)
 		}
 	}
 }

@@ -19,10 +19,7 @@ func TestALookupThroughAnotherNode(t *testing.T) {
 	for i := range segments - 1 {
 		records = append(records, put("ann", fmt.Sprintf("%0100d", i), nextWeek))
 	}
-	version, err := empty.WriteAll(records, make([]fsm.Status, len(records)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	version := mustWriteAll(t, empty, records)
 	r, ids := Read{Min: version}, slices.Repeat([][]byte{[]byte("ann")}, 1000)
 	var replies []int // their sizes
 	var mu sync.Mutex

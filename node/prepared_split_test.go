@@ -52,9 +52,7 @@ func TestSplitsArePreparedByTheReplicasThatAreUp(t *testing.T) {
 	for i := range records {
 		records[i] = put(fmt.Sprint("u", i), "all", nextWeek)
 	}
-	if _, err := c.nodes["n1"].WriteAll(records, make([]fsm.Status, users)); err != nil {
-		t.Fatal(err)
-	}
+	mustWriteAll(t, c.nodes["n1"], records)
 	for _, child := range []uint32{1, 2} {
 		if child == 2 {
 			c.stop("n3")

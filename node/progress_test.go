@@ -26,9 +26,7 @@ func hold(t *testing.T, n *Node, r *replica.Replica) (release func()) {
 	})
 	release = sync.OnceFunc(func() { close(released) })
 	t.Cleanup(release)
-	if err := n.Split(4); err != nil { // from three, which moves no preferred leader
-		t.Fatal(err)
-	}
+	mustSplit(t, n, 4) // from three, which moves no preferred leader
 	<-held
 	return release
 }
@@ -73,7 +71,10 @@ func TestAStalledLeaderHandsOver(t *testing.T) {
 	if stalled.Damage() != nil {
 		t.Error("it led until it was given up")
 	}
-	c.upload(c.nodes["n2"], "s", 100)
+	// One attempt: repeated ones would also succeed if writes had to wait until the replica is given up.
+	if _, err := c.nodes["n2"].WriteAll(newUsers("s", 100), make([]fsm.Status, 100)); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func TestAMachineThatStaysLockedEndsTheProcess(t *testing.T) {

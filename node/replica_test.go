@@ -115,9 +115,7 @@ func TestNodesStayReadyWhileALeadershipMoves(t *testing.T) {
 func TestANodeAloneAnswersCounts(t *testing.T) {
 	c := newTestCluster(t, 3, 1)
 	c.startAll()
-	if _, _, err := c.nodes["n1"].Write(put("ann", "s", nextWeek)); err != nil {
-		t.Fatal(err)
-	}
+	mustWrite(t, c.nodes["n1"], put("ann", "s", nextWeek))
 	c.count("n1", "s")
 	c.stop("n2")
 	c.stop("n3")

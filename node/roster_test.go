@@ -82,10 +82,7 @@ func TestMembersShowNoHalfOfAReplacement(t *testing.T) {
 	c.want(Read{Linearizable: true}, "other", others)
 
 	c.execute(holdShard0)
-	version, err := c.nodes["n2"].Replace([]byte("list"), []byte("next"), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	version := mustReplace(t, c.nodes["n2"], "list", "next")
 	c.wantBehind(Read{}, "list", "emptied or replaced")
 	if age := c.want(Read{}, "other", others).Age; age < 4*time.Second {
 		t.Errorf("the copy is %v old after a list has waited for it in vain", age)
@@ -102,9 +99,7 @@ func TestMembersWaitForAVersion(t *testing.T) {
 
 	c.execute(holdShard0)
 	second, _ := c.add("b", "u", nextWeek)
-	if err := c.nodes["n1"].Split(4); err != nil {
-		t.Fatal(err)
-	}
+	mustSplit(t, c.nodes["n1"], 4)
 	eventually(t, "four shards", func() bool { return len(c.nodes["n1"].shards.Core().Established()) == 4 }, func() any { return nil })
 	_, version := c.add("b", "u", nextWeek.Add(-time.Hour)) // it leaves nothing in an outbox
 	children := slices.DeleteFunc(slices.Clone(version), func(at ShardIndex) bool { return at.Shard < 2 })

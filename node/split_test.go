@@ -34,9 +34,10 @@ func TestReadsStayExactThroughSplits(t *testing.T) {
 		return n.WriteAll(records, make([]fsm.Status, len(records)))
 	}
 	first, err := writeList(c.nodes["n2"], "all")
-	if err = errors.Join(err, c.nodes["n3"].Split(shards)); err != nil {
+	if err != nil {
 		t.Fatal(err)
 	}
+	mustSplit(t, c.nodes["n3"], shards)
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	ctx, stop := context.WithCancel(t.Context())
@@ -130,9 +131,7 @@ func TestAnExistingClusterGetsAPlacement(t *testing.T) {
 	c := newTestCluster(t, 4, 2)
 	c.startAll()
 	for i := range 20 {
-		if _, _, err := c.nodes["n1"].Write(put(fmt.Sprint("u", i), "s", nextWeek)); err != nil {
-			t.Fatal(err)
-		}
+		mustWrite(t, c.nodes["n1"], put(fmt.Sprint("u", i), "s", nextWeek))
 	}
 	for _, n := range c.nodes {
 		file := n.options.Settings

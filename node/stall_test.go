@@ -31,9 +31,7 @@ func TestALeaderThatReplaysItsLogHandsOver(t *testing.T) {
 	first, slow := n.shards.Core().Shards[0].Replica.Load(), c.nodes["n3"].shards.Core().Shards[0].Replica.Load()
 	slowDown(t, slow)
 	for i := 0; first.Machine.Index() < slow.Machine.Index()+400; i++ {
-		if _, _, err := n.Write(put(fmt.Sprint(i), "s", nextWeek)); err != nil {
-			t.Fatal(err)
-		}
+		mustWrite(t, n, put(fmt.Sprint(i), "s", nextWeek))
 	}
 	replayed := first.Machine.Index()
 	eventually(t, "the slow one is elected", func() bool {

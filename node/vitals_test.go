@@ -56,9 +56,7 @@ func TestMemoryIsLowBeforeItIsFull(t *testing.T) {
 		}
 	}
 	empty := func() {
-		if _, _, err := n.Empty([]byte("large")); err != nil {
-			t.Fatal(err)
-		}
+		mustEmpty(t, n, "large")
 		c.awaitVitalFindings()
 	}
 	fillTo(86)
