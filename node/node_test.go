@@ -261,7 +261,8 @@ func TestNodeJoinsServesAndLeaves(t *testing.T) {
 		t.Errorf("without n1, n4 counts %d", n)
 	}
 	c.stop("n2")
-	if err := c.nodes["n3"].Leave("n4"); !errors.As(err, &refusal) && err == nil {
-		t.Error("a leave that breaks the majority was not refused")
+	err := throughElections(t, func() error { return c.nodes["n3"].Leave("n4") })
+	if !errors.As(err, &refusal) || !strings.Contains(refusal.Reason, "only 1 of 2 voters would be alive") {
+		t.Errorf("a leave that breaks the majority gets %v, want a refusal that says so", err)
 	}
 }
