@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
 	"net/url"
 	"os"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"testing"
 
 	"headcount/client"
+	"headcount/internal/testenv"
 )
 
 func TestReplacingThroughAProxyThatForbidsIt(t *testing.T) {
@@ -39,7 +39,7 @@ func TestReplacingThroughAProxyThatForbidsIt(t *testing.T) {
 		{"too late", one, http.StatusForbidden, true, true, "may be left"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			forward, uploaded := httputil.NewSingleHostReverseProxy(to), atomic.Bool{}
+			forward, uploaded := testenv.NewProxy(to), atomic.Bool{}
 			proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				forbidden := r.Method == http.MethodDelete || c.replacing && strings.HasSuffix(r.URL.Path, "/replace")
 				if forbidden && (uploaded.Load() || !c.afterUpload) {
@@ -75,7 +75,7 @@ func TestAnImportNamesOldNodesOnlyIfTheyRefuseNever(t *testing.T) {
 	wantSaid(t, status, said, exitFailed, "warning", "more than 400 days ahead")
 
 	// To an old node, never is an expiry like any other.
-	forward := httputil.NewSingleHostReverseProxy(to)
+	forward := testenv.NewProxy(to)
 	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		r.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, fmt.Append(nil, int64(client.Never)), []byte("200000000000"))))

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
 	"net/url"
 	"os"
 	"regexp"
@@ -13,6 +12,7 @@ import (
 	"testing"
 
 	"headcount/client"
+	"headcount/internal/testenv"
 )
 
 // wantPrinted runs a command whose arguments are separated by |. A pattern must match all of its errors and output.
@@ -78,7 +78,7 @@ func TestTheClientRepeatsAChangeWhoseReplyWasLost(t *testing.T) {
 	serveWith(t, "id,segment\nann,sports\n")
 	node, _ := url.Parse(os.Getenv(urlVariable))
 	lose := make(chan string, 1) // the next reply; meanwhile, somebody saves this expression unless it is empty
-	proxy := httputil.NewSingleHostReverseProxy(node)
+	proxy := testenv.NewProxy(node)
 	proxy.ModifyResponse = func(*http.Response) error {
 		if len(lose) == 0 {
 			return nil

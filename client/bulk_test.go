@@ -5,12 +5,12 @@ import (
 	"iter"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
 	"net/url"
 	"testing"
 
 	"headcount/client"
 	"headcount/client/clienttest"
+	"headcount/internal/testenv"
 )
 
 // users yields n memberships of sports; every unnamedEvery-th has no ID.
@@ -81,7 +81,7 @@ func TestAStreamPassesAProxyThatTakesLittle(t *testing.T) {
 	}
 	for _, bytesMax := range []int64{1<<20 - 1, 300_000, 4_000} {
 		refused := 0
-		to := httputil.NewSingleHostReverseProxy(node)
+		to := testenv.NewProxy(node)
 		proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.ContentLength > bytesMax {
 				refused++

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -21,6 +20,7 @@ import (
 	"github.com/parquet-go/parquet-go"
 	"github.com/parquet-go/parquet-go/deprecated"
 
+	"headcount/internal/testenv"
 	"headcount/systemtest/internal/harness"
 )
 
@@ -117,7 +117,7 @@ func testImportKilled(t *testing.T, n *harness.Node) {
 		"60000": sync.OnceFunc(func() { close(seventh) }),
 		"70000": sync.OnceFunc(func() { close(halfway) }),
 	}
-	forward := httputil.NewSingleHostReverseProxy(target)
+	forward := testenv.NewProxy(target)
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body) // the kill may cut it off
 		for id, step := range byFirstID {

@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
 	"net/url"
 	"os"
 	"os/exec"
@@ -154,7 +153,7 @@ func refuse(status int) http.HandlerFunc {
 }
 
 func forwardTo(port int) http.HandlerFunc {
-	return httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: loopback(port)}).ServeHTTP
+	return testenv.NewProxy(&url.URL{Scheme: "http", Host: loopback(port)}).ServeHTTP
 }
 
 // startProxy gives each request to the next handler, and tells when they arrived.

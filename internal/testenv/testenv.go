@@ -1,5 +1,7 @@
 // Package testenv decides what becomes of a test on a machine that lacks a program or a privilege.
 // A developer may do without it. Where CI is set the test fails, so a pass there means that all of it ran.
+//
+// It also has what the tests of several packages share, such as [Proxy].
 package testenv
 
 import (

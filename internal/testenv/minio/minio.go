@@ -11,7 +11,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
 	"net/url"
 	"os"
 	"os/exec"
@@ -70,7 +69,7 @@ func Start(t testing.TB) *Server {
 	front, back := listen(t), listen(t)
 	direct := &url.URL{Scheme: "http", Host: back.Addr().String()}
 	quiet := log.New(io.Discard, "", 0)
-	store := httputil.NewSingleHostReverseProxy(direct)
+	store := testenv.NewProxy(direct)
 	store.ErrorLog = quiet
 	proxy := &httptest.Server{Listener: front, Config: &http.Server{ErrorLog: quiet, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if intercept := s.intercept.Load(); intercept != nil {

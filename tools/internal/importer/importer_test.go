@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -20,6 +19,7 @@ import (
 	"headcount/client"
 	"headcount/client/clienttest"
 	"headcount/internal/instant"
+	"headcount/internal/testenv"
 	"headcount/tools/internal/importer"
 	"headcount/tools/internal/source"
 )
@@ -204,7 +204,7 @@ func TestImportGoesThroughAProxy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	forward, large := httputil.NewSingleHostReverseProxy(to), atomic.Bool{}
+	forward, large := testenv.NewProxy(to), atomic.Bool{}
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ContentLength > 100_000 {
 			w.WriteHeader(http.StatusRequestEntityTooLarge)
