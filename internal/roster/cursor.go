@@ -17,13 +17,16 @@ type cursor struct {
 	*selection
 	numbers map[string]int // of the titles
 	batch   batch
+	sorts   bool
 }
 
 // open prepares no statement, so a connection pooler does not matter.
 func (s *selection) open(ctx context.Context, p plan) (c *cursor, err error) {
-	if s.Sizes != nil {
-		_, err = s.tx.Exec(ctx, sqlForce)
+	setUp, sorts := `SAVEPOINT plan`, len(p.sorted) > 0
+	if s.Sizes != nil || !sorts {
+		setUp += "; " + sqlForce
 	}
+	_, err = s.tx.Exec(ctx, setUp)
 	if err == nil {
 		sql, args := s.sql(p)
 		_, err = s.tx.Exec(ctx, `DECLARE members NO SCROLL CURSOR FOR `+sql, pgx.QueryExecModeExec, args)
@@ -31,7 +34,7 @@ func (s *selection) open(ctx context.Context, p plan) (c *cursor, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the table: %w", err)
 	}
-	c = &cursor{selection: s, numbers: make(map[string]int)}
+	c = &cursor{selection: s, sorts: sorts, numbers: make(map[string]int)}
 	for i, title := range s.Expr.Titles {
 		c.numbers[title] = i
 	}
@@ -52,6 +55,9 @@ func (c *cursor) fetch(ctx context.Context, count int, take Take) error {
 		}
 		b.add(values[0], row{c.numbers[string(values[1])], expiry})
 	}
+	if c.sorts && hasState(rows.Err(), limitExceeded) {
+		return c.walkInstead(ctx)
+	}
 	if err := rows.Err(); err != nil {
 		return fmt.Errorf("reading the table: %w", err)
 	}
@@ -64,6 +70,21 @@ func (c *cursor) fetch(ctx context.Context, count int, take Take) error {
 	}
 	c.checked = string(b.ids[len(b.ids)-1])
 	return c.check(ctx, b, take)
+}
+
+// limitExceeded is the SQLSTATE for temp_file_limit.
+const limitExceeded = "53400"
+
+// walkInstead goes on with a plan that is slower, but needs no room in PostgreSQL.
+func (c *cursor) walkInstead(ctx context.Context) error {
+	if _, err := c.tx.Exec(ctx, `ROLLBACK TO plan`); err != nil {
+		return fmt.Errorf("reading the table: %w", err)
+	}
+	walking, err := c.open(ctx, plan{walked: c.Expr.Titles})
+	if err == nil {
+		*c = *walking
+	}
+	return err
 }
 
 // row is a membership in the segment whose title has this number.

@@ -91,7 +91,7 @@ func (s *selection) sql(p plan) (string, pgx.NamedArgs) {
 		"titles": s.Expr.Titles, "cover": cover, "walked": p.walked, "sorted": p.sorted, "after": s.checked,
 		"ended": s.At - s.At%s.BucketSeconds, "never": int64(schema.Never),
 	}
-	if s.Sizes == nil && len(cover) < len(s.Expr.Titles) {
+	if s.Sizes == nil && p.walked == nil && len(cover) < len(s.Expr.Titles) {
 		live += fmt.Sprintf(sqlInCover, live)
 	}
 	var parts []string
