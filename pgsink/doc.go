@@ -7,7 +7,7 @@
 //
 // Every entry of the outbox takes effect in PostgreSQL exactly once, and for each membership in log order,
 // whatever fails in between: this node, PostgreSQL, the connection, the leadership.
-// Rows and cursor are written in one transaction, which moves the cursor by compare-and-set:
+// Rows and cursor are written in one transaction, which moves the cursor by compare-and-set of its index and time:
 //
 //	transaction: cursor(incarnation, shard) = from  ->  to
 //	             and the effect of the entries from+1 ... to
@@ -55,9 +55,9 @@
 //
 // Connections: shards + 2, and one to migrate. Rows in memory: two batches per Run, the one that is being
 // written and the next, each of FlushRowsMax rows or a single entry, and as many members
-// of small segments. On disk: the members of up to three changes per Run. Acknowledgements in
-// flight: one per Run. Time: connecting, waiting for a lock, a statement and a round trip
-// each have a limit ([Options]).
+// of small segments. Up to three large changes per Run are compared, each with its old and new members on disk
+// and 8 MiB in memory. Acknowledgements in flight: one per Run. Time: connecting, waiting for a lock, a statement and
+// a round trip each have a limit ([Options]).
 //
 // # Failures
 //

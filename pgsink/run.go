@@ -91,7 +91,7 @@ type failures struct {
 	count         int
 	since, logged time.Time
 
-	// A job that fails again without progress is stuck. The copy then counts as failing, although other writes overtake it.
+	// The jobs are stuck after two failures without progress. The copy then counts as failing, although other writes succeed.
 	job   uint64 // the entry of the last that has failed
 	stuck bool
 }

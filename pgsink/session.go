@@ -144,6 +144,9 @@ func (s *session) flushAndPrepare(ctx context.Context, all []batch.Slice) (work,
 	return next, err
 }
 
+// A stuck job rests for a tenth of the time for which it has failed, up to stuckRestMax.
+const stuckRestMax = 2 * time.Minute
+
 func (s *session) runJobs(ctx context.Context) error {
 	r := s.run
 	incarnations := []string{r.stream.Incarnation}
@@ -152,7 +155,7 @@ func (s *session) runJobs(ctx context.Context) error {
 	}
 	notBefore := time.Now()
 	if r.isStuck() {
-		notBefore = notBefore.Add(r.sink.o.BackoffMax)
+		notBefore = notBefore.Add(min(r.sink.o.BackoffMax+time.Since(r.failures.since)/10, stuckRestMax))
 	}
 	return jobs.Run(ctx, jobs.Options{
 		Node: r.sink.writers, Writer: s.writer, Reader: s.reader, Comparer: r.sink.comparer, Outbox: r.outbox,

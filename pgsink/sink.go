@@ -129,10 +129,7 @@ func Open(url string, o Options) (*Sink, error) {
 	}
 	s.db = database.DB{Pool: pool}
 	s.schema = migrate.New(s.db, o.Logger, o.RetentionPause)
-	migrateFeed := func(ctx context.Context) error {
-		s.schema.Forget() // the database may have been set back
-		return s.schema.Ensure(ctx, migrate.Feed)
-	}
+	migrateFeed := func(ctx context.Context) error { return s.schema.Recheck(ctx, migrate.Feed) }
 	if s.feed, err = feed.Open(url, feed.Options{Migrate: migrateFeed, Keep: o.ChangesKeep, Dir: o.Dir, Logger: o.Logger}); err != nil {
 		pool.Close()
 		return nil, err

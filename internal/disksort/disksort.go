@@ -8,7 +8,9 @@ import (
 	"cmp"
 	"container/heap"
 	"encoding/binary"
+	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"slices"
 )
@@ -24,6 +26,7 @@ const (
 type Sorter struct {
 	dir      string
 	runBytes int
+	reserve  func(diskBytes uint64) uint64
 	values   []byte // of the run that is being collected
 	items    []item
 	file     *os.File // has no name, so it goes with the process
@@ -38,7 +41,7 @@ type item struct {
 }
 
 // New returns a Sorter whose file is in dir, or in the system's temporary directory if that is empty.
-func New(dir string) *Sorter { return &Sorter{dir: dir, runBytes: runBytes} }
+func New(dir string) *Sorter { return &Sorter{dir: dir, runBytes: runBytes, reserve: reserve} }
 
 // Add copies a record.
 func (s *Sorter) Add(key uint64, value []byte) error {
@@ -59,6 +62,9 @@ func (s *Sorter) writeRun() (err error) {
 			return err
 		}
 	}
+	if err := s.checkRoom(); err != nil {
+		return err
+	}
 	slices.SortFunc(s.items, func(a, b item) int {
 		if a.key != b.key {
 			return cmp.Compare(a.key, b.key)
@@ -76,6 +82,23 @@ func (s *Sorter) writeRun() (err error) {
 	s.size, s.items, s.values = s.size+length, s.items[:0], s.values[:0]
 	return out.Flush()
 }
+
+// checkRoom leaves a reserve free, because a node that cannot write its log exits.
+func (s *Sorter) checkRoom() error {
+	var disk syscall.Statfs_t
+	if syscall.Fstatfs(int(s.file.Fd()), &disk) != nil { // the write will tell
+		return nil
+	}
+	block := uint64(disk.Bsize)
+	if uint64(disk.Bavail)*block < s.reserve(disk.Blocks*block) {
+		return &fs.PathError{Op: "sort a list in", Path: s.dir, Err: errNoRoom}
+	}
+	return nil
+}
+
+var errNoRoom = errors.New("the node's disk is nearly full: give it more space")
+
+func reserve(diskBytes uint64) uint64 { return min(diskBytes/10, 1<<30) }
 
 // Next returns the value of the next record, which is valid until the next call, or [io.EOF].
 func (s *Sorter) Next() ([]byte, error) {

@@ -50,3 +50,12 @@ func TestAFileThatCannotBeWrittenIsAnError(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestTheReserveStaysFree(t *testing.T) {
+	s := New(t.TempDir())
+	defer s.Close()
+	s.reserve = func(diskBytes uint64) uint64 { return diskBytes + 1 }
+	if err := s.Add(1, make([]byte, runBytes)); !errors.Is(err, errNoRoom) || s.size > 0 {
+		t.Errorf("%d bytes are written (%v)", s.size, err)
+	}
+}

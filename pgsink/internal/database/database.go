@@ -75,8 +75,8 @@ func SQL(sql string, arguments ...any) Statement { return Statement{sql, argumen
 const SQLExpiry = `floor(date_part('epoch', greatest('epoch', least(expired_segment, '294276-01-01 UTC'))))::bigint`
 
 // WholeLists is for statements that read millions of IDs, and may take any time. They use indexes and hashing, and sort
-// nothing large, although PostgreSQL takes every array for ten. A pause between them has the usual limit, so a frozen
-// node loses its locks.
+// nothing large, although PostgreSQL estimates ten elements for every array. A pause between them has the usual limit,
+// so a frozen node loses its locks.
 var WholeLists = map[string]string{
 	"statement_timeout": "0", "work_mem": "64MB", "jit": "off", "cursor_tuple_fraction": "1",
 	"enable_seqscan": "off", "enable_nestloop": "off", "enable_mergejoin": "off",

@@ -26,7 +26,7 @@ type Comparer struct {
 const scansMax = 2
 
 // gatherMax is how long a scan waits for each further shard. Those that come later share the next one.
-const gatherMax = 200 * time.Millisecond
+const gatherMax = 500 * time.Millisecond
 
 // NewComparer returns one that keeps its files in dir. shards returns how many the node leads.
 func NewComparer(db database.DB, dir string, shards func() int) *Comparer {
@@ -93,9 +93,12 @@ func (c *Comparer) fill(ctx context.Context, segments Segments, p participant) e
 }
 
 func (c *Comparer) run(ctx context.Context, s *scan) error {
-	gathering, cancel := context.WithTimeout(ctx, time.Duration(c.shards()-1)*gatherMax)
-	defer cancel()
-	s.joined.Until(gathering, func() bool { return len(s.present()) >= c.shards() })
+	for grown := true; grown && len(s.present()) < c.shards(); {
+		before := len(s.present())
+		gathering, cancel := context.WithTimeout(ctx, gatherMax)
+		grown = s.joined.Until(gathering, func() bool { return len(s.present()) > before })
+		cancel()
+	}
 	select {
 	case c.slots <- struct{}{}:
 		defer func() { <-c.slots }()

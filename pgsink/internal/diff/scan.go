@@ -54,8 +54,9 @@ func (s *scan) present() []participant {
 const (
 	sqlRows = `SELECT id, ` + database.SQLExpiry + `, ctid FROM users WHERE segment = $1`
 
-	// What PostgreSQL has refused under one title, it may take under another.
-	sqlQuarantined = `SELECT id, greatest(expiry, 0), '(0,0)'::tid FROM quarantine WHERE segment = $1 AND op = 'put'`
+	// What PostgreSQL has refused under one title, it may take under another. In a segment that is replaced, such a put
+	// counts as expired, so that it is either written or deleted.
+	sqlQuarantined = `SELECT id, CASE WHEN $2 THEN 0 ELSE greatest(expiry, 0) END, '(0,0)'::tid FROM quarantine WHERE segment = $1 AND op = 'put'`
 
 	// One FETCH should fit into the buffers of the sockets, because no time limit ends a server that waits to send.
 	fetchRows   = 4096
@@ -80,8 +81,8 @@ func (s *scan) read(ctx context.Context, db database.DB) error {
 	}{
 		{storable[s.Old], database.SQL(sqlRows, s.Old), oldRow, s.readRows},
 		{storable[s.New], database.SQL(sqlRows, s.New), newRow, s.readRows},
-		{s.New == "", database.SQL(sqlQuarantined, []byte(s.Old)), oldRow, s.readRows},
-		{s.New != "", database.SQL(sqlQuarantined, []byte(s.New)), newRow, s.readRows},
+		{true, database.SQL(sqlQuarantined, []byte(s.Old), s.New != ""), oldRow, s.readRows},
+		{s.New != "", database.SQL(sqlQuarantined, []byte(s.New), false), newRow, s.readRows},
 		{isChunked(s.Old), database.SQL(drafts.SQLChunks, s.Old), oldRow, s.readChunks},
 		{isChunked(s.New), database.SQL(drafts.SQLChunks, s.New), newChunk, s.readChunks},
 	}

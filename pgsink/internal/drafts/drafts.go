@@ -56,10 +56,10 @@ FROM (SELECT number, array_agg(id) AS gone FROM ` + sqlChunked + `
     WHERE (id IN (SELECT unnest(ids) FROM headcount_drafts WHERE expiries IS NULL)) IS TRUE AND ` + sqlHasLeft + ` GROUP BY number
 ) AS found WHERE c.number = found.number`
 
-	// SQLChunks returns those of the draft $1, and those without expiries, of users who have left it.
+	// SQLChunks returns the chunks of the draft $1. One without expiries has users who have left.
 	SQLChunks = `SELECT number, ids, expiries FROM headcount_drafts WHERE segment IN ('', $1)`
 
-	// SQLIDs returns those of a chunk.
+	// SQLIDs returns the IDs in a chunk.
 	SQLIDs = `SELECT ids FROM headcount_drafts WHERE number = $1`
 
 	// SQLRemove takes IDs out of a chunk.

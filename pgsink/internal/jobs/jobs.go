@@ -127,6 +127,7 @@ func rest(ctx context.Context) error {
 
 // startAlone starts the one job that nothing overtakes.
 func (s *scheduler) startAlone(ctx context.Context) error {
+	wait.Pause(ctx, time.Until(s.o.NotBefore))
 	at := s.position().At
 	b, err := s.o.Reader.Between(ctx, at.Index(), math.MaxUint64, 1)
 	if b.IsEmpty() {

@@ -44,7 +44,7 @@ func split(records []fsm.Record) (parts []part) {
 //	3  the members of that other segment are deleted
 //
 // Steps 2 and 3 list what is to be done, and take a transaction for every piece of that. After a failure, such a step
-// begins again with what is left. Its first transaction puts the cursor inside the entry, so a snapshot that has part of
+// begins again with what is left. The cursor is inside the entry meanwhile, so a snapshot that has part of
 // a segment shows that.
 //
 // Earlier releases deleted all members in step 2, and put the new ones in step 3. Either can go on with the work of the other.
@@ -165,7 +165,7 @@ func (s *sweep) changeSegment(ctx context.Context, change fsm.Record) error {
 	return s.exec(ctx, s.job.Steps+1, rename)
 }
 
-// emptyOther also puts the members into the replaced segment if that mayLack them, since an earlier release may have changed it.
+// emptyOther is step 3. With mayLack, it also puts the members into the replaced segment: an earlier release may have done step 2.
 func (s *sweep) emptyOther(ctx context.Context, change fsm.Record, mayLack bool) error {
 	title, other := batch.Text(change.Segment), batch.Text(change.With)
 	err := s.writeDifferences(ctx, other, "", func(f *writer.Flush, members []diff.Member) {

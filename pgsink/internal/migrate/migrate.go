@@ -46,12 +46,12 @@ func (s *Schema) Up(ctx context.Context, report func(doing string)) error {
 
 // Down takes back up to steps migrations, newest first.
 func Down(ctx context.Context, config *pgx.ConnConfig, steps int) error {
-	return migrating(ctx, config, func(tx pgx.Tx, version int, all []migration) (done bool, err error) {
+	return migrating(ctx, config, func(tx pgx.Tx, version int) (done bool, err error) {
 		if steps == 0 || version == 0 {
 			return true, nil
 		}
 		steps--
-		m := all[version-1]
+		m := migrations()[version-1]
 		if err := step(ctx, tx, m.down, `DELETE FROM headcount_schema WHERE version = $1`, m.version); err != nil {
 			return false, fmt.Errorf("migrate down from version %d (%s): %w", m.version, m.name, err)
 		}
@@ -68,11 +68,11 @@ func (s *Schema) Apply(ctx context.Context, at, to int) error {
 	if err != nil && !database.IsSchemaMissing(err) {
 		return err
 	}
-	return migrating(ctx, s.db.Config().ConnConfig, func(tx pgx.Tx, version int, all []migration) (done bool, err error) {
+	return migrating(ctx, s.db.Config().ConnConfig, func(tx pgx.Tx, version int) (done bool, err error) {
 		if version >= to {
 			return true, nil
 		}
-		m := all[version]
+		m := migrations()[version]
 		err = s.sparingSubscribers(ctx, tx, func() error {
 			return step(ctx, tx, m.up, `INSERT INTO headcount_schema (version, name) VALUES ($1, $2)`, m.version, m.name)
 		})
@@ -90,11 +90,7 @@ func (s *Schema) Apply(ctx context.Context, at, to int) error {
 // migrating calls do with the version found, in one transaction after the other, until it
 // is done. Each holds the lock, which ends with it: so it is in good hands with a pooler
 // that gives every transaction another connection.
-func migrating(ctx context.Context, config *pgx.ConnConfig, do func(tx pgx.Tx, version int, all []migration) (done bool, err error)) error {
-	all, err := migrations()
-	if err != nil {
-		return err
-	}
+func migrating(ctx context.Context, config *pgx.ConnConfig, do func(tx pgx.Tx, version int) (done bool, err error)) error {
 	conn, err := pgurl.Dial(ctx, config)
 	if err != nil {
 		return err
@@ -114,10 +110,10 @@ func migrating(ctx context.Context, config *pgx.ConnConfig, do func(tx pgx.Tx, v
 			if err != nil {
 				return err
 			}
-			if version > len(all) {
-				return fmt.Errorf("schema version %d, this program knows %d: %w", version, len(all), ErrNewer)
+			if version > Newest {
+				return fmt.Errorf("schema version %d, this program knows %d: %w", version, Newest, ErrNewer)
 			}
-			done, err = do(tx, version, all)
+			done, err = do(tx, version)
 			return err
 		})
 		if err != nil {

@@ -2,6 +2,8 @@ package migrate
 
 import (
 	"errors"
+	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
 	"testing"
@@ -21,8 +23,14 @@ func newSchema(t *testing.T, url string) *Schema {
 }
 
 func TestAllMigrationsAreEmbedded(t *testing.T) {
-	if all, err := migrations(); err != nil || len(all) != Newest {
-		t.Errorf("%d migrations (%v), want %d", len(all), err, Newest)
+	if len(migrations()) != Newest {
+		t.Errorf("%d migrations, want %d", len(migrations()), Newest)
+	}
+	for _, m := range migrations() {
+		_, err := fs.Stat(migrationFiles, fmt.Sprintf("migrations/%04d_%s.up.sql", m.version, m.name))
+		if err != nil || m.up == "" || m.down == "" {
+			t.Errorf("migration %d has another number, or lacks a half (%v)", m.version, err)
+		}
 	}
 }
 

@@ -3,6 +3,7 @@ package migrate
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync/atomic"
@@ -67,24 +68,34 @@ func (s *Schema) Prepare(ctx context.Context) error {
 	if s.Has(recorded + 1) {
 		s.Forget()
 	}
-	if err := s.Ensure(ctx, max(Released, found)); err != nil {
-		return fmt.Errorf("an older dump was loaded (if this lasts, run headcount migrate up as the tables' owner): %w", err)
+	err := s.Ensure(ctx, max(Released, found))
+	if err != nil && found > recorded {
+		return fmt.Errorf("%w: %w", errOlderDump, err)
 	}
-	return nil
+	return err
 }
+
+var errOlderDump = errors.New("an older dump was loaded, so migrations must be repeated (if this lasts, run headcount migrate up as the tables' owner)")
 
 // Ensure migrates to a version that is needed, unless the database is known to have it.
 func (s *Schema) Ensure(ctx context.Context, needed int) error {
 	if s.Has(needed) {
 		return nil
 	}
+	return s.migrate(ctx, needed, true)
+}
+
+// Recheck is Ensure for a database that may have been set back since it was last seen.
+func (s *Schema) Recheck(ctx context.Context, needed int) error { return s.migrate(ctx, needed, false) }
+
+func (s *Schema) migrate(ctx context.Context, needed int, trusting bool) error {
 	select {
 	case s.turn <- struct{}{}:
 		defer func() { <-s.turn }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if s.Has(needed) {
+	if trusting && s.Has(needed) {
 		return nil
 	}
 	version, err := Version(ctx, s.db.Config().ConnConfig)

@@ -3,7 +3,7 @@ package outbox
 import (
 	"context"
 	"log/slog"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"headcount/internal/wait"
@@ -20,11 +20,8 @@ type Acker struct {
 	o      AckOptions
 	wake   wait.Wakeup
 
-	pending struct {
-		sync.Mutex
-		index uint64 // flushed up to here; never decreases
-		rows  int    // flushed since the last acknowledgement was begun
-	}
+	index atomic.Uint64 // flushed up to here
+	rows  atomic.Int64  // flushed since the last acknowledgement was begun
 }
 
 // AckOptions are those of [NewAcker].
@@ -36,17 +33,15 @@ type AckOptions struct {
 	Succeeded, Failed func() // count the attempts
 }
 
-// NewAcker returns one that has nothing to acknowledge.
+// NewAcker returns an Acker that has nothing to acknowledge.
 func NewAcker(ob Outbox, o AckOptions) *Acker {
 	return &Acker{outbox: ob, o: o, wake: wait.NewWakeup()}
 }
 
 // Flushed reports that PostgreSQL has everything up to index. It does not block.
 func (a *Acker) Flushed(index uint64, rows int) {
-	a.pending.Lock()
-	a.pending.index = index
-	a.pending.rows += rows
-	a.pending.Unlock()
+	a.index.Store(index)
+	a.rows.Add(int64(rows))
 	a.wake.Notify()
 }
 
@@ -76,10 +71,7 @@ func (a *Acker) due(ctx context.Context, begun time.Time) bool {
 	defer timer.Stop()
 	rested := false
 	for {
-		a.pending.Lock()
-		index, rows := a.pending.index, a.pending.rows
-		a.pending.Unlock()
-		if index > a.outbox.Acked() && (rested || rows >= a.o.Rows) {
+		if a.index.Load() > a.outbox.Acked() && (rested || a.rows.Load() >= int64(a.o.Rows)) {
 			return true
 		}
 		select {
@@ -94,11 +86,8 @@ func (a *Acker) due(ctx context.Context, begun time.Time) bool {
 
 // Ack acknowledges at once.
 func (a *Acker) Ack(ctx context.Context) error {
-	a.pending.Lock()
-	index := a.pending.index
-	a.pending.rows = 0
-	a.pending.Unlock()
+	a.rows.Store(0)
 	ctx, cancel := context.WithTimeout(ctx, ackMax)
 	defer cancel()
-	return a.outbox.Ack(ctx, index)
+	return a.outbox.Ack(ctx, a.index.Load())
 }

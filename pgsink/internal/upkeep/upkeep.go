@@ -85,8 +85,8 @@ func (k *Keeper) attempt(ctx context.Context, c chore) time.Duration {
 	if _, known := k.failures.Swap(c.name, err); !known {
 		k.Logger.Warn(c.name+" has failed; trying again", "error", err)
 	}
-	if _, answered := database.ServerError(err); !answered { // the time went into waiting
-		return retryEvery
+	if _, answered := database.ServerError(err); !answered { // the time has most likely gone into waiting
+		rest = time.Since(began)
 	}
 	return max(retryEvery, rest)
 }

@@ -1,6 +1,7 @@
 package writer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -95,7 +96,7 @@ func (c *Cursor) Peek(ctx context.Context, shard uint32) (at pglayout.Cursor, er
 	return at, err
 }
 
-// queueAdvance adds the compare-and-set to a transaction. Call committed once that is.
+// queueAdvance adds the compare-and-set to a transaction. The caller calls committed after the commit.
 func (c *Cursor) queueAdvance(b *pgx.Batch, to Position) (committed func()) {
 	from := c.Position()
 	s := database.SQL(sqlAdvance, c.incarnation, c.shard, int64(from.At), int64(to.At), from.written)
@@ -118,7 +119,9 @@ type Querier interface {
 // beside later flushes, and does not depend on them.
 func (c *Cursor) Includes(ctx context.Context, tx Querier, since Position) error {
 	return c.require(ctx, tx, func(found Position) bool {
-		return found.At.Index() >= since.At.Index() && !found.written.Before(since.written)
+		entry := since.At.Index() + 1
+		isAsFar := cmp.Or(cmp.Compare(found.At.Index(), since.At.Index()), found.At.Steps(entry)-since.At.Steps(entry)) >= 0
+		return isAsFar && !found.written.Before(since.written)
 	})
 }
 

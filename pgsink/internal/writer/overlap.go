@@ -50,7 +50,8 @@ func (w *Writer) overlap(ctx context.Context, all []batch.Slice, flushes []*Flus
 	var writing sync.WaitGroup
 	defer wait.For(&writing)
 	defer stop(nil)
-	since := w.Cursor.Position()
+	since, last := w.Cursor.Position(), flushes[len(flushes)-1].To
+	isOurs := func(found Position) bool { return since.At <= found.At && found.At < last.At }
 	turns, outcomes := make([]chan struct{}, len(all)), make([]chan error, len(all))
 	for i := 1; i < len(all); i++ {
 		turns[i], outcomes[i] = make(chan struct{}), make(chan error, 1)
@@ -58,7 +59,7 @@ func (w *Writer) overlap(ctx context.Context, all []batch.Slice, flushes []*Flus
 		late.Effect = all[i].Late
 		writing.Go(func() {
 			err := w.transact(ahead, func(t *transaction) error {
-				if err := t.writeAhead(ahead, since, all[i].Early, turns[i]); err != nil {
+				if err := t.writeAhead(ahead, isOurs, all[i].Early, turns[i]); err != nil {
 					return err
 				}
 				return t.commit(ahead, late, t.addRows)
@@ -101,13 +102,13 @@ func (w *Writer) keepSerial(ctx context.Context, reason error) {
 // that are slow but go on are no such thing.
 var errNoTurn = errors.New("an earlier flush makes no progress: it may be waiting for a row that a trigger of a later one has locked")
 
-// writeAhead writes early rows, and waits for its turn. They are right only on top of since, which is before the first slice.
-func (t *transaction) writeAhead(ctx context.Context, since Position, early batch.Effect, turn <-chan struct{}) error {
+// writeAhead writes early rows, and waits for its turn. They are right only on top of everything before the first slice.
+func (t *transaction) writeAhead(ctx context.Context, isOurs func(Position) bool, early batch.Effect, turn <-chan struct{}) error {
 	began := time.Now()
 	if err := t.send(ctx); err != nil {
 		return err
 	}
-	if err := t.w.Cursor.Includes(ctx, t.conn, since); err != nil {
+	if err := t.w.Cursor.require(ctx, t.conn, isOurs); err != nil {
 		return err
 	}
 	if err := t.addRows(ctx, early); err != nil {

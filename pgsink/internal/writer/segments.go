@@ -96,8 +96,7 @@ func (w *Writer) TakesLargeLists(ctx context.Context) bool {
 		return false
 	}
 	if !w.HasDrafts() && w.node.migrations.Allows() {
-		w.node.Schema.Forget() // the database may have been set back
-		err := w.node.Schema.Ensure(ctx, migrate.LargeLists)
+		err := w.node.Schema.Recheck(ctx, migrate.LargeLists)
 		if err == nil {
 			err = w.lookForDrafts(ctx)
 		}

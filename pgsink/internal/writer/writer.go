@@ -71,7 +71,8 @@ type Shard struct {
 	Logger      *slog.Logger
 }
 
-// Writer writes the flushes of one shard, for one leadership. One goroutine at a time may write; any may ask.
+// Writer writes the flushes of one shard, for one leadership. Only one goroutine at a time may call the methods
+// that take a context.
 type Writer struct {
 	Cursor *Cursor
 
