@@ -64,7 +64,7 @@ func (s *sender) post(ctx context.Context, body []byte) error {
 	switch {
 	case err == nil:
 	case ctx.Err() != nil:
-		return fmt.Errorf("the receiver has not answered within %v", s.hook.Timeout)
+		return fmt.Errorf("%w within %v, so batches are halved", errTimeout, s.hook.Timeout)
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return fmt.Errorf("%w; a node reads its authorities only once, so restart it after adding one", err)
 	case errors.Is(err, errProxy), errors.As(err, new(*net.OpError)), errors.As(err, new(*tls.CertificateVerificationError)), errors.As(err, new(tls.RecordHeaderError)):
@@ -80,7 +80,10 @@ func (s *sender) post(ctx context.Context, body []byte) error {
 	return nil
 }
 
-var errProxy = errors.New("the proxy refuses a tunnel")
+var (
+	errProxy   = errors.New("the proxy refuses a tunnel")
+	errTimeout = errors.New("the receiver has not answered")
+)
 
 func judgeProxy(_ context.Context, proxy *url.URL, _ *http.Request, reply *http.Response) error {
 	if reply.StatusCode != http.StatusOK {

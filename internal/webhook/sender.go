@@ -25,6 +25,8 @@ const (
 	feedTimeout = 30 * time.Second
 	// recordWithin lets the cluster store the finding of a loss while the next leader would still find that loss too.
 	recordWithin = 5 * time.Second
+	// growAfter lets batches grow for a receiver that is slow whatever their size.
+	growAfter = 10 * time.Minute
 )
 
 // sender delivers to one webhook. It holds no event between attempts: a user may be erased meanwhile.
@@ -36,6 +38,8 @@ type sender struct {
 
 	connections *http.Transport
 	batchMax    int // halved whenever the receiver finds a batch too large
+	batch       int // the present limit, if it is not 0: see [sender.resize]
+	resized     time.Time
 
 	tried   bool   // an attempt has ended
 	reached string // stands in for a position that PostgreSQL does not have yet, or has lost
@@ -104,7 +108,7 @@ func (s *sender) attempt(ctx context.Context) error {
 		return &feedError{"read its position", err}
 	}
 	after := cmp.Or(stored, s.reached)
-	page, err := s.feed.Read(ctx, feed.Query{After: after, Segments: s.hook.Segments, Limit: cmp.Or(s.pending, s.batchMax), Wait: pollFor})
+	page, err := s.feed.Read(ctx, feed.Query{After: after, Segments: s.hook.Segments, Limit: cmp.Or(s.pending, s.batch, s.batchMax), Wait: pollFor})
 	switch {
 	case errors.Is(err, feed.ErrGone), errors.Is(err, feed.ErrCursor):
 		err = s.sendReset(ctx, after, err)
@@ -145,12 +149,26 @@ func (s *sender) sendChanges(ctx context.Context, page feed.Page) error {
 	if err != nil {
 		return err
 	}
+	began := time.Now()
 	err = s.post(ctx, body)
 	s.tally.count(len(page.Changes), err)
-	if refused, ok := errors.AsType[*refusal](err); ok && refused.status == http.StatusRequestEntityTooLarge && s.pending > 1 {
-		s.batchMax, s.pending = s.pending/2, 0
-	}
+	s.resize(time.Since(began), err)
 	return err
+}
+
+// resize fits the next batch to the outcome of a request. Batches grow again after a timeout, because an outage of the
+// receiver would otherwise leave them at one event.
+func (s *sender) resize(took time.Duration, err error) {
+	refused, _ := errors.AsType[*refusal](err)
+	half := s.pending / 2
+	switch {
+	case half > 0 && refused != nil && refused.status == http.StatusRequestEntityTooLarge:
+		s.batchMax, s.batch, s.pending = half, half, 0
+	case half > 0 && errors.Is(err, errTimeout):
+		s.batch, s.pending, s.resized = half, 0, time.Now()
+	case err == nil && s.pending == s.batch && (took < s.hook.Timeout/3 || time.Since(s.resized) > growAfter):
+		s.batch, s.resized = min(2*s.batch, s.batchMax), time.Now()
+	}
 }
 
 func (s *sender) sendReset(ctx context.Context, from string, cause error) error {
