@@ -15,7 +15,7 @@ import (
 const (
 	listsMemoryMax = 16 << 20 // bytes of records; the rest is in a temporary file
 	listsMax       = 100_000  // the most that cluster.segments_max allows
-	shareRecords   = 250_000  // whose users [lists.members] holds at once
+	shareRecords   = 250_000  // whose users [lists.eachMember] holds at once
 )
 
 // lists holds the records of an import by segment, until all are read.
@@ -101,12 +101,18 @@ func lasts(f *source.Found, now client.UnixSeconds) bool {
 	return !f.Remove && (f.Expiry == 0 || f.Expiry > now)
 }
 
-// members counts the distinct users that the records of a segment leave in it, one share of the users at a time.
+// members counts the distinct users that the records of a segment leave in it.
 func (l *lists) members(title string) (n uint64, err error) {
+	err = l.eachMember(title, func(string) error { n++; return nil })
+	return n, err
+}
+
+// eachMember calls take once for each user that the records of a segment leave in it. It holds one share of the users at a time.
+func (l *lists) eachMember(title string, take func(id string) error) error {
 	shares, seed, now := spool.New(listsMemoryMax), maphash.MakeSeed(), client.At(time.Now())
 	defer shares.Close()
 	count := l.byTitle[title].records/shareRecords + 1
-	err = l.read(title, func(f *source.Found) error {
+	err := l.read(title, func(f *source.Found) error {
 		sign := "+"
 		if f.Remove {
 			sign = "-"
@@ -126,7 +132,11 @@ func (l *lists) members(title string) (n uint64, err error) {
 			}
 			return nil
 		})
-		n += uint64(len(users))
+		for id := range users {
+			if err == nil {
+				err = take(id)
+			}
+		}
 	}
-	return n, err
+	return err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
 
 	"headcount/client"
@@ -57,14 +56,9 @@ func Sync(ctx context.Context, o Options, name, title string) error {
 func (m *importer) sync(ctx context.Context, expression, title string) error {
 	lists := newLists()
 	defer lists.spool.Close()
-	f := &source.Found{Membership: client.Membership{Segment: title, Expiry: client.Never}, Place: "the list"}
-	for id, err := range m.members(ctx, expression) {
-		if f.ID = id; err == nil {
-			err = lists.add(f)
-		}
-		if err != nil {
-			return err
-		}
+	record := source.Found{Membership: client.Membership{Segment: title, Expiry: client.Never}, Place: "the list"}
+	if err := m.listInto(ctx, lists, expression, record); err != nil {
+		return err
 	}
 	requests, done := lingering(ctx)
 	defer done()
@@ -72,10 +66,16 @@ func (m *importer) sync(ctx context.Context, expression, title string) error {
 	if left > 0 {
 		err := m.fillDraft(ctx, requests, func(take func(*source.Found) error) error { return lists.read(title, take) })
 		if err == nil {
+			// Subtracting the second list leaves those who are missing. A merge would depend on the order of the IDs,
+			// which is that of the database's encoding.
+			record.Remove = true
+			err = m.listInto(ctx, lists, expression, record)
+		}
+		if err == nil {
 			err = m.fillDraft(ctx, requests, func(take func(*source.Found) error) error {
-				return missing(lists, title, m.members(ctx, expression), func(f *source.Found) error {
+				return lists.eachMember(title, func(id string) error {
 					left--
-					return take(&source.Found{Membership: client.Membership{ID: f.ID, Segment: title}, Remove: true, Place: f.Place})
+					return take(&source.Found{Membership: client.Membership{ID: id, Segment: title}, Remove: true, Place: record.Place})
 				})
 			})
 		}
@@ -100,38 +100,20 @@ func (m *importer) sync(ctx context.Context, expression, title string) error {
 	return err
 }
 
-// members yields the users of an expression in the order of their IDs, and then an error unless the list is whole and right.
-func (m *importer) members(ctx context.Context, expression string) iter.Seq2[string, error] {
-	return func(yield func(string, error) bool) {
-		var differs bool
-		for id, err := range m.headcount.AllMembers(ctx, expression, client.Linearizable(), client.Differs(&differs)) {
-			if !yield(id, err) {
-				return
-			}
+// listInto adds a copy of record to lists for each user of an expression. It fails unless the list is whole and right.
+func (m *importer) listInto(ctx context.Context, lists *lists, expression string, record source.Found) error {
+	var differs bool
+	for id, err := range m.headcount.AllMembers(ctx, expression, client.Linearizable(), client.Differs(&differs)) {
+		if err != nil {
+			return err
 		}
-		if differs {
-			yield("", errors.New("PostgreSQL differs from the cluster in a segment of this audience: see headcount status"))
+		record.ID = id
+		if err := lists.add(&record); err != nil {
+			return err
 		}
 	}
-}
-
-// missing calls take with those of a sorted list who are not in another.
-func missing(lists *lists, title string, other iter.Seq2[string, error], take func(*source.Found) error) error {
-	next, stop := iter.Pull2(other)
-	defer stop()
-	id, failure, more := next()
-	err := lists.read(title, func(f *source.Found) error {
-		for more && failure == nil && id < f.ID {
-			id, failure, more = next()
-		}
-		if failure != nil || id == f.ID {
-			return failure
-		}
-		return take(f)
-	})
-	for more && failure == nil && err == nil {
-		_, failure, more = next()
-		err = failure
+	if differs {
+		return errors.New("PostgreSQL differs from the cluster in a segment of this audience: see headcount status")
 	}
-	return err
+	return nil
 }
