@@ -3,7 +3,9 @@ package api
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/valyala/fasthttp"
 
@@ -130,11 +132,28 @@ func (x *exchange) getCopy() {
 	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())
 	defer stop()
 	x.read.Linearizable = x.read.Linearizable || len(x.read.Min) == 0
-	if stage, err := x.server.copying.Copied(ctx, x.read); err != nil {
+	stage, err := x.server.copying.Copied(ctx, x.read)
+	if err != nil {
 		x.failure(err, problem.Internal)
-	} else {
-		x.reply(200, encode.JSON(map[string]roster.Stage{"stage": stage}))
+		return
 	}
+	reply := copyReply{Stage: stage}
+	if stage == roster.Copied {
+		all, err := x.server.copying.Quarantined(ctx)
+		if err != nil {
+			reply.Stage = roster.Unavailable
+		}
+		reply.Quarantined = slices.DeleteFunc(all, func(q roster.Quarantined) bool {
+			return q.Segment != "" && !strings.HasPrefix(q.Segment, x.who.Prefix)
+		})
+	}
+	x.reply(200, encode.JSON(reply))
+}
+
+// copyReply has no stage for refused writes: a client that waits for "copied" would wait for ever, also for those of others.
+type copyReply struct {
+	Stage       roster.Stage         `json:"stage"`
+	Quarantined []roster.Quarantined `json:"quarantined,omitempty"`
 }
 
 // members begins a list and tells its age, or refuses the request.

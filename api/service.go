@@ -77,6 +77,7 @@ type extras struct {
 	}
 	copying interface {
 		Copied(ctx context.Context, r node.Read) (roster.Stage, error)
+		Quarantined(ctx context.Context) ([]roster.Quarantined, error)
 	}
 	watching interface {
 		Watch(title string) (w feed.Watch, created bool, err error)

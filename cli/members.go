@@ -95,11 +95,16 @@ func printIDs(to io.Writer, ids iter.Seq2[string, error]) error {
 }
 
 func copiedCommand() *cobra.Command {
-	r := read("copied", "print whether PostgreSQL has all acknowledged writes: copied, changing, behind, unavailable or off",
+	r := read("copied", "print whether PostgreSQL has all acknowledged writes: copied, quarantined, changing, behind, unavailable or off",
 		func(ctx context.Context, r *reading, _ []string) (any, error) {
-			return r.headcount.Copied(ctx, r.options...)
+			progress, err := r.headcount.CopyProgress(ctx, r.options...)
+			if len(progress.Quarantined) > 0 {
+				return "quarantined", err
+			}
+			return progress.Stage, err
 		})
-	r.Long = r.Short + "\n\nchanging means that it has them, except in large segments that are being emptied or replaced."
+	r.Long = r.Short + "\n\nquarantined means that it has them, except for those that it has refused: see headcount status." +
+		"\nchanging means that it has them, except in large segments that are being emptied or replaced."
 	r.Flags().Lookup("local").Hidden = true // only the leaders know the latest writes
 	return r.Command
 }

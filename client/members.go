@@ -118,8 +118,27 @@ const (
 )
 
 // Copied says how far PostgreSQL is with the writes that [AtLeast] or [Linearizable] ask for. It does not wait for them.
+// Writes that PostgreSQL has refused count as copied: use [Client.CopyProgress] to learn of them.
 func (c *Client) Copied(ctx context.Context, options ...ReadOption) (CopyStage, error) {
-	var reply struct{ Stage CopyStage }
+	progress, err := c.CopyProgress(ctx, options...)
+	return progress.Stage, err
+}
+
+// CopyProgress is how far PostgreSQL is with some writes, and what it has refused of anybody's writes.
+type CopyProgress struct {
+	Stage       CopyStage            `json:"stage"`
+	Quarantined []QuarantinedSegment `json:"quarantined"` // only with CopyDone
+}
+
+// QuarantinedSegment is a segment with writes in the table quarantine.
+type QuarantinedSegment struct {
+	Segment    string  `json:"segment"`    // "" may be any: it stands for erasures, and for rows before the newest 10,000
+	AgeSeconds float64 `json:"ageSeconds"` // of the latest refusal
+}
+
+// CopyProgress is [Client.Copied] with the segments of which PostgreSQL has refused writes.
+func (c *Client) CopyProgress(ctx context.Context, options ...ReadOption) (CopyProgress, error) {
+	var reply CopyProgress
 	_, err := c.do(ctx, request{doing: "ask how far the copy is", method: http.MethodGet, path: "/copy"}.with(options), &reply)
-	return reply.Stage, err
+	return reply, err
 }

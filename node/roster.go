@@ -26,6 +26,14 @@ func (n *Node) Copied(ctx context.Context, r Read) (roster.Stage, error) {
 	return n.reader.Copied(ctx, r)
 }
 
+// Quarantined returns the segments of which PostgreSQL has refused writes. [Node.Copied] counts those writes as copied.
+func (n *Node) Quarantined(ctx context.Context) ([]roster.Quarantined, error) {
+	if n.reader.Roster == nil {
+		return nil, nil
+	}
+	return n.reader.Roster.Quarantined(ctx)
+}
+
 // Members lists from the node's own database.
 //
 // Deprecated: Use [Node.ListMembers].

@@ -16,6 +16,9 @@ var errSlow = errors.New("the plan has used up its time")
 
 // page fills a list, and audits it.
 func (s *selection) page(ctx context.Context, l *List) error {
+	if err := s.warnOfQuarantine(ctx, l); err != nil {
+		return err
+	}
 	if err := s.search(ctx, l); err != nil {
 		return err
 	}

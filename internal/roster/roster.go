@@ -1,13 +1,14 @@
 // Package roster lists the users of an audience in the order of their IDs. PostgreSQL supplies the IDs, and the cluster's
 // memory decides who is listed. `headcount export` calls [Each], and a node [Database.List].
 //
-//	database.go  a node's connections, and the wait for a snapshot that will do
-//	plan.go      chooses the query from the sizes of the segments
-//	cursor.go    fetches its rows, a batch at a time
-//	check.go     evaluates the expression for each user of a batch, by the rows and by memory
-//	tally.go     finds out at the end whether lag explains where the two have differed
-//	page.go      a page, with a second plan if the first is slow
-//	stream.go    all users as CSV or NDJSON
+//	database.go    a node's connections, and the wait for a snapshot that will do
+//	plan.go        chooses the query from the sizes of the segments
+//	cursor.go      fetches its rows, a batch at a time
+//	check.go       evaluates the expression for each user of a batch, by the rows and by memory
+//	tally.go       finds out at the end whether lag explains where the two have differed
+//	quarantine.go  finds the segments of which PostgreSQL has refused writes
+//	page.go        a page, with a second plan if the first is slow
+//	stream.go      all users as CSV or NDJSON
 package roster
 
 import (

@@ -83,6 +83,9 @@ var (
 )
 
 func (db *Database) newStream(ctx context.Context, of *selection, l *List, release func()) (*stream, error) {
+	if err := of.warnOfQuarantine(ctx, l); err != nil {
+		return nil, err
+	}
 	c, err := of.open(ctx, of.planAll())
 	if err == nil {
 		of.atStart, err = of.pending(ctx)

@@ -30,7 +30,10 @@ func (m *importer) unusedDraft(segment string) (title string) {
 }
 
 // beginDraft has the records that follow go to a new draft for a segment.
-func (m *importer) beginDraft(segment string) { m.draft = m.unusedDraft(segment) }
+func (m *importer) beginDraft(segment string) {
+	m.draft = m.unusedDraft(segment)
+	m.written[segment], m.written[m.draft] = true, true
+}
 
 // tryReplacing finds out whether a token or a proxy forbids replacing, before there is a draft that could not be removed
 // either. It offers a draft without members, which a node refuses by its name.

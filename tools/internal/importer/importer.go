@@ -102,7 +102,7 @@ func Run(ctx context.Context, o Options) (err error) {
 }
 
 func dialImporter(o Options) (m *importer, err error) {
-	m = &importer{o: o, output: &output{to: o.Out}}
+	m = &importer{o: o, output: &output{to: o.Out}, began: time.Now(), written: map[string]bool{}}
 	m.headcount, err = o.As.Dial(o.URL, client.Options{RetriesMax: importRetriesMax, Waiting: m.waits})
 	return m, err
 }
@@ -186,6 +186,9 @@ type importer struct {
 	draft     string   // takes the records in place of their segment; "": none
 	nextDraft draft.ID
 
+	began   time.Time
+	written map[string]bool // the titles of its segments and drafts, for WaitForCopy
+
 	window  window
 	pace    pace
 	total   client.BulkResult
@@ -224,6 +227,11 @@ func (m *importer) readAll(ctx context.Context, doing string, take func(*source.
 func (m *importer) settle(b *batch) error {
 	if err := m.count(b); err != nil {
 		return err
+	}
+	if m.o.WaitForCopy && m.refused == 0 { // otherwise it does not wait, and the titles may be countless
+		for _, e := range b.entries {
+			m.written[e.Segment] = true
+		}
 	}
 	m.read += int64(len(b.entries))
 	m.state.Records += int64(len(b.entries)) + b.problems

@@ -25,6 +25,9 @@ const askEvery = 50 * time.Millisecond
 
 var errAhead = errors.New("the copy in PostgreSQL is behind; --full-speed would not wait for it")
 
+var errQuarantined = errors.New("all is imported, but PostgreSQL has refused writes meanwhile, so lists may lack members: " +
+	"see the table quarantine for the cause, and release the rows as docs/POSTGRES.md says")
+
 // pace follows how far PostgreSQL has the writes of an import. Any goroutine may use it.
 type pace struct {
 	mu     sync.Mutex
@@ -56,7 +59,7 @@ func (p *pace) follow(ctx context.Context, headcount *client.Client) {
 		p.mu.Lock()
 		asked := slices.Clone(p.window.Pending[:min(step, len(p.window.Pending))])
 		p.mu.Unlock()
-		if len(asked) > 0 && p.heard(asked, stageOf(ctx, headcount, asked[len(asked)-1].Version)) && len(asked) == step {
+		if len(asked) > 0 && p.heard(asked, progressOf(ctx, headcount, asked[len(asked)-1].Version).Stage) && len(asked) == step {
 			step *= 2
 			continue
 		}
@@ -79,15 +82,15 @@ func (p *pace) heard(asked []lag.Write[client.Version], stage client.CopyStage) 
 	return false
 }
 
-// stageOf takes the copy for off if a node of an earlier release, or a proxy, does not know the question.
-func stageOf(ctx context.Context, headcount *client.Client, v client.Version) client.CopyStage {
-	stage, err := headcount.Copied(ctx, client.AtLeast(v))
+// progressOf takes the copy for off if a node of an earlier release, or a proxy, does not know the question.
+func progressOf(ctx context.Context, headcount *client.Client, v client.Version) client.CopyProgress {
+	progress, err := headcount.CopyProgress(ctx, client.AtLeast(v))
 	if problem, ok := errors.AsType[*client.Problem](err); ok && (problem.Status == http.StatusNotFound || problem.Status == http.StatusForbidden) {
-		return client.CopyOff
+		return client.CopyProgress{Stage: client.CopyOff}
 	} else if err != nil {
-		return client.CopyUnavailable
+		return client.CopyProgress{Stage: client.CopyUnavailable}
 	}
-	return stage
+	return progress
 }
 
 // describe is for the progress bar.
@@ -120,8 +123,11 @@ func (m *importer) paced(ctx context.Context, do func(context.Context) error) er
 
 func (m *importer) awaitCopy(ctx context.Context, asking *client.Client) error {
 	for began := time.Now(); ctx.Err() == nil; wait.Pause(ctx, 5*askEvery) {
-		switch stage := stageOf(ctx, asking, m.pace.all); stage {
+		switch progress := progressOf(ctx, asking, m.pace.all); progress.Stage {
 		case client.CopyDone:
+			if slices.ContainsFunc(progress.Quarantined, m.mayHaveWritten) {
+				return errQuarantined
+			}
 			m.say("PostgreSQL has all of it, %s later", time.Since(began).Round(time.Millisecond))
 			return nil
 		case client.CopyOff:
@@ -129,8 +135,13 @@ func (m *importer) awaitCopy(ctx context.Context, asking *client.Client) error {
 		case client.CopyChanging:
 			m.waits(errors.New("PostgreSQL is still emptying or replacing a large segment, of this import or of an earlier change"), 0)
 		default:
-			m.waits(fmt.Errorf("the copy in PostgreSQL is %s%s", stage, m.pace.describe()), 0)
+			m.waits(fmt.Errorf("the copy in PostgreSQL is %s%s", progress.Stage, m.pace.describe()), 0)
 		}
 	}
 	return errors.New("interrupted: all is imported, and the cluster goes on copying it to PostgreSQL")
+}
+
+// mayHaveWritten reports whether refused writes may be those of this import.
+func (m *importer) mayHaveWritten(q client.QuarantinedSegment) bool {
+	return (q.Segment == "" || m.written[q.Segment]) && q.AgeSeconds <= time.Since(m.began).Seconds()
 }

@@ -1,0 +1,19 @@
+package api
+
+import (
+	"context"
+	"testing"
+
+	"headcount/internal/roster"
+)
+
+func (t *town) Quarantined(context.Context) ([]roster.Quarantined, error) {
+	return []roster.Quarantined{{AgeSeconds: 1}, {Segment: "ads-1", AgeSeconds: 2}, {Segment: "news", AgeSeconds: 3}}, nil
+}
+
+func TestATokenSeesOnlyItsOwnSegmentsInQuarantine(t *testing.T) {
+	s := serve(t, newTown(), Options{})
+	headers := s.withTokens()
+	s.wants(t, "GET /copy", 200, `"news"`, headers["read"])
+	s.wants(t, "GET /copy", 200, `{"stage":"copied","quarantined":[{"segment":"","ageSeconds":1},{"segment":"ads-1","ageSeconds":2}]}`, headers["ads"])
+}
