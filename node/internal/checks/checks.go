@@ -126,13 +126,38 @@ func (k *Checker) check(ctx context.Context, r *replica.Replica, s *cluster.Stat
 		Differing: differing[:min(len(differing), cluster.DifferingMax)], More: len(differing) > cluster.DifferingMax,
 	}
 	if len(differing) == 0 {
-		c.EqualAt = c.At
+		// The comparison has left out the writes that were on their way. They may be stuck, or be refused.
+		quarantined, err := k.awaitCopy(ctx, s, c.At)
+		switch {
+		case err != nil:
+			return err
+		case len(quarantined) > 0:
+			k.Logger.Warn("the copy in PostgreSQL does not count as equal while the table quarantine has writes: release them as docs/POSTGRES.md says")
+		default:
+			c.EqualAt = c.At
+		}
 	}
 	k.Logger.Info("the copy in PostgreSQL is checked", "segments", len(result.Segments), "differing", len(differing), "took", time.Since(began).Round(time.Second))
 	for k.Members.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{Checked: &c}}) != nil && ctx.Err() == nil {
 		wait.Pause(ctx, lookEvery)
 	}
 	return nil
+}
+
+// awaitCopy waits until the copy has passed all writes up to the Unix time until, and returns what is in quarantine then.
+func (k *Checker) awaitCopy(ctx context.Context, s *cluster.State, until int64) ([]roster.Quarantined, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for ; ctx.Err() == nil; wait.Pause(ctx, lookEvery) {
+		has, err := k.Database.Copy(ctx, s.Birth.Incarnation)
+		if err != nil {
+			continue // a finding has the cause
+		}
+		if oldest, err := k.Reader.OldestUncopied(ctx, has.Progress); err == nil && oldest > until {
+			return k.Database.Quarantined(ctx)
+		}
+	}
+	return nil, compare.ErrBehind
 }
 
 // Notice is a [read.Notice]. The segments count as differing until a check, which begins at once, finds them equal.
