@@ -36,6 +36,13 @@ var quickTests = []func(*testing.T){
 	TestPostgresFollowsSplitsInOrder,
 	TestAChildCopiesWhileItsParentIsIdle,
 
+	// Databases and receivers with limits.
+	TestAnImportFailsForItsOwnRefusedRows,
+	TestARefusedErasureIsNeitherCopiedNorUndone,
+	TestACheckDoesNotPassAStuckOrRefusedErasure,
+	TestASyncDoesNotDependOnTheOrderOfIDs,
+	TestASlowReceiverGetsSmallerBatches,
+
 	// Lists that must follow the source.
 	TestEveryStepIsInTheMatrix,
 	TestPlantedBugs,
