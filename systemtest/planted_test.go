@@ -58,7 +58,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "a database that is half loaded is written",
-		file: "internal/pglayout/guard.go", old: "    IF FOUND THEN", new: "    IF false THEN",
+		file: "internal/pglayout/guard.go", old: "WHERE since <=", new: "WHERE false AND since <=",
 		test: "./pgsink -run TestAnErasureWaits",
 	},
 	{

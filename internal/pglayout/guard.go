@@ -6,49 +6,50 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"headcount/internal/pgurl"
 )
 
-const stateForeign = "ZHC04"
+const (
+	stateHalfLoaded = "ZHC03"
+	stateForeign    = "ZHC04"
+)
 
 // A dump creates all tables, loads them, and only then adds their keys. So a database is whole if every table of its
 // version has a key. Reading headcount_schema locks it, and thus keeps a restore from beginning before the transaction ends.
-const sqlGuard = `
-DO $$ DECLARE
-    owners  text[] := '{%s}';
-    other   text := 'this is not the database that the cluster has copied to, so nothing is written there: see headcount status';
-    lacking text;
-BEGIN
-    IF owners <> '{}' AND (to_regclass('headcount_schema') IS NULL OR to_regclass('headcount_cursor') IS NULL) THEN
-        RAISE SQLSTATE '` + stateForeign + `' USING MESSAGE = other;
-    END IF;
-    SELECT name INTO lacking FROM (VALUES ('headcount_schema', 0), ('users', 1), ('headcount_cursor', 2), ('quarantine', 3),
-        ('headcount_hash_keys', 7), ('headcount_suppressions', 7), ('headcount_feed', 8), ('headcount_watches', 8),
-        ('headcount_timers', 8), ('headcount_changes', 8), ('headcount_change_days', 8), ('headcount_webhooks', 8),
-        ('headcount_drafts', 9)) AS t (name, since)
-    WHERE since <= (SELECT coalesce(max(version), 0) FROM headcount_schema)
-      AND (SELECT true FROM pg_index WHERE indrelid = to_regclass(name) AND indisunique LIMIT 1) IS NULL
-      AND (SELECT relkind FROM pg_class WHERE oid = to_regclass(name)) IS DISTINCT FROM 'v';
-    IF FOUND THEN
-        RAISE SQLSTATE 'ZHC03' USING MESSAGE = 'the table ' || lacking || ' or its primary key is missing, as while a dump is being loaded: '
-            || 'Headcount leaves the database alone until it is whole';
-    END IF;
-    IF owners <> '{}' THEN
-        PERFORM FROM headcount_cursor WHERE encode(convert_to(incarnation, 'UTF8'), 'hex') = ANY (owners) LIMIT 1;
-        IF NOT FOUND THEN
-            RAISE SQLSTATE '` + stateForeign + `' USING MESSAGE = other;
-        END IF;
-    END IF;
-END $$`
+var sqlRequireKeys = `SELECT ` + pgurl.Raise(stateHalfLoaded, `'the table ' || name
+    || ' or its primary key is missing, as while a dump is being loaded: Headcount leaves the database alone until it is whole'`) + `
+FROM (VALUES ('headcount_schema', 0), ('users', 1), ('headcount_cursor', 2), ('quarantine', 3),
+    ('headcount_hash_keys', 7), ('headcount_suppressions', 7), ('headcount_feed', 8), ('headcount_watches', 8),
+    ('headcount_timers', 8), ('headcount_changes', 8), ('headcount_change_days', 8), ('headcount_webhooks', 8),
+    ('headcount_drafts', 9)) AS t (name, since)
+WHERE since <= (SELECT coalesce(max(version), 0) FROM headcount_schema)
+  AND (SELECT true FROM pg_index WHERE indrelid = to_regclass(name) AND indisunique LIMIT 1) IS NULL
+  AND (SELECT relkind FROM pg_class WHERE oid = to_regclass(name)) IS DISTINCT FROM 'v'`
 
-// Guard returns the statement with which every transaction of a node begins. It fails while the database is half loaded,
+var (
+	sqlRaiseForeign = `SELECT ` + pgurl.Raise(stateForeign,
+		`'this is not the database that the cluster has copied to, so nothing is written there: see headcount status'`)
+
+	// This is a statement of its own, because those that read the tables cannot be parsed without them.
+	sqlRequireTables = sqlRaiseForeign + ` WHERE to_regclass('headcount_schema') IS NULL OR to_regclass('headcount_cursor') IS NULL`
+
+	sqlRequireOwner = sqlRaiseForeign + `
+WHERE NOT EXISTS (SELECT FROM headcount_cursor WHERE encode(convert_to(incarnation, 'UTF8'), 'hex') = ANY ('{%s}'))`
+)
+
+// Guard returns the statements with which every transaction of a node begins. They fail while the database is half loaded,
 // and, if there are owners, unless the database has a cursor of one of these incarnations. Without owners, an empty
 // database gives the error of a missing table.
 func Guard(owners []string) string {
+	if len(owners) == 0 {
+		return sqlRequireKeys
+	}
 	encoded := make([]string, len(owners))
 	for i, owner := range owners {
-		encoded[i] = fmt.Sprintf("%x", owner) // a statement of this kind takes no arguments
+		encoded[i] = fmt.Sprintf("%x", owner) // statements that are sent with a BEGIN take no arguments
 	}
-	return fmt.Sprintf(sqlGuard, strings.Join(encoded, ","))
+	return sqlRequireTables + ";" + sqlRequireKeys + ";" + fmt.Sprintf(sqlRequireOwner, strings.Join(encoded, ","))
 }
 
 // IsForeign reports whether a [Guard] has found no cursor of its owners.

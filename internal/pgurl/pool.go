@@ -28,7 +28,7 @@ type PoolOptions struct {
 	Connections int           // at most
 	IdleMax     time.Duration // after which a connection is closed
 	Connected   func(context.Context, *pgx.Conn) error
-	Guard       func() string // returns a statement with which each transaction begins
+	Guard       func() string // returns the statements with which each transaction begins; every semicolon separates two
 }
 
 // OpenPool does not connect, so PostgreSQL need not be up.
@@ -55,6 +55,12 @@ func (p *Pool) options(kind Tx) pgx.TxOptions {
 	return o
 }
 
+// BeginTx is for pgx. Others call [Pool.Start].
+func (p *Pool) BeginTx(ctx context.Context, o pgx.TxOptions) (pgx.Tx, error) {
+	tx, err := p.Pool.BeginTx(ctx, o)
+	return tx, decodeRaised(err)
+}
+
 // Start begins a transaction.
 func (p *Pool) Start(ctx context.Context, kind Tx) (pgx.Tx, error) {
 	return p.BeginTx(ctx, p.options(kind))
@@ -63,12 +69,17 @@ func (p *Pool) Start(ctx context.Context, kind Tx) (pgx.Tx, error) {
 // Queue begins an ordinary transaction in a batch.
 func (p *Pool) Queue(batch *pgx.Batch) {
 	p.Session.Queue(batch)
-	batch.Queue(p.guard())
+	for sql := range strings.SplitSeq(p.guard(), ";") {
+		batch.Queue(sql).Fn = func(results pgx.BatchResults) error {
+			_, err := results.Exec()
+			return decodeRaised(err)
+		}
+	}
 }
 
 // Transact calls do in a transaction, and commits unless that fails.
 func (p *Pool) Transact(ctx context.Context, kind Tx, do func(pgx.Tx) error) error {
-	return p.Recover(pgx.BeginTxFunc(ctx, p.Pool, p.options(kind), do))
+	return p.Recover(pgx.BeginTxFunc(ctx, p, p.options(kind), do))
 }
 
 // Discreet returns the text of an error for those who need not know the database's address, user and name. The findings have them.

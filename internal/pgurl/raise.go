@@ -1,0 +1,30 @@
+package pgurl
+
+import (
+	"errors"
+	"regexp"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// Raise returns an SQL expression for [PoolOptions.Guard]. It fails with the SQLSTATE code and the value of the
+// expression message, unless that is NULL.
+//
+// Plain SQL has no RAISE, and the role may lack USAGE on PL/pgSQL. So the expression asks for a setting that is named
+// after the error, and the [Pool] decodes PostgreSQL's complaint. A failed cast would be taken for a refused row.
+func Raise(code, message string) string {
+	return "current_setting('[" + code + " ' || " + message + " || ']')"
+}
+
+var raised = regexp.MustCompile(`\[(\w{5}) (.*)\]`)
+
+// decodeRaised gives the error of a [Raise] its code and message. It returns other errors unchanged.
+func decodeRaised(err error) error {
+	const undefinedObject = "42704"
+	if said, ok := errors.AsType[*pgconn.PgError](err); ok && said.Code == undefinedObject {
+		if match := raised.FindStringSubmatch(said.Message); match != nil {
+			said.Code, said.Message = match[1], match[2]
+		}
+	}
+	return err
+}
