@@ -57,6 +57,7 @@ var fixed = map[string]string{
 	"array_nulls":                 "on",
 
 	"exit_on_error":       "off", // a refused row must not end the connection
+	"row_security":        "off", // a statement that a policy would restrict fails, instead of silently doing less
 	"transaction_timeout": "0",   // a transaction goes on for as long as it makes progress
 }
 

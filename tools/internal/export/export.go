@@ -85,7 +85,7 @@ func (o ExportOptions) write(ctx context.Context, to io.Writer) (n int, err erro
 			return 0, err
 		}
 	}
-	from := &source.Table{DSN: o.DSN, Query: exportLive, Zone: time.UTC}
+	from := source.OwnTable(o.DSN, exportLive)
 	if o.All {
 		from.Query = exportAll
 	}

@@ -31,6 +31,34 @@ type Table struct {
 	DSN   string
 	Query string         // three columns: ID, segment, expiry; "": of the table users
 	Zone  *time.Location // of expiries of type timestamp without time zone
+
+	isCopy   bool // see [OwnTable]
+	filtered bool // Read has found that row-level security applies to the query
+}
+
+// OwnTable returns a query of Headcount's own tables. Reading it fails if row-level security applies.
+func OwnTable(dsn, query string) *Table {
+	return &Table{DSN: dsn, Query: query, Zone: time.UTC, isCopy: true}
+}
+
+const warningFiltered = "row-level security applies to this role, so rows may be missing: to import all, connect as the table's owner or as a role with BYPASSRLS"
+
+// allowPolicies lets a transaction read those rows of another application's table that the role may see.
+func (t *Table) allowPolicies(ctx context.Context, tx pgx.Tx) error {
+	if t.isCopy {
+		return nil
+	}
+	_, err := tx.Exec(ctx, `SET LOCAL row_security TO DEFAULT`)
+	return err
+}
+
+// hasPolicies reports whether PostgreSQL refuses to plan the query without row-level security.
+func (t *Table) hasPolicies(ctx context.Context, c *pgx.Conn) bool {
+	err := pgread.Snapshot(ctx, c, t.Zone, func(tx pgx.Tx) error {
+		return tx.QueryRow(ctx, "EXPLAIN "+t.query(false), pgx.QueryExecModeExec).Scan(nil)
+	})
+	said, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && said.Routine == "check_enable_rls" // its SQLSTATE is that of any missing privilege
 }
 
 // Name implements [Source]. It has no password.
@@ -55,6 +83,9 @@ func (t *Table) Estimate(ctx context.Context) int64 {
 	defer func() { _ = c.Close(ctx) }()
 	var plan []byte
 	explain := func(tx pgx.Tx) error {
+		if err := t.allowPolicies(ctx, tx); err != nil {
+			return err
+		}
 		return tx.QueryRow(ctx, "EXPLAIN (FORMAT JSON) "+t.query(false), pgx.QueryExecModeExec).Scan(&plan)
 	}
 	if pgread.Snapshot(ctx, c, t.Zone, explain) != nil {
@@ -94,6 +125,7 @@ func (t *Table) Read(ctx context.Context, mark string, take func(Found) error) e
 	if mark = t.markIn(mark); mark != "" {
 		args = append(args, mark)
 	}
+	t.filtered = !t.isCopy && t.hasPolicies(ctx, c)
 	return pgread.Snapshot(ctx, c, t.Zone, func(tx pgx.Tx) error { return t.read(ctx, tx, t.query(mark != ""), args, mark, take) })
 }
 
@@ -117,6 +149,9 @@ func (t *Table) unreadable(err error) error {
 }
 
 func (t *Table) read(ctx context.Context, tx pgx.Tx, sql string, args []any, mark string, take func(Found) error) error {
+	if err := t.allowPolicies(ctx, tx); err != nil {
+		return err
+	}
 	ctx, stop := context.WithCancel(ctx)
 	rows, _ := tx.Query(ctx, sql, append([]any{pgx.QueryExecModeExec}, args...)...) // the rows have the error too
 	defer rows.Close()

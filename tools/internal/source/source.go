@@ -94,11 +94,14 @@ type Progress struct {
 	Read, Size  int64 // their bytes
 }
 
-// ProgressOf is zero for a source that is neither a [File] nor [Files].
+// ProgressOf counts only for a [File] or [Files]. A [Table] may have a warning.
 func ProgressOf(from Source) (p Progress) {
 	if files, ok := from.(interface{ notes() *Notes }); ok && files.notes() != nil {
 		p = files.notes().progress
 		p.Warning = files.notes().warning
+	}
+	if t, ok := from.(*Table); ok && t.filtered {
+		p.Warning = warningFiltered
 	}
 	if f, ok := from.(*Files); ok {
 		p.File, p.Files, p.Read, p.Size = f.part+1, len(f.set.Parts), f.position.Load(), f.size
