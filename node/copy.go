@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headcount/internal/compare"
+	"headcount/internal/pgurl"
 	"headcount/internal/wait"
 	"headcount/node/internal/groups"
 	"headcount/node/internal/replica"
@@ -44,6 +45,8 @@ func (n *Node) Census(ctx context.Context, cursors []uint64) (compare.Census, er
 // explainCopy adds why a shard that this node leads is not being copied, if it is not.
 func (n *Node) explainCopy(shard uint32, c *Copied) {
 	switch {
+	case c.OutboxOldestSeconds > 1 && n.options.Connections.Shortage() == pgurl.Starved: // the copy may still wait in a pooler's queue
+		c.PostgresFailure = pgurl.ErrStarved.Error()
 	case n.options.CopyFailure != nil:
 		c.PostgresFailure = n.options.CopyFailure(shard)
 	case c.OutboxRows > 0:
@@ -52,6 +55,29 @@ func (n *Node) explainCopy(shard uint32, c *Copied) {
 	if n.options.CopyWait != nil {
 		c.PostgresWait = n.options.CopyWait(shard)
 	}
+}
+
+// shareConnections has this node's pools give way while any node lacks connections to PostgreSQL, until ctx ends.
+func (n *Node) shareConnections(ctx context.Context) {
+	budget := n.options.Connections
+	if budget == nil {
+		return
+	}
+	var previous pgurl.Shortage
+	wait.Every(ctx, 250*time.Millisecond, func() {
+		worst := budget.Shortage()
+		for id := range n.document.Newest().Nodes {
+			if report, fresh := n.peers.Latest(id); fresh {
+				worst = max(worst, report.Shortage)
+			}
+		}
+		if worst > previous {
+			n.logger.Warn(`PostgreSQL or its pooler is short of connections, so this node closes those that it can spare: `+
+				`see "Number of connections" in docs/POSTGRES_SETUP.md`, "readersRefused", worst >= pgurl.Starved)
+		}
+		previous = worst
+		budget.Apply(ctx, worst)
+	})
 }
 
 // postgresError says why this node could not copy a shard if it led one.

@@ -102,7 +102,7 @@ func (n *Node) assemble() (err error) {
 		Dir:    n.dir, Document: n.document, Life: &n.life, Clock: n.clock, Local: local{n}, Fatal: o.Fatal, Logger: o.Logger,
 	})
 	if o.MembersURL != "" {
-		if n.roster, err = roster.Open(o.MembersURL, func() string { return pglayout.Guard(n.document.Newest().Owners()) }); err != nil {
+		if n.roster, err = roster.Open(o.MembersURL, o.Connections, func() string { return pglayout.Guard(n.document.Newest().Owners()) }); err != nil {
 			return err
 		}
 	}
@@ -226,7 +226,7 @@ func (n *Node) run() {
 	for _, part := range []func(context.Context){
 		n.peers.Run, n.members.Run, n.keepClock, n.keepPresence, n.keepCore, n.shards.Watch, n.capacity.Watch, n.capacity.Reclaim, n.capacity.FreeGarbage,
 		n.resyncs.Watch, n.health.WatchSetAside, n.health.WatchFindings, n.health.WatchVitals, n.announceVersion, n.audiences.Follow,
-		n.handover.ProbeDisk, n.handover.Judge, n.handover.Act,
+		n.handover.ProbeDisk, n.handover.Judge, n.handover.Act, n.shareConnections,
 	} {
 		n.done.Go(func() { part(n.ctx) })
 	}

@@ -8,6 +8,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/feed"
+	"headcount/internal/pgurl"
 	"headcount/internal/resync"
 	"headcount/node/internal/capacity"
 	"headcount/node/internal/peers"
@@ -78,6 +79,8 @@ type Options struct {
 	Feed *feed.Feed
 	// MembersURL is the address of that database, for lists of members. "": there are none.
 	MembersURL string
+	// Connections is the budget that lists share with Copy and Feed. nil: they do not give way to each other.
+	Connections *pgurl.Budget
 	// CheckEvery is how often the cluster compares itself with that database. 0: never.
 	CheckEvery time.Duration
 	// SendWebhooks runs while this node leads shard 0. nil: nothing is sent.

@@ -13,6 +13,7 @@ import (
 func (n *Node) report() peers.Report {
 	r := peers.Report{Groups: make(map[string]peers.GroupReport), MemoryLimit: n.options.MemoryLimit, LogTime: n.logTime(), Vitals: n.health.Vitals()}
 	r.Fitness = n.handover.Report()
+	r.Shortage = n.options.Connections.Shortage()
 	if n.options.Notices != nil {
 		r.Notices = n.options.Notices()
 	}

@@ -14,9 +14,6 @@ import (
 )
 
 const (
-	readingMax     = 3              // connections of readers
-	connectionsMax = readingMax + 6 // with one for each chore, and one to begin a watch
-
 	waitMax      = 5 * time.Second // for a new connection, a lock, or the copy
 	statementMax = 30 * time.Second
 )
@@ -26,6 +23,7 @@ type Options struct {
 	Migrate func(context.Context) error // gives the database the feed's tables
 	Keep    time.Duration               // how long events are kept; default 7 days
 	Dir     string                      // takes the list of a segment's members while they are seeded
+	Budget  *pgurl.Budget               // see [pgurl.PoolOptions]
 	Logger  *slog.Logger
 }
 
@@ -63,6 +61,7 @@ type Feed struct {
 
 	o        Options
 	pool     *pgurl.Pool
+	readers  *pgurl.Pool
 	reading  chan struct{} // holds an element for each connection of a reader
 	aligning chan struct{} // a lock
 	keeper   atomic.Pointer[keeper]
@@ -74,10 +73,18 @@ type Feed struct {
 func Open(url string, o Options) (_ *Feed, err error) {
 	limits := pgurl.Limits{Connect: waitMax, Lock: waitMax, Statement: statementMax}
 	o.Keep = cmp.Or(o.Keep, 7*24*time.Hour)
-	f := &Feed{o: o, reading: make(chan struct{}, readingMax), aligning: make(chan struct{}, 1)}
-	if f.pool, err = pgurl.OpenPool(url, pgurl.PoolOptions{Limits: limits, Connections: connectionsMax, IdleMax: 30 * time.Second, Guard: f.Guard}); err != nil {
+	f := &Feed{o: o, aligning: make(chan struct{}, 1)}
+	open := func(purpose pgurl.Purpose) (*pgurl.Pool, error) {
+		return pgurl.OpenPool(url, pgurl.PoolOptions{Limits: limits, Budget: o.Budget, Purpose: purpose, IdleMax: 30 * time.Second, Guard: f.Guard})
+	}
+	if f.pool, err = open(pgurl.ForFeedUpkeep); err != nil {
 		return nil, err
 	}
+	if f.readers, err = open(pgurl.ForFeedReaders); err != nil {
+		f.pool.Close()
+		return nil, err
+	}
+	f.reading = make(chan struct{}, f.readers.Stat().MaxConns())
 	return f, nil
 }
 
@@ -93,7 +100,10 @@ func (f *Feed) Facts() Facts {
 func (f *Feed) Guard() string { return pglayout.Guard(f.Facts().Owners) }
 
 // Close waits for the connections that are in use.
-func (f *Feed) Close() { f.pool.Close() }
+func (f *Feed) Close() {
+	f.readers.Close()
+	f.pool.Close()
+}
 
 // The kinds of transaction. The tables grow faster than their statistics and prepared plans follow.
 var (

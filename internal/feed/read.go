@@ -27,7 +27,9 @@ func (f *Feed) view(ctx context.Context, do func(context.Context, pgx.Tx, state)
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	return f.transact(ctx, snapshot, func(ctx context.Context, tx pgx.Tx) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*statementMax)
+	defer cancel()
+	return f.readers.Transact(ctx, snapshot, func(tx pgx.Tx) error {
 		s, err := readState(ctx, tx)
 		if err != nil {
 			return err

@@ -1,10 +1,12 @@
 package pgurl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"strings"
 	"time"
@@ -20,12 +22,15 @@ type Pool struct {
 	*pgxpool.Pool
 	Session *Session
 	guard   func() string
+	open    *connections
 }
 
 // PoolOptions are those of [OpenPool].
 type PoolOptions struct {
 	Limits
-	Connections int           // at most
+	Budget      *Budget // of the node; nil: an ample one
+	Purpose     Purpose
+	Connections int           // at most, if that is less than the share of the purpose; 0: that share
 	IdleMax     time.Duration // after which a connection is closed
 	Connected   func(context.Context, *pgx.Conn) error
 	Guard       func() string // returns the statements with which each transaction begins; every semicolon separates two
@@ -37,15 +42,30 @@ func OpenPool(address string, o PoolOptions) (*Pool, error) {
 	if err != nil {
 		return nil, err
 	}
-	config.MaxConns, config.MinConns, config.MinIdleConns, config.MaxConnIdleTime = int32(o.Connections), 0, 0, o.IdleMax
-	config.AfterConnect = o.Connected
-	p := &Pool{guard: o.Guard}
+	budget := cmp.Or(o.Budget, NewBudget(math.MaxInt32))
+	size := min(budget.Share(o.Purpose), cmp.Or(o.Connections, math.MaxInt32))
+	config.MaxConns, config.MinConns, config.MinIdleConns, config.MaxConnIdleTime = int32(size), 0, 0, o.IdleMax
+	p := &Pool{guard: o.Guard, open: &connections{purpose: o.Purpose, sockets: map[*pgx.Conn]net.Conn{}}}
+	config.BeforeConnect, config.BeforeClose, config.ConnConfig.Tracer = p.open.admit, p.open.remove, p.open
+	config.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
+		if o.Connected != nil {
+			if err := o.Connected(ctx, conn); err != nil {
+				return err
+			}
+		}
+		p.open.add(conn)
+		return nil
+	}
 	if p.Session, err = SetUp(config.ConnConfig, o.Limits); err != nil {
 		return nil, err
 	}
+	budget.observe(config.ConnConfig, o.Purpose)
 	if p.Pool, err = pgxpool.NewWithConfig(context.Background(), config); err != nil {
 		return nil, fmt.Errorf("preparing the connections to PostgreSQL: %w", err)
 	}
+	budget.mu.Lock()
+	defer budget.mu.Unlock()
+	budget.pools = append(budget.pools, p)
 	return p, nil
 }
 
@@ -55,9 +75,14 @@ func (p *Pool) options(kind Tx) pgx.TxOptions {
 	return o
 }
 
+// Acquire returns a connection, which the caller releases.
+func (p *Pool) Acquire(ctx context.Context) (*pgxpool.Conn, error) {
+	return retryIfTooMany(ctx, p.Pool.Acquire)
+}
+
 // BeginTx is for pgx. Others call [Pool.Start].
 func (p *Pool) BeginTx(ctx context.Context, o pgx.TxOptions) (pgx.Tx, error) {
-	tx, err := p.Pool.BeginTx(ctx, o)
+	tx, err := retryIfTooMany(ctx, func(ctx context.Context) (pgx.Tx, error) { return p.Pool.BeginTx(ctx, o) })
 	return tx, decodeRaised(err)
 }
 

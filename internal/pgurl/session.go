@@ -3,6 +3,7 @@ package pgurl
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -98,15 +99,19 @@ func SetUp(config *pgx.ConnConfig, l Limits) (*Session, error) {
 	if config.DefaultQueryExecMode == pgx.QueryExecModeSimpleProtocol { // pgx quotes the arguments before the BEGIN is sent
 		config.RuntimeParams["client_encoding"], config.RuntimeParams["standard_conforming_strings"] = "UTF8", "on"
 	}
-	pooled := IsPooled(config)
+	first := sqlSet(s.connection, false)
+	if IsPooled(config) {
+		first = `SELECT` // it only shows whether the pooler has a connection
+	}
 	config.AfterConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
 		conn.CustomData()[sessionKey] = s
-		if pooled {
-			return nil
-		}
 		ctx, cancel := context.WithTimeout(ctx, setUpMax)
 		defer cancel()
-		return conn.Exec(ctx, sqlSet(s.connection, false)).Close()
+		err := conn.Exec(ctx, first).Close()
+		if errors.Is(err, context.DeadlineExceeded) {
+			return fmt.Errorf("no answer after the login, as when a pooler such as PgBouncer has no connection left: %w", err)
+		}
+		return err
 	}
 	return s, nil
 }

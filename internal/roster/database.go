@@ -18,9 +18,7 @@ import (
 
 // The bounds of one node. Those of time matter because a snapshot keeps PostgreSQL from renewing rows in place.
 const (
-	connectionsMax = 6
-	streamsMax     = 3  // so that pages always have connections
-	pagesMax       = 64 // with those that wait
+	pagesMax = 64 // with those that wait
 
 	waitMax   = 5 * time.Second  // for the copy; also for a new connection, and for a lock
 	pageMax   = 30 * time.Second // also for a stream to begin
@@ -56,13 +54,14 @@ var listing = pgurl.Tx{Snapshot: true, Settings: map[string]string{
 	"idle_in_transaction_session_timeout": strconv.FormatInt(2*stallMax.Milliseconds(), 10),
 }}
 
-// Open does not connect, so PostgreSQL need not be up. guard is that of [pgurl.PoolOptions].
-func Open(url string, guard func() string) (*Database, error) {
+// Open does not connect, so PostgreSQL need not be up. budget and guard are those of [pgurl.PoolOptions].
+func Open(url string, budget *pgurl.Budget, guard func() string) (*Database, error) {
 	limits := pgurl.Limits{Connect: waitMax, Lock: waitMax, Statement: pageMax}
-	pool, err := pgurl.OpenPool(url, pgurl.PoolOptions{Limits: limits, Connections: connectionsMax, IdleMax: time.Minute, Guard: guard})
+	pool, err := pgurl.OpenPool(url, pgurl.PoolOptions{Limits: limits, Budget: budget, Purpose: pgurl.ForLists, IdleMax: time.Minute, Guard: guard})
 	if err != nil {
 		return nil, err
 	}
+	streamsMax := pool.Stat().MaxConns() / 2 // so that pages always have connections
 	db := &Database{pool: pool, pages: make(chan struct{}, pagesMax), streams: make(chan struct{}, streamsMax), stallMax: stallMax}
 	db.ctx, db.stop = context.WithCancel(context.Background())
 	return db, nil

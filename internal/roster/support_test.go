@@ -72,7 +72,7 @@ func newFixture(t *testing.T) *fixture {
 }
 
 func (f *fixture) open(url string) {
-	f.db = must(Open(url, func() string { return pglayout.Guard(nil) }))
+	f.db = must(Open(url, nil, func() string { return pglayout.Guard(nil) }))
 	f.Cleanup(f.db.Close)
 }
 

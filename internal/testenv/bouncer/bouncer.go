@@ -26,6 +26,12 @@ func InSessionMode(t testing.TB, database string, port int) string {
 	return start(t, database, port, "pool_mode = session")
 }
 
+// WithPoolSize is like [InSessionMode], with another number of connections than PgBouncer's 20.
+func WithPoolSize(t testing.TB, database string, port, size int) string {
+	t.Helper()
+	return start(t, database, port, fmt.Sprint("pool_mode = session\ndefault_pool_size = ", size))
+}
+
 // InTransactionMode is like [InSessionMode], with fewer connections than clients.
 func InTransactionMode(t testing.TB, database string, port int) string {
 	t.Helper()

@@ -6,6 +6,7 @@ import (
 	"headcount/backup"
 	"headcount/cluster"
 	"headcount/internal/finding"
+	"headcount/internal/pgurl"
 	"headcount/internal/webhook"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/datadir"
@@ -55,6 +56,8 @@ type Report struct {
 
 	Resyncing bool `json:"resyncing,omitempty"` // it is making the cluster equal to PostgreSQL: refuse writes
 	Copies    bool `json:"copies,omitempty"`    // it has a PostgreSQL URL; from version 12 on
+
+	Shortage pgurl.Shortage `json:"shortage,omitempty"` // of its connections to PostgreSQL
 }
 
 // GroupReport is what a node says of its replica of one Raft group.

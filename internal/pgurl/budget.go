@@ -1,0 +1,62 @@
+package pgurl
+
+import (
+	"strconv"
+	"sync"
+	"time"
+)
+
+// Purpose is what a node has a [Pool] for. Each has its own share of the [Budget], so that none holds up another.
+type Purpose int
+
+// The purposes.
+const (
+	ForCopy        Purpose = iota
+	ForFeedUpkeep          // expiries, watches, and the positions of webhooks
+	ForHealth              // the check on which the node's fitness to lead depends
+	ForLists               // and the daily check
+	ForFeedReaders         // with webhooks
+)
+
+func (p Purpose) isWriter() bool { return p == ForCopy || p == ForFeedUpkeep }
+func (p Purpose) isReader() bool { return p == ForLists || p == ForFeedReaders }
+
+// BudgetMin leaves the copy three connections: one that is held while an index is built, and two for a resync.
+const BudgetMin = 10
+
+// Budget divides a node's connections among its pools, and has them give way in a [Shortage]. Any goroutine may use it.
+type Budget struct {
+	total int
+
+	mu     sync.Mutex
+	pools  []*Pool
+	denied time.Time // when a connection was last denied
+
+	// The first and the latest denial to a writer since one has connected.
+	writerFirstDenied, writerLastDenied time.Time
+}
+
+// NewBudget raises total to [BudgetMin].
+func NewBudget(total int) *Budget { return &Budget{total: max(total, BudgetMin)} }
+
+// Share returns how many connections the pool for a purpose may have.
+func (b *Budget) Share(purpose Purpose) int {
+	switch purpose {
+	case ForHealth:
+		return 1
+	case ForFeedReaders:
+		return min(b.total/10, 3)
+	case ForLists, ForFeedUpkeep:
+		return min(b.total/5, 6)
+	default:
+		const forSchema = 1 // outside of the pools
+		return b.total - forSchema - b.Share(ForHealth) - b.Share(ForFeedReaders) - b.Share(ForLists) - b.Share(ForFeedUpkeep)
+	}
+}
+
+// PoolMaxConns returns the parameter pool_max_conns of an address, if that has a valid one.
+func PoolMaxConns(address string) (n int, given bool) {
+	s, _ := readSettings(address) // Parse reports the error
+	n, err := strconv.Atoi(s.get("pool_max_conns"))
+	return n, err == nil
+}
