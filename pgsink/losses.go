@@ -46,7 +46,7 @@ func (s *Sink) readLosses(ctx context.Context) (l Losses, err error) {
 	defer cancel()
 	// Each table gets its own transaction, so that the error names what has failed.
 	brief := pgurl.Tx{Snapshot: true, Settings: map[string]string{"statement_timeout": "3s"}} // a locked table must not tie up a connection
-	err = s.db.Transact(ctx, brief, func(tx pgx.Tx) error {
+	err = s.health.Transact(ctx, brief, func(tx pgx.Tx) error {
 		has, err := pglayout.ReadCopy(ctx, tx, "")
 		l.GapShards, l.LatestGap = has.GapShards, has.LatestGap
 		return err
@@ -54,7 +54,7 @@ func (s *Sink) readLosses(ctx context.Context) (l Losses, err error) {
 	if err != nil {
 		return l, fmt.Errorf("read the gaps: %w", err)
 	}
-	err = s.db.Transact(ctx, brief, func(tx pgx.Tx) error {
+	err = s.health.Transact(ctx, brief, func(tx pgx.Tx) error {
 		q := &l.Quarantine // not prepared, because a plan from when the table was small would sort all of it
 		return tx.QueryRow(ctx, sqlSumQuarantine, pgx.QueryExecModeExec, quarantineCountMax).Scan(&q.Rows, &q.Erasures, &q.Deletions, &q.Latest, &q.More)
 	})
@@ -78,9 +78,12 @@ func (s *Sink) WatchLosses(ctx context.Context) {
 	wait.Every(ctx, s.o.LossesEvery, func() {
 		began := time.Now()
 		l, err := s.readLosses(ctx)
+		if err != nil {
+			s.health.Reset() // the remedy may be a setting of the role, which only new connections get
+		}
 		switch err = Explain(err); {
 		case err == nil:
-			_, _ = s.schema.ReadLayout(ctx) // another node may have converted the table; if this fails, writing is only slower
+			_, _ = s.schema.ReadLayoutFrom(ctx, s.health) // another node may have converted the table; if this fails, writing is only slower
 			s.stats.closeGaps(began, l.GapShards)
 			logged = false
 		case !logged && ctx.Err() == nil && !database.IsSchemaMissing(err): // that is so at every first start

@@ -30,6 +30,9 @@ type Options struct {
 	// one. Default 4, and at most Shards.
 	Connections int
 
+	// Budget bounds the connections further, together with the node's others. It may be nil.
+	Budget *pgurl.Budget
+
 	// FlushRowsMax bounds the rows that a Run writes at once, unless a single entry has more. Default 100,000.
 	FlushRowsMax int
 
@@ -106,6 +109,7 @@ func fill[T int | time.Duration](value *T, otherwise T) {
 type Sink struct {
 	o        Options
 	db       database.DB
+	health   database.DB // for [Sink.WatchLosses], which must not wait behind flushes
 	feed     *feed.Feed
 	schema   *migrate.Schema
 	writers  *writer.Node
@@ -120,17 +124,24 @@ type Sink struct {
 func Open(url string, o Options) (*Sink, error) {
 	o = o.withDefaults()
 	s := &Sink{o: o}
-	pool, err := pgurl.OpenPool(url, pgurl.PoolOptions{
+	options := pgurl.PoolOptions{
 		Limits: o.limits(), Connections: min(o.Shards, 10_000) + 2, IdleMax: 5 * time.Minute,
-		Guard: func() string { return s.feed.Guard() },
-	})
+		Guard: func() string { return s.feed.Guard() }, Budget: o.Budget, Purpose: pgurl.ForCopy,
+	}
+	pool, err := pgurl.OpenPool(url, options)
 	if err != nil {
 		return nil, err
 	}
 	s.db = database.DB{Pool: pool}
+	options.Purpose = pgurl.ForHealth
+	if s.health.Pool, err = pgurl.OpenPool(url, options); err != nil {
+		pool.Close()
+		return nil, err
+	}
 	s.schema = migrate.New(s.db, o.Logger, o.RetentionPause)
 	migrateFeed := func(ctx context.Context) error { return s.schema.Recheck(ctx, migrate.Feed) }
-	if s.feed, err = feed.Open(url, feed.Options{Migrate: migrateFeed, Keep: o.ChangesKeep, Dir: o.Dir, Logger: o.Logger}); err != nil {
+	if s.feed, err = feed.Open(url, feed.Options{Migrate: migrateFeed, Keep: o.ChangesKeep, Dir: o.Dir, Budget: o.Budget, Logger: o.Logger}); err != nil {
+		s.health.Close()
 		pool.Close()
 		return nil, err
 	}
@@ -150,6 +161,7 @@ func Open(url string, o Options) (*Sink, error) {
 // Close closes the connections. Every Run must have returned.
 func (s *Sink) Close() {
 	s.feed.Close()
+	s.health.Close()
 	s.db.Close()
 }
 

@@ -46,7 +46,14 @@ func (db DB) Get(ctx context.Context, s Statement, targets ...any) error {
 		return scanned
 	})
 	b.Queue(`COMMIT`) // not reached after an error: the pool then closes the connection
-	err := db.RoundTrip(ctx, func(ctx context.Context) error { return db.SendBatch(ctx, &b).Close() })
+	err := db.RoundTrip(ctx, func(ctx context.Context) error {
+		conn, err := db.Acquire(ctx) // unlike the pool's SendBatch, it waits if the server has too many
+		if err != nil {
+			return err
+		}
+		defer conn.Release()
+		return conn.SendBatch(ctx, &b).Close()
+	})
 	return cmp.Or(err, scanned)
 }
 

@@ -92,8 +92,13 @@ ALTER TABLE users ENABLE ALWAYS TRIGGER zz_expires_by`
 )
 
 // ReadLayout also tells the flushes whether they can set the column.
-func (s *Schema) ReadLayout(ctx context.Context) (state pglayout.State, err error) {
-	err = s.db.Brief(ctx, pgurl.Tx{Snapshot: true}, func(ctx context.Context, tx pgx.Tx) error {
+func (s *Schema) ReadLayout(ctx context.Context) (pglayout.State, error) {
+	return s.ReadLayoutFrom(ctx, s.db)
+}
+
+// ReadLayoutFrom is ReadLayout on other connections.
+func (s *Schema) ReadLayoutFrom(ctx context.Context, db database.DB) (state pglayout.State, err error) {
+	err = db.Brief(ctx, pgurl.Tx{Snapshot: true}, func(ctx context.Context, tx pgx.Tx) error {
 		state, err = pglayout.Read(ctx, tx)
 		return err
 	})
