@@ -231,6 +231,11 @@ postgres:
   # the shards that it leads, each of which has at least one. 1 to 64.
   connections: 4
 
+  # The maximum number of connections that a node opens to PostgreSQL, for the copy, member
+  # lists and the feed together. It opens them only when needed: see "Number of connections"
+  # in docs/POSTGRES_SETUP.md. 10 to 1000.
+  connections_max: 100
+
   # The maximum size of the outbox, which holds the writes that PostgreSQL does not have
   # yet, at about 30 bytes each. When an outage has filled it, writes are refused with 503
   # and Retry-After.

@@ -29,12 +29,30 @@ func checkPostgres(url string) error {
 	return err
 }
 
-func openSink(c config.Postgres, keep time.Duration, dir string, logger *slog.Logger) (*pgsink.Sink, error) {
+// connectionBudget follows the lower of postgres.connections_max and the URL's pool_max_conns.
+func connectionBudget(c config.Postgres, logger *slog.Logger) *pgurl.Budget {
+	inURL, given := pgurl.PoolMaxConns(c.URL)
+	if !given {
+		return pgurl.NewBudget(c.ConnectionsMax)
+	}
+	if inURL < pgurl.BudgetMin {
+		logger.Warn("pool_max_conns in the URL of PostgreSQL is less than a node needs, and is raised: remove it, and set postgres.connections_max",
+			"given", inURL, "used", pgurl.BudgetMin)
+	}
+	return pgurl.NewBudget(min(inURL, c.ConnectionsMax))
+}
+
+func openSink(c config.Postgres, budget *pgurl.Budget, keep time.Duration, dir string, logger *slog.Logger) (*pgsink.Sink, error) {
 	if c.URL == "" {
 		logger.Warn("users are not copied to PostgreSQL: set postgres.url or " + config.PostgresURLEnv + " to change that")
 		return nil, nil
 	}
-	return pgsink.Open(c.URL, pgsink.Options{Shards: cluster.ShardsMax, Connections: c.Connections, FlushRowsMax: c.FlushRowsMax, Retention: c.Retention, ChangesKeep: keep, Dir: dir, Logger: logger})
+	// Overlapping flushes wait for each other, so all of them must get a connection beside two comparisons of segments.
+	overlapping := min(c.Connections, budget.Share(pgurl.ForCopy)-2)
+	return pgsink.Open(c.URL, pgsink.Options{
+		Shards: cluster.ShardsMax, Connections: overlapping, Budget: budget,
+		FlushRowsMax: c.FlushRowsMax, Retention: c.Retention, ChangesKeep: keep, Dir: dir, Logger: logger,
+	})
 }
 
 func nodeOptions(c *config.Config, self config.Node, join string, peer net.Listener, gossip *cluster.Gossip, sink *pgsink.Sink, logger *slog.Logger) node.Options {

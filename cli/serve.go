@@ -119,7 +119,8 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 	}
 	defer func() { err = errors.Join(err, gossip.Close()) }()
 
-	sink, err := openSink(c.Postgres, c.Changes.Keep, self.Data, logger)
+	connections := connectionBudget(c.Postgres, logger)
+	sink, err := openSink(c.Postgres, connections, c.Changes.Keep, self.Data, logger)
 	if err != nil {
 		return errors.Join(err, peer.Close())
 	}
@@ -137,6 +138,7 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 	if sink != nil {
 		state.hooks = webhook.New(sink.Feed(), f.webhooks, logger)
 		options.SendWebhooks = state.hooks.Send
+		options.Connections = connections
 	}
 	options.Secure, options.Notices = ports.Dialled, state.notices
 	spare := limitMemory(&options, c.Write.MemoryBytesMax)

@@ -99,6 +99,7 @@ type Postgres struct {
 	URL            string        // empty: users are not copied. May hold a password: never log it
 	FlushRowsMax   int           // rows in one flush
 	Connections    int           // that a node's shards share to catch up
+	ConnectionsMax int           // of a node, for all purposes
 	OutboxBytesMax int64         // per shard, replicated setting: a fuller outbox answers writes with 503
 	WindowBytesMax int64         // per shard, replicated setting: of what PostgreSQL has and is kept, should it be set back
 	WindowMax      time.Duration // replicated setting: the same by age
@@ -184,6 +185,7 @@ func Default() *Config {
 		Postgres: Postgres{
 			FlushRowsMax:      100_000,
 			Connections:       4,
+			ConnectionsMax:    100,
 			CheckEvery:        day,
 			OutboxBytesMax:    4 * gib,
 			WindowBytesMax:    1 * gib,

@@ -65,6 +65,7 @@ func keys(c *Config) []key {
 			text("url", &c.Postgres.URL, CheckPostgresURL),
 			number("flush_rows_max", &c.Postgres.FlushRowsMax, 1, 500_000),
 			number("connections", &c.Postgres.Connections, 1, 64),
+			number("connections_max", &c.Postgres.ConnectionsMax, 10, 1000),
 			retired("flush_percent"),
 			size("outbox_bytes_max", &c.Postgres.OutboxBytesMax, 4*kib, 64*gib),
 			size("outbox_memory_bytes", &c.Postgres.OutboxMemoryBytes, 64*kib, 64*gib),
