@@ -28,9 +28,10 @@ const BudgetMin = 10
 type Budget struct {
 	total int
 
-	mu     sync.Mutex
-	pools  []*Pool
-	denied time.Time // when a connection was last denied
+	mu      sync.Mutex
+	pools   []*Pool
+	denied  time.Time // when a connection was last denied
+	starved time.Time // when that last hit a writer that had waited for starvedAfter
 
 	// The first and the latest denial to a writer since one has connected.
 	writerFirstDenied, writerLastDenied time.Time

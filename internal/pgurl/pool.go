@@ -77,12 +77,12 @@ func (p *Pool) options(kind Tx) pgx.TxOptions {
 
 // Acquire returns a connection, which the caller releases.
 func (p *Pool) Acquire(ctx context.Context) (*pgxpool.Conn, error) {
-	return retryIfTooMany(ctx, p.Pool.Acquire)
+	return retryIfTooMany(ctx, p.open.purpose, p.Pool.Acquire)
 }
 
 // BeginTx is for pgx. Others call [Pool.Start].
 func (p *Pool) BeginTx(ctx context.Context, o pgx.TxOptions) (pgx.Tx, error) {
-	tx, err := retryIfTooMany(ctx, func(ctx context.Context) (pgx.Tx, error) { return p.Pool.BeginTx(ctx, o) })
+	tx, err := retryIfTooMany(ctx, p.open.purpose, func(ctx context.Context) (pgx.Tx, error) { return p.Pool.BeginTx(ctx, o) })
 	return tx, decodeRaised(err)
 }
 

@@ -30,8 +30,7 @@ const (
 	queuedAfter  = time.Second // without an answer on a new connection
 	scarceFor    = time.Minute
 	starvedAfter = 3 * time.Second // by then all nodes have closed their idle connections
-	starvedFor   = 6 * time.Second // longer than the copy pauses between attempts
-	retryEvery   = 200 * time.Millisecond
+	starvedFor   = 6 * time.Second // longer than the copy pauses between attempts, and enough to open several connections
 	retryFor     = 5 * time.Second
 )
 
@@ -47,7 +46,7 @@ func (b *Budget) Shortage() Shortage {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch {
-	case time.Since(b.writerLastDenied) < starvedFor && b.writerLastDenied.Sub(b.writerFirstDenied) >= starvedAfter:
+	case time.Since(b.starved) < starvedFor:
 		return Starved
 	case time.Since(b.denied) < scarceFor:
 		return Scarce
@@ -64,6 +63,9 @@ func (b *Budget) noteDenied(purpose Purpose) {
 			b.writerFirstDenied = b.denied
 		}
 		b.writerLastDenied = b.denied
+		if time.Since(b.writerFirstDenied) >= starvedAfter {
+			b.starved = b.denied
+		}
 	}
 }
 
@@ -108,8 +110,12 @@ func isTooMany(err error) bool {
 }
 
 // retryIfTooMany waits some seconds for a connection, since a refusal makes the nodes close others.
-func retryIfTooMany[T any](ctx context.Context, acquire func(context.Context) (T, error)) (T, error) {
-	for began := time.Now(); ; wait.Pause(ctx, retryEvery) {
+func retryIfTooMany[T any](ctx context.Context, purpose Purpose, acquire func(context.Context) (T, error)) (T, error) {
+	pause := 200 * time.Millisecond
+	if purpose.isReader() { // they are many, and each attempt costs the server a process
+		pause = time.Second
+	}
+	for began := time.Now(); ; wait.Pause(ctx, pause) {
 		got, err := acquire(ctx)
 		if !isTooMany(err) || time.Since(began) > retryFor {
 			return got, err

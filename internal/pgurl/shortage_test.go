@@ -67,9 +67,6 @@ func TestTheCopyTakesAReadersConnection(t *testing.T) {
 			for writer.Transact(ctx, Tx{}, func(pgx.Tx) error { return nil }) != nil {
 				must(t, ctx.Err())
 			}
-			if got := leader.Shortage(); got != Scarce {
-				t.Errorf("once the copy has a connection, the shortage is %d", got)
-			}
 		})
 	}
 }
