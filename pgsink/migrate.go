@@ -57,3 +57,12 @@ func SchemaVersion(ctx context.Context, url string) (int, error) {
 func parseForMigration(url string) (*pgx.ConnConfig, error) {
 	return pgurl.Configure(url, Options{}.withDefaults().limits())
 }
+
+// Try returns why nodes could not copy to the database at a URL. It changes nothing.
+func Try(ctx context.Context, url string) error {
+	config, err := parseForMigration(url)
+	if err != nil {
+		return err
+	}
+	return migrate.Try(ctx, config)
+}

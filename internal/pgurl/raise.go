@@ -1,9 +1,11 @@
 package pgurl
 
 import (
+	"context"
 	"errors"
 	"regexp"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
@@ -14,6 +16,12 @@ import (
 // after the error, and the [Pool] decodes PostgreSQL's complaint. A failed cast would be taken for a refused row.
 func Raise(code, message string) string {
 	return "current_setting('[" + code + " ' || " + message + " || ']')"
+}
+
+// ExecGuard runs such a guard outside of a [Pool].
+func ExecGuard(ctx context.Context, tx pgx.Tx, guard string) error {
+	_, err := tx.Exec(ctx, guard)
+	return decodeRaised(err)
 }
 
 var raised = regexp.MustCompile(`\[(\w{5}) (.*)\]`)

@@ -12,9 +12,9 @@ import (
 	"headcount/pgsink/internal/database"
 )
 
-// VersionTimeout bounds connecting and reading the schema's version, which all Runs of a node may
+// versionMax bounds connecting and reading the schema's version, which all Runs of a node may
 // wait for: a server that is frozen takes connections and never answers.
-const VersionTimeout = 30 * time.Second
+const versionMax = 30 * time.Second
 
 // ErrNewer says that a newer version of this program has been at the database.
 var ErrNewer = errors.New("the database's schema is newer than this program: update the program, or migrate down with the newer one")
@@ -106,7 +106,7 @@ func migrating(ctx context.Context, config *pgx.ConnConfig, do func(tx pgx.Tx, v
 			if _, err := tx.Exec(ctx, sqlLockSchema, migrationLock); err != nil {
 				return fmt.Errorf("lock the schema: %w", err)
 			}
-			version, err := ReadVersion(ctx, tx)
+			version, err := readVersion(ctx, tx)
 			if err != nil {
 				return err
 			}
@@ -124,23 +124,34 @@ func migrating(ctx context.Context, config *pgx.ConnConfig, do func(tx pgx.Tx, v
 }
 
 // Version returns the schema's version. It only reads.
-func Version(ctx context.Context, config *pgx.ConnConfig) (version int, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, VersionTimeout)
-	defer cancel()
-	conn, err := pgurl.Dial(ctx, config)
-	if err != nil {
-		return 0, err
-	}
-	defer pgurl.End(conn.Close)
-	err = pgurl.Transact(ctx, conn, pgurl.Tx{Snapshot: true}, func(tx pgx.Tx) (err error) {
-		version, err = ReadVersion(ctx, tx)
-		return err
+func Version(ctx context.Context, config *pgx.ConnConfig) (version int, err error) {
+	err = inspect(ctx, config, func(_ context.Context, _ pgx.Tx, found int, _ string) error {
+		version = found
+		return nil
 	})
 	return version, err
 }
 
-// ReadVersion is [Version] within a transaction.
-func ReadVersion(ctx context.Context, tx pgx.Tx) (version int, err error) {
+// inspect calls do with a snapshot on a new connection, the schema's version, and the client_encoding that the connection had.
+func inspect(ctx context.Context, config *pgx.ConnConfig, do func(ctx context.Context, tx pgx.Tx, version int, encoding string) error) error {
+	ctx, cancel := context.WithTimeout(ctx, versionMax)
+	defer cancel()
+	conn, err := pgurl.Dial(ctx, config)
+	if err != nil {
+		return err
+	}
+	defer pgurl.End(conn.Close)
+	encoding := conn.PgConn().ParameterStatus("client_encoding") // before the transaction sets its own
+	return pgurl.Transact(ctx, conn, pgurl.Tx{Snapshot: true}, func(tx pgx.Tx) error {
+		version, err := readVersion(ctx, tx)
+		if err != nil {
+			return err
+		}
+		return do(ctx, tx, version, encoding)
+	})
+}
+
+func readVersion(ctx context.Context, tx pgx.Tx) (version int, err error) {
 	var exists bool
 	if err := tx.QueryRow(ctx, `SELECT to_regclass('headcount_schema') IS NOT NULL`).Scan(&exists); err != nil {
 		return 0, fmt.Errorf("look for the schema version: %w", err)
