@@ -2,23 +2,11 @@ package pgsink
 
 import (
 	"context"
-	"fmt"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
-	"headcount/internal/pglayout"
-	"headcount/internal/pgurl"
 	"headcount/internal/wait"
 	"headcount/pgsink/internal/database"
-)
-
-const (
-	// lossesReadMax bounds one reading, with connecting. The server gives up sooner.
-	lossesReadMax = 10 * time.Second
-
-	// quarantineCountMax is how many rows are counted. That takes milliseconds, however large the table is.
-	quarantineCountMax = 10_000
+	"headcount/pgsink/internal/readback"
 )
 
 // Losses are the writes that the database says it lacks, whichever node or cluster has noted them.
@@ -35,36 +23,7 @@ type Quarantine struct {
 	Latest                    time.Time // by the database's clock
 }
 
-const sqlSumQuarantine = `
-SELECT count(*), count(*) FILTER (WHERE op = 'erase'), count(*) FILTER (WHERE op = 'delete'), coalesce(max(at), 'epoch'),
-  EXISTS (SELECT FROM quarantine ORDER BY number DESC OFFSET $1)
-FROM (SELECT op, at FROM quarantine ORDER BY number DESC LIMIT $1) AS newest`
-
-// readLosses does not migrate: only the copy knows when a database without tables is the right one.
-func (s *Sink) readLosses(ctx context.Context) (l Losses, err error) {
-	ctx, cancel := context.WithTimeout(ctx, lossesReadMax)
-	defer cancel()
-	// Each table gets its own transaction, so that the error names what has failed.
-	brief := pgurl.Tx{Snapshot: true, Settings: map[string]string{"statement_timeout": "3s"}} // a locked table must not tie up a connection
-	err = s.health.Transact(ctx, brief, func(tx pgx.Tx) error {
-		has, err := pglayout.ReadCopy(ctx, tx, "")
-		l.GapShards, l.LatestGap = has.GapShards, has.LatestGap
-		return err
-	})
-	if err != nil {
-		return l, fmt.Errorf("read the gaps: %w", err)
-	}
-	err = s.health.Transact(ctx, brief, func(tx pgx.Tx) error {
-		q := &l.Quarantine // not prepared, because a plan from when the table was small would sort all of it
-		return tx.QueryRow(ctx, sqlSumQuarantine, pgx.QueryExecModeExec, quarantineCountMax).Scan(&q.Rows, &q.Erasures, &q.Deletions, &q.Latest, &q.More)
-	})
-	if err != nil {
-		return l, fmt.Errorf("count the quarantine: %w", err)
-	}
-	return l, nil
-}
-
-// lossesReading is the outcome of [Sink.readLosses].
+// lossesReading is the outcome of [readback.ReadLosses].
 type lossesReading struct {
 	losses Losses
 	err    error
@@ -77,7 +36,8 @@ func (s *Sink) WatchLosses(ctx context.Context) {
 	logged := false
 	wait.Every(ctx, s.o.LossesEvery, func() {
 		began := time.Now()
-		l, err := s.readLosses(ctx)
+		has, quarantine, err := readback.ReadLosses(ctx, s.health)
+		l := Losses{has.GapShards, has.LatestGap, Quarantine(quarantine)}
 		if err != nil {
 			s.health.Reset() // the remedy may be a setting of the role, which only new connections get
 		}

@@ -2,7 +2,6 @@ package pgsink
 
 import (
 	"context"
-	"fmt"
 	"net"
 	neturl "net/url"
 	"slices"
@@ -136,34 +135,4 @@ func TestASilentServerFailsTheCopyBeforeThatNotices(t *testing.T) {
 	s := watchLosses(t, "postgres://headcount@"+silent.Addr().String()+"/headcount?connect_timeout=1")
 	defer silent.Close()
 	pgtest.Eventually(t, "a failure", func() bool { return s.Failure(0) == "PostgreSQL does not answer in time" })
-}
-
-func TestOnlyTheNewestOfALargeQuarantineAreRead(t *testing.T) {
-	t.Parallel()
-	url := pgtest.NewDatabase(t)
-	mustMigrate(t, url)
-	s := mustOpen(t, url, testOptions(t))
-	add := func(op string, rows int) Quarantine {
-		t.Helper()
-		pgtest.Exec(t, url, `INSERT INTO quarantine (op, id, segment, sqlstate, error, incarnation, shard, index)
-			SELECT $1, n::text::bytea, '', '', '', '', 0, 0 FROM generate_series(1, $2::integer) AS n`, op, rows)
-		l, err := s.readLosses(pgtest.Soon(t))
-		if err != nil {
-			t.Fatal(err)
-		}
-		l.Quarantine.Latest = time.Time{}
-		return l.Quarantine
-	}
-	if got, want := add("put", quarantineCountMax), (Quarantine{Rows: quarantineCountMax}); got != want {
-		t.Errorf("%+v, want %+v", got, want)
-	}
-	add("put", 4*quarantineCountMax)
-	if got, want := add("erase", 2), (Quarantine{Rows: quarantineCountMax, Erasures: 2, More: true}); got != want {
-		t.Errorf("%+v, want %+v", got, want)
-	}
-	pgtest.Exec(t, url, `ANALYZE quarantine`)
-	plan := pgtest.Query[string](t, url, `EXPLAIN (FORMAT YAML) `+strings.ReplaceAll(sqlSumQuarantine, "$1", fmt.Sprint(quarantineCountMax)))
-	if strings.Contains(plan, "Seq Scan") || strings.Contains(plan, "Sort") {
-		t.Errorf("the whole table is read:\n%s", plan)
-	}
 }

@@ -24,7 +24,7 @@ func TestTryPassesExactlyWhereTheCopyWorks(t *testing.T) {
 	t.Parallel()
 	role := pgtest.UniqueName("trier_")
 	pgtest.Exec(t, pgtest.ServerURL(), "CREATE DATABASE "+role) // its privileges make it unfit for other tests
-	admin := databaseURL(t, role)
+	admin := pgtest.DatabaseURL(t, role)
 	as := mustParseURL(t, admin)
 	as.User = neturl.UserPassword(role, "p")
 	const ownSchemaAnew = `DROP SCHEMA IF EXISTS trier CASCADE; CREATE SCHEMA AUTHORIZATION trier; ` // it comes first in search_path
@@ -49,6 +49,7 @@ func TestTryPassesExactlyWhereTheCopyWorks(t *testing.T) {
 		{`GRANT SELECT ON headcount_feed TO trier; REVOKE EXECUTE ON ALL FUNCTIONS IN SCHEMA public FROM PUBLIC`, "may not execute"},
 		{`GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA public TO trier; ALTER TABLE users ENABLE ROW LEVEL SECURITY`, "row-level security on users"},
 		{`ALTER ROLE trier BYPASSRLS`, ""},
+		{`DELETE FROM headcount_schema WHERE version = 9`, "migrate up"}, // as after an older dump
 		{`ALTER TABLE quarantine DROP CONSTRAINT quarantine_pkey`, "ERROR: the table quarantine or its primary key is missing"},
 	} {
 		if step.sql == "migrate" {

@@ -32,7 +32,6 @@ type PoolOptions struct {
 	Purpose     Purpose
 	Connections int           // at most, if that is less than the share of the purpose; 0: that share
 	IdleMax     time.Duration // after which a connection is closed
-	Connected   func(context.Context, *pgx.Conn) error
 	Guard       func() string // returns the statements with which each transaction begins; every semicolon separates two
 }
 
@@ -47,12 +46,7 @@ func OpenPool(address string, o PoolOptions) (*Pool, error) {
 	config.MaxConns, config.MinConns, config.MinIdleConns, config.MaxConnIdleTime = int32(size), 0, 0, o.IdleMax
 	p := &Pool{guard: o.Guard, open: &connections{purpose: o.Purpose, sockets: map[*pgx.Conn]net.Conn{}}}
 	config.BeforeConnect, config.BeforeClose, config.ConnConfig.Tracer = p.open.admit, p.open.remove, p.open
-	config.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
-		if o.Connected != nil {
-			if err := o.Connected(ctx, conn); err != nil {
-				return err
-			}
-		}
+	config.AfterConnect = func(_ context.Context, conn *pgx.Conn) error {
 		p.open.add(conn)
 		return nil
 	}

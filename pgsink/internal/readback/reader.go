@@ -1,4 +1,4 @@
-// Package readback reads what was copied, for a cluster that is to be made equal to PostgreSQL.
+// Package readback reads what was copied, for a cluster that is to be made equal to PostgreSQL, and what could not be.
 package readback
 
 import (
