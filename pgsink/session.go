@@ -185,9 +185,14 @@ func (s *session) checkCursor(ctx context.Context) error {
 
 // linger is the time from one small flush of a shard to the next. A transaction costs PostgreSQL as much as a hundred
 // rows, so a node that leads many shards makes about as many as one that leads a single shard.
-func (s *Sink) linger() time.Duration {
-	const perShard, lingerMax = 40 * time.Millisecond, 250 * time.Millisecond
-	return min(time.Duration(s.stats.running()-1)*perShard, lingerMax)
+// It is longer after a replacement, which may be one of many: a small draft is not written at all if its replacement is in the same batch.
+func (s *Sink) linger(last batch.Batch) time.Duration {
+	const perShard, lingerMax, forDrafts = 50 * time.Millisecond, 250 * time.Millisecond, 6
+	linger := min(time.Duration(s.stats.running()-1)*perShard, lingerMax)
+	if linger > 0 && batch.ChangedSegments(last.Records) != nil {
+		return forDrafts * linger
+	}
+	return linger
 }
 
 // keepsSuppressions migrates the database for them, unless older nodes could not copy to it then.

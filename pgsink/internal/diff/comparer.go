@@ -26,7 +26,7 @@ type Comparer struct {
 const scansMax = 2
 
 // gatherMax is how long a scan waits for each further shard. Those that come later share the next one.
-const gatherMax = 500 * time.Millisecond
+const gatherMax = time.Second
 
 // NewComparer returns one that keeps its files in dir. shards returns how many the node leads.
 func NewComparer(db database.DB, dir string, shards func() int) *Comparer {

@@ -36,20 +36,23 @@ var (
 type Reader struct {
 	Outbox  Outbox
 	Watches feed.Watches
-	Linger  func() time.Duration // from a small batch to the next
+	Linger  func(batch.Batch) time.Duration // from a small batch to the next
 
 	// KeepsSuppressions is asked for a batch that has some. If it says no, they become plain erasures.
 	KeepsSuppressions func(context.Context) (bool, error)
 
-	due time.Time
+	last uint64    // the index of the last batch
+	due  time.Time // for the entries after it
 }
 
 // Await returns entries after an index, or none once it has waited for timeout.
 func (r *Reader) Await(ctx context.Context, after uint64, rowsMax int, timeout time.Duration) (batch.Batch, error) {
-	wait.Pause(ctx, time.Until(r.due))
+	if after >= r.last {
+		wait.Pause(ctx, time.Until(r.due))
+	}
 	b, err := r.next(ctx, after, rowsMax, timeout)
 	if !b.IsEmpty() && len(b.Records) < rowsMax/2 {
-		r.due = time.Now().Add(r.Linger())
+		r.last, r.due = b.Index(), time.Now().Add(r.Linger(b))
 	}
 	return b, err
 }

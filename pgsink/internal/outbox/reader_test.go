@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"headcount/internal/testenv/copytest"
+	"headcount/pgsink/internal/batch"
 )
 
 func TestOnlySmallBatchesLinger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := copytest.NewLog(1)
-		r := &Reader{Outbox: l, Linger: func() time.Duration { return time.Second }}
+		r := &Reader{Outbox: l, Linger: func(batch.Batch) time.Duration { return time.Second }}
 		for i, c := range []struct {
 			rows int
 			wait time.Duration

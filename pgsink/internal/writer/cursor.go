@@ -142,8 +142,8 @@ func (p Position) Equal(other Position) bool {
 }
 
 // Right after millions of rows were deleted, PostgreSQL takes a segment for larger than it is. The cost that the first
-// setting gives to a query without an index would have that compiled.
-var byIndex = pgurl.Tx{Settings: map[string]string{"enable_seqscan": "off", "jit": "off"}}
+// setting gives to a query without an index would have that compiled. A bitmap has a whole segment, whatever the LIMIT.
+var byIndex = pgurl.Tx{Settings: map[string]string{"enable_seqscan": "off", "enable_bitmapscan": "off", "jit": "off"}}
 
 // Read calls do in a transaction that finds the database at the Position. The flush that follows is fenced too, but
 // PostgreSQL may have been behind while it was read.

@@ -18,6 +18,9 @@ import (
 const Stripes = 12
 
 const (
+	// sqlByKey keeps PostgreSQL from scanning a table of up to millions of rows for each few hundred puts.
+	sqlByKey = `SELECT set_config(name, 'off', true) FROM unnest('{enable_hashjoin, enable_mergejoin, enable_seqscan, jit}'::text[]) AS name`
+
 	// sqlRenewals joins the puts with the rows that they renew, and that last beyond $4. The odd comparison keeps it to the primary key.
 	sqlRenewals = `(SELECT id, segment, to_timestamp(expiry), ordinal FROM unnest($1::text[], $2::text[], $3::bigint[]) WITH ORDINALITY AS k (id, segment, expiry, ordinal))
     AS excluded (id, segment, expired_segment, ordinal)
@@ -37,8 +40,10 @@ func (w *Writer) renewsPages(ctx context.Context, puts batch.Rows) (yes bool) {
 	}
 	sample := puts.Part(puts.Len()/2, puts.Len()/2+w.sampleRows())
 	_ = w.node.DB.Brief(ctx, pgurl.Tx{}, func(ctx context.Context, tx pgx.Tx) error { // the flush will meet any lasting error
-		// Not prepared: a plan that was made while the table was small would scan it.
-		return tx.QueryRow(ctx, sqlAreNeighbours, pgx.QueryExecModeExec, sample.IDs, sample.Segments, sample.Expiries, w.node.Feed.Facts().Now).Scan(&yes)
+		if _, err := tx.Exec(ctx, sqlByKey); err != nil {
+			return err
+		}
+		return tx.QueryRow(ctx, sqlAreNeighbours, sample.IDs, sample.Segments, sample.Expiries, w.node.Feed.Facts().Now).Scan(&yes)
 	})
 	return yes
 }
@@ -64,7 +69,11 @@ func (w *Writer) renew(ctx context.Context, e batch.Effect) batch.Rows {
 		var ordinals []int32
 		update := database.SQL(w.puts().renew, stripe.IDs, stripe.Segments, stripe.Expiries, w.node.Feed.Facts().Now)
 		f := Flush{To: w.Cursor.Position(), Finally: update, result: &ordinals}
-		if err := w.transact(ctx, func(t *transaction) error { return t.commit(ctx, f, t.addRows) }); err != nil {
+		err := w.transact(ctx, func(t *transaction) error {
+			t.pending.Queue(sqlByKey)
+			return t.commit(ctx, f, t.addRows)
+		})
+		if err != nil {
 			if !errors.Is(err, ErrFenced) {
 				w.renewals.Failed()
 			}
