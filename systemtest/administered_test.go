@@ -108,12 +108,15 @@ func TestRowSecurityCausesErrors(t *testing.T) {
 	a.execute(`ALTER TABLE users ENABLE ROW LEVEL SECURITY`)
 	a.awaitList(a.Nodes[0], 503, "row-level security")
 	harness.Command(t, "export", "--dsn", a.dsn).Want(t, 1, "row-level security")
+	harness.Command(t, "export", "--dsn", a.dsn+"&row_security=on").Want(t, 0, "")
 	a.command("rm", "ann").Want(t, 0, "")
 	a.awaitFailure("row-level security")
-	a.execute(`ALTER TABLE users DISABLE ROW LEVEL SECURITY`)
+	a.execute(`CREATE POLICY everything ON users USING (true)`)
+	harness.Command(t, "export", "--dsn", a.dsn).Want(t, 0, "")
 	a.awaitNumber(`SELECT count(*) FROM users`, 0)
 
-	a.execute(`CREATE TABLE source AS SELECT generate_series(1, 100) AS n; GRANT SELECT ON source TO nodes;
+	a.execute(`ALTER TABLE users DISABLE ROW LEVEL SECURITY;
+		CREATE TABLE source AS SELECT generate_series(1, 100) AS n; GRANT SELECT ON source TO nodes;
 		ALTER TABLE source ENABLE ROW LEVEL SECURITY; CREATE POLICY half ON source USING (n <= 50)`)
 	const query = `SELECT 'u' || n, 'half', 'never' FROM source`
 	a.command("import", "--from", "postgres", "--dsn", a.dsn, "--query", query).Want(t, 0, "warning: row-level security")

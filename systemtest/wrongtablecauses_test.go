@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -82,29 +81,6 @@ func TestListsHonourWritesInQuarantine(t *testing.T) {
 	if harness.WantReply(http.MethodGet, s.Nodes[0].Base+"/metrics", "", http.StatusOK, "\nheadcount_members_withheld_total 0\n") == nil {
 		t.Error("the metric counts no withheld user")
 	}
-}
-
-// Without a policy for the nodes' role, lists find no rows, and an erasure deletes none.
-func TestListsUnderRowLevelSecurity(t *testing.T) {
-	harness.ParallelLight(t)
-	owner := postgres.NewDatabase(t)
-	restricted, err := url.Parse(owner)
-	if err != nil {
-		t.Fatal(err)
-	}
-	role := strings.TrimPrefix(restricted.Path, "/")
-	restricted.User = url.UserPassword(role, "p")
-	harness.Command(t, "migrate", "up", "--dsn", owner).Want(t, 0, "")
-	postgres.Execute(t, owner, fmt.Sprintf(`CREATE ROLE %[1]s LOGIN PASSWORD 'p'; GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO %[1]s`, role))
-	s := startSyncedSite(t, restricted.String())
-
-	postgres.Execute(t, owner, `ALTER TABLE users ENABLE ROW LEVEL SECURITY`)
-	s.await(http.MethodDelete, "/users/ann", "", http.StatusOK, "")
-	s.awaitCopy()
-	s.wantSyncRefused(2)
-	s.wantDiffering("buyers")
-	postgres.Execute(t, owner, `ALTER TABLE users DISABLE ROW LEVEL SECURITY`)
-	s.wantDiffering("buyers", "bob", "cy")
 }
 
 // Until the resync, each side has a user whom the other lacks. That is expected, and no further finding.

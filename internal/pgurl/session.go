@@ -58,7 +58,6 @@ var fixed = map[string]string{
 	"array_nulls":                 "on",
 
 	"exit_on_error":       "off", // a refused row must not end the connection
-	"row_security":        "off", // a statement that a policy would restrict fails, instead of silently doing less
 	"transaction_timeout": "0",   // a transaction goes on for as long as it makes progress
 }
 
@@ -90,6 +89,10 @@ func SetUp(config *pgx.ConnConfig, l Limits) (*Session, error) {
 		maps.Copy(s.connection, s.limits) // pgx prepares a batch before its BEGIN, which may wait for a lock
 	}
 	s.StatementTimeout, _ = parseTimeout(s.limits["statement_timeout"])
+	s.limits["row_security"] = "off" // a statement that a policy would restrict fails, instead of silently doing less
+	if config.RuntimeParams["row_security"] == "on" {
+		takeGiven(config.RuntimeParams, s.limits)
+	}
 	s.ordinary = s.settings(Tx{})
 
 	// Poolers know these three parameters.

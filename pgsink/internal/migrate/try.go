@@ -34,7 +34,7 @@ SELECT coalesce(
      AND pg_function_is_visible(oid) AND NOT has_function_privilege(oid, 'EXECUTE')),
 
     (SELECT 'row-level security on ' || min(name) || ' applies to the role: see "Row-level security" in docs/POSTGRES_SETUP.md'
-     FROM tables WHERE row_security_active(oid)),
+     FROM tables WHERE row_security_active(oid) AND NOT current_setting('row_security')::boolean),
 
     (SELECT 'the database has a table ' || min(name) || ' of another application: give Headcount a database of its own'
      FROM unnest('{users, quarantine}'::text[]) AS name

@@ -18,16 +18,18 @@ const lookEvery = 250 * time.Millisecond
 
 // Snapshot calls read in one snapshot, without a time limit. The zone is that of timestamps without one.
 func Snapshot(ctx context.Context, c *pgx.Conn, zone *time.Location, read func(pgx.Tx) error) error {
-	return pgurl.Transact(ctx, c, snapshot(zone), read)
+	return pgx.BeginTxFunc(ctx, c, snapshot(c, zone), read)
 }
 
 // Start begins such a snapshot, which the caller rolls back.
 func Start(ctx context.Context, c *pgx.Conn, zone *time.Location) (pgx.Tx, error) {
-	return c.BeginTx(ctx, pgurl.Of(c).Begin(snapshot(zone)))
+	return c.BeginTx(ctx, snapshot(c, zone))
 }
 
-func snapshot(zone *time.Location) pgurl.Tx {
-	return pgurl.Tx{Snapshot: true, Unlimited: true, Settings: map[string]string{"timezone": zone.String()}}
+func snapshot(c *pgx.Conn, zone *time.Location) pgx.TxOptions {
+	o := pgurl.Of(c).Begin(pgurl.Tx{Snapshot: true, Unlimited: true, Settings: map[string]string{"timezone": zone.String()}})
+	o.BeginQuery += "; " + pglayout.SQLAllowPolicies
+	return o
 }
 
 // AwaitCopy waits until PostgreSQL has what the cluster has now, and reports whether it does by the deadline. A
