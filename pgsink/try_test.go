@@ -50,7 +50,9 @@ func TestTryPassesExactlyWhereTheCopyWorks(t *testing.T) {
 		{`GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA public TO trier; ALTER TABLE users ENABLE ROW LEVEL SECURITY`, "row-level security on users"},
 		{`CREATE POLICY reading ON users FOR SELECT USING (true); CREATE POLICY others ON users TO CURRENT_USER USING (true)`, "row-level security on users"},
 		{`CREATE POLICY everything ON users TO trier USING (true)`, ""},
-		{`CREATE POLICY narrow ON users AS RESTRICTIVE USING (segment = 's')`, "row-level security on users"},
+		{`ALTER TABLE headcount_schema ENABLE ROW LEVEL SECURITY`, "row-level security"},
+		{`CREATE POLICY everything ON headcount_schema USING (true)`, ""},
+		{`CREATE POLICY narrow ON users AS RESTRICTIVE USING (segment = 's')`, "row-level security"},
 		{`ALTER ROLE trier BYPASSRLS`, ""},
 		{`DELETE FROM headcount_schema WHERE version = 9`, "migrate up"}, // as after an older dump
 		{`ALTER TABLE quarantine DROP CONSTRAINT quarantine_pkey`, "ERROR: the table quarantine or its primary key is missing"},

@@ -3,6 +3,7 @@ package pgurl
 import (
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -26,7 +27,8 @@ const BudgetMin = 10
 
 // Budget divides a node's connections among its pools, and has them give way in a [Shortage]. Any goroutine may use it.
 type Budget struct {
-	total int
+	total  int
+	direct atomic.Bool // the latest connection has led to PostgreSQL itself
 
 	mu      sync.Mutex
 	pools   []*Pool

@@ -61,8 +61,11 @@ var fixed = map[string]string{
 	"transaction_timeout": "0",   // a transaction goes on for as long as it makes progress
 }
 
-// sessionKey finds the Session among the data of a connection.
-const sessionKey = "headcount.session"
+// The keys among the data of a connection.
+const (
+	sessionKey = "headcount.session"
+	directKey  = "headcount.direct" // true if it passes no pooler
+)
 
 // SetUp changes a configuration so that its connections have the returned Session.
 func SetUp(config *pgx.ConnConfig, l Limits) (*Session, error) {
@@ -102,15 +105,16 @@ func SetUp(config *pgx.ConnConfig, l Limits) (*Session, error) {
 	if config.DefaultQueryExecMode == pgx.QueryExecModeSimpleProtocol { // pgx quotes the arguments before the BEGIN is sent
 		config.RuntimeParams["client_encoding"], config.RuntimeParams["standard_conforming_strings"] = "UTF8", "on"
 	}
-	first := sqlSet(s.connection, false)
-	if IsPooled(config) {
-		first = `SELECT` // it only shows whether the pooler has a connection
+	first := `SELECT pg_backend_pid()` // a pooler answers once it has a connection, and has named another process at the login
+	if !IsPooled(config) {
+		first += "; " + sqlSet(s.connection, false)
 	}
 	config.AfterConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
 		conn.CustomData()[sessionKey] = s
 		ctx, cancel := context.WithTimeout(ctx, setUpMax)
 		defer cancel()
-		err := conn.Exec(ctx, first).Close()
+		results, err := conn.Exec(ctx, first).ReadAll()
+		conn.CustomData()[directKey] = err == nil && len(results) > 0 && len(results[0].Rows) > 0 && string(results[0].Rows[0][0]) == fmt.Sprint(conn.PID())
 		if errors.Is(err, context.DeadlineExceeded) {
 			return fmt.Errorf("no answer after the login, as when a pooler such as PgBouncer has no connection left: %w", err)
 		}

@@ -92,9 +92,12 @@ func (b *Budget) observe(config *pgx.ConnConfig, purpose Purpose) {
 		for {
 			select {
 			case <-time.After(queuedAfter):
-				b.noteDenied(purpose)
+				if !b.direct.Load() { // PostgreSQL itself has no queue: it is only slow
+					b.noteDenied(purpose)
+				}
 			case err := <-done:
 				if err == nil {
+					b.direct.Store(conn.CustomData()[directKey] == true)
 					b.noteConnected(purpose)
 				}
 				return err
@@ -191,9 +194,12 @@ func (c *connections) remove(conn *pgx.Conn) {
 // so that the next transaction would open a second connection.
 func (c *connections) TraceRelease(_ *pgxpool.Pool, released pgxpool.TraceReleaseData) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.hasSurplus() {
+	surplus := c.hasSurplus()
+	if surplus {
 		delete(c.sockets, released.Conn)
+	}
+	c.mu.Unlock()
+	if surplus {
 		End(released.Conn.Close)
 	}
 }

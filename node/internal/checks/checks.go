@@ -153,8 +153,11 @@ func (k *Checker) awaitCopy(ctx context.Context, s *cluster.State, until int64) 
 		if err != nil {
 			continue // a finding has the cause
 		}
-		if oldest, err := k.Reader.OldestUncopied(ctx, has.Progress); err == nil && oldest > until {
-			return k.Database.Quarantined(ctx)
+		if oldest, err := k.Reader.OldestUncopied(ctx, has.Progress); err != nil || oldest <= until {
+			continue
+		}
+		if quarantined, err := k.Database.Quarantined(ctx); err == nil {
+			return quarantined, nil
 		}
 	}
 	return nil, compare.ErrBehind

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"headcount/internal/pglayout"
 	"headcount/internal/pgurl"
 	"headcount/pgsink/internal/database"
 )
@@ -67,7 +68,7 @@ func (s *Schema) checkEncoding(ctx context.Context) error {
 		if _, err := tx.Exec(ctx, `SELECT set_config('headcount.encoding', $1, true)`, client); err != nil { // DO takes no arguments
 			return err
 		}
-		_, err := tx.Exec(ctx, sqlFindMisread)
+		_, err := tx.Exec(ctx, pglayout.SQLAllowPolicies+";"+sqlFindMisread)
 		return err
 	})
 	if database.HasState(err, stateMisread) {

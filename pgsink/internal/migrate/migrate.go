@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"headcount/internal/pglayout"
 	"headcount/internal/pgurl"
 	"headcount/pgsink/internal/database"
 )
@@ -158,6 +159,9 @@ func readVersion(ctx context.Context, tx pgx.Tx) (version int, err error) {
 	}
 	if !exists {
 		return 0, nil
+	}
+	if _, err := tx.Exec(ctx, pglayout.SQLAllowPolicies); err != nil {
+		return 0, err
 	}
 	if err := tx.QueryRow(ctx, `SELECT coalesce(max(version), 0) FROM headcount_schema`).Scan(&version); err != nil {
 		return 0, fmt.Errorf("read the schema version: %w", err)

@@ -35,6 +35,9 @@ func ReadRemains(ctx context.Context, config *pgx.ConnConfig) (r Remains, err er
 		return r, fmt.Errorf("read the cursors: %w", err)
 	}
 	defer pgurl.End(tx.Rollback)
+	if _, err := tx.Exec(ctx, pglayout.SQLAllowPolicies); err != nil {
+		return r, err
+	}
 	r.Incarnation, err = pglayout.LastIncarnation(ctx, tx)
 	if err == nil && r.Incarnation == "" || database.IsSchemaMissing(err) {
 		return r, errors.New("no cluster has copied to this database: check the URL. To count the rows of another table, start the nodes and run headcount import")

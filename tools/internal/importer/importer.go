@@ -89,8 +89,9 @@ func Run(ctx context.Context, o Options) (err error) {
 		fmt.Fprintf(o.Out, "going on after %s, as %s says\n", display.Counted(state.Records, "record"), o.State)
 	}
 	m.file, m.state, m.refused = file, state, state.Refused
+	m.resumed = state.Mark != ""
 	if o.Refused != "" {
-		if m.refusals, err = openRefusals(o.Refused, state.Mark != ""); err != nil {
+		if m.refusals, err = openRefusals(o.Refused, m.resumed); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, m.refusals.Close()) }()
@@ -188,6 +189,7 @@ type importer struct {
 
 	began   time.Time
 	written map[string]bool // the titles of its segments and drafts, for WaitForCopy
+	resumed bool            // an earlier run has written some of the records
 
 	window  window
 	pace    pace

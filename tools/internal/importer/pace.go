@@ -143,5 +143,5 @@ func (m *importer) awaitCopy(ctx context.Context, asking *client.Client) error {
 
 // mayHaveWritten reports whether refused writes may be those of this import.
 func (m *importer) mayHaveWritten(q client.QuarantinedSegment) bool {
-	return (q.Segment == "" || m.written[q.Segment]) && q.AgeSeconds <= time.Since(m.began).Seconds()
+	return m.resumed || (q.Segment == "" || m.written[q.Segment]) && q.AgeSeconds <= time.Since(m.began).Seconds()
 }

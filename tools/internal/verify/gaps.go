@@ -29,6 +29,9 @@ func (v *verifier) closeGaps(ctx context.Context) error {
 	}
 	var closed int64
 	err = pgurl.Transact(ctx, v.database, pgurl.Tx{}, func(tx pgx.Tx) (err error) {
+		if _, err := tx.Exec(ctx, pglayout.SQLAllowPolicies); err != nil {
+			return err
+		}
 		closed, err = pglayout.CloseGaps(ctx, tx, notes)
 		return err
 	})
