@@ -87,7 +87,7 @@ func (s *sweep) run(ctx context.Context, records []fsm.Record) error {
 	}
 	for i, p := range changes {
 		if err := s.runPart(ctx, i*partSteps, p); err != nil {
-			return err
+			return fmt.Errorf("%q: %w", p.change.Segment, err)
 		}
 	}
 	if s.job.Through > 0 {
