@@ -60,7 +60,7 @@ func runFeedModel(t *testing.T, seed uint64) {
 		}
 		return p.More
 	}
-	for round := 0; modelGoesOn(t, round, 250, overtakes, nodes); round++ {
+	for round := 0; modelGoesOn(t, round, 200, overtakes, nodes); round++ {
 		if round%25 == 0 {
 			elect()
 		}

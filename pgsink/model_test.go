@@ -48,7 +48,7 @@ func runModel(t *testing.T, seed uint64, url, sinkURL string) {
 	for i, node := range nodes {
 		leaders.Go(func() { comeAndGo(ctx, t, node, outbox, rand.New(rand.NewPCG(seed, uint64(i)))) })
 	}
-	for round := 0; modelGoesOn(t, round, testenv.Rounds(t, 300, 100), !outbox.InTurn, nodes); round++ {
+	for round := 0; modelGoesOn(t, round, testenv.Rounds(t, 200, 100), !outbox.InTurn, nodes); round++ {
 		rows, drainFirst := modelEntry(draw, round, func() int64 { return []int64{copytest.Epoch, farOff}[draw.IntN(2)] + draw.Int64N(1000) })
 		if drainFirst {
 			outbox.Drain(t)

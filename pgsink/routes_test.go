@@ -36,6 +36,7 @@ func modelEntry(draw *rand.Rand, round int, expiry func() int64) (records []fsm.
 	case phase < 28:
 		records = copytest.RandomEntry(draw, 1+draw.IntN(12))
 	case phase < 47:
+		drainFirst = phase == 28 // no flushes overlap beside a job
 		records = copytest.RandomRows(draw, 1+draw.IntN(24))
 		for i := range records {
 			records[i].ID = fmt.Append(records[i].ID, "-", draw.IntN(40))
@@ -53,7 +54,7 @@ func modelEntry(draw *rand.Rand, round int, expiry func() int64) (records []fsm.
 			records[i].Expiry = expiry()
 		}
 	}
-	return records, false
+	return records, drainFirst
 }
 
 // modelGoesOn is true for the rounds that are wanted, and then for as long as a route has not been taken.

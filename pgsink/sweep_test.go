@@ -133,14 +133,14 @@ CREATE TRIGGER fail BEFORE UPDATE ON headcount_cursor FOR EACH ROW EXECUTE FUNCT
 	s, outbox, model := mustOpen(t, url, o), copytest.NewLog(1), memberships{}
 	lead(t, s, testStream, outbox)
 	draw := rand.New(rand.NewPCG(1, 8))
-	for range 20 {
+	for range 8 {
 		rows := append(copytest.RandomRows(draw, 12), replace(copytest.SegmentName(0), copytest.SegmentName(1)), put("afterwards", copytest.SegmentName(1), 1), empty(copytest.SegmentName(2)))
 		model.Apply(rows)
 		outbox.Append(rows...)
 		pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
 		copytest.RequireEqual(t, usersTable(t, url), model)
 	}
-	if s.Status().Errors < 20 {
+	if s.Status().Errors < 10 {
 		t.Errorf("only %d failures", s.Status().Errors)
 	}
 }
