@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"headcount/internal/draft"
 	"headcount/internal/wait"
 	"headcount/pgsink/internal/batch"
 	"headcount/pgsink/internal/jobs"
@@ -185,11 +187,12 @@ func (s *session) checkCursor(ctx context.Context) error {
 
 // linger is the time from one small flush of a shard to the next. A transaction costs PostgreSQL as much as a hundred
 // rows, so a node that leads many shards makes about as many as one that leads a single shard.
-// It is longer after a replacement, which may be one of many: a small draft is not written at all if its replacement is in the same batch.
+// It is longer after a replacement by an import, which may have many: a small
+// draft is not written at all if its replacement is in the same batch.
 func (s *Sink) linger(last batch.Batch) time.Duration {
 	const perShard, lingerMax, forDrafts = 50 * time.Millisecond, 250 * time.Millisecond, 6
 	linger := min(time.Duration(s.stats.running()-1)*perShard, lingerMax)
-	if linger > 0 && batch.ChangedSegments(last.Records) != nil {
+	if linger > 0 && slices.ContainsFunc(batch.ChangedSegments(last.Records), draft.Is) {
 		return forDrafts * linger
 	}
 	return linger

@@ -88,3 +88,7 @@ var WholeLists = map[string]string{
 	"statement_timeout": "0", "work_mem": "64MB", "jit": "off", "cursor_tuple_fraction": "1",
 	"enable_seqscan": "off", "enable_nestloop": "off", "enable_mergejoin": "off",
 }
+
+// ByIndex is for reading a few rows of a segment. Right after millions were deleted, PostgreSQL takes it for larger than
+// it is, and a bitmap has all of it, whatever the LIMIT. The cost of a scan that is off would have a query compiled.
+var ByIndex = pgurl.Tx{Settings: map[string]string{"enable_seqscan": "off", "enable_bitmapscan": "off", "jit": "off"}}

@@ -93,11 +93,8 @@ func (c *Comparer) fill(ctx context.Context, segments Segments, p participant) e
 }
 
 func (c *Comparer) run(ctx context.Context, s *scan) error {
-	for grown := true; grown && len(s.present()) < c.shards(); {
-		before := len(s.present())
-		gathering, cancel := context.WithTimeout(ctx, gatherMax)
-		grown = s.joined.Until(gathering, func() bool { return len(s.present()) > before })
-		cancel()
+	if c.shards() > 1 {
+		c.gather(ctx, s)
 	}
 	select {
 	case c.slots <- struct{}{}:
@@ -108,4 +105,20 @@ func (c *Comparer) run(ctx context.Context, s *scan) error {
 	delete(c.waiting, s.Segments)
 	c.mu.Unlock()
 	return s.read(ctx, c.db)
+}
+
+const sqlIsWorthSharing = `SELECT EXISTS (SELECT FROM users WHERE segment IN ($1, $2) OFFSET 50000)`
+
+// gather waits for the other shards, unless a scan takes less time than that.
+func (c *Comparer) gather(ctx context.Context, s *scan) {
+	var worth bool
+	_ = c.db.Brief(ctx, database.ByIndex, func(ctx context.Context, tx pgx.Tx) error { // the scan will meet any lasting error
+		return tx.QueryRow(ctx, sqlIsWorthSharing, s.Old, s.New).Scan(&worth)
+	})
+	for grown := worth; grown && len(s.present()) < c.shards(); {
+		before := len(s.present())
+		gathering, cancel := context.WithTimeout(ctx, gatherMax)
+		grown = s.joined.Until(gathering, func() bool { return len(s.present()) > before })
+		cancel()
+	}
 }

@@ -141,16 +141,12 @@ func (p Position) Equal(other Position) bool {
 	return p.At == other.At && p.written.Equal(other.written)
 }
 
-// Right after millions of rows were deleted, PostgreSQL takes a segment for larger than it is. The cost that the first
-// setting gives to a query without an index would have that compiled. A bitmap has a whole segment, whatever the LIMIT.
-var byIndex = pgurl.Tx{Settings: map[string]string{"enable_seqscan": "off", "enable_bitmapscan": "off", "jit": "off"}}
-
 // Read calls do in a transaction that finds the database at the Position. The flush that follows is fenced too, but
 // PostgreSQL may have been behind while it was read.
 func (c *Cursor) Read(ctx context.Context, do func(pgx.Tx) error) error {
 	var tx pgx.Tx
 	err := c.db.RoundTrip(ctx, func(ctx context.Context) (err error) {
-		tx, err = c.db.Start(ctx, byIndex)
+		tx, err = c.db.Start(ctx, database.ByIndex)
 		return err
 	})
 	if err != nil {
