@@ -60,7 +60,7 @@ func TestSecondProcessWithTheSameDataIsRefused(t *testing.T) {
 
 // Two that start while nobody else is there learn of each other from the first node that comes.
 func TestSecondProcessEndsWhenOthersReachBoth(t *testing.T) {
-	long(t)
+	testenv.Timed(t) // the original must answer within half a second, or the copy is taken for a node that has moved
 	c := newTestCluster(t, 3, 1)
 	c.startAll()
 	for _, a := range c.addresses {
