@@ -34,7 +34,7 @@
 //	writer    builds every transaction, and owns the cursor; it lists the routes that a row can take
 //	jobs      changes large segments while other writes overtake them, with diff and drafts
 //	migrate   keeps the schema and the layout up to date
-//	upkeep    deletes what is no longer to be kept
+//	upkeep    deletes expired rows and suppressions, and erased users in drafts
 //	readback  reads everything back for a resync
 //	database, retry   time limits, errors and pauses
 //
@@ -53,7 +53,8 @@
 //
 // # Bounds
 //
-// Connections: shards + 2, and one to migrate. Rows in memory: two batches per Run, the one that is being
+// Connections: shards + 2 within [Options.Budget], one for [Sink.WatchLosses], and one to migrate.
+// Rows in memory: two batches per Run, the one that is being
 // written and the next, each of FlushRowsMax rows or a single entry, and as many members
 // of small segments. Up to three large changes per Run are compared, each with its old and new members on disk
 // and 8 MiB in memory. Acknowledgements in flight: one per Run. Time: connecting, waiting for a lock, a statement and

@@ -1,4 +1,4 @@
-// Package upkeep deletes what PostgreSQL is no longer to keep. One node at a time does that: the leader of shard 0.
+// Package upkeep deletes expired rows and suppressions, and erased users in drafts. The leader of shard 0 runs it.
 package upkeep
 
 import (
