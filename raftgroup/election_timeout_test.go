@@ -52,7 +52,7 @@ func TestASilentLeaderIsNoticedWhenTheTimeoutIsOver(t *testing.T) {
 		g.all = append(g.all, g.run(o))
 	}
 	for _, r := range g.all {
-		must(t, r.Group.transport.AppendEntries(raft.ServerID(r.options.Node), "", rafttest.Heartbeat(1), new(raft.AppendEntriesResponse)))
+		must(t, r.Group.transport.NetworkTransport.AppendEntries(raft.ServerID(r.options.Node), "", rafttest.Heartbeat(1), new(raft.AppendEntriesResponse)))
 	}
 	for _, r := range g.all {
 		rafttest.Eventually(t, "the heartbeat", func() bool { return !r.LastContact().IsZero() })
