@@ -115,3 +115,33 @@ func TestTheFeedsFunctionsAreGrantedToTheNodes(t *testing.T) {
 	w.Pass(30)
 	w.Expect(s, "", "ann entered", "ann left expired")
 }
+
+func TestPoliciesMayRestrictATriggerButNoErasure(t *testing.T) {
+	t.Parallel()
+	url, role := pgtest.NewDatabase(t), pgtest.UniqueName("copier_")
+	mustMigrate(t, url)
+	pgtest.Exec(t, url, strings.ReplaceAll(`
+		CREATE TABLE audit (id text); ALTER TABLE audit ENABLE ROW LEVEL SECURITY; CREATE POLICY adding ON audit FOR INSERT WITH CHECK (true);
+		CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO audit VALUES (NEW.id); RETURN NEW; END';
+		CREATE TRIGGER audit AFTER INSERT ON users FOR EACH ROW EXECUTE FUNCTION audit();
+		CREATE ROLE copier LOGIN PASSWORD 'p'; GRANT ALL ON ALL TABLES IN SCHEMA public TO copier`, "copier", role))
+	as := mustParseURL(t, url)
+	as.User = neturl.UserPassword(role, "p")
+	s, outbox := mustOpen(t, as.String(), testOptions(t)), copytest.NewLog(1)
+	lead(t, s, Stream{Incarnation: role}, outbox)
+	outbox.Append(put("ann", "s", farOff))
+	pgtest.Eventually(t, "the addition", outbox.IsDrained)
+
+	t.Log("users becomes restricted after a flush has passed its guard")
+	pgtest.Exec(t, url, `
+		CREATE FUNCTION restrict_users() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER
+			AS 'BEGIN ALTER TABLE users ENABLE ROW LEVEL SECURITY; RETURN NEW; END';
+		CREATE TRIGGER restricting AFTER UPDATE ON headcount_cursor FOR EACH ROW WHEN (OLD.index <> NEW.index) EXECUTE FUNCTION restrict_users()`)
+	outbox.Append(erase("ann"))
+	awaitFailure(t, s, "row-level security on users now applies")
+	pgtest.Exec(t, url, `CREATE POLICY everything ON users USING (true)`)
+	pgtest.Eventually(t, "the erasure", outbox.IsDrained)
+	if left := usersTable(t, url); len(left) > 0 {
+		t.Errorf("the table has %v", left)
+	}
+}

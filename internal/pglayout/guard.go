@@ -15,7 +15,8 @@ const (
 	stateForeign    = "ZHC04"
 )
 
-const sqlTables = `(VALUES ('headcount_schema', 0), ('users', 1), ('headcount_cursor', 2), ('quarantine', 3),
+// SQLTables lists Headcount's tables for a FROM clause: the name, the migration since which each exists, and the relation or NULL.
+const SQLTables = `(VALUES ('headcount_schema', 0), ('users', 1), ('headcount_cursor', 2), ('quarantine', 3),
     ('headcount_hash_keys', 7), ('headcount_suppressions', 7), ('headcount_feed', 8), ('headcount_watches', 8),
     ('headcount_timers', 8), ('headcount_changes', 8), ('headcount_change_days', 8), ('headcount_webhooks', 8),
     ('headcount_drafts', 9)) AS t (name, since), to_regclass(name) AS relation`
@@ -24,16 +25,10 @@ const sqlTables = `(VALUES ('headcount_schema', 0), ('users', 1), ('headcount_cu
 // version has a key. Reading headcount_schema locks it, and thus keeps a restore from beginning before the transaction ends.
 var sqlRequireKeys = `SELECT ` + pgurl.Raise(stateHalfLoaded, `'the table ' || name
     || ' or its primary key is missing, as while a dump is being loaded: Headcount leaves the database alone until it is whole'`) + `
-FROM ` + sqlTables + `
+FROM ` + SQLTables + `
 WHERE since <= (SELECT coalesce(max(version), 0) FROM headcount_schema)
   AND (SELECT true FROM pg_index WHERE indrelid = relation AND indisunique LIMIT 1) IS NULL
   AND (SELECT relkind FROM pg_class WHERE oid = relation) IS DISTINCT FROM 'v'`
-
-// SQLAllowPolicies turns row_security on if it applies to the role, but its policies allow everything in every table.
-const SQLAllowPolicies = `SELECT set_config('row_security', 'on', true) FROM ` + sqlTables + ` WHERE row_security_active(relation)
-HAVING bool_and((
-    SELECT bool_and(polpermissive) AND bool_or(polcmd = '*' AND pg_get_expr(polqual, polrelid) = 'true') FROM pg_policy, unnest(polroles) AS who
-    WHERE polrelid = relation AND CASE who WHEN 0 THEN true ELSE pg_has_role(who, 'USAGE') END) IS TRUE)`
 
 var (
 	sqlRaiseForeign = `SELECT ` + pgurl.Raise(stateForeign,
@@ -51,7 +46,7 @@ WHERE NOT EXISTS (SELECT FROM headcount_cursor WHERE encode(convert_to(incarnati
 // database gives the error of a missing table.
 func Guard(owners []string) string {
 	if len(owners) == 0 {
-		return SQLAllowPolicies + ";" + sqlRequireKeys
+		return sqlAllowTriggers + ";" + sqlRequireKeys
 	}
 	encoded := make([]string, len(owners))
 	for i, owner := range owners {

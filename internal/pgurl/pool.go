@@ -88,12 +88,7 @@ func (p *Pool) Start(ctx context.Context, kind Tx) (pgx.Tx, error) {
 // Queue begins an ordinary transaction in a batch.
 func (p *Pool) Queue(batch *pgx.Batch) {
 	p.Session.Queue(batch)
-	for sql := range strings.SplitSeq(p.guard(), ";") {
-		batch.Queue(sql).Fn = func(results pgx.BatchResults) error {
-			_, err := results.Exec()
-			return decodeRaised(err)
-		}
-	}
+	QueueGuard(batch, p.guard())
 }
 
 // Transact calls do in a transaction, and commits unless that fails.

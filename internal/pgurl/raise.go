@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"regexp"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -22,6 +23,16 @@ func Raise(code, message string) string {
 func ExecGuard(ctx context.Context, tx pgx.Tx, guard string) error {
 	_, err := tx.Exec(ctx, guard)
 	return decodeRaised(err)
+}
+
+// QueueGuard adds the statements of such a guard to a batch.
+func QueueGuard(batch *pgx.Batch, guard string) {
+	for sql := range strings.SplitSeq(guard, ";") {
+		batch.Queue(sql).Fn = func(results pgx.BatchResults) error {
+			_, err := results.Exec()
+			return decodeRaised(err)
+		}
+	}
 }
 
 var raised = regexp.MustCompile(`\[(\w{5}) (.*)\]`)

@@ -15,12 +15,11 @@ import (
 // The privileges that only watches and large lists need are checked when these are used.
 const sqlHindrance = `
 WITH tables AS (
-    SELECT name, oid, relowner, coalesce(privileges, '{SELECT, INSERT, UPDATE, DELETE}') AS privileges
-    FROM (VALUES ('headcount_schema', 1, '{SELECT}'::text[]), ('users', 1, NULL), ('headcount_cursor', 2, NULL), ('quarantine', 3, NULL),
-        ('headcount_hash_keys', 7, '{INSERT}'), ('headcount_suppressions', 7, NULL), ('headcount_feed', 8, '{SELECT}'),
-        ('headcount_watches', 8, '{}'), ('headcount_timers', 8, '{}'), ('headcount_changes', 8, '{}'), ('headcount_change_days', 8, '{}'),
-        ('headcount_webhooks', 8, '{}'), ('headcount_drafts', 9, '{}')) AS t (name, since, privileges)
-    JOIN pg_class ON oid = to_regclass(name) WHERE since <= $1::integer
+    SELECT name, oid, relowner, CASE
+        WHEN name IN ('users', 'headcount_cursor', 'quarantine', 'headcount_suppressions') THEN '{SELECT, INSERT, UPDATE, DELETE}'::text[]
+        WHEN name IN ('headcount_schema', 'headcount_feed') THEN '{SELECT}'
+        WHEN name = 'headcount_hash_keys' THEN '{INSERT}' END AS privileges
+    FROM pg_class, ` + pglayout.SQLTables + ` WHERE oid = relation AND greatest(since, 1) <= $1::integer
 )
 SELECT coalesce(
     (SELECT 'the database is read-only: name the primary in the URL, or add target_session_attrs=read-write'

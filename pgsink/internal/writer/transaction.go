@@ -9,6 +9,8 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/feed"
+	"headcount/internal/pglayout"
+	"headcount/internal/pgurl"
 	"headcount/pgsink/internal/batch"
 	"headcount/pgsink/internal/database"
 	"headcount/pgsink/internal/drafts"
@@ -23,6 +25,8 @@ type transaction struct {
 	pending *pgx.Batch // not sent yet
 	rows    int        // in pending
 	refused []refusedRow
+
+	deletions int // of users and of memberships
 }
 
 // transact calls do with a new transaction, which is rolled back unless do commits it.
@@ -61,6 +65,9 @@ func (t *transaction) commit(ctx context.Context, f Flush, addRows func(context.
 		t.pending.QueuedQueries[t.pending.Len()-1].QueryRow(func(row pgx.Row) error { return row.Scan(f.result) })
 	}
 	t.queueQuarantine(f.Entry)
+	if t.deletions > 0 {
+		pgurl.QueueGuard(t.pending, pglayout.SQLRecheckPolicies)
+	}
 	if f.events.SQL != "" {
 		t.pending.Queue(feed.SQLRaise, t.w.node.Feed.Facts().Stamp)
 		t.queue(f.events)
@@ -109,6 +116,7 @@ func (t *transaction) undo(ctx context.Context) error {
 
 // addRows writes to the table users. The last piece may stay pending.
 func (t *transaction) addRows(ctx context.Context, e batch.Effect) error {
+	t.deletions += e.Erases.Len() + e.Deletes.Len()
 	for _, r := range e.InOrder() {
 		if r.Op == fsm.OpPut { // they come last
 			if done, err := t.tryInsert(ctx, r); done || err != nil {
