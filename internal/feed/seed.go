@@ -3,7 +3,6 @@ package feed
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"io"
 	"slices"
 	"time"
@@ -91,14 +90,12 @@ func (k *keeper) list(ctx context.Context, s seeding, to *disksort.Sorter) error
 		if err != nil {
 			return err
 		}
-		_, err = tx.Exec(ctx, `DECLARE members NO SCROLL CURSOR FOR SELECT `+sqlStoredID+`, id FROM users WHERE segment = $1 AND id > $2 AND `+
-			table.Unexpired(`to_timestamp($3::bigint)`), pgx.QueryExecModeExec, s.Title, s.After, s.Since)
-		for more := true; more && err == nil; {
-			var stored, id []byte
-			rows, _ := tx.Query(ctx, fmt.Sprintf(`FETCH %d FROM members`, pieceRows), pgx.QueryExecModeExec)
-			_, err = pgx.ForEachRow(rows, []any{&stored, &id}, func() error { return to.Add(0, slices.Concat(stored, []byte{0}, id)) })
-			more = rows.CommandTag().RowsAffected() > 0
+		members := pgurl.LargeQuery{
+			SQL:       `SELECT ` + sqlStoredID + `, id FROM users WHERE segment = $1 AND id > $2 AND ` + table.Unexpired(`to_timestamp($3::bigint)`),
+			Arguments: []any{s.Title, s.After, s.Since},
+			FetchRows: pieceRows,
 		}
-		return err
+		var stored, id []byte
+		return members.ForEachRow(ctx, tx, []any{&stored, &id}, func() error { return to.Add(0, slices.Concat(stored, []byte{0}, id)) })
 	})
 }

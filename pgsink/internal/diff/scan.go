@@ -2,7 +2,6 @@ package diff
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 
@@ -58,7 +57,6 @@ const (
 	// counts as expired, so that it is either written or deleted.
 	sqlQuarantined = `SELECT id, CASE WHEN $2 THEN 0 ELSE greatest(expiry, 0) END, '(0,0)'::tid FROM quarantine WHERE segment = $1 AND op = 'put'`
 
-	// One FETCH should fit into the buffers of the sockets, because no time limit ends a server that waits to send.
 	fetchRows   = 4096
 	fetchChunks = 4
 )
@@ -154,20 +152,8 @@ func (p participant) addChunk(number int64, ids [][]byte, expiries []int64) erro
 
 // fetch scans each row of a query into the targets, count in a round trip, and then visits all participants.
 func (s *scan) fetch(ctx context.Context, tx pgx.Tx, query database.Statement, count int64, targets []any, visit func(participant) error) error {
-	const unprepared = pgx.QueryExecModeDescribeExec // the plan depends on the segment; the rows are binary
-	if _, err := tx.Exec(ctx, `DECLARE members NO SCROLL CURSOR FOR `+query.SQL, append([]any{unprepared}, query.Arguments...)...); err != nil {
-		return err
-	}
-	for more := true; more; {
-		rows, _ := tx.Query(ctx, fmt.Sprintf(`FETCH %d FROM members`, count), unprepared) // the rows have the error too
-		fetched, err := pgx.ForEachRow(rows, targets, func() error { return s.each(visit) })
-		if err != nil {
-			return err
-		}
-		more = fetched.RowsAffected() == count
-	}
-	_, err := tx.Exec(ctx, `CLOSE members`)
-	return err
+	large := pgurl.LargeQuery{SQL: query.SQL, Arguments: query.Arguments, FetchRows: count}
+	return large.ForEachRow(ctx, tx, targets, func() error { return s.each(visit) })
 }
 
 func (s *scan) each(visit func(participant) error) error {
