@@ -31,6 +31,7 @@ func TestAnImportFailsForItsOwnRefusedRows(t *testing.T) {
 	postgres.Execute(t, s.database, `INSERT INTO quarantine (op, id, segment, sqlstate, error, incarnation, shard, index, at)
 		SELECT 'delete', n::text::bytea, 'other', '', '', '', 0, 0, now() + interval '1 hour' FROM generate_series(0, 10000) AS n`)
 	load("buyers", 5).Want(t, 1, "PostgreSQL has refused writes")
+	s.await(http.MethodGet, "/segments/buyers/users?limit=1", "", http.StatusOK, `"differs":true`)
 }
 
 func TestARefusedErasureIsNeitherCopiedNorUndone(t *testing.T) {

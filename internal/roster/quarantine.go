@@ -3,7 +3,6 @@ package roster
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -51,12 +50,20 @@ func (db *Database) Quarantined(ctx context.Context) ([]Quarantined, error) {
 	return readQuarantined(ctx, tx)
 }
 
+const sqlIsQuarantined = `
+SELECT EXISTS (SELECT FROM quarantine WHERE segment = ANY ($1::bytea[]) AND (expiry IS NULL OR expiry > date_part('epoch', now())))`
+
 // warnOfQuarantine marks a list if PostgreSQL has refused writes of its segments. The audit misses them in a list that is
 // read in pages, and among pending writes. A refused erasure marks no list, because memory keeps that user out.
 func (s *selection) warnOfQuarantine(ctx context.Context, l *List) error {
-	all, err := readQuarantined(ctx, s.tx)
-	if slices.ContainsFunc(all, func(q Quarantined) bool { return slices.Contains(s.Expr.Titles, q.Segment) }) {
-		l.Differs = true
+	var titles [][]byte
+	for _, title := range s.Expr.Titles {
+		titles = append(titles, []byte(title))
 	}
-	return err
+	var found bool
+	if err := s.tx.QueryRow(ctx, sqlIsQuarantined, titles).Scan(&found); err != nil {
+		return fmt.Errorf("reading the table quarantine: %w", err)
+	}
+	l.Differs = l.Differs || found
+	return nil
 }
