@@ -84,7 +84,7 @@ func Run(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	if state.Mark == "" {
-		state.Records, state.Refused = 0, 0 // the source is read from the beginning
+		state.Records, state.Refused, state.Began = 0, 0, m.began // the source is read from the beginning
 	} else {
 		fmt.Fprintf(o.Out, "going on after %s, as %s says\n", display.Counted(state.Records, "record"), o.State)
 	}

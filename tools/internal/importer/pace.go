@@ -143,5 +143,8 @@ func (m *importer) awaitCopy(ctx context.Context, asking *client.Client) error {
 
 // mayHaveWritten reports whether refused writes may be those of this import.
 func (m *importer) mayHaveWritten(q client.QuarantinedSegment) bool {
-	return m.resumed || (q.Segment == "" || m.written[q.Segment]) && q.AgeSeconds <= time.Since(m.began).Seconds()
+	if m.resumed { // the segments of the earlier runs are not known
+		return q.AgeSeconds <= time.Since(m.state.Began).Seconds()
+	}
+	return (q.Segment == "" || m.written[q.Segment]) && q.AgeSeconds <= time.Since(m.began).Seconds()
 }

@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,5 +34,24 @@ func TestThePaceKeepsACopyOfAnySpeedBusyAndClose(t *testing.T) {
 				t.Errorf("at %d records/s, %d of %d were copied, and one waited %v", perSecond, copied, could, longest)
 			}
 		})
+	}
+}
+
+func TestAResumedImportOwnsTheRefusalsSinceItsFirstRun(t *testing.T) {
+	file := stateFile{path: filepath.Join(t.TempDir(), "state")}
+	hourAgo := time.Now().Add(-time.Hour)
+	for _, c := range []struct {
+		began time.Time
+		age   time.Duration
+		want  bool
+	}{{hourAgo, 30 * time.Minute, true}, {hourAgo, 2 * time.Hour, false}, {time.Time{}, 2 * time.Hour, true}} {
+		if err := file.save(importState{Began: c.began}); err != nil {
+			t.Fatal(err)
+		}
+		state, err := file.read("", "")
+		m := importer{state: state, resumed: true, began: time.Now()}
+		if got := m.mayHaveWritten(client.QuarantinedSegment{Segment: "s", AgeSeconds: c.age.Seconds()}); got != c.want || err != nil {
+			t.Errorf("%+v: got %t, %v", c, got, err)
+		}
 	}
 }

@@ -24,6 +24,8 @@ type importState struct {
 	Mark    string `json:"mark"`
 	Records int64  `json:"records"` // up to Mark
 	Refused int64  `json:"refused"` // of them
+
+	Began time.Time `json:"began,omitzero"` // of the first run; zero in a file of 0.5.0 or earlier
 }
 
 // stateFile keeps the state of one import. Without a path it does nothing.
