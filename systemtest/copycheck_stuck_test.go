@@ -20,8 +20,11 @@ func TestACheckDoesNotPassAStuckOrRefusedErasure(t *testing.T) {
 		CREATE TABLE sent (id text, segment text, FOREIGN KEY (id, segment) REFERENCES users);
 		INSERT INTO sent VALUES ('ann', 'news')`)
 	s.stall("true")
-	s.run("rm", "ann").Want(t, 0, "")
-	erased := client.At(time.Now())
+	var erased client.UnixSeconds
+	harness.WaitLogged(t, s.Nodes, "waits for the writes that are on their way", func() {
+		s.run("rm", "ann").Want(t, 0, "")
+		erased = client.At(time.Now())
+	})
 	wantNotEqual := func(state string) {
 		var status client.ClusterStatus
 		if err := json.Unmarshal([]byte(s.run("status", "--json").Stdout), &status); err != nil {
@@ -31,7 +34,6 @@ func TestACheckDoesNotPassAStuckOrRefusedErasure(t *testing.T) {
 			t.Fatalf("the copy was found equal at %d, although the erasure of %d is %s", status.Copy.EqualAt, erased, state)
 		}
 	}
-	time.Sleep(3 * time.Second) // for a check that must not end
 	wantNotEqual("stuck")
 	s.stall("false")
 	for range 3 { // the first may be from before the erasure, and the third shows that the second is stored

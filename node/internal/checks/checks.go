@@ -148,6 +148,10 @@ func (k *Checker) check(ctx context.Context, r *replica.Replica, s *cluster.Stat
 func (k *Checker) awaitCopy(ctx context.Context, s *cluster.State, until int64) ([]roster.Quarantined, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
+	notice := time.AfterFunc(3*lookEvery, func() {
+		k.Logger.Info("the check of the copy in PostgreSQL has found no difference, and waits for the writes that are on their way")
+	})
+	defer notice.Stop()
 	for ; ctx.Err() == nil; wait.Pause(ctx, lookEvery) {
 		has, err := k.Database.Copy(ctx, s.Birth.Incarnation)
 		if err != nil {
