@@ -5,9 +5,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
+
 	"headcount/internal/feed"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
+	"headcount/pgsink/internal/database"
 	"headcount/pgsink/internal/migrate"
 )
 
@@ -131,6 +134,12 @@ func TestPoliciesMayRestrictATriggerButNoErasure(t *testing.T) {
 	lead(t, s, Stream{Incarnation: role}, outbox)
 	outbox.Append(put("ann", "s", farOff))
 	pgtest.Eventually(t, "the addition", outbox.IsDrained)
+
+	var setting string
+	err := s.db.Transact(t.Context(), database.ByIndex, func(tx pgx.Tx) error { return tx.QueryRow(t.Context(), `SHOW row_security`).Scan(&setting) })
+	if setting != "off" {
+		t.Errorf("reading fires no trigger, but has row_security %q: %v", setting, err)
+	}
 
 	t.Log("users becomes restricted after a flush has passed its guard")
 	pgtest.Exec(t, url, `

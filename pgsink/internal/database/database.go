@@ -91,4 +91,4 @@ var WholeLists = map[string]string{
 
 // ByIndex is for reading a few rows of a segment. Right after millions were deleted, PostgreSQL takes it for larger than
 // it is, and a bitmap has all of it, whatever the LIMIT. The cost of a scan that is off would have a query compiled.
-var ByIndex = pgurl.Tx{Settings: map[string]string{"enable_seqscan": "off", "enable_bitmapscan": "off", "jit": "off"}}
+var ByIndex = pgurl.Tx{Settings: map[string]string{"transaction_read_only": "on", "enable_seqscan": "off", "enable_bitmapscan": "off", "jit": "off"}}

@@ -26,7 +26,6 @@ const oneByOneRows = 512
 // half of them, and at last oneByOneRows or fewer one by one.
 func (t *transaction) bisectRows(ctx context.Context, e batch.Effect) error {
 	t.pending.Queue(`SET CONSTRAINTS ALL IMMEDIATE`) // so that they refuse a row, and not the commit
-	t.deletions += e.Erases.Len() + e.Deletes.Len()
 	t.queue(cleanup(e.Erases))
 	t.queue(cleanup(e.Deletes))
 	if err := t.send(ctx); err != nil {

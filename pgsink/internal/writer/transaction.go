@@ -25,8 +25,6 @@ type transaction struct {
 	pending *pgx.Batch // not sent yet
 	rows    int        // in pending
 	refused []refusedRow
-
-	deletions int // of users and of memberships
 }
 
 // transact calls do with a new transaction, which is rolled back unless do commits it.
@@ -65,9 +63,7 @@ func (t *transaction) commit(ctx context.Context, f Flush, addRows func(context.
 		t.pending.QueuedQueries[t.pending.Len()-1].QueryRow(func(row pgx.Row) error { return row.Scan(f.result) })
 	}
 	t.queueQuarantine(f.Entry)
-	if t.deletions > 0 {
-		pgurl.QueueGuard(t.pending, pglayout.SQLRecheckPolicies)
-	}
+	pgurl.QueueGuard(t.pending, pglayout.SQLRecheckPolicies)
 	if f.events.SQL != "" {
 		t.pending.Queue(feed.SQLRaise, t.w.node.Feed.Facts().Stamp)
 		t.queue(f.events)
@@ -116,7 +112,6 @@ func (t *transaction) undo(ctx context.Context) error {
 
 // addRows writes to the table users. The last piece may stay pending.
 func (t *transaction) addRows(ctx context.Context, e batch.Effect) error {
-	t.deletions += e.Erases.Len() + e.Deletes.Len()
 	for _, r := range e.InOrder() {
 		if r.Op == fsm.OpPut { // they come last
 			if done, err := t.tryInsert(ctx, r); done || err != nil {
