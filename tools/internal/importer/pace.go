@@ -144,7 +144,8 @@ func (m *importer) awaitCopy(ctx context.Context, asking *client.Client) error {
 // mayHaveWritten reports whether refused writes may be those of this import.
 func (m *importer) mayHaveWritten(q client.QuarantinedSegment) bool {
 	if m.resumed { // the segments of the earlier runs are not known
-		return q.AgeSeconds <= time.Since(m.state.Began).Seconds()
+		earlier := m.began.Sub(m.state.Began) // negative if the clock was set back
+		return earlier < 0 || q.AgeSeconds <= earlier.Seconds()+time.Since(m.began).Seconds()
 	}
 	return (q.Segment == "" || m.written[q.Segment]) && q.AgeSeconds <= time.Since(m.began).Seconds()
 }

@@ -44,7 +44,12 @@ func TestAResumedImportOwnsTheRefusalsSinceItsFirstRun(t *testing.T) {
 		began time.Time
 		age   time.Duration
 		want  bool
-	}{{hourAgo, 30 * time.Minute, true}, {hourAgo, 2 * time.Hour, false}, {time.Time{}, 2 * time.Hour, true}} {
+	}{
+		{hourAgo, 30 * time.Minute, true},
+		{hourAgo, 2 * time.Hour, false},
+		{time.Time{}, 2 * time.Hour, true},
+		{time.Now().Add(time.Hour), 2 * time.Hour, true},
+	} {
 		if err := file.save(importState{Began: c.began}); err != nil {
 			t.Fatal(err)
 		}
