@@ -15,7 +15,7 @@ func TestAnImportFailsForItsOwnRefusedRows(t *testing.T) {
 		return importList(t, s.Nodes[0].Base, segment, "u", users, append(flags, "--wait-for-copy")...)
 	}
 	load("buyers", 5).Want(t, 0, "has all of it")
-	postgres.Execute(t, s.database, `CREATE TABLE titles (title text PRIMARY KEY); INSERT INTO titles VALUES ('buyers');
+	postgres.Execute(t, s.database, `CREATE TABLE titles (title text PRIMARY KEY); INSERT INTO titles VALUES ('buyers'), ('unrelated');
 		ALTER TABLE users ADD FOREIGN KEY (segment) REFERENCES titles, ADD CHECK (id <> 'u5')`)
 	load("optout", 3, "--replace").Want(t, 1, "PostgreSQL has refused writes")
 	s.wantDiffering("buyers AND NOT optout", "u3", "u4")
@@ -32,6 +32,12 @@ func TestAnImportFailsForItsOwnRefusedRows(t *testing.T) {
 		SELECT 'delete', n::text::bytea, 'other', '', '', '', 0, 0, now() + interval '1 hour' FROM generate_series(0, 10000) AS n`)
 	load("buyers", 5).Want(t, 1, "PostgreSQL has refused writes")
 	s.await(http.MethodGet, "/segments/buyers/users?limit=1", "", http.StatusOK, `"differs":true`)
+
+	t.Log("every list warns if they are too many to search")
+	s.put("unrelated", "30d", "bob")
+	postgres.Execute(t, s.database, `INSERT INTO quarantine (op, id, segment, sqlstate, error, incarnation, shard, index)
+		SELECT 'delete', n::text::bytea, 'other', '', '', '', 0, 0 FROM generate_series(0, 240000) AS n`)
+	s.await(http.MethodGet, "/segments/unrelated/users?limit=1", "", http.StatusOK, `"differs":true`)
 }
 
 func TestARefusedErasureIsNeitherCopiedNorUndone(t *testing.T) {

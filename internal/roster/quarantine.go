@@ -50,8 +50,12 @@ func (db *Database) Quarantined(ctx context.Context) ([]Quarantined, error) {
 	return readQuarantined(ctx, tx)
 }
 
+// searchedRowsMax bounds what a list reads of the table, which has no index of segments. With more rows, every list is marked.
+const searchedRowsMax = 250_000
+
 const sqlIsQuarantined = `
-SELECT EXISTS (SELECT FROM quarantine WHERE segment = ANY ($1::bytea[]) AND (expiry IS NULL OR expiry > date_part('epoch', now())))`
+SELECT count(*) > $2::bigint OR bool_or(segment = ANY ($1::bytea[]) AND (expiry IS NULL OR expiry > date_part('epoch', now()))) IS TRUE
+FROM (SELECT segment, expiry FROM quarantine LIMIT $2::bigint + 1) AS searched`
 
 // warnOfQuarantine marks a list if PostgreSQL has refused writes of its segments. The audit misses them in a list that is
 // read in pages, and among pending writes. A refused erasure marks no list, because memory keeps that user out.
@@ -61,7 +65,7 @@ func (s *selection) warnOfQuarantine(ctx context.Context, l *List) error {
 		titles = append(titles, []byte(title))
 	}
 	var found bool
-	if err := s.tx.QueryRow(ctx, sqlIsQuarantined, titles).Scan(&found); err != nil {
+	if err := s.tx.QueryRow(ctx, sqlIsQuarantined, pgx.QueryExecModeExec, titles, searchedRowsMax).Scan(&found); err != nil {
 		return fmt.Errorf("reading the table quarantine: %w", err)
 	}
 	l.Differs = l.Differs || found
