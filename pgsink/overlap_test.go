@@ -80,6 +80,7 @@ func TestOverlapGivesWay(t *testing.T) {
 			return through
 		}
 	}
+	const oneConnection = "the role has one connection" // the flushes wait for it, and may happen to get it in order
 	for name, trouble := range map[string]func(t *testing.T, url string) (sinkURL string){
 		"a connection is cut before its rows":  cut(pgproxy.Harm{Mark: []byte("third1")}),
 		"a connection is cut after its commit": cut(pgproxy.Harm{Mark: []byte("recurs-late"), Answered: true}),
@@ -105,7 +106,7 @@ END $$;
 CREATE TRIGGER slow BEFORE INSERT ON users FOR EACH ROW WHEN (NEW.id = 'first1') EXECUTE FUNCTION slow()`)
 			return url
 		},
-		"the role has one connection": func(t *testing.T, url string) string {
+		oneConnection: func(t *testing.T, url string) string {
 			role, as := pgtest.UniqueName("copier_"), mustParseURL(t, url)
 			pgtest.Exec(t, url, strings.ReplaceAll(`CREATE ROLE copier LOGIN PASSWORD 'p' CONNECTION LIMIT 1;
 GRANT ALL ON ALL TABLES IN SCHEMA public TO copier`, "copier", role))
@@ -128,7 +129,7 @@ GRANT ALL ON ALL TABLES IN SCHEMA public TO copier`, "copier", role))
 			if changes := pgtest.Query[int](t, url, `SELECT count(*) FROM audit`); changes != len(model) {
 				t.Errorf("%d changes for %d rows", changes, len(model))
 			}
-			if !logged.contain("flushes cannot overlap") {
+			if name != oneConnection && !logged.contain("flushes cannot overlap") {
 				t.Error("the trouble was not met")
 			}
 		})
