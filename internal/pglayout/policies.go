@@ -26,6 +26,6 @@ FROM ` + SQLTables + ` WHERE NOT current_setting('row_security')::boolean AND `
 const stateInsufficientPrivilege = "42501"
 
 // SQLRecheckPolicies fails if the policies have become stricter since a [Guard] allowed them. They can change until the
-// transaction has used a table, so this belongs at its end.
+// transaction has used a table, so this belongs after its rows.
 var SQLRecheckPolicies = `SELECT ` + pgurl.Raise(stateInsufficientPrivilege, `'row-level security on ' || name || ' now applies to the role'`) + `
 FROM ` + SQLTables + ` WHERE current_setting('headcount.policies', true) = 'checked' AND ` + sqlIsRestricted
