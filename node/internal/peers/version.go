@@ -28,10 +28,11 @@ import (
 //	14 KindTimed; ordered records, and snapshot format 11
 //	15 KindHoldings and KindPending; differences that member lists have noticed; postgres.lag_max
 //	16 fitness in reports; drained nodes
+//	17 uploads, and snapshot format 12
 //
 // KindIdentify, KindAudience, KindUsers, KindTicks, KindFigures and tunnels need no version: a node that lacks them
 // refuses, and the asker turns to another or does without.
-const Version = 16
+const Version = 17
 
 // VersionHealing is the first one whose leaders take the vote of a damaged replica.
 const VersionHealing = 2
@@ -80,6 +81,9 @@ const VersionCheckedLists = 15
 
 // VersionFitness is the first one whose nodes say whether they are fit to lead, and can be drained.
 const VersionFitness = 16
+
+// VersionUploads is the first one whose nodes know uploads.
+const VersionUploads = 17
 
 // LowestVersion returns the version that all nodes of the cluster have.
 //
