@@ -8,6 +8,7 @@ import (
 
 	"headcount/fsm/internal/table"
 	"headcount/internal/pace"
+	"headcount/internal/upload"
 )
 
 // Status is what became of one record.
@@ -35,9 +36,9 @@ const (
 
 	Moved Status = 14 // not applied: a split has given the user to another shard
 
-	Outdated Status = 15 // a load is not applied: the shard has changed since PostgreSQL was read
+	Outdated Status = 15 // not applied: the shard has changed since a load was read, or an upload cannot write the segment
 
-	Superseded Status = 16 // an ordered record has lost against another write: see ordered.go
+	Superseded Status = 16 // it has lost against a newer write: see ordered.go and upload.go
 )
 
 // The statuses that only a node gives, to a record whose batch failed. No machine ever does, and
@@ -192,7 +193,7 @@ func (st *state) applyBatch(b Batch, index uint64, news *outboxEntry) Verdict {
 		}
 		for i := range next {
 			u := &next[i]
-			verbatim := u.record.Op != OpPutRounded && !u.record.IsOrdered()
+			verbatim := u.record.Op != OpPutRounded && !u.record.IsOrdered() && len(st.uploads) == 0 // uploads add to news themselves
 			s, isNews := st.applyRecord(u, news)
 			statuses = append(statuses, s)
 			if isNews = isNews && copies; isNews {
@@ -221,16 +222,18 @@ func (st *state) applyRecord(u *upcoming, news *outboxEntry) (s Status, isNews b
 	if !st.lineage.had(u.key, len(st.lineage.cuts)) && u.record.Op.hasUser() {
 		return Moved, false
 	}
+	if u.record.Upload != 0 {
+		return st.applyUploaded(u, news)
+	}
 	if u.record.IsOrdered() {
 		return st.applyOrdered(u, news)
 	}
 	switch u.record.Op {
-	case OpPut:
-		return st.put(u)
-	case OpPutRounded:
-		return st.putRounded(u)
-	case OpDelete:
-		return st.delete(u), true
+	case OpPut, OpPutRounded, OpDelete:
+		if len(st.uploads) > 0 {
+			return st.writeThrough(u, news)
+		}
+		return st.write(u)
 	case OpErase:
 		return st.erase(u.key), true
 	}
@@ -243,10 +246,12 @@ func (st *state) applyRecord(u *upcoming, news *outboxEntry) (s Status, isNews b
 	case OpSuppress:
 		return st.suppress(u)
 	case OpEmpty:
+		st.outdate(u.record.Segment, allUploads)
 		return st.empty(u.record.Segment), true // PostgreSQL may have expired rows of it
 	case OpReplace:
 		return Replaced, st.replace(&u.record)
 	case OpLoadMember, OpLoadSuppression, OpLoadSegment:
+		st.endUploads(upload.ID.Replaces) // their drafts lack the writes that a resync brings back
 		return st.load(u, news), false
 	default:
 		panic(fmt.Sprintf("fsm: op %d is decoded but not applied", u.record.Op))
@@ -254,6 +259,18 @@ func (st *state) applyRecord(u *upcoming, news *outboxEntry) (s Status, isNews b
 }
 
 func (st *state) keyOf(id []byte) table.Key { return table.KeyOf(st.hashKey[0], st.hashKey[1], id) }
+
+// write applies a put or a delete.
+func (st *state) write(u *upcoming) (s Status, isNews bool) {
+	switch u.record.Op {
+	case OpPut:
+		return st.put(u)
+	case OpPutRounded:
+		return st.putRounded(u)
+	default:
+		return st.delete(u), true
+	}
+}
 
 // put holds the membership until expiry, or longer if it already is.
 func (st *state) put(u *upcoming) (s Status, isNews bool) {
@@ -281,7 +298,7 @@ func (st *state) put(u *upcoming) (s Status, isNews bool) {
 		return Created, true
 	}
 	if seg == nil {
-		if seg = st.segmentFor(u.record.Segment, u.record.Op == OpLoadMember); seg == nil {
+		if seg = st.segmentFor(u.record.Segment, u.toDraft); seg == nil {
 			return SegmentsFull, false
 		}
 		st.tableOf(u.key).Find(&p, u.key, seg.number)
@@ -316,5 +333,9 @@ func (st *state) erase(k table.Key) Status {
 		}
 		return s != nil
 	})
+	for _, up := range st.uploads {
+		up.tally.Erasures++
+		st.addTombstone(up.erased, k)
+	}
 	return Erased
 }

@@ -70,7 +70,7 @@ func (m *Machine) post() {
 		b.titles[number] = ""
 	}
 	for _, number := range b.retitled {
-		if s := st.numbered[number]; s != nil && s.stage == inUse && s != st.suppressed {
+		if s := st.numbered[number]; s != nil && s.stage == inUse && !s.hidden {
 			b.titles[number], b.counts[number], b.numbers[s.title] = s.title, s.live, number
 		}
 	}

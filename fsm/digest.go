@@ -85,6 +85,9 @@ func (st *state) digest() uint64 {
 		header, sum := st.order.Digest()
 		digest = mixAll(digest, bytesDigest(header), sum)
 	}
+	for _, up := range st.uploads {
+		digest = mixAll(digest, up.digest())
+	}
 	return digest
 }
 

@@ -11,6 +11,7 @@
 //     expiry wins; an earlier one never shortens it.
 //   - A batch carries (origin, epoch, sequence) and takes effect at most once.
 //   - Of the ordered records of a membership, the one with the highest value decides: see ordered.go.
+//   - The records of an upload count as of its beginning: see upload.go.
 //   - After a split, records of the child's users have no effect here: see docs/SHARDING.md.
 //   - Memberships not yet in PostgreSQL wait in the outbox, which is in every snapshot and is
 //     trimmed by an entry. It keeps a window of what PostgreSQL had last, in case PostgreSQL is

@@ -1,6 +1,10 @@
 package fsm
 
-import "bytes"
+import (
+	"bytes"
+
+	"headcount/internal/draft"
+)
 
 // A record about a whole segment takes no time in proportion to its memberships. They stay where they
 // are: a segment that replaces another takes its title, and of one that is emptied only the counts go
@@ -45,6 +49,11 @@ func (st *state) replace(r *Record) (isNews bool) {
 		return false
 	}
 	st.replaced = r.Number
+	if id := draft.UploadOf(string(r.With)); id != 0 {
+		return st.replaceTarget(id, r.Segment)
+	}
+	st.outdate(r.Segment, allUploads)
+	st.outdate(r.With, allUploads)
 	return st.takePlace(r.Segment, r.With)
 }
 

@@ -67,6 +67,10 @@ type state struct {
 
 	order *order.Store // nil until the first ordered record
 
+	uploads    []*openUpload // in the order in which they began here
+	tombstones map[tombstones]*segment
+	drafts     map[string]bool // the titles of the segments that are drafts of uploads
+
 	outbox  *outbox
 	lineage lineage
 
@@ -121,6 +125,8 @@ func newState(c Config, s Spool) *state {
 		},
 		lastTick:   c.Born,
 		segments:   make(map[string]*segment),
+		tombstones: make(map[tombstones]*segment),
+		drafts:     make(map[string]bool),
 		origins:    make(map[string]*origin),
 		table:      table.New(),
 		hints:      hints.NewMemory(hintsMin),

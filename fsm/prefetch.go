@@ -25,6 +25,7 @@ type upcoming struct {
 	key     table.Key
 	bucket  uint32   // in which a put ends
 	inReach bool     // see bucketOf
+	toDraft bool     // the limit of segments does not hold
 	segment *segment // with that title when it was prefetched, nil: none
 
 	orderKey order.Key // of an ordered record
@@ -55,6 +56,7 @@ func (st *state) prefetch(data []byte, count int) (next []upcoming, rest []byte,
 				st.order.Prefetch(u.orderKey)
 			}
 		}
+		u.toDraft = u.record.Op == OpLoadMember
 		u.bucket, u.inReach = st.bucketOf(u.record.Expiry)
 		if u.segment = st.segments[string(u.record.Segment)]; u.segment != nil {
 			prefetch.Of(u.segment)

@@ -87,7 +87,7 @@ func (m *Machine) UsedBytes() int64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	st := m.mu.state
-	return st.tableBytes() + st.histograms.Used() + st.hints.Used() + st.order.Totals().Bytes
+	return st.tableBytes() + st.histograms.Used() + st.hints.Used() + st.order.Totals().Bytes + int64(st.targetCount())*targetBytes
 }
 
 // clockStep is in seconds. A reader's clock that is further behind the latest one has been set back.
@@ -152,7 +152,7 @@ type Stats struct {
 	Settings    Settings
 	Memberships int64 // stored, expired but undrained ones included
 	Suppressed  int64 // users, until a tick finds that their time is over
-	Segments    int
+	Segments    int   // that count against the limit
 	OutboxRows  int64
 	OutboxBytes int64
 	OutboxSince int64  // Unix seconds; when the oldest entry of the outbox was applied, 0 if it is empty
@@ -178,7 +178,7 @@ func (m *Machine) Stats() Stats {
 		LastTick:    st.lastTick,
 		Settings:    st.settings,
 		Memberships: st.members,
-		Segments:    len(st.segments),
+		Segments:    len(st.segments) - len(st.drafts),
 		OutboxRows:  st.outbox.rows(),
 		OutboxBytes: st.outbox.bytes(),
 		OutboxSince: st.outbox.oldest(),
@@ -193,6 +193,9 @@ func (m *Machine) Stats() Stats {
 	if st.suppressed != nil {
 		s.Suppressed = st.suppressed.stored
 		s.Memberships -= s.Suppressed
+	}
+	for _, hidden := range st.tombstones {
+		s.Memberships -= hidden.stored
 	}
 	return s
 }

@@ -35,6 +35,12 @@ const (
 	// opOrdered is in no [Record]. In the log it stands before a put or a delete, with an order value and a window: see
 	// ordered.go. Nodes before version 14 do not know it.
 	opOrdered Op = 11
+
+	// Nodes before version 17 know none of these: see upload.go. They are in no outbox.
+	opUploaded    Op = 12 // in no [Record]; in the log it stands before a record of an upload, with the ID of that
+	OpBeginUpload Op = 13 // remember the erasures from now on; Number is higher for a newer upload
+	OpAddTarget   Op = 14 // apply the writes to the segment to a draft too
+	OpEndUpload   Op = 15 // forget the upload
 )
 
 // Record is one requested change. Its names alias the buffer they were decoded from.
@@ -49,6 +55,8 @@ type Record struct {
 	// the index up to which PostgreSQL had the shard.
 	With   []byte // title of the segment that takes the place of Segment
 	Number uint64
+
+	Upload uint64 // the ID of the upload that the record belongs to; 0: none
 }
 
 var errRecord = errors.New("malformed record")
@@ -56,6 +64,9 @@ var errRecord = errors.New("malformed record")
 // AppendRecord appends the record's encoding to dst. The caller has checked the
 // lengths against [NameBytesMax] and the expiry against zero.
 func AppendRecord(dst []byte, r Record) []byte {
+	if r.Upload != 0 {
+		dst = binary.LittleEndian.AppendUint64(append(dst, byte(opUploaded)), r.Upload)
+	}
 	if r.IsOrdered() {
 		dst = binary.LittleEndian.AppendUint64(append(dst, byte(opOrdered)), r.Number)
 		dst = binary.AppendUvarint(dst, uint64(r.Window))
@@ -71,6 +82,8 @@ func AppendRecord(dst []byte, r Record) []byte {
 	case OpReplace, OpLoadSegment:
 		dst = binary.AppendUvarint(dst, r.Number)
 		dst = appendName(dst, r.With)
+	case OpBeginUpload:
+		dst = binary.AppendUvarint(dst, r.Number)
 	}
 	if r.Op.hasUser() {
 		dst = appendName(dst, r.ID)
@@ -91,9 +104,11 @@ func (o Op) IsWholeSegment() bool { return o == OpEmpty || o == OpReplace || o =
 // no difference.
 func (o Op) IsPut() bool { return o == OpPut || o == OpPutRounded }
 
-func (o Op) hasUser() bool    { return o <= OpSuppress || o == OpPutRounded }
-func (o Op) hasHash() bool    { return o == OpLoadMember || o == OpLoadSuppression }
-func (o Op) hasSegment() bool { return o != OpErase && o != OpSuppress && o != OpLoadSuppression }
+func (o Op) hasUser() bool { return o <= OpSuppress || o == OpPutRounded }
+func (o Op) hasHash() bool { return o == OpLoadMember || o == OpLoadSuppression }
+func (o Op) hasSegment() bool {
+	return o != OpErase && o != OpSuppress && o != OpLoadSuppression && o != OpBeginUpload && o != OpEndUpload
+}
 
 // NextRecord decodes the first record of data and returns what follows it.
 func NextRecord(data []byte) (r Record, rest []byte, err error) {
@@ -108,7 +123,7 @@ func (r *Record) decode(data []byte) (rest []byte, err error) {
 		return nil, errRecord
 	}
 	op := Op(data[0])
-	r.Op, r.Window, r.Expiry, r.ID, r.Segment, data = op, 0, 0, nil, nil, data[1:]
+	r.Op, r.Window, r.Expiry, r.ID, r.Segment, r.Upload, data = op, 0, 0, nil, nil, 0, data[1:]
 	switch op {
 	case OpPut, OpPutRounded, OpSuppress:
 		expiry, n := nextExpiry(data)
@@ -131,6 +146,8 @@ func (r *Record) decode(data []byte) (rest []byte, err error) {
 		}
 	case opOrdered:
 		return r.decodeOrdered(data)
+	case opUploaded:
+		return r.decodeUploaded(data)
 	case OpDelete, OpErase, OpEmpty:
 	default:
 		return nil, fmt.Errorf("%w: unknown op %d", errRecord, op)
@@ -161,6 +178,29 @@ func (r *Record) decodeOrdered(data []byte) (rest []byte, err error) {
 	rest, err = r.decode(d.data)
 	r.Number, r.Window = value, uint32(window)
 	return rest, err
+}
+
+// decodeUploaded reads what follows an opUploaded.
+func (r *Record) decodeUploaded(data []byte) (rest []byte, err error) {
+	d := decoder{data: data}
+	id := d.uint64()
+	if id == 0 || len(d.data) == 0 {
+		return nil, fmt.Errorf("%w: upload", errRecord)
+	}
+	record := d.data
+	switch r.Op = Op(d.byte()); r.Op {
+	case OpPut, OpPutRounded, OpDelete, opOrdered:
+		d.data, d.err = r.decode(record)
+	case OpBeginUpload:
+		r.Number = d.uvarint()
+	case OpAddTarget:
+		r.Segment, d.data, d.err = nextName(d.data)
+	case OpEndUpload:
+	default:
+		return nil, fmt.Errorf("%w: op %d in an upload", errRecord, r.Op)
+	}
+	r.Upload = id
+	return d.data, d.err
 }
 
 // decodeHashed reads the fields of a load that is about one user, but for its segment.

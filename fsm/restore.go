@@ -100,6 +100,8 @@ func (x *restorer) frame(kind byte, payload []byte) (err error) {
 	case frameOrder:
 		x.state.order, err = order.Load(x.state.order, payload)
 		return err
+	case frameUpload:
+		return x.addUpload(&d)
 	case frameOrigin:
 		return x.addOrigin(&d)
 	case frameOutbox:
@@ -204,7 +206,7 @@ func (x *restorer) addSegment(d *decoder) error {
 	switch st := x.state; {
 	case len(title) > NameBytesMax, title == "" && (!x.extended || seed != titleDigest("")):
 		return errors.New("title out of bounds")
-	case seg.named, st.segments[title] != nil, title == "" && st.suppressed != nil:
+	case seg.named, st.segments[title] != nil, st.tombstones[tombstones(title)] != nil, title == "" && st.suppressed != nil:
 		return errors.New("segment twice")
 	}
 	seg.seed, seg.members, seg.named = seed, members, true

@@ -82,7 +82,7 @@ func (m *Machine) beginScan(now, at int64, titles []string, rank bool, terms fun
 	if rank {
 		s.titles = make([]string, len(st.numbered))
 		for number, seg := range st.numbered {
-			if seg != nil && seg.stage == inUse {
+			if seg != nil && seg.stage == inUse && !seg.hidden {
 				s.titles[number] = seg.title
 			}
 		}

@@ -3,12 +3,14 @@ package fsm
 import (
 	"headcount/fsm/internal/histogram"
 	"headcount/fsm/internal/table"
+	"headcount/internal/draft"
 )
 
 // segment is a named set of users of this shard. Its memberships are in the table, under its number.
 type segment struct {
 	number uint32
 	stage  stage
+	hidden bool   // it has suppressions or tombstones, and no reader sees it
 	seed   uint64 // for the digest, see seedFor
 
 	stored int64 // memberships in buckets above the watermark
@@ -93,12 +95,12 @@ func (st *state) count(s *segment, k table.Key, bucket uint32, n int64) {
 }
 
 // segmentOf returns the segment in whose count a membership of the table is, if it ends after a bucket that is not
-// below the watermark. It returns nil for any other, and for a suppression.
+// below the watermark. It returns nil for any other, and for one of a hidden segment.
 func (st *state) segmentOf(x table.Membership, after uint32) *segment {
 	if x.Bucket <= after {
 		return nil
 	}
-	if s := st.numbered[x.Segment]; s.stage == inUse && s != st.suppressed {
+	if s := st.numbered[x.Segment]; s.stage == inUse && !s.hidden {
 		return s
 	}
 	return nil
@@ -110,7 +112,7 @@ func (st *state) segmentFor(title []byte, isDraft bool) *segment {
 	if s, ok := st.segments[string(title)]; ok {
 		return s
 	}
-	if uint64(len(st.segments)) >= st.settings.SegmentsMax && !isDraft {
+	if !isDraft && !st.hasRoomFor(title) {
 		return nil
 	}
 	s := st.newSegment(st.seedFor(string(title)))
@@ -118,26 +120,42 @@ func (st *state) segmentFor(title []byte, isDraft bool) *segment {
 	return s
 }
 
+// hasRoomFor reports whether a segment exists, or would be within the limit. The drafts of uploads do not count.
+func (st *state) hasRoomFor(title []byte) bool {
+	return uint64(len(st.segments)-len(st.drafts)) < st.settings.SegmentsMax || st.segments[string(title)] != nil
+}
+
 // name gives a segment its title. Without one, it is that of the suppressed users.
 func (st *state) name(s *segment, title string) {
-	if s.title = title; title == "" {
+	s.title, s.hidden = title, title == "" || isOfTombstones(title)
+	switch {
+	case title == "":
 		st.suppressed = s
-		return
+	case s.hidden:
+		st.tombstones[tombstones(title)] = s
+	default:
+		st.segments[title] = s
+		if draft.UploadOf(title) != 0 {
+			st.drafts[title] = true
+		}
+		st.retitle(s)
+		st.countSeed(s, 1)
 	}
-	st.segments[title] = s
-	st.retitle(s)
-	st.countSeed(s, 1)
 }
 
 // unname undoes name.
 func (st *state) unname(s *segment) {
-	if s == st.suppressed {
+	switch {
+	case s == st.suppressed:
 		st.suppressed = nil
-		return
+	case s.hidden:
+		delete(st.tombstones, tombstones(s.title))
+	default:
+		delete(st.segments, s.title)
+		delete(st.drafts, s.title)
+		st.retitle(s)
+		st.countSeed(s, -1)
 	}
-	delete(st.segments, s.title)
-	st.retitle(s)
-	st.countSeed(s, -1)
 }
 
 func (st *state) newSegment(seed uint64) *segment {

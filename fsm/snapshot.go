@@ -22,7 +22,8 @@ const (
 	snapshotPrepared = 8  // a child's first: the members as they came and changed, then version 7 without members
 	snapshotLeaves   = 9  // one of versions 5 to 7 with leaves in place of members, and with histograms or changes
 	snapshotNotes    = 10 // version 9 with the notes of ticks, and permanent memberships
-	snapshotNewest   = 11 // version 10 with frameOrder
+	snapshotOrder    = 11 // version 10 with frameOrder
+	snapshotNewest   = 12 // version 11 with frameUpload and tombstones
 )
 
 // The kinds of frame. older_write.go has two more.
@@ -34,6 +35,7 @@ const (
 	frameSegment   = 'S' // its number, how many members it has (0: the number is free), its seed (version 6), its title
 	frameEmptied   = 'D' // buckets, and the sums of the digests that emptied segments left in them
 	frameOrder     = 'V' // see [order.View.Write]
+	frameUpload    = 'W' // see [openUpload.encode]
 	frameOrigin    = 'O'
 	frameOutbox    = 'P' // a block; the last may be the open one
 	frameHistory   = 'T'
@@ -61,6 +63,7 @@ type snapshot struct {
 	segments   []heldSegment
 	histograms *heldHistograms // nil: it has none
 	order      *order.View     // nil: there are no order values
+	uploads    [][]byte        // encoded
 	origins    map[string]origin
 	outbox     []outboxBlock
 	history    []keptPoint
@@ -126,6 +129,9 @@ func (m *Machine) snapshot(older bool) *snapshot {
 	if st.order != nil {
 		s.order = st.order.View()
 	}
+	for _, up := range st.uploads {
+		s.uploads = append(s.uploads, up.encode())
+	}
 	for name, o := range st.origins {
 		c := *o
 		c.statuses = slices.Clone(o.statuses)
@@ -137,8 +143,10 @@ func (m *Machine) snapshot(older bool) *snapshot {
 // snapshotVersion returns the oldest version with leaves that can hold the state.
 func (st *state) snapshotVersion() byte {
 	switch {
-	case st.order != nil:
+	case len(st.uploads) > 0:
 		return snapshotNewest
+	case st.order != nil:
+		return snapshotOrder
 	case slices.ContainsFunc(st.history, keptPoint.hasNote) || st.sums.permanent != 0:
 		return snapshotNotes
 	}
@@ -231,6 +239,11 @@ func (s *snapshot) writeHead(f *frameWriter) error {
 
 // writeTail writes what follows the members.
 func (s *snapshot) writeTail(f *frameWriter) error {
+	for _, payload := range s.uploads {
+		if err := f.frame(frameUpload, payload); err != nil {
+			return err
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(s.origins)) {
 		if err := f.frame(frameOrigin, appendOrigin(nil, name, s.origins[name])); err != nil {
 			return err

@@ -60,6 +60,7 @@ func (m *Machine) stepToSplit(child uint32, index uint64) *division {
 	if st.order != nil {
 		d.halves[stays].order, h.order = st.order.Split(d.depth)
 	}
+	d.halves[stays].uploads, h.uploads = st.uploads, st.uploadsOfChild()
 	h.index, d.child.config.Shard = index, child
 	h.rewrites.prepare(0)          // the parent answers for the time before
 	for _, p := range st.history { // without their counts, so that the sums of the two histories are the old ones

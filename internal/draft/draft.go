@@ -3,7 +3,8 @@
 // The title of a draft is like vip.new-K3QX7A2MAAAABX4C. Its last characters say which import has made it, which of that
 // import's drafts it is, and have a checksum. So the cluster can tell a draft from a user's segment that looks like one.
 //
-// An import has one draft at a time, and never returns to one. When it has replaced a segment with a draft, or has emptied
+// The shards make the drafts of an upload: see [For]. An import without an upload makes its own.
+// It has one draft at a time, and never returns to one. When it has replaced a segment with a draft, or has emptied
 // it, that draft and all before it are spent: whatever they get afterwards is a late write, and may be removed.
 package draft
 
@@ -16,18 +17,20 @@ import (
 	"slices"
 	"strings"
 
-	"headcount/fsm"
+	"headcount/internal/schema"
 )
 
 const (
 	infix     = ".new-"
 	codeBytes = 16 // base32 of 4 bytes for the import, 3 for the number, and 3 of checksum
+
+	baseBytesMax = schema.NameBytesMax - len(infix) - codeBytes
 )
 
 // ID is one draft of one import.
 type ID struct {
 	run    uint32
-	number uint32 // less than 1<<24: an import has no more segments than a cluster
+	number uint32 // less than ofUpload in an import's own draft, since no cluster has so many segments
 }
 
 // First returns the first draft of a new import.
@@ -38,7 +41,7 @@ func (id ID) Next() ID { return ID{id.run, id.number + 1} }
 
 // Title returns the title of the draft for a segment. It begins like that, so that the same tokens may write it.
 func (id ID) Title(segment string) string {
-	base := strings.ToValidUTF8(segment[:min(len(segment), fsm.NameBytesMax-len(infix)-codeBytes)], "") + infix
+	base := strings.ToValidUTF8(segment[:min(len(segment), baseBytesMax)], "") + infix
 	code := binary.BigEndian.AppendUint64(nil, uint64(id.run)<<32|uint64(id.number)<<8)[:7]
 	sum := sha256.Sum256(append([]byte(base), code...))
 	return base + base32.StdEncoding.EncodeToString(append(code, sum[:3]...))

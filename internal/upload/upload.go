@@ -1,0 +1,83 @@
+// Package upload has what the API, the nodes and the shards know of an upload: many writes that count as of the moment at
+// which the first was announced. docs/UPLOADS.md has the rules and the design.
+package upload
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+)
+
+// Bounds of a lease, in seconds.
+const (
+	LeaseMin     = 5
+	LeaseDefault = 10 * 60
+	LeaseMax     = 24 * 60 * 60
+)
+
+// MemoryShort is in the reason of an upload that the cluster has given up for that cause.
+const MemoryShort = "memory is short"
+
+// ID names an upload. It is random, so a restored cluster never gives one out again. It is never 0.
+type ID uint64
+
+// idBits is as many as the title of a draft has room for. The lowest says whether the upload replaces.
+const idBits = 55
+
+// NewID returns that of an upload which replaces segments, or else adds to them.
+func NewID(replaces bool) ID {
+	id := 2 * (1 + rand.N[ID](1<<(idBits-1)-1))
+	if replaces {
+		id++
+	}
+	return id
+}
+
+// Replaces reports whether the upload's records go to drafts.
+func (id ID) Replaces() bool { return id&1 == 1 }
+
+func (id ID) String() string { return fmt.Sprintf("%014x", uint64(id)) }
+
+// ParseID is the reverse of [ID.String].
+func ParseID(text string) (_ ID, ok bool) {
+	n, err := strconv.ParseUint(text, 16, idBits)
+	return ID(n), err == nil && n != 0 && ID(n).String() == text
+}
+
+// Tally counts what has happened since an upload began.
+type Tally struct {
+	Memberships uint64 `json:"memberships"` // that it has written, repeated requests included
+
+	// The writes of others that stand. Additions and removals count until their segment is replaced.
+	Additions uint64 `json:"laterAdditions"`
+	Removals  uint64 `json:"laterRemovals"`
+	Erasures  uint64 `json:"laterErasures"`
+}
+
+// Stage says whether an upload can replace a segment. Where shards differ, the highest stage holds.
+type Stage uint8
+
+// The stages. Snapshots have the values of Open, Outdated and Replaced.
+const (
+	Open     Stage = 1 // it can
+	NoRoom   Stage = 2 // the segment would be one too many
+	Unnamed  Stage = 3 // the segment is not among its targets
+	Outdated Stage = 4 // something newer has emptied or replaced the segment
+	Replaced Stage = 5 // it has done so
+	Ended    Stage = 6 // the upload is not known
+)
+
+// Progress is what shards know of an upload, and of one segment.
+type Progress struct {
+	Tally
+	Stage Stage
+}
+
+// Add counts in another shard.
+func (p *Progress) Add(other Progress) {
+	p.Memberships += other.Memberships
+	p.Additions += other.Additions
+	p.Removals += other.Removals
+	p.Erasures += other.Erasures
+	p.Stage = max(p.Stage, other.Stage)
+}
