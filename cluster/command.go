@@ -13,7 +13,7 @@ import (
 const commandVersion = 1
 
 // Command is one entry of the cluster group's log: exactly one field is set. The
-// log sees a few commands a day, so they are JSON, for whoever has to read one.
+// log sees few commands, so they are JSON, for whoever has to read one.
 type Command struct {
 	Version     int       `json:"version"`
 	BeginLife   *Begin    `json:"begin,omitempty"`
@@ -36,6 +36,7 @@ type Command struct {
 	Save             *Save           `json:"save,omitempty"`
 	Watch            *Watch          `json:"watch,omitempty"`
 	Copy             *CopyChange     `json:"copy,omitempty"`
+	Upload           *UploadChange   `json:"upload,omitempty"`
 	Drain            string          `json:"drain,omitempty"` // see [Node.Drained]
 	Undrain          string          `json:"undrain,omitempty"`
 
@@ -142,6 +143,8 @@ func (s *State) apply(c Command) (*State, error) {
 		n.watch(*c.Watch)
 	case c.Copy != nil:
 		n.Copy.apply(*c.Copy)
+	case c.Upload != nil:
+		err = n.changeUpload(*c.Upload)
 	case c.Drain != "":
 		err = n.markDrained(c.Drain, true)
 	case c.Undrain != "":

@@ -63,6 +63,9 @@ type State struct {
 	// Watches says, by title, since when segments have a feed of changes, in Unix seconds.
 	Watches map[string]int64 `json:"watches,omitempty"`
 
+	// Uploads are in the order in which they began; from version 17 on.
+	Uploads []Upload `json:"uploads,omitempty"`
+
 	Copy Copy `json:"copy,omitzero"`
 }
 

@@ -14,19 +14,21 @@ import (
 	"headcount/node/internal/resync"
 )
 
-// An import fills a draft, and then replaces a segment with it or empties it. A request that the import has given up on may
+// An import without an upload fills a draft of its own, and then replaces a segment with it or empties it. A request that the import has given up on may
 // still be applied after that, and makes the draft anew. Refusing it would take a lookup in every write, on every replica.
 // Instead the document remembers that the draft is spent, in the key of the replacement, and the leader of the cluster
 // group empties what it gets.
 //
-// A draft that is not spent is never removed, because its import may only be waiting. If it stops changing, a finding
-// names it. That also covers one which the document has forgotten, or which has come back with a backup.
+// Such a draft has no lease. If it stops growing, a finding names it, and it is removed only after a day, because its import
+// may be waiting. That also covers one which the document has forgotten, or which has come back with a backup.
+
 const (
 	draftsEvery = 2 * time.Second
 
 	// draftIdleMax is longer than an import takes to turn to another node.
 	draftIdleMax = 30 * time.Second
 
+	draftKeptMax = 24 * time.Hour
 	// draftsNamedMax is how many a finding names.
 	draftsNamedMax = 10
 )
@@ -42,6 +44,9 @@ func isSpent(state *cluster.State, title string) bool {
 func (n *Node) spend(id draft.ID, title string) error {
 	ctx, cancel := context.WithTimeout(n.ctx, n.options.WriteTimeout)
 	defer cancel()
+	if upload := draft.UploadOf(title); upload != 0 {
+		return n.endForDraft(ctx, upload)
+	}
 	return n.replaceSegment(ctx, cluster.Replacement{Title: title, With: title, Key: id.Mark()})
 }
 
@@ -61,7 +66,7 @@ func (n *Node) tidyDrafts(ctx context.Context) {
 		}
 		state, drafts := n.document.Applied(), make(map[string]int64)
 		for _, s := range counts {
-			if !draft.Is(s.Title) && !resync.IsDraft(s.Title) {
+			if !draft.Is(s.Title) && !resync.IsDraft(s.Title) || draft.UploadOf(s.Title) != 0 {
 				continue
 			}
 			if drafts[s.Title] = s.UsersCount; isSpent(state, s.Title) {
@@ -70,6 +75,12 @@ func (n *Node) tidyDrafts(ctx context.Context) {
 			}
 		}
 		n.health.LeftDrafts.Store(draftsFinding(idle.look(drafts, time.Now())))
+		for title, grown := range idle {
+			if time.Since(grown.at) > draftKeptMax && draft.Is(title) {
+				_, _, err := n.Empty([]byte(title))
+				n.logger.Warn("emptying a draft that an import has left", "segment", title, "err", err)
+			}
+		}
 	})
 }
 

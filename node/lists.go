@@ -44,19 +44,22 @@ func (n *Node) Empty(title []byte) (fsm.Status, []ShardIndex, error) {
 	return n.writeEverywhere(n.ctx, fsm.Record{Op: fsm.OpEmpty, Segment: title})
 }
 
-// writeEverywhere writes a record to all shards, and waits for them until ctx ends. The status is [fsm.Absent] if
-// it is that in all of them.
-func (n *Node) writeEverywhere(ctx context.Context, r fsm.Record) (status fsm.Status, version []ShardIndex, err error) {
-	status = fsm.Absent
-	for shards := n.shards.Core().Shards; err == nil && len(version) < len(shards); shards = n.shards.Core().Shards {
+// writeEverywhere writes records to all shards, and waits for them until ctx ends. The status is the highest, and
+// [fsm.Absent] only if all are.
+func (n *Node) writeEverywhere(ctx context.Context, records ...fsm.Record) (status fsm.Status, version []ShardIndex, err error) {
+	done := 0 // shards
+	for shards := n.shards.Core().Shards; err == nil && done < len(shards); shards = n.shards.Core().Shards {
 		var tickets []write.Ticket
-		for _, s := range shards[len(version):] {
-			if t, failure := s.Add(write.Small, r, nil, false); failure != nil {
-				err = firstOf(err, failure)
-			} else {
-				tickets = append(tickets, t)
+		for _, s := range shards[done:] {
+			for _, r := range records {
+				if t, failure := s.Add(write.Small, r, nil, false); failure != nil {
+					err = firstOf(err, failure)
+				} else {
+					tickets = append(tickets, t)
+				}
 			}
 		}
+		done = len(shards)
 		for _, t := range tickets {
 			select {
 			case <-t.Done():
@@ -66,7 +69,7 @@ func (n *Node) writeEverywhere(ctx context.Context, r fsm.Record) (status fsm.St
 			if in, at, failure := t.Wait(); failure != nil {
 				err = firstOf(err, failure)
 			} else if version = append(version, at); in != fsm.Absent {
-				status = in
+				status = max(status, in)
 			}
 		}
 		if err == nil { // a shard may have split before it got the record
@@ -74,9 +77,9 @@ func (n *Node) writeEverywhere(ctx context.Context, r fsm.Record) (status fsm.St
 		}
 	}
 	if refusal, ok := errors.AsType[*NotApplied](err); ok && len(version) > 0 {
-		err = &Unknown{Reason: fmt.Sprintf("%d of %d shards have done it; repeat it to be sure of all: %s", len(version), len(n.shards.Core().Shards), refusal.Reason)}
+		err = &Unknown{Reason: fmt.Sprintf("%d of %d shards have done it; repeat it to be sure of all: %s", len(version)/len(records), len(n.shards.Core().Shards), refusal.Reason)}
 	}
-	return status, version, err
+	return cmp.Or(status, fsm.Absent), version, err
 }
 
 // Replace gives the segment title the memberships of the segment with, which is gone then. The error
@@ -88,6 +91,24 @@ func (n *Node) writeEverywhere(ctx context.Context, r fsm.Record) (status fsm.St
 // and under a number that makes a shard apply it once. The cluster group's leader carries it out,
 // whoever that is by then, and takes it out of the document when all shards have it.
 func (n *Node) Replace(title, with, key []byte) ([]ShardIndex, error) {
+	r := cluster.Replacement{Title: string(title), With: string(with)}
+	if draft.UploadOf(r.Title) != 0 || draft.UploadOf(r.With) != 0 {
+		return nil, &Refused{Reason: "a temporary segment of an upload can only be used through that upload: nothing was replaced"}
+	}
+	r.Key = keyOf(r, cmp.Or(string(key), rand.Text()))
+	if id, ok := draft.Parse(r.With); ok {
+		r.Key = id.Mark() + r.Key
+	}
+	return n.replace(func(ctx context.Context) error { return n.replaceSegment(ctx, r) })
+}
+
+func keyOf(r cluster.Replacement, request string) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %s", r.Title, r.With, request))
+	return hex.EncodeToString(sum[:keyBytes])
+}
+
+// replace calls do if this node can begin a replacement, and returns a version that includes it.
+func (n *Node) replace(do func(context.Context) error) ([]ShardIndex, error) {
 	c, err := n.writable()
 	if err == nil {
 		err = n.allHaveVersion3()
@@ -102,12 +123,7 @@ func (n *Node) Replace(title, with, key []byte) ([]ShardIndex, error) {
 			return nil, err
 		}
 	}
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %s", title, with, cmp.Or(string(key), rand.Text())))
-	r := cluster.Replacement{Title: string(title), With: string(with), Key: hex.EncodeToString(sum[:keyBytes])}
-	if id, ok := draft.Parse(r.With); ok {
-		r.Key = id.Mark() + r.Key
-	}
-	if err := n.replaceSegment(ctx, r); err != nil {
+	if err := do(ctx); err != nil {
 		return nil, err
 	}
 	// Every shard has applied it, so what their leaders have now includes it.

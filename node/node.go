@@ -31,6 +31,7 @@ import (
 	"headcount/node/internal/resync"
 	"headcount/node/internal/shards"
 	"headcount/node/internal/throttle"
+	"headcount/node/internal/uploads"
 	"headcount/raftgroup"
 )
 
@@ -58,6 +59,7 @@ type Node struct {
 	checks    *checks.Checker
 	health    *health.Monitor
 	throttle  *throttle.Throttle
+	uploads   *uploads.Keeper
 
 	feedReaders atomic.Int64
 	schedule    atomic.Pointer[Schedule]
@@ -154,7 +156,11 @@ func (n *Node) assemble() (err error) {
 		Members: n.members, Shards: n.shards, Capacity: n.capacity, Resyncs: n.resyncs, Checks: n.checks, Handover: n.handover, Logger: o.Logger,
 	}}
 	n.throttle = &throttle.Throttle{LagMax: n.lagMax, Progress: n.copyProgress}
-	replicas.Duties = []replica.Duty{n.copyOutbox, n.capacity.AskForSplits}
+	n.uploads = &uploads.Keeper{
+		Clock: n.clock, Document: n.document, Members: n.members, Shards: n.shards, Reader: n.reader, Capacity: n.capacity, Logger: o.Logger,
+		Admit: n.resyncs.Admit, WriteEverywhere: n.writeEverywhere,
+	}
+	replicas.Duties = []replica.Duty{n.copyOutbox, n.capacity.AskForSplits, n.uploads.Tidy}
 	replicas.ShardZeroDuties = []replica.Duty{n.audiences.Lead, n.checks.Lead}
 	if o.Feed != nil {
 		o.Feed.Cluster = feedCluster{n}
@@ -218,7 +224,7 @@ func (n *Node) run() {
 	n.peers.Transport.Serve()
 	group := n.groups.Cluster()
 	lead := func(ctx context.Context) {
-		n.members.Lead(ctx, n.finishReplacements, n.health.RecordFindings, n.tidyDrafts)
+		n.members.Lead(ctx, n.finishReplacements, n.health.RecordFindings, n.tidyDrafts, n.uploads.ExpireLeases, n.uploads.FreeMemory)
 	}
 	n.done.Go(func() { group.Run(n.ctx, lead) })
 	n.done.Go(func() { n.groups.Remember(n.ctx, group) })

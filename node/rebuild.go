@@ -162,7 +162,7 @@ func successor(o Options, s cluster.State, incarnation, instance string) *cluste
 		file.Growth = cluster.Growth{}
 	}
 	s.Birth, s.Revision, s.FromFile, s.Shards, s.Preparing = &birth, s.Revision+read.ForkGap, &file, nil, nil
-	s.StoresLeaves, s.Version = true, peers.Version
+	s.StoresLeaves, s.Version, s.Uploads = true, peers.Version, nil
 	s.Copy.WebhooksHeld, s.Copy.WebhooksAnew = true, true
 	s.Resynced, s.Findings, s.NeedsResync = nil, nil, s.NeedsResync || s.Settings.OutboxBytesMax > 0
 	s.Nodes = map[string]cluster.Node{

@@ -7,6 +7,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/upload"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/shards"
@@ -97,8 +98,14 @@ func (n *Node) add(r fsm.Record, then Then) (write.Ticket, error) {
 // It sets statuses[i] for each record,
 // and returns the highest index of each shard, shards ascending. The error is the first
 // failure, a *NotApplied or an *Unknown: the statuses say which records it concerns.
+//
+// All records or none belong to one upload: see [Node.BeginUpload].
 func (n *Node) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]ShardIndex, error) {
 	c, err := n.writable()
+	uploaded := len(records) > 0 && records[0].Upload != 0
+	if err == nil && uploaded {
+		err = n.uploads.CheckOpen(n.ctx, upload.ID(records[0].Upload))
+	}
 	for i := 0; err == nil && i < len(records); i++ {
 		err = n.admit(&records[i])
 	}
@@ -136,6 +143,9 @@ func (n *Node) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]ShardInd
 		if index > 0 {
 			version = append(version, ShardIndex{Shard: uint32(shard), Index: index})
 		}
+	}
+	if uploaded {
+		first = firstOf(first, n.explainOutdated(records, statuses))
 	}
 	return version, first
 }

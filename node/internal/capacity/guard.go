@@ -13,6 +13,7 @@ import (
 	"headcount/internal/finding"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/document"
+	"headcount/node/internal/fault"
 	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/shards"
@@ -39,7 +40,8 @@ type Env struct {
 type Guard struct {
 	Env
 	budget  atomic.Int64
-	full    atomic.Pointer[fullMemory] // nil: puts are taken
+	full    atomic.Pointer[fullMemory]       // nil: puts are taken
+	short   atomic.Pointer[fault.NotApplied] // nil: those of drafts are taken too
 	refused finding.Refusals
 
 	busy [cluster.ShardsMax]atomic.Bool // the shards that this node leads, and whose rate asks for the memory of a split

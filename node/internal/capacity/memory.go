@@ -71,8 +71,11 @@ func newFullMemory(id string, budget, limit int64) *fullMemory {
 // reserveOf returns by how much the order values of removals may exceed a budget: an opt-out must not wait for memory.
 func reserveOf(budget int64) int64 { return budget / 4 }
 
-// Admit refuses what may need more memory while that is full.
+// Admit refuses what may need more memory while that is full, and drafts while it is short.
 func (gd *Guard) Admit(r fsm.Record) error {
+	if short := gd.short.Load(); short != nil && fillsDraft(&r) {
+		return short
+	}
 	if full := gd.full.Load(); full != nil && (r.Op.IsPut() || r.IsOrdered() && full.spent) {
 		gd.refused.Note()
 		return full.refusal
@@ -112,9 +115,10 @@ func (gd *Guard) endCostlyBackups(c *shards.Core) {
 }
 
 // whoIsFull names the first node whose shards exceed its budget, if there is one. A node that is known to be full comes
-// before one of which that is only estimated.
+// before one of which that is only estimated. It also notes whether any is short.
 func (gd *Guard) whoIsFull(c *shards.Core, gauges map[string]*gauge) *fullMemory {
 	var known, estimated *fullMemory
+	var short *fault.NotApplied
 	spent := false
 	bytes, now := sync.OnceValue(func() map[int]int64 { return usedBytes(c) }), time.Now()
 	for _, id := range c.Document.NodeIDs() {
@@ -143,8 +147,12 @@ func (gd *Guard) whoIsFull(c *shards.Core, gauges map[string]*gauge) *fullMemory
 		if used > budget && *first == nil && used > budget+gd.overdraft(c, g.limit, shards, gd.Peers.Alive) {
 			*first = newFullMemory(id, budget, g.limit)
 		}
+		if over := used - budget + marginOf(budget); over > 0 && over > gd.overdraft(c, g.limit, shards, gd.Peers.Alive) {
+			short = newShortage(id, used, budget)
+		}
 		spent = spent || used > budget+reserveOf(budget)
 	}
+	gd.short.Store(short)
 	full := cmp.Or(known, estimated)
 	if full != nil {
 		full.spent = spent

@@ -54,6 +54,7 @@ const (
 
 	KindHoldings transport.Kind = 128 // a query: which segments of a list these users are in
 	KindPending  transport.Kind = 129 // a query: how many writes to those segments a snapshot of PostgreSQL lacks
+	KindUpload   transport.Kind = 130 // a query: what the shard knows of an upload
 )
 
 // Handle registers what is answered once the cluster group is open.

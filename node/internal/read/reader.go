@@ -92,6 +92,7 @@ func (rd *Reader) Handlers() map[transport.Kind]transport.Handler {
 		peers.KindBacklog:      backlogQuery.handler(rd),
 		peers.KindHoldings:     holdingsQuery.handler(rd),
 		peers.KindPending:      pendingQuery.handler(rd),
+		peers.KindUpload:       uploadQuery.handler(rd),
 		peers.KindCensus:       censusQuery.handler(rd),
 		peers.KindSavedHistory: savedHistoryQuery.handler(rd),
 	}

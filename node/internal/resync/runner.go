@@ -32,7 +32,7 @@ type Env struct {
 	QueueBytesMax int
 	Patience      time.Duration // 0: [patienceDefault]
 	// WriteEverywhere writes a record to all shards, and returns its entry in each.
-	WriteEverywhere func(context.Context, fsm.Record) (fsm.Status, []write.ShardIndex, error)
+	WriteEverywhere func(context.Context, ...fsm.Record) (fsm.Status, []write.ShardIndex, error)
 	// ExplainStall says why PostgreSQL may not advance.
 	ExplainStall func() string
 

@@ -91,7 +91,7 @@ func (q *Batcher) Add(lane Lane, r fsm.Record, then Then, ordered bool) (Ticket,
 }
 
 // recordSize is at least the size of the record's encoding.
-func recordSize(r fsm.Record) int { return 32 + len(r.ID) + len(r.Segment) + len(r.With) }
+func recordSize(r fsm.Record) int { return 40 + len(r.ID) + len(r.Segment) + len(r.With) }
 
 func stopping() error {
 	return &fault.NotApplied{Reason: "this node is stopping", RetryAfter: time.Second}

@@ -1,0 +1,83 @@
+package uploads
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"headcount/fsm"
+	"headcount/internal/upload"
+	"headcount/node/internal/fault"
+)
+
+// CheckOpen fails if an upload has ended. It asks other nodes only if this one does not know the upload.
+func (k *Keeper) CheckOpen(ctx context.Context, id upload.ID) error {
+	if k.Document.Newest().Upload(id) == nil {
+		if err := k.Members.Sync(ctx); err != nil {
+			return undecided(err)
+		}
+	}
+	_, err := find(k.Document.Newest(), id)
+	return err
+}
+
+func undecided(err error) error {
+	return &fault.NotApplied{Reason: "this node cannot learn the state of the upload: " + err.Error(), RetryAfter: time.Second}
+}
+
+// Progress returns that of an open upload.
+func (k *Keeper) Progress(ctx context.Context, id upload.ID, title string) (upload.Progress, error) {
+	if err := k.CheckOpen(ctx, id); err != nil {
+		return upload.Progress{}, err
+	}
+	p, err := k.Reader.UploadProgress(id, title)
+	if err != nil {
+		return p, undecided(err)
+	}
+	if p.Stage == upload.Ended {
+		_ = k.Members.Sync(ctx) // only to learn the cause
+		return p, cmp.Or(k.CheckOpen(ctx, id), ended(id, unknownCause))
+	}
+	return p, nil
+}
+
+// CheckReplace fails unless an upload can replace a segment, or has done so. sent is how many memberships its client has had
+// acknowledged. The shards have fewer only if all their disks were set back, of which they cannot know otherwise.
+func (k *Keeper) CheckReplace(ctx context.Context, id upload.ID, title string, sent uint64) (done bool, err error) {
+	switch p, err := k.Progress(ctx, id, title); {
+	case err != nil:
+		return false, err
+	case p.Stage == upload.Replaced:
+		return true, nil
+	case p.Stage != upload.Open:
+		return false, refusal(p.Stage, title)
+	case p.Memberships < sent:
+		cause := fmt.Sprintf("the cluster has only %d of its %d memberships, as after a restore from older disks", p.Memberships, sent)
+		k.giveUp(ctx, id, cause)
+		return false, ended(id, cause)
+	}
+	return false, nil
+}
+
+// Explain returns the error of a record that a shard has found outdated.
+func (k *Keeper) Explain(ctx context.Context, r fsm.Record) error {
+	p, err := k.Progress(ctx, upload.ID(r.Upload), string(r.Segment))
+	if err != nil {
+		return err
+	}
+	return refusal(p.Stage, string(r.Segment))
+}
+
+func refusal(stage upload.Stage, title string) error {
+	switch stage {
+	case upload.NoRoom:
+		return fault.Refusedf("%q would be one segment more than cluster.segments_max: raise that, or empty a segment", title)
+	case upload.Outdated:
+		return fault.Refusedf("%q was emptied, or replaced with a newer list, after this upload began, and stays as it is", title)
+	case upload.Replaced:
+		return fault.Refusedf("this upload has replaced %q already: write to the segment without the upload", title)
+	default:
+		return fault.Refusedf("%q is not among the segments of this upload: name it first", title)
+	}
+}

@@ -1,0 +1,146 @@
+package uploads
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"headcount/cluster"
+	"headcount/fsm"
+	"headcount/internal/upload"
+	"headcount/internal/wait"
+	"headcount/node/internal/replica"
+	"headcount/node/internal/shards"
+	"headcount/node/internal/write"
+)
+
+const (
+	lookEvery = time.Second
+
+	// graceMax is how long a new leader waits for the renewals that an outage has held up, unless a lease is shorter.
+	graceMax = 2 * time.Minute
+
+	// Uploads wait while memory is short, because the sweep may yet free the last list that was replaced.
+	shortMax         = 10 * time.Second
+	shortMaxSweeping = 2 * time.Minute
+
+	// erasuresFree is how many an upload that adds may remember while memory is full: about a megabyte.
+	erasuresFree = 100_000
+)
+
+// ExpireLeases is a duty of the cluster group's leader.
+func (k *Keeper) ExpireLeases(ctx context.Context) {
+	leading := time.Now()
+	wait.Every(ctx, lookEvery, func() {
+		for _, u := range k.Document.Applied().Uploads {
+			grace := min(time.Duration(u.Lease)*time.Second, graceMax)
+			if k.Clock.Now() > u.Renewed+u.Lease && time.Since(leading) > grace {
+				err := k.change(ctx, cluster.UploadChange{ID: u.ID, End: true})
+				k.Logger.Warn("ending an upload whose lease is over", "upload", u.ID.String(), "err", err)
+			}
+		}
+	})
+}
+
+// FreeMemory gives up one upload after the other while memory stays short. It is a duty of the cluster group's leader.
+func (k *Keeper) FreeMemory(ctx context.Context) {
+	since := time.Now()
+	wait.Every(ctx, lookEvery, func() {
+		shortage := k.Capacity.Shortage()
+		if shortage != "" && !k.Capacity.IsFull() && time.Since(since) < k.patience() {
+			return
+		}
+		since = time.Now()
+		if shortage == "" {
+			return
+		}
+		if id := k.largest(); id != 0 {
+			k.giveUp(ctx, id, shortage)
+		}
+	})
+}
+
+func (k *Keeper) patience() time.Duration {
+	if slices.ContainsFunc(k.Shards.Core().Replicas(), func(r *replica.Replica) bool { return r.Machine.IsReclaiming() }) {
+		return shortMaxSweeping
+	}
+	return shortMax
+}
+
+// largest returns the upload whose end frees the most memory, or 0.
+func (k *Keeper) largest() upload.ID {
+	costly := slices.DeleteFunc(slices.Clone(k.Document.Applied().Uploads), func(u cluster.Upload) bool {
+		return u.Failure != "" || !u.ID.Replaces() && !k.remembersTooMuch(u.ID)
+	})
+	if len(costly) == 0 {
+		return 0
+	}
+	sizes := k.draftSizes()
+	return slices.MaxFunc(costly, func(a, b cluster.Upload) int { return cmp.Compare(sizes[a.ID], sizes[b.ID]) }).ID
+}
+
+func (k *Keeper) remembersTooMuch(id upload.ID) bool {
+	p, err := k.Reader.UploadProgress(id, "")
+	return err == nil && p.Erasures > erasuresFree && k.Capacity.IsFull()
+}
+
+func (k *Keeper) giveUp(ctx context.Context, id upload.ID, cause string) {
+	err := k.change(ctx, cluster.UploadChange{ID: id, Failure: cause})
+	k.Logger.Warn("giving up an upload", "upload", id.String(), "cause", cause, "err", err)
+}
+
+// Tidy removes from a shard the uploads that have ended, and the drafts that are spent. It is a duty of the shard's leader.
+func (k *Keeper) Tidy(ctx context.Context, r *replica.Replica) {
+	for ctx.Err() == nil {
+		changed := k.Document.Changed()
+		if err := k.tidy(ctx, r); err != nil {
+			k.Logger.Debug("an upload is not removed yet", "shard", r.Shard, "err", err)
+		}
+		select {
+		case <-changed:
+		case <-time.After(lookEvery):
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (k *Keeper) tidy(ctx context.Context, r *replica.Replica) error {
+	open, spent := r.Machine.Uploads()
+	if over := slices.DeleteFunc(open, k.Document.Newest().NeedsUpload); len(over) > 0 {
+		if err := k.Members.Sync(ctx); err != nil { // they may have begun only just now
+			return err
+		}
+		for _, id := range slices.DeleteFunc(over, k.Document.Newest().NeedsUpload) {
+			if err := k.write(ctx, r, fsm.Record{Op: fsm.OpEndUpload, Upload: uint64(id)}); err != nil {
+				return err
+			}
+		}
+		_, spent = r.Machine.Uploads()
+	}
+	for _, title := range spent {
+		if err := k.write(ctx, r, fsm.Record{Op: fsm.OpEmpty, Segment: []byte(title)}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// write applies a record to one shard.
+func (k *Keeper) write(ctx context.Context, r *replica.Replica, record fsm.Record) error {
+	c := k.Shards.Await(ctx, func(c *shards.Core) bool { return int(r.Shard) < len(c.Shards) })
+	if err := cmp.Or(ctx.Err(), k.Admit()); err != nil {
+		return err
+	}
+	t, err := c.Shards[r.Shard].Add(write.Small, record, nil, false)
+	if err != nil {
+		return err
+	}
+	select {
+	case <-t.Done():
+		_, _, err = t.Wait()
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -1,0 +1,146 @@
+// Package uploads begins, checks and ends uploads. docs/UPLOADS.md has the rules and the design.
+//
+// The cluster's document alone says whether an upload is open. It gets there before any shard has it, and each shard's
+// leader removes what the document no longer has. So an upload ends in the same way whatever the cause: its client, its
+// lease, a lack of memory, or a restore.
+package uploads
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"headcount/cluster"
+	"headcount/fsm"
+	"headcount/internal/draft"
+	"headcount/internal/upload"
+	"headcount/internal/wait"
+	"headcount/node/internal/capacity"
+	"headcount/node/internal/clock"
+	"headcount/node/internal/document"
+	"headcount/node/internal/fault"
+	"headcount/node/internal/members"
+	"headcount/node/internal/peers"
+	"headcount/node/internal/read"
+	"headcount/node/internal/shards"
+	"headcount/node/internal/write"
+)
+
+// Keeper does a node's part. Any goroutine may use it. Its errors are a *NotFound for an upload that has ended, and a
+// *Refused for a segment that the upload cannot replace.
+type Keeper struct {
+	Clock    *clock.Clock
+	Document *document.Keeper
+	Members  *members.Members
+	Shards   *shards.Set
+	Reader   *read.Reader
+	Capacity *capacity.Guard
+	Logger   *slog.Logger
+
+	Admit           func() error // fails while clients may not write
+	WriteEverywhere func(context.Context, ...fsm.Record) (fsm.Status, []write.ShardIndex, error)
+}
+
+// Begin returns once all shards know the upload and its first targets.
+func (k *Keeper) Begin(ctx context.Context, id upload.ID, lease int64, targets []string) error {
+	err := k.change(ctx, cluster.UploadChange{ID: id, Lease: lease})
+	if refusal, ok := errors.AsType[*fault.Refused](err); ok {
+		return &fault.NotApplied{Reason: refusal.Reason, RetryAfter: 5 * time.Second}
+	} else if err != nil {
+		return err
+	}
+	u, err := find(k.Document.Newest(), id)
+	if err == nil {
+		_, _, err = k.WriteEverywhere(ctx, fsm.Record{Op: fsm.OpBeginUpload, Upload: uint64(id), Number: u.Number})
+	}
+	if err == nil {
+		err = k.addTargets(ctx, id, targets)
+	}
+	if err != nil {
+		_ = k.change(ctx, cluster.UploadChange{ID: id, End: true}) // or else its lease ends it
+	}
+	return err
+}
+
+// Renew begins the lease anew, and adds targets.
+func (k *Keeper) Renew(ctx context.Context, id upload.ID, targets []string) error {
+	if err := k.change(ctx, cluster.UploadChange{ID: id}); err != nil {
+		return err
+	}
+	if err := k.CheckOpen(ctx, id); err != nil {
+		return err
+	}
+	return k.addTargets(ctx, id, targets)
+}
+
+func (k *Keeper) addTargets(ctx context.Context, id upload.ID, titles []string) error {
+	if len(titles) == 0 {
+		return nil
+	}
+	records := make([]fsm.Record, len(titles))
+	for i, title := range titles {
+		records[i] = fsm.Record{Op: fsm.OpAddTarget, Upload: uint64(id), Segment: []byte(title)}
+	}
+	status, _, err := k.WriteEverywhere(ctx, records...)
+	switch status {
+	case fsm.SegmentsFull:
+		return fault.Refusedf("the open uploads have named too many segments: replace fewer at once")
+	case fsm.Outdated:
+		return ended(id, unknownCause)
+	}
+	return err
+}
+
+// draftsWait is for how long [Keeper.End] waits.
+const draftsWait = 3 * time.Second
+
+// End ends an upload, if it is open, and gives the shards a moment to remove its drafts.
+func (k *Keeper) End(ctx context.Context, id upload.ID) error {
+	if err := k.change(ctx, cluster.UploadChange{ID: id, End: true}); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, draftsWait)
+	defer cancel()
+	for ctx.Err() == nil && k.draftSizes()[id] > 0 {
+		wait.Pause(ctx, draftsWait/100)
+	}
+	return nil
+}
+
+// draftSizes returns the members in the drafts of each upload, as far as this node knows.
+func (k *Keeper) draftSizes() map[upload.ID]int64 {
+	counts, _ := k.Reader.UnsortedCounts()
+	sizes := make(map[upload.ID]int64)
+	for _, s := range counts {
+		sizes[draft.UploadOf(s.Title)] += s.UsersCount
+	}
+	return sizes
+}
+
+func (k *Keeper) change(ctx context.Context, c cluster.UploadChange) error {
+	if err := k.Members.Peers.InForce(peers.VersionUploads); err != nil {
+		return err
+	}
+	c.Renewed = k.Clock.Now()
+	return k.Members.Propose(ctx, cluster.Command{Upload: &c})
+}
+
+const unknownCause = "its lease was over, somebody has ended it, or the cluster was restored or resynchronized"
+
+func ended(id upload.ID, cause string) error {
+	return &fault.NotFound{Reason: fmt.Sprintf("upload %s has ended and changes nothing more, so begin a new one: %s", id, cause)}
+}
+
+// find returns an upload that is open.
+func find(state *cluster.State, id upload.ID) (*cluster.Upload, error) {
+	switch u := state.Upload(id); {
+	case u == nil:
+		return nil, ended(id, unknownCause)
+	case u.Failure != "":
+		return nil, ended(id, u.Failure)
+	default:
+		return u, nil
+	}
+}
