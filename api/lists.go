@@ -27,6 +27,10 @@ func (x *exchange) deleteSegment() {
 func (x *exchange) postReplace() {
 	var other string
 	title, ok := x.title(0)
+	if ok && x.asked.Upload != 0 {
+		x.replaceFromUpload(title)
+		return
+	}
 	if !ok || !x.readFields("there is an unknown key: give with, written exactly so", decode.Name("with", &other)) {
 		return
 	}

@@ -47,7 +47,7 @@ const (
 // that would match it too, and the frequent requests stand first.
 func servedRoutes() []route {
 	return []route{
-		{method: "POST", pattern: "/users", serve: (*exchange).postUsers, role: access.Write, body: true, query: query.Strict | query.OrderBy},
+		{method: "POST", pattern: "/users", serve: (*exchange).postUsers, role: access.Write, body: true, query: query.Strict | query.OrderBy | query.Upload},
 		{method: "GET", pattern: "/segments/count", serve: (*exchange).getCounts, role: access.Read, query: query.Read | query.Limit | query.At | query.Page},
 		{method: "GET", pattern: "/segments", serve: (*exchange).getSegments, role: access.Read, query: query.Read | query.Listing},
 		{method: "GET", pattern: "/segments/overlap", serve: (*exchange).getOverlap, role: access.Read, query: query.Read | query.Titles},
@@ -55,7 +55,7 @@ func servedRoutes() []route {
 		{method: "GET", pattern: "/segments/{title}/forecast", serve: (*exchange).getForecast, role: access.Read, query: query.Read | query.Until | query.Step},
 		{method: "GET", pattern: "/segments/{title}/history", serve: (*exchange).getHistory, role: access.Read, query: query.Read | query.From | query.To},
 		{method: "DELETE", pattern: "/segments/{title}", serve: (*exchange).deleteSegment, role: access.Write, audit: "empty"},
-		{method: "POST", pattern: "/segments/{title}/replace", serve: (*exchange).postReplace, role: access.Write, audit: "replace", body: true},
+		{method: "POST", pattern: "/segments/{title}/replace", serve: (*exchange).postReplace, role: access.Write, audit: "replace", body: true, query: query.Upload},
 		{method: "GET", pattern: "/audience/count", serve: (*exchange).getAudienceCount, role: access.Read, query: query.Read | query.At | query.Expression},
 		{method: "POST", pattern: "/audience/count", serve: (*exchange).getAudienceCount, role: access.Read, body: true, query: query.Read | query.At},
 		{method: "GET", pattern: "/audience/segments", serve: (*exchange).getAudienceSegments, role: access.Read, query: query.Read | query.At | query.Limit | query.Expression},
@@ -78,6 +78,10 @@ func servedRoutes() []route {
 		{method: "POST", pattern: "/audience/users", serve: (*exchange).getAudienceMembers, role: access.Members, audit: "members", body: true, query: query.Members},
 		{method: "GET", pattern: "/audiences/{name}/users", serve: (*exchange).getSavedMembers, role: access.Members, audit: "members", query: query.Members},
 		{method: "POST", pattern: "/audience/replaced", serve: (*exchange).postReplaced, role: access.Read, body: true, query: query.Version},
+		{method: "POST", pattern: "/uploads", serve: (*exchange).postUploads, role: access.Write, body: true},
+		{method: "POST", pattern: "/uploads/{upload}", serve: (*exchange).postUpload, role: access.Write, body: true},
+		{method: "GET", pattern: "/uploads/{upload}", serve: (*exchange).getUpload, role: access.Write},
+		{method: "DELETE", pattern: "/uploads/{upload}", serve: (*exchange).deleteUpload, role: access.Write},
 		{method: "GET", pattern: "/copy", serve: (*exchange).getCopy, role: access.Read | access.Write | access.Members, query: query.Read},
 		{method: "GET", pattern: "/changes", serve: (*exchange).getChanges, role: access.Members, query: query.Changes}, // it audits pages with events
 		{method: "GET", pattern: "/watches", serve: (*exchange).getWatches, role: access.Read, query: query.Read},

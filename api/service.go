@@ -13,6 +13,7 @@ import (
 	"headcount/internal/listing"
 	"headcount/internal/roster"
 	"headcount/internal/saved"
+	"headcount/internal/upload"
 	"headcount/node"
 )
 
@@ -69,6 +70,13 @@ type extras struct {
 		SaveAudience(d saved.Definition, was uint64) (saved.Definition, error)
 		DeleteAudience(name string, was uint64) error
 	}
+	uploading interface {
+		BeginUpload(id upload.ID, lease int64, targets []string) error
+		RenewUpload(id upload.ID, targets []string) error
+		UploadTally(id upload.ID) (upload.Tally, error)
+		ReplaceFromUpload(id upload.ID, title string, sent uint64) ([]node.ShardIndex, error)
+		EndUpload(id upload.ID) error
+	}
 	members interface {
 		ListMembers(ctx context.Context, r node.Read, q roster.Query) (*roster.List, error)
 	}
@@ -118,6 +126,7 @@ func extrasOf(service Service) (e extras) {
 	offer(service, &e.sharded)
 	offer(service, &e.audiences)
 	offer(service, &e.saving)
+	offer(service, &e.uploading)
 	offer(service, &e.members)
 	offer(service, &e.replaced)
 	offer(service, &e.copying)

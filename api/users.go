@@ -20,7 +20,7 @@ var headerVersion = []byte("Headcount-Version")
 
 // postUsers puts one membership, or many.
 func (x *exchange) postUsers() {
-	if !x.openBody(x.server.options.BulkBodyBytesMax) {
+	if !x.mayUpload() || !x.openBody(x.server.options.BulkBodyBytesMax) {
 		return
 	}
 	first, err := x.firstByte()
@@ -31,6 +31,8 @@ func (x *exchange) postUsers() {
 		x.postMany(func() decode.Framer { return &decode.Array{} })
 	case body.IsNDJSON(x.ctx.Request.Header.ContentType()):
 		x.postMany(func() decode.Framer { return &decode.Lines{} })
+	case x.asked.Upload != 0:
+		x.postMany(func() decode.Framer { return &decode.Whole{} })
 	default:
 		x.postOne()
 	}

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 )
 
@@ -56,7 +58,11 @@ func (c *Client) PutAll(ctx context.Context, memberships iter.Seq[Membership]) (
 // WriteAll is [Client.PutAll] for a stream that may end memberships too. Its order is kept, unless the changes
 // have an [Order] of their own. For that it may have to wait: see "Order" in the package comment.
 func (c *Client) WriteAll(ctx context.Context, changes iter.Seq[Change]) (BulkResult, error) {
-	s := stream{client: c, bytesMax: bulkBytesMax}
+	return c.writeAll(ctx, "", changes)
+}
+
+func (c *Client) writeAll(ctx context.Context, upload string, changes iter.Seq[Change]) (BulkResult, error) {
+	s := stream{client: c, upload: upload, bytesMax: bulkBytesMax}
 	var (
 		body, line []byte
 		records    int64 // in body
@@ -86,6 +92,7 @@ func (c *Client) WriteAll(ctx context.Context, changes iter.Seq[Change]) (BulkRe
 // stream is the requests of a PutAll.
 type stream struct {
 	client   *Client
+	upload   string // its ID; "": none
 	total    BulkResult
 	sent     int64   // records of the requests before
 	effects  effects // of the lines that are sent next
@@ -97,7 +104,7 @@ func (s *stream) send(ctx context.Context, lines []byte) error {
 	for len(lines) > 0 {
 		body := s.first(lines)
 		records := int64(bytes.Count(body, newline))
-		result, err := s.client.putRecords(ctx, s.sent, records, body, s.effects)
+		result, err := s.putRecords(ctx, records, body)
 		var problem *Problem
 		if errors.As(err, &problem) && problem.Status == http.StatusRequestEntityTooLarge && records > 1 {
 			s.bytesMax = len(body) / 2
@@ -123,11 +130,16 @@ func (s *stream) first(lines []byte) []byte {
 }
 
 // putRecords sends one request of the stream, which begins after the records sent.
-func (c *Client) putRecords(ctx context.Context, sent, records int64, body []byte, e effects) (BulkResult, error) {
-	r := posting(fmt.Sprintf("put records %d to %d", sent+1, sent+records), "application/x-ndjson", body, e)
+func (s *stream) putRecords(ctx context.Context, records int64, body []byte) (BulkResult, error) {
+	r := posting(fmt.Sprintf("put records %d to %d", s.sent+1, s.sent+records), "application/x-ndjson", body, s.effects)
 	r.bulk = true
+	if s.upload != "" {
+		query := url.Values{"upload": {s.upload}}
+		maps.Copy(query, r.query)
+		r.query = query
+	}
 	var result BulkResult
-	header, err := c.do(ctx, r, &result)
+	header, err := s.client.do(ctx, r, &result)
 	var problem *Problem
 	if errors.As(err, &problem) && (problem.Status == http.StatusBadRequest || problem.Status == http.StatusForbidden) &&
 		problem.bulk != nil && problem.bulk.Rejected == records {

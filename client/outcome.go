@@ -63,6 +63,8 @@ func outcomeOf(r request, err error) error {
 		return ErrNotApplied
 	case problem.Status < 500 && !r.bulk, problem.Status == http.StatusUnauthorized, problem.Status == http.StatusForbidden:
 		return ErrNotApplied
+	case !problem.foreign && (problem.Status == http.StatusNotFound || problem.Status == http.StatusConflict): // of an upload
+		return ErrNotApplied
 	default:
 		return ErrUnknown
 	}

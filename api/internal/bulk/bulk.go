@@ -16,6 +16,7 @@ import (
 	"headcount/api/internal/rejected"
 	"headcount/fsm"
 	"headcount/internal/schema"
+	"headcount/internal/upload"
 	"headcount/node"
 )
 
@@ -35,6 +36,7 @@ type Request struct {
 	Who         *access.Token
 	Strict      bool // a rejection makes it a problem
 	Order       decode.Order
+	Upload      upload.ID            // of all records; 0: none
 	Expiries    func() schema.Bounds // called once for each chunk
 	BeforeChunk func()               // called before a chunk is read; grants it its time
 }
@@ -111,6 +113,11 @@ func (b *Reader) add(text []byte) {
 	change, f := decode.Change(text, b.bounds, b.request.Order, &b.titles)
 	if f.Found() {
 		b.tally.rejectFault(b.tally.number, f)
+		return
+	}
+	change.Upload = uint64(b.request.Upload)
+	if b.request.Upload.Replaces() && !change.Op.IsPut() {
+		b.tally.reject(b.tally.number, rejected.Malformed, "an upload that replaces takes no removals: leave the user out of the list")
 		return
 	}
 	if change.Segment != nil {

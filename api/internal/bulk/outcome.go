@@ -64,6 +64,8 @@ func (t *tally) problem() (problem.Kind, string) {
 			kind = problem.Forbidden
 		}
 		return kind, fmt.Sprintf("record %d: %s; nothing was applied (rejected: %d of %d)", t.rejections[0].record, t.rejections[0].reason, t.rejected, t.number)
+	case t.kind == problem.NotFound || t.kind == problem.Refused: // its upload takes no more
+		return t.kind, t.reason
 	case t.incomplete() > 0:
 		return t.shortfall()
 	case t.odd != nil:
@@ -89,7 +91,7 @@ func (t *tally) shortfall() (problem.Kind, string) {
 		kind = problem.Partly
 	case t.counts[fsm.OutboxFull] > 0:
 		kind = problem.OutboxFull
-	case t.memoryFull:
+	case t.kind == problem.MemoryFull:
 		kind = problem.MemoryFull
 	}
 	if t.reason != "" {

@@ -38,7 +38,7 @@ type tally struct {
 	// Why records were not applied, or may not have been.
 	reason     string
 	retryAfter time.Duration
-	memoryFull bool
+	kind       problem.Kind
 
 	// At most one of these stops the reading.
 	odd    error        // the service broke its contract
@@ -139,7 +139,7 @@ func (t *tally) finish(reached []node.ShardIndex, err error) {
 		return
 	}
 	if f, ok := problem.Of(err); ok && t.incomplete() > 0 {
-		t.reason, t.retryAfter, t.memoryFull = f.Reason, f.RetryAfter, f.Kind == problem.MemoryFull
+		t.reason, t.retryAfter, t.kind = f.Reason, f.RetryAfter, f.Kind
 	} else {
 		t.odd = err
 	}

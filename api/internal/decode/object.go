@@ -66,6 +66,27 @@ func Text(key string, into *string, check func(value []byte) (reason string)) Fi
 	}}
 }
 
+// Names is an array of at most so many names.
+func Names(key string, most int, into *[]string) Field {
+	return Field{key: key, read: func(s *scanner) {
+		if !s.take('[') {
+			s.fail(key, `must be an array, such as ["a","b"]`)
+		}
+		s.space()
+		for more := !s.take(']'); more && !s.failed(); {
+			if len(*into) == most {
+				s.fail(key, fmt.Sprintf("has more than %d names: send them in several requests", most))
+			}
+			s.space()
+			*into = append(*into, string(s.name("a name")))
+			s.space()
+			if more = s.take(','); !more && !s.take(']') {
+				s.fail("", "a comma or a closing bracket must follow the name")
+			}
+		}
+	}}
+}
+
 // Literal is a number, true or false, as the only field of its object. take gets it as it is written, and reports
 // whether it is good.
 func Literal(key, usage string, take func(literal string) bool) Field {

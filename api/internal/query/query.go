@@ -10,6 +10,7 @@ import (
 
 	"headcount/api/internal/decode"
 	"headcount/internal/feed"
+	"headcount/internal/upload"
 )
 
 // Params is a set of parameters, such as those that a route knows.
@@ -44,6 +45,7 @@ const (
 	Change                          // change=entered, left or erased
 	FeedOrder                       // order=oldest or newest
 	OrderBy                         // order_by=<key of the records>
+	Upload                          // upload=<ID>
 	Version                         // no parameter, but the header Headcount-Min-Version
 	Any                             // whatever: there is nothing to read
 
@@ -83,8 +85,12 @@ var names = [...]struct {
 	{Change, "change"},
 	{Strict, "strict"},
 	{OrderBy, "order_by"},
+	{Upload, "upload"},
 	{Suppress, "suppress"},
 }
+
+// ReasonUpload is why the ID of an upload is refused.
+const ReasonUpload = "the upload is malformed: give the 14 characters that POST /uploads has answered with"
 
 // limitMax bounds ?limit=.
 const limitMax = 1_000_000
@@ -99,6 +105,7 @@ type Asked struct {
 	Suppress     int64 // seconds, >= 1
 	Strict       bool
 	OrderBy      []byte
+	Upload       upload.ID
 	Titles       [][]byte // distinct names, at most overlapTitlesMax
 
 	Expression    string // not yet parsed
@@ -201,6 +208,12 @@ func (a *Asked) parseParam(key string, value []byte) (param Params, reason strin
 			reason = "order_by " + reason
 		}
 		return OrderBy, reason
+	case "upload":
+		var ok bool
+		if a.Upload, ok = upload.ParseID(string(value)); !ok {
+			reason = ReasonUpload
+		}
+		return Upload, reason
 	case "q":
 		a.Expression, reason = parseText(key, value)
 		return Expression, reason
