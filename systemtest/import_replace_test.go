@@ -157,7 +157,11 @@ func TestReplaceWithLittleRoom(t *testing.T) {
 	for title := range want {
 		want[title] = 1
 	}
-	text, _ = manySegments(10, 2)
-	replace(text).Want(t, 1, "or empty a segment; nothing was replaced")
+	wantCounts(t, n, admin, want)
+
+	t.Log("segments that exist need none")
+	text, counts := manySegments(10, 2)
+	replace(text).Want(t, 0, "20 created")
+	maps.Copy(want, counts)
 	wantCounts(t, n, admin, want)
 }

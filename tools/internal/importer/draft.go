@@ -48,7 +48,7 @@ func (m *importer) tryReplacing(ctx context.Context, title string) error {
 }
 
 // fillDraft writes the records that read gives. It begins no request after ctx has ended.
-func (m *importer) fillDraft(ctx, requests context.Context, read func(take func(*source.Found) error) error) error {
+func (m *importer) fillDraft(ctx, requests context.Context, read reading) error {
 	w := window{
 		post: func(entries []entry) (client.BulkResult, error) {
 			if err := ctx.Err(); err != nil {
@@ -73,10 +73,23 @@ func isSegmentsFull(r client.Rejection) bool {
 	return strings.Contains(r.Reason, "cluster.segments_max")
 }
 
+// replaceWithOwnDraft is for a cluster without uploads. It undoes what others have written to the segment meanwhile.
+func (m *importer) replaceWithOwnDraft(ctx, requests context.Context, lists *lists, title string) error {
+	m.beginDraft(title)
+	err := m.fillDraft(ctx, requests, func(take func(*source.Found) error) error { return lists.readStanding(title, take) })
+	if err == nil {
+		err = m.putInPlace(requests, title)
+	}
+	if left := m.discard(ctx); left != nil {
+		return fmt.Errorf("%s\n%w", err.Error(), left) // whatever the first was, the import stops
+	}
+	return err
+}
+
 // putInPlace has the draft replace a segment.
 func (m *importer) putInPlace(ctx context.Context, title string) error {
 	draft := m.draft
-	change, err := m.compare(ctx, title, func() (uint64, error) { return m.headcount.Count(ctx, draft, client.Linearizable()) })
+	change, err := m.compare(ctx, title, func() (uint64, error) { return m.countDraft(ctx, draft) })
 	if err != nil {
 		return err
 	}

@@ -97,9 +97,18 @@ func Run(ctx context.Context, o Options) (err error) {
 		defer func() { err = errors.Join(err, m.refusals.Close()) }()
 	}
 	if o.Replace {
-		return m.paced(ctx, m.replace)
+		return m.run(ctx, m.replace)
 	}
-	return m.paced(ctx, m.add)
+	return m.run(ctx, m.add)
+}
+
+// run does an import within its upload, and at the pace of the copy.
+func (m *importer) run(ctx context.Context, do func(context.Context) error) error {
+	return m.paced(ctx, func(ctx context.Context) error {
+		m.beginLease(ctx)
+		defer m.endLease(ctx)
+		return do(ctx)
+	})
 }
 
 func dialImporter(o Options) (m *importer, err error) {
@@ -134,6 +143,9 @@ func (m *importer) add(ctx context.Context) error {
 	if err != nil {
 		err = errors.Join(err, m.file.save(m.state))
 		return fmt.Errorf("%w (start the import again: nothing is counted twice)", err)
+	}
+	if m.answered {
+		unsettled = errors.Join(unsettled, m.tellLater(ctx))
 	}
 	if err := errors.Join(m.file.remove(), unsettled); err != nil {
 		return err
@@ -191,6 +203,7 @@ type importer struct {
 	written map[string]bool // the titles of its segments and drafts, for WaitForCopy
 	resumed bool            // an earlier run has written some of the records
 
+	lease   *lease
 	window  window
 	pace    pace
 	total   client.BulkResult
@@ -209,8 +222,11 @@ func (m *importer) readAll(ctx context.Context, doing string, take func(*source.
 	f := new(source.Found) // one for all, since it escapes
 	return source.ReadLabelled(ctx, m.o.From, m.state.Mark, func(found source.Found) error {
 		if !m.answered { // only now, so that a file that cannot be read needs no cluster
-			if err := firstAnswer(ctx, m.headcount, firstAnswerMax); err != nil {
+			if err := m.lease.await(); err != nil {
 				return err
+			}
+			if m.lease.upload != nil {
+				m.state.Upload = m.lease.upload.ID()
 			}
 			m.answered = true
 		}

@@ -75,7 +75,7 @@ func TestImportPostsEveryRecord(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if server.Memberships() != 25_000 || !strings.HasPrefix(out.String(), "read 25000 records in ") {
+	if server.Memberships() != 25_000 || !strings.Contains(out.String(), "read 25000 records in ") {
 		t.Errorf("%d memberships are there: %s", server.Memberships(), out.String())
 	}
 }

@@ -15,7 +15,7 @@ import (
 const (
 	listsMemoryMax = 16 << 20 // bytes of records; the rest is in a temporary file
 	listsMax       = 100_000  // the most that cluster.segments_max allows
-	shareRecords   = 250_000  // whose users [lists.eachMember] holds at once
+	shareRecords   = 250_000  // whose users [lists.eachShare] holds at once
 )
 
 // lists holds the records of an import by segment, until all are read.
@@ -29,7 +29,8 @@ type lists struct {
 
 type list struct {
 	records uint64
-	peopled bool   // it has a membership that lasts
+	peopled bool // it has a membership that lasts
+	removes bool
 	place   string // of its last record
 }
 
@@ -46,6 +47,7 @@ func (l *lists) add(f *source.Found) error {
 		l.byTitle[f.Segment] = to
 	}
 	to.peopled = to.peopled || lasts(f, client.At(time.Now()))
+	to.removes = to.removes || f.Remove
 	if !f.Remove && f.Expiry > l.latest.Expiry && f.Expiry != client.Never {
 		l.latest = *f
 	}
@@ -103,40 +105,70 @@ func lasts(f *source.Found, now client.UnixSeconds) bool {
 
 // members counts the distinct users that the records of a segment leave in it.
 func (l *lists) members(title string) (n uint64, err error) {
-	err = l.eachMember(title, func(string) error { n++; return nil })
-	return n, err
-}
-
-// eachMember calls take once for each user that the records of a segment leave in it. It holds one share of the users at a time.
-func (l *lists) eachMember(title string, take func(id string) error) error {
-	shares, seed, now := spool.New(listsMemoryMax), maphash.MakeSeed(), client.At(time.Now())
-	defer shares.Close()
-	count := l.byTitle[title].records/shareRecords + 1
-	err := l.read(title, func(f *source.Found) error {
-		sign := "+"
-		if f.Remove {
-			sign = "-"
-		} else if !lasts(f, now) {
-			return nil
-		}
-		return shares.Add(strconv.FormatUint(maphash.String(seed, f.ID)%count, 10), []byte(sign+f.ID))
-	})
-	users := map[string]struct{}{}
-	for keys := shares.Keys(); len(keys) > 0 && err == nil; keys = keys[1:] {
-		clear(users)
-		err = shares.Read(keys[0], func(record []byte) error {
-			if id := string(record[1:]); record[0] == '+' {
-				users[id] = struct{}{}
-			} else {
-				delete(users, id)
+	now := client.At(time.Now())
+	err = l.eachShare(title, func(read reading) error {
+		users := map[string]bool{}
+		err := read(func(f *source.Found) error {
+			if f.Remove {
+				delete(users, f.ID)
+			} else if lasts(f, now) {
+				users[f.ID] = true
 			}
 			return nil
 		})
-		for id := range users {
-			if err == nil {
-				err = take(id)
+		n += uint64(len(users))
+		return err
+	})
+	return n, err
+}
+
+// readStanding is [lists.read] without the removals, and without the additions that those undo. The order may differ.
+func (l *lists) readStanding(title string, take func(*source.Found) error) error {
+	list := l.byTitle[title]
+	if list == nil {
+		return nil
+	}
+	if !list.removes {
+		return l.read(title, take)
+	}
+	return l.eachShare(title, func(read reading) error {
+		removals := map[string]int{} // by user: those that are yet to come
+		err := read(func(f *source.Found) error {
+			if f.Remove {
+				removals[f.ID]++
 			}
+			return nil
+		})
+		if err != nil {
+			return err
 		}
+		return read(func(f *source.Found) error {
+			if f.Remove {
+				removals[f.ID]--
+			}
+			if f.Remove || removals[f.ID] > 0 {
+				return nil
+			}
+			f.Segment = title
+			return take(f)
+		})
+	})
+}
+
+// reading calls take with some records, in the order of the source.
+type reading func(take func(*source.Found) error) error
+
+// eachShare divides the records of a segment by their users, so that the users of one share fit into memory.
+func (l *lists) eachShare(title string, visit func(reading) error) error {
+	shares, seed := newLists(), maphash.MakeSeed()
+	defer shares.spool.Close()
+	count := l.byTitle[title].records/shareRecords + 1
+	err := l.read(title, func(f *source.Found) error {
+		f.Segment = strconv.FormatUint(maphash.String(seed, f.ID)%count, 10)
+		return shares.add(f)
+	})
+	for keys := shares.spool.Keys(); len(keys) > 0 && err == nil; keys = keys[1:] {
+		err = visit(func(take func(*source.Found) error) error { return shares.read(keys[0], take) })
 	}
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"time"
 
@@ -21,11 +22,8 @@ const adviceEmpty = "if you mean to remove all members of a segment, run headcou
 
 // replace gives each segment of the source its users, and no others.
 //
-// It first reads and checks the whole source, so that a bad one replaces nothing. Then it takes one segment after the
-// other: it writes the users under a temporary title, the draft, and has that take the segment's place. So it needs
-// room for one more segment however many it replaces, and memory in the cluster for the largest one. Several drafts at
-// once would save few requests, because the cluster replaces one segment at a time, and would take room that other
-// writers may need, which only an operator's token can see.
+// It first reads and checks the whole source, so that a bad one replaces nothing, and names each title to the upload as soon
+// as it meets it. Then it takes one segment after the other, so the cluster needs memory only for the largest.
 func (m *importer) replace(ctx context.Context) error {
 	began := time.Now()
 	m.nextDraft = draft.First()
@@ -35,7 +33,12 @@ func (m *importer) replace(ctx context.Context) error {
 		if m.read++; m.read%importRecordsMax == 0 {
 			m.advance(importRecordsMax)
 		}
-		return lists.add(f)
+		known := len(lists.byTitle)
+		err := lists.add(f)
+		if len(lists.byTitle) > known {
+			m.lease.titles <- f.Segment
+		}
+		return err
 	})
 	m.bar.Clear()
 	m.bar = display.Bar{}
@@ -53,6 +56,9 @@ func (m *importer) replace(ctx context.Context) error {
 	m.bar.Clear()
 	m.report(time.Since(began))
 	m.warnOfSkipped(lists)
+	if err == nil {
+		_ = m.tellLater(ctx) // each replacement has checked the upload
+	}
 	return err
 }
 
@@ -72,6 +78,9 @@ func (m *importer) checkLists(ctx context.Context, lists *lists, titles []string
 	if err := lists.checkPeopled(); err != nil {
 		return err
 	}
+	if err := m.lease.awaitNamed(); err != nil {
+		return interrupted(ctx, err)
+	}
 	for i := 0; i < len(titles) && m.o.MaxShrink != nil; i++ {
 		if _, err := m.compare(ctx, titles[i], func() (uint64, error) { return lists.members(titles[i]) }); err != nil {
 			return interrupted(ctx, err)
@@ -86,6 +95,12 @@ func (m *importer) checkLists(ctx context.Context, lists *lists, titles []string
 // tryLimits asks the cluster what only it knows: whether the token covers all titles and may replace them, and whether
 // all expiries are within write.lifetime_max. No question leaves anything behind.
 func (m *importer) tryLimits(ctx context.Context, titles []string, latest source.Found) error {
+	if m.lease.upload != nil { // it has checked the titles
+		if err := m.tryReplacing(ctx, titles[0]); err != nil || latest.Expiry == 0 {
+			return err
+		}
+		return m.tryExpiry(ctx, latest)
+	}
 	// A prefix of the first and the last title is one of all between them.
 	for _, title := range [...]string{titles[0], titles[len(titles)-1]} {
 		nobody := client.Change{Membership: client.Membership{ID: rand.Text(), Segment: title}, Remove: true}
@@ -115,28 +130,30 @@ func (m *importer) tryLimits(ctx context.Context, titles []string, latest source
 func (m *importer) replaceAll(ctx context.Context, lists *lists, titles []string) error {
 	requests, done := lingering(ctx)
 	defer done()
-	var kept []string // because of errNobodyLeft
-	for i, title := range titles {
-		m.beginDraft(title)
-		err := m.fillDraft(ctx, requests, func(take func(*source.Found) error) error { return lists.read(title, take) })
-		if err == nil {
-			err = m.putInPlace(requests, title)
-		}
-		if errors.Is(err, errNobodyLeft) {
-			kept, err = append(kept, title), m.discard(ctx)
-		}
-		if err != nil {
-			err = errors.Join(err, m.discard(ctx))
-			if i == len(kept) {
-				return fmt.Errorf("%w; stopped at %q, and nothing was replaced before it", err, title)
-			}
+	var deserted []string // because of errNobodyLeft
+	replaced, refused := 0, 0
+	for _, title := range titles {
+		switch err := m.replaceOne(ctx, requests, lists, title, false); {
+		case err == nil:
+			replaced++
+		case errors.Is(err, errNobodyLeft):
+			deserted = append(deserted, title)
+		case m.lease.upload != nil && hasStatus(err, http.StatusConflict) && len(titles) > 1:
+			refused++
+			m.say("not replaced: %v", err)
+		case replaced == 0:
+			return fmt.Errorf("%w; stopped at %q, and nothing was replaced before it", err, title)
+		default:
 			return fmt.Errorf("%w; stopped at %q: %d of %d segments were replaced, as listed above, and those after it in the order of titles are as they were: start the import again to replace all",
-				err, title, i-len(kept), len(titles))
+				err, title, replaced, len(titles))
 		}
 	}
-	if len(kept) > 0 {
+	if len(deserted) > 0 {
 		return fmt.Errorf("%w in %s, such as %q, whose users are all suppressed, expired or removed: %s; the other %d were replaced",
-			errNobodyLeft, display.Counted(len(kept), "segment"), kept[0], adviceEmpty, len(titles)-len(kept))
+			errNobodyLeft, display.Counted(len(deserted), "segment"), deserted[0], adviceEmpty, replaced)
+	}
+	if refused > 0 {
+		return fmt.Errorf("the cluster has refused to replace %s, as listed above; the other %d were replaced", display.Counted(refused, "segment"), replaced)
 	}
 	return nil
 }

@@ -25,7 +25,8 @@ type importState struct {
 	Records int64  `json:"records"` // up to Mark
 	Refused int64  `json:"refused"` // of them
 
-	Began time.Time `json:"began,omitzero"` // of the first run; zero in a file of 0.5.0 or earlier
+	Began  time.Time `json:"began,omitzero"`   // of the first run; zero in a file of 0.5.0 or earlier
+	Upload string    `json:"upload,omitempty"` // its ID, if the cluster has one
 }
 
 // stateFile keeps the state of one import. Without a path it does nothing.
@@ -89,6 +90,11 @@ func (f *stateFile) save(state importState) error {
 		return fmt.Errorf("writing the state file: %w", err)
 	}
 	return nil
+}
+
+func (f *stateFile) exists() bool {
+	_, err := os.Stat(f.path)
+	return err == nil
 }
 
 // remove deletes the file after a complete import.

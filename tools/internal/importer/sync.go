@@ -15,9 +15,9 @@ import (
 // Sync makes a segment equal to a saved audience, as an import replaces one. Of the options it takes URL, As, Out,
 // MaxShrink and WaitForCopy. The members never expire, so those who stay cost PostgreSQL nothing.
 //
-// A user who is erased between being listed and being written would be back. So it lists the audience again once
-// the draft is whole, and removes from that whoever is missing. A later erasure reaches the draft by itself.
+// The upload begins before the audience is listed, so a user who is erased in between does not come back.
 func Sync(ctx context.Context, o Options, name, title string) error {
+	o.Replace = true
 	m, err := dialImporter(o)
 	if err != nil {
 		return err
@@ -39,21 +39,24 @@ func Sync(ctx context.Context, o Options, name, title string) error {
 			m.say("warning: the segment %q, which the audience names, has no members", part)
 		}
 	}
-	return m.paced(ctx, func(ctx context.Context) error {
+	return m.run(ctx, func(ctx context.Context) error {
 		m.nextDraft = draft.First()
-		m.beginDraft(title)
 		err := m.sync(ctx, saved.Expression, title)
-		if err != nil && m.draft != "" {
+		if err != nil && !errors.Is(err, client.ErrUnknown) {
 			err = fmt.Errorf("%w; %q is as it was", interrupted(ctx, err), title)
 		}
 		if m.shrunk > 0 {
 			m.say("warning: %q shrank by more than %d%%: --max-shrink %[2]d%% refuses that", title, largeLoss)
 		}
-		return errors.Join(err, m.discard(ctx))
+		return err
 	})
 }
 
 func (m *importer) sync(ctx context.Context, expression, title string) error {
+	m.lease.titles <- title
+	if err := m.lease.awaitNamed(); err != nil {
+		return err
+	}
 	lists := newLists()
 	defer lists.spool.Close()
 	record := source.Found{Membership: client.Membership{Segment: title, Expiry: client.Never}, Place: "the list"}
@@ -62,34 +65,15 @@ func (m *importer) sync(ctx context.Context, expression, title string) error {
 	}
 	requests, done := lingering(ctx)
 	defer done()
-	left := lists.records
-	if left > 0 {
-		err := m.fillDraft(ctx, requests, func(take func(*source.Found) error) error { return lists.read(title, take) })
-		if err == nil {
-			// Subtracting the second list leaves those who are missing. A merge would depend on the order of the IDs,
-			// which is that of the database's encoding.
-			record.Remove = true
-			err = m.listInto(ctx, lists, expression, record)
-		}
-		if err == nil {
-			err = m.fillDraft(ctx, requests, func(take func(*source.Found) error) error {
-				return lists.eachMember(title, func(id string) error {
-					left--
-					return take(&source.Found{Membership: client.Membership{ID: id, Segment: title}, Remove: true, Place: record.Place})
-				})
-			})
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if left > 0 {
-		return m.putInPlace(requests, title)
-	}
-	change, err := m.compare(ctx, title, func() (uint64, error) { return 0, nil })
+	err := m.replaceOne(ctx, requests, lists, title, true)
 	if err == nil {
-		err = m.discard(ctx)
+		_ = m.tellLater(ctx) // the replacement has checked the upload
 	}
+	if !errors.Is(err, errNobodyLeft) {
+		return err
+	}
+	// Without an upload, only a draft with members can replace a segment.
+	change, err := m.compare(ctx, title, func() (uint64, error) { return 0, nil })
 	if err != nil {
 		return err
 	}

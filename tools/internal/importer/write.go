@@ -19,7 +19,7 @@ func (m *importer) post(ctx context.Context, entries []entry) (client.BulkResult
 		m.waits(errAhead, 0)
 		wait.Pause(ctx, askEvery/5)
 	}
-	result, err := m.headcount.WriteAll(ctx, func(yield func(client.Change) bool) {
+	result, err := m.writeAll(ctx, func(yield func(client.Change) bool) {
 		for _, e := range entries {
 			if e.Segment = cmp.Or(m.draft, e.Segment); !yield(e.Change) {
 				return

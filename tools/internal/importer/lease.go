@@ -1,0 +1,172 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"headcount/client"
+	"headcount/internal/upload"
+	"headcount/internal/wait"
+	"headcount/tools/internal/display"
+)
+
+const (
+	renewEvery = 30 * time.Second
+	// namedAtOnce keeps a request within the 64 KiB that a proxy may allow.
+	namedAtOnce = 400
+)
+
+// lease keeps an import's upload open. It works beside the import, because a source may give nothing for long, and what
+// is written meanwhile must stand.
+type lease struct {
+	begun  chan struct{}  // closed when the next three are set
+	upload *client.Upload // nil if there is none
+	absent error          // why the cluster offers none
+	err    error          // why the import cannot begin
+
+	titles chan string // to be named; closed after the last
+	named  chan error  // gets one value when all are
+
+	warning sync.Once
+	stop    context.CancelFunc
+	running sync.WaitGroup
+}
+
+// beginLease does not wait. The caller ends the lease with [importer.endLease].
+func (m *importer) beginLease(ctx context.Context) {
+	l := &lease{begun: make(chan struct{}), titles: make(chan string, listsMax), named: make(chan error, 1)}
+	m.lease = l
+	ctx, l.stop = context.WithCancel(ctx)
+	resumed := m.state.Upload
+	l.running.Go(func() {
+		l.upload, l.err = m.beginUpload(ctx, resumed)
+		if hasStatus(l.err, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusConflict) {
+			l.absent, l.err = l.err, nil
+		}
+		close(l.begun)
+		if l.upload == nil {
+			l.named <- l.err
+			return
+		}
+		l.running.Go(func() { l.renew(ctx) })
+		l.named <- l.name(ctx)
+	})
+}
+
+func hasStatus(err error, statuses ...int) bool {
+	problem, ok := errors.AsType[*client.Problem](err)
+	return ok && slices.Contains(statuses, problem.Status)
+}
+
+func (m *importer) beginUpload(ctx context.Context, resumed string) (*client.Upload, error) {
+	if err := firstAnswer(ctx, m.headcount, firstAnswerMax); err != nil {
+		return nil, err
+	}
+	if resumed != "" {
+		u := m.headcount.ResumeUpload(resumed)
+		if err := u.Renew(ctx); err == nil {
+			return u, nil
+		} else if !hasStatus(err, http.StatusNotFound) {
+			return nil, err
+		}
+		m.say("warning: the upload of the earlier run has ended, so this run brings back the users in its input who were erased since that began")
+	}
+	o := client.UploadOptions{Replace: m.o.Replace}
+	if m.o.State != "" {
+		o.Lease = upload.LeaseMax * time.Second
+	}
+	return m.headcount.BeginUpload(ctx, o)
+}
+
+// await returns once the upload has begun, or it is known that there is none.
+func (l *lease) await() error {
+	<-l.begun
+	return l.err
+}
+
+// name makes the titles targets of the upload as they come.
+func (l *lease) name(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case title, more := <-l.titles:
+			if !more {
+				return nil
+			}
+			titles := []string{title}
+			for len(l.titles) > 0 && len(titles) < namedAtOnce {
+				titles = append(titles, <-l.titles)
+			}
+			if err := l.upload.Renew(ctx, titles...); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// awaitNamed is called once, after the last title.
+func (l *lease) awaitNamed() error {
+	close(l.titles)
+	return <-l.named
+}
+
+func (l *lease) renew(ctx context.Context) {
+	for wait.Pause(ctx, renewEvery); ctx.Err() == nil; wait.Pause(ctx, renewEvery) {
+		_ = l.upload.Renew(ctx) // if the upload has ended, the next write says so
+	}
+}
+
+// endLease ends the upload, unless a state file has it for the next run.
+func (m *importer) endLease(ctx context.Context) {
+	l := m.lease
+	select {
+	case <-l.begun:
+	case <-time.After(time.Second): // an upload that begins after all is left to its lease
+	}
+	l.stop()
+	l.running.Wait()
+	if l.upload == nil || m.state.Upload == l.upload.ID() && m.file.exists() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyTimeout)
+	defer cancel()
+	if err := l.upload.End(ctx); err != nil {
+		m.say("warning: the cluster keeps the upload and its temporary segments until its lease is over: %v", err)
+	}
+}
+
+// tellLater says what others have written during the import. It fails if the upload has not lasted.
+func (m *importer) tellLater(ctx context.Context) error {
+	if m.lease.upload == nil {
+		return nil
+	}
+	t, err := m.lease.upload.Tally(ctx)
+	switch erasures := display.Counted(t.LaterErasures, "erasure"); {
+	case err != nil || t.LaterAdditions+t.LaterRemovals+t.LaterErasures == 0:
+	case m.o.Replace:
+		m.say("kept %s, %s and %s that came after the upload began", display.Counted(t.LaterAdditions, "addition"), display.Counted(t.LaterRemovals, "removal"), erasures)
+	default:
+		m.say("kept %s that came after the upload began", erasures)
+	}
+	return err
+}
+
+// writeAll writes within the upload, if there is one. Several goroutines may call it.
+func (m *importer) writeAll(ctx context.Context, changes iter.Seq[client.Change]) (client.BulkResult, error) {
+	if m.lease.upload != nil {
+		return m.lease.upload.WriteAll(ctx, changes)
+	}
+	result, err := m.headcount.WriteAll(ctx, changes)
+	if err == nil { // a token that may not write at all needs other advice
+		m.lease.warning.Do(func() {
+			m.say("warning: this may undo erasures and other writes that are made while it runs: upgrade all nodes, and let proxies pass /uploads (%v)", m.lease.absent)
+		})
+	}
+	return result, err
+}
