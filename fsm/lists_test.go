@@ -92,7 +92,11 @@ func TestSuppressionsAreBounded(t *testing.T) {
 
 // Apply looks up several records of a batch before it applies the first.
 func TestRecordOfWholeSegmentIsAloneInItsBatch(t *testing.T) {
-	for _, r := range []fsm.Record{empty("sports"), replace("sports", "sports-new", 1)} {
+	load := fsm.Record{Op: fsm.OpLoadSegment, Segment: []byte("sports"), With: []byte("sports-new"), Number: 1}
+	if _, err := fsm.CheckBatch(batch{"node-1", 1, 1, []fsm.Record{load, load}}.encode()); err != nil {
+		t.Errorf("loads among themselves: %v", err)
+	}
+	for _, r := range []fsm.Record{empty("sports"), replace("sports", "sports-new", 1), load} {
 		alone := batch{"node-1", 1, 1, []fsm.Record{r}}
 		if _, err := fsm.CheckBatch(alone.encode()); err != nil {
 			t.Errorf("%v: %v", alone, err)

@@ -97,7 +97,8 @@ func AppendRecord(dst []byte, r Record) []byte {
 func appendName(dst, name []byte) []byte { return append(append(dst, byte(len(name))), name...) }
 
 // IsWholeSegment reports whether a record with this op is about a whole segment. It must be alone in
-// its batch: Apply looks up several records of a batch before it applies the first.
+// its batch: Apply looks up several records of a batch before it applies the first. Only those of
+// [OpLoadSegment] may share one with each other.
 func (o Op) IsWholeSegment() bool { return o == OpEmpty || o == OpReplace || o == OpLoadSegment }
 
 // IsPut reports whether a record with this op adds or renews a membership for a client. The order of such records makes
@@ -237,17 +238,19 @@ func nextName(data []byte) (name, rest []byte, err error) {
 }
 
 // checkRecords reports whether data is exactly count well-formed records, and whether one of them is
-// about a whole segment.
+// about a whole segment, unless all load one.
 func checkRecords(data []byte, count int) (whole bool, err error) {
 	var r Record
+	allLoad := true
 	for range count {
 		if data, err = r.decode(data); err != nil {
 			return whole, err
 		}
 		whole = whole || r.Op.IsWholeSegment()
+		allLoad = allLoad && r.Op == OpLoadSegment
 	}
 	if len(data) != 0 {
 		return whole, fmt.Errorf("%w: %d bytes after the last record", errRecord, len(data))
 	}
-	return whole, nil
+	return whole && !allLoad, nil
 }

@@ -38,6 +38,7 @@ type batch struct {
 	records []byte
 	count   int
 	alone   bool // its record takes no others beside it
+	loads   bool // except of [fsm.OpLoadSegment], like itself
 	ordered bool // it is sent when all before it are settled
 	began   time.Time
 	due     time.Time // it fails then

@@ -63,6 +63,7 @@ func NewBatcher(o BatcherOptions) *Batcher {
 
 // Add queues a write. If then is not nil, it is called when the batch is done, unless Add
 // returns an error. If ordered, the write is applied after those that were added to its lane before it.
+// Ordered records of [fsm.OpLoadSegment] share a batch, which a leader before version 17 refuses.
 func (q *Batcher) Add(lane Lane, r fsm.Record, then Then, ordered bool) (Ticket, error) {
 	size := recordSize(r)
 	q.mu.Lock()
@@ -73,7 +74,7 @@ func (q *Batcher) Add(lane Lane, r fsm.Record, then Then, ordered bool) (Ticket,
 	if q.mu.bytes+size > q.BytesMax {
 		return Ticket{}, &fault.NotApplied{Reason: fmt.Sprintf("more writes wait for shard %d than this node may hold (write.queue_bytes_max)", q.Shard), RetryAfter: time.Second}
 	}
-	b := q.filling(lane, size, r.Op.IsWholeSegment())
+	b := q.filling(lane, size, r.Op.IsWholeSegment(), ordered && r.Op == fsm.OpLoadSegment)
 	b.ordered = b.ordered || ordered
 	t := Ticket{b, b.count}
 	if then != nil {
@@ -97,14 +98,14 @@ func stopping() error {
 	return &fault.NotApplied{Reason: "this node is stopping", RetryAfter: time.Second}
 }
 
-// filling returns the batch that takes a record of this size, or takes it alone. The caller holds mu.
-func (q *Batcher) filling(lane Lane, size int, alone bool) *batch {
+// filling returns the batch that takes a record of this size, or takes it alone, or among other loads. The caller holds mu.
+func (q *Batcher) filling(lane Lane, size int, alone, loads bool) *batch {
 	l := &q.mu.queues[lane]
-	if n := len(l.waiting); n > 0 && !alone && !l.waiting[n-1].alone && len(l.waiting[n-1].records)+size <= batchBytesMax {
+	if n := len(l.waiting); n > 0 && (!alone && !l.waiting[n-1].alone || loads && l.waiting[n-1].loads) && len(l.waiting[n-1].records)+size <= batchBytesMax {
 		return l.waiting[n-1]
 	}
 	now := time.Now()
-	b := &batch{shard: q.Shard, lane: lane, alone: alone, began: now, due: now.Add(q.Timeout), done: make(chan struct{})}
+	b := &batch{shard: q.Shard, lane: lane, alone: alone, loads: loads, began: now, due: now.Add(q.Timeout), done: make(chan struct{})}
 	if lane == Bulk && !alone {
 		b.records = make([]byte, 0, min(l.lastSize+l.lastSize/4, batchBytesMax)) // growing costs as much as encoding
 	}
