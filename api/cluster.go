@@ -130,20 +130,29 @@ func checkAddress(address []byte) (reason string) {
 	return ""
 }
 
-const reasonForce = `the body is {}, or {"force":true} to go on although PostgreSQL does not look like a whole copy`
+const reasonForce = `the body is {}, or {"force":true} to go on although PostgreSQL does not look like a whole copy; with "dryRun":true, nothing is changed`
 
 // postResync streams the progress of a run, which ends if the client goes away.
 func (x *exchange) postResync() {
-	var force bool
-	take := func(literal string) bool {
-		force = literal == "true"
-		return force || literal == "false"
+	var force, dry bool
+	flag := func(name string, value *bool) decode.Field {
+		return decode.Literal(name, reasonForce, func(literal string) bool {
+			*value = literal == "true"
+			return *value || literal == "false"
+		}).Optional()
 	}
-	if !x.readFields(reasonForce, decode.Literal("force", reasonForce, take).Optional()) || !x.offered(x.server.resyncing) {
+	if !x.readFields(reasonForce, flag("force", &force), flag("dryRun", &dry)) || !x.offered(x.server.resyncing) {
 		return
 	}
 	x.subject = "force=" + strconv.FormatBool(force)
-	progress, err := x.server.resyncing.Resync(force)
+	start := x.server.resyncing.Resync
+	if dry {
+		if !x.offered(x.server.resyncPlanning) {
+			return
+		}
+		start, x.subject = x.server.resyncPlanning.PlanResync, x.subject+" dryRun=true"
+	}
+	progress, err := start(force)
 	if err != nil {
 		x.failure(err, problem.Internal)
 		return

@@ -12,7 +12,7 @@ func TestResyncIsForcedOnlyInSoManyWords(t *testing.T) {
 			t.Errorf("%s: %v, want %s", body, got, want)
 		}
 	}
-	for _, body := range []string{``, `true`, `{"force":"true"}`, `{"force":1}`, `{"Force":true}`, `{"force":false,"force":true}`} {
+	for _, body := range []string{``, `true`, `{"force":"true"}`, `{"force":1}`, `{"dryRun":1}`, `{"dryrun":true}`, `{"Force":true}`, `{"force":false,"force":true}`} {
 		s.do(t, "POST", "/cluster/resync", body).problem(t, 400)
 	}
 }

@@ -100,6 +100,9 @@ type extras struct {
 	resyncing interface {
 		Resync(force bool) (io.ReadCloser, error)
 	}
+	resyncPlanning interface {
+		PlanResync(force bool) (io.ReadCloser, error)
+	}
 	checking interface {
 		Census(ctx context.Context, cursors []uint64) (compare.Census, error)
 	}
@@ -133,6 +136,7 @@ func extrasOf(service Service) (e extras) {
 	offer(service, &e.watching)
 	offer(service, &e.lister)
 	offer(service, &e.resyncing)
+	offer(service, &e.resyncPlanning)
 	offer(service, &e.checking)
 	offer(service, &e.glancing)
 	offer(service, &e.draining)

@@ -148,16 +148,28 @@ func checkOwner(dir string) error {
 const resyncTellEvery = 5 * time.Second
 
 func resyncCommand() (c *cobra.Command) {
-	var force bool
+	var force, dry bool
 	c = ask("resync", "make the cluster equal to PostgreSQL, after restore or recover; writes are refused while it loads", client.Options{AttemptTimeout: changeTimeout},
 		func(ctx context.Context, headcount *client.Client, _ []string) (any, error) {
-			done, err := headcount.Resync(ctx, force, tellResync(c.ErrOrStderr()))
+			run, tell, summary := headcount.Resync, tellResync(c.ErrOrStderr()), resyncSummary
+			if dry {
+				run, tell, summary = headcount.PlanResync, nil, resyncPlanSummary
+			}
+			done, err := run(ctx, force, tell)
+			verb := "shrank"
+			if dry || err != nil {
+				verb = "would shrink"
+			}
+			for _, s := range done.Shrunk {
+				c.PrintErrf("warning: %q %s by more than 25%%, from %d to %d\n", s.Title, verb, s.Before, s.After)
+			}
 			for _, warning := range done.Warnings {
 				fmt.Fprintln(c.ErrOrStderr(), "warning:", warning)
 			}
-			return resyncSummary(done), err
+			return summary(done), err
 		})
 	c.Flags().BoolVar(&force, "force", false, "go on although PostgreSQL has a gap, far fewer memberships, quarantined writes, or suppressions under another hash key")
+	c.Flags().BoolVar(&dry, "dry-run", false, "only name the segments that would shrink by more than 25%; change nothing, and refuse no writes")
 	return c
 }
 
@@ -184,6 +196,10 @@ func tellResync(out io.Writer) func(client.ResyncProgress) {
 			fmt.Fprintf(out, "segments: %d of %d, memberships: %d of %d\n", p.Segments, p.SegmentsTotal, p.Memberships, p.MembershipsTotal)
 		}
 	}
+}
+
+func resyncPlanSummary(p client.ResyncProgress) string {
+	return fmt.Sprintf("dry run, nothing was changed; memberships to load: %d, segments to load or empty: %d", p.MembershipsTotal, p.SegmentsTotal)
 }
 
 func resyncSummary(p client.ResyncProgress) string {

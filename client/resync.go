@@ -21,16 +21,39 @@ type ResyncProgress struct {
 	Skipped          int64    `json:"skipped"`  // rows whose name or expiry the cluster does not take
 	Erased           int64    `json:"erased"`   // suppressed users who had rows in PostgreSQL
 	Warnings         []string `json:"warnings"` // what force has overridden
+
+	Shrunk []ResyncShrink `json:"shrunk"` // only at the end
+}
+
+// ResyncShrink is a segment that a whole resync shrinks by more than 25%.
+type ResyncShrink struct {
+	Title  string `json:"title"`
+	Before int64  `json:"before"` // members in the cluster
+	After  int64  `json:"after"`  // in PostgreSQL
 }
 
 // Resync makes the cluster equal to PostgreSQL. The cluster refuses writes meanwhile. Unless forced, it changes nothing
 // if PostgreSQL does not look like a whole copy. tell, unless nil, is called about once a second. The run ends with
 // ctx, and repeating it is safe. [Options.AttemptTimeout] bounds each wait for progress, not the whole.
 func (c *Client) Resync(ctx context.Context, force bool, tell func(ResyncProgress)) (last ResyncProgress, err error) {
+	return c.resync(ctx, fmt.Appendf(nil, `{"force":%t}`, force), "the resync was cut off, so the cluster may be only partly equal to PostgreSQL", tell)
+}
+
+// PlanResync is a dry run of [Client.Resync]: it returns the totals and the segments that would shrink, and fails if
+// PostgreSQL would not be trusted. It changes nothing, and no write is refused.
+func (c *Client) PlanResync(ctx context.Context, force bool, tell func(ResyncProgress)) (ResyncProgress, error) {
+	last, err := c.resync(ctx, fmt.Appendf(nil, `{"dryRun":true,"force":%t}`, force), "the dry run was cut off", tell)
+	if problem, ok := errors.AsType[*Problem](err); ok && problem.Status == http.StatusBadRequest {
+		err = fmt.Errorf("nothing was changed: a dry run needs a node of 0.6.0 or later: %w", err)
+	}
+	return last, err
+}
+
+func (c *Client) resync(ctx context.Context, body []byte, cutOff string, tell func(ResyncProgress)) (last ResyncProgress, err error) {
 	var stream io.ReadCloser
 	_, err = c.do(ctx, request{
 		doing: "resync", method: http.MethodPost, path: "/cluster/resync",
-		contentType: "application/json", body: fmt.Appendf(nil, `{"force":%t}`, force),
+		contentType: "application/json", body: body,
 	}, &stream)
 	if err != nil {
 		return last, err
@@ -42,7 +65,7 @@ func (c *Client) Resync(ctx context.Context, force bool, tell func(ResyncProgres
 			Error string `json:"error"`
 		}
 		if err := lines.Decode(&line); err != nil {
-			return last, fmt.Errorf("the resync was cut off, so the cluster may be only partly equal to PostgreSQL: run it again: %w", err)
+			return last, fmt.Errorf("%s: run it again: %w", cutOff, err)
 		}
 		switch last = line.ResyncProgress; {
 		case last.Step == "done":

@@ -144,7 +144,7 @@ func (n *Node) assemble() (err error) {
 		Clock: n.clock, Document: n.document, Peers: n.peers, Members: n.members, Shards: n.shards, Logger: o.Logger,
 	}}
 	n.resyncs = &resync.Runner{Env: resync.Env{
-		Database: o.Database, QueueBytesMax: o.QueueBytesMax, WriteEverywhere: n.writeEverywhere, ExplainStall: n.explainStall,
+		Database: o.Database, QueueBytesMax: o.QueueBytesMax, WriteEverywhere: n.writeEverywhere, Spend: n.spend, ExplainStall: n.explainStall,
 		Clock: n.clock, Document: n.document, Peers: n.peers, Members: n.members, Shards: n.shards, Reader: n.reader, Capacity: n.capacity, Logger: o.Logger,
 	}}
 	n.checks = &checks.Checker{

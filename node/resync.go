@@ -3,17 +3,28 @@ package node
 import (
 	"fmt"
 	"io"
+
+	"headcount/node/internal/resync"
 )
 
 // Resync makes the cluster equal to PostgreSQL, and returns its progress as lines of JSON. Closing that ends the run.
 // Unless forced, it fails without a change if PostgreSQL does not look like a whole copy. The error is a *NotApplied,
 // a *Busy or a *Refused.
 func (n *Node) Resync(force bool) (io.ReadCloser, error) {
+	return n.startResync(resync.Options{Force: force})
+}
+
+// PlanResync is [Node.Resync] up to its decision whether to trust PostgreSQL. It changes nothing, and refuses no writes.
+func (n *Node) PlanResync(force bool) (io.ReadCloser, error) {
+	return n.startResync(resync.Options{Force: force, Dry: true})
+}
+
+func (n *Node) startResync(o resync.Options) (io.ReadCloser, error) {
 	c, err := n.timely()
 	if err != nil {
 		return nil, err
 	}
-	return n.resyncs.Start(n.ctx, c, force)
+	return n.resyncs.Start(n.ctx, c, o)
 }
 
 // Resynced returns an index up to which a resync has given a shard all that PostgreSQL has; 0 if there was none.

@@ -17,8 +17,10 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/draft"
 	"headcount/internal/finding"
 	shared "headcount/internal/resync"
+	"headcount/node/internal/peers"
 	"headcount/node/internal/resync"
 	"headcount/node/internal/write"
 	"headcount/pglocal"
@@ -33,12 +35,17 @@ type copiedCluster struct {
 	shared.Database
 	sql *pgx.Conn
 
+	// A title is the first of its group.
 	afterMembers func(title string)                            // nil, or called when they were read and are not in place yet
 	afterCount   func()                                        // nil, or called when the rows were counted
 	failMembers  func(ctx context.Context, title string) error // nil, or called when they were read
 }
 
 func startCopiedCluster(t *testing.T) *copiedCluster {
+	return startCopiedClusterOf(t, resyncSegmentsMax)
+}
+
+func startCopiedClusterOf(t *testing.T, segmentsMax uint64) *copiedCluster {
 	c := &copiedCluster{testCluster: newTestCluster(t, 3, 2)}
 	dir := t.TempDir()
 	if err := os.Chmod(filepath.Dir(dir), 0o755); err != nil { // for PostgreSQL's user
@@ -68,7 +75,7 @@ func startCopiedCluster(t *testing.T) *copiedCluster {
 	})
 	c.Database, c.replicas = sink.Database(), 3
 	c.adjust = func(o *Options) {
-		o.Settings.SegmentsMax, o.Database, o.CopyFailure, o.MembersURL = resyncSegmentsMax, c, sink.Failure, server.URL()
+		o.Settings.SegmentsMax, o.Database, o.CopyFailure, o.MembersURL = segmentsMax, c, sink.Failure, server.URL()
 		o.Copy = func(ctx context.Context, incarnation string, shard uint32, outbox *Outbox) {
 			_ = sink.Run(ctx, pgsink.Stream{Incarnation: incarnation, Shard: shard}, outbox) // the stream is valid
 		}
@@ -77,13 +84,13 @@ func startCopiedCluster(t *testing.T) *copiedCluster {
 	return c
 }
 
-func (c *copiedCluster) Members(ctx context.Context, at shared.Mark, title string, visit func([]byte, int64) error) error {
-	err := c.Database.Members(ctx, at, title, visit)
+func (c *copiedCluster) Members(ctx context.Context, at shared.Mark, titles []string, visit func(_, _ []byte, _ int64) error) error {
+	err := c.Database.Members(ctx, at, titles, visit)
 	if err == nil && c.afterMembers != nil {
-		c.afterMembers(title)
+		c.afterMembers(titles[0])
 	}
 	if err == nil && c.failMembers != nil {
-		return c.failMembers(ctx, title)
+		return c.failMembers(ctx, titles[0])
 	}
 	return err
 }
@@ -224,8 +231,8 @@ func TestResync(t *testing.T) {
 					}
 				}
 			}
+			c.slipIn(fsm.Record{Op: fsm.OpErase, ID: []byte("u1")})
 		},
-		func(string) { c.slipIn(fsm.Record{Op: fsm.OpErase, ID: []byte("u1")}) },
 		func(title string) { c.slipIn(put("u2", title, nextWeek.AddDate(0, 1, 0))) },
 		func(string) {
 			n, deadline := c.nodes["n1"], time.Now().Add(30*time.Second)
@@ -324,11 +331,45 @@ func TestResync(t *testing.T) {
 	c.execute(`DROP FUNCTION refuse CASCADE`)
 	n1.resyncs.Patience, c.failMembers = 0, nil
 
+	t.Log("with drafts of imports, of which the cluster has a part or nothing")
+	part, absent := draft.First().Title("a"), draft.First().Title("a")
+	c.slipIn(put("u1", part, nextWeek))
+	c.execute(`INSERT INTO users VALUES ('u2', $1, 'infinity')`, part)
+	c.execute(`INSERT INTO headcount_drafts VALUES (1, $1, '{u2}', ARRAY[$2::bigint])`, absent, nextWeek.Unix())
+	if p := c.resync(false); p.Step != shared.Done || p.Memberships != 9 || p.MembershipsTotal != 9 {
+		t.Fatalf("%+v", p)
+	}
+	for _, title := range []string{part, absent} {
+		c.slipIn(put("u8", title, nextWeek))
+		if _, err := n1.Replace([]byte("a"), []byte(title), nil); !errors.As(err, new(*Refused)) {
+			t.Errorf("replacing with %s: %v", title, err)
+		}
+		eventually(t, "the spent draft goes", func() bool { return c.count("n1", title) == 0 }, func() any { return title })
+	}
+
 	t.Log("with too many segments")
 	c.execute(`TRUNCATE users; INSERT INTO users SELECT 'u4', 's' || i, now() + interval '1 day' FROM generate_series(1, 20) AS i`)
 	wantFailed(c.resync(false), "cluster.segments_max")
-	if counts, err := c.nodes["n1"].Counts(Read{Linearizable: true}); err != nil || len(counts.Segments) != resyncSegmentsMax {
+	if counts, err := c.nodes["n1"].Counts(Read{Linearizable: true}); err != nil || len(counts.Segments) != 0 {
 		t.Errorf("the failed run has left %+v (%v)", counts, err)
+	}
+}
+
+func TestResyncLoadsSmallSegmentsTogether(t *testing.T) {
+	long(t)
+	const segments = 2500
+	c := startCopiedClusterOf(t, segments)
+	n := c.nodes["n1"]
+	eventually(t, "the version is in force", func() bool { return n.peers.InForce(peers.VersionUploads) == nil }, func() any { return n.document.Newest() })
+	for _, step := range []int{2, 1} { // the second run has old and new titles in turns, up to the limit
+		c.execute(`INSERT INTO users SELECT 'u' || u, 's' || s, now() + interval '1 day'
+			FROM generate_series(1, $1::int, $2::int) AS s, generate_series(1, 8) AS u ON CONFLICT DO NOTHING`, segments, step)
+		if p := c.resync(false); p.Step != shared.Done || c.wantEqual() != 8*segments/step {
+			t.Fatalf("%+v", p)
+		}
+	}
+	if entries, err := n.reader.Latest(); err != nil || entries[0] > segments/5 {
+		t.Errorf("the shards have %v entries (%v)", entries, err)
 	}
 }
 

@@ -74,7 +74,7 @@ func requireListed(t *testing.T, url string) {
 	const live = `SELECT count(*) FROM users WHERE segment = $1 AND expired_segment > to_timestamp($2::bigint)`
 	for _, title := range []string{"s0", "s1", "s2", "s3"} {
 		listed := 0
-		err := s.Database().Members(pgtest.Soon(t), resync.Mark{Now: now}, title, func([]byte, int64) error {
+		err := s.Database().Members(pgtest.Soon(t), resync.Mark{Now: now}, []string{title}, func(_, _ []byte, _ int64) error {
 			listed++
 			return nil
 		})

@@ -96,7 +96,15 @@ func TestResyncAfterARestore(t *testing.T) {
 	headcount("get", suppressed[0]).Want(t, 0, workload.Segments[0])
 	headcount("put", suppressed[1], "too-early").Want(t, 0, "created") // the cluster does not know better yet
 
+	dry := headcount("resync", "--dry-run")
+	dry.Want(t, 0, "nothing was changed; memberships to load: 375")
+	headcount("get", "before-100").Want(t, 0, "emptied")
+	harness.WaitSaying(t, "CRITICAL resync-needed", "status", "--url", n.Base)
+
 	done := harness.Command(t, "resync", "--url", c.Nodes[1].Base)
+	if dry.Stderr != `warning: "emptied" would shrink by more than 25%, from 1 to 0`+"\n" || !strings.Contains(done.Stderr, `"emptied" shrank`) {
+		t.Errorf("the dry run says %q, and the real one %q", dry.Stderr, done.Stderr)
+	}
 	done.Want(t, 0, "memberships: 374, segments: 1, emptied segments: 2, suppressions: 24")
 	done.Want(t, 0, "erased there again: 1")
 	wantRefused(t, c.Nodes[2], suppressed)

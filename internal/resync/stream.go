@@ -31,7 +31,15 @@ type Progress struct {
 	Skipped          int64    `json:"skipped"`
 	Erased           int64    `json:"erased"`
 	Warnings         []string `json:"warnings,omitempty"`
+	Shrunk           []Shrink `json:"shrunk,omitempty"`
 	Error            string   `json:"error,omitempty"`
+}
+
+// Shrink is a segment of which PostgreSQL has far fewer members than the cluster.
+type Shrink struct {
+	Title  string `json:"title"`
+	Before int64  `json:"before"`
+	After  int64  `json:"after"`
 }
 
 // lineEvery is far below the time after which clients and proxies give a silent reply up.
@@ -75,8 +83,12 @@ func (s *stream) tell(p Progress) {
 func (s *stream) addLine() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_ = json.NewEncoder(&s.unread).Encode(s.progress) // it has only plain types
-	s.hasLast = s.progress.Step == Done || s.progress.Step == Failed
+	line := s.progress
+	s.hasLast = line.Step == Done || line.Step == Failed
+	if !s.hasLast {
+		line.Shrunk = nil // it may name every segment
+	}
+	_ = json.NewEncoder(&s.unread).Encode(line) // it has only plain types
 }
 
 func (s *stream) Read(p []byte) (int, error) {

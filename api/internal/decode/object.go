@@ -87,7 +87,7 @@ func Names(key string, most int, into *[]string) Field {
 	}}
 }
 
-// Literal is a number, true or false, as the only field of its object. take gets it as it is written, and reports
+// Literal is a number, true or false. take gets it as it is written, and reports
 // whether it is good.
 func Literal(key, usage string, take func(literal string) bool) Field {
 	return Field{key: key, usage: usage, read: func(s *scanner) {

@@ -6,6 +6,8 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -52,12 +54,16 @@ type loader struct {
 	core     *shards.Core
 	inFlight []load
 
-	suppressed []string // users who have rows in PostgreSQL all the same; at most as many as the shards suppress
+	suppressed map[string]bool // users who have rows in PostgreSQL all the same; at most as many as the shards suppress
+	filled     map[string]bool // the drafts that have got a member
+	crowded    []load          // of segments, refused for their number
 }
 
 type load struct {
 	write.Ticket
-	id string // of a member
+	to     *shards.Shard
+	record fsm.Record
+	id     string // of a member
 }
 
 func (r *run) newLoader() (*loader, error) {
@@ -65,7 +71,7 @@ func (r *run) newLoader() (*loader, error) {
 	if len(c.Shards) != len(r.mark.Indexes) {
 		return nil, errOutdated
 	}
-	return &loader{run: r, core: c}, nil
+	return &loader{run: r, core: c, suppressed: map[string]bool{}, filled: map[string]bool{}}, nil
 }
 
 func (r *run) loadSuppressions(ctx context.Context) error {
@@ -80,15 +86,20 @@ func (r *run) loadSuppressions(ctx context.Context) error {
 	return l.settle(err)
 }
 
-func (r *run) loadSegment(ctx context.Context, title string) error {
+// loadGroup loads each segment into a draft, and puts these in place once all are whole.
+func (r *run) loadGroup(ctx context.Context, titles []string) error {
 	l, err := r.newLoader()
 	if err != nil {
 		return err
 	}
-	r.draft = newDraftTitle() // so that its seed is not that of the segments before
-	draft, before := []byte(r.draft), r.progress.Memberships
-	err = r.runner.Database.Members(ctx, *r.mark, title, func(id []byte, expiry int64) error {
-		if !isName(id) {
+	drafts := make(map[string][]byte, len(titles))
+	for _, title := range titles {
+		draft := newDraftTitle() // so that its seed is not that of the segments before
+		drafts[title], r.leftovers = []byte(draft), append(r.leftovers, draft)
+	}
+	err = r.runner.Database.Members(ctx, *r.mark, titles, func(title, id []byte, expiry int64) error {
+		draft := drafts[string(title)]
+		if !isName(id) || draft == nil { // a collation may take another title for equal
 			r.progress.Skipped++
 			return nil
 		}
@@ -104,16 +115,49 @@ func (r *run) loadSegment(ctx context.Context, title string) error {
 	if err = l.settle(err); err != nil {
 		return err
 	}
-	for i := 0; err == nil && i < len(l.core.Shards); i++ {
-		err = l.add(ctx, l.core.Shards[i], fsm.Record{Op: fsm.OpLoadSegment, Segment: []byte(title), With: draft}, "")
-	}
-	if err = l.settle(err); err != nil {
+	if err := l.putInPlace(ctx, titles, func(title string) []byte { return drafts[title] }); err != nil {
 		return err
 	}
-	if r.progress.Segments++; r.progress.Memberships == before {
-		r.progress.Emptied++
-	}
+	r.leftovers = nil
+	r.progress.Segments += int64(len(titles))
+	r.progress.Emptied += int64(len(titles) - len(l.filled))
 	return l.eraseSuppressed(ctx)
+}
+
+// putInPlace gives each title its draft, in every shard. When a shard decides whether it has room for a new title, it
+// counts the drafts that still wait. So those that it refuses get a second turn, when no segment is there twice.
+func (l *loader) putInPlace(ctx context.Context, titles []string, draftOf func(string) []byte) (err error) {
+	for _, s := range l.core.Shards {
+		for i := 0; err == nil && i < len(titles); i++ {
+			err = l.add(ctx, s, fsm.Record{Op: fsm.OpLoadSegment, Segment: []byte(titles[i]), With: draftOf(titles[i])}, "")
+		}
+	}
+	err = l.settle(err)
+	again := l.crowded
+	l.crowded = nil
+	for i := 0; err == nil && i < len(again); i++ {
+		err = l.add(ctx, again[i].to, again[i].record, "")
+	}
+	if err = l.settle(err); err == nil && len(l.crowded) > 0 {
+		return hopelessf("there would be more segments than cluster.segments_max: raise it with headcount set")
+	}
+	return err
+}
+
+// dropLeftovers needs a mark that is later than their loads. One that is still on its way is then outdated, and cannot
+// put an emptied draft in a segment's place.
+func (r *run) dropLeftovers(ctx context.Context) error {
+	l, err := r.newLoader()
+	if err != nil {
+		return err
+	}
+	for titles := range slices.Chunk(r.leftovers, r.groupTitlesMax()) {
+		if err := l.putInPlace(ctx, titles, func(string) []byte { return []byte(r.unused) }); err != nil {
+			return err
+		}
+	}
+	r.leftovers = nil
+	return nil
 }
 
 // eraseSuppressed is the only change that a run makes to PostgreSQL. Such rows come from writes that a restored
@@ -122,8 +166,9 @@ func (l *loader) eraseSuppressed(ctx context.Context) (err error) {
 	if len(l.suppressed) == 0 {
 		return nil
 	}
-	for i := 0; err == nil && i < len(l.suppressed); i++ {
-		id := []byte(l.suppressed[i])
+	ids := slices.Collect(maps.Keys(l.suppressed))
+	for i := 0; err == nil && i < len(ids); i++ {
+		id := []byte(ids[i])
 		err = l.add(ctx, l.core.ShardOf(id), fsm.Record{Op: fsm.OpErase, ID: id}, "")
 	}
 	err = l.settle(err)
@@ -141,11 +186,11 @@ func (l *loader) add(ctx context.Context, to *shards.Shard, r fsm.Record, id str
 		}
 	}
 	r.Number = l.mark.Indexes[to.Number]
-	t, err := to.Add(write.Bulk, r, nil, false)
+	t, err := to.Add(write.Bulk, r, nil, l.sharesBatches && r.Op == fsm.OpLoadSegment)
 	if err != nil {
 		return err
 	}
-	l.inFlight = append(l.inFlight, load{t, id})
+	l.inFlight = append(l.inFlight, load{t, to, r, id})
 	if len(l.inFlight) < min(loadsInFlightMax, l.runner.QueueBytesMax/loadBytesMax) {
 		return nil
 	}
@@ -185,14 +230,17 @@ func (l *loader) note(x load, status fsm.Status) error {
 	switch status {
 	case fsm.Created, fsm.Renewed, fsm.Unchanged:
 		l.progress.Memberships++
+		if !l.filled[string(x.record.Segment)] { // unlike an assignment, this allocates nothing
+			l.filled[string(x.record.Segment)] = true
+		}
 	case fsm.Suppressed:
-		l.suppressed = append(l.suppressed, x.id)
+		l.suppressed[x.id] = true
 	case fsm.OutOfRange:
 		l.progress.Skipped++
 	case fsm.Outdated:
 		return errOutdated
 	case fsm.SegmentsFull:
-		return hopelessf("there would be more segments than cluster.segments_max: raise it with headcount set")
+		l.crowded = append(l.crowded, x)
 	case fsm.SuppressionsFull:
 		return hopelessf("a shard has as many suppressed users as it can hold: add shards with headcount split")
 	}

@@ -1,17 +1,18 @@
 package resync
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/draft"
 	shared "headcount/internal/resync"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/read"
@@ -23,55 +24,90 @@ const (
 
 	// titlesMax is how many an error names.
 	titlesMax = 20
+
+	// largeLoss is the percentage of its members beyond which a segment that loses them is named, as by an import.
+	largeLoss = 25
+
+	// tidyTimeout bounds how long a run that has failed waits for a full outbox.
+	tidyTimeout = 5 * time.Second
 )
 
 // run makes the cluster equal to PostgreSQL:
 //
-//  1. It sets a mark: it empties its draft, which is an entry for PostgreSQL in every shard, and waits until
+//  1. It sets a mark: it empties an unused title, which is an entry for PostgreSQL in every shard, and waits until
 //     PostgreSQL has those entries. PostgreSQL then has all that the cluster has acknowledged.
 //  2. It counts PostgreSQL's rows, and decides whether to trust them. Only then are writes refused.
 //  3. It sets another mark, and loads the suppressions.
-//  4. It loads one segment after the other into a draft, which then takes the segment's place.
+//  4. It loads each segment into a draft, which then takes the segment's place. Small ones go in groups.
 //
 // Loads bypass the outbox, and a shard refuses them once it has had a write after the mark. The run then sets a new
 // mark and repeats its step. The segments that are done stay equal, because a write reaches both sides.
 //
-// In each shard, a segment is either as it was or as in PostgreSQL. A run that is cut off leaves one draft, which the
-// next one empties. That is a write, so of two runs neither can use a draft that the other has touched.
+// In each shard, a segment is either as it was or as in PostgreSQL. A run that is cut off leaves the drafts of one group,
+// which the next one drops after a mark. That is a write, so of two runs neither can use a draft that the other has touched.
 type run struct {
-	runner   *Runner
-	nodeCtx  context.Context // outlasts a client that goes away
-	force    bool
+	runner  *Runner
+	nodeCtx context.Context // outlasts a client that goes away
+	Options
 	tell     func(shared.Progress)
 	progress shared.Progress
 
 	patience time.Duration // see [patienceDefault]
 	advanced atomic.Bool   // since [run.watch] has last looked
 
-	mark  *shared.Mark // nil: the next step needs a new one
-	flaws shared.Flaws // as of the mark
-	draft string       // the title that was used last
+	mark   *shared.Mark // nil: the next step needs a new one
+	flaws  shared.Flaws // as of the mark
+	unused string       // a title that no segment has
+
+	sharesBatches bool // all leaders take many loads of segments in one
 
 	// The plan.
 	titles    []string
-	sizes     map[string]int64 // in PostgreSQL
-	held      int64            // memberships of the cluster
-	leftovers []string         // drafts of other runs
-	replaced  []string         // [cluster.State.Replaced] when it was made
-	gapNotes  string           // likewise [shared.Flaws.GapNotes]: a later gap may be in a segment that is done
+	sizes     map[string]int64    // in PostgreSQL
+	held      int64               // memberships of the cluster
+	leftovers []string            // drafts of other runs, and of attempts of this one
+	imports   map[string]draft.ID // their drafts on either side, by title
+	replaced  []string            // [cluster.State.Replaced] when it was made, and the keys that spend those
+	gapNotes  string              // likewise [shared.Flaws.GapNotes]: a later gap may be in a segment that is done
 }
 
 func (r *run) do(ctx context.Context) error {
 	ctx, stop := r.watch(ctx)
 	defer stop()
+	if r.Dry {
+		return r.rehearse(ctx)
+	}
 	if err := r.prepare(ctx); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	if err := r.carryOut(ctx); err != nil {
-		_, _, _ = r.runner.WriteEverywhere(r.nodeCtx, emptying(r.draft)) // or the next run does
+		r.tidy()
 		return fmt.Errorf("the cluster is only partly equal to PostgreSQL: %w. Run headcount resync again", err)
 	}
 	return nil
+}
+
+// rehearse makes the plan, and fails where a real run would refuse it.
+func (r *run) rehearse(ctx context.Context) error {
+	force := r.Force
+	r.Force = true // a step that fails keeps none of its progress
+	if err := r.step(ctx, shared.Comparing, r.plan); err != nil {
+		return err
+	}
+	r.Force, r.progress.Warnings = force, nil
+	err := r.judge()
+	r.tell(r.progress)
+	return err
+}
+
+// tidy drops the drafts of a run that has failed.
+func (r *run) tidy() {
+	ctx, cancel := context.WithTimeout(r.nodeCtx, tidyTimeout)
+	defer cancel()
+	if mark, err := r.writeMark(ctx); err == nil {
+		r.mark = &mark
+		_ = r.dropLeftovers(ctx) // or the next run does
+	}
 }
 
 // prepare makes the plan, and then has writes refused. Those in between leave the plan right: a segment that it does not
@@ -97,10 +133,13 @@ func (r *run) prepare(ctx context.Context) error {
 }
 
 func (r *run) carryOut(ctx context.Context) error {
-	for _, r.draft = range r.leftovers {
-		r.mark = nil // setting it empties the draft
-		if err := r.step(ctx, shared.Comparing, func(context.Context) error { return nil }); err != nil {
-			return err
+	// The draft of an import is not loaded, because PostgreSQL's may have users who were erased since. The cluster's may
+	// thus be a part of its list, and must never replace a segment.
+	for title, id := range r.imports {
+		r.replaced = append(r.replaced, id.Mark())
+		spend := func(ctx context.Context) error { return cmp.Or(r.runner.Spend(id, title), ctx.Err()) }
+		if err := r.step(ctx, shared.Comparing, spend); err != nil {
+			return fmt.Errorf("ending the import into %q: %w", title, err)
 		}
 	}
 	if err := r.step(ctx, shared.Suppressions, r.judged(r.loadSuppressions)); err != nil {
@@ -110,30 +149,6 @@ func (r *run) carryOut(ctx context.Context) error {
 		return err
 	}
 	return r.step(ctx, shared.Segments, r.judged(r.finish))
-}
-
-// loadSegments goes on after one for which memory has no room, so that the others lose their erased users. Each such
-// segment costs the run's patience, so those that are no smaller are not tried.
-func (r *run) loadSegments(ctx context.Context) error {
-	var left []string
-	tooLarge := int64(math.MaxInt64)
-	for _, title := range r.titles {
-		if r.sizes[title] >= tooLarge {
-			left = append(left, title)
-			continue
-		}
-		err := r.step(ctx, shared.Segments, r.judged(func(ctx context.Context) error { return r.loadSegment(ctx, title) }))
-		if errors.Is(err, ErrNoRoom) {
-			left, tooLarge = append(left, title), r.sizes[title] // the next mark empties the draft
-		} else if err != nil {
-			return fmt.Errorf("segment %q: %w", title, err)
-		}
-	}
-	if len(left) == 0 {
-		return nil
-	}
-	return fmt.Errorf("memory has no room for a second copy of %d of the segments, such as %q. They are as they were, erased users included, "+
-		"and the others are done. Give the nodes more memory, or add nodes and split", len(left), left[:min(len(left), titlesMax)])
 }
 
 // plan lists the segments of both sides: first those that only the cluster has, which make room for the others.
@@ -153,19 +168,16 @@ func (r *run) plan(ctx context.Context) error {
 	if r.sizes, err = rn.Database.Count(ctx, *r.mark, r.advance); err != nil {
 		return err
 	}
-	r.titles, r.leftovers, r.held, r.replaced, r.gapNotes = nil, nil, 0, document.Replaced, r.flaws.GapNotes
-	r.progress.MembershipsTotal, r.progress.Skipped = 0, 0
+	r.titles, r.leftovers, r.held, r.replaced, r.gapNotes = nil, nil, 0, slices.Clone(document.Replaced), r.flaws.GapNotes
+	r.progress.MembershipsTotal, r.progress.Skipped, r.progress.Shrunk = 0, 0, nil
+	r.imports = make(map[string]draft.ID)
 	for _, s := range counts.Segments {
-		if r.sizes[s.Title] > 0 {
-			r.held += s.UsersCount
-		} else if IsDraft(s.Title) {
-			r.leftovers = append(r.leftovers, s.Title)
-		} else {
-			r.titles, r.held = append(r.titles, s.Title), r.held+s.UsersCount
-		}
+		r.planHeld(s.Title, s.UsersCount)
 	}
 	for _, title := range slices.Sorted(maps.Keys(r.sizes)) {
-		if isName([]byte(title)) {
+		if id, ok := draft.Parse(title); ok {
+			r.imports[title] = id
+		} else if isName([]byte(title)) {
 			r.titles = append(r.titles, title)
 			r.progress.MembershipsTotal += r.sizes[title]
 		} else {
@@ -176,20 +188,42 @@ func (r *run) plan(ctx context.Context) error {
 	return r.judge()
 }
 
+// planHeld adds a segment of the cluster to the plan.
+func (r *run) planHeld(title string, held int64) {
+	copied := r.sizes[title]
+	switch id, isImport := draft.Parse(title); {
+	case isImport:
+		r.imports[title] = id
+		return
+	case copied == 0 && IsDraft(title):
+		r.leftovers = append(r.leftovers, title)
+		return
+	case copied == 0:
+		r.titles = append(r.titles, title)
+	}
+	r.held += held
+	if 100*(held-copied) > largeLoss*held {
+		r.progress.Shrunk = append(r.progress.Shrunk, shared.Shrink{Title: title, Before: held, After: copied})
+	}
+}
+
 // judge fails if there are doubts about PostgreSQL, unless the run is forced.
 func (r *run) judge() error {
 	doubts := doubtsOf(r.flaws, r.held, r.progress.MembershipsTotal)
-	if len(doubts) > 0 && !r.force {
+	if len(doubts) > 0 && !r.Force {
 		return hopelessf("%s. To go on all the same, add --force", strings.Join(doubts, ". "))
 	}
 	r.progress.Warnings = doubts
 	return nil
 }
 
-// judged judges before a step, because any new mark may have found new flaws.
+// judged judges before a step, because any new mark may have found new flaws, and drops what earlier attempts have left.
 func (r *run) judged(do func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		if err := r.judge(); err != nil {
+			return err
+		}
+		if err := r.dropLeftovers(ctx); err != nil {
 			return err
 		}
 		return do(ctx)
@@ -219,7 +253,8 @@ func doubtsOf(s shared.Flaws, held, copied int64) (doubts []string) {
 // wasReplaced reports whether a client has replaced a segment since the plan was made.
 func (r *run) wasReplaced(ctx context.Context) (bool, error) {
 	err := r.runner.Shards.SyncDocument(ctx)
-	return !slices.Equal(r.runner.Document.Newest().Replaced, r.replaced), err
+	isNew := func(key string) bool { return !slices.Contains(r.replaced, key) }
+	return slices.ContainsFunc(r.runner.Document.Newest().Replaced, isNew), err
 }
 
 // finish notes the run in PostgreSQL and in the cluster's document.

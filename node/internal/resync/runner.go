@@ -1,5 +1,5 @@
 // Package resync makes the cluster equal to PostgreSQL: run.go has the order of the steps, step.go repeats each until
-// it succeeds, and load.go writes the records.
+// it succeeds, groups.go chooses the segments that are loaded together, and load.go writes the records.
 package resync
 
 import (
@@ -12,6 +12,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/draft"
 	"headcount/internal/finding"
 	shared "headcount/internal/resync"
 	"headcount/internal/wait"
@@ -33,6 +34,8 @@ type Env struct {
 	Patience      time.Duration // 0: [patienceDefault]
 	// WriteEverywhere writes a record to all shards, and returns its entry in each.
 	WriteEverywhere func(context.Context, ...fsm.Record) (fsm.Status, []write.ShardIndex, error)
+	// Spend keeps the draft of an import from ever replacing a segment.
+	Spend func(id draft.ID, title string) error
 	// ExplainStall says why PostgreSQL may not advance.
 	ExplainStall func() string
 
@@ -55,8 +58,14 @@ type Runner struct {
 	running         atomic.Bool // on this node, which may still be planning
 }
 
+// Options are those of one run.
+type Options struct {
+	Force bool // it goes on in spite of doubts about PostgreSQL
+	Dry   bool // it ends with its plan
+}
+
 // Start begins a run on a node that has the cluster's time, and returns its progress: see [shared.Start].
-func (rn *Runner) Start(nodeCtx context.Context, c *shards.Core, force bool) (io.ReadCloser, error) {
+func (rn *Runner) Start(nodeCtx context.Context, c *shards.Core, o Options) (io.ReadCloser, error) {
 	var err error
 	if rn.Peers.LowestVersion() < peers.VersionPurges {
 		err = rn.Peers.AllHave(peers.VersionPurges)
@@ -74,13 +83,14 @@ func (rn *Runner) Start(nodeCtx context.Context, c *shards.Core, force bool) (io
 	}
 	return shared.Start(nodeCtx, func(ctx context.Context, tell func(shared.Progress)) error {
 		defer rn.end(ctx)
-		rn.Logger.Warn("resync begins", "forced", force)
-		r := &run{runner: rn, nodeCtx: nodeCtx, force: force, tell: tell, draft: newDraftTitle(), patience: cmp.Or(rn.Patience, patienceDefault)}
+		rn.Logger.Warn("resync begins", "forced", o.Force, "dry", o.Dry)
+		r := &run{runner: rn, nodeCtx: nodeCtx, Options: o, tell: tell, unused: newDraftTitle(), patience: cmp.Or(rn.Patience, patienceDefault)}
+		r.sharesBatches = rn.Document.Newest().Version >= peers.VersionUploads
 		if err := r.do(ctx); err != nil {
 			rn.Logger.Warn("resync failed", "err", err)
 			return err
 		}
-		rn.Logger.Info("resync done", "segments", r.progress.Segments, "memberships", r.progress.Memberships, "suppressions", r.progress.Suppressions)
+		rn.Logger.Info("resync done", "dry", o.Dry, "segments", r.progress.Segments, "memberships", r.progress.Memberships, "suppressions", r.progress.Suppressions)
 		return nil
 	}), nil
 }

@@ -68,8 +68,6 @@ func (r *run) step(ctx context.Context, name string, do func(context.Context) er
 	}
 }
 
-func emptying(title string) fsm.Record { return fsm.Record{Op: fsm.OpEmpty, Segment: []byte(title)} }
-
 // setMark writes one, and waits until PostgreSQL has it.
 func (r *run) setMark(ctx context.Context) error {
 	mark, err := r.writeMark(ctx)
@@ -102,7 +100,7 @@ func (r *run) setMark(ctx context.Context) error {
 // writeMark waits while an outbox is full.
 func (r *run) writeMark(ctx context.Context) (shared.Mark, error) {
 	for rn := r.runner; ; {
-		_, version, err := rn.WriteEverywhere(ctx, emptying(r.draft))
+		_, version, err := rn.WriteEverywhere(ctx, fsm.Record{Op: fsm.OpEmpty, Segment: []byte(r.unused)})
 		if refusal, ok := errors.AsType[*fault.NotApplied](err); ok && refusal.OutboxFull && ctx.Err() == nil {
 			wait.Pause(ctx, retryPause)
 			continue

@@ -12,7 +12,6 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"headcount/fsm"
-	"headcount/internal/draft"
 	"headcount/internal/pglayout"
 	"headcount/internal/pgurl"
 	"headcount/internal/resync"
@@ -74,8 +73,8 @@ const (
 
 	// Somebody else may have written an expiry that has a fraction or is infinite.
 	sqlLiveMembers = `
-SELECT id, ceil(date_part('epoch', least(expired_segment, '294276-01-01 UTC')))::bigint
-FROM users WHERE segment = $2 AND `
+SELECT segment, id, ceil(date_part('epoch', least(expired_segment, '294276-01-01 UTC')))::bigint
+FROM users WHERE segment = ANY ($2::text[]) AND `
 
 	// A scan of the table may find nothing for minutes, which looks like a stall. And with the default memory, the
 	// bitmap of a segment on more than 65,000 pages names whole pages, all of whose rows are then read.
@@ -146,7 +145,7 @@ func (r Reader) Suppressions(ctx context.Context, at resync.Mark, visit func(fsm
 }
 
 // Members implements [resync.Database].
-func (r Reader) Members(ctx context.Context, at resync.Mark, title string, visit func([]byte, int64) error) error {
+func (r Reader) Members(ctx context.Context, at resync.Mark, titles []string, visit func(title, id []byte, expiry int64) error) error {
 	return r.read(ctx, at, func(tx pgx.Tx, _ pglayout.Copy) error {
 		if _, err := tx.Exec(ctx, sqlPlanMembers); err != nil {
 			return err
@@ -156,14 +155,9 @@ func (r Reader) Members(ctx context.Context, at resync.Mark, title string, visit
 			return err
 		}
 		sql := sqlLiveMembers + table.Unexpired(`to_timestamp($1::bigint)`)
-		if has, err := drafts.Usable(ctx, tx); err != nil {
-			return err
-		} else if has && draft.Is(title) {
-			sql += ` UNION ALL ` + drafts.SQLMembers + ` AND expiry > $1::bigint`
-		}
-		var id pgtype.DriverBytes
+		var title, id pgtype.DriverBytes
 		var expiry int64
-		return stream(ctx, tx, sql, []any{at.Now, title}, []any{&id, &expiry}, func() error { return visit(id, expiry) })
+		return stream(ctx, tx, sql, []any{at.Now, titles}, []any{&title, &id, &expiry}, func() error { return visit(title, id, expiry) })
 	})
 }
 
