@@ -32,7 +32,7 @@ func (st *state) load(u *upcoming, news *outboxEntry) (s Status) {
 // loadSegment puts a draft in the place of a segment. A draft does not count against the limit of segments until then.
 func (st *state) loadSegment(title, draft []byte) Status {
 	isNew := st.segments[string(title)] == nil && st.segments[string(draft)] != nil
-	if isNew && uint64(len(st.segments)) > st.settings.SegmentsMax {
+	if isNew && uint64(len(st.segments)-len(st.drafts)) > st.settings.SegmentsMax {
 		return SegmentsFull
 	}
 	st.takePlace(title, draft)

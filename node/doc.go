@@ -27,6 +27,7 @@
 //	checks      comparing it with its copy there
 //	health      readiness, findings and vitals
 //	throttle    which bulk senders wait for the copy
+//	uploads     the leases of uploads, and their end
 //
 // # Requests
 //

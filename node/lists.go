@@ -127,15 +127,20 @@ func (n *Node) replace(do func(context.Context) error) ([]ShardIndex, error) {
 		return nil, err
 	}
 	// Every shard has applied it, so what their leaders have now includes it.
-	least, err := n.reader.Latest()
+	version, err := n.latestVersion()
 	if err != nil {
 		return nil, &Unknown{Reason: "the segment was replaced, but the version to read is not known: " + err.Error()}
 	}
+	return version, nil
+}
+
+func (n *Node) latestVersion() ([]ShardIndex, error) {
+	least, err := n.reader.Latest()
 	version := make([]ShardIndex, len(least))
 	for shard, index := range least {
 		version[shard] = ShardIndex{Shard: uint32(shard), Index: index}
 	}
-	return version, nil
+	return version, err
 }
 
 // carryOutPause is after how long a replacement that has failed is tried again.

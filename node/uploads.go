@@ -56,7 +56,11 @@ func (n *Node) EndUpload(id upload.ID) error {
 	if _, err := n.timely(); err != nil {
 		return err
 	}
-	return n.uploads.End(n.ctx, id)
+	if err := n.uploads.End(n.ctx, id); err != nil {
+		return err
+	}
+	n.uploads.AwaitTidy(n.ctx, id)
+	return nil
 }
 
 // ReplaceFromUpload is [Node.Replace] with an upload's draft, which may be empty. sent is how many memberships of the upload

@@ -99,8 +99,8 @@ func (s State) Unexpired(instant string) string {
 	return fmt.Sprintf(`expired_segment > %[1]s AND (expired_segment AT TIME ZONE 'UTC')::date >= (%[1]s AT TIME ZONE 'UTC')::date`, instant)
 }
 
-// sqlTitles steps through the index from one segment to the next.
-const sqlTitles = `
+// SQLTitles steps through the index from one segment to the next.
+const SQLTitles = `
 WITH RECURSIVE titles (title) AS (
     SELECT min(segment) FROM users
     UNION ALL SELECT (SELECT min(segment) FROM users WHERE segment > title) FROM titles WHERE title IS NOT NULL
@@ -109,7 +109,7 @@ WITH RECURSIVE titles (title) AS (
 // Expired is [State.Unexpired] for the rows of all segments that expired before an instant.
 func (s State) Expired(instant string) string {
 	if s.isUsable() {
-		return fmt.Sprintf(`expired_segment < %[1]s AND expires_by < %[1]s + %[2]s AND segment = ANY (ARRAY(%[3]s))`, instant, slack, sqlTitles)
+		return fmt.Sprintf(`expired_segment < %[1]s AND expires_by < %[1]s + %[2]s AND segment = ANY (ARRAY(%[3]s))`, instant, slack, SQLTitles)
 	}
 	return `expired_segment < ` + instant
 }

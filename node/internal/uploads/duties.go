@@ -36,7 +36,7 @@ func (k *Keeper) ExpireLeases(ctx context.Context) {
 		for _, u := range k.Document.Applied().Uploads {
 			grace := min(time.Duration(u.Lease)*time.Second, graceMax)
 			if k.Clock.Now() > u.Renewed+u.Lease && time.Since(leading) > grace {
-				err := k.change(ctx, cluster.UploadChange{ID: u.ID, End: true})
+				err := k.End(ctx, u.ID)
 				k.Logger.Warn("ending an upload whose lease is over", "upload", u.ID.String(), "err", err)
 			}
 		}

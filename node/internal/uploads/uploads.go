@@ -59,7 +59,7 @@ func (k *Keeper) Begin(ctx context.Context, id upload.ID, lease int64, targets [
 		err = k.addTargets(ctx, id, targets)
 	}
 	if err != nil {
-		_ = k.change(ctx, cluster.UploadChange{ID: id, End: true}) // or else its lease ends it
+		_ = k.End(ctx, id) // or else its lease ends it
 	}
 	return err
 }
@@ -93,20 +93,19 @@ func (k *Keeper) addTargets(ctx context.Context, id upload.ID, titles []string) 
 	return err
 }
 
-// draftsWait is for how long [Keeper.End] waits.
-const draftsWait = 3 * time.Second
-
-// End ends an upload, if it is open, and gives the shards a moment to remove its drafts.
+// End ends an upload, if it is open.
 func (k *Keeper) End(ctx context.Context, id upload.ID) error {
-	if err := k.change(ctx, cluster.UploadChange{ID: id, End: true}); err != nil {
-		return err
-	}
+	return k.change(ctx, cluster.UploadChange{ID: id, End: true})
+}
+
+// AwaitTidy gives the shards a moment to remove the drafts of an upload that has ended.
+func (k *Keeper) AwaitTidy(ctx context.Context, id upload.ID) {
+	const draftsWait = 3 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, draftsWait)
 	defer cancel()
 	for ctx.Err() == nil && k.draftSizes()[id] > 0 {
 		wait.Pause(ctx, draftsWait/100)
 	}
-	return nil
 }
 
 // draftSizes returns the members in the drafts of each upload, as far as this node knows.
