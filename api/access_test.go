@@ -91,7 +91,7 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		{"POST /uploads/00000000000003", `{}`, "write ads"},
 		{"POST /uploads/00000000000003", `{"segments":["news"]}`, "write"},
 		{"GET /uploads/00000000000003", "", "write ads"},
-		{"DELETE /uploads/00000000000003", "", "write ads"},
+		{"POST /uploads/00000000000003/end", "", "write ads"},
 		{"POST /segments/news/replace?upload=00000000000003", `{"memberships":0}`, "write"},
 		{"GET /watches", "", "read ads"},
 		{"GET /segments/news/watch", "", "read"},

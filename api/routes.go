@@ -81,7 +81,7 @@ func servedRoutes() []route {
 		{method: "POST", pattern: "/uploads", serve: (*exchange).postUploads, role: access.Write, body: true},
 		{method: "POST", pattern: "/uploads/{upload}", serve: (*exchange).postUpload, role: access.Write, body: true},
 		{method: "GET", pattern: "/uploads/{upload}", serve: (*exchange).getUpload, role: access.Write},
-		{method: "DELETE", pattern: "/uploads/{upload}", serve: (*exchange).deleteUpload, role: access.Write},
+		{method: "POST", pattern: "/uploads/{upload}/end", serve: (*exchange).postUploadEnd, role: access.Write}, // proxies block DELETE
 		{method: "GET", pattern: "/copy", serve: (*exchange).getCopy, role: access.Read | access.Write | access.Members, query: query.Read},
 		{method: "GET", pattern: "/changes", serve: (*exchange).getChanges, role: access.Members, query: query.Changes}, // it audits pages with events
 		{method: "GET", pattern: "/watches", serve: (*exchange).getWatches, role: access.Read, query: query.Read},

@@ -62,7 +62,7 @@ func (x *exchange) getUpload() {
 	x.reply(http.StatusOK, encode.JSON(tally))
 }
 
-func (x *exchange) deleteUpload() {
+func (x *exchange) postUploadEnd() {
 	if id, ok := x.uploadID(); ok {
 		x.replyUpload(id, x.server.uploading.EndUpload(id))
 	}

@@ -113,6 +113,6 @@ func (u *Upload) Tally(ctx context.Context) (t UploadTally, err error) {
 
 // End ends the upload, if it is open. The segments that it has not replaced stay as they are.
 func (u *Upload) End(ctx context.Context) error {
-	_, err := u.client.do(ctx, request{doing: "end the upload", method: http.MethodDelete, path: u.path(), idempotent: true}, nil)
+	_, err := u.client.do(ctx, request{doing: "end the upload", method: http.MethodPost, path: u.path() + "/end", idempotent: true}, nil)
 	return err
 }
