@@ -102,7 +102,7 @@ func TestNoDraftStaysUnnoticed(t *testing.T) {
 	c := harness.StartCluster(t, harness.Settings{Shards: 1, PostgresURL: database, BucketWidth: "1s"})
 	leader := c.LeaderOf(0)
 	frozen := c.Nodes[(slices.Index(c.Nodes, leader)+1)%len(c.Nodes)]
-	abandoned := []string{draft.First().Title("news"), ".resync-A7K2M9QX"} // as a killed import and a killed resync leave them
+	abandoned := []string{draft.First().Title("news"), ".resync-A7K2M9QX"} // as a killed import of 0.5.0 and a killed resync leave them
 	for _, title := range abandoned {
 		harness.Command(t, "put", "--url", leader.Base, "u1", title).Want(t, 0, "created")
 	}
