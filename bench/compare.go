@@ -51,7 +51,7 @@ func (c *compareCommand) define(flags *flag.FlagSet) {
 	flags.IntVar(&c.segments, "segments", 300, "segments, drawn by Zipf's law")
 	flags.StringVar(&c.workload, "workload", "uniform", "its `name`: uniform; day, which is mostly renewals, has the copy to PostgreSQL on, and takes --scale in place of --held and --segments; "+
 		"or night, which imports and replaces a list of --held members")
-	flags.StringVar(&c.steps, "steps", strings.Join(nightSteps, ","), "night: its `steps` in their order, separated by commas")
+	flags.StringVar(&c.steps, "steps", strings.Join(nightSteps, ","), "night: its `steps` in their order, separated by commas; or resync, of --held memberships in --segments segments")
 	c.day.define(flags)
 	flags.StringVar(&c.markdownPath, "markdown", "", "write the tables to this `file` too")
 }
@@ -81,8 +81,8 @@ func (c *compareCommand) validate() error {
 		if missing := peers.PostgresMissing(); missing != "" {
 			return fmt.Errorf("--workload night: install %s", missing)
 		}
-		if slices.ContainsFunc(strings.Split(c.steps, ","), func(step string) bool { return !slices.Contains(nightSteps, step) }) {
-			return fmt.Errorf("--steps: give some of %s", strings.Join(nightSteps, ", "))
+		if c.steps != "resync" && slices.ContainsFunc(strings.Split(c.steps, ","), func(step string) bool { return !slices.Contains(nightSteps, step) }) {
+			return fmt.Errorf("--steps: give resync, or some of %s", strings.Join(nightSteps, ", "))
 		}
 	case c.workload != "uniform":
 		return fmt.Errorf("--workload: there is no %q: give uniform, day or night", c.workload)

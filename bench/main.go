@@ -111,6 +111,12 @@
 //	watch, watched              the list is watched, and same is repeated; the feed must have exactly the difference
 //	small                       import --replace of as many members in lists of 2,500
 //
+// During new, same, later and watched, the list itself gets 100 writes a second, which add strangers and remove members in
+// turns. Those that the replacement has undone are counted. The run fails if --headcount has undone one that was sent after
+// the import's draft showed in the counts.
+//
+// --steps resync only times `headcount resync` of --held memberships in --segments segments, with no other load.
+//
 // # The feed of changes
 //
 // The segments of watching are s10, s11 and so on. The turns begin when their present members have timers. No timer

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -33,6 +34,8 @@ const (
 var (
 	nightPeers = []string{thisProgram, otherProgram}
 	nightSteps = []string{"import", "renewal", "emptying", "new", "same", "sql", "later", "watch", "watched", "small"}
+
+	listReplacements = []string{"new", "same", "later", "watched"}
 )
 
 // nightRun is the workload "night" on one cluster: see the package's comment.
@@ -41,15 +44,17 @@ type nightRun struct {
 	nodes    local.Options
 	database *pgx.Conn
 	members  int
-	first    int   // the number of the list's first member
-	expiry   int64 // of the list
+	first    int             // the number of the list's first member
+	expiry   int64           // of the list
+	segments int             // of the step resync
+	touched  map[string]bool // the users of all single writes to the list
 }
 
 func (c *compareCommand) runNight(ctx context.Context, errs io.Writer) *report.Jobs {
 	found := &report.Jobs{Progress: errs, About: fmt.Sprintf("night: a list of %s members, %d processors", report.Grouped(float64(c.held)), runtime.NumCPU())}
 	for name, program := range map[string]string{thisProgram: c.nodes.Program, otherProgram: c.day.against} {
 		if c.has(name) && program != "" {
-			r := &nightRun{nodes: c.nodes, members: c.held, expiry: time.Now().Unix() + 7*daySeconds}
+			r := &nightRun{nodes: c.nodes, members: c.held, segments: c.segments, touched: map[string]bool{}, expiry: time.Now().Unix() + 7*daySeconds}
 			r.nodes.Program, r.nodes.Postgres, r.nodes.Dir = program, "auto", filepath.Join(c.nodes.Dir, "night-"+name)
 			r.nodes.Settings = r.nodes.Settings.With(local.Settings{"http": {"member_lists: true"}})
 			found.Note(r.run(ctx, name, strings.Split(c.steps, ","), found))
@@ -93,6 +98,8 @@ func (r *nightRun) step(ctx context.Context, step string) error {
 	switch step {
 	case "emptying":
 		return r.empty(ctx, step, "plain")
+	case "resync":
+		return r.resync(ctx)
 	case "watch":
 		return r.measure(ctx, step, func() error { return r.watchList(ctx) })
 	case "import", "renewal":
@@ -113,19 +120,42 @@ func (r *nightRun) step(ctx context.Context, step string) error {
 		return r.measure(ctx, step, func() error { return r.replaceInSQL(ctx, file) })
 	}
 	page, err := r.client.Changes(ctx, client.ChangesQuery{After: "now"})
-	if err == nil {
-		err = r.measure(ctx, step, func() error {
-			said, err := exec.CommandContext(ctx, r.nodes.Program, slices.Concat([]string{"import", "--url", r.cluster.URLs()[0]}, flags, []string{file})...).CombinedOutput()
-			if err != nil {
-				return fmt.Errorf("import: %w: %s", err, said)
-			}
-			return nil
-		})
+	if err != nil {
+		return err
 	}
+	err = r.measure(ctx, step, func() error { return r.command(ctx, "import", append(flags, file)...) })
 	if err != nil || step != "watched" {
 		return err
 	}
 	return r.checkEvents(ctx, page.Next)
+}
+
+// command runs one of the program that is measured.
+func (r *nightRun) command(ctx context.Context, name string, args ...string) error {
+	said, err := exec.CommandContext(ctx, r.nodes.Program, append([]string{name, "--url", r.cluster.URLs()[0]}, args...)...).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("%s: %w: %s", name, err, said)
+	}
+	return nil
+}
+
+// resync times one of many small segments. Each has lost a row, so verify fails unless all were loaded.
+func (r *nightRun) resync(ctx context.Context) error {
+	file := filepath.Join(r.nodes.Dir, "list.csv")
+	if err := r.writeList(file, func(i int) string { return fmt.Sprint("resync-", i%r.segments) }); err != nil {
+		return err
+	}
+	if err := r.command(ctx, "import", "--wait-for-copy", file); err != nil {
+		return err
+	}
+	_, err := r.database.Exec(ctx, `DELETE FROM users WHERE (id, segment) IN (SELECT min(id), segment FROM users WHERE segment LIKE 'resync-%' GROUP BY segment); ANALYZE users`)
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	err = r.command(ctx, "resync")
+	r.found.State(r.name+", resync, s", time.Since(began).Seconds())
+	return err
 }
 
 func nightID(i int) string { return fmt.Sprintf("u%016x", uint64(i)*0x9E3779B97F4A7C15) }
@@ -153,18 +183,29 @@ func (r *nightRun) measure(ctx context.Context, step string, do func() error) er
 	if err != nil {
 		return err
 	}
+	timed := func() error {
+		began, used := time.Now(), r.postgresTime()
+		if err := do(); err != nil {
+			return err
+		}
+		err := r.awaitCopyOfNow(ctx)
+		r.found.State(of+", s", time.Since(began).Seconds())
+		r.found.State(of+", PostgreSQL's CPU time, s", (r.postgresTime() - used).Seconds())
+		return err
+	}
+	var writes []listWrite
 	err = r.beside(ctx, of, nightRate, func() error {
-		return r.probing(ctx, of, func() error {
-			began, used := time.Now(), r.postgresTime()
-			if err := do(); err != nil {
-				return err
+		return r.probing(ctx, of, func() (err error) {
+			if !slices.Contains(listReplacements, step) {
+				return timed()
 			}
-			err := r.awaitCopyOfNow(ctx)
-			r.found.State(of+", s", time.Since(began).Seconds())
-			r.found.State(of+", PostgreSQL's CPU time, s", (r.postgresTime() - used).Seconds())
+			writes, err = r.writingToList(ctx, timed)
 			return err
 		})
 	})
+	if err == nil && len(writes) > 0 {
+		err = r.stateUndone(ctx, of, writes)
+	}
 	if err == nil {
 		err = drive.Sleep(ctx, statisticsDelay)
 	}
@@ -250,19 +291,20 @@ func (r *nightRun) watchList(ctx context.Context) error {
 	return err
 }
 
-// checkEvents wants one for each member who was exchanged.
+// checkEvents wants one for each member who was exchanged. It passes over the users of single writes.
 func (r *nightRun) checkEvents(ctx context.Context, after string) error {
 	want, exchanged := map[string]string{}, r.members/nightExchanged
 	for i := range exchanged {
 		want[nightID(r.first-1-i)], want[nightID(r.first+r.members-1-i)] = "left", "entered"
 	}
+	maps.DeleteFunc(want, func(id, _ string) bool { return r.touched[id] })
 	for more := true; more; {
 		page, err := r.client.Changes(ctx, client.ChangesQuery{After: after, Segments: []string{"list"}, Limit: 10_000})
 		if err != nil {
 			return err
 		}
 		for _, e := range page.Changes {
-			if want[e.ID] != e.Change {
+			if want[e.ID] != e.Change && !r.touched[e.ID] {
 				return fmt.Errorf("the event %+v is wrong or repeated", e)
 			}
 			delete(want, e.ID)

@@ -23,6 +23,9 @@ func TestNight(t *testing.T) {
 			}
 		}
 	}
+	if facts[thisProgram+", watched, later writes to the list"] == 0 {
+		t.Errorf("no write to the list was checked:\n%s", printed)
+	}
 	if missing, stated := facts[thisProgram+", watched, missing events"]; missing != 0 || !stated {
 		t.Errorf("events are missing, or were not checked:\n%s", printed)
 	}
