@@ -77,6 +77,10 @@ func (x *exchange) replaceFromUpload(title []byte) {
 		sent, err = strconv.ParseUint(literal, 10, 64)
 		return err == nil
 	}
+	if !x.asked.Upload.Replaces() {
+		x.problem(problem.BadRequest, "only an upload of the kind replace can replace a segment")
+		return
+	}
 	if x.offered(x.server.uploading) && x.readFields(usage, decode.Literal("memberships", usage, take)) && x.isTimely() {
 		x.subject = string(title)
 		reached, err := x.server.uploading.ReplaceFromUpload(x.asked.Upload, x.subject, sent)

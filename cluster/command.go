@@ -174,6 +174,9 @@ func (s *State) apply(c Command) (*State, error) {
 	if n.Settings.Replicas > 0 && !n.IsPlaced() {
 		n.adoptPlacement()
 	}
+	if n.AwaitsResync() && !s.AwaitsResync() { // the shards were set back, and have forgotten writes that uploads must not undo
+		n.Uploads = nil
+	}
 	n.Revision++
 	return n, nil
 }

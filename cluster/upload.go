@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 
 	"headcount/internal/draft"
@@ -46,8 +47,11 @@ func (s *State) changeUpload(c UploadChange) error {
 	s.Uploads = slices.Clone(s.Uploads)
 	switch u := s.Upload(c.ID); {
 	case c.End:
-		s.Uploads = slices.DeleteFunc(s.Uploads, func(u Upload) bool { return u.ID == c.ID })
+		s.endUpload(c.ID)
 	case u == nil && c.Lease > 0:
+		if len(s.Uploads) >= UploadsMax {
+			s.endStalest(c.Renewed - upload.LeaseDefault)
+		}
 		if len(s.Uploads) >= UploadsMax {
 			return refuse("%d uploads are open: wait until one has ended", UploadsMax)
 		}
@@ -56,4 +60,16 @@ func (s *State) changeUpload(c UploadChange) error {
 		u.Renewed, u.Failure = c.Renewed, c.Failure
 	}
 	return nil
+}
+
+func (s *State) endUpload(id upload.ID) {
+	s.Uploads = slices.DeleteFunc(s.Uploads, func(u Upload) bool { return u.ID == id })
+}
+
+// endStalest ends the upload whose last renewal is the oldest, if that was before an instant. So abandoned uploads with long
+// leases keep out no others.
+func (s *State) endStalest(before int64) {
+	if u := slices.MinFunc(s.Uploads, func(a, b Upload) int { return cmp.Compare(a.Renewed, b.Renewed) }); u.Renewed < before {
+		s.endUpload(u.ID)
+	}
 }

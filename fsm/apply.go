@@ -8,7 +8,6 @@ import (
 
 	"headcount/fsm/internal/table"
 	"headcount/internal/pace"
-	"headcount/internal/upload"
 )
 
 // Status is what became of one record.
@@ -251,7 +250,6 @@ func (st *state) applyRecord(u *upcoming, news *outboxEntry) (s Status, isNews b
 	case OpReplace:
 		return Replaced, st.replace(&u.record)
 	case OpLoadMember, OpLoadSuppression, OpLoadSegment:
-		st.endUploads(upload.ID.Replaces) // their drafts lack the writes that a resync brings back
 		return st.load(u, news), false
 	default:
 		panic(fmt.Sprintf("fsm: op %d is decoded but not applied", u.record.Op))

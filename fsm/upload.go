@@ -25,6 +25,9 @@ const (
 	targetBytes   = 512 // about the most that one takes of Go's heap
 )
 
+// draftsMax bounds those of one segment. Each repeats its writes in the outbox, where an entry must fit into a frame.
+const draftsMax = 16
+
 // openUpload is a shard's part of an upload.
 type openUpload struct {
 	id        upload.ID
@@ -81,7 +84,7 @@ func (st *state) applyUploaded(u *upcoming, news *outboxEntry) (s Status, isNews
 	case up == nil:
 		return Outdated, false
 	case r.Op == OpEndUpload:
-		st.endUploads(func(other upload.ID) bool { return other == id })
+		st.endUpload(up)
 		return Unchanged, false
 	case r.Op == OpAddTarget:
 		return st.addTarget(up, string(r.Segment)), false
@@ -100,7 +103,13 @@ func (st *state) addTarget(up *openUpload, title string) Status {
 	if _, known := up.targets[title]; known {
 		return Unchanged
 	}
-	if len(up.targets) >= targetsMax || st.targetCount() >= allTargetsMax {
+	drafts := 0
+	for _, other := range st.uploads {
+		if other.targets[title].stage == upload.Open {
+			drafts++
+		}
+	}
+	if drafts >= draftsMax || len(up.targets) >= targetsMax || st.targetCount() >= allTargetsMax {
 		return SegmentsFull
 	}
 	up.setStage(title, upload.Open)
@@ -191,16 +200,11 @@ func (st *state) closeTarget(up *openUpload, title string, stage upload.Stage) {
 	st.dropTombstones(up.targets[title].removed)
 }
 
-// endUploads leaves the drafts, because each needs an entry of its own in the outbox: see [Machine.Uploads].
-func (st *state) endUploads(ends func(upload.ID) bool) {
-	st.uploads = slices.DeleteFunc(st.uploads, func(up *openUpload) bool {
-		if !ends(up.id) {
-			return false
-		}
-		st.dropTombstones(up.erased)
-		for _, t := range up.targets {
-			st.dropTombstones(t.removed)
-		}
-		return true
-	})
+// endUpload leaves the drafts, because each needs an entry of its own in the outbox: see [Machine.SpentDrafts].
+func (st *state) endUpload(up *openUpload) {
+	st.uploads = slices.DeleteFunc(st.uploads, func(other *openUpload) bool { return other == up })
+	st.dropTombstones(up.erased)
+	for _, t := range up.targets {
+		st.dropTombstones(t.removed)
+	}
 }

@@ -24,18 +24,27 @@ func (m *Machine) UploadProgress(id upload.ID, title string) upload.Progress {
 	return upload.Progress{Tally: up.tally, Stage: cmp.Or(t.stage, upload.Unnamed)}
 }
 
-// Uploads returns those that are open, and the titles of the drafts that no upload can use any more.
-func (m *Machine) Uploads() (open []upload.ID, spent []string) {
+// Uploads returns those that are open.
+func (m *Machine) Uploads() (open []upload.ID) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	for _, up := range m.mu.state.uploads {
+		open = append(open, up.id)
+	}
+	return open
+}
+
+// SpentDrafts returns the titles of the drafts that their uploads cannot use any more. It visits all targets.
+func (m *Machine) SpentDrafts() []string {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	drafts := maps.Clone(m.mu.state.drafts)
 	for _, up := range m.mu.state.uploads {
-		open = append(open, up.id)
 		for _, t := range up.targets {
 			if t.stage == upload.Open {
 				delete(drafts, string(t.draft))
 			}
 		}
 	}
-	return open, slices.Collect(maps.Keys(drafts))
+	return slices.Collect(maps.Keys(drafts))
 }

@@ -204,8 +204,7 @@ func (x *uploadTrial) end(up *plainUpload) {
 	x.open = slices.DeleteFunc(x.open, func(other *plainUpload) bool { return other == up })
 	x.send(within(up.id, fsm.Record{Op: fsm.OpEndUpload}))
 	for _, s := range x.family {
-		_, spent := s.Uploads()
-		for _, title := range spent {
+		for _, title := range s.SpentDrafts() {
 			x.sendTo(s, empty(title))
 		}
 	}
@@ -288,5 +287,16 @@ func TestDraftsOfUploadsLeaveRoomForOtherSegments(t *testing.T) {
 		within(id, put("bob", "new", noon+day))), fsm.Created, fsm.Created, fsm.Created, fsm.SegmentsFull)
 	if old, added := s.UploadProgress(id, "vip").Stage, s.UploadProgress(id, "new").Stage; old != upload.Open || added != upload.NoRoom {
 		t.Errorf("the stages are %d and %d", old, added)
+	}
+}
+
+func TestASegmentHasFewDrafts(t *testing.T) {
+	s := newShard(t)
+	for i := range uint64(17) {
+		id, want := upload.ID(2*i+3), fsm.Unchanged
+		if i == 16 {
+			want = fsm.SegmentsFull
+		}
+		s.wantStatuses(s.write(noon, beginUpload(id, i), addTarget(id, "vip")), fsm.Unchanged, want)
 	}
 }

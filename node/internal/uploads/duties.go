@@ -21,9 +21,9 @@ const (
 	// graceMax is how long a new leader waits for the renewals that an outage has held up, unless a lease is shorter.
 	graceMax = 2 * time.Minute
 
-	// Uploads wait while memory is short, because the sweep may yet free the last list that was replaced.
-	shortMax         = 10 * time.Second
-	shortMaxSweeping = 2 * time.Minute
+	// Uploads wait while memory is short, and longer if the sweep may yet free an old list or a draft.
+	shortMax = 10 * time.Second
+	sweepMax = 2 * time.Minute
 
 	// erasuresFree is how many an upload that adds may remember while memory is full: about a megabyte.
 	erasuresFree = 100_000
@@ -45,44 +45,56 @@ func (k *Keeper) ExpireLeases(ctx context.Context) {
 
 // FreeMemory gives up one upload after the other while memory stays short. It is a duty of the cluster group's leader.
 func (k *Keeper) FreeMemory(ctx context.Context) {
-	since := time.Now()
+	var freed time.Time
+	since, last := time.Now(), k.Document.Applied()
 	wait.Every(ctx, lookEvery, func() {
-		shortage := k.Capacity.Shortage()
-		if shortage != "" && !k.Capacity.IsFull() && time.Since(since) < k.patience() {
-			return
+		state := k.Document.Applied()
+		if mayFree(last, state) {
+			freed = time.Now()
 		}
-		since = time.Now()
+		last = state
+		shortage, waited := k.Capacity.Shortage(), time.Since(since)
 		if shortage == "" {
+			since = time.Now()
 			return
 		}
-		if id := k.largest(); id != 0 {
+		id, members := k.largest()
+		isOverdue := waited > sweepMax || waited > shortMax && time.Since(freed) > sweepMax
+		switch {
+		case id == 0:
+			since = time.Now()
+		case isOverdue, members > 0 && k.Capacity.IsFull():
 			k.giveUp(ctx, id, shortage)
+			since = time.Now()
 		}
 	})
 }
 
-func (k *Keeper) patience() time.Duration {
-	if slices.ContainsFunc(k.Shards.Core().Replicas(), func(r *replica.Replica) bool { return r.Machine.IsReclaiming() }) {
-		return shortMaxSweeping
-	}
-	return shortMax
+// mayFree reports whether a list was replaced or given up between two documents.
+func mayFree(before, after *cluster.State) bool {
+	return !slices.Equal(before.Replaced, after.Replaced) ||
+		slices.ContainsFunc(before.Uploads, func(u cluster.Upload) bool { return u.ID.Replaces() && u.Failure == "" && !after.NeedsUpload(u.ID) })
 }
 
-// largest returns the upload whose end frees the most memory, or 0.
-func (k *Keeper) largest() upload.ID {
+// largest returns the upload whose end frees the most memory, or 0, and the size of its drafts.
+func (k *Keeper) largest() (id upload.ID, members int64) {
 	costly := slices.DeleteFunc(slices.Clone(k.Document.Applied().Uploads), func(u cluster.Upload) bool {
 		return u.Failure != "" || !u.ID.Replaces() && !k.remembersTooMuch(u.ID)
 	})
 	if len(costly) == 0 {
-		return 0
+		return 0, 0
 	}
 	sizes := k.draftSizes()
-	return slices.MaxFunc(costly, func(a, b cluster.Upload) int { return cmp.Compare(sizes[a.ID], sizes[b.ID]) }).ID
+	id = slices.MaxFunc(costly, func(a, b cluster.Upload) int { return cmp.Compare(sizes[a.ID], sizes[b.ID]) }).ID
+	return id, sizes[id]
 }
 
 func (k *Keeper) remembersTooMuch(id upload.ID) bool {
+	if !k.Capacity.IsFull() {
+		return false
+	}
 	p, err := k.Reader.UploadProgress(id, "")
-	return err == nil && p.Erasures > erasuresFree && k.Capacity.IsFull()
+	return err == nil && p.Erasures > erasuresFree
 }
 
 func (k *Keeper) giveUp(ctx context.Context, id upload.ID, cause string) {
@@ -92,9 +104,14 @@ func (k *Keeper) giveUp(ctx context.Context, id upload.ID, cause string) {
 
 // Tidy removes from a shard the uploads that have ended, and the drafts that are spent. It is a duty of the shard's leader.
 func (k *Keeper) Tidy(ctx context.Context, r *replica.Replica) {
+	var searched time.Time
 	for ctx.Err() == nil {
 		changed := k.Document.Changed()
-		if err := k.tidy(ctx, r); err != nil {
+		removed, err := k.removeEnded(ctx, r)
+		if err == nil && (removed || time.Since(searched) >= lookEvery) {
+			searched, err = time.Now(), k.emptySpent(ctx, r)
+		}
+		if err != nil {
 			k.Logger.Debug("an upload is not removed yet", "shard", r.Shard, "err", err)
 		}
 		select {
@@ -105,20 +122,24 @@ func (k *Keeper) Tidy(ctx context.Context, r *replica.Replica) {
 	}
 }
 
-func (k *Keeper) tidy(ctx context.Context, r *replica.Replica) error {
-	open, spent := r.Machine.Uploads()
-	if over := slices.DeleteFunc(open, k.Document.Newest().NeedsUpload); len(over) > 0 {
-		if err := k.Members.Sync(ctx); err != nil { // they may have begun only just now
-			return err
-		}
-		for _, id := range slices.DeleteFunc(over, k.Document.Newest().NeedsUpload) {
-			if err := k.write(ctx, r, fsm.Record{Op: fsm.OpEndUpload, Upload: uint64(id)}); err != nil {
-				return err
-			}
-		}
-		_, spent = r.Machine.Uploads()
+func (k *Keeper) removeEnded(ctx context.Context, r *replica.Replica) (removed bool, _ error) {
+	over := slices.DeleteFunc(r.Machine.Uploads(), k.Document.Newest().NeedsUpload)
+	if len(over) == 0 {
+		return false, nil
 	}
-	for _, title := range spent {
+	if err := k.Members.Sync(ctx); err != nil { // they may have begun only just now
+		return false, err
+	}
+	for _, id := range slices.DeleteFunc(over, k.Document.Newest().NeedsUpload) {
+		if err := k.write(ctx, r, fsm.Record{Op: fsm.OpEndUpload, Upload: uint64(id)}); err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+func (k *Keeper) emptySpent(ctx context.Context, r *replica.Replica) error {
+	for _, title := range r.Machine.SpentDrafts() {
 		if err := k.write(ctx, r, fsm.Record{Op: fsm.OpEmpty, Segment: []byte(title)}); err != nil {
 			return err
 		}

@@ -61,13 +61,19 @@ func (k *Keeper) Begin(ctx context.Context, id upload.ID, lease int64, targets [
 	if err != nil {
 		_ = k.End(ctx, id) // or else its lease ends it
 	}
+	if errors.As(err, new(*fault.NotFound)) { // a client would take that for a node without uploads
+		return &fault.NotApplied{Reason: err.Error(), RetryAfter: time.Second}
+	}
 	return err
 }
 
 // Renew begins the lease anew, and adds targets.
 func (k *Keeper) Renew(ctx context.Context, id upload.ID, targets []string) error {
-	if err := k.change(ctx, cluster.UploadChange{ID: id}); err != nil {
-		return err
+	// A document that changes all the time would keep replacements from beginning.
+	if u := k.Document.Newest().Upload(id); u == nil || u.Renewed != k.Clock.Now() {
+		if err := k.change(ctx, cluster.UploadChange{ID: id}); err != nil {
+			return err
+		}
 	}
 	if err := k.CheckOpen(ctx, id); err != nil {
 		return err
@@ -86,7 +92,7 @@ func (k *Keeper) addTargets(ctx context.Context, id upload.ID, titles []string) 
 	status, _, err := k.WriteEverywhere(ctx, records...)
 	switch status {
 	case fsm.SegmentsFull:
-		return fault.Refusedf("the open uploads have named too many segments: replace fewer at once")
+		return &fault.NotApplied{RetryAfter: 5 * time.Second, Reason: "the open uploads have named too many segments, or one of these too often: wait until some have ended"}
 	case fsm.Outdated:
 		return ended(id, unknownCause)
 	}
