@@ -105,11 +105,21 @@ func importFiles(ctx context.Context, o tools.ImportOptions, flags importFlags, 
 	if err != nil {
 		return err
 	}
-	files, err := tools.OpenFiles(ctx, paths, *like)
-	if err != nil {
-		return err
+	var files *tools.Files
+	o.Segment = like.Segment
+	err = tools.OpenAndImport(ctx, o, func() (_ tools.Source, _ string, err error) {
+		if files, err = tools.OpenFiles(ctx, paths, *like); err != nil {
+			return nil, "", err
+		}
+		return files, files.Only(), checkInputs(files, o)
+	})
+	if files != nil {
+		files.Close()
 	}
-	defer files.Close()
+	return err
+}
+
+func checkInputs(files *tools.Files, o tools.ImportOptions) error {
 	for _, output := range [...]string{o.Refused, o.State} {
 		if output != "" && files.Covers(output) {
 			return wrongUsage("%s is part of what is to be imported: give --refused and --state other files, outside the imported folders", output)
@@ -121,6 +131,5 @@ func importFiles(ctx context.Context, o tools.ImportOptions, flags importFlags, 
 	for _, name := range files.LeftOut() {
 		fmt.Fprintf(o.Out, "left out %s: its name marks it as hidden or unfinished\n", name)
 	}
-	o.From, o.File = files, files.Only()
-	return tools.Import(ctx, o)
+	return nil
 }

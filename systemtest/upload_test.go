@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -12,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -19,7 +19,6 @@ import (
 	"headcount/internal/finding"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/postgres"
-	"headcount/tools"
 )
 
 // interrupting runs a command, and calls meanwhile before the first request whose URI has some words.
@@ -102,24 +101,22 @@ func TestAnImportUndoesNothingThatCameLater(t *testing.T) {
 func TestAnErasureStandsWhileASourceIsSilentOrAnImportRests(t *testing.T) {
 	harness.ParallelLight(t)
 	s := startSite(t, harness.Settings{})
-	from, to := io.Pipe()
-	begun := make(chan struct{})
-	url := s.through(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
-		node.ServeHTTP(w, r)
-		if r.URL.Path == "/uploads" {
-			close(begun)
-		}
-	})
-	go func() {
-		<-begun
-		s.run("rm", "bob")
-		_, err := io.WriteString(to, "id,segment,expiry\nann,vip,never\nbob,vip,never\n")
-		to.CloseWithError(err)
-	}()
-	if err := tools.Import(t.Context(), tools.ImportOptions{URL: url, From: &tools.File{From: from}, Replace: true, Out: io.Discard}); err != nil {
+	pipe := filepath.Join(t.TempDir(), "pipe")
+	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s.awaitMembers("ann")
+	named := sync.OnceFunc(func() {
+		s.run("rm", "bob")
+		s.put("vip", "30d", "al")
+		harness.WriteText(t, "id,expiry\nann,never\nbob,never\n", pipe)
+	})
+	harness.Command(t, "import", "--replace", "--segment", "vip", pipe, "--url", s.through(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		node.ServeHTTP(w, r)
+		if strings.HasPrefix(r.URL.Path, "/uploads/") {
+			named()
+		}
+	})).Want(t, 0, "replaced")
+	s.awaitMembers("al", "ann")
 
 	command := importing(t, "cy,vip di,vip", "--state", filepath.Join(t.TempDir(), "state"))
 	harness.Command(t, append(command, "--url", s.through(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
@@ -130,7 +127,7 @@ func TestAnErasureStandsWhileASourceIsSilentOrAnImportRests(t *testing.T) {
 	}))...).Want(t, 1, "start the import again")
 	s.run("rm", "cy")
 	s.run(command...).Want(t, 0, "kept 1 erasure")
-	s.awaitMembers("ann", "di")
+	s.awaitMembers("al", "ann", "di")
 }
 
 func TestAnAbandonedUploadGoesByItself(t *testing.T) {

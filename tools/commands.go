@@ -38,6 +38,12 @@ func EnvironmentCredentials() Credentials { return dial.FromEnvironment() }
 // Import posts the memberships of a source. It may be interrupted and started again.
 func Import(ctx context.Context, o ImportOptions) error { return importer.Run(ctx, o) }
 
+// OpenAndImport is [Import] with the From and the File that open returns. It does not undo what is written while open waits,
+// as for a pipe, unless there is a State.
+func OpenAndImport(ctx context.Context, o ImportOptions, open func() (from Source, file string, err error)) error {
+	return importer.OpenAndRun(ctx, o, open)
+}
+
 // Sync makes a segment equal to a saved audience.
 func Sync(ctx context.Context, o ImportOptions, name, title string) error {
 	return importer.Sync(ctx, o, name, title)

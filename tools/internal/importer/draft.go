@@ -15,11 +15,11 @@ import (
 // tidyTimeout bounds the wait for a request that is under way at an interruption, and for the removal of a draft.
 const tidyTimeout = 10 * time.Second
 
-// lingering returns a context that ends tidyTimeout after ctx. A request that was cut off could still be applied later,
+// lingering returns a context that ends a while after ctx. A request that was cut off could still be applied later,
 // and make a draft again that has been removed. Nodes of earlier releases would keep that.
-func lingering(ctx context.Context) (context.Context, func()) {
+func lingering(ctx context.Context, while time.Duration) (context.Context, func()) {
 	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(ctx, func() { time.AfterFunc(tidyTimeout, cancel) })
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(while, cancel) })
 	return later, func() { stop(); cancel() }
 }
 

@@ -3,13 +3,11 @@
 package importer
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"strconv"
 	"time"
@@ -18,7 +16,6 @@ import (
 	"headcount/internal/draft"
 	"headcount/internal/schema"
 	"headcount/tools/internal/dial"
-	"headcount/tools/internal/display"
 	"headcount/tools/internal/source"
 )
 
@@ -40,6 +37,9 @@ type Options struct {
 	DryRun  bool      // reads all, and posts nothing
 	Out     io.Writer // takes the report, and the progress bar if it is a terminal
 
+	// Segment is a title that the source is known to have. With Replace, writes to it stand even before its first record is read.
+	Segment string
+
 	FullSpeed   bool // it does not wait for the copy in PostgreSQL to keep up
 	WaitForCopy bool // it ends only when member lists have all of it
 
@@ -57,7 +57,19 @@ type Options struct {
 // Refused records do not stop it. They are reported, and the error at the end says how many.
 //
 // With Replace it reads the whole source before it posts anything, into a temporary file if the source is large.
-func Run(ctx context.Context, o Options) (err error) {
+func Run(ctx context.Context, o Options) error {
+	return OpenAndRun(ctx, o, func() (source.Source, string, error) { return o.From, o.File, nil })
+}
+
+// OpenAndRun is [Run] with the From and the File that open returns. Opening a pipe waits for its first bytes, so the upload
+// begins before that, unless the source is needed to check a state file.
+func OpenAndRun(ctx context.Context, o Options, open func() (source.Source, string, error)) (err error) {
+	opensFirst := o.DryRun || o.State != ""
+	if opensFirst {
+		if o.From, o.File, err = open(); err != nil {
+			return err
+		}
+	}
 	if o.DryRun {
 		return dryRun(ctx, o)
 	}
@@ -65,41 +77,31 @@ func Run(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
-	headcount := m.headcount
-	defer headcount.Close()
-	file := stateFile{path: o.State}
-	cluster := ""
-	if o.State != "" {
-		if err := firstAnswer(ctx, headcount, firstAnswerMax); err != nil {
-			return err
-		}
-		status, err := headcount.Cluster(ctx)
-		if problem, ok := errors.AsType[*client.Problem](err); err != nil && (!ok || problem.Status != http.StatusForbidden) {
-			return err
-		}
-		cluster = cmp.Or(status.Cluster.Incarnation, o.URL) // only operators may be told which it is
-	}
-	state, err := file.read(o.From.Name(), cluster)
-	if err != nil {
+	defer m.headcount.Close()
+	if err := m.resume(ctx); err != nil {
 		return err
 	}
-	if state.Mark == "" {
-		state.Records, state.Refused, state.Began = 0, 0, m.began // the source is read from the beginning
-	} else {
-		fmt.Fprintf(o.Out, "going on after %s, as %s says\n", display.Counted(state.Records, "record"), o.State)
-	}
-	m.file, m.state, m.refused = file, state, state.Refused
-	m.resumed = state.Mark != ""
-	if o.Refused != "" {
-		if m.refusals, err = openRefusals(o.Refused, m.resumed); err != nil {
+	return m.run(ctx, func(ctx context.Context) (err error) {
+		if !opensFirst {
+			if m.o.From, m.o.File, err = open(); err != nil {
+				return err
+			}
+		}
+		return m.postAll(ctx)
+	})
+}
+
+func (m *importer) postAll(ctx context.Context) (err error) {
+	if m.o.Refused != "" {
+		if m.refusals, err = openRefusals(m.o.Refused, m.resumed); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, m.refusals.Close()) }()
 	}
-	if o.Replace {
-		return m.run(ctx, m.replace)
+	if m.o.Replace {
+		return m.replace(ctx)
 	}
-	return m.run(ctx, m.add)
+	return m.add(ctx)
 }
 
 // run does an import within its upload, and at the pace of the copy.
@@ -107,6 +109,9 @@ func (m *importer) run(ctx context.Context, do func(context.Context) error) erro
 	return m.paced(ctx, func(ctx context.Context) error {
 		m.beginLease(ctx)
 		defer m.endLease(ctx)
+		if _, isLive := m.o.From.(*source.Table); isLive {
+			<-m.lease.begun // a query must not see a user whose erasure the upload misses
+		}
 		return do(ctx)
 	})
 }
@@ -134,7 +139,7 @@ func (m *importer) add(ctx context.Context) error {
 	if err == nil {
 		unsettled = m.headcount.Settle(ctx) // or a request that was given up could undo what follows the import
 	}
-	m.bar.Clear()
+	m.hideBar()
 	err = m.o.named(interrupted(ctx, err))
 	if err != nil && m.window.err == nil && m.read == 0 {
 		return err // nothing has happened
@@ -145,7 +150,9 @@ func (m *importer) add(ctx context.Context) error {
 		return fmt.Errorf("%w (start the import again: nothing is counted twice)", err)
 	}
 	if m.answered {
-		unsettled = errors.Join(unsettled, m.tellLater(ctx))
+		if err := m.tellLater(ctx); err != nil && unsettled == nil {
+			unsettled = fmt.Errorf("all records were acknowledged, but import them again if the cluster was restored meanwhile: %w", err)
+		}
 	}
 	if err := errors.Join(m.file.remove(), unsettled); err != nil {
 		return err
@@ -217,8 +224,7 @@ type importer struct {
 
 // readAll refuses the source's bad records, and calls take with the others.
 func (m *importer) readAll(ctx context.Context, doing string, take func(*source.Found) error) error {
-	m.bar = m.newBar(ctx, doing)
-	m.bar.More = m.pace.describe
+	m.show(m.newBar(ctx, doing), m.pace.describe)
 	f := new(source.Found) // one for all, since it escapes
 	return source.ReadLabelled(ctx, m.o.From, m.state.Mark, func(found source.Found) error {
 		if !m.answered { // only now, so that a file that cannot be read needs no cluster

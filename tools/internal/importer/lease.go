@@ -17,6 +17,8 @@ import (
 
 const (
 	renewEvery = 30 * time.Second
+	// addingLease is long because such an upload holds little memory, and a pipe cannot be read again.
+	addingLease = 2 * time.Hour
 	// namedAtOnce keeps a request within the 64 KiB that a proxy may allow.
 	namedAtOnce = 400
 )
@@ -39,8 +41,11 @@ type lease struct {
 
 // beginLease does not wait. The caller ends the lease with [importer.endLease].
 func (m *importer) beginLease(ctx context.Context) {
-	l := &lease{begun: make(chan struct{}), titles: make(chan string, listsMax), named: make(chan error, 1)}
+	l := &lease{begun: make(chan struct{}), titles: make(chan string, listsMax+1), named: make(chan error, 1)}
 	m.lease = l
+	if m.o.Replace && m.o.Segment != "" {
+		l.titles <- m.o.Segment
+	}
 	ctx, l.stop = context.WithCancel(ctx)
 	resumed := m.state.Upload
 	l.running.Go(func() {
@@ -77,9 +82,14 @@ func (m *importer) beginUpload(ctx context.Context, resumed string) (*client.Upl
 		m.say("warning: the upload of the earlier run has ended, so this run brings back the users in its input who were erased since that began")
 	}
 	o := client.UploadOptions{Replace: m.o.Replace}
-	if m.o.State != "" {
+	switch {
+	case m.o.State != "":
 		o.Lease = upload.LeaseMax * time.Second
+	case !m.o.Replace:
+		o.Lease = addingLease
 	}
+	ctx, done := lingering(ctx, time.Second) // to learn the ID, or only its lease could end the upload
+	defer done()
 	return m.headcount.BeginUpload(ctx, o)
 }
 
@@ -125,10 +135,6 @@ func (l *lease) renew(ctx context.Context) {
 // endLease ends the upload, unless a state file has it for the next run.
 func (m *importer) endLease(ctx context.Context) {
 	l := m.lease
-	select {
-	case <-l.begun:
-	case <-time.After(time.Second): // an upload that begins after all is left to its lease
-	}
 	l.stop()
 	l.running.Wait()
 	if l.upload == nil || m.state.Upload == l.upload.ID() && m.file.exists() {

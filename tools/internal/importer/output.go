@@ -35,6 +35,24 @@ func (o *output) say(format string, args ...any) {
 	fmt.Fprintf(o.to, format+"\n", args...)
 }
 
+// Write lets others print beside the goroutines that call say.
+func (o *output) Write(p []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.to.Write(p)
+}
+
+// show puts a bar in the place of the present one. more may be nil.
+func (o *output) show(bar display.Bar, more func() string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.bar.Clear()
+	o.bar = bar
+	o.bar.More = more
+}
+
+func (o *output) hideBar() { o.show(display.Bar{}, nil) }
+
 func (o *output) advance(records int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -40,8 +40,7 @@ func (m *importer) replace(ctx context.Context) error {
 		}
 		return err
 	})
-	m.bar.Clear()
-	m.bar = display.Bar{}
+	m.hideBar()
 	titles := lists.spool.Keys()
 	if err = m.o.named(interrupted(ctx, err)); err == nil {
 		err = m.checkLists(ctx, lists, titles)
@@ -50,10 +49,9 @@ func (m *importer) replace(ctx context.Context) error {
 		m.remarks()
 		return fmt.Errorf("%w; nothing was replaced", err)
 	}
-	m.bar = display.NewBar(m.o.Out, "replacing", lists.records)
-	m.bar.More = m.pace.describe
+	m.show(display.NewBar(m.o.Out, "replacing", lists.records), m.pace.describe)
 	err = m.replaceAll(ctx, lists, titles)
-	m.bar.Clear()
+	m.hideBar()
 	m.report(time.Since(began))
 	m.warnOfSkipped(lists)
 	if err == nil {
@@ -118,7 +116,7 @@ func (m *importer) tryLimits(ctx context.Context, titles []string, latest source
 	if _, err := m.headcount.Empty(ctx, m.unusedDraft(latest.Segment)); err != nil {
 		return interrupted(ctx, fmt.Errorf("trying to remove a temporary segment before the upload: %w", err))
 	}
-	requests, done := lingering(ctx)
+	requests, done := lingering(ctx, tidyTimeout)
 	defer done()
 	m.beginDraft(latest.Segment)
 	err := m.fillDraft(ctx, requests, func(take func(*source.Found) error) error { return take(&latest) })
@@ -128,7 +126,7 @@ func (m *importer) tryLimits(ctx context.Context, titles []string, latest source
 
 // replaceAll replaces the segments in order. Its error says which were replaced.
 func (m *importer) replaceAll(ctx context.Context, lists *lists, titles []string) error {
-	requests, done := lingering(ctx)
+	requests, done := lingering(ctx, tidyTimeout)
 	defer done()
 	var deserted []string // because of errNobodyLeft
 	replaced, refused := 0, 0

@@ -32,7 +32,7 @@ func (m *importer) report(took time.Duration) {
 	if m.hasLists() {
 		read = display.Counted(source.ProgressOf(m.o.From).Records, "record") + " with " + read
 	}
-	fmt.Fprintf(m.o.Out, "read %s in %s (%.0f/s): %d created, %d renewed, %d unchanged, %d expired, %d refused\n",
+	fmt.Fprintf(m.output, "read %s in %s (%.0f/s): %d created, %d renewed, %d unchanged, %d expired, %d refused\n",
 		read, took.Round(time.Millisecond), float64(m.read)/took.Seconds(),
 		m.total.Created, m.total.Renewed, m.total.Unchanged, m.total.Expired, m.refused)
 	m.remarks()
@@ -55,54 +55,54 @@ func (m *importer) counted(n int64) string {
 func (m *importer) remarks() {
 	p := source.ProgressOf(m.o.From)
 	if p.Warning != "" {
-		fmt.Fprintf(m.o.Out, "warning: %s\n", p.Warning)
+		fmt.Fprintf(m.output, "warning: %s\n", p.Warning)
 	}
 	if p.UnwantedFiles > 0 {
-		fmt.Fprintf(m.o.Out, "skipped %s because of --where\n", display.Counted(p.UnwantedFiles, "file"))
+		fmt.Fprintf(m.output, "skipped %s because of --where\n", display.Counted(p.UnwantedFiles, "file"))
 	}
 	if p.Unwanted > 0 {
-		fmt.Fprintf(m.o.Out, "skipped %s because of --where\n", display.Counted(p.Unwanted, "record"))
+		fmt.Fprintf(m.output, "skipped %s because of --where\n", display.Counted(p.Unwanted, "record"))
 	}
 	if p.Records == 0 && (p.Unwanted > 0 || p.UnwantedFiles > 0) {
-		fmt.Fprintln(m.o.Out, "warning: no record meets --where: check the spelling of its values, and repeat the flag to give several")
+		fmt.Fprintln(m.output, "warning: no record meets --where: check the spelling of its values, and repeat the flag to give several")
 	}
 	if n := p.EmptyLists; n > 0 {
-		fmt.Fprintf(m.o.Out, "skipped %s with an empty list of segments\n", display.Counted(n, "record"))
+		fmt.Fprintf(m.output, "skipped %s with an empty list of segments\n", display.Counted(n, "record"))
 	}
 	if m.total.Deleted+m.total.Absent > 0 {
-		fmt.Fprintf(m.o.Out, "ended %s; %d more were not there\n", display.Counted(m.total.Deleted, "membership"), m.total.Absent)
+		fmt.Fprintf(m.output, "ended %s; %d more were not there\n", display.Counted(m.total.Deleted, "membership"), m.total.Absent)
 	}
 	if m.total.Suppressed > 0 {
-		fmt.Fprintf(m.o.Out, "left out %s of suppressed users\n", m.counted(m.total.Suppressed))
+		fmt.Fprintf(m.output, "left out %s of suppressed users\n", m.counted(m.total.Suppressed))
 	}
 	if m.total.Superseded > 0 {
-		fmt.Fprintf(m.o.Out, "left out %s that newer writes have superseded\n", m.counted(m.total.Superseded))
+		fmt.Fprintf(m.output, "left out %s that newer writes have superseded\n", m.counted(m.total.Superseded))
 	}
 	if m.total.Expired > 0 && m.total.Created+m.total.Renewed+m.total.Unchanged == 0 {
-		fmt.Fprintln(m.o.Out, `warning: all memberships had expired, so none counts: if the column has the times of events, add the lifetime to them, or say "--columns ,,-" and --expires-in`)
+		fmt.Fprintln(m.output, `warning: all memberships had expired, so none counts: if the column has the times of events, add the lifetime to them, or say "--columns ,,-" and --expires-in`)
 	}
 	if m.trimmed > 0 {
-		fmt.Fprintf(m.o.Out, "cut the spaces around %s: --verbatim keeps them\n", display.Counted(m.trimmed, "name"))
+		fmt.Fprintf(m.output, "cut the spaces around %s: --verbatim keeps them\n", display.Counted(m.trimmed, "name"))
 	}
 	if p.Cleaned > 0 {
-		fmt.Fprintf(m.o.Out, "cut the invisible characters %U around %s, such as %+.130q: the cluster may have the untrimmed names too, from the API or an earlier import; --verbatim keeps them\n",
+		fmt.Fprintf(m.output, "cut the invisible characters %U around %s, such as %+.130q: the cluster may have the untrimmed names too, from the API or an earlier import; --verbatim keeps them\n",
 			p.Invisible, display.Counted(p.Cleaned, "name"), p.FirstCleaned)
 	}
 	if m.noExpiry > 0 {
-		fmt.Fprintf(m.o.Out, "%s had no expiry and got the cluster's default: --expires-in gives another\n", m.counted(int64(m.noExpiry)))
+		fmt.Fprintf(m.output, "%s had no expiry and got the cluster's default: --expires-in gives another\n", m.counted(int64(m.noExpiry)))
 	}
 	if m.neverRefused {
-		fmt.Fprintln(m.o.Out, "warning: nodes before release 0.4.0 say that never is too far ahead: upgrade them, or give an expiry")
+		fmt.Fprintln(m.output, "warning: nodes before release 0.4.0 say that never is too far ahead: upgrade them, or give an expiry")
 	}
 	if m.permanent > 0 {
-		fmt.Fprintf(m.o.Out, "%s will never expire\n", m.counted(int64(m.permanent)))
+		fmt.Fprintf(m.output, "%s will never expire\n", m.counted(int64(m.permanent)))
 	}
 	if m.far > 0 && (m.o.DryRun || m.farRefused) {
-		fmt.Fprintf(m.o.Out, "warning: the expiry of %s is more than 400 days ahead, first in %s (%s): a cluster refuses that unless write.lifetime_max is raised; for a file, --cap-expiry 365d shortens it\n",
+		fmt.Fprintf(m.output, "warning: the expiry of %s is more than 400 days ahead, first in %s (%s): a cluster refuses that unless write.lifetime_max is raised; for a file, --cap-expiry 365d shortens it\n",
 			m.counted(int64(m.far)), m.firstFar.place, m.firstFar.Expiry.Time().Format(time.DateOnly))
 	}
 	if m.refused > importRefusedShown && m.refusals == nil {
-		fmt.Fprintf(m.o.Out, "and %s: --refused FILE takes all of them\n", display.Counted(m.refused-importRefusedShown, "more refused record"))
+		fmt.Fprintf(m.output, "and %s: --refused FILE takes all of them\n", display.Counted(m.refused-importRefusedShown, "more refused record"))
 	}
 	m.tellLosses()
 }

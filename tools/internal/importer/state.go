@@ -1,16 +1,20 @@
 package importer
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"net/http"
 	"os"
 	"path/filepath"
 	"time"
 
 	"headcount/internal/durable"
+	"headcount/tools/internal/display"
 )
 
 // stateEvery is how often the state file is written, at most.
@@ -29,6 +33,32 @@ type importState struct {
 	Upload string    `json:"upload,omitempty"` // its ID, if the cluster has one
 }
 
+// resume reads the state file, if the import has one.
+func (m *importer) resume(ctx context.Context) error {
+	if m.o.State == "" {
+		return nil
+	}
+	if err := firstAnswer(ctx, m.headcount, firstAnswerMax); err != nil {
+		return err
+	}
+	status, err := m.headcount.Cluster(ctx)
+	if err != nil && !hasStatus(err, http.StatusForbidden) { // only operators may be told which cluster it is
+		return err
+	}
+	m.file = stateFile{path: m.o.State}
+	state, err := m.file.read(m.o.From.Name(), cmp.Or(status.Cluster.Incarnation, m.o.URL))
+	if err != nil {
+		return err
+	}
+	if state.Mark == "" {
+		state.Records, state.Refused, state.Began = 0, 0, m.began // the source is read from the beginning
+	} else {
+		m.say("going on after %s, as %s says", display.Counted(state.Records, "record"), m.o.State)
+	}
+	m.state, m.refused, m.resumed = state, state.Refused, state.Mark != ""
+	return nil
+}
+
 // stateFile keeps the state of one import. Without a path it does nothing.
 type stateFile struct {
 	path    string
@@ -38,9 +68,6 @@ type stateFile struct {
 // read returns the state of an interrupted import from the source into the cluster.
 func (f *stateFile) read(source, cluster string) (importState, error) {
 	state := importState{Source: source, Cluster: cluster}
-	if f.path == "" {
-		return state, nil
-	}
 	data, err := os.ReadFile(f.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if _, err := os.Stat(filepath.Dir(f.path)); err != nil {

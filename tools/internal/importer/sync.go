@@ -17,7 +17,7 @@ import (
 //
 // The upload begins before the audience is listed, so a user who is erased in between does not come back.
 func Sync(ctx context.Context, o Options, name, title string) error {
-	o.Replace = true
+	o.Replace, o.Segment = true, title
 	m, err := dialImporter(o)
 	if err != nil {
 		return err
@@ -53,7 +53,6 @@ func Sync(ctx context.Context, o Options, name, title string) error {
 }
 
 func (m *importer) sync(ctx context.Context, expression, title string) error {
-	m.lease.titles <- title
 	if err := m.lease.awaitNamed(); err != nil {
 		return err
 	}
@@ -63,13 +62,13 @@ func (m *importer) sync(ctx context.Context, expression, title string) error {
 	if err := m.listInto(ctx, lists, expression, record); err != nil {
 		return err
 	}
-	requests, done := lingering(ctx)
+	requests, done := lingering(ctx, tidyTimeout)
 	defer done()
 	err := m.replaceOne(ctx, requests, lists, title, true)
 	if err == nil {
 		_ = m.tellLater(ctx) // the replacement has checked the upload
 	}
-	if !errors.Is(err, errNobodyLeft) {
+	if !errors.Is(err, errNobodyLeft) || lists.records > 0 {
 		return err
 	}
 	// Without an upload, only a draft with members can replace a segment.
