@@ -22,6 +22,10 @@ type Copy struct {
 
 	// FeedAhead is by how many seconds the ids of events are ahead of the cluster's time. It only grows.
 	FeedAhead int64 `json:"feedAhead,omitempty"`
+
+	Incomplete Incomplete `json:"incomplete,omitzero"`
+	// Recent are the last replacements that have ended, from version 17 on: see [State.SettleReplacements].
+	Recent []Replacement `json:"recent,omitempty"`
 }
 
 // Check is a comparison of the cluster with its copy. Times are Unix seconds.
@@ -47,6 +51,11 @@ type CopyChange struct {
 	Checked   *Check `json:"checked,omitempty"`
 	Noticed   *Check `json:"noticed,omitempty"` // by a member list: only At and Differing
 	FeedAhead int64  `json:"feedAhead,omitempty"`
+
+	// From version 17 on.
+	Emptied    string      `json:"emptied,omitempty"`    // a title, which is no longer incomplete
+	Incomplete *Incomplete `json:"incomplete,omitempty"` // more of them
+	Revision   uint64      `json:"revision,omitempty"`   // goes with that: any other document ignores it
 }
 
 func (c *Copy) apply(change CopyChange) {
@@ -80,6 +89,8 @@ func (c *Copy) dismiss(f *finding.Finding) {
 	case f == nil:
 	case f.Code == finding.WebhooksHeld:
 		c.WebhooksHeld = false
+	case f.Code == finding.SegmentIncomplete && f.Latest >= c.Incomplete.At:
+		c.Incomplete = Incomplete{}
 	case f.Code == finding.PostgresDiffers:
 		c.askForCheck()
 	case f.Code == finding.PostgresReplaced:

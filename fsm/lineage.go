@@ -102,11 +102,22 @@ func (m *Machine) Owned(index uint64, id []byte) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	l := &m.mu.state.lineage
+	return l.had(m.mu.state.keyOf(id), l.depthAt(index))
+}
+
+// Depth returns how many splits had halved this shard's users at an index.
+func (m *Machine) Depth(index uint64) int {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.mu.state.lineage.depthAt(index)
+}
+
+func (l *lineage) depthAt(index uint64) int {
 	depth := len(l.cuts)
 	for depth > l.inherited && l.cuts[depth-1].index > index {
 		depth--
 	}
-	return l.had(m.mu.state.keyOf(id), depth)
+	return depth
 }
 
 // OutboxAfter returns, by shard, the indexes that PostgreSQL must have before it gets anything of this outbox:

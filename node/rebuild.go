@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -14,6 +15,7 @@ import (
 	"headcount/backup"
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/draft"
 	"headcount/node/internal/datadir"
 	"headcount/node/internal/groups"
 	"headcount/node/internal/peers"
@@ -126,8 +128,8 @@ func seedSuccessor(o Options, groupsDir string, from origin, tell Survey) (*data
 			who.Invited = append(who.Invited, f.ID)
 		}
 	}
-	parent, pending := &who.Document.Birth.Ancestors[0], cmp.Or(from.document.Replacement, new(cluster.Replacement))
-	var lastRows []uint64 // by shard
+	parent := &who.Document.Birth.Ancestors[0]
+	var lastRows, replaced []uint64 // by shard
 	err := from.each(tell, func(shard int, m *fsm.Machine) error {
 		name := groups.ShardName(uint32(shard))
 		shared := m.Index()
@@ -136,14 +138,15 @@ func seedSuccessor(o Options, groupsDir string, from origin, tell Survey) (*data
 		}
 		parent.Indexes, who.Groups = append(parent.Indexes, shared), append(who.Groups, name)
 		m.LimitOutboxAfter(lastRows)
-		lastRows = append(lastRows, m.OutboxLast())
-		m.Fork(incarnation, m.Index()+read.ForkGap, pending.Number)
+		lastRows, replaced = append(lastRows, m.OutboxLast()), append(replaced, m.Shape().Replaced)
+		m.Fork(incarnation, m.Index()+read.ForkGap, 0)
 		return raftgroup.Seed(offlineGroup(o, groupsDir, name, m), m.Index(), o.Self.ID)
 	})
 	for _, old := range from.document.Shards { // now: loading may have found one more
 		who.Document.Shards = append(who.Document.Shards, cluster.Shard{Voters: []string{o.Self.ID}, Parent: old.Parent})
 	}
 	if err == nil {
+		who.Document.SettleReplacements(slices.Min(replaced), slices.Max(replaced), draft.Is)
 		err = raftgroup.Seed(offlineGroup(o, groupsDir, groups.ClusterName, cluster.MachineOf(who.Document)), 1, o.Self.ID)
 	}
 	return who, err

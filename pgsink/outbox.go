@@ -63,6 +63,14 @@ type ClusterOutbox interface {
 	Overtaken(index uint64)
 }
 
+// recoverable is what the [ClusterOutbox] of a node also has.
+type recoverable interface {
+	// Parts returns n if the shard had one in n users at an entry, or 0 unless all nodes know receipts and notes of erasures.
+	Parts(entry uint64) uint64
+	// Revision is at least the number of each replacement that this node has heard of.
+	Revision() uint64
+}
+
 type plainOutbox struct{ Outbox }
 
 func (plainOutbox) HashKey() [16]byte     { return [16]byte{} }

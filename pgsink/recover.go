@@ -37,7 +37,7 @@ func (r *run) recoverCursor(ctx context.Context) error {
 		}
 	}
 	if r.writer.Cursor.Position().Aside.Through > acked {
-		if err := r.recoverAhead(ctx, acked); err != nil {
+		if err := r.recoverAhead(ctx); err != nil {
 			return err
 		}
 	}
@@ -86,7 +86,7 @@ func (r *run) lookForOthers(ctx context.Context) error {
 		return nil
 	}
 	var others int
-	const sql = `SELECT count(DISTINCT incarnation) FROM headcount_cursor WHERE incarnation <> $1`
+	const sql = `SELECT count(DISTINCT incarnation) FROM headcount_cursor WHERE incarnation <> $1 AND updated_at > 'epoch'`
 	if err := r.sink.db.Get(ctx, database.SQL(sql, r.stream.Incarnation), &others); err != nil {
 		return fmt.Errorf("look for other clusters' cursors: %w", err)
 	}
@@ -104,14 +104,16 @@ var errSetBackAgain = fmt.Errorf("%w: PostgreSQL's cursor is ahead of the shard'
 // recoverAhead handles a cursor that is ahead of what was acknowledged. Mostly, this leader
 // or one before it could not acknowledge its last flushes. But if the cursor is beyond
 // everything that they can have flushed, the log was set back: its entries up to the cursor,
-// present or future, are not those that PostgreSQL has. Then the cursor goes back to what
-// the log says is in PostgreSQL, and no further: the window may hold deletions of what only
-// PostgreSQL still has.
-func (r *run) recoverAhead(ctx context.Context, acked uint64) error {
+// present or future, are not those that PostgreSQL has. Then the cursor goes back to where
+// the two logs part, and no further: what is copied twice would undo what only PostgreSQL still has.
+func (r *run) recoverAhead(ctx context.Context) error {
 	aside := r.writer.Cursor.Position().Aside
 	// Asked after the cursor was read: so a leader that has been deposed without knowing it
 	// gets an error, and does not take the next leader's cursor for one beyond the log.
 	reach, err := r.outbox.Reach(ctx)
+	if aside.AwaitsParents() { // that job is in no log
+		reach = max(reach, pglayout.ParentsEntry)
+	}
 	switch {
 	case err != nil:
 		return fmt.Errorf("%w: %w", outbox.Err, err)
@@ -122,11 +124,11 @@ func (r *run) recoverAhead(ctx context.Context, acked uint64) error {
 		return errSetBackAgain
 	}
 	r.reportAhead(Gap{From: reach, To: aside.Through})
-	back := writer.With(aside.Until(reach)) // a replacement must not be done twice
-	if len(back.Aside.Jobs) == 0 || back.At.Index() < acked {
-		back = writer.After(acked)
+	back := writer.Flush{To: writer.With(aside.Until(reach))}
+	if r.writer.KeepsRecords() { // the next revision may be on the disks, and not applied yet
+		back.Finally = r.noteRepeats(outbox.Repeats{After: reach, Number: r.revision + 1})
 	}
-	if err := r.writer.Write(ctx, writer.Flush{To: back}); err != nil {
+	if err := r.writer.Write(ctx, back); err != nil {
 		return fmt.Errorf("take the cursor back: %w", err)
 	}
 	r.recovery.tookBack = true

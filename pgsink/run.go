@@ -27,6 +27,7 @@ type run struct {
 	stream   Stream
 	outbox   ClusterOutbox
 	forks    []Fork
+	revision uint64 // see [recoverable]; when the leadership began
 	logger   *slog.Logger
 	writer   *writer.Writer
 	acker    *outbox.Acker // of the session
@@ -67,9 +68,13 @@ func (s *Sink) newRun(st Stream, ob Outbox, forks []Fork) *run {
 	if cluster, ok := ob.(ClusterOutbox); ok {
 		r.outbox = cluster
 	}
+	var parts func(uint64) uint64
+	if node, ok := ob.(recoverable); ok {
+		parts, r.revision = node.Parts, node.Revision()
+	}
 	r.failures.backoff = s.o.backoff()
 	r.writer = writer.New(s.writers, writer.Shard{
-		Incarnation: st.Incarnation, Number: st.Shard, HashKey: r.outbox.HashKey(), Owns: ob.Owns,
+		Incarnation: st.Incarnation, Number: st.Shard, HashKey: r.outbox.HashKey(), Owns: ob.Owns, Parts: parts,
 		Upgraded: r.outbox.TakesLargeLists, Committed: r.committed, Logger: r.logger,
 	})
 	return r

@@ -53,6 +53,10 @@ func (r *run) runSession(ctx context.Context) error {
 	if err := r.recoverCursor(ctx); err != nil {
 		return err
 	}
+	repeats, err := r.readRepeats(ctx)
+	if err != nil {
+		return err
+	}
 	cursor, o, stats := r.writer.Cursor.Position().At, r.sink.o, &r.sink.stats
 	stats.reached(r.stream, cursor.Index())
 	r.acker = outbox.NewAcker(r.outbox, outbox.AckOptions{
@@ -70,9 +74,8 @@ func (r *run) runSession(ctx context.Context) error {
 	defer r.writer.SetBehind(false)
 
 	s := &session{run: r, writer: r.writer}
-	s.reader = &outbox.Reader{Outbox: r.outbox, Watches: r.writer.Watches(), Linger: r.sink.linger, KeepsSuppressions: r.keepsSuppressions}
+	s.reader = &outbox.Reader{Outbox: r.outbox, Watches: r.writer.Watches(), Linger: r.sink.linger, KeepsSuppressions: r.keepsSuppressions, Repeats: repeats}
 	next := work{state: stateJobs}
-	var err error
 	if cursor >= 0 {
 		next, err = s.prepare(ctx, cursor.Index(), firstIdleCheck)
 	}

@@ -123,7 +123,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "after a split, the child copies before its parent",
-		file: "pgsink/ancestors.go", old: "if theirs.Index() >= index {", new: "if theirs.Index() >= index*0 {",
+		file: "pgsink/ancestors.go", old: "if theirs.Through >= index &&", new: "if theirs.Through >= index*0 &&",
 		test: "./systemtest -run TestPostgresFollowsSplitsInOrder",
 	},
 	{
@@ -133,7 +133,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "a large replacement brings back a user whose erasure has overtaken it",
-		file: "pgsink/internal/jobs/sweep.go", old: "erased[id] > s.job.Entry", new: "erased[id] > s.job.Entry<<32",
+		file: "pgsink/internal/jobs/sweep.go", old: "(id)) > s.job.Entry", new: "(id)) > s.job.Entry<<32",
 		test: "./pgsink -short",
 	},
 	{

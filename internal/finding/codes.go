@@ -79,6 +79,8 @@ const (
 	UpkeepFailing    Code = "postgres-upkeep-failing"
 	WebhooksHeld     Code = "webhooks-held"
 	RecordsRejected  Code = "records-rejected"
+
+	SegmentIncomplete Code = "segment-incomplete"
 )
 
 // Kind is what all findings of one code have in common.
@@ -106,6 +108,7 @@ var Kinds = []Kind{
 	{Code: PostgresGap, Severity: Critical, Lasts: true, Advice: "restore PostgreSQL to a later time, or repeat those writes and run headcount verify --close-gaps; see docs/POSTGRES.md"},
 	{Code: RowsRefused, Severity: Critical, Lasts: true, Advice: "read the errors in that table, remove their cause, and release the rows; see docs/POSTGRES.md"},
 	{Code: PostgresDiffers, Severity: Critical, Lasts: true, Acts: true, Advice: "headcount verify names rows; repair them as docs/POSTGRES.md says, and run headcount dismiss postgres-differs to have the copy checked again"},
+	{Code: SegmentIncomplete, Severity: Critical, Lasts: true, Acts: true, Advice: "import them again with --replace, or empty them; to use them as they are, run headcount dismiss segment-incomplete"},
 	{Code: ResyncNeeded, Severity: Critical, Lasts: true, Event: true, Advice: "run headcount resync"},
 	{Code: ResyncRunning, Severity: Critical, Advice: "wait for it, or stop the command headcount resync"},
 	{Code: WebhookLost, Severity: Critical, Lasts: true, Event: true, Advice: "see that the receiver lists the members anew and forgets all other users, who may have been erased; then dismiss this"},

@@ -19,6 +19,17 @@ type Job struct {
 	Titles  []string `json:"titles"`  // of all segments that the entry changes whole
 	Steps   int      `json:"steps"`   // of the entry that are done
 	Through uint64   `json:"through"` // up to here, the database has its writes; 0 until all steps are done
+
+	// Parents says that it has no steps, and stands for the jobs of the shards that this one was split from. It is the first.
+	Parents bool `json:"parents,omitempty"`
+}
+
+// ParentsEntry is that of a job with Parents. A child's own entries come after that of its split.
+const ParentsEntry = 1
+
+// AwaitsParents reports whether the jobs of other shards may still write this one's users.
+func (a Aside) AwaitsParents() bool {
+	return len(a.Jobs) > 0 && a.Jobs[0].Parents && a.Jobs[0].Through == 0
 }
 
 // SQLAside gives the argument of [ParseAside] for a row c of the cursors. It is NULL if the schema has no such column.

@@ -136,7 +136,7 @@ func (db *Database) List(ctx context.Context, q Query, incarnation string, judge
 	defer context.AfterFunc(db.ctx, cancel)()
 
 	var v View
-	tx, err := db.await(ctx, incarnation, func(p pglayout.Progress) (err error) {
+	tx, err := db.await(ctx, incarnation, q.Expr.Titles, func(p pglayout.Progress) (err error) {
 		v, err = judge(ctx, p)
 		return err
 	})
@@ -164,7 +164,7 @@ func (db *Database) List(ctx context.Context, q Query, incarnation string, judge
 }
 
 // await returns a snapshot that judge accepts. It holds no connection between its attempts.
-func (db *Database) await(ctx context.Context, incarnation string, judge func(pglayout.Progress) error) (pgx.Tx, error) {
+func (db *Database) await(ctx context.Context, incarnation string, titles []string, judge func(pglayout.Progress) error) (pgx.Tx, error) {
 	for began := time.Now(); ; {
 		var has pglayout.Copy
 		tx, err := db.Start(ctx)
@@ -180,6 +180,9 @@ func (db *Database) await(ctx context.Context, incarnation string, judge func(pg
 			err = errGap
 		case err == nil:
 			err = judge(has.Progress)
+		}
+		if err == nil {
+			err = RequireWhole(ctx, tx, titles)
 		}
 		if err == nil {
 			return tx, nil

@@ -187,18 +187,21 @@ func (k *Checker) Notice(ctx context.Context, titles []string) {
 // Findings say what the last check and the lists since then have found, and whether that check is too long ago.
 func (k *Checker) Findings(s *cluster.State) (found []finding.Finding) {
 	if c := s.Copy.Check; len(c.Differing) > 0 && !s.AwaitsResync() {
-		titles := fmt.Sprintf("%q", c.Differing[:min(len(c.Differing), titlesShown)])
-		if len(c.Differing) > titlesShown {
-			titles += " and more"
-		}
-		found = append(found, finding.New(finding.PostgresDiffers, "PostgreSQL and the cluster differ in the segments %s, so their lists may lack members, and their events may be wrong", titles).
+		found = append(found, finding.New(finding.PostgresDiffers, "PostgreSQL and the cluster differ in the segments %s, so their lists may lack members, and their events may be wrong", someOf(c.Differing)).
 			At(max(c.At, c.NoticedAt)))
 	}
 	if since := k.unchecked(s.Copy); s.Copy.Claimed != 0 && k.Every > 0 && since > 2*k.Every+time.Hour {
 		found = append(found, finding.New(finding.CheckOverdue, "the copy in PostgreSQL has not been compared with the cluster for %v", since.Round(time.Hour)).
 			MayFollow("", finding.PostgresDown, finding.PostgresBehind))
 	}
-	return found
+	return append(found, incompleteFindings(s.Copy.Incomplete)...)
+}
+
+func someOf(titles []string) string {
+	if len(titles) > titlesShown {
+		return fmt.Sprintf("%q and more", titles[:titlesShown])
+	}
+	return fmt.Sprintf("%q", titles)
 }
 
 // Census is [read.Reader.Census] of a cluster whose changes all pass the outbox.

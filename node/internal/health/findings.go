@@ -12,6 +12,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/finding"
+	"headcount/internal/pgurl"
 	"headcount/internal/wait"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
@@ -141,6 +142,11 @@ func (mn *Monitor) Dismiss(ctx context.Context, code, node string) error {
 			return &fault.Refused{Reason: fmt.Sprintf("%s follows from %s and ends with it, so it was not dismissed", code, f.Cause)}
 		}
 		found = true
+		if f.Code == finding.SegmentIncomplete {
+			if err := mn.Checks.AcceptIncomplete(ctx, state); err != nil {
+				return &fault.NotApplied{Reason: "nothing was dismissed, because PostgreSQL must know: " + pgurl.Discreet(err), RetryAfter: time.Second}
+			}
+		}
 		if err := mn.Members.Propose(ctx, cluster.Command{Finding: &finding.Change{Dismiss: &f}}); err != nil {
 			return err
 		}

@@ -121,6 +121,17 @@ func (o *Outbox) Owns(entry uint64, id []byte) bool {
 	return document.FirstShardOf(s.Birth, id) == first && o.of.Machine.Owned(entry, id)
 }
 
+// Parts returns n if this shard had one in n users at an entry. It is 0 until [peers.VersionUploads] is in force.
+func (o *Outbox) Parts(entry uint64) uint64 {
+	if o.of.Document.Newest().Version < peers.VersionUploads {
+		return 0
+	}
+	return uint64(o.of.birth().Shards) << o.of.Machine.Depth(entry)
+}
+
+// Revision returns that of the cluster's document, by which replacements are numbered.
+func (o *Outbox) Revision() uint64 { return o.of.Document.Newest().Revision }
+
 // After is [fsm.Machine.OutboxAfter].
 func (o *Outbox) After() map[uint32]uint64 { return o.of.Machine.OutboxAfter() }
 

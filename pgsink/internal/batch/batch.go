@@ -24,6 +24,15 @@ type Entry struct {
 	rows    int // that it has in the outbox
 	records int // that it has in the batch
 	steps   []feed.Step
+	changes []Change // that were expanded
+}
+
+// Change is that of a whole segment.
+type Change struct {
+	Title  string
+	Entry  uint64
+	Number uint64 // of the replacement, if it is one
+	Midway bool   // only a part of it is done
 }
 
 // Decode needs a batch with its Indexes. A suppression becomes an erasure with an expiry.
@@ -87,6 +96,14 @@ func (b Batch) OutboxRows() (rows int) {
 func (b Batch) Steps() (all []feed.Step) {
 	for _, e := range b.Entries {
 		all = append(all, e.steps...)
+	}
+	return all
+}
+
+// Changes returns those that [Batch.Expand] has turned into records.
+func (b Batch) Changes() (all []Change) {
+	for _, e := range b.Entries {
+		all = append(all, e.changes...)
 	}
 	return all
 }

@@ -21,11 +21,11 @@ func (b Batch) Expand(known Segments, owns Owns, recordsMax int) Batch {
 	x := expansion{segments: known, owns: owns, room: recordsMax, watches: b.watches}
 	expanded := Batch{watches: b.watches, expanded: ChangedSegments(b.Records)}
 	for e, records := range b.All() {
-		x.time, x.steps = e.Time, nil
+		x.time, x.steps, x.changes = e.Time, nil, nil
 		if !x.addEntry(e.Index, records) {
 			break
 		}
-		e.records, e.steps = len(x.records)-len(expanded.Records), x.steps
+		e.records, e.steps, e.changes = len(x.records)-len(expanded.Records), x.steps, x.changes
 		expanded.Records, expanded.Entries = x.records, append(expanded.Entries, e)
 	}
 	return expanded
@@ -57,6 +57,7 @@ type expansion struct {
 	watches feed.Watches
 	time    int64       // of the entry that is being added
 	steps   []feed.Step // of the same
+	changes []Change    // likewise
 }
 
 // addEntry reports whether it could add all of the records. If not, the expansion is of no further use.
@@ -77,6 +78,9 @@ func (x *expansion) addChange(index uint64, change fsm.Record) bool {
 	x.room -= len(ended) + 2*len(renamed)
 	if x.room < 0 || ended == nil || renamed == nil && change.Op == fsm.OpReplace {
 		return false
+	}
+	for _, title := range [...][]byte{change.Segment, change.With} {
+		x.changes = append(x.changes, Change{Title: Text(title), Entry: index, Number: change.Number})
 	}
 	op := feed.Empty
 	if change.Op == fsm.OpReplace {

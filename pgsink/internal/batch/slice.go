@@ -8,13 +8,14 @@ type Slice struct {
 	OutboxRows int
 	Effect     Effect
 	Steps      []feed.Step
+	Changes    []Change
 
 	// The effect again, for all slices but the first. Early has the rows of users who are in no slice before.
 	Early, Late Effect
 }
 
 func (b Batch) fold() Slice {
-	return Slice{Index: b.Index(), OutboxRows: b.OutboxRows(), Effect: Fold(b.Records), Steps: b.Steps()}
+	return Slice{Index: b.Index(), OutboxRows: b.OutboxRows(), Effect: Fold(b.Records), Steps: b.Steps(), Changes: b.Changes()}
 }
 
 // Slices cuts a batch without changes of whole segments into up to n slices of about the same size. If many users

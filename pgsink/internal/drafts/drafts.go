@@ -19,6 +19,9 @@ import (
 	"headcount/pgsink/internal/database"
 )
 
+// NotesPrefix begins the titles of the rows that are no chunks, but notes of erasures: see writer.Erasures. No segment has such a title.
+const NotesPrefix = "\terased "
+
 const (
 	// SQLUsable says whether the table is to be used. Once it has been, a role that lacks a privilege gets an error.
 	SQLUsable = `
@@ -26,11 +29,14 @@ SELECT coalesce(pg_relation_size(t) > 0 OR current_setting('server_encoding') = 
     AND (SELECT bool_and(has_table_privilege(t, p)) FROM unnest('{SELECT, INSERT, UPDATE, DELETE}'::text[]) AS p), false)
 FROM to_regclass('headcount_drafts') AS t`
 
-	// SQLAppend takes a shard, a title, IDs and expiries.
+	// SQLInsert takes a shard, a title, IDs and expiries.
 	// A number has the shard in its lowest bits. The clock keeps it from being used again.
-	SQLAppend = `
+	SQLInsert = `
 INSERT INTO headcount_drafts
-SELECT greatest((SELECT max(number) / 4096 + 1 FROM headcount_drafts), date_part('epoch', now())::bigint * 1000) * 4096 + $1::integer, $2::text, $3::text[], $4::bigint[]
+SELECT greatest((SELECT max(number) / 4096 + 1 FROM headcount_drafts), date_part('epoch', now())::bigint * 1000) * 4096 + $1::integer, $2::text, $3::text[], $4::bigint[]`
+
+	// SQLAppend is the same, but notes who has left only if there are members.
+	SQLAppend = SQLInsert + `
 WHERE $4 IS NOT NULL OR EXISTS (SELECT FROM headcount_drafts WHERE expiries IS NOT NULL AND $2 IN ('', segment))`
 
 	sqlChunked = `(SELECT number, segment, unnest(ids) AS id, unnest(expiries) AS expiry FROM headcount_drafts WHERE expiries IS NOT NULL) AS k`

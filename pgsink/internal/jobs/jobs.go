@@ -8,6 +8,9 @@
 // An erasure overtakes too, so the job leaves out what it would have written of that user before. A further change of
 // a held segment is another job, which waits for the first. [pglayout.Aside] is the state, and is stored with the cursor.
 //
+// A shard that is split off meanwhile begins with a job that holds the same segments until its parents are done with them. Its
+// erasures reach their jobs as [writer.Erasures].
+//
 // Without [writer.Writer.TakesLargeLists] nothing overtakes: one job has the whole entry, and the cursor is all its state.
 package jobs
 
@@ -55,6 +58,7 @@ type Outbox interface {
 	Reach(ctx context.Context) (uint64, error)
 	Owns(entry uint64, id []byte) bool
 	Overtaken(index uint64)
+	After() map[uint32]uint64
 }
 
 // Error is the failure of one job.
@@ -83,6 +87,7 @@ type scheduler struct {
 	turns   *turns
 	sweeps  *errgroup.Group
 	started map[uint64]bool // the jobs that have had a sweep, by entry
+	erased  int             // how many users the jobs must leave out, as of its last turn
 }
 
 // Run works until no job is left. The cursor is inside an entry, or before one that changes large segments.
@@ -156,7 +161,7 @@ func (s *scheduler) resume(ctx context.Context) error {
 		if b.IsEmpty() {
 			return err
 		}
-		s.turns.noteErasures(b)
+		s.turns.erased.Add(b)
 		after = b.Index()
 	}
 }
@@ -167,6 +172,9 @@ func (s *scheduler) round(ctx context.Context) error {
 	if resting := time.Until(s.o.NotBefore); resting > 0 {
 		timeout = min(timeout, resting)
 	} else {
+		if err := s.followParents(ctx, state); err != nil {
+			return err
+		}
 		if err := s.startSweeps(ctx, state); err != nil {
 			return err
 		}
@@ -180,11 +188,11 @@ func (s *scheduler) round(ctx context.Context) error {
 			timeout = time.Millisecond
 		}
 	}
-	if len(state.Jobs) >= jobsMax || len(s.turns.erased) >= erasedMax {
+	if len(state.Jobs) >= jobsMax || s.erased >= erasedMax {
 		wait.Pause(ctx, timeout)
 		return s.turns.take(func() error {
-			passed := s.position().At.Index()
-			maps.DeleteFunc(s.turns.erased, func(_ string, entry uint64) bool { return entry <= passed })
+			s.turns.erased.Forget(s.position().At.Index())
+			s.erased = s.turns.erased.Len()
 			return ctx.Err()
 		})
 	}
@@ -193,6 +201,29 @@ func (s *scheduler) round(ctx context.Context) error {
 		return err
 	}
 	return s.turns.take(func() error { return s.overtake(ctx, b) })
+}
+
+// followParents lets the job that stands for theirs catch up, once they have copied all from before the split.
+func (s *scheduler) followParents(ctx context.Context, state pglayout.Aside) error {
+	if !state.AwaitsParents() {
+		return nil
+	}
+	for shard, index := range s.o.Outbox.After() {
+		if theirs, err := s.o.Writer.Cursor.Peek(ctx, shard); err != nil || theirs.Cursor().Index() < index {
+			s.o.Waits(fmt.Sprintf("shard %d is emptying or replacing a segment from before the split", shard))
+			return err
+		}
+	}
+	j := state.Jobs[0]
+	j.Through = j.Entry
+	return s.turns.take(func() error { return s.turns.writeJob(ctx, j, writer.Flush{Entry: j.Entry}) })
+}
+
+// tellParents comes before the flush of the erasures, whose events depend on what the parents' jobs have written.
+func (s *scheduler) tellParents(ctx context.Context, note writer.Note) error {
+	note.For = slices.Sorted(maps.Keys(s.o.Outbox.After()))
+	slices.Reverse(note.For)
+	return s.o.Writer.Write(ctx, writer.Flush{To: s.position(), Note: note})
 }
 
 // startSweeps starts those of the jobs that share no segment with an earlier one.
@@ -205,14 +236,17 @@ func (s *scheduler) startSweeps(ctx context.Context, state pglayout.Aside) error
 	}
 	for _, j := range state.Jobs {
 		waits := slices.ContainsFunc(j.Titles, func(title string) bool { return state.Owner(j.Entry-1, title) != 0 })
-		if waits || j.Through > 0 || s.started[j.Entry] || running >= sweepsMax {
+		if waits || j.Parents || j.Through > 0 || s.started[j.Entry] || running >= sweepsMax {
 			continue
 		}
 		b, err := s.o.Reader.Between(ctx, j.Entry-1, j.Entry, 1)
 		if b.IsEmpty() {
 			return cmp.Or(err, outbox.ErrTrimmed)
 		}
-		s.start(ctx, j, s.recordsOf(j.Entry, b, state))
+		_ = s.turns.take(func() error { // it cannot fail
+			s.start(ctx, j, s.recordsOf(j.Entry, b, state))
+			return nil
+		})
 		running++
 	}
 	return nil
@@ -253,7 +287,16 @@ func (s *scheduler) overtake(ctx context.Context, b batch.Batch) error {
 	next.Through = free.Index()
 	f.To, f.Entry, f.OutboxRows = writer.With(next), free.Index(), free.OutboxRows()
 	f.Effect, f.Steps = s.o.Writer.ChunkDrafts(ctx, batch.Fold(free.Records)), free.Steps()
-	s.turns.noteErasures(free)
+	f.Changes, f.Note = free.Changes(), s.turns.erased.Add(free)
+	s.erased = s.turns.erased.Len()
+	if s.o.Writer.KeepsRecords() {
+		f.Note.For = []uint32{s.o.Shard}
+	}
+	if next.AwaitsParents() && f.Effect.Erases.Len() > 0 {
+		if err := s.tellParents(ctx, f.Note); err != nil {
+			return err
+		}
+	}
 	if err := s.o.Writer.Write(ctx, f); err != nil {
 		return err
 	}
@@ -286,7 +329,7 @@ func (s *scheduler) recordsOf(job uint64, b batch.Batch, state pglayout.Aside) b
 		if state.Owner(entry, batch.Text(r.Segment)) != job {
 			return false
 		}
-		erased := s.turns.erased[batch.Text(r.ID)]
+		erased := s.turns.erased.Of(r.ID)
 		erases := func(e fsm.Record) bool { return e.Op == fsm.OpErase && bytes.Equal(e.ID, r.ID) }
 		return job == noJob || erased < entry || erased == entry && !slices.ContainsFunc(later, erases)
 	})

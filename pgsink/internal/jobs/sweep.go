@@ -145,7 +145,7 @@ func (s *sweep) changeSegment(ctx context.Context, change fsm.Record) error {
 	if change.Op == fsm.OpReplace {
 		op, rename = feed.Replace, database.SQL(sqlQuarantineRename, s.o.Incarnations, shard, change.Segment, change.With)
 	}
-	err := s.writeDifferences(ctx, title, batch.Text(change.With), func(f *writer.Flush, members []diff.Member) {
+	err := s.writeDifferences(ctx, change.Number, title, batch.Text(change.With), func(f *writer.Flush, members []diff.Member) {
 		now := max(s.o.Node.Feed.Facts().Now, s.time)
 		f.Effect.Puts.Exact = true
 		for _, m := range members {
@@ -162,13 +162,13 @@ func (s *sweep) changeSegment(ctx context.Context, change fsm.Record) error {
 	if err != nil {
 		return err
 	}
-	return s.exec(ctx, s.job.Steps+1, rename)
+	return s.complete(ctx, change.Number, title, rename)
 }
 
 // emptyOther is step 3. With mayLack, it also puts the members into the replaced segment: an earlier release may have done step 2.
 func (s *sweep) emptyOther(ctx context.Context, change fsm.Record, mayLack bool) error {
 	title, other := batch.Text(change.Segment), batch.Text(change.With)
-	err := s.writeDifferences(ctx, other, "", func(f *writer.Flush, members []diff.Member) {
+	err := s.writeDifferences(ctx, change.Number, other, "", func(f *writer.Flush, members []diff.Member) {
 		for _, m := range members {
 			f.Effect.Deletes.Add(fsm.OpDelete, m.ID, other, 0)
 			s.addStep(f, feed.Step{Op: feed.Empty, ID: m.ID, Segment: other})
@@ -181,7 +181,14 @@ func (s *sweep) emptyOther(ctx context.Context, change fsm.Record, mayLack bool)
 	if err != nil {
 		return err
 	}
-	return s.exec(ctx, s.job.Steps+1, database.Statement{})
+	return s.complete(ctx, change.Number, other, database.Statement{})
+}
+
+// complete ends the step that has changed a segment.
+func (s *sweep) complete(ctx context.Context, number uint64, title string, finally database.Statement) error {
+	return s.write(ctx, s.job.Steps+1, func(f *writer.Flush) {
+		f.Changes, f.Finally = []batch.Change{{Title: title, Entry: s.job.Entry, Number: number}}, finally
+	})
 }
 
 func (s *sweep) addStep(f *writer.Flush, step feed.Step) {
@@ -190,7 +197,7 @@ func (s *sweep) addStep(f *writer.Flush, step feed.Step) {
 }
 
 // writeDifferences does a flush for each piece of the members in which a segment differs from another, or from none.
-func (s *sweep) writeDifferences(ctx context.Context, title, other string, fill func(*writer.Flush, []diff.Member)) error {
+func (s *sweep) writeDifferences(ctx context.Context, number uint64, title, other string, fill func(*writer.Flush, []diff.Member)) error {
 	const doing = "a segment is being emptied or replaced"
 	s.o.Waits(doing)
 	since := s.o.Writer.Cursor.Position()
@@ -211,7 +218,9 @@ func (s *sweep) writeDifferences(ctx context.Context, title, other string, fill 
 			var began time.Time
 			err := s.write(ctx, s.job.Steps, func(f *writer.Flush) {
 				began = time.Now()
-				fill(f, slices.DeleteFunc(piece, func(m diff.Member) bool { return s.isErased(m.ID) }))
+				piece = slices.DeleteFunc(piece, func(m diff.Member) bool { return s.isErased(m.ID) })
+				f.Changes = []batch.Change{{Title: title, Number: number, Midway: true}}
+				fill(f, piece)
 			})
 			if err != nil {
 				return err
@@ -249,7 +258,7 @@ func (s *sweep) dropChunks(ctx context.Context, d *diff.Diff) error {
 func (s *sweep) owns(id []byte) bool { return s.o.Outbox.Owns(s.job.Entry, id) }
 
 // isErased reports whether an erasure has overtaken the job. It is the sweep's turn.
-func (s *sweep) isErased(id string) bool { return s.turns.erased[id] > s.job.Entry }
+func (s *sweep) isErased(id string) bool { return s.turns.erased.Of([]byte(id)) > s.job.Entry }
 
 func (s *sweep) exec(ctx context.Context, done int, statement database.Statement) error {
 	return s.write(ctx, done, func(f *writer.Flush) { f.Finally = statement })

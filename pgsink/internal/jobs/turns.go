@@ -2,11 +2,10 @@ package jobs
 
 import (
 	"context"
+	"errors"
 	"slices"
 
-	"headcount/fsm"
 	"headcount/internal/pglayout"
-	"headcount/pgsink/internal/batch"
 	"headcount/pgsink/internal/writer"
 )
 
@@ -17,26 +16,20 @@ type turns struct {
 	overtakes  bool
 	lock       chan struct{} // serves in the order of asking; a [sync.Mutex] would give a sweep two turns for each of the others
 
-	// erased has the last entry that erases a user. The scheduler changes it in its turn, and sweeps read it in theirs.
-	erased map[string]uint64
+	erased *writer.Erasures // only for whoever has the turn
 }
 
 func newTurns(w *writer.Writer, progressed func(uint64), overtakes bool) *turns {
-	return &turns{writer: w, progressed: progressed, overtakes: overtakes, lock: make(chan struct{}, 1), erased: make(map[string]uint64)}
+	return &turns{writer: w, progressed: progressed, overtakes: overtakes, lock: make(chan struct{}, 1), erased: w.NewErasures()}
 }
 
+// take calls do in its turn, and again if that has learned of an erasure.
 func (t *turns) take(do func() error) error {
 	t.lock <- struct{}{}
 	defer func() { <-t.lock }()
-	return do()
-}
-
-func (t *turns) noteErasures(b batch.Batch) {
-	for e, records := range b.All() {
-		for _, r := range records {
-			if r.Op == fsm.OpErase {
-				t.erased[string(r.ID)] = e.Index
-			}
+	for {
+		if err := do(); !errors.Is(err, writer.ErrErased) {
+			return err
 		}
 	}
 }
@@ -50,6 +43,9 @@ func (t *turns) writeJob(ctx context.Context, j pglayout.Job, f writer.Flush) er
 	*stored = j
 	for i := range f.Steps {
 		f.Steps[i].Held = t.overtakes
+	}
+	if t.overtakes {
+		f.Unless = t.erased
 	}
 	f.To = writer.With(next.Until(next.Through))
 	err := t.writer.Write(ctx, f)

@@ -32,10 +32,26 @@ var (
 	ErrTrimmed = errors.New("the outbox was trimmed past the cursor")
 )
 
+// Repeats are the replacements that PostgreSQL may have had from a log that is lost. Their new list would be used up then, and
+// a second time would empty the segment. So they are left out. If PostgreSQL has one from only some shards, its receipts say so.
+type Repeats struct {
+	After  uint64 // they are in later entries
+	Number uint64 // and have at most this one; 0: there are none
+}
+
+func (p Repeats) leaveOut(b batch.Batch) batch.Batch {
+	isOld := func(r fsm.Record) bool { return r.Op == fsm.OpReplace && r.Number <= p.Number }
+	if p.Number == 0 || !slices.ContainsFunc(b.Records, isOld) {
+		return b
+	}
+	return b.Filter(func(entry uint64, r fsm.Record, _ []fsm.Record) bool { return entry <= p.After || !isOld(r) })
+}
+
 // Reader takes batches from an outbox, for one goroutine at a time.
 type Reader struct {
 	Outbox  Outbox
 	Watches feed.Watches
+	Repeats Repeats
 	Linger  func(batch.Batch) time.Duration // from a small batch to the next
 
 	// KeepsSuppressions is asked for a batch that has some. If it says no, they become plain erasures.
@@ -89,7 +105,7 @@ func (r *Reader) next(ctx context.Context, after uint64, rowsMax int, timeout ti
 	if err := r.admitSuppressions(ctx, decoded.Records); err != nil {
 		return none, err
 	}
-	return decoded, nil
+	return r.Repeats.leaveOut(decoded), nil
 }
 
 // findIndexes asks an outbox that leaves out [fsm.OutboxBatch.Indexes] for the entries one by one.

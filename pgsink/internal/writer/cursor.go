@@ -90,10 +90,15 @@ func (c *Cursor) Open(ctx context.Context, first Position) error {
 	return nil
 }
 
-// Peek returns the cursor of any shard without locking it; 0 if there is none.
-func (c *Cursor) Peek(ctx context.Context, shard uint32) (at pglayout.Cursor, err error) {
-	err = c.db.Get(ctx, database.SQL(sqlPeek, c.incarnation, int32(shard)), &at, nil)
-	return at, err
+// Peek returns how far any shard is, without locking its cursor.
+func (c *Cursor) Peek(ctx context.Context, shard uint32) (pglayout.Aside, error) {
+	const sql = `SELECT coalesce(max(index), 0), max(` + pglayout.SQLAside + `) FROM headcount_cursor AS c WHERE incarnation = $1 AND shard = $2`
+	var at pglayout.Cursor
+	var aside *string
+	if err := c.db.Get(ctx, database.SQL(sql, c.incarnation, int32(shard)), &at, &aside); err != nil {
+		return pglayout.Aside{}, err
+	}
+	return pglayout.ParseAside(at, aside)
 }
 
 // queueAdvance adds the compare-and-set to a transaction. The caller calls committed after the commit.
@@ -106,6 +111,9 @@ func (c *Cursor) queueAdvance(b *pgx.Batch, to Position) (committed func()) {
 	b.Queue(s.SQL, s.Arguments...).QueryRow(func(row pgx.Row) error { return row.Scan(&to.written) })
 	if from.Aside.Held() != nil || to.Aside.Held() != nil {
 		b.Queue(sqlSetAside, c.incarnation, c.shard, to.Aside.Text())
+	}
+	if (from.Aside.Held() == nil) != (to.Aside.Held() == nil) { // before the first job, any are those of a lost cluster
+		b.Queue(sqlDropNotes, notesTitle(uint32(c.shard)))
 	}
 	return func() { c.position.Store(&to) }
 }

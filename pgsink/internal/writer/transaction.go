@@ -51,6 +51,11 @@ func (w *Writer) transact(ctx context.Context, do func(*transaction) error) erro
 func (t *transaction) commit(ctx context.Context, f Flush, addRows func(context.Context, batch.Effect) error) error {
 	began := time.Now()
 	committed := t.w.Cursor.queueAdvance(t.pending, f.To)
+	if f.Unless != nil {
+		if err := t.readNotes(ctx, f.Unless, f); err != nil {
+			return err
+		}
+	}
 	if err := addRows(ctx, f.Effect); err != nil {
 		return err
 	}
@@ -58,6 +63,8 @@ func (t *transaction) commit(ctx context.Context, f Flush, addRows func(context.
 		return err
 	}
 	t.queueSuppressions(f.Effect.Suppressions)
+	t.queueReceipts(f.Changes)
+	t.queueNote(f.Note)
 	t.queue(f.Finally)
 	if f.result != nil {
 		t.pending.QueuedQueries[t.pending.Len()-1].QueryRow(func(row pgx.Row) error { return row.Scan(f.result) })

@@ -66,7 +66,8 @@ type Shard struct {
 	Number      uint32
 	HashKey     [16]byte
 	Owns        batch.Owns
-	Upgraded    func() bool // all nodes know chunks and jobs
+	Parts       func(entry uint64) uint64 // see pgsink.recoverable; may be nil
+	Upgraded    func() bool               // all nodes know chunks and jobs
 	Committed   func(f Flush, refused int, took time.Duration)
 	Logger      *slog.Logger
 }
@@ -107,6 +108,9 @@ type Flush struct {
 	Entry      uint64 // the last one with rows in it; 0 if it copies none
 	OutboxRows int    // that it passes
 	Effect     batch.Effect
+	Changes    []batch.Change // that the effect is a part of
+	Note       Note
+	Unless     *Erasures          // see [ErrErased]; may be nil
 	Finally    database.Statement // after the rows
 	Steps      []feed.Step
 	FeedSQL    string // runs under the feed's lock, if there are watches but no steps
@@ -174,7 +178,7 @@ func (w *Writer) WriteSlices(ctx context.Context, all []batch.Slice) error {
 	}
 	flushes := make([]*Flush, len(all))
 	for i, s := range all {
-		flushes[i] = &Flush{To: After(s.Index), Entry: s.Index, OutboxRows: s.OutboxRows, Effect: s.Effect, Steps: s.Steps}
+		flushes[i] = &Flush{To: After(s.Index), Entry: s.Index, OutboxRows: s.OutboxRows, Effect: s.Effect, Steps: s.Steps, Changes: s.Changes}
 	}
 	if err := w.findEvents(ctx, flushes...); err != nil {
 		return err

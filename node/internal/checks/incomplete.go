@@ -1,0 +1,162 @@
+package checks
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"headcount/cluster"
+	"headcount/internal/finding"
+	"headcount/internal/pglayout"
+	"headcount/internal/wait"
+	"headcount/node/internal/peers"
+	"headcount/node/internal/replica"
+	"headcount/node/internal/resync"
+	"headcount/node/internal/write"
+)
+
+const (
+	ledgerEvery = 2 * time.Second
+	// After so many looks without a new receipt, an emptying has reached all shards, and a recovery has been noticed.
+	steadyLooks = 5
+)
+
+// KeepLedger is a duty of the leader of shard 0. It deletes the receipts of the [pglayout.Ledger] that have served, and
+// records the segments whose change no outbox will complete.
+func (k *Checker) KeepLedger(ctx context.Context, _ *replica.Replica) {
+	var looks map[pglayout.Receipt]int
+	wait.Every(ctx, ledgerEvery, func() {
+		s := k.Document.Newest()
+		if k.Database == nil || s.Version < peers.VersionUploads {
+			return
+		}
+		var err error
+		if looks, err = k.settle(ctx, s, looks); err != nil {
+			k.Logger.Debug("the receipts in PostgreSQL are not settled", "err", err) // the copy says why
+		}
+	})
+}
+
+// settle takes one look. It counts how often it has seen the latest receipt of each segment.
+func (k *Checker) settle(ctx context.Context, s *cluster.State, before map[pglayout.Receipt]int) (map[pglayout.Receipt]int, error) {
+	ledger, has, err := k.Database.Ledger(ctx, s.Birth.Incarnation)
+	if err != nil || len(has.Gaps) > 0 { // nobody is listed then, and a later backup may still close them
+		return nil, err
+	}
+	looks := make(map[pglayout.Receipt]int)
+	var served []pglayout.Receipt
+	var lost []string
+	for title, receipts := range ledger {
+		latest, whole := receipts[0], receipts.IsWhole()
+		looks[latest] = before[latest] + 1
+		// Without a recovery, receipts are missing only after an upgrade, or an emptying that was not acknowledged.
+		suspect := !whole && (s.AwaitsResync() || receipts.IsMidway())
+		switch {
+		case whole && latest.Number > 0, resync.IsDraft(title):
+			served = append(served, receipts...)
+		case !whole && slices.Contains(s.Copy.Incomplete.Copied, title): // they tell the next cluster, if this one is lost too
+		case !suspect && looks[latest] <= steadyLooks, k.mayComplete(ctx, has.Progress, title):
+		case suspect:
+			lost = append(lost, title)
+		case whole || !s.Copy.Incomplete.Has(title):
+			served = append(served, receipts...)
+		}
+	}
+	return looks, errors.Join(k.recordIncomplete(ctx, s, lost), k.Database.DropReceipts(ctx, served))
+}
+
+// mayComplete reports whether the cluster may have a change of a segment that a snapshot lacks.
+func (k *Checker) mayComplete(ctx context.Context, snapshot pglayout.Progress, title string) bool {
+	if r := k.Document.Newest().Replacement; r != nil && (r.Title == title || r.With == title) {
+		return true
+	}
+	if len(snapshot) == 0 || slices.Contains(snapshot.Held(), title) {
+		return true
+	}
+	var version []write.ShardIndex
+	for shard, at := range snapshot {
+		version = append(version, write.ShardIndex{Shard: shard, Index: at.Reached()})
+	}
+	replaced, _, err := k.Reader.ReplacedSince(ctx, version, []string{title})
+	return replaced || err != nil
+}
+
+// recordIncomplete has no effect if the document has changed since s, as by a new import.
+func (k *Checker) recordIncomplete(ctx context.Context, s *cluster.State, titles []string) error {
+	if len(titles) == 0 || slices.Contains(s.Copy.Incomplete.Copied, "") {
+		return nil
+	}
+	found := cluster.Incomplete{Copied: titles, At: k.Clock.Now()}
+	return k.Members.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{Incomplete: &found, Revision: s.Revision}})
+}
+
+// FindIncomplete is for a resync, when PostgreSQL has all outboxes. It returns the incomplete segments, and records them
+// unless the run is dry. smaller has those with fewer members in PostgreSQL than in the cluster: if one was replaced while
+// there is a gap, that may have taken a part of the new list.
+func (k *Checker) FindIncomplete(ctx context.Context, smaller []string, dry bool) ([]string, error) {
+	s := k.Document.Newest()
+	if k.Database == nil || s.Version < peers.VersionUploads {
+		return nil, nil
+	}
+	ledger, has, err := k.Database.Ledger(ctx, s.Birth.Incarnation)
+	if err != nil {
+		return nil, err
+	}
+	titles := slices.DeleteFunc(ledger.Incomplete(), resync.IsDraft)
+	for _, title := range smaller {
+		if r := ledger[title]; len(has.Gaps) > 0 && r != nil && r.IsWhole() && r[0].Number > 0 {
+			titles = append(titles, title)
+		}
+	}
+	if dry || len(titles) == 0 {
+		return titles, nil
+	}
+	if err := errors.Join(k.recordIncomplete(ctx, s, titles), k.Members.Sync(ctx)); err != nil {
+		return nil, err
+	}
+	recorded := cluster.Incomplete{Copied: k.Document.Newest().Copy.Incomplete.Copied}
+	if slices.ContainsFunc(titles, func(title string) bool { return !recorded.Has(title) }) {
+		return nil, errors.New("the cluster's document keeps changing")
+	}
+	return titles, nil
+}
+
+// Emptied says that all shards have emptied a segment, which is thus whole.
+func (k *Checker) Emptied(ctx context.Context, title string) error {
+	if !slices.Contains(k.Document.Newest().Copy.Incomplete.Titles(), title) {
+		return nil
+	}
+	return k.Members.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{Emptied: title}})
+}
+
+// AcceptIncomplete deletes the receipts that would bring the finding back once it is dismissed.
+func (k *Checker) AcceptIncomplete(ctx context.Context, s *cluster.State) error {
+	if k.Database == nil {
+		return nil
+	}
+	ledger, _, err := k.Database.Ledger(ctx, s.Birth.Incarnation)
+	if err != nil {
+		return err
+	}
+	var accepted []pglayout.Receipt
+	for title, receipts := range ledger {
+		if s.Copy.Incomplete.Has(title) {
+			accepted = append(accepted, receipts...)
+		}
+	}
+	return k.Database.DropReceipts(ctx, accepted)
+}
+
+func incompleteFindings(i cluster.Incomplete) []finding.Finding {
+	titles := i.Titles()
+	if len(titles) == 0 {
+		return nil
+	}
+	which := "the segments " + someOf(titles)
+	if titles[0] == "" {
+		which = "any of the segments that were replaced shortly before"
+	}
+	return []finding.Finding{finding.New(finding.SegmentIncomplete,
+		"a recovery has left half of an emptying or a replacement in %s, so their counts are wrong, and lists that use them are refused", which).At(i.At)}
+}

@@ -1,0 +1,33 @@
+package writer
+
+import (
+	"slices"
+
+	"headcount/internal/draft"
+	"headcount/internal/pglayout"
+	"headcount/pgsink/internal/batch"
+)
+
+// queueReceipts notes the last change of each segment in the [pglayout.Ledger].
+func (t *transaction) queueReceipts(changes []batch.Change) {
+	if len(changes) == 0 || !t.w.KeepsRecords() {
+		return
+	}
+	var titles [][]byte
+	var receipts []int64
+	seen := map[string]bool{"": true}
+	for _, c := range slices.Backward(changes) {
+		if seen[c.Title] || draft.Is(c.Title) {
+			continue
+		}
+		r := pglayout.Receipt{Number: c.Number}
+		if !c.Midway {
+			r.Parts = t.w.shard.Parts(c.Entry)
+		}
+		seen[c.Title], titles, receipts = true, append(titles, []byte(c.Title)), append(receipts, r.Encode())
+	}
+	t.pending.Queue(pglayout.SQLNoteReceipts, int32(t.w.shard.Number), titles, receipts)
+}
+
+// KeepsRecords reports whether all nodes know receipts, and the notes of erasures.
+func (w *Writer) KeepsRecords() bool { return w.shard.Parts != nil && w.shard.Parts(0) > 0 }
