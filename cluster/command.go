@@ -177,6 +177,7 @@ func (s *State) apply(c Command) (*State, error) {
 	if n.AwaitsResync() && !s.AwaitsResync() { // the shards were set back, and have forgotten writes that uploads must not undo
 		n.Uploads = nil
 	}
+	n.Copy.followIncomplete(s, c)
 	n.Revision++
 	return n, nil
 }

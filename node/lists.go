@@ -41,7 +41,7 @@ func (n *Node) Empty(title []byte) (fsm.Status, []ShardIndex, error) {
 			return 0, nil, err
 		}
 	}
-	return n.writeEverywhere(n.ctx, fsm.Record{Op: fsm.OpEmpty, Segment: title})
+	return n.emptyEverywhere(title)
 }
 
 // writeEverywhere writes records to all shards, and waits for them until ctx ends. The status is the highest, and

@@ -161,7 +161,7 @@ func (n *Node) assemble() (err error) {
 		Admit: n.resyncs.Admit, WriteEverywhere: n.writeEverywhere,
 	}
 	replicas.Duties = []replica.Duty{n.copyOutbox, n.capacity.AskForSplits, n.uploads.Tidy}
-	replicas.ShardZeroDuties = []replica.Duty{n.audiences.Lead, n.checks.Lead, n.removeOrphans}
+	replicas.ShardZeroDuties = []replica.Duty{n.audiences.Lead, n.checks.Lead, n.checks.KeepLedger, n.removeOrphans}
 	if o.Feed != nil {
 		o.Feed.Cluster = feedCluster{n}
 		replicas.ShardZeroDuties = append(replicas.ShardZeroDuties, func(ctx context.Context, _ *replica.Replica) { o.Feed.Keep(ctx) })
