@@ -151,6 +151,7 @@ func (n *Node) assemble() (err error) {
 		Every: o.CheckEvery, Database: n.roster,
 		Clock: n.clock, Document: n.document, Members: n.members, Reader: n.reader, Resyncs: n.resyncs, Logger: o.Logger,
 	}
+	n.resyncs.FindIncomplete = n.checks.FindIncomplete
 	n.health = &health.Monitor{Env: health.Env{
 		Self: o.Self.ID, Started: n.started, Life: &n.life, Clock: n.clock, Dir: n.dir, Document: n.document, Peers: n.peers, Groups: n.groups,
 		Members: n.members, Shards: n.shards, Capacity: n.capacity, Resyncs: n.resyncs, Checks: n.checks, Handover: n.handover, Logger: o.Logger,

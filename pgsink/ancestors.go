@@ -24,7 +24,7 @@ type Fork struct {
 
 // openCursor reads the stream's cursor, or creates it where its ancestors have left off.
 func (r *run) openCursor(ctx context.Context) error {
-	held, err := r.awaitParents(ctx)
+	held, err := r.awaitParents(ctx, r.writer.KeepsRecords())
 	if err != nil {
 		return err
 	}
@@ -62,7 +62,7 @@ ORDER BY updated_at DESC LIMIT 1`
 // earlier restore of it, has come, up to the fork. So nothing is copied twice. A database that is set back to before the
 // restore has lost the stream's cursor, and gets it anew from here.
 func (r *run) inheritCursor(ctx context.Context) (first writer.Position, _ error) {
-	for _, fork := range r.forks {
+	for before, fork := range r.forks {
 		var later uint64
 		var aside *string
 		arguments := []any{int32(r.stream.Shard), fork.Incarnation, r.stream.Incarnation, int64(fork.Index)}
@@ -77,7 +77,7 @@ func (r *run) inheritCursor(ctx context.Context) (first writer.Position, _ error
 			return first, err
 		}
 		var repeats outbox.Repeats
-		inherited := r.revision / forkGap * forkGap // no replacement of an earlier cluster has a higher number
+		inherited := uint64(max(int(r.revision/forkGap)-before, 0)) * forkGap // no replacement of that ancestor has a higher number
 		if a := first.Aside; a.Through > fork.Index || first.At < 0 && first.At.Index() == fork.Index {
 			r.reportAhead(Gap{From: fork.Index, To: a.Through})
 			first, repeats = writer.With(a.Until(fork.Index)), outbox.Repeats{After: fork.Index, Number: inherited}
@@ -94,10 +94,10 @@ func (r *run) inheritCursor(ctx context.Context) (first writer.Position, _ error
 
 const parentsEvery = 250 * time.Millisecond
 
-// awaitParents waits until PostgreSQL has what the shards that this one was split from had of its users, but for the segments
-// that their jobs hold, which it returns. The stream gets its cursor only then. So a database that is set back to before that
-// lacks the cursor, the next flush is fenced, and the stream waits here again.
-func (r *run) awaitParents(ctx context.Context) (held []string, _ error) {
+// awaitParents waits until PostgreSQL has what the shards that this one was split from had of its users. If it overtakes
+// their jobs, it returns the segments of these. The stream gets its cursor only then. So a database that is set back to before
+// that lacks the cursor, the next flush is fenced, and the stream waits here again.
+func (r *run) awaitParents(ctx context.Context, overtakes bool) (held []string, _ error) {
 	defer r.sink.stats.waits(r.stream, "")
 	for shard, index := range r.outbox.After() {
 		for looks := 1; ; looks++ {
@@ -106,7 +106,7 @@ func (r *run) awaitParents(ctx context.Context) (held []string, _ error) {
 				return nil, fmt.Errorf("read the cursor of shard %d, which this one was split from: %w", shard, err)
 			}
 			titles := theirs.Until(index).Held()
-			if theirs.Through >= index && (titles == nil || r.writer.KeepsRecords()) {
+			if theirs.Through >= index && (titles == nil || overtakes) {
 				held = append(held, titles...)
 				break
 			}

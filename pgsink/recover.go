@@ -46,7 +46,8 @@ func (r *run) recoverCursor(ctx context.Context) error {
 		return err
 	}
 	r.recovery.gap, r.recovery.ahead = Gap{}, Gap{}
-	return nil
+	_, err := r.awaitParents(ctx, r.writer.Cursor.Position().Aside.AwaitsParents()) // moving the cursor may have dropped that job
+	return err
 }
 
 // recoverBehind handles a PostgreSQL that was set back. What is still in the outbox goes there again.

@@ -19,6 +19,8 @@ type Log struct {
 	AckHook    func(ctx context.Context, index uint64) error // nil, or runs before an acknowledgement takes effect
 	EntriesMax int                                           // in one batch; 0: drawn each time
 	OwnsUser   func(id []byte) bool                          // nil: every user
+	Parents    map[uint32]uint64                             // see After
+	Share      uint64                                        // see Parts
 	Older      atomic.Bool                                   // a node is
 	InTurn     bool                                          // not all nodes know large lists
 	Now        atomic.Int64                                  // the time of new entries
@@ -100,7 +102,13 @@ func (l *Log) Acked() uint64 {
 func (l *Log) TakesLargeLists() bool { return !l.Older.Load() && !l.InTurn }
 
 // After implements pgsink.ClusterOutbox.
-func (l *Log) After() map[uint32]uint64 { return nil }
+func (l *Log) After() map[uint32]uint64 { return l.Parents }
+
+// Parts is that of a node's outbox.
+func (l *Log) Parts(uint64) uint64 { return l.Share }
+
+// Revision is that of a node's outbox.
+func (l *Log) Revision() uint64 { return 0 }
 
 // Owns implements pgsink.ClusterOutbox.
 func (l *Log) Owns(_ uint64, id []byte) bool { return l.OwnsUser == nil || l.OwnsUser(id) }

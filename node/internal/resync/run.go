@@ -61,7 +61,10 @@ type run struct {
 
 	sharesBatches bool // all leaders take many loads of segments in one
 
+	incomplete []string // see [Env.FindIncomplete]
+
 	// The plan.
+	smaller   []string // in PostgreSQL than in the cluster
 	titles    []string
 	sizes     map[string]int64    // in PostgreSQL
 	held      int64               // memberships of the cluster
@@ -92,6 +95,9 @@ func (r *run) rehearse(ctx context.Context) error {
 	force := r.Force
 	r.Force = true // a step that fails keeps none of its progress
 	if err := r.step(ctx, shared.Comparing, r.plan); err != nil {
+		return err
+	}
+	if err := r.step(ctx, shared.Comparing, r.findIncomplete); err != nil {
 		return err
 	}
 	r.Force, r.progress.Warnings = force, nil
@@ -132,7 +138,16 @@ func (r *run) prepare(ctx context.Context) error {
 	})
 }
 
+// findIncomplete has the lists of such segments refused. They are loaded all the same, to lose their erased users.
+func (r *run) findIncomplete(ctx context.Context) (err error) {
+	r.incomplete, err = r.runner.FindIncomplete(ctx, r.smaller, r.Dry)
+	return err
+}
+
 func (r *run) carryOut(ctx context.Context) error {
+	if err := r.step(ctx, shared.Comparing, r.findIncomplete); err != nil {
+		return err
+	}
 	// The draft of an import is not loaded, because PostgreSQL's may have users who were erased since. The cluster's may
 	// thus be a part of its list, and must never replace a segment.
 	for title, id := range r.imports {
@@ -170,7 +185,7 @@ func (r *run) plan(ctx context.Context) error {
 	}
 	r.titles, r.leftovers, r.held, r.replaced, r.gapNotes = nil, nil, 0, slices.Clone(document.Replaced), r.flaws.GapNotes
 	r.progress.MembershipsTotal, r.progress.Skipped, r.progress.Shrunk = 0, 0, nil
-	r.imports = make(map[string]draft.ID)
+	r.imports, r.smaller = make(map[string]draft.ID), nil
 	for _, s := range counts.Segments {
 		r.planHeld(s.Title, s.UsersCount)
 	}
@@ -202,6 +217,9 @@ func (r *run) planHeld(title string, held int64) {
 		r.titles = append(r.titles, title)
 	}
 	r.held += held
+	if copied < held {
+		r.smaller = append(r.smaller, title)
+	}
 	if 100*(held-copied) > largeLoss*held {
 		r.progress.Shrunk = append(r.progress.Shrunk, shared.Shrink{Title: title, Before: held, After: copied})
 	}
@@ -212,6 +230,10 @@ func (r *run) judge() error {
 	doubts := doubtsOf(r.flaws, r.held, r.progress.MembershipsTotal)
 	if len(doubts) > 0 && !r.Force {
 		return hopelessf("%s. To go on all the same, add --force", strings.Join(doubts, ". "))
+	}
+	if n := len(r.incomplete); n > 0 {
+		doubts = append(doubts, fmt.Sprintf("PostgreSQL has half of an emptying or a replacement in %d of the segments, such as %q. "+
+			"Lists that use them are refused: import them again", n, r.incomplete[:min(n, titlesMax)]))
 	}
 	r.progress.Warnings = doubts
 	return nil

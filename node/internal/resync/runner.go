@@ -36,6 +36,8 @@ type Env struct {
 	WriteEverywhere func(context.Context, ...fsm.Record) (fsm.Status, []write.ShardIndex, error)
 	// Spend keeps the draft of an import from ever replacing a segment.
 	Spend func(id draft.ID, title string) error
+	// FindIncomplete returns the segments of which PostgreSQL has half a change: see package checks.
+	FindIncomplete func(ctx context.Context, smaller []string, dry bool) ([]string, error)
 	// ExplainStall says why PostgreSQL may not advance.
 	ExplainStall func() string
 

@@ -119,7 +119,7 @@ func (r Reader) Count(ctx context.Context, at resync.Mark, alive func()) (map[st
 		if has, err := drafts.Usable(ctx, tx); err != nil {
 			return err
 		} else if has { // perhaps too many
-			sql += ` UNION ALL SELECT segment, cardinality(ids) FROM headcount_drafts WHERE expiries IS NOT NULL`
+			sql += ` UNION ALL SELECT segment, cardinality(ids) FROM headcount_drafts WHERE expiries IS NOT NULL AND NOT starts_with(segment, '` + drafts.NotesPrefix + `')`
 		}
 		return stream(ctx, tx, sql, []any{at.Now}, []any{&title, &members}, func() error {
 			segments[title] += members
@@ -169,6 +169,29 @@ func (r Reader) ForgetGaps(ctx context.Context, notes string) error {
 	}))
 }
 
+const (
+	// Older disks may be from before a split. The cursor of a shard that is younger than the mark would be the latest.
+	sqlDropLostShards = `
+DELETE FROM headcount_cursor WHERE incarnation = $1 AND shard >= $2 AND index < 0
+AND updated_at < (SELECT min(updated_at) FROM headcount_cursor WHERE incarnation = $1 AND shard BETWEEN 0 AND $2 - 1)`
+
+	sqlDropLostNotes = `
+DELETE FROM headcount_drafts WHERE starts_with(segment, $2) AND NOT EXISTS (
+    SELECT FROM headcount_cursor WHERE incarnation = $1 AND index < 0 AND segment = $2 || shard)`
+)
+
+// dropLostJobs deletes what is left of those that no log has.
+func dropLostJobs(ctx context.Context, tx pgx.Tx, at resync.Mark) error {
+	if has, err := drafts.Usable(ctx, tx); !has {
+		return err
+	}
+	if _, err := tx.Exec(ctx, sqlDropLostShards, at.Incarnation, int32(len(at.Indexes))); err != nil {
+		return err
+	}
+	_, err := tx.Exec(ctx, sqlDropLostNotes, at.Incarnation, drafts.NotesPrefix)
+	return err
+}
+
 // NoteResync implements [resync.Database].
 func (r Reader) NoteResync(ctx context.Context, at resync.Mark) error {
 	return r.read(ctx, at, func(pgx.Tx, pglayout.Copy) error { // that is, while it still has the mark
@@ -176,7 +199,10 @@ func (r Reader) NoteResync(ctx context.Context, at resync.Mark) error {
 			for shard := 0; shard < len(at.Indexes) && err == nil; shard++ {
 				_, err = tx.Exec(ctx, pglayout.SQLNoteResync, at.Incarnation, int32(shard), int64(at.Indexes[shard]))
 			}
-			return err
+			if err != nil {
+				return err
+			}
+			return dropLostJobs(ctx, tx, at)
 		})
 	})
 }

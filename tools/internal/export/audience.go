@@ -92,7 +92,7 @@ func Audience(ctx context.Context, o AudienceOptions) error {
 	}
 	deadline := time.Now().Add(o.Wait)
 	n, expected, err := o.attempt(ctx, m, deadline)
-	for errors.Is(err, errHalfChanged) && !o.NoWait && time.Now().Before(deadline) {
+	for (errors.Is(err, errHalfChanged) || errors.Is(err, roster.ErrBehind)) && !o.NoWait && time.Now().Before(deadline) {
 		wait.Pause(ctx, time.Second)
 		n, expected, err = o.attempt(ctx, m, deadline)
 	}
@@ -134,7 +134,7 @@ func (o AudienceOptions) attempt(ctx context.Context, m *members, deadline time.
 		return 0, expected, fmt.Errorf("nothing was exported: %w%s", err, adviceOn(err))
 	}
 	err = pgread.Snapshot(ctx, m.database, time.UTC, func(tx pgx.Tx) error {
-		if err := requireWholeSegments(ctx, tx, o.Out); err != nil {
+		if err := requireWholeSegments(ctx, tx, m.expression.Titles, o.Out); err != nil {
 			return fmt.Errorf("nothing was exported: %w", err)
 		}
 		if o.NoWait {
@@ -156,7 +156,7 @@ var (
 
 // requireWholeSegments returns [errHalfChanged] if a snapshot is from the middle of a change to a large segment: NOT would
 // let users through who are in both the old list and the new one. If the role may not know, it says so to out.
-func requireWholeSegments(ctx context.Context, tx pgx.Tx, out io.Writer) error {
+func requireWholeSegments(ctx context.Context, tx pgx.Tx, titles []string, out io.Writer) error {
 	exists, granted, err := pglayout.Privilege(ctx, tx, "SELECT")
 	if exists && !granted {
 		fmt.Fprintln(out, "warning: if a large segment is being emptied or replaced, only a part of it is read: to have that checked, grant SELECT on headcount_cursor to this role")
@@ -172,7 +172,10 @@ func requireWholeSegments(ctx context.Context, tx pgx.Tx, out io.Writer) error {
 	if has.HalfChanged {
 		return errHalfChanged
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return roster.RequireWhole(ctx, tx, titles)
 }
 
 // adviceOn completes an error of a request that the cluster did not get, or did not allow.
@@ -245,8 +248,14 @@ func (m *members) followCluster(ctx context.Context, deadline time.Time) (expect
 	}
 	m.view.BucketSeconds = status.Cluster.BucketWidthSeconds
 	m.doubts = slices.DeleteFunc(status.Findings, func(f client.Finding) bool {
-		return !slices.Contains([]finding.Code{finding.PostgresDiffers, finding.PostgresGap, finding.ResyncNeeded}, finding.Code(f.Code))
+		return !slices.Contains([]finding.Code{finding.PostgresDiffers, finding.PostgresGap, finding.ResyncNeeded, finding.SegmentIncomplete}, finding.Code(f.Code))
 	})
+	for _, f := range m.doubts {
+		isNamed := func(title string) bool { return strings.Contains(f.Message, strconv.Quote(title)) }
+		if f.Code == string(finding.SegmentIncomplete) && slices.ContainsFunc(m.expression.Titles, isNamed) {
+			return expected, fmt.Errorf("%s: %s", f.Message, f.Advice)
+		}
+	}
 
 	m.memory = newMemory(m.headcount, m.expression)
 	m.view.Memory = m.memory
