@@ -2,17 +2,12 @@ package pgsink
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"headcount/internal/pglayout"
 	"headcount/internal/wait"
-	"headcount/pgsink/internal/database"
-	"headcount/pgsink/internal/outbox"
 	"headcount/pgsink/internal/writer"
 )
 
@@ -28,7 +23,7 @@ func (r *run) openCursor(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	first, err := r.inheritCursor(ctx)
+	first, err := r.heir.Inherit(ctx, func(from, to uint64) { r.reportAhead(Gap{From: from, To: to}) })
 	if err != nil {
 		return fmt.Errorf("take over the cursor from before the restore: %w", err)
 	}
@@ -37,59 +32,6 @@ func (r *run) openCursor(ctx context.Context) error {
 		first = writer.With(pglayout.Aside{Through: job.Entry, Jobs: []pglayout.Job{job}})
 	}
 	return r.writer.Cursor.Open(ctx, first)
-}
-
-const (
-	// sqlNoteFork tells a cluster that is restored later how much of an ancestor's log this one has.
-	sqlNoteFork = `
-INSERT INTO headcount_cursor VALUES ($3::text || ' from ' || $2::text, $1::integer, $4, 'epoch')
-ON CONFLICT (incarnation, shard) DO UPDATE SET index = excluded.index RETURNING true`
-
-	// sqlInherit returns the latest cursor on a log that has all of the ancestor's up to the fork, and how far any cluster has come that has
-	// copied since.
-	sqlInherit = `
-SELECT index, ` + pglayout.SQLAside + `, (SELECT coalesce(max(CASE WHEN index < 0 THEN -index >> 16 ELSE index END), 0)
-    FROM headcount_cursor WHERE shard = $1 AND updated_at > c.updated_at)
-FROM headcount_cursor c WHERE shard = $1 AND NOT EXISTS (SELECT FROM headcount_cursor WHERE shard = $1 AND incarnation = $3)
-AND (incarnation = $2 OR EXISTS (SELECT FROM headcount_cursor WHERE shard = $1 AND incarnation = c.incarnation || ' from ' || $2 AND index >= $4))
-ORDER BY updated_at DESC LIMIT 1`
-
-	// forkGap is what a restore adds to the revision.
-	forkGap = 1 << 32
-)
-
-// inheritCursor returns where the stream's cursor begins if the database has none: as far as the latest ancestor, or an
-// earlier restore of it, has come, up to the fork. So nothing is copied twice. A database that is set back to before the
-// restore has lost the stream's cursor, and gets it anew from here.
-func (r *run) inheritCursor(ctx context.Context) (first writer.Position, _ error) {
-	for before, fork := range r.forks {
-		var later uint64
-		var aside *string
-		arguments := []any{int32(r.stream.Shard), fork.Incarnation, r.stream.Incarnation, int64(fork.Index)}
-		err := r.sink.db.Get(ctx, database.SQL(sqlInherit, arguments...), &first.At, &aside, &later)
-		if errors.Is(err, pgx.ErrNoRows) {
-			continue
-		}
-		if err == nil {
-			first.Aside, err = pglayout.ParseAside(first.At, aside)
-		}
-		if err != nil {
-			return first, err
-		}
-		var repeats outbox.Repeats
-		inherited := uint64(max(int(r.revision/forkGap)-before, 0)) * forkGap // no replacement of that ancestor has a higher number
-		if a := first.Aside; a.Through > fork.Index || first.At < 0 && first.At.Index() == fork.Index {
-			r.reportAhead(Gap{From: fork.Index, To: a.Through})
-			first, repeats = writer.With(a.Until(fork.Index)), outbox.Repeats{After: fork.Index, Number: inherited}
-		} else if later > fork.Index {
-			r.reportAhead(Gap{From: fork.Index, To: later})
-		}
-		if later > fork.Index { // that cluster may have dropped any draft
-			repeats = outbox.Repeats{Number: inherited}
-		}
-		return first, errors.Join(r.sink.db.Get(ctx, database.SQL(sqlNoteFork, arguments...), nil), r.sink.db.Get(ctx, r.noteRepeats(repeats), nil))
-	}
-	return writer.After(0), nil
 }
 
 const parentsEvery = 250 * time.Millisecond

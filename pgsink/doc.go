@@ -33,6 +33,7 @@
 //	batch     folds entries into rows, without I/O
 //	writer    builds every transaction, and owns the cursor; it lists the routes that a row can take
 //	jobs      changes large segments while other writes overtake them, with diff and drafts
+//	forks     finds where the copy of a restored cluster goes on
 //	migrate   keeps the schema and the layout up to date
 //	upkeep    deletes expired rows and suppressions, and erased users in drafts
 //	readback  reads everything back for a resync

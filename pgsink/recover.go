@@ -83,7 +83,7 @@ func (r *run) lookForResync(ctx context.Context) error {
 
 // lookForOthers warns a cluster that copies here for the first time of another one's rows.
 func (r *run) lookForOthers(ctx context.Context) error {
-	if r.writer.Cursor.Position().At != 0 || r.outbox.Acked() != 0 || r.stream.Shard != 0 || len(r.forks) > 0 {
+	if r.writer.Cursor.Position().At != 0 || r.outbox.Acked() != 0 || r.stream.Shard != 0 || len(r.heir.Forks) > 0 {
 		return nil
 	}
 	var others int
@@ -127,7 +127,7 @@ func (r *run) recoverAhead(ctx context.Context) error {
 	r.reportAhead(Gap{From: reach, To: aside.Through})
 	back := writer.Flush{To: writer.With(aside.Until(reach))}
 	if r.writer.KeepsRecords() { // the next revision may be on the disks, and not applied yet
-		back.Finally = r.noteRepeats(outbox.Repeats{After: reach, Number: r.revision + 1})
+		back.Finally = r.heir.NoteRepeats(outbox.Repeats{After: reach, Number: r.heir.Revision + 1})
 	}
 	if err := r.writer.Write(ctx, back); err != nil {
 		return fmt.Errorf("take the cursor back: %w", err)

@@ -11,6 +11,7 @@ import (
 
 	"headcount/internal/wait"
 	"headcount/pgsink/internal/database"
+	"headcount/pgsink/internal/forks"
 	"headcount/pgsink/internal/jobs"
 	"headcount/pgsink/internal/migrate"
 	"headcount/pgsink/internal/outbox"
@@ -26,8 +27,7 @@ type run struct {
 	sink     *Sink
 	stream   Stream
 	outbox   ClusterOutbox
-	forks    []Fork
-	revision uint64 // see [recoverable]; when the leadership began
+	heir     forks.Heir
 	logger   *slog.Logger
 	writer   *writer.Writer
 	acker    *outbox.Acker // of the session
@@ -63,14 +63,18 @@ func (s *Sink) Run(ctx context.Context, st Stream, ob Outbox, forks ...Fork) err
 	}
 }
 
-func (s *Sink) newRun(st Stream, ob Outbox, forks []Fork) *run {
-	r := &run{sink: s, stream: st, outbox: plainOutbox{ob}, forks: forks, logger: s.o.Logger.With("shard", st.Shard)}
+func (s *Sink) newRun(st Stream, ob Outbox, ancestors []Fork) *run {
+	r := &run{sink: s, stream: st, outbox: plainOutbox{ob}, logger: s.o.Logger.With("shard", st.Shard)}
 	if cluster, ok := ob.(ClusterOutbox); ok {
 		r.outbox = cluster
 	}
+	r.heir = forks.Heir{DB: s.db, Incarnation: st.Incarnation, Shard: st.Shard}
+	for _, fork := range ancestors {
+		r.heir.Forks = append(r.heir.Forks, forks.Fork(fork))
+	}
 	var parts func(uint64) uint64
 	if node, ok := ob.(recoverable); ok {
-		parts, r.revision = node.Parts, node.Revision()
+		parts, r.heir.Revision = node.Parts, node.Revision()
 	}
 	r.failures.backoff = s.o.backoff()
 	r.writer = writer.New(s.writers, writer.Shard{

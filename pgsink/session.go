@@ -53,7 +53,7 @@ func (r *run) runSession(ctx context.Context) error {
 	if err := r.recoverCursor(ctx); err != nil {
 		return err
 	}
-	repeats, err := r.readRepeats(ctx)
+	repeats, err := r.heir.ReadRepeats(ctx)
 	if err != nil {
 		return err
 	}
@@ -155,7 +155,7 @@ const stuckRestMax = 2 * time.Minute
 func (s *session) runJobs(ctx context.Context) error {
 	r := s.run
 	incarnations := []string{r.stream.Incarnation}
-	for _, fork := range r.forks {
+	for _, fork := range r.heir.Forks {
 		incarnations = append(incarnations, fork.Incarnation)
 	}
 	notBefore := time.Now()

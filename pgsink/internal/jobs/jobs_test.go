@@ -11,6 +11,7 @@ import (
 	"headcount/internal/pglayout"
 	"headcount/internal/testenv/copytest"
 	"headcount/pgsink/internal/batch"
+	"headcount/pgsink/internal/writer"
 )
 
 func TestPiecesFitTheTimeThatOthersWait(t *testing.T) {
@@ -33,7 +34,7 @@ func TestPiecesFitTheTimeThatOthersWait(t *testing.T) {
 
 func TestOthersWaitForOnePieceOfASweep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns, order := newTurns(nil, nil, true), ""
+		turns, order := newTurns(new(writer.Writer), nil, true), ""
 		write := func(who string) {
 			_ = turns.take(func() error { // it returns this nil
 				time.Sleep(time.Second)
@@ -66,8 +67,8 @@ func TestAJobLeavesOutWhatAnErasureHasOvertaken(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &scheduler{turns: newTurns(nil, nil, true)}
-	s.turns.noteErasures(b)
+	s := &scheduler{turns: newTurns(new(writer.Writer), nil, true)}
+	s.turns.erased.Add(b)
 	state := pglayout.Aside{Jobs: []pglayout.Job{{Entry: entry, Titles: []string{"held"}}}}
 	for job, want := range map[uint64][]int64{entry: {3, 5, 6}, noJob: {2, 0}} {
 		var got []int64

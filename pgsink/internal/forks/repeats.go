@@ -1,4 +1,4 @@
-package pgsink
+package forks
 
 import (
 	"context"
@@ -19,12 +19,14 @@ SELECT coalesce(max(index) FILTER (WHERE incarnation = $1::text || ' repeats'), 
 FROM headcount_cursor WHERE shard = $2`
 )
 
-func (r *run) noteRepeats(repeats outbox.Repeats) database.Statement {
-	return database.SQL(sqlNoteRepeats, r.stream.Incarnation, int32(r.stream.Shard), int64(repeats.Number), int64(repeats.After))
+// NoteRepeats returns the statement that stores them.
+func (h Heir) NoteRepeats(repeats outbox.Repeats) database.Statement {
+	return database.SQL(sqlNoteRepeats, h.Incarnation, int32(h.Shard), int64(repeats.Number), int64(repeats.After))
 }
 
-func (r *run) readRepeats(ctx context.Context) (repeats outbox.Repeats, _ error) {
-	if err := r.sink.db.Get(ctx, database.SQL(sqlRepeats, r.stream.Incarnation, int32(r.stream.Shard)), &repeats.Number, &repeats.After); err != nil {
+// ReadRepeats returns those that are stored.
+func (h Heir) ReadRepeats(ctx context.Context) (repeats outbox.Repeats, _ error) {
+	if err := h.DB.Get(ctx, database.SQL(sqlRepeats, h.Incarnation, int32(h.Shard)), &repeats.Number, &repeats.After); err != nil {
 		return repeats, fmt.Errorf("read which replacements PostgreSQL may have had: %w", err)
 	}
 	return repeats, nil
