@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/draft"
 	"headcount/internal/finding"
 	"headcount/internal/pglayout"
 	"headcount/internal/wait"
@@ -53,7 +54,7 @@ func (k *Checker) settle(ctx context.Context, s *cluster.State, before map[pglay
 		// Without a recovery, receipts are missing only after an upgrade, or an emptying that was not acknowledged.
 		suspect := !whole && (s.AwaitsResync() || receipts.IsMidway())
 		switch {
-		case whole && latest.Number > 0, resync.IsDraft(title):
+		case whole && latest.Number > 0, isTemporary(title):
 			served = append(served, receipts...)
 		case !whole && slices.Contains(s.Copy.Incomplete.Copied, title): // they tell the next cluster, if this one is lost too
 		case !suspect && looks[latest] <= steadyLooks, k.mayComplete(ctx, has.Progress, title):
@@ -65,6 +66,9 @@ func (k *Checker) settle(ctx context.Context, s *cluster.State, before map[pglay
 	}
 	return looks, errors.Join(k.recordIncomplete(ctx, s, lost), k.Database.DropReceipts(ctx, served))
 }
+
+// isTemporary reports whether nobody lists a segment. Each shard may empty such a one by itself.
+func isTemporary(title string) bool { return resync.IsDraft(title) || draft.Is(title) }
 
 // mayComplete reports whether the cluster may have a change of a segment that a snapshot lacks.
 func (k *Checker) mayComplete(ctx context.Context, snapshot pglayout.Progress, title string) bool {
@@ -103,7 +107,7 @@ func (k *Checker) FindIncomplete(ctx context.Context, smaller []string, dry bool
 	if err != nil {
 		return nil, err
 	}
-	titles := slices.DeleteFunc(ledger.Incomplete(), resync.IsDraft)
+	titles := slices.DeleteFunc(ledger.Incomplete(), isTemporary)
 	for _, title := range smaller {
 		if r := ledger[title]; len(has.Gaps) > 0 && r != nil && r.IsWhole() && r[0].Number > 0 {
 			titles = append(titles, title)

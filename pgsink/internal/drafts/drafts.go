@@ -9,6 +9,7 @@ package drafts
 
 import (
 	"context"
+	"maps"
 	"strings"
 	"sync"
 	"time"
@@ -42,9 +43,6 @@ WHERE $4 IS NOT NULL OR EXISTS (SELECT FROM headcount_drafts WHERE expiries IS N
 	sqlChunked = `(SELECT number, segment, unnest(ids) AS id, unnest(expiries) AS expiry FROM headcount_drafts WHERE expiries IS NOT NULL) AS k`
 	sqlHasLeft = `EXISTS (SELECT FROM (SELECT number, segment, unnest(ids) AS id FROM headcount_drafts WHERE expiries IS NULL) AS e
     WHERE e.id = k.id AND e.number > k.number AND e.segment IN ('', k.segment))`
-
-	// SQLMembers returns the IDs and expiries that the draft $2 has there. An ID may occur several times.
-	SQLMembers = `SELECT id, expiry FROM ` + sqlChunked + ` WHERE segment = $2 AND NOT ` + sqlHasLeft
 
 	// A row that loses all members looks like one of users who have left, and goes with these.
 	sqlKeep = `
@@ -107,12 +105,18 @@ type Sizes struct {
 	rows map[string]int
 }
 
-const sizesMax = 1000
+const (
+	sizesMax    = 1000
+	keptRowsMin = 1000
+)
 
 // Add counts rows of a draft, and returns its total.
 func (s *Sizes) Add(title string, rows int) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if len(s.rows) >= sizesMax { // later writes give an upload many small drafts beside the one that it fills
+		maps.DeleteFunc(s.rows, func(_ string, rows int) bool { return rows < keptRowsMin })
+	}
 	if s.rows == nil || len(s.rows) >= sizesMax {
 		s.rows = make(map[string]int)
 	}
