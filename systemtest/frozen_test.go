@@ -137,7 +137,11 @@ func TestNoDraftStaysUnnoticed(t *testing.T) {
 	}
 	c.AwaitNoFinding(finding.DraftLeft)
 
-	t.Log("the late writes have gone by themselves")
+	t.Log("the late writes go by themselves")
+	harness.Command(t, "put", "--url", leader.Base, "late", abandoned[0]).Want(t, 0, "created")
+	harness.Eventually(t, time.Minute, "the end of the drafts", func() error {
+		return harness.WantReply("GET", leader.Base+"/users/late?consistency=linearizable", "", 200, `"segments":[]`)
+	})
 	wantCounts(t, leader, "", want)
 	harness.Command(t, "verify", "--url", leader.Base, "--dsn", database).Want(t, 0, "2 equal, 0 different")
 }

@@ -46,6 +46,16 @@ var plantedBugs = []plantedBug{
 		test: "./raftgroup -run TestNothingIsApplied",
 	},
 	{
+		name: "an upload undoes a later removal",
+		file: "fsm/upload.go", old: "st.addTombstone(t.removed, u.key)", new: "",
+		test: "./fsm -run TestUploadsCount",
+	},
+	{
+		name: "an older upload overwrites a newer one",
+		file: "fsm/upload.go", old: "st.outdate(title, up.number)", new: "",
+		test: "./fsm -run TestUploadsCount",
+	},
+	{
 		name: "a damaged entry is read as if it were whole",
 		file: "raftgroup/internal/logstore/checksum.go", old: "if !bytes.Equal(l.Extensions, checksum(l)) {", new: "if !bytes.Equal(l.Extensions, l.Extensions) {",
 		test: "./raftgroup -run TestDamageTo",

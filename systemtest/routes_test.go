@@ -172,7 +172,7 @@ func TestCommandsAndTheClientReachEveryRoute(t *testing.T) {
 	run("backup|--to|BACKUP", 0, `wrote .*`)
 
 	run("rm|cem|--suppress|1d", 0, `erased\n`)
-	run("import|INPUT|--replace|--expires-in|3d", 0, `replaced .*`)
+	run("import|INPUT|--replace|--expires-in|3d", 0, `.*replaced .*`)
 	run("replace|optout|news", 0, `replaced\n`)
 	run("empty|optout", 0, `emptied\n`)
 	run("unwatch|sports", 0, `unwatched\n`)

@@ -42,6 +42,10 @@ func TestUpgradeServesMemberLists(t *testing.T) {
 		s.Start(upgraded)
 		s.WaitReady(upgraded)
 
+		if i == 0 {
+			s.run(importing(t, "ann,a bob,b", "--replace")...).Want(t, 0, "warning: this may undo erasures")
+		}
+
 		erased, optsOut := fmt.Sprint("u", 2*i), fmt.Sprint("u", 2*i+1)
 		s.await(http.MethodDelete, "/users/"+erased, "", http.StatusOK, "")
 		delete(members, erased)
@@ -54,6 +58,9 @@ func TestUpgradeServesMemberLists(t *testing.T) {
 			wantDownload(t, n, "vip AND NOT optout", reachable)
 		}
 	}
+	harness.RunReleased(t, old, importing(t, "cy,b", "--replace", "--url", s.Nodes[0].Base)...)
+	wantPages(t, s.Nodes[0], "a", follow.Set{"ann": 1})
+	wantPages(t, s.Nodes[0], "b", follow.Set{"cy": 1})
 	if found, err := harness.FindingsOf(s.Nodes[0]); err != nil || finding.Has(found, finding.PostgresDiffers) {
 		t.Errorf("findings %v, %v", found, err)
 	}

@@ -66,7 +66,7 @@ func (m *importer) fillDraft(ctx, requests context.Context, read reading) error 
 	return interrupted(ctx, w.close(read(w.add)))
 }
 
-var errNoRoomForDraft = errors.New("there is no room for one more segment, which holds the new users until they replace the old: raise cluster.segments_max, or empty a segment")
+var errNoRoomForDraft = errors.New("there is no room for one more segment: raise cluster.segments_max, or empty a segment")
 
 // isSegmentsFull goes by the name of the setting, since a rejection has only a text.
 func isSegmentsFull(r client.Rejection) bool {

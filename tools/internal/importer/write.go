@@ -30,7 +30,8 @@ func (m *importer) post(ctx context.Context, entries []entry) (client.BulkResult
 		return result, fmt.Errorf("%s to %s: %w", entries[0].place, entries[len(entries)-1].place, err)
 	}
 	m.pace.note(result.Version, len(entries))
-	if m.goesOn(); m.draft != "" && slices.ContainsFunc(result.Rejections, isSegmentsFull) {
+	m.goesOn()
+	if m.o.Replace && slices.ContainsFunc(result.Rejections, isSegmentsFull) {
 		return result, errNoRoomForDraft
 	}
 	if result.Rejected <= int64(len(result.Rejections)) || len(entries) == 1 {
