@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"headcount/fsm"
+	"headcount/internal/pglayout"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
 )
@@ -49,15 +50,15 @@ func TestAChildOvertakesTheJobOfItsParent(t *testing.T) {
 	}
 }
 
-// Older disks have a replacement only in the cluster's document, so their shard gets it anew.
+// Older disks have a replacement only in the cluster's document, so their shard gets it anew. Its leader's document lags.
 func TestAPendingReplacementIsNotCopiedTwice(t *testing.T) {
 	t.Parallel()
 	url, want := pgtest.NewDatabase(t), memberships{}
 	sink, pending, later := mustOpen(t, url, testOptions(t)), replace("list", "own"), replace("next", "list")
-	pending.Number, later.Number = 1, 2
+	pending.Number, later.Number = 5, 6
 	for _, entries := range [][]fsm.Record{{pending}, {pending, later}} {
 		log := copytest.NewLog(1)
-		log.Share = 1
+		log.Share, log.Unheard = 1, pending.Number
 		log.Append(copytest.Listing("own", 1, 3, farOff)...)
 		stop := lead(t, sink, testStream, log)
 		log.Drain(t)
@@ -69,4 +70,28 @@ func TestAPendingReplacementIsNotCopiedTwice(t *testing.T) {
 	}
 	want.Apply(copytest.Listing("next", 1, 3, farOff))
 	copytest.RequireEqual(t, usersTable(t, url), want)
+}
+
+func TestAReplacementThatIsLeftOutCountsAsIncomplete(t *testing.T) {
+	t.Parallel()
+	url := pgtest.NewDatabase(t)
+	sink, doubtful := mustOpen(t, url, testOptions(t)), replace("list", "own")
+	doubtful.Number = 1
+	for _, r := range []fsm.Record{put("ann", "list", farOff), doubtful} {
+		log := copytest.NewLog(1)
+		log.Share, log.Unheard = 1, doubtful.Number
+		log.Append(copytest.Listing("own", 1, 3, farOff)...)
+		stop := lead(t, sink, testStream, log)
+		log.Drain(t)
+		log.Append(r)
+		log.Drain(t)
+		stop()
+	}
+	tx, err := pgtest.Connect(t, url).Begin(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if ledger, err := pglayout.ReadLedger(t.Context(), tx); err != nil || !ledger["list"].IsMidway() {
+		t.Errorf("the receipts are %v, %v", ledger, err)
+	}
 }

@@ -69,6 +69,8 @@ type recoverable interface {
 	Parts(entry uint64) uint64
 	// Revision is at least the number of each replacement that this node has heard of.
 	Revision() uint64
+	// Sync waits until this node has heard of all that have begun.
+	Sync(ctx context.Context) error
 }
 
 type plainOutbox struct{ Outbox }

@@ -126,8 +126,11 @@ func (r *run) recoverAhead(ctx context.Context) error {
 	}
 	r.reportAhead(Gap{From: reach, To: aside.Through})
 	back := writer.Flush{To: writer.With(aside.Until(reach))}
-	if r.writer.KeepsRecords() { // the next revision may be on the disks, and not applied yet
-		back.Finally = r.heir.NoteRepeats(outbox.Repeats{After: reach, Number: r.heir.Revision + 1})
+	if node, ok := r.outbox.(recoverable); ok && r.writer.KeepsRecords() {
+		if err := node.Sync(ctx); err != nil {
+			return fmt.Errorf("%w: %w", outbox.Err, err)
+		}
+		back.Finally = r.heir.NoteRepeats(outbox.Repeats{After: reach, Number: node.Revision()})
 	}
 	if err := r.writer.Write(ctx, back); err != nil {
 		return fmt.Errorf("take the cursor back: %w", err)

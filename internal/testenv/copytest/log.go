@@ -21,9 +21,11 @@ type Log struct {
 	OwnsUser   func(id []byte) bool                          // nil: every user
 	Parents    map[uint32]uint64                             // see After
 	Share      uint64                                        // see Parts
-	Older      atomic.Bool                                   // a node is
-	InTurn     bool                                          // not all nodes know large lists
-	Now        atomic.Int64                                  // the time of new entries
+	Unheard    uint64                                        // the Revision after a Sync
+	revision   atomic.Uint64
+	Older      atomic.Bool  // a node is
+	InTurn     bool         // not all nodes know large lists
+	Now        atomic.Int64 // the time of new entries
 
 	sync.Mutex
 	Entries []fsm.OutboxBatch // each of one entry
@@ -108,7 +110,13 @@ func (l *Log) After() map[uint32]uint64 { return l.Parents }
 func (l *Log) Parts(uint64) uint64 { return l.Share }
 
 // Revision is that of a node's outbox.
-func (l *Log) Revision() uint64 { return 0 }
+func (l *Log) Revision() uint64 { return l.revision.Load() }
+
+// Sync is that of a node's outbox.
+func (l *Log) Sync(context.Context) error {
+	l.revision.Store(l.Unheard)
+	return nil
+}
 
 // Owns implements pgsink.ClusterOutbox.
 func (l *Log) Owns(_ uint64, id []byte) bool { return l.OwnsUser == nil || l.OwnsUser(id) }

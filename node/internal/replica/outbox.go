@@ -132,6 +132,9 @@ func (o *Outbox) Parts(entry uint64) uint64 {
 // Revision returns that of the cluster's document, by which replacements are numbered.
 func (o *Outbox) Revision() uint64 { return o.of.Document.Newest().Revision }
 
+// Sync waits until [Outbox.Revision] is the latest.
+func (o *Outbox) Sync(ctx context.Context) error { return o.of.Cluster.Sync(ctx) }
+
 // After is [fsm.Machine.OutboxAfter].
 func (o *Outbox) After() map[uint32]uint64 { return o.of.Machine.OutboxAfter() }
 

@@ -24,7 +24,7 @@ type Entry struct {
 	rows    int // that it has in the outbox
 	records int // that it has in the batch
 	steps   []feed.Step
-	changes []Change // that were expanded
+	changes []Change // that were expanded or given up
 }
 
 // Change is that of a whole segment.
@@ -100,12 +100,28 @@ func (b Batch) Steps() (all []feed.Step) {
 	return all
 }
 
-// Changes returns those that [Batch.Expand] has turned into records.
+// Changes returns those that [Batch.Expand] has turned into records, and those of [Batch.GiveUp].
 func (b Batch) Changes() (all []Change) {
 	for _, e := range b.Entries {
 		all = append(all, e.changes...)
 	}
 	return all
+}
+
+// GiveUp leaves out some changes of whole segments, which then count as begun and never completed.
+func (b Batch) GiveUp(which func(entry uint64, r fsm.Record) bool) Batch {
+	begun := make(map[uint64][]Change)
+	kept := b.Filter(func(entry uint64, r fsm.Record, _ []fsm.Record) bool {
+		if !which(entry, r) {
+			return true
+		}
+		begun[entry] = append(begun[entry], Change{Title: Text(r.Segment), Number: r.Number, Midway: true})
+		return false
+	})
+	for i, e := range kept.Entries {
+		kept.Entries[i].changes = begun[e.Index]
+	}
+	return kept
 }
 
 // Cut returns the entries up to an index, and the others.

@@ -21,7 +21,7 @@ func (b Batch) Expand(known Segments, owns Owns, recordsMax int) Batch {
 	x := expansion{segments: known, owns: owns, room: recordsMax, watches: b.watches}
 	expanded := Batch{watches: b.watches, expanded: ChangedSegments(b.Records)}
 	for e, records := range b.All() {
-		x.time, x.steps, x.changes = e.Time, nil, nil
+		x.time, x.steps, x.changes = e.Time, nil, e.changes
 		if !x.addEntry(e.Index, records) {
 			break
 		}

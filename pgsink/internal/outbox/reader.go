@@ -33,7 +33,7 @@ var (
 )
 
 // Repeats are the replacements that PostgreSQL may have had from a log that is lost. Their new list would be used up then, and
-// a second time would empty the segment. So they are left out. If PostgreSQL has one from only some shards, its receipts say so.
+// a second time would empty the segment. So they are left out. It may as well lack them, so their segments count as incomplete.
 type Repeats struct {
 	After  uint64 // they are in later entries
 	Number uint64 // and have at most this one; 0: there are none
@@ -44,7 +44,7 @@ func (p Repeats) leaveOut(b batch.Batch) batch.Batch {
 	if p.Number == 0 || !slices.ContainsFunc(b.Records, isOld) {
 		return b
 	}
-	return b.Filter(func(entry uint64, r fsm.Record, _ []fsm.Record) bool { return entry <= p.After || !isOld(r) })
+	return b.GiveUp(func(entry uint64, r fsm.Record) bool { return entry > p.After && isOld(r) })
 }
 
 // Reader takes batches from an outbox, for one goroutine at a time.
