@@ -178,6 +178,12 @@ func requireWholeSegments(ctx context.Context, tx pgx.Tx, titles []string, out i
 	return roster.RequireWhole(ctx, tx, titles)
 }
 
+// mayConcern reports whether the message of a finding names one of the segments, or does not name all that it is about.
+func mayConcern(message string, titles []string) bool {
+	isNamed := func(title string) bool { return strings.Contains(message, strconv.Quote(title)) }
+	return slices.ContainsFunc(titles, isNamed) || !strings.Contains(message, `"]`) || strings.Contains(message, `"] and more`)
+}
+
 // adviceOn completes an error of a request that the cluster did not get, or did not allow.
 func adviceOn(err error) string {
 	if p, ok := errors.AsType[*client.Problem](err); ok && (p.Status == http.StatusUnauthorized || p.Status == http.StatusForbidden) {
@@ -251,8 +257,7 @@ func (m *members) followCluster(ctx context.Context, deadline time.Time) (expect
 		return !slices.Contains([]finding.Code{finding.PostgresDiffers, finding.PostgresGap, finding.ResyncNeeded, finding.SegmentIncomplete}, finding.Code(f.Code))
 	})
 	for _, f := range m.doubts {
-		isNamed := func(title string) bool { return strings.Contains(f.Message, strconv.Quote(title)) }
-		if f.Code == string(finding.SegmentIncomplete) && slices.ContainsFunc(m.expression.Titles, isNamed) {
+		if f.Code == string(finding.SegmentIncomplete) && mayConcern(f.Message, m.expression.Titles) {
 			return expected, fmt.Errorf("%s: %s", f.Message, f.Advice)
 		}
 	}
