@@ -165,7 +165,7 @@ func (x *uploadTrial) written(r fsm.Record) {
 }
 
 func (x *uploadTrial) upload(up *plainUpload, r fsm.Record) {
-	status, title := x.send(within(up.id, r)), string(r.Segment)
+	status, title := x.send(within(up.id, r)), requestOf(r).segment
 	switch refused := up.id.Replaces() && (!up.named[title] || up.closed[title]); {
 	case refused != (status == fsm.Outdated):
 		x.t.Fatalf("step %d: status %d", x.number, status)

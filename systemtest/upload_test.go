@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -19,6 +20,7 @@ import (
 	"headcount/internal/finding"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/postgres"
+	"headcount/tools"
 )
 
 // interrupting runs a command, and calls meanwhile before the first request whose URI has some words.
@@ -118,9 +120,13 @@ func TestAnErasureStandsWhileASourceIsSilentOrAnImportRests(t *testing.T) {
 	})).Want(t, 0, "replaced")
 	s.awaitMembers("al", "ann")
 
-	command := importing(t, "cy,vip di,vip", "--state", filepath.Join(t.TempDir(), "state"))
+	state := filepath.Join(t.TempDir(), "state")
+	command := importing(t, "cy,vip di,vip", "--state", state)
 	harness.Command(t, append(command, "--url", s.through(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
 		if r.URL.Path == "/users" {
+			if text, err := os.ReadFile(state); !strings.Contains(string(text), r.URL.Query().Get("upload")) {
+				t.Errorf("a kill now would lose the upload: %q, %v", text, err)
+			}
 			node = http.NotFoundHandler()
 		}
 		node.ServeHTTP(w, r)
@@ -128,6 +134,21 @@ func TestAnErasureStandsWhileASourceIsSilentOrAnImportRests(t *testing.T) {
 	s.run("rm", "cy")
 	s.run(command...).Want(t, 0, "kept 1 erasure")
 	s.awaitMembers("al", "ann", "di")
+}
+
+func TestAnImportWarnsOfATitleThatItLearnsLate(t *testing.T) {
+	harness.ParallelLight(t)
+	n := startAlone(t, harness.Settings{}, "")
+	from, to := io.Pipe()
+	time.AfterFunc(8*time.Second, func() {
+		_, err := io.WriteString(to, "id,segment,expiry\nann,vip,never\n")
+		to.CloseWithError(err)
+	})
+	var out strings.Builder
+	err := tools.Import(t.Context(), tools.ImportOptions{URL: n.Base, From: &tools.File{From: from}, Replace: true, Out: &out})
+	if err != nil || !strings.Contains(out.String(), `only from when a title is read, for "vip"`) {
+		t.Errorf("%v, after %q", err, &out)
+	}
 }
 
 func TestAnAbandonedUploadGoesByItself(t *testing.T) {

@@ -53,7 +53,7 @@ func (k *Keeper) CheckReplace(ctx context.Context, id upload.ID, title string, s
 	case p.Stage != upload.Open:
 		return false, refusal(p.Stage, title)
 	case p.Memberships < sent:
-		cause := fmt.Sprintf("the cluster has only %d of its %d memberships, as after a restore from older disks", p.Memberships, sent)
+		cause := fmt.Sprintf("the cluster has only %d of its %d memberships: that number is wrong, or writes were lost in a restore", p.Memberships, sent)
 		k.giveUp(ctx, id, cause)
 		return false, ended(id, cause)
 	}
@@ -76,7 +76,7 @@ func refusal(stage upload.Stage, title string) error {
 	case upload.Outdated:
 		return fault.Refusedf("%q was emptied, or replaced with a newer list, after this upload began, and stays as it is", title)
 	case upload.Replaced:
-		return fault.Refusedf("this upload has replaced %q already: write to the segment without the upload", title)
+		return fault.Refusedf("this upload has replaced %q already, so its records for that change nothing", title)
 	default:
 		return fault.Refusedf("%q is not among the segments of this upload: name it first", title)
 	}

@@ -132,7 +132,7 @@ func (k *Keeper) change(ctx context.Context, c cluster.UploadChange) error {
 	return k.Members.Propose(ctx, cluster.Command{Upload: &c})
 }
 
-const unknownCause = "its lease was over, somebody has ended it, or the cluster was restored or resynchronized"
+const unknownCause = "its lease was over, somebody has ended it or emptied its temporary segment, or the cluster was restored or resynchronized"
 
 func ended(id upload.ID, cause string) error {
 	return &fault.NotFound{Reason: fmt.Sprintf("upload %s has ended and changes nothing more, so begin a new one: %s", id, cause)}

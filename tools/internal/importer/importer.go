@@ -228,11 +228,8 @@ func (m *importer) readAll(ctx context.Context, doing string, take func(*source.
 	f := new(source.Found) // one for all, since it escapes
 	return source.ReadLabelled(ctx, m.o.From, m.state.Mark, func(found source.Found) error {
 		if !m.answered { // only now, so that a file that cannot be read needs no cluster
-			if err := m.lease.await(); err != nil {
+			if err := m.awaitUpload(); err != nil {
 				return err
-			}
-			if m.lease.upload != nil {
-				m.state.Upload = m.lease.upload.ID()
 			}
 			m.answered = true
 		}

@@ -93,10 +93,15 @@ func (m *importer) beginUpload(ctx context.Context, resumed string) (*client.Upl
 	return m.headcount.BeginUpload(ctx, o)
 }
 
-// await returns once the upload has begun, or it is known that there is none.
-func (l *lease) await() error {
-	<-l.begun
-	return l.err
+// awaitUpload returns once the upload has begun, or it is known that there is none. The state file has it before any
+// record is sent, so a run that is killed early is resumed within it too.
+func (m *importer) awaitUpload() error {
+	<-m.lease.begun
+	if m.lease.upload == nil {
+		return m.lease.err
+	}
+	m.state.Upload = m.lease.upload.ID()
+	return m.file.save(m.state)
 }
 
 // name makes the titles targets of the upload as they come.
@@ -155,10 +160,10 @@ func (m *importer) tellLater(ctx context.Context) error {
 	t, err := m.lease.upload.Tally(ctx)
 	switch erasures := display.Counted(t.LaterErasures, "erasure"); {
 	case err != nil || t.LaterAdditions+t.LaterRemovals+t.LaterErasures == 0:
-	case m.o.Replace:
-		m.say("kept %s, %s and %s that came after the upload began", display.Counted(t.LaterAdditions, "addition"), display.Counted(t.LaterRemovals, "removal"), erasures)
+	case t.LaterAdditions+t.LaterRemovals > 0:
+		m.say("kept %s, %s and %s that others made meanwhile", display.Counted(t.LaterAdditions, "addition"), display.Counted(t.LaterRemovals, "removal"), erasures)
 	default:
-		m.say("kept %s that came after the upload began", erasures)
+		m.say("kept %s that others made meanwhile", erasures)
 	}
 	return err
 }

@@ -18,6 +18,9 @@ import (
 
 var errNobodyLeft = errors.New("--replace would leave no members")
 
+// lateMin is the delay of a title that is worth a warning. The input is usually older than that anyway.
+const lateMin = 5 * time.Second
+
 const adviceEmpty = "if you mean to remove all members of a segment, run headcount empty SEGMENT"
 
 // replace gives each segment of the source its users, and no others.
@@ -29,13 +32,16 @@ func (m *importer) replace(ctx context.Context) error {
 	m.nextDraft = draft.First()
 	lists := newLists()
 	defer lists.spool.Close()
+	var lateTitle string // the last to be met
+	var lateBy time.Duration
 	err := m.readAll(ctx, "reading", func(f *source.Found) error {
 		if m.read++; m.read%importRecordsMax == 0 {
 			m.advance(importRecordsMax)
 		}
 		known := len(lists.byTitle)
 		err := lists.add(f)
-		if len(lists.byTitle) > known {
+		if len(lists.byTitle) > known && f.Segment != m.o.Segment {
+			lateTitle, lateBy = f.Segment, time.Since(m.began)
 			m.lease.titles <- f.Segment
 		}
 		return err
@@ -54,6 +60,9 @@ func (m *importer) replace(ctx context.Context) error {
 	m.hideBar()
 	m.report(time.Since(began))
 	m.warnOfSkipped(lists)
+	if lateBy > lateMin {
+		m.say("warning: additions and removals are kept only from when a title is read, for %q after %s: import such a segment by itself, with --segment", lateTitle, lateBy.Round(time.Second))
+	}
 	if err == nil {
 		_ = m.tellLater(ctx) // each replacement has checked the upload
 	}
@@ -136,9 +145,10 @@ func (m *importer) replaceAll(ctx context.Context, lists *lists, titles []string
 			replaced++
 		case errors.Is(err, errNobodyLeft):
 			deserted = append(deserted, title)
-		case m.lease.upload != nil && hasStatus(err, http.StatusConflict) && len(titles) > 1:
+		case m.lease.upload != nil && hasStatus(err, http.StatusConflict):
 			refused++
-			m.say("not replaced: %v", err)
+			problem, _ := errors.AsType[*client.Problem](err)
+			m.say("not replaced: %s", problem.Detail)
 		case replaced == 0:
 			return fmt.Errorf("%w; stopped at %q, and nothing was replaced before it", err, title)
 		default:
@@ -151,7 +161,7 @@ func (m *importer) replaceAll(ctx context.Context, lists *lists, titles []string
 			errNobodyLeft, display.Counted(len(deserted), "segment"), deserted[0], adviceEmpty, replaced)
 	}
 	if refused > 0 {
-		return fmt.Errorf("the cluster has refused to replace %s, as listed above; the other %d were replaced", display.Counted(refused, "segment"), replaced)
+		return fmt.Errorf("the cluster has refused to replace %s of %d, as listed above", display.Counted(refused, "segment"), len(titles))
 	}
 	return nil
 }
