@@ -102,7 +102,7 @@ life: deps ## restores, failovers and other faults of PostgreSQL, in every state
 	$(OPTIONAL)@scripts/deps.sh faketime
 	HEADCOUNT_SYSTEMTEST_LIFE='$(value CASE)' $(GO) test -count=1 -timeout 0 -v -run 'TestLifeOfTheDatabase$$' ./systemtest
 
-night: deps ## kills, restarts, failovers and splits at every step of a large replacement (CASE=split,half: by fault and step)
+night: deps ## faults and recoveries at every step of a large replacement (CASE=split,half: by fault and step)
 	HEADCOUNT_SYSTEMTEST_NIGHT='$(value CASE)' $(GO) test -count=1 -timeout 0 -v -run 'TestNight$$' ./systemtest
 
 files: ## lose, truncate and set back every file of a data directory, in every state (CASE=purge/lose: by state and fault)

@@ -1,15 +1,20 @@
 package systemtest
 
 import (
+	"cmp"
 	"fmt"
-	"net/http"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"headcount/client"
 	"headcount/internal/finding"
+	"headcount/internal/testenv"
 	"headcount/systemtest/internal/follow"
 	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/netns"
 	"headcount/systemtest/internal/postgres"
 	"headcount/systemtest/internal/workload"
 )
@@ -39,92 +44,202 @@ CREATE TRIGGER stall BEFORE UPDATE ON headcount_cursor FOR EACH ROW EXECUTE FUNC
 SELECT setval('stalls', 0)`)
 }
 
-// nightSteps are conditions on the cursor at which a replacement stops.
-var nightSteps = map[string]string{
-	"draft":    `EXISTS (TABLE headcount_drafts)`,
-	"begun":    `OLD.aside #> '{jobs,0,steps}' = '1'`,
-	"half":     `OLD.aside #> '{jobs,0,steps}' = '1' AND (SELECT count(*) FROM users WHERE segment = 'vip' AND id > 'u499' AND length(id) = 4) > 0`,
-	"compared": `OLD.aside #> '{jobs,0,steps}' = '2'`,
-	"later":    `OLD.aside #> '{jobs,0,through}' > '0'`,
+// A nightStep is where a replacement stops: at a request of the import, between two shards, or in the copy.
+type nightStep struct {
+	request int    // the one that the [importGate] holds
+	copy    string // a condition on the cursor
 }
 
-// nightFaults strike while it is stopped, and perhaps again when it is complete.
-var nightFaults = map[string]func(*site, *postgres.Own) (afterwards func()){
-	"kill": func(s *site, _ *postgres.Own) func() {
-		leader := s.LeaderOf(0)
-		s.Kill(leader)
-		return func() { s.Start(leader); s.WaitReady(leader) }
-	},
-	"restart": func(_ *site, server *postgres.Own) func() {
-		server.Kill()
-		server.Start()
-		return func() {}
-	},
-	"failover": func(s *site, server *postgres.Own) func() {
-		failOver := server.Standby(0)
-		return func() { failOver(); s.stall("false") }
-	},
-	"split": func(s *site, _ *postgres.Own) func() {
-		s.run("split").Want(s.t, 0, "3 shards")
-		return func() {}
-	},
+// hasNewcomers says that PostgreSQL has a part of the new list. Nobody else writes these users.
+const hasNewcomers = `EXISTS (SELECT FROM users WHERE segment = 'vip' AND id ~ '^u[56][3489].$')`
+
+var nightSteps = map[string]nightStep{
+	"opened":    {request: firstHalf},
+	"half-sent": {request: secondHalf},
+	"sent":      {request: replacement},
+	"noted":     {}, // the document and shard 0 have it, and shard 1 does not
+	"draft":     {copy: `EXISTS (TABLE headcount_drafts)`},
+	"begun":     {copy: `OLD.aside #> '{jobs,0,steps}' = '1'`},
+	"half":      {copy: `OLD.aside #> '{jobs,0,steps}' = '1' AND ` + hasNewcomers},
+	"compared":  {copy: `OLD.aside #> '{jobs,0,steps}' = '2'`},
+	"later":     {copy: `OLD.aside #> '{jobs,0,through}' > '0'`},
+}
+
+// night is one case of TestNight. An import replaces u100 to u499 in the segment vip with u300 to u699.
+type night struct {
+	*site
+	nightOracle
+	step    nightStep
+	server  *postgres.Own  // nil: the shared one
+	network *netns.Network // nil: loopback
+	gate    *importGate
+	client  *client.Client // through the gate, which holds only the import
+
+	importer     *harness.Process
+	importOutput string
+	releaseShard func()
 }
 
 // TestNight crosses faults with the steps of a large replacement, while the list's own members are written and erased.
 func TestNight(t *testing.T) {
+	cases, withFailpoints := casesOf(t, "HEADCOUNT_SYSTEMTEST_NIGHT", nightFaults, nightSteps), ""
+	if slices.ContainsFunc(cases, func(name string) bool { return strings.HasSuffix(name, ",noted") }) {
+		withFailpoints = harness.BuildWithFailpoints(t)
+	}
 	t.Parallel()
-	for _, name := range casesOf(t, "HEADCOUNT_SYSTEMTEST_NIGHT", nightFaults, nightSteps) {
+	for _, name := range cases {
 		t.Run(name, func(t *testing.T) {
 			harness.ParallelLight(t)
-			fault, step, _ := strings.Cut(name, ",")
-			server := postgres.StartOwn(t)
-			s := startSiteOf(t, 3, harness.Settings{PostgresURL: server.Database, Postgres: map[string]string{"flush_rows_max": "20", "check_every": "1s"}})
-			s.crm.Lists = true
-			replace := func(from, to int, flag string) follow.Set {
-				file, members := listOf(t, from, to)
-				s.run("import", "--replace", "--segment", "vip", "--expires-in", "never", flag, file).Want(t, 0, "replaced")
-				return members
+			faultName, stepName, _ := strings.Cut(name, ",")
+			fault, n := nightFaults[faultName], &night{step: nightSteps[stepName], releaseShard: func() {}}
+			if fault.wired && !n.wire(t) {
+				return
 			}
-			lists := workload.WatchLists(t, s.Nodes)
-			lists.KeepExcluding(nil)
-			replace(100, 499, "--wait-for-copy")
-			s.awaitClaim()
-			s.stall("true")
-			members := replace(300, 699, "--full-speed")
-			meddle := func(first int) {
-				for i := first; i < 700; i += 50 { // with those who leave, stay and come
-					s.await(http.MethodDelete, fmt.Sprint("/users/u", i), "", http.StatusOK, "")
-					s.await(http.MethodDelete, fmt.Sprintf("/users/u%d/segments/vip", i+1), "", http.StatusOK, "")
-					s.put("vip", "30d", fmt.Sprint("u", i+2), fmt.Sprint("u", i+3))
-					s.await(http.MethodDelete, fmt.Sprint("/users/u", i+3), "", http.StatusOK, "")
-					for _, gone := range []int{i, i + 1, i + 3} {
-						delete(members, fmt.Sprint("u", gone))
-					}
-					members[fmt.Sprint("u", i+2)] = 1
+			n.start(t, fault, withFailpoints)
+			var lists *workload.ListWatch
+			if !fault.loses {
+				lists = workload.WatchLists(t, n.Nodes)
+				lists.KeepExcluding(nil)
+			}
+			fault.run(n)
+			n.complete()
+			if lists != nil {
+				lists.Finish()
+				n.WantNothingRaisedByLists()
+			}
+			n.awaitNoDraft()
+			n.run("verify", "--dsn", n.database).Want(t, 0, " 0 different, 0 not decided")
+			if fault.noWindow { // the difference was true
+				n.AwaitNoFinding(finding.PostgresDiffers)
+			}
+			for _, code := range []finding.Code{finding.PostgresDiffers, segmentIncomplete} {
+				if n.shows(code) {
+					t.Errorf("%s shows", code)
 				}
 			}
-			meddle(100)
-			s.stall(nightSteps[step])
-			harness.Eventually(t, time.Minute, "the step", func() error {
-				return postgres.TryExecute(s.database, `SELECT 1 / last_value FROM stalls`)
-			})
-			afterwards := nightFaults[fault](s, server)
-			meddle(102)
-			s.stall("false")
-			s.awaitList(members)
-			afterwards()
-			s.awaitList(members)
-			lists.Finish()
-			s.WantNothingRaisedByLists()
-			s.run("verify", "--dsn", s.database).Want(t, 0, " 0 different, 0 not decided")
-			if found, err := harness.FindingsOf(s.Nodes[0]); err != nil || finding.Has(found, finding.PostgresDiffers) {
-				t.Errorf("findings %v, %v", found, err)
-			}
-			harness.Eventually(t, time.Minute, "the end of the draft", func() error {
-				return postgres.TryExecute(s.database, `SELECT 1 / (count(*) = 0)::integer FROM headcount_drafts`)
-			})
 		})
 	}
+}
+
+// wire makes a network. It returns false if the case has run in another process: see [harness.InNamespaces].
+func (n *night) wire(t *testing.T) bool {
+	inside, err := harness.InNamespaces(t)
+	if inside {
+		n.network, err = netns.New(t)
+	}
+	if err != nil {
+		testenv.Unavailable(t, err)
+	}
+	return inside
+}
+
+// start returns when the cluster and PostgreSQL have the old list.
+func (n *night) start(t *testing.T, fault nightFault, withFailpoints string) {
+	n.site = &site{t: t}
+	if fault.ownServer {
+		n.server = postgres.StartOwn(t)
+		n.database = n.server.Database
+	} else {
+		n.database = postgres.NewDatabase(t)
+	}
+	settings := harness.Settings{PostgresURL: n.database, Postgres: map[string]string{"flush_rows_max": "20", "check_every": "1s"}, More: follow.Allowed}
+	if fault.noWindow {
+		settings.Postgres["window_bytes_max"] = "0"
+	}
+	if fault.wired {
+		settings.PostgresURL = (&chaos{network: n.network}).reachFromHosts(t, n.database)
+	} else {
+		n.crm = follow.StartCRM(t)
+		n.crm.Lists, settings.More = true, settings.More+n.crm.Section
+	}
+	n.Cluster = harness.NewCluster(t, 0, settings)
+	for range max(fault.nodes, 1) {
+		n.addNode()
+	}
+	if n.step == nightSteps["noted"] {
+		n.useFailpoints(withFailpoints)
+	}
+	n.StartAll()
+	n.WaitReady(n.Nodes...)
+	follow.Watch(t, n.Nodes[0], "vip")
+	n.gate = startImportGate(t, n.Nodes[0])
+	n.client = patientClient(t, n.gate.url)
+	n.replaceWith("vip", oldList)
+	n.replaceWith(witnesses, meddledUsers())
+	n.awaitCopied()
+	n.awaitClaim()
+}
+
+func (n *night) addNode() {
+	if n.network == nil {
+		n.AddNode()
+		return
+	}
+	host, err := n.network.AddHost()
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	n.AddNodeAt(host.Address, 8000).Host = host
+}
+
+func (n *night) importOf(segment string, ids []string) []string {
+	file := harness.WriteInput(n.t, "list.csv", "id\n"+strings.Join(ids, "\n")+"\n")
+	return []string{"import", "--replace", "--segment", segment, "--expires-in", "never", "--full-speed", file}
+}
+
+func (n *night) replaceWith(segment string, ids []string) {
+	n.t.Helper()
+	n.run(n.importOf(segment, ids)...).Want(n.t, 0, "replaced")
+}
+
+// reach starts the import, and returns when the replacement has stopped at its step.
+func (n *night) reach() {
+	n.importOutput = filepath.Join(n.Dir, "import.out")
+	n.importer = harness.StartProcess(n.t, "import", n.importOutput, n.importOutput, append(n.importOf("vip", newList), "--url", n.gate.url)...)
+	n.t.Cleanup(n.importer.Kill)
+	n.gate.advanceTo(cmp.Or(n.step.request, secondHalf))
+	n.meddle()
+	n.awaitAllCopied()
+	switch {
+	case n.step.copy != "":
+		n.stall("true")
+		n.awaitImport()
+		n.meddle()
+		n.stall(n.step.copy)
+		n.awaitTrue(`last_value > 0 FROM stalls`)
+	case n.step.request == 0:
+		n.holdShard()
+		n.gate.open()
+		n.awaitTrue(hasNewcomers)
+	}
+}
+
+func (n *night) awaitTrue(query string) {
+	n.t.Helper()
+	harness.Eventually(n.t, time.Minute, query, func() error { return postgres.TryExecute(n.database, `SELECT 1 / (SELECT `+query+`)::integer`) })
+}
+
+// release lets the shards and the copy go on, but not the import.
+func (n *night) release() {
+	n.releaseShard()
+	harness.Eventually(n.t, time.Minute, "the end of the stall", func() error { return postgres.TryExecute(n.database, `DROP FUNCTION IF EXISTS stall CASCADE`) })
+}
+
+// complete writes once more, lets everything go on, and judges the result.
+func (n *night) complete() {
+	n.t.Helper()
+	n.meddle()
+	n.release()
+	n.awaitImport()
+	n.judge()
+}
+
+func (n *night) shows(code finding.Code) bool {
+	found, err := harness.FindingsOf(n.Running()[0])
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	return finding.Has(found, code)
 }
 
 // awaitList waits until the segment can be listed and the webhook has these members. A list with other members fails the test.
