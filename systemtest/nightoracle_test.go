@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"headcount/client"
 	"headcount/internal/finding"
 	"headcount/systemtest/internal/follow"
@@ -62,29 +64,33 @@ func (n *night) meddleWithout(leftOut string) {
 		n.t.Fatal("too many rounds of later writes")
 	}
 	n.releaseShard()
-	for first := 100 + n.rounds*(len(meddling)-1); first < 700; first += 50 {
-		for i, kinds := range meddling {
-			for _, kind := range kinds {
-				if kind != leftOut {
-					n.write(laterWrite{id: fmt.Sprint("u", first+i), kind: kind})
-				}
+	for i, kinds := range meddling {
+		for _, kind := range kinds {
+			if kind != leftOut {
+				n.writeEveryFiftieth(100+n.rounds*(len(meddling)-1)+i, kind)
 			}
 		}
 	}
 	n.rounds++
 }
 
-func (n *night) write(w laterWrite) {
-	var err error
-	if w.kind == "erase" {
-		_, err = n.client.Erase(n.t.Context(), w.id)
-	} else {
-		_, err = n.client.Write(n.t.Context(), client.Change{Membership: client.Membership{ID: w.id, Segment: "vip"}, Remove: w.kind == "remove"})
+func (n *night) writeEveryFiftieth(first int, kind string) {
+	var writing errgroup.Group
+	for i := first; i < 700; i += 50 {
+		id := fmt.Sprint("u", i)
+		n.writes = append(n.writes, laterWrite{id: id, kind: kind})
+		writing.Go(func() (err error) {
+			if kind == "erase" {
+				_, err = n.client.Erase(n.t.Context(), id)
+			} else {
+				_, err = n.client.Write(n.t.Context(), client.Change{Membership: client.Membership{ID: id, Segment: "vip"}, Remove: kind == "remove"})
+			}
+			return err
+		})
 	}
-	if err != nil {
+	if err := writing.Wait(); err != nil {
 		n.t.Fatal(err)
 	}
-	n.writes = append(n.writes, w)
 }
 
 func (n *night) awaitAllCopied() {
