@@ -109,14 +109,11 @@ func TestNight(t *testing.T) {
 			}
 			n.awaitNoDraft()
 			n.run("verify", "--dsn", n.database).Want(t, 0, " 0 different, 0 not decided")
-			if fault.noWindow { // the difference was true
-				n.AwaitNoFinding(finding.PostgresDiffers)
+			if !fault.noWindow && n.shows(finding.PostgresDiffers) { // in a gap it is true
+				t.Error("postgres-differs shows")
 			}
-			for _, code := range []finding.Code{finding.PostgresDiffers, segmentIncomplete} {
-				if n.shows(code) {
-					t.Errorf("%s shows", code)
-				}
-			}
+			n.AwaitNoFinding(finding.PostgresDiffers)
+			n.AwaitNoFinding(finding.SegmentIncomplete)
 		})
 	}
 }

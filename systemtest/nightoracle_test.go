@@ -24,8 +24,6 @@ var oldList, newList, nightUsers = numberedUsers(100, 500), numberedUsers(300, 7
 // witnesses is a segment of the users who may be erased. Its rows show which erasures PostgreSQL has.
 const witnesses = "witnesses"
 
-const segmentIncomplete finding.Code = "segment-incomplete"
-
 // nightOracle says what the segment may be: one of some whole lists, followed by the later writes.
 type nightOracle struct {
 	lists  [][]string // nil until the import has ended
@@ -199,10 +197,10 @@ func (n *night) judge() {
 	n.t.Helper()
 	var listed follow.Set
 	harness.Eventually(n.t, time.Minute, "the list", func() (err error) {
-		if n.shows(segmentIncomplete) {
+		listed, err = follow.List(n.t.Context(), n.Running()[0], "vip", 10_000)
+		if err != nil && strings.Contains(err.Error(), "a recovery may have left") { // the finding is up to a second behind
 			n.repairIncomplete()
 		}
-		listed, err = follow.List(n.t.Context(), n.Running()[0], "vip", 10_000)
 		return err
 	})
 	n.wantAllowed("the list", listed)
@@ -234,7 +232,7 @@ func (n *night) checkErased() error {
 
 // repairIncomplete wants the finding to be true and to refuse the segment's lists, and a new import to end it.
 func (n *night) repairIncomplete() {
-	found := n.AwaitFinding(segmentIncomplete, "")
+	found := n.AwaitFinding(finding.SegmentIncomplete, "")
 	if !n.neitherExists || !strings.Contains(found.Message, `"vip"`) {
 		n.t.Fatalf("a whole list was left: %v, and the finding is: %s", !n.neitherExists, found.Message)
 	}
@@ -248,7 +246,7 @@ func (n *night) repairIncomplete() {
 	n.t.Log("neither list exists, and a finding says so")
 	n.replaceWith("vip", newList)
 	n.beginAnew(newList)
-	n.AwaitNoFinding(segmentIncomplete)
+	n.AwaitNoFinding(finding.SegmentIncomplete)
 }
 
 // beginAnew says that the segment has become a list, whatever was written before.
