@@ -31,7 +31,8 @@ func (r *run) recoverCursor(ctx context.Context) error {
 	// Read before the cursor: another leader may flush and acknowledge in between, and its
 	// acknowledgement must not be compared with an older cursor.
 	acked, dropped := r.outbox.Acked(), r.outbox.Dropped()
-	for _, step := range []func(context.Context) error{r.openCursor, r.writer.Refresh, r.lookForOthers, r.lookForResync} {
+	noteSetBack := func(ctx context.Context) error { return r.writer.NoteSetBack(ctx, acked, r.outbox.Reach) }
+	for _, step := range []func(context.Context) error{r.openCursor, noteSetBack, r.writer.Refresh, r.lookForOthers, r.lookForResync} {
 		if err := step(ctx); err != nil {
 			return err
 		}

@@ -56,6 +56,11 @@ var plantedBugs = []plantedBug{
 		test: "./fsm -run TestUploadsCount",
 	},
 	{
+		name: "a webhook goes on when an upload's replacement is copied again",
+		file: "pgsink/internal/writer/setback.go", old: "j.Entry <= w.Cursor.lostUntil", new: "j.Entry == 0",
+		test: "./systemtest -run TestAReceiverForgets",
+	},
+	{
 		name: "a damaged entry is read as if it were whole",
 		file: "raftgroup/internal/logstore/checksum.go", old: "if !bytes.Equal(l.Extensions, checksum(l)) {", new: "if !bytes.Equal(l.Extensions, l.Extensions) {",
 		test: "./raftgroup -run TestDamageTo",

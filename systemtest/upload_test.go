@@ -209,6 +209,30 @@ func TestADraftLeavesARestoredDatabase(t *testing.T) {
 	s.awaitNoDraftRows()
 }
 
+func TestAReceiverForgetsAUserWhoseErasureOvertakesARepeatedReplacement(t *testing.T) {
+	harness.ParallelLight(t)
+	server := postgres.StartOwn(t)
+	s := startSite(t, harness.Settings{Shards: 1, PostgresURL: server.Database, Postgres: map[string]string{"flush_rows_max": "20", "check_every": "1s"}})
+	s.crm.Lists = true
+	s.put("vip", "30d", "ann")
+	s.crm.Await(0, "ann")
+	s.awaitClaim()
+	s.stall(`NEW.aside #> '{jobs,0,steps}' = '1'`)
+	restore := server.BackUp()
+	s.stall("false")
+	file, members := listOf(t, 1, 200)
+	s.run("import", "--replace", "--segment", "vip", "--expires-in", "never", file).Want(t, 0, "replaced")
+	s.awaitList(members)
+	restore()
+	s.run("rm", "u7").Want(t, 0, "erased")
+	delete(members, "u7")
+	harness.Eventually(t, time.Minute, "the erasure", func() error {
+		return postgres.TryExecute(s.database, `SELECT 1 / count(*) FROM headcount_cursor WHERE aside -> 'through' > aside #> '{jobs,0,entry}'`)
+	})
+	s.stall("false")
+	s.awaitList(members)
+}
+
 func TestAnImportDoesNotOutliveOlderDisks(t *testing.T) {
 	harness.ParallelLight(t)
 	c := harness.NewCluster(t, 1, harness.Settings{})

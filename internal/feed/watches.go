@@ -18,6 +18,9 @@ type Watches struct {
 	state    state
 }
 
+// Has reports whether a segment is watched.
+func (w Watches) Has(title string) bool { return w.numbers[title] != 0 }
+
 // ReadWatches needs a snapshot, or the lock of [Feed.Align].
 func ReadWatches(ctx context.Context, tx pgx.Tx) (Watches, error) {
 	s, err := readState(ctx, tx)

@@ -168,6 +168,9 @@ func (s *scheduler) resume(ctx context.Context) error {
 
 // round moves each job on that has no sweep at work, and then the other writes.
 func (s *scheduler) round(ctx context.Context) error {
+	if s.o.Writer.OwesReset() {
+		return s.turns.take(func() error { return s.o.Writer.ResetWebhooks(ctx) })
+	}
 	state, timeout := s.position().Aside, roundEvery
 	if resting := time.Until(s.o.NotBefore); resting > 0 {
 		timeout = min(timeout, resting)

@@ -48,6 +48,10 @@ type Cursor struct {
 	shard       int32
 	position    atomic.Pointer[Position]
 	watches     feed.Watches
+
+	compared  bool   // with the acknowledgements of earlier leaders
+	wentBack  bool   // the database has less than it had
+	lostUntil uint64 // the database may have had the entries up to it before: see setback.go
 }
 
 // Position returns what the last transaction has left.
@@ -86,7 +90,9 @@ func (c *Cursor) Open(ctx context.Context, first Position) error {
 	if err != nil {
 		return fmt.Errorf("read the cursor: %w", err)
 	}
-	c.position.Store(&found)
+	if last := c.position.Swap(&found); last != nil && (found.written.Before(last.written) || found.Aside.Through < last.Aside.Through) {
+		c.wentBack = true
+	}
 	return nil
 }
 
