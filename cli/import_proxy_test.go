@@ -42,7 +42,8 @@ func TestReplacingThroughAProxyThatForbidsIt(t *testing.T) {
 			forward, uploaded := testenv.NewProxy(to), atomic.Bool{}
 			proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				forbidden := r.Method == http.MethodDelete || c.replacing && strings.HasSuffix(r.URL.Path, "/replace")
-				if forbidden && (uploaded.Load() || !c.afterUpload) {
+				ownDrafts := c.afterUpload || !c.replacing // only an import without an upload needs DELETE
+				if forbidden && (uploaded.Load() || !c.afterUpload) || ownDrafts && r.URL.Path == "/uploads" {
 					http.Error(w, "not forwarded", c.status)
 					return
 				}
