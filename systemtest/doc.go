@@ -27,7 +27,7 @@
 //	first steps    dev, install, elsewhere
 //	the API        badrequests, inputs, clusterreply, lists, audience, changes, ahead, consistency, mirror
 //	time           tick, clocks
-//	commands       import*, migrating, sync, night, export, verify_token, operate, frozen, copystatus
+//	commands       import*, migrating, sync, upload*, night*, halfreplaced, export, verify_token, operate, frozen, copystatus
 //	the console    console*
 //	processes      faults, failover, elections, signals, gossip
 //	networks       cutlink, balanced, proxies

@@ -31,10 +31,10 @@ type nightOracle struct {
 	copied int // so many of them are known to have reached PostgreSQL
 	rounds int
 
-	importMayFail  bool
-	importMustFail string // with these words
-	importEnded    bool
-	neitherExists  bool // so a finding may take the place of a list
+	importMayFail   bool
+	importMustFail  string // with these words
+	importEnded     bool
+	mayBeIncomplete bool // neither list exists, or the cluster cannot know that one does
 }
 
 type laterWrite struct {
@@ -152,7 +152,7 @@ func (n *night) loseReplacement() {
 	if !isNew {
 		n.lists = [][]string{oldList, newList}
 	}
-	n.neitherExists = !isOld && !isNew
+	n.mayBeIncomplete = !isOld && !isNew
 	n.t.Logf("PostgreSQL is left with %d rows; the old list: %v, the new one: %v", len(rows), isOld, isNew)
 }
 
@@ -233,8 +233,8 @@ func (n *night) checkErased() error {
 // repairIncomplete wants the finding to be true and to refuse the segment's lists, and a new import to end it.
 func (n *night) repairIncomplete() {
 	found := n.AwaitFinding(finding.SegmentIncomplete, "")
-	if !n.neitherExists || !strings.Contains(found.Message, `"vip"`) {
-		n.t.Fatalf("a whole list was left: %v, and the finding is: %s", !n.neitherExists, found.Message)
+	if !n.mayBeIncomplete || !strings.Contains(found.Message, `"vip"`) {
+		n.t.Fatalf("a whole list was left: %v, and the finding is: %s", !n.mayBeIncomplete, found.Message)
 	}
 	n.await(http.MethodGet, "/segments/"+witnesses+"/users", "", http.StatusOK, "")
 	for _, expression := range []string{"vip", witnesses + " AND NOT vip"} {
@@ -243,7 +243,7 @@ func (n *night) repairIncomplete() {
 		}
 	}
 	harness.Eventually(n.t, time.Minute, "the erasures", n.checkErased)
-	n.t.Log("neither list exists, and a finding says so")
+	n.t.Log("a finding names the segment")
 	n.replaceWith("vip", newList)
 	n.beginAnew(newList)
 	n.AwaitNoFinding(finding.SegmentIncomplete)
@@ -251,7 +251,7 @@ func (n *night) repairIncomplete() {
 
 // beginAnew says that the segment has become a list, whatever was written before.
 func (o *nightOracle) beginAnew(list []string) {
-	o.lists, o.writes, o.copied, o.neitherExists = [][]string{list}, nil, 0, false
+	o.lists, o.writes, o.copied, o.mayBeIncomplete = [][]string{list}, nil, 0, false
 }
 
 // writeAgain repeats all that a gap may have lost.

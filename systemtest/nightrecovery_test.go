@@ -77,6 +77,7 @@ func (n *night) loseMajority() {
 	n.Kill(n.Nodes...)
 	n.release()
 	n.Nodes = n.Nodes[:1]
+	n.mayBeIncomplete = n.step == nightSteps["noted"] // nothing proves that the survivor has the whole draft
 	n.rebuild("recover", "--yes")
 }
 
@@ -191,6 +192,7 @@ func (n *night) gapForced() func() {
 		makeGap()
 		n.loseWrites(copied)
 		n.loseReplacement()
+		n.mayBeIncomplete = true // nothing tells lost writes from a lost part of the list
 		n.insist("resync", "--force")
 	}
 }
