@@ -36,7 +36,7 @@ func TestReplacingThroughAProxyThatForbidsIt(t *testing.T) {
 		{"two segments", two, http.StatusForbidden, true, false, "trying a replacement before the upload"},
 		{"no such route", one, http.StatusNotFound, true, false, "trying a replacement before the upload"},
 		{"only DELETE", two, http.StatusForbidden, false, false, "trying to remove a temporary segment before the upload"},
-		{"too late", one, http.StatusForbidden, true, true, "may be left"},
+		{"too late", one, http.StatusForbidden, true, true, "warning"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			forward, uploaded := testenv.NewProxy(to), atomic.Bool{}
