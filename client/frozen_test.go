@@ -87,13 +87,13 @@ func callMethod(ctx context.Context, c *client.Client, name string) error {
 // The deadline is shorter than an attempt may take. The calls run at once, since they only wait.
 func TestNoCallIsDefeatedByAFrozenNode(t *testing.T) {
 	testenv.Timed(t)
-	repeatable := []string{"Put", "PutAll", "Replace"}
-	others := []string{"Write", "WriteAll", "Delete", "Erase", "Suppress", "Empty", "Join", "Leave", "Drain", "Undrain", "Set", "Split", "Dismiss", "Resync", "SaveAudience", "DeleteAudience", "Watch", "Unwatch"}
+	repeatable := []string{"Put", "PutAll", "Replace", "BeginUpload"}
+	others := []string{"Write", "WriteAll", "Delete", "Erase", "Suppress", "Empty", "Join", "Leave", "Drain", "Undrain", "Set", "Split", "Dismiss", "Resync", "PlanResync", "SaveAudience", "DeleteAudience", "Watch", "Unwatch"}
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	for method := range reflect.TypeFor[*client.Client]().Methods() {
 		name := method.Name
-		if name == "Close" || name == "Settle" { // they send nothing
+		if name == "Close" || name == "Settle" || name == "ResumeUpload" { // they send nothing
 			continue
 		}
 		try := func(when string, options client.Options, first *freezable, wantSent bool) {

@@ -41,10 +41,11 @@ func TestImportVerifyExport(t *testing.T) {
 	output := filepath.Join(dir, "import.log")
 	half := harness.StartProcess(t, "import", output, output, args...)
 	harness.Eventually(t, time.Minute, "a part of the import", func() error {
-		if _, err := os.Stat(filepath.Join(dir, "state")); err != nil {
-			return err
+		state, err := os.ReadFile(filepath.Join(dir, "state"))
+		if strings.Contains(string(state), `"mark":""`) {
+			return os.ErrNotExist
 		}
-		return nil
+		return err
 	})
 	half.Kill()
 	harness.Command(t, args...).Want(t, 0, "going on after")
