@@ -155,7 +155,7 @@ func (n *night) empty() {
 func (n *night) overtake(list []string, do func()) {
 	n.releaseShard()
 	do()
-	n.endsUpload("409")
+	n.endsUpload("or replaced with a newer list")
 	n.awaitImport()
 	n.beginAnew(list)
 }

@@ -46,10 +46,20 @@ func NewDatabase(t testing.TB) string {
 		}
 		shared.dir = dir
 		OpenTo(t, dir)
-		shared.server = Start(t, dir, harness.FreePorts(t, 1))
+		shared.server = startShared(t, dir)
 	}
 	shared.databases++
 	return CreateDatabase(t, shared.server.URL(), fmt.Sprintf("systemtest_%d", shared.databases))
+}
+
+// startShared starts a server with connections for several clusters of three nodes at once.
+func startShared(t testing.TB, dir string) *pglocal.Server {
+	t.Helper()
+	port := harness.FreePorts(t, 1)
+	server := Start(t, dir, port)
+	Execute(t, server.URL(), "ALTER SYSTEM SET max_connections = 300")
+	server.Stop()
+	return Start(t, dir, port)
 }
 
 // CreateDatabase returns the URL of a new, empty database on a server.
