@@ -30,6 +30,14 @@ func (gd *Guard) Shortage() string {
 	return ""
 }
 
+// AdmitDraft returns a *NotApplied while drafts are refused.
+func (gd *Guard) AdmitDraft() error {
+	if short := gd.short.Load(); short != nil {
+		return short
+	}
+	return nil
+}
+
 func fillsDraft(r *fsm.Record) bool {
 	return r.Op.IsPut() && (upload.ID(r.Upload).Replaces() || draft.Is(string(r.Segment)))
 }

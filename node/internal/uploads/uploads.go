@@ -85,6 +85,9 @@ func (k *Keeper) addTargets(ctx context.Context, id upload.ID, titles []string) 
 	if len(titles) == 0 {
 		return nil
 	}
+	if err := k.Capacity.AdmitDraft(); err != nil { // targets take memory too
+		return err
+	}
 	records := make([]fsm.Record, len(titles))
 	for i, title := range titles {
 		records[i] = fsm.Record{Op: fsm.OpAddTarget, Upload: uint64(id), Segment: []byte(title)}
