@@ -83,10 +83,11 @@ func importUsers(ctx context.Context, o tools.ImportOptions, flags importFlags, 
 		if err := needDSN(flags.dsn); err != nil {
 			return err
 		}
+		o.Segment, flags.file.segment = flags.file.segment, ""
 		if !reflect.ValueOf(flags.file).IsZero() {
-			return wrongUsage("--from postgres goes without the flags for files: name and convert the columns with --query")
+			return wrongUsage("--from postgres goes without the flags for files, except --segment: name and convert the columns with --query")
 		}
-		o.From = &tools.Table{DSN: flags.dsn, Query: flags.query, Zone: at}
+		o.From = &tools.Table{DSN: flags.dsn, Query: flags.query, Zone: at, Segment: o.Segment}
 		return tools.Import(ctx, o)
 	}
 	return importFiles(ctx, o, flags, at, path)

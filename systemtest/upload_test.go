@@ -18,6 +18,7 @@ import (
 
 	"headcount/client"
 	"headcount/internal/finding"
+	"headcount/internal/testenv/pgtest"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/postgres"
 	"headcount/tools"
@@ -134,6 +135,33 @@ func TestAnErasureStandsWhileASourceIsSilentOrAnImportRests(t *testing.T) {
 	s.run("rm", "cy")
 	s.run(command...).Want(t, 0, "kept 1 erasure")
 	s.awaitMembers("al", "ann", "di")
+}
+
+func TestAnOptOutStandsWhileAQueryRuns(t *testing.T) {
+	harness.ParallelLight(t)
+	s := startSite(t, harness.Settings{})
+	holder := pgtest.Connect(t, s.database)
+	if _, err := holder.Exec(t.Context(), `SELECT pg_advisory_lock(1)`); err != nil {
+		t.Fatal(err)
+	}
+	output := filepath.Join(s.Dir, "import.out")
+	importer := harness.StartProcess(t, "import", output, output, "import", "--replace", "--segment", "vip", "--url", s.Nodes[0].Base,
+		"--from", "postgres", "--dsn", s.database, "--query", `SELECT 'ann', NULL, 'never' FROM pg_advisory_lock(1)`)
+	t.Cleanup(importer.Kill)
+	harness.Eventually(t, time.Minute, "the query", func() error {
+		return holder.QueryRow(t.Context(), `SELECT FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid))`).Scan()
+	})
+	s.put("vip", "30d", "bob")
+	if _, err := holder.Exec(t.Context(), `SELECT pg_advisory_unlock(1)`); err != nil {
+		t.Fatal(err)
+	}
+	s.awaitMembers("ann", "bob")
+}
+
+func TestAnImportWarnsOfAnUploadThatBeginsLate(t *testing.T) {
+	harness.ParallelLight(t)
+	s := startSite(t, harness.Settings{})
+	s.interrupting("/uploads", func() { time.Sleep(6 * time.Second) }, importing(t, "ann,vip")...).Want(t, 0, "to begin the upload, so this may undo")
 }
 
 func TestAnImportWarnsOfATitleThatItLearnsLate(t *testing.T) {
@@ -263,26 +291,41 @@ func TestAnImportDoesNotOutliveOlderDisks(t *testing.T) {
 }
 
 func TestAnUploadLeavesTheLastMemory(t *testing.T) {
-	harness.ParallelLight(t)
-	n := startAlone(t, harness.Settings{Shards: 1, More: "write: {memory_bytes_max: 96MiB}\n"}, "")
-	var over atomic.Bool
-	var opting sync.WaitGroup
-	optedOut := 0
-	opting.Go(func() {
-		for ; !over.Load(); time.Sleep(50 * time.Millisecond) {
-			optedOut++
-			if err := harness.WantReply("POST", n.Base+"/users", fmt.Sprintf(`{"ID":"u%d","segment":"optout"}`, optedOut), 201, ""); err != nil {
-				t.Error(err)
-			}
-		}
-	})
-	file, _ := listOf(t, 1, 1_600_000)
-	result := harness.Command(t, "import", "--replace", "--segment", "vip", "--expires-in", "30d", "--url", n.Base, file)
-	over.Store(true)
-	opting.Wait()
-	result.Want(t, 1, "1600000 records need up to 24.4 MiB")
-	wantCounts(t, n, "", map[string]int{"optout": optedOut})
-	harness.Command(t, importing(t, "ann,vip", "--replace", "--url", n.Base)...).Want(t, 0, "replaced")
+	t.Parallel()
+	members, _ := listOf(t, 1, 1_600_000)
+	var titles []string
+	for i := range 60_000 {
+		titles = append(titles, fmt.Sprint("ann,s", i))
+	}
+	for name, c := range map[string]struct {
+		command []string
+		says    string
+	}{
+		"members": {[]string{"import", "--replace", "--segment", "vip", "--expires-in", "30d", members}, "1600000 records need up to 24.4 MiB"},
+		"titles":  {importing(t, strings.Join(titles, " "), "--replace"), "memory is short"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			harness.ParallelLight(t)
+			n := startAlone(t, harness.Settings{Shards: 1, More: "write: {memory_bytes_max: 96MiB}\n"}, "")
+			var over atomic.Bool
+			var opting sync.WaitGroup
+			optedOut := 0
+			opting.Go(func() {
+				for ; !over.Load(); time.Sleep(50 * time.Millisecond) {
+					optedOut++
+					if err := harness.WantReply("POST", n.Base+"/users", fmt.Sprintf(`{"ID":"u%d","segment":"optout"}`, optedOut), 201, ""); err != nil {
+						t.Error(err)
+					}
+				}
+			})
+			result := harness.Command(t, append(c.command, "--url", n.Base)...)
+			over.Store(true)
+			opting.Wait()
+			result.Want(t, 1, c.says)
+			wantCounts(t, n, "", map[string]int{"optout": optedOut})
+			harness.Command(t, importing(t, "ann,vip", "--replace", "--url", n.Base)...).Want(t, 0, "replaced")
+		})
+	}
 }
 
 func TestBadRequestsOfAnUpload(t *testing.T) {

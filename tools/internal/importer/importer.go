@@ -109,11 +109,17 @@ func (m *importer) run(ctx context.Context, do func(context.Context) error) erro
 	return m.paced(ctx, func(ctx context.Context) error {
 		m.beginLease(ctx)
 		defer m.endLease(ctx)
-		if _, isLive := m.o.From.(*source.Table); isLive {
-			<-m.lease.begun // a query must not see a user whose erasure the upload misses
+		if m.readsLive() {
+			<-m.lease.begun // so the query sees every write that the upload misses
 		}
 		return do(ctx)
 	})
+}
+
+// readsLive reports whether the source is as of the moment at which it is read.
+func (m *importer) readsLive() bool {
+	_, isTable := m.o.From.(*source.Table)
+	return isTable
 }
 
 func dialImporter(o Options) (m *importer, err error) {

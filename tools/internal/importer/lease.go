@@ -21,18 +21,23 @@ const (
 	addingLease = 2 * time.Hour
 	// namedAtOnce keeps a request within the 64 KiB that a proxy may allow.
 	namedAtOnce = 400
+	// lateMin is the delay of an upload or a title that is worth a warning. The input is usually older than that anyway.
+	lateMin = 5 * time.Second
 )
 
 // lease keeps an import's upload open. It works beside the import, because a source may give nothing for long, and what
 // is written meanwhile must stand.
 type lease struct {
-	begun  chan struct{}  // closed when the next three are set
-	upload *client.Upload // nil if there is none
-	absent error          // why the cluster offers none
-	err    error          // why the import cannot begin
+	begun   chan struct{}  // closed when the next four are set, and [Options.Segment] is named
+	upload  *client.Upload // nil if there is none
+	absent  error          // why the cluster offers none
+	err     error          // why the import cannot begin
+	begunAt time.Time      // zero if an earlier run has begun it
 
-	titles chan string // to be named; closed after the last
-	named  chan error  // gets one value when all are
+	titles    chan string // to be named; closed after the last
+	named     chan error  // gets one value when all are, and the next two are set
+	lastTitle string
+	lastAt    time.Time
 
 	warning sync.Once
 	stop    context.CancelFunc
@@ -41,11 +46,8 @@ type lease struct {
 
 // beginLease does not wait. The caller ends the lease with [importer.endLease].
 func (m *importer) beginLease(ctx context.Context) {
-	l := &lease{begun: make(chan struct{}), titles: make(chan string, listsMax+1), named: make(chan error, 1)}
+	l := &lease{begun: make(chan struct{}), titles: make(chan string, listsMax), named: make(chan error, 1)}
 	m.lease = l
-	if m.o.Replace && m.o.Segment != "" {
-		l.titles <- m.o.Segment
-	}
 	ctx, l.stop = context.WithCancel(ctx)
 	resumed := m.state.Upload
 	l.running.Go(func() {
@@ -53,8 +55,14 @@ func (m *importer) beginLease(ctx context.Context) {
 		if hasStatus(l.err, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusConflict) {
 			l.absent, l.err = l.err, nil
 		}
+		if l.upload != nil && m.o.Replace && m.o.Segment != "" {
+			l.err = l.upload.Renew(ctx, m.o.Segment)
+		}
+		if l.upload != nil && l.upload.ID() != resumed {
+			l.begunAt = time.Now()
+		}
 		close(l.begun)
-		if l.upload == nil {
+		if l.upload == nil || l.err != nil {
 			l.named <- l.err
 			return
 		}
@@ -97,8 +105,11 @@ func (m *importer) beginUpload(ctx context.Context, resumed string) (*client.Upl
 // record is sent, so a run that is killed early is resumed within it too.
 func (m *importer) awaitUpload() error {
 	<-m.lease.begun
-	if m.lease.upload == nil {
+	if m.lease.upload == nil || m.lease.err != nil {
 		return m.lease.err
+	}
+	if delay := m.lease.begunAt.Sub(m.began); delay > lateMin && !m.readsLive() {
+		m.say("warning: the cluster took %s to begin the upload, so this may undo erasures and other writes that were made in that time", delay.Round(time.Second))
 	}
 	m.state.Upload = m.lease.upload.ID()
 	return m.file.save(m.state)
@@ -121,7 +132,16 @@ func (l *lease) name(ctx context.Context) error {
 			if err := l.upload.Renew(ctx, titles...); err != nil {
 				return err
 			}
+			l.lastTitle, l.lastAt = titles[len(titles)-1], time.Now()
 		}
+	}
+}
+
+// warnOfLateTitle follows [lease.awaitNamed].
+func (m *importer) warnOfLateTitle() {
+	if delay := m.lease.lastAt.Sub(m.began); delay > lateMin {
+		m.say("warning: additions and removals are kept only from when a title is read, for %q after %s: import such a segment by itself, with --segment",
+			m.lease.lastTitle, delay.Round(time.Second))
 	}
 }
 

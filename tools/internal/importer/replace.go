@@ -18,9 +18,6 @@ import (
 
 var errNobodyLeft = errors.New("--replace would leave no members")
 
-// lateMin is the delay of a title that is worth a warning. The input is usually older than that anyway.
-const lateMin = 5 * time.Second
-
 const adviceEmpty = "if you mean to remove all members of a segment, run headcount empty SEGMENT"
 
 // replace gives each segment of the source its users, and no others.
@@ -32,8 +29,6 @@ func (m *importer) replace(ctx context.Context) error {
 	m.nextDraft = draft.First()
 	lists := newLists()
 	defer lists.spool.Close()
-	var lateTitle string // the last to be met
-	var lateBy time.Duration
 	err := m.readAll(ctx, "reading", func(f *source.Found) error {
 		if m.read++; m.read%importRecordsMax == 0 {
 			m.advance(importRecordsMax)
@@ -41,7 +36,6 @@ func (m *importer) replace(ctx context.Context) error {
 		known := len(lists.byTitle)
 		err := lists.add(f)
 		if len(lists.byTitle) > known && f.Segment != m.o.Segment {
-			lateTitle, lateBy = f.Segment, time.Since(m.began)
 			m.lease.titles <- f.Segment
 		}
 		return err
@@ -60,9 +54,7 @@ func (m *importer) replace(ctx context.Context) error {
 	m.hideBar()
 	m.report(time.Since(began))
 	m.warnOfSkipped(lists)
-	if lateBy > lateMin {
-		m.say("warning: additions and removals are kept only from when a title is read, for %q after %s: import such a segment by itself, with --segment", lateTitle, lateBy.Round(time.Second))
-	}
+	m.warnOfLateTitle()
 	if err == nil {
 		_ = m.tellLater(ctx) // each replacement has checked the upload
 	}

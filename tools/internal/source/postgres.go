@@ -32,6 +32,8 @@ type Table struct {
 	Query string         // three columns: ID, segment, expiry; "": of the table users
 	Zone  *time.Location // of expiries of type timestamp without time zone
 
+	Segment string // of rows whose segment is NULL; "": they are refused
+
 	isCopy   bool // see [OwnTable]
 	filtered bool // Read has found that row-level security applies to the query
 }
@@ -70,6 +72,9 @@ func (t *Table) Name() string {
 		if len(c.RuntimeParams) > 0 { // such as the search path
 			name += fmt.Sprint(" ", c.RuntimeParams)
 		}
+	}
+	if t.Segment != "" {
+		name += fmt.Sprintf(" for %q", t.Segment)
 	}
 	return strings.TrimSpace(fmt.Sprintf("%s in %s %s", name, t.Zone, t.Query))
 }
@@ -193,6 +198,9 @@ func (t *Table) membership(rows pgx.Rows) (found Found, err error) {
 	var expiry any
 	if err := rows.Scan(&id, &segment, &expiry); err != nil {
 		return found, fmt.Errorf("%w (cast the ID and the segment to text)", err)
+	}
+	if !segment.Valid && t.Segment != "" {
+		segment = pgtype.Text{String: t.Segment, Valid: true}
 	}
 	found.ID, found.Segment = id.String, segment.String
 	seconds, problem := int64(0), ""
