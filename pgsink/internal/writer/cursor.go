@@ -90,10 +90,15 @@ func (c *Cursor) Open(ctx context.Context, first Position) error {
 	if err != nil {
 		return fmt.Errorf("read the cursor: %w", err)
 	}
-	if last := c.position.Swap(&found); last != nil && (found.written.Before(last.written) || found.Aside.Through < last.Aside.Through) {
+	if last := c.position.Swap(&found); last != nil && found.isBefore(*last) {
 		c.wentBack = true
 	}
 	return nil
+}
+
+// isBefore lets the time decide only between equal indexes, because overlapping flushes may begin in any order.
+func (p Position) isBefore(other Position) bool {
+	return cmp.Or(cmp.Compare(p.Aside.Through, other.Aside.Through), p.written.Compare(other.written)) < 0
 }
 
 // Peek returns how far any shard is, without locking its cursor.
