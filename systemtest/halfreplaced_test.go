@@ -171,6 +171,19 @@ func TestHalfASmallReplacementAfterOlderDisks(t *testing.T) {
 	}
 }
 
+func TestOlderDisksFromBeforeASplit(t *testing.T) {
+	m := startMidway(t, expandedList, nil)
+	disk := m.copyDisk()
+	m.run("4 shards", "split", "4")
+	m.load("optout", m.next, "--replace", "--wait-for-copy")
+	m.startFrom(disk)
+	m.run("equal", "resync")
+	m.wantList("optout", m.next)
+	m.run("", "empty", "other")
+	m.wantList("other", nil)
+	m.await(`NOT EXISTS (SELECT FROM headcount_cursor WHERE incarnation LIKE 'receipt %')`)
+}
+
 func TestHalfAnEmptyingAfterARestore(t *testing.T) {
 	m := startMidway(t, expandedList, nil)
 	empty := func() { m.run("", "empty", "optout") }

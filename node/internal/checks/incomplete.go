@@ -3,6 +3,7 @@ package checks
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -42,8 +43,16 @@ func (k *Checker) KeepLedger(ctx context.Context, _ *replica.Replica) {
 // settle takes one look. It counts how often it has seen the latest receipt of each segment.
 func (k *Checker) settle(ctx context.Context, s *cluster.State, before map[pglayout.Receipt]int) (map[pglayout.Receipt]int, error) {
 	ledger, has, err := k.Database.Ledger(ctx, s.Birth.Incarnation)
-	if err != nil || len(has.Gaps) > 0 { // nobody is listed then, and a later backup may still close them
+	if err != nil || len(ledger) == 0 || len(has.Gaps) > 0 { // with gaps nobody is listed, and a later backup may still close them
 		return nil, err
+	}
+	snapshot := ownShards(s, has.Progress)
+	if _, err := k.changedSince(ctx, snapshot); err != nil {
+		before = nil // a shard that does not answer may not have noticed a recovery either
+	}
+	mayComplete := func(title string) bool {
+		pending, err := k.isPending(ctx, snapshot, title)
+		return pending || err != nil
 	}
 	looks := make(map[pglayout.Receipt]int)
 	var served []pglayout.Receipt
@@ -57,7 +66,7 @@ func (k *Checker) settle(ctx context.Context, s *cluster.State, before map[pglay
 		case whole && latest.Number > 0, isTemporary(title):
 			served = append(served, receipts...)
 		case !whole && slices.Contains(s.Copy.Incomplete.Copied, title): // they tell the next cluster, if this one is lost too
-		case !suspect && looks[latest] <= steadyLooks, k.mayComplete(ctx, has.Progress, title):
+		case !suspect && looks[latest] <= steadyLooks, mayComplete(title):
 		case suspect:
 			lost = append(lost, title)
 		case whole || !s.Copy.Incomplete.Has(title):
@@ -70,20 +79,31 @@ func (k *Checker) settle(ctx context.Context, s *cluster.State, before map[pglay
 // isTemporary reports whether nobody lists a segment. Each shard may empty such a one by itself.
 func isTemporary(title string) bool { return resync.IsDraft(title) || draft.Is(title) }
 
-// mayComplete reports whether the cluster may have a change of a segment that a snapshot lacks.
-func (k *Checker) mayComplete(ctx context.Context, snapshot pglayout.Progress, title string) bool {
+// ownShards leaves out the cursors of shards that were split off after the state to which the nodes' disks have returned.
+func ownShards(s *cluster.State, snapshot pglayout.Progress) pglayout.Progress {
+	maps.DeleteFunc(snapshot, func(shard uint32, _ pglayout.Position) bool { return int(shard) >= s.ShardCount() })
+	return snapshot
+}
+
+// isPending reports whether the cluster may have a change of a segment that a snapshot lacks.
+func (k *Checker) isPending(ctx context.Context, snapshot pglayout.Progress, title string) (bool, error) {
 	if r := k.Document.Newest().Replacement; r != nil && (r.Title == title || r.With == title) {
-		return true
+		return true, nil
 	}
 	if len(snapshot) == 0 || slices.Contains(snapshot.Held(), title) {
-		return true
+		return true, nil
 	}
+	return k.changedSince(ctx, snapshot, title)
+}
+
+// changedSince asks all shards whether any of some segments was emptied or replaced after a snapshot.
+func (k *Checker) changedSince(ctx context.Context, snapshot pglayout.Progress, titles ...string) (bool, error) {
 	var version []write.ShardIndex
 	for shard, at := range snapshot {
 		version = append(version, write.ShardIndex{Shard: shard, Index: at.Reached()})
 	}
-	replaced, _, err := k.Reader.ReplacedSince(ctx, version, []string{title})
-	return replaced || err != nil
+	changed, _, err := k.Reader.ReplacedSince(ctx, version, titles)
+	return changed, err
 }
 
 // recordIncomplete has no effect if the document has changed since s, as by a new import.
@@ -95,7 +115,7 @@ func (k *Checker) recordIncomplete(ctx context.Context, s *cluster.State, titles
 	return k.Members.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{Incomplete: &found, Revision: s.Revision}})
 }
 
-// FindIncomplete is for a resync, when PostgreSQL has all outboxes. It returns the incomplete segments, and records them
+// FindIncomplete is for a resync, when PostgreSQL has its mark. It returns the incomplete segments, and records them
 // unless the run is dry. smaller has those with fewer members in PostgreSQL than in the cluster: if one was replaced while
 // there is a gap, that may have taken a part of the new list.
 func (k *Checker) FindIncomplete(ctx context.Context, smaller []string, dry bool) ([]string, error) {
@@ -107,7 +127,17 @@ func (k *Checker) FindIncomplete(ctx context.Context, smaller []string, dry bool
 	if err != nil {
 		return nil, err
 	}
-	titles := slices.DeleteFunc(ledger.Incomplete(), isTemporary)
+	var titles []string
+	snapshot := ownShards(s, has.Progress)
+	for _, title := range slices.DeleteFunc(ledger.Incomplete(), isTemporary) {
+		pending, err := k.isPending(ctx, snapshot, title)
+		if err != nil {
+			return nil, err
+		}
+		if !pending {
+			titles = append(titles, title)
+		}
+	}
 	for _, title := range smaller {
 		if r := ledger[title]; len(has.Gaps) > 0 && r != nil && r.IsWhole() && r[0].Number > 0 {
 			titles = append(titles, title)

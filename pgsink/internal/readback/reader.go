@@ -172,7 +172,7 @@ func (r Reader) ForgetGaps(ctx context.Context, notes string) error {
 const (
 	// Older disks may be from before a split. The cursor of a shard that is younger than the mark would be the latest.
 	sqlDropLostShards = `
-DELETE FROM headcount_cursor WHERE incarnation = $1 AND shard >= $2 AND index < 0
+DELETE FROM headcount_cursor WHERE incarnation = $1 AND shard >= $2
 AND updated_at < (SELECT min(updated_at) FROM headcount_cursor WHERE incarnation = $1 AND shard BETWEEN 0 AND $2 - 1)`
 
 	sqlDropLostNotes = `
@@ -180,12 +180,12 @@ DELETE FROM headcount_drafts WHERE starts_with(segment, $2) AND NOT EXISTS (
     SELECT FROM headcount_cursor WHERE incarnation = $1 AND index < 0 AND segment = $2 || shard)`
 )
 
-// dropLostJobs deletes what is left of those that no log has.
-func dropLostJobs(ctx context.Context, tx pgx.Tx, at resync.Mark) error {
-	if has, err := drafts.Usable(ctx, tx); !has {
+// dropLost deletes what is left of the shards and the jobs that the cluster does not have.
+func dropLost(ctx context.Context, tx pgx.Tx, at resync.Mark) error {
+	if _, err := tx.Exec(ctx, sqlDropLostShards, at.Incarnation, int32(len(at.Indexes))); err != nil {
 		return err
 	}
-	if _, err := tx.Exec(ctx, sqlDropLostShards, at.Incarnation, int32(len(at.Indexes))); err != nil {
+	if has, err := drafts.Usable(ctx, tx); !has {
 		return err
 	}
 	_, err := tx.Exec(ctx, sqlDropLostNotes, at.Incarnation, drafts.NotesPrefix)
@@ -202,7 +202,7 @@ func (r Reader) NoteResync(ctx context.Context, at resync.Mark) error {
 			if err != nil {
 				return err
 			}
-			return dropLostJobs(ctx, tx, at)
+			return dropLost(ctx, tx, at)
 		})
 	})
 }
