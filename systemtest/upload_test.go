@@ -80,7 +80,7 @@ func TestAnImportUndoesNothingThatCameLater(t *testing.T) {
 			s.run(importing(t, "new,vip", "--replace")...).Want(t, 0, "replaced")
 			s.run("empty", "a")
 		}, importing(t, "old,a old,vip old,z", "--replace", "--max-shrink", "90%")...)
-		result.Want(t, 1, `"vip" was emptied, or replaced with a newer list`)
+		result.Want(t, 1, `"vip" was emptied, renamed, or replaced with a newer list`)
 		result.Want(t, 1, "refused to replace 2 segments")
 		s.awaitMembers("new")
 		wantCounts(t, s.Nodes[0], "", map[string]int{"vip": 1, "z": 1})

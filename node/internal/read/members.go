@@ -45,7 +45,7 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q roster.Query, noti
 	}
 	if i := slices.IndexFunc(q.Expr.Titles, rd.Document.Newest().Copy.Incomplete.Has); i >= 0 {
 		return nil, &fault.Behind{Reason: fmt.Sprintf("nobody was listed: a recovery may have left segment %q half emptied or replaced: "+
-			"import it again, and see the finding segment-incomplete in headcount status", q.Expr.Titles[i])}
+			"import it again with --replace, and see the finding segment-incomplete in headcount status", q.Expr.Titles[i])}
 	}
 	needed, acked := neededFor(r, least), make(map[uint32]uint64)
 	judge := func(ctx context.Context, snapshot pglayout.Progress) (_ roster.View, err error) {

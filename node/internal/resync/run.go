@@ -233,7 +233,7 @@ func (r *run) judge() error {
 	}
 	if n := len(r.incomplete); n > 0 {
 		doubts = append(doubts, fmt.Sprintf("PostgreSQL has half of an emptying or a replacement in %d of the segments, such as %q. "+
-			"Lists that use them are refused: import them again", n, r.incomplete[:min(n, titlesMax)]))
+			"Lists that use them are refused: import them again with --replace, or empty them", n, r.incomplete[:min(n, titlesMax)]))
 	}
 	r.progress.Warnings = doubts
 	return nil

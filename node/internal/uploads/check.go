@@ -74,7 +74,7 @@ func refusal(stage upload.Stage, title string) error {
 	case upload.NoRoom:
 		return fault.Refusedf("%q would be one segment more than cluster.segments_max: raise that, or empty a segment", title)
 	case upload.Outdated:
-		return fault.Refusedf("%q was emptied, or replaced with a newer list, after this upload began, and stays as it is", title)
+		return fault.Refusedf("%q was emptied, renamed, or replaced with a newer list after this upload began, and stays as it is", title)
 	case upload.Replaced:
 		return fault.Refusedf("this upload has replaced %q already, so its records for that change nothing", title)
 	default:

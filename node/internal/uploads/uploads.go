@@ -95,7 +95,7 @@ func (k *Keeper) addTargets(ctx context.Context, id upload.ID, titles []string) 
 	status, _, err := k.WriteEverywhere(ctx, records...)
 	switch status {
 	case fsm.SegmentsFull:
-		return &fault.NotApplied{RetryAfter: 5 * time.Second, Reason: "the open uploads have named too many segments, or one of these too often: wait until some have ended"}
+		return &fault.NotApplied{RetryAfter: 5 * time.Second, Reason: "too many uploads are waiting to replace one of these segments, or the open ones have named too many in all: wait until some have ended"}
 	case fsm.Outdated:
 		return ended(id, unknownCause)
 	}
