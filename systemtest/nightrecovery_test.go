@@ -94,9 +94,10 @@ func (n *night) copyDisk() (data string) {
 }
 
 func (n *night) saveDisks() func() {
-	data := n.copyDisk()
+	data, hasPending := n.copyDisk(), n.importer != nil && n.step == nightSteps["noted"]
 	return func() {
 		n.loseNode(data)
+		n.mayBeIncomplete = n.mayBeIncomplete || hasPending // shard 1 may apply it too late to be told from a new one
 		n.startAndResync()
 	}
 }
