@@ -51,11 +51,18 @@ func (r Rows) ChunkDrafts(chosen func(title string, rows int) bool) (chunks []Ch
 	return chunks, others
 }
 
-// FillsDraft reports whether a batch seems to be mostly of one draft that it does not change whole.
+// FillsDraft reports whether a quarter of a batch or more is of drafts that it does not change whole. As rows of users, which
+// must be deleted again, these would cost more than several connections gain.
 func (b Batch) FillsDraft() bool {
-	if len(b.Records) == 0 {
-		return false
+	counts := make(map[string]int)
+	for i := range b.Records {
+		counts[Text(b.Records[i].Segment)]++
 	}
-	title := Text(b.Records[len(b.Records)/2].Segment)
-	return draft.Is(title) && !slices.Contains(b.expanded, title)
+	drafted := 0
+	for title, records := range counts {
+		if draft.Is(title) && !slices.Contains(b.expanded, title) {
+			drafted += records
+		}
+	}
+	return drafted > 0 && 4*drafted >= len(b.Records)
 }

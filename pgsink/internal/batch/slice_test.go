@@ -86,3 +86,13 @@ func TestOnlyADraftThatOutlastsItsBatchFillsIt(t *testing.T) {
 		t.Errorf("wrong for puts alone, for no records, or for %+v", emptied)
 	}
 }
+
+func TestADraftFillsABatchWhereverItsRecordsAre(t *testing.T) {
+	drafted, others := copytest.Listing(copytest.Draft, 1, 4, 1), copytest.Listing("s", 1, 4, 1)
+	if !batchOf(t, drafted, others, drafted).FillsDraft() {
+		t.Error("other writes in the middle hide the draft")
+	}
+	if batchOf(t, others, others, drafted, others, others).FillsDraft() {
+		t.Error("a few records in the middle are taken for the whole batch")
+	}
+}
