@@ -69,6 +69,7 @@ func (m *Machine) Apply(l *raft.Log) any {
 	if half != nil {
 		m.switchTo(half)
 	}
+	m.mu.state.isExcluded = m.isExcluded
 	result, err := m.mu.state.apply(l.Index, l.Term, l.Data)
 	if err != nil {
 		panic(fmt.Sprintf("fsm: shard %d cannot apply entry %d: %v (was it written by a newer version?)", m.config.Shard, l.Index, err))
@@ -244,12 +245,14 @@ func (st *state) applyRecord(u *upcoming, news *outboxEntry) (s Status, isNews b
 	switch u.record.Op {
 	case OpSuppress:
 		return st.suppress(u)
+	case OpUnsuppress:
+		return st.unsuppress(u.key), true // PostgreSQL may have one that a restored shard lacks
 	case OpEmpty:
 		st.outdate(u.record.Segment, allUploads)
 		return st.empty(u.record.Segment), true // PostgreSQL may have expired rows of it
 	case OpReplace:
 		return Replaced, st.replace(&u.record)
-	case OpLoadMember, OpLoadSuppression, OpLoadSegment:
+	case OpLoadMember, OpLoadSuppression, OpLoadLifted, OpLoadSegment:
 		return st.load(u, news), false
 	default:
 		panic(fmt.Sprintf("fsm: op %d is decoded but not applied", u.record.Op))
@@ -317,23 +320,4 @@ func (st *state) delete(u *upcoming) Status {
 		return Absent
 	}
 	return Deleted
-}
-
-// erase ends the user's memberships.
-func (st *state) erase(k table.Key) Status {
-	if st.order != nil {
-		st.order.Mark(orderKey(k, nil))
-	}
-	st.tableOf(k).RemoveOfUser(k, func(x table.Membership) bool {
-		s := st.segmentOf(x, st.watermark)
-		if s != nil {
-			st.end(s, x)
-		}
-		return s != nil
-	})
-	for _, up := range st.uploads {
-		up.tally.Erasures++
-		st.addTombstone(up.erased, k)
-	}
-	return Erased
 }

@@ -23,6 +23,11 @@ func (st *state) load(u *upcoming, news *outboxEntry) (s Status) {
 		s, _ = st.put(u)
 	case op == OpLoadSuppression:
 		s, _ = st.suppress(u)
+	case op == OpLoadLifted:
+		s = st.unsuppress(u.key)
+		if u.record.Expiry > st.time {
+			s, _ = st.suppress(u)
+		}
 	default:
 		s = st.loadSegment(u.record.Segment, u.record.With)
 	}

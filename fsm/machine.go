@@ -32,6 +32,8 @@ type Machine struct {
 	older   func() bool                               // see WriteOlderWhile
 	unborn  sync.WaitGroup                            // of a child: its parent still reads its table
 
+	isExcluded func(title string) bool // see NoteExcluded
+
 	mu struct {
 		sync.RWMutex
 		state *state
@@ -102,8 +104,10 @@ type state struct {
 	upcoming       [prefetchMax]upcoming // the records that are being applied
 	postponed      [postponedMax]postponed
 	postponedCount int
-	news           []byte   // the records of an entry that PostgreSQL must hear of
-	statuses       []Status // of the batch that is being applied
+	news           []byte                  // the records of an entry that PostgreSQL must hear of
+	statuses       []Status                // of the batch that is being applied
+	ended          []Ended                 // by its erasures
+	isExcluded     func(title string) bool // the machine's; may be nil
 
 	rewrites rewrites
 }

@@ -101,6 +101,8 @@ func (tr *modelRun) drawRecords() (records []fsm.Record) {
 			records = append(records, erase(id))
 		case 3:
 			records = append(records, suppress(id, tr.drawExpiry(membership{id, segment})))
+		case 8:
+			records = append(records, fsm.Record{Op: fsm.OpUnsuppress, ID: []byte(id)})
 		case 1, 2:
 			records = append(records, remove(id, segment))
 		case 4, 5:

@@ -33,15 +33,9 @@ func (m *model) applyToList(r fsm.Record) (status fsm.Status, isNews bool) {
 	segment, with := string(r.Segment), string(r.With)
 	switch r.Op {
 	case fsm.OpSuppress:
-		end := roundUp(r.Expiry, m.width)
-		if end/m.width > min(m.drained/m.width+reach, math.MaxUint32-1) {
-			return fsm.OutOfRange, false
-		}
-		if r.Expiry > m.time {
-			m.suppressed[string(r.ID)] = max(m.suppressed[string(r.ID)], end)
-		}
-		m.erase(string(r.ID))
-		return fsm.Erased, true
+		return m.suppress(string(r.ID), r.Expiry, r.Expiry == fsm.Never)
+	case fsm.OpUnsuppress:
+		return m.unsuppress(string(r.ID)), true
 	case fsm.OpEmpty:
 		if m.emptySegment(segment) {
 			return fsm.Emptied, true
@@ -53,6 +47,29 @@ func (m *model) applyToList(r fsm.Record) (status fsm.Status, isNews bool) {
 	}
 	m.replaced = r.Number
 	return fsm.Replaced, m.takePlace(segment, with)
+}
+
+func (m *model) suppress(id string, until int64, permanent bool) (status fsm.Status, isNews bool) {
+	end := roundUp(until, m.width)
+	if permanent {
+		end = endless
+	} else if end/m.width > min(m.drained/m.width+reach, math.MaxUint32-1) {
+		return fsm.OutOfRange, false
+	}
+	if until > m.time {
+		m.suppressed[id] = max(m.suppressed[id], end)
+	}
+	m.erase(id)
+	return fsm.Erased, true
+}
+
+func (m *model) unsuppress(id string) fsm.Status {
+	end := m.suppressed[id]
+	delete(m.suppressed, id)
+	if end > m.time {
+		return fsm.Deleted
+	}
+	return fsm.Absent
 }
 
 func (m *model) takePlace(segment, with string) (differ bool) {

@@ -22,10 +22,15 @@ func (m *model) load(r fsm.Record, heard *news) (status fsm.Status) {
 		return fsm.Replaced
 	}
 	id := modelIDs[slices.IndexFunc(modelIDs, func(id string) bool { return fsm.HashUser(m.hashKey, []byte(id)) == fsm.UserHash(r.ID) })]
+	if r.Op == fsm.OpLoadLifted {
+		if status = m.unsuppress(id); r.Expiry <= m.time {
+			return status
+		}
+	}
 	if r.Op == fsm.OpLoadMember {
 		status, _ = m.put(membership{id, segment}, r.Expiry, r.Expiry == fsm.NeverLoaded, math.MaxUint64)
 	} else {
-		status, _ = m.applyToList(suppress(id, r.Expiry))
+		status, _ = m.suppress(id, r.Expiry, r.Expiry == fsm.NeverLoaded)
 	}
 	return status
 }
@@ -41,8 +46,8 @@ func (tr *modelRun) drawLoads() (records []fsm.Record) {
 		id := pick(tr.draw, modelIDs)
 		hash := fsm.HashUser(tr.config.HashKey, []byte(id))
 		r := fsm.Record{Op: fsm.OpLoadMember, ID: hash[:], Segment: []byte(segment), Expiry: tr.drawExpiry(membership{id, segment}), Number: read}
-		if tr.draw.below(8) == 0 {
-			r.Op, r.Segment = fsm.OpLoadSuppression, nil
+		if tr.draw.below(4) == 0 {
+			r.Op, r.Segment = pick(tr.draw, []fsm.Op{fsm.OpLoadSuppression, fsm.OpLoadLifted}), nil
 		}
 		records = append(records, r)
 	}

@@ -24,6 +24,9 @@ type model struct {
 
 	hashKey  [16]byte
 	lastNews uint64 // the last entry that PostgreSQL must hear of
+
+	erased []fsm.Ended            // by the batch that is being applied
+	ended  map[string][]fsm.Ended // by the last batch of each origin in the last entry
 }
 
 // facts is everything that replicas must agree on, and that their digest covers.
@@ -117,6 +120,7 @@ func (m *model) applyBatches(e batches) fsm.Result {
 	full := m.outboxIsFull() // for the whole entry: its own news is added at its end
 	heard := news{index: m.index, time: m.time}
 	result := fsm.Result{Index: m.index}
+	m.ended = map[string][]fsm.Ended{}
 	for _, b := range e.list {
 		result.Verdicts = append(result.Verdicts, m.applyBatch(b, full, &heard))
 	}
@@ -153,6 +157,7 @@ func (m *model) applyBatch(b batch, full bool, heard *news) fsm.Verdict {
 		}
 	}
 	m.origins[b.origin] = lastBatch{b.epoch, b.sequence, m.index, statuses}
+	m.ended[b.origin], m.erased = m.erased, nil
 	return fsm.Applied
 }
 
@@ -176,14 +181,25 @@ func (m *model) applyRecord(r fsm.Record, heard *news) (status fsm.Status, isNew
 	case fsm.OpErase:
 		m.erase(who.id)
 		return fsm.Erased, true
-	case fsm.OpLoadMember, fsm.OpLoadSuppression, fsm.OpLoadSegment:
+	case fsm.OpLoadMember, fsm.OpLoadSuppression, fsm.OpLoadLifted, fsm.OpLoadSegment:
 		return m.load(r, heard), false
 	default:
 		return m.applyToList(r)
 	}
 }
 
+// isExcluded stands for the saved audiences.
+func isExcluded(title string) bool { return title == "sports" || title == "news" }
+
 func (m *model) erase(id string) {
+	var ended fsm.Ended
+	for _, held := range m.user(m.time, id) {
+		ended.Memberships++
+		if ended.Excluded == "" && isExcluded(held.Segment) {
+			ended.Excluded = held.Segment
+		}
+	}
+	m.erased = append(m.erased, ended)
 	maps.DeleteFunc(m.ends, func(k membership, _ int64) bool { return k.id == id })
 }
 

@@ -88,6 +88,7 @@ func newModelRun(t testing.TB, draw draws) *modelRun {
 		tally:        map[string]int{},
 	}
 	tr.leader.WriteOlderWhile(func() bool { return len(tr.log)%4 == 0 })
+	tr.leader.NoteExcluded(isExcluded)
 	tr.spools = tr.draw.below(2) == 0
 	if tr.spools {
 		tr.leader.UseSpool(fsm.Spool{Dir: t.TempDir(), MemoryBytes: modelMemoryBytes, FloodBytes: 1 << 20})
@@ -162,6 +163,7 @@ func (tr *modelRun) checkStatuses(list []batch, verdicts []fsm.Verdict) {
 		var want []fsm.Status
 		if last := tr.model.origins[b.origin]; last.epoch == b.epoch && last.sequence == b.sequence {
 			want = last.statuses
+			tr.checkEnded(b)
 		}
 		got := tr.leader.statusesOf(b)
 		if !slices.Equal(got, want) {
@@ -170,6 +172,18 @@ func (tr *modelRun) checkStatuses(list []batch, verdicts []fsm.Verdict) {
 		for _, s := range got {
 			tr.tally[fmt.Sprintf("status %d", s)]++
 		}
+	}
+}
+
+// checkEnded compares what the erasures of an origin's last batch have ended, if the last entry has applied that.
+func (tr *modelRun) checkEnded(b batch) {
+	tr.t.Helper()
+	want, applied := tr.model.ended[b.origin]
+	if got := tr.leader.Ended(fsm.Batch{Origin: b.origin, Epoch: b.epoch, Sequence: b.sequence}); applied && !slices.Equal(got, want) {
+		tr.fatalf("%v has ended %v, want %v", b, got, want)
+	}
+	if slices.ContainsFunc(want, func(e fsm.Ended) bool { return e.Excluded != "" }) {
+		tr.tally["an erasure of an excluded user"]++
 	}
 }
 

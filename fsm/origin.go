@@ -13,6 +13,7 @@ type origin struct {
 	sequence uint64
 	index    uint64 // the entry in which it was applied
 	statuses []Status
+	ended    []Ended // not replicated; never written again
 }
 
 // Verdict says what became of a batch.
@@ -65,6 +66,7 @@ func (st *state) remember(b Batch, index uint64, statuses []Status) (unused []St
 	}
 	o.epoch, o.sequence, o.index = b.Epoch, b.Sequence, index
 	unused, o.statuses = o.statuses, statuses
+	o.ended, st.ended = st.ended, nil
 	st.originSum += o.digest(b.Origin)
 	return unused
 }

@@ -10,22 +10,23 @@ import (
 // histograms and bucket sums.
 //
 // Nodes before version 10 answer its records with OutOfRange, so none may be proposed while there is such a node.
+// For a suppression, that is version 18.
 
 const neverBucket = table.Never
 
-// The expiries of a permanent membership. A suppression cannot be permanent.
+// The expiries of a permanent membership or suppression.
 const (
-	// Never is that of an [OpPut] and of a [Membership].
+	// Never is that of an [OpPut], an [OpSuppress] and a [Membership].
 	Never = schema.Never
 
-	// NeverLoaded is that of an [OpLoadMember]. Older logs may have loads with any instant that PostgreSQL can store,
+	// NeverLoaded is that of a load. Older logs may have loads with any instant that PostgreSQL can store,
 	// and these must be out of range on replay as they were at first.
 	NeverLoaded = 1 << 61
 )
 
-// IsPermanent reports whether the record asks for a membership that does not expire.
+// IsPermanent reports whether the record asks for a membership or a suppression that does not expire.
 func (r *Record) IsPermanent() bool {
-	return r.Expiry == Never && r.Op == OpPut || r.Expiry == NeverLoaded && r.Op == OpLoadMember
+	return r.Expiry == Never && (r.Op == OpPut || r.Op == OpSuppress) || r.Expiry == NeverLoaded && r.Op.hasHash()
 }
 
 func (u *upcoming) bucketOfPut() (bucket uint32, inReach bool) {

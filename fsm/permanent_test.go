@@ -15,12 +15,13 @@ func TestAPermanentMembershipOutlastsEveryTick(t *testing.T) {
 		s := &shard{t: t, replica: newReplica(config)}
 		s.propose(shardSettings)
 		s.wantStatuses(s.write(noon, put("ann", "RU", noon+day), put("ann", "RU", fsm.Never), put("ann", "RU", noon+2*day), put("bob", "RU", noon+day), suppress("bob", fsm.Never)),
-			fsm.Created, fsm.Renewed, fsm.Unchanged, fsm.Created, fsm.OutOfRange)
+			fsm.Created, fsm.Renewed, fsm.Unchanged, fsm.Created, fsm.Erased)
 		for _, now := range []int64{noon + 2*day, noon + 3_000*day, math.MaxUint32 * width} {
 			s.tick(now, now)
 			if err := restore(s.Machine, snapshotOf(t, s.Machine)); err != nil {
 				t.Fatal(err)
 			}
+			s.wantStatuses(s.write(now, put("bob", "RU", fsm.Never)), fsm.Suppressed)
 			s.wantCounts(now, map[string]int64{"RU": 1})
 			s.wantUser(now, "ann", fsm.Membership{Segment: "RU", Expiry: fsm.Never})
 		}

@@ -46,9 +46,22 @@ func (m *Machine) Count(now int64, title []byte) (count int64, index uint64) {
 
 // User returns the live memberships of a user at now, sorted by segment.
 func (m *Machine) User(now int64, id []byte) []Membership {
+	return WithoutSuppression(m.LookUp(now, id))
+}
+
+// LookUp is [Machine.User], but gives a suppressed user one membership without a title, until the suppression ends.
+func (m *Machine) LookUp(now int64, id []byte) []Membership {
 	held := m.row(now, id)
 	slices.SortFunc(held, func(a, b Membership) int { return strings.Compare(a.Segment, b.Segment) })
 	return held
+}
+
+// WithoutSuppression turns a result of [Machine.LookUp] into that of [Machine.User].
+func WithoutSuppression(held []Membership) []Membership {
+	if len(held) == 0 || held[0].Segment != "" {
+		return held
+	}
+	return append([]Membership(nil), held[1:]...)
 }
 
 func (m *Machine) row(now int64, id []byte) []Membership {
@@ -61,6 +74,8 @@ func (m *Machine) row(now int64, id []byte) []Membership {
 	for i, x := range row {
 		if s := st.segmentOf(x, st.readWatermark); s != nil {
 			held = append(slices.Grow(held, len(row)-i), Membership{s.title, st.expiryOf(x.Bucket)})
+		} else if x.Bucket > st.readWatermark && st.numbered[x.Segment] == st.suppressed {
+			held = append(held, Membership{Expiry: st.expiryOf(x.Bucket)})
 		}
 	}
 	return held

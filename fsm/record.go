@@ -41,6 +41,10 @@ const (
 	OpBeginUpload Op = 13 // remember the erasures from now on; Number is higher for a newer upload
 	OpAddTarget   Op = 14 // apply the writes to the segment to a draft too
 	OpEndUpload   Op = 15 // forget the upload
+
+	// Nodes before version 18 know neither.
+	OpUnsuppress Op = 16 // end the user's suppression
+	OpLoadLifted Op = 17 // OpUnsuppress, and then OpLoadSuppression unless Expiry has passed
 )
 
 // Record is one requested change. Its names alias the buffer they were decoded from.
@@ -75,7 +79,7 @@ func AppendRecord(dst []byte, r Record) []byte {
 	switch r.Op {
 	case OpPut, OpPutRounded, OpSuppress:
 		dst = binary.AppendUvarint(dst, uint64(r.Expiry))
-	case OpLoadMember, OpLoadSuppression:
+	case OpLoadMember, OpLoadSuppression, OpLoadLifted:
 		dst = binary.AppendUvarint(dst, uint64(r.Expiry))
 		dst = binary.AppendUvarint(dst, r.Number)
 		dst = appendName(dst, r.ID)
@@ -105,10 +109,11 @@ func (o Op) IsWholeSegment() bool { return o == OpEmpty || o == OpReplace || o =
 // no difference.
 func (o Op) IsPut() bool { return o == OpPut || o == OpPutRounded }
 
-func (o Op) hasUser() bool { return o <= OpSuppress || o == OpPutRounded }
-func (o Op) hasHash() bool { return o == OpLoadMember || o == OpLoadSuppression }
+func (o Op) hasUser() bool { return o <= OpSuppress || o == OpPutRounded || o == OpUnsuppress }
+func (o Op) hasHash() bool { return o == OpLoadMember || o == OpLoadSuppression || o == OpLoadLifted }
 func (o Op) hasSegment() bool {
-	return o != OpErase && o != OpSuppress && o != OpLoadSuppression && o != OpBeginUpload && o != OpEndUpload
+	const without = 1<<OpErase | 1<<OpSuppress | 1<<OpLoadSuppression | 1<<OpBeginUpload | 1<<OpEndUpload | 1<<OpUnsuppress | 1<<OpLoadLifted
+	return uint32(without)>>o&1 == 0
 }
 
 // NextRecord decodes the first record of data and returns what follows it.
@@ -132,7 +137,7 @@ func (r *Record) decode(data []byte) (rest []byte, err error) {
 			return nil, fmt.Errorf("%w: expiry", errRecord)
 		}
 		r.Expiry, data = int64(expiry), data[n:]
-	case OpLoadMember, OpLoadSuppression:
+	case OpLoadMember, OpLoadSuppression, OpLoadLifted:
 		if data, err = r.decodeHashed(data); err != nil {
 			return nil, err
 		}
@@ -149,7 +154,7 @@ func (r *Record) decode(data []byte) (rest []byte, err error) {
 		return r.decodeOrdered(data)
 	case opUploaded:
 		return r.decodeUploaded(data)
-	case OpDelete, OpErase, OpEmpty:
+	case OpDelete, OpErase, OpEmpty, OpUnsuppress:
 	default:
 		return nil, fmt.Errorf("%w: unknown op %d", errRecord, op)
 	}

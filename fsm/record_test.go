@@ -19,6 +19,8 @@ func TestRecordsAreReadAsWritten(t *testing.T) {
 		{Op: OpLoadMember, Expiry: 1830000000, ID: ann[:], Segment: []byte("draft"), Number: 1 << 33},
 		{Op: OpLoadSuppression, Expiry: 1, ID: ann[:], Number: 7},
 		{Op: OpLoadSegment, Segment: []byte("sports"), With: []byte("draft"), Number: 7},
+		{Op: OpUnsuppress, ID: []byte("ann")},
+		{Op: OpLoadLifted, ID: ann[:], Number: 7},
 	}
 	var encoded []byte
 	for _, r := range records {

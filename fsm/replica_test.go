@@ -66,7 +66,7 @@ func (r *replica) view(ids []string) view {
 	v.stats.Digest, v.stats.OutboxMemoryBytes = 0, 0
 	r.Counts(r.readAt, func(title string, count int64) { v.counts[title] = count })
 	for _, id := range ids {
-		v.users[id] = r.User(r.readAt, []byte(id))
+		v.users[id] = r.LookUp(r.readAt, []byte(id))
 	}
 	v.outbox = outboxOf(r.Machine, 0, 1)
 	return v
@@ -123,6 +123,9 @@ func (m *model) view(readAt int64, ids []string) view {
 	}
 	for _, id := range ids {
 		v.users[id] = m.user(readAt, id)
+		if end := m.suppressed[id]; end > readAt {
+			v.users[id] = slices.Insert(v.users[id], 0, fsm.Membership{Expiry: min(end, fsm.Never)})
+		}
 	}
 	if owed := m.owed(); len(owed) > 0 {
 		v.stats.OutboxSince = owed[0].time

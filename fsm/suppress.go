@@ -11,7 +11,8 @@ const suppressionsMax = 1_000_000
 // suppress ends the user's memberships and refuses new ones until expiry, or longer if the user is
 // suppressed for longer already.
 func (st *state) suppress(u *upcoming) (s Status, isNews bool) {
-	if !u.inReach {
+	bucket, inReach := u.bucketOfPut()
+	if !inReach {
 		return OutOfRange, false
 	}
 	if u.record.Expiry > st.time {
@@ -21,13 +22,13 @@ func (st *state) suppress(u *upcoming) (s Status, isNews bool) {
 		var p table.Place
 		switch st.tableOf(u.key).Find(&p, u.key, st.suppressed.number); {
 		case p.Bucket > st.watermark:
-			if p.Bucket < u.bucket {
-				st.move(st.suppressed, &p, u.bucket)
+			if p.Bucket < bucket {
+				st.move(st.suppressed, &p, bucket)
 			}
 		case st.suppressed.stored >= suppressionsMax:
 			return SuppressionsFull, false
 		default:
-			st.hold(st.suppressed, &p, u.bucket)
+			st.hold(st.suppressed, &p, bucket)
 		}
 	}
 	return st.erase(u.key), true
@@ -37,4 +38,22 @@ func (st *state) isSuppressed(k table.Key) bool {
 	var p table.Place
 	st.tableOf(k).Find(&p, k, st.suppressed.number)
 	return p.Bucket > st.current
+}
+
+// unsuppress ends the user's suppression. The status is [Deleted] or [Absent].
+func (st *state) unsuppress(k table.Key) Status {
+	if st.suppressed == nil {
+		return Absent
+	}
+	var p table.Place
+	st.tableOf(k).Find(&p, k, st.suppressed.number)
+	stored := p.Bucket
+	if stored > st.watermark {
+		st.tableOf(k).Remove(&p)
+		st.end(st.suppressed, p.Membership)
+	}
+	if stored <= st.current {
+		return Absent
+	}
+	return Deleted
 }

@@ -1,6 +1,7 @@
 package pgsink
 
 import (
+	"context"
 	"maps"
 	"net/url"
 	"strings"
@@ -19,8 +20,11 @@ type suppressions map[string]int64
 // Apply is the model of the table headcount_suppressions.
 func (s suppressions) Apply(rows []fsm.Record) {
 	for _, r := range rows {
-		if r.Op == fsm.OpSuppress {
+		switch r.Op {
+		case fsm.OpSuppress:
 			s[string(r.ID)] = max(s[string(r.ID)], r.Expiry)
+		case fsm.OpUnsuppress:
+			delete(s, string(r.ID))
 		}
 	}
 }
@@ -28,11 +32,16 @@ func (s suppressions) Apply(rows []fsm.Record) {
 // requireSuppressions reads them as a cluster does whose time has just begun.
 func requireSuppressions(t *testing.T, s *Sink, want suppressions) {
 	t.Helper()
+	requireVisited(t, s.Database().Suppressions, want)
+}
+
+func requireVisited(t *testing.T, read func(context.Context, resync.Mark, func(fsm.UserHash, int64) error) error, want suppressions) {
+	t.Helper()
 	got, hashed := map[fsm.UserHash]int64{}, map[fsm.UserHash]int64{}
 	for id, until := range want {
 		hashed[fsm.HashUser(copytest.HashKey, []byte(id))] = until
 	}
-	err := s.Database().Suppressions(pgtest.Soon(t), resync.Mark{HashKey: copytest.HashKey}, func(user fsm.UserHash, until int64) error {
+	err := read(pgtest.Soon(t), resync.Mark{HashKey: copytest.HashKey}, func(user fsm.UserHash, until int64) error {
 		got[user] = until
 		return nil
 	})
@@ -121,6 +130,25 @@ func TestNodesKeepSuppressionsAfterAnotherRoleHasMigrated(t *testing.T) {
 				t.Errorf("a restore finds %+v, %v", got, err)
 			}
 		})
+	}
+}
+
+func TestALiftIsNotedForGood(t *testing.T) {
+	t.Parallel()
+	url, outbox, o := pgtest.NewDatabase(t), copytest.NewLog(1), testOptions(t)
+	o.RetentionEvery = 5 * time.Millisecond
+	s, lift := mustOpen(t, url, o), copytest.Unsuppress
+	lead(t, s, Stream{"2f6c", upkeepShard}, outbox)
+	outbox.Append(suppress("ann", fsm.Never), suppress("bob", fsm.Never), suppress("cid", fsm.Never))
+	outbox.Drain(t)
+	outbox.Append(lift("ann"), put("ann", "s", farOff), lift("bob"), suppress("bob", farOff), suppress("over", time.Now().Unix()-60))
+	outbox.Drain(t)
+	pgtest.Eventually(t, "the upkeep", func() bool { return pgtest.Query[int](t, url, `SELECT count(*) FROM headcount_suppressions`) <= 4 })
+	requireSuppressions(t, s, suppressions{"bob": farOff, "cid": fsm.Never})
+	requireVisited(t, s.Database().Lifted, suppressions{"ann": 0, "bob": farOff})
+	copytest.RequireEqual(t, usersTable(t, url), memberships{{ID: "ann", Segment: "s"}: farOff})
+	if got, err := ReadRemains(pgtest.Soon(t), url); got.Suppressions != 2 || err != nil {
+		t.Errorf("the remains are %+v (%v)", got, err)
 	}
 }
 

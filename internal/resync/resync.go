@@ -31,6 +31,8 @@ type Database interface {
 	Count(ctx context.Context, at Mark, alive func()) (map[string]int64, error)
 	// Suppressions visits those under the mark's hash key.
 	Suppressions(ctx context.Context, at Mark, visit func(user fsm.UserHash, until int64) error) error
+	// Lifted visits the users of whom a suppression was ever lifted, with the end of the one that they have now, or 0.
+	Lifted(ctx context.Context, at Mark, visit func(user fsm.UserHash, until int64) error) error
 	// Members visits those of some segments, in any order. The visitor must not keep title or id.
 	Members(ctx context.Context, at Mark, titles []string, visit func(title, id []byte, expiry int64) error) error
 	// ForgetGaps is for a cluster that lacks the same writes. It takes [Flaws.GapNotes], and later gaps stay.

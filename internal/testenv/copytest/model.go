@@ -99,6 +99,8 @@ func RandomRows(draw *rand.Rand, count int) []fsm.Record {
 			if draw.IntN(2) == 0 {
 				rows[i] = Suppress(id, 1_800_000_000+draw.Int64N(1000))
 			}
+		case p == 1 && draw.IntN(4) == 0:
+			rows[i] = Unsuppress(id)
 		case p < 5:
 			rows[i] = Delete(id, segment)
 		default:
@@ -144,6 +146,9 @@ func Batch(index uint64, rows []fsm.Record) fsm.OutboxBatch {
 func Suppress(id string, until int64) fsm.Record {
 	return fsm.Record{Op: fsm.OpSuppress, ID: []byte(id), Expiry: until}
 }
+
+// Unsuppress returns such a record.
+func Unsuppress(id string) fsm.Record { return fsm.Record{Op: fsm.OpUnsuppress, ID: []byte(id)} }
 
 // Listing returns puts of the users u<from> to u<to>.
 func Listing(title string, from, to int, expiry int64) (puts []fsm.Record) {

@@ -63,6 +63,9 @@ func Decode(b fsm.OutboxBatch, w feed.Watches) (Batch, error) {
 // IsSuppression reports whether a decoded record is one.
 func IsSuppression(r fsm.Record) bool { return r.Op == fsm.OpErase && r.Expiry > 0 }
 
+// IsLift reports whether a record ends a suppression. It changes no membership.
+func IsLift(r fsm.Record) bool { return r.Op == fsm.OpUnsuppress }
+
 var feedOps = [...]feed.Op{fsm.OpPut: feed.Put, fsm.OpDelete: feed.Remove, fsm.OpErase: feed.Erase}
 
 // AppendSteps adds what the feed must know of records, except of those that change whole segments.
@@ -71,7 +74,7 @@ func AppendSteps(to []feed.Step, w feed.Watches, time int64, records ...fsm.Reco
 		return to
 	}
 	for _, r := range records {
-		if !r.Op.IsWholeSegment() {
+		if !r.Op.IsWholeSegment() && !IsLift(r) {
 			to = w.Append(to, feed.Step{Op: feedOps[r.Op], ID: Text(r.ID), Segment: Text(r.Segment), Time: time, Expiry: r.Expiry})
 		}
 	}

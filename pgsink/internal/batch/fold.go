@@ -22,6 +22,7 @@ type Effect struct {
 	Deletes Rows
 	Puts    Rows
 
+	Lifts        map[string]bool  // the users whose suppressions end, before those that follow begin
 	Suppressions map[string]int64 // until when, of some of the erased users
 	Chunks       []Chunk          // for the drafts, in order
 }
@@ -37,6 +38,8 @@ func Fold(records []fsm.Record) Effect {
 			if IsSuppression(r) {
 				f.suppress(Text(r.ID), r.Expiry)
 			}
+		} else if IsLift(r) {
+			f.lift(Text(r.ID))
 		}
 	}
 	for id := range lastErase {
@@ -46,7 +49,7 @@ func Fold(records []fsm.Record) Effect {
 
 	live := make([]position, 0, len(records)) // of the puts and deletes that no later erase drops
 	for i, r := range records {
-		if at, erased := lastErase[Text(r.ID)]; r.Op != fsm.OpErase && (!erased || at < i) {
+		if at, erased := lastErase[Text(r.ID)]; r.Op != fsm.OpErase && !IsLift(r) && (!erased || at < i) {
 			live = append(live, position{at: int32(i)})
 		}
 	}
@@ -72,6 +75,14 @@ func (f *Effect) suppress(id string, until int64) {
 		f.Suppressions = make(map[string]int64)
 	}
 	f.Suppressions[id] = max(f.Suppressions[id], until)
+}
+
+func (f *Effect) lift(id string) {
+	if f.Lifts == nil {
+		f.Lifts = make(map[string]bool)
+	}
+	f.Lifts[id] = true
+	delete(f.Suppressions, id)
 }
 
 // Text returns a name of an [fsm.OutboxBatch] as a string without copying it: those bytes

@@ -63,6 +63,6 @@ func (f Effect) partition(users map[string]bool) (theirs, others Effect) {
 	theirs.Erases, others.Erases = split(f.Erases)
 	theirs.Deletes, others.Deletes = split(f.Deletes)
 	theirs.Puts, others.Puts = split(f.Puts)
-	theirs.Suppressions, theirs.Chunks = f.Suppressions, f.Chunks // they are written with the cursor
+	theirs.Lifts, theirs.Suppressions, theirs.Chunks = f.Lifts, f.Suppressions, f.Chunks // they are written with the cursor
 	return theirs, others
 }

@@ -10,6 +10,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/feed"
+	"headcount/internal/finding"
 	"headcount/internal/pglayout"
 	"headcount/pgsink/internal/batch"
 	"headcount/pgsink/internal/database"
@@ -87,7 +88,7 @@ func (s *sweep) run(ctx context.Context, records []fsm.Record) error {
 	}
 	for i, p := range changes {
 		if err := s.runPart(ctx, i*partSteps, p); err != nil {
-			return fmt.Errorf("%q: %w", p.change.Segment, err)
+			return fmt.Errorf("%s: %w", finding.Titles(string(p.change.Segment)), err)
 		}
 	}
 	if s.job.Through > 0 {

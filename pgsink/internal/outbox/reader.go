@@ -54,7 +54,7 @@ type Reader struct {
 	Repeats Repeats
 	Linger  func(batch.Batch) time.Duration // from a small batch to the next
 
-	// KeepsSuppressions is asked for a batch that has some. If it says no, they become plain erasures.
+	// KeepsSuppressions is asked for a batch that has some, or lifts one. If it says no, they become plain erasures.
 	KeepsSuppressions func(context.Context) (bool, error)
 
 	last uint64    // the index of the last batch
@@ -102,7 +102,7 @@ func (r *Reader) next(ctx context.Context, after uint64, rowsMax int, timeout ti
 	if err != nil {
 		return none, fmt.Errorf("%w: %w", Err, err)
 	}
-	if err := r.admitSuppressions(ctx, decoded.Records); err != nil {
+	if decoded, err = r.admitSuppressions(ctx, decoded); err != nil {
 		return none, err
 	}
 	return r.Repeats.leaveOut(decoded), nil
@@ -120,17 +120,17 @@ func (r *Reader) findIndexes(ctx context.Context, after uint64, b fsm.OutboxBatc
 	return append(indexes, b.Index), nil
 }
 
-func (r *Reader) admitSuppressions(ctx context.Context, records []fsm.Record) error {
-	if !slices.ContainsFunc(records, batch.IsSuppression) {
-		return nil
+func (r *Reader) admitSuppressions(ctx context.Context, b batch.Batch) (batch.Batch, error) {
+	if !slices.ContainsFunc(b.Records, func(record fsm.Record) bool { return batch.IsSuppression(record) || batch.IsLift(record) }) {
+		return b, nil
 	}
 	if kept, err := r.KeepsSuppressions(ctx); kept || err != nil {
-		return err
+		return b, err
 	}
-	for i := range records {
-		if batch.IsSuppression(records[i]) {
-			records[i].Expiry = 0
+	for i := range b.Records {
+		if batch.IsSuppression(b.Records[i]) {
+			b.Records[i].Expiry = 0
 		}
 	}
-	return nil
+	return b.Filter(func(_ uint64, record fsm.Record, _ []fsm.Record) bool { return !batch.IsLift(record) }), nil
 }

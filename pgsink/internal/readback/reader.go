@@ -84,6 +84,10 @@ FROM users WHERE segment = ANY ($2::text[]) AND `
 SELECT user_hash, ceil(date_part('epoch', least(until, '294276-01-01 UTC')))::bigint
 FROM headcount_suppressions WHERE until > to_timestamp($1::bigint) AND fingerprint = $2`
 
+	sqlLifted = `
+SELECT user_hash, coalesce((SELECT live.until FROM (` + sqlLiveSuppressions + `) AS live (user_hash, until) WHERE live.user_hash = note.user_hash), 0)
+FROM headcount_suppressions AS note WHERE fingerprint = $3`
+
 	sqlFlaws = `
 SELECT (SELECT count(*) FROM headcount_suppressions WHERE until > to_timestamp($1::bigint) AND fingerprint <> $2),
        (SELECT count(*) FROM quarantine WHERE op <> 'put' OR expiry > $1::bigint)`
@@ -131,10 +135,19 @@ func (r Reader) Count(ctx context.Context, at resync.Mark, alive func()) (map[st
 
 // Suppressions implements [resync.Database].
 func (r Reader) Suppressions(ctx context.Context, at resync.Mark, visit func(fsm.UserHash, int64) error) error {
+	return r.hashes(ctx, at, sqlLiveSuppressions, []any{at.Now, writer.Fingerprint(at.HashKey)}, visit)
+}
+
+// Lifted implements [resync.Database].
+func (r Reader) Lifted(ctx context.Context, at resync.Mark, visit func(fsm.UserHash, int64) error) error {
+	return r.hashes(ctx, at, sqlLifted, []any{at.Now, writer.Fingerprint(at.HashKey), writer.LiftFingerprint(at.HashKey)}, visit)
+}
+
+func (r Reader) hashes(ctx context.Context, at resync.Mark, sql string, arguments []any, visit func(fsm.UserHash, int64) error) error {
 	return r.read(ctx, at, func(tx pgx.Tx, _ pglayout.Copy) error {
 		var hash []byte
 		var until int64
-		return stream(ctx, tx, sqlLiveSuppressions, []any{at.Now, writer.Fingerprint(at.HashKey)}, []any{&hash, &until}, func() error {
+		return stream(ctx, tx, sql, arguments, []any{&hash, &until}, func() error {
 			user, ok := fsm.ParseUserHash(hash)
 			if !ok {
 				return fmt.Errorf(`headcount_suppressions has the user_hash '\x%x', which Headcount has not written: delete that row`, hash)

@@ -101,9 +101,10 @@ func (k *Keeper) Failures() (all []string) {
 }
 
 // A row that is renewed meanwhile stays: PostgreSQL looks at the outer condition again once it has the lock.
+// The notes of lifted suppressions, which end at -infinity, stay too.
 const sqlExpireSuppressions = `
 WITH deleted AS (DELETE FROM headcount_suppressions WHERE until < least(now(), to_timestamp($1::bigint))
-    AND ctid = ANY (ARRAY(SELECT ctid FROM headcount_suppressions WHERE until < least(now(), to_timestamp($1::bigint)) LIMIT 5000)) RETURNING 1)
+    AND ctid = ANY (ARRAY(SELECT ctid FROM headcount_suppressions WHERE until < least(now(), to_timestamp($1::bigint)) AND isfinite(until) LIMIT 5000)) RETURNING 1)
 SELECT EXISTS (TABLE deleted)`
 
 func (k *Keeper) expireSuppressions(ctx context.Context) error {

@@ -62,6 +62,7 @@ func (t *transaction) commit(ctx context.Context, f Flush, addRows func(context.
 	if err := t.addChunks(ctx, f.Effect.Chunks); err != nil {
 		return err
 	}
+	t.queueLifts(f.Effect.Lifts)
 	t.queueSuppressions(f.Effect.Suppressions)
 	t.queueReceipts(f.Changes)
 	t.queueNote(f.Note)
