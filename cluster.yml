@@ -200,6 +200,11 @@ write:
   # 32 bytes on every replica. Whole seconds, up to 7d.
   order_window: 10m
 
+  # Titles of segments that cannot be emptied, replaced or renamed, such as [optout]. Such
+  # requests get 409. Members can still be added, removed and erased. Name here every
+  # segment that an audience excludes.
+  protected_segments: []
+
 tick:
   # When expired memberships are removed from memory. Counts are correct regardless of this
   # schedule. Give five cron fields (minute, hour, day of month, month, day of week), or

@@ -25,6 +25,8 @@ type Settings struct {
 
 	PurgeWithinSeconds int64 `json:"purgeWithinSeconds,omitempty"` // see [Settings.PurgeWithin]
 
+	ProtectedSegments config.Titles `json:"protectedSegments,omitempty"`
+
 	TickSchedule string `json:"tickSchedule"`
 	TickTimeZone string `json:"tickTimeZone"`
 
@@ -45,6 +47,7 @@ func (s *Settings) table(c *config.Config) map[string]entry {
 		"postgres.window_bytes_max": size(&s.OutboxWindowBytesMax, &c.Postgres.WindowBytesMax),
 		"postgres.window_max":       seconds(&s.OutboxWindowSeconds, &c.Postgres.WindowMax),
 		"postgres.lag_max":          seconds(&s.LagSecondsMax, &c.Postgres.LagMax).since(15),
+		"write.protected_segments":  titles(&s.ProtectedSegments, &c.Write.ProtectedSegments).since(18),
 		"tick.schedule":             text(&s.TickSchedule, &c.Tick.Schedule),
 		"tick.time_zone":            text(&s.TickTimeZone, &c.Tick.TimeZone),
 	}
@@ -219,6 +222,10 @@ func seconds[S int64 | uint64](at *S, file *time.Duration) entry {
 }
 
 func text(at, file *string) entry { return field(at, file, func(s string) string { return s }, *at) }
+
+func titles(at, file *config.Titles) entry {
+	return field(at, file, func(t config.Titles) config.Titles { return t }, at.String())
+}
 
 func splitAt(g *Growth, file *config.SplitAt) entry {
 	put := func(at config.SplitAt) { g.SplitBytes, g.SplitRate, g.SplitAuto = at.Bytes, at.Rate, at.Auto }

@@ -95,6 +95,7 @@ func TestAKeyChangesOnlyItsOwnSetting(t *testing.T) {
 		{"postgres.window_bytes_max", "0", 0},
 		{"postgres.window_max", "36h", 0},
 		{"postgres.lag_max", "5s", 15},
+		{"write.protected_segments", `["a, b", "optout"]`, 18},
 		{"tick.schedule", "5 * * * *", 0},
 		{"tick.time_zone", "Europe/Berlin", 0},
 	} {

@@ -85,6 +85,8 @@ type Write struct {
 	LifetimeMax     time.Duration // the furthest expiry that is accepted
 	ExpiryStep      time.Duration // to which expiries that come from a lifetime are rounded up; 0: they are exact
 	OrderWindow     time.Duration // for which the values of order_by are remembered
+
+	ProtectedSegments Titles // cannot be emptied, replaced or renamed
 }
 
 // Tick says when expired memberships are drained.

@@ -55,6 +55,7 @@ func keys(c *Config) []key {
 			span("lifetime_max", &c.Write.LifetimeMax, time.Second, tenYears),
 			value("expiry_step", &c.Write.ExpiryStep, wholeSeconds(0, tenYears)),
 			value("order_window", &c.Write.OrderWindow, wholeSeconds(time.Second, 7*day)),
+			words("protected_segments", &c.Write.ProtectedSegments, parseTitleSet),
 		),
 		section("tick",
 			text("schedule", &c.Tick.Schedule, checkSchedule),

@@ -69,10 +69,17 @@ func parse(name string, data []byte) (*Config, []*Problem) {
 	return c, r.problems
 }
 
-// DefaultWith returns the defaults, but for one key of a section, such as tick.schedule.
+// DefaultWith returns the defaults, but for one key of a section, such as tick.schedule. A value in brackets is a list.
 func DefaultWith(key, value string) (*Config, error) {
 	c, r := Default(), newReader("")
 	node := &yaml.Node{Kind: yaml.ScalarNode, Value: value}
+	if strings.HasPrefix(value, "[") {
+		var document yaml.Node
+		if err := yaml.Unmarshal([]byte(value), &document); err != nil {
+			return nil, fmt.Errorf("%s: the list cannot be read (%w): write it like [a, b]", key, err)
+		}
+		node = document.Content[0]
+	}
 	for _, name := range slices.Backward(strings.Split(key, ".")) {
 		node = &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{{Kind: yaml.ScalarNode, Value: name}, node}}
 	}

@@ -113,7 +113,7 @@ func draftsFinding(titles []string) *finding.Finding {
 	if len(titles) == 0 {
 		return nil
 	}
-	f := finding.New(finding.DraftLeft, "an import or a resync has left temporary segments, %d in all: %q", len(titles), titles[:min(len(titles), draftsNamedMax)])
+	f := finding.New(finding.DraftLeft, "an import or a resync has left temporary segments, %d in all: %s", len(titles), finding.Titles(titles[:min(len(titles), draftsNamedMax)]...))
 	if slices.ContainsFunc(titles, resync.IsDraft) {
 		f = f.Advise("run headcount resync again, because the last one was cut off; remove those of an import with headcount empty")
 	}

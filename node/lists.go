@@ -22,7 +22,7 @@ import (
 
 // Empty ends every membership of a segment. The status is [fsm.Emptied], or [fsm.Absent] if there was
 // none. The error is a *NotApplied or an *Unknown, also when only some shards have done it. Nobody finishes it
-// then, so it is not begun while a shard is known to be down.
+// then, so it is not begun while a shard is known to be down. A protected segment gives a *Refused.
 func (n *Node) Empty(title []byte) (fsm.Status, []ShardIndex, error) {
 	c, err := n.writable()
 	if err == nil {
@@ -40,6 +40,8 @@ func (n *Node) Empty(title []byte) (fsm.Status, []ShardIndex, error) {
 		if err := n.spend(id, string(title)); err != nil {
 			return 0, nil, err
 		}
+	} else if err := n.checkUnprotected(n.ctx, string(title)); err != nil {
+		return 0, nil, err
 	}
 	return n.emptyEverywhere(title)
 }
@@ -83,7 +85,7 @@ func (n *Node) writeEverywhere(ctx context.Context, records ...fsm.Record) (stat
 }
 
 // Replace gives the segment title the memberships of the segment with, which is gone then. The error
-// is a *NotFound if there is no such segment, a *Refused if it is a draft that is spent, a *NotApplied or an *Unknown. A
+// is a *NotFound if there is no such segment, a *Refused if it is a spent draft or one is protected, a *NotApplied or an *Unknown. A
 // repetition with the same key, unless that is empty, changes nothing, even if a late write has made the segment with again.
 //
 // It must be neither half done nor done twice: in the shards that have it, with is absent, and a
@@ -165,6 +167,12 @@ func (n *Node) replaceSegment(ctx context.Context, r cluster.Replacement) error 
 				return err
 			}
 			joined = joined || same
+			continue
+		}
+		if r.Title != r.With && refuseProtected(state, r.Title, r.With) != nil { // the replacement's number names this revision
+			if err := n.checkUnprotected(ctx, r.Title, r.With); err != nil {
+				return err
+			}
 			continue
 		}
 		switch count, err := n.Count(Read{Linearizable: true}, []byte(r.With)); {

@@ -53,7 +53,7 @@ func TestSavedAudiencesAreCountedAcrossNodesAndLeaders(t *testing.T) {
 	if same, err := n.SaveAudience(d, d.Revision); err != nil || same != d {
 		t.Fatalf("saved again as it is: %+v, %v", same, err)
 	}
-	outdated := read.NewPasses(n.reader.Catalog())
+	outdated := read.NewPasses(n.document.Catalog())
 	if _, err := n.SaveAudience(saved.Definition{Name: "both", Q: "b"}, d.Revision); err != nil {
 		t.Fatal(err)
 	}

@@ -34,12 +34,18 @@ func (n *Node) BeginUpload(id upload.ID, lease int64, targets []string) error {
 			return err
 		}
 	}
+	if err := n.checkTargets(targets); err != nil {
+		return err
+	}
 	return n.uploads.Begin(n.ctx, id, lease, targets)
 }
 
 // RenewUpload begins the lease anew, and adds targets.
 func (n *Node) RenewUpload(id upload.ID, targets []string) error {
 	if _, err := n.timely(); err != nil {
+		return err
+	}
+	if err := n.checkTargets(targets); err != nil {
 		return err
 	}
 	return n.uploads.Renew(n.ctx, id, targets)
@@ -94,6 +100,9 @@ func (n *Node) tryTarget(ctx context.Context, id upload.ID, r cluster.Replacemen
 		return nil
 	}
 	if done, err := n.uploads.CheckReplace(ctx, id, r.Title, sent); done || err != nil {
+		return err
+	}
+	if err := refuseProtected(state, r.Title); err != nil {
 		return err
 	}
 	r.Number = state.Revision + 1

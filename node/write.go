@@ -65,6 +65,11 @@ func (n *Node) CheckTime() (err error) {
 
 // admit returns a *NotApplied unless all nodes can store a record.
 func (n *Node) admit(r *fsm.Record) error {
+	if r.Op == fsm.OpUnsuppress || r.Op == fsm.OpSuppress && r.IsPermanent() {
+		if refusal, ok := errors.AsType[*NotApplied](n.peers.InForce(peers.VersionErasures)); ok {
+			return &NotApplied{Reason: "a suppression cannot be permanent or be lifted yet: " + refusal.Reason, RetryAfter: refusal.RetryAfter}
+		}
+	}
 	if r.IsPermanent() {
 		var refusal *NotApplied
 		if errors.As(n.peers.InForce(peers.VersionSaved), &refusal) {
@@ -101,6 +106,11 @@ func (n *Node) add(r fsm.Record, then Then) (write.Ticket, error) {
 //
 // All records or none belong to one upload: see [Node.BeginUpload].
 func (n *Node) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]ShardIndex, error) {
+	return n.writeAll(records, statuses, make([]write.Ticket, len(records)))
+}
+
+// writeAll leaves the tickets of the records that were queued.
+func (n *Node) writeAll(records []fsm.Record, statuses []fsm.Status, tickets []write.Ticket) ([]ShardIndex, error) {
 	c, err := n.writable()
 	uploaded := len(records) > 0 && records[0].Upload != 0
 	if err == nil && uploaded {
@@ -116,7 +126,7 @@ func (n *Node) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]ShardInd
 		return nil, err
 	}
 	mixed := slices.ContainsFunc(records, func(r fsm.Record) bool { return r.Op != records[0].Op && !(r.Op.IsPut() && records[0].Op.IsPut()) })
-	lane, tickets := write.LaneFor(len(records)), make([]write.Ticket, len(records))
+	lane := write.LaneFor(len(records))
 	var first error
 	for i, r := range records {
 		if tickets[i], err = c.ShardOf(r.ID).Add(lane, r, nil, mixed); err != nil {

@@ -19,7 +19,7 @@ func (db *Database) Drafts(ctx context.Context) ([]string, error) {
 	}
 	defer pgurl.End(tx.Rollback)
 	var hasChunks bool
-	if err := tx.QueryRow(ctx, `SELECT has_table_privilege(to_regclass('headcount_drafts'), 'SELECT') IS TRUE`).Scan(&hasChunks); err != nil {
+	if err := tx.QueryRow(ctx, sqlHasDrafts).Scan(&hasChunks); err != nil {
 		return nil, err
 	}
 	sql := `SELECT title FROM (` + pglayout.SQLTitles + `) AS titles WHERE title LIKE '%.new-%'`

@@ -7,6 +7,7 @@
 //	check.go       evaluates the expression for each user of a batch, by the rows and by memory
 //	tally.go       finds out at the end whether lag explains where the two have differed
 //	quarantine.go  finds the segments of which PostgreSQL has refused writes
+//	remains.go     finds the rows of users who were erased
 //	page.go        a page, with a second plan if the first is slow
 //	stream.go      all users as CSV or NDJSON
 package roster

@@ -1,6 +1,7 @@
 package saved
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"slices"
@@ -31,11 +32,13 @@ type Catalog struct {
 
 	numbers map[string]int // of Titles
 	covered [][]int        // by title: the audiences that have it in their cover
+
+	excluding map[string]string // by title: the first audience that excludes it
 }
 
 // NewCatalog takes definitions that are sorted by name. It panics on an expression that does not parse.
 func NewCatalog(revision uint64, definitions []Definition) *Catalog {
-	c := &Catalog{Revision: revision, numbers: map[string]int{}}
+	c := &Catalog{Revision: revision, numbers: map[string]int{}, excluding: map[string]string{}}
 	for i, d := range definitions {
 		e, err := audience.Parse(d.Q)
 		if err != nil {
@@ -45,9 +48,15 @@ func NewCatalog(revision uint64, definitions []Definition) *Catalog {
 		for _, title := range e.Cover(func(string) int64 { return 1 }) {
 			c.covered[c.numbers[title]] = append(c.covered[c.numbers[title]], i)
 		}
+		for _, title := range e.Excluded() {
+			c.excluding[title] = cmp.Or(c.excluding[title], d.Name)
+		}
 	}
 	return c
 }
+
+// Excluding returns the name of an audience that excludes a segment, or "".
+func (c *Catalog) Excluding(title string) string { return c.excluding[title] }
 
 // renumber returns a term over c.Titles, and adds those that are new.
 func (c *Catalog) renumber(t audience.Term, titles []string) audience.Term {

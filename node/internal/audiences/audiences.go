@@ -48,13 +48,13 @@ func (k *Keeper) Catalog(ctx context.Context, linearizable bool, name string) (*
 	if _, err := k.Shards.Born(); err != nil {
 		return nil, err
 	}
-	if c := k.reader.Catalog(); !linearizable && (name == "" || c.Find(name) != nil) {
+	if c := k.Document.Catalog(); !linearizable && (name == "" || c.Find(name) != nil) {
 		return c, nil
 	}
 	if err := k.sync(ctx); err != nil {
 		return nil, &fault.Behind{Reason: "this node cannot learn which audiences are saved now: " + err.Error()}
 	}
-	return k.reader.Catalog(), nil
+	return k.Document.Catalog(), nil
 }
 
 // sync is [members.Members.Sync]. That costs the cluster group an entry, so all who wait for one share the next.

@@ -27,11 +27,11 @@ func (k *Keeper) Change(ctx context.Context, d saved.Definition, was uint64) (sa
 	case <-ctx.Done():
 		return d, &fault.NotApplied{Reason: "too many audiences are being saved at once: try again", RetryAfter: time.Second}
 	}
-	if now := definitionOf(k.reader.Catalog(), d.Name); now.Revision == was && isSame(now, d) {
+	if now := definitionOf(k.Document.Catalog(), d.Name); now.Revision == was && isSame(now, d) {
 		return now, nil
 	}
 	for d.UpdatedAt = k.Clock.Now(); ; {
-		command, err := commandFor(k.reader.Catalog(), d, was)
+		command, err := commandFor(k.Document.Catalog(), d, was)
 		if err != nil {
 			return d, err
 		}
@@ -43,7 +43,7 @@ func (k *Keeper) Change(ctx context.Context, d saved.Definition, was uint64) (sa
 		if !k.Document.Until(ctx, func() bool { return k.Document.Newest().AudiencesRevision > command.After }) {
 			return d, &fault.Unknown{Reason: "this node has not learned whether the audience was changed: read it"}
 		}
-		if now := definitionOf(k.reader.Catalog(), d.Name); isSame(now, d) {
+		if now := definitionOf(k.Document.Catalog(), d.Name); isSame(now, d) {
 			return now, nil
 		}
 		if err == nil { // and changed again since. Without a revision, the caller cannot overwrite that

@@ -28,11 +28,11 @@ type counter struct {
 func (k *Keeper) Lead(ctx context.Context, r *replica.Replica) {
 	c, log := counter{Keeper: k, shard: r, passes: read.NewPasses(nil)}, seldom.New(k.logger)
 	for ; ctx.Err() == nil; wait.Pause(ctx, lookEvery) {
-		catalog := k.reader.Catalog()
+		catalog := k.Document.Catalog()
 		if len(catalog.Audiences) == 0 {
 			k.Document.Until(ctx, k.anySaved)
 			c.noted = r.Machine.Stats().LastTick
-		} else if err := c.passIfDue(ctx, catalog); err != nil && ctx.Err() == nil && catalog == k.reader.Catalog() {
+		} else if err := c.passIfDue(ctx, catalog); err != nil && ctx.Err() == nil && catalog == k.Document.Catalog() {
 			log.Warn("the saved audiences keep their last counts for now", "a pass has failed", "err", err)
 		}
 	}

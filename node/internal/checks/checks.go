@@ -116,7 +116,7 @@ func (k *Checker) check(ctx context.Context, r *replica.Replica, s *cluster.Stat
 	})
 	differing, undecided := result.Titles(compare.Different), result.Titles(compare.Undecided)
 	if err == nil && len(undecided) > 0 && len(differing) == 0 {
-		err = fmt.Errorf("segments such as %q are being replaced all the time", undecided[0])
+		err = fmt.Errorf("segments such as %s are being replaced all the time", finding.Titles(undecided[0]))
 	}
 	if err != nil {
 		return err
@@ -199,9 +199,9 @@ func (k *Checker) Findings(s *cluster.State) (found []finding.Finding) {
 
 func someOf(titles []string) string {
 	if len(titles) > titlesShown {
-		return fmt.Sprintf("%q and more", titles[:titlesShown])
+		return finding.Titles(titles[:titlesShown]...) + " and more"
 	}
-	return fmt.Sprintf("%q", titles)
+	return finding.Titles(titles...)
 }
 
 // Census is [read.Reader.Census] of a cluster whose changes all pass the outbox.

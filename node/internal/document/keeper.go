@@ -33,6 +33,7 @@ type Keeper struct {
 	machine *cluster.Machine
 	dir     *datadir.Dir
 	changed wait.Signal // any of the three
+	catalog catalog
 
 	mu           sync.Mutex // held while the machine changes
 	replacements replacements

@@ -29,10 +29,11 @@ import (
 //	15 KindHoldings and KindPending; differences that member lists have noticed; postgres.lag_max
 //	16 fitness in reports; drained nodes
 //	17 uploads, and snapshot format 12
+//	18 what erasures have ended; suppressions that are permanent, looked up or lifted; write.protected_segments
 //
 // KindIdentify, KindAudience, KindUsers, KindTicks, KindFigures and tunnels need no version: a node that lacks them
 // refuses, and the asker turns to another or does without.
-const Version = 17
+const Version = 18
 
 // VersionHealing is the first one whose leaders take the vote of a damaged replica.
 const VersionHealing = 2
@@ -84,6 +85,9 @@ const VersionFitness = 16
 
 // VersionUploads is the first one whose nodes know uploads.
 const VersionUploads = 17
+
+// VersionErasures is the first one whose nodes tell what an erasure has ended, and lift suppressions.
+const VersionErasures = 18
 
 // LowestVersion returns the version that all nodes of the cluster have.
 //

@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"headcount/internal/pglayout"
+	"headcount/internal/pgurl"
 	"headcount/internal/roster"
 	"headcount/internal/wait"
+	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/write"
 )
@@ -42,6 +44,29 @@ func (rd *Reader) Copied(ctx context.Context, r Freshness) (roster.Stage, error)
 		return roster.Changing, nil
 	}
 	return roster.Copied, nil
+}
+
+// Remains looks for the rows of some users, if PostgreSQL has the writes that a read asks for.
+func (rd *Reader) Remains(ctx context.Context, r Freshness, ids [][]byte) (found roster.Remains, err error) {
+	if _, err := rd.Shards.Born(); err != nil {
+		return found, err
+	}
+	settings := rd.Document.Newest().Settings
+	if found.Stage, err = rd.Copied(ctx, r); err != nil {
+		return found, err
+	}
+	if found.Stage == roster.Off && settings.OutboxBytesMax > 0 {
+		return found, &fault.Behind{Reason: "the cluster copies to PostgreSQL, but this node cannot look there: set its postgres.url, or ask another node"}
+	}
+	if found.Stage == roster.Copied {
+		if found, err = rd.Roster.Remains(ctx, ids); err != nil {
+			return found, &fault.Behind{Reason: "PostgreSQL could not be searched: " + pgurl.Discreet(err)}
+		}
+	}
+	if (found.Stage == roster.Copied || found.Stage == roster.Off) && len(found.IDs) == 0 {
+		found.PurgedBy = rd.Clock.Now() + settings.PurgeWithin()
+	}
+	return found, nil
 }
 
 // AwaitErasures returns how far PostgreSQL is once it has every erasure that was acknowledged before the call, whatever else it lacks.

@@ -23,6 +23,9 @@ const readTimeout = 5 * time.Second
 type Freshness struct {
 	Linearizable bool               // as of this moment, by any node
 	Min          []write.ShardIndex // at least these: what a write returned
+
+	// Suppression has a lookup of users return what [fsm.Machine.LookUp] does. That needs all nodes to be upgraded.
+	Suppression bool
 }
 
 // isLocal reports whether the read takes what this node has.

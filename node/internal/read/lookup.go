@@ -38,8 +38,19 @@ var userQuery = query[[]byte, []fsm.Membership]{peers.KindUser, peers.AttemptTim
 	if !r.Machine.Owned(math.MaxUint64, id) {
 		return nil, errInFlux
 	}
-	return r.Machine.User(rd.Clock.Now(), id), nil
+	if rd.Document.Newest().Version < peers.VersionErasures { // the asker may take a suppression for a segment
+		return r.Machine.User(rd.Clock.Now(), id), nil
+	}
+	return r.Machine.LookUp(rd.Clock.Now(), id), nil
 }}
+
+// wanted returns what a read asks for of an answer of userQuery.
+func (r Freshness) wanted(held []fsm.Membership) []fsm.Membership {
+	if r.Suppression {
+		return held
+	}
+	return fsm.WithoutSuppression(held)
+}
 
 type usersOf struct {
 	IDs    [][]byte
@@ -94,7 +105,7 @@ func (rd *Reader) User(r Freshness, id []byte) ([]fsm.Membership, error) {
 			return nil, err
 		}
 		reply, err := userQuery.ask(ctx, rd, s, index, id)
-		return reply.Answer, err
+		return r.wanted(reply.Answer), err
 	})
 }
 
@@ -128,7 +139,7 @@ func (rd *Reader) Users(ctx context.Context, r Freshness, ids [][]byte, prefix s
 					return nil, err
 				}
 				for _, held := range found {
-					users[places[number][done]], room = held, room-len(held)
+					users[places[number][done]], room = r.wanted(held), room-len(held)
 					done++
 				}
 				if room < 0 {

@@ -21,7 +21,6 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/roster"
-	"headcount/internal/saved"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/document"
 	"headcount/node/internal/groups"
@@ -57,11 +56,6 @@ type Reader struct {
 	backingUp atomic.Bool
 	backlogs  [cluster.ShardsMax]fsm.BacklogReader
 	ctx       context.Context
-
-	catalog struct {
-		sync.Mutex
-		last *saved.Catalog
-	}
 }
 
 // New returns a Reader that answers other nodes too. Reads are given up when ctx ends.

@@ -15,16 +15,6 @@ import (
 // failedWorkMax is the most that is put down for a scan that fails. It does not tell its work, and may have only waited.
 const failedWorkMax = 2 * time.Second
 
-// Catalog returns the saved audiences of this node's document.
-func (rd *Reader) Catalog() *saved.Catalog {
-	rd.catalog.Lock()
-	defer rd.catalog.Unlock()
-	if s := rd.Document.Newest(); rd.catalog.last == nil || rd.catalog.last.Revision != s.AudiencesRevision {
-		rd.catalog.last = saved.NewCatalog(s.AudiencesRevision, s.Audiences)
-	}
-	return rd.catalog.last
-}
-
 // Passes count the audiences of one catalog again and again, for one goroutine.
 type Passes struct {
 	Catalog *saved.Catalog
@@ -107,7 +97,7 @@ func (p shardPass) shape() fsm.Shape { return p.Shape }
 
 // A large shard takes minutes beside writes. A frozen node is given up long before, with its connection.
 var passQuery = query[passOf, shardPass]{peers.KindPass, saved.LateSecondsMax * time.Second, func(ctx context.Context, rd *Reader, r *replica.Replica, q passOf) (shardPass, error) {
-	c, err := q.catalog(rd.Catalog())
+	c, err := q.catalog(rd.Document.Catalog())
 	if err != nil {
 		return shardPass{}, err
 	}

@@ -9,6 +9,7 @@ import (
 	"headcount/fsm"
 	"headcount/internal/failpoint"
 	"headcount/internal/wait"
+	"headcount/node/internal/peers"
 	"headcount/node/internal/write"
 )
 
@@ -54,6 +55,9 @@ func (r *Replica) Submit(ctx context.Context, b fsm.Batch, share write.Share) (w
 	r.submitted.Add(int64(len(d.Statuses)))
 	if slices.Contains(d.Statuses, fsm.SegmentsFull) {
 		r.refused.segments.Note()
+	}
+	if d.Ended != nil && r.Document.Newest().Version < peers.VersionErasures { // the sender may not understand it
+		d.Ended = nil
 	}
 	return d, err
 }

@@ -109,6 +109,7 @@ func Open(ctx context.Context, env *Env, owner Owner, shard uint32, start Start)
 		r.answers.Store(true)
 	}
 	r.ctx, r.stop = context.WithCancel(ctx)
+	r.Machine.NoteExcluded(func(title string) bool { return env.Document.Catalog().Excluding(title) != "" })
 	r.Machine.OnSplit(func(child uint32, build func() *fsm.Machine) { owner.Adopt(r, child, build) })
 	r.Group, err = env.Groups.OpenShard(shard, replicaMachine{r}, start.Seed != nil, start.Healed)
 	if d := groups.DamageOf(err); d != nil {

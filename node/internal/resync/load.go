@@ -79,11 +79,31 @@ func (r *run) loadSuppressions(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if r.flaws.Gaps == 0 { // or the database may lack a suppression that came after a lift
+		err = r.runner.Database.Lifted(ctx, *r.mark, func(user fsm.UserHash, until int64) error {
+			return l.addSuppression(ctx, fsm.OpLoadLifted, user, until)
+		})
+	}
+	if err = l.settle(err); err != nil { // first, because they make room
+		return err
+	}
 	err = r.runner.Database.Suppressions(ctx, *r.mark, func(user fsm.UserHash, until int64) error {
 		r.progress.Suppressions++
-		return l.add(ctx, l.core.ShardOfHash(user), fsm.Record{Op: fsm.OpLoadSuppression, ID: user[:], Expiry: until}, "")
+		return l.addSuppression(ctx, fsm.OpLoadSuppression, user, until)
 	})
 	return l.settle(err)
+}
+
+func (l *loader) addSuppression(ctx context.Context, op fsm.Op, user fsm.UserHash, until int64) error {
+	if until >= fsm.Never {
+		until = fsm.NeverLoaded
+	}
+	if until == fsm.NeverLoaded || op == fsm.OpLoadLifted {
+		if err := l.runner.Peers.InForce(peers.VersionErasures); err != nil {
+			return fmt.Errorf("a suppression is permanent or was lifted: %w", err)
+		}
+	}
+	return l.add(ctx, l.core.ShardOfHash(user), fsm.Record{Op: op, ID: user[:], Expiry: until}, "")
 }
 
 // loadGroup loads each segment into a draft, and puts these in place once all are whole.

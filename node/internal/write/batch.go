@@ -25,6 +25,7 @@ type Then func(fsm.Status, ShardIndex, error)
 type Delivery struct {
 	Index    uint64       // of an entry that includes it
 	Statuses []fsm.Status // by record
+	Ended    []fsm.Ended  // by record; nil if none is an erasure, or the leader does not know
 
 	NextRound uint64 // that the leader's [Gate] waits for; 0 unless the batch had a [Share]
 }
@@ -88,6 +89,35 @@ func (t Ticket) result() (fsm.Status, ShardIndex, error) {
 		return b.moved[t.position].result()
 	}
 	return b.Statuses[t.position], ShardIndex{b.shard, b.Index}, nil
+}
+
+// Ended returns what an erasure has ended, or nil if that is not known. Call it after [Ticket.Wait].
+func (t Ticket) Ended() *fsm.Ended {
+	b := t.batch
+	if next, moved := b.moved[t.position]; moved {
+		return next.Ended()
+	}
+	if b.Ended == nil {
+		return nil
+	}
+	return &b.Ended[t.position]
+}
+
+// setEnded takes one for each record with the status [fsm.Erased]. It ignores any other number of them.
+func (d *Delivery) setEnded(ended []fsm.Ended) {
+	byRecord, erasures := make([]fsm.Ended, len(d.Statuses)), 0
+	for i, status := range d.Statuses {
+		if status != fsm.Erased {
+			continue
+		}
+		if erasures < len(ended) {
+			byRecord[i] = ended[erasures]
+		}
+		erasures++
+	}
+	if erasures > 0 && erasures == len(ended) {
+		d.Ended = byRecord
+	}
 }
 
 // sendOn sends the writes whose users have moved to the shards that have them now, and waits for them.

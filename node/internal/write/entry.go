@@ -2,6 +2,7 @@ package write
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"headcount/fsm"
@@ -78,6 +79,9 @@ func (p *proposer) answer(s *submission, index uint64) (applied bool) {
 	statuses, applied := p.Machine.AppendStatuses(nil, s.batch)
 	if applied {
 		s.Delivery = Delivery{Index: index, Statuses: statuses}
+	}
+	if slices.Contains(statuses, fsm.Erased) {
+		s.setEnded(p.Machine.Ended(s.batch))
 	}
 	return applied
 }

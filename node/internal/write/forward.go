@@ -27,6 +27,7 @@ const (
 	forwardOpen        = 4 // the reason: it may take effect yet
 	forwardOutboxFull  = 5 // nothing
 	forwardNextRound   = 6 // that round uvarint, then as forwardApplied; only for a batch with a share
+	forwardEnded       = 7 // see appendEnded, then as forwardApplied or forwardNextRound; only from version 18 on
 )
 
 // Forward sends a batch to the node that leads a shard, where [Answer] handles it. An error that is no
@@ -87,6 +88,9 @@ func appendOutcome(dst []byte, d Delivery, err error) []byte {
 	var refusal *fault.NotApplied
 	switch {
 	case err == nil:
+		if d.Ended != nil {
+			dst = appendEnded(append(dst, forwardEnded), d)
+		}
 		if d.NextRound > 0 {
 			dst = binary.AppendUvarint(append(dst, forwardNextRound), d.NextRound)
 		} else {
@@ -110,8 +114,35 @@ func appendOutcome(dst []byte, d Delivery, err error) []byte {
 	}
 }
 
+// appendEnded appends the number of erasures, and for each its memberships and its excluded title.
+func appendEnded(dst []byte, d Delivery) []byte {
+	var each []byte
+	erasures := uint64(0)
+	for i, status := range d.Statuses {
+		if status == fsm.Erased {
+			each = fields.AppendText(binary.AppendUvarint(each, uint64(d.Ended[i].Memberships)), d.Ended[i].Excluded)
+			erasures++
+		}
+	}
+	return append(binary.AppendUvarint(dst, erasures), each...)
+}
+
 // parseOutcome decodes a leader's answer for a batch of count records.
 func parseOutcome(reply []byte, count int) (Delivery, error) {
+	if len(reply) == 0 || reply[0] != forwardEnded {
+		return parseStatuses(reply, count)
+	}
+	f := fields.Reader{Rest: reply[1:]} // if it is damaged, nothing is left
+	ended := make([]fsm.Ended, min(f.Number(), uint64(count)))
+	for i := range ended {
+		ended[i] = fsm.Ended{Memberships: int(f.Number()), Excluded: f.Text()}
+	}
+	d, err := parseStatuses(f.Rest, count)
+	d.setEnded(ended)
+	return d, err
+}
+
+func parseStatuses(reply []byte, count int) (Delivery, error) {
 	if len(reply) == 0 {
 		return Delivery{}, errors.New("the leader's answer is empty")
 	}

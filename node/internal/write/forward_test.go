@@ -44,6 +44,22 @@ func TestOutcomesTravelWithTheirMeaning(t *testing.T) {
 	}
 }
 
+func TestWhatErasuresHaveEndedTravels(t *testing.T) {
+	sent := Delivery{
+		Index: 7, NextRound: 300, Statuses: []fsm.Status{fsm.Erased, fsm.Created, fsm.Erased},
+		Ended: []fsm.Ended{{}, {}, {Memberships: 200, Excluded: "optout"}},
+	}
+	reply := appendOutcome(nil, sent, nil)
+	if got, err := parseOutcome(reply, 3); err != nil || !reflect.DeepEqual(got, sent) {
+		t.Errorf("%+v, %v", got, err)
+	}
+	for length := range len(reply) {
+		if got, err := parseOutcome(reply[:length], 3); err == nil {
+			t.Errorf("its first %d bytes pass for %+v", length, got)
+		}
+	}
+}
+
 func TestABatchWithoutAShareTravelsAsBeforeVersion5(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader := startModel(t, 1).batchers[0][0].Route.(*modelShard).proposer
