@@ -26,24 +26,25 @@ const (
 	Operate                   // the cluster: its state, its changes and its backups
 	Monitor                   // the cluster's state and metrics, which have no user's ID
 	Members                   // the lists of the IDs in a segment or an audience, and the feed of changes
+	Curate                    // saved audiences and watches, which Write allows too
 
 	// All allows every request but those of Members: whatever Monitor allows, Operate allows too.
 	All = Read | Write | Operate
 )
 
-var roleNames = []string{"read", "write", "operate", "monitor", "members"}
+var roleNames = []string{"read", "write", "operate", "monitor", "members", "curate"}
 
 // ParseRoles reads the names of at least one role.
 func ParseRoles(names []string) (roles Roles, err error) {
 	for _, name := range names {
 		i := slices.Index(roleNames, name)
 		if i < 0 {
-			return 0, fmt.Errorf("%.40q is no role: write read, write, members, monitor or operate", name)
+			return 0, fmt.Errorf("%.40q is no role: write read, write, curate, members, monitor or operate", name)
 		}
 		roles |= 1 << i
 	}
 	if roles == 0 {
-		return 0, errors.New("there is no role: write read, write, members, monitor or operate")
+		return 0, errors.New("there is no role: write read, write, curate, members, monitor or operate")
 	}
 	return roles, nil
 }

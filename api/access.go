@@ -13,6 +13,7 @@ import (
 	"headcount/access"
 	"headcount/api/fastpath"
 	"headcount/api/internal/body"
+	"headcount/api/internal/encode"
 	"headcount/api/internal/problem"
 )
 
@@ -120,6 +121,15 @@ func (x *exchange) admit() bool {
 	return false
 }
 
+// getToken tells the sender what it may do, so that the console offers no more.
+func (x *exchange) getToken() {
+	x.reply(http.StatusOK, encode.JSON(struct {
+		Name   string   `json:"name,omitempty"`
+		Roles  []string `json:"roles"`
+		Prefix string   `json:"prefix,omitempty"`
+	}{x.who.Name, strings.Split(x.who.Roles.String(), ", "), x.who.Prefix}))
+}
+
 // challenge sets the header that goes with 401.
 func (x *exchange) challenge() {
 	challenge := `Bearer realm="headcount"`
@@ -159,6 +169,11 @@ func (x *exchange) audit(status int) {
 }
 
 func (x *exchange) auditAs(action string, status int) {
+	access.Audit(x.server.logger, action, x.auditFields(status)...)
+}
+
+// auditFields returns the keys and values of a line. They may outlive the exchange.
+func (x *exchange) auditFields(status int) []any {
 	args := []any{
 		"token", cmp.Or(x.who, access.Anybody).Name, "address", x.ctx.RemoteAddr().String(), "route", x.route.method + " " + x.route.pattern, "status", status,
 	}
@@ -169,7 +184,14 @@ func (x *exchange) auditAs(action string, status int) {
 	if claimed := x.ctx.Request.Header.PeekAll(fasthttp.HeaderXForwardedFor); len(claimed) > 0 {
 		args = append(args, "forwardedFor", fmt.Sprintf("%.200s", claimed[len(claimed)-1]))
 	}
-	access.Audit(x.server.logger, action, args...)
+	return args
+}
+
+// auditCount adds a segment's count to the audit line, if this node knows it at once.
+func (x *exchange) auditCount(key string, title []byte) {
+	if users, err := x.glanceAt(title); err == nil {
+		x.details = append(x.details, key, users)
+	}
 }
 
 // grant is what a request was admitted with. Tokens can be revoked at any time, so a request that lasts checks its

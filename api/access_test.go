@@ -13,7 +13,7 @@ import (
 func (s *served) withTokens() map[string]string {
 	headers := map[string]string{"none": "Accept: */*", "wrong": "Authorization: Bearer hc_WRONG"}
 	var tokens []access.Token
-	for name, roles := range map[string]access.Roles{"read": access.Read, "write": access.Write, "operate": access.Operate, "monitor": access.Monitor, "members": access.Members, "ads": access.All | access.Members} {
+	for name, roles := range map[string]access.Roles{"read": access.Read, "write": access.Write, "operate": access.Operate, "monitor": access.Monitor, "members": access.Members, "curate": access.Curate, "ads": access.All | access.Members} {
 		token, secret := access.NewToken(name, roles, map[string]string{"ads": "ads-"}[name])
 		tokens, headers[name] = append(tokens, token), "Authorization: Bearer "+secret
 	}
@@ -64,11 +64,11 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		{"GET /audiences/ads-a/history", "", "read ads"},
 		{"GET /audiences/news/users", "", "members"},
 		{"GET /audiences/ads-a/users", "", "members ads"},
-		{"PUT /audiences/news", `{"q":"ads-1"}`, "write"},
-		{"PUT /audiences/ads-a", `{"q":"ads-1"}`, "write ads"},
-		{"DELETE /audiences/news", "", "write"},
-		{"DELETE /audiences/ads-a", "", "write ads"},
-		{"PUT /audiences/ads-a", `{"q":"ads-1 OR news"}`, "write"},
+		{"PUT /audiences/news", `{"q":"ads-1"}`, "write curate"},
+		{"PUT /audiences/ads-a", `{"q":"ads-1"}`, "write curate ads"},
+		{"DELETE /audiences/news", "", "write curate"},
+		{"DELETE /audiences/ads-a", "", "write curate ads"},
+		{"PUT /audiences/ads-a", `{"q":"ads-1 OR news"}`, "write curate"},
 		{"GET /segments/news/users", "", "members"},
 		{"GET /segments/ads-1/users?after=secret-user", "", "members ads"},
 		{"GET /audience/users?q=ads-1+AND+NOT+news", "", "members"},
@@ -76,6 +76,10 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		{"DELETE /users/secret-user/segments/news", "", "write"},
 		{"DELETE /users/secret-user/segments/ads-1", "", "write ads"},
 		{"DELETE /users/secret-user", "", "write"},
+		{"DELETE /users", `{"IDs":["secret-user"]}`, "write"},
+		{"POST /users/lookup/rows", `{"IDs":["secret-user"]}`, "write"},
+		{"POST /cluster/unsuppress", `{"ID":"secret-user"}`, "operate"},
+		{"GET /token", "", "read write curate members monitor operate ads"},
 		{"DELETE /segments/news", "", "write"},
 		{"DELETE /segments/ads-1", "", "write ads"},
 		{"POST /segments/ads-1/replace", `{"with":"news"}`, "write"},
@@ -96,10 +100,10 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		{"GET /watches", "", "read ads"},
 		{"GET /segments/news/watch", "", "read"},
 		{"GET /segments/ads-1/watch", "", "read ads"},
-		{"PUT /segments/news/watch", "", "write"},
-		{"PUT /segments/ads-1/watch", "", "write ads"},
-		{"DELETE /segments/news/watch", "", "write"},
-		{"DELETE /segments/ads-1/watch", "", "write ads"},
+		{"PUT /segments/news/watch", "", "write curate"},
+		{"PUT /segments/ads-1/watch", "", "write curate ads"},
+		{"DELETE /segments/news/watch", "", "write curate"},
+		{"DELETE /segments/ads-1/watch", "", "write curate ads"},
 		{"GET /cluster", "", "monitor operate ads"},
 		{"POST /cluster/join", `{"id":"n4","address":"n4:8010"}`, "operate"},
 		{"POST /cluster/leave", `{"id":"n4"}`, "operate"},
@@ -112,12 +116,12 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		{"POST /cluster/undrain", `{"id":"n2"}`, "operate"},
 		{"POST /cluster/dismiss", `{"code":"postgres-gap"}`, "operate"},
 		{"GET /metrics", "", "monitor operate ads"},
-		{"GET /openapi.json", "", "read write members monitor operate ads"},
-		{"GET /console", "", "none wrong read write members monitor operate ads"},
-		{"GET /console/main.js", "", "none wrong read write members monitor operate ads"},
-		{"GET /healthz", "", "none wrong read write members monitor operate ads"},
-		{"GET /readyz", "", "none wrong read write members monitor operate ads"},
-		{"GET /readyz/full", "", "none wrong read write members monitor operate ads"},
+		{"GET /openapi.json", "", "read write curate members monitor operate ads"},
+		{"GET /console", "", "none wrong read write curate members monitor operate ads"},
+		{"GET /console/main.js", "", "none wrong read write curate members monitor operate ads"},
+		{"GET /healthz", "", "none wrong read write curate members monitor operate ads"},
+		{"GET /readyz", "", "none wrong read write curate members monitor operate ads"},
+		{"GET /readyz/full", "", "none wrong read write curate members monitor operate ads"},
 	} {
 		method, target, _ := strings.Cut(c.request, " ")
 		tried[s.routes.find([]byte(method), []byte(target)).route] = true
@@ -152,7 +156,7 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		t.Errorf("%d of %d routes were tried: add a request for each new route to the table of this test", len(tried), len(s.routes.served))
 	}
 	log := s.log.String()
-	for _, line := range []string{"erase token=write address=127.0.0.1:", "empty token=ads", "save-audience token=ads", "delete-audience token=write", "members token=members", "changes token=members", "watch token=ads", "unwatch token=write", "replace token=write", "join token=operate", "leave token=operate", "set token=operate", "backup token=operate", "resync token=operate", "dismiss token=operate"} {
+	for _, line := range []string{"erase token=write address=127.0.0.1:", "empty token=ads", "save-audience token=ads", "delete-audience token=write", "members token=members", "changes token=members", "watch token=ads", "unwatch token=write", "replace token=write", "join token=operate", "leave token=operate", "set token=operate", "backup token=operate", "resync token=operate", "dismiss token=operate", "unsuppress token=operate", "remove token=write"} {
 		if !strings.Contains(log, "msg=audit action="+line) {
 			t.Errorf("the log lacks %q", line)
 		}

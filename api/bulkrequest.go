@@ -1,6 +1,7 @@
 package api
 
 import (
+	"strings"
 	"time"
 
 	"headcount/api/internal/bulk"
@@ -51,6 +52,10 @@ func (x *exchange) postMany(newFramer func() decode.Framer) {
 		}
 	} else {
 		x.problemWith(outcome.Problem, outcome.Detail, outcome.RetryAfter, outcome.AppendMembers([]byte{','}))
+	}
+	if titles, deleted, absent := outcome.Removals(); deleted+absent > 0 {
+		x.subject, x.details = strings.Join(titles, ","), append(x.details, "deleted", deleted, "absent", absent)
+		x.auditAs("remove", x.ctx.Response.StatusCode())
 	}
 	s.bulks.Put(b) // only one that did not panic is used again
 }

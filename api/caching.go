@@ -20,7 +20,7 @@ func (x *exchange) setCaching(status int) {
 	if len(header.Peek(fasthttp.HeaderVary)) == 0 { // a representation has Origin in its own
 		header.Set(fasthttp.HeaderVary, fasthttp.HeaderOrigin)
 	}
-	if area := x.route.parts[0]; area == "users" || area == "cluster" || x.route.role == access.Members || status >= http.StatusBadRequest {
+	if area := x.route.parts[0]; area == "users" || area == "cluster" || area == "token" || x.route.role == access.Members || status >= http.StatusBadRequest {
 		forbidStoring(header)
 	}
 }

@@ -36,7 +36,7 @@ func TestWhatCachesAreTold(t *testing.T) {
 				if vary := got.header.Values("Vary"); len(vary) != 1 || !slices.Contains(strings.Split(vary[0], ", "), "Origin") {
 					t.Errorf("%s with %s: Vary is %q", request, origin, vary)
 				}
-				private := strings.Contains(path, "/users") || path == "/changes" || strings.HasPrefix(path, "/cluster") || got.status >= 400
+				private := strings.Contains(path, "/users") || path == "/changes" || path == "/token" || strings.HasPrefix(path, "/cluster") || got.status >= 400
 				if control := got.header.Get("Cache-Control"); (control == "no-store") != private && method != "OPTIONS" {
 					t.Errorf("%s with %s: %d with Cache-Control %q", request, origin, got.status, control)
 				}

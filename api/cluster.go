@@ -4,13 +4,16 @@ import (
 	"bytes"
 	"encoding/json"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 
+	"headcount/access"
 	"headcount/api/internal/decode"
 	"headcount/api/internal/encode"
 	"headcount/api/internal/problem"
 	"headcount/cluster"
+	"headcount/internal/finding"
 	"headcount/internal/schema"
 )
 
@@ -34,7 +37,25 @@ func (x *exchange) getCluster() {
 		x.failure(err, problem.Internal)
 		return
 	}
-	x.reply(200, append(body, '\n'))
+	x.reply(200, append(hideTitles(body, x.who), '\n'))
+}
+
+var jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
+
+// hideTitles takes the titles that a token may not see out of all texts in some JSON.
+func hideTitles(body []byte, who *access.Token) []byte {
+	seesTitles := who.Roles&(access.Read|access.Members|access.Operate) != 0
+	if seesTitles && who.Prefix == "" {
+		return body
+	}
+	shown := func(title string) bool { return seesTitles && who.Covers([]byte(title)) }
+	return jsonString.ReplaceAllFunc(body, func(literal []byte) []byte {
+		var text string
+		if !bytes.Contains(literal, []byte(`[\"`)) || json.Unmarshal(literal, &text) != nil {
+			return literal
+		}
+		return encode.Text(nil, finding.HideTitles(text, shown))
+	})
 }
 
 func (x *exchange) postJoin() {
@@ -67,13 +88,21 @@ func (x *exchange) setDrained(drained bool, status string) {
 
 func (x *exchange) postSetting() {
 	var key, value string
-	if !x.readFields(reasonSettingKey, decode.Name("key", &key), decode.Name("value", &value)) {
+	if !x.readFields(reasonSettingKey, decode.Name("key", &key), decode.Text("value", &value, checkSettingValue)) {
 		return
 	}
 	if x.subject = key; slices.Contains(cluster.SettingKeys(), key) { // another may be a password
 		x.subject += "=" + value
 	}
 	x.replyChanged("set", x.server.service.Set(key, value))
+}
+
+// checkSettingValue lets a list be longer than a name.
+func checkSettingValue(value []byte) (reason string) {
+	if bytes.HasPrefix(value, []byte("[")) {
+		return ""
+	}
+	return schema.CheckName(value)
 }
 
 func (x *exchange) postSplit() {

@@ -71,13 +71,13 @@ func (x *exchange) dispatch() {
 	if !x.parseQuery() || !x.route.byUser && !x.checkAge() {
 		return
 	}
-	if x.route.role == access.Write || x.route.query&query.Until != 0 || x.asked.Has(query.At) {
+	if x.route.isWrite() || x.route.query&query.Until != 0 || x.asked.Has(query.At) {
 		if err := x.server.service.CheckTime(); err != nil {
 			x.failure(err, problem.Internal)
 			return
 		}
 	}
-	if x.route.role != access.Write || x.route == x.server.routes.write || x.isTimely() { // that route checks each write
+	if !x.route.isWrite() || x.route == x.server.routes.write || x.isTimely() { // that route checks each write
 		x.route.serve(x)
 	}
 }

@@ -16,6 +16,7 @@ func (x *exchange) deleteSegment() {
 		return
 	}
 	x.subject = string(title)
+	x.auditCount("users", title)
 	before := x.warningOf(x.subject)
 	status, reached, err := x.server.service.Empty(title)
 	x.setVersion(reached)
@@ -41,6 +42,8 @@ func (x *exchange) postReplace() {
 		x.problem(problem.BadRequest, "with is the segment itself: write the new list under another title first")
 	case x.covers(with) && x.isTimely():
 		x.subject = string(title)
+		x.auditCount("users", title)
+		x.auditCount("newUsers", with)
 		reached, err := x.server.service.Replace(title, with, x.ctx.Request.Header.Peek("Idempotency-Key"))
 		x.setVersion(reached)
 		x.replyWritten(fsm.Replaced, err)

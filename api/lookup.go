@@ -25,6 +25,7 @@ func (x *exchange) getUser() {
 	if !ok {
 		return
 	}
+	x.read.Suppression = x.who.Prefix == ""
 	if memberships, ok := x.memberships(id); ok {
 		x.scratch = encode.User(x.scratch[:0], id, memberships, x.who.Prefix)
 		x.replyScratch(200)
@@ -84,6 +85,7 @@ func (x *exchange) postLookup() {
 	}
 	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())
 	defer stop()
+	x.read.Suppression = x.who.Prefix == ""
 	users, err := x.server.audiences.Users(ctx, x.read, ids, x.who.Prefix)
 	if err != nil {
 		x.failure(err, problem.Internal)

@@ -1,14 +1,17 @@
 package api
 
 import (
+	"bytes"
 	"fmt"
 	"io"
+	"log/slog"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/valyala/fasthttp"
 
+	"headcount/access"
 	"headcount/api/fastpath"
 	"headcount/api/internal/encode"
 	"headcount/api/internal/problem"
@@ -77,7 +80,14 @@ func (x *exchange) replyMembers(name string, e audience.Expr) {
 	if whole {
 		x.ctx.Response.Header.Set(fasthttp.HeaderContentDisposition, encode.Attachment(name, "-users"+download.extension))
 		x.ctx.Response.ImmediateHeaderFlush = true // the first user comes only when PostgreSQL has sorted all
-		x.replyStream(download.contentType, &listBody{list.Stream(download.format), list, &x.ctx.Response.Header})
+		body := &listBody{ReadCloser: list.Stream(download.format), list: list, header: &x.ctx.Response.Header}
+		if download.format != roster.NDJSON {
+			body.users = -1 // the header is a line too
+		}
+		if !x.ctx.IsHead() {
+			body.logger, body.audit = x.server.logger, x.auditFields(fasthttp.StatusOK)
+		}
+		x.replyStream(download.contentType, body)
 		return
 	}
 	x.details = append(x.details, "users", len(list.IDs))
@@ -89,15 +99,29 @@ func (x *exchange) replyMembers(name string, e audience.Expr) {
 }
 
 // listBody says in a trailer that PostgreSQL differs, because a download may find that out after its header was sent.
+// When it ends, it tells the audit log how many users it has given.
 type listBody struct {
 	io.ReadCloser
 	list   *roster.List
 	header *fasthttp.ResponseHeader
+
+	users  int
+	whole  bool
+	logger *slog.Logger // nil: there is no audit line
+	audit  []any
+}
+
+func (b *listBody) Close() error {
+	if b.logger != nil {
+		access.Audit(b.logger, "members-sent", append(b.audit, "users", max(b.users, 0), "whole", b.whole)...)
+	}
+	return b.ReadCloser.Close()
 }
 
 func (b *listBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	if err == io.EOF && b.list.Differs {
+	b.users, b.whole = b.users+bytes.Count(p[:n], []byte("\n")), err == io.EOF
+	if b.whole && b.list.Differs {
 		_ = b.header.SetTrailer(headerCopyDiffers) // it refuses only reserved names
 		b.header.Set(headerCopyDiffers, "true")
 	}

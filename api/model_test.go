@@ -162,6 +162,8 @@ func (t *town) apply(r fsm.Record) (fsm.Status, error) {
 			}
 		}
 		return fsm.Erased, nil
+	case r.Op == fsm.OpUnsuppress:
+		return fsm.Absent, nil
 	case r.Op == fsm.OpDelete && held:
 		t.end(key)
 		return fsm.Deleted, nil

@@ -34,8 +34,11 @@ type route struct {
 	allow string   // the methods of the pattern, for 405
 }
 
+// isWrite reports whether the route needs the cluster's time, and must take effect soon or never.
+func (r *route) isWrite() bool { return r.role&^access.Curate == access.Write }
+
 // anyRole admits every token.
-const anyRole = access.All | access.Monitor | access.Members
+const anyRole = access.All | access.Monitor | access.Members | access.Curate
 
 // The bounds of a path that can match a route.
 const (
@@ -62,15 +65,17 @@ func servedRoutes() []route {
 		{method: "POST", pattern: "/audience/segments", serve: (*exchange).getAudienceSegments, role: access.Read, body: true, query: query.Read | query.At | query.Limit},
 		{method: "POST", pattern: "/users/lookup", serve: (*exchange).postLookup, role: access.Read, body: true, query: query.Read, byUser: true},
 		{method: "POST", pattern: "/users/lookup/audiences", serve: (*exchange).postUserAudiences, role: access.Read, body: true, query: query.Read, byUser: true},
+		{method: "POST", pattern: "/users/lookup/rows", serve: (*exchange).postRemains, role: access.Write, global: true, body: true, query: query.Version},
 		{method: "GET", pattern: "/users/{ID}", serve: (*exchange).getUser, role: access.Read, query: query.Read, byUser: true},
 		{method: "GET", pattern: "/users/{ID}/audiences", serve: (*exchange).getUserAudiences, role: access.Read, query: query.Read, byUser: true},
 		{method: "GET", pattern: "/users/{ID}/segments/{title}", serve: (*exchange).getMembership, role: access.Read, query: query.Read, byUser: true},
+		{method: "DELETE", pattern: "/users", serve: (*exchange).deleteUsers, role: access.Write, global: true, audit: "erase", body: true, query: query.Suppress}, // as a POST, it would pass proxies that block erasures
 		{method: "DELETE", pattern: "/users/{ID}", serve: (*exchange).deleteUser, role: access.Write, global: true, audit: "erase", query: query.Suppress},
 		{method: "DELETE", pattern: "/users/{ID}/segments/{title}", serve: (*exchange).deleteMembership, role: access.Write},
 		{method: "GET", pattern: "/audiences", serve: (*exchange).getSavedList, role: access.Read, query: query.Read},
 		{method: "GET", pattern: "/audiences/{name}", serve: (*exchange).getSaved, role: access.Read, query: query.Read},
-		{method: "PUT", pattern: "/audiences/{name}", serve: (*exchange).putSaved, role: access.Write, audit: "save-audience", body: true},
-		{method: "DELETE", pattern: "/audiences/{name}", serve: (*exchange).deleteSaved, role: access.Write, audit: "delete-audience"},
+		{method: "PUT", pattern: "/audiences/{name}", serve: (*exchange).putSaved, role: access.Write | access.Curate, audit: "save-audience", body: true},
+		{method: "DELETE", pattern: "/audiences/{name}", serve: (*exchange).deleteSaved, role: access.Write | access.Curate, audit: "delete-audience"},
 		{method: "GET", pattern: "/audiences/{name}/count", serve: (*exchange).getSavedCount, role: access.Read, query: query.Read | query.At},
 		{method: "GET", pattern: "/audiences/{name}/history", serve: (*exchange).getSavedHistory, role: access.Read, query: query.Read | query.From | query.To},
 		{method: "GET", pattern: "/segments/{title}/users", serve: (*exchange).getSegmentMembers, role: access.Members, audit: "members", query: query.Members},
@@ -86,8 +91,8 @@ func servedRoutes() []route {
 		{method: "GET", pattern: "/changes", serve: (*exchange).getChanges, role: access.Members, query: query.Changes}, // it audits pages with events
 		{method: "GET", pattern: "/watches", serve: (*exchange).getWatches, role: access.Read, query: query.Read},
 		{method: "GET", pattern: "/segments/{title}/watch", serve: (*exchange).getWatch, role: access.Read, query: query.Read},
-		{method: "PUT", pattern: "/segments/{title}/watch", serve: (*exchange).putWatch, role: access.Write, audit: "watch"},
-		{method: "DELETE", pattern: "/segments/{title}/watch", serve: (*exchange).deleteWatch, role: access.Write, audit: "unwatch"},
+		{method: "PUT", pattern: "/segments/{title}/watch", serve: (*exchange).putWatch, role: access.Write | access.Curate, audit: "watch"},
+		{method: "DELETE", pattern: "/segments/{title}/watch", serve: (*exchange).deleteWatch, role: access.Write | access.Curate, audit: "unwatch"},
 		{method: "GET", pattern: "/cluster", serve: (*exchange).getCluster, role: access.Monitor | access.Operate},
 		{method: "POST", pattern: "/cluster/join", serve: (*exchange).postJoin, role: access.Operate, global: true, audit: "join", body: true},
 		{method: "POST", pattern: "/cluster/leave", serve: (*exchange).postLeave, role: access.Operate, global: true, audit: "leave", body: true},
@@ -99,6 +104,8 @@ func servedRoutes() []route {
 		{method: "POST", pattern: "/cluster/resync", serve: (*exchange).postResync, role: access.Operate, global: true, audit: "resync", body: true},
 		{method: "POST", pattern: "/cluster/census", serve: (*exchange).postCensus, role: access.Operate, global: true, audit: "census", body: true},
 		{method: "POST", pattern: "/cluster/dismiss", serve: (*exchange).postDismiss, role: access.Operate, global: true, audit: "dismiss", body: true},
+		{method: "POST", pattern: "/cluster/unsuppress", serve: (*exchange).postUnsuppress, role: access.Operate, global: true, audit: "unsuppress", body: true},
+		{method: "GET", pattern: "/token", serve: (*exchange).getToken, role: anyRole},
 		{method: "GET", pattern: "/healthz", serve: (*exchange).getHealth, open: true, probe: true},
 		{method: "GET", pattern: "/readyz", serve: (*exchange).getReadiness, open: true, probe: true},
 		{method: "GET", pattern: "/readyz/full", serve: (*exchange).getStrength, open: true, probe: true},

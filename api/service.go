@@ -77,6 +77,10 @@ type extras struct {
 		ReplaceFromUpload(id upload.ID, title string, sent uint64) ([]node.ShardIndex, error)
 		EndUpload(id upload.ID) error
 	}
+	erasing interface {
+		Erase(ids [][]byte, suppressUntil int64) ([]node.Erasure, []node.ShardIndex, error)
+		Remains(ctx context.Context, r node.Read, ids [][]byte) (roster.Remains, error)
+	}
 	members interface {
 		ListMembers(ctx context.Context, r node.Read, q roster.Query) (*roster.List, error)
 	}
@@ -130,6 +134,7 @@ func extrasOf(service Service) (e extras) {
 	offer(service, &e.audiences)
 	offer(service, &e.saving)
 	offer(service, &e.uploading)
+	offer(service, &e.erasing)
 	offer(service, &e.members)
 	offer(service, &e.replaced)
 	offer(service, &e.copying)

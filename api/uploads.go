@@ -83,6 +83,8 @@ func (x *exchange) replaceFromUpload(title []byte) {
 	}
 	if x.offered(x.server.uploading) && x.readFields(usage, decode.Literal("memberships", usage, take)) && x.isTimely() {
 		x.subject = string(title)
+		x.auditCount("users", title)
+		x.auditCount("newUsers", []byte(draft.For(x.asked.Upload, x.subject)))
 		reached, err := x.server.uploading.ReplaceFromUpload(x.asked.Upload, x.subject, sent)
 		x.setVersion(reached)
 		x.replyWritten(fsm.Replaced, err)

@@ -12,7 +12,6 @@ import (
 	"headcount/api/internal/problem"
 	"headcount/api/internal/rejected"
 	"headcount/fsm"
-	"headcount/internal/instant"
 )
 
 // headerVersion is in the form that fasthttp keeps header names in.
@@ -130,7 +129,7 @@ func (s *Server) writeProblem(status fsm.Status, err error, token string) (kind 
 		kind = problem.SegmentsFull
 		s.rejected.Add(rejected.Counts{rejected.SegmentsFull: 1}, token)
 	case status == fsm.SuppressionsFull:
-		return problem.Refused, "as many users are suppressed as may be, and this one was not erased: erase it without suppress, or wait until suppressions end", 0
+		return problem.Refused, "as many users are suppressed as may be, and this one was not erased: erase it without suppress, or add shards with headcount split", 0
 	case status == fsm.OutOfRange: // not with a lifetime that the configuration allows
 		kind = problem.NotApplied
 	default:
@@ -138,21 +137,6 @@ func (s *Server) writeProblem(status fsm.Status, err error, token string) (kind 
 		kind = problem.Unknown
 	}
 	return kind, kind.Explain(""), 0
-}
-
-func (x *exchange) deleteUser() {
-	id, ok := x.name(0, "user ID")
-	if !ok {
-		return
-	}
-	switch bounds := x.server.expiries(); {
-	case x.asked.Suppress == 0:
-		x.write(fsm.Record{Op: fsm.OpErase, ID: id})
-	case x.asked.Suppress > bounds.Latest-bounds.Now:
-		x.problem(problem.BadRequest, "suppress is longer than write.lifetime_max, and nobody was erased: give at most "+instant.FormatLength(bounds.Latest-bounds.Now))
-	default:
-		x.write(fsm.Record{Op: fsm.OpSuppress, ID: id, Expiry: bounds.Now + x.asked.Suppress})
-	}
 }
 
 func (x *exchange) deleteMembership() {

@@ -44,6 +44,7 @@ type request struct {
 	age         *time.Duration   // of a read: see Age
 	differs     *bool            // of a list: see Differs
 	reply       *json.RawMessage // of a read: see Reply
+	repeated    *bool            // of a write: set once an attempt has had an unknown outcome
 	saved       bool             // of a list: see Saved
 	silence     time.Duration    // of a stream: how long each wait may take, if longer than AttemptTimeout
 	wait        time.Duration    // of a long poll: how much longer than AttemptTimeout it may take
@@ -202,6 +203,7 @@ func problemOf(status int, header http.Header, body []byte) *Problem {
 	var document struct {
 		Type   string `json:"type"`
 		Detail string `json:"detail"`
+		Erased int64  `json:"erased"`
 		BulkResult
 	}
 	if err := json.Unmarshal(body, &document); err != nil || document.Detail == "" {
@@ -212,7 +214,7 @@ func problemOf(status int, header http.Header, body []byte) *Problem {
 		Detail:     strings.Join(strings.Fields(document.Detail), " "),
 		RetryAfter: retryAfter(header.Get("Retry-After"), time.Now()),
 		foreign:    !strings.HasPrefix(document.Type, problemURN),
-		partly:     document.Created+document.Renewed+document.Unchanged+document.Expired+document.Deleted+document.Absent > 0,
+		partly:     document.Created+document.Renewed+document.Unchanged+document.Expired+document.Deleted+document.Absent+document.Erased > 0,
 	}
 	if document.Rejected > 0 {
 		problem.bulk = &document.BulkResult

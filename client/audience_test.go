@@ -33,7 +33,7 @@ func TestAudiencesLookupsAndPages(t *testing.T) {
 		{fmt.Sprint(c.AudienceSegments(ctx, client.Quote(awkward), client.Limit(1))), "{{2 []} [{news 1}]} <nil>"},
 		{fmt.Sprint(c.Member(ctx, "u/1", awkward)), "4070908800 true <nil>"},
 		{fmt.Sprint(c.Member(ctx, "u/1", "news")), "0 false <nil>"},
-		{fmt.Sprint(c.Users(ctx, []string{"u9", "u/1"})), "[{u9 []} {u/1 [{" + awkward + " 4070908800}]}] <nil>"},
+		{fmt.Sprint(c.Users(ctx, []string{"u9", "u/1"})), "[{u9 [] 0} {u/1 [{" + awkward + " 4070908800}] 0}] <nil>"},
 		{fmt.Sprint(c.Users(ctx, nil)), "[] <nil>"},
 		{fmt.Sprint(c.Counts(ctx, client.Prefix("rock or"))), "[{" + awkward + " 2}] <nil>"},
 		{fmt.Sprint(c.Counts(ctx, client.After(""), client.Limit(1))), "[{news 1}] <nil>"},

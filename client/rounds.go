@@ -76,6 +76,9 @@ func (c *Client) round(ctx context.Context, r request, value any) (http.Header, 
 		if c.options.Unanswered != nil && !r.isRead() && outcomeOf(r, err) == ErrUnknown && wasGivenUp(err) {
 			c.options.Unanswered()
 		}
+		if r.repeated != nil && outcomeOf(r, err) == ErrUnknown {
+			*r.repeated = true
+		}
 		if !transient(err) {
 			return nil, errs
 		}

@@ -46,8 +46,8 @@ const (
 	Renewed    Status = "renewed"    // of Put: it was there, and now lasts longer
 	Unchanged  Status = "unchanged"  // of Put: it was there, and lasts as long or longer
 	Expired    Status = "expired"    // of Put: its expiry has passed; never counted
-	Deleted    Status = "deleted"    // of Delete: the membership has ended
-	Absent     Status = "absent"     // of Delete and Empty: there was nobody
+	Deleted    Status = "deleted"    // of Delete and Unsuppress: it has ended
+	Absent     Status = "absent"     // of Delete, Empty and Unsuppress: there was nothing to end
 	Erased     Status = "erased"     // of Erase and Suppress
 	Suppressed Status = "suppressed" // of Put: the user is suppressed, and nothing was recorded
 	Emptied    Status = "emptied"    // of Empty
@@ -59,12 +59,17 @@ const (
 type Written struct {
 	Status  Status  `json:"status"`
 	Version Version `json:"-"` // for [AtLeast]
+
+	Erasure // of Erase and Suppress
 }
 
 // User is a user with the memberships that have not expired.
 type User struct {
 	ID       string        `json:"ID"`
 	Segments []UserSegment `json:"segments"`
+
+	// SuppressedUntil is 0 unless the user is suppressed, and for a token with a prefix. It may be [Never].
+	SuppressedUntil UnixSeconds `json:"suppressedUntil,omitempty"`
 }
 
 // UserSegment is one membership, seen from its user.
@@ -119,19 +124,6 @@ func (c *Client) User(ctx context.Context, id string, options ...ReadOption) (Us
 	r := request{doing: fmt.Sprintf("read user %q", id), method: http.MethodGet, path: "/users/" + escape(id)}
 	_, err := c.do(ctx, r.with(options), &user)
 	return user, err
-}
-
-// Erase ends all memberships of the user and removes the user from PostgreSQL too.
-func (c *Client) Erase(ctx context.Context, id string) (Written, error) {
-	return c.write(ctx, request{
-		doing: fmt.Sprintf("erase user %q", id), method: http.MethodDelete, path: "/users/" + escape(id), effects: removes,
-	})
-}
-
-// Suppress erases the user, and has new memberships of that ID ignored for a time, of whole seconds.
-func (c *Client) Suppress(ctx context.Context, id string, d time.Duration) (Written, error) {
-	r := request{doing: fmt.Sprintf("erase and suppress user %q", id), method: http.MethodDelete, path: "/users/" + escape(id), effects: removes}
-	return c.write(ctx, r.with([]ReadOption{length("suppress", d)}))
 }
 
 // Delete ends one membership before its expiry.

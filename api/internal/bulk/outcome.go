@@ -44,6 +44,11 @@ func (o Outcome) Additions() int {
 	return int(counts[fsm.Created] + counts[fsm.Renewed] + counts[fsm.Unchanged] + counts[fsm.Expired])
 }
 
+// Removals counts those that were applied, and returns the first few titles of the segments that have lost members.
+func (o Outcome) Removals() (titles []string, deleted, absent uint64) {
+	return o.tally.shrunk, o.tally.counts[fsm.Deleted], o.tally.counts[fsm.Absent]
+}
+
 // AppendMembers appends the counts to the object of a reply or of a problem.
 func (o Outcome) AppendMembers(dst []byte) []byte {
 	if dst = o.tally.appendCounts(dst); o.Problem.Status == 0 {

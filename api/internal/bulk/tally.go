@@ -34,6 +34,7 @@ type tally struct {
 	forbidden  bool        // some of them, for their titles
 	rejections []rejection // the first of them, in order of their records
 	token      consistency.Token
+	shrunk     []string // the first titles of removals that have ended a membership
 
 	// Why records were not applied, or may not have been.
 	reason     string
@@ -86,6 +87,9 @@ func (t *tally) count(changes []fsm.Record, statuses []fsm.Status, numbers []uin
 	full, last := 0, uint64(0)
 	for i, status := range statuses {
 		switch {
+		case status == fsm.Deleted:
+			t.counts[status]++
+			t.noteShrunk(changes[i].Segment)
 		case encode.IsDone(status), status == fsm.NotApplied, status == fsm.OutboxFull:
 			t.counts[status]++
 		case status == fsm.SegmentsFull:
@@ -105,6 +109,15 @@ func (t *tally) count(changes []fsm.Record, statuses []fsm.Status, numbers []uin
 	}
 	if full > 0 {
 		t.orderRejections()
+	}
+}
+
+// shrunkMax bounds the titles in an audit line.
+const shrunkMax = 10
+
+func (t *tally) noteShrunk(title []byte) {
+	if len(t.shrunk) < shrunkMax && !slices.ContainsFunc(t.shrunk, func(known string) bool { return known == string(title) }) {
+		t.shrunk = append(t.shrunk, string(title))
 	}
 }
 

@@ -26,6 +26,9 @@ func Segment(dst []byte, s node.SegmentCount) []byte {
 // User appends a user with the memberships of the segments that have a prefix.
 func User(dst, id []byte, memberships []fsm.Membership, prefix string) []byte {
 	dst = Text(append(dst, `{"ID":`...), string(id))
+	if len(memberships) > 0 && memberships[0].Segment == "" { // see [fsm.Machine.LookUp]
+		dst, memberships = Number(dst, `,"suppressedUntil":`, memberships[0].Expiry), memberships[1:]
+	}
 	dst = append(dst, `,"segments":[`...)
 	empty := len(dst)
 	for _, m := range memberships {

@@ -28,7 +28,7 @@ const (
 	Titles                          // titles=a,b; may be given several times
 	MaxAge                          // max_age=<length of time>
 	Strict                          // strict=true
-	Suppress                        // suppress=<length of time>
+	Suppress                        // suppress=<length of time> or never
 	Expression                      // q=<audience>
 	Prefix                          // prefix=<beginning of a title>
 	After                           // after=<title, user ID or cursor>
@@ -102,7 +102,7 @@ type Asked struct {
 	Limit        int
 	At           int64
 	From, To     int64
-	Suppress     int64 // seconds, >= 1
+	Suppress     int64 // seconds, >= 1, or [schema.Forever]
 	Strict       bool
 	OrderBy      []byte
 	Upload       upload.ID
@@ -194,7 +194,7 @@ func (a *Asked) parseParam(key string, value []byte) (param Params, reason strin
 		a.MaxAge, reason = parseLength(key, value)
 		return MaxAge, reason
 	case "suppress":
-		a.Suppress, reason = parseLength(key, value)
+		a.Suppress, reason = parseSuppress(value)
 		return Suppress, reason
 	case "strict":
 		var err error

@@ -7,6 +7,7 @@ import (
 
 	"headcount/api/internal/decode"
 	"headcount/internal/instant"
+	"headcount/internal/schema"
 )
 
 // justPassed is for how many seconds an instant that has passed still means now: the client's clock
@@ -63,4 +64,14 @@ func parseLength(name string, raw []byte) (seconds int64, reason string) {
 		return 0, name + " must be a length of time from one second up, such as 1d, 12h, 1h30m or 90 (seconds)"
 	}
 	return seconds, ""
+}
+
+func parseSuppress(raw []byte) (seconds int64, reason string) {
+	if string(raw) == schema.NeverText {
+		return schema.Forever, ""
+	}
+	if seconds, reason = parseLength("suppress", raw); reason != "" {
+		reason += ", or never for a suppression that never ends"
+	}
+	return seconds, reason
 }

@@ -1,0 +1,79 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"headcount/access"
+	"headcount/fsm"
+	"headcount/internal/finding"
+	"headcount/internal/roster"
+	"headcount/node"
+)
+
+// Erase does not know what has ended, like a cluster that is being upgraded.
+func (t *town) Erase(ids [][]byte, _ int64) ([]node.Erasure, []node.ShardIndex, error) {
+	records, statuses, erasures := make([]fsm.Record, len(ids)), make([]fsm.Status, len(ids)), make([]node.Erasure, len(ids))
+	for i, id := range ids {
+		records[i] = fsm.Record{Op: fsm.OpErase, ID: id}
+	}
+	reached, err := t.WriteAll(records, statuses)
+	for i, status := range statuses {
+		erasures[i].Status = status
+	}
+	return erasures, reached, err
+}
+
+func (t *town) Remains(context.Context, node.Read, [][]byte) (roster.Remains, error) {
+	return roster.Remains{Stage: roster.Copied}, t.readErr
+}
+
+// A 503 promises that nothing was changed.
+func TestAnErasureThatFailsInPartSaysSo(t *testing.T) {
+	town := newTown()
+	town.refuse = func(r fsm.Record) (fsm.Status, error) {
+		switch string(r.ID) {
+		case "down":
+			return fsm.NotApplied, &node.NotApplied{Reason: "no leader"}
+		case "full":
+			return fsm.SuppressionsFull, nil
+		}
+		return 0, nil
+	}
+	s := serve(t, town, Options{})
+	for ids, want := range map[string]struct {
+		status int
+		words  string
+	}{
+		`"ann","bob"`:  {200, `{"users":[{},{}]}`},
+		`"down"`:       {503, "no leader"},
+		`"ann","down"`: {504, `"erased":1`},
+		`"full","ann"`: {409, `"erased":1`},
+		`"ann",""`:     {400, "is empty"},
+	} {
+		if got := s.do(t, "DELETE", "/users", `{"IDs":[`+ids+`]}`); got.status != want.status || !strings.Contains(got.body, want.words) {
+			t.Errorf("%s: %v, want %v", ids, got, want)
+		}
+	}
+}
+
+func TestFindingsShowOnlyTheTitlesThatATokenMayRead(t *testing.T) {
+	const odd = `ads-"] ["x\`
+	message := finding.Titles("ads-1", "buyers", odd) + ` differ on "n1", as does ` + finding.Titles(`b"\`)
+	for _, c := range []struct {
+		who  access.Token
+		want string
+	}{
+		{access.Token{Roles: access.Read | access.Monitor}, message},
+		{access.Token{Roles: access.Operate, Prefix: "ads-"}, finding.Titles("ads-1", "…", odd) + ` differ on "n1", as does ["…"]`},
+		{access.Token{Roles: access.Monitor}, `["…" "…" "…"] differ on "n1", as does ["…"]`},
+	} {
+		var got []string
+		body, _ := json.Marshal([]string{"n1", message}) // strings cannot fail
+		if err := json.Unmarshal(hideTitles(body, &c.who), &got); err != nil || got[1] != c.want {
+			t.Errorf("%+v sees %q (%v), want %q", c.who, got, err, c.want)
+		}
+	}
+}

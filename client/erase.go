@@ -1,0 +1,127 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"slices"
+	"time"
+	"unicode/utf8"
+)
+
+// Forever is the length of a permanent suppression.
+const Forever time.Duration = math.MaxInt64
+
+// EraseUsersMax is how many users [Client.EraseAll] and [Client.Remains] take.
+const EraseUsersMax = 1000
+
+// Erasure is what the erasure of one user has ended.
+type Erasure struct {
+	// Memberships is nil if their number is not known: until all nodes are upgraded, and in rare cases after a failure.
+	Memberships *int64 `json:"memberships,omitempty"`
+	// Excluded is the title of one of them that a saved audience excludes; "": there is none.
+	Excluded string `json:"excluded,omitempty"`
+}
+
+// Erase ends all memberships of the user and removes the user from PostgreSQL too.
+func (c *Client) Erase(ctx context.Context, id string) (Written, error) {
+	return c.eraseOne(ctx, request{doing: fmt.Sprintf("erase user %q", id)}, id)
+}
+
+// Suppress erases the user, and has new memberships of that ID ignored for a time, of whole seconds, or [Forever].
+func (c *Client) Suppress(ctx context.Context, id string, d time.Duration) (Written, error) {
+	return c.eraseOne(ctx, request{doing: fmt.Sprintf("erase and suppress user %q", id)}.suppressing(d), id)
+}
+
+func (c *Client) eraseOne(ctx context.Context, r request, id string) (Written, error) {
+	r.method, r.path, r.effects, r.repeated = http.MethodDelete, "/users/"+escape(id), removes, new(bool)
+	written, err := c.write(ctx, r)
+	written.doubtIf(*r.repeated)
+	return written, err
+}
+
+// EraseAll erases up to [EraseUsersMax] users in one request, and suppresses them unless suppress is 0. It returns an
+// Erasure for each, in their order. After an error that matches [ErrUnknown], some may be erased.
+func (c *Client) EraseAll(ctx context.Context, ids []string, suppress time.Duration) ([]Erasure, Version, error) {
+	r := request{
+		doing: fmt.Sprintf("erase %d users", len(ids)), method: http.MethodDelete, path: "/users", contentType: "application/json",
+		effects: removes, repeated: new(bool),
+	}
+	if suppress != 0 {
+		r = r.suppressing(suppress)
+	}
+	var reply struct{ Users []Erasure }
+	var none Version
+	if err := checkIDs(ids...); err != nil {
+		return nil, none, notSent(r.doing, err)
+	}
+	r.body, _ = json.Marshal(map[string][]string{"IDs": append([]string{}, ids...)}) // strings cannot fail
+	header, err := c.do(ctx, r, &reply)
+	if err != nil {
+		return nil, none, err
+	}
+	version, err := ParseVersion(header.Get(headerVersion))
+	if err == nil && len(reply.Users) != len(ids) {
+		err = fmt.Errorf("the reply is about %d users", len(reply.Users))
+	}
+	if err != nil {
+		return nil, none, &failure{doing: r.doing, outcome: ErrUnknown, lastRound: []error{err}}
+	}
+	for i := range reply.Users {
+		reply.Users[i].doubtIf(*r.repeated)
+	}
+	return reply.Users, version, nil
+}
+
+func (r request) suppressing(d time.Duration) request {
+	if d == Forever {
+		return r.with([]ReadOption{func(r *request) { r.query.Set("suppress", "never") }})
+	}
+	return r.with([]ReadOption{length("suppress", d)})
+}
+
+// doubtIf forgets that an erasure has ended nothing, if an earlier attempt may have done the work.
+func (e *Erasure) doubtIf(repeated bool) {
+	if repeated && e.Memberships != nil && *e.Memberships == 0 {
+		e.Memberships = nil
+	}
+}
+
+// checkIDs refuses what encoding/json would turn into another user's ID.
+func checkIDs(ids ...string) error {
+	if slices.ContainsFunc(ids, func(id string) bool { return !utf8.ValidString(id) }) {
+		return errors.New("an ID is not valid UTF-8")
+	}
+	return nil
+}
+
+// Unsuppress lifts a user's suppression. The status is [Deleted], or [Absent] if there was none. A token needs the role operate.
+func (c *Client) Unsuppress(ctx context.Context, id string) (Written, error) {
+	r := request{doing: fmt.Sprintf("lift the suppression of user %q", id), method: http.MethodPost, path: "/cluster/unsuppress", contentType: "application/json"}
+	if err := checkIDs(id); err != nil {
+		return Written{}, notSent(r.doing, err)
+	}
+	r.body, _ = json.Marshal(map[string]string{"ID": id}) // strings cannot fail
+	return c.write(ctx, r)
+}
+
+// Remains is what PostgreSQL has of some users who were erased.
+type Remains struct {
+	Stage     CopyStage   `json:"stage"`     // ask again unless it is CopyDone or CopyOff
+	Remaining []string    `json:"remaining"` // the IDs of those who have rows all the same
+	PurgedBy  UnixSeconds `json:"purgedBy"`  // when the IDs will have left the nodes' files; 0 unless all are gone
+}
+
+// Remains looks in PostgreSQL for up to [EraseUsersMax] users, if that has the writes that [AtLeast] asks for, or else all.
+// It does not wait for the copy. A token needs the role write, and no prefix.
+func (c *Client) Remains(ctx context.Context, ids []string, options ...ReadOption) (found Remains, _ error) {
+	r := request{doing: fmt.Sprintf("look for the rows of %d users", len(ids)), path: "/users/lookup/rows"}.with(options)
+	if err := checkIDs(ids...); err != nil {
+		return found, fmt.Errorf("%s: %w", r.doing, err)
+	}
+	err := c.ask(ctx, r, map[string][]string{"IDs": append([]string{}, ids...)}, &found)
+	return found, err
+}
