@@ -103,35 +103,7 @@ func expiryOf(in, at string) (client.UnixSeconds, error) {
 	return 0, nil
 }
 
-func rmCommand() *cobra.Command {
-	var suppress string
-	c := ask("rm ID [SEGMENT]", "remove a user from a segment, or from everywhere, PostgreSQL included", client.Options{},
-		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
-			switch length, err := lengthOf("--suppress", suppress); {
-			case suppress == "" && len(args) > 1:
-				return statusOf(headcount.Delete(ctx, args[0], args[1]))
-			case suppress == "":
-				return statusOf(headcount.Erase(ctx, args[0]))
-			case len(args) > 1:
-				return nil, wrongUsage("--suppress is for the whole user: leave out the segment")
-			case err != nil:
-				return nil, err
-			default:
-				return statusOf(headcount.Suppress(ctx, args[0], length))
-			}
-		})
-	c.Flags().StringVar(&suppress, "suppress", "", "`length` of time, such as 90d, for which new memberships of this user are ignored")
-	return c
-}
-
 func statusOf(w client.Written, err error) (any, error) { return w.Status, err }
-
-func emptyCommand() *cobra.Command {
-	return ask("empty SEGMENT", "remove all users from a segment", client.Options{},
-		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
-			return statusOf(headcount.Empty(ctx, args[0]))
-		})
-}
 
 func replaceCommand() *cobra.Command {
 	return ask("replace SEGMENT WITH", "atomically replace SEGMENT with the segment WITH, which is renamed to SEGMENT", client.Options{},

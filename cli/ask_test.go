@@ -25,7 +25,7 @@ func TestAskTheCluster(t *testing.T) {
 		{"count", exitOK, "SEGMENT  USERS\nsports   2\nnews     1\n"},
 		{"get u1", exitOK, "SEGMENT  EXPIRES\nnews     2099-01-01T00:00:00Z\nsports   2099-12-28T13:20:00Z\n"},
 		{"rm u1 news", exitOK, "deleted\n"},
-		{"rm u1", exitOK, "erased\n"},
+		{"rm u1", exitOK, "warning: it is not known which memberships have ended: if one may be an opt-out, repeat this with --suppress never\nerased\n"},
 		{"rm u1 sports", exitOK, "absent\n"},
 		{"count sports", exitOK, "1\n"},
 		{"leave n9", exitFailed, "not in the cluster"},

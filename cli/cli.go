@@ -77,7 +77,7 @@ func headcount() *cobra.Command {
 		commands []*cobra.Command
 	}{
 		{"Nodes:", []*cobra.Command{initCommand(), serveCommand(), devCommand(), statusCommand(), dismissCommand(), joinCommand(), leaveCommand(), drainCommand(), undrainCommand(), splitCommand(), setCommand(), healthcheckCommand(), metricsCommand()}},
-		{"Users and segments:", []*cobra.Command{countCommand(), segmentsCommand(), historyCommand(), forecastCommand(), overlapCommand(), audienceCommand(), rankCommand(), savedCommand(), membersCommand(), getCommand(), lookupCommand(), putCommand(), rmCommand(), emptyCommand(), replaceCommand(), seedCommand()}},
+		{"Users and segments:", []*cobra.Command{countCommand(), segmentsCommand(), historyCommand(), forecastCommand(), overlapCommand(), audienceCommand(), rankCommand(), savedCommand(), membersCommand(), getCommand(), lookupCommand(), putCommand(), rmCommand(), eraseCommand(), unsuppressCommand(), emptyCommand(), replaceCommand(), seedCommand()}},
 		{"The feed of changes:", []*cobra.Command{watchCommand(), unwatchCommand(), watchesCommand(), changesCommand()}},
 		{"PostgreSQL and files:", []*cobra.Command{importCommand(), exportCommand(), copiedCommand(), verifyCommand(), migrateCommand()}},
 		{"Backup and recovery:", []*cobra.Command{backupCommand(), restoreCommand(), recoverCommand(), resyncCommand()}},

@@ -28,6 +28,9 @@ var choices = map[string]string{
 	"changes --change":     "entered left erased",
 	"changes --format":     "csv spreadsheet ndjson",
 	"dev --postgres":       "auto none",
+	"erase --delimiter":    "tab",
+	"erase --escapes":      "mysql spark snowflake none",
+	"erase --from":         "csv xlsx parquet ndjson copy",
 	"export --format":      "csv ndjson",
 	"import --date-order":  "dmy mdy",
 	"import --delimiter":   "tab",
@@ -39,7 +42,7 @@ var choices = map[string]string{
 	"segments --format":    "csv",
 	"segments --order":     "asc desc",
 	"segments --sort":      "users title change expiring match",
-	"token new --role":     "read write members monitor operate",
+	"token new --role":     "read write curate members monitor operate",
 }
 
 // addCompletions tells the shell what the arguments and flags of a command take, and those of the commands below it.

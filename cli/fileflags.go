@@ -2,6 +2,7 @@ package cli
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -21,15 +22,13 @@ type fileFlags struct {
 	segment, expiresIn, dateOrder string
 	separators, escapes           string
 	expiryUnit, capExpiry         string
-	sheet, orderBy                string
+	sheet, orderBy, removeIf      string
 	where                         []tools.Condition
-	lowerCase, verbatim           bool
+	lowerCase, verbatim, remove   bool
 }
 
 func (r *fileFlags) define(f *pflag.FlagSet) {
 	f.StringVar(&r.columns, "columns", "", "`names` of the columns with ID, segment, expiry, removal and lifetime, if they are not recognized; - skips one")
-	f.StringVar(&r.header, "header", "", "`names` of all columns in their order, if the file does not name them: id,segment,expired_segment")
-	f.StringVar(&r.delimiter, "delimiter", "", "`character` between two fields of a CSV, or tab (default: detected)")
 	f.StringVar(&r.segment, "segment", "", "`title` of the segment, for records that name none")
 	f.StringVar(&r.expiresIn, "expires-in", "", "`lifetime`, such as 30d or never, of the memberships whose records have no expiry")
 	f.StringVar(&r.dateOrder, "date-order", "", "`order` of dates like 01/02/2028: dmy or mdy")
@@ -43,12 +42,21 @@ func (r *fileFlags) define(f *pflag.FlagSet) {
 		r.separators += more
 		return nil
 	})
-	f.StringVar(&r.escapes, "escapes", "", "`style` of the backslash escapes in a CSV: mysql, spark, snowflake or none (default: detected)")
 	f.StringVar(&r.expiryUnit, "expiry-unit", "", "`unit` of expiries that are numbers: s, or ms, us or ns for milliseconds and less (default: s)")
 	f.StringVar(&r.capExpiry, "cap-expiry", "", "`lifetime`, such as 365d, to which later expiries and \"never\" are shortened")
+	f.StringVar(&r.orderBy, "order-by", "", "`column` with the time or the sequence number of each record: the highest decides about a membership")
+	f.BoolVar(&r.remove, "remove", false, "take the users out of their segments, instead of adding them")
+	f.StringVar(&r.removeIf, "remove-if", "", "`column` that marks removals by true or a time, or a column and the values that do, such as Op=D or Op=D,DELETE")
+	r.defineReading(f)
+}
+
+// defineReading defines the flags that a list of users needs too.
+func (r *fileFlags) defineReading(f *pflag.FlagSet) {
+	f.StringVar(&r.header, "header", "", "`names` of all columns in their order, if the file does not name them: id,segment,expired_segment")
+	f.StringVar(&r.delimiter, "delimiter", "", "`character` between two fields of a CSV, or tab (default: detected)")
+	f.StringVar(&r.escapes, "escapes", "", "`style` of the backslash escapes in a CSV: mysql, spark, snowflake or none (default: detected)")
 	f.StringVar(&r.sheet, "sheet", "", "`name` of the sheet to read in a workbook (default: the first visible one)")
 	f.Func("where", "`condition` that a record must meet: COLUMN=VALUE or COLUMN!=VALUE; may be repeated", r.addCondition)
-	f.StringVar(&r.orderBy, "order-by", "", "`column` with the time or the sequence number of each record: the highest decides about a membership")
 	f.BoolVar(&r.lowerCase, "lower-case", false, "convert IDs to lower case, as for email addresses")
 	f.BoolVar(&r.verbatim, "verbatim", false, "take IDs and titles as they are: keep surrounding spaces and invisible characters, and accept names such as 17.0, NULL or undefined")
 }
@@ -85,7 +93,39 @@ func (r *fileFlags) source(from string, zone *time.Location) (*tools.File, error
 	if s.Delimiter, err = r.between(); err != nil {
 		return nil, err
 	}
+	if err := r.removals(s); err != nil {
+		return nil, err
+	}
 	return s, r.expiries(&s.Values)
+}
+
+// removals sets which records end their memberships.
+func (r *fileFlags) removals(s *tools.File) error {
+	const removal = 3 // its place in --columns
+	s.Remove = r.remove
+	if r.removeIf == "" {
+		return nil
+	}
+	column, values, hasValues := strings.Cut(r.removeIf, "=")
+	column, s.RemoveIf = strings.TrimSpace(column), new(tools.Removal)
+	if hasValues {
+		for value := range strings.SplitSeq(values, ",") {
+			s.RemoveIf.Values = append(s.RemoveIf.Values, strings.TrimSpace(value))
+		}
+	}
+	for len(s.Columns) <= removal {
+		s.Columns = append(s.Columns, "")
+	}
+	switch {
+	case r.remove:
+		return wrongUsage("--remove takes out the users of all records, and --remove-if those of some: leave one out")
+	case column == "" || column == "-" || strings.HasSuffix(column, "!") || strings.IndexAny(values, `='"`) == 0 || slices.Contains(s.RemoveIf.Values, ""):
+		return wrongUsage("--remove-if %q: write it like _fivetran_deleted or Op=D, with one = and no quotes around the value alone", r.removeIf)
+	case s.Columns[removal] != "" && s.Columns[removal] != column:
+		return wrongUsage("--columns and --remove-if name different columns for the removal: leave it out of --columns")
+	}
+	s.Columns[removal] = column
+	return nil
 }
 
 // expiries sets how expiries are read.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -73,6 +74,9 @@ func importUsers(ctx context.Context, o tools.ImportOptions, flags importFlags, 
 	if o.Replace && flags.file.orderBy != "" {
 		return wrongUsage("--replace takes a whole list, and --order-by events: leave one out")
 	}
+	if o.Replace && flags.file.remove {
+		return wrongUsage("--replace keeps only the users of the input, and --remove takes them out: leave one out")
+	}
 	if o.MaxShrink != nil && !o.Replace {
 		return wrongUsage("--max-shrink limits what --replace removes: add --replace, or leave it out")
 	}
@@ -94,9 +98,7 @@ func importUsers(ctx context.Context, o tools.ImportOptions, flags importFlags, 
 }
 
 func importFiles(ctx context.Context, o tools.ImportOptions, flags importFlags, zone *time.Location, paths []string) error {
-	switch tools.Format(flags.from) {
-	case tools.AnyFormat, tools.CSV, tools.Workbook, tools.Parquet, tools.JSON, tools.Copy:
-	default:
+	if !isFileFormat(flags.from) {
 		return wrongUsage("--from %q: say postgres, csv, xlsx, parquet, ndjson or copy, or leave it out", flags.from)
 	}
 	if len(paths) == 0 {
@@ -118,6 +120,10 @@ func importFiles(ctx context.Context, o tools.ImportOptions, flags importFlags, 
 		files.Close()
 	}
 	return err
+}
+
+func isFileFormat(from string) bool {
+	return slices.Contains([]tools.Format{tools.AnyFormat, tools.CSV, tools.Workbook, tools.Parquet, tools.JSON, tools.Copy}, tools.Format(from))
 }
 
 func checkInputs(files *tools.Files, o tools.ImportOptions) error {

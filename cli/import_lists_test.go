@@ -121,7 +121,7 @@ func TestListsAddTheRightPeople(t *testing.T) {
 		{name: "a row without it", args: s + "--where x!=no", text: "id,x\na,yes\nb", status: exitFailed, says: []string{"only 1 field"}, want: members{"s": "a"}},
 		{name: "bad rows that are not wanted", args: s + "--where x=", text: "id,x\na,\nb,NULL\n17.0,no\n,no", want: members{"s": "a b"}},
 		{name: "a condition as in JavaScript", args: s + "--where Status!==active", text: status, status: exitUsage},
-		{name: "delete", args: "--columns ppid,list_id", text: deleted, says: []string{"warning", "'delete!=1'", ",,delete"}, want: members{"44": "a b c"}},
+		{name: "delete", args: "--columns ppid,list_id", text: deleted, says: []string{"warning", "'delete!=1'", "--remove-if 'delete'"}, want: members{"44": "a b c"}},
 		{name: "delete left out", args: "--columns ppid,list_id --where delete!=1", text: deleted, want: members{"44": "a c"}},
 		{name: "delete as the removal", args: "--columns ppid,list_id,,delete", text: deleted, want: members{"44": "a c"}},
 		{name: "a removal with its reason", args: s, text: "id,remove,status\na,true,unsubscribed"},

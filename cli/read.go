@@ -25,6 +25,7 @@ func getCommand() *cobra.Command {
 				return showExpiry(expiry), err
 			}
 			user, err := r.headcount.User(ctx, args[0], r.options...)
+			tellSuppressed(r, user)
 			rows := []string{"SEGMENT\tEXPIRES"}
 			for _, s := range user.Segments {
 				rows = append(rows, s.Title+"\t"+showExpiry(s.Expiry))
@@ -47,7 +48,8 @@ func lookupCommand() *cobra.Command {
 			}
 			rows := []string{"ID\tSEGMENT\tEXPIRES"}
 			for _, user := range users {
-				if len(user.Segments) == 0 {
+				tellSuppressed(r, user)
+				if len(user.Segments) == 0 && user.SuppressedUntil == 0 {
 					r.PrintErrf("%s: the user %q is in no segment\n", r.CommandPath(), user.ID)
 				}
 				for _, s := range user.Segments {
@@ -59,6 +61,17 @@ func lookupCommand() *cobra.Command {
 	r.Long = r.Short + "\n\nWith - alone, it reads the IDs from standard input, one on each line."
 	r.Example = "  headcount lookup u1 u2\n  headcount members sports | headcount lookup -"
 	return r.Command
+}
+
+// tellSuppressed writes to standard error, because scripts take each row for a membership.
+func tellSuppressed(r *reading, user client.User) {
+	switch user.SuppressedUntil {
+	case 0:
+	case client.Never:
+		r.PrintErrf("%s: the user %q is suppressed permanently\n", r.CommandPath(), user.ID)
+	default:
+		r.PrintErrf("%s: the user %q is suppressed until %s\n", r.CommandPath(), user.ID, showTime(user.SuppressedUntil))
+	}
 }
 
 // readIDs returns the lines that are not empty, without a byte order mark.

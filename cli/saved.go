@@ -136,7 +136,7 @@ func savedSyncCommand() *cobra.Command {
 	var every time.Duration
 	c := &cobra.Command{
 		Use: "sync NAME", Short: "make a segment equal to a saved audience, so that it can be watched",
-		Example: "  headcount saved sync reachable --to reachable-now --every 5m",
+		Example: "  headcount saved sync reachable --to reachable-now --every 5m --require-exclusions",
 		RunE: func(c *cobra.Command, args []string) error {
 			if title == "" {
 				return wrongUsage("give --to SEGMENT")
@@ -159,6 +159,7 @@ func savedSyncCommand() *cobra.Command {
 	urlFlag(c, &o.URL, &o.As)
 	c.Flags().StringVar(&title, "to", "", "the `segment` whose members are replaced")
 	c.Flags().DurationVar(&every, "every", 0, "repeat at this `interval` until interrupted, also after a failure")
+	c.Flags().BoolVar(&o.RequireExclusions, "require-exclusions", false, "change nothing while a segment that the audience excludes has no members")
 	shrinkFlag(c, &o, "change nothing if the segment's count would fall by more than this `percentage`, such as 20%")
 	return c
 }

@@ -2,14 +2,17 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"headcount/access"
+	"headcount/client"
 	"headcount/config"
 )
 
@@ -46,11 +49,19 @@ func tokenCommand() *cobra.Command {
 		},
 	}
 	f := c.Flags()
-	f.StringSliceVar(&roleNames, "role", nil, "`roles`, separated by commas: read, write, members, monitor, operate")
+	f.StringSliceVar(&roleNames, "role", nil, "`roles`, separated by commas: read, write, curate, members, monitor, operate")
 	f.StringVar(&prefix, "prefix", "", "limit it to titles that begin with this `text`")
 	f.StringVar(&name, "name", "", "`name` of the token in the audit log (default: its first role and some digits)")
 	f.StringVar(&path, "add-to", "", "add the line to this `file` of tokens, and print only the token")
-	return parent("token", "make tokens for clients", c)
+	return parent("token", "make tokens for clients", c, tokenShowCommand())
+}
+
+func tokenShowCommand() *cobra.Command {
+	return ask("show", "print the name, the roles and the prefix of HEADCOUNT_TOKEN, as a node knows them", client.Options{},
+		func(ctx context.Context, headcount *client.Client, _ []string) (any, error) {
+			t, err := headcount.TokenInfo(ctx)
+			return aligned([]string{"NAME\tROLES\tPREFIX", cmp.Or(t.Name, "-") + "\t" + strings.Join(t.Roles, ",") + "\t" + cmp.Or(t.Prefix, "-")}), err
+		})
 }
 
 func appendLine(path, line string) error {

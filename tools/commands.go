@@ -20,6 +20,8 @@ type (
 	// Credentials are what a command shows to nodes, and whom it trusts. Their methods are Dial, Status, StatusJSON and Check.
 	Credentials           = dial.Credentials
 	ImportOptions         = importer.Options
+	EraseOptions          = importer.EraseOptions
+	Receipt               = importer.Receipt
 	ExportOptions         = export.ExportOptions
 	AudienceExportOptions = export.AudienceOptions
 	VerifyOptions         = verify.Options
@@ -43,6 +45,9 @@ func Import(ctx context.Context, o ImportOptions) error { return importer.Run(ct
 func OpenAndImport(ctx context.Context, o ImportOptions, open func() (from Source, file string, err error)) error {
 	return importer.OpenAndRun(ctx, o, open)
 }
+
+// Erase erases the users of a source, once it has read all of it. The receipt is nil unless all were erased.
+func Erase(ctx context.Context, o EraseOptions) (*Receipt, error) { return importer.Erase(ctx, o) }
 
 // Sync makes a segment equal to a saved audience.
 func Sync(ctx context.Context, o ImportOptions, name, title string) error {

@@ -17,6 +17,7 @@ type (
 	Escapes   = source.Escapes   // what a backslash means in a CSV
 	Values    = source.Values    // how the values of a file's records are read
 	Condition = source.Condition // what a record must meet to be read
+	Removal   = source.Removal   // which values of a column mark one
 	Notes     = source.Notes     // what the files of one import have told about how they are read
 )
 

@@ -24,12 +24,7 @@ type checks struct {
 
 // check prints what a source has to tell, and finds the problems that any source may have.
 func (m *importer) check(f *source.Found) {
-	if f.Note != "" {
-		m.say("%s", f.Note)
-	}
-	if f.Warning != "" {
-		m.say("warning: %v", m.o.named(fmt.Errorf("%s: %s", entryOf(f).place, f.Warning)))
-	}
+	m.passOn(f)
 	if source.CheckNames(f); f.Problem == "" {
 		m.trimmed += f.Trimmed
 		if f.Expiry == 0 && !f.Remove {
@@ -40,6 +35,16 @@ func (m *importer) check(f *source.Found) {
 		} else {
 			m.checkFar(f)
 		}
+	}
+}
+
+// passOn prints what a source has to tell.
+func (m *importer) passOn(f *source.Found) {
+	if f.Note != "" {
+		m.say("%s", f.Note)
+	}
+	if f.Warning != "" {
+		m.say("warning: %v", m.o.named(fmt.Errorf("%s: %s", entryOf(f).place, f.Warning)))
 	}
 }
 

@@ -1,4 +1,4 @@
-// Package importer posts the memberships of a source, for `headcount import`. It holds five batches of at most 10,000
+// Package importer posts the memberships of a source, for `headcount import`, or erases its users. It holds five batches of at most 10,000
 // records. One that replaces segments also holds up to 16 MiB of records, and the titles of at most 100,000 segments.
 package importer
 
@@ -45,6 +45,8 @@ type Options struct {
 
 	// MaxShrink is the percentage of its count that a segment may lose by Replace; nil: any.
 	MaxShrink *float64
+	// RequireExclusions has [Sync] change nothing while a segment that the audience excludes has no members.
+	RequireExclusions bool
 }
 
 // Run posts the memberships of a source, in several requests of 10,000 at once, and retries while the cluster cannot
@@ -224,6 +226,7 @@ type importer struct {
 	refused int64 // by this import, and by those that it continues
 
 	answered bool // a node has answered
+	erases   bool // its records are users: see [Erase]
 	checks
 	losses
 }
@@ -282,7 +285,11 @@ func (m *importer) refuse(e entry, why string) error {
 		if m.o.File != "" {
 			place = m.o.File + ": " + place
 		}
-		m.say("refused: %s: ID %s, segment %s: %s", place, shortened(e.ID), shortened(e.Segment), why)
+		names := "ID " + shortened(e.ID)
+		if !m.erases {
+			names += ", segment " + shortened(e.Segment)
+		}
+		m.say("refused: %s: %s: %s", place, names, why)
 	}
 	if m.refusals == nil {
 		return nil

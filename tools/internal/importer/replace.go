@@ -57,8 +57,23 @@ func (m *importer) replace(ctx context.Context) error {
 	m.warnOfLateTitle()
 	if err == nil {
 		_ = m.tellLater(ctx) // each replacement has checked the upload
+		m.tellOfAbsent(ctx, lists)
 	}
 	return err
+}
+
+// tellOfAbsent names the segments that a source with titles leaves out. It may mean that all their members have left.
+func (m *importer) tellOfAbsent(ctx context.Context, lists *lists) {
+	if m.o.Segment != "" || m.uncounted {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, tidyTimeout)
+	defer cancel()
+	counts, _ := m.headcount.Counts(ctx) // the import has succeeded without them
+	absent := slices.DeleteFunc(counts, func(c client.SegmentCount) bool { return lists.byTitle[c.Title] != nil || draft.Is(c.Title) })
+	if len(absent) > 0 {
+		m.say("left %s unchanged that the input does not name, such as %q: %s", display.Counted(len(absent), "segment"), absent[0].Title, adviceEmpty)
+	}
 }
 
 // warnOfSkipped tells of segments that keep their members, though the source may say that all have left.

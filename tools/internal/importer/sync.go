@@ -13,7 +13,7 @@ import (
 )
 
 // Sync makes a segment equal to a saved audience, as an import replaces one. Of the options it takes URL, As, Out,
-// MaxShrink and WaitForCopy. The members never expire, so those who stay cost PostgreSQL nothing.
+// MaxShrink, RequireExclusions and WaitForCopy. The members never expire, so those who stay cost PostgreSQL nothing.
 //
 // The upload begins before the audience is listed, so a user who is erased in between does not come back.
 func Sync(ctx context.Context, o Options, name, title string) error {
@@ -35,13 +35,17 @@ func Sync(ctx context.Context, o Options, name, title string) error {
 		return fmt.Errorf("the audience %q is made from the segment %q, which would be overwritten: give --to another title", name, title)
 	}
 	for _, part := range e.Titles {
-		if count, err := m.headcount.Count(ctx, part, client.Linearizable()); err == nil && count == 0 {
+		switch count, err := m.headcount.Count(ctx, part, client.Linearizable()); {
+		case err != nil || count > 0:
+		case slices.Contains(e.Excluded(), part) && !o.RequireExclusions:
+			m.say("warning: the segment %q, which the audience names, has no members, so it excludes nobody: --require-exclusions stops at that", part)
+		default:
 			m.say("warning: the segment %q, which the audience names, has no members", part)
 		}
 	}
 	return m.run(ctx, func(ctx context.Context) error {
 		m.nextDraft = draft.First()
-		err := m.sync(ctx, saved.Expression, title)
+		err := m.sync(ctx, saved.Expression, e.Excluded(), title)
 		if err != nil && !errors.Is(err, client.ErrUnknown) {
 			err = fmt.Errorf("%w; %q is as it was", interrupted(ctx, err), title)
 		}
@@ -52,14 +56,20 @@ func Sync(ctx context.Context, o Options, name, title string) error {
 	})
 }
 
-func (m *importer) sync(ctx context.Context, expression, title string) error {
+func (m *importer) sync(ctx context.Context, expression string, excluded []string, title string) error {
 	if err := m.lease.awaitNamed(); err != nil {
+		return err
+	}
+	if err := m.requireExclusions(ctx, excluded); err != nil {
 		return err
 	}
 	lists := newLists()
 	defer lists.spool.Close()
 	record := source.Found{Membership: client.Membership{Segment: title, Expiry: client.Never}, Place: "the list"}
 	if err := m.listInto(ctx, lists, expression, record); err != nil {
+		return err
+	}
+	if err := m.requireExclusions(ctx, excluded); err != nil { // one may have been emptied just before the list began
 		return err
 	}
 	requests, done := lingering(ctx, tidyTimeout)
@@ -81,6 +91,21 @@ func (m *importer) sync(ctx context.Context, expression, title string) error {
 		m.tellReplaced(change)
 	}
 	return err
+}
+
+// requireExclusions carries out [Options.RequireExclusions].
+func (m *importer) requireExclusions(ctx context.Context, excluded []string) error {
+	if !m.o.RequireExclusions {
+		return nil
+	}
+	for _, title := range excluded {
+		if count, err := m.headcount.Count(ctx, title, client.Linearizable()); err != nil {
+			return err
+		} else if count == 0 {
+			return fmt.Errorf("the audience excludes the segment %q, which has no members: bring them back as docs/RECOVERY.md says, or leave out --require-exclusions if that is right", title)
+		}
+	}
+	return nil
 }
 
 // listInto adds a copy of record to lists for each user of an expression. It fails unless the list is whole and right.

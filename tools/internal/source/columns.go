@@ -117,6 +117,10 @@ func (f *File) findColumns(names []string) (layout, error) {
 	var twice error
 	for i, name := range names {
 		r, ok := roleOf(name, chosen)
+		if err := f.checkMeantForAll(name, r, ok); err != nil {
+			twice = err
+		}
+		ok = ok && f.needs(r)
 		if name == f.OrderBy && name != "" {
 			if ok {
 				twice = fmt.Errorf("the column %q is the %s, so it cannot give the order too: name another with --order-by, or leave it out of --columns with -", name, r)
@@ -137,6 +141,24 @@ func (f *File) findColumns(names []string) (layout, error) {
 		}
 	}
 	return at, twice
+}
+
+// checkMeantForAll refuses a column that singles out records or memberships, in a file all of whose users are to go.
+func (f *File) checkMeantForAll(column string, r role, hasRole bool) error {
+	const goOn = "choose records with --where, or name the column of the IDs with --columns if you mean all"
+	switch {
+	case !f.IDsOnly && !f.Remove, len(f.Columns) > 0, slices.Contains(f.whereColumns(), column):
+	case hasRole && r == roleRemove, isMarkColumn(column):
+		return fmt.Errorf("the column %q seems to mark some records, but the users of all would go: use import --remove-if, %s", column, goOn)
+	case hasRole && r == roleSegment && f.IDsOnly:
+		return fmt.Errorf("the column %q names segments, but the users would be erased from all: use import --remove, %s", column, goOn)
+	}
+	return nil
+}
+
+// needs reports whether the records have a use for a role.
+func (f *File) needs(r role) bool {
+	return r == roleID || !f.IDsOnly && (r == roleSegment || !f.Remove)
 }
 
 func namesList(name string) bool { return plainName(name) == schema.KeySegments }
@@ -182,7 +204,7 @@ func (f *File) layoutOf(names []string) (layout, error) {
 func (f *File) lacking(names []string, at layout) string {
 	var missing []string
 	for _, name := range absent(append([]string{f.OrderBy}, f.Columns...), names) {
-		missing = append(missing, fmt.Sprintf("%q", name))
+		missing = append(missing, fmt.Sprintf("%q", name)+didYouMean(name, names))
 	}
 	if missing != nil {
 		return strings.Join(missing, " and no column ")
@@ -190,13 +212,21 @@ func (f *File) lacking(names []string, at layout) string {
 	if at[roleID] < 0 {
 		missing = append(missing, "for the ID")
 	}
-	if at[roleSegment] < 0 && f.Segment == "" {
+	if at[roleSegment] < 0 && f.Segment == "" && f.needs(roleSegment) {
 		missing = append(missing, "for the segment (or say --segment NAME for all)")
 	}
-	if at[roleExpiry] < 0 && at[roleLifetime] < 0 && at[roleRemove] < 0 && f.Expiry == 0 {
+	if at[roleExpiry] < 0 && at[roleLifetime] < 0 && at[roleRemove] < 0 && f.Expiry == 0 && f.needs(roleExpiry) {
 		missing = append(missing, "for the expiry (or say --expires-in 30d for all)")
 	}
 	return strings.Join(missing, " and ")
+}
+
+// didYouMean names a column that differs from the sought one only by case and by what stands between its words.
+func didYouMean(sought string, names []string) string {
+	if i := slices.IndexFunc(names, func(name string) bool { return plainName(name) == plainName(sought) }); i >= 0 {
+		return fmt.Sprintf(" (did you mean %.100q? Give it exactly so)", names[i])
+	}
+	return ""
 }
 
 func count(names []string, name string) (n int) {

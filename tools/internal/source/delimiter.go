@@ -16,6 +16,8 @@ func (f *File) delimiters(format Format) []rune {
 		return []rune{'\t'}
 	case f.Delimiter != 0:
 		return []rune{f.Delimiter}
+	case f.IDsOnly: // a title such as "User list" would be a header
+		return []rune{',', ';', '\t', '|'}
 	}
 	return []rune{',', ';', '\t', '|', ' '}
 }
@@ -27,6 +29,7 @@ func (f *File) findDelimiter(head []byte, format Format) (rune, header, error) {
 	for i, delimiter := range f.delimiters(format) {
 		h, err := f.findHeader(f.newRows(bytes.NewReader(head), format, delimiter))
 		if err == nil {
+			delimiter, h = f.withoutPadding(head, format, delimiter, h)
 			return delimiter, h, nil
 		}
 		if i == 0 || h.at.found() > best.at.found() || h.at.found() == best.at.found() && len(h.names) > len(best.names) {
@@ -34,6 +37,20 @@ func (f *File) findDelimiter(head []byte, format Format) (rune, header, error) {
 		}
 	}
 	return 0, best, why
+}
+
+// withoutPadding corrects the delimiter of a table with one column of data, beside which a spreadsheet has saved empty
+// ones. Its header "email;" passes for the name email between commas too.
+func (f *File) withoutPadding(head []byte, format Format, delimiter rune, h header) (rune, header) {
+	for _, other := range f.delimiters(format) {
+		if len(h.names) > 1 || strings.Trim(h.names[0], string(other)) == h.names[0] {
+			continue
+		}
+		if padded, err := f.findHeader(f.newRows(bytes.NewReader(head), format, other)); err == nil {
+			return other, padded
+		}
+	}
+	return delimiter, h
 }
 
 // fitDelimiter returns the delimiter of a table whose header is given: the one that divides the rows of its head into

@@ -68,6 +68,9 @@ func (e *emitter) emit(r *record, number int64) error {
 		} else if i == 0 {
 			e.locate(&found, r.line, number-1)
 		}
+		if found.Order != "" && found.Problem == "" {
+			e.file.Notes.watchOrder(&found)
+		}
 		e.file.Notes.handOver(&found)
 		if err := e.take(found); err != nil {
 			return err

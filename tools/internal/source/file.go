@@ -38,6 +38,11 @@ type File struct {
 	Notes     *Notes      // shared by the files of an import; nil: no [Found] has a note or a warning
 	Values
 
+	// At most one of these is set.
+	Remove   bool     // every record ends its memberships
+	RemoveIf *Removal // which values in the column of the removal do that; nil: true does, and false does not
+	IDsOnly  bool     // a record is a user to erase: it has an ID, and no segment
+
 	// What the names of its folders say.
 	endsByFolder bool // they give the expiry, or a removal
 	removed      bool // all records are removals
@@ -60,6 +65,12 @@ func (f *File) Name() string {
 	}
 	if f.OrderBy != "" {
 		name += fmt.Sprintf(" {OrderBy:%q}", f.OrderBy)
+	}
+	if f.Remove {
+		name += " {Remove}"
+	}
+	if f.RemoveIf != nil {
+		name += fmt.Sprintf(" {RemoveIf:%q}", f.RemoveIf.Values)
 	}
 	return name
 }

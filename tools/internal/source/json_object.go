@@ -74,7 +74,7 @@ func (o *objects) read(object []byte, r *record) (problem string) {
 				o.unread.look(f, name, string(bytes.Trim(o.value(i), `"`)))
 			}
 		}
-	case r.noExpiry && len(o.names) > o.at.found() && o.at[roleRemove] < 0 && f.Expiry == 0 && isOpen(f.Columns, roleExpiry):
+	case r.noExpiry && len(o.names) > o.at.found() && o.at[roleRemove] < 0 && f.Expiry == 0 && f.needs(roleExpiry) && isOpen(f.Columns, roleExpiry):
 		// The API refuses such a record, but files have other fields for good reasons.
 		f.Notes.warn(warnUnreadExpiry, "it has no expiry, and not all of its fields %.200q are read: if one is the expiry, name it with --columns ID,SEGMENT,EXPIRY", o.names)
 	}

@@ -120,6 +120,26 @@ func (f *File) doubtID(found *Found) {
 	}
 }
 
+// warnOfCapitals warns of an address that another list is likely to spell differently.
+func (f *File) warnOfCapitals(id string) {
+	if f.Notes.wants(warnCapitals) && strings.IndexByte(id, '@') > 0 && strings.ContainsFunc(id, unicode.IsUpper) {
+		f.Notes.warn(warnCapitals, "the address %.130q has capitals, so it is another user than in lower case, also for opt-outs and erasures: say --lower-case for all lists of addresses", id)
+	}
+}
+
+// checkErased refuses an ID that shows a misread file. Erasing it would do no harm, but the user who is meant would stay.
+func (f *File) checkErased(found *Found) {
+	found.Remove = true
+	found.refuse(nameProblem(roleID, found.ID, true))
+	switch {
+	case f.Verbatim:
+	case mayListIDs(found.ID), strings.Trim(found.ID, ",;|") != found.ID:
+		found.refuse("its ID looks like several fields: say --delimiter, or --verbatim if it is one ID")
+	case !strings.ContainsAny(found.ID, "@0123456789") && mayNameIDs(found.ID):
+		found.refuse("its ID looks like the name of a column: delete what stands above the names, or say --verbatim if it is an ID")
+	}
+}
+
 // mayListIDs allows for IDs such as oauth2|github|17, {3F2504E0-4F89} and Lovelace, Ada.
 func mayListIDs(id string) bool {
 	gaps := 0

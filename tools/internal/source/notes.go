@@ -18,6 +18,7 @@ type Notes struct {
 	fieldsFound bool // an earlier file had those of [File.Columns], so that a later one may lack them
 
 	progress Progress // its counts of records
+	orders   orders
 
 	note, warning string // not yet handed over
 }
@@ -51,6 +52,11 @@ const (
 	warnSpelling
 	warnApostrophe
 	warnHeaderAgain
+	warnOtherMark
+	warnCapitals
+	warnTie
+	warnShortened
+	warnUnits
 	warningCount
 )
 

@@ -129,7 +129,7 @@ func (f *File) unfit(cell columnar.Cell, what role) string {
 	switch {
 	case cell.IsList && what != roleSegment:
 		return fmt.Sprintf("is a list, and only the segment may be one: write one %s in each row", what)
-	case cell.Kind.IsTime() && what != roleExpiry && what != roleOrder:
+	case cell.Kind.IsTime() && what != roleExpiry && what != roleOrder && (what != roleRemove || f.RemoveIf == nil):
 		return fmt.Sprintf(choose, "timestamp", what)
 	case cell.Kind == columnar.Duration && what != roleLifetime:
 		return fmt.Sprintf(choose, "length of time", what)
@@ -196,7 +196,7 @@ func (f *File) fill(r *record, what role, cell *columnar.Cell) {
 	switch {
 	case cell.IsList:
 		r.listed, r.titles = true, cell.Texts
-	case len(cell.Times) > 0 && what == roleOrder:
+	case len(cell.Times) > 0 && what != roleExpiry:
 		r.texts[what] = time.Unix(cell.Times[0], cell.Nanoseconds).UTC().Format("2006-01-02T15:04:05.999999999")
 		if cell.Kind == columnar.Instant {
 			r.texts[what] += "Z"

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"headcount/tools/internal/parts"
@@ -24,8 +23,9 @@ func (f *File) inPartitions(partitions []parts.Partition, take func(Found) error
 	}
 	var all Found // what every record gets
 	if text := valueOf(folder.texts[roleRemove]); text != "" {
-		if all.Remove, err = strconv.ParseBool(text); err != nil {
-			return nil, fmt.Errorf("its folder says that the removal is %q: write true or false", text)
+		var problem string
+		if all.Remove, problem = f.removal(text); problem != "" {
+			return nil, fmt.Errorf("the name of its folder: %s", problem)
 		}
 	}
 	f.endsByFolder = all.Remove || at[roleExpiry] >= 0 || at[roleLifetime] >= 0

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"headcount/internal/schema"
@@ -17,7 +16,7 @@ const saidNoMax = 10
 var (
 	namesNo     = regexp.MustCompile(`unsub|opt(ed)?out|donot|^(is|has|to|hard|email)?(delete|remove|erase|suppress|block|blocklist|blacklist|bounce|disable|archive|inactive|exclude)(e?d)?(at|on|date|time|flag)?$`)
 	namesYes    = regexp.MustCompile(`consent|opt(ed)?in$|subscribed$|^(is)?(active|enabled|member)$|^accepts`)
-	namesStatus = regexp.MustCompile(`status|state$|subscription|action$|operation|^op$`)
+	namesStatus = regexp.MustCompile(`status|state$|subscription|action$|operation`)
 )
 
 // wayToSayNo returns how to tell that a value of a column does, or nil for a name that suggests nothing. It remembers the
@@ -36,10 +35,14 @@ func (n *Notes) wayToSayNo(column string) func(value string) bool {
 
 func wayByName(column string) func(value string) bool {
 	switch name := plainName(column); {
-	case namesNo.MatchString(name): // delete = 1, unsubscribed_at = 2027-01-02
+	case namesNo.MatchString(name), namesDeleted.MatchString(name): // delete = 1, unsubscribed_at = 2027-01-02
 		return func(value string) bool { return value != "" && !isFalse(value) && !strings.Contains(value, "://") }
 	case namesYes.MatchString(name):
 		return func(value string) bool { return isFalse(value) || isRefusal(value) }
+	case column == "__$operation": // of SQL Server
+		return func(value string) bool { return value == "1" }
+	case namesOperation.MatchString(name):
+		return isDeletion
 	case namesStatus.MatchString(name):
 		return isRefusal
 	}
@@ -71,20 +74,11 @@ func isRefusal(value string) bool {
 	return false
 }
 
-// removes reports whether a record ends its memberships.
-func (f *File) removes(r *record) bool {
-	remove, _ := strconv.ParseBool(trim(r.texts[roleRemove]))
-	return remove || f.removed
-}
-
 func (n *Notes) warnOfNo(column, value string) {
 	if slices.Contains(n.saidNo, column) || len(n.saidNo) == saidNoMax {
 		return
 	}
-	advice := fmt.Sprintf("choose the records with --where '%.100s=VALUE' or --where '%.100[1]s!=%.40s'", column, value)
-	if remove, _ := strconv.ParseBool(value); remove {
-		advice += fmt.Sprintf(", or end such memberships with --columns ID,SEGMENT,,%.100s", column)
-	}
+	advice := fmt.Sprintf("end such memberships with %s, or choose the records with --where '%.100s=VALUE' or --where '%.100[2]s!=%.40s'", removalAdvice(column, value), column, value)
 	n.saidNo = append(n.saidNo, column)
 	n.warning = joined(n.warning, fmt.Sprintf("the column %.100q says %.40q, and the user is added all the same: %s", column, value, advice))
 }

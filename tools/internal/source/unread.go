@@ -33,6 +33,9 @@ func (f *File) mayMissExpiry(at layout) bool {
 }
 
 func (f *File) warnOfTimes(column string) {
+	if isMarkColumn(column) { // the sieve warns of it
+		return
+	}
 	f.Notes.warn(warnUnreadExpiry, `%.100q holds times and is not read, so --expires-in applies: if it is the expiry, say "--columns ,,%.100[1]s"; if not, "--columns ,,-"`, column)
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -75,14 +74,17 @@ func (f *File) read(found *Found, r *record, titles []string) (_ []string, err e
 	}
 	if f.LowerCase && utf8.ValidString(found.ID) { // ToLower would mend it into another user's
 		found.ID = strings.ToLower(found.ID)
+	} else if !f.Verbatim {
+		f.warnOfCapitals(found.ID)
+	}
+	if f.IDsOnly {
+		f.checkErased(found)
+		return append(titles, ""), nil
 	}
 	titles = f.titles(found, r, titles)
-	if text := trim(r.texts[roleRemove]); text != "" {
-		var wrong error
-		if found.Remove, wrong = strconv.ParseBool(text); wrong != nil {
-			found.refuse(fmt.Sprintf("its removal is %.40q: write true or false", text))
-		}
-	}
+	remove, problem := f.removal(r.texts[roleRemove])
+	found.Remove = remove || f.Remove
+	found.refuse(problem)
 	if !f.Verbatim && !found.Remove && !f.removed { // to remove what is no user does no harm
 		f.doubtID(found)
 	}
@@ -106,7 +108,9 @@ func (f *File) read(found *Found, r *record, titles []string) (_ []string, err e
 		found.Segment = titles[0]
 	}
 	if f.OrderBy != "" {
-		f.order(found, valueOf(r.texts[roleOrder]))
+		if err := f.order(found, r); err != nil {
+			return titles, err
+		}
 	}
 	if found.Problem == "" && !found.Remove {
 		found.Expiry, found.Problem, err = f.expiry(r)
@@ -115,19 +119,6 @@ func (f *File) read(found *Found, r *record, titles []string) (_ []string, err e
 		}
 	}
 	return titles, err
-}
-
-// order reads the order value of a record. Unlike the API, it knows the zone of a time without an offset.
-func (v *Values) order(found *Found, text string) {
-	if strings.ContainsAny(text, ":/-") {
-		if at, err := v.Instants.Parse(text); err == nil {
-			text = string(client.EventTime(at))
-		}
-	}
-	if _, reason := schema.OrderValue([]byte(text)); reason != "" {
-		found.refuse(fmt.Sprintf("its order %.40q %s", text, reason))
-	}
-	found.Order = client.Order(text)
 }
 
 // refuse keeps the first problem of a record.

@@ -1,0 +1,79 @@
+package cli
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"headcount/client"
+	"headcount/internal/audience"
+)
+
+func emptyCommand() (c *cobra.Command) {
+	var yes bool
+	c = ask("empty SEGMENT", "remove all users from a segment", client.Options{},
+		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
+			uses := usesOf(ctx, headcount, args[0])
+			for _, use := range uses {
+				warn(c, use)
+			}
+			asks := len(uses) > 0 && !yes && isTerminal(c.InOrStdin()) && isTerminal(c.ErrOrStderr())
+			if asks && !confirmed(c, fmt.Sprintf("Remove all users from %q?", args[0])) {
+				return nil, errors.New("nothing was emptied")
+			}
+			return statusOf(headcount.Empty(ctx, args[0]))
+		})
+	c.Long = c.Short + "\n\nIt names the saved audiences and the watch that use the segment. If there are any, it asks on a terminal."
+	c.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	return c
+}
+
+// usesOf says what depends on a segment, as far as the token may read that.
+func usesOf(ctx context.Context, headcount *client.Client, title string) (uses []string) {
+	if count, err := headcount.Count(ctx, title, client.Linearizable()); err != nil || count == 0 {
+		return nil // the token lacks the role read, the emptying will fail too, or there is nothing to lose
+	}
+	audiences, _ := headcount.SavedAudiences(ctx, client.Linearizable()) // a warning must not make the command fail
+	for _, a := range audiences {
+		switch e, _ := audience.Parse(a.Expression); { // the cluster has parsed it
+		case !slices.Contains(e.Titles, title):
+		case slices.Contains(e.Excluded(), title):
+			uses = append(uses, fmt.Sprintf("the saved audience %q excludes %q, whose users may then enter it", a.Name, title))
+		default:
+			uses = append(uses, fmt.Sprintf("the saved audience %q is made from %q", a.Name, title))
+		}
+	}
+	if watches, _ := headcount.Watches(ctx); isWatched(watches, title) {
+		uses = append(uses, fmt.Sprintf("%q is watched, so readers of the feed and webhooks are told that all its users have left", title))
+	}
+	return uses
+}
+
+func isTerminal(stream any) bool {
+	file, ok := stream.(*os.File)
+	return ok && term.IsTerminal(int(file.Fd()))
+}
+
+// confirmed asks a question, and reports whether the answer is yes. An interruption is none.
+func confirmed(c *cobra.Command, question string) bool {
+	c.PrintErr(question + " [y/N] ")
+	answer := make(chan string, 1)
+	go func(in io.Reader) { // it outlasts an interruption, with which the process ends
+		line, _ := bufio.NewReader(in).ReadString('\n') // a part of a line is an answer too
+		answer <- strings.ToLower(strings.TrimSpace(line))
+	}(c.InOrStdin())
+	select {
+	case given := <-answer:
+		return given == "y" || given == "yes"
+	case <-c.Context().Done():
+		return false
+	}
+}

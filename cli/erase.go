@@ -1,0 +1,159 @@
+package cli
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"headcount/client"
+	"headcount/internal/schema"
+	"headcount/tools"
+)
+
+const suppressUsage = "`length` of time, such as 90d, for which new memberships of the user are ignored, or never for a suppression that never ends"
+
+// suppression reads --suppress. It returns 0 for none.
+func suppression(text string) (time.Duration, error) {
+	switch text {
+	case "":
+		return 0, nil
+	case schema.NeverText:
+		return client.Forever, nil
+	}
+	return lengthOf("--suppress", text)
+}
+
+func rmCommand() (c *cobra.Command) {
+	var suppress string
+	c = ask("rm ID [SEGMENT]", "remove a user from a segment, or from everywhere, PostgreSQL included", client.Options{},
+		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
+			var written client.Written
+			length, err := suppression(suppress)
+			switch {
+			case args[0] == "-" && hasInput(c.InOrStdin()):
+				return nil, wrongUsage("rm takes one ID and does not read its input, so nobody was removed: use headcount erase -, or headcount import --remove --segment SEGMENT -")
+			case suppress == "" && len(args) > 1:
+				return statusOf(headcount.Delete(ctx, args[0], args[1]))
+			case len(args) > 1:
+				return nil, wrongUsage("--suppress is for the whole user: leave out the segment")
+			case err != nil:
+			case suppress == "":
+				written, err = headcount.Erase(ctx, args[0])
+				if err == nil && written.Memberships == nil {
+					warn(c, "it is not known which memberships have ended: if one may be an opt-out, repeat this with --suppress never")
+				}
+			default:
+				written, err = headcount.Suppress(ctx, args[0], length)
+			}
+			tellEnded(c, args[0], written.Memberships)
+			return written.Status, err
+		})
+	c.Flags().StringVar(&suppress, "suppress", "", suppressUsage)
+	return c
+}
+
+// hasInput reports whether a file or a pipe gives anything. It waits for a pipe.
+func hasInput(in io.Reader) bool {
+	if isTerminal(in) {
+		return false
+	}
+	_, err := bufio.NewReader(in).Peek(1)
+	return err == nil
+}
+
+// tellEnded writes to standard error, because scripts compare the output with "erased".
+func tellEnded(c *cobra.Command, id string, memberships *int64) {
+	switch {
+	case memberships == nil:
+	case *memberships == 0:
+		warn(c, fmt.Sprintf("the user %+q had no membership: unless that is expected, check the spelling and the case", id))
+	default:
+		c.PrintErrln("ended", numbered(int(*memberships), "membership"))
+	}
+}
+
+func unsuppressCommand() *cobra.Command {
+	return ask("unsuppress ID", "lift a user's suppression, so that the user can be added again", client.Options{},
+		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
+			written, err := headcount.Unsuppress(ctx, args[0])
+			if written.Status == client.Absent {
+				return "was not suppressed", err
+			}
+			return "unsuppressed", err
+		})
+}
+
+const eraseHelp = `FILE is read as by headcount import, and needs only a column of IDs. All input is read and checked before anybody is
+erased. To take users out of one segment only, use headcount import --remove.`
+
+func eraseCommand() *cobra.Command {
+	var (
+		o              tools.EraseOptions
+		flags          fileFlags
+		from, suppress string
+		asJSON         bool
+	)
+	c := &cobra.Command{
+		Use: "erase FILE...", Short: "erase the users of files from all segments, PostgreSQL included",
+		Example: "  headcount erase --dry-run leavers.csv\n  headcount erase --suppress never --wait --json leavers.csv > receipt.json",
+		RunE: func(c *cobra.Command, paths []string) (err error) {
+			if o.Suppress, err = suppression(suppress); err != nil {
+				return err
+			}
+			o.Out = c.OutOrStdout()
+			if asJSON {
+				o.Out = c.ErrOrStderr()
+			}
+			receipt, err := eraseFiles(c.Context(), o, flags, from, paths)
+			if asJSON && receipt != nil {
+				err = errors.Join(err, json.NewEncoder(c.OutOrStdout()).Encode(receipt))
+			}
+			return err
+		},
+	}
+	c.Long = c.Short + "\n\n" + eraseHelp
+	f := c.Flags()
+	urlFlag(c, &o.URL, &o.As)
+	f.StringVar(&from, "from", "", "`format` of FILE (- for standard input): csv, xlsx, parquet, ndjson or copy (default: detected, except copy)")
+	f.StringVar(&suppress, "suppress", "", suppressUsage)
+	f.BoolVar(&o.WaitForCopy, "wait", false, "end only when PostgreSQL has deleted the users' rows, and fail if one remains")
+	f.BoolVar(&asJSON, "json", false, "print a receipt, which names no user; all else goes to standard error")
+	f.BoolVar(&o.DryRun, "dry-run", false, "read and check everything, show the first IDs, and erase nobody")
+	f.StringVar(&o.Refused, "refused", "", "write the refused records to this `file`, with the reasons")
+	f.StringVar(&flags.columns, "columns", "", "`name` of the column with the IDs, if it is not recognized")
+	flags.defineReading(f)
+	return c
+}
+
+func eraseFiles(ctx context.Context, o tools.EraseOptions, flags fileFlags, from string, paths []string) (*tools.Receipt, error) {
+	if !isFileFormat(from) {
+		return nil, wrongUsage("--from %q: say csv, xlsx, parquet, ndjson or copy, or leave it out", from)
+	}
+	like, err := flags.source(from, time.UTC)
+	if err != nil {
+		return nil, err
+	}
+	if len(like.Columns) > 1 {
+		return nil, wrongUsage("--columns %q: name only the column with the IDs, because the users are erased from all segments", flags.columns)
+	}
+	like.IDsOnly = true
+	files, err := tools.OpenFiles(ctx, paths, *like)
+	if err != nil {
+		return nil, err
+	}
+	defer files.Close()
+	if name := files.Unfinished(); name != "" {
+		return nil, fmt.Errorf("%s shows that a job or a copy has not finished, so users may be missing; nobody was erased: wait for it to finish, or remove that if it is left over", name)
+	}
+	if err := checkInputs(files, o.Options); err != nil {
+		return nil, err
+	}
+	o.From, o.File = files, files.Only()
+	return tools.Erase(ctx, o)
+}
