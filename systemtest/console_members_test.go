@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"path"
 	"path/filepath"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"headcount/systemtest/internal/browser"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/postgres"
 )
@@ -103,14 +105,8 @@ func TestConsoleMembers(t *testing.T) {
 	b.TabTo("#sign-out", "\r")
 	b.TabTo("#token", reader+"\r")
 	b.Shows(".figure strong", "502")
-	b.TabTo("#members [name=csv]", "\r")
-	b.Sees(`No file was saved. The token "reader" lacks the role members`)
-	for button, outcome := range map[string]string{"[name=change]": "Not saved.", "[name=delete]": "Not deleted."} {
-		b.TabTo(button, "\r")
-		b.TabTo("[name=write]", "\r")
-		b.Sees(outcome + ` The token "reader" lacks the role write`)
-		b.TabTo("[name=cancel]", "\r")
-	}
+	b.Sees("needs a token with the role members")
+	b.Shows("#members button, [name=change], [name=delete]")
 
 	b.TabTo("#sign-out", "\r")
 	b.TabTo("#token", ads+"\r")
@@ -128,13 +124,38 @@ func TestConsoleMembers(t *testing.T) {
 
 func TestConsoleSaysWhyThereAreNoLists(t *testing.T) {
 	harness.ParallelHeavy(t)
-	for missing, more := range map[string]string{"http.member_lists": "", "PostgreSQL": "http: {member_lists: true}\n"} {
-		t.Run(missing, func(t *testing.T) {
-			b := openConsole(t, underPrefix(harness.StartOneNode(t, harness.Settings{More: more})))
-			b.Follow("#audience?all=sports")
-			b.TabTo("#members [name=examples]", "\r")
-			b.SeesTexts("#members .bad", "^No members are shown.*"+missing)
-			t.Log(b.Text("#members .bad"))
-		})
+	open := func(t *testing.T, more string) browser.Tab {
+		b := openConsole(t, underPrefix(harness.StartOneNode(t, harness.Settings{More: more})))
+		b.Follow("#audience?all=sports")
+		return b
 	}
+	t.Run("http.member_lists", func(t *testing.T) { open(t, "").Sees("the setting http.member_lists") })
+	t.Run("PostgreSQL", func(t *testing.T) {
+		b := open(t, "http: {member_lists: true}\n")
+		b.TabTo("#members [name=examples]", "\r")
+		b.SeesTexts("#members .bad", "^No members are shown.*PostgreSQL")
+	})
+}
+
+func TestConsoleHasTheCommandsThatUploadAndFollow(t *testing.T) {
+	harness.ParallelHeavy(t)
+	s := startOptOutSite(t, 1)
+	s.put(markup, "30d", "ann")
+	s.run("rm", "cy", "--suppress", "never").Want(t, 0, "erased")
+	b, dir := openConsole(t, underPrefix(s.Nodes[0])), t.TempDir()
+	command := func(id string) string {
+		b.Until(fmt.Sprintf(`document.querySelector(%q)`, id))
+		return b.Text(id)
+	}
+	harness.WriteText(t, "id\ndi\n", dir, "users.csv")
+	b.Follow("#segments/" + url.PathEscape(markup))
+	paste(t, dir, command("#upload"))
+	s.run("count", markup).Want(t, 0, "2")
+	b.Look("upload")
+
+	b.Follow("#audiences/reachable")
+	paste(t, dir, strings.Replace(command("#follow"), "--every 5m", "", 1))
+	s.run("members", "reachable-now").Want(t, 0, "ann\n")
+	s.run("watches").Want(t, 0, "reachable-now")
+	b.Look("follow")
 }

@@ -19,7 +19,7 @@ func TestConsoleWatches(t *testing.T) {
 	harness.ParallelHeavy(t)
 	file := filepath.Join(t.TempDir(), "tokens.yml")
 	tokens := map[string]string{}
-	for name, roles := range map[string]string{"reader": "read", "writer": "read,write", "analyst": "read,members"} {
+	for name, roles := range map[string]string{"reader": "read", "writer": "read,write", "curator": "read,curate", "analyst": "read,members"} {
 		tokens[name] = strings.TrimSpace(harness.Command(t, "token", "new", "--add-to", file, "--name", name, "--role", roles).Stdout)
 	}
 	asWriter := "Authorization: Bearer " + tokens["writer"]
@@ -51,18 +51,15 @@ func TestConsoleWatches(t *testing.T) {
 
 	signIn("reader")
 	b.TabTo("tbody a", "\r")
-	b.TabTo("[name=watch]", "\r")
-	b.Sees(`Not watched. The token "reader" lacks the role write`)
-	send("GET", "/"+segment+"/watch", 404)
-	b.Look("watch-refused")
+	b.Sees("This segment is not watched")
+	b.Shows("#changes button:not([hidden])")
+	b.Look("watch-not-offered")
 
-	signIn("writer")
+	signIn("curator")
 	b.TabTo("[name=watch]", "\r")
 	b.Sees("No entries or exits")
-	b.TabTo("#events [name=examples]", "\r")
-	b.Sees(`No events are shown. The token "writer" lacks the role members`)
-	b.TabTo("#events [name=csv]", "\r")
-	b.Sees(`No file was saved. The token "writer" lacks the role members`)
+	b.Sees("needs a token with the role members")
+	b.Shows("#events button")
 
 	many := lifetimes{}
 	for i := range 120 {
@@ -101,9 +98,7 @@ func TestConsoleWatches(t *testing.T) {
 	b.TabTo("#events [name=examples]", "\r")
 	b.Sees("There are no such events.")
 
-	b.TabTo("[name=unwatch]", "\r")
-	b.TabTo("#changes [name=write]", "\r")
-	b.Sees(`Not stopped. The token "analyst" lacks the role write`)
+	b.Shows("#changes button:not([hidden])")
 	signIn("writer")
 	b.TabTo("[name=unwatch]", "\r")
 	b.Look("unwatch")

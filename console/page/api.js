@@ -5,6 +5,21 @@ export const token = {
   set: (/** @type {string} */ value) => sessionStorage.setItem(key, value),
 };
 
+/** @type {string[] | undefined} The token's, or undefined if the node has not told them. */
+let roles;
+
+/** @param {AbortSignal} signal */
+export async function learnRoles(signal) {
+  const told = await get("token", { signal }).catch(() => undefined);
+  if (!signal.aborted) roles = told?.roles;
+}
+
+/** @param {string[]} anyOf may reports whether the token has one of these roles. In doubt it has, and the node decides. */
+export const may = (...anyOf) => roles?.some((role) => anyOf.includes(role)) ?? true;
+
+// mayCurate reports whether the token may change saved audiences and watches.
+export const mayCurate = () => may("write", "curate");
+
 // live keeps a node that is cut off from passing old counts off as new ones.
 export const live = "?max_age=5s";
 

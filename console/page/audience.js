@@ -1,4 +1,4 @@
-import { get, hasStatus, live, scanSeconds, token } from "./api.js";
+import { get, hasStatus, live, mayCurate, scanSeconds, token } from "./api.js";
 import { titleField } from "./combobox.js";
 import { copyable, countCommand, exportCommand } from "./commands.js";
 import { failed, h, named, segmentLink, show, table, warned } from "./dom.js";
@@ -57,12 +57,13 @@ export function audienceView(state, changed) {
   const curl = copyable("curl", "Count it now, from a shell");
   const exported = copyable("export", "Export its users from PostgreSQL");
   const members = memberList("audience", "audience");
+  const saving = mayCurate() ? saveForm(state.get("name") ?? "", () => expressionOf(audience)) : h("small", {}, "Saving an audience needs a token with the role curate or write.");
   const results = h("div", { hidden: "" },
     h("div", { class: "figures" }, now, later,
       h("div", { class: "toolbar" }, h("label", {}, "Day", day), h("button", { id: "again", onclick: countAgain }, "Count again"))),
     problem, unknown,
     h("div", { class: "columns" },
-      h("section", {}, h("h2", {}, "Save"), saveForm(state.get("name") ?? "", () => expressionOf(audience))), members.element,
+      h("section", {}, h("h2", {}, "Save"), saving), members.element,
       h("section", {}, h("h2", {}, "Its users are also in"), ranking),
       h("section", {}, h("h2", {}, "Share and export"), link.element, curl.element, exported.element, environment())));
 

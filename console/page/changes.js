@@ -1,4 +1,4 @@
-import { get, scanSeconds, send, writeSeconds } from "./api.js";
+import { get, mayCurate, scanSeconds, send, writeSeconds } from "./api.js";
 import { failed, failedWrite, h, instant, show, table, warned } from "./dom.js";
 import { eventList } from "./events.js";
 import { signed } from "./figures.js";
@@ -70,7 +70,7 @@ export function watchSections(path, title) {
       show(numbers);
       events.drop();
     }
-    [toggle.hidden, toggle.name, events.element.hidden] = [false, watched ? "unwatch" : "watch", !watched];
+    [toggle.hidden, toggle.name, events.element.hidden] = [!mayCurate(), watched ? "unwatch" : "watch", !watched];
     show(toggle, watched ? "Unwatch" : "Watch");
     show(numbers, watched ? perDay(await get(`${path}/watch${freshness}`, { seconds: scanSeconds, signal }))
       : h("small", {}, "This segment is not watched. A watch records who enters and who leaves from then on, and why."));

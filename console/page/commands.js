@@ -24,7 +24,19 @@ export function countCommand(q, at) {
 export const exportCommand = (q) => `headcount export --url ${quoted(nodeURL)} --audience ${quoted(q)} --format csv --to audience.csv`;
 
 export const putCommand = () => curl("/users", `-d '{"ID":"u1","segment":"sports"}'`);
-export const importCommand = () => `headcount import --url ${quoted(nodeURL)} --segment sports --expires-in 14d users.csv`;
+
+/** @param {string} title */
+export const importCommand = (title) => `headcount import --url ${quoted(nodeURL)} --segment ${quoted(title)} --expires-in 14d users.csv`;
+
+/** @param {string} name of a saved audience. It may begin with a dash, so it stands behind the flags. */
+export function followCommand(name) {
+  const [url, segment] = [quoted(nodeURL), quoted(name + "-now")];
+  return `headcount watch --url ${url} -- ${segment} && headcount saved sync --url ${url} --to ${segment} --every 5m --require-exclusions -- ${quoted(name)}`;
+}
+
+/** @param {string} roles that a command needs */
+export const tokenNote = (roles) => (token.get() ? h("small", {}, "This takes a token from ", h("code", {}, "HEADCOUNT_TOKEN"), `, which needs ${roles}.`) : "");
+
 export const seedCommand = () => `make seed URL=${quoted(nodeURL)} ARGS=--demo`;
 
 /**

@@ -18,7 +18,7 @@ const firstSteps = () => [
   h("h2", {}, "No segments yet"),
   h("p", {}, "A segment exists as soon as it has a user. This page shows it a moment later."),
   copyable("put", "Add a user", putCommand()).element,
-  copyable("import", "Import a CSV file with a column named ID", importCommand()).element,
+  copyable("import", "Import a CSV file with a column named ID", importCommand("sports")).element,
   copyable("seed", "Make demonstration data, in a clone of the repository", seedCommand()).element,
   token.get() && h("p", { class: "faint" }, "These take a token with the role write from ", h("code", {}, "HEADCOUNT_TOKEN"), "."),
 ];

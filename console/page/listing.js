@@ -1,5 +1,5 @@
 // Lists of user IDs. Each reads PostgreSQL and is in the audit log, so only a button asks for one.
-import { send } from "./api.js";
+import { may, send, token } from "./api.js";
 import { failed, h, named, saveFile, show } from "./dom.js";
 
 /** @typedef {import("./api.js").Options} Options */
@@ -65,7 +65,9 @@ export function listing({ noun, label, some, name, path, question, remarks }) {
   }
 
   return {
-    elements: [h("small", {}, "User IDs are personal data: each listing is recorded in the audit log."), h("div", { class: "actions" }, buttons), waiting, result],
+    elements: may("members")
+      ? [h("small", {}, "User IDs are personal data: each listing is recorded in the audit log."), h("div", { class: "actions" }, buttons), waiting, result]
+      : [h("small", {}, `User IDs are personal data: listing ${noun} needs `, token.get() ? "a token with the role members." : "tokens and the role members, or the setting http.member_lists.")],
     /** drop cancels a listing, and removes what was listed. */
     drop() {
       asking?.abort();

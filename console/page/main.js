@@ -1,6 +1,6 @@
 // The URL's fragment names a view and holds its state, as in #segments/sports or #audience?all=sports. A link to
 // the page therefore shows the same to somebody else, and nothing of it is sent to a server.
-import { get, token } from "./api.js";
+import { get, learnRoles, token } from "./api.js";
 import { audienceView } from "./audience.js";
 import { clusterView } from "./cluster.js";
 import { failed, h, question, sentence, show } from "./dom.js";
@@ -105,7 +105,7 @@ function askForToken() {
     return [];
   });
   const why = token.get() ? "This node does not know that token." : "This cluster needs a token.";
-  const roles = "Segments, audiences and users require the role read. Saving an audience or watching a segment also requires write, and listing users members. The cluster requires the role monitor or operate.";
+  const roles = "Segments, audiences and users require the role read. Saving an audience or watching a segment also requires curate or write, and listing users members. The cluster requires the role monitor or operate.";
   open({ title: "Sign in", content: [h("p", {}, why), form, h("p", { class: "faint" }, roles)] });
 }
 
@@ -115,7 +115,7 @@ async function start() {
   session.abort();
   const { signal } = (session = new AbortController());
   const status = (/** @type {string} */ path) => get(path, { signal }).then(() => 200, (e) => e.status);
-  const reading = await status("segments/count?limit=1");
+  const [reading] = await Promise.all([status("segments/count?limit=1"), learnRoles(signal)]);
   if (signal.aborted) return;
   signOut.hidden = !token.get();
   if (reading === 401) return askForToken();

@@ -1,4 +1,5 @@
-import { get, scanSeconds } from "./api.js";
+import { get, mayCurate, scanSeconds } from "./api.js";
+import { copyable, followCommand, tokenNote } from "./commands.js";
 import { h, instant, named, show, warned } from "./dom.js";
 import { parsed, stateOf } from "./expression.js";
 import { figure } from "./figures.js";
@@ -19,14 +20,14 @@ export function savedView(name, state, changed) {
 
   const definition = h("div", { id: "definition" });
   const inBuilder = h("a", { id: "in-builder" }, "Open in the builder");
-  const actions = h("div", { class: "actions", hidden: "" }, opener("Change", changeForm), opener("Delete", deleteForm), inBuilder);
+  const actions = h("div", { class: "actions", hidden: "" }, mayCurate() ? [opener("Change", changeForm), opener("Delete", deleteForm)] : [], inBuilder);
   const editor = h("div"); // a refresh leaves it alone, also when the audience is gone
   const figures = h("div", { class: "figures" });
   const unknown = h("div", { id: "without-members", role: "status" });
   const past = panel("history", state, changed);
   past.element.querySelector(".plot")?.append(h("small", {}, "A vertical line marks a change of the expression. A break is a tick that was not counted."));
   const members = memberList(pathOf(name), name);
-  const details = h("div", { hidden: "" }, figures, unknown, h("div", { class: "columns" }, past.element, members.element));
+  const details = h("div", { hidden: "" }, figures, unknown, h("div", { class: "columns" }, past.element, members.element, following(name)));
 
   /** @type {(label: string, form: typeof changeForm) => HTMLElement} */
   function opener(label, form) {
@@ -85,6 +86,11 @@ export function savedView(name, state, changed) {
     close: () => [past, members].forEach((part) => part.close()),
   };
 }
+
+/** @param {string} name */
+const following = (name) => h("section", {}, h("h2", {}, "Follow who enters and leaves"),
+  copyable("follow", "Keep a watched segment equal to this audience, for as long as this runs", followCommand(name)).element,
+  tokenNote("the roles read, write and members"));
 
 /** @param {import("./saved.js").Tick} tick */
 function aboutTick({ usersCount, changed, countedAt, emptySegments }) {

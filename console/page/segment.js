@@ -1,6 +1,7 @@
 import { get, live, scanSeconds } from "./api.js";
 import { watchSections } from "./changes.js";
 import { titleField } from "./combobox.js";
+import { copyable, importCommand, tokenNote } from "./commands.js";
 import { counted, failed, h, instant, named, segmentLink, show, table, warned } from "./dom.js";
 import { figure, percent, shareBar, signed } from "./figures.js";
 import { memberList } from "./members.js";
@@ -33,7 +34,8 @@ export function segmentView(title, state, changed) {
   const questions = h("div", { class: "columns", hidden: "" },
     h("section", {}, h("h2", {}, "Overlap"), overlap.element,
       h("p", {}, h("a", { href: "#audience?" + new URLSearchParams({ all: title }) }, "Build an audience from this segment"))),
-    h("section", {}, h("h2", {}, "Look up a user"), userQuestion(title)), members.element);
+    h("section", {}, h("h2", {}, "Look up a user"), userQuestion(title)), members.element,
+    h("section", {}, h("h2", {}, "Upload a list"), copyable("upload", "Add the users of a file; with --remove, take them out", importCommand(title)).element, tokenNote("the role write")));
   /** @type {string[] | undefined} */
   let near;
 

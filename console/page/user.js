@@ -3,7 +3,7 @@ import { counted, failed, h, instant, named, question, segmentLink, table } from
 import { isName } from "./names.js";
 import { pathOf } from "./saved.js";
 
-/** @typedef {{ID: string, segments: {title: string, expiredSegment: number}[]}} User */
+/** @typedef {{ID: string, segments: {title: string, expiredSegment: number}[], suppressedUntil?: number}} User */
 
 // never is the expiry that replies give for a permanent membership.
 const never = 253402300799;
@@ -36,7 +36,8 @@ export function userQuestion(title) {
 }
 
 /** @type {(user: User, title?: string, lead?: string) => Promise<HTMLElement[]>} */
-async function describe({ ID, segments }, title, lead = "") {
+async function describe({ ID, segments, suppressedUntil }, title, lead = "") {
+  if (suppressedUntil) return [h("p", {}, named(ID), ` was erased, and is suppressed ${suppressedUntil === never ? "permanently" : "until " + instant(suppressedUntil)}.`)];
   if (segments.length === 0) return [h("p", {}, named(ID), " is in no segment.")];
   const here = !title ? "" : segments.some((s) => s.title === title) ? ", this one included" : ", and not in this one";
   return [
