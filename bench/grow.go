@@ -39,7 +39,7 @@ func (c *growCommand) define(flags *flag.FlagSet) {
 	definePostgres(flags, &c.nodes)
 	c.defineTurns(flags)
 	c.defineBeside(flags)
-	flags.IntVar(&c.nodes.Nodes, "nodes", local.Nodes, "`nodes` at first: 3, or 1 without the parts snapshots, heal and joins")
+	flags.IntVar(&c.nodes.Nodes, "nodes", local.Nodes, "`nodes` at first: 3, or 1 without the parts snapshots, heal, joins and erase")
 	definePopulation(flags, &c.population, &c.scale)
 	flags.Float64Var(&c.rate, "rate", 5000, "`writes` per second beside the tick and the joins")
 	flags.IntVar(&c.to, "to", 2*local.Nodes, "`nodes` that the cluster grows to")
@@ -47,15 +47,15 @@ func (c *growCommand) define(flags *flag.FlagSet) {
 	flags.StringVar(&c.nodes.Logs, "logs", "", "`directory` that keeps the nodes' logs; it is made, and files in it are appended to")
 	flags.StringVar(&c.parts, "only", "writes,tick,restart,backup,joins", "the `parts` to measure, separated by commas: fill (with memory and the final check; "+
 		"all others but redis imply it), beside (audiences, idle and beside writes), saved (100 audiences, which stay), writes (beside an empty cluster), tick, restart, snapshots (their cost, and restarts after kill -9), "+
-		"heal, backup (and restore), verify (needs --postgres), joins, redis (its restart from an RDB file)")
+		"heal, backup (and restore), verify (needs --postgres), joins, erase (a third of the users), redis (its restart from an RDB file)")
 }
 
 func (c *growCommand) validate() error {
 	if missing := peers.PostgresMissing(); c.nodes.Postgres == "auto" && missing != "" {
 		return fmt.Errorf("--postgres auto: install %s", missing)
 	}
-	if c.nodes.Nodes != local.Nodes && (c.nodes.Nodes != 1 || c.has("snapshots", "heal", "joins")) {
-		return errors.New("--nodes: give 3, or 1 without the parts snapshots, heal and joins")
+	if c.nodes.Nodes != local.Nodes && (c.nodes.Nodes != 1 || c.has("snapshots", "heal", "joins", "erase")) {
+		return errors.New("--nodes: give 3, or 1 without the parts snapshots, heal, joins and erase")
 	}
 	if c.has("verify") && c.nodes.Postgres == "" {
 		return errors.New("--only verify: give --postgres")
@@ -64,7 +64,7 @@ func (c *growCommand) validate() error {
 		return fmt.Errorf("--only redis: install %s", missing)
 	}
 	return errors.Join(
-		c.storeOptions.validate("fill", "beside", "saved", "writes", "tick", "restart", "snapshots", "heal", "backup", "verify", "joins", "redis"), validatePopulation(c.population, c.scale),
+		c.storeOptions.validate("fill", "beside", "saved", "writes", "tick", "restart", "snapshots", "heal", "backup", "verify", "joins", "erase", "redis"), validatePopulation(c.population, c.scale),
 		within("rate", c.rate, 1, rateMax), within("to", c.to, local.Nodes+1, local.NodesMax),
 	)
 }
@@ -107,6 +107,7 @@ func (c *growCommand) run(ctx context.Context, errs io.Writer) (_ report.Report,
 		{"backup", c.measureBackup},
 		{"verify", c.measureVerify},
 		{"joins", c.measureJoins},
+		{"erase", c.measureErasure},
 	} {
 		if c.has(part.name) && ctx.Err() == nil {
 			found.Note(part.measure(ctx, w))

@@ -34,7 +34,7 @@ type watched struct {
 	found   *report.Jobs
 
 	strangers atomic.Int64   // users beyond the population
-	added     []atomic.Int64 // by segment: those of them that stay
+	added     []atomic.Int64 // by segment: those of them that stay, less the erased users
 	renewed   atomic.Int64   // see [watched.openRenewals]
 
 	killed bool                  // a node is down on purpose
