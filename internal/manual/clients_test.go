@@ -1,6 +1,7 @@
 package manual
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"os/exec"
@@ -46,7 +47,7 @@ func (l language) run(t *testing.T, program string, args ...string) string {
 // startCluster builds the program and starts three nodes. It returns its options with the program and the port.
 func startCluster(t *testing.T, o local.Options) (*local.Cluster, local.Options) {
 	t.Parallel()
-	o.Dir, o.Port, o.Postgres = t.TempDir(), takePorts(t), "none"
+	o.Dir, o.Port, o.Postgres = t.TempDir(), takePorts(t), cmp.Or(o.Postgres, "none")
 	o.Program = filepath.Join(o.Dir, "headcount")
 	if said, err := exec.Command("go", "build", "-pgo=off", "-o", o.Program, "headcount").CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v\n%s", err, said)

@@ -1,0 +1,63 @@
+package manual
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"testing"
+
+	"headcount/bench/local"
+	"headcount/internal/testenv"
+	"headcount/pglocal"
+)
+
+// sectionOf returns the examples under a heading of the second level.
+func sectionOf(t *testing.T, page, heading string) []example {
+	_, section, _ := strings.Cut(read(t, page), "\n## "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	steps := examplesIn(section)
+	if len(steps) == 0 {
+		t.Fatalf("%s has no commands under %q", page, heading)
+	}
+	return steps
+}
+
+func TestErasingAndBringingBackASegment(t *testing.T) {
+	needPrograms(t, "bash", "psql", "pg_dump", "pg_restore", "sha256sum")
+	database, err := pglocal.Start(t.Context(), pglocal.Options{Dir: t.TempDir()})
+	if err != nil {
+		testenv.Unavailable(t, err)
+	}
+	t.Cleanup(database.Stop)
+	server, err := url.Parse(database.URL())
+	if err != nil {
+		t.Fatal(err)
+	}
+	server.Path, server.RawQuery = "", ""
+	_, o := startCluster(t, local.Options{Postgres: database.URL()})
+	terminal := openTerminal(t, o.Port)
+	follow := func(steps ...example) {
+		t.Helper()
+		for _, step := range steps {
+			if output, err := terminal.run(step.code); err != nil || !matches(step.output, output) {
+				t.Fatalf("%s\nprinted (error: %v):\n%s\nwant:\n%s", step.code, err, output, step.output)
+			}
+		}
+	}
+	follow(example{output: "…\n", code: fmt.Sprintf(`cd %q; export PATH=$PWD:$PATH HEADCOUNT_POSTGRES_URL=%q; server=%q
+printf 'email\nann@example.com\nBob@Example.com\n' >leavers.csv
+printf '%%s\n' id,segment,expiry {ann,bob}@example.com,buyers,never ann@example.com,optout,never cy,optout,never di,optout,$(($(date +%%s) + 86400)) |
+	headcount import --wait-for-copy -
+headcount saved put reachable 'buyers AND NOT optout'
+`, o.Dir, database.URL(), server)})
+	recovery := sectionOf(t, "docs/RECOVERY.md", "One segment")
+	follow(recovery[0]) // the dump has Ann
+
+	follow(sectionOf(t, "docs/ERASING.md", "From a request to its receipt")...)
+	follow(example{output: "1\n", code: `grep -c $(printf '%s\n' {ann,bob}@example.com | sha256sum | cut -c1-64) receipt.json` + "\n"})
+
+	const rows = `psql -At "$HEADCOUNT_POSTGRES_URL" -c "SELECT * FROM users WHERE id <> 'ed' ORDER BY id"`
+	follow(example{output: "…\nemptied\ncreated\n", code: rows + " >before; headcount empty optout; headcount put ed optout\n"})
+	follow(recovery[1:]...)
+	follow(example{output: "3\n", code: rows + " | diff before -; headcount count optout\n"})
+}
