@@ -56,7 +56,7 @@ headcount saved put reachable 'buyers AND NOT optout'
 	follow(sectionOf(t, "docs/ERASING.md", "From a request to its receipt")...)
 	follow(example{output: "1\n", code: `grep -c $(printf '%s\n' {ann,bob}@example.com | sha256sum | cut -c1-64) receipt.json` + "\n"})
 
-	const rows = `psql -At "$HEADCOUNT_POSTGRES_URL" -c "SELECT * FROM users WHERE id <> 'ed' ORDER BY id"`
+	const rows = `psql -At "$HEADCOUNT_POSTGRES_URL" -c "SELECT id, segment, expired_segment FROM users WHERE id <> 'ed' ORDER BY id"`
 	follow(example{output: "…\nemptied\ncreated\n", code: rows + " >before; headcount empty optout; headcount put ed optout\n"})
 	follow(recovery[1:]...)
 	follow(example{output: "3\n", code: rows + " | diff before -; headcount count optout\n"})
