@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,7 +27,11 @@ func suppression(text string) (time.Duration, error) {
 	case schema.NeverText:
 		return client.Forever, nil
 	}
-	return lengthOf("--suppress", text)
+	length, err := lengthOf("--suppress", text)
+	if err != nil {
+		err = wrongUsage("--suppress %q: write a length of time like 90d, or never for a suppression that never ends", text)
+	}
+	return length, err
 }
 
 func rmCommand() (c *cobra.Command) {
@@ -52,6 +57,9 @@ func rmCommand() (c *cobra.Command) {
 				written, err = headcount.Suppress(ctx, args[0], length)
 			}
 			tellEnded(c, args[0], written.Memberships)
+			if err == nil && length > 0 && length < time.Hour {
+				warn(c, fmt.Sprintf("--suppress %s is only %s: days are written like 90d", suppress, length))
+			}
 			return written.Status, err
 		})
 	c.Flags().StringVar(&suppress, "suppress", "", suppressUsage)
@@ -78,15 +86,19 @@ func tellEnded(c *cobra.Command, id string, memberships *int64) {
 	}
 }
 
-func unsuppressCommand() *cobra.Command {
-	return ask("unsuppress ID", "lift a user's suppression, so that the user can be added again", client.Options{},
+func unsuppressCommand() (c *cobra.Command) {
+	c = ask("unsuppress ID", "lift a user's suppression, so that the user can be added again", client.Options{},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
+			if args[0] == "-" && hasInput(c.InOrStdin()) {
+				return nil, wrongUsage("unsuppress takes one ID and does not read its input, so nothing was lifted")
+			}
 			written, err := headcount.Unsuppress(ctx, args[0])
 			if written.Status == client.Absent {
 				return "was not suppressed", err
 			}
 			return "unsuppressed", err
 		})
+	return c
 }
 
 const eraseHelp = `FILE is read as by headcount import, and needs only a column of IDs. All input is read and checked before anybody is
@@ -106,6 +118,9 @@ func eraseCommand() *cobra.Command {
 			if o.Suppress, err = suppression(suppress); err != nil {
 				return err
 			}
+			if c.Flags().Changed("suppress") && strings.Trim(suppress, "0123456789") == "" {
+				return wrongUsage("--suppress %q has no unit, so nobody was erased: write it like 90d, or never", suppress)
+			}
 			o.Out = c.OutOrStdout()
 			if asJSON {
 				o.Out = c.ErrOrStderr()
@@ -124,7 +139,7 @@ func eraseCommand() *cobra.Command {
 	f.StringVar(&suppress, "suppress", "", suppressUsage)
 	f.BoolVar(&o.WaitForCopy, "wait", false, "end only when PostgreSQL has deleted the users' rows, and fail if one remains")
 	f.BoolVar(&asJSON, "json", false, "print a receipt, which names no user; all else goes to standard error")
-	f.BoolVar(&o.DryRun, "dry-run", false, "read and check everything, show the first IDs, and erase nobody")
+	f.BoolVar(&o.DryRun, "dry-run", false, "read and check the input, show the first IDs, and erase nobody")
 	f.StringVar(&o.Refused, "refused", "", "write the refused records to this `file`, with the reasons")
 	f.StringVar(&flags.columns, "columns", "", "`name` of the column with the IDs, if it is not recognized")
 	flags.defineReading(f)

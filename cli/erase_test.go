@@ -60,6 +60,10 @@ func TestAFileErasesItsUsersOrNobody(t *testing.T) {
 		{name: "a rounded number at the end", text: "id\n" + strings.Repeat("BOB\n", 30_000) + "9.91214E+15\n", refusal: "line 30002"},
 		{name: "a list of removals", text: "id,segment\nBOB,other\n", refusal: "import --remove"},
 		{name: "a change file", text: "id,_fivetran_deleted\nann@example.com,false\nBOB,true\n", refusal: "--where"},
+		{name: "a column that chooses", text: "email,Erase\nann@example.com,no\nBOB,yes\n", refusal: "--where"},
+		{name: "a column of lists", text: "email,list\nBOB,other\n", refusal: "import --remove"},
+		{name: "two columns of IDs", text: "id,email\n7,BOB\n", refusal: "--columns NAME"},
+		{name: "a display name", text: "email\nBob <BOB>\n", refusal: "more than the address"},
 		{name: "only a header", text: "email\n", refusal: "no IDs"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -93,6 +97,10 @@ func TestManyUsersAreErasedOnceEach(t *testing.T) {
 	}
 	if status, said := importText(t, "id\nstays\n"+list.String(), "--segment", "s", "--expires-in", "1d"); status != exitOK {
 		t.Fatal(said)
+	}
+	for _, length := range []string{"", "90"} {
+		status, said := eraseText(t, "id\nstays", "--suppress", length)
+		wantSaid(t, status, said, exitUsage, "no unit")
 	}
 	status, said := eraseText(t, "id\n"+list.String()+list.String()+"u55OO\n", "--wait", "--json")
 	wantSaid(t, status, said, exitOK, `"users":5501,"memberships":5500,"withoutMemberships":1,"excluded":0,"postgres":"off","purgedBy":"`, "warning", `["u55OO"]`)

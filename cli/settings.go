@@ -13,14 +13,17 @@ import (
 	"headcount/config"
 )
 
-func setCommand() *cobra.Command {
+func setCommand() (c *cobra.Command) {
 	var asJSON bool
-	c := ask("set [KEY] [VALUE]", "change a replicated setting on all nodes, or print them", client.Options{},
+	c = ask("set [KEY] [VALUE]", "change a replicated setting on all nodes, or print them", client.Options{},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
 			switch len(args) {
 			case 1:
 				return nil, wrongUsage("VALUE is missing: write it like headcount set cluster.segments_max 20000")
 			case 2:
+				if args[0] == protectedKey {
+					return "set", setProtected(c, headcount, args[1])
+				}
 				return "set", headcount.Set(ctx, args[0], args[1])
 			}
 			status, err := headcount.Cluster(ctx)

@@ -18,11 +18,16 @@ type Titles string
 // Has reports whether a title is in the set.
 func (t Titles) Has(title string) bool { return strings.Contains("\n"+string(t), "\n"+title+"\n") }
 
+// All returns the titles, sorted.
+func (t Titles) All() []string {
+	return strings.FieldsFunc(string(t), func(r rune) bool { return r == '\n' })
+}
+
 // String returns the set as cluster.yml has it.
 func (t Titles) String() string {
-	var quoted []string
-	for line := range strings.Lines(string(t)) {
-		quoted = append(quoted, strconv.Quote(strings.TrimSuffix(line, "\n")))
+	quoted := t.All()
+	for i, title := range quoted {
+		quoted[i] = strconv.Quote(title)
 	}
 	return "[" + strings.Join(quoted, ", ") + "]"
 }

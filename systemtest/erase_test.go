@@ -187,7 +187,7 @@ func TestAProtectedSegmentKeepsItsMembers(t *testing.T) {
 	harness.ParallelLight(t)
 	s := startOptOutSite(t, 3)
 	list := harness.WriteInput(t, "list.csv", "id\nzed\n")
-	s.run("set", "write.protected_segments", "[optout, 'a, b']").Want(t, 0, "set")
+	s.run("set", "write.protected_segments", "[optout, 'a, b']").Want(t, 0, `"a, b" has no members`)
 	for i, line := range []string{
 		"empty optout", "replace optout buyers", "replace buyers optout", "saved sync only-buyers --to optout", "import --replace --segment optout --expires-in never " + list,
 	} {
@@ -200,7 +200,7 @@ func TestAProtectedSegmentKeepsItsMembers(t *testing.T) {
 	s.run("rm", "zed", "optout").Want(t, 0, "deleted")
 	s.awaitNoDraft()
 
-	s.run("set", "write.protected_segments", "[]").Want(t, 0, "set")
+	s.run("set", "write.protected_segments", "[]").Want(t, 0, `"optout" is no longer protected`)
 	s.run("saved", "sync", "reachable", "--to", "vip", "--require-exclusions").Want(t, 0, "2 now")
 	harness.Command(t, "empty", "optout", "--url", s.Nodes[2].Base).Want(t, 0, `the saved audience "reachable" excludes "optout"`)
 	s.run("saved", "sync", "reachable", "--to", "vip", "--require-exclusions").Want(t, 1, `excludes the segment "optout", which has no members`)

@@ -49,7 +49,7 @@ func suppressionText(d time.Duration) string {
 	case client.Forever:
 		return "permanently"
 	}
-	return "for " + instant.FormatLength(int64(d/time.Second))
+	return "for at least " + instant.FormatLength(int64(d/time.Second))
 }
 
 // count adds one user to the receipt. The caller holds mu.

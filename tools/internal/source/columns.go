@@ -2,6 +2,7 @@ package source
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -137,10 +138,24 @@ func (f *File) findColumns(names []string) (layout, error) {
 		case names[at[r]] == name:
 			twice = fmt.Errorf("the column %q is there twice, and both may be the %s: rename one of them", name, r)
 		default:
-			twice = fmt.Errorf("the columns %q and %q may both be the %s: say which is with --columns ID,SEGMENT,EXPIRY", names[at[r]], name, r)
+			twice = fmt.Errorf("the columns %q and %q may both be the %s: say which is with %s", names[at[r]], name, r, f.columnsUsage())
 		}
 	}
 	return at, twice
+}
+
+// The names of further columns that choose among the records of a list of leavers, and among their memberships.
+var (
+	namesChoice = regexp.MustCompile(`^(is|to|should)?(erase|delete|remove|forget|keep)d?$`)
+	namesGroup  = regexp.MustCompile(`^(list|audience|segment)s?(id|name)?$`)
+)
+
+// columnsUsage shows how --columns is written for the file.
+func (f *File) columnsUsage() string {
+	if f.IDsOnly {
+		return "--columns NAME"
+	}
+	return "--columns ID,SEGMENT,EXPIRY"
 }
 
 // checkMeantForAll refuses a column that singles out records or memberships, in a file all of whose users are to go.
@@ -148,9 +163,9 @@ func (f *File) checkMeantForAll(column string, r role, hasRole bool) error {
 	const goOn = "choose records with --where, or name the column of the IDs with --columns if you mean all"
 	switch {
 	case !f.IDsOnly && !f.Remove, len(f.Columns) > 0, slices.Contains(f.whereColumns(), column):
-	case hasRole && r == roleRemove, isMarkColumn(column):
+	case hasRole && r == roleRemove, isMarkColumn(column), namesChoice.MatchString(plainName(column)):
 		return fmt.Errorf("the column %q seems to mark some records, but the users of all would go: use import --remove-if, %s", column, goOn)
-	case hasRole && r == roleSegment && f.IDsOnly:
+	case f.IDsOnly && (hasRole && r == roleSegment || namesGroup.MatchString(plainName(column))):
 		return fmt.Errorf("the column %q names segments, but the users would be erased from all: use import --remove, %s", column, goOn)
 	}
 	return nil
@@ -193,7 +208,7 @@ func (f *File) layoutOf(names []string) (layout, error) {
 		return at, err
 	}
 	if missing := f.lacking(names, at); missing != "" {
-		return at, fmt.Errorf("there is no column %s among %.200q: say which is which with --columns ID,SEGMENT,EXPIRY", missing, names)
+		return at, fmt.Errorf("there is no column %s among %.200q: say which is which with %s", missing, names, f.columnsUsage())
 	}
 	f.took(names, at)
 	return at, nil

@@ -100,7 +100,7 @@ func (f *File) noHeader(h header) error {
 	if h.at.found() == 0 && slices.ContainsFunc(h.names, f.isData) {
 		return fmt.Errorf("line %d is data, not the names of the columns: %s. Name them in their order, like --header id,segment,expired_segment, or in a line above", h.line, shown)
 	}
-	return fmt.Errorf("there is no column %s in line %d: %s. Say which is which with --columns ID,SEGMENT,EXPIRY; if that line is data, name all columns in their order with --header", f.lacking(h.names, h.at), h.line, shown)
+	return fmt.Errorf("there is no column %s in line %d: %s. Say which is which with %s; if that line is data, name all columns in their order with --header", f.lacking(h.names, h.at), h.line, shown, f.columnsUsage())
 }
 
 // isData reports whether a field is an instant or a number, which no column is called.
