@@ -39,7 +39,8 @@ func emptyCommand() (c *cobra.Command) {
 
 // usesOf says what depends on a segment, as far as the token may read that.
 func usesOf(ctx context.Context, headcount *client.Client, title string) (uses []string) {
-	if count, err := headcount.Count(ctx, title, client.Linearizable()); err != nil || count == 0 {
+	first, _ := headcount.Counts(ctx, client.Prefix(title), client.Limit(1), client.Linearizable()) // unlike Count, it does not warn
+	if len(first) == 0 || first[0].Title != title {
 		return nil // the token lacks the role read, the emptying will fail too, or there is nothing to lose
 	}
 	audiences, _ := headcount.SavedAudiences(ctx, client.Linearizable()) // a warning must not make the command fail

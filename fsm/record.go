@@ -111,6 +111,7 @@ func (o Op) IsPut() bool { return o == OpPut || o == OpPutRounded }
 
 func (o Op) hasUser() bool { return o <= OpSuppress || o == OpPutRounded || o == OpUnsuppress }
 func (o Op) hasHash() bool { return o == OpLoadMember || o == OpLoadSuppression || o == OpLoadLifted }
+
 func (o Op) hasSegment() bool {
 	const without = 1<<OpErase | 1<<OpSuppress | 1<<OpLoadSuppression | 1<<OpBeginUpload | 1<<OpEndUpload | 1<<OpUnsuppress | 1<<OpLoadLifted
 	return uint32(without)>>o&1 == 0
