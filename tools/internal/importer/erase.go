@@ -68,6 +68,7 @@ func Erase(ctx context.Context, o EraseOptions) (_ *Receipt, err error) {
 	if o.WaitForCopy {
 		err = e.awaitRows(ctx)
 	}
+	_ = e.headcount.Settle(ctx) // or a request that was given up could erase what is added next; all are erased even if it is interrupted
 	return &e.receipt, err
 }
 
@@ -120,7 +121,6 @@ func (e *eraser) eraseAll(ctx context.Context) error {
 	e.receipt.ErasedAt, e.receipt.IDsSHA256 = time.Now().UTC().Truncate(time.Second), hex.EncodeToString(e.users.digest.Sum(nil))
 	e.receipt.Suppressed, e.receipt.Postgres = suppressionText(e.suppress), RowsUnchecked
 	e.tellErased(time.Since(began))
-	_ = e.headcount.Settle(ctx) // or a request that was given up could erase what is added next; all are erased even if it is interrupted
 	return nil
 }
 
