@@ -141,7 +141,7 @@ func testRequests(t *testing.T, base string) {
 	}
 	defer conn.Close()
 	fmt.Fprint(conn, "DELETE /users/u1 HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n")
-	if got, err := io.ReadAll(conn); !bytes.Contains(got, []byte(`{"status":"erased"}`)) {
+	if got, err := io.ReadAll(conn); !bytes.Contains(got, []byte(`{"status":"erased",`)) {
 		t.Errorf("a DELETE with an empty body in chunks: %s, %v", got, err)
 	}
 }
