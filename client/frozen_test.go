@@ -38,6 +38,8 @@ func newFreezable(t *testing.T, onWork func(*freezable)) *freezable {
 			<-ended
 		case r.URL.Path == "/cluster/resync":
 			io.WriteString(w, `{"step":"done"}`)
+		case r.Method == http.MethodDelete && r.URL.Path == "/users":
+			io.WriteString(w, `{"users":[{}]}`)
 		default:
 			io.WriteString(w, "null\n")
 		}
@@ -88,7 +90,7 @@ func callMethod(ctx context.Context, c *client.Client, name string) error {
 func TestNoCallIsDefeatedByAFrozenNode(t *testing.T) {
 	testenv.Timed(t)
 	repeatable := []string{"Put", "PutAll", "Replace", "BeginUpload"}
-	others := []string{"Write", "WriteAll", "Delete", "Erase", "Suppress", "Empty", "Join", "Leave", "Drain", "Undrain", "Set", "Split", "Dismiss", "Resync", "PlanResync", "SaveAudience", "DeleteAudience", "Watch", "Unwatch"}
+	others := []string{"Write", "WriteAll", "Delete", "Erase", "EraseAll", "Suppress", "Unsuppress", "Empty", "Join", "Leave", "Drain", "Undrain", "Set", "Split", "Dismiss", "Resync", "PlanResync", "SaveAudience", "DeleteAudience", "Watch", "Unwatch"}
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	for method := range reflect.TypeFor[*client.Client]().Methods() {
