@@ -42,6 +42,8 @@ func TestNoCommandIsDefeatedByAFrozenNode(t *testing.T) {
 		{
 			{"put u9 f", 0, "created"},
 			{"rm u3", 0, "erased"},
+			{"erase " + harness.WriteInput(t, "leavers.csv", "id\nu8\n"), 0, "erased 1 user"},
+			{"unsuppress u7", 0, "was not suppressed"},
 			{"empty d", 0, "emptied"},
 			{"replace g e", 0, "replaced"},
 			{"count a", 0, "2"},
