@@ -14,7 +14,6 @@ import (
 	"golang.org/x/term"
 
 	"headcount/client"
-	"headcount/config"
 	"headcount/internal/audience"
 )
 
@@ -78,34 +77,4 @@ func confirmed(c *cobra.Command, question string) bool {
 	case <-c.Context().Done():
 		return false
 	}
-}
-
-const protectedKey = "write.protected_segments"
-
-// setProtected changes that setting, and warns of what a typing error would do.
-func setProtected(c *cobra.Command, headcount *client.Client, value string) error {
-	ctx := c.Context()
-	status, _ := headcount.Cluster(ctx) // a warning must not make the command fail
-	if err := headcount.Set(ctx, protectedKey, value); err != nil {
-		return err
-	}
-	now := protectedIn(value)
-	for _, title := range protectedIn(status.Settings[protectedKey]) {
-		if !slices.Contains(now, title) {
-			warn(c, fmt.Sprintf("%q is no longer protected", title))
-		}
-	}
-	for _, title := range now {
-		_, _ = headcount.Count(ctx, title) // the node warns of a title without members
-	}
-	return nil
-}
-
-// protectedIn returns the titles in a value of that setting, or none if it is invalid.
-func protectedIn(value string) []string {
-	c, err := config.DefaultWith(protectedKey, value)
-	if err != nil {
-		return nil
-	}
-	return c.Write.ProtectedSegments.All()
 }

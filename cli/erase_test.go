@@ -1,27 +1,12 @@
 package cli
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"unicode/utf16"
 )
-
-// eraseText erases the users of a file with this text, and returns the exit status and all that was printed.
-func eraseText(t *testing.T, text string, args ...string) (status int, said string) {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "input")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	var out bytes.Buffer
-	status = Main(t.Context(), append([]string{"erase", path}, args...), &out, &out)
-	return status, out.String()
-}
 
 func inUTF16(text string) string {
 	encoded, _ := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune(text))) // a slice of numbers cannot fail
@@ -71,8 +56,8 @@ func TestAFileErasesItsUsersOrNobody(t *testing.T) {
 				t.Fatal(said)
 			}
 			args := strings.Fields(c.args)
-			dry, _ := eraseText(t, long(c.text), append(args, "--dry-run")...)
-			status, said := eraseText(t, long(c.text), args...)
+			dry, _ := runOnText(t, "erase", long(c.text), append(args, "--dry-run")...)
+			status, said := runOnText(t, "erase", long(c.text), args...)
 			if dry != status {
 				t.Errorf("the dry run has the status %d", dry)
 			}
@@ -99,10 +84,10 @@ func TestManyUsersAreErasedOnceEach(t *testing.T) {
 		t.Fatal(said)
 	}
 	for _, length := range []string{"", "90"} {
-		status, said := eraseText(t, "id\nstays", "--suppress", length)
+		status, said := runOnText(t, "erase", "id\nstays", "--suppress", length)
 		wantSaid(t, status, said, exitUsage, "no unit")
 	}
-	status, said := eraseText(t, "id\n"+list.String()+list.String()+"u55OO\n", "--wait", "--json")
+	status, said := runOnText(t, "erase", "id\n"+list.String()+list.String()+"u55OO\n", "--wait", "--json")
 	wantSaid(t, status, said, exitOK, `"users":5501,"memberships":5500,"withoutMemberships":1,"excluded":0,"postgres":"off","purgedBy":"`, "warning", `["u55OO"]`)
 	node.wantMembers(t, members{"s": "stays"})
 }

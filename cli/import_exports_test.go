@@ -47,12 +47,18 @@ func (n emptyNode) takeCounts(t *testing.T) map[string]uint64 {
 // importText imports a file with this text, and returns the exit status and all that was printed.
 func importText(t *testing.T, text string, args ...string) (status int, said string) {
 	t.Helper()
+	return runOnText(t, "import", text, args...)
+}
+
+// runOnText is importText for any command that takes a file.
+func runOnText(t *testing.T, command, text string, args ...string) (status int, said string) {
+	t.Helper()
 	path := filepath.Join(t.TempDir(), "input")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	status = Main(t.Context(), append([]string{"import", path}, args...), &out, &out)
+	status = Main(t.Context(), append([]string{command, path}, args...), &out, &out)
 	return status, out.String()
 }
 

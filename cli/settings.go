@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -39,6 +40,36 @@ func setCommand() (c *cobra.Command) {
 		})
 	c.Flags().BoolVar(&asJSON, "json", false, "print the settings as an object")
 	return c
+}
+
+const protectedKey = "write.protected_segments"
+
+// setProtected changes that setting, and warns of what a typing error would do.
+func setProtected(c *cobra.Command, headcount *client.Client, value string) error {
+	ctx := c.Context()
+	status, _ := headcount.Cluster(ctx) // a warning must not make the command fail
+	if err := headcount.Set(ctx, protectedKey, value); err != nil {
+		return err
+	}
+	now := protectedIn(value)
+	for _, title := range protectedIn(status.Settings[protectedKey]) {
+		if !slices.Contains(now, title) {
+			warn(c, fmt.Sprintf("%q is not in the new list, so it is not protected", title))
+		}
+	}
+	for _, title := range now {
+		_, _ = headcount.Count(ctx, title) // the node warns of a title without members
+	}
+	return nil
+}
+
+// protectedIn returns the titles in a value of that setting, or none if it is invalid.
+func protectedIn(value string) []string {
+	c, err := config.DefaultWith(protectedKey, value)
+	if err != nil {
+		return nil
+	}
+	return c.Write.ProtectedSegments.All()
 }
 
 // fileSettings returns what is replicated of the file of a node that copies to PostgreSQL, or does not.

@@ -14,7 +14,7 @@ type Ended struct {
 func (m *Machine) NoteExcluded(isExcluded func(title string) bool) { m.isExcluded = isExcluded }
 
 // Ended returns one for each record of a batch that has the status [Erased], in their order. It returns nil if this replica
-// has not applied the batch itself, or if the batch is no longer the last of its origin.
+// has not applied the batch itself, or if the batch is not the last of its origin.
 func (m *Machine) Ended(b Batch) []Ended {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

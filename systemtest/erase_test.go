@@ -200,7 +200,7 @@ func TestAProtectedSegmentKeepsItsMembers(t *testing.T) {
 	s.run("rm", "zed", "optout").Want(t, 0, "deleted")
 	s.awaitNoDraft()
 
-	s.run("set", "write.protected_segments", "[]").Want(t, 0, `"optout" is no longer protected`)
+	s.run("set", "write.protected_segments", "[]").Want(t, 0, `"optout" is not in the new list`)
 	s.run("saved", "sync", "reachable", "--to", "vip", "--require-exclusions").Want(t, 0, "2 now")
 	harness.Command(t, "empty", "optout", "--url", s.Nodes[2].Base).Want(t, 0, `the saved audience "reachable" excludes "optout"`)
 	s.run("saved", "sync", "reachable", "--to", "vip", "--require-exclusions").Want(t, 1, `excludes the segment "optout", which has no members`)
