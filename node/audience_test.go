@@ -208,12 +208,12 @@ func TestABusyReplicaIsBusyThroughAnotherNode(t *testing.T) {
 	defer others.Wait()
 	defer leave()
 	answer := holders[0].reader.Handlers()[peers.KindAudience]
-	for range 64 {
+	for range 2 * 96 { // with the reserve for quick ones
 		others.Go(func() { _, _ = answer(ctx, []byte(`{"Question":{"Expr":"a"}}`)) })
 	}
-	awaitScans(t, holders[0], "audiences_in_progress 64")
+	awaitScans(t, holders[0], "audiences_in_progress 192")
 	_, err := empty.Audience(t.Context(), Read{}, parse(t, "a"), 0, false)
-	wantBusy(t, err, "64 overlaps and audiences")
+	wantBusy(t, err, "96 overlaps and audiences")
 	awaitScans(t, empty, `audiences_total{outcome="disturbed"} 1`)
 }
 

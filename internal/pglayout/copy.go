@@ -28,9 +28,9 @@ type Position struct {
 	Done     uint64    // it has everything up to here
 	Begun    uint64    // and nothing after this, but for later expiries of unexpired rows
 	Through  uint64    `json:",omitempty"` // it has all but the segments Held up to here, if this is after Done
-	Held     []string  `json:"-"`
-	Moved    time.Time `json:"-"` // by the last flush, which may have been a piece of an entry
-	Resynced uint64    `json:"-"` // see [SQLNoteResync]
+	Held     []string  `json:"-" codec:"-"`
+	Moved    time.Time `json:"-" codec:"-"` // by the last flush, which may have been a piece of an entry
+	Resynced uint64    `json:"-" codec:"-"` // see [SQLNoteResync]
 }
 
 // Reached returns the index up to which the snapshot has the segments that are not held.

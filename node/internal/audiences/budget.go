@@ -3,8 +3,8 @@ package audiences
 import "time"
 
 const (
-	// Passes take one part in shareUsual of a processor. If the counts would get older than intervalWanted so, they take
-	// up to one part in shareMax.
+	// Passes take one part in shareUsual of a processor on their busiest node. If the counts would get older than
+	// intervalWanted so, they take up to one part in shareMax.
 	shareUsual     = 50
 	shareMax       = 10
 	intervalMin    = time.Second

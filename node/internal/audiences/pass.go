@@ -53,8 +53,9 @@ func (c *counter) passIfDue(ctx context.Context, catalog *saved.Catalog) error {
 		c.passes = read.NewPasses(catalog)
 	}
 	counts, worked, err := c.reader.Pass(ctx, c.passes, now)
-	c.worked.Add(int64(worked))
-	if c.budget, c.failed = c.budget.after(began, worked), err != nil; c.failed {
+	c.worked.Add(int64(worked.All))
+	c.budget, c.failed = c.budget.after(began, worked.Busiest), err != nil
+	if c.failed {
 		return err
 	}
 	c.latest.Store(c.latest.Load().with(now, counts))

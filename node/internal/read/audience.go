@@ -5,6 +5,9 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"github.com/hashicorp/go-msgpack/v2/codec"
+
+	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/audience"
 	"headcount/node/internal/fault"
@@ -67,6 +70,13 @@ func (q audienceOf) isQuick(m *fsm.Machine) bool {
 	return len(q.Expr.Titles) == 0 || m.IsQuickAudience(q.Expr)
 }
 
+func (q audienceOf) weight(s cluster.Settings) int64 {
+	if q.Rank {
+		return weightOfAllTitles(s)
+	}
+	return 1
+}
+
 // audienceText is an [audienceOf] between nodes. The expression travels as text, so that the parser's checks
 // and limits hold for what another node sends.
 type audienceText struct {
@@ -84,6 +94,24 @@ func (q *audienceOf) UnmarshalJSON(data []byte) error {
 	if err := json.Unmarshal(data, &text); err != nil {
 		return err
 	}
+	return q.parse(text)
+}
+
+// CodecEncodeSelf implements [codec.Selfer].
+func (q *audienceOf) CodecEncodeSelf(e *codec.Encoder) {
+	e.MustEncode(audienceText{q.Expr.String(), q.Now, q.At, q.Rank})
+}
+
+// CodecDecodeSelf implements [codec.Selfer], whose caller turns a panic into an error.
+func (q *audienceOf) CodecDecodeSelf(d *codec.Decoder) {
+	var text audienceText
+	d.MustDecode(&text)
+	if err := q.parse(text); err != nil {
+		panic(err)
+	}
+}
+
+func (q *audienceOf) parse(text audienceText) error {
 	e, err := audience.Parse(text.Expr)
 	if err != nil {
 		return fmt.Errorf("reading the audience: %w", err)

@@ -74,7 +74,17 @@ func (f *frozenShards) take(c *core, least floor) (cluster.State, error) {
 	for number := range c.Established() {
 		needed[number] = max(needed[number], 1)
 	}
-	err := freezeQuery.askAll(context.Background(), c, needed, f.backup, func(node string) { f.at = append(f.at, node) })
+	if err := c.inFlux(needed); err != nil {
+		return cluster.State{}, err
+	}
+	// One after the other: a request that another's failure cancels could leave its shard frozen.
+	err := c.cover(needed, func(s *shards.Shard) (stamp, error) {
+		reply, err := freezeQuery.ask(context.Background(), f.reader, s, needed.of(s), f.backup)
+		if err == nil {
+			f.at = append(f.at, reply.Answer)
+		}
+		return reply.Stamp, err
+	})
 	document := *c.Document
 	document.Preparing = nil
 	if document.IsPlaced() {

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"math"
 
+	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/compare"
 	"headcount/node/internal/fault"
@@ -33,6 +34,9 @@ func (q censusOf) cursor(shard uint32) uint64 {
 	}
 	return 0
 }
+
+// weight allows for the users in [fsm.Settled.Written].
+func (censusOf) weight(s cluster.Settings) int64 { return weightOfAllTitles(s) + 16 }
 
 type settled struct {
 	fsm.Settled

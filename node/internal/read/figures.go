@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"headcount/cluster"
 	"headcount/internal/listing"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
@@ -20,6 +21,9 @@ type figuresOf struct {
 	Now, By int64 // By is 0 if Live and Expiring are not needed
 	Ticks   []int64
 }
+
+// weight allows for the request too, which has the titles.
+func (q figuresOf) weight(cluster.Settings) int64 { return 1 + int64(len(q.Titles))/8192 }
 
 // figures has a number for each title in each of its lists.
 type figures struct {

@@ -3,6 +3,7 @@ package read
 import (
 	"context"
 
+	"headcount/cluster"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
 )
@@ -21,7 +22,12 @@ type outlook struct {
 	Instants []int64
 }
 
-var countsAtQuery = query[[2]int64, []SegmentCount]{peers.KindCountsAt, peers.AttemptTimeout, func(_ context.Context, _ *Reader, r *replica.Replica, nowAndThen [2]int64) (all []SegmentCount, _ error) {
+// countsAtOf is now and a later instant, in Unix seconds.
+type countsAtOf [2]int64
+
+func (countsAtOf) weight(s cluster.Settings) int64 { return weightOfAllTitles(s) }
+
+var countsAtQuery = query[countsAtOf, []SegmentCount]{peers.KindCountsAt, peers.AttemptTimeout, func(_ context.Context, _ *Reader, r *replica.Replica, nowAndThen countsAtOf) (all []SegmentCount, _ error) {
 	r.Machine.CountsAt(nowAndThen[0], nowAndThen[1], func(title string, count int64) { all = append(all, SegmentCount{title, count}) })
 	return all, nil
 }}
@@ -36,7 +42,7 @@ var forecastQuery = query[outlook, []int64]{peers.KindForecast, peers.AttemptTim
 func (rd *Reader) CountsAt(r Freshness, at int64) (*CountsView, error) {
 	return fresh(rd, r, func(c *core, least floor) (*CountsView, error) {
 		v, sums := new(CountsView), make(map[string]int64)
-		err := countsAtQuery.askAll(context.Background(), c, least, [2]int64{rd.Clock.Now(), at}, func(all []SegmentCount) {
+		err := countsAtQuery.askAll(context.Background(), c, least, countsAtOf{rd.Clock.Now(), at}, func(all []SegmentCount) {
 			for _, s := range all {
 				sums[s.Title] += s.UsersCount
 			}

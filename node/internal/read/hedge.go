@@ -3,13 +3,8 @@ package read
 import (
 	"context"
 	"iter"
-	"slices"
 	"sync/atomic"
 	"time"
-
-	"headcount/node/internal/peers"
-	"headcount/node/internal/shards"
-	"headcount/transport"
 )
 
 const (
@@ -20,34 +15,8 @@ const (
 	hedgesSavedMax = 100
 )
 
-// A replica answers such a request, and scans so many memberships, well within hedgeAfter.
-const (
-	cheapRequestBytes = 64 << 10
-	cheapScanMax      = 100_000
-)
-
-var cheapKinds = []transport.Kind{
-	peers.KindUser, peers.KindUsers, peers.KindHoldings, peers.KindCountsAt, peers.KindForecast,
-	peers.KindHistory, peers.KindSavedHistory, peers.KindTicks, peers.KindFigures,
-}
-
-// isCheap reports whether a question is answered at once, and leaves nothing behind, so that two replicas may be asked.
-func (k query[Q, A]) isCheap(rd *Reader, s *shards.Shard, q Q) bool {
-	heavy, isScan := any(q).(scan)
-	if !isScan {
-		return slices.Contains(cheapKinds, k.kind)
-	}
-	counts, titles := s.Counts(), heavy.scanned()
-	if counts == nil || len(titles) == 0 {
-		return false
-	}
-	var memberships int64
-	for _, title := range titles {
-		count, _ := counts.Count(rd.Clock.Now(), []byte(title))
-		memberships += count
-	}
-	return memberships <= cheapScanMax
-}
+// cheapRequestBytes is the largest request that a replica answers well within hedgeAfter.
+const cheapRequestBytes = 64 << 10
 
 // hedgeBudget bounds the share of the reads that are hedged. The zero value is full.
 type hedgeBudget struct {

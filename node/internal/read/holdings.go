@@ -5,12 +5,11 @@ import (
 	"errors"
 	"slices"
 
-	"golang.org/x/sync/errgroup"
-
 	"headcount/fsm"
 	"headcount/internal/audience"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
+	"headcount/node/internal/shards"
 )
 
 // holdingsOf has the arguments of [fsm.Machine.Holdings].
@@ -49,24 +48,13 @@ func (rd *Reader) holdings(ctx context.Context, r Freshness, ids [][]byte, q hol
 			positions[number] = append(positions[number], position)
 		}
 		held := audience.NewHoldings(len(ids), len(q.Titles))
-		var asking errgroup.Group
-		for number, s := range c.Shards {
-			if len(positions[number]) == 0 {
-				continue
+		return held, c.askHolders(ctx, r, least, positions, func(ctx context.Context, s *shards.Shard, index uint64) error {
+			reply, err := holdingsQuery.ask(ctx, rd, s, index, holdingsOf{q.At, q.Horizon, hashes[s.Number], q.Titles})
+			if err != nil {
+				return err
 			}
-			asking.Go(func() error {
-				index, err := rd.awaitFresh(ctx, s, r, least.of(s))
-				if err != nil {
-					return err
-				}
-				reply, err := holdingsQuery.ask(ctx, rd, s, index, holdingsOf{q.At, q.Horizon, hashes[number], q.Titles})
-				if err != nil {
-					return err
-				}
-				return scatter(held, positions[number], reply.Answer)
-			})
-		}
-		return held, asking.Wait()
+			return scatter(held, positions[s.Number], reply.Answer)
+		})
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"headcount/fsm"
@@ -58,7 +59,7 @@ type usersOf struct {
 }
 
 // usersQuery answers for the first users only, as many as fit into lookupPartBytes, and for at least one.
-var usersQuery = query[usersOf, [][]fsm.Membership]{peers.KindUsers, lookupTimeout, func(ctx context.Context, rd *Reader, r *replica.Replica, q usersOf) (users [][]fsm.Membership, _ error) {
+var usersQuery = query[usersOf, userRows]{peers.KindUsers, lookupTimeout, func(ctx context.Context, rd *Reader, r *replica.Replica, q usersOf) (users userRows, _ error) {
 	room := lookupPartBytes
 	for _, id := range q.IDs {
 		all, err := userQuery.answer(ctx, rd, r, id)
@@ -120,34 +121,51 @@ func (rd *Reader) Users(ctx context.Context, r Freshness, ids [][]byte, prefix s
 			number := c.holder(c.ShardOf(id), least).Number
 			asked[number], places[number] = append(asked[number], id), append(places[number], place)
 		}
-		indexes, failures := make([]uint64, len(c.Shards)), make([]error, len(c.Shards))
-		var waiting sync.WaitGroup
-		for number, s := range c.Shards {
-			if len(asked[number]) > 0 {
-				waiting.Go(func() { indexes[number], failures[number] = rd.awaitFresh(ctx, s, r, least.of(s)) })
-			}
-		}
-		waiting.Wait()
-		if err := cmp.Or(failures...); err != nil {
-			return nil, err
-		}
-		users, room := make([][]fsm.Membership, len(ids)), lookupMembershipsMax
-		for number, s := range c.Shards {
-			for done := 0; done < len(asked[number]); {
-				found, err := rd.usersAt(ctx, s, indexes[number], usersOf{asked[number][done:], prefix})
+		users := make([][]fsm.Membership, len(ids))
+		var memberships atomic.Int64
+		err := c.askHolders(ctx, r, least, places, func(ctx context.Context, s *shards.Shard, index uint64) error {
+			for done := 0; done < len(asked[s.Number]); {
+				found, err := rd.usersAt(ctx, s, index, usersOf{asked[s.Number][done:], prefix})
 				if err != nil {
-					return nil, err
+					return err
 				}
 				for _, held := range found {
-					users[places[number][done]], room = r.wanted(held), room-len(held)
+					if memberships.Add(int64(len(held))) > lookupMembershipsMax {
+						return &fault.Invalid{Reason: fmt.Sprintf("these users have more than %d memberships together: look up fewer users at once", lookupMembershipsMax)}
+					}
+					users[places[s.Number][done]] = r.wanted(held)
 					done++
 				}
-				if room < 0 {
-					return nil, &fault.Invalid{Reason: fmt.Sprintf("these users have more than %d memberships together: look up fewer users at once", lookupMembershipsMax)}
-				}
 			}
+			return nil
+		})
+		if err != nil {
+			return nil, err
 		}
 		return users, nil
+	})
+}
+
+// askHolders waits until the shards that have users are fresh enough, and then asks them concurrently, each with the index
+// that its answer must include. users is by shard.
+func (c *core) askHolders(ctx context.Context, r Freshness, least floor, users [][]int, ask func(context.Context, *shards.Shard, uint64) error) error {
+	holders := slices.DeleteFunc(slices.Clone(c.Shards), func(s *shards.Shard) bool { return len(users[s.Number]) == 0 })
+	indexes, failures := make([]uint64, len(c.Shards)), make([]error, len(c.Shards))
+	var waiting sync.WaitGroup
+	for _, s := range holders {
+		await := func() { indexes[s.Number], failures[s.Number] = c.reader.awaitFresh(ctx, s, r, least.of(s)) }
+		if r.isLocal() { // it waits for nothing
+			await()
+		} else {
+			waiting.Go(await)
+		}
+	}
+	waiting.Wait()
+	if err := cmp.Or(failures...); err != nil {
+		return err
+	}
+	return c.reader.briefRequests.each(ctx, holders, 1, func(ctx context.Context, s *shards.Shard) error {
+		return ask(ctx, s, indexes[s.Number])
 	})
 }
 

@@ -1,11 +1,8 @@
 package read
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/gob"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,7 +17,7 @@ import (
 	"headcount/transport"
 )
 
-// query is a read that takes a replica: this node's, or else another's. Q travels as JSON, and A as JSON or gob.
+// query is a read that takes a replica: this node's, or else another's. Q and A travel as [formatsOf] says.
 type query[Q, A any] struct {
 	kind    transport.Kind
 	timeout time.Duration // for one other node
@@ -42,25 +39,17 @@ type queryRequest[Q any] struct {
 	Shard    uint32
 	Index    uint64 // that the answer must include
 	Question Q
+
+	// Follower is a node that is asked before the leader. It waits for Index only as long as Patience says.
+	Follower string        `json:",omitempty"`
+	Patience time.Duration `json:",omitempty"`
+	// OnlyQuick says that the read has a place in the reserve of the asker's [ScanQueue].
+	OnlyQuick bool `json:",omitempty"`
 }
 
 type queryReply[A any] struct {
 	Stamp  stamp
 	Answer A
-}
-
-// askAll asks shards that hold every user once, one after the other. titles are those of [core.cover].
-func (k query[Q, A]) askAll(ctx context.Context, c *core, least floor, q Q, add func(A), titles ...string) error {
-	if err := c.inFlux(least, titles...); err != nil {
-		return err
-	}
-	return c.cover(least, func(s *shards.Shard) (stamp, error) {
-		reply, err := k.ask(ctx, c.reader, s, least.of(s), q)
-		if err == nil {
-			add(reply.Answer)
-		}
-		return reply.Stamp, err
-	}, titles...)
 }
 
 // busyMark begins the text of a *Busy between nodes, where errors travel as text.
@@ -84,13 +73,22 @@ func (k query[Q, A]) ask(ctx context.Context, rd *Reader, s *shards.Shard, index
 			return reply, err
 		}
 	}
-	request, err := json.Marshal(queryRequest[Q]{s.Number, index, q})
+	return k.askOthers(ctx, rd, s, queryRequest[Q]{Shard: s.Number, Index: index, Question: q, OnlyQuick: isOnlyQuick(ctx)})
+}
+
+func (k query[Q, A]) askOthers(ctx context.Context, rd *Reader, s *shards.Shard, request queryRequest[Q]) (reply queryReply[A], _ error) {
+	cost := k.costOf(rd, s, request.Question)
+	chosen := rd.choose(s, cost)
+	defer chosen.done()
+	requests, replies := formatsOf(k.kind, rd.Document.Newest().Version >= peers.VersionPackedReads)
+	request.Follower, request.Patience = chosen.follower, chosen.patience
+	encoded, err := requests.marshal(&request)
 	if err != nil {
 		return reply, err
 	}
-	others := s.Others()
+	others := chosen.nodes
 	var late <-chan time.Time
-	if len(others) > 1 && len(request) <= cheapRequestBytes && k.isCheap(rd, s, q) {
+	if len(others) > 1 && len(encoded) <= cheapRequestBytes && cost == cheap {
 		ticker := time.NewTicker(hedgeAfter + rd.Peers.RoundTrip(others[1]))
 		defer ticker.Stop()
 		late = ticker.C
@@ -98,7 +96,7 @@ func (k query[Q, A]) ask(ctx context.Context, rd *Reader, s *shards.Shard, index
 	call := func(ctx context.Context, id string) ([]byte, error) {
 		ctx, cancel := context.WithTimeout(ctx, k.timeout)
 		defer cancel()
-		return rd.Peers.Call(ctx, id, k.kind, slices.Clip(request))
+		return rd.Peers.Call(ctx, id, k.kind, slices.Clip(encoded))
 	}
 	var failures []string
 	busy := false
@@ -108,7 +106,8 @@ func (k query[Q, A]) ask(ctx context.Context, rd *Reader, s *shards.Shard, index
 			if a.overtook {
 				rd.Peers.NoteLate(others[0])
 			}
-			return k.decode(a.reply)
+			err := replies.unmarshal(a.reply, &reply)
+			return reply, err
 		case ctx.Err() != nil:
 			return reply, ctx.Err()
 		case a.err.Error() == errInFlux.Reason:
@@ -156,7 +155,8 @@ func (k query[Q, A]) askReplica(ctx context.Context, rd *Reader, r *replica.Repl
 func (k query[Q, A]) handler(rd *Reader) transport.Handler {
 	return func(ctx context.Context, payload []byte) ([]byte, error) {
 		var request queryRequest[Q]
-		if err := json.Unmarshal(payload, &request); err != nil {
+		requests, replies := formatsOf(k.kind, isPacked(payload))
+		if err := requests.unmarshal(payload, &request); err != nil {
 			return nil, err
 		}
 		ctx, cancel := context.WithTimeout(ctx, k.timeout)
@@ -165,37 +165,33 @@ func (k query[Q, A]) handler(rd *Reader) transport.Handler {
 		if err != nil {
 			return nil, err
 		}
-		reaching, stop := context.WithTimeout(ctx, readTimeout) // then another replica has a chance
-		defer stop()
-		if err := r.Machine.WaitIndex(reaching, request.Index); err != nil {
-			return nil, cmp.Or[error](ctx.Err(), &fault.Behind{Reason: fmt.Sprintf("it has not reached index %d within %v", request.Index, readTimeout)})
+		if err := request.await(ctx, r); err != nil {
+			return nil, err
+		}
+		if request.OnlyQuick {
+			ctx = onlyQuick(ctx, heavyReadsMax)
 		}
 		reply, err := k.askReplica(ctx, rd, r, request.Question)
 		if err != nil {
 			return nil, err
 		}
-		return k.encode(reply)
+		return replies.marshal(&reply)
 	}
 }
 
-// repliesInGob reports whether replies travel as gob. In JSON, the titles of all segments of a shard may take
-// several times [transport.RequestBytesMax], but older nodes expect it for the kinds that they know.
-func (k query[Q, A]) repliesInGob() bool { return k.kind >= peers.KindAudience }
-
-func (k query[Q, A]) encode(reply queryReply[A]) ([]byte, error) {
-	if !k.repliesInGob() {
-		return json.Marshal(reply)
+// await waits until a replica has the request's index, but only so long that another replica has a chance.
+func (request *queryRequest[Q]) await(ctx context.Context, r *replica.Replica) error {
+	if r.Machine.Index() >= request.Index {
+		return nil
 	}
-	var encoded bytes.Buffer
-	err := gob.NewEncoder(&encoded).Encode(reply)
-	return encoded.Bytes(), err
-}
-
-func (k query[Q, A]) decode(encoded []byte) (reply queryReply[A], err error) {
-	if k.repliesInGob() {
-		err = gob.NewDecoder(bytes.NewReader(encoded)).Decode(&reply)
-	} else {
-		err = json.Unmarshal(encoded, &reply)
+	patience := readTimeout
+	if request.Follower == r.Self {
+		patience = request.Patience
 	}
-	return reply, err
+	reaching, stop := context.WithTimeout(ctx, patience)
+	defer stop()
+	if err := r.Machine.WaitIndex(reaching, request.Index); err != nil {
+		return cmp.Or[error](ctx.Err(), &fault.Behind{Reason: fmt.Sprintf("it has not reached index %d within %v", request.Index, patience)})
+	}
+	return nil
 }

@@ -4,10 +4,13 @@
 // A question takes these steps, and only overlaps and audiences the second:
 //
 //	freshness.go   waits until this node is as fresh as the read asks
-//	scans.go       admits the read to the queue of heavy reads, or refuses it
+//	scans.go       admits the read to the queue of heavy reads, or refuses it (with admission.go)
 //	waiting.go     repeats the steps below while a split or a replacement keeps the shards from adding up
 //	sum.go         chooses shards that hold every user once
+//	fanout.go      asks them at once
 //	query.go       asks this node's replica of one shard, or else another node's, which runs the question's answer
+//	choice.go      says which other node
+//	wire.go        encodes the request and the reply
 //	hedge.go       asks a second node if the first is late
 package read
 
@@ -50,6 +53,11 @@ type Reader struct {
 	Listings chan struct{} // holds one element for each list of segments that is being made
 	Withheld atomic.Uint64 // users whom memory has kept out of member lists
 
+	// Large scans that wait take no room from other reads.
+	briefRequests, longRequests fanOut
+
+	scanning  openScans
+	passing   chan struct{} // holds one element while a shard is scanned for a pass
 	last      atomic.Pointer[core]
 	age       ageCache
 	hedges    hedgeBudget
@@ -60,7 +68,10 @@ type Reader struct {
 
 // New returns a Reader that answers other nodes too. Reads are given up when ctx ends.
 func New(ctx context.Context, env Env) *Reader {
-	rd := &Reader{Env: env, Scans: newScanQueue(runtime.GOMAXPROCS(0)), Listings: make(chan struct{}, listingsMax), ctx: ctx}
+	rd := &Reader{
+		Env: env, Scans: newScanQueue(runtime.GOMAXPROCS(0)), Listings: make(chan struct{}, listingsMax), ctx: ctx,
+		briefRequests: newFanOut(), longRequests: newFanOut(), passing: make(chan struct{}, 1),
+	}
 	for kind, handler := range rd.Handlers() {
 		rd.Peers.Handle(kind, handler)
 		rd.Peers.Transport.MakeCancelable(kind)
@@ -96,6 +107,7 @@ func (rd *Reader) Handlers() map[transport.Kind]transport.Handler {
 type core struct {
 	*shards.Core
 	reader   *Reader
+	offsets  []int // see [offsetsOf]
 	view     atomic.Pointer[CountsView]
 	building sync.Mutex
 	adder    adder
@@ -108,6 +120,6 @@ func (rd *Reader) core() *core {
 		if last != nil && last.Core == present {
 			return last
 		}
-		rd.last.CompareAndSwap(last, &core{Core: present, reader: rd})
+		rd.last.CompareAndSwap(last, &core{Core: present, reader: rd, offsets: offsetsOf(present, rd.Self)})
 	}
 }

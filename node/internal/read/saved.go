@@ -24,12 +24,18 @@ type Passes struct {
 // NewPasses returns passes that have counted nothing yet.
 func NewPasses(of *saved.Catalog) *Passes { return &Passes{of, map[uint32]audience.Pass{}} }
 
+// Work is the processor time of a pass.
+type Work struct {
+	All     time.Duration
+	Busiest time.Duration // of one node
+}
+
 // Pass counts all audiences by a linearizable read at the instant now. It scans only the shards that have changed since
 // the last pass, and says for how long.
-func (rd *Reader) Pass(ctx context.Context, p *Passes, now int64) (_ saved.Counts, worked time.Duration, _ error) {
+func (rd *Reader) Pass(ctx context.Context, p *Passes, now int64) (_ saved.Counts, worked Work, _ error) {
 	least, err := rd.await(Freshness{Linearizable: true})
 	if err != nil {
-		return nil, 0, err
+		return nil, Work{}, err
 	}
 	q := passOf{Revision: p.Catalog.Revision, Now: now, Known: map[uint32]uint64{}}
 	for shard, found := range p.shards {
@@ -40,17 +46,20 @@ func (rd *Reader) Pass(ctx context.Context, p *Passes, now int64) (_ saved.Count
 			q.Definitions = append(q.Definitions, a.Definition)
 		}
 	}
-	began := time.Now()
+	began, byNode := time.Now(), make(map[string]time.Duration)
 	users, sizes := make([]int64, len(p.Catalog.Terms)), make([]int64, len(p.Catalog.Titles))
 	err = passQuery.askAll(ctx, rd.core(), least, q, func(part shardPass) {
-		if worked += part.Worked; part.Content != q.Known[part.Shard] {
+		byNode[part.Node] += part.Worked
+		worked = Work{worked.All + part.Worked, max(worked.Busiest, byNode[part.Node])}
+		if part.Content != q.Known[part.Shard] {
 			p.shards[part.Shard] = part.Pass
 		}
 		addTo(users, p.shards[part.Shard].Users)
 		addTo(sizes, p.shards[part.Shard].Sizes)
 	}, p.Catalog.Titles...)
 	if err != nil {
-		return nil, max(worked, min(time.Since(began), failedWorkMax)), err
+		failed := min(time.Since(began), failedWorkMax)
+		return nil, Work{max(worked.All, failed), max(worked.Busiest, failed)}, err
 	}
 	return p.Catalog.Counts(users, sizes), worked, nil
 }
@@ -89,6 +98,7 @@ func (q passOf) catalog(own *saved.Catalog) (*saved.Catalog, error) {
 
 type shardPass struct {
 	Shard uint32
+	Node  string // that has scanned it; older programs do not say, and so count as one
 	Shape fsm.Shape
 	audience.Pass
 }
@@ -101,6 +111,12 @@ var passQuery = query[passOf, shardPass]{peers.KindPass, saved.LateSecondsMax * 
 	if err != nil {
 		return shardPass{}, err
 	}
+	select {
+	case rd.passing <- struct{}{}:
+		defer func() { <-rd.passing }()
+	case <-ctx.Done():
+		return shardPass{}, ctx.Err()
+	}
 	found, shape, err := r.Machine.Audiences(ctx, q.Now, c.Titles, c.Terms, q.Known[r.Shard])
-	return shardPass{r.Shard, shape, found}, err
+	return shardPass{r.Shard, r.Self, shape, found}, err
 }}

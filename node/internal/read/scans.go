@@ -16,13 +16,12 @@ import (
 )
 
 const (
-	// heavyReadsMax is how many heavy reads a node has under way before it refuses those of its clients.
+	// heavyReadsMax is how many heavy reads of its clients a node has under way, before it admits only quick ones.
 	// Each may hold a count for every segment.
 	heavyReadsMax = 32
-	// heavyPeerReadsMax is the same for those of other nodes. It is higher, so that nodes that are full of their
-	// clients' reads still finish each other's. It is far below the number of requests that the peer port
-	// handles at once, which forwarded writes need too.
-	heavyPeerReadsMax = 2 * heavyReadsMax
+	// heavyPeerReadsMax is the same for the requests of other nodes: as many as one node sends. It is well below the number
+	// of requests that the peer port handles at once, which forwarded writes need too.
+	heavyPeerReadsMax = heavyReadsMax + fanOutMax
 	// heavyTimeout bounds one heavy read, with its waiting.
 	heavyTimeout = 30 * time.Second
 	// heavyRetryAfter is when the queue may have room again.
@@ -35,12 +34,12 @@ const (
 // order of arrival. It holds none while it waits for another node, so nodes that ask each other cannot deadlock. Quick
 // scans have places of their own, so that they do not wait for those of whole shards.
 type ScanQueue struct {
-	places   chan struct{} // holds one element for each scan that runs
-	quick    chan struct{} // the same, for the quick ones
-	admitted atomic.Int64
-	waiting  atomic.Int64 // for a place
-	waited   atomic.Int64 // nanoseconds, by all together
+	places  chan struct{} // holds one element for each scan that runs
+	quick   chan struct{} // the same, for the quick ones
+	waiting atomic.Int64  // for a place
+	waited  atomic.Int64  // nanoseconds, by all together
 
+	clients, peers      admission
 	overlaps, audiences heavyStats
 }
 
@@ -53,30 +52,23 @@ type heavyStats struct {
 // newScanQueue returns a queue that leaves half of so many processors to writes.
 func newScanQueue(processors int) *ScanQueue {
 	places := max(1, processors/2)
-	return &ScanQueue{places: make(chan struct{}, places), quick: make(chan struct{}, places)}
+	return &ScanQueue{
+		places: make(chan struct{}, places), quick: make(chan struct{}, places),
+		clients: newAdmission(heavyReadsMax), peers: newAdmission(heavyPeerReadsMax),
+	}
 }
 
-// admit calls read, for at most heavyTimeout, unless limit reads are under way. It turns the failures that come
-// from load into a *Busy.
-func (q *ScanQueue) admit(ctx context.Context, stats *heavyStats, limit int64, read func(context.Context) error) error {
-	defer q.admitted.Add(-1)
-	if q.admitted.Add(1) > limit {
-		stats.ended[heavyFull].Add(1)
-		return busyf("this node has %d overlaps and audiences to count already: ask fewer at once, or another node", limit)
-	}
-	stats.underWay.Add(1)
-	defer stats.underWay.Add(-1)
-	ctx, cancel := context.WithTimeout(ctx, heavyTimeout)
-	defer cancel()
-	outcome, err := judgeHeavy(read(ctx))
-	stats.ended[outcome].Add(1)
+// end counts a read that has ended with err, and returns what its client is told.
+func (s *heavyStats) end(err error) error {
+	outcome, err := judgeHeavy(err)
+	s.ended[outcome].Add(1)
 	return err
 }
 
 // handler admits the requests of other nodes.
 func (q *ScanQueue) handler(stats *heavyStats, answer transport.Handler) transport.Handler {
 	return func(ctx context.Context, payload []byte) (reply []byte, err error) {
-		err = q.admit(ctx, stats, heavyPeerReadsMax, func(ctx context.Context) (err error) {
+		err = q.peers.admit(ctx, stats, func(ctx context.Context) (err error) {
 			reply, err = answer(ctx, payload)
 			return err
 		})
@@ -89,6 +81,8 @@ func (q *ScanQueue) Enter(ctx context.Context, quick bool) (leave func(), _ erro
 	places := q.places
 	if quick {
 		places = q.quick
+	} else if refusal, ok := ctx.Value(reserveKey{}).(queueFull); ok {
+		return nil, refusal
 	}
 	began := time.Now()
 	q.waiting.Add(1)
@@ -113,7 +107,7 @@ func heavyRead[T any](ctx context.Context, rd *Reader, stats *heavyStats, r Fres
 	if err != nil {
 		return result, err
 	}
-	err = rd.Scans.admit(ctx, stats, heavyReadsMax, func(ctx context.Context) (err error) {
+	err = rd.Scans.clients.admit(ctx, stats, func(ctx context.Context) (err error) {
 		result, err = outOfFlux(ctx, rd, func() (none T, _ error) {
 			if err := ctx.Err(); err != nil {
 				return none, err
@@ -146,6 +140,8 @@ func judgeHeavy(err error) (heavyOutcome, error) {
 	switch {
 	case err == nil:
 		return heavyDone, nil
+	case errors.As(err, new(queueFull)):
+		return heavyFull, busyf("%v: ask fewer at once, or another node", err)
 	case errors.As(err, new(*fault.Behind)), errors.As(err, new(*fault.Busy)):
 		return heavyDisturbed, err
 	case errors.Is(err, fsm.ErrOverlapBusy):

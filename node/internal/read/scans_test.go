@@ -17,7 +17,7 @@ import (
 
 // scanFor is a client's audience that scans one replica for some time.
 func scanFor(ctx context.Context, q *ScanQueue, d time.Duration) error {
-	return q.admit(ctx, &q.audiences, heavyReadsMax, func(ctx context.Context) error {
+	return q.clients.admit(ctx, &q.audiences, func(ctx context.Context) error {
 		leave, err := q.Enter(ctx, false)
 		if err != nil {
 			return err
@@ -109,18 +109,18 @@ func TestAFullQueueRefusesClientsBeforeOtherNodes(t *testing.T) {
 			_, err := answer(ctx, nil)
 			wantBusy(t, err, words)
 		}
-		for range heavyPeerReadsMax - heavyReadsMax {
+		for range 2 * heavyPeerReadsMax { // with the reserve
 			clients.Go(func() { ask("given up") })
 		}
 		synctest.Wait()
-		ask("64 overlaps and audiences")
+		ask("96 overlaps and audiences")
 
 		leave()
 		clients.Wait()
 		if err := scanFor(t.Context(), q, 0); err != nil {
 			t.Errorf("once the queue is empty: %v", err)
 		}
-		wantMetrics(t, q, `audiences_total{outcome="full"} 1`, `overlaps_total{outcome="full"} 1`, `overlaps_total{outcome="given-up"} 32`)
+		wantMetrics(t, q, `audiences_total{outcome="full"} 1`, `overlaps_total{outcome="full"} 1`, `overlaps_total{outcome="given-up"} 192`)
 	})
 }
 
@@ -156,7 +156,7 @@ func TestAHeavyReadTimesOut(t *testing.T) {
 
 func TestAScanThatWritesDisturbMayBeRepeated(t *testing.T) {
 	q := newScanQueue(2)
-	err := q.admit(t.Context(), &q.overlaps, heavyReadsMax, func(context.Context) error { return fsm.ErrOverlapBusy })
+	err := q.clients.admit(t.Context(), &q.overlaps, func(context.Context) error { return fsm.ErrOverlapBusy })
 	wantBusy(t, err, "ask again")
 	wantMetrics(t, q, `overlaps_total{outcome="disturbed"} 1`)
 }

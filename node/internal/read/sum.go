@@ -99,6 +99,32 @@ func (c *core) coverCounts(least floor, read func(shards.Counted), titles ...str
 	return c.cover(least, func(s *shards.Shard) (stamp, error) { return stamped(s.Counts(), read) }, titles...)
 }
 
+// expectedCover returns the shards that [core.coverCounts] would read now.
+func (c *core) expectedCover(least floor, titles ...string) (expected []*shards.Shard, _ error) {
+	err := c.cover(least, func(s *shards.Shard) (stamp, error) {
+		expected = append(expected, s)
+		return stamped(s.Counts(), func(shards.Counted) {})
+	}, titles...)
+	return expected, err
+}
+
+// coverExactly checks answers that were read in any order: [core.cover] must need each of them, and no other.
+func (c *core) coverExactly(least floor, stamps map[*shards.Shard]stamp, titles ...string) error {
+	needed := 0
+	err := c.cover(least, func(s *shards.Shard) (stamp, error) {
+		at, answered := stamps[s]
+		if !answered {
+			return at, errInFlux
+		}
+		needed++
+		return at, nil
+	}, titles...)
+	if err == nil && needed != len(stamps) {
+		return errInFlux
+	}
+	return err
+}
+
 // inFlux tells cheaply whether a sum would fail now.
 func (c *core) inFlux(least floor, titles ...string) error {
 	return c.coverCounts(least, func(shards.Counted) {}, titles...)

@@ -1,7 +1,6 @@
 package shards
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -118,24 +117,36 @@ func (s *Shard) WaitIndex(ctx context.Context, index uint64) bool {
 // Others lists the other nodes that have a replica, in the order in which to ask them: the leader first, unless it is
 // late, unfit or drained, and last those that were not heard lately.
 func (s *Shard) Others() []string {
+	ids, _ := s.Ranked()
+	return ids
+}
+
+// Ranked returns [Shard.Others], and how many of the first are healthy, and neither arrive nor depart.
+func (s *Shard) Ranked() (ids []string, healthy int) {
+	const leads, follows, unfit, slow, unheard = 0, 1, 2, 3, 4
 	set := s.set
 	leader, _ := s.Leader()
-	ids := slices.DeleteFunc(set.Core().Placed[s.Number].Nodes(), func(id string) bool { return id == set.Self })
-	rank := func(id string) int {
-		switch {
+	placed := set.Core().Placed[s.Number]
+	var byRank [unheard + 1][]string
+	for _, id := range placed.Nodes() {
+		rank := follows
+		switch grade := set.Peers.Grade(id); {
+		case id == set.Self:
+			continue
 		case !set.Peers.Alive(id):
-			return 4
-		case set.Peers.IsLate(id) || set.Peers.Grade(id).IsSlow():
-			return 3
-		case set.Peers.Grade(id) > fitness.Recovering:
-			return 2
-		case id != leader:
-			return 1
+			rank = unheard
+		case set.Peers.IsLate(id) || grade.IsSlow():
+			rank = slow
+		case grade > fitness.Recovering:
+			rank = unfit
+		case id == leader:
+			rank = leads
+		case !placed.StaysOn(id):
+			rank = unfit
 		}
-		return 0
+		byRank[rank] = append(byRank[rank], id)
 	}
-	slices.SortStableFunc(ids, func(a, b string) int { return cmp.Compare(rank(a), rank(b)) })
-	return ids
+	return slices.Concat(byRank[:]...), len(byRank[leads]) + len(byRank[follows])
 }
 
 // Add queues a write for the shard's leader, see [write.Batcher.Add].

@@ -1,0 +1,128 @@
+package read
+
+import (
+	"bytes"
+	"encoding/gob"
+	"encoding/json"
+	"errors"
+	"sync"
+
+	"github.com/hashicorp/go-msgpack/v2/codec"
+
+	"headcount/fsm"
+	"headcount/internal/fields"
+	"headcount/node/internal/peers"
+	"headcount/transport"
+)
+
+// format is an encoding of requests or of replies between nodes.
+type format struct {
+	marshal   func(v any) ([]byte, error)
+	unmarshal func(encoded []byte, v any) error
+}
+
+var (
+	packFormat = format{marshalPack, unmarshalPack}
+	jsonFormat = format{json.Marshal, json.Unmarshal}
+	gobFormat  = format{marshalGob, unmarshalGob}
+)
+
+// formatsOf returns MessagePack for both, or else what nodes before [peers.VersionPackedReads] expect of a kind.
+func formatsOf(kind transport.Kind, packed bool) (request, reply format) {
+	switch {
+	case packed:
+		return packFormat, packFormat
+	case kind >= peers.KindAudience:
+		return jsonFormat, gobFormat
+	}
+	return jsonFormat, jsonFormat
+}
+
+// isPacked tells the format of a request. No map of MessagePack begins as an object of JSON does.
+func isPacked(request []byte) bool { return !bytes.HasPrefix(request, []byte("{")) }
+
+func marshalGob(v any) ([]byte, error) {
+	var encoded bytes.Buffer
+	err := gob.NewEncoder(&encoded).Encode(v)
+	return encoded.Bytes(), err
+}
+
+func unmarshalGob(encoded []byte, v any) error {
+	return gob.NewDecoder(bytes.NewReader(encoded)).Decode(v)
+}
+
+// Structs travel with the names of their fields, so that later programs can add some. The tags of JSON are ignored:
+// among the values of a map, the decoder would give an omitted field the value that it has read before.
+var (
+	packHandle   = newPackHandle()
+	packEncoders = sync.Pool{New: func() any { return codec.NewEncoderBytes(nil, packHandle) }}
+	packDecoders = sync.Pool{New: func() any { return codec.NewDecoderBytes([]byte{}, packHandle) }}
+)
+
+func newPackHandle() *codec.MsgpackHandle {
+	h := new(codec.MsgpackHandle)
+	h.TypeInfos = codec.NewTypeInfos([]string{"codec"})
+	return h
+}
+
+func marshalPack(v any) (encoded []byte, _ error) {
+	e := packEncoders.Get().(*codec.Encoder)
+	defer packEncoders.Put(e)
+	e.ResetBytes(&encoded)
+	err := e.Encode(v)
+	return encoded, err
+}
+
+func unmarshalPack(encoded []byte, v any) error {
+	if len(encoded) == 0 { // a decoder would go on with its last input
+		return errors.New("an empty message")
+	}
+	d := packDecoders.Get().(*codec.Decoder)
+	defer packDecoders.Put(d)
+	d.ResetBytes(encoded)
+	return d.Decode(v)
+}
+
+// userRows are the memberships of some users. Reflection would take longer over them than their lookup, so in MessagePack
+// they are one string of package fields: the number of users and of all memberships, and for each user the number of its
+// own, with the title and the expiry of each.
+type userRows [][]fsm.Membership
+
+// CodecEncodeSelf implements [codec.Selfer].
+func (u *userRows) CodecEncodeSelf(e *codec.Encoder) {
+	memberships := 0
+	for _, held := range *u {
+		memberships += len(held)
+	}
+	b := fields.Append(make([]byte, 0, len(*u)+memberships*lookupOverheadBytes), uint64(len(*u)), uint64(memberships))
+	for _, held := range *u {
+		b = fields.Append(b, uint64(len(held)))
+		for _, m := range held {
+			b = fields.Append(fields.AppendText(b, m.Segment), uint64(m.Expiry))
+		}
+	}
+	e.MustEncode(b)
+}
+
+// CodecDecodeSelf implements [codec.Selfer], whose caller turns a panic into an error.
+func (u *userRows) CodecDecodeSelf(d *codec.Decoder) {
+	var f fields.Reader
+	d.MustDecode(&f.Rest)
+	text := string(f.Rest) // all titles share it
+	*u = make(userRows, f.Length())
+	all := make([]fsm.Membership, 0, f.Length())
+	for user := range *u {
+		first := len(all)
+		for range f.Length() {
+			size := len(f.Bytes())
+			end := len(text) - len(f.Rest)
+			all = append(all, fsm.Membership{Segment: text[end-size : end], Expiry: int64(f.Number())})
+		}
+		if len(all) > first {
+			(*u)[user] = all[first:len(all):len(all)]
+		}
+	}
+	if f.Damaged {
+		panic(errors.New("the memberships of a lookup are damaged"))
+	}
+}

@@ -1,0 +1,87 @@
+package read
+
+import (
+	"math/rand"
+	"reflect"
+	"testing"
+	"testing/quick"
+
+	"headcount/fsm"
+	"headcount/internal/audience"
+	"headcount/internal/pglayout"
+)
+
+// wantUnchanged packs a message, and wants it back whole, and an error for the first half of it.
+func wantUnchanged[T any](t *testing.T, sent T) {
+	t.Helper()
+	encoded, err := marshalPack(&sent)
+	var got T
+	if err == nil {
+		err = unmarshalPack(encoded, &got)
+	}
+	if err != nil || !isPacked(encoded) || !reflect.DeepEqual(got, sent) {
+		t.Fatalf("%T: sent %+v, got %+v, %v", sent, sent, got, err)
+	}
+	if unmarshalPack(encoded[:len(encoded)/2], new(T)) == nil {
+		t.Errorf("%T: half of the message was accepted", sent)
+	}
+}
+
+func wantRandomUnchanged[T any](t *testing.T) {
+	t.Helper()
+	for seed := range int64(5) {
+		v, _ := quick.Value(reflect.TypeFor[T](), rand.New(rand.NewSource(seed)))
+		wantUnchanged(t, v.Interface().(T))
+	}
+}
+
+func (query[Q, A]) testRequest(t *testing.T) { wantRandomUnchanged[queryRequest[Q]](t) }
+func (query[Q, A]) testReply(t *testing.T)   { wantRandomUnchanged[queryReply[A]](t) }
+
+func TestQueriesKeepAllFieldsInMessagePack(t *testing.T) {
+	for _, k := range []interface{ testRequest(*testing.T) }{
+		userQuery, usersQuery, countsAtQuery, forecastQuery, historyQuery, ticksQuery, figuresQuery, overlapQuery, freezeQuery,
+		passQuery, holdingsQuery, uploadQuery, censusQuery, savedHistoryQuery,
+	} {
+		k.testRequest(t)
+	}
+	for _, k := range []interface{ testReply(*testing.T) }{
+		userQuery, countsAtQuery, forecastQuery, historyQuery, ticksQuery, figuresQuery, overlapQuery, audienceQuery, freezeQuery,
+		passQuery, backlogQuery, holdingsQuery, pendingQuery, uploadQuery, censusQuery, savedHistoryQuery,
+	} {
+		k.testReply(t)
+	}
+	e, err := audience.Parse(`a AND NOT "b c"`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	progress := pglayout.Progress{0: {Done: 1, Begun: 3, Through: 2}, 7: {}, 8: {Through: 5}, 9: {}}
+	wantUnchanged(t, queryRequest[audienceOf]{Question: audienceOf{Expr: e, Now: 1, At: 2, Rank: true}})
+	wantUnchanged(t, backlogOf{progress, []string{"a"}, true, true})
+	wantUnchanged(t, pendingOf{progress, 1, []string{"a"}, 2})
+	wantUnchanged(t, []censusOf{{Cursors: nil}, {Cursors: []uint64{}}})
+	wantUnchanged(t, queryReply[userRows]{Answer: userRows{nil, {{Expiry: 5}, {Segment: "ä", Expiry: fsm.Never}}, nil, {{Segment: "b", Expiry: 1}}}})
+}
+
+func TestDamagedPackedMessagesAreErrors(t *testing.T) {
+	for _, test := range []struct{ sent, into any }{
+		{audienceText{Expr: "NOT a"}, new(audienceOf)},
+		{[]byte{1, 1, 1, 9, 'a'}, new(userRows)},
+		{[]byte{0xff, 0xff, 0xff, 0x7f, 0}, new(userRows)},
+	} {
+		encoded, err := marshalPack(test.sent)
+		if err != nil || unmarshalPack(encoded, test.into) == nil {
+			t.Errorf("%v was taken for %+v, %v", test.sent, test.into, err)
+		}
+	}
+}
+
+func TestOlderNodesReadALookup(t *testing.T) {
+	sent := userRows{nil, {{Segment: "a", Expiry: 1}}}
+	_, replies := formatsOf(usersQuery.kind, false)
+	encoded, err := replies.marshal(&queryReply[userRows]{Answer: sent})
+	var got queryReply[[][]fsm.Membership]
+	if err != nil || unmarshalGob(encoded, &got) != nil || !reflect.DeepEqual(userRows(got.Answer), sent) {
+		t.Errorf("%v, %v", got, err)
+	}
+}
