@@ -12,6 +12,7 @@
 //	go run ./bench audiences --population wide --against OLD
 //	go run ./bench audiences --only members --nodes 6 --set cluster.shards=6 --against OLD
 //	go run ./bench lookups --against OLD
+//	go run ./bench scale --clusters 3:1,12:4,12:16
 //	go run ./bench import
 //	go run ./bench grow --postgres auto
 //	go run ./bench grow --only snapshots,heal,joins --to 4 --logs DIR
@@ -172,6 +173,7 @@ const usage = `usage: bench COMMAND [flags]
   failover   kills, pauses, stops and slows the leaders of a cluster of its own
   audiences  fills a cluster with 100 million memberships, and measures memory, audiences and writes
   lookups    measures lookups and erasures of users among few and many segments
+  scale      calculates what more nodes gain, from the processor time of the busiest
   import     imports 10 million rows from CSV and from Parquet, and kills and resumes an import
   grow       fills a cluster with 100 million memberships, measures its upkeep, adds nodes, and checks it
 
@@ -216,6 +218,8 @@ func run(ctx context.Context, args []string, out, errs io.Writer) int {
 		c = &audiencesCommand{}
 	case "lookups":
 		c = &lookupsCommand{}
+	case "scale":
+		c = &scaleCommand{}
 	case "import":
 		c = &importCommand{}
 	case "grow":

@@ -14,8 +14,8 @@ import (
 // Join starts one more node, and adds it by the join API. It does not wait until the node has its share. With TLS,
 // there is no certificate for it.
 func (c *Cluster) Join(ctx context.Context) error {
-	if c.options.Nodes == NodesMax {
-		return fmt.Errorf("the cluster has %d nodes, and no ports for another", NodesMax)
+	if c.options.Nodes >= NodesMax {
+		return fmt.Errorf("the cluster has %d nodes, and no ports for another", c.options.Nodes)
 	}
 	c.options.Nodes++
 	last := c.options.Nodes - 1

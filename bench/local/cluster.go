@@ -21,7 +21,7 @@ import (
 // How many nodes a cluster has.
 const (
 	Nodes    = 3  // by default
-	NodesMax = 10 // the three ports of a node are so far apart
+	NodesMax = 10 // that a cluster can grow to; it may begin with more
 )
 
 const (
@@ -29,7 +29,6 @@ const (
 	statusTimeout = 2 * time.Second
 	lookEvery     = 20 * time.Millisecond
 
-	postgresPort     = 30 // above the cluster's port
 	postgresVariable = "HEADCOUNT_POSTGRES_URL"
 )
 
@@ -39,7 +38,7 @@ type Options struct {
 	Nodes    int      // all of them founders; 0: [Nodes]
 	Dir      string   // where its data lies, in a directory that goes with the cluster
 	Logs     string   // a directory that exists, where the nodes' logs are appended to n1.log and so on; "": they go with the data
-	Port     int      // of the first node; up to Port+30 are used
+	Port     int      // of the first node; up to Port+30 are used, or three for each node if that is more
 	Postgres string   // where users are copied to: none, auto (a private server, where its programs are installed) or a URL
 	Settings Settings // of cluster.yml
 	Secure   string   // tokens, or tls: tokens, and TLS on all ports; "": neither
@@ -114,7 +113,7 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 		if _, ok := pglocal.Find(); !ok {
 			break
 		}
-		c.postgres, err = pglocal.Start(ctx, pglocal.Options{Dir: filepath.Join(c.dir, "postgres"), Port: c.options.Port + postgresPort})
+		c.postgres, err = pglocal.Start(ctx, pglocal.Options{Dir: filepath.Join(c.dir, "postgres"), Port: c.options.Port + 3*c.portStep()})
 		if err != nil {
 			return err
 		}

@@ -53,6 +53,9 @@ func (s Settings) With(other Settings) Settings {
 	return all
 }
 
+// portStep is the distance between the three ports of a node.
+func (c *Cluster) portStep() int { return max(NodesMax, c.options.Nodes) }
+
 // configuration is a cluster.yml of these nodes and settings. It has no other key, so that
 // programs of different versions can read it.
 func (c *Cluster) configuration(settings Settings) string {
@@ -61,7 +64,7 @@ func (c *Cluster) configuration(settings Settings) string {
 	for i, id := range c.ids() {
 		port := c.options.Port + i
 		fmt.Fprintf(&b, "  - {id: %s, http: 127.0.0.1:%d, peer: 127.0.0.1:%d, gossip: 127.0.0.1:%d, data: %q}\n",
-			id, port, port+NodesMax, port+2*NodesMax, c.DataDir(id))
+			id, port, port+c.portStep(), port+2*c.portStep(), c.DataDir(id))
 	}
 	for section, lines := range settings {
 		fmt.Fprintf(&b, "%s:\n  %s\n", section, strings.Join(lines, "\n  "))

@@ -5,9 +5,10 @@ import (
 	"time"
 )
 
-// Call is a request without a body, and the check of its reply.
+// Call is a request, and the check of its reply.
 type Call struct {
 	Method, Path string
+	Body         []byte // JSON; nil: none
 	Check        func(reply []byte) error
 }
 
@@ -28,6 +29,10 @@ func OpenCalls(addresses []string, next func(*Workload, Membership) Call) Opener
 func (c caller) Send(batch []Membership, due time.Time, t *Tally) (pause time.Duration) {
 	call := c.next(&c.Load, batch[0])
 	c.read.Header.SetMethod(call.Method)
+	c.read.SetBodyRaw(call.Body)
+	if call.Body != nil {
+		c.read.Header.SetContentType("application/json")
+	}
 	if err := c.Get(call.Path); err != nil {
 		t.Failed(err)
 		return ErrorPause
