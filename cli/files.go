@@ -40,6 +40,8 @@ type inForce struct {
 	config   *config.Config
 	webhooks []config.Webhook // with their secrets
 	failure  error            // why it is not all that they say
+
+	needsRestart bool // config has changes that a running node does not follow
 }
 
 func loadNode(path, id string) (c *config.Config, self config.Node, err error) {
@@ -74,6 +76,7 @@ func (f *files) reload() *inForce {
 	} else {
 		next.config, next.failure = c, nil
 	}
+	next.needsRestart = !reflect.DeepEqual(fixedPart(*f.first, f.self.ID), fixedPart(*next.config, f.self.ID))
 	hooks, err := next.config.Changes.LoadWebhooks()
 	if err == nil {
 		next.webhooks = hooks
@@ -130,7 +133,7 @@ func (f *files) notices() node.Notices {
 	if now.failure != nil {
 		n.Findings = append(n.Findings, finding.New(finding.FilesRefused, "a change to its files was not applied: %s", oneLine(now.failure)).On(f.self.ID))
 	}
-	if !reflect.DeepEqual(fixedPart(*f.first, f.self.ID), fixedPart(*now.config, f.self.ID)) {
+	if now.needsRestart {
 		n.Findings = append(n.Findings, finding.New(finding.RestartNeeded, "its cluster.yml has changes that take a restart").On(f.self.ID))
 	}
 	if !now.expires.IsZero() {
