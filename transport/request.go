@@ -223,8 +223,9 @@ func (c *caller) ended() bool {
 // serveRequests answers the requests of one connection until it ends.
 func (t *Transport) serveRequests(conn net.Conn, carries byte) {
 	ctx, cancel := context.WithCancel(t.ctx)
-	var handlers sync.WaitGroup
-	defer wait.For(&handlers)
+	handlers := newWorkers()
+	defer wait.For(&handlers.running)
+	defer handlers.dismiss()
 	defer cancel()
 
 	slots := make(chan struct{}, requestsPerConn)
@@ -250,7 +251,7 @@ func (t *Transport) serveRequests(conn net.Conn, carries byte) {
 		if cancelable {
 			ctx = requests.open(ctx, id)
 		}
-		handlers.Go(func() {
+		handlers.run(func() {
 			defer func() { <-slots }()
 			outcome, answer := t.handle(ctx, carries, Kind(kind), payload)
 			if cancelable {
