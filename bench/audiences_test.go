@@ -104,6 +104,14 @@ func TestLookups(t *testing.T) {
 	}
 }
 
+func TestScale(t *testing.T) {
+	found, printed := benchProgram(t, "scale", "--memberships", "20000", "--clusters", "1:1,4:2")
+	wantRows(t, found, map[string]int{"lookups": 4, "single": 4, "bulk": 4})
+	if !strings.Contains(printed, "| audience: headcount 4:2: calculated speed, times that of headcount 1:1 ") {
+		t.Errorf("no ratios in:\n%s", printed)
+	}
+}
+
 func TestStoresRefuseOptions(t *testing.T) {
 	for _, args := range [][]string{
 		{"audiences", "--population", "narrow"},
@@ -114,6 +122,8 @@ func TestStoresRefuseOptions(t *testing.T) {
 		{"grow", "--population", "narrow"},
 		{"grow", "--only", "questions"},
 		{"grow", "--to", "3"},
+		{"scale", "--clusters", "3"},
+		{"scale", "--clusters", "3:1,17:4"},
 		{"lookups", "--segments", "19"},
 		{"lookups", "--segments", "100001"},
 		{"lookups", "--segments", "50,50"},

@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 
+	"github.com/hashicorp/go-msgpack/v2/codec"
+
+	"headcount/fsm"
 	"headcount/internal/listing"
 	"headcount/node/internal/peers"
 	"headcount/transport"
@@ -114,13 +116,67 @@ func TestReadsUseAllReplicas(t *testing.T) {
 	}, func() any { return nodes(&scans) })
 }
 
-func TestAFollowerThatLagsLeavesAReadToTheLeader(t *testing.T) {
-	holders, _ := startWithEmptyNode(t, 1)
-	request := fmt.Appendf(nil, `{"Index":1000000,"Follower":%q}`, holders[0].options.Self.ID)
-	_, err := holders[0].reader.Handlers()[peers.KindUsers](t.Context(), request)
-	if err == nil || !strings.Contains(err.Error(), "has not reached index 1000000 within 0s") {
-		t.Error(err)
+// lagWhenAskedFirst has a follower lack the index of each lookup for which it is asked before the leader.
+func lagWhenAskedFirst(t *testing.T, n *Node, refusals *atomic.Int32) {
+	answer := n.reader.Handlers()[peers.KindUser]
+	n.peers.Handle(peers.KindUser, func(ctx context.Context, payload []byte) ([]byte, error) {
+		var request struct{ Follower string }
+		if err := codec.NewDecoderBytes(payload, new(codec.MsgpackHandle)).Decode(&request); err != nil {
+			t.Error(err)
+		}
+		if request.Follower == n.options.Self.ID {
+			refusals.Add(1)
+			payload = fmt.Appendf(nil, `{"Index":1000000,"Follower":%q}`, request.Follower)
+		}
+		return answer(ctx, payload)
+	})
+}
+
+// Two nodes hold the shard. Of the other two, one asks the follower first.
+func TestReadsAtAFollower(t *testing.T) {
+	c := newTestCluster(t, 4, 1)
+	c.replicas = 2
+	c.startAll()
+	c.upload(c.nodes["n1"], "a", 20)
+	var askers []*Node
+	for id, n := range c.nodes {
+		eventually(t, "the version is in force", func() bool { return n.peers.InForce(peers.VersionSpreadReads) == nil }, func() any { return id })
+		c.count(id, "a")
+		if !n.shards.Core().Placed[0].IsOn(id) {
+			askers = append(askers, n)
+		}
 	}
+	for i := 1; i < 20; i++ {
+		n, id := askers[i%2], fmt.Append(nil, "a-", i)
+		mustWriteAll(t, n, []fsm.Record{{Op: fsm.OpErase, ID: id}})
+		hedged := n.reader.Hedged()
+		_, healthy := n.shards.Core().Shards[0].Ranked()
+		if held, _ := n.User(Read{}, id); len(held) > 0 && healthy == 2 && n.reader.Hedged() == hedged {
+			t.Errorf("%s shows a user whom it has just erased", n.options.Self.ID)
+		}
+	}
+
+	var refusals atomic.Int32
+	wantAnswers := func(what string) {
+		var err error
+		eventually(t, what, func() bool {
+			refusals.Store(0)
+			for _, n := range askers {
+				var held []fsm.Membership
+				if held, err = n.User(Read{}, []byte("a-0")); len(held) != 1 {
+					return false
+				}
+			}
+			return refusals.Load() == 1
+		}, func() any { return err })
+	}
+	for _, n := range c.nodes {
+		lagWhenAskedFirst(t, n, &refusals)
+	}
+	wantAnswers("a read that the follower refuses is answered")
+	leader, _ := askers[0].shards.Core().Shards[0].Leader()
+	c.nodes[leader].peers.Transport.Handle(peers.KindUser, nil)
+	wantAnswers("the follower is asked again if the leader refuses too")
 }
 
 func TestLargeQuestionsLeaveRoomForASmallOne(t *testing.T) {

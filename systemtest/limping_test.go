@@ -112,18 +112,20 @@ func TestLimpingLeaderOfAnotherShardSlowsNoRead(t *testing.T) {
 	workload.MustWriteEventually(t, c.Nodes[0], workload.Lasting(workload.Unmodelled+"u", workload.Unmodelled+"other"))
 	audience := url.QueryEscape(fmt.Sprintf("%q AND NOT %q", workload.Segments[0], workload.Unmodelled+"other"))
 	shards := c.WaitLed(2).Shards
-	readsFromAFollowerOf := func(shard int) workload.Requests {
-		n := c.ByID(shards[shard].Voters[1])
-		if slices.Contains(shards[1-shard].Voters, n.ID) {
-			t.Fatalf("%s holds both shards", n.ID)
+	// Each of the nodes that lack a shard keeps to another of its replicas, so the reads go through all three.
+	readsAtTheNodesOf := func(shard int) workload.Requests {
+		askers := shards[shard].Voters
+		if slices.ContainsFunc(askers, func(id string) bool { return slices.Contains(shards[1-shard].Voters, id) }) {
+			t.Fatalf("one of %v holds both shards", askers)
 		}
 		return func(number int) harness.Request {
 			paths := []string{fmt.Sprint("/users/u-", number%users), "/audience/count?q=" + audience, "/segments"}
+			n := c.ByID(askers[number/len(paths)%len(askers)])
 			return harness.Request{Method: http.MethodGet, URL: n.Base + paths[number%len(paths)]}
 		}
 	}
 
-	reads, frozen := readsFromAFollowerOf(0), c.ByID(shards[1].Leader)
+	reads, frozen := readsAtTheNodesOf(0), c.ByID(shards[1].Leader)
 	usual := workload.Probe(t, sampleFor, reads)
 	wantNoneFailed(t, "reads before the fault", usual)
 	stalled := workload.WatchStalls(t)
@@ -132,14 +134,14 @@ func TestLimpingLeaderOfAnotherShardSlowsNoRead(t *testing.T) {
 	first := workload.Probe(t, 500*time.Millisecond, reads)
 	wantNoneFailed(t, "the first reads beside a frozen leader", first)
 	limit := harness.Scaled(2*quickRequest) + stalled()
-	if first.Percentile(50) > limit {
-		t.Errorf("half of the first reads took %v or more, want at most %v", first.Percentile(50), limit)
+	if first.Percentile(80) > limit {
+		t.Errorf("a fifth of the first reads took %v or more, want at most %v", first.Percentile(80), limit)
 	}
 	wantQuick(t, "later reads beside a frozen leader", reads, usual)
 	c.Resume(frozen)
 	c.WaitReady(c.Nodes...)
 
-	reads = readsFromAFollowerOf(1)
+	reads = readsAtTheNodesOf(1)
 	repair := c.Starve(c.LeaderOf(0))
 	wantQuick(t, "reads beside a starved leader", reads, usual)
 	repair()

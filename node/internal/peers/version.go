@@ -30,7 +30,7 @@ import (
 //	16 fitness in reports; drained nodes
 //	17 uploads, and snapshot format 12
 //	18 what erasures have ended; suppressions that are permanent, looked up or lifted; write.protected_segments
-//	19 queries in MessagePack
+//	19 queries in MessagePack, and at followers; clusters that were restored onto several nodes
 //
 // KindIdentify, KindAudience, KindUsers, KindTicks, KindFigures and tunnels need no version: a node that lacks them
 // refuses, and the asker turns to another or does without.
@@ -90,8 +90,8 @@ const VersionUploads = 17
 // VersionErasures is the first one whose nodes tell what an erasure has ended, and lift suppressions.
 const VersionErasures = 18
 
-// VersionPackedReads is the first one whose nodes take queries in MessagePack.
-const VersionPackedReads = 19
+// VersionSpreadReads is the first one whose nodes take queries in MessagePack, many at once, and as followers.
+const VersionSpreadReads = 19
 
 // LowestVersion returns the version that all nodes of the cluster have.
 //

@@ -60,14 +60,22 @@ type choice struct {
 	nodes    []string // in order
 	follower string   // see [queryRequest]
 	patience time.Duration
+	hedged   bool   // a second one is asked if the first is late
 	done     func() // must be called after the read
 }
 
-// choose puts one of the healthy replicas before [shards.Shard.Others].
-func (rd *Reader) choose(s *shards.Shard, c cost) choice {
+// spreadsReads reports whether all nodes are upgraded. An older follower that lags would hold a read up, and an older node
+// counts the scans of others against those of its own clients.
+func (rd *Reader) spreadsReads() bool {
+	return rd.Document.Newest().Version >= peers.VersionSpreadReads
+}
+
+// choose puts one of the healthy replicas before [shards.Shard.Others], for a read that includes an index. If this node has
+// acknowledged a later removal, the leader stays first: a follower may still show that user.
+func (rd *Reader) choose(s *shards.Shard, index uint64, c cost) choice {
 	others, healthy := s.Ranked()
-	chosen := choice{nodes: others, done: func() {}}
-	if healthy == 0 || c == leaders {
+	chosen := choice{nodes: others, hedged: c == cheap, done: func() {}}
+	if healthy == 0 || c == leaders || s.Writes.LastRemoval() > index || !rd.spreadsReads() {
 		return chosen
 	}
 	candidates := slices.Sorted(slices.Values(others[:healthy]))

@@ -89,11 +89,14 @@ func (k query[Q, A]) askAll(ctx context.Context, c *core, least floor, q Q, add 
 		return nil
 	}
 	requests, weight := c.reader.briefRequests, int64(1)
-	if k.costOf(c.reader, expected[0], q) == long {
-		requests = c.reader.longRequests
-	}
 	if b, ok := any(q).(bulky); ok {
 		weight = b.weight(c.Document.Settings)
+	}
+	if k.costOf(c.reader, expected[0], q) == long {
+		requests = c.reader.longRequests
+		if !c.reader.spreadsReads() {
+			weight = fanOutMax + 1 // one after the other
+		}
 	}
 	if err := requests.each(ctx, expected, weight, ask); err != nil {
 		return err

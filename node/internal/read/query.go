@@ -11,7 +11,6 @@ import (
 
 	"headcount/fsm"
 	"headcount/node/internal/fault"
-	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
 	"headcount/node/internal/shards"
 	"headcount/transport"
@@ -73,14 +72,20 @@ func (k query[Q, A]) ask(ctx context.Context, rd *Reader, s *shards.Shard, index
 			return reply, err
 		}
 	}
-	return k.askOthers(ctx, rd, s, queryRequest[Q]{Shard: s.Number, Index: index, Question: q, OnlyQuick: isOnlyQuick(ctx)})
+	chosen := rd.choose(s, index, k.costOf(rd, s, q))
+	defer chosen.done()
+	request := queryRequest[Q]{Shard: s.Number, Index: index, Question: q, OnlyQuick: isOnlyQuick(ctx)}
+	reply, err = k.askOthers(ctx, rd, chosen, request)
+	if err != nil && strings.Contains(err.Error(), errLagging.Error()) { // no other has answered, so the follower is worth waiting for
+		if late, lateErr := k.askOthers(ctx, rd, choice{nodes: []string{chosen.follower}}, request); lateErr == nil {
+			return late, nil
+		}
+	}
+	return reply, err
 }
 
-func (k query[Q, A]) askOthers(ctx context.Context, rd *Reader, s *shards.Shard, request queryRequest[Q]) (reply queryReply[A], _ error) {
-	cost := k.costOf(rd, s, request.Question)
-	chosen := rd.choose(s, cost)
-	defer chosen.done()
-	requests, replies := formatsOf(k.kind, rd.Document.Newest().Version >= peers.VersionPackedReads)
+func (k query[Q, A]) askOthers(ctx context.Context, rd *Reader, chosen choice, request queryRequest[Q]) (reply queryReply[A], _ error) {
+	requests, replies := formatsOf(k.kind, rd.spreadsReads())
 	request.Follower, request.Patience = chosen.follower, chosen.patience
 	encoded, err := requests.marshal(&request)
 	if err != nil {
@@ -88,7 +93,7 @@ func (k query[Q, A]) askOthers(ctx context.Context, rd *Reader, s *shards.Shard,
 	}
 	others := chosen.nodes
 	var late <-chan time.Time
-	if len(others) > 1 && len(encoded) <= cheapRequestBytes && cost == cheap {
+	if len(others) > 1 && len(encoded) <= cheapRequestBytes && chosen.hedged {
 		ticker := time.NewTicker(hedgeAfter + rd.Peers.RoundTrip(others[1]))
 		defer ticker.Stop()
 		late = ticker.C
@@ -117,12 +122,15 @@ func (k query[Q, A]) askOthers(ctx context.Context, rd *Reader, s *shards.Shard,
 		failures = append(failures, fmt.Sprintf("%s: %v", a.node, fault.Brief(a.err)))
 	}
 	if busy {
-		return reply, busyf("no replica of shard %d has room for the read (%s)", s.Number, strings.Join(failures, "; "))
+		return reply, busyf("no replica of shard %d has room for the read (%s)", request.Shard, strings.Join(failures, "; "))
 	}
-	return reply, &fault.Behind{Reason: fmt.Sprintf("no replica of shard %d answers (%s): ask again, and see /cluster", s.Number, strings.Join(failures, "; "))}
+	return reply, &fault.Behind{Reason: fmt.Sprintf("no replica of shard %d answers (%s): ask again, and see /cluster", request.Shard, strings.Join(failures, "; "))}
 }
 
-var errInstalling = errors.New("its replica is installing a snapshot")
+var (
+	errInstalling = errors.New("its replica is installing a snapshot")
+	errLagging    = errors.New("its replica lags behind the leader")
+)
 
 func (k query[Q, A]) askReplica(ctx context.Context, rd *Reader, r *replica.Replica, q Q) (reply queryReply[A], err error) {
 	heavy, isScan := any(q).(scan)
@@ -184,14 +192,14 @@ func (request *queryRequest[Q]) await(ctx context.Context, r *replica.Replica) e
 	if r.Machine.Index() >= request.Index {
 		return nil
 	}
-	patience := readTimeout
+	patience, refusal := readTimeout, fmt.Errorf("it has not reached index %d within %v", request.Index, readTimeout)
 	if request.Follower == r.Self {
-		patience = request.Patience
+		patience, refusal = request.Patience, errLagging
 	}
 	reaching, stop := context.WithTimeout(ctx, patience)
 	defer stop()
 	if err := r.Machine.WaitIndex(reaching, request.Index); err != nil {
-		return cmp.Or[error](ctx.Err(), &fault.Behind{Reason: fmt.Sprintf("it has not reached index %d within %v", request.Index, patience)})
+		return cmp.Or[error](ctx.Err(), &fault.Behind{Reason: refusal.Error()})
 	}
 	return nil
 }

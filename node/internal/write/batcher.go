@@ -32,9 +32,10 @@ type Batcher struct {
 
 	mu struct {
 		sync.Mutex
-		queues ByLane[batchQueue]
-		bytes  int
-		closed bool
+		queues      ByLane[batchQueue]
+		bytes       int
+		closed      bool
+		lastRemoval uint64
 	}
 }
 
@@ -159,10 +160,21 @@ func (q *Batcher) settle(ctx context.Context, b *batch) {
 	if slices.Contains(b.Statuses, fsm.Moved) {
 		b.sendOn(ctx, q.Route) // while it counts as in flight, so that ordered batches stay behind it
 	}
+	removes := slices.Contains(b.Statuses, fsm.Deleted) || slices.Contains(b.Statuses, fsm.Erased)
 	q.mu.Lock()
 	q.mu.queues[b.lane].inFlight--
+	if removes {
+		q.mu.lastRemoval = max(q.mu.lastRemoval, b.Index)
+	}
 	q.mu.Unlock()
 	b.finish()
+}
+
+// LastRemoval returns an index that includes every removal and erasure that this Batcher has acknowledged.
+func (q *Batcher) LastRemoval() uint64 {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.mu.lastRemoval
 }
 
 // QueuedBytes returns the size of the records that wait to be sent.
