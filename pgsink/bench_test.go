@@ -71,12 +71,16 @@ func sinkWriter(connections int) func(*testing.B, string, []fsm.Record) {
 		s := mustOpen(b, url, Options{Connections: connections, FlushRowsMax: *benchFlush, AckRows: 1})
 		b.ResetTimer()
 		lead(b, s, Stream{Incarnation: pgtest.UniqueName("bench-")}, outbox)
-		for !outbox.IsDrained() {
-			if status := s.Status(); status.Errors > 0 {
-				b.Fatal(status.LastError)
-			}
-			time.Sleep(10 * time.Millisecond)
+		awaitCopy(b, s, outbox)
+	}
+}
+
+func awaitCopy(b *testing.B, s *Sink, outbox *copytest.Log) {
+	for !outbox.IsDrained() {
+		if status := s.Status(); status.Errors > 0 {
+			b.Fatal(status.LastError)
 		}
+		time.Sleep(10 * time.Millisecond)
 	}
 }
 
