@@ -43,7 +43,8 @@ func create(ctx context.Context, h home, binDir string, a account) error {
 	if said, err := runAs(cmd, a); err != nil {
 		return fmt.Errorf("create the database with initdb: %w: %s", err, lastWords(said))
 	}
-	if err := appendConfig(filepath.Join(h.unfinished(), "postgresql.conf")); err != nil {
+	tuning := fmt.Sprintf(config, walCompression(ctx, h, binDir, a))
+	if err := appendConfig(filepath.Join(h.unfinished(), "postgresql.conf"), tuning); err != nil {
 		return fmt.Errorf("configure the database: %w", err)
 	}
 	if err := os.Rename(h.unfinished(), h.data()); err != nil {
@@ -63,14 +64,30 @@ func create(ctx context.Context, h home, binDir string, a account) error {
 // config holds what ALTER SYSTEM may change, unlike [settings]: how large the log may get
 // depends on the disk. With PostgreSQL's own 1 GB, writes all over a table of several million
 // memberships bring about one checkpoint after the other.
-const config = "\nmax_wal_size = 4GB\n"
+// The other two make it log fewer and smaller whole pages.
+const config = `
+max_wal_size = 4GB
+checkpoint_timeout = 30min
+wal_compression = %s
+`
 
-func appendConfig(path string) error {
+// walCompression returns lz4 if the server has it, which depends on its version and its build.
+func walCompression(ctx context.Context, h home, binDir string, a account) string {
+	cmd := exec.CommandContext(ctx, filepath.Join(binDir, "postgres"), "-C", "wal_compression", "-D", h.unfinished(), "-c", "wal_compression=lz4")
+	cmd.Dir = string(h)
+	cmd.Env = environment(string(h))
+	if _, err := runAs(cmd, a); err != nil {
+		return "on"
+	}
+	return "lz4"
+}
+
+func appendConfig(path, lines string) error {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		return err
 	}
-	if _, err = file.WriteString(config); err == nil {
+	if _, err = file.WriteString(lines); err == nil {
 		err = file.Sync()
 	}
 	return errors.Join(err, file.Close())

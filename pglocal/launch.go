@@ -35,10 +35,10 @@ func freePort() (int, error) {
 }
 
 // launchAfterLast waits for the backends of a killed server to end.
-func launchAfterLast(ctx context.Context, h home, binDir string, a account, port int) (*process, error) {
+func launchAfterLast(ctx context.Context, h home, binDir string, a account, o Options) (*process, error) {
 	deadline := time.Now().Add(immediateShutdownMax)
 	for {
-		p, err := launch(ctx, h, binDir, a, port)
+		p, err := launch(ctx, h, binDir, a, o)
 		if !errors.Is(err, errDying) || time.Now().After(deadline) {
 			return p, err
 		}
@@ -51,13 +51,13 @@ func launchAfterLast(ctx context.Context, h home, binDir string, a account, port
 }
 
 // launch starts the server and returns once it accepts connections.
-func launch(ctx context.Context, h home, binDir string, a account, port int) (*process, error) {
+func launch(ctx context.Context, h home, binDir string, a account, o Options) (*process, error) {
 	log, begin, err := openLog(h, a)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = log.Close() }()
-	cmd := exec.Command(filepath.Join(binDir, "postgres"), settings(h, port)...)
+	cmd := exec.Command(filepath.Join(binDir, "postgres"), settings(h, o)...)
 	cmd.Dir = string(h)
 	cmd.Env = environment(string(h))
 	cmd.Stdout, cmd.Stderr = log, log
@@ -94,17 +94,17 @@ func launch(ctx context.Context, h home, binDir string, a account, port int) (*p
 // settings: nothing but loopback, everything durable, and memory for several million
 // memberships, taken as it is touched. They are on the command line so that a new
 // version of this program brings its own.
-func settings(h home, port int) []string {
+func settings(h home, o Options) []string {
 	args := []string{"-D", h.data()}
 	for _, setting := range []string{
 		"listen_addresses=127.0.0.1",
-		"port=" + strconv.Itoa(port),
+		"port=" + strconv.Itoa(o.Port),
 		"unix_socket_directories=",
 		"password_encryption=scram-sha-256",
 		"fsync=on",
 		"full_page_writes=on",
 		"synchronous_commit=on",
-		"shared_buffers=512MB",
+		fmt.Sprintf("shared_buffers=%dMB", max(o.SharedBuffersMB, 512)),
 		"log_checkpoints=off",
 	} {
 		args = append(args, "-c", setting)

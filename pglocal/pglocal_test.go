@@ -136,10 +136,15 @@ func TestKilledServerKeepsData(t *testing.T) {
 }
 
 func TestSettings(t *testing.T) {
-	s := mustStart(t, Options{Dir: reachable(t)})
+	s := mustStart(t, Options{Dir: reachable(t), SharedBuffersMB: 520})
+	const compresses = `SELECT CASE WHEN 'lz4' = ANY (enumvals) THEN setting = 'lz4' ELSE setting <> 'off' END FROM pg_settings WHERE name = 'wal_compression'`
+	if !query[bool](t, s, compresses) {
+		t.Errorf("wal_compression = %q", query[string](t, s, "SHOW wal_compression"))
+	}
 	for name, want := range map[string]string{
 		"listen_addresses": "127.0.0.1", "unix_socket_directories": "", "fsync": "on",
 		"synchronous_commit": "on", "full_page_writes": "on", "server_encoding": "UTF8", "max_wal_size": "4GB",
+		"checkpoint_timeout": "30min", "shared_buffers": "520MB",
 	} {
 		if got := query[string](t, s, "SHOW "+name); got != want {
 			t.Errorf("%s = %q, want %q", name, got, want)

@@ -20,6 +20,9 @@ type Options struct {
 	Dir    string       // the directory the server lives in; created if missing
 	Port   int          // on 127.0.0.1; 0: any
 	Logger *slog.Logger // nil: silence
+
+	// SharedBuffersMB raises shared_buffers, if it is more than 512.
+	SharedBuffersMB int
 }
 
 // Server is a running private PostgreSQL.
@@ -50,14 +53,14 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start PostgreSQL: %w", err)
 	}
-	s, err := start(ctx, dir, o.Port, o.Logger)
+	s, err := start(ctx, dir, o)
 	if err != nil {
 		return nil, fmt.Errorf("start PostgreSQL in %s: %w", dir, err)
 	}
 	return s, nil
 }
 
-func start(ctx context.Context, dir string, port int, logger *slog.Logger) (*Server, error) {
+func start(ctx context.Context, dir string, o Options) (*Server, error) {
 	binDir, ok := Find()
 	if !ok {
 		return nil, ErrNoPrograms
@@ -69,7 +72,7 @@ func start(ctx context.Context, dir string, port int, logger *slog.Logger) (*Ser
 	if err := a.canRun(binDir); err != nil {
 		return nil, err
 	}
-	h, fresh, err := findHome(dir, binDir, a, logger)
+	h, fresh, err := findHome(dir, binDir, a, o.Logger)
 	if err != nil {
 		return nil, err
 	}
@@ -77,8 +80,8 @@ func start(ctx context.Context, dir string, port int, logger *slog.Logger) (*Ser
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{lock: lock, logger: logger}
-	if err := s.run(ctx, h, home(dir), fresh, a, port); err != nil {
+	s := &Server{lock: lock, logger: o.Logger}
+	if err := s.run(ctx, h, home(dir), fresh, a, o); err != nil {
 		_ = lock.Close()
 		return nil, err
 	}
@@ -86,7 +89,7 @@ func start(ctx context.Context, dir string, port int, logger *slog.Logger) (*Ser
 }
 
 // run does what needs the lock.
-func (s *Server) run(ctx context.Context, h, asked home, fresh bool, a account, port int) error {
+func (s *Server) run(ctx context.Context, h, asked home, fresh bool, a account, o Options) error {
 	if err := stopLeftBehind(ctx, h.data(), s.logger); err != nil {
 		return err
 	}
@@ -107,22 +110,22 @@ func (s *Server) run(ctx context.Context, h, asked home, fresh bool, a account, 
 	if err != nil {
 		return err
 	}
-	if port == 0 {
-		if port, err = freePort(); err != nil {
+	if o.Port == 0 {
+		if o.Port, err = freePort(); err != nil {
 			return err
 		}
 	}
-	if s.process, err = launchAfterLast(ctx, h, binDir, a, port); err != nil {
-		return fmt.Errorf("start PostgreSQL on port %d: %w", port, err)
+	if s.process, err = launchAfterLast(ctx, h, binDir, a, o); err != nil {
+		return fmt.Errorf("start PostgreSQL on port %d: %w", o.Port, err)
 	}
 	s.url = (&url.URL{
 		Scheme:   "postgres",
 		User:     url.UserPassword(superuser, password),
-		Host:     net.JoinHostPort("127.0.0.1", strconv.Itoa(port)),
+		Host:     net.JoinHostPort("127.0.0.1", strconv.Itoa(o.Port)),
 		Path:     database,
 		RawQuery: "sslmode=disable",
 	}).String()
-	s.logger.Info("PostgreSQL started", "port", port, "pid", s.process.pid, "dir", string(h), "took", time.Since(begun).Round(time.Millisecond))
+	s.logger.Info("PostgreSQL started", "port", o.Port, "pid", s.process.pid, "dir", string(h), "took", time.Since(begun).Round(time.Millisecond))
 	return nil
 }
 
