@@ -25,6 +25,10 @@ const (
 	// statisticsDelay is longer than the ten seconds for which an idle backend may keep its counts to itself.
 	statisticsDelay = 11 * time.Second
 
+	// The advice of docs/POSTGRES_SETUP.md#tuning that depends on the table. Package pglocal sets the rest.
+	keyBytesPerRow = 50
+	postgresWALMB  = `SELECT greatest(8192, 2 * pg_total_relation_size('users') / 1048576)`
+
 	postgresCounters = `
 SELECT n_tup_ins, n_tup_del, n_tup_upd, n_tup_hot_upd, (pg_current_wal_insert_lsn() - '0/0')::bigint
 FROM pg_stat_user_tables WHERE relid = 'users'::regclass`
@@ -46,7 +50,10 @@ type dayTable struct {
 type counters struct{ inserted, deleted, updated, hot, walBytes, microseconds float64 }
 
 func (r *dayRun) addTable(ctx context.Context, name string) (*dayTable, error) {
-	server, err := pglocal.Start(ctx, pglocal.Options{Dir: filepath.Join(r.nodes.Dir, "postgresql-"+name), Port: r.nodes.Port + dayPostgresPorts + len(r.tables)})
+	server, err := pglocal.Start(ctx, pglocal.Options{
+		Dir: filepath.Join(r.nodes.Dir, "postgresql-"+name), Port: r.nodes.Port + dayPostgresPorts + len(r.tables),
+		SharedBuffersMB: r.people.Memberships * keyBytesPerRow >> 20,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -69,6 +76,9 @@ func (t *dayTable) load(ctx context.Context, people *population.Population, expi
 		return peers.RenewPopulation(ctx, t.conn)
 	})
 	if err == nil {
+		err = t.tuneWAL(ctx)
+	}
+	if err == nil {
 		err = drive.Sleep(ctx, statisticsDelay)
 	}
 	if err == nil {
@@ -78,6 +88,19 @@ func (t *dayTable) load(ctx context.Context, people *population.Population, expi
 		return fmt.Errorf("filling the table of %s: %w", t.name, err)
 	}
 	return nil
+}
+
+// tuneWAL fits max_wal_size to the filled table.
+func (t *dayTable) tuneWAL(ctx context.Context) error {
+	var megabytes int64
+	if err := t.conn.QueryRow(ctx, postgresWALMB).Scan(&megabytes); err != nil {
+		return err
+	}
+	if _, err := t.conn.Exec(ctx, fmt.Sprintf(`ALTER SYSTEM SET max_wal_size = '%dMB'`, megabytes)); err != nil {
+		return err
+	}
+	_, err := t.conn.Exec(ctx, `SELECT pg_reload_conf()`)
+	return err
 }
 
 // next returns the next write, with the expiry that a cluster would give it.
