@@ -16,6 +16,7 @@ import (
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
 	"headcount/pgsink/internal/migrate"
+	"headcount/pgsink/internal/writer"
 )
 
 // Two shards with competing leaders, a keeper and a reader run at once. Every membership gets exactly the model's events.
@@ -60,7 +61,7 @@ func runFeedModel(t *testing.T, seed uint64) {
 		}
 		return p.More
 	}
-	for round := 0; modelGoesOn(t, round, 200, overtakes, nodes); round++ {
+	for round := 0; modelGoesOn(t, round, 200, overtakes, nodes, writer.RenewedInSlices); round++ { // half a list is seldom enough for that
 		if round%25 == 0 {
 			elect()
 		}
@@ -202,5 +203,34 @@ func TestRowIsFoundByItsKeyDespiteStaleStatistics(t *testing.T) {
 		SELECT (SELECT * FROM headcount_expiry(id, segment)) FROM unnest('{1}'::text[], '{s}'::text[]) AS k (id, segment)`)
 	if !strings.Contains(plan, "users_pkey") {
 		t.Error(plan)
+	}
+}
+
+// A renewal passes another one that has the feed's lock, but not the keeper, who then fences it by moving the horizon.
+func TestRenewalsShareTheLockOfTheFeed(t *testing.T) {
+	t.Parallel()
+	w := newWatching(t, 1)
+	s := w.open(w.URL, testOptions(t))
+	w.Watch(s, "s")
+	w.lead(s, 0)
+	w.Write(put("ann", "s", copytest.Epoch+50))
+	w.Drain()
+	holder := pgtest.Connect(t, w.URL)
+	exec := func(sql string) {
+		if _, err := holder.Exec(pgtest.Soon(t), sql); err != nil {
+			t.Fatal(err)
+		}
+	}
+	exec(`BEGIN; SELECT pg_advisory_xact_lock_shared('headcount_feed'::regclass::integer, 0)`)
+	w.Write(put("ann", "s", copytest.Epoch+60))
+	w.Drain()
+
+	exec(`SELECT headcount_lock_feed()`)
+	w.Write(put("ann", "s", farOff))
+	w.Await(`EXISTS (SELECT FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory')`)
+	exec(fmt.Sprintf(`UPDATE headcount_feed SET horizon = %d; COMMIT`, copytest.Epoch+100))
+	w.Expect(s, "", "ann entered", "ann left expired", "ann entered")
+	if status := s.Status(); status.Fenced != 1 || status.Errors != 0 {
+		t.Errorf("status: %+v", status)
 	}
 }

@@ -52,6 +52,9 @@
 // shard led, under the context of that leadership; it returns when the context ends,
 // after its goroutines. Close the Sink after the last Run has returned.
 //
+// A Run that is behind divides its work among its share of [Options.Connections], also during a job. The transactions
+// begin and commit in log order, and write their rows at the same time.
+//
 // # Bounds
 //
 // Connections: shards + 2 within [Options.Budget], one for [Sink.WatchLosses], and one to migrate.

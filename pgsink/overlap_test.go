@@ -33,7 +33,7 @@ func four(r fsm.Record, prefix string) []fsm.Record {
 }
 
 // TestFlushesOverlapAndCommitInOrder: while the first is held up, the others write their rows but show nothing. Rows of
-// a user who is in an earlier one wait for it.
+// a membership that is in an earlier one wait for it.
 func TestFlushesOverlapAndCommitInOrder(t *testing.T) {
 	t.Parallel()
 	url := pgtest.NewDatabase(t)
@@ -119,7 +119,7 @@ GRANT ALL ON ALL TABLES IN SCHEMA public TO copier`, "copier", role))
 			url := pgtest.NewDatabase(t)
 			mustMigrate(t, url)
 			pgtest.Exec(t, url, audit)
-			outbox, o, model := backlog(t, four(put("u", "s", 1), "first"), four(put("u", "recurs-late", 1), "second"),
+			outbox, o, model := backlog(t, four(erase("u"), "first"), four(put("u", "recurs-late", 1), "second"),
 				four(put("v", "s", 1), "third"), four(put("w", "s", 1), "fourth"))
 			logged := &warnings{}
 			o.Logger, o.LockTimeout = slog.New(slog.NewTextHandler(logged, nil)), 2*time.Second

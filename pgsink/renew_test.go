@@ -8,6 +8,7 @@ import (
 
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
+	"headcount/pgsink/internal/writer"
 )
 
 // The members of a list are renewed in the order in which they were written. One has expired, one is removed first, and one is new.
@@ -30,5 +31,27 @@ func TestRenewingAListIsHeapOnly(t *testing.T) { // not parallel: any snapshot o
 	const withTheCursor = `SELECT array_agg(id ORDER BY id) FROM users WHERE updated_at = (SELECT updated_at FROM headcount_cursor)`
 	if got := fmt.Sprint(pgtest.Query[[]string](t, url, withTheCursor)); got != "[expired removed u0]" {
 		t.Errorf("written with the cursor: %.100s", got)
+	}
+}
+
+// The first slice removes a member whom the last one puts back.
+func TestRenewingAListOnSeveralConnectionsIsHeapOnly(t *testing.T) { // not parallel either
+	const members, sqlPages = 10_000, `SELECT pg_relation_size('users') / 8192`
+	url, now := pgtest.NewDatabase(t), time.Now().Unix()
+	records := slices.Insert(copytest.Listing("list", members, 2*members, now+2*day), 0, end(fmt.Sprint("u", 2*members), "list"))
+	outbox, o, model := backlog(t, slices.Collect(slices.Chunk(records, 500))...)
+	mustMigrate(t, url)
+	pgtest.Exec(t, url, `INSERT INTO users (id, segment, expired_segment)
+		SELECT 'u' || i, 'list', to_timestamp($1::bigint) FROM generate_series($2::int, 2 * $2) AS i`, now+day, members)
+	pages := pgtest.Query[int](t, url, sqlPages)
+	s := mustOpen(t, url, o)
+	lead(t, s, testStream, outbox)
+	outbox.Drain(t)
+	copytest.RequireEqual(t, usersTable(t, url), model)
+	if after := pgtest.Query[int](t, url, sqlPages); after > pages*13/10 {
+		t.Errorf("the table has grown from %d to %d pages", pages, after)
+	}
+	if s.stats.routes[writer.RenewedInSlices].Get() != 1 {
+		t.Error("the slices were not renewed together")
 	}
 }

@@ -29,23 +29,31 @@ CREATE TRIGGER refuse BEFORE INSERT ON users
     FOR EACH ROW WHEN (random() < 0.005 AND current_query() NOT LIKE '%one_by_one%') EXECUTE FUNCTION fail('23514')`
 
 // modelEntry returns the records of a round, and whether all earlier ones should be copied first. Every 50 rounds have
-// changes among few users, then writes of many, which can overlap, and then a new list and its renewal.
+// changes among few users, then writes of many, which can overlap, and then a new list and its renewals,
+// in one entry and in several.
 func modelEntry(draw *rand.Rand, round int, expiry func() int64) (records []fsm.Record, drainFirst bool) {
 	list, first := copytest.SegmentName(round/50%3), round/50*100
 	switch phase := round % 50; {
 	case phase < 28:
 		records = copytest.RandomEntry(draw, 1+draw.IntN(12))
-	case phase < 47:
-		drainFirst = phase == 28 // no flushes overlap beside a job
+	case phase < 42:
+		drainFirst = round%100 == 28 // or they may meet a job
 		records = copytest.RandomRows(draw, 1+draw.IntN(24))
 		for i := range records {
-			records[i].ID = fmt.Append(records[i].ID, "-", draw.IntN(40))
+			if i%4 == 0 { // these recur within a batch
+				records[i].ID = fmt.Append(nil, "user-1-hot", draw.IntN(2))
+			} else {
+				records[i].ID = fmt.Append(records[i].ID, "-", draw.IntN(40))
+			}
 		}
-	case phase == 47:
+	case phase == 42:
 		return copytest.Listing(list, first, first+40, farOff), true
-	case phase == 48:
-		removal := end(fmt.Sprint("u", first+draw.IntN(40)), list)
+	case phase == 43:
+		removal := end(fmt.Sprint("u", first+draw.IntN(10)), list)
 		return append([]fsm.Record{removal}, copytest.Listing(list, first, first+42, farOff+1)...), true
+	case phase < 49: // each removes a member whom the next one puts back
+		from := first + 10 + (phase-44)*8
+		return append(copytest.Listing(list, from, from+11, farOff+int64(phase)), end(fmt.Sprint("u", from+12), list)), phase == 44
 	default:
 		return []fsm.Record{put("ann", "small", farOff), empty("small")}, true
 	}
@@ -57,14 +65,15 @@ func modelEntry(draw *rand.Rand, round int, expiry func() int64) (records []fsm.
 	return records, drainFirst
 }
 
-// modelGoesOn is true for the rounds that are wanted, and then for as long as a route has not been taken.
-func modelGoesOn(t *testing.T, round, wanted int, chunks bool, nodes []*Sink) bool {
+// modelGoesOn is true for the rounds that are wanted, and then for as long as a route has not been taken that is not optional.
+func modelGoesOn(t *testing.T, round, wanted int, chunks bool, nodes []*Sink, optional ...writer.Route) bool {
 	t.Helper()
 	if round < wanted || round%50 != 0 {
 		return true
 	}
 	routes := slices.DeleteFunc(slices.Clone(writer.Routes), func(r writer.Route) bool {
-		return r == writer.Chunked && !chunks || slices.ContainsFunc(nodes, func(s *Sink) bool { return s.stats.routes[r].Get() > 0 })
+		taken := slices.ContainsFunc(nodes, func(s *Sink) bool { return s.stats.routes[r].Get() > 0 })
+		return taken || r == writer.Chunked && !chunks || slices.Contains(optional, r)
 	})
 	if len(routes) > 0 && round >= 3000 {
 		t.Fatalf("these routes were never taken: %s", routes)

@@ -120,7 +120,7 @@ func (s *session) prepare(ctx context.Context, after uint64, timeout time.Durati
 }
 
 func (s *session) plan(b batch.Batch) work {
-	return work{state: stateFlush, slices: s.writer.Plan(b), outboxRows: b.OutboxRows()}
+	return work{state: stateFlush, slices: s.writer.Plan(b, s.writer.RowsMax()), outboxRows: b.OutboxRows()}
 }
 
 func (s *session) expand(ctx context.Context, b batch.Batch) (work, error) {

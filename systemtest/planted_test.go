@@ -78,7 +78,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "a database that is set back stamps events by its own clock",
-		file: "pgsink/internal/writer/transaction.go", old: "t.w.node.Feed.Facts().Stamp", new: "0",
+		file: "pgsink/internal/writer/events.go", old: "t.pending, t.w.node.Feed.Facts().Stamp", new: "t.pending, 0",
 		test: "./systemtest -run TestAReceiverSkipsNothing",
 	},
 	{
@@ -125,6 +125,16 @@ var plantedBugs = []plantedBug{
 		name: "PostgreSQL's cursor stays where it is",
 		file: "pgsink/internal/writer/cursor.go", old: "int64(from.At), int64(to.At)", new: "int64(from.At), int64(from.At)",
 		test: "./pgsink",
+	},
+	{
+		name: "a renewal is folded into a put from before the user's erasure",
+		file: "pgsink/internal/batch/slice.go", old: "at >= lastErase[key.ID]", new: "at >= 0",
+		test: "./pgsink/internal/batch",
+	},
+	{
+		name: "a row is renewed ahead of an earlier flush that deletes it",
+		file: "pgsink/internal/writer/renew.go", old: " && !f.late[r.puts.Key(i)]", new: "",
+		test: "./pgsink -run TestRenewingAList",
 	},
 	{
 		name: "a row is renewed ahead of the flush that deletes it and puts it again",

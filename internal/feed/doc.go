@@ -34,7 +34,7 @@
 //
 // Events are numbered under a lock that is held until the commit, so whoever sees one sees all before it. Only the end of
 // a flush holds the lock. Every holder sends its COMMIT along with the statement that takes it, so that a node which
-// freezes does not stop the others. Readers take no lock.
+// freezes does not stop the others. Flushes that write neither events nor timers share the lock. Readers take none.
 //
 // A database that is set back hands out numbers again, so an event's id begins with a stamp, which the cluster keeps
 // rising: see [SQLRaise]. A cursor is valid while its number has its stamp, and none of its segments has a hole after it.

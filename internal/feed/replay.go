@@ -56,6 +56,8 @@ type Replay struct {
 	state   state
 	users   map[string][]*membership // those who are erased
 	keys    map[key]*membership
+	all     []*membership // the values of keys
+	last    Step
 }
 
 const (
@@ -78,13 +80,12 @@ FROM unnest($1::text[], $2::bigint[]) WITH ORDINALITY AS k (id, watch, place)
 LEFT JOIN headcount_watches AS w ON w.number = k.watch
 LEFT JOIN LATERAL (SELECT due FROM headcount_timers WHERE id = k.id AND watch = k.watch LIMIT 1) AS t ON true
 ORDER BY k.place`
-
-	sqlRecord = `SELECT headcount_record($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)`
 )
 
-// Begin reads what some steps, at least one, depend on. The shard's cursor must be just before them.
+// Begin finds the memberships that some steps, at least one, depend on. [Replay.Read] comes next. For both, the shard's
+// cursor must be just before the steps.
 func (w Watches) Begin(ctx context.Context, tx pgx.Tx, steps []Step) (_ *Replay, err error) {
-	r := &Replay{watches: w, users: map[string][]*membership{}, keys: make(map[key]*membership, len(steps))}
+	r := &Replay{watches: w, users: map[string][]*membership{}, keys: make(map[key]*membership, len(steps)), last: steps[len(steps)-1]}
 	if r.state, err = readState(ctx, tx); err != nil {
 		return nil, err
 	}
@@ -112,7 +113,7 @@ func (w Watches) Begin(ctx context.Context, tx pgx.Tx, steps []Step) (_ *Replay,
 			return nil, err
 		}
 	}
-	return r, r.read(ctx, tx, r.ended(steps[len(steps)-1]))
+	return r, nil
 }
 
 func (r *Replay) membership(k key) *membership {
@@ -120,6 +121,7 @@ func (r *Replay) membership(k key) *membership {
 	if m == nil {
 		m = &membership{key: k}
 		r.keys[k] = m
+		r.all = append(r.all, m)
 		if theirs, erased := r.users[k.id]; erased {
 			r.users[k.id] = append(theirs, m)
 		}
@@ -127,15 +129,16 @@ func (r *Replay) membership(k key) *membership {
 	return m
 }
 
-func (r *Replay) read(ctx context.Context, tx pgx.Tx, ended int64) error {
-	var all []*membership
+// Read gets the timers of one of some equal parts of the memberships, counted from 0. The parts may be read concurrently.
+func (r *Replay) Read(ctx context.Context, tx pgx.Tx, part, parts int) error {
+	all := r.all[part*len(r.all)/parts : (part+1)*len(r.all)/parts]
 	var ids []string
 	var watches []int64
-	for k, m := range r.keys {
-		all, ids, watches = append(all, m), append(ids, k.id), append(watches, r.watches.numbers[k.segment])
+	for _, m := range all {
+		ids, watches = append(ids, m.id), append(watches, r.watches.numbers[m.segment])
 	}
 	var due, expiry int64
-	rows, _ := tx.Query(ctx, sqlMemberships, ids, watches, ended)
+	rows, _ := tx.Query(ctx, sqlMemberships, ids, watches, r.ended(r.last))
 	_, err := pgx.ForEachRow(rows, []any{&due, &expiry}, func() error {
 		if len(all) == 0 {
 			return errors.New("the table headcount_watches has a number twice: delete one of the rows")
@@ -157,8 +160,8 @@ func (r *Replay) time(s Step) int64 {
 // ended returns the latest expiry that is no longer counted at a step.
 func (r *Replay) ended(s Step) int64 { return r.time(s) / r.state.bucket * r.state.bucket }
 
-// Record takes the next of the steps, at least one, and returns the last statement of their flush.
-func (r *Replay) Record(steps []Step, now int64) (sql string, arguments []any) {
+// Record takes the next of the steps, at least one, and returns the end of their flush.
+func (r *Replay) Record(steps []Step, now int64) *Recording {
 	e := events{Replay: r}
 	for _, s := range steps {
 		if s.Op != Erase {
@@ -185,7 +188,10 @@ func (r *Replay) Record(steps []Step, now int64) (sql string, arguments []any) {
 	if steps[0].Held {
 		earliest = math.MaxInt64
 	}
-	return sqlRecord, []any{now, earliest, e.ids, e.segments, e.whats, e.ats, e.guards, ids, watches, dues}
+	return &Recording{
+		earliest: earliest, writes: len(e.ids)+len(ids) > 0,
+		arguments: []any{now, earliest, e.ids, e.segments, e.whats, e.ats, e.guards, ids, watches, dues},
+	}
 }
 
 // events are those of one flush, by column.

@@ -50,7 +50,7 @@ func replayOf(horizon int64, stored []membership, steps []Step) *Replay {
 
 // recordRows calls [Replay.Record], and turns the columns that it gives to headcount_record into rows.
 func recordRows(r *Replay, steps ...Step) (events []recordedEvent, timers []recordedTimer) {
-	_, arguments := r.Record(steps, 0)
+	arguments := r.Record(steps, 0).arguments
 	ids, segments, whats := arguments[2].([]string), arguments[3].([]string), arguments[4].([]string)
 	ats, guards := arguments[5].([]int64), arguments[6].([]int64)
 	for i, id := range ids {
@@ -313,7 +313,7 @@ func TestReplayStatesItsEarliestTime(t *testing.T) {
 			{Op: Remove, ID: "ann", Segment: "a", Time: 101, Held: c.held},
 			{Op: Remove, ID: "bob", Segment: "a", Time: 201, Held: c.held},
 		}
-		_, arguments := replayOf(c.horizon, nil, steps).Record(steps, now)
+		arguments := replayOf(c.horizon, nil, steps).Record(steps, now).arguments
 		if arguments[0] != now || arguments[1] != c.want {
 			t.Errorf("%s: now and earliest are %v, want %d and %d", c.name, arguments[:2], now, c.want)
 		}

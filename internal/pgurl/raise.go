@@ -28,10 +28,15 @@ func ExecGuard(ctx context.Context, tx pgx.Tx, guard string) error {
 // QueueGuard adds the statements of such a guard to a batch.
 func QueueGuard(batch *pgx.Batch, guard string) {
 	for sql := range strings.SplitSeq(guard, ";") {
-		batch.Queue(sql).Fn = func(results pgx.BatchResults) error {
-			_, err := results.Exec()
-			return decodeRaised(err)
-		}
+		QueueCheck(batch, sql)
+	}
+}
+
+// QueueCheck adds one statement that may [Raise] an error to a batch.
+func QueueCheck(batch *pgx.Batch, sql string, arguments ...any) {
+	batch.Queue(sql, arguments...).Fn = func(results pgx.BatchResults) error {
+		_, err := results.Exec()
+		return decodeRaised(err)
 	}
 }
 

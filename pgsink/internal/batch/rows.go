@@ -19,6 +19,17 @@ type Rows struct {
 // Len counts the rows.
 func (r Rows) Len() int { return len(r.IDs) }
 
+// Key names a membership, or without a segment the erasure of a user.
+type Key struct{ ID, Segment string }
+
+// Key returns that of row i.
+func (r Rows) Key(i int) Key {
+	if r.Op == fsm.OpErase {
+		return Key{ID: r.IDs[i]}
+	}
+	return Key{r.IDs[i], r.Segments[i]}
+}
+
 // Add appends a put or a deletion.
 func (r *Rows) Add(op fsm.Op, id, segment string, expiry int64) {
 	r.Op, r.IDs, r.Segments = op, append(r.IDs, id), append(r.Segments, segment)
@@ -36,6 +47,7 @@ func (r *Rows) take(other Rows, i int) {
 // Partition separates the rows whose indexes match from the others.
 func (r Rows) Partition(matches func(i int) bool) (matching, others Rows) {
 	matching.Op, others.Op = r.Op, r.Op
+	matching.Exact, others.Exact = r.Exact, r.Exact
 	for i := range r.IDs {
 		if matches(i) {
 			matching.take(r, i)

@@ -1,6 +1,9 @@
 package batch
 
-import "headcount/internal/feed"
+import (
+	"headcount/fsm"
+	"headcount/internal/feed"
+)
 
 // Slice is a run of entries for one flush.
 type Slice struct {
@@ -9,40 +12,93 @@ type Slice struct {
 	Effect     Effect
 	Steps      []feed.Step
 	Changes    []Change
-
-	// The effect again, for all slices but the first. Early has the rows of users who are in no slice before.
-	Early, Late Effect
+	Late       map[Key]bool // the rows of the effect that must wait for an earlier slice
 }
 
 func (b Batch) fold() Slice {
 	return Slice{Index: b.Index(), OutboxRows: b.OutboxRows(), Effect: Fold(b.Records), Steps: b.Steps(), Changes: b.Changes()}
 }
 
-// Slices cuts a batch without changes of whole segments into up to n slices of about the same size. If many users
-// recur, it returns a single one, in which their rows fold.
-func (b Batch) Slices(n int) []Slice {
+// Slices cuts a batch without changes of whole segments into up to n slices of about the same size. It returns a single
+// one if that has fewer rows than the slices would write one after the other. now is the cluster's time.
+func (b Batch) Slices(n int, now int64) []Slice {
 	if n == 1 {
 		return []Slice{b.fold()}
 	}
 	var all []Slice
-	before := make(map[string]bool, len(b.Records))
-	rows, late := 0, 0
-	for rest := b; !rest.IsEmpty(); n-- {
+	before := footprint{keys: make(map[Key]bool, len(b.Records)), users: make(map[string]bool, len(b.Records))}
+	late, earlyMax := 0, 0
+	for rest := b.foldRenewals(now); !rest.IsEmpty(); n-- {
 		var first Batch
 		first, rest = rest.Cut(rest.endOfFirst(n))
 		s := first.fold()
-		if len(all) > 0 {
-			s.Late, s.Early = s.Effect.partition(before)
-		}
-		for _, r := range first.Records {
-			before[Text(r.ID)] = true
-		}
-		all, rows, late = append(all, s), rows+s.Effect.Len(), late+s.Late.Len()
+		s.Late = before.conflicts(s.Effect)
+		before.add(s.Effect)
+		all = append(all, s)
+		late += len(s.Late)
+		earlyMax = max(earlyMax, s.Effect.Len()-len(s.Late))
 	}
-	if late > rows/4 {
-		return b.Slices(1)
+	if len(all) > 1 && earlyMax+late >= len(before.keys) {
+		return []Slice{b.fold()}
 	}
 	return all
+}
+
+// foldRenewals merges each put into the one before it of the same membership, unless that has expired or was removed
+// in between. A membership that recurs is then written once, by the first slice that has it. Its row may thus get a later
+// expiry ahead of the cursor, which gives no event, alters no list, and does no harm if it is done again.
+func (b Batch) foldRenewals(now int64) Batch {
+	folded := Batch{Records: make([]fsm.Record, 0, len(b.Records))}
+	last := make(map[Key]int, len(b.Records)) // positions in folded.Records
+	lastErase := make(map[string]int)         // likewise, by ID
+	for e, records := range b.All() {
+		begin := len(folded.Records)
+		for _, r := range records {
+			key := Key{Text(r.ID), Text(r.Segment)}
+			if at, recurs := last[key]; recurs && r.Op == fsm.OpPut && at >= lastErase[key.ID] {
+				if earlier := &folded.Records[at]; earlier.Op == fsm.OpPut && earlier.Expiry > max(now, e.Time) {
+					earlier.Expiry = max(earlier.Expiry, r.Expiry)
+					continue
+				}
+			}
+			if r.Op == fsm.OpErase {
+				lastErase[key.ID] = len(folded.Records)
+			}
+			last[key] = len(folded.Records)
+			folded.Records = append(folded.Records, r)
+		}
+		e.records = len(folded.Records) - begin
+		folded.Entries = append(folded.Entries, e)
+	}
+	return folded
+}
+
+// footprint is what some slices write.
+type footprint struct {
+	keys  map[Key]bool
+	users map[string]bool
+}
+
+func (f footprint) add(e Effect) {
+	for _, rows := range e.InOrder() {
+		for i, id := range rows.IDs {
+			f.keys[rows.Key(i)], f.users[id] = true, true
+		}
+	}
+}
+
+// conflicts returns the rows of the next slice that depend on the footprint. An erasure concerns all rows of its user.
+func (f footprint) conflicts(e Effect) map[Key]bool {
+	late := make(map[Key]bool)
+	for _, rows := range e.InOrder() {
+		for i, id := range rows.IDs {
+			key, erasure := rows.Key(i), Key{ID: id}
+			if f.users[id] && (key == erasure || late[erasure] || f.keys[erasure] || f.keys[key]) {
+				late[key] = true
+			}
+		}
+	}
+	return late
 }
 
 // endOfFirst returns the index with which the first of n slices ends.
@@ -50,19 +106,21 @@ func (b Batch) endOfFirst(n int) uint64 {
 	records := 0
 	for _, e := range b.Entries {
 		records += e.records
-		if n > 1 && records*n >= len(b.Records) {
+		if records*n >= len(b.Records) && records < len(b.Records) {
 			return e.Index
 		}
 	}
 	return b.Index()
 }
 
-// partition separates the rows of some users from those of the others.
-func (f Effect) partition(users map[string]bool) (theirs, others Effect) {
-	split := func(r Rows) (Rows, Rows) { return r.Partition(func(i int) bool { return users[r.IDs[i]] }) }
-	theirs.Erases, others.Erases = split(f.Erases)
-	theirs.Deletes, others.Deletes = split(f.Deletes)
-	theirs.Puts, others.Puts = split(f.Puts)
-	theirs.Lifts, theirs.Suppressions, theirs.Chunks = f.Lifts, f.Suppressions, f.Chunks // they are written with the cursor
-	return theirs, others
+// Partition separates the rows with some keys from the others. Both results have nothing but rows.
+func (f Effect) Partition(keys map[Key]bool) (matching, others Effect) {
+	if len(keys) == 0 {
+		return Effect{}, Effect{Erases: f.Erases, Deletes: f.Deletes, Puts: f.Puts}
+	}
+	split := func(r Rows) (Rows, Rows) { return r.Partition(func(i int) bool { return keys[r.Key(i)] }) }
+	matching.Erases, others.Erases = split(f.Erases)
+	matching.Deletes, others.Deletes = split(f.Deletes)
+	matching.Puts, others.Puts = split(f.Puts)
+	return matching, others
 }

@@ -2,6 +2,7 @@ package batch
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -13,40 +14,46 @@ import (
 )
 
 // TestSlicesEqualTheirBatch, even if all early rows are written first. After each slice in order, the table is that
-// of the log up to its index.
+// of the log up to its index, but for later expiries of unexpired rows.
 func TestSlicesEqualTheirBatch(t *testing.T) {
 	testenv.Slow(t)
+	const now = 30
+	isRight := func(got, want int64) bool { return got == want || got > want && want > now }
 	draw, overlapped := rand.New(rand.NewPCG(5, 6)), 0
 	for range 1000 {
 		l, users := copytest.NewLog(draw.Uint64()), 1+draw.IntN(400)
 		l.EntriesMax = 1 + draw.IntN(12)
-		model, at := copytest.Memberships{}, map[uint64]string{}
+		model, at := copytest.Memberships{}, map[uint64]copytest.Memberships{}
 		for range l.EntriesMax {
 			rows := copytest.RandomRows(draw, 1+draw.IntN(20))
 			for i := range rows {
 				rows[i].ID = fmt.Append(nil, draw.IntN(users))
+				if rows[i].Op == fsm.OpPut {
+					rows[i].Expiry = 1 + draw.Int64N(100)
+				}
 			}
 			model.Apply(rows)
-			at[l.Append(rows...)] = fmt.Sprint(model)
+			at[l.Append(rows...)] = maps.Clone(model)
 		}
 		b, err := Decode(l.Cut(0, 1000), feed.Watches{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		all, inOrder, earlyFirst := b.Slices(4), copytest.Memberships{}, copytest.Memberships{}
-		for i := range all {
-			all[len(all)-1-i].Early.asDatabase(earlyFirst)
+		all, inOrder, earlyFirst := b.Slices(4, now), copytest.Memberships{}, copytest.Memberships{}
+		for _, s := range slices.Backward(all) {
+			_, early := s.Effect.Partition(s.Late)
+			early.asDatabase(earlyFirst)
 		}
-		all[0].Effect.asDatabase(earlyFirst)
 		for _, s := range all {
-			s.Late.asDatabase(earlyFirst)
+			late, _ := s.Effect.Partition(s.Late)
+			late.asDatabase(earlyFirst)
 			s.Effect.asDatabase(inOrder)
-			if fmt.Sprint(inOrder) != at[s.Index] {
-				t.Fatalf("at %d: %v, want %s", s.Index, inOrder, at[s.Index])
+			if !maps.EqualFunc(inOrder, at[s.Index], isRight) {
+				t.Fatalf("at %d: %v, want %v", s.Index, inOrder, at[s.Index])
 			}
 		}
 		copytest.RequireEqual(t, earlyFirst, model)
-		if len(all) > 4 || users == 1 && len(all) > 1 && all[1].Early.Len() > 0 {
+		if len(all) > 4 {
 			t.Fatalf("%d slices for %d users", len(all), users)
 		}
 		if len(all) > 1 {
@@ -72,10 +79,26 @@ func batchOf(t *testing.T, entries ...[]fsm.Record) Batch {
 	return b
 }
 
-func TestRecurringUsersAreFoldedAndNotOverlapped(t *testing.T) {
-	b := batchOf(t, slices.Repeat([][]fsm.Record{copytest.Listing("s", 1, 4, 1)}, 8)...)
-	if all := b.Slices(4); len(all) != 1 || all[0].Effect.Len() != 4 {
-		t.Errorf("%+v", all)
+func TestWhatRecursIsWrittenOnceAndEarly(t *testing.T) {
+	const now = 10
+	list := copytest.Listing
+	for name, c := range map[string]struct {
+		entries [][]fsm.Record
+		want    []int // rows by slice
+	}{
+		"users":               {[][]fsm.Record{list("a", 1, 4, 11), list("b", 1, 4, 11)}, []int{4, 4}},
+		"memberships":         {[][]fsm.Record{list("s", 1, 4, 11), list("s", 1, 8, 12), list("s", 1, 8, 13)}, []int{4, 4}},
+		"expired memberships": {[][]fsm.Record{list("s", 1, 4, now), list("s", 1, 4, 11)}, []int{4}},
+	} {
+		var got []int
+		late := 0
+		for _, s := range batchOf(t, c.entries...).Slices(4, now) {
+			got = append(got, s.Effect.Len())
+			late += len(s.Late)
+		}
+		if !slices.Equal(got, c.want) || late > 0 {
+			t.Errorf("%s: the slices have %v rows, of which %d are late; want %v", name, got, late, c.want)
+		}
 	}
 }
 

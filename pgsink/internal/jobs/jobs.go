@@ -199,11 +199,18 @@ func (s *scheduler) round(ctx context.Context) error {
 			return ctx.Err()
 		})
 	}
-	b, err := s.o.Reader.Await(ctx, state.Through, max(s.o.Writer.RowsMax()/4, 1), timeout) // less than a job catches up with
+	b, err := s.o.Reader.Await(ctx, state.Through, s.overtakeRows(), timeout)
 	if b.IsEmpty() {
 		return err
 	}
 	return s.turns.take(func() error { return s.overtake(ctx, b) })
+}
+
+// overtakeRows bounds a batch of the other writes. It is less than a job catches up with.
+func (s *scheduler) overtakeRows() int { return max(s.o.Writer.RowsMax()/4, 1) }
+
+func (s *scheduler) flushes(ctx context.Context, b batch.Batch) []*writer.Flush {
+	return s.o.Writer.Flushes(ctx, s.o.Writer.Plan(b, s.overtakeRows()))
 }
 
 // followParents lets the job that stands for theirs catch up, once they have copied all from before the split.
@@ -219,7 +226,10 @@ func (s *scheduler) followParents(ctx context.Context, state pglayout.Aside) err
 	}
 	j := state.Jobs[0]
 	j.Through = j.Entry
-	return s.turns.take(func() error { return s.turns.writeJob(ctx, j, writer.Flush{Entry: j.Entry}) })
+	return s.turns.take(func() error {
+		_, err := s.turns.writeJob(ctx, j, &writer.Flush{Entry: j.Entry})
+		return err
+	})
 }
 
 // tellParents comes before the flush of the erasures, whose events depend on what the parents' jobs have written.
@@ -281,26 +291,29 @@ func (s *scheduler) overtake(ctx context.Context, b batch.Batch) error {
 	if err != nil {
 		return err
 	}
-	var f writer.Flush
+	var feedSQL string
 	if free.IsEmpty() {
 		first, _ := b.Cut(b.Entries[0].Index)
 		next.Jobs = append(slices.Clip(next.Jobs), pglayout.Job{Entry: first.Index(), Titles: batch.ChangedSegments(first.Records)})
-		free, f.FeedSQL = s.recordsOf(noJob, first, next), feed.SQLHold
+		free, feedSQL = s.recordsOf(noJob, first, next), feed.SQLHold
 	}
-	next.Through = free.Index()
-	f.To, f.Entry, f.OutboxRows = writer.With(next), free.Index(), free.OutboxRows()
-	f.Effect, f.Steps = s.o.Writer.ChunkDrafts(ctx, batch.Fold(free.Records)), free.Steps()
-	f.Changes, f.Note = free.Changes(), s.turns.erased.Add(free)
-	s.erased = s.turns.erased.Len()
-	if s.o.Writer.KeepsRecords() {
-		f.Note.For = []uint32{s.o.Shard}
-	}
-	if next.AwaitsParents() && f.Effect.Erases.Len() > 0 {
-		if err := s.tellParents(ctx, f.Note); err != nil {
-			return err
+	flushes := s.flushes(ctx, free)
+	for _, f := range flushes {
+		var entries batch.Batch
+		entries, free = free.Cut(f.Entry)
+		next.Through = f.Entry
+		f.To, f.FeedSQL, f.Note = writer.With(next), feedSQL, s.turns.erased.Add(entries)
+		if s.o.Writer.KeepsRecords() {
+			f.Note.For = []uint32{s.o.Shard}
+		}
+		if next.AwaitsParents() && f.Effect.Erases.Len() > 0 {
+			if err := s.tellParents(ctx, f.Note); err != nil {
+				return err
+			}
 		}
 	}
-	if err := s.o.Writer.Write(ctx, f); err != nil {
+	s.erased = s.turns.erased.Len()
+	if _, err := s.o.Writer.WriteAll(ctx, flushes); err != nil {
 		return err
 	}
 	s.o.Outbox.Overtaken(next.Through)
@@ -318,9 +331,17 @@ func (s *scheduler) catchUp(ctx context.Context, j pglayout.Job, through uint64)
 		j.Through = b.Index()
 	}
 	return s.turns.take(func() error {
+		_, b = b.Cut(s.turns.stored(j.Entry).Through) // an attempt that met an erasure may have written a part
 		b = s.recordsOf(j.Entry, b, s.position().Aside)
-		f := writer.Flush{Entry: j.Through, Effect: s.o.Writer.ChunkDrafts(ctx, batch.Fold(b.Records)), Steps: b.Steps()}
-		return s.turns.writeJob(ctx, j, f)
+		flushes := []*writer.Flush{{Entry: j.Through}}
+		if !b.IsEmpty() {
+			flushes = s.flushes(ctx, b)
+		}
+		for _, f := range flushes {
+			f.OutboxRows, f.Changes = 0, nil // the writes that overtook these entries have reported both
+		}
+		_, err := s.turns.writeJob(ctx, j, flushes...)
+		return err
 	})
 }
 

@@ -197,7 +197,7 @@ func (s *sweep) addStep(f *writer.Flush, step feed.Step) {
 	f.Steps = s.o.Writer.Watches().Append(f.Steps, step)
 }
 
-// writeDifferences does a flush for each piece of the members in which a segment differs from another, or from none.
+// writeDifferences writes, piece by piece, the members in which a segment differs from another, or from none.
 func (s *sweep) writeDifferences(ctx context.Context, number uint64, title, other string, fill func(*writer.Flush, []diff.Member)) error {
 	const doing = "a segment is being emptied or replaced"
 	s.o.Waits(doing)
@@ -210,27 +210,41 @@ func (s *sweep) writeDifferences(ctx context.Context, number uint64, title, othe
 	defer d.Close()
 	for size := pieceRowsMin; d.Left > 0; {
 		s.o.Waits(fmt.Sprintf("%s: %d rows are left", doing, d.Left))
+		size = max(size, pieceRowsMin*s.o.Writer.Connections())
 		pieces, err := d.Take(writer.Stripes, min(s.o.Writer.RowsMax(), size))
 		if err != nil {
 			return fmt.Errorf("read the list of its members: %w", err)
 		}
 		var slowest time.Duration
 		for _, piece := range pieces {
-			var began time.Time
-			err := s.write(ctx, s.job.Steps, func(f *writer.Flush) {
-				began = time.Now()
-				piece = slices.DeleteFunc(piece, func(m diff.Member) bool { return s.isErased(m.ID) })
-				f.Changes = []batch.Change{{Title: title, Number: number, Midway: true}}
-				fill(f, piece)
-			})
+			took, err := s.writePiece(ctx, batch.Change{Title: title, Number: number, Midway: true}, piece, fill)
 			if err != nil {
 				return err
 			}
-			slowest = max(slowest, time.Since(began))
+			slowest = max(slowest, took)
 		}
 		size = fitPiece(size, slowest)
 	}
 	return s.dropChunks(ctx, d)
+}
+
+// writePiece divides the members among the writer's connections, and returns how long its turn took.
+func (s *sweep) writePiece(ctx context.Context, change batch.Change, piece []diff.Member, fill func(*writer.Flush, []diff.Member)) (took time.Duration, _ error) {
+	shareRows := max(len(piece)/s.o.Writer.Connections()+1, s.o.Node.PieceRows/8) // fewer are not worth a transaction
+	shares := slices.Collect(slices.Chunk(piece, shareRows))
+	err := s.turns.take(func() error {
+		began := time.Now()
+		flushes := make([]*writer.Flush, len(shares))
+		for i := range shares {
+			shares[i] = slices.DeleteFunc(shares[i], func(m diff.Member) bool { return s.isErased(m.ID) })
+			flushes[i] = &writer.Flush{Entry: s.job.Entry, Changes: []batch.Change{change}}
+			fill(flushes[i], shares[i])
+		}
+		done, err := s.turns.writeJob(ctx, s.job, flushes...)
+		shares, took = shares[done:], time.Since(began)
+		return err
+	})
+	return took, err
 }
 
 // dropChunks removes the shard's members of a draft. A chunk from before a split has those of others too.
@@ -274,6 +288,7 @@ func (s *sweep) write(ctx context.Context, done int, fill func(*writer.Flush)) e
 		if done == s.steps {
 			s.job.Through = s.job.Entry
 		}
-		return s.turns.writeJob(ctx, s.job, f)
+		_, err := s.turns.writeJob(ctx, s.job, &f)
+		return err
 	})
 }

@@ -34,23 +34,38 @@ func (t *turns) take(do func() error) error {
 	}
 }
 
-// writeJob does a flush with which a job becomes j. It is the caller's turn.
-func (t *turns) writeJob(ctx context.Context, j pglayout.Job, f writer.Flush) error {
-	next := t.writer.Cursor.Position().Aside
-	next.Jobs = slices.Clone(next.Jobs)
-	stored := &next.Jobs[slices.IndexFunc(next.Jobs, func(other pglayout.Job) bool { return other.Entry == j.Entry })]
-	progresses := j.Steps > stored.Steps || j.Through > stored.Through || f.Effect.Len() > 0
-	*stored = j
-	for i := range f.Steps {
-		f.Steps[i].Held = t.overtakes
+// stored returns the job of an entry as the database has it.
+func (t *turns) stored(entry uint64) pglayout.Job {
+	jobs := t.writer.Cursor.Position().Aside.Jobs
+	return jobs[indexOf(jobs, entry)]
+}
+
+func indexOf(jobs []pglayout.Job, entry uint64) int {
+	return slices.IndexFunc(jobs, func(j pglayout.Job) bool { return j.Entry == entry })
+}
+
+// writeJob does flushes with which a job becomes j, and returns how many are committed. A job that is catching up has come
+// as far as the Entry of each. It is the caller's turn.
+func (t *turns) writeJob(ctx context.Context, j pglayout.Job, flushes ...*writer.Flush) (done int, _ error) {
+	stored := t.stored(j.Entry)
+	progresses := j.Steps > stored.Steps || j.Through > stored.Through || flushes[0].Effect.Len() > 0
+	for _, f := range flushes {
+		reached := j
+		reached.Through = min(j.Through, f.Entry)
+		next := t.writer.Cursor.Position().Aside
+		next.Jobs = slices.Clone(next.Jobs)
+		next.Jobs[indexOf(next.Jobs, j.Entry)] = reached
+		f.To = writer.With(next.Until(next.Through))
+		for i := range f.Steps {
+			f.Steps[i].Held = t.overtakes
+		}
+		if t.overtakes {
+			f.Unless = t.erased
+		}
 	}
-	if t.overtakes {
-		f.Unless = t.erased
-	}
-	f.To = writer.With(next.Until(next.Through))
-	err := t.writer.Write(ctx, f)
-	if err == nil && progresses {
+	done, err := t.writer.WriteAll(ctx, flushes)
+	if done > 0 && progresses {
 		t.progressed(j.Entry)
 	}
-	return err
+	return done, err
 }

@@ -96,7 +96,7 @@ func (c *Cursor) Open(ctx context.Context, first Position) error {
 	return nil
 }
 
-// isBefore lets the time decide only between equal indexes, because overlapping flushes may begin in any order.
+// isBefore lets the time decide only between equal indexes, because the overlapping flushes of earlier releases begin in any order.
 func (p Position) isBefore(other Position) bool {
 	return cmp.Or(cmp.Compare(p.Aside.Through, other.Aside.Through), p.written.Compare(other.written)) < 0
 }

@@ -25,6 +25,7 @@ type Erasures struct {
 	hashKey [16]byte
 	last    map[fsm.UserHash]uint64 // the entry; those of a child come after all that its parent has of its users
 	read    int64                   // the number of the last note
+	news    map[fsm.UserHash]bool   // read during the current [Writer.WriteAll], whose flushes were built without them
 }
 
 // ErrErased says that a flush was rolled back, because it has a user whom its [Erasures] have only now learned of.
@@ -96,7 +97,7 @@ func (t *transaction) queueNote(n Note) {
 
 // readNotes adds the new ones to e, and returns [ErrErased] if that concerns any of the rows.
 func (t *transaction) readNotes(ctx context.Context, e *Erasures, f Flush) error {
-	news, passed := make(map[fsm.UserHash]bool), t.w.Cursor.Position().At.Index()
+	news, passed := e.news, t.w.Cursor.Position().At.Index()
 	t.pending.Queue(sqlReadNotes, notesTitle(t.w.shard.Number), e.read).Query(func(rows pgx.Rows) error {
 		var n Note
 		_, err := pgx.ForEachRow(rows, []any{&e.read, &n.hashes, &n.entries}, func() error {
@@ -116,6 +117,9 @@ func (t *transaction) readNotes(ctx context.Context, e *Erasures, f Flush) error
 	ids := slices.Concat(f.Effect.Puts.IDs, f.Effect.Deletes.IDs)
 	for _, c := range f.Effect.Chunks {
 		ids = append(ids, c.Rows.IDs...)
+	}
+	for _, step := range f.Steps { // its row may have been folded into an earlier flush
+		ids = append(ids, step.ID)
 	}
 	if slices.ContainsFunc(ids, func(id string) bool { return news[fsm.HashUser(e.hashKey, []byte(id))] }) {
 		return ErrErased

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
+	"golang.org/x/sync/errgroup"
 
 	"headcount/internal/feed"
 	"headcount/internal/pgurl"
@@ -34,35 +35,60 @@ func (w *Writer) readWatches(ctx context.Context) error {
 }
 
 // findEvents turns the steps of the next flushes into their events.
-func (w *Writer) findEvents(ctx context.Context, flushes ...*Flush) error {
+func (w *Writer) findEvents(ctx context.Context, flushes []*Flush) error {
 	if w.node.Feed.Lacks(w.Watches()) { // a database that was set back to before that watch would not fence the flush
 		return ErrFenced
 	}
 	var steps []feed.Step
 	for _, f := range flushes {
 		steps = append(steps, f.Steps...)
-		if w.Watches().Revision != 0 {
-			f.events.SQL = f.FeedSQL
-		}
 	}
 	if len(steps) == 0 {
 		return nil
 	}
-	var replay *feed.Replay
-	err := w.Cursor.Read(ctx, func(tx pgx.Tx) error {
-		return w.node.DB.RoundTrip(ctx, func(ctx context.Context) (err error) {
-			replay, err = w.Watches().Begin(ctx, tx, steps)
-			return err
-		})
-	})
+	replay, err := w.beginReplay(ctx, steps, min(len(flushes), w.Connections()))
 	if err != nil {
 		w.resize(0, err)
 		return fmt.Errorf("read the members of watched segments: %w", err)
 	}
 	for _, f := range flushes {
 		if len(f.Steps) > 0 {
-			f.events.SQL, f.events.Arguments = replay.Record(f.Steps, w.node.Feed.Facts().Now)
+			f.events = replay.Record(f.Steps, w.node.Feed.Facts().Now)
 		}
 	}
 	return nil
+}
+
+// beginReplay reads what the steps depend on, in parts that each take a connection.
+func (w *Writer) beginReplay(ctx context.Context, steps []feed.Step, parts int) (replay *feed.Replay, _ error) {
+	reading, ctx := errgroup.WithContext(ctx)
+	start := func(read func(context.Context, pgx.Tx) error) {
+		reading.Go(func() error {
+			return w.Cursor.Read(ctx, func(tx pgx.Tx) error {
+				return w.node.DB.RoundTrip(ctx, func(ctx context.Context) error { return read(ctx, tx) })
+			})
+		})
+	}
+	start(func(ctx context.Context, tx pgx.Tx) (err error) {
+		replay, err = w.Watches().Begin(ctx, tx, steps)
+		if err != nil {
+			return err
+		}
+		for part := 1; part < parts; part++ {
+			start(func(ctx context.Context, tx pgx.Tx) error { return replay.Read(ctx, tx, part, parts) })
+		}
+		return replay.Read(ctx, tx, 0, parts)
+	})
+	err := reading.Wait()
+	return replay, err
+}
+
+func (t *transaction) queueEvents(f Flush) {
+	switch {
+	case f.events != nil:
+		f.events.Queue(t.pending, t.w.node.Feed.Facts().Stamp)
+	case f.FeedSQL != "" && t.w.Watches().Revision != 0:
+		t.pending.Queue(feed.SQLRaise, t.w.node.Feed.Facts().Stamp)
+		t.pending.Queue(f.FeedSQL)
+	}
 }

@@ -3,10 +3,10 @@ package writer
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
-	"headcount/internal/wait"
 	"headcount/pgsink/internal/batch"
 	"headcount/pgsink/internal/database"
 )
@@ -14,18 +14,21 @@ import (
 // A connection keeps one of PostgreSQL's processors busy, and waits for one page at a time.
 // So a large batch is cut into slices that are written at once, but committed in order:
 //
-//	slice 1   cursor a -> b, all rows ........ COMMIT
-//	slice 2   early rows ............................ cursor b -> c, late rows, COMMIT
-//	slice 3   early rows ............................................................ cursor c -> d, late rows, COMMIT
+//	slice 1   BEGIN, cursor a -> b, all rows ... COMMIT
+//	slice 2     BEGIN, early rows ..................... cursor b -> c, late rows, COMMIT
+//	slice 3       BEGIN, early rows .................................................... cursor c -> d, late rows, COMMIT
 //
-// Early rows are those of users who are in no slice before. They neither wait for the locks of those slices nor
+// Early rows are those that no slice before touches. They neither wait for the locks of those slices nor
 // depend on their outcome. Whatever is committed is thus the same as if the slices were written one after the other,
 // and each moves the cursor by compare-and-set like any flush.
 //
+// The transactions also begin in order. So none holds a connection that an earlier one waits for, a deposed leader is
+// fenced before it locks a row, and the cursor's time rises with each commit, also where its index stays.
+//
 // Slices by key would need no late rows, but the cursor could not say what PostgreSQL has between their commits.
 
-// connections returns the writer's share of the node's.
-func (w *Writer) connections() int {
+// Connections returns the writer's share of the node's.
+func (w *Writer) Connections() int {
 	if !w.overlaps.Allows() {
 		return 1
 	}
@@ -42,53 +45,122 @@ func (w *Writer) SetBehind(behind bool) {
 	}
 }
 
-// overlap writes the flushes of the slices at once, and returns how many are known to be committed. The error is that of
-// the first. The caller writes the others one after the other, which also finds refused rows, and is fenced if a COMMIT
-// took effect without an answer.
-func (w *Writer) overlap(ctx context.Context, all []batch.Slice, flushes []*Flush) (done int, _ error) {
+// overlapFlushes returns how many are known to be committed. Unless there is an error, the caller writes the others one after
+// the other, which also finds refused rows, and is fenced if a COMMIT took effect without an answer.
+func (w *Writer) overlapFlushes(ctx context.Context, flushes []*Flush) (done int, _ error) {
+	route := Overlapped
+	if w.Cursor.Position().At < 0 {
+		route = OverlappedInJob
+	}
+	tasks := make([]task, len(flushes))
+	for i, f := range flushes {
+		late, early := f.Effect.Partition(f.late)
+		tasks[i] = task{flush: *f, late: late, early: func(ctx context.Context, t *transaction) error { return t.addRows(ctx, early) }}
+	}
+	began := time.Now()
+	done, err := w.overlap(ctx, tasks)
+	w.resize(time.Since(began), err)
+	if err == nil {
+		w.overlaps.Succeeded()
+		w.node.Took(route)
+		return done, nil
+	}
+	w.keepSerial(ctx, err)
+	if _, refused := database.Refusal(err); refused || done > 0 {
+		return done, nil
+	}
+	return 0, fmt.Errorf("flush: %w", err)
+}
+
+// task is a flush whose rows are written in two parts.
+type task struct {
+	flush Flush
+	early func(context.Context, *transaction) error // runs beside the tasks before it
+	late  batch.Effect                              // is written once those are committed
+}
+
+// overlap runs the tasks on the writer's share of the connections. It returns how many are known to be committed, and the
+// first failure.
+func (w *Writer) overlap(ctx context.Context, tasks []task) (done int, _ error) {
 	ahead, stop := context.WithCancelCause(ctx)
-	var writing sync.WaitGroup
-	defer wait.For(&writing)
 	defer stop(nil)
-	since, last := w.Cursor.Position(), flushes[len(flushes)-1].To
-	isOurs := func(found Position) bool { return since.At <= found.At && found.At < last.At }
-	turns, outcomes := make([]chan struct{}, len(all)), make([]chan error, len(all))
-	for i := 1; i < len(all); i++ {
-		turns[i], outcomes[i] = make(chan struct{}), make(chan error, 1)
-		late := *flushes[i]
-		late.Effect = all[i].Late
-		writing.Go(func() {
-			err := w.transact(ahead, func(t *transaction) error {
-				if err := t.writeAhead(ahead, isOurs, all[i].Early, turns[i]); err != nil {
-					return err
-				}
-				return t.commit(ahead, late, t.addRows)
-			})
-			if err != nil {
-				stop(err) // the others may hold the lock that the first one waits for
-			}
-			outcomes[i] <- err
-		})
-	}
-	if err := w.write(ctx, *flushes[0]); err != nil {
-		w.keepSerial(ctx, err)
-		return 0, err
-	}
-	for done = 1; done < len(all); done++ {
-		close(turns[done])
-		if <-outcomes[done] != nil {
-			w.keepSerial(ctx, context.Cause(ahead))
-			return done, nil
+	await := func(event <-chan struct{}) {
+		select {
+		case <-event:
+		case <-ahead.Done():
 		}
 	}
-	w.overlaps.Succeeded()
-	w.node.Took(Overlapped)
-	return done, nil
+	var writing sync.WaitGroup
+	since, committed := w.Cursor.Position(), make([]chan struct{}, len(tasks))
+	for i, task := range tasks {
+		if oldest := i - w.Connections(); oldest >= 0 {
+			await(committed[oldest])
+		}
+		if ahead.Err() != nil {
+			break
+		}
+		begun := make(chan struct{})
+		committed[i] = make(chan struct{})
+		writing.Go(func() {
+			var err error
+			if i == 0 { // it goes on if a later one fails
+				err = w.transact(ctx, func(t *transaction) error { return t.runFirst(ctx, task, begun) })
+			} else {
+				err = w.transact(ahead, func(t *transaction) error { return t.runAhead(ahead, task, since, begun, committed[i-1]) })
+			}
+			if err != nil {
+				stop(err) // the others may hold the lock that the first one waits for
+				return
+			}
+			done++ // the next task waits for the channel
+			close(committed[i])
+		})
+		await(begun)
+	}
+	writing.Wait()
+	return done, context.Cause(ahead)
+}
+
+func (t *transaction) runFirst(ctx context.Context, task task, begun chan<- struct{}) error {
+	t.queueFence(task.flush.To)
+	if err := t.send(ctx); err != nil {
+		return err
+	}
+	close(begun)
+	if err := task.early(ctx, t); err != nil {
+		return err
+	}
+	return t.commitLate(ctx, task)
+}
+
+// runAhead writes early rows before its turn. They are right only on top of since, the position before the first task.
+func (t *transaction) runAhead(ctx context.Context, task task, since Position, begun chan<- struct{}, turn <-chan struct{}) error {
+	if err := t.send(ctx); err != nil {
+		return err
+	}
+	close(begun)
+	if err := t.w.Cursor.Includes(ctx, t.conn, since); err != nil {
+		return err
+	}
+	if err := task.early(ctx, t); err != nil {
+		return err
+	}
+	if err := t.send(ctx); err != nil {
+		return err
+	}
+	if err := t.awaitTurn(ctx, turn); err != nil {
+		return err
+	}
+	return t.commitLate(ctx, task)
+}
+
+func (t *transaction) commitLate(ctx context.Context, task task) error {
+	return t.commit(ctx, task.flush, func(ctx context.Context, _ batch.Effect) error { return t.addRows(ctx, task.late) })
 }
 
 // keepSerial takes one connection for a while, unless the reason has nothing to do with overlapping.
 func (w *Writer) keepSerial(ctx context.Context, reason error) {
-	if ctx.Err() != nil || errors.Is(reason, ErrFenced) {
+	if ctx.Err() != nil || errors.Is(reason, ErrFenced) || errors.Is(reason, ErrErased) {
 		return
 	}
 	w.overlaps.Failed()
@@ -102,23 +174,9 @@ func (w *Writer) keepSerial(ctx context.Context, reason error) {
 // that are slow but go on are no such thing.
 var errNoTurn = errors.New("an earlier flush makes no progress: it may be waiting for a row that a trigger of a later one has locked")
 
-// writeAhead writes early rows, and waits for its turn. They are right only on top of everything before the first slice.
-func (t *transaction) writeAhead(ctx context.Context, isOurs func(Position) bool, early batch.Effect, turn <-chan struct{}) error {
-	began := time.Now()
-	if err := t.send(ctx); err != nil {
-		return err
-	}
-	if err := t.w.Cursor.require(ctx, t.conn, isOurs); err != nil {
-		return err
-	}
-	if err := t.addRows(ctx, early); err != nil {
-		return err
-	}
-	if err := t.send(ctx); err != nil {
-		return err
-	}
+func (t *transaction) awaitTurn(ctx context.Context, turn <-chan struct{}) error {
 	const looks = 10
-	pause := max(t.w.node.LockTimeout, time.Since(began)) / 2 / looks
+	pause := max(t.w.node.LockTimeout, time.Since(t.began)) / 2 / looks
 	for seen, still := t.w.trips.Load(), 0; still < looks; still++ {
 		select {
 		case <-turn:

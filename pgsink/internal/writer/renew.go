@@ -10,7 +10,6 @@ import (
 	"headcount/fsm"
 	"headcount/internal/pgurl"
 	"headcount/pgsink/internal/batch"
-	"headcount/pgsink/internal/database"
 )
 
 // Stripes is how many transactions share neighbouring rows. A page has room to renew a ninth of its rows in place, and
@@ -34,8 +33,11 @@ WHERE u.id = excluded.id AND (u.id, u.segment) >= (excluded.id, excluded.segment
 func (w *Writer) sampleRows() int { return w.node.PieceRows / 8 }
 
 // renewsPages reports whether a sample of the puts renews rows that lie side by side, as those of a list do that is imported again.
-func (w *Writer) renewsPages(ctx context.Context, puts batch.Rows) (yes bool) {
-	if puts.Len() < Stripes*w.sampleRows() || !w.renewals.Allows() {
+// A job's flushes are left alone: a sweep has its own stripes, and no job may touch a user whose erasure has overtaken it.
+func (w *Writer) renewsPages(ctx context.Context, flushes []*Flush) (yes bool) {
+	puts := flushes[0].Effect.Puts
+	isLarge := puts.Len() >= 2*w.sampleRows() && puts.Len()*len(flushes) >= Stripes*w.sampleRows()
+	if !isLarge || puts.Exact || flushes[0].Unless != nil || !w.renewals.Allows() {
 		return false
 	}
 	sample := puts.Part(puts.Len()/2, puts.Len()/2+w.sampleRows())
@@ -48,43 +50,74 @@ func (w *Writer) renewsPages(ctx context.Context, puts batch.Rows) (yes bool) {
 	return yes
 }
 
-// renew does the renewals among the puts of the next flush in several transactions that leave the index of the cursor
-// alone, and returns the other puts. It changes only rows that have not expired, which gives no event, alters no list,
-// and does no harm if it is done again.
-func (w *Writer) renew(ctx context.Context, e batch.Effect) batch.Rows {
-	removed := make(map[string]bool) // the flush deletes before it puts
-	for _, id := range slices.Concat(e.Erases.IDs, e.Deletes.IDs) {
-		removed[id] = true
+// renew takes the renewals out of the next flushes, and does them in transactions that leave the index of the cursor
+// alone. It changes only rows that have not expired, which gives no event, alters no list, and does no harm if it is
+// done again.
+//
+// One stripe of every flush is written at a time, because a page regains its room only when all older transactions have ended.
+func (w *Writer) renew(ctx context.Context, flushes []*Flush) {
+	renewals := make([]*renewal, len(flushes))
+	for i, f := range flushes {
+		renewals[i] = newRenewal(f)
 	}
-	done := make([]bool, e.Puts.Len())
-	for first := range Stripes {
-		var stripe batch.Rows
-		var indexes []int
-		for i := first; i < e.Puts.Len(); i += Stripes {
-			if !removed[e.Puts.IDs[i]] {
-				stripe.Add(fsm.OpPut, e.Puts.IDs[i], e.Puts.Segments[i], e.Puts.Expiries[i])
-				indexes = append(indexes, i)
-			}
+	for stripe := range Stripes {
+		tasks := make([]task, len(renewals))
+		for i, r := range renewals {
+			tasks[i].flush.To = w.Cursor.Position()
+			tasks[i].early = func(ctx context.Context, t *transaction) error { return r.write(ctx, t, stripe) }
 		}
-		var ordinals []int32
-		update := database.SQL(w.puts().renew, stripe.IDs, stripe.Segments, stripe.Expiries, w.node.Feed.Facts().Now)
-		f := Flush{To: w.Cursor.Position(), Finally: update, result: &ordinals}
-		err := w.transact(ctx, func(t *transaction) error {
-			t.pending.Queue(sqlByKey)
-			return t.commit(ctx, f, t.addRows)
-		})
-		if err != nil {
+		if _, err := w.overlap(ctx, tasks); err != nil {
 			if !errors.Is(err, ErrFenced) {
 				w.renewals.Failed()
 			}
-			return e.Puts // the flush finds out why
-		}
-		for _, ordinal := range ordinals {
-			done[indexes[ordinal-1]] = true
+			return // the flushes find out why
 		}
 	}
 	w.renewals.Succeeded()
 	w.node.Took(Renewed)
-	_, others := e.Puts.Partition(func(i int) bool { return done[i] })
-	return others
+	if len(flushes) > 1 {
+		w.node.Took(RenewedInSlices)
+	}
+	for i, r := range renewals {
+		_, flushes[i].Effect.Puts = r.puts.Partition(func(put int) bool { return r.done[put] })
+	}
+}
+
+// renewal is the puts of one flush.
+type renewal struct {
+	puts    batch.Rows
+	stripes [Stripes][]int // the indexes of those that may go ahead of the flush
+	done    []bool
+}
+
+func newRenewal(f *Flush) *renewal {
+	removed := make(map[string]bool) // the flush deletes before it puts
+	for _, id := range slices.Concat(f.Effect.Erases.IDs, f.Effect.Deletes.IDs) {
+		removed[id] = true
+	}
+	r := &renewal{puts: f.Effect.Puts, done: make([]bool, f.Effect.Puts.Len())}
+	for i, id := range r.puts.IDs {
+		if !removed[id] && !f.late[r.puts.Key(i)] {
+			r.stripes[i%Stripes] = append(r.stripes[i%Stripes], i)
+		}
+	}
+	return r
+}
+
+func (r *renewal) write(ctx context.Context, t *transaction, stripe int) error {
+	var rows batch.Rows
+	for _, i := range r.stripes[stripe] {
+		rows.Add(fsm.OpPut, r.puts.IDs[i], r.puts.Segments[i], r.puts.Expiries[i])
+	}
+	var ordinals []int32
+	t.pending.Queue(sqlByKey)
+	update := t.pending.Queue(t.w.puts().renew, rows.IDs, rows.Segments, rows.Expiries, t.w.node.Feed.Facts().Now)
+	update.QueryRow(func(row pgx.Row) error { return row.Scan(&ordinals) })
+	if err := t.send(ctx); err != nil {
+		return err
+	}
+	for _, ordinal := range ordinals {
+		r.done[r.stripes[stripe][ordinal-1]] = true
+	}
+	return nil
 }

@@ -75,8 +75,8 @@ func (w *Writer) readSmall(ctx context.Context, tx pgx.Tx, titles []string, smal
 	return nil
 }
 
-// ChunkDrafts moves the puts of large drafts to chunks.
-func (w *Writer) ChunkDrafts(ctx context.Context, e batch.Effect) batch.Effect {
+// chunkDrafts moves the puts of large drafts to chunks.
+func (w *Writer) chunkDrafts(ctx context.Context, e batch.Effect) batch.Effect {
 	chunks, others := e.Puts.ChunkDrafts(func(title string, rows int) bool {
 		return w.node.drafts.Add(title, rows) >= min(smallRows, w.node.RowsMax) && w.TakesLargeLists(ctx)
 	})

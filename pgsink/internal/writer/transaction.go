@@ -8,7 +8,6 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"headcount/fsm"
-	"headcount/internal/feed"
 	"headcount/internal/pglayout"
 	"headcount/internal/pgurl"
 	"headcount/pgsink/internal/batch"
@@ -25,6 +24,9 @@ type transaction struct {
 	pending *pgx.Batch // not sent yet
 	rows    int        // in pending
 	refused []refusedRow
+	began   time.Time
+
+	committed func() // of [Cursor.queueAdvance]; nil before the fence
 }
 
 // transact calls do with a new transaction, which is rolled back unless do commits it.
@@ -38,6 +40,7 @@ func (w *Writer) transact(ctx context.Context, do func(*transaction) error) erro
 		return err
 	}
 	defer t.conn.Release() // the pool closes a connection that is still in a transaction
+	t.began = time.Now()
 	w.node.DB.Queue(t.pending)
 	err = do(t)
 	if database.HasState(err, stateFenced) {
@@ -49,8 +52,7 @@ func (w *Writer) transact(ctx context.Context, do func(*transaction) error) erro
 // commit does all parts of a flush. The fence comes first, so that a fenced flush touches no row, and the events last,
 // because they lock the feed.
 func (t *transaction) commit(ctx context.Context, f Flush, addRows func(context.Context, batch.Effect) error) error {
-	began := time.Now()
-	committed := t.w.Cursor.queueAdvance(t.pending, f.To)
+	t.queueFence(f.To)
 	if f.Unless != nil {
 		if err := t.readNotes(ctx, f.Unless, f); err != nil {
 			return err
@@ -67,25 +69,26 @@ func (t *transaction) commit(ctx context.Context, f Flush, addRows func(context.
 	t.queueReceipts(f.Changes)
 	t.queueNote(f.Note)
 	t.queue(f.Finally)
-	if f.result != nil {
-		t.pending.QueuedQueries[t.pending.Len()-1].QueryRow(func(row pgx.Row) error { return row.Scan(f.result) })
-	}
 	t.queueQuarantine(f.Entry)
 	pgurl.QueueGuard(t.pending, pglayout.SQLRecheckPolicies)
-	if f.events.SQL != "" {
-		t.pending.Queue(feed.SQLRaise, t.w.node.Feed.Facts().Stamp)
-		t.queue(f.events)
-	}
+	t.queueEvents(f)
 	t.pending.Queue(`COMMIT`) // not reached after an error
 	if err := t.send(ctx); err != nil {
 		return err
 	}
-	committed()
+	t.committed()
 	if len(t.refused) > 0 {
 		t.w.shard.Logger.Warn("PostgreSQL refuses rows: they are in the table quarantine", "rows", len(t.refused), "sqlstate", t.refused[0].reason.Code)
 	}
-	t.w.shard.Committed(f, len(t.refused), time.Since(began))
+	t.w.shard.Committed(f, len(t.refused), time.Since(t.began))
 	return nil
+}
+
+// queueFence moves the cursor, unless the transaction has done so.
+func (t *transaction) queueFence(to Position) {
+	if t.committed == nil {
+		t.committed = t.w.Cursor.queueAdvance(t.pending, to)
+	}
 }
 
 func (t *transaction) queue(s database.Statement) {

@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"headcount/fsm"
 	"headcount/internal/feed"
 	"headcount/pgsink/internal/batch"
 	"headcount/pgsink/internal/database"
@@ -48,17 +49,19 @@ type Route string
 
 // The routes.
 const (
-	Inserted   Route = "insert"
-	Renewed    Route = "renew"
-	Overlapped Route = "overlap"
-	Bisected   Route = "bisect"
-	Chunked    Route = "chunk"
-	Expanded   Route = "expand"
-	Swept      Route = "sweep"
+	Inserted        Route = "insert"
+	Renewed         Route = "renew"
+	RenewedInSlices Route = "renew_slices" // the same, for several flushes at once
+	Overlapped      Route = "overlap"
+	OverlappedInJob Route = "overlap_job" // the same, while the shard has jobs
+	Bisected        Route = "bisect"
+	Chunked         Route = "chunk"
+	Expanded        Route = "expand"
+	Swept           Route = "sweep"
 )
 
 // Routes are all of them.
-var Routes = []Route{Inserted, Renewed, Overlapped, Bisected, Chunked, Expanded, Swept}
+var Routes = []Route{Inserted, Renewed, RenewedInSlices, Overlapped, OverlappedInJob, Bisected, Chunked, Expanded, Swept}
 
 // Shard is what a writer needs to know of its own.
 type Shard struct {
@@ -115,16 +118,43 @@ type Flush struct {
 	Steps      []feed.Step
 	FeedSQL    string // runs under the feed's lock, if there are watches but no steps
 
-	result any                // unless nil, the row of Finally is scanned into it
-	events database.Statement // of the steps
+	late   map[batch.Key]bool // see [batch.Slice]
+	events *feed.Recording    // of the steps
 }
 
 // Write does a flush. Unless it is [ErrFenced], an error leaves open what happened.
 func (w *Writer) Write(ctx context.Context, f Flush) error {
-	if err := w.findEvents(ctx, &f); err != nil {
-		return err
+	_, err := w.WriteAll(ctx, []*Flush{&f})
+	return err
+}
+
+// WriteAll commits flushes in order, by the routes that suit them, and returns how many are known to be committed.
+// They are those of [Writer.Flushes], or have no user in common. All have the same Unless.
+func (w *Writer) WriteAll(ctx context.Context, flushes []*Flush) (done int, err error) {
+	if len(flushes) > 1 && !w.behind.Load() {
+		w.SetBehind(true)
+		defer w.SetBehind(false)
 	}
-	return w.write(ctx, f)
+	if err := w.findEvents(ctx, flushes); err != nil {
+		return 0, err
+	}
+	if erased := flushes[0].Unless; erased != nil {
+		erased.news = make(map[fsm.UserHash]bool)
+	}
+	if w.renewsPages(ctx, flushes) {
+		w.renew(ctx, flushes)
+	}
+	if len(flushes) > 1 && w.Connections() > 1 {
+		if done, err = w.overlapFlushes(ctx, flushes); err != nil {
+			return done, err
+		}
+	}
+	for ; done < len(flushes); done++ {
+		if err := w.write(ctx, *flushes[done]); err != nil {
+			return done, err
+		}
+	}
+	return done, nil
 }
 
 // write is Write for a flush whose events are known.
@@ -163,41 +193,30 @@ func (w *Writer) resize(took time.Duration, err error) {
 	w.rowsMax.Store(int64(max(rows, 1)))
 }
 
-// Plan folds a batch without changes of whole segments. It does no I/O, and may run beside a flush.
-func (w *Writer) Plan(b batch.Batch) []batch.Slice {
-	if len(b.Records) < w.RowsMax()/2 || b.FillsDraft() { // one connection keeps up
-		return b.Slices(1)
+// Plan folds a batch without changes of whole segments, for which the outbox was asked for rowsMax rows. It does no I/O,
+// and may run beside a flush.
+func (w *Writer) Plan(b batch.Batch, rowsMax int) []batch.Slice {
+	connections := w.Connections()
+	if max(len(b.Records), b.OutboxRows()) < rowsMax/2 || b.FillsDraft() { // one connection keeps up
+		connections = 1
 	}
-	return b.Slices(w.connections())
+	return b.Slices(connections, w.node.Feed.Facts().Now)
 }
 
-// WriteSlices moves the cursor over the slices of a [Writer.Plan], by the route that suits them.
-func (w *Writer) WriteSlices(ctx context.Context, all []batch.Slice) error {
-	if len(all) == 1 {
-		all[0].Effect = w.ChunkDrafts(ctx, all[0].Effect)
-	}
+// Flushes returns those that move the cursor over the slices of a [Writer.Plan].
+func (w *Writer) Flushes(ctx context.Context, all []batch.Slice) []*Flush {
 	flushes := make([]*Flush, len(all))
 	for i, s := range all {
-		flushes[i] = &Flush{To: After(s.Index), Entry: s.Index, OutboxRows: s.OutboxRows, Effect: s.Effect, Steps: s.Steps, Changes: s.Changes}
+		flushes[i] = &Flush{To: After(s.Index), Entry: s.Index, OutboxRows: s.OutboxRows, Effect: s.Effect, Steps: s.Steps, Changes: s.Changes, late: s.Late}
 	}
-	if err := w.findEvents(ctx, flushes...); err != nil {
-		return err
+	if len(all) == 1 {
+		flushes[0].Effect = w.chunkDrafts(ctx, all[0].Effect)
 	}
-	renews := w.renewsPages(ctx, all[0].Effect.Puts)
-	if !renews && len(all) > 1 && w.connections() >= len(all) {
-		done, err := w.overlap(ctx, all, flushes)
-		if err != nil {
-			return err
-		}
-		flushes = flushes[done:]
-	}
-	for _, f := range flushes {
-		if renews {
-			f.Effect.Puts = w.renew(ctx, f.Effect)
-		}
-		if err := w.write(ctx, *f); err != nil {
-			return err
-		}
-	}
-	return nil
+	return flushes
+}
+
+// WriteSlices writes their [Writer.Flushes].
+func (w *Writer) WriteSlices(ctx context.Context, all []batch.Slice) error {
+	_, err := w.WriteAll(ctx, w.Flushes(ctx, all))
+	return err
 }

@@ -2,6 +2,7 @@ package writer
 
 import (
 	"errors"
+	"log/slog"
 	"os"
 	"testing"
 	"time"
@@ -22,8 +23,8 @@ func newWriter(t *testing.T) (url string, w *Writer) {
 	t.Parallel()
 	url, db, schema := dbtest.Migrated(t, "")
 	w = New(
-		&Node{DB: db, Schema: schema, Feed: new(feed.Feed), RowsMax: 100_000, PieceRows: 2048, Took: func(Route) {}},
-		Shard{Incarnation: "2f6c", Committed: func(Flush, int, time.Duration) {}},
+		&Node{DB: db, Schema: schema, Feed: new(feed.Feed), RowsMax: 100_000, PieceRows: 2048, Connections: 4, LockTimeout: pgtest.Patience, Took: func(Route) {}},
+		Shard{Incarnation: "2f6c", Logger: slog.Default(), Committed: func(Flush, int, time.Duration) {}},
 	)
 	if err := w.Cursor.Open(pgtest.Soon(t), After(5)); err != nil {
 		t.Fatal(err)
