@@ -232,8 +232,9 @@ postgres:
   # other times, it writes those of one second, up to 10,000 rows. 1 to 500000.
   flush_rows_max: 100000
 
-  # How many connections a node uses while PostgreSQL is catching up. They are divided among
-  # the shards that it leads, each of which has at least one. 1 to 64.
+  # How many connections a node uses while PostgreSQL is catching up, or a large segment is
+  # being emptied or replaced. They are divided among the shards that it leads, each of which
+  # has at least one. See "Tuning" in docs/POSTGRES_SETUP.md. 1 to 64.
   connections: 4
 
   # The maximum number of connections that a node opens to PostgreSQL, for the copy, member
