@@ -52,6 +52,23 @@ func (e *Erasures) Forget(passed uint64) {
 	maps.DeleteFunc(e.last, func(_ fsm.UserHash, entry uint64) bool { return entry <= passed })
 }
 
+// lateKeys returns the rows that an overlapping flush writes only in its turn. For a job, these include the rows of users who
+// were split off. Their new shard may be erasing them, and would deadlock with flushes that lock rows before they read its note.
+func (w *Writer) lateKeys(f *Flush) map[batch.Key]bool {
+	if f.Unless == nil {
+		return f.late
+	}
+	late := make(map[batch.Key]bool)
+	for _, rows := range f.Effect.InOrder() {
+		for i, id := range rows.IDs {
+			if key := rows.Key(i); f.late[key] || !w.shard.Owns(math.MaxUint64, []byte(id)) {
+				late[key] = true
+			}
+		}
+	}
+	return late
+}
+
 // Note is some erasures as the database stores them.
 type Note struct {
 	For []uint32 // the shards, from the highest down, which is the order of the locks

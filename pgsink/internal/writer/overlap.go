@@ -54,7 +54,7 @@ func (w *Writer) overlapFlushes(ctx context.Context, flushes []*Flush) (done int
 	}
 	tasks := make([]task, len(flushes))
 	for i, f := range flushes {
-		late, early := f.Effect.Partition(f.late)
+		late, early := f.Effect.Partition(w.lateKeys(f))
 		tasks[i] = task{flush: *f, late: late, early: func(ctx context.Context, t *transaction) error { return t.addRows(ctx, early) }}
 	}
 	began := time.Now()

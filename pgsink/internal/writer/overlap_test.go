@@ -41,9 +41,20 @@ func TestMoreFlushesThanConnectionsOverlapWithRisingTimes(t *testing.T) {
 	}
 }
 
-// The first flush reads the note, which concerns a row that the third has written early.
+// The first flush reads the note, which concerns a row of the third.
 func TestAnErasureStopsALaterFlushOfAJob(t *testing.T) {
+	t.Run("its row is written early", func(t *testing.T) { eraseDuringAJob(t, false) })
+	t.Run("another shard has locked its row", func(t *testing.T) { eraseDuringAJob(t, true) })
+}
+
+func eraseDuringAJob(t *testing.T, splitOff bool) {
 	url, w := newWriter(t)
+	w.shard.Owns = func(_ uint64, id []byte) bool { return !splitOff || string(id) != "cy" }
+	if splitOff {
+		if _, err := pgtest.Connect(t, url).Exec(pgtest.Soon(t), `BEGIN; INSERT INTO users VALUES ('cy', 's', now())`); err != nil {
+			t.Fatal(err)
+		}
+	}
 	ctx, log := pgtest.Soon(t), copytest.NewLog(1)
 	log.Last = 10
 	log.Append(copytest.Erase("cy"))
@@ -60,5 +71,8 @@ func TestAnErasureStopsALaterFlushOfAJob(t *testing.T) {
 	done, err := w.WriteAll(ctx, flushEach(w, w.NewErasures(), "ann", "bob", "cy", "di"))
 	if ids := pgtest.Query[string](t, url, sqlIDs); done != 2 || !errors.Is(err, ErrErased) || ids != "ann bob" {
 		t.Errorf("%d are done, with the rows %q: %v", done, ids, err)
+	}
+	if !w.overlaps.Allows() {
+		t.Error("the flushes have got in each other's way")
 	}
 }
