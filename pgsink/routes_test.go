@@ -37,7 +37,7 @@ func modelEntry(draw *rand.Rand, round int, expiry func() int64) (records []fsm.
 	case phase < 28:
 		records = copytest.RandomEntry(draw, 1+draw.IntN(12))
 	case phase < 42:
-		drainFirst = round%100 == 28 // or they may meet a job
+		drainFirst = phase == 28 && round%200 != 78 // now and then they may meet a job
 		records = copytest.RandomRows(draw, 1+draw.IntN(24))
 		for i := range records {
 			if i%4 == 0 { // these recur within a batch

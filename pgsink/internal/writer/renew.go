@@ -72,12 +72,12 @@ func (w *Writer) renew(ctx context.Context, flushes []*Flush) {
 			}
 			return // the flushes find out why
 		}
+		if len(flushes) > 1 {
+			w.node.Took(RenewedInSlices)
+		}
 	}
 	w.renewals.Succeeded()
 	w.node.Took(Renewed)
-	if len(flushes) > 1 {
-		w.node.Took(RenewedInSlices)
-	}
 	for i, r := range renewals {
 		_, flushes[i].Effect.Puts = r.puts.Partition(func(put int) bool { return r.done[put] })
 	}

@@ -51,7 +51,7 @@ type Route string
 const (
 	Inserted        Route = "insert"
 	Renewed         Route = "renew"
-	RenewedInSlices Route = "renew_slices" // the same, for several flushes at once
+	RenewedInSlices Route = "renew_slices" // one stripe of several flushes at once
 	Overlapped      Route = "overlap"
 	OverlappedInJob Route = "overlap_job" // the same, while the shard has jobs
 	Bisected        Route = "bisect"
