@@ -19,7 +19,7 @@ const oldReadersWait = 5 * time.Second
 // From then until it has succeeded, the machine is vacant. Its counts, history and [Stats] are still those of its old
 // index, but it finds no users, and must neither apply an entry nor take a snapshot.
 func (m *Machine) Install(r io.ReadCloser, vacating func()) error {
-	return m.restore(r, func() {
+	return m.restore(r, 0, func() {
 		vacating()
 		old, until := m.vacate(), time.Now().Add(oldReadersWait)
 		// The garbage collector does not know the size of a table.

@@ -101,7 +101,10 @@ func (st *state) mappedBytes() int64 {
 func (m *Machine) UsedBytes() int64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	st := m.mu.state
+	return m.mu.state.usedBytes()
+}
+
+func (st *state) usedBytes() int64 {
 	return st.tableBytes() + st.histograms.Used() + st.hints.Used() + st.order.Totals().Bytes + int64(st.targetCount())*targetBytes
 }
 

@@ -14,12 +14,20 @@ import (
 // Restore replaces the state by that of a snapshot. It builds the new state aside
 // and swaps it in only when every frame, every count and the digest are right;
 // otherwise the machine is as it was. It implements [raft.FSM].
-func (m *Machine) Restore(r io.ReadCloser) error { return m.restore(r, func() {}) }
+func (m *Machine) Restore(r io.ReadCloser) error { return m.restore(r, 0, func() {}) }
+
+// ErrTooLarge says that [Machine.RestoreWithin] has given up.
+var ErrTooLarge = errors.New("it needs more memory than it may take")
+
+// RestoreWithin is [Machine.Restore], but gives up as soon as the new state's [Machine.UsedBytes] exceed a bound; 0: never.
+func (m *Machine) RestoreWithin(r io.ReadCloser, bytesMax int64) error {
+	return m.restore(r, bytesMax, func() {})
+}
 
 // restore calls accepted after the first header.
-func (m *Machine) restore(r io.ReadCloser, accepted func()) error {
+func (m *Machine) restore(r io.ReadCloser, bytesMax int64, accepted func()) error {
 	defer r.Close() // every byte was checked: its error would say nothing
-	st, err := readSnapshot(r, m.config, m.spool, sync.OnceFunc(accepted))
+	st, err := readSnapshot(r, m.config, m.spool, bytesMax, sync.OnceFunc(accepted))
 	if err != nil {
 		return fmt.Errorf("restoring shard %d: %w", m.config.Shard, err)
 	}
@@ -57,7 +65,7 @@ type restorer struct {
 	ended    bool
 }
 
-func readSnapshot(r io.Reader, c Config, s Spool, accepted func()) (*state, error) {
+func readSnapshot(r io.Reader, c Config, s Spool, bytesMax int64, accepted func()) (*state, error) {
 	frames := newFrameReader(r)
 	x := restorer{config: c, state: newState(c, s), byNumber: make(map[uint64]*restoredSegment)}
 	for !x.ended {
@@ -67,6 +75,9 @@ func readSnapshot(r io.Reader, c Config, s Spool, accepted func()) (*state, erro
 		}
 		if err := x.frame(kind, payload); err != nil {
 			return nil, fmt.Errorf("%w: frame %q: %w", ErrSnapshot, kind, err)
+		}
+		if bytesMax > 0 && x.state.usedBytes() > bytesMax {
+			return nil, ErrTooLarge
 		}
 		accepted()
 	}
