@@ -64,6 +64,10 @@ type Begin struct {
 	KeepsFindings bool `json:"keepsFindings,omitempty"` // see [State.KeepsFindings]
 	StoresLeaves  bool `json:"storesLeaves,omitempty"`  // see [State.StoresLeaves]
 	Version       int  `json:"version,omitempty"`       // see [State.Version]
+
+	// Restored is the document of a backup whose shards the founders have. It takes the place of all fields but Birth and
+	// Nodes. From version 19 on.
+	Restored *State `json:"restored,omitempty"`
 }
 
 // Encode returns the command as an entry.
@@ -186,7 +190,12 @@ func (s *State) begin(b Begin) error {
 	if s.Birth != nil {
 		return refuse("the cluster is created already, as %s", s.Birth.Incarnation)
 	}
-	s.Birth, s.Settings, s.KeepsFindings, s.StoresLeaves, s.Version = &b.Birth, b.Settings, b.KeepsFindings, b.StoresLeaves, b.Version
+	if b.Restored != nil {
+		*s = *b.Restored
+	} else {
+		s.Settings, s.KeepsFindings, s.StoresLeaves, s.Version = b.Settings, b.KeepsFindings, b.StoresLeaves, b.Version
+	}
+	s.Birth = &b.Birth
 	s.Nodes = make(map[string]Node, len(b.Nodes))
 	for _, n := range b.Nodes {
 		s.Nodes[n.ID] = n

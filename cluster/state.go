@@ -104,6 +104,9 @@ type Birth struct {
 	Founders []Founder `json:"founders"`
 	// Ancestors are the clusters that this one was restored or recovered from, the latest first.
 	Ancestors []Ancestor `json:"ancestors,omitempty"`
+	// SnapshotTag, if set, names the cluster in its shards' snapshots in place of Incarnation: a restore onto several nodes
+	// writes the first ones before that is drawn. From version 19 on.
+	SnapshotTag string `json:"snapshotTag,omitempty"`
 }
 
 // Ancestor is a cluster whose state another one began with.

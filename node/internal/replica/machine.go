@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"time"
@@ -28,7 +29,7 @@ func NewMachine(birth cluster.Birth, shard uint32, spoolDir string, bytes int64)
 		Shard: shard, HashKey: [16]byte(birth.HashKey), BucketSeconds: birth.BucketSeconds, Born: birth.At,
 		BlockBytes: outboxBlockBytes,
 	}
-	if _, err := hex.Decode(config.Incarnation[:], []byte(birth.Incarnation)); err != nil {
+	if _, err := hex.Decode(config.Incarnation[:], []byte(cmp.Or(birth.SnapshotTag, birth.Incarnation))); err != nil {
 		return nil, fmt.Errorf("incarnation: %w", err)
 	}
 	machine := fsm.New(config)
