@@ -186,7 +186,7 @@ func (d *Dir) Store(s *cluster.State) error {
 		if s.Birth == nil || w.Document != nil && s.Revision < w.Document.Revision || w.has(s) {
 			return false
 		}
-		w.Document = s
+		w.Document, w.Share = s, nil
 		w.Invited = slices.DeleteFunc(slices.Clone(w.Invited), func(id string) bool { return s.Nodes[id].ID != "" })
 		return true
 	})

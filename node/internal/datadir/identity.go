@@ -41,6 +41,7 @@ type Identity struct {
 	CaughtUp uint64           `json:"caughtUp,omitempty"` // an epoch: see [Dir.NoteCaughtUp]
 	Seen     map[string]Stamp `json:"seen,omitempty"`     // of the other nodes, by ID
 	Bars     map[string]Bar   `json:"bars,omitempty"`     // by group
+	Share    *Share           `json:"share,omitempty"`
 }
 
 // NewInstance draws the name of a data directory.
