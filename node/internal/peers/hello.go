@@ -38,6 +38,10 @@ type Hello struct {
 	Seen datadir.Stamp `json:"seen,omitzero"` // of the one to be registered
 
 	Outbox cluster.Settings `json:"outbox,omitzero"` // those of the copy, if it has a PostgreSQL URL
+
+	// Share is the digest of its [datadir.Share], while it is in no cluster. Incarnation is [NotLoaded] then, so that no
+	// cluster admits it, and no older program takes it for empty.
+	Share string `json:"share,omitempty"`
 }
 
 // NotLoaded stands for the incarnation of a node that has data of a cluster, but has not read
@@ -68,11 +72,14 @@ func (p *Peers) answerHello(ctx context.Context, payload []byte) ([]byte, error)
 		}
 		h.Other, h.Seen = p.register(ctx, asking.ID, *asking.Register), p.seenOf(asking.ID)
 	}
+	share := p.Dir.Share() // before the document, whose arrival removes it
 	if state := p.Document.Applied(); state.Birth != nil {
 		h.Incarnation = state.Birth.Incarnation
 		h.Known = state.Nodes[asking.ID].Instance
 	} else if p.Local.HasData() {
 		h.Incarnation = NotLoaded
+	} else if share != nil {
+		h.Incarnation, h.Share = NotLoaded, share.Digest
 	}
 	return json.Marshal(h)
 }
