@@ -35,6 +35,8 @@ type Header struct {
 	Cluster  string         `json:"cluster"` // its name
 	At       time.Time      `json:"at"`
 	Document *cluster.State `json:"document"`
+	// Diverged has a bit for each shard that was recovered from a replica with writes which its cluster had lost.
+	Diverged uint64 `json:"diverged,omitempty"`
 }
 
 // Write writes a backup, with a function for the snapshot of each shard.

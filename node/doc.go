@@ -45,6 +45,7 @@
 //	status.go, metrics.go, report.go       what the node tells operators, and other nodes
 //	copy.go, resync.go                     PostgreSQL
 //	rebuild.go, recover.go                 a new cluster from a backup or from data directories
+//	share.go, recover_backup.go            the same, if no one node can hold all shards
 //
 // # Failures
 //

@@ -175,6 +175,9 @@ func (n *Node) assemble() (err error) {
 
 // start makes sure that this process may run as its node, and opens the cluster group.
 func (n *Node) start() error {
+	if err := n.members.CheckShare(); err != nil {
+		return err
+	}
 	if err := n.members.CheckRivals(n.ctx); err != nil {
 		return err
 	}

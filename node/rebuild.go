@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"slices"
 	"time"
 
@@ -26,6 +27,7 @@ import (
 
 // Restoring and recovering are one thing with several sources: a stopped node gets the data directory of a new
 // cluster of one, which begins with the shards of an old cluster. Others join it as they would join any.
+// [RestoreShare] is the way for data that no one node can hold.
 //
 // The cluster has a new incarnation, and the directory a new instance. So no node of the old cluster can
 // exchange a Raft message with it, and PostgreSQL gives it cursors of its own, which begin where the two logs
@@ -45,7 +47,11 @@ type origin struct {
 }
 
 func backupOrigin(from *backup.Reader, spoolDir string) origin {
-	return origin{document: from.Document, end: from.End, load: func(shard int) (*fsm.Machine, error) {
+	kept := make(map[int]bool)
+	for shard := range from.Document.ShardCount() {
+		kept[shard] = from.Diverged&(1<<shard) != 0
+	}
+	return origin{document: from.Document, end: from.End, kept: kept, load: func(shard int) (*fsm.Machine, error) {
 		m, err := replica.NewMachine(*from.Document.Birth, uint32(shard), spoolDir, rebuildOutboxBytes)
 		if err != nil {
 			return nil, err
@@ -57,6 +63,7 @@ func backupOrigin(from *backup.Reader, spoolDir string) origin {
 // each loads one shard after the other, and has it used if there is a function for that.
 func (from origin) each(tell Survey, use func(shard int, m *fsm.Machine) error) error {
 	for shard := 0; shard < from.document.ShardCount(); shard++ {
+		runtime.GC() // frees the shard before: the garbage collector does not know its size
 		m, err := from.load(shard)
 		if err != nil {
 			return err
@@ -68,6 +75,28 @@ func (from origin) each(tell Survey, use func(shard int, m *fsm.Machine) error) 
 		}
 	}
 	return from.end()
+}
+
+// fork is each, with every shard made the first state of a successor whose snapshots carry a tag. It notes in the
+// successor's document what only the shards can tell.
+func (from origin) fork(heir *cluster.State, tag [16]byte, tell Survey, use func(shard int, m *fsm.Machine) error) error {
+	parent := &heir.Birth.Ancestors[0]
+	var lastRows, replaced []uint64 // by shard
+	err := from.each(tell, func(shard int, m *fsm.Machine) error {
+		shared := m.Index()
+		if from.kept[shard] { // the logs part at some earlier entry, and the old cursor has counted those of the other one
+			shared = m.Stats().OutboxAcked
+		}
+		parent.Indexes = append(parent.Indexes, shared)
+		m.LimitOutboxAfter(lastRows)
+		lastRows, replaced = append(lastRows, m.OutboxLast()), append(replaced, m.Shape().Replaced)
+		m.Fork(tag, m.Index()+read.ForkGap, 0)
+		return use(shard, m)
+	})
+	if err == nil {
+		heir.SettleReplacements(slices.Min(replaced), slices.Max(replaced), draft.Is)
+	}
+	return err
 }
 
 // VerifyBackup loads a backup as [Restore] does, and writes no data directory.
@@ -98,15 +127,29 @@ func RestoreEmpty(o Options, incarnation string, hashKey [16]byte) error {
 }
 
 func restore(o Options, from origin, tell Survey) (err error) {
-	dir, err := datadir.Open(o.DataDir, o.Self.ID, o.Cluster)
+	dir, err := openUnused(o)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, dir.Close()) }()
-	if dir.IsUsed() {
-		return fmt.Errorf("%s has the data of a cluster: move the data directories of all nodes away first", o.DataDir)
-	}
 	return rebuild(o, dir, from, tell)
+}
+
+// openUnused opens the data directory, unless a restore would replace something in it.
+func openUnused(o Options) (*datadir.Dir, error) {
+	dir, err := datadir.Open(o.DataDir, o.Self.ID, o.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	switch share := dir.Share(); {
+	case share != nil && share.Digest != "":
+		err = fmt.Errorf("%s has its share of a backup already: start the node, or empty the directory to restore again", o.DataDir)
+	case dir.IsUsed():
+		err = fmt.Errorf("%s has the data of a cluster: move the data directories of all nodes away first", o.DataDir)
+	default:
+		return dir, nil
+	}
+	return nil, errors.Join(err, dir.Close())
 }
 
 func offlineGroup(o Options, groupsDir, name string, machine raft.FSM) raftgroup.Options {
@@ -128,25 +171,15 @@ func seedSuccessor(o Options, groupsDir string, from origin, tell Survey) (*data
 			who.Invited = append(who.Invited, f.ID)
 		}
 	}
-	parent := &who.Document.Birth.Ancestors[0]
-	var lastRows, replaced []uint64 // by shard
-	err := from.each(tell, func(shard int, m *fsm.Machine) error {
+	err := from.fork(who.Document, incarnation, tell, func(shard int, m *fsm.Machine) error {
 		name := groups.ShardName(uint32(shard))
-		shared := m.Index()
-		if from.kept[shard] { // the logs part at some earlier entry, and the old cursor has counted those of the other one
-			shared = m.Stats().OutboxAcked
-		}
-		parent.Indexes, who.Groups = append(parent.Indexes, shared), append(who.Groups, name)
-		m.LimitOutboxAfter(lastRows)
-		lastRows, replaced = append(lastRows, m.OutboxLast()), append(replaced, m.Shape().Replaced)
-		m.Fork(incarnation, m.Index()+read.ForkGap, 0)
+		who.Groups = append(who.Groups, name)
 		return raftgroup.Seed(offlineGroup(o, groupsDir, name, m), m.Index(), o.Self.ID)
 	})
 	for _, old := range from.document.Shards { // now: loading may have found one more
 		who.Document.Shards = append(who.Document.Shards, cluster.Shard{Voters: []string{o.Self.ID}, Parent: old.Parent})
 	}
 	if err == nil {
-		who.Document.SettleReplacements(slices.Min(replaced), slices.Max(replaced), draft.Is)
 		err = raftgroup.Seed(offlineGroup(o, groupsDir, groups.ClusterName, cluster.MachineOf(who.Document)), 1, o.Self.ID)
 	}
 	return who, err
@@ -158,6 +191,7 @@ func successor(o Options, s cluster.State, incarnation, instance string) *cluste
 	birth, self, file := *s.Birth, o.Self, o.Settings
 	birth.Ancestors = append([]cluster.Ancestor{{Incarnation: birth.Incarnation}}, birth.Ancestors...)
 	birth.Incarnation, birth.Founders = incarnation, []cluster.Founder{{ID: self.ID, Instance: instance}}
+	birth.SnapshotTag = ""
 	if s.Settings.OutboxBytesMax == 0 { // so that it is a change, if the new one has PostgreSQL
 		file = file.WithOutboxOf(s.Settings)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -21,7 +22,21 @@ import (
 
 // Recover makes a stopped node a cluster of one with all that it has, and that the data directories of other nodes
 // have: of each shard the replica that is furthest, or the first that keeps lost writes. Unless that is confirmed, it only tells what they have.
-func Recover(ctx context.Context, o Options, others []string, confirmed bool, tell Survey) (err error) {
+func Recover(ctx context.Context, o Options, others []string, confirmed bool, tell Survey) error {
+	return withSurvivors(o, others, func(s *survivors) error {
+		own := s.nodes[0]
+		if replaced, hasGroups := own.Replaced(); hasGroups {
+			return fmt.Errorf("%s has what an earlier recovery set aside: to recover again, move that away", replaced)
+		}
+		if !confirmed {
+			return s.origin(ctx).each(tell, nil)
+		}
+		return rebuild(o, own, s.origin(ctx), tell)
+	})
+}
+
+// withSurvivors locks this node's data directory and the others for a call.
+func withSurvivors(o Options, others []string, use func(*survivors) error) (err error) {
 	if _, err := os.Stat(o.DataDir); err != nil {
 		return err
 	}
@@ -32,9 +47,6 @@ func Recover(ctx context.Context, o Options, others []string, confirmed bool, te
 	defer func() { err = errors.Join(err, own.Close()) }()
 	if own.Document() == nil {
 		return fmt.Errorf("%s has no data of a cluster: take another node, or restore a backup", o.DataDir)
-	}
-	if replaced, hasGroups := own.Replaced(); hasGroups {
-		return fmt.Errorf("%s has what an earlier recovery set aside: to recover again, move that away", replaced)
 	}
 	s := &survivors{options: o, document: *own.Document(), kept: make(map[int]bool)}
 	s.add(own)
@@ -49,20 +61,20 @@ func Recover(ctx context.Context, o Options, others []string, confirmed bool, te
 		defer func() { _ = other.Close() }() // only its lock
 		s.add(other)
 	}
-	from := origin{document: &s.document, load: s.load, end: ctx.Err, kept: s.kept}
-	if !confirmed {
-		return from.each(tell, nil)
-	}
-	return rebuild(o, own, from, tell)
+	return use(s)
 }
 
 // survivors are the data directories that are left of a cluster.
 type survivors struct {
 	options  Options
-	nodes    []*datadir.Dir
-	document cluster.State // the newest of theirs
-	half     *fsm.Machine  // the child of a split that was under way, as its parent makes it
-	kept     map[int]bool  // see [origin]
+	nodes    []*datadir.Dir // this node's comes first
+	document cluster.State  // the newest of theirs
+	half     *fsm.Machine   // the child of a split that was under way, as its parent makes it
+	kept     map[int]bool   // see [origin]
+}
+
+func (s *survivors) origin(ctx context.Context) origin {
+	return origin{document: &s.document, load: s.load, end: ctx.Err, kept: s.kept}
 }
 
 func (s *survivors) add(dir *datadir.Dir) {
@@ -89,6 +101,7 @@ func (s *survivors) load(shard int) (furthest *fsm.Machine, err error) {
 		if !raftgroup.Exists(dir.Groups(), name) || s.kept[shard] {
 			continue
 		}
+		runtime.GC() // frees the replicas that are done with: the garbage collector does not know their size
 		m, err := replica.NewMachine(*s.document.Birth, uint32(shard), s.options.DataDir, rebuildOutboxBytes)
 		if err != nil {
 			return nil, err

@@ -12,6 +12,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/wait"
+	"headcount/node/internal/datadir"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
 )
@@ -21,7 +22,7 @@ import (
 //
 // A cluster is created only while all its founders answer and have no data, and by the first of
 // them alone. So a founder that comes back with an empty disk finds the others in a cluster, and
-// cannot create a second one.
+// cannot create a second one. Shares of a backup do not count as data, if all founders have matching ones.
 func (m *Members) tryBootstrap(ctx context.Context) {
 	founders := m.Founders
 	ids := make([]string, len(founders))
@@ -39,6 +40,11 @@ func (m *Members) tryBootstrap(ctx context.Context) {
 		m.setOutside(why)
 		return
 	}
+	share := m.Dir.Share()
+	if why := m.waitsForShares(share, hellos); why != "" {
+		m.setOutside(why)
+		return
+	}
 	if len(founders) == 0 || founders[0].ID != m.Self.ID {
 		m.setOutside("the first founder begins the cluster")
 		return
@@ -48,7 +54,7 @@ func (m *Members) tryBootstrap(ctx context.Context) {
 		m.setOutside("no majority of the founders' clocks agree: set them right, because the cluster's time begins with them")
 		return
 	}
-	if err := m.bootstrap(ctx, hellos, now); err != nil {
+	if err := m.bootstrap(ctx, hellos, share, now); err != nil {
 		m.Logger.Error("the cluster could not be created", "err", err)
 	}
 }
@@ -58,7 +64,7 @@ func (m *Members) tryBootstrap(ctx context.Context) {
 func (m *Members) waitsForFounders(hellos []peers.Hello, errs []error) (why string) {
 	for i, h := range hellos {
 		switch {
-		case errs[i] != nil || h.Incarnation == "":
+		case errs[i] != nil || h.Incarnation == "" || h.Share != "":
 		case h.Incarnation == peers.NotLoaded:
 			return fmt.Sprintf("node %s is in a cluster that it has not loaded yet", h.ID)
 		case h.Known != "" && h.Known != m.Dir.Instance:
@@ -89,13 +95,16 @@ func (m *Members) bootstrapUnfinished() bool {
 
 // bootstrap creates the cluster group with this node alone and gives it its first document. The
 // other founders join as any node does, first without a vote.
-func (m *Members) bootstrap(ctx context.Context, hellos []peers.Hello, now int64) error {
+func (m *Members) bootstrap(ctx context.Context, hellos []peers.Hello, share *datadir.Share, now int64) error {
 	if err := m.group().Bootstrap(m.Self.ID); err != nil {
 		return err
 	}
 	begin, err := m.firstDocument(hellos, now)
 	if err != nil {
 		return err
+	}
+	if share != nil {
+		begin = restoredBeginning(share, begin)
 	}
 	entry := cluster.Command{BeginLife: begin}.Encode()
 	for m.Document.Applied().Birth == nil {

@@ -4,6 +4,7 @@
 // On every node:
 //
 //	discovery.go, bootstrap.go   finding the cluster, or creating it
+//	shares.go                    creating it from a backup that was restored onto all founders
 //	announce.go, invitation.go   telling it of new addresses; taking nodes in after a restore
 //	change.go, request.go        asking the cluster group's leader for a change
 //
@@ -76,7 +77,7 @@ type Options struct {
 }
 
 // Members is a node's part in changing the cluster's document. Its methods may be called from any goroutine; all but
-// TakeFile, Findings and CheckRivals need the cluster group to be open.
+// TakeFile, Findings, CheckShare and CheckRivals need the cluster group to be open.
 type Members struct {
 	Options
 	file  atomic.Pointer[cluster.Settings] // what cluster.yml says now

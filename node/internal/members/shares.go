@@ -1,0 +1,53 @@
+package members
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"headcount/cluster"
+	"headcount/node/internal/datadir"
+	"headcount/node/internal/peers"
+)
+
+// CheckShare fails if this node has a share of a backup with which it cannot found a cluster.
+func (m *Members) CheckShare() error {
+	share := m.Dir.Share()
+	if share == nil {
+		return nil
+	}
+	if share.Digest == "" {
+		return fmt.Errorf("the restore into %s has not finished: run headcount restore --spread again, or empty the directory to do without the backup", m.Dir.Path)
+	}
+	planned := share.Document.NodeIDs()
+	if !slices.EqualFunc(planned, m.Founders, func(id string, f peers.Addresses) bool { return id == f.ID }) {
+		return fmt.Errorf("the backup was restored for the nodes %s: list exactly these in cluster.yml until the cluster has begun, "+
+			"or empty all data directories and repeat the restore", strings.Join(planned, ", "))
+	}
+	return nil
+}
+
+// waitsForShares says why the founders' shares do not make one backup; "" if they do, or if none has a share.
+func (m *Members) waitsForShares(own *datadir.Share, hellos []peers.Hello) (why string) {
+	for i, h := range hellos {
+		switch {
+		case m.Founders[i].ID == m.Self.ID, own == nil && h.Share == "":
+		case own == nil:
+			return fmt.Sprintf("node %s has a share of a backup, and this node has none: stop it, and run headcount restore --spread here too", h.ID)
+		case h.Share == "":
+			return fmt.Sprintf("node %s has no share of the backup: stop it, and run headcount restore --spread there too", h.ID)
+		case h.Share != own.Digest:
+			return fmt.Sprintf("node %s was restored from another backup, for other nodes or zones, or by another release: "+
+				"stop the node that is wrong, empty its data directory, and repeat its restore", h.ID)
+		}
+	}
+	return ""
+}
+
+// restoredBeginning gives the document of a share the incarnation and the nodes of a new cluster.
+func restoredBeginning(share *datadir.Share, empty *cluster.Begin) *cluster.Begin {
+	s := share.Document
+	birth := *s.Birth
+	birth.Incarnation, birth.Founders = empty.Birth.Incarnation, empty.Birth.Founders
+	return &cluster.Begin{Birth: birth, Nodes: empty.Nodes, Restored: s}
+}
