@@ -33,13 +33,10 @@ func backupCommand() *cobra.Command {
 				return nil, wrongUsage("say where to: --to FILE, --to s3://BUCKET/KEY, or --to - and a pipe")
 			}
 			write := func(file io.Writer) error { return downloadBackup(ctx, headcount, local, file) }
-			switch {
-			case to == "-":
+			if to == "-" {
 				return nil, write(c.OutOrStdout())
-			case s3.IsURL(to):
-				return "wrote " + to, s3.Replace(ctx, to, write)
 			}
-			return "wrote " + to, durable.Replace(to, 0o600, write)
+			return "wrote " + to, storeBackup(ctx, to, write)
 		})
 	c.Flags().StringVar(&to, "to", "", "`file` or s3://BUCKET/KEY to write, or to replace once all is written; - for standard output")
 	c.Flags().BoolVar(&local, "local", false, "back up the replicas as they are: works without a majority, but may lack the latest writes")
@@ -55,6 +52,14 @@ func backupCommand() *cobra.Command {
 		},
 	})
 	return c
+}
+
+// storeBackup replaces a file or an object of S3, once all is written.
+func storeBackup(ctx context.Context, to string, write func(io.Writer) error) error {
+	if s3.IsURL(to) {
+		return s3.Replace(ctx, to, write)
+	}
+	return durable.Replace(to, 0o600, write)
 }
 
 // downloadBackup compares the checksum on the way.

@@ -35,26 +35,33 @@ erasures yourself.
 
 func restoreCommand() *cobra.Command {
 	var from, dsn string
-	c := rebuildCommand("restore [FILE]", "begin a new cluster from a backup (- for standard input) or from PostgreSQL, on one stopped node",
-		func(c *cobra.Command, file *config.Config, o node.Options, path []string) (next string, err error) {
-			out := c.OutOrStdout()
-			if from != "" {
-				return "The cluster is empty until you run headcount resync. Do that once all nodes are ready, and before clients write.\n",
-					restoreFromPostgres(c.Context(), o, cmp.Or(dsn, file.Postgres.URL), out)
+	var spread bool
+	c := offlineCommand("restore [FILE]", "begin a new cluster from a backup (- for standard input) or from PostgreSQL, on one stopped node or on all",
+		func(ctx context.Context, n offlineNode, path []string) error {
+			switch {
+			case spread:
+				return n.restoreShare(ctx, path[0])
+			case from != "":
+				const next = "The cluster is empty until you run headcount resync. Do that once all nodes are ready, and before clients write.\n"
+				return n.rebuild(next, func() error { return restoreFromPostgres(ctx, n.options, cmp.Or(dsn, n.file.Postgres.URL), n.out) })
 			}
-			return resyncNext, readBackup(c.Context(), path[0], out, func(r *backup.Reader) error { return node.Restore(o, r, tellShards(out)) })
+			restore := func(r *backup.Reader) error { return node.Restore(n.options, r, tellShards(n.out)) }
+			return n.rebuild(resyncNext, func() error { return readBackup(ctx, path[0], n.out, restore) })
 		})
-	c.Long = c.Short + "\n\nFILE may be s3://BUCKET/KEY."
+	c.Long = c.Short + "\n\nFILE may be s3://BUCKET/KEY. Without --spread, run it on one node, which needs memory for all shards."
 	c.Args = func(c *cobra.Command, args []string) error {
 		switch {
 		case from == "" && len(args) == 0:
 			return wrongUsage("FILE is missing")
 		case from != "" && (from != "postgres" || len(args) > 0):
 			return wrongUsage("give either a FILE or --from postgres")
+		case from != "" && spread:
+			return wrongUsage("--spread needs a FILE: --from postgres begins an empty cluster, which fits any node")
 		}
 		return asInUse(c, args)
 	}
 	c.Flags().StringVar(&from, "from", "", "`postgres`: there is no backup; begin an empty cluster that can apply PostgreSQL's suppressions")
+	c.Flags().BoolVar(&spread, "spread", false, "keep only this node's share of the shards; run it on every node of the configuration, with the same backup")
 	dsnFlag(c, &dsn, "the database for --from postgres, in place of postgres.url")
 	return c
 }
@@ -73,23 +80,39 @@ func restoreFromPostgres(ctx context.Context, o node.Options, dsn string, out io
 
 func recoverCommand() *cobra.Command {
 	var yes bool
+	var to string
 	var others []string
-	c := rebuildCommand("recover", "make a stopped node a cluster of one, when a majority is lost for good",
-		func(c *cobra.Command, _ *config.Config, o node.Options, _ []string) (next string, err error) {
-			fmt.Fprint(c.OutOrStdout(), mayBeMissing)
-			if err := node.Recover(c.Context(), o, others, yes, tellShards(c.OutOrStdout())); err != nil || yes {
-				return resyncNext, err
+	c := offlineCommand("recover", "make a stopped node a cluster of one, or write a backup of its data, when a majority is lost for good",
+		func(ctx context.Context, n offlineNode, _ []string) error {
+			if to != "" && yes {
+				return wrongUsage("give either --to, which writes a backup, or --yes, which recovers this node")
 			}
-			return "", errors.New("nothing was changed: to recover, run it again with --yes")
+			if to != "" {
+				return n.recoverToBackup(ctx, others, to)
+			}
+			return n.rebuild(resyncNext, func() error {
+				fmt.Fprint(n.out, mayBeMissing)
+				if err := node.Recover(ctx, n.options, others, yes, tellShards(n.out)); err != nil || yes {
+					return err
+				}
+				return errors.New("nothing was changed: to recover, run it again with --yes")
+			})
 		})
 	c.Flags().StringArrayVar(&others, "with", nil, "a copy of another survivor's data `directory`, for shards that this node lacks; may be repeated")
 	c.Flags().BoolVar(&yes, "yes", false, "perform the recovery; without this flag, only report what the node has and what may be missing")
+	c.Flags().StringVar(&to, "to", "", "leave the node as it is, and write a backup for restore --spread to this `file` or s3://BUCKET/KEY")
 	return c
 }
 
-// rebuildCommand returns a command that gives a node the data directory of a new cluster. rebuild returns what is to be
-// done once that runs.
-func rebuildCommand(use, short string, rebuild func(*cobra.Command, *config.Config, node.Options, []string) (next string, err error)) *cobra.Command {
+// offlineNode is a stopped node on whose data directory a command works.
+type offlineNode struct {
+	path    string // of the file
+	file    *config.Config
+	options node.Options
+	out     io.Writer
+}
+
+func offlineCommand(use, short string, run func(context.Context, offlineNode, []string) error) *cobra.Command {
 	var path, id string
 	c := &cobra.Command{
 		Use: use, Short: short,
@@ -98,25 +121,37 @@ func rebuildCommand(use, short string, rebuild func(*cobra.Command, *config.Conf
 			if err != nil {
 				return err
 			}
-			if err := errors.Join(checkStopped(c.Nodes), checkOwner(self.Data)); err != nil {
+			if err := checkOwner(self.Data); err != nil {
 				return err
 			}
 			o := nodeOptions(c, self, "", nil, nil, nil, newLogger(config.Log{Level: "warn"}, command.ErrOrStderr()))
 			o.Settings = fileSettings(c, true) // the URL may be in the service's environment alone
-			next, err := rebuild(command, c, o, args)
-			if err != nil {
-				return err
-			}
-			fmt.Fprintf(command.OutOrStdout(), "done. Do not repeat this on other nodes: start %s, and the other nodes of %s with empty data directories; they join by themselves\n%s", id, path, next)
-			if len(c.Changes.Webhooks) > 0 {
-				fmt.Fprintln(command.OutOrStdout(), "No webhook is sent until you run headcount dismiss webhooks-held. Each then begins with a reset. In a rehearsal, leave them held.")
-			}
-			return nil
+			return run(command.Context(), offlineNode{path: path, file: c, options: o, out: command.OutOrStdout()}, args)
 		},
 	}
 	c.Flags().StringVar(&path, "config", "cluster.yml", "the cluster's configuration `file`")
 	c.Flags().StringVar(&id, "node", "", "which of the file's nodes this is")
 	return c
+}
+
+// rebuild has write give the node the data directory of a new cluster of one. next is what is to be done once that runs.
+func (n offlineNode) rebuild(next string, write func() error) error {
+	if err := checkStopped(n.file.Nodes); err != nil {
+		return err
+	}
+	if err := write(); err != nil {
+		return err
+	}
+	fmt.Fprintf(n.out, "done. Do not repeat this on other nodes: start %s, and the other nodes of %s with empty data directories; they join by themselves\n", n.options.Self.ID, n.path)
+	n.tellNext(next)
+	return nil
+}
+
+func (n offlineNode) tellNext(next string) {
+	fmt.Fprint(n.out, next)
+	if len(n.file.Changes.Webhooks) > 0 {
+		fmt.Fprintln(n.out, "No webhook is sent until you run headcount dismiss webhooks-held. Each then begins with a reset. In a rehearsal, leave them held.")
+	}
 }
 
 // checkStopped keeps a new cluster from being made beside one that works.

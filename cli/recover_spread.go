@@ -1,0 +1,49 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"headcount/backup"
+	"headcount/node"
+)
+
+// restoreShare is restore --spread. Other nodes may be running: those that have their shares wait for this one, and a
+// cluster that works refuses it.
+func (n offlineNode) restoreShare(ctx context.Context, path string) error {
+	limitMemory(&n.options, n.file.Write.MemoryBytesMax)
+	zones := make(map[string]string)
+	for _, listed := range n.file.Nodes {
+		zones[listed.ID] = listed.Zone
+	}
+	return readBackup(ctx, path, n.out, func(r *backup.Reader) error {
+		held, err := node.RestoreShare(n.options, zones, r, tellShards(n.out))
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(n.out, "done: %s holds the shards %v. Do the same on every other node of %s, and start them all: the cluster begins when the last one runs\n",
+			n.options.Self.ID, held, n.path)
+		n.tellNext(resyncNext)
+		return nil
+	})
+}
+
+// recoverToBackup is recover --to.
+func (n offlineNode) recoverToBackup(ctx context.Context, others []string, to string) error {
+	if to == "-" {
+		return wrongUsage("--to takes a file or s3://BUCKET/KEY, and not standard output")
+	}
+	if err := checkStopped(n.file.Nodes); err != nil {
+		return err
+	}
+	err := storeBackup(ctx, to, func(file io.Writer) error {
+		return node.RecoverToBackup(ctx, n.options, others, file, tellShards(n.out))
+	})
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(n.out, "wrote %s. It lacks the writes that only other nodes had, and may have some whose outcome was unknown.\n"+
+		"Move the data directories of all nodes away, and run headcount restore --spread with it on each.\n", to)
+	return nil
+}
