@@ -21,7 +21,7 @@ spec:
       args: [healthcheck, --wait, 24h]  # the image has no sleep; this waits for a node that never comes
       envFrom:
         - secretRef: {name: headcount}
-      resources:  # enough for all shards
+      resources:  # enough for all shards; with restore --spread, those of a node
         requests: {cpu: "1", memory: 2Gi}
         limits: {memory: 2Gi}
       securityContext:
