@@ -85,8 +85,8 @@ func (c *growCommand) measureRestarts(ctx context.Context, w *watched) error {
 	return nil
 }
 
-// measureBackup takes a backup, and replaces the cluster with one that is restored from it.
-func (c *growCommand) measureBackup(ctx context.Context, w *watched) (err error) {
+// withBackup takes a backup, and keeps its file for a call.
+func (c *growCommand) withBackup(ctx context.Context, w *watched, use func(file string) error) (err error) {
 	file, began := filepath.Join(c.nodes.Dir, "backup"), time.Now()
 	if said, err := exec.CommandContext(ctx, c.nodes.Program, "backup", "--url", w.cluster.URLs()[0], "--to", file).CombinedOutput(); err != nil {
 		return fmt.Errorf("headcount backup: %w: %s", err, said)
@@ -98,13 +98,22 @@ func (c *growCommand) measureBackup(ctx context.Context, w *watched) (err error)
 		return err
 	}
 	w.found.State("backup, MB", float64(info.Size())/1e6)
+	return use(file)
+}
+
+// measureBackup takes a backup, and replaces the cluster with one that is restored from it.
+func (c *growCommand) measureBackup(ctx context.Context, w *watched) error {
+	return c.withBackup(ctx, w, func(file string) error { return w.measureRestore(ctx, file) })
+}
+
+func (w *watched) measureRestore(ctx context.Context, file string) error {
 	took, err := w.cluster.Restore(ctx, file)
 	if err != nil {
 		return err
 	}
 	w.found.State("headcount restore, s", took.Seconds())
 	w.refresh()
-	began = time.Now()
+	began := time.Now()
 	settled, err := w.awaitSettled(ctx)
 	if err == nil {
 		w.found.State("from the restore to full strength, s", settled.Sub(began).Seconds())

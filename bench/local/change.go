@@ -44,19 +44,43 @@ func (c *Cluster) Join(ctx context.Context) error {
 // Restore stops the nodes, removes their data, restores a backup on the first, and starts all of them. It returns how
 // long the restore took, and does not wait until the nodes are ready.
 func (c *Cluster) Restore(ctx context.Context, backup string) (took time.Duration, err error) {
-	if err := Stop(c.processes()...); err != nil {
+	if err := c.wipe(); err != nil {
 		return 0, err
-	}
-	for _, id := range c.ids() {
-		if err := os.RemoveAll(c.DataDir(id)); err != nil {
-			return 0, err
-		}
 	}
 	began := time.Now()
 	if said, err := exec.CommandContext(ctx, c.options.Program, "restore", "--config", c.configPath(), "--node", c.ids()[0], backup).CombinedOutput(); err != nil {
 		return 0, fmt.Errorf("headcount restore: %w: %s", err, said)
 	}
 	return time.Since(began), c.startNodes()
+}
+
+// Rebuild replaces the cluster with one of so many nodes, with further settings. prepare is given their configuration file
+// while their data directories are empty. Then they are started. It does not wait until they are ready.
+func (c *Cluster) Rebuild(nodes int, settings Settings, prepare func(config string) error) error {
+	if err := c.wipe(); err != nil {
+		return err
+	}
+	c.options.Nodes, c.options.Settings = nodes, c.options.Settings.With(settings)
+	if err := c.writeConfiguration(); err != nil {
+		return err
+	}
+	if err := prepare(c.configPath()); err != nil {
+		return err
+	}
+	return c.startNodes()
+}
+
+// wipe stops the nodes, and removes their data.
+func (c *Cluster) wipe() error {
+	if err := Stop(c.processes()...); err != nil {
+		return err
+	}
+	for _, id := range c.ids() {
+		if err := os.RemoveAll(c.DataDir(id)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Reconfigure stops the nodes, and starts them with further settings and with the URL of a PostgreSQL to copy to. It
