@@ -13,6 +13,7 @@ type Slice struct {
 	Steps      []feed.Step
 	Changes    []Change
 	Late       map[Key]bool // the rows of the effect that must wait for an earlier slice
+	Recurring  map[Key]bool // its other rows whose users are in an earlier slice
 }
 
 func (b Batch) fold() Slice {
@@ -32,7 +33,7 @@ func (b Batch) Slices(n int, now int64) []Slice {
 		var first Batch
 		first, rest = rest.Cut(rest.endOfFirst(n))
 		s := first.fold()
-		s.Late = before.conflicts(s.Effect)
+		s.Late, s.Recurring = before.conflicts(s.Effect)
 		before.add(s.Effect)
 		all = append(all, s)
 		late += len(s.Late)
@@ -87,18 +88,22 @@ func (f footprint) add(e Effect) {
 	}
 }
 
-// conflicts returns the rows of the next slice that depend on the footprint. An erasure concerns all rows of its user.
-func (f footprint) conflicts(e Effect) map[Key]bool {
-	late := make(map[Key]bool)
+// conflicts returns [Slice.Late] and [Slice.Recurring] for the next slice. An erasure concerns all rows of its user.
+func (f footprint) conflicts(e Effect) (late, recurring map[Key]bool) {
+	late, recurring = make(map[Key]bool), make(map[Key]bool)
 	for _, rows := range e.InOrder() {
 		for i, id := range rows.IDs {
 			key, erasure := rows.Key(i), Key{ID: id}
-			if f.users[id] && (key == erasure || late[erasure] || f.keys[erasure] || f.keys[key]) {
+			switch {
+			case !f.users[id]:
+			case key == erasure || late[erasure] || f.keys[erasure] || f.keys[key]:
 				late[key] = true
+			default:
+				recurring[key] = true
 			}
 		}
 	}
-	return late
+	return late, recurring
 }
 
 // endOfFirst returns the index with which the first of n slices ends.

@@ -208,9 +208,8 @@ func (s *sweep) writeDifferences(ctx context.Context, number uint64, title, othe
 		return fmt.Errorf("list its members: %w", err)
 	}
 	defer d.Close()
-	for size := pieceRowsMin; d.Left > 0; {
+	for size := min(pieceRowsMin*s.o.Writer.Connections(), pieceRowsMax); d.Left > 0; {
 		s.o.Waits(fmt.Sprintf("%s: %d rows are left", doing, d.Left))
-		size = max(size, pieceRowsMin*s.o.Writer.Connections())
 		pieces, err := d.Take(writer.Stripes, min(s.o.Writer.RowsMax(), size))
 		if err != nil {
 			return fmt.Errorf("read the list of its members: %w", err)

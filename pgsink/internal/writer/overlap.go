@@ -145,12 +145,17 @@ func (t *transaction) runAhead(ctx context.Context, task task, since Position, b
 	if err := task.early(ctx, t); err != nil {
 		return err
 	}
+	t.queueTriggerCheck(task.flush)
 	if err := t.send(ctx); err != nil {
 		return err
+	}
+	if len(task.flush.recurring) > 0 && t.w.triggersWrite.Load() {
+		return errTriggersWrite
 	}
 	if err := t.awaitTurn(ctx, turn); err != nil {
 		return err
 	}
+	t.began = time.Now() // the earlier flushes account for the time until now
 	return t.commitLate(ctx, task)
 }
 
@@ -160,7 +165,7 @@ func (t *transaction) commitLate(ctx context.Context, task task) error {
 
 // keepSerial takes one connection for a while, unless the reason has nothing to do with overlapping.
 func (w *Writer) keepSerial(ctx context.Context, reason error) {
-	if ctx.Err() != nil || errors.Is(reason, ErrFenced) || errors.Is(reason, ErrErased) {
+	if ctx.Err() != nil || errors.Is(reason, ErrFenced) || errors.Is(reason, ErrErased) || errors.Is(reason, errTriggersWrite) {
 		return
 	}
 	w.overlaps.Failed()

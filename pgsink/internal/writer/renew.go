@@ -63,7 +63,7 @@ func (w *Writer) renew(ctx context.Context, flushes []*Flush) {
 	for stripe := range Stripes {
 		tasks := make([]task, len(renewals))
 		for i, r := range renewals {
-			tasks[i].flush.To = w.Cursor.Position()
+			tasks[i].flush = Flush{To: w.Cursor.Position(), recurring: flushes[i].recurring}
 			tasks[i].early = func(ctx context.Context, t *transaction) error { return r.write(ctx, t, stripe) }
 		}
 		if _, err := w.overlap(ctx, tasks); err != nil {

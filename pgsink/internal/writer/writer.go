@@ -87,6 +87,8 @@ type Writer struct {
 	behind    atomic.Bool
 	trips     atomic.Int64 // to PostgreSQL: see [errNoTurn]
 
+	triggersWrite atomic.Bool // see triggers.go
+
 	overlaps, inserts, renewals retry.Breaker
 }
 
@@ -118,8 +120,8 @@ type Flush struct {
 	Steps      []feed.Step
 	FeedSQL    string // runs under the feed's lock, if there are watches but no steps
 
-	late   map[batch.Key]bool // see [batch.Slice]
-	events *feed.Recording    // of the steps
+	late, recurring map[batch.Key]bool // see [batch.Slice]
+	events          *feed.Recording    // of the steps
 }
 
 // Write does a flush. Unless it is [ErrFenced], an error leaves open what happened.
@@ -141,6 +143,7 @@ func (w *Writer) WriteAll(ctx context.Context, flushes []*Flush) (done int, err 
 	if erased := flushes[0].Unless; erased != nil {
 		erased.news = make(map[fsm.UserHash]bool)
 	}
+	w.keepOrderOfUsers(flushes)
 	if w.renewsPages(ctx, flushes) {
 		w.renew(ctx, flushes)
 	}
@@ -160,7 +163,13 @@ func (w *Writer) WriteAll(ctx context.Context, flushes []*Flush) (done int, err 
 // write is Write for a flush whose events are known.
 func (w *Writer) write(ctx context.Context, f Flush) error {
 	began := time.Now()
-	err := w.transact(ctx, func(t *transaction) error { return t.commit(ctx, f, t.addRows) })
+	err := w.transact(ctx, func(t *transaction) error {
+		return t.commit(ctx, f, func(ctx context.Context, e batch.Effect) error {
+			err := t.addRows(ctx, e)
+			t.queueTriggerCheck(f) // overlapping may have failed on the locks of a trigger, before its own check
+			return err
+		})
+	})
 	if _, refused := database.Refusal(err); refused {
 		w.node.Took(Bisected)
 		err = w.transact(ctx, func(t *transaction) error { return t.commit(ctx, f, t.bisectRows) })
@@ -207,7 +216,7 @@ func (w *Writer) Plan(b batch.Batch, rowsMax int) []batch.Slice {
 func (w *Writer) Flushes(ctx context.Context, all []batch.Slice) []*Flush {
 	flushes := make([]*Flush, len(all))
 	for i, s := range all {
-		flushes[i] = &Flush{To: After(s.Index), Entry: s.Index, OutboxRows: s.OutboxRows, Effect: s.Effect, Steps: s.Steps, Changes: s.Changes, late: s.Late}
+		flushes[i] = &Flush{To: After(s.Index), Entry: s.Index, OutboxRows: s.OutboxRows, Effect: s.Effect, Steps: s.Steps, Changes: s.Changes, late: s.Late, recurring: s.Recurring}
 	}
 	if len(all) == 1 {
 		flushes[0].Effect = w.chunkDrafts(ctx, all[0].Effect)
