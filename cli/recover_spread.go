@@ -12,6 +12,9 @@ import (
 // restoreShare is restore --spread. Other nodes may be running: those that have their shares wait for this one, and a
 // cluster that works refuses it.
 func (n offlineNode) restoreShare(ctx context.Context, path string) error {
+	if err := node.BeginShare(n.options); err != nil {
+		return err
+	}
 	limitMemory(&n.options, n.file.Write.MemoryBytesMax)
 	zones := make(map[string]string)
 	for _, listed := range n.file.Nodes {
