@@ -106,6 +106,8 @@ func TestExportsAndScheduledBackupsInS3(t *testing.T) {
 	}
 	c := harness.NewCluster(t, 1, harness.Settings{PostgresURL: database})
 	c.Offline(c.Nodes[0], "restore", minio.URL+slices.Max(keys)).Want(t, 0, "done")
+	c.Offline(c.Nodes[0], "recover", "--to", minio.URL+"recovered").Want(t, 0, "wrote")
+	restoreShares(t, c, minio.URL+"recovered", c.Nodes...)
 	c.StartAll()
 	c.WaitReady(c.Nodes...)
 	workload.Verify(t, c.Nodes, want, 60, database)

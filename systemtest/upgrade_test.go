@@ -183,7 +183,11 @@ func TestUpgradeFromABackup(t *testing.T) {
 
 			harness.Command(t, "backup", "verify", file).Want(t, 0, "intact")
 			c := harness.NewCluster(t, 3, harness.Settings{PostgresURL: data.database, More: data.list.sections()})
-			c.Offline(c.Nodes[0], "restore", file).Want(t, 0, "done")
+			if release == fourthRelease { // both ways read a backup alike, so one release stands for all
+				restoreShares(t, c, file, c.Nodes...)
+			} else {
+				c.Offline(c.Nodes[0], "restore", file).Want(t, 0, "done")
+			}
 			if data.list != nil {
 				data.list.held = c
 			}
