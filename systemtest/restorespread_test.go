@@ -126,6 +126,8 @@ func TestSpreadRestoreAndRecovery(t *testing.T) {
 		restoreShares(t, c, file, n)
 		c.Start(n)
 	}
+	c.Offline(last, "restore", "--spread", file+".missing").Want(t, 1, ".missing")
+	c.Offline(last, "serve").Want(t, 1, "has not finished")
 	killRestore(t, c, last, file)
 	c.Offline(last, "serve").Want(t, 1, "has not finished")
 	awaitOutside(t, first, "needs all its founders")
