@@ -91,7 +91,7 @@ func (x *exchange) postLookup() {
 		x.failure(err, problem.Internal)
 		return
 	}
-	reply := append(x.scratch[:0], `{"users":[`...)
+	reply := append(slices.Grow(x.scratch[:0], lookupReplyBytes(ids, users)), `{"users":[`...)
 	for i, memberships := range users {
 		if i > 0 {
 			reply = append(reply, ',')
@@ -110,6 +110,18 @@ func (x *exchange) postLookup() {
 	x.scratch, x.lookingUp = nil, false // both now belong to the response
 	x.ctx.Response.Header.SetContentTypeBytes(jsonType)
 	x.ctx.Response.SetBodyStream(largeReply{bytes.NewReader(reply), x.server.lookupSlots}, len(reply))
+}
+
+// lookupReplyBytes estimates the size of a reply, because growing it would leave several times as much garbage.
+func lookupReplyBytes(ids [][]byte, users [][]fsm.Membership) int {
+	size := len(`{"users":[]}`)
+	for i, memberships := range users {
+		size += len(`{"ID":"","segments":[]},`) + len(ids[i])
+		for _, m := range memberships {
+			size += len(`{"title":"","expiredSegment":1800000000},`) + len(m.Segment)
+		}
+	}
+	return min(size, lookupReplyBytesMax)
 }
 
 // largeReply keeps a slot until fasthttp has sent the reply or given it up, which is after the handler has returned.

@@ -43,6 +43,7 @@ type Handler func(ctx context.Context, payload []byte) (reply []byte, err error)
 const (
 	RequestBytesMax  = 16 << 20 // payload of a request or of a reply
 	requestsPerConn  = 256      // handled at once for one peer; more wait in its socket
+	idleHandlersMax  = 8        // goroutines that wait for the next requests of one peer
 	writeTimeout     = 2 * time.Second
 	dialTimeout      = 2 * time.Second
 	frameHeaderBytes = 8 + 1 + 4 // id, kind or outcome, length
@@ -223,9 +224,8 @@ func (c *caller) ended() bool {
 // serveRequests answers the requests of one connection until it ends.
 func (t *Transport) serveRequests(conn net.Conn, carries byte) {
 	ctx, cancel := context.WithCancel(t.ctx)
-	handlers := newWorkers()
-	defer wait.For(&handlers.running)
-	defer handlers.dismiss()
+	handlers := wait.NewWorkers(ctx.Done(), idleHandlersMax)
+	defer wait.For(&handlers.Running)
 	defer cancel()
 
 	slots := make(chan struct{}, requestsPerConn)
@@ -251,7 +251,7 @@ func (t *Transport) serveRequests(conn net.Conn, carries byte) {
 		if cancelable {
 			ctx = requests.open(ctx, id)
 		}
-		handlers.run(func() {
+		handlers.Go(func() {
 			defer func() { <-slots }()
 			outcome, answer := t.handle(ctx, carries, Kind(kind), payload)
 			if cancelable {

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"headcount/cluster"
+	"headcount/internal/wait"
 	"headcount/node/internal/shards"
 )
 
@@ -17,9 +18,14 @@ const fanOutMax = cluster.ShardsMax
 // fanOut bounds the requests that the reads of a node have open beyond one each, and so the memory of their replies and the
 // queues of other nodes. No read waits for another here: one that finds no room asks its shards one after the other, which
 // costs no throughput on a node that is so busy.
-type fanOut struct{ room *semaphore.Weighted }
+type fanOut struct {
+	room    *semaphore.Weighted
+	workers *wait.Workers
+}
 
-func newFanOut() fanOut { return fanOut{semaphore.NewWeighted(fanOutMax)} }
+func newFanOut(workers *wait.Workers) fanOut {
+	return fanOut{semaphore.NewWeighted(fanOutMax), workers}
+}
 
 // each calls ask for the shards concurrently, and returns when all calls have. The first error cancels the others.
 // weight is the most that a reply takes, in MiB or so.
@@ -48,7 +54,7 @@ func (f fanOut) each(ctx context.Context, all []*shards.Shard, weight int64, ask
 		s := all[0]
 		all = all[1:]
 		open++
-		go func() { results <- ask(ctx, s) }()
+		f.workers.Go(func() { results <- ask(ctx, s) })
 	}
 	for open > 0 {
 		awaitOne()

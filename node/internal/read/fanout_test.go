@@ -30,7 +30,7 @@ func TestReadsShareABoundOnOpenRequests(t *testing.T) {
 		{32, 1, 32 + fanOutMax},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			f, answer := newFanOut(), make(chan struct{})
+			f, answer := newFanOut(new(wait.Workers)), make(chan struct{})
 			var asked atomic.Int64
 			var reads sync.WaitGroup
 			for range test.reads {
@@ -58,7 +58,7 @@ func TestReadsShareABoundOnOpenRequests(t *testing.T) {
 
 func TestTheFirstFailureEndsTheOtherRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, began := newFanOut(), time.Now()
+		f, began := newFanOut(new(wait.Workers)), time.Now()
 		var ended atomic.Int64
 		err := f.each(t.Context(), numberedShards(16), fanOutMax/4, func(ctx context.Context, s *shards.Shard) error {
 			defer ended.Add(1)

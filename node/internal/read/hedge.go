@@ -5,6 +5,8 @@ import (
 	"iter"
 	"sync/atomic"
 	"time"
+
+	"headcount/internal/wait"
 )
 
 const (
@@ -53,7 +55,7 @@ type attempt struct {
 // attempts asks one node after the other, and yields their answers as they come. At each tick of late, which may be
 // nil, it asks the next beside a single open one, if the budget allows (Dean and Barroso, "The Tail at Scale", 2013).
 // Requests that are open when the loop ends are cancelled, and not waited for: their node may be frozen.
-func (b *hedgeBudget) attempts(ctx context.Context, nodes []string, late <-chan time.Time, call func(context.Context, string) ([]byte, error)) iter.Seq[attempt] {
+func (b *hedgeBudget) attempts(ctx context.Context, workers *wait.Workers, nodes []string, late <-chan time.Time, call func(context.Context, string) ([]byte, error)) iter.Seq[attempt] {
 	return func(yield func(attempt) bool) {
 		b.earn()
 		ctx, cancel := context.WithCancel(ctx)
@@ -63,10 +65,10 @@ func (b *hedgeBudget) attempts(ctx context.Context, nodes []string, late <-chan 
 		askNext := func() {
 			node := nodes[asked]
 			asked++
-			go func() {
+			workers.Go(func() {
 				reply, err := call(ctx, node)
 				answers <- attempt{node: node, reply: reply, err: err}
-			}()
+			})
 		}
 		for answered < len(nodes) {
 			if asked == answered {

@@ -24,7 +24,7 @@ func firstAnswer(t *testing.T, b *hedgeBudget, late <-chan time.Time, nodes stri
 		}
 		return nil, err
 	}
-	for a := range b.attempts(t.Context(), strings.Fields(nodes), late, call) {
+	for a := range b.attempts(t.Context(), new(wait.Workers), strings.Fields(nodes), late, call) {
 		if a.err == nil {
 			return fmt.Sprintf("%s after %v, overtook %v", a.node, time.Since(began), a.overtook)
 		}

@@ -105,7 +105,7 @@ func (k query[Q, A]) askOthers(ctx context.Context, rd *Reader, chosen choice, r
 	}
 	var failures []string
 	busy := false
-	for a := range rd.hedges.attempts(ctx, others, late, call) {
+	for a := range rd.hedges.attempts(ctx, rd.workers, others, late, call) {
 		switch {
 		case a.err == nil:
 			if a.overtook {

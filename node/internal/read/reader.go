@@ -24,6 +24,7 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/roster"
+	"headcount/internal/wait"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/document"
 	"headcount/node/internal/groups"
@@ -31,6 +32,9 @@ import (
 	"headcount/node/internal/shards"
 	"headcount/transport"
 )
+
+// idleWorkersMax is how many goroutines wait for the next requests to shards. One to another node takes two.
+const idleWorkersMax = 32
 
 // Env is what a [Reader] is given.
 type Env struct {
@@ -56,6 +60,7 @@ type Reader struct {
 	// Large scans that wait take no room from other reads.
 	briefRequests, longRequests fanOut
 
+	workers   *wait.Workers // ask the shards
 	scanning  openScans
 	passing   chan struct{} // holds one element while a shard is scanned for a pass
 	last      atomic.Pointer[core]
@@ -68,9 +73,10 @@ type Reader struct {
 
 // New returns a Reader that answers other nodes too. Reads are given up when ctx ends.
 func New(ctx context.Context, env Env) *Reader {
+	workers := wait.NewWorkers(ctx.Done(), idleWorkersMax)
 	rd := &Reader{
-		Env: env, Scans: newScanQueue(runtime.GOMAXPROCS(0)), Listings: make(chan struct{}, listingsMax), ctx: ctx,
-		briefRequests: newFanOut(), longRequests: newFanOut(), passing: make(chan struct{}, 1),
+		Env: env, Scans: newScanQueue(runtime.GOMAXPROCS(0)), Listings: make(chan struct{}, listingsMax), ctx: ctx, workers: workers,
+		briefRequests: newFanOut(workers), longRequests: newFanOut(workers), passing: make(chan struct{}, 1),
 	}
 	for kind, handler := range rd.Handlers() {
 		rd.Peers.Handle(kind, handler)
