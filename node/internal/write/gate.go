@@ -59,7 +59,7 @@ func (g *Gate) enter(proposer wait.Wakeup, share Share, shards int) *round {
 			clear(g.mu.recent[:])
 			g.mu.delay.want = 0
 		}
-		g.mu.delay.start(g.mu.delay.want, g.mu.patience, shards)
+		g.waitFor(g.mu.delay.want, g.mu.patience, shards)
 	}
 	r := g.mu.join(proposer, shards)
 	r.unsettled += share.Parts
@@ -108,7 +108,20 @@ func (g *Gate) startDelay(last *round) {
 		g.mu.patience += (latest - g.mu.patience) / 4 // a moving average
 		want, latest = slices.Max(g.mu.recent[:]), g.mu.patience
 	}
-	g.mu.delay.start(want, latest, last.shards)
+	g.waitFor(want, latest, last.shards)
+}
+
+// nodesPerDelay is for how many nodes [fillDelayMax] is enough. The last of more comes later, and a leader that gave up on it
+// would pay for more entries in each round, the more nodes there are.
+const nodesPerDelay = 3
+
+// waitFor starts the delay for the parts of some nodes' shares. The caller holds mu.
+func (g *Gate) waitFor(parts int, latest time.Duration, shards int) {
+	factor := 1
+	if shards > 1 { // with one shard, the shares count batches and not nodes
+		factor = max(1, parts/wholeShare/nodesPerDelay)
+	}
+	g.mu.delay.start(parts, latest, factor*shards)
 }
 
 // advance lets the next round leave, now or when it is due. The caller holds mu.

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"headcount/fsm"
+	"headcount/internal/wait"
 )
 
 const (
@@ -219,4 +220,19 @@ func TestASilentShardDoesNotCloseTheGate(t *testing.T) {
 		}
 		stuck.Wait()
 	})
+}
+
+func TestAGateWaitsLongerForMoreNodes(t *testing.T) {
+	for nodes, want := range map[int]time.Duration{3: 2 * fillDelayMax, 12: 8 * fillDelayMax, 60: fillDelayLimit} {
+		synctest.Test(t, func(t *testing.T) {
+			var g Gate
+			g.waitFor(nodes*wholeShare, time.Second, 2)
+			began, proposer := time.Now(), wait.NewWakeup()
+			g.enter(proposer, Share{Parts: wholeShare}, 2)
+			proposer.Await(nil, 0)
+			if waited := time.Since(began); waited != want {
+				t.Errorf("the first of %d nodes has waited for %v, want %v", nodes, waited, want)
+			}
+		})
+	}
 }
