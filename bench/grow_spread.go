@@ -138,9 +138,10 @@ func killHalfway(command *exec.Cmd, path string) error {
 	if err := command.Start(); err != nil {
 		return err
 	}
-	defer func() { _ = command.Wait() }() // it reports the kill
 	_, err = io.CopyN(input, file, info.Size()/2)
-	return errors.Join(err, command.Process.Kill())
+	err = errors.Join(err, command.Process.Kill())
+	_ = command.Wait() // it reports the kill
+	return err
 }
 
 // measureFounding waits for the restored nodes, which have just started, and kills one on the way.

@@ -16,6 +16,7 @@
 //	go run ./bench import
 //	go run ./bench grow --postgres auto
 //	go run ./bench grow --only snapshots,heal,joins --to 4 --logs DIR
+//	go run ./bench grow --only spread
 //	go run ./bench grow --only redis
 //
 // It is a client of the HTTP API. load and check drive the cluster at --url, or start one, as the

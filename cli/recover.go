@@ -100,7 +100,7 @@ func recoverCommand() *cobra.Command {
 		})
 	c.Flags().StringArrayVar(&others, "with", nil, "a copy of another survivor's data `directory`, for shards that this node lacks; may be repeated")
 	c.Flags().BoolVar(&yes, "yes", false, "perform the recovery; without this flag, only report what the node has and what may be missing")
-	c.Flags().StringVar(&to, "to", "", "leave the node as it is, and write a backup for restore --spread to this `file` or s3://BUCKET/KEY")
+	c.Flags().StringVar(&to, "to", "", "let the node keep its data, and write a backup for restore --spread to this `file` or s3://BUCKET/KEY")
 	return c
 }
 

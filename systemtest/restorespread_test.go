@@ -175,6 +175,7 @@ func TestSpreadRestoresDoNotMix(t *testing.T) {
 	awaitOutside(t, first, "n3 has no share")
 	restoreAgain(odd, earlier)
 	awaitOutside(t, first, "n3 was restored from another backup")
+	awaitOutside(t, odd, "match each other: n1, n2; n3.")
 	odd.Zone = "elsewhere"
 	restoreAgain(odd, file)
 	awaitOutside(t, odd, "for other nodes or zones")

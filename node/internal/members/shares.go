@@ -33,15 +33,33 @@ func (m *Members) waitsForShares(own *datadir.Share, hellos []peers.Hello) (why 
 		switch {
 		case m.Founders[i].ID == m.Self.ID, own == nil && h.Share == "":
 		case own == nil:
-			return fmt.Sprintf("node %s has a share of a backup, and this node has none: stop it, and run headcount restore --spread here too", h.ID)
+			return fmt.Sprintf("node %s has a share of a backup, and this node has none: stop this node, and run headcount restore --spread here too", h.ID)
 		case h.Share == "":
 			return fmt.Sprintf("node %s has no share of the backup: stop it, and run headcount restore --spread there too", h.ID)
 		case h.Share != own.Digest:
-			return fmt.Sprintf("node %s was restored from another backup, for other nodes or zones, or by another release: "+
-				"stop the node that is wrong, empty its data directory, and repeat its restore", h.ID)
+			return fmt.Sprintf("node %s was restored from another backup than this node, for other nodes or zones, or by another release. "+
+				"These nodes match each other: %s. Stop the wrong ones, empty their data directories, and repeat their restores", h.ID, m.matchingShares(own, hellos))
 		}
 	}
 	return ""
+}
+
+// matchingShares lists the founders in groups that have the same digest.
+func (m *Members) matchingShares(own *datadir.Share, hellos []peers.Hello) string {
+	byDigest := make(map[string][]string)
+	for i, f := range m.Founders {
+		digest := hellos[i].Share
+		if f.ID == m.Self.ID {
+			digest = own.Digest
+		}
+		byDigest[digest] = append(byDigest[digest], f.ID)
+	}
+	var groups []string
+	for _, ids := range byDigest {
+		groups = append(groups, strings.Join(ids, ", "))
+	}
+	slices.Sort(groups)
+	return strings.Join(groups, "; ")
 }
 
 // restoredBeginning gives the document of a share the incarnation and the nodes of a new cluster.
