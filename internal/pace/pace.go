@@ -68,14 +68,18 @@ type Pacer struct {
 	team    *Team
 	hasTurn bool
 	since   time.Time     // it has worked
-	owed    time.Duration // of rest. A pause takes longer than asked, which is set against the next ones
+	owed    time.Duration // of rest
+
+	// creditMax is how much of the time that pauses have overrun is set against the next ones.
+	creditMax time.Duration
 }
 
-// New returns the pacer of a goroutine that works alone.
-func New() *Pacer { return (&Team{Size: 1}).Join() }
+// New returns the pacer of a goroutine that works alone, and for no waiting reader. It does not make up for pauses that
+// overrun: they do so most when the processors are short, which is when writes need them.
+func New() *Pacer { return &Pacer{team: &Team{Size: 1}, since: time.Now()} }
 
 // Join returns the pacer of one of the goroutines, which must call [Pacer.Stop].
-func (t *Team) Join() *Pacer { return &Pacer{team: t, since: time.Now()} }
+func (t *Team) Join() *Pacer { return &Pacer{team: t, since: time.Now(), creditMax: sliceMax} }
 
 type hurried struct{}
 
@@ -98,7 +102,7 @@ func (p *Pacer) Yield(ctx context.Context) {
 	if p.owed += time.Duration(rest * float64(min(worked, sliceMax))); p.owed >= slice {
 		began := time.Now()
 		wait.Pause(ctx, p.owed)
-		p.owed = max(p.owed-time.Since(began), -sliceMax)
+		p.owed = max(p.owed-time.Since(began), -p.creditMax)
 	} else if rest > restMin {
 		runtime.Gosched() // or each goroutine on the way of a write would wait until this one is preempted
 	}
