@@ -6,7 +6,7 @@
 // [Machine] is the state machine of the cluster group, the one extra Raft group
 // beside the shards. Its [State] is the only truth about settings, nodes and
 // placement; every node of the cluster holds it. [Plan] computes the next moves
-// of replicas; docs/SHARDING.md has their steps. [Room.Spread] and [Relieves]
+// of replicas; docs/design/SHARDING.md has their steps. [Room.Spread] and [Relieves]
 // say when another shard is a gain. [Gossip] hints at who
 // is alive; nothing here or elsewhere changes a Raft configuration or a
 // placement because of it.

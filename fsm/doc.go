@@ -12,7 +12,7 @@
 //   - A batch carries (origin, epoch, sequence) and takes effect at most once.
 //   - Of the ordered records of a membership, the one with the highest value decides: see ordered.go.
 //   - The records of an upload count as of its beginning: see upload.go.
-//   - After a split, records of the child's users have no effect here: see docs/SHARDING.md.
+//   - After a split, records of the child's users have no effect here: see docs/design/SHARDING.md.
 //   - Memberships not yet in PostgreSQL wait in the outbox, which is in every snapshot and is
 //     trimmed by an entry. It keeps a window of what PostgreSQL had last, in case PostgreSQL is
 //     set back. What memory has no room for is on disk, see [Spool].
@@ -48,7 +48,7 @@
 // Package table holds the memberships, one row per user. For each segment, histogram counts them by
 // bucket, and hints says where those of a small segment are. All three lie in slab's memory, outside
 // Go's heap. An audience is counted by a scan of the table: see scan.go. Before a split, the rows move
-// into two other tables: see division.go. docs/STATE_MACHINE.md has drawings, and docs/SNAPSHOTS.md the
+// into two other tables: see division.go. docs/design/STATE_MACHINE.md has drawings, and docs/design/SNAPSHOTS.md the
 // format of a snapshot.
 //
 // # Failures

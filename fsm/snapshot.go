@@ -14,7 +14,7 @@ import (
 	"headcount/internal/pace"
 )
 
-// The versions of a snapshot. docs/SNAPSHOTS.md specifies them.
+// The versions of a snapshot. docs/design/SNAPSHOTS.md specifies them.
 const (
 	snapshotVersion  = 5
 	snapshotExtended = 6  // adds the number of the last replacement, seeds, suppressed users and frameEmptied

@@ -1,4 +1,4 @@
-// Package saved describes audiences that have a name: their definitions, counts and history. docs/SAVED_AUDIENCES.md
+// Package saved describes audiences that have a name: their definitions, counts and history. docs/design/SAVED_AUDIENCES.md
 // says how they are kept and counted.
 package saved
 

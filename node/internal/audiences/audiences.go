@@ -1,5 +1,5 @@
 // Package audiences keeps the saved audiences of a cluster: change.go writes their definitions to the document, pass.go
-// counts them on the leader of shard 0, and latest.go brings the counts to every node. See docs/SAVED_AUDIENCES.md.
+// counts them on the leader of shard 0, and latest.go brings the counts to every node. See docs/design/SAVED_AUDIENCES.md.
 package audiences
 
 import (
