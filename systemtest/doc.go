@@ -79,5 +79,5 @@
 // # Logs
 //
 // What a node logged is printed (its last lines) when its test fails, and kept whole with
-// go test -artifacts. A node that logs a panic or a data race fails its test.
+// go test -artifacts. A node that logs a panic, a data race or a line with a key twice fails its test.
 package systemtest

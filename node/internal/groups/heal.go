@@ -205,7 +205,7 @@ func (g *Groups) AnswerDemotion(ctx context.Context, payload []byte) ([]byte, er
 		}
 		failpoint.Reach(failpoint.HealDemoted, d.Group)
 		g.Peers.Forget(d.Node) // what it reported before does not make it a voter again
-		g.Logger.Warn("a node's replica is damaged: its vote is taken away until it has caught up", "group", d.Group, "node", d.Node)
+		g.Logger.Warn("a node's replica is damaged: its vote is taken away until it has caught up", "group", d.Group, "member", d.Node)
 		return json.Marshal(g.Document.Newest())
 	case leader == "" || leader == d.Node || d.PassedOn:
 		return nil, errors.New("it knows no leader")

@@ -88,7 +88,7 @@ func (p *Peers) exchange(ctx context.Context, id string, mine Report) {
 		p.Forget(id)
 	}
 	if err != nil {
-		p.Logger.Debug("no report", "node", id, "err", err)
+		p.Logger.Debug("no report", "member", id, "err", err)
 		return
 	}
 	var theirs Report

@@ -116,11 +116,11 @@ func (r *Reconciler) removeReplaced(ctx context.Context, before View, want Want)
 
 func (r *Reconciler) change(ctx context.Context, step failpoint.Step, what, id string, commit func(ctx context.Context, id string) error) (ok bool) {
 	if err := commit(ctx, id); err != nil {
-		r.logger.Warn("server not "+what+" yet", "node", id, "err", err)
+		r.logger.Warn("server not "+what+" yet", "member", id, "err", err)
 		return false
 	}
 	r.changed = r.group.CommitIndex()
-	r.logger.Info("server "+what, "node", id)
+	r.logger.Info("server "+what, "member", id)
 	failpoint.Reach(step, r.group.Name())
 	return true
 }

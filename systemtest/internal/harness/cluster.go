@@ -94,6 +94,9 @@ func (c *Cluster) EndNode(n *Node) {
 			c.T.Error(err)
 		}
 	}
+	if !n.ranOlderBuild {
+		reportRepeatedKey(c.T, n.ID, n.Log)
+	}
 	ReportLog(c.T, n.ID, n.Log)
 }
 
@@ -104,6 +107,8 @@ func (c *Cluster) Start(n *Node, args ...string) {
 	if n.Process != nil && n.Process.Running() {
 		c.T.Fatalf("%s runs already", n.ID)
 	}
+	_, isOlder := olderBuilds.Load(n.Program)
+	n.ranOlderBuild = n.ranOlderBuild || isOlder
 	args = append([]string{"serve", "--config", c.WriteFile(c.Nodes), "--node", n.ID}, args...)
 	start := func() { n.Process = StartProgram(c.T, cmp.Or(n.Program, Program), n.ID, n.Log, n.Log, args...) }
 	if n.Host != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -23,6 +24,41 @@ func Complaint(log []byte) error {
 		}
 	}
 	return nil
+}
+
+// textField matches a key and its value in a line of the text format.
+var textField = regexp.MustCompile(`([^ ="]+)=(?:"(?:[^"\\]|\\.)*"|\S*)`)
+
+// jsonField matches a key and its value in a line of the JSON format, unless the value is an object.
+var jsonField = regexp.MustCompile(`"([^"]+)":(?:"(?:[^"\\]|\\.)*"|[^,{}]*)`)
+
+// RepeatedKey returns the first line of a node's log that has a key twice, of which parsers would keep only one.
+func RepeatedKey(log []byte) error {
+	for line := range strings.Lines(string(log)) {
+		var fields [][]string
+		switch {
+		case strings.HasPrefix(line, "time="):
+			fields = textField.FindAllStringSubmatch(line, -1)
+		case strings.HasPrefix(line, `{"time":`):
+			fields = jsonField.FindAllStringSubmatch(line, -1)
+		}
+		seen := map[string]bool{}
+		for _, field := range fields {
+			if seen[field[1]] {
+				return fmt.Errorf("it logged the key %s twice: %s", field[1], line)
+			}
+			seen[field[1]] = true
+		}
+	}
+	return nil
+}
+
+// reportRepeatedKey fails the test if [RepeatedKey] finds one in a file.
+func reportRepeatedKey(t testing.TB, name, path string) {
+	log, _ := os.ReadFile(path) // ReportLog tells of an error
+	if err := RepeatedKey(log); err != nil {
+		t.Errorf("%s: %v", name, err)
+	}
 }
 
 // LastLines returns at most n lines from the end of a text.

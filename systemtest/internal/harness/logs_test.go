@@ -17,3 +17,17 @@ func TestHarnessReadsLogs(t *testing.T) {
 		t.Errorf("the last two lines are %q", got)
 	}
 }
+
+func TestHarnessFindsRepeatedKeys(t *testing.T) {
+	for line, repeats := range map[string]bool{
+		`time=1 msg="server added" node=n1 group=cluster node=n2`:         true,
+		`time=1 msg="a \"b\" node=n2 time=3" node=n1 err="" member=n2`:    false,
+		`{"time":"1","msg":"m","node":"n1","index":7,"node":"n2"}`:        true,
+		`{"time":"1","msg":"\"node\":1","node":"n1","nodes":["n1","n2"]}`: false,
+		`usage: a=1 a=2`: false,
+	} {
+		if err := RepeatedKey([]byte("fine\n" + line + "\n")); (err != nil) != repeats {
+			t.Errorf("%s: %v", line, err)
+		}
+	}
+}

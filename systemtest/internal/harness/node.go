@@ -26,6 +26,8 @@ type Node struct {
 	Program          string      // another build of the command; "": the one under test
 	Host             *netns.Host // where it runs; nil: on loopback, like this process
 	Process          *Process
+
+	ranOlderBuild bool // so its log has lines that this source did not write
 }
 
 // Stop ends a node in order, without a delay for load balancers, and reports anything but a

@@ -7,8 +7,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"testing"
 )
+
+// olderBuilds has the paths of the programs that [BuildIn] has built.
+var olderBuilds sync.Map
 
 // ReleasedProgram returns the command of a release, built once. A test asks for it before it becomes parallel.
 func ReleasedProgram(t testing.TB, release string) (path string) {
@@ -55,6 +59,7 @@ func SourceOf(t testing.TB, commit string) string {
 // BuildIn builds the main package in a directory, to the path program.
 func BuildIn(t testing.TB, source, program string) {
 	t.Helper()
+	olderBuilds.Store(program, true)
 	build := exec.Command("go", "build", "-pgo=off", "-o", program, ".")
 	build.Dir = source
 	if output, err := build.CombinedOutput(); err != nil {
