@@ -129,7 +129,7 @@ func (f *files) follow(ctx context.Context, hangups <-chan os.Signal, logger *sl
 
 func (f *files) notices() node.Notices {
 	now := f.current.Load()
-	n := node.Notices{PeerTLS: now.peerTLS().String(), Findings: now.findings(f.self)}
+	n := node.Notices{PeerTLS: now.peerTLS().String(), TokensDigest: now.tokensDigest, Findings: now.findings(f.self)}
 	if now.failure != nil {
 		n.Findings = append(n.Findings, finding.New(finding.FilesRefused, "a change to its files was not applied: %s", oneLine(now.failure)).On(f.self.ID))
 	}

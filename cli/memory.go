@@ -9,14 +9,39 @@ import (
 	"strconv"
 	"strings"
 
+	"headcount/config"
+	"headcount/internal/finding"
 	"headcount/node"
 )
 
-// limitMemory gives a node its limit, if it has one. It returns what is left beside the memberships, 0 for no
-// limit, and tells the garbage collector, which does not see them. It tells it again when shards come or go: each
-// has entries on the heap, and the collector never rests while those exceed its limit.
-func limitMemory(o *node.Options, configured int64) (beside int64) {
-	limit := cmp.Or(configured, cgroupLimit(os.DirFS("/")))
+// memoryLimits are the two limits that a node may have, in bytes. Zero is none.
+type memoryLimits struct {
+	configured int64 // write.memory_bytes_max
+	cgroup     int64
+}
+
+func readMemoryLimits(c *config.Config) memoryLimits {
+	return memoryLimits{c.Write.MemoryBytesMax, cgroupLimit(os.DirFS("/"))}
+}
+
+// inForce returns the lower limit. A node that planned for more than its control group allows would be killed
+// before it refused a write.
+func (l memoryLimits) inForce() int64 {
+	return min(cmp.Or(l.configured, l.cgroup), cmp.Or(l.cgroup, l.configured))
+}
+
+func (l memoryLimits) findings(id string) []finding.Finding {
+	if l.inForce() >= l.configured {
+		return nil
+	}
+	f := finding.New(finding.MemoryCapped, "write.memory_bytes_max is %d MiB, but its container or service allows only %d MiB, which is in force", l.configured>>20, l.cgroup>>20)
+	return []finding.Finding{f.On(id)}
+}
+
+// limitMemory gives a node its limit, if it has one, and returns what is left beside the memberships, 0 for no limit.
+// The garbage collector does not see the memberships, so it gets a limit of its own. That limit follows the number of
+// shards: each has entries on the heap, and the collector never rests while those exceed its limit.
+func limitMemory(o *node.Options, limit int64) (beside int64) {
 	o.MemoryLimit = limit
 	if limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
 		o.MemoryBudgetChanged = func(budget int64) { debug.SetMemoryLimit(max((limit-withHeadroom(budget))*3/4, 64<<20)) }

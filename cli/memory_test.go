@@ -45,3 +45,23 @@ func TestTheHeapsLimitFollowsTheBudget(t *testing.T) {
 		t.Errorf("%d MiB with one shard and %d with 16, want 192 and 300", first>>20, later>>20)
 	}
 }
+
+func TestTheLowerMemoryLimitIsInForce(t *testing.T) {
+	const gib = 1 << 30
+	for _, c := range []struct {
+		limits   memoryLimits
+		want     int64
+		findings int
+	}{
+		{memoryLimits{}, 0, 0},
+		{memoryLimits{configured: gib}, gib, 0},
+		{memoryLimits{cgroup: gib}, gib, 0},
+		{memoryLimits{configured: gib, cgroup: gib}, gib, 0},
+		{memoryLimits{configured: gib, cgroup: 8 * gib}, gib, 0},
+		{memoryLimits{configured: 8 * gib, cgroup: gib}, gib, 1},
+	} {
+		if got, found := c.limits.inForce(), c.limits.findings("n1"); got != c.want || len(found) != c.findings {
+			t.Errorf("%+v: %d, %q", c.limits, got, found)
+		}
+	}
+}

@@ -15,7 +15,7 @@ func (n offlineNode) restoreShare(ctx context.Context, path string) error {
 	if err := node.BeginShare(n.options); err != nil {
 		return err
 	}
-	limitMemory(&n.options, n.file.Write.MemoryBytesMax)
+	limitMemory(&n.options, readMemoryLimits(n.file).inForce())
 	zones := make(map[string]string)
 	for _, listed := range n.file.Nodes {
 		zones[listed.ID] = listed.Zone

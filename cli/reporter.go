@@ -22,6 +22,7 @@ type reporter struct {
 	sink    *pgsink.Sink // nil: users are not copied
 	hooks   *webhook.Set // nil without a sink
 	files   *files
+	memory  memoryLimits
 	backups *scheduledBackups
 	panics  *panics
 	opened  *atomic.Pointer[node.Node] // for notices, which the node calls while it opens
@@ -37,7 +38,8 @@ type postgresStatus struct {
 func (r reporter) notices() node.Notices {
 	n := r.files.notices()
 	n.Backup = r.backups.state().last
-	n.Findings = slices.Concat(n.Findings, r.backups.findings(r.files), r.panics.findings(r.files.self.ID), r.rejections(), r.feedFindings())
+	id := r.files.self.ID
+	n.Findings = slices.Concat(n.Findings, r.backups.findings(r.files), r.memory.findings(id), r.panics.findings(id), r.rejections(), r.feedFindings())
 	r.addPostgresFindings(&n)
 	if r.hooks != nil {
 		n.Webhooks = r.hooks.Status()

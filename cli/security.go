@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -80,7 +81,8 @@ func securityFiles(c *config.Config, id string) []string {
 // locks are what guards a node at one moment.
 type locks struct {
 	encryption
-	policy api.Policy
+	policy       api.Policy
+	tokensDigest string
 }
 
 // load takes what the files say. Tokens and encryption each stay as they are if their files are wrong: a bad
@@ -96,6 +98,7 @@ func (l *locks) load(c *config.Config, id string) error {
 			tokensErr = errors.New("there are no tokens any more, so nobody is let in now, and everybody after the next restart")
 		}
 	}
+	l.tokensDigest = digestOfTokens(l.policy.Tokens)
 	e, err := loadEncryption(c, id)
 	if l.tls.PeersRequire && !e.tls.PeersRequire || l.policy.RequireTLS && c.HTTP.TLS < config.Require || l.tls.AskClients && !e.tls.AskClients {
 		err = errors.New("security.peer_tls or http.tls requires less than before: that takes a restart")
@@ -107,6 +110,19 @@ func (l *locks) load(c *config.Config, id string) error {
 		}
 	}
 	return errors.Join(tokensErr, err)
+}
+
+// digestOfTokens leaves out the tokens' names, which only the log shows.
+func digestOfTokens(tokens access.Tokens) string {
+	if tokens == nil {
+		return "anybody"
+	}
+	var rights []string
+	for _, t := range tokens {
+		rights = append(rights, fmt.Sprintf("%x %d %q", t.Hash, t.Roles, t.Prefix))
+	}
+	slices.Sort(rights)
+	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(strings.Join(rights, "\n"))))
 }
 
 func (l *locks) any() bool { return l.policy.Tokens != nil || !l.expires.IsZero() }

@@ -134,14 +134,14 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 	}, logger)
 	ports.Update(first.tls)
 	options := nodeOptions(c, self, join, ports.Peers(peer), gossip, sink, logger)
-	state := reporter{sink: sink, files: f, backups: new(scheduledBackups), panics: new(panics), opened: &opened}
+	state := reporter{sink: sink, files: f, memory: readMemoryLimits(c), backups: new(scheduledBackups), panics: new(panics), opened: &opened}
 	if sink != nil {
 		state.hooks = webhook.New(sink.Feed(), f.webhooks, logger)
 		options.SendWebhooks = state.hooks.Send
 		options.Connections = connections
 	}
 	options.Secure, options.Notices = ports.Dialled, state.notices
-	spare := limitMemory(&options, c.Write.MemoryBytesMax)
+	spare := limitMemory(&options, state.memory.inForce())
 	n, err := node.Open(options)
 	if err != nil {
 		return err

@@ -17,6 +17,7 @@ func (n *Node) report() peers.Report {
 	if n.options.Notices != nil {
 		r.Notices = n.options.Notices()
 	}
+	r.Tokens = r.TokensDigest
 	r.Findings = slices.Concat(r.Findings, n.health.OwnFindings())
 	r.Found, r.Resyncing, r.Copies = n.health.OwnReported(), n.resyncs.IsLoading(), n.options.Settings.OutboxBytesMax > 0
 	reasons, warnings := n.health.Assess()

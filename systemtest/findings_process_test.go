@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"headcount/access"
 	"headcount/internal/failpoint"
 	"headcount/internal/finding"
 	"headcount/systemtest/internal/harness"
@@ -151,4 +152,40 @@ func TestAPanicIsFoundUntilItIsDismissed(t *testing.T) {
 	if log := harness.ReadText(t, c.Nodes[0].Log); !strings.Contains(log, "action=dismiss") {
 		t.Errorf("the dismissals are not audited:\n%s", log)
 	}
+}
+
+func TestATokenThatOneNodeStillAcceptsIsAFinding(t *testing.T) {
+	harness.ParallelLight(t)
+	c := harness.NewCluster(t, 3, harness.Settings{Shards: 1})
+	dir := t.TempDir()
+	admin, secret := access.NewToken("admin", access.All, "")
+	leaked, _ := access.NewToken("leaked", access.Write, "")
+	giveTokens := func(n *harness.Node, entries ...string) {
+		harness.WriteText(t, "["+strings.Join(entries, ",")+"]", dir, n.ID+".yml")
+	}
+	for _, n := range c.Nodes {
+		giveTokens(n, admin.Entry(), leaked.Entry())
+		c.Settings.More = fmt.Sprintf("security: {tokens_file: %q}\n", filepath.Join(dir, n.ID+".yml"))
+		harness.WriteText(t, harness.ReadText(t, c.WriteFile(c.Nodes)), dir, n.ID+"-cluster.yml")
+		c.Start(n, "--config", filepath.Join(dir, n.ID+"-cluster.yml"))
+	}
+	c.WaitReady(c.Nodes...)
+	wantStatus := func(words string) {
+		t.Helper()
+		for _, n := range c.Nodes {
+			harness.Eventually(t, harness.FindingWithin, n.ID+" saying "+words, func() error {
+				got := harness.CommandWith(t, []string{"HEADCOUNT_TOKEN=" + secret}, "status", "--url", n.Base)
+				if !strings.Contains(got.Stdout, words) {
+					return fmt.Errorf("%+v", got)
+				}
+				return nil
+			})
+		}
+	}
+
+	giveTokens(c.Nodes[0], admin.Entry())
+	giveTokens(c.Nodes[2], admin.Entry())
+	wantStatus("one set is on n1, n3; another on n2")
+	giveTokens(c.Nodes[1], admin.Entry())
+	wantStatus("Nothing needs attention")
 }

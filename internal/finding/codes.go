@@ -81,6 +81,8 @@ const (
 	RecordsRejected  Code = "records-rejected"
 
 	SegmentIncomplete Code = "segment-incomplete"
+	MemoryCapped      Code = "memory-capped"
+	TokensDiffer      Code = "tokens-differ"
 )
 
 // Kind is what all findings of one code have in common.
@@ -120,6 +122,7 @@ var Kinds = []Kind{
 	{Code: ReplicaDamaged, Severity: Warning, Lasts: true, Event: true, Advice: "the other nodes send it anew by themselves; test the disk and the memory of the node, then dismiss this"},
 	{Code: WritesSlow, Severity: Warning, After: 30 * time.Second, Advice: "look at the disks, processors and network, write less, or add nodes"},
 	{Code: RecordsRejected, Severity: Warning, Advice: "correct the sender, and send them again; its replies have the details, and the node's log names its token"},
+	{Code: MemoryCapped, Severity: Warning, Advice: "raise the limit of the container or service, or lower write.memory_bytes_max, and restart the node"},
 	{Code: MemoryLow, Severity: Warning, After: 5 * time.Second, Advice: "give the nodes more memory, add nodes, or empty segments, before writes are refused"},
 	{Code: DiskLow, Severity: Warning, Advice: "make room, because a node ends when it cannot write"},
 	{Code: PostgresUnset, Severity: Warning, After: 2 * time.Second, Advice: "set postgres.url or HEADCOUNT_POSTGRES_URL there, and restart it"},
@@ -140,6 +143,7 @@ var Kinds = []Kind{
 	{Code: BackupFailed, Severity: Warning, After: 2 * time.Second, Advice: "see that the directory or bucket of the backups can be written and has room"},
 	{Code: CertificateOld, Severity: Warning, Advice: "renew it, or find out why its automatic renewal has failed"},
 	{Code: FilesRefused, Severity: Warning, Advice: "correct them; the node goes on with what it had"},
+	{Code: TokensDiffer, Severity: Warning, After: 10 * time.Second, Advice: "give every node the same tokens; until then, a revoked token may work on some of them"},
 	{Code: ReplicasFew, Severity: Warning, After: 5 * time.Second, Advice: "add nodes; a shard needs three replicas to outlive a node, so lower cluster.replicas only if you accept that risk"},
 	{Code: SplitBlocked, Severity: Warning, After: 5 * time.Second, Advice: "add nodes, or give them more memory"},
 	{Code: Panicked, Severity: Warning, Lasts: true, Event: true, Advice: "report it with the lines of the node's log, then dismiss this"},

@@ -19,6 +19,7 @@ func (mn *Monitor) clusterFindings(state *cluster.State, reports map[string]peer
 	return slices.Concat(
 		mn.nodeFindings(state, reports),
 		urlFindings(state, reports),
+		tokenFindings(state.NodeIDs(), reports),
 		members.PlacementFindings(state, missing, mn.shardsDown(), mn.Capacity.PresentRoom),
 		shardFindings(state, reports),
 		copyFindings(state, reports),
@@ -66,6 +67,26 @@ func urlFindings(state *cluster.State, reports map[string]peers.Report) (found [
 		return nil
 	}
 	return found
+}
+
+// tokenFindings says which nodes agree, if not all admit the same clients. No majority is taken to be right: the one
+// node that differs may be the only one on which a token has been revoked.
+func tokenFindings(ids []string, reports map[string]peers.Report) []finding.Finding {
+	nodes := map[string][]string{} // by digest
+	for _, id := range ids {
+		if digest := reports[id].Tokens; digest != "" {
+			nodes[digest] = append(nodes[digest], id)
+		}
+	}
+	if len(nodes) < 2 {
+		return nil
+	}
+	var sets []string
+	for _, agreeing := range nodes {
+		sets = append(sets, strings.Join(agreeing, ", "))
+	}
+	slices.Sort(sets)
+	return []finding.Finding{finding.New(finding.TokensDiffer, "the nodes have different tokens: one set is on %s", strings.Join(sets, "; another on "))}
 }
 
 // suspectUnfitNodes ties together the findings that have one unfit node as their cause.

@@ -58,6 +58,7 @@ type Report struct {
 	Copies    bool `json:"copies,omitempty"`    // it has a PostgreSQL URL; from version 12 on
 
 	Shortage pgurl.Shortage `json:"shortage,omitempty"` // of its connections to PostgreSQL
+	Tokens   string         `json:"tokens,omitempty"`   // [Notices.TokensDigest], which only other nodes are told
 }
 
 // GroupReport is what a node says of its replica of one Raft group.
@@ -107,6 +108,9 @@ type Notices struct {
 	// their absence is no sign of a repair.
 	Findings []finding.Finding `json:"-"`
 	Unsure   []finding.Code    `json:"-"`
+
+	// TokensDigest is equal on nodes that admit the same clients with the same rights. "": it is not known.
+	TokensDigest string `json:"-"`
 }
 
 // Copied is how far PostgreSQL has a shard, as its leader knows.
