@@ -25,7 +25,7 @@ func certCommand() *cobra.Command {
 				return secure.Pair{}, err
 			}
 			if len(args) == 1 {
-				hosts = append(hosts, hostsIn(dir.Node(args[0]))...)
+				hosts = append(hosts, formerHosts(dir, args[0])...)
 			}
 			slices.Sort(hosts)
 			return dir.Node(args[0]), dir.MakeNode(args[0], slices.Compact(hosts), lifetime)
@@ -78,6 +78,15 @@ func issueCommand(use, short string, usual time.Duration, issue func(secure.Dir,
 	return c
 }
 
+// formerHosts returns the hosts of the certificate that a node's new one replaces. The directory of a new authority
+// has none yet, so the usual directory is asked as well.
+func formerHosts(dir secure.Dir, id string) []string {
+	if hosts := hostsIn(dir.Node(id)); hosts != nil {
+		return hosts
+	}
+	return hostsIn(secure.Dir(config.Default().Security.Certs).Node(id))
+}
+
 // hostsIn returns those of a certificate, if there is one that can be read.
 func hostsIn(files secure.Pair) []string {
 	old, err := files.Load()
@@ -93,17 +102,14 @@ func hostsIn(files secure.Pair) []string {
 
 // hostsOf returns the names under which clients may reach a node.
 func hostsOf(path, id string, given []string) ([]string, error) {
-	hosts := append([]string{"localhost", "127.0.0.1", "::1"}, given...)
-	for _, host := range given {
-		if strings.ContainsAny(host, ":/, ") && net.ParseIP(host) == nil {
-			return nil, wrongUsage("%q is no host: give names or IP addresses, without ports", host)
-		}
+	hosts, err := withLoopback(given)
+	if err != nil {
+		return nil, err
 	}
 	c, err := config.Load(path)
 	if err == nil {
 		if n, ok := c.Node(id); ok {
-			host, _, _ := net.SplitHostPort(n.HTTP) // config has checked it
-			return append(hosts, host), nil
+			return append(hosts, hostOf(n)), nil
 		}
 		err = fmt.Errorf("node %s is not in %s", id, path)
 	}
@@ -111,4 +117,14 @@ func hostsOf(path, id string, given []string) ([]string, error) {
 		return nil, fmt.Errorf("%w: give --config, or the node's hosts after its ID", err)
 	}
 	return hosts, nil
+}
+
+// withLoopback checks the hosts that were given for a certificate, and adds those of loopback.
+func withLoopback(given []string) ([]string, error) {
+	for _, host := range given {
+		if strings.ContainsAny(host, ":/, ") && net.ParseIP(host) == nil {
+			return nil, wrongUsage("%q is no host: give names or IP addresses, without ports", host)
+		}
+	}
+	return append([]string{"localhost", "127.0.0.1", "::1"}, given...), nil
 }

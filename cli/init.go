@@ -4,10 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -20,13 +18,14 @@ import (
 const initHelp = `It creates DIR, which must not exist, with cluster.yml, a certificate authority, tokens for you and for
 Prometheus, and a directory for each node to copy to /etc/headcount on its host. Each NODE is ID=HOST:PORT. The port is
 that of the clients; the nodes use the two that are 10 and 20 above it. The database is taken from
-$` + config.PostgresURLEnv + `. See docs/PRODUCTION.md.`
+$` + config.PostgresURLEnv + `. With --add, it adds nodes to a DIR that it has created. See docs/PRODUCTION.md.`
 
 const initSettings = `# The same on every host. /usr/share/doc/headcount/cluster.yml explains every key.
 cluster:
   name: %q
 nodes:
-%shttp:
+  - %s
+http:
   tls: require
 security:
   certs: /etc/headcount/certs
@@ -53,12 +52,17 @@ type site struct {
 
 func initCommand() *cobra.Command {
 	var s site
-	var withoutCopy bool
+	var withoutCopy, add bool
 	c := &cobra.Command{
 		Use: "init DIR NODE...", Short: "write the files of a secured cluster",
-		Example: "  headcount init production n1=10.0.0.1:8000 n2=10.0.0.2:8000 n3=10.0.0.3:8000 --memory 8GiB --backup-to /mnt/backups/headcount",
+		Example: "  headcount init production n1=10.0.0.1:8000 n2=10.0.0.2:8000 n3=10.0.0.3:8000 --memory 8GiB --backup-to /mnt/backups/headcount\n" +
+			"  headcount init --add production n4=10.0.0.4:8000",
 		RunE: func(c *cobra.Command, args []string) error {
-			if s.nodes = args[1:]; !withoutCopy {
+			if add {
+				return runInitAdd(c, args[0], args[1:], s.hosts)
+			}
+			s.nodes = args[1:]
+			if !withoutCopy {
 				s.postgres = os.Getenv(config.PostgresURLEnv)
 			}
 			switch {
@@ -90,7 +94,21 @@ func initCommand() *cobra.Command {
 	f.StringVar(&s.name, "name", "production", "the `name` of the cluster")
 	f.StringSliceVar(&s.hosts, "host", nil, "further `names` under which clients reach the nodes, such as a load balancer's")
 	f.BoolVar(&withoutCopy, "no-postgres", false, "copy to no database, and so have no member lists and no feed")
+	f.BoolVar(&add, "add", false, "add the nodes to DIR, with the environment and the further names of its first node")
 	return c
+}
+
+func runInitAdd(c *cobra.Command, dir string, nodes, names []string) error {
+	for _, flag := range []string{"memory", "backup-to", "name", "no-postgres"} {
+		if c.Flags().Changed(flag) {
+			return wrongUsage("--%s does not go with --add: all nodes have the same settings", flag)
+		}
+	}
+	if err := addNodes(dir, nodes, names); err != nil {
+		return fmt.Errorf("no node was added: %w", err)
+	}
+	_, err := fmt.Fprintf(c.OutOrStdout(), "added to %s: copy each node's directory to its host, also the old ones, then start the new nodes and run headcount join\n", dir)
+	return err
 }
 
 func (s site) write(dir string) error {
@@ -120,7 +138,7 @@ func (s site) write(dir string) error {
 		}
 	}
 	for _, n := range c.Nodes {
-		if err := s.writeHost(dir, n.ID, "HEADCOUNT_NODE="+n.ID+"\n"+database); err != nil {
+		if err := writeHost(dir, n, s.hosts, database); err != nil {
 			return err
 		}
 	}
@@ -129,16 +147,9 @@ func (s site) write(dir string) error {
 
 // writeSettings writes cluster.yml, and reads it as a node will.
 func (s site) writeSettings(path string) (*config.Config, error) {
-	var nodes strings.Builder
-	for _, n := range s.nodes {
-		id, address, _ := strings.Cut(n, "=")
-		host, text, _ := net.SplitHostPort(address) // an error leaves no port
-		port, err := strconv.Atoi(text)
-		if err != nil {
-			return nil, wrongUsage("%q is not ID=HOST:PORT, such as n1=10.0.0.1:8000", n)
-		}
-		above := func(by int) string { return net.JoinHostPort(host, strconv.Itoa(port+by)) }
-		fmt.Fprintf(&nodes, "  - {id: %q, http: %q, peer: %q, gossip: %q, data: /var/lib/headcount}\n", id, address, above(10), above(20))
+	entries, err := nodeEntries(s.nodes, nil)
+	if err != nil {
+		return nil, err
 	}
 	if s.backupTo != "" && !filepath.IsAbs(s.backupTo) && !strings.HasPrefix(s.backupTo, "s3://") {
 		return nil, wrongUsage("--backup-to is neither an absolute path nor s3://BUCKET/PREFIX/")
@@ -146,7 +157,7 @@ func (s site) writeSettings(path string) (*config.Config, error) {
 	if err := checkPostgres(s.postgres); err != nil && !errors.As(err, new(*fs.PathError)) { // only the hosts need have its files
 		return nil, err
 	}
-	if err := os.WriteFile(path, fmt.Appendf(nil, initSettings, s.name, &nodes, s.memory, s.backupTo), 0o644); err != nil {
+	if err := os.WriteFile(path, fmt.Appendf(nil, initSettings, s.name, strings.Join(entries, "\n  - "), s.memory, s.backupTo), 0o644); err != nil {
 		return nil, err
 	}
 	c, err := config.Load(path)
@@ -156,23 +167,4 @@ func (s site) writeSettings(path string) (*config.Config, error) {
 		return nil, wrongUsage("--memory is only %d bytes: give a unit, as in 8GiB", limit)
 	}
 	return c, nil
-}
-
-// writeHost makes a node's /etc/headcount. Its files are links, so that an edit or a renewal is made once.
-func (s site) writeHost(dir, id, environment string) error {
-	hosts, err := hostsOf(filepath.Join(dir, "cluster.yml"), id, s.hosts)
-	if err != nil {
-		return err
-	}
-	certs, own := secure.Dir("certs"), filepath.Join(dir, "hosts", id)
-	err = errors.Join(
-		secure.Dir(filepath.Join(dir, string(certs))).MakeNode(id, hosts, secure.Lifetime),
-		os.MkdirAll(filepath.Join(own, string(certs)), 0o755),
-		os.WriteFile(filepath.Join(own, "environment"), []byte(environment), 0o600),
-	)
-	for _, name := range []string{"cluster.yml", "tokens.yml", certs.Authority().Cert, certs.GossipKeys(), certs.Node(id).Cert, certs.Node(id).Key} {
-		up := strings.Repeat("../", 2+strings.Count(name, "/"))
-		err = errors.Join(err, os.Symlink(up+name, filepath.Join(own, name)))
-	}
-	return err
 }

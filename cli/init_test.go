@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -65,6 +66,92 @@ func TestARenewedCertificateKeepsItsNames(t *testing.T) {
 		if got := strings.Join(hostsIn(secure.Dir("hosts/n1/certs").Node("n1")), " "); got != c[1] {
 			t.Errorf("renewed with %q: %s", c[0], got)
 		}
+	}
+}
+
+// The new certificates may be issued in the new authority's directory, or in the old one's.
+func TestReplacingTheAuthority(t *testing.T) {
+	t.Chdir(t.TempDir())
+	wantExit(t, "init site n1=a:8000 --memory 0 --backup-to /b --no-postgres --host lb", exitOK, "wrote")
+	t.Chdir("site")
+	wantRenewed := func(dir secure.Dir) {
+		t.Helper()
+		wantExit(t, "cert node n1 --certs "+string(dir), exitOK, "wrote")
+		if _, err := dir.LoadIdentity("n1"); err != nil || !slices.Contains(hostsIn(dir.Node("n1")), "lb") {
+			t.Errorf("%s: %v, for %q", dir, err, hostsIn(dir.Node("n1")))
+		}
+	}
+	wantExit(t, "cert ca --certs new", exitOK, "wrote")
+	wantRenewed("new")
+
+	oldAuthority, newAuthority := fileText(t, "certs/ca.crt"), fileText(t, "new/ca.crt")
+	setFileText(t, "certs/ca.crt", newAuthority)
+	wantExit(t, "cert node n1", exitFailed, "put its key there too")
+
+	setFileText(t, "certs/ca.crt", oldAuthority+newAuthority)
+	setFileText(t, "certs/ca.key", fileText(t, "new/ca.key"))
+	wantRenewed("certs")
+	setFileText(t, "certs/ca.crt", newAuthority)
+	if _, err := secure.Dir("certs").LoadIdentity("n1"); err != nil {
+		t.Errorf("the old authority has signed: %v", err)
+	}
+	wantRenewed("certs")
+}
+
+func TestInitAddsNodes(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv(config.PostgresURLEnv, "postgres://u:p@db/d")
+	wantExit(t, "init site n1=a:8000 n2=b:8000 n3=b:8001 --memory 0 --backup-to /b --host lb", exitOK, "wrote")
+	settings := fileText(t, "site/cluster.yml") + "# ours\ntick: {schedule: 0 3 * * *}\n"
+	setFileText(t, "site/cluster.yml", settings)
+	setFileText(t, "site/hosts/n1/environment", fileText(t, "site/hosts/n1/environment")+"AWS_REGION=x\n")
+
+	wantExit(t, "init --add other n4=c:8000", exitFailed, "no node was added")
+	wantExit(t, "init --add site n4=c:8000 --memory 1GiB", exitUsage, "--memory")
+	wantExit(t, "init --add site n4=c:8000 n1=d:8000", exitUsage, "n1")
+	wantExit(t, "init --add site n4=a:8000", exitUsage, "its own port")
+	wantExit(t, "init --add site n4=c:8000 --host https://lb", exitUsage, "no host")
+	if _, err := os.Stat("site/hosts/n4"); err == nil || fileText(t, "site/cluster.yml") != settings {
+		t.Fatal("a refused command has changed the files")
+	}
+
+	wantExit(t, "init --add site n4=c:8000 n5=a:8001", exitOK, "added to site")
+	c, err := config.Load("site/hosts/n4/cluster.yml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var data []string
+	for _, n := range c.Nodes {
+		data = append(data, filepath.Base(n.Data))
+	}
+	if got := strings.Join(data, " "); got != "headcount headcount-n2 headcount-n3 headcount headcount-n5" {
+		t.Errorf("the data directories are %s", got)
+	}
+	if text := fileText(t, "site/cluster.yml"); !strings.Contains(text, "# ours") || c.Tick.Schedule != "0 3 * * *" {
+		t.Errorf("the operator's changes are lost:\n%s", text)
+	}
+	if got := fileText(t, "site/hosts/n4/environment"); got != "HEADCOUNT_NODE=n4\nHEADCOUNT_POSTGRES_URL='postgres://u:p@db/d'\nAWS_REGION=x\n" {
+		t.Errorf("the environment is %q", got)
+	}
+	certs := secure.Dir("site/hosts/n4/certs")
+	if _, err := certs.LoadIdentity("n4"); err != nil || strings.Join(hostsIn(certs.Node("n4")), " ") != "c lb localhost 127.0.0.1 ::1" {
+		t.Errorf("the certificate is for %q: %v", hostsIn(certs.Node("n4")), err)
+	}
+}
+
+func fileText(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func setFileText(t *testing.T, path, text string) {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
 	}
 }
 

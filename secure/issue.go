@@ -1,6 +1,7 @@
 package secure
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -124,6 +125,24 @@ func (d Dir) MakeLocal(ids ...string) error {
 	return nil
 }
 
+// loadSigner returns the authority that ca.key belongs to. While one replaces another, ca.crt has both.
+func (d Dir) loadSigner() (*tls.Certificate, error) {
+	files := d.Authority()
+	trusted, certErr := os.ReadFile(files.Cert)
+	key, keyErr := os.ReadFile(files.Key)
+	if err := cmp.Or(certErr, keyErr); err != nil {
+		return nil, fmt.Errorf("the authority, which headcount cert ca makes: %w", err)
+	}
+	err := errors.New("there is no certificate in PEM")
+	for block, rest := pem.Decode(trusted); block != nil; block, rest = pem.Decode(rest) {
+		var signer tls.Certificate
+		if signer, err = tls.X509KeyPair(pem.EncodeToMemory(block), key); err == nil {
+			return &signer, nil
+		}
+	}
+	return nil, fmt.Errorf("%s is the key of no authority in %s (%w): if you have replaced the authority, put its key there too", files.Key, files.Cert, err)
+}
+
 func (d Dir) issue(to Pair, lifetime time.Duration, c *x509.Certificate) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -131,8 +150,8 @@ func (d Dir) issue(to Pair, lifetime time.Duration, c *x509.Certificate) error {
 	}
 	signer := &tls.Certificate{Leaf: c, PrivateKey: key}
 	if !c.IsCA {
-		if signer, err = d.Authority().Load(); err != nil {
-			return fmt.Errorf("the authority, which headcount cert ca makes: %w", err)
+		if signer, err = d.loadSigner(); err != nil {
+			return err
 		}
 	}
 	c.NotBefore, c.NotAfter, c.BasicConstraintsValid = time.Now().Add(-backdated), time.Now().Add(lifetime), true
