@@ -10,8 +10,15 @@ license: MIT
 contents:
   - {src: "${PROGRAM}", dst: /usr/bin/headcount, expand: true}
   - {src: deploy/package/headcount.service, dst: /usr/lib/systemd/system/headcount.service}
-  - {src: deploy/package/cluster.yml, dst: /etc/headcount/cluster.yml, type: config|noreplace}
-  - {src: deploy/package/environment, dst: /etc/headcount/environment, type: config|noreplace, file_info: {mode: 0600}}
+  - {src: deploy/package/headcount.service, dst: /usr/lib/systemd/system/headcount@.service}
+  - {src: deploy/package/instance.conf, dst: /usr/lib/systemd/system/headcount@.service.d/instance.conf}
+  # dpkg would ask about a configuration file that both the operator and a release have changed, so postinstall.sh
+  # copies these samples instead. rpm never asks, but would move away a file that the package has ceased to own.
+  - {src: deploy/package/cluster.yml, dst: /usr/share/headcount/cluster.yml, packager: deb}
+  - {src: deploy/package/environment, dst: /usr/share/headcount/environment, packager: deb}
+  - {dst: /etc/headcount, type: dir, packager: deb}
+  - {src: deploy/package/cluster.yml, dst: /etc/headcount/cluster.yml, type: config|noreplace, packager: rpm}
+  - {src: deploy/package/environment, dst: /etc/headcount/environment, type: config|noreplace, packager: rpm, file_info: {mode: 0600}}
   - {src: dist/manual, dst: /usr/share/doc/headcount, type: tree}
   - {src: dist/completion/bash, dst: /usr/share/bash-completion/completions/headcount}
   - {src: dist/completion/fish, dst: /usr/share/fish/vendor_completions.d/headcount.fish}
@@ -21,6 +28,7 @@ contents:
 scripts:
   postinstall: deploy/package/postinstall.sh
   preremove: deploy/package/preremove.sh
+  postremove: deploy/package/postremove.sh
 overrides:
   deb: {depends: [passwd]}
   rpm: {depends: [/usr/sbin/useradd]}

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"headcount/internal/durable"
@@ -63,9 +64,19 @@ func tryDirectory(to, name string) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("%w: make %s a directory that belongs to the node's user", err, to)
+		return fmt.Errorf("%w: make %s a directory that belongs to the node's user%s", err, to, ownerAdvice(dir))
 	}
 	return nil
+}
+
+// ownerAdvice warns against taking a directory from another user, who may be the node's user on another host.
+func ownerAdvice(dir string) string {
+	var info syscall.Stat_t
+	if syscall.Stat(dir, &info) != nil || info.Uid == 0 || int(info.Uid) == os.Geteuid() {
+		return ""
+	}
+	return fmt.Sprintf(". %s belongs to the user ID %d, and this user has %d: if hosts share it, give the node's user the same ID on all of them",
+		dir, info.Uid, os.Geteuid())
 }
 
 func tryFolder(ctx context.Context, to, name string) error {

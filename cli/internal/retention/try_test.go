@@ -50,3 +50,19 @@ func TestTryingAFolderNeedsEveryPermissionAndLeavesNothing(t *testing.T) {
 		t.Errorf("left: %q", left)
 	}
 }
+
+func TestADirectoryOfAnotherUserIsNotToBeTaken(t *testing.T) {
+	dir := t.TempDir()
+	if advice := ownerAdvice(dir); advice != "" {
+		t.Errorf("our own: %s", advice)
+	}
+	if os.Geteuid() != 0 {
+		return // only root can give it away
+	}
+	if err := os.Chown(dir, 996, -1); err != nil {
+		t.Fatal(err)
+	}
+	if advice := ownerAdvice(dir); !strings.Contains(advice, "user ID 996, and this user has 0") {
+		t.Errorf("another's: %s", advice)
+	}
+}
