@@ -48,7 +48,7 @@ RACE_WRITES_full = 20000
 RACE_WRITES_short = 8000
 RACE_FLAGS_short = -short
 
-.PHONY: help run seed build dist test test-long test-all test-programs race matrix life night files chaos planted lint fuzz bench profile commands migrate-up migrate-down deps clean
+.PHONY: help run seed build dist test test-long test-all test-programs test-compose test-package race matrix life night files chaos planted lint fuzz bench profile commands migrate-up migrate-down deps clean
 .DEFAULT_GOAL := help
 
 help:
@@ -87,6 +87,13 @@ test-programs: deps
 	$(OPTIONAL)@scripts/deps.sh redis
 	$(OPTIONAL)@scripts/deps.sh etcd
 	$(OPTIONAL)@scripts/deps.sh minio
+
+test-compose: ## docker-compose.yml, on a machine with Docker: writes, a killed container, an edit, down and up
+	@scripts/deps.sh curl
+	@scripts/test-compose.sh
+
+test-package: ## the Debian package under dpkg, as root: installing, upgrading from every release, purging
+	@scripts/test-package.sh
 
 race: deps ## the tests under the race detector (RACE=short: fewer faults)
 	@scripts/deps.sh compiler

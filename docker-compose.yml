@@ -13,6 +13,8 @@
 #   erasing, and import --replace            HEADCOUNT_FORWARD_ERASING=yes in the environment
 #   status, backup and all else in /cluster  HEADCOUNT_FORWARD_CLUSTER=yes in the environment
 #   scheduled backups                        backup.to in deploy/cluster.yml
+#
+# The nodes mount all of deploy, because a mounted file would not follow an editor that replaces it.
 
 name: headcount
 
@@ -66,7 +68,7 @@ services:
     hostname: n1
     command: [serve, --config, /etc/headcount/cluster.yml, --node, n1]
     volumes:
-      - ./deploy/cluster.yml:/etc/headcount/cluster.yml:ro
+      - ./deploy:/etc/headcount:ro
       - n1:/var/lib/headcount
 
   n2:
@@ -74,7 +76,7 @@ services:
     hostname: n2
     command: [serve, --config, /etc/headcount/cluster.yml, --node, n2]
     volumes:
-      - ./deploy/cluster.yml:/etc/headcount/cluster.yml:ro
+      - ./deploy:/etc/headcount:ro
       - n2:/var/lib/headcount
 
   n3:
@@ -82,7 +84,7 @@ services:
     hostname: n3
     command: [serve, --config, /etc/headcount/cluster.yml, --node, n3]
     volumes:
-      - ./deploy/cluster.yml:/etc/headcount/cluster.yml:ro
+      - ./deploy:/etc/headcount:ro
       - n3:/var/lib/headcount
 
   haproxy:

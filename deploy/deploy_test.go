@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/url"
 	"os"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strconv"
@@ -117,8 +118,10 @@ func TestServices(t *testing.T) {
 		}
 		for _, v := range s.Volumes {
 			source, _, _ := strings.Cut(v, ":")
-			if path, isFile := strings.CutPrefix(source, "./"); isFile {
-				read(t, "../"+path)
+			if path, isPath := strings.CutPrefix(source, "./"); isPath {
+				if _, err := os.Stat("../" + path); err != nil {
+					t.Errorf("%s: %v", name, err)
+				}
 			} else if _, ok := c.Volumes[source]; !ok {
 				t.Errorf("%s: volume %s is not declared", name, source)
 			}
@@ -141,7 +144,7 @@ func TestNodeServices(t *testing.T) {
 			}
 		}
 		wantEqual(t, n.ID+": command", s.Command, []string{"serve", "--config", file, "--node", n.ID})
-		wantEqual(t, n.ID+": volumes", s.Volumes, []string{"./deploy/cluster.yml:" + file + ":ro", n.ID + ":" + n.Data})
+		wantEqual(t, n.ID+": volumes", s.Volumes, []string{"./deploy:" + filepath.Dir(file) + ":ro", n.ID + ":" + n.Data})
 		wantEqual(t, n.ID+": health check", s.Healthcheck.Test, []string{"CMD", binary, "healthcheck"})
 		if (s.Build == ".") != (i == 0) || s.PullPolicy != "never" {
 			t.Errorf("%s: built from %q, pulled %q: only the first builds, and none pulls", n.ID, s.Build, s.PullPolicy)

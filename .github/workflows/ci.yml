@@ -37,3 +37,17 @@ jobs:
       # What .ci/run leaves out: the program as compiled with default.pgo, and the packages of all systems.
       - run: CI=1 make test-all dist
         if: github.event_name == 'schedule'
+
+  deploy:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the package is upgraded from earlier releases
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - run: make test-compose
+      - run: sudo env PATH="$PATH" make test-package

@@ -15,7 +15,7 @@ x-node: &node
   environment:
     HEADCOUNT_CA: /etc/headcount/certs/ca.crt
   volumes:
-    - ./deploy/secure/cluster.yml:/etc/headcount/cluster.yml:ro
+    - ./deploy/secure:/etc/headcount:ro
     - ./certs:/etc/headcount/certs:ro
 
 services:
