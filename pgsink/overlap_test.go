@@ -139,24 +139,35 @@ GRANT ALL ON ALL TABLES IN SCHEMA public TO copier`, "copier", role))
 // The second flush reads the user's rows while the first has not committed its own.
 func TestATriggerSeesAllEarlierRowsOfAUser(t *testing.T) {
 	t.Parallel()
-	url := pgtest.NewDatabase(t)
-	mustMigrate(t, url)
-	pgtest.Exec(t, url, `CREATE TABLE seen (segment text, memberships int);
+	for name, c := range map[string]struct{ condition, want string }{
+		"always writes":          {"true", "first 1, second 2"},
+		"writes for both of two": {"count(*) = 2", "second 2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			url := pgtest.NewDatabase(t)
+			mustMigrate(t, url)
+			pgtest.Exec(t, url, `CREATE TABLE seen (segment text, memberships int);
 CREATE SEQUENCE looks;
 CREATE FUNCTION look() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
-    INSERT INTO seen SELECT NEW.segment, count(*) FROM users WHERE id = NEW.id;
+    IF (SELECT `+c.condition+` FROM users WHERE id = NEW.id LIMIT 1) THEN
+        INSERT INTO seen SELECT NEW.segment, count(*) FROM users WHERE id = NEW.id;
+    END IF;
     PERFORM nextval('looks');
     WHILE (SELECT last_value < 2 FROM looks) LOOP PERFORM pg_sleep(0.01); END LOOP;
     RETURN NEW;
 END $$;
 CREATE TRIGGER look AFTER INSERT ON users FOR EACH ROW WHEN (NEW.id = 'u') EXECUTE FUNCTION look()`)
-	outbox, o, model := backlog(t, four(put("u", "first", 1), "a"), four(put("u", "second", 1), "b"))
-	lead(t, mustOpen(t, url, o), testStream, outbox)
-	pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
-	copytest.RequireEqual(t, usersTable(t, url), model)
-	if got := pgtest.Query[string](t, url, `SELECT string_agg(segment || ' ' || memberships, ', ' ORDER BY segment) FROM seen`); got != "first 1, second 2" {
-		t.Errorf("the trigger saw %s", got)
+			outbox, o, model := backlog(t, four(put("u", "first", 1), "a"), four(put("u", "second", 1), "b"))
+			lead(t, mustOpen(t, url, o), testStream, outbox)
+			pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
+			copytest.RequireEqual(t, usersTable(t, url), model)
+			got := pgtest.Query[string](t, url, `SELECT coalesce(string_agg(segment || ' ' || memberships, ', ' ORDER BY segment), 'nothing') FROM seen`)
+			if got != c.want {
+				t.Errorf("the trigger saw %s", got)
+			}
+		})
 	}
 }
 

@@ -149,8 +149,8 @@ func (t *transaction) runAhead(ctx context.Context, task task, since Position, b
 	if err := t.send(ctx); err != nil {
 		return err
 	}
-	if len(task.flush.recurring) > 0 && t.w.triggersWrite.Load() {
-		return errTriggersWrite
+	if len(task.flush.recurring) > 0 && t.w.triggersUseTables.Load() {
+		return errTriggersUseTables
 	}
 	if err := t.awaitTurn(ctx, turn); err != nil {
 		return err
@@ -165,7 +165,7 @@ func (t *transaction) commitLate(ctx context.Context, task task) error {
 
 // keepSerial takes one connection for a while, unless the reason has nothing to do with overlapping.
 func (w *Writer) keepSerial(ctx context.Context, reason error) {
-	if ctx.Err() != nil || errors.Is(reason, ErrFenced) || errors.Is(reason, ErrErased) || errors.Is(reason, errTriggersWrite) {
+	if ctx.Err() != nil || errors.Is(reason, ErrFenced) || errors.Is(reason, ErrErased) || errors.Is(reason, errTriggersUseTables) {
 		return
 	}
 	w.overlaps.Failed()

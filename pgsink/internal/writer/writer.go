@@ -87,7 +87,7 @@ type Writer struct {
 	behind    atomic.Bool
 	trips     atomic.Int64 // to PostgreSQL: see [errNoTurn]
 
-	triggersWrite atomic.Bool // see triggers.go
+	triggersUseTables atomic.Bool // see triggers.go
 
 	overlaps, inserts, renewals retry.Breaker
 }
