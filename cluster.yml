@@ -177,8 +177,8 @@ write:
 
   # The memory available to a node. Memberships may take half of it, or less if it is small or
   # the node has many shards (docs/OPERATIONS.md, "Memory limit"). Beyond that, new and renewed
-  # memberships are refused with 503. The memory limit of the node's container or service
-  # is used if it is lower, or if this is 0.
+  # memberships are refused with 503. 0 uses the memory limit of the node's container or
+  # service, if there is one. Its hard limit also caps any other value.
   memory_bytes_max: 0
 
   # default_lifetime is how long a membership lasts if it is written without an expiry.

@@ -14,27 +14,31 @@ import (
 	"headcount/node"
 )
 
-// memoryLimits are the two limits that a node may have, in bytes. Zero is none.
+// memoryLimits are the limits that a node may have, in bytes. Zero is none.
 type memoryLimits struct {
 	configured int64 // write.memory_bytes_max
-	cgroup     int64
+	hard       int64 // of the control group: above it, the kernel kills the process
+	high       int64 // of the control group: above it, the kernel slows the process down until it misses its heartbeats
 }
 
 func readMemoryLimits(c *config.Config) memoryLimits {
-	return memoryLimits{c.Write.MemoryBytesMax, cgroupLimit(os.DirFS("/"))}
+	root := os.DirFS("/")
+	return memoryLimits{c.Write.MemoryBytesMax, cgroupLimit(root, "memory.max"), cgroupLimit(root, "memory.high")}
 }
 
-// inForce returns the lower limit. A node that planned for more than its control group allows would be killed
-// before it refused a write.
-func (l memoryLimits) inForce() int64 {
-	return min(cmp.Or(l.configured, l.cgroup), cmp.Or(l.cgroup, l.configured))
-}
+// inForce returns the limit that a node plans with. The setting may override the high limit, but not the hard one: the node
+// would be killed before it refused a write.
+func (l memoryLimits) inForce() int64 { return lowerLimit(cmp.Or(l.configured, l.high), l.hard) }
+
+func lowerLimit(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
 func (l memoryLimits) findings(id string) []finding.Finding {
-	if l.inForce() >= l.configured {
+	allowed := lowerLimit(l.hard, l.high)
+	if allowed == 0 || l.configured <= allowed {
 		return nil
 	}
-	f := finding.New(finding.MemoryCapped, "write.memory_bytes_max is %d MiB, but its container or service allows only %d MiB, which is in force", l.configured>>20, l.cgroup>>20)
+	f := finding.New(finding.MemoryCapped, "write.memory_bytes_max is %d MiB, but its container or service allows only %d MiB; it plans with %d MiB",
+		l.configured>>20, allowed>>20, l.inForce()>>20)
 	return []finding.Finding{f.On(id)}
 }
 
@@ -53,25 +57,23 @@ func limitMemory(o *node.Options, limit int64) (beside int64) {
 // withHeadroom returns the memory of which a budget is two thirds.
 func withHeadroom(budget int64) int64 { return (3*budget + 1) / 2 }
 
-// cgroupLimit returns the lowest limit of memory of this process's control group and those above it, in either
-// version of them; 0 if there is none. memory.high counts as a limit: above it the kernel slows the process
-// down until it misses its heartbeats.
-func cgroupLimit(root fs.FS) (lowest int64) {
+// cgroupLimit returns the lowest limit of one kind, memory.max or memory.high, of this process's control group and those
+// above it; 0 if there is none. Version 1 of control groups has only the first, under another name.
+func cgroupLimit(root fs.FS, kind string) (lowest int64) {
 	const none = 1 << 60                               // version 1 writes a number above this
 	groups, _ := fs.ReadFile(root, "proc/self/cgroup") // other systems have none
 	for line := range strings.Lines(string(groups)) {
-		mount, files := "sys/fs/cgroup", []string{"memory.max", "memory.high"}
+		mount, file := "sys/fs/cgroup", kind
 		group, found := strings.CutPrefix(line, "0::")
-		if !found {
-			mount, files = "sys/fs/cgroup/memory", []string{"memory.limit_in_bytes"}
+		if !found && kind == "memory.max" {
+			mount, file = "sys/fs/cgroup/memory", "memory.limit_in_bytes"
 			_, group, found = strings.Cut(line, ":memory:")
 		}
 		for dir := path.Join(mount, strings.TrimSpace(group)); found && strings.HasPrefix(dir, mount); dir = path.Dir(dir) {
-			for _, file := range files {
-				text, _ := fs.ReadFile(root, path.Join(dir, file)) // a container sees its own group at the top
-				if limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && limit > 0 && limit < cmp.Or(lowest, none) {
-					lowest = limit
-				}
+			text, _ := fs.ReadFile(root, path.Join(dir, file)) // a container sees its own group at the top
+			limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+			if err == nil && limit > 0 && limit < none {
+				lowest = lowerLimit(lowest, limit)
 			}
 		}
 	}

@@ -27,7 +27,8 @@ func TestCgroupLimit(t *testing.T) {
 		for name, text := range c.files {
 			root["sys/fs/cgroup/"+name] = &fstest.MapFile{Data: []byte(text + "\n")}
 		}
-		if got := cgroupLimit(root); got != c.want {
+		limits := memoryLimits{hard: cgroupLimit(root, "memory.max"), high: cgroupLimit(root, "memory.high")}
+		if got := limits.inForce(); got != c.want {
 			t.Errorf("%+v: %d", c, got)
 		}
 	}
@@ -46,7 +47,7 @@ func TestTheHeapsLimitFollowsTheBudget(t *testing.T) {
 	}
 }
 
-func TestTheLowerMemoryLimitIsInForce(t *testing.T) {
+func TestASettingAboveTheControlGroupsLimitIsAFinding(t *testing.T) {
 	const gib = 1 << 30
 	for _, c := range []struct {
 		limits   memoryLimits
@@ -55,10 +56,12 @@ func TestTheLowerMemoryLimitIsInForce(t *testing.T) {
 	}{
 		{memoryLimits{}, 0, 0},
 		{memoryLimits{configured: gib}, gib, 0},
-		{memoryLimits{cgroup: gib}, gib, 0},
-		{memoryLimits{configured: gib, cgroup: gib}, gib, 0},
-		{memoryLimits{configured: gib, cgroup: 8 * gib}, gib, 0},
-		{memoryLimits{configured: 8 * gib, cgroup: gib}, gib, 1},
+		{memoryLimits{hard: gib}, gib, 0},
+		{memoryLimits{configured: gib, hard: gib}, gib, 0},
+		{memoryLimits{configured: gib, hard: 8 * gib}, gib, 0},
+		{memoryLimits{configured: 8 * gib, hard: gib}, gib, 1},
+		{memoryLimits{configured: 8 * gib, high: gib}, 8 * gib, 1},
+		{memoryLimits{configured: 8 * gib, high: gib, hard: 2 * gib}, 2 * gib, 1},
 	} {
 		if got, found := c.limits.inForce(), c.limits.findings("n1"); got != c.want || len(found) != c.findings {
 			t.Errorf("%+v: %d, %q", c.limits, got, found)
