@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -79,12 +81,18 @@ func issueCommand(use, short string, usual time.Duration, issue func(secure.Dir,
 }
 
 // formerHosts returns the hosts of the certificate that a node's new one replaces. The directory of a new authority
-// has none yet, so the usual directory is asked as well.
+// has none yet, so the usual directory is asked, if it trusts that authority.
 func formerHosts(dir secure.Dir, id string) []string {
 	if hosts := hostsIn(dir.Node(id)); hosts != nil {
 		return hosts
 	}
-	return hostsIn(secure.Dir(config.Default().Security.Certs).Node(id))
+	usual := secure.Dir(config.Default().Security.Certs)
+	trusted, _ := os.ReadFile(usual.Authority().Cert) // there need be none
+	authority, err := os.ReadFile(dir.Authority().Cert)
+	if err != nil || !bytes.Contains(trusted, authority) {
+		return nil
+	}
+	return hostsIn(usual.Node(id))
 }
 
 // hostsIn returns those of a certificate, if there is one that can be read.

@@ -138,7 +138,7 @@ func (s site) write(dir string) error {
 		}
 	}
 	for _, n := range c.Nodes {
-		if err := writeHost(dir, n, s.hosts, database); err != nil {
+		if err := writeHost(dir, n, s.hosts, serviceVariable(n, c.Nodes)+database); err != nil {
 			return err
 		}
 	}

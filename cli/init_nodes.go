@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"headcount/config"
+	"headcount/internal/durable"
 	"headcount/secure"
 )
 
@@ -58,6 +60,13 @@ func hostOf(n config.Node) string {
 	return host
 }
 
+// serviceVariable returns the line of n's environment that names the node of headcount.service. That is the first node
+// of n's host, so that the files of a further one, which headcount@.service runs, do not displace it.
+func serviceVariable(n config.Node, all []config.Node) string {
+	first := slices.IndexFunc(all, func(other config.Node) bool { return hostOf(other) == hostOf(n) })
+	return "HEADCOUNT_NODE=" + all[first].ID + "\n"
+}
+
 // addNodes is init --add. The new nodes get the environment and the further names of the first node.
 // cluster.yml is written last, so that a failure leaves it as it was.
 func addNodes(dir string, args, names []string) (err error) {
@@ -83,6 +92,7 @@ func addNodes(dir string, args, names []string) (err error) {
 	if err != nil {
 		return err
 	}
+	rest := nodeVariable.ReplaceAllString(string(environment), "")
 	shared := hostsIn(secure.Dir(filepath.Join(dir, "certs")).Node(first.ID))
 	shared = slices.DeleteFunc(shared, func(host string) bool { return host == hostOf(first) })
 
@@ -100,11 +110,14 @@ func addNodes(dir string, args, names []string) (err error) {
 			return err
 		}
 		made = append(made, own)
-		if err := writeHost(dir, n, slices.Concat(shared, names), nodeVariable.ReplaceAllString(string(environment), "")); err != nil {
+		if err := writeHost(dir, n, slices.Concat(shared, names), serviceVariable(n, after.Nodes)+rest); err != nil {
 			return err
 		}
 	}
-	return os.WriteFile(path, text, 0o644)
+	return durable.Replace(path, 0o644, func(w io.Writer) error {
+		_, err := w.Write(text)
+		return err
+	})
 }
 
 // withNodes returns a valid cluster.yml with further entries in its list of nodes. Comments stay.
@@ -142,7 +155,7 @@ func writeHost(dir string, n config.Node, names []string, environment string) er
 	err = errors.Join(
 		secure.Dir(filepath.Join(dir, string(certs))).MakeNode(n.ID, hosts, secure.Lifetime),
 		os.MkdirAll(filepath.Join(own, string(certs)), 0o755),
-		os.WriteFile(filepath.Join(own, "environment"), []byte("HEADCOUNT_NODE="+n.ID+"\n"+environment), 0o600),
+		os.WriteFile(filepath.Join(own, "environment"), []byte(environment), 0o600),
 	)
 	for _, name := range []string{"cluster.yml", "tokens.yml", certs.Authority().Cert, certs.GossipKeys(), certs.Node(n.ID).Cert, certs.Node(n.ID).Key} {
 		up := strings.Repeat("../", 2+strings.Count(name, "/"))

@@ -82,13 +82,12 @@ func TestReplacingTheAuthority(t *testing.T) {
 		}
 	}
 	wantExit(t, "cert ca --certs new", exitOK, "wrote")
-	wantRenewed("new")
-
 	oldAuthority, newAuthority := fileText(t, "certs/ca.crt"), fileText(t, "new/ca.crt")
 	setFileText(t, "certs/ca.crt", newAuthority)
 	wantExit(t, "cert node n1", exitFailed, "put its key there too")
 
 	setFileText(t, "certs/ca.crt", oldAuthority+newAuthority)
+	wantRenewed("new")
 	setFileText(t, "certs/ca.key", fileText(t, "new/ca.key"))
 	wantRenewed("certs")
 	setFileText(t, "certs/ca.crt", newAuthority)
@@ -132,6 +131,9 @@ func TestInitAddsNodes(t *testing.T) {
 	}
 	if got := fileText(t, "site/hosts/n4/environment"); got != "HEADCOUNT_NODE=n4\nHEADCOUNT_POSTGRES_URL='postgres://u:p@db/d'\nAWS_REGION=x\n" {
 		t.Errorf("the environment is %q", got)
+	}
+	if got := fileText(t, "site/hosts/n5/environment"); !strings.HasPrefix(got, "HEADCOUNT_NODE=n1\n") {
+		t.Errorf("n5 would take the place of n1 on their host: %q", got)
 	}
 	certs := secure.Dir("site/hosts/n4/certs")
 	if _, err := certs.LoadIdentity("n4"); err != nil || strings.Join(hostsIn(certs.Node("n4")), " ") != "c lb localhost 127.0.0.1 ::1" {
