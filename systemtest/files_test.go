@@ -185,6 +185,7 @@ func TestFiles(t *testing.T) {
 						for _, n := range s.Nodes {
 							n.Log = filepath.Join(t.ArtifactDir(), n.ID+".log")
 							defer harness.ReportLog(t, n.ID, n.Log)
+							defer harness.ReportRepeatedKey(t, n.ID, n.Log)
 						}
 						if got := s.try(c); !t.Failed() {
 							outcome = got

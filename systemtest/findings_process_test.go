@@ -110,7 +110,7 @@ func TestAPanicIsFoundUntilItIsDismissed(t *testing.T) {
 			var log strings.Builder
 			for line := range strings.Lines(harness.ReadText(t, n.Log)) {
 				line, _, _ = strings.Cut(expected.Replace(line), " stack=")
-				log.WriteString(line)
+				log.WriteString(strings.TrimSuffix(line, "\n") + "\n")
 			}
 			harness.WriteText(t, log.String(), n.Log)
 		}

@@ -95,7 +95,7 @@ func (c *Cluster) EndNode(n *Node) {
 		}
 	}
 	if !n.ranOlderBuild {
-		reportRepeatedKey(c.T, n.ID, n.Log)
+		ReportRepeatedKey(c.T, n.ID, n.Log)
 	}
 	ReportLog(c.T, n.ID, n.Log)
 }

@@ -34,7 +34,7 @@ func StartDev(t testing.TB, port int, dir, run string) *Dev {
 	t.Cleanup(func() {
 		d.End()
 		d.Kill()
-		reportRepeatedKey(t, "dev", stderr)
+		ReportRepeatedKey(t, "dev", stderr)
 		ReportLog(t, "dev", stderr)
 		if t.Failed() {
 			t.Logf("what dev printed:\n%s", LastLines([]byte(d.Printed()), 60))

@@ -53,8 +53,8 @@ func RepeatedKey(log []byte) error {
 	return nil
 }
 
-// reportRepeatedKey fails the test if [RepeatedKey] finds one in a file.
-func reportRepeatedKey(t testing.TB, name, path string) {
+// ReportRepeatedKey fails the test if [RepeatedKey] finds one in a file.
+func ReportRepeatedKey(t testing.TB, name, path string) {
 	log, _ := os.ReadFile(path) // ReportLog tells of an error
 	if err := RepeatedKey(log); err != nil {
 		t.Errorf("%s: %v", name, err)
