@@ -100,6 +100,18 @@ func TestAGapLeavesTheStatusWithItsNote(t *testing.T) {
 	pgtest.Eventually(t, "no gap in the status", func() bool { return s.Status().Streams[0].Gap == nil })
 }
 
+// A leader may open its cursor before its shard has applied the setting that turns the copy on.
+func TestACopyThatBeginsLateHasAGapWithoutAWrite(t *testing.T) {
+	t.Parallel()
+	url := pgtest.NewDatabase(t)
+	mustMigrate(t, url)
+	s, outbox := watchLosses(t, url), copytest.NewLog(1)
+	lead(t, s, testStream, outbox)
+	pgtest.Eventually(t, "the cursor opened", func() bool { return pgtest.Query[int](t, url, `SELECT count(*) FROM headcount_cursor`) == 1 })
+	outbox.BeginCopy()
+	awaitLosses(t, s, "a gap", func(l Losses) bool { return len(l.GapShards) == 1 })
+}
+
 func TestLossesAreUnknownWithoutAnAnswer(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

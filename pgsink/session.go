@@ -172,6 +172,9 @@ func (s *session) runJobs(ctx context.Context) error {
 // checkCursor makes sure that PostgreSQL works and has not been set back. It only reads, but for one write every
 // [Options.IdleCheck].
 func (s *session) checkCursor(ctx context.Context) error {
+	if s.run.outbox.Dropped() > s.writer.Cursor.Position().At.Index() { // a copy that is turned on drops the past without an entry
+		return outbox.ErrTrimmed
+	}
 	if time.Now().Before(s.writeDue) {
 		return s.writer.Cursor.Check(ctx)
 	}

@@ -168,6 +168,14 @@ func (l *Log) Trim(index uint64) {
 	}
 }
 
+// BeginCopy is what an empty outbox does when the copy is turned on in a shard that has memberships.
+func (l *Log) BeginCopy() {
+	l.Lock()
+	defer l.Unlock()
+	l.Last++
+	l.acked, l.dropped = l.Last, l.Last
+}
+
 // Length counts the entries that are kept.
 func (l *Log) Length() int {
 	l.Lock()
