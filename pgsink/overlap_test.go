@@ -171,6 +171,31 @@ CREATE TRIGGER look AFTER INSERT ON users FOR EACH ROW WHEN (NEW.id = 'u') EXECU
 	}
 }
 
+// The sample before a plain INSERT reads users, which must not be taken for a read by the trigger.
+func TestATriggerThatUsesNoTableLetsAUsersRowsOverlap(t *testing.T) {
+	t.Parallel()
+	url := pgtest.NewDatabase(t)
+	mustMigrate(t, url)
+	pgtest.Exec(t, url, `CREATE SEQUENCE calls;
+CREATE FUNCTION meet() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    PERFORM nextval('calls');
+    WHILE (SELECT last_value < 2 FROM calls) LOOP PERFORM pg_sleep(0.01); END LOOP;
+    RETURN NEW;
+END $$;
+CREATE TRIGGER meet AFTER INSERT ON users FOR EACH ROW WHEN (NEW.id = 'u') EXECUTE FUNCTION meet()`)
+	outbox, o, model := backlog(t,
+		append(four(put("u", "first", 1), "a"), four(put("v", "s", 1), "b")...),
+		append(four(put("u", "second", 1), "c"), four(put("w", "s", 1), "d")...))
+	o.pieceRows = 8
+	lead(t, mustOpen(t, url, o), testStream, outbox)
+	pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
+	copytest.RequireEqual(t, usersTable(t, url), model)
+	if calls := pgtest.Query[int](t, url, `SELECT last_value FROM calls`); calls != 2 {
+		t.Errorf("the user's two rows were written %d times", calls)
+	}
+}
+
 // The first flush takes longer than the second would wait for one that stands still.
 func TestOverlapWaitsForASlowFlush(t *testing.T) {
 	testenv.Long(t, "takes six seconds")

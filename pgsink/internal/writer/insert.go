@@ -23,7 +23,9 @@ func (t *transaction) tryInsert(ctx context.Context, puts batch.Rows) (bool, err
 	if err := t.send(ctx); err != nil {
 		return false, err
 	}
-	if exists, err := t.anyExists(ctx, puts); exists || err != nil {
+	exists, err := t.anyExists(ctx, puts)
+	t.pending.Queue(`ROLLBACK TO SAVEPOINT attempt`) // drops the sample's lock, which [sqlTriggersUseTables] would take for a trigger's
+	if exists || err != nil {
 		return false, err
 	}
 	for piece := range puts.Pieces(t.w.pieceRows()) {
