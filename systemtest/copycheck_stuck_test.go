@@ -2,10 +2,14 @@ package systemtest
 
 import (
 	"encoding/json"
+	"fmt"
 	"testing"
 	"time"
 
 	"headcount/client"
+	"headcount/internal/compare"
+	"headcount/internal/finding"
+	"headcount/internal/testenv/pgtest"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/postgres"
 )
@@ -40,4 +44,47 @@ func TestACheckDoesNotPassAStuckOrRefusedErasure(t *testing.T) {
 		harness.WaitLogged(t, s.Nodes, "differing=0", func() {})
 	}
 	wantNotEqual("refused")
+}
+
+// The check cannot judge vip while its replacement is stuck. It must report news all the same, and keep its verdict on vip.
+func TestAStuckReplacementHidesNoDifference(t *testing.T) {
+	harness.ParallelLight(t)
+	s := startSite(t, harness.Settings{Shards: 1, Postgres: map[string]string{"flush_rows_max": "20", "check_every": "1s"}})
+	s.put("vip", "30d", "ann", "bob")
+	s.put("news", "30d", "ann", "bob")
+	s.put("sports", "30d", "ann", "bob")
+	s.awaitCopy()
+	postgres.Execute(t, s.database, `DELETE FROM users WHERE id = 'ann' AND segment IN ('sports', 'vip')`)
+	awaitDiffering := func(titles ...string) {
+		harness.WaitSaying(t, "differ in the segments "+finding.Titles(titles...)+", so", "status", "--url", s.Nodes[0].Base)
+	}
+	awaitDiffering("sports", "vip")
+
+	s.stall(`NEW.aside #> '{jobs,0,steps}' = '1'`)
+	file, _ := listOf(t, 1, 200)
+	s.run("import", "--replace", "--segment", "vip", "--expires-in", "never", file).Want(t, 0, "replaced")
+	postgres.Execute(t, s.database, `DELETE FROM users WHERE id = 'ann' AND segment = 'news'`)
+	awaitDiffering("news", "sports", "vip")
+
+	s.stall("false")
+	awaitDiffering("news", "sports")
+}
+
+func TestReadingTheCopyEndsAlthoughIDsAscend(t *testing.T) {
+	harness.ParallelLight(t)
+	const present = compare.PageRows + 5
+	database := postgres.NewDatabase(t)
+	postgres.Execute(t, database, `CREATE SEQUENCE ids START 1000000;
+		CREATE TABLE users (id text DEFAULT nextval('ids'), segment text, expired_segment timestamptz DEFAULT now())`)
+	add := func(users int) {
+		postgres.Execute(t, database, fmt.Sprintf(`INSERT INTO users (segment) SELECT 'vip' FROM generate_series(1, %d)`, users))
+	}
+	add(present)
+	table := compare.Copy{Start: pgtest.Connect(t, database).Begin}
+	for page, want := range []int{compare.PageRows, 6, 0} {
+		if rows, err := table.Next(t.Context()); err != nil || len(rows) != want {
+			t.Fatalf("page %d has %d rows, want %d: %v", page, len(rows), want, err)
+		}
+		add(1)
+	}
 }

@@ -100,6 +100,10 @@ type Options struct {
 	Transient func(error) bool // says which failures may pass
 	Rest      int              // how many times as long as it works it pauses, up to restMax
 	Busy      func() bool      // while it says so, each attempt at a step waits, up to yieldMax; nil: never
+
+	// KeepWaiting is asked after each round that leaves only segments whose emptying or replacement the table still lacks.
+	// If it says no, they stay undecided. nil always says yes.
+	KeepWaiting func(Result) bool
 }
 
 // Result is what a comparison has found.

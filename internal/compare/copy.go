@@ -17,14 +17,18 @@ type Copy struct {
 	Start       func(context.Context) (pgx.Tx, error) // begins one with a snapshot
 	Incarnation string
 
-	last *Row // that Next has returned
+	last  *Row // that Next has returned
+	ended bool
 }
 
 // Somebody else may have written an expiry that has a fraction or is infinite.
 var sqlRows = fmt.Sprintf(`SELECT id, segment, ceil(greatest(0, least(date_part('epoch', expired_segment), %d)))::bigint FROM users `, int64(schema.Never))
 
-// Next implements [Table].
+// Next implements [Table]. A page that is not full is the last: where new users get ascending IDs, none would ever be empty.
 func (c *Copy) Next(ctx context.Context) ([]Row, error) {
+	if c.ended {
+		return nil, nil
+	}
 	tx, err := c.Start(ctx)
 	if err != nil {
 		return nil, err
@@ -36,7 +40,7 @@ func (c *Copy) Next(ctx context.Context) ([]Row, error) {
 	}
 	rows, err := readRows(ctx, tx, after+` ORDER BY id, segment LIMIT $1`, arguments...)
 	if len(rows) > 0 {
-		c.last = new(rows[len(rows)-1])
+		c.last, c.ended = new(rows[len(rows)-1]), len(rows) < PageRows
 	}
 	return rows, err
 }

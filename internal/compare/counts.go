@@ -12,16 +12,45 @@ import (
 
 func (c *comparison) compareCounts(ctx context.Context) error {
 	for round, deadline := 1, time.Now().Add(c.Wait); ; round++ {
-		var table map[string]int64
-		if err := c.look(ctx, nothing, func(s Snapshot) (err error) { table, err = c.count(ctx, s); return err }); err != nil {
+		err := c.look(ctx, nothing, func(s Snapshot) error {
+			if round > 1 && c.awaitsOnlyChanged() {
+				return nil // counting reads the whole table, and would decide nothing
+			}
+			table, err := c.count(ctx, s)
+			if err == nil {
+				c.judge(table, round == 1)
+			}
 			return err
-		}
-		c.judge(table, round == 1)
-		if c.Titles(Undecided) == nil || round >= c.Rounds && time.Now().After(deadline) {
+		})
+		switch {
+		case err != nil:
+			return err
+		case c.Titles(Undecided) == nil, round >= c.Rounds && time.Now().After(deadline):
+			return nil
+		case c.KeepWaiting != nil && c.awaitsOnlyChanged() && !c.KeepWaiting(c.Result):
 			return nil
 		}
 		wait.Pause(ctx, roundPause)
 	}
+}
+
+// awaitsOnlyChanged reports whether all undecided segments are in [Census.Changed], and have not differed in the last count.
+func (c *comparison) awaitsOnlyChanged() bool {
+	changed := setOf(c.census.Changed)
+	for title, s := range c.Segments {
+		if s.Verdict == Undecided && (s.differed > 0 || !changed[title]) {
+			return false
+		}
+	}
+	return true
+}
+
+func setOf(titles []string) map[string]bool {
+	set := make(map[string]bool, len(titles))
+	for _, title := range titles {
+		set[title] = true
+	}
+	return set
 }
 
 // count counts a snapshot as the census has counted the cluster.
@@ -49,10 +78,7 @@ func (c *comparison) judge(table map[string]int64, first bool) {
 		_, exists := titles[title]
 		return !exists && s.Verdict == Undecided // it has gone from both sides
 	})
-	unsteady := make(map[string]bool)
-	for _, title := range slices.Concat(c.census.Changed, c.census.Moving) {
-		unsteady[title] = true
-	}
+	unsteady := setOf(slices.Concat(c.census.Changed, c.census.Moving))
 	c.At = c.census.At
 	for title := range titles {
 		s := c.Segments[title]

@@ -47,6 +47,45 @@ func TestNewDraftsDoNotKeepAComparisonFromEnding(t *testing.T) {
 	})
 }
 
+// held is a cluster whose table lacks a replacement of vip until some time.
+type held struct {
+	replacing
+	until  time.Time
+	counts int // how often the table was counted
+}
+
+func (h *held) Census(_ context.Context, begin func() ([]uint64, error)) (Census, error) {
+	census := Census{Counts: map[string]int64{"vip": 1}}
+	if time.Now().Before(h.until) {
+		census.Changed = []string{"vip"}
+	}
+	_, err := begin()
+	return census, err
+}
+
+// heldTable is that table.
+type heldTable struct {
+	lagging
+	cluster *held
+}
+
+func (h heldTable) Begin(context.Context) (Snapshot, error) { return h, nil }
+
+func (h heldTable) Counts(context.Context, int64) (map[string]int64, error) {
+	h.cluster.counts++
+	return map[string]int64{"vip": 1}, nil
+}
+
+func TestTheTableIsNotCountedWhileAReplacementIsAwaited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := &held{until: time.Now().Add(time.Hour)}
+		found, err := Run(t.Context(), Options{Cluster: cluster, Table: heldTable{cluster: cluster}, CountsOnly: true, Rounds: 2, Wait: 2 * time.Hour})
+		if err != nil || cluster.counts != 2 || !slices.Equal(found.Titles(Equal), []string{"vip"}) {
+			t.Errorf("after %d counts, %q are equal, want vip after 2: %v", cluster.counts, found.Titles(Equal), err)
+		}
+	})
+}
+
 func TestAComparisonYieldsAndStillEnds(t *testing.T) {
 	for busyFor, want := range map[time.Duration]time.Duration{0: roundPause, 7 * time.Second: 7*time.Second + roundPause, time.Hour: 2*yieldMax + roundPause} {
 		synctest.Test(t, func(t *testing.T) {

@@ -104,6 +104,7 @@ func (k *Checker) check(ctx context.Context, r *replica.Replica, s *cluster.Stat
 		k.Document.Until(ctx, func() bool { return k.Document.Newest().Copy.Asks != s.Copy.Asks })
 	})
 	began, log := time.Now(), seldom.New(k.Logger)
+	var logWait sync.Once
 	result, err := compare.Run(ctx, compare.Options{
 		Cluster: own{k}, Table: &compare.Copy{Start: k.Database.Start, Incarnation: s.Birth.Incarnation}, Rounds: 2, Wait: patience, Rest: rest,
 		Busy: func() bool { return r.Machine.Stats().OutboxRows*int64(len(s.Shards)) > backlogMax }, // shards are much alike
@@ -111,6 +112,15 @@ func (k *Checker) check(ctx context.Context, r *replica.Replica, s *cluster.Stat
 			if ctx.Err() == nil {
 				log.Warn("the check of the copy in PostgreSQL waits", "a step has failed", "err", err)
 			}
+			return true
+		},
+		KeepWaiting: func(found compare.Result) bool {
+			if found.Titles(compare.Different) != nil {
+				return false // a segment that is replaced all the time must not hide a difference in another
+			}
+			logWait.Do(func() {
+				k.Logger.Info("the check of the copy in PostgreSQL waits for segments that are being replaced", "segments", someOf(found.Titles(compare.Undecided)))
+			})
 			return true
 		},
 	})
@@ -121,6 +131,12 @@ func (k *Checker) check(ctx context.Context, r *replica.Replica, s *cluster.Stat
 	if err != nil {
 		return err
 	}
+	for _, title := range undecided {
+		if s.Copy.Check.Differs(title) { // until a check finds it equal
+			differing = append(differing, title)
+		}
+	}
+	slices.Sort(differing)
 	c := cluster.Check{
 		Asks: s.Copy.Asks, At: k.Clock.Now(), EqualAt: s.Copy.Check.EqualAt,
 		Differing: differing[:min(len(differing), cluster.DifferingMax)], More: len(differing) > cluster.DifferingMax,
