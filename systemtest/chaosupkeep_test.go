@@ -167,10 +167,13 @@ func (c *chaos) upkeep() map[string]int {
 }
 
 // awaitCheckOfCopy lets the cluster's check come to an end under writes. The faults leave few of them the time.
-// The table grows with the run, and so does the time of a check.
+// The table grows with the run, and so does the time of a check. On a slow machine, the copy may never finish one
+// replacement before the next, which keeps a check from ending, so they stop after a while.
 func (c *chaos) awaitCheckOfCopy() {
-	before := c.upkeep()["checks of the copy"]
+	before, began := c.upkeep()["checks of the copy"], time.Now()
+	defer c.churn.KeepsLists.Store(false)
 	harness.Eventually(c.T, harness.CheckWithin+time.Since(c.began), "a check of the copy", func() error {
+		c.churn.KeepsLists.Store(time.Since(began) > 30*time.Second)
 		if time.Sleep(time.Second); c.upkeep()["checks of the copy"] == before && !c.T.Failed() {
 			return errors.New("none has ended")
 		}

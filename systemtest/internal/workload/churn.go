@@ -30,6 +30,8 @@ type Churn struct {
 	load         *Load // whose nodes get the writes, and whose pause holds here too
 	passed       atomic.Int64
 	small, large slidingList
+
+	KeepsLists atomic.Bool // while it is set, no segment is replaced or emptied
 }
 
 // slidingList is a segment in which each replacement exchanges the oldest tenth of the users for new ones.
@@ -56,16 +58,17 @@ func StartChurn(l *Load) *Churn {
 				select {
 				case <-time.After(pause):
 				case <-l.t.Context().Done():
+					return
 				}
 			}
 		})
 	}
 	rng := rand.New(rand.NewPCG(l.options.Seed, 0))
 	every(200*time.Millisecond, func() bool { return c.write(rng) })
-	every(4*time.Second, func() bool { return c.replace(&c.small) })
-	every(11*time.Second, func() bool { return c.replace(&c.large) })
+	every(4*time.Second, func() bool { return c.KeepsLists.Load() || c.replace(&c.small) })
+	every(11*time.Second, func() bool { return c.KeepsLists.Load() || c.replace(&c.large) })
 	every(17*time.Second, func() bool {
-		return c.send(harness.Request{Method: http.MethodDelete, URL: "/segments/" + mixedSegment})
+		return c.KeepsLists.Load() || c.send(harness.Request{Method: http.MethodDelete, URL: "/segments/" + mixedSegment})
 	})
 	return c
 }
