@@ -2,11 +2,11 @@ package systemtest
 
 import (
 	"bytes"
-	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -249,7 +249,7 @@ var plantedBugs = []plantedBug{
 }
 
 // TestPlantedBugs plants each bug in a copy of the source, and wants the test that is named there
-// to fail within ten minutes, and to pass without the bug. That takes HEADCOUNT_SYSTEMTEST_PLANTED=1,
+// to fail, and to pass without the bug. That takes HEADCOUNT_SYSTEMTEST_PLANTED=1,
 // or a part of a bug's name. Without, it only makes sure that all of them still apply.
 func TestPlantedBugs(t *testing.T) {
 	wanted := os.Getenv("HEADCOUNT_SYSTEMTEST_PLANTED")
@@ -280,24 +280,20 @@ func (b plantedBug) wantCaught(t *testing.T, source string) {
 	}
 	harness.WriteText(t, strings.Replace(source, b.old, b.new, 1), filepath.Join(dir, b.file))
 	chaosFor := 9 * time.Minute
-	run := func(args ...string) ([]byte, error) {
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
-		defer cancel()
-		command := exec.CommandContext(ctx, "go", args...)
+	run := func(flags ...string) ([]byte, error) {
+		// The timeout leaves room for the last round of chaos, and its checks.
+		args := slices.Concat([]string{"test", "-count=1", "-failfast", "-vet=off", "-timeout=20m"}, strings.Fields(b.test), flags)
+		command := exec.CommandContext(t.Context(), "go", args...)
 		command.Dir = dir
 		command.WaitDelay = 10 * time.Second
 		command.Env = append(harness.EnvironWithoutSettings(), "GOFLAGS=-trimpath -buildvcs=false -pgo=off", // so that one copy finds in the cache what another has built
 			"HEADCOUNT_SYSTEMTEST_CHAOS="+chaosFor.String(), "HEADCOUNT_SYSTEMTEST_CHAOS_KINDS="+b.chaos)
 		return command.CombinedOutput()
 	}
-	if said, err := run("build", "./..."); err != nil {
-		t.Fatalf("the bug does not compile: %v\n%s", err, said)
-	}
 	began := time.Now()
-	test := append([]string{"test", "-count=1", "-failfast", "-timeout=590s"}, strings.Fields(b.test)...)
-	said, err := run(test...)
+	said, err := run()
 	took := time.Since(began).Round(time.Second)
-	failed := failedTest.FindSubmatch(said)
+	failed := failedTest.FindSubmatch(said) // none if the bug does not compile
 	if err == nil || failed == nil {
 		t.Errorf("not caught by go test %s within %v: %v\n%s", b.test, took, err, harness.LastLines(said, 30))
 		return
@@ -307,7 +303,7 @@ func (b plantedBug) wantCaught(t *testing.T, source string) {
 	harness.WriteText(t, source, filepath.Join(dir, b.file))
 	name := string(failed[1])
 	chaosFor = min(chaosFor, took)
-	if control, err := run(append(test, "-v", "-run", "^"+name+"$")...); err != nil || !bytes.Contains(control, []byte("\n--- PASS: "+name+" ")) {
+	if control, err := run("-v", "-run", "^"+name+"$"); err != nil || !bytes.Contains(control, []byte("\n--- PASS: "+name+" ")) {
 		t.Fatalf("%s does not pass without the bug either: %v\n%s", name, err, harness.LastLines(control, 30))
 	}
 	why, _, _ := bytes.Cut(said, []byte("the end of ")) // a node's log
