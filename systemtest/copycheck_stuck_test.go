@@ -3,6 +3,8 @@ package systemtest
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -47,7 +49,7 @@ func TestACheckDoesNotPassAStuckOrRefusedErasure(t *testing.T) {
 }
 
 // The check cannot judge vip while its replacement is stuck. It must report news all the same, and keep its verdict on vip.
-func TestAStuckReplacementHidesNoDifference(t *testing.T) {
+func TestACheckReportsDifferencesDuringAStuckReplacement(t *testing.T) {
 	harness.ParallelLight(t)
 	s := startSite(t, harness.Settings{Shards: 1, Postgres: map[string]string{"flush_rows_max": "20", "check_every": "1s"}})
 	s.put("vip", "30d", "ann", "bob")
@@ -56,7 +58,7 @@ func TestAStuckReplacementHidesNoDifference(t *testing.T) {
 	s.awaitCopy()
 	postgres.Execute(t, s.database, `DELETE FROM users WHERE id = 'ann' AND segment IN ('sports', 'vip')`)
 	awaitDiffering := func(titles ...string) {
-		harness.WaitSaying(t, "differ in the segments "+finding.Titles(titles...)+", so", "status", "--url", s.Nodes[0].Base)
+		s.await(http.MethodGet, "/cluster", "", http.StatusOK, "differ in the segments "+strings.ReplaceAll(finding.Titles(titles...), `"`, `\"`))
 	}
 	awaitDiffering("sports", "vip")
 
@@ -72,19 +74,18 @@ func TestAStuckReplacementHidesNoDifference(t *testing.T) {
 
 func TestReadingTheCopyEndsAlthoughIDsAscend(t *testing.T) {
 	harness.ParallelLight(t)
-	const present = compare.PageRows + 5
 	database := postgres.NewDatabase(t)
 	postgres.Execute(t, database, `CREATE SEQUENCE ids START 1000000;
 		CREATE TABLE users (id text DEFAULT nextval('ids'), segment text, expired_segment timestamptz DEFAULT now())`)
 	add := func(users int) {
 		postgres.Execute(t, database, fmt.Sprintf(`INSERT INTO users (segment) SELECT 'vip' FROM generate_series(1, %d)`, users))
 	}
-	add(present)
+	add(compare.PageRows + 5)
 	table := compare.Copy{Start: pgtest.Connect(t, database).Begin}
-	for page, want := range []int{compare.PageRows, 6, 0} {
+	for page, want := range []int{compare.PageRows, 5, 0} {
 		if rows, err := table.Next(t.Context()); err != nil || len(rows) != want {
 			t.Fatalf("page %d has %d rows, want %d: %v", page, len(rows), want, err)
 		}
-		add(1)
+		add(compare.PageRows)
 	}
 }

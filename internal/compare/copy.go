@@ -17,18 +17,15 @@ type Copy struct {
 	Start       func(context.Context) (pgx.Tx, error) // begins one with a snapshot
 	Incarnation string
 
-	last  *Row // that Next has returned
-	ended bool
+	last     *Row   // that Next has returned
+	greatest string // the ID that sorted last when the first page was read
 }
 
 // Somebody else may have written an expiry that has a fraction or is infinite.
 var sqlRows = fmt.Sprintf(`SELECT id, segment, ceil(greatest(0, least(date_part('epoch', expired_segment), %d)))::bigint FROM users `, int64(schema.Never))
 
-// Next implements [Table]. A page that is not full is the last: where new users get ascending IDs, none would ever be empty.
+// Next implements [Table]. It stops at the ID that was greatest at first, or new users with ascending IDs would keep it going.
 func (c *Copy) Next(ctx context.Context) ([]Row, error) {
-	if c.ended {
-		return nil, nil
-	}
 	tx, err := c.Start(ctx)
 	if err != nil {
 		return nil, err
@@ -36,11 +33,13 @@ func (c *Copy) Next(ctx context.Context) ([]Row, error) {
 	defer pgurl.End(tx.Rollback)
 	after, arguments := ``, []any{PageRows}
 	if c.last != nil {
-		after, arguments = `WHERE (id, segment) > ($2, $3)`, append(arguments, c.last.ID, c.last.Segment)
+		after, arguments = `WHERE (id, segment) > ($2, $3) AND id <= $4`, append(arguments, c.last.ID, c.last.Segment, c.greatest)
+	} else if err := tx.QueryRow(ctx, `SELECT coalesce(max(id), '') FROM users`, pgx.QueryExecModeExec).Scan(&c.greatest); err != nil {
+		return nil, fmt.Errorf("reading the table: %w", err)
 	}
 	rows, err := readRows(ctx, tx, after+` ORDER BY id, segment LIMIT $1`, arguments...)
 	if len(rows) > 0 {
-		c.last, c.ended = new(rows[len(rows)-1]), len(rows) < PageRows
+		c.last = new(rows[len(rows)-1])
 	}
 	return rows, err
 }

@@ -12,20 +12,23 @@ import (
 
 func (c *comparison) compareCounts(ctx context.Context) error {
 	for round, deadline := 1, time.Now().Add(c.Wait); ; round++ {
+		isLast := func() bool { return round >= c.Rounds && time.Now().After(deadline) }
+		counted := false
 		err := c.look(ctx, nothing, func(s Snapshot) error {
-			if round > 1 && c.awaitsOnlyChanged() {
+			if round > 1 && !isLast() && c.awaitsOnlyChanged() {
 				return nil // counting reads the whole table, and would decide nothing
 			}
 			table, err := c.count(ctx, s)
 			if err == nil {
 				c.judge(table, round == 1)
+				counted = true
 			}
 			return err
 		})
 		switch {
 		case err != nil:
 			return err
-		case c.Titles(Undecided) == nil, round >= c.Rounds && time.Now().After(deadline):
+		case c.Titles(Undecided) == nil, counted && isLast():
 			return nil
 		case c.KeepWaiting != nil && c.awaitsOnlyChanged() && !c.KeepWaiting(c.Result):
 			return nil
@@ -34,7 +37,8 @@ func (c *comparison) compareCounts(ctx context.Context) error {
 	}
 }
 
-// awaitsOnlyChanged reports whether all undecided segments are in [Census.Changed], and have not differed in the last count.
+// awaitsOnlyChanged reports whether all undecided segments are in [Census.Changed]. One that differed in the last count
+// does not qualify, because judge must end its run of differing rounds.
 func (c *comparison) awaitsOnlyChanged() bool {
 	changed := setOf(c.census.Changed)
 	for title, s := range c.Segments {

@@ -77,13 +77,24 @@ func (h heldTable) Counts(context.Context, int64) (map[string]int64, error) {
 }
 
 func TestTheTableIsNotCountedWhileAReplacementIsAwaited(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		cluster := &held{until: time.Now().Add(time.Hour)}
-		found, err := Run(t.Context(), Options{Cluster: cluster, Table: heldTable{cluster: cluster}, CountsOnly: true, Rounds: 2, Wait: 2 * time.Hour})
-		if err != nil || cluster.counts != 2 || !slices.Equal(found.Titles(Equal), []string{"vip"}) {
-			t.Errorf("after %d counts, %q are equal, want vip after 2: %v", cluster.counts, found.Titles(Equal), err)
-		}
-	})
+	for name, c := range map[string]struct {
+		wait        time.Duration
+		keepWaiting func(Result) bool
+		counts      int
+		verdict     Verdict
+	}{
+		"it ends":            {2 * time.Hour, nil, 2, Equal},
+		"the time runs out":  {time.Minute, nil, 2, Undecided}, // the result has current counts
+		"the caller says no": {2 * time.Hour, func(Result) bool { return false }, 1, Undecided},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			cluster := &held{until: time.Now().Add(time.Hour)}
+			found, err := Run(t.Context(), Options{Cluster: cluster, Table: heldTable{cluster: cluster}, CountsOnly: true, Rounds: 2, Wait: c.wait, KeepWaiting: c.keepWaiting})
+			if err != nil || cluster.counts != c.counts || !slices.Equal(found.Titles(c.verdict), []string{"vip"}) {
+				t.Errorf("%s: %+v after %d counts, want verdict %d after %d: %v", name, found.Segments["vip"], cluster.counts, c.verdict, c.counts, err)
+			}
+		})
+	}
 }
 
 func TestAComparisonYieldsAndStillEnds(t *testing.T) {

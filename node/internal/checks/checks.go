@@ -119,7 +119,7 @@ func (k *Checker) check(ctx context.Context, r *replica.Replica, s *cluster.Stat
 				return false // a segment that is replaced all the time must not hide a difference in another
 			}
 			logWait.Do(func() {
-				k.Logger.Info("the check of the copy in PostgreSQL waits for segments that are being replaced", "segments", someOf(found.Titles(compare.Undecided)))
+				k.Logger.Info("the check of the copy in PostgreSQL waits for segments that are being emptied or replaced", "segments", someOf(found.Titles(compare.Undecided)))
 			})
 			return true
 		},
@@ -132,7 +132,7 @@ func (k *Checker) check(ctx context.Context, r *replica.Replica, s *cluster.Stat
 		return err
 	}
 	for _, title := range undecided {
-		if s.Copy.Check.Differs(title) { // until a check finds it equal
+		if s.Copy.Check.Differs(title) { // its lists warn until a check finds it equal
 			differing = append(differing, title)
 		}
 	}
