@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"headcount/cluster"
 	"headcount/internal/finding"
 )
 
@@ -103,6 +104,29 @@ func TestDamageIsShownUntilItIsDismissed(t *testing.T) {
 	c.awaitStrength()
 	if again := damage(); again.Since <= first.Since {
 		t.Errorf("the second damage is since %d, and the first was since %d", again.Since, first.Since)
+	}
+}
+
+// The leader records resync-needed just as the resync ends. In either order, no other resync is asked for.
+func TestARecordDoesNotOvertakeItsResync(t *testing.T) {
+	n := startPlaced(t, 1, 1).nodes["n1"]
+	for round := range uint64(40) {
+		needed := finding.New(finding.ResyncNeeded, "set back").At(int64(round + 1))
+		var ended, recorded error
+		var both sync.WaitGroup
+		both.Go(func() {
+			recorded = n.members.Record(t.Context(), finding.Change{Keep: &needed}, finding.Evidence{Resynced: round})
+		})
+		both.Go(func() {
+			ended = n.members.Apply(t.Context(), cluster.Command{Resynced: &cluster.Resync{Indexes: []uint64{round + 1}}})
+		})
+		both.Wait()
+		if err := errors.Join(ended, recorded); err != nil {
+			t.Fatal(err)
+		}
+		if n.document.Newest().AwaitsResync() {
+			t.Fatalf("resync %d has ended, and another is needed", round+1)
+		}
 	}
 }
 

@@ -104,7 +104,7 @@ func (mn *Monitor) RecordFindings(ctx context.Context) {
 			evidence.Unsure = reports[mn.Self].Unsure
 		}
 		for _, change := range recorder.Changes(state.Findings, evidence, time.Now()) {
-			if err := mn.Members.Apply(ctx, cluster.Command{Finding: &change}); err != nil {
+			if err := mn.Members.Record(ctx, change, evidence); err != nil {
 				mn.Logger.Warn("a finding is not recorded yet", "err", err)
 				return
 			}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"headcount/cluster"
+	"headcount/internal/finding"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
 	"headcount/transport"
@@ -108,10 +109,25 @@ func (m *Members) change(ctx context.Context, kind transport.Kind, r request) er
 	}
 }
 
+// Record commits a change of the kept findings, unless a resync has ended since its evidence was gathered. A
+// resync-needed that entered the log after that resync would stay for good. This node must lead the cluster group.
+func (m *Members) Record(ctx context.Context, change finding.Change, e finding.Evidence) error {
+	m.recording.Lock()
+	defer m.recording.Unlock()
+	if m.Document.Newest().ResyncedAt(0) != e.Resynced {
+		return nil
+	}
+	return m.Apply(ctx, cluster.Command{Finding: &change})
+}
+
 // Apply commits a command. This node must lead the cluster group. A split is prepared first, if all nodes can do that.
 func (m *Members) Apply(ctx context.Context, c cluster.Command) error {
 	if c.Split != nil && m.Peers.LowestVersion() >= peers.VersionPreparedSplits {
 		c = cluster.Command{Prepare: c.Split}
+	}
+	if c.Resynced != nil {
+		m.recording.Lock()
+		defer m.recording.Unlock()
 	}
 	response, err := m.group().Apply(ctx, c.Encode())
 	if err != nil {

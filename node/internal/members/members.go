@@ -82,6 +82,8 @@ type Members struct {
 	Options
 	file  atomic.Pointer[cluster.Settings] // what cluster.yml says now
 	delay spreadDelay
+
+	recording sync.Mutex // keeps the end of a resync apart from [Members.Record]
 }
 
 // New returns Members that answer the requests of other nodes.
