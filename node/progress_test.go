@@ -62,6 +62,30 @@ func TestAStalledReplicaIsNamedStopsAnsweringAndIsReplaced(t *testing.T) {
 	}
 }
 
+// The node returns alone, so it cannot catch up before the test has looked.
+func TestAReplicaServesOnlyOnceItHasCaughtUp(t *testing.T) {
+	long(t)
+	c := startPlaced(t, 3, 1)
+	c.stop("n3")
+	c.upload(c.nodes["n1"], "s", 100)
+	c.stop("n2")
+	c.stop("n1")
+	n := c.startAgain("n3")
+	eventually(t, "its replica is open", func() bool {
+		core := n.shards.Core()
+		return core != nil && core.Shards[0].Whole() != nil
+	}, func() any { return n.Warnings() })
+	if n.shards.Core().Shards[0].Whole().Serves() {
+		t.Fatal("it serves without the writes that it has missed")
+	}
+	c.startAgain("n1")
+	c.startAgain("n2")
+	c.awaitReady()
+	if count, err := n.Count(Read{}, []byte("s")); err != nil || count != 100 {
+		t.Errorf("it is ready, and counts %d of 100: %v", count, err)
+	}
+}
+
 func TestAStalledLeaderHandsOver(t *testing.T) {
 	long(t)
 	c := startPlaced(t, 3, 3)

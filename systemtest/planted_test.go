@@ -109,7 +109,7 @@ var plantedBugs = []plantedBug{
 	{
 		name: "a node is ready before it has caught up",
 		file: "node/internal/replica/progress.go", old: "&& r.Age() <= BehindMax {", new: "{",
-		test: "./systemtest -run TestReadyMeansCaughtUp",
+		test: "./node -run TestAReplicaServesOnly",
 	},
 	{
 		name: "a leader that was deposed answers linearizable reads",
