@@ -128,7 +128,8 @@ func TestANodeThatResumesAppliesNothingThatHasWaited(t *testing.T) {
 	}
 }
 
-// The follower's batch is in its kernel, which sends it again when the link is back.
+// The follower's batch is in its kernel, which would send it again when the link is back. The aborted connection and the
+// batch's deadline each suffice to stop it.
 func TestNoBatchArrivesLateBehindACutLink(t *testing.T) {
 	harness.ParallelLight(t)
 	c := harness.StartWired(t, 1)

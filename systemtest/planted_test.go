@@ -242,9 +242,9 @@ var plantedBugs = []plantedBug{
 		test: "./systemtest -run TestChaos$", chaos: "late",
 	},
 	{
-		name: "a leader takes late writes from behind a cut link",
+		name: "a leader takes late writes that were held on their way",
 		file: "node/internal/peers/timed.go", old: "return kind == KindForward || kind == KindReplace", new: "return kind == KindReplace",
-		test: "./systemtest -run TestNoBatchArrivesLate",
+		test: "./node -run TestALeaderRefusesABatchThatWasHeld",
 	},
 }
 
