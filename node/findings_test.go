@@ -110,16 +110,25 @@ func TestDamageIsShownUntilItIsDismissed(t *testing.T) {
 // The leader records resync-needed just as the resync ends. In either order, no other resync is asked for.
 func TestARecordDoesNotOvertakeItsResync(t *testing.T) {
 	n := startPlaced(t, 1, 1).nodes["n1"]
-	for round := range uint64(40) {
+	record := func(round uint64) error {
 		needed := finding.New(finding.ResyncNeeded, "set back").At(int64(round + 1))
+		return n.members.Record(t.Context(), finding.Change{Keep: &needed}, finding.Evidence{Resynced: round})
+	}
+	end := func(ctx context.Context, round uint64) error {
+		return n.members.Apply(ctx, cluster.Command{Resynced: &cluster.Resync{Indexes: []uint64{round + 1}}})
+	}
+	givenUp, giveUp := context.WithCancel(t.Context())
+	giveUp()
+	const rounds = 40
+	for round := range uint64(rounds) {
 		var ended, recorded error
 		var both sync.WaitGroup
-		both.Go(func() {
-			recorded = n.members.Record(t.Context(), finding.Change{Keep: &needed}, finding.Evidence{Resynced: round})
-		})
-		both.Go(func() {
-			ended = n.members.Apply(t.Context(), cluster.Command{Resynced: &cluster.Resync{Indexes: []uint64{round + 1}}})
-		})
+		if round%4 == 0 {
+			_ = end(givenUp, round) // it commits although nobody waits for that
+		} else {
+			both.Go(func() { ended = end(t.Context(), round) })
+		}
+		both.Go(func() { recorded = record(round) })
 		both.Wait()
 		if err := errors.Join(ended, recorded); err != nil {
 			t.Fatal(err)
@@ -127,6 +136,9 @@ func TestARecordDoesNotOvertakeItsResync(t *testing.T) {
 		if n.document.Newest().AwaitsResync() {
 			t.Fatalf("resync %d has ended, and another is needed", round+1)
 		}
+	}
+	if err := record(rounds); err != nil || !n.document.Newest().AwaitsResync() {
+		t.Errorf("a need that arose after the last resync is not recorded: %v", err)
 	}
 }
 

@@ -114,6 +114,10 @@ func (m *Members) change(ctx context.Context, kind transport.Kind, r request) er
 func (m *Members) Record(ctx context.Context, change finding.Change, e finding.Evidence) error {
 	m.recording.Lock()
 	defer m.recording.Unlock()
+	// The end of a resync may be in the log although its sender has stopped waiting.
+	if err := m.group().Barrier(ctx); err != nil {
+		return err
+	}
 	if m.Document.Newest().ResyncedAt(0) != e.Resynced {
 		return nil
 	}
