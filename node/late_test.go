@@ -3,8 +3,9 @@ package node
 import (
 	"bytes"
 	"context"
-	"errors"
+	"io"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -18,6 +19,7 @@ func TestALeaderRefusesABatchThatWasHeldOnItsWay(t *testing.T) {
 	long(t)
 	c := newTestCluster(t, 3, 1)
 	proxy := &holdingProxy{marker: []byte("held on its way"), abandoned: make(chan *heldConn, 1)}
+	c.election = 5 * time.Second // a follower that came to lead would apply its write in time
 	c.adjust = func(o *Options) { o.Secure = proxy.wrap }
 	c.startAll()
 	holders := c.nodes["n1"].document.Applied().Holders(0)
@@ -33,8 +35,8 @@ func TestALeaderRefusesABatchThatWasHeldOnItsWay(t *testing.T) {
 	}
 	proxy.holding.Store(false)
 	eventually(t, "the follower has given up a connection", func() bool { return len(proxy.abandoned) > 0 }, func() any { return nil })
-	if err := (<-proxy.abandoned).deliver(); err != nil {
-		t.Fatal(err)
+	if err := (<-proxy.abandoned).deliver("after its deadline"); err != nil {
+		t.Errorf("the batch was not refused as late: %v", err)
 	}
 
 	mustWrite(t, leader, put("bob", string(proxy.marker), nextWeek))
@@ -88,11 +90,16 @@ func (c *heldConn) Close() error {
 	}
 }
 
-// deliver passes on what was held, and waits for the receiver's answer.
-func (c *heldConn) deliver() error {
+// deliver passes on what was held, and waits for an answer with some words.
+func (c *heldConn) deliver(words string) error {
 	defer c.Conn.Close()
-	deadlineErr := c.SetDeadline(time.Now().Add(time.Minute))
-	_, writeErr := c.Conn.Write(*c.held.Load())
-	_, readErr := c.Read(make([]byte, 1))
-	return errors.Join(deadlineErr, writeErr, readErr)
+	if err := c.SetDeadline(time.Now().Add(30 * time.Second)); err != nil {
+		return err
+	}
+	_, err := c.Conn.Write(*c.held.Load())
+	var answers strings.Builder
+	for err == nil && !strings.Contains(answers.String(), words) {
+		_, err = io.CopyN(&answers, c.Conn, 1)
+	}
+	return err
 }
