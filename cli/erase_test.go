@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf16"
+
+	"headcount/internal/testenv"
 )
 
 func inUTF16(text string) string {
@@ -75,6 +77,7 @@ func TestAFileErasesItsUsersOrNobody(t *testing.T) {
 }
 
 func TestManyUsersAreErasedOnceEach(t *testing.T) {
+	testenv.Slow(t)
 	node := serveEmpty(t)
 	var list strings.Builder
 	for i := range 5500 {

@@ -4,9 +4,12 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"headcount/internal/testenv"
 )
 
 func TestChangeFiles(t *testing.T) {
+	testenv.Slow(t)
 	node := serveEmpty(t)
 	const (
 		dms      = "Op,changed,user_id,segment\nI,2026-12-30 10:00:00.000001,u1,s\nI,2026-12-30 10:00:00.000002,u2,s\nD,2026-12-30 11:00:00.000000,u2,s\nD,2026-12-30 11:00:01.000000,u3,s\n"

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"headcount/client"
+	"headcount/internal/testenv"
 )
 
 // emptyNode is a real node without memberships, at which the commands point.
@@ -64,6 +65,7 @@ func runOnText(t *testing.T, command, text string, args ...string) (status int, 
 
 // Files as warehouses, databases and services write them are read right, or the import says what it has done.
 func TestExportsOfOtherPrograms(t *testing.T) {
+	testenv.Slow(t)
 	node := serveEmpty(t)
 	const day = 24 * time.Hour
 	later := time.Now().Add(150 * day).UTC().Truncate(day)

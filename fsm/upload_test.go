@@ -11,6 +11,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/draft"
+	"headcount/internal/testenv"
 	"headcount/internal/upload"
 )
 
@@ -75,7 +76,7 @@ var trialTitles = []string{"vip", strings.Repeat("x", 127) + "1", strings.Repeat
 
 func TestUploadsCountAsOfTheirBeginning(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(12) {
+	for seed := range testenv.Rounds[uint64](t, 12, 2) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			x := &uploadTrial{t: t, random: rand.New(rand.NewPCG(seed, 0)), family: []*shard{newShard(t)}, want: plainRows{}, copied: plainRows{}}
 			for range 1500 {

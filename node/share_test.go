@@ -13,6 +13,7 @@ import (
 	"headcount/backup"
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/testenv"
 	"headcount/node/internal/datadir"
 	"headcount/node/internal/groups"
 )
@@ -74,6 +75,7 @@ func restoreShare(o Options, file []byte) error {
 }
 
 func TestAShareMustFitItsNode(t *testing.T) {
+	testenv.Slow(t)
 	const limitPerBudget = 6 // in a node that is smaller than its reserve
 	c, o, shardBytes := stoppedWithData(t, 40_000)
 	file := recoveredBackup(t, o)

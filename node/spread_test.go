@@ -12,6 +12,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/listing"
+	"headcount/internal/testenv"
 	"headcount/node/internal/peers"
 	"headcount/transport"
 )
@@ -73,6 +74,7 @@ func TestReadsAskAllShardsAtOnce(t *testing.T) {
 }
 
 func TestReadsUseAllReplicas(t *testing.T) {
+	testenv.Slow(t)
 	c := startPlaced(t, 6, 1)
 	c.upload(c.nodes["n1"], "a", 10)
 	var askers []*Node

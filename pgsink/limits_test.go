@@ -17,6 +17,7 @@ import (
 
 // The sweep fails at the row of one member, while other writes succeed.
 func TestAJobThatKeepsFailingIsReportedAndOvertaken(t *testing.T) {
+	testenv.Slow(t)
 	n := newNight(t)
 	n.write(copytest.Listing("list", 1, 9, farOff)...)
 	n.settle()
@@ -56,6 +57,7 @@ func TestAReplacementNeedsNoTemporaryFileInPostgreSQL(t *testing.T) {
 }
 
 func TestRowsRefusedUnderATemporaryTitleAreTriedUnderTheFinalOne(t *testing.T) {
+	testenv.Slow(t)
 	n := newNight(t)
 	pgtest.Exec(t, n.URL, `CREATE TABLE titles (title text PRIMARY KEY); INSERT INTO titles VALUES ('list');
 		ALTER TABLE users ADD FOREIGN KEY (segment) REFERENCES titles`)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"headcount/internal/testenv"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
 )
@@ -21,6 +22,7 @@ func copies(t *testing.T, url string) bool {
 }
 
 func TestTryPassesExactlyWhereTheCopyWorks(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	role := pgtest.UniqueName("trier_")
 	pgtest.Exec(t, pgtest.ServerURL(), "CREATE DATABASE "+role) // its privileges make it unfit for other tests

@@ -36,12 +36,8 @@ var quickTests = []func(*testing.T){
 	TestPostgresFollowsSplitsInOrder,
 	TestAChildCopiesWhileItsParentIsIdle,
 
-	// Databases and receivers with limits.
-	TestAnImportFailsForItsOwnRefusedRows,
+	// A database that refuses a write.
 	TestARefusedErasureIsNeitherCopiedNorUndone,
-	TestACheckDoesNotPassAStuckOrRefusedErasure,
-	TestASyncDoesNotDependOnTheOrderOfIDs,
-	TestASlowReceiverGetsSmallerBatches,
 
 	// Lists that must follow the source.
 	TestEveryStepIsInTheMatrix,

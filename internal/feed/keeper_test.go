@@ -93,6 +93,7 @@ func TestTimerGoesOffDuringAFlush(t *testing.T) {
 }
 
 func TestSeedingTakesNoRoomInPostgreSQL(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	w := newWatching(t, 1)
 	if err := pgsink.MigrateUp(pgtest.Soon(t), w.URL); err != nil {

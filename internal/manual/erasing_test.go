@@ -23,6 +23,7 @@ func sectionOf(t *testing.T, page, heading string) []example {
 }
 
 func TestErasingAndBringingBackASegment(t *testing.T) {
+	testenv.Slow(t)
 	needPrograms(t, "bash", "psql", "pg_dump", "pg_restore", "sha256sum")
 	database, err := pglocal.Start(t.Context(), pglocal.Options{Dir: t.TempDir()})
 	if err != nil {

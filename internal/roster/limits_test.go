@@ -3,9 +3,12 @@ package roster
 import (
 	"strings"
 	"testing"
+
+	"headcount/internal/testenv"
 )
 
 func TestAListNeedsNoRoomToSort(t *testing.T) {
+	testenv.Slow(t)
 	f := newFixture(t)
 	f.fill("buyers", 60_000)
 	f.fill("optout", 1000)
