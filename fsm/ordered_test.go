@@ -93,7 +93,7 @@ func TestARepeatedRecordIsKeptOutOnlyForOneWindow(t *testing.T) {
 
 func TestAnyOrderOfArrivalGivesTheSameMembers(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(20) {
+	for seed := range uint64(rounds(t, 20, 20, 5)) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		var arrivals []fsm.Record
 		newest := map[[2]string]fsm.Record{}

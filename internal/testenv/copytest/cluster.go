@@ -110,10 +110,11 @@ func (c *Cluster) Watch(s Sink, titles ...string) {
 	}
 }
 
-// Keep runs keepers in short terms, since each begins with all chores.
+// Keep runs keepers in short terms, since each begins with all chores. A term that ends during a statement costs
+// its connection, so much shorter ones would be spent on connecting.
 func (c *Cluster) Keep(s Sink) (stop func()) {
 	return Go(c, func(ctx context.Context) error {
-		for term := 30 * time.Millisecond; ctx.Err() == nil; term += term / 20 {
+		for term := 300 * time.Millisecond; ctx.Err() == nil; term += term / 20 {
 			ctx, cancel := context.WithTimeout(ctx, term)
 			s.Feed().Keep(ctx)
 			cancel()
