@@ -50,8 +50,12 @@ type nightStep struct {
 	copy    string // a condition on the cursor
 }
 
-// hasNewcomers says that PostgreSQL has a part of the new list. Nobody else writes these users.
-const hasNewcomers = `EXISTS (SELECT FROM users WHERE segment = 'vip' AND id ~ '^u[56][3489].$')`
+// The newcomers are 80 users whom only the new list adds. They show how much of it PostgreSQL has.
+const (
+	newcomers       = `(SELECT count(*) FROM users WHERE segment = 'vip' AND id ~ '^u[56][3489].$')`
+	hasNewcomers    = newcomers + ` > 0`
+	hasAllNewcomers = newcomers + ` = 80`
+)
 
 var nightSteps = map[string]nightStep{
 	"opened":    {request: firstHalf},
@@ -61,6 +65,7 @@ var nightSteps = map[string]nightStep{
 	"draft":     {copy: `EXISTS (TABLE headcount_drafts)`},
 	"begun":     {copy: `OLD.aside #> '{jobs,0,steps}' = '1'`},
 	"half":      {copy: `OLD.aside #> '{jobs,0,steps}' = '1' AND ` + hasNewcomers},
+	"written":   {copy: `OLD.aside #> '{jobs,0,steps}' = '1' AND NEW.index <> OLD.index AND ` + hasAllNewcomers},
 	"compared":  {copy: `OLD.aside #> '{jobs,0,steps}' = '2'`},
 	"later":     {copy: `OLD.aside #> '{jobs,0,through}' > '0'`},
 }

@@ -16,6 +16,7 @@ import (
 	"headcount/internal/finding"
 	"headcount/systemtest/internal/follow"
 	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
 	"headcount/systemtest/internal/workload"
 )
 
@@ -152,8 +153,10 @@ func (n *night) loseReplacement() {
 	if !isNew {
 		n.lists = [][]string{oldList, newList}
 	}
-	n.mayBeIncomplete = !isOld && !isNew
-	n.t.Logf("PostgreSQL is left with %d rows; the old list: %v, the new one: %v", len(rows), isOld, isNew)
+	// A shard's last row and its receipt are two transactions. Between them, nothing proves that the list is whole.
+	unfinished := postgres.Number(n.t, n.database, `SELECT count(*) FROM headcount_cursor WHERE aside #> '{jobs,0,steps}' = '1'`)
+	n.mayBeIncomplete = !isOld && (!isNew || unfinished > 0)
+	n.t.Logf("PostgreSQL is left with %d rows; the old list: %v, the new one: %v, unfinished shards: %d", len(rows), isOld, isNew, unfinished)
 }
 
 // differs says why some members are not a list with the later writes.
