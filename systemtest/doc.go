@@ -31,7 +31,7 @@
 //	the console    console*
 //	processes      faults, failover, elections, signals, gossip
 //	networks       cutlink, balanced, proxies
-//	disks          damage, disklow, snapshot*, files*, copied_directory, clustersetback, purge
+//	disks          damage, disklow, powerloss, snapshot*, files*, copied_directory, clustersetback, purge
 //	slow nodes     limping*
 //	growth         membership, growth, spread, splitlimits
 //	PostgreSQL     outage, outboxfull, postgresfaults, hostile, step, resync, wrongtable*

@@ -28,12 +28,12 @@ var plantedBugs = []plantedBug{
 	{
 		name: "writes are acknowledged before they are synced",
 		file: "raftgroup/internal/disk/fdatasync_linux.go", old: "err := syscall.Fdatasync(int(f.Fd()))", new: "err := error(nil)",
-		test: "./systemtest -run TestChaos$", chaos: "power",
+		test: "./systemtest -run TestWholeClusterLosesPower",
 	},
 	{
 		name: "the journal is not synced",
 		file: "raftgroup/internal/logstore/journal.go", old: "errors.Join(err, disk.Fdatasync(j.file))", new: "err",
-		test: "./systemtest -run TestChaos$", chaos: "power",
+		test: "./systemtest -run TestWholeClusterLosesPower",
 	},
 	{
 		name: "the journal begins anew before the logs are synced",
