@@ -25,10 +25,13 @@ func TestALookupThroughAnotherNode(t *testing.T) {
 	var mu sync.Mutex
 	holders[0].peers.Handle(peers.KindUsers, func(ctx context.Context, payload []byte) ([]byte, error) {
 		reply, err := holders[0].reader.Handlers()[peers.KindUsers](ctx, payload)
+		if err != nil { // an attempt that lookUp repeats
+			return nil, err
+		}
 		mu.Lock()
 		defer mu.Unlock()
 		replies = append(replies, len(reply))
-		return reply, err
+		return reply, nil
 	})
 	lookUp := func(ids [][]byte, prefix string, each int) []int {
 		users, err := empty.Users(t.Context(), r, ids, prefix)
