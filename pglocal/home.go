@@ -164,12 +164,12 @@ func (h home) renew(asked home) error {
 }
 
 // acquire takes the directory's lock. The kernel drops it with the process.
-func (h home) acquire() (*os.File, error) {
-	file, err := lockfile.Take(h.lock())
+func (h home) acquire() (*lockfile.Lock, error) {
+	lock, err := lockfile.Take(h.lock())
 	if errors.Is(err, lockfile.ErrTaken) {
 		return nil, fmt.Errorf("%s: %w", h, ErrInUse)
 	}
-	return file, err
+	return lock, err
 }
 
 func (h home) readPassword() (string, error) {

@@ -7,12 +7,13 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strconv"
 	"sync"
 	"syscall"
 	"time"
+
+	"headcount/internal/lockfile"
 )
 
 // Options of [Start].
@@ -28,7 +29,7 @@ type Options struct {
 // Server is a running private PostgreSQL.
 type Server struct {
 	process *process
-	lock    *os.File
+	lock    *lockfile.Lock
 	url     string
 	logger  *slog.Logger
 

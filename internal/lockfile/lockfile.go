@@ -11,9 +11,11 @@ import (
 // ErrTaken says that another process, or another part of this one, has the lock.
 var ErrTaken = errors.New("in use by another process")
 
-// Take takes the lock at path, and makes that file if there is none. Closing the file gives
-// the lock back; the kernel does so when the process ends, however it does.
-func Take(path string) (*os.File, error) {
+// Lock is held until it is closed, or until the process ends, however it does.
+type Lock struct{ file *os.File }
+
+// Take takes the lock at path, and makes that file if there is none.
+func Take(path string) (*Lock, error) {
 	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("opening the lock: %w", err)
@@ -25,5 +27,10 @@ func Take(path string) (*os.File, error) {
 		}
 		return nil, fmt.Errorf("locking %s: %w", path, err)
 	}
-	return file, nil
+	return &Lock{file}, nil
+}
+
+// Close gives the lock back. Closing the file is not enough: a child process shares all open files between fork and exec.
+func (l *Lock) Close() error {
+	return errors.Join(syscall.Flock(int(l.file.Fd()), syscall.LOCK_UN), l.file.Close())
 }

@@ -3,7 +3,10 @@ package lockfile_test
 import (
 	"errors"
 	"io/fs"
+	"os/exec"
 	"path/filepath"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"headcount/internal/lockfile"
@@ -18,6 +21,30 @@ func TestALockHasOneHolderAtATime(t *testing.T) {
 		}
 		if _, err := lockfile.Take(path); !errors.Is(err, lockfile.ErrTaken) {
 			t.Errorf("taking a lock that is held: %v, want %v", err, lockfile.ErrTaken)
+		}
+		if err := held.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestAStartingProgramKeepsNoLock(t *testing.T) {
+	var done atomic.Bool
+	var starter sync.WaitGroup
+	defer starter.Wait()
+	starter.Go(func() {
+		defer done.Store(true)
+		for range 50 {
+			if err := exec.Command("true").Run(); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+	path := filepath.Join(t.TempDir(), "lock")
+	for !done.Load() {
+		held, err := lockfile.Take(path)
+		if err != nil {
+			t.Fatal(err)
 		}
 		if err := held.Close(); err != nil {
 			t.Fatal(err)

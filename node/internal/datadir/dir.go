@@ -33,7 +33,7 @@ type Dir struct {
 	ID       string // of its node
 	Instance string // see [Identity]
 
-	lock     *os.File
+	lock     *lockfile.Lock
 	mu       sync.Mutex               // held while the identity changes
 	identity atomic.Pointer[Identity] // as it is on disk, and immutable: readers must not wait for the disk
 }
@@ -102,13 +102,13 @@ func Inspect(path, incarnation string) (*Dir, error) {
 	return newDir(path, lock, who), nil
 }
 
-func newDir(path string, lock *os.File, who *Identity) *Dir {
+func newDir(path string, lock *lockfile.Lock, who *Identity) *Dir {
 	d := &Dir{Path: path, ID: who.ID, Instance: who.Instance, lock: lock}
 	d.identity.Store(who)
 	return d
 }
 
-func lockDir(dir string) (*os.File, error) {
+func lockDir(dir string) (*lockfile.Lock, error) {
 	f, err := lockfile.Take(filepath.Join(dir, "LOCK"))
 	if err != nil {
 		return nil, fmt.Errorf("data directory %s: %w: stop it first", dir, err)
