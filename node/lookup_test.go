@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"headcount/fsm"
 	"headcount/node/internal/peers"
@@ -35,7 +36,8 @@ func TestALookupThroughAnotherNode(t *testing.T) {
 	})
 	lookUp := func(ids [][]byte, prefix string, each int) []int {
 		users, err := empty.Users(t.Context(), r, ids, prefix)
-		for try := 0; try < 10 && errors.As(err, new(*Behind)); try++ { // a busy machine may outlast the second that a replica has
+		// A busy machine may outlast the second that a replica has.
+		for began := time.Now(); errors.As(err, new(*Behind)) && time.Since(began) < 2*time.Minute; {
 			users, err = empty.Users(t.Context(), r, ids, prefix)
 		}
 		if err != nil || len(users) != len(ids) || slices.ContainsFunc(users, func(held []fsm.Membership) bool { return len(held) != each }) {

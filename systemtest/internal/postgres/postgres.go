@@ -22,8 +22,9 @@ import (
 	"headcount/systemtest/internal/harness"
 )
 
-// startMax bounds making and starting a server.
-const startMax = 2 * time.Minute
+// waitMax bounds starting a server, and a test's own statements. No test judges their speed, and other tests may slow
+// them down many times over, so only a hang should reach it.
+const waitMax = 5 * time.Minute
 
 // shared is one server for all tests that do not stop it; each has a database of
 // its own there. TestMain stops it.
@@ -65,7 +66,7 @@ func startShared(t testing.TB, dir string) *pglocal.Server {
 // CreateDatabase returns the URL of a new, empty database on a server.
 func CreateDatabase(t testing.TB, serverURL, name string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), startMax)
+	ctx, cancel := context.WithTimeout(context.Background(), waitMax)
 	defer cancel()
 	connection, err := pgx.Connect(ctx, serverURL)
 	if err != nil {
@@ -87,7 +88,7 @@ func CreateDatabase(t testing.TB, serverURL, name string) string {
 // where its programs are missing, the test fails and says how to get them.
 func Start(t testing.TB, dir string, port int) *pglocal.Server {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), startMax)
+	ctx, cancel := context.WithTimeout(context.Background(), waitMax)
 	defer cancel()
 	quiet := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	server, err := pglocal.Start(ctx, pglocal.Options{Dir: dir, Port: port, Logger: quiet})
@@ -128,7 +129,7 @@ func StopShared() {
 // Execute runs statements in a database.
 func Execute(t testing.TB, databaseURL, sql string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 	defer cancel()
 	address, err := url.Parse(databaseURL)
 	if err != nil {
@@ -160,7 +161,7 @@ func TryExecute(databaseURL, sql string) error {
 // Dump returns the rows of all tables as pg_dump prints them. That program may be missing, or of another version.
 func Dump(t testing.TB, databaseURL string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), waitMax)
 	defer cancel()
 	connection, err := pgx.Connect(ctx, databaseURL)
 	if err != nil {

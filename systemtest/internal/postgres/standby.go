@@ -51,6 +51,6 @@ func (o *Own) Standby(skew time.Duration) (failOver func()) {
 				o.t.Errorf("the standby: %v\n%s", err, &log)
 			}
 		})
-		harness.Eventually(o.t, startMax, "the promotion", func() error { return TryExecute(o.Database, `SELECT pg_promote() WHERE pg_is_in_recovery()`) })
+		harness.Eventually(o.t, waitMax, "the promotion", func() error { return TryExecute(o.Database, `SELECT pg_promote() WHERE pg_is_in_recovery()`) })
 	}
 }
