@@ -51,7 +51,7 @@
 //
 // Each test has its own cluster, ports and database. A test runs alone unless it calls
 // harness.ParallelLight (it mostly waits) or harness.ParallelHeavy (it keeps up to a processor
-// busy), of which four and three run at once. Those that run alone come first: they need both
+// busy), which take one and two of six places. Those that run alone come first: they need both
 // processors, have tight time limits, or allow no request to fail. With -parallel 1, all run one
 // after the other.
 //

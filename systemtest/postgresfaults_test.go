@@ -50,7 +50,7 @@ const flushBytesMin = 600
 // every acknowledged membership, row for row, and the cursor never went over the same
 // entries twice.
 func TestPostgresFaults(t *testing.T) {
-	harness.ParallelLongest(t)
+	harness.ParallelHeavy(t)
 	wanted := faultsWanted(t)
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("%d faults, seed %d", wanted, seed)

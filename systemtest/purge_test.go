@@ -67,13 +67,13 @@ func waitOutOfBackups(t *testing.T, id string, n *harness.Node) {
 }
 
 // The user is written before the splits that make four shards, so parents have the ID too. Nothing is written after
-// the erasure. With the default store, the test runs alone, and looks once, at the deadline. With the other, it waits.
+// the erasure. With the default store, the test looks once, at the deadline. With the other, it waits.
 func TestErasedUserLeavesAllFiles(t *testing.T) {
 	for _, store := range []string{"wal", "bolt"} {
 		t.Run(store, func(t *testing.T) {
+			harness.ParallelLight(t) // only beside the other store
 			var grace time.Duration
 			if store != "wal" {
-				harness.ParallelLight(t)
 				grace = time.Minute
 			}
 			const id = "forget-me@example.com"

@@ -35,7 +35,7 @@ func startReleased(t *testing.T, program string, s harness.Settings) *harness.Cl
 // A cluster of a release is upgraded node by node under load, and one node goes back. Then it gets a
 // placement if it has none, a split and a fourth node. Nothing is lost, in memory or in PostgreSQL.
 func TestUpgrade(t *testing.T) {
-	forEachRelease(t, func(t *testing.T, release, old string) {
+	forEachRelease(t, allReleases, func(t *testing.T, release, old string) {
 		database, list := postgres.NewDatabase(t), newFollowedList(t, release)
 		c := startReleased(t, old, harness.Settings{PostgresURL: database, More: list.sections()})
 		list.begin(c.Nodes[0])
@@ -154,7 +154,7 @@ func TestUpgrade(t *testing.T) {
 
 // All nodes of a release are killed, and today's program opens their directories.
 func TestUpgradeOfDirectories(t *testing.T) {
-	forEachRelease(t, func(t *testing.T, release, old string) {
+	forEachRelease(t, allReleases, func(t *testing.T, release, old string) {
 		c, data := fillReleased(t, release, old)
 		c.Kill(c.Nodes...)
 		for _, n := range c.Nodes {
@@ -172,29 +172,25 @@ func TestUpgradeOfDirectories(t *testing.T) {
 
 // A backup that a release has written is restored into a new cluster of today's program.
 func TestUpgradeFromABackup(t *testing.T) {
-	for _, release := range []string{secondRelease, fourthRelease, fifthRelease} {
-		t.Run(release, func(t *testing.T) {
-			old := harness.ReleasedProgram(t, release)
-			harness.ParallelHeavy(t)
-			released, data := fillReleased(t, release, old)
-			file := filepath.Join(t.TempDir(), "backup")
-			harness.RunReleased(t, old, "backup", "--url", released.Nodes[0].Base, "--to", file)
-			released.Kill(released.Nodes...)
+	forEachRelease(t, []string{secondRelease, fourthRelease, fifthRelease}, func(t *testing.T, release, old string) {
+		released, data := fillReleased(t, release, old)
+		file := filepath.Join(t.TempDir(), "backup")
+		harness.RunReleased(t, old, "backup", "--url", released.Nodes[0].Base, "--to", file)
+		released.Kill(released.Nodes...)
 
-			harness.Command(t, "backup", "verify", file).Want(t, 0, "intact")
-			c := harness.NewCluster(t, 3, harness.Settings{PostgresURL: data.database, More: data.list.sections()})
-			if release == fourthRelease { // both ways read a backup alike, so one release stands for all
-				restoreShares(t, c, file, c.Nodes...)
-			} else {
-				c.Offline(c.Nodes[0], "restore", file).Want(t, 0, "done")
-			}
-			if data.list != nil {
-				data.list.held = c
-			}
-			data.restored = true
-			data.startAndVerify(t, c)
-		})
-	}
+		harness.Command(t, "backup", "verify", file).Want(t, 0, "intact")
+		c := harness.NewCluster(t, 3, harness.Settings{PostgresURL: data.database, More: data.list.sections()})
+		if release == fourthRelease { // both ways read a backup alike, so one release stands for all
+			restoreShares(t, c, file, c.Nodes...)
+		} else {
+			c.Offline(c.Nodes[0], "restore", file).Want(t, 0, "done")
+		}
+		if data.list != nil {
+			data.list.held = c
+		}
+		data.restored = true
+		data.startAndVerify(t, c)
+	})
 }
 
 // releasedData is what a cluster of a release holds.

@@ -26,9 +26,7 @@ func TestUpgradeDuringImports(t *testing.T) {
 	follow.Watch(t, s.Nodes[0], "vip")
 	s.put("vip", "never", "leaves")
 	s.put("replaced", "never", "leaves")
-	options := workload.Light(t)
-	options.Steady = true
-	load := workload.Start(t, harness.Bases(s.Nodes), options)
+	load := workload.Start(t, harness.Bases(s.Nodes), workload.Background(t))
 
 	const (
 		first = 10_000_000     // beyond the users of the load

@@ -18,13 +18,11 @@ import (
 // watched list. So one release finishes what the other has begun, and the webhook must get exactly the difference.
 func TestUpgradeDuringAReplacement(t *testing.T) {
 	old := harness.ReleasedProgram(t, fourthRelease)
-	harness.ParallelHeavy(t)
+	harness.ParallelLongest(t)
 	s := &site{t: t, database: postgres.NewDatabase(t), crm: follow.StartCRM(t)}
 	s.Cluster = startReleased(t, old, harness.Settings{Shards: 3, PostgresURL: s.database, More: follow.Allowed + s.crm.Section})
 	follow.Watch(t, s.Nodes[0], "vip")
-	options := workload.Light(t)
-	options.Steady = true
-	load := workload.Start(t, harness.Bases(s.Nodes), options)
+	load := workload.Start(t, harness.Bases(s.Nodes), workload.Background(t))
 
 	const size = 36_000
 	first := 10_000_000 // beyond the users of the load

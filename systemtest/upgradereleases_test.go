@@ -15,14 +15,19 @@ const (
 	fifthRelease  = "11812ef2"
 )
 
+var allReleases = []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease}
+
 // forEachRelease runs a test with the program of each release.
-func forEachRelease(t *testing.T, test func(t *testing.T, release, program string)) {
-	releases, programs := []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease}, map[string]string{}
+func forEachRelease(t *testing.T, releases []string, test func(t *testing.T, release, program string)) {
+	programs := map[string]string{}
 	for _, release := range releases {
 		programs[release] = harness.ReleasedProgram(t, release)
 	}
-	harness.ParallelHeavy(t)
+	t.Parallel()
 	for _, release := range releases {
-		t.Run(release, func(t *testing.T) { test(t, release, programs[release]) })
+		t.Run(release, func(t *testing.T) {
+			harness.ParallelHeavy(t)
+			test(t, release, programs[release])
+		})
 	}
 }

@@ -29,9 +29,7 @@ func TestUpgradeConvertsTheTable(t *testing.T) {
 		insert into users select 'past-' || i, 'past', now() - interval '200 days' from generate_series(1, 30000) i;
 		create function hold() returns trigger language plpgsql as 'begin perform pg_advisory_xact_lock_shared(1); return new; end';
 		create trigger hold before update on users for each row when (old.id = 'many-15000') execute function hold()`)
-	options := workload.Light(t)
-	options.Steady = true
-	load := workload.Start(t, harness.Bases(c.Nodes), options)
+	load := workload.Start(t, harness.Bases(c.Nodes), workload.Background(t))
 	restart := func(program string, nodes ...*harness.Node) {
 		t.Helper()
 		c.Kill(c.Running()...)

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 )
 
 // parseFlags parses the flags of go test, with the system tests' defaults for -parallel and -run.
@@ -31,14 +33,14 @@ func parseFlags(quick []func(*testing.T)) error {
 	return flag.Set("test.run", "^("+strings.Join(names, "|")+")$")
 }
 
-// places bounds how many tests of one kind run at once.
-type places chan struct{}
+// places bounds the tests that run at once. More would end later on two processors, because every cluster costs
+// processor time while it waits. They would also starve nodes, which then lose their leaderships.
+var places = semaphore.NewWeighted(6)
 
-// With all places taken, two processors must still have time to spare: a node that is starved for half
-// a second loses its leadership, which many tests do not expect.
-var (
-	lightPlaces = make(places, 4)
-	heavyPlaces = make(places, 3)
+// How many places a test takes.
+const (
+	lightPlaces = 1
+	heavyPlaces = 2
 )
 
 // ParallelLight replaces t.Parallel in a test that mostly waits: it writes a few hundred records a
@@ -46,7 +48,7 @@ var (
 func ParallelLight(t *testing.T) {
 	t.Helper()
 	t.Parallel()
-	lightPlaces.take(t)
+	take(t, lightPlaces)
 	logRunTime(t)
 }
 
@@ -54,21 +56,23 @@ func ParallelLight(t *testing.T) {
 func ParallelHeavy(t *testing.T) {
 	t.Helper()
 	t.Parallel()
-	heavyPlaces.take(t)
+	take(t, heavyPlaces)
 	logRunTime(t)
 }
 
-// ParallelLongest is ParallelHeavy for the longest test, and for no other. It takes its place before
-// the rest compete for one, so the run does not end with this test alone.
+// ParallelLongest is ParallelHeavy for the longest test, and for no other. It takes its places before
+// the rest compete for them, so the run does not end with this test alone.
 func ParallelLongest(t *testing.T) {
-	heavyPlaces.take(t)
+	take(t, heavyPlaces)
 	t.Parallel()
 }
 
-// take waits for a place, and keeps it until the test's processes have ended.
-func (p places) take(t *testing.T) {
-	p <- struct{}{}
-	t.Cleanup(func() { <-p })
+// take waits for n places, and keeps them until the test's processes have ended.
+func take(t *testing.T, n int64) {
+	if err := places.Acquire(t.Context(), n); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { places.Release(n) })
 }
 
 // logRunTime notes how long a test takes from now on. The time that go test prints includes the wait

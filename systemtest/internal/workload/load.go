@@ -48,6 +48,14 @@ func Light(t testing.TB) Options {
 	return options
 }
 
+// Background keeps a low rate until it is finished. It is for long tests: a load that a busy machine cannot carry
+// takes the processors from the test, which then lasts longer, and so does the load.
+func Background(t testing.TB) Options {
+	options := Light(t)
+	options.Writes, options.PerSecond, options.Steady = 1000, 100, true
+	return options
+}
+
 // Load is mixed writes over several nodes, from start to finish.
 type Load struct {
 	t       testing.TB
