@@ -29,7 +29,7 @@ UNIT = $$($(GO) list ./... | grep -v '/systemtest$$')
 SLOWEST = ./systemtest ./pgsink ./internal/manual ./api ./cli ./node
 
 # The tests of the manual drive other programs, which the race detector does not see, and these packages start no goroutine.
-SEQUENTIAL = config|deploy|fsm/internal/.*|internal/(apicheck|population|schema)|tools/internal/(parts|spool|workbook)
+SEQUENTIAL = api/internal/bulk|config|deploy|fsm/internal/.*|internal/(apicheck|population|schema)|tools/internal/(columnar|parts|spool|workbook)
 RACE_UNIT = ./node $$($(GO) list ./... | grep -Ev '^headcount/(systemtest|internal/manual|$(SEQUENTIAL))$$')
 
 # Each set of flags has every package compiled anew, which takes minutes. So these targets share those of
@@ -47,6 +47,9 @@ RACE_FAULTS_short = TestSnapshotRestore
 RACE_WRITES_full = 20000
 RACE_WRITES_short = 8000
 RACE_FLAGS_short = -short
+
+# Otherwise each of a hundred packages sleeps for a second after its last test.
+test-long race: export GORACE = atexit_sleep_ms=0
 
 .PHONY: help run seed build dist test test-long test-all test-programs test-compose test-package race matrix life night files chaos planted lint fuzz bench profile commands migrate-up migrate-down deps clean
 .DEFAULT_GOAL := help
@@ -72,6 +75,11 @@ test: deps ## the quick tests, with real processes, kills, PostgreSQL and the tu
 	$(GOTEST) -short -count=1 -p 4 -timeout 30m $(SLOWEST) ./...
 
 # For .ci/run, which knows from the results of test what is left. node takes longest, so it begins first.
+# Every kind of fault happens, but with shorter loads and fewer repetitions than in test-all.
+test-long: export HEADCOUNT_FSM_SEQUENCES = 500
+test-long: export HEADCOUNT_SYSTEMTEST_WRITES = 15000
+test-long: export HEADCOUNT_SYSTEMTEST_FAULTS = 7
+test-long: export HEADCOUNT_SYSTEMTEST_ROUNDS = 3
 test-long: test-programs
 	left=$$(scripts/test-results.sh marked long) && $(GOTEST) -count=1 -p 3 -timeout 20m ./node $$left
 	@scripts/deps.sh compiler

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"headcount/internal/testenv"
 )
 
 func TestSpread(t *testing.T) {
@@ -121,6 +123,7 @@ func (s *simulation) held() map[string]float64 {
 
 // Nodes join at any moment, also while the shards still split and move for the last ones.
 func TestShardsFollowTheNodes(t *testing.T) {
+	testenv.Sequential(t)
 	for seed := range uint64(60) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		first, nodes := []int{1, 1, 1, 2, 3}[random.IntN(5)], 4+random.IntN(13)

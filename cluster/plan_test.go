@@ -129,6 +129,7 @@ func (s *simulation) wantThreeZones() {
 }
 
 func TestAThousandNodesComeAndGo(t *testing.T) {
+	testenv.Sequential(t)
 	nodes := 1000
 	if testenv.Short(t) {
 		nodes = 200

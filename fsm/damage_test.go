@@ -167,6 +167,7 @@ func saysTheSame(a, b []byte) bool {
 // Whatever is done to a snapshot, it is refused, nothing panics, and the machine
 // is as it was.
 func TestDamagedSnapshotIsRefused(t *testing.T) {
+	testenv.Sequential(t)
 	testenv.Slow(t)
 	t.Parallel()
 	const seed = 1

@@ -6,9 +6,11 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/audience"
+	"headcount/internal/testenv"
 )
 
 func TestTheBoundOfAnIndexFollowsTheShard(t *testing.T) {
+	testenv.Sequential(t)
 	fsm.IndexMore(t)
 	s := newShard(t)
 	s.propose(settings{Revision: 2, SegmentsMax: 2})

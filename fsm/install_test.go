@@ -8,6 +8,7 @@ import (
 	"testing/iotest"
 
 	"headcount/fsm"
+	"headcount/internal/testenv"
 )
 
 // readerFunc reads nothing, and is called when what comes before it has been read.
@@ -16,6 +17,7 @@ type readerFunc func()
 func (f readerFunc) Read([]byte) (int, error) { f(); return 0, io.EOF }
 
 func TestInstallFreesTheOldTableFirst(t *testing.T) {
+	testenv.Sequential(t)
 	const users = 300_000
 	s, ahead := filled(t, users), filled(t, users+1_000)
 	advance(t, s.PrepareSplit(childNumber, io.Discard), 20)

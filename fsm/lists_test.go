@@ -70,6 +70,7 @@ func TestSuppressedUserStaysAway(t *testing.T) {
 }
 
 func TestSuppressionsAreBounded(t *testing.T) {
+	testenv.Sequential(t)
 	testenv.Slow(t)
 	t.Parallel()
 	const most = 1_000_000

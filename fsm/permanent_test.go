@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"headcount/fsm"
+	"headcount/internal/testenv"
 )
 
 func TestAPermanentMembershipOutlastsEveryTick(t *testing.T) {
@@ -31,6 +32,7 @@ func TestAPermanentMembershipOutlastsEveryTick(t *testing.T) {
 }
 
 func TestPermanentMembershipsTakeNoMoreMemory(t *testing.T) {
+	testenv.Sequential(t)
 	t.Parallel()
 	bytesWith := func(percent int) int64 {
 		s, r := newShard(t), rand.New(rand.NewPCG(1, 0))

@@ -230,6 +230,7 @@ func filled(t *testing.T, users int) *shard {
 }
 
 func TestDivisionNeedsNoSecondCopy(t *testing.T) {
+	testenv.Sequential(t)
 	t.Parallel()
 	s := filled(t, 1_000_000)
 	used, mapped := s.UsedBytes(), s.MappedBytes()
@@ -255,6 +256,7 @@ func TestWritesAloneFinishADivision(t *testing.T) {
 
 // Each of them calls for a pass over the halves, which must not keep a replica from getting ready.
 func TestSegmentsAreEmptiedDuringAPreparation(t *testing.T) {
+	testenv.Sequential(t)
 	t.Parallel()
 	s := filled(t, 150_000)
 	s.propose(settings{Revision: 3, SegmentsMax: 2})
@@ -276,6 +278,7 @@ func TestSegmentsAreEmptiedDuringAPreparation(t *testing.T) {
 }
 
 func TestSplitGoesOnWithoutItsPreparedSnapshot(t *testing.T) {
+	testenv.Sequential(t)
 	testenv.Slow(t)
 	t.Parallel()
 	for name, prepare := range map[string]func(*testing.T, *shard) *fsm.Preparation{

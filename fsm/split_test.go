@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"headcount/fsm"
+	"headcount/internal/testenv"
 )
 
 // split splits a shard, and returns the child.
@@ -38,6 +39,7 @@ func (s *shard) restored(number uint32) *shard {
 
 // A family of shards that split at random gets all that one whole shard gets, and must add up to it.
 func TestSplitShardsAddUp(t *testing.T) {
+	testenv.Sequential(t)
 	t.Parallel()
 	for seed := range uint64(4) {
 		random := rand.New(rand.NewPCG(seed, 0))

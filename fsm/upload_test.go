@@ -75,6 +75,7 @@ const trialUsers = 25
 var trialTitles = []string{"vip", strings.Repeat("x", 127) + "1", strings.Repeat("x", 127) + "2"}
 
 func TestUploadsCountAsOfTheirBeginning(t *testing.T) {
+	testenv.Sequential(t)
 	t.Parallel()
 	for seed := range testenv.Rounds[uint64](t, 12, 2) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

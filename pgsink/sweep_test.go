@@ -133,7 +133,7 @@ CREATE TRIGGER fail BEFORE UPDATE ON headcount_cursor FOR EACH ROW EXECUTE FUNCT
 	s, outbox, model := mustOpen(t, url, o), copytest.NewLog(1), memberships{}
 	lead(t, s, testStream, outbox)
 	draw := rand.New(rand.NewPCG(1, 8))
-	for range 8 {
+	for range testenv.Rounds(t, 8, 3) {
 		rows := append(copytest.RandomRows(draw, 12), replace(copytest.SegmentName(0), copytest.SegmentName(1)), put("afterwards", copytest.SegmentName(1), 1), empty(copytest.SegmentName(2)))
 		model.Apply(rows)
 		outbox.Append(rows...)

@@ -30,6 +30,15 @@ func Slow(t testing.TB) {
 	}
 }
 
+// Sequential marks a test that computes for long and makes no concurrent calls. The race detector would slow it down
+// tenfold, so make race RACE=short skips it.
+func Sequential(t testing.TB) {
+	t.Helper()
+	if testing.Short() && os.Getenv("HEADCOUNT_RACE") != "" {
+		t.Skip("it makes no concurrent calls")
+	}
+}
+
 // Timed is [Long] for a test that bounds wall time, such as which of two timeouts ends a wait on a real socket. It does
 // not call [testing.T.Parallel], and .ci/run runs it alone, under the race detector.
 func Timed(t testing.TB) {

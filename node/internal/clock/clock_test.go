@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/testenv"
 )
 
 const (
@@ -127,6 +128,7 @@ func (w *clockWorld) wantTime(what string, state timeState, off time.Duration) {
 const year = 365 * 24 * time.Hour
 
 func TestJumpsOfMostClocksMoveNothing(t *testing.T) {
+	testenv.Sequential(t)
 	for _, jump := range []time.Duration{year, -year, 2 * time.Minute} {
 		w := newClockWorld(t, 3, 1)
 		w.run(time.Minute)
@@ -224,6 +226,7 @@ func TestTimeAfterAllNodesWereDown(t *testing.T) {
 // Whatever a minority of clocks does, and whoever restarts, the time stays right; and it never runs
 // faster than true time, whatever most clocks do, as long as one of them is right.
 func TestTimeOfRandomClocks(t *testing.T) {
+	testenv.Sequential(t)
 	for seed := range uint64(60) {
 		w := newClockWorld(t, 1+2*int(seed%3), 100+seed) // 1, 3 or 5 nodes
 		w.run(2 * exchangeEvery)
