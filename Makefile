@@ -29,7 +29,7 @@ UNIT = $$($(GO) list ./... | grep -v '/systemtest$$')
 SLOWEST = ./systemtest ./pgsink ./internal/manual ./api ./cli ./node
 
 # The tests of the manual drive other programs, which the race detector does not see, and these packages start no goroutine.
-SEQUENTIAL = api/internal/bulk|config|deploy|fsm/internal/.*|internal/(apicheck|population|schema)|tools/internal/(columnar|parts|spool|workbook)
+SEQUENTIAL = api/internal/bulk|config|deploy|fsm/internal/.*|internal/(apicheck|population|schema)|tools/internal/(columnar|spool|workbook)
 RACE_UNIT = ./node $$($(GO) list ./... | grep -Ev '^headcount/(systemtest|internal/manual|$(SEQUENTIAL))$$')
 
 # Each set of flags has every package compiled anew, which takes minutes. So these targets share those of

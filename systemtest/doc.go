@@ -51,7 +51,7 @@
 //
 // Each test has its own cluster, ports and database. A test runs alone unless it calls
 // harness.ParallelLight (it mostly waits) or harness.ParallelHeavy (it keeps up to a processor
-// busy), which take one and two of six places. Those that run alone come first: they need both
+// busy), which take one and two of seven places. Those that run alone come first: they need both
 // processors, have tight time limits, or allow no request to fail. With -parallel 1, all run one
 // after the other.
 //
@@ -71,7 +71,7 @@
 //	HEADCOUNT_SYSTEMTEST_MEMBERS members of the segment that TestWholeLists empties (60000)
 //	HEADCOUNT_SYSTEMTEST_LINKS   how many of the ten links are cut in turn behind HAProxy (2)
 //	HEADCOUNT_SYSTEMTEST_NODES   to which TestGrowAndShrink grows (5)
-//	HEADCOUNT_SYSTEMTEST_ROUNDS  of TestSplitsMovesAndKills (3) and TestListsOfADamagedTable (6), which take _CHAOS_SEED too, as TestSavedAudiencesEqualPlainSets does
+//	HEADCOUNT_SYSTEMTEST_ROUNDS  of TestSplitsMovesAndKills (3), TestUploadsEqualAPlainMap (4) and TestListsOfADamagedTable (6), which take _CHAOS_SEED too, as TestSavedAudiencesEqualPlainSets does
 //	HEADCOUNT_SYSTEMTEST_PLANTED 1, or a part of a bug's name: TestPlantedBugs plants it
 //	HEADCOUNT_RACE               1: build the command with the race detector
 //	CI                           if set, a test that lacks namespaces or programs fails

@@ -25,7 +25,7 @@ func TestAHealthyClusterUnderLoadHasNoFindings(t *testing.T) {
 	})
 	harness.WaitPlaced(t, c.Nodes, 2)
 	c.AwaitHealthy()
-	load := workload.Start(t, harness.Bases(c.Nodes), workload.Usual(t))
+	load := workload.Start(t, harness.Bases(c.Nodes), workload.Stretched(t))
 	for percent := range 100 {
 		if load.Reach(load.Share(percent)); percent == 20 {
 			harness.Command(t, "split", "--url", c.Nodes[0].Base).Want(t, 0, "3 shards")

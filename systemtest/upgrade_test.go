@@ -39,7 +39,7 @@ func TestUpgrade(t *testing.T) {
 		database, list := postgres.NewDatabase(t), newFollowedList(t, release)
 		c := startReleased(t, old, harness.Settings{PostgresURL: database, More: list.sections()})
 		list.begin(c.Nodes[0])
-		load := workload.Start(t, harness.Bases(c.Nodes), workload.Usual(t))
+		load := workload.Start(t, harness.Bases(c.Nodes), workload.Stretched(t))
 		replace := func(n *harness.Node, program string) {
 			t.Helper()
 			if err := n.Stop(); err != nil {

@@ -33,9 +33,9 @@ func parseFlags(quick []func(*testing.T)) error {
 	return flag.Set("test.run", "^("+strings.Join(names, "|")+")$")
 }
 
-// places bounds the tests that run at once. More would end later on two processors, because every cluster costs
-// processor time while it waits. They would also starve nodes, which then lose their leaderships.
-var places = semaphore.NewWeighted(6)
+// places bounds the tests that run at once. With more, a run on two processors takes longer, because every cluster
+// costs processor time while it waits. Nodes also starve, and then lose their leaderships.
+var places = semaphore.NewWeighted(7)
 
 // How many places a test takes.
 const (

@@ -33,12 +33,19 @@ type Options struct {
 }
 
 // Usual takes about 20 s on an idle two-core machine, so that faults of some
-// seconds fall inside it.
+// seconds fall inside it. With fewer writes than the default, it ends sooner.
 func Usual(t testing.TB) Options {
 	return Options{
 		Writers: 16, Writes: writesPerLoad(t), PerSecond: 2500,
 		BucketSeconds: 60, Seed: uint64(time.Now().UnixNano()),
 	}
+}
+
+// Stretched is [Usual] at the rate that takes 20 s, whatever the number of writes.
+func Stretched(t testing.TB) Options {
+	options := Usual(t)
+	options.PerSecond = options.Writes / 20
+	return options
 }
 
 // Light runs beside changes of membership.
