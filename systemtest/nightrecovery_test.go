@@ -202,8 +202,19 @@ func (n *night) gapForced() func() {
 func (n *night) gapUndone() func() {
 	makeGap := n.saveBeyondWindow()
 	return func() {
+		n.awaitLastWrite()
 		loadLater := n.saveDump()
 		makeGap()
 		loadLater()
 	}
+}
+
+// awaitLastWrite returns when the cluster will write nothing more by itself. A node empties a draft of which it has
+// seen a trace in PostgreSQL, even if that has gone meanwhile. The restart makes it forget what it has seen.
+func (n *night) awaitLastWrite() {
+	n.awaitNoDraft()
+	n.Kill(n.Nodes...)
+	n.StartAll()
+	n.WaitReady(n.Nodes...)
+	n.awaitAllCopied()
 }
