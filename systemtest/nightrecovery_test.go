@@ -209,8 +209,8 @@ func (n *night) gapUndone() func() {
 	}
 }
 
-// awaitLastWrite returns when the cluster will write nothing more by itself. A node empties a draft of which it has
-// seen a trace in PostgreSQL, even if that has gone meanwhile. The restart makes it forget what it has seen.
+// awaitLastWrite returns when the cluster will write nothing more by itself. A search for orphans (node/orphans.go) that
+// has found a draft's emptied chunks may still empty the draft after they are gone. The restart ends such a search.
 func (n *night) awaitLastWrite() {
 	n.awaitNoDraft()
 	n.Kill(n.Nodes...)
