@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,21 +13,24 @@ import (
 	"time"
 
 	"headcount/config"
+	"headcount/internal/testenv"
 )
+
+// These tests have ports of their own, apart from those of other packages' tests.
+const portFirst, ports = 11_500, 500
 
 // The ports follow each other, since one that was handed out is still free until its node starts.
 var (
-	firstPort  = rand.IntN(10_000)
+	portOffset = rand.IntN(ports)
 	portsTried atomic.Int32
 )
 
-// freeAddress returns an address whose TCP port nobody has, below the range from which connections take theirs.
+// freeAddress returns an address whose port nobody has, below the range from which connections take theirs.
 func freeAddress(t *testing.T) string {
 	t.Helper()
 	for range 100 {
-		if ln, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", 10_000+(firstPort+int(portsTried.Add(1)))%10_000)); err == nil {
-			defer ln.Close()
-			return ln.Addr().String()
+		if port := portFirst + (portOffset+int(portsTried.Add(1)))%ports; testenv.PortsFree(port, 1) {
+			return fmt.Sprint("127.0.0.1:", port)
 		}
 	}
 	t.Fatal("no port is free")

@@ -15,6 +15,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/testenv"
 	"headcount/node/internal/replica"
 	"headcount/raftgroup"
 )
@@ -84,18 +85,9 @@ func init() { portNext.Store(int32(os.Getpid()) % (portLast - portFirst)) }
 func freePort(t testing.TB) string {
 	t.Helper()
 	for range portLast - portFirst {
-		address := fmt.Sprintf("127.0.0.1:%d", portFirst+portNext.Add(1)%(portLast-portFirst))
-		tcp, err := net.Listen("tcp", address)
-		if err != nil {
-			continue
+		if port := portFirst + portNext.Add(1)%(portLast-portFirst); testenv.PortsFree(int(port), 1) {
+			return fmt.Sprintf("127.0.0.1:%d", port)
 		}
-		tcp.Close()
-		udp, err := net.ListenPacket("udp", address)
-		if err != nil {
-			continue
-		}
-		udp.Close()
-		return address
 	}
 	t.Fatal("no port is free")
 	return ""

@@ -32,7 +32,7 @@ func takePorts(t *testing.T) int {
 		if err != nil {
 			continue
 		}
-		if portsFree(first, last) {
+		if testenv.PortsFree(first, last-first) {
 			t.Cleanup(func() { claim.Close() })
 			return first
 		}
@@ -40,17 +40,6 @@ func takePorts(t *testing.T) int {
 	}
 	t.Fatalf("no %d ports are free between %d and %d", portsInBlock, portFirst, portLast)
 	return 0
-}
-
-func portsFree(first, end int) bool {
-	for port := first; port < end; port++ {
-		ln, err := net.Listen("tcp", loopback(port))
-		if err != nil {
-			return false
-		}
-		ln.Close()
-	}
-	return true
 }
 
 func loopback(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }

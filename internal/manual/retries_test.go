@@ -81,7 +81,7 @@ func TestClientsRetryOnlyWhatIsSafe(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				proxy, arrivals := startProxy(t, o.Port+35, c.attempts)
+				proxy, arrivals := startProxy(t, c.attempts)
 				said := l.run(t, read(t, "internal/manual/testdata/call"+l.extension), c.method, user, cmp.Or(c.timeout, "30"), token, proxy)
 				at := arrivals()
 				if !strings.HasPrefix(said, c.says) || len(at) != len(c.attempts) {
@@ -157,7 +157,8 @@ func forwardTo(port int) http.HandlerFunc {
 }
 
 // startProxy gives each request to the next handler, and tells when they arrived.
-func startProxy(t *testing.T, port int, handlers []http.HandlerFunc) (url string, arrivals func() []time.Time) {
+func startProxy(t *testing.T, handlers []http.HandlerFunc) (url string, arrivals func() []time.Time) {
+	port := takePorts(t) // that of the last proxy may still be open, in a process that another test is starting
 	ln, err := net.Listen("tcp", loopback(port))
 	if err != nil {
 		t.Fatal(err)

@@ -4,11 +4,11 @@ package harness
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"sync"
-	"syscall"
 	"testing"
+
+	"headcount/internal/testenv"
 )
 
 // Ports are taken from below the range that Linux gives to outgoing connections
@@ -37,31 +37,12 @@ func FreePorts(t testing.TB, n int) int {
 		}
 		first := ports.next
 		ports.next += n
-		if portsFree(first, n) {
+		if testenv.PortsFree(first, n) {
 			return first
 		}
 	}
 	t.Fatalf("no %d free consecutive ports between %d and %d", n, portFirst, portLast)
 	return 0
-}
-
-func portsFree(first, n int) bool {
-	// A process that another test forks now would keep these sockets open until its exec.
-	syscall.ForkLock.RLock()
-	defer syscall.ForkLock.RUnlock()
-	for port := first; port < first+n; port++ {
-		tcp, err := net.Listen("tcp", Loopback(port))
-		if err != nil {
-			return false
-		}
-		tcp.Close()
-		udp, err := net.ListenPacket("udp", Loopback(port))
-		if err != nil {
-			return false
-		}
-		_ = udp.Close()
-	}
-	return true
 }
 
 // Loopback returns the address of a port on 127.0.0.1.

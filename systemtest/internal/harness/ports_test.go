@@ -2,11 +2,15 @@
 
 package harness
 
-import "testing"
+import (
+	"testing"
+
+	"headcount/internal/testenv"
+)
 
 func TestHarnessPortsAreFree(t *testing.T) {
 	first, second := FreePorts(t, 40), FreePorts(t, 3)
-	if !portsFree(first, 40) || !portsFree(second, 3) {
+	if !testenv.PortsFree(first, 40) || !testenv.PortsFree(second, 3) {
 		t.Error("a port is taken")
 	}
 	if second >= first && second < first+40 {
