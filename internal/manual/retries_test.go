@@ -158,7 +158,8 @@ func forwardTo(port int) http.HandlerFunc {
 
 // startProxy gives each request to the next handler, and tells when they arrived.
 func startProxy(t *testing.T, handlers []http.HandlerFunc) (url string, arrivals func() []time.Time) {
-	port := takePorts(t) // that of the last proxy may still be open, in a process that another test is starting
+	// A process that another test is starting may still hold the previous proxy's socket.
+	port := takePorts(t)
 	ln, err := net.Listen("tcp", loopback(port))
 	if err != nil {
 		t.Fatal(err)

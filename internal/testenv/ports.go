@@ -3,12 +3,20 @@ package testenv
 import (
 	"fmt"
 	"net"
+	"os"
 	"runtime"
 	"syscall"
 )
 
-// PortsFree reports whether nothing listens, TCP or UDP, on n consecutive loopback ports. If so, the caller can
-// listen on them at once.
+// On Linux, package os probes for pidfd with one fork that ignores ForkLock. Have it do so before any socket is open.
+func init() {
+	if self, err := os.FindProcess(os.Getpid()); err == nil {
+		_ = self.Release()
+	}
+}
+
+// PortsFree reports whether nothing listens, TCP or UDP, on n consecutive loopback ports. If so, on Linux the
+// caller can listen on them at once.
 func PortsFree(first, n int) bool {
 	// A process that another test forks now would keep these sockets open until its exec.
 	// On macOS package net takes this lock too, and taking it twice can deadlock.

@@ -3,14 +3,26 @@ package testenv
 import (
 	"fmt"
 	"net"
+	"os"
 	"os/exec"
 	"testing"
 )
 
-// port is apart from those of other packages' tests.
-const port = 11_200
+// freePair returns the second of two free ports, apart from those of other packages' tests and of another run.
+func freePair(t *testing.T) int {
+	t.Helper()
+	const portFirst, pairs = 11_100, 100
+	for i := range pairs {
+		if first := portFirst + (os.Getpid()+i)%pairs*2; PortsFree(first, 2) {
+			return first + 1
+		}
+	}
+	t.Fatal("no port is free")
+	return 0
+}
 
 func TestAPortInUseIsNotFree(t *testing.T) {
+	port := freePair(t)
 	address := fmt.Sprintf("127.0.0.1:%d", port)
 	tcp, err := net.Listen("tcp", address)
 	if err != nil {
@@ -31,6 +43,7 @@ func TestAPortInUseIsNotFree(t *testing.T) {
 }
 
 func TestAFreePortStaysFreeWhileProcessesStart(t *testing.T) {
+	port := freePair(t)
 	done := make(chan error, 1)
 	go func() {
 		var err error
