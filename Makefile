@@ -26,11 +26,11 @@ UNIT = $$($(GO) list ./... | grep -v '/systemtest$$')
 
 # The quick tests mostly wait, so four packages run at once, and the slowest begin first. Only then comes node,
 # whose clusters share one process, and would starve beside all their PostgreSQL servers.
-SLOWEST = ./systemtest ./pgsink ./internal/manual ./api ./cli ./node
+SLOWEST = ./systemtest ./pgsink ./internal/testenv/manual ./api ./cli ./node
 
 # The tests of the manual drive other programs, which the race detector does not see, and these packages start no goroutine.
-SEQUENTIAL = api/internal/bulk|config|deploy|fsm/internal/.*|internal/(apicheck|population|schema)|tools/internal/(columnar|spool|workbook)
-RACE_UNIT = ./node $$($(GO) list ./... | grep -Ev '^headcount/(systemtest|internal/manual|$(SEQUENTIAL))$$')
+SEQUENTIAL = api/internal/bulk|config|deploy|fsm/internal/.*|internal/(record|testenv/(apicheck|population))|tools/internal/(columnar|spool|workbook)
+RACE_UNIT = ./node $$($(GO) list ./... | grep -Ev '^headcount/(systemtest|internal/testenv/manual|$(SEQUENTIAL))$$')
 
 # Each set of flags has every package compiled anew, which takes minutes. So these targets share those of
 # build, which the tutorial runs, and only test-all pays for default.pgo and for what debuggers need.
@@ -150,7 +150,7 @@ profile: ## renew default.pgo, the profile that headcount is compiled with, from
 	@scripts/profile.sh
 
 commands: ## renew docs/COMMANDS.md from the help of the commands
-	$(GO) test -count=1 -run TestCommandsPageIsCurrent ./internal/manual -renew
+	$(GO) test -count=1 -run TestCommandsPageIsCurrent ./internal/testenv/manual -renew
 
 migrate-up: ## bring the database at HEADCOUNT_POSTGRES_URL to the newest schema
 	$(GO) run . migrate up --dsn "$(HEADCOUNT_POSTGRES_URL)"

@@ -16,7 +16,7 @@ import (
 	"headcount/api/internal/problem"
 	"headcount/fsm"
 	"headcount/internal/audience"
-	"headcount/internal/schema"
+	"headcount/internal/record"
 	"headcount/node"
 )
 
@@ -87,12 +87,12 @@ func TestTheProblemOfAnExpressionHasItsPosition(t *testing.T) {
 }
 
 func TestExpressionsTakeTheTitlesThatWritesTake(t *testing.T) {
-	titles := []string{"", strings.Repeat("é", schema.NameBytesMax/2), strings.Repeat("a", schema.NameBytesMax+1), "\uFFFD", "\u2028"}
+	titles := []string{"", strings.Repeat("é", record.NameBytesMax/2), strings.Repeat("a", record.NameBytesMax+1), "\uFFFD", "\u2028"}
 	for r := range rune(0x100) {
 		titles = append(titles, string(r))
 	}
 	for _, title := range titles {
-		if _, err := audience.Parse(jsonText(t, title)); (err == nil) != (schema.CheckName([]byte(title)) == "") {
+		if _, err := audience.Parse(jsonText(t, title)); (err == nil) != (record.CheckName([]byte(title)) == "") {
 			t.Errorf("%q: %v", title, err)
 		}
 	}

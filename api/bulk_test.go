@@ -13,7 +13,7 @@ import (
 	"headcount/api/internal/decode"
 	"headcount/api/internal/problem"
 	"headcount/fsm"
-	"headcount/internal/schema"
+	"headcount/internal/record"
 	"headcount/node"
 )
 
@@ -40,7 +40,7 @@ func TestNDJSONCountsEachRecord(t *testing.T) {
 		`{"ID":"u2","segment":"sports","expiredSegment":1700000000}`,
 		`{"ID":"u3","segment":`,
 		`[{"ID":"u3","segment":"sports"}]`,
-		`{"ID":"` + strings.Repeat("x", schema.BytesMax) + `","segment":"sports"}`,
+		`{"ID":"` + strings.Repeat("x", record.BytesMax) + `","segment":"sports"}`,
 		`{"ID":"u3","segment":"sports","expiredSegment":99999999999999}`,
 		`{"ID":"u4","segment":"sports"}`,
 	}, "\n")

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"headcount/internal/compare"
+	"headcount/internal/pg/compare"
 )
 
 // Census gives the cursors back as its indexes.

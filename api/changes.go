@@ -14,8 +14,8 @@ import (
 	"headcount/api/internal/body"
 	"headcount/api/internal/encode"
 	"headcount/api/internal/problem"
-	"headcount/internal/feed"
-	"headcount/internal/schema"
+	"headcount/internal/pg/feed"
+	"headcount/internal/record"
 )
 
 // getChanges answers with a page of the feed, or with all further events as a file. It may wait longer than [Options.WriteTimeout], which begins with the reply.
@@ -66,7 +66,7 @@ func (x *exchange) putWatch() {
 	if !ok {
 		return
 	}
-	if reason := schema.CheckUse([]byte(title), false); reason != "" {
+	if reason := record.CheckUse([]byte(title), false); reason != "" {
 		x.problem(problem.BadRequest, "the segment in the path "+reason)
 		return
 	}

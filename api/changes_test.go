@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"headcount/access"
-	"headcount/internal/feed"
+	"headcount/internal/pg/feed"
 	"headcount/node"
 )
 

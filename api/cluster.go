@@ -14,7 +14,7 @@ import (
 	"headcount/api/internal/problem"
 	"headcount/cluster"
 	"headcount/internal/finding"
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
 const (
@@ -102,7 +102,7 @@ func checkSettingValue(value []byte) (reason string) {
 	if bytes.HasPrefix(value, []byte("[")) {
 		return ""
 	}
-	return schema.CheckName(value)
+	return record.CheckName(value)
 }
 
 func (x *exchange) postSplit() {
@@ -153,7 +153,7 @@ func checkNodeID(id []byte) (reason string) {
 func checkAddress(address []byte) (reason string) {
 	host, port, err := net.SplitHostPort(string(address))
 	number, portErr := strconv.ParseUint(port, 10, 16)
-	if err != nil || portErr != nil || number == 0 || schema.CheckName([]byte(host)) != "" || len(address) > addressBytesMax {
+	if err != nil || portErr != nil || number == 0 || record.CheckName([]byte(host)) != "" || len(address) > addressBytesMax {
 		return reasonAddress
 	}
 	return ""

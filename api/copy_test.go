@@ -4,11 +4,11 @@ import (
 	"context"
 	"testing"
 
-	"headcount/internal/roster"
+	"headcount/internal/pg/memberlists"
 )
 
-func (t *town) Quarantined(context.Context) ([]roster.Quarantined, error) {
-	return []roster.Quarantined{{AgeSeconds: 1}, {Segment: "ads-1", AgeSeconds: 2}, {Segment: "news", AgeSeconds: 3}}, nil
+func (t *town) Quarantined(context.Context) ([]memberlists.Quarantined, error) {
+	return []memberlists.Quarantined{{AgeSeconds: 1}, {Segment: "ads-1", AgeSeconds: 2}, {Segment: "news", AgeSeconds: 3}}, nil
 }
 
 func TestATokenSeesOnlyItsOwnSegmentsInQuarantine(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"headcount/api/internal/problem"
-	"headcount/internal/feed"
+	"headcount/internal/pg/feed"
 	"headcount/node"
 )
 

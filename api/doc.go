@@ -56,7 +56,7 @@
 //	forecast                        1,000 points
 //	overlap                         8 segments; how many at once is the node's bound
 //	audience                        256 titles, 32 levels; how many at once is the node's bound
-//	page of members                 10,000 users; how many lists at once is the bound of package roster
+//	page of members                 10,000 users; how many lists at once is the bound of package memberlists
 //	page of changes                 10,000 events, after at most 60 s; how many at once is the node's bound
 //	lookup                          1,000 users, 100,000 memberships and a reply of 16 MiB, for each of at most 16 requests
 //	body of an audience or lookup   1 MiB, for each of at most 128 that are compressed, chunked or beyond BodyBytesMax

@@ -9,8 +9,8 @@ import (
 	"headcount/api/internal/encode"
 	"headcount/api/internal/problem"
 	"headcount/fsm"
-	"headcount/internal/instant"
-	"headcount/internal/schema"
+	"headcount/internal/record"
+	"headcount/internal/timeparse"
 	"headcount/node"
 )
 
@@ -98,10 +98,10 @@ func (x *exchange) readErased() ([][]byte, bool) {
 func (x *exchange) suppressUntil() (until int64, ok bool) {
 	bounds := x.server.expiries()
 	if x.asked.Suppress > bounds.Latest-bounds.Now {
-		x.problem(problem.BadRequest, "suppress is longer than write.lifetime_max, and nobody was erased: give at most "+instant.FormatLength(bounds.Latest-bounds.Now)+", or never")
+		x.problem(problem.BadRequest, "suppress is longer than write.lifetime_max, and nobody was erased: give at most "+timeparse.FormatLength(bounds.Latest-bounds.Now)+", or never")
 		return 0, false
 	}
-	return schema.End{Lifetime: x.asked.Suppress}.At(bounds.Now), true
+	return record.End{Lifetime: x.asked.Suppress}.At(bounds.Now), true
 }
 
 // erase has the service erase users, and answers with what body makes of them.

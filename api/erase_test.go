@@ -9,7 +9,7 @@ import (
 	"headcount/access"
 	"headcount/fsm"
 	"headcount/internal/finding"
-	"headcount/internal/roster"
+	"headcount/internal/pg/memberlists"
 	"headcount/node"
 )
 
@@ -26,8 +26,8 @@ func (t *town) Erase(ids [][]byte, _ int64) ([]node.Erasure, []node.ShardIndex, 
 	return erasures, reached, err
 }
 
-func (t *town) Remains(context.Context, node.Read, [][]byte) (roster.Remains, error) {
-	return roster.Remains{Stage: roster.Copied}, t.readErr
+func (t *town) Remains(context.Context, node.Read, [][]byte) (memberlists.Remains, error) {
+	return memberlists.Remains{Stage: memberlists.Copied}, t.readErr
 }
 
 // A 503 promises that nothing was changed.

@@ -14,7 +14,7 @@ import (
 	"headcount/api/internal/problem"
 	"headcount/api/internal/query"
 	"headcount/internal/failpoint"
-	"headcount/internal/schema"
+	"headcount/internal/record"
 	"headcount/node"
 )
 
@@ -181,7 +181,7 @@ func (x *exchange) name(param int, what string) ([]byte, bool) {
 	x.names = names
 	reason := decode.ReasonPercent
 	if ok {
-		reason = schema.CheckName(names[start:])
+		reason = record.CheckName(names[start:])
 	}
 	if reason != "" {
 		x.problem(problem.BadRequest, "the "+what+" in the path "+reason)

@@ -6,7 +6,7 @@ import (
 	"headcount/api/internal/decode"
 	"headcount/api/internal/problem"
 	"headcount/fsm"
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
 // deleteSegment ends every membership of a segment.
@@ -36,8 +36,8 @@ func (x *exchange) postReplace() {
 		return
 	}
 	switch with := []byte(other); {
-	case schema.CheckUse(title, false) != "":
-		x.problem(problem.BadRequest, "the segment in the path "+schema.ReasonNameDots)
+	case record.CheckUse(title, false) != "":
+		x.problem(problem.BadRequest, "the segment in the path "+record.ReasonNameDots)
 	case bytes.Equal(with, title):
 		x.problem(problem.BadRequest, "with is the segment itself: write the new list under another title first")
 	case x.covers(with) && x.isTimely():

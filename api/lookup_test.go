@@ -11,7 +11,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
 func TestLookups(t *testing.T) {
@@ -37,7 +37,7 @@ func TestLookups(t *testing.T) {
 }
 
 func TestTheLongestLookupFits(t *testing.T) {
-	id := strings.Repeat("<", schema.NameBytesMax) // encoding/json writes six bytes for each
+	id := strings.Repeat("<", record.NameBytesMax) // encoding/json writes six bytes for each
 	body := jsonText(t, map[string]any{"IDs": slices.Repeat([]string{id}, lookupUsersMax)})
 	var got struct{ Users []struct{ ID string } }
 	serve(t, newTown(), Options{}).do(t, "POST", "/users/lookup", body).decode(t, &got)
@@ -66,7 +66,7 @@ func TestTheReplyToALookupIsBounded(t *testing.T) {
 }
 
 func TestLookupsAreBoundedUntilTheirRepliesAreSent(t *testing.T) {
-	town := newTown().members(60, map[string]string{strings.Repeat("a", schema.NameBytesMax): "u1"})
+	town := newTown().members(60, map[string]string{strings.Repeat("a", record.NameBytesMax): "u1"})
 	body := jsonText(t, map[string]any{"IDs": slices.Repeat([]string{"u1"}, lookupUsersMax)})
 	synctest.Test(t, func(t *testing.T) {
 		server := New(town, town, Options{}.withDefaults())

@@ -17,7 +17,7 @@ import (
 	"headcount/api/internal/problem"
 	"headcount/api/internal/query"
 	"headcount/internal/audience"
-	"headcount/internal/roster"
+	"headcount/internal/pg/memberlists"
 )
 
 const (
@@ -30,12 +30,12 @@ const reasonDownloadHTTP10 = "HTTP/1.0 cannot tell a download that broke off fro
 
 // downloads are the values of format that stream a whole list.
 var downloads = map[string]struct {
-	format                 roster.Format
+	format                 memberlists.Format
 	contentType, extension string
 }{
-	"csv":         {roster.CSV, "text/csv; charset=utf-8", ".csv"},
-	"spreadsheet": {roster.Spreadsheet, "text/csv; charset=utf-8", ".csv"},
-	"ndjson":      {roster.NDJSON, "application/x-ndjson", ".ndjson"},
+	"csv":         {memberlists.CSV, "text/csv; charset=utf-8", ".csv"},
+	"spreadsheet": {memberlists.Spreadsheet, "text/csv; charset=utf-8", ".csv"},
+	"ndjson":      {memberlists.NDJSON, "application/x-ndjson", ".ndjson"},
 }
 
 func (x *exchange) getSegmentMembers() {
@@ -67,7 +67,7 @@ func (x *exchange) replyMembers(name string, e audience.Expr) {
 		return
 	}
 	x.details = append(x.details, "format", format)
-	list, ok := x.members(roster.Query{Expr: e, After: x.asked.After, Limit: limit})
+	list, ok := x.members(memberlists.Query{Expr: e, After: x.asked.After, Limit: limit})
 	if !ok {
 		return
 	}
@@ -81,7 +81,7 @@ func (x *exchange) replyMembers(name string, e audience.Expr) {
 		x.ctx.Response.Header.Set(fasthttp.HeaderContentDisposition, encode.Attachment(name, "-users"+download.extension))
 		x.ctx.Response.ImmediateHeaderFlush = true // the first user comes only when PostgreSQL has sorted all
 		body := &listBody{ReadCloser: list.Stream(download.format), list: list, header: &x.ctx.Response.Header}
-		if download.format != roster.NDJSON {
+		if download.format != memberlists.NDJSON {
 			body.users = -1 // the header is a line too
 		}
 		if !x.ctx.IsHead() {
@@ -102,7 +102,7 @@ func (x *exchange) replyMembers(name string, e audience.Expr) {
 // When it ends, it tells the audit log how many users it has given.
 type listBody struct {
 	io.ReadCloser
-	list   *roster.List
+	list   *memberlists.List
 	header *fasthttp.ResponseHeader
 
 	users  int
@@ -162,12 +162,12 @@ func (x *exchange) getCopy() {
 		return
 	}
 	reply := copyReply{Stage: stage}
-	if stage == roster.Copied {
+	if stage == memberlists.Copied {
 		all, err := x.server.copying.Quarantined(ctx)
 		if err != nil {
-			reply.Stage = roster.Unavailable
+			reply.Stage = memberlists.Unavailable
 		}
-		reply.Quarantined = slices.DeleteFunc(all, func(q roster.Quarantined) bool {
+		reply.Quarantined = slices.DeleteFunc(all, func(q memberlists.Quarantined) bool {
 			return q.Segment != "" && !strings.HasPrefix(q.Segment, x.who.Prefix)
 		})
 	}
@@ -176,12 +176,12 @@ func (x *exchange) getCopy() {
 
 // copyReply has no stage for refused writes: a client that waits for "copied" would wait for ever, also for those of others.
 type copyReply struct {
-	Stage       roster.Stage         `json:"stage"`
-	Quarantined []roster.Quarantined `json:"quarantined,omitempty"`
+	Stage       memberlists.Stage         `json:"stage"`
+	Quarantined []memberlists.Quarantined `json:"quarantined,omitempty"`
 }
 
 // members begins a list and tells its age, or refuses the request.
-func (x *exchange) members(q roster.Query) (*roster.List, bool) {
+func (x *exchange) members(q memberlists.Query) (*memberlists.List, bool) {
 	if !x.offered(x.server.members) {
 		return nil, false
 	}

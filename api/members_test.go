@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"headcount/access"
-	"headcount/internal/roster"
+	"headcount/internal/pg/memberlists"
 	"headcount/node"
 )
 
 // ListMembers gives pages only. Downloads are tested with PostgreSQL, in systemtest.
-func (t *town) ListMembers(_ context.Context, _ node.Read, q roster.Query) (*roster.List, error) {
+func (t *town) ListMembers(_ context.Context, _ node.Read, q memberlists.Query) (*memberlists.List, error) {
 	var ids []string
 	all := t.snapshot()
 	for key := range all {
@@ -23,12 +23,12 @@ func (t *town) ListMembers(_ context.Context, _ node.Read, q roster.Query) (*ros
 	}
 	slices.Sort(ids)
 	ids = slices.Compact(ids)
-	return &roster.List{Age: 2500 * time.Millisecond, IDs: ids[:min(len(ids), q.Limit)], More: len(ids) > q.Limit}, t.readErr
+	return &memberlists.List{Age: 2500 * time.Millisecond, IDs: ids[:min(len(ids), q.Limit)], More: len(ids) > q.Limit}, t.readErr
 }
 
 // Copied is tested with PostgreSQL too.
-func (t *town) Copied(context.Context, node.Read) (roster.Stage, error) {
-	return roster.Copied, t.readErr
+func (t *town) Copied(context.Context, node.Read) (memberlists.Stage, error) {
+	return memberlists.Copied, t.readErr
 }
 
 // ReplacedSince has one replacement, of news at index 7.

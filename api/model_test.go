@@ -17,7 +17,7 @@ import (
 	"headcount/api/internal/encode"
 	"headcount/fsm"
 	"headcount/internal/audience"
-	"headcount/internal/feed"
+	"headcount/internal/pg/feed"
 	"headcount/internal/saved"
 	"headcount/node"
 )

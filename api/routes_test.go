@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"headcount/api/internal/decode"
-	"headcount/internal/corpus"
+	"headcount/internal/testenv/corpus"
 )
 
 func TestARouteMayBeAddedAnywhere(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"headcount/api/internal/encode"
 	"headcount/api/internal/problem"
 	"headcount/api/internal/representation"
+	"headcount/internal/record"
 	"headcount/internal/saved"
-	"headcount/internal/schema"
 	"headcount/node"
 )
 
@@ -74,7 +74,7 @@ func checkDescription(text []byte) (reason string) {
 	case len(text) > saved.DescriptionBytesMax:
 		return fmt.Sprintf("is longer than %d bytes: shorten it", saved.DescriptionBytesMax)
 	case !utf8.Valid(text):
-		return schema.ReasonNameUTF8
+		return record.ReasonNameUTF8
 	}
 	return ""
 }
@@ -141,7 +141,7 @@ func (x *exchange) savedName() (string, bool) {
 	if !ok || !x.offered(x.server.saving) || !x.covers(name) {
 		return "", false
 	}
-	if reason := schema.CheckUse(name, false); reason != "" {
+	if reason := record.CheckUse(name, false); reason != "" {
 		x.problem(problem.BadRequest, "the audience in the path "+reason)
 		return "", false
 	}

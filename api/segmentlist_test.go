@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"headcount/api/internal/bulk"
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
 func listOf(t *testing.T, id string, titles ...string) string {
@@ -47,21 +47,21 @@ func TestAListOfSegmentsGetsTheReplyOfABulkRequest(t *testing.T) {
 
 func TestTheLongestListFitsEveryKindOfBody(t *testing.T) {
 	// Python's json.dumps escapes all that is not ASCII.
-	longest := strings.ReplaceAll(listOf(t, "u1", titlesOf(schema.SegmentsMax, "é", 128)...), "é", `\u00e9`)
-	tooMany := listOf(t, "u2", titlesOf(schema.SegmentsMax+1, "a", 5)...)
+	longest := strings.ReplaceAll(listOf(t, "u1", titlesOf(record.SegmentsMax, "é", 128)...), "é", `\u00e9`)
+	tooMany := listOf(t, "u2", titlesOf(record.SegmentsMax+1, "a", 5)...)
 	for name, c := range map[string]struct{ contentType, before, after string }{
 		"alone": {asJSON, "", ""}, "a line": {asNDJSON, "\n", "\n"}, "an element": {asJSON, "[", "]"},
 	} {
 		for _, target := range []string{"/users", "/users?strict=true"} {
 			town := newTown()
-			town.segmentsMax = schema.SegmentsMax
+			town.segmentsMax = record.SegmentsMax
 			s := serve(t, town, Options{})
 			var got bulkDocument
-			if s.do(t, "POST", target, c.before+longest+c.after, c.contentType).decode(t, &got); got.Created != schema.SegmentsMax {
+			if s.do(t, "POST", target, c.before+longest+c.after, c.contentType).decode(t, &got); got.Created != record.SegmentsMax {
 				t.Errorf("%s: %+v", name, got)
 			}
 			p := s.do(t, "POST", target, c.before+tooMany+c.after, c.contentType).problem(t, 400)
-			if !strings.Contains(p.Detail, "more than 2000 titles") || len(town.snapshot()) != schema.SegmentsMax {
+			if !strings.Contains(p.Detail, "more than 2000 titles") || len(town.snapshot()) != record.SegmentsMax {
 				t.Errorf("%s: %+v", name, p)
 			}
 		}
@@ -97,7 +97,7 @@ func TestListsAgreeWithSingleRecords(t *testing.T) {
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
-	all := titlesOf(schema.SegmentsMax, "t", 5)
+	all := titlesOf(record.SegmentsMax, "t", 5)
 	var lists, singles []string
 	var rejected []uint64
 	for number := uint64(1); number <= 60; number++ {

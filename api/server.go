@@ -23,8 +23,8 @@ import (
 	"headcount/api/internal/rejected"
 	"headcount/api/internal/representation"
 	"headcount/api/internal/traffic"
-	"headcount/internal/roster"
-	"headcount/internal/schema"
+	"headcount/internal/pg/memberlists"
+	"headcount/internal/record"
 )
 
 // Options are the limits of a server. Package config has their defaults.
@@ -46,7 +46,7 @@ type Options struct {
 	OrderWindow     time.Duration // for which the values of order_by are remembered; 0: ten minutes
 
 	// Deprecated: The node has the database of member lists: see [node.Options.MembersURL].
-	Members *roster.Database
+	Members *memberlists.Database
 
 	Now    func() time.Time // the clock against which expiries are judged
 	Logger *slog.Logger
@@ -150,10 +150,10 @@ func (o Options) slots(most, bytes int) slots {
 }
 
 // expiries returns the bounds of an expiry now.
-func (s *Server) expiries() schema.Bounds {
-	bounds := schema.BoundsAt(s.options.Now(), s.options.DefaultLifetime, s.options.LifetimeMax)
+func (s *Server) expiries() record.Bounds {
+	bounds := record.BoundsAt(s.options.Now(), s.options.DefaultLifetime, s.options.LifetimeMax)
 	if s.options.ExpiryStep > 0 && s.rounder != nil {
-		bounds.Step = schema.Step{Seconds: int64(s.options.ExpiryStep / time.Second), BucketSeconds: s.rounder.BucketSeconds()}
+		bounds.Step = record.Step{Seconds: int64(s.options.ExpiryStep / time.Second), BucketSeconds: s.rounder.BucketSeconds()}
 	}
 	return bounds
 }
@@ -163,7 +163,7 @@ func (s *Server) order(key []byte) decode.Order {
 	if key == nil {
 		return decode.Order{}
 	}
-	return decode.Order{Key: key, Window: uint32(max(cmp.Or(s.options.OrderWindow, schema.DefaultOrderWindow)/time.Second, 1))}
+	return decode.Order{Key: key, Window: uint32(max(cmp.Or(s.options.OrderWindow, record.DefaultOrderWindow)/time.Second, 1))}
 }
 
 // RecentRejections returns how many records were posted and rejected in the last five to ten minutes, and the most

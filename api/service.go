@@ -8,10 +8,10 @@ import (
 	"headcount/api/internal/problem"
 	"headcount/fsm"
 	"headcount/internal/audience"
-	"headcount/internal/compare"
-	"headcount/internal/feed"
 	"headcount/internal/listing"
-	"headcount/internal/roster"
+	"headcount/internal/pg/compare"
+	"headcount/internal/pg/feed"
+	"headcount/internal/pg/memberlists"
 	"headcount/internal/saved"
 	"headcount/internal/upload"
 	"headcount/node"
@@ -79,17 +79,17 @@ type extras struct {
 	}
 	erasing interface {
 		Erase(ids [][]byte, suppressUntil int64) ([]node.Erasure, []node.ShardIndex, error)
-		Remains(ctx context.Context, r node.Read, ids [][]byte) (roster.Remains, error)
+		Remains(ctx context.Context, r node.Read, ids [][]byte) (memberlists.Remains, error)
 	}
 	members interface {
-		ListMembers(ctx context.Context, r node.Read, q roster.Query) (*roster.List, error)
+		ListMembers(ctx context.Context, r node.Read, q memberlists.Query) (*memberlists.List, error)
 	}
 	replaced interface {
 		ReplacedSince(ctx context.Context, version []node.ShardIndex, titles []string) (bool, []node.ShardIndex, error)
 	}
 	copying interface {
-		Copied(ctx context.Context, r node.Read) (roster.Stage, error)
-		Quarantined(ctx context.Context) ([]roster.Quarantined, error)
+		Copied(ctx context.Context, r node.Read) (memberlists.Stage, error)
+		Quarantined(ctx context.Context) ([]memberlists.Quarantined, error)
 	}
 	watching interface {
 		Watch(title string) (w feed.Watch, created bool, err error)

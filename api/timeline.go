@@ -4,7 +4,7 @@ import (
 	"headcount/api/internal/encode"
 	"headcount/api/internal/problem"
 	"headcount/api/internal/query"
-	"headcount/internal/instant"
+	"headcount/internal/timeparse"
 	"headcount/node"
 )
 
@@ -39,7 +39,7 @@ func (x *exchange) getHistory() {
 
 // period returns the bounds of a history, or refuses the request.
 func (x *exchange) period() (from, to int64, ok bool) {
-	from, to = x.asked.From, instant.Max
+	from, to = x.asked.From, timeparse.Max
 	if x.asked.Has(query.To) {
 		to = x.asked.To
 	}

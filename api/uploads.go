@@ -10,8 +10,8 @@ import (
 	"headcount/api/internal/query"
 	"headcount/fsm"
 	"headcount/internal/draft"
-	"headcount/internal/instant"
-	"headcount/internal/schema"
+	"headcount/internal/record"
+	"headcount/internal/timeparse"
 	"headcount/internal/upload"
 )
 
@@ -28,7 +28,7 @@ func (x *exchange) postUploads() {
 	}
 	lease := int64(upload.LeaseDefault)
 	if length != "" {
-		lease, _ = instant.ParseLength(length)
+		lease, _ = timeparse.ParseLength(length)
 	}
 	switch id := upload.NewID(kind == "replace"); {
 	case kind != "replace" && kind != "add":
@@ -123,8 +123,8 @@ func (x *exchange) mayTarget(id upload.ID, titles []string) bool {
 		switch {
 		case !x.who.Covers([]byte(title)):
 			x.problem(problem.Forbidden, refused+problem.ReasonPrefix(x.who))
-		case schema.CheckUse([]byte(title), false) != "":
-			x.problem(problem.BadRequest, refused+"it "+schema.ReasonNameDots)
+		case record.CheckUse([]byte(title), false) != "":
+			x.problem(problem.BadRequest, refused+"it "+record.ReasonNameDots)
 		case draft.Is(title):
 			x.problem(problem.BadRequest, refused+"it is a temporary segment of an import")
 		default:

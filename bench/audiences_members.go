@@ -14,7 +14,7 @@ import (
 	"headcount/bench/internal/report"
 	"headcount/bench/local"
 	"headcount/client"
-	"headcount/internal/population"
+	"headcount/internal/testenv/population"
 	"headcount/pglocal"
 )
 

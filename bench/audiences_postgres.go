@@ -17,7 +17,7 @@ import (
 	"headcount/bench/internal/report"
 	"headcount/bench/local"
 	"headcount/internal/audience"
-	"headcount/internal/population"
+	"headcount/internal/testenv/population"
 	"headcount/pglocal"
 	"headcount/pgsink"
 )

@@ -18,8 +18,8 @@ import (
 	"headcount/bench/internal/drive"
 	"headcount/bench/internal/peers"
 	"headcount/bench/internal/report"
-	"headcount/internal/population"
 	"headcount/internal/testenv"
+	"headcount/internal/testenv/population"
 )
 
 // benchProgram runs a command with two short turns. Unless that is grow, the program runs against itself. All must go

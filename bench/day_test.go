@@ -8,8 +8,8 @@ import (
 
 	"headcount/bench/internal/peers"
 	"headcount/bench/internal/report"
-	"headcount/internal/population"
 	"headcount/internal/testenv"
+	"headcount/internal/testenv/population"
 )
 
 // firstRenewals returns the share of the writers' writes that renewed a membership for the first time. Only these are sure

@@ -15,7 +15,7 @@ import (
 
 	"headcount/bench/internal/drive"
 	"headcount/client"
-	"headcount/internal/population"
+	"headcount/internal/testenv/population"
 	"headcount/tools"
 )
 

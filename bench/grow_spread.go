@@ -16,7 +16,7 @@ import (
 	"headcount/bench/internal/drive"
 	"headcount/bench/local"
 	"headcount/client"
-	"headcount/internal/population"
+	"headcount/internal/testenv/population"
 )
 
 const (

@@ -18,7 +18,7 @@ import (
 	"headcount/bench/internal/peers"
 	"headcount/bench/internal/report"
 	"headcount/bench/local"
-	"headcount/internal/population"
+	"headcount/internal/testenv/population"
 )
 
 const (

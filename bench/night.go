@@ -21,7 +21,7 @@ import (
 	"headcount/bench/internal/report"
 	"headcount/bench/local"
 	"headcount/client"
-	"headcount/internal/population"
+	"headcount/internal/testenv/population"
 	"headcount/tools"
 )
 

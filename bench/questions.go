@@ -15,7 +15,7 @@ import (
 	"headcount/bench/internal/drive"
 	"headcount/bench/internal/report"
 	"headcount/internal/audience"
-	"headcount/internal/population"
+	"headcount/internal/testenv/population"
 )
 
 const rankLimit = 20

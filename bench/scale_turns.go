@@ -15,7 +15,7 @@ import (
 
 	"headcount/bench/internal/drive"
 	"headcount/bench/internal/report"
-	"headcount/internal/population"
+	"headcount/internal/testenv/population"
 )
 
 const (

@@ -18,7 +18,7 @@ import (
 	"headcount/bench/internal/report"
 	"headcount/bench/local"
 	"headcount/internal/metric"
-	"headcount/internal/population"
+	"headcount/internal/testenv/population"
 )
 
 // The names of the two programs in tables.

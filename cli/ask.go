@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"headcount/client"
-	"headcount/internal/instant"
-	"headcount/internal/schema"
+	"headcount/internal/record"
+	"headcount/internal/timeparse"
 	"headcount/tools"
 )
 
@@ -85,16 +85,16 @@ func expiryOf(in, at string) (client.UnixSeconds, error) {
 	switch {
 	case in != "" && at != "":
 		return 0, wrongUsage("--expires-in and --expires-at: give one of them")
-	case in == schema.NeverText, at == schema.NeverText:
+	case in == record.NeverText, at == record.NeverText:
 		return client.Never, nil
 	case in != "":
-		seconds, ok := instant.ParseLength(in)
+		seconds, ok := timeparse.ParseLength(in)
 		if !ok {
 			return 0, wrongUsage("--expires-in %q is no length of time: write it like 30d or 1h30m, or never", in)
 		}
 		return client.At(time.Now()) + client.UnixSeconds(seconds), nil
 	case at != "":
-		seconds, err := instant.Parser{}.Expiry(at)
+		seconds, err := timeparse.Parser{}.Expiry(at)
 		if err != nil {
 			return 0, wrongUsage("--expires-at %v", err)
 		}

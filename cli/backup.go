@@ -16,8 +16,8 @@ import (
 	"headcount/client"
 	"headcount/fsm"
 	"headcount/internal/durable"
-	"headcount/internal/instant"
 	"headcount/internal/s3"
+	"headcount/internal/timeparse"
 	"headcount/node"
 )
 
@@ -92,7 +92,7 @@ func readBackup(ctx context.Context, path string, out io.Writer, use func(*backu
 	if err == nil {
 		birth := r.Document.Birth
 		fmt.Fprintf(out, "cluster %s (incarnation %s) at %s; shards: %d, bucket_width: %s\n",
-			r.Cluster, birth.Incarnation, r.At.Format(time.RFC3339), r.Document.ShardCount(), instant.FormatLength(birth.BucketSeconds))
+			r.Cluster, birth.Incarnation, r.At.Format(time.RFC3339), r.Document.ShardCount(), timeparse.FormatLength(birth.BucketSeconds))
 		err = use(r)
 	}
 	if err != nil && ctx.Err() != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headcount/config"
-	"headcount/internal/instant"
+	"headcount/internal/timeparse"
 	"headcount/secure"
 )
 
@@ -76,7 +76,7 @@ func issueCommand(use, short string, usual time.Duration, issue func(secure.Dir,
 		},
 	}
 	c.Flags().StringVar(&dir, "certs", config.Default().Security.Certs, "`directory` of the files")
-	c.Flags().StringVar(&length, "lifetime", instant.FormatLength(int64(usual/time.Second)), "`length` of time for which it is valid")
+	c.Flags().StringVar(&length, "lifetime", timeparse.FormatLength(int64(usual/time.Second)), "`length` of time for which it is valid")
 	return c
 }
 

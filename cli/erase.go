@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headcount/client"
-	"headcount/internal/schema"
+	"headcount/internal/record"
 	"headcount/tools"
 )
 
@@ -24,7 +24,7 @@ func suppression(text string) (time.Duration, error) {
 	switch text {
 	case "":
 		return 0, nil
-	case schema.NeverText:
+	case record.NeverText:
 		return client.Forever, nil
 	}
 	length, err := lengthOf("--suppress", text)

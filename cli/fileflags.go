@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"headcount/client"
-	"headcount/internal/instant"
-	"headcount/internal/schema"
+	"headcount/internal/record"
+	"headcount/internal/timeparse"
 	"headcount/tools"
 )
 
@@ -75,7 +75,7 @@ func (r *fileFlags) addCondition(text string) error {
 // source returns the options by which each file is read.
 func (r *fileFlags) source(from string, zone *time.Location) (*tools.File, error) {
 	s := &tools.File{Format: tools.Format(from), Escapes: tools.Escapes(r.escapes), Where: r.where, Sheet: r.sheet, OrderBy: r.orderBy, Notes: new(tools.Notes)}
-	s.Values = tools.Values{Instants: instant.Parser{Zone: zone}, Segment: r.segment, LowerCase: r.lowerCase, Verbatim: r.verbatim, Separators: r.separators}
+	s.Values = tools.Values{Instants: timeparse.Parser{Zone: zone}, Segment: r.segment, LowerCase: r.lowerCase, Verbatim: r.verbatim, Separators: r.separators}
 	if r.columns != "" {
 		if s.Columns = strings.Split(r.columns, ","); len(s.Columns) > 5 {
 			return nil, wrongUsage("--columns %q: name at most five, separated by commas: ID, segment, expiry, removal, lifetime", r.columns)
@@ -133,7 +133,7 @@ func (r *fileFlags) expiries(v *tools.Values) (err error) {
 	if v.Expiry, err = fromNow("--expires-in", r.expiresIn); err != nil {
 		return err
 	}
-	if r.capExpiry == schema.NeverText {
+	if r.capExpiry == record.NeverText {
 		return wrongUsage("--cap-expiry never would shorten nothing: leave it out, or write it like 365d")
 	}
 	if v.ExpiryMax, err = fromNow("--cap-expiry", r.capExpiry); err != nil {
@@ -153,9 +153,9 @@ func (r *fileFlags) expiries(v *tools.Values) (err error) {
 	switch r.dateOrder {
 	case "":
 	case "dmy":
-		v.Instants.Order = instant.DayFirst
+		v.Instants.Order = timeparse.DayFirst
 	case "mdy":
-		v.Instants.Order = instant.MonthFirst
+		v.Instants.Order = timeparse.MonthFirst
 	default:
 		return wrongUsage("--date-order %q: say dmy or mdy", r.dateOrder)
 	}
@@ -167,10 +167,10 @@ func fromNow(flag, lifetime string) (client.UnixSeconds, error) {
 	switch lifetime {
 	case "":
 		return 0, nil
-	case schema.NeverText:
+	case record.NeverText:
 		return client.Never, nil
 	}
-	seconds, ok := instant.ParseLength(lifetime)
+	seconds, ok := timeparse.ParseLength(lifetime)
 	if !ok {
 		return 0, wrongUsage("%s %q: write it like 30d, 12h or 1h30m", flag, lifetime)
 	}

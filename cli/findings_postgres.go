@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"headcount/internal/finding"
-	"headcount/internal/pglayout"
+	"headcount/internal/pg/pglayout"
 	"headcount/node"
 	"headcount/pgsink"
 )

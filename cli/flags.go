@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headcount/config"
-	"headcount/internal/instant"
+	"headcount/internal/timeparse"
 	"headcount/tools"
 )
 
@@ -26,7 +26,7 @@ func credentialFlags(c *cobra.Command, as *tools.Credentials) {
 
 // lengthOf reads the value of a flag that is a length of time.
 func lengthOf(flag, text string) (time.Duration, error) {
-	seconds, ok := instant.ParseLength(text)
+	seconds, ok := timeparse.ParseLength(text)
 	if !ok || seconds > int64(math.MaxInt64/time.Second) {
 		return 0, wrongUsage("%s %q: write a length of time like 90d", flag, text)
 	}

@@ -17,7 +17,7 @@ import (
 
 	"headcount/client"
 	"headcount/config"
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
 // drawn is a record with the keys of the API. Its values are JSON.
@@ -42,18 +42,18 @@ func drawRecords(random *rand.Rand, n int) (records []drawn) {
 	at := func(days int) time.Time { return time.Now().AddDate(0, 0, days).Truncate(time.Hour) }
 	for i := range n {
 		r := drawn{values: map[string]string{}}
-		r.values[schema.KeyID] = name(fmt.Sprint("u", i), fmt.Sprint("<ü>", i), fmt.Sprint("u", i-random.IntN(4)))
+		r.values[record.KeyID] = name(fmt.Sprint("u", i), fmt.Sprint("<ü>", i), fmt.Sprint("u", i-random.IntN(4)))
 		if random.IntN(3) > 0 {
-			r.values[schema.KeySegment] = title()
+			r.values[record.KeySegment] = title()
 		} else {
 			titles := make([]string, random.IntN(4))
 			if random.IntN(25) == 0 {
-				titles = slices.Repeat([]string{`"a"`}, schema.SegmentsMax+random.IntN(2))
+				titles = slices.Repeat([]string{`"a"`}, record.SegmentsMax+random.IntN(2))
 			}
 			for j := range min(len(titles), 3) {
 				titles[j] = title()
 			}
-			r.values[schema.KeySegments] = "[" + strings.Join(titles, ",") + "]"
+			r.values[record.KeySegments] = "[" + strings.Join(titles, ",") + "]"
 		}
 		soon := at(20 + 20*random.IntN(15))
 		expiry := pick(fmt.Sprint(soon.Unix()), fmt.Sprint(soon.Unix(), ".25"), fmt.Sprint(float64(soon.Unix())), quote(soon.Format(time.RFC3339)),
@@ -62,22 +62,22 @@ func drawRecords(random *rand.Rand, n int) (records []drawn) {
 		lifetime := pick("7200", `"90d"`, `"400d"`, `"30d12h"`, "1.728E5", "432000.5", pick("0", "-5", `"1y"`, `"0s"`, "true"))
 		switch random.IntN(12) {
 		case 0, 1, 2, 3, 4:
-			r.values[schema.KeyExpiry] = expiry
+			r.values[record.KeyExpiry] = expiry
 		case 5, 6, 7:
-			r.values[schema.KeyLifetime] = lifetime
+			r.values[record.KeyLifetime] = lifetime
 		case 8:
-			r.values[schema.KeyRemove] = "true"
+			r.values[record.KeyRemove] = "true"
 		case 9:
-			r.values[schema.KeyLifetime], r.far = `"401d"`, true
+			r.values[record.KeyLifetime], r.far = `"401d"`, true
 		case 10:
-			r.values[schema.KeyExpiry], r.far = fmt.Sprint(at(402).Unix()), true
+			r.values[record.KeyExpiry], r.far = fmt.Sprint(at(402).Unix()), true
 		}
 		if len(r.values) == 3 && random.IntN(3) == 0 { // a shipper's key, which is also a usual name of a column
 			r.values[pick("email", "user", "expires", "id")] = `"other"`
 		}
 		r.keys = slices.Sorted(maps.Keys(r.values))
 		if random.IntN(30) == 0 {
-			r.keys = append(r.keys, schema.KeyID)
+			r.keys = append(r.keys, record.KeyID)
 		}
 		random.Shuffle(len(r.keys), func(a, b int) { r.keys[a], r.keys[b] = r.keys[b], r.keys[a] })
 		records = append(records, r)
@@ -95,12 +95,12 @@ func (r drawn) json() string {
 
 // row returns the cells of a record. ok is false if a CSV cannot say the same.
 func (r drawn) row() (cells []string, ok bool) {
-	for _, key := range []string{schema.KeyID, schema.KeySegment, schema.KeyExpiry, schema.KeyLifetime, schema.KeyRemove} {
+	for _, key := range []string{record.KeyID, record.KeySegment, record.KeyExpiry, record.KeyLifetime, record.KeyRemove} {
 		var cell string
-		if key == schema.KeySegment && r.values[key] != "" {
+		if key == record.KeySegment && r.values[key] != "" {
 			cell = "[" + r.values[key] + "]"
-		} else if key == schema.KeySegment {
-			cell = r.values[schema.KeySegments]
+		} else if key == record.KeySegment {
+			cell = r.values[record.KeySegments]
 		} else if json.Unmarshal([]byte(r.values[key]), &cell) != nil {
 			cell = r.values[key]
 		}
@@ -122,7 +122,7 @@ func (n emptyNode) takeExpiries(t *testing.T, records []drawn) map[[2]string]cli
 	var ids []string
 	for _, r := range records {
 		var id string
-		if json.Unmarshal([]byte(r.values[schema.KeyID]), &id) == nil && schema.CheckName([]byte(id)) == "" {
+		if json.Unmarshal([]byte(r.values[record.KeyID]), &id) == nil && record.CheckName([]byte(id)) == "" {
 			ids = append(ids, id)
 		}
 	}
@@ -229,7 +229,7 @@ func TestImportReadsRecordsAsTheAPIDoes(t *testing.T) {
 		}
 		for i, r := range c.records {
 			byAPI, byImport, byDryRun := slices.Contains(api.refused, i), slices.Contains(imported.refused, i), slices.Contains(dry, i)
-			nothingToPost := r.far && r.values[schema.KeySegments] == "[]"
+			nothingToPost := r.far && r.values[record.KeySegments] == "[]"
 			if byImport != byAPI && !nothingToPost || byDryRun != byImport && !(r.far && byImport) {
 				t.Errorf("%q: %.300s is refused by the API: %v, the import: %v, the dry run: %v", c.args, r.json(), byAPI, byImport, byDryRun)
 			}
@@ -248,7 +248,7 @@ func TestImportReadsRecordsAsTheAPIDoes(t *testing.T) {
 }
 
 func TestADryRunKnowsTheLongestLifetime(t *testing.T) {
-	if got := config.Default().Write.LifetimeMax; got != schema.DefaultLifetimeMax {
+	if got := config.Default().Write.LifetimeMax; got != record.DefaultLifetimeMax {
 		t.Errorf("the default of write.lifetime_max is %s", got)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"headcount/secure"
 )
 
-// internal/manual runs a cluster from what init writes.
+// internal/testenv/manual runs a cluster from what init writes.
 func TestInitWritesAllOrNothing(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const good = "init site n1=a:8000 n2=[::1]:8000 --memory 1GiB --backup-to /b"

@@ -9,7 +9,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/config"
-	"headcount/internal/pgurl"
+	"headcount/internal/pg/pgurl"
 	"headcount/node"
 	"headcount/pgsink"
 	"headcount/raftgroup"

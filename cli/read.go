@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headcount/client"
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
 func getCommand() *cobra.Command {
@@ -87,7 +87,7 @@ func readIDs(from io.Reader) (ids []string, _ error) {
 
 func showExpiry(expiry client.UnixSeconds) string {
 	if expiry == client.Never {
-		return schema.NeverText
+		return record.NeverText
 	}
 	return showTime(expiry)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headcount/client"
-	"headcount/internal/instant"
+	"headcount/internal/timeparse"
 )
 
 // audienceTimeout is longer than a node lets an audience wait and run, so that the node says what went wrong.
@@ -82,11 +82,11 @@ func instantFlag(c *cobra.Command, name, usage string, d direction, set func(cli
 		if text == "" {
 			return nil
 		}
-		if seconds, ok := instant.ParseLength(text); ok && strings.ContainsAny(text, "dhms") {
+		if seconds, ok := timeparse.ParseLength(text); ok && strings.ContainsAny(text, "dhms") {
 			set(client.At(time.Now()) + client.UnixSeconds(int64(d)*seconds))
 			return nil
 		}
-		at, err := instant.Parser{}.Parse(text)
+		at, err := timeparse.Parser{}.Parse(text)
 		set(client.At(at))
 		return err
 	})

@@ -11,7 +11,7 @@ import (
 
 	"headcount/api"
 	"headcount/internal/finding"
-	"headcount/internal/webhook"
+	"headcount/internal/pg/webhook"
 	"headcount/node"
 	"headcount/pgsink"
 )

@@ -20,8 +20,8 @@ import (
 	"headcount/api"
 	"headcount/cluster"
 	"headcount/config"
+	"headcount/internal/pg/webhook"
 	"headcount/internal/wait"
-	"headcount/internal/webhook"
 	"headcount/node"
 	"headcount/secure"
 )

@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"headcount/internal/seldom"
+	"headcount/internal/ratelog"
 
 	"github.com/hashicorp/memberlist"
 )
@@ -101,7 +101,7 @@ func (g *Gossip) start() (err error) {
 	m.Delegate = metadata(meta)
 	nodes := &aliveNodes{alive: make(map[string]bool)}
 	m.Events = nodes
-	m.Logger = log.New(gossipLog{c.Logger, seldom.New(c.Logger)}, "", 0)
+	m.Logger = log.New(gossipLog{c.Logger, ratelog.New(c.Logger)}, "", 0)
 	list, err := memberlist.Create(m)
 	if err != nil {
 		return fmt.Errorf("starting gossip on %s: %w", c.Bind, err)
@@ -200,7 +200,7 @@ func (metadata) MergeRemoteState(_ []byte, _ bool) {}
 // debugging the network.
 type gossipLog struct {
 	logger   *slog.Logger
-	refusals *seldom.Logger
+	refusals *ratelog.Logger
 }
 
 func (w gossipLog) Write(p []byte) (int, error) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"headcount/config"
-	"headcount/internal/instant"
+	"headcount/internal/timeparse"
 )
 
 // Settings are the limits and schedules that all nodes must agree on. Each has an entry in [Settings.table].
@@ -218,7 +218,7 @@ func size(at *uint64, file *int64) entry {
 }
 
 func seconds[S int64 | uint64](at *S, file *time.Duration) entry {
-	return field(at, file, func(d time.Duration) S { return S(d / time.Second) }, instant.FormatLength(int64(*at)))
+	return field(at, file, func(d time.Duration) S { return S(d / time.Second) }, timeparse.FormatLength(int64(*at)))
 }
 
 func text(at, file *string) entry { return field(at, file, func(s string) string { return s }, *at) }

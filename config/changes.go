@@ -13,7 +13,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
 // webhooksMax bounds the readers that share a node's connections to the feed.
@@ -142,7 +142,7 @@ func parseTitles(titles []string) ([]string, error) {
 		return nil, errors.New("is empty: leave it out for all watched segments")
 	}
 	for _, title := range titles {
-		if reason := schema.CheckName([]byte(title)); reason != "" {
+		if reason := record.CheckName([]byte(title)); reason != "" {
 			return nil, fmt.Errorf("%q %s", shown(title), reason)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"headcount/config"
-	"headcount/internal/corpus"
 	"headcount/internal/testenv"
+	"headcount/internal/testenv/corpus"
 )
 
 func schedule(t testing.TB, expr, timeZone string) config.Schedule {

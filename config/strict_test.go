@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"headcount/config"
-	"headcount/internal/corpus"
+	"headcount/internal/testenv/corpus"
 )
 
 // Each case is a file of one node in lines 1 to 5, and what follows from line 6

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
 // titlesMax keeps a set small, because it is in the cluster's document.
@@ -38,7 +38,7 @@ func parseTitleSet(list []string) (Titles, error) {
 	}
 	var lines strings.Builder
 	for _, title := range slices.Compact(slices.Sorted(slices.Values(list))) {
-		if reason := schema.CheckName([]byte(title)); reason != "" {
+		if reason := record.CheckName([]byte(title)); reason != "" {
 			return "", fmt.Errorf("has the title %.40q, which %s", title, reason)
 		}
 		lines.WriteString(title + "\n")

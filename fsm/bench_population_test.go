@@ -14,7 +14,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/audience"
-	"headcount/internal/population"
+	"headcount/internal/testenv/population"
 )
 
 var populationScale = flag.Float64("scale", 1, "of the populations of BenchmarkPopulation")

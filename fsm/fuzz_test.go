@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"headcount/fsm"
-	"headcount/internal/corpus"
+	"headcount/internal/testenv/corpus"
 )
 
 // What a peer sends is refused, or it is a batch that can be applied, logged and

@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"headcount/fsm/internal/table"
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
 // A permanent membership is one of the highest bucket, which no clock and no tick reaches: see endedBucket. Whatever
@@ -17,7 +17,7 @@ const neverBucket = table.Never
 // The expiries of a permanent membership or suppression.
 const (
 	// Never is that of an [OpPut], an [OpSuppress] and a [Membership].
-	Never = schema.Never
+	Never = record.Never
 
 	// NeverLoaded is that of a load. Older logs may have loads with any instant that PostgreSQL can store,
 	// and these must be out of range on replay as they were at first.

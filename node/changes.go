@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"headcount/cluster"
-	"headcount/internal/feed"
-	"headcount/internal/pglayout"
-	"headcount/internal/pgurl"
+	"headcount/internal/pg/feed"
+	"headcount/internal/pg/pglayout"
+	"headcount/internal/pg/pgurl"
 	"headcount/node/internal/life"
 	"headcount/node/internal/peers"
 )
@@ -56,7 +56,7 @@ func (n *Node) mayChangeWatches(ctx context.Context) error {
 	if err := n.peers.InForce(peers.VersionFeed); err != nil {
 		return err
 	}
-	if err := n.members.Sync(ctx); err != nil {
+	if err := n.topology.Sync(ctx); err != nil {
 		return &NotApplied{Reason: "this node cannot learn which segments are watched: " + err.Error(), RetryAfter: time.Second}
 	}
 	return nil
@@ -73,7 +73,7 @@ func (n *Node) beginWatch(ctx context.Context, title string) error {
 	case !n.clock.IsCertain():
 		return &NotApplied{Reason: "the segment is not watched, because the cluster's time is in doubt: see headcount status", RetryAfter: time.Second}
 	}
-	return n.members.Propose(ctx, cluster.Command{Watch: &cluster.Watch{Title: title, Since: n.clock.Now()}})
+	return n.topology.Propose(ctx, cluster.Command{Watch: &cluster.Watch{Title: title, Since: n.clock.Now()}})
 }
 
 // Unwatch ends the feed of a segment, if it has one. It does not need PostgreSQL. The error is a *NotApplied or an *Unknown.
@@ -87,7 +87,7 @@ func (n *Node) Unwatch(title string) error {
 	if f != nil {
 		f.AwaitCopy(ctx)
 	}
-	if err := n.members.Propose(n.ctx, cluster.Command{Watch: &cluster.Watch{Title: title}}); err != nil || f == nil {
+	if err := n.topology.Propose(n.ctx, cluster.Command{Watch: &cluster.Watch{Title: title}}); err != nil || f == nil {
 		return err
 	}
 	if err := f.Align(ctx); err != nil {
@@ -102,7 +102,7 @@ func (n *Node) Watches(r Read) ([]feed.Watch, error) {
 		return nil, err
 	}
 	if r.Linearizable {
-		if err := n.members.Sync(n.ctx); err != nil {
+		if err := n.topology.Sync(n.ctx); err != nil {
 			return nil, &Behind{Reason: "this node cannot learn which segments are watched: " + err.Error()}
 		}
 	}
@@ -172,10 +172,10 @@ func (c feedCluster) Facts() feed.Facts {
 
 func (c feedCluster) Advance(ctx context.Context, by time.Duration) error {
 	ahead := c.n.document.Newest().Copy.FeedAhead + int64(by/time.Second) + 1
-	return c.n.members.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{FeedAhead: ahead}})
+	return c.n.topology.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{FeedAhead: ahead}})
 }
 
-func (c feedCluster) Sync(ctx context.Context) error { return c.n.members.Sync(ctx) }
+func (c feedCluster) Sync(ctx context.Context) error { return c.n.topology.Sync(ctx) }
 
 func (c feedCluster) Oldest(ctx context.Context, p pglayout.Progress) (int64, error) {
 	return c.n.reader.OldestUncopied(ctx, p)

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"headcount/internal/compare"
-	"headcount/internal/pgurl"
+	"headcount/internal/pg/compare"
+	"headcount/internal/pg/pgurl"
 	"headcount/internal/wait"
 	"headcount/node/internal/groups"
 	"headcount/node/internal/replica"

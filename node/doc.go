@@ -17,7 +17,7 @@
 //	peers       the other nodes: addresses, reports, versions
 //	groups      opening the node's Raft groups, and healing damaged ones
 //	handover    measuring this node, and taking leaderships and clients off it while it is unfit
-//	members     changes to the document: creating the cluster, joins, leaves, settings, moves
+//	topology    changes to the document: creating the cluster, joins, leaves, settings, moves
 //	replica     one shard's copy, and what its leader does
 //	shards      a replica or a mirror of every shard, and the routing of users to them
 //	read        all reads and backups, with a file for each question

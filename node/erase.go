@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"headcount/fsm"
-	"headcount/internal/roster"
+	"headcount/internal/pg/memberlists"
 	"headcount/node/internal/write"
 )
 
@@ -49,6 +49,6 @@ func (n *Node) maySuppress() error {
 }
 
 // Remains says what PostgreSQL has of some users, once it has the writes that a read asks for. It does not wait for the copy.
-func (n *Node) Remains(ctx context.Context, r Read, ids [][]byte) (roster.Remains, error) {
+func (n *Node) Remains(ctx context.Context, r Read, ids [][]byte) (memberlists.Remains, error) {
 	return n.reader.Remains(ctx, r, ids)
 }

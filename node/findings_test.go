@@ -112,10 +112,10 @@ func TestARecordDoesNotOvertakeItsResync(t *testing.T) {
 	n := startPlaced(t, 1, 1).nodes["n1"]
 	record := func(round uint64) error {
 		needed := finding.New(finding.ResyncNeeded, "set back").At(int64(round + 1))
-		return n.members.Record(t.Context(), finding.Change{Keep: &needed}, finding.Evidence{Resynced: round})
+		return n.topology.Record(t.Context(), finding.Change{Keep: &needed}, finding.Evidence{Resynced: round})
 	}
 	end := func(ctx context.Context, round uint64) error {
-		return n.members.Apply(ctx, cluster.Command{Resynced: &cluster.Resync{Indexes: []uint64{round + 1}}})
+		return n.topology.Apply(ctx, cluster.Command{Resynced: &cluster.Resync{Indexes: []uint64{round + 1}}})
 	}
 	givenUp, giveUp := context.WithCancel(t.Context())
 	giveUp()

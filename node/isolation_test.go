@@ -126,7 +126,7 @@ func TestTheChildOfAShardThatIsDownRefusesWritesAtOnce(t *testing.T) {
 	eventually(t, "the document has a split", func() bool {
 		split := &cluster.Split{Parent: 0, Child: 2}
 		for _, command := range []cluster.Command{{Split: split}, {Prepared: split}} { // as if the parent had gone down in between
-			_ = n.members.Propose(t.Context(), command) // the cluster group may be electing
+			_ = n.topology.Propose(t.Context(), command) // the cluster group may be electing
 		}
 		return len(n.shards.Core().Shards) == 3
 	}, func() any { return n.document.Newest().Shards })
@@ -187,13 +187,13 @@ func splitAheadOf(t *testing.T, n, late *Node) (follow func()) {
 	t.Cleanup(follow)
 	var err error
 	eventually(t, "the split begins", func() bool { // a repetition is refused, so only the document tells
-		err = n.members.Propose(t.Context(), cluster.Command{Split: split})
+		err = n.topology.Propose(t.Context(), cluster.Command{Split: split})
 		s := n.document.Newest()
 		return s.Preparing != nil || len(s.Shards) > 1
 	}, func() any { return err })
 	// The late node stops at the first change of the document. If that is another one, it never prepares, and the leader
 	// would wait for it. A refusal says that the leader was sooner.
-	if err := n.members.Propose(t.Context(), cluster.Command{Prepared: split}); err != nil && !errors.As(err, new(*Refused)) {
+	if err := n.topology.Propose(t.Context(), cluster.Command{Prepared: split}); err != nil && !errors.As(err, new(*Refused)) {
 		t.Fatal(err)
 	}
 	eventually(t, "the parent has split", func() bool { return parent.Machine.Shape().HasChild(1) }, func() any { return parent.Machine.Index() })
@@ -230,7 +230,7 @@ func TestAStuckReplacementCostsItsTwoTitles(t *testing.T) {
 	n := c.nodes[c.nodes["n1"].document.Newest().Shards[1].Voters[0]]
 	stopped := c.stopShard()
 	eventually(t, "one shard has the replacement", func() bool {
-		_ = n.members.Propose(t.Context(), cluster.Command{BeginReplacement: &cluster.Replacement{Title: "list", With: "new", Number: n.document.Newest().Revision + 1}})
+		_ = n.topology.Propose(t.Context(), cluster.Command{BeginReplacement: &cluster.Replacement{Title: "list", With: "new", Number: n.document.Newest().Revision + 1}})
 		_, err := n.reader.UnsortedCounts()
 		return err != nil
 	}, func() any { return n.document.Newest() })

@@ -197,7 +197,7 @@ func (n *Node) replaceSegment(ctx context.Context, r cluster.Replacement) error 
 			return &NotFound{Reason: fmt.Sprintf("there is no segment %q, or nobody is in it: nothing was replaced", r.With)}
 		}
 		r.Number = state.Revision + 1
-		err := n.members.BeginReplacement(ctx, r)
+		err := n.topology.BeginReplacement(ctx, r)
 		var refusal *Refused
 		if !errors.As(err, &refusal) {
 			if err != nil {
@@ -267,5 +267,5 @@ func (n *Node) carryOut(ctx context.Context, r cluster.Replacement) error {
 		return err
 	}
 	failpoint.Reach(failpoint.ReplacementWritten, groups.ClusterName)
-	return n.members.Apply(ctx, cluster.Command{EndReplacement: r.Number})
+	return n.topology.Apply(ctx, cluster.Command{EndReplacement: r.Number})
 }

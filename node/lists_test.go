@@ -124,7 +124,7 @@ func TestReplacementIsFinishedByNextLeader(t *testing.T) {
 	var err error
 	eventually(t, "the replacement is in the document", func() bool { // which changes as nodes become members
 		begin.Number = n.document.Applied().Revision + 1
-		err = n.members.Apply(t.Context(), cluster.Command{BeginReplacement: &begin})
+		err = n.topology.Apply(t.Context(), cluster.Command{BeginReplacement: &begin})
 		return err == nil
 	}, func() any { return err })
 	c.stop(leader)

@@ -5,7 +5,7 @@ import (
 	"headcount/node/internal/peers"
 )
 
-// local is the node as packages peers and members see it. It keeps these methods out of the API of Node.
+// local is the node as packages peers and topology see it. It keeps these methods out of the API of Node.
 type local struct{ *Node }
 
 // Heard implements [peers.Local].
@@ -26,11 +26,11 @@ func (n local) Commits() map[string]uint64 {
 // Report implements [peers.Local].
 func (n local) Report() peers.Report { return n.report() }
 
-// Load implements [members.Shards].
+// Load implements [topology.Shards].
 func (n local) Load() (cluster.Load, bool) { return n.capacity.Load() }
 
-// Room implements [members.Shards].
+// Room implements [topology.Shards].
 func (n local) Room() cluster.Room { return n.capacity.Room(n.shards.Core()) }
 
-// UsesVersion3 implements [members.Shards].
+// UsesVersion3 implements [topology.Shards].
 func (n local) UsesVersion3() bool { return n.usesVersion3() }

@@ -9,7 +9,7 @@ func (n *Node) Join(id, address string) error {
 	if _, err := n.shards.Born(); err != nil {
 		return err
 	}
-	return n.members.Join(n.ctx, id, address)
+	return n.topology.Join(n.ctx, id, address)
 }
 
 // Leave removes a node: its leaderships move, then it is taken out of every group.
@@ -19,7 +19,7 @@ func (n *Node) Leave(id string) error {
 	if _, err := n.shards.Born(); err != nil {
 		return err
 	}
-	return n.members.Leave(n.ctx, id)
+	return n.topology.Leave(n.ctx, id)
 }
 
 // SetDrained marks a node as drained, or removes the mark. A drained node keeps its replicas and its votes, but leads only
@@ -29,7 +29,7 @@ func (n *Node) SetDrained(id string, drained bool) error {
 	if _, err := n.shards.Born(); err != nil {
 		return err
 	}
-	return n.members.SetDrained(n.ctx, id, drained)
+	return n.topology.SetDrained(n.ctx, id, drained)
 }
 
 // Knows reports whether a node is in the cluster, as far as this one knows.
@@ -42,7 +42,7 @@ func (n *Node) checkMajority(ctx context.Context) error {
 	if _, err := n.shards.Born(); err != nil {
 		return err
 	}
-	return n.members.CheckMajority(ctx)
+	return n.topology.CheckMajority(ctx)
 }
 
 func (n *Node) awaitRouting(ctx context.Context) error { return n.shards.AwaitRouting(ctx) }

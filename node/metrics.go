@@ -7,7 +7,7 @@ import (
 
 	"github.com/VictoriaMetrics/metrics"
 
-	"headcount/internal/fields"
+	"headcount/internal/wire"
 	"headcount/node/internal/health"
 	"headcount/node/internal/peers"
 )
@@ -15,8 +15,8 @@ import (
 // WriteMetrics appends this node's metrics in the Prometheus text format.
 func (n *Node) WriteMetrics(w io.Writer) {
 	ready, _ := n.Ready()
-	metrics.WriteGaugeUint64(w, "headcount_ready", fields.Flag(ready))
-	metrics.WriteGaugeUint64(w, "headcount_full_strength", fields.Flag(len(n.Weaknesses()) == 0))
+	metrics.WriteGaugeUint64(w, "headcount_ready", wire.Flag(ready))
+	metrics.WriteGaugeUint64(w, "headcount_full_strength", wire.Flag(len(n.Weaknesses()) == 0))
 	metrics.WriteCounterUint64(w, "headcount_diverged_total", uint64(n.diverged.Load()))
 	metrics.WriteGaugeUint64(w, "headcount_peer_detours", uint64(len(n.peers.Transport.Detours())))
 	metrics.WriteCounterUint64(w, "headcount_members_withheld_total", n.reader.Withheld.Load())
@@ -50,7 +50,7 @@ func (n *Node) WriteMetrics(w io.Writer) {
 		labels := fmt.Sprintf(`shard="%d"`, i)
 		shard.Writes.Sizes.Write(w, "headcount_shard_batch_records", labels)
 		metrics.WriteGaugeUint64(w, "headcount_shard_queue_bytes{"+labels+"}", uint64(shard.Writes.QueuedBytes()))
-		metrics.WriteGaugeUint64(w, "headcount_shard_moving{"+labels+"}", fields.Flag(c.Placed[i].IsMoving() || c.Placed[i].New || c.Document.IsPreparing(i)))
+		metrics.WriteGaugeUint64(w, "headcount_shard_moving{"+labels+"}", wire.Flag(c.Placed[i].IsMoving() || c.Placed[i].New || c.Document.IsPreparing(i)))
 		metrics.WriteGaugeFloat64(w, "headcount_shard_age_seconds{"+labels+"}", shard.Age().Seconds())
 		r := shard.Whole()
 		if r == nil {
@@ -62,7 +62,7 @@ func (n *Node) WriteMetrics(w io.Writer) {
 			name  string
 			value uint64
 		}{
-			{"leader", fields.Flag(r.Group.IsLeader())},
+			{"leader", wire.Flag(r.Group.IsLeader())},
 			{"index", s.Index},
 			{"memberships", uint64(s.Memberships)},
 			{"segments", uint64(s.Segments)},

@@ -12,8 +12,8 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/finding"
-	"headcount/internal/pglayout"
-	"headcount/internal/roster"
+	"headcount/internal/pg/memberlists"
+	"headcount/internal/pg/pglayout"
 	"headcount/node/internal/audiences"
 	"headcount/node/internal/capacity"
 	"headcount/node/internal/checks"
@@ -24,13 +24,13 @@ import (
 	"headcount/node/internal/handover"
 	"headcount/node/internal/health"
 	"headcount/node/internal/life"
-	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/read"
 	"headcount/node/internal/replica"
 	"headcount/node/internal/resync"
 	"headcount/node/internal/shards"
 	"headcount/node/internal/throttle"
+	"headcount/node/internal/topology"
 	"headcount/node/internal/uploads"
 	"headcount/raftgroup"
 )
@@ -42,24 +42,24 @@ type Node struct {
 	started time.Time
 
 	// Its parts, none of which knows the Node. Each may use those above it.
-	life      life.Cycle
-	clock     *clock.Clock
-	dir       *datadir.Dir
-	document  *document.Keeper
-	peers     *peers.Peers
-	groups    *groups.Groups
-	handover  *handover.Keeper
-	members   *members.Members
-	shards    *shards.Set
-	roster    *roster.Database // nil: there is no PostgreSQL
-	reader    *read.Reader
-	audiences *audiences.Keeper
-	capacity  *capacity.Guard
-	resyncs   *resync.Runner
-	checks    *checks.Checker
-	health    *health.Monitor
-	throttle  *throttle.Throttle
-	uploads   *uploads.Keeper
+	life        life.Cycle
+	clock       *clock.Clock
+	dir         *datadir.Dir
+	document    *document.Keeper
+	peers       *peers.Peers
+	groups      *groups.Groups
+	handover    *handover.Keeper
+	topology    *topology.Topology
+	shards      *shards.Set
+	memberLists *memberlists.Database // nil: there is no PostgreSQL
+	reader      *read.Reader
+	audiences   *audiences.Keeper
+	capacity    *capacity.Guard
+	resyncs     *resync.Runner
+	checks      *checks.Checker
+	health      *health.Monitor
+	throttle    *throttle.Throttle
+	uploads     *uploads.Keeper
 
 	feedReaders atomic.Int64
 	schedule    atomic.Pointer[Schedule]
@@ -104,7 +104,7 @@ func (n *Node) assemble() (err error) {
 		Dir:    n.dir, Document: n.document, Life: &n.life, Clock: n.clock, Local: local{n}, Fatal: o.Fatal, Logger: o.Logger,
 	})
 	if o.MembersURL != "" {
-		if n.roster, err = roster.Open(o.MembersURL, o.Connections, func() string { return pglayout.Guard(n.document.Newest().Owners()) }); err != nil {
+		if n.memberLists, err = memberlists.Open(o.MembersURL, o.Connections, func() string { return pglayout.Guard(n.document.Newest().Owners()) }); err != nil {
 			return err
 		}
 	}
@@ -119,15 +119,15 @@ func (n *Node) assemble() (err error) {
 		Self: o.Self.ID, PostgresError: n.postgresError, IsBackingUp: func() bool { return n.reader.IsBackingUp() },
 		Dir: n.dir, Document: n.document, Peers: n.peers, Groups: n.groups, Logger: o.Logger,
 	})
-	first := members.First{Shards: o.Shards, Replicas: o.Replicas, BucketSeconds: o.BucketSeconds, Settings: o.Settings}
-	n.members = members.New(members.Options{
+	first := topology.First{Shards: o.Shards, Replicas: o.Replicas, BucketSeconds: o.BucketSeconds, Settings: o.Settings}
+	n.topology = topology.New(topology.Options{
 		Self: o.Self, Zone: o.Zone, Founders: o.Founders, First: first, JoinAt: o.Join, VotersMax: o.VotersMax, Gossip: o.Gossip,
 		Dir: n.dir, Document: n.document, Life: &n.life, Clock: n.clock, Peers: n.peers, Groups: n.groups, Shards: local{n},
 		Fatal: o.Fatal, Logger: o.Logger,
 	})
 	replicas := &replica.Env{
 		Self: o.Self.ID, Raft: o.Raft, OutboxMemoryBytes: o.OutboxMemoryBytes, Schedule: n.currentSchedule,
-		Dir: n.dir, Document: n.document, Clock: n.clock, Peers: n.peers, Groups: n.groups, Cluster: n.members,
+		Dir: n.dir, Document: n.document, Clock: n.clock, Peers: n.peers, Groups: n.groups, Cluster: n.topology,
 		Fatal: o.Fatal, Logger: o.Logger,
 	}
 	n.shards = shards.New(n.ctx, shards.Env{
@@ -135,30 +135,30 @@ func (n *Node) assemble() (err error) {
 	})
 	n.reader = read.New(n.ctx, read.Env{
 		Self: o.Self.ID, Cluster: o.Cluster, Started: n.started, Clock: n.clock, Document: n.document, Peers: n.peers, Groups: n.groups, Shards: n.shards,
-		Roster: n.roster,
+		MemberLists: n.memberLists,
 	})
-	n.audiences = audiences.New(n.reader, n.members, o.Logger)
+	n.audiences = audiences.New(n.reader, n.topology, o.Logger)
 	n.capacity = &capacity.Guard{Env: capacity.Env{
 		Self: o.Self.ID, Zone: o.Zone, Limit: o.MemoryLimit, QueueBytesMax: o.QueueBytesMax, OutboxMemoryBytes: o.OutboxMemoryBytes,
 		BudgetChanged: o.MemoryBudgetChanged, IsLow: func() bool { return finding.Has(n.health.Reported(n.document.Newest()), finding.MemoryLow) },
-		Clock: n.clock, Document: n.document, Peers: n.peers, Members: n.members, Shards: n.shards, Logger: o.Logger,
+		Clock: n.clock, Document: n.document, Peers: n.peers, Topology: n.topology, Shards: n.shards, Logger: o.Logger,
 	}}
 	n.resyncs = &resync.Runner{Env: resync.Env{
 		Database: o.Database, QueueBytesMax: o.QueueBytesMax, WriteEverywhere: n.writeEverywhere, Spend: n.spend, ExplainStall: n.explainStall,
-		Clock: n.clock, Document: n.document, Peers: n.peers, Members: n.members, Shards: n.shards, Reader: n.reader, Capacity: n.capacity, Logger: o.Logger,
+		Clock: n.clock, Document: n.document, Peers: n.peers, Topology: n.topology, Shards: n.shards, Reader: n.reader, Capacity: n.capacity, Logger: o.Logger,
 	}}
 	n.checks = &checks.Checker{
-		Every: o.CheckEvery, Database: n.roster,
-		Clock: n.clock, Document: n.document, Members: n.members, Reader: n.reader, Resyncs: n.resyncs, Logger: o.Logger,
+		Every: o.CheckEvery, Database: n.memberLists,
+		Clock: n.clock, Document: n.document, Topology: n.topology, Reader: n.reader, Resyncs: n.resyncs, Logger: o.Logger,
 	}
 	n.resyncs.FindIncomplete = n.checks.FindIncomplete
 	n.health = &health.Monitor{Env: health.Env{
 		Self: o.Self.ID, Started: n.started, Life: &n.life, Clock: n.clock, Dir: n.dir, Document: n.document, Peers: n.peers, Groups: n.groups,
-		Members: n.members, Shards: n.shards, Capacity: n.capacity, Resyncs: n.resyncs, Checks: n.checks, Handover: n.handover, Logger: o.Logger,
+		Topology: n.topology, Shards: n.shards, Capacity: n.capacity, Resyncs: n.resyncs, Checks: n.checks, Handover: n.handover, Logger: o.Logger,
 	}}
 	n.throttle = &throttle.Throttle{LagMax: n.lagMax, Progress: n.copyProgress}
 	n.uploads = &uploads.Keeper{
-		Clock: n.clock, Document: n.document, Members: n.members, Shards: n.shards, Reader: n.reader, Capacity: n.capacity, Logger: o.Logger,
+		Clock: n.clock, Document: n.document, Topology: n.topology, Shards: n.shards, Reader: n.reader, Capacity: n.capacity, Logger: o.Logger,
 		Admit: n.resyncs.Admit, WriteEverywhere: n.writeEverywhere,
 	}
 	replicas.Duties = []replica.Duty{n.copyOutbox, n.capacity.AskForSplits, n.uploads.Tidy}
@@ -175,10 +175,10 @@ func (n *Node) assemble() (err error) {
 
 // start makes sure that this process may run as its node, and opens the cluster group.
 func (n *Node) start() error {
-	if err := n.members.CheckShare(); err != nil {
+	if err := n.topology.CheckShare(); err != nil {
 		return err
 	}
-	if err := n.members.CheckRivals(n.ctx); err != nil {
+	if err := n.topology.CheckRivals(n.ctx); err != nil {
 		return err
 	}
 	if err := n.peers.IntroduceToAll(n.ctx); err != nil {
@@ -228,13 +228,13 @@ func (n *Node) run() {
 	n.peers.Transport.Serve()
 	group := n.groups.Cluster()
 	lead := func(ctx context.Context) {
-		n.members.Lead(ctx, n.finishReplacements, n.health.RecordFindings, n.tidyDrafts, n.uploads.ExpireLeases, n.uploads.FreeMemory)
+		n.topology.Lead(ctx, n.finishReplacements, n.health.RecordFindings, n.tidyDrafts, n.uploads.ExpireLeases, n.uploads.FreeMemory)
 	}
 	n.done.Go(func() { group.Run(n.ctx, lead) })
 	n.done.Go(func() { n.groups.Remember(n.ctx, group) })
 	n.done.Go(func() { raftgroup.TakeSnapshots(n.ctx, n.groups.All) })
 	for _, part := range []func(context.Context){
-		n.peers.Run, n.members.Run, n.keepClock, n.keepPresence, n.keepCore, n.shards.Watch, n.capacity.Watch, n.capacity.Reclaim, n.capacity.FreeGarbage,
+		n.peers.Run, n.topology.Run, n.keepClock, n.keepPresence, n.keepCore, n.shards.Watch, n.capacity.Watch, n.capacity.Reclaim, n.capacity.FreeGarbage,
 		n.resyncs.Watch, n.health.WatchSetAside, n.health.WatchFindings, n.health.WatchVitals, n.announceVersion, n.audiences.Follow,
 		n.handover.ProbeDisk, n.handover.Judge, n.handover.Act, n.shareConnections,
 	} {
@@ -270,8 +270,8 @@ func (n *Node) Close() error {
 	if n.groups != nil {
 		n.groups.HandOverAll(n.ctx)
 	}
-	if n.cancel(); n.roster != nil { // it waits for the connection of a check
-		n.roster.Close()
+	if n.cancel(); n.memberLists != nil { // it waits for the connection of a check
+		n.memberLists.Close()
 	}
 	n.done.Wait()
 	var errs []error

@@ -205,7 +205,7 @@ func TestNoChangeWithoutAMajority(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	var notApplied *NotApplied
-	if err := n.members.Propose(ctx, cluster.Command{MarkLeaving: "n1"}); !errors.As(err, &notApplied) {
+	if err := n.topology.Propose(ctx, cluster.Command{MarkLeaving: "n1"}); !errors.As(err, &notApplied) {
 		t.Errorf("n1 left, or not: %v", err)
 	}
 }

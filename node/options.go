@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"headcount/cluster"
-	"headcount/internal/feed"
-	"headcount/internal/pgurl"
-	"headcount/internal/resync"
+	"headcount/internal/pg/feed"
+	"headcount/internal/pg/pgurl"
+	"headcount/internal/pg/resync"
 	"headcount/node/internal/capacity"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"headcount/internal/draft"
-	"headcount/internal/roster"
+	"headcount/internal/pg/memberlists"
 	"headcount/internal/wait"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
@@ -32,11 +32,11 @@ type suspects struct {
 // removeOrphans is a duty of the leader of shard 0.
 func (n *Node) removeOrphans(ctx context.Context, _ *replica.Replica) {
 	var last suspects
-	for wait.Pause(ctx, orphansEvery); ctx.Err() == nil && n.roster != nil; wait.Pause(ctx, orphansEvery) {
+	for wait.Pause(ctx, orphansEvery); ctx.Err() == nil && n.memberLists != nil; wait.Pause(ctx, orphansEvery) {
 		if s := n.document.Newest(); s.Version < peers.VersionUploads || s.AwaitsResync() { // a resync learns from them what was under way
 			continue
 		}
-		if stage, _ := n.reader.Copied(ctx, Read{Min: last.version}); stage != roster.Copied {
+		if stage, _ := n.reader.Copied(ctx, Read{Min: last.version}); stage != memberlists.Copied {
 			continue
 		}
 		began := time.Now()
@@ -57,11 +57,11 @@ func (n *Node) removeOrphans(ctx context.Context, _ *replica.Replica) {
 func (n *Node) findSuspects(ctx context.Context) (s suspects, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, searchMax)
 	defer cancel()
-	titles, err := n.roster.Drafts(ctx)
+	titles, err := n.memberLists.Drafts(ctx)
 	if len(titles) == 0 || err != nil {
 		return s, err
 	}
-	if err := n.members.Sync(ctx); err != nil {
+	if err := n.topology.Sync(ctx); err != nil {
 		return s, err
 	}
 	s.since = make(map[string]time.Time)

@@ -103,7 +103,7 @@ func TestAParentMovesOnlyWhenItsVotersHaveSnapshotsOfItsHalf(t *testing.T) {
 	await("the preferred one leads", leader.IsLeader)
 	follower.RequireSnapshot(math.MaxUint64)
 	await("the leader knows that the follower lacks one", func() bool { theirs, _, _ := n.peers.Group(voters[1], leader.Name()); return theirs.Undivided })
-	if err := n.members.Propose(t.Context(), cluster.Command{Move: &cluster.Move{Voters: voters[:2]}}); err != nil {
+	if err := n.topology.Propose(t.Context(), cluster.Command{Move: &cluster.Move{Voters: voters[:2]}}); err != nil {
 		t.Fatal(err)
 	}
 	await("the third is to arrive again", func() bool { return len(n.document.Newest().Shard(0).Arriving) == 1 })

@@ -11,7 +11,7 @@ import (
 // checkUnprotected returns a *Refused if write.protected_segments has one of the titles, as of all that the cluster has
 // committed before the call.
 func (n *Node) checkUnprotected(ctx context.Context, titles ...string) error {
-	if err := n.members.Sync(ctx); err != nil {
+	if err := n.topology.Sync(ctx); err != nil {
 		return &NotApplied{Reason: "nothing was changed, because this node cannot learn which segments are protected: " + err.Error(), RetryAfter: time.Second}
 	}
 	return refuseProtected(n.document.Newest(), titles...)

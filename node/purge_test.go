@@ -5,13 +5,13 @@ import (
 	"time"
 
 	"headcount/cluster"
-	"headcount/internal/fields"
+	"headcount/internal/wire"
 	"headcount/node/internal/shards"
 )
 
 func setPurgeWithin(t *testing.T, n *Node, seconds int64) {
 	t.Helper()
-	if err := n.members.Set(t.Context(), cluster.Setting{Key: "cluster.purge_within", In: cluster.Settings{PurgeWithinSeconds: seconds}}); err != nil {
+	if err := n.topology.Set(t.Context(), cluster.Setting{Key: "cluster.purge_within", In: cluster.Settings{PurgeWithinSeconds: seconds}}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -56,7 +56,7 @@ func TestABackupWithUserIDsEndsBeforeTheDeadline(t *testing.T) {
 		}
 	}
 	keep := func() error {
-		_, err := n.shards.AnswerFrozen(t.Context(), fields.AppendText(fields.Append(nil, 0, shards.FrozenKeep), "slow"))
+		_, err := n.shards.AnswerFrozen(t.Context(), wire.AppendText(wire.Append(nil, 0, shards.FrozenKeep), "slow"))
 		return err
 	}
 	setPurgeWithin(t, n, 1)

@@ -13,7 +13,7 @@ func TestAReplicaStaysUntilItsSuccessorFollows(t *testing.T) {
 	c := startPlaced(t, 4, 1)
 	n := c.nodes["n1"]
 	c.stop("n4")
-	if err := n.members.Propose(t.Context(), cluster.Command{Move: &cluster.Move{Voters: []string{"n1", "n2", "n4"}}}); err != nil {
+	if err := n.topology.Propose(t.Context(), cluster.Command{Move: &cluster.Move{Voters: []string{"n1", "n2", "n4"}}}); err != nil {
 		t.Fatal(err)
 	}
 	group := n.shards.Core().Shards[0].Replica.Load().Group

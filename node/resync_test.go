@@ -19,7 +19,7 @@ import (
 	"headcount/fsm"
 	"headcount/internal/draft"
 	"headcount/internal/finding"
-	shared "headcount/internal/resync"
+	shared "headcount/internal/pg/resync"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/resync"
 	"headcount/node/internal/write"

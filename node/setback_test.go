@@ -137,7 +137,7 @@ func TestEvidenceThatComesTooLateIsAFinding(t *testing.T) {
 	away := c.nodes["n1"]
 	before := away.document.Newest().Revision
 	eventually(t, "n1 has applied a change of the document", func() bool {
-		_ = away.members.Propose(t.Context(), cluster.Command{Finding: &finding.Change{Clear: &Finding{}}}) // it is repeated
+		_ = away.topology.Propose(t.Context(), cluster.Command{Finding: &finding.Change{Clear: &Finding{}}}) // it is repeated
 		return away.document.Applied().Revision > before
 	}, func() any { return before })
 	c.count("n1", "s") // so that it has applied the writes

@@ -7,12 +7,12 @@ import (
 	"strings"
 
 	"headcount/cluster"
-	"headcount/node/internal/members"
+	"headcount/node/internal/topology"
 )
 
 // TakeFile tells the node what its cluster.yml says now. The cluster group's leader replicates what changes in
 // its own.
-func (n *Node) TakeFile(s cluster.Settings) { n.members.TakeFile(s) }
+func (n *Node) TakeFile(s cluster.Settings) { n.topology.TakeFile(s) }
 
 // Settings returns those that are in force.
 func (n *Node) Settings() cluster.Settings { return n.document.Newest().Settings }
@@ -28,7 +28,7 @@ func (n *Node) Set(key, value string) error {
 		return &Invalid{Reason: err.Error()}
 	}
 	change, version := cluster.NewSetting(key, in)
-	ctx, cancel := context.WithTimeout(n.ctx, members.ChangeTimeout)
+	ctx, cancel := context.WithTimeout(n.ctx, topology.ChangeTimeout)
 	defer cancel()
 	if err := n.checkMajority(ctx); err != nil {
 		return err
@@ -36,7 +36,7 @@ func (n *Node) Set(key, value string) error {
 	if err := n.checkSetting(change, version); err != nil {
 		return err
 	}
-	if err := n.members.Set(ctx, change); err != nil {
+	if err := n.topology.Set(ctx, change); err != nil {
 		return err
 	}
 	return n.awaitRouting(ctx)
@@ -50,7 +50,7 @@ func (n *Node) checkSetting(s cluster.Setting, version int) error {
 	case replicas && !n.isPlaced():
 		return n.peers.AllHave(version)
 	case cluster.IsGrowthKey(s.Key) && !n.isPlaced():
-		return members.ErrNotPlaced
+		return topology.ErrNotPlaced
 	case version == 0:
 		return n.allHaveVersion3() // which brought the command
 	case n.peers.LowestVersion() < version:

@@ -39,7 +39,7 @@ func TestAParentGivesBackTheRoomOfOldEntries(t *testing.T) {
 			t.Fatal(err)
 		}
 		if i == 0 { // so that the settings have the latest revision
-			if err := n.members.Propose(t.Context(), cluster.NextRevision()); err != nil {
+			if err := n.topology.Propose(t.Context(), cluster.NextRevision()); err != nil {
 				t.Fatal(err)
 			}
 		}

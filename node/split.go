@@ -6,7 +6,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/node/internal/fault"
-	"headcount/node/internal/members"
+	"headcount/node/internal/topology"
 )
 
 // Split has the shards with the most users split until there are so many. It returns when the cluster has noted
@@ -15,13 +15,13 @@ func (n *Node) Split(shards int) error {
 	if shards < 1 || shards > cluster.ShardsMax {
 		return &Invalid{Reason: fmt.Sprintf("a cluster has 1 to %d shards: nothing was split", cluster.ShardsMax)}
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, members.ChangeTimeout)
+	ctx, cancel := context.WithTimeout(n.ctx, topology.ChangeTimeout)
 	defer cancel()
 	if err := n.checkMajority(ctx); err != nil {
 		return err
 	}
 	if !n.isPlaced() {
-		return members.ErrNotPlaced
+		return topology.ErrNotPlaced
 	}
 	document := n.document.Newest()
 	if shards < len(document.Shards) {
@@ -29,7 +29,7 @@ func (n *Node) Split(shards int) error {
 	}
 	silent := n.peers.Silent(ctx, document.NodeIDs())
 	for number, shard := range document.Shards {
-		if why := members.LostMajority(number, shard, silent); why != "" {
+		if why := topology.LostMajority(number, shard, silent); why != "" {
 			return &Refused{Reason: why}
 		}
 	}
@@ -40,5 +40,5 @@ func (n *Node) Split(shards int) error {
 	if err := n.capacity.Room(c).ForShards(document, shards); err != nil {
 		return fault.Refusedf("%v: nothing was split. Add nodes or memory first", err)
 	}
-	return n.members.Propose(ctx, cluster.Command{ShardsMin: shards})
+	return n.topology.Propose(ctx, cluster.Command{ShardsMin: shards})
 }

@@ -161,7 +161,7 @@ func TestAReplicaThatMayBeDeletedGetsNoVote(t *testing.T) {
 	late.shards.Renewing.Lock()
 	follow := sync.OnceFunc(late.shards.Renewing.Unlock)
 	defer follow()
-	if err := n.members.Propose(t.Context(), cluster.Command{Move: &cluster.Move{Voters: []string{"n1", "n2"}}}); err != nil {
+	if err := n.topology.Propose(t.Context(), cluster.Command{Move: &cluster.Move{Voters: []string{"n1", "n2"}}}); err != nil {
 		t.Fatal(err)
 	}
 	await("n3 is added again", func() bool { return len(placed().Arriving) == 1 && len(group.Servers()) == 3 })

@@ -6,9 +6,9 @@ import (
 	"headcount/cluster"
 	"headcount/internal/finding"
 	"headcount/node/internal/groups"
-	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/resync"
+	"headcount/node/internal/topology"
 	"headcount/raftgroup"
 )
 
@@ -117,7 +117,7 @@ func (n *Node) Status() Status {
 	clocks := n.clock.Problems(state)
 	s.Warnings = append(clocks.All(), finding.Texts(resync.Findings(state))...)
 	if state.IsPlaced() {
-		found := members.PlacementFindings(state, n.peers.Missing(state.NodeIDs()), nil, n.capacity.PresentRoom)
+		found := topology.PlacementFindings(state, n.peers.Missing(state.NodeIDs()), nil, n.capacity.PresentRoom)
 		s.Placement = finding.Texts(slices.DeleteFunc(found, func(f Finding) bool { return f.Code == finding.NodeDrained })) // a drain moves no replica
 	}
 	s.Placement = append(s.Placement, finding.Texts(n.capacity.SplitFindings())...)

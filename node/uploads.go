@@ -22,7 +22,7 @@ func (n *Node) BeginUpload(id upload.ID, lease int64, targets []string) error {
 		return err
 	}
 	if n.peers.InForce(peers.VersionUploads) != nil {
-		if err := n.members.Sync(n.ctx); err != nil { // this node may have missed the end of the upgrade
+		if err := n.topology.Sync(n.ctx); err != nil { // this node may have missed the end of the upgrade
 			return err
 		}
 	}
@@ -89,7 +89,7 @@ var errDocumentChanged = errors.New("the cluster's document has changed meanwhil
 // tryTarget checks and begins a replacement in one revision of the document. So no newer upload replaces the segment in
 // between, and this one does not end.
 func (n *Node) tryTarget(ctx context.Context, id upload.ID, r cluster.Replacement, sent uint64) error {
-	if err := n.members.Sync(ctx); err != nil {
+	if err := n.topology.Sync(ctx); err != nil {
 		return err
 	}
 	state := n.document.Newest()
@@ -106,7 +106,7 @@ func (n *Node) tryTarget(ctx context.Context, id upload.ID, r cluster.Replacemen
 		return err
 	}
 	r.Number = state.Revision + 1
-	if err := n.members.BeginReplacement(ctx, r); errors.As(err, new(*Refused)) {
+	if err := n.topology.BeginReplacement(ctx, r); errors.As(err, new(*Refused)) {
 		return errDocumentChanged
 	} else if err != nil {
 		return err

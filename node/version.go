@@ -29,7 +29,7 @@ func (n *Node) usesVersion3() bool {
 func (n *Node) announceVersion(ctx context.Context) {
 	for ; ctx.Err() == nil && !n.options.keepsWayBack && n.document.Newest().Version < peers.Version; wait.Pause(ctx, peers.ReportEvery) {
 		if n.document.Newest().Birth != nil && n.peers.AllHave(peers.Version) == nil {
-			if err := n.members.Propose(ctx, cluster.Command{Upgraded: peers.Version}); err != nil {
+			if err := n.topology.Propose(ctx, cluster.Command{Upgraded: peers.Version}); err != nil {
 				n.logger.Debug("the upgrade is not in the document yet", "err", err)
 			}
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"headcount/internal/pglayout"
+	"headcount/internal/pg/pglayout"
 	"headcount/internal/wait"
 	"headcount/pgsink/internal/writer"
 )

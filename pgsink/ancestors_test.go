@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"headcount/fsm"
-	"headcount/internal/pglayout"
+	"headcount/internal/pg/pglayout"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"headcount/fsm"
-	"headcount/internal/pgurl"
+	"headcount/internal/pg/pgurl"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
 )

@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/fsm"
-	"headcount/internal/population"
 	"headcount/internal/testenv/pgtest"
+	"headcount/internal/testenv/population"
 )
 
 // benchTable is the table users with the population pair.

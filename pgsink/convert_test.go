@@ -14,8 +14,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/fsm"
-	"headcount/internal/pglayout"
-	"headcount/internal/resync"
+	"headcount/internal/pg/pglayout"
+	"headcount/internal/pg/resync"
 	"headcount/internal/testenv"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"headcount/internal/resync"
+	"headcount/internal/pg/resync"
 	"headcount/internal/testenv"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"

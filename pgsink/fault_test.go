@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"headcount/fsm"
-	"headcount/internal/pglayout"
-	"headcount/internal/resync"
+	"headcount/internal/pg/pglayout"
+	"headcount/internal/pg/resync"
 	"headcount/internal/testenv"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"

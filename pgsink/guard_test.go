@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/internal/feed"
+	"headcount/internal/pg/feed"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
 	"headcount/pgsink/internal/database"

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"headcount/fsm"
-	"headcount/internal/feed"
-	"headcount/internal/pglayout"
-	"headcount/internal/pgurl"
+	"headcount/internal/pg/feed"
+	"headcount/internal/pg/pglayout"
+	"headcount/internal/pg/pgurl"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
 	"headcount/pgsink/internal/drafts"

@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"headcount/fsm"
-	"headcount/internal/pglayout"
+	"headcount/internal/pg/pglayout"
 	"headcount/internal/testenv"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"

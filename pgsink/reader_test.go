@@ -5,7 +5,7 @@ import (
 	"maps"
 	"testing"
 
-	"headcount/internal/resync"
+	"headcount/internal/pg/resync"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
 )

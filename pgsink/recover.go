@@ -6,9 +6,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/internal/feed"
-	"headcount/internal/pglayout"
-	"headcount/internal/pgurl"
+	"headcount/internal/pg/feed"
+	"headcount/internal/pg/pglayout"
+	"headcount/internal/pg/pgurl"
 	"headcount/pgsink/internal/database"
 	"headcount/pgsink/internal/outbox"
 	"headcount/pgsink/internal/writer"

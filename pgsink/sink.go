@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"headcount/internal/feed"
-	"headcount/internal/pgurl"
-	"headcount/internal/resync"
+	"headcount/internal/pg/feed"
+	"headcount/internal/pg/pgurl"
+	"headcount/internal/pg/resync"
 	"headcount/pgsink/internal/database"
 	"headcount/pgsink/internal/diff"
 	"headcount/pgsink/internal/migrate"

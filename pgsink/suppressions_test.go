@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"headcount/fsm"
-	"headcount/internal/resync"
+	"headcount/internal/pg/resync"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
 	"headcount/pgsink/internal/migrate"

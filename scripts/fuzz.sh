@@ -3,7 +3,7 @@
 #
 #   scripts/fuzz.sh [TIME]      TIME per target, Go syntax; 30s by default
 #
-# Inputs that reach new code stay in Go's cache; internal/corpus says how to keep them in the repository.
+# Inputs that reach new code stay in Go's cache; internal/testenv/corpus says how to keep them in the repository.
 # Only an input that fails is written to the tree.
 set -euo pipefail
 cd "$(dirname "$0")/.."

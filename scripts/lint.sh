@@ -20,7 +20,7 @@ go tool errcheck -ignoretests -exclude scripts/errcheck.txt ./...
 go vet -tags failpoints ./internal/failpoint
 go tool staticcheck -tags failpoints ./internal/failpoint
 go tool errcheck -tags failpoints -exclude scripts/errcheck.txt ./internal/failpoint
-go run ./internal/apicheck scripts/api/*.txt
+go run ./internal/testenv/apicheck scripts/api/*.txt
 if git grep -n 'testing\.Short()' -- '*.go' ':!bench' ':!internal/testenv/short.go' ':!systemtest/internal/harness' ':!systemtest/internal/workload'; then
   echo "lint: use testenv.Short, or .ci/run never runs the test in full" >&2
   exit 1

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"headcount/internal/seldom"
+	"headcount/internal/ratelog"
 )
 
 // Settings say how a node's ports use TLS. The zero value: not at all.
@@ -30,7 +30,7 @@ type Settings struct {
 // Ports is the TLS of one node. Its methods may be called from any goroutine.
 type Ports struct {
 	known    func(id string) bool
-	refusals *seldom.Logger
+	refusals *ratelog.Logger
 	settings atomic.Pointer[Settings]
 	http     atomic.Pointer[tls.Config] // shared by connections, so that they can resume sessions
 	peers    sync.Map                   // of *conn: with other nodes
@@ -38,7 +38,7 @@ type Ports struct {
 
 // NewPorts returns ports without TLS. known says whether a node belongs to the cluster, or may join it.
 func NewPorts(known func(id string) bool, logger *slog.Logger) *Ports {
-	p := &Ports{known: known, refusals: seldom.New(logger)}
+	p := &Ports{known: known, refusals: ratelog.New(logger)}
 	p.Update(Settings{})
 	return p
 }

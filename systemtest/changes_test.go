@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"headcount/internal/feed"
+	"headcount/internal/pg/feed"
 	"headcount/systemtest/internal/follow"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/postgres"

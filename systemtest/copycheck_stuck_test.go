@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"headcount/client"
-	"headcount/internal/compare"
 	"headcount/internal/finding"
+	"headcount/internal/pg/compare"
 	"headcount/internal/testenv/pgtest"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/postgres"

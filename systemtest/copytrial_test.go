@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"headcount/internal/feed"
 	"headcount/internal/finding"
+	"headcount/internal/pg/feed"
 	"headcount/systemtest/internal/follow"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/postgres"

@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"headcount/internal/instant"
+	"headcount/internal/timeparse"
 )
 
 // Lines is a [Source] of memberships as the API takes them in bulk: one JSON object a line. Each needs an
@@ -40,5 +40,5 @@ func (l *Lines) Read(ctx context.Context, mark string, take func(Found) error) e
 }
 
 func (l *Lines) file() *File {
-	return &File{From: l.From, Format: JSON, Values: Values{Instants: instant.Parser{Zone: l.Zone}, Verbatim: true}}
+	return &File{From: l.From, Format: JSON, Values: Values{Instants: timeparse.Parser{Zone: l.Zone}, Verbatim: true}}
 }

@@ -17,8 +17,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"headcount/internal/corpus"
 	"headcount/internal/testenv"
+	"headcount/internal/testenv/corpus"
 )
 
 const kindEcho Kind = 1

@@ -8,7 +8,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"headcount/internal/corpus"
+	"headcount/internal/testenv/corpus"
 )
 
 // FuzzPlainRequest compares what is taken for a plain request with fasthttp's reading of the same

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
-type record struct {
+type postedRecord struct {
 	ID      string `json:"ID"`
 	Segment string `json:"segment"`
 	Expiry  int64  `json:"expiredSegment"`
@@ -26,7 +26,7 @@ func (s *Server) putUsers(w http.ResponseWriter, r *http.Request) {
 		s.putLines(w, r)
 		return
 	}
-	var one record
+	var one postedRecord
 	if err := json.NewDecoder(r.Body).Decode(&one); err != nil {
 		problem(w, 400, "the body is no JSON object: "+err.Error())
 		return
@@ -50,7 +50,7 @@ func (s *Server) putLines(w http.ResponseWriter, r *http.Request) {
 	lines := bufio.NewScanner(r.Body)
 	n := 1
 	for ; lines.Scan(); n++ {
-		var one record
+		var one postedRecord
 		status := "rejected"
 		if err := json.Unmarshal(lines.Bytes(), &one); err == nil {
 			status = s.put(one)
@@ -73,7 +73,7 @@ func (s *Server) putLines(w http.ResponseWriter, r *http.Request) {
 }
 
 // put applies one record and returns its status.
-func (s *Server) put(one record) string {
+func (s *Server) put(one postedRecord) string {
 	now := time.Now().Unix()
 	if one.ID == "" || one.Segment == "" || len(one.ID) > 128 || len(one.Segment) > 128 {
 		return "rejected"
@@ -104,8 +104,8 @@ func (s *Server) put(one record) string {
 }
 
 // supersedes reports whether the record has an order that loses against an earlier one. It remembers orders for good.
-func (s *Server) supersedes(one record) bool {
-	value, reason := schema.OrderValue([]byte(one.Order))
+func (s *Server) supersedes(one postedRecord) bool {
+	value, reason := record.OrderValue([]byte(one.Order))
 	if reason != "" {
 		return false
 	}

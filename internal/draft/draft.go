@@ -17,14 +17,14 @@ import (
 	"slices"
 	"strings"
 
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
 const (
 	infix     = ".new-"
 	codeBytes = 16 // base32 of 4 bytes for the import, 3 for the number, and 3 of checksum
 
-	baseBytesMax = schema.NameBytesMax - len(infix) - codeBytes
+	baseBytesMax = record.NameBytesMax - len(infix) - codeBytes
 )
 
 // ID is one draft of one import.

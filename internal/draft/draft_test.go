@@ -5,14 +5,14 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
 func TestOnlyTitlesOfDraftsAreTakenForSuch(t *testing.T) {
 	id := ID{0xdeadbeef, 100_000}
-	for _, segment := range []string{"vip", "a.new-", strings.Repeat("я", schema.NameBytesMax/2), id.Title("vip")} {
+	for _, segment := range []string{"vip", "a.new-", strings.Repeat("я", record.NameBytesMax/2), id.Title("vip")} {
 		title := id.Title(segment)
-		if got, ok := Parse(title); !ok || got != id || len(title) > schema.NameBytesMax || !utf8.ValidString(title) {
+		if got, ok := Parse(title); !ok || got != id || len(title) > record.NameBytesMax || !utf8.ValidString(title) {
 			t.Errorf("%q is read as %v, %v", title, got, ok)
 		}
 		for i := range len(title) {

@@ -1,6 +1,6 @@
 package saved
 
-import "headcount/internal/fields"
+import "headcount/internal/wire"
 
 // Counts are those of all audiences of a catalog, in the form that travels between nodes and is kept with ticks. For
 // each audience they have its revisions Created and Defined, its users, and a text that holds its empty titles.
@@ -12,10 +12,10 @@ func (c *Catalog) Counts(users, sizes []int64) (counts Counts) {
 		var empty []byte
 		for _, title := range a.Expr.Titles {
 			if sizes[c.numbers[title]] == 0 {
-				empty = fields.AppendText(empty, title)
+				empty = wire.AppendText(empty, title)
 			}
 		}
-		counts = fields.AppendText(fields.Append(counts, a.Created, a.Defined, uint64(users[i])), empty)
+		counts = wire.AppendText(wire.Append(counts, a.Created, a.Defined, uint64(users[i])), empty)
 	}
 	return counts
 }
@@ -23,7 +23,7 @@ func (c *Catalog) Counts(users, sizes []int64) (counts Counts) {
 // Of returns the count of the audience that was created in a revision, and the revision of the expression that was
 // counted. That is 0 if the audience is missing.
 func (counts Counts) Of(created uint64) (c Count, defined uint64) {
-	for r := (fields.Reader{Rest: counts}); len(r.Rest) > 0; {
+	for r := (wire.Reader{Rest: counts}); len(r.Rest) > 0; {
 		if its, defined, users, empty := r.Number(), r.Number(), r.Number(), r.Bytes(); its == created {
 			return newCount(users, empty), defined
 		}
@@ -34,7 +34,7 @@ func (counts Counts) Of(created uint64) (c Count, defined uint64) {
 // ByExpression returns all counts, by the revision Defined.
 func (counts Counts) ByExpression() map[uint64]Count {
 	all := map[uint64]Count{}
-	for r := (fields.Reader{Rest: counts}); len(r.Rest) > 0; {
+	for r := (wire.Reader{Rest: counts}); len(r.Rest) > 0; {
 		_, defined, users, empty := r.Number(), r.Number(), r.Number(), r.Bytes()
 		all[defined] = newCount(users, empty)
 	}
@@ -43,7 +43,7 @@ func (counts Counts) ByExpression() map[uint64]Count {
 
 func newCount(users uint64, empty []byte) Count {
 	c := Count{Users: int64(users)}
-	for r := (fields.Reader{Rest: empty}); len(r.Rest) > 0; {
+	for r := (wire.Reader{Rest: empty}); len(r.Rest) > 0; {
 		c.Empty = append(c.Empty, r.Text())
 	}
 	return c
@@ -51,12 +51,12 @@ func newCount(users uint64, empty []byte) Count {
 
 // Note returns what a tick keeps of counts that were taken at an instant.
 func Note(asOf int64, counts Counts) []byte {
-	return append(fields.Append(nil, uint64(asOf)), counts...)
+	return append(wire.Append(nil, uint64(asOf)), counts...)
 }
 
 // ReadNote undoes [Note]. An empty one has the instant 0.
 func ReadNote(note []byte) (asOf int64, counts Counts) {
-	r := fields.Reader{Rest: note}
+	r := wire.Reader{Rest: note}
 	asOf = int64(r.Number())
 	return asOf, r.Rest
 }

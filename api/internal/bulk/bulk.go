@@ -15,7 +15,7 @@ import (
 	"headcount/api/internal/problem"
 	"headcount/api/internal/rejected"
 	"headcount/fsm"
-	"headcount/internal/schema"
+	"headcount/internal/record"
 	"headcount/internal/upload"
 	"headcount/node"
 )
@@ -37,7 +37,7 @@ type Request struct {
 	Strict      bool // a rejection makes it a problem
 	Order       decode.Order
 	Upload      upload.ID            // of all records; 0: none
-	Expiries    func() schema.Bounds // called once for each chunk
+	Expiries    func() record.Bounds // called once for each chunk
 	BeforeChunk func()               // called before a chunk is read; grants it its time
 }
 
@@ -52,7 +52,7 @@ type Reader struct {
 	numbers  []uint64 // numbers[i] is the number of records[i] in the body
 	statuses []fsm.Status
 	titles   [][]byte      // of the last record
-	bounds   schema.Bounds // of the chunk being read
+	bounds   record.Bounds // of the chunk being read
 }
 
 // Run reads a body and writes its records. Without a writer they are only checked.

@@ -13,12 +13,12 @@ import (
 	"headcount/access"
 	"headcount/api/internal/decode"
 	"headcount/fsm"
-	"headcount/internal/corpus"
-	"headcount/internal/schema"
+	"headcount/internal/record"
+	"headcount/internal/testenv/corpus"
 	"headcount/node"
 )
 
-var fuzzBounds = schema.BoundsAt(time.Unix(1_760_000_000, 0), 1e9, 1e18)
+var fuzzBounds = record.BoundsAt(time.Unix(1_760_000_000, 0), 1e9, 1e18)
 
 // memberships is a writer that is a plain map, with room for few segments.
 type memberships map[string]map[string]int64
@@ -57,7 +57,7 @@ func (r pieces) Read(p []byte) (int, error) { return r.Reader.Read(p[:min(len(p)
 func readBulk(text []byte, piece int, small bool, next decode.Framer) (memberships, *tally) {
 	r := Request{
 		Body: pieces{bytes.NewReader(text), piece}, Declared: -1, Who: access.Anybody, BeforeChunk: func() {},
-		NewFramer: func() decode.Framer { return next }, Expiries: func() schema.Bounds { return fuzzBounds },
+		NewFramer: func() decode.Framer { return next }, Expiries: func() record.Bounds { return fuzzBounds },
 	}
 	if small {
 		r.Declared = 0
@@ -163,7 +163,7 @@ func FuzzArray(f *testing.F) {
 func TestTheBoundOfARecord(t *testing.T) {
 	for excess := range 2 {
 		const begin = `{"ID":"u1","segments":["a"]`
-		record := begin + strings.Repeat(" ", schema.BytesMax+excess-len(begin)-1) + "}"
+		record := begin + strings.Repeat(" ", record.BytesMax+excess-len(begin)-1) + "}"
 		for body, newFramer := range map[string]func() decode.Framer{
 			record:                   func() decode.Framer { return &decode.Whole{} },
 			"\n\n" + record + "\n\n": func() decode.Framer { return &decode.Lines{} },

@@ -1,6 +1,6 @@
 package decode
 
-import "headcount/internal/schema"
+import "headcount/internal/record"
 
 // Array frames a JSON array: its elements are the records. It checks that each is
 // well-formed JSON, because nothing else tells where it ends; what it holds is for
@@ -86,16 +86,16 @@ func (a *Array) unexpected() string {
 func (a *Array) element(w *Window) ([]byte, Frame, Fault) {
 	// One byte beyond the bound, so that a longer element is known as such.
 	data := w.unread()
-	data = data[:min(len(data), schema.BytesMax+1)]
+	data = data[:min(len(data), record.BytesMax+1)]
 	// Waiting for twice as much keeps the time linear for an element that arrives in many pieces.
-	if len(data) < 2*a.tried && len(data) <= schema.BytesMax && w.Err == nil {
+	if len(data) < 2*a.tried && len(data) <= record.BytesMax && w.Err == nil {
 		return nil, FrameShort, Fault{}
 	}
 	s := scanner{data: data}
 	s.skipValue(arrayDepthMax)
 	cut := s.failed() && s.fault.at == len(data)
 	switch {
-	case cut && len(data) > schema.BytesMax, !s.failed() && s.at > schema.BytesMax:
+	case cut && len(data) > record.BytesMax, !s.failed() && s.at > record.BytesMax:
 		return nil, FrameBroken, Fault{reason: ReasonRecordLong, at: w.offset()}
 	case cut && w.ended():
 		return nil, FrameBroken, Fault{reason: reasonArrayEnds, at: w.offset() + len(data)}

@@ -3,7 +3,7 @@ package decode
 import (
 	"bytes"
 
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
 // Framer cuts a bulk body into records. How the body arrives, in one piece or byte
@@ -26,7 +26,7 @@ const (
 	FrameBroken                  // a fault after which no record can be found
 )
 
-// ReasonRecordLong is why a record of more than [schema.BytesMax] is refused.
+// ReasonRecordLong is why a record of more than [record.BytesMax] is refused.
 const ReasonRecordLong = "the record is longer than 1 MiB: shorten it, or keep the line ends between records (with curl, use --data-binary)"
 
 // Lines frames NDJSON: one record a line, blank lines skipped. The last line needs
@@ -55,7 +55,7 @@ func (l *Lines) Next(w *Window) ([]byte, Frame, Fault) {
 			l.skipping = false
 			w.start++
 			continue
-		case len(line) > schema.BytesMax:
+		case len(line) > record.BytesMax:
 			// Its newline, seen or not, is left to the skipping.
 			l.skipping = true
 			w.start += len(line)
@@ -82,16 +82,16 @@ type Whole struct{ taken bool }
 
 // Next implements [Framer].
 func (o *Whole) Next(w *Window) ([]byte, Frame, Fault) {
-	switch record := w.unread(); {
+	switch text := w.unread(); {
 	case o.taken:
 		return nil, FrameEnd, Fault{}
-	case len(record) > schema.BytesMax:
+	case len(text) > record.BytesMax:
 		return nil, FrameBroken, Fault{reason: ReasonRecordLong}
 	case !w.ended():
 		return nil, FrameShort, Fault{}
 	default:
 		o.taken, w.start = true, w.end
-		return record, FrameRecord, Fault{}
+		return text, FrameRecord, Fault{}
 	}
 }
 

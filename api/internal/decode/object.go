@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
 // Field is one key of a small object, and how its value is read.
@@ -52,7 +52,7 @@ func (f Field) Optional() Field {
 }
 
 // Name is a string that follows the rules of a user ID or a segment title.
-func Name(key string, into *string) Field { return Text(key, into, schema.CheckName) }
+func Name(key string, into *string) Field { return Text(key, into, record.CheckName) }
 
 // Text is a string. check, unless it is nil, returns why the value is refused, or "".
 func Text(key string, into *string, check func(value []byte) (reason string)) Field {

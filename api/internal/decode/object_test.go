@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
 func TestObject(t *testing.T) {
@@ -19,7 +19,7 @@ func TestObject(t *testing.T) {
 		`{"code":"a","size":"4"}`:                                usage + " (at byte 20)",
 		`{"code":"a","code":"a","size":4}`:                       "code is given twice: give it once (at byte 20)",
 		`{"code":7,"size":4}`:                                    "code must be a string in double quotes (at byte 9)",
-		`{"code":"a","size":4,"node":""}`:                        "node " + schema.ReasonNameEmpty + " (at byte 29)",
+		`{"code":"a","size":4,"node":""}`:                        "node " + record.ReasonNameEmpty + " (at byte 29)",
 		``:                                                       reasonNoBody + " (at byte 1)",
 	} {
 		var code, node, size string
@@ -61,7 +61,7 @@ func FuzzLookup(f *testing.F) {
 		}
 		var want struct{ IDs []string }
 		err := json.Unmarshal([]byte(body), &want)
-		if err != nil || !slices.EqualFunc(ids, want.IDs, func(got []byte, want string) bool { return string(got) == want && schema.CheckName(got) == "" }) {
+		if err != nil || !slices.EqualFunc(ids, want.IDs, func(got []byte, want string) bool { return string(got) == want && record.CheckName(got) == "" }) {
 			t.Fatalf("%q is read as %q, want %q, %v", body, ids, want.IDs, err)
 		}
 	})

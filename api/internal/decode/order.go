@@ -1,6 +1,6 @@
 package decode
 
-import "headcount/internal/schema"
+import "headcount/internal/record"
 
 // fieldOrder is what faults call the key that gives the order.
 const fieldOrder = "the value for order_by"
@@ -14,10 +14,10 @@ type Order struct {
 // CheckOrderKey returns why a key cannot give the order, or "".
 func CheckOrderKey(key []byte) (reason string) {
 	switch string(key) {
-	case schema.KeyID, schema.KeySegment, schema.KeySegments, schema.KeyExpiry, schema.KeyLifetime, schema.KeyRemove:
+	case record.KeyID, record.KeySegment, record.KeySegments, record.KeyExpiry, record.KeyLifetime, record.KeyRemove:
 		return "names a key that has another meaning: name the one with the time or the sequence number of the event"
 	}
-	return schema.CheckName(key)
+	return record.CheckName(key)
 }
 
 // orderValue reads a number or a string as an order value.
@@ -30,7 +30,7 @@ func (s *scanner) orderValue() uint64 {
 		s.skipValue(arrayDepthMax)
 		text = s.data[start:s.at]
 	}
-	value, reason := schema.OrderValue(text)
+	value, reason := record.OrderValue(text)
 	s.failAt(start, fieldOrder, reason) // no reason is no fault
 	return value
 }

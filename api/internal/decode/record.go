@@ -8,22 +8,22 @@ import (
 	"errors"
 
 	"headcount/fsm"
-	"headcount/internal/instant"
-	"headcount/internal/schema"
+	"headcount/internal/record"
+	"headcount/internal/timeparse"
 )
 
-// The reasons for which a record is refused, beyond those of package schema.
+// The reasons for which a record is refused, beyond those of package record.
 const (
 	reasonRecordKey = "there is an unknown key: the keys are ID, segment or segments, and expiredSegment, expiresIn or remove, written exactly so; " +
 		"other keys are allowed only in a record that has an ID, a segment, and an expiry or a removal"
 	reasonList    = `must be an array of titles, such as ["sports","news"]`
-	reasonOneOnly = reasonString + ": for a list of titles, use the key " + schema.KeySegments
+	reasonOneOnly = reasonString + ": for a list of titles, use the key " + record.KeySegments
 )
 
-// record is what a client sends about one user. Its names alias the text.
-type record struct {
+// parsedRecord is what a client sends about one user. Its names alias the text.
+type parsedRecord struct {
 	id, segment []byte
-	end         schema.End
+	end         record.End
 	remove      bool
 	listed      bool // it has a list of segments in place of one
 	order       uint64
@@ -38,47 +38,47 @@ type record struct {
 // Log shippers add keys of their own. These are ignored if the record is complete without them:
 // otherwise one may be a misspelt expiry, and the membership would get the default. Beside segment,
 // segments is such a key, so a list is read only once the whole object is known.
-func decodeRecord(data, orderKey []byte, titles *[][]byte) (record, Fault) {
-	var r record
+func decodeRecord(data, orderKey []byte, titles *[][]byte) (parsedRecord, Fault) {
+	var r parsedRecord
 	s := scanner{data: data}
 	removeGiven, unknownAt, listAt, secondListAt := false, 0, 0, 0
 	s.object(func(key []byte) {
 		switch string(key) {
-		case schema.KeyID:
-			s.once(schema.KeyID, r.id != nil)
+		case record.KeyID:
+			s.once(record.KeyID, r.id != nil)
 			r.idAt = s.at
-			r.id = s.name(schema.KeyID)
-		case schema.KeySegment:
-			s.once(schema.KeySegment, r.segment != nil)
+			r.id = s.name(record.KeyID)
+		case record.KeySegment:
+			s.once(record.KeySegment, r.segment != nil)
 			if r.segmentAt = s.at; s.peek() == '[' {
-				s.fail(schema.KeySegment, reasonOneOnly)
+				s.fail(record.KeySegment, reasonOneOnly)
 			}
-			r.segment = s.name(schema.KeySegment)
-		case schema.KeySegments:
+			r.segment = s.name(record.KeySegment)
+		case record.KeySegments:
 			if listAt == 0 {
 				listAt = s.at
 			} else {
 				secondListAt = s.at
 			}
 			s.skipValue(arrayDepthMax)
-		case schema.KeyExpiry:
-			s.once(schema.KeyExpiry, r.end.Expiry != 0)
+		case record.KeyExpiry:
+			s.once(record.KeyExpiry, r.end.Expiry != 0)
 			r.endAt = s.at
 			r.end.Expiry = s.expiry()
-		case schema.KeyLifetime:
-			s.once(schema.KeyLifetime, r.end.Lifetime != 0)
+		case record.KeyLifetime:
+			s.once(record.KeyLifetime, r.end.Lifetime != 0)
 			r.endAt = s.at
 			r.end.Lifetime = s.lifetime()
-		case schema.KeyRemove:
-			s.once(schema.KeyRemove, removeGiven)
-			r.remove, removeGiven = s.truth(schema.KeyRemove), true
+		case record.KeyRemove:
+			s.once(record.KeyRemove, removeGiven)
+			r.remove, removeGiven = s.truth(record.KeyRemove), true
 		default:
 			if len(orderKey) > 0 && bytes.Equal(key, orderKey) {
 				s.once(fieldOrder, r.ordered)
 				r.order, r.ordered = s.orderValue(), true
 				return
 			}
-			if bytes.EqualFold(key, []byte(schema.KeyRemove)) { // to ignore it would do the opposite
+			if bytes.EqualFold(key, []byte(record.KeyRemove)) { // to ignore it would do the opposite
 				s.fail("", reasonRecordKey)
 			}
 			unknownAt = s.at
@@ -92,21 +92,21 @@ func decodeRecord(data, orderKey []byte, titles *[][]byte) (record, Fault) {
 		s.at = end
 	}
 	hasSegment := r.segment != nil || r.listed
-	complete := r.id != nil && hasSegment && (r.end != schema.End{} || r.remove)
+	complete := r.id != nil && hasSegment && (r.end != record.End{} || r.remove)
 	switch {
 	case r.listed && secondListAt > 0:
 		s.at = secondListAt
-		s.once(schema.KeySegments, true)
+		s.once(record.KeySegments, true)
 	case listAt > 0 && !r.listed && !complete:
-		s.failAt(listAt, schema.KeySegments, schema.ReasonSegmentTwice)
+		s.failAt(listAt, record.KeySegments, record.ReasonSegmentTwice)
 	case unknownAt > 0 && !complete:
 		s.failAt(unknownAt, "", reasonRecordKey)
 	case r.id == nil:
-		s.fail(schema.KeyID, reasonMissing)
+		s.fail(record.KeyID, reasonMissing)
 	case !hasSegment:
-		s.fail(schema.KeySegment, reasonMissing)
+		s.fail(record.KeySegment, reasonMissing)
 	case r.end.Twice():
-		s.failAt(r.endAt, schema.KeyLifetime, schema.ReasonExpiryTwice)
+		s.failAt(r.endAt, record.KeyLifetime, record.ReasonExpiryTwice)
 	case len(orderKey) > 0 && !r.ordered:
 		s.fail(fieldOrder, reasonMissing)
 	}
@@ -114,17 +114,17 @@ func decodeRecord(data, orderKey []byte, titles *[][]byte) (record, Fault) {
 }
 
 // fieldTitle is what faults call an element of a list.
-const fieldTitle = "a title in " + schema.KeySegments
+const fieldTitle = "a title in " + record.KeySegments
 
 // titles reads a well-formed value as an array of titles, and appends them to into, unless that is nil.
 func (s *scanner) titles(into *[][]byte) {
 	if !s.take('[') {
-		s.fail(schema.KeySegments, reasonList)
+		s.fail(record.KeySegments, reasonList)
 	}
 	s.space()
 	for n, more := 0, !s.take(']'); more && !s.failed(); n++ {
-		if s.space(); n == schema.SegmentsMax {
-			s.fail(schema.KeySegments, schema.ReasonSegmentsMany)
+		if s.space(); n == record.SegmentsMax {
+			s.fail(record.KeySegments, record.ReasonSegmentsMany)
 		}
 		if title := s.name(fieldTitle); into != nil {
 			*into = append(*into, title)
@@ -153,9 +153,9 @@ func BeginsList(text []byte) (listed bool) {
 			key.data = bytes.Clone(key.data)
 		}
 		switch string(key.text("")) {
-		case schema.KeySegment:
+		case record.KeySegment:
 			return false
-		case schema.KeySegments:
+		case record.KeySegments:
 			listed = listed || s.peek() == '['
 		}
 		s.skipNext(arrayDepthMax)
@@ -163,21 +163,21 @@ func BeginsList(text []byte) (listed bool) {
 	return listed
 }
 
-// expiry reads an instant: a number, or a string in any form of package instant.
+// expiry reads an instant: a number, or a string in any form of package timeparse.
 func (s *scanner) expiry() int64 {
 	start := s.at
-	seconds, text := s.numberOrText(schema.KeyExpiry)
+	seconds, text := s.numberOrText(record.KeyExpiry)
 	var err error
 	if text == nil {
-		err = instant.CheckExpiry(seconds)
+		err = timeparse.CheckExpiry(seconds)
 	} else {
-		seconds, err = instant.Parser{}.Expiry(string(text))
+		seconds, err = timeparse.Parser{}.Expiry(string(text))
 	}
 	switch {
-	case errors.Is(err, instant.ErrLength):
-		s.failAt(start, schema.KeyExpiry, err.Error()+", or give a lifetime as expiresIn")
+	case errors.Is(err, timeparse.ErrLength):
+		s.failAt(start, record.KeyExpiry, err.Error()+", or give a lifetime as expiresIn")
 	case err != nil:
-		s.failAt(start, schema.KeyExpiry, err.Error())
+		s.failAt(start, record.KeyExpiry, err.Error())
 	}
 	return seconds
 }
@@ -185,28 +185,28 @@ func (s *scanner) expiry() int64 {
 // lifetime reads a length of time: a number of seconds, or a string such as "30d" or "never".
 func (s *scanner) lifetime() int64 {
 	start := s.at
-	seconds, text := s.numberOrText(schema.KeyLifetime)
-	if string(text) == schema.NeverText {
-		return schema.Forever
+	seconds, text := s.numberOrText(record.KeyLifetime)
+	if string(text) == record.NeverText {
+		return record.Forever
 	}
 	ok := seconds > 0
 	if text != nil {
-		seconds, ok = instant.ParseLength(string(text))
+		seconds, ok = timeparse.ParseLength(string(text))
 	}
 	if !ok {
-		s.failAt(start, schema.KeyLifetime, schema.ReasonLifetime)
+		s.failAt(start, record.KeyLifetime, record.ReasonLifetime)
 	}
 	return seconds
 }
 
 // change returns what a record asks for. That of a list has no segment.
-func (r *record) change(bounds schema.Bounds, window uint32) (fsm.Record, Fault) {
+func (r *parsedRecord) change(bounds record.Bounds, window uint32) (fsm.Record, Fault) {
 	change := fsm.Record{Op: fsm.OpPut, ID: r.id, Segment: r.segment, Number: r.order, Window: window}
-	if reason := schema.CheckUse(r.id, r.remove); reason != "" {
-		return change, Fault{schema.KeyID, reason, r.idAt}
+	if reason := record.CheckUse(r.id, r.remove); reason != "" {
+		return change, Fault{record.KeyID, reason, r.idAt}
 	}
-	if reason := schema.CheckUse(r.segment, r.remove); reason != "" {
-		return change, Fault{schema.KeySegment, reason, r.segmentAt}
+	if reason := record.CheckUse(r.segment, r.remove); reason != "" {
+		return change, Fault{record.KeySegment, reason, r.segmentAt}
 	}
 	if r.remove {
 		change.Op = fsm.OpDelete
@@ -226,14 +226,14 @@ func (r *record) change(bounds schema.Bounds, window uint32) (fsm.Record, Fault)
 
 // Change returns the change that the text of a record asks for. That of a list has no segment: it is for each of
 // the titles, which are appended to titles, unless that is nil.
-func Change(text []byte, bounds schema.Bounds, order Order, titles *[][]byte) (fsm.Record, Fault) {
+func Change(text []byte, bounds record.Bounds, order Order, titles *[][]byte) (fsm.Record, Fault) {
 	r, f := decodeRecord(text, order.Key, titles)
 	if f.Found() {
 		return fsm.Record{}, f
 	}
 	if r.listed && titles != nil {
 		for _, title := range *titles {
-			if reason := schema.CheckUse(title, r.remove); reason != "" {
+			if reason := record.CheckUse(title, r.remove); reason != "" {
 				return fsm.Record{}, Fault{fieldTitle, reason, r.segmentAt}
 			}
 		}

@@ -11,8 +11,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"headcount/internal/corpus"
-	"headcount/internal/schema"
+	"headcount/internal/record"
+	"headcount/internal/testenv/corpus"
 )
 
 // malformed are the reasons that are never given for valid JSON.
@@ -56,10 +56,10 @@ func FuzzRecord(f *testing.F) {
 		case !fault.Found() && err != nil:
 			t.Fatalf("%q is accepted as %+v, but encoding/json says: %v", data, got, err)
 		case !fault.Found():
-			number, isNumber := want[schema.KeyExpiry].(json.Number)
+			number, isNumber := want[record.KeyExpiry].(json.Number)
 			expiry, _ := number.Float64()
-			if string(got.id) != want[schema.KeyID] || !sameSegments(got, titles, want) || got.remove != (want[schema.KeyRemove] == true) ||
-				(got.end.Expiry == 0) != (want[schema.KeyExpiry] == nil) || isNumber && float64(got.end.Expiry) != math.Ceil(expiry) {
+			if string(got.id) != want[record.KeyID] || !sameSegments(got, titles, want) || got.remove != (want[record.KeyRemove] == true) ||
+				(got.end.Expiry == 0) != (want[record.KeyExpiry] == nil) || isNumber && float64(got.end.Expiry) != math.Ceil(expiry) {
 				t.Fatalf("%q: %+v, want %v", data, got, want)
 			}
 		case err == nil && slices.Contains(malformed, fault.reason):
@@ -71,11 +71,11 @@ func FuzzRecord(f *testing.F) {
 	})
 }
 
-func sameSegments(r record, titles [][]byte, want map[string]any) bool {
+func sameSegments(r parsedRecord, titles [][]byte, want map[string]any) bool {
 	if !r.listed {
-		return string(r.segment) == want[schema.KeySegment]
+		return string(r.segment) == want[record.KeySegment]
 	}
-	list, isList := want[schema.KeySegments].([]any)
+	list, isList := want[record.KeySegments].([]any)
 	return isList && slices.EqualFunc(titles, list, func(title []byte, want any) bool { return string(title) == want })
 }
 
@@ -85,7 +85,7 @@ func FuzzName(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, name []byte) {
 		want := len(name) >= 1 && len(name) <= 128 && utf8.Valid(name) && !bytes.ContainsFunc(name, unicode.IsControl)
-		if got := schema.CheckName(name); (got == "") != want {
+		if got := record.CheckName(name); (got == "") != want {
 			t.Fatalf("%q: %q, want accepted: %v", name, got, want)
 		}
 	})

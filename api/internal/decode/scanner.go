@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"headcount/api/internal/rejected"
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
 // Fault says what is wrong with a JSON text, and where. The zero fault is none. It
@@ -23,11 +23,11 @@ func (f Fault) Found() bool { return f.reason != "" }
 // Cause returns what a record with this fault is rejected for.
 func (f Fault) Cause() rejected.Cause {
 	switch f.field {
-	case schema.KeyID:
+	case record.KeyID:
 		return rejected.ID
-	case schema.KeySegment, schema.KeySegments, fieldTitle:
+	case record.KeySegment, record.KeySegments, fieldTitle:
 		return rejected.Segment
-	case schema.KeyExpiry, schema.KeyLifetime:
+	case record.KeyExpiry, record.KeyLifetime:
 		return rejected.Expiry
 	case fieldOrder:
 		return rejected.Order
@@ -188,7 +188,7 @@ func (s *scanner) name(field string) []byte {
 	if s.failed() {
 		return nil
 	}
-	if reason := schema.CheckName(value); reason != "" {
+	if reason := record.CheckName(value); reason != "" {
 		s.at = start
 		s.fail(field, reason)
 		return nil
@@ -232,7 +232,7 @@ func (s *scanner) numberOrText(field string) (seconds int64, text []byte) {
 	}
 	s.at = start
 	s.skipNumber()
-	seconds, ok := schema.Seconds(string(s.data[start:s.at]))
+	seconds, ok := record.Seconds(string(s.data[start:s.at]))
 	if !ok {
 		s.failAt(start, field, reasonRange)
 	}

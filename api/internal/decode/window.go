@@ -3,7 +3,7 @@ package decode
 import (
 	"io"
 
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
 // Window is the part of a bulk body that is in memory: buf[start:end] is read from
@@ -25,7 +25,7 @@ type Window struct {
 const (
 	windowBytesMin = 8 << 10
 	ChunkBytesMax  = 512 << 10
-	WindowBytesMax = schema.BytesMax + 1
+	WindowBytesMax = record.BytesMax + 1
 )
 
 // Reset points the window at the beginning of a body of declared bytes, or of -1

@@ -3,8 +3,8 @@ package encode
 import (
 	"strconv"
 
+	"headcount/internal/csvsafe"
 	"headcount/internal/listing"
-	"headcount/internal/sheet"
 )
 
 // csvHeader begins with a byte order mark, without which Excel does not read UTF-8.
@@ -14,7 +14,7 @@ const csvHeader = "\uFEFFtitle,usersCount,change,expiring\r\n"
 func CSV(page listing.Page) []byte {
 	file := []byte(csvHeader)
 	for _, row := range page.Rows {
-		file = append(Number(sheet.AppendCell(file, row.Title), ",", row.UsersCount), ',')
+		file = append(Number(csvsafe.AppendCell(file, row.Title), ",", row.UsersCount), ',')
 		if len(page.Ticks) > 0 {
 			file = strconv.AppendInt(file, row.Change, 10)
 		}

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"headcount/internal/feed"
+	"headcount/internal/pg/feed"
 	"headcount/node"
 )
 

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"time"
 
-	"headcount/internal/feed"
-	"headcount/internal/instant"
+	"headcount/internal/pg/feed"
+	"headcount/internal/timeparse"
 )
 
 const (
@@ -51,7 +51,7 @@ func parseWait(raw []byte) (wait time.Duration, reason string) {
 	if text == "0" || text == "0s" {
 		return 0, ""
 	}
-	seconds, ok := instant.ParseLength(text)
+	seconds, ok := timeparse.ParseLength(text)
 	if !ok || seconds > waitSecondsMax {
 		return 0, "wait must be whole seconds from 0 to 60, such as 30s or 30"
 	}

@@ -3,7 +3,7 @@ package query
 import (
 	"fmt"
 
-	"headcount/internal/instant"
+	"headcount/internal/timeparse"
 )
 
 // forecastPointsMax bounds the points of one forecast.
@@ -33,7 +33,7 @@ func (a *Asked) Forecast(now int64) (until, step int64, reason string) {
 	// One point is now.
 	if points := (until-now)/step + 1; points > forecastPointsMax {
 		return 0, 0, fmt.Sprintf("the forecast would have %d points, and may have %d: use a step of at least %s, or an earlier until",
-			points, forecastPointsMax, instant.FormatLength((until-now)/forecastPointsMax+1))
+			points, forecastPointsMax, timeparse.FormatLength((until-now)/forecastPointsMax+1))
 	}
 	return until, step, ""
 }

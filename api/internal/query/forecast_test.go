@@ -4,12 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"headcount/internal/instant"
+	"headcount/internal/timeparse"
 )
 
 func TestTheStepThatARefusalNamesFits(t *testing.T) {
 	const now = 1_760_000_000
-	for _, ahead := range []int64{1000, 1001, 1999, 2000, 86400, 1_000_000, 123_456_789, instant.Max - now} {
+	for _, ahead := range []int64{1000, 1001, 1999, 2000, 86400, 1_000_000, 123_456_789, timeparse.Max - now} {
 		a := Asked{given: Until | Step, until: now + ahead, step: 1}
 		_, _, reason := a.Forecast(now)
 		_, rest, _ := strings.Cut(reason, "at least ")

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"headcount/api/internal/decode"
-	"headcount/internal/feed"
+	"headcount/internal/pg/feed"
 	"headcount/internal/upload"
 )
 
@@ -102,7 +102,7 @@ type Asked struct {
 	Limit        int
 	At           int64
 	From, To     int64
-	Suppress     int64 // seconds, >= 1, or [schema.Forever]
+	Suppress     int64 // seconds, >= 1, or [record.Forever]
 	Strict       bool
 	OrderBy      []byte
 	Upload       upload.ID

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"headcount/internal/corpus"
-	"headcount/internal/instant"
 	"headcount/internal/listing"
-	"headcount/internal/schema"
+	"headcount/internal/record"
+	"headcount/internal/testenv/corpus"
+	"headcount/internal/timeparse"
 )
 
 // An instant that is read is the one that the text names, and is read again from
@@ -40,7 +40,7 @@ func FuzzInstant(f *testing.F) {
 			}
 			return
 		}
-		if down < 0 || up > instant.Max || up < down || up > down+1 {
+		if down < 0 || up > timeparse.Max || up < down || up > down+1 {
 			t.Fatalf("%q: %d and %d", raw, down, up)
 		}
 		text, err := url.PathUnescape(raw)
@@ -51,7 +51,7 @@ func FuzzInstant(f *testing.F) {
 			t.Fatalf("%q: %d and %d", raw, down, up)
 		} else if err != nil {
 			want, err := time.Parse(time.RFC3339, text)
-			if err == nil && (want.Unix() != down || down < instant.Max && (want.Nanosecond() > 0) != (up > down)) {
+			if err == nil && (want.Unix() != down || down < timeparse.Max && (want.Nanosecond() > 0) != (up > down)) {
 				t.Fatalf("%q: %d and %d, want %v, %v", raw, down, up, want, err)
 			}
 		}
@@ -89,7 +89,7 @@ func FuzzQuery(f *testing.F) {
 func checkAsked(t *testing.T, known Params, a Asked) {
 	t.Helper()
 	for _, at := range []int64{a.At, a.until, a.From, a.To} {
-		if at < 0 || at > instant.Max {
+		if at < 0 || at > timeparse.Max {
 			t.Fatalf("%+v", a)
 		}
 	}
@@ -103,7 +103,7 @@ func checkAsked(t *testing.T, known Params, a Asked) {
 		}
 	}
 	for i, title := range a.Titles {
-		if schema.CheckName(title) != "" || slices.ContainsFunc(a.Titles[:i], func(other []byte) bool { return bytes.Equal(title, other) }) {
+		if record.CheckName(title) != "" || slices.ContainsFunc(a.Titles[:i], func(other []byte) bool { return bytes.Equal(title, other) }) {
 			t.Fatalf("%q", a.Titles)
 		}
 	}
@@ -123,7 +123,7 @@ func FuzzTitles(f *testing.F) {
 		}
 		var escaped []string
 		for _, title := range titles {
-			if schema.CheckName([]byte(title)) != "" {
+			if record.CheckName([]byte(title)) != "" {
 				t.Skip()
 			}
 			escaped = append(escaped, url.QueryEscape(title))

@@ -4,7 +4,7 @@ import (
 	"net/url"
 
 	"headcount/api/internal/decode"
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
 // parseText reads the value of a parameter that is free text. A plus sign is a space, as forms and most libraries
@@ -22,7 +22,7 @@ func parseBound(name string, raw []byte) (text, reason string) {
 	if text, reason = parseText(name, raw); text == "" {
 		return "", reason
 	}
-	if reason = schema.CheckName([]byte(text)); reason != "" {
+	if reason = record.CheckName([]byte(text)); reason != "" {
 		return "", name + " " + reason
 	}
 	return text, ""

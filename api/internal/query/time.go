@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"headcount/api/internal/decode"
-	"headcount/internal/instant"
-	"headcount/internal/schema"
+	"headcount/internal/record"
+	"headcount/internal/timeparse"
 )
 
 // justPassed is for how many seconds an instant that has passed still means now: the client's clock
@@ -29,9 +29,9 @@ const (
 // parseInstant reads the value of a parameter that is an instant.
 func parseInstant(name string, raw []byte, r rounding) (seconds int64, reason string) {
 	text := unescaped(plusAsMeant(raw))
-	at, err := instant.Parser{}.Parse(string(text))
-	if errors.Is(err, instant.ErrLength) { // as the bound of a range, 1970 does no harm
-		if n, rest, ok := decode.CutNumber(text, instant.Earliest); ok && len(rest) == 0 {
+	at, err := timeparse.Parser{}.Parse(string(text))
+	if errors.Is(err, timeparse.ErrLength) { // as the bound of a range, 1970 does no harm
+		if n, rest, ok := decode.CutNumber(text, timeparse.Earliest); ok && len(rest) == 0 {
 			return int64(n), ""
 		}
 	}
@@ -39,7 +39,7 @@ func parseInstant(name string, raw []byte, r rounding) (seconds int64, reason st
 	case err != nil:
 		return 0, name + " " + err.Error()
 	case r == roundUp:
-		return min(instant.RoundUp(at), instant.Max), ""
+		return min(timeparse.RoundUp(at), timeparse.Max), ""
 	default:
 		return at.Unix(), ""
 	}
@@ -59,7 +59,7 @@ func plusAsMeant(raw []byte) []byte {
 
 // parseLength reads the value of a parameter that is a length of time.
 func parseLength(name string, raw []byte) (seconds int64, reason string) {
-	seconds, ok := instant.ParseLength(string(unescaped(raw)))
+	seconds, ok := timeparse.ParseLength(string(unescaped(raw)))
 	if !ok {
 		return 0, name + " must be a length of time from one second up, such as 1d, 12h, 1h30m or 90 (seconds)"
 	}
@@ -67,8 +67,8 @@ func parseLength(name string, raw []byte) (seconds int64, reason string) {
 }
 
 func parseSuppress(raw []byte) (seconds int64, reason string) {
-	if string(raw) == schema.NeverText {
-		return schema.Forever, ""
+	if string(raw) == record.NeverText {
+		return record.Forever, ""
 	}
 	if seconds, reason = parseLength("suppress", raw); reason != "" {
 		reason += ", or never for a suppression that never ends"

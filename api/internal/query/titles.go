@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"headcount/api/internal/decode"
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
 // overlapTitlesMax bounds the segments of one overlap.
@@ -41,7 +41,7 @@ func (a *Asked) DecodeTitles(mayExist func(title []byte) bool) (reason string) {
 	for i, raw := range a.Titles {
 		text, err := url.QueryUnescape(string(raw)) // a plus sign is a space, as forms and most libraries write it
 		title := []byte(text)
-		if reason = schema.CheckName(title); err != nil {
+		if reason = record.CheckName(title); err != nil {
 			reason = decode.ReasonPercent
 		}
 		switch {

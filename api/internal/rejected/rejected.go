@@ -12,7 +12,7 @@ import (
 
 	"github.com/VictoriaMetrics/metrics"
 
-	"headcount/internal/seldom"
+	"headcount/internal/ratelog"
 )
 
 // Cause is why a record is rejected.
@@ -43,7 +43,7 @@ const recentFor = 5 * time.Minute
 // Log is what one server has rejected. Its methods may be called from any goroutine.
 type Log struct {
 	Read   atomic.Uint64 // records, good or bad
-	logger *seldom.Logger
+	logger *ratelog.Logger
 
 	mu           sync.Mutex
 	all          Counts
@@ -58,7 +58,7 @@ type sample struct {
 }
 
 // New returns an empty log.
-func New(logger *slog.Logger) *Log { return &Log{logger: seldom.New(logger)} }
+func New(logger *slog.Logger) *Log { return &Log{logger: ratelog.New(logger)} }
 
 // Add counts the rejections of a request. Its line in the log has nothing of the records, which may have IDs anywhere.
 func (l *Log) Add(counts Counts, token string) {

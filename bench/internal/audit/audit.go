@@ -17,7 +17,7 @@ import (
 	"headcount/bench/internal/drive"
 	"headcount/bench/local"
 	"headcount/client"
-	"headcount/internal/pgurl"
+	"headcount/internal/pg/pgurl"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"headcount/internal/population"
+	"headcount/internal/testenv/population"
 	"headcount/tools"
 )
 

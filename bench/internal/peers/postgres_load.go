@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/internal/population"
+	"headcount/internal/testenv/population"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"headcount/fsm"
-	"headcount/internal/feed"
-	"headcount/internal/pglayout"
+	"headcount/internal/pg/feed"
+	"headcount/internal/pg/pglayout"
 	"headcount/internal/testenv/pgtest"
 )
 

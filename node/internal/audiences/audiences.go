@@ -11,17 +11,17 @@ import (
 
 	"headcount/internal/saved"
 	"headcount/node/internal/fault"
-	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/read"
+	"headcount/node/internal/topology"
 )
 
 // Keeper is one node's part in that. Its methods may be called from any goroutine.
 type Keeper struct {
 	read.Env
-	reader  *read.Reader
-	members *members.Members
-	logger  *slog.Logger
+	reader   *read.Reader
+	topology *topology.Topology
+	logger   *slog.Logger
 
 	changing chan struct{} // holds an element while this node changes a definition
 	latest   atomic.Pointer[latest]
@@ -35,8 +35,8 @@ type Keeper struct {
 }
 
 // New returns a Keeper that answers other nodes.
-func New(reader *read.Reader, m *members.Members, logger *slog.Logger) *Keeper {
-	k := &Keeper{Env: reader.Env, reader: reader, members: m, logger: logger, changing: make(chan struct{}, 1)}
+func New(reader *read.Reader, tp *topology.Topology, logger *slog.Logger) *Keeper {
+	k := &Keeper{Env: reader.Env, reader: reader, topology: tp, logger: logger, changing: make(chan struct{}, 1)}
 	k.latest.Store(new(latest))
 	k.Peers.Handle(peers.KindSavedCounts, k.tellLatest)
 	return k
@@ -57,14 +57,14 @@ func (k *Keeper) Catalog(ctx context.Context, linearizable bool, name string) (*
 	return k.Document.Catalog(), nil
 }
 
-// sync is [members.Members.Sync]. That costs the cluster group an entry, so all who wait for one share the next.
+// sync is [topology.Topology.Sync]. That costs the cluster group an entry, so all who wait for one share the next.
 func (k *Keeper) sync(ctx context.Context) error {
 	asked, s := time.Now(), &k.lastSync
 	s.Lock()
 	defer s.Unlock()
 	if !s.began.After(asked) {
 		s.began = time.Now()
-		s.err = k.members.Sync(ctx)
+		s.err = k.topology.Sync(ctx)
 	}
 	return s.err
 }

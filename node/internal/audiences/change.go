@@ -9,8 +9,8 @@ import (
 	"headcount/cluster"
 	"headcount/internal/saved"
 	"headcount/node/internal/fault"
-	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
+	"headcount/node/internal/topology"
 )
 
 // Change replaces the definition that has the revision was, 0 for none, and returns the new one. One without Q deletes
@@ -19,7 +19,7 @@ func (k *Keeper) Change(ctx context.Context, d saved.Definition, was uint64) (sa
 	if err := k.Peers.InForce(peers.VersionSaved); err != nil {
 		return d, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, members.ChangeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, topology.ChangeTimeout)
 	defer cancel()
 	select {
 	case k.changing <- struct{}{}:
@@ -35,7 +35,7 @@ func (k *Keeper) Change(ctx context.Context, d saved.Definition, was uint64) (sa
 		if err != nil {
 			return d, err
 		}
-		err = k.members.Propose(ctx, cluster.Command{Save: command})
+		err = k.topology.Propose(ctx, cluster.Command{Save: command})
 		if err != nil && !errors.As(err, new(*fault.Refused)) {
 			return d, err
 		}

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/ratelog"
 	"headcount/internal/saved"
-	"headcount/internal/seldom"
 	"headcount/internal/wait"
 	"headcount/node/internal/read"
 	"headcount/node/internal/replica"
@@ -26,7 +26,7 @@ type counter struct {
 
 // Lead is a duty of the leader of shard 0. It counts the saved audiences, and keeps their history.
 func (k *Keeper) Lead(ctx context.Context, r *replica.Replica) {
-	c, log := counter{Keeper: k, shard: r, passes: read.NewPasses(nil)}, seldom.New(k.logger)
+	c, log := counter{Keeper: k, shard: r, passes: read.NewPasses(nil)}, ratelog.New(k.logger)
 	for ; ctx.Err() == nil; wait.Pause(ctx, lookEvery) {
 		catalog := k.Document.Catalog()
 		if len(catalog.Audiences) == 0 {

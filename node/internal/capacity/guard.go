@@ -14,9 +14,9 @@ import (
 	"headcount/node/internal/clock"
 	"headcount/node/internal/document"
 	"headcount/node/internal/fault"
-	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/shards"
+	"headcount/node/internal/topology"
 )
 
 // Env is what a [Guard] is given.
@@ -31,7 +31,7 @@ type Env struct {
 	Clock    *clock.Clock
 	Document *document.Keeper
 	Peers    *peers.Peers
-	Members  *members.Members
+	Topology *topology.Topology
 	Shards   *shards.Set
 	Logger   *slog.Logger
 }

@@ -9,10 +9,10 @@ import (
 	"headcount/cluster"
 	"headcount/internal/finding"
 	"headcount/internal/wait"
-	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
 	"headcount/node/internal/shards"
+	"headcount/node/internal/topology"
 )
 
 const (
@@ -51,7 +51,7 @@ func (gd *Guard) AskForSplits(ctx context.Context, r *replica.Replica) {
 		if !due || halving || !c.Document.CanSplit(shard) || gd.Room(c).ForSplit(c.Document, shard) != nil {
 			return
 		}
-		if err := gd.Members.Propose(ctx, cluster.Command{Split: &cluster.Split{Parent: shard, Child: len(c.Shards)}}); err != nil {
+		if err := gd.Topology.Propose(ctx, cluster.Command{Split: &cluster.Split{Parent: shard, Child: len(c.Shards)}}); err != nil {
 			gd.Logger.Debug("no split yet", "shard", r.Shard, "err", err)
 			return
 		}
@@ -78,7 +78,7 @@ func (gd *Guard) SplitFindings() (found []finding.Finding) {
 		return nil
 	}
 	s, room := c.Document, sync.OnceValue(func() cluster.Room { return gd.Room(c) })
-	if members.HasFormerSplitDefault(s.Settings) && gd.Peers.LowestVersion() >= peers.VersionPreparedSplits {
+	if topology.HasFormerSplitDefault(s.Settings) && gd.Peers.LowestVersion() >= peers.VersionPreparedSplits {
 		found = append(found, finding.New(finding.SplitsEarly, "cluster.split_at is 128MiB, the former default, which splits shards even where that only slows writes down"))
 	}
 	wanted := s.ShardsMin

@@ -12,19 +12,19 @@ import (
 	"time"
 
 	"headcount/cluster"
-	"headcount/internal/compare"
 	"headcount/internal/finding"
-	"headcount/internal/roster"
-	"headcount/internal/seldom"
+	"headcount/internal/pg/compare"
+	"headcount/internal/pg/memberlists"
+	"headcount/internal/ratelog"
 	"headcount/internal/wait"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/document"
 	"headcount/node/internal/fault"
-	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/read"
 	"headcount/node/internal/replica"
 	"headcount/node/internal/resync"
+	"headcount/node/internal/topology"
 )
 
 const (
@@ -42,12 +42,12 @@ const (
 
 // Checker is a node's part in the checks.
 type Checker struct {
-	Every    time.Duration    // 0: never
-	Database *roster.Database // nil: there is none
+	Every    time.Duration         // 0: never
+	Database *memberlists.Database // nil: there is none
 
 	Clock    *clock.Clock
 	Document *document.Keeper
-	Members  *members.Members
+	Topology *topology.Topology
 	Reader   *read.Reader
 	Resyncs  *resync.Runner
 	Logger   *slog.Logger
@@ -76,7 +76,7 @@ func (k *Checker) claim(ctx context.Context, s *cluster.State) error {
 	if has, err := k.Database.Copy(ctx, s.Birth.Incarnation); len(has.Progress) == 0 {
 		return err
 	}
-	return k.Members.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{Claim: k.Clock.Now()}})
+	return k.Topology.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{Claim: k.Clock.Now()}})
 }
 
 func (k *Checker) isDue(c cluster.Copy) bool {
@@ -103,7 +103,7 @@ func (k *Checker) check(ctx context.Context, r *replica.Replica, s *cluster.Stat
 		defer cancel()
 		k.Document.Until(ctx, func() bool { return k.Document.Newest().Copy.Asks != s.Copy.Asks })
 	})
-	began, log := time.Now(), seldom.New(k.Logger)
+	began, log := time.Now(), ratelog.New(k.Logger)
 	var logWait sync.Once
 	result, err := compare.Run(ctx, compare.Options{
 		Cluster: own{k}, Table: &compare.Copy{Start: k.Database.Start, Incarnation: s.Birth.Incarnation}, Rounds: 2, Wait: patience, Rest: rest,
@@ -154,14 +154,14 @@ func (k *Checker) check(ctx context.Context, r *replica.Replica, s *cluster.Stat
 		}
 	}
 	k.Logger.Info("the copy in PostgreSQL is checked", "segments", len(result.Segments), "differing", len(differing), "took", time.Since(began).Round(time.Second))
-	for k.Members.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{Checked: &c}}) != nil && ctx.Err() == nil {
+	for k.Topology.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{Checked: &c}}) != nil && ctx.Err() == nil {
 		wait.Pause(ctx, lookEvery)
 	}
 	return nil
 }
 
 // awaitCopy waits until the copy has passed all writes up to the Unix time until, and returns what is in quarantine then.
-func (k *Checker) awaitCopy(ctx context.Context, s *cluster.State, until int64) ([]roster.Quarantined, error) {
+func (k *Checker) awaitCopy(ctx context.Context, s *cluster.State, until int64) ([]memberlists.Quarantined, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	notice := time.AfterFunc(3*lookEvery, func() {
@@ -195,7 +195,7 @@ func (k *Checker) Notice(ctx context.Context, titles []string) {
 	ctx, cancel := context.WithTimeout(ctx, noticeMax)
 	defer cancel()
 	change := cluster.CopyChange{Noticed: &cluster.Check{At: k.Clock.Now(), Differing: titles}}
-	if err := k.Members.Propose(ctx, cluster.Command{Copy: &change}); err != nil {
+	if err := k.Topology.Propose(ctx, cluster.Command{Copy: &change}); err != nil {
 		k.Logger.Warn("that difference is no finding yet; the next list tries again", "err", err)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"headcount/cluster"
 	"headcount/internal/draft"
 	"headcount/internal/finding"
-	"headcount/internal/pglayout"
+	"headcount/internal/pg/pglayout"
 	"headcount/internal/wait"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
@@ -112,7 +112,7 @@ func (k *Checker) recordIncomplete(ctx context.Context, s *cluster.State, titles
 		return nil
 	}
 	found := cluster.Incomplete{Copied: titles, At: k.Clock.Now()}
-	return k.Members.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{Incomplete: &found, Revision: s.Revision}})
+	return k.Topology.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{Incomplete: &found, Revision: s.Revision}})
 }
 
 // FindIncomplete is for a resync, when PostgreSQL has its mark. It returns the incomplete segments, and records them
@@ -146,7 +146,7 @@ func (k *Checker) FindIncomplete(ctx context.Context, smaller []string, dry bool
 	if dry || len(titles) == 0 {
 		return titles, nil
 	}
-	if err := errors.Join(k.recordIncomplete(ctx, s, titles), k.Members.Sync(ctx)); err != nil {
+	if err := errors.Join(k.recordIncomplete(ctx, s, titles), k.Topology.Sync(ctx)); err != nil {
 		return nil, err
 	}
 	recorded := cluster.Incomplete{Copied: k.Document.Newest().Copy.Incomplete.Copied}
@@ -161,7 +161,7 @@ func (k *Checker) Emptied(ctx context.Context, title string) error {
 	if !slices.Contains(k.Document.Newest().Copy.Incomplete.Titles(), title) {
 		return nil
 	}
-	return k.Members.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{Emptied: title}})
+	return k.Topology.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{Emptied: title}})
 }
 
 // AcceptIncomplete deletes the receipts that would bring the finding back once it is dismissed.

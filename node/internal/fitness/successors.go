@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"headcount/internal/fields"
+	"headcount/internal/wire"
 )
 
 // Voter is another voter of a group, as its leader sees it.
@@ -47,13 +47,13 @@ func (v Voter) relieves(leader Grade) bool {
 // hasQuickMajority reports whether a group can do without its slow voters. Otherwise an election takes long, and
 // commits are as slow after it.
 func hasQuickMajority(leader Grade, others []Voter) bool {
-	quick := fields.Flag(leader < Slow)
+	quick := wire.Flag(leader < Slow)
 	for _, v := range others {
-		quick += fields.Flag(v.Grade < Slow)
+		quick += wire.Flag(v.Grade < Slow)
 	}
 	return 2*int(quick) > len(others)+1
 }
 
 func compare(a, b Voter) int {
-	return cmp.Or(cmp.Compare(fields.Flag(a.Behind), fields.Flag(b.Behind)), cmp.Compare(a.Grade, b.Grade))
+	return cmp.Or(cmp.Compare(wire.Flag(a.Behind), wire.Flag(b.Behind)), cmp.Compare(a.Grade, b.Grade))
 }

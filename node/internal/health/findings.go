@@ -12,7 +12,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/finding"
-	"headcount/internal/pgurl"
+	"headcount/internal/pg/pgurl"
 	"headcount/internal/wait"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
@@ -104,7 +104,7 @@ func (mn *Monitor) RecordFindings(ctx context.Context) {
 			evidence.Unsure = reports[mn.Self].Unsure
 		}
 		for _, change := range recorder.Changes(state.Findings, evidence, time.Now()) {
-			if err := mn.Members.Record(ctx, change, evidence); err != nil {
+			if err := mn.Topology.Record(ctx, change, evidence); err != nil {
 				mn.Logger.Warn("a finding is not recorded yet", "err", err)
 				return
 			}
@@ -120,7 +120,7 @@ func (mn *Monitor) Dismiss(ctx context.Context, code, node string) error {
 	if _, err := mn.Shards.Born(); err != nil {
 		return err
 	}
-	if err := mn.Members.CheckMajority(ctx); err != nil {
+	if err := mn.Topology.CheckMajority(ctx); err != nil {
 		return err
 	}
 	if mn.Peers.LowestVersion() < peers.VersionFindings {
@@ -128,7 +128,7 @@ func (mn *Monitor) Dismiss(ctx context.Context, code, node string) error {
 			return err
 		}
 	}
-	if err := mn.Members.Sync(ctx); err != nil {
+	if err := mn.Topology.Sync(ctx); err != nil {
 		return err
 	}
 	isMeant := func(f finding.Finding) bool { return string(f.Code) == code && (node == "" || f.Node == node) }
@@ -147,7 +147,7 @@ func (mn *Monitor) Dismiss(ctx context.Context, code, node string) error {
 				return &fault.NotApplied{Reason: "nothing was dismissed, because PostgreSQL must know: " + pgurl.Discreet(err), RetryAfter: time.Second}
 			}
 		}
-		if err := mn.Members.Propose(ctx, cluster.Command{Finding: &finding.Change{Dismiss: &f}}); err != nil {
+		if err := mn.Topology.Propose(ctx, cluster.Command{Finding: &finding.Change{Dismiss: &f}}); err != nil {
 			return err
 		}
 		mn.Logger.Info("finding dismissed", "code", f.Code, "concerns", f.Node, "message", f.Message)

@@ -8,9 +8,9 @@ import (
 	"headcount/internal/finding"
 	"headcount/node/internal/fitness"
 	"headcount/node/internal/groups"
-	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/resync"
+	"headcount/node/internal/topology"
 )
 
 // clusterFindings returns what any node can see, by the document and the reports, as it is now.
@@ -20,7 +20,7 @@ func (mn *Monitor) clusterFindings(state *cluster.State, reports map[string]peer
 		mn.nodeFindings(state, reports),
 		urlFindings(state, reports),
 		tokenFindings(state.NodeIDs(), reports),
-		members.PlacementFindings(state, missing, mn.shardsDown(), mn.Capacity.PresentRoom),
+		topology.PlacementFindings(state, missing, mn.shardsDown(), mn.Capacity.PresentRoom),
 		shardFindings(state, reports),
 		copyFindings(state, reports),
 		mn.Capacity.SplitFindings(),

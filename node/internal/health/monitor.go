@@ -21,10 +21,10 @@ import (
 	"headcount/node/internal/groups"
 	"headcount/node/internal/handover"
 	"headcount/node/internal/life"
-	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/resync"
 	"headcount/node/internal/shards"
+	"headcount/node/internal/topology"
 )
 
 // Env is what a [Monitor] is given.
@@ -39,7 +39,7 @@ type Env struct {
 	Peers    *peers.Peers
 	Groups   *groups.Groups
 	Handover *handover.Keeper
-	Members  *members.Members
+	Topology *topology.Topology
 	Shards   *shards.Set
 	Capacity *capacity.Guard
 	Resyncs  *resync.Runner

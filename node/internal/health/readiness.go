@@ -8,9 +8,9 @@ import (
 	"headcount/cluster"
 	"headcount/node/internal/groups"
 	"headcount/node/internal/life"
-	"headcount/node/internal/members"
 	"headcount/node/internal/replica"
 	"headcount/node/internal/shards"
+	"headcount/node/internal/topology"
 )
 
 const (
@@ -89,7 +89,7 @@ func (mn *Monitor) viewOf(s *shards.Shard, placed cluster.Shard, missing []strin
 	v := shardView{
 		stale: s.IsStale(),
 		led:   s.Health.IsLed(),
-		down:  s.Health.UnledFor() > loadingMax || s.Health.IsDown() && members.LostMajority(int(s.Number), placed, missing) != "",
+		down:  s.Health.UnledFor() > loadingMax || s.Health.IsDown() && topology.LostMajority(int(s.Number), placed, missing) != "",
 	}
 	v.leaderless = v.stale && s.Health.LeaderlessFor() > leaderlessMax
 	switch r := s.Replica.Load(); {

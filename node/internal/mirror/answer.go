@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"headcount/fsm"
-	"headcount/internal/fields"
 	"headcount/internal/wait"
+	"headcount/internal/wire"
 )
 
 const (
@@ -44,8 +44,8 @@ func (r request) encode() []byte {
 	if r.atOnce {
 		atOnce = 1
 	}
-	b := fields.Append(nil, uint64(r.shard), r.index, uint64(r.bucket), r.titles, atOnce)
-	return fields.Append(fields.AppendText(b, r.leader), uint64(r.used))
+	b := wire.Append(nil, uint64(r.shard), r.index, uint64(r.bucket), r.titles, atOnce)
+	return wire.Append(wire.AppendText(b, r.leader), uint64(r.used))
 }
 
 // Source is a replica that serves.
@@ -58,7 +58,7 @@ type Source interface {
 
 // Answer answers a mirror once there is news, or at once if it says so.
 func Answer[S Source](ctx context.Context, payload []byte, of func(shard uint32) (S, error)) ([]byte, error) {
-	f := fields.Reader{Rest: payload}
+	f := wire.Reader{Rest: payload}
 	theirs := request{uint32(f.Number()), f.Number(), int64(f.Number()), f.Number(), f.Number() == 1, f.Text(), -1}
 	if len(f.Rest) > 0 {
 		theirs.used = int64(f.Number())
@@ -81,7 +81,7 @@ func Answer[S Source](ctx context.Context, payload []byte, of func(shard uint32)
 			return nil, errors.New("this replica is behind the mirror")
 		}
 		leader := source.Leader()
-		reply := fields.Append(fields.AppendText(nil, leader), uint64(age.Milliseconds()))
+		reply := wire.Append(wire.AppendText(nil, leader), uint64(age.Milliseconds()))
 		switch {
 		case t.index > theirs.index || t.bucket != theirs.bucket || theirs.used >= 0 && t.used != theirs.used:
 			return t.append(reply, theirs.titles), nil

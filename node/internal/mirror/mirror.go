@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"headcount/internal/fields"
+	"headcount/internal/wire"
 )
 
 // Mirror is what a node knows of one shard from the replicas of other nodes. Its methods may be called from any goroutine.
@@ -115,7 +115,7 @@ func (m *Mirror) ask(call Call, atOnce bool) (have *Tally, r reply, ok bool) {
 	have = cmp.Or(m.Tally(), &Tally{titles: new(titles)})
 	leader, _ := m.Leader()
 	encoded, err := call(request{m.shard, have.index, have.bucket, have.titles.name, atOnce, leader, have.used}.encode())
-	f := fields.Reader{Rest: encoded}
+	f := wire.Reader{Rest: encoded}
 	r = reply{f.Text(), time.Duration(f.Number()) * time.Millisecond, have}
 	if len(f.Rest) > 0 {
 		r.tally = readTally(&f, have.titles)

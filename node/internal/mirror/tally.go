@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 
 	"headcount/fsm"
-	"headcount/internal/fields"
+	"headcount/internal/wire"
 )
 
 // Tally is the counts of a shard at one index and instant, as mirrors get them. It is immutable.
@@ -91,17 +91,17 @@ func (t *Tally) Counts(_ int64, visit func(title string, count int64)) (index ui
 
 // append encodes the tally for who has the titles of this name.
 func (t *Tally) append(b []byte, titlesName uint64) []byte {
-	b = fields.Append(b, t.index, uint64(t.bucket), t.shape.Replaced, t.shape.Children, uint64(t.used), t.titles.name, uint64(len(t.counts)))
+	b = wire.Append(b, t.index, uint64(t.bucket), t.shape.Replaced, t.shape.Children, uint64(t.used), t.titles.name, uint64(len(t.counts)))
 	for i, count := range t.counts {
 		if b = binary.AppendUvarint(b, uint64(count)); t.titles.name != titlesName {
-			b = fields.AppendText(b, t.titles.list[i])
+			b = wire.AppendText(b, t.titles.list[i])
 		}
 	}
 	return b
 }
 
 // readTally reads what [Tally.append] wrote for these titles.
-func readTally(f *fields.Reader, known *titles) *Tally {
+func readTally(f *wire.Reader, known *titles) *Tally {
 	t := &Tally{index: f.Number(), bucket: int64(f.Number()), shape: fsm.Shape{Replaced: f.Number(), Children: f.Number()}, used: int64(f.Number()), titles: known}
 	name := f.Number()
 	t.counts = make([]int64, f.Length())

@@ -10,9 +10,9 @@ import (
 
 	"headcount/backup"
 	"headcount/cluster"
-	"headcount/internal/fields"
 	"headcount/internal/pace"
 	"headcount/internal/wait"
+	"headcount/internal/wire"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
@@ -94,7 +94,7 @@ func (f *frozenShards) take(c *core, least floor) (cluster.State, error) {
 }
 
 func (f *frozenShards) call(shard int, what uint64) ([]byte, error) {
-	rd, request := f.reader, fields.AppendText(fields.Append(nil, uint64(shard), what), f.backup)
+	rd, request := f.reader, wire.AppendText(wire.Append(nil, uint64(shard), what), f.backup)
 	ctx, cancel := context.WithTimeout(rd.ctx, readTimeout)
 	defer cancel()
 	if f.at[shard] == rd.Self {

@@ -7,7 +7,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
-	"headcount/internal/compare"
+	"headcount/internal/pg/compare"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"

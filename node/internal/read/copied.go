@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"headcount/internal/pglayout"
-	"headcount/internal/pgurl"
-	"headcount/internal/roster"
+	"headcount/internal/pg/memberlists"
+	"headcount/internal/pg/pglayout"
+	"headcount/internal/pg/pgurl"
 	"headcount/internal/wait"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
@@ -18,36 +18,36 @@ import (
 const erasuresWait = 5 * time.Second
 
 // Copied says how far PostgreSQL is with the writes that a read asks for. It does not wait for the copy.
-func (rd *Reader) Copied(ctx context.Context, r Freshness) (roster.Stage, error) {
-	if rd.Roster == nil {
-		return roster.Off, nil
+func (rd *Reader) Copied(ctx context.Context, r Freshness) (memberlists.Stage, error) {
+	if rd.MemberLists == nil {
+		return memberlists.Off, nil
 	}
 	least, err := rd.await(r)
 	if err != nil {
 		return "", err
 	}
 	needed := neededFor(r, least)
-	has, err := rd.Roster.Copy(ctx, rd.Document.Newest().Birth.Incarnation)
+	has, err := rd.MemberLists.Copy(ctx, rd.Document.Newest().Birth.Incarnation)
 	if err == nil {
 		_, err = rd.judge(ctx, backlogOf{Progress: has.Progress}, needed, map[uint32]uint64{})
 	}
 	switch {
 	case errors.Is(err, errNoCopy):
-		return roster.Off, nil
-	case errors.Is(err, roster.ErrBehind):
-		return roster.Behind, nil
+		return memberlists.Off, nil
+	case errors.Is(err, memberlists.ErrBehind):
+		return memberlists.Behind, nil
 	case err != nil || len(has.Gaps) > 0:
-		return roster.Unavailable, nil
+		return memberlists.Unavailable, nil
 	case slices.ContainsFunc(needed, func(n write.ShardIndex) bool {
 		return has.Progress[n.Shard].Held != nil && has.Progress[n.Shard].Done < n.Index
 	}):
-		return roster.Changing, nil
+		return memberlists.Changing, nil
 	}
-	return roster.Copied, nil
+	return memberlists.Copied, nil
 }
 
 // Remains looks for the rows of some users, if PostgreSQL has the writes that a read asks for.
-func (rd *Reader) Remains(ctx context.Context, r Freshness, ids [][]byte) (found roster.Remains, err error) {
+func (rd *Reader) Remains(ctx context.Context, r Freshness, ids [][]byte) (found memberlists.Remains, err error) {
 	if _, err := rd.Shards.Born(); err != nil {
 		return found, err
 	}
@@ -55,15 +55,15 @@ func (rd *Reader) Remains(ctx context.Context, r Freshness, ids [][]byte) (found
 	if found.Stage, err = rd.Copied(ctx, r); err != nil {
 		return found, err
 	}
-	if found.Stage == roster.Off && settings.OutboxBytesMax > 0 {
+	if found.Stage == memberlists.Off && settings.OutboxBytesMax > 0 {
 		return found, &fault.Behind{Reason: "the cluster copies to PostgreSQL, but this node cannot look there: set its postgres.url, or ask another node"}
 	}
-	if found.Stage == roster.Copied {
-		if found, err = rd.Roster.Remains(ctx, ids); err != nil {
+	if found.Stage == memberlists.Copied {
+		if found, err = rd.MemberLists.Remains(ctx, ids); err != nil {
 			return found, &fault.Behind{Reason: "PostgreSQL could not be searched: " + pgurl.Discreet(err)}
 		}
 	}
-	if (found.Stage == roster.Copied || found.Stage == roster.Off) && len(found.IDs) == 0 {
+	if (found.Stage == memberlists.Copied || found.Stage == memberlists.Off) && len(found.IDs) == 0 {
 		found.PurgedBy = rd.Clock.Now() + settings.PurgeWithin()
 	}
 	return found, nil
@@ -71,7 +71,7 @@ func (rd *Reader) Remains(ctx context.Context, r Freshness, ids [][]byte) (found
 
 // AwaitErasures returns how far PostgreSQL is once it has every erasure that was acknowledged before the call, whatever else it lacks.
 func (rd *Reader) AwaitErasures(ctx context.Context) (pglayout.Progress, error) {
-	if rd.Roster == nil {
+	if rd.MemberLists == nil {
 		return nil, errNoCopy
 	}
 	acked := make(map[uint32]uint64) // stands for the erasures that are in no outbox
@@ -90,7 +90,7 @@ func (rd *Reader) AwaitErasures(ctx context.Context) (pglayout.Progress, error) 
 		return nil, err
 	}
 	for ; ; wait.Pause(ctx, erasuresWait/100) {
-		has, err := rd.Roster.Copy(ctx, rd.Document.Newest().Birth.Incarnation)
+		has, err := rd.MemberLists.Copy(ctx, rd.Document.Newest().Birth.Incarnation)
 		if err == nil {
 			_, err = rd.judge(ctx, backlogOf{Progress: has.Progress}, erasures, acked)
 		}

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"headcount/fsm"
-	"headcount/internal/compare"
+	"headcount/internal/pg/compare"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"

@@ -11,9 +11,9 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/draft"
-	"headcount/internal/pglayout"
-	"headcount/internal/pgurl"
-	"headcount/internal/roster"
+	"headcount/internal/pg/memberlists"
+	"headcount/internal/pg/pglayout"
+	"headcount/internal/pg/pgurl"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
@@ -22,8 +22,8 @@ import (
 
 // Members lists users from a snapshot of PostgreSQL, once the shards' outboxes show that the snapshot will do. However
 // old it is, memory checks them as a linearizable read would.
-func (rd *Reader) Members(ctx context.Context, r Freshness, q roster.Query, notice Notice) (*roster.List, error) {
-	if rd.Roster == nil {
+func (rd *Reader) Members(ctx context.Context, r Freshness, q memberlists.Query, notice Notice) (*memberlists.List, error) {
+	if rd.MemberLists == nil {
 		return nil, errNoCopy
 	}
 	if slices.ContainsFunc(q.Expr.Titles, draft.Is) {
@@ -48,7 +48,7 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q roster.Query, noti
 			"import it again with --replace, and see the finding segment-incomplete in headcount status", q.Expr.Titles[i])}
 	}
 	needed, acked := neededFor(r, least), make(map[uint32]uint64)
-	judge := func(ctx context.Context, snapshot pglayout.Progress) (_ roster.View, err error) {
+	judge := func(ctx context.Context, snapshot pglayout.Progress) (_ memberlists.View, err error) {
 		check := &listCheck{rd, q.Expr.Titles, snapshot, notice, at, including(latest, snapshot)}
 		view.Memory, view.Auditor = check, check
 		view.Age, err = rd.judge(ctx, backlogOf{Progress: snapshot, Titles: q.Expr.Titles}, needed, acked, latest...)
@@ -59,31 +59,31 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q roster.Query, noti
 		return view, err
 	}
 	incarnation := rd.Document.Newest().Birth.Incarnation
-	list, err := rd.Roster.List(ctx, q, incarnation, judge)
-	if errors.Is(err, roster.ErrReplaced) { // nothing of a page has been sent
-		list, err = rd.Roster.List(ctx, q, incarnation, judge)
+	list, err := rd.MemberLists.List(ctx, q, incarnation, judge)
+	if errors.Is(err, memberlists.ErrReplaced) { // nothing of a page has been sent
+		list, err = rd.MemberLists.List(ctx, q, incarnation, judge)
 	}
 	switch {
 	case err == nil:
 		return list, nil
 	case errors.Is(err, errNoCopy):
 		return nil, err
-	case errors.Is(err, roster.ErrAfter):
+	case errors.Is(err, memberlists.ErrAfter):
 		return nil, &fault.Invalid{Reason: err.Error()}
-	case errors.Is(err, roster.ErrBusy):
+	case errors.Is(err, memberlists.ErrBusy):
 		return nil, &fault.Busy{Reason: err.Error(), RetryAfter: time.Second}
 	}
 	return nil, &fault.Behind{Reason: "nobody was listed: " + pgurl.Discreet(err)}
 }
 
 // viewOf returns what the cluster knows about some segments, and a version with all acknowledged writes.
-func (rd *Reader) viewOf(titles []string) (view roster.View, latest []write.ShardIndex, _ error) {
+func (rd *Reader) viewOf(titles []string) (view memberlists.View, latest []write.ShardIndex, _ error) {
 	counts, err := fresh(rd, Freshness{Linearizable: true}, func(c *core, least floor) ([]SegmentCount, error) {
 		latest = least.version()
 		return c.unsortedCounts(least)
 	})
 	state := rd.Document.Newest()
-	view = roster.View{
+	view = memberlists.View{
 		Now: rd.Clock.Now, BucketSeconds: state.Birth.BucketSeconds, Sizes: make(map[string]int64),
 		Differs: slices.ContainsFunc(titles, state.Copy.Check.Differs),
 	}
@@ -108,7 +108,7 @@ func including(version []write.ShardIndex, snapshot pglayout.Progress) []write.S
 var errNoCopy = &fault.Refused{Reason: "members are listed from PostgreSQL, because the cluster keeps no IDs, and this node copies to none: " +
 	"set postgres.url on all nodes, and write the memberships again"}
 
-// judge returns the age of a snapshot, or a [roster.ErrBehind].
+// judge returns the age of a snapshot, or a [memberlists.ErrBehind].
 //
 // A cursor stops at the last entry that had rows, so it cannot be compared with a version:
 // the question is whether the first entry that the snapshot lacks is a needed one.
@@ -135,9 +135,9 @@ func (rd *Reader) judge(ctx context.Context, q backlogOf, needed []write.ShardIn
 		case b.Off:
 			return 0, errNoCopy
 		case b.Dropped, q.Progress[b.Shard].Done < acked[b.Shard], q.Progress[b.Shard].Resynced < rd.Document.Newest().NotedResync(b.Shard):
-			return 0, fmt.Errorf("%w: it has lost writes of shard %d", roster.ErrBehind, b.Shard)
+			return 0, fmt.Errorf("%w: it has lost writes of shard %d", memberlists.ErrBehind, b.Shard)
 		case b.Changes, slices.ContainsFunc(q.Progress[b.Shard].Held, func(title string) bool { return slices.Contains(q.Titles, title) }):
-			return 0, fmt.Errorf("%w: a segment of this list is still being emptied or replaced there", roster.ErrBehind)
+			return 0, fmt.Errorf("%w: a segment of this list is still being emptied or replaced there", memberlists.ErrBehind)
 		case b.First > 0:
 			age = max(age, time.Duration(rd.Clock.Now()-b.Since)*time.Second)
 		}
@@ -151,7 +151,7 @@ func (rd *Reader) judge(ctx context.Context, q backlogOf, needed []write.ShardIn
 			missing = missing || n.Index > 0 && lacks(parent, index)
 		}
 		if missing {
-			return 0, fmt.Errorf("%w: it lacks writes of shard %d that this read asks for", roster.ErrBehind, n.Shard)
+			return 0, fmt.Errorf("%w: it lacks writes of shard %d that this read asks for", memberlists.ErrBehind, n.Shard)
 		}
 	}
 	return age, nil

@@ -5,15 +5,15 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/audience"
-	"headcount/internal/compare"
-	"headcount/internal/pglayout"
-	"headcount/internal/roster"
+	"headcount/internal/pg/compare"
+	"headcount/internal/pg/memberlists"
+	"headcount/internal/pg/pglayout"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
 	"headcount/node/internal/write"
 )
 
-// listCheck is the [roster.Memory] and the [roster.Auditor] of one list, for one snapshot of PostgreSQL.
+// listCheck is the [memberlists.Memory] and the [memberlists.Auditor] of one list, for one snapshot of PostgreSQL.
 type listCheck struct {
 	reader   *Reader
 	titles   []string
@@ -34,7 +34,7 @@ func (l *listCheck) isUpgraded() bool {
 
 func (l *listCheck) Holdings(ctx context.Context, ids [][]byte, horizon int64) (audience.Holdings, error) {
 	if !l.isUpgraded() {
-		return roster.ByLookups(ctx, &compare.Lookups{Rows: l.reader.Rows}, ids, l.titles, horizon)
+		return memberlists.ByLookups(ctx, &compare.Lookups{Rows: l.reader.Rows}, ids, l.titles, horizon)
 	}
 	return l.reader.holdings(ctx, Freshness{Min: l.version}, ids, holdingsOf{At: l.at, Horizon: horizon, Titles: l.titles})
 }

@@ -23,7 +23,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
-	"headcount/internal/roster"
+	"headcount/internal/pg/memberlists"
 	"headcount/internal/wait"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/document"
@@ -41,12 +41,12 @@ type Env struct {
 	Self, Cluster string    // the node's ID, and the cluster's name
 	Started       time.Time // the node
 
-	Clock    *clock.Clock
-	Document *document.Keeper
-	Peers    *peers.Peers
-	Groups   *groups.Groups
-	Shards   *shards.Set
-	Roster   *roster.Database // nil: there is no PostgreSQL
+	Clock       *clock.Clock
+	Document    *document.Keeper
+	Peers       *peers.Peers
+	Groups      *groups.Groups
+	Shards      *shards.Set
+	MemberLists *memberlists.Database // nil: there is no PostgreSQL
 }
 
 // Reader answers the reads of one node. Its methods may be called from any goroutine. Those of the same names in

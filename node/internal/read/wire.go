@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 
 	"headcount/fsm"
-	"headcount/internal/fields"
+	"headcount/internal/wire"
 	"headcount/node/internal/peers"
 	"headcount/transport"
 )
@@ -84,7 +84,7 @@ func unmarshalPack(encoded []byte, v any) error {
 }
 
 // userRows are the memberships of some users. Reflection would take longer over them than their lookup, so in MessagePack
-// they are one string of package fields: the number of users and of all memberships, and for each user the number of its
+// they are one string of package wire: the number of users and of all memberships, and for each user the number of its
 // own, with the title and the expiry of each.
 type userRows [][]fsm.Membership
 
@@ -94,11 +94,11 @@ func (u *userRows) CodecEncodeSelf(e *codec.Encoder) {
 	for _, held := range *u {
 		memberships += len(held)
 	}
-	b := fields.Append(make([]byte, 0, len(*u)+memberships*lookupOverheadBytes), uint64(len(*u)), uint64(memberships))
+	b := wire.Append(make([]byte, 0, len(*u)+memberships*lookupOverheadBytes), uint64(len(*u)), uint64(memberships))
 	for _, held := range *u {
-		b = fields.Append(b, uint64(len(held)))
+		b = wire.Append(b, uint64(len(held)))
 		for _, m := range held {
-			b = fields.Append(fields.AppendText(b, m.Segment), uint64(m.Expiry))
+			b = wire.Append(wire.AppendText(b, m.Segment), uint64(m.Expiry))
 		}
 	}
 	e.MustEncode(b)
@@ -106,7 +106,7 @@ func (u *userRows) CodecEncodeSelf(e *codec.Encoder) {
 
 // CodecDecodeSelf implements [codec.Selfer], whose caller turns a panic into an error.
 func (u *userRows) CodecDecodeSelf(d *codec.Decoder) {
-	var f fields.Reader
+	var f wire.Reader
 	d.MustDecode(&f.Rest)
 	text := string(f.Rest) // all titles share it
 	*u = make(userRows, f.Length())

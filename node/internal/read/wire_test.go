@@ -8,7 +8,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/audience"
-	"headcount/internal/pglayout"
+	"headcount/internal/pg/pglayout"
 )
 
 // wantUnchanged packs a message, and wants it back whole, and an error for the first half of it.

@@ -44,7 +44,7 @@ type Env struct {
 // Duty runs until its context ends with the leadership.
 type Duty func(context.Context, *Replica)
 
-// Cluster is the way to the cluster group's leader: a *members.Members.
+// Cluster is the way to the cluster group's leader: a *topology.Topology.
 type Cluster interface {
 	// Propose has a command committed, and waits until this node has stored the document with it.
 	Propose(context.Context, cluster.Command) error

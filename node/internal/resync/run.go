@@ -13,7 +13,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/draft"
-	shared "headcount/internal/resync"
+	shared "headcount/internal/pg/resync"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/read"
 )
@@ -295,5 +295,5 @@ func (r *run) finish(ctx context.Context) error {
 		return err
 	}
 	done := cluster.Resync{Indexes: r.mark.Indexes, Noted: r.runner.Document.Newest().Version >= peers.VersionChecks}
-	return r.runner.Members.Propose(ctx, cluster.Command{Resynced: &done})
+	return r.runner.Topology.Propose(ctx, cluster.Command{Resynced: &done})
 }

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	shared "headcount/internal/resync"
+	shared "headcount/internal/pg/resync"
 )
 
 func TestWhatRaisesDoubtsAboutPostgreSQL(t *testing.T) {

@@ -14,16 +14,16 @@ import (
 	"headcount/fsm"
 	"headcount/internal/draft"
 	"headcount/internal/finding"
-	shared "headcount/internal/resync"
+	shared "headcount/internal/pg/resync"
 	"headcount/internal/wait"
 	"headcount/node/internal/capacity"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/document"
 	"headcount/node/internal/fault"
-	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/read"
 	"headcount/node/internal/shards"
+	"headcount/node/internal/topology"
 	"headcount/node/internal/write"
 )
 
@@ -44,7 +44,7 @@ type Env struct {
 	Clock    *clock.Clock
 	Document *document.Keeper
 	Peers    *peers.Peers
-	Members  *members.Members
+	Topology *topology.Topology
 	Shards   *shards.Set
 	Reader   *read.Reader
 	Capacity *capacity.Guard

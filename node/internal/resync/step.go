@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"headcount/fsm"
-	shared "headcount/internal/resync"
+	shared "headcount/internal/pg/resync"
 	"headcount/internal/wait"
 	"headcount/node/internal/fault"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"headcount/fsm"
-	"headcount/internal/fields"
+	"headcount/internal/wire"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/replica"
 )
@@ -107,7 +107,7 @@ func (f *Frozen) do(what uint64, backup string) ([]byte, error) {
 
 // AnswerFrozen handles peers.KindFrozen.
 func (set *Set) AnswerFrozen(_ context.Context, payload []byte) ([]byte, error) {
-	f := fields.Reader{Rest: payload}
+	f := wire.Reader{Rest: payload}
 	s, err := set.shard(uint32(f.Number()))
 	if err != nil {
 		return nil, err

@@ -9,9 +9,9 @@ import (
 	"headcount/internal/wait"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/groups"
-	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
+	"headcount/node/internal/topology"
 )
 
 // Health is how a shard as a whole fares, by what all nodes report. It tells a shard that is down from a node
@@ -99,7 +99,7 @@ func (s *Shard) CheckUp() error {
 // Advice says what to do about a shard that does not answer.
 func (s *Shard) Advice() string {
 	placed := s.set.Core().Placed[s.Number]
-	if why := members.WhomToStart(placed, s.set.Peers.Missing(placed.Voters)); why != "" {
+	if why := topology.WhomToStart(placed, s.set.Peers.Missing(placed.Voters)); why != "" {
 		return why
 	}
 	return "ask again, and see headcount status"

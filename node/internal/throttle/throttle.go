@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"headcount/internal/lag"
+	"headcount/internal/pg/lag"
 	"headcount/node/internal/write"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"headcount/internal/lag"
+	"headcount/internal/pg/lag"
 	"headcount/node/internal/write"
 )
 

@@ -14,7 +14,7 @@ import (
 // CheckOpen fails if an upload has ended. It asks other nodes only if this one does not know the upload.
 func (k *Keeper) CheckOpen(ctx context.Context, id upload.ID) error {
 	if k.Document.Newest().Upload(id) == nil {
-		if err := k.Members.Sync(ctx); err != nil {
+		if err := k.Topology.Sync(ctx); err != nil {
 			return undecided(err)
 		}
 	}
@@ -36,7 +36,7 @@ func (k *Keeper) Progress(ctx context.Context, id upload.ID, title string) (uplo
 		return p, undecided(err)
 	}
 	if p.Stage == upload.Ended {
-		_ = k.Members.Sync(ctx) // only to learn the cause
+		_ = k.Topology.Sync(ctx) // only to learn the cause
 		return p, cmp.Or(k.CheckOpen(ctx, id), ended(id, unknownCause))
 	}
 	return p, nil

@@ -127,7 +127,7 @@ func (k *Keeper) removeEnded(ctx context.Context, r *replica.Replica) (removed b
 	if len(over) == 0 {
 		return false, nil
 	}
-	if err := k.Members.Sync(ctx); err != nil { // they may have begun only just now
+	if err := k.Topology.Sync(ctx); err != nil { // they may have begun only just now
 		return false, err
 	}
 	for _, id := range slices.DeleteFunc(over, k.Document.Newest().NeedsUpload) {

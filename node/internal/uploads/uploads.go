@@ -21,10 +21,10 @@ import (
 	"headcount/node/internal/clock"
 	"headcount/node/internal/document"
 	"headcount/node/internal/fault"
-	"headcount/node/internal/members"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/read"
 	"headcount/node/internal/shards"
+	"headcount/node/internal/topology"
 	"headcount/node/internal/write"
 )
 
@@ -33,7 +33,7 @@ import (
 type Keeper struct {
 	Clock    *clock.Clock
 	Document *document.Keeper
-	Members  *members.Members
+	Topology *topology.Topology
 	Shards   *shards.Set
 	Reader   *read.Reader
 	Capacity *capacity.Guard
@@ -128,11 +128,11 @@ func (k *Keeper) draftSizes() map[upload.ID]int64 {
 }
 
 func (k *Keeper) change(ctx context.Context, c cluster.UploadChange) error {
-	if err := k.Members.Peers.InForce(peers.VersionUploads); err != nil {
+	if err := k.Topology.Peers.InForce(peers.VersionUploads); err != nil {
 		return err
 	}
 	c.Renewed = k.Clock.Now()
-	return k.Members.Propose(ctx, cluster.Command{Upload: &c})
+	return k.Topology.Propose(ctx, cluster.Command{Upload: &c})
 }
 
 const unknownCause = "its lease was over, somebody has ended it or emptied its temporary segment, or the cluster was restored or resynchronized"

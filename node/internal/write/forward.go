@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"headcount/fsm"
-	"headcount/internal/fields"
+	"headcount/internal/wire"
 	"headcount/node/internal/fault"
 	"headcount/transport"
 )
@@ -72,7 +72,7 @@ func appendForward(dst []byte, shard uint32, b fsm.Batch, share Share) []byte {
 }
 
 func parseForward(payload []byte) (shard uint32, b fsm.Batch, share Share, err error) {
-	f := fields.Reader{Rest: payload}
+	f := wire.Reader{Rest: payload}
 	n := f.Number()
 	if n>>32 > 0 {
 		share = Share{Round: f.Number(), Parts: int(n >> 32)}
@@ -120,7 +120,7 @@ func appendEnded(dst []byte, d Delivery) []byte {
 	erasures := uint64(0)
 	for i, status := range d.Statuses {
 		if status == fsm.Erased {
-			each = fields.AppendText(binary.AppendUvarint(each, uint64(d.Ended[i].Memberships)), d.Ended[i].Excluded)
+			each = wire.AppendText(binary.AppendUvarint(each, uint64(d.Ended[i].Memberships)), d.Ended[i].Excluded)
 			erasures++
 		}
 	}
@@ -132,7 +132,7 @@ func parseOutcome(reply []byte, count int) (Delivery, error) {
 	if len(reply) == 0 || reply[0] != forwardEnded {
 		return parseStatuses(reply, count)
 	}
-	f := fields.Reader{Rest: reply[1:]} // if it is damaged, nothing is left
+	f := wire.Reader{Rest: reply[1:]} // if it is damaged, nothing is left
 	ended := make([]fsm.Ended, min(f.Number(), uint64(count)))
 	for i := range ended {
 		ended[i] = fsm.Ended{Memberships: int(f.Number()), Excluded: f.Text()}
@@ -150,7 +150,7 @@ func parseStatuses(reply []byte, count int) (Delivery, error) {
 	var nextRound uint64
 	switch code {
 	case forwardNextRound:
-		f := fields.Reader{Rest: body} // if it is damaged, nothing is left
+		f := wire.Reader{Rest: body} // if it is damaged, nothing is left
 		nextRound = f.Number()
 		code, body = forwardApplied, f.Rest
 	case forwardNotProposed:

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"headcount/fsm"
-	"headcount/internal/corpus"
+	"headcount/internal/testenv/corpus"
 	"headcount/node/internal/fault"
 )
 

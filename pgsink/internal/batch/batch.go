@@ -5,7 +5,7 @@ import (
 	"iter"
 
 	"headcount/fsm"
-	"headcount/internal/feed"
+	"headcount/internal/pg/feed"
 )
 
 // Batch is a run of outbox entries, decoded.

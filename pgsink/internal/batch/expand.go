@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"headcount/fsm"
-	"headcount/internal/feed"
+	"headcount/internal/pg/feed"
 )
 
 // Segments has expiries by title and ID.

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"headcount/fsm"
-	"headcount/internal/feed"
+	"headcount/internal/pg/feed"
 	"headcount/internal/testenv"
 	"headcount/internal/testenv/copytest"
 )

@@ -2,7 +2,7 @@ package batch
 
 import (
 	"headcount/fsm"
-	"headcount/internal/feed"
+	"headcount/internal/pg/feed"
 )
 
 // Slice is a run of entries for one flush.

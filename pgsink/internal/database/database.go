@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/internal/pgurl"
+	"headcount/internal/pg/pgurl"
 )
 
 // DB is the connections of a node's copy. Any goroutine may use it.

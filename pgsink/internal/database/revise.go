@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/internal/pgurl"
+	"headcount/internal/pg/pgurl"
 	"headcount/internal/wait"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"headcount/internal/draft"
-	"headcount/internal/pgurl"
+	"headcount/internal/pg/pgurl"
 	"headcount/internal/wait"
 	"headcount/pgsink/internal/database"
 	"headcount/pgsink/internal/drafts"

@@ -27,8 +27,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"headcount/fsm"
-	"headcount/internal/feed"
-	"headcount/internal/pglayout"
+	"headcount/internal/pg/feed"
+	"headcount/internal/pg/pglayout"
 	"headcount/internal/wait"
 	"headcount/pgsink/internal/batch"
 	"headcount/pgsink/internal/diff"

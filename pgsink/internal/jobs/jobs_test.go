@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"headcount/internal/feed"
-	"headcount/internal/pglayout"
+	"headcount/internal/pg/feed"
+	"headcount/internal/pg/pglayout"
 	"headcount/internal/testenv/copytest"
 	"headcount/pgsink/internal/batch"
 	"headcount/pgsink/internal/writer"

@@ -9,9 +9,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/fsm"
-	"headcount/internal/feed"
 	"headcount/internal/finding"
-	"headcount/internal/pglayout"
+	"headcount/internal/pg/feed"
+	"headcount/internal/pg/pglayout"
 	"headcount/pgsink/internal/batch"
 	"headcount/pgsink/internal/database"
 	"headcount/pgsink/internal/diff"

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"headcount/internal/pglayout"
+	"headcount/internal/pg/pglayout"
 	"headcount/pgsink/internal/writer"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/internal/pgurl"
+	"headcount/internal/pg/pgurl"
 	"headcount/internal/testenv"
 	"headcount/internal/testenv/pgtest"
 	"headcount/pgsink/internal/database"

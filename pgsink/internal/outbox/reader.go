@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"headcount/fsm"
-	"headcount/internal/feed"
+	"headcount/internal/pg/feed"
 	"headcount/internal/wait"
 	"headcount/pgsink/internal/batch"
 )

@@ -7,8 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/internal/pglayout"
-	"headcount/internal/pgurl"
+	"headcount/internal/pg/pglayout"
+	"headcount/internal/pg/pgurl"
 	"headcount/pgsink/internal/database"
 )
 

@@ -12,9 +12,9 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"headcount/fsm"
-	"headcount/internal/pglayout"
-	"headcount/internal/pgurl"
-	"headcount/internal/resync"
+	"headcount/internal/pg/pglayout"
+	"headcount/internal/pg/pgurl"
+	"headcount/internal/pg/resync"
 	"headcount/internal/wait"
 	"headcount/pgsink/internal/database"
 	"headcount/pgsink/internal/drafts"

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"headcount/internal/resync"
+	"headcount/internal/pg/resync"
 	"headcount/internal/testenv/pgtest"
 	"headcount/pgsink/internal/dbtest"
 )

@@ -10,9 +10,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/internal/feed"
-	"headcount/internal/pglayout"
-	"headcount/internal/pgurl"
+	"headcount/internal/pg/feed"
+	"headcount/internal/pg/pglayout"
+	"headcount/internal/pg/pgurl"
 	"headcount/pgsink/internal/database"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"headcount/fsm"
-	"headcount/internal/feed"
-	"headcount/internal/pglayout"
+	"headcount/internal/pg/feed"
+	"headcount/internal/pg/pglayout"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
 	"headcount/pgsink/internal/batch"

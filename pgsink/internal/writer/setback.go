@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"headcount/internal/feed"
-	"headcount/internal/pglayout"
+	"headcount/internal/pg/feed"
+	"headcount/internal/pg/pglayout"
 )
 
 // When PostgreSQL is set back, a webhook goes on from the position that is restored, because the same writes give the same events

@@ -2,7 +2,7 @@ package writer
 
 import (
 	"headcount/fsm"
-	"headcount/internal/pglayout"
+	"headcount/internal/pg/pglayout"
 	"headcount/pgsink/internal/batch"
 	"headcount/pgsink/internal/database"
 )

@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"headcount/fsm"
-	"headcount/internal/feed"
+	"headcount/internal/pg/feed"
 	"headcount/pgsink/internal/batch"
 	"headcount/pgsink/internal/database"
 	"headcount/pgsink/internal/drafts"

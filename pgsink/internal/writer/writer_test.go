@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/fsm"
-	"headcount/internal/feed"
+	"headcount/internal/pg/feed"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
 	"headcount/pgsink/internal/batch"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"headcount/internal/fields"
+	"headcount/internal/wire"
 	"headcount/transport"
 )
 
@@ -36,14 +36,14 @@ func (t *Transport) send(id raft.ServerID, target raft.ServerAddress, a *raft.Ap
 		return err
 	}
 	request := append(append(make([]byte, 0, size), byte(len(a.ID))), a.ID...)
-	request = fields.Append(request, uint64(t.options.Number), a.Term, a.PrevLogEntry, a.PrevLogTerm, a.LeaderCommitIndex)
+	request = wire.Append(request, uint64(t.options.Number), a.Term, a.PrevLogEntry, a.PrevLogTerm, a.LeaderCommitIndex)
 	for _, l := range a.Entries {
-		request = fields.AppendText(fields.AppendText(fields.Append(request, l.Index, l.Term, uint64(l.Type)), l.Extensions), l.Data)
+		request = wire.AppendText(wire.AppendText(wire.Append(request, l.Index, l.Term, uint64(l.Type)), l.Extensions), l.Data)
 	}
 	ctx, cancel := context.WithTimeout(t.stopped, rpcTimeout)
 	defer cancel()
 	reply, err := hub.options.Port.Call(ctx, transport.To(string(id), address), kindAppend, request)
-	f := fields.Reader{Rest: reply}
+	f := wire.Reader{Rest: reply}
 	*resp = raft.AppendEntriesResponse{Term: f.Number(), LastLog: f.Number(), Success: f.Number() == 1, NoRetryBackoff: f.Number() == 1}
 	if f.Damaged {
 		return cmp.Or(err, errMalformed)
@@ -53,7 +53,7 @@ func (t *Transport) send(id raft.ServerID, target raft.ServerAddress, a *raft.Ap
 
 func (h *Hub) answerAppend(ctx context.Context, request []byte) ([]byte, error) {
 	leader, rest, _ := cutLeader(request) // if that fails, rest is empty and f finds it damaged
-	f := fields.Reader{Rest: rest}
+	f := wire.Reader{Rest: rest}
 	t := h.group(uint32(f.Number()))
 	a := &raft.AppendEntriesRequest{RPCHeader: leader, Term: f.Number(), PrevLogEntry: f.Number(), PrevLogTerm: f.Number(), LeaderCommitIndex: f.Number()}
 	for len(f.Rest) > 0 {
@@ -71,5 +71,5 @@ func (h *Hub) answerAppend(ctx context.Context, request []byte) ([]byte, error) 
 	if err != nil {
 		return nil, err
 	}
-	return fields.Append(nil, r.Term, r.LastLog, fields.Flag(r.Success), fields.Flag(r.NoRetryBackoff)), nil
+	return wire.Append(nil, r.Term, r.LastLog, wire.Flag(r.Success), wire.Flag(r.NoRetryBackoff)), nil
 }

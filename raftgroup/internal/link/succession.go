@@ -11,8 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"headcount/internal/fields"
 	"headcount/internal/wait"
+	"headcount/internal/wire"
 	"headcount/transport"
 )
 
@@ -140,11 +140,11 @@ func (t *Transport) wins(ctx context.Context, own *bid, leader raft.ServerID) bo
 
 // awaitBid asks a voter until it has a bid. It returns nil when ctx ends, or this replica's own bid is void.
 func (t *Transport) awaitBid(ctx context.Context, id raft.ServerID, own *bid) *bid {
-	request := fields.Append(nil, uint64(t.options.Number), own.term)
+	request := wire.Append(nil, uint64(t.options.Number), own.term)
 	for pause := bidPauseMin; ctx.Err() == nil && t.stands(own); pause = min(2*pause, bidPauseMax) {
 		if address, err := t.options.Address(string(id)); err == nil {
 			reply, err := t.options.Port.Call(ctx, transport.To(string(id), address), kindBid, request)
-			f := fields.Reader{Rest: reply}
+			f := wire.Reader{Rest: reply}
 			if theirs := (&bid{voter: id, lastTerm: f.Number(), lastIndex: f.Number()}); err == nil && !f.Damaged {
 				return theirs
 			}
@@ -155,7 +155,7 @@ func (t *Transport) awaitBid(ctx context.Context, id raft.ServerID, own *bid) *b
 }
 
 func (h *Hub) answerBid(_ context.Context, request []byte) ([]byte, error) {
-	f := fields.Reader{Rest: request}
+	f := wire.Reader{Rest: request}
 	t, term := h.group(uint32(f.Number())), f.Number()
 	switch {
 	case f.Damaged:
@@ -168,9 +168,9 @@ func (h *Hub) answerBid(_ context.Context, request []byte) ([]byte, error) {
 		return nil, errNoBid
 	}
 	if t.raft.Load().State() != raft.Follower && !own.won.Load() { // its pre-vote has failed, and Raft waits for the next timeout
-		return fields.Append(nil, 0, 0), nil
+		return wire.Append(nil, 0, 0), nil
 	}
-	return fields.Append(nil, own.lastTerm, own.lastIndex), nil
+	return wire.Append(nil, own.lastTerm, own.lastIndex), nil
 }
 
 // campaign has Raft start an election now, unless the leader was heard or another election has begun.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"headcount/internal/fields"
+	"headcount/internal/wire"
 	"headcount/raftgroup/internal/rafttest"
 )
 
@@ -23,14 +23,14 @@ func loneBidder(t *testing.T) (r *replica, own *bid, answer func() ([]byte, erro
 	own = &bid{voter: r.id, term: r.CurrentTerm(), lastTerm: r.CurrentTerm(), lastIndex: r.LastIndex(), made: time.Now()}
 	r.transport.bid.Store(own)
 	return r, own, func() ([]byte, error) {
-		return r.transport.options.Hub.answerBid(t.Context(), fields.Append(nil, 1, own.term))
+		return r.transport.options.Hub.answerBid(t.Context(), wire.Append(nil, 1, own.term))
 	}
 }
 
 func TestACandidateYieldsUnlessItsBidHasWon(t *testing.T) {
 	t.Parallel()
 	_, own, answer := loneBidder(t)
-	for _, want := range [][]byte{fields.Append(nil, 0, 0), fields.Append(nil, own.lastTerm, own.lastIndex)} {
+	for _, want := range [][]byte{wire.Append(nil, 0, 0), wire.Append(nil, own.lastTerm, own.lastIndex)} {
 		if got, err := answer(); err != nil || !bytes.Equal(got, want) {
 			t.Errorf("won %t: it answers %v, %v; want %v", own.won.Load(), got, err, want)
 		}

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"headcount/internal/durable"
-	"headcount/internal/fields"
+	"headcount/internal/wire"
 	"headcount/raftgroup/internal/disk"
 )
 
@@ -95,7 +95,7 @@ func (j *Journal) commit(segment *os.File, offset int64, data []byte) error {
 		j.next = &journalFrame{done: make(chan struct{})}
 	}
 	f := j.next
-	f.content, f.segments = fields.AppendText(fields.Append(fields.AppendText(f.content, path), uint64(offset)), data), append(f.segments, segment)
+	f.content, f.segments = wire.AppendText(wire.Append(wire.AppendText(f.content, path), uint64(offset)), data), append(f.segments, segment)
 	j.mu.Unlock()
 	if first {
 		f.err = j.inTurn(func() error { return j.write(j.take()) })

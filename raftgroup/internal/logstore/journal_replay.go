@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"headcount/internal/durable"
-	"headcount/internal/fields"
+	"headcount/internal/wire"
 	"headcount/raftgroup/internal/disk"
 )
 
@@ -69,7 +69,7 @@ type journaledAppend struct {
 func replayFrames(dir, name string, frames [][]byte, whole bool) error {
 	appends := make(map[string][]journaledAppend) // by segment
 	for _, content := range frames {
-		for f := (fields.Reader{Rest: content}); len(f.Rest) > 0; {
+		for f := (wire.Reader{Rest: content}); len(f.Rest) > 0; {
 			segment := f.Text()
 			appends[segment] = append(appends[segment], journaledAppend{int64(f.Number()), f.Bytes()})
 		}

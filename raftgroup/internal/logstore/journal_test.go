@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 	"golang.org/x/sync/errgroup"
 
-	"headcount/internal/fields"
+	"headcount/internal/wire"
 	"headcount/raftgroup/internal/disk"
 )
 
@@ -61,7 +61,7 @@ func writeJournaled(t *testing.T, entries uint64) (closed, crashed string) {
 	if len(frames) < 3 {
 		t.Fatalf("the journal has %d frames: %v", len(frames), err)
 	}
-	for f := (fields.Reader{Rest: slices.Concat(frames[1:]...)}); len(f.Rest) > 0 && err == nil; {
+	for f := (wire.Reader{Rest: slices.Concat(frames[1:]...)}); len(f.Rest) > 0 && err == nil; {
 		err = clearFile(filepath.Join(crashed, f.Text()), int64(f.Number()), len(f.Bytes()))
 	}
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"headcount/internal/feed"
+	"headcount/internal/pg/feed"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/workload"
 )

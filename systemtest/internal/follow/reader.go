@@ -14,7 +14,7 @@ import (
 	"sync"
 	"testing"
 
-	"headcount/internal/feed"
+	"headcount/internal/pg/feed"
 	"headcount/systemtest/internal/harness"
 )
 

@@ -17,7 +17,7 @@ import (
 
 	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
-	"headcount/internal/feed"
+	"headcount/internal/pg/feed"
 	"headcount/systemtest/internal/harness"
 )
 

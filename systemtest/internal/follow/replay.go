@@ -15,7 +15,7 @@ import (
 	"strings"
 	"sync"
 
-	"headcount/internal/feed"
+	"headcount/internal/pg/feed"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/workload"
 )

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"headcount/internal/instant"
+	"headcount/internal/timeparse"
 )
 
 const (
@@ -104,7 +104,7 @@ func roundUp(n, perSecond int64) int64 {
 
 // secondsMax bounds instants. It is well after the year 9999, so that a wrong one is not taken for the end of that year,
 // which means never.
-const secondsMax = 2 * instant.Max
+const secondsMax = 2 * timeparse.Max
 
 // timestamps reads the largest number, which is DuckDB's infinity, as the end of the year 9999.
 func timestamps(unit time.Duration, isUTC bool) reading {
@@ -114,10 +114,10 @@ func timestamps(unit time.Duration, isUTC bool) reading {
 	}
 	return reading{kind: kind, time: func(b []byte) (int64, int64) {
 		if signed(b) == math.MaxInt64 {
-			return instant.Max, 0
+			return timeparse.Max, 0
 		}
 		seconds := roundUp(signed(b), perSecond)
-		return max(-instant.Max, min(seconds, secondsMax)), (signed(b) - seconds*perSecond) * int64(unit)
+		return max(-timeparse.Max, min(seconds, secondsMax)), (signed(b) - seconds*perSecond) * int64(unit)
 	}}
 }
 

@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"headcount/client"
-	"headcount/internal/compare"
+	"headcount/internal/pg/compare"
 )
 
 // Rows returns the lookup of a [compare.Cluster] that is asked through its API.

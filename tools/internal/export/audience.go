@@ -16,9 +16,9 @@ import (
 	"headcount/client"
 	"headcount/internal/audience"
 	"headcount/internal/finding"
-	"headcount/internal/pglayout"
-	"headcount/internal/pgurl"
-	"headcount/internal/roster"
+	"headcount/internal/pg/memberlists"
+	"headcount/internal/pg/pglayout"
+	"headcount/internal/pg/pgurl"
 	"headcount/internal/wait"
 	"headcount/tools/internal/dial"
 	"headcount/tools/internal/display"
@@ -52,7 +52,7 @@ type members struct {
 	database   *pgx.Conn
 	headcount  *client.Client // nil: PostgreSQL alone decides
 	memory     *memory        // nil without headcount
-	view       roster.View
+	view       memberlists.View
 	doubts     []client.Finding // about the copy
 }
 
@@ -92,7 +92,7 @@ func Audience(ctx context.Context, o AudienceOptions) error {
 	}
 	deadline := time.Now().Add(o.Wait)
 	n, expected, err := o.attempt(ctx, m, deadline)
-	for (errors.Is(err, errHalfChanged) || errors.Is(err, roster.ErrBehind)) && !o.NoWait && time.Now().Before(deadline) {
+	for (errors.Is(err, errHalfChanged) || errors.Is(err, memberlists.ErrBehind)) && !o.NoWait && time.Now().Before(deadline) {
 		wait.Pause(ctx, time.Second)
 		n, expected, err = o.attempt(ctx, m, deadline)
 	}
@@ -175,7 +175,7 @@ func requireWholeSegments(ctx context.Context, tx pgx.Tx, titles []string, out i
 	if err != nil {
 		return err
 	}
-	return roster.RequireWhole(ctx, tx, titles)
+	return memberlists.RequireWhole(ctx, tx, titles)
 }
 
 // mayConcern reports whether the message of a finding names one of the segments, or does not name all that it is about.
@@ -203,7 +203,7 @@ func (e unreached) Unwrap() error { return e.error }
 // followPostgres takes the time from PostgreSQL.
 func (m *members) followPostgres(ctx context.Context) error {
 	var now int64
-	m.view = roster.View{BucketSeconds: 1, Now: func() int64 { return now }}
+	m.view = memberlists.View{BucketSeconds: 1, Now: func() int64 { return now }}
 	err := pgread.Snapshot(ctx, m.database, time.UTC, func(tx pgx.Tx) error {
 		return tx.QueryRow(ctx, `SELECT floor(date_part('epoch', now()))::bigint`, pgx.QueryExecModeExec).Scan(&now)
 	})
@@ -326,7 +326,7 @@ func (o AudienceOptions) write(ctx context.Context, m *members, tx pgx.Tx, to io
 		}
 		write = func(user client.Membership) error { return row(user.Expiry, user.ID) }
 	}
-	err = roster.Each(ctx, tx, m.expression, m.view, func(id []byte, until int64) error {
+	err = memberlists.Each(ctx, tx, m.expression, m.view, func(id []byte, until int64) error {
 		n++
 		return write(client.Membership{ID: string(id), Expiry: client.UnixSeconds(until)})
 	})

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"headcount/client"
+	"headcount/internal/csvsafe"
 	"headcount/internal/durable"
-	"headcount/internal/schema"
-	"headcount/internal/sheet"
+	"headcount/internal/record"
 	"headcount/tools/internal/display"
 	"headcount/tools/internal/source"
 )
@@ -114,14 +114,14 @@ type line struct {
 
 func lineOf(m client.Membership) line {
 	if m.Expiry == client.Never {
-		return line{ID: m.ID, Segment: m.Segment, ExpiresIn: schema.NeverText}
+		return line{ID: m.ID, Segment: m.Segment, ExpiresIn: record.NeverText}
 	}
 	return line{ID: m.ID, Segment: m.Segment, Expiry: m.Expiry}
 }
 
 func expiryCell(expiry client.UnixSeconds) string {
 	if expiry == client.Never {
-		return schema.NeverText
+		return record.NeverText
 	}
 	return strconv.FormatInt(int64(expiry), 10)
 }
@@ -165,7 +165,7 @@ func sheetRows(to io.Writer) csvExport {
 	return func(expiry client.UnixSeconds, names ...string) error {
 		row = row[:0]
 		for _, name := range names {
-			row = append(sheet.AppendCell(row, name), ',')
+			row = append(csvsafe.AppendCell(row, name), ',')
 		}
 		row = append(append(row, expiryCell(expiry)...), '\n')
 		_, err := to.Write(row)

@@ -9,13 +9,13 @@ import (
 
 	"headcount/client"
 	"headcount/internal/audience"
-	"headcount/internal/compare"
-	"headcount/internal/roster"
+	"headcount/internal/pg/compare"
+	"headcount/internal/pg/memberlists"
 	"headcount/tools/internal/dial"
 	"headcount/tools/internal/display"
 )
 
-// memory is the cluster as a [roster.Memory], through its API.
+// memory is the cluster as a [memberlists.Memory], through its API.
 type memory struct {
 	headcount  *client.Client
 	expression audience.Expr
@@ -30,7 +30,7 @@ func newMemory(headcount *client.Client, e audience.Expr) *memory {
 }
 
 func (m *memory) Holdings(ctx context.Context, ids [][]byte, horizon int64) (audience.Holdings, error) {
-	return roster.ByLookups(ctx, &m.lookups, ids, m.expression.Titles, horizon)
+	return memberlists.ByLookups(ctx, &m.lookups, ids, m.expression.Titles, horizon)
 }
 
 // Replaced is about the time since its last call, so the first must come before the wait for the copy.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"headcount/internal/schema"
+	"headcount/internal/record"
 	"headcount/tools/internal/source"
 )
 
@@ -30,7 +30,7 @@ func (m *importer) check(f *source.Found) {
 		if f.Expiry == 0 && !f.Remove {
 			m.noExpiry++
 		}
-		if f.Expiry == schema.Never && !f.Remove {
+		if f.Expiry == record.Never && !f.Remove {
 			m.permanent++
 		} else {
 			m.checkFar(f)
@@ -52,7 +52,7 @@ func (m *importer) passOn(f *source.Found) {
 // reason, since a rejection has only a text.
 func (c *checks) rejected(e entry, reason string) {
 	tooFar := strings.Contains(reason, "is too far ahead")
-	if e.Expiry == schema.Never && !e.Remove {
+	if e.Expiry == record.Never && !e.Remove {
 		c.permanent--
 		c.neverRefused = c.neverRefused || tooFar
 	} else {
@@ -65,9 +65,9 @@ func (c *checks) checkFar(f *source.Found) {
 	if int64(f.Expiry) <= c.latest || f.Remove {
 		return
 	}
-	bounds := schema.BoundsAt(time.Now(), 0, schema.DefaultLifetimeMax)
+	bounds := record.BoundsAt(time.Now(), 0, record.DefaultLifetimeMax)
 	c.latest = bounds.Latest
-	if _, _, reason := bounds.Expiry(schema.End{Expiry: int64(f.Expiry)}); reason != "" {
+	if _, _, reason := bounds.Expiry(record.End{Expiry: int64(f.Expiry)}); reason != "" {
 		if c.far++; c.far == 1 {
 			c.firstFar = entryOf(f)
 		}

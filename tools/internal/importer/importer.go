@@ -14,7 +14,7 @@ import (
 
 	"headcount/client"
 	"headcount/internal/draft"
-	"headcount/internal/schema"
+	"headcount/internal/record"
 	"headcount/tools/internal/dial"
 	"headcount/tools/internal/source"
 )
@@ -272,7 +272,7 @@ func (m *importer) settle(b *batch) error {
 
 // shortened quotes a name, and cuts one that is too long to be valid.
 func shortened(name string) string {
-	if len(name) > schema.NameBytesMax {
+	if len(name) > record.NameBytesMax {
 		return fmt.Sprintf("%.40q… (%d bytes)", name, len(name))
 	}
 	return strconv.Quote(name)

@@ -18,8 +18,8 @@ import (
 
 	"headcount/client"
 	"headcount/client/clienttest"
-	"headcount/internal/instant"
 	"headcount/internal/testenv"
+	"headcount/internal/timeparse"
 	"headcount/tools/internal/importer"
 	"headcount/tools/internal/source"
 )
@@ -257,7 +257,7 @@ cut the spaces around 1 name: --verbatim keeps them
 }
 
 func csvFile(text string) *source.File {
-	return &source.File{From: strings.NewReader(text), Format: source.CSV, Values: source.Values{Instants: instant.Parser{Zone: time.UTC}}}
+	return &source.File{From: strings.NewReader(text), Format: source.CSV, Values: source.Values{Instants: timeparse.Parser{Zone: time.UTC}}}
 }
 
 func TestMessagesShortenLongValues(t *testing.T) {

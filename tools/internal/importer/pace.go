@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"headcount/client"
-	"headcount/internal/lag"
+	"headcount/internal/pg/lag"
 	"headcount/internal/wait"
 )
 

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"headcount/client"
-	"headcount/internal/instant"
-	"headcount/internal/schema"
+	"headcount/internal/record"
+	"headcount/internal/timeparse"
 	"headcount/tools/internal/display"
 )
 
@@ -49,7 +49,7 @@ func suppressionText(d time.Duration) string {
 	case client.Forever:
 		return "permanently"
 	}
-	return "for at least " + instant.FormatLength(int64(d/time.Second))
+	return "for at least " + timeparse.FormatLength(int64(d/time.Second))
 }
 
 // count adds one user to the receipt. The caller holds mu.
@@ -104,10 +104,10 @@ func (e *eraser) tellErased(took time.Duration) {
 		e.say("the memberships of %d of them are not counted, because requests were repeated after a failure, or not all nodes are upgraded", r.Uncounted)
 	}
 	if r.Uncounted > 0 && r.Excluded == 0 && e.suppress == 0 {
-		e.say("warning: so it is not known whether opt-outs have ended: to keep such users from being added again, run the command again with --suppress %s", schema.NeverText)
+		e.say("warning: so it is not known whether opt-outs have ended: to keep such users from being added again, run the command again with --suppress %s", record.NeverText)
 	}
 	if r.Excluded > 0 && e.suppress == 0 {
 		e.say("warning: %d of them had a membership that a saved audience excludes, such as in %q, so they may enter that audience if they are added again: "+
-			"run the command again with --suppress %s", r.Excluded, e.opted, schema.NeverText)
+			"run the command again with --suppress %s", r.Excluded, e.opted, record.NeverText)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"headcount/client"
-	"headcount/internal/schema"
+	"headcount/internal/record"
 	"headcount/internal/wait"
 )
 
@@ -80,7 +80,7 @@ func reasonForSource(reason string) string {
 	if i := strings.LastIndex(reason, " (at byte "); i >= 0 {
 		reason = reason[:i]
 	}
-	if rest, ok := strings.CutPrefix(reason, schema.KeyExpiry+" "); ok {
+	if rest, ok := strings.CutPrefix(reason, record.KeyExpiry+" "); ok {
 		return "its expiry " + rest
 	}
 	return reason

@@ -10,8 +10,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/client"
-	"headcount/internal/pglayout"
-	"headcount/internal/pgurl"
+	"headcount/internal/pg/pglayout"
+	"headcount/internal/pg/pgurl"
 )
 
 const lookEvery = 250 * time.Millisecond

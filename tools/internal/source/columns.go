@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode"
 
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
 // A role is what a column of a table, or a field of an object, says about a membership.
@@ -84,19 +84,19 @@ func ownNames(names []string) []string {
 		}
 		return ""
 	}
-	lifetime := ifThere(schema.KeyLifetime)
+	lifetime := ifThere(record.KeyLifetime)
 	if i := slices.IndexFunc(names, func(name string) bool { return usualNames[plainName(name)] == roleLifetime }); i >= 0 && lifetime == "" {
 		lifetime = names[i]
 	}
 	switch {
 	case has(DefaultColumns[roleID]) && has(DefaultColumns[roleSegment]) && has(DefaultColumns[roleExpiry]):
 		return slices.Concat(DefaultColumns, []string{"", lifetime})
-	case has(schema.KeyID) && (has(schema.KeySegment) || has(schema.KeySegments)) && (has(schema.KeyExpiry) || has(schema.KeyLifetime) || has(schema.KeyRemove)):
-		expiry := ifThere(schema.KeyExpiry)
-		if has(schema.KeyLifetime) { // to the API, any other expiry is a shipper's key
-			expiry = schema.KeyExpiry
+	case has(record.KeyID) && (has(record.KeySegment) || has(record.KeySegments)) && (has(record.KeyExpiry) || has(record.KeyLifetime) || has(record.KeyRemove)):
+		expiry := ifThere(record.KeyExpiry)
+		if has(record.KeyLifetime) { // to the API, any other expiry is a shipper's key
+			expiry = record.KeyExpiry
 		}
-		return []string{schema.KeyID, ifThere(schema.KeySegment), expiry, "", lifetime}
+		return []string{record.KeyID, ifThere(record.KeySegment), expiry, "", lifetime}
 	}
 	return nil
 }
@@ -176,7 +176,7 @@ func (f *File) needs(r role) bool {
 	return r == roleID || !f.IDsOnly && (r == roleSegment || !f.Remove)
 }
 
-func namesList(name string) bool { return plainName(name) == schema.KeySegments }
+func namesList(name string) bool { return plainName(name) == record.KeySegments }
 
 // isOpen reports whether the column of a role is left to be recognized by its name.
 func isOpen(chosen []string, r role) bool { return int(r) >= len(chosen) || chosen[r] == "" }

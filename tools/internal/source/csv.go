@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
 // recordBytesMax bounds a record, with all its columns.
-const recordBytesMax = schema.BytesMax
+const recordBytesMax = record.BytesMax
 
 var errRecordTooLong = fmt.Errorf("a record has more than %d bytes: is a quote not closed?", recordBytesMax)
 

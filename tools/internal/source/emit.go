@@ -24,9 +24,9 @@ func (f *File) emitter(unit string, take func(Found) error) *emitter {
 
 // emitAll hands over the records after the first so many. For halved, see [plainText].
 func (e *emitter) emitAll(ctx context.Context, from records, after int64, halved bool) (err error) {
-	var r record
+	var r rawRecord
 	for number := int64(1); err == nil; number++ {
-		r = record{}
+		r = rawRecord{}
 		err = from.next(&r)
 		if ctx.Err() != nil {
 			return ctx.Err() // the record may be incomplete
@@ -45,7 +45,7 @@ func (e *emitter) emitAll(ctx context.Context, from records, after int64, halved
 
 // emit hands over a [Found] for each segment of a record, or one with its problem. number counts the file's records
 // from 1. Only the last has it as its mark, so that an import that resumes within the record reads all of it again.
-func (e *emitter) emit(r *record, number int64) error {
+func (e *emitter) emit(r *rawRecord, number int64) error {
 	if r.unwanted {
 		e.file.skip(r)
 		e.file.Notes.countUnwanted()

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"headcount/client"
-	"headcount/internal/instant"
-	"headcount/internal/schema"
+	"headcount/internal/record"
+	"headcount/internal/timeparse"
 )
 
 const problemNoExpiry = "it has no expiry: give each membership one, or a repeated import would extend it"
@@ -19,19 +19,19 @@ const problemNoExpiry = "it has no expiry: give each membership one, or a repeat
 // never is how programs write that there is no end, other than by a date: see orNever.
 var never = map[string]bool{"never": true, "infinity": true, "inf": true, "+inf": true, "9223372036854775807": true}
 
-// orNever returns [schema.Never] for the last day of the year 9999 in any time zone, which warehouses write for no end.
+// orNever returns [record.Never] for the last day of the year 9999 in any time zone, which warehouses write for no end.
 // A later instant stays one that is refused: it comes of milliseconds that were taken for seconds.
 func orNever(expiry int64) int64 {
 	const hour = 3600
-	if expiry > schema.Never-(24+14)*hour && expiry <= schema.Never+13*hour {
-		return schema.Never
+	if expiry > record.Never-(24+14)*hour && expiry <= record.Never+13*hour {
+		return record.Never
 	}
 	return expiry
 }
 
-// meansNever reports whether a text that package instant has refused stands for no end.
+// meansNever reports whether a text that package timeparse has refused stands for no end.
 func meansNever(text string, refusal error) bool {
-	return never[strings.ToLower(text)] || errors.Is(refusal, instant.ErrLate)
+	return never[strings.ToLower(text)] || errors.Is(refusal, timeparse.ErrLate)
 }
 
 // dayNumber is a date from 2009 to 2064 as spreadsheets count the days.
@@ -39,10 +39,10 @@ var dayNumber = regexp.MustCompile(`^[45]\d{4}(\.\d+)?$`)
 
 // expiry returns when the memberships of a record end, 0 for the cluster's default. A lifetime serves where there is no
 // expiry.
-func (v *Values) expiry(r *record) (at client.UnixSeconds, problem string, err error) {
-	var end schema.End
+func (v *Values) expiry(r *rawRecord) (at client.UnixSeconds, problem string, err error) {
+	var end record.End
 	if r.hasInstant {
-		if end.Expiry = instant.RoundUp(r.expiresAt); end.Expiry < instant.Earliest {
+		if end.Expiry = timeparse.RoundUp(r.expiresAt); end.Expiry < timeparse.Earliest {
 			problem = fmt.Sprintf("its expiry %s is before the year 2000: write when the membership ends", r.expiresAt.UTC().Format(time.RFC3339))
 		}
 	} else if text := valueOf(r.texts[roleExpiry]); text != "" {
@@ -55,7 +55,7 @@ func (v *Values) expiry(r *record) (at client.UnixSeconds, problem string, err e
 	now := int64(0)
 	if text := valueOf(r.texts[roleLifetime]); text != "" && end.Expiry == 0 {
 		if end.Lifetime, now = lifetime(text), time.Now().Unix(); end.Lifetime == 0 {
-			return 0, fmt.Sprintf("its lifetime %.40q %s", text, schema.ReasonLifetime), nil
+			return 0, fmt.Sprintf("its lifetime %.40q %s", text, record.ReasonLifetime), nil
 		}
 	}
 	switch at = cmp.Or(client.UnixSeconds(end.At(now)), v.Expiry); {
@@ -75,14 +75,14 @@ func valueOf(cell string) string {
 	return ""
 }
 
-// lifetime reads a length of time in seconds or [schema.Forever], 0 if the text is none.
+// lifetime reads a length of time in seconds or [record.Forever], 0 if the text is none.
 func lifetime(text string) int64 {
-	seconds, ok := instant.ParseLength(text)
+	seconds, ok := timeparse.ParseLength(text)
 	if !ok && never[strings.ToLower(text)] {
-		return schema.Forever
+		return record.Forever
 	}
 	if !ok && isDecimal(text) {
-		seconds, ok = schema.Seconds(text)
+		seconds, ok = record.Seconds(text)
 	}
 	if !ok {
 		return 0
@@ -107,16 +107,16 @@ func (v *Values) instant(text string) (seconds int64, problem string, err error)
 	case err == nil:
 		return seconds, "", nil
 	case meansNever(text, err):
-		return schema.Never, "", nil
+		return record.Never, "", nil
 	case scaled:
 		return 0, fmt.Sprintf("its expiry %.40s is not between the years 2000 and 9999 in the unit of --expiry-unit: say another, or leave it out for seconds", text), nil
-	case errors.Is(err, instant.ErrOrder):
+	case errors.Is(err, timeparse.ErrOrder):
 		return 0, "", fmt.Errorf("its expiry %w, or say --date-order dmy or mdy", err)
-	case errors.Is(err, instant.ErrUnit):
+	case errors.Is(err, timeparse.ErrUnit):
 		return 0, fmt.Sprintf("its expiry %v, or say --expiry-unit ms", err), nil
-	case errors.Is(err, instant.ErrLength) && dayNumber.MatchString(text):
+	case errors.Is(err, timeparse.ErrLength) && dayNumber.MatchString(text):
 		return 0, fmt.Sprintf("its expiry %v; if it is a spreadsheet's number of a day, show that column as dates before you save it", err), nil
-	case errors.Is(err, instant.ErrLength):
+	case errors.Is(err, timeparse.ErrLength):
 		return 0, fmt.Sprintf("its expiry %v; if it is a length of time, call its column expires_in, or say --expires-in", err), nil
 	}
 	return 0, fmt.Sprintf("its expiry %v", err), nil

@@ -82,7 +82,7 @@ func (f *File) Estimate(context.Context) int64 { return -1 }
 
 // records gives the records of a file in order, and io.EOF at the end. Any other error ends the
 // import. The record must be zero.
-type records interface{ next(into *record) error }
+type records interface{ next(into *rawRecord) error }
 
 // Read implements [Source]. A mark is a record's number, counted without the header.
 func (f *File) Read(ctx context.Context, mark string, take func(Found) error) error {

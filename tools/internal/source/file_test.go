@@ -11,7 +11,7 @@ import (
 	"unicode/utf16"
 
 	"headcount/client"
-	"headcount/internal/instant"
+	"headcount/internal/timeparse"
 	"headcount/tools/internal/source"
 )
 
@@ -98,8 +98,8 @@ func TestOptionsSayWhatAFileDoesNot(t *testing.T) {
 		"no header, all columns":     {"7,u1,sports,1830000000\n", func(f *source.File) { f.Header = []string{"", "id", "segment", "expiry"} }, "u1@sports"},
 		"a column of another name":   {"id,login,segment,expiry\n7,u1,sports,1830000000\n", func(f *source.File) { f.Columns = []string{"login"} }, "u1@sports"},
 		"a column that is left out":  {"id,title\nu1,Dr.\n", func(f *source.File) { expires(f); f.Columns = []string{"", "-"} }, "u1@vip"},
-		"the day first":              {"id,segment,expiry\nu1,sports,28/12/2027 13:20\n", func(f *source.File) { f.Instants.Order = instant.DayFirst }, "u1@sports"},
-		"the month first":            {"id,segment,expiry\nu1,sports,12/28/2027 13:20\n", func(f *source.File) { f.Instants.Order = instant.MonthFirst }, "u1@sports"},
+		"the day first":              {"id,segment,expiry\nu1,sports,28/12/2027 13:20\n", func(f *source.File) { f.Instants.Order = timeparse.DayFirst }, "u1@sports"},
+		"the month first":            {"id,segment,expiry\nu1,sports,12/28/2027 13:20\n", func(f *source.File) { f.Instants.Order = timeparse.MonthFirst }, "u1@sports"},
 		"e-mail addresses":           {"Email,segment,expiry\nAnna@Example.org,Sports,1830000000\n", func(f *source.File) { f.LowerCase = true }, "anna@example.org@Sports"},
 		"some without an expiry":     {"id,segment,expiry\nu1,a,\nu2,a,NULL\nu3,a,NaT\nu4,a,1830000000\n", func(f *source.File) { f.Expiry = end }, "u1@a u2@a u3@a u4@a"},
 		"IDs that are JSON strings":  {`{"id":"1E+10","segment":"None","expiry":1830000000}` + "\n" + `{"id":17,"segment":"a","expiry":1830000000}`, func(*source.File) {}, "1E+10@None 17@a"},

@@ -18,7 +18,7 @@ import (
 	"github.com/parquet-go/parquet-go"
 
 	"headcount/client/clienttest"
-	"headcount/internal/instant"
+	"headcount/internal/timeparse"
 	"headcount/tools/internal/importer"
 	"headcount/tools/internal/source"
 )
@@ -90,7 +90,7 @@ type (
 
 var (
 	fileEnd  = time.Unix(1830000000, 0)
-	withEnd  = source.File{Values: source.Values{Instants: instant.Parser{Zone: time.UTC}, Expiry: 1830000000}}
+	withEnd  = source.File{Values: source.Values{Instants: timeparse.Parser{Zone: time.UTC}, Expiry: 1830000000}}
 	csvOfOne = func(id string) string { return "id,segment\n" + id + ",s\n" }
 )
 

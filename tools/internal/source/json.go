@@ -30,7 +30,7 @@ func newLines(text io.Reader, o *objects) *lines {
 	return l
 }
 
-func (l *lines) next(r *record) error {
+func (l *lines) next(r *rawRecord) error {
 	l.number++
 	switch {
 	case l.from.Scan():
@@ -75,7 +75,7 @@ func newDocument(text io.Reader, array bool, o *objects) (*document, error) {
 	return d, nil
 }
 
-func (d *document) next(r *record) error {
+func (d *document) next(r *rawRecord) error {
 	d.bounded.left = recordBytesMax
 	if !d.from.More() {
 		return d.end()

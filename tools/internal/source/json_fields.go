@@ -62,7 +62,7 @@ func (f *File) findFields(input io.Reader, sought []string) error {
 	from, err := openObjects(text, head, o)
 	var first []string
 	for err == nil && len(sought) > 0 {
-		err = from.next(new(record))
+		err = from.next(new(rawRecord))
 		if sought = absent(sought, o.names); first == nil {
 			first = o.names
 		}

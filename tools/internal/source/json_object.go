@@ -12,7 +12,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
 // Names that encoding/json would replace by another user's.
@@ -38,7 +38,7 @@ type objects struct {
 
 const exampleObject = `{"ID":"u1","segment":"sports","expiredSegment":1830000000}`
 
-func (o *objects) decode(r *record, object []byte, line int) {
+func (o *objects) decode(r *rawRecord, object []byte, line int) {
 	if r.line, r.empty = line, len(bytes.TrimSpace(object)) == 0; !r.empty {
 		problem := o.read(object, r)
 		r.problem = cmp.Or(problem, r.problem)
@@ -46,7 +46,7 @@ func (o *objects) decode(r *record, object []byte, line int) {
 }
 
 // read returns why an object is no record, or "".
-func (o *objects) read(object []byte, r *record) (problem string) {
+func (o *objects) read(object []byte, r *rawRecord) (problem string) {
 	if object = bytes.Trim(object, " \t\r\n"); object[0] != '{' || !json.Valid(object) {
 		err := cmp.Or(json.Unmarshal(object, new(json.RawMessage)), errors.New("it is no object"))
 		return fmt.Sprintf("it is not a membership (%v): write %s", err, exampleObject)
@@ -147,7 +147,7 @@ func (o *objects) text(at int) string {
 }
 
 // set takes the value of a field, and returns why it cannot be read, or "".
-func (r *record) set(what role, value json.RawMessage) (problem string) {
+func (r *rawRecord) set(what role, value json.RawMessage) (problem string) {
 	if what != roleSegment || value[0] != '[' {
 		r.texts[what], problem = textOf(what, value)
 		r.isText[what] = value[0] == '"'
@@ -176,7 +176,7 @@ func textOf(what role, value json.RawMessage) (text, problem string) {
 	case first != '"':
 		// A program has written the exponent, so no digit is lost.
 		if (what == roleExpiry || what == roleLifetime) && bytes.ContainsAny(value, "Ee") {
-			if seconds, ok := schema.Seconds(string(value)); ok {
+			if seconds, ok := record.Seconds(string(value)); ok {
 				return strconv.FormatInt(seconds, 10), ""
 			}
 		}

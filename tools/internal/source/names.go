@@ -11,7 +11,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
 const byteOrderMark = "\ufeff"
@@ -67,7 +67,7 @@ var placeholders = func() map[string]bool {
 }()
 
 // name reads the ID or a title.
-func (f *File) name(found *Found, r *record, what role, written string, isText bool) string {
+func (f *File) name(found *Found, r *rawRecord, what role, written string, isText bool) string {
 	text := written
 	if !f.Verbatim {
 		if text = trim(text); len(text) < len(written) && text != "" {
@@ -163,14 +163,14 @@ func CheckNames(f *Found) {
 
 // nameProblem returns why the cluster would refuse a name, or "".
 func nameProblem(what role, name string, remove bool) string {
-	reason := schema.CheckName([]byte(name))
+	reason := record.CheckName([]byte(name))
 	if reason == "" {
-		reason = schema.CheckUse([]byte(name), remove)
+		reason = record.CheckUse([]byte(name), remove)
 	}
 	switch reason {
 	case "":
 		return ""
-	case schema.ReasonNameUTF8:
+	case record.ReasonNameUTF8:
 		return problemNotUTF8
 	}
 	return fmt.Sprintf("its %s %s", what, reason)

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"headcount/client"
-	"headcount/internal/instant"
-	"headcount/internal/schema"
+	"headcount/internal/record"
+	"headcount/internal/timeparse"
 )
 
 // grouped matches a number with points between its thousands, which would be read as seconds with a fraction.
@@ -17,7 +17,7 @@ var grouped = regexp.MustCompile(`^[1-9]\d{0,2}(\.\d{3})+$`)
 
 // order reads the order value of a record. Unlike the API, it knows the zone of a time without an offset. An error means
 // that the values of the file cannot be compared.
-func (f *File) order(found *Found, r *record) error {
+func (f *File) order(found *Found, r *rawRecord) error {
 	text := valueOf(r.texts[roleOrder])
 	if r.mayHaveApostrophe && !f.Verbatim && strings.IndexByte(text, '.') <= len("999") && grouped.MatchString(text) { // only a CSV has no types
 		return fmt.Errorf("its order %s seems to have a point between the thousands, and would count as less than 1000: write the numbers without, or say --verbatim if that is a fraction", text)
@@ -26,11 +26,11 @@ func (f *File) order(found *Found, r *record) error {
 		switch at, err := f.Instants.Parse(text); {
 		case err == nil:
 			text = string(client.EventTime(at))
-		case errors.Is(err, instant.ErrOrder):
+		case errors.Is(err, timeparse.ErrOrder):
 			found.refuse(fmt.Sprintf("its order %v, or say --date-order dmy or mdy", err))
 		}
 	}
-	if _, reason := schema.OrderValue([]byte(text)); reason != "" {
+	if _, reason := record.OrderValue([]byte(text)); reason != "" {
 		found.refuse(fmt.Sprintf("its order %.40q %s", text, reason))
 	}
 	found.Order = client.Order(text)
@@ -73,7 +73,7 @@ func (n *Notes) watchOrder(found *Found) {
 		o.seed, o.recent = maphash.MakeSeed(), make([]orderedRecord, ordersKept)
 	}
 	this := orderedRecord{hash: maphash.Comparable(o.seed, [2]string{found.ID, found.Segment}), expiry: found.Expiry, remove: found.Remove}
-	this.order, _ = schema.OrderValue([]byte(found.Order))
+	this.order, _ = record.OrderValue([]byte(found.Order))
 	kept := &o.recent[this.hash%ordersKept]
 	if kept.hash == this.hash {
 		n.compareOrdered(*kept, this)

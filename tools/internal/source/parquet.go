@@ -10,7 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"headcount/internal/instant"
+	"headcount/internal/timeparse"
 	"headcount/tools/internal/columnar"
 	"headcount/tools/internal/parts"
 )
@@ -168,14 +168,14 @@ func (f *File) readParquet(ctx context.Context, part parts.Part, mark string, ta
 	}
 	out := f.emitter("row", take)
 	cells := rows.Cells()
-	var r record
+	var r rawRecord
 	for number := after + 1; ; number++ {
 		if err := rows.next(); err == io.EOF {
 			return ctx.Err()
 		} else if err != nil {
 			return fmt.Errorf("row %d: %w", number, err)
 		}
-		r = record{line: int(number)}
+		r = rawRecord{line: int(number)}
 		for i, what := range rows.roles {
 			f.fill(&r, what, &cells[i])
 		}
@@ -192,7 +192,7 @@ func (f *File) readParquet(ctx context.Context, part parts.Part, mark string, ta
 }
 
 // fill gives a record the value of a role.
-func (f *File) fill(r *record, what role, cell *columnar.Cell) {
+func (f *File) fill(r *rawRecord, what role, cell *columnar.Cell) {
 	switch {
 	case cell.IsList:
 		r.listed, r.titles = true, cell.Texts
@@ -204,7 +204,7 @@ func (f *File) fill(r *record, what role, cell *columnar.Cell) {
 	case len(cell.Times) > 0:
 		r.hasInstant = true
 		if r.expiresAt = time.Unix(cell.Times[0], 0).UTC(); cell.Kind == columnar.WallClock {
-			r.expiresAt = instant.In(r.expiresAt, f.Instants.Zone)
+			r.expiresAt = timeparse.In(r.expiresAt, f.Instants.Zone)
 		}
 	case len(cell.Texts) == 0:
 	case (cell.Kind == columnar.Binary || cell.Kind == columnar.JSON) && !utf8.ValidString(cell.Texts[0]):
@@ -217,7 +217,7 @@ func (f *File) fill(r *record, what role, cell *columnar.Cell) {
 }
 
 // fillFromJSON takes a string without its quotes, and a number or an array of titles as a CSV would have it.
-func fillFromJSON(r *record, what role, written string) {
+func fillFromJSON(r *rawRecord, what role, written string) {
 	var value any
 	err := json.Unmarshal([]byte(written), &value)
 	elements, isArray := value.([]any)

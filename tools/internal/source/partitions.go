@@ -59,7 +59,7 @@ func (f *File) inPartitions(partitions []parts.Partition, take func(Found) error
 
 // recordOf finds the roles of the partitions, and takes those that --columns names out of what the file must have.
 // The ID is never one of them, since a path such as user=ada/ may mean anything.
-func (f *File) recordOf(partitions []parts.Partition) (folder record, at layout, err error) {
+func (f *File) recordOf(partitions []parts.Partition) (folder rawRecord, at layout, err error) {
 	var names, values, shown []string
 	for _, p := range partitions {
 		if r, ok := roleOf(p.Column, f.Columns); ok && r != roleID {
@@ -88,7 +88,7 @@ func (f *File) recordOf(partitions []parts.Partition) (folder record, at layout,
 }
 
 // siftFolders applies the conditions on partitions, and leaves the others to the file. names are those with roles.
-func (f *File) siftFolders(partitions []parts.Partition, folder *record, names []string, at layout) {
+func (f *File) siftFolders(partitions []parts.Partition, folder *rawRecord, names []string, at layout) {
 	values := map[string]string{}
 	for _, p := range partitions {
 		if values[p.Column] = p.Value; !slices.Contains(names, p.Column) {

@@ -16,9 +16,9 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"headcount/client"
-	"headcount/internal/instant"
-	"headcount/internal/pgurl"
-	"headcount/internal/schema"
+	"headcount/internal/pg/pgurl"
+	"headcount/internal/record"
+	"headcount/internal/timeparse"
 	"headcount/tools/internal/pgread"
 )
 
@@ -224,30 +224,30 @@ func (t *Table) expiry(value any, oid uint32) (seconds int64, problem string, er
 		return 0, problemNoExpiry, nil
 	case time.Time:
 		if oid != pgtype.TimestamptzOID { // pgx takes it for UTC
-			v = instant.In(v, t.Zone)
+			v = timeparse.In(v, t.Zone)
 		}
-		if seconds = instant.RoundUp(v); seconds < instant.Earliest {
+		if seconds = timeparse.RoundUp(v); seconds < timeparse.Earliest {
 			problem = "its expiry is before the year 2000: select when the membership ends"
 		}
 	case pgtype.InfinityModifier:
 		if v == pgtype.Infinity {
-			return schema.Never, "", nil
+			return record.Never, "", nil
 		}
 		problem = "its expiry is -infinity: select when the membership ends"
 	case int64:
 		if v == math.MaxInt64 {
-			return schema.Never, "", nil
+			return record.Never, "", nil
 		}
-		seconds, refused = v, instant.CheckExpiry(v)
+		seconds, refused = v, timeparse.CheckExpiry(v)
 	case int32:
-		seconds, refused = int64(v), instant.CheckExpiry(int64(v))
+		seconds, refused = int64(v), timeparse.CheckExpiry(int64(v))
 	case string:
 		if strings.TrimSpace(v) == "" {
 			return 0, problemNoExpiry, nil
 		}
-		seconds, refused = instant.Parser{Zone: t.Zone}.Expiry(v)
+		seconds, refused = timeparse.Parser{Zone: t.Zone}.Expiry(v)
 		if refused != nil && meansNever(strings.TrimSpace(v), refused) {
-			return schema.Never, "", nil
+			return record.Never, "", nil
 		}
 	default:
 		err = errors.New("the expiry has a type that is not a time: make it a timestamp, a date, Unix seconds as bigint, or text")

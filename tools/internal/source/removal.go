@@ -40,7 +40,7 @@ var aTime = regexp.MustCompile(`^([1-9]\d{8}|(19[89]|[2-8]\d\d)\d[-/.]\d|\d\d?[-
 func (f *File) removesAll() bool { return f.removed || f.Remove || f.IDsOnly }
 
 // removes reports whether a record ends its memberships.
-func (f *File) removes(r *record) bool {
+func (f *File) removes(r *rawRecord) bool {
 	remove, _ := f.removal(r.texts[roleRemove])
 	return remove || f.removesAll()
 }

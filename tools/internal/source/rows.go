@@ -121,7 +121,7 @@ func withoutSurplus(fields []string, columns int) []string {
 	return fields
 }
 
-func (t *namedRows) next(r *record) error {
+func (t *namedRows) next(r *rawRecord) error {
 	from, err := t.rows.next()
 	if err != nil {
 		return err

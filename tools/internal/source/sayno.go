@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"headcount/internal/schema"
+	"headcount/internal/record"
 )
 
 // saidNoMax is how many columns that say no are warned of.
@@ -23,7 +23,7 @@ var (
 // answers, since each object of a file may have other fields.
 func (n *Notes) wayToSayNo(column string) func(value string) bool {
 	way, known := n.ways[column]
-	if !known && len(column) <= schema.NameBytesMax {
+	if !known && len(column) <= record.NameBytesMax {
 		if n.ways == nil || len(n.ways) == unreadNamesMax {
 			n.ways = map[string]func(string) bool{}
 		}

@@ -22,7 +22,7 @@ func (h header) withoutMark() header {
 }
 
 // unmark removes the apostrophes from a row below [SheetMark]. A spreadsheet has left such fields alone, and words too.
-func (h *header) unmark(r *record, fields []string) {
+func (h *header) unmark(r *rawRecord, fields []string) {
 	r.mayHaveApostrophe = false
 	for i, field := range fields {
 		name, had := strings.CutPrefix(strings.TrimPrefix(field, byteOrderMark), "'") // joined files repeat the header

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"headcount/client"
-	"headcount/internal/instant"
 	"headcount/internal/testenv"
+	"headcount/internal/timeparse"
 	"headcount/tools/internal/source"
 )
 
@@ -69,7 +69,7 @@ func berlin(t *testing.T) *time.Location {
 
 // file is a file with a text in it.
 func file(format source.Format, text string, zone *time.Location) *source.File {
-	return &source.File{From: strings.NewReader(text), Format: format, Values: source.Values{Instants: instant.Parser{Zone: zone}}}
+	return &source.File{From: strings.NewReader(text), Format: format, Values: source.Values{Instants: timeparse.Parser{Zone: zone}}}
 }
 
 func TestLinesAreReadAsTheAPITakesThem(t *testing.T) {
@@ -240,8 +240,8 @@ func TestSourcesHaveDifferentNames(t *testing.T) {
 		&source.File{Path: "x", Header: []string{"user"}},
 		&source.File{Path: "x", Delimiter: ';'},
 		&source.File{Path: "x", Format: source.Copy},
-		&source.File{Path: "x", Values: source.Values{Instants: instant.Parser{Zone: berlin(t)}}},
-		&source.File{Path: "x", Values: source.Values{Instants: instant.Parser{Order: instant.DayFirst}}},
+		&source.File{Path: "x", Values: source.Values{Instants: timeparse.Parser{Zone: berlin(t)}}},
+		&source.File{Path: "x", Values: source.Values{Instants: timeparse.Parser{Order: timeparse.DayFirst}}},
 		&source.File{Path: "x", Values: source.Values{LowerCase: true}},
 		&source.File{Path: "x", Escapes: source.SparkEscapes},
 		&source.File{Path: "x", Values: source.Values{Separators: ","}},

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"headcount/internal/instant"
+	"headcount/internal/timeparse"
 )
 
 const (
@@ -53,8 +53,8 @@ func (u unread) look(f *File, column, value string) {
 	}
 	u[column]++
 	_, err := f.Instants.Expiry(value)
-	milliseconds := errors.Is(err, instant.ErrUnit) && len(value) == len("1830000000000") && strings.HasPrefix(value, "1")
-	if err == nil || milliseconds || errors.Is(err, instant.ErrOrder) {
+	milliseconds := errors.Is(err, timeparse.ErrUnit) && len(value) == len("1830000000000") && strings.HasPrefix(value, "1")
+	if err == nil || milliseconds || errors.Is(err, timeparse.ErrOrder) {
 		f.warnOfTimes(column)
 	}
 }

@@ -9,13 +9,13 @@ import (
 	"unicode/utf8"
 
 	"headcount/client"
-	"headcount/internal/instant"
-	"headcount/internal/schema"
+	"headcount/internal/record"
+	"headcount/internal/timeparse"
 )
 
 // Values says how the values of a file's records are read.
 type Values struct {
-	Instants  instant.Parser
+	Instants  timeparse.Parser
 	Segment   string             // of records without one; "": there must be one
 	Expiry    client.UnixSeconds // of records without one; 0: there must be one
 	LowerCase bool               // IDs, because they are e-mail addresses
@@ -26,8 +26,8 @@ type Values struct {
 	ExpiryMax  client.UnixSeconds // takes the place of later expiries; 0: none
 }
 
-// record is one record of a file as it is written.
-type record struct {
+// rawRecord is one record of a file as it is written.
+type rawRecord struct {
 	line       int
 	empty      bool
 	unwanted   bool // by [File.Where]
@@ -63,7 +63,7 @@ func rounded(text string) bool {
 // read reads the values of a record: all but the segment into found, and the titles into titles. An error means
 // that other records are likely to have the same fault, or that they would be mixed up, so that nothing should be
 // written.
-func (f *File) read(found *Found, r *record, titles []string) (_ []string, err error) {
+func (f *File) read(found *Found, r *rawRecord, titles []string) (_ []string, err error) {
 	if r.problem != "" {
 		found.Problem = r.problem
 		return titles, nil
@@ -129,7 +129,7 @@ func (f *Found) refuse(problem string) {
 }
 
 // titles appends the titles of a record. A list may have none.
-func (f *File) titles(found *Found, r *record, titles []string) []string {
+func (f *File) titles(found *Found, r *rawRecord, titles []string) []string {
 	cell, isText := r.texts[roleSegment], r.isText[roleSegment]
 	switch {
 	case r.listed:
@@ -149,8 +149,8 @@ func (f *File) titles(found *Found, r *record, titles []string) []string {
 			titles = append(titles, f.name(found, r, roleSegment, title, isText || quoted))
 		}))
 	}
-	if len(titles) > schema.SegmentsMax {
-		found.refuse("its list of segments " + schema.ReasonSegmentsMany)
+	if len(titles) > record.SegmentsMax {
+		found.refuse("its list of segments " + record.ReasonSegmentsMany)
 	}
 	if len(titles) == 0 && f.Segment != "" {
 		titles = append(titles, f.Segment)

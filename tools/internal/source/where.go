@@ -81,7 +81,7 @@ func (s sieve) tested(names []string) (positions []int, err error) {
 }
 
 // sift marks a record that does not meet the conditions, and warns of one that does and says no.
-func (s sieve) sift(r *record, cell func(at int) string) {
+func (s sieve) sift(r *rawRecord, cell func(at int) string) {
 	for i := range s.columns {
 		if c := &s.columns[i]; c.at < 0 {
 			s.test(r, c, "")
@@ -98,7 +98,7 @@ func (s sieve) sift(r *record, cell func(at int) string) {
 }
 
 // test applies the conditions on one column. It refuses a record of which they cannot tell.
-func (s sieve) test(r *record, c *sieveColumn, value string) {
+func (s sieve) test(r *rawRecord, c *sieveColumn, value string) {
 	if r.mayHaveApostrophe {
 		value = fromSheetText(value)
 	}
@@ -121,7 +121,7 @@ func isNested(value string) bool {
 }
 
 // skip remembers the titles of a record that is not wanted, since a replacement leaves a segment without records alone.
-func (f *File) skip(r *record) {
+func (f *File) skip(r *rawRecord) {
 	if f.Notes == nil || r.otherTitle {
 		return
 	}

@@ -85,7 +85,7 @@ func (f *File) openSheet(sheet *workbook.Sheet) (records, error) {
 // sheetRecords refuses the records of a sheet that may not mean what their texts say.
 type sheetRecords struct{ *sheetRows }
 
-func (s sheetRecords) next(r *record) error {
+func (s sheetRecords) next(r *rawRecord) error {
 	if err := s.table.next(r); err != nil {
 		return err
 	}
@@ -142,7 +142,7 @@ var retyped = map[workbook.Kind]string{
 	workbook.Scientific: "%s shown with an exponent, as a spreadsheet makes of 12E5",
 }
 
-func (s sheetRecords) roleProblem(r *record, what role, f field) string {
+func (s sheetRecords) roleProblem(r *rawRecord, what role, f field) string {
 	switch {
 	case what > roleSegment || s.file.Verbatim || retyped[f.Kind] == "":
 	case what == roleID && f.Kind == workbook.Scientific && rounded(f.Alias):

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"headcount/client"
-	"headcount/internal/compare"
+	"headcount/internal/pg/compare"
 	"headcount/internal/wait"
 	"headcount/tools/internal/dial"
 	"headcount/tools/internal/pgread"

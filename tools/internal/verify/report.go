@@ -6,8 +6,8 @@ import (
 	"io"
 	"time"
 
-	"headcount/internal/compare"
-	"headcount/internal/schema"
+	"headcount/internal/pg/compare"
+	"headcount/internal/record"
 	"headcount/tools/internal/display"
 )
 
@@ -84,8 +84,8 @@ func until(expiry int64) string {
 	switch expiry {
 	case 0:
 		return "none"
-	case schema.Never:
-		return schema.NeverText
+	case record.Never:
+		return record.NeverText
 	}
 	return time.Unix(expiry, 0).UTC().Format(time.RFC3339)
 }

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"headcount/internal/compare"
+	"headcount/internal/pg/compare"
 )
 
 func TestDifferencesAsJSON(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/internal/compare"
-	"headcount/internal/pgurl"
+	"headcount/internal/pg/compare"
+	"headcount/internal/pg/pgurl"
 	"headcount/tools/internal/display"
 	"headcount/tools/internal/pgread"
 	"headcount/tools/internal/source"

@@ -13,10 +13,10 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/client"
-	"headcount/internal/compare"
 	"headcount/internal/finding"
-	"headcount/internal/pglayout"
-	"headcount/internal/pgurl"
+	"headcount/internal/pg/compare"
+	"headcount/internal/pg/pglayout"
+	"headcount/internal/pg/pgurl"
 	"headcount/tools/internal/dial"
 	"headcount/tools/internal/pgread"
 	"headcount/tools/internal/source"

@@ -5,7 +5,7 @@ import (
 	"io"
 	"testing"
 
-	"headcount/internal/compare"
+	"headcount/internal/pg/compare"
 )
 
 func TestTheWorstVerdictIsTheResult(t *testing.T) {

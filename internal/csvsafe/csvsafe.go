@@ -1,0 +1,59 @@
+// Package csvsafe writes names into a CSV so that a spreadsheet neither calculates nor converts them.
+package csvsafe
+
+import (
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// AppendCell writes a name so that a spreadsheet keeps it as text. Quotes alone do not do that, but they keep a
+// spreadsheet that separates cells by semicolons from beginning one within the name.
+func AppendCell(dst []byte, name string) []byte {
+	if dst = append(dst, '"'); !staysText(name) {
+		dst = append(dst, '\'')
+	}
+	return append(append(dst, strings.ReplaceAll(name, `"`, `""`)...), '"')
+}
+
+// staysText reports whether a spreadsheet leaves a name as it is. Formulas, numbers, amounts, times and most dates
+// begin with something other than a letter. So does a name with an apostrophe in front, which therefore gets another:
+// removing the first one always gives the name back.
+func staysText(name string) bool {
+	if first, _ := utf8.DecodeRuneInString(name); !unicode.IsLetter(first) {
+		return false
+	}
+	end := strings.IndexFunc(name, func(r rune) bool { return !unicode.IsLetter(r) })
+	if end < 0 {
+		end = len(name)
+	}
+	word, rest := strings.ToLower(name[:end]), name[end:]
+	if strings.TrimSpace(rest) == "" {
+		return !truthWords[word]
+	}
+	return !dateWords[word] || !strings.ContainsFunc(rest, unicode.IsDigit)
+}
+
+// The words that spreadsheets convert, in English, German, French, Spanish, Italian, Portuguese and Dutch.
+var (
+	truthWords = wordsOf("true false wahr falsch vrai faux verdadero falso vero verdadeiro waar onwaar", false)
+	dateWords  = wordsOf(`january february march april may june july august september october november december
+		januar februar märz mrz mai juni juli oktober dezember
+		janvier février mars avril juin juillet août septembre octobre novembre décembre
+		enero febrero marzo abril mayo junio julio agosto septiembre octubre noviembre diciembre
+		gennaio febbraio aprile maggio giugno luglio settembre ottobre dicembre
+		janeiro fevereiro março maio junho julho setembro outubro novembro dezembro
+		januari februari maart mrt mei augustus`, true)
+)
+
+// wordsOf returns the words of a text, and if asked their abbreviations of three letters or more.
+func wordsOf(text string, abbreviated bool) map[string]bool {
+	words := make(map[string]bool)
+	for word := range strings.FieldsSeq(text) {
+		words[word] = true
+		for letters := []rune(word); abbreviated && len(letters) >= 3; letters = letters[:len(letters)-1] {
+			words[string(letters)] = true
+		}
+	}
+	return words
+}

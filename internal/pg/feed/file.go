@@ -1,0 +1,61 @@
+package feed
+
+import (
+	"bytes"
+	"encoding/csv"
+	"encoding/json"
+	"fmt"
+	"io"
+	"time"
+
+	"headcount/internal/csvsafe"
+)
+
+// File is a page and all that follow it, as csv, spreadsheet or ndjson. It holds one page at a time, and returns
+// [io.EOF] only after the last event.
+type File struct {
+	format string
+	page   Page // that is in text
+	text   bytes.Buffer
+	read   func(after string) (Page, error)
+}
+
+// NewFile returns a file that gets its further pages from read.
+func NewFile(format string, first Page, read func(after string) (Page, error)) *File {
+	f := &File{format: format, read: read}
+	const columns = "id,segment,change,reason,time\n"
+	f.text.WriteString(map[string]string{"csv": columns, "spreadsheet": "\ufeff'" + columns}[format])
+	f.take(first)
+	return f
+}
+
+func (f *File) Read(p []byte) (int, error) {
+	for f.text.Len() == 0 {
+		if !f.page.More {
+			return 0, io.EOF
+		}
+		page, err := f.read(f.page.Next)
+		if err != nil { // not wrapped: the EOF of a lost connection must not pass for the end of the file
+			return 0, fmt.Errorf("the events are incomplete: %v", err)
+		}
+		f.take(page)
+	}
+	return f.text.Read(p)
+}
+
+// take ignores errors, because a buffer has none.
+func (f *File) take(p Page) {
+	f.page = p
+	rows, lines := csv.NewWriter(&f.text), json.NewEncoder(&f.text)
+	defer rows.Flush()
+	for _, c := range p.Changes {
+		switch at := time.Unix(c.Time, 0).UTC().Format(time.RFC3339); f.format {
+		case "csv":
+			_ = rows.Write([]string{c.User, c.Segment, c.Change, c.Reason, at})
+		case "spreadsheet":
+			fmt.Fprintf(&f.text, "%s,%s,%s,%s,%s\n", csvsafe.AppendCell(nil, c.User), csvsafe.AppendCell(nil, c.Segment), c.Change, c.Reason, at)
+		default:
+			_ = lines.Encode(c)
+		}
+	}
+}

@@ -1,0 +1,130 @@
+package memberlists
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"testing"
+
+	"headcount/internal/audience"
+)
+
+// hold gives the table and the cluster their memberships. Each is a title of one letter, followed by an ID.
+func (f *fixture) hold(rows, memory string) {
+	f.exec(`DELETE FROM users`)
+	f.exec(`INSERT INTO users (id, segment, expired_segment) SELECT substr(m, 2), left(m, 1), 'infinity' FROM unnest($1::text[]) AS m`, strings.Fields(rows))
+	f.cluster = &plainCluster{held: map[[2]string]bool{}}
+	clear(f.view.Sizes)
+	for m := range strings.FieldsSeq(memory) {
+		f.cluster.held[[2]string{m[1:], m[:1]}] = true
+		f.view.Sizes[m[:1]]++
+	}
+}
+
+func (f *fixture) download(expression, after string) (_ *List, ids string, _ error) {
+	l := must(f.list(expression, after, 0))
+	text, err := io.ReadAll(l.Stream(CSV))
+	return l, strings.Join(strings.Fields(string(text))[1:], " "), err
+}
+
+func TestWhatLagDoesNotExplainDiffers(t *testing.T) {
+	type lag = map[string]audience.Pending
+	f := newFixture(t)
+	for name, c := range map[string]struct {
+		rows, memory, after string
+		lag                 lag
+
+		listed, differing string
+		withheld          int
+		short             bool
+	}{
+		"equal":                      {rows: "a1 a2 o2", memory: "a1 a2 o2", lag: lag{}, listed: "1"},
+		"a removal on its way":       {rows: "a1 a2", memory: "a1", lag: lag{"a": {Removals: 1}}, listed: "1", withheld: 1},
+		"a lost removal":             {rows: "a1 a2 a3", memory: "a1", lag: lag{"a": {Removals: 1, Additions: 9}}, listed: "1", withheld: 2, differing: "a"},
+		"an opt-out on its way":      {rows: "a1 a2", memory: "a1 a2 o2", lag: lag{"o": {Additions: 1}}, listed: "1", withheld: 1},
+		"a lost opt-out":             {rows: "a1 a2", memory: "a1 a2 o2", lag: lag{"a": {Additions: 1}}, listed: "1", withheld: 1, differing: "o"},
+		"an addition on its way":     {rows: "a1", memory: "a1 a2", lag: lag{"a": {Additions: 1}}, listed: "1"},
+		"a lost addition":            {rows: "a1", memory: "a1 a2 a3", lag: lag{"a": {Additions: 1}}, listed: "1", differing: "a", short: true},
+		"no rows":                    {memory: "a1", lag: lag{}, differing: "a", short: true},
+		"equal counts":               {rows: "a1 a2", memory: "a1 a3", lag: lag{}, listed: "1", withheld: 1, differing: "a", short: true},
+		"an opt-out only in the row": {rows: "a1 a2 o2", memory: "a1 a2", lag: lag{}, listed: "1", differing: "o", short: true},
+		"the rest of a list":         {rows: "a1 a2", memory: "a1 a2", after: "1", lag: lag{}, listed: "2"},
+		"unknown lag":                {rows: "a1 a2", memory: "a1 a3", listed: "1", withheld: 1},
+		"replaced by a larger list":  {rows: "a1", memory: "a1 a2", lag: lag{"a": {Rewritten: true}}, listed: "1"},
+	} {
+		f.hold(c.rows, c.memory)
+		f.cluster.pending = c.lag
+		page := must(f.list("a AND NOT o", c.after, 10))
+		if strings.Join(page.IDs, " ") != c.listed || page.Differs != (c.differing != "") ||
+			f.cluster.withheld != c.withheld || strings.Join(f.cluster.differing, " ") != c.differing {
+			t.Errorf("%s: %+v, with %d withheld, and %q differ", name, page, f.cluster.withheld, f.cluster.differing)
+		}
+		for _, announced := range []bool{true, false} {
+			f.view.Differs = announced
+			l, ids, err := f.download("a AND NOT o", c.after)
+			if ids != c.listed || (err != nil) != (c.short && !announced) || err == nil && l.Differs != (announced || c.differing != "") {
+				t.Errorf("%s, announced %v: downloaded %q, differs %v, %v", name, announced, ids, l.Differs, err)
+			}
+		}
+	}
+}
+
+func TestAPageIsFullDespiteWithheldUsers(t *testing.T) {
+	f := newFixture(t)
+	f.hold("", "au100050 au100060 au100070")
+	f.fill("a", 100)
+	if page := must(f.list("a", "", 2)); strings.Join(page.IDs, " ") != "u100050 u100060" || !page.More {
+		t.Errorf("%+v", page)
+	}
+	if page := must(f.list("a", "", 3)); len(page.IDs) != 3 || page.More {
+		t.Errorf("%+v", page)
+	}
+}
+
+func TestAListThatCannotBeConfirmedFails(t *testing.T) {
+	f := newFixture(t)
+	for name, cause := range map[string]func(*plainCluster){
+		"no replica": func(c *plainCluster) { c.down = errors.New("no replica") },
+		"replaced":   func(c *plainCluster) { c.replaced = true },
+	} {
+		f.hold("a1 a2", "a2 a3")
+		cause(f.cluster)
+		if page, err := f.list("a", "", 10); err == nil || !strings.Contains(err.Error(), name) {
+			t.Errorf("%s: %+v, %v", name, page, err)
+		}
+		if _, ids, err := f.download("a", ""); err == nil || ids != "" || f.cluster.differing != nil {
+			t.Errorf("%s: downloaded %q, %v, and %q differ", name, ids, err, f.cluster.differing)
+		}
+	}
+}
+
+func TestExpiredRowsMayBeDeletedBeforeTheirBucketEnds(t *testing.T) {
+	f := newFixture(t)
+	f.hold("a1 a3", "a1 a2 a3 o3")
+	f.cluster.pending = map[string]audience.Pending{}
+	f.cluster.ending = map[[2]string]bool{{"2", "a"}: true, {"3", "o"}: true}
+	if l, ids, err := f.download("a AND NOT o", ""); ids != "1" || l.Differs || err != nil {
+		t.Errorf("%q, differs %v, %v", ids, l.Differs, err)
+	}
+}
+
+func TestAMemberThroughoutIsListedByARowThatHasExpired(t *testing.T) {
+	f := newFixture(t)
+	f.hold("a1 a2", "b1")
+	f.view.At = f.view.Now() - 120
+	f.exec(`UPDATE users SET expired_segment = to_timestamp($1::bigint)`, f.view.Now()-40)
+	if page := must(f.list("a OR b", "", 10)); strings.Join(page.IDs, " ") != "1" || f.cluster.withheld != 0 {
+		t.Errorf("%+v, with %d withheld", page, f.cluster.withheld)
+	}
+}
+
+func TestWritesDuringADownloadExcuseNoMissingRow(t *testing.T) {
+	f := newFixture(t)
+	f.hold("a1", "a1 a2")
+	f.cluster.pending = map[string]audience.Pending{}
+	l := must(f.list("a", "", 0))
+	f.cluster.pending["a"] = audience.Pending{Additions: 1000}
+	if _, err := io.ReadAll(l.Stream(CSV)); err == nil || len(f.cluster.differing) != 1 {
+		t.Errorf("%v, and %q differ", err, f.cluster.differing)
+	}
+}

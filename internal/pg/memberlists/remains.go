@@ -1,0 +1,59 @@
+package memberlists
+
+import (
+	"context"
+
+	"github.com/jackc/pgx/v5"
+
+	"headcount/internal/pg/pgurl"
+)
+
+// Remains is what the database has of some users who were erased.
+type Remains struct {
+	Stage    Stage    `json:"stage"`
+	IDs      []string `json:"remaining,omitempty"` // of those with rows in users or quarantine; only with Copied
+	PurgedBy int64    `json:"purgedBy,omitempty"`  // when their IDs will have left all files, in Unix seconds; 0: not known yet
+}
+
+const (
+	sqlRemaining = `
+SELECT id FROM users WHERE id = ANY ($1::text[])
+UNION SELECT convert_from(id, 'UTF8') FROM quarantine WHERE id = ANY ($2::bytea[])`
+
+	// A user who has left a draft is noted there until the scrub has removed both the member and the note.
+	sqlAwaitsScrub = `
+SELECT EXISTS (SELECT FROM (SELECT unnest(ids) AS id FROM headcount_drafts WHERE expiries IS NULL) AS departed WHERE id = ANY ($1::text[]))`
+
+	sqlHasDrafts = `SELECT has_table_privilege(to_regclass('headcount_drafts'), 'SELECT') IS TRUE`
+)
+
+// Remains looks for users whose erasures the database has. The stage is [Changing] while a draft may still hold one of
+// them, and else [Copied].
+func (db *Database) Remains(ctx context.Context, ids [][]byte) (Remains, error) {
+	ctx, cancel := context.WithTimeout(ctx, pageMax)
+	defer cancel()
+	tx, err := db.Start(ctx)
+	if err != nil {
+		return Remains{}, err
+	}
+	defer pgurl.End(tx.Rollback)
+	names := make([]string, len(ids))
+	for i, id := range ids {
+		names[i] = string(id)
+	}
+	if waits, err := awaitsScrub(ctx, tx, names); waits || err != nil {
+		return Remains{Stage: Changing}, err
+	}
+	rows, _ := tx.Query(ctx, sqlRemaining, pgx.QueryExecModeExec, names, ids) // the rows have the error too
+	remaining, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	return Remains{Stage: Copied, IDs: remaining}, err
+}
+
+func awaitsScrub(ctx context.Context, tx pgx.Tx, ids []string) (waits bool, _ error) {
+	var hasDrafts bool
+	if err := tx.QueryRow(ctx, sqlHasDrafts).Scan(&hasDrafts); !hasDrafts {
+		return false, err
+	}
+	err := tx.QueryRow(ctx, sqlAwaitsScrub, pgx.QueryExecModeExec, ids).Scan(&waits)
+	return waits, err
+}

@@ -1,0 +1,163 @@
+package memberlists
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+
+	"headcount/internal/csvsafe"
+)
+
+// Format is an encoding of a stream.
+type Format uint8
+
+// The formats. An import reads each of them.
+const (
+	CSV         Format = iota // with the exact IDs
+	Spreadsheet               // CSV by the rule of package csvsafe
+	NDJSON
+)
+
+var headers = [...]string{CSV: "id\n", Spreadsheet: "\ufeff'id\n", NDJSON: ""}
+
+func (f Format) appendLine(dst, id []byte) []byte {
+	isPlain := !bytes.ContainsFunc(id, func(r rune) bool { return r <= ' ' || r == '"' || r == ',' || r == '\\' })
+	switch {
+	case f == Spreadsheet:
+		dst = csvsafe.AppendCell(dst, string(id))
+	case f == CSV && isPlain:
+		dst = append(dst, id...)
+	case f == CSV:
+		dst = fmt.Appendf(dst, `"%s"`, bytes.ReplaceAll(id, []byte(`"`), []byte(`""`)))
+	case isPlain:
+		dst = append(append(append(dst, `{"ID":"`...), id...), `"}`...)
+	default:
+		quoted, _ := json.Marshal(string(id)) // a string cannot fail
+		dst = fmt.Appendf(dst, `{"ID":%s}`, quoted)
+	}
+	return append(dst, '\n')
+}
+
+// Stream returns the users of a list without a limit. Call it once. The reader returns [io.EOF] only after the last user.
+func (l *List) Stream(f Format) io.ReadCloser {
+	l.stream.format = f
+	l.stream.batch.WriteString(headers[f])
+	return l.stream
+}
+
+// Close gives up a stream. It may be called again, and for a page.
+func (l *List) Close() {
+	if l.stream != nil {
+		_ = l.stream.Close() // it cannot fail
+	}
+}
+
+// stream fetches a batch whenever its reader has taken the last. Its snapshot ends with its context, even if the reader
+// never comes back.
+type stream struct {
+	list   *List
+	format Format
+	batch  bytes.Buffer
+	err    error // follows the batch
+
+	ctx      context.Context
+	cancel   context.CancelCauseFunc
+	stall    *time.Timer // runs between fetches
+	stallMax time.Duration
+	released chan struct{}
+
+	fetching sync.Mutex // guards the cursor's connection
+	cursor   *cursor
+}
+
+var (
+	errShort   = errors.New("it is too short, because PostgreSQL differs from the cluster: see headcount status")
+	errStalled = fmt.Errorf("the list was broken off because it was not read for %v", stallMax)
+	errTooLong = fmt.Errorf("the list was broken off after %v: go on with after, or use headcount export", streamMax)
+)
+
+func (db *Database) newStream(ctx context.Context, of *selection, l *List, release func()) (*stream, error) {
+	if err := of.warnOfQuarantine(ctx, l); err != nil {
+		return nil, err
+	}
+	c, err := of.open(ctx, of.planAll())
+	if err == nil {
+		of.atStart, err = of.pending(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	s := &stream{list: l, cursor: c, stallMax: db.stallMax, released: make(chan struct{})}
+	s.ctx, s.cancel = context.WithCancelCause(db.ctx)
+	s.stall = time.AfterFunc(s.stallMax, func() { s.cancel(errStalled) })
+	limit := time.AfterFunc(streamMax, func() { s.cancel(errTooLong) })
+	context.AfterFunc(s.ctx, func() {
+		s.fetching.Lock()
+		defer s.fetching.Unlock()
+		s.stall.Stop()
+		limit.Stop()
+		release()
+		close(s.released)
+	})
+	return s, nil
+}
+
+func (s *stream) Read(p []byte) (int, error) {
+	for s.batch.Len() == 0 {
+		if s.err != nil {
+			return 0, s.err
+		}
+		if s.err = s.fetch(); s.err != nil {
+			_ = s.Close() // it cannot fail
+		}
+	}
+	return s.batch.Read(p)
+}
+
+func (s *stream) fetch() error {
+	s.fetching.Lock()
+	defer s.fetching.Unlock()
+	if err := context.Cause(s.ctx); err != nil {
+		return err
+	}
+	s.stall.Stop()
+	defer s.stall.Reset(s.stallMax)
+	s.batch.Reset()
+	err := s.cursor.fetch(s.ctx, fetchRowsMax, func(id []byte, _ int64) error {
+		_, err := s.batch.Write(s.format.appendLine(s.batch.AvailableBuffer(), id))
+		return err
+	})
+	if err != nil {
+		s.batch.Reset() // it may have only the users of both an old list and a new one
+	} else if s.cursor.exhausted {
+		err = s.audit()
+	}
+	if err != nil { // not wrapped: the EOF of a lost connection must not pass for the end of the list
+		return fmt.Errorf("the list is incomplete: %v", cmp.Or(context.Cause(s.ctx), err))
+	} else if s.cursor.exhausted {
+		return io.EOF
+	}
+	return nil
+}
+
+// audit fails if the list is too short, unless its reader was told at the start that it may be.
+func (s *stream) audit() error {
+	v, err := s.cursor.audit(s.ctx)
+	if v.short && !s.list.Differs {
+		return errShort
+	}
+	s.list.Differs = s.list.Differs || v.differing != nil
+	return err
+}
+
+func (s *stream) Close() error {
+	s.cancel(io.ErrClosedPipe)
+	<-s.released
+	return nil
+}

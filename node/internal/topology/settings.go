@@ -1,0 +1,59 @@
+package topology
+
+import (
+	"cmp"
+	"strings"
+
+	"headcount/cluster"
+	"headcount/internal/finding"
+	"headcount/node/internal/peers"
+)
+
+// TakeFile notes what this node's cluster.yml says now.
+func (tp *Topology) TakeFile(s cluster.Settings) { tp.file.Store(&s) }
+
+// wantedSettings returns what this node's configuration asks for. A configuration without
+// PostgreSQL does not end the copying that other nodes do: on one node out of several it is a
+// mistake, and PostgreSQL would never get what is acknowledged meanwhile.
+func (tp *Topology) wantedSettings(have cluster.Settings) cluster.Settings {
+	want := *tp.file.Load()
+	want.Replicas = cmp.Or(want.Replicas, have.Replicas)
+	if want = want.ForVersion(tp.Peers.LowestVersion(), have); want.Replicas == 0 && !tp.isPlaced() {
+		want.Growth = cluster.Growth{}
+	}
+	if want.SplitAuto && want.SplitUnstated && HasFormerSplitDefault(have) {
+		want.SplitBytes, want.SplitRate, want.SplitAuto = have.SplitBytes, have.SplitRate, have.SplitAuto
+	}
+	if want.PurgeWithin() == have.PurgeWithin() {
+		want.PurgeWithinSeconds = have.PurgeWithinSeconds
+	}
+	isEarly := have.OutboxBytesMax == 0 && tp.Document.Newest().Version < peers.VersionChecks // the copy's gap could not be noted yet
+	if want.SplitUnstated = false; want.OutboxBytesMax == 0 || isEarly {
+		return want.WithOutboxOf(have)
+	}
+	return want
+}
+
+// HasFormerSplitDefault reports whether cluster.split_at is what programs before peers.VersionPreparedSplits took by
+// default. An upgrade alone does not replace it: that would undo a headcount set, and keep older programs from coming back.
+func HasFormerSplitDefault(s cluster.Settings) bool {
+	return s.SplitBytes == 128<<20 && s.SplitRate == 0
+}
+
+func (tp *Topology) settingsNotInForce() (keys []string) {
+	if s := tp.Document.Newest(); s.Birth != nil {
+		return s.Settings.Differences(tp.wantedSettings(s.Settings))
+	}
+	return nil
+}
+
+// Findings say where this node's cluster.yml and the cluster differ.
+func (tp *Topology) Findings() (found []finding.Finding) {
+	if keys := tp.settingsNotInForce(); len(keys) > 0 {
+		found = append(found, finding.New(finding.SettingsDiffer, "its cluster.yml has other values than the cluster for %s", strings.Join(keys, ", ")).On(tp.Self.ID))
+	}
+	for _, f := range tp.invited() {
+		found = append(found, finding.New(finding.NodeNotJoined, "%s of cluster.yml has not joined yet", f.ID).On(f.ID))
+	}
+	return found
+}
