@@ -53,7 +53,7 @@ func (n *Node) mayChangeWatches(ctx context.Context) error {
 	if err := n.checkMajority(ctx); err != nil {
 		return err
 	}
-	if err := n.peers.InForce(peers.VersionFeed); err != nil {
+	if err := n.peers.Require(peers.VersionFeed); err != nil {
 		return err
 	}
 	if err := n.topology.Sync(ctx); err != nil {
@@ -164,7 +164,7 @@ func (c feedCluster) Facts() feed.Facts {
 		Bucket: s.Birth.BucketSeconds, PurgeWithin: s.Settings.PurgeWithin(), Now: c.n.clock.Now(), Certain: certain,
 		WebhooksHeld: s.Copy.WebhooksHeld, WebhooksAnew: s.Copy.WebhooksAnew,
 	}
-	if s.Version >= peers.VersionChecks {
+	if c.n.peers.InForce(peers.VersionChecks) {
 		facts.Stamp = c.n.clock.Time().UnixMicro() + s.Copy.FeedAhead*1e6
 	}
 	return facts

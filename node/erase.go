@@ -5,6 +5,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/pg/memberlists"
+	"headcount/node/internal/peers"
 	"headcount/node/internal/write"
 )
 
@@ -45,7 +46,7 @@ func (n *Node) maySuppress() error {
 	if _, err := n.writable(); err != nil {
 		return err
 	}
-	return n.allHaveVersion3()
+	return n.peers.Require(peers.VersionLists)
 }
 
 // Remains says what PostgreSQL has of some users, once it has the writes that a read asks for. It does not wait for the copy.

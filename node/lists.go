@@ -17,6 +17,7 @@ import (
 	"headcount/internal/failpoint"
 	"headcount/internal/wait"
 	"headcount/node/internal/groups"
+	"headcount/node/internal/peers"
 	"headcount/node/internal/write"
 )
 
@@ -26,7 +27,7 @@ import (
 func (n *Node) Empty(title []byte) (fsm.Status, []ShardIndex, error) {
 	c, err := n.writable()
 	if err == nil {
-		err = n.allHaveVersion3()
+		err = n.peers.Require(peers.VersionLists)
 	}
 	if err != nil {
 		return 0, nil, err
@@ -113,7 +114,7 @@ func keyOf(r cluster.Replacement, request string) string {
 func (n *Node) replace(do func(context.Context) error) ([]ShardIndex, error) {
 	c, err := n.writable()
 	if err == nil {
-		err = n.allHaveVersion3()
+		err = n.peers.Require(peers.VersionLists)
 	}
 	if err != nil {
 		return nil, err

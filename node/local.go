@@ -1,8 +1,11 @@
 package node
 
 import (
+	"slices"
+
 	"headcount/cluster"
 	"headcount/node/internal/peers"
+	"headcount/node/internal/replica"
 )
 
 // local is the node as packages peers and topology see it. It keeps these methods out of the API of Node.
@@ -13,6 +16,12 @@ func (n local) Heard(r peers.Report) { n.heard(r) }
 
 // HasData implements [peers.Local].
 func (n local) HasData() bool { return n.groups.HasData() }
+
+// HasListOps implements [peers.Local].
+func (n local) HasListOps() bool {
+	c := n.shards.Core()
+	return c != nil && slices.ContainsFunc(c.Replicas(), func(r *replica.Replica) bool { return r.Machine.HasListOps() })
+}
 
 // Commits implements [peers.Local].
 func (n local) Commits() map[string]uint64 {
@@ -31,6 +40,3 @@ func (n local) Load() (cluster.Load, bool) { return n.capacity.Load() }
 
 // Room implements [topology.Shards].
 func (n local) Room() cluster.Room { return n.capacity.Room(n.shards.Core()) }
-
-// UsesVersion3 implements [topology.Shards].
-func (n local) UsesVersion3() bool { return n.usesVersion3() }

@@ -149,7 +149,7 @@ func (n *Node) assemble() (err error) {
 	}}
 	n.checks = &checks.Checker{
 		Every: o.CheckEvery, Database: n.memberLists,
-		Clock: n.clock, Document: n.document, Topology: n.topology, Reader: n.reader, Resyncs: n.resyncs, Logger: o.Logger,
+		Clock: n.clock, Document: n.document, Peers: n.peers, Topology: n.topology, Reader: n.reader, Resyncs: n.resyncs, Logger: o.Logger,
 	}
 	n.resyncs.FindIncomplete = n.checks.FindIncomplete
 	n.health = &health.Monitor{Env: health.Env{

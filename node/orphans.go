@@ -33,7 +33,7 @@ type suspects struct {
 func (n *Node) removeOrphans(ctx context.Context, _ *replica.Replica) {
 	var last suspects
 	for wait.Pause(ctx, orphansEvery); ctx.Err() == nil && n.memberLists != nil; wait.Pause(ctx, orphansEvery) {
-		if s := n.document.Newest(); s.Version < peers.VersionUploads || s.AwaitsResync() { // a resync learns from them what was under way
+		if s := n.document.Newest(); !n.peers.InForce(peers.Version060) || s.AwaitsResync() { // a resync learns from them what was under way
 			continue
 		}
 		if stage, _ := n.reader.Copied(ctx, Read{Min: last.version}); stage != memberlists.Copied {

@@ -38,5 +38,5 @@ func (n *Node) CheckTimely(sent, now time.Time) error {
 // short to notice, it has the time of two batches, because a split sends it on in a second one. There is no such bound
 // while a node may run an older program.
 func (n *Node) LateMax() (_ time.Duration, holds bool) {
-	return clock.AbsentAfter + 2*n.options.WriteTimeout, n.document.Newest().Version >= peers.VersionOrder
+	return clock.AbsentAfter + 2*n.options.WriteTimeout, n.peers.InForce(peers.VersionOrder)
 }

@@ -360,7 +360,7 @@ func TestResyncLoadsSmallSegmentsTogether(t *testing.T) {
 	const segments = 2500
 	c := startCopiedClusterOf(t, segments)
 	n := c.nodes["n1"]
-	eventually(t, "the version is in force", func() bool { return n.peers.InForce(peers.VersionUploads) == nil }, func() any { return n.document.Newest() })
+	eventually(t, "the version is in force", func() bool { return n.peers.InForce(peers.Version060) }, func() any { return n.document.Newest() })
 	for _, step := range []int{2, 1} { // the second run has old and new titles in turns, up to the limit
 		c.execute(`INSERT INTO users SELECT 'u' || u, 's' || s, now() + interval '1 day'
 			FROM generate_series(1, $1::int, $2::int) AS s, generate_series(1, 8) AS u ON CONFLICT DO NOTHING`, segments, step)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"headcount/cluster"
+	"headcount/node/internal/peers"
 	"headcount/node/internal/topology"
 )
 
@@ -48,13 +49,9 @@ func (n *Node) checkSetting(s cluster.Setting, version int) error {
 	case replicas && (s.In.Replicas < 1 || s.In.Replicas > n.options.VotersMax):
 		return &Invalid{Reason: fmt.Sprintf("cluster.replicas: write 1 to %d (cluster.voters_max)", n.options.VotersMax)}
 	case replicas && !n.isPlaced():
-		return n.peers.AllHave(version)
+		return n.peers.AllHave(version) // the first placement also needs every node to answer
 	case cluster.IsGrowthKey(s.Key) && !n.isPlaced():
 		return topology.ErrNotPlaced
-	case version == 0:
-		return n.allHaveVersion3() // which brought the command
-	case n.peers.LowestVersion() < version:
-		return n.peers.AllHave(version)
 	}
-	return nil
+	return n.peers.Require(max(version, peers.VersionLists)) // which brought the command
 }

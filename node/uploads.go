@@ -21,12 +21,12 @@ func (n *Node) BeginUpload(id upload.ID, lease int64, targets []string) error {
 	if err != nil {
 		return err
 	}
-	if n.peers.InForce(peers.VersionUploads) != nil {
+	if !n.peers.InForce(peers.Version060) {
 		if err := n.topology.Sync(n.ctx); err != nil { // this node may have missed the end of the upgrade
 			return err
 		}
 	}
-	if refusal, ok := errors.AsType[*NotApplied](n.peers.InForce(peers.VersionUploads)); ok {
+	if refusal, ok := errors.AsType[*NotApplied](n.peers.Require(peers.Version060)); ok {
 		return &Refused{Reason: "uploads cannot be used yet: " + refusal.Reason}
 	}
 	for _, s := range c.Shards {

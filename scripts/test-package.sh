@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-releases=(9df4fd8 caf7fc0 5b56fea 11812ef2) # that have a package
+releases=(9df4fd8 caf7fc0 5b56fea 11812ef2 d8f2c1fc) # that have a package
 fail() {
   echo "test-package: $*" >&2
   exit 1

@@ -110,7 +110,7 @@ func TestUpgrade(t *testing.T) {
 		for _, n := range c.Nodes {
 			replace(n, harness.Program)
 		}
-		wantVersion(19)
+		wantVersion(20)
 		c.AwaitNoFinding(finding.OlderNode)
 		c.Settings.Cluster = map[string]string{"replicas": "3"}
 		c.Settings.More = cmp.Or(c.Settings.More, follow.Allowed)

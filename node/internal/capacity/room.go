@@ -39,7 +39,7 @@ func (gd *Guard) Load() (load cluster.Load, known bool) {
 func (gd *Guard) Room(c *shards.Core) cluster.Room {
 	room := cluster.Room{Limits: make(map[string]int64), Budget: gd.budgetFor, Ceiling: gd.ceilingFor}
 	room.Load, _ = gd.Load()
-	room.InPlace = gd.Peers.LowestVersion() >= peers.VersionPreparedSplits
+	room.InPlace = gd.Peers.InForce(peers.VersionPreparedSplits)
 	for id := range c.Document.Nodes {
 		room.Limits[id] = gd.Limit
 		if r, _ := gd.Peers.Latest(id); r.Node != "" {

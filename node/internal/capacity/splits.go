@@ -78,7 +78,7 @@ func (gd *Guard) SplitFindings() (found []finding.Finding) {
 		return nil
 	}
 	s, room := c.Document, sync.OnceValue(func() cluster.Room { return gd.Room(c) })
-	if topology.HasFormerSplitDefault(s.Settings) && gd.Peers.LowestVersion() >= peers.VersionPreparedSplits {
+	if topology.HasFormerSplitDefault(s.Settings) && gd.Peers.InForce(peers.VersionPreparedSplits) {
 		found = append(found, finding.New(finding.SplitsEarly, "cluster.split_at is 128MiB, the former default, which splits shards even where that only slows writes down"))
 	}
 	wanted := s.ShardsMin

@@ -47,6 +47,7 @@ type Checker struct {
 
 	Clock    *clock.Clock
 	Document *document.Keeper
+	Peers    *peers.Peers
 	Topology *topology.Topology
 	Reader   *read.Reader
 	Resyncs  *resync.Runner
@@ -57,7 +58,7 @@ type Checker struct {
 func (k *Checker) Lead(ctx context.Context, r *replica.Replica) {
 	for ; ctx.Err() == nil && k.Database != nil; wait.Pause(ctx, lookEvery) {
 		switch s := k.Document.Newest(); {
-		case s.Version < peers.VersionChecks:
+		case !k.Peers.InForce(peers.VersionChecks):
 		case s.Copy.Claimed == 0:
 			if err := k.claim(ctx, s); err != nil {
 				k.Logger.Debug("the database is not claimed yet", "err", err) // the copy says why
@@ -184,7 +185,7 @@ func (k *Checker) awaitCopy(ctx context.Context, s *cluster.State, until int64) 
 }
 
 // Notice is a [read.Notice]. The segments count as differing until a check, which begins at once, finds them equal.
-// It needs [peers.VersionCheckedLists].
+// It needs [peers.Version060].
 func (k *Checker) Notice(ctx context.Context, titles []string) {
 	s := k.Document.Newest()
 	titles = slices.DeleteFunc(slices.Clone(titles), s.Copy.Check.Differs)
@@ -224,7 +225,7 @@ func someOf(titles []string) string {
 func (k *Checker) Census(ctx context.Context, cursors []uint64) (c compare.Census, err error) {
 	if s := k.Document.Newest(); s.Birth != nil && s.Settings.OutboxBytesMax == 0 {
 		return c, &fault.Refused{Reason: "this cluster copies nothing to PostgreSQL, so it does not know whom it has written lately"}
-	} else if s.Version < peers.VersionChecks {
+	} else if !k.Peers.InForce(peers.VersionChecks) {
 		return c, &fault.Refused{Reason: "not all nodes are upgraded yet"}
 	} else if k.Resyncs.Admit() != nil {
 		return c, &fault.Behind{Reason: "a resync is running: wait for its end"}

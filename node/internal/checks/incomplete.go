@@ -30,7 +30,7 @@ func (k *Checker) KeepLedger(ctx context.Context, _ *replica.Replica) {
 	var looks map[pglayout.Receipt]int
 	wait.Every(ctx, ledgerEvery, func() {
 		s := k.Document.Newest()
-		if k.Database == nil || s.Version < peers.VersionUploads {
+		if k.Database == nil || !k.Peers.InForce(peers.Version060) {
 			return
 		}
 		var err error
@@ -120,7 +120,7 @@ func (k *Checker) recordIncomplete(ctx context.Context, s *cluster.State, titles
 // there is a gap, that may have taken a part of the new list.
 func (k *Checker) FindIncomplete(ctx context.Context, smaller []string, dry bool) ([]string, error) {
 	s := k.Document.Newest()
-	if k.Database == nil || s.Version < peers.VersionUploads {
+	if k.Database == nil || !k.Peers.InForce(peers.Version060) {
 		return nil, nil
 	}
 	ledger, has, err := k.Database.Ledger(ctx, s.Birth.Incarnation)

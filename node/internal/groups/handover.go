@@ -87,5 +87,5 @@ func (g *Groups) otherVoters(group *raftgroup.Group, mayLead func(id string) boo
 // preferred leader, however unfit that is.
 func (g *Groups) declines(from string) bool {
 	theirs, heard := g.Peers.Latest(from)
-	return heard && theirs.Understands() < peers.VersionFitness && len(theirs.NotReady) == 0 && g.Peers.Grade(g.Dir.ID) != fitness.Fit
+	return heard && theirs.Understands() < peers.Version060 && len(theirs.NotReady) == 0 && g.Peers.Grade(g.Dir.ID) != fitness.Fit
 }

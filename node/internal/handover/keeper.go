@@ -122,7 +122,7 @@ func (k *Keeper) Report() peers.Fitness {
 
 // Unready says why clients should use other nodes, "" unless a majority of all nodes would serve them better.
 func (k *Keeper) Unready() string {
-	if !k.isAvoided(k.Self) || k.Peers.LowestVersion() < peers.VersionFitness { // an older program may be as slow
+	if !k.isAvoided(k.Self) || !k.Peers.InForce(peers.Version060) { // an older program may be as slow
 		return ""
 	}
 	nodes, better := k.Document.Newest().Nodes, 0

@@ -94,7 +94,7 @@ func (mn *Monitor) RecordFindings(ctx context.Context) {
 	var recorder finding.Recorder
 	wait.Every(ctx, findingsEvery, func() {
 		state := mn.Document.Applied()
-		if state.Birth == nil || mn.Peers.LowestVersion() < peers.VersionFindings {
+		if state.Birth == nil || !mn.Peers.InForce(peers.VersionFindings) {
 			return
 		}
 		evidence := finding.Evidence{Reported: mn.Reported(state), Resynced: mn.Document.Newest().ResyncedAt(0)}
@@ -123,10 +123,8 @@ func (mn *Monitor) Dismiss(ctx context.Context, code, node string) error {
 	if err := mn.Topology.CheckMajority(ctx); err != nil {
 		return err
 	}
-	if mn.Peers.LowestVersion() < peers.VersionFindings {
-		if err := mn.Peers.AllHave(peers.VersionFindings); err != nil {
-			return err
-		}
+	if err := mn.Peers.Require(peers.VersionFindings); err != nil {
+		return err
 	}
 	if err := mn.Topology.Sync(ctx); err != nil {
 		return err

@@ -20,7 +20,7 @@ type Fitness struct {
 
 // Signs returns what the node has measured, or what is assumed of an older program.
 func (r Report) Signs() fitness.Signs {
-	if r.Understands() < VersionFitness {
+	if r.Understands() < Version060 {
 		return fitness.Assumed(r.Processors.Usable, !r.Copies || finding.Has(r.Found, finding.CheckFailed))
 	}
 	return r.Fitness.Signs

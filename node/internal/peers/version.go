@@ -1,7 +1,6 @@
 package peers
 
 import (
-	"cmp"
 	"fmt"
 	"time"
 
@@ -9,32 +8,29 @@ import (
 	"headcount/node/internal/fault"
 )
 
-// Version is the newest set of messages between nodes and of log entries that this node understands.
-// Raise it with each new kind of either, and use what is new only while [Peers.LowestVersion] allows it.
+// Version is the newest set of messages between nodes and of log entries that this node understands. A release raises
+// it at most once. Use what it brings only while [Peers.InForce] confirms it.
 //
 //	1  release 0.1.0, whose reports have no version
 //	2  KindDemote
 //	3  KindSet, KindReplace, and the records that empty and replace segments and suppress users
-//	4  KindCommand to KindFreeze; placement and splits
+//	4  release 0.2.0: KindCommand to KindFreeze; placement and splits
 //	5  splits that are prepared in the background, and snapshot format 8; cluster.split_at: auto
 //	6  purges, and cluster.purge_within; resynchronizing with PostgreSQL
-//	7  findings, in reports and in the document
+//	7  release 0.3.0: findings, in reports and in the document
 //	8  rounded puts, for write.expiry_step
 //	9  snapshot format 9
 //	10 saved audiences; memberships that do not expire; snapshot format 10
-//	11 watched segments
+//	11 release 0.4.0: watched segments
 //	12 what the document has of the copy; the entry that begins a copy; KindCensus
 //	13 the copy sets large changes aside, and keeps drafts out of the table users
-//	14 KindTimed; ordered records, and snapshot format 11
-//	15 KindHoldings and KindPending; differences that member lists have noticed; postgres.lag_max
-//	16 fitness in reports; drained nodes
-//	17 uploads, and snapshot format 12
-//	18 what erasures have ended; suppressions that are permanent, looked up or lifted; write.protected_segments
-//	19 queries in MessagePack, and at followers; clusters that were restored onto several nodes
+//	14 release 0.5.0: KindTimed; ordered records, and snapshot format 11
+//	19 release 0.6.0: see [Version060]
+//	20 release 0.7.0: see [Version070]
 //
 // KindIdentify, KindAudience, KindUsers, KindTicks, KindFigures and tunnels need no version: a node that lacks them
 // refuses, and the asker turns to another or does without.
-const Version = 19
+const Version = Version070
 
 // VersionHealing is the first one whose leaders take the vote of a damaged replica.
 const VersionHealing = 2
@@ -78,20 +74,66 @@ const VersionLargeLists = 13
 // VersionOrder is the first one whose nodes refuse a batch after its deadline, and apply ordered records.
 const VersionOrder = 14
 
-// VersionCheckedLists is the first one whose nodes check member lists against memory, and note what differs.
-const VersionCheckedLists = 15
+// Version060 is that of release 0.6.0. It brings:
+//
+//   - member lists that are checked against memory, with KindHoldings and KindPending; postgres.lag_max
+//   - fitness in reports, and drained nodes
+//   - uploads, and snapshot format 12
+//   - what erasures have ended; suppressions that are permanent, looked up or lifted; write.protected_segments
+//   - queries in MessagePack, and at followers; clusters that were restored onto several nodes
+const Version060 = 19
 
-// VersionFitness is the first one whose nodes say whether they are fit to lead, and can be drained.
-const VersionFitness = 16
+// Version070 is that of release 0.7.0. It brings the segments of a finding, and the code of an upload's failure, to the
+// document.
+const Version070 = 20
 
-// VersionUploads is the first one whose nodes know uploads.
-const VersionUploads = 17
+// firstInDocument is the first version that [cluster.State.Version] can have.
+const firstInDocument = VersionSaved
 
-// VersionErasures is the first one whose nodes tell what an erasure has ended, and lift suppressions.
-const VersionErasures = 18
+// InForce reports whether the cluster may use what a version brings. It is the one way to ask that.
+//
+// The document's version decides, so the answer needs no other node and never turns back. A cluster of release 0.3.0 or
+// earlier has no such version, and older evidence stands in for it.
+func (p *Peers) InForce(version int) bool {
+	switch s := p.Document.Newest(); {
+	case s.Version >= version:
+		return true
+	case version >= firstInDocument:
+		return false
+	case version == VersionRounding:
+		return s.RoundsExpiries
+	case version == VersionLists && p.usesLists(s):
+		return true
+	}
+	return p.LowestVersion() >= version
+}
 
-// VersionSpreadReads is the first one whose nodes take queries in MessagePack, many at once, and as followers.
-const VersionSpreadReads = 19
+// Require returns a *NotApplied that says what a version waits for, unless that version is [Peers.InForce].
+func (p *Peers) Require(version int) error {
+	if p.InForce(version) {
+		return nil
+	}
+	if err := p.AllHave(version); err != nil {
+		return err
+	}
+	return &fault.NotApplied{Reason: "the cluster has not noted yet that all nodes are upgraded: try again", RetryAfter: time.Second}
+}
+
+// MayJoin reports whether a node of a version can read all that the cluster with this document stores.
+func (p *Peers) MayJoin(s *cluster.State, version int) bool {
+	switch {
+	case version < VersionLists && p.usesLists(s):
+		return false
+	case version < VersionPreparedSplits && s.IsPlaced() && p.InForce(VersionPreparedSplits):
+		return false
+	}
+	return max(version, 1) >= VersionToRead(s)
+}
+
+// usesLists reports whether the cluster has data that nodes before [VersionLists] cannot read.
+func (p *Peers) usesLists(s *cluster.State) bool {
+	return s.IsPlaced() || s.FromFile != nil || len(s.Replaced) > 0 || p.Local.HasListOps()
+}
 
 // LowestVersion returns the version that all nodes of the cluster have.
 //
@@ -162,14 +204,6 @@ func (p *Peers) AllHave(version int) error {
 		}
 	}
 	return nil
-}
-
-// InForce returns a *NotApplied unless [cluster.State.Version] has reached a version. From then on it needs no other node.
-func (p *Peers) InForce(version int) error {
-	if p.Document.Newest().Version >= version {
-		return nil
-	}
-	return cmp.Or[error](p.AllHave(version), &fault.NotApplied{Reason: "the cluster has not noted yet that all nodes are upgraded: try again", RetryAfter: time.Second})
 }
 
 // Understands returns the [Version] of the node that reports.

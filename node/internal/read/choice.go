@@ -67,7 +67,7 @@ type choice struct {
 // spreadsReads reports whether all nodes are upgraded. An older follower that lags would hold a read up, and an older node
 // counts the scans of others against those of its own clients.
 func (rd *Reader) spreadsReads() bool {
-	return rd.Document.Newest().Version >= peers.VersionSpreadReads
+	return rd.Peers.InForce(peers.Version060)
 }
 
 // choose puts one of the healthy replicas before [shards.Shard.Others], for a read that includes an index. If this node has

@@ -78,7 +78,7 @@ func (rd *Reader) AwaitErasures(ctx context.Context) (pglayout.Progress, error) 
 	ctx, cancel := context.WithTimeout(ctx, erasuresWait)
 	defer cancel()
 	erasures, err := fresh(rd, Freshness{Linearizable: true}, func(c *core, least floor) (last []write.ShardIndex, err error) {
-		if rd.Document.Newest().Version < peers.VersionOrder { // some node does not tell, so any write may be one
+		if !rd.Peers.InForce(peers.VersionOrder) { // some node does not tell, so any write may be one
 			return neededFor(Freshness{}, least), nil
 		}
 		err = backlogQuery.askAll(ctx, c, least, backlogOf{Erasures: true}, func(b backlog) {

@@ -29,7 +29,7 @@ type listCheck struct {
 type Notice func(ctx context.Context, titles []string)
 
 func (l *listCheck) isUpgraded() bool {
-	return l.reader.Document.Newest().Version >= peers.VersionCheckedLists
+	return l.reader.Peers.InForce(peers.Version060)
 }
 
 func (l *listCheck) Holdings(ctx context.Context, ids [][]byte, horizon int64) (audience.Holdings, error) {

@@ -27,7 +27,7 @@ var (
 	gobFormat  = format{marshalGob, unmarshalGob}
 )
 
-// formatsOf returns MessagePack for both, or else what nodes before [peers.VersionSpreadReads] expect of a kind.
+// formatsOf returns MessagePack for both, or else what nodes before [peers.Version060] expect of a kind.
 func formatsOf(kind transport.Kind, packed bool) (request, reply format) {
 	switch {
 	case packed:

@@ -56,7 +56,7 @@ func (r *Replica) Submit(ctx context.Context, b fsm.Batch, share write.Share) (w
 	if slices.Contains(d.Statuses, fsm.SegmentsFull) {
 		r.refused.segments.Note()
 	}
-	if d.Ended != nil && r.Document.Newest().Version < peers.VersionErasures { // the sender may not understand it
+	if d.Ended != nil && !r.Peers.InForce(peers.Version060) { // the sender may not understand it
 		d.Ended = nil
 	}
 	return d, err

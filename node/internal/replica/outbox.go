@@ -109,7 +109,7 @@ func (o *Outbox) Resynced() uint64 { return o.of.Document.Newest().NotedResync(o
 
 // TakesLargeLists reports whether [peers.VersionLargeLists] is in force.
 func (o *Outbox) TakesLargeLists() bool {
-	return o.of.Document.Newest().Version >= peers.VersionLargeLists
+	return o.of.Peers.InForce(peers.VersionLargeLists)
 }
 
 // Owns reports whether a user belonged to this shard at an entry.
@@ -121,9 +121,9 @@ func (o *Outbox) Owns(entry uint64, id []byte) bool {
 	return document.FirstShardOf(s.Birth, id) == first && o.of.Machine.Owned(entry, id)
 }
 
-// Parts returns n if this shard had one in n users at an entry. It is 0 until [peers.VersionUploads] is in force.
+// Parts returns n if this shard had one in n users at an entry. It is 0 until [peers.Version060] is in force.
 func (o *Outbox) Parts(entry uint64) uint64 {
-	if o.of.Document.Newest().Version < peers.VersionUploads {
+	if !o.of.Peers.InForce(peers.Version060) {
 		return 0
 	}
 	return uint64(o.of.birth().Shards) << o.of.Machine.Depth(entry)

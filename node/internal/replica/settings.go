@@ -70,7 +70,7 @@ func (r *Replica) replicateSettings(ctx context.Context) bool {
 		return true
 	}
 	entry := fsm.AppendSettings(nil, want)
-	if have.Revision > 0 && have.OutboxBytesMax == 0 && want.OutboxBytesMax > 0 && r.Document.Newest().Version >= peers.VersionChecks {
+	if have.Revision > 0 && have.OutboxBytesMax == 0 && want.OutboxBytesMax > 0 && r.Peers.InForce(peers.VersionChecks) {
 		entry = fsm.AppendBeginCopy(nil, want)
 	}
 	if _, err := r.Group.Apply(ctx, entry); err != nil {

@@ -45,8 +45,8 @@ func (r *Replica) trim(ctx context.Context, before int64) error {
 		_, err := r.Group.Apply(ctx, fsm.AppendTrim(nil, before))
 		return err
 	}
-	if r.Peers.LowestVersion() < peers.VersionPurges {
-		return r.Peers.AllHave(peers.VersionPurges)
+	if err := r.Peers.Require(peers.VersionPurges); err != nil {
+		return err
 	}
 	return r.Cluster.Propose(ctx, cluster.StatePurgeWithin())
 }

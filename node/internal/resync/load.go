@@ -99,7 +99,7 @@ func (l *loader) addSuppression(ctx context.Context, op fsm.Op, user fsm.UserHas
 		until = fsm.NeverLoaded
 	}
 	if until == fsm.NeverLoaded || op == fsm.OpLoadLifted {
-		if err := l.runner.Peers.InForce(peers.VersionErasures); err != nil {
+		if err := l.runner.Peers.Require(peers.Version060); err != nil {
 			return fmt.Errorf("a suppression is permanent or was lifted: %w", err)
 		}
 	}
@@ -124,7 +124,7 @@ func (r *run) loadGroup(ctx context.Context, titles []string) error {
 			return nil
 		}
 		if expiry >= fsm.Never { // a later row, such as infinity, stays as it is when its membership is made permanent
-			if err := r.runner.Peers.InForce(peers.VersionSaved); err != nil {
+			if err := r.runner.Peers.Require(peers.VersionSaved); err != nil {
 				return fmt.Errorf("a row never expires: %w", err)
 			}
 			expiry = fsm.NeverLoaded

@@ -294,6 +294,6 @@ func (r *run) finish(ctx context.Context) error {
 	if err := r.runner.Database.NoteResync(ctx, *r.mark); err != nil {
 		return err
 	}
-	done := cluster.Resync{Indexes: r.mark.Indexes, Noted: r.runner.Document.Newest().Version >= peers.VersionChecks}
+	done := cluster.Resync{Indexes: r.mark.Indexes, Noted: r.runner.Peers.InForce(peers.VersionChecks)}
 	return r.runner.Topology.Propose(ctx, cluster.Command{Resynced: &done})
 }

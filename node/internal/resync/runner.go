@@ -68,13 +68,10 @@ type Options struct {
 
 // Start begins a run on a node that has the cluster's time, and returns its progress: see [shared.Start].
 func (rn *Runner) Start(nodeCtx context.Context, c *shards.Core, o Options) (io.ReadCloser, error) {
-	var err error
-	if rn.Peers.LowestVersion() < peers.VersionPurges {
-		err = rn.Peers.AllHave(peers.VersionPurges)
+	if err := rn.Peers.Require(peers.VersionPurges); err != nil {
+		return nil, err
 	}
 	switch {
-	case err != nil:
-		return nil, err
 	case rn.Database == nil:
 		return nil, &fault.Refused{Reason: "this node has no PostgreSQL: set postgres.url or HEADCOUNT_POSTGRES_URL on every node"}
 	case c.Document.Settings.OutboxBytesMax == 0:
@@ -87,7 +84,7 @@ func (rn *Runner) Start(nodeCtx context.Context, c *shards.Core, o Options) (io.
 		defer rn.end(ctx)
 		rn.Logger.Warn("resync begins", "forced", o.Force, "dry", o.Dry)
 		r := &run{runner: rn, nodeCtx: nodeCtx, Options: o, tell: tell, unused: newDraftTitle(), patience: cmp.Or(rn.Patience, patienceDefault)}
-		r.sharesBatches = rn.Document.Newest().Version >= peers.VersionUploads
+		r.sharesBatches = rn.Peers.InForce(peers.Version060)
 		if err := r.do(ctx); err != nil {
 			rn.Logger.Warn("resync failed", "err", err)
 			return err

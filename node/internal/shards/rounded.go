@@ -6,18 +6,17 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/finding"
-	"headcount/node/internal/peers"
 )
 
 // sendRounded turns an [fsm.OpPutRounded] into a plain put if an older program may have to apply it, or if PostgreSQL
 // needs its repeats.
-func sendRounded(r *fsm.Record, state *cluster.State) {
+func sendRounded(r *fsm.Record, state *cluster.State, roundingInForce bool) {
 	switch {
 	case state.Settings.OutboxBytesMax == 0:
 		r.Op = fsm.OpPut
 	case slices.ContainsFunc(state.Findings, mayLackRows):
 		r.Op, r.Expiry = fsm.OpPut, fsm.RoundedExpiry(r.Expiry, state.Birth.BucketSeconds)
-	case !state.RoundsExpiries && state.Version < peers.VersionRounding:
+	case !roundingInForce:
 		r.Op = fsm.OpPut
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/finding"
-	"headcount/node/internal/peers"
 )
 
 func TestRoundedPutIsPlainUnlessRepeatsMayBeDropped(t *testing.T) {
@@ -21,8 +20,6 @@ func TestRoundedPutIsPlainUnlessRepeatsMayBeDropped(t *testing.T) {
 		expiry int64
 	}{
 		"all is well":      {func(*cluster.State) {}, fsm.OpPutRounded, 600},
-		"older programs":   {func(s *cluster.State) { s.RoundsExpiries = false }, fsm.OpPut, 600},
-		"all upgraded":     {func(s *cluster.State) { s.RoundsExpiries, s.Version = false, peers.VersionSaved }, fsm.OpPutRounded, 600},
 		"no copy":          {func(s *cluster.State) { s.Settings.OutboxBytesMax = 0 }, fsm.OpPut, 600},
 		"a gap":            {found(finding.PostgresGap, false), fsm.OpPut, 601},
 		"quarantined rows": {found(finding.RowsRefused, false), fsm.OpPut, 601},
@@ -30,11 +27,19 @@ func TestRoundedPutIsPlainUnlessRepeatsMayBeDropped(t *testing.T) {
 		"a dismissed gap":  {found(finding.PostgresGap, true), fsm.OpPutRounded, 600},
 		"a full outbox":    {found(finding.OutboxFull, false), fsm.OpPutRounded, 600},
 	} {
-		state := &cluster.State{Birth: &cluster.Birth{BucketSeconds: 60}, Settings: cluster.Settings{OutboxBytesMax: 1}, RoundsExpiries: true}
+		state := &cluster.State{Birth: &cluster.Birth{BucketSeconds: 60}, Settings: cluster.Settings{OutboxBytesMax: 1}}
 		c.change(state)
 		r := fsm.Record{Op: fsm.OpPutRounded, Expiry: 600}
-		if sendRounded(&r, state); r.Op != c.op || r.Expiry != c.expiry {
+		if sendRounded(&r, state, true); r.Op != c.op || r.Expiry != c.expiry {
 			t.Errorf("%s: op %d until %d, want op %d until %d", name, r.Op, r.Expiry, c.op, c.expiry)
 		}
+	}
+}
+
+func TestRoundedPutIsPlainBesideOlderPrograms(t *testing.T) {
+	r := fsm.Record{Op: fsm.OpPutRounded, Expiry: 600}
+	sendRounded(&r, &cluster.State{Settings: cluster.Settings{OutboxBytesMax: 1}}, false)
+	if r.Op != fsm.OpPut || r.Expiry != 600 {
+		t.Errorf("op %d until %d, want a plain put until 600", r.Op, r.Expiry)
 	}
 }

@@ -14,7 +14,6 @@ import (
 	"headcount/internal/failpoint"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/groups"
-	"headcount/node/internal/peers"
 )
 
 // join checks the node that is to be added, and registers it.
@@ -37,8 +36,7 @@ func (tp *Topology) join(ctx context.Context, id, address string) error {
 	if h.Incarnation != "" {
 		return fault.Refusedf("node %s has the data of a cluster, be it this one, which it has left: stop it, remove its data directory, and start it again", id)
 	}
-	if h.Version < peers.VersionLists && tp.Shards.UsesVersion3() || max(h.Version, 1) < peers.VersionToRead(state) ||
-		h.Version < peers.VersionPreparedSplits && state.IsPlaced() && tp.Peers.LowestVersion() >= peers.VersionPreparedSplits {
+	if !tp.Peers.MayJoin(state, h.Version) {
 		return fault.Refusedf("node %s runs an older program, which cannot read this cluster's data: upgrade it first", id)
 	}
 	if len(state.Nodes) >= cluster.NodesMax {

@@ -19,7 +19,7 @@ func isRefusal(err error) bool { return errors.As(err, new(*fault.Refused)) }
 func TestWhoMayJoin(t *testing.T) {
 	type change func(*testNode, *cluster.State)
 	placed := func(_ *testNode, s *cluster.State) { placeOn(s, "n1") }
-	lists := func(n *testNode, _ *cluster.State) { n.usesVersion3 = true }
+	lists := func(n *testNode, _ *cluster.State) { n.hasListOps = true }
 	purges := func(_ *testNode, s *cluster.State) { s.Settings.PurgeWithinSeconds = 10 }
 	grownTo := func(nodes int) change {
 		return func(_ *testNode, s *cluster.State) {

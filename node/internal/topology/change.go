@@ -61,7 +61,7 @@ func (tp *Topology) SetDrained(ctx context.Context, id string, drained bool) err
 	if err := tp.CheckMajority(ctx); err != nil {
 		return err
 	}
-	if err := tp.Peers.InForce(peers.VersionFitness); err != nil {
+	if err := tp.Peers.Require(peers.Version060); err != nil {
 		return err
 	}
 	if err := tp.Sync(ctx); err != nil { // the node may only just have joined
@@ -87,7 +87,7 @@ func (tp *Topology) Propose(ctx context.Context, c cluster.Command) error {
 // Sync waits until this node has stored all that the cluster group has committed. It does nothing while
 // older programs may lead that.
 func (tp *Topology) Sync(ctx context.Context) error {
-	if tp.Peers.LowestVersion() < peers.VersionPlacement {
+	if !tp.Peers.InForce(peers.VersionPlacement) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)

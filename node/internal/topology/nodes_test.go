@@ -67,10 +67,10 @@ var quiet = slog.New(slog.DiscardHandler)
 // testNode is n1, without the data of shards.
 type testNode struct {
 	*Topology
-	t            *testing.T
-	others       map[string]*otherNode
-	load         cluster.Load
-	usesVersion3 bool
+	t          *testing.T
+	others     map[string]*otherNode
+	load       cluster.Load
+	hasListOps bool
 }
 
 func (n *testNode) Report() peers.Report       { return peers.Report{} }
@@ -79,7 +79,7 @@ func (n *testNode) Heard(peers.Report)         {}
 func (n *testNode) HasData() bool              { return n.Groups.HasData() }
 func (n *testNode) Load() (cluster.Load, bool) { return n.load, true }
 func (n *testNode) Room() cluster.Room         { return cluster.Room{Load: n.load} }
-func (n *testNode) UsesVersion3() bool         { return n.usesVersion3 }
+func (n *testNode) HasListOps() bool           { return n.hasListOps }
 
 // newNode returns one with an empty data directory, whose cluster group is not open.
 func newNode(t *testing.T) *testNode {

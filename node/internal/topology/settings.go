@@ -27,7 +27,7 @@ func (tp *Topology) wantedSettings(have cluster.Settings) cluster.Settings {
 	if want.PurgeWithin() == have.PurgeWithin() {
 		want.PurgeWithinSeconds = have.PurgeWithinSeconds
 	}
-	isEarly := have.OutboxBytesMax == 0 && tp.Document.Newest().Version < peers.VersionChecks // the copy's gap could not be noted yet
+	isEarly := have.OutboxBytesMax == 0 && !tp.Peers.InForce(peers.VersionChecks) // the copy's gap could not be noted yet
 	if want.SplitUnstated = false; want.OutboxBytesMax == 0 || isEarly {
 		return want.WithOutboxOf(have)
 	}

@@ -51,8 +51,6 @@ type Shards interface {
 	Load() (load cluster.Load, known bool)
 	// Room returns what is known of the nodes' memory. Load must have been known.
 	Room() cluster.Room
-	// UsesVersion3 reports whether the cluster has data that nodes before [peers.VersionLists] cannot read.
-	UsesVersion3() bool
 }
 
 // Options are what [Topology] is given. Those without a comment are the node's options of the same name.

@@ -128,7 +128,7 @@ func (k *Keeper) draftSizes() map[upload.ID]int64 {
 }
 
 func (k *Keeper) change(ctx context.Context, c cluster.UploadChange) error {
-	if err := k.Topology.Peers.InForce(peers.VersionUploads); err != nil {
+	if err := k.Topology.Peers.Require(peers.Version060); err != nil {
 		return err
 	}
 	c.Renewed = k.Clock.Now()
