@@ -125,7 +125,7 @@ func (x *exchange) mayTarget(id upload.ID, titles []string) bool {
 			x.problem(problem.Forbidden, refused+problem.ReasonPrefix(x.who))
 		case record.CheckUse([]byte(title), false) != "":
 			x.problem(problem.BadRequest, refused+"it "+record.ReasonNameDots)
-		case draft.Is(title):
+		case draft.OfClient(title):
 			x.problem(problem.BadRequest, refused+"it is a temporary segment of an import")
 		default:
 			continue

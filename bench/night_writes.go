@@ -38,7 +38,7 @@ func (r *nightRun) writingToList(ctx context.Context, do func() error) (writes [
 		for !begun.Load() && drive.Sleep(writing, settleEvery) == nil {
 			counts, _ := r.client.Counts(writing, client.Prefix("list")) // it asks again
 			// Before its upload, an import tries a draft with one member.
-			begun.Store(slices.ContainsFunc(counts, func(s client.SegmentCount) bool { return s.UsersCount > 1 && draft.Is(s.Title) }))
+			begun.Store(slices.ContainsFunc(counts, func(s client.SegmentCount) bool { return s.UsersCount > 1 && draft.OfClient(s.Title) }))
 		}
 		return nil
 	})

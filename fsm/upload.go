@@ -188,7 +188,7 @@ const allUploads = 1<<64 - 1
 func (st *state) outdate(title []byte, number uint64) {
 	for _, up := range st.uploads {
 		t, known := up.targets[string(title)]
-		mayName := !known && up.id.Replaces() && len(up.targets) < targetsMax && !draft.Is(string(title))
+		mayName := !known && up.id.Replaces() && len(up.targets) < targetsMax && !draft.OfClient(string(title))
 		if up.number < number && (t.stage == upload.Open || mayName) {
 			st.closeTarget(up, string(title), upload.Outdated)
 		}

@@ -245,7 +245,7 @@ func (x *uploadTrial) check() {
 	if !maps.Equal(held, x.copied) || stored != len(held) || counted != len(held) {
 		x.t.Fatalf("step %d: memory stores %d, counts %d and has %v; the copy has %v", x.number, stored, counted, held, x.copied)
 	}
-	maps.DeleteFunc(held, func(k [2]string, _ int64) bool { return draft.Is(k[1]) })
+	maps.DeleteFunc(held, func(k [2]string, _ int64) bool { return draft.OfClient(k[1]) })
 	if !maps.Equal(held, x.want) {
 		x.t.Fatalf("step %d: got %v, want %v", x.number, held, x.want)
 	}

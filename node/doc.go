@@ -23,11 +23,12 @@
 //	read        all reads and backups, with a file for each question
 //	audiences   saving audiences, and the passes that count them
 //	capacity    the memory of all nodes: refusing writes, room for moves, asking for splits
+//	checks      comparing the cluster with its copy in PostgreSQL
+//	uploads     the leases of uploads, and their end
+//	replace     emptying and replacing a segment in all shards, and removing drafts
 //	resync      making the cluster equal to PostgreSQL
-//	checks      comparing it with its copy there
 //	health      readiness, findings and vitals
 //	throttle    which bulk senders wait for the copy
-//	uploads     the leases of uploads, and their end
 //
 // # Requests
 //
@@ -39,9 +40,9 @@
 // # Files
 //
 //	node.go, options.go, diskfull.go       the order of start-up and shutdown
-//	lists.go, drafts.go                    emptying and replacing a segment in all shards
+//	lists.go, uploads.go                   whole segments
 //	membership.go, settings.go, split.go   changes to the cluster
-//	version.go                             what waits until all nodes are upgraded
+//	version.go                             noting that all nodes are upgraded
 //	status.go, metrics.go, report.go       what the node tells operators, and other nodes
 //	copy.go, resync.go                     PostgreSQL
 //	rebuild.go, recover.go                 a new cluster from a backup or from data directories

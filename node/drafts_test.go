@@ -2,9 +2,7 @@ package node
 
 import (
 	"errors"
-	"slices"
 	"testing"
-	"time"
 
 	"headcount/internal/draft"
 	"headcount/internal/testenv"
@@ -39,17 +37,4 @@ func TestLateWritesToSpentDraftsAreRemoved(t *testing.T) {
 		}
 	}
 	c.sameEverywhere()
-}
-
-func TestADraftIsIdleWhenItStopsGrowing(t *testing.T) {
-	var d idleDrafts
-	began := time.Now()
-	d.look(map[string]int64{"still": 5, "growing": 5, "expiring": 5, "gone": 5}, began)
-	if idle := d.look(map[string]int64{"still": 5, "growing": 6, "expiring": 4}, began.Add(draftIdleMax-time.Second)); idle != nil {
-		t.Errorf("idle too soon: %q", idle)
-	}
-	idle := d.look(map[string]int64{"still": 5, "growing": 6, "expiring": 4, "gone": 5}, began.Add(draftIdleMax))
-	if !slices.Equal(idle, []string{"expiring", "still"}) {
-		t.Errorf("idle: %q", idle)
-	}
 }

@@ -43,7 +43,7 @@ func (n *Node) Erase(ids [][]byte, suppressUntil int64) ([]Erasure, []ShardIndex
 }
 
 func (n *Node) maySuppress() error {
-	if _, err := n.writable(); err != nil {
+	if _, err := n.shards.Writable(); err != nil {
 		return err
 	}
 	return n.peers.Require(peers.VersionLists)

@@ -26,6 +26,7 @@ import (
 	"headcount/node/internal/life"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/read"
+	"headcount/node/internal/replace"
 	"headcount/node/internal/replica"
 	"headcount/node/internal/resync"
 	"headcount/node/internal/shards"
@@ -55,11 +56,12 @@ type Node struct {
 	reader      *read.Reader
 	audiences   *audiences.Keeper
 	capacity    *capacity.Guard
-	resyncs     *resync.Runner
 	checks      *checks.Checker
+	uploads     *uploads.Keeper
+	replacer    *replace.Replacer
+	resyncs     *resync.Runner
 	health      *health.Monitor
 	throttle    *throttle.Throttle
-	uploads     *uploads.Keeper
 
 	feedReaders atomic.Int64
 	schedule    atomic.Pointer[Schedule]
@@ -143,26 +145,30 @@ func (n *Node) assemble() (err error) {
 		BudgetChanged: o.MemoryBudgetChanged, IsLow: func() bool { return finding.Has(n.health.Reported(n.document.Newest()), finding.MemoryLow) },
 		Clock: n.clock, Document: n.document, Peers: n.peers, Topology: n.topology, Shards: n.shards, Logger: o.Logger,
 	}}
-	n.resyncs = &resync.Runner{Env: resync.Env{
-		Database: o.Database, QueueBytesMax: o.QueueBytesMax, WriteEverywhere: n.writeEverywhere, Spend: n.spend, ExplainStall: n.explainStall,
-		Clock: n.clock, Document: n.document, Peers: n.peers, Topology: n.topology, Shards: n.shards, Reader: n.reader, Capacity: n.capacity, Logger: o.Logger,
-	}}
 	n.checks = &checks.Checker{
 		Every: o.CheckEvery, Database: n.memberLists,
-		Clock: n.clock, Document: n.document, Peers: n.peers, Topology: n.topology, Reader: n.reader, Resyncs: n.resyncs, Logger: o.Logger,
+		Clock: n.clock, Document: n.document, Peers: n.peers, Topology: n.topology, Shards: n.shards, Reader: n.reader, Logger: o.Logger,
 	}
-	n.resyncs.FindIncomplete = n.checks.FindIncomplete
-	n.health = &health.Monitor{Env: health.Env{
-		Self: o.Self.ID, Started: n.started, Life: &n.life, Clock: n.clock, Dir: n.dir, Document: n.document, Peers: n.peers, Groups: n.groups,
-		Topology: n.topology, Shards: n.shards, Capacity: n.capacity, Resyncs: n.resyncs, Checks: n.checks, Handover: n.handover, Logger: o.Logger,
-	}}
-	n.throttle = &throttle.Throttle{LagMax: n.lagMax, Progress: n.copyProgress}
 	n.uploads = &uploads.Keeper{
 		Clock: n.clock, Document: n.document, Topology: n.topology, Shards: n.shards, Reader: n.reader, Capacity: n.capacity, Logger: o.Logger,
-		Admit: n.resyncs.Admit, WriteEverywhere: n.writeEverywhere,
 	}
+	n.replacer = &replace.Replacer{
+		WriteTimeout: o.WriteTimeout, MemberLists: n.memberLists,
+		Document: n.document, Peers: n.peers, Topology: n.topology, Shards: n.shards, Reader: n.reader, Checks: n.checks, Uploads: n.uploads, Logger: o.Logger,
+	}
+	n.resyncs = &resync.Runner{Env: resync.Env{
+		Database: o.Database, QueueBytesMax: o.QueueBytesMax, ExplainStall: n.explainStall,
+		Clock: n.clock, Document: n.document, Peers: n.peers, Topology: n.topology, Shards: n.shards, Reader: n.reader, Capacity: n.capacity,
+		Checks: n.checks, Replacer: n.replacer, Logger: o.Logger,
+	}}
+	n.health = &health.Monitor{Env: health.Env{
+		Self: o.Self.ID, Started: n.started, Life: &n.life, Clock: n.clock, Dir: n.dir, Document: n.document, Peers: n.peers, Groups: n.groups,
+		Topology: n.topology, Shards: n.shards, Capacity: n.capacity, Resyncs: n.resyncs, Checks: n.checks, Replacer: n.replacer,
+		Handover: n.handover, Logger: o.Logger,
+	}}
+	n.throttle = &throttle.Throttle{LagMax: n.lagMax, Progress: n.copyProgress}
 	replicas.Duties = []replica.Duty{n.copyOutbox, n.capacity.AskForSplits, n.uploads.Tidy}
-	replicas.ShardZeroDuties = []replica.Duty{n.audiences.Lead, n.checks.Lead, n.checks.KeepLedger, n.removeOrphans}
+	replicas.ShardZeroDuties = []replica.Duty{n.audiences.Lead, n.checks.Lead, n.checks.KeepLedger, n.replacer.RemoveOrphans}
 	if o.Feed != nil {
 		o.Feed.Cluster = feedCluster{n}
 		replicas.ShardZeroDuties = append(replicas.ShardZeroDuties, func(ctx context.Context, _ *replica.Replica) { o.Feed.Keep(ctx) })
@@ -228,7 +234,7 @@ func (n *Node) run() {
 	n.peers.Transport.Serve()
 	group := n.groups.Cluster()
 	lead := func(ctx context.Context) {
-		n.topology.Lead(ctx, n.finishReplacements, n.health.RecordFindings, n.tidyDrafts, n.uploads.ExpireLeases, n.uploads.FreeMemory)
+		n.topology.Lead(ctx, n.replacer.Finish, n.health.RecordFindings, n.replacer.TidyDrafts, n.uploads.ExpireLeases, n.uploads.FreeMemory)
 	}
 	n.done.Go(func() { group.Run(n.ctx, lead) })
 	n.done.Go(func() { n.groups.Remember(n.ctx, group) })

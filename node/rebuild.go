@@ -94,7 +94,7 @@ func (from origin) fork(heir *cluster.State, tag [16]byte, tell Survey, use func
 		return use(shard, m)
 	})
 	if err == nil {
-		heir.SettleReplacements(slices.Min(replaced), slices.Max(replaced), draft.Is)
+		heir.SettleReplacements(slices.Min(replaced), slices.Max(replaced), draft.OfClient)
 	}
 	return err
 }

@@ -20,7 +20,7 @@ func (n *Node) PlanResync(force bool) (io.ReadCloser, error) {
 }
 
 func (n *Node) startResync(o resync.Options) (io.ReadCloser, error) {
-	c, err := n.timely()
+	c, err := n.shards.BornWithTime()
 	if err != nil {
 		return nil, err
 	}

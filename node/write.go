@@ -3,14 +3,12 @@ package node
 import (
 	"errors"
 	"slices"
-	"time"
 
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/upload"
-	"headcount/node/internal/clock"
+	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
-	"headcount/node/internal/shards"
 	"headcount/node/internal/write"
 )
 
@@ -37,28 +35,10 @@ func (n *Node) Submit(r fsm.Record, then Then) {
 	}
 }
 
-// writable returns the core if this node may take the writes of clients.
-func (n *Node) writable() (*shards.Core, error) {
-	if err := n.resyncs.Admit(); err != nil {
-		return nil, err
-	}
-	return n.timely()
-}
-
-// timely returns the core if this node has the cluster's time. Without that it cannot say when a
-// membership without an expiry ends.
-func (n *Node) timely() (*shards.Core, error) {
-	c, err := n.shards.Born()
-	if err == nil && !n.clock.IsKnown() {
-		return nil, &NotApplied{Reason: "this node " + clock.NoTime, RetryAfter: time.Second}
-	}
-	return c, err
-}
-
 // CheckTime returns a *NotApplied while [Node.Now] is only this machine's clock, and not the cluster's time.
 func (n *Node) CheckTime() (err error) {
 	if !n.clock.IsKnown() {
-		_, err = n.timely()
+		_, err = n.shards.BornWithTime()
 	}
 	return err
 }
@@ -85,7 +65,7 @@ func (n *Node) admit(r *fsm.Record) error {
 }
 
 func (n *Node) add(r fsm.Record, then Then) (write.Ticket, error) {
-	c, err := n.writable()
+	c, err := n.shards.Writable()
 	if err == nil {
 		err = n.admit(&r)
 	}
@@ -111,7 +91,7 @@ func (n *Node) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]ShardInd
 
 // writeAll leaves the tickets of the records that were queued.
 func (n *Node) writeAll(records []fsm.Record, statuses []fsm.Status, tickets []write.Ticket) ([]ShardIndex, error) {
-	c, err := n.writable()
+	c, err := n.shards.Writable()
 	uploaded := len(records) > 0 && records[0].Upload != 0
 	if err == nil && uploaded {
 		err = n.uploads.CheckOpen(n.ctx, upload.ID(records[0].Upload))
@@ -131,7 +111,7 @@ func (n *Node) writeAll(records []fsm.Record, statuses []fsm.Status, tickets []w
 	for i, r := range records {
 		if tickets[i], err = c.ShardOf(r.ID).Add(lane, r, nil, mixed); err != nil {
 			statuses[i] = statusOf(err)
-			first = firstOf(first, err)
+			first = fault.First(first, err)
 		}
 	}
 	var highest [cluster.ShardsMax]uint64 // a write may be sent on to a shard that c lacks
@@ -142,7 +122,7 @@ func (n *Node) writeAll(records []fsm.Record, statuses []fsm.Status, tickets []w
 		status, at, err := t.Wait()
 		if err != nil {
 			statuses[i] = statusOf(err)
-			first = firstOf(first, err)
+			first = fault.First(first, err)
 			continue
 		}
 		statuses[i] = status
@@ -155,19 +135,9 @@ func (n *Node) writeAll(records []fsm.Record, statuses []fsm.Status, tickets []w
 		}
 	}
 	if uploaded {
-		first = firstOf(first, n.explainOutdated(records, statuses))
+		first = fault.First(first, n.explainOutdated(records, statuses))
 	}
 	return version, first
-}
-
-// firstOf keeps the first failure, but prefers one that leaves the outcome open:
-// that is what the client must know.
-func firstOf(first, err error) error {
-	var open *Unknown
-	if first == nil || errors.As(err, &open) && !errors.As(first, &open) {
-		return err
-	}
-	return first
 }
 
 // statusOf returns the status of a record whose write failed.

@@ -198,7 +198,7 @@ func (s *session) checkCursor(ctx context.Context) error {
 func (s *Sink) linger(last batch.Batch) time.Duration {
 	const perShard, lingerMax, forDrafts = 50 * time.Millisecond, 250 * time.Millisecond, 6
 	linger := min(time.Duration(s.stats.running()-1)*perShard, lingerMax)
-	if linger > 0 && slices.ContainsFunc(batch.ChangedSegments(last.Records), draft.Is) {
+	if linger > 0 && slices.ContainsFunc(batch.ChangedSegments(last.Records), draft.OfClient) {
 		return forDrafts * linger
 	}
 	return linger

@@ -209,7 +209,7 @@ func (n *night) gapUndone() func() {
 	}
 }
 
-// awaitLastWrite returns when the cluster will write nothing more by itself. A search for orphans (node/orphans.go) that
+// awaitLastWrite returns when the cluster will write nothing more by itself. A search for orphans (package replace) that
 // has found a draft's emptied chunks may still empty the draft after they are gone. The restart ends such a search.
 func (n *night) awaitLastWrite() {
 	n.awaitNoDraft()

@@ -376,7 +376,7 @@ func (s *site) awaitNoDraft() {
 	s.t.Helper()
 	harness.Eventually(s.t, time.Minute, "the end of all drafts", func() error {
 		counts, err := harness.GetCounts(s.t.Context(), s.Running()[0].Base)
-		if slices.ContainsFunc(counts, func(c harness.SegmentCount) bool { return draft.Is(c.Title) }) {
+		if slices.ContainsFunc(counts, func(c harness.SegmentCount) bool { return draft.OfClient(c.Title) }) {
 			return fmt.Errorf("memory has %v", counts)
 		}
 		for _, place := range []string{`headcount_drafts`, `users WHERE segment LIKE '%.new-%'`} {

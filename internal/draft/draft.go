@@ -1,7 +1,8 @@
-// Package draft names the temporary segments of `headcount import --replace`.
+// Package draft names the temporary segments of `headcount import --replace` and of a resync. [OwnerOf] says whose
+// draft a title is.
 //
-// The title of a draft is like vip.new-K3QX7A2MAAAABX4C. Its last characters say which import has made it, which of that
-// import's drafts it is, and have a checksum. So the cluster can tell a draft from a user's segment that looks like one.
+// The title of an import's draft is like vip.new-K3QX7A2MAAAABX4C. Its last characters say which import has made it, which
+// of that import's drafts it is, and have a checksum. So the cluster can tell a draft from a user's segment that looks like one.
 //
 // The shards make the drafts of an upload: see [For]. An import without an upload makes its own.
 // It has one draft at a time, and never returns to one. When it has replaced a segment with a draft, or has emptied
@@ -47,7 +48,7 @@ func (id ID) Title(segment string) string {
 	return base + base32.StdEncoding.EncodeToString(append(code, sum[:3]...))
 }
 
-// Parse returns the draft that has a title, if it is one.
+// Parse returns the draft of an import or an upload that has a title, if it is one.
 func Parse(title string) (id ID, ok bool) {
 	cut := max(len(title)-codeBytes, 0)
 	base, ok := strings.CutSuffix(title[:cut], infix)
@@ -60,12 +61,6 @@ func Parse(title string) (id ID, ok bool) {
 	}
 	id = ID{binary.BigEndian.Uint32(code), binary.BigEndian.Uint32(code[4:]) >> 8}
 	return id, id.Title(base) == title
-}
-
-// Is reports whether a title is that of a draft.
-func Is(title string) bool {
-	_, ok := Parse(title)
-	return ok
 }
 
 // Mark begins the key of the replacement that spends the draft. The marks of one import sort by their numbers.

@@ -6,6 +6,7 @@ import (
 	"unicode/utf8"
 
 	"headcount/internal/record"
+	"headcount/internal/upload"
 )
 
 func TestOnlyTitlesOfDraftsAreTakenForSuch(t *testing.T) {
@@ -35,6 +36,22 @@ func TestADraftIsSpentByItselfAndByLaterOnesOfItsImport(t *testing.T) {
 	for id, want := range map[ID]bool{{7, 9}: true, {7, 16}: true, {7, 17}: false, {6, 0}: false, {9, 0}: true, {9, 1}: false, {0xffffffff, 0}: false} {
 		if got := id.IsSpent(keys); got != want {
 			t.Errorf("%v is spent: %v", id, got)
+		}
+	}
+}
+
+func TestWhoseDraftATitleIs(t *testing.T) {
+	for title, want := range map[string]Owner{
+		"vip":                          Nobody,
+		"vip.new-CUSTOMERSOFTODAY":     Nobody,
+		".resync-":                     Nobody,
+		First().Title("vip"):           Import,
+		First().Title(".resync-"):      Import,
+		For(upload.NewID(true), "vip"): Upload,
+		ForResync():                    Resync,
+	} {
+		if got := OwnerOf(title); got != want || OfClient(title) != (want == Import || want == Upload) {
+			t.Errorf("%q has the owner %d, want %d; of a client: %t", title, got, want, OfClient(title))
 		}
 	}
 }

@@ -77,7 +77,7 @@ func (c *comparison) count(ctx context.Context, s Snapshot) (map[string]int64, e
 func (c *comparison) judge(table map[string]int64, first bool) {
 	titles := maps.Clone(table)
 	maps.Copy(titles, c.census.Counts)
-	maps.DeleteFunc(titles, func(title string, _ int64) bool { return draft.Is(title) }) // a large one has no rows
+	maps.DeleteFunc(titles, func(title string, _ int64) bool { return draft.OfClient(title) }) // a large one has no rows
 	maps.DeleteFunc(c.Segments, func(title string, s *Segment) bool {
 		_, exists := titles[title]
 		return !exists && s.Verdict == Undecided // it has gone from both sides

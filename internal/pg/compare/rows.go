@@ -34,7 +34,7 @@ func (c *comparison) compareRows(ctx context.Context) error {
 			return err
 		}
 		for _, r := range page {
-			if c.differs(r, held) && !draft.Is(r.Segment) {
+			if c.differs(r, held) && !draft.OfClient(r.Segment) {
 				found[key{r.ID, r.Segment}] = 0
 			}
 		}

@@ -28,5 +28,5 @@ func (db *Database) Drafts(ctx context.Context) ([]string, error) {
 	}
 	rows, _ := tx.Query(ctx, sql, pgx.QueryExecModeExec) // the rows have the error too
 	titles, err := pgx.CollectRows(rows, pgx.RowTo[string])
-	return slices.DeleteFunc(titles, func(title string) bool { return !draft.Is(title) }), err
+	return slices.DeleteFunc(titles, func(title string) bool { return !draft.OfClient(title) }), err
 }

@@ -39,5 +39,5 @@ func (gd *Guard) AdmitDraft() error {
 }
 
 func fillsDraft(r *fsm.Record) bool {
-	return r.Op.IsPut() && (upload.ID(r.Upload).Replaces() || draft.Is(string(r.Segment)))
+	return r.Op.IsPut() && (upload.ID(r.Upload).Replaces() || draft.OfClient(string(r.Segment)))
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/draft"
 	"headcount/internal/finding"
 	"headcount/internal/pg/compare"
 	"headcount/internal/pg/memberlists"
@@ -23,7 +24,7 @@ import (
 	"headcount/node/internal/peers"
 	"headcount/node/internal/read"
 	"headcount/node/internal/replica"
-	"headcount/node/internal/resync"
+	"headcount/node/internal/shards"
 	"headcount/node/internal/topology"
 )
 
@@ -50,7 +51,7 @@ type Checker struct {
 	Peers    *peers.Peers
 	Topology *topology.Topology
 	Reader   *read.Reader
-	Resyncs  *resync.Runner
+	Shards   *shards.Set
 	Logger   *slog.Logger
 }
 
@@ -227,11 +228,11 @@ func (k *Checker) Census(ctx context.Context, cursors []uint64) (c compare.Censu
 		return c, &fault.Refused{Reason: "this cluster copies nothing to PostgreSQL, so it does not know whom it has written lately"}
 	} else if !k.Peers.InForce(peers.VersionChecks) {
 		return c, &fault.Refused{Reason: "not all nodes are upgraded yet"}
-	} else if k.Resyncs.Admit() != nil {
+	} else if k.Shards.Resyncing.Admit() != nil {
 		return c, &fault.Behind{Reason: "a resync is running: wait for its end"}
 	}
 	c, err = k.Reader.Census(ctx, cursors)
-	maps.DeleteFunc(c.Counts, func(title string, _ int64) bool { return resync.IsDraft(title) })
+	maps.DeleteFunc(c.Counts, func(title string, _ int64) bool { return draft.OwnerOf(title) == draft.Resync })
 	return c, err
 }
 

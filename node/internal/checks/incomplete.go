@@ -14,7 +14,6 @@ import (
 	"headcount/internal/wait"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
-	"headcount/node/internal/resync"
 	"headcount/node/internal/write"
 )
 
@@ -77,7 +76,7 @@ func (k *Checker) settle(ctx context.Context, s *cluster.State, before map[pglay
 }
 
 // isTemporary reports whether nobody lists a segment. Each shard may empty such a one by itself.
-func isTemporary(title string) bool { return resync.IsDraft(title) || draft.Is(title) }
+func isTemporary(title string) bool { return draft.OwnerOf(title) != draft.Nobody }
 
 // ownShards leaves out the cursors of shards that were split off after the state to which the nodes' disks have returned.
 func ownShards(s *cluster.State, snapshot pglayout.Progress) pglayout.Progress {

@@ -75,3 +75,13 @@ func Brief(err error) error {
 	}
 	return err
 }
+
+// First keeps the first failure, but prefers one that leaves the outcome open:
+// that is what the client must know.
+func First(first, err error) error {
+	var open *Unknown
+	if first == nil || errors.As(err, &open) && !errors.As(first, &open) {
+		return err
+	}
+	return first
+}

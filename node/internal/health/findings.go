@@ -31,10 +31,7 @@ func (mn *Monitor) WatchFindings(ctx context.Context) {
 			return
 		}
 		reports := mn.Reports(state)
-		seen := slices.Concat(reports[mn.Self].Notices.Findings, mn.clusterFindings(state, reports))
-		if left := mn.LeftDrafts.Load(); left != nil {
-			seen = append(seen, *left)
-		}
+		seen := slices.Concat(reports[mn.Self].Notices.Findings, mn.clusterFindings(state, reports), mn.Replacer.Findings())
 		suspectUnfitNodes(seen, reports, mn.Self)
 		found := watch.Look(seen, mn.Reported(state), finding.Moment{Unix: mn.findingTime(), Steady: time.Now()})
 		mn.found.Store(&found)

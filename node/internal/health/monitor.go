@@ -22,6 +22,7 @@ import (
 	"headcount/node/internal/handover"
 	"headcount/node/internal/life"
 	"headcount/node/internal/peers"
+	"headcount/node/internal/replace"
 	"headcount/node/internal/resync"
 	"headcount/node/internal/shards"
 	"headcount/node/internal/topology"
@@ -43,6 +44,7 @@ type Env struct {
 	Shards   *shards.Set
 	Capacity *capacity.Guard
 	Resyncs  *resync.Runner
+	Replacer *replace.Replacer
 	Checks   *checks.Checker
 	Logger   *slog.Logger
 }
@@ -50,7 +52,6 @@ type Env struct {
 // Monitor is what one node has last found. Its methods may be called from any goroutine.
 type Monitor struct {
 	Env
-	LeftDrafts atomic.Pointer[finding.Finding] // set by the cluster group's leader, which tidies them
 
 	latest    atomic.Pointer[reading]           // so that neither a report nor a write waits for a measurement
 	overdue   atomic.Pointer[[]finding.Finding] // see [Monitor.WatchSetAside]

@@ -1,6 +1,9 @@
 package peers
 
 import (
+	"os"
+	"regexp"
+	"strconv"
 	"testing"
 
 	"headcount/cluster"
@@ -69,5 +72,50 @@ func TestThisProgramHasTheVersionOfEverySetting(t *testing.T) {
 		if _, version := cluster.NewSetting(key, defaults); version > Version {
 			t.Errorf("%s needs version %d: raise Version", key, version)
 		}
+	}
+}
+
+func TestWhenAVersionIsInForce(t *testing.T) {
+	for name, c := range map[string]struct {
+		document func(*cluster.State)
+		reported int // by the other nodes; 0: they are not heard
+		version  int
+		refusal  string
+	}{
+		"the document has it":              {func(s *cluster.State) { s.Version = Version }, 0, Version, ""},
+		"the document has an earlier one":  {func(s *cluster.State) { s.Version = Version060 }, Version060, Version070, "runs an older program"},
+		"only the reports have it":         {func(*cluster.State) {}, Version, Version, "not noted yet"},
+		"reports do for an early version":  {func(*cluster.State) {}, VersionPurges, VersionPurges, ""},
+		"but not while nodes are away":     {func(*cluster.State) {}, 0, VersionPurges, "does not answer"},
+		"reports do not do for rounding":   {func(*cluster.State) {}, Version, VersionRounding, "not noted yet"},
+		"release 0.4.0 has noted rounding": {func(s *cluster.State) { s.RoundsExpiries = true }, 0, VersionRounding, ""},
+		"a segment has been replaced":      {func(s *cluster.State) { s.Replaced = []string{"key"} }, 0, VersionLists, ""},
+	} {
+		n := startAlone(t)
+		s := *n.Document.Newest()
+		c.document(&s)
+		n.apply(s)
+		if c.reported > 0 {
+			n.hear(Report{Node: "n2", Version: c.reported})
+			n.hear(Report{Node: "n3", Version: c.reported})
+		}
+		if inForce, err := n.InForce(c.version), n.Require(c.version); inForce != (c.refusal == "") || !says(err, c.refusal) {
+			t.Errorf("%s: in force: %t, %v", name, inForce, err)
+		}
+	}
+}
+
+func TestAReleaseRaisesTheVersionAtMostOnce(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/UPGRADING.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	lastTwo := regexp.MustCompile(`(?m)^\| Protocol version .*\| (\d+) \| (\d+) \|$`).FindStringSubmatch(string(page))
+	if lastTwo == nil {
+		t.Fatal("UPGRADING.md has no table of protocol versions")
+	}
+	released, _ := strconv.Atoi(lastTwo[1])
+	if lastTwo[2] != strconv.Itoa(Version) || Version > released+1 {
+		t.Errorf("Version is %d, and UPGRADING.md has %s after the last release's %d", Version, lastTwo[2], released)
 	}
 }

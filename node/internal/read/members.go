@@ -26,7 +26,7 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q memberlists.Query,
 	if rd.MemberLists == nil {
 		return nil, errNoCopy
 	}
-	if slices.ContainsFunc(q.Expr.Titles, draft.Is) {
+	if slices.ContainsFunc(q.Expr.Titles, draft.OfClient) {
 		return nil, &fault.Invalid{Reason: "the draft of an import cannot be listed: list the segment once the import has replaced it"}
 	}
 	began, certain := rd.Clock.Certain()

@@ -3,17 +3,16 @@ package resync
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 	"unicode"
 	"unicode/utf8"
 
 	"headcount/fsm"
+	"headcount/internal/draft"
 	"headcount/internal/wait"
 	"headcount/node/internal/capacity"
 	"headcount/node/internal/peers"
@@ -22,20 +21,10 @@ import (
 )
 
 const (
-	draftPrefix      = ".resync-"
-	draftRandomBytes = 8
-
 	// loadsInFlightMax fill a few batches of each shard. loadBytesMax is above the size of each in a queue.
 	loadsInFlightMax = 16 << 10
 	loadBytesMax     = 256
 )
-
-func newDraftTitle() string { return draftPrefix + rand.Text()[:draftRandomBytes] }
-
-// IsDraft reports whether a title is that of a run's temporary segment.
-func IsDraft(title string) bool {
-	return strings.HasPrefix(title, draftPrefix) && len(title) == len(draftPrefix)+draftRandomBytes
-}
 
 // isName reports whether the API takes a name. Others than Headcount may have written rows.
 func isName(name []byte) bool {
@@ -114,8 +103,9 @@ func (r *run) loadGroup(ctx context.Context, titles []string) error {
 	}
 	drafts := make(map[string][]byte, len(titles))
 	for _, title := range titles {
-		draft := newDraftTitle() // so that its seed is not that of the segments before
-		drafts[title], r.leftovers = []byte(draft), append(r.leftovers, draft)
+		fresh := draft.ForResync() // so that its seed is not that of the segments before
+		drafts[title] = []byte(fresh)
+		r.leftovers = append(r.leftovers, fresh)
 	}
 	err = r.runner.Database.Members(ctx, *r.mark, titles, func(title, id []byte, expiry int64) error {
 		draft := drafts[string(title)]

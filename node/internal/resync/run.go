@@ -126,7 +126,7 @@ func (r *run) prepare(ctx context.Context) error {
 		return errors.New("another node has begun a resync meanwhile: wait for its end")
 	}
 	r.runner.Logger.Warn("resync refuses writes until it ends")
-	r.runner.here.Store(true)
+	r.runner.Shards.Resyncing.Here.Store(true)
 	r.mark = nil
 	return r.step(ctx, shared.Comparing, func(ctx context.Context) error {
 		if replaced, err := r.wasReplaced(ctx); err != nil {
@@ -140,7 +140,7 @@ func (r *run) prepare(ctx context.Context) error {
 
 // findIncomplete has the lists of such segments refused. They are loaded all the same, to lose their erased users.
 func (r *run) findIncomplete(ctx context.Context) (err error) {
-	r.incomplete, err = r.runner.FindIncomplete(ctx, r.smaller, r.Dry)
+	r.incomplete, err = r.runner.Checks.FindIncomplete(ctx, r.smaller, r.Dry)
 	return err
 }
 
@@ -152,7 +152,7 @@ func (r *run) carryOut(ctx context.Context) error {
 	// thus be a part of its list, and must never replace a segment.
 	for title, id := range r.imports {
 		r.replaced = append(r.replaced, id.Mark())
-		spend := func(ctx context.Context) error { return cmp.Or(r.runner.Spend(id, title), ctx.Err()) }
+		spend := func(ctx context.Context) error { return cmp.Or(r.runner.Replacer.Spend(ctx, title), ctx.Err()) }
 		if err := r.step(ctx, shared.Comparing, spend); err != nil {
 			return fmt.Errorf("ending the import into %q: %w", title, err)
 		}
@@ -210,7 +210,7 @@ func (r *run) planHeld(title string, held int64) {
 	case isImport:
 		r.imports[title] = id
 		return
-	case copied == 0 && IsDraft(title):
+	case copied == 0 && draft.OwnerOf(title) == draft.Resync:
 		r.leftovers = append(r.leftovers, title)
 		return
 	case copied == 0:

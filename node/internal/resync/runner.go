@@ -11,20 +11,20 @@ import (
 	"time"
 
 	"headcount/cluster"
-	"headcount/fsm"
 	"headcount/internal/draft"
 	"headcount/internal/finding"
 	shared "headcount/internal/pg/resync"
 	"headcount/internal/wait"
 	"headcount/node/internal/capacity"
+	"headcount/node/internal/checks"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/document"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/read"
+	"headcount/node/internal/replace"
 	"headcount/node/internal/shards"
 	"headcount/node/internal/topology"
-	"headcount/node/internal/write"
 )
 
 // Env is what a [Runner] is given.
@@ -32,12 +32,6 @@ type Env struct {
 	Database      shared.Database // nil: there is none
 	QueueBytesMax int
 	Patience      time.Duration // 0: [patienceDefault]
-	// WriteEverywhere writes a record to all shards, and returns its entry in each.
-	WriteEverywhere func(context.Context, ...fsm.Record) (fsm.Status, []write.ShardIndex, error)
-	// Spend keeps the draft of an import from ever replacing a segment.
-	Spend func(id draft.ID, title string) error
-	// FindIncomplete returns the segments of which PostgreSQL has half a change: see package checks.
-	FindIncomplete func(ctx context.Context, smaller []string, dry bool) ([]string, error)
 	// ExplainStall says why PostgreSQL may not advance.
 	ExplainStall func() string
 
@@ -48,6 +42,8 @@ type Env struct {
 	Shards   *shards.Set
 	Reader   *read.Reader
 	Capacity *capacity.Guard
+	Checks   *checks.Checker
+	Replacer *replace.Replacer
 	Logger   *slog.Logger
 }
 
@@ -56,8 +52,7 @@ type Env struct {
 // and needs no undoing. A write that gets through is safe: see [fsm.Outdated].
 type Runner struct {
 	Env
-	here, elsewhere atomic.Bool // one is loading
-	running         atomic.Bool // on this node, which may still be planning
+	running atomic.Bool // on this node, which may still be planning
 }
 
 // Options are those of one run.
@@ -83,7 +78,7 @@ func (rn *Runner) Start(nodeCtx context.Context, c *shards.Core, o Options) (io.
 	return shared.Start(nodeCtx, func(ctx context.Context, tell func(shared.Progress)) error {
 		defer rn.end(ctx)
 		rn.Logger.Warn("resync begins", "forced", o.Force, "dry", o.Dry)
-		r := &run{runner: rn, nodeCtx: nodeCtx, Options: o, tell: tell, unused: newDraftTitle(), patience: cmp.Or(rn.Patience, patienceDefault)}
+		r := &run{runner: rn, nodeCtx: nodeCtx, Options: o, tell: tell, unused: draft.ForResync(), patience: cmp.Or(rn.Patience, patienceDefault)}
 		r.sharesBatches = rn.Peers.InForce(peers.Version060)
 		if err := r.do(ctx); err != nil {
 			rn.Logger.Warn("resync failed", "err", err)
@@ -97,7 +92,7 @@ func (rn *Runner) Start(nodeCtx context.Context, c *shards.Core, o Options) (io.
 // end lets writes through again, and gives the other nodes the time to hear of that before the client does.
 func (rn *Runner) end(ctx context.Context) {
 	defer rn.running.Store(false)
-	if rn.here.Swap(false) && len(rn.Document.Newest().Nodes) > 1 {
+	if rn.Shards.Resyncing.Here.Swap(false) && len(rn.Document.Newest().Nodes) > 1 {
 		wait.Pause(ctx, 2*peers.ReportEvery)
 	}
 }
@@ -108,16 +103,6 @@ func Findings(s *cluster.State) []finding.Finding {
 		return nil
 	}
 	return []finding.Finding{finding.New(finding.ResyncNeeded, "this cluster was restored or recovered, so it may lack later writes, and have users who were erased since")}
-}
-
-var errResyncing = &fault.NotApplied{Reason: "headcount resync is making the cluster equal to PostgreSQL: write again when it has ended", RetryAfter: 5 * time.Second}
-
-// Admit refuses a client's write while one is loading.
-func (rn *Runner) Admit() error {
-	if rn.here.Load() || rn.elsewhere.Load() {
-		return errResyncing
-	}
-	return nil
 }
 
 // anotherResyncs reports whether another node says that its run is loading.
@@ -132,8 +117,8 @@ func (rn *Runner) anotherResyncs() bool {
 
 // Watch follows the runs of other nodes until ctx ends.
 func (rn *Runner) Watch(ctx context.Context) {
-	wait.Every(ctx, peers.ReportEvery/2, func() { rn.elsewhere.Store(rn.anotherResyncs()) })
+	wait.Every(ctx, peers.ReportEvery/2, func() { rn.Shards.Resyncing.Elsewhere.Store(rn.anotherResyncs()) })
 }
 
 // IsLoading reports whether this node's run has all nodes refuse writes.
-func (rn *Runner) IsLoading() bool { return rn.here.Load() }
+func (rn *Runner) IsLoading() bool { return rn.Shards.Resyncing.Here.Load() }

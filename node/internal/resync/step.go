@@ -100,7 +100,7 @@ func (r *run) setMark(ctx context.Context) error {
 // writeMark waits while an outbox is full.
 func (r *run) writeMark(ctx context.Context) (shared.Mark, error) {
 	for rn := r.runner; ; {
-		_, version, err := rn.WriteEverywhere(ctx, fsm.Record{Op: fsm.OpEmpty, Segment: []byte(r.unused)})
+		_, version, err := rn.Shards.WriteEverywhere(ctx, fsm.Record{Op: fsm.OpEmpty, Segment: []byte(r.unused)})
 		if refusal, ok := errors.AsType[*fault.NotApplied](err); ok && refusal.OutboxFull && ctx.Err() == nil {
 			wait.Pause(ctx, retryPause)
 			continue

@@ -4,6 +4,8 @@
 //	holding.go, split.go   open, heal and delete the replica as the document says; make a child's at a split
 //	mirror.go              keeps the mirror whenever the replica does not serve
 //	route.go, requests.go  deliver writes to the leader, and answer other nodes
+//	writable.go            whether clients may write now
+//	everywhere.go          a write to all shards
 //	readindex.go           asks the leader what a linearizable read must include
 //	health.go, behind.go   whether a shard is down, and whether this node may answer for it
 //	frozen.go              the snapshot that a backup reads
@@ -38,6 +40,8 @@ type Set struct {
 	Changed  wait.Signal // wakes reads that wait for more than an entry: see package read
 	Garbage  wait.Wakeup // a split or a move has left a state behind
 	Renewing sync.Mutex  // held while a core is made
+
+	Resyncing Resyncing // set by package resync
 
 	core     atomic.Pointer[Core]
 	halves   [cluster.ShardsMax]atomic.Pointer[half] // by child: see [Shard.Adopt]

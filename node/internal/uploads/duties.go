@@ -150,7 +150,7 @@ func (k *Keeper) emptySpent(ctx context.Context, r *replica.Replica) error {
 // write applies a record to one shard.
 func (k *Keeper) write(ctx context.Context, r *replica.Replica, record fsm.Record) error {
 	c := k.Shards.Await(ctx, func(c *shards.Core) bool { return int(r.Shard) < len(c.Shards) })
-	if err := cmp.Or(ctx.Err(), k.Admit()); err != nil {
+	if err := cmp.Or(ctx.Err(), k.Shards.Resyncing.Admit()); err != nil {
 		return err
 	}
 	t, err := c.Shards[r.Shard].Add(write.Small, record, nil, false)

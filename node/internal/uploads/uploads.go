@@ -25,7 +25,6 @@ import (
 	"headcount/node/internal/read"
 	"headcount/node/internal/shards"
 	"headcount/node/internal/topology"
-	"headcount/node/internal/write"
 )
 
 // Keeper does a node's part. Any goroutine may use it. Its errors are a *NotFound for an upload that has ended, and a
@@ -38,9 +37,6 @@ type Keeper struct {
 	Reader   *read.Reader
 	Capacity *capacity.Guard
 	Logger   *slog.Logger
-
-	Admit           func() error // fails while clients may not write
-	WriteEverywhere func(context.Context, ...fsm.Record) (fsm.Status, []write.ShardIndex, error)
 }
 
 // Begin returns once all shards know the upload and its first targets.
@@ -53,7 +49,7 @@ func (k *Keeper) Begin(ctx context.Context, id upload.ID, lease int64, targets [
 	}
 	u, err := find(k.Document.Newest(), id)
 	if err == nil {
-		_, _, err = k.WriteEverywhere(ctx, fsm.Record{Op: fsm.OpBeginUpload, Upload: uint64(id), Number: u.Number})
+		_, _, err = k.Shards.WriteEverywhere(ctx, fsm.Record{Op: fsm.OpBeginUpload, Upload: uint64(id), Number: u.Number})
 	}
 	if err == nil {
 		err = k.addTargets(ctx, id, targets)
@@ -92,7 +88,7 @@ func (k *Keeper) addTargets(ctx context.Context, id upload.ID, titles []string) 
 	for i, title := range titles {
 		records[i] = fsm.Record{Op: fsm.OpAddTarget, Upload: uint64(id), Segment: []byte(title)}
 	}
-	status, _, err := k.WriteEverywhere(ctx, records...)
+	status, _, err := k.Shards.WriteEverywhere(ctx, records...)
 	switch status {
 	case fsm.SegmentsFull:
 		return &fault.NotApplied{RetryAfter: 5 * time.Second, Reason: "too many uploads are waiting to replace one of these segments, or the open ones have named too many in all: wait until some have ended"}

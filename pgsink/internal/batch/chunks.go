@@ -30,7 +30,7 @@ func (r Rows) ChunkDrafts(chosen func(title string, rows int) bool) (chunks []Ch
 		counts[title]++
 	}
 	for title, rows := range counts {
-		if draft.Is(title) && chosen(title, rows) {
+		if draft.OfClient(title) && chosen(title, rows) {
 			byTitle[title] = &Rows{Op: r.Op}
 		}
 	}
@@ -60,7 +60,7 @@ func (b Batch) FillsDraft() bool {
 	}
 	drafted := 0
 	for title, records := range counts {
-		if draft.Is(title) && !slices.Contains(b.expanded, title) {
+		if draft.OfClient(title) && !slices.Contains(b.expanded, title) {
 			drafted += records
 		}
 	}

@@ -70,7 +70,7 @@ func (s *scan) read(ctx context.Context, db database.DB) error {
 		}
 		storable[title] = err == nil && title != ""
 	}
-	isChunked := func(title string) bool { return s.HasDrafts && storable[title] && draft.Is(title) }
+	isChunked := func(title string) bool { return s.HasDrafts && storable[title] && draft.OfClient(title) }
 	queries := []struct {
 		needed bool
 		query  database.Statement

@@ -17,7 +17,7 @@ func (t *transaction) queueReceipts(changes []batch.Change) {
 	var receipts []int64
 	seen := map[string]bool{"": true}
 	for _, c := range slices.Backward(changes) {
-		if seen[c.Title] || draft.Is(c.Title) {
+		if seen[c.Title] || draft.OfClient(c.Title) {
 			continue
 		}
 		r := pglayout.Receipt{Number: c.Number}

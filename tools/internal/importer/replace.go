@@ -70,7 +70,7 @@ func (m *importer) tellOfAbsent(ctx context.Context, lists *lists) {
 	ctx, cancel := context.WithTimeout(ctx, tidyTimeout)
 	defer cancel()
 	counts, _ := m.headcount.Counts(ctx) // the import has succeeded without them
-	absent := slices.DeleteFunc(counts, func(c client.SegmentCount) bool { return lists.byTitle[c.Title] != nil || draft.Is(c.Title) })
+	absent := slices.DeleteFunc(counts, func(c client.SegmentCount) bool { return lists.byTitle[c.Title] != nil || draft.OfClient(c.Title) })
 	if len(absent) > 0 {
 		m.say("left %s unchanged that the input does not name, such as %q: %s", display.Counted(len(absent), "segment"), absent[0].Title, adviceEmpty)
 	}

@@ -1,0 +1,144 @@
+package replace
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"headcount/cluster"
+	"headcount/node/internal/fault"
+)
+
+// state is how far a request has come.
+//
+//	looking    ─> done        the document has the request's key, and has finished that replacement
+//	           ─> queued      the document has a replacement under way
+//	           ─> checking
+//	queued     ─> looking     when all shards have that one
+//	checking   ─> proposing   the source allows the replacement
+//	           ─> looking     this node's document was too old to tell
+//	           ─> done        the source shows that the replacement has been made
+//	proposing  ─> begun
+//	           ─> overtaken   the document has changed since the look
+//	overtaken  ─> looking     when this node has a later document
+//	begun      ─> done        when all shards have the replacement
+//
+// A proposal names the revision of the last look, and fails in any other. So whatever was checked in the document still
+// holds when the replacement begins: no segment has become protected, no upload has ended, and no newer one has come first.
+type state int
+
+const (
+	looking state = iota
+	queued
+	checking
+	proposing
+	overtaken
+	begun
+	done
+)
+
+// request is a replacement that a caller waits for, and what its attempts have seen.
+type request struct {
+	cluster.Replacement
+
+	document *cluster.State  // at the last look
+	changed  <-chan struct{} // closed when this node has a later one
+
+	synced  bool           // it has brought this node's document up to date
+	joined  bool           // it has waited for a replacement of the same segment with the same source
+	refusal *fault.Refused // of its last proposal, which may have been taken all the same, if a first reply was lost
+}
+
+// run has a replacement carried out, or joins it if it is under way.
+func (rp *Replacer) run(ctx context.Context, replacement cluster.Replacement, from source) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, rp.WriteTimeout)
+	defer cancel()
+	r := &request{Replacement: replacement}
+	for next := looking; next != done && err == nil; {
+		switch next {
+		case looking:
+			next = rp.look(r)
+		case queued:
+			next, err = looking, rp.awaitTurn(ctx, r)
+		case checking:
+			next, err = from.check(ctx, r)
+		case proposing:
+			next, err = rp.propose(ctx, r)
+		case overtaken:
+			next, err = looking, r.awaitChange(ctx)
+		case begun:
+			next, err = done, rp.awaitEnd(ctx, r.Number, errUnderWay)
+		}
+	}
+	return err
+}
+
+func (rp *Replacer) look(r *request) state {
+	r.changed = rp.Shards.Core().Outdated
+	r.document = rp.Document.Newest()
+	underWay := r.document.Replacement
+	switch {
+	case slices.ContainsFunc(r.document.Replaced, r.hasKey) && (underWay == nil || !r.hasKey(underWay.Key)):
+		return done
+	case underWay != nil:
+		return queued
+	}
+	return checking
+}
+
+func (r *request) hasKey(key string) bool {
+	unmarked := r.Key[max(len(r.Key)-2*keyBytes, 0):] // as an earlier release stores it
+	return key == r.Key || key == unmarked
+}
+
+var (
+	errUnderWay = &fault.Unknown{Reason: "the replacement is under way, and will be finished as soon as every shard takes writes"}
+	errQueued   = &fault.NotApplied{Reason: "another replacement is not done in all shards yet: see whether each has a leader", RetryAfter: time.Second}
+)
+
+// awaitTurn waits for the replacement that was under way at the last look.
+func (rp *Replacer) awaitTurn(ctx context.Context, r *request) error {
+	underWay := r.document.Replacement
+	if underWay.Title != r.Title || underWay.With != r.With {
+		return rp.awaitEnd(ctx, underWay.Number, errQueued)
+	}
+	r.joined = true
+	return rp.awaitEnd(ctx, underWay.Number, errUnderWay)
+}
+
+func (rp *Replacer) propose(ctx context.Context, r *request) (state, error) {
+	r.Number = r.document.Revision + 1
+	err := rp.Topology.BeginReplacement(ctx, r.Replacement)
+	if refusal, ok := errors.AsType[*fault.Refused](err); ok {
+		r.refusal = refusal
+		return overtaken, nil
+	}
+	return begun, err
+}
+
+func (r *request) awaitChange(ctx context.Context) error {
+	select {
+	case <-r.changed:
+		return nil
+	case <-ctx.Done():
+		return &fault.Unknown{Reason: "the cluster's document has changed meanwhile: " + r.refusal.Reason}
+	}
+}
+
+// awaitEnd waits until all shards have a replacement that the document has, or is about to have on this node. It returns
+// timedOut if ctx ends first.
+func (rp *Replacer) awaitEnd(ctx context.Context, number uint64, timedOut error) error {
+	for {
+		changed := rp.Shards.Core().Outdated
+		s := rp.Document.Newest()
+		if s.Revision >= number && (s.Replacement == nil || s.Replacement.Number != number) {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return timedOut
+		}
+	}
+}

@@ -1,0 +1,50 @@
+package shards
+
+import (
+	"sync/atomic"
+	"time"
+
+	"headcount/node/internal/clock"
+	"headcount/node/internal/fault"
+)
+
+// Resyncing says where a resync is loading. Clients may not write meanwhile.
+type Resyncing struct{ Here, Elsewhere atomic.Bool }
+
+var errResyncing = &fault.NotApplied{Reason: "headcount resync is making the cluster equal to PostgreSQL: write again when it has ended", RetryAfter: 5 * time.Second}
+
+// Admit refuses a client's write while a resync is loading.
+func (r *Resyncing) Admit() error {
+	if r.Here.Load() || r.Elsewhere.Load() {
+		return errResyncing
+	}
+	return nil
+}
+
+// Writable returns the core if this node may take the writes of clients.
+func (set *Set) Writable() (*Core, error) {
+	if err := set.Resyncing.Admit(); err != nil {
+		return nil, err
+	}
+	return set.BornWithTime()
+}
+
+// BornWithTime returns the core if this node has the cluster's time. Without that it cannot say when a
+// membership without an expiry ends.
+func (set *Set) BornWithTime() (*Core, error) {
+	c, err := set.Born()
+	if err == nil && !set.Clock.IsKnown() {
+		return nil, &fault.NotApplied{Reason: "this node " + clock.NoTime, RetryAfter: time.Second}
+	}
+	return c, err
+}
+
+// CheckUp returns a *NotApplied if a shard is known to be down.
+func (c *Core) CheckUp() error {
+	for _, s := range c.Shards {
+		if err := s.CheckUp(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
