@@ -4,10 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"flag"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -274,36 +271,6 @@ func TestSweepMakesTheIndexesAfterARestore(t *testing.T) {
 	without := restored.UsedBytes()
 	if restored.Reclaim(t.Context()); restored.UsedBytes()-without < 4*60_000 {
 		t.Errorf("%d bytes are used, and %d after the sweep", without, restored.UsedBytes())
-	}
-}
-
-var update = flag.Bool("update", false, "write the snapshot of version 10 in testdata anew")
-
-// A program that was upgraded restores what its predecessor wrote.
-func TestRestoreOfKeptSnapshot(t *testing.T) {
-	child, _ := preparedChild(t, false)
-	newest := newShard(t)
-	newest.write(noon, put("ann", "RU", noon+minute), put("ann", "optout", fsm.Never), put("bob", "RU", fsm.Never))
-	newest.tick(noon, noon)
-	newest.propose(tickNote{noon, "a note"})
-	if *update {
-		if err := os.WriteFile("testdata/snapshot.v10", snapshotOf(t, newest.Machine), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for name, s := range map[string]*shard{
-		"snapshot.v5": busyShard(t), "snapshot.v6": listShard(t), "snapshot.v8": child, "snapshot.v9": listShard(t), "child.v9": child,
-		"snapshot.v10": newest,
-	} {
-		data, err := os.ReadFile(filepath.Join("testdata", name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		kept := newReplica(shardConfig)
-		if err := restore(kept.Machine, data); err != nil {
-			t.Fatalf("%s: %v (if no release wrote snapshots of this version, run with -update)", name, err)
-		}
-		wantSame(t, kept.Machine, s.Machine)
 	}
 }
 

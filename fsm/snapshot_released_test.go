@@ -1,0 +1,68 @@
+package fsm_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"headcount/fsm"
+	"headcount/internal/upload"
+)
+
+// splitShard is a shard with lists that has given some of its users to a child.
+func splitShard(t testing.TB) *shard {
+	s := listShard(t)
+	s.split(shardConfig.Shard + 1)
+	return s
+}
+
+// permanentShard has permanent memberships, and a tick with a note.
+func permanentShard(t testing.TB) *shard {
+	s := newShard(t)
+	s.write(noon, put("ann", "RU", noon+minute), put("ann", "optout", fsm.Never), put("bob", "RU", fsm.Never))
+	s.tick(noon, noon)
+	s.propose(tickNote{noon, "a note"})
+	return s
+}
+
+// orderedShard adds the order values of an addition and of a removal.
+func orderedShard(t testing.TB) *shard {
+	s := permanentShard(t)
+	s.write(noon, at(7, put("cid", "RU", noon+day)), at(9, remove("dot", "RU")))
+	return s
+}
+
+// uploadShard adds an open upload with a draft, a later removal and a later erasure, and a permanent suppression.
+func uploadShard(t testing.TB) *shard {
+	const id = upload.ID(3)
+	s := orderedShard(t)
+	s.write(noon, beginUpload(id, 1), addTarget(id, "RU"), within(id, put("fay", "RU", noon+day)))
+	s.write(noon, remove("bob", "RU"), suppress("eve", fsm.Never))
+	return s
+}
+
+// A program that was upgraded restores what its predecessors wrote. Never write these files anew: add one for a new
+// format, from the release that brings it.
+func TestRestoreOfKeptSnapshot(t *testing.T) {
+	child, _ := preparedChild(t, false)
+	kept := map[string]*shard{
+		"snapshot.v5": busyShard(t), "snapshot.v6": listShard(t), "snapshot.v7": splitShard(t), "snapshot.v8": child,
+		"snapshot.v9": listShard(t), "child.v9": child, "snapshot.v10": permanentShard(t), "snapshot.v11": orderedShard(t),
+		"snapshot.v12": uploadShard(t),
+	}
+	for name, s := range kept {
+		data, err := os.ReadFile(filepath.Join("testdata", name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if format := splitFrames(data)[0].payload[0]; filepath.Ext(name) != fmt.Sprint(".v", format) {
+			t.Errorf("%s has format %d", name, format)
+		}
+		restored := newReplica(shardConfig)
+		if err := restore(restored.Machine, data); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		wantSame(t, restored.Machine, s.Machine)
+	}
+}
