@@ -27,7 +27,7 @@ type followedList struct {
 }
 
 func newFollowedList(t *testing.T, release string) *followedList {
-	if release == firstRelease || release == secondRelease || release == thirdRelease {
+	if !isSince(release, fourthRelease) {
 		return nil
 	}
 	return &followedList{t: t, receiver: follow.StartReceiver(t, "127.0.0.1", 1)}

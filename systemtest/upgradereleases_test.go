@@ -1,6 +1,7 @@
 package systemtest
 
 import (
+	"slices"
 	"testing"
 
 	"headcount/systemtest/internal/harness"
@@ -13,9 +14,17 @@ const (
 	thirdRelease  = "caf7fc0"
 	fourthRelease = "5b56fea"
 	fifthRelease  = "11812ef2"
+	sixthRelease  = "d8f2c1fc"
+
+	lastRelease = sixthRelease
 )
 
-var allReleases = []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease}
+var allReleases = []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease}
+
+// isSince reports whether a release is another one, or came after it.
+func isSince(release, other string) bool {
+	return slices.Index(allReleases, release) >= slices.Index(allReleases, other)
+}
 
 // forEachRelease runs a test with the program of each release.
 func forEachRelease(t *testing.T, releases []string, test func(t *testing.T, release, program string)) {
