@@ -2,18 +2,14 @@ package api
 
 import (
 	"bytes"
-	"encoding/json"
 	"net"
-	"regexp"
 	"slices"
 	"strconv"
 
-	"headcount/access"
 	"headcount/api/internal/decode"
 	"headcount/api/internal/encode"
 	"headcount/api/internal/problem"
 	"headcount/cluster"
-	"headcount/internal/finding"
 	"headcount/internal/record"
 )
 
@@ -32,30 +28,12 @@ const (
 
 // getCluster is for people and for dashboards: how fast it is does not matter.
 func (x *exchange) getCluster() {
-	body, err := json.Marshal(x.server.reporter.Cluster())
+	body, err := marshalStatus(x.server.reporter.Cluster(), x.who)
 	if err != nil {
 		x.failure(err, problem.Internal)
 		return
 	}
-	x.reply(200, append(hideTitles(body, x.who), '\n'))
-}
-
-var jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
-
-// hideTitles takes the titles that a token may not see out of all texts in some JSON.
-func hideTitles(body []byte, who *access.Token) []byte {
-	seesTitles := who.Roles&(access.Read|access.Members|access.Operate) != 0
-	if seesTitles && who.Prefix == "" {
-		return body
-	}
-	shown := func(title string) bool { return seesTitles && who.Covers([]byte(title)) }
-	return jsonString.ReplaceAllFunc(body, func(literal []byte) []byte {
-		var text string
-		if !bytes.Contains(literal, []byte(`[\"`)) || json.Unmarshal(literal, &text) != nil {
-			return literal
-		}
-		return encode.Text(nil, finding.HideTitles(text, shown))
-	})
+	x.reply(200, append(body, '\n'))
 }
 
 func (x *exchange) postJoin() {

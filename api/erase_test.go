@@ -2,13 +2,10 @@ package api
 
 import (
 	"context"
-	"encoding/json"
 	"strings"
 	"testing"
 
-	"headcount/access"
 	"headcount/fsm"
-	"headcount/internal/finding"
 	"headcount/internal/pg/memberlists"
 	"headcount/node"
 )
@@ -55,25 +52,6 @@ func TestAnErasureThatFailsInPartSaysSo(t *testing.T) {
 	} {
 		if got := s.do(t, "DELETE", "/users", `{"IDs":[`+ids+`]}`); got.status != want.status || !strings.Contains(got.body, want.words) {
 			t.Errorf("%s: %v, want %v", ids, got, want)
-		}
-	}
-}
-
-func TestFindingsShowOnlyTheTitlesThatATokenMayRead(t *testing.T) {
-	const odd = `ads-"] ["x\`
-	message := finding.Titles("ads-1", "buyers", odd) + ` differ on "n1", as does ` + finding.Titles(`b"\`)
-	for _, c := range []struct {
-		who  access.Token
-		want string
-	}{
-		{access.Token{Roles: access.Read | access.Monitor}, message},
-		{access.Token{Roles: access.Operate, Prefix: "ads-"}, finding.Titles("ads-1", "…", odd) + ` differ on "n1", as does ["…"]`},
-		{access.Token{Roles: access.Monitor}, `["…" "…" "…"] differ on "n1", as does ["…"]`},
-	} {
-		var got []string
-		body, _ := json.Marshal([]string{"n1", message}) // strings cannot fail
-		if err := json.Unmarshal(hideTitles(body, &c.who), &got); err != nil || got[1] != c.want {
-			t.Errorf("%+v sees %q (%v), want %q", c.who, got, err, c.want)
 		}
 	}
 }

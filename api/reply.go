@@ -47,5 +47,5 @@ func (s *Server) problemOf(err error, otherwise problem.Kind, r *route) (kind pr
 		s.logger.Error("the service failed in an unforeseen way", "route", r.pattern, "error", err)
 		return otherwise, otherwise.Explain(""), 0
 	}
-	return f.Kind, f.Kind.Explain(f.Reason), f.RetryAfter
+	return f.Kind.WithCode(f.Code), f.Kind.Explain(f.Reason), f.RetryAfter
 }

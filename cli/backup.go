@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +15,8 @@ import (
 	"headcount/client"
 	"headcount/fsm"
 	"headcount/internal/durable"
+	"headcount/internal/errcode"
+	"headcount/internal/legacy"
 	"headcount/internal/s3"
 	"headcount/internal/timeparse"
 	"headcount/node"
@@ -65,7 +66,7 @@ func storeBackup(ctx context.Context, to string, write func(io.Writer) error) er
 // downloadBackup compares the checksum on the way.
 func downloadBackup(ctx context.Context, headcount *client.Client, local bool, to io.Writer) error {
 	stream, err := headcount.Backup(ctx, freshness(local)...)
-	if err != nil && strings.Contains(err.Error(), "no linearizable read") {
+	if p, ok := errors.AsType[*client.Problem](err); ok && legacy.ProblemCode(p.Code, p.Detail) == errcode.NoLinearizableRead {
 		err = fmt.Errorf("%w; without a majority, --local works if a replica of every shard answers", err)
 	}
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"headcount/client"
 	"headcount/pgsink"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/spf13/cobra"
 )
 
@@ -43,7 +44,7 @@ func Main(ctx context.Context, args []string, out, errs io.Writer) int {
 	if found, ok := errors.AsType[checkResult](err); ok {
 		return int(found)
 	}
-	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok && strings.Contains(err.Error(), "https://") {
+	if errors.As(err, new(x509.UnknownAuthorityError)) && !errors.As(err, new(*pgconn.ConnectError)) {
 		err = fmt.Errorf("%w: give --ca, or set HEADCOUNT_CA", err)
 	}
 	complain(errs, command.CommandPath(), pgsink.Explain(err))

@@ -202,6 +202,7 @@ func (c *Client) exchange(message *http.Request) (int, http.Header, []byte, erro
 func problemOf(status int, header http.Header, body []byte) *Problem {
 	var document struct {
 		Type   string `json:"type"`
+		Code   any    `json:"code"` // a proxy's may be a number
 		Detail string `json:"detail"`
 		Erased int64  `json:"erased"`
 		BulkResult
@@ -215,6 +216,9 @@ func problemOf(status int, header http.Header, body []byte) *Problem {
 		RetryAfter: retryAfter(header.Get("Retry-After"), time.Now()),
 		foreign:    !strings.HasPrefix(document.Type, problemURN),
 		partly:     document.Created+document.Renewed+document.Unchanged+document.Expired+document.Deleted+document.Absent+document.Erased > 0,
+	}
+	if !problem.foreign {
+		problem.Code, _ = document.Code.(string)
 	}
 	if document.Rejected > 0 {
 		problem.bulk = &document.BulkResult

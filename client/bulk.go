@@ -39,8 +39,9 @@ type BulkResult struct {
 
 // Rejection says why a membership was refused.
 type Rejection struct {
-	Record int64  `json:"record"` // its place in the stream, from 1
-	Reason string `json:"reason"`
+	Record int64  `json:"record"`         // its place in the stream, from 1
+	Reason string `json:"reason"`         // for people
+	Code   string `json:"code,omitempty"` // for programs, such as segments-full; "" from a node before release 0.7.0
 }
 
 // PutAll puts the memberships of a stream, in requests of at most 10,000, one after

@@ -13,6 +13,11 @@ type Finding struct {
 	Message  string      `json:"message"` // what is wrong, for people
 	Advice   string      `json:"advice"`  // what to do
 
+	// Segments are the titles in Message. With MoreSegments, it concerns further segments, which it does not name. Nodes
+	// before release 0.7.0 give neither.
+	Segments     []string `json:"segments,omitempty"`
+	MoreSegments bool     `json:"moreSegments,omitempty"`
+
 	Dismissible bool        `json:"dismissible,omitempty"` // see [Client.Dismiss]
 	Latest      UnixSeconds `json:"latest,omitempty"`      // when its cause last occurred, if that is an event
 

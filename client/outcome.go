@@ -23,6 +23,7 @@ var (
 // Problem is a reply with an error status.
 type Problem struct {
 	Status     int           // the HTTP status
+	Code       string        // for programs, such as no-such-segment; "" from a proxy, or a node before release 0.7.0
 	Detail     string        // says what to change; one line
 	RetryAfter time.Duration // 0 where the node named no time
 
@@ -108,7 +109,7 @@ func (f *failure) Error() string {
 		text.WriteString(": " + f.outcome.Error())
 	}
 	for i, err := range f.lastRound {
-		if p, ok := errors.AsType[*Problem](err); ok && i > 0 && strings.HasSuffix(f.lastRound[i-1].Error(), p.Error()) {
+		if i > 0 && sameProblem(f.lastRound[i-1], err) {
 			continue // the nodes agree
 		}
 		separator := "; "
@@ -118,6 +119,12 @@ func (f *failure) Error() string {
 		text.WriteString(separator + err.Error())
 	}
 	return text.String()
+}
+
+func sameProblem(one, other error) bool {
+	p, _ := errors.AsType[*Problem](one)
+	q, _ := errors.AsType[*Problem](other)
+	return p != nil && q != nil && p.Status == q.Status && p.Detail == q.Detail
 }
 
 // Unwrap lists the outcome, then the attempts from the last to the first, so that

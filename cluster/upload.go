@@ -18,6 +18,8 @@ type Upload struct {
 	Lease   int64     `json:"lease"`             // seconds
 	Renewed int64     `json:"renewed"`           // Unix seconds
 	Failure string    `json:"failure,omitempty"` // why the cluster has given it up; it stays only to tell its client
+
+	FailureCode string `json:"failureCode,omitempty"` // for that client; from version 20 on
 }
 
 // UploadChange begins, renews, gives up or ends an upload. A repetition changes nothing.
@@ -27,6 +29,8 @@ type UploadChange struct {
 	Renewed int64     `json:"renewed,omitempty"`
 	Failure string    `json:"failure,omitempty"`
 	End     bool      `json:"end,omitempty"`
+
+	FailureCode string `json:"failureCode,omitempty"`
 }
 
 // Upload returns the one with an ID, or nil.
@@ -57,7 +61,7 @@ func (s *State) changeUpload(c UploadChange) error {
 		}
 		s.Uploads = append(s.Uploads, Upload{ID: c.ID, Number: s.Revision + 1, Lease: c.Lease, Renewed: c.Renewed})
 	case u != nil && u.Failure == "":
-		u.Renewed, u.Failure = c.Renewed, c.Failure
+		u.Renewed, u.Failure, u.FailureCode = c.Renewed, c.Failure, c.FailureCode
 	}
 	return nil
 }

@@ -151,7 +151,11 @@ func (r *run) fail(err error) {
 	f.count++
 	if time.Since(f.logged) >= time.Minute {
 		f.logged = time.Now()
-		r.logger.Warn("PostgreSQL does not take the outbox; trying again", "error", err, "failures", f.count, "since", f.since.Format(time.RFC3339))
+		logger := r.logger
+		if change, ok := errors.AsType[*jobs.SegmentError](err); ok {
+			logger = logger.With("segment", change.Title)
+		}
+		logger.Warn("PostgreSQL does not take the outbox; trying again", "error", err, "failures", f.count, "since", f.since.Format(time.RFC3339))
 	}
 }
 

@@ -58,7 +58,7 @@ func TestACheckReportsDifferencesDuringAStuckReplacement(t *testing.T) {
 	s.awaitCopy()
 	postgres.Execute(t, s.database, `DELETE FROM users WHERE id = 'ann' AND segment IN ('sports', 'vip')`)
 	awaitDiffering := func(titles ...string) {
-		s.await(http.MethodGet, "/cluster", "", http.StatusOK, "differ in the segments "+strings.ReplaceAll(finding.Titles(titles...), `"`, `\"`))
+		s.await(http.MethodGet, "/cluster", "", http.StatusOK, "differ in the segments "+strings.ReplaceAll(finding.Titles(titles).String(), `"`, `\"`))
 	}
 	awaitDiffering("sports", "vip")
 

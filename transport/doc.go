@@ -17,7 +17,7 @@
 //
 //	could not connect, or was refused     [ErrNotSent]: the peer has not seen it
 //	no reply, for whatever reason          [ErrNoReply]: the peer may have done it
-//	the peer's handler failed              [RemoteError], with its words
+//	the peer's handler failed              [RemoteError], with its kind and its words
 //
 // A request that its caller gives up is still carried out, unless its kind is one of [Transport.MakeCancelable].
 //

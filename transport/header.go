@@ -51,6 +51,11 @@ type header struct {
 // ErrRefused is wrapped by the error of a dial that the peer refused.
 var ErrRefused = errors.New("peer refused the connection")
 
+// refusal is what the peer has said with [ErrRefused].
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
+
 // ErrTLS is wrapped by the error of a dial whose TLS failed.
 var ErrTLS = errors.New("TLS failed")
 
@@ -124,7 +129,7 @@ func introduce(conn net.Conn, h header) error {
 		if _, err := io.ReadFull(conn, text); err != nil {
 			return err
 		}
-		return fmt.Errorf("%w: %s", ErrRefused, text)
+		return fmt.Errorf("%w: %w", ErrRefused, refusal(text))
 	}
 	return nil
 }

@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strconv"
 	"sync"
 	"time"
 
+	"headcount/internal/errcode"
+	"headcount/internal/legacy"
 	"headcount/internal/wait"
 )
 
@@ -54,11 +57,9 @@ const (
 	silenceMax = 900 * time.Millisecond
 )
 
-// The outcomes of a request, where a request has its kind.
-const (
-	outcomeOK    = 0
-	outcomeError = 1
-)
+// outcomeOK stands where a request has its kind, in the reply to one that has succeeded. Any other outcome is the
+// [RemoteError.Kind].
+const outcomeOK = 0
 
 // The failures of a request. See the package documentation.
 var (
@@ -66,8 +67,12 @@ var (
 	ErrNoReply = errors.New("no reply to the request")
 )
 
-// RemoteError is a failure that the peer's handler reported.
-type RemoteError struct{ Text string }
+// RemoteError is a failure that the peer's handler reported. A handler chooses the kind by returning a *RemoteError
+// itself. One that it has wrapped is another node's, and says nothing about this request.
+type RemoteError struct {
+	Text string           // for people
+	Kind errcode.PeerKind // for programs
+}
 
 func (e *RemoteError) Error() string { return e.Text }
 
@@ -193,7 +198,8 @@ func (c *caller) readLoop() {
 		if outcome == outcomeOK {
 			answer <- reply{payload: payload}
 		} else {
-			answer <- reply{err: &RemoteError{string(payload)}}
+			text := string(payload)
+			answer <- reply{err: &RemoteError{Text: text, Kind: legacy.PeerKind(errcode.PeerKind(outcome), text)}}
 		}
 	}
 }
@@ -269,14 +275,21 @@ func (t *Transport) handle(ctx context.Context, carries byte, kind Kind, payload
 	h := t.mu.handlers[kind]
 	t.mu.Unlock()
 	if h == nil || kind.carriedBy() != carries {
-		return outcomeError, fmt.Appendf(nil, "request of unknown kind %d", kind)
+		return failure(errcode.PeerUnknownRequest, strconv.Itoa(int(kind)))
 	}
 	answer, err := h(ctx, payload)
+	if own, ok := err.(*RemoteError); ok {
+		return failure(max(own.Kind, errcode.PeerOther), own.Text)
+	}
 	if err != nil {
-		return outcomeError, []byte(err.Error())
+		return failure(errcode.PeerOther, err.Error())
 	}
 	if len(answer) > RequestBytesMax { // the peer would end the connection, and all other requests with it
-		return outcomeError, fmt.Appendf(nil, "%d bytes is more than a reply may have", len(answer))
+		return failure(errcode.PeerOther, fmt.Sprintf("%d bytes is more than a reply may have", len(answer)))
 	}
 	return outcomeOK, answer
+}
+
+func failure(kind errcode.PeerKind, text string) (outcome byte, answer []byte) {
+	return byte(kind), []byte(legacy.PeerText(kind, text))
 }

@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
+
+	"headcount/internal/legacy"
 )
 
 const (
@@ -19,8 +20,8 @@ const (
 	tunnelBufferBytes = 32 << 10 // for each direction
 )
 
-// errPortClosed is a relay's refusal when the target's host refuses it. The text is part of the protocol.
-var errPortClosed = errors.New("the target's port is closed")
+// errPortClosed is a relay's refusal when the target's host refuses it.
+const errPortClosed refusal = legacy.PortClosed
 
 // openTunnel returns a connection whose bytes a relay passes to and from a node's peer port.
 func (t *Transport) openTunnel(ctx context.Context, relay, node, address string) (net.Conn, error) {
@@ -34,7 +35,7 @@ func (t *Transport) openTunnel(ctx context.Context, relay, node, address string)
 		return conn, nil
 	case ctx.Err() != nil:
 		err = context.Cause(ctx)
-	case errors.Is(err, ErrRefused) && strings.HasSuffix(err.Error(), errPortClosed.Error()):
+	case errors.Is(err, errPortClosed):
 		err = syscall.ECONNREFUSED
 	default:
 		err = errors.New(err.Error()) // not wrapped: a relay that refuses or has ended says nothing about the node

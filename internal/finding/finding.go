@@ -26,6 +26,10 @@ type Finding struct {
 	Message  string   `json:"message"`          // what is wrong; it need not name Node and Shards
 	Advice   string   `json:"advice"`           // what to do
 
+	// Segments are the titles in Message. With MoreSegments, it concerns further segments, which it does not name.
+	Segments     []string `json:"segments,omitempty"`
+	MoreSegments bool     `json:"moreSegments,omitempty"`
+
 	// Dismissible findings outlast restarts, and end when they are repaired or dismissed.
 	Dismissible bool `json:"dismissible,omitempty"`
 	// Latest is when data was last lost or refused, in Unix seconds, if that is known. A later such event brings a
@@ -37,10 +41,11 @@ type Finding struct {
 	suspicion suspicion
 }
 
-// New returns a finding with the severity and the advice of its code. The message is a clause without a full stop.
+// New returns a finding with the severity and the advice of its code. The message is a clause without a full stop, and
+// names segments only as [Titles].
 func New(code Code, format string, args ...any) Finding {
 	kind := code.Kind()
-	return Finding{Code: code, Severity: kind.Severity, Message: fmt.Sprintf(format, args...), Advice: kind.Advice, Dismissible: kind.Lasts}
+	return Finding{Code: code, Severity: kind.Severity, Advice: kind.Advice, Dismissible: kind.Lasts}.Also(format, args...)
 }
 
 // On returns the finding with the node that it concerns.
@@ -70,10 +75,10 @@ func (f Finding) Advise(format string, args ...any) Finding {
 // String is the finding as a warning.
 func (f Finding) String() string { return f.Message + ": " + f.Advice }
 
-// Texts returns findings as warnings.
+// Texts returns findings as warnings. Those are plain texts for any reader, so their titles are hidden.
 func Texts(findings []Finding) (texts []string) {
 	for _, f := range findings {
-		texts = append(texts, f.String())
+		texts = append(texts, f.Hiding(func(string) bool { return false }).String())
 	}
 	return texts
 }

@@ -2,31 +2,76 @@ package finding
 
 import (
 	"fmt"
-	"regexp"
+	"slices"
 	"strconv"
+	"strings"
+
+	"headcount/internal/legacy"
 )
 
-// Messages pass between nodes and releases as plain text, so their form is all that marks a title: it stands in a list like
-// ["buyers" "optout"], and nothing else does.
+// Titles is the one way to name segments in a message. As an argument of [New] or [Finding.Also], it also fills
+// [Finding.Segments], by which programs know what the finding is about, and titles are hidden from tokens.
+type Titles []string
 
-// Titles returns some for a message, or for an error that may become one.
-func Titles(titles ...string) string { return fmt.Sprintf("%q", titles) }
+// titlesNamedMax bounds the titles of one list, since findings travel in every report.
+const titlesNamedMax = 10
 
-const quotedPattern = `"(?:[^"\\]|\\.)*"`
+func (t Titles) named() []string { return t[:min(len(t), titlesNamedMax)] }
 
-var (
-	quoted    = regexp.MustCompile(quotedPattern)
-	titleList = regexp.MustCompile(`\[(?:` + quotedPattern + `,? ?)+\]`)
-)
+func (t Titles) String() string { return legacy.TitleList(t.named(), len(t) > titlesNamedMax) }
 
-// HideTitles returns a message with "…" in the place of each title that is not to be shown.
-func HideTitles(message string, shown func(title string) bool) string {
-	return titleList.ReplaceAllStringFunc(message, func(list string) string {
-		return quoted.ReplaceAllStringFunc(list, func(one string) string {
-			if title, err := strconv.Unquote(one); err == nil && shown(title) {
-				return one
-			}
-			return `"…"`
-		})
-	})
+// Also returns the finding with more words at the end of its message.
+func (f Finding) Also(format string, args ...any) Finding {
+	f.Message += fmt.Sprintf(format, args...)
+	for _, arg := range args {
+		if titles, ok := arg.(Titles); ok {
+			f.Segments = slices.Concat(f.Segments, titles.named())
+			f.MoreSegments = f.MoreSegments || len(titles) > titlesNamedMax
+		}
+	}
+	return f
+}
+
+// WithoutSegments returns the finding as nodes before release 0.7.0 can store it.
+func (f Finding) WithoutSegments() Finding {
+	f.Segments, f.MoreSegments = nil, false
+	return f
+}
+
+// hidden stands for a title that its reader may not see.
+const hidden = "…"
+
+// Hiding returns the finding with "…" in the place of each title that is not to be shown.
+func (f Finding) Hiding(shown func(title string) bool) Finding {
+	if len(f.Segments) == 0 { // it may be from an older node
+		f.Message = HideInOlderText(f.Message, shown)
+		return f
+	}
+	f.Message = Hide(f.Message, f.Segments, shown)
+	f.Segments = slices.Clone(f.Segments)
+	for i, title := range f.Segments {
+		if !shown(title) {
+			f.Segments[i] = hidden
+		}
+	}
+	return f
+}
+
+// Hide takes those of some titles that are not to be shown out of a text, which has them in quotes.
+func Hide(text string, titles []string, shown func(title string) bool) string {
+	var pairs []string
+	for _, title := range titles {
+		replacement := hidden
+		if shown(title) {
+			replacement = title // so that no match begins inside it
+		}
+		pairs = append(pairs, strconv.Quote(title), strconv.Quote(replacement))
+	}
+	return strings.NewReplacer(pairs...).Replace(text)
+}
+
+// HideInOlderText is [Hide] for a text that a node before release 0.7.0 may have written, and whose titles are not known.
+func HideInOlderText(text string, shown func(title string) bool) string {
+	titles, _ := legacy.TitlesIn(text)
+	return Hide(text, titles, shown)
 }

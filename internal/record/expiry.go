@@ -69,10 +69,16 @@ func (b Bounds) Expiry(e End) (expiry int64, key, reason string) {
 		return expiry, "", ""
 	case e.Lifetime != 0:
 		return 0, KeyLifetime, ReasonLifetimeFar
-	case expiry > timeparse.Max+1:
-		return 0, KeyExpiry, ReasonMilliseconds
 	}
-	return 0, KeyExpiry, ReasonExpiryFar
+	return 0, KeyExpiry, ReasonTooFar(expiry)
+}
+
+// ReasonTooFar returns the reason for which an expiry beyond [Bounds.Latest] is refused.
+func ReasonTooFar(expiry int64) string {
+	if expiry > timeparse.Max+1 {
+		return ReasonMilliseconds
+	}
+	return ReasonExpiryFar
 }
 
 // Seconds reads a JSON number that has a fraction or an exponent, and rounds it up.

@@ -15,9 +15,6 @@ const (
 	LeaseMax     = 24 * 60 * 60
 )
 
-// MemoryShort is in the reason of an upload that the cluster has given up for that cause.
-const MemoryShort = "memory is short"
-
 // ID names an upload. It is random, so a restored cluster never gives one out again. It is never 0.
 type ID uint64
 

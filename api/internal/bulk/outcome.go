@@ -70,7 +70,7 @@ func (t *tally) problem() (problem.Kind, string) {
 		}
 		return kind, fmt.Sprintf("record %d: %s; nothing was applied (rejected: %d of %d)", t.rejections[0].record, t.rejections[0].reason, t.rejected, t.number)
 	case t.kind == problem.NotFound || t.kind == problem.Refused: // its upload takes no more
-		return t.kind, t.reason
+		return t.kind.WithCode(t.code), t.reason
 	case t.incomplete() > 0:
 		return t.shortfall()
 	case t.odd != nil:
@@ -102,7 +102,7 @@ func (t *tally) shortfall() (problem.Kind, string) {
 	if t.reason != "" {
 		cause = t.reason + "; "
 	}
-	return kind, fmt.Sprintf("%sof the first %d records, %s were applied, %d were not, and of %d it is not known; the rest was not read: it is safe to send the whole body again",
+	return kind.WithCode(t.code), fmt.Sprintf("%sof the first %d records, %s were applied, %d were not, and of %d it is not known; the rest was not read: it is safe to send the whole body again",
 		cause, t.number, t.counted(t.applied()), t.notApplied(), t.unknown())
 }
 

@@ -12,6 +12,7 @@ import (
 	"headcount/api/internal/problem"
 	"headcount/api/internal/rejected"
 	"headcount/fsm"
+	"headcount/internal/errcode"
 	"headcount/node"
 )
 
@@ -21,6 +22,7 @@ const rejectionsMax = 100
 // rejection is a record that was refused; the same record would be refused again.
 type rejection struct {
 	record uint64 // numbered from 1
+	code   errcode.Code
 	reason string
 }
 
@@ -40,6 +42,7 @@ type tally struct {
 	reason     string
 	retryAfter time.Duration
 	kind       problem.Kind
+	code       errcode.Code
 
 	// At most one of these stops the reading.
 	odd    error        // the service broke its contract
@@ -55,7 +58,7 @@ func (t *tally) reject(record uint64, cause rejected.Cause, reason string) {
 	t.causes[cause]++
 	t.rejected++
 	if len(t.rejections) < rejectionsMax {
-		t.rejections = append(t.rejections, rejection{record, reason})
+		t.rejections = append(t.rejections, rejection{record, cause.Code(), reason})
 	}
 }
 
@@ -63,7 +66,7 @@ func (t *tally) rejectFault(record uint64, f decode.Fault) {
 	t.causes[f.Cause()]++
 	t.rejected++
 	if len(t.rejections) < rejectionsMax {
-		t.rejections = append(t.rejections, rejection{record, f.Text()})
+		t.rejections = append(t.rejections, rejection{record, f.Code(), f.Text()})
 	}
 }
 
@@ -99,7 +102,7 @@ func (t *tally) count(changes []fsm.Record, statuses []fsm.Status, numbers []uin
 			t.rejected++
 			t.causes[rejected.SegmentsFull]++
 			if full, last = full+1, numbers[i]; full <= rejectionsMax {
-				t.rejections = append(t.rejections, rejection{last, whyFull(changes, statuses, numbers, i)})
+				t.rejections = append(t.rejections, rejection{last, errcode.SegmentsFull, whyFull(changes, statuses, numbers, i)})
 			}
 		case status == fsm.OutOfRange: // not with a lifetime that the configuration allows
 			t.counts[fsm.NotApplied]++
@@ -152,7 +155,7 @@ func (t *tally) finish(reached []node.ShardIndex, err error) {
 		return
 	}
 	if f, ok := problem.Of(err); ok && t.incomplete() > 0 {
-		t.reason, t.retryAfter, t.kind = f.Reason, f.RetryAfter, f.Kind
+		t.reason, t.retryAfter, t.kind, t.code = f.Reason, f.RetryAfter, f.Kind, f.Code
 	} else {
 		t.odd = err
 	}
@@ -188,6 +191,7 @@ func (t *tally) appendCounts(dst []byte) []byte {
 		}
 		dst = append(dst, `{"record":`...)
 		dst = strconv.AppendUint(dst, r.record, 10)
+		dst = encode.Text(append(dst, `,"code":`...), r.code)
 		dst = append(dst, `,"reason":`...)
 		dst = append(encode.Text(dst, r.reason), '}')
 	}

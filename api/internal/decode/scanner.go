@@ -2,10 +2,11 @@ package decode
 
 import (
 	"bytes"
+	"slices"
 	"strconv"
-	"strings"
 
 	"headcount/api/internal/rejected"
+	"headcount/internal/errcode"
 	"headcount/internal/record"
 )
 
@@ -35,12 +36,26 @@ func (f Fault) Cause() rejected.Cause {
 	return rejected.Malformed
 }
 
+// Code returns that of a record with this fault.
+func (f Fault) Code() errcode.Code {
+	switch f.reason {
+	case record.ReasonExpiryFar, record.ReasonMilliseconds, record.ReasonLifetimeFar:
+		return errcode.ExpiryTooFar
+	}
+	return f.Cause().Code()
+}
+
+// isSentence reports whether the reason stands by itself, and does not go on after the name of a field.
+func (f Fault) isSentence() bool {
+	return slices.Contains([]string{reasonUnterminated, reasonRawControl, reasonEscape, reasonSurrogate, reasonUTF8}, f.reason)
+}
+
 // Text gives the fault in words; bytes are counted from 1.
 func (f Fault) Text() string {
 	text := make([]byte, 0, 128)
 	if f.field != "" {
 		text = append(text, f.field...)
-		if strings.HasPrefix(f.reason, "the") { // it is a sentence by itself
+		if f.isSentence() {
 			text = append(text, ':')
 		}
 		text = append(text, ' ')

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"headcount/internal/errcode"
 	"headcount/internal/pg/feed"
 	"headcount/node"
 )
@@ -11,6 +12,7 @@ import (
 // Failure is what an error of the service tells a client.
 type Failure struct {
 	Kind       Kind
+	Code       errcode.Code // "": the kind says all
 	Reason     string
 	RetryAfter time.Duration // 0: the kind alone decides
 }
@@ -26,25 +28,25 @@ func Of(err error) (Failure, bool) {
 	var busy *node.Busy
 	switch {
 	case errors.Is(err, feed.ErrGone):
-		return Failure{Gone, err.Error(), 0}, true
+		return Failure{Kind: Gone, Reason: err.Error()}, true
 	case errors.As(err, &notApplied) && notApplied.OutboxFull:
-		return Failure{OutboxFull, notApplied.Reason, notApplied.RetryAfter}, true
+		return Failure{Kind: OutboxFull, Code: notApplied.Code, Reason: notApplied.Reason, RetryAfter: notApplied.RetryAfter}, true
 	case errors.As(err, &notApplied) && notApplied.MemoryFull:
-		return Failure{MemoryFull, notApplied.Reason, notApplied.RetryAfter}, true
+		return Failure{Kind: MemoryFull, Code: notApplied.Code, Reason: notApplied.Reason, RetryAfter: notApplied.RetryAfter}, true
 	case errors.As(err, &notApplied):
-		return Failure{NotApplied, notApplied.Reason, notApplied.RetryAfter}, true
+		return Failure{Kind: NotApplied, Code: notApplied.Code, Reason: notApplied.Reason, RetryAfter: notApplied.RetryAfter}, true
 	case errors.As(err, &unknown):
-		return Failure{Unknown, unknown.Reason, 0}, true
+		return Failure{Kind: Unknown, Reason: unknown.Reason}, true
 	case errors.As(err, &behind):
-		return Failure{Stale, behind.Reason, 0}, true
+		return Failure{Kind: Stale, Code: behind.Code, Reason: behind.Reason}, true
 	case errors.As(err, &invalid):
-		return Failure{BadRequest, invalid.Reason, 0}, true
+		return Failure{Kind: BadRequest, Reason: invalid.Reason}, true
 	case errors.As(err, &refused):
-		return Failure{Refused, refused.Reason, 0}, true
+		return Failure{Kind: Refused, Reason: refused.Reason}, true
 	case errors.As(err, &notFound):
-		return Failure{NotFound, notFound.Reason, 0}, true
+		return Failure{Kind: NotFound, Code: notFound.Code, Reason: notFound.Reason}, true
 	case errors.As(err, &busy):
-		return Failure{Busy, busy.Reason, busy.RetryAfter}, true
+		return Failure{Kind: Busy, Reason: busy.Reason, RetryAfter: busy.RetryAfter}, true
 	}
 	return Failure{}, false
 }

@@ -12,6 +12,7 @@ import (
 
 	"headcount/access"
 	"headcount/api/internal/encode"
+	"headcount/internal/errcode"
 )
 
 // Kind is one kind of refusal: a URI that clients may compare, a title, and
@@ -21,6 +22,14 @@ type Kind struct {
 	Title  string
 	Status int
 	Detail string // where nobody knows better
+
+	code errcode.Code // "": Name
+}
+
+// WithCode returns the kind as it is written for a problem that has a code of its own, or "". It equals no variable here.
+func (k Kind) WithCode(code errcode.Code) Kind {
+	k.code = code
+	return k
 }
 
 // URN begins the type of every problem.
@@ -28,27 +37,27 @@ const URN = "urn:headcount:problem:"
 
 // The kinds of problem.
 var (
-	BadRequest     = Kind{"bad-request", "The request is malformed", 400, ""}
-	Unauthorized   = Kind{"unauthorized", "A valid token is needed", 401, ""}
-	Forbidden      = Kind{"forbidden", "The sender may not do that", 403, ""}
-	NotFound       = Kind{"not-found", "There is no such thing", 404, ""}
-	Method         = Kind{"method-not-allowed", "The path does not know the method", 405, ""}
-	Timeout        = Kind{"request-timeout", "The request did not arrive in time", 408, ""}
-	Refused        = Kind{"refused", "The cluster cannot do that now", 409, ""}
-	Gone           = Kind{"gone", "The feed cannot go on from the cursor", 410, ""}
-	Precondition   = Kind{"precondition-failed", "Not applied: the precondition does not hold", 412, ""}
-	TooLarge       = Kind{"body-too-large", "The body is too large", 413, ""}
-	MediaType      = Kind{"unsupported-media-type", "The body is in an encoding that is not read here", 415, ""}
-	SegmentsFull   = Kind{"segments-full", "There are as many segments as may be", 422, detailSegmentsFull}
-	HeaderTooLarge = Kind{"header-too-large", "The header is too large", 431, ""}
-	Internal       = Kind{"internal", "There is a bug in this node", 500, detailInternal}
-	NotApplied     = Kind{"not-applied", "Not applied", 503, detailNotApplied}
-	OutboxFull     = Kind{"outbox-full", "Not applied: PostgreSQL is too far behind", 503, detailOutboxFull}
-	MemoryFull     = Kind{"memory-full", "Not applied: the nodes have no memory for it", 503, ""}
-	Stale          = Kind{"stale", "The node is not as fresh as asked", 503, ""}
-	Busy           = Kind{"busy", "Not done: the node has too much to do", 503, ""}
-	Unknown        = Kind{"outcome-unknown", "Outcome unknown", 504, detailUnknown}
-	Partly         = Kind{"partly-applied", "Applied in part", 504, ""}
+	BadRequest     = Kind{"bad-request", "The request is malformed", 400, "", ""}
+	Unauthorized   = Kind{"unauthorized", "A valid token is needed", 401, "", ""}
+	Forbidden      = Kind{"forbidden", "The sender may not do that", 403, "", ""}
+	NotFound       = Kind{"not-found", "There is no such thing", 404, "", ""}
+	Method         = Kind{"method-not-allowed", "The path does not know the method", 405, "", ""}
+	Timeout        = Kind{"request-timeout", "The request did not arrive in time", 408, "", ""}
+	Refused        = Kind{"refused", "The cluster cannot do that now", 409, "", ""}
+	Gone           = Kind{"gone", "The feed cannot go on from the cursor", 410, "", ""}
+	Precondition   = Kind{"precondition-failed", "Not applied: the precondition does not hold", 412, "", ""}
+	TooLarge       = Kind{"body-too-large", "The body is too large", 413, "", ""}
+	MediaType      = Kind{"unsupported-media-type", "The body is in an encoding that is not read here", 415, "", ""}
+	SegmentsFull   = Kind{"segments-full", "There are as many segments as may be", 422, detailSegmentsFull, ""}
+	HeaderTooLarge = Kind{"header-too-large", "The header is too large", 431, "", ""}
+	Internal       = Kind{"internal", "There is a bug in this node", 500, detailInternal, ""}
+	NotApplied     = Kind{"not-applied", "Not applied", 503, detailNotApplied, ""}
+	OutboxFull     = Kind{"outbox-full", "Not applied: PostgreSQL is too far behind", 503, detailOutboxFull, ""}
+	MemoryFull     = Kind{"memory-full", "Not applied: the nodes have no memory for it", 503, "", ""}
+	Stale          = Kind{"stale", "The node is not as fresh as asked", 503, "", ""}
+	Busy           = Kind{"busy", "Not done: the node has too much to do", 503, "", ""}
+	Unknown        = Kind{"outcome-unknown", "Outcome unknown", 504, detailUnknown, ""}
+	Partly         = Kind{"partly-applied", "Applied in part", 504, "", ""}
 )
 
 // The details of problems that come without one.
@@ -81,6 +90,8 @@ func Append(dst []byte, kind Kind, detail string, members []byte) []byte {
 	dst = slices.Grow(dst, 256+len(detail)+len(members))
 	dst = append(dst, `{"type":"`+URN...)
 	dst = append(dst, kind.Name...)
+	dst = append(dst, `","code":"`...)
+	dst = append(dst, cmp.Or(kind.code, kind.Name)...)
 	dst = append(dst, `","title":"`...)
 	dst = append(dst, kind.Title...)
 	dst = append(dst, `","status":`...)

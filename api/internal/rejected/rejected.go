@@ -12,6 +12,7 @@ import (
 
 	"github.com/VictoriaMetrics/metrics"
 
+	"headcount/internal/errcode"
 	"headcount/internal/ratelog"
 )
 
@@ -32,6 +33,14 @@ const (
 
 func (c Cause) String() string {
 	return [causes]string{"malformed", "id", "segment", "expiry", "order", "forbidden", "segments_full"}[c]
+}
+
+// Code returns what the sender of such a record is told.
+func (c Cause) Code() errcode.Code {
+	return [causes]errcode.Code{
+		Malformed: errcode.Malformed, ID: errcode.BadID, Segment: errcode.BadSegment, Expiry: errcode.BadExpiry,
+		Order: errcode.BadOrder, Forbidden: errcode.Forbidden, SegmentsFull: errcode.SegmentsFull,
+	}[c]
 }
 
 // Counts are numbers of records by cause.

@@ -38,7 +38,6 @@ const (
 
 	noticeMax = 2 * time.Second // for which a list waits until the document has what it has found
 
-	titlesShown = 10
 )
 
 // Checker is a node's part in the checks.
@@ -121,14 +120,14 @@ func (k *Checker) check(ctx context.Context, r *replica.Replica, s *cluster.Stat
 				return false // a segment that is replaced all the time must not hide a difference in another
 			}
 			logWait.Do(func() {
-				k.Logger.Info("the check of the copy in PostgreSQL waits for segments that are being emptied or replaced", "segments", someOf(found.Titles(compare.Undecided)))
+				k.Logger.Info("the check of the copy in PostgreSQL waits for segments that are being emptied or replaced", "segments", finding.Titles(found.Titles(compare.Undecided)).String())
 			})
 			return true
 		},
 	})
 	differing, undecided := result.Titles(compare.Different), result.Titles(compare.Undecided)
 	if err == nil && len(undecided) > 0 && len(differing) == 0 {
-		err = fmt.Errorf("segments such as %s are being replaced all the time", finding.Titles(undecided[0]))
+		err = fmt.Errorf("segments such as %s are being replaced all the time", finding.Titles(undecided[:1]))
 	}
 	if err != nil {
 		return err
@@ -205,7 +204,7 @@ func (k *Checker) Notice(ctx context.Context, titles []string) {
 // Findings say what the last check and the lists since then have found, and whether that check is too long ago.
 func (k *Checker) Findings(s *cluster.State) (found []finding.Finding) {
 	if c := s.Copy.Check; len(c.Differing) > 0 && !s.AwaitsResync() {
-		found = append(found, finding.New(finding.PostgresDiffers, "PostgreSQL and the cluster differ in the segments %s, so their lists may lack members, and their events may be wrong", someOf(c.Differing)).
+		found = append(found, finding.New(finding.PostgresDiffers, "PostgreSQL and the cluster differ in the segments %s, so their lists may lack members, and their events may be wrong", finding.Titles(c.Differing)).
 			At(max(c.At, c.NoticedAt)))
 	}
 	if since := k.unchecked(s.Copy); s.Copy.Claimed != 0 && k.Every > 0 && since > 2*k.Every+time.Hour {
@@ -213,13 +212,6 @@ func (k *Checker) Findings(s *cluster.State) (found []finding.Finding) {
 			MayFollow("", finding.PostgresDown, finding.PostgresBehind))
 	}
 	return append(found, incompleteFindings(s.Copy.Incomplete)...)
-}
-
-func someOf(titles []string) string {
-	if len(titles) > titlesShown {
-		return finding.Titles(titles[:titlesShown]...) + " and more"
-	}
-	return finding.Titles(titles...)
 }
 
 // Census is [read.Reader.Census] of a cluster whose changes all pass the outbox.

@@ -186,10 +186,12 @@ func incompleteFindings(i cluster.Incomplete) []finding.Finding {
 	if len(titles) == 0 {
 		return nil
 	}
-	which := "the segments " + someOf(titles)
+	f := finding.New(finding.SegmentIncomplete, "a recovery has left half of an emptying or a replacement in ").At(i.At)
 	if titles[0] == "" {
-		which = "any of the segments that were replaced shortly before"
+		f = f.Also("any of the segments that were replaced shortly before")
+		f.MoreSegments = true
+	} else {
+		f = f.Also("the segments %s", finding.Titles(titles))
 	}
-	return []finding.Finding{finding.New(finding.SegmentIncomplete,
-		"a recovery has left half of an emptying or a replacement in %s, so their counts are wrong, and lists that use them are refused", which).At(i.At)}
+	return []finding.Finding{f.Also(", so their counts are wrong, and lists that use them are refused")}
 }

@@ -6,9 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
+	"headcount/internal/errcode"
 	"headcount/transport"
 )
 
@@ -18,6 +18,7 @@ type NotApplied struct {
 	RetryAfter time.Duration
 	OutboxFull bool // PostgreSQL is too far behind
 	MemoryFull bool
+	Code       errcode.Code // "" unless programs need more than the type
 }
 
 func (e *NotApplied) Error() string { return "not applied: " + e.Reason }
@@ -30,7 +31,10 @@ func (e *Unknown) Error() string { return "outcome unknown: " + e.Reason }
 
 // Behind is the failure of a read that asked for more than this node could learn
 // in time.
-type Behind struct{ Reason string }
+type Behind struct {
+	Reason string
+	Code   errcode.Code // see [NotApplied]
+}
 
 func (e *Behind) Error() string { return e.Reason }
 
@@ -48,7 +52,10 @@ func (e *Refused) Error() string { return e.Reason }
 func Refusedf(format string, args ...any) error { return &Refused{fmt.Sprintf(format, args...)} }
 
 // NotFound is the failure of a request about something that there is not.
-type NotFound struct{ Reason string }
+type NotFound struct {
+	Reason string
+	Code   errcode.Code // see [NotApplied]
+}
 
 func (e *NotFound) Error() string { return e.Reason }
 
@@ -60,9 +67,16 @@ type Busy struct {
 
 func (e *Busy) Error() string { return e.Reason }
 
+// PeerKind returns the kind of an error that another node has answered with, or 0 for any other error.
+func PeerKind(err error) errcode.PeerKind {
+	if remote, ok := errors.AsType[*transport.RemoteError](err); ok {
+		return remote.Kind
+	}
+	return 0
+}
+
 // Brief drops from an error what a reader of a status page need not see.
 func Brief(err error) error {
-	var remote *transport.RemoteError
 	switch {
 	case errors.Is(err, transport.ErrRefused), errors.Is(err, transport.ErrTLS): // they say what to correct
 		return err
@@ -70,7 +84,7 @@ func Brief(err error) error {
 		return errors.New("no answer in time")
 	case errors.Is(err, transport.ErrNotSent):
 		return errors.New("cannot connect")
-	case errors.As(err, &remote) && strings.HasPrefix(remote.Text, "request of unknown kind"):
+	case PeerKind(err) == errcode.PeerUnknownRequest:
 		return errors.New("it runs an older program that does not know this request, and must be upgraded")
 	}
 	return err

@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/errcode"
 	"headcount/internal/failpoint"
 	"headcount/internal/finding"
 	"headcount/internal/wait"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
 	"headcount/raftgroup"
-	"headcount/transport"
 )
 
 const (
@@ -175,7 +175,7 @@ func (g *Groups) askToDemote(ctx context.Context, id string, request []byte) ([]
 	ctx, cancel := context.WithTimeout(ctx, demoteTimeout)
 	defer cancel()
 	reply, err := g.Peers.Call(ctx, id, peers.KindDemote, request)
-	if remote := new(transport.RemoteError); errors.As(err, &remote) && strings.HasPrefix(remote.Text, "request of unknown kind") {
+	if fault.PeerKind(err) == errcode.PeerUnknownRequest {
 		return nil, errors.New("its version is older")
 	}
 	return reply, err

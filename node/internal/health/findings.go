@@ -95,6 +95,9 @@ func (mn *Monitor) RecordFindings(ctx context.Context) {
 			return
 		}
 		evidence := finding.Evidence{Reported: mn.Reported(state), Resynced: mn.Document.Newest().ResyncedAt(0)}
+		for i, f := range evidence.Reported {
+			evidence.Reported[i] = mn.storable(f)
+		}
 		if len(state.Findings) > 0 {
 			reports := mn.Reports(state)
 			evidence.ShardsLed, evidence.AllHeard = allShardsLed(state, reports), len(reports) == len(state.Nodes)
@@ -107,6 +110,14 @@ func (mn *Monitor) RecordFindings(ctx context.Context) {
 			}
 		}
 	})
+}
+
+// storable returns a finding without the fields that some node would refuse in the document.
+func (mn *Monitor) storable(f finding.Finding) finding.Finding {
+	if !mn.Peers.InForce(peers.Version070) {
+		return f.WithoutSegments()
+	}
+	return f
 }
 
 // Dismiss hides the lasting findings of a code: those that concern one node, or all if node is "".
@@ -142,7 +153,7 @@ func (mn *Monitor) Dismiss(ctx context.Context, code, node string) error {
 				return &fault.NotApplied{Reason: "nothing was dismissed, because PostgreSQL must know: " + pgurl.Discreet(err), RetryAfter: time.Second}
 			}
 		}
-		if err := mn.Topology.Propose(ctx, cluster.Command{Finding: &finding.Change{Dismiss: &f}}); err != nil {
+		if err := mn.Topology.Propose(ctx, cluster.Command{Finding: &finding.Change{Dismiss: new(mn.storable(f))}}); err != nil {
 			return err
 		}
 		mn.Logger.Info("finding dismissed", "code", f.Code, "concerns", f.Node, "message", f.Message)

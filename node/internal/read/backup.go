@@ -13,7 +13,6 @@ import (
 	"headcount/internal/pace"
 	"headcount/internal/wait"
 	"headcount/internal/wire"
-	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
 	"headcount/node/internal/shards"
@@ -26,7 +25,7 @@ func (rd *Reader) Backup(r Freshness) (io.ReadCloser, error) {
 	}
 	if r.Linearizable {
 		if err := rd.Shards.SyncDocument(rd.ctx); err != nil {
-			return nil, &fault.Behind{Reason: "no linearizable read now: " + err.Error()}
+			return nil, notLinearizable(err.Error())
 		}
 	}
 	if !rd.backingUp.CompareAndSwap(false, true) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/errcode"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/shards"
@@ -145,7 +146,7 @@ func (c *core) raise(ctx context.Context, least floor) error {
 	}
 	asking.Wait()
 	if failures = slices.DeleteFunc(failures, func(f string) bool { return f == "" }); len(failures) > 0 {
-		return &fault.Behind{Reason: "no linearizable read now: " + strings.Join(failures, "; ")}
+		return notLinearizable(strings.Join(failures, "; "))
 	}
 	return nil
 }
@@ -157,3 +158,7 @@ func noReadIndex(s *shards.Shard, err error) string {
 
 // Latest returns, by shard, an entry that includes all that is committed now.
 func (rd *Reader) Latest() ([]uint64, error) { return rd.await(Freshness{Linearizable: true}) }
+
+func notLinearizable(why string) error {
+	return &fault.Behind{Code: errcode.NoLinearizableRead, Reason: "no linearizable read now: " + why}
+}

@@ -90,7 +90,7 @@ func admitLookups(answer transport.Handler) transport.Handler {
 			defer func() { <-places }()
 			return answer(ctx, payload)
 		case <-time.After(peers.AttemptTimeout):
-			return nil, markBusy(busyf("it is answering %d lookups for other nodes already: ask fewer at once", peerLookupsMax))
+			return nil, withKind(busyf("it is answering %d lookups for other nodes already: ask fewer at once", peerLookupsMax))
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
@@ -233,7 +233,7 @@ func (rd *Reader) awaitFresh(ctx context.Context, s *shards.Shard, r Freshness, 
 	if r.Linearizable {
 		now, err := s.ReadIndex(ctx)
 		if err != nil {
-			return 0, &fault.Behind{Reason: "no linearizable read now: " + noReadIndex(s, err)}
+			return 0, notLinearizable(noReadIndex(s, err))
 		}
 		index = max(index, now)
 	}

@@ -2,10 +2,12 @@ package read
 
 import (
 	"context"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
+
+	"headcount/internal/errcode"
+	"headcount/node/internal/fault"
 )
 
 func TestFewLookupsOfOtherNodesAreAnsweredAtOnce(t *testing.T) {
@@ -25,7 +27,7 @@ func TestFewLookupsOfOtherNodesAreAnsweredAtOnce(t *testing.T) {
 			others.Go(ask)
 		}
 		synctest.Wait()
-		if _, err := answer(t.Context(), nil); err == nil || !strings.HasPrefix(err.Error(), busyMark) {
+		if _, err := answer(t.Context(), nil); fault.PeerKind(err) != errcode.PeerBusy {
 			t.Errorf("one more: %v", err)
 		}
 		others.Go(ask) // it waits for its turn

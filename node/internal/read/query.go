@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/errcode"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/replica"
 	"headcount/node/internal/shards"
@@ -51,15 +52,40 @@ type queryReply[A any] struct {
 	Answer A
 }
 
-// busyMark begins the text of a *Busy between nodes, where errors travel as text.
-const busyMark = "busy: "
-
-// markBusy prepares the error of a handler for [query.ask] on another node.
-func markBusy(err error) error {
-	if errors.As(err, new(*fault.Busy)) {
-		return fmt.Errorf("%s%w", busyMark, err)
+// withKind gives the error of a handler the kind that [query.askOthers] on another node acts on.
+func withKind(err error) error {
+	switch {
+	case errors.As(err, new(*fault.Busy)):
+		return &transport.RemoteError{Kind: errcode.PeerBusy, Text: err.Error()}
+	case errors.Is(err, errInFlux):
+		return &transport.RemoteError{Kind: errcode.PeerInFlux, Text: err.Error()}
+	case errors.Is(err, errLagging):
+		return &transport.RemoteError{Kind: errcode.PeerLagging, Text: err.Error()}
 	}
 	return err
+}
+
+// unanswered is why each of the nodes that were asked has failed.
+type unanswered struct {
+	shard    uint32
+	failures []string
+	kinds    []errcode.PeerKind
+}
+
+func (u *unanswered) add(node string, err error) {
+	u.failures = append(u.failures, fmt.Sprintf("%s: %v", node, fault.Brief(err)))
+	u.kinds = append(u.kinds, fault.PeerKind(err))
+}
+
+func (u *unanswered) Error() string { return u.Unwrap().Error() }
+
+// Unwrap returns a *Busy if a node was busy, or else a *Behind.
+func (u *unanswered) Unwrap() error {
+	failures := strings.Join(u.failures, "; ")
+	if slices.Contains(u.kinds, errcode.PeerBusy) {
+		return busyf("no replica of shard %d has room for the read (%s)", u.shard, failures)
+	}
+	return &fault.Behind{Reason: fmt.Sprintf("no replica of shard %d answers (%s): ask again, and see /cluster", u.shard, failures)}
 }
 
 // ask asks one replica after the other until one answers. If none does, and one was busy, the error is a *Busy.
@@ -76,7 +102,7 @@ func (k query[Q, A]) ask(ctx context.Context, rd *Reader, s *shards.Shard, index
 	defer chosen.done()
 	request := queryRequest[Q]{Shard: s.Number, Index: index, Question: q, OnlyQuick: isOnlyQuick(ctx)}
 	reply, err = k.askOthers(ctx, rd, chosen, request)
-	if err != nil && strings.Contains(err.Error(), errLagging.Error()) { // no other has answered, so the follower is worth waiting for
+	if none, ok := errors.AsType[*unanswered](err); ok && slices.Contains(none.kinds, errcode.PeerLagging) { // the follower is now worth waiting for
 		if late, lateErr := k.askOthers(ctx, rd, choice{nodes: []string{chosen.follower}}, request); lateErr == nil {
 			return late, nil
 		}
@@ -103,8 +129,7 @@ func (k query[Q, A]) askOthers(ctx context.Context, rd *Reader, chosen choice, r
 		defer cancel()
 		return rd.Peers.Call(ctx, id, k.kind, slices.Clip(encoded))
 	}
-	var failures []string
-	busy := false
+	none := unanswered{shard: request.Shard}
 	for a := range rd.hedges.attempts(ctx, rd.workers, others, late, call) {
 		switch {
 		case a.err == nil:
@@ -115,21 +140,17 @@ func (k query[Q, A]) askOthers(ctx context.Context, rd *Reader, chosen choice, r
 			return reply, err
 		case ctx.Err() != nil:
 			return reply, ctx.Err()
-		case a.err.Error() == errInFlux.Reason:
+		case fault.PeerKind(a.err) == errcode.PeerInFlux:
 			return reply, errInFlux
 		}
-		busy = busy || strings.HasPrefix(a.err.Error(), busyMark)
-		failures = append(failures, fmt.Sprintf("%s: %v", a.node, fault.Brief(a.err)))
+		none.add(a.node, a.err)
 	}
-	if busy {
-		return reply, busyf("no replica of shard %d has room for the read (%s)", request.Shard, strings.Join(failures, "; "))
-	}
-	return reply, &fault.Behind{Reason: fmt.Sprintf("no replica of shard %d answers (%s): ask again, and see /cluster", request.Shard, strings.Join(failures, "; "))}
+	return reply, &none
 }
 
 var (
 	errInstalling = errors.New("its replica is installing a snapshot")
-	errLagging    = errors.New("its replica lags behind the leader")
+	errLagging    = &fault.Behind{Reason: "its replica lags behind the leader"}
 )
 
 func (k query[Q, A]) askReplica(ctx context.Context, rd *Reader, r *replica.Replica, q Q) (reply queryReply[A], err error) {
@@ -174,14 +195,14 @@ func (k query[Q, A]) handler(rd *Reader) transport.Handler {
 			return nil, err
 		}
 		if err := request.await(ctx, r); err != nil {
-			return nil, err
+			return nil, withKind(err)
 		}
 		if request.OnlyQuick {
 			ctx = onlyQuick(ctx, heavyReadsMax)
 		}
 		reply, err := k.askReplica(ctx, rd, r, request.Question)
 		if err != nil {
-			return nil, err
+			return nil, withKind(err)
 		}
 		return replies.marshal(&reply)
 	}
@@ -192,14 +213,14 @@ func (request *queryRequest[Q]) await(ctx context.Context, r *replica.Replica) e
 	if r.Machine.Index() >= request.Index {
 		return nil
 	}
-	patience, refusal := readTimeout, fmt.Errorf("it has not reached index %d within %v", request.Index, readTimeout)
+	patience, refusal := readTimeout, &fault.Behind{Reason: fmt.Sprintf("it has not reached index %d within %v", request.Index, readTimeout)}
 	if request.Follower == r.Self {
 		patience, refusal = request.Patience, errLagging
 	}
 	reaching, stop := context.WithTimeout(ctx, patience)
 	defer stop()
 	if err := r.Machine.WaitIndex(reaching, request.Index); err != nil {
-		return cmp.Or[error](ctx.Err(), &fault.Behind{Reason: refusal.Error()})
+		return cmp.Or[error](ctx.Err(), refusal)
 	}
 	return nil
 }

@@ -78,7 +78,7 @@ func (rp *Replacer) Findings() []finding.Finding {
 	if left == nil || len(*left) == 0 {
 		return nil
 	}
-	f := finding.New(finding.DraftLeft, "an import or a resync has left temporary segments, %d in all: %s", len(*left), finding.Titles((*left)[:min(len(*left), 10)]...))
+	f := finding.New(finding.DraftLeft, "an import or a resync has left temporary segments, %d in all: %s", len(*left), finding.Titles(*left))
 	if slices.ContainsFunc(*left, func(title string) bool { return draft.OwnerOf(title) == draft.Resync }) {
 		f = f.Advise("run headcount resync again, because the last one was cut off; remove those of an import with headcount empty")
 	}

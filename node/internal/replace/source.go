@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"headcount/internal/errcode"
 	"headcount/internal/upload"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/read"
@@ -45,7 +46,7 @@ func (s segmentSource) check(ctx context.Context, r *request) (state, error) {
 		}
 		return looking, nil
 	}
-	return done, &fault.NotFound{Reason: fmt.Sprintf("there is no segment %q, or nobody is in it: nothing was replaced", r.With)}
+	return done, &fault.NotFound{Code: errcode.NoSuchSegment, Reason: fmt.Sprintf("there is no segment %q, or nobody is in it: nothing was replaced", r.With)}
 }
 
 // uploadSource is the draft of an upload.

@@ -37,7 +37,7 @@ func (k *Keeper) Progress(ctx context.Context, id upload.ID, title string) (uplo
 	}
 	if p.Stage == upload.Ended {
 		_ = k.Topology.Sync(ctx) // only to learn the cause
-		return p, cmp.Or(k.CheckOpen(ctx, id), ended(id, unknownCause))
+		return p, cmp.Or[error](k.CheckOpen(ctx, id), ended(id, unknownCause))
 	}
 	return p, nil
 }
@@ -54,7 +54,7 @@ func (k *Keeper) CheckReplace(ctx context.Context, id upload.ID, title string, s
 		return false, refusal(p.Stage, title)
 	case p.Memberships < sent:
 		cause := fmt.Sprintf("the cluster has only %d of its %d memberships: that number is wrong, or writes were lost in a restore", p.Memberships, sent)
-		k.giveUp(ctx, id, cause)
+		k.giveUp(ctx, id, "", cause)
 		return false, ended(id, cause)
 	}
 	return false, nil

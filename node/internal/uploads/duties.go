@@ -8,8 +8,10 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/errcode"
 	"headcount/internal/upload"
 	"headcount/internal/wait"
+	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
 	"headcount/node/internal/shards"
 	"headcount/node/internal/write"
@@ -64,7 +66,7 @@ func (k *Keeper) FreeMemory(ctx context.Context) {
 		case id == 0:
 			since = time.Now()
 		case isOverdue, members > 0 && k.Capacity.IsFull():
-			k.giveUp(ctx, id, shortage)
+			k.giveUp(ctx, id, errcode.MemoryShort, shortage)
 			since = time.Now()
 		}
 	})
@@ -97,8 +99,12 @@ func (k *Keeper) remembersTooMuch(id upload.ID) bool {
 	return err == nil && p.Erasures > erasuresFree
 }
 
-func (k *Keeper) giveUp(ctx context.Context, id upload.ID, cause string) {
-	err := k.change(ctx, cluster.UploadChange{ID: id, Failure: cause})
+func (k *Keeper) giveUp(ctx context.Context, id upload.ID, code errcode.Code, cause string) {
+	change := cluster.UploadChange{ID: id, Failure: cause}
+	if k.Topology.Peers.InForce(peers.Version070) {
+		change.FailureCode = code
+	}
+	err := k.change(ctx, change)
 	k.Logger.Warn("giving up an upload", "upload", id.String(), "cause", cause, "err", err)
 }
 

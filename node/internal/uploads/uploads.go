@@ -15,6 +15,7 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/draft"
+	"headcount/internal/legacy"
 	"headcount/internal/upload"
 	"headcount/internal/wait"
 	"headcount/node/internal/capacity"
@@ -133,7 +134,7 @@ func (k *Keeper) change(ctx context.Context, c cluster.UploadChange) error {
 
 const unknownCause = "its lease was over, somebody has ended it or emptied its temporary segment, or the cluster was restored or resynchronized"
 
-func ended(id upload.ID, cause string) error {
+func ended(id upload.ID, cause string) *fault.NotFound {
 	return &fault.NotFound{Reason: fmt.Sprintf("upload %s has ended and changes nothing more, so begin a new one: %s", id, cause)}
 }
 
@@ -143,7 +144,9 @@ func find(state *cluster.State, id upload.ID) (*cluster.Upload, error) {
 	case u == nil:
 		return nil, ended(id, unknownCause)
 	case u.Failure != "":
-		return nil, ended(id, u.Failure)
+		failure := ended(id, u.Failure)
+		failure.Code = legacy.ProblemCode(u.FailureCode, u.Failure)
+		return nil, failure
 	default:
 		return u, nil
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/fsm"
-	"headcount/internal/finding"
 	"headcount/internal/pg/feed"
 	"headcount/internal/pg/pglayout"
 	"headcount/pgsink/internal/batch"
@@ -88,7 +87,7 @@ func (s *sweep) run(ctx context.Context, records []fsm.Record) error {
 	}
 	for i, p := range changes {
 		if err := s.runPart(ctx, i*partSteps, p); err != nil {
-			return fmt.Errorf("%s: %w", finding.Titles(string(p.change.Segment)), err)
+			return &SegmentError{string(p.change.Segment), err}
 		}
 	}
 	if s.job.Through > 0 {
@@ -96,6 +95,14 @@ func (s *sweep) run(ctx context.Context, records []fsm.Record) error {
 	}
 	return s.writeRows(ctx, s.steps, after)
 }
+
+// SegmentError is the failure of a change to one segment. Its text has no title, because tokens that may see none read it.
+type SegmentError struct {
+	Title string
+	error
+}
+
+func (e *SegmentError) Unwrap() error { return e.error }
 
 func (p part) lastStep() int {
 	if p.change.Op == fsm.OpReplace {

@@ -16,6 +16,7 @@ import (
 	"headcount/client"
 	"headcount/internal/audience"
 	"headcount/internal/finding"
+	"headcount/internal/legacy"
 	"headcount/internal/pg/memberlists"
 	"headcount/internal/pg/pglayout"
 	"headcount/internal/pg/pgurl"
@@ -178,10 +179,13 @@ func requireWholeSegments(ctx context.Context, tx pgx.Tx, titles []string, out i
 	return memberlists.RequireWhole(ctx, tx, titles)
 }
 
-// mayConcern reports whether the message of a finding names one of the segments, or does not name all that it is about.
-func mayConcern(message string, titles []string) bool {
-	isNamed := func(title string) bool { return strings.Contains(message, strconv.Quote(title)) }
-	return slices.ContainsFunc(titles, isNamed) || !strings.Contains(message, `"]`) || strings.Contains(message, `"] and more`)
+// mayConcern reports whether a finding names one of the segments, or does not name all that it is about.
+func mayConcern(f client.Finding, titles []string) bool {
+	named, more := f.Segments, f.MoreSegments
+	if len(named) == 0 && !more {
+		named, more = legacy.TitlesIn(f.Message)
+	}
+	return more || len(named) == 0 || slices.ContainsFunc(titles, func(title string) bool { return slices.Contains(named, title) })
 }
 
 // adviceOn completes an error of a request that the cluster did not get, or did not allow.
@@ -257,7 +261,7 @@ func (m *members) followCluster(ctx context.Context, deadline time.Time) (expect
 		return !slices.Contains([]finding.Code{finding.PostgresDiffers, finding.PostgresGap, finding.ResyncNeeded, finding.SegmentIncomplete}, finding.Code(f.Code))
 	})
 	for _, f := range m.doubts {
-		if f.Code == string(finding.SegmentIncomplete) && mayConcern(f.Message, m.expression.Titles) {
+		if f.Code == string(finding.SegmentIncomplete) && mayConcern(f, m.expression.Titles) {
 			return expected, fmt.Errorf("%s: %s", f.Message, f.Advice)
 		}
 	}

@@ -1,16 +1,30 @@
 package export
 
-import "testing"
+import (
+	"testing"
 
-func TestAFindingThatNamesOnlySomeSegmentsConcernsAll(t *testing.T) {
-	for message, want := range map[string]bool{
-		`in the segments ["a" "optout"], so`:     true,
-		`in the segments ["a" "b"], so`:          false,
-		`in the segments ["a" "b"] and more, so`: true,
-		`in any of the segments, so`:             true,
+	"headcount/client"
+)
+
+func TestWhichFindingsConcernAnExport(t *testing.T) {
+	const misleading = `in the segments ["a" "optout"] and more`
+	for _, c := range []struct {
+		finding client.Finding
+		want    bool
+	}{
+		{client.Finding{Segments: []string{"a", "optout"}}, true},
+		{client.Finding{Segments: []string{"a", "b"}, Message: misleading}, false},
+		{client.Finding{Segments: []string{"a", "b"}, MoreSegments: true}, true},
+		{client.Finding{MoreSegments: true, Message: `["a"]`}, true},
+
+		// Those of older nodes.
+		{client.Finding{Message: `in the segments ["a" "optout"], so`}, true},
+		{client.Finding{Message: `in the segments ["a" "b"], so`}, false},
+		{client.Finding{Message: `in the segments ["a" "b"] and more, so`}, true},
+		{client.Finding{Message: `in any of the segments, so`}, true},
 	} {
-		if got := mayConcern(message, []string{"optout"}); got != want {
-			t.Errorf("%s: %v", message, got)
+		if got := mayConcern(c.finding, []string{"optout"}); got != c.want {
+			t.Errorf("%+v: %v", c.finding, got)
 		}
 	}
 }

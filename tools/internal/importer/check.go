@@ -2,9 +2,9 @@ package importer
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
+	"headcount/internal/errcode"
 	"headcount/internal/record"
 	"headcount/tools/internal/source"
 )
@@ -48,10 +48,9 @@ func (m *importer) passOn(f *source.Found) {
 	}
 }
 
-// rejected takes note of a record that has passed the checks, and that the cluster refuses. It goes by the words of the
-// reason, since a rejection has only a text.
-func (c *checks) rejected(e entry, reason string) {
-	tooFar := strings.Contains(reason, "is too far ahead")
+// rejected takes note of a record that has passed the checks, and that the cluster refuses.
+func (c *checks) rejected(e entry, code errcode.Code) {
+	tooFar := code == errcode.ExpiryTooFar
 	if e.Expiry == record.Never && !e.Remove {
 		c.permanent--
 		c.neverRefused = c.neverRefused || tooFar

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"headcount/client"
+	"headcount/internal/errcode"
 	"headcount/tools/internal/source"
 )
 
@@ -36,12 +36,10 @@ func (m *importer) beginDraft(segment string) {
 }
 
 // tryReplacing finds out whether a token or a proxy forbids replacing, before there is a draft that could not be removed
-// either. It offers a draft without members, which a node refuses by its name.
+// either. It offers a draft without members, which a node refuses with a code of its own.
 func (m *importer) tryReplacing(ctx context.Context, title string) error {
-	draft := m.unusedDraft(title)
-	_, err := m.headcount.Replace(ctx, title, draft)
-	problem, _ := errors.AsType[*client.Problem](err)
-	if err == nil || problem != nil && problem.Status == http.StatusNotFound && strings.Contains(problem.Detail, draft[strings.LastIndexByte(draft, '.'):]) {
+	_, err := m.headcount.Replace(ctx, title, m.unusedDraft(title))
+	if err == nil || hasCode(err, errcode.NoSuchSegment) {
 		return nil
 	}
 	return interrupted(ctx, fmt.Errorf("trying a replacement before the upload: %w", err))
@@ -67,11 +65,6 @@ func (m *importer) fillDraft(ctx, requests context.Context, read reading) error 
 }
 
 var errNoRoomForDraft = errors.New("there is no room for one more segment: raise cluster.segments_max, or empty a segment")
-
-// isSegmentsFull goes by the name of the setting, since a rejection has only a text.
-func isSegmentsFull(r client.Rejection) bool {
-	return strings.Contains(r.Reason, "cluster.segments_max")
-}
 
 // replaceWithOwnDraft is for a cluster without uploads. It undoes what others have written to the segment meanwhile.
 func (m *importer) replaceWithOwnDraft(ctx, requests context.Context, lists *lists, title string) error {

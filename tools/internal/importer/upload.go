@@ -5,10 +5,10 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"headcount/client"
 	"headcount/internal/draft"
+	"headcount/internal/errcode"
 	"headcount/internal/upload"
 	"headcount/tools/internal/display"
 	"headcount/tools/internal/source"
@@ -64,7 +64,7 @@ func (m *importer) causeOf(ctx context.Context, err error) error {
 
 // withNeed adds to a lack of memory how much a list needs.
 func withNeed(err error, records uint64) error {
-	if !strings.Contains(err.Error(), upload.MemoryShort) {
+	if !hasCode(err, errcode.MemoryShort) {
 		return err
 	}
 	return fmt.Errorf("%w; its memory is given back; beside the old list, these %s need up to %.1f MiB, spread over the shards: give the nodes more memory, or add nodes",

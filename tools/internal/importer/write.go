@@ -5,10 +5,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"headcount/client"
-	"headcount/internal/record"
 	"headcount/internal/wait"
 )
 
@@ -45,7 +43,8 @@ func (m *importer) post(ctx context.Context, entries []entry) (client.BulkResult
 			return result, err
 		}
 		for _, r := range again.Rejections {
-			result.Rejections = append(result.Rejections, client.Rejection{Record: before + r.Record, Reason: r.Reason})
+			r.Record += before
+			result.Rejections = append(result.Rejections, r)
 		}
 		before += int64(len(half))
 	}
@@ -66,22 +65,12 @@ func (m *importer) count(b *batch) error {
 		if r.Record < 1 || r.Record > int64(len(b.entries)) {
 			return fmt.Errorf("the cluster rejects record %d of %d", r.Record, len(b.entries))
 		}
-		m.rejected(b.entries[r.Record-1], r.Reason)
-		if err := m.refuse(b.entries[r.Record-1], reasonForSource(r.Reason)); err != nil {
+		e := b.entries[r.Record-1]
+		m.rejected(e, codeOf(r))
+		if err := m.refuse(e, reasonFor(e, r)); err != nil {
 			return err
 		}
 	}
 	m.advance(len(b.entries))
 	return nil
-}
-
-// reasonForSource leaves out of the cluster's reason what is true only of the request: the key and the offset.
-func reasonForSource(reason string) string {
-	if i := strings.LastIndex(reason, " (at byte "); i >= 0 {
-		reason = reason[:i]
-	}
-	if rest, ok := strings.CutPrefix(reason, record.KeyExpiry+" "); ok {
-		return "its expiry " + rest
-	}
-	return reason
 }

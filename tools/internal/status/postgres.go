@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -20,6 +19,7 @@ func writePostgres(out io.Writer, status client.ClusterStatus) {
 	var oldestSeconds float64
 	state := "takes the outbox"
 	var waits strings.Builder
+	told := failureInFindings(status)
 	for _, shard := range status.Shards {
 		rows += shard.OutboxRows
 		bytes += shard.OutboxBytes
@@ -31,8 +31,7 @@ func writePostgres(out io.Writer, status client.ClusterStatus) {
 		if failure != "" {
 			state = "does NOT take the outbox"
 		}
-		told := failure != "" && slices.ContainsFunc(status.Findings, func(f client.Finding) bool { return strings.HasSuffix(f.Message, failure) })
-		if reason := cmp.Or(failure, shard.PostgresWait); reason != "" && !told {
+		if reason := cmp.Or(failure, shard.PostgresWait); reason != "" && (failure == "" || failure != told) {
 			fmt.Fprintf(&waits, "postgres: shard %d waits: %s\n", shard.Shard, reason)
 		}
 	}
@@ -44,6 +43,16 @@ func writePostgres(out io.Writer, status client.ClusterStatus) {
 		display.Counted(status.Postgres.RowsFlushed, "row"), status.Postgres.Quarantined)
 	writeCopy(out, status.Copy)
 	fmt.Fprint(out, waits.String())
+}
+
+// failureInFindings returns the error that the finding postgres-failing quotes, which is that of its first shard, or "".
+func failureInFindings(status client.ClusterStatus) string {
+	for _, f := range status.Findings {
+		if f.Code == string(finding.PostgresDown) && len(f.Shards) > 0 && f.Shards[0] < len(status.Shards) {
+			return status.Shards[f.Shards[0]].PostgresFailure
+		}
+	}
+	return ""
 }
 
 func writeCopy(out io.Writer, c client.CopyStatus) {

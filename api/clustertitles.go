@@ -1,0 +1,60 @@
+package api
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"headcount/access"
+	"headcount/internal/finding"
+	"headcount/internal/legacy"
+	"headcount/node"
+)
+
+// marshalStatus encodes what [Reporter.Cluster] has returned, without the titles that a token may not see.
+func marshalStatus(status any, who *access.Token) ([]byte, error) {
+	seesTitles := who.Roles&(access.Read|access.Members|access.Operate) != 0
+	if seesTitles && who.Prefix == "" {
+		return json.Marshal(status)
+	}
+	shown := func(title string) bool { return seesTitles && who.Covers([]byte(title)) }
+	if known, ok := status.(node.Status); ok {
+		return json.Marshal(hideTitles(known, shown))
+	}
+	body, err := json.Marshal(status)
+	return legacy.ReplaceInJSON(body, func(text string) string { return finding.HideInOlderText(text, shown) }), err
+}
+
+// hideTitles changes no part of the status that it is given. Only findings and one setting name segments.
+func hideTitles(s node.Status, shown func(title string) bool) node.Status {
+	s.Findings = slices.Clone(s.Findings)
+	for i, f := range s.Findings {
+		s.Findings[i] = f.Hiding(shown)
+	}
+	const protectedKey = "write.protected_segments"
+	if list, ok := s.Settings[protectedKey]; ok {
+		s.Settings = maps.Clone(s.Settings)
+		s.Settings[protectedKey] = finding.Hide(list, titlesOfSetting(list), shown)
+	}
+	s.Shards = slices.Clone(s.Shards)
+	for i, shard := range s.Shards { // its leader may be an older node
+		s.Shards[i].PostgresFailure = finding.HideInOlderText(shard.PostgresFailure, shown)
+	}
+	return s
+}
+
+// titlesOfSetting is the reverse of config.Titles.String.
+func titlesOfSetting(list string) (titles []string) {
+	for {
+		list = strings.TrimLeft(list, "[, ")
+		quoted, err := strconv.QuotedPrefix(list)
+		if err != nil {
+			return titles
+		}
+		title, _ := strconv.Unquote(quoted) // QuotedPrefix has checked it
+		titles = append(titles, title)
+		list = list[len(quoted):]
+	}
+}

@@ -1,0 +1,77 @@
+package api
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"headcount/access"
+	"headcount/config"
+	"headcount/node"
+)
+
+const oddTitle = `ads-"] ["x\`
+
+// statusFor returns what a token gets of a status.
+func statusFor(t *testing.T, status any, who access.Token) (got node.Status, body string) {
+	t.Helper()
+	encoded, err := marshalStatus(status, &who)
+	if err == nil {
+		err = json.Unmarshal(encoded, &got)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return got, string(encoded)
+}
+
+var (
+	readsAll  = access.Token{Roles: access.Read | access.Monitor}
+	readsAds  = access.Token{Roles: access.Operate, Prefix: "ads-"}
+	readsNone = access.Token{Roles: access.Monitor}
+)
+
+func TestATokenSeesOnlyItsTitlesWhateverAFindingSays(t *testing.T) {
+	for _, wording := range []string{`differ: [%q %q %q] on "n1"`, `auf "n1" weichen %q, %q und %q ab`, `%q%q%q`} {
+		say := func(titles ...string) string { return fmt.Sprintf(wording, titles[0], titles[1], titles[2]) }
+		titles := []string{"ads-1", "buyers", oddTitle}
+		status := node.Status{Findings: []node.Finding{{Message: say(titles...), Segments: titles}}}
+		for _, c := range []struct {
+			who  access.Token
+			want []string
+		}{
+			{readsNone, []string{"…", "…", "…"}},
+			{readsAds, []string{"ads-1", "…", oddTitle}},
+			{readsAll, []string{"ads-1", "buyers", oddTitle}}, // the others have left the status as it was
+		} {
+			got, _ := statusFor(t, status, c.who)
+			if f := got.Findings[0]; f.Message != say(c.want...) || !slices.Equal(f.Segments, c.want) {
+				t.Errorf("%+v sees %q and %q, want %q", c.who, f.Message, f.Segments, c.want)
+			}
+		}
+	}
+}
+
+func TestATokenSeesOnlyItsProtectedSegments(t *testing.T) {
+	const key = "write.protected_segments"
+	status := node.Status{Settings: map[string]string{key: config.Titles(oddTitle + "\nbuyers\n").String()}}
+	got, _ := statusFor(t, status, readsAds)
+	if want := config.Titles(oddTitle + "\n…\n").String(); got.Settings[key] != want {
+		t.Errorf("got %s, want %s", got.Settings[key], want)
+	}
+}
+
+func TestTitlesAreHiddenInTheTextsOfOlderNodes(t *testing.T) {
+	message := fmt.Sprintf(`%q differ on "n1", as does ["buyers"]`, []string{"ads-1", "buyers", oddTitle})
+	want := fmt.Sprintf(`%q differ on "n1", as does ["…"]`, []string{"ads-1", "…", oddTitle})
+	status := node.Status{Findings: []node.Finding{{Message: message}}, Shards: make([]node.ShardStatus, 1)}
+	status.Shards[0].PostgresFailure = message
+	for _, reported := range []any{status, struct{ node.Status }{status}} { // the second is that of another Reporter
+		got, body := statusFor(t, reported, readsAds)
+		if got.Findings[0].Message != want || got.Shards[0].PostgresFailure != want || strings.Contains(body, "buyers") {
+			t.Errorf("%T gives %s", reported, body)
+		}
+	}
+}

@@ -1,0 +1,38 @@
+// Package errcode has what programs match in place of an error's text, which is for people and may change.
+package errcode
+
+// Code is that of a problem or of a rejected record. A code never changes its name or its meaning. docs/API.md lists them.
+type Code = string
+
+// The codes of problems that say more than their type. Any other problem has the name of its type as its code.
+const (
+	NoSuchSegment      Code = "no-such-segment"      // the source of a replacement has no members
+	NoLinearizableRead Code = "no-linearizable-read" // the same read may succeed if it need not be linearizable
+	MemoryShort        Code = "memory-short"         // drafts are refused, or an upload was given up, so that other writes go on
+)
+
+// The codes of rejected records.
+const (
+	Malformed    Code = "malformed"
+	BadID        Code = "bad-id"
+	BadSegment   Code = "bad-segment"
+	BadExpiry    Code = "bad-expiry"
+	ExpiryTooFar Code = "expiry-too-far"
+	BadOrder     Code = "bad-order"
+	Forbidden    Code = "forbidden"
+	SegmentsFull Code = "segments-full"
+)
+
+// PeerKind is the kind of an error between nodes. It travels as the outcome of a request, where 0 is success. Never
+// renumber one.
+type PeerKind uint8
+
+// The kinds.
+const (
+	PeerUnstated       PeerKind = 1 // all that nodes before release 0.7.0 send
+	PeerOther          PeerKind = 2
+	PeerUnknownRequest PeerKind = 3 // the node has no handler for it
+	PeerBusy           PeerKind = 4 // it has no room for the read
+	PeerInFlux         PeerKind = 5 // a replacement or a split has changed the shard during the read
+	PeerLagging        PeerKind = 6 // a follower has not reached the read's index in time
+)

@@ -1,0 +1,130 @@
+// Package legacy has all texts that programs before release 0.7.0 match, or that must be matched in what they send, because
+// those programs have no codes. The texts here never change. No other package reads a message of Headcount's.
+package legacy
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"headcount/internal/errcode"
+)
+
+// PortClosed is a relay's refusal when the target's host refuses the connection. A refusal has only a text.
+const PortClosed = "the target's port is closed"
+
+// What older nodes send, and look for, in place of a kind.
+const (
+	unknownRequest = "request of unknown kind"
+	busyMark       = "busy: "
+	inFlux         = "a segment is being replaced or a shard splits, and not all of that has reached this node: ask another node"
+	lagging        = "its replica lags behind the leader"
+)
+
+// PeerText returns the text of an error for another node, in which an older node recognizes the kind.
+func PeerText(kind errcode.PeerKind, text string) string {
+	switch kind {
+	case errcode.PeerUnknownRequest:
+		return unknownRequest + " " + text
+	case errcode.PeerBusy:
+		return busyMark + text
+	case errcode.PeerInFlux:
+		return inFlux
+	case errcode.PeerLagging:
+		return lagging
+	}
+	return text
+}
+
+// PeerKind returns the kind of another node's error: the one that the node has stated, or else the one of its text.
+func PeerKind(stated errcode.PeerKind, text string) errcode.PeerKind {
+	switch {
+	case stated != errcode.PeerUnstated:
+		return stated
+	case strings.HasPrefix(text, unknownRequest):
+		return errcode.PeerUnknownRequest
+	case strings.HasPrefix(text, busyMark):
+		return errcode.PeerBusy
+	case text == inFlux:
+		return errcode.PeerInFlux
+	case strings.Contains(text, lagging):
+		return errcode.PeerLagging
+	}
+	return errcode.PeerOther
+}
+
+// ProblemCode returns the code of a problem, or of an upload's failure: the stated one, or else the one of its text, if any.
+func ProblemCode(stated errcode.Code, text string) errcode.Code {
+	switch {
+	case stated != "":
+		return stated
+	case strings.HasPrefix(text, `there is no segment "`):
+		return errcode.NoSuchSegment
+	case strings.Contains(text, "no linearizable read"):
+		return errcode.NoLinearizableRead
+	case strings.Contains(text, "memory is short"):
+		return errcode.MemoryShort
+	}
+	return ""
+}
+
+// RejectionCode is [ProblemCode] for a rejected record.
+func RejectionCode(stated errcode.Code, reason string) errcode.Code {
+	switch {
+	case stated != "":
+		return stated
+	case strings.Contains(reason, "cluster.segments_max"):
+		return errcode.SegmentsFull
+	case strings.Contains(reason, "is too far ahead"):
+		return errcode.ExpiryTooFar
+	}
+	return ""
+}
+
+// To an older node, only its form marks a title in a message: it stands in a list like ["buyers" "optout"], and nothing
+// else does. A list that is cut short has moreMark behind it.
+const (
+	quotedPattern = `"(?:[^"\\]|\\.)*"`
+	moreMark      = " and more"
+)
+
+var (
+	quoted    = regexp.MustCompile(quotedPattern)
+	titleList = regexp.MustCompile(`\[(?:` + quotedPattern + `,? ?)+\]`)
+)
+
+// TitleList writes titles for a message in that form.
+func TitleList(titles []string, more bool) string {
+	if more {
+		return fmt.Sprintf("%q%s", titles, moreMark)
+	}
+	return fmt.Sprintf("%q", titles)
+}
+
+// TitlesIn returns the titles in the message of an older node, and whether the message is about further ones.
+func TitlesIn(message string) (titles []string, more bool) {
+	for _, list := range titleList.FindAllString(message, -1) {
+		for _, one := range quoted.FindAllString(list, -1) {
+			if title, err := strconv.Unquote(one); err == nil {
+				titles = append(titles, title)
+			}
+		}
+	}
+	return titles, strings.Contains(message, `"]`+moreMark)
+}
+
+// ReplaceInJSON applies replace to each string of a JSON text that may have a list of titles. It is for what an
+// api.Reporter outside this module returns, whose fields nobody here knows.
+func ReplaceInJSON(text []byte, replace func(string) string) []byte {
+	return quoted.ReplaceAllFunc(text, func(literal []byte) []byte {
+		var value string
+		if !bytes.Contains(literal, []byte(`[\"`)) || json.Unmarshal(literal, &value) != nil {
+			return literal
+		}
+		replaced, _ := json.Marshal(replace(value)) // a string cannot fail
+		return replaced
+	})
+}

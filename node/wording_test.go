@@ -1,0 +1,54 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"headcount/internal/errcode"
+	"headcount/internal/legacy"
+	"headcount/internal/wait"
+	"headcount/node/internal/peers"
+	"headcount/transport"
+)
+
+func TestAReadAtAnotherNodeGoesByTheKindOfAnError(t *testing.T) {
+	holders, empty := startWithEmptyNode(t, 1)
+	holder := holders[0]
+	answer := holder.reader.Handlers()[peers.KindUser]
+	// lookUp has the holder fail once.
+	lookUp := func(failure error) error {
+		var failed atomic.Bool
+		holder.peers.Handle(peers.KindUser, func(ctx context.Context, payload []byte) ([]byte, error) {
+			if failed.CompareAndSwap(false, true) {
+				return nil, failure
+			}
+			return answer(ctx, payload)
+		})
+		_, err := empty.User(Read{}, []byte("ann"))
+		return err
+	}
+	const otherWords = "ganz andere Worte"
+	if err := lookUp(&transport.RemoteError{Kind: errcode.PeerBusy, Text: otherWords}); !errors.As(err, new(*Busy)) {
+		t.Errorf("the holder is busy: %v", err)
+	}
+	var writes sync.WaitGroup // a read in flux is repeated at the next change
+	ctx, stop := context.WithCancel(t.Context())
+	writes.Go(func() { wait.Every(ctx, 10*time.Millisecond, empty.shards.Changed.Notify) })
+	err := lookUp(&transport.RemoteError{Kind: errcode.PeerInFlux, Text: otherWords})
+	stop()
+	writes.Wait()
+	if err != nil {
+		t.Errorf("the shard has changed during the first attempt: %v", err)
+	}
+	for _, kind := range []errcode.PeerKind{errcode.PeerBusy, errcode.PeerInFlux} {
+		words := legacy.PeerText(kind, otherWords)
+		if err := lookUp(errors.New(words)); !errors.As(err, new(*Behind)) || !strings.Contains(err.Error(), "no replica of shard 0 answers") {
+			t.Errorf("another error says %q: %v", words, err)
+		}
+	}
+}
