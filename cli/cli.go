@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -44,7 +45,7 @@ func Main(ctx context.Context, args []string, out, errs io.Writer) int {
 	if found, ok := errors.AsType[checkResult](err); ok {
 		return int(found)
 	}
-	if errors.As(err, new(x509.UnknownAuthorityError)) && !errors.As(err, new(*pgconn.ConnectError)) {
+	if isUntrustedNode(err) {
 		err = fmt.Errorf("%w: give --ca, or set HEADCOUNT_CA", err)
 	}
 	complain(errs, command.CommandPath(), pgsink.Explain(err))
@@ -205,4 +206,10 @@ func versionOf(number string, build []debug.BuildSetting) string {
 		return number
 	}
 	return fmt.Sprintf("%s+%.7s%s", number, commit, dirty)
+}
+
+// isUntrustedNode reports whether a handshake with a node, and not with PostgreSQL, has failed for an unknown authority.
+func isUntrustedNode(err error) bool {
+	handshake, ok := errors.AsType[*tls.CertificateVerificationError](err)
+	return ok && errors.As(handshake, new(x509.UnknownAuthorityError)) && !errors.As(err, new(*pgconn.ConnectError))
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"headcount/cluster"
+	"headcount/internal/errcode"
 	"headcount/internal/pg/feed"
 	"headcount/internal/pg/pglayout"
 	"headcount/internal/pg/pgurl"
@@ -103,7 +104,7 @@ func (n *Node) Watches(r Read) ([]feed.Watch, error) {
 	}
 	if r.Linearizable {
 		if err := n.topology.Sync(n.ctx); err != nil {
-			return nil, &Behind{Reason: "this node cannot learn which segments are watched: " + err.Error()}
+			return nil, &Behind{Code: errcode.NoLinearizableRead, Reason: "this node cannot learn which segments are watched: " + err.Error()}
 		}
 	}
 	since, all := n.document.Newest().Watches, []feed.Watch{}

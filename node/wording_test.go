@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 	"headcount/internal/errcode"
 	"headcount/internal/legacy"
 	"headcount/internal/wait"
+	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
 	"headcount/transport"
 )
@@ -50,5 +52,19 @@ func TestAReadAtAnotherNodeGoesByTheKindOfAnError(t *testing.T) {
 		if err := lookUp(errors.New(words)); !errors.As(err, new(*Behind)) || !strings.Contains(err.Error(), "no replica of shard 0 answers") {
 			t.Errorf("another error says %q: %v", words, err)
 		}
+	}
+}
+
+func TestAScanAtALaggingFollowerHasAKindAndCountsAsDisturbed(t *testing.T) {
+	holders, _ := startWithEmptyNode(t, 1)
+	holder := holders[0]
+	request := fmt.Appendf(nil, `{"Index":1000000,"Follower":%q}`, holder.options.Self.ID)
+	if _, err := holder.reader.Handlers()[peers.KindOverlap](t.Context(), request); fault.PeerKind(err) != errcode.PeerLagging {
+		t.Errorf("the answer is %#v", err)
+	}
+	var metrics strings.Builder
+	holder.WriteMetrics(&metrics)
+	if !strings.Contains(metrics.String(), `headcount_overlaps_total{outcome="disturbed"} 1`) {
+		t.Errorf("it is not counted as disturbed:\n%s", metrics.String())
 	}
 }

@@ -115,6 +115,7 @@ func (r *run) works() {
 	f.backoff.Reset()
 	if f.count > 0 && !r.isStuck() {
 		r.sink.stats.works(r.stream)
+		r.tellFailing("")
 		r.logger.Info("PostgreSQL takes the outbox again", "after", time.Since(f.since).Round(time.Millisecond), "failures", f.count)
 		f.count, f.logged = 0, time.Time{}
 	}
@@ -134,6 +135,11 @@ func (r *run) fail(err error) {
 		r.logger.Info("the cursor is not where it was left; reading it again", "reason", err)
 		return
 	}
+	var segment string
+	if change, ok := errors.AsType[*jobs.SegmentError](err); ok {
+		segment = change.Title
+	}
+	r.tellFailing(segment)
 	r.sink.stats.failed(r.stream, err)
 	if database.IsSchemaMissing(err) {
 		r.sink.schema.Forget()
@@ -151,11 +157,14 @@ func (r *run) fail(err error) {
 	f.count++
 	if time.Since(f.logged) >= time.Minute {
 		f.logged = time.Now()
-		logger := r.logger
-		if change, ok := errors.AsType[*jobs.SegmentError](err); ok {
-			logger = logger.With("segment", change.Title)
-		}
-		logger.Warn("PostgreSQL does not take the outbox; trying again", "error", err, "failures", f.count, "since", f.since.Format(time.RFC3339))
+		r.logger.Warn("PostgreSQL does not take the outbox; trying again", "error", err, "segment", segment, "failures", f.count, "since", f.since.Format(time.RFC3339))
+	}
+}
+
+// tellFailing tells a node's outbox at which segment the copy fails, or "".
+func (r *run) tellFailing(title string) {
+	if node, ok := r.outbox.(interface{ FailsAt(title string) }); ok {
+		node.FailsAt(title)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headcount/internal/finding"
+	"headcount/internal/legacy"
 	"headcount/internal/wait"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/netns"
@@ -134,7 +135,7 @@ func (n *night) fillMemory() {
 	n.release()
 	n.awaitNoDraft()
 	if n.step.request > 0 {
-		n.endsUpload("memory is short")
+		n.endsUpload(legacy.MemoryShort)
 	}
 	n.awaitImport()
 	n.judge()

@@ -67,8 +67,8 @@ var (
 	ErrNoReply = errors.New("no reply to the request")
 )
 
-// RemoteError is a failure that the peer's handler reported. A handler chooses the kind by returning a *RemoteError
-// itself. One that it has wrapped is another node's, and says nothing about this request.
+// RemoteError is a failure that the peer's handler reported. A handler chooses the kind by returning a *RemoteError.
+// The kind of a wrapped one is not passed on.
 type RemoteError struct {
 	Text string           // for people
 	Kind errcode.PeerKind // for programs

@@ -1,7 +1,7 @@
 // Package errcode has what programs match in place of an error's text, which is for people and may change.
 package errcode
 
-// Code is that of a problem or of a rejected record. A code never changes its name or its meaning. docs/API.md lists them.
+// Code says what a problem or a rejected record is about. A code never changes its name or its meaning. docs/API.md lists them.
 type Code = string
 
 // The codes of problems that say more than their type. Any other problem has the name of its type as its code.

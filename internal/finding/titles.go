@@ -57,7 +57,7 @@ func (f Finding) Hiding(shown func(title string) bool) Finding {
 	return f
 }
 
-// Hide takes those of some titles that are not to be shown out of a text, which has them in quotes.
+// Hide replaces each of the titles that is not to be shown, wherever the text has that title in quotes.
 func Hide(text string, titles []string, shown func(title string) bool) string {
 	var pairs []string
 	for _, title := range titles {

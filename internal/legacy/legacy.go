@@ -1,5 +1,5 @@
 // Package legacy has all texts that programs before release 0.7.0 match, or that must be matched in what they send, because
-// those programs have no codes. The texts here never change. No other package reads a message of Headcount's.
+// those programs have no codes. The texts here never change.
 package legacy
 
 import (
@@ -28,9 +28,9 @@ const (
 func PeerText(kind errcode.PeerKind, text string) string {
 	switch kind {
 	case errcode.PeerUnknownRequest:
-		return unknownRequest + " " + text
+		return unknownRequest + " " + strings.TrimPrefix(text, unknownRequest+" ") // a handler may pass on another node's error
 	case errcode.PeerBusy:
-		return busyMark + text
+		return busyMark + strings.TrimPrefix(text, busyMark)
 	case errcode.PeerInFlux:
 		return inFlux
 	case errcode.PeerLagging:
@@ -56,16 +56,25 @@ func PeerKind(stated errcode.PeerKind, text string) errcode.PeerKind {
 	return errcode.PeerOther
 }
 
+// The words by which older commands know a problem or a rejected record. Today's messages are built around them.
+const (
+	NoSuchSegment      = "there is no segment" // the title follows, in quotes
+	NoLinearizableRead = "no linearizable read"
+	MemoryShort        = "memory is short"
+	SegmentsMax        = "cluster.segments_max"
+	TooFar             = "is too far ahead"
+)
+
 // ProblemCode returns the code of a problem, or of an upload's failure: the stated one, or else the one of its text, if any.
 func ProblemCode(stated errcode.Code, text string) errcode.Code {
 	switch {
 	case stated != "":
 		return stated
-	case strings.HasPrefix(text, `there is no segment "`):
+	case strings.HasPrefix(text, NoSuchSegment+` "`):
 		return errcode.NoSuchSegment
-	case strings.Contains(text, "no linearizable read"):
+	case strings.Contains(text, NoLinearizableRead):
 		return errcode.NoLinearizableRead
-	case strings.Contains(text, "memory is short"):
+	case strings.Contains(text, MemoryShort):
 		return errcode.MemoryShort
 	}
 	return ""
@@ -76,9 +85,9 @@ func RejectionCode(stated errcode.Code, reason string) errcode.Code {
 	switch {
 	case stated != "":
 		return stated
-	case strings.Contains(reason, "cluster.segments_max"):
+	case strings.Contains(reason, SegmentsMax):
 		return errcode.SegmentsFull
-	case strings.Contains(reason, "is too far ahead"):
+	case strings.Contains(reason, TooFar):
 		return errcode.ExpiryTooFar
 	}
 	return ""

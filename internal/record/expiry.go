@@ -5,14 +5,15 @@ import (
 	"strconv"
 	"time"
 
+	"headcount/internal/legacy"
 	"headcount/internal/timeparse"
 )
 
 // The reasons for which the end of a membership is refused.
 const (
 	ReasonExpiryTwice  = "and expiredSegment are both given: give one of them"
-	ReasonExpiryFar    = "is too far ahead: give one within the longest lifetime (400 days unless set otherwise)"
-	ReasonMilliseconds = "is too far ahead: give Unix seconds, not milliseconds, within the longest lifetime (400 days unless set otherwise)"
+	ReasonExpiryFar    = legacy.TooFar + ": give one within the longest lifetime (400 days unless set otherwise)"
+	ReasonMilliseconds = legacy.TooFar + ": give Unix seconds, not milliseconds, within the longest lifetime (400 days unless set otherwise)"
 	ReasonLifetime     = `must be a length of time from one second up, such as 3600 (seconds) or "30d", or be "never"`
 	ReasonLifetimeFar  = "is above the longest lifetime (400 days unless set otherwise): give a shorter one, or never"
 )

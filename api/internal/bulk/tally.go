@@ -13,6 +13,7 @@ import (
 	"headcount/api/internal/rejected"
 	"headcount/fsm"
 	"headcount/internal/errcode"
+	"headcount/internal/legacy"
 	"headcount/node"
 )
 
@@ -135,8 +136,8 @@ func whyFull(changes []fsm.Record, statuses []fsm.Status, numbers []uint64, firs
 	if titles == 1 {
 		return problem.SegmentsFull.Detail
 	}
-	return fmt.Sprintf("%d of its %d segments, the first being %q, would be more than cluster.segments_max, and only the others were written: use existing segments, or raise the limit",
-		full, titles, changes[first].Segment)
+	return fmt.Sprintf("%d of its %d segments, the first being %q, would be more than %s, and only the others were written: use existing segments, or raise the limit",
+		full, titles, changes[first].Segment, legacy.SegmentsMax)
 }
 
 // orderRejections sorts in the rejections by the service, which come after those by

@@ -36,7 +36,7 @@ func (f Fault) Cause() rejected.Cause {
 	return rejected.Malformed
 }
 
-// Code returns that of a record with this fault.
+// Code returns the code with which a record is rejected for this fault.
 func (f Fault) Code() errcode.Code {
 	switch f.reason {
 	case record.ReasonExpiryFar, record.ReasonMilliseconds, record.ReasonLifetimeFar:

@@ -13,6 +13,7 @@ import (
 	"headcount/access"
 	"headcount/api/internal/encode"
 	"headcount/internal/errcode"
+	"headcount/internal/legacy"
 )
 
 // Kind is one kind of refusal: a URI that clients may compare, a title, and
@@ -26,7 +27,8 @@ type Kind struct {
 	code errcode.Code // "": Name
 }
 
-// WithCode returns the kind as it is written for a problem that has a code of its own, or "". It equals no variable here.
+// WithCode returns the kind with a more specific code, unless that is "". Use the result only to write a document: with a
+// code, it differs from the kind under ==.
 func (k Kind) WithCode(code errcode.Code) Kind {
 	k.code = code
 	return k
@@ -65,7 +67,7 @@ const (
 	detailNotApplied   = "nothing of the request was applied: repeat it"
 	detailUnknown      = "the request may have taken effect, or may yet: it is safe to repeat it, unless an opposite write may have come in between"
 	detailOutboxFull   = "nothing of the request was applied, because PostgreSQL has not taken enough of what was before it: repeat it later"
-	detailSegmentsFull = "the segment would be one more than cluster.segments_max: use an existing segment, or raise the limit"
+	detailSegmentsFull = "the segment would be one more than " + legacy.SegmentsMax + ": use an existing segment, or raise the limit"
 	detailInternal     = "a write may have taken effect, and is safe to repeat unless an opposite one came in between; the node's log says more"
 )
 

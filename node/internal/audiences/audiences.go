@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"headcount/internal/errcode"
 	"headcount/internal/saved"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
@@ -52,7 +53,11 @@ func (k *Keeper) Catalog(ctx context.Context, linearizable bool, name string) (*
 		return c, nil
 	}
 	if err := k.sync(ctx); err != nil {
-		return nil, &fault.Behind{Reason: "this node cannot learn which audiences are saved now: " + err.Error()}
+		behind := &fault.Behind{Reason: "this node cannot learn which audiences are saved now: " + err.Error()}
+		if linearizable {
+			behind.Code = errcode.NoLinearizableRead
+		}
+		return nil, behind
 	}
 	return k.Document.Catalog(), nil
 }

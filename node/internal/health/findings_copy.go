@@ -28,7 +28,11 @@ func copyFindings(state *cluster.State, reports map[string]peers.Report) []findi
 		room, limited = room.With(copied), limited || copied.OutboxBytesMax > 0
 		switch {
 		case copied.PostgresFailure != "":
-			f := finding.New(finding.PostgresDown, "%s", copied.PostgresFailure).In(number)
+			f := finding.New(finding.PostgresDown, "%s", copied.PostgresFailure)
+			if title := leader.FailingSegment; title != "" {
+				f = finding.New(finding.PostgresDown, "%s: %s", finding.Titles{title}, copied.PostgresFailure)
+			}
+			f = f.In(number)
 			switch node := reports[leader.Replica.Node]; {
 			case lacksURL(node):
 				f = f.MayFollow("", finding.PostgresUnset)

@@ -81,6 +81,9 @@ type GroupReport struct {
 	Undivided bool           `json:"undivided,omitempty"` // its latest snapshot is from before its last split
 	Claim     uint64         `json:"claim,omitempty"`     // see [raftgroup.Group.SnapshotClaim]
 
+	// FailingSegment is the one that [Copied.PostgresFailure] is about, if any.
+	FailingSegment string `json:"failingSegment,omitempty"`
+
 	// Unconfirmed is how long ago a majority last confirmed a shard's leader. Another may have been elected since.
 	Unconfirmed time.Duration `json:"unconfirmed,omitempty"`
 }

@@ -74,7 +74,7 @@ const VersionLargeLists = 13
 // VersionOrder is the first one whose nodes refuse a batch after its deadline, and apply ordered records.
 const VersionOrder = 14
 
-// Version060 is that of release 0.6.0. It brings:
+// Version060 is the version of release 0.6.0. It brings:
 //
 //   - member lists that are checked against memory, with KindHoldings and KindPending; postgres.lag_max
 //   - fitness in reports, and drained nodes
@@ -83,7 +83,7 @@ const VersionOrder = 14
 //   - queries in MessagePack, and at followers; clusters that were restored onto several nodes
 const Version060 = 19
 
-// Version070 is that of release 0.7.0. It brings the segments of a finding, and the code of an upload's failure, to the
+// Version070 is the version of release 0.7.0. It brings the segments of a finding, and the code of an upload's failure, to the
 // document.
 const Version070 = 20
 

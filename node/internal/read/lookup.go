@@ -90,7 +90,7 @@ func admitLookups(answer transport.Handler) transport.Handler {
 			defer func() { <-places }()
 			return answer(ctx, payload)
 		case <-time.After(peers.AttemptTimeout):
-			return nil, withKind(busyf("it is answering %d lookups for other nodes already: ask fewer at once", peerLookupsMax))
+			return nil, busyf("it is answering %d lookups for other nodes already: ask fewer at once", peerLookupsMax)
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}

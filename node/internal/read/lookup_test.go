@@ -2,11 +2,11 @@ package read
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"testing"
 	"testing/synctest"
 
-	"headcount/internal/errcode"
 	"headcount/node/internal/fault"
 )
 
@@ -27,7 +27,7 @@ func TestFewLookupsOfOtherNodesAreAnsweredAtOnce(t *testing.T) {
 			others.Go(ask)
 		}
 		synctest.Wait()
-		if _, err := answer(t.Context(), nil); fault.PeerKind(err) != errcode.PeerBusy {
+		if _, err := answer(t.Context(), nil); !errors.As(err, new(*fault.Busy)) {
 			t.Errorf("one more: %v", err)
 		}
 		others.Go(ask) // it waits for its turn

@@ -52,7 +52,15 @@ type queryReply[A any] struct {
 	Answer A
 }
 
-// withKind gives the error of a handler the kind that [query.askOthers] on another node acts on.
+// withKinds gives the errors of a handler the kinds that [query.askOthers] on another node acts on. It is the outermost
+// handler, because the others go by the types of errors.
+func withKinds(answer transport.Handler) transport.Handler {
+	return func(ctx context.Context, payload []byte) ([]byte, error) {
+		reply, err := answer(ctx, payload)
+		return reply, withKind(err)
+	}
+}
+
 func withKind(err error) error {
 	switch {
 	case errors.As(err, new(*fault.Busy)):
@@ -195,14 +203,14 @@ func (k query[Q, A]) handler(rd *Reader) transport.Handler {
 			return nil, err
 		}
 		if err := request.await(ctx, r); err != nil {
-			return nil, withKind(err)
+			return nil, err
 		}
 		if request.OnlyQuick {
 			ctx = onlyQuick(ctx, heavyReadsMax)
 		}
 		reply, err := k.askReplica(ctx, rd, r, request.Question)
 		if err != nil {
-			return nil, withKind(err)
+			return nil, err
 		}
 		return replies.marshal(&reply)
 	}

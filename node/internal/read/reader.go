@@ -87,7 +87,7 @@ func New(ctx context.Context, env Env) *Reader {
 
 // Handlers returns what answers the questions of other nodes.
 func (rd *Reader) Handlers() map[transport.Kind]transport.Handler {
-	return map[transport.Kind]transport.Handler{
+	handlers := map[transport.Kind]transport.Handler{
 		peers.KindUser:     userQuery.handler(rd),
 		peers.KindUsers:    admitLookups(usersQuery.handler(rd)),
 		peers.KindCountsAt: countsAtQuery.handler(rd),
@@ -107,6 +107,10 @@ func (rd *Reader) Handlers() map[transport.Kind]transport.Handler {
 		peers.KindCensus:       censusQuery.handler(rd),
 		peers.KindSavedHistory: savedHistoryQuery.handler(rd),
 	}
+	for kind, handler := range handlers {
+		handlers[kind] = withKinds(handler)
+	}
+	return handlers
 }
 
 // core is a [shards.Core] with the counts that were last added up by it.

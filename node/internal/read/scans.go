@@ -72,7 +72,7 @@ func (q *ScanQueue) handler(stats *heavyStats, answer transport.Handler) transpo
 			reply, err = answer(ctx, payload)
 			return err
 		})
-		return reply, withKind(err)
+		return reply, err
 	}
 }
 

@@ -42,8 +42,7 @@ const (
 type request struct {
 	cluster.Replacement
 
-	document *cluster.State  // at the last look
-	changed  <-chan struct{} // closed when this node has a later one
+	document *cluster.State // at the last look
 
 	synced  bool           // it has brought this node's document up to date
 	joined  bool           // it has waited for a replacement of the same segment with the same source
@@ -66,7 +65,7 @@ func (rp *Replacer) run(ctx context.Context, replacement cluster.Replacement, fr
 		case proposing:
 			next, err = rp.propose(ctx, r)
 		case overtaken:
-			next, err = looking, r.awaitChange(ctx)
+			next, err = looking, rp.awaitRevision(ctx, r)
 		case begun:
 			next, err = done, rp.awaitEnd(ctx, r.Number, errUnderWay)
 		}
@@ -75,7 +74,6 @@ func (rp *Replacer) run(ctx context.Context, replacement cluster.Replacement, fr
 }
 
 func (rp *Replacer) look(r *request) state {
-	r.changed = rp.Shards.Core().Outdated
 	r.document = rp.Document.Newest()
 	underWay := r.document.Replacement
 	switch {
@@ -117,28 +115,38 @@ func (rp *Replacer) propose(ctx context.Context, r *request) (state, error) {
 	return begun, err
 }
 
-func (r *request) awaitChange(ctx context.Context) error {
-	select {
-	case <-r.changed:
-		return nil
-	case <-ctx.Done():
+// awaitRevision waits for the revision that a refused proposal has named. That tells whether an earlier attempt at the
+// proposal was taken.
+func (rp *Replacer) awaitRevision(ctx context.Context, r *request) error {
+	if !rp.await(ctx, func(s *cluster.State) bool { return s.Revision >= r.Number }) {
 		return &fault.Unknown{Reason: "the cluster's document has changed meanwhile: " + r.refusal.Reason}
 	}
+	return nil
 }
 
 // awaitEnd waits until all shards have a replacement that the document has, or is about to have on this node. It returns
 // timedOut if ctx ends first.
 func (rp *Replacer) awaitEnd(ctx context.Context, number uint64, timedOut error) error {
+	hasEnded := func(s *cluster.State) bool {
+		return s.Revision >= number && (s.Replacement == nil || s.Replacement.Number != number)
+	}
+	if !rp.await(ctx, hasEnded) {
+		return timedOut
+	}
+	return nil
+}
+
+// await reports whether this node's document meets a condition before ctx ends.
+func (rp *Replacer) await(ctx context.Context, holds func(*cluster.State) bool) bool {
 	for {
 		changed := rp.Shards.Core().Outdated
-		s := rp.Document.Newest()
-		if s.Revision >= number && (s.Replacement == nil || s.Replacement.Number != number) {
-			return nil
+		if holds(rp.Document.Newest()) {
+			return true
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return timedOut
+			return false
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"headcount/internal/errcode"
+	"headcount/internal/legacy"
 	"headcount/internal/upload"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/read"
@@ -46,7 +47,7 @@ func (s segmentSource) check(ctx context.Context, r *request) (state, error) {
 		}
 		return looking, nil
 	}
-	return done, &fault.NotFound{Code: errcode.NoSuchSegment, Reason: fmt.Sprintf("there is no segment %q, or nobody is in it: nothing was replaced", r.With)}
+	return done, &fault.NotFound{Code: errcode.NoSuchSegment, Reason: fmt.Sprintf("%s %q, or nobody is in it: nothing was replaced", legacy.NoSuchSegment, r.With)}
 }
 
 // uploadSource is the draft of an upload.

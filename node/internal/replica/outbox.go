@@ -107,6 +107,9 @@ func (o *Outbox) Ancestors() []cluster.Ancestor {
 // Resynced is [cluster.State.NotedResync] for this shard.
 func (o *Outbox) Resynced() uint64 { return o.of.Document.Newest().NotedResync(o.of.Shard) }
 
+// FailsAt notes at which segment's emptying or replacement the copy fails; "": at none.
+func (o *Outbox) FailsAt(title string) { o.of.failingSegment.Store(&title) }
+
 // TakesLargeLists reports whether [peers.VersionLargeLists] is in force.
 func (o *Outbox) TakesLargeLists() bool {
 	return o.of.Peers.InForce(peers.VersionLargeLists)

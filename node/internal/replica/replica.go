@@ -64,7 +64,9 @@ type Replica struct {
 	halved    wait.Wakeup
 	rates     outboxRates
 
-	purges     purges
+	purges         purges
+	failingSegment atomic.Pointer[string] // see [Outbox.FailsAt]
+
 	copyIdleAt atomic.Int64  // when PostgreSQL was last seen to have all of the outbox, in this leadership; Unix seconds
 	overtaken  atomic.Uint64 // see [Outbox.Overtaken]
 

@@ -28,6 +28,9 @@ func (r *Replica) Report() peers.GroupReport {
 	}
 	if g.Role == raftgroup.Leader {
 		g.Copied = &peers.Copied{OutboxRows: s.OutboxRows, OutboxBytes: s.OutboxBytes, OutboxBytesMax: int64(s.Settings.OutboxBytesMax), PostgresIndex: s.OutboxAcked}
+		if title := r.failingSegment.Load(); title != nil {
+			g.FailingSegment = *title
+		}
 		g.Passed = max(s.OutboxAcked, r.overtaken.Load())
 		if g.Passed >= r.Machine.OutboxLast() { // later entries have no rows
 			g.Passed = s.Index

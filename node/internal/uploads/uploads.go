@@ -58,8 +58,8 @@ func (k *Keeper) Begin(ctx context.Context, id upload.ID, lease int64, targets [
 	if err != nil {
 		_ = k.End(ctx, id) // or else its lease ends it
 	}
-	if errors.As(err, new(*fault.NotFound)) { // a client would take that for a node without uploads
-		return &fault.NotApplied{Reason: err.Error(), RetryAfter: time.Second}
+	if end, ok := errors.AsType[*fault.NotFound](err); ok { // a client would take that for a node without uploads
+		return &fault.NotApplied{Code: end.Code, Reason: end.Reason, RetryAfter: time.Second}
 	}
 	return err
 }

@@ -15,7 +15,7 @@ func TestStatusShowsFindingsFirstAndOnce(t *testing.T) {
 		Findings: []client.Finding{
 			{Code: "segments-full", Severity: "critical", Shards: []int{0, 2}, Since: 60, Message: "no room", Advice: "raise it", Dismissible: true},
 			{Code: "node-not-ready", Severity: "warning", Node: "n1", Shards: []int{1}, Since: 120, Message: "it replays", Advice: "wait"},
-			{Code: "postgres-failing", Severity: "warning", Shards: []int{0}, Since: 60, Message: "the error is: refused", Advice: "start it"},
+			{Code: "postgres-failing", Severity: "warning", Since: 60, Message: "the error is: refused", Advice: "start it"},
 			{Code: "changes-late", Severity: "warning", Since: 60, Message: "the feed waits", Advice: "none", Cause: "postgres-failing"},
 			{Code: "request-panicked", Severity: "warning", Node: "n2", Since: 60, Latest: 180, Message: "a bug", Advice: "report it", Dismissible: true},
 			{Code: "releases-differ", Severity: "info", Since: 60, Message: "two releases", Advice: "upgrade"},
@@ -39,7 +39,7 @@ WARNING node-not-ready: node n1, shard 1, since 1970-01-01 00:02:00Z
   it replays
   what to do: wait
 
-WARNING postgres-failing: shard 0, since 1970-01-01 00:01:00Z
+WARNING postgres-failing: the cluster, since 1970-01-01 00:01:00Z
   the error is: refused
   what to do: start it
   as a result (changes-late): the feed waits

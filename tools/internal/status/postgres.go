@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -45,14 +46,19 @@ func writePostgres(out io.Writer, status client.ClusterStatus) {
 	fmt.Fprint(out, waits.String())
 }
 
-// failureInFindings returns the error that the finding postgres-failing quotes, which is that of its first shard, or "".
-func failureInFindings(status client.ClusterStatus) string {
-	for _, f := range status.Findings {
-		if f.Code == string(finding.PostgresDown) && len(f.Shards) > 0 && f.Shards[0] < len(status.Shards) {
-			return status.Shards[f.Shards[0]].PostgresFailure
+// failureInFindings returns the error that the finding postgres-failing quotes, if all failing shards have the same. Otherwise
+// it returns "".
+func failureInFindings(status client.ClusterStatus) (quoted string) {
+	if !slices.ContainsFunc(status.Findings, func(f client.Finding) bool { return f.Code == string(finding.PostgresDown) }) {
+		return ""
+	}
+	for _, shard := range status.Shards {
+		quoted = cmp.Or(quoted, shard.PostgresFailure)
+		if shard.PostgresFailure != "" && shard.PostgresFailure != quoted {
+			return ""
 		}
 	}
-	return ""
+	return quoted
 }
 
 func writeCopy(out io.Writer, c client.CopyStatus) {
