@@ -76,7 +76,7 @@ func incompatibleChanges(released, current api) (changes []string) {
 }
 
 // renamed has the present name of each internal package that a release has called otherwise.
-var renamed = map[string]string{"roster": "memberlists", "schema": "record"}
+var renamed = map[string]string{"instant": "timeparse", "roster": "memberlists", "schema": "record"}
 
 // forgetPath leaves an internal package only its present name. Exported signatures may name its types, but no importer
 // can, so the package may move.

@@ -82,7 +82,7 @@ func TestCheck(t *testing.T) {
 		{name: "a moved internal package", changes: movedPackage("Page")},
 		{
 			name: "another type of a moved internal package", changes: movedPackage("Query"),
-			want: []string{"incompatible with v1: m/reader: Read: changed from func() (p internal/feed.Page) to func() (p internal/feed.Query)"},
+			want: []string{"incompatible with v1: m/reader: Read: changed from func() internal/feed.Page to func() internal/feed.Query"},
 		},
 		{name: "an accepted change", changes: edited("Last", "last"), accepted: "# Why.\n\nm/node: Last: removed\n"},
 		{
