@@ -63,6 +63,9 @@ func TestRestoreOfKeptSnapshot(t *testing.T) {
 		if err := restore(restored.Machine, data); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		wantSame(t, restored.Machine, s.Machine)
+		if got, want := restored.Stats().Digest, s.Stats().Digest; got != want {
+			t.Errorf("%s has the digest %016x, want %016x", name, got, want)
+		}
+		wantSame(t, restored.Machine, s.restored(shardConfig.Shard).Machine) // loaded order values take more memory than written ones
 	}
 }

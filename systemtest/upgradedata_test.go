@@ -126,9 +126,6 @@ func (d releasedData) startAndVerify(t *testing.T, c *harness.Cluster) {
 		harness.Command(t, "put", "gone", "vip", "--url", n.Base).Want(t, 0, "suppressed")
 		harness.Command(t, "set", "--url", n.Base).Want(t, 0, " 777\n")
 	}
-	if d.guards != nil {
-		d.guards.verify(t, n, d.restored)
-	}
 	if isSince(d.release, fifthRelease) {
 		wantOrderRemembered(t, n, "in-snapshot")
 		wantOrderRemembered(t, n, "in-log")
@@ -137,6 +134,9 @@ func (d releasedData) startAndVerify(t *testing.T, c *harness.Cluster) {
 			harness.WaitSaying(t, "dismissed", "dismiss", string(finding.ResyncNeeded), "--url", n.Base)
 		}
 		d.replacement.finish(n)
+	}
+	if d.guards != nil {
+		d.guards.verify(t, n, d.restored)
 	}
 	workload.WriteMany(t, n, "new", 100, d.memberships)
 	d.list.change(n)
