@@ -46,10 +46,10 @@ func TestNDJSONCountsEachRecord(t *testing.T) {
 	}, "\n")
 	got := s.post(t, asNDJSON, body)
 	const want = `{"created":2,"renewed":1,"unchanged":1,"expired":1,"rejected":4,"rejections":[` +
-		`{"record":5,"code":"bad-segment","reason":"segment must be a string in double quotes (at byte 22)"},` +
-		`{"record":6,"code":"malformed","reason":"this is not a JSON object: send one in braces (at byte 1)"},` +
-		`{"record":7,"code":"malformed","reason":"` + decode.ReasonRecordLong + `"},` +
-		`{"record":8,"code":"expiry-too-far","reason":"expiredSegment is too far ahead: give Unix seconds, not milliseconds, within the longest lifetime (400 days unless set otherwise) (at byte 48)"}]}`
+		`{"record":5,"reason":"segment must be a string in double quotes (at byte 22)","code":"bad-segment"},` +
+		`{"record":6,"reason":"this is not a JSON object: send one in braces (at byte 1)","code":"malformed"},` +
+		`{"record":7,"reason":"` + decode.ReasonRecordLong + `","code":"malformed"},` +
+		`{"record":8,"reason":"expiredSegment is too far ahead: give Unix seconds, not milliseconds, within the longest lifetime (400 days unless set otherwise) (at byte 48)","code":"expiry-too-far"}]}`
 	if got.status != 200 || got.body != want {
 		t.Errorf("%v\nwant %s", got, want)
 	}

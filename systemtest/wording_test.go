@@ -3,12 +3,14 @@ package systemtest
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"net/url"
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"headcount/client"
 	"headcount/internal/finding"
@@ -35,21 +37,23 @@ var rewordings = map[string]func(object map[string]any){
 	},
 }
 
-// forEachRewording calls test with the URL of a proxy that rewords a node's replies. Paths that the proxy lacks get 404.
+// rewordingProxy returns the URL of a proxy that rewords a node's replies. It answers the path that it lacks with 404.
+func rewordingProxy(t *testing.T, n *harness.Node, lacks string, reword func(map[string]any)) string {
+	proxy := testenv.NewProxy(&url.URL{Scheme: "http", Host: n.HTTP})
+	proxy.ModifyResponse = func(r *http.Response) error { return rewordReply(r, reword) }
+	return serveSite(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == lacks {
+			http.NotFound(w, r)
+			return
+		}
+		r.Header.Del("Accept-Encoding")
+		proxy.ServeHTTP(w, r)
+	}))
+}
+
 func forEachRewording(t *testing.T, n *harness.Node, lacks string, test func(t *testing.T, url string)) {
 	for name, reword := range rewordings {
-		t.Run(name, func(t *testing.T) {
-			proxy := testenv.NewProxy(&url.URL{Scheme: "http", Host: n.HTTP})
-			proxy.ModifyResponse = func(r *http.Response) error { return rewordReply(r, reword) }
-			test(t, serveSite(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				if r.URL.Path == lacks {
-					http.NotFound(w, r)
-					return
-				}
-				r.Header.Del("Accept-Encoding")
-				proxy.ServeHTTP(w, r)
-			})))
-		})
+		t.Run(name, func(t *testing.T) { test(t, rewordingProxy(t, n, lacks, reword)) })
 	}
 }
 
@@ -110,10 +114,13 @@ func TestWordingDoesNotMatterToAnImport(t *testing.T) {
 func TestWordingDoesNotMatterWhenMemoryIsShort(t *testing.T) {
 	harness.ParallelHeavy(t)
 	members, _ := listOf(t, 1, 1_600_000)
-	n := startAlone(t, harness.Settings{Shards: 1, More: "write: {memory_bytes_max: 96MiB}\n"}, "")
-	forEachRewording(t, n, "", func(t *testing.T, url string) {
-		harness.Command(t, "import", "--replace", "--segment", "vip", "--expires-in", "30d", members, "--url", url).Want(t, 1, "1600000 records need up to")
-	})
+	for name, reword := range rewordings {
+		t.Run(name, func(t *testing.T) { // on a node of its own, since a second upload would wait for the sweep of the first
+			n := startAlone(t, harness.Settings{Shards: 1, More: "write: {memory_bytes_max: 96MiB}\n"}, "")
+			harness.Command(t, "import", "--replace", "--segment", "vip", "--expires-in", "30d", members, "--url", rewordingProxy(t, n, "", reword)).
+				Want(t, 1, "1600000 records need up to")
+		})
+	}
 }
 
 func TestWordingDoesNotMatterToAnExport(t *testing.T) {
@@ -146,5 +153,26 @@ func TestWordingDoesNotMatterToABackup(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "backup")
 		harness.Command(t, "backup", "--to", file, "--url", url).Want(t, 1, "--local works")
 		harness.Command(t, "backup", "--local", "--to", file, "--url", url).Want(t, 0, "wrote")
+	})
+}
+
+func TestOnlyTheFindingNamesTheSegmentAtWhichTheCopyFails(t *testing.T) {
+	m := startMidway(t, sweptList, nil)
+	m.stall(m.replace)
+	m.c.AwaitFinding(finding.PostgresDown, "")
+	harness.Eventually(t, time.Minute, "the title in the finding", func() error {
+		var status map[string]json.RawMessage
+		if err := harness.Get(t.Context(), m.n.Base+"/cluster", &status); err != nil {
+			return err
+		}
+		for field, value := range status {
+			if field != "findings" && bytes.Contains(value, []byte("optout")) {
+				t.Fatalf("%s has the title: %s", field, value)
+			}
+		}
+		if !bytes.Contains(status["findings"], []byte(`"segments":["optout"]`)) {
+			return errors.New(string(status["findings"]))
+		}
+		return nil
 	})
 }

@@ -162,6 +162,6 @@ func problem(w http.ResponseWriter, status int, detail string) {
 	w.Header().Set("Content-Type", "application/problem+json")
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(map[string]any{
-		"type": "urn:headcount:problem:" + problemTypes[status], "code": problemTypes[status], "status": status, "detail": detail,
+		"type": "urn:headcount:problem:" + problemTypes[status], "status": status, "detail": detail,
 	})
 }

@@ -57,7 +57,7 @@ func (s *Server) putLines(w http.ResponseWriter, r *http.Request) {
 		}
 		totals[status]++
 		if status == "rejected" && len(rejections) < 100 {
-			rejections = append(rejections, map[string]any{"record": n, "code": "malformed", "reason": "ID and segment must have 1 to 128 bytes"})
+			rejections = append(rejections, map[string]any{"record": n, "reason": "ID and segment must have 1 to 128 bytes"})
 		}
 	}
 	document := map[string]any{"rejections": rejections}

@@ -192,9 +192,10 @@ func (t *tally) appendCounts(dst []byte) []byte {
 		}
 		dst = append(dst, `{"record":`...)
 		dst = strconv.AppendUint(dst, r.record, 10)
-		dst = encode.Text(append(dst, `,"code":`...), r.code)
 		dst = append(dst, `,"reason":`...)
-		dst = append(encode.Text(dst, r.reason), '}')
+		dst = encode.Text(dst, r.reason)
+		dst = append(dst, `,"code":`...)
+		dst = append(encode.Text(dst, r.code), '}')
 	}
 	return append(dst, ']')
 }
