@@ -30,11 +30,15 @@ SLOWEST = ./systemtest ./pgsink ./internal/testenv/manual ./api ./cli ./node
 
 # The tests of the manual drive other programs, which the race detector does not see, and these packages start no goroutine.
 SEQUENTIAL = api/internal/bulk|config|deploy|fsm/internal/.*|internal/(record|testenv/(apicheck|population))|tools/internal/(columnar|spool|workbook)
-RACE_UNIT = ./node $$($(GO) list ./... | grep -Ev '^headcount/(systemtest|internal/testenv/manual|$(SEQUENTIAL))$$')
+RACE_UNIT_full = ./node $$($(GO) list ./... | grep -Ev '^headcount/(systemtest|internal/testenv/manual|$(SEQUENTIAL))$$')
+
+# What the goroutines of a running node share. The slowest begin first.
+RACE_UNIT_short = ./node ./pgsink ./raftgroup/... ./fsm ./api ./api/fastpath ./transport ./cluster ./node/internal/... ./internal/pg/feed \
+	./internal/pg/memberlists ./internal/pg/pgurl ./internal/pg/webhook ./internal/wait ./pgsink/internal/writer
 
 # Each set of flags has every package compiled anew, which takes minutes. So these targets share those of
 # build, which the tutorial runs, and only test-all pays for default.pgo and for what debuggers need.
-SHARED = test test-long race lint
+SHARED = test test-long test-gate race lint
 $(SHARED): export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -pgo=off -gcflags=all=-dwarf=false
 $(SHARED): export CGO_ENABLED := 0
 
@@ -51,7 +55,7 @@ RACE_FLAGS_short = -short
 # Otherwise each of a hundred packages sleeps for a second after its last test.
 test-long race: export GORACE = atexit_sleep_ms=0
 
-.PHONY: help run seed build dist test test-long test-all test-programs test-compose test-package race matrix life night files chaos planted lint fuzz bench profile commands migrate-up migrate-down deps clean
+.PHONY: help run seed build dist test test-long test-gate test-all test-programs test-compose test-package race matrix life night files chaos planted lint fuzz bench profile commands migrate-up migrate-down deps clean
 .DEFAULT_GOAL := help
 
 help:
@@ -74,17 +78,19 @@ test: deps ## the quick tests, with real processes, kills, PostgreSQL and the tu
 	$(OPTIONAL)@scripts/deps.sh curl node python
 	$(GOTEST) -short -count=1 -p 4 -timeout 30m $(SLOWEST) ./...
 
-# For .ci/run, which knows from the results of test what is left. node takes longest, so it begins first.
-# Every kind of fault happens, but with shorter loads and fewer repetitions than in test-all.
+# For .ci/run, which knows from the results of test what is left of the unit tests. node takes longest, so it begins first.
 test-long: export HEADCOUNT_FSM_SEQUENCES = 500
-test-long: export HEADCOUNT_SYSTEMTEST_WRITES = 15000
-test-long: export HEADCOUNT_SYSTEMTEST_FAULTS = 7
-test-long: export HEADCOUNT_SYSTEMTEST_ROUNDS = 3
 test-long: test-programs
 	left=$$(scripts/test-results.sh marked long) && $(GOTEST) -count=1 -p 3 -timeout 20m ./node $$left
 	@scripts/deps.sh compiler
 	left=$$(scripts/test-results.sh marked timed) && CGO_ENABLED=1 $(GOTEST) -race -count=1 -p 1 -timeout 20m $$left
-	left=$$(scripts/test-results.sh system-tests-left) && $(GOTEST) -count=1 -timeout 60m $$left
+
+# The loads are shorter, and the rounds fewer, than in test-all.
+test-gate: export HEADCOUNT_SYSTEMTEST_WRITES = 15000
+test-gate: export HEADCOUNT_SYSTEMTEST_ROUNDS = 3
+test-gate: deps ## the system tests that .ci/run runs beside the quick ones: gateTests in systemtest/schedule_test.go
+	$(OPTIONAL)@scripts/deps.sh chromium ext4 faketime
+	HEADCOUNT_SYSTEMTEST_GATE=1 $(GOTEST) -count=1 -timeout 30m ./systemtest
 
 test-all: test-programs ## all tests, with default.pgo; also those with proxies, a browser, S3, older releases, and faults of networks and disks
 	$(GO) test -timeout 20m $(UNIT)
@@ -103,9 +109,9 @@ test-compose: ## docker-compose.yml, on a machine with Docker: writes, a killed 
 test-package: ## the Debian package under dpkg, as root: installing, upgrading from every release, purging
 	@scripts/test-package.sh
 
-race: deps ## the tests under the race detector (RACE=short: fewer faults)
+race: deps ## the tests under the race detector (RACE=short: fewer packages and faults)
 	@scripts/deps.sh compiler
-	CGO_ENABLED=1 HEADCOUNT_RACE=1 $(GOTEST) -race -count=1 $(RACE_FLAGS_$(RACE)) -parallel 2 -timeout 20m $(RACE_UNIT)
+	CGO_ENABLED=1 HEADCOUNT_RACE=1 $(GOTEST) -race -count=1 $(RACE_FLAGS_$(RACE)) -parallel 2 -timeout 20m $(RACE_UNIT_$(RACE))
 	CGO_ENABLED=1 HEADCOUNT_RACE=1 HEADCOUNT_SYSTEMTEST_WRITES=$(RACE_WRITES_$(RACE)) \
 		$(GOTEST) -race -count=1 -parallel 1 -timeout 20m -run '$(RACE_FAULTS_$(RACE))' ./systemtest
 

@@ -9,7 +9,7 @@ import (
 )
 
 func TestMembers(t *testing.T) {
-	testenv.Long(t, "it runs a whole benchmark") // .ci/run has this one, because a change of the copy can break how the tables are filled
+	testenv.Long(t, "it runs a whole benchmark")
 	if missing := peers.PostgresMissing(); missing != "" {
 		testenv.Unavailable(t, errors.New("it needs "+missing))
 	}

@@ -26,9 +26,7 @@ import (
 // well, and no data be left.
 func benchProgram(t *testing.T, args ...string) (found *report.Jobs, printed string) {
 	t.Helper()
-	if testing.Short() { // without the mark of testenv.Short
-		t.Skip("it runs a whole benchmark, for which only make test-all has time")
-	}
+	testenv.Long(t, "it runs a whole benchmark")
 	dir := t.TempDir()
 	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755)); err != nil { // for PostgreSQL's account
 		t.Fatal(err)

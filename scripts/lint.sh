@@ -29,5 +29,16 @@ if git grep -nE 'defer .*\.Wait\(\)' -- '*.go' ':!*_test.go'; then
   echo "lint: use wait.For, or a panic stays hidden until the goroutines end" >&2
   exit 1
 fi
+# These read what a library or PostgreSQL says, which has no codes.
+foreign=(':!api/server.go' ':!internal/pg/pgurl/shortage.go' ':!node/diskfull.go' ':!pgsink/internal/database/sqlstate.go' ':!raftgroup/snapshots.go')
+if git grep -nE 'strings\.(Contains|HasPrefix|HasSuffix|Index|Cut)[A-Za-z]*\([^,]*\.(Error\(\)|Advice|Detail|Message|Reason),|\.Error\(\) [!=]= [^n]' \
+  -- '*.go' ':!*_test.go' ':!systemtest' ':!internal/testenv' "${foreign[@]}"; then
+  echo "lint: go by a type or a code of internal/errcode, because messages get reworded" >&2
+  exit 1
+fi
+if git grep -nE '(\.Version|LowestVersion\(\)) [<>]=? peers\.' -- '*.go' ':!*_test.go'; then
+  echo "lint: ask Peers.InForce whether a version is in force" >&2
+  exit 1
+fi
 echo "lint: building for another system and processor"
 CGO_ENABLED=0 GOOS=darwin GOARCH=arm64 go build -pgo=off -gcflags='all=-N -l -dwarf=false' -o /dev/null .

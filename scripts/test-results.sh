@@ -2,8 +2,8 @@
 # Keeps the results of go test in the directory TEST_RESULTS, and answers questions about them, for .ci/run.
 #
 #   record ARGUMENTS   runs go test, without the vet that make lint has run
-#   marked long|timed  the arguments for the tests that -short has skipped or shortened: see package testenv
-#   system-tests-left  the arguments for the system tests that have not run
+#   marked long|timed  the arguments for the tests that -short has skipped or shortened: see package testenv.
+#                      Those of bench run whole benchmarks, and are left to make test-all.
 #   slowest, totals
 set -euo pipefail
 : "${TEST_RESULTS:?only .ci/run records results: run make test-all}"
@@ -29,11 +29,8 @@ case $1 in
       --jsonfile "$(mktemp -p "$TEST_RESULTS")" -- -vet=off "$@"
     ;;
   marked)
-    marked=$(events | awk -v mark="$2" '$1 == "attr" && $4 == "short" && $5 == mark')
+    marked=$(events | awk -v mark="$2" '$1 == "attr" && $4 == "short" && $5 == mark && $2 !~ "^headcount/bench"')
     echo "$(awk '{ print $2 }' <<<"$marked" | sort -u)" "-run $(names <<<"$marked")"
-    ;;
-  system-tests-left)
-    echo "-skip $(events | awk '$1 == "pass" && $2 == "headcount/systemtest"' | names) ./systemtest"
     ;;
   slowest) # a system test says how long it has run, without its wait for a place
     events | awk '

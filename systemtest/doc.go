@@ -27,7 +27,7 @@
 //	first steps    dev, install, elsewhere
 //	the API        badrequests, inputs, clusterreply, lists, audience, changes, ahead, consistency, mirror
 //	time           tick, clocks
-//	commands       import*, migrating, sync, upload*, night*, halfreplaced, export, verify_token, operate, frozen, copystatus
+//	commands       import*, migrating, sync, upload*, night*, wording, halfreplaced, export, verify_token, operate, frozen, copystatus
 //	the console    console*
 //	processes      faults, failover, elections, signals, gossip
 //	networks       cutlink, balanced, proxies
@@ -38,14 +38,14 @@
 //	operations     recovery, security, findings*, prometheus, kubernetes
 //	releases       upgrade*, rollout
 //	all at once    matrix* (each fault at each step), chaos* (random faults): see docs/TESTING.md
-//	the tests      planted (bugs that they must catch), chaosharness (the faults are real)
+//	the tests      schedule and guarantees (what .ci/run runs), planted (bugs that they must catch), chaosharness (the faults are real)
 //
-// # Quick and long tests
+// # Which tests run
 //
 // With -short (make test), only the tests in quickTests run, with shorter loads. They need
-// PostgreSQL and nothing else, and no wait of theirs ends before two minutes. Without it (make test-all),
-// all tests run. A test that lacks a program, namespaces or loop devices is skipped, unless CI is set.
-// A new test is a long one until it is added to that list.
+// PostgreSQL and nothing else, and no wait of theirs ends before two minutes. make test-gate runs those in
+// gateTests, and .ci/run both lists. Otherwise (make test-all) all tests run. A test that lacks a program, namespaces or
+// loop devices is skipped, unless CI is set.
 //
 // # Tests side by side
 //
@@ -73,6 +73,7 @@
 //	HEADCOUNT_SYSTEMTEST_NODES   to which TestGrowAndShrink grows (5)
 //	HEADCOUNT_SYSTEMTEST_ROUNDS  of TestSplitsMovesAndKills (3), TestUploadsEqualAPlainMap (4) and TestListsOfADamagedTable (6), which take _CHAOS_SEED too, as TestSavedAudiencesEqualPlainSets does
 //	HEADCOUNT_SYSTEMTEST_PLANTED 1, or a part of a bug's name: TestPlantedBugs plants it
+//	HEADCOUNT_SYSTEMTEST_GATE    1: run only gateTests
 //	HEADCOUNT_RACE               1: build the command with the race detector
 //	CI                           if set, a test that lacks namespaces or programs fails
 //

@@ -9,7 +9,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	status := harness.Run(m, quickTests)
+	status := harness.Run(m, quickTests, gateTests)
 	postgres.StopShared()
 	os.Exit(status)
 }

@@ -1,11 +1,10 @@
 package systemtest
 
-import "testing"
+import "headcount/systemtest/internal/harness"
 
 // quickTests are the tests that go test -short runs, chosen for what they cover in little time. They
-// need PostgreSQL, but no other program, no namespaces and no root, and they bound no time. All others, new ones too, run only
-// without -short or when -run names them.
-var quickTests = []func(*testing.T){
+// need PostgreSQL, but no other program, no namespaces and no root, and they bound no time.
+var quickTests = harness.Suite{
 	// The first minute, and the API.
 	TestReadmeExample,
 	TestBadRequests,
@@ -42,4 +41,52 @@ var quickTests = []func(*testing.T){
 	// Lists that must follow the source.
 	TestEveryStepIsInTheMatrix,
 	TestPlantedBugs,
+}
+
+// gateTests are the further tests that .ci/run runs, with make test-gate. Any test that is in neither list runs only in
+// make test-all, or when -run names it. The gate has a budget of 40 minutes on two slow processors, so a test that joins this
+// list must usually displace another.
+var gateTests = harness.Suite{
+	// Releases: the upgrade from the last one under load, and what each has stored.
+	TestUpgrade,
+	TestUpgradeOfDirectories,
+	TestUpgradeFromABackup,
+
+	// Durability and progress.
+	TestLeaderKilled,
+	TestWholeClusterLosesPower,
+	TestMatrix,
+	TestSplitsMovesAndKills,
+
+	// The copy in PostgreSQL, the feed and webhooks.
+	TestPostgresSetBack,
+	TestResyncAfterARestore,
+	TestOutboxFull,
+	TestADatabaseFromBeforeAResyncHasAGap,
+	TestChangesAwaitARenewalInTheOutbox,
+	TestAReceiverSkipsNothingAfterAFailover,
+	TestAReceiverForgetsAUserWhoseErasureOvertakesARepeatedReplacement,
+
+	// Nobody is handed out who was erased or has opted out.
+	TestListsOfADamagedTable,
+	TestListsHonourWritesInQuarantine,
+	TestARestoredClusterListsOnlyWhomItCounts,
+	TestARestoredJobUndoesNoErasure,
+	TestErasureWaitsForPostgresAndFailsIfARowRemains,
+	TestSuppressionsAndTheirLiftsSurviveAResync,
+	TestASuppressedIDThatIsSentAgainIsPurgedAgain,
+	TestAProtectedSegmentKeepsItsMembers,
+
+	// Imports.
+	TestUploadsEqualAPlainMap,
+	TestAnImportUndoesNothingThatCameLater,
+	TestAnOptOutStandsWhileAQueryRuns,
+	TestWordingDoesNotMatterToAnImport,
+	TestWordingDoesNotMatterToAnExport,
+
+	// Findings, and the console.
+	TestFindingsOfDeadNodes,
+	TestFindingsKeepToATokensTitles,
+	TestACheckDoesNotPassAStuckOrRefusedErasure,
+	TestConsoleList,
 }

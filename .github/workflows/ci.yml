@@ -6,16 +6,26 @@ on:
   pull_request:
   schedule:
     - cron: "17 3 * * 1"
+  workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.ref }}-${{ github.event_name }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  ci:
+  # A change runs the stages of .ci/run side by side. The weekly run, and one started by hand, have what those leave out.
+  test:
+    name: ${{ matrix.command }}
+    strategy:
+      fail-fast: false
+      matrix:
+        command: >-
+          ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request')
+          && '[".ci/run lint", ".ci/run unit", ".ci/run system", ".ci/run race"]'
+          || '["make test-all dist", "make race", "make night", "make planted"]') }}
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     # .ci/run wants root on Debian. The tests of faults make network namespaces and mount loop devices,
@@ -32,11 +42,7 @@ jobs:
           persist-credentials: false
       # The runner's user owns the checkout, and git refuses root a repository of another user.
       - run: chown -R root:root .
-      - run: .ci/run
-        if: github.event_name != 'schedule'
-      # What .ci/run leaves out: the program as compiled with default.pgo, and the packages of all systems.
-      - run: CI=1 make test-all dist
-        if: github.event_name == 'schedule'
+      - run: CI=1 ${{ matrix.command }}
 
   deploy:
     runs-on: ubuntu-24.04

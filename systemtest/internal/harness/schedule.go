@@ -5,6 +5,7 @@ package harness
 import (
 	"flag"
 	"fmt"
+	"os"
 	"path"
 	"reflect"
 	"runtime"
@@ -15,22 +16,37 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
+// Suite is a list of tests.
+type Suite []func(*testing.T)
+
+// Names returns those that -run takes.
+func (s Suite) Names() (names []string) {
+	for _, test := range s {
+		qualified := runtime.FuncForPC(reflect.ValueOf(test).Pointer()).Name()
+		names = append(names, strings.TrimPrefix(path.Ext(qualified), "."))
+	}
+	return names
+}
+
 // parseFlags parses the flags of go test, with the system tests' defaults for -parallel and -run.
-func parseFlags(quick []func(*testing.T)) error {
+func parseFlags(quick, gate Suite) error {
 	// The places below bound the tests that run at once, not the number of processors.
 	if err := flag.Set("test.parallel", "1000"); err != nil {
 		return err
 	}
 	flag.Parse()
-	if !testing.Short() || flag.Lookup("test.run").Value.String() != "" {
+	var chosen Suite
+	switch {
+	case flag.Lookup("test.run").Value.String() != "":
+		return nil
+	case testing.Short():
+		chosen = quick
+	case os.Getenv("HEADCOUNT_SYSTEMTEST_GATE") == "1":
+		chosen = gate
+	default:
 		return nil
 	}
-	var names []string
-	for _, test := range quick {
-		qualified := runtime.FuncForPC(reflect.ValueOf(test).Pointer()).Name()
-		names = append(names, strings.TrimPrefix(path.Ext(qualified), "."))
-	}
-	return flag.Set("test.run", "^("+strings.Join(names, "|")+")$")
+	return flag.Set("test.run", "^("+strings.Join(chosen.Names(), "|")+")$")
 }
 
 // places bounds the tests that run at once. With more, a run on two processors takes longer, because every cluster
