@@ -28,13 +28,13 @@ UNIT = $$($(GO) list ./... | grep -v '/systemtest$$')
 # whose clusters share one process, and would starve beside all their PostgreSQL servers.
 SLOWEST = ./systemtest ./pgsink ./internal/testenv/manual ./api ./cli ./node
 
-# The tests of the manual drive other programs, which the race detector does not see, and these packages start no goroutine.
+# The tests of bench and of the manual drive other programs, which the race detector does not see, and these packages start no goroutine.
 SEQUENTIAL = api/internal/bulk|config|deploy|fsm/internal/.*|internal/(record|testenv/(apicheck|population))|tools/internal/(columnar|spool|workbook)
-RACE_UNIT_full = ./node $$($(GO) list ./... | grep -Ev '^headcount/(systemtest|internal/testenv/manual|$(SEQUENTIAL))$$')
+RACE_UNIT_full = ./node $$($(GO) list ./... | grep -Ev '^headcount/(bench|systemtest|internal/testenv/manual|$(SEQUENTIAL))$$')
 
 # What the goroutines of a running node share. The slowest begin first.
 RACE_UNIT_short = ./node ./pgsink ./raftgroup/... ./fsm ./api ./api/fastpath ./transport ./cluster ./node/internal/... ./internal/pg/feed \
-	./internal/pg/memberlists ./internal/pg/pgurl ./internal/pg/webhook ./internal/wait ./pgsink/internal/writer
+	./internal/pg/memberlists ./internal/pg/pgurl ./internal/pg/webhook ./internal/pg/compare ./internal/wait ./pgsink/internal/...
 
 # Each set of flags has every package compiled anew, which takes minutes. So these targets share those of
 # build, which the tutorial runs, and only test-all pays for default.pgo and for what debuggers need.
@@ -80,7 +80,9 @@ test: deps ## the quick tests, with real processes, kills, PostgreSQL and the tu
 
 # For .ci/run, which knows from the results of test what is left of the unit tests. node takes longest, so it begins first.
 test-long: export HEADCOUNT_FSM_SEQUENCES = 500
-test-long: test-programs
+test-long: deps
+	$(OPTIONAL)@scripts/deps.sh pgbouncer prometheus curl node python
+	$(OPTIONAL)@scripts/deps.sh minio
 	left=$$(scripts/test-results.sh marked long) && $(GOTEST) -count=1 -p 3 -timeout 20m ./node $$left
 	@scripts/deps.sh compiler
 	left=$$(scripts/test-results.sh marked timed) && CGO_ENABLED=1 $(GOTEST) -race -count=1 -p 1 -timeout 20m $$left
@@ -89,14 +91,14 @@ test-long: test-programs
 test-gate: export HEADCOUNT_SYSTEMTEST_WRITES = 15000
 test-gate: export HEADCOUNT_SYSTEMTEST_ROUNDS = 3
 test-gate: deps ## the system tests that .ci/run runs beside the quick ones: gateTests in systemtest/schedule_test.go
-	$(OPTIONAL)@scripts/deps.sh chromium ext4 faketime
+	$(OPTIONAL)@scripts/deps.sh chromium curl ext4
 	HEADCOUNT_SYSTEMTEST_GATE=1 $(GOTEST) -count=1 -timeout 30m ./systemtest
 
 test-all: test-programs ## all tests, with default.pgo; also those with proxies, a browser, S3, older releases, and faults of networks and disks
 	$(GO) test -timeout 20m $(UNIT)
 	$(GO) test -count=1 -timeout 60m ./systemtest
 
-test-programs: deps
+test-programs: deps ## install all programs that tests use
 	$(OPTIONAL)@scripts/deps.sh pgbouncer nginx haproxy syslog-ng prometheus chromium curl node python ext4 faketime strace
 	$(OPTIONAL)@scripts/deps.sh redis
 	$(OPTIONAL)@scripts/deps.sh etcd
@@ -109,7 +111,7 @@ test-compose: ## docker-compose.yml, on a machine with Docker: writes, a killed 
 test-package: ## the Debian package under dpkg, as root: installing, upgrading from every release, purging
 	@scripts/test-package.sh
 
-race: deps ## the tests under the race detector (RACE=short: fewer packages and faults)
+race: $(if $(filter full,$(RACE)),test-programs,deps) ## the tests under the race detector (RACE=short: fewer packages and faults)
 	@scripts/deps.sh compiler
 	CGO_ENABLED=1 HEADCOUNT_RACE=1 $(GOTEST) -race -count=1 $(RACE_FLAGS_$(RACE)) -parallel 2 -timeout 20m $(RACE_UNIT_$(RACE))
 	CGO_ENABLED=1 HEADCOUNT_RACE=1 HEADCOUNT_SYSTEMTEST_WRITES=$(RACE_WRITES_$(RACE)) \
@@ -136,6 +138,7 @@ chaos: deps ## a cluster that splits and moves shards under faults of networks, 
 		$(GO) test -count=1 -timeout 0 -v -run 'TestChaos$$' ./systemtest
 
 planted: deps ## plant bugs, and want each to be caught (PLANTED=vote: those whose names have the word)
+	$(OPTIONAL)@scripts/deps.sh ext4
 	HEADCOUNT_SYSTEMTEST_PLANTED='$(PLANTED)' $(GO) test -count=1 -timeout 0 -v -run TestPlantedBugs ./systemtest
 
 lint: ## formatting, go.mod, vet, staticcheck, errors that nobody looks at, the console's types, the GitHub workflow, and a build for another system

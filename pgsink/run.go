@@ -157,7 +157,11 @@ func (r *run) fail(err error) {
 	f.count++
 	if time.Since(f.logged) >= time.Minute {
 		f.logged = time.Now()
-		r.logger.Warn("PostgreSQL does not take the outbox; trying again", "error", err, "segment", segment, "failures", f.count, "since", f.since.Format(time.RFC3339))
+		logger := r.logger
+		if segment != "" {
+			logger = logger.With("segment", segment)
+		}
+		logger.Warn("PostgreSQL does not take the outbox; trying again", "error", err, "failures", f.count, "since", f.since.Format(time.RFC3339))
 	}
 }
 

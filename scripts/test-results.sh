@@ -3,7 +3,7 @@
 #
 #   record ARGUMENTS   runs go test, without the vet that make lint has run
 #   marked long|timed  the arguments for the tests that -short has skipped or shortened: see package testenv.
-#                      Those of bench run whole benchmarks, and are left to make test-all.
+#                      Those of bench are left to make test-all.
 #   slowest, totals
 set -euo pipefail
 : "${TEST_RESULTS:?only .ci/run records results: run make test-all}"

@@ -25,7 +25,8 @@
 // By the names of their files, without _test.go:
 //
 //	first steps    dev, install, elsewhere
-//	the API        badrequests, inputs, clusterreply, lists, audience, changes, ahead, consistency, mirror
+//	the API        badrequests, inputs, clusterreply, lists, audience, changes, ahead, consistency, mirror, order, permanent, saved*
+//	erasing        erase, quarantine
 //	time           tick, clocks
 //	commands       import*, migrating, sync, upload*, night*, wording, halfreplaced, export, verify_token, operate, frozen, copystatus
 //	the console    console*
@@ -34,8 +35,8 @@
 //	disks          damage, disklow, powerloss, snapshot*, files*, copied_directory, clustersetback, purge
 //	slow nodes     limping*
 //	growth         membership, growth, spread, splitlimits
-//	PostgreSQL     outage, outboxfull, postgresfaults, hostile, step, resync, wrongtable*
-//	operations     recovery, security, findings*, prometheus, kubernetes
+//	PostgreSQL     outage, outboxfull, postgresfaults, hostile, step, resync, wrongtable*, copylife, copycheck*, webhook*
+//	operations     recovery, security, findings*, prometheus, kubernetes, s3
 //	releases       upgrade*, rollout
 //	all at once    matrix* (each fault at each step), chaos* (random faults): see docs/TESTING.md
 //	the tests      schedule and guarantees (what .ci/run runs), planted (bugs that they must catch), chaosharness (the faults are real)

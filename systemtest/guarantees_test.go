@@ -1,8 +1,8 @@
 package systemtest
 
 import (
+	"io/fs"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,15 +11,26 @@ import (
 
 var testName = regexp.MustCompile(`\bTest[A-Z]\w+`)
 
-// testsIn returns the names of the tests in the files that some of git's pathspecs match.
-func testsIn(t *testing.T, pathspecs ...string) []string {
-	grep := exec.Command("git", append([]string{"grep", "--untracked", "-h", "^func Test", "--"}, pathspecs...)...)
-	grep.Dir = ".."
-	declarations, err := grep.Output()
+var testDeclaration = regexp.MustCompile(`(?m)^func (Test\w+)`)
+
+// declaredTests returns the top-level directory of each test of the module, by the test's name.
+func declaredTests(t *testing.T) map[string]string {
+	module, tests := os.DirFS(".."), map[string]string{}
+	err := fs.WalkDir(module, ".", func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, "_test.go") {
+			return nil // a running cluster's data may be there, and come and go
+		}
+		source, err := fs.ReadFile(module, path)
+		top, _, _ := strings.Cut(path, "/")
+		for _, match := range testDeclaration.FindAllSubmatch(source, -1) {
+			tests[string(match[1])] = top
+		}
+		return err
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return testName.FindAllString(string(declarations), -1)
+	return tests
 }
 
 // The test reads quickTests, so the literal of that list cannot name it.
@@ -30,8 +41,10 @@ func TestTheGateTestsEveryGuarantee(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := testsIn(t, "*_test.go")
-	inGate := slices.Concat(testsIn(t, "*_test.go", ":!systemtest", ":!bench"), quickTests.Names(), gateTests.Names())
+	declared, listed := declaredTests(t), slices.Concat(quickTests.Names(), gateTests.Names())
+	isInGate := func(name string) bool {
+		return slices.Contains(listed, name) || !slices.Contains([]string{"", "systemtest", "bench"}, declared[name])
+	}
 	sections := strings.Split(string(page), "\n## ")[1:]
 	if len(sections) == 0 {
 		t.Fatal("the page has no sections")
@@ -39,11 +52,11 @@ func TestTheGateTestsEveryGuarantee(t *testing.T) {
 	for _, section := range sections {
 		heading, _, _ := strings.Cut(section, "\n")
 		named := testName.FindAllString(section, -1)
-		if !slices.ContainsFunc(named, func(name string) bool { return slices.Contains(inGate, name) }) {
+		if !slices.ContainsFunc(named, isInGate) {
 			t.Errorf("%s: .ci/run runs none of %q", heading, named)
 		}
 		for _, name := range named {
-			if !slices.Contains(all, name) {
+			if declared[name] == "" {
 				t.Errorf("%s: there is no %s", heading, name)
 			}
 		}

@@ -38,7 +38,7 @@ var quickTests = harness.Suite{
 	// A database that refuses a write.
 	TestARefusedErasureIsNeitherCopiedNorUndone,
 
-	// Lists that must follow the source.
+	// Lists that must follow the source. guarantees_test.go adds one more.
 	TestEveryStepIsInTheMatrix,
 	TestPlantedBugs,
 }
@@ -46,6 +46,7 @@ var quickTests = harness.Suite{
 // gateTests are the further tests that .ci/run runs, with make test-gate. Any test that is in neither list runs only in
 // make test-all, or when -run names it. The gate has a budget of 40 minutes on two slow processors, so a test that joins this
 // list must usually displace another.
+// The target installs the programs that these tests need.
 var gateTests = harness.Suite{
 	// Releases: the upgrade from the last one under load, and what each has stored.
 	TestUpgrade,
@@ -87,6 +88,7 @@ var gateTests = harness.Suite{
 	// Findings, and the console.
 	TestFindingsOfDeadNodes,
 	TestFindingsKeepToATokensTitles,
+	TestOnlyTheFindingNamesTheSegmentAtWhichTheCopyFails,
 	TestACheckDoesNotPassAStuckOrRefusedErasure,
 	TestConsoleList,
 }

@@ -32,7 +32,7 @@ func TestUpgradeOfDirectories(t *testing.T) {
 
 // A backup that a release has written is restored into a new cluster of today's program.
 func TestUpgradeFromABackup(t *testing.T) {
-	forEachRelease(t, []string{secondRelease, fourthRelease, fifthRelease, sixthRelease}, func(t *testing.T, release, old string) {
+	forEachRelease(t, allReleases[1:], func(t *testing.T, release, old string) { // the first has no backups
 		released, data := fillReleased(t, release, old)
 		file := filepath.Join(t.TempDir(), "backup")
 		harness.RunReleased(t, old, "backup", "--url", released.Nodes[0].Base, "--to", file)

@@ -15,11 +15,11 @@ const (
 	fourthRelease = "5b56fea"
 	fifthRelease  = "11812ef2"
 	sixthRelease  = "d8f2c1fc"
-
-	lastRelease = sixthRelease
 )
 
 var allReleases = []string{firstRelease, secondRelease, thirdRelease, fourthRelease, fifthRelease, sixthRelease}
+
+var lastRelease = allReleases[len(allReleases)-1]
 
 // isSince reports whether a release is another one, or came after it.
 func isSince(release, other string) bool {

@@ -2,5 +2,5 @@
 // its clients. It is one node with one shard, and nothing of it survives.
 //
 // The status of a write, the order of the counts and the shape of the replies are
-// the API's. Faults are asked for with [Server.FailNext].
+// the API's, but problems and rejections have no code, as before release 0.7.0. Faults are asked for with [Server.FailNext].
 package clienttest

@@ -46,7 +46,7 @@ type request struct {
 
 	synced  bool           // it has brought this node's document up to date
 	joined  bool           // it has waited for a replacement of the same segment with the same source
-	refusal *fault.Refused // of its last proposal, which may have been taken all the same, if a first reply was lost
+	refusal *fault.Refused // of its last proposal; an earlier attempt may have been taken, and its key forgotten since
 }
 
 // run has a replacement carried out, or joins it if it is under way.
@@ -118,7 +118,7 @@ func (rp *Replacer) propose(ctx context.Context, r *request) (state, error) {
 // awaitRevision waits for the revision that a refused proposal has named. That tells whether an earlier attempt at the
 // proposal was taken.
 func (rp *Replacer) awaitRevision(ctx context.Context, r *request) error {
-	if !rp.await(ctx, func(s *cluster.State) bool { return s.Revision >= r.Number }) {
+	if !rp.Document.Until(ctx, func() bool { return rp.Document.Newest().Revision >= r.Number }) {
 		return &fault.Unknown{Reason: "the cluster's document has changed meanwhile: " + r.refusal.Reason}
 	}
 	return nil
@@ -127,26 +127,12 @@ func (rp *Replacer) awaitRevision(ctx context.Context, r *request) error {
 // awaitEnd waits until all shards have a replacement that the document has, or is about to have on this node. It returns
 // timedOut if ctx ends first.
 func (rp *Replacer) awaitEnd(ctx context.Context, number uint64, timedOut error) error {
-	hasEnded := func(s *cluster.State) bool {
+	hasEnded := func() bool {
+		s := rp.Document.Newest()
 		return s.Revision >= number && (s.Replacement == nil || s.Replacement.Number != number)
 	}
-	if !rp.await(ctx, hasEnded) {
+	if !rp.Document.Until(ctx, hasEnded) {
 		return timedOut
 	}
 	return nil
-}
-
-// await reports whether this node's document meets a condition before ctx ends.
-func (rp *Replacer) await(ctx context.Context, holds func(*cluster.State) bool) bool {
-	for {
-		changed := rp.Shards.Core().Outdated
-		if holds(rp.Document.Newest()) {
-			return true
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return false
-		}
-	}
 }
