@@ -27,11 +27,15 @@ func marshalStatus(status any, who *access.Token) ([]byte, error) {
 	return legacy.ReplaceInJSON(body, func(text string) string { return finding.HideInOlderText(text, shown) }), err
 }
 
-// hideTitles changes no part of the status that it is given. Only findings and one setting name segments.
+// hideTitles changes no part of the status that it is given. Only findings, the placement and one setting name segments.
 func hideTitles(s node.Status, shown func(title string) bool) node.Status {
 	s.Findings = slices.Clone(s.Findings)
 	for i, f := range s.Findings {
 		s.Findings[i] = f.Hiding(shown)
+	}
+	s.Placement = slices.Clone(s.Placement)
+	for i, text := range s.Placement {
+		s.Placement[i] = finding.Hide(text, s.PlacementSegments, shown)
 	}
 	const protectedKey = "write.protected_segments"
 	if list, ok := s.Settings[protectedKey]; ok {

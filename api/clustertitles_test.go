@@ -37,7 +37,7 @@ func TestATokenSeesOnlyItsTitlesWhateverAFindingSays(t *testing.T) {
 	for _, wording := range []string{`differ: [%q %q %q] on "n1"`, `auf "n1" weichen %q, %q und %q ab`, `%q%q%q`} {
 		say := func(titles ...string) string { return fmt.Sprintf(wording, titles[0], titles[1], titles[2]) }
 		titles := []string{"ads-1", "buyers", oddTitle}
-		status := node.Status{Findings: []node.Finding{{Message: say(titles...), Segments: titles}}}
+		status := node.Status{Findings: []node.Finding{{Message: say(titles...), Segments: titles}}, Placement: []string{say(titles...)}, PlacementSegments: titles}
 		for _, c := range []struct {
 			who  access.Token
 			want []string
@@ -49,6 +49,9 @@ func TestATokenSeesOnlyItsTitlesWhateverAFindingSays(t *testing.T) {
 			got, _ := statusFor(t, status, c.who)
 			if f := got.Findings[0]; f.Message != say(c.want...) || !slices.Equal(f.Segments, c.want) {
 				t.Errorf("%+v sees %q and %q, want %q", c.who, f.Message, f.Segments, c.want)
+			}
+			if got.Placement[0] != say(c.want...) {
+				t.Errorf("%+v sees the placement %q, want %q", c.who, got.Placement, c.want)
 			}
 		}
 	}

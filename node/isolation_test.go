@@ -255,6 +255,9 @@ func TestAStuckReplacementCostsItsTwoTitles(t *testing.T) {
 	if problems := fmt.Sprint(n.Status().Placement); !strings.Contains(problems, `["list"] by ["new"] waits for them`) {
 		t.Errorf("the status does not name the replacement: %s", problems)
 	}
+	if titles := n.Status().PlacementSegments; !slices.Equal(titles, []string{"list", "new"}) {
+		t.Errorf("only %q can be hidden from tokens", titles)
+	}
 	c.startAgain(stopped[0])
 	if got := c.count(n.options.Self.ID, "list"); got != 40 {
 		t.Errorf("%d users once the shard is back, want 40", got)

@@ -27,6 +27,8 @@ type Status struct {
 	Settings   map[string]string `json:"settings,omitempty"`  // the same; by their keys in cluster.yml
 	Warnings   []string          `json:"warnings,omitempty"`  // what is wrong with the clocks, or with the whole cluster
 	Placement  []string          `json:"placement,omitempty"` // and with where the shards are
+
+	PlacementSegments []string `json:"-"` // the titles in Placement, which some tokens may not see
 }
 
 // Finding is one thing that is wrong with the cluster.
@@ -118,7 +120,12 @@ func (n *Node) Status() Status {
 	s.Warnings = append(clocks.All(), finding.Texts(resync.Findings(state))...)
 	if state.IsPlaced() {
 		found := topology.PlacementFindings(state, n.peers.Missing(state.NodeIDs()), nil, n.capacity.PresentRoom)
-		s.Placement = finding.Texts(slices.DeleteFunc(found, func(f Finding) bool { return f.Code == finding.NodeDrained })) // a drain moves no replica
+		for _, f := range found {
+			if f.Code != finding.NodeDrained { // a drain moves no replica
+				s.Placement = append(s.Placement, f.String())
+				s.PlacementSegments = append(s.PlacementSegments, f.Segments...)
+			}
+		}
 	}
 	s.Placement = append(s.Placement, finding.Texts(n.capacity.SplitFindings())...)
 	reports := n.health.Reports(state)
