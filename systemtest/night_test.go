@@ -67,7 +67,10 @@ var nightSteps = map[string]nightStep{
 	"half":      {copy: `OLD.aside #> '{jobs,0,steps}' = '1' AND ` + hasNewcomers},
 	"written":   {copy: `OLD.aside #> '{jobs,0,steps}' = '1' AND NEW.index <> OLD.index AND ` + hasAllNewcomers},
 	"compared":  {copy: `OLD.aside #> '{jobs,0,steps}' = '2'`},
-	"later":     {copy: `OLD.aside #> '{jobs,0,through}' > '0'`},
+
+	// The job catches up with the later writes that have overtaken it. None has if it was over within the copy's pause
+	// after a small batch. It then stops at its last transaction.
+	"later": {copy: `OLD.aside #> '{jobs,0,through}' > '0' OR OLD.index < 0 AND NEW.index >= 0`},
 }
 
 // night is one case of TestNight. An import replaces u100 to u499 in the segment vip with u300 to u699.
@@ -236,10 +239,10 @@ func (n *night) complete() {
 	n.judge()
 }
 
-func (n *night) shows(code finding.Code) bool {
-	found, err := harness.FindingsOf(n.Running()[0])
+func (s *site) shows(code finding.Code) bool {
+	found, err := harness.FindingsOf(s.Running()[0])
 	if err != nil {
-		n.t.Fatal(err)
+		s.t.Fatal(err)
 	}
 	return finding.Has(found, code)
 }
