@@ -13,6 +13,8 @@ SEED ?=
 CASE ?= .
 CLUSTERS ?= 6
 PLANTED ?= 1
+CLIENT_MODULE ?= headcount/client
+CLIENT_DIR ?= dist/client
 PROGRAM = headcount
 VERSION = $(shell scripts/version.sh)
 SYSTEMS = linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
@@ -55,7 +57,7 @@ RACE_FLAGS_short = -short
 # Otherwise each of a hundred packages sleeps for a second after its last test.
 test-long race: export GORACE = atexit_sleep_ms=0
 
-.PHONY: help run seed build dist test test-long test-gate test-all test-programs test-compose test-package race matrix life night files chaos planted lint fuzz bench profile commands migrate-up migrate-down deps clean
+.PHONY: help run seed build dist client-module test test-long test-gate test-all test-programs test-compose test-package race matrix life night files chaos planted lint fuzz bench profile commands migrate-up migrate-down deps clean
 .DEFAULT_GOAL := help
 
 help:
@@ -71,8 +73,11 @@ seed: ## post random users to the cluster at URL (ARGS=--demo: named, overlappin
 build: ## build ./headcount, one static file
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w -X headcount/cli.release=$(VERSION)' -o $(PROGRAM) .
 
-dist: ## archives, .deb and .rpm packages and checksums, into dist (SYSTEMS=linux/amd64: only that)
-	@scripts/dist.sh $(VERSION) $(SYSTEMS)
+dist: ## archives, .deb and .rpm packages, the Go client's module and checksums, into dist (SYSTEMS=linux/amd64: only that)
+	@scripts/dist.sh $(VERSION) '$(CLIENT_MODULE)' $(SYSTEMS)
+
+client-module: ## the Go client alone, as a module without requirements, into CLIENT_DIR (CLIENT_MODULE=example.com/headcount: its path)
+	@scripts/client-module.sh '$(CLIENT_DIR)' '$(CLIENT_MODULE)'
 
 test: deps ## the quick tests, with real processes, kills, PostgreSQL and the tutorial
 	$(OPTIONAL)@scripts/deps.sh curl node python
@@ -81,7 +86,7 @@ test: deps ## the quick tests, with real processes, kills, PostgreSQL and the tu
 # For .ci/run, which knows from the results of test what is left of the unit tests. node takes longest, so it begins first.
 test-long: export HEADCOUNT_FSM_SEQUENCES = 500
 test-long: deps
-	$(OPTIONAL)@scripts/deps.sh pgbouncer prometheus curl node python
+	$(OPTIONAL)@scripts/deps.sh pgbouncer prometheus curl node npm python pip
 	$(OPTIONAL)@scripts/deps.sh minio
 	left=$$(scripts/test-results.sh marked long) && $(GOTEST) -count=1 -p 3 -timeout 20m ./node $$left
 	@scripts/deps.sh compiler
@@ -99,7 +104,7 @@ test-all: test-programs ## all tests, with default.pgo; also those with proxies,
 	$(GO) test -count=1 -timeout 60m ./systemtest
 
 test-programs: deps ## install all programs that tests use
-	$(OPTIONAL)@scripts/deps.sh pgbouncer nginx haproxy syslog-ng prometheus chromium curl node python ext4 faketime strace
+	$(OPTIONAL)@scripts/deps.sh pgbouncer nginx haproxy syslog-ng prometheus chromium curl node npm python pip ext4 faketime strace
 	$(OPTIONAL)@scripts/deps.sh redis
 	$(OPTIONAL)@scripts/deps.sh etcd
 	$(OPTIONAL)@scripts/deps.sh minio

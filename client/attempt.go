@@ -28,6 +28,7 @@ const (
 	headerCopyAge     = "Headcount-Copy-Age"
 	headerCopyDiffers = "Headcount-Copy-Differs"
 	headerWarning     = "Headcount-Warning"
+	headerExact       = "Headcount-Exact"
 )
 
 // problemURN begins the type of every problem document of a node.
@@ -56,7 +57,11 @@ type request struct {
 	question    bool    // a POST that only reads
 	ifMatch     string  // the entity tag that a write requires
 	ifAbsent    bool    // the write only creates
+
+	retryUntil time.Time // of a [Writer]'s batch: rounds are repeated until then, whatever [Options.RetriesMax] says
 }
+
+func (r request) isBatch() bool { return !r.retryUntil.IsZero() }
 
 func (r request) isRead() bool { return r.method == http.MethodGet || r.question }
 
@@ -84,6 +89,9 @@ func (c *Client) attempt(ctx context.Context, at int, r request, value any) (htt
 	message, err := r.message(c.traced(attemptCtx, at, &connected), c.urls[at], c.options.Token)
 	if err != nil {
 		return nil, &transportError{sent: false, err: err}
+	}
+	if c.options.ExactExpiries && r.effects&adds != 0 {
+		message.Header.Set(headerExact, "true")
 	}
 
 	status, header, body, err := c.exchange(message)

@@ -50,6 +50,8 @@ type Rejection struct {
 // failed one, of which some may have been applied if it matches [ErrUnknown].
 //
 // A request that is too large for a node or a proxy (413) is sent again in smaller ones.
+//
+// PutAll sends nothing until a request is full or the stream has ended. For events that arrive over time, use a [Writer].
 func (c *Client) PutAll(ctx context.Context, memberships iter.Seq[Membership]) (BulkResult, error) {
 	return c.WriteAll(ctx, func(yield func(Change) bool) {
 		memberships(func(m Membership) bool { return yield(Change{Membership: m}) })
@@ -132,19 +134,30 @@ func (s *stream) first(lines []byte) []byte {
 
 // putRecords sends one request of the stream, which begins after the records sent.
 func (s *stream) putRecords(ctx context.Context, records int64, body []byte) (BulkResult, error) {
-	r := posting(fmt.Sprintf("put records %d to %d", s.sent+1, s.sent+records), "application/x-ndjson", body, s.effects)
-	r.bulk = true
+	r := postingLines(fmt.Sprintf("put records %d to %d", s.sent+1, s.sent+records), body, s.effects)
 	if s.upload != "" {
 		query := url.Values{"upload": {s.upload}}
 		maps.Copy(query, r.query)
 		r.query = query
 	}
+	return s.client.postLines(ctx, r, records)
+}
+
+// postingLines returns the bulk request that posts lines of records.
+func postingLines(doing string, body []byte, e effects) request {
+	r := posting(doing, "application/x-ndjson", body, e)
+	r.bulk = true
+	return r
+}
+
+// postLines sends a bulk request that has so many records. It is no error if all of them are rejected.
+func (c *Client) postLines(ctx context.Context, r request, records int64) (BulkResult, error) {
 	var result BulkResult
-	header, err := s.client.do(ctx, r, &result)
+	header, err := c.do(ctx, r, &result)
 	var problem *Problem
 	if errors.As(err, &problem) && (problem.Status == http.StatusBadRequest || problem.Status == http.StatusForbidden) &&
 		problem.bulk != nil && problem.bulk.Rejected == records {
-		return *problem.bulk, nil // all of this request, which does not end the stream
+		return *problem.bulk, nil
 	}
 	if err != nil {
 		return BulkResult{}, err

@@ -90,7 +90,8 @@ func (c *Client) Follow(ctx context.Context, q ChangesQuery) iter.Seq2[ChangesPa
 func (c *Client) awaitChanges(ctx context.Context, q ChangesQuery) (ChangesPage, error) {
 	for retry := 0; ; retry++ {
 		page, err := c.changes(ctx, q, 0)
-		if failed, ok := errors.AsType[*failure](err); !ok || !failed.worthRepeating() {
+		var failed *failure
+		if !errors.As(err, &failed) || !failed.worthRepeating(request{}) {
 			return page, err
 		}
 		if ctx.Err() != nil || !c.wait(ctx, err, min(pause(retry, []error{err}), c.options.RetryWaitMax)) {

@@ -47,6 +47,10 @@ type Options struct {
 	// [Client.WriteAll] always do. See "Order" in the package comment.
 	KeepOrder bool
 
+	// ExactExpiries asks the nodes not to round the [Membership.Expiry] and [Membership.Lifetime] of writes to the
+	// cluster's write.expiry_step. It is for copying memberships from elsewhere.
+	ExactExpiries bool
+
 	// AttemptTimeout bounds one attempt at one URL, reply included. 0: 15 seconds. A frozen node
 	// among several is given up sooner: see the package comment.
 	AttemptTimeout time.Duration

@@ -129,11 +129,17 @@ type CopyStatus struct {
 	WrittenPerSecond int64 `json:"writtenPerSecond"`
 	CopiedPerSecond  int64 `json:"copiedPerSecond"`
 
+	AvoidablePerSecond int64 `json:"avoidablePerSecond"` // the written rows that write.expiry_step could save
+
 	CatchUpSeconds int64 `json:"catchUpSeconds"` // at these rates; 0 unless it is catching up
 
 	// When the cluster has last compared itself with the copy, and has last found it equal; 0: it has not.
 	CheckedAt UnixSeconds `json:"checkedAt"`
 	EqualAt   UnixSeconds `json:"equalAt"`
+
+	// The rows that the last comparison has read, and those of them that had expired.
+	Rows        int64 `json:"rows"`
+	ExpiredRows int64 `json:"expiredRows"`
 
 	OutboxUsed        float64 `json:"outboxUsed"`        // the share of its limit that the fullest outbox has, from 0 to 1
 	OutboxFullSeconds int64   `json:"outboxFullSeconds"` // until the first is full, at the present rates; 0: none grows, or one is full

@@ -4,6 +4,8 @@
 //	put, err := headcount.Put(ctx, client.Membership{ID: "u104010", Segment: "sports"})
 //	counts, err := headcount.Counts(ctx, client.AtLeast(put.Version))
 //
+// To write on every page view without waiting for the network, use a [Writer].
+//
 // # Guarantees
 //
 // A nil error of a write means that the write is committed: a majority of its
@@ -49,7 +51,7 @@
 //	no URL was reached           not applied, next round
 //	no certificate is trusted    not applied, returned once every URL was asked
 //	503 of a node                not applied, next URL, then next round
-//	4xx                          not applied, returned at once; of PutAll: outcome unknown
+//	4xx                          not applied, returned at once; of PutAll, mostly: outcome unknown
 //	504, or the reply was lost   outcome unknown, next round
 //	502 or 503 of a proxy        the same: the proxy may have sent the request on
 //	any other status             outcome unknown, returned at once

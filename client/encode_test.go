@@ -14,7 +14,7 @@ func FuzzAChangeIsEncodedAsJSON(f *testing.F) {
 	f.Add(`CORP\anna`, "a\nb\x00", int64(-1), true)
 	f.Add("\xff", "", int64(0), true)
 	f.Fuzz(func(t *testing.T, id, segment string, expiry int64, remove bool) {
-		want := Change{Membership{id, segment, UnixSeconds(expiry)}, remove, Order(strings.ToValidUTF8(id, ""))}
+		want := Change{Membership{id, segment, UnixSeconds(expiry), Seconds(expiry / 7)}, remove, Order(strings.ToValidUTF8(id, ""))}
 		line, err := want.appendTo(nil)
 		if valid := utf8.ValidString(id) && utf8.ValidString(segment); valid != (err == nil) {
 			t.Fatalf("%+v: %v", want, err)

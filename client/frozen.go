@@ -18,7 +18,7 @@ var errFrozen = errors.New("it does not answer, while another node does")
 
 // wasGivenUp reports whether an attempt ended without a sign of the node, not even a closed connection.
 func wasGivenUp(err error) bool {
-	problem, _ := errors.AsType[*Problem](err)
+	problem := problemIn(err)
 	return errors.Is(err, errFrozen) || errors.Is(err, context.DeadlineExceeded) ||
 		problem != nil && problem.foreign && problem.Status == http.StatusGatewayTimeout
 }
@@ -60,7 +60,7 @@ func (c *Client) passesOver(ctx context.Context, at int, r request) bool {
 // watch calls giveUp if the node freezes before stop is called. A request that nothing would repeat is left to wait: the
 // node may still resume.
 func (c *Client) watch(ctx context.Context, at int, r request, giveUp context.CancelCauseFunc) (stop func()) {
-	if len(c.urls) == 1 || c.options.RetriesMax == 0 && !r.isRepeatable() {
+	if len(c.urls) == 1 || c.options.RetriesMax == 0 && !r.isRepeatable() && !r.isBatch() {
 		return func() {}
 	}
 	patience := c.patience(ctx)

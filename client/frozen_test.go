@@ -95,7 +95,7 @@ func TestNoCallIsDefeatedByAFrozenNode(t *testing.T) {
 	defer calls.Wait()
 	for method := range reflect.TypeFor[*client.Client]().Methods() {
 		name := method.Name
-		if name == "Close" || name == "Settle" || name == "ResumeUpload" { // they send nothing
+		if name == "Close" || name == "Settle" || name == "ResumeUpload" || name == "NewWriter" { // they send nothing
 			continue
 		}
 		try := func(when string, options client.Options, first *freezable, wantSent bool) {

@@ -2,10 +2,10 @@ package client
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"unicode/utf8"
 )
@@ -28,7 +28,8 @@ func (c *Client) Replace(ctx context.Context, title, with string) (Written, erro
 		return Written{}, notSent(doing, err)
 	}
 	return c.write(ctx, request{
-		doing: doing, method: http.MethodPost, path: "/segments/" + escape(title) + "/replace", contentType: "application/json", body: body, key: rand.Text(),
+		doing: doing, method: http.MethodPost, path: "/segments/" + escape(title) + "/replace", contentType: "application/json", body: body,
+		key:     fmt.Sprintf("%016x%016x", rand.Uint64(), rand.Uint64()),
 		effects: removes,
 	})
 }

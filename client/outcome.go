@@ -64,6 +64,8 @@ func outcomeOf(r request, err error) error {
 		return ErrNotApplied
 	case problem.Status < 500 && !r.bulk, problem.Status == http.StatusUnauthorized, problem.Status == http.StatusForbidden:
 		return ErrNotApplied
+	case problem.Status == http.StatusTooManyRequests:
+		return ErrNotApplied
 	case !problem.foreign && (problem.Status == http.StatusNotFound || problem.Status == http.StatusConflict): // of an upload
 		return ErrNotApplied
 	default:
@@ -72,21 +74,31 @@ func outcomeOf(r request, err error) error {
 }
 
 // transient reports whether the same request may succeed later or at another URL.
-func transient(err error) bool {
-	var problem *Problem
-	if errors.As(err, &problem) {
-		return problem.Status >= http.StatusBadGateway && problem.Status <= http.StatusGatewayTimeout
+func transient(r request, err error) bool {
+	problem := problemIn(err)
+	if problem == nil {
+		return errors.As(err, new(*transportError))
 	}
-	var lost *transportError
-	return errors.As(err, &lost)
+	switch problem.Status {
+	case http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		return true
+	case http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusInternalServerError:
+		return r.isBatch() // any other request has a caller who can decide
+	}
+	return false
+}
+
+// problemIn returns the latest problem in an error, nil if there is none.
+func problemIn(err error) (problem *Problem) {
+	errors.As(err, &problem)
+	return problem
 }
 
 // worthRepeating reports whether another round may succeed where this one has failed. One node's certificate may be at
 // fault, but if no URL is trusted, it is the client's authorities.
-func (f *failure) worthRepeating() bool {
-	return transient(f.lastRound[len(f.lastRound)-1]) && slices.ContainsFunc(f.lastRound, func(err error) bool {
-		_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-		return !untrusted
+func (f *failure) worthRepeating(r request) bool {
+	return transient(r, f.lastRound[len(f.lastRound)-1]) && slices.ContainsFunc(f.lastRound, func(err error) bool {
+		return !errors.As(err, new(*tls.CertificateVerificationError))
 	})
 }
 
@@ -122,8 +134,7 @@ func (f *failure) Error() string {
 }
 
 func sameProblem(one, other error) bool {
-	p, _ := errors.AsType[*Problem](one)
-	q, _ := errors.AsType[*Problem](other)
+	p, q := problemIn(one), problemIn(other)
 	return p != nil && q != nil && p.Status == q.Status && p.Detail == q.Detail
 }
 

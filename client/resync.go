@@ -43,7 +43,7 @@ func (c *Client) Resync(ctx context.Context, force bool, tell func(ResyncProgres
 // PostgreSQL would not be trusted. It changes nothing, and no write is refused.
 func (c *Client) PlanResync(ctx context.Context, force bool, tell func(ResyncProgress)) (ResyncProgress, error) {
 	last, err := c.resync(ctx, fmt.Appendf(nil, `{"dryRun":true,"force":%t}`, force), "the dry run was cut off", tell)
-	if problem, ok := errors.AsType[*Problem](err); ok && problem.Status == http.StatusBadRequest {
+	if problem := problemIn(err); problem != nil && problem.Status == http.StatusBadRequest {
 		err = fmt.Errorf("nothing was changed: a dry run needs a node of 0.6.0 or later: %w", err)
 	}
 	return last, err

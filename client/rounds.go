@@ -54,7 +54,11 @@ func (c *Client) rounds(ctx context.Context, r request, value any, retriesMax in
 		if !r.isRead() && slices.ContainsFunc(errs, func(err error) bool { return outcomeOf(r, err) == ErrUnknown }) {
 			failed.outcome = ErrUnknown // and stays so, whatever later rounds say
 		}
-		if retry == retriesMax || !failed.worthRepeating() || !c.wait(ctx, last, pause(retry, errs)) {
+		isLast := retry == retriesMax
+		if r.isBatch() {
+			isLast = time.Now().After(r.retryUntil)
+		}
+		if isLast || !failed.worthRepeating(r) || !c.wait(ctx, last, pause(retry, errs)) {
 			return nil, failed
 		}
 	}
@@ -79,7 +83,7 @@ func (c *Client) round(ctx context.Context, r request, value any) (http.Header, 
 		if r.repeated != nil && outcomeOf(r, err) == ErrUnknown {
 			*r.repeated = true
 		}
-		if !transient(err) {
+		if !transient(r, err) {
 			return nil, errs
 		}
 		if r.effects != 0 && r.key == "" && outcomeOf(r, err) == ErrUnknown {

@@ -129,6 +129,6 @@ func (c *Client) definition(ctx context.Context, r request) (a SavedAudience, er
 
 // hasStatus reports whether a node's last reply had a status.
 func hasStatus(err error, status int) bool {
-	problem, ok := errors.AsType[*Problem](err)
-	return ok && !problem.foreign && problem.Status == status
+	problem := problemIn(err)
+	return problem != nil && !problem.foreign && problem.Status == status
 }

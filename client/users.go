@@ -23,11 +23,24 @@ func At(t time.Time) UnixSeconds { return UnixSeconds(t.Unix()) }
 // Time returns the instant in UTC.
 func (s UnixSeconds) Time() time.Time { return time.Unix(int64(s), 0).UTC() }
 
-// Membership is one user in one segment until its expiry.
+// Seconds is a length of time as the API writes it. 0 is none.
+type Seconds int64
+
+// For returns the length of time, rounded up to the second.
+func For(d time.Duration) Seconds {
+	if d%time.Second > 0 {
+		return Seconds(d/time.Second) + 1
+	}
+	return Seconds(d / time.Second)
+}
+
+// Membership is one user in one segment until its expiry. Give an Expiry or a Lifetime. Without either, the membership
+// has the cluster's default lifetime, which is 14 days unless it is set otherwise.
 type Membership struct {
-	ID      string      `json:"ID"`                       // 1 to 128 bytes of UTF-8 without control characters
-	Segment string      `json:"segment"`                  // the same
-	Expiry  UnixSeconds `json:"expiredSegment,omitempty"` // by default at most 400 days ahead, or [Never]; 0: in 14 days
+	ID       string      `json:"ID"`                       // 1 to 128 bytes of UTF-8 without control characters
+	Segment  string      `json:"segment"`                  // the same
+	Expiry   UnixSeconds `json:"expiredSegment,omitempty"` // by default at most 400 days ahead, or [Never]
+	Lifetime Seconds     `json:"expiresIn,omitempty"`      // from when a node reads the write: see [For]
 }
 
 // Change puts a membership, or ends it.
@@ -158,6 +171,9 @@ func (m Change) appendTo(b []byte) ([]byte, error) {
 	b = appendString(append(b, `,"segment":`...), m.Segment)
 	if m.Expiry != 0 {
 		b = strconv.AppendInt(append(b, `,"expiredSegment":`...), int64(m.Expiry), 10)
+	}
+	if m.Lifetime != 0 {
+		b = strconv.AppendInt(append(b, `,"expiresIn":`...), int64(m.Lifetime), 10)
 	}
 	if m.Remove {
 		b = append(b, `,"remove":true`...)

@@ -19,7 +19,7 @@ func ParseVersion(s string) (Version, error) {
 		return nil, nil
 	}
 	v := Version{}
-	for pair := range strings.SplitSeq(s, ",") {
+	for _, pair := range strings.Split(s, ",") {
 		left, right, _ := strings.Cut(strings.TrimSpace(pair), ":")
 		shard, err := strconv.ParseUint(left, 10, 31)
 		if err != nil {

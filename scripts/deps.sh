@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what the Go toolchain cannot bring itself, where it is missing.
 #
-#   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy] [syslog-ng] [prometheus] [chromium] [curl] [npm] [node] [python] [ext4] [faketime] [strace] [minio]
+#   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy] [syslog-ng] [prometheus] [chromium] [curl] [npm] [node] [python] [pip] [mypy] [ext4] [faketime] [strace] [minio]
 #
 #   postgresql  PostgreSQL's server programs: for `headcount dev` and the tests
 #   compiler    a C compiler: for the race detector
@@ -15,6 +15,8 @@
 #   curl        to run the lines that the console and the tutorial offer
 #   npm         Node.js and npm: to check the types of the console and of the example client
 #   node, python  to run the example clients
+#   pip         Debian's pip and setuptools: to install the Python client without a network
+#   mypy        to check the types of the Python client
 #   ext4        mkfs.ext4: to test full disks and power loss
 #   faketime    libfaketime: to give PostgreSQL a wrong clock
 #   strace      to give a node a slow disk
@@ -150,10 +152,12 @@ for wanted in "$@"; do
     npm) command -v npm >/dev/null || apt_install "Node.js with npm" npm ;;
     node) command -v node >/dev/null || apt_install Node.js nodejs ;;
     python) command -v python3 >/dev/null || apt_install Python python3 ;;
+    pip) /usr/bin/python3 -c 'import pip, setuptools, wheel' 2>/dev/null || apt_install pip python3-pip python3-setuptools python3-wheel ;;
+    mypy) command -v mypy >/dev/null || apt_install mypy mypy ;;
     ext4) command -v mkfs.ext4 >/dev/null || [[ -x /usr/sbin/mkfs.ext4 ]] || apt_install mkfs.ext4 e2fsprogs ;;
     faketime) compgen -G '/usr/lib/*/faketime/libfaketime.so.1' >/dev/null || apt_install libfaketime libfaketime ;;
     strace) command -v strace >/dev/null || apt_install strace strace ;;
     minio) install_minio ;;
-    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx, haproxy, syslog-ng, prometheus, chromium, curl, npm, node, python, ext4, faketime, strace or minio" ;;
+    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx, haproxy, syslog-ng, prometheus, chromium, curl, npm, node, python, pip, mypy, ext4, faketime, strace or minio" ;;
   esac
 done

@@ -1,13 +1,18 @@
 #!/usr/bin/env bash
-# Makes archives, packages and their checksums in dist/, for make dist: scripts/dist.sh VERSION SYSTEM...
+# Makes archives, packages and their checksums in dist/, for make dist: scripts/dist.sh VERSION CLIENT_MODULE SYSTEM...
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 VERSION=$1
 PACKAGE_VERSION=$(scripts/version.sh --package "$VERSION")
 export PACKAGE_VERSION
-shift
+client_module=$2
+shift 2
 rm -rf dist
+client=headcount-client-go_$VERSION
+scripts/client-module.sh "dist/$client" "$client_module"
+tar -C dist --owner 0 --group 0 -czf "dist/$client.tar.gz" "$client"
+rm -r "dist/$client"
 scripts/manual.sh dist/manual
 mkdir dist/completion
 for shell in bash fish zsh; do

@@ -11,6 +11,8 @@ if [[ -n $unformatted ]]; then
 fi
 scripts/lint-console.sh
 scripts/lint-openapi.sh
+scripts/deps.sh mypy
+mypy --strict --python-version 3.9 --cache-dir /dev/null examples/headcount.py
 # Without shellcheck and pyflakes, so that the result does not depend on what is installed.
 go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 -shellcheck= -pyflakes= .github/workflows/*.yml
 go mod tidy -diff

@@ -2,6 +2,7 @@ package clienttest
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"slices"
@@ -12,11 +13,12 @@ import (
 )
 
 type postedRecord struct {
-	ID      string `json:"ID"`
-	Segment string `json:"segment"`
-	Expiry  int64  `json:"expiredSegment"`
-	Remove  bool   `json:"remove"`
-	Order   string `json:"order"` // as the Go client sends it
+	ID       string `json:"ID"`
+	Segment  string `json:"segment"`
+	Expiry   int64  `json:"expiredSegment"`
+	Lifetime int64  `json:"expiresIn"` // in seconds, as the Go client sends it
+	Remove   bool   `json:"remove"`
+	Order    string `json:"order"` // as the Go client sends it
 }
 
 func (s *Server) putUsers(w http.ResponseWriter, r *http.Request) {
@@ -85,7 +87,7 @@ func (s *Server) put(one postedRecord) string {
 		return s.remove(membership{one.ID, one.Segment})
 	}
 	if one.Expiry == 0 {
-		one.Expiry = now + 14*24*3600
+		one.Expiry = now + cmp.Or(one.Lifetime, 14*24*3600)
 	}
 	if one.Expiry <= now {
 		return "expired"

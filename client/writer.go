@@ -1,0 +1,233 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+)
+
+// Defaults of [WriterOptions].
+const (
+	intervalDefault   = 100 * time.Millisecond
+	recordsMaxDefault = 100_000
+	retryForDefault   = 2 * time.Minute
+)
+
+// ErrDropped is the cause of a change that a [Writer] has not taken, because it was full or closed.
+var ErrDropped = errors.New("dropped")
+
+// WriterOptions are those of [Client.NewWriter]. Only Failed is required.
+type WriterOptions struct {
+	// Failed is called once for each change that is not known to be committed. The error matches exactly one of
+	// [ErrNotApplied] and [ErrUnknown]. If the change was dropped, it matches [ErrDropped] too, and if a node has rejected
+	// it, [errors.As] finds a [*Problem] with the code and the reason.
+	//
+	// Failed may be called from several goroutines at once. It must return soon, and must not use the writer.
+	Failed func(Change, error)
+
+	// Interval is how long a change waits for others before it is sent. 0: 100 milliseconds.
+	Interval time.Duration
+
+	// RecordsMax bounds the changes that wait or are being sent. Each takes about 250 bytes with short names, and under
+	// 1 KB with the longest. 0: 100,000.
+	RecordsMax int
+
+	// DropWhenFull has a full writer drop further changes. Otherwise they wait for room.
+	DropWhenFull bool
+
+	// RetryFor is how long a change is tried while the cluster takes nothing. Keep it below the cluster's
+	// write.order_window. 0: two minutes.
+	RetryFor time.Duration
+}
+
+// Writer collects changes, and sends them in the background. Any number of goroutines may use it at once.
+//
+// It has one bulk request under way at a time, so changes take effect in the order in which it took them. After an
+// attempt whose outcome is unknown, it waits as [Client.WriteAll] does before it sends what that attempt could undo:
+// see "Order" in the package comment. It repeats removals too. That is no different from sending them late.
+//
+// Within a batch, a change is folded into the one before it of the same membership if it repeats that one, or only
+// moves its Expiry ahead by up to an hour. The two then succeed or fail as one.
+//
+// Changes with and without an [Order] need separate requests, so give one to all or to none.
+type Writer struct {
+	options  WriterOptions
+	batchMax int // records
+
+	abort context.CancelFunc // ends the sending
+	ended chan struct{}      // is closed when the sending has ended
+
+	mu      sync.Mutex
+	changed sync.Cond // is signalled when a batch is due or settled, and when the writer is closed
+	open    *batch    // takes further changes; nil: there is none
+	sealed  []*batch  // wait to be sent, the oldest first
+	held    int       // changes in all batches, also in the one that is being sent
+	begun   uint64    // batches, ever
+	settled uint64    // batches whose changes are all committed or reported
+	version Version   // covers those
+	closed  bool
+}
+
+// NewWriter returns a writer, which must be closed. It has its own rule for retries, in place of [Options.RetriesMax].
+func (c *Client) NewWriter(o WriterOptions) (*Writer, error) {
+	if o.Failed == nil {
+		return nil, errors.New("WriterOptions.Failed is nil: give a function that logs or counts the changes that fail")
+	}
+	if o.Interval < 0 || o.RecordsMax < 0 || o.RetryFor < 0 {
+		return nil, errors.New("negative times or bounds in the writer's options: give 0 or more")
+	}
+	o.Interval = cmp.Or(o.Interval, intervalDefault)
+	o.RecordsMax = cmp.Or(o.RecordsMax, recordsMaxDefault)
+	o.RetryFor = cmp.Or(o.RetryFor, retryForDefault)
+
+	ctx, abort := context.WithCancel(context.Background())
+	w := &Writer{options: o, abort: abort, ended: make(chan struct{})}
+	w.batchMax = min(bulkRecordsMax, max(o.RecordsMax/2, 1)) // so that one batch can fill while another is sent
+	w.changed.L = &w.mu
+	go w.run(ctx, &batchSender{client: c, options: o})
+	return w, nil
+}
+
+// Add takes a membership to be recorded or renewed: see [Writer.Write].
+func (w *Writer) Add(ctx context.Context, m Membership) { w.Write(ctx, Change{Membership: m}) }
+
+// Write takes a change, and does not wait for the network. Every failure goes to [WriterOptions.Failed].
+//
+// The context matters only while the writer is full and waits for room: if it ends first, the change is dropped.
+func (w *Writer) Write(ctx context.Context, c Change) {
+	err := c.checkNames()
+	if err == nil {
+		err = w.take(ctx, c)
+	}
+	if err != nil {
+		w.options.Failed(c, notSent("buffer a change", err))
+	}
+}
+
+func (w *Writer) take(ctx context.Context, c Change) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.closed && w.open != nil && w.open.fold(c) {
+		return nil
+	}
+	hasRoom := func() bool { return w.held < w.options.RecordsMax }
+	if !w.options.DropWhenFull {
+		if err := w.await(ctx, func() bool { return hasRoom() || w.closed }); err != nil {
+			return fmt.Errorf("%w while the writer was full: %w", ErrDropped, err)
+		}
+	}
+	switch {
+	case w.closed:
+		return fmt.Errorf("%w, because the writer is closed", ErrDropped)
+	case !hasRoom():
+		return fmt.Errorf("%w, because the writer is full", ErrDropped)
+	}
+	if w.open != nil && !w.open.fits(c) {
+		w.seal()
+	}
+	if w.open == nil {
+		w.open = newBatch(w.options.Interval, w.wake)
+		w.begun++
+	}
+	w.open.add(c)
+	w.held++
+	if len(w.open.changes) == w.batchMax {
+		w.seal()
+	}
+	return nil
+}
+
+// Flush sends what the writer has taken so far, and waits until each of these changes is committed or reported to
+// [WriterOptions.Failed]. The version is for [AtLeast]. The only error is that of the context; the writer then goes on.
+func (w *Writer) Flush(ctx context.Context) (Version, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.seal()
+	last := w.begun
+	err := w.await(ctx, func() bool { return w.settled >= last })
+	return w.version, err
+}
+
+// Close is [Writer.Flush], after which the writer drops all changes. If the context ends first, Close gives up the
+// changes that are left, reports each of them, and returns the context's error. The client stays open.
+func (w *Writer) Close(ctx context.Context) error {
+	w.mu.Lock()
+	w.closed = true
+	w.changed.Broadcast()
+	w.mu.Unlock()
+
+	_, err := w.Flush(ctx)
+	w.abort()
+	<-w.ended
+	return err
+}
+
+// run sends one batch after the other, until the writer is closed and empty.
+func (w *Writer) run(ctx context.Context, sender *batchSender) {
+	defer close(w.ended)
+	for b := w.next(); b != nil; b = w.next() {
+		version := sender.send(ctx, b)
+
+		w.mu.Lock()
+		w.held -= len(b.changes)
+		w.settled++
+		w.version = w.version.Merge(version)
+		w.changed.Broadcast()
+		w.mu.Unlock()
+	}
+}
+
+// next waits for a batch to send, and returns nil if there will be none. The open batch goes on growing for as long as
+// an earlier one is being sent.
+func (w *Writer) next() *batch {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for len(w.sealed) == 0 {
+		switch {
+		case w.open != nil && (w.closed || time.Since(w.open.begun) >= w.options.Interval):
+			w.seal()
+		case w.closed:
+			return nil
+		default:
+			w.changed.Wait()
+		}
+	}
+	b := w.sealed[0]
+	w.sealed[0] = nil
+	w.sealed = w.sealed[1:]
+	return b
+}
+
+// seal ends the open batch, if there is one. The caller holds mu.
+func (w *Writer) seal() {
+	if w.open != nil {
+		w.open.seal()
+		w.sealed = append(w.sealed, w.open)
+		w.open = nil
+		w.changed.Broadcast()
+	}
+}
+
+// await waits until a condition holds, or the context ends. The caller holds mu.
+func (w *Writer) await(ctx context.Context, holds func() bool) error {
+	if holds() {
+		return nil
+	}
+	defer context.AfterFunc(ctx, w.wake)()
+	for !holds() {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		w.changed.Wait()
+	}
+	return nil
+}
+
+func (w *Writer) wake() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.changed.Broadcast()
+}
