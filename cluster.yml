@@ -188,12 +188,16 @@ write:
   default_lifetime: 14d
   lifetime_max: 400d
 
-  # Rounds expiries that come from a lifetime (default_lifetime or expiresIn) up to a step,
-  # such as 1h or 1d. A membership then lasts up to one step longer, and a write that repeats
-  # it within the step does not reach PostgreSQL. Each user's steps begin at a different
-  # time. Explicit expiries, lifetimes shorter than the step, and those that the step would
-  # take beyond lifetime_max stay exact. Whole seconds; 0s turns it off.
+  # Rounds expiries up to a step, such as 1h or 1d (docs/PAGE_VIEWS.md). A membership then
+  # lasts up to one step longer, and a write that repeats it within the step does not reach
+  # PostgreSQL. Each user's steps begin at a different time. An expiry stays exact if it is
+  # less than a step ahead, or if the step would take it beyond lifetime_max. Whole seconds;
+  # 0s turns it off.
   expiry_step: 0s
+
+  # Which expiries the step rounds. With lifetimes, it rounds default_lifetime and expiresIn.
+  # With all, it rounds expiredSegment too, except from headcount put, import and saved sync.
+  expiry_step_applies_to: lifetimes
 
   # How long the values of order_by are remembered after they arrive (docs/ORDER.md). Keep it
   # above the longest time by which one record can overtake another. Each value takes up to
@@ -268,7 +272,8 @@ postgres:
   outbox_memory_bytes: 4MiB
 
   # Rows are deleted from PostgreSQL when their membership has been expired for this long,
-  # for example 90d. 0s keeps them forever.
+  # for example 30d. 0s keeps them forever, so the table grows with every new visitor: see
+  # "Sizing" in docs/OPERATIONS.md.
   retention: 0s
 
   # How often the cluster compares every row of the copy with its own memory, in the

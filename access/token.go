@@ -27,24 +27,25 @@ const (
 	Monitor                   // the cluster's state and metrics, which have no user's ID
 	Members                   // the lists of the IDs in a segment or an audience, and the feed of changes
 	Curate                    // saved audiences and watches, which Write allows too
+	Add                       // adding and renewing memberships, which Write allows too
 
 	// All allows every request but those of Members: whatever Monitor allows, Operate allows too.
 	All = Read | Write | Operate
 )
 
-var roleNames = []string{"read", "write", "operate", "monitor", "members", "curate"}
+var roleNames = []string{"read", "write", "operate", "monitor", "members", "curate", "add"}
 
 // ParseRoles reads the names of at least one role.
 func ParseRoles(names []string) (roles Roles, err error) {
 	for _, name := range names {
 		i := slices.Index(roleNames, name)
 		if i < 0 {
-			return 0, fmt.Errorf("%.40q is no role: write read, write, curate, members, monitor or operate", name)
+			return 0, fmt.Errorf("%.40q is no role: write read, add, write, curate, members, monitor or operate", name)
 		}
 		roles |= 1 << i
 	}
 	if roles == 0 {
-		return 0, errors.New("there is no role: write read, write, curate, members, monitor or operate")
+		return 0, errors.New("there is no role: write read, add, write, curate, members, monitor or operate")
 	}
 	return roles, nil
 }
@@ -100,6 +101,9 @@ func (t Token) Entry() string {
 func (t *Token) Covers(title []byte) bool {
 	return len(title) >= len(t.Prefix) && string(title[:len(t.Prefix)]) == t.Prefix
 }
+
+// MayRemove reports whether the records that the token posts may end memberships.
+func (t *Token) MayRemove() bool { return t.Roles&Write != 0 }
 
 // Anybody stands for every client where there are no tokens.
 var Anybody = &Token{Roles: All}

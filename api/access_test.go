@@ -13,7 +13,7 @@ import (
 func (s *served) withTokens() map[string]string {
 	headers := map[string]string{"none": "Accept: */*", "wrong": "Authorization: Bearer hc_WRONG"}
 	var tokens []access.Token
-	for name, roles := range map[string]access.Roles{"read": access.Read, "write": access.Write, "operate": access.Operate, "monitor": access.Monitor, "members": access.Members, "curate": access.Curate, "ads": access.All | access.Members} {
+	for name, roles := range map[string]access.Roles{"read": access.Read, "add": access.Add, "write": access.Write, "operate": access.Operate, "monitor": access.Monitor, "members": access.Members, "curate": access.Curate, "ads": access.All | access.Members} {
 		token, secret := access.NewToken(name, roles, map[string]string{"ads": "ads-"}[name])
 		tokens, headers[name] = append(tokens, token), "Authorization: Bearer "+secret
 	}
@@ -26,10 +26,15 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 	headers := s.withTokens()
 	tried := map[*route]bool{}
 	for _, c := range []struct{ request, body, allowed string }{
-		{"POST /users", `{"ID":"secret-user","segment":"news"}`, "write"},
-		{"POST /users", `{"ID":"secret-user","segment":"ads-1"}`, "write ads"},
+		{"POST /users", `{"ID":"secret-user","segment":"news"}`, "add write"},
+		{"POST /users", `{"ID":"secret-user","segment":"ads-1"}`, "add write ads"},
 		{"POST /users", `[{"ID":"u2","segment":"news","remove":true}]`, "write"},
-		{"POST /users?strict=true", `[{"ID":"u2","segment":"ads-1"},{"ID":"u2","segment":"news"}]`, "write"},
+		{"POST /users?strict=true", `[{"ID":"u2","segment":"ads-1"},{"ID":"u2","segment":"news"}]`, "add write"},
+		{"POST /users", `{"ID":"u2","segment":"news","remove":true}`, "write"},
+		{"POST /users?order_by=at", `{"ID":"u2","segment":"news","remove":true,"at":1}`, "write"},
+		{"POST /users?upload=00000000000003", `{"ID":"u2","segment":"news"}`, "write"},
+		{"GET /segments/count?format=prometheus", "", "read ads"},
+		{"GET /audiences?format=prometheus", "", "read ads"},
 		{"GET /segments/count", "", "read ads"},
 		{"GET /segments/count?at=1760000100&limit=5", "", "read ads"},
 		{"GET /segments?search=s", "", "read ads"},
@@ -79,7 +84,7 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		{"DELETE /users", `{"IDs":["secret-user"]}`, "write"},
 		{"POST /users/lookup/rows", `{"IDs":["secret-user"]}`, "write"},
 		{"POST /cluster/unsuppress", `{"ID":"secret-user"}`, "operate"},
-		{"GET /token", "", "read write curate members monitor operate ads"},
+		{"GET /token", "", "read add write curate members monitor operate ads"},
 		{"DELETE /segments/news", "", "write"},
 		{"DELETE /segments/ads-1", "", "write ads"},
 		{"POST /segments/ads-1/replace", `{"with":"news"}`, "write"},
@@ -116,12 +121,12 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		{"POST /cluster/undrain", `{"id":"n2"}`, "operate"},
 		{"POST /cluster/dismiss", `{"code":"postgres-gap"}`, "operate"},
 		{"GET /metrics", "", "monitor operate ads"},
-		{"GET /openapi.json", "", "read write curate members monitor operate ads"},
-		{"GET /console", "", "none wrong read write curate members monitor operate ads"},
-		{"GET /console/main.js", "", "none wrong read write curate members monitor operate ads"},
-		{"GET /healthz", "", "none wrong read write curate members monitor operate ads"},
-		{"GET /readyz", "", "none wrong read write curate members monitor operate ads"},
-		{"GET /readyz/full", "", "none wrong read write curate members monitor operate ads"},
+		{"GET /openapi.json", "", "read add write curate members monitor operate ads"},
+		{"GET /console", "", "none wrong read add write curate members monitor operate ads"},
+		{"GET /console/main.js", "", "none wrong read add write curate members monitor operate ads"},
+		{"GET /healthz", "", "none wrong read add write curate members monitor operate ads"},
+		{"GET /readyz", "", "none wrong read add write curate members monitor operate ads"},
+		{"GET /readyz/full", "", "none wrong read add write curate members monitor operate ads"},
 	} {
 		method, target, _ := strings.Cut(c.request, " ")
 		tried[s.routes.find([]byte(method), []byte(target)).route] = true
@@ -142,6 +147,8 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 					status, words = 401, "send Authorization: Bearer"
 				case "ads":
 					words = `begin with "ads-"`
+				case "add":
+					words = "role"
 				}
 				if p := got.problem(t, status); !strings.Contains(p.Detail, words) || !maps.Equal(before, s.town.snapshot()) {
 					t.Errorf("%v, want %q and no change", got, words)
@@ -163,6 +170,15 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 	}
 	if strings.Contains(log, "secret-user") || strings.Contains(log, "hc_") {
 		t.Errorf("the log has a user or a token: %s", log)
+	}
+}
+
+func TestTheRoleAddRemovesNothingInBulk(t *testing.T) {
+	s := serve(t, newTown(), Options{})
+	var got bulkDocument
+	s.do(t, "POST", "/users", `[{"ID":"u1","segment":"a"},{"ID":"u1","segments":["a"],"remove":true}]`, s.withTokens()["add"]).decode(t, &got)
+	if got.Created != 1 || got.Rejected != 1 || got.Rejections[0].Record != 2 || len(s.town.snapshot()) != 1 || !strings.Contains(s.log.String(), "action=refused") {
+		t.Errorf("%+v, %v, %s", got, s.town.snapshot(), s.log)
 	}
 }
 

@@ -20,7 +20,7 @@ func (x *exchange) postMany(newFramer func() decode.Framer) {
 	x.body.Again = x.text
 	b := s.bulks.Get().(*bulk.Reader)
 	request := bulk.Request{
-		Body: &x.body, Declared: x.body.Declared(), NewFramer: newFramer, Who: x.who, Strict: x.asked.Strict, Expiries: s.expiries,
+		Body: &x.body, Declared: x.body.Declared(), NewFramer: newFramer, Who: x.who, Strict: x.asked.Strict, Expiries: x.expiries,
 		Order: s.order(x.asked.OrderBy), Upload: x.asked.Upload,
 		// Committing the chunk before took time that the client is not to blame
 		// for. Without a connection there is no deadline, and nothing to set.

@@ -39,6 +39,7 @@ type exchange struct {
 	statusOnly  bool   // a probe in plain text, although TLS is required
 
 	read  node.Read
+	exact bool // see headerExact
 	asked query.Asked
 	token consistency.Token // what read.Min aliases
 
@@ -165,7 +166,7 @@ func (s *Server) release(x *exchange) {
 	x.ctx, x.target, x.delay = nil, target{}, replyDelay{}
 	x.who, x.grant, x.subject, x.details, x.overstepped, x.statusOnly = nil, grant{}, "", nil, false, false
 	x.body.Close()
-	x.read, x.asked = node.Read{}, query.Asked{}
+	x.read, x.exact, x.asked = node.Read{}, false, query.Asked{}
 	for _, buffer := range [...]*[]byte{&x.text, &x.names, &x.scratch} {
 		if *buffer = (*buffer)[:0]; cap(*buffer) > scratchKeptMax {
 			*buffer = nil

@@ -63,7 +63,10 @@ func (x *plainExchange) Accept(r fastpath.Request) bool {
 	}
 	var f decode.Fault
 	x.put, f = decode.Change(r.Body, x.server.expiries(), x.server.order(r.OrderBy), nil)
-	return !f.Found() && x.put.Segment != nil && who.Roles&x.route.role != 0 && who.Covers(x.put.Segment)
+	if f.Found() || x.put.Segment == nil {
+		return false
+	}
+	return who.Roles&x.route.role != 0 && who.Covers(x.put.Segment) && (x.put.Op != fsm.OpDelete || who.MayRemove())
 }
 
 // Serve implements [fastpath.Handler].
@@ -107,6 +110,7 @@ func (x *plainExchange) recover() {
 // replyWrite is told what became of a write.
 func (x *plainExchange) replyWrite(status fsm.Status, at node.ShardIndex, err error) {
 	defer x.recover()
+	x.server.written.One(status, err)
 	if at.Index > 0 {
 		x.fields = append(append(x.fields, headerVersion...), ": "...)
 		x.fields = append(consistency.AppendPart(x.fields, at), "\r\n"...)

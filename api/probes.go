@@ -56,8 +56,9 @@ func (x *exchange) replyReadiness(readiness Readiness) {
 
 // getMetrics answers with the metrics of the API and of the node.
 func (x *exchange) getMetrics() {
-	x.ctx.SetContentType("text/plain; version=0.0.4; charset=utf-8")
+	x.ctx.SetContentType(prometheusType)
 	var samples strings.Builder
+	x.server.written.WriteMetrics(&samples)
 	x.server.rejected.WriteMetrics(&samples)
 	x.server.metrics.Write(&samples)
 	x.server.reporter.WriteMetrics(&samples)

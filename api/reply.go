@@ -8,6 +8,8 @@ import (
 
 var jsonType = []byte("application/json")
 
+const prometheusType = "text/plain; version=0.0.4; charset=utf-8"
+
 // reply answers with a ready-made JSON body, which nobody may change any more.
 func (x *exchange) reply(status int, body []byte) {
 	x.ctx.SetStatusCode(status)
@@ -20,6 +22,12 @@ func (x *exchange) replyScratch(status int) {
 	x.ctx.SetStatusCode(status)
 	x.ctx.Response.Header.SetContentTypeBytes(jsonType)
 	x.scratch = append(x.scratch, '\n')
+	x.ctx.Response.SetBody(x.scratch)
+}
+
+// replyPrometheus answers with samples that were built in x.scratch.
+func (x *exchange) replyPrometheus() {
+	x.ctx.SetContentType(prometheusType)
 	x.ctx.Response.SetBody(x.scratch)
 }
 

@@ -35,10 +35,10 @@ type route struct {
 }
 
 // isWrite reports whether the route needs the cluster's time, and must take effect soon or never.
-func (r *route) isWrite() bool { return r.role&^access.Curate == access.Write }
+func (r *route) isWrite() bool { return r.role&^(access.Curate|access.Add) == access.Write }
 
 // anyRole admits every token.
-const anyRole = access.All | access.Monitor | access.Members | access.Curate
+const anyRole = access.All | access.Monitor | access.Members | access.Curate | access.Add
 
 // The bounds of a path that can match a route.
 const (
@@ -50,8 +50,8 @@ const (
 // that would match it too, and the frequent requests stand first.
 func servedRoutes() []route {
 	return []route{
-		{method: "POST", pattern: "/users", serve: (*exchange).postUsers, role: access.Write, body: true, query: query.Strict | query.OrderBy | query.Upload},
-		{method: "GET", pattern: "/segments/count", serve: (*exchange).getCounts, role: access.Read, query: query.Read | query.Limit | query.At | query.Page},
+		{method: "POST", pattern: "/users", serve: (*exchange).postUsers, role: access.Write | access.Add, body: true, query: query.Strict | query.OrderBy | query.Upload},
+		{method: "GET", pattern: "/segments/count", serve: (*exchange).getCounts, role: access.Read, query: query.Read | query.Limit | query.At | query.Page | query.CountsFormat},
 		{method: "GET", pattern: "/segments", serve: (*exchange).getSegments, role: access.Read, query: query.Read | query.Listing},
 		{method: "GET", pattern: "/segments/overlap", serve: (*exchange).getOverlap, role: access.Read, query: query.Read | query.Titles},
 		{method: "GET", pattern: "/segments/{title}/count", serve: (*exchange).getCount, role: access.Read, query: query.Read},
@@ -72,7 +72,7 @@ func servedRoutes() []route {
 		{method: "DELETE", pattern: "/users", serve: (*exchange).deleteUsers, role: access.Write, global: true, audit: "erase", body: true, query: query.Suppress}, // as a POST, it would pass proxies that block erasures
 		{method: "DELETE", pattern: "/users/{ID}", serve: (*exchange).deleteUser, role: access.Write, global: true, audit: "erase", query: query.Suppress},
 		{method: "DELETE", pattern: "/users/{ID}/segments/{title}", serve: (*exchange).deleteMembership, role: access.Write},
-		{method: "GET", pattern: "/audiences", serve: (*exchange).getSavedList, role: access.Read, query: query.Read},
+		{method: "GET", pattern: "/audiences", serve: (*exchange).getSavedList, role: access.Read, query: query.Read | query.CountsFormat},
 		{method: "GET", pattern: "/audiences/{name}", serve: (*exchange).getSaved, role: access.Read, query: query.Read},
 		{method: "PUT", pattern: "/audiences/{name}", serve: (*exchange).putSaved, role: access.Write | access.Curate, audit: "save-audience", body: true},
 		{method: "DELETE", pattern: "/audiences/{name}", serve: (*exchange).deleteSaved, role: access.Write | access.Curate, audit: "delete-audience"},

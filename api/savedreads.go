@@ -17,7 +17,13 @@ func (x *exchange) getSavedList() {
 	if !ok {
 		return
 	}
-	x.scratch = encode.Audiences(x.scratch[:0], x.visible(slices.Clone(catalog.Audiences)), x.server.saving.SavedCount)
+	visible := x.visible(slices.Clone(catalog.Audiences))
+	if x.asked.Prometheus {
+		x.scratch = encode.AudiencesPrometheus(x.scratch[:0], visible, x.server.saving.SavedCount)
+		x.replyPrometheus()
+		return
+	}
+	x.scratch = encode.Audiences(x.scratch[:0], visible, x.server.saving.SavedCount)
 	x.replyScratch(200)
 }
 

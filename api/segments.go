@@ -27,34 +27,43 @@ func (x *exchange) getCounts() {
 		return
 	}
 	limit := cmp.Or(x.asked.Limit, len(counts.Segments))
-	if x.asked.Has(query.Page) {
-		x.scratch = encode.Segments(page(counts.Segments, x.asked.Prefix, x.who.Prefix, x.asked.After, limit)).Append(x.scratch[:0])
-		x.replyScratch(200)
+	switch {
+	case x.asked.Has(query.Page):
+		x.replyCounts(page(counts.Segments, x.asked.Prefix, x.who.Prefix, x.asked.After, limit))
+	case limit < len(counts.Segments) || x.who.Prefix != "" || x.asked.Prometheus:
+		x.replyCounts(largest(counts.Segments, x.who.Prefix, limit))
+	case ahead:
+		x.reply(200, counts.Body)
+	default:
+		x.server.counts.Of(counts.Body).Reply(x.ctx, jsonType)
+	}
+}
+
+// replyCounts answers in the format that was asked for.
+func (x *exchange) replyCounts(segments encode.Segments) {
+	if x.asked.Prometheus {
+		x.scratch = segments.AppendPrometheus(x.scratch[:0])
+		x.replyPrometheus()
 		return
 	}
-	if limit >= len(counts.Segments) && x.who.Prefix == "" {
-		if ahead {
-			x.reply(200, counts.Body)
-		} else {
-			x.server.counts.Of(counts.Body).Reply(x.ctx, jsonType)
-		}
-		return
+	x.scratch = segments.Append(x.scratch[:0])
+	x.replyScratch(200)
+}
+
+// largest returns the first limit segments that have a prefix. The result may alias all.
+func largest(all []node.SegmentCount, prefix string, limit int) (found []node.SegmentCount) {
+	if prefix == "" {
+		return all[:min(len(all), limit)]
 	}
-	reply := append(x.scratch[:0], '[')
-	for _, segment := range counts.Segments {
-		if !strings.HasPrefix(segment.Title, x.who.Prefix) {
-			continue
-		}
-		if limit--; limit < 0 {
+	for _, segment := range all {
+		if len(found) == limit {
 			break
 		}
-		if len(reply) > 1 {
-			reply = append(reply, ',')
+		if strings.HasPrefix(segment.Title, prefix) {
+			found = append(found, segment)
 		}
-		reply = encode.Segment(reply, segment)
 	}
-	x.scratch = append(reply, ']')
-	x.replyScratch(200)
+	return found
 }
 
 // checkAt refuses an at that is in the past.

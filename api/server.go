@@ -23,6 +23,7 @@ import (
 	"headcount/api/internal/rejected"
 	"headcount/api/internal/representation"
 	"headcount/api/internal/traffic"
+	"headcount/api/internal/written"
 	"headcount/internal/pg/memberlists"
 	"headcount/internal/record"
 )
@@ -42,7 +43,7 @@ type Options struct {
 
 	DefaultLifetime time.Duration // of a membership without an expiry
 	LifetimeMax     time.Duration // how far ahead an expiry may be
-	ExpiryStep      time.Duration // to which expiries that come from a lifetime are rounded up; 0: they are exact
+	ExpiryStep      time.Duration // to which expiries that come from a lifetime are rounded up; 0: as the node's settings say
 	OrderWindow     time.Duration // for which the values of order_by are remembered; 0: ten minutes
 
 	// Deprecated: The node has the database of member lists: see [node.Options.MembersURL].
@@ -76,6 +77,7 @@ type Server struct {
 	routes   *routeTable
 	metrics  *traffic.Metrics
 	rejected *rejected.Log
+	written  written.Counters
 	http     *fasthttp.Server
 	front    *fastpath.Server // before http
 
@@ -152,8 +154,11 @@ func (o Options) slots(most, bytes int) slots {
 // expiries returns the bounds of an expiry now.
 func (s *Server) expiries() record.Bounds {
 	bounds := record.BoundsAt(s.options.Now(), s.options.DefaultLifetime, s.options.LifetimeMax)
-	if s.options.ExpiryStep > 0 && s.rounder != nil {
+	switch {
+	case s.options.ExpiryStep > 0 && s.rounder != nil:
 		bounds.Step = record.Step{Seconds: int64(s.options.ExpiryStep / time.Second), BucketSeconds: s.rounder.BucketSeconds()}
+	case s.stepping != nil:
+		bounds.Step = s.stepping.ExpiryStep()
 	}
 	return bounds
 }

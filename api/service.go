@@ -12,6 +12,7 @@ import (
 	"headcount/internal/pg/compare"
 	"headcount/internal/pg/feed"
 	"headcount/internal/pg/memberlists"
+	"headcount/internal/record"
 	"headcount/internal/saved"
 	"headcount/internal/upload"
 	"headcount/node"
@@ -125,7 +126,8 @@ type extras struct {
 		Throttle(version []node.ShardIndex, additions int) (isAhead func() bool)
 	}
 	// It takes [fsm.OpPutRounded]. Any other service gets exact expiries.
-	rounder interface{ BucketSeconds() int64 }
+	rounder  interface{ BucketSeconds() int64 }
+	stepping interface{ ExpiryStep() record.Step }
 }
 
 // extrasOf finds out what a service offers.
@@ -149,6 +151,7 @@ func extrasOf(service Service) (e extras) {
 	offer(service, &e.timely)
 	offer(service, &e.throttling)
 	offer(service, &e.rounder)
+	offer(service, &e.stepping)
 	return e
 }
 

@@ -1,11 +1,15 @@
 package api
 
 import (
+	"cmp"
+	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/record"
 )
 
 func (t *town) BucketSeconds() int64 { return 60 }
@@ -41,6 +45,65 @@ func TestOnlyLifetimesAreRoundedToTheStep(t *testing.T) {
 		}
 		if got := serve(t, town, Options{ExpiryStep: c.step}).post(t, "Content-Type: application/json", c.body); len(town.snapshot()) == 0 {
 			t.Errorf("%s: %v", c.body, got)
+		}
+	}
+}
+
+// hourlyStep is a step of an hour for all expiries, as a node has it from its settings.
+type hourlyStep struct{}
+
+func (hourlyStep) ExpiryStep() record.Step {
+	return record.Step{Seconds: 3600, BucketSeconds: 60, ForAll: true}
+}
+
+func TestExplicitExpiriesAreRoundedUnlessARequestStaysExact(t *testing.T) {
+	const day, exact = 24 * 3600, "Headcount-Exact: true"
+	for _, c := range []struct {
+		body, header string
+		lifetime     int64
+		rounded      bool
+	}{
+		{`{"ID":"u1","segment":"a","expiredSegment":1760864007}`, "", 10*day + 7, true},
+		{`{"ID":"u1","segment":"a","expiredSegment":1760864007}`, "Headcount-Exact: false", 10*day + 7, true},
+		{`[{"ID":"u1","segments":["a","b"],"expiredSegment":1760864007}]`, "", 10*day + 7, true},
+		{`{"ID":"u1","segment":"a","expiredSegment":1760003599}`, "", 3599, false},
+		{`{"ID":"u1","segment":"a","expiredSegment":1750000000}`, "", -10_000_000, false},
+		{`{"ID":"u1","segment":"a","expiredSegment":253402300799}`, "", record.Never - 1760000000, false},
+		{`{"ID":"u1","segment":"a","expiredSegment":1760864007}`, exact, 10*day + 7, false},
+		{`[{"ID":"u1","segment":"a","expiresIn":"30d"}]`, exact, 30 * day, false},
+		{`{"ID":"u1","segment":"a"}`, exact, 14 * day, true},
+	} {
+		var written atomic.Int32
+		town := newTown()
+		town.refuse = func(r fsm.Record) (fsm.Status, error) {
+			written.Add(1)
+			added := r.Expiry - town.now.Unix() - c.lifetime
+			if (r.Op == fsm.OpPutRounded) != c.rounded || added < 0 || added >= 3600 || !c.rounded && added > 0 {
+				t.Errorf("%s with %q: op %d, and %d seconds more", c.body, c.header, r.Op, added)
+			}
+			return 0, nil
+		}
+		s := serve(t, town, Options{})
+		s.stepping = hourlyStep{}
+		if got := s.do(t, "POST", "/users", c.body, cmp.Or(c.header, "Accept: */*")); written.Load() == 0 {
+			t.Errorf("%s: %v", c.body, got)
+		}
+	}
+	serve(t, newTown(), Options{}).do(t, "POST", "/users", `{"ID":"u1","segment":"a"}`, "Headcount-Exact: yes").problem(t, 400)
+}
+
+func TestWritesAreCountedByStatus(t *testing.T) {
+	s := serve(t, newTown(), Options{})
+	for _, body := range []string{
+		`{"ID":"u1","segment":"a"}`, `{"ID":"\u00751","segment":"a"}`, `[{"ID":"u1","segments":["a","b"]},{"ID":""},{"ID":"u2","segment":"a","remove":true}]`,
+	} {
+		s.do(t, "POST", "/users", body)
+	}
+	s.do(t, "DELETE", "/users/u1/segments/a", "")
+	metrics := s.do(t, "GET", "/metrics", "").body
+	for status, want := range map[string]int{"created": 2, "unchanged": 2, "absent": 1, "deleted": 1, "renewed": 0, "unknown": 0} {
+		if line := fmt.Sprintf("\nheadcount_writes_total{status=%q} %d\n", status, want); !strings.Contains(metrics, line) {
+			t.Errorf("the metrics lack %s", line)
 		}
 	}
 }

@@ -48,6 +48,7 @@ func (x *exchange) isTimely() bool {
 
 // WriteAll writes a chunk of a bulk request, unless it is too late for that.
 func (x *exchange) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]node.ShardIndex, error) {
+	defer x.server.written.All(statuses)
 	if err := x.checkTimely(); err != nil {
 		for i := range statuses {
 			statuses[i] = fsm.NotApplied

@@ -93,6 +93,10 @@ func (x *exchange) replaceFromUpload(title []byte) {
 
 // mayUpload refuses a write whose query names an upload that cannot take it.
 func (x *exchange) mayUpload() bool {
+	if x.asked.Upload != 0 && !x.who.MayRemove() { // the list of an upload may replace a segment
+		x.problem(problem.Forbidden, problem.ReasonOnlyAdds(x.who))
+		return false
+	}
 	if x.asked.Upload.Replaces() && x.asked.Has(query.OrderBy) {
 		x.problem(problem.BadRequest, "an upload that replaces takes no order_by")
 		return false

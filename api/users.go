@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"headcount/access"
 	"headcount/api/internal/body"
 	"headcount/api/internal/consistency"
 	"headcount/api/internal/decode"
@@ -12,14 +13,22 @@ import (
 	"headcount/api/internal/problem"
 	"headcount/api/internal/rejected"
 	"headcount/fsm"
+	"headcount/internal/record"
 )
 
 // headerVersion is in the form that fasthttp keeps header names in.
 var headerVersion = []byte("Headcount-Version")
 
+// headerExact asks that the expiries which records state are not rounded. Older nodes ignore a header, whereas they
+// would refuse a query parameter, so a command can send it to any node.
+const headerExact = "Headcount-Exact"
+
 // postUsers puts one membership, or many.
 func (x *exchange) postUsers() {
-	if !x.mayUpload() || !x.openBody(x.server.options.BulkBodyBytesMax) {
+	if x.who.MayRemove() {
+		x.grant.role = access.Write // the role add would not do for the rest of the body
+	}
+	if !x.readExact() || !x.mayUpload() || !x.openBody(x.server.options.BulkBodyBytesMax) {
 		return
 	}
 	first, err := x.firstByte()
@@ -35,6 +44,24 @@ func (x *exchange) postUsers() {
 	default:
 		x.postOne()
 	}
+}
+
+// readExact reads [headerExact], or refuses the request.
+func (x *exchange) readExact() bool {
+	value := string(x.ctx.Request.Header.Peek(headerExact))
+	if value != "" && value != "true" && value != "false" {
+		x.problem(problem.BadRequest, headerExact+" must be true or false")
+		return false
+	}
+	x.exact = value == "true"
+	return true
+}
+
+// expiries returns the bounds of an expiry now, for this request.
+func (x *exchange) expiries() record.Bounds {
+	bounds := x.server.expiries()
+	bounds.Step.KeepStated = x.exact
+	return bounds
 }
 
 // firstByte reads until the first byte of the body that is no space, and returns it:
@@ -81,10 +108,13 @@ func (x *exchange) postOne() {
 	}
 	x.server.rejected.Read.Add(1)
 	var causes rejected.Counts
-	switch change, f := decode.Change(x.text, x.server.expiries(), x.server.order(x.asked.OrderBy), nil); {
+	switch change, f := decode.Change(x.text, x.expiries(), x.server.order(x.asked.OrderBy), nil); {
 	case !x.faultless(f):
 		causes[f.Cause()]++
 	case !x.covers(change.Segment):
+		causes[rejected.Forbidden]++
+	case change.Op == fsm.OpDelete && !x.who.MayRemove():
+		x.problem(problem.Forbidden, problem.ReasonOnlyAdds(x.who))
 		causes[rejected.Forbidden]++
 	case x.isTimely():
 		x.write(change)
@@ -95,6 +125,7 @@ func (x *exchange) postOne() {
 // write has the service do the write, and answers.
 func (x *exchange) write(r fsm.Record) {
 	status, at, err := x.server.service.Write(r)
+	x.server.written.One(status, err)
 	if at.Index > 0 {
 		x.scratch = consistency.AppendPart(x.scratch[:0], at)
 		x.ctx.Response.Header.SetCanonical(headerVersion, x.scratch)

@@ -67,7 +67,7 @@ func oneOnEachLine(names []string) any {
 
 func putCommand() *cobra.Command {
 	var in, at string
-	c := ask("put ID SEGMENT", "put a user into a segment", client.Options{},
+	c := ask("put ID SEGMENT", "put a user into a segment", client.Options{ExactExpiries: true},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
 			expiry, err := expiryOf(in, at)
 			if err != nil {

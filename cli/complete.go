@@ -42,7 +42,7 @@ var choices = map[string]string{
 	"segments --format":    "csv",
 	"segments --order":     "asc desc",
 	"segments --sort":      "users title change expiring match",
-	"token new --role":     "read write curate members monitor operate",
+	"token new --role":     "read add write curate members monitor operate",
 }
 
 // addCompletions tells the shell what the arguments and flags of a command take, and those of the commands below it.

@@ -43,6 +43,7 @@ type devFlags struct {
 	port, shards         int
 	data, postgres, tick string
 	secure               bool
+	settings             []string // KEY=VALUE
 }
 
 func devCommand() *cobra.Command {
@@ -58,6 +59,7 @@ func devCommand() *cobra.Command {
 	f.StringVar(&o.tick, "tick", "0 0 * * *", "the tick's `schedule`, cron syntax or \"@every 30s\"")
 	f.IntVar(&o.shards, "shards", config.Default().Cluster.Shards, "number of `shards` if the cluster is new: 1 to 64")
 	f.BoolVar(&o.secure, "secure", false, "with TLS on all ports, and a new token that is printed")
+	f.StringArrayVar(&o.settings, "set", nil, "a setting of cluster.yml as `KEY=VALUE`, such as write.expiry_step=1h; may be repeated")
 	return c
 }
 
@@ -98,6 +100,9 @@ func dev(ctx context.Context, o devFlags, out io.Writer) error {
 	} else {
 		// The list of nodes stays last, so that one can be appended, as in the tutorial.
 		file = []byte(strings.Replace(string(file), "\nnodes:", "\nhttp:\n  member_lists: true\nnodes:", 1))
+	}
+	if file, err = withSettings(file, o.settings); err != nil {
+		return err
 	}
 	if err := os.WriteFile(d.configPath(), file, 0o644); err != nil {
 		return fmt.Errorf("the cluster's configuration: %w", err)

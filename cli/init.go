@@ -33,12 +33,17 @@ security:
   tokens_file: /etc/headcount/tokens.yml
 write:
   memory_bytes_max: %q
-postgres:
+%spostgres:
   lag_max: 10s
+  retention: %q
 backup:
   to: %q
 log:
   format: json
+`
+
+const initStep = `  expiry_step: %q
+  expiry_step_applies_to: all
 `
 
 // initMemoryMin is below what any node needs.
@@ -47,6 +52,7 @@ const initMemoryMin = 64 << 20
 // site is what init is told about a cluster.
 type site struct {
 	name, memory, backupTo, postgres string
+	expiryStep, retention            string
 	nodes, hosts                     []string
 }
 
@@ -68,6 +74,8 @@ func initCommand() *cobra.Command {
 			switch {
 			case !c.Flags().Changed("memory") || !c.Flags().Changed("backup-to"):
 				return wrongUsage("both --memory and --backup-to are required")
+			case s.expiryStep == "" && c.Flags().Changed("expiry-step"):
+				return wrongUsage("--expiry-step is empty: leave it out for exact expiries")
 			case s.postgres == "" && !withoutCopy:
 				return wrongUsage("set %s, because what is written without a database is never copied, or give --no-postgres", config.PostgresURLEnv)
 			case strings.ContainsAny(s.postgres, "'\n"):
@@ -91,6 +99,8 @@ func initCommand() *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&s.memory, "memory", "", "the `size` of memory that each node may use, such as 8GiB (required). Give 0 for the limit of its service, if any")
 	f.StringVar(&s.backupTo, "backup-to", "", "the `place` of scheduled backups: a directory of the hosts, or s3://BUCKET/PREFIX/ (required). Give '' for none")
+	f.StringVar(&s.expiryStep, "expiry-step", "", "round all expiries up to this `length` of time, such as 1h, so that repeated writes do not reach PostgreSQL (default: expiries are exact)")
+	f.StringVar(&s.retention, "retention", "30d", "delete rows from PostgreSQL that expired more than this `length` of time ago. Give 0s to keep them")
 	f.StringVar(&s.name, "name", "production", "the `name` of the cluster")
 	f.StringSliceVar(&s.hosts, "host", nil, "further `names` under which clients reach the nodes, such as a load balancer's")
 	f.BoolVar(&withoutCopy, "no-postgres", false, "copy to no database, and so have no member lists and no feed")
@@ -99,7 +109,7 @@ func initCommand() *cobra.Command {
 }
 
 func runInitAdd(c *cobra.Command, dir string, nodes, names []string) error {
-	for _, flag := range []string{"memory", "backup-to", "name", "no-postgres"} {
+	for _, flag := range []string{"memory", "backup-to", "expiry-step", "retention", "name", "no-postgres"} {
 		if c.Flags().Changed(flag) {
 			return wrongUsage("--%s does not go with --add: all nodes have the same settings", flag)
 		}
@@ -157,7 +167,12 @@ func (s site) writeSettings(path string) (*config.Config, error) {
 	if err := checkPostgres(s.postgres); err != nil && !errors.As(err, new(*fs.PathError)) { // only the hosts need have its files
 		return nil, err
 	}
-	if err := os.WriteFile(path, fmt.Appendf(nil, initSettings, s.name, strings.Join(entries, "\n  - "), s.memory, s.backupTo), 0o644); err != nil {
+	step := ""
+	if s.expiryStep != "" {
+		step = fmt.Sprintf(initStep, s.expiryStep)
+	}
+	text := fmt.Appendf(nil, initSettings, s.name, strings.Join(entries, "\n  - "), s.memory, step, s.retention, s.backupTo)
+	if err := os.WriteFile(path, text, 0o644); err != nil {
 		return nil, err
 	}
 	c, err := config.Load(path)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"headcount/config"
 	"headcount/secure"
@@ -30,13 +31,16 @@ func TestInitWritesAllOrNothing(t *testing.T) {
 	wantExit(t, good+" ../n3=c:8000", exitUsage, "../n3")
 	wantExit(t, good+" --memory much", exitUsage, "memory_bytes_max")
 	wantExit(t, good+" --memory 8", exitUsage, "give a unit")
+	wantExit(t, good+" --expiry-step hourly", exitUsage, "write.expiry_step")
+	wantExit(t, good+" --expiry-step=", exitUsage, "is empty")
+	wantExit(t, good+" --retention=", exitUsage, "postgres.retention")
 	if left, _ := os.ReadDir("."); len(left) > 0 {
 		t.Fatalf("left behind: %v", left)
 	}
 
 	wantExit(t, good, exitOK, "wrote site")
-	if c, err := config.Load("site/cluster.yml"); err != nil || c.Postgres.LagMax == 0 {
-		t.Errorf("postgres.lag_max is not on: %v", err)
+	if c, err := config.Load("site/cluster.yml"); err != nil || c.Postgres.LagMax == 0 || c.Postgres.Retention != 30*24*time.Hour || c.Write.ExpiryStep != 0 {
+		t.Errorf("want postgres.lag_max, a retention of 30 days and no step: %+v, %v", c, err)
 	}
 	before, _ := os.ReadFile("site/admin.env")
 	wantExit(t, good, exitFailed, "nothing was written")
@@ -54,6 +58,15 @@ func TestInitWritesAllOrNothing(t *testing.T) {
 	const want = "ca.crt, gossip.keys (secret), node-n2.crt, node-n2.key (secret), cluster.yml, environment (secret), tokens.yml (secret)"
 	if got := strings.Join(files, ", "); err != nil || got != want {
 		t.Errorf("a host gets %s, %v", got, err)
+	}
+}
+
+func TestInitTakesAStepAndARetention(t *testing.T) {
+	t.Chdir(t.TempDir())
+	wantExit(t, "init site n1=a:8000 --memory 1GiB --backup-to /b --no-postgres --expiry-step 1h --retention 0s", exitOK, "wrote site")
+	c, err := config.Load("site/cluster.yml")
+	if err != nil || c.Write.ExpiryStep != time.Hour || c.Write.ExpiryStepAppliesTo != config.StepForAll || c.Postgres.Retention != 0 {
+		t.Errorf("%+v, %v", c, err)
 	}
 }
 

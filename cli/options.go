@@ -61,7 +61,7 @@ func nodeOptions(c *config.Config, self config.Node, join string, peer net.Liste
 		Self:    addresses(self), DataDir: self.Data, Listener: peer, Gossip: gossip,
 		Cluster: c.Cluster.Name, Shards: c.Cluster.Shards, BucketSeconds: int64(c.Cluster.BucketWidth / time.Second),
 		Replicas: min(replicasDefault, c.Cluster.VotersMax),
-		Settings: fileSettings(c, sink != nil), ParseSetting: parseSetting,
+		Settings: fileSettings(c, sink != nil), ParseSetting: settingParser(c),
 		Join: join, VotersMax: c.Cluster.VotersMax, Zone: self.Zone, MoveRate: c.Cluster.MoveBytesPerSecond, MirrorAgeMax: c.Cluster.MirrorAgeMax,
 		WriteTimeout: c.Write.Timeout, QueueBytesMax: c.Write.QueueBytesMax, SkewMax: c.Tick.SkewMax,
 		Raft: raftgroup.Config{

@@ -154,7 +154,7 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 		BodyBytesMax: c.HTTP.BodyBytesMax, BulkBodyBytesMax: c.HTTP.BulkBodyBytesMax, BulkMemoryBytes: spare / 4,
 		ReadTimeout: c.HTTP.ReadTimeout, WriteTimeout: c.HTTP.WriteTimeout, IdleTimeout: c.HTTP.IdleTimeout,
 		ConnectionsMax: c.HTTP.ConnectionsMax, ConnectionsPerIPMax: c.HTTP.ConnectionsPerIPMax,
-		DefaultLifetime: c.Write.DefaultLifetime, LifetimeMax: c.Write.LifetimeMax, ExpiryStep: c.Write.ExpiryStep,
+		DefaultLifetime: c.Write.DefaultLifetime, LifetimeMax: c.Write.LifetimeMax,
 		OrderWindow: c.Write.OrderWindow, Now: n.Now, Logger: logger,
 	})
 	server.SetPolicy(first.policy)

@@ -81,12 +81,18 @@ func fileSettings(c *config.Config, copies bool) cluster.Settings {
 	return s
 }
 
-func parseSetting(key, value string) (cluster.Settings, error) {
-	c, err := config.DefaultWith(key, value)
-	if err != nil {
-		return cluster.Settings{}, err
+// settingParser reads the settings of headcount set for a node that has started with own.
+func settingParser(own *config.Config) func(key, value string) (cluster.Settings, error) {
+	return func(key, value string) (cluster.Settings, error) {
+		c, err := config.DefaultWith(key, value)
+		if err != nil {
+			return cluster.Settings{}, err
+		}
+		if c.Write.ExpiryStep > own.Write.LifetimeMax {
+			return cluster.Settings{}, fmt.Errorf("%s: %s is more than write.lifetime_max, so nothing would be rounded: give less", key, value)
+		}
+		return fileSettings(c, true), nil
 	}
-	return fileSettings(c, true), nil
 }
 
 // showSettings writes settings as the file has them.

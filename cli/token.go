@@ -24,6 +24,7 @@ func tokenCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "new", Short: "print a new token, once, and its line for security.tokens or the tokens' file",
 		Example: "  headcount token new --name app --role read,write\n" +
+			"  headcount token new --name tagger --role add            # adds and renews memberships, and nothing else\n" +
 			"  headcount token new --name prometheus --role monitor    # /metrics and headcount status: no users, no changes\n" +
 			"  headcount token new --name admin --role operate         # also changes the cluster, and downloads backups",
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -49,7 +50,7 @@ func tokenCommand() *cobra.Command {
 		},
 	}
 	f := c.Flags()
-	f.StringSliceVar(&roleNames, "role", nil, "`roles`, separated by commas: read, write, curate, members, monitor, operate")
+	f.StringSliceVar(&roleNames, "role", nil, "`roles`, separated by commas: read, add, write, curate, members, monitor, operate")
 	f.StringVar(&prefix, "prefix", "", "limit it to titles that begin with this `text`")
 	f.StringVar(&name, "name", "", "`name` of the token in the audit log (default: its first role and some digits)")
 	f.StringVar(&path, "add-to", "", "add the line to this `file` of tokens, and print only the token")

@@ -37,6 +37,10 @@ type Check struct {
 	More      bool     `json:"more,omitempty"`      // other segments differ too
 
 	NoticedAt int64 `json:"noticedAt,omitempty"` // when a member list last added to Differing; from version 15 on
+
+	// The rows that it has read, and those of them that had expired; from version 20 on.
+	Rows        int64 `json:"rows,omitempty"`
+	ExpiredRows int64 `json:"expiredRows,omitempty"`
 }
 
 // DifferingMax bounds [Check.Differing].

@@ -27,6 +27,9 @@ type Settings struct {
 
 	ProtectedSegments config.Titles `json:"protectedSegments,omitempty"`
 
+	ExpiryStepSeconds int64 `json:"expiryStepSeconds,omitempty"` // 0: expiries are exact
+	ExpiryStepForAll  bool  `json:"expiryStepForAll,omitempty"`  // explicit expiries are rounded too, and not only lifetimes
+
 	TickSchedule string `json:"tickSchedule"`
 	TickTimeZone string `json:"tickTimeZone"`
 
@@ -50,6 +53,9 @@ func (s *Settings) table(c *config.Config) map[string]entry {
 		"write.protected_segments":  titles(&s.ProtectedSegments, &c.Write.ProtectedSegments).since(18),
 		"tick.schedule":             text(&s.TickSchedule, &c.Tick.Schedule),
 		"tick.time_zone":            text(&s.TickTimeZone, &c.Tick.TimeZone),
+
+		"write.expiry_step":            seconds(&s.ExpiryStepSeconds, &c.Write.ExpiryStep).since(20),
+		"write.expiry_step_applies_to": appliesTo(&s.ExpiryStepForAll, &c.Write.ExpiryStepAppliesTo).since(20),
 	}
 }
 
@@ -225,6 +231,14 @@ func text(at, file *string) entry { return field(at, file, func(s string) string
 
 func titles(at, file *config.Titles) entry {
 	return field(at, file, func(t config.Titles) config.Titles { return t }, at.String())
+}
+
+func appliesTo(forAll *bool, file *string) entry {
+	shown := config.StepForLifetimes
+	if *forAll {
+		shown = config.StepForAll
+	}
+	return field(forAll, file, func(s string) bool { return s == config.StepForAll }, shown)
 }
 
 func splitAt(g *Growth, file *config.SplitAt) entry {

@@ -96,6 +96,8 @@ func TestAKeyChangesOnlyItsOwnSetting(t *testing.T) {
 		{"postgres.window_max", "36h", 0},
 		{"postgres.lag_max", "5s", 15},
 		{"write.protected_segments", `["a, b", "optout"]`, 18},
+		{"write.expiry_step", "1h", 20},
+		{"write.expiry_step_applies_to", "all", 20},
 		{"tick.schedule", "5 * * * *", 0},
 		{"tick.time_zone", "Europe/Berlin", 0},
 	} {

@@ -83,11 +83,19 @@ type Write struct {
 	MemoryBytesMax  int64         // of a node; 0: its container's limit, if it has one
 	DefaultLifetime time.Duration // of a membership written without an expiry
 	LifetimeMax     time.Duration // the furthest expiry that is accepted
-	ExpiryStep      time.Duration // to which expiries that come from a lifetime are rounded up; 0: they are exact
+	ExpiryStep      time.Duration // to which expiries are rounded up; 0: they are exact; replicated setting
 	OrderWindow     time.Duration // for which the values of order_by are remembered
 
 	ProtectedSegments Titles // cannot be emptied, replaced or renamed
+
+	ExpiryStepAppliesTo string // StepForLifetimes or StepForAll; replicated setting
 }
+
+// The values of [Write.ExpiryStepAppliesTo].
+const (
+	StepForLifetimes = "lifetimes" // expiresIn and the default lifetime are rounded
+	StepForAll       = "all"       // expiredSegment is rounded too
+)
 
 // Tick says when expired memberships are drained.
 type Tick struct {
@@ -182,6 +190,8 @@ func Default() *Config {
 			DefaultLifetime: 14 * day,
 			LifetimeMax:     400 * day,
 			OrderWindow:     10 * time.Minute,
+
+			ExpiryStepAppliesTo: StepForLifetimes,
 		},
 		Tick: Tick{Schedule: "0 0 * * *", TimeZone: "UTC", SkewMax: 500 * time.Millisecond},
 		Postgres: Postgres{

@@ -171,7 +171,7 @@ security:
   metrics: open
 changes: {keep: 1d, webhooks: [{name: a, url: "https://h/a", secret_file: a, segments: [a, 1], timeout: 1s, batch_max: 5}]}
 backup: {to: /var/a, every: 1d, keep: 3}
-write: {timeout: 250ms, queue_bytes_max: 1MiB, memory_bytes_max: 1GiB, default_lifetime: 1d12h, lifetime_max: 30d, expiry_step: 1h, order_window: 2h, protected_segments: [optout]}
+write: {timeout: 250ms, queue_bytes_max: 1MiB, memory_bytes_max: 1GiB, default_lifetime: 1d12h, lifetime_max: 30d, expiry_step: 1h, expiry_step_applies_to: all, order_window: 2h, protected_segments: [optout]}
 tick: {schedule: "@every 30s", time_zone: Europe/Berlin, skew_max: 1s}
 postgres: {url: "postgres://u:p@h/d", flush_rows_max: 10, connections: 2, connections_max: 12, outbox_bytes_max: 1GiB, window_bytes_max: 0, window_max: 1h, outbox_memory_bytes: 1MiB, retention: 90d, check_every: 1h, lag_max: 5s}
 raft:

@@ -54,6 +54,7 @@ func keys(c *Config) []key {
 			span("default_lifetime", &c.Write.DefaultLifetime, time.Second, tenYears),
 			span("lifetime_max", &c.Write.LifetimeMax, time.Second, tenYears),
 			value("expiry_step", &c.Write.ExpiryStep, wholeSeconds(0, tenYears)),
+			text("expiry_step_applies_to", &c.Write.ExpiryStepAppliesTo, oneOf(StepForLifetimes, StepForAll)),
 			value("order_window", &c.Write.OrderWindow, wholeSeconds(time.Second, 7*day)),
 			words("protected_segments", &c.Write.ProtectedSegments, parseTitleSet),
 		),

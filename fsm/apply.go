@@ -288,10 +288,14 @@ func (st *state) put(u *upcoming) (s Status, isNews bool) {
 	switch {
 	case counted && bucket <= stored:
 		// Within one bucket, memory cannot tell which expiry is the later.
+		if bucket == stored && u.record.Op == OpPut {
+			st.noteRenewal(u, 0)
+		}
 		return Unchanged, bucket == stored
 	case u.record.Expiry <= st.time:
 		return Expired, true
 	case counted:
+		st.noteRenewal(u, bucket-stored)
 		st.move(seg, &p, bucket)
 		return Renewed, true
 	case stored != 0: // expired, but not drained yet

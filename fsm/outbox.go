@@ -39,6 +39,9 @@ type outbox struct {
 
 	// Not replicated.
 	written int64 // rows that were appended to this outbox, in this process
+
+	smallRenewals int64 // among them: see [SmallRenewalSeconds]
+
 	spool   spool
 	spooled int             // so many of the sealed blocks, from the first, are on disk
 	memory  int64           // bytes of the sealed blocks that are not
@@ -275,6 +278,8 @@ type OutboxProgress struct {
 	// Counters of rows that begin anywhere, and anew when a snapshot is restored. Their difference is
 	// what PostgreSQL does not have.
 	Written, Copied int64
+
+	SmallRenewals int64 // among the rows written: see [SmallRenewalSeconds]
 }
 
 // OutboxProgress returns the machine's. It counts by the entry, because a slow copy may take a minute for a block. It
@@ -282,7 +287,7 @@ type OutboxProgress struct {
 func (m *Machine) OutboxProgress() OutboxProgress {
 	m.mu.RLock()
 	o := m.mu.state.outbox
-	p := OutboxProgress{Last: o.last(), Acked: o.acked, Written: o.written, Copied: o.written - o.rows()}
+	p := OutboxProgress{Last: o.last(), Acked: o.acked, Written: o.written, Copied: o.written - o.rows(), SmallRenewals: o.smallRenewals}
 	var begun outboxBlock // it is owed whole, but PostgreSQL may have a part
 	if o.window < len(o.sealed) {
 		begun = o.sealed[o.window].lend()

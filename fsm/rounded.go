@@ -19,7 +19,20 @@ func (st *state) putRounded(u *upcoming) (s Status, isNews bool) {
 		u.record.Expiry = RoundedExpiry(u.record.Expiry, st.bucketSeconds)
 		u.bucket, u.inReach = st.bucketOf(u.record.Expiry)
 	}
-	u.record.Op = OpPut
 	s, isNews = st.put(u)
+	u.record.Op = OpPut
 	return s, isNews && s != Unchanged
+}
+
+// SmallRenewalSeconds bounds a small renewal: one that costs PostgreSQL a row, and moves the expiry by less than this.
+// A step of this length saves nearly all of them.
+const SmallRenewalSeconds = 3600
+
+// noteRenewal counts a put that gives a row and moves an expiry by so many buckets, if that is a small renewal. Those of
+// uploads and of permanent memberships are left out, because no step would save them.
+func (st *state) noteRenewal(u *upcoming, buckets uint32) {
+	isSmall := int64(buckets)*st.bucketSeconds < SmallRenewalSeconds
+	if isSmall && !u.uploaded && !u.record.IsPermanent() {
+		st.outbox.smallRenewals++
+	}
 }

@@ -53,3 +53,27 @@ func TestRoundedPutReachesTheOutboxOnlyIfPostgresNeedsIt(t *testing.T) {
 		})
 	}
 }
+
+func TestSmallRenewalsAreTheRowsThatAStepWouldSave(t *testing.T) {
+	const end = noon + day
+	for name, c := range map[string]struct {
+		first, then fsm.Record
+		want        int64
+	}{
+		"a repeat":          {put("ann", "sports", end), put("ann", "sports", end), 1},
+		"by minutes":        {put("ann", "sports", end), put("ann", "sports", end+600), 1},
+		"by a short step":   {putRounded("ann", "sports", end), putRounded("ann", "sports", end+600), 1},
+		"by an hour":        {put("ann", "sports", end), put("ann", "sports", end+3600), 0},
+		"an earlier expiry": {put("ann", "sports", end), put("ann", "sports", end-600), 0},
+		"a rounded repeat":  {putRounded("ann", "sports", end), putRounded("ann", "sports", end), 0},
+		"a permanent one":   {put("ann", "sports", fsm.Never), put("ann", "sports", fsm.Never), 0},
+		"another user":      {put("ann", "sports", end), put("bob", "sports", end), 0},
+	} {
+		s := &shard{t: t, replica: newReplica(shardConfig)}
+		s.propose(shardSettings)
+		s.write(noon, c.first, c.then)
+		if got := s.OutboxProgress().SmallRenewals; got != c.want {
+			t.Errorf("%s: %d, want %d", name, got, c.want)
+		}
+	}
+}

@@ -10,11 +10,17 @@ type CopyStatus struct {
 	WrittenPerSecond int64 `json:"writtenPerSecond,omitempty"`
 	CopiedPerSecond  int64 `json:"copiedPerSecond,omitempty"`
 
+	AvoidablePerSecond int64 `json:"avoidablePerSecond,omitempty"` // the written rows that write.expiry_step could save
+
 	CatchUpSeconds int64 `json:"catchUpSeconds,omitempty"` // at these rates; only while it is catching up
 
 	// When the last check of the copy has ended, and the last that found it equal; 0: none has.
 	CheckedAt int64 `json:"checkedAt,omitempty"`
 	EqualAt   int64 `json:"equalAt,omitempty"`
+
+	// The rows that the last check has read, and those of them that had expired.
+	Rows        int64 `json:"rows,omitempty"`
+	ExpiredRows int64 `json:"expiredRows,omitempty"`
 
 	OutboxUsed        float64 `json:"outboxUsed,omitempty"`        // the share of its limit that the fullest outbox has, up to 1
 	OutboxFullSeconds int64   `json:"outboxFullSeconds,omitempty"` // until the first is full; only while one grows, and none is full
@@ -36,6 +42,7 @@ func copyStatus(shards []ShardStatus) CopyStatus {
 		s.State = "behind"
 		s.WrittenPerSecond += shard.WrittenPerSecond
 		s.CopiedPerSecond += shard.CopiedPerSecond
+		s.AvoidablePerSecond += shard.AvoidablePerSecond
 		rows += shard.OutboxRows
 		stopped = stopped || shard.Leader == "" || shard.PostgresFailure != ""
 		heldUp = heldUp || shard.PostgresWait != "" // the rate leaves out what overtakes a large replacement

@@ -44,6 +44,8 @@ func (n *Node) WriteMetrics(w io.Writer) {
 		metrics.WriteGaugeUint64(w, "headcount_copy_checked_timestamp_seconds", uint64(check.At))
 		metrics.WriteGaugeUint64(w, "headcount_copy_equal_timestamp_seconds", uint64(check.EqualAt))
 		metrics.WriteGaugeUint64(w, "headcount_copy_differing_segments", uint64(len(check.Differing)))
+		metrics.WriteGaugeUint64(w, "headcount_copy_rows", uint64(check.Rows))
+		metrics.WriteGaugeUint64(w, "headcount_copy_expired_rows", uint64(check.ExpiredRows))
 	}
 	metrics.WriteGaugeUint64(w, "headcount_shards", uint64(len(c.Shards)))
 	for i, shard := range c.Shards {

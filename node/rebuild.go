@@ -198,6 +198,9 @@ func successor(o Options, s cluster.State, incarnation, instance string) *cluste
 	if !s.IsPlaced() { // the same
 		file.Growth = cluster.Growth{}
 	}
+	if s.Version < peers.Version070 { // the same for write.expiry_step, which the old cluster had only in cluster.yml
+		file = file.ForVersion(peers.Version060, s.Settings)
+	}
 	s.Birth, s.Revision, s.FromFile, s.Shards, s.Preparing = &birth, s.Revision+read.ForkGap, &file, nil, nil
 	s.StoresLeaves, s.Version, s.Uploads = true, peers.Version, nil
 	s.Copy.WebhooksHeld, s.Copy.WebhooksAnew = true, true

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"headcount/cluster"
+	"headcount/internal/record"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/topology"
 )
@@ -17,6 +18,16 @@ func (n *Node) TakeFile(s cluster.Settings) { n.topology.TakeFile(s) }
 
 // Settings returns those that are in force.
 func (n *Node) Settings() cluster.Settings { return n.document.Newest().Settings }
+
+// ExpiryStep returns how the expiries of writes are to be rounded. Until all nodes are upgraded, the cluster's document
+// cannot have that setting, and each node goes by its own cluster.yml.
+func (n *Node) ExpiryStep() record.Step {
+	settings := &n.document.Newest().Settings
+	if !n.peers.InForce(peers.Version070) {
+		settings = n.topology.File()
+	}
+	return record.Step{Seconds: settings.ExpiryStepSeconds, BucketSeconds: n.BucketSeconds(), ForAll: settings.ExpiryStepForAll}
+}
 
 // Set changes a replicated setting, given as in cluster.yml. The error is an *Invalid, a *Refused, a *NotApplied
 // or an *Unknown.

@@ -152,6 +152,7 @@ func (n *Node) Status() Status {
 	if state.Settings.OutboxBytesMax > 0 {
 		s.Copy = copyStatus(s.Shards)
 		s.Copy.CheckedAt, s.Copy.EqualAt = state.Copy.Check.At, state.Copy.Check.EqualAt
+		s.Copy.Rows, s.Copy.ExpiredRows = state.Copy.Check.Rows, state.Copy.Check.ExpiredRows
 	}
 	if s.Tick.Last == state.Birth.At {
 		s.Tick.Last = 0

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -54,10 +55,12 @@ func TestPrometheus(t *testing.T) {
 	harness.WaitSaying(t, "watched\n", "watch", "sports", "--url", c.Nodes[0].Base)
 	harness.WaitSaying(t, "saved", "saved", "put", "fans", "sports AND NOT RU", "--url", c.Nodes[0].Base)
 	workload.Start(t, harness.Bases(c.Nodes), workload.Light(t))
+	harness.WaitSaying(t, "created", "put", "u1", awkwardTitle, "--url", c.Nodes[0].Base)
 	rules, address, log := harness.ReadText(t, "../deploy/alerts.yml"), harness.Loopback(harness.FreePorts(t, 1)), filepath.Join(t.ArtifactDir(), "prometheus.log")
 	config := fmt.Sprintf("global: {evaluation_interval: 1s}\nrule_files: [%q]\nscrape_configs: [{job_name: headcount, scrape_interval: 1s, scheme: https, "+
-		"tls_config: {ca_file: %q}, static_configs: [{targets: [%q, %q, %q]}]}]",
-		harness.WriteInput(t, "alerts.yml", rules), filepath.Join(certs, "ca.crt"), c.Nodes[0].HTTP, c.Nodes[1].HTTP, c.Nodes[2].HTTP)
+		"tls_config: {ca_file: %q}, static_configs: [{targets: [%q, %q, %q]}]}, %s, %s]",
+		harness.WriteInput(t, "alerts.yml", rules), filepath.Join(certs, "ca.crt"), c.Nodes[0].HTTP, c.Nodes[1].HTTP, c.Nodes[2].HTTP,
+		scrapeOf("counts", c.Nodes[0], "/segments/count"), scrapeOf("audiences", c.Nodes[0], "/audiences"))
 	defer harness.StartProgram(t, harness.Installed(t, "prometheus"), "prometheus", log, log,
 		"--config.file", harness.WriteInput(t, "prometheus.yml", config), "--web.listen-address", address, "--storage.tsdb.path", t.TempDir()).Kill()
 
@@ -74,10 +77,16 @@ func TestPrometheus(t *testing.T) {
 		}
 	}
 	queries = append(queries, // and what some of them must be
-		"sum(up) == 3", "sum(headcount_feed_events_total) > 0", "sum(headcount_webhook_events_total) > 0", "sum(headcount_webhook_failures_total) > 0",
+		"sum(up) == 5", "sum(headcount_feed_events_total) > 0", "sum(headcount_webhook_events_total) > 0", "sum(headcount_webhook_failures_total) > 0",
 		`sum(headcount_backups_total{outcome="written"}) > 0`, "headcount_feed_lag_seconds < 60", "headcount_memory_memberships_bytes > 0")
+	queries = append(queries, `headcount_segment_users{job="counts",segment=`+strconv.Quote(awkwardTitle)+`} == 1`, `headcount_audience_users{audience="fans"}`)
 	for _, query := range queries {
 		harness.Eventually(t, harness.CheckWithin, query, func() error { // NaN is not above anything
+			for _, path := range []string{"/users/u1", "/segments/sports/count"} { // for their latencies
+				if err := harness.WantReply("GET", c.Nodes[0].Base+path, "", 200, ""); err != nil {
+					return err
+				}
+			}
 			return harness.WantReply("GET", "http://"+address+"/api/v1/query?query="+url.QueryEscape("("+query+") > -Inf"), "", 200, `"value"`)
 		})
 	}
@@ -106,9 +115,18 @@ func TestPrometheus(t *testing.T) {
 	certify("n2")
 	awaitAlerts("")
 
-	got, err := harness.Send(t.Context(), harness.Request{Method: "GET", URL: c.LeaderOf(0).Base + "/metrics"})
-	if err != nil {
-		t.Fatal(err)
+	for _, path := range []string{"/metrics", "/segments/count?format=prometheus", "/audiences?format=prometheus"} {
+		got, err := harness.Send(t.Context(), harness.Request{Method: "GET", URL: c.LeaderOf(0).Base + path})
+		if err != nil {
+			t.Fatal(err)
+		}
+		promtool(t, got.Body, "check", "metrics")
 	}
-	promtool(t, got.Body, "check", "metrics")
+}
+
+const awkwardTitle = `Café "crème" C:\new\`
+
+// scrapeOf returns a job of Prometheus that reads counts.
+func scrapeOf(job string, n *harness.Node, path string) string {
+	return fmt.Sprintf("{job_name: %s, scrape_interval: 1s, metrics_path: %s, params: {format: [prometheus]}, static_configs: [{targets: [%q]}]}", job, path, n.HTTP)
 }

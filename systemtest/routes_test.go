@@ -30,6 +30,8 @@ var notForCommands = map[string]string{
 	"GET /openapi.json":            "it is for generators",
 	"GET /console":                 "it is for browsers",
 	"GET /console/{file}":          "it is for browsers",
+	"GET /audiences?format":        "it is for Prometheus",
+	"GET /segments/count?format":   "it is for Prometheus",
 	"max_age":                      "a command reads the latest, or with --local whatever there is",
 	"strict":                       "import writes the valid records, and reports the others",
 }
@@ -67,7 +69,7 @@ func recordRoutes(t *testing.T, n *harness.Node) *routeRecorder {
 				if p.Ref != "" {
 					p = api.Components.Parameters[path.Base(p.Ref)]
 				}
-				if p.In == "query" && notForCommands[p.Name] == "" {
+				if p.In == "query" && notForCommands[p.Name] == "" && notForCommands[operation+"?"+p.Name] == "" {
 					names = append(names, p.Name)
 				}
 			}

@@ -63,6 +63,7 @@ var gateTests = harness.Suite{
 	TestPostgresSetBack,
 	TestResyncAfterARestore,
 	TestOutboxFull,
+	TestPageViewsEqualAPlainMap,
 	TestADatabaseFromBeforeAResyncHasAGap,
 	TestChangesAwaitARenewalInTheOutbox,
 	TestAReceiverSkipsNothingAfterAFailover,

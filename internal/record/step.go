@@ -6,11 +6,28 @@ import "github.com/dchest/siphash"
 type Step struct {
 	Seconds       int64
 	BucketSeconds int64
+	ForAll        bool // write.expiry_step_applies_to is all
+
+	// KeepStated is for a request that asks to stay exact. The default lifetime is still rounded: nobody has stated it.
+	KeepStated bool
 }
 
-// Round returns the end of the user's step in which a lifetime ends, given the expiry that it has by these bounds. It
-// returns false if the expiry is to stay exact: the lifetime is shorter than the step, which would then be most of it,
-// or the step would take it beyond the longest lifetime.
+// AppliesTo reports whether a record with this end is to be rounded.
+func (s Step) AppliesTo(e End) bool {
+	switch {
+	case s.Seconds == 0:
+		return false
+	case e == End{}:
+		return true
+	case s.KeepStated:
+		return false
+	}
+	return e.Lifetime != 0 || s.ForAll
+}
+
+// Round returns the end of the user's step in which an expiry lies. It returns false if the expiry is to stay exact: it
+// is less than a step ahead, so that the step would be most of the lifetime, or the step would take it beyond the longest
+// lifetime.
 //
 // A step is a whole number of buckets, because memory can tell no finer one. Each user's steps begin at another bucket, so
 // that as many memberships expire in one bucket as in the next.

@@ -51,7 +51,9 @@ func TestRoundEndsALifetimeWithItsStep(t *testing.T) {
 
 func TestRoundSpreadsUsersOverTheStep(t *testing.T) {
 	const each = 1000
-	for _, step := range []Step{{hour, 60}, {day, 60}, {day, hour}, {1024, 1}} {
+	for _, step := range []Step{
+		{Seconds: hour, BucketSeconds: 60}, {Seconds: day, BucketSeconds: 60}, {Seconds: day, BucketSeconds: hour}, {Seconds: 1024, BucketSeconds: 1},
+	} {
 		b := Bounds{Now: now, Latest: now + 400*day, Step: step}
 		users := make([]int, step.Seconds/step.BucketSeconds)
 		for i := range each * len(users) {
@@ -66,7 +68,7 @@ func TestRoundSpreadsUsersOverTheStep(t *testing.T) {
 
 // Nodes of different releases must round a user alike.
 func TestRoundIsFixed(t *testing.T) {
-	b := Bounds{Now: now, Latest: now + 400*day, Step: Step{day, 60}}
+	b := Bounds{Now: now, Latest: now + 400*day, Step: Step{Seconds: day, BucketSeconds: 60}}
 	if got, _ := b.Round([]byte("ann"), now+14*day); got != 1801279800 {
 		t.Errorf("rounded to %d", got)
 	}

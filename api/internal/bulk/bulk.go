@@ -115,6 +115,10 @@ func (b *Reader) add(text []byte) {
 		b.tally.rejectFault(b.tally.number, f)
 		return
 	}
+	if change.Op == fsm.OpDelete && !b.request.Who.MayRemove() {
+		b.forbid(problem.ReasonOnlyAdds(b.request.Who))
+		return
+	}
 	change.Upload = uint64(b.request.Upload)
 	if b.request.Upload.Replaces() && !change.Op.IsPut() {
 		b.tally.reject(b.tally.number, rejected.Malformed, "an upload that replaces takes no removals: leave the user out of the list")
@@ -127,8 +131,7 @@ func (b *Reader) add(text []byte) {
 	}
 	for _, title := range b.titles {
 		if !b.request.Who.Covers(title) {
-			b.tally.forbidden = true
-			b.tally.reject(b.tally.number, rejected.Forbidden, problem.ReasonPrefix(b.request.Who))
+			b.forbid(problem.ReasonPrefix(b.request.Who))
 			return
 		}
 	}
@@ -146,6 +149,12 @@ func (b *Reader) add(text []byte) {
 		b.records = append(b.records, change)
 		b.numbers = append(b.numbers, b.tally.number)
 	}
+}
+
+// forbid rejects the last record, because it is beyond the token.
+func (b *Reader) forbid(reason string) {
+	b.tally.forbidden = true
+	b.tally.reject(b.tally.number, rejected.Forbidden, reason)
 }
 
 // readOn brings more of the body into the window. A full window has to be emptied

@@ -34,7 +34,7 @@ type tally struct {
 	listed     bool                       // a record had a list of segments
 	rejected   uint64
 	causes     rejected.Counts
-	forbidden  bool        // some of them, for their titles
+	forbidden  bool        // some of them were beyond the token
 	rejections []rejection // the first of them, in order of their records
 	token      consistency.Token
 	shrunk     []string // the first titles of removals that have ended a membership

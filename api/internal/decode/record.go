@@ -216,7 +216,7 @@ func (r *parsedRecord) change(bounds record.Bounds, window uint32) (fsm.Record, 
 	if change.Expiry = expiry; reason != "" {
 		return change, Fault{key, reason, r.endAt}
 	}
-	if bounds.Step.Seconds > 0 && r.end.Expiry == 0 {
+	if bounds.Step.AppliesTo(r.end) {
 		if rounded, ok := bounds.Round(r.id, expiry); ok {
 			change.Op, change.Expiry = fsm.OpPutRounded, rounded
 		}

@@ -127,3 +127,8 @@ func (k Kind) Explain(why string) string {
 func ReasonPrefix(t *access.Token) string {
 	return fmt.Sprintf("the token %q is limited to titles that begin with %q", t.Name, t.Prefix)
 }
+
+// ReasonOnlyAdds is why a removal or an upload is beyond a token with the role add.
+func ReasonOnlyAdds(t *access.Token) string {
+	return fmt.Sprintf("the token %q may only add and renew memberships, outside of uploads: use one with the role write", t.Name)
+}

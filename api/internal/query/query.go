@@ -39,6 +39,7 @@ const (
 	Figures                         // figures=false
 	Format                          // format=json or csv
 	MemberFormat                    // format=json, csv, spreadsheet or ndjson
+	CountsFormat                    // format=json or prometheus
 	Segment                         // segment=<title>; may be given several times
 	Wait                            // wait=<length of time>
 	Since                           // since=<instant>
@@ -73,7 +74,7 @@ var names = [...]struct {
 	{Order | FeedOrder, "order"},
 	{Offset, "offset"},
 	{Figures, "figures"},
-	{Format | MemberFormat, "format"},
+	{Format | MemberFormat | CountsFormat, "format"},
 	{Consistency, "consistency"},
 	{MaxAge, "max_age"},
 	{Limit, "limit"},
@@ -104,6 +105,7 @@ type Asked struct {
 	From, To     int64
 	Suppress     int64 // seconds, >= 1, or [record.Forever]
 	Strict       bool
+	Prometheus   bool // the counts are wanted in its format
 	OrderBy      []byte
 	Upload       upload.ID
 	Titles       [][]byte // distinct names, at most overlapTitlesMax
@@ -133,6 +135,9 @@ func (a *Asked) Parse(known Params, raw []byte) (reason string) {
 		param, reason := a.parseParam(string(unescaped(key)), value)
 		if param == Format && known&MemberFormat != 0 {
 			param, reason, a.memberFormat = MemberFormat, "", string(unescaped(value))
+		} else if param == Format && known&CountsFormat != 0 {
+			param = CountsFormat
+			a.Prometheus, reason = parseCountsFormat(value)
 		} else if param == Order && known&FeedOrder != 0 {
 			param = FeedOrder
 			a.newest, reason = parseFeedOrder(value)
@@ -242,6 +247,16 @@ func (a *Asked) parseParam(key string, value []byte) (param Params, reason strin
 	default:
 		return a.askedListing.parseParam(key, value)
 	}
+}
+
+func parseCountsFormat(value []byte) (prometheus bool, reason string) {
+	switch string(unescaped(value)) {
+	case "prometheus":
+		return true, ""
+	case "json":
+		return false, ""
+	}
+	return false, "format must be json or prometheus"
 }
 
 // unescaped returns a name or a value without escapes; as it is, to be refused, if they are wrong.

@@ -112,6 +112,8 @@ type Result struct {
 	Segments map[string]*Segment
 	Rows     int          // that differ, at least: once a segment has some, the rest of it is passed over
 	Examples []Difference // the first of them
+
+	Read, Expired int64 // all rows of the table, and those of them that end by At; 0 with [Options.CountsOnly]
 }
 
 // Segment is the result for one title.

@@ -28,7 +28,7 @@ func (c *comparison) compareRows(ctx context.Context) error {
 	}
 	var page []Row
 	for found, more := (suspects{}), true; more; {
-		page = slices.DeleteFunc(page, func(r Row) bool { return r.Expiry <= c.census.At || c.Segments[r.Segment] != nil })
+		page = slices.DeleteFunc(c.dropExpired(page), func(r Row) bool { return c.Segments[r.Segment] != nil })
 		held, next, err := c.turn(ctx, page)
 		if err != nil {
 			return err
@@ -46,6 +46,14 @@ func (c *comparison) compareRows(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// dropExpired counts the rows of a page, and returns those that have not expired.
+func (c *comparison) dropExpired(page []Row) []Row {
+	unexpired := slices.DeleteFunc(page, func(r Row) bool { return r.Expiry <= c.census.At })
+	c.Read += int64(len(page))
+	c.Expired += int64(len(page) - len(unexpired))
+	return unexpired
 }
 
 // turn looks up the users of a page, and reads the next one meanwhile.

@@ -142,6 +142,9 @@ func (k *Checker) check(ctx context.Context, r *replica.Replica, s *cluster.Stat
 		Asks: s.Copy.Asks, At: k.Clock.Now(), EqualAt: s.Copy.Check.EqualAt,
 		Differing: differing[:min(len(differing), cluster.DifferingMax)], More: len(differing) > cluster.DifferingMax,
 	}
+	if k.Peers.InForce(peers.Version070) {
+		c.Rows, c.ExpiredRows = result.Read, result.Expired
+	}
 	if len(differing) == 0 {
 		// The comparison has left out the writes that were on their way. They may be stuck, or be refused.
 		quarantined, err := k.awaitCopy(ctx, s, c.At)
@@ -154,7 +157,8 @@ func (k *Checker) check(ctx context.Context, r *replica.Replica, s *cluster.Stat
 			c.EqualAt = c.At
 		}
 	}
-	k.Logger.Info("the copy in PostgreSQL is checked", "segments", len(result.Segments), "differing", len(differing), "took", time.Since(began).Round(time.Second))
+	k.Logger.Info("the copy in PostgreSQL is checked", "segments", len(result.Segments), "differing", len(differing),
+		"rows", result.Read, "expiredRows", result.Expired, "took", time.Since(began).Round(time.Second))
 	for k.Topology.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{Checked: &c}}) != nil && ctx.Err() == nil {
 		wait.Pause(ctx, lookEvery)
 	}

@@ -45,6 +45,9 @@ func copyFindings(state *cluster.State, reports map[string]peers.Report) []findi
 			if copied.PostgresWait != "" {
 				message += ": " + copied.PostgresWait
 			}
+			if advice := finding.StepAdvice(copied.AvoidablePerSecond, copied.WrittenPerSecond); advice != "" {
+				message += "; " + advice
+			}
 			behind = append(behind, finding.New(finding.PostgresBehind, "%s", message).In(number))
 		}
 	}

@@ -129,6 +129,9 @@ type Copied struct {
 	WrittenPerSecond int64 `json:"writtenPerSecond,omitempty"`
 	CopiedPerSecond  int64 `json:"copiedPerSecond,omitempty"`
 
+	// AvoidablePerSecond are the written rows that only move an expiry a little, so that write.expiry_step could save them.
+	AvoidablePerSecond int64 `json:"avoidablePerSecond,omitempty"`
+
 	OutboxBytesMax    int64 `json:"outboxBytesMax,omitempty"`    // at which the shard refuses writes
 	OutboxFullSeconds int64 `json:"outboxFullSeconds,omitempty"` // until then, while the outbox grows
 }

@@ -83,8 +83,11 @@ const VersionOrder = 14
 //   - queries in MessagePack, and at followers; clusters that were restored onto several nodes
 const Version060 = 19
 
-// Version070 is the version of release 0.7.0. It brings the segments of a finding, and the code of an upload's failure, to the
-// document.
+// Version070 is the version of release 0.7.0. It brings to the document:
+//
+//   - the segments of a finding, and the code of an upload's failure
+//   - write.expiry_step and write.expiry_step_applies_to
+//   - how many rows the last check of the copy has read, and how many of them had expired
 const Version070 = 20
 
 // firstInDocument is the first version that [cluster.State.Version] can have.

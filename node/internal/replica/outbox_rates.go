@@ -72,6 +72,7 @@ func (o *outboxRates) report(c *peers.Copied, now time.Time) {
 	if over := last.at.Sub(first.at); over >= ratesAfter {
 		c.WrittenPerSecond = int64(float64(last.Written-first.Written) / over.Seconds())
 		c.CopiedPerSecond = int64(float64(max(last.Copied-first.Copied, 0)) / over.Seconds())
+		c.AvoidablePerSecond = int64(float64(max(last.SmallRenewals-first.SmallRenewals, 0)) / over.Seconds())
 		if room, grown := c.OutboxBytesMax-c.OutboxBytes, last.bytes-first.bytes; room > 0 && grown > 0 {
 			c.OutboxFullSeconds = int64(math.Ceil(over.Seconds() * float64(room) / float64(grown)))
 		}

@@ -3,6 +3,7 @@ package replica
 import (
 	"time"
 
+	"headcount/fsm"
 	"headcount/node/internal/mirror"
 	"headcount/node/internal/peers"
 	"headcount/raftgroup"
@@ -38,6 +39,9 @@ func (r *Replica) Report() peers.GroupReport {
 		if s.OutboxSince > 0 {
 			g.Copied.OutboxOldestSeconds = max(r.Clock.Now()-s.OutboxSince, 0)
 			r.rates.report(g.Copied, time.Now())
+		}
+		if settings := r.Document.Newest().Settings; settings.ExpiryStepForAll && settings.ExpiryStepSeconds >= fsm.SmallRenewalSeconds {
+			g.Copied.AvoidablePerSecond = 0 // the small renewals that are left have asked to stay exact, or repair the copy
 		}
 	}
 	return g

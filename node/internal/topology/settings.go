@@ -12,11 +12,14 @@ import (
 // TakeFile notes what this node's cluster.yml says now.
 func (tp *Topology) TakeFile(s cluster.Settings) { tp.file.Store(&s) }
 
+// File returns what this node's cluster.yml says now. The caller must not change it.
+func (tp *Topology) File() *cluster.Settings { return tp.file.Load() }
+
 // wantedSettings returns what this node's configuration asks for. A configuration without
 // PostgreSQL does not end the copying that other nodes do: on one node out of several it is a
 // mistake, and PostgreSQL would never get what is acknowledged meanwhile.
 func (tp *Topology) wantedSettings(have cluster.Settings) cluster.Settings {
-	want := *tp.file.Load()
+	want := *tp.File()
 	want.Replicas = cmp.Or(want.Replicas, have.Replicas)
 	if want = want.ForVersion(tp.Peers.LowestVersion(), have); want.Replicas == 0 && !tp.isPlaced() {
 		want.Growth = cluster.Growth{}

@@ -75,7 +75,7 @@ type Options struct {
 }
 
 // Topology is a node's part in changing the cluster's document. Its methods may be called from any goroutine; all but
-// TakeFile, Findings, CheckShare and CheckRivals need the cluster group to be open.
+// TakeFile, File, Findings, CheckShare and CheckRivals need the cluster group to be open.
 type Topology struct {
 	Options
 	file  atomic.Pointer[cluster.Settings] // what cluster.yml says now

@@ -15,7 +15,7 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(pgtest.Run(m)) }
 
-func newKeeper(t *testing.T, parameters string) (url string, k *Keeper, deleted *int64) {
+func newKeeper(t testing.TB, parameters string) (url string, k *Keeper, deleted *int64) {
 	url, db, schema := dbtest.Migrated(t, parameters)
 	deleted = new(int64)
 	return url, &Keeper{

@@ -73,6 +73,9 @@ func writeCopy(out io.Writer, c client.CopyStatus) {
 	case "behind":
 		fmt.Fprintln(out, "postgres: the copy is behind, and there is no estimate of when it will have caught up")
 	}
+	if advice := finding.StepAdvice(c.AvoidablePerSecond, c.WrittenPerSecond); advice != "" {
+		fmt.Fprintln(out, "postgres:", advice)
+	}
 	if c.State != "current" && c.OutboxUsed > 0 {
 		fmt.Fprintf(out, "postgres: the fullest outbox is %d%% full", int(100*c.OutboxUsed))
 		if c.OutboxFullSeconds > 0 {
@@ -84,5 +87,9 @@ func writeCopy(out io.Writer, c client.CopyStatus) {
 		fmt.Fprintf(out, "postgres: the copy was last found equal to the cluster at %s\n", c.EqualAt.Time().UTC().Format(time.RFC3339))
 	} else if c.CheckedAt != 0 {
 		fmt.Fprintln(out, "postgres: no check has found the copy equal to the cluster")
+	}
+	if c.ExpiredRows > 0 && c.Rows > 0 {
+		fmt.Fprintf(out, "postgres: at the last check, %d%% of %s had expired; postgres.retention says how long such rows stay\n",
+			100*c.ExpiredRows/c.Rows, display.Counted(c.Rows, "row"))
 	}
 }

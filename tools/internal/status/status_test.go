@@ -87,7 +87,10 @@ func TestStatusSaysWhenTheCopyWillHaveCaughtUp(t *testing.T) {
 			State: "catching-up", WrittenPerSecond: 5000, CopiedPerSecond: 90_000, CatchUpSeconds: 789,
 		},
 		"is falling further behind: 9 rows/s are written, 0 copied": {State: "falling-behind", WrittenPerSecond: 9},
-		"is behind, and there is no estimate":                       {State: "behind"},
+		"is falling further behind: 9 rows/s are written, 0 copied\npostgres: 88% of the new rows move an expiry by less than an hour": {
+			State: "falling-behind", WrittenPerSecond: 9, AvoidablePerSecond: 8,
+		},
+		"is behind, and there is no estimate": {State: "behind"},
 	} {
 		server.SetCluster(client.ClusterStatus{
 			Cluster: client.ClusterSettings{Shards: 1}, Postgres: client.PostgresStatus{Configured: true}, Copy: c,
