@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -35,7 +36,7 @@ func benchProgram(t *testing.T, args ...string) (found *report.Jobs, printed str
 	if said, err := exec.Command("go", "build", "-o", program, "headcount").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, said)
 	}
-	if args[0] != "grow" {
+	if args[0] != "grow" && !slices.Contains(args, "views") {
 		args = append(args, "--against", program)
 	}
 	found = &report.Jobs{}

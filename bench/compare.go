@@ -42,7 +42,7 @@ type compareCommand struct {
 
 func (c *compareCommand) define(flags *flag.FlagSet) {
 	defineNodes(flags, &c.nodes)
-	flags.StringVar(&c.only, "only", "", "measure these `peers` alone, separated by commas: "+strings.Join(peerNames(), ", ")+"; with --workload day: "+strings.Join(dayPeers, ", ")+" (only if named)")
+	flags.StringVar(&c.only, "only", "", "measure these `peers` alone, separated by commas: "+strings.Join(peerNames(), ", ")+"; with --workload day: "+strings.Join(dayPeers, ", ")+" (only if named); with views: "+strings.Join(viewsPeers, ", "))
 	flags.IntVar(&c.runs, "runs", 1, "how often each is measured; the medians are printed")
 	flags.DurationVar(&c.duration, "duration", 5*time.Second, "how long single writes, and then requests of many, are sent in each run")
 	flags.IntVar(&c.connections, "connections", 64, "connections in all; each has one request under way")
@@ -50,7 +50,7 @@ func (c *compareCommand) define(flags *flag.FlagSet) {
 	flags.IntVar(&c.bulk, "bulk", 1000, "`records` of a request of many")
 	flags.IntVar(&c.segments, "segments", 300, "segments, drawn by Zipf's law")
 	flags.StringVar(&c.workload, "workload", "uniform", "its `name`: uniform; day, which is mostly renewals, has the copy to PostgreSQL on, and takes --scale in place of --held and --segments; "+
-		"or night, which imports and replaces a list of --held members")
+		"views, which is like day, but writes each membership about ten times; or night, which imports and replaces a list of --held members")
 	flags.StringVar(&c.steps, "steps", strings.Join(nightSteps, ","), "night: its `steps` in their order, separated by commas; or resync, of --held memberships in --segments segments")
 	c.day.define(flags)
 	flags.StringVar(&c.markdownPath, "markdown", "", "write the tables to this `file` too")
@@ -76,6 +76,11 @@ func (c *compareCommand) validate() error {
 		if err := c.validateDay(); err != nil {
 			return err
 		}
+	case c.workload == "views":
+		names = viewsPeers
+		if err := c.validateViews(); err != nil {
+			return err
+		}
 	case c.workload == "night":
 		names = nightPeers
 		if missing := peers.PostgresMissing(); missing != "" {
@@ -85,7 +90,7 @@ func (c *compareCommand) validate() error {
 			return fmt.Errorf("--steps: give resync, or some of %s", strings.Join(nightSteps, ", "))
 		}
 	case c.workload != "uniform":
-		return fmt.Errorf("--workload: there is no %q: give uniform, day or night", c.workload)
+		return fmt.Errorf("--workload: there is no %q: give uniform, day, views or night", c.workload)
 	case c.day.against != "" || c.day.scale != 1 || c.day.repeats != 1 || c.day.repeatsSettings != nil || c.day.bulkOnly || c.day.dailyCheck || c.day.expiries != 0:
 		return errors.New("--against, --scale, --bulk-only, --daily-check, --expiries, --repeats and --repeats-set need --workload day")
 	}
@@ -105,7 +110,7 @@ func (c *compareCommand) validate() error {
 func (c *compareCommand) starts() *local.Options { return &c.nodes }
 
 func (c *compareCommand) run(ctx context.Context, errs io.Writer) (report.Report, error) {
-	if run := map[string]func(context.Context, io.Writer) *report.Jobs{"day": c.runDay, "night": c.runNight}[c.workload]; run != nil {
+	if run := map[string]func(context.Context, io.Writer) *report.Jobs{"day": c.runDay, "views": c.runViews, "night": c.runNight}[c.workload]; run != nil {
 		found := run(ctx, errs)
 		return found, report.WriteMarkdown(c.markdownPath, found)
 	}

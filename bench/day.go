@@ -48,7 +48,7 @@ type dayOptions struct {
 
 func (o *dayOptions) define(flags *flag.FlagSet) {
 	flags.StringVar(&o.against, "against", "", "day, night: another headcount `program`, which is measured in the same way")
-	flags.Float64Var(&o.scale, "scale", 1, "day: `factor` for the 100 million memberships that are held")
+	flags.Float64Var(&o.scale, "scale", 1, "day, views: `factor` for the 100 million memberships that are held")
 	flags.IntVar(&o.repeats, "repeats", 1, "day: above 1, the clusters are also measured with each membership written so many `times`")
 	flags.Var(&o.repeatsSettings, "repeats-set", "day: a `key` that headcount and watching get before the repeats, like write.expiry_step=1d; may be repeated")
 	flags.BoolVar(&o.bulkOnly, "bulk-only", false, "day: leave out single writes, renewals alone and new users alone")
@@ -90,13 +90,19 @@ type dayContender struct {
 	drive.Job // without its load
 	table     *dayTable
 	cluster   *watched                    // nil: it is a peer
+	outbox    *backlog                    // of the cluster
 	check     func(context.Context) error // of what it has beside its table; nil: nothing
 }
 
-func (c *compareCommand) runDay(ctx context.Context, errs io.Writer) *report.Jobs {
+func (c *compareCommand) newDayRun(errs io.Writer) *dayRun {
 	r := &dayRun{compareCommand: c, holding: holding{population.Wide(c.day.scale), time.Now().Unix()}}
-	r.found = &report.Jobs{Progress: errs, About: strings.TrimSpace(fmt.Sprintf("day: %s memberships of %s users, %d connections, %d turns of %s, %d processors %s",
-		report.Grouped(float64(r.people.Memberships)), report.Grouped(float64(r.people.Users)), c.connections, c.runs, c.duration, runtime.NumCPU(), &c.nodes.Settings))}
+	r.found = &report.Jobs{Progress: errs, About: strings.TrimSpace(fmt.Sprintf("%s: %s memberships of %s users, %d connections, %d turns of %s, %d processors %s",
+		c.workload, report.Grouped(float64(r.people.Memberships)), report.Grouped(float64(r.people.Users)), c.connections, c.runs, c.duration, runtime.NumCPU(), &c.nodes.Settings))}
+	return r
+}
+
+func (c *compareCommand) runDay(ctx context.Context, errs io.Writer) *report.Jobs {
+	r := c.newDayRun(errs)
 	if err := r.setUp(ctx); err != nil {
 		r.found.Note(err)
 	} else {
@@ -120,10 +126,14 @@ func (c *compareCommand) runDay(ctx context.Context, errs io.Writer) *report.Job
 			r.found.Note(r.feed.unwatch(ctx))
 		}
 	}
+	r.stop()
+	return r.found
+}
+
+func (r *dayRun) stop() {
 	for _, stop := range slices.Backward(r.stops) {
 		r.found.Note(stop())
 	}
-	return r.found
 }
 
 // expiry is that of a membership before the day.
@@ -150,6 +160,14 @@ func (r *dayRun) setUp(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := r.loadTables(ctx); err != nil || r.feed == nil {
+		return err
+	}
+	return r.feed.watch(ctx)
+}
+
+// loadTables fills the tables, and turns the copy of the clusters on.
+func (r *dayRun) loadTables(ctx context.Context) error {
 	fmt.Fprintf(r.found.Progress, "filling and renewing %d tables\n", len(r.tables))
 	var loading sync.WaitGroup
 	failures := make([]error, len(r.tables))
@@ -162,9 +180,6 @@ func (r *dayRun) setUp(ctx context.Context) error {
 		if one.cluster != nil && err == nil {
 			err = one.beginCopy(ctx, nil)
 		}
-	}
-	if r.feed != nil && err == nil {
-		err = r.feed.watch(ctx)
 	}
 	return err
 }

@@ -58,8 +58,8 @@ func (r *dayRun) addCluster(ctx context.Context, name string) error {
 	case watching:
 		one.Base, r.feed = thisProgram, &dayFeed{watched: w, table: table}
 	}
-	outbox := &backlog{node: drive.NewConnection(w.addresses[0], drive.Workload{}, drive.ReplyTimeout)}
-	one.Open, one.CatchUp = outbox.pacing(drive.Repeating(w.Open)), outbox.awaitNone
+	one.outbox = &backlog{node: drive.NewConnection(w.addresses[0], drive.Workload{}, drive.ReplyTimeout)}
+	one.Open, one.CatchUp = one.outbox.pacing(drive.Repeating(w.Open)), one.outbox.awaitNone
 	one.check = func(ctx context.Context) error {
 		for segment, users := range table.day.Added {
 			w.added[segment].Store(users)

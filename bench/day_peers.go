@@ -45,16 +45,21 @@ func (r *dayRun) addPeers(ctx context.Context) error {
 		return peers.Upsert(ctx, pool, w, batch)
 	})
 	r.contenders = append(r.contenders, &dayContender{Job: j, table: table, check: func(ctx context.Context) error {
-		got, err := server.Ask(ctx, "ZCARD", r.people.Titles...)
-		if err != nil {
-			return err
-		}
-		for segment, size := range r.people.Sizes() {
-			if want := size + added[segment].Load(); got[segment] != fmt.Sprint(want) {
-				return fmt.Errorf("the size of %s in Redis is %q, want %d", r.people.Titles[segment], got[segment], want)
-			}
-		}
-		return nil
+		return r.checkRedis(ctx, server, func(segment int) int64 { return added[segment].Load() })
 	}})
 	return (&store{Service: redis, holding: r.holding}).writeInBulk(ctx, "redis", "", r.found, r.people.Memberships, r.at)
+}
+
+// checkRedis wants each segment to have its members of the population, and so many more.
+func (r *dayRun) checkRedis(ctx context.Context, server peers.Redis, added func(segment int) int64) error {
+	got, err := server.Ask(ctx, "ZCARD", r.people.Titles...)
+	if err != nil {
+		return err
+	}
+	for segment, size := range r.people.Sizes() {
+		if want := size + added(segment); got[segment] != fmt.Sprint(want) {
+			return fmt.Errorf("the size of %s in Redis is %q, want %d", r.people.Titles[segment], got[segment], want)
+		}
+	}
+	return nil
 }

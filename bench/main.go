@@ -7,6 +7,7 @@
 //	go run ./bench compare              the same job, with Redis, PostgreSQL and etcd
 //	go run ./bench compare --workload day --scale 0.3 --against OLD --runs 3 --duration 20s
 //	go run ./bench compare --workload day --scale 0.1 --only headcount,watching --bulk-only --expiries 1000000
+//	go run ./bench compare --workload views --scale 0.3 --runs 5 --duration 10s
 //	go run ./bench compare --workload night --held 5000000 --against OLD
 //	go run ./bench failover --times 20  kills, pauses and stops leaders
 //	go run ./bench audiences --population wide --against OLD
@@ -99,6 +100,22 @@
 //
 // At the end, every count of every node and of Redis must be exact, `headcount verify` must end equal,
 // and each table must have as many rows, and as many renewed ones, as were written.
+//
+// # The workload "views"
+//
+// compare --workload views is the job of a tagging service, on the stores of "day". Sessions of about ten page views write
+// three segments on each view, as [population.Views] says, with an explicit expiry 14 days after the view. Those times come
+// from the workload and not from the clock, so they are the same for a fast system and a slow one. These take turns:
+//
+//	headcount            a cluster with the copy on, write.expiry_step 1h and write.expiry_step_applies_to all
+//	headcount-default    the same cluster without a step
+//	headcount-writer     the same cluster with the step, and one [client.Writer] in place of single requests
+//	postgresql           the upsert of "day", which updates no row that lasts long enough
+//	postgresql-looking   an upsert that looks for such a row first, and so does not lock it either
+//	redis+fsync          ZADD GT to one Redis that syncs every write, and no database
+//
+// The peers get expiries that are rounded as the cluster rounds them. Turns end, and the results are checked, as in "day".
+// At last, 200 users a second are looked up beside the writes of headcount.
 //
 // # The workload "night"
 //

@@ -25,6 +25,21 @@ WHERE excluded.expired_segment > u.expired_segment`
 	postgresOne  = postgresInsert + `VALUES ($1, $2, to_timestamp($3::bigint))` + postgresUpdate
 	postgresMany = postgresInsert + `SELECT k.id, k.segment, to_timestamp(k.expiry)
 FROM unnest($1::text[], $2::text[], $3::bigint[]) AS k (id, segment, expiry)` + postgresUpdate
+
+	// Even where ON CONFLICT updates nothing, it locks the row, which is logged and synced. These statements look first, so
+	// that a repeat only reads.
+	postgresUnlessHeld = ` AS k (id, segment, expiry) WHERE NOT EXISTS (
+SELECT FROM users WHERE id = k.id AND segment = k.segment AND expired_segment >= to_timestamp(k.expiry))` + postgresUpdate
+	postgresLookOne  = postgresInsert + `SELECT k.id, k.segment, to_timestamp(k.expiry) FROM (VALUES ($1::text, $2::text, $3::bigint))` + postgresUnlessHeld
+	postgresLookMany = postgresInsert + `SELECT k.id, k.segment, to_timestamp(k.expiry) FROM unnest($1::text[], $2::text[], $3::bigint[])` + postgresUnlessHeld
+)
+
+// statements write one membership, and those of three arrays.
+type statements struct{ one, many string }
+
+var (
+	upserting    = statements{postgresOne, postgresMany}
+	lookingFirst = statements{postgresLookOne, postgresLookMany}
 )
 
 // postgresPeer is one server with the settings of this module's own: fsync is on.
@@ -74,21 +89,31 @@ type postgresSender struct {
 	ctx  context.Context
 	pool *pgxpool.Pool
 	load drive.Workload
+	with statements
 }
 
 // OpenPostgres opens senders that share a pool.
-func OpenPostgres(pool *pgxpool.Pool) drive.Opener {
+func OpenPostgres(pool *pgxpool.Pool) drive.Opener { return upserting.opener(pool) }
+
+// OpenPostgresLookingFirst is [OpenPostgres] with statements that leave a row alone, and unlocked, if it lasts long enough.
+func OpenPostgresLookingFirst(pool *pgxpool.Pool) drive.Opener { return lookingFirst.opener(pool) }
+
+func (with statements) opener(pool *pgxpool.Pool) drive.Opener {
 	return func(ctx context.Context, _ int, w drive.Workload) (drive.Sender, error) {
-		return postgresSender{ctx, pool, w}, nil
+		return postgresSender{ctx, pool, w, with}, nil
 	}
 }
 
 func (s postgresSender) Send(batch []drive.Membership, due time.Time, t *drive.Tally) (pause time.Duration) {
-	return t.Count(Upsert(s.ctx, s.pool, s.load, batch), due, len(batch))
+	return t.Count(s.with.write(s.ctx, s.pool, s.load, batch), due, len(batch))
 }
 
 // Upsert writes a batch in one statement.
 func Upsert(ctx context.Context, pool *pgxpool.Pool, load drive.Workload, batch []drive.Membership) error {
+	return upserting.write(ctx, pool, load, batch)
+}
+
+func (with statements) write(ctx context.Context, pool *pgxpool.Pool, load drive.Workload, batch []drive.Membership) error {
 	// ON CONFLICT demands each row once; and in one order, or two transactions may wait for each
 	// other.
 	rows := distinct(batch)
@@ -98,10 +123,10 @@ func Upsert(ctx context.Context, pool *pgxpool.Pool, load drive.Workload, batch 
 		users[i], segments[i], expiries[i] = string(load.AppendID(id[:0], m)), string(load.AppendTitle(title[:0], m)), m.Expiry
 	}
 	if len(rows) == 1 {
-		_, err := pool.Exec(ctx, postgresOne, users[0], segments[0], expiries[0])
+		_, err := pool.Exec(ctx, with.one, users[0], segments[0], expiries[0])
 		return err
 	}
-	_, err := pool.Exec(ctx, postgresMany, users, segments, expiries)
+	_, err := pool.Exec(ctx, with.many, users, segments, expiries)
 	return err
 }
 

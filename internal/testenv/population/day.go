@@ -27,6 +27,8 @@ type Day struct {
 
 	// Since the last call of Repeat:
 	times, firstDraw, writes int
+
+	sessions int // that its [Views] have begun
 }
 
 // Day begins a day on which each draw is written once.
@@ -64,11 +66,15 @@ func (d *Day) Next() Membership {
 		}
 		return membership(d.people.Users+at, segment)
 	}
+	d.noteRenewed(number)
+	return d.people.numbered(number)
+}
+
+func (d *Day) noteRenewed(number int) {
 	if !d.written[number] {
 		d.written[number] = true
 		d.Renewed++
 	}
-	return d.people.numbered(number)
 }
 
 func (d *Day) draw() int32 {
