@@ -3,14 +3,17 @@ package manual
 import (
 	"cmp"
 	"context"
-	"os"
+	"fmt"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
 
 	"headcount/bench/local"
+	"headcount/internal/testenv"
+	"headcount/pglocal"
 )
 
 // A language has an example client.
@@ -27,19 +30,21 @@ func (l language) run(t *testing.T, program string, args ...string) string {
 	t.Helper()
 	needPrograms(t, l.program)
 	dir := t.TempDir()
-	for name, text := range map[string]string{"main": program, "headcount": read(t, "examples/headcount"+l.extension)} {
-		if err := os.WriteFile(filepath.Join(dir, name+l.extension), []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	writeFiles(t, dir, map[string]string{"main" + l.extension: program, "headcount" + l.extension: read(t, "examples/headcount"+l.extension)})
+	variables := append([]string{"NODE_NO_WARNINGS=1"}, l.variables...) // Node.js 18 calls fetch experimental
+	return runIn(t, dir, "env", slices.Concat(variables, []string{l.program, "main" + l.extension}, args)...)
+}
+
+// runIn runs a program, which must succeed, and returns what it prints.
+func runIn(t *testing.T, dir, program string, args ...string) string {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	command := exec.CommandContext(ctx, l.program, append([]string{"main" + l.extension}, args...)...)
-	command.Dir, command.Env = dir, append(environment(), "NODE_NO_WARNINGS=1") // Node.js 18 calls fetch experimental
-	command.Env = append(command.Env, l.variables...)
+	command := exec.CommandContext(ctx, program, args...)
+	command.Dir, command.Env = dir, environment()
 	said, err := command.CombinedOutput()
 	if err != nil {
-		t.Fatalf("%s: %v\n%s", l.program, err, said)
+		t.Fatalf("%s: %v\n%s", command, err, said)
 	}
 	return string(said)
 }
@@ -75,19 +80,18 @@ for (const order of [1.5, "2027-12-28T13:20:00Z"]) console.log(await h.count("js
 
 func TestClientsPage(t *testing.T) {
 	cluster, o := startCluster(t, local.Options{})
-	examples := map[string]example{}
-	for _, e := range examplesIn(movePorts(read(t, "docs/CLIENTS.md"), o.Port)) {
-		examples[e.language] = e
-	}
+	examples := examplesIn(movePorts(read(t, "docs/CLIENTS.md"), o.Port))
 	runAll := func(state string) {
 		for _, l := range languages {
 			t.Run(state+"/"+l.block, func(t *testing.T) {
-				e, ok := examples[l.block]
-				if !ok {
+				own := slices.DeleteFunc(slices.Clone(examples), func(e example) bool { return e.language != l.block })
+				if len(own) == 0 {
 					t.Fatal("docs/CLIENTS.md has no such block")
 				}
-				if output := l.run(t, e.code); !matches(e.output, output) {
-					t.Errorf("docs/CLIENTS.md:%d printed:\n%s\nbut the page says:\n%s", e.line, output, e.output)
+				for _, e := range own {
+					if output := l.run(t, e.code); !matches(e.output, output) {
+						t.Errorf("docs/CLIENTS.md:%d printed:\n%s\nbut the page says:\n%s", e.line, output, e.output)
+					}
 				}
 			})
 		}
@@ -107,4 +111,32 @@ func TestClientsPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	runAll("first node killed")
+}
+
+func TestPageViewsPage(t *testing.T) {
+	testenv.Long(t, "compiles the page's program")
+	needPrograms(t, "bash", "curl")
+	if _, ok := pglocal.Find(); !ok {
+		testenv.Unavailable(t, pglocal.ErrNoPrograms)
+	}
+	_, o := startCluster(t, local.Options{Postgres: "auto"})
+	terminal := openTerminal(t, o.Port)
+	steps := append([]example{{language: "sh", code: fmt.Sprintf("cd %q; export PATH=$PWD:$PATH\n", o.Dir)}},
+		examplesIn(movePorts(read(t, "docs/PAGE_VIEWS.md"), o.Port))...)
+	for _, step := range steps {
+		var output string
+		var err error
+		switch step.language {
+		case "sh":
+			output, err = terminal.run(step.code)
+		case "go":
+			writeFiles(t, o.Dir, map[string]string{"main.go": step.code})
+			output = runIn(t, repository, "go", "run", filepath.Join(o.Dir, "main.go"))
+		default:
+			output = languages[slices.IndexFunc(languages, func(l language) bool { return l.block == step.language })].run(t, step.code)
+		}
+		if err != nil || !matches(step.output, output) {
+			t.Fatalf("docs/PAGE_VIEWS.md:%d:\n%s\nprinted (error: %v):\n%s\nbut the page says:\n%s", step.line, step.code, err, output, step.output)
+		}
+	}
 }

@@ -1,0 +1,101 @@
+package manual
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"headcount/bench/local"
+	"headcount/client"
+	"headcount/internal/testenv"
+)
+
+// While the writers of all languages are at work, the leader is killed and another node is frozen, so that there is no
+// majority for a while. Afterwards each user is as the script says, or was reported.
+func TestWritersOutlastAKilledLeaderAndAFrozenNode(t *testing.T) {
+	testenv.Long(t, "waits until writes that were given up can no longer take effect")
+	cluster, _ := startCluster(t, local.Options{})
+	programs := writerPrograms(t)
+	leader, err := cluster.AwaitSteady(t.Context(), time.Second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	frozen := map[string]string{"n1": "n2", "n2": "n1", "n3": "n1"}[leader] // the writers begin at n1
+	headcount, err := client.New(client.Options{RetriesMax: 20}, cluster.URLs()...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer headcount.Close()
+
+	const users = 20_000 // of each writer; every tenth is removed again
+	var script strings.Builder
+	for i := range users {
+		fmt.Fprintf(&script, "add @%d s\n", i)
+		if i%10 == 5 {
+			fmt.Fprintf(&script, "remove @%d s\n", i-5)
+		}
+		if i%100 == 0 {
+			script.WriteString("sleep 0.05\n")
+		}
+	}
+	var writing sync.WaitGroup
+	defer writing.Wait()
+	var names []string
+	for _, p := range programs {
+		for kind, o := range map[string]writerOptions{"patient": {}, "hasty": {RetryFor: 1, RecordsMax: 5000, Drop: true}} {
+			name := p.name + "-" + kind
+			o.URLs, o.Interval, names = cluster.URLs(), 0.1, append(names, name)
+			writing.Go(func() {
+				t.Run(name, func(t *testing.T) {
+					reported := map[string]bool{}
+					for line := range strings.Lines(p.follow(t, o, script.String())) {
+						reported[strings.Replace(strings.Fields(line)[0], "@", t.Name(), 1)] = true
+					}
+					t.Logf("%d users are reported", len(reported))
+					if (len(reported) > 0) != o.Drop {
+						t.Errorf("%d users are reported", len(reported))
+					}
+					wantUsers(t, headcount, users, reported)
+				})
+			})
+		}
+	}
+
+	for _, name := range names {
+		for user := (client.User{}); len(user.Segments) == 0 && !t.Failed(); time.Sleep(10 * time.Millisecond) {
+			user, _ = headcount.User(t.Context(), t.Name()+"/"+name+"1")
+		}
+	}
+	signal := func(id string, s syscall.Signal) {
+		if err := cluster.Signal(id, s); err != nil {
+			t.Error(err)
+		}
+	}
+	signal(frozen, syscall.SIGSTOP)
+	signal(leader, syscall.SIGKILL)
+	if _, err := cluster.Restart(t.Context(), leader, 12*time.Second); err != nil {
+		t.Error(err)
+	}
+	time.Sleep(5 * time.Second) // the writers meet a majority and a frozen node
+	signal(frozen, syscall.SIGCONT)
+}
+
+// wantUsers looks up the users of a test, of whom all but every tenth must be members unless they were reported.
+func wantUsers(t *testing.T, headcount *client.Client, users int, reported map[string]bool) {
+	var ids []string
+	for i := range users {
+		ids = append(ids, fmt.Sprint(t.Name(), i))
+	}
+	found, err := headcount.Users(t.Context(), ids, client.Linearizable())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, user := range found {
+		if isMember := len(user.Segments) > 0; isMember != (i%10 != 0) && !reported[user.ID] {
+			t.Fatalf("%s is a member: %v, and was not reported", user.ID, isMember)
+		}
+	}
+}
