@@ -73,6 +73,12 @@ func outcomeOf(r request, err error) error {
 	}
 }
 
+// mayBeLate reports whether a failed attempt at a write may still take effect. One that got a 4xx is over.
+func mayBeLate(r request, err error) bool {
+	problem := problemIn(err)
+	return outcomeOf(r, err) == ErrUnknown && (problem == nil || problem.Status >= http.StatusInternalServerError)
+}
+
 // transient reports whether the same request may succeed later or at another URL.
 func transient(r request, err error) bool {
 	problem := problemIn(err)

@@ -19,6 +19,9 @@ const (
 	backoffMax = 2 * time.Second
 )
 
+// batchPauseMax bounds a [Writer]'s wait between rounds. One node may ask for more, while another is back sooner.
+const batchPauseMax = 5 * time.Second
+
 // do sends the request, in as many rounds as the options allow, and decodes the
 // reply into value, if any.
 func (c *Client) do(ctx context.Context, r request, value any) (http.Header, error) {
@@ -54,11 +57,11 @@ func (c *Client) rounds(ctx context.Context, r request, value any, retriesMax in
 		if !r.isRead() && slices.ContainsFunc(errs, func(err error) bool { return outcomeOf(r, err) == ErrUnknown }) {
 			failed.outcome = ErrUnknown // and stays so, whatever later rounds say
 		}
-		isLast := retry == retriesMax
+		isLast, wanted := retry == retriesMax, pause(retry, errs)
 		if r.isBatch() {
-			isLast = time.Now().After(r.retryUntil)
+			isLast, wanted = time.Now().After(r.retryUntil), min(wanted, batchPauseMax, c.options.RetryWaitMax)
 		}
-		if isLast || !failed.worthRepeating(r) || !c.wait(ctx, last, pause(retry, errs)) {
+		if isLast || !failed.worthRepeating(r) || !c.wait(ctx, last, wanted) {
 			return nil, failed
 		}
 	}
@@ -83,11 +86,11 @@ func (c *Client) round(ctx context.Context, r request, value any) (http.Header, 
 		if r.repeated != nil && outcomeOf(r, err) == ErrUnknown {
 			*r.repeated = true
 		}
+		if r.effects != 0 && r.key == "" && mayBeLate(r, err) {
+			c.late.note(r.effects)
+		}
 		if !transient(r, err) {
 			return nil, errs
-		}
-		if r.effects != 0 && r.key == "" && outcomeOf(r, err) == ErrUnknown {
-			c.late.note(r.effects)
 		}
 		// The next request begins at the next URL.
 		c.first.Store(uint32((at + 1) % len(c.urls)))

@@ -88,7 +88,7 @@ async function attemptOnce(client, path, body, headers, timeout) {
     attempt.fields = fields;
     attempt.detail = `${urls[node]}: ${status} ${text}`;
     // Only Headcount's own 503 says that nothing was applied. A proxy may have forwarded the request.
-    attempt.unknown = RETRIED.includes(status) && !(status === 429 || (status === 503 && own));
+    attempt.unknown = status === 408 || (status >= 500 && !(status === 503 && own));
   } catch (error) {
     const { cause } = /** @type {{cause?: {code?: string}}} */ (error);
     attempt.detail = `${urls[node]}: ${cause ?? error}`;
@@ -199,6 +199,7 @@ const NAME_LENGTH_MAX = 128;
 const BATCH_RECORDS_MAX = 10_000;
 const BATCH_LENGTH_MAX = 1_000_000; // nginx takes 1 MiB by default
 const LATE_SECONDS_DEFAULT = 25; // for which an attempt that was given up may still take effect
+const PAUSE_SECONDS_MAX = 5; // one node may ask for more, while another is back sooner
 
 /** The records that a Writer sends in one request, each as a line of JSON. */
 class Batch {
@@ -306,25 +307,30 @@ export class Writer {
 
   /** @param {Change} record */
   async #write(record) {
-    const error = this.#take(record);
-    if (error) return this.#report(record, error);
+    const before = this.#held;
+    try {
+      this.#take(record);
+    } catch (error) {
+      this.#report(record, error instanceof HeadcountError ? error : new HeadcountError(String(error), false));
+    }
+    if (this.#held === before) return; // it has failed or was folded, and needs no room
     while (this.#held > this.#recordsMax) await this.#nextSettled();
   }
 
   /**
-   * Puts a record into the open batch, or returns why it cannot.
+   * Puts a record into the open batch, or throws why it cannot.
    * @param {Change} record
    */
   #take(record) {
-    if (this.#closed) return new HeadcountError("dropped, because the writer is closed", false, "dropped");
+    if (this.#closed) throw new HeadcountError("dropped, because the writer is closed", false, "dropped");
     if (Object.values(record).some((value) => typeof value === "string" && value.length > NAME_LENGTH_MAX)) {
-      return new HeadcountError("a value of the record is longer than 128 characters", false);
+      throw new HeadcountError("a value of the record is longer than 128 characters", false);
     }
     const line = JSON.stringify(record);
     const membership = `${record.ID}\n${record.segment}`; // no valid name has a line break
     if (this.#open?.latest.get(membership) === line) return;
     if (this.#held >= (this.#dropWhenFull ? 1 : 2) * this.#recordsMax) {
-      return new HeadcountError("dropped, because the writer is full", false, "dropped");
+      throw new HeadcountError("dropped, because the writer is full", false, "dropped");
     }
     const ordered = record.order !== undefined;
     if (this.#open && (this.#open.ordered !== ordered || this.#open.length + line.length >= BATCH_LENGTH_MAX)) this.#seal();
@@ -336,7 +342,6 @@ export class Writer {
     this.#held++;
     // At half of the bound, so that one batch can fill while another is sent.
     if (batch.lines.length >= Math.min(BATCH_RECORDS_MAX, this.#recordsMax / 2)) this.#seal();
-    return undefined;
   }
 
   /** @param {boolean} ordered */
@@ -424,9 +429,13 @@ class Sender {
   }
 
   /** @param {Batch} batch */
-  send(batch) {
+  async send(batch) {
     this.#patientSince = Math.max(this.#patientSince, batch.begun);
-    return this.#post(batch, batch.lines, false);
+    try {
+      await this.#post(batch, batch.lines, false);
+    } catch (error) {
+      this.#reportAll(batch.lines, new HeadcountError(`the reply is not that of a node: ${error}`, true));
+    }
   }
 
   /**
@@ -441,9 +450,6 @@ class Sender {
     const reply = attempt.reply ?? {};
     if (attempt.status === 413 && lines.length > 1) {
       return this.#postPieces(batch, lines, Math.ceil(lines.length / 2), sentBefore || unknown);
-    }
-    if (attempt.succeeded && !reply.rejections) {
-      return this.#reportAll(lines, new HeadcountError(attempt.detail, true)); // something else than a node has answered
     }
     if (!attempt.succeeded && reply.rejected !== lines.length) {
       const partly = ["created", "renewed", "unchanged", "expired", "deleted", "absent"].some((status) => reply[status]);
@@ -502,9 +508,10 @@ class Sender {
         for (const removal of batch.removals) this.#givenUp.set(`${batch.ordered} ${removal}`, { ordered: batch.ordered, removal, at: now() });
       }
       if (attempt.untrusted) untrusted.add(node);
-      const isOver = number + 1 >= client.urls.length && now() > this.#patientSince + this.retryFor;
+      const hasAskedAll = (number + 1) % client.urls.length === 0;
+      const isOver = hasAskedAll && now() > this.#patientSince + this.retryFor;
       if (!attempt.mayPass || isOver || untrusted.size === client.urls.length) return { attempt, unknown };
-      pause = attempt.pause(number);
+      pause = hasAskedAll ? Math.min(attempt.pause(number), PAUSE_SECONDS_MAX) : 0;
     }
   }
 

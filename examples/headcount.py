@@ -16,7 +16,7 @@ from collections import deque
 from dataclasses import dataclass, field
 from email.message import Message
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
-from ssl import SSLCertVerificationError, SSLWantReadError
+from ssl import SSLCertVerificationError, SSLContext, SSLWantReadError
 from typing import Any, Callable
 from urllib.error import HTTPError, URLError
 from urllib.parse import quote
@@ -69,10 +69,12 @@ class _Attempt:
 class Headcount:
     """Asks the nodes of one cluster. Any number of threads may use it at once."""
 
-    def __init__(self, urls: list[str], token: str = "", attempts: int = 8, timeout: float = 10) -> None:
+    def __init__(
+        self, urls: list[str], token: str = "", attempts: int = 8, timeout: float = 10, tls: SSLContext | None = None
+    ) -> None:
         """`timeout` is in seconds, for each attempt. Keep it above the cluster's write.timeout."""
-        self.urls, self.attempts, self.timeout = urls, attempts, timeout
-        self.headers = {"Authorization": f"Bearer {token}"} if token else {}
+        self.urls, self.attempts, self.timeout, self.tls = urls, attempts, timeout, tls
+        self.headers = {"Authorization": f"Bearer {token.strip()}"} if token else {}
         self.node = 0  # stays with a node for as long as it works
 
     def add(self, user: str, segment: str, expires_in: str, order: float | str | None = None) -> str:
@@ -131,14 +133,16 @@ class Headcount:
     def _attempt(self, node: int, path: str, data: bytes | None, headers: dict[str, str], timeout: float) -> _Attempt:
         """Sends a request once. After a failure that may pass, the client turns to the next node."""
         url = self.urls[node]
+        request = Request(url + path, data, {**self.headers, **headers})
+        request.timeout = timeout
         try:
-            status, fields, text = _send(Request(url + path, data, {**self.headers, **headers}), timeout)
+            status, fields, text = self._send(request)
             attempt = _Attempt(f"{url}: {status} {text}", status, fields)
             own = fields.get_content_type() == "application/problem+json"
             if own or attempt.succeeded():
                 attempt.reply = json.loads(text)
             # Only Headcount's own 503 says that nothing was applied. A proxy may have forwarded the request.
-            attempt.unknown = status in RETRIED and not (status == 429 or (status == 503 and own))
+            attempt.unknown = status == 408 or (status >= 500 and not (status == 503 and own))
         except (OSError, HTTPException, json.JSONDecodeError) as error:
             reason = error.reason if isinstance(error, URLError) else error
             attempt = _Attempt(f"{url}: {error}", untrusted=isinstance(reason, SSLCertVerificationError))
@@ -147,26 +151,26 @@ class Headcount:
             self.node = (node + 1) % len(self.urls)
         return attempt
 
+    def _send(self, request: Request) -> tuple[int, Message, str]:
+        """Sends a request over a kept connection, or through the proxy that the environment names."""
+        if not _has_proxy(request.type, request.host):
+            return _send_directly(request, self.tls)
+        try:
+            response = urlopen(request, timeout=request.timeout, context=self.tls)
+        except HTTPError as error:  # a response like any other
+            response = error
+        with response:
+            return response.status, response.headers, response.read().decode(errors="replace")
+
 
 _IDLE_SECONDS_MAX = 30  # less than a node or a balancer keeps a connection open
 _IDLE_CONNECTIONS_MAX = 64  # for each node
-_idle: dict[tuple[str, str], list[tuple[HTTPConnection, float]]] = {}  # by scheme and host, with the time of the last use
+_idle: dict[object, list[tuple[HTTPConnection, float]]] = {}  # by where and how they connect, with the time of the last use
 
 
-def _send(request: Request, timeout: float) -> tuple[int, Message, str]:
-    """Sends a request over a kept connection, or through the proxy that the environment names."""
-    if _has_proxy(request.type, request.host):
-        try:
-            proxied = urlopen(request, timeout=timeout)
-        except HTTPError as error:  # a response like any other
-            proxied = error
-        with proxied:
-            return proxied.status, proxied.headers, proxied.read().decode(errors="replace")
-
-    idle = _idle.setdefault((request.type, request.host), [])
-    connection = _take_connection(idle, timeout)
-    if connection is None:
-        connection = (HTTPSConnection if request.type == "https" else HTTPConnection)(request.host, timeout=timeout)
+def _send_directly(request: Request, tls: SSLContext | None) -> tuple[int, Message, str]:
+    idle = _idle.setdefault((request.type, request.host, tls), [])
+    connection = _take_connection(idle, request.timeout) or _connect(request, tls)
     try:
         connection.request(request.get_method(), request.selector, request.data, dict(request.header_items()))
         response = connection.getresponse()
@@ -181,12 +185,18 @@ def _send(request: Request, timeout: float) -> tuple[int, Message, str]:
     return response.status, response.headers, text
 
 
+def _connect(request: Request, tls: SSLContext | None) -> HTTPConnection:
+    if request.type == "https":
+        return HTTPSConnection(request.host, timeout=request.timeout, context=tls)
+    return HTTPConnection(request.host, timeout=request.timeout)
+
+
 @functools.cache
 def _has_proxy(scheme: str, host: str) -> bool:
     return scheme in getproxies() and not proxy_bypass(host)
 
 
-def _take_connection(idle: list[tuple[HTTPConnection, float]], timeout: float) -> HTTPConnection | None:
+def _take_connection(idle: list[tuple[HTTPConnection, float]], timeout: float | None) -> HTTPConnection | None:
     """Returns a connection that is still open. A write to a closed one would have an unknown outcome."""
     while True:
         try:
@@ -209,6 +219,7 @@ _NAME_LENGTH_MAX = 128
 _BATCH_RECORDS_MAX = 10_000
 _BATCH_BYTES_MAX = 2**20 - 1  # nginx takes 1 MiB by default
 _LATE_SECONDS_DEFAULT = 25  # for which an attempt that was given up may still take effect
+_PAUSE_SECONDS_MAX = 5  # one node may ask for more, while another is back sooner
 _CLOSE_AT_EXIT_SECONDS = 30
 
 
@@ -404,17 +415,17 @@ class _Sender:
 
     def send(self, batch: _Batch) -> None:
         self.patient_since = max(self.patient_since, batch.begun)
-        self.post(batch, batch.lines, False)
+        try:
+            self.post(batch, batch.lines, False)
+        except Exception as error:  # it must not end the thread; its text may have the token
+            self.report_all(batch.lines, HeadcountError(f"sending has raised {type(error).__name__}: check the URLs and the token", True))
 
     def post(self, batch: _Batch, lines: list[str], sent_before: bool) -> None:
         """Sends some lines of a batch. `sent_before` says that they may have been applied already."""
         attempt, unknown = self.retry(batch, lines)
-        reply = attempt.reply if isinstance(attempt.reply, dict) else {}
+        reply = attempt.reply or {}
         if attempt.status == 413 and len(lines) > 1:
             self.post_pieces(batch, lines, (len(lines) + 1) // 2, sent_before or unknown)
-            return
-        if attempt.succeeded() and "rejections" not in reply:  # something else than a node has answered
-            self.report_all(lines, HeadcountError(attempt.detail, True))
             return
         if not attempt.succeeded() and reply.get("rejected") != len(lines):
             partly = any(reply.get(status) for status in ("created", "renewed", "unchanged", "expired", "deleted", "absent"))
@@ -454,9 +465,10 @@ class _Sender:
                 self.given_up.update({(batch.ordered, removal): time.monotonic() for removal in batch.removals})
             if attempt.untrusted:
                 untrusted.add(node)
-            pause = attempt.pause(number)
+            has_asked_all = (number + 1) % len(client.urls) == 0
+            pause = min(attempt.pause(number), _PAUSE_SECONDS_MAX) if has_asked_all else 0
             number += 1
-            is_over = number >= len(client.urls) and time.monotonic() > self.patient_since + self.retry_for
+            is_over = has_asked_all and time.monotonic() > self.patient_since + self.retry_for
             if not attempt.may_pass() or is_over or len(untrusted) == len(client.urls):
                 return attempt, unknown
         return _Attempt("the writer was closed before the cluster had answered"), unknown

@@ -152,7 +152,7 @@ for wanted in "$@"; do
     npm) command -v npm >/dev/null || apt_install "Node.js with npm" npm ;;
     node) command -v node >/dev/null || apt_install Node.js nodejs ;;
     python) command -v python3 >/dev/null || apt_install Python python3 ;;
-    pip) /usr/bin/python3 -c 'import pip, setuptools, wheel' 2>/dev/null || apt_install pip python3-pip python3-setuptools python3-wheel ;;
+    pip) /usr/bin/python3 -c 'import setuptools, wheel, pip' 2>/dev/null || apt_install pip python3-pip python3-setuptools python3-wheel ;;
     mypy) command -v mypy >/dev/null || apt_install mypy mypy ;;
     ext4) command -v mkfs.ext4 >/dev/null || [[ -x /usr/sbin/mkfs.ext4 ]] || apt_install mkfs.ext4 e2fsprogs ;;
     faketime) compgen -G '/usr/lib/*/faketime/libfaketime.so.1' >/dev/null || apt_install libfaketime libfaketime ;;

@@ -41,7 +41,7 @@ func TestTheExampleClientsInstall(t *testing.T) {
 	t.Parallel()
 	const python = "/usr/bin/python3" // Debian's, for which scripts/deps.sh installs what pip would download
 	needPrograms(t, "npm", python)
-	if err := exec.Command(python, "-c", "import pip, setuptools, wheel").Run(); err != nil {
+	if err := exec.Command(python, "-c", "import setuptools, wheel, pip").Run(); err != nil {
 		testenv.Unavailable(t, err)
 	}
 	clone, dir := filepath.Join(t.TempDir(), "examples"), t.TempDir() // pip builds in the clone

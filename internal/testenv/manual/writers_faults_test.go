@@ -50,9 +50,10 @@ func TestWritersOutlastAKilledLeaderAndAFrozenNode(t *testing.T) {
 			o.URLs, o.Interval, names = cluster.URLs(), 0.1, append(names, name)
 			writing.Go(func() {
 				t.Run(name, func(t *testing.T) {
-					reported := map[string]bool{}
+					reported := map[string]string{} // the outcome, by user
 					for line := range strings.Lines(p.follow(t, o, script.String())) {
-						reported[strings.Replace(strings.Fields(line)[0], "@", t.Name(), 1)] = true
+						words := strings.Fields(line)
+						reported[strings.Replace(words[0], "@", t.Name(), 1)] = words[1]
 					}
 					t.Logf("%d users are reported", len(reported))
 					if (len(reported) > 0) != o.Drop {
@@ -84,7 +85,7 @@ func TestWritersOutlastAKilledLeaderAndAFrozenNode(t *testing.T) {
 }
 
 // wantUsers looks up the users of a test, of whom all but every tenth must be members unless they were reported.
-func wantUsers(t *testing.T, headcount *client.Client, users int, reported map[string]bool) {
+func wantUsers(t *testing.T, headcount *client.Client, users int, reported map[string]string) {
 	var ids []string
 	for i := range users {
 		ids = append(ids, fmt.Sprint(t.Name(), i))
@@ -94,8 +95,12 @@ func wantUsers(t *testing.T, headcount *client.Client, users int, reported map[s
 		t.Fatal(err)
 	}
 	for i, user := range found {
-		if isMember := len(user.Segments) > 0; isMember != (i%10 != 0) && !reported[user.ID] {
+		isMember, wasRemoved := len(user.Segments) > 0, i%10 == 0
+		switch outcome := reported[user.ID]; {
+		case outcome == "" && isMember == wasRemoved:
 			t.Fatalf("%s is a member: %v, and was not reported", user.ID, isMember)
+		case outcome == "not-applied" && isMember && !wasRemoved:
+			t.Fatalf("%s is a member, although the addition was reported as not applied", user.ID)
 		}
 	}
 }

@@ -139,7 +139,12 @@ func TestWriters(t *testing.T) {
 				pass(w, r)
 			}
 		}
-		webPage = func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<p>Welcome") }
+		webPage       = func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<p>Welcome") }
+		otherJSON     = func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "[]") }
+		comeBackLater = func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Retry-After", "60")
+			refuse(http.StatusTooManyRequests)(w, r)
+		}
 	)
 	sizes := func(want ...int) func(*testing.T, []post) {
 		return func(t *testing.T, posts []post) {
@@ -161,7 +166,7 @@ func TestWriters(t *testing.T) {
 		options              writerOptions
 		proxy                handlers // nil: pass
 		check                func(*testing.T, []post)
-		only                 string // the name of a program
+		only                 string // the names of some programs
 	}{
 		{name: "by time", options: writerOptions{Interval: 0.05}, script: "add @ s\nawait @\n"},
 		{name: "by size", script: numbered(1, 10_000, "add @# s\n") + "await @1\nabort 60\n"},
@@ -189,6 +194,13 @@ func TestWriters(t *testing.T) {
 		{name: "a long name", script: "add u1 " + strings.Repeat("x", 129) + "\n", prints: "u1 not-applied -\n", check: sizes()},
 		{name: "a wrong token", options: writerOptions{Token: "x"}, script: "add u1 @\nabort 60\n", prints: "u1 not-applied unauthorized\n", check: sizes(1)},
 		{name: "no node", proxy: handlers{webPage}, options: writerOptions{RetryFor: 0.2}, script: "add u1 @\nabort 60\n", prints: "u1 unknown -\n"},
+		{name: "no bulk reply", proxy: handlers{otherJSON}, script: "add u1 @\nabort 60\n", prints: "u1 unknown -\n"},
+		{name: "a token from a file", only: "python js", options: writerOptions{Token: cluster.As.Token + "\n"}, script: "add u1 @\ncount @\n", prints: "count 1\n"},
+		{name: "a long Retry-After", proxy: handlers{comeBackLater, pass}, script: "add u1 @\nabort 50\n", check: sizes(1, 1)},
+		{
+			name: "a removal waits after any 5xx", proxy: handlers{shortBound, refuse(524), shortBound},
+			script: "add u1 @\ncount @\nadd u2 @\ncount @\nremove u2 @\ncount @\n", prints: "count 1\nu2 unknown -\ncount 1\ncount 1\n", check: lastWaits,
+		},
 		{name: "too large", proxy: handlers{small}, script: numbered(1, 300, "add u# @\n") + "count @\n", prints: "count 300\n"},
 		{name: "waits when full", options: writerOptions{RecordsMax: 10}, script: numbered(1, 100, "add u# @\n") + "count @\n", prints: "count 100\n"},
 		{
@@ -220,7 +232,7 @@ func TestWriters(t *testing.T) {
 		{name: "a fork", only: "python", script: "add u1 @\ncount @\nadd u2 @\nfork\nadd u3 @\n", prints: "count 1\n", check: sizes(1, 1, 1)},
 	} {
 		for _, p := range programs {
-			if c.only != "" && c.only != p.name {
+			if c.only != "" && !strings.Contains(c.only, p.name) {
 				continue
 			}
 			t.Run(c.name+"/"+p.name, func(t *testing.T) {
