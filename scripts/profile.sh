@@ -26,6 +26,7 @@ load --connections 256 --duration 12s
 load --connections 1024 --duration 6s
 load --connections 256 --duration 8s --rate 10000
 load --connections 16 --duration 6s --bulk 1000
+load --connections 16 --duration 6s --bulk 1000 --set write.expiry_step=1h --set write.expiry_step_applies_to=all
 load --connections 64 --duration 6s --set cluster.shards=16
 load --connections 64 --duration 3s --counts
 mkdir "$scratch/fsm"
