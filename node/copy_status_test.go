@@ -11,22 +11,22 @@ func TestCopyStatus(t *testing.T) {
 		want   CopyStatus
 	}{
 		"rows wait for their flush": {[]ShardStatus{current}, CopyStatus{State: "current"}},
-		"one shard drains":          {[]ShardStatus{current, draining}, CopyStatus{"catching-up", 100, 1100, 91, 0, 0, 0, 0}},
+		"one shard drains":          {[]ShardStatus{current, draining}, CopyStatus{State: "catching-up", WrittenPerSecond: 100, CopiedPerSecond: 1100, CatchUpSeconds: 91}},
 		"a child waits for it": {
 			[]ShardStatus{draining, led(Copied{OutboxRows: 10_000, WrittenPerSecond: 500, PostgresWait: "shard 0"})},
-			CopyStatus{"catching-up", 600, 1100, 201, 0, 0, 0, 0},
+			CopyStatus{State: "catching-up", WrittenPerSecond: 600, CopiedPerSecond: 1100, CatchUpSeconds: 201},
 		},
 		"more is written than copied": {
 			[]ShardStatus{draining, led(Copied{OutboxRows: 10_000, OutboxOldestSeconds: 9, WrittenPerSecond: 2000, CopiedPerSecond: 900})},
-			CopyStatus{"falling-behind", 2100, 2000, 0, 0, 0, 0, 0},
+			CopyStatus{State: "falling-behind", WrittenPerSecond: 2100, CopiedPerSecond: 2000},
 		},
 		"a large segment is being replaced": {
 			[]ShardStatus{led(Copied{OutboxRows: 500_000, OutboxOldestSeconds: 500, WrittenPerSecond: 1000, PostgresWait: "1100000 rows are left"})},
-			CopyStatus{"behind", 1000, 0, 0, 0, 0, 0, 0},
+			CopyStatus{State: "behind", WrittenPerSecond: 1000},
 		},
 		"another shard fails": {
 			[]ShardStatus{draining, led(Copied{OutboxRows: 1, OutboxOldestSeconds: 9, PostgresFailure: "permission denied"})},
-			CopyStatus{"behind", 100, 1100, 0, 0, 0, 0, 0},
+			CopyStatus{State: "behind", WrittenPerSecond: 100, CopiedPerSecond: 1100},
 		},
 		"the fullest outbox is not the first to be full": {
 			[]ShardStatus{led(Copied{OutboxBytes: 3, OutboxBytesMax: 4, OutboxFullSeconds: 90}), led(Copied{OutboxBytes: 1, OutboxBytesMax: 4, OutboxFullSeconds: 30}), current},
@@ -37,7 +37,7 @@ func TestCopyStatus(t *testing.T) {
 			CopyStatus{State: "current", OutboxUsed: 1},
 		},
 		"an idle shard fails":         {[]ShardStatus{led(Copied{PostgresFailure: "refused"})}, CopyStatus{State: "behind"}},
-		"another shard has no leader": {[]ShardStatus{draining, {}}, CopyStatus{"behind", 100, 1100, 0, 0, 0, 0, 0}},
+		"another shard has no leader": {[]ShardStatus{draining, {}}, CopyStatus{State: "behind", WrittenPerSecond: 100, CopiedPerSecond: 1100}},
 		"a new leader has no rates":   {[]ShardStatus{led(Copied{OutboxRows: 1, OutboxOldestSeconds: 60})}, CopyStatus{State: "behind"}},
 	} {
 		if got := copyStatus(c.shards); got != c.want {
