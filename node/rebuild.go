@@ -198,8 +198,8 @@ func successor(o Options, s cluster.State, incarnation, instance string) *cluste
 	if !s.IsPlaced() { // the same
 		file.Growth = cluster.Growth{}
 	}
-	if s.Version < peers.Version070 { // the same for write.expiry_step, which the old cluster had only in cluster.yml
-		file = file.ForVersion(peers.Version060, s.Settings)
+	if old := s.FileSettings(); old.ExpiryStepSeconds == 0 { // the same; releases before 0.7.0 have the step only in cluster.yml
+		file.ExpiryStepSeconds, file.ExpiryStepForAll = 0, old.ExpiryStepForAll
 	}
 	s.Birth, s.Revision, s.FromFile, s.Shards, s.Preparing = &birth, s.Revision+read.ForkGap, &file, nil, nil
 	s.StoresLeaves, s.Version, s.Uploads = true, peers.Version, nil
