@@ -288,7 +288,7 @@ func (st *state) put(u *upcoming) (s Status, isNews bool) {
 	switch {
 	case counted && bucket <= stored:
 		// Within one bucket, memory cannot tell which expiry is the later.
-		if bucket == stored && u.record.Op == OpPut {
+		if bucket == stored && !u.wasRounded {
 			st.noteRenewal(u, 0)
 		}
 		return Unchanged, bucket == stored

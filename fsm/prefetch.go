@@ -20,16 +20,17 @@ const (
 
 // upcoming is a record that is about to be applied.
 type upcoming struct {
-	record   Record
-	encoded  []byte
-	key      table.Key
-	bucket   uint32   // in which a put ends
-	inReach  bool     // see bucketOf
-	toDraft  bool     // the limit of segments does not hold
-	uploaded bool     // the record has arrived with an upload
-	segment  *segment // with that title when it was prefetched, nil: none
+	record  Record
+	encoded []byte
+	key     table.Key
+	bucket  uint32   // in which a put ends
+	inReach bool     // see bucketOf
+	toDraft bool     // the limit of segments does not hold
+	segment *segment // with that title when it was prefetched, nil: none
 
 	orderKey order.Key // of an ordered record
+
+	wasRounded, wasUploaded bool // as it arrived; applying makes it a plain put
 }
 
 // prefetch decodes the next records, at most prefetchMax of count, and brings what they
@@ -57,7 +58,8 @@ func (st *state) prefetch(data []byte, count int) (next []upcoming, rest []byte,
 				st.order.Prefetch(u.orderKey)
 			}
 		}
-		u.toDraft, u.uploaded = u.record.Op == OpLoadMember, u.record.Upload != 0
+		u.toDraft = u.record.Op == OpLoadMember
+		u.wasRounded, u.wasUploaded = u.record.Op == OpPutRounded, u.record.Upload != 0
 		u.bucket, u.inReach = st.bucketOf(u.record.Expiry)
 		if u.segment = st.segments[string(u.record.Segment)]; u.segment != nil {
 			prefetch.Of(u.segment)

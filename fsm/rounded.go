@@ -19,8 +19,8 @@ func (st *state) putRounded(u *upcoming) (s Status, isNews bool) {
 		u.record.Expiry = RoundedExpiry(u.record.Expiry, st.bucketSeconds)
 		u.bucket, u.inReach = st.bucketOf(u.record.Expiry)
 	}
-	s, isNews = st.put(u)
 	u.record.Op = OpPut
+	s, isNews = st.put(u)
 	return s, isNews && s != Unchanged
 }
 
@@ -32,7 +32,7 @@ const SmallRenewalSeconds = 3600
 // uploads and of permanent memberships are left out, because no step would save them.
 func (st *state) noteRenewal(u *upcoming, buckets uint32) {
 	isSmall := int64(buckets)*st.bucketSeconds < SmallRenewalSeconds
-	if isSmall && !u.uploaded && !u.record.IsPermanent() {
+	if isSmall && !u.wasUploaded && !u.record.IsPermanent() {
 		st.outbox.smallRenewals++
 	}
 }
