@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/jackc/pgx/v5/pgxpool"
+
 	"headcount/bench/internal/drive"
 	"headcount/bench/internal/peers"
 )
@@ -12,15 +14,10 @@ import (
 // addPeers starts PostgreSQL alone and beside Redis, and fills Redis. The two share a table, to which they send the same
 // statements.
 func (r *dayRun) addPeers(ctx context.Context) error {
-	table, err := r.addTable(ctx, "peers")
+	table, pool, err := r.addPeersTable(ctx)
 	if err != nil {
 		return err
 	}
-	pool, err := peers.PostgresPool(ctx, table.server.URL())
-	if err != nil {
-		return err
-	}
-	r.stops = append(r.stops, func() error { pool.Close(); return nil })
 	if r.has(postgresAlone) {
 		j := drive.Job{Name: postgresAlone, Base: thisProgram, Pids: []int{table.server.Pid()}, Open: peers.OpenPostgres(pool)}
 		r.contenders = append(r.contenders, &dayContender{Job: j, table: table})
@@ -48,6 +45,20 @@ func (r *dayRun) addPeers(ctx context.Context) error {
 		return r.checkRedis(ctx, server, func(segment int) int64 { return added[segment].Load() })
 	}})
 	return (&store{Service: redis, holding: r.holding}).writeInBulk(ctx, "redis", "", r.found, r.people.Memberships, r.at)
+}
+
+// addPeersTable starts the PostgreSQL of the peers, and connects to it.
+func (r *dayRun) addPeersTable(ctx context.Context) (*dayTable, *pgxpool.Pool, error) {
+	table, err := r.addTable(ctx, "peers")
+	if err != nil {
+		return nil, nil, err
+	}
+	pool, err := peers.PostgresPool(ctx, table.server.URL())
+	if err != nil {
+		return nil, nil, err
+	}
+	r.stops = append(r.stops, func() error { pool.Close(); return nil })
+	return table, pool, nil
 }
 
 // checkRedis wants each segment to have its members of the population, and so many more.

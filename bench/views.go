@@ -118,15 +118,10 @@ func (r *viewsRun) addPostgres(ctx context.Context) error {
 	if !r.has(postgresAlone) && !r.has(postgresLooking) {
 		return nil
 	}
-	table, err := r.addTable(ctx, "peers")
+	table, pool, err := r.addPeersTable(ctx)
 	if err != nil {
 		return err
 	}
-	pool, err := peers.PostgresPool(ctx, table.server.URL())
-	if err != nil {
-		return err
-	}
-	r.stops = append(r.stops, func() error { pool.Close(); return nil })
 	pids := []int{table.server.Pid()}
 	r.addJob(drive.Job{Name: postgresAlone, Base: thisProgram, Pids: pids, Open: peers.OpenPostgres(pool)}, table.day, true)
 	r.addJob(drive.Job{Name: postgresLooking, Base: thisProgram, Pids: pids, Open: peers.OpenPostgresLookingFirst(pool)}, table.day, true)

@@ -16,7 +16,7 @@ import (
 // While the writers of all languages are at work, the leader is killed and another node is frozen, so that there is no
 // majority for a while. Afterwards each user is as the script says, or was reported.
 func TestWritersOutlastAKilledLeaderAndAFrozenNode(t *testing.T) {
-	testenv.Long(t, "waits until writes that were given up can no longer take effect")
+	testenv.Long(t, "the writers wait 25 seconds after an unknown outcome")
 	cluster, _ := startCluster(t, local.Options{})
 	programs := writerPrograms(t)
 	leader, err := cluster.AwaitSteady(t.Context(), time.Second)

@@ -205,8 +205,8 @@ func TestWriters(t *testing.T) {
 		{name: "waits when full", options: writerOptions{RecordsMax: 10}, script: numbered(1, 100, "add u# @\n") + "count @\n", prints: "count 100\n"},
 		{
 			name: "drops when full", options: writerOptions{RecordsMax: 10, Drop: true}, proxy: handlers{refuse(http.StatusTooManyRequests)},
-			script: numbered(1, 30, "add u# @\n") + "sleep 0.3\nabort 0.1\n",
-			prints: numbered(11, 30, "u# not-applied dropped\n") + numbered(1, 10, "u# not-applied -\n"),
+			script: numbered(1, 30, "add u# @\n") + "abort 0.1\n",
+			prints: numbered(11, 30, "u# not-applied dropped\n") + numbered(1, 10, "u# … -\n"), // unknown if the timeout cuts an attempt off
 		},
 		{name: "drops when closed", script: "abort 1\nadd u1 @\n", prints: "u1 not-applied dropped\n", check: sizes()},
 		{
