@@ -133,9 +133,7 @@ func TestQuestionsAreReads(t *testing.T) {
 	town := newTown()
 	town.age, town.timeErr = 5*time.Second, &node.NotApplied{Reason: "the clock is off"}
 	s := serve(t, town, Options{})
-	for range cap(s.bulkSlots) {
-		s.bulkSlots <- struct{}{}
-	}
+	fill(s.admission.large, s.admission.small, s.admission.held)
 	for path, body := range questions {
 		if got := s.do(t, "POST", path, body); got.status != 200 || got.header.Get(headerAge) != "5" {
 			t.Errorf("%s, while no write is taken: %v", path, got)
@@ -181,7 +179,7 @@ func TestAnAudienceEndsWhenTheClientDisconnects(t *testing.T) {
 	zipped := string(fasthttp.AppendGzipBytes(nil, []byte(`{"q":"a"}`)))
 	for _, c := range []struct {
 		request string
-		slots   int // of questionSlots, while it is counted
+		slots   int // of admission.questions, while it is counted
 	}{
 		{requestText("GET", "/audience/count?q=a", ""), 0},
 		{requestText("POST", "/audience/segments", `{"q":"a"}`), 0},
@@ -204,13 +202,13 @@ func TestAnAudienceEndsWhenTheClientDisconnects(t *testing.T) {
 		conn := s.dial(t)
 		io.WriteString(conn, c.request)
 		<-began
-		if len(s.questionSlots) != c.slots || len(s.heldSlots) != 0 {
-			t.Errorf("%.120q holds %d slots of reads and %d of writes", c.request, len(s.questionSlots), len(s.heldSlots))
+		if s.admission.questions.Use().Taken != c.slots || s.bulkSlotsTaken() != 0 {
+			t.Errorf("%.120q holds %d slots of reads and %d of writes", c.request, s.admission.questions.Use().Taken, s.bulkSlotsTaken())
 		}
 		conn.Close()
 		if err := <-ended; !errors.Is(err, context.Canceled) {
 			t.Errorf("%.120q: the work went on: %v", c.request, err)
 		}
-		waitFor(t, "the slot is free again", func() bool { return len(s.questionSlots) == 0 })
+		waitFor(t, "the slot is free again", func() bool { return s.admission.questions.Use().Taken == 0 })
 	}
 }

@@ -6,22 +6,25 @@ import (
 
 	"headcount/api/internal/bulk"
 	"headcount/api/internal/decode"
-	"headcount/api/internal/problem"
+	"headcount/fsm"
+	"headcount/node"
 )
 
 // postMany writes the records of a bulk body, whose beginning is in x.text.
 func (x *exchange) postMany(newFramer func() decode.Framer) {
 	s := x.server
-	if !s.bulkSlots.take() {
-		x.problem(problem.NotApplied, "too many bulk requests are being read at once: repeat it")
+	slots, readers := s.admission.large, &s.largeReaders
+	if declared := x.body.Declared(); 0 <= declared && declared <= smallBodyBytes {
+		slots, readers = s.admission.small, &s.smallReaders
+	}
+	if x.turn.slot == nil && !x.takeSlot(slots) { // a body that is held has its slot already
 		return
 	}
-	defer s.bulkSlots.release()
 	x.body.Again = x.text
-	b := s.bulks.Get().(*bulk.Reader)
+	b := readers.Get().(*bulk.Reader)
 	request := bulk.Request{
 		Body: &x.body, Declared: x.body.Declared(), NewFramer: newFramer, Who: x.who, Strict: x.asked.Strict, Expiries: x.expiries,
-		Order: s.order(x.asked.OrderBy), Upload: x.asked.Upload,
+		Order: s.order(x.asked.OrderBy), Upload: x.asked.Upload, QueueBytes: s.options.bulkQueueBytes(),
 		// Committing the chunk before took time that the client is not to blame
 		// for. Without a connection there is no deadline, and nothing to set.
 		BeforeChunk: func() { _ = x.ctx.SetReadDeadline(time.Now().Add(s.options.ReadTimeout)) },
@@ -57,27 +60,22 @@ func (x *exchange) postMany(newFramer func() decode.Framer) {
 		x.subject, x.details = strings.Join(titles, ","), append(x.details, "deleted", deleted, "absent", absent)
 		x.auditAs("remove", x.ctx.Response.StatusCode())
 	}
-	s.bulks.Put(b) // only one that did not panic is used again
+	readers.Put(b) // only one that did not panic is used again
 }
 
-// slots bound how many requests do something at once. They hold one element for each.
-type slots chan struct{}
-
-func (s slots) release() { <-s }
-
-// take waits for its turn, and gives up after a while.
-func (s slots) take() bool {
-	select {
-	case s <- struct{}{}:
-		return true
-	default:
+// WriteAll writes a chunk of a bulk request once the queue has room, unless it is too late for that.
+func (x *exchange) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]node.ShardIndex, error) {
+	defer x.server.written.All(statuses)
+	taken, err := x.takeQueue(records)
+	defer x.server.admission.queue.Release(taken)
+	if err == nil {
+		err = x.checkTimely()
 	}
-	timer := time.NewTimer(bulkWaitMax)
-	defer timer.Stop()
-	select {
-	case s <- struct{}{}:
-		return true
-	case <-timer.C:
-		return false
+	if err != nil {
+		for i := range statuses {
+			statuses[i] = fsm.NotApplied
+		}
+		return nil, err
 	}
+	return x.server.service.WriteAll(records, statuses)
 }

@@ -32,11 +32,8 @@ func (x *exchange) openBody(limit int) bool {
 
 // hold takes a slot for [body.Reader.Hold], or refuses the request.
 func (x *exchange) hold(inflate body.Inflate) bool {
-	if !x.asking { // a read has a slot of its own, and must not keep writes waiting
-		if x.holding = x.server.heldSlots.take(); !x.holding {
-			x.problem(problem.NotApplied, "too many compressed or strict requests are being read at once: repeat it")
-			return false
-		}
+	if !x.asking && !x.takeSlot(x.server.admission.held) { // a read has a slot of its own, and must not keep writes waiting
+		return false
 	}
 	kind, detail := x.body.Hold(inflate)
 	if detail != "" {
@@ -76,13 +73,13 @@ func (x *exchange) faultless(f decode.Fault) bool {
 // fit, even if every character in them is escaped.
 const questionBytesMax = 1 << 20
 
-// readQuestion brings the body of a POST that only reads into x.text. A body that may be large takes one of the
-// server's questionSlots until the request ends. It takes none of the slots of writes.
+// readQuestion brings the body of a POST that only reads into x.text. A body that may be large takes a slot
+// until the request ends. It takes none of the slots of writes.
 func (x *exchange) readQuestion() bool {
 	header := &x.ctx.Request.Header
 	length := header.ContentLength()
 	if length == -1 || length > x.server.options.BodyBytesMax || len(header.Peek(fasthttp.HeaderContentEncoding)) > 0 {
-		if x.asking = x.server.questionSlots.take(); !x.asking {
+		if x.asking = x.server.admission.questions.Take(1, waitMax); !x.asking {
 			x.problem(problem.Busy, "too many large lookups or expressions are being answered at once: ask again, or another node")
 			return false
 		}

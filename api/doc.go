@@ -9,6 +9,7 @@
 //   - A reply to a write says what became of it: done, not applied, or outcome unknown and safe to
 //     repeat. See the table below.
 //   - A write takes effect soon after its client has given up, or never: see timely.go.
+//   - Overload refuses a request before it begins, and lets those finish that have: see admission.go.
 //   - A single POST allocates nothing.
 //   - A panic in a handler costs its request only.
 //
@@ -31,6 +32,7 @@
 //	body            reading a body: within a limit, while the token holds, inflated
 //	decode          JSON records, their framing in a bulk body, small objects, and escapes in URLs
 //	bulk            writing a bulk body chunk by chunk, and what became of it
+//	room            waiting for a slot, or for room in the write queue
 //	consistency     the token of Headcount-Version
 //	encode          the bodies of replies: JSON and CSV
 //	problem         the kinds of refusal, their documents, and which of them an error of the node is
@@ -49,6 +51,7 @@
 //	name (user ID, segment title)   128 bytes
 //	record of a bulk body           1 MiB and 2,000 segments
 //	bulk body in memory             512 KiB, or one longer record, and 4,096 memberships, for each of at most 128 requests
+//	bulk body of at most 8 KiB      whole, for each of at most 128 more
 //	compressed or strict write      whole, for each of at most 16 requests
 //	nesting inside a JSON array     16
 //	request header                  8 KiB

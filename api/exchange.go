@@ -24,11 +24,11 @@ type exchange struct {
 	server *Server
 	ctx    *fasthttp.RequestCtx
 	target
-	body    body.Reader
-	holding bool // it has one of the server's heldSlots
-	asking  bool // it has one of the questionSlots
+	body   body.Reader
+	turn   turn
+	asking bool // it has a slot of admission.questions
 
-	lookingUp bool // it has one of the lookupSlots
+	lookingUp bool // it has a slot of admission.lookups
 	delay     replyDelay
 
 	who         *access.Token // nil: not known, or not asked for
@@ -121,17 +121,17 @@ func (x *exchange) refuseBody() bool {
 func (s *Server) finish(x *exchange, started time.Time) {
 	cause := recover()
 	ctx, delay := x.ctx, x.delay
-	if x.holding {
-		x.holding = false
-		s.heldSlots.release()
+	if x.turn.slot != nil {
+		x.turn.slot.Release(1)
 	}
+	x.turn = turn{}
 	if x.asking {
 		x.asking = false
-		s.questionSlots.release()
+		s.admission.questions.Release(1)
 	}
 	if x.lookingUp {
 		x.lookingUp = false
-		s.lookupSlots.release()
+		s.admission.lookups.Release(1)
 	}
 	if cause != nil {
 		s.notePanic(string(ctx.Method()), x.route, cause)

@@ -8,6 +8,7 @@ import (
 	"headcount/api/internal/decode"
 	"headcount/api/internal/encode"
 	"headcount/api/internal/problem"
+	"headcount/api/internal/room"
 	"headcount/fsm"
 )
 
@@ -79,7 +80,7 @@ func (x *exchange) postLookup() {
 	if !x.faultless(fault) || !x.checkAge(ids...) {
 		return
 	}
-	if x.lookingUp = x.server.lookupSlots.take(); !x.lookingUp {
+	if x.lookingUp = x.server.admission.lookups.Take(1, waitMax); !x.lookingUp {
 		x.problem(problem.Busy, "too many lookups of many users are being answered at once: ask again, or another node")
 		return
 	}
@@ -109,7 +110,7 @@ func (x *exchange) postLookup() {
 	reply = append(reply, '\n')
 	x.scratch, x.lookingUp = nil, false // both now belong to the response
 	x.ctx.Response.Header.SetContentTypeBytes(jsonType)
-	x.ctx.Response.SetBodyStream(largeReply{bytes.NewReader(reply), x.server.lookupSlots}, len(reply))
+	x.ctx.Response.SetBodyStream(largeReply{bytes.NewReader(reply), x.server.admission.lookups}, len(reply))
 }
 
 // lookupReplyBytes estimates the size of a reply, because growing it would leave several times as much garbage.
@@ -127,10 +128,10 @@ func lookupReplyBytes(ids [][]byte, users [][]fsm.Membership) int {
 // largeReply keeps a slot until fasthttp has sent the reply or given it up, which is after the handler has returned.
 type largeReply struct {
 	*bytes.Reader
-	slots slots
+	slots *room.Room
 }
 
 func (r largeReply) Close() error {
-	r.slots.release()
+	r.slots.Release(1)
 	return nil
 }

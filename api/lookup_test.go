@@ -78,7 +78,7 @@ func TestLookupsAreBoundedUntilTheirRepliesAreSent(t *testing.T) {
 			return &ctx.Response
 		}
 		var unsent *fasthttp.Response
-		for range cap(server.lookupSlots) {
+		for range lookupsMax {
 			lookUp(`{"IDs":["u1"]}`, 200)
 			unsent = lookUp(body, 200)
 		}
@@ -92,7 +92,7 @@ func TestLookupsAreBoundedUntilTheirRepliesAreSent(t *testing.T) {
 	if got := s.do(t, "POST", "/users/lookup", body); got.status != 200 || !json.Valid([]byte(got.body)) {
 		t.Errorf("%.300v", got)
 	}
-	waitFor(t, "the slot is free again", func() bool { return len(s.lookupSlots) == 0 })
+	waitFor(t, "the slot is free again", func() bool { return s.admission.lookups.Use().Taken == 0 })
 }
 
 // agedByUser is a town in which each user's shard is as many seconds old as the ID has bytes.

@@ -33,6 +33,7 @@ type Options struct {
 	BodyBytesMax     int   // a request with one record
 	BulkBodyBytesMax int   // an NDJSON or JSON array request
 	BulkMemoryBytes  int64 // for those that are read at once, again for those that are held whole, for large reads, and for lookups; 0: no limit
+	QueueBytesMax    int   // the node's write.queue_bytes_max, for which bulk requests take turns; 0: they do not
 
 	ReadTimeout  time.Duration // the header and the body, and each chunk of a bulk body
 	WriteTimeout time.Duration // the reply
@@ -53,19 +54,10 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// The bounds that are no options.
-const (
-	headerBytesMax  = 8 << 10 // also the buffer of each connection
-	bulkRequestsMax = 128     // bulk bodies being read at once; each holds up to a chunk
-	heldBodiesMax   = 16      // compressed or strict ones, which are in memory as a whole
-	questionsMax    = 128     // large bodies of requests that only read
-	lookupsMax      = 16      // lookups of many users; each holds its memberships and its reply
-)
+// headerBytesMax is also the size of each connection's buffer.
+const headerBytesMax = 8 << 10
 
 const serverName = "headcount"
-
-// bulkWaitMax is how long a bulk request waits for one before it to end.
-const bulkWaitMax = 5 * time.Second
 
 // Server serves the API.
 type Server struct {
@@ -81,14 +73,11 @@ type Server struct {
 	http     *fasthttp.Server
 	front    *fastpath.Server // before http
 
-	exchanges sync.Pool // of *exchange
+	admission admission
 	counts    representation.Last
-	bulks     sync.Pool // of *bulk.Reader
-	bulkSlots slots     // for bulk bodies being read
-	heldSlots slots     // for bodies that are in memory as a whole
+	exchanges sync.Pool // of *exchange
 
-	questionSlots slots // for large bodies of requests that only read
-	lookupSlots   slots // for lookups of many users, until their replies are sent
+	largeReaders, smallReaders sync.Pool // of *bulk.Reader, which keeps the memory of its largest body
 
 	policy   atomic.Pointer[Policy]
 	panicked atomic.Pointer[Panic] // the latest
@@ -101,10 +90,10 @@ func New(service Service, reporter Reporter, options Options) *Server {
 	s.logger, s.rejected = options.Logger, rejected.New(options.Logger)
 	s.SetPolicy(Policy{})
 	s.exchanges.New = func() any { return &exchange{server: s} }
-	s.bulks.New = func() any { return new(bulk.Reader) }
-	s.bulkSlots, s.heldSlots = options.slots(bulkRequestsMax, decode.WindowBytesMax+decode.ChunkBytesMax), options.slots(heldBodiesMax, 3*options.BulkBodyBytesMax)
-	s.questionSlots = options.slots(questionsMax, 2*questionBytesMax)
-	s.lookupSlots = options.slots(lookupsMax, 2*lookupReplyBytesMax)
+	s.largeReaders.New = func() any { return new(bulk.Reader) }
+	s.smallReaders.New = s.largeReaders.New
+	s.admission.init(options)
+	s.SetBulkMemory(options.BulkMemoryBytes)
 	s.http = &fasthttp.Server{
 		Handler:               s.serve,
 		ErrorHandler:          s.refuseMalformed,
@@ -137,18 +126,12 @@ func New(service Service, reporter Reporter, options Options) *Server {
 	for _, r := range s.routes.all {
 		labels = append(labels, fmt.Sprintf("method=%q,route=%q", r.method, r.pattern))
 	}
-	s.metrics = traffic.New(labels,
-		func() float64 { return float64(s.http.GetOpenConnectionsCount()) },
-		func() float64 { return float64(s.http.GetRejectedConnectionsCount()) })
+	s.metrics = traffic.New(labels, traffic.Gauges{
+		Connections: func() float64 { return float64(s.http.GetOpenConnectionsCount()) },
+		Rejected:    func() float64 { return float64(s.front.Rejected()) },
+		BulkWaiting: func() float64 { return float64(s.admission.bulkWaiting()) },
+	})
 	return s
-}
-
-// slots returns at most so many, for requests of which each takes so many bytes.
-func (o Options) slots(most, bytes int) slots {
-	if o.BulkMemoryBytes > 0 {
-		most = min(most, max(int(o.BulkMemoryBytes)/bytes, 1))
-	}
-	return make(slots, most)
 }
 
 // expiries returns the bounds of an expiry now.

@@ -41,7 +41,7 @@ func TestPanicCostsItsRequestOnly(t *testing.T) {
 	if log := s.log.String(); !strings.Contains(log, "town hall burns") || !strings.Contains(log, "model_test.go") {
 		t.Errorf("the log lacks the cause or the stack: %s", log)
 	}
-	if held := len(s.bulkSlots); held != 0 {
+	if held := s.bulkSlotsTaken(); held != 0 {
 		t.Errorf("%d bulk slots are lost", held)
 	}
 	if metrics := s.do(t, "GET", "/metrics", "").body; !strings.Contains(metrics, "headcount_http_panics_total 3\n") {
@@ -249,25 +249,6 @@ func TestTooManyConnectionsOfOneIP(t *testing.T) {
 	}
 	// Nothing is sent, so that no unread byte resets the connection.
 	if got := s.raw(t, "GET", ""); got.status != 429 {
-		t.Errorf("%v", got)
-	}
-}
-
-func TestTooManyBulkRequestsWaitTheirTurn(t *testing.T) {
-	s := serve(t, newTown(), Options{})
-	for range cap(s.bulkSlots) {
-		s.bulkSlots <- struct{}{}
-	}
-	done := make(chan reply, 1) // the one request below
-	go func() { done <- s.post(t, asNDJSON, many(1, "u")[0]) }()
-	waitFor(t, "the request is served", func() bool { return s.metrics.InFlight.Load() == 1 })
-	select {
-	case got := <-done:
-		t.Fatalf("did not wait: %v", got)
-	default:
-	}
-	<-s.bulkSlots
-	if got := <-done; got.status != 200 {
 		t.Errorf("%v", got)
 	}
 }

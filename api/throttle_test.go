@@ -32,7 +32,7 @@ func TestOnlyTheReplyIsDelayedAndNotForLong(t *testing.T) {
 			town := newTown()
 			s := town.server()
 			s.throttling = throttleFunc(func(additions int) bool {
-				if additions != c.additions || len(town.mu.chunks) == 0 || len(town.mu.memberships) > 0 || len(s.bulkSlots)+len(s.heldSlots) > 0 {
+				if additions != c.additions || len(town.mu.chunks) == 0 || len(town.mu.memberships) > 0 || s.bulkSlotsTaken() > 0 {
 					t.Fatalf("%+v waits with %d additions, before its removals, or with a slot", c, additions)
 				}
 				if c.retire {

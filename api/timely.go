@@ -6,7 +6,6 @@ import (
 
 	"headcount/api/fastpath"
 	"headcount/api/internal/problem"
-	"headcount/fsm"
 	"headcount/node"
 )
 
@@ -46,25 +45,13 @@ func (x *exchange) isTimely() bool {
 	return err == nil
 }
 
-// WriteAll writes a chunk of a bulk request, unless it is too late for that.
-func (x *exchange) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]node.ShardIndex, error) {
-	defer x.server.written.All(statuses)
-	if err := x.checkTimely(); err != nil {
-		for i := range statuses {
-			statuses[i] = fsm.NotApplied
-		}
-		return nil, err
-	}
-	return x.server.service.WriteAll(records, statuses)
-}
-
-// tellLateMax adds to the node's bound what a request may wait here: until it is that old, and as long again for a slot.
+// tellLateMax adds to the node's bound what a request may wait here: until it is that old, and as long again for its turn.
 func (x *exchange) tellLateMax() {
 	if x.server.timely == nil {
 		return
 	}
 	if bound, holds := x.server.timely.LateMax(); holds {
-		x.scratch = strconv.AppendInt(x.scratch[:0], int64((bound+leftAfter+bulkWaitMax+time.Second-1)/time.Second), 10)
+		x.scratch = strconv.AppendInt(x.scratch[:0], int64((bound+leftAfter+waitMax+time.Second-1)/time.Second), 10)
 		x.ctx.Response.Header.SetBytesV(headerLateMax, x.scratch)
 	}
 }

@@ -39,6 +39,7 @@
 // # Failures
 //
 //	no epoll (not Linux), or no file descriptor for it   fasthttp answers everything
+//	accept fails, as for lack of files                   it is tried again
 //	the client does not read its reply                   the connection ends after WriteTimeout
 //	the connection is idle for IdleTimeout               it ends
 //	the server shuts down                                a reply under way leaves, then the connection ends

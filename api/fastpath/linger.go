@@ -26,7 +26,23 @@ func Linger(c net.Conn) {
 func (c *conn) linger() error {
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok && !c.server.closing.Load() && half.CloseWrite() == nil &&
 		c.Conn.SetReadDeadline(time.Now().Add(lingerMax)) == nil {
-		_, _ = io.Copy(io.Discard, c.Conn) // however it ends, so does the connection
+		discard(c.Conn)
 	}
 	return c.Conn.Close()
+}
+
+// discardBytes is the buffer for a large body. Under overload, most of what a node reads is refused bodies.
+const discardBytes = 128 << 10
+
+// discard reads until the end or an error. Only a client that goes on sending gets the large buffer.
+func discard(r io.Reader) {
+	if _, err := io.CopyN(io.Discard, r, discardBytes); err != nil {
+		return
+	}
+	buffer := make([]byte, discardBytes)
+	for {
+		if _, err := r.Read(buffer); err != nil {
+			return
+		}
+	}
 }

@@ -20,6 +20,9 @@ type Server struct {
 	date       date
 	closing    atomic.Bool
 
+	connectionsMax atomic.Int64 // see [Server.LimitConnections]; 0: only fasthttp has a limit
+	rejected       atomic.Int64 // by that limit
+
 	mu struct {
 		sync.Mutex
 		listeners []net.Listener
@@ -62,25 +65,10 @@ func (s *Server) Serve(ln net.Listener) error {
 	if _, err := pollers(); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		s.logger.Warn("plain requests are served like all others, which takes longer", "error", err)
 	}
-	if err := s.http.Serve(listener{ln, s}); err != nil {
+	if err := s.http.Serve(&listener{Listener: ln, server: s}); err != nil {
 		return fmt.Errorf("accepting HTTP connections on %s: %w", ln.Addr(), err)
 	}
 	return nil
-}
-
-// listener makes a [conn] of each connection.
-type listener struct {
-	net.Listener
-	server *Server
-}
-
-// Accept implements [net.Listener].
-func (l listener) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	return newConn(c, l.server), nil
 }
 
 // Shutdown stops accepting, lets requests that are being served end, and returns when all

@@ -23,6 +23,12 @@ import (
 // ChunkRecordsMax bounds what is handed to a [Writer] at once, as [decode.ChunkBytesMax] does.
 const ChunkRecordsMax = 4096
 
+// QueuedBytes is at least what a change takes of the write queue.
+func QueuedBytes(change *fsm.Record) int { return changeBytes + len(change.ID) + len(change.Segment) }
+
+// changeBytes bounds the encoding of all but a change's names.
+const changeBytes = 40
+
 // Writer applies a chunk, as [node.Node.WriteAll] does.
 type Writer interface {
 	WriteAll(records []fsm.Record, statuses []fsm.Status) ([]node.ShardIndex, error)
@@ -37,6 +43,7 @@ type Request struct {
 	Strict      bool // a rejection makes it a problem
 	Order       decode.Order
 	Upload      upload.ID            // of all records; 0: none
+	QueueBytes  int                  // bounds the [QueuedBytes] of a chunk, unless it has only one record; 0: nothing does
 	Expiries    func() record.Bounds // called once for each chunk
 	BeforeChunk func()               // called before a chunk is read; grants it its time
 }
@@ -50,6 +57,7 @@ type Reader struct {
 	window   decode.Window
 	records  []fsm.Record
 	numbers  []uint64 // numbers[i] is the number of records[i] in the body
+	queued   int      // the [QueuedBytes] of records
 	statuses []fsm.Status
 	titles   [][]byte      // of the last record
 	bounds   record.Bounds // of the chunk being read
@@ -69,7 +77,7 @@ func (b *Reader) Run(r Request, w Writer) Outcome {
 
 // forget empties the chunk.
 func (b *Reader) forget() {
-	b.records, b.numbers = b.records[:0], b.numbers[:0]
+	b.records, b.numbers, b.queued = b.records[:0], b.numbers[:0], 0
 }
 
 // run reads the whole body. What became of it is in the tally.
@@ -129,22 +137,25 @@ func (b *Reader) add(text []byte) {
 	} else {
 		b.tally.listed = true
 	}
-	for _, title := range b.titles {
-		if !b.request.Who.Covers(title) {
+	queued := 0
+	for _, change.Segment = range b.titles {
+		if !b.request.Who.Covers(change.Segment) {
 			b.forbid(problem.ReasonPrefix(b.request.Who))
 			return
 		}
+		queued += QueuedBytes(&change)
 	}
 	if b.writer == nil {
 		return
 	}
-	if len(b.records)+len(b.titles) > ChunkRecordsMax {
+	if len(b.records)+len(b.titles) > ChunkRecordsMax || b.request.QueueBytes > 0 && b.queued+queued > b.request.QueueBytes {
 		if b.flush(); b.tally.stopped() {
 			b.tally.number-- // it counts as not read
 			return
 		}
 		b.begin()
 	}
+	b.queued += queued
 	for _, change.Segment = range b.titles {
 		b.records = append(b.records, change)
 		b.numbers = append(b.numbers, b.tally.number)

@@ -67,8 +67,9 @@ const (
 	detailNotApplied   = "nothing of the request was applied: repeat it"
 	detailUnknown      = "the request may have taken effect, or may yet: it is safe to repeat it, unless an opposite write may have come in between"
 	detailOutboxFull   = "nothing of the request was applied, because PostgreSQL has not taken enough of what was before it: repeat it later"
-	detailSegmentsFull = "the segment would be one more than " + legacy.SegmentsMax + ": use an existing segment, or raise the limit"
-	detailInternal     = "a write may have taken effect, and is safe to repeat unless an opposite one came in between; the node's log says more"
+	detailSegmentsFull = "the segment would be one more than " + legacy.SegmentsMax + ", which until the next tick includes those with only expired members: " +
+		"use an existing segment, or raise the limit with headcount set; headcount status tells how many have expired, and when the tick is"
+	detailInternal = "a write may have taken effect, and is safe to repeat unless an opposite one came in between; the node's log says more"
 )
 
 // retryAfterDefault is what a 503 asks for when nobody knows better.

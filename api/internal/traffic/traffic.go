@@ -34,8 +34,15 @@ type Metrics struct {
 	durations []metric.Durations                                   // by route number
 }
 
+// Gauges are read at each scrape.
+type Gauges struct {
+	Connections func() float64 // that are open
+	Rejected    func() float64 // connections, since the start
+	BulkWaiting func() float64 // requests that wait for their turn
+}
+
 // New returns the metrics of routes, given by their Prometheus labels. A route's index in labels is its number.
-func New(labels []string, connections, rejected func() float64) *Metrics {
+func New(labels []string, gauges Gauges) *Metrics {
 	m := &Metrics{
 		set:       metrics.NewSet(),
 		labels:    labels,
@@ -45,8 +52,9 @@ func New(labels []string, connections, rejected func() float64) *Metrics {
 	m.Panics = m.set.NewCounter("headcount_http_panics_total")
 	m.Throttled = m.set.NewFloatCounter("headcount_http_throttled_seconds_total")
 	m.set.NewGauge("headcount_http_requests_in_flight", func() float64 { return float64(m.InFlight.Load()) })
-	m.set.NewGauge("headcount_http_connections", connections)
-	m.set.NewGauge("headcount_http_connections_rejected_total", rejected)
+	m.set.NewGauge("headcount_http_connections", gauges.Connections)
+	m.set.NewGauge("headcount_http_connections_rejected_total", gauges.Rejected)
+	m.set.NewGauge("headcount_http_bulk_requests_waiting", gauges.BulkWaiting)
 	m.set.RegisterMetricsWriter(m.writeDurations)
 	return m
 }

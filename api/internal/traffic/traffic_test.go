@@ -7,7 +7,7 @@ import (
 )
 
 func TestOnlyWhatHasHappenedIsListed(t *testing.T) {
-	m := New([]string{`route="a"`, `route="b"`, `route="idle"`}, func() float64 { return 7 }, func() float64 { return 0 })
+	m := New([]string{`route="a"`, `route="b"`, `route="idle"`}, Gauges{Connections: func() float64 { return 7 }})
 	m.Observe(0, 200, time.Millisecond)
 	m.Observe(0, 200, time.Millisecond)
 	m.Count(1, 418)

@@ -1,0 +1,155 @@
+package api
+
+import (
+	"cmp"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"headcount/api/internal/bulk"
+	"headcount/api/internal/decode"
+	"headcount/api/internal/problem"
+	"headcount/api/internal/room"
+	"headcount/fsm"
+	"headcount/node"
+)
+
+// Work is refused before it begins, by the resource that it will use. A bulk request passes two stages:
+//
+//  1. It takes a slot, for the memory that reading its body needs.
+//  2. Each of its chunks takes room in the node's write queue. Only the first chunk can be refused, and the chunks of
+//     requests that have begun go before it.
+//
+// So however many requests arrive, only as many run as keep the queue full, and a slow sender holds no room in it.
+// docs/FAULTS.md lists all bounded resources.
+
+// How many requests have a slot of each kind, if the memory allows it.
+const (
+	largeBodiesMax = 128 // bulk bodies that are read chunk by chunk
+	smallBodiesMax = 128 // the same, of at most smallBodyBytes
+	heldBodiesMax  = 16  // compressed or strict ones, which are in memory as a whole
+	questionsMax   = 128 // large bodies of requests that only read
+	lookupsMax     = 16  // lookups of many users; each holds its memberships and its reply
+)
+
+const (
+	// smallBodyBytes is enough for a page view with its segments, which must not wait behind an import.
+	smallBodyBytes = 8 << 10
+	// smallBodyMemory is what a small body takes if it is all short titles.
+	smallBodyMemory = 256 << 10
+	// connectionMemory is what a connection takes with TLS and a request in progress.
+	connectionMemory = 64 << 10
+	// connectionsMin are admitted however little memory is free, so that operators and probes get in.
+	connectionsMin = 1024
+)
+
+const (
+	// waitMax is how long a request waits before it begins, in all. With write.timeout, it is within the timeouts of the
+	// clients.
+	waitMax = 5 * time.Second
+	// slotWaitMax is the part of waitMax that a bulk request may spend on its slot. Without a rest for the queue, each
+	// body would get its slot at the last moment, be read and inflated, and then be refused.
+	slotWaitMax = 3 * time.Second
+)
+
+// errOverloaded asks for a pause that is as long as the line of waiting requests is at least, so that the node stays busy.
+var errOverloaded = &node.NotApplied{Reason: "more bulk requests arrive than this node can write, and this one has not begun: repeat it", RetryAfter: slotWaitMax}
+
+// admission is the resources that requests wait for.
+type admission struct {
+	large, small, held *room.Room // slots of bulk requests
+	questions, lookups *room.Room // slots of reads
+	queue              *room.Room // bytes of the chunks that the service has
+
+	refusedAt atomic.Pointer[time.Time] // the latest bulk request
+}
+
+func (a *admission) init(o Options) {
+	a.large, a.small, a.held, a.questions, a.lookups = room.New(0), room.New(0), room.New(0), room.New(0), room.New(0)
+	a.queue = room.New(o.bulkQueueBytes())
+}
+
+// bulkQueueBytes leaves half of the queue to single writes and erasures. It does not grow with the number of shards,
+// because all records of a chunk may belong to one.
+func (o *Options) bulkQueueBytes() int { return cmp.Or(o.QueueBytesMax, math.MaxInt) / 2 }
+
+// SetBulkMemory changes [Options.BulkMemoryBytes]. Requests in progress keep their slots.
+func (s *Server) SetBulkMemory(bytes int64) {
+	fit := func(slots *room.Room, most, bytesOfEach int) {
+		if bytes > 0 {
+			most = int(min(int64(most), max(bytes/int64(bytesOfEach), 1)))
+		}
+		slots.Resize(most)
+	}
+	a := &s.admission
+	fit(a.large, largeBodiesMax, decode.WindowBytesMax+decode.ChunkBytesMax)
+	fit(a.small, smallBodiesMax, smallBodyMemory)
+	fit(a.held, heldBodiesMax, 3*s.options.BulkBodyBytesMax)
+	fit(a.questions, questionsMax, 2*questionBytesMax)
+	fit(a.lookups, lookupsMax, 2*lookupReplyBytesMax)
+}
+
+// SetFreeMemory has the server admit only as many further connections as fit into so many bytes, until the next call.
+func (s *Server) SetFreeMemory(bytes int64) {
+	s.front.LimitConnections(max(int64(s.http.GetOpenConnectionsCount())+bytes/connectionMemory, connectionsMin))
+}
+
+// LastOverload returns when a bulk request last got 503 because it had waited too long, or the zero time.
+func (s *Server) LastOverload() time.Time {
+	if at := s.admission.refusedAt.Load(); at != nil {
+		return *at
+	}
+	return time.Time{}
+}
+
+// bulkWaiting counts the bulk requests that wait for a slot or for the queue.
+func (a *admission) bulkWaiting() (requests int) {
+	for _, r := range [...]*room.Room{a.large, a.small, a.held, a.queue} {
+		requests += r.Use().Waiting
+	}
+	return requests
+}
+
+// turn is how far a bulk request has come through admission.
+type turn struct {
+	slot   *room.Room    // of which it has one, until it ends; nil: none
+	waited time.Duration // for that slot
+	begun  bool          // the service has had one of its chunks
+}
+
+// takeSlot takes a slot for a bulk request, or refuses the request.
+func (x *exchange) takeSlot(slots *room.Room) bool {
+	began := time.Now()
+	if !slots.Take(1, slotWaitMax) {
+		x.server.admission.refusedAt.Store(new(time.Now()))
+		x.failure(errOverloaded, problem.Internal)
+		return false
+	}
+	x.turn.slot, x.turn.waited = slots, time.Since(began)
+	if x.turn.waited > slotWaitMax/3 && x.body.Declared() > decode.ChunkBytesMax {
+		// Reading this body makes the socket's buffer grow to megabytes, which the next body would fill while it waits.
+		// That memory is the kernel's, but counts against the limit of a container.
+		x.ctx.SetConnectionClose()
+	}
+	return true
+}
+
+// takeQueue waits for room for a chunk, and returns how much it has taken. A chunk that is so small that one for each
+// slot fits beside the others takes none.
+func (x *exchange) takeQueue(chunk []fsm.Record) (taken int, err error) {
+	a := &x.server.admission
+	for i := range chunk {
+		taken += bulk.QueuedBytes(&chunk[i])
+	}
+	switch {
+	case taken <= x.server.options.bulkQueueBytes()/(2*(largeBodiesMax+smallBodiesMax)):
+		taken = 0
+	case x.turn.begun:
+		a.queue.TakeAgain(taken)
+	case !a.queue.Take(taken, waitMax-x.turn.waited):
+		a.refusedAt.Store(new(time.Now()))
+		return 0, errOverloaded
+	}
+	x.turn.begun = true
+	return taken, nil
+}
